@@ -34,9 +34,12 @@ type model struct {
 	files []*modelFile          // every file that has had a name since the last sync
 	now   map[string]*modelFile // the current names; nil stands for a directory
 	// the names at each moment since the last sync, the newest last: after a crash, one of these is found
-	past  []map[string]*modelFile
-	value uint64
-	nonce uint64
+	past    []map[string]*modelFile
+	value   uint64
+	nonce   uint64
+	longest int // new files have fewer sectors than this
+	// beside is called, if it is not nil, before each step of work.
+	beside func() error
 }
 
 type modelFile struct {
@@ -55,7 +58,8 @@ func newModel(seed uint64) *model { return newModelOn(seed, testLayout(testSize)
 
 // newModelOn formats a device that is as large as a layout, and can grow to testSize.
 func newModelOn(seed uint64, l Layout) *model {
-	m := &model{dev: newSimDevice(seed, testSize), rnd: sim.NewRand(seed + 1), now: map[string]*modelFile{}}
+	m := &model{dev: newSimDevice(seed, testSize), rnd: sim.NewRand(seed + 1), now: map[string]*modelFile{},
+		longest: 40}
 	m.dev.f.Write(0, bytes.Repeat([]byte{0xa5}, testSize)) // the device begins with garbage
 	m.dev.f.Flush().Done()
 	if seed%2 == 1 {
@@ -88,6 +92,11 @@ func (m *model) flushed(f *modelFile) {
 
 // work does one random thing. It returns an error of the device, or a promise that was broken.
 func (m *model) work() error {
+	if m.beside != nil {
+		if err := m.beside(); err != nil {
+			return err
+		}
+	}
 	name := fmt.Sprintf("/d%d/f%d", m.rnd.Intn(2), m.rnd.Intn(4))
 	dir := name[:3]
 	if _, ok := m.now[dir]; !ok {
@@ -139,7 +148,7 @@ func (m *model) work() error {
 }
 
 func (m *model) create(name string) error {
-	size := int64(m.rnd.Intn(40)) * 512
+	size := int64(m.rnd.Intn(m.longest)) * 512
 	if m.dev.grain > 512 {
 		size = size / 4096 * 4096
 	}
@@ -350,39 +359,48 @@ func (m *model) adopt(was map[string]*modelFile) error {
 func (fs *FS) consistent() error {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	seen := newBitmap(fs.st.l.Units)
+	s, owners := &fs.space, make([]int, fs.st.l.Units)
+	used, units, runs, wanted := newBitmap(fs.st.l.Units), uint32(0), 0, 0
+	use := func(run span) {
+		used.add(run)
+		for u := run.first; u < run.end(); u++ {
+			owners[u]++
+		}
+	}
 	for _, n := range fs.st.nodes {
-		var err error
-		n.runs(func(o op) {
-			for i := range o.count {
-				if seen.has(o.at + i) {
-					err = fmt.Errorf("unit %d is two files'", o.at+i)
-				}
-				seen.set(o.at + i)
+		n.eachRun(func(_ int64, run span) { use(run); units, runs = units+run.count, runs+1 })
+	}
+	pages := slices.Concat(s.freed, s.released)
+	for _, x := range s.quarantined {
+		pages = append(pages, x.pages...)
+	}
+	for _, p := range pages {
+		p.eachRun(func(_ uint32, run span) { use(run) })
+	}
+	for _, run := range s.discards {
+		use(run)
+	}
+	for _, u := range s.zeroed {
+		owners[u]++
+	}
+	for _, r := range s.reservations {
+		for _, x := range r.slots {
+			if x.state != slotGone {
+				owners[x.at]++
 			}
-		})
-		if err != nil {
-			return err
-		}
-	}
-	for _, u := range slices.Concat(fs.space.freed, fs.space.zeroed) {
-		if seen.has(u) || fs.space.free.has(u) {
-			return fmt.Errorf("unit %d is given out, and to be given out", u)
-		}
-		seen.set(u)
-	}
-	for _, x := range fs.space.quarantined {
-		for _, u := range x.units {
-			if seen.has(u) || fs.space.free.has(u) {
-				return fmt.Errorf("unit %d is in limbo and elsewhere", u)
+			if x.state == slotWanted {
+				wanted++
 			}
-			seen.set(u)
 		}
 	}
-	for u := range fs.st.l.Units {
-		if seen.has(u) == fs.space.free.has(u) {
-			return fmt.Errorf("unit %d is nobody's or somebody's: %v", u, seen.has(u))
+	for u, n := range owners {
+		if isFree := s.free.has(uint32(u)); isFree && n != 0 || !isFree && n != 1 {
+			return fmt.Errorf("unit %d has %d owners, and is free: %v", u, n, isFree)
 		}
+	}
+	if !slices.Equal(used.bitSet, fs.st.used.bitSet) || units != fs.st.units || runs != fs.st.runs ||
+		wanted != s.wanted || s.free.countBefore(s.units) != int(s.free.count) {
+		return errors.New("a summary of the units is wrong")
 	}
 	return nil
 }
@@ -426,6 +444,10 @@ func survive(seed uint64, first int, plant func(*simDevice)) error {
 	if plant != nil {
 		plant(m.dev)
 	}
+	return m.survive(seed, first)
+}
+
+func (m *model) survive(seed uint64, first int) error {
 	for life, steps := range []int{first, 1 + m.rnd.Intn(80), 1 + m.rnd.Intn(30), 1 + m.rnd.Intn(300), 250} {
 		m.dev.stop = steps
 		if seed/10000%2 == 1 {

@@ -21,6 +21,10 @@ type File struct {
 	lost bool // a failed flush may have lost some of its bytes; guarded by fs.mu
 }
 
+// maxDroppedRuns is the largest number of runs that Open evicts from the page cache one by one. For a file with more,
+// it evicts the clean pages of all files with one call.
+const maxDroppedRuns = 1 << 16
+
 // Open opens a file whose reads and writes will have offsets and lengths that are multiples of grain. If that alignment
 // suits the device, they use direct I/O.
 func (fs *FS) Open(name string, grain int) (*File, error) {
@@ -42,14 +46,17 @@ func (fs *FS) Open(name string, grain int) (*File, error) {
 	}
 	// After a failed flush, the page cache may hold clean pages whose bytes never reached the device. So evict the
 	// file's clean pages. Dirty pages stay.
-	var runs []op
-	n.runs(func(o op) { runs = append(runs, o) })
+	spans := []span{{0, fs.st.l.Units}}
+	if n.runs <= maxDroppedRuns {
+		spans = nil
+		n.eachRun(func(_ int64, s span) { spans = appendSpan(spans, s) })
+	}
 	io := fs.space.beginIO()
 	defer fs.endIO(io)
 	fs.mu.Unlock()
 	defer fs.mu.Lock()
-	for _, o := range runs {
-		if err := fs.dev.Drop(fs.l.unit(o.at), int64(o.count)*fs.l.Unit); err != nil {
+	for _, s := range spans {
+		if err := fs.dev.Drop(fs.l.unit(s.first), int64(s.count)*fs.l.Unit); err != nil {
 			return nil, pathError(name, err)
 		}
 	}
@@ -67,17 +74,16 @@ func (fs *FS) endIO(io uint64) {
 
 // segment is a part of a read or write that is contiguous on the device.
 type segment struct {
-	at   int64 // offset on the device; -1: a hole
-	n    int64
-	unit uint32 // the first unit of the file that it touches
+	at int64 // offset on the device; -1: a hole
+	n  int64
 }
 
 // segments appends the segments of a range of the file to out. The caller holds mu.
 func (f *File) segments(out []segment, off, n int64) []segment {
 	u := f.fs.l.Unit
 	for n > 0 {
-		p := segment{at: -1, n: min(n, u-off%u), unit: uint32(off / u)}
-		if at, ok := f.n.deviceUnit(p.unit); ok {
+		p := segment{at: -1, n: min(n, u-off%u)}
+		if at, ok := f.n.deviceUnit(off / u); ok {
 			p.at = f.fs.l.unit(at) + off%u
 		}
 		if k := len(out) - 1; k >= 0 && (p.at < 0 && out[k].at < 0 || p.at >= 0 && out[k].at >= 0 &&
@@ -146,8 +152,7 @@ func (f *File) WriteAt(b []byte, off int64) error {
 	fs.mu.Lock()
 	err := f.check(off, int64(len(b)))
 	if err == nil {
-		first := off / fs.l.Unit
-		err = fs.allocateHoles(f.n, first, (off+int64(len(b))-1)/fs.l.Unit-first+1)
+		err = fs.allocateHoles(f.n, off/fs.l.Unit, fs.l.span(off+int64(len(b))))
 	}
 	if err != nil {
 		fs.mu.Unlock()
@@ -176,33 +181,6 @@ func (f *File) WriteAt(b []byte, off int64) error {
 	return err
 }
 
-// allocateHoles allocates space for the holes among the units [first, first+count) of a file. The caller holds mu,
-// which allocateHoles may release while it waits.
-func (fs *FS) allocateHoles(n *node, first, count int64) error {
-	for u := uint32(first); u < uint32(first+count); u++ {
-		if _, ok := n.deviceUnit(u); ok {
-			continue
-		}
-		at, err := fs.takeUnit()
-		if err != nil {
-			return err
-		}
-		if _, ok := n.deviceUnit(u); ok || fs.st.nodes[n.id] != n {
-			fs.space.zeroed = append(fs.space.zeroed, at) // another writer has filled the hole meanwhile
-			fs.spaceChanged.Broadcast()
-			if !ok {
-				return os.ErrNotExist
-			}
-			continue
-		}
-		if err := fs.applyOp(op{kind: opMap, id: n.id, unit: u, at: at, count: 1}); err != nil {
-			fs.space.zeroed = append(fs.space.zeroed, at)
-			return err
-		}
-	}
-	return nil
-}
-
 // Zero makes a range read as zeros. Units that lie completely in the range become holes.
 func (f *File) Zero(off, n int64) error {
 	if n == 0 {
@@ -220,7 +198,7 @@ func (f *File) Zero(off, n int64) error {
 	if end == f.n.size {
 		last = fs.l.span(end)
 	}
-	if first < last && f.n.hasDataIn(uint32(first), uint32(last-first)) {
+	if f.n.next(first, last, true) < last {
 		err = fs.applyOp(op{kind: opUnmap, id: f.n.id, unit: uint32(first), count: uint32(last - first)})
 	}
 	var list []segment
@@ -239,9 +217,12 @@ func (f *File) Zero(off, n int64) error {
 		}
 	}
 	fs.mu.Lock()
+	defer fs.mu.Unlock()
 	fs.endIO(io)
 	fs.dirty[f] = struct{}{}
-	fs.mu.Unlock()
+	if err == nil && len(fs.log.pending) > maxPending {
+		err = fs.syncLocked(true)
+	}
 	return err
 }
 
@@ -272,22 +253,14 @@ func (f *File) Extents(off, end int64, limit int) (out []Extent, err error) {
 	if err := f.check(off, end-off); err != nil {
 		return nil, err
 	}
-	u := fs.l.Unit
-	for at := off; at < end; {
-		unit := uint32(at / u)
-		next := min(end, (int64(unit)+1)*u)
-		switch _, ok := f.n.deviceUnit(unit); {
-		case !ok && f.n.units[unit/unitsPerArray] == nil:
-			next = min(end, (int64(unit)/unitsPerArray+1)*unitsPerArray*u)
-		case !ok:
-		case len(out) > 0 && out[len(out)-1].Off+out[len(out)-1].Len == at:
-			out[len(out)-1].Len = next - out[len(out)-1].Off
-		case len(out) == limit-1:
-			return append(out, Extent{at, end - at}), nil
-		default:
-			out = append(out, Extent{at, next - at})
+	u, last := fs.l.Unit, fs.l.span(end)
+	for unit := f.n.next(off/u, last, true); off < end && unit < last; unit = f.n.next(unit, last, true) {
+		from := max(off, unit*u)
+		if len(out) == limit-1 {
+			return append(out, Extent{from, end - from}), nil
 		}
-		at = next
+		unit = f.n.next(unit, last, false)
+		out = append(out, Extent{from, min(end, unit*u) - from})
 	}
 	return out, nil
 }
@@ -331,6 +304,6 @@ func (fs *FS) DeviceOffset(name string, off int64) (at int64, ok bool) {
 	if err != nil || n.dir() || off < 0 || off >= n.size {
 		return 0, false
 	}
-	unit, ok := n.deviceUnit(uint32(off / fs.l.Unit))
+	unit, ok := n.deviceUnit(off / fs.l.Unit)
 	return fs.l.unit(unit) + off%fs.l.Unit, ok
 }

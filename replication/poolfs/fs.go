@@ -30,6 +30,15 @@ type Options struct {
 	// others, for example of another partition. Each of them may have lost unflushed bytes of this device, too. It must
 	// not take a lock. If it is nil, none are counted.
 	DiskFlushFailures func() uint64
+	// Progress is called, if it is not nil, whenever a part of the log has been read, zeroed or written. It tells a
+	// large device that takes long to open or format from one that hangs. It must not block.
+	Progress func()
+}
+
+func (o Options) noteProgress() {
+	if o.Progress != nil {
+		o.Progress()
+	}
 }
 
 func (o Options) diskFlushFailures() uint64 {
@@ -46,12 +55,14 @@ type FS struct {
 	l   grid // the fixed part of the layout; the part that changes is in st.l
 	opt Options
 
+	areas *logAreas // belongs to the run that is in progress
+
 	failures atomic.Uint64 // how many journal commits have failed: see Failures
 	repairs  atomic.Uint64 // how many times overwritten structures were repaired: see Repairs
 
 	work sync.WaitGroup // the goroutine of maintain
 
-	growing sync.Mutex // held by Grow, Partition and Repair, also during I/O
+	growing sync.Mutex // held by Grow, Partition, Repair and Checkpoint, also during I/O
 
 	mu               sync.Mutex // guards the fields below; not held during I/O
 	runEnded         *sync.Cond // signals that a journal commit has ended
@@ -73,7 +84,7 @@ func Format(dev Device, l Layout, opt Options) error {
 	if l.size() > dev.Size() {
 		return fmt.Errorf("%w: it has %d bytes, and %d are needed", ErrTooSmall, dev.Size(), l.size())
 	}
-	err := dev.Zero(0, min(l.area(2)+blockSize, l.size()))
+	err := zeroInParts(dev, 0, min(l.area(2)+blockSize, l.size()), opt)
 	if err == nil && dev.Size() >= farSuper+blockSize { // erase the superblock of a former pool
 		err = dev.Zero(farSuper, blockSize)
 	}
@@ -126,6 +137,18 @@ func write(dev Device, b []byte, off int64) error {
 	return nil
 }
 
+// zeroInParts zeroes a range a few MiB at a time. A disk that has to write the zeros serves other requests in between.
+func zeroInParts(dev Device, off, n int64, opt Options) error {
+	const part = 4 * mib
+	for end := off + n; off < end; off += part {
+		if err := dev.Zero(off, min(part, end-off)); err != nil {
+			return err
+		}
+		opt.noteProgress()
+	}
+	return nil
+}
+
 // Open reads the files on a device. Before it relies on what it has read, it makes sure that this is durable: a
 // process may have died between a write and its flush. It also rewrites an overwritten superblock or partition table,
 // as Repair does.
@@ -143,33 +166,25 @@ func open(dev Device, l Layout, opt Options) (_ *FS, err error) {
 	if err := dev.Flush(true); err != nil {
 		return nil, err
 	}
-	var areas [2]area
-	for i := range areas {
-		if areas[i], err = loadArea(dev, l, i); err != nil {
-			return nil, err
-		}
-	}
-	use, err := chooseArea(areas)
+	found, err := loadLog(dev, l, opt)
 	if err != nil {
 		return nil, err
 	}
-	st, err := replay(l, areas[use].batches)
-	if err != nil {
-		return nil, err
-	}
-	fs := &FS{dev: dev, l: l.grid, opt: opt, st: st, dirty: map[*File]struct{}{},
+	fs := &FS{dev: dev, l: l.grid, opt: opt, st: found.st, dirty: map[*File]struct{}{},
 		diskFailuresSeen: opt.diskFlushFailures()}
 	fs.runEnded, fs.spaceChanged = sync.NewCond(&fs.mu), sync.NewCond(&fs.mu)
-	fs.space = newAllocator(st)
+	fs.space = newAllocator(found.st)
+	fs.areas = &logAreas{l: l, area: found.area, current: logEnd{attempt: found.attempt}, number: found.highest,
+		isOtherSuspect: found.isOtherSuspect, part: checkpointPart}
 	// The first journal commit writes a checkpoint to the other journal area, because a crash may have left an
 	// incomplete batch in the current area.
-	fs.log = log{l: l, area: use, number: max(areas[0].number, areas[1].number), needsCheckpoint: true}
+	fs.log = log{needsCheckpoint: true}
 	if opt.Accept != nil {
 		if err := opt.Accept(fs); err != nil {
 			return nil, err
 		}
 	}
-	fs.log.number = max(fs.log.number, formerNumber(dev, l))
+	fs.areas.number = max(fs.areas.number, formerNumber(dev, l))
 	// Repair the superblock before the first checkpoint: if a crash interrupted the checkpoint, findLayout could no
 	// longer derive the layout from the journal. ErrOverwritten is ignored: another program's data that Probe has
 	// tolerated prevents the repair, but does not overlap the files.
@@ -180,32 +195,6 @@ func open(dev Device, l Layout, opt Options) (_ *FS, err error) {
 		return nil, err
 	}
 	return fs, nil
-}
-
-// loadArea reads an area of the log, 1 MiB at a time.
-func loadArea(dev Device, l Layout, i int) (area, error) {
-	piece := block.Get(1 << 20)
-	defer block.Put(piece)
-	at := -int64(len(piece))
-	n := l.sectors()
-	if safe := l.safeSectors(i); safe < n { // the rest counts only if an older program has written the log up to there
-		s := scanner{dev: dev}
-		first, _ := s.at(l.area(i))
-		last, _ := s.at(l.area(i) + int64(safe)*sectorSize - blockSize)
-		if s.err == nil && last.attempt != first.attempt {
-			n = safe
-		}
-	}
-	return readArea(n, func(k int) ([]byte, error) {
-		off := int64(k) * sectorSize
-		if off < at || off >= at+int64(len(piece)) {
-			at = off / int64(len(piece)) * int64(len(piece))
-			if err := dev.ReadAt(piece[:min(int64(len(piece)), l.Area-at)], l.area(i)+at, false); err != nil {
-				return nil, err
-			}
-		}
-		return piece[off-at : off-at+sectorSize], nil
-	})
 }
 
 // Close makes everything durable, and waits for the work in the background. It does not close the device.
@@ -223,7 +212,7 @@ func (fs *FS) Close() error {
 func (fs *FS) Usage() (size, free int64) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	return int64(fs.st.l.Units) * fs.l.Unit, int64(fs.st.l.Units-fs.st.used.count) * fs.l.Unit
+	return int64(fs.st.l.Units) * fs.l.Unit, int64(fs.st.l.Units-fs.st.units) * fs.l.Unit
 }
 
 // AllocatedBytes returns how many bytes of the device a file uses. Holes use none.
@@ -234,7 +223,7 @@ func (fs *FS) AllocatedBytes(name string) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return int64(n.allocated) * fs.l.Unit, nil
+	return int64(n.units) * fs.l.Unit, nil
 }
 
 // find returns the file or directory with a path. The caller holds mu.

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"os"
 	"sync"
@@ -85,7 +86,7 @@ func TestCorruptLog(t *testing.T) {
 			if err != nil {
 				t.Fatalf("sector %d, %s: %v", i, how, err)
 			}
-			last := i%fs.st.l.sectors() >= fs.log.at-perBlock && i%fs.st.l.sectors() < fs.log.at
+			last := i%fs.st.l.sectors() >= fs.areas.current.at-perBlock && i%fs.st.l.sectors() < fs.areas.current.at
 			for k := range 12 {
 				got := make([]byte, testUnit)
 				ok(t, h.ReadAt(got, int64(k)*testUnit))
@@ -328,25 +329,33 @@ func FuzzArea(f *testing.F) {
 		}
 	}
 	f.Add(log)
-	f.Add(s.checkpoint())
+	f.Add(s.checkpointOps())
 	f.Fuzz(func(t *testing.T, ops []byte) {
 		b := append(putSectors(attempt{3, 4}, 0, ops), putSectors(attempt{3, 4}, 1, nil)...)
-		n := len(b) / sectorSize
-		a, err := readArea(n, func(i int) ([]byte, error) { return b[i*sectorSize : (i+1)*sectorSize], nil })
-		if err != nil || a.state != areaComplete || !bytes.Equal(a.batches[0], ops) {
-			t.Fatalf("a batch of %d bytes: %v, %s", len(ops), err, a.why)
+		a, r := replayed(t, l, b)
+		if a.state != areaComplete || r.batches != 2 {
+			t.Fatalf("a batch of %d bytes: %s", len(ops), a.why)
 		}
-		s, err := replay(l, [][]byte{ops})
-		if err != nil {
+		if r.err != nil {
 			return
 		}
-		all := s.checkpoint()
-		again, err := replay(l, [][]byte{all})
-		if err != nil || !bytes.Equal(again.checkpoint(), all) || again.used.count != s.used.count ||
-			again.names != s.names {
-			t.Fatalf("a checkpoint does not come back: %v", err)
+		all := r.st.checkpointOps()
+		_, again := replayed(t, l, putSectors(attempt{3, 4}, 0, all))
+		if again.err != nil || !bytes.Equal(again.st.checkpointOps(), all) || again.st.used.count != r.st.units ||
+			len(all) != r.st.checkpointSize() {
+			t.Fatalf("a checkpoint does not come back: %v", again.err)
 		}
 	})
+}
+
+func (s *metadata) checkpointOps() []byte { return s.snapshot().read(math.MaxInt) }
+
+// replayed reads the sectors of an area.
+func replayed(t testing.TB, l Layout, b []byte) (area, *replayer) {
+	r := &replayer{st: newMetadata(l)}
+	a, err := readArea(len(b)/sectorSize, r, func(i int) ([]byte, error) { return b[i*sectorSize:][:sectorSize], nil })
+	ok(t, err)
+	return a, r
 }
 
 // FuzzSectors reads arbitrary bytes as an area of the log.
@@ -363,9 +372,9 @@ func FuzzSectors(f *testing.F) {
 			s := b[i*sectorSize : (i+1)*sectorSize]
 			binary.BigEndian.PutUint32(s[sectorSize-4:], crc(s[:sectorSize-4]))
 		}
-		a, err := readArea(n, func(i int) ([]byte, error) { return b[i*sectorSize : (i+1)*sectorSize], nil })
-		if err != nil || (a.state == areaComplete) != (len(a.batches) > 0 && a.state != areaCorrupt) {
-			t.Fatalf("%+v, %v", a, err)
+		a, r := replayed(t, testLayout(testSize), b)
+		if (a.state == areaComplete) != (r.batches > 0 && a.state != areaCorrupt) {
+			t.Fatalf("%+v, with %d batches", a, r.batches)
 		}
 	})
 }

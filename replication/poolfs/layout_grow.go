@@ -47,7 +47,7 @@ func (l Layout) superblockReplacing(old []byte) []byte {
 	return b
 }
 
-// logMove is a pending move of the journal to the areas of a new layout. The next journal commit performs it.
+// logMove is a pending move of the journal to the areas of a new layout. The runs perform it as a checkpoint.
 type logMove struct {
 	to       Layout
 	super    []byte // the superblock of the new layout
@@ -97,65 +97,68 @@ func (fs *FS) settledLayout() (_ Layout, err error) {
 func (fs *FS) relocate(following func(Layout) (Layout, bool)) error {
 	fs.growing.Lock()
 	defer fs.growing.Unlock()
+	m, err := fs.prepareMove(following)
+	if err != nil || m == nil {
+		return err
+	}
+	return fs.awaitCheckpoint(m)
+}
+
+// prepareMove zeroes the areas of the layout that relocate is to move to. It returns nil if there is no such layout.
+func (fs *FS) prepareMove(following func(Layout) (Layout, bool)) (*logMove, error) {
 	l, err := fs.settledLayout()
 	next, ok := following(l)
 	if err != nil || !ok {
-		return err
+		return nil, err
+	}
+	if err := fs.settleLog(); err != nil {
+		return nil, err
 	}
 	m := &logMove{to: next, failures: fs.Failures()}
 	old, err := read(fs.dev, l.Super, blockSize)
 	if err != nil {
-		return fmt.Errorf("reading the superblock: %w", err)
+		return nil, fmt.Errorf("reading the superblock: %w", err)
 	}
 	if !l.isIn(old) {
-		return corruptError("the superblock has changed since the device was opened")
+		return nil, corruptError("the superblock has changed since the device was opened")
 	}
 	m.super = next.superblockReplacing(old)
-	if err := fs.dev.Zero(next.Log, 2*next.Area); err != nil {
-		return fmt.Errorf("zeroing the new areas of the log: %w", err)
+	if err := zeroInParts(fs.dev, next.Log, 2*next.Area, fs.opt); err != nil {
+		return nil, fmt.Errorf("zeroing the new areas of the log: %w", err)
 	}
+	return m, nil
+}
+
+// settleLog writes the checkpoint that is due after a failed run. Whatever an earlier move has left in the new areas is
+// then older than the log, so findLayout never takes it while it is half zeroed.
+func (fs *FS) settleLog() error {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	fs.log.move = m
+	if !fs.log.needsCheckpoint {
+		return nil
+	}
 	return fs.syncLocked(true)
 }
 
-// moveLog writes the whole state to the first area of a new layout, and then the superblock. It is called within a run
-// (a journal commit).
-func (fs *FS) moveLog(m *logMove, all []byte) error {
-	g := &fs.log
-	g.number++
-	a := attempt{g.number, fs.opt.nonce()}
-	b := putSectors(a, 0, all)
-	if err := write(fs.dev, b, m.to.area(0)); err != nil {
-		return fmt.Errorf("writing a checkpoint: %w", err)
-	}
-	if err := fs.dev.Flush(true); err != nil {
-		return err
-	}
-	if fs.Failures() != m.failures { // the zeros or the checkpoint may be lost
+// moveLog goes on in the first area of a new layout, whose checkpoint has just been flushed, and writes the superblock.
+// It is called within a run (a journal commit).
+func (fs *FS) moveLog(m *logMove, end logEnd) error {
+	if fs.Failures() != m.failures { // the zeros may be lost
 		return pathError("flush", ErrLost)
 	}
 	// From here on a crash may leave either superblock, so the old areas are not written any more.
+	fs.areas.l, fs.areas.area, fs.areas.current = m.to, 0, end
 	fs.mu.Lock()
-	g.l, g.area, g.super = m.to, 0, m.super
+	fs.log.super = m.super
 	fs.mu.Unlock()
-	if err := fs.finishMove(); err != nil {
-		return err
-	}
-	g.attempt, g.batch, g.at, g.needsCheckpoint = a, 1, len(b)/sectorSize, false
-	return nil
+	return fs.finishMove(m.super)
 }
 
-// finishMove writes the superblock of the layout that the log has moved to, if that is not known to be durable. Then
-// files may get the new units. It is called within a run (a journal commit).
-func (fs *FS) finishMove() error {
-	g := &fs.log
-	if g.super == nil {
-		return nil
-	}
+// finishMove writes the superblock of the layout that the log has moved to. Then files may get the new units. It is
+// called within a run (a journal commit).
+func (fs *FS) finishMove(super []byte) error {
 	failures := fs.Failures()
-	if err := write(fs.dev, g.super, fs.layout().Super); err != nil {
+	if err := write(fs.dev, super, fs.layout().Super); err != nil {
 		return fmt.Errorf("writing the superblock: %w", err)
 	}
 	if err := fs.dev.Flush(true); err != nil {
@@ -166,12 +169,9 @@ func (fs *FS) finishMove() error {
 	}
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	fs.st.used.extend(g.l.Units)
-	fs.space.free.extend(g.l.Units)
-	for u := fs.st.l.Units; u < g.l.Units; u++ {
-		fs.space.free.set(u)
-	}
-	fs.st.l, g.super = g.l, nil
+	fs.st.l, fs.log.super = fs.areas.l, nil
+	fs.st.used.extend(fs.st.l.Units)
+	fs.space.grow(fs.st.l.Units)
 	fs.spaceChanged.Broadcast()
 	return nil
 }

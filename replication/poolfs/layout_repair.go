@@ -142,17 +142,6 @@ func newGUID() (g [16]byte) {
 	return g
 }
 
-// Checkpoint writes the whole log again from memory, in case another program has overwritten it.
-func (fs *FS) Checkpoint() error {
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	for fs.log.running {
-		fs.runEnded.Wait()
-	}
-	fs.log.needsCheckpoint = true
-	return fs.syncLocked(true)
-}
-
 // Abandon makes all further reads, writes and flushes fail with an error. It is for a device on which another program
 // has overwritten the files themselves.
 func (fs *FS) Abandon(why error) {

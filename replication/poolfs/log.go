@@ -1,13 +1,15 @@
 package poolfs
 
-import "fmt"
+// maxPending is how many bytes of ops may wait for a run before a caller that only punches holes causes one. It is far
+// below what fits into a batch.
+const maxPending = 256 << 10
 
 // log is the state of the metadata journal on the device. It is written in runs: a run writes all changes since the
 // last one, and flushes. Runs are numbered.
 type log struct {
-	pending []byte   // ops that no run has written yet
-	cached  bool     // the next run has to flush what was written through the cache, too
-	move    *logMove // the next run has to move the log; nil: it need not
+	pending []byte             // ops that no run has written yet
+	cached  bool               // the next run has to flush what was written through the cache, too
+	request *checkpointRequest // the checkpoint for which somebody waits; nil: there is none
 	// super is the superblock of the layout to which the log has moved, until it is durable. Only a run changes it.
 	super []byte
 
@@ -17,22 +19,21 @@ type log struct {
 	failed  uint64 // the number of the last run that has failed
 	err     error  // why it has failed
 
-	// The fields below are used only by the goroutine that carries out a run.
-	l       Layout  // where the areas are
-	area    int     // the area that is in use
-	number  uint64  // the highest attempt number used so far
-	attempt attempt // the attempt that every sector of the current area carries
-	batch   uint32  // the number of the next batch
-	at      int     // the sector where it begins
-	// needsCheckpoint makes the next run (journal commit) write a checkpoint to the other area. It is set when the
-	// content of the current area is unknown, or when no batch may be appended to it.
+	// needsCheckpoint makes the next run (journal commit) write a whole checkpoint to the other area. It is set when
+	// the content of the current area is unknown, or when no batch may be appended to it.
 	needsCheckpoint bool
 }
 
-// fits reports whether the area has space for another batch with payload bytes.
-func (g *log) fits(payload int) bool {
-	n := sectorsFor(payload)
-	return n <= maxBatch && g.at+n <= g.l.safeSectors(g.area) && g.batch < retiredBatch-1
+// run is what one run (journal commit) has to write.
+type run struct {
+	ops          []byte
+	cached       bool   // it flushes what was written through the cache, too
+	super        []byte // the superblock that a move of the log has failed to write; nil: there is none
+	diskFailures uint64 // what Options.DiskFlushFailures returned when the run began
+
+	checkpoint      *checkpoint // the checkpoint of which it writes a part; nil: there is none
+	sectors         int         // the length of that part
+	isFirst, isLast bool        // the run begins the checkpoint; it completes it
 }
 
 // sync makes everything durable that was done before the call. If the parameter cached is false, it may leave out
@@ -69,37 +70,24 @@ func (fs *FS) commit() {
 	g.running = true
 	g.begun++
 	fs.noteDiskFailures()
+	r := &run{ops: g.pending, super: g.super, diskFailures: fs.diskFailuresSeen}
+	fs.planCheckpoint(r)
 	// If a file has given up units, the page cache may still have dirty pages for them. These must be written back
 	// before another file uses the units, because a later writeback would overwrite that file's bytes. Giving up units
 	// always leaves an op in pending.
-	m := g.move
-	g.move, g.needsCheckpoint = nil, g.needsCheckpoint || m != nil
-	cached := g.cached || g.needsCheckpoint || len(g.pending) > 0
-	ops, files := g.pending, fs.dirty
+	r.cached = g.cached || r.isLast || len(r.ops) > 0
+	files := fs.dirty
 	g.pending, g.cached, fs.dirty = nil, false, map[*File]struct{}{}
 	for f := range files {
-		if f.cached && !cached {
+		if f.cached && !r.cached {
 			fs.dirty[f] = struct{}{}
 		}
 	}
 	fs.space.running, fs.space.freed = fs.space.freed, nil
-	var all []byte
-	if g.needsCheckpoint = g.needsCheckpoint || len(ops) > 0 && !g.fits(len(ops)); g.needsCheckpoint {
-		all = fs.st.checkpoint() // the checkpoint includes the changes in ops
-	}
 	err := fs.abandoned
 	fs.mu.Unlock()
 	if err == nil {
-		err = fs.finishMove()
-	}
-	switch {
-	case err != nil:
-	case m != nil:
-		err = fs.moveLog(m, all)
-	case g.needsCheckpoint:
-		err = fs.checkpoint(all)
-	default:
-		err = fs.append(ops, cached)
+		err = fs.writeRun(r)
 	}
 	fs.mu.Lock()
 	g.running, g.ended = false, g.begun
@@ -109,7 +97,11 @@ func (fs *FS) commit() {
 	if others && err == nil {
 		err = pathError("flush", ErrLost)
 	}
+	if request := g.request; request != nil && (err != nil || r.isLast && r.checkpoint.request == request) {
+		request.ended, request.err, g.request = true, err, nil
+	}
 	if err == nil {
+		g.needsCheckpoint = g.needsCheckpoint && !r.isLast
 		fs.space.quarantine(freed)
 	} else {
 		// It is not known what the log on the device has now, so the next run writes a checkpoint to the other area.
@@ -145,44 +137,23 @@ func (fs *FS) noteDiskFailures() bool {
 	return true
 }
 
-// append writes a batch after the earlier ones, and flushes.
-func (fs *FS) append(ops []byte, cached bool) error {
-	g := &fs.log
-	if len(ops) > 0 {
-		b := putSectors(g.attempt, g.batch, ops)
-		if err := write(fs.dev, b, g.l.area(g.area)+int64(g.at)*sectorSize); err != nil {
-			return fmt.Errorf("writing the log: %w", err)
+// writeRun does the I/O of a run. While a checkpoint is being written, the batch goes to both areas.
+func (fs *FS) writeRun(r *run) error {
+	if r.super != nil {
+		if err := fs.finishMove(r.super); err != nil {
+			return err
 		}
-		g.batch++
-		g.at += len(b) / sectorSize
 	}
-	return fs.dev.Flush(cached)
-}
-
-// checkpoint writes the whole state to the other area, and then marks the current area as retired. Only after that may
-// a batch be appended to the new checkpoint. Otherwise, if the new area were corrupted later, the old one could pass
-// for the newest.
-func (fs *FS) checkpoint(all []byte) error {
-	g := &fs.log
-	g.number++
-	a, to := attempt{g.number, fs.opt.nonce()}, 1-g.area
-	b := putSectors(a, 0, all)
-	if err := write(fs.dev, b, g.l.area(to)); err != nil {
-		return fmt.Errorf("writing a checkpoint: %w", err)
+	if r.checkpoint != nil {
+		if err := fs.continueCheckpoint(r); err != nil {
+			return err
+		}
 	}
-	if err := fs.dev.Flush(true); err != nil {
+	if r.isLast {
+		return fs.finishCheckpoint(r)
+	}
+	if err := fs.areas.current.append(fs.dev, r.ops); err != nil {
 		return err
 	}
-	// From here on the new area is the valid one, even if retiring the old area fails. After such a failure the next
-	// run writes a checkpoint to the old area.
-	old := g.area
-	g.area = to
-	if err := write(fs.dev, putSectors(a, retiredBatch, nil), g.l.area(old)); err != nil {
-		return fmt.Errorf("giving up an area of the log: %w", err)
-	}
-	if err := fs.dev.Flush(true); err != nil {
-		return err
-	}
-	g.attempt, g.batch, g.at, g.needsCheckpoint = a, 1, len(b)/sectorSize, false
-	return nil
+	return fs.dev.Flush(r.cached)
 }

@@ -23,6 +23,7 @@ const (
 	maxFile    = 64 << 40
 	rootID     = 1
 	createSize = 1 + 4 + 4 + 1 + 8 + 1 // bytes in the log, without the name
+	maxOpSize  = createSize + maxName
 )
 
 // op is one change of the files. The log consists of ops. So does a checkpoint: its ops rebuild the current state from

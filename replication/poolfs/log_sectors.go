@@ -1,6 +1,9 @@
 package poolfs
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"slices"
+)
 
 // The log is written in sectors of 512 bytes. Each has its own checksum. A crash during a write leaves whole sectors,
 // old or new, so anything else can be recognized as corruption.
@@ -42,20 +45,25 @@ func sectorsFor(payload int) int {
 func putSectors(a attempt, batch uint32, payload []byte) []byte {
 	n := sectorsFor(len(payload))
 	out := make([]byte, n*sectorSize)
-	for i := range n {
-		part := payload[:min(payloadSize, len(payload))]
-		payload = payload[len(part):]
-		b := out[i*sectorSize : (i+1)*sectorSize]
-		copy(b, sectorMagic)
-		binary.BigEndian.PutUint64(b[8:], a.number)
-		binary.BigEndian.PutUint64(b[16:], a.nonce)
-		binary.BigEndian.PutUint32(b[24:], batch)
-		binary.BigEndian.PutUint32(b[28:], uint32(n-1-i))
-		binary.BigEndian.PutUint16(b[32:], uint16(len(part)))
-		copy(b[sectorHead:], part)
-		binary.BigEndian.PutUint32(b[sectorSize-4:], crc(b[:sectorSize-4]))
-	}
+	encodeSectors(out, sector{a, batch, uint32(n - 1), payload})
 	return out
+}
+
+// encodeSectors fills out with consecutive sectors of a batch. The parameter s describes the first of them, but has the
+// payload of all.
+func encodeSectors(out []byte, s sector) {
+	clear(out)
+	for b := range slices.Chunk(out, sectorSize) {
+		copy(b, sectorMagic)
+		binary.BigEndian.PutUint64(b[8:], s.number)
+		binary.BigEndian.PutUint64(b[16:], s.nonce)
+		binary.BigEndian.PutUint32(b[24:], s.batch)
+		binary.BigEndian.PutUint32(b[28:], s.left)
+		n := copy(b[sectorHead:sectorHead+payloadSize], s.payload)
+		binary.BigEndian.PutUint16(b[32:], uint16(n))
+		binary.BigEndian.PutUint32(b[sectorSize-4:], crc(b[:sectorSize-4]))
+		s.left, s.payload = s.left-1, s.payload[n:]
+	}
 }
 
 // sectorState says whether a journal sector is blank, valid or corrupt.
@@ -96,15 +104,15 @@ const (
 // area is what was read from an area of the log.
 type area struct {
 	attempt
-	state   areaState
-	why     string   // what is corrupt
-	batches [][]byte // the checkpoint and the batches after it
+	state areaState
+	why   string // what is corrupt
 }
 
 // readArea reads a journal area of n sectors; the callback get returns sector i. A batch is written only when the one
 // before it is durable. So a crash may leave any subset of the last batch's sectors, but no later batch. Anything else
 // is corruption. readArea reports corruption in the area's state, and returns an error only if the callback fails.
-func readArea(n int, get func(i int) ([]byte, error)) (a area, err error) {
+// It passes the batches to r, whose metadata and error mean nothing unless the area is complete.
+func readArea(n int, r *replayer, get func(i int) ([]byte, error)) (a area, err error) {
 	at := func(i int) (s sector, st sectorState) {
 		b, gerr := get(i)
 		if gerr != nil {
@@ -124,23 +132,28 @@ func readArea(n int, get func(i int) ([]byte, error)) (a area, err error) {
 		return area{attempt: first.attempt}, err
 	}
 	a.attempt = first.attempt
-	i := 0
-	for i < n {
-		load, count := readBatch(i, n, a.attempt, uint32(len(a.batches)), at)
+	i := readBatch(0, n, a.attempt, 0, at, r.add)
+	if i == 0 {
+		return a, err
+	}
+	r.endBatch()
+	var load []byte // a batch after the checkpoint may be torn, so it is applied only when it is known to be complete
+	collect := func(payload []byte) { load = append(load, payload...) }
+	for {
+		load = load[:0]
+		count := readBatch(i, n, a.attempt, uint32(r.batches), at, collect)
 		if count == 0 {
 			break
 		}
-		a.batches = append(a.batches, load)
+		r.add(load)
+		r.endBatch()
 		i += count
-	}
-	if len(a.batches) == 0 {
-		return a, err
 	}
 	for end := min(n, i+2*maxBatch); i < end && err == nil; i++ {
 		switch s, st := at(i); {
 		case st == sectorCorrupt:
 			return bad("a sector is damaged")
-		case st == sectorValid && s.attempt == a.attempt && s.batch > uint32(len(a.batches)):
+		case st == sectorValid && s.attempt == a.attempt && s.batch > uint32(r.batches):
 			return bad("a batch is missing")
 		}
 	}
@@ -148,44 +161,22 @@ func readArea(n int, get func(i int) ([]byte, error)) (a area, err error) {
 	return a, err
 }
 
-// readBatch reads the batch with some number, which should begin at sector i. It returns the payload, and how many
-// sectors the batch has, or 0 if the batch is not complete.
-func readBatch(i, n int, a attempt, batch uint32, at func(int) (sector, sectorState)) (load []byte, count int) {
+// readBatch reads the batch with some number, which should begin at sector i, and passes the payload of each sector to
+// the callback add. It returns how many sectors the batch has, or 0 if the batch is not complete.
+func readBatch(i, n int, a attempt, batch uint32, at func(int) (sector, sectorState), add func([]byte)) (count int) {
 	for k := 0; i+k < n; k++ {
 		s, st := at(i + k)
 		switch {
 		case st != sectorValid || s.attempt != a || s.batch != batch || int64(s.left) >= int64(n-i-k):
-			return nil, 0
+			return 0
 		case k == 0:
 			count = int(s.left) + 1
 		case int(s.left) != count-1-k:
-			return nil, 0
+			return 0
 		}
-		load = append(load, s.payload...)
-		if k == count-1 {
-			return load, count
-		}
-	}
-	return nil, 0
-}
-
-// chooseArea returns the area that is valid. An area does not count if it was given up, or if its checkpoint was never
-// complete. If both count, the newer one has everything that the older one has. If neither does, the log is lost, and
-// chooseArea returns an error.
-func chooseArea(areas [2]area) (int, error) {
-	use := -1
-	for i, a := range areas {
-		if a.state == areaComplete && (use < 0 || a.number > areas[use].number) {
-			use = i
+		if add(s.payload); k == count-1 {
+			return count
 		}
 	}
-	if use < 0 {
-		for i, a := range areas {
-			if a.state == areaCorrupt {
-				return 0, corruptError("area %d of the log: %s", i, a.why)
-			}
-		}
-		return 0, corruptError("neither area has a log")
-	}
-	return use, nil
+	return 0
 }

@@ -24,9 +24,9 @@ type checksums struct {
 	tail   uint32     // the CRC of zeros for the last block, which may be shorter
 
 	locks [64]sync.Mutex // each guards the leaves of every 64th page of the file, and their entries in unknown
-	// unknown has a bit for each 64 KiB whose checksums are unknown, one byte for each leaf. The checksums that the
-	// file stores for these blocks may be out of date, and are only a hint.
-	unknown []uint8
+	// unknown says which checksums are unknown. Those that the file stores for these blocks may be out of date, and are
+	// only a hint.
+	unknown unknownChunks
 
 	// disabled says that the checksum file is not used: it does not exist, or a flush has failed. All checksums are
 	// unknown then, and no write-intent bit is cleared.
@@ -42,7 +42,7 @@ type checksums struct {
 
 func newChecksums(f file, spec peer.Spec) *checksums {
 	s := &checksums{f: f, volume: spec.Volume, size: spec.Size, zeros: zeroSum(sumBlock),
-		unknown: make([]uint8, leavesOf(spec.Size)), owner: rand.Uint64() | 1<<63}
+		unknown: newUnknownChunks(leavesOf(spec.Size)), owner: rand.Uint64() | 1<<63}
 	s.tail = zeroSum((spec.Size-1)%sumBlock + 1)
 	s.group.flush = s.flush
 	s.disabled.Store(f == nil)
@@ -52,7 +52,7 @@ func newChecksums(f file, spec peer.Spec) *checksums {
 // setUnknown makes the checksums of the range from off to end unknown. It is called before the first read.
 func (s *checksums) setUnknown(off, end int64) {
 	for c := off / sumChunk; c*sumChunk < end; c++ {
-		s.unknown[c/leafChunks] |= 1 << (c % leafChunks)
+		s.unknown.set(c/leafChunks, s.unknown.of(c/leafChunks)|1<<(c%leafChunks))
 	}
 }
 
@@ -110,9 +110,9 @@ func (s *checksums) store(i int64, l *leaf, void uint8) {
 		err = s.f.writeAt(page, leafAt(i/pageLeaves*pageLeaves))
 		block.Put(page)
 	}
-	if s.unknown[i] = void; err != nil {
+	if s.unknown.set(i, void); err != nil {
 		s.disableIfLost(err)
-		s.unknown[i] = 1<<leafChunks - 1
+		s.unknown.set(i, 1<<leafChunks-1)
 	}
 }
 
@@ -174,9 +174,9 @@ func (s *checksums) updateLeaf(i int64, from, to int, next *leaf, learn bool) {
 	s.recent.Load().drop(s, i)
 	var l leaf
 	blank, _ := s.load(i, &l)
-	known := s.unknown[i] & chunksOf(from, to)
+	known := s.unknown.of(i) & chunksOf(from, to)
 	l.setUnknown(known)
-	void := s.unknown[i] &^ known
+	void := s.unknown.of(i) &^ known
 	changed := known != 0
 	for k := from; k < to; k++ {
 		if l[k] != next[k] && (!learn || l[k] == unknownSum) {
@@ -185,7 +185,7 @@ func (s *checksums) updateLeaf(i int64, from, to int, next *leaf, learn bool) {
 		}
 	}
 	if blank && l.isEmpty() {
-		s.unknown[i] = 0 // a leaf that was never written has only unknown checksums anyway
+		s.unknown.set(i, 0) // a leaf that was never written has only unknown checksums anyway
 	} else if changed {
 		s.store(i, &l, void)
 	}
@@ -214,7 +214,7 @@ func (s *checksums) check(first int64, data []byte, strict bool) (at int64, bad 
 		m := s.lock(i)
 		m.Lock()
 		s.load(i, &stored)
-		void := s.unknown[i] & chunksOf(from, to)
+		void := s.unknown.of(i) & chunksOf(from, to)
 		m.Unlock()
 		learn := void != 0
 		if !strict {
@@ -253,17 +253,17 @@ func (s *checksums) persistUnknown(off, end int64) bool {
 		m.Lock()
 		chunks := chunksOf(int(max(off-i*leafSpan, 0)/sumBlock), int((min(end, (i+1)*leafSpan)-i*leafSpan+sumBlock-1)/
 			sumBlock))
-		chunks &= s.unknown[i]
+		chunks &= s.unknown.of(i)
 		if chunks != 0 {
 			var l leaf
 			if blank, _ := s.load(i, &l); blank {
-				s.unknown[i] = 0 // a blank leaf says that nothing is known
+				s.unknown.set(i, 0) // a blank leaf says that nothing is known
 			} else {
 				l.setUnknown(chunks)
-				s.store(i, &l, s.unknown[i]&^chunks)
+				s.store(i, &l, s.unknown.of(i)&^chunks)
 			}
 		}
-		still := s.unknown[i]&chunks != 0
+		still := s.unknown.of(i)&chunks != 0
 		m.Unlock()
 		if still {
 			return false

@@ -36,8 +36,8 @@ func (s *checksums) peekLeaf(first int64, out []uint32, recent *leafCache) (int,
 	}
 	var l leaf
 	decodeLeaf(b[:], s.volume, i, &l) // the checksums of a corrupt leaf are unknown
-	if s.unknown[i] != 0 {
-		l.setUnknown(s.unknown[i])
+	if s.unknown.of(i) != 0 {
+		l.setUnknown(s.unknown.of(i))
 	}
 	recent.put(s, i, &l)
 	return copy(out, l[first%leafSums:]), nil

@@ -100,7 +100,7 @@ func (o *allocationBitmap) load() error {
 	defer block.Put(buf)
 	for at := int64(0); at < end; at += int64(len(buf)) {
 		part := buf[:min(int64(len(buf)), end-at)]
-		if err := o.f.readAt(part, at); err != nil {
+		if err := readSparse(o.f, part, at); err != nil {
 			return err
 		}
 		for i := 0; i < len(part); i += pair {

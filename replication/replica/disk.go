@@ -102,6 +102,19 @@ func writeNew(d disk, path string, b []byte) error {
 	return err
 }
 
+// readSparse is like readAt, but does not read the holes of the file. A file system also reports preallocated space
+// that was never written as a hole. The range consists of whole blocks.
+func readSparse(f file, b []byte, off int64) error {
+	parts, err := dataIn(f, off, off+int64(len(b)))
+	clear(b)
+	for _, x := range parts {
+		if err == nil {
+			err = f.readAt(b[x.Off-off:][:x.Len], x.Off)
+		}
+	}
+	return err
+}
+
 // readBlock reads the first block of an open file.
 func readBlock(f file) ([]byte, error) {
 	size, err := f.size()

@@ -17,11 +17,12 @@ import (
 
 // osDisk implements disk with the files of the operating system.
 type osDisk struct {
-	table *diskTable              // the disks of a node; nil: failed flushes of other files do not count
-	on    diskSet                 // the disks on which the files are
-	queue *diskqueue.Queue        // counts the requests of these disks; nil: nothing does
-	kind  func(path string) int64 // returns the f_type of statfs(2), for tests; nil: the kernel is asked
-	root  *poolRoot               // the directory of the pool that has the files; nil: they are in no pool
+	table    *diskTable              // the disks of a node; nil: failed flushes of other files do not count
+	on       diskSet                 // the disks on which the files are
+	queue    *diskqueue.Queue        // counts the requests of these disks; nil: nothing does
+	kind     func(path string) int64 // returns the f_type of statfs(2), for tests; nil: the kernel is asked
+	root     *poolRoot               // the directory of the pool that has the files; nil: they are in no pool
+	progress Progress                // of openDevicePool
 }
 
 // poolRoot is the directory of a pool. Its files are reached by their paths. So before a path is used, the method check

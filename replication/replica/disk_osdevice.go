@@ -230,7 +230,7 @@ func (d osDisk) openDevicePool(path string, mayFormat bool, accept func(disk) er
 		return nil, nil, err
 	}
 	p, err := openBlockDisk(queuedDevice{dev, queue}, path, mayFormat, accept,
-		poolfs.Options{DiskFlushFailures: on.failures})
+		poolfs.Options{DiskFlushFailures: on.failures, Progress: d.progress})
 	if err != nil {
 		return nil, nil, errors.Join(err, dev.close())
 	}

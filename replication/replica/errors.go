@@ -66,8 +66,8 @@ func diskError(what string, err error) error {
 		return fmt.Errorf("%s: %w", what, err)
 	case isFull(err):
 		return fmt.Errorf("%s: %w: %w", what, peer.ErrNoSpace, err)
-	case errors.Is(err, syscall.EFBIG): // the file system does not allow such a large file
-		return fmt.Errorf("%s: %w: %w", what, peer.ErrNoSpace, err)
+	case errors.Is(err, syscall.EFBIG):
+		return fmt.Errorf("%s: %w", what, peer.ErrFileTooLarge)
 	}
 	return fmt.Errorf("%s: %w: %w", what, peer.ErrMedium, err)
 }

@@ -136,14 +136,14 @@ func openPoolOn(cfg Config, path string, mayFormat bool, accept func(ids.Pool) e
 	p.freer.inline = cfg.free
 	p.freer.everyMinute = p.refreshSourceHolds
 	p.prober = newWriteProber(cfg.Log.With("pool", path), p.queue, p.probe)
-	if err := p.open(cluster, accept); err != nil {
+	if err := p.open(cluster, accept, cfg.progress); err != nil {
 		p.close()
 		return nil, fmt.Errorf("pool %s: %w", path, err)
 	}
 	return p, nil
 }
 
-func (p *pool) open(cluster ids.Cluster, accept func(ids.Pool) error) error {
+func (p *pool) open(cluster ids.Cluster, accept func(ids.Pool) error, progress Progress) error {
 	err := p.super.lock()
 	if err != nil {
 		return fmt.Errorf("locking: %w", err)
@@ -171,7 +171,7 @@ func (p *pool) open(cluster ids.Cluster, accept func(ids.Pool) error) error {
 	if err != nil {
 		return fmt.Errorf("the epochs: %w: %s", err, remedy(p.disk, fileEpochs))
 	}
-	return p.scan()
+	return p.scan(progress)
 }
 
 // disableCopyOnWrite is for pools on copy-on-write file systems. It switches the existing files to overwriting in
@@ -217,7 +217,7 @@ func remedy(d disk, file string) string {
 }
 
 // scan opens the replicas of the pool, and removes what a crash has left.
-func (p *pool) scan() error {
+func (p *pool) scan(progress Progress) error {
 	dir := filepath.Join(p.path, dirReplicas)
 	// A former process may have created a replica, and died before its name was durable. A repeated Create succeeds as
 	// soon as it finds the replica, so make all names durable now.
@@ -229,6 +229,7 @@ func (p *pool) scan() error {
 		return fmt.Errorf("the replicas: %w", err)
 	}
 	for _, name := range names {
+		progress.note()
 		id, err := ids.Parse(name)
 		if err != nil {
 			base, unfinished := strings.CutSuffix(name, ".new")

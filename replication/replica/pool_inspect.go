@@ -43,7 +43,14 @@ func Inspect(path string) (PathInfo, error) { return inspect(path, inspectClaime
 // InspectUnclaimed describes a path as Inspect does, but does not open a block device exclusively, and bypasses its
 // page cache. So it cannot tell whether the device is in use, but it does not disturb a program that uses or opens the
 // device.
-func InspectUnclaimed(path string) (PathInfo, error) { return inspect(path, inspectUnclaimed) }
+func InspectUnclaimed(path string) (PathInfo, error) { return InspectWithProgress(path, nil) }
+
+// InspectWithProgress is like InspectUnclaimed, and reports its progress.
+func InspectWithProgress(path string, progress Progress) (PathInfo, error) {
+	return inspect(path, func(path string, info os.FileInfo) (PathInfo, error) {
+		return inspectUnclaimed(path, info, progress)
+	})
+}
 
 // inspect describes a path. It examines a directory itself, and passes anything else to the callback device.
 func inspect(path string, device func(path string, info os.FileInfo) (PathInfo, error)) (PathInfo, error) {
@@ -66,10 +73,10 @@ func inspectClaimed(path string, _ os.FileInfo) (PathInfo, error) {
 		return PathInfo{Device: true, Free: -1}, err
 	}
 	defer c.Close()
-	return inspectDevice(path, &osFile{f: c.File})
+	return inspectDevice(path, &osFile{f: c.File}, nil)
 }
 
-func inspectUnclaimed(path string, info os.FileInfo) (PathInfo, error) {
+func inspectUnclaimed(path string, info os.FileInfo, progress Progress) (PathInfo, error) {
 	flags := os.O_RDONLY
 	if info.Mode()&os.ModeDevice != 0 {
 		flags |= unix.O_DIRECT
@@ -79,7 +86,7 @@ func inspectUnclaimed(path string, info os.FileInfo) (PathInfo, error) {
 		return PathInfo{Device: true, Free: -1}, err
 	}
 	defer f.Close()
-	return inspectDevice(path, &osFile{f: f, direct: flags&unix.O_DIRECT != 0, memory: block.Align})
+	return inspectDevice(path, &osFile{f: f, direct: flags&unix.O_DIRECT != 0, memory: block.Align}, progress)
 }
 
 func inspectDir(path string) (f PathInfo, err error) {
@@ -115,13 +122,13 @@ func inspectDir(path string) (f PathInfo, err error) {
 // anything is written.
 var errInspected = errors.New("seen")
 
-func inspectDevice(path string, file *osFile) (f PathInfo, err error) {
+func inspectDevice(path string, file *osFile, progress Progress) (f PathInfo, err error) {
 	f.Device, f.Free = true, -1
 	if f.Size, err = file.f.Seek(0, io.SeekEnd); err != nil {
 		return f, err
 	}
 	dev := readOnlyDevice{file, f.Size}
-	_, err = poolfs.Open(dev, poolfs.Options{Accept: func(fs *poolfs.FS) error {
+	_, err = poolfs.Open(dev, poolfs.Options{Progress: progress, Accept: func(fs *poolfs.FS) error {
 		_, f.Free = fs.Usage()
 		b, err := readBlockAt(&blockDisk{fs: fs, root: path}, filepath.Join(path, filePool))
 		if errors.Is(err, os.ErrNotExist) {

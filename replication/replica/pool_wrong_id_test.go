@@ -35,7 +35,7 @@ func TestOtherPool(t *testing.T) {
 	before, _ := os.ReadFile(image)
 	n, _ := made(mine)
 	for _, path := range []string{other, image} {
-		if err := n.OpenPool(path, ids.NewPool()); !errors.Is(err, ErrOtherPool) {
+		if err := n.OpenPool(path, ids.NewPool(), nil); !errors.Is(err, ErrOtherPool) {
 			t.Errorf("%s: %v", path, err)
 		}
 	}

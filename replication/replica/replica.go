@@ -192,7 +192,7 @@ func (r *replica) loadBitmap(spec peer.Spec) (*intentBitmap, othersRecord, error
 	defer block.Put(buf)
 	for at := int64(0); at < end; at += int64(len(buf)) {
 		part := buf[:min(int64(len(buf)), end-at)]
-		if err := r.bitmapFile.readAt(part, at); err != nil {
+		if err := readSparse(r.bitmapFile, part, at); err != nil {
 			return nil, none, err
 		}
 		for i := 0; i < len(part); i += pair {

@@ -207,6 +207,6 @@ func (s *checksums) loadPage(i int64, leaves []leaf) {
 	}
 	for k := range leaves {
 		decodeLeaf(b[k*leafSize:(k+1)*leafSize], s.volume, i+int64(k), &leaves[k])
-		leaves[k].setUnknown(s.unknown[i+int64(k)])
+		leaves[k].setUnknown(s.unknown.of(i + int64(k)))
 	}
 }

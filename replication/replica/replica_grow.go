@@ -79,7 +79,7 @@ func (s *checksums) inheritKnown(old *checksums) {
 	if s.disabled.Load() || old.disabled.Load() {
 		return
 	}
-	copy(s.unknown, old.unknown)
+	s.unknown.takeOver(old.unknown)
 	s.dirty.Store(true)
 }
 
@@ -159,20 +159,20 @@ func bitmapBlocksSize(s peer.Spec) int64 {
 	return 2 * blockSize * int64((regionsOf(s)+regionsPerBlock-1)/regionsPerBlock)
 }
 
+// copyFile copies n bytes into a part of a file that reads as zeros. It skips holes.
 func copyFile(to, from file, at, off, n int64) error {
-	b := block.Get(int(min(max(n, blockSize), 1<<20)))
+	parts, err := dataIn(from, off, off+n)
+	b := block.Get(copyChunk)
 	defer block.Put(b)
-	for n > 0 {
-		part := b[:min(n, int64(len(b)))]
-		if err := from.readAt(part, off); err != nil {
-			return err
+	for _, x := range parts {
+		if err == nil {
+			err = from.readAt(b[:x.Len], x.Off)
 		}
-		if err := to.writeAt(part, at); err != nil {
-			return err
+		if err == nil {
+			err = to.writeAt(b[:x.Len], at+x.Off-off)
 		}
-		at, off, n = at+int64(len(part)), off+int64(len(part)), n-int64(len(part))
 	}
-	return nil
+	return err
 }
 
 // finishGrowth completes or rolls back a growth that a crash has interrupted. If the superblock has the new size

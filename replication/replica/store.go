@@ -41,6 +41,8 @@ type Config struct {
 	// Loops are the I/O loops that execute fast-path reads and writes. If it is nil, there is no fast path.
 	Loops *ioloop.Group
 
+	progress Progress // of the pool that is being opened with this Config
+
 	disk disk // nil: the operating system's files
 	free bool // for tests that repeat every step exactly: space is freed at once, and only commands write
 	// recordWait overrides the constant of the same name. Tests whose disk never hangs set it, so that a slow test
@@ -151,11 +153,27 @@ func (n *Store) openRecord() error {
 
 func (n *Store) recordPath() string { return filepath.Join(n.cfg.Dir, "epoch") }
 
+// Progress is called whenever the disk of a pool that is being inspected or opened has completed a step of that. A
+// large pool takes many steps, so this tells it from a disk that hangs. It may be nil, must not block, and may still be
+// called when the pool is open.
+type Progress func()
+
+func (p Progress) note() {
+	if p != nil {
+		p()
+	}
+}
+
 // AddPool opens a pool. If mayFormat is set, an empty directory or a blank device is made a pool. If the pool has
 // accepted a higher epoch than the node, there is a newer leader than that of the current sessions, so AddPool ends
 // these sessions.
 func (n *Store) AddPool(path string, mayFormat bool) (ids.Pool, error) {
-	return n.addPool(path, mayFormat, func(id ids.Pool) error {
+	return n.AddPoolWithProgress(path, mayFormat, nil)
+}
+
+// AddPoolWithProgress is like AddPool, and reports its progress.
+func (n *Store) AddPoolWithProgress(path string, mayFormat bool, progress Progress) (ids.Pool, error) {
+	return n.addPool(path, mayFormat, progress, func(id ids.Pool) error {
 		if id.IsZero() && !mayFormat {
 			return fmt.Errorf("%w: is it the right device?", ErrNotPool)
 		}
@@ -165,8 +183,8 @@ func (n *Store) AddPool(path string, mayFormat bool) (ids.Pool, error) {
 
 // OpenPool opens the existing pool with this id, and adds it to the store. If the path has another pool or no pool, it
 // returns an error, and writes nothing there.
-func (n *Store) OpenPool(path string, id ids.Pool) error {
-	_, err := n.addPool(path, false, func(there ids.Pool) error {
+func (n *Store) OpenPool(path string, id ids.Pool, progress Progress) error {
+	_, err := n.addPool(path, false, progress, func(there ids.Pool) error {
 		switch {
 		case there.IsZero():
 			return ErrNotPool
@@ -188,10 +206,16 @@ func (n *Store) checkNotOpen(id ids.Pool) error {
 	return nil
 }
 
-func (n *Store) addPool(path string, mayFormat bool, accept func(ids.Pool) error) (ids.Pool, error) {
+func (n *Store) addPool(path string, mayFormat bool, progress Progress, accept func(ids.Pool) error) (ids.Pool, error) {
+	cfg := n.cfg
+	cfg.progress = progress
+	if d, ok := cfg.disk.(osDisk); ok {
+		d.progress = progress
+		cfg.disk = d
+	}
 	// Open the pool before the fence is locked. Otherwise a disk that hangs would also keep a new leader from fencing
 	// all other pools.
-	p, err := openPool(n.cfg, path, mayFormat, accept)
+	p, err := openPool(cfg, path, mayFormat, accept)
 	if err != nil {
 		return ids.Pool{}, err
 	}

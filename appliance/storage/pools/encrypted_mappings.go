@@ -101,15 +101,15 @@ func (m *mappings) isOpen(inner string) bool {
 	return slices.ContainsFunc(m.ReplicaStore.Pools(), func(p replica.PoolInfo) bool { return p.Path == inner })
 }
 
-func (m *mappings) inspect(name string) (replica.PathInfo, error) {
+func (m *mappings) inspect(name string, progress replica.Progress) (replica.PathInfo, error) {
 	inner, err := m.mapPath(name, false)
 	if err != nil {
 		return replica.PathInfo{Device: true, Free: -1}, err
 	}
-	return m.machine.inspect(inner)
+	return m.machine.inspect(inner, progress)
 }
 
-func (m *mappings) AddPool(path string, may bool) (_ ids.Pool, err error) {
+func (m *mappings) AddPoolWithProgress(path string, may bool, progress replica.Progress) (_ ids.Pool, err error) {
 	if may {
 		if may, err = m.mapper.Prepare(path); err != nil {
 			return ids.Pool{}, err
@@ -119,15 +119,15 @@ func (m *mappings) AddPool(path string, may bool) (_ ids.Pool, err error) {
 	if err != nil {
 		return ids.Pool{}, err
 	}
-	return m.ReplicaStore.AddPool(inner, may)
+	return m.ReplicaStore.AddPoolWithProgress(inner, may, progress)
 }
 
-func (m *mappings) OpenPool(path string, id ids.Pool) error {
+func (m *mappings) OpenPool(path string, id ids.Pool, progress replica.Progress) error {
 	inner, err := m.mapPath(path, true)
 	if err != nil {
 		return err
 	}
-	return m.ReplicaStore.OpenPool(inner, id)
+	return m.ReplicaStore.OpenPool(inner, id, progress)
 }
 
 func (m *mappings) Pools() []replica.PoolInfo {

@@ -21,7 +21,7 @@ type locationKey struct{ device, inode uint64 }
 // machine looks at the locations of this machine, and changes nothing. locate and inspect block if a disk hangs.
 type machine interface {
 	locate(name string) (location, error)
-	inspect(name string) (replica.PathInfo, error)
+	inspect(name string, progress replica.Progress) (replica.PathInfo, error)
 	// namesOf returns a path for each block device that has the given identity.
 	namesOf(blockdev.Identity) []string
 	// isUnplugged reports whether the location was a block device that is gone.
@@ -43,8 +43,8 @@ func (thisMachine) locate(name string) (location, error) {
 	return location{key: locationKey{device: uint64(st.Rdev)}, disk: d.Identity(), device: d}, nil
 }
 
-func (thisMachine) inspect(name string) (replica.PathInfo, error) {
-	return replica.InspectUnclaimed(name)
+func (thisMachine) inspect(name string, progress replica.Progress) (replica.PathInfo, error) {
+	return replica.InspectWithProgress(name, progress)
 }
 func (thisMachine) namesOf(id blockdev.Identity) []string { return blockdev.WithIdentity("/", id) }
 func (thisMachine) isUnplugged(p location) bool           { return p.device.Gone() }

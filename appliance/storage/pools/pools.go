@@ -39,7 +39,8 @@ type Pools struct {
 
 	state atomic.Pointer[func() *catalog.State] // see SetCatalog; nil until then
 
-	repairs repairTracker
+	repairs  repairTracker
+	progress progressTracker
 
 	saving sync.Mutex // held while the list is changed and written
 
@@ -47,7 +48,7 @@ type Pools struct {
 	mu            sync.Mutex
 	list          poolList                      // as in the files
 	open          map[ids.Pool]probeResult      // where the open pools are
-	opening       map[ids.Pool]bool             // the known pools that are being opened
+	opening       map[ids.Pool]string           // the known pools that are being opened, with their paths
 	absent        map[ids.Pool]error            // why known pools are not open
 	unused        map[string]error              // why configured paths are not used as pools
 	probes        map[string]*pathProbe         // by path: the probes whose results nobody has taken yet
@@ -58,8 +59,8 @@ type Pools struct {
 
 // ReplicaStore is the part of replica.Store that opens and closes pools.
 type ReplicaStore interface {
-	AddPool(path string, may bool) (ids.Pool, error)
-	OpenPool(path string, id ids.Pool) error
+	AddPoolWithProgress(path string, may bool, progress replica.Progress) (ids.Pool, error)
+	OpenPool(path string, id ids.Pool, progress replica.Progress) error
 	RemovePool(ctx context.Context, id ids.Pool) error
 	Pools() []replica.PoolInfo
 }
@@ -67,6 +68,8 @@ type ReplicaStore interface {
 var (
 	// errOpening is returned for a pool that takes long to open.
 	errOpening = errors.New("its disk does not answer")
+	// errLoading is shown in place of errOpening while the disk makes progress.
+	errLoading = errors.New("it is large, and is still being read")
 	// errUnplugged is returned for a pool whose device has gone while it was open.
 	errUnplugged = errors.New("its disk is gone")
 )
@@ -74,7 +77,7 @@ var (
 // New returns the Pools of a node with this state directory. None is open yet.
 func New(dir string, r ReplicaStore, log *slog.Logger) *Pools {
 	return &Pools{dir: dir, replicas: r, machine: thisMachine{}, log: log, open: map[ids.Pool]probeResult{},
-		opening: map[ids.Pool]bool{}, absent: map[ids.Pool]error{}, unused: map[string]error{},
+		opening: map[ids.Pool]string{}, absent: map[ids.Pool]error{}, unused: map[string]error{},
 		probes: map[string]*pathProbe{}, locationLocks: map[locationKey]chan struct{}{}, adding: map[string]bool{}}
 }
 
@@ -106,11 +109,11 @@ func (p *Pools) Missing() (out []replica.PoolInfo) {
 	defer p.mu.Unlock()
 	for _, r := range p.list.Pools {
 		if _, open := p.open[r.ID]; !open {
+			why := explainDelay(cmp.Or(p.absent[r.ID], errOpening), p.isLoading(r))
 			if r.Displaced {
 				r.Name = r.ID.String()
 			}
-			out = append(out, replica.PoolInfo{ID: r.ID, Path: r.Name, Size: -1, Free: -1,
-				Err: cmp.Or(p.absent[r.ID], errOpening)})
+			out = append(out, replica.PoolInfo{ID: r.ID, Path: r.Name, Size: -1, Free: -1, Err: why})
 		}
 	}
 	slices.SortFunc(out, func(a, b replica.PoolInfo) int { return strings.Compare(a.Path, b.Path) })
@@ -152,7 +155,7 @@ func (p *Pools) Unused() (out []Unused) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(p.unused)) {
-		out = append(out, Unused{Path: name, Why: p.unused[name].Error()})
+		out = append(out, Unused{Path: name, Why: explainDelay(p.unused[name], p.progress.isRecent(name)).Error()})
 	}
 	return out
 }
@@ -189,13 +192,14 @@ func (p *Pools) Add(path string) (ids.Pool, error) {
 	p.mu.Lock()
 	id, named := p.list.byName()[path]
 	l := p.probes[path]
-	busy := p.adding[path] || named && p.opening[id] || l != nil && l.hangs()
+	busy := p.adding[path] || named && p.opening[id] != "" || l != nil && l.hangs()
 	if !busy {
 		p.adding[path] = true
 	}
 	p.mu.Unlock()
 	if busy {
-		return ids.Pool{}, fmt.Errorf("pool %s is being opened: %w", path, errOpening)
+		return ids.Pool{}, fmt.Errorf("pool %s is being opened: %w", path,
+			explainDelay(errOpening, p.progress.isRecent(path)))
 	}
 	defer func() {
 		p.mu.Lock()
@@ -209,7 +213,7 @@ func (p *Pools) Add(path string) (ids.Pool, error) {
 			return id, nil
 		}
 	}
-	if id, err = p.replicas.AddPool(path, !named); err != nil {
+	if id, err = p.replicas.AddPoolWithProgress(path, !named, p.progress.of(path)); err != nil {
 		return ids.Pool{}, owner.Explain(err, path)
 	}
 	return id, p.registerOpen(id, probeResult{name: path, location: at}, true)

@@ -29,6 +29,7 @@ type disks struct {
 	hangs map[string]chan struct{} // these disks hang while they are opened
 	mute  map[string]chan struct{} // these hang at the first read
 	fails map[string]error
+	large map[string]int // these take so many steps of a second when they are inspected, and again when they are opened
 
 	mu    sync.Mutex
 	ids   map[string]ids.Pool
@@ -36,7 +37,8 @@ type disks struct {
 	tries map[string]int
 }
 
-func (d *disks) AddPool(path string, _ bool) (ids.Pool, error) {
+func (d *disks) AddPoolWithProgress(path string, _ bool, progress replica.Progress) (ids.Pool, error) {
+	d.load(path, progress)
 	d.mu.Lock()
 	d.tries[path]++
 	d.mu.Unlock()
@@ -52,16 +54,24 @@ func (d *disks) AddPool(path string, _ bool) (ids.Pool, error) {
 	return d.ids[path], nil
 }
 
-func (d *disks) OpenPool(path string, _ ids.Pool) error {
-	_, err := d.AddPool(path, false)
+func (d *disks) OpenPool(path string, _ ids.Pool, progress replica.Progress) error {
+	_, err := d.AddPoolWithProgress(path, false, progress)
 	return err
+}
+
+func (d *disks) load(path string, progress replica.Progress) {
+	for range d.large[path] {
+		time.Sleep(time.Second)
+		progress()
+	}
 }
 
 func (d *disks) locate(name string) (location, error) {
 	return location{key: locationKey{inode: uint64(crc32.ChecksumIEEE([]byte(name)))}}, nil
 }
 
-func (d *disks) inspect(name string) (replica.PathInfo, error) {
+func (d *disks) inspect(name string, progress replica.Progress) (replica.PathInfo, error) {
+	d.load(name, progress)
 	if c := d.mute[name]; c != nil {
 		<-c
 	}

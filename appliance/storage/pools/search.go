@@ -59,7 +59,7 @@ func (p *Pools) search() (attempts []<-chan struct{}) {
 			continue
 		}
 		done := make(chan struct{})
-		attempts, p.opening[r.ID] = append(attempts, done), true
+		attempts, p.opening[r.ID] = append(attempts, done), name
 		p.work.Go(func() {
 			defer close(done)
 			p.openKnown(r.ID, name)
@@ -78,7 +78,7 @@ func (p *Pools) poolsToFind() []poolRecord {
 // isWanted reports whether a pool is on the node's list, and is neither open nor being opened. The caller holds mu.
 func (p *Pools) isWanted(id ids.Pool) bool {
 	_, open := p.open[id]
-	return !open && !p.opening[id] && p.list.find(id) != nil
+	return !open && p.opening[id] == "" && p.list.find(id) != nil
 }
 
 // probePaths probes each of the given paths once, and returns the results in the same order. It waits at most for
@@ -127,7 +127,7 @@ func (p *Pools) runProbe(l *pathProbe, name string) {
 		p.mu.Unlock()
 		unlock := p.lockLocation(at)
 		if found.Pool = p.openAt(at); found.Pool.IsZero() {
-			found, err = p.machine.inspect(name)
+			found, err = p.machine.inspect(name, p.progress.of(name))
 		}
 		unlock()
 	}
@@ -136,17 +136,19 @@ func (p *Pools) runProbe(l *pathProbe, name string) {
 	l.found, l.err = found, err
 }
 
-// awaitAll waits until all channels are closed, but not longer than the timeout in the parameter limit.
-func awaitAll(all []<-chan struct{}, limit time.Duration) {
+// awaitAll waits until all channels are closed, but not longer than the timeout in the parameter limit. It
+// returns false after the timeout.
+func awaitAll(all []<-chan struct{}, limit time.Duration) bool {
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
 	for _, c := range all {
 		select {
 		case <-c:
 		case <-timer.C:
-			return
+			return false
 		}
 	}
+	return true
 }
 
 // lockLocation waits until nobody else reads or opens a location. Two paths can point to the same location. Without
@@ -182,7 +184,7 @@ func (p *Pools) openKnown(id ids.Pool, name string) {
 	at, err := p.machine.locate(name)
 	if err == nil {
 		defer p.lockLocation(at)()
-		if err = p.replicas.OpenPool(name, id); err == nil {
+		if err = p.replicas.OpenPool(name, id, p.progress.of(name)); err == nil {
 			err = p.registerOpen(id, probeResult{name: name, location: at}, false)
 		}
 	}

@@ -11,7 +11,8 @@ import (
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
-// openTimeout is how long the start of a node waits for its known pools, and then for each new one.
+// openTimeout is how long the start of a node waits for its known pools, and then for each new one. It waits
+// longer for a known pool whose disk makes progress (loadTimeout).
 const openTimeout = 5 * time.Second
 
 // OpenAll opens the node's pools, wherever they are, and creates pools at the new paths in the configuration. It fails
@@ -39,14 +40,16 @@ func (p *Pools) OpenAll(configured []string) (err error) {
 	}); err != nil {
 		p.log.Error("the list of pools could not be brought up to date", "err", err)
 	}
-	began := time.Now()
-	attempts := p.search()
-	awaitAll(attempts, openTimeout-time.Since(began))
+	p.openListed()
 	if err := p.openConfigured(first); err != nil {
 		return err
 	}
 	for _, m := range p.Missing() {
 		// The replicas in this pool leave the in-sync sets.
+		if errors.Is(m.Err, errLoading) {
+			p.log.Warn("a large pool is still being read; the node goes on, and uses it afterwards", "pool", m.Path)
+			continue
+		}
 		p.log.Error("a pool cannot be used; the node goes on without it, and tries again", "pool", m.Path, "err", m.Err)
 	}
 	for _, u := range p.Unused() {

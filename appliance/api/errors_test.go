@@ -27,8 +27,12 @@ func TestErrorsAreForAnAdmin(t *testing.T) {
 		want string
 	}{
 		{fmt.Errorf("create the replica on node a: making a replica: %w", peer.ErrNoSpace), ErrConflict,
-			"create the replica on node a: making a replica: the pool is full (the pool is full, or its file system " +
-				"has no files so large; XFS has; pmsapp pool list shows the free space)"},
+			"create the replica on node a: making a replica: the pool is full (pmsapp pool list shows the free space)"},
+		{fmt.Errorf("making a replica: %w", peer.ErrFileTooLarge), ErrConflict,
+			"making a replica: the file system of " +
+				"the pool allows no file of that size (on ext4 a volume must be smaller than 16 TiB; for a larger " +
+				"one, " +
+				"use pools on whole disks or on XFS)"},
 		{fmt.Errorf("%w: %w", catalog.ErrRejected, catalog.ErrNameTaken), ErrConflict,
 			"the name is in use (choose another name)"},
 		{fmt.Errorf("%w: %w", catalog.ErrUnknown, cluster.ErrNotLeader), ErrNoLeader, "the leader has changed: the " +

@@ -161,6 +161,9 @@ func (c *Core) volumesOfMove(m *poolMove) (out []ids.Volume) {
 // error, or as invalid. After any other error the command is retried.
 func (c *Core) notePoolMoveFailure(m *poolMove, err error) {
 	switch {
+	case errors.Is(err, peer.ErrFileTooLarge):
+		m.failed = "the file system of the new pool allows no file of that size: choose a pool on a whole disk or " +
+			"on XFS"
 	case errors.Is(err, peer.ErrNoSpace):
 		m.failed = "the new pool has too little free space"
 	case errors.Is(err, peer.ErrMedium), errors.Is(err, peer.ErrInvalid):

@@ -185,7 +185,8 @@ func (c *Core) endResync(v *vol, rs *resync, err error) {
 	r.places.dueFor(c.common, v.id)
 	r.clones.dueSoon(c.common)
 	c.snapshots.missing.dueFor(c.common, v.id)
-	if errors.Is(err, peer.ErrNoSpace) {
+	isFull := errors.Is(err, peer.ErrNoSpace) && !errors.Is(err, peer.ErrFileTooLarge) // free space would help
+	if isFull {
 		rs.fullFailures++
 	}
 	n := r.nodes[rs.node]
@@ -210,7 +211,7 @@ func (c *Core) endResync(v *vol, rs *resync, err error) {
 	c.noteSyncFailure(&rs.failed, c.byID[v.id], rs.node, rs.began, err)
 	rs.source.noteFailure(c.now, err)
 	rs.retry.increase(c.now, resyncMin, resyncMax)
-	if tv := c.byID[v.id]; tv != nil && c.view.SnapshotPoints && errors.Is(err, peer.ErrNoSpace) {
+	if tv := c.byID[v.id]; tv != nil && c.view.SnapshotPoints && isFull {
 		c.reclaimForResync(v, tv, rs)
 	}
 	if n != nil {

@@ -21,6 +21,7 @@ type Cause string
 // These are the causes. Causes lists them.
 const (
 	CauseFull        Cause = "full"         // the replica's pool has no space
+	CauseTooLarge    Cause = "too-large"    // the file system of its pool allows no file of its size
 	CauseDisk        Cause = "disk"         // a disk answers with errors
 	CauseUnreadable  Cause = "unreadable"   // no member can read some blocks
 	CauseConnection  Cause = "connection"   // the session with the replica's node is lost during the copy
@@ -35,8 +36,8 @@ const (
 
 // Causes returns all causes.
 func Causes() []Cause {
-	return []Cause{CauseFull, CauseDisk, CauseUnreadable, CauseConnection, CauseSlow, CauseMisplaced, CauseTwoReplicas,
-		CauseRescue, CauseSnapshots, CauseSource, CauseOther}
+	return []Cause{CauseFull, CauseTooLarge, CauseDisk, CauseUnreadable, CauseConnection, CauseSlow, CauseMisplaced,
+		CauseTwoReplicas, CauseRescue, CauseSnapshots, CauseSource, CauseOther}
 }
 
 // SyncProblem is a persistent reason why a volume's replica on a node cannot be resynced or added.
@@ -103,6 +104,8 @@ func (c *Core) causeOf(tv *catalog.Volume, n ids.Node, err error) Cause {
 	p := placeOf(tv, n)
 	hasAnother := func(q catalog.Place) bool { return q != p && c.r.hasReplica(q, tv.ID) }
 	switch node := c.r.nodes[n]; {
+	case is(peer.ErrFileTooLarge):
+		return CauseTooLarge
 	case is(peer.ErrNoSpace, block.ErrNoSpace):
 		return CauseFull
 	case is(mirror.ErrUnreadable):

@@ -23,6 +23,7 @@ func TestSyncProblems(t *testing.T) {
 	}
 	scenes := map[Cause]scene{
 		CauseFull:        {served, peer.ErrNoSpace},
+		CauseTooLarge:    {served, peer.ErrFileTooLarge},
 		CauseDisk:        {served, peer.ErrMedium},
 		CauseUnreadable:  {served, fmt.Errorf("%w: %w", mirror.ErrUnreadable, peer.ErrMedium)},
 		CauseConnection:  {served, peer.ErrLost},

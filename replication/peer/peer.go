@@ -207,8 +207,12 @@ var (
 	// are therefore likely to finish soon.
 	ErrBusyProgressing = fmt.Errorf("%w, on a disk that works", ErrBusy)
 	// ErrNoSpace is returned when the pool is full. The range has its old bytes, or some of the new ones.
-	ErrNoSpace = fault.New(fault.Conflict, "the pool is full",
-		"the pool is full, or its file system has no files so large; XFS has; pmsapp pool list shows the free space")
+	ErrNoSpace = fault.New(fault.Conflict, "the pool is full", "pmsapp pool list shows the free space")
+	// ErrFileTooLarge is an ErrNoSpace against which free space does not help: the file system of the pool allows no
+	// file as large as the replica.
+	ErrFileTooLarge = fault.Because(errors.Join(errFileTooLarge, ErrNoSpace), "%v", errFileTooLarge)
+	errFileTooLarge = fault.New(fault.Conflict, "the file system of the pool allows no file of that size",
+		"on ext4 a volume must be smaller than 16 TiB; for a larger one, use pools on whole disks or on XFS")
 	// ErrMedium is returned when the disk failed to read, write or flush.
 	ErrMedium = errors.New("the disk failed")
 	// ErrNoReplica is returned when the node has no usable replica of the volume: the replica or its pool is missing or

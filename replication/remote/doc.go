@@ -131,7 +131,7 @@
 // An error is a CHECK CONDITION with fixed-format sense data of 26 bytes. The last 8 bytes are the accepted epoch, or
 // 0:
 //
-//	ErrNoSpace       DATA PROTECT     27h/07h  space allocation failed write protect
+//	ErrNoSpace       DATA PROTECT     27h/07h  space allocation failed write protect; byte 11 is 1 for ErrFileTooLarge
 //	ErrMedium        MEDIUM ERROR     11h/00h  unrecovered read error; 0Ch/00h write error
 //	ErrInvalid       ILLEGAL REQUEST  24h/00h  invalid field in CDB; 20h/00h for an unknown command
 //	                 ILLEGAL REQUEST  2Ch/00h  a command before FENCE, or FENCE twice

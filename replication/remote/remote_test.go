@@ -328,7 +328,7 @@ func TestLargeAnswers(t *testing.T) {
 
 func TestErrors(t *testing.T) {
 	for _, want := range []error{peer.ErrNoSpace, peer.ErrMedium, peer.ErrNoReplica, peer.ErrNoSource,
-		peer.ErrInvalid, peer.ErrGeneration, peer.ErrNotAnnounced, peer.ErrBusy} {
+		peer.ErrInvalid, peer.ErrGeneration, peer.ErrNotAnnounced, peer.ErrBusy, peer.ErrFileTooLarge} {
 		n := &fakeNode{fail: fmt.Errorf("volume x: %w", want)}
 		s := open(t, serve(t, n), 1)
 		for k := peer.Read; k <= peer.Checksums; k++ {

@@ -18,9 +18,9 @@ var errSense = errors.New("the node has answered with an unknown status or unkno
 
 const (
 	senseLen = 26
-	// progressingAt is the byte of the sense data that is 1 if an ErrBusy is an ErrBusyProgressing. Earlier releases
-	// ignore it.
-	progressingAt = 11
+	// variantAt is the byte of the sense data that is 1 if an ErrBusy is an ErrBusyProgressing, or an ErrNoSpace is an
+	// ErrFileTooLarge. Earlier releases ignore it.
+	variantAt = 11
 )
 
 // senseCode has the sense key, the additional sense code and its qualifier.
@@ -81,8 +81,8 @@ func encodeSense(b *[senseLen]byte, err error, kind peer.Kind) []byte {
 	}
 	*b = [senseLen]byte{0: 0x70, 2: c.key, 7: senseLen - 8, 12: c.asc, 13: c.ascq}
 	binary.BigEndian.PutUint64(b[18:], uint64(accepted))
-	if errors.Is(err, peer.ErrBusyProgressing) {
-		b[progressingAt] = 1
+	if errors.Is(err, peer.ErrBusyProgressing) || errors.Is(err, peer.ErrFileTooLarge) {
+		b[variantAt] = 1
 	}
 	return b[:]
 }
@@ -94,6 +94,9 @@ func decodeSense(b []byte) error {
 	}
 	switch (senseCode{b[2] & 0xf, b[12], b[13]}) {
 	case codeNoSpace:
+		if b[variantAt] == 1 {
+			return peer.ErrFileTooLarge
+		}
 		return peer.ErrNoSpace
 	case codeRead, codeWrite:
 		return peer.ErrMedium
@@ -112,7 +115,7 @@ func decodeSense(b []byte) error {
 	case codeNotAnnounced:
 		return peer.ErrNotAnnounced
 	case codeBusy:
-		if b[progressingAt] == 1 {
+		if b[variantAt] == 1 {
 			return peer.ErrBusyProgressing
 		}
 		return peer.ErrBusy

@@ -19,6 +19,9 @@ func (a StuckResync) advice(s Subject) stuckAdvice {
 		return stuckAdvice{"its pool has no space",
 			"Free some space in the pool, or add a disk and move the replica there.",
 			"pmsapp pool add PATH --node " + node}
+	case "too-large":
+		return stuckAdvice{"the volume is too large for the file system of its pool",
+			"Add a pool on a whole disk or on XFS, and move the replica there.", "pmsapp pool add PATH --node " + node}
 	case "disk":
 		return stuckAdvice{"a disk fails", "Find out which disk it is, and replace it.", "pmsapp pool list"}
 	case "unreadable":

@@ -44,9 +44,7 @@ var lockless = map[string]string{
 	"it belongs to the one goroutine that sends, moves a stream or writes the log": `
 		appliance/network/resume:Conn.tcp cluster:store.newest.all cluster:store.newest.first
 		internal/iscsitls:bufferedSocket.send internal/iscsitls:bufferedSocket.tryOnce internal/iscsitls:bufferedSocket.trySend
-		internal/iscsitls:bufferedSocket.unsent replication/poolfs:FS.checkpoint replication/poolfs:FS.log.area
-		replication/poolfs:FS.log.l replication/poolfs:FS.log.needsCheckpoint replication/poolfs:FS.log.super
-		replication/poolfs:FS.moveLog`,
+		internal/iscsitls:bufferedSocket.unsent`,
 	"replica.use is held for it, also by another goroutine, or the replica is being opened": `
 		replication/replica:replica.closeFiles replication/replica:replica.closeSums
 		replication/replica:replica.data replication/replica:replica.incarnation replication/replica:replica.open

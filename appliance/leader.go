@@ -248,11 +248,12 @@ func (l *leadership) Standby(v ids.Volume, _ string) {
 // Event implements controller.Observer. It adds an event of the controller to the event log.
 func (l *leadership) Event(e controller.LogEvent) {
 	l.node.events.Add(e.Event)
-	l.node.outages.Changed()
-	if e.Kind != event.VolumeWaits && e.MayMerge() {
-		l.isLoopDue.Store(true)
-		return
+	switch e.Kind {
+	case event.ResyncStarted, event.ResyncDone, event.ResyncFailed, event.MemberAdded, event.Scrubbed,
+		event.ReplicaAdded, event.ReplicaRemoved, event.ReplicaDeleted:
+		return // these come for all volumes in a row, and never mean that hosts have to wait
 	}
+	l.node.outages.Changed()
 	l.wakeLoop()
 }
 

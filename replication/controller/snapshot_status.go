@@ -53,21 +53,23 @@ func (c *Core) Snapshots(id ids.Volume) []SnapshotStatus {
 				out[i].Reached = append(out[i].Reached, p.Node)
 			}
 		}
-		out[i].Pending = c.snapshots.pendingTransfers(tv, &x)
+		out[i].Pending = c.snapshots.pendingTransfers(tv, &x, c.snapshots.corruptPools(tv))
 	}
 	return out
 }
 
-// pendingTransfers lists the members that have missed a snapshot and will get it.
-func (s *snapshotManager) pendingTransfers(tv *catalog.Volume, x *catalog.Snapshot) (out []PendingTransfer) {
+// pendingTransfers lists the members that have missed a snapshot and will get it. The parameter damage is the
+// result of corruptPools.
+func (s *snapshotManager) pendingTransfers(tv *catalog.Volume, x *catalog.Snapshot,
+	damage map[ids.ID][]ids.Pool) (out []PendingTransfer) {
 	if s.epoch == 0 {
 		return nil
 	}
-	t := s.transfers[tv.ID]
-	if t == nil {
-		t = &transferQueue{}
-	}
-	for _, p := range s.membersLacking(tv, x, s.corruptPools(tv)) {
+	for _, p := range s.membersLacking(tv, x, damage) {
+		t := s.transfers[tv.ID]
+		if t == nil {
+			t = &transferQueue{}
+		}
 		out = append(out, PendingTransfer{Node: p.Node, Left: -1, Err: t.err,
 			now: t.isSending() && t.current.snapshot == x.ID && t.current.to == p})
 	}
@@ -76,8 +78,9 @@ func (s *snapshotManager) pendingTransfers(tv *catalog.Volume, x *catalog.Snapsh
 
 // missedStatus counts, for each member, the snapshots that it will get.
 func (s *snapshotManager) missedStatus(tv *catalog.Volume) (out []MissedStatus) {
-	for i := range s.view.Snapshots[tv.ID] {
-		for _, x := range s.pendingTransfers(tv, &s.view.Snapshots[tv.ID][i]) {
+	list, damage := s.view.Snapshots[tv.ID], s.corruptPools(tv)
+	for i := range list {
+		for _, x := range s.pendingTransfers(tv, &list[i], damage) {
 			k := slices.IndexFunc(out, func(m MissedStatus) bool { return m.Node == x.Node })
 			if k < 0 {
 				k = len(out)

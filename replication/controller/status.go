@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"slices"
+
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/mirror"
@@ -103,6 +105,7 @@ func (c *Core) Status() Status {
 	if r != nil && r.applied {
 		st.Epoch = r.epoch
 	}
+	st.Volumes = slices.Grow(st.Volumes, len(c.view.Volumes))
 	for i := range c.view.Volumes {
 		tv := &c.view.Volumes[i]
 		vs := VolumeStatus{Volume: tv.ID, State: NotLeading, Reason: "another node leads", InSync: tv.InSync}

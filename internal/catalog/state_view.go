@@ -53,6 +53,8 @@ type View struct {
 	// Relocations tells whether the catalog version supports RelocateReplica, which records the actual pool of a
 	// misplaced replica.
 	Relocations bool
+	// Digests tells whether the catalog version allows the peer commands of DigestsSince.
+	Digests bool
 	// ReclaimTrash tells whether volumes in the trash may be purged when a pool needs their space.
 	ReclaimTrash bool
 	// PoolMoves has the moves between the pools of a node, as in State.
@@ -64,6 +66,10 @@ type View struct {
 
 	state *State // the state that the view shows; nil in views that tests make themselves
 }
+
+// DigestsSince is the first version whose nodes compare replicas by digests, and record which blocks of a region an
+// absent replica has missed.
+const DigestsSince = 20
 
 // DryRun returns the error with which the state would refuse the command b now, or nil.
 func (v *View) DryRun(b Body, now time.Time) error {
@@ -106,6 +112,7 @@ func (s *State) View() *View {
 		Nodes: make([]NodeView, 0, len(s.Nodes)), ReclaimTrash: s.Space.ReclaimTrash,
 		UnencryptedPools: s.UnencryptedPools()}
 	v.Relocations = s.MayWrite(RelocationsSince) == nil
+	v.Digests = s.MayWrite(DigestsSince) == nil
 	for _, id := range v.Trash {
 		v.Trashed = append(v.Trashed, s.Trash[id].Volume)
 	}

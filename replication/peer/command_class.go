@@ -30,13 +30,13 @@ const (
 // Class returns the class of the command.
 func (c *Command) Class() Class {
 	switch c.Kind {
-	case Read, Write, Zero:
+	case Read, Write, Zero, Digests:
 		if c.KeepReserve || c.Background {
 			return ClassCopy
 		}
 	case ReadIntents, SetOthers:
 		return ClassOpen
-	case Checksums, Reserve, Flatten, FillSnapshotCopy, SnapshotChecksums:
+	case Checksums, Reserve, Flatten, FillSnapshotCopy, SnapshotChecksums, SnapshotDigests, PatchSnapshotCopy:
 		return ClassCopy
 	case ClearIntents, AddMissed, DropMissed, PersistSnapshot, LabelSnapshot:
 		return ClassMetadata

@@ -188,6 +188,20 @@ const (
 	// Supersede makes the replicas of Move.Volumes in Move.To the valid ones. Until its process ends, the node ignores
 	// those in Move.From, except for a Delete that names their pool.
 	Supersede
+	// Digests reads Len bytes at Off from the disk, as Read does, but returns no data: Response.Digests has the digest
+	// of each Grain bytes. Strict and Background are used as for a Read. This kind and the next three are sent only
+	// after the upgrade to catalog.DigestsSince is finished.
+	Digests
+	// ReadMissedBlocks is a ReadMissed that leaves out the parts of a region which are known not to have been written.
+	// The extents consist of whole blocks of 4096 bytes, except at the end of the range. In doubt they are whole
+	// regions. Off is the beginning of a region.
+	ReadMissedBlocks
+	// SnapshotDigests returns, in Response.Digests, the digest of each DigestBlock of [Off, Off+Len) at the snapshot
+	// point Point.ID. Its errors are those of ReadSnapshot.
+	SnapshotDigests
+	// PatchSnapshotCopy is a FillSnapshotCopy whose bytes the replica puts together as Patch says. Len is a multiple of
+	// DigestBlock, and at most MaxPatch. The error is ErrInvalid if the replica finds no block for one of the digests.
+	PatchSnapshotCopy
 )
 
 // trait is a property that kinds of commands share. Code that executes or forwards commands depends on it.
@@ -248,6 +262,10 @@ var traits = [...]trait{
 	ReadMove:           0,
 	SealMove:           0,
 	Supersede:          0,
+	Digests:            traitRange | traitReads,
+	ReadMissedBlocks:   traitRange | traitReads,
+	SnapshotDigests:    traitRange | traitReads | traitDurableOnly,
+	PatchSnapshotCopy:  traitRange | traitDurableOnly,
 }
 
 func (k Kind) hasTrait(t trait) bool { return int(k) < len(traits) && traits[k]&t != 0 }

@@ -137,6 +137,7 @@ type Command struct {
 	Missed []Extent      // AddMissed, DropMissed: whole regions
 	Point  SnapshotPoint // the snapshot point that a command is about
 	Move   *Move         // the commands for which Kind.IsPoolMove holds; nobody changes it
+	Patch  *Patch        // PatchSnapshotCopy; nobody changes it
 	// BasePoint is the second snapshot point of SnapshotDiff and BeginSnapshotCopy. For SnapshotDiff, zero means the
 	// current bytes.
 	BasePoint ids.ID
@@ -153,7 +154,8 @@ type Command struct {
 	// does. MayRetain is not sent to other nodes.
 	MayRetain bool
 	// Grain is for Extents: the response may report holes that are shorter than this number of bytes as data, except a
-	// hole at the beginning of the range. It may also report the first Grain/2 bytes of a longer hole as data.
+	// hole at the beginning of the range. It may also report the first Grain/2 bytes of a longer hole as data. For
+	// Digests it is the number of bytes that each digest covers: a multiple of DigestBlock.
 	Grain int64
 	// MaxExtents is for Extents, SnapshotExtents and SnapshotDiff: it limits the number of parts in the response. The
 	// last part may then extend to the end of the range, whatever that contains. 0 means any number. Nodes of the first
@@ -173,6 +175,7 @@ type Response struct {
 	Active      []RegionSeq // ReadIntents: the active regions
 	Extents     []Extent
 	Checksums   []uint32
+	Digests     []Digest
 	Birth       ids.ID // ReadIntents: the replica's ReplicaID.Birth
 	// Incarnation is set by ReadIntents (see FencedReplica). From then on the session's commands are for this
 	// incarnation.

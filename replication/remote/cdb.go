@@ -13,11 +13,11 @@ const (
 	longLen         = 88 // see action.hasLongCDB
 	cdbOpcode       = 0x7f
 	cdbVersion      = 1
-	flagStrict      = 0x01 // READ; the flags are in byte 3
+	flagStrict      = 0x01 // READ and DIGESTS; the flags are in byte 3
 	flagVolatile    = 0x02 // WRITE and ZERO
 	flagRepair      = 0x04 // WRITE
 	flagKeepReserve = 0x08 // WRITE and ZERO
-	flagBackground  = 0x10 // READ, WRITE and ZERO
+	flagBackground  = 0x10 // READ, WRITE, ZERO and DIGESTS
 
 	// MaxTransfer is the largest number of bytes in one READ or WRITE.
 	MaxTransfer = 8 << 20
@@ -78,6 +78,13 @@ const (
 	actReadMove  action = 0xf038
 	actSealMove  action = 0xf039
 	actSupersede action = 0xf03a
+
+	actDigests           action = 0xf03b
+	actReadMissedBlocks  action = 0xf03c
+	actSnapshotDigests   action = 0xf03d
+	actPatchSnapshotCopy action = 0xf03e
+
+	lastAction = actPatchSnapshotCopy
 )
 
 // actionOf returns the action that carries commands of a kind. It returns false if the kind is unknown.
@@ -172,7 +179,7 @@ func decodeCDB(b []byte) (q request, err error) {
 		length = longLen
 	}
 	if len(b) < length || int(b[7]) != length-8 ||
-		q.act < actFence || q.act > actProgress && q.act < actRead || q.act > actSupersede {
+		q.act < actFence || q.act > actProgress && q.act < actRead || q.act > lastAction {
 		return q, errUnknown
 	}
 	q.strict, q.volatile, q.repair = b[3]&flagStrict != 0, b[3]&flagVolatile != 0, b[3]&flagRepair != 0

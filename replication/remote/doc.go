@@ -27,8 +27,8 @@
 //	byte  0     7Fh
 //	      1     0 (control)
 //	      2     1 (version of this layout)
-//	      3     flags: 1 for Strict (Read); 2 for Volatile (Write, Zero); 4 for Repair (Write);
-//	            8 for KeepReserve (Write, Zero, Flatten); 16 for Background (Read, Write, Zero)
+//	      3     flags: 1 for Strict (Read, Digests); 2 for Volatile (Write, Zero); 4 for Repair (Write);
+//	            8 for KeepReserve (Write, Zero, Flatten); 16 for Background (Read, Write, Zero, Digests)
 //	      4..6  0
 //	      7     56 (additional CDB length)
 //	      8..9  service action, see below
@@ -38,8 +38,8 @@
 //	     32..39 offset in bytes
 //	     40..47 length in bytes
 //	     48..55 Seq; FENCE: the epoch again; FETCH: the token; Delete: the first half of the pool's id, or 0;
-//	            Extents, AllocatedExtents: Grain, or 0; commands about a snapshot point, except LabelSnapshot: the
-//	            first half of the point's id
+//	            Extents, AllocatedExtents, Digests: Grain, or 0; commands about a snapshot point, except
+//	            LabelSnapshot: the first half of the point's id
 //	     56..63 Durable; Delete, and commands about a snapshot point: the second half of the id;
 //	            Extents, AllocatedExtents: MaxExtents, or 0
 //
@@ -101,6 +101,10 @@
 //	                          1 if ready (4)
 //	F039h SealMove            Data-Out: as BeginMove
 //	F03Ah Supersede           Data-Out: as BeginMove
+//	F03Bh Digests             Data-In: a response with a digest (32) for each Grain bytes
+//	F03Ch ReadMissedBlocks    as ReadMissed
+//	F03Dh SnapshotDigests     Data-In: a response with a digest (32) for each block of 4096 bytes
+//	F03Eh PatchSnapshotCopy   Data-Out: two ids of points (16 each), a digest (32) for each block, and whole blocks
 //
 // The CDBs of SnapshotExtents, SnapshotDiff and BeginSnapshotCopy have 88 bytes. The additional ones are BasePoint (16)
 // and MaxExtents (8).

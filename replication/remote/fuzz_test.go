@@ -147,7 +147,7 @@ func FuzzSense(f *testing.F) {
 
 // FuzzHandler sends commands of any kind to the node's end, before and after the fence.
 func FuzzHandler(f *testing.F) {
-	for a := actFence; a <= actSupersede; a++ {
+	for a := actFence; a <= lastAction; a++ {
 		q := request{act: a, length: 512, seq: 1}
 		var b [cdbLen]byte
 		q.encode(&b)

@@ -138,6 +138,8 @@ func (h *Handler) TransferSizes(cdb []byte, expectedOut, expectedIn int64) (out,
 		return 0, min(q.length, expectedIn)
 	case actBeginMove, actSealMove, actSupersede:
 		return min(maxMoveLen, expectedOut), 0
+	case actPatchSnapshotCopy:
+		return min(maxPatchLen, expectedOut), 0
 	case actSetOthers:
 		return min(peer.MaxOthers*otherLen, expectedOut), 0
 	case actAddMissed, actDropMissed:
@@ -145,7 +147,7 @@ func (h *Handler) TransferSizes(cdb []byte, expectedOut, expectedIn int64) (out,
 	case actFence, actPoll, actReadIntents, actExtents, actAllocatedExtents, actChecksums, actReadMissed,
 		actListSnapshots, actSnapshotExtents,
 		actSnapshotDiff, actBeginSnapshotCopy, actSnapshotSpace, actFreeSnapshot, actSnapshotChecksums, actProgress,
-		actReadMove:
+		actReadMove, actDigests, actReadMissedBlocks, actSnapshotDigests:
 		return 0, expectedIn
 	}
 	return 0, 0
@@ -278,6 +280,8 @@ func (h *Handler) submit(t *Task) {
 	case actExtents, actAllocatedExtents:
 		c.Seq, c.Durable = 0, 0
 		c.Grain, c.MaxExtents = int64(min(q.seq, maxOffset)), int64(min(q.durable, maxOffset))
+	case actDigests:
+		c.Seq, c.Grain = 0, int64(min(q.seq, maxOffset))
 	case actDelete:
 		c.Seq, c.Durable = 0, 0
 		binary.BigEndian.PutUint64(c.Spec.Pool[:], q.seq)
@@ -322,7 +326,9 @@ func (t *Task) decodePayload() (err error) {
 	case actReadMove:
 		c.Move = &peer.Move{From: ids.Pool(t.req.id())}
 		c.Seq, c.Durable = 0, 0
-	case actReadMissed:
+	case actPatchSnapshotCopy:
+		c.Patch, err = decodePatch(t.DataOut, c.Len)
+	case actReadMissed, actReadMissedBlocks:
 		c.Others = []peer.OtherReplica{{ID: peer.ReplicaID{Birth: t.req.id()}}}
 		c.Seq, c.Durable = 0, 0
 	case actAddMissed, actDropMissed:
@@ -337,7 +343,7 @@ func (t *Task) decodePayload() (err error) {
 func onLocalDone(c *peer.Call) {
 	t := c.Owner.(*Task)
 	data := c.Data
-	c.Data, c.Regions, c.Others, c.Missed = nil, nil, nil, nil
+	c.Data, c.Regions, c.Others, c.Missed, c.Patch = nil, nil, nil, nil, nil
 	if c.Err != nil {
 		if t.req.act == actRead || t.req.act == actReadSnapshot {
 			block.Put(data)
@@ -357,8 +363,12 @@ func onLocalDone(c *peer.Call) {
 	case actReadIntents:
 		t.respond(appendIntents(nil, &c.Response))
 		return
-	case actExtents, actAllocatedExtents, actReadMissed, actSnapshotExtents, actSnapshotDiff, actBeginSnapshotCopy:
+	case actExtents, actAllocatedExtents, actReadMissed, actSnapshotExtents, actSnapshotDiff, actBeginSnapshotCopy,
+		actReadMissedBlocks:
 		t.respond(appendExtents(nil, c.Extents))
+		return
+	case actDigests, actSnapshotDigests:
+		t.respond(appendDigests(nil, c.Digests))
 		return
 	case actChecksums, actSnapshotChecksums:
 		t.respond(appendSums(nil, c.Checksums))

@@ -18,7 +18,7 @@ func (a action) hasPointID() bool {
 	switch a {
 	case actBeginSnapshot, actPersistSnapshot, actDropSnapshot, actReadSnapshot, actFillSnapshotCopy,
 		actEndSnapshotCopy, actSnapshotSpace, actFreeSnapshot,
-		actSnapshotChecksums, actRepairSnapshot, actPoisonSnapshotCopy:
+		actSnapshotChecksums, actRepairSnapshot, actPoisonSnapshotCopy, actSnapshotDigests, actPatchSnapshotCopy:
 		return true
 	}
 	return a.hasLongCDB()

@@ -108,8 +108,10 @@ func (s *fakeSession) Submit(c *peer.Call) {
 		c.Active, c.Birth, c.Incarnation, c.HighestSeq, c.Recorded = n.active, ids.ID{7}, ids.ID{6}, 8,
 			[]peer.OtherReplica{{ID: peer.ReplicaID{Birth: ids.ID{9}}, Absent: true, Seq: 5}}
 	case peer.Extents, peer.AllocatedExtents, peer.ReadMissed, peer.SnapshotExtents, peer.SnapshotDiff,
-		peer.BeginSnapshotCopy:
+		peer.BeginSnapshotCopy, peer.ReadMissedBlocks:
 		c.Extents = n.extents
+	case peer.Digests, peer.SnapshotDigests:
+		c.Digests = []peer.Digest{{1}, {31: 2}}
 	case peer.Checksums:
 		c.Checksums = n.sums
 	case peer.SnapshotChecksums:
@@ -121,6 +123,9 @@ func (s *fakeSession) Submit(c *peer.Call) {
 	}
 	got := c.Command
 	got.Data = slices.Clone(c.Data) // its buffer is only lent until the response
+	if p := c.Patch; p != nil {
+		got.Patch = &peer.Patch{Digests: p.Digests, Points: p.Points, Blocks: slices.Clone(p.Blocks)}
+	}
 	n.got = append(n.got, got)
 }
 

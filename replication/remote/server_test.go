@@ -40,8 +40,11 @@ func TestServer(t *testing.T) {
 		if k == peer.Read || k == peer.Write {
 			continue // the fake node does not keep these
 		}
-		if k == peer.SnapshotChecksums {
-			c.Len = 8192 // the fake node answers with two checksums
+		if k == peer.SnapshotChecksums || k == peer.Digests || k == peer.SnapshotDigests {
+			c.Len, c.Grain = 8192, 4096 // the fake node answers for two blocks
+		}
+		if k == peer.PatchSnapshotCopy {
+			c.Len, c.Patch = 4096, &peer.Patch{Digests: make([]peer.Digest, 1)}
 		}
 		if k.IsPoolMove() {
 			c.Move = &peer.Move{From: ids.Pool{1}, To: ids.Pool{2}}

@@ -110,10 +110,12 @@ func (s *Session) Submit(c *peer.Call) {
 		if int64(len(c.Data)) != c.Len || c.Len == 0 || c.Len > MaxTransfer {
 			c.Err = fmt.Errorf("the buffer has %d bytes, and the command %d: %w", len(c.Data), c.Len, peer.ErrInvalid)
 		}
+	case act == actPatchSnapshotCopy && c.Patch == nil:
+		c.Err = fmt.Errorf("the command has no patch: %w", peer.ErrInvalid)
 	case act == actZero || act == actConfirmEpoch || act == actFlush || act == actReserve || act == actFlatten ||
 		act == actSetGeneration ||
 		act.hasPointID() && !act.hasLongCDB() && !c.Kind.HasNoTimeout() && !act.returnsPoints() &&
-			act != actSnapshotChecksums:
+			act != actSnapshotChecksums && act != actSnapshotDigests && act != actPatchSnapshotCopy:
 	default:
 		if !s.spawn(func() { s.submitLarge(act, c) }) {
 			c.Err = s.Err()
@@ -172,6 +174,8 @@ func requestOf(act action, c *peer.Call) request {
 		q.basePoint, q.maxExtents = c.BasePoint, c.MaxExtents
 	case actExtents, actAllocatedExtents:
 		q.seq, q.durable = uint64(c.Grain), uint64(c.MaxExtents)
+	case actDigests:
+		q.seq = uint64(c.Grain)
 	case actDelete:
 		q.seq, q.durable = binary.BigEndian.Uint64(c.Spec.Pool[:]), binary.BigEndian.Uint64(c.Spec.Pool[8:])
 	}

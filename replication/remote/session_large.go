@@ -11,12 +11,16 @@ import (
 // submitLarge executes a command whose payload or response may have any size, or which may take any time. It returns
 // when the command has ended.
 func (s *Session) submitLarge(act action, c *peer.Call) {
-	places := s.slots[c.Class()]
-	places <- struct{}{}
-	defer func() { <-places; c.Done(c) }()
+	defer c.Done(c)
+	// A host waits for a Digests of ClassPrompt. Like a Read it needs no slot, because the node stores no response.
+	if act != actDigests || c.Class() != peer.ClassPrompt {
+		places := s.slots[c.Class()]
+		places <- struct{}{}
+		defer func() { <-places }()
+	}
 	ctx := context.Background() // when the session ends, every exchange ends
 	q := requestOf(act, c)
-	if act == actReadMissed && len(c.Others) == 1 {
+	if (act == actReadMissed || act == actReadMissedBlocks) && len(c.Others) == 1 {
 		q.setID(c.Others[0].ID.Birth)
 	}
 	switch act {
@@ -49,13 +53,20 @@ func (s *Session) submitLarge(act action, c *peer.Call) {
 		}
 	case actAddMissed, actDropMissed:
 		_, c.Err = s.exchange(ctx, q, appendExtents(appendOthers(nil, c.Others), c.Missed), 0)
-	case actExtents, actAllocatedExtents, actReadMissed, actSnapshotExtents, actSnapshotDiff, actBeginSnapshotCopy:
+	case actExtents, actAllocatedExtents, actReadMissed, actSnapshotExtents, actSnapshotDiff, actBeginSnapshotCopy,
+		actReadMissedBlocks:
 		var body []byte
 		if body, c.Err = s.query(ctx, q); c.Err == nil {
 			if c.Extents, c.Err = decodeExtents(body, c.Off, c.Len); c.Err != nil {
 				c.Err = s.terminateAndErr(c.Err)
 			}
 		}
+	case actDigests:
+		c.Digests, c.Err = s.queryDigests(ctx, q, c.Grain)
+	case actSnapshotDigests:
+		c.Digests, c.Err = s.queryDigests(ctx, q, peer.DigestBlock)
+	case actPatchSnapshotCopy:
+		_, c.Err = s.exchange(ctx, q, appendPatch(nil, c.Patch), 0)
 	case actChecksums, actSnapshotChecksums:
 		var body []byte
 		if body, c.Err = s.query(ctx, q); c.Err == nil {

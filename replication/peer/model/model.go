@@ -1,5 +1,6 @@
 // Package model is a minimal in-memory implementation of a replica's out-of-sync bitmaps, with the commands
-// peer.SetOthers, ReadMissed, AddMissed and DropMissed. Tests and simulations use it in place of real nodes.
+// peer.SetOthers, ReadMissed, ReadMissedBlocks, AddMissed and DropMissed. Tests and simulations use it in place of real
+// nodes.
 package model
 
 import (
@@ -15,18 +16,22 @@ type MissedRecords struct {
 	Birth   ids.ID
 	regions uint32
 	others  []peer.OtherReplica
-	missed  map[ids.ID]map[uint32]bool // the out-of-sync bitmaps, by the Birth of the absent replica
+	// missed has the out-of-sync bitmaps, by the Birth of the absent replica. Each missed region has the blocks that
+	// were missed before it last became active.
+	missed  map[ids.ID]map[uint32]blockSet
+	written map[uint32]blockSet // the blocks of each active region that were written since it was clean
 }
 
 // New returns the records of a replica that was just created.
 func New(birth ids.ID, regions uint32) *MissedRecords {
-	return &MissedRecords{Birth: birth, regions: regions, missed: map[ids.ID]map[uint32]bool{}}
+	return &MissedRecords{Birth: birth, regions: regions, missed: map[ids.ID]map[uint32]blockSet{},
+		written: map[uint32]blockSet{}}
 }
 
 // Clone returns a copy.
 func (r *MissedRecords) Clone() *MissedRecords {
 	c := &MissedRecords{Birth: r.Birth, regions: r.regions, others: slices.Clone(r.others),
-		missed: map[ids.ID]map[uint32]bool{}}
+		missed: map[ids.ID]map[uint32]blockSet{}, written: maps.Clone(r.written)}
 	for b, m := range r.missed {
 		c.missed[b] = maps.Clone(m)
 	}
@@ -43,6 +48,7 @@ func (r *MissedRecords) Others() []peer.OtherReplica { return slices.Clone(r.oth
 // begins with the regions in the parameter active, or with all regions if the entry has All set.
 func (r *MissedRecords) SetOthers(list []peer.OtherReplica, active map[uint32]peer.Seq) error {
 	next := New(r.Birth, r.regions)
+	next.written = r.written
 	for i, e := range list {
 		if slices.ContainsFunc(list[:i], func(o peer.OtherReplica) bool { return o.ID.Birth == e.ID.Birth }) {
 			return peer.ErrInvalid
@@ -52,18 +58,18 @@ func (r *MissedRecords) SetOthers(list []peer.OtherReplica, active map[uint32]pe
 				return o.ID.Birth == e.ID.Birth &&
 					o.Absent
 			})
-			m := map[uint32]bool{}
+			m := map[uint32]blockSet{}
 			switch {
 			case e.All:
 				for g := range r.regions {
-					m[g] = true
+					m[g] = allBlocks
 				}
 			case i >= 0:
 				m = r.missed[e.ID.Birth]
 				e.Epoch, e.Seq = max(e.Epoch, r.others[i].Epoch), max(e.Seq, r.others[i].Seq)
 			default:
 				for g := range active {
-					m[g] = true
+					m[g] = 0
 				}
 			}
 			e.All = false
@@ -79,12 +85,17 @@ func (r *MissedRecords) SetOthers(list []peer.OtherReplica, active map[uint32]pe
 }
 
 // Misses reports whether a region is in the out-of-sync bitmap of the replica with the given Birth.
-func (r *MissedRecords) Misses(birth ids.ID, region uint32) bool { return r.missed[birth][region] }
+func (r *MissedRecords) Misses(birth ids.ID, region uint32) bool {
+	_, is := r.missed[birth][region]
+	return is
+}
 
 // NoteIntent notes that a region becomes active, so all absent replicas miss it.
 func (r *MissedRecords) NoteIntent(g uint32) {
 	for _, m := range r.missed {
-		m[g] = true
+		if _, is := m[g]; !is {
+			m[g] = 0
+		}
 	}
 }
 
@@ -92,7 +103,7 @@ func (r *MissedRecords) NoteIntent(g uint32) {
 // The parameters region and size are the sizes of a region and of the replica, in bytes.
 func (r *MissedRecords) ReadMissed(c *peer.Command, region, size int64, active map[uint32]peer.Seq) ([]peer.Extent,
 	error) {
-	has := map[uint32]bool{}
+	has := map[uint32]blockSet{}
 	if b := c.Others[0].ID.Birth; !b.IsZero() {
 		if r.missed[b] == nil {
 			return nil, peer.ErrInvalid
@@ -100,7 +111,7 @@ func (r *MissedRecords) ReadMissed(c *peer.Command, region, size int64, active m
 		has = r.missed[b]
 	} else {
 		for g := range active {
-			has[g] = true
+			has[g] = 0
 		}
 		for _, m := range r.missed {
 			maps.Copy(has, m)
@@ -131,7 +142,7 @@ func (r *MissedRecords) ChangeMissed(c *peer.Command, region int64, active map[u
 	for _, x := range c.Missed {
 		for g := uint32(x.Off / region); int64(g)*region < x.Off+x.Len; g++ {
 			if c.Kind == peer.AddMissed {
-				m[g] = true
+				m[g] = allBlocks
 			} else if _, is := active[g]; !is {
 				delete(m, g)
 			}

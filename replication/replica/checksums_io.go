@@ -104,13 +104,16 @@ func checkSumsFile(f file, spec peer.Spec) error {
 }
 
 // openSums opens the checksums of the replica. Those of active regions count as unknown: a crash may have left wrong
-// ones.
+// ones. That does not apply to the regions of a stop record.
 func (r *replica) openSums(spec peer.Spec, m *intentBitmap) error {
 	s, err := openSums(r.disk, r.dir, spec)
 	if err != nil {
 		return err
 	}
 	for _, x := range m.activeRegions() {
+		if _, isRecorded := m.written[x.Region]; isRecorded {
+			continue
+		}
 		off := int64(x.Region) * spec.Region
 		s.setUnknown(off, min(off+spec.Region, spec.Size))
 	}

@@ -34,6 +34,7 @@ type machine struct {
 	failing bool // flushes fail now and then
 	failNow bool // a flush fails during the current command
 	device  bool // the pool is on a block device
+	grains  bool // the replicas store which blocks were written and missed
 	// opened is called when the pools are open and no leader has a session yet. Tests plant bugs with it.
 	opened func(*Store)
 	// clones is set if the volumes are clones (clone_crash_test.go).
@@ -135,7 +136,7 @@ func (m *machine) call(c peer.Command) peer.Response {
 func (m *machine) start() error {
 	var err error
 	if m.node, err = OpenStore(Config{Dir: "/state", Cluster: m.cluster, Log: slog.New(slog.DiscardHandler), disk: m.d,
-		free: true, recordWait: time.Hour}); err != nil {
+		free: true, recordWait: time.Hour, MayRecordGrains: func() bool { return m.grains }}); err != nil {
 		return err
 	}
 	id, err := m.node.AddPool("/pool", true)

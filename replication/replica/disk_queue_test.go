@@ -242,7 +242,7 @@ func TestOwnWorkIsPaced(t *testing.T) {
 	for class, kinds := range map[peer.Class][]peer.Kind{
 		peer.ClassOpen: {peer.ReadIntents, peer.SetOthers},
 		peer.ClassCopy: {peer.Checksums, peer.Reserve, peer.Flatten, peer.FillSnapshotCopy,
-			peer.SnapshotChecksums},
+			peer.SnapshotChecksums, peer.SnapshotDigests, peer.PatchSnapshotCopy},
 		peer.ClassMetadata: {peer.ClearIntents, peer.AddMissed, peer.DropMissed, peer.PersistSnapshot,
 			peer.LabelSnapshot},
 		peer.ClassUndoMaintenance: {peer.PrepareSnapshot},
@@ -251,7 +251,7 @@ func TestOwnWorkIsPaced(t *testing.T) {
 			peer.FreeSnapshot, peer.DetachSource},
 		peer.ClassPrompt: {
 			peer.Read, peer.Write, peer.Zero, peer.Flush, peer.ConfirmEpoch, peer.Extents, peer.SetGeneration,
-			peer.BeginSnapshot,
+			peer.BeginSnapshot, peer.Digests, peer.ReadMissedBlocks,
 			peer.ReadSnapshot, peer.SnapshotExtents, peer.SnapshotDiff, // hosts and backups read snapshots
 			peer.ReadMissed, peer.AllocatedExtents, peer.ListSnapshots, peer.DropSnapshot, // they need only memory
 			peer.BeginMove, peer.ReadMove, peer.SealMove, peer.Supersede, // hosts wait, or they need only memory

@@ -91,6 +91,12 @@ func TestFormats(t *testing.T) {
 			"0000000000000003" + "0000000000000002"
 	}
 	check("own", b, 512, want)
+	missed := grainRecord{sector: 3, tag: 5, stamp: 2, previous: 1, grains: [sectorRegions]grainSet{1: {1, 3: 1 << 63}}}
+	check("missed", missed.encode(), 2048, map[int]string{0: "504d534d4953530a0000000100000003",
+		16: "000000000000000500020001", 71: "01", 88: "80"})
+	stop := stopRecord{ids.ID{7}, 9, map[uint32]writtenGrains{6: {grainSet{2}, [2]bool{1: true}}}}
+	check("map.stop", stop.encode(), 4096, map[int]string{0: "504d5353544f500a0000000100000001", 23: "09", 24: id(7),
+		40: "000000060001", 55: "02"})
 	check("sums", encodeSumsHead(ids.Volume{7}), 4096, map[int]string{0: "504d5353554d530a00000001", 16: id(7)})
 	l := &leaf{0: 0x01020304, 111: 0x0a0b0c0d}
 	b = make([]byte, leafSize)

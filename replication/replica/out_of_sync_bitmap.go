@@ -7,7 +7,7 @@ import (
 )
 
 // missedBits has the out-of-sync bitmaps of one block: for each bitmap, one bit for each region. 53 regions share a
-// sector.
+// sector, and a stamp fills the rest of its word (missed_grains.go).
 type missedBits [peer.MaxAbsent][slotSectors]uint64
 
 // missedBitmap is an out-of-sync bitmap that is in use: the regions in which an absent replica may lack writes. Each
@@ -52,6 +52,9 @@ func (b *intentBlock) misses(k int, i uint32) bool {
 // ones.
 func (m *intentBitmap) beginMissed(k int, to missedBitmap) {
 	m.missedBitmaps[k] = to
+	for r := range m.written {
+		m.setMissedBefore(k, r, to.all)
+	}
 	for n := range m.blocks {
 		b := &m.blocks[n]
 		if to.all {
@@ -93,6 +96,11 @@ func (m *intentBitmap) loadMissed(index uint32, s *bitmapBlock) {
 	for k, to := range m.missedBitmaps {
 		if to.tag == 0 {
 			continue
+		}
+		for sector, word := range s.missed[k] {
+			if stamp := uint16(word >> sectorRegions); stamp != 0 && s.tags[k] == to.tag {
+				b.putStamp(k, sector, stamp)
+			}
 		}
 		for i := range m.regionsInBlock(int(index)) {
 			has := to.all
@@ -140,6 +148,9 @@ func (m *intentBitmap) missedExtents(k int, first, last uint32, spec peer.Spec) 
 // commit writes the blocks that have changed.
 func (m *intentBitmap) addMissed(k int, first, last uint32) {
 	for r := first; r <= last; r++ {
+		// All of the region is missed, whatever was noted about its grains.
+		m.setStamp(k, r/sectorRegions, 0)
+		m.setMissedBefore(k, r, true)
 		if b, i := &m.blocks[r/regionsPerBlock], r%regionsPerBlock; !b.misses(k, i) {
 			b.set(k, i)
 			m.setChanged(r / regionsPerBlock)

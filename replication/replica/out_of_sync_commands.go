@@ -102,6 +102,9 @@ func (r *replica) setOthers(list []peer.OtherReplica) error {
 			}
 		}
 		r.mu.Unlock()
+		if slices.ContainsFunc(was, isAbsent) && !slices.ContainsFunc(with, isAbsent) {
+			r.removeMissedFile()
+		}
 	}
 	if slices.Equal(with, without) {
 		return nil
@@ -115,6 +118,8 @@ func (r *replica) setOthers(list []peer.OtherReplica) error {
 	r.mu.Unlock()
 	return r.writeOthers(with)
 }
+
+func isAbsent(e otherEntry) bool { return e.Absent }
 
 // writeOthers makes a new record of the other replicas durable. The caller holds othersMu.
 func (r *replica) writeOthers(list []otherEntry) error {
@@ -138,7 +143,7 @@ func (r *replica) writeOthers(list []otherEntry) error {
 }
 
 // missedEntry returns the othersRecord's entry for the absent replica that a command names. It returns an error if
-// there is no out-of-sync bitmap for that replica. The caller holds mu.
+// there is no out-of-sync bitmap for that replica. The caller holds mu or othersMu.
 func (r *replica) missedEntry(c *peer.Call) (*otherEntry, error) {
 	if len(c.Others) == 1 {
 		if e := r.others.find(c.Others[0].ID.Birth); e != nil && e.Absent {

@@ -45,6 +45,8 @@ type pool struct {
 	prober      *writeProber // finds out whether the disk takes writes
 	watch       *deviceWatch // looks after a block device; nil for a directory
 
+	mayRecordGrains func() bool // Config.MayRecordGrains
+
 	moving atomic.Pointer[poolMove] // the last move to or from this pool; nil: there is none
 
 	reads, writes iocount.Counter // the commands that the pool has carried out
@@ -133,7 +135,7 @@ func openPoolOn(cfg Config, path string, mayFormat bool, accept func(ids.Pool) e
 	p := &pool{disk: d, path: path, super: super, work: newWorkers(maxWorkers), provisioner: newWorkers(1),
 		queue: queueOf(d), freer: newSpaceFreer(d), replicas: map[ids.Volume]*replica{},
 		releaseDisk: func() error { return nil }}
-	p.freer.inline = cfg.free
+	p.freer.inline, p.mayRecordGrains = cfg.free, cfg.MayRecordGrains
 	p.freer.everyMinute = p.refreshSourceHolds
 	p.prober = newWriteProber(cfg.Log.With("pool", path), p.queue, p.probe)
 	if err := p.open(cluster, accept, cfg.progress); err != nil {

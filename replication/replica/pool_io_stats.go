@@ -9,7 +9,7 @@ import (
 // countIO notes a read or a write that the pool has carried out, be it for a host, a resync or a scrub.
 func (j job) countIO() {
 	switch j.c.Kind {
-	case peer.Read, peer.Checksums:
+	case peer.Read, peer.Checksums, peer.Digests:
 		j.p.reads.Add(j.c.Len, j.p.queue.Now()-j.began)
 	case peer.Write:
 		j.p.writes.Add(j.c.Len, j.p.queue.Now()-j.began)

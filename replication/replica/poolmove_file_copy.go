@@ -31,7 +31,7 @@ func (f *stagedFile) grain() int64 {
 	switch f.name {
 	case fileData:
 		return 512
-	case fileSums:
+	case fileSums, fileMissed:
 		return 1
 	}
 	return blockSize

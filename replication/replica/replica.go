@@ -53,7 +53,8 @@ type replica struct {
 	superseded atomic.Bool                   // a leader has said that the replica in another pool counts
 	closed     atomic.Bool                   // the same as gone; can be read without use
 
-	othersMu sync.Mutex // held, also during I/O, by whoever changes others
+	othersMu   sync.Mutex // held, also during I/O, by whoever changes others or uses missedFile
+	missedFile file       // which grains the absent replicas have missed; nil until it is needed
 
 	mu      sync.Mutex    // guards the fields below
 	intents *intentBitmap // which regions are active
@@ -131,6 +132,9 @@ func (r *replica) open() error {
 		return fmt.Errorf("the map: %w", err)
 	}
 	m, others, err := r.loadBitmap(spec)
+	if err == nil {
+		err = r.takeStopRecord(m, &others, bitmapBlocksSize(spec))
+	}
 	if err != nil {
 		return fmt.Errorf("the map: %w", err)
 	}
@@ -216,6 +220,7 @@ func (r *replica) closeFiles() {
 		r.bitmapFile = nil
 	}
 	r.closeSums()
+	r.closeMissedFile()
 	if r.allocation != nil {
 		r.allocation.close()
 		r.allocation = nil

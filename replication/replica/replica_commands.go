@@ -47,7 +47,8 @@ func (r *replica) executeOnce(c *peer.Call, s *Session) error {
 		peer.ListSnapshots, peer.ReadSnapshot,
 		peer.SnapshotExtents, peer.SnapshotDiff, peer.BeginSnapshotCopy, peer.FillSnapshotCopy, peer.EndSnapshotCopy,
 		peer.SnapshotSpace, peer.FreeSnapshot,
-		peer.SnapshotChecksums, peer.RepairSnapshot, peer.PoisonSnapshotCopy:
+		peer.SnapshotChecksums, peer.RepairSnapshot, peer.PoisonSnapshotCopy, peer.SnapshotDigests,
+		peer.PatchSnapshotCopy:
 		return r.executeCloneSnapshot(c, s)
 	}
 	if err := r.validate(c); err != nil {
@@ -56,6 +57,10 @@ func (r *replica) executeOnce(c *peer.Call, s *Session) error {
 	switch c.Kind { // these commands have a range
 	case peer.ReadMissed:
 		return r.readMissed(c)
+	case peer.ReadMissedBlocks:
+		return r.readMissedBlocks(c)
+	case peer.Digests:
+		return r.readDigests(c)
 	case peer.Read:
 		if c.Cacheable {
 			return diskError("reading", r.readCached(c.Data, c.Off))
@@ -134,6 +139,7 @@ func (r *replica) regions(c *peer.Call) (first, last uint32) {
 // made durable first. The caller holds mu.
 func (r *replica) beginWrite(c *peer.Call) (mark bool) {
 	first, last := r.regions(c)
+	r.intents.noteWritten(c.Off, c.Len, r.spec.Region)
 	mark = r.intents.begin(first, last, c.Seq, c.Durable)
 	if c.Volatile {
 		r.volatile = true
@@ -236,12 +242,19 @@ func (r *replica) sync() error {
 	return nil
 }
 
-// clearIntents removes the write-intent bits of regions. Before that, it makes their checksums durable (invariant 16).
+// clearIntents removes the write-intent bits of regions. Before that, it makes their checksums durable (invariant 16),
+// and which of their grains the absent replicas have missed.
 func (r *replica) clearIntents(list []peer.RegionSeq, durable peer.Seq) error {
 	settled, id, err := r.persistChecksums(list)
+	r.othersMu.Lock()
+	stamps := r.storeMissedGrains(settled)
 	r.mu.Lock()
 	flush := r.intents.clear(r.withoutRewritten(settled, id), durable)
+	for _, s := range stamps {
+		flush = r.intents.setStamp(s.k, s.sector, s.stamp) || flush
+	}
 	r.mu.Unlock()
+	r.othersMu.Unlock()
 	if err != nil {
 		return brokenError(err)
 	}

@@ -247,12 +247,15 @@ func (r *replica) executeWithLogs(l *undo.Logs, c *peer.Call, s *Session) error 
 		return r.snapshots.readers.use(l, c.Point.ID, func(s *undo.Snapshot) error { return s.ReadAt(c.Data, c.Off) })
 	case peer.SnapshotExtents, peer.SnapshotDiff:
 		return r.snapshotRanges(l, c)
-	case peer.BeginSnapshotCopy, peer.FillSnapshotCopy, peer.EndSnapshotCopy, peer.PoisonSnapshotCopy:
+	case peer.BeginSnapshotCopy, peer.FillSnapshotCopy, peer.EndSnapshotCopy, peer.PoisonSnapshotCopy,
+		peer.PatchSnapshotCopy:
 		return r.receiveSnapshotCopy(l, c)
 	case peer.SnapshotSpace, peer.FreeSnapshot:
 		return r.snapshotSpace(l, c, s)
 	case peer.SnapshotChecksums:
 		return r.snapshotChecksums(l, c)
+	case peer.SnapshotDigests:
+		return r.snapshotDigests(l, c)
 	case peer.RepairSnapshot:
 		return l.RepairSnapshot(c.Point.ID, c.Data, c.Off)
 	}
@@ -285,7 +288,8 @@ func (r *replica) undoError(l *undo.Logs, c *peer.Call, err error) error {
 // leader concludes that these bytes are lost.
 func readsOldBytes(k peer.Kind) bool {
 	switch k {
-	case peer.ReadSnapshot, peer.SnapshotExtents, peer.SnapshotDiff, peer.SnapshotChecksums, peer.RepairSnapshot:
+	case peer.ReadSnapshot, peer.SnapshotExtents, peer.SnapshotDiff, peer.SnapshotChecksums, peer.RepairSnapshot,
+		peer.SnapshotDigests:
 		return true
 	}
 	return false

@@ -35,6 +35,9 @@ type Config struct {
 	// MayPartition reports whether a pool on a whole disk may write its partition table. It must not block. If it is
 	// nil, no open pool adds a partition table.
 	MayPartition func() bool
+	// MayRecordGrains reports whether replicas may store which blocks of a region were written or missed. Older
+	// programs do not keep such records up to date. It must not block. If it is nil, no replica stores them.
+	MayRecordGrains func() bool
 	// Pace is the rate limit of pool moves: it waits until the given number of bytes may be copied from one pool to
 	// another. If it is nil, there is no limit.
 	Pace func(ctx context.Context, bytes int64) error
@@ -350,6 +353,7 @@ func (n *Store) Close() {
 	for _, p := range pools {
 		p.work.close()
 		p.provisioner.close()
+		n.recordStops(p)
 		p.close()
 	}
 	n.removed.Wait()

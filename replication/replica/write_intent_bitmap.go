@@ -18,6 +18,9 @@ type intentBitmap struct {
 	changed       []uint32
 	active        int                          // how many regions are active
 	missedBitmaps [peer.MaxAbsent]missedBitmap // the out-of-sync bitmaps of absent replicas (out_of_sync_bitmap.go)
+	// written says which parts of the active regions were written (missed_grains.go). An active region without an entry
+	// counts as written everywhere.
+	written map[uint32]writtenGrains
 }
 
 type intentBlock struct {
@@ -137,6 +140,7 @@ func (m *intentBitmap) clear(list []peer.RegionSeq, durable peer.Seq) (flush boo
 		b.durable = max(b.durable, durable)
 		b.active--
 		m.active--
+		m.forgetWritten(c.Region)
 		m.setChanged(n)
 		flush = true
 	}

@@ -19,6 +19,10 @@ func (p *Pools) MayGrow() bool { return p.mayWrite(GrowthSince) }
 // finished its upgrade to PartitionSince.
 func (p *Pools) MayPartition() bool { return p.mayWrite(PartitionSince) }
 
+// MayRecordGrains reports whether replicas may store which blocks of a region were written or missed. They may once the
+// cluster has finished its upgrade to catalog.DigestsSince.
+func (p *Pools) MayRecordGrains() bool { return p.mayWrite(catalog.DigestsSince) }
+
 func (p *Pools) mayWrite(version int) bool {
 	state := p.state.Load()
 	return state != nil && (*state)().MayWrite(version) == nil

@@ -20,6 +20,10 @@ const (
 type CopyOptions struct {
 	To   ids.Node // the node whose replica lacks the snapshot
 	Base ids.ID   // a snapshot point that is complete on this replica; only what differs from it is copied
+	// Digests says that all nodes know peer.PatchSnapshotCopy. Short ranges are then compared first, with Base and with
+	// Older: the newest earlier snapshot that the replica has, or zero.
+	Digests bool
+	Older   ids.ID
 	// Wait is the rate limiter: it blocks until n more bytes may be copied, or returns the error of ctx. If it is nil,
 	// the copy is not throttled.
 	Wait func(ctx context.Context, n int64) error
@@ -80,6 +84,8 @@ type part struct {
 	off int64
 	b   []byte
 	bad []block.Extent // the blocks in it that no node can read
+	// If patch is not nil, it stands for the bytes, and b has only their length.
+	patch *peer.Patch
 }
 
 // sendToTarget sends a command about the snapshot to the replica that lacks it.
@@ -160,18 +166,27 @@ func (b *replicaCopy) read(ctx context.Context, x block.Extent) error {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
-		bad, err := b.d.readSkippingBad(ctx, buf[:n], b.next)
-		if err == nil {
-			bad, err = b.lost.confirm(ctx, b.d, buf[:n], b.next, bad)
-		}
+		p, err := b.readPart(ctx, buf[:n], b.next)
 		if err != nil {
 			b.free <- buf
 			return err
 		}
-		b.parts <- part{b.next, buf[:n], bad}
+		b.parts <- p
 		b.next += n
 	}
 	return nil
+}
+
+// readPart returns the part of the snapshot at off that is as long as buf.
+func (b *replicaCopy) readPart(ctx context.Context, buf []byte, off int64) (p part, err error) {
+	p = part{off: off, b: buf, patch: b.makePatch(ctx, off, int64(len(buf)))}
+	if p.patch == nil {
+		p.bad, err = b.d.readSkippingBad(ctx, buf, off)
+	}
+	if err == nil {
+		p.bad, err = b.lost.confirm(ctx, b.d, buf, off, p.bad)
+	}
+	return p, err
 }
 
 // write writes a part to the replica, once Wait allows that.
@@ -194,7 +209,11 @@ func (b *replicaCopy) write(ctx context.Context, p part) error {
 			return err
 		}
 	}
-	_, err := b.sendToTarget(ctx, peer.Command{Kind: peer.FillSnapshotCopy, Off: p.off, Len: n, Data: p.b})
+	c := peer.Command{Kind: peer.FillSnapshotCopy, Off: p.off, Len: n, Data: p.b}
+	if p.patch != nil {
+		c.Kind, c.Data, c.Patch = peer.PatchSnapshotCopy, nil, p.patch
+	}
+	_, err := b.sendToTarget(ctx, c)
 	return err
 }
 

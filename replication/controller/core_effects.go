@@ -64,6 +64,7 @@ type (
 		// Both are zero if that is this node.
 		Server     ids.Node
 		Generation uint32
+		Digests    bool // catalog.View.Digests
 	}
 	// DrainMirror makes a mirror finish all I/O, clear the write-intent bits of all active regions (those that may
 	// differ between replicas), and hold new I/O. The end comes as a MirrorDrained event.
@@ -85,7 +86,8 @@ type (
 		// reverted to an earlier state, because the pool's list of epochs then proves nothing.
 		Accepted []peer.EpochRange
 		// Ahead says that the replica has writes that the members have lost, so everything has to be compared.
-		Ahead bool
+		Ahead   bool
+		Digests bool // catalog.View.Digests
 	}
 	// StopResync ends a resync. A ResyncEnded event follows, unless the mirror has already proposed to add the replica
 	// to the in-sync set.
@@ -145,6 +147,10 @@ type (
 		Base ids.ID
 		From []ids.Node // nodes that have the snapshot complete and intact, the best first
 		To   ids.Node
+		// Older is the newest earlier snapshot that To has, or zero. It is used only if Digests (catalog.View.Digests)
+		// is set.
+		Older   ids.ID
+		Digests bool
 	}
 
 	// QuerySpace asks for the free space of all pools. The answer comes as a SpaceReported event.
@@ -173,5 +179,5 @@ type Member struct {
 // Joiner returns what the mirror has to know about the replica.
 func (e StartResync) Joiner() mirror.Joiner {
 	return mirror.Joiner{Place: e.Member.Place, Empty: e.Empty, Linked: !e.Member.Replica.Spec.Source.IsZero(),
-		Accepted: e.Accepted, Durable: e.Member.Replica.Durable, Ahead: e.Ahead}
+		Accepted: e.Accepted, Durable: e.Member.Replica.Durable, Ahead: e.Ahead, Digests: e.Digests}
 }

@@ -121,7 +121,7 @@ func (c *Core) resetReplica(v *vol, rs *resync, p catalog.Place, why string, spe
 		}
 		c.afterResyncStep(v, rs, p, ev.Err, func(*catalog.Volume) {
 			c.emit(StartResync{Volume: v.id, Member: Member{Place: p, Replica: rep}, Empty: spec.Source.IsZero(),
-				Accepted: c.provenEpochs(p)})
+				Accepted: c.provenEpochs(p), Digests: c.view.Digests})
 		})
 	})
 }
@@ -136,7 +136,7 @@ func (c *Core) copyMissed(v *vol, tv *catalog.Volume, rs *resync, p catalog.Plac
 	c.logEvent(event.ResyncStarted, v.id, p.Node, event.Args{})
 	rep.Durable = knownDurable(tv, &rep)
 	c.emit(StartResync{Volume: v.id, Member: Member{Place: p, Replica: rep}, Accepted: c.provenEpochs(p),
-		Ahead: c.snapshots.isRescued(tv, p)})
+		Ahead: c.snapshots.isRescued(tv, p), Digests: c.view.Digests})
 }
 
 // provenEpochs returns the epochs that the pool of a replica has recorded, from which the mirror decides whether a

@@ -194,7 +194,18 @@ func (s *snapshotManager) transferNext(t *transferQueue, tv *catalog.Volume) {
 	s.activate(t, transfersSend)
 	t.current = transfer{x.ID, to, base}
 	s.sending++
-	s.emit(TransferSnapshot{Epoch: s.epoch, Snapshot: x, Base: base, From: s.sourcesFor(tv, &x, to), To: to.Node})
+	s.emit(TransferSnapshot{Epoch: s.epoch, Snapshot: x, Base: base, From: s.sourcesFor(tv, &x, to), To: to.Node,
+		Older: s.newestBefore(tv, i, to), Digests: s.view.Digests})
+}
+
+// newestBefore returns the newest snapshot before the i-th one that the replica at p has, or zero.
+func (s *snapshotManager) newestBefore(tv *catalog.Volume, i int, p catalog.Place) ids.ID {
+	for _, x := range slices.Backward(s.view.Snapshots[tv.ID][:i]) {
+		if slices.Contains(x.CompleteIn, p.Pool) {
+			return x.ID
+		}
+	}
+	return ids.ID{}
 }
 
 // makeBase queues a job that makes a temporary snapshot point, to serve as the base for the incremental transfer of a

@@ -68,7 +68,8 @@ func (c *Core) servedDecided(vols []*vol, ev Decided) {
 			c.logEvent(event.UnflushedLost, v.id, ids.Node{}, event.Args{})
 		}
 		c.noteServer(tv, v)
-		e := OpenMirror{Epoch: c.r.epoch, Volume: vol, Members: v.judged.members, Prior: v.prior}
+		e := OpenMirror{Epoch: c.r.epoch, Volume: vol, Members: v.judged.members, Prior: v.prior,
+			Digests: c.view.Digests}
 		if v.server != c.self {
 			e.Server, e.Generation = v.server, c.r.generations[v.id].number
 		}

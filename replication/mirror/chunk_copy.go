@@ -19,8 +19,8 @@ const (
 	sealing
 )
 
-// chunkCopy makes one chunk equal on several replicas. It reads the chunk from all replicas that are to be compared,
-// and then writes the blocks that differ. The joiner is the replica that a resync brings back into the in-sync set.
+// chunkCopy makes one chunk equal on several replicas. It finds out in which blocks they differ (chunk_compare.go),
+// reads these, and writes them. The joiner is the replica that a resync brings back into the in-sync set.
 type chunkCopy struct {
 	kind         copyKind
 	reg          *region   // only for reconciling: the dirty region
@@ -45,30 +45,42 @@ type chunkCopy struct {
 
 	ofBacklog bool          // only for reconciling: no request waited for the region when the chunk began
 	began     time.Duration // only for reconciling
+
+	comparison
 }
 
 // errRetryCopy says that a copy has to be made again, for example because a session was lost.
 var errRetryCopy = errors.New("copy again")
 
-// readCopies starts a read of the chunk on each replica in the set from.
+// readCopies asks each replica in the set from for what the present stage of the comparison needs.
 func (c *Core) readCopies(k *chunkCopy, from slotMask) {
 	for i := range c.slots {
-		if !from.has(i) {
-			continue
+		if from.has(i) {
+			c.copyRead(k, i)
 		}
-		if k.bufs[i] == nil {
-			k.bufs[i] = block.Get(int(k.len))
-		}
-		c.copyRead(k, i)
 	}
 }
 
-// copyRead reads the chunk from one replica.
+// copyRead asks one replica for the digests of the chunk, or for the blocks that are not known to be equal.
 func (c *Core) copyRead(k *chunkCopy, i int) {
-	k.inFlight++
-	pc := c.send(i, forCopy, peer.Read)
-	pc.copy, pc.Off, pc.Len, pc.Data = k, k.off, k.len, k.bufs[i]
-	pc.Strict, pc.Background = k.kind == reconciling && !k.maybeCorrupt.has(i), c.inBackground(k)
+	ask := func(kind peer.Kind, from, to int64) *call {
+		k.inFlight++
+		pc := c.send(i, forCopy, kind)
+		pc.copy, pc.Off, pc.Len, pc.Background = k, k.off+from, to-from, c.inBackground(k)
+		// In a narrowed chunk, the reads for the digests have already shown which replicas may be corrupt.
+		pc.Strict = k.kind == reconciling && !k.maybeCorrupt.has(i) && !k.narrowed
+		return pc
+	}
+	if k.stage != askingBytes {
+		ask(peer.Digests, 0, k.len).Grain = c.digestGrain(k)
+		return
+	}
+	if k.bufs[i] == nil {
+		k.bufs[i] = block.Get(int(k.len))
+	}
+	for from, to := range k.unequalRuns(c.compareBlockSize()) {
+		ask(peer.Read, from, to).Data = k.bufs[i][from:to]
+	}
 }
 
 // inBackground tells whether the nodes may throttle the commands of a copy as background I/O. They may for a resync,
@@ -87,6 +99,7 @@ func (c *Core) copyAnswered(pc *call, o outcome) {
 		k.lost |= m
 	case o == succeeded && !k.writing:
 		k.read |= m
+		k.digests[pc.slot] = pc.Digests
 	case o == succeeded:
 		k.copied += pc.Len
 	// The strict read has failed, perhaps on a checksum mismatch. Read again without Strict. These bytes may be
@@ -110,6 +123,9 @@ func (c *Core) copyAnswered(pc *call, o outcome) {
 	}
 	if k.inFlight > 0 {
 		return
+	}
+	if !k.writing {
+		k.read &^= k.lost | k.readFailed // a replica may have answered only some of its reads
 	}
 	switch {
 	case c.ended:
@@ -161,6 +177,10 @@ func (c *Core) reconcileRead(k *chunkCopy) {
 		c.reconcileChunkUnreadable(k)
 		return
 	}
+	if k.stage != askingBytes {
+		c.digestsAnswered(k, k.targets, k.targets)
+		return
+	}
 	// A full pool on the joiner (the replica being resynced) aborts the resync, unless its addition to the in-sync set
 	// was already proposed. So a joiner that is still here with a full pool has every acknowledged write, and may be
 	// copied from like a member.
@@ -203,6 +223,9 @@ func (c *Core) mergeZerosFirst(k *chunkCopy, src int, sources slotMask) {
 	copy(was, want)
 	for at := int64(0); at < k.len; at += step {
 		end := min(at+step, k.len)
+		if k.isEqualAt(at, step) {
+			continue
+		}
 		if i := k.reg.stuckAt(k.off+at, sources); i >= 0 {
 			copy(want[at:end], k.bufs[i][at:end])
 			continue
@@ -222,12 +245,13 @@ func (c *Core) mergeZerosFirst(k *chunkCopy, src int, sources slotMask) {
 func (c *Core) compareBlockSize() int64 { return max(int64(c.p.Physical), 4096) }
 
 // writeDiffering writes to the replica in slot i the blocks in which the buffer want (the correct bytes) differs from
-// the buffer have (the replica's present bytes). If the parameter known is false, all blocks are written.
+// the buffer have (the replica's present bytes). If the parameter known is false, have is not used. Blocks whose
+// digests are equal were not read, and are never written.
 func (c *Core) writeDiffering(k *chunkCopy, i int, want, have []byte, known bool) {
 	step := int(c.compareBlockSize())
 	differs := func(at int) bool {
 		end := min(at+step, len(want))
-		return !known || !bytes.Equal(want[at:end], have[at:end])
+		return !k.isEqualAt(int64(at), int64(step)) && (!known || !bytes.Equal(want[at:end], have[at:end]))
 	}
 	for at := 0; at < len(want); at += step {
 		if !differs(at) {

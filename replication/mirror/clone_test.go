@@ -49,6 +49,7 @@ func (n *wNode) take(off, length int64) {
 
 // mark marks the regions of a command as package peer demands.
 func (n *wNode) mark(c *peer.Call) {
+	n.rec.NoteWrite(c.Off, c.Len, wRegion)
 	for r := uint32(c.Off / wRegion); int64(r)*wRegion < c.Off+c.Len; r++ {
 		if n.marks[r] < c.Seq {
 			n.rec.NoteIntent(r)

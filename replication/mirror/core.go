@@ -296,6 +296,8 @@ func (c *Core) Answered(pc *peer.Call) {
 		c.recordAnswered(k, o)
 	case forMissed:
 		c.missedAnswered(k, o)
+	case forMissedBlocks:
+		c.missedBlocksAnswered(k, o)
 	case forReserve: // a hint only: its outcome does not matter
 	case forDrop:
 		c.dropMissedAnswered(k, o)

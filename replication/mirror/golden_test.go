@@ -28,8 +28,10 @@ var update = flag.Bool("update", false, "write the present effects into the gold
 //
 //	open self=A members=A,B [version=1] [hold=30s] [cool=5s] [size=1m] [window=64k] [look=128k]
 //	   [copies=4] [memory=yes] [volatile=A,B] [room=yes] [budget=yes] [linked=A,B] [lookup=64k] [higher=B]
+//	   [digests=yes]
 //	write|read|zero|flush|update|map NAME [OFF LEN] [fua] [burst=N] [by=CONNECTION]
 //	ok CALL... [data=N] [active=REGION@SEQ,...] [extents=OFF+LEN,...] [inc=N]
+//	   the answer to digests is that for bytes of the value data; with differ=OFF, the byte at that offset is another
 //	   the answer to readmap may also have [birth=N] [high=SEQ] [known=NODE@EPOCH/SEQ,... or NODE, if it is present]
 //	err CALL... lost|medium|full|epoch|noreplica
 //	lost|back|unreachable NODE [seq=N] [inc=N]           the default incarnation is 1
@@ -247,7 +249,7 @@ func (s *script) open(args map[string]string) {
 		Replicas: places("A,B,C"),
 	}}
 	p.Tunables.Chunk, p.Tunables.IntentExpiry, p.Tunables.Resyncers = 32<<10, 5*time.Second, 2
-	s.memory = args["memory"] != ""
+	s.memory, p.Digests = args["memory"] != "", args["digests"] != ""
 	p.Volume.Memory = s.memory
 	for _, pl := range places(args["volatile"]) {
 		p.Volume.Volatile = append(p.Volume.Volatile, catalog.VolatileMember{Pool: pl.Pool,
@@ -340,6 +342,14 @@ func (s *script) answer(name string, err error, args map[string]string) {
 			c.Data[i] = byte(v)
 		}
 	}
+	if c.Kind == peer.Digests && err == nil {
+		v, _ := strconv.Atoi(args["data"])
+		b := slices.Repeat([]byte{byte(v)}, int(c.Len))
+		if at := args["differ"]; at != "" {
+			b[s.bytes(at)-c.Off]++
+		}
+		c.Digests = peer.DigestsOf(b, c.Grain)
+	}
 	if c.Kind == peer.Checksums && args["data"] != "" {
 		v, _ := strconv.ParseUint(args["data"], 10, 32)
 		c.Checksums = slices.Repeat([]uint32{uint32(v)}, int(c.Len/sumBlock))
@@ -426,7 +436,7 @@ var kinds = map[peer.Kind]string{peer.Read: "read", peer.Write: "write", peer.Ze
 	peer.Flush:            "flush",
 	peer.AllocatedExtents: "own", peer.Flatten: "flatten",
 	peer.Reserve: "reserve", peer.PrepareSnapshot: "preparecut", peer.BeginSnapshot: "begincut",
-	peer.PersistSnapshot: "settlecut"}
+	peer.PersistSnapshot: "settlecut", peer.Digests: "digests", peer.ReadMissedBlocks: "missedblocks"}
 
 func (s *script) effect(e Effect) {
 	w := &s.out
@@ -441,9 +451,14 @@ func (s *script) effect(e Effect) {
 		case peer.Read, peer.Write, peer.Zero, peer.Extents, peer.Checksums, peer.Reserve, peer.AllocatedExtents,
 			peer.Flatten:
 			fmt.Fprintf(w, " %dk+%dk", c.Off>>10, c.Len>>10)
+		case peer.Digests:
+			fmt.Fprintf(w, " %dk+%dk by %dk", c.Off>>10, c.Len>>10, c.Grain>>10)
+			if c.Strict {
+				fmt.Fprint(w, " strict")
+			}
 		case peer.ClearIntents:
 			fmt.Fprintf(w, " %v durable %d", c.Regions, c.Durable)
-		case peer.SetOthers, peer.ReadMissed, peer.AddMissed, peer.DropMissed:
+		case peer.SetOthers, peer.ReadMissed, peer.ReadMissedBlocks, peer.AddMissed, peer.DropMissed:
 			fmt.Fprintf(w, "%s", describeOthers(c.Others))
 			for _, x := range c.Missed {
 				fmt.Fprintf(w, " %dk+%dk", x.Off>>10, x.Len>>10)

@@ -20,6 +20,7 @@ const (
 	forScrub
 	forRecord
 	forMissed
+	forMissedBlocks
 	forDrop
 	forReserve
 	forPoint

@@ -92,7 +92,7 @@ func (c *Core) pumpReconcile() {
 		if k.ofBacklog {
 			c.backlogLimit.inFlight++
 		}
-		c.readCopies(k, k.targets)
+		c.beginComparison(k, k.targets, false)
 	}
 }
 

@@ -48,7 +48,10 @@ type resync struct {
 	want    []uint64
 	dropAt  time.Duration // when the members are next told what the joiner has received
 	total   int64         // bytes of the volume to compare or copy
-	scanned int64         // how many of these bytes were copied or compared, or are being copied
+	scanned int64         // how many of these bytes were copied, compared or left out, or are being copied
+	blocks  missedBlocks  // which blocks of the next regions in want may differ
+	// The field lastChunkDiffered says that the last chunk of full length differed. The next one then probably does.
+	lastChunkDiffered bool
 
 	cursor     int64   // offset in the volume: everything before it is equal on the joiner, or is being copied
 	window     *window // the window of the volume that is being copied; nil before the first
@@ -74,6 +77,8 @@ type Joiner struct {
 	Durable peer.Seq `json:"Durable,omitempty"`
 	// Ahead says that the replica has writes that the members have lost. The resync then compares the whole volume.
 	Ahead bool `json:"Ahead,omitempty"`
+	// Digests sets Params.Digests, because the upgrade may have been finished since the mirror was opened.
+	Digests bool `json:"Digests,omitempty"`
 }
 
 // StartResync begins to bring a replica into the in-sync set. The caller has made sure that there is a session with
@@ -102,7 +107,7 @@ func (c *Core) StartResync(j Joiner) error {
 			return ErrBusy
 		}
 	}
-	c.joiner = i
+	c.joiner, c.p.Digests = i, c.p.Digests || j.Digests
 	c.notePlace(i, j.Place)
 	c.slots[i].linked = j.Linked
 	c.rs = &resync{node: node, slot: i, empty: j.Empty, linked: j.Linked, phase: readingIntents, began: c.now,

@@ -24,8 +24,10 @@ func (c *Core) scanVolume(rs *resync) {
 		}
 		c.lookAhead(rs)
 		switch w := rs.nextWindow; {
+		case w == nil: // the replicas are being asked which blocks were missed
+			return
 		case w.base >= c.p.Volume.Size:
-			rs.cursor = w.base
+			rs.moveTo(w)
 			if len(rs.active) > 0 {
 				return
 			}
@@ -43,9 +45,15 @@ func (c *Core) scanVolume(rs *resync) {
 		case !w.complete:
 			return
 		default:
-			rs.cursor, rs.window, rs.nextWindow = w.base, w, nil
+			rs.moveTo(w)
+			rs.window, rs.nextWindow = w, nil
 		}
 	}
+}
+
+// moveTo moves the cursor to the beginning of a window.
+func (rs *resync) moveTo(w *window) {
+	rs.cursor, rs.scanned, w.unwritten = w.base, rs.scanned+w.unwritten, 0
 }
 
 // scanWindow begins to copy the chunks of a window, as many at a time as mayCopy allows. It returns true when all
@@ -128,7 +136,8 @@ func (c *Core) beginCopy(k *chunkCopy) {
 		m |= bit(k.rs.slot)
 	}
 	k.targets = m
-	c.readCopies(k, m)
+	// A short chunk is short because just that part of its region was written.
+	c.beginComparison(k, m, k.len <= c.t.Chunk/4 || k.rs.lastChunkDiffered)
 }
 
 // unparkCopies tries again to start everything else that waits: copies, the repair, and a chunk of the scrub or of the
@@ -161,10 +170,14 @@ func (c *Core) resyncRead(k *chunkCopy) {
 		c.beginCopy(k) // try another member
 		return
 	}
+	if k.stage != askingBytes {
+		c.digestsAnswered(k, k.targets, got)
+		return
+	}
 	k.writing = true
 	want := k.bufs[lowestSlot(got)]
-	// Blocks that the joiner cannot read are overwritten.
-	have, known := k.bufs[rs.slot], !rs.empty && !k.readFailed.has(rs.slot)
+	// The joiner's bytes are unknown if it could not read them, or if its digests have shown that they differ.
+	have, known := k.bufs[rs.slot], k.read.has(rs.slot)
 	// An empty joiner was not read, and is treated as all zeros. Its only other data is what clients have written since
 	// the resync began, and the member that was read has that data, too.
 	if rs.empty {
@@ -198,14 +211,24 @@ func (c *Core) resyncRead(k *chunkCopy) {
 // markCopy sets the write-intent bits of a copy's regions, as for a write, and gives the copy its sequence number. The
 // seal, the last block that a resync copies, always gets a new number.
 func (c *Core) markCopy(k *chunkCopy) bool {
+	first, last := c.regionRange(k.off, k.len)
+	wasClean := c.regions[first] == nil
 	seq, ok := c.setIntentBits(k.off, k.len, false)
 	if !ok {
 		return false
 	}
+	if e := c.regions[first]; k.narrowed && k.len < c.t.Chunk && (wasClean || e.onlyCopied) {
+		// A joiner that is killed has all of its active regions compared again. So a region into which only a few
+		// blocks are copied becomes clean at once.
+		e.onlyCopied, e.lastWriteAt = true, c.now-c.t.MaxIntentExpiry
+		if e.list == &c.hot {
+			e.unlink()
+			c.hot.pushBack(e)
+		}
+	}
 	if k.kind == sealing {
 		c.seq++
 		seq = c.seq
-		first, last := c.regionRange(k.off, k.len)
 		for i := first; i <= last; i++ {
 			c.regions[i].seq = seq
 		}

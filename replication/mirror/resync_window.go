@@ -11,6 +11,7 @@ type window struct {
 	complete  bool  // all calls are answered: chunks can be used
 	chunks    []chunkContent
 	holes     int64           // how many bytes right before base were holes
+	unwritten int64           // how many bytes of missed regions the resync leaves out between the last window and base
 	isSkip    bool            // the members are only asked where the holes end, and the window ends there
 	allocated allocatedChunks // only if the joiner reads the source of a clone
 }
@@ -33,7 +34,11 @@ func (c *Core) lookAhead(rs *resync) {
 			at, w.holes = rs.window.end, rs.window.holesAtEnd()
 		}
 		skipLen := skipLenAfter(w.holes)
-		w.base, w.end = c.nextWantedRange(rs, at, max(c.t.Window, skipLen))
+		var known bool
+		if w.base, w.end, known = c.nextMissedRange(rs, at, max(c.t.Window, skipLen)); !known {
+			return
+		}
+		w.unwritten = c.wantedBytes(rs, at, w.base)
 		w.isSkip = skipLen > 0 && w.end-w.base > c.t.Window
 		rs.nextWindow = w
 	}

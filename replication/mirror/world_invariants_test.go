@@ -57,6 +57,27 @@ func (w *world) checkMissed() {
 						a.id[0], e)
 				}
 			}
+			if e.Absent {
+				w.checkMissedBlocks(m, a, e)
+			}
+		}
+	}
+}
+
+// checkMissedBlocks checks that a resync of the absent replica a would compare each block in which it differs from the
+// member m. The parameter e is the member's entry about it.
+func (w *world) checkMissedBlocks(m, a *wNode, e peer.OtherReplica) {
+	var named [wSize / wBlock]bool
+	for n, of := range map[*wNode]peer.OtherReplica{m: e, a: {}} {
+		list, _ := n.rec.ReadMissedBlocks(&peer.Command{Len: wSize, Others: []peer.OtherReplica{of}}, wRegion, wSize,
+			n.marks)
+		for _, x := range list {
+			named[x.Off/wBlock] = true
+		}
+	}
+	for b, is := range named {
+		if !is && string(m.bytes[b*wBlock:][:wBlock]) != string(a.bytes[b*wBlock:][:wBlock]) {
+			w.fail("block %d differs on %x and the absent %x, which is not recorded", b, m.id[0], a.id[0])
 		}
 	}
 }
@@ -86,7 +107,8 @@ func (w *world) checkRecorded(op *wOp) {
 func (w *world) checkOverlap(k *wCall) {
 	changes := func(c *peer.Call) bool { return c.Kind == peer.Write || c.Kind == peer.Zero }
 	touches := func(c *peer.Call) bool {
-		return changes(c) || c.Kind == peer.Read || c.Kind == peer.Checksums || c.Kind == peer.Flatten
+		return changes(c) || c.Kind == peer.Read || c.Kind == peer.Checksums || c.Kind == peer.Flatten ||
+			c.Kind == peer.Digests
 	}
 	for _, o := range w.calls {
 		if o.n == k.n && touches(o.c) && touches(k.c) && (changes(o.c) || changes(k.c)) &&

@@ -139,6 +139,7 @@ type world struct {
 	eager    int // answered attempts to reach a lost node, in 1000 steps
 
 	source    []byte // the snapshot that the volume began as; nil: it is no clone
+	digests   bool   // the upgrade is finished, so replicas are compared by digests
 	flattened int    // flattens that have reached the end of the volume
 }
 
@@ -146,7 +147,7 @@ func newWorld(seed uint64, nodes, members int, fail func(string, ...any)) *world
 	w := &world{
 		rng: rand.New(rand.NewPCG(seed, 7)), epoch: 0, fail: fail,
 		blocks: make([][]*wOp, wSize/wBlock), cands: make([]map[uint64]bool, wSize/wBlock),
-		live: map[*block.Request]*wOp{},
+		live: map[*block.Request]*wOp{}, digests: seed%4 != 0,
 	}
 	w.cool = []time.Duration{30 * time.Millisecond, 200 * time.Millisecond, time.Second}[w.rng.IntN(3)]
 	w.often = []int{0, 1, 5}[w.rng.IntN(3)]
@@ -249,7 +250,7 @@ func (w *world) takeOver() {
 	self := w.nodes[w.rng.IntN(len(w.nodes))]
 	self.cut = false
 	p := Params{
-		Volume: w.vol, Epoch: w.epoch, Self: self.id, Prior: w.epoch - 1,
+		Volume: w.vol, Epoch: w.epoch, Self: self.id, Prior: w.epoch - 1, Digests: w.digests,
 		Tunables: Tunables{
 			Hold: 3 * time.Second, Chunk: 16 << 10, MaxIO: 64 << 10, MaxZero: 64 << 10, HotRegions: 4,
 			IntentExpiry: w.cool, Progress: 20 * time.Millisecond, LastGrace: time.Second, Reconcilers: 3,
@@ -300,12 +301,15 @@ func (w *world) execute(k *wCall) {
 	switch c.Kind {
 	case peer.PrepareSnapshot, peer.BeginSnapshot, peer.PersistSnapshot:
 		n.cutCommand(w, c)
-	case peer.Read:
+	case peer.Read, peer.Digests:
 		for b := c.Off / wBlock; b*wBlock < c.Off+c.Len; b++ {
 			if n.bad[b] {
 				c.Err = peer.ErrMedium
 				return
 			}
+		}
+		if c.Kind == peer.Digests {
+			c.Digests = peer.DigestsOf(n.bytes[c.Off:c.Off+c.Len], c.Grain)
 		}
 		copy(c.Data, n.bytes[c.Off:c.Off+c.Len])
 	case peer.Checksums:
@@ -341,6 +345,7 @@ func (w *world) execute(k *wCall) {
 		for _, r := range c.Regions {
 			if at, ok := n.marks[r.Region]; ok && at <= r.Seq {
 				delete(n.marks, r.Region)
+				n.rec.NoteClean(r.Region)
 				n.durable = max(n.durable, c.Durable)
 			}
 			w.checkRegion(r.Region) // the leader might die now
@@ -358,6 +363,8 @@ func (w *world) execute(k *wCall) {
 		w.checkMissed()
 	case peer.ReadMissed:
 		c.Extents, c.Err = n.rec.ReadMissed(&c.Command, wRegion, wSize, n.marks)
+	case peer.ReadMissedBlocks:
+		c.Extents, c.Err = n.rec.ReadMissedBlocks(&c.Command, wRegion, wSize, n.marks)
 	case peer.AddMissed, peer.DropMissed:
 		c.Err = n.rec.ChangeMissed(&c.Command, wRegion, n.marks)
 		w.checkMissed()
@@ -407,6 +414,9 @@ func (w *world) cutNode(n *wNode, err error) {
 	n.cut = true
 	if w.chance(50) {
 		n.restart()
+		if n.session%2 == 0 { // otherwise it has stopped in order
+			n.rec.NoteCrash(n.marks)
+		}
 	}
 	if w.chance(50) {
 		w.core.SessionLost(n.id)
@@ -445,6 +455,9 @@ func (w *world) effect(e Effect) {
 		n := w.node(e.Node)
 		k := &wCall{n: n, session: n.session, c: e.Call}
 		w.checkOverlap(k)
+		if kind := e.Call.Kind; !w.digests && (kind == peer.Digests || kind == peer.ReadMissedBlocks) {
+			w.fail("%s before the upgrade is finished", w.describe(k))
+		}
 		if w.cut.held && e.Call.Kind.ChangesData() && w.inSet(e.Node) {
 			w.fail("%s while the volume is held for a cut", w.describe(k))
 		}

@@ -24,6 +24,7 @@ type region struct {
 	// intentUneven says that some member may lack the intent bit. The next write of a client then gets a new sequence
 	// number, so that this member's highest recorded number rises when it sets the bit (invariant 14).
 	intentUneven bool
+	onlyCopied   bool // a short copy of a resync has made the region active, and no client has written to it since
 
 	// The field dirty says that the members may differ in the region. I/O to the region waits until it is reconciled
 	// (invariant 13). The following fields are the state of that reconciliation.
@@ -167,7 +168,7 @@ func (c *Core) setIntentBits(off, n int64, client bool) (peer.Seq, bool) {
 		if fresh {
 			e.intentUneven = !client
 		}
-		e.seq = max(e.seq, seq)
+		e.seq, e.onlyCopied = max(e.seq, seq), e.onlyCopied && !client
 		e.writes++
 		e.lastWriteAt = c.now
 	}

@@ -118,13 +118,14 @@ func (r *simReplica) isFlipOnMedia(f *bitFlip) bool {
 	return bytes.Equal(r.data.Durable(f.at, 512), f.after)
 }
 
-// demoteChecksumsToHints is called when the process ends. From then on the checksums of active regions are only hints.
+// demoteChecksumsToHints is called when the process ends. From then on the checksums of active regions are only hints,
+// unless the process has stopped in order.
 func (n *node) demoteChecksumsToHints() {
 	for _, p := range n.pools {
 		for _, r := range p.replicas {
 			clear(r.flips.hinted)
 			for b, f := range r.flips.blocks {
-				if r.intentBits[uint32(b*blockSize/r.spec.Region)] != 0 {
+				if g := uint32(b * blockSize / r.spec.Region); r.intentBits[g] != 0 && !r.outOfSync.KnowsWritten(g) {
 					f.sumIsHint = true
 				}
 			}

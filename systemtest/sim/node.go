@@ -30,6 +30,7 @@ type node struct {
 	// know any more.
 	hasRejoined  bool
 	died         time.Duration // when its process ended last, by the world's clock
+	stops        int           // how often its process has ended
 	resumed      time.Duration // when it continued after a pause, by the world's clock
 	isLongPaused bool          // the node is paused for a long time, and is not crashed meanwhile
 	lastID       uint64        // the number in the last id of a core of package delegation
@@ -127,6 +128,7 @@ func (n *node) stop(power bool) {
 	}
 	c.trace(n.host, "node: its %s dies", what)
 	n.breakDisks(power)
+	n.forgetWrittenBlocks(power)
 	n.demoteChecksumsToHints()
 	c.net.Died(n.proc, power)
 	// Data that was sent to a disk may have reached it.

@@ -117,7 +117,7 @@ func PlantedFaults() []PlantedFault {
 		BreakLastState, BreakTransferDiff, BreakTransferIncomplete,
 		BreakCloneZeros, BreakCloneMissingSource, BreakCloneSourceReleased, BreakCloneLeftover,
 		BreakReconcileSource, BreakUnrescued, BreakCatchUp, BreakFalseAlarm, BreakDiverged, BreakOlder,
-	}, slices.Concat(serverFaults(), followingFaults())...)
+	}, slices.Concat(serverFaults(), followingFaults(), digestFaults())...)
 }
 
 func (c *Cluster) isPlanted(b PlantedFault) bool { return c.planted == b }

@@ -52,6 +52,7 @@ func (p *simPool) clone(vols []ids.Volume) *simPool {
 				c.replicas[v].flips.blocks[b] = &x
 			}
 			c.replicas[v].unmaskFlips()
+			c.replicas[v].outOfSync.NoteCrash(r.intentBits)
 		}
 	}
 	return c
@@ -317,6 +318,14 @@ func (s *storeSession) command(m msgCommand) {
 			}
 			end(a, nil)
 		})
+	case peer.Digests:
+		step(func() {
+			if st.n.c.w.Rand.Chance(pool.errorRate) || r.failsChecksum(st.n.c, c.Off, c.Len, c.Strict) {
+				end(peer.Response{Err: peer.ErrMedium}, nil)
+				return
+			}
+			end(peer.Response{Digests: st.n.c.digestsOf(r, &c)}, nil)
+		})
 	case peer.Write, peer.Zero:
 		first, last := uint32(c.Off/r.spec.Region), uint32((c.Off+c.Len-1)/r.spec.Region)
 		clean := false
@@ -335,6 +344,9 @@ func (s *storeSession) command(m msgCommand) {
 					end(peer.Response{Err: peer.ErrNoSpace}, nil)
 				}
 				return
+			}
+			if clean || !st.n.c.isPlanted(BreakWrittenBlocks) {
+				r.outOfSync.NoteWrite(c.Off, c.Len, r.spec.Region)
 			}
 			changed := st.invalidateCache(r, &c)
 			r.copyOnWrite(&c)
@@ -432,6 +444,7 @@ func (s *storeSession) command(m msgCommand) {
 					st.n.c.isPlanted(BreakClear)) {
 					delete(r.intentBits, g.Region)
 					r.durable = max(r.durable, c.Durable)
+					r.outOfSync.NoteClean(g.Region)
 					r.noteRegionClean(g.Region)
 					st.n.breakMissedClear(r, g.Region)
 				}
@@ -486,7 +499,7 @@ func (s *storeSession) command(m msgCommand) {
 			}
 			st.n.flush(pool, r, step, end)
 		})
-	case peer.SetOthers, peer.ReadMissed, peer.AddMissed, peer.DropMissed:
+	case peer.SetOthers, peer.ReadMissed, peer.ReadMissedBlocks, peer.AddMissed, peer.DropMissed:
 		step(func() { end(st.n.outOfSyncCommand(r, &c), nil) })
 	case peer.Extents:
 		step(func() {

@@ -25,6 +25,9 @@ func (n *node) outOfSyncCommand(r *simReplica, c *peer.Command) (a peer.Response
 		if n.c.isPlanted(BreakJoinerIntentBits) && c.Others[0].ID.Birth.IsZero() {
 			a.Extents = nil
 		}
+	case peer.ReadMissedBlocks:
+		a.Extents, a.Err = r.outOfSync.ReadMissedBlocks(c, r.spec.Region, r.spec.Size, active)
+		n.c.stats[statMissedBlocks] += len(a.Extents)
 	case peer.AddMissed:
 		n.c.stats["missed maps handed on"]++
 		if !n.c.isPlanted(BreakMissedInherited) {

@@ -64,6 +64,7 @@ func Run(o Options) Result {
 	c.committed = c.newStateMachine()
 	c.plan = newPlan(c)
 	c.plan.swaps = o.Seed%2 == 0 // this is not random, so that the runs of odd seeds stay the same
+	c.plan.digests = usesDigests(o)
 	c.plan.allDisksBad = o.Seed%8 == 5
 	c.plan.restores = o.Seed%16 == 9 && !c.plan.forces || c.isPlanted(BreakUnverified)
 	c.plan.memory = o.Seed%4 >= 2 && !c.plan.forces && !c.plan.restores

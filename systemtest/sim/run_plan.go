@@ -41,6 +41,7 @@ type plan struct {
 	revertsMembers    bool          // members are reverted within an epoch (reverted_disks.go)
 	forcing           bool          // this is a forcing run (volume_force_diverged.go)
 	servers           bool          // an admin has other nodes than the leader serve volumes
+	digests           bool          // mirrors compare by digests (replica_digests.go)
 	spread            bool          // this is a spread run (DESIGN.md)
 	following         leaseMode     // whether this is a following run, and of which kind (host_locality.go)
 	pausesServer      bool          // a server is paused for a minute

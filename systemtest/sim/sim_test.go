@@ -104,8 +104,10 @@ func runSeeds(t *testing.T, first, n uint64, kind Options) map[string]int {
 	for _, seed := range bad {
 		reportFailure(t, kind.with(seed))
 	}
-	if len(bad) == 0 && n >= 50 && stats[statRecordedPresent] == 0 {
-		t.Errorf("no %s", statRecordedPresent)
+	for _, k := range []string{statRecordedPresent, statDigests, statMissedBlocks, statOrderlyStops} {
+		if len(bad) == 0 && n >= 50 && stats[k] == 0 {
+			t.Errorf("no %s", k)
+		}
 	}
 	for _, k := range slices.Sorted(maps.Keys(stats)) {
 		t.Logf("%9d %s", stats[k], k)

@@ -11,9 +11,9 @@ import (
 	"github.com/pmsapp/pmsapp/systemtest/rig/turn"
 )
 
-// TestBites: a daemon that leaves out one flush loses data when the power fails, and the soak test notices it. The
-// program is built with a changed source file that lacks that flush. Building and noticing takes about a minute for
-// each of these bugs, so they take turns.
+// TestBites: a daemon that leaves out one flush, or a part of a resync, loses data when the power fails, and the soak
+// test notices it. The program is built with a changed source file that has the bug. Building and noticing takes about
+// a minute for each of these bugs, so they take turns.
 func TestBites(t *testing.T) {
 	if err := powerdisk.Usable(); err != nil {
 		t.Skip(err)
@@ -42,6 +42,10 @@ func TestBites(t *testing.T) {
 			[]Kind{PowerAll}, true},
 		{"a replica that restarted passes for one that did not", change("replication/controller/member_verdict.go",
 			"return x.Incarnation != now", "return false"), []Kind{PowerAll}, true},
+		{"digests do not depend on the data", change("replication/replica/replica_digests.go",
+			"peer.DigestsOf(b, c.Grain)", "peer.DigestsOf(make([]byte, c.Len), c.Grain)"), []Kind{PowerLeader}, false},
+		{"a resync learns of only half of the missed blocks", change("replication/replica/missed_grains.go",
+			"at < end; at += grain {", "at < end; at += 2 * grain {"), []Kind{PowerLeader}, false},
 	}
 	for _, b := range bugs { // A change of the code must not go unnoticed until the turn of its bug comes.
 		program.CheckChanges(t, b.changes...)

@@ -1,0 +1,67 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/pmsapp/pmsapp/replication/peer"
+)
+
+// These faults are planted in the comparison by digests, and in the record of the blocks that were written.
+const (
+	BreakChunkDigest   PlantedFault = "13: the digest of a chunk covers only its first block"
+	BreakBlockDigests  PlantedFault = "15: the last block of a range always has the same digest"
+	BreakWrittenBlocks PlantedFault = "12: a write to an active region is not noted among its written blocks"
+	BreakCrashedBlocks PlantedFault = "12: after a crash, no block of an active region counts as written"
+)
+
+func digestFaults() []PlantedFault {
+	return []PlantedFault{BreakChunkDigest, BreakBlockDigests, BreakWrittenBlocks, BreakCrashedBlocks}
+}
+
+// These statistics show that runs compare by digests. A test fails if one of them stays 0.
+const (
+	statDigests      = "ranges that were compared by digests"
+	statMissedBlocks = "missed blocks that replicas have named"
+	statOrderlyStops = "processes that have left their written blocks to the next one"
+)
+
+// usesDigests tells whether the mirrors of a run compare by digests. A fifth of the runs stand for clusters whose
+// upgrade is not finished. So do the runs with other planted faults, so that their known seeds still find them.
+func usesDigests(o Options) bool {
+	return slices.Contains(digestFaults(), o.Break) || o.Break == BreakNothing && o.Seed/3%5 != 4
+}
+
+// digestsOf answers peer.Digests.
+func (c *Cluster) digestsOf(r *simReplica, cmd *peer.Command) []peer.Digest {
+	c.stats[statDigests]++
+	b := r.data.Read(cmd.Off, cmd.Len)
+	if c.isPlanted(BreakChunkDigest) && cmd.Grain >= cmd.Len {
+		b = b[:blockSize]
+	}
+	list := peer.DigestsOf(b, cmd.Grain)
+	if c.isPlanted(BreakBlockDigests) && len(list) > 1 {
+		list[len(list)-1] = peer.Digest{}
+	}
+	return list
+}
+
+// forgetWrittenBlocks is called when the node's process ends. Every other process whose machine stays up has stopped
+// in order, so its replicas keep what they know about the written blocks, unless a write was under way.
+func (n *node) forgetWrittenBlocks(power bool) {
+	n.stops++
+	isOrderly := n.c.plan.digests && !power && n.stops%2 == 0 &&
+		!slices.ContainsFunc(n.pools, func(p *simPool) bool { return p.running > 0 })
+	if isOrderly {
+		n.c.stats[statOrderlyStops]++
+		return
+	}
+	for _, p := range n.pools {
+		for _, r := range p.replicas {
+			if n.c.isPlanted(BreakCrashedBlocks) {
+				r.outOfSync.NoteCrash(nil)
+			} else {
+				r.outOfSync.NoteCrash(r.intentBits)
+			}
+		}
+	}
+}

@@ -51,3 +51,6 @@ func (p DeviceRange) Release() {
 
 // Device returns the device that has the file, and whether the file is used through the cache of the operating system.
 func (f *File) Device() (dev Device, cached bool) { return f.fs.dev, f.cached }
+
+// Unit returns the size of the units in which the file gets and frees its space, in bytes.
+func (f *File) Unit() int64 { return f.fs.layout().Unit }

@@ -15,7 +15,6 @@ type Range struct{ Off, Len int64 }
 const (
 	maxClaimChunks = 512            // how many chunks a claim has at most; that is 8 MiB
 	maxRun         = maxClaimChunks // the most chunks in one run (a flushed append to the log)
-	longRuns       = 24             // the average run length, in chunks, from which preallocateStep skips zeroing
 	readers        = 8              // how many goroutines read the old bytes of a claim
 )
 

@@ -68,6 +68,21 @@ type Reserver interface {
 	Reserve(off, n int64) (bool, error)
 }
 
+// UnitFile may be implemented by a File that gets and frees its space in large units. A write to a hole allocates the
+// whole unit, filled with zeros, and later writes to that unit change no metadata.
+type UnitFile interface {
+	// Unit returns the size of a unit in bytes, a multiple of 4096. It returns 0 if the file has no such units.
+	Unit() int64
+}
+
+// unitOf returns the size of a file's units, or 0 if it is no UnitFile.
+func unitOf(f File) int64 {
+	if u, ok := f.(UnitFile); ok {
+		return u.Unit()
+	}
+	return 0
+}
+
 // Live is the current content of the replica.
 type Live interface {
 	// ReadAt fills b with the bytes at off. Both ends of the range are multiples of 4096, or the end of the replica.

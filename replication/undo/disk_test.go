@@ -38,9 +38,14 @@ type memDisk struct {
 	refuse       func(what, name string) error   // returns the error of an "open", "rename" or "remove"
 	written      map[*sim.File]map[int64]bool    // the blocks of each file that are no holes
 	zeroed       int64                           // how many bytes of zeros were written to logs
+	unit         int64                           // what files report as their unit (UnitFile)
+	cost         diskCost
 	// skip plants a bug: steps for which it returns true do nothing, and succeed. what is "flush", "sync" or "live".
 	skip func(what, name string) bool
 }
+
+// diskCost counts what a disk has done.
+type diskCost struct{ read, written, flushes int64 }
 
 func newMemDisk(seed uint64, size int64) *memDisk {
 	return &memDisk{rnd: sim.NewRand(seed), names: map[string]*sim.File{}, durable: map[string]*sim.File{},
@@ -288,6 +293,7 @@ func (f *memFile) ReadAt(b []byte, off int64) error {
 	}
 	return f.do(off, int64(len(b)), false, func() {
 		f.d.reads[f.name]++
+		f.d.cost.read += int64(len(b))
 		f.f.ReadInto(b, off)
 	})
 }
@@ -298,6 +304,7 @@ func (f *memFile) WriteAt(b []byte, off int64) error {
 	}
 	return f.do(off, int64(len(b)), true, func() {
 		f.f.Write(off, b)
+		f.d.cost.written += int64(len(b))
 		if f.name != "live" && isZero(b) {
 			f.d.zeroed += int64(len(b))
 		}
@@ -314,9 +321,17 @@ func (f *memFile) Zero(off, n int64) error {
 	return f.do(off, n, true, func() {
 		f.f.Zero(off, n)
 		f.d.left += n
+		if u := f.d.unit; u > 0 && off+n < f.f.Size() { // parts of units are zeroed by writing
+			f.d.cost.written += n - max(0, (off+n)/u*u-roundUp(off, u))
+		} else if u > 0 {
+			f.d.cost.written += roundUp(off, u) - off
+		}
 		maps.DeleteFunc(f.d.written[f.f], func(at int64, _ bool) bool { return off <= at && at < off+n })
 	})
 }
+
+// Unit implements UnitFile.
+func (f *memFile) Unit() int64 { return f.d.unit }
 
 // Reserve implements Reserver.
 func (f *memFile) Reserve(off, n int64) (took bool, err error) {
@@ -330,6 +345,7 @@ func (f *memFile) Reserve(off, n int64) (took bool, err error) {
 
 func (f *memFile) Flush() error {
 	return f.do(0, 0, true, func() {
+		f.d.cost.flushes++
 		if !f.d.skips("flush", f.name) {
 			f.f.Flush().Done()
 		}

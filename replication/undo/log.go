@@ -1,6 +1,7 @@
 package undo
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
@@ -28,6 +29,10 @@ type log struct {
 
 	retention    retention    // whether the snapshot point is still needed
 	tableProblem tableProblem // problems that readers have had with the table since Maintain last read all of it
+
+	// blocksCopy says that the dropped snapshot point is to be copied from another replica again, so the merge that
+	// removes this log must not wait (mergeWaits).
+	blocksCopy bool
 
 	// unflushed says that a former process has written the log, and may have died before it flushed the last run.
 	unflushed bool
@@ -251,10 +256,12 @@ func readAll(f File, b []byte, off int64) (all bool) {
 
 // isZero reports whether all bytes are zeros.
 func isZero(b []byte) bool {
-	for _, c := range b {
-		if c != 0 {
+	for len(b) > 0 {
+		n := min(len(b), blockSize)
+		if !bytes.Equal(b[:n], zeros()[:n]) {
 			return false
 		}
+		b = b[n:]
 	}
 	return true
 }

@@ -48,12 +48,22 @@ func (l *Logs) finalize(x *log) error {
 		}
 		l.awaitReaders(nil) // a reader may still be using the sectors
 		for g, step := x.header.geo, uint32(0); g.stepOffset(step) < end; step++ {
-			if err := f.Zero(g.stepOffset(step), int64(g.entries)*Chunk); err != nil {
+			if err := freeUnits(f, g.stepOffset(step), g.stepOffset(step)+int64(g.entries)*Chunk); err != nil {
 				return err
 			}
 		}
-		return freeFrom(f, end)
+		return freeFrom(f, roundUp(end, max(unitOf(f.File), 1)))
 	})
+}
+
+// freeUnits frees the space of a range that nobody reads any more. Of a UnitFile it frees only whole units, because
+// zeroing the rest would be a write that frees nothing.
+func freeUnits(f *logFile, off, end int64) error {
+	unit := max(unitOf(f.File), 1)
+	if off, end = roundUp(off, unit), end/unit*unit; off >= end {
+		return nil
+	}
+	return f.Zero(off, end-off)
 }
 
 // placeTable finds space after the old bytes for a table with this number of entries, and returns where it begins and
@@ -91,6 +101,13 @@ func freeFrom(f File, end int64) error {
 		return err
 	}
 	return f.Zero(end, size-end)
+}
+
+// mergeWaits reports whether the merge of two logs with these tables would write more bytes of the first table than it
+// could free of the second log. The second log then stays, and later logs are merged into it until it is large enough.
+// A table that takes a single write is always rewritten.
+func mergeWaits(first, second table) bool {
+	return first.leaves > leavesAtOnce && int64(first.leaves)*blockSize > int64(second.entries)*Chunk
 }
 
 // mergeLogs merges two consecutive logs into the first. Chunks that only the second log stores are appended to the
@@ -270,9 +287,12 @@ func tableCursor(f File, x *log) *cursor {
 }
 
 // matchesChecksums reports whether b matches the checksums of an entry.
-func matchesChecksums(e *entry, b []byte) bool {
-	for i, s := range e.sums {
-		if sumOf(b[i*blockSize:][:blockSize]) != s {
+func matchesChecksums(e *entry, b []byte) bool { return matchesSums(e.sums[:], b[:Chunk]) }
+
+// matchesSums reports whether each block of b matches the checksum with the same index.
+func matchesSums(sums []uint32, b []byte) bool {
+	for i := range len(b) / blockSize {
+		if sumOf(b[i*blockSize:][:blockSize]) != sums[i] {
 			return false
 		}
 	}

@@ -17,6 +17,9 @@ type tableReader struct {
 	firsts map[uint32]uint32 // by the number of a block: its first chunk
 	leaf   []entry           // the entries of the last block that was read; nil: there is none
 	n      uint32            // the number of that block
+
+	cache *TableCache // knows the chunks of blocks that any reader has read; may be nil
+	file  fileID      // the file's key in the cache
 }
 
 func newTableReader(f File, from ids.ID, t table) *tableReader {
@@ -45,12 +48,19 @@ func (r *tableReader) take(n uint32, b []byte) error {
 		return err
 	}
 	r.leaf, r.n, r.firsts[n] = list, n, list[0].chunk
+	r.cache.put(r.leafID(n), list)
 	return nil
 }
+
+func (r *tableReader) leafID(n uint32) leafID { return leafID{r.file, r.t.at + int64(n)*blockSize} }
 
 // first returns the first chunk of a block.
 func (r *tableReader) first(n uint32) (uint32, error) {
 	if p, ok := r.firsts[n]; ok {
+		return p, nil
+	}
+	if p, ok := r.cache.get(r.leafID(n)).next(0); ok {
+		r.firsts[n] = p
 		return p, nil
 	}
 	if err := r.load(n); err != nil {
@@ -87,14 +97,18 @@ func (r *tableReader) find(chunk uint32) (e entry, ok bool, err error) {
 	}
 	if n := len(r.leaf); n == 0 || chunk < r.leaf[0].chunk || chunk > r.leaf[n-1].chunk {
 		lo := r.block(chunk)
+		if cached := r.cache.get(r.leafID(lo)); cached != nil {
+			if next, ok := cached.next(chunk); !ok {
+				return r.findAfter(lo, chunk)
+			} else if next != chunk {
+				return e, false, nil
+			}
+		}
 		if err := r.load(lo); err != nil {
 			return e, false, err
 		}
-		if chunk > r.leaf[len(r.leaf)-1].chunk && lo+1 < r.t.leaves {
-			if _, err := r.first(lo + 1); err != nil {
-				return e, false, err
-			}
-			return e, false, nil
+		if chunk > r.leaf[len(r.leaf)-1].chunk {
+			return r.findAfter(lo, chunk)
 		}
 	}
 	i, ok := slices.BinarySearchFunc(r.leaf, chunk, func(e entry, p uint32) int { return cmp.Compare(e.chunk, p) })
@@ -102,6 +116,30 @@ func (r *tableReader) find(chunk uint32) (e entry, ok bool, err error) {
 		e = r.leaf[i]
 	}
 	return e, ok, nil
+}
+
+// findAfter is find for a chunk that comes after all chunks of block n. The method block may have chosen n only because
+// it could not read the next block, so the chunk is certainly missing only if that block begins after it.
+func (r *tableReader) findAfter(n, chunk uint32) (e entry, ok bool, err error) {
+	if n+1 == r.t.leaves {
+		return e, false, nil
+	}
+	if first, err := r.first(n + 1); err != nil || first > chunk {
+		return e, false, err
+	}
+	return r.find(chunk) // The first chunk of that block is known now, so the search gets further.
+}
+
+// isKnownToLack reports whether the table certainly has none of the chunks [from, to], as far as the cache can tell. n
+// is the result of block(from).
+func (r *tableReader) isKnownToLack(n, from, to uint32) bool {
+	for ; n < r.t.leaves; n++ {
+		cached := r.cache.get(r.leafID(n))
+		if next, ok := cached.next(from); ok || cached == nil {
+			return ok && next > to
+		}
+	}
+	return true
 }
 
 // cursor goes through the entries of a log in ascending order of their chunks.

@@ -24,13 +24,19 @@ type Options struct {
 	// HasAmpleSpace reports whether the pool has so much free space that the files of removed logs may be reused. It
 	// may be nil.
 	HasAmpleSpace func() bool
+	// TableCache returns the cache that readers of snapshots use. It may be nil, and may return nil.
+	TableCache func() *TableCache
 
 	// The fields below are set by tests only. The program uses their zero values.
-	geo        geometry  // the geometry of new logs
-	records    uint32    // how many entries a log may have before it is continued in another file
-	maxScanned int       // how many entries are looked at in one call of Extents or Diff: see maxScannedEntries
-	long       uint32    // overrides longRuns
-	watch      lockWatch // checks the order of locks
+	geo     geometry // the geometry of new logs
+	records uint32   // how many entries a log may have before it is continued in another file
+	// maxScanned: how many entries are looked at in one call of Extents or Diff: see maxScannedEntries.
+	maxScanned int
+	long       uint32                         // overrides longRuns
+	quickRun   time.Duration                  // overrides quickRun
+	firstRoom  uint32                         // overrides firstRoom
+	mergeWaits func(first, second table) bool // overrides mergeWaits
+	watch      lockWatch                      // checks the order of locks
 }
 
 // Logs has all undo logs of one replica. Its methods may be called concurrently.
@@ -40,6 +46,8 @@ type Logs struct {
 	disk  Disk
 	opt   Options
 	stage atomic.Uint32 // stageOpening, stageServing or stageClosing
+
+	cacheKey *byte // tells the files of these logs from others in a TableCache, without keeping the logs in memory
 
 	repairCount atomic.Uint64 // rises when a repair of live bytes begins and when it ends, so it is odd during one
 
@@ -97,13 +105,14 @@ type Logs struct {
 	// newSums has the entries whose checksums a repair has changed, until Maintain has written them into their tables.
 	newSums map[chunkInLog]entry
 
-	tail      *tail             // the file of the newest log; nil: this process has written nothing to that log
-	steps     uint32            // how many steps (segments) of that file Maintain has to preallocate
-	runLength uint32            // how many chunks a run has on average, with more weight on recent runs
-	toClose   []File            // files of logs that take no more old bytes; Maintain closes them
-	claims    map[uint32]*claim // for each chunk whose old bytes are being saved: the claim that does it
-	waiting   []*claim          // the claims that wait for the next run
-	running   bool              // a run is under way
+	tail        *tail             // the file of the newest log; nil: this process has written nothing to that log
+	roomWanted  uint32            // for how many chunks Maintain has to preallocate space in that file
+	isDiskQuick bool              // some run has taken less than quickRun
+	runLength   uint32            // how many chunks a run has on average, with more weight on recent runs
+	toClose     []File            // files of logs that take no more old bytes; Maintain closes them
+	claims      map[uint32]*claim // for each chunk whose old bytes are being saved: the claim that does it
+	waiting     []*claim          // the claims that wait for the next run
+	running     bool              // a run is under way
 	// err says why the logs have to be opened again: it is not known what is on the disk. It is nil otherwise.
 	err error
 }

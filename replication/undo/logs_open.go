@@ -74,6 +74,14 @@ func newLogs(d Disk, opt Options) *Logs {
 	}
 	opt.maxScanned = cmp.Or(opt.maxScanned, maxScannedEntries)
 	opt.long = cmp.Or(opt.long, longRuns)
+	opt.quickRun = cmp.Or(opt.quickRun, quickRun)
+	opt.firstRoom = cmp.Or(opt.firstRoom, firstRoom)
+	if opt.mergeWaits == nil {
+		opt.mergeWaits = mergeWaits
+	}
+	if opt.TableCache == nil {
+		opt.TableCache = func() *TableCache { return nil }
+	}
 	if opt.NewID == nil {
 		opt.NewID = ids.New
 	}
@@ -85,6 +93,7 @@ func newLogs(d Disk, opt Options) *Logs {
 	l := &Logs{
 		disk:          d,
 		opt:           opt,
+		cacheKey:      new(byte),
 		maintenanceMu: preemptibleLock{held: make(chan struct{}, 1), watch: opt.watch},
 		writing:       mutex{level: levelWriting, watch: opt.watch},
 		reads:         rwMutex{level: levelReads, watch: opt.watch},

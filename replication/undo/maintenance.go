@@ -68,7 +68,7 @@ func (l *Logs) makeDurable(ctx context.Context) error {
 // preallocate allocates space for copy-on-write before it is needed.
 func (l *Logs) preallocate() error {
 	l.mu.Lock()
-	t, steps, needed := l.tail, l.steps, l.newest != nil
+	t, room, needed := l.tail, l.roomWanted, l.newest != nil
 	if x := l.newest; needed && x.retention >= dropped && x.number == 0 {
 		// The newest point was dropped before anything was saved. A file is needed only if an older log still leads to
 		// that point.
@@ -76,14 +76,17 @@ func (l *Logs) preallocate() error {
 	}
 	l.mu.Unlock()
 	if t != nil {
-		if err := l.ensureSteps(t, steps); err != nil {
+		if err := l.ensureRoom(t, room); err != nil {
 			return err
 		}
 	}
 	if !needed {
 		return l.removeSpare()
 	}
-	return l.Prepare()
+	if err := l.Prepare(); err != nil {
+		return err
+	}
+	return l.growSpare(room)
 }
 
 // Prepare makes the file for the log of the next snapshot point in advance, so that the first write after the point
@@ -236,8 +239,13 @@ func (l *Logs) freeTask(ctx context.Context, x *log, before []*log, urgent bool)
 	case x.freedFor != before[0].point.from && (urgent || !l.mayRewriteTable(before[0], x)) &&
 		(x.point.continuation || !l.isUnwritable(x)):
 		return func() error { return l.freeDuplicates(ctx, before[0], x, urgent) }, nil
-	case !urgent && l.mayRewriteTable(before[0], x):
+	case urgent || !l.mayRewriteTable(before[0], x):
+	case x.blocksCopy || !l.opt.mergeWaits(before[0].header.table, x.header.table):
 		return nil, func() error { return l.mergeLogs(ctx, before[0], x) }
+	case !x.point.continuation && !l.isUnwritable(x):
+		return func() error {
+			return l.withFileToRead(x, "ending a snapshot point", func(f *logFile) error { return l.endPoint(x, f) })
+		}, nil
 	}
 	return nil, nil
 }

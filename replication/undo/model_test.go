@@ -32,12 +32,18 @@ type machine struct {
 	keep  func(...Range) error
 	loose bool
 	hasty bool
+	// forgetful plants the bug that the room of a file is preallocated again, although it has old bytes.
+	forgetful bool
 	// held has the snapshots that clones read. gone has those of them that were deleted: they must stay as they are.
 	held, gone map[ids.ID]bool
 	hurt       bool        // a log was corrupted: snapshots may be lost, but never wrong
 	sick       bool        // the disk fails to read some blocks
 	ampleSpace atomic.Bool // files are reused
 	watch      lockWatch
+	// These vary the work. firstRoom and mergeWaits are those of Options.
+	firstRoom  uint32
+	mergeWaits func(first, second table) bool
+	tables     *TableCache
 }
 
 const liveSize = 24 * Chunk
@@ -46,6 +52,20 @@ func newMachine(seed uint64) *machine {
 	d := newMemDisk(seed, liveSize)
 	return &machine{d: d, rnd: sim.NewRand(seed + 1), live: d.replica(), names: map[ids.ID][]uint64{},
 		held: map[ids.ID]bool{}, gone: map[ids.ID]bool{}}
+}
+
+// vary makes some machines do with their small logs what the program does only with large ones: the first step grows,
+// merges wait, and space comes in units. Most of them cache tables.
+func (m *machine) vary(n int) {
+	if n%3 != 0 {
+		m.firstRoom, m.tables = 1, &TableCache{}
+	}
+	if n%5 < 2 {
+		m.mergeWaits = func(first, second table) bool { return first.entries > second.entries }
+	}
+	if n%7 < 2 {
+		m.d.unit = 3 * Chunk
+	}
 }
 
 func (m *machine) id() ids.ID {
@@ -58,7 +78,8 @@ func (m *machine) open() error {
 	m.begun = ids.ID{}
 	m.l, err = Open(m.d, Options{Live: m.live, Wake: func() { m.woken.Store(true) }, NewID: m.id,
 		HasAmpleSpace: m.ampleSpace.Load,
-		geo:           geometry{step: 8, entries: 1}, records: 30, long: 5, watch: m.watch})
+		geo:           geometry{step: 8, entries: 1}, records: 30, long: 5, watch: m.watch,
+		firstRoom: m.firstRoom, mergeWaits: m.mergeWaits, TableCache: func() *TableCache { return m.tables }})
 	if err != nil {
 		return err
 	}
@@ -256,6 +277,9 @@ func (m *machine) work() error {
 	case k < 20:
 		m.drop()
 	case k < 24:
+		if m.forgetful && m.l.tail != nil {
+			m.l.tail.room.Store(min(m.l.tail.room.Load(), 1))
+		}
 		m.woken.Store(false)
 		return m.l.Maintain(context.Background())
 	case k == 24 && m.d.live.Size() < 2*liveSize:
@@ -295,6 +319,7 @@ func (m *machine) lives(steps int) error {
 func survive(seed uint64, first int, plant func(*machine)) error {
 	m := newMachine(seed)
 	m.ampleSpace.Store(first%4 != 0)
+	m.vary(first)
 	if plant != nil {
 		plant(m)
 	}
@@ -351,6 +376,7 @@ func TestCrashPointsBite(t *testing.T) {
 		},
 		"the bytes from before a cut are not durable when it is named": func(m *machine) { m.loose = true },
 		"the index lacks some logs that count as indexed":              func(m *machine) { m.hasty = true },
+		"zeros are written to space that a run has used":               func(m *machine) { m.forgetful = true },
 	} {
 		t.Run(name, func(t *testing.T) {
 			for first := 1; first <= 300; first++ {
@@ -418,6 +444,7 @@ func TestCorruption(t *testing.T) {
 	for seed := range uint64(60) {
 		m := newMachine(seed)
 		m.ampleSpace.Store(seed%2 == 0)
+		m.vary(int(seed))
 		for range 6 {
 			if err := m.lives(20 + m.rnd.Intn(150)); err != nil {
 				t.Fatalf("seed %d: %v", seed, err)

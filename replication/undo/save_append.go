@@ -3,19 +3,19 @@ package undo
 import (
 	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 )
 
 // tail is the file of the newest log, to which copy-on-write appends old bytes. Only one run at a time uses it, while
-// Maintain may make space for further steps.
+// Maintain may preallocate more space.
 type tail struct {
 	f      File
 	number uint64        // the number of the file
 	header header        // the current header of the file
-	steps  atomic.Uint32 // for how many steps the file has space; changed only while Logs.preallocMu is held
+	room   atomic.Uint32 // for how many chunks the file has space; changed only while Logs.preallocMu is held
 	// isReused says that the file was that of a removed log, and got all its space from there.
 	isReused bool
 
@@ -53,13 +53,15 @@ func (l *Logs) writeRun(run []*claim) (broken bool, err error) {
 			return false, fmt.Errorf("undo: beginning a log: %w", err)
 		}
 	}
-	if err := l.ensureSteps(t, t.stepsNeeded(uint32(len(list)))); err != nil { // nothing was written yet
+	if err := l.ensureRoom(t, t.roomNeeded(uint32(len(list)))); err != nil { // nothing was written yet
 		if c.number == 0 {
 			l.returnUnused(t)
 		}
 		return false, fmt.Errorf("undo: no space for old bytes: %w", err)
 	}
+	began := time.Now()
 	at, err := t.append(c.point, list, data)
+	isQuick := time.Since(began) < l.opt.quickRun
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.tail != t {
@@ -79,8 +81,9 @@ func (l *Logs) writeRun(run []*claim) (broken bool, err error) {
 		}
 	}
 	l.runLength = (3*l.runLength + uint32(len(list))) / 4
-	if next := t.step + 2; t.chunk > t.header.geo.chunks()/2 && next > l.steps {
-		l.steps = next
+	l.isDiskQuick = l.isDiskQuick || isQuick
+	if room := t.roomWanted(); room > max(l.roomWanted, min(l.opt.firstRoom, t.header.geo.chunks())) {
+		l.roomWanted = room
 		l.opt.Wake()
 	}
 	return false, nil
@@ -107,20 +110,6 @@ func concatClaims(run []*claim) (list []entry, data []byte) {
 		n += copy(data[n:], k.data[:with*Chunk])
 	}
 	return list, data
-}
-
-// stepsNeeded returns for how many steps the file must have space before n more entries are written. Each entry takes
-// one sector at most. The result includes the space for the table that the log gets later, so that a full pool cannot
-// prevent the table.
-func (t *tail) stepsNeeded(n uint32) uint32 {
-	g := t.header.geo
-	n += uint32((leavesOf(int64(t.records+n))*blockSize + Chunk - 1) / Chunk)
-	free := min(g.chunks()-t.chunk, g.sectors()-t.sector)
-	n = max(n, 1)
-	if n <= free {
-		return t.step + 1
-	}
-	return t.step + 1 + (n-free+g.chunks()-1)/g.chunks()
 }
 
 // append writes entries and their old bytes as one run, and flushes them. It returns the position of each entry.
@@ -226,7 +215,7 @@ func (l *Logs) startNewestFile(x *log) (*tail, error) {
 	}
 	l.setSpare(nil)
 	l.mu.Lock()
-	l.steps = 0
+	l.roomWanted = 0
 	l.mu.Unlock()
 	return t, nil
 }
@@ -252,7 +241,7 @@ func (l *Logs) newTail(g geometry) *tail {
 	return &tail{number: l.lastNumber, header: header{geo: g, file: l.lastNumber}, block: make([]byte, blockSize)}
 }
 
-// makeFile makes a file with space for one step, durably. The caller holds l.preallocMu.
+// makeFile makes a file with space for a few chunks, durably. The caller holds l.preallocMu.
 func (l *Logs) makeFile(g geometry) (*tail, error) {
 	t := l.newTail(g)
 	name := nameOf(t.number)
@@ -264,7 +253,7 @@ func (l *Logs) makeFile(g geometry) (*tail, error) {
 		return nil, l.removeIncomplete(name, err)
 	}
 	if err = writeBothHeaders(t.f, &t.header); err == nil {
-		err = l.preallocateStep(t)
+		err = l.addRoom(t, 0)
 	}
 	if err == nil {
 		err = l.disk.Sync()
@@ -282,67 +271,4 @@ func (l *Logs) removeIncomplete(name string, err error) error {
 		return fmt.Errorf("%w; %w", err, rerr)
 	}
 	return err
-}
-
-// ensureSteps preallocates steps (segments) of a log's file until the file has at least the given number.
-func (l *Logs) ensureSteps(t *tail, steps uint32) error {
-	if t.steps.Load() >= steps {
-		return nil
-	}
-	l.preallocMu.Lock()
-	defer l.preallocMu.Unlock()
-	for t.steps.Load() < steps {
-		if err := l.preallocateStep(t); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// zeros returns 1 MiB of zeros, which nobody may change. All replicas share this buffer, because many of them
-// preallocate log space at the same time after a snapshot of many volumes.
-var zeros = sync.OnceValue(func() []byte {
-	b := block.Get(1 << 20)
-	clear(b)
-	return b
-})
-
-func writeZeros(f File, off, end int64) error {
-	for b := zeros(); off < end; off += int64(len(b)) {
-		if err := f.WriteAt(b[:min(int64(len(b)), end-off)], off); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// preallocateStep extends a log's file by one step (segment), and writes zeros to it. So a later write into the step
-// changes no metadata of the file system, and its flush costs the disk only a single write. If runs (the flushed
-// appends to the log) are long, writing zeros would cost more than it saves; then the space is only reserved
-// (Reserver). The caller holds l.preallocMu.
-func (l *Logs) preallocateStep(t *tail) error {
-	g, step := t.header.geo, t.steps.Load()
-	if err := l.disk.Extend(nameOf(t.number), g.stepOffset(step+1)); err != nil {
-		return err
-	}
-	end := g.stepOffset(step + 1)
-	l.mu.Lock()
-	long := l.runLength >= l.opt.long
-	l.mu.Unlock()
-	if r, ok := t.f.(Reserver); ok && long {
-		entries := g.stepOffset(step) + int64(g.entries)*Chunk
-		if took, err := r.Reserve(entries, end-entries); err != nil {
-			return err
-		} else if took {
-			end = entries
-		}
-	}
-	if err := writeZeros(t.f, g.stepOffset(step), end); err != nil {
-		return err
-	}
-	if err := t.f.Flush(); err != nil {
-		return err
-	}
-	t.steps.Add(1)
-	return nil
 }

@@ -129,7 +129,7 @@ func (l *Logs) checkCopyNeeded(id, to ids.ID, size int64) (has bool, err error) 
 	if x != nil && x.retention == hidden { // the leader wants the snapshot point again
 		x.retention = wanted
 	}
-	isThere := x != nil && x.retention == wanted
+	isThere := x != nil && x.isWanted()
 	isWhole := isThere && l.chain(id) != nil
 	switch {
 	case isWhole && !l.readsCorruptLog(x):
@@ -143,6 +143,7 @@ func (l *Logs) checkCopyNeeded(id, to ids.ID, size int64) (has bool, err error) 
 	case isWhole: // Maintain gives the logs their tables first
 	case x != nil: // the snapshot point cannot be read any more, and Maintain removes it first
 		x.drop()
+		x.blocksCopy = true
 	default:
 		return false, nil
 	}
@@ -310,7 +311,7 @@ func (a *incomingCopy) readBase(n int, off int64) []byte {
 func (l *Logs) EndCopy(id ids.ID) error {
 	l.mu.Lock()
 	x := l.logs[id]
-	isWhole := x != nil && x.retention <= hidden && l.chain(id) != nil && l.incoming[id] == nil
+	isWhole := x != nil && x.isWanted() && l.chain(id) != nil && l.incoming[id] == nil
 	l.mu.Unlock()
 	if isWhole {
 		return nil

@@ -42,7 +42,7 @@ func (s *Snapshot) find(x *log, p uint32) (e entry, ok bool, err error) {
 		return e, false, err
 	}
 	if x.header.hasTable {
-		e, ok, err = o.entries(x).find(p)
+		e, ok, err = s.tableOf(x, o).find(p)
 		if err == nil && !ok && x.entriesLost {
 			err = ErrCorrupt
 		}
@@ -89,20 +89,25 @@ func (s *Snapshot) closeFile(x *log) {
 	}
 }
 
-// readOldBytes reads the old bytes of an entry. If b is longer than a chunk, it also reads the chunks that follow in
-// the file.
+// readOldBytes reads the old bytes of an entry.
 func (s *Snapshot) readOldBytes(x *log, e entry, b []byte) error {
+	return s.readLog(x, b, int64(e.slot)*Chunk)
+}
+
+// readLog reads a range of a log's file.
+func (s *Snapshot) readLog(x *log, b []byte, off int64) error {
 	o, err := s.open(x)
 	if err != nil {
 		return err
 	}
-	return o.f.ReadAt(b, int64(e.slot)*Chunk)
+	return o.f.ReadAt(b, off)
 }
 
-// entries returns a reader for the table of a log.
-func (o *openLog) entries(x *log) *tableReader {
+// tableOf returns a reader for the table of a log, whose open file is o.
+func (s *Snapshot) tableOf(x *log, o *openLog) *tableReader {
 	if o.table == nil || o.table.t != x.header.table {
 		o.table = newTableReader(o.f, x.point.from, x.header.table)
+		o.table.cache, o.table.file = s.l.opt.TableCache(), fileID{s.l.cacheKey, x.number}
 	}
 	return o.table
 }

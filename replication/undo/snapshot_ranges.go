@@ -209,9 +209,12 @@ func (s *Snapshot) entries(x *log, from, to uint32) (*cursor, error) {
 		list, err := s.l.indexedEntries(x, o.f, from, to)
 		return &cursor{list: list}, err
 	}
-	c := &cursor{r: o.entries(x)}
+	c := &cursor{r: s.tableOf(x, o)}
 	if c.r.t.leaves > 0 {
 		c.next = c.r.block(from)
+	}
+	if c.r.isKnownToLack(c.next, from, to) {
+		return &cursor{}, nil
 	}
 	for e, ok := c.peek(); ok && e.chunk < from; e, ok = c.peek() {
 		c.skip()

@@ -119,14 +119,15 @@ func (s *Snapshot) read(b []byte, off, from int64) error {
 	defer block.Put(buf)
 	s.l.reads.RLock()
 	defer s.l.reads.RUnlock()
-	left := s.readSaved(buf, uint32(from/Chunk))
+	// Only the blocks that were asked for are read.
+	first, last := int(off-from)/blockSize*blockSize, int(end-from+blockSize-1)/blockSize*blockSize
+	left := s.readSaved(buf, uint32(from/Chunk), first, last)
 	// For the remaining chunks, the live bytes are read first, and the logs are searched afterwards. Copy-on-write
 	// precedes every overwrite. So if a write has raced with this read, the search finds the old bytes in a log.
 	bad := make([]bool, len(buf)/blockSize)
-	first, last := int(off-from)/blockSize*blockSize, int(end-from+blockSize-1)/blockSize*blockSize
 	s.l.repairMu.RLock()
 	for lo, hi := range left.runs() {
-		at, to := max(lo*Chunk, first), min(hi*Chunk, last) // only the blocks that were asked for
+		at, to := max(lo*Chunk, first), min(hi*Chunk, last)
 		copy(bad[at/blockSize:], readLive(s.l.opt.Live, buf[at:to], from+int64(at)))
 	}
 	s.l.repairMu.RUnlock()
@@ -175,8 +176,8 @@ func (f chunkMask) runs() iter.Seq2[int, int] {
 // readSaved reads the chunks that are in logs into b, and returns the chunks that are not. p is the first chunk. The
 // first log that has a chunk has the right bytes, even if the chunk changes now. So the live bytes need not be read
 // first. If the first chunk has not changed since the snapshot point, the others have probably not changed either: then
-// readSaved returns all chunks as unread, without searching for the others.
-func (s *Snapshot) readSaved(b []byte, p uint32) (left chunkMask) {
+// readSaved returns all chunks as unread, without searching for the others. It fills only the blocks in b[first:last].
+func (s *Snapshot) readSaved(b []byte, p uint32, first, last int) (left chunkMask) {
 	n := len(b) / Chunk
 	left = 1<<n - 1
 	s.l.mu.Lock()
@@ -188,14 +189,19 @@ func (s *Snapshot) readSaved(b []byte, p uint32) (left chunkMask) {
 	var list []entry
 	from, at := 0, 0
 	take := func() {
-		part := b[at*Chunk:][:len(list)*Chunk]
-		if len(list) == 0 || list[0].slot != slotZeros && s.readOldBytes(&chain[from], list[0], part) != nil {
+		if len(list) == 0 {
+			return
+		}
+		lo, hi := max(at*Chunk, first), min((at+len(list))*Chunk, last)
+		if slot := list[0].slot; slot != slotZeros &&
+			s.readLog(&chain[from], b[lo:hi], int64(slot)*Chunk+int64(lo-at*Chunk)) != nil {
 			return
 		}
 		for i := range list {
-			if own := part[i*Chunk:][:Chunk]; list[i].slot == slotZeros {
+			begin := (at + i) * Chunk
+			if own := b[max(begin, lo):min(begin+Chunk, hi)]; list[i].slot == slotZeros {
 				clear(own)
-			} else if !matchesChecksums(&list[i], own) {
+			} else if !matchesSums(list[i].sums[max(lo-begin, 0)/blockSize:], own) {
 				continue
 			}
 			left &^= 1 << (at + i)

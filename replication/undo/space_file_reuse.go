@@ -58,7 +58,7 @@ func (l *Logs) reusableSteps(x *log) (steps uint32) {
 	}
 	l.preallocMu.Lock()
 	defer l.preallocMu.Unlock()
-	if steps < 2 || l.spare != nil && l.spare.steps.Load() >= steps {
+	if steps < 2 || l.spare != nil && l.spare.steps() >= steps {
 		return 0
 	}
 	return steps
@@ -84,7 +84,7 @@ func (l *Logs) reuse(ctx context.Context, x *log, steps uint32) error {
 	if err != nil {
 		return err
 	}
-	t.steps.Store(steps)
+	t.room.Store(steps * h.geo.chunks())
 	t.isReused = true
 	l.discardSpare()
 	l.setSpare(t)

@@ -106,11 +106,13 @@ func (l *Logs) freePreallocatedLocked() error {
 	}
 	l.preallocMu.Lock()
 	defer l.preallocMu.Unlock()
-	g, next := t.header.geo, t.stepsNeeded(0)
-	if t.steps.Load() <= next {
+	g, steps := t.header.geo, t.steps()
+	next := (t.roomNeeded(0) + g.chunks() - 1) / g.chunks()
+	if steps <= next {
 		return nil
 	}
-	l.freed += g.stepOffset(t.steps.Swap(next)) - g.stepOffset(next)
+	t.room.Store(next * g.chunks())
+	l.freed += g.stepOffset(steps) - g.stepOffset(next)
 	return freeFrom(t.f, g.stepOffset(next))
 }
 
@@ -124,16 +126,9 @@ func smallestGeometry() geometry { return geometryOf(0) }
 // holds l.maintenanceMu.
 func (l *Logs) freeDuplicates(ctx context.Context, first, second *log, urgent bool) error {
 	return l.withFileToRead(second, "freeing old bytes", func(from *logFile) error {
-		// First record durably that the second log no longer begins at a snapshot point. Otherwise the dropped point
-		// could be listed again after a crash, with some of its bytes freed.
-		if !second.point.continuation {
-			if err := l.replaceHeader(second, from, func(h *header) { h.point.continuation = true }); err != nil {
-				return err
-			}
-			l.mu.Lock()
-			second.point.continuation = true
-			l.mu.Unlock()
-			l.awaitReaders(nil)
+		// Otherwise the dropped point could be listed again after a crash, with some of its bytes freed.
+		if err := l.endPoint(second, from); err != nil {
+			return err
 		}
 		return l.withFileToRead(first, "freeing old bytes", func(f *logFile) error {
 			d := duplicates{f: f, from: from, buf: block.Get(Chunk)}
@@ -157,6 +152,22 @@ func (l *Logs) freeDuplicates(ctx context.Context, first, second *log, urgent bo
 			return err
 		})
 	})
+}
+
+// endPoint records durably that a complete log no longer begins at a snapshot point, and waits for the readers of that
+// point. f is the log's file. The caller holds l.maintenanceMu.
+func (l *Logs) endPoint(x *log, f *logFile) error {
+	if x.point.continuation {
+		return nil
+	}
+	if err := l.replaceHeader(x, f, func(h *header) { h.point.continuation = true }); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	x.point.continuation = true
+	l.mu.Unlock()
+	l.awaitReaders(nil)
+	return nil
 }
 
 // duplicates collects old bytes that two logs both have, and frees them in the second one.

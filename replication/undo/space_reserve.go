@@ -81,7 +81,7 @@ func (l *Logs) freeReserve(urgent bool) error {
 	err := l.freePreallocatedLocked()
 	l.preallocMu.Lock()
 	if l.spare != nil && l.spare.isReused {
-		l.freed += int64(l.spare.steps.Load()) * int64(l.spare.header.geo.step) * Chunk
+		l.freed += int64(l.spare.steps()) * int64(l.spare.header.geo.step) * Chunk
 		l.discardSpare()
 	}
 	l.mu.Lock()

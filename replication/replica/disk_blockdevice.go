@@ -17,10 +17,11 @@ import (
 // be lost that was not flushed; in a directory it would still be in the page cache. So the replicas of such a pool get
 // new incarnations each time that the pool is opened (invariant 10).
 type blockDisk struct {
-	fs     *poolfs.FS
-	root   string           // the path of the device, with which the pool's file names begin
-	queue  *diskqueue.Queue // counts the requests of the device; nil: nothing does
-	device *osDevice        // nil if the device is simulated, or only inspected
+	fs      *poolfs.FS
+	root    string           // the path of the device, with which the pool's file names begin
+	queue   *diskqueue.Queue // counts the requests of the device; nil: nothing does
+	device  *osDevice        // nil if the device is simulated, or only inspected
+	flushes flushSequence    // numbers the flushes of its files
 }
 
 // openBlockDisk opens the files on a device that nobody else uses. If mayFormat is set, it first formats a blank
@@ -109,7 +110,7 @@ func (d *blockDisk) open(path string, grain int) (file, error) {
 	if err != nil {
 		return nil, err
 	}
-	return blockFile{f}, nil
+	return blockFile{f, &d.flushes}, nil
 }
 
 func (d *blockDisk) create(path string, size int64, reserve bool) error {
@@ -147,7 +148,10 @@ func (d *blockDisk) openDevicePool(string, bool, func(disk) error) (disk, func()
 }
 
 // blockFile is a file of a blockDisk.
-type blockFile struct{ f *poolfs.File }
+type blockFile struct {
+	f       *poolfs.File
+	flushes *flushSequence
+}
 
 func (f blockFile) readAt(b []byte, off int64) error  { return f.f.ReadAt(b, off) }
 func (f blockFile) writeAt(b []byte, off int64) error { return f.f.WriteAt(b, off) }
@@ -156,7 +160,7 @@ func (f blockFile) zero(off, n int64) error           { return f.f.Zero(off, n) 
 // reserve implements file, and does nothing. In a pool on a block device, writers do not wait for each other while
 // space is allocated, so preallocation would not make them faster.
 func (f blockFile) reserve(off, n int64) error { return nil }
-func (f blockFile) flush() error               { return f.f.Flush() }
+func (f blockFile) flush() error               { return f.flushes.run(f.f.Flush) }
 func (f blockFile) size() (int64, error)       { return f.f.Size() }
 func (f blockFile) lock() error                { return nil } // the whole device is locked
 func (f blockFile) close() error               { return f.f.Close() }

@@ -45,6 +45,18 @@ func (g *flushGroup) do() error {
 	return v.err
 }
 
+// tryLead is the method do with another function for the flush, which has to do all that g.flush does. If a flush is
+// under way, it does nothing, and returns false.
+func (g *flushGroup) tryLead(flush func() error) (led bool, err error) {
+	g.mu.Lock()
+	led, g.running = !g.running, true
+	g.mu.Unlock()
+	if led {
+		err = g.lead(flush)
+	}
+	return led, err
+}
+
 func (g *flushGroup) newWaiter() *flushWaiter {
 	if n := len(g.free); n > 0 {
 		w := g.free[n-1]
@@ -55,7 +67,9 @@ func (g *flushGroup) newWaiter() *flushWaiter {
 }
 
 // flushAsLeader carries out a flush for its caller, and for all callers that wait when the flush begins.
-func (g *flushGroup) flushAsLeader() error {
+func (g *flushGroup) flushAsLeader() error { return g.lead(g.flush) }
+
+func (g *flushGroup) lead(flush func() error) error {
 	g.mu.Lock()
 	batch, riding := g.waiting, g.fastWrites.take()
 	if n := len(g.spare); n > 0 {
@@ -64,7 +78,7 @@ func (g *flushGroup) flushAsLeader() error {
 		g.waiting = nil
 	}
 	g.mu.Unlock()
-	err := g.flush()
+	err := flush()
 	g.startNext() // The next flush begins before anybody is answered, because the disk is idle now.
 	for _, w := range batch {
 		w.result <- flushResult{err: err}

@@ -15,6 +15,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/iocount"
 	"github.com/pmsapp/pmsapp/replication/diskqueue"
 	"github.com/pmsapp/pmsapp/replication/peer"
+	"github.com/pmsapp/pmsapp/replication/undo"
 )
 
 // These are names of files and directories in the directory of a pool.
@@ -36,6 +37,7 @@ type pool struct {
 	work        *workers         // execute the leader's commands
 	queue       *diskqueue.Queue // knows whether the disk makes progress, and paces our own work
 	aioQueues   aioQueuePool     // carry out many reads and writes at a time
+	undoTables  undo.TableCache  // knows which chunks the undo logs of the replicas have
 	// These limit how many fast-path reads and writes the I/O loops have in flight on the disk.
 	fastReads, fastWrites inflightLimiter
 	// provisioner executes the commands that make, enlarge and delete replicas, one at a time and in the order in which

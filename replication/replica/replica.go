@@ -83,7 +83,7 @@ func openReplica(d disk, dir string, volume ids.Volume, pool ids.Pool) (*replica
 	r.disk = trackedDisk{d, &r.tracker}
 	r.flush.flush = r.flushData
 	r.fastFlush.init(r)
-	r.commit.flush = r.commitBitmap
+	r.commit.flush = func() error { return r.commitBitmap(nil) }
 	err := r.open()
 	for range 2 {
 		if !isOtherFlushFailure(err) {
@@ -339,34 +339,6 @@ func (r *replica) afterFlush(before volatileCounts, err error) error {
 	if before.inFlight == 0 && before.total == r.volatileTotal {
 		r.volatile = false // all these writes had been carried out when this flush began, so none can be lost any more
 	}
-	r.mu.Unlock()
-	return nil
-}
-
-// commitBitmap writes to the disk what has changed in the write-intent bitmap, and flushes it.
-func (r *replica) commitBitmap() error {
-	r.mu.Lock()
-	if err := r.brokenErrLocked(); err != nil {
-		r.mu.Unlock()
-		return err
-	}
-	list := r.intents.takeWrites()
-	r.mu.Unlock()
-	if len(list) == 0 {
-		return nil // an earlier call has written it already
-	}
-	for _, w := range list {
-		if err := r.bitmapFile.writeAt(w.bytes, w.at); err != nil {
-			r.setBroken(fmt.Errorf("writing the map of %s: %w", r.spec.Volume, err))
-			return err
-		}
-	}
-	if err := r.bitmapFile.flush(); err != nil {
-		r.setBroken(fmt.Errorf("flushing the map of %s: %w", r.spec.Volume, err))
-		return err
-	}
-	r.mu.Lock()
-	r.intents.noteDurable(list)
 	r.mu.Unlock()
 	return nil
 }

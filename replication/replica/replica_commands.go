@@ -175,8 +175,8 @@ func (r *replica) executeWrite(c *peer.Call) error {
 
 func (r *replica) applyWrite(c *peer.Call, mark bool) error {
 	if mark {
-		if err := r.commit.do(); err != nil {
-			return brokenError(err)
+		if err := r.markForWrite(c); err != nil {
+			return err
 		}
 	}
 	if c.KeepReserve {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 
@@ -213,16 +214,33 @@ func TestSnapshotCrashPointsOnDevice(t *testing.T) {
 	}
 }
 
-// TestSnapshotCrashPointsBite plants a bug in the code, and expects that the crash test with snapshot points finds it.
+// TestSnapshotCrashPointsBite plants bugs in the code, and expects that the crash test with snapshot points finds each.
 func TestSnapshotCrashPointsBite(t *testing.T) {
-	for first := 40; first <= 400; first++ {
-		err := surviveCuts(uint64(first)*17, first, func(m *machine) {
-			m.d.skip = func(what, path string) bool { return what == "flush" && strings.Contains(path, "/undo.") }
+	isLog := func(path string) bool { return strings.Contains(path, "/undo.") }
+	for name, plant := range map[string]func(*machine){
+		"old bytes are not durable before they are overwritten": func(m *machine) {
+			m.d.skip = func(what, path string) bool { return what == "flush" && isLog(path) }
+		},
+		"in a directory the flush of a log counts for the bitmap, too": func(m *machine) {
+			last := ""
+			m.d.skip = func(what, path string) (skip bool) {
+				skip, last = what == "flush" && isLog(last) && strings.HasSuffix(path, "/"+fileBitmap), path
+				return skip
+			}
+		},
+		"on a device a flush counts for the bitmap although it began too early": func(m *machine) {
+			m.onDevice()
+			m.opened = func(*Store) { m.d.device.flushes.succeeded.Store(math.MaxUint64) }
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for first := 40; first <= 400; first++ {
+				if err := surviveCuts(uint64(first)*17, first, plant); err != nil {
+					t.Log(err)
+					return
+				}
+			}
+			t.Error("it was not found")
 		})
-		if err != nil {
-			t.Log(err)
-			return
-		}
 	}
-	t.Error("old bytes that are not durable before they are overwritten were not noticed")
 }

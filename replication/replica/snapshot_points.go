@@ -37,9 +37,9 @@ func (r *replica) openSnapshots(spec peer.Spec) error {
 }
 
 func (r *replica) openLogs() error {
-	d := batchUndoDisk{undoDisk{r.disk, r.dir}, r.snapshots.maintainer.pool}
+	d := batchUndoDisk{undoDisk{r.disk, r.dir}, r}
 	l, err := undo.Open(d, undo.Options{Live: liveBytes{r}, Wake: r.snapshots.maintainer.wake, Last: r.snapshots.last,
-		HasAmpleSpace: r.hasAmpleSpace})
+		HasAmpleSpace: r.hasAmpleSpace, TableCache: r.tableCache})
 	if err != nil {
 		return fmt.Errorf("the old bytes that are kept for snapshots: %w", err)
 	}
@@ -49,6 +49,14 @@ func (r *replica) openLogs() error {
 	r.snapshots.logs.Store(l)
 	if l.ReadError() != nil {
 		r.snapshots.maintainer.wake()
+	}
+	return nil
+}
+
+// tableCache returns the cache for the tables of undo logs, which the replicas of a pool share.
+func (r *replica) tableCache() *undo.TableCache {
+	if p := r.snapshots.maintainer.pool; p != nil {
+		return &p.undoTables
 	}
 	return nil
 }
@@ -127,16 +135,8 @@ func (r *replica) saveOldRanges(l *undo.Logs, ahead undo.Range, list ...undo.Ran
 	return err
 }
 
-// saveOldBatch does the copy-on-write for a batch, as saveOld does for one write. If the old bytes of some writes
-// cannot be saved, it answers these writes with an error and removes them from the batch. It returns false if the batch
-// is empty afterwards.
-func (r *replica) saveOldBatch(x *writeBatch) bool {
-	l := r.snapshots.logs.Load()
-	if l == nil {
-		return true
-	}
-	var list []undo.Range
-	var ahead undo.Range
+// unsavedRanges returns the ranges of a batch that need copy-on-write, and the range that may be saved ahead with them.
+func (r *replica) unsavedRanges(l *undo.Logs, x *writeBatch) (list []undo.Range, ahead undo.Range) {
 	for _, j := range x.jobs {
 		if next := r.saveAheadRange(l, j.c); next.Len > 0 {
 			ahead = next
@@ -145,13 +145,27 @@ func (r *replica) saveOldBatch(x *writeBatch) bool {
 			list = append(list, undo.Range{Off: j.c.Off, Len: j.c.Len})
 		}
 	}
+	return list, ahead
+}
+
+// batchSaver returns a function that does the copy-on-write for a batch, as saveOld does for one write, or nil if the
+// batch needs none. The caller passes that function's error to failUnsaved.
+func (r *replica) batchSaver(x *writeBatch) (save func() error) {
+	l := r.snapshots.logs.Load()
+	if l == nil {
+		return nil
+	}
+	list, ahead := r.unsavedRanges(l, x)
 	if len(list) == 0 {
-		return true
+		return nil
 	}
-	err := r.saveOldRanges(l, ahead, list...)
-	if err == nil {
-		return true
-	}
+	return func() error { return r.saveOldRanges(l, ahead, list...) }
+}
+
+// failUnsaved answers those writes of a batch with err whose old bytes could not be saved, and removes them from the
+// batch.
+func (r *replica) failUnsaved(x *writeBatch, err error) {
+	l := r.snapshots.logs.Load()
 	failed, left := r.batches.newBatch(), x.jobs[:0]
 	for _, j := range x.jobs {
 		if l.IsSaved(j.c.Off, j.c.Len) {
@@ -168,7 +182,6 @@ func (r *replica) saveOldBatch(x *writeBatch) bool {
 	}
 	r.mu.Unlock()
 	r.batches.completeBatch(failed)
-	return len(left) > 0
 }
 
 // executeSnapshot carries out a command about snapshot points. The caller holds the use lock in shared mode.
@@ -454,4 +467,12 @@ func (f undoFile) Reserve(off, n int64) (bool, error) {
 		return o.allocate(off, n)
 	}
 	return false, nil
+}
+
+// Unit implements undo.UnitFile: only a pool on a block device has units.
+func (f undoFile) Unit() int64 {
+	if in, ok := untracked(f.f).(blockFile); ok {
+		return in.f.Unit()
+	}
+	return 0
 }

@@ -10,7 +10,7 @@ import (
 
 const (
 	// lowSpaceBytes is the free space below which every pool counts as low on space, however small the pool is. The
-	// undo log of each volume allocates space in steps of up to 16 MiB.
+	// undo log of a busy volume allocates space in steps of up to 16 MiB.
 	lowSpaceBytes = 64 << 20
 	// ampleSpaceBytes is how many bytes must be free in any pool before it counts as far from full.
 	ampleSpaceBytes = 1 << 30

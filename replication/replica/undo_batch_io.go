@@ -10,11 +10,11 @@ import (
 // (DESIGN.md, "Writes in batches"). With blocking I/O, the first write to a chunk after a snapshot would cost several
 // threads a context switch each.
 
-// batchUndoDisk is an undoDisk whose files use batched I/O, with the AIO queues of a pool. p may be nil; then each
-// write is issued singly.
+// batchUndoDisk is an undoDisk whose files use batched I/O, with the AIO queues of the replica's pool. The logs may be
+// opened before the replica knows its pool.
 type batchUndoDisk struct {
 	undoDisk
-	p *pool
+	r *replica
 }
 
 // Open implements undo.Disk: it opens a file of the undo logs, and adds batched writes to it.
@@ -23,17 +23,19 @@ func (d batchUndoDisk) Open(name string) (undo.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return batchUndoFile{f.(undoFile), d.p}, nil
+	return batchUndoFile{f.(undoFile), d.r}, nil
 }
 
 type batchUndoFile struct {
 	undoFile
-	p *pool
+	r *replica
 }
 
 // WriteMany implements undo.ManyWriter: it writes all parts as a batch of asynchronous I/O. It returns false, and
 // writes nothing, if the file cannot use batches.
-func (f batchUndoFile) WriteMany(list []undo.Part) bool { return doParts(f.f, f.p, list, false) }
+func (f batchUndoFile) WriteMany(list []undo.Part) bool {
+	return doParts(f.f, f.r.snapshots.maintainer.pool, list, false)
+}
 
 // ReadMany implements undo.ManyReader: it reads ranges of the replica's current bytes as a batch, and verifies their
 // checksums. It returns false if a range is not whole blocks, is not in the replica itself, or cannot be batched.

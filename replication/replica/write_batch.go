@@ -154,16 +154,20 @@ func (r *replica) executeBatch(p *pool, x *writeBatch, step bitmapStep) {
 		return
 	}
 	var err error
-	switch step {
+	switch save := r.batchSaver(x); step {
 	case bitmapUnchanged:
-		err = r.storeBatch(p, x)
+		err = r.storeBatch(p, x, saveNow(save))
 	case bitmapConcurrently:
 		committed := r.beginCommit()
-		err = r.storeBatch(p, x)
+		err = r.storeBatch(p, x, saveNow(save))
 		err = cmp.Or(committed(), err)
 	case bitmapFirst:
-		if err = r.commit.do(); err == nil {
-			err = r.storeBatch(p, x)
+		for _, j := range x.jobs {
+			r.sums.prefetch(j.c.Off, j.c.Len)
+		}
+		var unsaved error
+		if unsaved, err = r.markAndSave(save); err == nil {
+			err = r.storeBatch(p, x, unsaved)
 		}
 	}
 	r.mu.Lock()
@@ -187,10 +191,13 @@ func (r *replica) beginCommit() (committed func() error) {
 	return func() error { return <-outcome }
 }
 
-// storeBatch does the copy-on-write for snapshots, writes the data of a batch, and flushes it. It returns the error of
-// the flush. The errors of single writes are in the batch.
-func (r *replica) storeBatch(p *pool, x *writeBatch) error {
-	if !r.saveOldBatch(x) || !r.writeAll(p, x) {
+// storeBatch writes the data of a batch, and flushes it. The parameter unsaved is the error of the batch's
+// copy-on-write for snapshots. storeBatch returns the error of the flush. The errors of single writes are in the batch.
+func (r *replica) storeBatch(p *pool, x *writeBatch, unsaved error) error {
+	if unsaved != nil {
+		r.failUnsaved(x, unsaved)
+	}
+	if len(x.jobs) == 0 || !r.writeAll(p, x) {
 		return nil
 	}
 	err := r.flush.do()

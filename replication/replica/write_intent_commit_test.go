@@ -1,0 +1,90 @@
+package replica
+
+import (
+	"errors"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/peer"
+)
+
+// newFirstWrite returns a machine with a replica whose next write needs a write-intent bit and copy-on-write, and that
+// write. The replica has 1024 regions.
+func newFirstWrite(t *testing.T, onDevice bool) (*machine, *replica, peer.Command) {
+	m := newMachine(1)
+	if onDevice {
+		m.onDevice()
+	}
+	noErr(t, m.start())
+	t.Cleanup(func() { m.node.Close() })
+	v, point := ids.NewVolume(), peer.SnapshotPoint{ID: ids.New()}
+	for _, c := range []peer.Command{
+		{Kind: peer.Create, Spec: peer.Spec{Volume: v, Lineage: ids.NewLineage(), Pool: m.node.pools[0].id,
+			Size: 1024 * crashRegion, Region: crashRegion}},
+		write(v, 0, filled(4096, 1), 1),
+		{Kind: peer.ClearIntents, Volume: v, Regions: []peer.RegionSeq{{Region: 0, Seq: 1}}},
+		{Kind: peer.BeginSnapshot, Volume: v, Point: point},
+		{Kind: peer.PersistSnapshot, Volume: v, Point: point},
+	} {
+		noErr(t, m.call(c).Err)
+	}
+	return m, m.node.pools[0].find(v), write(v, 0, filled(4096, 2), 2)
+}
+
+// TestFirstWriteFlushes: on a block device the write-intent bit and the old bytes share a flush. In a directory the
+// flush of the bitmap follows that of the log.
+func TestFirstWriteFlushes(t *testing.T) {
+	for onDevice, want := range map[bool][]string{true: {"pool", "pool"}, false: {"undo.1", fileBitmap, fileData}} {
+		m, _, first := newFirstWrite(t, onDevice)
+		var flushed []string
+		m.d.skip = func(_, path string) bool { flushed = append(flushed, filepath.Base(path)); return false }
+		noErr(t, m.call(first).Err)
+		if !slices.Equal(flushed, want) {
+			t.Errorf("the flushes are %v, not %v", flushed, want)
+		}
+	}
+}
+
+// TestSharedFlushAfterFailure: a failed flush may have lost the bitmap's blocks, so a later one that succeeds does not
+// count for them.
+func TestSharedFlushAfterFailure(t *testing.T) {
+	m, r, first := newFirstWrite(t, true)
+	r.mu.Lock()
+	r.beginWrite(&peer.Call{Command: first})
+	r.mu.Unlock()
+	_, unmarked := r.markAndSave(func() error {
+		m.d.fails = func(string) bool { return true }
+		failed := r.disk.syncDir(r.dir)
+		m.d.fails = nil
+		if succeeded := r.data.flush(); failed == nil || succeeded != nil {
+			t.Errorf("the flushes have ended with %v and %v", failed, succeeded)
+		}
+		return nil
+	})
+	if unmarked == nil || r.intents.isMarked(0, 0) {
+		t.Error("the bit counts as durable")
+	}
+}
+
+// TestBitmapBlocksTogether: one commit makes several blocks of the bitmap durable, and fails if one of them does.
+func TestBitmapBlocksTogether(t *testing.T) {
+	for _, onDevice := range []bool{false, true} {
+		m, r, _ := newFirstWrite(t, onDevice)
+		mark := func(seq peer.Seq) error {
+			for _, n := range []uint32{1, regionsPerBlock, 2 * regionsPerBlock} {
+				r.intents.begin(n, n, seq, 0)
+			}
+			return r.commit.do()
+		}
+		noErr(t, mark(5))
+		if stored, _, err := r.loadBitmap(r.spec); err != nil || stored.active != 3 {
+			t.Errorf("the bits are not on the disk: %v", err)
+		}
+		m.d.stop = m.d.steps + 3
+		if err := mark(6); !errors.Is(err, errCrashed) || r.intents.isDurableAt(1, 1, 6) {
+			t.Errorf("the last write has failed, and the commit returns %v", err)
+		}
+	}
+}

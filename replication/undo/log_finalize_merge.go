@@ -52,18 +52,8 @@ func (l *Logs) finalize(x *log) error {
 				return err
 			}
 		}
-		return freeFrom(f, roundUp(end, max(unitOf(f.File), 1)))
+		return freeUnitsFrom(f, end)
 	})
-}
-
-// freeUnits frees the space of a range that nobody reads any more. Of a UnitFile it frees only whole units, because
-// zeroing the rest would be a write that frees nothing.
-func freeUnits(f *logFile, off, end int64) error {
-	unit := max(unitOf(f.File), 1)
-	if off, end = roundUp(off, unit), end/unit*unit; off >= end {
-		return nil
-	}
-	return f.Zero(off, end-off)
 }
 
 // placeTable finds space after the old bytes for a table with this number of entries, and returns where it begins and
@@ -92,15 +82,6 @@ func tablePlace(g geometry, list []entry, entries int64) (at, end int64) {
 		at = g.stepOffset(step+1) + int64(g.entries)*Chunk
 	}
 	return at, (at + need + Chunk - 1) / Chunk * Chunk
-}
-
-// freeFrom frees the space of a file from the offset end on.
-func freeFrom(f File, end int64) error {
-	size, err := f.Size()
-	if err != nil || size <= end {
-		return err
-	}
-	return f.Zero(end, size-end)
 }
 
 // mergeWaits reports whether the merge of two logs with these tables would write more bytes of the first table than it
@@ -140,7 +121,9 @@ func (l *Logs) mergeLogs(ctx context.Context, first, second *log) error {
 	}
 	// By now no reader uses the old table of the first log, because remove has waited for all readers.
 	if n := int64(old.leaves) * blockSize; n > 0 {
-		return l.withFileToChange(first, "freeing an old table", func(f *logFile) error { return f.Zero(old.at, n) })
+		return l.withFileToChange(first, "freeing an old table", func(f *logFile) error {
+			return freeUnits(f, old.at, old.at+n)
+		})
 	}
 	return nil
 }
@@ -211,7 +194,7 @@ func (j *logMerge) run() error {
 		first.indexed = index // all of them are in the index already
 	}
 	l.mu.Unlock()
-	return freeFrom(f, j.end)
+	return freeUnitsFrom(f, j.end)
 }
 
 // check returns an error if the merge must stop, because a part of either table was unreadable or corrupt. If the first

@@ -81,7 +81,7 @@ func TestQuietSnapshot(t *testing.T) {
 			}
 			s.put(uint64(round), int64(round%2))
 			s.maintain()
-			if round != 4 && s.d.cost.written > 640<<10 || s.d.cost.flushes > 20 { // Round 4 completes the busy log.
+			if s.d.cost.written > 640<<10 || s.d.cost.flushes > 20 {
 				t.Errorf("unit %d, snapshot %d: %+v", unit, round, s.d.cost)
 			}
 			if n := s.allocated(); round < 3 && n > 1<<20 {

@@ -103,7 +103,7 @@ func (l *Logs) freeReserve(urgent bool) error {
 
 // trim frees the unused steps of a log without a table, except those that its future table needs. It frees nothing if
 // entries are lost, because it is then unknown which steps are in use. The caller holds l.maintenanceMu.
-func (l *Logs) trim(x *log, f File, s scanResult) error {
+func (l *Logs) trim(x *log, f *logFile, s scanResult) error {
 	d, ok := l.disk.(Reuser)
 	if !ok || s.entriesLost {
 		return nil
@@ -123,7 +123,7 @@ func (l *Logs) trim(x *log, f File, s scanResult) error {
 	if err != nil || unused == 0 {
 		return err
 	}
-	if err = freeFrom(f, g.stepOffset(steps)); err == nil {
+	if err = freeUnitsFrom(f, g.stepOffset(steps)); err == nil {
 		l.freed += unused
 	}
 	return err

@@ -27,8 +27,8 @@ func TestKinds(t *testing.T) {
 	}
 }
 
-// TestPrepareSnapshotHasNoTimeout: PrepareSnapshot writes a file of up to 16 MiB for each volume of a snapshot, all at
-// the same time. A disk that is busy with that must not be taken for one that hangs.
+// TestPrepareSnapshotHasNoTimeout: PrepareSnapshot may make a file for each volume of a snapshot, all at the same time.
+// A disk that is busy with that must not be taken for one that hangs.
 func TestPrepareSnapshotHasNoTimeout(t *testing.T) {
 	if !PrepareSnapshot.HasNoTimeout() {
 		t.Error("a disk that is busy with it passes for one that hangs")

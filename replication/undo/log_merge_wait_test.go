@@ -22,7 +22,7 @@ func TestMergeWaits(t *testing.T) {
 		s.l.Drop(s.points[round+1])
 		s.maintain()
 		isMerged := s.l.logs[s.points[0]].header.table.entries > old
-		if isMerged != (round >= 16) || round != 16 && s.d.cost.written+s.d.cost.read > 64<<10 || len(s.l.logs) > 4 {
+		if isMerged != (round >= 17) || round != 17 && s.d.cost.written+s.d.cost.read > 64<<10 || len(s.l.logs) > 4 {
 			t.Fatalf("deletion %d: merged %v, %d logs, %+v", round, isMerged, len(s.l.logs), s.d.cost)
 		}
 	}

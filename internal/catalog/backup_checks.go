@@ -43,6 +43,8 @@ type RepositoryUpkeep struct {
 type WantedCheck struct {
 	Index   uint64 `json:"Index"`             // the log index of the last RequestCheck
 	AllData bool   `json:"AllData,omitempty"` // the check downloads all backup data
+	// Percent is where a check of all data resumes: the chunks below it were downloaded, and were intact.
+	Percent int `json:"Percent,omitempty"`
 }
 
 type (
@@ -126,6 +128,9 @@ func (b BackupsChecked) apply(s *State, c Command) (Result, error) {
 		}
 		if r.Check != nil && r.Check.Index == b.Answers {
 			r.Check = nil
+		}
+		if len(b.Failed) > 0 { // The damage may lie in what the requested check has passed.
+			r.setCheckedPercent(0)
 		}
 		r.clearFailures(JobCheck)
 		return nil

@@ -107,7 +107,7 @@ func (s *State) hideVolume(t TrashedVolume, purged bool) {
 		s.setVolume(v)
 		return
 	}
-	v.Rollback = nil
+	v.Rollback, v.Cursors.Rollback = nil, 0
 	s.setVolume(v)
 	s.deleteSnapshots(v.ID, func(*Snapshot) bool { return true })
 }

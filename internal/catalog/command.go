@@ -102,6 +102,7 @@ var commandTypes = sync.OnceValue(func() map[Kind]commandType {
 		resyncCommands(),
 		scheduleCommands(),
 		scrubCommands(),
+		cursorCommands(),
 		serverCommands(),
 		shareCommands(),
 		snapshotCommands(),

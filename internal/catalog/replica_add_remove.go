@@ -260,8 +260,8 @@ func (s *State) forgetReplica(b ForgetReplica) error {
 	}
 	v.Retired = slices.DeleteFunc(slices.Clone(v.Retired), func(p Place) bool { return p == b.Place })
 	v.updateStaleReplicas(nil, time.Time{})
-	s.clearCompleteSnapshots(v.ID, b.Place.Pool)
 	s.setVolume(v)
+	s.clearCompleteSnapshots(v.ID, b.Place.Pool)
 	return nil
 }
 

@@ -1,12 +1,14 @@
 package catalog
 
 import (
+	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// RecordScrub records the report of a volume's last complete scrub. It changes neither the in-sync set nor its version.
+// RecordScrub records the report of a volume's last complete scrub, and deletes that scrub's cursor and the
+// deadline. It changes neither the in-sync set nor its version.
 type RecordScrub struct {
 	Epoch  uint64      `json:"Epoch"`
 	Volume ids.Volume  `json:"Volume"`
@@ -28,12 +30,26 @@ type ScrubReport struct {
 	Repaired   int64  `json:"Mended"`     // rewritten because a replica could not read them or their checksum was wrong
 	Unreadable int64  `json:"Unreadable"` // that no replica could read with a correct checksum
 	Differing  int64  `json:"Differing"`  // with correct checksums on each replica, but different content
+	// Pools has the pools whose replicas were read completely. It is empty if that was not recorded.
+	Pools []ids.Pool `json:"Pools,omitempty"`
+}
+
+// Covers tells whether the scrub has read the whole replica in a pool. A report that lists no pools is taken to cover
+// all of them.
+func (r *ScrubReport) Covers(p ids.Pool) bool {
+	return len(r.Pools) == 0 || slices.Contains(r.Pools, p)
+}
+
+func (r *ScrubReport) hasValidCounts() bool {
+	return len(r.Request) <= maxRequest && len(r.Pools) <= MaxNodes*MaxPools && r.Seconds >= 0 &&
+		min(r.Bytes, r.Repaired, r.Unreadable, r.Differing) >= 0
 }
 
 // scrubCommands returns the commands of this file, each with the first catalog version that supports it.
 func scrubCommands() []commandType {
 	return []commandType{
 		commandOf[RecordScrub](1),
+		commandOf[SetScrubDeadline](CursorsSince),
 	}
 }
 
@@ -53,11 +69,13 @@ func (s *State) recordScrub(b RecordScrub) error {
 		return ErrNoVolume
 	case v.LastServed != b.Epoch:
 		return ErrNotServed
-	case r.Ended.Before(r.Began) || len(r.Request) > maxRequest || r.Ended.IsZero() || r.Seconds < 0 || r.Bytes < 0 ||
-		r.Repaired < 0 || r.Unreadable < 0 || r.Differing < 0:
+	case r.Ended.Before(r.Began) || r.Ended.IsZero() || !r.hasValidCounts():
 		return invalid("the result of a scrub has impossible numbers (%d bytes)", r.Bytes)
 	}
-	v.Scrub = &r
+	v.Scrub, v.ScrubDeadline = &r, time.Time{}
+	if v.Cursors.Scrub.BeganAt(r.Began) {
+		v.Cursors.Scrub = nil
+	}
 	s.setVolume(v)
 	return nil
 }

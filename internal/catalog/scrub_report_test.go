@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -20,7 +21,8 @@ func TestScrubbed(t *testing.T) {
 	m.fails(ErrInvalid, RecordScrub{1, before.ID, ScrubReport{Began: r.Ended, Ended: r.Began}})
 	m.fails(ErrInvalid, RecordScrub{1, before.ID, ScrubReport{Ended: r.Ended, Request: strings.Repeat("x", 65)}})
 	m.do(RecordScrub{1, before.ID, r})
-	if got := v(); got.Scrub == nil || *got.Scrub != r || got.Version != before.Version || before.Scrub != nil {
+	if got := v(); got.Scrub == nil || !reflect.DeepEqual(*got.Scrub, r) || got.Version != before.Version ||
+		before.Scrub != nil {
 		t.Fatalf("%+v", got)
 	}
 	m.do(TakeOver{before.InSync[0].Node, 2})

@@ -262,6 +262,7 @@ func (s *State) recordCompleteSnapshots(v ids.Volume, p ids.Pool, whole func(ids
 		switch {
 		case has && !whole(x.ID):
 			list[i].CompleteIn = slices.DeleteFunc(slices.Clone(x.CompleteIn), func(q ids.Pool) bool { return q == p })
+			s.forgetScrubbedSnapshots(v, p)
 		case !has && whole(x.ID):
 			list[i].CompleteIn = append(slices.Clip(x.CompleteIn), p)
 		}

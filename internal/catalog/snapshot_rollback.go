@@ -71,7 +71,7 @@ func (s *State) beginRollback(b BeginRollback) error {
 		}
 	}
 	s.endOutcomes(v.ID) // they describe writes that are undone now
-	v.Rollback = &b.Rollback
+	v.Rollback, v.Cursors.Rollback = &b.Rollback, 0
 	s.setVolume(v)
 	return nil
 }
@@ -87,7 +87,7 @@ func (s *State) finishRollback(b FinishRollback) error {
 	case v.Rollback.To != b.To:
 		return fmt.Errorf("%s is being rolled back to another snapshot: %w", v.Name, ErrInUse)
 	}
-	v.Rollback = nil
+	v.Rollback, v.Cursors.Rollback = nil, 0
 	s.setVolume(v)
 	return nil
 }

@@ -3,6 +3,7 @@ package catalog
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -222,6 +223,10 @@ type Volume struct {
 	Rollback *Rollback `json:"GoingBack,omitempty"`
 	// Scrub is the report of the last complete scrub, or nil if there was none. It is never changed in place.
 	Scrub *ScrubReport `json:"Scrub,omitempty"`
+	// ScrubDeadline is when the scrub that is due counts as overdue. It is zero while no scrub is known to be due.
+	ScrubDeadline time.Time `json:"ScrubDeadline,omitzero"`
+	// Cursors says how far the unfinished work on the volume has come.
+	Cursors Cursors `json:"Cursors,omitzero"`
 	// Note and Labels are set by people and programs for their own use (SetLabels). The map is never changed in
 	// place.
 	Note   string            `json:"Note,omitempty"`

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -51,7 +52,8 @@ func TestReplicaChanges(t *testing.T) {
 func TestReplicaChangesMissNoField(t *testing.T) {
 	m := newMachine(t)
 	_, v := m.three()
-	const listed = " Version Replicas InSync Volatile Leaving Retired StaleReplicas Scrub Note Labels "
+	const listed = " Version Replicas InSync Volatile Leaving Retired StaleReplicas Scrub Note Labels " +
+		"ScrubDeadline Cursors "
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[Volume]()) {
 		changed := m.s.Volumes[v.ID]
 		changeValue(reflect.ValueOf(&changed).Elem().FieldByIndex(field.Index))
@@ -67,6 +69,8 @@ func TestReplicaChangesMissNoField(t *testing.T) {
 // changeValue gives x another value.
 func changeValue(x reflect.Value) {
 	switch k := x.Kind(); {
+	case x.Type() == reflect.TypeFor[time.Time]():
+		x.Set(reflect.ValueOf(time.Unix(1, 0)))
 	case x.CanInt():
 		x.SetInt(x.Int() + 1)
 	case x.CanUint():

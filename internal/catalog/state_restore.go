@@ -150,6 +150,7 @@ func (v Volume) asForeign() Volume {
 		v.Restoring = nil
 		v.Note = "it was being restored from a backup when the catalog was saved, and may be incomplete"
 	}
+	v.Cursors, v.ScrubDeadline = Cursors{}, time.Time{}
 	v.Scratch = false // it may have become an ordinary volume since then
 	v.Leaving, v.Retired = nil, nil
 	v.Version++

@@ -55,6 +55,8 @@ type View struct {
 	Relocations bool
 	// Digests tells whether the catalog version allows the peer commands of DigestsSince.
 	Digests bool
+	// Cursors tells whether the catalog version supports Volume.Cursors.
+	Cursors bool
 	// ReclaimTrash tells whether volumes in the trash may be purged when a pool needs their space.
 	ReclaimTrash bool
 	// PoolMoves has the moves between the pools of a node, as in State.
@@ -113,6 +115,7 @@ func (s *State) View() *View {
 		UnencryptedPools: s.UnencryptedPools()}
 	v.Relocations = s.MayWrite(RelocationsSince) == nil
 	v.Digests = s.MayWrite(DigestsSince) == nil
+	v.Cursors = s.MayWrite(CursorsSince) == nil
 	for _, id := range v.Trash {
 		v.Trashed = append(v.Trashed, s.Trash[id].Volume)
 	}

@@ -108,6 +108,10 @@ func minVersion(b Body, since int) int {
 		return b.To
 	case Batch:
 		return b.MinVersion()
+	case RecordScrub:
+		if len(b.Report.Pools) > 0 {
+			since = max(since, CursorsSince)
+		}
 	case SetNodeEncryption:
 		since = max(since, b.Lock.minVersion())
 	case PutReceiver:

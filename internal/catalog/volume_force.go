@@ -184,6 +184,7 @@ func (s *State) forceVolume(b ForceVolume) (Result, error) {
 	v.StaleReplicas = nil // no other replica was ever in sync in this lineage
 	v.updateStaleReplicas(nil, time.Time{})
 	v.changeRestoring(func(g *RestoreState) { g.Offset, g.Zeros = 0, 0 }) // the replica may lack what was written
+	v.Cursors = Cursors{}
 	if v.Rollback != nil && !s.canRollBack(&v, b.Place.Pool) {
 		v.Rollback = nil
 	}

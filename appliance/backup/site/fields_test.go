@@ -103,7 +103,12 @@ const state = `
 	Result: InSync Index Left Tree Version
 	BackupRun: Closed Failure Good ID Lost Name Schedule Time
 	Schedule: Changed Detached Done
-	ScrubReport: Began Bytes Differing Ended Repaired Request Seconds Unreadable
+	ScrubReport: Began Bytes Differing Ended Pools Repaired Request Seconds Unreadable
+	ScrubCursor: Active Damaged Marks Rate Report
+	ScrubMark: Birth Offset Pool Snapshot
+	SnapshotDamage: Differing First Snapshot Unreadable
+	Cursors: Rollback Scrub SnapshotScrub
+	Volume: Cursors ScrubDeadline
 	SecondFactor: Key LastStep RecoveryCodes
 	Snapshot: BackupTo By Due Files Group Hidden ID Index Lineage Padding Size Time Unlocked Volume CompleteIn FrozenFor
 	SnapshotExport: Asked From Host Target
@@ -132,7 +137,7 @@ const state = `
 		Source Version Volatile Guest RestoredFrom
 	Votes: Excluded ForcedQuorums Since Sole
 	WantedBackup: BackupOrigin Failure Figures Offset Redo Stage Turn
-	WantedCheck: AllData Index
+	WantedCheck: AllData Index Percent
 	WeeklyReport: Done Due
 	MaintenanceWindow: Overdue Since Started Until
 	WriterState: Next Other Saved TakingOver

@@ -2,9 +2,9 @@ package mirror
 
 import "slices"
 
-// A resync and a flatten ask the members about one window of the volume after the other. In a large volume that is
-// almost empty, these queries would take longer than the copy. So after many holes they skip ahead: they ask about a
-// much longer range. Such a long query is called a skip. It needs no other special handling: it is a window like any
+// Resyncs, scrubs and flattens ask the members about one window of the volume after the other. In a large volume that
+// is almost empty, these queries would take longer than the copy. So after many holes they skip ahead: they ask about
+// a much longer range. Such a long query is called a skip. It needs no other special handling: it is a window like any
 // other, which turns out to contain only holes.
 
 // A skip is made after at least minHolesToSkip bytes of holes, and is at most maxSkipLen bytes long.

@@ -3,6 +3,7 @@ package mirror
 import (
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -13,6 +14,8 @@ type ScrubRequest struct {
 	Now  time.Time `json:"Now"`  // the present time, for the report
 	// Request is the id of the command that has asked for the scrub; "" if a scrub was simply due.
 	Request string `json:"Request"`
+	// Resume is the cursor of an interrupted scrub that is to be continued, with its Request; nil: a new scrub begins.
+	Resume *catalog.ScrubCursor `json:"Resume,omitempty"`
 }
 
 // ScrubReport says what a scrub has found. Bytes are counted in whole blocks of 4096 bytes, or of Params.Physical if
@@ -28,8 +31,10 @@ type ScrubReport struct {
 	Unreadable int64 `json:"Unreadable"` // bytes that no replica can read
 	// Differing counts bytes that matched their checksums on each replica, and yet differed. They were made equal.
 	Differing int64   `json:"Differing"`
-	Seconds   float64 `json:"Seconds"`
+	Seconds   float64 `json:"Seconds"` // how long the scrub has run, without its interruptions
 	Stopped   error   `json:"Stopped"` // why the scrub ended early; nil if it reached the end of the volume
+	// Pools has the pools whose replicas were read completely. It is set when the scrub reaches the end.
+	Pools []ids.Pool `json:"Pools,omitempty"`
 }
 
 // ScrubStatus is the progress of a scrub.
@@ -37,6 +42,8 @@ type ScrubStatus struct {
 	Done   int64       `json:"Done"` // bytes of the volume that were read, or have no data, out of Total
 	Total  int64       `json:"Total"`
 	Report ScrubReport `json:"Report"` // what was found so far
+	// Marks says how far each replica was read.
+	Marks []catalog.ScrubMark `json:"Marks,omitempty"`
 }
 
 // scrub reads everything that is allocated on the members, checks it against its checksums, and compares the members
@@ -57,37 +64,48 @@ type scrub struct {
 	chunk       *scrubChunk   // the one that is being read; nil: none
 	repeatedEnd int64         // end offset of the chunk that is being read again after a repair
 	at          time.Duration // the next step does not begin before this time
-	began       time.Duration
+	began       time.Duration // when this mirror began or resumed the scrub
+	beganAt     time.Time     // the same instant, by the leader's clock
 	rep         ScrubReport
+
+	marks scrubMarks
+	asked scrubReaders // the members that were asked about the window
+	holes int64        // how many bytes before end had nothing to read
+	// isReconciling says that differences were found which may not be reconciled yet. None lies before differsAt.
+	isReconciling bool
+	differsAt     int64
 }
 
 // scrubChunk is a chunk that a scrub reads on all members.
 type scrubChunk struct {
 	sc       *scrub
-	off, len int64     // bytes
-	span     rangeLock // locks the range
-	from     slotMask  // the members that are asked for their checksums
-	inFlight int       // how many members have not answered
-	lost     bool      // a member was lost: the chunk is read again later
-	bad      bool      // the bytes of some member did not match their checksums, or could not be read
+	off, len int64        // bytes
+	span     rangeLock    // locks the range
+	from     scrubReaders // the members that are asked for their checksums
+	inFlight int          // how many members have not answered
+	lost     bool         // a member was lost: the chunk is read again later
+	bad      bool         // the bytes of some member did not match their checksums, or could not be read
 	sums     [maxSlots][]uint32
 }
 
 const (
-	// scrubWindow is how much of the volume the members are asked about at a time, to find out what is allocated, in
-	// bytes.
-	scrubWindow = 64 << 20
 	// scrubRetry is the pause before a step of a scrub is tried again that has failed.
 	scrubRetry = time.Second
+	// scrubCatchUp is how far a scrub may lag behind its rate, and still make up for that by shorter pauses.
+	scrubCatchUp = 100 * time.Millisecond
 )
 
-// StartScrub begins a scrub in the background. A Notice with the code Scrubbed reports its end. StartScrub returns
-// ErrBusy if a scrub is under way, or if the mirror drains or has ended.
+// StartScrub begins or resumes a scrub in the background. A Notice with the code Scrubbed reports its end. StartScrub
+// returns ErrBusy if a scrub is under way, or if the mirror drains or has ended.
 func (c *Core) StartScrub(o ScrubRequest) error {
 	if c.ended || c.draining || c.scrub != nil || o.Rate <= 0 {
 		return ErrBusy
 	}
-	c.scrub = &scrub{rate: o.Rate, at: c.now, began: c.now, rep: ScrubReport{Began: o.Now, Request: o.Request}}
+	c.scrub = &scrub{rate: o.Rate, at: c.now, began: c.now, beganAt: o.Now,
+		rep: ScrubReport{Began: o.Now, Request: o.Request}}
+	if o.Resume != nil {
+		c.scrub.resume(o.Resume, c.p.Volume.Size)
+	}
 	c.runPending()
 	return nil
 }
@@ -113,8 +131,12 @@ func (c *Core) endScrub(why error) {
 		c.endScrubChunk(k)
 	}
 	rep := c.scrubReport(sc)
-	rep.Stopped, rep.Ended = why, rep.Began.Add(c.now-sc.began)
+	rep.Stopped, rep.Ended = why, sc.beganAt.Add(c.now-sc.began)
+	if rep.Ended.Before(rep.Began) { // the leader that began the scrub had a clock that was ahead
+		rep.Ended = rep.Began
+	}
 	if why == nil {
+		rep.Pools = sc.marks.wholePools(c.p.Volume.Size)
 		c.scrubbed = &rep // the report is never changed from here on, so others may keep it
 	}
 	c.report(Notice{Code: Scrubbed, Scrub: &rep})
@@ -136,52 +158,22 @@ func (c *Core) pumpScrub() {
 	if sc.chunk != nil || sc.inFlight > 0 || c.now < sc.at || c.repair != nil || len(c.repairQueue) > 0 {
 		return
 	}
-	for sc.cursor < sc.end {
-		off := sc.cursor
-		i := (off - sc.begin) / c.t.Chunk
-		n := min(c.t.Chunk, sc.end-off)
-		sc.cursor += n
-		if sc.chunks[i] && (sc.allocated == nil || sc.allocated[i]) {
-			if !c.budgetAllows(ForScrub, n) {
-				sc.cursor = off
-				return
-			}
+	sc.isReconciling = sc.isReconciling && c.demand.n+c.backlog.n > 0
+	c.rewindScrub(sc)
+	sc.passHoles(c.t.Chunk)
+	c.rewindScrub(sc) // a member that has come since the query may have data where the others have holes
+	if sc.cursor < sc.end {
+		if off, n := sc.cursor, min(c.t.Chunk, sc.end-sc.cursor); c.budgetAllows(ForScrub, n) {
+			sc.cursor += n
 			c.scrubRange(sc, off, n)
-			return
 		}
+		return
 	}
 	if sc.cursor >= c.p.Volume.Size {
 		c.endScrub(nil)
 		return
 	}
 	c.scrubLookUp(sc)
-}
-
-// scrubLookUp asks every member in reach which parts of the next window are allocated.
-func (c *Core) scrubLookUp(sc *scrub) {
-	from := c.healthySlots(c.members)
-	if from == 0 {
-		sc.at = c.now + scrubRetry
-		return
-	}
-	n := min(scrubWindow, c.p.Volume.Size-sc.cursor)
-	sc.chunks = make([]bool, (n+c.t.Chunk-1)/c.t.Chunk)
-	sc.failed, sc.allocated = false, nil
-	if c.maySkipShared(from) {
-		sc.allocated = make([]bool, len(sc.chunks))
-	}
-	for i := range c.slots {
-		if from.has(i) {
-			sc.inFlight++
-			k := c.send(i, forScrub, peer.Extents)
-			k.scrub, k.Off, k.Len, k.Grain = sc, sc.cursor, n, c.t.Chunk
-		}
-		if from.has(i) && sc.allocated != nil {
-			sc.inFlight++
-			k := c.send(i, forScrub, peer.AllocatedExtents)
-			k.scrub, k.Off, k.Len = sc, sc.cursor, n
-		}
-	}
 }
 
 // scrubRange creates the scrubChunk for n bytes at off, and requests a shared lock on that range. The check begins when
@@ -209,9 +201,9 @@ func (c *Core) beginScrub(k *scrubChunk) {
 		c.scrubWaits = k
 		return
 	}
-	k.from = c.healthySlots(c.members)
+	k.from = c.scrubReaders()
 	for i := range c.slots {
-		if k.from.has(i) {
+		if k.from.slots.has(i) {
 			k.inFlight++
 			p := c.send(i, forScrub, peer.Checksums)
 			p.scrub, p.Off, p.Len = k.sc, k.off, k.len
@@ -269,32 +261,12 @@ func (c *Core) scrubAnswered(p *call, o outcome) {
 		c.endScrubChunk(k)
 		return
 	}
-	sc.rep.Bytes += k.len * int64(countSlots(k.from))
+	sc.rep.Bytes += k.len * int64(countSlots(k.from.slots))
 	c.compareSums(k)
-	sc.at = c.now + time.Duration(float64(k.len)/float64(sc.rate)*float64(time.Second))
+	sc.marks.pass(&k.from, k.off, k.off+k.len)
+	// The pause counts from when this chunk was due, so the time for reading it is part of the pause.
+	sc.at = max(sc.at, c.now-scrubCatchUp) + time.Duration(float64(k.len)/float64(sc.rate)*float64(time.Second))
 	c.endScrubChunk(k)
-}
-
-// scrubExtents takes a member's answer to the query for the parts of the next window that have data.
-func (c *Core) scrubExtents(sc *scrub, p *call, o outcome) {
-	sc.inFlight--
-	if o != succeeded {
-		sc.failed = true
-	}
-	found := sc.chunks
-	if p.Kind == peer.AllocatedExtents {
-		found = sc.allocated
-	}
-	for i := range chunksIn(p, c.t.Chunk) {
-		found[i] = true
-	}
-	switch {
-	case sc.inFlight > 0 || sc != c.scrub:
-	case sc.failed:
-		sc.at = c.now + scrubRetry
-	default:
-		sc.begin, sc.end = p.Off, p.Off+p.Len
-	}
 }
 
 // retryScrubChunk has a chunk read again later, from the members that are in reach then.
@@ -352,6 +324,9 @@ func (c *Core) compareSums(k *scrubChunk) {
 		n.Len = end - n.Off
 		again, worse = append(again, at), worse|k.outvoted(b)
 	}
+	if sc := k.sc; len(again) > 0 && (!sc.isReconciling || k.off < sc.differsAt) {
+		sc.isReconciling, sc.differsAt = true, k.off
+	}
 	for _, off := range again {
 		c.noteDifference(off, worse)
 	}
@@ -392,12 +367,12 @@ func (c *Core) scrubStatus() *ScrubStatus {
 	if sc == nil {
 		return nil
 	}
-	return &ScrubStatus{Done: sc.cursor, Total: c.p.Volume.Size, Report: c.scrubReport(sc)}
+	return &ScrubStatus{Done: sc.cursor, Total: c.p.Volume.Size, Report: c.scrubReport(sc), Marks: sc.durableMarks()}
 }
 
 // scrubReport returns the report so far.
 func (c *Core) scrubReport(sc *scrub) ScrubReport {
 	rep := sc.rep
-	rep.Seconds = (c.now - sc.began).Seconds()
+	rep.Seconds += (c.now - sc.began).Seconds()
 	return rep
 }

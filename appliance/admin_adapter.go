@@ -59,6 +59,7 @@ func (n *node) localMirrors() map[ids.Volume]controller.Mirror {
 // CloseVolumes implements admin.NodeControl. It gives up the virtual address, lets the I/O in flight finish, and stops
 // serving the volumes.
 func (n *node) CloseVolumes(ctx context.Context) {
+	n.controller.SaveCursors()
 	n.lead.close()
 	serving.DrainAll(ctx, n.lead.openMirrors, n.controller.Status, // also the volumes that other nodes serve
 		func(ctx context.Context, m map[ids.Volume]controller.Mirror) { serving.Drain(ctx, n.log, m) })

@@ -21,6 +21,7 @@ func (n *node) handOver(ctx context.Context, cause error) {
 	err := retryHandOver(ctx, n.hasSuccessor, func() error { return n.controller.HandOver(ctx, ids.Node{}) })
 	if err != nil {
 		n.log.Info("no other node can take over the leadership", "err", err)
+		n.controller.SaveCursors()
 		// Drain has its own timeout, since the failed hand-over may have used up the deadline of ctx.
 		serving.Drain(context.Background(), n.log, n.localMirrors())
 	}

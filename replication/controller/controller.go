@@ -68,6 +68,7 @@ func New(cfg Config, d Deps) (*Controller, error) {
 	r.openTimeoutNanos.Store(int64(cfg.OpenTimeout))
 	r.ctx, r.cancel = context.WithCancelCause(context.Background())
 	r.wg.Go(r.tick)
+	r.wg.Go(r.keepCursors)
 	r.wg.Go(func() { r.notifications.run(r.ctx) })
 	return r, nil
 }

@@ -24,7 +24,8 @@ const serveWait = 2 * time.Second
 // errEnded is part of the cause that a mirror is given when Core closes it.
 var errEnded = errors.New("closed")
 
-// mirrorHandle is a mirror that Core has asked for. Controller.mu guards its fields, except pointMu and endedPoint.
+// mirrorHandle is a mirror that Core has asked for. Controller.mu guards its fields, except cursors, pointMu and
+// endedPoint.
 type mirrorHandle struct {
 	epoch  peer.Epoch
 	m      Mirror // nil until it is open
@@ -32,6 +33,8 @@ type mirrorHandle struct {
 	cause  error  // why the mirror has ended, if closed
 	newest SetDurability
 	files  *catalog.TreeImageLocation // where the present snapshot point of a share has its file tree
+
+	cursors newestCursors
 
 	pointMu    sync.Mutex // guards endedPoint, and is held while the mirror is asked for a step of a snapshot point
 	endedPoint ids.ID     // the last snapshot point that the mirror was asked to end
@@ -97,6 +100,9 @@ func (r *Controller) openMirror(e OpenMirror) {
 		v := e.Volume
 		r.notifications.add(true, func() { r.d.Observer.Serving(v, m) })
 		r.stepLocked(MirrorOpened{Volume: id, Epoch: h.epoch})
+		if from := v.Cursors.SnapshotScrub; from != nil {
+			r.startSnapshotScrub(id, h, from)
+		}
 		r.mu.Unlock()
 		r.watchMirror(id, h, m)
 	})
@@ -164,7 +170,7 @@ func (r *Controller) drainMirror(e DrainMirror) {
 	r.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(r.ctx, r.cfg.DrainTimeout)
 		defer cancel()
-		err := h.m.Drain(ctx)
+		err := r.drainSavingCursors(ctx, e.Volume, h)
 		r.stepFor(e.Volume, h, MirrorDrained{Volume: e.Volume, Epoch: h.epoch, Err: err})
 	})
 }
@@ -257,7 +263,7 @@ func (r *Controller) handleNotice(v ids.Volume, h *mirrorHandle, n mirror.Notice
 		r.stepLocked(MirrorHolds{Volume: v, Epoch: h.epoch})
 	case mirror.Scrubbed:
 		if n.Scrub.Stopped == nil {
-			r.startSnapshotScrub(v, h)
+			r.startSnapshotScrub(v, h, nil)
 		}
 	}
 	if kind, a, ok := r.core.eventForNotice(n); ok && !r.closed {

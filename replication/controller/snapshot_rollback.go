@@ -48,6 +48,8 @@ type rollbackSet struct {
 type rollback struct {
 	RollbackStatus
 	m       Mirror
+	cursors *newestCursors
+	skipped int64     // how many of the bytes in Done earlier attempts have done
 	begun   time.Time // when the present attempt began to copy
 	reached int64     // the highest number of bytes that an attempt had done when it failed
 }
@@ -67,7 +69,7 @@ func (p *rollback) begin(to ids.ID, total int64, now time.Time) {
 	if p.To != to {
 		p.Waits, p.Full, p.reached = "", false, 0
 	}
-	p.To, p.Total, p.Done, p.Seconds, p.begun = to, total, 0, -1, now
+	p.To, p.Total, p.Done, p.Seconds, p.begun, p.skipped = to, total, 0, -1, now, 0
 }
 
 // addProgress notes that another n bytes are done.
@@ -77,7 +79,7 @@ func (p *rollback) addProgress(n int64, now time.Time) {
 		return
 	}
 	p.Waits, p.Full = "", false
-	p.Seconds = now.Sub(p.begun).Seconds() * float64(max(p.Total-p.Done, 0)) / float64(p.Done)
+	p.Seconds = now.Sub(p.begun).Seconds() * float64(max(p.Total-p.Done, 0)) / float64(p.Done-p.skipped)
 }
 
 // StartRollback begins, or continues, to roll a volume back to a snapshot, if the catalog says that this is to be done.
@@ -100,7 +102,7 @@ func (r *Controller) StartRollback(v ids.Volume) {
 	if r.rollbacks.all == nil {
 		r.rollbacks.all = map[ids.Volume]*rollback{}
 	}
-	p := &rollback{m: h.m}
+	p := &rollback{m: h.m, cursors: &h.cursors}
 	r.rollbacks.all[v] = p
 	r.wg.Go(func() {
 		ctx, stop := r.whileOpen(h.m)
@@ -167,7 +169,7 @@ func (r *Controller) runRollback(ctx context.Context, v ids.Volume, p *rollback)
 }
 
 // copyFromSnapshot copies to a volume everything that differs from the snapshot to which it is being rolled back.
-func (r *Controller) copyFromSnapshot(ctx context.Context, v catalog.Volume, p *rollback) error {
+func (r *Controller) copyFromSnapshot(ctx context.Context, v catalog.Volume, p *rollback) (err error) {
 	to := v.Rollback.To
 	x, isThere := snapshotIn(r.d.Catalog.View(), v.ID, to)
 	if !isThere {
@@ -185,10 +187,26 @@ func (r *Controller) copyFromSnapshot(ctx context.Context, v catalog.Volume, p *
 	r.rollbacks.mu.Lock()
 	p.begin(to, total, time.Now())
 	r.rollbacks.mu.Unlock()
-	return d.Rollback(ctx, p.m, func(n int64) {
-		r.rollbacks.mu.Lock()
-		defer r.rollbacks.mu.Unlock()
-		p.addProgress(n, time.Now())
+	defer func() { // the next attempt starts at the catalog's cursor, and may write another snapshot
+		if last := p.cursors.rollback.Swap(nil); last != nil && err != nil && r.d.Catalog.View().Cursors {
+			r.proposeCursor(catalog.AdvanceCursors{Epoch: v.LastServed, Volume: v.ID, Rollback: last}, cursorWait)
+		}
+	}()
+	return d.Rollback(ctx, p.m, reader.RollbackOptions{
+		From: v.Cursors.Rollback,
+		Skipped: func(n int64) {
+			r.rollbacks.mu.Lock()
+			defer r.rollbacks.mu.Unlock()
+			p.Done, p.skipped = p.Done+n, p.skipped+n
+		},
+		Progress: func(n int64) {
+			r.rollbacks.mu.Lock()
+			defer r.rollbacks.mu.Unlock()
+			p.addProgress(n, time.Now())
+		},
+		Durable: func(offset int64) {
+			p.cursors.rollback.Store(&catalog.RollbackProgress{Of: *v.Rollback, Losses: v.Losses, Offset: offset})
+		},
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	reader "github.com/pmsapp/pmsapp/replication/snapshot"
@@ -23,11 +24,14 @@ type snapshotScrubs struct {
 	stop map[ids.Volume]func()           // ends the newest scrub of a volume's snapshots
 }
 
-// startSnapshotScrub scrubs the snapshots of a volume after the volume itself was scrubbed. The lock of Controller is
-// held.
-func (r *Controller) startSnapshotScrub(v ids.Volume, h *mirrorHandle) {
-	if h.m == nil || h.closed || len(r.d.Catalog.View().Snapshots[v]) == 0 {
+// startSnapshotScrub scrubs the snapshots of a volume after the volume itself was scrubbed. If from is not nil, it
+// resumes that scrub instead. The lock of Controller is held.
+func (r *Controller) startSnapshotScrub(v ids.Volume, h *mirrorHandle, from *catalog.ScrubCursor) {
+	if h.m == nil || h.closed || from == nil && len(r.d.Catalog.View().Snapshots[v]) == 0 {
 		return
+	}
+	if from == nil {
+		from = &catalog.ScrubCursor{Report: catalog.ScrubReport{Began: time.Now().UTC()}}
 	}
 	ctx, stop := r.whileOpen(h.m)
 	r.snapshotScrubs.mu.Lock()
@@ -41,7 +45,9 @@ func (r *Controller) startSnapshotScrub(v ids.Volume, h *mirrorHandle) {
 	r.snapshotScrubs.mu.Unlock()
 	r.wg.Go(func() {
 		defer stop()
-		for open := r.scrubSnapshots(ctx, v, h, nil); len(open) > 0; open = r.scrubSnapshots(ctx, v, h, open) {
+		r.recordSnapshotScrub(v, h, *from)
+		began := from.Report.Began
+		for open := r.scrubSnapshots(ctx, v, h, began); len(open) > 0; open = r.rescrubRanges(ctx, v, h, open) {
 			select {
 			case <-time.After(scrubRetryPause):
 			case <-ctx.Done():
@@ -59,38 +65,64 @@ const (
 	maxDeferredRanges = 1024
 )
 
-// scrubSnapshots scrubs the snapshots of a volume, or just the ranges in the parameter only, if there are any. It
-// returns the ranges that no reachable node could read, but that an offline node may have.
+// scrubSnapshots carries out the scrub of a volume's snapshots that began at the given time, from its cursor in the
+// catalog on. It returns the ranges that no reachable node could read, but that an offline node may have.
 func (r *Controller) scrubSnapshots(ctx context.Context, v ids.Volume, h *mirrorHandle,
+	began time.Time) (open []reader.Range) {
+	r.snapshotScrubs.turn.Lock()
+	defer r.snapshotScrubs.turn.Unlock()
+	if ctx.Err() != nil {
+		return nil
+	}
+	view := r.d.Catalog.View()
+	volume, _ := volumeIn(view, v)
+	from := catalog.ScrubCursor{Report: catalog.ScrubReport{Began: began}}
+	if stored := volume.Cursors.SnapshotScrub; stored.BeganAt(began) {
+		from = *stored
+	}
+	p, f := r.newSnapshotScrub(view, v, h)
+	progress := resumeSnapshotScrub(from, volume, view.Snapshots[v], &p, f)
+	p.Progress = func(x reader.ScrubTarget, offset int64, sum reader.ScrubResult) {
+		h.cursors.snapshotScrub.Store(progress.advance(x, offset, sum, f))
+	}
+	out, err := reader.Scrub(ctx, p)
+	r.reportScrubFindings(v, h, f)
+	if err != nil {
+		return nil
+	}
+	r.snapshotScrubs.mu.Lock()
+	r.snapshotScrubs.lost[v] = f.lost
+	r.snapshotScrubs.mu.Unlock()
+	sum := progress.report(out)
+	r.logEvent(event.Scrubbed, v, ids.Node{}, event.Args{Case: event.InSnapshot, Bytes: sum.Bytes,
+		Repaired: sum.Repaired, Unreadable: sum.Unreadable, Differing: sum.Differing, Others: out.Undecided})
+	if view.Cursors {
+		r.proposeCursor(catalog.EndScrub{Epoch: h.epoch, Volume: v, Snapshots: true, Began: began}, r.cfg.CallTimeout)
+	}
+	return f.deferred
+}
+
+// rescrubRanges reads the deferred ranges of a volume's snapshots again, and returns those that are still undecided.
+func (r *Controller) rescrubRanges(ctx context.Context, v ids.Volume, h *mirrorHandle,
 	only []reader.Range) (open []reader.Range) {
 	r.snapshotScrubs.turn.Lock()
 	defer r.snapshotScrubs.turn.Unlock()
 	if ctx.Err() != nil {
 		return nil
 	}
-	p, f := r.newSnapshotScrub(v, h)
+	p, f := r.newSnapshotScrub(r.d.Catalog.View(), v, h)
 	p.Only = only
-	out, err := reader.Scrub(ctx, p)
-	r.logScrubFindings(v, f)
-	if f.corrupt {
-		r.step(SnapshotsCorrupt{Volume: v, Epoch: h.epoch})
-	}
+	_, err := reader.Scrub(ctx, p)
+	r.reportScrubFindings(v, h, f)
 	if err != nil {
 		return nil // the next scrub reads everything
 	}
 	r.snapshotScrubs.mu.Lock()
-	if len(only) > 0 {
-		for id, n := range r.snapshotScrubs.lost[v] {
-			f.lost[id] += n
-		}
+	defer r.snapshotScrubs.mu.Unlock()
+	for id, n := range r.snapshotScrubs.lost[v] {
+		f.lost[id] += n
 	}
 	r.snapshotScrubs.lost[v] = f.lost
-	r.snapshotScrubs.mu.Unlock()
-	if len(only) == 0 {
-		r.logEvent(event.Scrubbed, v, ids.Node{}, event.Args{Case: event.InSnapshot, Bytes: out.Read,
-			Repaired:   out.Repaired,
-			Unreadable: out.Lost, Differing: out.Mismatch, Others: out.Undecided})
-	}
 	return f.deferred
 }
 
@@ -106,8 +138,8 @@ type scrubFindings struct {
 }
 
 // newSnapshotScrub prepares a scrub of a volume's snapshots. The findings are filled in while it runs.
-func (r *Controller) newSnapshotScrub(v ids.Volume, h *mirrorHandle) (reader.ScrubOptions, *scrubFindings) {
-	view := r.d.Catalog.View()
+func (r *Controller) newSnapshotScrub(view *catalog.View, v ids.Volume, h *mirrorHandle) (reader.ScrubOptions,
+	*scrubFindings) {
 	volume, _ := volumeIn(view, v)
 	f := &scrubFindings{names: map[ids.ID]string{}, lost: map[ids.ID]int64{}, differ: map[ids.ID]int64{},
 		repaired: map[ids.Node]map[ids.ID]int64{}, first: map[ids.ID]int64{}}
@@ -151,8 +183,9 @@ func (r *Controller) newSnapshotScrub(v ids.Volume, h *mirrorHandle) (reader.Scr
 	return p, f
 }
 
-// logScrubFindings writes the findings to the event log, one entry for each snapshot.
-func (r *Controller) logScrubFindings(v ids.Volume, f *scrubFindings) {
+// reportScrubFindings writes the findings to the event log, one entry for each snapshot, and tells Core of corrupt
+// snapshots.
+func (r *Controller) reportScrubFindings(v ids.Volume, h *mirrorHandle, f *scrubFindings) {
 	logEvent := func(kind event.Kind, n ids.Node, in map[ids.ID]int64) {
 		for id, bytes := range in {
 			r.logEvent(kind, v, n, event.Args{Case: event.InSnapshot, Snapshot: f.names[id], Bytes: bytes,
@@ -164,6 +197,9 @@ func (r *Controller) logScrubFindings(v ids.Volume, f *scrubFindings) {
 	}
 	logEvent(event.Unreadable, ids.Node{}, f.lost)
 	logEvent(event.Differ, ids.Node{}, f.differ)
+	if f.corrupt {
+		r.step(SnapshotsCorrupt{Volume: v, Epoch: h.epoch})
+	}
 }
 
 // LostBytes returns, for each snapshot of a volume, how many bytes no replica can read. These are the findings of the

@@ -92,7 +92,7 @@ func TestSnapshotScrubRetries(t *testing.T) {
 		w.kill("b", true)
 		time.Sleep(time.Second)
 		r.mu.Lock()
-		r.startSnapshotScrub(volumeID("v1"), r.mirrors[volumeID("v1")])
+		r.startSnapshotScrub(volumeID("v1"), r.mirrors[volumeID("v1")], nil)
 		r.mu.Unlock()
 		logged := func() []event.Kind {
 			w.mu.Lock()

@@ -26,7 +26,25 @@ const (
 	// zeroStep is how many bytes are zeroed by one request, at most. Replicas first have to do copy-on-write for the
 	// whole range.
 	zeroStep = 4 << 20
+	// rollbackFlushStep is after how many bytes a rollback flushes, so that it can resume from there.
+	rollbackFlushStep = 256 << 20
 )
+
+// RollbackOptions says where a rollback starts, and has the functions that it calls with its progress. Each may be nil.
+type RollbackOptions struct {
+	From int64 // an offset that an earlier Rollback to this snapshot has passed to Durable, or 0
+	// Skipped is called with a number of bytes before From, and Progress with a number of bytes that are done. Together
+	// they make up what RollbackBytes returns. Progress is called from several goroutines.
+	Skipped, Progress func(n int64)
+	// Durable is called when the volume durably has the snapshot's content below an offset.
+	Durable func(offset int64)
+}
+
+func call(f func(int64), n int64) {
+	if f != nil {
+		f(n)
+	}
+}
 
 // RollbackBytes returns how many bytes may differ between the snapshot and the current volume. Data beyond the end of
 // the snapshot is counted, too.
@@ -58,11 +76,9 @@ func (d *Device) eachDifference(ctx context.Context, live block.Device, fn func(
 }
 
 // Rollback rolls a volume back to the snapshot, durably. It writes only what differs. If the volume is larger than the
-// snapshot, the rest becomes zeros. Nobody else may write to the volume in the meantime. The callback progress is
-// called from several goroutines, each time with the number of bytes that are done; together they make up what
-// RollbackBytes returns. After an error or a crash, a part of the volume still has the old content. The next Rollback
-// finds out which part that is.
-func (d *Device) Rollback(ctx context.Context, live block.Device, progress func(done int64)) error {
+// snapshot, the rest becomes zeros. Nobody else may write to the volume in the meantime. After an error or a crash,
+// a part of the volume still has the old content. The next Rollback finds out which part that is.
+func (d *Device) Rollback(ctx context.Context, live block.Device, o RollbackOptions) error {
 	// Writes that hosts sent before they logged out may still be under way. A Map request for the whole volume acts as
 	// a barrier: it is answered only after those writes.
 	if _, err := await(live, &block.Request{Op: block.Map, Len: live.Geometry().Size, Grain: 1 << 20,
@@ -86,7 +102,7 @@ func (d *Device) Rollback(ctx context.Context, live block.Device, progress func(
 			if err := d.rollBackExtent(ctx, live, x, readers); err != nil {
 				cancel(err)
 			} else {
-				progress(x.Len)
+				call(o.Progress, x.Len)
 			}
 			for range n {
 				<-units
@@ -94,8 +110,30 @@ func (d *Device) Rollback(ctx context.Context, live block.Device, progress func(
 		})
 		return nil
 	}
+	unflushed := int64(0)
+	flushBelow := func(off int64) error {
+		if work.Wait(); ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if err := flush(live); err != nil {
+			return err
+		}
+		unflushed = 0
+		call(o.Durable, off)
+		return nil
+	}
 	err := d.eachDifference(ctx, live, func(off, n int64) error {
-		for end := off + n; off < end; {
+		end := off + n
+		if from := min(o.From, end); off < from {
+			call(o.Skipped, from-off)
+			off = from
+		}
+		for off < end {
+			if unflushed >= rollbackFlushStep {
+				if err := flushBelow(off); err != nil {
+					return err
+				}
+			}
 			next := min(end, off/rollbackStep*rollbackStep+rollbackStep)
 			if size := d.cfg.Geometry.Size; off >= size {
 				next = min(end, off+zeroStep)
@@ -105,7 +143,7 @@ func (d *Device) Rollback(ctx context.Context, live block.Device, progress func(
 			if err := begin(block.Extent{Off: off, Len: next - off}); err != nil {
 				return err
 			}
-			off = next
+			unflushed, off = unflushed+next-off, next
 		}
 		return nil
 	})
@@ -114,8 +152,13 @@ func (d *Device) Rollback(ctx context.Context, live block.Device, progress func(
 		err = context.Cause(ctx) // the first error that occurred
 	}
 	if err == nil {
-		_, err = await(live, &block.Request{Op: block.Flush, Len: live.Geometry().Size})
+		err = flush(live)
 	}
+	return err
+}
+
+func flush(live block.Device) error {
+	_, err := await(live, &block.Request{Op: block.Flush, Len: live.Geometry().Size})
 	return err
 }
 

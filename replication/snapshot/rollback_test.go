@@ -32,7 +32,7 @@ func TestRollbackOfLarger(t *testing.T) {
 	var done atomic.Int64
 	apart, err := d.RollbackBytes(t.Context(), live)
 	if err == nil {
-		err = d.Rollback(t.Context(), live, func(n int64) { done.Add(n) })
+		err = d.Rollback(t.Context(), live, RollbackOptions{Progress: func(n int64) { done.Add(n) }})
 	}
 	if err != nil || done.Load() < apart-int64(len(other)) || apart < size/2+int64(2*len(other)) {
 		t.Errorf("%d of %d bytes are done: %v", done.Load(), apart, err)
@@ -44,12 +44,12 @@ func TestRollbackOfLarger(t *testing.T) {
 	for i := range c.order {
 		c.node(i).bad = []int64{40} // block 40, at 160 KiB
 	}
-	if err := d.Rollback(t.Context(), live, func(int64) {}); !errors.Is(err, ErrLost) {
+	if err := d.Rollback(t.Context(), live, RollbackOptions{}); !errors.Is(err, ErrLost) {
 		t.Error(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := d.Rollback(ctx, live, func(int64) {}); !errors.Is(err, context.Canceled) {
+	if err := d.Rollback(ctx, live, RollbackOptions{}); !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
 }

@@ -42,6 +42,22 @@ type ScrubOptions struct {
 	// Only restricts the scrub to these ranges, unless it is empty. It is used to recheck what an earlier Scrub has
 	// reported as Undecided.
 	Only []Range
+	// From is where an interrupted scrub resumes. It has no effect on Only.
+	From Position
+	// Progress, if it is not nil, is called when everything before an offset of the snapshot x was checked. The nodes
+	// in x are those that have taken part all the way, and sum is the result so far. It is not called for Only.
+	Progress func(x ScrubTarget, offset int64, sum ScrubResult)
+}
+
+// Position is an offset in one of ScrubOptions.Snapshots.
+type Position struct {
+	Snapshot int // the index in the list
+	Off      int64
+}
+
+// Before tells whether a scrub reaches p before o.
+func (p Position) Before(o Position) bool {
+	return p.Snapshot < o.Snapshot || p.Snapshot == o.Snapshot && p.Off < o.Off
 }
 
 // Range is a range of a snapshot.
@@ -90,10 +106,10 @@ func Scrub(ctx context.Context, p ScrubOptions) (ScrubResult, error) {
 	if len(p.Only) > 0 {
 		return q.out, nil
 	}
-	for i, x := range p.Snapshots {
+	for at := p.From; at.Snapshot < len(p.Snapshots); at = (Position{Snapshot: at.Snapshot + 1}) {
 		clear(q.offline)
 		clear(q.failedRepairs)
-		if err := q.scrubSnapshot(ctx, i, x); err != nil {
+		if err := q.scrubSnapshot(ctx, at); err != nil {
 			return q.out, err
 		}
 	}
@@ -118,15 +134,25 @@ func (q *scrubber) scrubRange(ctx context.Context, i int, x ScrubTarget, at bloc
 			return err
 		}
 		q.compare(ctx, i, x, chunk)
+		q.reportProgress(ctx, x, chunk.Off+chunk.Len)
 	}
 	return nil
 }
 
-// scrubSnapshot checks the old bytes that copy-on-write has saved between the i-th snapshot and the next one.
-func (q *scrubber) scrubSnapshot(ctx context.Context, i int, x ScrubTarget) error {
-	window := int64(firstWindow)
+// reportProgress calls Progress, unless the end of ctx may have cut the last step short.
+func (q *scrubber) reportProgress(ctx context.Context, x ScrubTarget, offset int64) {
+	if q.Progress != nil && len(q.Only) == 0 && ctx.Err() == nil {
+		x.Nodes = slices.DeleteFunc(slices.Clone(x.Nodes), func(n ids.Node) bool { return q.offline[n] })
+		q.Progress(x, offset, q.out)
+	}
+}
+
+// scrubSnapshot checks the old bytes that copy-on-write has saved between a snapshot and the next one, from an offset
+// on.
+func (q *scrubber) scrubSnapshot(ctx context.Context, from Position) error {
+	i, x, window := from.Snapshot, q.Snapshots[from.Snapshot], int64(firstWindow)
 	x.Nodes = slices.Clone(x.Nodes)
-	for off := int64(0); off < x.Size; {
+	for off := from.Off; off < x.Size; {
 		n := min(window, x.Size-off)
 		list, full := q.savedRanges(ctx, i, &x, off, n)
 		if full && n > firstWindow {
@@ -141,6 +167,7 @@ func (q *scrubber) scrubSnapshot(ctx context.Context, i int, x ScrubTarget) erro
 			}
 		}
 		off += n
+		q.reportProgress(ctx, x, off)
 		if len(list) < maxRangesPerResponse/8 && named <= n/2 {
 			window = min(window*4, lastWindow)
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/replication/snapshot"
 )
 
 // read returns the data of a range of the volume.
@@ -77,11 +78,12 @@ func TestRollback(t *testing.T) {
 	crash := errors.New("crashed")
 	c := &writeCounter{Device: x.m, stop: func() { cancel(crash) }}
 	c.left.Store(7)
-	if err := d.Rollback(ctx, c, func(int64) {}); !errors.Is(err, crash) {
+	if err := d.Rollback(ctx, c, snapshot.RollbackOptions{}); !errors.Is(err, crash) {
 		t.Fatal(err)
 	}
 	var done atomic.Int64
-	if err := d.Rollback(t.Context(), c, func(n int64) { done.Add(n) }); err != nil {
+	if err := d.Rollback(t.Context(), c,
+		snapshot.RollbackOptions{Progress: func(n int64) { done.Add(n) }}); err != nil {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(x.read(t, 0, small), old) {
@@ -112,7 +114,7 @@ func TestRollbackBehind(t *testing.T) {
 	monday := x.snapshotPoint(t)
 	late := make(chan error, 1)
 	x.m.Submit(&block.Request{Op: block.Zero, Len: small, Done: func(r *block.Request) { late <- r.Err }})
-	err := x.snapshot(t, monday).Rollback(t.Context(), x.m, func(int64) {})
+	err := x.snapshot(t, monday).Rollback(t.Context(), x.m, snapshot.RollbackOptions{})
 	if err = errors.Join(err, <-late); err != nil {
 		t.Fatal(err)
 	}
@@ -172,7 +174,7 @@ func BenchmarkRollback(b *testing.B) {
 		time.Sleep(pause)
 		begun = b.Elapsed()
 		b.StartTimer()
-		if err := x.snapshot(b, id).Rollback(b.Context(), x.m, func(int64) {}); err != nil {
+		if err := x.snapshot(b, id).Rollback(b.Context(), x.m, snapshot.RollbackOptions{}); err != nil {
 			b.Fatal(err)
 		}
 		back = append(back, b.Elapsed()-begun)

@@ -22,7 +22,7 @@ func (w *worker) check(ctx context.Context, c plan.Check) error {
 	}
 	_, r := w.currentState()
 	subjects, failed := checkSubjects(c, r, l)
-	checked, err := w.child.Check(repository.CheckJob{Backups: slices.Sorted(maps.Keys(subjects)), From: c.From,
+	checked, err := w.checkData(ctx, c, repository.CheckJob{Backups: slices.Sorted(maps.Keys(subjects)), From: c.From,
 		To: c.To})
 	if err != nil {
 		return err

@@ -1,6 +1,8 @@
 package admin
 
 import (
+	"time"
+
 	"github.com/pmsapp/pmsapp/appliance/admin/lookup"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup"
@@ -89,7 +91,7 @@ func (b *Backend) showVolume(st *catalog.State, v catalog.Volume, r controller.V
 		Share: v.Share, Served: now.Served(), Epoch: v.LastServed, Replicas: []api.Replica{},
 		Cached: v.Memory || len(v.Volatile) > 0, Losses: v.TimesLost(), Restored: v.Foreign, Dirty: now.Mirror.Dirty,
 		Holding: now.PauseReason, Scrub: storage.ShowScrub(v, now.Mirror), Source: showCloneSource(st, v),
-		Flatten: showFlatten(r)}
+		Flatten: showFlatten(r), ScrubOverdue: v.IsScrubOverdue(time.Now())}
 	settings.Show(st, v, &out)
 	out.Used, out.Snapshots = b.storage.UsedSpace().Of(v)
 	out.BelongsTo, out.Guests = api.OwnerOf(v.Name, v.Labels), st.GuestsOn(v.ID)

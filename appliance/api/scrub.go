@@ -13,8 +13,11 @@ type NewScrub struct {
 
 // Scrub is the state of a volume's scrubs. A scrub reads all data of a volume and compares its replicas.
 type Scrub struct {
-	Running bool      `json:"running"`
-	Began   time.Time `json:"began,omitzero"` // when the running scrub began
+	Running bool `json:"running"`
+	// Interrupted says that a scrub waits to be resumed. Began, Request, Done and Total then describe that scrub.
+	Interrupted bool `json:"interrupted,omitempty"`
+
+	Began time.Time `json:"began,omitzero"` // when the running scrub began
 	// Request is the Idempotency-Key of the call that began the running scrub, or "" if it began by schedule.
 	Request string       `json:"request,omitempty"`
 	Done    int64        `json:"done"` // how many bytes were read, of Total

@@ -190,6 +190,8 @@ type Volume struct {
 	Dirty   int    `json:"dirty_regions"`
 	Holding string `json:"holding,omitempty"`
 	Scrub   *Scrub `json:"scrub,omitempty"` // absent: the volume was never scrubbed
+	// ScrubOverdue says that the volume is one of those that the warning scrub-overdue is about.
+	ScrubOverdue bool `json:"scrub_overdue,omitempty"`
 	// Note and Labels are any text that people and programs attach to the volume.
 	Note   string            `json:"note,omitempty"`
 	Labels map[string]string `json:"labels,omitempty"`

@@ -43,6 +43,10 @@ func showScrub(line func(k, format string, a ...any), s *api.Scrub) {
 		line("scrub", "began at %s: %s of %s looked at", s.Began.Format(time.DateTime), humanize.Size(s.Done),
 			humanize.Size(s.Total))
 	}
+	if s.Interrupted {
+		line("scrub", "began at %s, and waits to resume: %s of %s looked at", s.Began.Format(time.DateTime),
+			humanize.Size(s.Done), humanize.Size(s.Total))
+	}
 	if r := s.Last; r != nil {
 		line("scrubbed", "until %s: %s read in %s; repaired %d bytes, unreadable %d, differing %d",
 			r.Ended.Format(time.DateTime), humanize.Size(r.Bytes),

@@ -85,6 +85,8 @@ func (f Facts) possibleCauses(w warning.Warning) (all []warning.ID) {
 		for _, name := range a.Offline {
 			all = append(all, nodeOfflineID(name))
 		}
+	case warning.LateScrubs:
+		return []warning.ID{resyncsPaused()}
 	case warning.MissedSnapshot:
 		return []warning.ID{idOf(warning.VolumeWaits.Row, s), noLeader}
 	case warning.JobFailure:

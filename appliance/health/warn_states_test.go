@@ -59,6 +59,15 @@ func (s *site) volume(name string, states ...ReplicaState) *Volume {
 	return &s.Volumes[len(s.Volumes)-1]
 }
 
+// scrubDeadlines adds volumes that were never scrubbed, and whose scrubs have to end after these times.
+func (s *site) scrubDeadlines(after ...time.Duration) {
+	for i, d := range after {
+		v := s.State.Volumes[s.volume(fmt.Sprint("vm", i+1), InSync, InSync).ID]
+		v.ScrubDeadline = s.Now.Add(d)
+		s.State.Volumes[v.ID] = v
+	}
+}
+
 // witnessIsAway makes the witness dead, with an alarm of some age.
 func (s *site) witnessIsAway(d time.Duration) {
 	s.node(2).State, s.node(2).Machine = Dead, nil
@@ -494,6 +503,8 @@ func clusterStates() []troubled {
 			s.State.Resync = catalog.ResyncLimits{Paused: true,
 				Limit: 50 << 20}
 		}},
+		{"an overdue scrub", func(s *site) { s.scrubDeadlines(-time.Hour, time.Hour) }},
+		{"overdue scrubs", func(s *site) { s.scrubDeadlines(-time.Hour, -48*time.Hour, -time.Hour) }},
 		{"two releases", func(s *site) { s.node(1).Release, s.node(2).Release = "1.1.0", "1.2.0+ab" }},
 		{"an upgrade", func(s *site) { s.State.Upgraded = catalog.Version - 1 }},
 		{"exposed keys", func(s *site) { s.State.Keys.Exposed = []string{"c"} }},

@@ -24,7 +24,7 @@ func Warnings(f Facts) []warning.Warning {
 		withoutPool, poolsFailed, poolsFull, poolsFilling, poolsLow, poolsMisplaced, poolsOverwritten, draining,
 		replicasMissing, resyncsStuck, snapshotsLacking, leftoverReplicas, resyncsThrottled, longChains, classesLacking,
 		volumesWaiting, hostsWithoutPath, serversMissing, sourcesWaiting, targetsMissing,
-		severalWriters, lostWrites, rootNotSquashed,
+		severalWriters, lostWrites, rootNotSquashed, scrubsOverdue,
 		backupsAtRisk, catalogFilling, keysExposed, mixedReleases, upgradeReady,
 		maintenanceOverdue, volumesBackedUp,
 		formerNodes, connectorFaults, certificateExpiring,

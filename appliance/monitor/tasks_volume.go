@@ -104,9 +104,12 @@ func (v Volume) poolMoves() (out []task.Task) {
 
 // scrubAndFlattenTasks returns the tasks that go through the whole volume on all replicas: its scrub and its flatten.
 func (v Volume) scrubAndFlattenTasks() (out []task.Task) {
-	if s := v.Shown.Scrub; s != nil && s.Running {
+	if s := v.Shown.Scrub; s != nil && (s.Running || s.Interrupted) {
 		t := v.task(task.Scrub, "scrub."+v.ID.String())
 		t.Done, t.Total, t.Request = s.Done, s.Total, s.Request
+		if s.Interrupted {
+			t.State, t.Why = task.Waiting, "it was interrupted, and resumes in its turn"
+		}
 		out = append(out, t)
 	}
 	if f := v.Shown.Flatten; f != nil {

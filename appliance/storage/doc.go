@@ -12,7 +12,7 @@
 //     a node (pool_moves.go), which the leader also begins by itself (package rebalance).
 //   - Draining, removing and replacing pools and nodes (package replace), and what the nodes do for that
 //     (replace_adapter.go, replace_new_pool.go).
-//   - Whether the replicas are equal (scrub.go), and how much bandwidth scrubs and resyncs may use
+//   - Whether the replicas are equal (scrub*.go), and how much bandwidth scrubs and resyncs may use
 //     (resync_throttle.go).
 //   - Whether the disks are encrypted, and who unlocks them (package diskencryption, and package luks on each machine).
 //

@@ -3,6 +3,7 @@ package storage
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -126,6 +127,8 @@ type Manager struct {
 	disks          *disks.Lister
 	replacer       *replace.Manager
 	trashReclaimer trashreclaim.Reclaimer // purges deleted volumes when a pool needs their space
+	// scrubMu: held while scrubs are started or stopped, so that a stopped one is not resumed.
+	scrubMu sync.Mutex
 
 	growth       *growth.History // how fast this node's pools fill; nil: the node has no state directory
 	volumeGrowth growthTracker

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -15,90 +16,102 @@ import (
 // scrubPollInterval is how often the leader checks whether a scrub has ended or is due.
 const scrubPollInterval = 2 * time.Second
 
-// firstScrubDelay is how long a node leads before it scrubs a volume that was never scrubbed.
-const firstScrubDelay = time.Hour
-
-// scrubSchedule has what the leader knows of scrubs since it began to lead. Its methods do no I/O.
-type scrubSchedule struct {
-	recorded map[ids.Volume]*mirror.ScrubReport // for each volume, the last report written to the catalog
-	since    time.Time                          // when this node began to lead
-}
-
-// nextDue returns the volume whose scrub should begin now, if there is one. Only one scrub runs at a time. The volume
-// with the oldest last scrub goes first, once the scrub interval (the parameter every) has passed since that scrub.
-//
-// A volume that was never scrubbed is due only after this node has led for an hour, because a new cluster is busy
-// enough. The same applies to a volume whose last scrub is dated in the future. A clock was ahead then, and waiting for
-// that date could take years.
-func (s *scrubSchedule) nextDue(now time.Time, every time.Duration, open map[ids.Volume]mirror.Status,
-	st *catalog.State) (
-	next ids.Volume, ok bool) {
-	if every == 0 {
-		return next, false
-	}
-	oldest := now.Add(-every)
-	for v, m := range open {
-		if m.Scrub != nil {
-			return ids.Volume{}, false
-		}
-		at := s.since.Add(firstScrubDelay - every)
-		if r := st.Volumes[v].Scrub; r != nil && !r.Ended.After(now) {
-			at = r.Ended
-		}
-		if at.Before(oldest) || at.Equal(oldest) && ok && v.String() < next.String() {
-			next, oldest, ok = v, at, true
-		}
-	}
-	return next, ok
-}
-
-// scrubLoop starts scrubs that are due, and records the reports of those that have ended.
+// scrubLoop starts and resumes scrubs, and records the reports of those that have ended. The controller records their
+// progress.
 func (m *Manager) scrubLoop() base.Loop {
-	var seen scrubSchedule
+	var seen *scrubSchedule
 	return base.Loop{Name: "scrubs", Every: scrubPollInterval, While: base.Leading(m.cfg.Cluster),
-		Begin: func() { seen = scrubSchedule{recorded: map[ids.Volume]*mirror.ScrubReport{}, since: time.Now()} },
-		Step:  func(ctx context.Context) error { m.superviseScrubs(ctx, &seen); return nil }}
+		Begin: func() { seen = newScrubSchedule(time.Now()) },
+		Step:  func(ctx context.Context) error { m.superviseScrubs(ctx, seen); return nil }}
 }
 
 func (m *Manager) superviseScrubs(ctx context.Context, s *scrubSchedule) {
 	open, mirrors := map[ids.Volume]mirror.Status{}, m.cfg.Node.Mirrors()
+	m.scrubMu.Lock()
+	defer m.scrubMu.Unlock()
 	for v, mir := range mirrors {
 		open[v] = mir.Status()
 	}
 	for v, mir := range open {
-		if r := mir.Scrubbed; r != nil && s.recorded[v] != r && m.recordScrub(ctx, v, *r) {
+		if r := mir.Scrubbed; r != nil && s.recorded[v] != r && m.recordScrub(ctx, v, *r) == nil {
 			s.recorded[v] = r
+			delete(s.advanced, v)
 		}
 	}
-	cfg := m.cfg.Node.Tunables().Scrub
-	if v, ok := s.nextDue(time.Now(), cfg.Interval, open, m.cfg.Cluster.State()); ok {
-		if err := mirrors[v].StartScrub(mirror.ScrubRequest{Rate: cfg.Rate << 20, Now: time.Now()}); err != nil {
-			m.cfg.Log.Debug("a scrub could not begin", "volume", v.String(), "err", err)
-		}
+	f := scrubFacts{now: time.Now(), every: m.cfg.Node.Tunables().Scrub.Interval, open: open, st: m.cfg.Cluster.State()}
+	p := s.plan(f)
+	// What fails here is logged, and planned again.
+	for _, v := range p.suspend {
+		mirrors[v].StopScrub()
+	}
+	for _, v := range p.forget {
+		_ = m.forgetScrub(ctx, v)
+	}
+	for _, v := range p.start {
+		o := mirror.ScrubRequest{Now: f.now, Resume: interruptedScrub(f.st.Volumes[v], open[v])}
+		_ = m.startScrub(ctx, v, mirrors[v], o)
+	}
+	for _, b := range s.deadlines(f) {
+		_ = m.proposeForScrub(ctx, b)
 	}
 }
 
-// recordScrub writes the report of a scrub to the catalog. false means that it has to be tried again.
-func (m *Manager) recordScrub(ctx context.Context, v ids.Volume, r mirror.ScrubReport) bool {
+// startScrub begins or resumes a scrub. If o.Rate is 0, it runs at the rate of its cursor, or else as configured. The
+// catalog records the scrub first, so that it is resumed whenever it is interrupted. So a mirror that refuses a
+// recorded scrub causes no error.
+func (m *Manager) startScrub(ctx context.Context, v ids.Volume, mir controller.Mirror, o mirror.ScrubRequest) error {
+	cursor := catalog.ScrubCursor{Report: catalog.ScrubReport{Began: o.Now.UTC(), Request: o.Request}, Rate: o.Rate}
+	if o.Resume != nil {
+		cursor = *o.Resume
+	}
 	st := m.cfg.Cluster.State()
+	isRecorded := st.MayWrite(catalog.CursorsSince) == nil
+	if isRecorded {
+		if err := m.proposeForScrub(ctx, catalog.BeginScrub{Epoch: st.Epoch, Volume: v, Cursor: cursor}); err != nil {
+			return err
+		}
+	}
+	o.Rate = cmp.Or(cursor.Rate, m.cfg.Node.Tunables().Scrub.Rate<<20)
+	if err := mir.StartScrub(o); err != nil {
+		m.cfg.Log.Debug("a scrub could not begin", "volume", v.String(), "err", err)
+		if !isRecorded {
+			return controller.ErrBusy
+		}
+	}
+	return nil
+}
+
+// forgetScrub deletes the cursor of a volume's scrub, if it has one, so that the scrub is not resumed.
+func (m *Manager) forgetScrub(ctx context.Context, v ids.Volume) error {
+	st := m.cfg.Cluster.State()
+	cursor := st.Volumes[v].Cursors.Scrub
+	if cursor == nil {
+		return nil
+	}
+	return m.proposeForScrub(ctx, catalog.EndScrub{Epoch: st.Epoch, Volume: v, Began: cursor.Report.Began})
+}
+
+// recordScrub writes the report of a scrub to the catalog.
+func (m *Manager) recordScrub(ctx context.Context, v ids.Volume, r mirror.ScrubReport) error {
+	st := m.cfg.Cluster.State()
+	if st.MayWrite(catalog.CursorsSince) != nil {
+		r.Pools = nil
+	}
+	return m.proposeForScrub(ctx, catalog.RecordScrub{Epoch: st.Epoch, Volume: v, Report: r.ForCatalog()})
+}
+
+func (m *Manager) proposeForScrub(ctx context.Context, b catalog.Body) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	_, err := m.cfg.Cluster.Propose(ctx,
-		catalog.Command{Body: catalog.RecordScrub{Epoch: st.Epoch, Volume: v, Report: scrubReport(r)}})
+	_, err := m.cfg.Cluster.Propose(ctx, catalog.Command{Body: b})
 	if err != nil {
-		m.cfg.Log.Debug("the report of a scrub was not recorded", "volume", v.String(), "err", err)
+		m.cfg.Log.Debug("a command about scrubs may not be committed", "err", err)
 	}
-	return err == nil
+	return err
 }
 
-// scrubReport converts the report of a mirror for the catalog.
-func scrubReport(r mirror.ScrubReport) catalog.ScrubReport {
-	return catalog.ScrubReport{Began: r.Began.UTC(), Ended: r.Ended.UTC(), Seconds: r.Seconds, Request: r.Request,
-		Bytes:    r.Bytes,
-		Repaired: r.Repaired, Unreadable: r.Unreadable, Differing: r.Differing}
-}
-
-// Scrub starts a scrub of a volume or, with w.Stop, stops it. If a scrub is running already, that one is returned. It
+// Scrub starts a scrub of a volume or, with w.Stop, stops it. If a scrub is running already, that one is returned. A
+// scheduled scrub that waits to be resumed is replaced, because the caller expects all data to be read from now on. It
 // implements api.Backend.
 func (m *Manager) Scrub(ctx context.Context, request, name string, w api.NewScrub) (api.Scrubbing, error) {
 	v, err := m.cfg.Admin.Served(ctx, name)
@@ -109,26 +122,27 @@ func (m *Manager) Scrub(ctx context.Context, request, name string, w api.NewScru
 	if mir == nil {
 		return api.Scrubbing{}, controller.ErrNotServed
 	}
-	rate := m.cfg.Node.Tunables().Scrub.Rate
-	switch {
-	case w.Stop:
-		mir.StopScrub()
-		return api.Scrubbing{}, nil
-	case w.Rate < 0 || w.Rate > 10000:
+	m.scrubMu.Lock()
+	defer m.scrubMu.Unlock()
+	if w.Stop {
+		if err = m.forgetScrub(ctx, v.ID); err == nil {
+			mir.StopScrub()
+		}
+		return api.Scrubbing{}, err
+	}
+	if w.Rate < 0 || w.Rate > 10000 {
 		return api.Scrubbing{}, api.Errorf(api.ErrInvalid.In("rate"), "", "rate: %d is not 1 to 10000", w.Rate)
-	case w.Rate > 0:
-		rate = w.Rate
 	}
-	now := mir.Status()
-	if s := now.Scrub; s != nil {
-		return api.Scrubbing{Request: s.Report.Request, Began: s.Report.Began.UTC()}, nil
+	switch now := ShowScrub(m.cfg.Cluster.State().Volumes[v.ID], mir.Status()); {
+	case now == nil:
+	case now.Running:
+		return api.Scrubbing{Request: now.Request, Began: now.Began}, nil
+	case now.Last != nil && now.Last.Request == request: // the call is repeated
+		return api.Scrubbing{Request: request, Began: now.Last.Began}, nil
 	}
-	if r := now.Scrubbed; r != nil && r.Request == request { // the call is repeated
-		return api.Scrubbing{Request: request, Began: r.Began.UTC()}, nil
-	}
-	o := mirror.ScrubRequest{Rate: rate << 20, Now: time.Now(), Request: request}
-	if err := mir.StartScrub(o); err != nil {
-		return api.Scrubbing{}, controller.ErrBusy
+	o := mirror.ScrubRequest{Rate: w.Rate << 20, Now: time.Now(), Request: request}
+	if err := m.startScrub(ctx, v.ID, mir, o); err != nil {
+		return api.Scrubbing{}, err
 	}
 	return api.Scrubbing{Request: request, Began: o.Now.UTC()}, nil
 }
@@ -138,19 +152,21 @@ func ShowScrub(v catalog.Volume, m mirror.Status) *api.Scrub {
 	var out api.Scrub
 	last := v.Scrub
 	if m.Scrubbed != nil { // the catalog may not have it yet
-		r := scrubReport(*m.Scrubbed)
-		last = &r
+		last = new(m.Scrubbed.ForCatalog())
 	}
 	if r := last; r != nil {
 		out.Last = &api.ScrubReport{Began: r.Began, Ended: r.Ended, Seconds: r.Seconds, Request: r.Request,
-			Bytes: r.Bytes, Mended: r.Repaired,
-			Unreadable: r.Unreadable, Differing: r.Differing}
+			Bytes: r.Bytes, Mended: r.Repaired, Unreadable: r.Unreadable, Differing: r.Differing}
 	}
 	if s := m.Scrub; s != nil {
-		out.Running, out.Began, out.Request, out.Done, out.Total = true, s.Report.Began.UTC(), s.Report.Request, s.Done,
-			s.Total
+		out.Running, out.Began, out.Request = true, s.Report.Began.UTC(), s.Report.Request
+		out.Done, out.Total = s.Done, s.Total
+	} else if c := interruptedScrub(v, m); c != nil {
+		out.Began, out.Request, out.Done, out.Total = c.Report.Began, c.Report.Request, c.Done(), v.Size
+		out.Running = out.Request != "" && m.Opened // it resumes within seconds
+		out.Interrupted = !out.Running
 	}
-	if out.Last == nil && !out.Running {
+	if out == (api.Scrub{}) {
 		return nil
 	}
 	return &out

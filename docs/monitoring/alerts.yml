@@ -113,14 +113,11 @@ groups:
           summary: the leader does not hold the virtual address; hosts that use it see nothing
           action: pmsapp status shows why
       - alert: PmsappScrubOverdue
-        expr: |
-          time() - last_over_time((
-            max by (job, volume) (pmsapp_volume_scrub_last_end_timestamp_seconds)
-          )[3m:15s]) > 35 * 86400
+        expr: last_over_time((max by (job, volume) (pmsapp_volume_scrub_overdue))[3m:15s]) > 0
         for: 1h
         labels: {severity: info}
         annotations:
-          summary: "volume {{ $labels.volume }} was not scrubbed for 35 days"
+          summary: "the scrub of volume {{ $labels.volume }} is overdue"
           action: "pmsapp volume scrub {{ $labels.volume }}"
       - alert: PmsappBackupsLate
         expr: |

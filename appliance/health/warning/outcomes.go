@@ -94,6 +94,8 @@ func outcomes() map[Kind]outcome {
 		DiskWorn.Kind:    {noneSoFar + ifDiskDies, "the warning about a worn disk of %s has ended"},
 		DisksWear.Kind: {noneSoFar + "If both disks die together, the data that only they store is lost.",
 			"two mirrored disks are no longer equally worn"},
+		ScrubOverdue.Kind: {stopsNone + "Corrupt data is found only when they read it, perhaps too late for a repair.",
+			"no scrub is overdue any more"},
 		Draining.Kind: {stopsNone + "They may be slower while their data is copied.", "%s is no longer being emptied"},
 		CatalogBackup.Kind: {stopsNone + "If most nodes are lost, the cluster's configuration may be lost with them.",
 			"a fault in the backups of the catalog is fixed"},

@@ -68,7 +68,7 @@ func Table() []Row {
 		StateDisk.Row, Unlocking.Row, Encryption.Row,
 		NoPool.Row, PoolFailed.Row, PoolFull.Row, PoolFills.Row, PoolLow.Row,
 		PoolPlace.Row, PoolRepaired.Row, PoolOverwritten.Row,
-		PoolUnused.Row, DiskFailing.Row, DiskWorn.Row, DisksWear.Row,
+		PoolUnused.Row, DiskFailing.Row, DiskWorn.Row, DisksWear.Row, ScrubOverdue.Row,
 		ReplicaMissing.Row, ResyncStuck.Row, SnapshotCopies.Row, VolumeWaits.Row, HostPath.Row, VolumeServer.Row,
 		SeveralWriters.Row, LostWrites.Row, RootNotSquashed.Row,
 		VolumeClass.Row, CloneChain.Row, CloneSource.Row, LeftoverReplica.Row,

@@ -88,6 +88,7 @@ var (
 	inSync       = desc("volume_replicas_in_sync", "Replicas of a volume that are in sync.", "volume")
 	resyncLeft   = desc("volume_resync_left_bytes", "What resyncs of a volume have still to look at.", "volume")
 	scrubbed     = desc("volume_scrub_last_end_timestamp_seconds", "When the last scrub of a volume ended.", "volume")
+	scrubOverdue = desc("volume_scrub_overdue", "Whether the scrub of a volume is overdue.", "volume")
 
 	pauseTime = desc("io_standstill_duration_seconds", "How long hosts waited for a volume while none of its I/O "+
 		"ended, from 0.25 s on; counted by the node that served it next.", "node")
@@ -229,6 +230,7 @@ func collectVolume(gauge gauges, v api.Volume) {
 	gauge(wanted, float64(max(v.Wanted, len(v.Replicas))), v.Name)
 	gauge(inSync, float64(good), v.Name)
 	gauge(resyncLeft, float64(left), v.Name)
+	gauge(scrubOverdue, boolValue(v.ScrubOverdue), v.Name)
 	if v.Scrub != nil && v.Scrub.Last != nil {
 		gauge(scrubbed, float64(v.Scrub.Last.Ended.Unix()), v.Name)
 	}

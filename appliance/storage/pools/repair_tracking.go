@@ -94,7 +94,7 @@ func (r *repairTracker) update(file string, pools []replica.PoolInfo, st *catalo
 }
 
 // countScrubbed returns how many volumes in a pool can be scrubbed, and how many of these have had a scrub that began
-// after the time since. A scrub reads only the replicas that are in sync.
+// after the time since. A scrub reads only the replicas that are in sync while it runs.
 func countScrubbed(st *catalog.State, pool ids.Pool, since time.Time) (volumes, scrubbed int) {
 	for _, v := range st.Volumes {
 		if v.Hidden != nil || !v.HasReplicaIn(pool) {
@@ -102,7 +102,7 @@ func countScrubbed(st *catalog.State, pool ids.Pool, since time.Time) (volumes, 
 		}
 		volumes++
 		isMember := slices.ContainsFunc(v.InSync, func(p catalog.Place) bool { return p.Pool == pool })
-		if isMember && v.Scrub != nil && v.Scrub.Began.After(since) {
+		if isMember && v.Scrub != nil && v.Scrub.Began.After(since) && v.Scrub.Covers(pool) {
 			scrubbed++
 		}
 	}

@@ -88,6 +88,7 @@ const buttonsByKind = {
     : args.finishes ? linkButton('Show the tasks', '#/tasks') : linkButton('Show the pools', '#/nodes'), args.no_room && opens('Add a disk…', 'add-disk')],
   'maintenance': ({ name }) => opens('End the maintenance…', 'maintenance', { node: name }),
   'resync-held': (w, s, call) => call || linkButton('Show the tasks', '#/tasks'),
+  'scrub-overdue': (w, s, call) => [call, linkButton('Show the tasks', '#/tasks')],
   'releases': () => opens('Upgrade the other nodes…', 'upgrade'),
   'upgrade': () => opens('Finish the upgrade…', 'upgrade'),
   'schedule': ({ args }) => scheduleLink(args.schedule),

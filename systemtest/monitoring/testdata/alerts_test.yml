@@ -207,3 +207,15 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="PmsappBackupsLate",alertstate="firing",kind="backup-overdue",severity="warning"}', value: 1}
           - {labels: 'ALERTS{alertname="PmsappBackupsUnsafe",alertstate="firing",kind="backup-check",severity="critical"}', value: 1}
+  - name: the first scrub of a volume is overdue; another volume was scrubbed long ago, and none is due
+    interval: 30s
+    input_series:
+      - {series: 'pmsapp_volume_scrub_overdue{volume="vm1",instance="n1"}', values: '1x60 _x80'}
+      - {series: 'pmsapp_volume_scrub_overdue{volume="vm1",instance="n2"}', values: '_x63 1x77'}
+      - {series: 'pmsapp_volume_scrub_overdue{volume="vm2",instance="n2"}', values: '0x140'}
+      - {series: 'pmsapp_volume_scrub_last_end_timestamp_seconds{volume="vm2",instance="n2"}', values: '-9000000x140'}
+    promql_expr_test:
+      - expr: 'ALERTS{alertstate="firing",alertname="PmsappScrubOverdue"}'
+        eval_time: 65m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="PmsappScrubOverdue",alertstate="firing",severity="info",volume="vm1"}', value: 1}

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"os"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -96,6 +97,30 @@ func TestLongWorkIsListed(t *testing.T) {
 		}
 		if !strings.Contains(string(manual), "\n| `"+words["Task"+kind]+"` |") {
 			t.Errorf("docs/MONITORING.md has no row for api.Task%s", kind)
+		}
+	}
+}
+
+// TestTasksSayHowTheyResume: each kind of task has a row in the manual that says what its time grows with, and what is
+// repeated after an interruption (docs/adr/cursors.md). TestLongWorkIsListed proves that the manual lists all kinds.
+func TestTasksSayHowTheyResume(t *testing.T) {
+	section := func(page, heading string) string {
+		text, err := os.ReadFile("../../docs/" + page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, rest, _ := strings.Cut(string(text), "\n## "+heading+"\n")
+		rest, _, _ = strings.Cut(rest, "\n## ")
+		return rest
+	}
+	kinds := regexp.MustCompile("(?m)^\\| (`[a-z-]+`) \\|").FindAllStringSubmatch(section("MONITORING.md", "Tasks"), -1)
+	if len(kinds) == 0 {
+		t.Fatal("docs/MONITORING.md lists no kinds of tasks")
+	}
+	table := section("SIZING.md", "Long work")
+	for _, kind := range kinds {
+		if !regexp.MustCompile(`(?m)^\|[^|\n]*` + kind[1] + `[^|\n]*(\| [^|\n]+ ){2}\|$`).MatchString(table) {
+			t.Errorf("the table in docs/SIZING.md does not say how a task of the kind %s resumes", kind[1])
 		}
 	}
 }

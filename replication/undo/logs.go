@@ -31,12 +31,12 @@ type Options struct {
 	geo     geometry // the geometry of new logs
 	records uint32   // how many entries a log may have before it is continued in another file
 	// maxScanned: how many entries are looked at in one call of Extents or Diff: see maxScannedEntries.
-	maxScanned int
-	long       uint32                         // overrides longRuns
-	quickRun   time.Duration                  // overrides quickRun
-	firstRoom  uint32                         // overrides firstRoom
-	mergeWaits func(first, second table) bool // overrides mergeWaits
-	watch      lockWatch                      // checks the order of locks
+	maxScanned    int
+	long          uint32                         // overrides longRuns
+	quickRun      time.Duration                  // overrides quickRun
+	firstCapacity uint32                         // overrides firstCapacity
+	mergeWaits    func(first, second table) bool // overrides mergeWaits
+	watch         lockWatch                      // checks the order of locks
 }
 
 // Logs has all undo logs of one replica. Its methods may be called concurrently.
@@ -105,14 +105,14 @@ type Logs struct {
 	// newSums has the entries whose checksums a repair has changed, until Maintain has written them into their tables.
 	newSums map[chunkInLog]entry
 
-	tail        *tail             // the file of the newest log; nil: this process has written nothing to that log
-	roomWanted  uint32            // for how many chunks Maintain has to preallocate space in that file
-	isDiskQuick bool              // some run has taken less than quickRun
-	runLength   uint32            // how many chunks a run has on average, with more weight on recent runs
-	toClose     []File            // files of logs that take no more old bytes; Maintain closes them
-	claims      map[uint32]*claim // for each chunk whose old bytes are being saved: the claim that does it
-	waiting     []*claim          // the claims that wait for the next run
-	running     bool              // a run is under way
+	tail           *tail             // the file of the newest log; nil: this process has written nothing to that log
+	capacityWanted uint32            // for how many chunks Maintain has to preallocate space in that file
+	isDiskQuick    bool              // some run has taken less than quickRun
+	runLength      uint32            // how many chunks a run has on average, with more weight on recent runs
+	toClose        []File            // files of logs that take no more old bytes; Maintain closes them
+	claims         map[uint32]*claim // for each chunk whose old bytes are being saved: the claim that does it
+	waiting        []*claim          // the claims that wait for the next run
+	running        bool              // a run is under way
 	// err says why the logs have to be opened again: it is not known what is on the disk. It is nil otherwise.
 	err error
 }

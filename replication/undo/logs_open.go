@@ -75,7 +75,7 @@ func newLogs(d Disk, opt Options) *Logs {
 	opt.maxScanned = cmp.Or(opt.maxScanned, maxScannedEntries)
 	opt.long = cmp.Or(opt.long, longRuns)
 	opt.quickRun = cmp.Or(opt.quickRun, quickRun)
-	opt.firstRoom = cmp.Or(opt.firstRoom, firstRoom)
+	opt.firstCapacity = cmp.Or(opt.firstCapacity, firstCapacity)
 	if opt.mergeWaits == nil {
 		opt.mergeWaits = mergeWaits
 	}

@@ -68,7 +68,7 @@ func (l *Logs) makeDurable(ctx context.Context) error {
 // preallocate allocates space for copy-on-write before it is needed.
 func (l *Logs) preallocate() error {
 	l.mu.Lock()
-	t, room, needed := l.tail, l.roomWanted, l.newest != nil
+	t, capacity, needed := l.tail, l.capacityWanted, l.newest != nil
 	if x := l.newest; needed && x.retention >= dropped && x.number == 0 {
 		// The newest point was dropped before anything was saved. A file is needed only if an older log still leads to
 		// that point.
@@ -76,7 +76,7 @@ func (l *Logs) preallocate() error {
 	}
 	l.mu.Unlock()
 	if t != nil {
-		if err := l.ensureRoom(t, room); err != nil {
+		if err := l.ensureCapacity(t, capacity); err != nil {
 			return err
 		}
 	}
@@ -86,7 +86,7 @@ func (l *Logs) preallocate() error {
 	if err := l.Prepare(); err != nil {
 		return err
 	}
-	return l.growSpare(room)
+	return l.growSpare(capacity)
 }
 
 // Prepare makes the file for the log of the next snapshot point in advance, so that the first write after the point

@@ -32,7 +32,7 @@ type machine struct {
 	keep  func(...Range) error
 	loose bool
 	hasty bool
-	// forgetful plants the bug that the room of a file is preallocated again, although it has old bytes.
+	// forgetful plants the bug that the capacity of a file is preallocated again, although it has old bytes.
 	forgetful bool
 	// held has the snapshots that clones read. gone has those of them that were deleted: they must stay as they are.
 	held, gone map[ids.ID]bool
@@ -40,10 +40,10 @@ type machine struct {
 	sick       bool        // the disk fails to read some blocks
 	ampleSpace atomic.Bool // files are reused
 	watch      lockWatch
-	// These vary the work. firstRoom and mergeWaits are those of Options.
-	firstRoom  uint32
-	mergeWaits func(first, second table) bool
-	tables     *TableCache
+	// These vary the work. firstCapacity and mergeWaits are those of Options.
+	firstCapacity uint32
+	mergeWaits    func(first, second table) bool
+	tables        *TableCache
 }
 
 const liveSize = 24 * Chunk
@@ -58,7 +58,7 @@ func newMachine(seed uint64) *machine {
 // merges wait, and space comes in units. Most of them cache tables.
 func (m *machine) vary(n int) {
 	if n%3 != 0 {
-		m.firstRoom, m.tables = 1, &TableCache{}
+		m.firstCapacity, m.tables = 1, &TableCache{}
 	}
 	if n%5 < 2 {
 		m.mergeWaits = func(first, second table) bool { return first.entries > second.entries }
@@ -79,7 +79,7 @@ func (m *machine) open() error {
 	m.l, err = Open(m.d, Options{Live: m.live, Wake: func() { m.woken.Store(true) }, NewID: m.id,
 		HasAmpleSpace: m.ampleSpace.Load,
 		geo:           geometry{step: 8, entries: 1}, records: 30, long: 5, watch: m.watch,
-		firstRoom: m.firstRoom, mergeWaits: m.mergeWaits, TableCache: func() *TableCache { return m.tables }})
+		firstCapacity: m.firstCapacity, mergeWaits: m.mergeWaits, TableCache: func() *TableCache { return m.tables }})
 	if err != nil {
 		return err
 	}
@@ -278,7 +278,7 @@ func (m *machine) work() error {
 		m.drop()
 	case k < 24:
 		if m.forgetful && m.l.tail != nil {
-			m.l.tail.room.Store(min(m.l.tail.room.Load(), 1))
+			m.l.tail.capacity.Store(min(m.l.tail.capacity.Load(), 1))
 		}
 		m.woken.Store(false)
 		return m.l.Maintain(context.Background())

@@ -12,10 +12,10 @@ import (
 // tail is the file of the newest log, to which copy-on-write appends old bytes. Only one run at a time uses it, while
 // Maintain may preallocate more space.
 type tail struct {
-	f      File
-	number uint64        // the number of the file
-	header header        // the current header of the file
-	room   atomic.Uint32 // for how many chunks the file has space; changed only while Logs.preallocMu is held
+	f        File
+	number   uint64        // the number of the file
+	header   header        // the current header of the file
+	capacity atomic.Uint32 // for how many chunks the file has space; changed only while Logs.preallocMu is held
 	// isReused says that the file was that of a removed log, and got all its space from there.
 	isReused bool
 
@@ -53,7 +53,7 @@ func (l *Logs) writeRun(run []*claim) (broken bool, err error) {
 			return false, fmt.Errorf("undo: beginning a log: %w", err)
 		}
 	}
-	if err := l.ensureRoom(t, t.roomNeeded(uint32(len(list)))); err != nil { // nothing was written yet
+	if err := l.ensureCapacity(t, t.capacityNeeded(uint32(len(list)))); err != nil { // nothing was written yet
 		if c.number == 0 {
 			l.returnUnused(t)
 		}
@@ -82,8 +82,9 @@ func (l *Logs) writeRun(run []*claim) (broken bool, err error) {
 	}
 	l.runLength = (3*l.runLength + uint32(len(list))) / 4
 	l.isDiskQuick = l.isDiskQuick || isQuick
-	if room := t.roomWanted(); room > max(l.roomWanted, min(l.opt.firstRoom, t.header.geo.chunks())) {
-		l.roomWanted = room
+	if capacity := t.capacityWanted(); capacity > max(l.capacityWanted, min(l.opt.firstCapacity,
+		t.header.geo.chunks())) {
+		l.capacityWanted = capacity
 		l.opt.Wake()
 	}
 	return false, nil
@@ -215,7 +216,7 @@ func (l *Logs) startNewestFile(x *log) (*tail, error) {
 	}
 	l.setSpare(nil)
 	l.mu.Lock()
-	l.roomWanted = 0
+	l.capacityWanted = 0
 	l.mu.Unlock()
 	return t, nil
 }
@@ -253,7 +254,7 @@ func (l *Logs) makeFile(g geometry) (*tail, error) {
 		return nil, l.removeIncomplete(name, err)
 	}
 	if err = writeBothHeaders(t.f, &t.header); err == nil {
-		err = l.addRoom(t, 0)
+		err = l.addCapacity(t, 0)
 	}
 	if err == nil {
 		err = l.disk.Sync()

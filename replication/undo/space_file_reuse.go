@@ -84,7 +84,7 @@ func (l *Logs) reuse(ctx context.Context, x *log, steps uint32) error {
 	if err != nil {
 		return err
 	}
-	t.room.Store(steps * h.geo.chunks())
+	t.capacity.Store(steps * h.geo.chunks())
 	t.isReused = true
 	l.discardSpare()
 	l.setSpare(t)

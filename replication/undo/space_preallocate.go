@@ -1,6 +1,7 @@
 package undo
 
 import (
+	"errors"
 	"math/bits"
 	"sync"
 	"time"
@@ -9,11 +10,11 @@ import (
 )
 
 // This file allocates the space of a log's file before copy-on-write needs it (DESIGN.md, "Preallocating space"). That
-// space is the file's room. It is counted in slots for old bytes, over all steps, and includes a sector of entries for
-// each slot.
+// space is the file's capacity. It is counted in slots for old bytes, over all steps, and includes a sector of entries
+// for each slot.
 
 const (
-	firstRoom = 16 // the room of a new file: 256 KiB
+	firstCapacity = 16 // the capacity of a new file: 256 KiB
 
 	// From an average length of longRuns chunks on, runs are written to space that was not filled with zeros. Each
 	// flush then also commits metadata of the file system. That costs less on a quick disk, which has made a run
@@ -24,12 +25,12 @@ const (
 )
 
 // steps returns for how many whole steps the file has space.
-func (t *tail) steps() uint32 { return t.room.Load() / t.header.geo.chunks() }
+func (t *tail) steps() uint32 { return t.capacity.Load() / t.header.geo.chunks() }
 
-// roomNeeded returns the room that the file must have before n more entries are written. Each entry takes one sector at
-// most. The result includes the space for the table that the log gets later, so that a full pool cannot prevent the
-// table. After the first step it is a number of whole steps.
-func (t *tail) roomNeeded(n uint32) uint32 {
+// capacityNeeded returns the capacity that the file must have before n more entries are written. Each entry takes one
+// sector at most. The result includes the space for the table that the log gets later, so that a full pool cannot
+// prevent the table. After the first step it is a number of whole steps.
+func (t *tail) capacityNeeded(n uint32) uint32 {
 	g := t.header.geo
 	n = max(1, n+uint32(chunksFor(leavesOf(int64(t.records+n))*blockSize)))
 	if used := max(t.chunk, t.sector); t.step == 0 && used+n <= g.chunks() {
@@ -39,9 +40,9 @@ func (t *tail) roomNeeded(n uint32) uint32 {
 	return (t.step + 1 + (n-min(n, free)+g.chunks()-1)/g.chunks()) * g.chunks()
 }
 
-// roomWanted returns the room that Maintain should give the file, so that runs do not have to wait for space. That is
-// twice what the log has used, but never much more than a step ahead.
-func (t *tail) roomWanted() uint32 {
+// capacityWanted returns the capacity that Maintain should give the file, so that runs do not have to wait for space.
+// That is twice what the log has used, but never much more than a step ahead.
+func (t *tail) capacityWanted() uint32 {
 	g := t.header.geo
 	switch {
 	case t.chunk > g.chunks()/2:
@@ -55,39 +56,45 @@ func (t *tail) roomWanted() uint32 {
 // powerOfTwo returns the smallest power of two that is at least n.
 func powerOfTwo(n uint32) uint32 { return 1 << bits.Len32(max(n, 1)-1) }
 
-// ensureRoom preallocates space until a file has at least the given room.
-func (l *Logs) ensureRoom(t *tail, room uint32) error {
-	if t.room.Load() >= room {
+// ensureCapacity preallocates space until a file has at least the given capacity.
+func (l *Logs) ensureCapacity(t *tail, capacity uint32) error {
+	if t.capacity.Load() >= capacity {
 		return nil
 	}
 	l.preallocMu.Lock()
 	defer l.preallocMu.Unlock()
-	for t.room.Load() < room {
-		if err := l.addRoom(t, room); err != nil {
+	for t.capacity.Load() < capacity {
+		if err := l.addCapacity(t, capacity); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// growSpare gives the file for the next log as much room as the newest log wants, up to one step. So a busy replica
+// growSpare gives the file for the next log as much capacity as the newest log wants, up to one step. So a busy replica
 // begins its next log with a whole step, and a quiet one with little.
-func (l *Logs) growSpare(room uint32) error {
+func (l *Logs) growSpare(capacity uint32) error {
 	l.preallocMu.Lock()
 	defer l.preallocMu.Unlock()
-	if t := l.spare; t != nil && t.room.Load() < min(room, t.header.geo.chunks()) {
-		return l.addRoom(t, room)
+	t := l.spare
+	if t == nil || t.capacity.Load() >= min(capacity, t.header.geo.chunks()) {
+		return nil
 	}
-	return nil
+	err := l.addCapacity(t, capacity)
+	if g := t.header.geo; err != nil { // In a full pool, hosts need the space that the attempt has taken.
+		err = errors.Join(err, freeFrom(t.f, g.stepOffset(0)+int64(g.entries+t.capacity.Load())*Chunk))
+	}
+	return err
 }
 
-// addRoom preallocates the next step of a file, durably. Of the first step it preallocates only as much as the wanted
-// room needs. A run may be writing to the file meanwhile, within the present room. The caller holds l.preallocMu.
-func (l *Logs) addRoom(t *tail, wanted uint32) error {
+// addCapacity preallocates the next step of a file, durably. Of the first step it preallocates only as much as the
+// wanted capacity needs. A run may be writing to the file meanwhile, within the present capacity. The caller holds
+// l.preallocMu.
+func (l *Logs) addCapacity(t *tail, wanted uint32) error {
 	g, step := t.header.geo, t.steps()
-	from, to := t.room.Load()%g.chunks(), g.chunks()
+	from, to := t.capacity.Load()%g.chunks(), g.chunks()
 	if step == 0 {
-		to = min(to, powerOfTwo(max(wanted, l.opt.firstRoom)))
+		to = min(to, powerOfTwo(max(wanted, l.opt.firstCapacity)))
 	}
 	if from == 0 { // The length of a file is always a number of whole steps, because scanLog reads only these.
 		if err := l.disk.Extend(nameOf(t.number), g.stepOffset(step+1)); err != nil {
@@ -104,7 +111,7 @@ func (l *Logs) addRoom(t *tail, wanted uint32) error {
 	if err := t.f.Flush(); err != nil {
 		return err
 	}
-	t.room.Store(step*g.chunks() + to)
+	t.capacity.Store(step*g.chunks() + to)
 	return nil
 }
 

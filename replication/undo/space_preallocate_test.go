@@ -100,7 +100,7 @@ func TestBusySnapshot(t *testing.T) {
 	s.snapshot()
 	s.d.cost = diskCost{}
 	for p := range int64(chunks) {
-		if tail := s.l.tail; tail.room.Load() < tail.roomNeeded(1) {
+		if tail := s.l.tail; tail.capacity.Load() < tail.capacityNeeded(1) {
 			t.Fatalf("chunk %d waits for space", p)
 		}
 		s.save(p, 1)
@@ -114,15 +114,15 @@ func TestBusySnapshot(t *testing.T) {
 	}
 }
 
-// TestRunsStayInRoom: a run writes only to space that was preallocated, so a full pool cannot make it fail halfway.
-func TestRunsStayInRoom(t *testing.T) {
+// TestRunsStayInCapacity: a run writes only to space that was preallocated, so a full pool cannot make it fail halfway.
+func TestRunsStayInCapacity(t *testing.T) {
 	s := newSite(t, 64<<20)
 	s.l.opt.long, s.l.opt.quickRun = maxRun+1, -1 // The test's disk does not record reserved space.
 	s.fillLive(300)
 	s.snapshot()
 	for p := int64(0); p < 600; {
 		n := int64(1 + s.rnd.Intn(5))
-		s.must(s.l.ensureRoom(s.l.tail, s.l.tail.roomNeeded(uint32(n))))
+		s.must(s.l.ensureCapacity(s.l.tail, s.l.tail.capacityNeeded(uint32(n))))
 		before := s.allocated()
 		s.must(s.l.Save(Range{p * Chunk, n * Chunk}))
 		if p += n; s.allocated() != before {
@@ -156,5 +156,16 @@ func TestZerosAreSkipped(t *testing.T) {
 		if zeros := s.d.zeroed > 256*Chunk/2; zeros != c.zeros {
 			t.Errorf("%s: %d bytes of zeros", name, s.d.zeroed)
 		}
+	}
+}
+
+// TestSpareInFullPool: if the file for the next log cannot grow, it gives back what the attempt has taken.
+func TestSpareInFullPool(t *testing.T) {
+	s := newSite(t, 1<<30)
+	s.snapshot()
+	s.d.unwritable, s.d.unwritableAt = nameOf(s.l.spareNumber), Range{3 << 20, blockSize}
+	before := s.allocated()
+	if err := s.l.growSpare(256); err == nil || s.allocated() > before+256*sectorSize {
+		t.Errorf("it has taken %d bytes: %v", s.allocated()-before, err)
 	}
 }

@@ -107,11 +107,11 @@ func (l *Logs) freePreallocatedLocked() error {
 	l.preallocMu.Lock()
 	defer l.preallocMu.Unlock()
 	g, steps := t.header.geo, t.steps()
-	next := (t.roomNeeded(0) + g.chunks() - 1) / g.chunks()
+	next := (t.capacityNeeded(0) + g.chunks() - 1) / g.chunks()
 	if steps <= next {
 		return nil
 	}
-	t.room.Store(next * g.chunks())
+	t.capacity.Store(next * g.chunks())
 	l.freed += g.stepOffset(steps) - g.stepOffset(next)
 	return freeFrom(t.f, g.stepOffset(next))
 }

@@ -338,9 +338,9 @@ func TestFreePreallocated(t *testing.T) {
 	b := newBench(t)
 	b.snap()
 	b.put(1, 0, 1, 2, 3, 4, 5, 6) // this fills a step
-	b.must(b.l.ensureRoom(b.l.tail, 5*b.l.opt.geo.chunks()))
+	b.must(b.l.ensureCapacity(b.l.tail, 5*b.l.opt.geo.chunks()))
 	b.must(b.l.freePreallocated())
-	if has, needs := b.l.tail.steps(), b.l.tail.roomNeeded(0)/b.l.opt.geo.chunks(); has != needs || needs != 2 {
+	if has, needs := b.l.tail.steps(), b.l.tail.capacityNeeded(0)/b.l.opt.geo.chunks(); has != needs || needs != 2 {
 		t.Errorf("it has room for %d steps, and needs %d", has, needs)
 	}
 }

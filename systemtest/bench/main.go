@@ -197,7 +197,7 @@ func compare(ctx context.Context, j job, sides []*side) error {
 			}
 		}
 	}
-	all, times := make([]measure.Runs, len(sides)), make([][]time.Duration, len(sides))
+	all := make([]measure.Runs, len(sides))
 	for round := range *rounds + 1 {
 		for _, i := range measure.Order(round, len(sides)) {
 			s := sides[i]
@@ -209,16 +209,15 @@ func compare(ctx context.Context, j job, sides []*side) error {
 			if round > 0 { // the first round only warms up
 				all[i].Add(r.Rate(), r.Count, before, measure.Usage(s.procs))
 				all[i].Fair = append(all[i].Fair, r.Slowest)
-				times[i] = append(times[i], r.Times...)
+				all[i].Times = append(all[i].Times, r.Times...)
 			}
 		}
 	}
 	fmt.Println(j.name)
 	for i, s := range sides {
 		fmt.Print(all[i].Line(s.name, &all[0], j.targets[s.copies], s.procs))
-		if j.Office {
-			slices.Sort(times[i])
-			fmt.Printf("   p99 %.1f ms", times[i][len(times[i])*99/100].Seconds()*1e3)
+		if (j.Office || j.Bytes >= 256<<10) && len(all[i].Times) > 0 {
+			fmt.Printf("   p99 %.1f ms", all[i].P99().Seconds()*1e3)
 		} else if j.Sessions > 1 {
 			fmt.Printf("   slowest session %.2f of the mean; memory", measure.Median(all[i].Fair))
 			for _, p := range s.procs {

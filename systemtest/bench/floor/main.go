@@ -36,6 +36,7 @@ var (
 	only    = flag.String("case", "", "only the cases whose names match this regular expression")
 	skip    = flag.String("skip", "^$", "leave out the sides whose names match this regular expression")
 	devices = flag.Bool("devices", false, "put the pools on loop devices, not into directories (root)")
+	cache   = flag.Int("cache", 0, "the nodes' read_cache, in percent of the memory")
 	serve   = flag.String("serve", "", "be the minimal server of this image, at the socket with the descriptor 3")
 )
 
@@ -103,7 +104,7 @@ func run(ctx context.Context) error {
 			defer exec.Command("losetup", "--detach", device).Run()
 			pools = append(pools, device)
 		}
-		c, err := load.StartUncached(ctx, path, filepath.Join(dir, fmt.Sprint("cluster", i)), pools...)
+		c, err := load.StartWithCache(ctx, path, filepath.Join(dir, fmt.Sprint("cluster", i)), *cache, pools...)
 		if err != nil {
 			return fmt.Errorf("the cluster of %s: %w", path, err)
 		}
@@ -209,6 +210,7 @@ func compare(ctx context.Context, c load.Case, sides []side) error {
 			}
 			if round > 0 { // the first round only warms up
 				all[i].Add(r.Rate(), r.Count, before, measure.Usage(s.procs))
+				all[i].Times = append(all[i].Times, r.Times...)
 			}
 		}
 	}
@@ -216,6 +218,9 @@ func compare(ctx context.Context, c load.Case, sides []side) error {
 		cpu, sleeps := all[i].PerOperation(s.procs)
 		fmt.Printf("  %-32s %7.0f/s  %-21v  servers: %4.0f µs and %4.1f sleeps for each", s.name,
 			measure.Median(all[i].Rates), measure.Compare(all[i].Rates, all[0].Rates), cpu*1e6, sleeps)
+		if len(all[i].Times) > 0 { // QEMU does not report the times of its requests
+			fmt.Printf("; p99 %.1f ms", all[i].P99().Seconds()*1e3)
+		}
 		if k := counterpart(sides, s); k > i {
 			its, _ := all[k].PerOperation(sides[k].procs)
 			fmt.Printf("; beside the last: %v, %.2f of its time", measure.Compare(all[i].Rates, all[k].Rates), cpu/its)

@@ -13,13 +13,18 @@ import (
 // StartUncached starts three nodes without a cache of reads. Their pools are directories, unless the caller names
 // three devices. The caller closes the cluster.
 func StartUncached(ctx context.Context, program, dir string, devices ...string) (*local.Cluster, error) {
+	return StartWithCache(ctx, program, dir, 0, devices...)
+}
+
+// StartWithCache is like StartUncached, but the read cache of each node may take this percentage of the memory.
+func StartWithCache(ctx context.Context, program, dir string, percent int, devices ...string) (*local.Cluster, error) {
 	bin, err := filepath.Abs(program)
 	if err != nil {
 		return nil, err
 	}
 	c, err := local.New(local.Config{Binary: bin, Dir: dir, Nodes: 3, Log: slog.New(slog.DiscardHandler),
 		Change: func(i int, c *config.Config) {
-			if c.ReadCache = 0; len(devices) > 0 {
+			if c.ReadCache = percent; len(devices) > 0 {
 				c.Pools = []string{devices[i]}
 			}
 		}})

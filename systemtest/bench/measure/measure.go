@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Proc is a process. The benchmarks print what it uses.
@@ -100,6 +101,7 @@ func Memory(pid int) int64 {
 // Runs collects the results of the runs of a case on one side.
 type Runs struct {
 	Rates, Fair []float64       // operations per second, and the share of the slowest session, of each run
+	Times       []time.Duration // how long each operation of all runs took, if the benchmark has collected that
 	done        int             // the number of operations of all runs
 	used        map[string]Used // what all runs have used, by process name
 }
@@ -125,6 +127,12 @@ func (r *Runs) PerOperation(procs []Proc) (cpu, sleeps float64) {
 		sleeps += float64(r.used[p.Name].Sleeps) / done
 	}
 	return cpu, sleeps
+}
+
+// P99 returns the 99th percentile of Times, which must not be empty.
+func (r *Runs) P99() time.Duration {
+	slices.Sort(r.Times)
+	return r.Times[len(r.Times)*99/100]
 }
 
 // Line formats the result of a side. base is the side to compare with, which may be this one. want is the ratio to

@@ -39,13 +39,14 @@ type readCache struct {
 // cacheShard is a part of the read cache with its own lock. It has the blocks of all granules (runs of cacheGranule
 // blocks) that hash to it.
 type cacheShard struct {
-	mu    sync.Mutex             // guards the fields below
-	index map[uint64]*cacheGroup // the groups by their number: a block's key / cacheGroupBlocks
-	slots []cacheSlot            // all slots that were ever used
-	limit int                    // how many slots there may be
-	free  []uint32               // the slots that are not in use
-	mem   []byte                 // the bytes of the blocks, in the order of their slots
-	hand  int                    // the slot at which insert begins to look for one to replace
+	mu     sync.Mutex             // guards the fields below
+	index  map[uint64]*cacheGroup // the groups by their number: a block's key / cacheGroupBlocks
+	slots  []cacheSlot            // all slots that were ever used
+	limit  int                    // how many slots there may be
+	free   []uint32               // the slots that are not in use
+	mem    []byte                 // the bytes of the blocks, in the order of their slots
+	missed missFilter             // the long reads that were not admitted
+	hand   int                    // the slot at which insert begins to look for one to replace
 }
 
 // cacheGroup says where neighbouring blocks are cached, so that a long read finds its blocks with few look-ups. A
@@ -233,9 +234,11 @@ type cacheTicket struct {
 	begun [maxCachedRead/cacheBlock/cacheGranule + 1]uint64 // how many writes to each granule had begun
 }
 
-// beginRead has to be called before a read whose result is to be cached. Only reads of whole blocks are cached.
+// beginRead has to be called before a read whose result is to be cached. Only reads of whole blocks are cached, and
+// only if the method admits agrees.
 func (c *readCache) beginRead(number uint64, off, n int64, t *cacheTicket) {
-	if !c.isCacheable(number, off, n) || n > maxCachedRead || off%cacheBlock != 0 || n%cacheBlock != 0 {
+	if !c.isCacheable(number, off, n) || n > maxCachedRead || off%cacheBlock != 0 || n%cacheBlock != 0 ||
+		!c.admits(number, off, n) {
 		return
 	}
 	at := 0

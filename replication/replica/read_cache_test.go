@@ -145,7 +145,8 @@ func TestCachedReads(t *testing.T) {
 	}
 	p.write(0, data)
 	expect("what was only written", 0, data, false)
-	expect("what was read", 0, data, true)
+	expect("what one long read has read", 0, data, false)
+	expect("what was read twice", 0, data, true)
 	expect("a part of it", 512, data[512:9000/512*512], true)
 	copy(data[4096:], make([]byte, 512))
 	p.write(4096, data[4096:4608])
@@ -184,6 +185,7 @@ func TestCachedReads(t *testing.T) {
 	}
 	p.good(0, data[:4096]) // this read goes to the disk, since the replica was reopened
 	expect("after a flush that failed", 0, data, false)
+	expect("after one long read", 0, data, false)
 	expect("and read again", 0, data, true)
 	must(t, p.s, peer.Command{Kind: peer.Reset, Spec: p.spec})
 	expect("a new replica in its place", 0, data, false)
@@ -272,6 +274,7 @@ func BenchmarkCacheGet(b *testing.B) {
 	number := c.newReplicaNumber()
 	for off := int64(0); off < 32<<20; off += int64(len(p)) {
 		var t cacheTicket
+		c.admits(number, off, int64(len(p)))
 		c.beginRead(number, off, int64(len(p)), &t)
 		c.fill(number, p, off, &t)
 	}

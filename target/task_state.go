@@ -60,7 +60,7 @@ func (t *Task) begin(s *session, h *iscsi.BHS, cdb []byte, bidi uint32) {
 	t.CDB, t.Tag = cdb, h.ITT()
 	t.Attr = Attribute(h.Flags() & iscsi.AttrMask)
 	t.Read, t.Write = h.Has(iscsi.FlagRead), h.Has(iscsi.FlagWrite)
-	t.ExpIn, t.ExpOut = 0, 0
+	t.ExpIn, t.ExpOut, t.DataSums = 0, 0, t.DataSums[:0]
 	switch {
 	case t.Read && t.Write:
 		t.ExpOut, t.ExpIn = int64(h.EDTL()), int64(bidi)
@@ -105,7 +105,7 @@ func (t *Task) freeBuffer() []byte {
 // budget before.
 func (t *Task) allocateDataOut() {
 	t.hasMemory = true
-	t.DataOut = block.Get(int(t.Accepted.Out))
+	t.DataOut = block.GetForTransfer(int(t.Accepted.Out))
 	copy(t.DataOut, t.backlogData[:min(t.received, int64(len(t.backlogData)))])
 	block.Put(t.backlogData)
 	t.backlogData = nil

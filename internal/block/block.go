@@ -83,6 +83,12 @@ type Request struct {
 	// before it calls Done. Retained means that a write to a hung disk still uses Data, so the buffer must never be
 	// changed or reused.
 	MayRetain, Retained bool
+	// MayExchange may be set for a Read whose Data is a whole buffer of Get or GetForTransfer. The device may then pass
+	// Data to Put, and replace it by another such buffer, which saves a copy. The submitter must look at Data again
+	// after Done, even if the Read has failed.
+	MayExchange bool
+	// DataSums may be set for a Write. It has the sums of Data, and spares the device their computation.
+	DataSums Sums
 	// Burst may be set for a Read whose SCSI command has arrived at this node in one batch with other commands. The
 	// reads of the batch can then share one confirmation of the epoch.
 	Burst Burst

@@ -32,11 +32,11 @@ func Get(n int) []byte {
 	return alloc(1 << c)[:n]
 }
 
-// Put recycles a buffer that Get has returned. No part of it may be used afterwards. A buffer whose capacity or
-// alignment fits no size class is ignored.
+// Put recycles a buffer that Get or GetForTransfer has returned. No part of it may be used afterwards. A buffer whose
+// capacity or alignment fits no size class is ignored.
 func Put(b []byte) {
 	n := cap(b)
-	if n == 0 || n&(n-1) != 0 || !Aligned(b) {
+	if n == 0 || n&(n-1) != 0 || !Aligned(b) || transferArena().put(b) {
 		return
 	}
 	if c := bits.Len(uint(n)) - 1; c >= minClass && c <= maxClass {
@@ -46,7 +46,7 @@ func Put(b []byte) {
 
 // Aligned tells whether b begins at a multiple of Align.
 func Aligned(b []byte) bool {
-	return len(b) == 0 || uintptr(unsafe.Pointer(unsafe.SliceData(b)))%Align == 0
+	return len(b) == 0 || addressOf(b)%Align == 0
 }
 
 func alloc(n int) []byte {

@@ -3,6 +3,7 @@ package initiator
 import (
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 )
 
@@ -26,6 +27,8 @@ type Command struct {
 	Attr    byte   // a task attribute, for example iscsi.AttrSimple, which is the default
 	DataOut []byte // sent to the target
 	DataIn  []byte // filled by the target
+	// DataSums may have the sums of DataOut. The digests are then derived from them, and not computed again.
+	DataSums block.Sums
 
 	// NoTimeout says that the command may take any time: Timeouts.Command does not apply to it.
 	NoTimeout bool

@@ -183,13 +183,13 @@ func (w *writer) send(u *sendUnit) error {
 	case unitControl:
 		return s.w.Write(&u.bhs, nil, u.data)
 	case unitBurst:
-		return w.sendData(u.bhs, u.cmd.DataOut, u.burst)
+		return w.sendData(u.bhs, u.cmd, u.burst)
 	}
 	ahs, err := iscsi.SetCDB(&u.bhs, w.ahs[:0], u.cmd.CDB)
 	if err != nil {
 		return err
 	}
-	if err := s.w.Write(&u.bhs, ahs, u.data); err != nil || u.dataLen == 0 {
+	if err := w.writePDU(&u.bhs, ahs, u.cmd, 0, uint32(len(u.data))); err != nil || u.dataLen == 0 {
 		return err
 	}
 	var h iscsi.BHS
@@ -198,11 +198,11 @@ func (w *writer) send(u *sendUnit) error {
 	h.SetITT(u.bhs.ITT())
 	h.SetTTT(iscsi.NoTag)
 	h.SetExpStatSN(u.bhs.ExpStatSN())
-	return w.sendData(h, u.cmd.DataOut, burst{offset: uint32(len(u.data)), length: uint32(u.dataLen)})
+	return w.sendData(h, u.cmd, burst{offset: uint32(len(u.data)), length: uint32(u.dataLen)})
 }
 
 // sendData writes the Data-Out PDUs of one burst.
-func (w *writer) sendData(h iscsi.BHS, data []byte, b burst) error {
+func (w *writer) sendData(h iscsi.BHS, c *Command, b burst) error {
 	for sn := uint32(0); b.length > 0; sn++ {
 		n := min(b.length, uint32(w.s.params.MaxSend))
 		if n == b.length {
@@ -210,13 +210,22 @@ func (w *writer) sendData(h iscsi.BHS, data []byte, b burst) error {
 		}
 		h.SetDataSN(sn)
 		h.SetOffset(b.offset)
-		if err := w.s.w.Write(&h, nil, data[b.offset:b.offset+n]); err != nil {
+		if err := w.writePDU(&h, nil, c, b.offset, n); err != nil {
 			return err
 		}
 		b.offset += n
 		b.length -= n
 	}
 	return nil
+}
+
+// writePDU writes a PDU with n bytes of a command's DataOut, from the offset off.
+func (w *writer) writePDU(h *iscsi.BHS, ahs []byte, c *Command, off, n uint32) error {
+	data := c.DataOut[off : off+n]
+	if sums := c.DataSums.Range(int64(off), int64(n)); sums != nil {
+		return w.s.w.WriteWithCRC(h, ahs, data, sums.Join())
+	}
+	return w.s.w.Write(h, ahs, data)
 }
 
 // release notes that the batch was sent: its buffers are not used any more. Commands that were answered meanwhile end

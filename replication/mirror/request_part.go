@@ -125,6 +125,7 @@ func (c *Core) startRead(p *part) bool {
 	}
 	if p.q.r != nil {
 		k.Grain, k.MaxExtents = p.q.r.Grain, p.q.r.Most
+		k.MayExchange = p.q.r.MayExchange && p.q.op == readOp && p.len == p.q.len
 	}
 	k.Cacheable = true // copies, repairs and scrubs always read from the disk
 	return true
@@ -200,7 +201,9 @@ func (c *Core) sendWrite(p *part, i int) {
 		p.joinerInFlight++
 		return
 	}
-	k.MayRetain = p.q.r != nil && p.q.r.MayRetain && p.q.op == writeOp
+	if r := p.q.r; r != nil && p.q.op == writeOp {
+		k.MayRetain, k.DataSums = r.MayRetain, r.DataSums.Range(p.off-p.q.off, p.len)
+	}
 	p.inFlight++
 }
 
@@ -218,6 +221,9 @@ func (c *Core) partAnswered(k *call, o outcome) {
 	} else {
 		p.inFlight--
 		p.q.retained = p.q.retained || k.Retained
+	}
+	if k.MayExchange {
+		p.data, p.q.data, p.q.r.Data = k.Data, k.Data, k.Data
 	}
 	if o != sessionLost && !c.slots[i].gone {
 		p.q.answeredBy |= bit(i)

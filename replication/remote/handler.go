@@ -77,7 +77,9 @@ func (s *Server) Login(vendor []iscsi.Pair) (*Handler, []iscsi.Pair, error) {
 type Task struct {
 	CDB     []byte
 	DataOut []byte // lent to the handler until Done
-	InLen   int    // how many bytes of Data-In the initiator accepts
+	// DataSums may have the sums of DataOut. It is lent like DataOut.
+	DataSums block.Sums
+	InLen    int // how many bytes of Data-In the initiator accepts
 
 	Status byte   // SAM-5 5.3.1
 	Sense  []byte // valid until the Task is used again
@@ -306,12 +308,12 @@ func (t *Task) decodePayload() (err error) {
 		if int64(len(t.DataOut)) != c.Len {
 			return errPayload
 		}
-		c.Data = t.DataOut
+		c.Data, c.DataSums = t.DataOut, t.DataSums.Range(0, c.Len)
 	case actRead, actReadSnapshot:
 		if int64(t.InLen) < c.Len {
 			return errPayload
 		}
-		c.Data = block.Get(int(c.Len))
+		c.Data = block.GetForTransfer(int(c.Len))
 	case actLabelSnapshot:
 		c.Point, err = decodePoint(t.DataOut)
 	case actClearIntents:

@@ -155,7 +155,7 @@ func (s *Session) send(act action, c *peer.Call, ended chan struct{}) {
 	case actRead, actReadSnapshot:
 		o.cmd.DataIn = c.Data
 	case actWrite, actFillSnapshotCopy, actRepairSnapshot:
-		o.cmd.DataOut = c.Data
+		o.cmd.DataOut, o.cmd.DataSums = c.Data, c.DataSums
 	}
 	s.in.Submit(&o.cmd)
 }
@@ -191,7 +191,7 @@ func onSCSIDone(cmd *initiator.Command) {
 		// The status is GOOD, but some of the data is missing. This must not be taken for success.
 		err = s.terminateAndErr(errShort)
 	}
-	o.call, cmd.DataIn, cmd.DataOut = nil, nil, nil
+	o.call, cmd.DataIn, cmd.DataOut, cmd.DataSums = nil, nil, nil, nil
 	s.ops.Put(o)
 	c.Err = err
 	c.Done(c)

@@ -149,6 +149,26 @@ func (s *checksums) put(first int64, data []byte) {
 	}
 }
 
+// putWritten stores the checksums of a write of whole blocks. It computes them only if the command has not brought
+// them.
+func (s *checksums) putWritten(c *peer.Call) {
+	first, sums := c.Off/sumBlock, c.DataSums.Range(0, c.Len)
+	if sums == nil {
+		s.put(first, c.Data)
+		return
+	}
+	var l leaf
+	for len(sums) > 0 {
+		from := int(first % leafSums)
+		n := min(len(sums), leafSums-from)
+		for k, crc := range sums[:n] {
+			l[from+k] = crc ^ s.zeros
+		}
+		s.updateLeaf(first/leafSums, from, from+n, &l, false)
+		first, sums = first+int64(n), sums[n:]
+	}
+}
+
 // fill sets the checksums of n consecutive blocks, beginning at block index first, to the same value: 0 (a block of
 // zeros) or unknownSum.
 func (s *checksums) fill(first, n int64, sum uint32) {

@@ -5,13 +5,14 @@ import (
 	"fmt"
 	"hash/crc32"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 // The checksums are in a file beside the data (invariant 16). The file consists of leaves. A leaf is one sector of 512
 // bytes: it has the CRC-32C of each of 112 blocks of 4096 bytes, and a checksum of its own. FORMATS.md draws it.
 const (
-	sumBlock   = 4096
+	sumBlock   = block.SumBlock
 	sumChunk   = 64 << 10 // the size of the smallest region; a leaf covers whole regions of that size
 	chunkSums  = sumChunk / sumBlock
 	leafChunks = 7

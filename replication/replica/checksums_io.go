@@ -236,6 +236,22 @@ type partialBlock struct {
 	bad   bool   // the block could not be read, or differs from its checksum
 }
 
+// writeCommand writes the data or the zeros of a command, and updates the checksums, as the method write does.
+func (r *replica) writeCommand(c *peer.Call) error {
+	switch {
+	case c.Kind == peer.Zero:
+		return r.write(c.Off, c.Len, nil)
+	case (c.Off|c.Len)%sumBlock != 0:
+		return r.write(c.Off, c.Len, c.Data)
+	}
+	if err := r.store(c.Off, c.Len, c.Data); err != nil {
+		r.sums.fill(c.Off/sumBlock, c.Len/sumBlock, unknownSum)
+		return err
+	}
+	r.sums.putWritten(c)
+	return nil
+}
+
 // write writes data to a range, or zeros if data is nil, and updates the checksums. The regions already have
 // write-intent bits. So if this process dies between the data and the checksums, the next process treats the checksums
 // of these regions as unknown.

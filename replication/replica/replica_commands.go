@@ -200,11 +200,7 @@ func (r *replica) overwrite(c *peer.Call) error {
 	if err != nil {
 		return err
 	}
-	data := c.Data
-	if c.Kind == peer.Zero {
-		data = nil
-	}
-	err = r.write(c.Off, c.Len, data)
+	err = r.writeCommand(c)
 	if written != nil {
 		written()
 	}

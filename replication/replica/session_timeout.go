@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -56,7 +57,8 @@ type timedCall struct {
 	outer      *peer.Call      // the caller's call; nil if it was given up
 	began      time.Time       // when it was submitted
 	class      int             // the class of buf by its size; -1 if buf is not used again
-	buf        []byte          // the memory that call.Data is in
+	buf        []byte          // the memory that call.Data is in, unless that is retained or may be exchanged
+	sums       block.Sums      // the memory of call.DataSums
 	prev, next *timedCall
 }
 
@@ -97,10 +99,15 @@ func (g *TimeoutSession) Submit(c *peer.Call) {
 		return
 	}
 	var k *timedCall
-	if c.Kind == peer.Write && c.MayRetain {
+	switch {
+	case c.Kind == peer.Write && c.MayRetain:
 		k = g.get(0)
 		k.call.Command = c.Command
-	} else {
+	case exchangesBuffer(c):
+		k = g.get(0)
+		k.call.Command = c.Command
+		k.call.Data = block.GetForTransfer(len(c.Data))
+	default:
 		k = g.get(len(c.Data))
 		k.call.Command = c.Command
 		k.call.Data = k.buf[:len(c.Data)]
@@ -108,7 +115,8 @@ func (g *TimeoutSession) Submit(c *peer.Call) {
 			copy(k.call.Data, c.Data)
 		}
 	}
-	k.outer, k.began = c, time.Now()
+	k.sums = append(k.sums[:0], c.DataSums...)
+	k.call.DataSums, k.outer, k.began = k.sums, c, time.Now()
 	g.mu.Lock()
 	if cause := g.cause; cause != nil {
 		g.mu.Unlock()
@@ -121,6 +129,10 @@ func (g *TimeoutSession) Submit(c *peer.Call) {
 	g.mu.Unlock()
 	g.inner.Submit(&k.call)
 }
+
+// exchangesBuffer reports whether the caller of a read gets the buffer that the disk has filled, in exchange for its
+// own, instead of a copy of the data.
+func exchangesBuffer(c *peer.Call) bool { return c.Kind == peer.Read && c.MayExchange }
 
 // readFromCache answers a read from the cache, if all of its bytes are there. That touches no disk, so the read needs
 // neither a timeout nor a buffer of its own. If the session has ended, it answers nothing.
@@ -147,7 +159,11 @@ func onInnerDone(call *peer.Call) {
 	}
 	g.mu.Unlock()
 	if c != nil {
-		if call.Kind.HasData() && call.Kind.Reads() && call.Err == nil {
+		switch {
+		case call.Err != nil:
+		case exchangesBuffer(call):
+			c.Data, call.Data = call.Data, c.Data
+		case call.Kind.HasData() && call.Kind.Reads():
 			copy(c.Data, call.Data)
 		}
 		c.Response = call.Response
@@ -296,6 +312,9 @@ func (g *TimeoutSession) get(n int) *timedCall {
 }
 
 func (g *TimeoutSession) put(k *timedCall) {
+	if exchangesBuffer(&k.call) {
+		block.Put(k.call.Data)
+	}
 	k.outer = nil
 	k.call.Command, k.call.Response = peer.Command{}, peer.Response{}
 	if k.class >= 0 {

@@ -235,7 +235,7 @@ func (r *replica) wroteBlocks(c *peer.Call, err error) error {
 	if err != nil {
 		r.sums.fill(c.Off/sumBlock, c.Len/sumBlock, unknownSum)
 	} else {
-		r.sums.put(c.Off/sumBlock, c.Data)
+		r.sums.putWritten(c)
 	}
 	return diskError("writing", err)
 }

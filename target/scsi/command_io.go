@@ -256,8 +256,11 @@ func (c *command) submit(op block.Op, lba, n uint64, data []byte, fua bool) {
 	c.req.Op, c.req.Off, c.req.Len = op, int64(lba<<c.st.shift), int64(n<<c.st.shift)
 	c.req.Data, c.req.FUA, c.req.Err = data, fua || c.kind.modifiesBlocks() && c.isUnawareOfCache(), nil
 	c.req.MayRetain, c.req.Trace = c.kind == kWrite, c.task.Trace
-	if c.kind == kRead {
-		c.req.Burst = c.readBurst()
+	switch c.kind {
+	case kRead:
+		c.req.Burst, c.req.MayExchange = c.readBurst(), true
+	case kWrite:
+		c.req.DataSums = c.task.DataSums.Range(0, int64(len(data)))
 	}
 	c.req.Connection = c.connection()
 	c.st.dev.Submit(&c.req)
@@ -265,6 +268,9 @@ func (c *command) submit(op block.Op, lba, n uint64, data []byte, fua bool) {
 
 // requestEnded is called when a request of the command has ended.
 func (c *command) requestEnded(*block.Request) {
+	if c.req.MayExchange {
+		c.task.DataIn, c.req.MayExchange = c.req.Data, false
+	}
 	switch {
 	case c.pendingRequests.Add(-1) > 0:
 	// The blocks that were read may not be on the medium yet. A flush now makes them durable.
@@ -292,7 +298,7 @@ func (c *command) finish() {
 	}
 	c.moreRequests = c.moreRequests[:0]
 	c.req.Data, c.req.Trace, c.req.MayRetain, c.req.Burst = nil, nil, false, 0
-	c.req.Connection = 0
+	c.req.Connection, c.req.DataSums = 0, nil
 	if c.req.Retained {
 		retained := t.DataOut
 		t.DataOut, c.req.Retained = nil, false
@@ -336,7 +342,7 @@ func (c *command) read() (sense, bool) {
 		c.completeGood()
 		return sense{}, false
 	}
-	t.DataIn = block.Get(int(n << c.st.shift))
+	t.DataIn = block.GetForTransfer(int(n << c.st.shift))
 	c.fromMedium = c.st.geo.Volatile && t.CDB[0] != opRead6 && t.CDB[1]&bitFUA != 0
 	c.submit(block.Read, c.lba, n, t.DataIn, false)
 	return sense{}, false

@@ -1,0 +1,115 @@
+package replica
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/vtime"
+	"github.com/pmsapp/pmsapp/replication/peer"
+)
+
+// TestWriteWithSums: a replica stores the sums that a write brings, in a batch and in a worker. So it later notices a
+// byte that has changed in memory after the sums were computed. A write that is not aligned does not use them.
+func TestWriteWithSums(t *testing.T) {
+	p := newProved(t)
+	for _, c := range []struct {
+		off, n int64
+		isUsed bool
+	}{{leafSpan - sumBlock, 256 << 10, true}, {0, 2 * maxBatched, true}, {512, 256 << 10, false}} {
+		for _, isChanged := range []bool{false, true} {
+			data := random(int(c.n))
+			p.seq++
+			w := write(p.spec.Volume, c.off, data, p.seq)
+			w.DataSums = block.Sums(nil).Append(data)
+			last := c.n - sumBlock
+			if isChanged {
+				data[last] ^= 1
+			}
+			must(t, p.s, w)
+			if isChanged && c.isUsed {
+				p.bad(c.off+last, sumBlock)
+				data = data[:last]
+			}
+			p.good(c.off, data)
+		}
+	}
+}
+
+// TestTimeoutSessionExchanges: a read that allows it gets the buffer that the disk has filled. A read that fails or is
+// given up keeps its own buffer, which the disk never touches. The disk has a copy of the sums of a write.
+func TestTimeoutSessionExchanges(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		inner := newSlow()
+		g := WithTimeout(inner, 3*time.Second)
+		ended := make(chan struct{}, 4)
+		done := func(*peer.Call) { ended <- struct{}{} }
+		var reads [3]peer.Call
+		for i := range reads {
+			reads[i] = peer.Call{Command: peer.Command{Kind: peer.Read, Data: block.Get(4096), Len: 4096,
+				MayExchange: true}, Done: done}
+			clear(reads[i].Data)
+			g.Submit(&reads[i])
+		}
+		sums := block.Sums{5}
+		g.Submit(&peer.Call{Command: peer.Command{Kind: peer.Write, Data: make([]byte, 4096), Len: 4096,
+			MayRetain: true, DataSums: sums}, Done: done})
+		filled := inner.calls[0].Data
+		inner.answer(0, nil)
+		inner.answer(1, peer.ErrMedium)
+		for range cap(ended) {
+			<-ended
+		}
+		if sums[0] = 6; !slices.Equal(inner.calls[3].DataSums, block.Sums{5}) {
+			t.Error("a write that hangs shares the sums with its caller")
+		}
+		inner.answer(2, nil)
+		inner.answer(3, nil)
+		if reads[0].Err != nil || &reads[0].Data[0] != &filled[0] || filled[0] != 1 {
+			t.Error("the data was copied, or is wrong:", reads[0].Err)
+		}
+		for i, want := range []error{peer.ErrMedium, peer.ErrLost} {
+			if c := &reads[i+1]; !errors.Is(c.Err, want) || !bytes.Equal(c.Data, make([]byte, 4096)) {
+				t.Errorf("a read has ended with %v, and its buffer begins with %d", c.Err, c.Data[0])
+			}
+		}
+		synctest.Wait()
+	})
+}
+
+// TestStreamsPassCache: a stream that is longer than the cache takes few of its slots, even if it is repeated. Long
+// reads of a range that fits are cached the second time, whatever their length.
+func TestStreamsPassCache(t *testing.T) {
+	const size = 64 << 20
+	c, err := newReadCache(size)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.close()
+	admitted := func(number uint64, end, n int64) (bytes int64) {
+		for off := int64(0); off < end; off += n {
+			var ticket cacheTicket
+			if c.beginRead(number, off, n, &ticket); ticket.good {
+				bytes += n
+			}
+		}
+		return bytes
+	}
+	template, stream := c.newReplicaNumber(), c.newReplicaNumber()
+	if first, second := admitted(template, size/16, 1<<20), admitted(template, size/16, 256<<10); first != 0 ||
+		second != size/16 {
+		t.Errorf("%d bytes are cached the first time, and %d the second time", first, second)
+	}
+	for range 2 {
+		if n := admitted(stream, 8*size, 256<<10); n > 8*size/20 {
+			t.Errorf("%d bytes of a stream are cached", n)
+		}
+	}
+	if n := admitted(c.newReplicaNumber(), size, maxShortRead); n != size {
+		t.Errorf("only %d bytes of short reads are cached", n)
+	}
+}

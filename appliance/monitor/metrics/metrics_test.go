@@ -53,7 +53,7 @@ func cluster3() api.Status {
 				State: "absent"}}},
 			{Name: "n3", State: "alive", Voter: true}},
 		Volumes: []api.Volume{
-			{ID: vm1.String(), Name: "vm1", Size: 4096, Served: true, Replicas: []api.Replica{
+			{ID: vm1.String(), Name: "vm1", Size: 4096, Served: true, ScrubOverdue: true, Replicas: []api.Replica{
 				{Node: "n1", State: "in sync"},
 				{Node: "n2", State: "resync", Done: 10, Total: 100}}}}}
 }
@@ -81,7 +81,7 @@ func TestLeaderReportsTheCluster(t *testing.T) {
 		`pmsapp_disk_temperature_celsius{disk="sdb",node="n1"} 40`, `pmsapp_disk_errors{disk="sdb",node="n1"} 0`,
 		`pmsapp_pool_free_bytes{node="n1",pool="/p1"} 400`, `pmsapp_pool_snapshot_bytes{node="n1",pool="/p1"} 70`, `pmsapp_pool_up{node="n2",pool="/p2"} 0`,
 		`pmsapp_volume_replicas_in_sync{volume="vm1"} 1`, `pmsapp_volume_replicas_wanted{volume="vm1"} 2`,
-		`pmsapp_volume_resync_left_bytes{volume="vm1"} 90`,
+		`pmsapp_volume_resync_left_bytes{volume="vm1"} 90`, `pmsapp_volume_scrub_overdue{volume="vm1"} 1`,
 		`pmsapp_volume_io_duration_seconds_bucket{op="write",volume="vm1",le="0.0005"} 0`,
 		`pmsapp_volume_io_duration_seconds_bucket{op="write",volume="vm1",le="0.001"} 1`,
 		`pmsapp_volume_io_duration_seconds_count{op="write",volume="vm1"} 2`,

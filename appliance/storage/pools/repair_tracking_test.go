@@ -46,6 +46,9 @@ func TestRepairAwaitsScrub(t *testing.T) {
 	expect("after one scrub", true, true)
 	expect("an hour after the restart", true, false)
 	scrub(2, now)
+	st.Volumes[ids.Volume{2}].Scrub.Pools = []ids.Pool{empty.ID}
+	expect("after a scrub that the replica has missed", true, false)
+	scrub(2, now)
 	open = []replica.PoolInfo{used}
 	expect("after both scrubs", false, false)
 	p, open = &Pools{}, nil

@@ -16,7 +16,7 @@ TOOLS := iscsi-test-cu tgtd qemu-img qemu-io qemu-nbd ip tc mkfs.ext4 mount fsfr
 # The compiler and the linters take less time if they may use more memory.
 MORE_MEMORY := GOGC=400
 
-.PHONY: build install package appliance demo test test-all stage test-packages test-long test-proxmox test-kubernetes image-test check format vet lint simulation race race-early race-rest race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers faults standstills migrations soak sim reservations bench bench-database bench-ceph bench-nfs bench-backup bench-net bench-guest scale deps
+.PHONY: build install package appliance demo test test-all stage test-packages test-long test-proxmox test-kubernetes image-test check format vet lint simulation race race-early race-rest race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers faults standstills migrations soak sim reservations bench bench-site bench-database bench-ceph bench-nfs bench-backup bench-net bench-guest scale deps
 
 # The connector for vSphere is left to `make package`, because govmomi takes long to compile.
 build:
@@ -153,6 +153,12 @@ bench: deps build
 	$(GO) run ./systemtest/bench -uncached
 	$(GO) run ./systemtest/bench/floor
 	$(GO) run ./systemtest/bench/floor -flush 2ms -size 134217728 -time 1s -rounds 10 -case write
+
+# What the work of a real site costs, also with ten times the volumes, and the rates of its scattered writes (root).
+bench-site: deps
+	$(GO) test ./systemtest/bench/site -count 1 -timeout 0 -v -run '^TestSite$$' -volumes 60
+	$(GO) test ./systemtest/bench/site -count 1 -timeout 0 -v -run '^TestSite$$' -volumes 600
+	$(GO) test ./systemtest/bench/site -count 1 -timeout 0 -run '^$$' -bench ScatteredWrites -benchtime 1x
 
 # How many flushes of PostgreSQL wait for old bytes after a snapshot (root).
 bench-database:

@@ -73,10 +73,18 @@ func (c *ceph) start(ctx context.Context) (side, error) {
 			return side{}, err
 		}
 	}
-	// The image has no exclusive lock, because each of the short runs would have to get it first.
-	err = c.do(ctx, []string{"ceph", "osd", "pool", "create", "bench", "32"},
-		[]string{"rbd", "create", "--size", fmt.Sprint(*size >> 20), "--image-feature", "layering", "bench/disk"})
-	return side{"Ceph " + version[2], &load.QEMU{Image: "rbd:bench/disk:conf=" + c.config(), Size: *size}}, err
+	if err := c.do(ctx, []string{"ceph", "osd", "pool", "create", "bench", "32"}); err != nil {
+		return side{}, err
+	}
+	image, err := c.createImage(ctx, "disk", *size)
+	return side{"Ceph " + version[2], &load.QEMU{Image: image, Size: *size}}, err
+}
+
+// createImage creates an image, and returns the name by which QEMU opens it. The image has no exclusive lock, because
+// each of the short runs would have to get it first.
+func (c *ceph) createImage(ctx context.Context, name string, size int64) (string, error) {
+	return "rbd:bench/" + name + ":conf=" + c.config(), c.do(ctx,
+		[]string{"rbd", "create", "--size", fmt.Sprint(size >> 20), "--image-feature", "layering", "bench/" + name})
 }
 
 func (c *ceph) startMonitor(ctx context.Context) error {

@@ -111,22 +111,27 @@ func run(ctx context.Context) error {
 			return fmt.Errorf("%s: %w", j.name, err)
 		}
 	}
+	if strings.Contains(snapshotCase, *only) {
+		return compareWithSnapshots(ctx, c, cluster)
+	}
 	return nil
 }
 
 // compare measures a case on all sides in turn, and prints a line for each. The first round is not counted.
 func compare(ctx context.Context, j job, sides []side) error {
-	rates := make([][]float64, len(sides))
-	for round := range *rounds + 1 {
-		for _, i := range measure.Order(round, len(sides)) {
-			r, err := sides[i].disk.Run(ctx, j.Case, *length)
-			if err != nil {
-				return err
-			}
-			if round > 0 {
-				rates[i] = append(rates[i], r.Rate())
-			}
-		}
+	var runs []func() (float64, error)
+	for _, s := range sides {
+		runs = append(runs, func() (float64, error) {
+			r, err := s.disk.Run(ctx, j.Case, *length)
+			return r.Rate(), err
+		})
+	}
+	if _, err := measure.InTurn(1, runs...); err != nil {
+		return err
+	}
+	rates, err := measure.InTurn(*rounds, runs...)
+	if err != nil {
+		return err
 	}
 	fmt.Printf("%s\n  %-14s %9.0f/s\n", j.name, sides[0].name, measure.Median(rates[0]))
 	for i := 1; i < len(sides); i++ {

@@ -31,7 +31,7 @@ type Disk struct {
 // Portal is that of the leader.
 func New(ctx context.Context, c *local.Cluster, volume string, size int64, on []string) (*Disk, error) {
 	if _, err := c.Client().CreateVolume(ctx, api.NewVolume{Name: volume, Size: size, Replicas: len(on),
-		Nodes: on}); err != nil {
+		Nodes: on, OverSubscribe: true}); err != nil {
 		return nil, err
 	}
 	lun, err := c.Client().Export(ctx, api.NewLUN{Volume: volume})

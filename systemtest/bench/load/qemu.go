@@ -47,8 +47,15 @@ func (q *QEMU) Run(ctx context.Context, c Case, length time.Duration) (Result, e
 	if c.Random {
 		step = (min(q.Size, 1<<30)/n*382/1000 | 1) * n
 	}
+	r, err := q.bench(ctx, c, count, step, rand.Int64N(q.Size/n)*n)
+	q.last, q.rate = c, r.Rate()
+	return r, err
+}
+
+// bench sends count requests. The first one is at the offset first, and each further one is step bytes behind it.
+func (q *QEMU) bench(ctx context.Context, c Case, count int, step, first int64) (Result, error) {
 	args := []string{"bench", "-f", "raw", "-t", "none", "-c", fmt.Sprint(count), "-d", fmt.Sprint(c.Depth),
-		"-s", fmt.Sprint(n), "-S", fmt.Sprint(step), "-o", fmt.Sprint(rand.Int64N(q.Size/n) * n)}
+		"-s", fmt.Sprint(c.Bytes), "-S", fmt.Sprint(step), "-o", fmt.Sprint(first)}
 	if c.Write {
 		args = append(args, "-w", "--pattern", fmt.Sprint(1+rand.IntN(255)))
 	}
@@ -63,9 +70,7 @@ func (q *QEMU) Run(ctx context.Context, c Case, length time.Duration) (Result, e
 		return Result{}, errors.Join(fmt.Errorf("qemu-img on %s: %s", q.Image, out), err)
 	}
 	took, err := time.ParseDuration(string(found[1]) + "s")
-	r := Result{Count: count, Took: max(took, time.Millisecond)}
-	q.last, q.rate = c, r.Rate()
-	return r, err
+	return Result{Count: count, Took: max(took, time.Millisecond)}, err
 }
 
 // Fill writes every block of the images. It writes all at the same time, so that their files lie in the same parts of

@@ -163,3 +163,12 @@ func (r *Runs) Line(name string, base *Runs, want float64, procs []Proc) string 
 func (r *Runs) CompareVersion(name string, other *Runs) string {
 	return fmt.Sprintf("    %s relative to that: %v", name, Compare(r.Rates, other.Rates))
 }
+
+// PeakMemory returns the most resident memory that a process has had, in bytes. It is 0 if the process has ended.
+func PeakMemory(pid int) int64 {
+	var kib int64
+	b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	_, rest, _ := strings.Cut(string(b), "\nVmHWM:")
+	fmt.Sscan(rest, &kib)
+	return kib << 10
+}

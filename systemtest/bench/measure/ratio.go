@@ -67,3 +67,18 @@ func Median(all []float64) float64 {
 	s := slices.Sorted(slices.Values(all))
 	return (s[(len(s)-1)/2] + s[len(s)/2]) / 2
 }
+
+// InTurn runs each side once in each round, and returns the rates of each side. A side returns the rate of its run.
+func InTurn(rounds int, sides ...func() (float64, error)) ([][]float64, error) {
+	rates := make([][]float64, len(sides))
+	for round := range rounds {
+		for _, i := range Order(round, len(sides)) {
+			rate, err := sides[i]()
+			if err != nil {
+				return nil, err
+			}
+			rates[i] = append(rates[i], rate)
+		}
+	}
+	return rates, nil
+}

@@ -15,6 +15,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/internal/nfsclient"
+	"github.com/pmsapp/pmsapp/systemtest/bench/load"
 )
 
 // growth measures what a share with many files costs a witness, which writes nothing but its catalog: the bytes
@@ -32,7 +33,7 @@ func growth(ctx context.Context) error {
 		nil {
 		return err
 	}
-	client := nfsClient(c)
+	client := load.NFSClient(c)
 	defer client.Close()
 	root, _, err := client.Mount(ctx, "/files")
 	if err != nil {
@@ -41,7 +42,7 @@ func growth(ctx context.Context) error {
 	witness := c.Nodes[len(c.Nodes)-1]
 	fmt.Printf("witness without files: %.0f MiB resident, %.1f MiB in its state directory\n",
 		status(witness.PID(), "VmRSS"), stateSize(witness))
-	if err := makeFiles(ctx, c, root, *files); err != nil {
+	if err := load.MakeFiles(ctx, c, root, *files); err != nil {
 		return err
 	}
 	if _, err := waitInSync(ctx, c); err != nil {

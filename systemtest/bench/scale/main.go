@@ -107,7 +107,7 @@ func memory(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		work.Go(func() { errs[i] = load(ctx, c, lun, size, *writes/count) })
+		work.Go(func() { errs[i] = writeRandomly(ctx, c, lun, size, *writes/count) })
 	}
 	work.Wait()
 	for _, err := range errs {
@@ -133,8 +133,8 @@ func memory(ctx context.Context) error {
 	return nil
 }
 
-// load writes to random places of a LUN.
-func load(ctx context.Context, c *local.Cluster, lun api.LUN, size int64, n int) error {
+// writeRandomly writes to random places of a LUN.
+func writeRandomly(ctx context.Context, c *local.Cluster, lun api.LUN, size int64, n int) error {
 	octx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	d, err := initiator.OpenDisk(octx, initiator.DiskConfig{

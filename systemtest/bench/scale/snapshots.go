@@ -57,7 +57,7 @@ func withSnapshots(ctx context.Context, any bool) ([]time.Duration, error) {
 		errs := make([]error, len(luns))
 		var work sync.WaitGroup
 		for i, lun := range luns {
-			work.Go(func() { errs[i] = load(ctx, c, lun, 64<<20, 64) })
+			work.Go(func() { errs[i] = writeRandomly(ctx, c, lun, 64<<20, 64) })
 		}
 		work.Wait()
 		if any {

@@ -1,0 +1,70 @@
+package site
+
+import (
+	"fmt"
+	"os"
+	"text/tabwriter"
+
+	"github.com/pmsapp/pmsapp/internal/humanize"
+)
+
+// report collects what is printed at the end.
+type report struct {
+	steps   []measuredStep
+	figures []string
+	peaks   [3]int64 // the peak memory of each node
+}
+
+type measuredStep struct {
+	name  string
+	cause int64
+	cost
+}
+
+// tolerance is how many times its target a figure may be in the small form. There the traffic of idle nodes, which
+// grows with the time that a slow machine takes, is not small beside that of the guests. The faults that the figures
+// are to find miss their targets by far more.
+const tolerance = 4
+
+// judge adds a figure to the report, and fails the test if the figure is above its target.
+func (s *site) judge(name string, figure, target float64) {
+	s.t.Helper()
+	s.report.figures = append(s.report.figures, fmt.Sprintf("%s\t%.3g\t%g", name, figure, target))
+	if *volumeCount == 0 {
+		target *= tolerance
+	}
+	if figure > target {
+		s.t.Errorf("%s: %.3g, but at most %g are allowed", name, figure, target)
+	}
+}
+
+// note adds a figure that has no target in one run.
+func (s *site) note(name string, figure float64) {
+	s.report.figures = append(s.report.figures, fmt.Sprintf("%s\t%.3g\t", name, figure))
+}
+
+func (s *site) printReport() {
+	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
+	defer w.Flush()
+	fmt.Fprintf(w, "\n%d volumes with %d snapshots each, disks of %s, %d files\n\n", s.volumes, s.snapshots,
+		humanize.Bytes(s.disk), s.files)
+	fmt.Fprintln(w, "step\tguests\tread by node1\twritten\tflushes\tnetwork\tprocessor seconds of the nodes")
+	for _, step := range s.report.steps {
+		relative := func(bytes int64) string {
+			if step.cause == 0 {
+				return humanize.Bytes(bytes)
+			}
+			return fmt.Sprintf("%.2f x", float64(bytes)/float64(step.cause))
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\t%.1f\n", step.name, humanize.Bytes(step.cause),
+			relative(step.read[leader]), relative(step.written[leader]), step.flushes[leader], relative(step.sent),
+			step.processor)
+	}
+	for i, n := range s.cluster.Nodes {
+		s.judge("MiB of peak memory of "+n.Name, float64(s.report.peaks[i])/mib, float64(s.memoryLimit(i))/mib)
+	}
+	fmt.Fprintln(w, "\nfigure\tmeasured\ttarget")
+	for _, f := range s.report.figures {
+		fmt.Fprintln(w, f)
+	}
+}

@@ -1,0 +1,201 @@
+package site
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/replication/initiator"
+	"github.com/pmsapp/pmsapp/systemtest/rig/lan"
+	"github.com/pmsapp/pmsapp/systemtest/rig/loop"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
+)
+
+var (
+	volumeCount = flag.Int("volumes", 0, "measures a site of full size with so many volumes; 0: the small form")
+	fileCount   = flag.Int("files", 1_000_000, "the files in the share of a site of full size")
+	binary      = flag.String("binary", "", "measures this program instead of the one of this source tree")
+)
+
+const kib, mib, gib, tib = 1 << 10, 1 << 20, 1 << 30, 1 << 40
+
+// The indexes of the nodes. Between the steps, the first one leads.
+const leader, follower, witness = 0, 1, 2
+
+// stepTimeout ends a step that hangs.
+const stepTimeout = 15 * time.Minute
+
+// shape is the size of a site.
+type shape struct {
+	disk      int64 // the size of each pool's disk
+	archive   int64 // the size of each of the volumes that fill the pools
+	volumes   int
+	snapshots int // of each volume
+	files     int
+	regions   int   // how many regions of the database's volume have data
+	memory    int64 // the memory limit of a storage node, by "Memory" in docs/INSTALL.md
+}
+
+func chooseShape() shape {
+	if *volumeCount == 0 {
+		return shape{disk: 64 * gib, archive: 16 * gib, volumes: 6, snapshots: 12, files: 2000, regions: 16,
+			memory: gib}
+	}
+	n := max(*volumeCount, archives+1)
+	// The catalog's limit allows no 40 snapshots of 600 volumes.
+	return shape{disk: 16e12 / mib * mib, archive: 4 * tib, volumes: n, snapshots: min(40, catalog.MaxSnapshots/n-1),
+		files: *fileCount, regions: 256, memory: gib * int64(1+n/500)}
+}
+
+// site is a cluster of two storage nodes and a witness, with its guests.
+type site struct {
+	shape
+	t       *testing.T
+	cluster *local.Cluster
+	pools   [2]*loop.Device
+	names   []string          // of the guests' volumes
+	guests  []*initiator.Disk // a session for each volume
+	writes  atomic.Int64      // how many writes the guests have made
+	report  report
+}
+
+// TestSite takes a site through its life, and compares what each step costs with its target.
+func TestSite(t *testing.T) {
+	if os.Getuid() != 0 {
+		t.Skip("needs root, for loop devices and a network namespace")
+	}
+	if *binary == "" {
+		*binary = program.Build(t)
+	}
+	if !lan.Inside() { // In a network of its own, the loopback interface counts only this site's traffic.
+		lan.RunIsolated(t, nil)
+		return
+	}
+	lan.Sh(t, "ip link set lo up")
+	s := newSite(t, chooseShape())
+	defer s.printReport()
+	s.startWithAgedPools()
+	s.createGuests()
+	s.makeHistory()
+	s.readOldestSnapshot()
+	s.snapshotQuietDisks()
+	s.resync()
+	s.reconcile()
+	s.scrub()
+	s.rollBack()
+	s.fillShare()
+	s.joinWitness()
+}
+
+func newSite(t *testing.T, size shape) *site {
+	s := &site{shape: size, t: t}
+	dir := t.TempDir()
+	for i := range s.pools {
+		s.pools[i] = loop.New(t, filepath.Join(dir, fmt.Sprint("disk", i)), filepath.Join(dir, fmt.Sprint("image", i)),
+			s.disk)
+	}
+	s.cluster = program.Cluster(t, local.Config{Binary: s.limitMemory(*binary), Nodes: 3, Witness: true, NFS: true,
+		Change: func(i int, c *config.Config) {
+			if i != witness {
+				c.Pools = []string{s.pools[i].Path}
+			}
+			c.Volumes.OverSubscription, c.Scrub.Interval = 0, 0
+			// A busy machine must not begin elections or resyncs, because they would be counted.
+			c.Timeouts.Cluster = config.ClusterTimeouts{Heartbeat: 2 * time.Second, Election: 2 * time.Second,
+				Lease: 2 * time.Second}
+			c.Timeouts.Peers.NoopTimeout, c.Timeouts.Peers.Recovery = 20*time.Second, 30*time.Second
+			c.Timeouts.SnapshotHold = 7 * time.Second
+		}})
+	t.Cleanup(s.closeGuests)
+	s.makeLeader(leader)
+	return s
+}
+
+func (s *site) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// wait waits until f returns true.
+func (s *site) wait(what string, f func(context.Context) (bool, error)) {
+	s.t.Helper()
+	s.must(local.Wait(s.t.Context(), what, stepTimeout, f))
+}
+
+// forEach calls f for the numbers from 0 to n-1, several at a time.
+func (s *site) forEach(n int, f func(ctx context.Context, i int) error) {
+	s.t.Helper()
+	errs := make([]error, 8)
+	var work sync.WaitGroup
+	for w := range errs {
+		work.Go(func() {
+			for i := w; i < n && errs[w] == nil; i += len(errs) {
+				errs[w] = f(s.t.Context(), i)
+			}
+		})
+	}
+	work.Wait()
+	s.must(errors.Join(errs...))
+}
+
+// makeLeader hands the leadership to a node, and waits until all is in sync.
+func (s *site) makeLeader(node int) {
+	s.t.Helper()
+	name := s.cluster.Nodes[node].Name
+	s.wait(name+" to lead", func(ctx context.Context) (bool, error) {
+		err := s.cluster.Client().Transfer(ctx, name)
+		return err == nil, err
+	})
+	s.waitInSync()
+}
+
+// clearWriteIntents clears all write-intent bits at once, by hand-overs. The bits would otherwise stay for a while.
+func (s *site) clearWriteIntents() {
+	s.makeLeader(follower)
+	s.makeLeader(leader)
+	s.waitForIdleDisks()
+}
+
+// waitInSync waits until all volumes are served, reconciled and in sync. It asks for one volume after the other,
+// because the status of all would cost the leader more than the work that is measured.
+func (s *site) waitInSync() {
+	s.t.Helper()
+	for _, name := range s.names {
+		s.wait(name+" to be in sync", func(ctx context.Context) (bool, error) {
+			v, err := s.cluster.Client().Volume(ctx, name)
+			return err == nil && v.Served && v.Dirty == 0 && !slices.ContainsFunc(v.Replicas, isBehind), err
+		})
+	}
+}
+
+func isBehind(r api.Replica) bool { return r.State != "in sync" || r.Missed > 0 }
+
+// stop stops nodes by SIGTERM, and start starts them again.
+func (s *site) stop(nodes ...int) {
+	s.t.Helper()
+	s.notePeaks()
+	for _, i := range nodes {
+		s.must(s.cluster.Terminate(i, stepTimeout))
+	}
+}
+
+func (s *site) start(nodes ...int) {
+	s.t.Helper()
+	for _, i := range nodes {
+		s.must(s.cluster.Start(i))
+	}
+}

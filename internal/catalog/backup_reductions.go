@@ -27,11 +27,16 @@ type BackupReduction struct {
 }
 
 // NeedsNoBackup tells whether a volume is a scratch volume, or has the label backup=none.
-func (v *Volume) NeedsNoBackup() bool { return v.Scratch || v.Labels["backup"] == "none" }
+func (v *Volume) NeedsNoBackup() bool {
+	return v.Scratch || v.Labels["backup"] == "none" || v.Standby != nil
+}
 
 // Covers tells whether a schedule applies to a volume. A backup schedule covers a volume that needs no backup only if
 // it lists the volume's exact name.
 func (x *Schedule) Covers(v Volume) bool {
+	if v.IsSuspended() {
+		return false
+	}
 	if !x.BackupTo.IsZero() && v.NeedsNoBackup() {
 		return slices.ContainsFunc(x.Volumes, func(p string) bool { return strings.EqualFold(p, v.Name) })
 	}

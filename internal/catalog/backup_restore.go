@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -88,8 +89,11 @@ func (s *State) IsFreeID(id ids.Volume) bool {
 	return !id.IsZero() && !isThere && !isTrashed && !slices.Contains(s.Deleted, id)
 }
 
-// Usable returns ErrRestoring while the volume is being restored from a backup.
-func (v *Volume) Usable() error {
+// Usable returns an error while the volume is being restored from a backup, is a standby volume, or is demoted.
+func (v *Volume) Usable() error { return cmp.Or(v.checkRestored(), v.CheckActive()) }
+
+// checkRestored returns ErrRestoring while the volume is being restored from a backup.
+func (v *Volume) checkRestored() error {
 	if v.Restoring != nil {
 		return fmt.Errorf("%s: %w", v.Name, ErrRestoring)
 	}

@@ -109,6 +109,7 @@ var commandTypes = sync.OnceValue(func() map[Kind]commandType {
 		snapshotReadCommands(),
 		sourceCommands(),
 		spaceCommands(),
+		standbyCommands(),
 		replicaTLSCommands(),
 		diskEncryptionCommands(),
 		spareCommands(),

@@ -39,7 +39,7 @@ func Apply(s *State, index uint64, entry []byte) (*State, Result, error) {
 		}
 	}
 	changed := next.clone()
-	result, err := c.Body.apply(changed, c)
+	result, err := changed.applyBody(c.Body, c)
 	if err != nil {
 		return next, Result{}, err
 	}

@@ -42,7 +42,7 @@ func (Batch) kind() Kind { return "together" }
 func (b Batch) apply(s *State, c Command) (Result, error) {
 	for _, part := range b {
 		c.Body = part
-		if _, err := part.apply(s, c); err != nil {
+		if _, err := s.applyBody(part, c); err != nil {
 			return Result{}, err
 		}
 	}

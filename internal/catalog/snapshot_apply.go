@@ -45,7 +45,7 @@ func (s *State) takeSnapshot(c Command, b TakeSnapshot) error {
 	if err := s.checkEpoch(b.Epoch); err != nil {
 		return err
 	}
-	by := b.By == ByPerson || b.By == BySchedule || b.By == ByItself
+	by := slices.Contains([]SnapshotCreator{ByPerson, BySchedule, ByItself, ByStandby, ByRecoveryPoint}, b.By)
 	if b.Group.IsZero() || b.Time.IsZero() || len(b.Points)+len(b.Frozen) == 0 || !by {
 		return invalid("a snapshot of %d volumes, by %.20q", len(b.Points), string(b.By))
 	}
@@ -82,6 +82,9 @@ func (s *State) takeSnapshot(c Command, b TakeSnapshot) error {
 			return err
 		}
 	}
+	if err := s.recordPairedSnapshots(b); err != nil {
+		return err
+	}
 	if b.Points, err = s.adoptFrozen(b); err != nil {
 		return err
 	}
@@ -101,7 +104,7 @@ func (s *State) addSnapshot(epoch uint64, cut SettledPoint, x Snapshot) error {
 	if err := s.checkSnapshotNameFree(v.ID, x.Name, ids.ID{}); err != nil {
 		return err
 	}
-	if err := cmp.Or(v.checkNotHidden(), v.Usable()); err != nil {
+	if err := cmp.Or(v.checkNotHidden(), v.checkRestored()); err != nil {
 		return err
 	}
 	if err := v.checkFiles(cut.Files); err != nil {

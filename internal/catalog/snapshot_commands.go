@@ -69,16 +69,23 @@ type Snapshot struct {
 	BackupTo ids.ID `json:"BackupTo,omitzero"`
 	// FrozenFor is the Group of the TakeSnapshot that has adopted the snapshot as one of a frozen guest, or zero.
 	FrozenFor ids.ID `json:"FrozenFor,omitzero"`
+	// Origin is the snapshot at the other site whose content this one has, or nil. It is never changed in place.
+	Origin *SourceSnapshot `json:"Origin,omitempty"`
+	// VolumeLineage is set for ByStandby. It is the lineage that the volume had when the snapshot was made.
+	VolumeLineage ids.Lineage `json:"VolumeLineage,omitzero"`
 }
 
 // SnapshotCreator tells on whose behalf a snapshot was made.
 type SnapshotCreator string
 
-// Values of SnapshotCreator. Only snapshots of a schedule are deleted when a pool runs out of space.
+// Values of SnapshotCreator. Only snapshots of a schedule or for a standby are deleted when a pool runs out of space.
 const (
 	ByPerson   SnapshotCreator = "person"
 	BySchedule SnapshotCreator = "schedule"
 	ByItself   SnapshotCreator = "pmsapp" // pmsApp made it before it changed the whole content of the volume
+
+	ByStandby       SnapshotCreator = "standby"        // a primary site made it for its standby
+	ByRecoveryPoint SnapshotCreator = "recovery-point" // it belongs to a recovery point of a standby site
 )
 
 type (
@@ -105,6 +112,8 @@ type (
 		// Frozen lists snapshots of frozen guests, which the schedule in the field Due adopts together with the new
 		// ones. They get the command's Name, and lose their expiry. With them, Points may be empty.
 		Frozen []FrozenSnapshot `json:"Frozen,omitempty"`
+		// Demotion is for ByStandby. It is Pairing.Demotion as it was before the snapshot points were requested.
+		Demotion ids.ID `json:"Demotion,omitzero"`
 	}
 	// DropSnapshot deletes a snapshot, unless it is locked or in use. If clones read the snapshot, it is only hidden,
 	// and is deleted when no clone reads it any more. If the field Expired is set, the command is refused if the

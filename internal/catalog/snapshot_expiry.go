@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -33,7 +34,7 @@ func (s *State) MayPurge(t TrashedVolume, now time.Time) error { return s.mayEra
 // parameter purge is set, the volume is to be deleted permanently, and a locked snapshot is an error, too. It does not
 // look at the exports of the volume itself.
 func (s *State) MayDelete(v Volume, purge bool, now time.Time) error {
-	if err := s.checkNoSnapshotExports(v); err != nil || !purge {
+	if err := cmp.Or(s.checkUnneeded(v), s.checkNoSnapshotExports(v)); err != nil || !purge {
 		return err
 	}
 	return s.mayErase(v, now)

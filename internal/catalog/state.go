@@ -132,6 +132,8 @@ type State struct {
 
 	Audit          AuditLog       `json:"Audit,omitzero"`
 	WebCertificate WebCertificate `json:"WebCertificate,omitzero"`
+
+	Pairing Pairing `json:"Pairing,omitzero"` // the standby site, or the primary of which this site is the standby
 }
 
 // Node is a member of the cluster.
@@ -254,6 +256,11 @@ type Volume struct {
 	RestoredFrom ids.ID `json:"RestoredFrom,omitzero"`
 	// Guest is the configuration of a guest that has this volume as a disk. It is never changed in place.
 	Guest *Guest `json:"Guest,omitempty"`
+
+	// Standby is set if the volume is the copy of a volume at another site. It is never changed in place. Demoted is
+	// set if the other site is to take the volume over, or may have. No host can use such volumes (standby_guard.go).
+	Standby *StandbyVolume `json:"Standby,omitempty"`
+	Demoted bool           `json:"Demoted,omitempty"`
 }
 
 // Export makes a volume a LUN of a target of its own, for the initiators that are listed.

@@ -14,6 +14,7 @@ import (
 // the new keys of the nodes.
 func ForcedQuorumState(old *State, lineage ids.Lineage, keys Keys, now time.Time) *State {
 	s := restoredState(old, lineage, old.Admin, now)
+	s.restorePairing(true)
 	s.skipLUNs() // the other nodes may have assigned LUN numbers that this log lacks
 	s.appendEvents([]Event{{Index: s.Index, Time: now, Kind: "catalog-restored",
 		Text: "the last survivor has forced quorum and formed a new cluster: the other nodes have to rejoin",

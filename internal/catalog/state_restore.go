@@ -53,6 +53,7 @@ func (v *Volume) TimesLost() uint64 { return v.Losses % lossStep }
 // now is used for the event log and for the number of the history.
 func RestoredState(old *State, lineage ids.Lineage, admin []byte, now time.Time) *State {
 	s := restoredState(old, lineage, admin, now)
+	s.restorePairing(false)
 	s.skipLUNs()
 	s.appendEvents([]Event{{Index: s.Index, Time: now, Kind: "catalog-restored", Text: fmt.Sprintf(
 		"the catalog was restored from a backup of its index %d: %d volumes wait for volume force", s.Index,

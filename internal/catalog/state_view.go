@@ -78,7 +78,7 @@ func (v *View) DryRun(b Body, now time.Time) error {
 	if v.state == nil {
 		return nil
 	}
-	_, err := b.apply(v.state.clone(), Command{Body: b, Time: now})
+	_, err := v.state.clone().applyBody(b, Command{Body: b, Time: now})
 	return err
 }
 

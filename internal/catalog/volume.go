@@ -99,6 +99,9 @@ func (s *State) createVolume(c Command, b CreateVolume) error {
 	if err := s.beginRestore(&v, c.Time); err != nil {
 		return err
 	}
+	if err := s.beginPairedVolume(&v, c.Time); err != nil {
+		return err
+	}
 	v.InSync = slices.Clone(v.Replicas) // all replicas begin in sync (invariant 15)
 	v.Version, v.LastServed, v.Leaving, v.Retired, v.Adopted, v.StaleReplicas = 1, 0, nil, nil, Adoption{}, nil
 	v.Arrivals, v.Cursors, v.ScrubDeadline = nil, Cursors{}, time.Time{}

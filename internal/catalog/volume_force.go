@@ -185,6 +185,7 @@ func (s *State) forceVolume(b ForceVolume) (Result, error) {
 	v.updateStaleReplicas(nil, time.Time{})
 	v.changeRestoring(func(g *RestoreState) { g.Offset, g.Zeros = 0, 0 }) // the replica may lack what was written
 	v.Cursors = Cursors{}
+	s.voidCopy(&v)
 	if v.Rollback != nil && !s.canRollBack(&v, b.Place.Pool) {
 		v.Rollback = nil
 	}

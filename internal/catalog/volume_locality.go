@@ -107,4 +107,9 @@ func (s *State) CanFollow(v Volume) bool {
 
 // PreferredServer returns the node that is to serve the volume: the admin's choice, or else the node that is co-located
 // with its hosts. It is zero if the leader is to serve the volume.
-func (v Volume) PreferredServer() ids.Node { return cmp.Or(v.Server, v.Follows) }
+func (v Volume) PreferredServer() ids.Node {
+	if v.IsSuspended() { // the leader itself reads and writes it
+		return ids.Node{}
+	}
+	return cmp.Or(v.Server, v.Follows)
+}

@@ -39,7 +39,7 @@ func (b RevokeAccess) apply(s *State, c Command) (Result, error) {
 	if v.Servings != b.Serving {
 		return Result{}, fmt.Errorf("%s: another node has begun to serve it: %w", v.Name, ErrNotServed)
 	}
-	return body.apply(s, c)
+	return s.applyBody(body, c)
 }
 
 // Change returns the command that b wraps.

@@ -55,7 +55,7 @@ const (
 	NotTaken         Case = "not-taken"      // a schedule does not cover some volumes any more
 	Displaced        Case = "displaced"      // a manual run displaces older backups
 	Attached         Case = "attached"       // a schedule that has made backups before gets a repository again
-	Forced           Case = "forced"         // NUT has set the UPS's flag FSD (forced shutdown)
+	Forced           Case = "forced"         // NUT has set the UPS's flag FSD, or a promotion was forced
 	Diverged         Case = "diverged"       // a replica has writes that `volume force` has left behind
 	NotRescued       Case = "not-rescued"    // no snapshot can keep the writes of a diverged replica yet
 	OfState          Case = "of-state"       // it is about the state directory of a node, and not a pool

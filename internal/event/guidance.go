@@ -16,7 +16,7 @@ func (e Event) Guidance() (_ Guidance, isTrouble bool) {
 	a := e.Args // An entry that an old release has written, or that has left the log, has no arguments.
 	a.Volume, a.Node, a.Name = cmp.Or(a.Volume, "VOLUME"), cmp.Or(a.Node, "NODE"), cmp.Or(a.Name, "NAME")
 	for _, find := range []func(Kind, Args) Guidance{hostGuidance, diskGuidance, replicaGuidance, nodeGuidance,
-		backupGuidance, accessGuidance} {
+		backupGuidance, standbyGuidance, accessGuidance} {
 		if g := find(e.Kind, a); g != (Guidance{}) {
 			return g, true
 		}

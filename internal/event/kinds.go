@@ -96,6 +96,11 @@ const (
 	SheetRead         Kind = "sheet-read"
 	RepositoryChanged Kind = "repository-changed"
 
+	StandbyPaired   Kind = "standby-paired"
+	StandbyDiffered Kind = "standby-differed"
+	SiteSwitched    Kind = "site-switched"
+	SitePromoted    Kind = "site-promoted"
+
 	Command           Kind = "command"
 	LoginRefused      Kind = "login-refused"
 	PasswordRefused   Kind = "password-refused"

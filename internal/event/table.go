@@ -55,6 +55,7 @@ func Table() []Section {
 		{"Nodes and the leader", nodeRows()},
 		{"Volumes and snapshots", volumeRows()},
 		{"Backups and repositories", backupRows()},
+		{"The standby site", standbyRows()},
 		{"People and access", accessRows()},
 		{"Power and drills", powerRows()},
 	}

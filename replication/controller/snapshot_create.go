@@ -384,7 +384,8 @@ func (s *snapshotManager) snapshotDecided(t *snapshotJob, err error) {
 // logSnapshotsCreated writes an event about snapshots that an admin has made. Scheduled snapshots are not logged,
 // because they would flood the event log.
 func (s *snapshotManager) logSnapshotsCreated(t *snapshotJob) {
-	if t.request.Template.By == catalog.BySchedule {
+	if by := t.request.Template.By; by == catalog.BySchedule || by == catalog.ByStandby ||
+		by == catalog.ByRecoveryPoint {
 		return
 	}
 	one := t.request.Volumes[0]

@@ -137,11 +137,11 @@ func (s *snapshotManager) mayDeleteForSpace(tv *catalog.Volume, x *catalog.Snaps
 }
 
 // reclaimableOrigin returns the origin of a snapshot, for the event log, if snapshots of that origin may be deleted to
-// free space. Otherwise it returns "". Two origins qualify: a schedule, and the automatic snapshot that pmsApp makes of
-// a share before it restores files. There may be many of the latter, and nobody has asked for them.
+// free space. Otherwise it returns "". A schedule and a standby site qualify, and so does the snapshot that pmsApp
+// makes of a share before it restores files. There may be many of the latter, and nobody has asked for them.
 func reclaimableOrigin(tv *catalog.Volume, x *catalog.Snapshot) event.Case {
 	switch {
-	case x.By == catalog.BySchedule:
+	case x.By == catalog.BySchedule || x.By == catalog.ByStandby:
 		return event.BySchedule
 	case x.By == catalog.ByItself && tv.Share:
 		return event.BeforeRestore

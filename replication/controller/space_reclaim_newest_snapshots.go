@@ -22,10 +22,11 @@ func (l *newestSnapshots) add(x *catalog.Snapshot, frees int64) {
 	}
 }
 
-// isNewest tells whether a snapshot is the newest one of a volume that is not in the trash.
+// isNewest tells whether a snapshot is the newest one of a volume that is not in the trash. Snapshots for a standby
+// site do not count, or they would take this protection from the newest scheduled one.
 func (s *snapshotManager) isNewest(x *catalog.Snapshot) bool {
 	for _, y := range slices.Backward(s.view.Snapshots[x.Volume]) {
-		if !y.Hidden {
+		if !y.Hidden && y.By != catalog.ByStandby {
 			return y.ID == x.ID && s.byID[x.Volume] != nil
 		}
 	}

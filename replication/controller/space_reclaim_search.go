@@ -282,6 +282,12 @@ func (s *snapshotManager) reclaimCandidates(m *poolReclaim) []*catalog.Snapshot 
 			}
 			return -1
 		}
+		if first := a.By == catalog.ByStandby; first != (b.By == catalog.ByStandby) {
+			if first { // a standby can do without its base
+				return -1
+			}
+			return 1
+		}
 		return cmp.Or(a.Time.Compare(b.Time), slices.Compare(a.ID[:], b.ID[:]))
 	})
 	return out

@@ -217,6 +217,12 @@ func (b *replicaCopy) write(ctx context.Context, p part) error {
 	return err
 }
 
+// ReadAvailable is like ReadAt for at most 8 MiB, but it fills the blocks that no node can read with zeros, and returns
+// them.
+func (d *Device) ReadAvailable(ctx context.Context, b []byte, off int64) ([]block.Extent, error) {
+	return d.readSkippingBad(ctx, b, off)
+}
+
 // readSkippingBad is like ReadAt, but it succeeds even if no node can read some blocks. It fills these blocks with
 // zeros, and returns them.
 func (d *Device) readSkippingBad(ctx context.Context, b []byte, off int64) (bad []block.Extent, err error) {

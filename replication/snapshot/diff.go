@@ -62,6 +62,19 @@ func (d *Device) Changed(ctx context.Context, base ids.ID, off, end int64, fn fu
 	return fn(block.Extent{Off: at, Len: end - at})
 }
 
+// ExactDiff is like Diff, but it is for a caller that has a cheaper way than reading everything. If no node has both
+// snapshots, it returns ErrNowhere, where Diff would report the whole range.
+func (d *Device) ExactDiff(ctx context.Context, base ids.ID, off, end int64, fn func(block.Extent) error) error {
+	if off >= end {
+		return nil
+	}
+	c := peer.Command{Kind: peer.SnapshotDiff, BasePoint: base, Off: off, Len: min(end-off, undoChunk), MaxExtents: 1}
+	if _, err := d.query(ctx, c); err != nil {
+		return err
+	}
+	return d.Diff(ctx, base, off, end, fn)
+}
+
 // Data calls fn, in ascending order, for the ranges in which the snapshot has data. Everything between them reads as
 // zeros. Adjacent ranges are not always merged. If fn returns an error, Data ends with it.
 func (d *Device) Data(ctx context.Context, off, end int64, fn func(block.Extent) error) error {

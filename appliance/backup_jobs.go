@@ -24,7 +24,7 @@ import (
 func (n *node) openBackupJobs(context.Context) error {
 	children := process.Starter{Cache: n.repositoryCache(), Log: n.log}
 	children.Sweep()
-	n.jobs = jobs.New(jobs.Config{Cluster: n.cluster, Mirror: n.ownMirror, Pace: n.throttle.Wait,
+	n.jobs = jobs.New(jobs.Config{Cluster: n.cluster, Mirror: n.OwnMirror, Pace: n.throttle.Wait,
 		Share: n.ownShare, Now: n.shares.Now, Site: site.Encode, Log: n.log, State: n.cfg.State,
 		Spread:       n.throttle.Spread,
 		FreeSpace:    n.freeSpaceFor,
@@ -34,8 +34,8 @@ func (n *node) openBackupJobs(context.Context) error {
 	return nil
 }
 
-// ownMirror returns the mirror of a volume if this node leads and serves the volume itself, and otherwise nil.
-func (n *node) ownMirror(v ids.Volume) block.Device {
+// OwnMirror returns the mirror of a volume if this node leads and serves the volume itself, and otherwise nil.
+func (n *node) OwnMirror(v ids.Volume) block.Device {
 	m := n.lead.openMirrors()[v]
 	if _, isRemote := m.(*remoteMirror); isRemote {
 		return nil

@@ -48,6 +48,7 @@ type leadership struct {
 	openSnapshots  map[ids.Volume]servedSnapshot // the snapshots that hosts can read
 	snapshotCloses sync.WaitGroup                // waits for snapshots that are being closed
 	rollingBack    map[ids.Volume]bool           // the volumes in mirrors that are being rolled back
+	asShare        map[ids.Volume]bool           // the volumes in mirrors that are served as shares
 	delegated      map[ids.Volume]bool           // volumes whose latest server in this epoch is another node
 }
 
@@ -55,7 +56,7 @@ func newLeadership(n *node) *leadership {
 	return &leadership{node: n,
 		wake: make(chan struct{}, 1), ready: make(chan struct{}), stopped: make(chan struct{}),
 		mirrors: map[ids.Volume]controller.Mirror{}, openSnapshots: map[ids.Volume]servedSnapshot{},
-		rollingBack: map[ids.Volume]bool{}, delegated: map[ids.Volume]bool{}}
+		rollingBack: map[ids.Volume]bool{}, delegated: map[ids.Volume]bool{}, asShare: map[ids.Volume]bool{}}
 }
 
 // awaitReady waits until the node has started completely. It returns false if the node stopped before that.
@@ -208,11 +209,9 @@ func (l *leadership) Serving(v catalog.Volume, dev block.Device) {
 		l.delegated[v.ID] = true
 		// I/O is held here until the catalog sends the hosts to the other node
 		l.node.offers.Pause(v.ID, serving.AsLeader)
-	case v.Share:
-		l.node.shares.Serve(v.ID, uint64(v.LastServed), dev)
 	default:
 		delete(l.delegated, v.ID)
-		l.serveUnlessRollingBack(v, dev)
+		l.serveByKind(v, dev)
 	}
 	l.mu.Unlock()
 	if !isRemote { // the other node applies its own hold timeout
@@ -232,6 +231,7 @@ func (l *leadership) Standby(v ids.Volume, _ string) {
 	}
 	delete(l.mirrors, v)
 	delete(l.rollingBack, v)
+	delete(l.asShare, v)
 	if l.leading {
 		l.node.offers.Pause(v, serving.AsLeader)
 	} else {

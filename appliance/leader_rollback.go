@@ -7,6 +7,27 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
+// serveByKind starts to serve a volume as a share or as a LUN. A volume changes its kind while its mirror is open if it
+// becomes a standby volume, or is promoted. The caller holds l.mu, and this node leads.
+func (l *leadership) serveByKind(v catalog.Volume, dev block.Device) {
+	if now, ok := l.node.cluster.State().Volumes[v.ID]; ok {
+		v.Share = now.Share
+	}
+	was, isServed := l.asShare[v.ID]
+	l.asShare[v.ID] = v.Share
+	switch {
+	case v.Share:
+		if isServed && !was {
+			l.node.offers.End(v.ID, serving.AsLeader)
+		}
+		l.node.shares.Serve(v.ID, v.LastServed, dev)
+		return
+	case was:
+		l.node.shares.Standby(v.ID)
+	}
+	l.serveUnlessRollingBack(v, dev)
+}
+
 // serveUnlessRollingBack starts to serve a volume to hosts. During a rollback to a snapshot, it holds their I/O instead
 // (invariant 26), because the content is a mixture of old and new. The caller holds l.mu, and this node leads.
 func (l *leadership) serveUnlessRollingBack(v catalog.Volume, dev block.Device) {
@@ -21,7 +42,8 @@ func (l *leadership) serveUnlessRollingBack(v catalog.Volume, dev block.Device) 
 
 // followRollbacks compares all volumes that this leader serves with the catalog. For a volume that is being rolled
 // back, it holds the I/O and has the controller continue the rollback. A volume whose rollback is complete is served
-// again. If a volume to be rolled back is delegated, the controller first takes it back from its serving node.
+// again. If a volume to be rolled back is delegated, the controller first takes it back from its serving node. It
+// also opens or closes the share of a volume that has changed its kind.
 func (l *leadership) followRollbacks() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -33,7 +55,9 @@ func (l *leadership) followRollbacks() {
 		if _, isRemote := m.(*remoteMirror); isRemote {
 			continue
 		}
-		if v, ok := volumes[id]; ok && !v.Share && l.rollingBack[id] != (v.Rollback != nil) {
+		if v, ok := volumes[id]; ok && v.Share != l.asShare[id] {
+			l.serveByKind(v, m)
+		} else if ok && !v.Share && l.rollingBack[id] != (v.Rollback != nil) {
 			l.serveUnlessRollingBack(v, m)
 		}
 		if l.rollingBack[id] {

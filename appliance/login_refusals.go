@@ -17,6 +17,7 @@ type refusalLimiter struct {
 
 // recordRefusedLogin records an event for a login that was refused.
 func (n *node) recordRefusedLogin(l target.Login, err error) {
+	n.noteSuspendedLogin(l)
 	if targets.IsNodeTarget(l.Target) || !n.targets.Refused(l, err) {
 		return
 	}

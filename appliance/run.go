@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
+	"github.com/pmsapp/pmsapp/appliance/backup/standby"
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/catalogcache"
 	"github.com/pmsapp/pmsapp/appliance/base/events"
@@ -101,6 +102,7 @@ type node struct {
 
 	timeouts     *timeouts.Applier
 	refusals     refusalLimiter
+	waitingHosts standby.WaitingHosts
 	listenState  guardedListenState
 	machineCheck machineCheck
 	failed       chan error    // receives the error that stops the node; buffers one

@@ -206,7 +206,7 @@ func (n *node) openTargets(ctx context.Context) error {
 	n.reservations.Targets = n.targets
 	n.offers = serving.NewOffers(n.targets)
 	n.shares, err = shares.NewServer(shares.ServerConfig{Sockets: n.sockets.nfs, Cluster: n.cluster, Events: n.events,
-		Hold: hold, OpenSnapshot: n.openSnapshot, Log: n.log})
+		Hold: hold, OpenSnapshot: n.openSnapshot, Stale: n.noteStaleShare, Log: n.log})
 	if err != nil {
 		return fmt.Errorf("the NFS server: %w", err)
 	}
@@ -315,7 +315,8 @@ func (n *node) openAdmin(context.Context) error {
 		Targets: n.targets, Target: n.target, NFS: n.shares, VirtualAddress: n.virtual, RecentLog: n.recentLog,
 		Started: time.Now(), Config: n.cfg, Backups: catalogBackups, IOCounts: &n.io, Views: following, Jobs: n.jobs,
 		Homes: n.homes, Runner: n.runner, Listens: n.listeningReport, Replicas: n.replicas, Links: n.links.View,
-		Power: n.power.Faults, Findings: n.machineCheck.get, LocalEncryption: n.encryption})
+		Power: n.power.Faults, Findings: n.machineCheck.get, LocalEncryption: n.encryption,
+		WaitingHosts: &n.waitingHosts})
 	n.api = api.NewServer(n.admin, n.adminDigest, n.log)
 	n.api.AuditTo(n.admin.Auditor())
 	n.api.Own(admintoken.NewNodeToken(n.cluster, n.cfg.State, n.log))

@@ -95,6 +95,9 @@ func (c *call) resolveHandle(ctx context.Context, h nfs3.Handle) (Ref, error) {
 	e, err := c.srv.cfg.Exports.ByShare(ctx, id)
 	if err != nil {
 		leave()
+		if stale := c.srv.cfg.Stale; stale != nil && errors.Is(err, nfs3.ErrStale) {
+			stale(id, c.rpc.Client.Addr())
+		}
 		return ref, fmt.Errorf("share %s: %w", id, err)
 	}
 	c.leave = leave

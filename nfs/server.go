@@ -31,6 +31,8 @@ type Config struct {
 	// Refused, if not nil, is called for each connection that was refused because too many connections are open. It
 	// must not block.
 	Refused func(rpc.Refusal)
+	// Stale, if not nil, is called for each call with a handle of a share that is not exported. It must not block.
+	Stale func(share ids.Volume, client netip.Addr)
 	// Groups returns the groups of a user that this machine knows. It is nil if they cannot be looked up. It may take
 	// some seconds, and is called by many goroutines at once.
 	Groups func(ctx context.Context, uid uint32) []uint32

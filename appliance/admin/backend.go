@@ -25,6 +25,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup/catalogbackup"
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
+	"github.com/pmsapp/pmsapp/appliance/backup/standby"
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/clustertime"
 	"github.com/pmsapp/pmsapp/appliance/base/events"
@@ -44,6 +45,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/storage/diskencryption"
 	"github.com/pmsapp/pmsapp/appliance/storage/pools"
 	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -66,6 +68,8 @@ type NodeControl interface {
 	// Mirrors returns the mirrors of the volumes that this node serves. On the leader the result also contains proxies
 	// for the mirrors on other nodes. These refuse I/O (Submit), but support all other methods.
 	Mirrors() map[ids.Volume]controller.Mirror
+	// OwnMirror returns the mirror of a volume if this node leads and serves the volume itself, and otherwise nil.
+	OwnMirror(v ids.Volume) block.Device
 	// CloseVolumes makes the volumes that this node serves finish their I/O, and stops serving them. After that the
 	// nodes may be started again in any order.
 	CloseVolumes(ctx context.Context)
@@ -108,6 +112,7 @@ type Parts struct {
 	Power    func() []warning.UPSFault // returns what is wrong with the UPS, or that the node runs on battery
 
 	LocalEncryption *diskencryption.Local // the encryption of this machine
+	WaitingHosts    *standby.WaitingHosts // who has tried to reach a suspended export at this node
 }
 
 // Backend does what admins ask for: it is the api.Backend of a node. Its methods are safe for concurrent use.
@@ -143,6 +148,7 @@ func (b *Backend) Loops() []base.Loop {
 		b.auditLog.Loops(),
 		b.storage.Loops(),
 		b.schedules.Loops(),
+		b.standby.Loops(),
 		[]base.Loop{b.virtualLoop()},
 		b.maintenance.Loops(),
 		b.leaderMover.Loops(),

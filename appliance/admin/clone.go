@@ -30,6 +30,10 @@ func (b *Backend) CreateClone(ctx context.Context, request string, c api.NewClon
 	if err := mayWrite(b.Cluster.State(), catalog.ClonesSince, "a clone"); err != nil {
 		return api.Volume{}, err
 	}
+	point, err := b.fromRecoveryPoint(&c)
+	if err != nil {
+		return api.Volume{}, err
+	}
 	source, err := b.VolumeNamed(c.Source)
 	if err != nil {
 		own := b.idsOfClone(request)
@@ -49,7 +53,10 @@ func (b *Backend) CreateClone(ctx context.Context, request string, c api.NewClon
 	if err := mayMapClone(b.Cluster.State(), b.idsOfClone(request).volume, c.Name, maps); err != nil {
 		return api.Volume{}, err
 	}
-	id, err := b.createCloneVolume(ctx, request, source, c)
+	id, err := b.createCloneVolume(ctx, request, source, c, false)
+	if err == nil && point.Files != nil {
+		err = b.makeShareOfClone(ctx, id, point)
+	}
 	if err != nil {
 		return api.Volume{}, err
 	}
@@ -150,12 +157,12 @@ func (b *Backend) accessOfClone(source catalog.Volume, c api.NewClone) (w api.Ne
 // createCloneVolume creates the clone's volume, without its exports, unless an earlier call with this request id has
 // created it.
 func (b *Backend) createCloneVolume(ctx context.Context, request string, source catalog.Volume,
-	c api.NewClone) (id ids.Volume,
-	err error) {
+	c api.NewClone, isScratch bool) (id ids.Volume, err error) {
 	st := b.Cluster.State()
 	own := b.idsOfClone(request)
 	v := settings.Inherited(source)
 	v.ID, v.Lineage, v.Name, v.Logical, v.Flatten = own.volume, own.lineage, c.Name, source.Logical, c.Flatten
+	v.Scratch = v.Scratch || isScratch
 	if old, made := st.Volumes[v.ID]; made {
 		if old.Name != c.Name {
 			return v.ID, api.Errorf(api.ErrConflict, "send another Idempotency-Key for each clone",

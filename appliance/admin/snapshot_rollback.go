@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -23,7 +24,7 @@ func (b *Backend) RestoreSnapshot(ctx context.Context, request, volume, name str
 	g api.RollbackRequest) (api.RollbackResult,
 	error) {
 	v, x, err := b.SnapshotNamed(volume, name)
-	if err != nil {
+	if err = cmp.Or(err, v.CheckActive()); err != nil {
 		return api.RollbackResult{}, err
 	}
 	if v.Share {

@@ -51,7 +51,7 @@ func (b *Backend) judgeHealth(ctx context.Context) notify.Health {
 		out.Problems = append(out.Problems, p.ForAPI(merged))
 	}
 	out.Safety = showHeadline(headline)
-	out.Backups = b.BackupStatus(st)
+	out.Backups, out.Standby = b.BackupStatus(st), b.standby.Summary(st)
 	if f.Leading {
 		out.Protection = b.Protection(st, out.Backups)
 	}

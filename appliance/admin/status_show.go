@@ -100,6 +100,9 @@ func (b *Backend) showVolume(st *catalog.State, v catalog.Volume, r controller.V
 	}
 	out.Backups, out.Restoring = backup.LastBackups(st, v.ID), b.RestoreJobOf(st, v)
 	out.Guest, out.RestoredFrom = backup.GuestOf(v), backup.RestoredFrom(v)
+	if out.Demoted = v.Demoted; v.Standby != nil {
+		out.StandbyOf = v.Standby.Name
+	}
 	b.showServer(st, v, r, &out)
 	for _, x := range now.Replicas {
 		shown := showReplica(st, x)

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"slices"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/access/webcert"
 	"github.com/pmsapp/pmsapp/appliance/admin/luns"
@@ -31,6 +32,6 @@ func (b *Backend) warnings(f health.Facts) []warning.Warning {
 	}
 	f.CertificateEnd = webcert.EndOf(st.WebCertificate)
 	f.Reported = slices.Concat(b.schedules.Warnings(st), schedules.OverLimit(st), schedules.Paused(st, b.NFS.Now()),
-		schedules.FailingFreezes(st), b.ReceiverWarnings(), b.HeartbeatWarnings())
+		schedules.FailingFreezes(st), b.ReceiverWarnings(), b.HeartbeatWarnings(), b.standby.Warnings(st, time.Now()))
 	return health.Warnings(f)
 }

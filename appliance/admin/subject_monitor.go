@@ -30,6 +30,7 @@ func taskSources(s *subjects) []task.Source {
 		replicatls.Tasks,
 		s.diskEncryption.Tasks,
 		s.storage.DrainTasks,
+		s.standby.Tasks,
 	}
 }
 

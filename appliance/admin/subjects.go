@@ -17,6 +17,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/admin/shareadmin"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup"
+	"github.com/pmsapp/pmsapp/appliance/backup/standby"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/appliance/config"
@@ -49,6 +50,7 @@ type subjects struct {
 	api.SchedulesBackend
 	api.FreezesBackend
 	*backup.Calls
+	api.StandbyBackend
 	api.UserBackend
 	api.AuditBackend
 	api.WebCertificateBackend
@@ -73,6 +75,7 @@ type subjects struct {
 	requests       requests.Proposer
 	settings       *settings.Calls
 	schedules      *schedules.Manager
+	standby        *standby.Manager
 	accounts       *accounts.Manager
 	auditLog       *auditlog.Log
 	storage        *storage.Manager
@@ -143,6 +146,8 @@ func newSubjects(b *Backend) (s subjects) {
 	s.HomesBackend = homeaddress.Calls{Manager: b.Homes, Requests: s.requests, Named: s.NodeNamed, Sessions: s.Sessions}
 	s.ConnectorsBackend = connectors.Calls{State: b.Cluster.State, Propose: s.requests.Propose, Now: time.Now,
 		CallerOf: api.CallerOf, Virtual: b.Virtual, Identities: b.Targets.Identities, Served: b.servedVolumes}
+	s.standby = newStandby(b, s)
+	s.StandbyBackend = s.standby
 	s.monitorCalls = newMonitor(b, s)
 	s.TasksBackend = monitor.TaskList{State: b.Cluster.State, Volumes: monitorNode{b}.Volumes, Sources: taskSources(&s)}
 	return s

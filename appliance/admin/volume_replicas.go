@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -215,7 +216,7 @@ func countReplicas(st *catalog.State, m catalog.Node) (all, moving int) {
 func (b *Backend) ResizeVolume(ctx context.Context, _, name string, w api.NewSize) (api.Volume, error) {
 	v, err := b.ServedVolumeNamed(ctx, name)
 	if err == nil {
-		err = mayHaveSize(b.Cluster.State(), v, w.Size)
+		err = cmp.Or(v.CheckActive(), mayHaveSize(b.Cluster.State(), v, w.Size))
 	}
 	switch {
 	case err != nil:

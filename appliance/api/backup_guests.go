@@ -49,7 +49,8 @@ type GuestProof struct {
 type GuestRunQuery struct {
 	Prefix string `query:"prefix"`
 	// Repository names the repository to read. If it is absent, the cluster takes its only repository or, among
-	// several, the one that contains this cluster's newest backup run.
+	// several, the one that contains this cluster's newest backup run. The name "standby" stands for the
+	// recovery points of a standby site.
 	Repository string `query:"repository" empty:"refused"`
 	Run        string `query:"run" empty:"refused"` // absent: the newest complete backup run
 }

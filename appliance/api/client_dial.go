@@ -26,3 +26,8 @@ func dialer() *net.Dialer {
 		return errors.Join(failed, err)
 	}}
 }
+
+// siteDialer returns a dialer for the line to another site, which may be silent for many seconds and then go on.
+func siteDialer() *net.Dialer {
+	return &net.Dialer{Timeout: 10 * time.Second, KeepAlive: 15 * time.Second}
+}

@@ -57,6 +57,7 @@ func (s *Server) table() []call {
 		on(b, getBackupJobs, getBackupJob, cancelBackupJob, verifyBackups),
 		on(b, getGuests, setGuest, proveGuest, getGuestRun, restoreGuestDisk, getGuestPart),
 		on(b, getDueFreezes, freezeGuest),
+		s.standbyCalls(),
 	)
 }
 

@@ -53,9 +53,13 @@ const (
 	reader                // may see everything that is not secret
 	operator              // may change volumes, shares and hosts, and the limits of resyncs
 	admin                 // may change the cluster, and make calls that can lose data or return secrets
+	// standbySite stands apart from this order: these calls are for the token of a standby site, and it has no others.
+	standbySite
 )
 
-func (r role) String() string { return [...]string{"", "read-only", "operator", "admin"}[r] }
+func (r role) String() string {
+	return [...]string{"", "read-only", "operator", "admin", standbyRole}[r]
+}
 
 // action is what a call does, with the types of its query, its body and its answer. The type of the query or the body
 // is nil if the call takes no query or no body.

@@ -18,7 +18,7 @@ import (
 // it, and sends it along if it forwards the call.
 type Caller struct {
 	Name string `json:"name"` // "user anna", "token ci", "the admin token"
-	// "read-only", "operator", "admin" or "plugin"; empty: the caller has no valid token.
+	// "read-only", "operator", "admin", "plugin" or "standby"; empty: the caller has no valid token.
 	Role   string `json:"role,omitempty"`
 	Prefix string `json:"prefix,omitempty"` // a plugin may use only names that begin with this
 	From   string `json:"from,omitempty"`   // the client's address (host:port)
@@ -156,9 +156,11 @@ func (c call) admits(who Caller, r *http.Request, body []byte) error {
 	switch may := who.tableRole(); {
 	case c.may == anonymous:
 		return nil
-	case may == anonymous:
+	case who.Role == standbyRole && c.may != standbySite:
+		return no("a standby site may only copy the paired volumes")
+	case may == anonymous && who.Role != standbyRole:
 		return errUnknownToken()
-	case may < c.may:
+	case who.Role != standbyRole && may < min(c.may, admin): // the Backend knows the standby's token from an admin's
 		return no("it needs the role %s", c.may)
 	case who.Alone && (c.may > reader || asGet(r).Method != http.MethodGet):
 		return Errorf(ErrNoLeader, "repeat the call in a few seconds; the admin token is good without a leader, too",

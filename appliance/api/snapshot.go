@@ -14,7 +14,8 @@ type Snapshot struct {
 	Group string    `json:"group"`
 	Size  int64     `json:"size"` // the volume's size at that instant, in bytes
 	Time  time.Time `json:"time"`
-	// By says who made the snapshot: "person", "schedule" or "pmsapp". pmsApp itself makes a snapshot before it
+	// By says who made the snapshot: "person", "schedule", "standby" (a primary site, for its standby),
+	// "recovery-point" (a standby site) or "pmsapp". pmsApp itself makes a snapshot before it
 	// replaces a volume's whole content.
 	By string `json:"by"`
 	// Places lists the nodes that have the complete snapshot.

@@ -56,6 +56,9 @@ const (
 	TaskEncryption    = "encryption" // reconnects replication sessions after their encryption or keys change
 
 	TaskDiskEncryption = "disk-encryption" // encrypts the disks, or changes their keys
+
+	TaskStandbyCopy = "standby-copy" // copies volumes from the primary site
+	TaskPromotion   = "promotion"    // makes this site the primary
 )
 
 // The states of tasks.

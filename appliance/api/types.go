@@ -40,6 +40,8 @@ type Status struct {
 	Backups *BackupStatus `json:"backups,omitempty"`
 	// Protection is the checklist of what protects the data. Only the leader reports it.
 	Protection *Protection `json:"protection,omitempty"`
+	// Standby is there if the cluster is one of a pair of sites, or still has recovery points as standby volumes.
+	Standby *Standby `json:"standby,omitempty"`
 	// ClusterName is the name that an admin has given the cluster, if any. The field Cluster contains the cluster's id.
 	ClusterName string `json:"cluster_name,omitempty"`
 }
@@ -218,6 +220,10 @@ type Volume struct {
 	Backups []LastBackup `json:"backups,omitempty"`
 	// Restoring is the job that fills the volume from a backup. While it is present, no host can use the volume.
 	Restoring *BackupJob `json:"restoring,omitempty"`
+	// StandbyOf is set for the copy of a volume at the primary site, and is that volume's name. Demoted says that the
+	// other site is to take the volume over. No host can use such volumes, whatever exports they have.
+	StandbyOf string `json:"standby_of,omitempty"`
+	Demoted   bool   `json:"demoted,omitempty"`
 	// Hint is set only in the answer to a call that changes the volume. It says what has to be done elsewhere because
 	// of the change.
 	Hint string `json:"hint,omitempty"`

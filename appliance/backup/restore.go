@@ -285,6 +285,11 @@ func (c *Calls) RestoreSite(ctx context.Context, request, name string, w api.Res
 	return out, nil
 }
 
+// RestoreSettings adds the hosts, exports and schedules of a site whose volumes exist already.
+func (c *Calls) RestoreSettings(ctx context.Context, request string, s site.Site) (site.Outcome, error) {
+	return c.siteCluster(nil).Restore(ctx, request, site.Run{Site: s}, site.Options{})
+}
+
 func (c *Calls) siteCluster(backups map[string]Found) site.Cluster {
 	return site.Cluster{Settings: c.cfg.Node, Requests: c.cfg.Requests, Checks: c.cfg.Checks, Fit: c.fitToCluster,
 		Fill: func(ctx context.Context, request string, f site.Fill) error {

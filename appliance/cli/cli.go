@@ -73,6 +73,7 @@ type grammar struct {
 
 	Repository repositoryCmds `cmd:"" help:"Repositories: places outside the cluster that keep backups."`
 	Backup     backupCmds     `cmd:"" help:"Backups: snapshots of volumes and shares, kept in a repository."`
+	Standby    standbyCmds    `cmd:"" help:"The standby site: a copy of all volumes at another site, from which the guests can run."`
 	Files      filesCmds      `cmd:"" help:"Files inside the disks of a guest, from an image of a backup or a snapshot."`
 
 	Resync resyncCmd  `cmd:"" help:"Background copies: pause or limit the resyncs, rebuilds and scrubs of all volumes."`

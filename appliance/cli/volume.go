@@ -81,6 +81,11 @@ func volumeTable(w io.Writer, volumes []api.Volume) {
 		if v.Restoring != nil {
 			why = cmp.Or(why, "its restore from a backup "+jobProgress(*v.Restoring))
 		}
+		if v.StandbyOf != "" {
+			why = strings.TrimSuffix("the standby of "+v.StandbyOf+"; "+why, "; ")
+		} else if v.Demoted {
+			why = cmp.Or(why, "it is demoted")
+		}
 		cells := []string{v.Name, humanize.Size(v.Size), state, describeReplicas(v), usedBytes(v.Used)}
 		if isServed {
 			cells = append(cells, v.ServedBy)

@@ -24,7 +24,8 @@ func (f Facts) ServesHosts() bool {
 
 func (f Facts) isGivenToHosts(v Volume) bool {
 	_, isExported := f.State.Exports[v.ID]
-	return isExported || len(f.State.Maps[v.ID]) > 0 || len(f.State.Shares[v.ID].Rules) > 0
+	return (isExported || len(f.State.Maps[v.ID]) > 0 || len(f.State.Shares[v.ID].Rules) > 0) &&
+		!f.State.IsSuspended(v.ID)
 }
 
 // hasFrontEnd tells whether the hosts of a volume can connect to the cluster. That needs an NFS listener on this node

@@ -51,6 +51,7 @@ func (m *Manager) ownSupport(ctx context.Context) []support.Part {
 	secrets := append(secretsInURL(m.cfg.File.Backup.URL), receiverSecrets(st)...)
 	secrets = append(secrets, heartbeatSecrets(st)...)
 	secrets = append(secrets, string(st.WebCertificate.Key))
+	secrets = append(secrets, st.Pairing.Secrets()...)
 	for _, f := range st.SecondFactors {
 		secrets = append(secrets, string(f.Key))
 	}

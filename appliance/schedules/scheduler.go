@@ -2,6 +2,7 @@ package schedules
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -110,9 +111,14 @@ func (k *scheduler) dueSnapshots(st *catalog.State, now, at time.Time,
 }
 
 // isIdle reports whether a schedule is to make no snapshots. A schedule for all volumes is idle while there are no
-// volumes, as after the set-up.
+// volumes, as after the set-up. So is any schedule without a volume while the other site of a pair serves some.
 func isIdle(st *catalog.State, x catalog.Schedule) bool {
-	return x.Paused || len(st.Volumes) == 0 && slices.Contains(x.Volumes, "*")
+	if x.Paused || len(st.Volumes) == 0 && slices.Contains(x.Volumes, "*") {
+		return true
+	}
+	all := slices.Collect(maps.Values(st.Volumes))
+	return slices.ContainsFunc(all, func(v catalog.Volume) bool { return v.IsSuspended() }) &&
+		!slices.ContainsFunc(all, x.Covers)
 }
 
 // beginLeading allocates the maps in which a leader tracks its attempts, unless they exist. The caller holds k.mu.

@@ -18,6 +18,8 @@ const (
 	// Plugin may do the same as Operator, but only with volumes, shares and hosts whose names begin with its prefix.
 	// It sees no others.
 	Plugin = "plugin"
+	// Standby may only copy the paired volumes. Only an invitation gives this role.
+	Standby = "standby"
 )
 
 // errRole is returned for a role that does not exist, or that cannot have the given prefix.
@@ -65,6 +67,9 @@ func Find(st *catalog.State, digest []byte, now time.Time) (Principal, bool) {
 		}
 		u, ok := st.Users[a.User]
 		return Principal{"user " + u.Name, u.Role, u.Prefix}, ok
+	}
+	if st.Pairing.KnowsToken(digest) {
+		return Principal{Name: "the standby site", Role: Standby}, true
 	}
 	return Principal{}, false
 }

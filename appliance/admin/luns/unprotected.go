@@ -17,7 +17,7 @@ func UnprotectedVolumes(st *catalog.State) *api.OpenVolumes {
 	var open, remedies []string
 	for _, v := range st.VolumesByName() {
 		kind, remedy := protectCommand(st, v)
-		if kind == "" {
+		if kind == "" || v.IsSuspended() {
 			continue
 		}
 		open = append(open, v.Name)

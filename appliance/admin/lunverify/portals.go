@@ -47,12 +47,14 @@ func (b *Backend) verifyPortals(ctx context.Context, st *catalog.State, out *api
 	}
 	names := []string{}
 	for id := range st.Exports {
-		names = append(names, targets.TargetName(st.Volumes[id].Name))
+		if !st.IsSuspended(id) {
+			names = append(names, targets.TargetName(st.Volumes[id].Name))
+		}
 	}
 	for _, e := range exports.Snapshots(st) {
 		names = append(names, e.Target)
 	}
-	if len(st.Maps) > 0 {
+	if _, mapped := exports.MappedHosts(st); len(mapped) > 0 {
 		names = append(names, targets.CommonName(b.Cluster.ID()))
 	}
 	slices.Sort(names)

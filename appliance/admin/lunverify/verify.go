@@ -91,7 +91,7 @@ func compareIdentities(st *catalog.State, reported map[string][]scsi.Identity) a
 		}
 		for id := range st.Volumes {
 			_, exported := st.Exports[id]
-			if (exported || len(st.Maps[id]) > 0) != has[id] {
+			if isLUN := (exported || len(st.Maps[id]) > 0) && !st.IsSuspended(id); isLUN != has[id] {
 				fault("volume %s: whether it is a LUN is not the same on %s", st.Volumes[id].Name, node)
 			}
 		}

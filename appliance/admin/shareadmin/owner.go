@@ -24,6 +24,9 @@ func (b *Backend) SetShareOwner(ctx context.Context, request, name string, o api
 	}
 	b.AwaitShareOpen(ctx, name)
 	v, s, err := b.OpenShareNamed(name)
+	if err == nil {
+		err = v.CheckActive()
+	}
 	if err != nil {
 		return api.Share{}, err
 	}

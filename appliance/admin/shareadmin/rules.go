@@ -193,10 +193,20 @@ func (b *Backend) drainShare(ctx context.Context, v catalog.Volume) error {
 	return nil
 }
 
-// BlockClients refuses all calls of clients to a share, and waits until those in progress have ended. The caller must
-// call undo, also after an error.
-func (b *Backend) BlockClients(ctx context.Context, v catalog.Volume) (undo func(), err error) {
+// BlockClients refuses all calls of clients to some shares, and waits until those in progress have ended. The caller
+// must call undo, also after an error.
+func (b *Backend) BlockClients(ctx context.Context, shares ...catalog.Volume) (undo func(), err error) {
 	b.rulesMu.Lock() // one restriction of a share at a time
-	lift := b.NFS.Restrict(v.ID, nil)
-	return func() { lift(); b.rulesMu.Unlock() }, b.drainShare(ctx, v)
+	var lifts []func()
+	for _, v := range shares {
+		if lifts = append(lifts, b.NFS.Restrict(v.ID, nil)); err == nil {
+			err = b.drainShare(ctx, v)
+		}
+	}
+	return func() {
+		for _, lift := range lifts {
+			lift()
+		}
+		b.rulesMu.Unlock()
+	}, err
 }

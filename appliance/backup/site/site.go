@@ -116,9 +116,17 @@ type Destination struct {
 
 // Encode returns site.json for a state of the catalog.
 func Encode(st *catalog.State) []byte {
+	b, _ := json.MarshalIndent(Of(st), "", " ") // These types can always be encoded.
+	return b
+}
+
+// Of describes the site that a state of the catalog has. Standby volumes belong to another site.
+func Of(st *catalog.State) Site {
 	s := Site{Format: format, Cluster: st.Cluster, Settings: settingsOf(st), Guests: GuestsOf(st)}
 	for _, v := range st.VolumesByName() {
-		s.Volumes = append(s.Volumes, volumeOf(st, v))
+		if v.Standby == nil {
+			s.Volumes = append(s.Volumes, volumeOf(st, v))
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(st.AddressGroups)) {
 		g := api.AddressGroup{Name: name}
@@ -137,8 +145,7 @@ func Encode(st *catalog.State) []byte {
 	for _, x := range st.SchedulesByName() {
 		s.Schedules = append(s.Schedules, scheduleOf(st, x))
 	}
-	b, _ := json.MarshalIndent(s, "", " ") // These types can always be encoded.
-	return b
+	return s
 }
 
 func settingsOf(st *catalog.State) (all []Setting) {

@@ -26,10 +26,13 @@ const (
 	Encryption    Kind = api.TaskEncryption
 
 	DiskEncryption Kind = api.TaskDiskEncryption
+	StandbyCopy    Kind = api.TaskStandbyCopy
+	Promotion      Kind = api.TaskPromotion
 )
 
 // Kinds returns all kinds of tasks.
 func Kinds() []Kind {
 	return []Kind{Resync, Move, Scrub, Restore, Flatten, SnapshotCopy, Backup, BackupRestore, BackupCheck, BackupDelete,
-		BackupClean, BackupLocks, Drain, Replace, Maintenance, Rekey, Encryption, DiskEncryption}
+		BackupClean, BackupLocks, Drain, Replace, Maintenance, Rekey, Encryption, DiskEncryption,
+		StandbyCopy, Promotion}
 }

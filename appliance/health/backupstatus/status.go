@@ -75,7 +75,7 @@ func Unprotected(st *catalog.State) []string {
 	running := backupSchedules(st)
 	names := []string{}
 	for _, v := range st.VolumesByName() {
-		if !v.NeedsNoBackup() && v.Restoring == nil && !isScheduled(running, v) {
+		if !v.NeedsNoBackup() && v.Usable() == nil && !isScheduled(running, v) {
 			names = append(names, v.Name)
 		}
 	}

@@ -170,6 +170,12 @@ func outcomes() map[Kind]outcome {
 		ConnectorUnreachable.Kind: {noneSoFar + staysOff, "a warning of %s about a silent host has ended"},
 
 		ReceiverFails.Kind: {"None. That receiver does not hear of trouble.", "%s no longer fails to get messages"},
+		StandbyBehind.Kind: {stopsNone + "If the primary site is lost, so are their writes since the recovery point.",
+			"the standby site is no longer behind"},
+		TwoPrimaries.Kind: {"Guests at the two sites see different data, and one side's writes will be given up.",
+			"there is no longer a sign of two primary sites"},
+		SiteSuspended.Kind: {"Guests cannot use the paired volumes at this site.",
+			"this site no longer waits for a change of its role"},
 		HeartbeatFails.Kind: {"None. The monitoring service cannot tell whether the cluster runs.",
 			"the heartbeat no longer fails"},
 	}

@@ -63,7 +63,7 @@ type None struct{}
 // Table returns all rows, in the order in which pmsapp status shows their warnings.
 func Table() []Row {
 	return []Row{
-		SplitBrain.Row, Superseded.Row,
+		SplitBrain.Row, Superseded.Row, TwoPrimaries.Row, SiteSuspended.Row,
 		TwoVoters.Row, NoLeader.Row, Firewall.Row, NodeOffline.Row, MTUBlackHole.Row, DownLink.Row,
 		StateDisk.Row, Unlocking.Row, Encryption.Row,
 		NoPool.Row, PoolFailed.Row, PoolFull.Row, PoolFills.Row, PoolLow.Row,
@@ -80,7 +80,7 @@ func Table() []Row {
 		OlderBackupsCorrupt.Row,
 		RestoreFails.Row, LockShort.Row, SheetUnconfirmed.Row, GCOverdue.Row, Unprotected.Row, VersionsKept.Row,
 		GuestsMissing.Row, GuestPartlyBackedUp.Row, GuestNotStarting.Row,
-		GuestNotFreezing.Row,
+		GuestNotFreezing.Row, StandbyBehind.Row,
 		ConnectorSilent.Row, ConnectorLogin.Row, ConnectorCertificate.Row, ConnectorLicence.Row,
 		ConnectorUnreachable.Row,
 		Keys.Row, SharesAddress.Row, ReceiverFails.Row, HeartbeatFails.Row, LoopFails.Row, Machine.Row,

@@ -65,7 +65,7 @@ func MappedHosts(s *catalog.State) (hosts []targets.Host, volumes []targets.Unit
 	luns := map[string][]targets.HostLUN{}
 	for id, all := range s.Maps {
 		v, ok := s.Volumes[id]
-		if !ok {
+		if !ok || v.IsSuspended() {
 			continue
 		}
 		volumes = append(volumes, unit(s, v))
@@ -85,7 +85,7 @@ func MappedHosts(s *catalog.State) (hosts []targets.Host, volumes []targets.Unit
 func VolumeTargets(s *catalog.State) (out []targets.Export) {
 	for id, e := range s.Exports {
 		v, ok := s.Volumes[id]
-		if !ok {
+		if !ok || v.IsSuspended() {
 			continue
 		}
 		use := s.VolumeTarget(v)

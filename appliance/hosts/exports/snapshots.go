@@ -25,6 +25,9 @@ func snapshotGroup(s *catalog.State, v catalog.Volume) uint16 {
 func Snapshots(s *catalog.State) (out []targets.Export) {
 	for _, x := range s.SnapshotExports() {
 		v := s.Volumes[x.Volume]
+		if v.IsSuspended() {
+			continue
+		}
 		g := Geometry(v)
 		g.Size, g.Padding = x.Size, x.Padding
 		e := targets.Export{LUN: targets.DefaultLUN, ReadOnly: true, Unit: targets.Unit{Volume: SnapshotUnit(x),

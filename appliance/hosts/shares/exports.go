@@ -59,7 +59,7 @@ func (c *exportCache) list() (all []*nfs.Export) {
 func (c *exportCache) get(st *catalog.State, id ids.Volume) *nfs.Export {
 	e, exported := st.Shares[id]
 	v, known := st.Volumes[id]
-	if !exported || !known || len(e.Rules) == 0 {
+	if !exported || !known || v.IsSuspended() || len(e.Rules) == 0 {
 		delete(c.all, id)
 		return nil
 	}

@@ -91,6 +91,8 @@ type ServerConfig struct {
 	// OpenSnapshot returns a device that reads a snapshot, as long as this node serves its volume.
 	OpenSnapshot func(catalog.Snapshot) (SnapshotBytes, error)
 	Log          *slog.Logger
+	// Stale is called for each call with a handle of a share that is not exported. It may be nil.
+	Stale func(share ids.Volume, client netip.Addr)
 }
 
 // Server is a node's NFS server with its Shares. Even if it has no sockets, the shares are open, for admins.
@@ -146,6 +148,7 @@ func (s *Server) newFrontEnd(sockets *Sockets) (d *frontEnd, err error) {
 		at.Portmap = port(all[1])
 	}
 	d.nfs, err = nfs.New(nfs.Config{Exports: s.Shares, Key: c.Secret("file handles of shares"), Ports: at,
+		Stale:      s.parts.Stale,
 		LocalAddrs: s.local.own, Log: log, Groups: groups.New(log).Of, Refused: refusalReporter(func(e event.Event) {
 			e.Node = c.Self()
 			s.parts.Events.Add(e)

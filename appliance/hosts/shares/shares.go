@@ -66,6 +66,8 @@ type Shares struct {
 	// The export rules that temporarily override the catalog's, while a change of the rules is being committed
 	// (Restrict).
 	closing map[ids.Volume][]nfs.Rule
+	// The shares that Standby has begun to close, which may still use their devices.
+	ending  map[ids.Volume]*servedShare
 	leading bool          // this node leads, so a share that is not served may be served soon
 	changed chan struct{} // closed and replaced whenever one of the fields above changes
 }
@@ -83,7 +85,7 @@ type servedShare struct {
 // New returns the Shares of a node that serves none yet.
 func New(cfg Config) *Shares {
 	return &Shares{cfg: cfg, serving: map[ids.Volume]*servedShare{}, pendingSnapshots: map[ids.Volume]pendingSnapshot{},
-		closing: map[ids.Volume][]nfs.Rule{},
+		closing: map[ids.Volume][]nfs.Rule{}, ending: map[ids.Volume]*servedShare{},
 		changed: make(chan struct{})}
 }
 
@@ -168,14 +170,31 @@ func (s *Shares) Standby(v ids.Volume) {
 	defer s.mu.Unlock()
 	if x := s.serving[v]; x != nil {
 		x.cancel(ErrNotServed)
-		x.share = nil
+		x.share, s.ending[v] = nil, x
 		delete(s.serving, v)
+		s.work.Go(func() { s.forgetWhenGone(v, x) })
 		s.notifyChange()
 	}
 	if c, ok := s.pendingSnapshots[v]; ok {
 		s.work.Go(c.end)
 		delete(s.pendingSnapshots, v)
 	}
+}
+
+func (s *Shares) forgetWhenGone(v ids.Volume, x *servedShare) {
+	<-x.gone
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ending[v] == x {
+		delete(s.ending, v)
+	}
+}
+
+// Uses reports whether a share is open or is being opened or closed on this node, and so may write to its volume.
+func (s *Shares) Uses(v ids.Volume) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.serving[v] != nil || s.ending[v] != nil
 }
 
 // Close closes all shares, and waits until they are closed. It must be called while their block devices still complete

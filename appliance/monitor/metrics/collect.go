@@ -131,6 +131,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	if leader {
 		collectCluster(gauge, s)
 		collectBackups(gauge, s)
+		collectStandby(gauge, s.Standby)
 	}
 	names := make(map[ids.Volume]string, len(s.Volumes))
 	for _, v := range s.Volumes {

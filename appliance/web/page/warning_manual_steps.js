@@ -49,6 +49,15 @@ export const manualStepsByKind = {
     : args.not_joined ? [`Do not start pmsApp on ${name} as it is: it cannot learn that it is superseded, and could serve old data.`, ...joinAgain(name)]
     : [`Check that the machine of ${name} is switched on, and that its network cable is plugged in.`,
       [`Start pmsApp on ${name}. It rejoins by itself, and its replicas resync.`, 'systemctl start pmsapp'], readLog(name)],
+  'standby-behind': ({ args }) => [[`Read at ${args.here ? 'this site' : 'the standby'} why its runs fail:`, 'pmsapp standby show'],
+    'Check the VPN between the sites, and that more than 15 % of each pool of the standby are free.'],
+  'two-primaries': () => ['Choose the site whose data you want, and stop the guests at the other one.',
+    ['At the site that you have chosen, make an invitation:', 'pmsapp standby invite --replace'],
+    ['Give it to the other site, which becomes the standby. A recovery point keeps what its guests have written.', 'pmsapp standby pair']],
+  'site-suspended': ({ args }) => args.role === 'unconfirmed' ? [['Look at the role of the other site:', 'pmsapp standby show'],
+    ['If it has not become the primary, type here:', 'pmsapp standby confirm']]
+    : args.role === 'demoted' ? [['To complete the move, type at the standby:', 'pmsapp standby promote'], ['To stay here, type:', 'pmsapp standby demote --cancel']]
+    : [['Read what the promotion waits for:', 'pmsapp standby show']],
   'superseded': w => [rejoin(w)],
   'split-brain': w => w.args.unaware ? ['Stop the guests that use the former cluster.', ...joinAgain(w.name)]
     : [`Both sides have their own data of ${w.args.volumes?.join(', ')}. Nothing on ${w.name} changes until you choose a side.`,

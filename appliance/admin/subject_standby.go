@@ -1,0 +1,176 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/backup/site"
+	"github.com/pmsapp/pmsapp/appliance/backup/standby"
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/controller"
+)
+
+// This file gives package standby what it needs of the node and of the other subjects.
+
+const (
+	// waitingHostsMethod is the call by which the leader asks a node who has tried to reach a suspended export.
+	waitingHostsMethod = "waiting-hosts"
+	// idleFor is how long mapped LUNs and shares must be without I/O before they are demoted.
+	idleFor = 2 * time.Second
+	// standbyReplicas is how many replicas a new standby volume gets, if the cluster has so many storage nodes.
+	standbyReplicas = 2
+)
+
+func newStandby(b *Backend, s subjects) *standby.Manager {
+	return standby.New(standby.Config{Requests: s.requests, Node: standbyNode{b}, Caller: api.CallerOf, Log: b.Log,
+		Event: b.EventLog.Add,
+		Dial: func(addresses []string, token string) (standby.Line, error) {
+			return api.NewSiteClient(addresses, token)
+		}})
+}
+
+// standbyNode implements standby.Node.
+type standbyNode struct{ b *Backend }
+
+func (n standbyNode) Snapshot(ctx context.Context, volumes []ids.Volume, t catalog.TakeSnapshot) error {
+	ctx, cancel := context.WithTimeout(ctx, controller.SnapshotWithin(len(volumes)))
+	defer cancel()
+	_, err := n.b.Controller.Snapshot(ctx, controller.Snapshot{Volumes: volumes, Template: t})
+	return err
+}
+
+func (n standbyNode) OpenSnapshot(ctx context.Context, x catalog.Snapshot) (standby.Snapshot, error) {
+	return openWhenServed(ctx, n.b.Controller.OpenSnapshot, x)
+}
+
+func (n standbyNode) Device(ctx context.Context, v ids.Volume) (dev block.Device, err error) {
+	if !await.Within(ctx, 10*time.Second, func() bool {
+		dev = n.b.Node.OwnMirror(v)
+		return dev != nil &&
+			!n.b.NFS.Uses(v)
+	}) {
+		return nil, api.NotServed("pmsapp status shows what it waits for", catalog.StandbyName(v))
+	}
+	return dev, nil
+}
+
+// CreateVolume may exceed the limit of over-subscription, as the primary may have. Runs watch the free space instead.
+func (n standbyNode) CreateVolume(ctx context.Context, v catalog.Volume, size int64) error {
+	storage := 0
+	for _, m := range n.b.Cluster.State().Nodes {
+		storage += min(len(m.Pools), 1)
+	}
+	_, err := n.b.createVolume(ctx, v.Name, api.NewVolume{Name: v.Name, Size: size, Logical: v.Logical,
+		Replicas: max(min(storage, standbyReplicas), 1), OverSubscribe: true}, v)
+	return err
+}
+
+func (n standbyNode) GrowVolume(ctx context.Context, v ids.Volume, size int64) error {
+	return n.b.Controller.ResizeVolume(ctx, controller.ResizeVolume{Volume: v, Size: size})
+}
+
+func (n standbyNode) PurgeVolume(ctx context.Context, v ids.Volume) error {
+	return n.b.Controller.DeleteVolume(ctx, controller.DeleteVolume{Volume: v})
+}
+
+func (n standbyNode) Pools(ctx context.Context) (all []standby.Pool) {
+	for node, pools := range n.b.storage.PoolsOf(ctx, 2*time.Second) {
+		for _, p := range pools {
+			if id, err := ids.Parse(p.ID); err == nil && p.State == api.PoolOK && p.Size > 0 {
+				all = append(all, standby.Pool{Place: catalog.Place{Node: node, Pool: ids.Pool(id)}, Size: p.Size,
+					Free: p.Free})
+			}
+		}
+	}
+	return all
+}
+
+func (n standbyNode) Used(v catalog.Volume) int64 {
+	if used, _ := n.b.storage.UsedSpace().Of(v); used != nil {
+		return *used
+	}
+	return v.VisibleSize()
+}
+
+func (n standbyNode) Pace(ctx context.Context, bytes int64) error { return n.b.Budget.Wait(ctx, bytes) }
+
+// InUse counts a session with a volume's own target. Hosts stay logged in to the target of mapped LUNs, and NFS has no
+// sessions, so these count only by their I/O.
+func (n standbyNode) InUse(ctx context.Context, volumes []catalog.Volume) ([]string, error) {
+	b, st, who := n.b, n.b.Cluster.State(), map[string]bool{}
+	sessions := b.ClusterSessions(ctx, st, 2*time.Second).Sessions
+	watched := map[string]uint64{}
+	for _, v := range volumes {
+		if _, exported := st.Exports[v.ID]; exported && !v.Demoted {
+			for _, host := range b.gatherAndShowVolume(st, v, controller.VolumeStatus{}, nil).HostsUsing(sessions) {
+				who[host+" is logged in to "+v.Name] = true
+			}
+		} else if len(st.Maps[v.ID]) > 0 || len(st.Shares[v.ID].Rules) > 0 {
+			watched[v.Name] = 0
+		}
+		if len(b.RestoreTasks(v.ID)) > 0 {
+			who["files are being restored in "+v.Name] = true
+		}
+	}
+	for round := 0; round < 2 && len(watched) > 0; round++ {
+		counts, err := b.IO(ctx)
+		if err != nil || round == 0 && !await.Sleep(ctx, idleFor) {
+			return nil, fmt.Errorf("watching the I/O of hosts: %w", cmp.Or(err, ctx.Err()))
+		}
+		for _, v := range counts.Volumes {
+			if before, is := watched[v.Name]; is {
+				if watched[v.Name] = v.Read.Count() + v.Write.Count(); round > 0 && watched[v.Name] != before {
+					who[v.Name+" is being read or written"] = true
+				}
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(who)), nil
+}
+
+func (n standbyNode) WithoutHosts(ctx context.Context, volumes []catalog.Volume,
+	commit func([]catalog.ServedVolume) error) error {
+	served, readmit, err := n.b.LockOutAllHosts(ctx, volumes)
+	if err != nil {
+		return err
+	}
+	defer readmit()
+	unblock, err := n.b.BlockClients(ctx, slices.DeleteFunc(slices.Clone(volumes), func(v catalog.Volume) bool {
+		return !v.Share
+	})...)
+	defer unblock()
+	if err == nil {
+		err = commit(served)
+	}
+	return cmp.Or(err, n.b.Node.ApplyExports()) // before the hosts are let in again
+}
+
+func (n standbyNode) WaitingHosts(ctx context.Context) []string {
+	reported, _ := calls.CallStorageNodes[[]string](ctx, n.b.Cluster, 2*time.Second, waitingHostsMethod)
+	all := slices.Concat(append(slices.Collect(maps.Values(reported)), n.b.ownWaitingHosts())...)
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+func (b *Backend) ownWaitingHosts() []string { return b.WaitingHosts.Recent(time.Now()) }
+
+func (n standbyNode) RestoreSite(ctx context.Context, request string, s site.Site) (site.Outcome, error) {
+	return n.b.Calls.RestoreSettings(ctx, request, s)
+}
+
+func (n standbyNode) Token(secret [32]byte) (string, error) {
+	ca, err := n.b.Cluster.CA()
+	if err != nil {
+		return "", err
+	}
+	return api.AccessToken(ca, secret), nil
+}

@@ -1,0 +1,182 @@
+package api
+
+import (
+	"context"
+	"time"
+)
+
+// Standby is the state of a pair of sites, as one of them knows it. Texts about the other site come from there.
+type Standby struct {
+	// Role is "none", "invited" (no site has used the invitation yet), "primary", "demoted", "unconfirmed" (the catalog
+	// was restored, and an admin has to say which site is the primary), "standby", "promoting", or "detached" (the pair
+	// has ended, and its recovery points are still here).
+	Role         string   `json:"role"`
+	Peer         string   `json:"peer,omitempty"`          // the name of the other site
+	Addresses    []string `json:"addresses,omitempty"`     // at which a standby calls its primary
+	Volumes      []string `json:"volumes,omitempty"`       // the patterns of the paired volumes' names
+	EverySeconds int64    `json:"every_seconds,omitempty"` // the interval between two runs
+	// Limit and Keep apply whenever this site is the standby. Limit is in bytes a second; 0: there is none.
+	Limit int64       `json:"limit"`
+	Keep  StandbyKeep `json:"keep"`
+	// Point is the instant of the newest recovery point, and WholePoint that of the newest whole one. Both sites have
+	// them. They are absent until the first copy is complete.
+	Point      time.Time `json:"point,omitzero"`
+	WholePoint time.Time `json:"whole_point,omitzero"`
+	// Behind has the volumes that the newest recovery point lacks or has only from an earlier time.
+	Behind  []VolumeBehind `json:"behind,omitempty"`
+	Trouble string         `json:"trouble,omitempty"` // why runs or the promotion fail now
+	// Promotion is the stage of the promotion: "pulling", "switching", "rolling-back" or "exporting".
+	Promotion string `json:"promotion,omitempty"`
+	// Promoted names the recovery point of the last promotion, and Notes says what that has left to the admin. Failure
+	// says why the last promotion was given up.
+	Promoted string   `json:"promoted,omitempty"`
+	Notes    []string `json:"notes,omitempty"`
+	Failure  string   `json:"failure,omitempty"`
+	// Former is set after a forced promotion. The former primary is "serving", "stopped" or "unreachable".
+	Former       string `json:"former,omitempty"`
+	TwoPrimaries bool   `json:"two_primaries,omitempty"` // hosts can write at both sites
+	// PausedSchedules has the schedules that have not run since a promotion.
+	PausedSchedules []string `json:"paused_schedules,omitempty"`
+	// Points has the recovery points at this site, the oldest first. The status of the cluster leaves them out.
+	Points []RecoveryPoint `json:"points,omitempty"`
+}
+
+// The values of Standby.Role.
+const (
+	SiteUnpaired    = "none"
+	SiteInvited     = "invited"
+	SitePrimary     = "primary"
+	SiteDemoted     = "demoted"
+	SiteUnconfirmed = "unconfirmed"
+	SiteStandby     = "standby"
+	SitePromoting   = "promoting"
+	SiteDetached    = "detached"
+)
+
+// The values of Standby.Former and PromotionPlan.Primary. Only the latter can be PeerDemoted.
+const (
+	PeerServing     = "serving"
+	PeerStopped     = "stopped"
+	PeerDemoted     = "demoted"
+	PeerUnreachable = "unreachable"
+)
+
+// StandbyRepository stands for the recovery points in the calls under /v1/guest-backups, unless the cluster has a
+// repository of that name. Each point is a run, and the id of each backup is that of a snapshot.
+const StandbyRepository = "standby"
+
+// StandbyKeep says how many recovery points each rule keeps. The rules are those of schedules, with days in UTC.
+type StandbyKeep struct {
+	Last    int `json:"last,omitempty"`
+	Hourly  int `json:"hourly,omitempty"`
+	Daily   int `json:"daily,omitempty"`
+	Weekly  int `json:"weekly,omitempty"`
+	Monthly int `json:"monthly,omitempty"`
+	Yearly  int `json:"yearly,omitempty"`
+}
+
+// RecoveryPoint is a state of the primary site from which the standby can go on.
+type RecoveryPoint struct {
+	Name    string    `json:"name"`
+	Time    time.Time `json:"time"`
+	Volumes int       `json:"volumes"`
+	Whole   bool      `json:"whole"` // it has all volumes, of one instant
+	// Pinned says why no rule deletes it: "before-failback", "volume-deleted" or "volume-forced".
+	Pinned string         `json:"pinned,omitempty"`
+	Behind []VolumeBehind `json:"behind,omitempty"`
+}
+
+// VolumeBehind is a volume that keeps a recovery point from being whole.
+type VolumeBehind struct {
+	Volume     string    `json:"volume"`
+	Time       time.Time `json:"time,omitzero"`        // the instant of its data; absent: the point lacks the volume
+	Unreadable int64     `json:"unreadable,omitempty"` // at most so many bytes are zeros in place of its data
+	Why        string    `json:"why,omitempty"`        // only for the newest point, and only if it is known
+}
+
+// SetStandby is the body of POST /v1/standby/settings. Omitted fields are not changed.
+type SetStandby struct {
+	Limit     *int64       `json:"limit,omitempty"` // bytes a second; 0: no limit
+	Keep      *StandbyKeep `json:"keep,omitempty"`
+	Addresses []string     `json:"addresses,omitempty"` // of the API of each node of the primary, as HOST:PORT
+}
+
+// StandbyBackend manages a pair of sites. A Backend may implement it.
+type StandbyBackend interface {
+	Standby(ctx context.Context) (Standby, error)
+	SetStandby(ctx context.Context, request string, s SetStandby) (Standby, error)
+	RemoveStandby(ctx context.Context, request string) error
+	DeleteRecoveryPoint(ctx context.Context, request, name string) error
+	InviteStandby(ctx context.Context, request string, n NewInvitation) (Invitation, error)
+	PairStandby(ctx context.Context, request string, p PairStandby) (PairPlan, error)
+	DemoteSite(ctx context.Context, request string, d DemoteSite) (Demotion, error)
+	ConfirmPrimary(ctx context.Context, request string) error
+	PromoteSite(ctx context.Context, request string, p PromoteSite) (PromotionPlan, error)
+	PrimaryBackend
+}
+
+// ofStandby defines an endpoint whose handler needs a StandbyBackend.
+func ofStandby[B, A any](r row, do func(context.Context, StandbyBackend, input[none, B]) (A, error)) endpoint[none, B,
+	A] {
+	return describe(r, func(ctx context.Context, in input[none, B]) (nothing A, _ error) {
+		b, ok := in.backend.(StandbyBackend)
+		if !ok {
+			return nothing, errNoStandby()
+		}
+		return do(ctx, b, in)
+	})
+}
+
+// postStandby defines an endpoint that passes the request id and the decoded body to a method of StandbyBackend.
+func postStandby[B, A any](r row, f func(StandbyBackend, context.Context, string, B) (A, error)) endpoint[none, B, A] {
+	return ofStandby(r, func(ctx context.Context, b StandbyBackend, in input[none, B]) (A, error) {
+		return f(b, ctx, in.request, in.body)
+	})
+}
+
+func errNoStandby() error { return Errorf(ErrNotFound, "", "this server knows no standby site") }
+
+// standbyCalls are the calls about a pair of sites.
+func (s *Server) standbyCalls() []call {
+	return append(on(s.backend, getStandby, setStandby, removeStandby, deleteRecoveryPoint, inviteStandby, pairStandby,
+		demoteSite, confirmPrimary, promoteSite, claimInvitation, cutForStandby, reportToPrimary),
+		call{standbyChanges.row, action{body: typeOf[ChangesRequest](), media: "application/octet-stream",
+			file: s.sendChanges}})
+}
+
+var getStandby = ofStandby(row{"GET /v1/standby", leader, reader, "-",
+	"shows the role of this site in a pair, and its recovery points"},
+	func(ctx context.Context, b StandbyBackend, _ input[none, none]) (Standby, error) {
+		return b.Standby(ctx)
+	})
+
+var setStandby = postStandby(row{"POST /v1/standby/settings", leader, admin, "-",
+	"changes the rate limit, the retention, or the addresses of the primary"}, StandbyBackend.SetStandby)
+
+var removeStandby = ofStandby(row{"DELETE /v1/standby", leader, admin, "-",
+	"ends the pair at this site, and keeps the recovery points"},
+	func(ctx context.Context, b StandbyBackend, in input[none, none]) (done, error) {
+		return done{true}, b.RemoveStandby(ctx, in.request)
+	})
+
+var deleteRecoveryPoint = ofStandby(row{"DELETE /v1/standby/points/{name}", leader, admin, "-",
+	"deletes a recovery point for good"},
+	func(ctx context.Context, b StandbyBackend, in input[none, none]) (done, error) {
+		return done{true}, b.DeleteRecoveryPoint(ctx, in.request, in.name)
+	})
+
+// Standby returns the role of this site in a pair, and its recovery points.
+func (c *Client) Standby(ctx context.Context) (Standby, error) { return getStandby.ask(ctx, c) }
+
+// SetStandby changes how this site pulls and keeps recovery points.
+func (c *Client) SetStandby(ctx context.Context, s SetStandby) (Standby, error) {
+	return setStandby.send(ctx, c, s)
+}
+
+// RemoveStandby ends the pair at this site. A standby keeps its recovery points.
+func (c *Client) RemoveStandby(ctx context.Context) error { return errorOf(removeStandby.ask(ctx, c)) }
+
+// DeleteRecoveryPoint deletes a recovery point for good, and the standby volumes that only it has needed.
+func (c *Client) DeleteRecoveryPoint(ctx context.Context, name string) error {
+	return errorOf(deleteRecoveryPoint.ask(ctx, c, name))
+}

@@ -1,0 +1,153 @@
+package api
+
+import (
+	"context"
+	"time"
+)
+
+// This file has the calls by which admins give two sites their roles, and change them.
+
+// NewInvitation is the body of POST /v1/standby/invite.
+type NewInvitation struct {
+	// Volumes has patterns of names, as a schedule does; absent: "*". A volume that needs no backup is included only by
+	// its exact name.
+	Volumes      []string `json:"volumes,omitempty"`
+	EverySeconds int64    `json:"every_seconds,omitempty"` // 60 to 86400; absent: 900
+	// Addresses says at which HOST:PORT the standby reaches the API of each storage node; absent: at their own.
+	Addresses []string `json:"addresses,omitempty"`
+	Replace   bool     `json:"replace,omitempty"` // the present standby loses its access
+}
+
+// Invitation is the answer to POST /v1/standby/invite.
+type Invitation struct {
+	// Token is a secret: one site can use it to copy the volumes. It contains the addresses.
+	Token        string    `json:"token"`
+	Expires      time.Time `json:"expires"`
+	Addresses    []string  `json:"addresses"`
+	Volumes      []string  `json:"volumes"` // the names of the volumes that it covers now
+	EverySeconds int64     `json:"every_seconds"`
+}
+
+// PairStandby is the body of POST /v1/standby/pair.
+type PairStandby struct {
+	Token string `json:"token"` // of the invitation
+	SetStandby
+	DryRun bool `json:"dry_run,omitempty"` // changes nothing at either site, and says what would be done
+	// Overwrite has to name all volumes of PairPlan.Overwrites, and Unencrypted has to be set if it is in the plan.
+	Overwrite   []string `json:"overwrite,omitempty"`
+	Unencrypted bool     `json:"unencrypted,omitempty"`
+}
+
+// PairPlan is the answer to POST /v1/standby/pair. Sizes are in bytes.
+type PairPlan struct {
+	Primary      string `json:"primary"` // its name
+	EverySeconds int64  `json:"every_seconds"`
+	Volumes      int    `json:"volumes"`
+	Bytes        int64  `json:"bytes"` // about how much data the volumes have; a failback sends only what differs
+	// Seconds is about how long the first copy takes at the rate limit. Without a limit it assumes 20 Mbit/s.
+	Seconds float64 `json:"seconds"`
+	Free    int64   `json:"free"` // how much runs may write into the pools of this site
+	// Overwrites has this site's own volumes that the primary's replace. A recovery point keeps their present content.
+	Overwrites  []string `json:"overwrites"`
+	Unencrypted bool     `json:"unencrypted,omitempty"` // the primary encrypts its disks, and this site does not
+	Prefixes    []string `json:"prefixes,omitempty"`    // of the primary's Proxmox storages
+	Notes       []string `json:"notes"`                 // what to prepare at this site
+}
+
+// DemoteSite is the body of POST /v1/standby/demote.
+type DemoteSite struct {
+	Cancel bool `json:"cancel,omitempty"`  // undoes the demotion, which is possible until the switch
+	DryRun bool `json:"dry_run,omitempty"` // changes nothing, and says what would be done
+}
+
+// Demotion is the answer to POST /v1/standby/demote.
+type Demotion struct {
+	Volumes []string `json:"volumes"` // whose exports are suspended, or resumed
+	// InUse has the hosts and shares that keep the site from being demoted. Only a dry run succeeds with some.
+	InUse []string `json:"in_use,omitempty"`
+}
+
+// PromoteSite is the body of POST /v1/standby/promote. The call returns once the promotion is recorded. GET
+// /v1/standby shows how it goes on.
+type PromoteSite struct {
+	// Force promotes without the primary, and loses what that has written since the recovery point.
+	Force bool   `json:"force,omitempty"`
+	Point string `json:"point,omitempty" empty:"refused"` // only with force; absent: the newest
+	// DropNewer deletes the recovery points after that one, whose space the rollback may need.
+	DropNewer bool `json:"drop_newer,omitempty"`
+	NoExports bool `json:"no_exports,omitempty"` // adds none of the other site's hosts and exports
+	// Addresses says at which HOST:PORT the other site will reach the API of each storage node; absent: at their own.
+	Addresses []string `json:"addresses,omitempty"`
+	DryRun    bool     `json:"dry_run,omitempty"` // changes nothing, and says what would be done
+}
+
+// PromotionPlan is the answer to POST /v1/standby/promote.
+type PromotionPlan struct {
+	// Point is the point that is promoted. Without force a last run follows, so it is only the newest one so far.
+	Point RecoveryPoint `json:"point"`
+	// LostSeconds is the age of the point: with force, the primary's writes of that time are lost.
+	LostSeconds float64 `json:"lost_seconds"`
+	WholePoint  string  `json:"whole_point,omitempty"` // the newest whole point, if the promoted one is partial
+	// Primary is "serving", "demoted", "stopped" or "unreachable". A forced promotion asks only in a dry run.
+	Primary string   `json:"primary,omitempty"`
+	Volumes []string `json:"volumes"`
+	Dropped []string `json:"dropped,omitempty"` // the points that drop_newer deletes
+	// NewExports has the exports of the other site that are added here. Their addresses may mean other machines here.
+	NewExports []NewSiteExport `json:"new_exports,omitempty"`
+	// Failback says that exports from this site's own time as the primary resume. Its guests of that time must be off.
+	Failback bool `json:"failback,omitempty"`
+	// WaitingHosts have tried to reach such an export in the last two minutes. Only a dry run succeeds with some.
+	WaitingHosts []string `json:"waiting_hosts,omitempty"`
+}
+
+// NewSiteExport is an export that a promotion adds.
+type NewSiteExport struct {
+	Volume string `json:"volume"`
+	Kind   string `json:"kind"` // "export", "map" or "share-rule"
+	// To has the initiators or the host, and the addresses. It is empty if every machine may use the volume.
+	To []string `json:"to"`
+}
+
+var inviteStandby = postStandby(row{"POST /v1/standby/invite", leader, admin, "-",
+	"makes the invitation with which another site becomes the standby"}, StandbyBackend.InviteStandby)
+
+var pairStandby = postStandby(row{"POST /v1/standby/pair", leader, admin, "-",
+	"makes this site the standby of the site that has made an invitation"}, StandbyBackend.PairStandby)
+
+var demoteSite = postStandby(row{"POST /v1/standby/demote", leader, admin, "-",
+	"suspends the exports of the paired volumes for a planned move, or resumes them"}, StandbyBackend.DemoteSite)
+
+var confirmPrimary = ofStandby(row{"POST /v1/standby/confirm", leader, admin, "-",
+	"declares this site the only primary"},
+	func(ctx context.Context, b StandbyBackend, in input[none, none]) (done, error) {
+		return done{true}, b.ConfirmPrimary(ctx, in.request)
+	})
+
+var promoteSite = postStandby(row{"POST /v1/standby/promote", leader, admin, "-",
+	"begins to make this site the primary"}, StandbyBackend.PromoteSite)
+
+// InviteStandby makes the invitation with which another site becomes the standby of this one.
+func (c *Client) InviteStandby(ctx context.Context, n NewInvitation) (Invitation, error) {
+	return inviteStandby.send(ctx, c, n)
+}
+
+// PairStandby makes this site the standby of the site that has made an invitation.
+func (c *Client) PairStandby(ctx context.Context, p PairStandby) (PairPlan, error) {
+	return pairStandby.send(ctx, c, p)
+}
+
+// DemoteSite suspends the exports of the paired volumes for a planned move, or resumes them.
+func (c *Client) DemoteSite(ctx context.Context, d DemoteSite) (Demotion, error) {
+	return demoteSite.send(ctx, c, d)
+}
+
+// ConfirmPrimary declares this site the only primary. It resumes the exports after a restore of the catalog, and ends
+// the calls to a former primary that is gone for good.
+func (c *Client) ConfirmPrimary(ctx context.Context) error {
+	return errorOf(confirmPrimary.ask(ctx, c))
+}
+
+// PromoteSite begins to make this site the primary. The method Standby shows how that goes on.
+func (c *Client) PromoteSite(ctx context.Context, p PromoteSite) (PromotionPlan, error) {
+	return promoteSite.send(ctx, c, p)
+}

@@ -1,0 +1,208 @@
+package standby
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/humanize"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/schedule"
+)
+
+// usualLine is the speed, in bytes a second, that the estimate of the first copy assumes without a rate limit.
+const usualLine = 20e6 / 8
+
+// pairing is a call of PairStandby that has asked the primary for its terms.
+type pairing struct {
+	api.PairPlan
+	line       Line
+	claim      api.InvitationClaim
+	primary    catalog.PrimarySite
+	overwrites []catalog.Volume
+}
+
+// PairStandby implements api.StandbyBackend. If it is interrupted, a repetition goes on: the claim can be repeated, and
+// volumes that are demoted already stay so.
+func (m *Manager) PairStandby(ctx context.Context, request string, w api.PairStandby) (api.PairPlan, error) {
+	end, err := m.beginChange(ctx)
+	if err != nil {
+		return api.PairPlan{}, err
+	}
+	defer end()
+	access, addresses, err := api.ParseInvitation(w.Token)
+	if len(w.Addresses) > 0 {
+		addresses = w.Addresses
+	}
+	st, settings := m.state(), settingsCommand(api.SetStandby{Limit: w.Limit, Keep: w.Keep})
+	if err = cmp.Or(err, checkAddresses(addresses), st.DryRun(time.Now(), settings)); err != nil {
+		return api.PairPlan{}, err
+	}
+	token := api.WithSecret(access, m.secret("claim "+access))
+	p := pairing{claim: api.InvitationClaim{Cluster: st.Cluster, Name: ownName(st), Digest: digestOf(token),
+		DryRun: true},
+		primary: catalog.PrimarySite{Peer: catalog.PeerSite{Addresses: addresses, Token: catalog.Secret(token)}}}
+	if p.line, err = m.cfg.Dial(addresses, access); err != nil {
+		return api.PairPlan{}, err
+	}
+	defer p.line.Close()
+	terms, err := p.line.Claim(ctx, p.claim)
+	if err != nil {
+		return api.PairPlan{}, lineError(err)
+	}
+	if err := p.plan(st, terms, *cmp.Or(w.Limit, &st.Pairing.Limit)); err != nil {
+		return api.PairPlan{}, err
+	}
+	p.Free = spareSpace(m.cfg.Node.Pools(ctx))
+	again, err := m.cfg.Requests.Applied(ctx, request)
+	if err != nil || again || w.DryRun {
+		return p.PairPlan, err
+	}
+	if err := p.checkConsent(w); err != nil {
+		return api.PairPlan{}, err
+	}
+	return p.PairPlan, m.pair(ctx, request, p, settings)
+}
+
+// plan checks the primary's terms, and works out what they mean for this site.
+func (p *pairing) plan(st *catalog.State, t api.InvitationTerms, limit int64) error {
+	if err := cmp.Or(checkFormat(t.Format), st.CheckPair(t.Cluster),
+		catalog.CheckStandbyTerms(t.Patterns, t.EverySeconds)); err != nil {
+		return err
+	}
+	if len(t.Volumes) > catalog.MaxVolumes {
+		return fault.Because(catalog.ErrBadCut, "the primary claims to have %d volumes", len(t.Volumes))
+	}
+	p.primary.Peer.Cluster, p.primary.Peer.Name = t.Cluster, plain(t.Name, 64)
+	p.primary.Every, p.primary.Volumes = t.EverySeconds, t.Patterns
+	p.PairPlan = api.PairPlan{Primary: p.primary.Peer.Name, EverySeconds: t.EverySeconds, Volumes: len(t.Volumes),
+		Unencrypted: t.Encrypted && !st.DiskEncryption.IsOn()}
+	for _, w := range t.Volumes {
+		p.Bytes += min(max(w.Used, 0), 1<<46)
+		v, has := st.Volumes[w.ID]
+		switch {
+		case !has || v.Hidden != nil || v.Standby != nil:
+		case v.Share != w.Share || v.Logical != w.Logical:
+			return fault.Because(catalog.ErrBadCut, "the primary has %s with another kind or block size", v.Name)
+		case !slices.ContainsFunc(p.overwrites, func(o catalog.Volume) bool { return o.ID == v.ID }):
+			p.overwrites = append(p.overwrites, v)
+		}
+	}
+	p.Overwrites, p.Seconds = namesOf(p.overwrites), float64(p.Bytes)/cmp.Or(float64(limit), usualLine)
+	for _, prefix := range t.Prefixes[:min(len(t.Prefixes), 16)] {
+		p.Prefixes = append(p.Prefixes, plain(prefix, 40))
+	}
+	p.Notes = preparations(st, p.Prefixes)
+	return nil
+}
+
+func checkFormat(format int) error {
+	if format == api.StandbyFormat {
+		return nil
+	}
+	return api.Errorf(api.ErrConflict, "upgrade this site first, and then the primary",
+		"the primary uses the format %d for its standby, and this release knows %d", format, api.StandbyFormat)
+}
+
+// preparations returns what an admin should do at a new standby before it is needed.
+func preparations(st *catalog.State, prefixes []string) (notes []string) {
+	if len(st.Receivers) == 0 {
+		notes = append(notes, "Add a receiver of messages here, so that you learn when runs fail: pmsapp notify add")
+	}
+	notes = append(notes, "Use other passwords here than at the primary, so that an intruder there cannot delete the "+
+		"recovery points.")
+	if len(prefixes) > 0 {
+		notes = append(notes, "To start the guests here, add a Proxmox storage with each of the primary's prefixes: "+
+			strings.Join(prefixes, ", "))
+	}
+	if st.DiskEncryption.IsOn() {
+		notes = append(notes,
+			"Do not let a key server at the primary unlock this site: it would also do so for a thief.")
+	}
+	return notes
+}
+
+func (p *pairing) checkConsent(w api.PairStandby) error {
+	if slices.ContainsFunc(p.Overwrites, func(name string) bool { return !slices.Contains(w.Overwrite, name) }) {
+		return api.Errorf(api.ErrConflict.In("overwrite"), "name them all, if that is what you want",
+			"the primary's volumes would overwrite %.1000s", humanize.Names(p.Overwrites))
+	}
+	if p.Unencrypted && !w.Unencrypted {
+		return api.Errorf(api.ErrConflict.In("unencrypted"), "run pmsapp encryption on first, or accept that",
+			"the primary encrypts its disks, and this site does not")
+	}
+	return nil
+}
+
+// pair claims the invitation, saves the volumes that will be overwritten, and makes this site the standby.
+func (m *Manager) pair(ctx context.Context, request string, p pairing, settings catalog.SetStandby) error {
+	st := m.state()
+	demotion, b := catalog.DemoteVolumes{Epoch: st.Epoch}, catalog.PairStandby{Epoch: st.Epoch, Primary: p.primary}
+	if len(p.overwrites) > 0 {
+		if inUse, err := m.checkDemotion(ctx, st, demotion, p.overwrites); err != nil {
+			return err
+		} else if len(inUse) > 0 {
+			return errInUse(inUse)
+		}
+	}
+	p.claim.DryRun = false
+	if _, err := p.line.Claim(ctx, p.claim); err != nil {
+		return lineError(err)
+	}
+	if len(p.overwrites) > 0 {
+		if err := m.demote(ctx, requests.Step(request, ids.New().String()), demotion, p.overwrites); err != nil {
+			return err
+		}
+		b.Group, b.Site = ids.New(), packSite(m.state(), p.overwrites)
+		err := m.cfg.Node.Snapshot(ctx, idsOf(p.overwrites), catalog.TakeSnapshot{Group: b.Group, By: catalog.ByItself,
+			Name: "before-failback-" + time.Now().UTC().Format(pointTime)})
+		if err != nil {
+			return api.Errorf(api.ErrConflict, "repeat the command; or use them again: pmsapp standby demote --cancel",
+				"the volumes are demoted, but their snapshot has failed: %v", err)
+		}
+	}
+	return m.change(ctx, request, b, settings)
+}
+
+func idsOf(volumes []catalog.Volume) []ids.Volume {
+	all := make([]ids.Volume, len(volumes))
+	for i, v := range volumes {
+		all[i] = v.ID
+	}
+	return all
+}
+
+func settingsCommand(s api.SetStandby) catalog.SetStandby {
+	return catalog.SetStandby{Limit: s.Limit, Keep: (*schedule.Keep)(s.Keep), Addresses: s.Addresses}
+}
+
+// SetStandby implements api.StandbyBackend.
+func (m *Manager) SetStandby(ctx context.Context, request string, s api.SetStandby) (api.Standby, error) {
+	if len(s.Addresses) > 0 {
+		if err := checkAddresses(s.Addresses); err != nil {
+			return api.Standby{}, err
+		}
+	}
+	if err := m.changeAlone(ctx, request, settingsCommand(s)); err != nil {
+		return api.Standby{}, err
+	}
+	return m.Standby(ctx)
+}
+
+// DeleteRecoveryPoint implements api.StandbyBackend.
+func (m *Manager) DeleteRecoveryPoint(ctx context.Context, request, name string) error {
+	if again, err := m.cfg.Requests.Applied(ctx, request); again || err != nil {
+		return err
+	}
+	point, err := m.state().Pairing.PointNamed(cmp.Or(name, " "))
+	if err != nil {
+		return err
+	}
+	return m.changeAlone(ctx, request, catalog.DeletePoints{Points: []ids.ID{point.ID}})
+}

@@ -1,0 +1,157 @@
+package standby
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
+)
+
+// defaultInterval is the time between two runs, in seconds, if the invitation names none.
+const defaultInterval = 15 * 60
+
+// InviteStandby implements api.StandbyBackend.
+func (m *Manager) InviteStandby(ctx context.Context, request string, n api.NewInvitation) (api.Invitation, error) {
+	end, err := m.beginChange(ctx)
+	if err != nil {
+		return api.Invitation{}, err
+	}
+	defer end()
+	addresses, err := ownAddresses(m.state(), n.Addresses)
+	if err != nil {
+		return api.Invitation{}, err
+	}
+	token, err := m.cfg.Node.Token(m.secret("invitation " + request))
+	if err != nil {
+		return api.Invitation{}, err
+	}
+	b := catalog.InviteStandby{Digest: digestOf(token), Volumes: n.Volumes, Every: cmp.Or(n.EverySeconds,
+		defaultInterval)}
+	if len(b.Volumes) == 0 {
+		b.Volumes = []string{"*"}
+	}
+	if g := m.state().Pairing.Invitation; g.IsClaimed() && !n.Replace && !slices.Equal(g.Digest, b.Digest) {
+		return api.Invitation{}, api.Errorf(api.ErrConflict.In("replace"), "with --replace it loses its access, and "+
+			"keeps its recovery points", "site %s is the standby already", g.Standby.Name)
+	}
+	if err := m.change(ctx, request, b); err != nil {
+		return api.Invitation{}, err
+	}
+	st := m.state()
+	g := st.Pairing.Invitation
+	if g == nil || !slices.Equal(g.Digest, b.Digest) {
+		return api.Invitation{}, catalog.ErrInvitation
+	}
+	return api.Invitation{Token: api.InvitationToken(token, addresses), Addresses: addresses, EverySeconds: g.Every,
+		Expires: g.Made.Add(catalog.InvitationLifetime), Volumes: namesOf(st.PairedVolumes())}, nil
+}
+
+func namesOf(volumes []catalog.Volume) []string {
+	names := make([]string, len(volumes))
+	for i, v := range volumes {
+		names[i] = v.Name
+	}
+	return names
+}
+
+// ClaimInvitation implements api.PrimaryBackend.
+func (m *Manager) ClaimInvitation(ctx context.Context, _ string, c api.InvitationClaim) (api.InvitationTerms, error) {
+	st, who := m.state(), m.cfg.Caller(ctx)
+	b := catalog.ClaimInvitation{Digest: who.Digest, Token: c.Digest,
+		Standby: catalog.PeerSite{Cluster: c.Cluster, Name: plain(c.Name, 64)}}
+	g := st.Pairing.Invitation
+	if err := g.CheckClaim(b, time.Now()); err != nil {
+		return api.InvitationTerms{}, err
+	}
+	if !c.DryRun && !g.IsClaimed() {
+		if err := m.proposeForPeer(ctx, b); err != nil {
+			return api.InvitationTerms{}, err
+		}
+		m.cfg.Event(event.Event{Kind: event.StandbyPaired, Args: event.Args{Name: b.Standby.Name, Address: who.From}})
+	}
+	paired := st.PairedVolumes()
+	out := api.InvitationTerms{Format: api.StandbyFormat, Cluster: st.Cluster, Name: ownName(st), EverySeconds: g.Every,
+		Patterns: g.Volumes, Encrypted: st.DiskEncryption.IsOn(), Volumes: m.describeVolumes(st, paired)}
+	for _, v := range paired {
+		if v.HasGuest() && !slices.Contains(out.Prefixes, v.Guest.Prefix) {
+			out.Prefixes = append(out.Prefixes, v.Guest.Prefix)
+		}
+	}
+	return out, nil
+}
+
+// ReportToPrimary implements api.PrimaryBackend. No report stops this site: only a switch changes its role, and that
+// needs the demotion by an admin.
+func (m *Manager) ReportToPrimary(ctx context.Context, _ string, r api.SiteReport) (api.SiteAnswer, error) {
+	st, token := m.state(), m.cfg.Caller(ctx).Digest
+	g := st.Pairing.Invitation
+	if w := st.Pairing.Switched; w.Admits(token) {
+		return api.SiteAnswer{Switched: r.Kind != api.ReportSwitch || r.Demotion == w.Demotion}, nil
+	}
+	if !g.Admits(token) {
+		return api.SiteAnswer{}, m.admit(ctx, st)
+	}
+	report := g.Report
+	switch r.Kind {
+	case api.ReportSwitch:
+		return m.switchSites(ctx, st, r)
+	case api.ReportState:
+		report.Point, report.Whole = notAfter(r.Point, time.Now()), notAfter(r.Whole, time.Now())
+		report.Trouble = plain(r.Trouble, 500)
+	case api.ReportPromoted:
+		report.Promoted = true
+	case api.ReportAsk:
+	default:
+		return api.SiteAnswer{}, api.Errorf(api.ErrInvalid.In("kind"), "", "%.40q is no kind of report", r.Kind)
+	}
+	if report != g.Report {
+		if err := m.proposeForPeer(ctx, catalog.RecordStandbyReport{Token: token, Report: report}); err != nil {
+			return api.SiteAnswer{}, err
+		}
+	}
+	return api.SiteAnswer{Serving: servesPaired(st), Demoted: !st.Pairing.Demotion.IsZero()}, nil
+}
+
+// notAfter returns a time that the other site has named, in UTC, unless it cannot be right.
+func notAfter(t, now time.Time) time.Time {
+	switch {
+	case t.Unix() <= 0:
+		return time.Time{}
+	case t.After(now):
+		return now.UTC()
+	}
+	return t.UTC()
+}
+
+// servesPaired reports whether hosts can use a paired volume at this site.
+func servesPaired(st *catalog.State) bool {
+	return slices.ContainsFunc(st.PairedVolumes(), func(v catalog.Volume) bool { return !v.Demoted })
+}
+
+// switchSites commits a switch. Only the catalog can refuse it for good, because this node's state may be outdated.
+func (m *Manager) switchSites(ctx context.Context, st *catalog.State, r api.SiteReport) (api.SiteAnswer, error) {
+	if err := checkAddresses(r.Addresses); err != nil {
+		return api.SiteAnswer{}, err
+	}
+	line, err := m.cfg.Dial(r.Addresses, r.Token) // This makes no connection yet.
+	if err != nil {
+		return api.SiteAnswer{}, api.Errorf(api.ErrInvalid.In("token"), "", "the switch has no valid token")
+	}
+	line.Close()
+	b := catalog.SwitchSites{Switch: catalog.SiteSwitch{Demotion: r.Demotion, Token: m.cfg.Caller(ctx).Digest},
+		Cut: r.Cut, Addresses: r.Addresses, Token: catalog.Secret(r.Token), Site: packSite(st, st.PairedVolumes())}
+	switch err := m.proposeForPeer(ctx, b); {
+	case errors.Is(err, catalog.ErrSwitch):
+		return api.SiteAnswer{Refused: api.Errorf(api.ErrConflict, "", "%v", err).Message}, nil
+	case err != nil:
+		return api.SiteAnswer{}, err
+	}
+	m.cfg.Event(event.Event{Kind: event.SiteSwitched, Args: event.Args{Name: st.Pairing.Invitation.Standby.Name}})
+	m.restartStep()
+	return api.SiteAnswer{Switched: true}, nil
+}

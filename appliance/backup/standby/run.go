@@ -1,0 +1,187 @@
+package standby
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/backup/site"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/panicguard"
+	"github.com/pmsapp/pmsapp/replication/controller"
+)
+
+// pointTime is the format of the time in the name of a recovery point.
+const pointTime = "2006-01-02T15:04:05Z"
+
+// run takes the standby one step on: it asks for a cut if one is due, copies the volumes that a recovery point waits
+// for, and makes that point. Then the volumes that have stayed behind catch up until the next cut is due.
+func (m *Manager) run(ctx context.Context, st *catalog.State) error {
+	line, err := m.lineTo(st.Pairing.Primary.Peer)
+	if err != nil {
+		return err
+	}
+	isPromoting := st.Pairing.Promotion != nil
+	if !isPromoting && untilNextCut(&st.Pairing, time.Now()) <= 0 && !time.Now().Before(m.loop.askAt) {
+		if _, err := m.fetchCut(ctx, st, line); err != nil {
+			return err
+		}
+	}
+	if st = m.state(); st.Pairing.Cut == nil || st.Pairing.Primary == nil {
+		return nil
+	}
+	r := m.newRound(st, line)
+	if err := r.begin(ctx); err != nil {
+		return err
+	}
+	prompt, _ := m.unfinished(isPromoting)
+	if err := r.copyAll(ctx, prompt); err != nil {
+		return err
+	}
+	if err := m.makePoint(ctx); err != nil || isPromoting {
+		return err
+	}
+	if m.report(ctx); len(copiesToBegin(m.state())) > 0 && len(prompt) > 0 {
+		return nil // the point is of an earlier cut, and the newest one is more urgent
+	}
+	_, late := m.unfinished(false)
+	if len(late) == 0 {
+		return r.verify(ctx)
+	}
+	// They get a part of each interval even if the others need all of it.
+	slice := max(untilNextCut(&st.Pairing, time.Now()), time.Duration(st.Pairing.Primary.Every)*time.Second/4)
+	until, cancel := context.WithTimeout(ctx, slice)
+	defer cancel()
+	if err := r.copyAll(until, late); err != nil && until.Err() == nil {
+		return err
+	}
+	return m.makePoint(ctx)
+}
+
+// unfinished returns the copies to work on now, except those that have just failed.
+func (m *Manager) unfinished(noneIsLate bool) (prompt, late []copyJob) {
+	st, spent := m.state(), map[ids.ID]time.Duration{}
+	for _, v := range st.StandbyVolumes() { // This also forgets the copies that are over.
+		spent[v.Standby.Copy.Of.ID] = m.loop.spent[v.Standby.Copy.Of.ID]
+	}
+	m.loop.spent = spent
+	prompt, late = unfinishedCopies(st, spent, m.isPaused)
+	if noneIsLate {
+		prompt, late = append(prompt, late...), nil
+		for i := range prompt {
+			prompt[i].limit = 0
+		}
+	}
+	return prompt, late
+}
+
+// begin creates the standby volumes that are missing, and begins the copies of the saved cut.
+func (r *round) begin(ctx context.Context) error {
+	st := r.m.state()
+	standby := st.StandbyVolumes()
+	var missing []catalog.CutVolume
+	for _, w := range st.Pairing.Cut.Volumes {
+		if _, has := standby[w.ID]; !has && !w.Snapshot.ID.IsZero() && !r.m.isPaused(w.ID) {
+			missing = append(missing, w)
+		}
+	}
+	err := inParallel(r.m.workers, missing, func(w catalog.CutVolume) error {
+		if err := r.space.take(ctx, newVolumeCost); err != nil {
+			return err
+		}
+		r.m.noteOutcome(w.ID, r.create(ctx, st, w))
+		return ctx.Err()
+	})
+	st = r.m.state()
+	if begin := copiesToBegin(st); err == nil && len(begin) > 0 {
+		if err = r.space.take(ctx, 0); err == nil {
+			err = r.m.propose(ctx, catalog.BeginCopies{Epoch: r.epoch, Cut: st.Pairing.Cut.ID, Volumes: begin})
+		}
+	}
+	return err
+}
+
+func (r *round) create(ctx context.Context, st *catalog.State, w catalog.CutVolume) error {
+	id := site.IDFor(st, w.ID)
+	if own, has := st.Volumes[id]; has {
+		return fault.Because(errOwnVolume, "%s has the id of this site's own volume %s", w.Name, own.Name)
+	}
+	return r.m.cfg.Node.CreateVolume(ctx, catalog.Volume{ID: id, Name: catalog.StandbyName(id), Logical: w.Logical,
+		Standby: &catalog.StandbyVolume{Source: w.ID, Name: w.Name, Share: w.Share}}, w.Snapshot.Size)
+}
+
+var errOwnVolume = fault.New(fault.Conflict, "the primary has a volume with the id of one of this site's own",
+	"no run overwrites it; delete it, or pair the sites again")
+
+// inParallel calls do for each item, in their order, in n goroutines. A goroutine ends at its first error, and one of
+// these errors is returned.
+func inParallel[T any](n int, items []T, do func(T) error) error {
+	var next atomic.Int64
+	var work panicguard.Group
+	failures := make([]error, min(n, len(items)))
+	for k := range failures {
+		work.Go(func() {
+			for i := next.Add(1) - 1; i < int64(len(items)); i = next.Add(1) - 1 {
+				if failures[k] = do(items[i]); failures[k] != nil {
+					return
+				}
+			}
+		})
+	}
+	work.Wait()
+	return cmp.Or(failures...)
+}
+
+// makePoint makes a recovery point if copies have finished, and then prunes the points. Nothing else prunes them.
+func (m *Manager) makePoint(ctx context.Context) error {
+	st := m.state()
+	done := finishedCopies(st, m.isPaused)
+	if len(done) == 0 {
+		return nil
+	}
+	var newest time.Time
+	for _, v := range done {
+		if t := v.Standby.Copy.Of.Time; t.After(newest) {
+			newest = t
+		}
+	}
+	template := catalog.TakeSnapshot{Group: ids.New(), By: catalog.ByRecoveryPoint, Name: pointName(st, newest, done)}
+	err := m.cfg.Node.Snapshot(ctx, idsOf(done), template)
+	if blamed, ok := errors.AsType[*controller.VolumesError](err); ok {
+		for _, v := range done {
+			if slices.Contains(blamed.Volumes, v.ID) { // The next step makes the point without it.
+				m.noteOutcome(v.Standby.Source, err)
+			}
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("making the recovery point: %w", err)
+	}
+	for _, v := range done {
+		m.noteOutcome(v.Standby.Source, nil)
+	}
+	if old := expiredPoints(&m.state().Pairing); len(old) > 0 {
+		return m.propose(ctx, catalog.DeletePoints{Points: old, ByRules: true})
+	}
+	return nil
+}
+
+// pointName returns a name that no recovery point has, and no snapshot of these volumes.
+func pointName(st *catalog.State, at time.Time, volumes []catalog.Volume) string {
+	first := "point-" + at.UTC().Format(pointTime)
+	for n, name := 2, first; ; n, name = n+1, fmt.Sprintf("%s-%d", first, n) {
+		_, err := st.Pairing.PointNamed(name)
+		if err != nil && !slices.ContainsFunc(volumes, func(v catalog.Volume) bool {
+			_, err := st.SnapshotOf(v.ID, name)
+			return err == nil
+		}) {
+			return name
+		}
+	}
+}

@@ -1,0 +1,125 @@
+package standby
+
+import (
+	"bytes"
+	"cmp"
+	"compress/flate"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/filetree"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/panicguard"
+)
+
+const (
+	// maxTreeImage is the size of the largest image of a file tree, in bytes: see filetree.Tree.ImageSize.
+	maxTreeImage = filetree.MaxMeta/2 + 1<<20
+	// maxImageReads is how many times over the image of a tree is read at most. Only a forged tree needs more, by
+	// naming the same pages again and again.
+	maxImageReads = 4
+)
+
+// imageReader is the image of a file tree in memory. One goroutine uses it.
+type imageReader struct {
+	*bytes.Reader
+	left int64 // how many more bytes may be read
+}
+
+func (r *imageReader) ReadAt(b []byte, off int64) (int, error) {
+	if r.left -= int64(len(b)); r.left < 0 {
+		return 0, errors.New("its pages are used more than once")
+	}
+	return r.Reader.ReadAt(b, off)
+}
+
+// readTree reads the file tree in a share's snapshot of size bytes, and checks all of it. The error is that of read, or
+// catalog.ErrBadCut.
+func readTree(ctx context.Context, log *slog.Logger, read func(context.Context, []byte, int64) error,
+	at *catalog.TreeImageLocation, size int64) (t *filetree.Tree, err error) {
+	if at.Size > maxTreeImage {
+		return nil, badStream("a file tree of %d bytes", at.Size)
+	}
+	image, part := make([]byte, at.Size), block.Get(maxPart)
+	defer block.Put(part)
+	for _, p := range at.Parts {
+		for off := int64(0); off < p.Len; off += maxPart {
+			b := part[:min(maxPart, p.Len-off)]
+			if err := cmp.Or(ctx.Err(), read(ctx, b, p.Vol+off)); err != nil {
+				return nil, fmt.Errorf("reading its file tree: %w", err)
+			}
+			copy(image[p.File+off:], b)
+		}
+	}
+	err = panicguard.Call(log, func() (err error) {
+		t, err = filetree.OpenImage(&imageReader{bytes.NewReader(image), maxImageReads * at.Size}, at.Size)
+		if err != nil {
+			return err
+		}
+		err = t.Check()
+		return cmp.Or(t.Err(), err) // a page that cannot be read looks like missing files
+	})
+	if err == nil && (t.Size() > size || t.Meta() > filetree.MaxMeta) {
+		err = errors.New("it is too large for its volume")
+	}
+	if err != nil {
+		return nil, fault.Because(catalog.ErrBadCut, "its file tree is corrupt: %s", plain(err.Error(), maxWhy))
+	}
+	return t, nil
+}
+
+// countingWriter counts the bytes that it passes on.
+type countingWriter struct {
+	w *flate.Writer
+	n int64
+}
+
+func (c *countingWriter) Write(b []byte) (int, error) {
+	c.n += int64(len(b))
+	return c.w.Write(b)
+}
+
+// MakeShare makes a share of a plain volume that equals the snapshot x, with the file tree in that snapshot. The volume
+// is a new clone of x, or belongs to the promotion with the given id.
+func (m *Manager) MakeShare(ctx context.Context, v catalog.Volume, x catalog.Snapshot, promotion ids.ID) error {
+	release, err := acquire(ctx, m.loading)
+	if err != nil {
+		return err
+	}
+	defer release()
+	d, err := m.cfg.Node.OpenSnapshot(ctx, x)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	t, err := readTree(ctx, m.cfg.Log, d.ReadAt, x.Files, x.VisibleSize())
+	if err != nil {
+		return err
+	}
+	// New files get a random generation, because the other site may have used their inode numbers since.
+	b := catalog.MakeShare{Epoch: m.state().Epoch, Volume: v.ID, Lineage: v.Lineage, Promotion: promotion,
+		Tree: ids.New()}
+	var packed bytes.Buffer
+	w, _ := flate.NewWriter(&packed, flate.BestSpeed) // the level is valid
+	counted := &countingWriter{w: w}
+	err = t.AsOf(x.Files.Clock).WithNewGeneration(binary.BigEndian.Uint32(b.Tree[:])).Save(counted)
+	if err = cmp.Or(err, w.Close(), t.Err()); err != nil {
+		return err
+	}
+	if b.Size = counted.n; packed.Len() > catalog.MaxStagedTree {
+		return fmt.Errorf("%w files in the share", catalog.ErrLimit)
+	}
+	for i, part := range slices.Collect(slices.Chunk(packed.Bytes(), catalog.MaxTreePart)) {
+		if err := m.propose(ctx, catalog.StageTree{ID: b.Tree, Part: i, Data: part}); err != nil {
+			return err
+		}
+	}
+	return m.propose(ctx, b)
+}

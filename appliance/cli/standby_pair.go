@@ -1,0 +1,147 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/humanize"
+)
+
+type standbyInviteCmd struct {
+	Every   *period  `help:"How often the standby gets a recovery point: 1m to 1d; by default 15m." placeholder:"TIME"`
+	Volumes []string `help:"Names of volumes, or patterns as in vm-*; by default all that need a backup." placeholder:"PATTERN"`
+	Address []string `help:"Where the standby reaches the API of each storage node; by default at the nodes' own addresses." placeholder:"HOST:PORT"`
+	Replace bool     `help:"Take the access away from the present standby."`
+}
+
+func (cmd standbyInviteCmd) Run(e *env) error {
+	n := api.NewInvitation{Volumes: cmd.Volumes, Addresses: cmd.Address, Replace: cmd.Replace}
+	if cmd.Every != nil {
+		if n.EverySeconds = int64(time.Duration(*cmd.Every).Seconds()); n.EverySeconds == 0 {
+			return errors.New("--every is from 1m to 1d")
+		}
+	}
+	return e.call(func(c *api.Client) error {
+		g, err := c.InviteStandby(e.ctx, n)
+		if err != nil {
+			return err
+		}
+		if e.JSON {
+			return writeJSON(e.Out, g)
+		}
+		fmt.Fprintf(e.Err, "Run pmsapp standby pair at the other site until %s, and give it this invitation.\n"+
+			"Whoever has it can copy the volumes (%d now) from %s.\n", g.Expires.Local().Format(time.DateOnly),
+			len(g.Volumes), strings.Join(g.Addresses, ", "))
+		_, err = fmt.Fprintln(e.Out, g.Token)
+		return err
+	})
+}
+
+// standbyFlags are the settings of a standby.
+type standbyFlags struct {
+	Limit       *speed   `help:"Pull at most so many bytes a second, as in 2M; 0: no limit." placeholder:"SIZE"`
+	Address     []string `help:"Where this site reaches the API of each storage node of the primary." placeholder:"HOST:PORT"`
+	KeepLast    *int     `help:"Keep the newest N recovery points; at first 4." placeholder:"N"`
+	KeepHourly  *int     `help:"Keep the newest point of each of N hours; at first 24." placeholder:"N"`
+	KeepDaily   *int     `help:"The same for days; at first 14." placeholder:"N"`
+	KeepWeekly  *int     `help:"The same for weeks; at first 8." placeholder:"N"`
+	KeepMonthly *int     `help:"The same for months." placeholder:"N"`
+	KeepYearly  *int     `help:"The same for years." placeholder:"N"`
+}
+
+// settings returns the changes that the flags ask for. A rule without a flag keeps its number.
+func (f standbyFlags) settings(e *env, c *api.Client) (api.SetStandby, error) {
+	now, err := c.Standby(e.ctx)
+	out, k := api.SetStandby{Limit: (*int64)(f.Limit), Addresses: f.Address}, &now.Keep
+	for rule, n := range map[*int]*int{&k.Last: f.KeepLast, &k.Hourly: f.KeepHourly, &k.Daily: f.KeepDaily,
+		&k.Weekly: f.KeepWeekly, &k.Monthly: f.KeepMonthly, &k.Yearly: f.KeepYearly} {
+		if n != nil {
+			*rule, out.Keep = *n, k
+		}
+	}
+	return out, err
+}
+
+type standbySetCmd struct{ standbyFlags }
+
+func (cmd standbySetCmd) Run(e *env) error {
+	return e.call(func(c *api.Client) error {
+		change, err := cmd.settings(e, c)
+		if err != nil {
+			return err
+		}
+		s, err := c.SetStandby(e.ctx, change)
+		if err != nil {
+			return err
+		}
+		return e.show(s, func(w io.Writer) { showStandby(w, s) })
+	})
+}
+
+type standbyPairCmd struct {
+	standbyFlags
+	DryRun bool `help:"Only show the size and the time of the first copy, and what it would overwrite."`
+	Yes    bool `help:"Do not ask. Volumes that the primary has, too, are overwritten."`
+}
+
+func (cmd standbyPairCmd) Run(e *env) error {
+	lines, err := secretLines(e, "the invitation", "", 1)
+	if err != nil {
+		return err
+	}
+	return e.call(func(c *api.Client) error {
+		p := api.PairStandby{Token: lines[0], DryRun: true}
+		if p.SetStandby, err = cmd.settings(e, c); err != nil {
+			return err
+		}
+		plan, err := c.PairStandby(e.ctx, p)
+		if err != nil {
+			return err
+		}
+		text := describePairPlan(plan)
+		if cmd.DryRun {
+			return e.show(plan, func(w io.Writer) { fmt.Fprintln(w, text) })
+		}
+		if !cmd.Yes && e.promptTerminal() == nil && (len(plan.Overwrites) > 0 || plan.Unencrypted) {
+			return fmt.Errorf("%s\nUse --yes if that is what you want", text)
+		}
+		if err := e.confirmDisruptive(cmd.Yes, "Pair the sites?", func() (string, error) {
+			return text,
+				nil
+		}); err != nil {
+			return err
+		}
+		p.DryRun, p.Overwrite, p.Unencrypted = false, plan.Overwrites, plan.Unencrypted
+		if plan, err = c.PairStandby(e.ctx, p); err != nil {
+			return err
+		}
+		return e.show(plan, func(w io.Writer) {
+			fmt.Fprintf(w, "This site is the standby of %s. pmsapp task list shows the first copy.\n", plan.Primary)
+			for _, note := range plan.Notes {
+				fmt.Fprintln(w, "Note:", note)
+			}
+		})
+	})
+}
+
+func describePairPlan(p api.PairPlan) string {
+	lines := []string{fmt.Sprintf("Site %s has %d volumes with %s, and this site has space for %s.", p.Primary,
+		p.Volumes, humanize.Size(p.Bytes), humanize.Size(p.Free))}
+	if len(p.Overwrites) == 0 {
+		lines = append(lines,
+			fmt.Sprintf("The first copy takes about %s at the limit, or at 20 Mbit/s if there is none.",
+				seconds(p.Seconds)))
+	} else {
+		lines = append(lines, "These volumes of this site are demoted and overwritten: "+humanize.Names(p.Overwrites)+
+			".",
+			"A recovery point keeps what they have now. Only what differs is copied.")
+	}
+	if p.Unencrypted {
+		lines = append(lines, "The primary encrypts its disks, but this site does not.")
+	}
+	return strings.Join(lines, "\n")
+}

@@ -1,0 +1,154 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/humanize"
+)
+
+type standbyDemoteCmd struct {
+	Cancel bool `help:"Undo the demotion. That is possible until the standby has switched."`
+	Yes    bool `help:"Do not ask."`
+}
+
+func (cmd standbyDemoteCmd) Run(e *env) error {
+	return e.call(func(c *api.Client) error {
+		err := e.confirmDisruptive(cmd.Yes || cmd.Cancel, "Demote this site?", func() (string, error) {
+			d, err := c.DemoteSite(e.ctx, api.DemoteSite{DryRun: true})
+			if err != nil || len(d.InUse) > 0 { // the call below is refused, and says why
+				return "", err
+			}
+			return "No host can use these volumes here afterwards: " + humanize.Names(d.Volumes) + ".", nil
+		})
+		if err != nil {
+			return err
+		}
+		d, err := c.DemoteSite(e.ctx, api.DemoteSite{Cancel: cmd.Cancel})
+		if err != nil {
+			return err
+		}
+		return e.show(d, func(w io.Writer) {
+			if cmd.Cancel {
+				fmt.Fprintln(w, "No volume is demoted any more.")
+			} else {
+				fmt.Fprintln(w, "This site is demoted. Run pmsapp standby promote at the standby.")
+			}
+		})
+	})
+}
+
+type standbyPromoteCmd struct {
+	Force     bool     `help:"Promote without the primary. What that has written since the recovery point is lost."`
+	Point     string   `help:"With --force: the recovery point; by default the newest." placeholder:"NAME"`
+	DropNewer bool     `help:"With --force: delete the later recovery points, whose space may be needed."`
+	NoExports bool     `help:"Add none of the other site's hosts and exports."`
+	Address   []string `help:"Where the other site will reach the API of each storage node; by default at the nodes' own addresses." placeholder:"HOST:PORT"`
+	DryRun    bool     `help:"Only show what would be promoted, exported and lost."`
+	NoWait    bool     `help:"Return once the promotion is recorded."`
+	Yes       bool     `help:"Do not ask."`
+}
+
+func (cmd standbyPromoteCmd) Run(e *env) error {
+	p := api.PromoteSite{Force: cmd.Force, Point: cmd.Point, DropNewer: cmd.DropNewer, NoExports: cmd.NoExports,
+		Addresses: cmd.Address, DryRun: true}
+	return e.call(func(c *api.Client) error {
+		if cmd.DryRun || !cmd.Yes {
+			plan, err := c.PromoteSite(e.ctx, p)
+			if err != nil {
+				return err
+			}
+			if cmd.DryRun {
+				return e.show(plan, func(w io.Writer) { fmt.Fprintln(w, describePromotion(plan, cmd.Force)) })
+			}
+			if err := cmd.consent(e, plan); err != nil {
+				return err
+			}
+			if cmd.Force { // A run may finish while the admin thinks.
+				p.Point = plan.Point.Name
+			}
+		}
+		p.DryRun = false
+		if _, err := c.PromoteSite(e.ctx, p); err != nil {
+			return err
+		}
+		if cmd.NoWait {
+			return e.done("The promotion is recorded. pmsapp standby show says how far it is.")
+		}
+		return awaitPromotion(e, c)
+	})
+}
+
+func (cmd standbyPromoteCmd) consent(e *env, plan api.PromotionPlan) error {
+	if len(plan.WaitingHosts) > 0 || !cmd.Force && plan.Primary != api.PeerDemoted {
+		return nil // the promotion is refused, and its error says why
+	}
+	text := describePromotion(plan, cmd.Force)
+	if e.promptTerminal() == nil && (cmd.Force || plan.Failback) {
+		return fmt.Errorf("%s\nUse --yes if that is what you want", text)
+	}
+	return e.confirmDisruptive(false, "Promote this site?", func() (string, error) { return text, nil })
+}
+
+func describePromotion(p api.PromotionPlan, force bool) string {
+	lines := []string{fmt.Sprintf("This site takes over %d volumes, with the primary's last writes.", len(p.Volumes))}
+	add := func(format string, a ...any) { lines = append(lines, fmt.Sprintf(format, a...)) }
+	if force {
+		lines[0] = fmt.Sprintf("This site takes over %d volumes as they were at %s (%s). All later writes are lost.",
+			len(p.Volumes), describeInstant(p.Point.Time), p.Point.Name)
+		for _, b := range p.Point.Behind {
+			add("The point is partial: %s.", describeBehind(b))
+		}
+		if p.WholePoint != "" {
+			add("The newest whole point is %s.", p.WholePoint)
+		}
+	}
+	switch {
+	case p.Primary == api.PeerServing:
+		add("The primary still serves these volumes. A planned move loses nothing: pmsapp standby demote there.")
+	case p.Primary == api.PeerUnreachable:
+		add("The primary cannot be reached. Make sure that its guests are off.")
+	}
+	if len(p.Dropped) > 0 {
+		add("These recovery points are deleted: %s.", humanize.Names(p.Dropped))
+	}
+	for _, x := range p.NewExports {
+		add("New %s: %s to %s.", x.Kind, x.Volume, cmp.Or(strings.Join(x.To, ", "), "every machine"))
+	}
+	if len(p.NewExports) > 0 {
+		add("These names and addresses are those of the other site. --no-exports leaves them out.")
+	}
+	if p.Failback {
+		add("This site's former exports resume. Its guests from before the move must be off.")
+	}
+	if len(p.WaitingHosts) > 0 {
+		add("These hosts still try to reach them: %s.", strings.Join(p.WaitingHosts, ", "))
+	}
+	return strings.Join(lines, "\n")
+}
+
+// awaitPromotion waits until the promotion has ended, and prints what it waits for meanwhile.
+func awaitPromotion(e *env, c *api.Client) error {
+	for last := ""; ; {
+		s, err := c.Standby(e.ctx)
+		switch {
+		case err != nil:
+			return err
+		case s.Promotion == "" && s.Promoted == "":
+			return fmt.Errorf("the promotion was given up: %s", cmp.Or(s.Failure, "the pair was ended"))
+		case s.Promotion == "":
+			return e.show(s, func(w io.Writer) { showPromotionNotes(w, s) })
+		case s.Trouble != last && s.Trouble != "":
+			fmt.Fprintln(e.Err, "The promotion waits:", s.Trouble)
+		}
+		if last = s.Trouble; !await.Sleep(e.ctx, 250*time.Millisecond) {
+			return errors.New("interrupted: the promotion goes on, and pmsapp standby show says how far it is")
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package warning
+
+import (
+	"fmt"
+	"time"
+)
+
+// RecoveryLag has the arguments of the warning StandbyBehind.
+type RecoveryLag struct {
+	Site    string    `json:"site"`           // the other site
+	Here    bool      `json:"here,omitempty"` // this site is the standby
+	Point   time.Time `json:"point,omitzero"` // the newest whole recovery point; absent: there is none
+	Trouble string    `json:"trouble,omitempty"`
+}
+
+// StandbyBehind warns that the standby site has no recent recovery point. Its subject is the cluster.
+var StandbyBehind = Of[RecoveryLag]{
+	Row: Row{Kind: "standby-behind", Level: Warn, Delay: 5, Topic: backups, Cases: []Case{
+		{"The newest whole recovery point is older than three intervals, and than 30 minutes.",
+			"`pmsapp standby show` at the standby"},
+		{"The first copy fails, or has stopped.", "`pmsapp standby show` at the standby"}}},
+	brief: func(Subject, RecoveryLag) Brief {
+		return NewBrief("has no recent recovery point", "Check the standby, its free space, and the VPN to it.",
+			"pmsapp standby show").WithSubject("the standby site")
+	},
+	text: func(_ Subject, a RecoveryLag) string {
+		return fmt.Sprintf("%s %s%s; pmsapp standby show at the standby has the details",
+			textIf(a.Here, "this standby of site "+a.Site, "the standby site "+a.Site),
+			textIf(a.Point.IsZero(), "has no whole recovery point yet", "has no whole recovery point after "+
+				minute(a.Point)), textIf(a.Trouble != "", ": "+a.Trouble, ""))
+	},
+}
+
+// OtherPrimary has the arguments of the warning TwoPrimaries.
+type OtherPrimary struct {
+	Site     string `json:"site"`
+	Promoted bool   `json:"promoted,omitempty"` // the other site was promoted by force; otherwise this one was
+}
+
+// TwoPrimaries warns that hosts can write to the paired volumes at both sites. Its subject is the cluster.
+var TwoPrimaries = Of[OtherPrimary]{
+	Row: Row{Kind: "two-primaries", Level: Critical, Delay: 1, Topic: service, Cases: []Case{
+		{"The standby was promoted by force, and the former primary still serves.",
+			"Stop the guests at one site, and pair it as the standby of the other."}},
+		Note: "What the guests have written at that site stays in a recovery point."},
+	brief: func(Subject, OtherPrimary) Brief {
+		return NewBrief("both serve the same volumes",
+			"Stop the guests at one site, and make it the standby of the other.",
+			"pmsapp standby show").WithSubject("the two sites")
+	},
+	text: func(_ Subject, a OtherPrimary) string {
+		return textIf(a.Promoted, "site "+a.Site+" was promoted by force, and this site still serves the same volumes",
+			"this site was promoted by force, and site "+a.Site+" still serves the same volumes") +
+			"; stop the guests at one site, run pmsapp standby invite at the other, and then pmsapp standby pair " +
+			"at the first"
+	},
+}
+
+// Suspension has the arguments of the warning SiteSuspended.
+type Suspension struct {
+	Role    string `json:"role"` // "demoted", "unconfirmed" or "promoting"
+	Trouble string `json:"trouble,omitempty"`
+}
+
+// SiteSuspended warns that no host can use the paired volumes at this site. Its subject is the cluster.
+var SiteSuspended = Of[Suspension]{
+	Row: Row{Kind: "site-suspended", Level: Warn, Delay: 15, Topic: inProgress, Cases: []Case{
+		{"This site is demoted.", "`pmsapp standby promote` at the standby, or `pmsapp standby demote --cancel`"},
+		{"The catalog was restored or the quorum was forced, so the other site may be the primary by now.",
+			"`pmsapp standby confirm`, or pair this site as the standby"},
+		{"The promotion of this site is not complete.", "`pmsapp standby show`"}}},
+	brief: func(_ Subject, a Suspension) Brief {
+		switch a.Role {
+		case "unconfirmed":
+			return NewBrief("may not be the primary any more", "Look at the other site. If that is still the standby, "+
+				"confirm this one.", "pmsapp standby confirm").WithSubject("this site")
+		case "demoted":
+			return NewBrief("is demoted", "Promote the standby, or cancel the demotion.",
+				"pmsapp standby show").WithSubject("this site")
+		}
+		return NewBrief("is being promoted", "See what the promotion waits for.",
+			"pmsapp standby show").WithSubject("this site")
+	},
+	text: func(_ Subject, a Suspension) string {
+		switch a.Role {
+		case "unconfirmed":
+			return "the paired volumes are not exported, because the other site may have become the primary; if it " +
+				"has " +
+				"not, run pmsapp standby confirm"
+		case "demoted":
+			return "this site is demoted, so no host can use the paired volumes; run pmsapp standby promote at the " +
+				"standby, or pmsapp standby demote --cancel here"
+		}
+		return "the promotion of this site is not complete" + textIf(a.Trouble != "", ": "+a.Trouble, "") +
+			"; pmsapp standby show has the details"
+	},
+}

@@ -22,13 +22,17 @@ type fastCommand struct {
 	counted diskqueue.Request
 	err     error // the response
 
-	begun    bool                               // Session.beginCommand has succeeded
-	holdsUse bool                               // it holds the use lock of job.r, shared
-	at       kernelLocation                     // where the bytes are
-	sums     [ioloop.MaxSmall / sumBlock]uint32 // the checksums that peek has found
-	next     *fastCommand                       // the next write that waits for the same flush
+	begun    bool                           // Session.beginCommand has succeeded
+	holdsUse bool                           // it holds the use lock of job.r, shared
+	at       kernelLocation                 // where the bytes are
+	sums     [maxFastRead / sumBlock]uint32 // the checksums that peek has found
+	next     *fastCommand                   // the next write that waits for the same flush
 	fastRead
 }
+
+// maxFastRead is the longest read for a host that takes the fast path, in bytes. The loop only verifies its checksums,
+// which takes some tens of microseconds. All other commands on the fast path have at most ioloop.MaxSmall bytes.
+const maxFastRead = 256 << 10
 
 var fastCommandPool sync.Pool
 
@@ -53,11 +57,15 @@ func (j job) loop() *ioloop.Loop {
 // worker then has to execute it.
 func (j job) tryFastPath() bool {
 	c, r, loop := j.c, j.r, j.loop()
-	if loop == nil || c.Len > ioloop.MaxSmall || (c.Off|c.Len)%sumBlock != 0 || r.noFastPath.Load() {
+	if loop == nil || c.Len > maxFastRead || (c.Off|c.Len)%sumBlock != 0 || r.noFastPath.Load() {
 		return false
 	}
 	var g *inflightLimiter
-	switch {
+	switch isLong := c.Len > ioloop.MaxSmall; {
+	case isLong && c.Kind == peer.Read && c.Cacheable:
+		g = &j.p.fastLongReads
+	case isLong:
+		return false
 	case c.Kind == peer.Read && c.Cacheable, c.Kind == peer.ReadSnapshot:
 		g = &j.p.fastReads
 	case c.Kind == peer.Write && !c.Repair && !c.KeepReserve && !c.Background && r.isOldSaved(c):

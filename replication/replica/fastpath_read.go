@@ -6,6 +6,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/aio"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/undo"
 )
@@ -99,13 +100,16 @@ func (k *fastCommand) isUnchanged() (ok bool) {
 }
 
 // endRead is called when the kernel has completed a read. If the bytes match their checksums, it responds on the I/O
-// loop. Otherwise a goroutine takes over.
+// loop. Otherwise a goroutine takes over, and so it does if a long read has to be copied into the read cache.
 func (k *fastCommand) endRead() {
 	c := k.job.c
-	if k.request.Result == c.Len && k.from.sums.matches(c.Off/sumBlock, c.Data, k.sums[:]) {
-		k.respondRead(true)
-	} else {
+	switch {
+	case k.request.Result != c.Len || !k.from.sums.matches(c.Off/sumBlock, c.Data, k.sums[:]):
 		k.continueOffLoop(func() { k.respondRead(false) }) // The checksum file may have to be read and written.
+	case c.Len > ioloop.MaxSmall && k.ticket.good:
+		k.continueOffLoop(func() { k.respondRead(true) })
+	default:
+		k.respondRead(true)
 	}
 }
 

@@ -47,6 +47,27 @@ func TestFastRead(t *testing.T) {
 	}
 }
 
+// TestFastLongRead: a host's read of up to maxFastRead bytes takes the fast path, is verified to its last block, and is
+// cached the second time.
+func TestFastLongRead(t *testing.T) {
+	p, all := readable(t, newCached(t))
+	p.damage(fileData, 2*maxFastRead-1, 1, 1)
+	for range 2 {
+		list := p.hostReads(0, maxFastRead)
+		for i := range list {
+			list[i].Len, list[i].Data = maxFastRead, block.Get(maxFastRead)
+		}
+		k := p.arrive(new(heldKernel), list)
+		k.expect(t, 0, 1)
+		k.endAll()
+		k.has(t, 0, all)
+		k.fails(t, 1, peer.ErrMedium)
+	}
+	if b, hit, _ := p.keptRead(0, maxFastRead); !hit || !bytes.Equal(b, all[:maxFastRead]) {
+		t.Error("what was read twice is not cached")
+	}
+}
+
 // TestFastReadErrors: a corrupt block or a bad sector fails only its own read, and is not cached. A read that the
 // kernel refuses, interrupts or does only in part is repeated.
 func TestFastReadErrors(t *testing.T) {

@@ -39,7 +39,7 @@ type pool struct {
 	aioQueues   aioQueuePool     // carry out many reads and writes at a time
 	undoTables  undo.TableCache  // knows which chunks the undo logs of the replicas have
 	// These limit how many fast-path reads and writes the I/O loops have in flight on the disk.
-	fastReads, fastWrites inflightLimiter
+	fastReads, fastLongReads, fastWrites inflightLimiter
 	// provisioner executes the commands that make, enlarge and delete replicas, one at a time and in the order in which
 	// they come. They may take long, and have a worker of their own so that no I/O waits for them.
 	provisioner *workers

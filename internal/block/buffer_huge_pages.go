@@ -99,7 +99,7 @@ func (a *hugePageArena) put(b []byte) bool {
 
 // releaseIdle returns those pages to the kernel that were not used since its last call.
 func (a *hugePageArena) releaseIdle() {
-	for i := range a.pages {
+	for i := range arenaPages {
 		a.mu.Lock()
 		p := &a.pages[i]
 		if p.isResident && !p.isRecent && p.inUse == 0 {

@@ -101,9 +101,9 @@ func TestLongWorkIsListed(t *testing.T) {
 	}
 }
 
-// TestTasksSayHowTheyResume: each kind of task has a row in the manual that says what its time grows with, and what is
+// TestTasksInSizingTable: each kind of task has a row in the manual that says what its time grows with, and what is
 // repeated after an interruption (docs/adr/cursors.md). TestLongWorkIsListed proves that the manual lists all kinds.
-func TestTasksSayHowTheyResume(t *testing.T) {
+func TestTasksInSizingTable(t *testing.T) {
 	section := func(page, heading string) string {
 		text, err := os.ReadFile("../../docs/" + page)
 		if err != nil {

@@ -72,7 +72,7 @@ func TestWaitingScript(t *testing.T) {
 		now = now.Add(time.Second)
 		got := ws.add(timedEvent{ofVolume(event.ResyncDone, i), now}, now)
 		if len(got) == 0 {
-			if wait := ws.next().Sub(now); i%(ownEntries+1) != ownEntries || wait > ownEntries*time.Second {
+			if wait := ws.next().Sub(now); i%(ownEntries+1) != ownEntries || wait > (ownEntries+1)*time.Second {
 				t.Fatalf("event %d waits for %v", i, wait)
 			}
 			now = ws.next()

@@ -143,11 +143,25 @@ func (n *node) openReplicas(context.Context) (err error) {
 	if err := n.pools.OpenAll(n.cfg.Pools); err != nil {
 		return err
 	}
+	limitGarbage(n.pools.Open())
 	if len(n.pools.Open())+len(n.pools.Missing()) == 0 {
 		n.log.Warn("this node has no pool, so it can hold no volume: name one in the configuration (pools), " +
 			"or make one with pmsapp pool add")
 	}
 	return nil
+}
+
+// limitGarbage makes Go's garbage collector run more often if the pools are large. Their maps may then be most of the
+// heap, and as much again would be garbage. The maps have few pointers, so they add little to the work of a collection.
+func limitGarbage(open []replica.PoolInfo) {
+	const largePools, gcPercent = 4 << 40, 40
+	var size int64
+	for _, p := range open {
+		size += p.Size
+	}
+	if size >= largePools {
+		debug.SetGCPercent(gcPercent)
+	}
 }
 
 // openCluster makes the node take part in its cluster. From then on other nodes can call this one, and it can change

@@ -29,8 +29,8 @@ const (
 	// (raft_log_watchdog.go).
 	minTrailingBytes = 16 << 20
 	// After a snapshot that took a time t, the next one begins no sooner than snapshotPauseFactor times t later.
-	// Snapshots compete with the I/O of hosts for the disk and the CPU. A witness does not pause between incremental
-	// snapshots, because changed leaves would pile up in its memory.
+	// Snapshots compete with the I/O of hosts for the disk and the CPU. The pause ends early if the next one is
+	// overdue.
 	snapshotPauseFactor = 4
 	// snapshotRetryDelay is the pause after an attempt that failed.
 	snapshotRetryDelay = 10 * time.Second
@@ -57,6 +57,16 @@ func (f *fsm) isSnapshotDue() bool {
 	}
 	return f.applied.Load()-f.saved.Load() >= max(f.snapshotThreshold(), min(f.snapshot.Load(),
 		now)/snapshotSizeDivisor)
+}
+
+// isSnapshotOverdue tells whether the next incremental snapshot must not wait for the end of a pause. Changed leaves
+// pile up in memory until then: in this node's, and in that of each node that is sent the former snapshot.
+func (f *fsm) isSnapshotOverdue() bool {
+	limit := 2 * f.snapshotThreshold()
+	if f.isWitness() {
+		limit = f.snapshotThreshold()
+	}
+	return f.snapshot.Load() == 0 && f.applied.Load()-f.saved.Load() >= limit
 }
 
 // snapshotThreshold returns how many bytes must at least be applied before another snapshot is due. The threshold is
@@ -142,7 +152,7 @@ const diskSince = 4
 func compactLogLoop(ctx context.Context, r *raft.Raft, f *fsm, s *store, log *slog.Logger) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	var next time.Time
+	var next, pauseEnd time.Time // next is the end of the delay after a failure
 	full := nearlyFull
 	most := r.ReloadableConfig().TrailingLogs
 	for {
@@ -163,11 +173,12 @@ func compactLogLoop(ctx context.Context, r *raft.Raft, f *fsm, s *store, log *sl
 		if !f.isSnapshotDue() && !s.needsTreeCompaction(f.state.Load()) || time.Now().Before(next) {
 			continue
 		}
+		if time.Now().Before(pauseEnd) && !f.isSnapshotOverdue() {
+			continue
+		}
 		began := time.Now()
 		err := snapshotNow(r, f, s, most)
-		if !f.isWitness() || f.snapshot.Load() > 0 {
-			next = time.Now().Add(snapshotPauseFactor * time.Since(began))
-		}
+		pauseEnd = time.Now().Add(snapshotPauseFactor * time.Since(began))
 		if err != nil && !errors.Is(err, raft.ErrRaftShutdown) && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 			log.Warn("the catalog's log could not be shortened", "err", err)
 			next = time.Now().Add(snapshotRetryDelay)

@@ -25,6 +25,27 @@ func TestWarnTreeSpace(t *testing.T) {
 	}
 }
 
+// TestSnapshotOverdue: changes end the pause after an incremental snapshot, but not that after a full one.
+func TestSnapshotOverdue(t *testing.T) {
+	for _, c := range []struct {
+		cache, full, applied int64
+		want                 bool
+	}{
+		{storageLeafCache, 0, 2*minSnapshotBytes - 1, false},
+		{storageLeafCache, 0, 2 * minSnapshotBytes, true},
+		{storageLeafCache, 1, 9 * minSnapshotBytes, false},
+		{witnessLeafCache, 0, minSnapshotBytes / 4, true},
+		{witnessLeafCache, 1, 9 * minSnapshotBytes, false},
+	} {
+		f := &fsm{leafCacheLimit: c.cache}
+		f.snapshot.Store(c.full)
+		f.applied.Store(c.applied)
+		if f.isSnapshotOverdue() != c.want {
+			t.Errorf("wrong for %+v", c)
+		}
+	}
+}
+
 // TestLogStaysShort: the bytes that a node has to apply when it starts are limited, even if there are only a few large
 // entries. This is true for every node, also for one that got a snapshot from the leader. After a start the node has
 // everything that it had before.

@@ -29,6 +29,9 @@ const (
 type Counter[S comparable, T any] struct {
 	series map[seriesKey[S]]*series[T]
 	counts map[S]int // how many series each subject has
+	// next is the result of Next, and sweepAt is when Due goes through all series at the latest. Callers ask after each
+	// item, and there may be some series for each volume.
+	next, sweepAt time.Time
 }
 
 // Key is the same for similar items.
@@ -79,6 +82,7 @@ func (c *Counter[S, T]) Suppresses(key Key[S], item T, at time.Time) bool {
 	}
 	if s.counted.Count == 0 {
 		s.counted.First = at
+		c.noteEnd(s)
 	}
 	s.counted.Count++
 	s.counted.Last, s.counted.At = item, at
@@ -111,6 +115,10 @@ func (c *Counter[S, T]) seriesOf(key Key[S]) *series[T] {
 // Due returns a Summary for each series whose window has ended and which has counted items. If the parameter all is
 // true, it does so for every series that has counted items. It forgets series that had no items for a while.
 func (c *Counter[S, T]) Due(now time.Time, all bool) (due []Summary[T]) {
+	if !all && now.Before(c.sweepAt) && (c.next.IsZero() || now.Before(c.next)) {
+		return nil
+	}
+	c.next, c.sweepAt = time.Time{}, now.Add(minWindow)
 	for k, s := range c.series {
 		over := !now.Before(s.end)
 		switch {
@@ -120,7 +128,9 @@ func (c *Counter[S, T]) Due(now time.Time, all bool) (due []Summary[T]) {
 			s.counted = Summary[T]{}
 			s.window = min(2*s.window, MaxWindow)
 			s.end = now.Add(s.window)
-		case s.counted.Count == 0 && now.Sub(s.end) >= forgetAfter:
+		case s.counted.Count > 0:
+			c.noteEnd(s)
+		case now.Sub(s.end) >= forgetAfter:
 			delete(c.series, k)
 			if c.counts[k.subject]--; c.counts[k.subject] == 0 {
 				delete(c.counts, k.subject)
@@ -131,11 +141,11 @@ func (c *Counter[S, T]) Due(now time.Time, all bool) (due []Summary[T]) {
 }
 
 // Next returns when the next Summary is due, or the zero time if nothing is being counted.
-func (c *Counter[S, T]) Next() (at time.Time) {
-	for _, s := range c.series {
-		if s.counted.Count > 0 && (at.IsZero() || s.end.Before(at)) {
-			at = s.end
-		}
+func (c *Counter[S, T]) Next() time.Time { return c.next }
+
+// noteEnd makes Next take the window of a series into account that has counted items.
+func (c *Counter[S, T]) noteEnd(s *series[T]) {
+	if c.next.IsZero() || s.end.Before(c.next) {
+		c.next = s.end
 	}
-	return at
 }

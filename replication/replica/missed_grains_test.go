@@ -127,15 +127,15 @@ func TestMissedGrains(t *testing.T) {
 	}
 }
 
-// TestMissedGrainsInDoubt goes through the ways in which a record may be out of date. In each of them the whole region
+// TestMissedGrainsFallBack goes through the ways in which a record may be out of date. In each of them the whole region
 // counts as missed.
-func TestMissedGrainsInDoubt(t *testing.T) {
+func TestMissedGrainsFallBack(t *testing.T) {
 	keep := func(v *survivor, name string) (putBack func()) {
 		b, err := os.ReadFile(v.path(name))
 		v.ok(err)
 		return func() { v.ok(os.WriteFile(v.path(name), b, 0o600)) }
 	}
-	for name, doubt := range map[string]func(*survivor){
+	for name, outdate := range map[string]func(*survivor){
 		"the file is lost": func(v *survivor) { v.restart(func() { v.ok(os.Remove(v.path(fileMissed))) }) },
 		"the record is torn": func(v *survivor) {
 			v.restart(func() { v.ok(os.Truncate(v.path(fileMissed), 512)) })
@@ -177,8 +177,8 @@ func TestMissedGrainsInDoubt(t *testing.T) {
 			v := newSurvivor(t)
 			v.write(0)
 			v.clearAll()
-			doubt(v)
-			v.wantMissed("in doubt", peer.Extent{Len: largeRegion})
+			outdate(v)
+			v.wantMissed("afterwards", peer.Extent{Len: largeRegion})
 		})
 	}
 }

@@ -55,7 +55,7 @@ func (c *Core) digestsAnswered(k *chunkCopy, among, from slotMask) {
 	if isComplete {
 		differing := k.differingDigests(among)
 		if k.kind == resyncing && k.len == c.t.Chunk {
-			k.rs.lastChunkDiffered = differing != 0
+			k.rs.lastChunkEqual = differing == 0
 		}
 		switch {
 		case differing == 0:

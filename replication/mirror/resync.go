@@ -50,8 +50,8 @@ type resync struct {
 	total   int64         // bytes of the volume to compare or copy
 	scanned int64         // how many of these bytes were copied, compared or left out, or are being copied
 	blocks  missedBlocks  // which blocks of the next regions in want may differ
-	// The field lastChunkDiffered says that the last chunk of full length differed. The next one then probably does.
-	lastChunkDiffered bool
+	// The field lastChunkEqual says that the last chunk of full length was equal. The next one then probably is.
+	lastChunkEqual bool
 
 	cursor     int64   // offset in the volume: everything before it is equal on the joiner, or is being copied
 	window     *window // the window of the volume that is being copied; nil before the first

@@ -59,6 +59,26 @@ func TestResyncCost(t *testing.T) {
 	}
 }
 
+// TestDenseResync: writes that lie close together are compared in whole chunks, and only their blocks are sent.
+func TestDenseResync(t *testing.T) {
+	const writes, apart = 32, 64 << 10
+	s := newSite(t)
+	s.stop(1)
+	for i := range int64(writes) {
+		s.request(block.Write, i*apart, bytes.Repeat([]byte{1}, 4096))
+		s.written = append(s.written, i*apart)
+	}
+	s.start(1)
+	s.beginResync(false)
+	s.ok(<-s.ended)
+	n := s.nodes[0]
+	if d, sent, read := n.digests.Load(), n.sent.Load(), n.read.Load(); d > writes*apart/(256<<10)+1 ||
+		sent > 2*writes*4096 || read > 32*writes*4096 {
+		t.Errorf("%d commands have asked for digests; %d bytes were sent, and %d read", d, sent, read)
+	}
+	s.wantEqual()
+}
+
 // TestReconcileCost: a reconciliation sends at most a hundredth of the active regions, and still finds a write that
 // only one member has.
 func TestReconcileCost(t *testing.T) {

@@ -97,18 +97,20 @@ func (c *Core) missedBlocksAnswered(k *call, o outcome) {
 		b.extents, b.mustAsk = nil, false
 	default:
 		b.end = k.Off + k.Len
-		b.extents = mergeExtents(b.extents, c.compareBlockSize(), b.end)
+		b.extents = c.mergeExtents(b.extents, b.end)
 	}
 }
 
-// mergeExtents returns the union of ranges, each widened to whole blocks of step bytes, but not beyond end. A write
-// that was torn may have changed all of a physical block. The result reuses the memory of list.
-func mergeExtents(list []peer.Extent, step, end int64) []peer.Extent {
+// mergeExtents returns the union of ranges, which reuses the memory of list. Each range is widened to whole physical
+// blocks, but not beyond end, because a torn write may have changed all of one. Ranges with a short gap between them
+// become one: reading the gap is faster than another copy, which has its own round trips and its own flush.
+func (c *Core) mergeExtents(list []peer.Extent, end int64) []peer.Extent {
+	step, gap := c.compareBlockSize(), c.t.Chunk*3/16
 	slices.SortFunc(list, func(a, b peer.Extent) int { return cmp.Compare(a.Off, b.Off) })
 	out := list[:0]
 	for _, x := range list {
 		from, to := x.Off/step*step, min((x.Off+x.Len+step-1)/step*step, end)
-		if e := len(out) - 1; e >= 0 && from <= out[e].Off+out[e].Len {
+		if e := len(out) - 1; e >= 0 && from <= out[e].Off+out[e].Len+gap {
 			out[e].Len = max(out[e].Len, to-out[e].Off)
 		} else {
 			out = append(out, peer.Extent{Off: from, Len: to - from})

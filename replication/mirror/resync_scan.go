@@ -83,6 +83,10 @@ const (
 	idleAfter = time.Second
 )
 
+// shortChunks is how many short chunks count as one in mayCopy. Otherwise writes that lie close together would be
+// copied more slowly one by one than in whole chunks.
+const shortChunks = 4
+
 // mayCopy tells whether a further chunk may begin. A client's next request may have to wait until the chunks under way
 // are done, so fewer of them are copied at a time while clients are active.
 func (c *Core) mayCopy(rs *resync) bool {
@@ -95,7 +99,15 @@ func (c *Core) mayCopy(rs *resync) bool {
 	case c.now-c.lastRequestAt < idleAfter:
 		most = max(most/2, 1)
 	}
-	return len(rs.active) < most
+	load := 0
+	for _, k := range rs.active {
+		if c.p.Digests && k.len <= c.t.Chunk/shortChunks {
+			load++
+		} else {
+			load += shortChunks
+		}
+	}
+	return load < most*shortChunks
 }
 
 // copyChunk creates the chunkCopy for n bytes at off, and requests the lock on that range. The copy to the replica
@@ -137,7 +149,7 @@ func (c *Core) beginCopy(k *chunkCopy) {
 	}
 	k.targets = m
 	// A short chunk is short because just that part of its region was written.
-	c.beginComparison(k, m, k.len <= c.t.Chunk/4 || k.rs.lastChunkDiffered)
+	c.beginComparison(k, m, k.len < c.t.Chunk || !k.rs.lastChunkEqual)
 }
 
 // unparkCopies tries again to start everything else that waits: copies, the repair, and a chunk of the scrub or of the

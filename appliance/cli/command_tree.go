@@ -2,6 +2,9 @@ package cli
 
 import (
 	"fmt"
+	"reflect"
+	"regexp"
+	"strings"
 
 	"github.com/alecthomas/kong"
 )
@@ -15,4 +18,26 @@ func Model() (*kong.Application, error) {
 	}
 	addExamples(p.Model)
 	return p.Model, nil
+}
+
+// onlyCommandOf returns the option with which kong builds only the command that args begin with, and its subcommands.
+// Building all others would take much of the time of a call. If args begin with anything else, such as a flag, an alias
+// or a typing error, kong builds the whole tree.
+func onlyCommandOf(args []string) kong.Option {
+	var others []string
+	isKnown, wordStart := false, regexp.MustCompile(`([a-z])([A-Z])`)
+	for f := range reflect.TypeFor[grammar]().Fields() {
+		if _, isCommand := f.Tag.Lookup("cmd"); !isCommand {
+			continue
+		}
+		if len(args) > 0 && args[0] == strings.ToLower(wordStart.ReplaceAllString(f.Name, "$1-$2")) {
+			isKnown = true
+		} else {
+			others = append(others, f.Name)
+		}
+	}
+	if !isKnown {
+		return kong.IgnoreFields()
+	}
+	return kong.IgnoreFields(`^grammar\.(` + strings.Join(others, "|") + `)$`)
 }

@@ -80,10 +80,15 @@ func servedWorld(t *testing.T, mapped bool) (*world, *fakeMirror) {
 // of the same session works meanwhile.
 func TestHostsWait(t *testing.T) {
 	for _, c := range causes() {
+		tried := map[kind]bool{}
 		for _, p := range probes() {
 			if p.kind != read && p.kind != write && p.kind != zero && p.kind != flush {
 				continue
 			}
+			if testing.Short() && tried[p.kind] { // The race detector needs one command of each kind only.
+				continue
+			}
+			tried[p.kind] = true
 			vtime.Test(t, func(t *testing.T) {
 				w, m := servedWorld(t, true)
 				defer w.close()

@@ -176,6 +176,9 @@ func with(s seen, pairs ...any) seen {
 // that the table gives, on existing sessions and on new ones.
 func TestTransitions(t *testing.T) {
 	for _, mapped := range []bool{false, true} {
+		if testing.Short() && !mapped { // The race detector needs one of them only.
+			continue
+		}
 		t.Run(map[bool]string{false: "exported", true: "mapped"}[mapped], func(t *testing.T) {
 			vtime.Test(t, func(t *testing.T) {
 				w := newWorld(t, mapped)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/internal/nfsclient"
 	"github.com/pmsapp/pmsapp/systemtest/rig/qemuguest"
+	"github.com/pmsapp/pmsapp/systemtest/rig/turn"
 )
 
 var slowly = flag.Bool("encryption", false, "run the long tests of encrypted disks")
@@ -29,16 +31,27 @@ type office struct {
 }
 
 // TestGuestEncryption converts two nodes with real cryptsetup, clevis and tang, changes their key, and cuts the power.
+// The two chapters that kill root's service take turns.
 func TestGuestEncryption(t *testing.T) {
 	t.Parallel()
-	if o := newOffice(t, 2); o != nil {
-		o.runChapters(o.beginUnencrypted, o.refuse, o.convert, o.interruptFormat, o.changeKey, o.corruptHeaders,
-			o.blackStart,
-			o.checkHeaderEvents)
-		if *slowly {
-			o.runChapters(o.forceQuorum, o.restore, o.changeDisks, o.useLVM, o.useConsole)
-		}
+	o := newOffice(t, 2)
+	if o == nil {
+		return
 	}
+	taken := turn.Pick(t, []string{"format", "headers"}, 1)
+	chapters := []func(){o.beginUnencrypted, o.refuse, o.convert}
+	if slices.Contains(taken, "format") {
+		chapters = append(chapters, o.interruptFormat)
+	}
+	if slices.Contains(taken, "headers") {
+		chapters = append(chapters, o.changeKey, o.corruptHeaders, o.blackStart, o.checkHeaderEvents)
+	} else {
+		chapters = append(chapters, o.changeKey, o.blackStart)
+	}
+	if *slowly {
+		chapters = append(chapters, o.forceQuorum, o.restore, o.changeDisks, o.useLVM, o.useConsole)
+	}
+	o.runChapters(chapters...)
 }
 
 // TestEncryptedLife follows three nodes that are encrypted from the beginning. Two of them have a cable.
@@ -174,6 +187,7 @@ func (o *office) changeKey() {
 	const peek = withSheet + `with /host/first open --readonly --header old-header /var/lib/pmsapp.luks old
 blkid -po value -s TYPE /dev/mapper/old || echo noise; cryptsetup close old`
 	for _, m := range o.all {
+		m.until(countCopies + " -ge 2")
 		m.do("cp /var/lib/pmsapp-unlock/headers/state old-header")
 	}
 	o.b.do("cat >/host/first <<'END'\n%s\nEND", o.a.do("cat /host/first"))

@@ -36,7 +36,8 @@ func TestGuestHome(t *testing.T) {
 	w.run(time.Minute, "mkdir -p /etc/pmsapp; echo %s >/etc/pmsapp/beside", beside)
 	dir := w.use(data, how)
 	w.run(time.Minute, "echo synced >%[1]s/file; sync %[1]s/file", dir)
-	loads := []*load{w.start("blocks", "blocks -dir %s -workers 1 -seed 1", dir)}
+	loads := []*load{w.start("blocks", "blocks -dir %s -workers 1 -seed 1"+paced, dir)}
+	c.hosts = []*machine{w.machine}
 	c.follows(data, beside)
 	w.grow(data, 512)
 	w.hasMiB(dir, 400)

@@ -23,6 +23,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/systemtest/rig/child"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
 //go:embed init.sh
@@ -77,12 +78,7 @@ func prepareMachine(t *testing.T, n int, init []byte) *machine {
 	if err := os.WriteFile(filepath.Join(m.shared, "init"), init, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	build := exec.Command("go", "build", "-o", filepath.Join(m.shared, "inside"),
-		"github.com/pmsapp/pmsapp/systemtest/guest/inside")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("building what runs inside: %v: %s", err, out)
-	}
+	sh(t, "cp '%s' '%s/inside'", program.BuildInside(t), m.shared)
 	tap := fmt.Sprintf("t%d", n)
 	sh(t, "ip tuntap add %[1]s mode tap vnet_hdr\nip link set %[1]s master br0 up", tap)
 	return m

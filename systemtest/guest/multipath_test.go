@@ -58,10 +58,11 @@ func TestGuestMultipath(t *testing.T) {
 		m.run(time.Minute, "mkfs.%s -q %s && mkdir /mnt/%[1]s && mount %[2]s /mnt/%[1]s", v, dev)
 	}
 	m.onePathActive(c.waitHealthy().Leader, len(systems))
+	c.hosts = []*machine{m}
 	var loads []*load
 	for i, v := range systems {
-		loads = append(loads, m.start("blocks-"+v, "blocks -dir /mnt/%s -workers 3 -seed %d", v, i+1),
-			m.start("churn-"+v, "churn -dir /mnt/%s -workers 1 -seed %d", v, i+1))
+		loads = append(loads, m.start("blocks-"+v, "blocks -dir /mnt/%s -workers 3 -seed %d"+paced, v, i+1),
+			m.start("churn-"+v, "churn -dir /mnt/%s -workers 1 -seed %d"+paced, v, i+1))
 	}
 	fio := m.fio("/mnt/ext4")
 	var stalls []time.Duration

@@ -31,7 +31,8 @@ mkdir -p /run/netns`)
 // cluster has three daemons. Each runs in a network namespace of its own, with the ports of a real installation.
 type cluster struct {
 	*local.Cluster
-	t *testing.T
+	t     *testing.T
+	hosts []*machine // the guests with paced loads, which rush when a node dies
 }
 
 // newCluster starts a cluster. If virtual is set, the leader adds the virtual address to its network interface.
@@ -110,6 +111,8 @@ func (c *cluster) kill(f fault) (began time.Time, back func()) {
 // killNode does the same to any node.
 func (c *cluster) killNode(node int, f fault) (began time.Time, back func()) {
 	c.t.Helper()
+	calm := c.rush()
+	defer calm()
 	began = time.Now()
 	if f == cut {
 		sh(c.t, "ip link set p%d down", node+1)

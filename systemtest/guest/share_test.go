@@ -49,11 +49,13 @@ func TestGuestShare(t *testing.T) {
 	c.newShare(4 << 30)
 	a, b := twoMachines(t, img)
 	guests := []*machine{a, b}
+	c.hosts = guests
 	var loads []*load
 	for i, m := range guests {
 		m.mount()
-		loads = append(loads, m.start("churn", "churn -dir /mnt/s -workers 4 -seed %d -manifest /host/manifest", i+1),
-			m.start("blocks", "blocks -dir /mnt/s -workers 3 -seed %d", i+1))
+		loads = append(loads,
+			m.start("churn", "churn -dir /mnt/s -workers 4 -seed %d -manifest /host/manifest"+paced, i+1),
+			m.start("blocks", "blocks -dir /mnt/s -workers 3 -seed %d"+paced, i+1))
 	}
 	fio := guests[0].fio("/mnt/s")
 	var stalls []time.Duration

@@ -88,7 +88,7 @@ func TestGuestTools(t *testing.T) {
 		m.toolchain()
 	}
 	// Without pauses the second client would take the processors from the first one, whose steps the test waits for.
-	second := other.start("churn", "churn -dir /mnt/s -workers 2 -seed 9 -pause 20ms")
+	second := other.start("churn", "churn -dir /mnt/s -workers 2 -seed 9 -pause 50ms")
 	type result struct {
 		step
 		took time.Duration

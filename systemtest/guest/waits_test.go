@@ -63,6 +63,7 @@ modprobe -a iscsi_tcp sd_mod
 iscsid
 iscsiadm -m discovery -t sendtargets -p %s -l`, advised(t, "node.session.timeo.replacement_timeout"),
 		advised(t, `ACTION=="add"`), virtualAddress)
+	c.hosts = []*machine{m}
 	var loads []*load
 	for i, v := range volumes {
 		session := fmt.Sprintf("$(dirname $(grep -lx %s /sys/class/iscsi_session/session*/targetname))",
@@ -71,7 +72,7 @@ iscsiadm -m discovery -t sendtargets -p %s -l`, advised(t, "node.session.timeo.r
 d=$(ls /run/%[2]s/device/target*/*/block) && ln -sf /dev/$d /dev/%[2]s && test -b /dev/%[2]s &&
 test $(cat /sys/block/$d/device/timeout) = 86400`, session, v))
 		m.run(time.Minute, "mkfs.ext4 -q /dev/%s && mkdir /mnt/%[1]s && mount /dev/%[1]s /mnt/%[1]s", v)
-		loads = append(loads, m.start("blocks-"+v, "blocks -dir /mnt/%s -workers 2 -seed %d", v, i+1))
+		loads = append(loads, m.start("blocks-"+v, "blocks -dir /mnt/%s -workers 2 -seed %d"+paced, v, i+1))
 	}
 	// Linux aborts a command after its timer has expired three times at most. Without a limit of repetitions it does
 	// not fail the command for its age.

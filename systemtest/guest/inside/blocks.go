@@ -28,6 +28,7 @@ type blocksConfig struct {
 	workers int
 	size    int64
 	seed    uint64
+	pace    pace
 }
 
 // runBlocks writes random parts of files, one file for each worker, reads other parts and compares them. Each block
@@ -42,7 +43,7 @@ func runBlocks(ctx context.Context, cfg blocksConfig, out io.Writer) error {
 	for i := range cfg.workers {
 		work.Go(func() {
 			w := &blockWorker{seed: cfg.seed<<8 | uint64(i), form: i % forms, versions: make([]uint32, cfg.size/block),
-				rand: rand.New(rand.NewPCG(cfg.seed, uint64(i))), p: p}
+				rand: rand.New(rand.NewPCG(cfg.seed, uint64(i))), p: p, pace: cfg.pace}
 			if errs[i] = w.run(ctx, filepath.Join(cfg.dir, fmt.Sprintf("blocks-%d-%d", cfg.seed, i))); errs[i] != nil {
 				cancel()
 			}
@@ -61,6 +62,7 @@ type blockWorker struct {
 	versions []uint32 // the last acknowledged version of each block; 0: never written
 	rand     *rand.Rand
 	p        *progressMeter
+	pace     pace
 	f        *os.File
 	buf      []byte // aligned to a page, as direct I/O needs it
 	want     [block]byte
@@ -110,6 +112,7 @@ func (w *blockWorker) run(ctx context.Context, name string) (err error) {
 		if err != nil {
 			return fmt.Errorf("%s, blocks %d to %d: %w", name, at, at+count-1, err)
 		}
+		w.pace.rest()
 	}
 	if err := w.f.Sync(); err != nil {
 		return err

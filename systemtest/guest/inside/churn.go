@@ -15,7 +15,6 @@ import (
 	"slices"
 	"sync"
 	"syscall"
-	"time"
 )
 
 // maxEntries is the most entries that a worker keeps.
@@ -29,7 +28,7 @@ type churnConfig struct {
 	workers  int
 	seed     uint64
 	manifest string
-	pause    time.Duration // after each operation of a worker
+	pace     pace
 }
 
 // runChurn creates, writes, appends to, renames, links and removes files, symbolic links and directories. Each worker
@@ -47,7 +46,7 @@ func runChurn(ctx context.Context, cfg churnConfig, out io.Writer) error {
 		work.Go(func() {
 			sub := fmt.Sprintf("churn-%d-%d", cfg.seed, i)
 			c := &churner{dir: filepath.Join(cfg.dir, sub), rand: rand.New(rand.NewPCG(cfg.seed, 1<<32|uint64(i))),
-				p: p, have: map[string]entry{}, pause: cfg.pause}
+				p: p, have: map[string]entry{}, pace: cfg.pace}
 			if errs[i] = c.run(ctx); errs[i] != nil {
 				cancel()
 			}
@@ -99,12 +98,12 @@ func (e entry) summed() entry {
 }
 
 type churner struct {
-	dir   string
-	rand  *rand.Rand
-	p     *progressMeter
-	have  map[string]entry
-	next  int
-	pause time.Duration
+	dir  string
+	rand *rand.Rand
+	p    *progressMeter
+	have map[string]entry
+	next int
+	pace pace
 }
 
 func (c *churner) run(ctx context.Context) error {
@@ -117,7 +116,7 @@ func (c *churner) run(ctx context.Context) error {
 			return fmt.Errorf("operation %d of %s, %s: %w", n, c.dir, kind, err)
 		}
 		c.p.beat(kind)
-		time.Sleep(c.pause)
+		c.pace.rest()
 		if n%500 == 0 {
 			if err := compare(c.dir, c.have); err != nil {
 				return fmt.Errorf("after operation %d of %s: %w", n, c.dir, err)

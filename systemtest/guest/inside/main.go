@@ -52,18 +52,19 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		return forward(ctx, *addr, *socket)
 	case "blocks":
 		size := fs.Int64("size", 16<<20, "of a worker's file")
+		pace := paceFlags(fs)
 		if err := fs.Parse(args[1:]); err != nil {
 			return err
 		}
-		return runBlocks(ctx, blocksConfig{dir: *dir, workers: *workers, size: *size, seed: *seed}, out)
+		return runBlocks(ctx, blocksConfig{dir: *dir, workers: *workers, size: *size, seed: *seed, pace: *pace}, out)
 	case "churn":
 		manifest := fs.String("manifest", "", "the file that says in the end what is there")
-		pause := fs.Duration("pause", 0, "after each operation of a worker")
+		pace := paceFlags(fs)
 		if err := fs.Parse(args[1:]); err != nil {
 			return err
 		}
 		return runChurn(ctx, churnConfig{dir: *dir, workers: *workers, seed: *seed, manifest: *manifest,
-			pause: *pause}, out)
+			pace: *pace}, out)
 	case "compare":
 		manifest := fs.String("manifest", "", "what churn wrote")
 		if err := fs.Parse(args[1:]); err != nil {

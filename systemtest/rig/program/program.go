@@ -37,6 +37,11 @@ func BuildDisks(t testing.TB) string {
 	return recipe{pkg: "github.com/pmsapp/pmsapp/systemtest/rig/powerdisk/serve"}.buildCached(t, "disks")
 }
 
+// BuildInside builds the program that runs in Linux guests (systemtest/guest/inside), and keeps it in the same way.
+func BuildInside(t testing.TB) string {
+	return recipe{pkg: "github.com/pmsapp/pmsapp/systemtest/guest/inside"}.buildCached(t, "inside")
+}
+
 // pmsapp is the package of the program.
 const pmsapp = "github.com/pmsapp/pmsapp/cmd/pmsapp"
 

@@ -26,3 +26,15 @@ func Of(t testing.TB, n, some int) (cases []int) {
 	t.Logf("TURN=%d takes the cases %v of %d", turn, cases, n)
 	return cases
 }
+
+// Pick returns the next some of the cases in each turn. Without TURN, as in a plain `go test`, it returns all.
+func Pick[T any](t testing.TB, all []T, some int) (picked []T) {
+	t.Helper()
+	if os.Getenv("TURN") == "" {
+		return all
+	}
+	for _, i := range Of(t, len(all), some) {
+		picked = append(picked, all[i])
+	}
+	return picked
+}

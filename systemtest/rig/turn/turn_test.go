@@ -29,3 +29,13 @@ func TestOf(t *testing.T) {
 		}
 	}
 }
+
+func TestPick(t *testing.T) {
+	all := []string{"a", "b", "c"}
+	for turn, want := range map[string][]string{"": all, "0": {"a", "b"}, "1": {"c", "a"}} {
+		t.Setenv("TURN", turn)
+		if got := Pick(t, all, 2); !slices.Equal(got, want) {
+			t.Errorf("TURN=%s takes %v, want %v", turn, got, want)
+		}
+	}
+}

@@ -7,9 +7,11 @@ import (
 	"log/slog"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
+	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/replication/initiator"
 )
@@ -18,6 +20,8 @@ const (
 	blocks    = 64 // the number of blocks of 4 KiB that the load writes
 	blockSize = 4096
 	loadHost  = "iqn.2026-11.app.pmsapp:load"
+	// writePause follows each write of a worker. Without it the load would take a whole processor.
+	writePause = 20 * time.Millisecond
 )
 
 // load is a host that writes numbers to blocks. Before each write it checks that the block still has its last number.
@@ -76,6 +80,7 @@ func (l *load) write(ctx context.Context, worker int) {
 		l.written[i] = n
 		l.writes++
 		l.mu.Unlock()
+		await.Sleep(ctx, writePause)
 	}
 }
 

@@ -3,25 +3,39 @@ package release
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
+	"github.com/pmsapp/pmsapp/systemtest/rig/turn"
 )
 
-// neighbour is the last commit whose catalog has version 8. It has snapshots, clones, and servers that do not lead.
-const neighbour = "306bf150"
+const (
+	// newest is the newest release that users may have. Its catalog has version 19.
+	newest = "6282bf14"
+	// neighbour is the last commit whose catalog has version 8. It has snapshots, clones, and servers that do not lead.
+	neighbour = "306bf150"
+)
 
 // TestNeighbour upgrades a cluster that uses all features of version 8, node by node and under load. In each mixture,
 // each storage node leads while the other one serves a volume, and makes snapshots and clones. A node can go back until
-// the upgrade is finished. A guest under QEMU runs through all of it.
+// the upgrade is finished. A guest under QEMU runs through all of it. Each run upgrades from the newest release, and
+// every fourth one also from version 8.
 func TestNeighbour(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts daemons")
 	}
-	old, now := program.Release(t, neighbour), program.Build(t)
+	t.Run(newest, func(t *testing.T) { upgradeWithGuest(t, newest) })
+	if slices.Contains(turn.Pick(t, []bool{true, false, false, false}, 1), true) {
+		t.Run(neighbour, func(t *testing.T) { upgradeWithGuest(t, neighbour) })
+	}
+}
+
+func upgradeWithGuest(t *testing.T, commit string) {
+	old, now := program.Release(t, commit), program.Build(t)
 	c := program.Cluster(t, local.Config{Binary: old, Nodes: 3, Witness: true, NFS: true})
 	files := store(t, c)
 	l := startLoad(t, c, "load", iscsi.Credentials{Name: "host", Secret: []byte(secret)})
@@ -54,7 +68,7 @@ func TestNeighbour(t *testing.T) {
 	to := b.follower(t).Name
 	granted("a hand-over", func(ctx context.Context) error { return c.Client().Transfer(ctx, to) })
 	work()
-	restart(t, c, 1, old) // what the new program has stored meanwhile is still of version 8
+	restart(t, c, 1, old) // what the new program has stored meanwhile is still of the old version
 	restart(t, c, 0, now)
 	restart(t, c, 1, now)
 	restart(t, c, 2, now)

@@ -71,7 +71,7 @@ lint:
 	$(MORE_MEMORY) GOOS=linux GOARCH=arm GOARM=6 CGO_ENABLED=0 $(GO) build -gcflags='all=-l -dwarf=false' -ldflags=-w -o /dev/null ./cmd/...
 	$(MORE_MEMORY) $(GO) tool -modfile=internal/tools/go.mod staticcheck ./...
 	.ci/lint-scripts
-	GO="$(GO)" .ci/api-diff
+	$(MORE_MEMORY) GO="$(GO)" .ci/api-diff
 
 # systemtest/runner/plan.go says which tests each of the following targets runs, and docs/dev/TESTING.md what they do.
 RUN = GO="$(GO)" $(GO) run ./systemtest/runner

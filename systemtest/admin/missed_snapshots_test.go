@@ -19,7 +19,7 @@ func TestMissedSnapshots(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts daemons")
 	}
-	const size = 64 << 20
+	const size = 24 << 20
 	bin := program.Build(t)
 	c := program.Cluster(t, local.Config{Binary: bin, Nodes: 3})
 	file := c.Nodes[2].File // node3 has no replica of this volume
@@ -31,7 +31,7 @@ func TestMissedSnapshots(t *testing.T) {
 		}
 		return out
 	}
-	create(t, bin, c, "v", "--size", "64M", "--nodes", "node1,node2")
+	create(t, bin, c, "v", "--size", "24M", "--nodes", "node1,node2")
 	ok("lun", "export", "v")
 	now, was := content(size), map[string][]byte{}
 	d := login(t, c, "v")

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -61,13 +60,9 @@ func (g guest) waitForWrites(after string) {
 // guest is relayed by that node. Each fault of the node sends both to the leader, and they come back afterwards. A run
 // takes one of the faults by TURN, or all without it.
 func TestHomeFails(t *testing.T) {
-	some := 1
-	if os.Getenv("TURN") == "" {
-		some = len(faults)
-	}
-	for _, i := range turn.Of(t, len(faults), some) {
-		t.Run(strings.ReplaceAll(faults[i].name, " ", "-"), func(t *testing.T) {
-			runIsolated(t, func(s *site) { s.homeFails(faults[i]) })
+	for _, f := range turn.Pick(t, faults, 1) {
+		t.Run(strings.ReplaceAll(f.name, " ", "-"), func(t *testing.T) {
+			runIsolated(t, func(s *site) { s.homeFails(f) })
 		})
 	}
 }

@@ -24,7 +24,7 @@ var (
 )
 
 const (
-	trialsInTurn = 6
+	trialsInTurn = 4
 	// lasting is how long a fault goes on after the cluster has dealt with it. That is longer than its timers, so a
 	// guest must also outlast what the cluster does next.
 	lasting = 4 * time.Second

@@ -14,10 +14,12 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backup/guestfiles"
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
+	"github.com/pmsapp/pmsapp/systemtest/rig/turn"
 )
 
 // TestFilesInDisks gets files out of snapshots and backups with the real libguestfs. Its starts are costly
-// without KVM, so there are only two: one serves the whole command, and one answers all other questions.
+// without KVM, so there are only two: one serves the whole command, and one answers all other questions. They take
+// turns.
 func TestFilesInDisks(t *testing.T) {
 	t.Parallel()
 	needsGuestfish(t)
@@ -43,8 +45,9 @@ func TestFilesInDisks(t *testing.T) {
 	s.write(container, 7)
 
 	s.findsDisks()
-	s.listsFiles(dir)
-	s.fetchesFiles(dir)
+	for _, part := range turn.Pick(t, []func(string){s.listsFiles, s.fetchesFiles}, 1) {
+		part(dir)
+	}
 }
 
 // findsDisks looks at what pmsapp-guests passes on to pmsapp.

@@ -29,7 +29,7 @@ func TestFreeze(t *testing.T) {
 	image := container.Tree(t, "agent-guest", makeAgentImage+agentInit, func(at string) {
 		container.Run(t, "sh", "-c", makeAgentImage, "sh", at, agentInit)
 	})
-	s := newSite(t, program.Cluster(t, local.Config{Nodes: 1}))
+	s := newSite(t, program.Cluster(t, local.Config{Binary: program.BuildForBackups(t), Nodes: 1}))
 	s.must(s.c.Client().AddRepository(t.Context(), api.NewRepository{Name: "nas", Address: t.TempDir()}))
 	disks := s.addGuest("100", configOf("100"), "agent: 1\n"+frozenConfig, "nas", 2)
 	s.addGuest("200", "etc/pve/lxc/200.conf",

@@ -13,6 +13,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/systemtest/rig/turn"
 )
 
 const overlay = ".writes.qcow2"
@@ -52,7 +53,8 @@ func startsLive(s site) {
 	g.writes()
 	s.isWhole(100, g, "writeback")
 
-	for i := range steps {
+	for _, step := range turn.Pick(s.t, steps, len(steps)/2) { // Each of them starts a guest, so they take turns.
+		i := slices.Index(steps, step)
 		s.hostDies(101+i, i)
 	}
 

@@ -24,7 +24,7 @@ func TestSiteLoss(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	old := program.Cluster(t, local.Config{Nodes: 1})
+	old := program.Cluster(t, local.Config{Binary: program.BuildForBackups(t), Nodes: 1})
 	h := newHost(t, old, t.TempDir(), "iqn.1993-08.org.debian:01:pve1")
 	h.storage["pmsapp-replicas"] = 1
 	h.do("on_add_hook", pms, h.storage, "pmsapp-token", token(t, old, "pms", "pms-"))
@@ -54,7 +54,7 @@ func TestSiteLoss(t *testing.T) {
 	}))
 	must(nil, old.Kill(0))
 
-	c := program.Cluster(t, local.Config{Nodes: 1})
+	c := program.Cluster(t, local.Config{Binary: program.BuildForBackups(t), Nodes: 1})
 	place.Passphrase = added.Sheet.Passphrase
 	must(c.Client().AddRepository(ctx, place))
 	must(c.Client().RestoreSite(ctx, "usb", api.RestoreSite{}))

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/pmsapp/pmsapp/systemtest/rig/turn"
 )
 
 var learn = flag.Bool("learn", false, "TestBites: write the seeds that find breaks late into testdata/bites.txt")
@@ -46,7 +48,11 @@ func TestBites(t *testing.T) {
 		t.Skip("it takes minutes")
 	}
 	first, text := knownSeeds(t), ""
-	for _, b := range PlantedFaults() {
+	faults := PlantedFaults()
+	if *breakFlag == "" && !*learn {
+		faults = turn.Pick(t, faults, (len(faults)+2)/3)
+	}
+	for _, b := range faults {
 		if !strings.Contains(string(b), *breakFlag) {
 			continue
 		}

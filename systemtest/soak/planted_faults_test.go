@@ -50,8 +50,7 @@ func TestBites(t *testing.T) {
 	for _, b := range bugs { // A change of the code must not go unnoticed until the turn of its bug comes.
 		program.CheckChanges(t, b.changes...)
 	}
-	for _, i := range turn.Of(t, len(bugs), 2) {
-		b := bugs[i]
+	for _, b := range turn.Pick(t, bugs, 1) {
 		t.Run(b.name, func(t *testing.T) {
 			began := time.Now()
 			done, err := Run(t.Context(), Config{Binary: program.BuildChanged(t, b.changes...),

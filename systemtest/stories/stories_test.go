@@ -2,7 +2,6 @@ package stories
 
 import (
 	"flag"
-	"os"
 	"os/exec"
 	"testing"
 
@@ -54,19 +53,15 @@ func TestStories(t *testing.T) {
 	if program.BuildDisks(t); binary == "" {
 		binary = program.Build(t)
 	}
-	all, some := stories(), 3
-	if os.Getenv("TURN") == "" {
-		some = len(all)
-	}
-	for _, i := range turn.Of(t, len(all), some) {
-		t.Run(all[i].name, func(t *testing.T) {
+	for _, x := range turn.Pick(t, stories(), 2) {
+		t.Run(x.name, func(t *testing.T) {
 			if !lan.Inside() {
 				t.Parallel()
 				lan.RunIsolated(t, nil)
 				return
 			}
-			s := newSite(t, binary, all[i].hardware)
-			all[i].run(s)
+			s := newSite(t, binary, x.hardware)
+			x.run(s)
 			s.verifyData()
 		})
 	}

@@ -4,9 +4,11 @@ package web
 import (
 	"context"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -18,6 +20,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/pmsapp/pmsapp/systemtest/rig/child"
+	"github.com/pmsapp/pmsapp/systemtest/rig/turn"
 )
 
 // wait is how long the page may take to show the present state. A failover takes some seconds of that.
@@ -221,10 +224,17 @@ func (b *browser) ticks(label string) {
 }
 
 // look checks the page as it is now: it must fit on a phone's screen, and it must be accessible in light and dark
-// colours. If PICTURES names a directory, look saves a screenshot of each variant there.
+// colours. If PICTURES names a directory, look saves a screenshot of each variant there. The check of contrasts is
+// costly, so the views take turns in dark colours.
 func (b *browser) look(name string) {
 	b.t.Helper()
-	b.turn(name, b.accessible)
+	third := crc32.ChecksumIEEE([]byte(name)) % 3
+	isDarkToo := slices.Contains(turn.Pick(b.t, []uint32{0, 1, 2}, 1), third)
+	b.turn(name, func(variant string) {
+		if isDarkToo || !strings.HasSuffix(variant, ", dark") {
+			b.accessible(variant)
+		}
+	})
 }
 
 // turn is look with any check for the variants in light and dark colours.

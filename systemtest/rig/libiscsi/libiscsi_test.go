@@ -2,9 +2,11 @@ package libiscsi
 
 import (
 	"bytes"
+	"maps"
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -12,9 +14,11 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block/blocktest"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/systemtest/rig/lunserver"
+	"github.com/pmsapp/pmsapp/systemtest/rig/turn"
 )
 
 // TestSuite runs the whole suite against LUNs in memory, or against the LUN of ISCSI_URL. ISCSI_MATCH selects tests.
+// The configurations of the LUN take turns. Those whose turn it is not only log in, write and read.
 func TestSuite(t *testing.T) {
 	if _, err := exec.LookPath(Program); err != nil {
 		t.Skip("needs ", Program, " (Debian package libiscsi-bin)")
@@ -30,7 +34,7 @@ func TestSuite(t *testing.T) {
 		suite(t, url, url, match)
 		return
 	}
-	for name, start := range map[string]func(t *testing.T) *lunserver.Server{
+	configurations := map[string]func(t *testing.T) *lunserver.Server{
 		"thin": func(t *testing.T) *lunserver.Server { return lunserver.Start(t, blocktest.NewMemory(256<<20, 512)) },
 		"4096": func(t *testing.T) *lunserver.Server { return lunserver.Start(t, blocktest.NewMemory(256<<20, 4096)) },
 		"written": func(t *testing.T) *lunserver.Server {
@@ -57,11 +61,16 @@ func TestSuite(t *testing.T) {
 			s.User, s.Args = "host%secret-of-host@", "?target_user=target&target_password=secret-of-target"
 			return s
 		},
-	} {
+	}
+	inFull := turn.Pick(t, slices.Sorted(maps.Keys(configurations)), 1)
+	for name, start := range configurations {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := start(t)
-			suite(t, s.URL(), s.URL(), match)
+			s, tests := start(t), match
+			if tests == nil && !slices.Contains(inFull, name) {
+				tests = regexp.MustCompile(`^(Read|Write)10\.Simple$`)
+			}
+			suite(t, s.URL(), s.URL(), tests)
 		})
 	}
 }
@@ -70,6 +79,9 @@ func suite(t *testing.T, url, second string, match *regexp.Regexp) {
 	results, err := Run(t.Context(), url, Options{Match: match, Second: second})
 	if err != nil {
 		t.Fatal(err)
+	}
+	if len(results) == 0 {
+		t.Fatalf("no test of the suite matches %v", match)
 	}
 	var table strings.Builder
 	Table(&table, results)

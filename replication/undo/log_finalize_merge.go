@@ -84,13 +84,6 @@ func tablePlace(g geometry, list []entry, entries int64) (at, end int64) {
 	return at, (at + need + Chunk - 1) / Chunk * Chunk
 }
 
-// mergeWaits reports whether the merge of two logs with these tables would write more bytes of the first table than it
-// could free of the second log. The second log then stays, and later logs are merged into it until it is large enough.
-// A table that takes a single write is always rewritten.
-func mergeWaits(first, second table) bool {
-	return first.leaves > leavesAtOnce && int64(first.leaves)*blockSize > int64(second.entries)*Chunk
-}
-
 // mergeLogs merges two consecutive logs into the first. Chunks that only the second log stores are appended to the
 // first file. Then the first file gets a table of all entries, and a header that links it to the successor of the
 // second log. Writing that header is the commit point. After that, no log leads to the second one, and it is removed.

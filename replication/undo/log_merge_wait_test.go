@@ -56,3 +56,38 @@ func TestWaitingMergeAndCopy(t *testing.T) {
 	}
 	b.must(errors.Join(b.checkAll(), b.l.Close()))
 }
+
+// TestWaitingMergeAndSpace: a small log whose merge waits lies between an old snapshot and a deleted one that has saved
+// the same chunks. A full pool gets their space at once, and otherwise they are not copied.
+func TestWaitingMergeAndSpace(t *testing.T) {
+	for _, isFull := range []bool{true, false} {
+		b := newBench(t)
+		b.l.opt.mergeWaits = func(first, second table) bool { return first.entries > second.entries }
+		old := b.snap()
+		b.put(1, 0, 1, 2, 3)
+		small := b.snap()
+		b.put(2, 9)
+		large := b.snap()
+		b.put(3, 0, 1, 2, 3)
+		b.snap()
+		b.forget(small)
+		if b.maintain(); b.l.logs[small] == nil {
+			t.Fatal("the merge has not waited")
+		}
+		if b.d.full = isFull; isFull {
+			b.free(large, 4*Chunk)
+			b.must(b.checkAll())
+			b.d.crash()
+			b.again()
+			b.d.full = false
+		} else {
+			b.forget(large)
+			b.d.unwritable, b.d.unwritableAt = nameOf(b.l.logs[small].number), Range{Chunk, liveSize}
+		}
+		b.maintain()
+		if n := b.l.logs[old].header.table.entries; n != 5 || len(b.l.logs) > 3 {
+			t.Errorf("full %v: the old log has %d entries, and there are %d logs", isFull, n, len(b.l.logs))
+		}
+		b.must(errors.Join(b.checkAll(), b.l.Close()))
+	}
+}

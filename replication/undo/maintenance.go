@@ -238,9 +238,10 @@ func (l *Logs) freeTask(ctx context.Context, x *log, before []*log, urgent bool)
 	case newest || !before[0].header.hasTable || !x.header.hasTable:
 	case x.freedFor != before[0].point.from && (urgent || !l.mayRewriteTable(before[0], x)) &&
 		(x.point.continuation || !l.isUnwritable(x)):
-		return func() error { return l.freeDuplicates(ctx, before[0], x, urgent) }, nil
+		earlier := l.withWaitingMerges(before[0])
+		return func() error { return l.freeDuplicatesOfAll(ctx, earlier, x, urgent) }, nil
 	case urgent || !l.mayRewriteTable(before[0], x):
-	case x.blocksCopy || !l.opt.mergeWaits(before[0].header.table, x.header.table):
+	case !l.mayPutOffMerge(before[0], x):
 		return nil, func() error { return l.mergeLogs(ctx, before[0], x) }
 	case !x.point.continuation && !l.isUnwritable(x):
 		return func() error {

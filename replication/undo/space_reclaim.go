@@ -120,10 +120,10 @@ func (l *Logs) freePreallocatedLocked() error {
 // grows by 128 KiB at a time.
 func smallestGeometry() geometry { return geometryOf(0) }
 
-// freeDuplicates frees the chunks of the second log that the first log also stores. The two logs are consecutive, and
-// the snapshot point between them was dropped. So every reader searches the first log before the second, and finds
-// these chunks there. If the parameter urgent is true, it ignores requests to release l.maintenanceMu early. The caller
-// holds l.maintenanceMu.
+// freeDuplicates frees the chunks of the second log that the first log also stores. The first log leads to the second,
+// and all snapshot points between them were dropped. So every reader searches the first log before the second, and
+// finds these chunks there. If the parameter urgent is true, it ignores requests to release l.maintenanceMu early. The
+// caller holds l.maintenanceMu.
 func (l *Logs) freeDuplicates(ctx context.Context, first, second *log, urgent bool) error {
 	return l.withFileToRead(second, "freeing old bytes", func(from *logFile) error {
 		// Otherwise the dropped point could be listed again after a crash, with some of its bytes freed.

@@ -206,11 +206,8 @@ func (r *replica) changeMissed(c *peer.Call) error {
 			r.intents.dropMissed(e.slot, first, last)
 		}
 	}
-	changed := len(r.intents.changed) > 0
 	r.mu.Unlock()
-	if !changed {
-		return nil
-	}
+	// Even if nothing has changed, a host's write may have set the same bits, and its commit may still be under way.
 	if err := r.commit.do(); err != nil {
 		return brokenError(err)
 	}

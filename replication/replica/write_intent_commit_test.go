@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"testing"
 
@@ -87,4 +88,32 @@ func TestBitmapBlocksTogether(t *testing.T) {
 			t.Errorf("the last write has failed, and the commit returns %v", err)
 		}
 	}
+}
+
+// TestAddMissedBesideCommit: AddMissed waits for the bit of a region that a host's write has set and not yet flushed.
+func TestAddMissedBesideCommit(t *testing.T) {
+	v := newSurvivor(t)
+	r := v.node.pools[0].find(v.spec.Volume)
+	r.mu.Lock()
+	r.beginWrite(&peer.Call{Command: write(v.spec.Volume, 0, filled(4096, 1), 1)})
+	r.mu.Unlock()
+	isWaiting := func() bool {
+		r.commit.mu.Lock()
+		defer r.commit.mu.Unlock()
+		return len(r.commit.waiting) > 0
+	}
+	added := make(chan error, 1)
+	unsaved, unmarked := r.markAndSave(func() error {
+		go func() {
+			added <- r.changeMissed(&peer.Call{Command: peer.Command{Kind: peer.AddMissed,
+				Others: []peer.OtherReplica{crashOther()}, Missed: []peer.Extent{{Len: largeRegion}}}})
+		}()
+		for !isWaiting() {
+			if runtime.Gosched(); len(added) > 0 {
+				return errors.New("AddMissed has ended before the bitmap was flushed")
+			}
+		}
+		return nil
+	})
+	noErr(t, errors.Join(unsaved, unmarked, <-added))
 }

@@ -29,7 +29,7 @@ const tolerance = 4
 // judge adds a figure to the report, and fails the test if the figure is above its target.
 func (s *site) judge(name string, figure, target float64) {
 	s.t.Helper()
-	s.report.figures = append(s.report.figures, fmt.Sprintf("%s\t%.3g\t%g", name, figure, target))
+	s.report.figures = append(s.report.figures, fmt.Sprintf("%s\t%.4g\t%g", name, figure, target))
 	if *volumeCount == 0 {
 		target *= tolerance
 	}
@@ -43,6 +43,8 @@ func (s *site) note(name string, figure float64) {
 	s.report.figures = append(s.report.figures, fmt.Sprintf("%s\t%.3g\t", name, figure))
 }
 
+func inMiB(bytes int64) string { return fmt.Sprintf("%.2f MiB", float64(bytes)/mib) }
+
 func (s *site) printReport() {
 	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 	defer w.Flush()
@@ -52,11 +54,11 @@ func (s *site) printReport() {
 	for _, step := range s.report.steps {
 		relative := func(bytes int64) string {
 			if step.cause == 0 {
-				return humanize.Bytes(bytes)
+				return inMiB(bytes)
 			}
 			return fmt.Sprintf("%.2f x", float64(bytes)/float64(step.cause))
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\t%.1f\n", step.name, humanize.Bytes(step.cause),
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\t%.1f\n", step.name, inMiB(step.cause),
 			relative(step.read[leader]), relative(step.written[leader]), step.flushes[leader], relative(step.sent),
 			step.processor)
 	}

@@ -50,7 +50,7 @@ type shape struct {
 
 func chooseShape() shape {
 	if *volumeCount == 0 {
-		return shape{disk: 64 * gib, archive: 16 * gib, volumes: 6, snapshots: 12, files: 2000, regions: 16,
+		return shape{disk: 64 * gib, archive: 16 * gib, volumes: 6, snapshots: 12, files: 100, regions: 16,
 			memory: gib}
 	}
 	n := max(*volumeCount, archives+1)

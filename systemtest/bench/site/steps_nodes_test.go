@@ -29,8 +29,10 @@ func (s *site) peak(node int) int64 { return measure.PeakMemory(s.cluster.Nodes[
 // resync restarts the follower twice. During its second absence the database writes, and the difference between the
 // two returns is the cost of the resync.
 func (s *site) resync() {
+	var events uint64 // the last one before the restart
 	restart := func(name string, scatters int) (c cost, written int64) {
 		s.clearWriteIntents()
+		events = s.lastEvent()
 		s.stop(follower)
 		for i := range scatters {
 			written += s.scatter(100 + i)
@@ -45,12 +47,11 @@ func (s *site) resync() {
 			s.waitInSync()
 		}), written
 	}
-	events := s.lastEvent()
 	idle, _ := restart("the return of a node", 0)
 	s.note("processor seconds of the leader for the return of a node", idle.processor[leader])
 	all, err := s.cluster.Client().Events(s.t.Context(), events, 10_000)
 	s.must(err)
-	s.judge("events for two hand-overs and the restart of a node", float64(len(all)), 30)
+	s.judge("events for the restart of a node", float64(len(all)), 30)
 	busy, written := restart("the return of a node after scattered writes", 8)
 	s.judge("resync: bytes on the network for each written byte", float64(busy.sent-idle.sent)/float64(written), 2)
 	read := max(busy.read[leader]-idle.read[leader], busy.read[follower]-idle.read[follower])

@@ -85,7 +85,7 @@ var withGovmomi = []string{"plugin/vsphere/esxi", "plugin/vsphere/pmsapp-vsphere
 
 // calm are the system tests that have at most one cluster or browser at a time, which leaves the processors idle.
 var calm = system("web", "packages", "release", "whatif", "monitoring", "witness", "rig/container", "csi",
-	"initiator", "nfsclients", "failover", "vsphere")
+	"initiator", "nfsclients", "bench/site", "failover", "vsphere")
 
 // apart matches the system tests that are manual, or have a stage of their own.
 const apart = `^Test(Appliance.*|Bites|Reworded|Replay|Forever|Record|Soak.*|Stories|Guest.*|` +

@@ -105,7 +105,7 @@ func (x explainer) shorten(i Item) Item {
 		if i.Kind != over { // good news follows the word "resolved"
 			text = sentence(text)
 		}
-		i.Text, i.isShort = strings.TrimSuffix(text, "."), true
+		i.Text, i.isShort = strings.TrimSuffix(text, ".")+e.Args.MoreVolumesText(), true
 	}
 	return i
 }
@@ -129,6 +129,9 @@ func (x explainer) report(web string, i, short Item) Report {
 	} else if e.Volume.IsZero() {
 		r.Guests = x.Words.GuestsOn(e.Args.Node, e.Args.Pool)
 	}
+	if len(e.Args.MoreVolumes) > 0 {
+		r.Guests = x.guestsOfWave(e.Args)
+	}
 	if i.Kind != began {
 		g, _ := e.Guidance()
 		r.Effect, r.Todo, r.Command = g.Effect, g.Do, g.Command
@@ -149,6 +152,18 @@ func (x explainer) report(web string, i, short Item) Report {
 	}
 	r.Link, r.Manual = web, manualOf(web, kind)
 	return r
+}
+
+// guestsOfWave returns the guests of all volumes that share an entry. A volume without a guest stands for itself.
+func (x explainer) guestsOfWave(a event.Args) []string {
+	guests := []string{cmp.Or(a.Guest, a.Volume)}
+	for _, name := range a.MoreVolumes {
+		v, _ := x.st.VolumeNamed(name)
+		if guest := cmp.Or(x.Words.GuestOf(v.ID), name); !slices.Contains(guests, guest) {
+			guests = append(guests, guest)
+		}
+	}
+	return guests
 }
 
 // reportOf returns the report for a present problem. The overview has the button for its next step.

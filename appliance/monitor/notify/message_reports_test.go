@@ -106,6 +106,21 @@ func TestOthersOfItemRemain(t *testing.T) {
 	}
 }
 
+// TestSharedEntryNamesAllGuests: the report about an entry for several volumes is not only about the last of them.
+func TestSharedEntryNamesAllGuests(t *testing.T) {
+	st, f := oneGuest()
+	st.Volumes[ids.Volume{2}] = catalog.Volume{ID: ids.Volume{2}, Name: "vm2"}
+	for _, kind := range []event.Kind{event.VolumeWaits, event.ResyncFailed, event.DiskError} {
+		e := event.Event{Kind: kind, Node: ids.Node{1}, Volume: ids.Volume{2},
+			Args: event.Args{Node: "pve1", Volume: "vm2", MoreVolumes: []string{"vm1", "gone"}}}
+		r := explained(st, f, true, events.Entry(st, e, time.Now())).Reports[0]
+		if strings.Join(r.Guests, ", ") != "vm2, guest 101 (web), gone" ||
+			strings.Count(r.Text, "2 more volumes") != 1 {
+			t.Errorf("%s: %+v", kind, r)
+		}
+	}
+}
+
 // TestLossHasNoReassurance: a message about lost data does not go on to say where all data is.
 func TestLossHasNoReassurance(t *testing.T) {
 	st, f := oneGuest()

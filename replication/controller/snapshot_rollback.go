@@ -188,7 +188,10 @@ func (r *Controller) copyFromSnapshot(ctx context.Context, v catalog.Volume, p *
 	p.begin(to, total, time.Now())
 	r.rollbacks.mu.Unlock()
 	defer func() { // the next attempt starts at the catalog's cursor, and may write another snapshot
-		if last := p.cursors.rollback.Swap(nil); last != nil && err != nil && r.d.Catalog.View().Cursors {
+		// An attempt may outlive its mirror by any time. The next mirror may then have written another snapshot below
+		// this cursor, and have been sent back to this one.
+		last := p.cursors.rollback.Swap(nil)
+		if last != nil && err != nil && ctx.Err() == nil && r.d.Catalog.View().Cursors {
 			r.proposeCursor(catalog.AdvanceCursors{Epoch: v.LastServed, Volume: v.ID, Rollback: last}, cursorWait)
 		}
 	}()

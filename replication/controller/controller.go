@@ -108,14 +108,37 @@ func (r *Controller) stepLocked(ev Event) {
 
 // Lead says that this node has become Raft's leader and that a Raft barrier has completed: the catalog's View contains
 // everything that was committed before.
-func (r *Controller) Lead() { r.step(Leading{View: r.d.Catalog.View()}) }
+func (r *Controller) Lead() { r.lead(false) }
+
+func (r *Controller) lead(isFirst bool) {
+	r.step(Leading{View: r.d.Catalog.View(), IsFirst: isFirst})
+	r.ViewChanged() // a call during that step may have been ignored
+}
 
 // Follow says that this node is not Raft's leader any more. It returns at once. Observer.Standby is called later for
 // each volume that was served.
 func (r *Controller) Follow() { r.step(Following{}) }
 
-// ViewChanged says that the catalog has a newer View.
-func (r *Controller) ViewChanged() { r.step(ViewChanged{View: r.d.Catalog.View()}) }
+// ViewChanged says that the catalog has a newer View. A follower ignores that, because a view takes time for each
+// volume, and a follower needs one only when it is asked for its status.
+func (r *Controller) ViewChanged() {
+	if r.isLeading() {
+		r.step(ViewChanged{View: r.d.Catalog.View()})
+	}
+}
+
+// updateFollowerView gives Core the newest view if this node does not lead.
+func (r *Controller) updateFollowerView() {
+	if !r.isLeading() {
+		r.step(ViewChanged{View: r.d.Catalog.View()})
+	}
+}
+
+func (r *Controller) isLeading() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.core.leading
+}
 
 // Suspect says that gossip suspects a node to be dead; Alive says that gossip sees it again.
 func (r *Controller) Suspect(n ids.Node) { r.step(Suspected{Node: n}) }
@@ -226,6 +249,7 @@ func (r *Controller) DropSnapshot(ctx context.Context, req DropSnapshot) error {
 
 // Snapshots returns the snapshots of a volume, the oldest first, and which replicas have each.
 func (r *Controller) Snapshots(v ids.Volume) []SnapshotStatus {
+	r.updateFollowerView()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	list := r.core.Snapshots(v)
@@ -268,6 +292,7 @@ func (r *Controller) submitRequest(ctx context.Context, event func(id uint64) Ev
 
 // Status returns the present state of the controller and of all volumes.
 func (r *Controller) Status() Status {
+	r.updateFollowerView()
 	r.mu.Lock()
 	st := r.core.Status()
 	open := make(map[ids.Volume]Mirror)

@@ -12,7 +12,7 @@ import (
 const coldStartGrace = 5 * time.Second
 
 // LeadFirst is called instead of Lead if no leader has reached this node since its process started.
-func (r *Controller) LeadFirst() { r.step(Leading{View: r.d.Catalog.View(), IsFirst: true}) }
+func (r *Controller) LeadFirst() { r.lead(true) }
 
 // removableAt returns when the member of a volume on a node may be removed, if it is still not fenced by then.
 func (c *Core) removableAt(v ids.Volume, id ids.Node) time.Duration {

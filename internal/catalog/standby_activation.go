@@ -91,7 +91,7 @@ func (b MakeShare) apply(s *State, _ Command) (Result, error) {
 	v.Share, v.Forced, s.Pairing.Tree = true, s.Index, nil
 	s.setVolume(v)
 	s.setTree(v.ID, t.WithNewRootCtime(s.newestTreeImageTime(v.ID)))
-	if s.TreeSpaceUsed() > 1 {
+	if s.TreeMeta() > filetree.MaxMeta {
 		return Result{}, fmt.Errorf("%w files in the shares of this cluster", ErrLimit)
 	}
 	return Result{}, nil

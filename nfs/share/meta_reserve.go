@@ -30,23 +30,28 @@ func (s *Share) hasMetaSpace(ops []filetree.Op) bool {
 	}
 	isCrowded := total >= metaForManyFiles && t.Files() > manyFiles
 	for i := range ops {
-		o := &ops[i]
-		if growsNames(t, o) || isCrowded && (o.Kind == filetree.Lock || o.Kind == filetree.Write && len(o.Spans) > 0) {
+		if o := &ops[i]; addsName(t, o) || isCrowded && growsFile(t, o) {
 			return false
 		}
 	}
 	return true
 }
 
-// growsNames tells whether an operation would add a name to the tree, or make one longer.
-func growsNames(t *filetree.Tree, o *filetree.Op) bool {
-	switch o.Kind {
-	case filetree.Create, filetree.Link:
-		_, exists := t.Lookup(o.Dir, o.Name)
-		return !exists
-	case filetree.Rename:
+// addsName tells whether an operation would add a name to the tree.
+func addsName(t *filetree.Tree, o *filetree.Op) bool {
+	if o.Kind != filetree.Create && o.Kind != filetree.Link {
+		return false
+	}
+	_, exists := t.Lookup(o.Dir, o.Name)
+	return !exists
+}
+
+// growsFile tells whether an operation would give a file an extent, a lock or a longer name. A longer name must not be
+// refused as early as a new one: Linux deletes an open file by renaming it to ".nfs" and 24 digits.
+func growsFile(t *filetree.Tree, o *filetree.Op) bool {
+	if o.Kind == filetree.Rename {
 		_, replaces := t.Lookup(o.Dir2, o.Name2)
 		return !replaces && len(o.Name2) > len(o.Name)
 	}
-	return false
+	return o.Kind == filetree.Lock || o.Kind == filetree.Write && len(o.Spans) > 0
 }

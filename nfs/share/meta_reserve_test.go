@@ -39,7 +39,8 @@ func openBesideOthers(t *testing.T, files int, total *atomic.Int64) *Share {
 
 // TestMetaReserve: when the files of all shares fill their part of the catalog, guests can still write into holes.
 func TestMetaReserve(t *testing.T) {
-	names := []string{"create", "mkdir", "link", "rename to a longer name"}
+	names := []string{"create", "mkdir", "link"}
+	growth := []string{"write into a hole", "append", "lock", "rename to a longer name"}
 	for _, x := range []struct {
 		files   int
 		total   int64
@@ -49,7 +50,7 @@ func TestMetaReserve(t *testing.T) {
 		{10, filetree.MetaForNames, names},
 		{10, filetree.MaxMeta - 1, names},
 		{manyFiles + 10, metaForManyFiles - 1, names},
-		{manyFiles + 10, metaForManyFiles, append([]string{"write into a hole", "append", "lock"}, names...)},
+		{manyFiles + 10, metaForManyFiles, slices.Concat(growth, names)},
 	} {
 		vtime.Test(t, func(t *testing.T) {
 			var total atomic.Int64

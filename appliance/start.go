@@ -143,7 +143,9 @@ func (n *node) openReplicas(context.Context) (err error) {
 	if err := n.pools.OpenAll(n.cfg.Pools); err != nil {
 		return err
 	}
-	limitGarbage(n.pools.Open())
+	if hasLargePoolMaps(n.pools.Open()) {
+		debug.SetGCPercent(largePoolsGCPercent)
+	}
 	if len(n.pools.Open())+len(n.pools.Missing()) == 0 {
 		n.log.Warn("this node has no pool, so it can hold no volume: name one in the configuration (pools), " +
 			"or make one with pmsapp pool add")
@@ -151,17 +153,19 @@ func (n *node) openReplicas(context.Context) (err error) {
 	return nil
 }
 
-// limitGarbage makes Go's garbage collector run more often if the pools are large. Their maps may then be most of the
-// heap, and as much again would be garbage. The maps have few pointers, so they add little to the work of a collection.
-func limitGarbage(open []replica.PoolInfo) {
-	const largePools, gcPercent = 4 << 40, 40
+// largePoolsGCPercent makes Go's garbage collector run more often on a node with large pools. Their maps may be most of
+// the heap, and as much again would be garbage. The maps have few pointers, so a collection costs little more for them.
+const largePoolsGCPercent = 40
+
+// hasLargePoolMaps reports whether the pools on block devices have 4 TiB or more. A pool in a directory has no maps.
+func hasLargePoolMaps(open []replica.PoolInfo) bool {
 	var size int64
 	for _, p := range open {
-		size += p.Size
+		if p.IsDevice {
+			size += p.Size
+		}
 	}
-	if size >= largePools {
-		debug.SetGCPercent(gcPercent)
-	}
+	return size >= 4<<40
 }
 
 // openCluster makes the node take part in its cluster. From then on other nodes can call this one, and it can change

@@ -277,6 +277,7 @@ type PoolInfo struct {
 	Path       string
 	Size, Free int64
 	Epoch      peer.Epoch
+	IsDevice   bool // the pool is on a block device, and not in a directory
 	// Err says why the pool cannot be used or relied upon. While the disk does not answer, it is ErrHangs. It is nil
 	// only if a small write became durable in the last 15 s, or is under way.
 	Err error
@@ -297,6 +298,7 @@ func (n *Store) Pools() (out []PoolInfo) {
 	n.mu.Unlock()
 	for _, p := range pools {
 		i := PoolInfo{ID: p.id, Path: p.path, Epoch: p.highestEpoch(), Warning: p.warn, Flush: p.prober.flushTime()}
+		_, i.IsDevice = p.disk.(*blockDisk)
 		i.Overwrite = p.watch.overwrite()
 		if i.Since, i.Err = p.prober.state(); i.Err == nil {
 			i.Since, i.Err = p.watch.state()

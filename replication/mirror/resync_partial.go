@@ -226,6 +226,11 @@ func (c *Core) pumpDropMissed(rs *resync) {
 		if rs.want[r/64]&(1<<(r%64)) == 0 || c.regions[r] != nil || rs.unreadable.regions[r] {
 			continue
 		}
+		// A copy into a region that was active on the joiner need not raise its sequence number. So nothing would
+		// reveal that its disk was reverted to before the copy, and then it would not name the copied blocks either.
+		if c.p.Digests && rs.oldRegions[r] {
+			continue
+		}
 		rs.want[r/64] &^= 1 << (r % 64)
 		n++
 		off := int64(r) * region

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup/standby"
@@ -17,7 +18,8 @@ import (
 func (b *Backend) fromRecoveryPoint(c *api.NewClone) (x catalog.Snapshot, err error) {
 	st := b.Cluster.State()
 	v, unknown := b.VolumeNamed(c.Source)
-	if unknown == nil && v.Standby == nil || len(st.StandbyVolumes()) == 0 {
+	isStandbyOf := func(o catalog.Volume) bool { return o.Standby != nil && o.Standby.Name == c.Source }
+	if v.Standby == nil && (unknown == nil || !slices.ContainsFunc(st.VolumesByName(), isStandbyOf)) {
 		return x, nil
 	}
 	if x, err = standby.SnapshotAt(st, c.Source, c.Snapshot); err != nil && unknown == nil && c.Snapshot != "" {

@@ -57,6 +57,11 @@ var mayBeEmpty = map[string]string{
 		?keep_daily ?keep_weekly ?keep_monthly ?keep_yearly ?all`,
 	"it is a file of a certificate, or its password, and the back end says which is missing": `
 		NewWebCertificate.certificate NewWebCertificate.private_key NewWebCertificate.password`,
+	"the back end refuses a pair without it, or it stands for a default of the pair, or for no change": `
+		PairStandby.token PairStandby.overwrite PairStandby.addresses SetStandby.addresses PromoteSite.addresses
+		NewInvitation.addresses`,
+	"another site sends it, and no script": `InvitationClaim.name CutRequest.site SiteReport.kind SiteReport.trouble
+		SiteReport.addresses SiteReport.token`,
 	"it filters the audit log, which is only read": `?failed ?search ?since ?before`,
 	"it is a text for people, and selects nothing": `
 		DrillResult.from DrillResult.to DrillResult.profile DrillResult.why NewGroupMember.initiator NewClone.note

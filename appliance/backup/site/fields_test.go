@@ -120,6 +120,28 @@ const state = `
 		ReplicaTLS Trees DiskEncryption Listening Tunables Upgraded Users Volumes Votes Window
 	State: LineageKeys LUNHistory TargetHistory
 	State: SecondFactors
+	State: Pairing
+	Pairing: Invitation Demotion Unconfirmed Switched Primary Cut Points Sites Keep Limit Promotion Outcome Former Tree
+	PeerSite: Cluster Name Addresses Token
+	PrimarySite: Peer Every Volumes Since
+	FormerPrimary: Peer Serving
+	Invitation: Digest Made Volumes Every Standby Token Cut CutTime CutDemotion Report
+	StandbyReport: Point Whole Trouble Promoted
+	SiteSwitch: Demotion Token
+	SiteCut: ID Asked Demotion Site Volumes
+	CutVolume: ID Name Share Logical Used Group Snapshot Why Common
+	CommonSnapshot: Snapshot Origin Lineage
+	SourceSnapshot: ID Cut Time Lineage Size Files Unreadable
+	ByteRange: Off Len
+	RecoveryPoint: ID Name Time Made Whole Cut Pinned Site Volumes
+	PointVolume: Volume Name Snapshot
+	Promotion: ID Stage Point Switched NoExports Addresses Token
+	PromotionOutcome: Point Failure Notes
+	StagedTree: ID Parts
+	StandbyVolume: Source Name OwnName Share Copy Unsaved Verified VerifyAt
+	StandbyCopy: Of Stage Base Reset Again Offset Received Why
+	Volume: Standby Demoted
+	Snapshot: Origin VolumeLineage
 	TargetHistory: Names Partial
 	TargetUse: Disk Index Openers Reused
 	JoinToken: By Digest Expires Used Witness

@@ -91,7 +91,9 @@ func printClone(w io.Writer, v api.Volume, n api.NewClone) {
 	if n.Flatten && v.Source != nil {
 		fmt.Fprintf(w, "Its data is copied in the background: pmsapp clone list shows how far that is.\n")
 	}
-	if v.LUN == nil && len(v.Maps) == 0 {
+	if v.Share {
+		fmt.Fprintf(w, "pmsapp share export %s --client NETWORK lets clients mount it.\n", v.Name)
+	} else if v.LUN == nil && len(v.Maps) == 0 {
 		fmt.Fprintf(w, "pmsapp lun export %s --initiator IQN makes it a LUN of that host.\n", v.Name)
 	}
 	showExports(w, v)

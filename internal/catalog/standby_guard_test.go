@@ -13,18 +13,19 @@ import (
 // harmlessWhileSuspended has the commands that can name a volume, and need no guard, by the reason.
 var harmlessWhileSuspended = map[string]string{
 	"they manage the replicas, which a suspended volume needs like any other": `AddMember AddReplica BeginCopy
-		CancelPoolMove DropReplica EndPoolMove EndSource ForgetReplica MoveToPool RecallReplica RecordScrub RecordServed
-		RelocateReplica RemoveMember RemoveUnfenced RescueReplica RetireReplica RivalForce SetCompleteSnapshots SetFlatten
-		SetVolatile SetVolumeClass SetWanted SwitchPool AddFoundSnapshot`,
+		CancelPoolMove DropReplica EndSource ForgetReplica MoveToPool RecallReplica RecordScrub RecordServed
+		RelocateReplica RemoveMember RescueReplica RetireReplica RivalForce SetCompleteSnapshots SetFlatten
+		SetVolatile SetVolumeClass SetWanted SwitchPool AddFoundSnapshot
+		AdvanceCursors BeginScrub EndScrub SetScrubDeadline`,
 	"they only take access away":                            `RemoveExport UnexportShare UnexportSnapshot UnmapLUN Withdraw ChangeSources`,
-	"only a host that is logged in causes them":             `ChangeOutcomes ChangeReservations OpenTarget`,
+	"only a host that is logged in causes them":             `ChangeOutcomes ChangeReservations`,
 	"a demoted share saves its tree for the last cut":       `ChangeTree`,
 	"it voids the copy of a standby volume":                 `ForceVolume`,
 	"they add a volume; a clone needs an existing snapshot": `AdoptVolume CreateVolume`,
 	"they are about the trash, which a volume reaches only by DeleteVolume": `ActivateTrashed PurgeForSpace PurgeVolume
 		RestoreVolume`,
 	"no schedule covers a suspended volume, and these concern its earlier snapshots and backups": `BackupsChecked
-		BackupsDeleted DeleteBackups PruneBackups PruneSnapshots RecordFreezes RunSaved`,
+		BackupsDeleted DeleteBackups PruneBackups PruneSnapshots RecordFreezes RepeatBackup`,
 	"a volume that is being restored cannot be demoted": `RestoreDone RestoreFailed RestoreProgress ResumeRestore
 		SwitchRestore`,
 	"they only record something about the volume": `AddEvents KeepVolume RecordBootTest ReportConnector SetAlarms

@@ -63,6 +63,11 @@ func (h *mirrorHandle) passPointStep(o mirror.PointRequest) bool {
 func (r *Controller) prepareShareForStep(h *mirrorHandle, e StepSnapshotPoint) error {
 	id := e.Request.ID
 	switch {
+	case !e.Files && e.Request.Step == mirror.PointSettle: // A share that has become a standby volume keeps its mirror.
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		h.files = nil
+		return nil
 	case !e.Files || e.Request.Step == mirror.PointBegin || e.Request.Step == mirror.PointEnd:
 		return nil
 	case r.d.Files == nil:

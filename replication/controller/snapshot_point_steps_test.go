@@ -118,6 +118,14 @@ func TestSnapshotOfShare(t *testing.T) {
 		if made, err := take(); err == nil {
 			t.Error("the tree had changed, and there is a snapshot:", made)
 		}
+		f.mu.Lock()
+		f.w.view = f.w.change()
+		find(f.w.view, volumeID("v1")).Share = false
+		f.mu.Unlock()
+		r.ViewChanged()
+		if made, err := take(); err != nil || made[len(made)-1].Files != nil {
+			t.Error("a share has become a standby volume, and its snapshot has a file tree:", made, err)
+		}
 	})
 }
 

@@ -120,6 +120,9 @@ func TestOneNode(t *testing.T) {
 		meet.pattern:    func(c *Client) error { return c.Meet(t.Context(), nil) },
 	}
 	for _, e := range tableOf(t) {
+		if e.pattern == standbyChanges.pattern { // it changes nothing, and SiteClient looks for the leader itself
+			continue
+		}
 		if isSingle := e.addressee(nil) == oneNode; isSingle != (calls[e.pattern] != nil) {
 			t.Errorf("%s goes to one node only: %t; this test has to know that", e.pattern, isSingle)
 		}

@@ -31,7 +31,7 @@ var mayBeEmpty = map[string]string{
 		KeyRequest.user KeyRequest.password Enrolment.user Enrolment.password Enrolment.key Enrolment.new_code`,
 	"its type tells an empty list from none, and the back end refuses it": `
 		NewLUN.initiators NewLUN.add_initiators NewLUN.addresses NewExport.initiators NewExport.addresses
-		NewHost.addresses NewSnapshotLUN.addresses SetAddresses.addresses`,
+		NewHost.addresses NewSnapshotLUN.addresses SetAddresses.addresses NewInvitation.volumes`,
 	"it stands for a default, or for one thing that the cluster chooses": `
 		Adopt.durability Force.pool NewClone.snapshot NewClone.durability NewExport.paths NewHost.paths NewLUN.paths
 		NewPool.node NewReceiver.least NewReceiver.from NewReceiver.ca NewReplica.node NewReplica.pool NewSchedule.at
@@ -61,7 +61,7 @@ var mayBeEmpty = map[string]string{
 		PairStandby.token PairStandby.overwrite PairStandby.addresses SetStandby.addresses PromoteSite.addresses
 		NewInvitation.addresses`,
 	"another site sends it, and no script": `InvitationClaim.name CutRequest.site SiteReport.kind SiteReport.trouble
-		SiteReport.addresses SiteReport.token`,
+		SiteReport.addresses SiteReport.token InvitationClaim.sha256 CutRequest.keep`,
 	"it filters the audit log, which is only read": `?failed ?search ?since ?before`,
 	"it is a text for people, and selects nothing": `
 		DrillResult.from DrillResult.to DrillResult.profile DrillResult.why NewGroupMember.initiator NewClone.note
@@ -86,6 +86,7 @@ var mayLackBody = map[string]string{
 	"POST /v1/repositories":             "it has no name, so the back end refuses it",
 	"POST /v1/repositories/{name}":      "it changes nothing",
 	"POST /v1/backups":                  "it has no volumes, so the back end refuses it",
+	"POST /v1/standby/promote":          "without force it needs the primary's demotion, and loses nothing",
 }
 
 // sent is a request of a client.
@@ -169,6 +170,9 @@ func TestEmpty(t *testing.T) {
 		}
 	}
 	for _, c := range s.calls {
+		if c.pattern == standbyChanges.pattern { // only another site makes it, and its lists have no texts
+			continue
+		}
 		for _, k := range emptyKeys(c) {
 			_, harmless := unused[k.name]
 			var values []string

@@ -35,7 +35,7 @@ const MinStandbyLimit = 64 << 10
 func (s *State) CheckPair(primary ids.Cluster) error {
 	switch p := &s.Pairing; {
 	case primary.IsZero() || primary == s.Cluster:
-		return invalidIn("invitation", "this invitation is of this very cluster: use it at the other site")
+		return invalidIn("token", "this invitation is of this very cluster: use it at the other site")
 	case p.Promotion != nil:
 		return fault.Because(ErrPairing, "this site is being promoted")
 	case p.Primary != nil && p.Primary.Peer.Cluster != primary:

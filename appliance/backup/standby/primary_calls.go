@@ -32,7 +32,7 @@ func (m *Manager) InviteStandby(ctx context.Context, request string, n api.NewIn
 	}
 	b := catalog.InviteStandby{Digest: digestOf(token), Volumes: n.Volumes, Every: cmp.Or(n.EverySeconds,
 		defaultInterval)}
-	if len(b.Volumes) == 0 {
+	if b.Volumes == nil { // the catalog refuses an empty list
 		b.Volumes = []string{"*"}
 	}
 	if g := m.state().Pairing.Invitation; g.IsClaimed() && !n.Replace && !slices.Equal(g.Digest, b.Digest) {

@@ -47,6 +47,9 @@ func (m *Manager) run(ctx context.Context, st *catalog.State) error {
 	if err := m.makePoint(ctx); err != nil || isPromoting {
 		return err
 	}
+	if len(prompt) > 0 { // the report must not repeat what has stopped an earlier step
+		m.observe(func(o *observations) { o.trouble = "" })
+	}
 	if m.report(ctx); len(copiesToBegin(m.state())) > 0 && len(prompt) > 0 {
 		return nil // the point is of an earlier cut, and the newest one is more urgent
 	}

@@ -181,7 +181,7 @@ func wanderings() uint64 {
 	if testing.Short() {
 		return 15
 	}
-	return 60
+	return 30
 }
 
 // TestRandomHistories adds full pools, forced volumes, restored catalogs and late switches to the faults.

@@ -108,7 +108,7 @@ func (c *Calls) AddRepository(ctx context.Context, request string, n api.NewRepo
 	}
 	out := api.AddedRepository{Repository: showRepository(st, r), Advice: adviceAfterAdd(r, n.Passphrase == "", learnt)}
 	if n.Passphrase == "" {
-		out.Sheet = new(recoverySheetOf(r))
+		out.Sheet = new(recoverySheetOf(r, failoverSteps(st)...))
 	}
 	return out, nil
 }
@@ -326,7 +326,7 @@ func (c *Calls) RecoverySheet(ctx context.Context, name string) (api.RecoveryShe
 		return api.RecoverySheet{}, err
 	}
 	c.cfg.Events.Add(event.Event{Kind: event.SheetRead, Args: event.Args{By: api.Who(ctx), Name: r.Name}})
-	return recoverySheetOf(r), nil
+	return recoverySheetOf(r, failoverSteps(c.state())...), nil
 }
 
 // RemoveRepository removes a repository from the catalog. It deletes nothing in the backend.

@@ -15,8 +15,8 @@ import (
 )
 
 // recoverySheetOf writes the recovery sheet of a repository. The sheet is written for an admin who has lost the
-// cluster, and perhaps the manual.
-func recoverySheetOf(r catalog.Repository) api.RecoverySheet {
+// cluster, and perhaps the manual. The lines of the parameter first come before the steps of a restore.
+func recoverySheetOf(r catalog.Repository, first ...string) api.RecoverySheet {
 	a, _ := address.Parse(r.Address) // It was checked before it was stored.
 	var text strings.Builder
 	write := func(format string, a ...any) { fmt.Fprintf(&text, format+"\n", a...) }
@@ -29,20 +29,38 @@ func recoverySheetOf(r catalog.Repository) api.RecoverySheet {
 		write("    Server key:  %s", r.Fingerprint)
 	}
 	write("\n%s\n", otherPrerequisites(a, r))
+	for _, line := range first {
+		write("%s", line)
+	}
 	writeRestoreSteps(write, a, r)
 	writeKopiaSteps(write, a, r)
 	return api.RecoverySheet{Address: r.Address, Passphrase: string(r.Secrets.Passphrase),
 		Lines: strings.Split(strings.TrimSpace(text.String()), "\n")}
 }
 
-// OnClusterSheet returns what the recovery sheet of an encrypted cluster says about backups.
+// OnClusterSheet returns what the recovery sheet of an encrypted cluster says about backups and a standby site.
 func OnClusterSheet(st *catalog.State, key recoverykey.Key) []string {
-	lines := []string{"Repositories that are created while this sheet counts and no node is unencrypted",
-		"have the passphrase " + repository.NewPassphrase(key.RepositorySeed()) + ". It opens no disk."}
+	lines := append(failoverSteps(st),
+		"Repositories that are created while this sheet counts and no node is unencrypted",
+		"have the passphrase "+repository.NewPassphrase(key.RepositorySeed())+". It opens no disk.")
 	for _, r := range st.RepositoriesByName() {
 		lines = slices.Concat(lines, []string{"", ""}, recoverySheetOf(r).Lines)
 	}
 	return lines
+}
+
+// failoverSteps returns the lines of a recovery sheet about the standby site, or none if this cluster has no standby.
+func failoverSteps(st *catalog.State) []string {
+	g := st.Pairing.Invitation
+	if !g.IsClaimed() {
+		return nil
+	}
+	return []string{
+		"This cluster has a standby site: " + g.Standby.Name,
+		"A failover to it is faster than a restore. Make sure that the guests here are",
+		"off. Then type this at the standby. It says what is lost, and asks:", "",
+		"    pmsapp standby promote --force", "",
+		"On a Proxmox host there: pmsapp-guests restore --all --start --from standby", ""}
 }
 
 // writeRestoreSteps writes the commands that restore the site into a new cluster, and then resume its backups.

@@ -42,8 +42,10 @@ func items() []item {
 // recommendedItems returns the items that are not included in the totals Done and Of of api.Protection. Scripts compare
 // these totals, so an upgrade must not change them.
 func recommendedItems() []item {
-	return []item{{"heartbeat", "Heartbeat", "A monitoring service notices when the whole cluster stops.",
-		Facts.checkHeartbeat}}
+	return []item{
+		{"heartbeat", "Heartbeat", "A monitoring service notices when the whole cluster stops.", Facts.checkHeartbeat},
+		{"standby", "Standby site", "The standby has a recovery point, and can take over.", Facts.checkStandby},
+	}
 }
 
 // Names returns the names of all items.
@@ -269,6 +271,28 @@ func (f Facts) checkHeartbeat() gap {
 			"pmsapp heartbeat set URL"}
 	case f.Heartbeat.Error != "":
 		return gap{"The heartbeat does not reach the monitoring service.", "set-heartbeat", "", "pmsapp heartbeat show"}
+	}
+	return gap{}
+}
+
+// checkStandby reports a gap until a pair has a whole recovery point. A warning reports a point that is too old.
+func (f Facts) checkStandby() gap {
+	p := &f.State.Pairing
+	incomplete := gap{"The first copy to the standby is not complete yet.", "pair-standby", "", "pmsapp standby show"}
+	switch g := p.Invitation; {
+	case p.Primary != nil:
+		if point, has := p.NewestWhole(); !has || point.Pinned == catalog.PinnedBeforeFailback {
+			return incomplete
+		}
+	case g == nil:
+		return gap{"After a fire, guests wait until their backups are restored.", "pair-standby", "",
+			"pmsapp standby invite"}
+	case !g.IsClaimed():
+		return gap{"No site has used the invitation yet.", "pair-standby", "", "pmsapp standby show"}
+	case g.Report.Promoted:
+		return gap{"The standby was promoted, and pulls no more.", "pair-standby", "", "pmsapp standby show"}
+	case g.Report.Whole.IsZero():
+		return incomplete
 	}
 	return gap{}
 }

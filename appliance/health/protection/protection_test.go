@@ -101,3 +101,40 @@ func TestHeartbeatItem(t *testing.T) {
 		}
 	}
 }
+
+// TestStandbyItem: the item is done at both sites once there is a whole recovery point, and never changes the count.
+func TestStandbyItem(t *testing.T) {
+	const incomplete = "open: The first copy"
+	primary := func(r catalog.StandbyReport) catalog.Pairing {
+		return catalog.Pairing{Invitation: &catalog.Invitation{Token: []byte{1}, Report: r}}
+	}
+	standby := func(points ...catalog.RecoveryPoint) catalog.Pairing {
+		return catalog.Pairing{Primary: &catalog.PrimarySite{}, Points: points}
+	}
+	at := time.Unix(1, 0)
+	for i, c := range []struct {
+		pairing catalog.Pairing
+		want    string
+	}{
+		{catalog.Pairing{}, "open: After a fire"},
+		{catalog.Pairing{Invitation: &catalog.Invitation{}}, "open: No site has used"},
+		{primary(catalog.StandbyReport{Point: at}), incomplete},
+		{primary(catalog.StandbyReport{Point: at, Whole: at}), "done: "},
+		{primary(catalog.StandbyReport{Whole: at, Promoted: true}), "open: The standby was promoted"},
+		{standby(catalog.RecoveryPoint{}), incomplete},
+		{standby(catalog.RecoveryPoint{Whole: true, Pinned: catalog.PinnedBeforeFailback}), incomplete},
+		{standby(catalog.RecoveryPoint{Whole: true}, catalog.RecoveryPoint{}), "done: "},
+	} {
+		f := protected()
+		f.State.Pairing = c.pairing
+		p := f.Checklist()
+		if x := p.Recommended[1]; p.Done != 6 || p.Of != 6 || !strings.HasPrefix(x.State+": "+x.Text, c.want) {
+			t.Errorf("case %d: %d of %d, %+v", i, p.Done, p.Of, x)
+		}
+	}
+	f := protected()
+	f.State.Declined = []string{"standby"}
+	if x := f.Checklist().Recommended[1]; x.State != api.ItemDeclined {
+		t.Errorf("it cannot be dismissed: %+v", x)
+	}
+}

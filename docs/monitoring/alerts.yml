@@ -139,3 +139,24 @@ groups:
         annotations:
           summary: "backups may not be there when they are needed ({{ $labels.kind }})"
           action: pmsapp status shows which, and what to do
+      - alert: PmsappStandbyBehind
+        expr: last_over_time((max by (job) (pmsapp_warning{kind="standby-behind"}))[3m:15s]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: the standby site has no recent recovery point
+          action: pmsapp standby show at the standby shows why; check its free space and the VPN
+      - alert: PmsappTwoPrimaries
+        expr: last_over_time((max by (job) (pmsapp_two_primaries))[3m:15s]) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: hosts can write to the same volumes at both sites
+          action: stop the guests at one site, and pair it as the standby of the other
+      - alert: PmsappSiteSuspended
+        expr: last_over_time((max by (job) (pmsapp_warning{kind="site-suspended"}))[3m:15s]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: no host can use the paired volumes at this site
+          action: pmsapp standby show shows what the site waits for

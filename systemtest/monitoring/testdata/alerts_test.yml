@@ -219,3 +219,20 @@ tests:
         eval_time: 65m
         exp_samples:
           - {labels: 'ALERTS{alertname="PmsappScrubOverdue",alertstate="firing",severity="info",volume="vm1"}', value: 1}
+  - name: a standby is behind while the leader changes, both sites serve, and a planned move takes five minutes
+    interval: 30s
+    input_series:
+      - {series: 'pmsapp_build_info{instance="n1"}', values: '1x80'}
+      - {series: 'pmsapp_warning{kind="standby-behind",job="pmsapp-a",instance="n1"}', values: '1x33 _x47'}
+      - {series: 'pmsapp_warning{kind="standby-behind",job="pmsapp-a",instance="n2"}', values: '_x36 1x44'}
+      - {series: 'pmsapp_two_primaries{job="pmsapp-a",instance="n1"}', values: '0x80'}
+      - {series: 'pmsapp_two_primaries{job="pmsapp-b",instance="n1"}', values: '1x80'}
+      - {series: 'pmsapp_warning{kind="site-suspended",job="pmsapp-a",instance="n1"}', values: '_x30 1x10'}
+      - {series: 'pmsapp_warning{kind="site-suspended",job="pmsapp-c",instance="n1"}', values: '1x80'}
+    promql_expr_test:
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 20m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="PmsappStandbyBehind",alertstate="firing",job="pmsapp-a",severity="warning"}', value: 1}
+          - {labels: 'ALERTS{alertname="PmsappTwoPrimaries",alertstate="firing",job="pmsapp-b",severity="critical"}', value: 1}
+          - {labels: 'ALERTS{alertname="PmsappSiteSuspended",alertstate="firing",job="pmsapp-c",severity="warning"}', value: 1}

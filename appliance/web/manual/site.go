@@ -18,8 +18,8 @@ var frameHTML string
 
 // order lists the pages in the order of the table of contents. Pages that it does not list follow, sorted by name.
 var order = []string{"RECOVERY", "EVENTS", "INSTALL", "APPLIANCE", "PROXMOX", "ESXI", "VSPHERE", "XCPNG", "HYPERV",
-	"KUBERNETES", "HOSTS", "SHARES", "WEB", "SNAPSHOTS", "BACKUPS", "ENCRYPTION", "MONITORING", "AUDIT", "SIZING",
-	"COMMANDS", "REST", "GLOSSARY"}
+	"KUBERNETES", "HOSTS", "SHARES", "WEB", "SNAPSHOTS", "BACKUPS", "STANDBY", "ENCRYPTION", "MONITORING", "AUDIT",
+	"SIZING", "COMMANDS", "REST", "GLOSSARY"}
 
 // Site returns the files of the manual in the web interface, by their paths below /manual. Besides the pages and their
 // pictures, these are the contents (index.html) and the index of the search (search.json).

@@ -27,6 +27,7 @@
 //	maintenance_view.js  lists all guides; warning_*.js have the buttons and the manual steps for each warning
 //	protection*.js       the view with the checklist and the schedules; receivers.js has the notification targets
 //	repository_*.js      repositories; backup_*.js have their backups and jobs
+//	standby*.js          the view of a pair of sites, its recovery points, and its card on the overview
 //	list.js              lists of any length; list_filter_sort.js selects their rows
 //	volume_*.js          the list of volumes, their owners (guests and claims), and the form for a new one
 //	guest.js             the page of a guest; owner_guard.js hides changes that would harm a guest or claim

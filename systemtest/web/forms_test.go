@@ -119,6 +119,11 @@ func tries(server string) map[string][]try {
 		"heartbeat": {{fieldTexts{"url": markup}, fieldTexts{"url": "without blanks"}},
 			{fieldTexts{"url": strings.Replace(server, "smtps", "https", 1), "own_ca": "on", "ca": markup},
 				fieldTexts{"ca": "no certificate"}}},
+		"standby-invite": {{fieldTexts{"addresses": "office"}, fieldTexts{"addresses": "no address with a port"}},
+			{fieldTexts{"addresses": "", "volumes": markup}, fieldTexts{"volumes": "img"}}},
+		"standby-pair": {{fieldTexts{"token": markup}, fieldTexts{"token": "no invitation"}},
+			{fieldTexts{"limit": "fast", "addresses": markup},
+				fieldTexts{"limit": "with a unit", "addresses": "no address with a port"}}},
 		"certificate":  {{fieldTexts{}, fieldTexts{"password": "free"}}}, // TestProtection uploads wrong files
 		"cluster-name": {{fieldTexts{"name": long}, fieldTexts{"name": "at most 64"}}},
 		"timeout":      {{fieldTexts{"value": "soon"}, fieldTexts{"value": "soon"}}},

@@ -8,6 +8,7 @@ import { badge, capital, table, trouble } from './parts.js'
 import { asks, form } from './form.js'
 import { progressBar, note, pickStep, shortList, waitingNote } from './guide.js'
 import { saveChoicesWhenDone, hrefWithChoices, opens } from './guide_links.js'
+import { isActive } from './volume_owners.js'
 
 /** @import { Guide, Status, Step, Values } from './guide.js' */
 
@@ -96,7 +97,7 @@ export const backUpGuide = {
 }
 
 /** volumesToBackUp names the volumes that "All" stands for at this moment. */
-const volumesToBackUp = () => /** @type {Status} */ (want('/v1/status')).volumes.filter(v => !v.restoring && !v.scratch).map(v => v.name)
+const volumesToBackUp = () => /** @type {Status} */ (want('/v1/status')).volumes.filter(v => !v.restoring && !v.scratch && isActive(v)).map(v => v.name)
 
 /** @type {(r: Repository, volume?: string) => any} */
 function backupForm(r, volume) {

@@ -15,11 +15,12 @@ import { history } from './history.js'
 import { list } from './list.js'
 import { bulkAction } from './bulk_action.js'
 import { columns, keyFigures, linkTo, withIcon, stateOf, sum, textOf, withHint, timeAgo, worstVolume } from './volume_columns.js'
-import { called, isGuest, kindOf, ownerHref, ownerKey, titleOf } from './volume_owners.js'
+import { called, isActive, isGuest, kindOf, ownerHref, ownerKey, titleOf } from './volume_owners.js'
 import { guideHref } from './guide_links.js'
 import { instantsOf } from './guest_disk_groups.js'
 import { kept, confirmDeleteSnapshots } from './snapshot_list.js'
 import { confirmBackup, confirmSnapshot } from './volume_list.js'
+import { suspensionNote } from './owner_guard.js'
 
 /**
  * @typedef {import('./volume_columns.js').Volume} Volume
@@ -41,19 +42,19 @@ export function guest(id, scope = '') {
   const all = numbered.filter(v => (v.belongs_to?.scope ?? '') === scope), first = all.find(v => v.belongs_to?.name) ?? all[0], o = first?.belongs_to
   if (!o) return h('div', {}, heading(`Guest ${id}`, { back }), h('p', {}, 'This guest has no disks here.'))
   // Proxmox makes scratch volumes for a guest's RAM, and during its backups. They are no part of the guest's state.
-  const disks = all.filter(v => !v.scratch), acts = may('operator') && disks.length > 0
+  const disks = all.filter(v => !v.scratch), suspended = all.find(v => !isActive(v)), acts = may('operator') && disks.length > 0 && !suspended
   const button = (/** @type {string} */ text, /** @type {() => void} */ onclick, kind = '') => h('button', { type: 'button', class: kind, onclick }, text)
   return h('div', { 'data-key': ownerKey(first) },
     heading(titleOf(first), { back, badge: badge(...stateOf(worstVolume(all))), says: `${kindOf(o)}. Add, enlarge and remove its disks in Proxmox.` },
       acts && !o.template && disks.some(v => v.backups) && h('a', { class: 'button', href: guideHref('restore-guest', { guest: id, scope }) }, 'Restore from a backup…'),
       acts && s.backups && button('Back up all disks…', () => confirmBackup(disks, s, called(o))),
       acts && button('Snapshot all disks…', () => confirmSnapshot(disks, called(o)), 'main')),
-    otherStoragesNote(numbered.filter(v => !all.includes(v) && v.belongs_to?.name === o.name)), s.backups ? bootCheckNote(id, all) : '', keyFigures(all, s),
+    suspended && suspensionNote(suspended), otherStoragesNote(numbered.filter(v => !all.includes(v) && v.belongs_to?.name === o.name)), s.backups ? bootCheckNote(id, all) : '', keyFigures(all, s),
     card('Disks', { icon: 'volumes', key: 'disks' }, list(all, { caption: 'Disks', id: ownerKey(first), prefix: 'disks-', key: v => v.id, name: v => v.name, text: textOf,
       columns: [{ head: 'Name', by: v => v.name, cell: v => withIcon('volumes', linkTo(v), v.scratch ? 'Scratch volume, which snapshots and backups leave out' : v.note) }, ...columns(s, () => '').slice(1)] })),
     history(...all.map(v => path('volumes', v.name, 'history'))),
-    card('Snapshots', { icon: 'snapshot', key: 'instants' }, snapshotGroupList(o, disks)),
-    s.backups && disks.length > 0 && guestBackups(id, disks))
+    !suspended && card('Snapshots', { icon: 'snapshot', key: 'instants' }, snapshotGroupList(o, disks)),
+    !suspended && s.backups && disks.length > 0 && guestBackups(id, disks))
 }
 
 /**

@@ -7,14 +7,14 @@ import { badge, capital } from './parts.js'
 import { form, typed } from './form.js'
 import { whenLoaded, note, pickStep, previewed, waitingNote, healthFingerprint } from './guide.js'
 import { saveChoicesWhenDone, opens } from './guide_links.js'
-import { volumeHref } from './volume_owners.js'
+import { nameOf, volumeHref } from './volume_owners.js'
 
 /** @import { Guide, Status, Values, Volume } from './guide.js' */
 /** @typedef {{node: string, pool: string, in_sync: boolean, left?: string, incomplete?: boolean, why?: string, recommended?: boolean}} Candidate */
 
 /** @type {(s: Status, v?: Volume) => import('./guide.js').Step} */
 const pickUnavailableVolume = (s, v) => pickStep('Choose the volume', v?.name, () => s.volumes.filter(x => !x.served).map(x => ({
-  choices: { volume: x.name }, title: x.name, detail: x.reason })), 'All volumes are available.')
+  choices: { volume: x.name }, title: nameOf(x), detail: x.reason })), 'All volumes are available.')
 
 /** @param {string} [text] */
 const dangerNote = text => text ? note('bad', capital(text)) : ''

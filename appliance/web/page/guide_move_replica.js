@@ -5,7 +5,7 @@ import { path } from './api.js'
 import { bytes, shell } from './format.js'
 import { badge } from './parts.js'
 import { asks, form } from './form.js'
-import { volumeHref } from './volume_owners.js'
+import { nameOf, volumeHref } from './volume_owners.js'
 import { overSubscription } from './room.js'
 import { progressBar, note, pickStep, waitingNote } from './guide.js'
 import { saveChoicesWhenDone, opens } from './guide_links.js'
@@ -21,9 +21,9 @@ export const moveReplica = {
     const arrived = v?.replicas.find(r => r.node === to && r.pool === pool)
     const isDone = !!arrived && (from === to || !old), isMoving = !!to && (!!arrived || !!old?.move)
     return {
-      title: v && `Move ${v.name}`,
+      title: v && `Move ${nameOf(v)}`,
       steps: [
-        pickStep('Choose the volume', v?.name, () => s.volumes.map(x => ({ choices: { volume: x.name }, title: x.name,
+        pickStep('Choose the volume', v && nameOf(v), () => s.volumes.map(x => ({ choices: { volume: x.name }, title: nameOf(x),
           detail: `${bytes(x.size)} on ${x.replicas.map(r => r.node).join(', ')}` })), 'There are no volumes.'),
         pickStep('Choose the replica', (old || isMoving) && `The one on ${from}`, () => (v?.replicas ?? []).map(r => ({ choices: { from: r.node }, title: r.node,
           detail: r.pool, state: badge(r.state === 'in sync' ? 'good' : 'busy', r.leaves || r.state) })), 'The volume has no replica.'),

@@ -5,7 +5,7 @@ import { known, redraw, want } from './store.js'
 import { bytes, count, time } from './format.js'
 import { capital, trouble } from './parts.js'
 import { names, says } from './events.js'
-import { called } from './volume_owners.js'
+import { called, nameOf } from './volume_owners.js'
 import { icon } from './icons.js'
 import { sumOf } from './guest_disk_groups.js'
 import { chart } from './charts.js'
@@ -122,9 +122,12 @@ function renderHistory(path, answer) {
  * @param {string} name
  */
 function ownerName(name, before = '') {
-  const o = known.answers.get('/v1/status')?.volumes?.find((/** @type {any} */ v) => v.name === name)?.belongs_to
+  const o = volumeNamed(name).belongs_to
   return o ? before + called(o) : ''
 }
+
+/** @type {(name: string) => import('./volume_owners.js').Owned} */
+const volumeNamed = name => known.answers.get('/v1/status')?.volumes?.find((/** @type {any} */ v) => v.name === name) ?? { name }
 
 /**
  * slowestNote says when the latency was highest, and which volume was the busiest then.
@@ -137,7 +140,7 @@ function slowestNote({ range, from, length, points }, jump) {
   if (!worst) return h('p', { class: 'empty' }, 'Nothing was read or written in this time.')
   const [first] = points[at].busiest ?? []
   return h('p', {}, `It was slowest ${range === 'hour' ? 'at' : 'on'} `, h('b', {}, stepTime(range, from + at * length)), ', with a p99 latency of ', h('b', {}, duration(worst)), '. ',
-    first ? ['The busiest volume then was ', h('b', {}, first.volume), ownerName(first.volume, ' of '), `, with ${perSecond(first.iops)} IOPS and ${formatThroughput(first.throughput)}. `] : '',
+    first ? ['The busiest volume then was ', h('b', {}, nameOf(volumeNamed(first.volume))), ownerName(first.volume, ' of '), `, with ${perSecond(first.iops)} IOPS and ${formatThroughput(first.throughput)}. `] : '',
     h('button', { type: 'button', class: 'small', onclick: () => jump(at) }, 'Show in the charts'))
 }
 
@@ -175,7 +178,7 @@ function describeStep({ range, from, length, points, events }, i) {
     when: stepTime(range, from + i * length),
     text: [note, busiest.length ? `Busiest: ${busiest.map(v => v.volume).join(', ')}.` : '', ...happened.map(eventSentence)].filter(Boolean).join(' '),
     more: [note && h('p', {}, note), busiest.length ? h('p', { class: 'empty' }, 'Busiest volumes') : '',
-      busiest.map(v => h('div', {}, h('span', {}, ownerName(v.volume) || v.volume), h('span', {}, `${perSecond(v.iops)} IOPS, ${formatThroughput(v.throughput)}`))),
+      busiest.map(v => h('div', {}, h('span', {}, ownerName(v.volume) || nameOf(volumeNamed(v.volume))), h('span', {}, `${perSecond(v.iops)} IOPS, ${formatThroughput(v.throughput)}`))),
       happened.map(e => h('p', {}, dot(e), eventSentence(e)))],
   }
 }

@@ -12,12 +12,13 @@ import { addressField, addressFlags, addressesOf, groups, hostAddresses } from '
 import { others } from './sessions.js'
 import { hostPaths, paths } from './host_paths.js'
 import { proxmox, servesProxmox } from './proxmox.js'
+import { isActive } from './volume_owners.js'
 
 export function hosts() {
   const list = want('/v1/hosts'), s = want('/v1/status')
   if (!list || !s) return h('p', {}, 'Loading …')
   if (list.refused) return trouble(list.refused)
-  const volumes = (s.volumes ?? []).filter(v => !v.share)
+  const volumes = (s.volumes ?? []).filter(v => !v.share && isActive(v))
   return h('div', {}, heading('Hosts'), proxmox(s), fold('new-host', 'Add a host', () => form(adding)),
     h('section', { 'data-key': 'hosts' },
       table('Hosts', ['Name', 'Initiators', 'Addresses', 'Volumes', 'Connected', ''], list.map(x => ({ key: x.name, cells: [x.name, x.iqns.join(', '), x.addresses?.join(', ') ?? 'any', uses(x, volumes),

@@ -32,7 +32,8 @@ import { arrange, queryWith, viewOf } from './list_filter_sort.js'
  * @property {Column<T>[]} columns  the first one names the line
  * @property {string} [sort]  the head of the column by which it is sorted at first
  * @property {[string, (item: T) => unknown][]} [filters]
- * @property {[string, (chosen: T[]) => void, boolean?][]} [actions]  the text, what it does, and whether it is dangerous
+ * @property {[string, (chosen: T[]) => void, boolean?, ((item: T) => boolean)?][]} [actions]  the text, what it does, whether it is
+ *   dangerous, and to which items it is limited
  * @property {any} [tools]  more controls above the list
  */
 
@@ -253,7 +254,7 @@ function selectionBar({ l, items, shown, memory: { selected }, selects }) {
   const hidden = chosen.length - shown.matching.filter(is).length
   return h('div', { class: 'selection', role: 'group', 'aria-label': 'Actions for the selection', 'data-key': 'selection' },
     h('b', { role: 'status' }, `${digits(chosen.length)} selected`, hidden ? `, ${digits(hidden)} of them not shown` : ''),
-    l.actions?.map(([text, act, danger]) => h('button', { type: 'button', class: `small${danger ? ' danger' : ''}`, onclick: () => act(chosen) }, text)),
+    l.actions?.map(([text, act, danger, suits = () => true]) => chosen.some(suits) && h('button', { type: 'button', class: `small${danger ? ' danger' : ''}`, onclick: () => act(chosen.filter(suits)) }, text)),
     h('button', { type: 'button', class: 'small plain', onclick: (/** @type {any} */ e) => {
       e.target.closest('.list').querySelector('input')?.focus({ preventScroll: true })
       selected.clear()

@@ -23,6 +23,7 @@ import { addRepository, scheduleBackups, recoverySheetGuide } from './guide_repo
 import { restoreGuide, restoreAll } from './guide_restore.js'
 import { restoreGuest } from './guide_restore_guest.js'
 import { diskSheet, encryptDisks, newDiskKey } from './encryption.js'
+import { guidesOfPair, standbyGuides } from './standby.js'
 
 /** @import { Guide } from './guide.js' */
 
@@ -45,14 +46,15 @@ const guidesBySubject = {
 }
 
 /** @type {Map<string, Guide>} */
-export const guides = new Map([['warning', manualFixGuide(actionButtons)], ...[...Object.values(guidesBySubject), repositoryGuides, encryptionGuides].flatMap(Object.entries)])
+export const guides = new Map([['warning', manualFixGuide(actionButtons)], ...[...Object.values(guidesBySubject), repositoryGuides, encryptionGuides, standbyGuides].flatMap(Object.entries)])
 
 export function repairs() {
   const s = want('/v1/status')
   if (!s || s.refused) return h('p', {}, 'Loading …')
+  const ofPair = Object.fromEntries((s.standby ? guidesOfPair(s.standby) : []).map(name => [name, standbyGuides[name]]))
   return h('div', {}, heading('Maintenance', { says: 'Each guide shows its steps before it changes anything.' }),
     warnings(s) || note('good', 'There are no warnings.'),
-    Object.entries(guidesBySubject).map(([subject, all]) => {
+    Object.entries({ ...guidesBySubject, 'Standby site': ofPair }).map(([subject, all]) => {
       const allowed = Object.entries(all).filter(([name]) => may(roleOf(name)))
       return allowed.length > 0 && h('div', { 'data-key': subject }, h('h2', { class: 'shelf' }, subject), h('ul', { class: 'picks guides' }, allowed.map(([name, g]) =>
         h('li', {}, h('a', { href: guideHref(name) }, icon(g.icon), h('b', {}, g.title), h('span', { class: 'hint' }, g.says))))))
@@ -63,6 +65,7 @@ export function repairs() {
 export function repair(name) {
   const s = want('/v1/status'), guide = guides.get(name)
   if (!guide || !s || s.refused) return repairs()
+  if (name in standbyGuides) return renderGuide(name, guide, s, ['#/standby', 'Standby site'])
   if (guidesOfNodes.has(name)) return renderGuide(name, guide, s, ['#/nodes', 'Nodes and pools'])
   return renderGuide(name, guide, s, name in backupGuides || name in repositoryGuides ? ['#/protection', 'Protection'] : ['#/repairs', 'Maintenance'])
 }

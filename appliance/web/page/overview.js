@@ -11,7 +11,7 @@ import { eventList } from './events.js'
 import { stateOf } from './volume_columns.js'
 import { history } from './history.js'
 import { firstProblem, toneOf } from './status_colors.js'
-import { titleOf } from './volume_owners.js'
+import { nameOf, titleOf } from './volume_owners.js'
 import { protectionSummary } from './protection_summary.js'
 import { resyncsPaused } from './diagram_topology.js'
 import { picture } from './diagram.js'
@@ -41,6 +41,9 @@ function verdict(s) {
       : [h('div', { class: 'next' }, h('b', {}, withLinks(p.todo)), nextStep(p, s)), h('p', {}, v.effect)]))
 }
 
+/** recoveryPointCard is loaded only at a site that is one of a pair. */
+const recoveryPointCard = later('standby_state.js', 'recoveryPointCard')
+
 const nextStep = later('warning_remedies.js', 'nextStep')
 
 /** warnings shows the warnings with their remedies. These need many modules, for which the overview does not wait. */
@@ -49,14 +52,20 @@ const warnings = later('warning_remedies.js', 'warnings')
 /** withData leaves out volumes whose requests carried no data. A backup makes such requests to a volume that no host uses. */
 const withData = load => load?.volumes && { ...load, volumes: load.volumes.filter(l => l.read.throughput + l.write.throughput > 0) }
 
+/** ofHosts leaves out the standby volumes, which no host uses. Their load is that of the copies from the primary. */
+function ofHosts(load, s) {
+  const copies = new Set(s.volumes.filter(v => v.standby_of).map(v => v.name))
+  return load && { ...load, volumes: load.volumes.filter(l => !copies.has(l.volume)) }
+}
+
 /** glance has the picture of the cluster, the warnings below it, and the cards beside it if the nodes leave room. */
 function glance(s) {
-  const load = s.leader ? withData(want('/v1/load', 8000)) : null, available = s.volumes.filter(v => stateOf(v)[0] !== 'bad').length
+  const load = s.leader ? ofHosts(withData(want('/v1/load', 8000)), s) : null, available = s.volumes.filter(v => stateOf(v)[0] !== 'bad').length
   return h('div', { class: s.nodes.length > 4 ? 'glance many' : 'glance', 'data-key': 'glance' },
     card('Cluster', { icon: 'nodes', key: 'cluster', more: s.volumes.length ? ['#/volumes', `${available} of ${count(s.volumes.length, 'volume')} available`] : undefined },
       picture(s, { sessions: want('/v1/sessions', 8000)?.sessions, disks: want('/v1/disks', 60_000)?.disks, load: load?.volumes })),
     s.alerts?.length || s.problems || isLoaded('warning_remedies.js') ? warnings(s) : '',
-    h('div', { 'data-key': 'cards' }, capacity(s), lastBackup(s), busiest(load)))
+    h('div', { 'data-key': 'cards' }, s.standby && recoveryPointCard(s), capacity(s), lastBackup(s), busiest(load)))
 }
 
 /** open names the volumes that every machine can use, with links to the pages on which they can be closed. */
@@ -76,11 +85,11 @@ function resyncs(s) {
   if (!all.length || resyncsPaused(s)) return ''
   return card('Running resyncs', { key: 'resyncs', more: ['#/tasks', 'All tasks'] }, table('Running resyncs', ['Volume', 'To node', 'Progress', 'Data left', 'Time left'],
     all.map(({ v, r }) => ({ key: v.id + r.node, cells: [
-      link(v), r.node, bar(`Resync of ${v.name} to ${r.node}`, r.resync_done, r.resync_total, ''),
+      link(v), r.node, bar(`Resync of ${nameOf(v)} to ${r.node}`, r.resync_done, r.resync_total, ''),
       bytes(r.resync_total - r.resync_done), span(r.resync_eta_seconds)] }))))
 }
 
-const link = v => h('a', { href: `#/${v.share ? 'shares' : 'volumes'}/${encodeURIComponent(v.name)}` }, v.name)
+const link = v => h('a', { href: `#/${v.share ? 'shares' : 'volumes'}/${encodeURIComponent(v.name)}` }, nameOf(v))
 
 const most = 6 // how many volumes are named at most
 

@@ -76,7 +76,7 @@ export function lastBackup(s) {
   /** @type {any[]} */
   const all = backups.repositories ?? [], [newest] = all.filter(r => r.last_run).sort((a, b) => Date.parse(b.last_run) - Date.parse(a.last_run))
   const failing = all.find(r => r.trouble), unprotected = new Set(backups.unprotected)
-  const left = volumes.filter((/** @type {any} */ v) => unprotected.has(v.name) || !v.scratch && !lastBackupTime([v])).length
+  const left = volumes.filter((/** @type {any} */ v) => unprotected.has(v.name) || !v.scratch && !v.standby_of && !lastBackupTime([v])).length
   const fault = all.map(r => repositoryFault(s, r)).find(Boolean)
   const job = backups.jobs?.find((/** @type {any} */ j) => j.kind === 'backup' && j.state === 'running')
   return card(title, { ...about, more: ['#/backups', 'Details'] },

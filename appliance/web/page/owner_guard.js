@@ -49,3 +49,11 @@ export function ownerNote(v) {
       guarded(v) ? '' : ` ${systemOf(o)} does not learn of changes that are made here. A ${isGuest(o) ? 'guest' : 'pod'} does not start if its disk was renamed or deleted.`),
     may('operator') && h('button', { type: 'button', class: 'small', 'aria-pressed': String(!guarded(v)), onclick: toggle }, `Change it without ${systemOf(o)}`))
 }
+
+/**
+ * suspensionNote says why a standby volume or a demoted one offers so few changes.
+ * @param {Owned} v
+ */
+export const suspensionNote = v => h('p', { class: 'note', 'data-key': 'suspended' },
+  v.standby_of ? `This is a copy from the primary site. Hosts can use it after a promotion, or as a clone. Commands call it ${v.name}. `
+    : 'This volume is demoted, so no host can use it at this site. ', h('a', { href: '#/standby' }, 'Show the standby site'))

@@ -8,6 +8,7 @@ import { checklist } from './protection_checklist.js'
 import { schedules } from './schedules.js'
 import { repositoryCard } from './repository_views.js'
 import { jobTable, repositoriesOf } from './backup_jobs.js'
+import { recoveryPointCard } from './standby_state.js'
 
 export function protection() {
   const s = want('/v1/status')
@@ -15,5 +16,5 @@ export function protection() {
   const all = repositoriesOf(s)
   return h('div', {}, heading('Protection', { tabs: 'protection' }, all.length ? opens('Restore…', 'restore') : opens('Restore from a backup…', 'restore-all'),
     all.some(r => !r.read_only) && opens('Back up now…', 'back-up', {}, true)),
-  checklist(s.protection), s.backups?.jobs?.length > 0 && card('Jobs', { key: 'jobs' }, jobTable(s.backups.jobs)), schedules(), repositoryCard(s))
+  checklist(s.protection), s.standby && recoveryPointCard(s), s.backups?.jobs?.length > 0 && card('Jobs', { key: 'jobs' }, jobTable(s.backups.jobs)), schedules(), repositoryCard(s))
 }

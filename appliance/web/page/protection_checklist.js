@@ -3,6 +3,7 @@
 import { h } from './dom.js'
 import { path } from './api.js'
 import { badge, press } from './parts.js'
+import { may } from './roles.js'
 import { asks } from './form.js'
 import { icon } from './icons.js'
 import { opens } from './guide_links.js'
@@ -41,6 +42,7 @@ const nextStepButtons = {
   'test-receiver': testReceiver,
   'change-receiver': (name, x) => editReceiver(name, x.name === 'weekly-report' ? { weekly: true } : {}),
   'set-heartbeat': editHeartbeat,
+  'pair-standby': () => may('admin') && h('a', { class: 'button small', href: '#/standby' }, 'Set up a standby…'),
 }
 
 /** @param {Item} x */

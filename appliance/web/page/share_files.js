@@ -11,7 +11,7 @@ import { icon } from './icons.js'
 import { choose, list, query } from './list.js'
 import { bulkAction } from './bulk_action.js'
 import { fetchBackups } from './backup_list.js'
-import { volumeHref } from './volume_owners.js'
+import { isActive, volumeHref } from './volume_owners.js'
 
 /**
  * A Past is a restore point: a snapshot of a share or, with a repository, a backup.
@@ -111,7 +111,7 @@ const maxDryRuns = 20
  * @param {{volumes: {name: string, share?: boolean}[]}} status
  */
 function confirmRestore({ share, name, repository }, folders, entries, status) {
-  const shares = status.volumes.filter(v => v.share).map(v => [v.name, v.name]), within = (/** @type {string} */ n) => `/${[...folders, n].join('/')}`
+  const shares = status.volumes.filter(v => v.share && isActive(v)).map(v => [v.name, v.name]), within = (/** @type {string} */ n) => `/${[...folders, n].join('/')}`
   const call = repository ? path('backups', share, name, 'restore-files') : path('volumes', share, 'snapshots', name, 'restore')
   /** @type {(e: Entry, f: any) => {path: string, to?: string}} */
   const body = (e, f) => ({ path: within(e.name), to: f.where === 'beside' ? within(restoredCopyName(e, name)) : undefined, ...repository && { repository, into: f.into } })

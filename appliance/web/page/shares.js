@@ -12,11 +12,11 @@ import { setUpButton } from './host_script.js'
 import { history } from './history.js'
 import { snapshots } from './snapshots.js'
 import { trace } from './trace.js'
-import { remove, replicas, resize, waits } from './volumes.js'
+import { remove, replicas, resize, suspended, waits } from './volumes.js'
 import { card, heading, nothing } from './widgets.js'
 import { list } from './list.js'
 import { columns, filters, keyFigures, loadRange, stateOf, textOf } from './volume_columns.js'
-import { ownerKey, volumeHref as href } from './volume_owners.js'
+import { isActive, ownerKey, volumeHref as href } from './volume_owners.js'
 import { guarded, ownerNote } from './owner_guard.js'
 import { together } from './volume_list.js'
 import { backupsOf } from './backup_list.js'
@@ -76,6 +76,7 @@ export function share(name, ...more) {
   if (!found) return h('p', {}, 'Loading …')
   if (found.refused) return h('div', {}, heading(name, { back }), trouble(found.refused))
   const s = { ...found, share: true }, free = !guarded(s)
+  if (!isActive(s)) return suspended(s, status, back)
   return h('div', { 'data-key': s.id }, heading(s.name, { back, badge: badge(...stateOf(s)), says: s.used || s.files > 1 ? count(s.files, 'file') : 'The share is empty.' }), ownerNote(s), waits(s),
     s.servers.length ? (s.warnings ?? []).map(w => h('p', { class: 'note bad' }, w)) : nfsOn(status ?? {}), keyFigures([s], status),
     card('Access', { icon: 'hosts', key: 'access' }, table('Clients', ['Client', 'Permission', 'Root user', ''], s.rules.map(r => ({ key: r.client, cells: [

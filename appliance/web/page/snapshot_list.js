@@ -11,7 +11,7 @@ import { list } from './list.js'
 import { bulkAction } from './bulk_action.js'
 import { consistencyBadge } from './guest_freeze.js'
 import { linkTo, sum, withHint, timeAgo } from './volume_columns.js'
-import { called, ownerKnows, systemOf } from './volume_owners.js'
+import { called, nameOf, ownerKnows, systemOf } from './volume_owners.js'
 
 /**
  * @typedef {import('./volume_owners.js').Snapshot & {id: string, volume: string, group: string, time: string, seconds_left: number, used?: number,
@@ -30,7 +30,8 @@ const isLocked = s => !!s.locked_until && Date.parse(s.locked_until) > Date.now(
  */
 export function kept(s) {
   const lock = isLocked(s) ? `locked until ${new Date(s.locked_until ?? 0).toLocaleDateString()}` : ''
-  return [s.export ? 'exported' : '', s.seconds_left < 0 ? '' : `for ${span(s.seconds_left)}`, lock].filter(Boolean).join(', ') || (s.schedule ? `by schedule ${s.schedule}` : 'until it is deleted')
+  return [s.export ? 'exported' : '', s.seconds_left < 0 ? '' : `for ${span(s.seconds_left)}`, lock].filter(Boolean).join(', ') ||
+    (s.schedule ? `by schedule ${s.schedule}` : s.by === 'recovery-point' ? 'with its recovery point' : 'until it is deleted')
 }
 
 /**
@@ -54,8 +55,8 @@ export function confirmDeleteSnapshots(all, volumeOf) {
  * @param {{id?: string, prefix?: string, second?: Column[], last?: Column[]}} its  what only this list has
  */
 export const snapshotList = (all, volumeOf, { second = [], last = [], ...its }) => list(all, {
-  ...its, caption: 'Snapshots', sort: 'Created', key: s => s.id, name: s => `${s.name} of ${s.volume}`,
-  text: (s, o = volumeOf(s).belongs_to) => `${s.name} ${s.volume} ${s.note ?? ''} ${s.schedule ?? ''} ${o ? called(o) : ''}`,
+  ...its, caption: 'Snapshots', sort: 'Created', key: s => s.id, name: s => `${s.name} of ${nameOf(volumeOf(s))}`,
+  text: (s, o = volumeOf(s).belongs_to) => `${s.name} ${nameOf(volumeOf(s))} ${s.note ?? ''} ${s.schedule ?? ''} ${o ? called(o) : ''}`,
   columns: [
     { head: 'Name', by: s => s.name, cell: s => h('div', {}, withHint(s.name, s.note), consistencyBadge(s), s.readers && h('div', { class: 'hint' }, `Clones: ${and(s.readers.map(r => r.volume))}`)) },
     ...second,
@@ -64,7 +65,7 @@ export const snapshotList = (all, volumeOf, { second = [], last = [], ...its }) 
     { head: 'Available on', cell: s => s.places.filter(p => p.reached).map(p => p.node).join(', ') || badge('bad', 'no online node') },
     { head: 'Kept', cell: kept }, ...last],
   filters: [['Scheduled', s => s.by === 'schedule'], ['Manual', s => s.by === 'person'], ['Before restores', s => s.by === 'pmsapp'], ['Locked', isLocked]],
-  actions: [['Delete…', chosen => confirmDeleteSnapshots(chosen, volumeOf), true]],
+  actions: [['Delete…', chosen => confirmDeleteSnapshots(chosen, volumeOf), true, s => s.by !== 'recovery-point' || !volumeOf(s).standby_of]],
 })
 
 /**
@@ -80,7 +81,7 @@ export function allSnapshots() {
   const volumeOf = (/** @type {Snapshot} */ x) => volumes.get(x.volume) ?? { name: x.volume }, used = sum(all, (/** @type {Snapshot} */ x) => x.used)
   return h('div', {}, heading('Snapshots', { tabs: 'protection', says: all.length ? `${count(all.length, 'snapshot')}${used ? ` · ${bytes(used)} used` : ''}` : '' }),
     h('section', {}, !all.length ? nothing('snapshot', 'There are no snapshots. Make one on the page of a volume, or let a schedule make them.')
-      : snapshotList(all, volumeOf, { second: [{ head: 'Volume', by: x => x.volume, cell: x => {
+      : snapshotList(all, volumeOf, { second: [{ head: 'Volume', by: x => nameOf(volumeOf(x)), cell: x => {
         const v = volumeOf(x)
         return withHint(linkTo(v), v.belongs_to && called(v.belongs_to))
       } }] })))

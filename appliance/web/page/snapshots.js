@@ -11,7 +11,7 @@ import { scriptChooser } from './host_script.js'
 import { connected } from './sessions.js'
 import { addressField, addressFlags, addressesOf } from './source_addresses.js'
 import { cloneName } from './proxmox_names.js'
-import { isGuest, ownerHref, ownerKnows, systemOf } from './volume_owners.js'
+import { isActive, isGuest, nameOf, ownerHref, ownerKnows, systemOf, volumeHref } from './volume_owners.js'
 import { guarded, whose } from './owner_guard.js'
 import { kept, snapshotList } from './snapshot_list.js'
 import { periods, snapshotting } from './snapshot_form.js'
@@ -25,12 +25,12 @@ export function snapshots(v) {
     : !list.length ? h('p', { class: 'empty' }, 'There are no snapshots. A snapshot is made in a moment, and takes space only for what changes afterwards.')
       : snapshotList(list, () => v, { id: v.id, last: [{ head: '', cell: s => actions(v, s) }] }),
   v.share && list?.length ? h('p', { class: 'hint' }, 'Users of the share find the files of each snapshot in its directory ', h('code', {}, '.snapshots'), ', and can copy them from there.') : '',
-  isGuest(v.belongs_to) ? h('p', { class: 'hint' }, 'The disks of a guest are snapshotted and rolled back together on ', h('a', { href: ownerHref(v) }, 'its page'), '.') : '',
-  fold(`snapshot-${v.id}`, 'Create a snapshot', () => form(snapshotting([v]))))
+  isGuest(v.belongs_to) && isActive(v) ? h('p', { class: 'hint' }, 'The disks of a guest are snapshotted and rolled back together on ', h('a', { href: ownerHref(v) }, 'its page'), '.') : '',
+  isActive(v) && fold(`snapshot-${v.id}`, 'Create a snapshot', () => form(snapshotting([v]))))
 }
 
 /** actions returns the buttons of a snapshot. */
-const actions = (v, s) => [
+const actions = (v, s) => !isActive(v) ? v.share ? '' : press('Clone…', () => clone(v, s)) : [
   v.share ? s.files && [may('operator') && h('a', { class: 'button small', href: filesHref({ share: v.name, name: s.name }) }, 'Browse'), !guarded(v) && press('Restore files…', () => files(v, s))]
     : [press('Clone…', () => clone(v, s)), !guarded(v) && press('Roll back…', () => back(v, s)),
       s.export ? press('Show export…', () => reading(v, s, s.export)) : press('Export…', () => read(v, s))],
@@ -85,17 +85,17 @@ const files = (v, s) => sure(`Restore files of ${s.name}`, [...whose(v), 'What i
  * volume gets data of its own in the background.
  */
 export function clone(v, s, copied = false) {
-  const used = !!v.lun || !!v.maps?.length, proposed = cloneName(v, want('/v1/status')?.volumes ?? [])
+  const used = isActive(v) && (!!v.lun || !!v.maps?.length), proposed = cloneName(v, want('/v1/status')?.volumes ?? [])
   const command = f => `${shell(f.name || 'NAME')}${f.hosts === 'same' ? ' --export' : ''}`
-  sure(s ? `Clone ${s.name}` : `Copy ${v.name}`, [`The new volume has ${s ? `the content that ${v.name} had ${ago(s.time)}` : `the current content of ${v.name}`}, and can be used at once.`,
-    copied ? 'Its data is copied in the background, which takes space in the pools.' : `It takes space only for what changes afterwards, and shares the rest with ${v.name}.`], {
+  sure(s ? `Clone ${s.name}` : `Copy ${v.name}`, [`The new volume has ${s ? `the content that ${nameOf(v)} had ${ago(s.time)}` : `the current content of ${v.name}`}, and can be used at once.`,
+    copied ? 'Its data is copied in the background, which takes space in the pools.' : `It takes space only for what changes afterwards, and shares the rest with ${nameOf(v)}.`], {
     key: `clone-${v.id}-${s?.id ?? 'now'}`, button: s ? 'Create clone' : 'Copy', danger: false, fields: [
       { name: 'name', label: 'Name', check: rules.volumeName, value: proposed,
         hint: proposed ? 'Under this name Proxmox shows it as another disk of the same guest, which you can attach there.' : undefined },
       { name: 'hosts', label: 'Access', type: 'select', value: 'none', options: [['none', 'No host yet'], ...used ? [['same', `The hosts of ${v.name}`]] : []] }],
     send: f => ({ path: '/v1/clones', body: { source: v.name, snapshot: s?.name, name: f.name, same_hosts: f.hosts === 'same', flatten: copied } }),
     cli: f => s ? `pmsapp clone create ${shell(v.name)} ${shell(s.name)} ${command(f)}` : `pmsapp volume copy ${shell(v.name)} ${command(f)}`,
-    done: made => { location.hash = `#/volumes/${encodeURIComponent(made.name)}` },
+    done: made => { location.hash = volumeHref(made) },
   })
 }
 

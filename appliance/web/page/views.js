@@ -13,6 +13,7 @@ export const views = [
   ['snapshots', 'Snapshots', later('snapshot_list.js', 'allSnapshots')],
   ['schedules', 'Protection', later('protection.js', 'protection'), later('schedules.js', 'schedule')],
   ['backups', 'Protection', later('protection.js', 'protection'), later('repository_views.js', 'repository')],
+  ['standby', 'Standby site', later('standby.js', 'standby')],
   ['hosts', 'Hosts', later('hosts.js', 'hosts')],
   ['nodes', 'Nodes and pools', later('nodes.js', 'nodes'), later('pool.js', 'pool')],
   ['repairs', 'Maintenance', later('maintenance_view.js', 'repairs'), later('maintenance_view.js', 'repair')],
@@ -24,4 +25,4 @@ export const views = [
 
 /** under maps each view that is not in the menu to the menu item that is marked for it. */
 export const under = new Map([['shares', 'volumes'], ['snapshots', 'protection'], ['schedules', 'protection'], ['backups', 'protection'],
-  ['tasks', 'events'], ['start', 'settings']])
+  ['standby', 'protection'], ['tasks', 'events'], ['start', 'settings']])

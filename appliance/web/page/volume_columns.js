@@ -8,7 +8,7 @@ import { duration, perSecond } from './chart_axes.js'
 import { stats } from './widgets.js'
 import { icon } from './icons.js'
 import { choose, query } from './list.js'
-import { busiestGuests, called, guestsOn, isGuest, kindOf, ownerHref, ownerKey, titleOf, volumeHref, weight } from './volume_owners.js'
+import { busiestGuests, called, guestsOn, isGuest, kindOf, nameOf, ownerHref, ownerKey, titleOf, volumeHref, weight } from './volume_owners.js'
 
 /**
  * Volume is a volume or a share as REST has it. The fields that lists need are named here.
@@ -32,6 +32,8 @@ export function stateOf(v) {
   if (v.holding) return ['bad', 'I/O paused']
   if (!good) return ['bad', 'no replica reachable']
   if (good < wanted) return ['busy', `degraded: ${good} of ${wanted} in sync`]
+  if (v.demoted) return ['busy', 'demoted']
+  if (v.standby_of) return ['good', 'standby']
   return good === 1 ? ['busy', 'one replica only'] : ['good', `${good} in sync`]
 }
 
@@ -61,7 +63,7 @@ export const withIcon = (sign, title, hint) => [h('span', { class: `sign ${sign}
 export const iconNameOf = v => v.belongs_to ? isGuest(v.belongs_to) ? 'guest' : 'claim' : v.share ? 'shares' : 'volumes'
 
 /** @param {import('./volume_owners.js').Owned} v */
-export const linkTo = v => h('a', { href: volumeHref(v) }, v.name)
+export const linkTo = v => h('a', { href: volumeHref(v) }, nameOf(v))
 
 /**
  * lastBackupTime returns the oldest of the volumes' latest intact backups as a timestamp, or undefined if a volume has
@@ -145,7 +147,7 @@ export function columns(status, about) {
   const sizes = new Map()
   for (const key of status.volumes.map(ownerKey)) sizes.set(key, (sizes.get(key) ?? 0) + 1)
   return [
-    { head: 'Name', class: 'title', by: v => flat ? v.name : titleOf(v), cell: (v, all, line) => line.inner ? h('div', {}, linkTo(v))
+    { head: 'Name', class: 'title', by: v => flat ? nameOf(v) : titleOf(v), cell: (v, all, line) => line.inner ? h('div', {}, linkTo(v))
       : line.group && v.belongs_to ? withIcon(iconNameOf(v), h('a', { href: ownerHref(v) }, titleOf(v)), ownerSubtitle(v.belongs_to, all.length, sizes.get(ownerKey(v)) ?? 0))
         : withIcon(iconNameOf(v), linkTo(v), v.belongs_to ? called(v.belongs_to) : [guestsOn(v), about(v)].filter(Boolean).join(' · ')) },
     { head: 'State', class: 'state', down: true, by: (_, all) => severity(worstVolume(all)), cell: (_, all) => badge(...stateOf(worstVolume(all))) },
@@ -165,7 +167,7 @@ export function columns(status, about) {
     { head: 'Served by', by: (_, all) => servers(all), cell: (_, all) => servers(all) },
     { head: 'Last backup', by: (_, all) => lastBackupTime(all) ?? 0, cell: (_, all) => {
       const since = lastBackupTime(all)
-      return since ? timeAgo(new Date(since).toISOString()) : status.backups && !all.every(v => v.scratch) ? h('span', { class: 'lacks' }, 'none') : ''
+      return since ? timeAgo(new Date(since).toISOString()) : status.backups && !all.every(v => v.scratch || v.standby_of) ? h('span', { class: 'lacks' }, 'none') : ''
     } },
   ]
 }
@@ -181,14 +183,14 @@ export function keyFigures(all, status) {
   return stats([['Size', bytes(sum(all, v => v.size)), all.length > 1 && count(all.length, 'disk')],
     ['Used', all.some(v => v.used !== undefined) && bytes(sum(all, v => v.used)), kept && `and ${bytes(kept)} for snapshots`],
     ['Load', load && (l.iops ? `${perSecond(l.iops)} IOPS` : 'idle'), l.iops && `${formatThroughput(l.throughput)}, p99 ${duration(l.p99)}`],
-    ['Last snapshot', newest && timeAgo(newest)], ['Last backup', since ? timeAgo(new Date(since).toISOString()) : status?.backups && 'none']])
+    ['Last snapshot', newest && timeAgo(newest)], ['Last backup', since ? timeAgo(new Date(since).toISOString()) : status?.backups && !all.every(v => v.standby_of) && 'none']])
 }
 
 /**
  * textOf returns the searchable text of a volume.
  * @param {Volume} v
  */
-export const textOf = v => [v.name, v.belongs_to && `${called(v.belongs_to)} ${v.belongs_to.system}`, v.note, v.class, v.served_by, stateOf(v)[1],
+export const textOf = v => [v.name, v.standby_of, v.belongs_to && `${called(v.belongs_to)} ${v.belongs_to.system}`, v.note, v.class, v.served_by, stateOf(v)[1],
   ...Object.values(v.labels ?? {}), ...v.guests ?? []].join(' ')
 
 /**
@@ -196,5 +198,5 @@ export const textOf = v => [v.name, v.belongs_to && `${called(v.belongs_to)} ${v
  * @param {any} status
  * @returns {[string, (v: Volume) => unknown][]}
  */
-export const filters = status => [['At risk', severity], ['No backup', v => status.backups && !v.scratch && !lastBackupTime([v])],
+export const filters = status => [['At risk', severity], ['No backup', v => status.backups && !v.scratch && !v.standby_of && !lastBackupTime([v])],
   ['Proxmox', v => isGuest(v.belongs_to)], ['Kubernetes', v => v.belongs_to?.system === 'kubernetes']]

@@ -11,7 +11,7 @@ import { allowed } from './access.js'
 import { list } from './list.js'
 import { bulkAction } from './bulk_action.js'
 import { columns, filters, loadRange, sum, textOf } from './volume_columns.js'
-import { called, isGuest, ownerKey, systemOf, titleOf } from './volume_owners.js'
+import { called, isActive, isGuest, nameOf, ownerKey, systemOf, titleOf } from './volume_owners.js'
 import { snapshotting } from './snapshot_form.js'
 import { trash } from './trash.js'
 import { create } from './volume_form.js'
@@ -24,12 +24,12 @@ export function volumes() {
   if (!s || s.refused) return h('p', {}, 'Loading …')
   /** @type {Volume[]} */
   const all = s.volumes.filter((/** @type {Volume} */ v) => !v.share)
-  const access = (/** @type {Volume} */ v) => [`for ${allowed(v)}`, v.class].filter(Boolean).join(' · ')
+  const access = (/** @type {Volume} */ v) => [v.standby_of ? 'copy from the primary site' : `for ${allowed(v)}`, v.class].filter(Boolean).join(' · ')
   return h('div', { class: 'listed' }, heading('Volumes', { tabs: 'volumes', says: summary(all) }), hosts && fold('new-volume', 'Create a volume', () => create(s)),
     h('section', { 'data-key': 'volumes' }, !all.length ? nothing('volumes', 'There are no volumes yet. A volume is a disk that hosts use by iSCSI. Its data is copied to several nodes.')
-      : list(all, { caption: 'Volumes', key: v => v.id, name: (v, line) => line.group ? titleOf(v) : v.name, group: ownerKey,
+      : list(all, { caption: 'Volumes', key: v => v.id, name: (v, line) => line.group ? titleOf(v) : nameOf(v), group: ownerKey,
         text: v => `${textOf(v)} ${v.belongs_to ? '' : allowed(v)}`, columns: columns(s, access), filters: filters(s), tools: loadRange(),
-        actions: [...together(s), ['Delete…', confirmDelete, true]] })),
+        actions: [...together(s), ['Delete…', confirmDelete, true, isActive]] })),
     trash())
 }
 
@@ -44,10 +44,10 @@ function summary(all) {
 /**
  * together returns the bulk actions that suit volumes and shares alike.
  * @param {any} status
- * @returns {[string, (chosen: Volume[]) => void][]}
+ * @returns {[string, (chosen: Volume[]) => void, boolean?, ((v: Volume) => boolean)?][]}
  */
-export const together = status => [['Snapshot…', (/** @type {Volume[]} */ all) => confirmSnapshot(withoutScratch(all))],
-  ...status.backups ? [/** @type {[string, any]} */ (['Back up…', (/** @type {Volume[]} */ all) => confirmBackup(withoutScratch(all), status)])] : [], ['Scrub…', confirmScrub]]
+export const together = status => [['Snapshot…', (/** @type {Volume[]} */ all) => confirmSnapshot(withoutScratch(all)), false, isActive],
+  ...status.backups ? [/** @type {[string, any, boolean, any]} */ (['Back up…', (/** @type {Volume[]} */ all) => confirmBackup(withoutScratch(all), status), false, isActive])] : [], ['Scrub…', confirmScrub]]
 
 /**
  * withoutScratch leaves out the scratch volumes that were selected with their guests, as the page of a guest does.
@@ -59,7 +59,7 @@ function withoutScratch(all) {
 }
 
 /** @param {Volume[]} all */
-const selectionName = all => all.length === 1 ? all[0].name : count(all.length, all[0].share ? 'share' : 'volume')
+const selectionName = all => all.length === 1 ? nameOf(all[0]) : count(all.length, all[0].share ? 'share' : 'volume')
 
 /**
  * missingDisksWarning warns if some volumes are only a part of the disks of a guest.
@@ -105,7 +105,7 @@ export function confirmBackup(all, status, of = selectionName(all)) {
 /** @param {Volume[]} all */
 const confirmScrub = all => bulkAction(`Scrub ${selectionName(all)}`,
   ['All data is read from every replica and compared. Corrupt data is repaired from a good replica. Hosts can use the volumes meanwhile. The progress is on the page Events.'],
-  all.map(v => ({ name: v.name, run: () => change('POST', path('volumes', v.name, 'scrub'), {}).then(() => 'The scrub was started.'),
+  all.map(v => ({ name: nameOf(v), run: () => change('POST', path('volumes', v.name, 'scrub'), {}).then(() => 'The scrub was started.'),
     cli: () => `pmsapp volume scrub ${shell(v.name)}` })), { key: 'scrub-many', button: 'Scrub', danger: false })
 
 /**

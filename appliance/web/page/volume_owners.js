@@ -3,7 +3,7 @@
 
 /**
  * @typedef {{system: string, scope?: string, id: string, name?: string, template?: boolean}} Owner
- * @typedef {{name: string, share?: boolean, belongs_to?: Owner, guests?: string[]}} Owned
+ * @typedef {{name: string, share?: boolean, belongs_to?: Owner, guests?: string[], standby_of?: string, demoted?: boolean}} Owned
  * @typedef {{iops: number, throughput: number}} Figures
  * @typedef {{volume: string, share?: boolean, belongs_to?: Owner, read: Figures, write: Figures, p99: number}} Load
  * @typedef {{name: string, by?: string, schedule?: string, labels?: Record<string, string>}} Snapshot
@@ -22,10 +22,23 @@ export const isGuest = o => o?.system === 'proxmox'
 export const ownerKey = ({ belongs_to: o }) => o ? `${o.system}/${o.scope ?? ''}/${o.id}` : ''
 
 /**
+ * nameOf is the name that is shown for a volume. A standby volume has that of its original, but calls and URLs need its
+ * own.
+ * @param {Owned} v
+ */
+export const nameOf = v => v.standby_of ?? v.name
+
+/**
+ * isActive is false for a standby volume and a demoted one. Those cannot be exported, changed, snapshotted or backed up.
+ * @param {Owned} v
+ */
+export const isActive = v => !v.standby_of && !v.demoted
+
+/**
  * titleOf is the name by which people know a volume: that of its guest or claim, or else its own.
  * @param {Owned} v
  */
-export const titleOf = ({ name, belongs_to: o }) => !o ? name : o.name || (isGuest(o) ? `Guest ${o.id}` : o.id)
+export const titleOf = v => !v.belongs_to ? nameOf(v) : v.belongs_to.name || (isGuest(v.belongs_to) ? `Guest ${v.belongs_to.id}` : v.belongs_to.id)
 
 /**
  * kindOf says in a few words what an owner is, as in "Proxmox guest 104".

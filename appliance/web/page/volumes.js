@@ -17,8 +17,8 @@ import { trace } from './trace.js'
 import { overSubscription } from './room.js'
 import { changeClass, classOf } from './pool_classes.js'
 import { keyFigures, stateOf } from './volume_columns.js'
-import { volumeHref as href } from './volume_owners.js'
-import { guarded, ownerNote, whose } from './owner_guard.js'
+import { isActive, nameOf, volumeHref as href } from './volume_owners.js'
+import { guarded, ownerNote, suspensionNote, whose } from './owner_guard.js'
 import { opens } from './guide_links.js'
 import { jobBar } from './backup_jobs.js'
 import { backupsOf } from './backup_list.js'
@@ -32,6 +32,7 @@ export function volume(name, scope) {
   if (!s || s.refused) return h('p', {}, 'Loading …')
   const v = s.volumes.find(x => x.name === name)
   if (!v) return h('div', {}, heading(name, { back }), h('p', {}, 'There is no volume with this name.'))
+  if (!isActive(v)) return suspended(v, s, back)
   return h('div', { 'data-key': v.id }, heading(v.name, { back, badge: badge(...stateOf(v)), says: v.note }), ownerNote(v),
     waits(v), alone(v, s), keyFigures([v], s),
     h('div', { class: 'cards', 'data-key': 'where' }, replicas(v), card('Details', { icon: 'info', class: 'facts' }, h('dl', {}, served(v, s),
@@ -44,6 +45,22 @@ export function volume(name, scope) {
       v.scrub?.last ? [h('dt', {}, 'Last scrub'), h('dd', {}, new Date(v.scrub.last.ended).toLocaleDateString())] : ''))),
     access(v), history(path('volumes', v.name, 'history')), trace(v), snapshots(v), backupsOf(v), settings(v, s))
 }
+
+/**
+ * suspended shows a standby volume, or a demoted volume or share, with only the changes that these allow.
+ * @type {(v: any, s: any, back: string[]) => any}
+ */
+export const suspended = (v, s, back) => h('div', { 'data-key': v.id }, heading(nameOf(v), { back, badge: badge(...stateOf(v)), says: v.note }),
+  suspensionNote(v), waits(v), keyFigures([v], s), replicas(v), snapshots(v),
+  v.standby_of && may('operator') && card('Settings', { icon: 'settings', key: 'settings' }, adding(v, s), changeClass(v, s),
+    h('p', {}, scrub(v), ' ', isLeftOver(v, s) && press('Delete…', () => remove(v), true))))
+
+/**
+ * isLeftOver tells whether a standby volume can be deleted, because neither a primary nor a recovery point needs it.
+ * @type {(v: any, s: any) => boolean}
+ */
+const isLeftOver = (v, s) => !['standby', 'promoting'].includes(s.standby?.role) &&
+  !!want(path('volumes', v.name, 'snapshots'))?.every?.(x => x.by !== 'recovery-point')
 
 /** waits says why hosts cannot use a volume or a share. */
 export const waits = v => v.restoring ? h('section', {}, jobBar(v.restoring))
@@ -162,6 +179,10 @@ const again = (v, r) => asks({ text: 'Retry', key: `resync-${v.id}`, title: `Ret
   says: 'The cluster also retries it by itself, with longer and longer pauses.',
   change: { path: path('volumes', v.name, 'resync'), body: { node: r.node } }, cli: `pmsapp volume resync ${shell(v.name)} --node ${shell(r.node)}` })
 
+const scrub = v => asks({ text: 'Scrub', key: `scrub-${v.id}`, title: `Scrub ${nameOf(v)}`, danger: false,
+  says: 'All data is read from every replica and compared. Corrupt data is repaired from a good replica. Hosts can use the volume meanwhile. The progress is on the page Events.',
+  change: { path: path('volumes', v.name, 'scrub'), body: {} }, cli: `pmsapp volume scrub ${shell(v.name)}` })
+
 function settings(v, s) {
   const free = !guarded(v)
   return may('operator') && card('Settings', { icon: 'settings', key: 'settings' },
@@ -174,10 +195,7 @@ function settings(v, s) {
     })),
     changeClass(v, s), serving(v, s), use(v), durability(v),
     free && fold(`name-${v.id}`, 'Rename', () => rename(v)),
-    h('p', {}, asks({ text: 'Scrub', key: `scrub-${v.id}`, title: `Scrub ${v.name}`, danger: false,
-      says: 'All data is read from every replica and compared. Corrupt data is repaired from a good replica. Hosts can use the volume meanwhile. The progress is on the page Events.',
-      change: { path: path('volumes', v.name, 'scrub'), body: {} }, cli: `pmsapp volume scrub ${shell(v.name)}` }), ' ',
-    press('Copy…', () => clone(v, undefined, true)), ' ', free && press('Delete…', () => remove(v), true)))
+    h('p', {}, scrub(v), ' ', press('Copy…', () => clone(v, undefined, true)), ' ', free && press('Delete…', () => remove(v), true)))
 }
 
 /** targetOf returns the name that the target of a volume gets when the volume is renamed. */

@@ -14,7 +14,8 @@ import { cancelDrainButton } from './guide_nodes.js'
 import { hasStopped, isRunning, unfinished } from './long_operations.js'
 import { poolKey } from './guide_replace.js'
 import { takeOverButton } from './repository_views.js'
-import { volumeHref } from './volume_owners.js'
+import { nameOf, volumeHref } from './volume_owners.js'
+import { confirmPrimaryButton } from './standby_settings.js'
 import * as rules from './rules.js'
 import { manualLink, sectionOfWarning, withLinks } from './manual_links.js'
 
@@ -28,7 +29,7 @@ const linkButton = (text, href) => h('a', { class: 'button small', href }, text)
 /** @type {(w: Facts, s: Status) => any} */
 function volumeLink({ name, alert }, s) {
   const v = s.volumes.find(x => x.name === name)
-  return v && !alert.likewise ? linkButton(`Show ${name}`, volumeHref(v)) : linkButton('Show the volumes', '#/volumes')
+  return v && !alert.likewise ? linkButton(`Show ${nameOf(v)}`, volumeHref(v)) : linkButton('Show the volumes', '#/volumes')
 }
 
 /** @param {string} name */
@@ -36,6 +37,8 @@ const scheduleLink = name => linkButton(`Show ${name}`, `#/schedules/${encodeURI
 
 /** @param {string} name */
 const repositoryLink = name => linkButton(`Show ${name}`, `#/backups/${encodeURIComponent(name)}`)
+
+const standbyLink = () => linkButton('Show the standby site', '#/standby')
 
 /** @type {(w: Facts) => any} */
 const backUpButton = ({ name, args, alert }) => opens('Back up now…', 'back-up', { volume: alert.likewise ? '' : name, repository: args.repository })
@@ -108,6 +111,9 @@ const buttonsByKind = {
   'backup-fails': w => [backUpButton(w), repositoryLink(w.args.repository)],
   'backup-check': w => [backUpButton(w), repositoryLink(w.args.repository)],
   'backup-older': ({ name }) => repositoryLink(name),
+  'standby-behind': standbyLink,
+  'two-primaries': () => [opens('Failback…', 'standby-failback'), standbyLink()],
+  'site-suspended': ({ args }) => [args.role === 'demoted' && opens('Continue the move…', 'standby-move'), args.role === 'unconfirmed' && confirmPrimaryButton(), standbyLink()],
   'backup-damaged': volumeLink,
   'backup-restore': (w, s) => [volumeLink(w, s), repositoryLink(w.args.repository)],
 }

@@ -1,0 +1,121 @@
+// @ts-check
+// The guide for a failover to this site, and the parts of a promotion that a planned move has, too.
+import { h } from './dom.js'
+import { redraw, want } from './store.js'
+import { count, shell, span, time } from './format.js'
+import { capital, listing, table } from './parts.js'
+import { form, typed } from './form.js'
+import { manualSteps, note, pickStep, previewed, shortList, waitingNote, whenLoaded } from './guide.js'
+import { guideHref, opens, saveChoicesWhenDone } from './guide_links.js'
+import { describeBehind, instant, pairOf, peerOf } from './standby_state.js'
+import { newestFirst, pinReasons, wholeBadge } from './standby_points.js'
+
+/** @import { Guide, Step, Values } from './guide.js' */
+/** @import { Pair, Point } from './standby_state.js' */
+/**
+ * @typedef {{point: Point, whole_point?: string, primary?: string, volumes: string[], new_exports?: {volume: string, kind: string, to: string[]}[],
+ *   failback?: boolean, waiting_hosts?: string[]}} PromotionPlan
+ */
+
+/** checks counts how often the user has asked for a new preview. Previews are not polled, because the audit log records each. */
+let checks = 0
+
+/** @param {Pair} p */
+export const previewFacts = p => `${p.role} ${checks}`
+
+export const checkAgainButton = () => h('p', {}, h('button', { type: 'button', onclick: () => {
+  checks++
+  redraw()
+} }, 'Check again'))
+
+/** @type {Record<string, string>} */
+const exportKinds = { export: 'iSCSI export', map: 'mapped LUN', 'share-rule': 'NFS share' }
+
+/**
+ * newExports lists the exports that a promotion adds.
+ * @param {PromotionPlan} plan
+ */
+export const newExports = ({ new_exports: all }) => all && [h('p', {}, 'These exports of the other site are added. Its addresses may belong to other machines here.'),
+  table('New exports', ['Volume', 'As', 'To'], all.map((x, i) => ({ key: String(i), cells: [x.volume, exportKinds[x.kind] ?? x.kind, x.to.join(', ') || 'every machine'] })), '')]
+
+export const noExportsField = () => ({ name: 'no_exports', label: 'Add none of the other site\'s hosts and exports', type: 'check' })
+
+/** @type {(name: string, label: string, isNeeded?: boolean) => object} */
+export const mustTick = (name, label, isNeeded = true) => ({ name, label, type: 'check', when: () => isNeeded, check: (/** @type {boolean} */ is) => is ? '' : 'Make sure of this first.' })
+
+/** @param {PromotionPlan} plan */
+export const oldGuestsField = plan => mustTick('old_guests', 'The guests that last ran at this site are off, and none of them hangs', !!plan.failback)
+
+/**
+ * waitingHostsNote names the hosts because of which a promotion would be refused. It is undefined if there are none.
+ * @param {PromotionPlan} plan
+ */
+export const waitingHostsNote = ({ waiting_hosts: all }) => all && [note('bad', `These hosts still try to reach the volumes here: ${shortList(all)}. ` +
+  'A guest that has hung since the failover would write old data over newer. Stop their guests, log them out, and wait two minutes.'), checkAgainButton()]
+
+/** @type {Record<string, string>} */
+const stageTexts = { pulling: 'Copying the last changes …', switching: 'Swapping the roles …', 'rolling-back': 'Setting the volumes to the recovery point …', exporting: 'Adding the exports …' }
+
+/** @param {Pair} p */
+export const promotionProgress = p => [waitingNote(stageTexts[p.promotion ?? ''] ?? 'Promoting this site …'), p.trouble && note('bad', capital(p.trouble))]
+
+/**
+ * promotionNotes says what the last promotion has left to the admin.
+ * @param {Pair} p
+ */
+export const promotionNotes = p => h('div', {}, h('p', {}, `This site was promoted with the recovery point ${p.promoted}.`), p.notes && manualSteps(p.notes),
+  p.paused_schedules && h('div', {}, 'These schedules are paused: ', listing(p.paused_schedules.map(name => h('a', { href: `#/schedules/${encodeURIComponent(name)}` }, name)))))
+
+/**
+ * awaitPromotionStep ends when this site serves. `more` is shown if the promotion is in trouble.
+ * @type {(p: Pair, more?: any) => Step}
+ */
+export const awaitPromotionStep = (p, more) => ({ title: 'Wait until this site serves', done: p.role === 'primary', says: 'The promotion goes on if you close this page.',
+  body: () => [promotionProgress(p), p.trouble && more] })
+
+const otherPointLink = () => h('p', {}, h('a', { href: guideHref('standby-failover') }, 'Choose another recovery point'))
+
+/** @type {(x: Point, i: number) => import('./guide.js').Option} */
+const pointOption = (x, i) => ({ choices: { point: x.name }, state: wholeBadge(x), detail: count(x.volumes, 'volume'),
+  title: [instant(x.time), !i && 'the newest', !x.whole && 'partial', x.pinned && pinReasons[x.pinned]].filter(Boolean).join(', ') })
+
+/** @type {(p: Pair, plan: PromotionPlan) => any} */
+function describeLoss(p, { point, volumes, whole_point: whole, primary }) {
+  const age = span(Math.max(1, (Date.now() - Date.parse(point.time)) / 1000))
+  return [h('div', { class: 'note bad' }, h('b', {}, `All that was written at ${peerOf(p)} after ${time(point.time)} is lost.`),
+    ` That is the last ${age}. This site takes over these volumes as they were then: `, listing(volumes), '.'),
+  point.behind && h('div', { class: 'note busy' }, 'This point is partial.', whole && ` The newest whole one is ${whole}.`, manualSteps(point.behind.map(describeBehind))),
+  primary === 'serving' || primary === 'demoted' ? note('busy', `${peerOf(p)} still answers, so `, h('a', { href: guideHref('standby-move') }, 'a planned move'), ' would lose nothing.')
+    : primary === 'unreachable' && note('busy', `This site cannot reach ${peerOf(p)}. If only the line is down, its guests still run.`)]
+}
+
+/** @type {(p: Pair, plan: PromotionPlan, hasNewer: boolean) => any} */
+const failoverForm = (p, plan, hasNewer) => form({
+  key: `standby-failover-${plan.point.name}-${hasNewer}`, button: 'Fail over', danger: true,
+  fields: [mustTick('off', `The guests at ${peerOf(p)} are off`), oldGuestsField(plan), noExportsField(),
+    { name: 'drop_newer', label: 'Delete the newer recovery points for good', type: 'check', when: () => hasNewer, hint: 'Do that only if a pool is too full to go back to this point.' },
+    typed('failover', undefined)],
+  send: (/** @type {Values} */ f) => ({ path: '/v1/standby/promote', body: { force: true, point: plan.point.name, no_exports: f.no_exports, drop_newer: f.drop_newer } }),
+  cli: (/** @type {Values} */ f) => `pmsapp standby promote --force --point ${shell(plan.point.name)}${f.no_exports ? ' --no-exports' : ''}${f.drop_newer ? ' --drop-newer' : ''}`,
+  done: saveChoicesWhenDone(() => ({ promoted: '1' })),
+})
+
+/** @type {Guide} */
+export const failoverGuide = {
+  title: 'Failover', icon: 'warning', says: 'The primary is lost. Let the standby take over with a recovery point, and lose the later writes.',
+  plan(s, { point, promoted }) {
+    const p = pairOf(s), hasBegun = !!promoted && ['promoting', 'primary'].includes(p.role)
+    if (!hasBegun && !['standby', 'detached', 'promoting'].includes(p.role)) return { steps: [], end: 'This site is no standby. A failover begins in the web interface of the standby.' }
+    const answer = want('/v1/standby'), points = newestFirst(answer)
+    const confirm = (/** @type {PromotionPlan} */ plan) => [describeLoss(p, plan), newExports(plan),
+      waitingHostsNote(plan) ?? failoverForm(p, plan, points.length > 0 && points[0].name !== point)]
+    const pick = pickStep('Choose the recovery point', point, () => points.map(pointOption), 'This site has no recovery point yet.')
+    return {
+      steps: [{ ...pick, says: 'Take the newest one, unless it has damaged data, as after ransomware.', body: () => whenLoaded(answer, () => pick.body?.()) },
+        { title: 'Check what is lost, and fail over', done: hasBegun, says: 'Nothing stops the primary, so switch its guests off if they still run.',
+          body: () => [whenLoaded(previewed('/v1/standby/promote', { force: true, point, dry_run: true }, previewFacts(p)), confirm), otherPointLink()] },
+        awaitPromotionStep(p, otherPointLink())],
+      end: [promotionNotes(p), h('p', {}, `When ${peerOf(p)} works again: `, opens('Failback…', 'standby-failback'))],
+    }
+  },
+}

@@ -1,0 +1,88 @@
+// @ts-check
+// What this site knows of its pair, in the words and parts that the overview, the view and the guides share. Names and
+// reasons may come from the other site, so they are only ever shown as text.
+import { h } from './dom.js'
+import { want } from './store.js'
+import { ago, bytes, span, time } from './format.js'
+import { badge, capital } from './parts.js'
+import { card } from './widgets.js'
+import { progressBar } from './guide.js'
+
+/** @import { Status } from './guide.js' */
+/**
+ * @typedef {{volume: string, time?: string, unreadable?: number, why?: string}} Behind
+ * @typedef {{name: string, time: string, volumes: number, whole: boolean, pinned?: string, behind?: Behind[]}} Point
+ * @typedef {{role: string, peer?: string, addresses?: string[], volumes?: string[], every_seconds?: number, limit?: number,
+ *   keep?: Record<string, number>, point?: string, whole_point?: string, behind?: Behind[], trouble?: string, promotion?: string,
+ *   promoted?: string, notes?: string[], failure?: string, former?: string, two_primaries?: boolean, paused_schedules?: string[]}} Pair
+ */
+
+/** @type {(s: Status) => Pair} */
+export const pairOf = s => s.standby ?? { role: 'none' }
+
+/** @param {Pair} p */
+export const peerOf = p => p.peer || 'the other site'
+
+/**
+ * hasStandby tells whether a site pulls from this one. After a failover this site is the primary without that.
+ * @param {Pair} p
+ */
+export const hasStandby = p => p.role === 'primary' && (!p.former || !!p.point)
+
+/** @type {Record<string, (peer: string) => string>} */
+const roleTexts = {
+  none: () => 'This site is not paired.',
+  invited: () => 'No site has used the invitation yet.',
+  primary: peer => `This site is the primary, and ${peer} is its standby.`,
+  demoted: peer => `This site is demoted, so that ${peer} can take over.`,
+  unconfirmed: () => 'The paired volumes are not exported, because the other site may have become the primary.',
+  standby: peer => `This site is the standby of ${peer}.`,
+  promoting: () => 'This site is being promoted.',
+  detached: () => 'The pair has ended. This site still has its recovery points.',
+}
+
+/** @param {Pair} p */
+export const describeRole = p => p.two_primaries ? `Hosts can write at this site and at ${peerOf(p)}.`
+  : p.role === 'primary' && !hasStandby(p) ? `This site has taken over from ${peerOf(p)}, and has no standby yet.`
+    : roleTexts[p.role]?.(peerOf(p)) ?? p.role
+
+/** @param {Status} s */
+export function pairBadge(s) {
+  const p = pairOf(s)
+  if (p.two_primaries) return badge('bad', 'two primaries')
+  if (s.alerts?.some(a => a.kind === 'standby-behind')) return badge('busy', 'behind')
+  if (p.point && p.point !== p.whole_point) return badge('busy', 'partial')
+  return p.role === 'none' ? '' : badge(p.point && ['standby', 'primary'].includes(p.role) ? 'good' : p.role === 'detached' ? 'quiet' : 'busy', p.role)
+}
+
+/** @param {string} t */
+export const instant = t => `${time(t)} (${ago(t)})`
+
+/** @param {Behind} b */
+export function describeBehind(b) {
+  const state = b.unreadable ? `has zeros for up to ${bytes(b.unreadable)} that the primary cannot read` : b.time ? `is as of ${instant(b.time)}` : 'is missing'
+  return `${b.volume} ${state}${b.why ? `: ${b.why}` : ''}.`
+}
+
+/**
+ * copyProgress shows how far a first copy is, and how long it still takes. Only the standby knows that.
+ * @param {Pair} p
+ */
+export function copyProgress(p) {
+  if (p.role !== 'standby') return hasStandby(p) && !p.point ? h('p', { class: 'hint' }, `The first copy is under way. ${peerOf(p)} shows its progress.`) : ''
+  const t = [want('/v1/tasks?all=1')].flat().find(x => x?.kind === 'standby-copy')
+  if (!(t?.total > 0)) return p.point ? '' : progressBar('First copy', 0, 0, p.trouble ? 'The first copy waits.' : 'The first copy is under way.')
+  const left = t.state !== 'running' ? ', waiting' : t.eta_seconds >= 1 ? `, about ${span(t.eta_seconds)} left` : ''
+  return progressBar('First copy', t.done, t.total, `First copy: ${bytes(t.done)} of ${bytes(t.total)}${left}`)
+}
+
+/**
+ * recoveryPointCard shows the age of the newest recovery point, at both sites.
+ * @param {Status} s
+ */
+export function recoveryPointCard(s) {
+  const p = pairOf(s)
+  return card('Recovery point', { icon: 'link', key: 'standby', more: ['#/standby', 'Standby site'] },
+    h('div', { class: 'row' }, h('b', { class: 'large' }, p.point ? h('time', { datetime: p.point }, ago(p.point)) : 'None yet'), pairBadge(s)),
+    h('p', { class: 'hint' }, p.point && `${time(p.point)}. `, describeRole(p)), copyProgress(p), p.trouble && h('p', { class: 'hint' }, capital(p.trouble)))
+}

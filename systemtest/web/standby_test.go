@@ -1,0 +1,214 @@
+package web
+
+import (
+	"crypto/rand"
+	"fmt"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
+)
+
+// site is a cluster of one node, with a browser in which its admin is logged in.
+type site struct {
+	*browser
+	c *local.Cluster
+}
+
+func newSite(t *testing.T, name string) site {
+	s := site{open(t), program.Cluster(t, local.Config{Nodes: 1, Change: func(_ int, c *config.Config) { steady(c) }})}
+	s.logIn(s.c, 0)
+	s.call("POST", "/v1/cluster/name", fmt.Sprintf(`{"name":%q}`, name))
+	return s
+}
+
+// TestStandbySite pairs two sites, fails over, fails back and makes a planned move, all in their web interfaces. The
+// name of the first primary has markup, which the other site must show as text.
+func TestStandbySite(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("starts daemons and a browser")
+	}
+	office, home := newSite(t, markup), newSite(t, "home")
+	office.call("POST", "/v1/volumes", `{"name":"erp","size":67108864,"replicas":1}`)
+	office.call("POST", "/v1/luns", `{"volume":"erp","initiators":["iqn.2026-11.test:host"]}`)
+	disk, noise := host(t, office.c, "erp"), make([]byte, 8<<20) // this takes two minutes at the lowest speed limit
+	rand.Read(noise)
+	if err := disk.WriteAt(t.Context(), noise, 0); err != nil {
+		t.Fatal(err)
+	}
+	disk.Close()
+
+	pairSites(office, home)
+	home.usesRecoveryPoint()
+	home.failsOver()
+	failBack(home, office)
+	moveSites(home, office)
+	home.readOnlyUser()
+}
+
+// visits opens a view, and waits until it shows all the words.
+func (s site) visits(address string, words ...string) {
+	s.t.Helper()
+	s.until("opening "+address, `(document.title = '', location.hash = %q, true)`, address)
+	s.redrawn()
+	s.sees(words...)
+	s.until("text that stays text", `!document.querySelector('.typed')`)
+}
+
+// follows opens a guide from the view of the pair.
+func (s site) follows(guide string) {
+	s.t.Helper()
+	s.visits("#/standby")
+	s.until("opening "+guide, `[...document.querySelectorAll('.guides a')].some(a =>
+		a.querySelector('b').innerText === %q && (a.click(), true))`, guide)
+}
+
+// offers fails unless the buttons and folds of the view, apart from those of lists and charts, are exactly these. It
+// ignores the fold for the class, which depends on the machine's disks.
+func (s site) offers(want ...string) {
+	s.t.Helper()
+	got := s.list(`[...document.querySelectorAll('main :is(button, .button, .fold > summary, .guides b)')]
+		.filter(e => !e.closest('.ranges, .line, thead, [data-key^=class-]')).map(e => e.textContent)`)
+	if fmt.Sprintf("%q", got) != fmt.Sprintf("%q", want) {
+		s.t.Errorf("the page offers %q, and not %q", got, want)
+	}
+}
+
+// invites makes an invitation in the open guide, and enters it into the open guide of the other site.
+func (s site) invites(other site) {
+	s.t.Helper()
+	s.press("Make the invitation")
+	s.sees("It is shown only now")
+	token := s.list(`[document.querySelector('.guide .line code').textContent]`)[0]
+	s.until("a URL without the secret", `!location.href.includes('pmsapp-standby')`)
+	other.types("Invitation", token)
+}
+
+func pairSites(office, home site) {
+	office.visits("#/repairs", "Force quorum")
+	office.until("no trace of a standby", `!/standby/i.test(document.body.innerText)`)
+	for s, guide := range map[site]string{office: "Invite a standby", home: "Use an invitation"} {
+		s.press("Protection")
+		s.press("Set up a standby…")
+		s.sees("This site is not paired.")
+		s.follows(guide)
+	}
+	office.invites(home)
+	office.look("standby-invitation")
+	home.types("Speed limit for each second", "64K")
+	home.press("Continue")
+	home.sees(markup, "1 volume", "at 64 KiB/s", "No volume of this site is overwritten.")
+	home.look("standby-preview")
+	home.press("Pair the sites")
+	office.sees("home is the standby.", "home shows its progress")
+	home.visits("#/", "This site is the standby of "+markup, "First copy: ", " left")
+	home.until("a bar", `document.querySelector('[data-key=standby] progress').value < 1`)
+	home.turn("standby-first-copy", func(string) {})
+
+	home.visits("#/standby", "64 KiB/s")
+	home.press("Speed limit, addresses and retention")
+	home.types("Speed limit for each second", "")
+	home.press("Save")
+	office.sees("The sites are paired.")
+	for _, s := range []site{office, home} {
+		s.visits("#/protection", "The standby has a recovery point")
+		s.visits("#/")
+		s.until("the recovery point", `!!document.querySelector('[data-key=standby] time')`)
+	}
+}
+
+// usesRecoveryPoint looks at the points and at the standby volume, and makes a test clone.
+func (s site) usesRecoveryPoint() {
+	s.visits("#/standby", "whole", "point-")
+	s.look("standby")
+	number := "Type a number"
+	f := forms{browser: s.browser, met: map[string]bool{}, tries: map[string][]try{
+		"point-clone": {{fieldTexts{"name": "ERP"}, fieldTexts{"name": "A failover needs this name"}}},
+		"standby-settings": {{fieldTexts{"limit": "4K"}, fieldTexts{"limit": "at least 64 KiB"}},
+			{fieldTexts{"addresses": markup, "keep_last": "x", "keep_hourly": "x", "keep_daily": "x",
+				"keep_weekly": "x", "keep_monthly": "x", "keep_yearly": "x"},
+				fieldTexts{"addresses": "no address with a port", "keep_last": number, "keep_hourly": number,
+					"keep_daily": number, "keep_weekly": number, "keep_monthly": number, "keep_yearly": number}}}}}
+	s.visits("#/")
+	f.view("#/standby")
+	s.press("Test clone…")
+	s.closes("Create clone")
+	s.sees("Clone of")
+
+	s.press("Volumes")
+	s.sees("copy from the primary site")
+	s.until("selecting the copy", `(e => (e?.click(), !!e))(document.querySelector('[aria-label="Select erp"]'))`)
+	s.sees("1 selected")
+	s.offers("Create a volume", "Scrub…", "Select none")
+	s.press("erp")
+	s.sees("This is a copy from the primary site", "with its recovery point")
+	s.offers("Move…", "Clone…", "Scrub…")
+	s.turn("standby-volume", func(string) {})
+}
+
+// failsOver promotes the standby by force while the primary still serves.
+func (s site) failsOver() {
+	s.follows("Failover")
+	s.until("choosing the point", `(e => (e?.click(), !!e))(document.querySelector('.guide .picks a'))`)
+	s.sees("All that was written at "+markup+" after", "would lose nothing", "iqn.2026-11.test:host")
+	s.press("Fail over")
+	s.sees("Make sure of this first.", "This field is required.")
+	s.look("standby-failover")
+	s.ticks("The guests at")
+	s.types("Type failover to confirm", "failover")
+	s.press("Fail over")
+	s.sees("This site was promoted with the recovery point point-")
+	s.visits("#/volumes/erp", "Create a snapshot")
+	s.visits("#/", "two primaries")
+}
+
+// failBack follows the remedy of the warning at both sites, which makes the former primary the standby.
+func failBack(promoted, former site) {
+	former.visits("#/", "two primaries", "Hosts can write at this site and at home.")
+	promoted.press("Failback…")
+	former.press("Failback…")
+	promoted.invites(former)
+	former.press("Continue")
+	former.sees("These volumes of this site are overwritten, and hosts lose them: erp.")
+	former.turn("standby-overwrite", func(string) {})
+	former.types("Type overwrite to confirm", "overwrite")
+	former.press("Overwrite and pair")
+	former.sees("The sites are paired again.")
+	promoted.sees("The sites are paired again.")
+	former.visits("#/standby", "what this site had before the failback")
+}
+
+// moveSites makes a planned move, which is cancelled once.
+func moveSites(from, to site) {
+	to.follows("Planned move")
+	to.sees("home is not demoted yet.")
+	from.press("Planned move…")
+	from.press("Demote this site")
+	from.press("Cancel the move…")
+	from.closes("Cancel the move")
+	from.press("Demote this site")
+	from.sees("Waiting for " + markup)
+	to.press("Check again")
+	to.ticks("The guests that last ran at this site are off")
+	to.turn("standby-move", func(string) {})
+	to.press("Promote this site")
+	to.sees("This site is the primary now, and home is its standby.")
+	from.sees("This site is the standby of " + markup + " now.")
+}
+
+// readOnlyUser checks that such a user sees the points, and is offered no change.
+func (s site) readOnlyUser() {
+	const password = "correct horse battery"
+	s.call("POST", "/v1/users", fmt.Sprintf(`{"name":"rita","role":"read-only","password":%q}`, password))
+	s.press("Log out")
+	s.types("User", "rita")
+	s.types("Password or token", password)
+	s.press("Log in")
+	s.until("who is logged in", `document.querySelector('.who')?.textContent === 'rita read-only'`)
+	s.visits("#/standby", "Recovery points", "whole")
+	s.offers()
+	s.visits("#/repairs/standby-failover", "These steps need the role admin.")
+	s.offers()
+}

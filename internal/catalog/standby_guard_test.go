@@ -17,7 +17,8 @@ var harmlessWhileSuspended = map[string]string{
 		RelocateReplica RemoveMember RescueReplica RetireReplica RivalForce SetCompleteSnapshots SetFlatten
 		SetVolatile SetVolumeClass SetWanted SwitchPool AddFoundSnapshot
 		AdvanceCursors BeginScrub EndScrub SetScrubDeadline`,
-	"they only take access away":                            `RemoveExport UnexportShare UnexportSnapshot UnmapLUN Withdraw ChangeSources`,
+	"they only take access away": `RemoveExport UnexportShare UnexportSnapshot UnmapLUN Withdraw
+		ChangeSources`,
 	"only a host that is logged in causes them":             `ChangeOutcomes ChangeReservations`,
 	"a demoted share saves its tree for the last cut":       `ChangeTree`,
 	"it voids the copy of a standby volume":                 `ForceVolume`,

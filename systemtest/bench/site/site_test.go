@@ -55,7 +55,7 @@ func chooseShape() shape {
 	}
 	n := max(*volumeCount, archives+1)
 	// The catalog's limit allows no 40 snapshots of 600 volumes.
-	return shape{disk: 16e12 / mib * mib, archive: 4 * tib, volumes: n, snapshots: min(40, catalog.MaxSnapshots/n-1),
+	return shape{disk: 16e12 / mib * mib, archive: 4 * tib, volumes: n, snapshots: min(40, catalog.MaxAllSnapshots/n-1),
 		files: *fileCount, regions: 256, memory: gib * int64(1+n/500)}
 }
 

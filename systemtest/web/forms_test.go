@@ -120,7 +120,7 @@ func tries(server string) map[string][]try {
 			{fieldTexts{"url": strings.Replace(server, "smtps", "https", 1), "own_ca": "on", "ca": markup},
 				fieldTexts{"ca": "no certificate"}}},
 		"standby-invite": {{fieldTexts{"addresses": "office"}, fieldTexts{"addresses": "no address with a port"}},
-			{fieldTexts{"addresses": "", "volumes": markup}, fieldTexts{"volumes": "img"}}},
+			{fieldTexts{"volumes": ""}, fieldTexts{"volumes": "Type at least one"}}},
 		"standby-pair": {{fieldTexts{"token": markup}, fieldTexts{"token": "no invitation"}},
 			{fieldTexts{"limit": "fast", "addresses": markup},
 				fieldTexts{"limit": "with a unit", "addresses": "no address with a port"}}},

@@ -51,8 +51,11 @@ func (c *Client) BackupCatalog(ctx context.Context) ([]byte, error) { return get
 
 // maxResponseSize returns the size limit, in bytes, of a response that is decoded into out.
 func maxResponseSize(out any) int64 {
-	if _, ok := out.(*rawResponse); ok {
+	switch out.(type) {
+	case *rawResponse:
 		return catalog.MaxSnapshot
+	case *siteAnswer:
+		return maxSiteAnswer
 	}
 	return maxResponse
 }

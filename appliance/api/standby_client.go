@@ -58,12 +58,37 @@ func callSite[B, A any](ctx context.Context, s *SiteClient, e endpoint[none, B, 
 	if err != nil {
 		return out, err
 	}
+	var answer siteAnswer
 	err = s.inTurn(func(base string) error {
 		ctx, cancel := context.WithTimeout(ctx, maxWait+time.Minute)
 		defer cancel()
-		return s.c.sendOnce(ctx, base, e.method(), e.url(), NewRequest(), b, &out)
+		return s.c.sendOnce(ctx, base, e.method(), e.url(), NewRequest(), b, &answer)
 	})
-	return out, err
+	if err != nil {
+		return out, err
+	}
+	if bytes.Count(answer, []byte(",")) > maxSiteValues {
+		return out, Errorf(ErrInternal, "", "the answer has more than %d values", maxSiteValues)
+	}
+	if err := json.Unmarshal(answer, &out); err != nil {
+		return out, Errorf(ErrInternal, "", "the answer cannot be read: %.200s", err)
+	}
+	return out, nil
+}
+
+// These limit an answer of the other site. Its values are counted before they are decoded, because an element of a list
+// can take a hundred times as much memory as its JSON.
+const (
+	maxSiteAnswer = 16 << 20 // bytes
+	maxSiteValues = 1 << 19
+)
+
+// siteAnswer is the JSON of an answer of the other site.
+type siteAnswer []byte
+
+func (a *siteAnswer) UnmarshalJSON(b []byte) error {
+	*a = slices.Clone(b)
+	return nil
 }
 
 // Claim binds the invitation whose token the client has to this site.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/backup/site"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -69,6 +70,9 @@ func TestFalsePrimary(t *testing.T) {
 			want: "cannot be read"},
 		"a huge site.json": {cut: func(_ *world, c *api.Cut) { setSite(c, strings.Repeat(" ", maxSiteText+1)) },
 			want: "too large"},
+		"a site.json of countless values": {cut: func(_ *world, c *api.Cut) {
+			setSite(c, `{"format":1,"guests":[{"name":"\""}`+strings.Repeat(",{}", maxSiteValues)+"]}")
+		}, want: "too large"},
 		"no site.json": {cut: func(_ *world, c *api.Cut) { c.SiteDigest = "x" }, want: "no site.json"},
 		"too many volumes": {cut: func(_ *world, c *api.Cut) { c.Volumes = slices.Repeat(c.Volumes, 2000) },
 			want: "at most 4096"},
@@ -100,6 +104,21 @@ func TestFalsePrimary(t *testing.T) {
 				w.promote(w.home, api.PromoteSite{Force: true, Point: oldest})
 			})
 		})
+	}
+}
+
+// TestOwnGroupsStay: the primary's site.json adds no member to a group by which hosts reach this site's own volumes.
+func TestOwnGroupsStay(t *testing.T) {
+	of := func(group string) catalog.SourceAddresses { return catalog.SourceAddresses{Groups: []string{group}} }
+	st := &catalog.State{AddressGroups: map[string][]catalog.GroupMember{"filled": {{Name: "a"}}},
+		Hosts:     map[string]catalog.Host{"h": {From: of("of-host")}},
+		Exports:   map[ids.Volume]catalog.Export{{1}: {From: of("of-export")}},
+		Snapshots: map[ids.Volume][]catalog.Snapshot{{1}: {{Export: &catalog.SnapshotExport{From: of("of-snapshot")}}}}}
+	s := site.Site{Groups: []api.AddressGroup{{Name: "filled"}, {Name: "of-host"}, {Name: "of-export"},
+		{Name: "of-snapshot"}, {Name: "new"}}}
+	new(Manager).prepareSite(st, catalog.Promotion{}, catalog.RecoveryPoint{}, &s)
+	if len(s.Groups) != 1 || s.Groups[0].Name != "new" {
+		t.Errorf("the promotion adds %+v", s.Groups)
 	}
 }
 

@@ -53,6 +53,24 @@ func (m *Manager) addExports(ctx context.Context, st *catalog.State, g catalog.P
 	return m.propose(ctx, catalog.EndPromotion{Epoch: st.Epoch, Promotion: g.ID, Notes: notes})
 }
 
+// namedGroups returns the address groups that hosts and exports name. Such a group may have no member at present.
+func namedGroups(st *catalog.State) (all []string) {
+	for _, h := range st.Hosts {
+		all = append(all, h.From.Groups...)
+	}
+	for _, e := range st.Exports {
+		all = append(all, e.From.Groups...)
+	}
+	for _, list := range st.Snapshots {
+		for _, x := range list {
+			if x.Export != nil {
+				all = append(all, x.Export.From.Groups...)
+			}
+		}
+	}
+	return all
+}
+
 // prepareSite leaves in site.json what a promotion adds, with new secrets for CHAP. It returns notes for the admin.
 func (m *Manager) prepareSite(st *catalog.State, g catalog.Promotion, point catalog.RecoveryPoint,
 	s *site.Site) (notes []string) {
@@ -74,7 +92,10 @@ func (m *Manager) prepareSite(st *catalog.State, g catalog.Promotion, point cata
 		s.Hosts, s.Groups = nil, nil
 	}
 	// A further member of one of this site's own address groups would get this site's other volumes, too.
-	s.Groups = slices.DeleteFunc(s.Groups, func(x api.AddressGroup) bool { return len(st.AddressGroups[x.Name]) > 0 })
+	own := namedGroups(st)
+	s.Groups = slices.DeleteFunc(s.Groups, func(x api.AddressGroup) bool {
+		return len(st.AddressGroups[x.Name]) > 0 || slices.Contains(own, x.Name)
+	})
 	newSecret := func(user, of string) string {
 		if user == "" {
 			return ""

@@ -20,6 +20,10 @@ import (
 // pointTime is the format of the time in the name of a recovery point.
 const pointTime = "2006-01-02T15:04:05Z"
 
+// maxPointVolumes bounds the volumes that all recovery points name. One that has not arrived needs no snapshot, so the
+// limit of snapshots does not keep a false primary from filling the catalog with their names.
+const maxPointVolumes = 1 << 17
+
 // run takes the standby one step on: it asks for a cut if one is due, copies the volumes that a recovery point waits
 // for, and makes that point. Then the volumes that have stayed behind catch up until the next cut is due.
 func (m *Manager) run(ctx context.Context, st *catalog.State) error {
@@ -147,6 +151,13 @@ func (m *Manager) makePoint(ctx context.Context) error {
 	done := finishedCopies(st, m.isPaused)
 	if len(done) == 0 {
 		return nil
+	}
+	entries := len(st.Pairing.Cut.Volumes)
+	for _, x := range st.Pairing.Points {
+		entries += len(x.Volumes)
+	}
+	if entries > maxPointVolumes {
+		return fmt.Errorf("%w volumes in all recovery points: delete some with pmsapp standby delete", catalog.ErrLimit)
 	}
 	var newest time.Time
 	for _, v := range done {

@@ -14,8 +14,12 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// maxSiteText bounds site.json after its decompression, in bytes.
-const maxSiteText = 32 << 20
+// These bound site.json after its decompression. Its values are counted before they are decoded, because an element of
+// a list can take a hundred times as much memory as its JSON.
+const (
+	maxSiteText   = 32 << 20 // bytes
+	maxSiteValues = 1 << 19
+)
 
 // packSite returns the compressed site.json of some volumes. It has only the hosts and guests that use them, no secret
 // of CHAP, and no setting of the cluster.
@@ -54,7 +58,8 @@ func packSite(st *catalog.State, volumes []catalog.Volume) []byte {
 // unpackSite is the reverse of packSite. Its error is catalog.ErrBadCut.
 func unpackSite(packed []byte) (site.Site, error) {
 	text, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(packed)), maxSiteText+1))
-	if err != nil || len(text) > maxSiteText || len(packed) > catalog.MaxSiteBytes {
+	if err != nil || len(text) > maxSiteText || len(packed) > catalog.MaxSiteBytes ||
+		countValues(text) > maxSiteValues {
 		return site.Site{}, fault.Because(catalog.ErrBadCut, "the primary's site.json is corrupt or too large")
 	}
 	s, err := site.Parse(text)
@@ -62,6 +67,22 @@ func unpackSite(packed []byte) (site.Site, error) {
 		return s, fault.Because(catalog.ErrBadCut, "the primary's %s", plain(err.Error(), maxWhy))
 	}
 	return s, nil
+}
+
+// countValues returns about how many values a JSON text has: its commas outside strings.
+func countValues(text []byte) (n int) {
+	inString := false
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '\\':
+			i++
+		case c == '"':
+			inString = !inString
+		case c == ',' && !inString:
+			n++
+		}
+	}
+	return n
 }
 
 // siteAt returns the site.json of a recovery point. Its volumes have the ids and names of the point, and are only those

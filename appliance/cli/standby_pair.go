@@ -62,8 +62,7 @@ func (cmd standbyPairCmd) Run(e *env) error {
 			return fmt.Errorf("%s\nUse --yes if that is what you want", text)
 		}
 		if err := e.confirmDisruptive(cmd.Yes, "Pair the sites?", func() (string, error) {
-			return text,
-				nil
+			return text, nil
 		}); err != nil {
 			return err
 		}
@@ -88,8 +87,8 @@ func describePairPlan(p api.PairPlan) string {
 			fmt.Sprintf("The first copy takes about %s at the limit, or at 20 Mbit/s if there is none.",
 				seconds(p.Seconds)))
 	} else {
-		lines = append(lines, "These volumes of this site are demoted and overwritten: "+humanize.Names(p.Overwrites)+
-			".",
+		lines = append(lines, "These volumes of this site are demoted and overwritten: "+
+			humanize.Listed(p.Overwrites, "and")+".",
 			"A recovery point keeps what they have now. Only what differs is copied.")
 	}
 	if p.Unencrypted {

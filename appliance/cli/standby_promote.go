@@ -36,7 +36,7 @@ func (cmd standbyPromoteCmd) Run(e *env) error {
 			if cmd.DryRun {
 				return e.show(plan, func(w io.Writer) { fmt.Fprintln(w, describePromotion(plan, cmd.Force)) })
 			}
-			if err := cmd.consent(e, plan); err != nil {
+			if err := cmd.consent(e, c, plan); err != nil {
 				return err
 			}
 			if cmd.Force { // A run may finish while the admin thinks.
@@ -54,15 +54,36 @@ func (cmd standbyPromoteCmd) Run(e *env) error {
 	})
 }
 
-func (cmd standbyPromoteCmd) consent(e *env, plan api.PromotionPlan) error {
-	if len(plan.WaitingHosts) > 0 || !cmd.Force && plan.Primary != api.PeerDemoted {
-		return nil // the promotion is refused, and its error says why
+func (cmd standbyPromoteCmd) consent(e *env, c *api.Client, plan api.PromotionPlan) error {
+	if err := cmd.obstacle(plan); err != nil {
+		if s, failed := c.Standby(e.ctx); failed == nil && s.Promotion != "" && !cmd.Force {
+			return nil // the command only waits for the promotion that is under way
+		}
+		return err
 	}
 	text := describePromotion(plan, cmd.Force)
 	if e.promptTerminal() == nil && (cmd.Force || plan.Failback) {
 		return fmt.Errorf("%s\nUse --yes if that is what you want", text)
 	}
 	return e.confirmDisruptive(false, "Promote this site?", func() (string, error) { return text, nil })
+}
+
+// obstacle returns why the promotion would be refused now. That is not left to the call itself: the obstacle may be
+// gone by then, and nobody would have been asked.
+func (cmd standbyPromoteCmd) obstacle(plan api.PromotionPlan) error {
+	switch {
+	case len(plan.WaitingHosts) > 0:
+		return api.Errorf(api.ErrConflict, "a guest that has hung since the failover would write old data over newer; "+
+			"stop the guests there, log the host out, and wait two minutes",
+			"hosts have just tried to reach a suspended export: %s", strings.Join(plan.WaitingHosts, ", "))
+	case cmd.Force || plan.Primary == api.PeerDemoted:
+		return nil
+	case plan.Primary == api.PeerUnreachable:
+		return api.Errorf(api.ErrConflict, "pmsapp standby show says why; if the primary is lost, use --force",
+			"the call to the other site has failed")
+	}
+	return api.Errorf(api.ErrConflict, "shut its guests down, and run pmsapp standby demote there",
+		"the primary site is not demoted")
 }
 
 func describePromotion(p api.PromotionPlan, force bool) string {

@@ -143,7 +143,7 @@ func (b ActivateVolumes) apply(s *State, c Command) (Result, error) {
 			return Result{}, err
 		}
 	}
-	if !g.Switched {
+	if !g.Switched && (p.Primary != nil || p.Former == nil) { // a second promotion goes on watching the same site
 		p.Former = &FormerPrimary{Peer: cmp.Or(p.Primary, &PrimarySite{}).Peer}
 	}
 	g.Stage, g.Token, p.Promotion = PromotionExporting, "", &g

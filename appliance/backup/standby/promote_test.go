@@ -124,6 +124,23 @@ func TestUnreadablePoint(t *testing.T) {
 	})
 }
 
+// TestSecondPromotion: an admin fetches a volume that the promoted point lacks from a later point. The former primary
+// is still watched afterwards.
+func TestSecondPromotion(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		first := w.home.newest().Name
+		w.addVolume(w.office, "later", 1<<20)
+		w.write(w.office)
+		w.catchUp(w.office, w.home)
+		w.promote(w.home, api.PromoteSite{Force: true, Point: first})
+		w.promote(w.home, api.PromoteSite{Force: true})
+		time.Sleep(watchEvery)
+		if w.tick(); w.home.volume("later").Standby != nil || !w.home.show().TwoPrimaries {
+			t.Errorf("%+v", w.home.show())
+		}
+	})
+}
+
 // TestRestoredStandby: its catalog does not know that it was promoted, so it saves its volumes before it overwrites
 // them.
 func TestRestoredStandby(t *testing.T) {

@@ -92,6 +92,9 @@ func describePromotion(p api.PromotionPlan, force bool) string {
 	if force {
 		lines[0] = fmt.Sprintf("This site takes over %d volumes as they were at %s (%s). All later writes are lost.",
 			len(p.Volumes), describeInstant(p.Point.Time), p.Point.Name)
+		if p.Point.Pinned == "before-failback" {
+			add("The point has this site's own data. It lacks all that the other site has written since the failover.")
+		}
 		for _, b := range p.Point.Behind {
 			add("The point is partial: %s.", describeBehind(b))
 		}

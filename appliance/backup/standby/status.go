@@ -181,6 +181,9 @@ func showPoint(st *catalog.State, point catalog.RecoveryPoint) api.RecoveryPoint
 			out.Volumes++
 			b.Time = instantOf(x)
 		}
+		if has && x.Origin == nil { // After a failback its time is recent, although its data is not.
+			b.Why = "it has this site's own data, and none of the other site's writes"
+		}
 		for _, r := range cmp.Or(x.Origin, &catalog.SourceSnapshot{}).Unreadable {
 			b.Unreadable += r.Len
 		}

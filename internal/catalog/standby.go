@@ -98,6 +98,22 @@ func (p *Pairing) Secrets() (all []string) {
 	return all
 }
 
+// dropTokens removes what Secrets returns, for a backup. The tokens read all paired volumes, and no restore uses them.
+func (p *Pairing) dropTokens() {
+	if p.Primary != nil {
+		p.Primary = new(*p.Primary)
+		p.Primary.Peer.Token = ""
+	}
+	if p.Former != nil {
+		p.Former = new(*p.Former)
+		p.Former.Peer.Token = ""
+	}
+	if p.Promotion != nil {
+		p.Promotion = new(*p.Promotion)
+		p.Promotion.Token = ""
+	}
+}
+
 // standbyCommands returns the commands of the files standby*.go.
 func standbyCommands() []commandType {
 	return []commandType{

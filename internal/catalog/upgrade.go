@@ -184,6 +184,7 @@ func SealedVersion(entry []byte) int {
 func WriteBackup(w io.Writer, s *State) error {
 	s = s.clone()
 	s.SecondFactors = nil // a restore drops them, so their keys need not leave the cluster
+	s.Pairing.dropTokens()
 	s.Nodes = maps.Clone(s.Nodes)
 	for id, n := range s.Nodes {
 		n.Version = min(n.Version, max(BaseVersion, s.Upgraded))

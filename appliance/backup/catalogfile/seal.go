@@ -15,7 +15,7 @@ import (
 // Encode returns a backup of a catalog, which is sealed if the cluster is encrypted.
 func Encode(st *catalog.State, keyOf func(*catalog.State) (recoverykey.Key, error)) ([]byte, error) {
 	var b bytes.Buffer
-	if err := catalog.WriteBackup(&b, withoutSiteTokens(st)); err != nil || !st.DiskEncryption.IsOn() {
+	if err := catalog.WriteBackup(&b, st); err != nil || !st.DiskEncryption.IsOn() {
 		return b.Bytes(), err
 	}
 	key, err := keyOf(st)
@@ -27,26 +27,6 @@ func Encode(st *catalog.State, keyOf func(*catalog.State) (recoverykey.Key, erro
 	}
 	note, err := json.Marshal(Describe(st))
 	return key.Seal(note, b.Bytes()), err
-}
-
-// withoutSiteTokens returns a state without the tokens with which the volumes of a pair of sites can be read. A restore
-// would drop them anyway.
-func withoutSiteTokens(st *catalog.State) *catalog.State {
-	out := *st
-	p := &out.Pairing
-	if p.Primary != nil {
-		p.Primary = new(*p.Primary)
-		p.Primary.Peer.Token = ""
-	}
-	if p.Former != nil {
-		p.Former = new(*p.Former)
-		p.Former.Peer.Token = ""
-	}
-	if p.Promotion != nil {
-		p.Promotion = new(*p.Promotion)
-		p.Promotion.Token = ""
-	}
-	return &out
 }
 
 // describeBackup checks a backup as far as one can without a key.

@@ -201,6 +201,9 @@ func (r *replica) salvage() {
 }
 
 func (r *replica) openWithoutChecksums() (spec peer.Spec, err error) {
+	if err := r.takeMoveRecord(); err != nil {
+		return spec, err
+	}
 	b, err := readBlockAt(r.disk, filepath.Join(r.dir, fileSuper))
 	if err == nil {
 		spec, err = decodeSpec(b)

@@ -39,10 +39,6 @@ func flushable(t *testing.T) (withSnapshots, []byte, *replica, *flushTracker) {
 	return p, all, r, disk
 }
 
-func newChanges() *changeTracker {
-	return &changeTracker{writeDelay: new(atomic.Int64), files: map[string]*fileChanges{}}
-}
-
 // TestFastWrite: a write is answered after a flush that began when its bytes were there. Then the cache and the
 // checksums have the new bytes, and its write-intent bit can be removed.
 func TestFastWrite(t *testing.T) {
@@ -84,7 +80,7 @@ func TestWritesThatFallBack(t *testing.T) {
 		"an old mark": func(_ withSnapshots, _ *replica, c *peer.Command) { c.Seq++ },
 		"a snapshot":  func(p withSnapshots, _ *replica, _ *peer.Command) { p.cut() },
 		"a repair":    func(_ withSnapshots, _ *replica, c *peer.Command) { c.Repair = true },
-		"a move":      func(_ withSnapshots, r *replica, _ *peer.Command) { r.tracker.Store(newChanges()) },
+		"a move":      func(_ withSnapshots, r *replica, _ *peer.Command) { r.tracker.Store(newChangeTracker()) },
 		"a bad buffer": func(_ withSnapshots, _ *replica, c *peer.Command) {
 			c.Data = append([]byte{0},
 				c.Data...)[1:]
@@ -246,7 +242,7 @@ func TestFastPathIsHeld(t *testing.T) {
 	second := &proved{host: p.host, s: p.s, spec: p.host.spec(0)}
 	must(t, p.s, peer.Command{Kind: peer.Create, Spec: second.spec})
 	other, its := readable(t, second)
-	sums, frozen := r.sums.f.(*trackedFile), newChanges() // A write of checksums waits for the lock of frozen.
+	sums, frozen := r.sums.f.(*trackedFile), newChangeTracker() // A write of checksums waits for the lock of frozen.
 	sums.tracker = new(atomic.Pointer[changeTracker])
 	sums.tracker.Store(frozen)
 	for _, lock := range []*sync.Mutex{&r.mu, &frozen.mu} {
@@ -283,7 +279,7 @@ func TestFastWriteToMemory(t *testing.T) {
 	list[0].Volatile = true
 	k := p.arrive(new(heldKernel), list)
 	k.expect(t, 0)
-	r.tracker.Store(newChanges())
+	r.tracker.Store(newChangeTracker())
 	k.end(0)
 	k.allHave(t, all)
 	if !r.volatile || r.volatileInFlight != 0 || r.tracker.Load().take(fileData) == nil {

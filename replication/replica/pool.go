@@ -3,12 +3,14 @@ package replica
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -47,9 +49,11 @@ type pool struct {
 	prober      *writeProber // finds out whether the disk takes writes
 	watch       *deviceWatch // looks after a block device; nil for a directory
 
-	mayRecordGrains func() bool // Config.MayRecordGrains
+	log             *slog.Logger // Config.Log
+	mayRecordGrains func() bool  // Config.MayRecordGrains
 
-	moving atomic.Pointer[poolMove] // the last move to or from this pool; nil: there is none
+	moving             atomic.Pointer[poolMove] // the last move to or from this pool; nil: there is none
+	pausedCopiesExpire time.Time                // when pausedCopies are freed; set before the pool is used
 
 	reads, writes iocount.Counter // the commands that the pool has carried out
 
@@ -68,6 +72,8 @@ type pool struct {
 	failed   error
 	replicas map[ids.Volume]*replica // all replicas of the pool, also those that cannot be used
 	clones   cloneSources            // what is known of the snapshot points that replicas in this pool read
+	// pausedCopies has the names of the copies that the last process has left for a move to resume.
+	pausedCopies []string
 }
 
 // openPool opens a pool. If mayFormat is set, an empty directory or a blank device is made a pool. Before anything is
@@ -138,9 +144,14 @@ func openPoolOn(cfg Config, path string, mayFormat bool, accept func(ids.Pool) e
 		queue: queueOf(d), freer: newSpaceFreer(d), replicas: map[ids.Volume]*replica{},
 		releaseDisk: func() error { return nil }}
 	p.freer.inline, p.mayRecordGrains = cfg.free, cfg.MayRecordGrains
-	p.freer.everyMinute = p.refreshSourceHolds
+	p.log, p.pausedCopiesExpire = cfg.Log, time.Now().Add(pausedMoveLife)
+	p.freer.everyMinute = func() {
+		p.expirePausedMoves(time.Now())
+		p.refreshSourceHolds()
+	}
 	p.prober = newWriteProber(cfg.Log.With("pool", path), p.queue, p.probe)
 	if err := p.open(cluster, accept, cfg.progress); err != nil {
+		p.dropOutdatedMoves() // or close would write their records again
 		p.close()
 		return nil, fmt.Errorf("pool %s: %w", path, err)
 	}
@@ -239,6 +250,8 @@ func (p *pool) scan(progress Progress) error {
 			base, unfinished := strings.CutSuffix(name, ".new")
 			if _, _, gone := parseDeletedName(name, extGone); gone {
 				p.freer.add(filepath.Join(dir, name))
+			} else if _, _, paused := parseDeletedName(name, extPaused); paused {
+				p.pausedCopies = append(p.pausedCopies, name)
 			} else if volume, n, kept := parseDeletedName(name, extRetained); kept {
 				p.freer.noteNumber(n)
 				if err := p.openRetained(filepath.Join(dir, name), volume); err != nil {
@@ -258,6 +271,7 @@ func (p *pool) scan(progress Progress) error {
 		r.prober, r.snapshots.maintainer.pool = p.prober, p
 		p.replicas[ids.Volume(id)] = r
 	}
+	p.dropOutdatedMoves()
 	p.updateSourceHolds() // before any command can drop a snapshot point
 	return nil
 }
@@ -497,6 +511,11 @@ func (p *pool) close() {
 		r.close()
 	}
 	p.recorder.Wait()
+	for _, r := range p.replicasAndRetained(ids.Volume{}) {
+		if err := p.recordPausedMove(r); err != nil {
+			p.log.Warn(cannotPause, "replica", r.dir, "err", err)
+		}
+	}
 	if p.epochs.f != nil {
 		p.epochs.f.close()
 	}

@@ -27,7 +27,8 @@ func CountReplicas(path string) (n int, err error) {
 	_, err = poolfs.Open(readOnlyDevice{&osFile{f: file.File}, size}, poolfs.Options{Accept: func(fs *poolfs.FS) error {
 		names, err := (&blockDisk{fs: fs, root: path}).list(filepath.Join(path, dirReplicas))
 		for _, name := range names {
-			if _, _, gone := parseDeletedName(name, extGone); !gone && !strings.HasSuffix(name, ".new") {
+			_, _, gone := parseDeletedName(name, extGone)
+			if !gone && !strings.HasSuffix(name, ".new") && !strings.HasSuffix(name, extPaused) {
 				n++
 			}
 		}

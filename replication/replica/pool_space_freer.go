@@ -72,7 +72,7 @@ func (f *spaceFreer) noteNumber(n uint64) {
 // add puts a directory on the list of those that are to be removed.
 func (f *spaceFreer) add(path string) {
 	if f.inline {
-		f.disk.removeAll(path)
+		f.remove(path)
 		return
 	}
 	if _, n, ok := parseDeletedName(filepath.Base(path), extGone); ok {
@@ -118,7 +118,7 @@ func (f *spaceFreer) free(ctx context.Context, todo []string) (failed []string) 
 		if ctx.Err() != nil {
 			return nil
 		}
-		if err := f.disk.removeAll(path); err != nil {
+		if err := f.remove(path); err != nil {
 			f.log.Error("the space of a deleted replica cannot be given back; it is tried again", "path", path, "err",
 				err)
 			failed = append(failed, path)
@@ -127,10 +127,20 @@ func (f *spaceFreer) free(ctx context.Context, todo []string) (failed []string) 
 	return failed
 }
 
+// remove removes a deleted replica, or the paused copy of a move.
+func (f *spaceFreer) remove(path string) (err error) {
+	if strings.HasSuffix(path, extPaused) {
+		if path, err = unpauseCopy(f.disk, path); err != nil {
+			return err
+		}
+	}
+	return f.disk.removeAll(path)
+}
+
 const extGone = ".gone"
 
 // parseDeletedName reads the name of a deleted replica. It consists of the volume's id, a number (which older programs
-// left out), and an ending: extGone or extRetained.
+// left out), and an ending: extGone, extRetained or extPaused.
 func parseDeletedName(name, ext string) (base string, n uint64, ok bool) {
 	rest, ok := strings.CutSuffix(name, ext)
 	if !ok {

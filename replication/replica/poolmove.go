@@ -39,6 +39,7 @@ type poolMove struct {
 	from, to *pool
 	pace     func(ctx context.Context, bytes int64) error // Config.Pace
 	atOnce   int
+	window   int64     // copyWindow, except in tests
 	failures [2]uint64 // how many flushes had failed on the two disks when the move began
 	ctx      context.Context
 	stop     context.CancelCauseFunc // ends ctx, and so the move
@@ -49,10 +50,11 @@ type poolMove struct {
 	writeDelay atomic.Int64 // see changeTracker.writeDelay
 	copied     atomic.Int64 // how many bytes were copied in all
 
-	passLock chan struct{}    // a lock, held during a pass. It guards the next three fields
+	passLock chan struct{}    // a lock, held during a pass. It guards the next four fields
 	dirs     []*stagedReplica // younger replicas come before their ancestors
 	sealing  bool             // the current pass is the last one: the replicas are locked
 	behind   int64            // how many bytes the pass before had to copy
+	hasBegun bool             // a pass has chosen dirs, and so has resumed the paused copies that it can use
 
 	mu      sync.Mutex // guards the fields below
 	volumes []ids.Volume
@@ -60,8 +62,9 @@ type poolMove struct {
 }
 
 func newPoolMove(cfg Config, from, to *pool) *poolMove {
-	m := &poolMove{from: from, to: to, pace: cfg.Pace, atOnce: moveParallelism, ended: make(chan struct{}),
-		passLock: make(chan struct{}, 1), failures: [2]uint64{from.disk.failedFlushes(), to.disk.failedFlushes()}}
+	m := &poolMove{from: from, to: to, pace: cfg.Pace, atOnce: moveParallelism, window: copyWindow,
+		ended: make(chan struct{}), passLock: make(chan struct{}, 1),
+		failures: [2]uint64{from.disk.failedFlushes(), to.disk.failedFlushes()}}
 	if cfg.free {
 		m.atOnce = 1
 	}
@@ -86,7 +89,8 @@ func (m *poolMove) renewLease(volumes []ids.Volume) {
 	}
 }
 
-// run makes copy passes until the move ends. Then it frees the copies, unless SealMove has turned them into replicas.
+// run makes copy passes until the move ends. Then it frees the copies, unless SealMove has turned them into replicas,
+// or the move was paused.
 func (m *poolMove) run() {
 	for m.ctx.Err() == nil {
 		if m.runPass() {
@@ -103,7 +107,7 @@ func (m *poolMove) end() {
 	m.lease.Stop()
 	m.passLock <- struct{}{}
 	for _, s := range m.dirs {
-		s.discard()
+		s.pauseOrDiscard()
 	}
 	m.dirs = nil
 	<-m.passLock
@@ -131,6 +135,11 @@ func (m *poolMove) runPass() (mayRest bool) {
 	m.mu.Unlock()
 	began, before := time.Now(), m.copied.Load()
 	err := m.stageVolumes(volumes)
+	if err == nil && !m.hasBegun {
+		m.hasBegun = true
+		m.from.dropPausedMoves()
+		m.to.dropPausedMoves()
+	}
 	for i := 0; i < len(m.dirs) && err == nil; i++ {
 		s := m.dirs[i]
 		if err = s.catchUp(m.ctx); err != nil && !m.isStillInOldPool(s.r) {

@@ -21,12 +21,15 @@ const changeUnit = 16 << 10
 
 // changeTracker records the changes in one directory that are still to be copied.
 type changeTracker struct {
-	// writeDelay is how long each write waits, in nanoseconds, because the copy cannot keep up otherwise.
-	writeDelay *atomic.Int64
+	// writeDelay is how long each write waits, in nanoseconds, because the copy cannot keep up otherwise. It is nil
+	// until a move uses the tracker.
+	writeDelay atomic.Pointer[atomic.Int64]
 
 	mu    sync.Mutex // guards files
 	files map[string]*fileChanges
 }
+
+func newChangeTracker() *changeTracker { return &changeTracker{files: map[string]*fileChanges{}} }
 
 // fileChanges is what has changed in one file. An entry whose fields are empty means that the file may have become
 // longer.
@@ -70,9 +73,20 @@ func (c *changeTracker) replaced(name string) {
 
 // delayWriter makes a writer wait for writeDelay. It does nothing if c is nil.
 func (c *changeTracker) delayWriter() {
-	if c != nil {
-		time.Sleep(time.Duration(c.writeDelay.Load()))
+	if c == nil {
+		return
 	}
+	if delay := c.writeDelay.Load(); delay != nil {
+		time.Sleep(time.Duration(delay.Load()))
+	}
+}
+
+// isReplaced reports whether a name may stand for another file now, or for none.
+func (c *changeTracker) isReplaced(name string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	f := c.files[name]
+	return f != nil && f.replaced
 }
 
 // take returns the changes of a file, and forgets them. It returns nil if there are none.

@@ -101,6 +101,8 @@ func (n *Store) beginMove(from, to *pool, volumes []ids.Volume) error {
 		}
 	}
 	if len(volumes) == 0 {
+		from.dropPausedMoves()
+		to.dropPausedMoves()
 		return nil
 	}
 	if !isFree {

@@ -28,13 +28,16 @@ type movers struct {
 	unanswered    peer.Command          // the write that was not answered
 	sealed        bool                  // SealMove was answered, so that a leader may have switched
 	onBegin       func()                // plants a bug when the move has copied for the first time
+	mayPause      bool                  // the upgrade is finished
 }
 
 var movePaths = [2]string{"/pool", "/other"}
 
 // newMovers makes the machine. The lowest bits of the seed say which pools are on block devices, and whether the clone
 // moves alone.
-func newMovers(seed uint64) (*movers, error) {
+func newMovers(seed uint64) (*movers, error) { return newMoversOfSize(seed, 4*crashRegion) }
+
+func newMoversOfSize(seed uint64, size int64) (*movers, error) {
 	k := &movers{machine: newMachine(seed), has: map[ids.Volume][]byte{}, cuts: map[ids.ID][]byte{}}
 	for i, path := range movePaths {
 		n := newDir()
@@ -46,7 +49,7 @@ func newMovers(seed uint64) (*movers, error) {
 	if err := k.start(); err != nil {
 		return nil, err
 	}
-	k.parent = peer.Spec{Volume: ids.Volume{1}, Lineage: ids.Lineage{1}, Pool: k.pools[0], Size: 4 * crashRegion,
+	k.parent = peer.Spec{Volume: ids.Volume{1}, Lineage: ids.Lineage{1}, Pool: k.pools[0], Size: size,
 		Region: crashRegion}
 	k.clone = k.parent
 	k.clone.Volume = ids.Volume{2}
@@ -62,7 +65,7 @@ func newMovers(seed uint64) (*movers, error) {
 
 func (k *movers) start() (err error) {
 	if k.node, err = OpenStore(Config{Dir: "/state", Cluster: k.cluster, Log: slog.New(slog.DiscardHandler), disk: k.d,
-		free: true, recordWait: time.Hour}); err != nil {
+		free: true, recordWait: time.Hour, MayRecordGrains: func() bool { return k.mayPause }}); err != nil {
 		return err
 	}
 	for i, path := range movePaths {

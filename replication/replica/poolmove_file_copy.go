@@ -2,17 +2,20 @@ package replica
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/replication/peer"
+	"github.com/pmsapp/pmsapp/replication/undo"
 )
 
 const (
 	// copyChunk is how many bytes a move reads or writes at a time.
 	copyChunk = 256 << 10
-	// copyWindow is about how many bytes of a file are searched for extents at a time.
+	// copyWindow is about how many bytes of a file are searched for extents at a time. An interrupted copy resumes
+	// at a multiple of it.
 	copyWindow = 64 << 20
 )
 
@@ -23,12 +26,34 @@ type stagedFile struct {
 	size     int64
 	from, to file // nil while the files are closed
 	written  bool // the copy has bytes that are not flushed
+	progress copyProgress
 }
 
-// grain returns the I/O alignment, in bytes, with which a replica opens the file. The move uses the same alignment, so
-// that no bytes are used both with direct I/O and through the page cache (invariant 3).
-func (f *stagedFile) grain() int64 {
-	switch f.name {
+// copyProgress says how far the initial copy of a file has come, in bytes. It advances by whole windows. The move
+// record stores these fields in this order.
+type copyProgress struct {
+	Size     int64  // of the file when the copy began; what lies beyond is copied as a change
+	Copied   int64  // the bytes before this offset were written
+	Verified int64  // the bytes before this offset were read back; it reaches Size only if the digests are equal
+	Written  uint64 // the fileDigest of the bytes before Copied
+	Read     uint64 // the fileDigest of the bytes before Verified
+	Done     int64  // the file's share of peer.MoveState.Done
+}
+
+func (p copyProgress) isPossible() bool {
+	return 0 <= p.Verified && p.Verified <= p.Copied && 0 < p.Copied && p.Copied <= p.Size
+}
+
+// isResumable reports whether the copy is worth keeping if it is interrupted. Only the data and the undo logs are
+// large.
+func (f *stagedFile) isResumable() bool {
+	return f.progress.Copied > 0 && (f.name == fileData || strings.HasPrefix(f.name, undo.Prefix))
+}
+
+// grainOfFile returns the I/O alignment, in bytes, with which a replica opens a file. The move uses the same alignment,
+// so that no bytes are used both with direct I/O and through the page cache (invariant 3).
+func grainOfFile(name string) int64 {
+	switch name {
 	case fileData:
 		return 512
 	case fileSums, fileMissed:
@@ -47,7 +72,7 @@ func (f *stagedFile) isReserved() bool {
 func (f *stagedFile) open(create bool) (err error) {
 	m, path := f.s.m, filepath.Join(f.s.dir, f.name)
 	if f.from == nil {
-		if f.from, err = m.from.disk.open(filepath.Join(f.s.r.dir, f.name), int(f.grain())); err != nil {
+		if f.from, err = m.from.disk.open(filepath.Join(f.s.r.dir, f.name), int(grainOfFile(f.name))); err != nil {
 			return err
 		}
 	}
@@ -63,7 +88,7 @@ func (f *stagedFile) open(create bool) (err error) {
 		return err
 	}
 	if f.size = size; f.to == nil {
-		f.to, err = m.to.disk.open(path, int(f.grain()))
+		f.to, err = m.to.disk.open(path, int(grainOfFile(f.name)))
 	}
 	return err
 }
@@ -85,33 +110,60 @@ func (f *stagedFile) flush() error {
 	return f.to.flush()
 }
 
-// copyWhole makes the copy, with the same holes as the file, and reads it back.
+// copyWhole makes the copy, with the same holes as the file, and reads it back. It continues at f.progress.
 func (f *stagedFile) copyWhole(ctx context.Context) error {
-	if err := f.open(true); err != nil {
+	if err := f.beginWhole(); err != nil {
 		return err
 	}
-	f.written = true
 	if f.name == fileSuper {
 		return f.copySuper()
 	}
+	p, window := &f.progress, f.s.m.window
 	var written fileDigest
-	for off := int64(0); off < f.size; off += copyWindow {
-		end := min(off+copyWindow, f.size)
-		if end-off == copyWindow { // the last window may have become longer
+	written.sum.Store(p.Written)
+	for p.Copied < p.Size {
+		off, end := p.Copied, min(p.Copied+window, p.Size)
+		if end-off == window { // the last window may have become longer
 			f.s.changes.forget(f.name, off, end)
 		}
 		parts, err := dataIn(f.from, off, end)
 		if err == nil && len(parts) > 0 {
 			err = f.s.m.copyChunks(ctx, parts, true, func(x peer.Extent) error { return f.copyPart(x, &written) })
 		}
-		if err == nil && len(parts) > 0 && end < f.size { // flush, so that the disk's cache does not pile up data
+		if err == nil && len(parts) > 0 && end < p.Size { // flush, so that the disk's cache does not pile up data
 			err = f.to.flush()
 		}
 		if err != nil {
 			return err
 		}
+		p.Copied, p.Written, p.Done = end, written.sum.Load(), p.Done+bytesOfExtents(parts)/2
 	}
-	return f.readBack(ctx, &written)
+	return f.readBack(ctx)
+}
+
+// beginWhole opens the files for copyWhole, so that the copy has only zeros beyond progress.Copied.
+func (f *stagedFile) beginWhole() error {
+	p := &f.progress
+	if err := f.open(p.Copied == 0); err != nil {
+		return err
+	}
+	f.written = true
+	switch {
+	case p.Copied == 0 && f.name != fileSuper:
+		p.Size = f.size
+	case f.size < p.Size: // no file becomes shorter, so the name stands for another one now
+		return os.ErrNotExist
+	case p.Copied < p.Size: // the interrupted window may have bytes where the file has a hole by now
+		return f.to.zero(p.Copied, p.Size-p.Copied)
+	}
+	return nil
+}
+
+func bytesOfExtents(list []peer.Extent) (n int64) {
+	for _, x := range list {
+		n += x.Len
+	}
+	return n
 }
 
 // copySuper copies the superblock, which has to name the new pool.

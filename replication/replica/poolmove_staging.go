@@ -19,7 +19,7 @@ type stagedReplica struct {
 	r            *replica // the replica, or the retained directory, that is copied
 	dir          string   // the directory of the copy
 	changes      *changeTracker
-	files        map[string]*stagedFile // the files that were copied whole at least once, by their names
+	files        map[string]*stagedFile // the files whose initial copy has begun, by their names
 	namesChanged bool                   // names were made or removed that may not be durable yet
 	// isReplica says that the copy is to be the replica of its volume. Otherwise it is to be a retained directory,
 	// because clones that move read one of its snapshot points.
@@ -27,11 +27,20 @@ type stagedReplica struct {
 	depth     int // how many ancestors of the replica are in its pool
 }
 
-// newStagedReplica begins to note the changes of a replica, and makes the directory for its copy.
+// newStagedReplica begins to note the changes of a replica, and makes the directory for its copy. If the replica has a
+// paused copy in the new pool, it resumes that.
 func newStagedReplica(m *poolMove, r *replica) (*stagedReplica, error) {
 	name := filepath.Join(m.to.path, dirReplicas, r.volume().String())
 	s := &stagedReplica{m: m, r: r, dir: m.to.freer.newDeletedName(name, extGone), files: map[string]*stagedFile{},
-		changes: &changeTracker{writeDelay: &m.writeDelay, files: map[string]*fileChanges{}}}
+		changes: newChangeTracker()}
+	switch isResumed, err := s.resume(); {
+	case err != nil:
+		s.discard()
+		return nil, err
+	case isResumed:
+		return s, nil
+	}
+	s.changes.writeDelay.Store(&m.writeDelay)
 	if err := m.to.disk.mkdir(s.dir); err != nil {
 		return nil, err
 	}
@@ -78,6 +87,11 @@ func (s *stagedReplica) catchUp(ctx context.Context) error {
 }
 
 func (s *stagedReplica) catchUpFile(ctx context.Context, name string) error {
+	if f := s.files[name]; f != nil && f.progress.Verified < f.progress.Size && !s.changes.isReplaced(name) {
+		if err := s.copyInitially(ctx, f); err != nil {
+			return err
+		}
+	}
 	f, changed := s.files[name], s.changes.take(name)
 	switch {
 	case f != nil && changed == nil:
@@ -91,14 +105,19 @@ func (s *stagedReplica) catchUpFile(ctx context.Context, name string) error {
 	if err := s.remove(name); err != nil {
 		return err
 	}
-	f = &stagedFile{s: s, name: name}
+	return s.copyInitially(ctx, &stagedFile{s: s, name: name})
+}
+
+// copyInitially begins or continues the initial copy of a file. If that fails, it will begin again, unless it was only
+// interrupted.
+func (s *stagedReplica) copyInitially(ctx context.Context, f *stagedFile) error {
 	err := f.copyWhole(ctx)
-	if err != nil || strings.HasPrefix(name, undo.Prefix) {
+	if err != nil || strings.HasPrefix(f.name, undo.Prefix) {
 		err = errors.Join(err, f.flush())
 		f.close()
 	}
-	if s.files[name] = f; err != nil {
-		s.changes.replaced(name)
+	if s.files[f.name] = f; err != nil && (ctx.Err() == nil || !f.isResumable()) {
+		s.changes.replaced(f.name)
 	}
 	return err
 }

@@ -29,14 +29,18 @@ func (d *fileDigest) add(b []byte, off int64) {
 	d.sum.Add(sum)
 }
 
-// readBack reads the whole copy of a file from the new disk, and compares it with the digest of what was written.
-func (f *stagedFile) readBack(ctx context.Context, written *fileDigest) error {
+// readBack reads the whole copy of a file from the new disk, and compares it with the digest of what was written. It
+// continues at f.progress.
+func (f *stagedFile) readBack(ctx context.Context) error {
 	if err := f.to.flush(); err != nil {
 		return err
 	}
+	p := &f.progress
 	var got fileDigest
-	for off := int64(0); off < f.size; off += copyWindow {
-		parts, err := dataIn(f.to, off, min(off+copyWindow, f.size))
+	got.sum.Store(p.Read)
+	for p.Verified < p.Size {
+		end := min(p.Verified+f.s.m.window, p.Size)
+		parts, err := dataIn(f.to, p.Verified, end)
 		if err == nil && len(parts) > 0 {
 			err = f.s.m.copyChunks(ctx, parts, true, func(x peer.Extent) error {
 				buf := block.Get(int(x.Len))
@@ -49,10 +53,11 @@ func (f *stagedFile) readBack(ctx context.Context, written *fileDigest) error {
 		if err != nil {
 			return err
 		}
-	}
-	if got.sum.Load() != written.sum.Load() {
-		return fmt.Errorf("%w: the new disk returns other bytes of %s than were written to it", ErrCorrupt,
-			filepath.Join(f.s.dir, f.name))
+		if end == p.Size && got.sum.Load() != p.Written {
+			return fmt.Errorf("%w: the new disk returns other bytes of %s than were written to it", ErrCorrupt,
+				filepath.Join(f.s.dir, f.name))
+		}
+		p.Verified, p.Read, p.Done = end, got.sum.Load(), p.Done+bytesOfExtents(parts)/2
 	}
 	return nil
 }

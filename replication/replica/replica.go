@@ -49,6 +49,7 @@ type replica struct {
 
 	// These are for moves to another pool (poolmove.go).
 	tracker    atomic.Pointer[changeTracker] // is told of each change of the files; nil: they are not being copied
+	paused     atomic.Pointer[pausedMove]    // its copy that a move may resume; nil: there is none
 	sealedCopy atomic.Pointer[replica]       // the copy that was sealed last; nil: there was none
 	superseded atomic.Bool                   // a leader has said that the replica in another pool counts
 	closed     atomic.Bool                   // the same as gone; can be read without use
@@ -104,6 +105,9 @@ func openReplica(d disk, dir string, volume ids.Volume, pool ids.Pool) (*replica
 }
 
 func (r *replica) open() error {
+	if err := r.takeMoveRecord(); err != nil {
+		return fmt.Errorf("the record of a move: %w", err)
+	}
 	b, err := readBlockAt(r.disk, filepath.Join(r.dir, fileSuper))
 	if err != nil {
 		return fmt.Errorf("the superblock: %w", err)

@@ -36,7 +36,8 @@ type Config struct {
 	// nil, no open pool adds a partition table.
 	MayPartition func() bool
 	// MayRecordGrains reports whether replicas may store which blocks of a region were written or missed. Older
-	// programs do not keep such records up to date. It must not block. If it is nil, no replica stores them.
+	// programs do not keep such records up to date. It must not block. If it is nil, no replica stores them. It also
+	// allows Close to pause a pool move, whose copies older programs would never free.
 	MayRecordGrains func() bool
 	// Pace is the rate limit of pool moves: it waits until the given number of bytes may be copied from one pool to
 	// another. If it is nil, there is no limit.
@@ -351,6 +352,9 @@ func (n *Store) Close() {
 	n.mu.Unlock()
 	for _, s := range sessions {
 		<-s.idle
+	}
+	for _, p := range pools {
+		p.pauseMove() // while both of its pools are open
 	}
 	for _, p := range pools {
 		p.work.close()

@@ -1,15 +1,15 @@
 package block
 
 import (
-	"crypto/rand"
 	"hash/crc32"
+	"math/rand/v2"
 	"testing"
 )
 
 // TestSums: the sums of any range of whole blocks yield the CRC-32C of that range. Other ranges have no sums.
 func TestSums(t *testing.T) {
 	data := make([]byte, 9*SumBlock)
-	rand.Read(data[SumBlock:]) // The first block has zeros.
+	rand.NewChaCha8([32]byte{}).Read(data[SumBlock:]) // The first block has zeros.
 	sums := Sums(nil).Append(data[:2*SumBlock]).Append(data[2*SumBlock : 8*SumBlock])
 	for off := int64(0); off < 9*SumBlock; off += SumBlock / 2 {
 		for n := int64(0); off+n <= 9*SumBlock; n += SumBlock / 2 {

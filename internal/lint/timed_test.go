@@ -14,6 +14,7 @@ var timed = map[string]string{
 		cluster:remove cluster:settle cluster:start cluster:step replication/replica:within`,
 	"in real time these are the timeouts of a node that votes alone": "cluster:open",
 	"it decides what is done next, and gives no verdict": `systemtest/cheaphardware:settle
+		systemtest/bench/site:waitForIdleDisks
 		systemtest/cheaphardware:watchMachine
 		systemtest/guest:removeOld systemtest/rig/container:removeOld systemtest/rig/qemuguest:request
 		systemtest/soak:rounds systemtest/soak:scrub`,

@@ -2,8 +2,8 @@ package datapath
 
 import (
 	"bytes"
-	"crypto/rand"
 	"encoding/binary"
+	"math/rand/v2"
 	"testing"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -36,7 +36,7 @@ func TestLongTransfers(t *testing.T) {
 			return append(binary.BigEndian.AppendUint32(b, uint32(r.n/512)), 0, 0)
 		}
 		data := make([]byte, r.n)
-		rand.Read(data)
+		rand.NewChaCha8([32]byte{byte(r.off >> 9), byte(r.n >> 9)}).Read(data)
 		x.once(t, &initiator.Command{CDB: cdb(0x8a), DataOut: data}, true)
 		for i := range 3 {
 			got := make([]byte, r.n)

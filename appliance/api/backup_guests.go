@@ -67,6 +67,10 @@ type GuestRun struct {
 	// Notes has the same keys as Backups. Each note says how that backup differs from the content that the disk had at
 	// the time of the run.
 	Notes map[string]string `json:"notes"`
+	// RecoveryPoint says that the run is a recovery point of a standby site, and is not in a repository. Promoted then
+	// says that this site was promoted, with this point or another, and has not become the standby again.
+	RecoveryPoint bool `json:"recovery_point,omitempty"`
+	Promoted      bool `json:"promoted,omitempty"`
 }
 
 // RestoreGuestDisk is the body of POST /v1/guest-backups/restore. The new volume gets no export.

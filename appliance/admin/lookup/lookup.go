@@ -43,7 +43,13 @@ func (f Finder) VolumeNamed(name string) (catalog.Volume, error) {
 			return v, nil
 		}
 	}
-	return catalog.Volume{}, api.Errorf(api.ErrNotFound, "pmsapp volume list shows them", "there is no volume %q", name)
+	hint := "pmsapp volume list shows them"
+	for _, v := range st.Volumes {
+		if v.Standby != nil && v.Standby.Name == name {
+			hint = "this site has only its standby copy: use the primary site, or run pmsapp standby promote"
+		}
+	}
+	return catalog.Volume{}, api.Errorf(api.ErrNotFound, hint, "there is no volume %q", name)
 }
 
 // ShareNamed finds a share by its name or id. It returns an error for a volume that is no share.

@@ -17,10 +17,15 @@ func IsRepository(st *catalog.State, name string) bool {
 	return name == api.StandbyRepository && err != nil
 }
 
+// isPromoted reports whether a promotion has succeeded, and the site has not become a standby since.
+func isPromoted(st *catalog.State) bool {
+	return st.Pairing.Outcome != nil && !st.Pairing.Outcome.Point.IsZero()
+}
+
 // pointOrDefault returns the named recovery point. Without a name that is the one that was promoted, or the newest.
 func pointOrDefault(st *catalog.State, name string) (catalog.RecoveryPoint, error) {
-	if o := st.Pairing.Outcome; name == "" && o != nil && !o.Point.IsZero() {
-		name = o.Point.String()
+	if name == "" && isPromoted(st) {
+		name = st.Pairing.Outcome.Point.String()
 	}
 	return st.Pairing.PointNamed(name)
 }
@@ -58,7 +63,7 @@ func GuestRun(st *catalog.State, q api.GuestRunQuery) (api.GuestRun, error) {
 		return api.BackupRun{Name: x.Name, Time: x.Time, Volumes: len(x.Volumes)}
 	}
 	out := api.GuestRun{Repository: api.StandbyRepository, Run: asRun(point), Backups: map[string]api.Backup{},
-		Notes: map[string]string{}, Guests: []api.Guest{}}
+		Notes: map[string]string{}, Guests: []api.Guest{}, RecoveryPoint: true, Promoted: isPromoted(st)}
 	for _, g := range s.Guests {
 		if g.Prefix == q.Prefix {
 			out.Guests = append(out.Guests, g)

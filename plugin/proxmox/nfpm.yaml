@@ -73,6 +73,7 @@ contents:
   - {src: plugin/proxmox/lib/PmsApp/Backup/Overlay.pm, dst: /usr/share/perl5/PmsApp/Backup/Overlay.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Backup/Pause.pm, dst: /usr/share/perl5/PmsApp/Backup/Pause.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Backup/Plan.pm, dst: /usr/share/perl5/PmsApp/Backup/Plan.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Backup/Point.pm, dst: /usr/share/perl5/PmsApp/Backup/Point.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Backup/Proof.pm, dst: /usr/share/perl5/PmsApp/Backup/Proof.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Backup/Qmp.pm, dst: /usr/share/perl5/PmsApp/Backup/Qmp.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Backup/Replace.pm, dst: /usr/share/perl5/PmsApp/Backup/Replace.pm, file_info: {mode: 0o644}}

@@ -3,7 +3,8 @@
 # step that $KILL_BEFORE names: a command of QEMU's monitor, or one of the functions below. The name of
 # a signal other than KILL may follow. With the step "new" it is killed before the first change that the host's file
 # "steps" does not list, and adds that. If $PART is K/N, only each Nth new change kills, beginning with number K. The
-# files "memory" and "free" have the host's free MiB and the cluster's free share of its space.
+# files "memory" and "free" have the host's free MiB and the cluster's free share of its space. The file
+# "behind" names a volume of which the cluster is to say that it is older than the run.
 
 use strict;
 use warnings;
@@ -23,6 +24,12 @@ my $capacity = \&PmsApp::Class::capacity;
 *PmsApp::Class::capacity = sub {
     my $space = $capacity->(@_);
     return { %$space, free => $space->{size} * (PmsApp::Device::content("$ENV{PVE_ROOT}/free") || 0.5) };
+};
+my $source = \&PmsApp::Backup::Run::source;
+*PmsApp::Backup::Run::source = sub {
+    my ($run, undef, $volume) = @_;
+    $run->{notes}->{$volume} = 'it is older' if $volume eq PmsApp::Device::content("$ENV{PVE_ROOT}/behind");
+    goto &$source;
 };
 
 # before has $hook called with the arguments of a function, before each call of that.

@@ -55,7 +55,9 @@ sub reached {
     my ($v, $refusal, $has_portal);
     while (1) {
         ($v, $refusal) = $disk->{client}->ask('GET', $disk->url, undef, patience => 5);
-        die "disk '$disk->{storeid}:$disk->{volname}' does not exist\n" if $refusal && $refusal->{status} == 404;
+        die "disk '$disk->{storeid}:$disk->{volname}' does not exist. $refusal->{text}"
+            if $refusal && $refusal->{status} == 404;
+        $disk->check_active($v);
         if ($has_portal || answers($disk)) {
             return ($v, $refusal && $refusal->{text}) if $has_portal || !$refusal || !$refusal->{passes};
             $has_portal = 1; # A leader may have appeared since the refusal, so the cluster is asked once more.

@@ -79,6 +79,15 @@ sub find {
     return $self->{client}->call('GET', $self->url(@more), undef, missing => 1);
 }
 
+# check_active dies if the volume $v is demoted. QEMU would only say that it cannot log in.
+sub check_active {
+    my ($self, $v) = @_;
+    die "disk '$self->{storeid}:$self->{volname}' is demoted, because the other site is to take it over: use the guest "
+        . "there. pmsapp standby show says how to use it here again.\n"
+        if $v && $v->{demoted};
+    return;
+}
+
 # post sends a body to a path below the volume.
 sub post {
     my ($self, $body, @more) = @_;

@@ -63,7 +63,7 @@ sub relabel {
     my $client = PmsApp::Disk::client_of($storeid, $scfg);
     for my $v (@{ $client->call('GET', '/v1/volumes?prefix=' . PmsApp::Client::segment($prefix)) }) {
         my ($name, $vmid) = PmsApp::Prefix::disk($prefix, $v->{name}) or next;
-        next if PmsApp::Disk::is_overlay($name);
+        next if PmsApp::Disk::is_overlay($name) || $v->{demoted};
         next if $v->{share} || !$own{$vmid} || ($v->{labels}->{guest} // '') eq $own{$vmid};
         my $disk = PmsApp::Disk->new($storeid, $scfg, $name);
         # The call replaces all labels, so it takes the others from a new answer.

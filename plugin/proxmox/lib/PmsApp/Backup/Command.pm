@@ -17,6 +17,7 @@ use PmsApp::Backup::Files;
 use PmsApp::Backup::Log;
 use PmsApp::Backup::Merge;
 use PmsApp::Backup::Nbd;
+use PmsApp::Backup::Point;
 use PmsApp::Backup::Proof;
 use PmsApp::Backup::Restore;
 use PmsApp::Backup::Run;
@@ -53,6 +54,12 @@ list, restore, files and prove also take:
       --run NAME      The run; the newest one by default.
       --from NAME     The repository; the one with the newest run by default.
       --storage NAME  Ask only this storage. The option can be repeated.
+
+At a standby site, --from standby takes the recovery points as runs, unless a repository has that name:
+  pmsapp-guests prove 100 --from standby  Try a guest from the newest recovery point, or from that of --run.
+  pmsapp-guests restore --all --start --from standby
+                      After pmsapp standby promote, make the guests on the promoted disks. A guest that exists
+                      stays, and is started if it has the other site's configuration and all its disks.
 
 The exit code is 0 if all went well, 1 if something has failed, and 2 if the command line is wrong.
 END
@@ -119,7 +126,7 @@ sub chosen {
 
 sub guests_in {
     my ($run, $options, @numbers) = @_;
-    PmsApp::Backup::Log::line("Run $_->{run}->{name} in $_->{repository}, of " . minute($_->{run}->{time}))
+    PmsApp::Backup::Log::line(PmsApp::Backup::Run::title($_) . ', of ' . minute($_->{run}->{time}))
         for @{ $run->{answers} };
     my $guests = $run->{guests};
     return map { $guests->{$_} // () } @numbers if $options->{due};
@@ -154,8 +161,10 @@ sub restore {
     PmsApp::Backup::Log::line('This command goes on with the run with which it began. --run chooses another one.')
         if $before && !defined($options->{run});
     my $run = PmsApp::Backup::Run::load({ %$options, runs_before => $before });
+    PmsApp::Backup::Point::check_run($run, $options);
     my $ok = PmsApp::Backup::Restore::guests({ %$options, command => $command, runs => $run->{runs} },
         guests_in($run, $options, @numbers));
+    PmsApp::Backup::Point::name_others($run) if $options->{all};
     PmsApp::Backup::Log::line('This was a dry run: nothing has changed.') if $options->{'dry-run'};
     return $ok;
 }

@@ -14,7 +14,8 @@ use PmsApp::Deadline;
 use PmsApp::Images;
 use PmsApp::Storage;
 
-# look_at compares a disk of a plan with the storage, and decides how the guest gets it.
+# look_at compares a disk of a plan with the storage, and decides how the guest gets it. A disk from a recovery point
+# is a clone, which is whole at once, and so needs no overlay.
 sub look_at {
     my ($plan, $entry, $options) = @_;
     my ($disk, $source) = @$entry{qw(disk source)};
@@ -30,10 +31,10 @@ sub look_at {
         if $is_other && !$options->{'keep-disks'} && !$entry->{is_kept};
     $entry->{is_needed} = !$is_other && (!$v || $v->{restoring});
     $entry->{has_writes} = $has_writes;
-    $entry->{overlay} = $overlay
-        if $has_writes || $entry->{is_needed} && $options->{live} && $plan->may_run_from_backup($entry);
-    $entry->{comes_later} = $entry->{is_needed} && $options->{live} && !$options->{replace}
-        && $entry->{key} =~ /\Aunused/;
+    my $is_point = $plan->{guest}->{is_point};
+    my $is_live = $entry->{is_needed} && $options->{live} && !$is_point;
+    $entry->{overlay} = $overlay if $has_writes || $is_live && $plan->may_run_from_backup($entry);
+    $entry->{comes_later} = $is_live && !$options->{replace} && $entry->{key} =~ /\Aunused/;
     if ($entry->{overlay}) {
         $entry->{own_cache} = $entry->{options}->{cache};
         $entry->{options}->{cache} = PmsApp::Backup::Cache::MODE;
@@ -42,7 +43,8 @@ sub look_at {
     }
     $entry->{volname} = $entry->{overlay} ? $overlay->{name}
         : PmsApp::Storage::template_of($v && PmsApp::Storage::parent($disk->{prefix}, $v)) . $disk->{name};
-    my $how = $entry->{overlay} ? 'runs from its backup' : $entry->{is_needed} ? 'from its backup' : 'is there already';
+    my $how = $entry->{overlay} ? 'runs from its backup' : !$entry->{is_needed} ? 'is there already'
+        : $is_point ? 'is cloned from the recovery point' : 'from its backup';
     $how .= ', in the background: pmsapp status shows the progress' if $entry->{comes_later};
     PmsApp::Backup::Log::line("  $entry->{key}: $disk->{storeid}:$disk->{name} $how");
     return;

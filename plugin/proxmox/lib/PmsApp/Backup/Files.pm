@@ -98,7 +98,7 @@ sub in_run {
     my ($options, $number) = @_;
     note('Opening the repository');
     my $run = PmsApp::Backup::Run::load($options);
-    note("Run $_->{run}->{name} in $_->{repository}") for @{ $run->{answers} };
+    note(PmsApp::Backup::Run::title($_)) for @{ $run->{answers} };
     my $guest = $run->{guests}->{$number}
         or return map { named_in_run($options, $number, $_) } storage_names($options);
     my $sources = $guest->{sources};

@@ -14,6 +14,8 @@ package PmsApp::Backup::Journal;
 #   former   the replaced disks that are still to go to the trash
 #   is_over  the guest was started, or the admin was told to do that
 #   is_last  the command has succeeded, and only `former` is left to do
+#
+# A journal with `is_unsaved` leaves the file alone, which may belong to another command.
 
 use strict;
 use warnings;
@@ -113,6 +115,7 @@ sub is_committed {
 sub save {
     my ($self, %fields) = @_;
     %$self = (%$self, %fields, saved => time());
+    return if $self->{is_unsaved};
     write_file(FOLDER . "/$self->{id}.json", JSON->new->ascii->canonical->encode({%$self}));
     return;
 }
@@ -127,6 +130,7 @@ sub write_file {
 # end removes the journal of a command that has succeeded. If disks still have to go to the trash, it only says so.
 sub end {
     my ($self) = @_;
+    return if $self->{is_unsaved};
     return $self->save(is_last => 1) if @{ $self->{former} // [] };
     my $path = FOLDER . "/$self->{id}.json";
     unlink(PmsApp::GuestFile::at($path)) or $!{ENOENT} or die "$path cannot be removed: $!\n";

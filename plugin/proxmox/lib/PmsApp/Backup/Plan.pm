@@ -60,6 +60,14 @@ sub note {
     return;
 }
 
+# outdated is `note` for a disk that is not as it was at the time of the run. If the guest of a recovery point needs
+# that disk, it is not started: the other site may still have what the disk lacks.
+sub outdated {
+    my ($self, $is_needed, $text) = @_;
+    push @{ $self->{ $is_needed && $self->{guest}->{is_point} ? 'lacks' : 'notes' } }, $text;
+    return;
+}
+
 sub add {
     my ($self, $key, $value) = @_;
     my @drive = PmsApp::GuestFile::drive($key, $value);
@@ -103,7 +111,9 @@ sub add_drive {
     my $is_its = $is_cd ? $volid =~ m{\A[^:]+:iso/[^/]+\z}
         : !$self->{is_copy} && $volid =~ m{[:/](?:vm|base|subvol|basevol)-$self->{id}-[^/:]+\z};
     if ($is_its && PmsApp::Backup::Host::has_volume($volid)) {
-        $self->note("$key has no backup, and uses $volid as it is now.") if !$is_cd;
+        $self->outdated(PmsApp::GuestFile::needs_backup($key, $options),
+            "$key has no backup, and uses $volid as it is now.")
+            if !$is_cd;
         return $self->take($key, $value);
     }
     if ($is_cd) {
@@ -132,7 +142,7 @@ sub add_disk {
         if $key !~ /\Aunused/ && $self->has($disk);
     return if $self->has($disk);
     push @{ $self->{disks} }, { key => $key, source => $source, options => $options, disk => $disk };
-    $self->note("$key: $source->{note}.") if $source->{note};
+    $self->outdated(scalar($key !~ /\Aunused/), "$key: $source->{note}.") if $source->{note};
     my ($content, $needs) = ($disk->{scfg}->{content}, $self->{guest}->{type} eq 'lxc' ? 'rootdir' : 'images');
     push @{ $self->{lacks} }, "$key needs this: pvesm set $disk->{storeid} --content images,rootdir"
         if $content && !$content->{$needs};

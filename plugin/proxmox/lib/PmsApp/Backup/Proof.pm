@@ -1,7 +1,8 @@
 package PmsApp::Backup::Proof;
 
 # Starts a copy of a guest from its backup, without a network or devices of the host, waits for its guest agent, and
-# removes the copy. The cluster keeps the result.
+# removes the copy. The cluster keeps the result, unless the copy was made from a recovery point: that says nothing
+# about the guest's backups.
 
 use strict;
 use warnings;
@@ -47,7 +48,8 @@ sub guests {
     my ($options, @guests) = @_;
     my $ok = 1;
     for my $guest (@guests) {
-        my @keepers = grep { ($_->{guest_state}->{id} // '') eq $guest->{id} } PmsApp::Backup::Run::volumes();
+        my @keepers = $guest->{is_point} ? ()
+            : grep { ($_->{guest_state}->{id} // '') eq $guest->{id} } PmsApp::Backup::Run::volumes();
         my $has_succeeded = any { $_->{guest_state}->{succeeded} } @keepers;
         my ($result, $why, $was_hindered) = prove($guest, $options, $has_succeeded);
         my %words = (started => 'its copy has started', failed => 'its copy has not started', unknown => 'not known');
@@ -82,7 +84,8 @@ sub prove {
     });
     return @result ? @result : 'started' if @result || $answers;
     my $silent = "its guest agent did not answer within $options->{timeout} seconds";
-    return (failed => $silent) if $has_succeeded || agent_answers($guest->{id}, 0);
+    # At a standby site, a guest with the same number may be quite another one.
+    return (failed => $silent) if $has_succeeded || !$guest->{is_point} && agent_answers($guest->{id}, 0);
     return (unknown => "$silent, and may not be installed");
 }
 

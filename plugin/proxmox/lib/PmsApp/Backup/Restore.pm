@@ -1,7 +1,7 @@
 package PmsApp::Backup::Restore;
 
 # Restores guests. It overwrites no disk, and goes on when it is repeated. The restore of one guest has its `id`, the
-# `guest` of the run, its `file`, `journal` and `order`, and a `plan` unless an earlier command has committed it.
+# `guest` of the run, its `file`, `journal` and `order`, and a `plan` unless the guest has its configuration.
 
 use strict;
 use warnings;
@@ -18,6 +18,7 @@ use PmsApp::Backup::Journal;
 use PmsApp::Backup::Log;
 use PmsApp::Backup::Merge;
 use PmsApp::Backup::Plan;
+use PmsApp::Backup::Point;
 use PmsApp::Backup::Replace;
 use PmsApp::Backup::Start;
 use PmsApp::Deadline;
@@ -66,6 +67,8 @@ sub decide {
     my ($file, $place) = (PmsApp::GuestFile->new($guest->{type}, $id), PmsApp::GuestFile::places()->{$id});
     $restore->{file} = $file;
     $restore->{lock} = PmsApp::Backup::Journal::hold($id) || die "another task works on it\n" if !$options->{'dry-run'};
+    my $is_promoted = $guest->{is_point} && $id eq $guest->{id};
+    PmsApp::Backup::Point::find_disks($guest) if $is_promoted;
     my $journal = PmsApp::Backup::Journal::current($id);
     my %fields = (guest => $guest->{id}, replace => $options->{replace} ? 1 : 0, runs => $options->{runs});
     my $is_committed = $journal && $journal->is_committed;
@@ -77,6 +80,7 @@ sub decide {
         return 1;
     }
     my $exists = $place && !PmsApp::Backup::Journal::is_reserved($file);
+    return keep($restore, $place, $options) if $exists && $is_promoted;
     if ($exists && !$options->{replace}) {
         die "there is a guest $id on $place->{node}: choose another number with --as"
             . ($options->{as} ? "\n" : ", or take that guest back to the backup with --replace\n")
@@ -93,6 +97,22 @@ sub decide {
     }
     $restore->{journal} = PmsApp::Backup::Journal->new($file, %fields, command => $options->{command});
     $restore->{plan} = plan($restore, $options);
+    return 1;
+}
+
+# keep is `decide` for a guest of a recovery point that exists. Only its start is left to do. Its journal is not saved,
+# so a repeated command compares the guest again.
+sub keep {
+    my ($restore, $place, $options) = @_;
+    my ($id, $guest, $file) = @$restore{qw(id guest file)};
+    die "its number belongs to another kind of guest here, so it is not started\n" if $place->{type} ne $guest->{type};
+    if ($place->{node} ne PVE::INotify::nodename()) {
+        die "it is on $place->{node}: run the command there\n" if !$options->{all};
+        return PmsApp::Backup::Log::line("Guest $id is on $place->{node}. To start it, run the command there, too.");
+    }
+    my @lacks = PmsApp::Backup::Point::compare($file, $guest, $options);
+    my $journal = PmsApp::Backup::Journal->new($file, lacks => \@lacks, is_unsaved => 1);
+    @$restore{qw(journal has_begun is_committed)} = ($journal, 1, 1);
     return 1;
 }
 

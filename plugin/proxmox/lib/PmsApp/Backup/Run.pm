@@ -54,7 +54,8 @@ sub query {
 
 # load reads the run that the options `from`, `run` and `storage` name. It returns the `guests` by their numbers, and
 # one of the `answers` for each cluster. A guest is as REST has it, with the `sources` of its disks by their keys. It
-# also returns the names of the `runs`, and reads these again if it gets them as the option `runs_before`.
+# also returns the names of the `runs`, and reads these again if it gets them as the option `runs_before`. A guest
+# from a recovery point of a standby site has `is_point`. Only the cluster knows what the name "standby" stands for.
 sub load {
     my ($options) = @_;
     my $storages = storages();
@@ -72,6 +73,7 @@ sub load {
         $runs->{ $client->{ca} } = { repository => $run->{repository}, run => $run->{run}->{name} };
         for my $told (grep { $_->{id} =~ /\A[1-9][0-9]{2,8}\z/ } @{ $run->{guests} }) {
             my $guest = $guests{ $told->{id} } //= { %$told, sources => {} };
+            $guest->{is_point} ||= $run->{recovery_point};
             for my $disk (grep { $_->{volume} } @{ $told->{disks} // [] }) {
                 my $source = source($run, $prefix, $disk->{volume}) or next;
                 $guest->{sources}->{ $disk->{key} } = { %$source, storeid => $storeid, scfg => $scfg };
@@ -79,6 +81,13 @@ sub load {
         }
     }
     return { guests => \%guests, runs => $runs, answers => [@answers{ sort keys %answers }] };
+}
+
+# title names one of the `answers` for people.
+sub title {
+    my ($run) = @_;
+    my $name = $run->{run}->{name};
+    return $run->{recovery_point} ? "Recovery point $name" : "Run $name in $run->{repository}";
 }
 
 # source says where the backup of a volume is. It returns nothing if the run has none that can become a disk.

@@ -44,10 +44,8 @@ func (f Finder) VolumeNamed(name string) (catalog.Volume, error) {
 		}
 	}
 	hint := "pmsapp volume list shows them"
-	for _, v := range st.Volumes {
-		if v.Standby != nil && v.Standby.Name == name {
-			hint = "this site has only its standby copy: use the primary site, or run pmsapp standby promote"
-		}
+	if hasStandbyCopy(st, name) {
+		hint = "this site has only its standby copy: use the primary site, or run pmsapp standby promote"
 	}
 	return catalog.Volume{}, api.Errorf(api.ErrNotFound, hint, "there is no volume %q", name)
 }

@@ -38,7 +38,7 @@ func TestStandbyGuests(t *testing.T) {
 	office.refused("is demoted", "free_image", pms, office.storage, "vm-100-disk-0")
 	home.promotes()
 	office.refused("pmsapp standby promote", "activate_volume", pms, office.storage, "vm-100-disk-0")
-	// Proxmox makes a missing cloud-init disk anew. It must not take the name that the failback needs.
+	// Proxmox recreates a missing cloud-init disk. It must not take the name that the failback needs.
 	office.refused("standby copy", "alloc_image", pms, office.storage, "100", "raw", "vm-100-disk-0", 1024)
 	office.guests(1, fromStandby, "pmsapp standby promote")
 	home.takesGuestsOver(first)

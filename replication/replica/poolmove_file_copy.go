@@ -102,12 +102,19 @@ func (f *stagedFile) close() {
 	f.from, f.to, f.written = nil, nil, false
 }
 
+// flush makes the copy durable. If that fails, the file has to be copied again: changes may be lost whose dirty bits
+// are cleared. The error alone does not ensure that, because the move may just be paused, and poolMove.check does not
+// notice a flush that has failed for lack of space.
 func (f *stagedFile) flush() error {
 	if !f.written {
 		return nil
 	}
 	f.written = false
-	return f.to.flush()
+	err := f.to.flush()
+	if err != nil {
+		f.s.changes.replaced(f.name)
+	}
+	return err
 }
 
 // copyWhole makes the copy, with the same holes as the file, and reads it back. It continues at f.progress.

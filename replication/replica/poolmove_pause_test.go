@@ -337,3 +337,30 @@ func TestResumedMoveReadsBack(t *testing.T) {
 		t.Errorf("the pass: %v", err)
 	}
 }
+
+// fullFlushFile is a file whose flushes fail for lack of space, which its disk does not count as a failure.
+type fullFlushFile struct{ file }
+
+func (fullFlushFile) flush() error { return peer.ErrNoSpace }
+
+// TestPauseAfterFailedFlush: a file of the copy is not kept if its flush fails just when the node stops.
+func TestPauseAfterFailedFlush(t *testing.T) {
+	k, err := newPausers(0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer k.crash()
+	if err := errors.Join(k.copyUntil(-1), k.write(k.parent.Volume, 300<<10, 4<<10)); err != nil {
+		t.Fatal(err)
+	}
+	s := k.node.pools[0].moving.Load().dirs[0]
+	s.changes.take(fileData) // as if a pass had copied the write, and the flush then loses it
+	f := s.files[fileData]
+	f.to, f.written = fullFlushFile{f.to}, true
+	if err := s.flush(); !errors.Is(err, peer.ErrNoSpace) {
+		t.Fatalf("the flush: %v", err)
+	}
+	if err := errors.Join(k.reboot(), k.finish()); err != nil {
+		t.Fatal(err)
+	}
+}

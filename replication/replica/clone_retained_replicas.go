@@ -109,7 +109,7 @@ func (p *pool) retain(r *replica) error {
 func (p *pool) openForClones(dir string, v ids.Volume) *replica {
 	r, err := openReplica(p.disk, dir, v, p.id)
 	if err != nil {
-		return &replica{disk: p.disk, dir: dir, spec: peer.Spec{Volume: v, Pool: p.id}, foreign: err}
+		return p.unusableReplica(dir, v, err)
 	}
 	r.salvage()
 	return r

@@ -391,9 +391,17 @@ func (p *pool) listRemains(dir string, v ids.Volume) {
 	}
 	for _, name := range names {
 		if name == filepath.Base(dir) {
-			p.put(v, &replica{disk: p.disk, dir: dir, spec: peer.Spec{Volume: v, Pool: p.id}, foreign: ErrCorrupt})
+			p.put(v, p.unusableReplica(dir, v, ErrCorrupt))
 		}
 	}
+}
+
+// unusableReplica returns the replica for a directory that could not be opened. Its changes are tracked like those of
+// any other, because it may be salvaged for clones, and then moves with them.
+func (p *pool) unusableReplica(dir string, v ids.Volume, why error) *replica {
+	r := &replica{dir: dir, spec: peer.Spec{Volume: v, Pool: p.id}, foreign: why}
+	r.disk = trackedDisk{p.disk, &r.tracker}
+	return r
 }
 
 func (p *pool) put(v ids.Volume, r *replica) {

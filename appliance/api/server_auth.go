@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -180,6 +181,9 @@ func (c call) admits(who Caller, r *http.Request, body []byte) error {
 	for _, name := range names {
 		if _, err := ids.Parse(name); err == nil || !strings.HasPrefix(name, who.Prefix) {
 			return no("%.80q does not begin with %s", name, who.Prefix)
+		}
+		if catalog.IsStandbyName(name) { // A prefix such as standby- would match all volumes of the other site.
+			return no("%s is a standby volume", name)
 		}
 	}
 	return nil

@@ -51,6 +51,7 @@ func callers() map[string]Caller {
 	return map[string]Caller{"reader": {Name: "token reader", Role: "read-only"},
 		"operator": {Name: "user operator", Role: "operator"}, "admin": {Name: "user admin", Role: "admin"},
 		"plugin": {Name: "token plugin", Role: "plugin", Prefix: "csi-"},
+		"spare":  {Name: "token spare", Role: "plugin", Prefix: "standby-"},
 		"odd":    {Name: "user odd", Role: "of a later release"}}
 }
 
@@ -135,6 +136,10 @@ func TestWhoMayWhat(t *testing.T) {
 		if got := answer(s, c, "plugin", "c51000000000000000000000000000ff"); strings.Contains(c.names, "{") &&
 			got != http.StatusForbidden {
 			t.Errorf("%s: %d for a plugin that gives an id", c.pattern, got)
+		}
+		if got := answer(s, c, "spare", "standby-c51000000000000000000000000000ff"); strings.Contains(c.names, "{") &&
+			got != http.StatusForbidden {
+			t.Errorf("%s: %d for a plugin that names a standby volume", c.pattern, got)
 		}
 	}
 	const file = "testdata/roles.txt"

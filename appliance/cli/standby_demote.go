@@ -33,7 +33,9 @@ func (cmd standbyDemoteCmd) Run(e *env) error {
 			if cmd.Cancel {
 				fmt.Fprintln(w, "No volume is demoted any more.")
 			} else {
-				fmt.Fprintln(w, "This site is demoted. Run pmsapp standby promote at the standby.")
+				fmt.Fprintln(w, "This site is demoted. Run pmsapp standby promote at the standby.\n"+
+					"If that site has already taken over, run pmsapp standby invite there, and pmsapp standby pair "+
+					"here.")
 			}
 		})
 	})

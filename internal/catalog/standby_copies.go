@@ -3,6 +3,7 @@ package catalog
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/fault"
@@ -103,6 +104,13 @@ type CopyProgress struct {
 
 // StandbyName returns the name of a standby volume in the catalog, which no plugin and no schedule takes for its own.
 func StandbyName(id ids.Volume) string { return "standby-" + id.String() }
+
+// IsStandbyName tells whether a name has the form of StandbyName.
+func IsStandbyName(name string) bool {
+	rest, ok := strings.CutPrefix(name, "standby-")
+	_, err := ids.Parse(rest)
+	return ok && err == nil
+}
 
 // StandbyVolumes returns the standby volumes by the ids of their originals.
 func (s *State) StandbyVolumes() map[ids.Volume]Volume {

@@ -63,7 +63,7 @@ func (s *State) NodeLike(name string) (Node, bool) {
 
 // CheckVolumeNameFree returns ErrNameTaken if another volume has this name, ignoring case. It also does if the name is
 // the id of another volume, because volumes can be looked up by id, too. The parameter "of" is the id of the volume to
-// be named, which need not exist yet.
+// be named, which need not exist yet. At a standby site, the names of the primary's volumes are taken, too.
 func (s *State) CheckVolumeNameFree(name string, of ids.Volume) error {
 	for _, v := range s.Volumes {
 		switch {
@@ -72,6 +72,10 @@ func (s *State) CheckVolumeNameFree(name string, of ids.Volume) error {
 			return fmt.Errorf("a volume named %s: %w", name, ErrNameTaken)
 		case SameName(v.Name, name):
 			return fmt.Errorf("hosts cannot tell %s from volume %s: %w", name, v.Name, ErrNameTaken)
+		// Copies may share a name, because the primary can delete a volume and use its name again.
+		case v.Standby != nil && s.Pairing.Primary != nil && SameName(v.Standby.Name, name) &&
+			s.Volumes[of].Standby == nil:
+			return fmt.Errorf("a promotion needs %s for the primary's volume: %w", name, ErrNameTaken)
 		}
 	}
 	id, err := ids.Parse(name)

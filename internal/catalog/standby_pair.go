@@ -3,6 +3,7 @@ package catalog
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -110,7 +111,7 @@ func (b SetStandby) apply(s *State, _ Command) (Result, error) {
 	if b.Keep != nil {
 		if err := b.Keep.Check(); err != nil {
 			_, field := fault.Facts(err)
-			return Result{}, invalidIn(field, "%v", err)
+			return Result{}, invalidIn(strings.Replace(field, "keep_", "keep.", 1), "%v", err)
 		}
 		p.Keep = *b.Keep
 	}
@@ -130,12 +131,18 @@ func (b SetStandby) apply(s *State, _ Command) (Result, error) {
 	return Result{}, primary.Peer.check()
 }
 
+var errSwitching = fault.New(fault.Conflict, "the sites are swapping their roles, so neither might be the primary",
+	"wait for the promotion; if the other site is lost: pmsapp standby promote --force")
+
 func (EndPairing) kind() Kind { return "end-pairing" }
 func (EndPairing) apply(s *State, c Command) (Result, error) {
 	p := &s.Pairing
 	if g := p.Promotion; g != nil {
 		if g.Stage == PromotionExporting {
 			return Result{}, fault.Because(ErrPairing, "the promotion is almost done")
+		}
+		if g.Stage == PromotionSwitching || g.Switched {
+			return Result{}, errSwitching
 		}
 		s.voidCopies()
 	}

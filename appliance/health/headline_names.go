@@ -119,7 +119,11 @@ func (f Facts) subjectName(s warning.Subject) string {
 	case warning.OfPool:
 		return truncateMiddle(f.DiskTitle(s.Node, s.Name), maxName) + " of " + s.Node
 	case warning.OfVolume:
-		return truncateMiddle(cmp.Or(f.volumeNamed(s.Name).Owner, s.String()), maxName)
+		v := f.volumeNamed(s.Name)
+		if g := f.State.Volumes[v.ID].Standby; g != nil {
+			s.Name = g.Name
+		}
+		return truncateMiddle(cmp.Or(v.Owner, s.String()), maxName)
 	}
 	return truncateMiddle(s.String(), maxName)
 }

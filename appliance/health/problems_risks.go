@@ -47,6 +47,7 @@ func (f Facts) risks() (all []warning.Warning) {
 	}
 	switch few := warning.TwoVoters.About(warning.Cluster(), warning.Voters{StorageNodes: f.StorageNodes()}); {
 	case len(f.Volumes) == 0 || isPlanned:
+	case f.StorageNodes() < 2 && f.State.Pairing.Primary != nil: // One machine is the usual standby site.
 	case f.StorageNodes() < 2:
 		all = append(all, few)
 	case f.Votes == 1 && !f.awaitsFormer():

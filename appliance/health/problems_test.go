@@ -277,3 +277,17 @@ func TestOthersKeepRunning(t *testing.T) {
 		}
 	}
 }
+
+// TestStandbyOfOneNode: a single machine is a problem at any site but a standby.
+func TestStandbyOfOneNode(t *testing.T) {
+	for primary, want := range map[*catalog.PrimarySite]bool{nil: true, {}: false} {
+		f := sceneOf("a").volume("x", "a").facts()
+		f.State.Pairing.Primary = primary
+		got := slices.ContainsFunc(f.Judge(Warnings(f)).Problems, func(p *warning.Problem) bool {
+			return p.Cause.Kind == warning.TwoVoters.Kind
+		})
+		if got != want {
+			t.Errorf("with the primary %v, a single node is a problem: %v", primary, got)
+		}
+	}
+}

@@ -87,9 +87,12 @@ func VolumeName(st *catalog.State, id ids.Volume) string {
 	return ""
 }
 
-// listedName returns the name of a volume that the catalog has, also in the trash, or "".
+// listedName returns the name of a volume that the catalog has, also in the trash, or "". A standby volume is
+// called by the name of its original.
 func listedName(st *catalog.State, id ids.Volume) string {
-	if v, ok := st.Volumes[id]; ok {
+	if v, ok := st.Volumes[id]; v.Standby != nil {
+		return v.Standby.Name
+	} else if ok {
 		return v.Name
 	}
 	return st.Trash[id].Volume.Name

@@ -110,3 +110,11 @@ func FuzzOlderArgs(f *testing.F) {
 		legacyArgs(catalog.Event{Kind: string(event.VolumeDeleted), Text: text})
 	})
 }
+
+func TestNameOfStandbyVolume(t *testing.T) {
+	st, id := upgraded(), ids.Volume{1}
+	st.Volumes[id] = catalog.Volume{ID: id, Name: catalog.StandbyName(id), Standby: &catalog.StandbyVolume{Name: "erp"}}
+	if got := VolumeName(st, id); got != "erp" {
+		t.Errorf("the copy of erp is called %s", got)
+	}
+}

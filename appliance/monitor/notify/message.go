@@ -60,8 +60,9 @@ type Item struct {
 	Count int       `json:"count"`
 	Last  time.Time `json:"last"`
 
-	entry   catalog.Event // the last event's entry in the log
-	isShort bool          // Text is a sentence of the headline, which names its subject by itself
+	entry    catalog.Event // the last event's entry in the log
+	copyName string        // what commands and warnings call the volume, if it is a standby volume
+	isShort  bool          // Text is a sentence of the headline, which names its subject by itself
 }
 
 // maxItemsPerKind is how many events of one kind get an item of their own. Further events are counted in the last of
@@ -133,6 +134,7 @@ func (m *Message) join(i Item) {
 		if o.Kind == i.Kind && o.Warning == i.Warning {
 			o.Count++
 			o.Last, o.Text, o.Node, o.Volume, o.entry = i.Last, i.Text, i.Node, i.Volume, i.entry
+			o.copyName = i.copyName
 			return
 		}
 	}
@@ -144,6 +146,9 @@ func item(st *catalog.State, e catalog.Event) Item {
 		Warning: e.Warning, Text: events.Text(e), Count: 1, Last: e.Time, entry: e}
 	if !e.Volume.IsZero() {
 		i.Volume = events.VolumeName(st, e.Volume)
+	}
+	if v := st.Volumes[e.Volume]; v.Standby != nil {
+		i.copyName = v.Name
 	}
 	if n, ok := st.Nodes[e.Node]; ok {
 		i.Node = n.Name

@@ -133,6 +133,7 @@ func (x explainer) report(web string, i, short Item) Report {
 		r.Guests = x.guestsOfWave(e.Args)
 	}
 	if i.Kind != began {
+		e.Args.Volume = cmp.Or(i.copyName, e.Args.Volume) // for the command
 		g, _ := e.Guidance()
 		r.Effect, r.Todo, r.Command = g.Effect, g.Do, g.Command
 		r.Link, r.Manual = web+"#/events", web+"manual/EVENTS.html#event-"+i.Kind

@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -42,7 +43,7 @@ var warningsOfEvent = map[event.Kind][]warning.Kind{
 // problemOf returns the present problem that an item reports. It returns nil if none matches, or if several do, which
 // happens because not every event records what it is about.
 func problemOf(i Item, present []warning.Warning) (p *warning.Problem) {
-	a := event.Decode(i.entry.Args)
+	a, volume := event.Decode(i.entry.Args), cmp.Or(i.copyName, i.Volume)
 	about := warning.ID{Kind: warning.Kind(i.Warning), Part: a.Part,
 		Subject: warning.Subject{Type: warning.Type(a.SubjectType), Name: a.Name, Node: a.Node}}
 	for _, w := range present {
@@ -50,8 +51,8 @@ func problemOf(i Item, present []warning.Warning) (p *warning.Problem) {
 		case string(w.Kind) != i.topic() && (i.Warning != "" ||
 			!slices.Contains(warningsOfEvent[event.Kind(i.Kind)], w.Kind)):
 		case a.SubjectType != "" && about != w.ID:
-		case i.Node != "" && s.Name != i.Node && s.Node != i.Node && s != warning.Volume(i.Volume):
-		case i.Volume != "" && s.Type == warning.OfVolume && s.Name != i.Volume:
+		case i.Node != "" && s.Name != i.Node && s.Node != i.Node && s != warning.Volume(volume):
+		case volume != "" && s.Type == warning.OfVolume && s.Name != volume:
 		case a.Pool != "" && s.Type == warning.OfPool && s.Name != a.Pool:
 		case p != nil && p != w.Problem:
 			return nil

@@ -86,6 +86,10 @@ type RecoveryPoint struct {
 	Behind []VolumeBehind `json:"behind,omitempty"`
 }
 
+// PinnedBeforeFailback is the value of RecoveryPoint.Pinned for a point with this site's own data. In spite of its
+// time, it lacks all that the other site has written since the failover.
+const PinnedBeforeFailback = "before-failback"
+
 // VolumeBehind is a volume that keeps a recovery point from being whole.
 type VolumeBehind struct {
 	Volume     string    `json:"volume"`

@@ -98,6 +98,8 @@ type PromotionPlan struct {
 	Failback bool `json:"failback,omitempty"`
 	// WaitingHosts have tried to reach such an export in the last two minutes. Only a dry run succeeds with some.
 	WaitingHosts []string `json:"waiting_hosts,omitempty"`
+	// Addresses says where the other site will call this one after a planned move. Its settings can change them.
+	Addresses []string `json:"addresses,omitempty"`
 }
 
 // NewSiteExport is an export that a promotion adds.

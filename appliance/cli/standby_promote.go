@@ -44,8 +44,12 @@ func (cmd standbyPromoteCmd) Run(e *env) error {
 			}
 		}
 		p.DryRun = false
-		if _, err := c.PromoteSite(e.ctx, p); err != nil {
+		plan, err := c.PromoteSite(e.ctx, p)
+		if err != nil {
 			return err
+		}
+		if len(plan.Addresses) > 0 && !e.JSON {
+			fmt.Fprintln(e.Err, escapeControls(describeHandover(plan.Addresses)))
 		}
 		if cmd.NoWait {
 			return e.done("The promotion is recorded. pmsapp standby show says how far it is.")
@@ -92,7 +96,7 @@ func describePromotion(p api.PromotionPlan, force bool) string {
 	if force {
 		lines[0] = fmt.Sprintf("This site takes over %d volumes as they were at %s (%s). All later writes are lost.",
 			len(p.Volumes), describeInstant(p.Point.Time), p.Point.Name)
-		if p.Point.Pinned == "before-failback" {
+		if p.Point.Pinned == api.PinnedBeforeFailback {
 			add("The point has this site's own data. It lacks all that the other site has written since the failover.")
 		}
 		for _, b := range p.Point.Behind {
@@ -107,6 +111,9 @@ func describePromotion(p api.PromotionPlan, force bool) string {
 		add("The primary still serves these volumes. A planned move loses nothing: pmsapp standby demote there.")
 	case p.Primary == api.PeerUnreachable:
 		add("The primary cannot be reached. Make sure that its guests are off.")
+	}
+	if len(p.Addresses) > 0 {
+		add("%s", describeHandover(p.Addresses))
 	}
 	if len(p.Dropped) > 0 {
 		add("These recovery points are deleted: %s.", humanize.Names(p.Dropped))
@@ -124,6 +131,11 @@ func describePromotion(p api.PromotionPlan, force bool) string {
 		add("These hosts still try to reach them: %s.", strings.Join(p.WaitingHosts, ", "))
 	}
 	return strings.Join(lines, "\n")
+}
+
+func describeHandover(addresses []string) string {
+	return "The other site will pull from " + strings.Join(addresses, ", ") +
+		". If it cannot reach that, run pmsapp standby set --address there after the move."
 }
 
 // awaitPromotion waits until the promotion has ended, and prints what it waits for meanwhile.

@@ -39,6 +39,10 @@ func (m *Manager) InviteStandby(ctx context.Context, request string, n api.NewIn
 		return api.Invitation{}, api.Errorf(api.ErrConflict.In("replace"), "with --replace it loses its access, and "+
 			"keeps its recovery points", "site %s is the standby already", g.Standby.Name)
 	}
+	// The catalog's own objections come first, such as a malformed pattern.
+	if err := checkPatternsMatch(m.state(), n.Volumes); err != nil {
+		return api.Invitation{}, cmp.Or(m.state().DryRun(time.Now(), b), err)
+	}
 	if err := m.change(ctx, request, b); err != nil {
 		return api.Invitation{}, err
 	}
@@ -49,6 +53,19 @@ func (m *Manager) InviteStandby(ctx context.Context, request string, n api.NewIn
 	}
 	return api.Invitation{Token: api.InvitationToken(token, addresses), Addresses: addresses, EverySeconds: g.Every,
 		Expires: g.Made.Add(catalog.InvitationLifetime), Volumes: namesOf(st.PairedVolumes())}, nil
+}
+
+// checkPatternsMatch refuses a pattern that covers no volume, because a typing error would leave volumes unprotected.
+func checkPatternsMatch(st *catalog.State, patterns []string) error {
+	volumes := st.VolumesByName()
+	for _, p := range patterns[:min(len(patterns), catalog.MaxPatterns)] {
+		g := catalog.Invitation{Volumes: []string{p}}
+		if p != "*" && !slices.ContainsFunc(volumes, g.Covers) {
+			return api.Errorf(api.ErrInvalid.In("volumes"), "pmsapp volume list shows the names; a volume that needs "+
+				"no backup is covered only by its exact name", "%.130q matches no volume", p)
+		}
+	}
+	return nil
 }
 
 func namesOf(volumes []catalog.Volume) []string {

@@ -44,6 +44,9 @@ func (m *Manager) PromoteSite(ctx context.Context, request string, w api.Promote
 	if err != nil {
 		return api.PromotionPlan{}, err
 	}
+	if !w.Force { // A promotion that is under way keeps its addresses.
+		plan.Addresses = cmp.Or(st.Pairing.Promotion, &b.Promotion).Addresses
+	}
 	if plan.Failback {
 		plan.WaitingHosts = m.cfg.Node.WaitingHosts(ctx)
 	}

@@ -26,6 +26,11 @@ func wantRefusal(t *testing.T, err error, words string) {
 
 func TestPromotionsThatAreRefused(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
+		vpn := api.PromoteSite{DryRun: true, Addresses: []string{"vpn:7443"}}
+		if plan, err := w.home.leader.m.PromoteSite(w.ctx, api.NewRequest(), vpn); err != nil ||
+			!slices.Equal(plan.Addresses, vpn.Addresses) {
+			t.Errorf("the plan hands over %q: %v", plan.Addresses, err)
+		}
 		wantRefusal(t, errorOf(w.home.tryPromote(api.PromoteSite{})), "not demoted")
 		wantRefusal(t, errorOf(w.home.tryPromote(api.PromoteSite{Point: "x"})), "only a forced promotion")
 		wantRefusal(t, errorOf(w.home.tryPromote(api.PromoteSite{Force: true, Point: "x"})), "no recovery point")
@@ -171,6 +176,8 @@ func TestInvitationsThatAreRefused(t *testing.T) {
 			catalog.ErrPairing) {
 			t.Errorf("a standby invites: %v", err)
 		}
+		wantRefusal(t, errorOf(w.office.leader.m.InviteStandby(w.ctx, api.NewRequest(),
+			api.NewInvitation{Replace: true, Volumes: []string{"*", "typo-*"}})), `"typo-*" matches no volume`)
 		token := w.invite(w.office)
 		wantRefusal(t, pair(w.office, token), "this very cluster")
 		wantRefusal(t, pair(w.home, token[:40]), "no invitation")

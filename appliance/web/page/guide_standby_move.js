@@ -40,7 +40,8 @@ function confirmPromotion(p, plan) {
   if (plan.primary !== 'demoted') {
     return [note('busy', plan.primary === 'unreachable' ? `This site cannot reach ${peerOf(p)}. Check the VPN.` : `${peerOf(p)} is not demoted yet.`), checkAgainButton()]
   }
-  return waitingHostsNote(plan) ?? [h('div', { class: 'note good' }, `${peerOf(p)} is demoted. This site takes over its volumes with their last writes.`), newExports(plan), form({
+  return waitingHostsNote(plan) ?? [h('div', { class: 'note good' }, `${peerOf(p)} is demoted. This site takes over its volumes with their last writes.`), newExports(plan),
+    plan.addresses && h('p', {}, `Unless you give other addresses, ${peerOf(p)} will pull from ${plan.addresses.join(', ')}.`), form({
     key: 'standby-promote', button: 'Promote this site', fields: [oldGuestsField(plan), noExportsField(), ownAddressesField()],
     send: (/** @type {Values} */ f) => ({ path: '/v1/standby/promote', body: { no_exports: f.no_exports, addresses: f.addresses } }),
     cli: (/** @type {Values} */ f) => `pmsapp standby promote${f.no_exports ? ' --no-exports' : ''}${addressFlags(f)}`,

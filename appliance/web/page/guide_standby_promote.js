@@ -14,7 +14,7 @@ import { newestFirst, pinReasons, wholeBadge } from './standby_points.js'
 /** @import { Pair, Point } from './standby_state.js' */
 /**
  * @typedef {{point: Point, whole_point?: string, primary?: string, volumes: string[], new_exports?: {volume: string, kind: string, to: string[]}[],
- *   failback?: boolean, waiting_hosts?: string[]}} PromotionPlan
+ *   failback?: boolean, waiting_hosts?: string[], addresses?: string[]}} PromotionPlan
  */
 
 /** checks counts how often the user has asked for a new preview. Previews are not polled, because the audit log records each. */
@@ -82,8 +82,9 @@ const pointOption = (x, i) => ({ choices: { point: x.name }, state: wholeBadge(x
 /** @type {(p: Pair, plan: PromotionPlan) => any} */
 function describeLoss(p, { point, volumes, whole_point: whole, primary }) {
   const age = span(Math.max(1, (Date.now() - Date.parse(point.time)) / 1000))
-  return [h('div', { class: 'note bad' }, h('b', {}, `All that was written at ${peerOf(p)} after ${time(point.time)} is lost.`),
-    ` That is the last ${age}. This site takes over these volumes as they were then: `, listing(volumes), '.'),
+  const isOwn = point.pinned === 'before-failback' // Its time is recent, although its data is not.
+  return [h('div', { class: 'note bad' }, h('b', {}, `All that was written at ${peerOf(p)} ${isOwn ? 'since the failover' : `after ${time(point.time)}`} is lost.`),
+    ` ${isOwn ? 'The point has only this site\'s own data' : `That is the last ${age}`}. This site takes over these volumes as they were then: `, listing(volumes), '.'),
   point.behind && h('div', { class: 'note busy' }, 'This point is partial.', whole && ` The newest whole one is ${whole}.`, manualSteps(point.behind.map(describeBehind))),
   primary === 'serving' || primary === 'demoted' ? note('busy', `${peerOf(p)} still answers, so `, h('a', { href: guideHref('standby-move') }, 'a planned move'), ' would lose nothing.')
     : primary === 'unreachable' && note('busy', `This site cannot reach ${peerOf(p)}. If only the line is down, its guests still run.`)]

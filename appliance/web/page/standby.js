@@ -9,7 +9,7 @@ import { icon } from './icons.js'
 import { card, heading, stats } from './widgets.js'
 import { note } from './guide.js'
 import { guideHref } from './guide_links.js'
-import { copyProgress, describeBehind, describeRole, hasStandby, instant, pairBadge, pairOf, peerOf } from './standby_state.js'
+import { copyProgress, describeBehind, describeRole, hasStandby, instant, noPointText, pairBadge, pairOf, peerOf } from './standby_state.js'
 import { recoveryPoints } from './standby_points.js'
 import { confirmPrimaryButton, pairSettings } from './standby_settings.js'
 import { inviteGuide, pairGuide } from './guide_standby_pair.js'
@@ -55,7 +55,7 @@ const maxBehind = 5
 
 /** @param {Pair} p */
 const stateCard = p => card('State', { icon: 'info', key: 'state' },
-  stats([['Recovery point', p.point ? ago(p.point) : 'None yet', p.point && time(p.point)],
+  stats([['Recovery point', p.point ? ago(p.point) : noPointText(p), p.point && time(p.point)],
     ['Interval', p.every_seconds && span(p.every_seconds), p.volumes && (p.volumes.includes('*') ? 'all volumes that need a backup' : listing(p.volumes))],
     ['Speed limit', p.role === 'standby' && (p.limit ? `${bytes(p.limit)}/s` : 'None')]]),
   p.two_primaries && note('bad', 'Both sites serve the same volumes. Stop the guests at one of them, and make it the standby.'),

@@ -23,7 +23,7 @@ export const addressesField = (label, hint, value) => ({ name: 'addresses', labe
   hint: `One for each storage node, such as 10.77.0.1:7443. ${hint}` })
 
 /** ownAddressesField says where the other site calls this one. */
-export const ownAddressesField = () => addressesField('Addresses of this site in the VPN', 'Without any, the other site calls the nodes at their usual addresses.')
+export const ownAddressesField = () => addressesField('Addresses of this site in the VPN', 'Without any, the other site calls the nodes at their usual addresses. Its settings can change them later.')
 
 /** @param {Values} f */
 export const addressFlags = f => (f.addresses ?? []).map((/** @type {string} */ a) => ` --address ${shell(a)}`).join('')
@@ -45,7 +45,7 @@ const keepRules = ['last', 'hourly', 'daily', 'weekly', 'monthly', 'yearly']
 const settingsForm = p => form({
   key: 'standby-settings', button: 'Save',
   fields: [limitField(p.limit), addressesField('Addresses of the primary', '', p.addresses),
-    ...keepRules.map(rule => ({ name: `keep_${rule}`, label: rule === 'last' ? 'Keep the last points' : `Keep ${rule} points`, value: p.keep?.[rule] ?? 0,
+    ...keepRules.map(rule => ({ name: `keep_${rule}`, sentAs: `keep.${rule}`, label: rule === 'last' ? 'Keep the last points' : `Keep ${rule} points`, value: p.keep?.[rule] ?? 0,
       check: (/** @type {string} */ s) => /^\d+$/.test(s) ? '' : 'Type a number.' }))],
   effects: (/** @type {Values} */ f) => keepRules.some(rule => Number(f[`keep_${rule}`]) < (p.keep?.[rule] ?? 0))
     ? ['The points that these rules do not keep are deleted when the next one is made.'] : [],

@@ -55,6 +55,12 @@ export function pairBadge(s) {
   return p.role === 'none' ? '' : badge(p.point && ['standby', 'primary'].includes(p.role) ? 'good' : p.role === 'detached' ? 'quiet' : 'busy', p.role)
 }
 
+/**
+ * noPointText stands for a missing recovery point. A restored catalog does not know what the other site has.
+ * @param {Pair} p
+ */
+export const noPointText = p => p.role === 'unconfirmed' ? 'Not known' : p.role === 'detached' ? 'None' : 'None yet'
+
 /** @param {string} t */
 export const instant = t => `${time(t)} (${ago(t)})`
 
@@ -83,6 +89,6 @@ export function copyProgress(p) {
 export function recoveryPointCard(s) {
   const p = pairOf(s)
   return card('Recovery point', { icon: 'link', key: 'standby', more: ['#/standby', 'Standby site'] },
-    h('div', { class: 'row' }, h('b', { class: 'large' }, p.point ? h('time', { datetime: p.point }, ago(p.point)) : 'None yet'), pairBadge(s)),
+    h('div', { class: 'row' }, h('b', { class: 'large' }, p.point ? h('time', { datetime: p.point }, ago(p.point)) : noPointText(p)), pairBadge(s)),
     h('p', { class: 'hint' }, p.point && `${time(p.point)}. `, describeRole(p)), copyProgress(p), p.trouble && h('p', { class: 'hint' }, capital(p.trouble)))
 }

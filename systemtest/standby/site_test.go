@@ -1,0 +1,163 @@
+package standby
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
+)
+
+// longestWait is for things that wait for the next run, or for the two minutes after a host's last attempt.
+const longestWait = 2*time.Minute + 2*local.Timeout
+
+// site is a cluster behind a router.
+type site struct {
+	*local.Cluster
+	t            *testing.T
+	name         string
+	number       int
+	storageNodes int
+	reachedAt    []string // the addresses at which the other site calls the API of the storage nodes
+}
+
+// try runs a command of pmsapp, and returns its output. The error has what it has written to standard error.
+func (s *site) try(input, command string) (string, error) {
+	s.t.Helper()
+	var apis []string
+	for _, n := range s.Nodes {
+		apis = append(apis, n.Config.Address.API)
+	}
+	var messages bytes.Buffer
+	ctx, cancel := context.WithTimeout(s.t.Context(), longestWait)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, *binary, strings.Fields(command)...)
+	cmd.Env = append(cmd.Environ(), "PMSAPP_API="+strings.Join(apis, ","), "PMSAPP_TOKEN_FILE="+s.TokenFile())
+	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &messages
+	out, err := cmd.Output()
+	s.t.Logf("%s %s# pmsapp %s\n%s%s", time.Now().Format(time.TimeOnly), s.name, command, &messages, out)
+	if err != nil {
+		err = fmt.Errorf("pmsapp %s: %w: %s", command, err, &messages)
+	}
+	return string(out), err
+}
+
+// run runs a command that has to succeed.
+func (s *site) run(format string, args ...any) string {
+	s.t.Helper()
+	out, err := s.try("", fmt.Sprintf(format, args...))
+	must(s.t, err)
+	return out
+}
+
+// insist repeats a command until it succeeds, because a logout or a new leader takes a moment.
+func (s *site) insist(input, format string, args ...any) {
+	s.t.Helper()
+	must(s.t, local.Wait(s.t.Context(), "a command to succeed", local.Timeout, func(context.Context) (bool, error) {
+		_, err := s.try(input, fmt.Sprintf(format, args...))
+		return err == nil, err
+	}))
+}
+
+// refuses runs a command that has to fail with a message that contains the text why.
+func (s *site) refuses(why, format string, args ...any) {
+	s.t.Helper()
+	if _, err := s.try("", fmt.Sprintf(format, args...)); err == nil || !strings.Contains(err.Error(), why) {
+		s.t.Fatalf("%s was not refused with %q: %v", format, why, err)
+	}
+}
+
+func (s *site) addressFlag() string { return "--address " + strings.Join(s.reachedAt, ",") }
+
+// pairWith makes the site the standby of another one, with the shortest interval.
+func (s *site) pairWith(primary *site) {
+	s.t.Helper()
+	s.insist(primary.run("standby invite --every 1m %s", primary.addressFlag()), "standby pair --yes")
+}
+
+// moveTo makes a planned move.
+func (s *site) moveTo(standby *site) {
+	s.t.Helper()
+	s.insist("", "standby demote --yes")
+	standby.run("standby promote --yes %s", standby.addressFlag())
+	s.await("the former primary to be the standby", func(p api.Standby) bool { return p.Role == api.SiteStandby })
+}
+
+func (s *site) wait(what string, f func(context.Context) (bool, error)) {
+	s.t.Helper()
+	must(s.t, local.Wait(s.t.Context(), what, longestWait, f))
+}
+
+// await waits until f accepts the state of the pair, and returns that.
+func (s *site) await(what string, f func(api.Standby) bool) (p api.Standby) {
+	s.t.Helper()
+	s.wait(what, func(ctx context.Context) (_ bool, err error) {
+		p, err = s.Client().Standby(ctx)
+		return err == nil && f(p), errors.Join(err, fmt.Errorf("%s has %+v", s.name, p))
+	})
+	return p
+}
+
+// awaitPoint returns the first whole recovery point of an instant after the given one.
+func (s *site) awaitPoint(after time.Time) api.RecoveryPoint {
+	s.t.Helper()
+	fits := func(p api.RecoveryPoint) bool { return p.Whole && p.Time.After(after) && p.Pinned != "before-failback" }
+	all := s.await("a recovery point", func(p api.Standby) bool { return slices.ContainsFunc(p.Points, fits) }).Points
+	return all[slices.IndexFunc(all, fits)]
+}
+
+func (s *site) points() []api.RecoveryPoint {
+	s.t.Helper()
+	return s.await("an answer", func(api.Standby) bool { return true }).Points
+}
+
+// awaitStatus waits until the site has a leader that serves all volumes, and f accepts its status.
+func (s *site) awaitStatus(what string, f func(api.Status) bool) api.Status {
+	s.t.Helper()
+	st, err := s.WaitStatus(s.t.Context(), what, longestWait, func(st api.Status) bool {
+		return st.Bound && !slices.ContainsFunc(st.Volumes, func(v api.Volume) bool { return !v.Served }) && f(st)
+	})
+	if err != nil {
+		s.t.Fatalf("%v: %s has the warnings %q", err, s.name, st.Warnings)
+	}
+	return st
+}
+
+func (s *site) awaitInSync() api.Status {
+	s.t.Helper()
+	return s.awaitStatus("all replicas to be in sync", func(st api.Status) bool {
+		return !slices.ContainsFunc(st.Volumes, func(v api.Volume) bool {
+			return slices.ContainsFunc(v.Replicas, func(r api.Replica) bool { return r.State != "in sync" })
+		})
+	})
+}
+
+func (s *site) awaitWarning(kind string, isWanted bool) {
+	s.t.Helper()
+	s.awaitStatus(fmt.Sprintf("the warning %s to be there: %v", kind, isWanted), func(st api.Status) bool {
+		return slices.ContainsFunc(st.Alerts, func(a api.Alert) bool { return a.Kind == kind }) == isWanted
+	})
+}
+
+// killAll kills all nodes, and startAll starts them again.
+func (s *site) killAll() {
+	s.t.Helper()
+	for i := range s.Nodes {
+		must(s.t, s.Kill(i))
+	}
+}
+
+func (s *site) startAll() {
+	s.t.Helper()
+	for i := range s.Nodes {
+		must(s.t, s.Start(i))
+	}
+	s.awaitInSync()
+}

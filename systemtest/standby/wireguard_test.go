@@ -1,0 +1,120 @@
+package standby
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
+)
+
+// TestWireGuard follows the manual's recipe for a VPN, and makes a planned move and its return through that. Only the
+// office's router forwards ports.
+func TestWireGuard(t *testing.T) {
+	t.Parallel()
+	if !isolate(t, "wg-quick", "wireguard-go", "unshare", "curl", "qemu-io", "qemu-img") {
+		return
+	}
+	s := &story{sites: newSites(t, poolInMemory)}
+	home, homeKey := s.home.newTunnelEnd(0, "10.77.0.101")
+	ends := []*tunnelEnd{home}
+	for i, endpoint := range s.office.forward("udp", 51820) {
+		office, key := s.office.newTunnelEnd(i, fmt.Sprint("10.77.0.", i+1))
+		office.follow("wireguard-primary", "PEER_KEY="+homeKey, "PEER_ADDRESS="+home.address)
+		home.follow("wireguard-standby", "PEER_KEY="+key, "PEER_ADDRESS="+office.address, "ENDPOINT="+endpoint)
+		ends = append(ends, office)
+	}
+	for i := range ends {
+		ends[len(ends)-1-i].start()
+	}
+	s.office.listenEverywhere()
+	s.home.listenEverywhere()
+
+	s.createVolumes()
+	s.office.writeNoise(&s.written, 0, 0, "11")
+	s.office.startGuest(originals, &s.written, 'a').stop()
+	s.home.pairWith(s.office)
+	s.home.awaitPoint(time.Time{})
+	s.moveAndReturn()
+
+	for _, pair := range [][2]*tunnelEnd{{home, ends[1]}, {ends[2], home}} {
+		from, to := pair[0], pair[1]
+		call := fmt.Sprintf("curl -sS --noproxy '*' --connect-timeout 2 http://%s:7444", to.address)
+		const timedOut = 28 // Without the filter the node would refuse the connection.
+		cmd := from.command(call)
+		if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != timedOut {
+			t.Errorf("the VPN passes another port to %s: %s", to.machine, out)
+		}
+	}
+}
+
+// tunnelEnd is a storage node that has folders of its own for WireGuard.
+type tunnelEnd struct {
+	s                *site
+	machine, address string
+	folder           string
+}
+
+// newTunnelEnd prepares the node with an index, and returns its public key.
+func (s *site) newTunnelEnd(node int, address string) (*tunnelEnd, string) {
+	e := &tunnelEnd{s, fmt.Sprintf("%s-node%d", s.name, node+1), address, s.t.TempDir()}
+	s.reachedAt = append(s.reachedAt, address+":7443")
+	return e, e.follow("wireguard-node", "ADDRESS="+address)
+}
+
+// recipe returns the block of the manual with a name.
+func recipe(t *testing.T, name string) string {
+	page, err := os.ReadFile("../../docs/STANDBY.md")
+	must(t, err)
+	found := regexp.MustCompile("(?s)```sh " + name + "\n(.*?)```").FindSubmatch(page)
+	if found == nil {
+		t.Fatalf("the manual has no block %s", name)
+	}
+	return string(found[1])
+}
+
+// command returns a shell on the node. All processes that it starts end with it.
+func (e *tunnelEnd) command(script string) *exec.Cmd {
+	return exec.Command("ip", "netns", "exec", e.machine, "unshare", "--pid", "--kill-child", "sh", "-ec",
+		fmt.Sprintf("mount --bind %s /etc/wireguard\nmount -t tmpfs none /run\n%s", e.folder, script))
+}
+
+// follow runs a block of the manual, and returns its output.
+func (e *tunnelEnd) follow(name string, variables ...string) string {
+	cmd := e.command(recipe(e.s.t, name))
+	cmd.Env = append(cmd.Environ(), variables...)
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		e.s.t.Fatalf("%s on %s: %v: %s", name, e.machine, err, out)
+	}
+	return strings.TrimSpace(string(out))
+}
+
+// start starts the VPN. The node has no systemd, so a function does what the unit wg-quick@.service does.
+func (e *tunnelEnd) start() {
+	p := child.Start(e.s.t, e.command(`systemctl() { wg-quick up "${3#wg-quick@}"; }`+"\n"+
+		recipe(e.s.t, "wireguard-start")+"echo has started\nexec sleep infinity"))
+	must(e.s.t, local.Wait(e.s.t.Context(), "WireGuard", local.Timeout, func(context.Context) (bool, error) {
+		return strings.Contains(p.Output(), "has started"), nil
+	}))
+}
+
+// listenEverywhere restarts the storage nodes with the address for the API that the manual names.
+func (s *site) listenEverywhere() {
+	for i, n := range s.Nodes[:s.storageNodes] {
+		changed := n.Config
+		changed.Address.API = "0.0.0.0:7443"
+		text, err := changed.Text()
+		must(s.t, err)
+		must(s.t, s.Terminate(i, local.Timeout))
+		must(s.t, os.WriteFile(n.File, text, 0o600))
+		must(s.t, s.Start(i))
+		s.awaitInSync()
+	}
+}

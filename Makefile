@@ -10,13 +10,13 @@ export TURN ?= $(shell git rev-list --count HEAD 2>/dev/null || echo 0)
 # The random cases of tests follow the commit (internal/seed), but `make sim` and `make soak` draw fresh ones. SEED=n repeats a run.
 FRESH := SEED=$(or $(SEED),fresh)
 export SEED ?= 0x$(shell git rev-parse --short=12 HEAD 2>/dev/null || echo 1)
-PACKAGES := libiscsi-bin tgt qemu-utils qemu-block-extra iproute2 e2fsprogs mount util-linux gcc libc6-dev rpcbind nfs-common libnfs-utils mmdebstrap btrfs-progs xfsprogs systemd systemd-container apt-utils gpg gpg-agent man-db zsh fish qemu-user prometheus python3-aiosmtpd chromium npm qemu-system-x86 ovmf fdisk gdisk parted mtools grub-common curl openssh-client openssh-server libjson-perl libio-socket-ssl-perl fuse3 busybox shellcheck libperl-critic-perl guestfish libguestfs-xfs
-TOOLS := iscsi-test-cu tgtd qemu-img qemu-io qemu-nbd ip tc mkfs.ext4 mount fsfreeze gcc rpcinfo showmount nfs-cp mmdebstrap mkfs.btrfs mkfs.xfs systemd-analyze systemd-nspawn apt-ftparchive gpg gpg-agent man zsh fish qemu-arm promtool aiosmtpd chromium npm qemu-system-x86_64 sfdisk sgdisk parted blkid wipefs mcopy grub-mkimage curl ssh-keygen sshd perl:JSON perl:IO::Socket::SSL fusermount3 busybox shellcheck perlcritic chrt guestfish
+PACKAGES := libiscsi-bin tgt qemu-utils qemu-block-extra iproute2 e2fsprogs mount util-linux gcc libc6-dev rpcbind nfs-common libnfs-utils mmdebstrap btrfs-progs xfsprogs systemd systemd-container apt-utils gpg gpg-agent man-db zsh fish qemu-user prometheus python3-aiosmtpd chromium npm qemu-system-x86 ovmf fdisk gdisk parted mtools grub-common curl openssh-client openssh-server libjson-perl libio-socket-ssl-perl fuse3 busybox shellcheck libperl-critic-perl guestfish libguestfs-xfs nftables wireguard-tools wireguard-go
+TOOLS := iscsi-test-cu tgtd qemu-img qemu-io qemu-nbd ip tc mkfs.ext4 mount fsfreeze gcc rpcinfo showmount nfs-cp mmdebstrap mkfs.btrfs mkfs.xfs systemd-analyze systemd-nspawn apt-ftparchive gpg gpg-agent man zsh fish qemu-arm promtool aiosmtpd chromium npm qemu-system-x86_64 sfdisk sgdisk parted blkid wipefs mcopy grub-mkimage curl ssh-keygen sshd perl:JSON perl:IO::Socket::SSL fusermount3 busybox shellcheck perlcritic chrt guestfish nft wg-quick wireguard-go
 
 # The compiler and the linters take less time if they may use more memory.
 MORE_MEMORY := GOGC=400
 
-.PHONY: build install package appliance demo test test-all stage test-packages test-long test-proxmox test-kubernetes image-test check format vet lint simulation race race-early race-rest race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers faults standstills migrations soak sim reservations bench bench-site bench-database bench-ceph bench-nfs bench-backup bench-net bench-guest scale deps
+.PHONY: build install package appliance demo test test-all stage test-packages test-long test-proxmox test-kubernetes image-test check format vet lint simulation race race-early race-rest race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers faults standstills migrations soak sim reservations bench bench-site bench-database bench-ceph bench-nfs bench-backup bench-net bench-standby bench-guest scale deps
 
 # The connector for vSphere is left to `make package`, because govmomi takes long to compile.
 build:
@@ -184,6 +184,11 @@ bench-backup: build
 bench-net: build
 	@.ci/deps "ip" "iproute2"
 	$(GO) run ./systemtest/bench/net
+
+# Runs, promotions and a failback of a standby site, with 30 ms between the sites (root).
+bench-standby:
+	@.ci/deps "ip nft" "iproute2 nftables"
+	$(GO) test ./systemtest/standby -count 1 -timeout 0 -v -run '^TestStandbyFigures$$' -figures
 
 # fio in a Linux guest, on a LUN of pmsApp and on LUNs of DRBD and md (root).
 bench-guest: deps

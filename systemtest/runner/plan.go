@@ -70,6 +70,7 @@ var manual = map[string]string{
 	"systemtest/sim TestForever":               "it does not end (make sim)",
 	"systemtest/sim TestReplay":                "it repeats a seed that has failed",
 	"systemtest/sim/treesim TestReplay":        "it repeats a seed that has failed",
+	"systemtest/standby TestStandbyFigures":    "it only measures (make bench-standby)",
 }
 
 // units begins with the tests that wait most, so that they run beside the others.
@@ -83,13 +84,14 @@ var opening = []string{"appliance/backup/repository", "appliance/backup/jobs"}
 // withGovmomi are the packages of units that take long to compile, and have their tests in systemtest/vsphere.
 var withGovmomi = []string{"plugin/vsphere/esxi", "plugin/vsphere/pmsapp-vsphere"}
 
-// calm are the system tests that have at most one cluster or browser at a time, which leaves the processors idle.
-var calm = system("web", "packages", "release", "whatif", "monitoring", "witness", "rig/container", "csi",
+// calm are the system tests that mostly wait, or have at most one cluster or browser at a time, which leaves the
+// processors idle.
+var calm = system("standby", "web", "packages", "release", "whatif", "monitoring", "witness", "rig/container", "csi",
 	"initiator", "nfsclients", "bench/site", "failover", "vsphere")
 
 // apart matches the system tests that are manual, or have a stage of their own.
 const apart = `^Test(Appliance.*|Bites|Reworded|Replay|Forever|Record|Soak.*|Stories|Guest.*|` +
-	`Encrypted(Life|Start)|Conversion.*)$`
+	`Encrypted(Life|Start)|Conversion.*|StandbyFigures)$`
 
 // moreMemory makes tests that only compute faster, by more memory. Other tests keep the setting that the program has.
 var moreMemory = []string{"GOGC=400"}

@@ -109,7 +109,7 @@ func (b *bench) timed(step func()) string {
 // measureRun calls change while the line is down. It returns the traffic of the next run, and the time from its first
 // request to its recovery point.
 func (b *bench) measureRun(change func()) (traffic, time.Duration) {
-	last := b.home.points()[len(b.home.points())-1]
+	last := b.home.newestPoint()
 	b.office.await("the report", func(p api.Standby) bool { return p.Point.Equal(last.Time) })
 	b.line.breakAfter(0)
 	change()
@@ -143,7 +143,7 @@ func (b *bench) manyVolumes(n int) {
 	b.report("%d volumes: a run with one write each takes %.1f s; beside the data %d KiB down and %d KiB up", n,
 		took.Seconds(), (carried.from[0]-int64(n)*4*kib)/kib, carried.from[1]/kib)
 	b.report("%d volumes: a planned move takes %s", n, b.timed(func() { b.office.moveTo(b.home) }))
-	b.office.awaitPoint(b.office.points()[0].Time)
+	b.office.awaitPoint(b.home.newestPoint().Time)
 	b.report("%d volumes: promote --force takes %s", n, b.timed(func() {
 		b.office.run("standby promote --force --yes")
 	}))

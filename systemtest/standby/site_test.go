@@ -113,9 +113,10 @@ func (s *site) awaitPoint(after time.Time) api.RecoveryPoint {
 	return all[slices.IndexFunc(all, fits)]
 }
 
-func (s *site) points() []api.RecoveryPoint {
+func (s *site) newestPoint() api.RecoveryPoint {
 	s.t.Helper()
-	return s.await("an answer", func(api.Standby) bool { return true }).Points
+	all := s.await("a recovery point", func(p api.Standby) bool { return len(p.Points) > 0 }).Points
+	return all[len(all)-1]
 }
 
 // awaitStatus waits until the site has a leader that serves all volumes, and f accepts its status.

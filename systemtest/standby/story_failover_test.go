@@ -61,7 +61,7 @@ func (s *story) pairForFailback(atOffice content) {
 
 func (s *site) pinnedPoint(why string) api.RecoveryPoint {
 	s.t.Helper()
-	all := s.points()
+	all := s.await("an answer", func(api.Standby) bool { return true }).Points
 	i := slices.IndexFunc(all, func(p api.RecoveryPoint) bool { return p.Pinned == why })
 	if i < 0 {
 		s.t.Fatalf("%s has no point that is pinned as %s: %+v", s.name, why, all)
@@ -92,14 +92,14 @@ func (s *story) refuseFailback(frozen *qemuDisk) {
 	frozen.Kill()
 }
 
-// changeVolumesWhilePoolIsFull uses the two minutes in which the frozen host still counts. Runs have to stop, keep all
+// changeVolumesWhilePoolIsFull uses the two minutes in which the frozen host still counts. Runs have to stop, keep the
 // points, and bring all changes once there is space again.
 func (s *story) changeVolumesWhilePoolIsFull() {
 	pool := s.office.Nodes[0].Config.Pools[0]
 	var space syscall.Statfs_t
 	must(s.t, syscall.Statfs(pool, &space))
 	lan.Sh(s.t, "mount -o remount,size=%d %s", int64(space.Blocks-space.Bfree)*int64(space.Bsize)*9/8, pool)
-	kept := s.office.points()
+	newest := s.office.newestPoint()
 
 	s.home.run("volume rename old-name new-name")
 	s.home.run("volume delete trashed")
@@ -112,8 +112,8 @@ func (s *story) changeVolumesWhilePoolIsFull() {
 
 	s.home.await("the full pool to be reported", func(p api.Standby) bool { return p.Trouble != "" })
 	s.office.run("standby show")
-	if now := s.office.points(); len(now) != len(kept) {
-		s.t.Errorf("with a full pool the points %+v became %+v", kept, now)
+	if p := s.office.newestPoint(); p.Time.Before(newest.Time) || p.Time.After(changed) || !p.Whole {
+		s.t.Errorf("with a full pool the newest point %+v became %+v", newest, p)
 	}
 	lan.Sh(s.t, "mount -o remount,size=4G %s", pool)
 	point := s.office.awaitPoint(changed)

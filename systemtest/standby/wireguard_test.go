@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -14,14 +15,14 @@ import (
 	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 )
 
-// TestWireGuard follows the manual's recipe for a VPN, and makes a planned move and its return through that. Only the
+// TestWireGuard follows the manual's recipe for a VPN, and makes a planned move through that. Only the
 // office's router forwards ports.
 func TestWireGuard(t *testing.T) {
 	t.Parallel()
 	if !isolate(t, "wg-quick", "wireguard-go", "unshare", "curl", "qemu-io", "qemu-img") {
 		return
 	}
-	s := &story{sites: newSites(t, poolInMemory)}
+	s := newSites(t, poolInMemory)
 	home, homeKey := s.home.newTunnelEnd(0, "10.77.0.101")
 	ends := []*tunnelEnd{home}
 	for i, endpoint := range s.office.forward("udp", 51820) {
@@ -36,12 +37,16 @@ func TestWireGuard(t *testing.T) {
 	s.office.listenEverywhere()
 	s.home.listenEverywhere()
 
-	s.createVolumes()
-	s.office.writeNoise(&s.written, 0, 0, "11")
-	s.office.startGuest(originals, &s.written, 'a').stop()
+	var written content
+	s.office.insist("", "volume create %s --size %d %s", originals.luns[0], logSize+mib, forHosts)
+	s.office.writeNoise(&written, 0, 0, "1")
 	s.home.pairWith(s.office)
 	s.home.awaitPoint(time.Time{})
-	s.moveAndReturn()
+	s.office.moveTo(s.home)
+	if !bytes.Equal(s.home.readLUN(originals.luns[0])[logSize:], noise('1', 0, 0)) {
+		t.Error("the volume has arrived with other data")
+	}
+	s.office.awaitPoint(s.home.newestPoint().Time) // Now the office calls, although the home is behind NAT.
 
 	for _, pair := range [][2]*tunnelEnd{{home, ends[1]}, {ends[2], home}} {
 		from, to := pair[0], pair[1]

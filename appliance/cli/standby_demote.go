@@ -14,7 +14,7 @@ type standbyDemoteCmd struct {
 }
 
 func (cmd standbyDemoteCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
+	return e.callStandby(func(c *api.Client) error {
 		err := e.confirmDisruptive(cmd.Yes || cmd.Cancel, "Demote this site?", func() (string, error) {
 			d, err := c.DemoteSite(e.ctx, api.DemoteSite{DryRun: true})
 			if err != nil || len(d.InUse) > 0 { // the call below is refused, and says why

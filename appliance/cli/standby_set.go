@@ -9,7 +9,7 @@ import (
 type standbySetCmd struct{ standbyFlags }
 
 func (cmd standbySetCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
+	return e.callStandby(func(c *api.Client) error {
 		change, err := cmd.settings(e, c)
 		if err != nil {
 			return err

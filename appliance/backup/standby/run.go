@@ -177,6 +177,7 @@ func (m *Manager) makePoint(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("making the recovery point: %w", err)
 	}
+	m.loop.reportAt = time.Time{} // The line works again, so the report of this point need not wait.
 	for _, v := range done {
 		m.noteOutcome(v.Standby.Source, nil)
 	}

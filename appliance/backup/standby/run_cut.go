@@ -3,6 +3,7 @@ package standby
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -16,6 +17,10 @@ func (m *Manager) fetchCut(ctx context.Context, st *catalog.State, line Line) (d
 	saved := cmp.Or(st.Pairing.Cut, &catalog.SiteCut{})
 	asked := time.Now()
 	answer, err := line.Cut(ctx, api.CutRequest{Keep: neededSnapshots(st), Site: saved.Site})
+	if p := &st.Pairing; errors.Is(err, api.ErrWait) && p.Switched != nil && p.Cut == nil && p.Promotion == nil {
+		m.loop.askAt = asked.Add(retryPause) // After each switch the new primary first finishes its promotion.
+		return ids.ID{}, nil
+	}
 	if err = cmp.Or(lineError(err), checkFormat(answer.Format)); err != nil {
 		return ids.ID{}, err
 	}

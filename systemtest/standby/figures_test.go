@@ -115,7 +115,7 @@ func (b *bench) measureRun(change func()) (traffic, time.Duration) {
 	change()
 	b.line.count()
 	b.line.mend()
-	b.home.awaitPoint(last.Time)
+	b.report("the wait for a run, and that run: %s", b.timed(func() { b.home.awaitPoint(last.Time) }))
 	carried := b.line.count()
 	return carried, time.Since(carried.began)
 }

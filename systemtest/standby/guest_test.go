@@ -69,7 +69,7 @@ func (g *guest) pause() time.Duration {
 	if time.Now().UnixNano() >= g.hurryAt.Load() {
 		return time.Millisecond
 	}
-	return 200 * time.Millisecond
+	return 300 * time.Millisecond
 }
 
 // awaitSteps waits until the guest has begun and ended a step.

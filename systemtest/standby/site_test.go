@@ -13,10 +13,13 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/internal/await"
 )
 
 // longestWait is for things that wait for the next run, or for the two minutes after a host's last attempt.
 const longestWait = 2*time.Minute + 2*local.Timeout
+
+const quickPolls = 20
 
 // site is a cluster behind a router.
 type site struct {
@@ -90,9 +93,17 @@ func (s *site) moveTo(standby *site) {
 	s.await("the former primary to be the standby", func(p api.Standby) bool { return p.Role == api.SiteStandby })
 }
 
+// wait waits until f returns true. Polls for minutes would cost more than the test's work, so they slow down unless the
+// test measures times.
 func (s *site) wait(what string, f func(context.Context) (bool, error)) {
 	s.t.Helper()
-	must(s.t, local.Wait(s.t.Context(), what, longestWait, f))
+	polls := 0
+	must(s.t, local.Wait(s.t.Context(), what, longestWait, func(ctx context.Context) (bool, error) {
+		if polls++; polls > quickPolls && !*figures {
+			await.Sleep(ctx, time.Second)
+		}
+		return f(ctx)
+	}))
 }
 
 // await waits until f accepts the state of the pair, and returns that.

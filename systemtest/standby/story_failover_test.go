@@ -41,7 +41,6 @@ func (s *story) failOver() (frozen *qemuDisk, atOffice content) {
 	s.home.startAll()
 	s.office.awaitWarning("two-primaries", true)
 	s.home.awaitWarning("two-primaries", true)
-	s.office.run("status")
 	s.office.startGuest(originals, &atOffice, 'g').stop()
 	return frozen, atOffice
 }
@@ -51,11 +50,10 @@ func (s *story) pairForFailback(atOffice content) {
 	s.line.count()
 	began := time.Now()
 	s.office.pairWith(s.home)
-	point := s.office.awaitPoint(began)
+	s.office.awaitPoint(began)
 	s.checkBytes("the failback", s.line.count().bytes(), 4*mib)
 	s.office.awaitWarning("two-primaries", false)
 	s.home.awaitWarning("two-primaries", false)
-	s.office.readPoint(point, s.written, len(s.written.log))
 	s.office.readPoint(s.office.pinnedPoint("before-failback"), atOffice, len(atOffice.log))
 }
 
@@ -107,8 +105,7 @@ func (s *story) changeVolumesWhilePoolIsFull() {
 	s.home.writeNoise(&s.written, 1, 23, "666")
 	s.home.run("snapshot create %s --name gold", originals.luns[0])
 	s.home.run("clone create %s gold cloned %s", originals.luns[0], forHosts)
-	changed, before := time.Now(), len(s.written.log)
-	g := s.home.startGuest(originals, &s.written, 'h')
+	changed := time.Now()
 
 	s.home.await("the full pool to be reported", func(p api.Standby) bool { return p.Trouble != "" })
 	s.office.run("standby show")
@@ -116,9 +113,7 @@ func (s *story) changeVolumesWhilePoolIsFull() {
 		s.t.Errorf("with a full pool the newest point %+v became %+v", newest, p)
 	}
 	lan.Sh(s.t, "mount -o remount,size=4G %s", pool)
-	point := s.office.awaitPoint(changed)
-	g.stop()
-	s.office.readPoint(point, s.written, before)
+	s.office.readPoint(s.office.awaitPoint(changed), s.written, len(s.written.log))
 	s.office.run("clone create trashed %s rescued", s.office.pinnedPoint("volume-deleted").Name)
 }
 
@@ -129,7 +124,7 @@ func (s *story) failBack() {
 		hosts, err := s.office.waitingHosts(ctx)
 		return err == nil && len(hosts) == 0, err
 	})
-	s.home.startGuest(originals, &s.written, 'i').stop()
+	s.home.startGuest(originals, &s.written, 'h').stop()
 	s.home.moveTo(s.office)
 	s.office.hasAll(originals, s.written)
 	if !slices.Equal(s.office.readLUN("cloned"), cloned) {
@@ -142,7 +137,5 @@ func (s *story) failBack() {
 	if !slices.Contains(names, "new-name") || slices.Contains(names, "old-name") || slices.Contains(names, "trashed") {
 		s.t.Errorf("after a rename and a deletion the office has the volumes %q", names)
 	}
-	s.office.run("volume list")
-	s.office.run("standby show")
 	s.office.pinnedPoint("before-failback")
 }

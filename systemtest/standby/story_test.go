@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
 )
 
 // story is a pair of sites, and what its guests have written at the site that is the primary.
@@ -56,7 +57,9 @@ func (s *story) checkBytes(what string, carried, data int64) {
 
 func (s *story) awaitBrokenLine() {
 	s.t.Helper()
-	s.home.wait("a run to use up the line", func(context.Context) (bool, error) { return s.line.isBroken(), nil })
+	must(s.t, local.Wait(s.t.Context(), "a run to use up the line", longestWait, func(context.Context) (bool, error) {
+		return s.line.isBroken(), nil
+	}))
 }
 
 // firstPoint is the first recovery point, and what was written until after its cut.
@@ -118,7 +121,6 @@ func (s *story) killLeaderDuringRun(first firstPoint) {
 	tester.stop()
 	s.home.hasAll(clones, inClones)
 	s.home.deleteClones()
-	s.home.readPoint(first.RecoveryPoint, first.content, 1)
 	s.home.readPoint(second, s.written, before)
 	s.office.awaitInSync()
 }

@@ -68,10 +68,14 @@ func (m *Manager) step(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	m.mu.Lock()
-	if m.endStep = cancel; m.observed.isRestarted {
-		m.loop.retryAt, m.loop.askAt, m.loop.reported, m.observed = time.Time{}, time.Time{}, nil, observations{}
+	isRestarted := m.observed.isRestarted
+	if m.endStep = cancel; isRestarted {
+		m.observed = observations{}
 	}
 	m.mu.Unlock()
+	if isRestarted {
+		m.loop.retryAt, m.loop.askAt, m.loop.reported = time.Time{}, time.Time{}, nil
+	}
 	if time.Now().Before(m.loop.retryAt) {
 		return nil
 	}

@@ -114,7 +114,7 @@ func (b *bench) measureRun(change func()) (traffic, time.Duration) {
 	b.line.breakAfter(0)
 	change()
 	b.line.count()
-	b.line.mend()
+	b.line.repair()
 	b.report("the wait for a run, and that run: %s", b.timed(func() { b.home.awaitPoint(last.Time) }))
 	carried := b.line.count()
 	return carried, time.Since(carried.began)

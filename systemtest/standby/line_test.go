@@ -136,7 +136,7 @@ func (l *line) breakAfter(bytes int64) {
 	l.allowance = bytes
 }
 
-func (l *line) mend() { l.breakAfter(math.MaxInt64) }
+func (l *line) repair() { l.breakAfter(math.MaxInt64) }
 
 func (l *line) isBroken() bool {
 	l.mu.Lock()

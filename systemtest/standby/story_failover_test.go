@@ -36,7 +36,7 @@ func (s *story) failOver() (frozen *qemuDisk, atOffice content) {
 	s.home.startGuest(originals, &s.written, 'f').stop()
 
 	s.office.startAll()
-	s.line.mend()
+	s.line.repair()
 	s.home.killAll() // A new leader calls the former primary at once, which saves the test a minute.
 	s.home.startAll()
 	s.office.awaitWarning("two-primaries", true)

@@ -91,7 +91,7 @@ add rule down through ip protocol tcp reject with tcp reset`)
 	}
 	s.home.run("task list")
 	s.home.onRouter("delete table down")
-	// The line breaks again in the second run. It would do so in the first, if that began anew.
+	// The line breaks again in the second run. It would do so in the first, if that started from zero.
 	s.line.breakAfter(data/4 + 4*mib)
 	point := s.home.awaitPoint(time.Time{})
 	s.checkBytes("the first copy", s.line.count().bytes(), data+int64(len(atCut.log))*3*sector)
@@ -111,7 +111,7 @@ func (s *story) killLeaderDuringRun(first firstPoint) {
 	g.relax()
 	leader := s.office.Index(s.office.awaitInSync().Leader)
 	must(s.t, s.office.Kill(leader))
-	s.line.mend()
+	s.line.repair()
 	second := s.home.awaitPoint(first.Time)
 	g.stop()
 	s.checkBytes("the run with a new leader", s.line.count().bytes(), 12*mib)

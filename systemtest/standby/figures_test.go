@@ -142,8 +142,9 @@ func (b *bench) manyVolumes(n int) {
 	carried, took := b.measureRun(writeEach)
 	b.report("%d volumes: a run with one write each takes %.1f s; beside the data %d KiB down and %d KiB up", n,
 		took.Seconds(), (carried.from[0]-int64(n)*4*kib)/kib, carried.from[1]/kib)
-	b.report("%d volumes: a planned move takes %s", n, b.timed(func() { b.office.moveTo(b.home) }))
-	b.office.awaitPoint(b.home.newestPoint().Time)
+	var moved time.Time
+	b.report("%d volumes: a planned move takes %s", n, b.timed(func() { moved = b.office.moveTo(b.home) }))
+	b.office.awaitPoint(moved)
 	b.report("%d volumes: promote --force takes %s", n, b.timed(func() {
 		b.office.run("standby promote --force --yes")
 	}))

@@ -85,12 +85,14 @@ func (s *site) pairWith(primary *site) {
 	s.insist(primary.run("standby invite --every 1m %s", primary.addressFlag()), "standby pair --yes")
 }
 
-// moveTo makes a planned move.
-func (s *site) moveTo(standby *site) {
+// moveTo makes a planned move. It returns the instant of the last cut, which is this site's first recovery point.
+func (s *site) moveTo(standby *site) time.Time {
 	s.t.Helper()
+	began := time.Now()
 	s.insist("", "standby demote --yes")
 	standby.run("standby promote --yes %s", standby.addressFlag())
 	s.await("the former primary to be the standby", func(p api.Standby) bool { return p.Role == api.SiteStandby })
+	return s.awaitPoint(began).Time
 }
 
 // wait waits until f returns true. Polls for minutes would cost more than the test's work, so they slow down unless the

@@ -136,6 +136,7 @@ func (s *story) moveAndReturn() {
 
 	s.home.writeNoise(&s.written, 1, 4, "33")
 	s.home.startGuest(originals, &s.written, 'd').stop()
-	s.home.moveTo(s.office)
+	moved := s.home.moveTo(s.office)
 	s.office.hasAll(originals, s.written)
+	s.home.awaitPoint(moved)
 }

@@ -42,11 +42,11 @@ func TestWireGuard(t *testing.T) {
 	s.office.writeNoise(&written, 0, 0, "1")
 	s.home.pairWith(s.office)
 	s.home.awaitPoint(time.Time{})
-	s.office.moveTo(s.home)
+	moved := s.office.moveTo(s.home)
 	if !bytes.Equal(s.home.readLUN(originals.luns[0])[logSize:], noise('1', 0, 0)) {
 		t.Error("the volume has arrived with other data")
 	}
-	s.office.awaitPoint(s.home.newestPoint().Time) // Now the office calls, although the home is behind NAT.
+	s.office.awaitPoint(moved) // Now the office calls, although the home is behind NAT.
 
 	for _, pair := range [][2]*tunnelEnd{{home, ends[1]}, {ends[2], home}} {
 		from, to := pair[0], pair[1]

@@ -111,7 +111,7 @@ func TestNeverHalfAVolume(t *testing.T) {
 		"it needs a snapshot or an export, and the volume has none": `change-sources drop-snapshot end-source
 			prune-snapshots set-flatten set-snapshot set-whole went-back`,
 		"it is about a restored catalog, in which no restore goes on": "adopt-volume find-snapshot",
-		"it takes the volume from hosts": `remove-export take-away unexport-share unexport-snapshot unmap-lun
+		"it takes the volume from hosts": `demote-volumes remove-export take-away unexport-share unexport-snapshot unmap-lun
 			withdraw`,
 		"it is about replicas": `add-member add-replica begin-copy cancel-pool-move drop-replica force-volume
 			forget-replica move-to-pool recall-replica remove-member rescue retire-replica rival-force
@@ -119,6 +119,9 @@ func TestNeverHalfAVolume(t *testing.T) {
 			set-durability set-volatile set-volume-class set-wanted switch-pool relocate-replica`,
 		"it is about the trash, which the volume skips": `delete-volume keep-volume purge-for-room purge-volume
 			restore-volume wake-trashed`,
+		"it is about scrubs, or the progress of work": "advance-cursors begin-scrub end-scrub set-scrub-deadline",
+		"it needs a standby volume or a clone": "activate-volumes begin-copies make-share record-copies " +
+			"save-cut",
 		"it says where, or how, it would be served": "follow set-use",
 		"it changes only words":                     "add-events rename-volume set-alarms set-labels",
 		"it is about a guest":                       "set-guest prove-guest report-connector record-freezes",

@@ -25,17 +25,18 @@ const (
 var startsGoroutines = regexp.MustCompile(
 	`(?m)^\s*go |\.Go\(|\bchan\b|AfterFunc\(|httptest\.New\w*Server\(|\.Parallel\(|vtime\.Test\(`)
 
-// racelessTests have no goroutines, only check texts, or repeat the calls of other tests at each point of a crash.
-var racelessTests = strings.Fields(`AgainstModel Chaos ChaosServers Compression CorruptLog CrashPoints CrashPointsFree
-	CrashPointsReuse Damage DamagedPool EndsLostDuringPartition EraseForeignCrashPoints EveryCrash EveryEmptyValue
-	EveryWarningIsMailed EvictLeaves Examples ForeignDevice FullTrees GivenFiles GovmomiStaysApart GrowCrashPoints
-	HeaderBackupsInKeyChange HyperV ImagePasses IncrementalSave IncrementalSnapshots Inspect JournalCrashes
-	LinesOfSettings ListingWhileItChanges NamedFieldsExist OpenAPI PoolMoves ReclaimWithManyVolumes RefusedDevices
-	RenewCrashes RepairCrashPoints Requests SecondRunChangesNothing SelfCheck SelfClone SixtyDays SnapshotCrashes
-	TreeCompaction UnchangedYear UntrustedText WhatIfAgrees`)
+// racelessTests have no goroutines, only check texts or costs, or repeat the calls of other tests at each step.
+var racelessTests = strings.Fields(`AgainstModel AgePool BusySnapshot Chaos ChaosServers CommandsAboutAllVolumesAreLinear
+	Compression CorruptLog Damage DamagedPool DenseResync EndsLostDuringCheckpoint EndsLostDuringPartition EveryCrash
+	EveryEmptyValue EveryWarningIsMailed EvictLeaves Examples FaultAtEveryStep ForeignDevice FullTrees GivenFiles
+	GovmomiStaysApart HeaderBackupsInKeyChange HyperV ImagePasses IncrementalSave IncrementalSnapshots Inspect
+	JournalCrashes LargePool LinesOfSettings ListingWhileItChanges MemoryOfRuns NamedFieldsExist OldSnapshotCost OpenAPI
+	PlantedFaults PoolMoves QuietSnapshot ReceiveMemory ReclaimWithManyVolumes ReconcileCost RefusedDevices RenewCrashes
+	Requests ResyncCost ReusedDisk RunsOfUnits RunsStayInCapacity ScansAreLinear SecondRunChangesNothing SelfCheck
+	SelfClone SixtyDays SnapshotCrashes TreeCompaction UnchangedYear UnitMap UntrustedText WhatIfAgrees WholeTreeMemory`)
 
-// raceless matches these tests, and those that plant bugs.
-var raceless = `^Test(` + strings.Join(racelessTests, "|") + `)$|Bites?$`
+// raceless matches these tests, those that crash at each point, and those that plant bugs.
+var raceless = `^Test(` + strings.Join(racelessTests, "|") + `)$|CrashPoints|Bites?$`
 
 func raceStage(name string, pass racePass) stage {
 	// Without these settings each package would sleep for a second at its end, and the detector would get new pages

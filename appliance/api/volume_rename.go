@@ -18,6 +18,8 @@ type RenameEffect struct {
 // These are the kinds of effects of a rename.
 const (
 	LeavesSchedule   = "leaves-schedule"
+	LeavesStandby    = "leaves-standby"
+	EntersStandby    = "enters-standby"
 	EntersSchedule   = "enters-schedule"
 	LeavesPrefix     = "leaves-prefix"
 	EntersPrefix     = "enters-prefix"

@@ -19,7 +19,7 @@ var inSteps = map[string]string{
 		admin.DeleteShare admin.DeleteVolume admin.EndVolume admin.ExportSnapshot`,
 	"it takes only one of its steps, or repeats one that was refused": `admin.Export admin.ExportShare
 		admin.ExportShareTo admin.RemoveGroupMember admin.SetGroupMember admin.SetHostAddresses admin.UnexportShare
-		admin.UnexportShareTo storage.MoveToPool storage.Scrub`,
+		admin.UnexportShareTo admin.RestoreGuestDisk storage.MoveToPool storage.Scrub`,
 	"only its first step can be refused; the others tidy up, or follow from it": `accounts.ChangePassword
 		accounts.Enrol accounts.Unenrol
 		accounts.EndSessions accounts.Login accounts.RemoveUser admin.FlattenVolume nodes.RemoveNode

@@ -1,8 +1,8 @@
 package web
 
 import (
-	"crypto/rand"
 	"fmt"
+	"math/rand/v2"
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
@@ -34,7 +34,7 @@ func TestStandbySite(t *testing.T) {
 	office.call("POST", "/v1/volumes", `{"name":"erp","size":67108864,"replicas":1}`)
 	office.call("POST", "/v1/luns", `{"volume":"erp","initiators":["iqn.2026-11.test:host"]}`)
 	disk, noise := host(t, office.c, "erp"), make([]byte, 8<<20) // this takes two minutes at the lowest speed limit
-	rand.Read(noise)
+	rand.NewChaCha8([32]byte{}).Read(noise)
 	if err := disk.WriteAt(t.Context(), noise, 0); err != nil {
 		t.Fatal(err)
 	}

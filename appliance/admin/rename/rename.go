@@ -27,9 +27,8 @@ func Effects(st *catalog.State, v catalog.Volume, to string) []api.RenameEffect 
 	if v.Name == to {
 		return nil
 	}
-	return slices.Concat(scheduleEffects(st, v.Name, to), pluginEffects(st, v.Name, to), hostEffects(st, v, to),
-		ownerEffects(v),
-		alarmEffects(st, v.Name, to))
+	return slices.Concat(scheduleEffects(st, v.Name, to), standbyEffects(st, v, to), pluginEffects(st, v.Name, to),
+		hostEffects(st, v, to), ownerEffects(v), alarmEffects(st, v.Name, to))
 }
 
 // WithoutTokens removes the names of tokens and users from effects, for a caller who may not list them.
@@ -69,6 +68,23 @@ func scheduleEffects(st *catalog.State, from, to string) (out []api.RenameEffect
 		}
 	}
 	return out
+}
+
+// standbyEffects tells whether the volume leaves or enters the patterns by which a standby site was invited.
+func standbyEffects(st *catalog.State, v catalog.Volume, to string) []api.RenameEffect {
+	invitation, renamed := st.Pairing.Invitation, v
+	if invitation == nil {
+		return nil
+	}
+	renamed.Name = to
+	switch had, has := invitation.Covers(v), invitation.Covers(renamed); {
+	case had && !has:
+		return []api.RenameEffect{newEffect(api.LeavesStandby, "", "The standby site will get no more changes of %s, "+
+			"because it copies only %s.", to, strings.Join(invitation.Volumes, ", "))}
+	case has && !had:
+		return []api.RenameEffect{newEffect(api.EntersStandby, "", "The standby site will copy %s, too.", to)}
+	}
+	return nil
 }
 
 // pluginEffects returns the tokens and users that are confined to a name prefix, and gain or lose access to the volume

@@ -11,7 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// told has the texts of the catalog that choose volumes by name. Each has a state in which it refers to the volume
+// reported has the texts of the catalog that choose volumes by name. Each has a state in which it refers to the volume
 // a-1, and the effects of renaming that to b-1.
 var reported = map[string]struct {
 	set  func(st *catalog.State, v *catalog.Volume)
@@ -22,6 +22,9 @@ var reported = map[string]struct {
 			{2}: {Name: "pattern", Volumes: []string{"a-*"}}, {3}: {Name: "stays", Volumes: []string{"*-1"}},
 			{4}: {Name: "then", Volumes: []string{"b-*"}}}
 	}, []string{api.LeavesSchedule + " exact", api.LeavesSchedule + " pattern", api.EntersSchedule + " then"}},
+	"Invitation.Volumes": {func(st *catalog.State, _ *catalog.Volume) {
+		st.Pairing.Invitation = &catalog.Invitation{Volumes: []string{"a-*"}}
+	}, []string{api.LeavesStandby + " "}},
 	"APIToken.Prefix": {func(st *catalog.State, _ *catalog.Volume) {
 		st.APITokens = []catalog.APIToken{{Name: "a", Prefix: "a-"}, {Name: "b", Prefix: "b-"},
 			{Name: "c", Prefix: "c-"},
@@ -60,6 +63,11 @@ var unaffected = map[string]string{
 		LUNHistory.Used Opener.ISID Opener.Initiator TargetHistory.Names`,
 	"it is what a connector has reported of its hosts, and refers to volumes by id": `State.Connectors
 		Connector.Guests ConnectorFault.Host ConnectorFault.Cause ConnectorFault.Detail`,
+	"it is about the other site of a pair, which knows volumes by id, and gets their names in each run": `CutVolume.Name
+		CutVolume.Why Pairing.Sites PeerSite.Addresses PeerSite.Name PeerSite.Token PointVolume.Name PrimarySite.Volumes
+		Promotion.Addresses Promotion.Stage Promotion.Token PromotionOutcome.Failure PromotionOutcome.Notes
+		RecoveryPoint.Name RecoveryPoint.Pinned RecoveryPoint.Site SiteCut.Site StandbyCopy.Stage StandbyCopy.Why
+		StandbyReport.Trouble StandbyVolume.Name StandbyVolume.OwnName`,
 	"it names the whole cluster": "State.ClusterName",
 	"it is in the audit log, which keeps the names of that time": `AuditEntry.Action AuditEntry.Call AuditEntry.From
 		AuditEntry.Node AuditEntry.Result AuditEntry.Who AuditLog.Categories AuditSerial.Writer`,

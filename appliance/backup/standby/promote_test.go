@@ -39,11 +39,19 @@ func TestPromotionsThatAreRefused(t *testing.T) {
 		w.isLineDown = true
 		wantRefusal(t, errorOf(w.home.tryPromote(api.PromoteSite{})), "--force")
 		own := catalog.Volume{ID: ids.NewVolume(), Name: diskA, Logical: 512}
-		if err := w.home.create(own, 1<<20); err != nil {
+		wantRefusal(t, w.home.create(own, 1<<20), "a promotion needs")
+
+		// The standby has a volume first, and then the primary gets one of that name.
+		own.Name = "pms-both"
+		if err := errors.Join(w.home.create(own, 1<<20),
+			w.office.create(catalog.Volume{ID: ids.NewVolume(), Name: own.Name, Logical: 512}, 1<<20)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := w.home.tryPromote(api.PromoteSite{Force: true}); err == nil || w.home.st.Pairing.Promotion != nil {
-			t.Errorf("a promotion with a name that is taken: %v", err)
+		w.isLineDown = false
+		w.catchUp(w.office, w.home)
+		wantRefusal(t, errorOf(w.home.tryPromote(api.PromoteSite{Force: true})), own.Name)
+		if w.home.st.Pairing.Promotion != nil {
+			t.Error("a promotion with a name that is taken has begun")
 		}
 	})
 }

@@ -111,6 +111,14 @@ func (b *bench) timed(step func()) string {
 func (b *bench) measureRun(change func()) (traffic, time.Duration) {
 	last := b.home.newestPoint()
 	b.office.await("the report", func(p api.Standby) bool { return p.Point.Equal(last.Time) })
+	// An answer that the break delays would count as the beginning of the run.
+	silentPolls := 0
+	b.office.wait("a silent line", func(context.Context) (bool, error) {
+		if silentPolls++; b.line.count().bytes() > 0 {
+			silentPolls = 0
+		}
+		return silentPolls > 20, nil
+	})
 	b.line.breakAfter(0)
 	change()
 	b.line.count()

@@ -17,7 +17,7 @@ const completeWithoutKeys = `/v1/leader/transfer /v1/tokens /v1/nodes/{name}/dra
 	/v1/schedules/{name} /v1/access/{name} /v1/space /v1/resync /v1/rules /v1/nodes/{name}/maintenance
 	/v1/repositories/{name} /v1/repositories/{name}/verify /v1/repositories/{name}/restore
 	/v1/backups/{volume}/{backup}/restore /v1/backups/{volume}/{backup}/restore-files /v1/nodes/{name}/rejoin
-	/v1/connectors/{name}/report /v1/standby/invite`
+	/v1/connectors/{name}/report /v1/standby/invite /v1/standby/settings`
 
 // checkEmptyBodies sends an empty body, null and {} to all other calls that take a body. Each is refused. The cluster
 // has the host h1, and the volume.
@@ -34,9 +34,9 @@ func checkEmptyBodies(r *rest, volume string) {
 	r.must("GET", "/v1/openapi.json", "", "", &described)
 	tried := 0
 	for path, calls := range described.Paths {
-		// Failed logins would make this address wait.
+		// Failed logins would make this address wait. A follower does not forward the standby's stream.
 		if calls.Post.RequestBody == nil || slices.Contains(strings.Fields(completeWithoutKeys), path) ||
-			strings.HasPrefix(path, "/v1/login") {
+			strings.HasPrefix(path, "/v1/login") || path == "/v1/standby/changes" {
 			continue
 		}
 		for _, body := range []string{"", "null", "{}"} {

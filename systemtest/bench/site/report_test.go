@@ -21,20 +21,21 @@ type measuredStep struct {
 	cost
 }
 
-// tolerance is how many times its target a figure may be in the small form. There the traffic of idle nodes, which
-// grows with the time that a slow machine takes, is not small beside that of the guests. The faults that the figures
-// are to find miss their targets by far more.
+// tolerance is how many times its target a figure may be before the test fails. In the small form the traffic of idle
+// nodes, which grows with the time that a slow machine takes, is not small beside that of the guests. The faults that
+// the figures are to find miss their targets by far more.
 const tolerance = 4
 
-// judge adds a figure to the report, and fails the test if the figure is above its target.
+// judge adds a figure to the report, and fails the test if the figure is far above its target.
 func (s *site) judge(name string, figure, target float64) {
 	s.t.Helper()
-	s.report.figures = append(s.report.figures, fmt.Sprintf("%s\t%.4g\t%g", name, figure, target))
-	if *volumeCount == 0 {
-		target *= tolerance
-	}
+	line := fmt.Sprintf("%s\t%.4g\t%g", name, figure, target)
 	if figure > target {
-		s.t.Errorf("%s: %.3g, but at most %g are allowed", name, figure, target)
+		line += ", missed"
+	}
+	s.report.figures = append(s.report.figures, line)
+	if figure > tolerance*target {
+		s.t.Errorf("%s: %.4g, but the target is %g", name, figure, target)
 	}
 }
 

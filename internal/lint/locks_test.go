@@ -30,7 +30,7 @@ var lockless = map[string]string{
 		replication/initiator:Session.expStatSN replication/initiator:Session.login
 		replication/initiator:Session.start replication/replica:Session.former replication/replica:Store.Open
 		replication/replica:Store.newServer replication/replica:poolMove.install replication/replica:newReadCache
-		replication/replica:pool.open replication/replica:pool.scan`,
+		replication/replica:pool.open replication/replica:pool.pausedCopies replication/replica:pool.scan`,
 	"the other goroutines are through with it": `
 		appliance/backup/repository:checker.bad appliance/backup/repository:session.zeroChunks
 		appliance/backup/repository:salvagedView.view replication/delegation:sessionPool.all replication/replica:allocationBitmap.source`,
@@ -51,7 +51,8 @@ var lockless = map[string]string{
 		replication/replica:replica.openSums replication/replica:replica.spec.Pool
 		replication/replica:replica.spec.Region replication/replica:replica.spec.Size
 		replication/replica:replica.spec.Source replication/replica:replica.spec.Source.Size
-		replication/replica:replica.spec.Volume replication/replica:replica.sums`,
+		replication/replica:replica.spec.Volume replication/replica:replica.sums replication/replica:replica.spec
+		replication/replica:replica.closeMissedFile replication/replica:replica.missedFile`,
 }
 
 // TestLocks: a field that is somewhere written under a mutex of its struct is always read and written under one. The

@@ -2,9 +2,11 @@ package site
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/replication/replica"
 	"github.com/pmsapp/pmsapp/systemtest/bench/load"
 	"github.com/pmsapp/pmsapp/systemtest/bench/measure"
@@ -84,7 +86,7 @@ func (s *site) reconcile() {
 	}
 	idle, busy := crash("a start after a crash", false), crash("a start after a crash during writes", true)
 	s.judge("reconciliation: bytes on the network for each byte of equal active regions",
-		float64(busy.sent-idle.sent)/float64(s.regions*regionSize), 0.01)
+		float64(max(0, busy.sent-idle.sent))/float64(s.regions*regionSize), 0.01)
 	s.makeLeader(leader)
 }
 
@@ -130,6 +132,15 @@ func (s *site) joinWitness() {
 		return s.cluster.Client().RemoveNode(ctx, s.cluster.Nodes[witness].Name)
 	}))
 	s.must(s.cluster.LoseState(witness))
-	s.measure("a witness joins", 0, func() { s.must(s.cluster.Join(s.t.Context(), witness)) })
+	s.measure("a witness joins", 0, func() {
+		// Join waits only for a minute, and a busy machine needs longer for a million files.
+		if err := s.cluster.Join(s.t.Context(), witness); !errors.Is(err, local.ErrWait) {
+			s.must(err)
+		}
+		_, err := s.cluster.WaitStatus(s.t.Context(), "three voters", stepTimeout, func(st api.Status) bool {
+			return len(st.Nodes) == 3 && !slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return !n.Voter })
+		})
+		s.must(err)
+	})
 	s.judge("MiB of peak memory of a witness that joins", float64(s.peak(witness))/mib, 128)
 }

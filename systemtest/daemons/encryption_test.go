@@ -44,7 +44,7 @@ func TestEncryptedTraffic(t *testing.T) {
 	must(t, write())
 	expectMarkers("writes", false)
 	killNodes(t, c, follower)
-	must(t, write())
+	must(t, d.WriteAt(ctx, data, 4<<20)) // A resync sends only what differs.
 	startNodes(t, c, follower)
 	settled(t, c)
 	_, err = c.Client().Scrub(ctx, "v", api.NewScrub{})

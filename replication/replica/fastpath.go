@@ -194,4 +194,7 @@ func (k *fastCommand) respond() {
 
 // fallBackToWorker gives the command to a worker. The command has changed nothing so far, and releases its locks before
 // it waits for the worker.
-func (k *fastCommand) fallBackToWorker() { k.release().toWorker() }
+func (k *fastCommand) fallBackToWorker() {
+	loop := k.loop
+	k.release().toWorker(loop)
+}

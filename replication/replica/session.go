@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/ioloop"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -234,13 +235,14 @@ func (s *Session) Submit(c *peer.Call) {
 		p.work.work.Go(func() { j.runPaced(class) })
 	case j.tryFastPath():
 	default:
-		j.toWorker()
+		j.toWorker(j.loop())
 	}
 }
 
 // toWorker passes a command to the pool's workers. A write that can be batched joins the replica's next batch.
-func (j job) toWorker() {
-	if loop := j.loop(); loop != nil {
+// The parameter loop is the replica's I/O loop, and may be nil.
+func (j job) toWorker(loop *ioloop.Loop) {
+	if loop != nil {
 		loop.YieldThread()
 	}
 	if j.r != nil && j.r.batchable(j.c, j.p) {

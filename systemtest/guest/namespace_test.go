@@ -60,7 +60,8 @@ func apart(t *testing.T, find func(*testing.T) image) (img image, yes bool) {
 			ran = true
 		case strings.HasPrefix(s, "=== "), strings.HasPrefix(s, "--- "), s == "PASS", s == "FAIL":
 		default:
-			t.Log(s)
+			// Each message keeps its own file and line, by which the runner tells the error from the logs of nodes.
+			fmt.Fprintln(t.Output(), s)
 		}
 	}
 	if err := cmd.Wait(); err != nil || !ran {

@@ -19,8 +19,8 @@ var (
 	framing = regexp.MustCompile(`^(=== (RUN|PAUSE|CONT|NAME) | *--- PASS: |PASS$)`)
 	// message matches the first line of what a test says.
 	message = regexp.MustCompile(`^ +(\w+\.go:\d+|FAIL): `)
-	// attachment matches the messages by which rigs only add the logs of nodes and scripts.
-	attachment = regexp.MustCompile(`^ +(cluster\.go:\d+: node\d+:$|testscript\.go:)`)
+	// attachment matches the messages by which rigs only add the logs of nodes, guests and scripts.
+	attachment = regexp.MustCompile(`^ +(\w+\.go:\d+: (node\d+|\S+, (console|kernel)):$|testscript\.go:)`)
 )
 
 // messages returns the first and the last messages of a test, with two lines of each. The output does not tell errors

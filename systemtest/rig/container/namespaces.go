@@ -3,6 +3,7 @@ package container
 import (
 	"bufio"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -62,7 +63,7 @@ func Inside(t *testing.T, prepare func() string) (prepared string, yes bool) {
 			ran = true
 		case strings.HasPrefix(s, "=== "), strings.HasPrefix(s, "--- "), s == "PASS", s == "FAIL":
 		default:
-			t.Log(s)
+			fmt.Fprintln(t.Output(), s)
 		}
 	}
 	if err := cmd.Wait(); err != nil || !ran {

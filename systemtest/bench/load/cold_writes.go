@@ -3,6 +3,7 @@ package load
 import (
 	"context"
 	"fmt"
+	"os/exec"
 	"time"
 )
 
@@ -25,12 +26,42 @@ type ColdWrites struct {
 
 // Prepare gives data to as many blocks as all runs together will overwrite.
 func (w *ColdWrites) Prepare(ctx context.Context, blocks int) error {
+	if err := w.setPrepared(blocks); err != nil {
+		return err
+	}
+	_, err := w.write(ctx, 0, blocks, 32)
+	return err
+}
+
+// PrepareInParts is like Prepare, but after each part it writes and discards the last block of the disk, which no run
+// reaches. Freeing that block makes ext4 release the megabytes that it has set aside around each write. Otherwise they
+// add up to all its free space, and it refuses some writes, which older versions of pmsApp do not repeat
+// (replication/replica/DESIGN.md, "What an error of a disk means").
+func (w *ColdWrites) PrepareInParts(ctx context.Context, blocks int) error {
+	const part = 500
+	if err := w.setPrepared(blocks); err != nil {
+		return err
+	}
+	lastBlock := fmt.Sprint(int64(ColdSize-4096), " 4096")
+	for first := 0; first < blocks; first += part {
+		if _, err := w.write(ctx, first, min(part, blocks-first), 32); err != nil {
+			return err
+		}
+		out, err := exec.CommandContext(ctx, "qemu-io", "-f", "raw", "-t", "none", "-d", "unmap",
+			"-c", "write "+lastBlock, "-c", "discard "+lastBlock, w.Image).CombinedOutput()
+		if err != nil {
+			return fmt.Errorf("qemu-io on %s: %w: %s", w.Image, err, out)
+		}
+	}
+	return nil
+}
+
+func (w *ColdWrites) setPrepared(blocks int) error {
 	if blocks > ColdSize/coldStep {
 		return fmt.Errorf("the disk has only %d regions for %d writes; choose fewer rounds", ColdSize/coldStep, blocks)
 	}
 	w.prepared = blocks
-	_, err := w.write(ctx, 0, blocks, 32)
-	return err
+	return nil
 }
 
 // Run overwrites the next count blocks, with depth requests in flight.

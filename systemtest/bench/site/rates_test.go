@@ -84,8 +84,8 @@ func prepareScatteredDisks(b *testing.B, binary string) scatteredDisks {
 		&load.ColdWrites{Image: create("large", load.ColdSize)},
 		&load.ColdWrites{Image: create("snapshotted", load.ColdSize)}}
 	blocks := *rounds * (scatteredRuns[0].count + scatteredRuns[1].count)
-	err = errors.Join(load.Fill(ctx, smallSize, d.small.Image), d.large.Prepare(ctx, blocks),
-		d.snapshotted.Prepare(ctx, blocks))
+	err = errors.Join(load.Fill(ctx, smallSize, d.small.Image), d.large.PrepareInParts(ctx, blocks),
+		d.snapshotted.PrepareInParts(ctx, blocks))
 	if err == nil {
 		_, err = c.Client().CreateSnapshots(ctx, api.NewSnapshot{Volumes: []string{"snapshotted"}})
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"path/filepath"
 	"syscall"
 	"unsafe"
 
@@ -107,7 +108,11 @@ func (d osDisk) create(path string, size int64, reserve bool) error {
 		return err
 	}
 	since := d.on.failures()
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	var f *os.File
+	err := retryWhileRoom(statfsAt(filepath.Dir(path)), func() (err error) {
+		f, err = os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -116,9 +121,9 @@ func (d osDisk) create(path string, size int64, reserve bool) error {
 	}
 	err = f.Truncate(size)
 	if err == nil && reserve {
-		if err = retryOnEINTR(func() error { return unix.Fallocate(int(f.Fd()), 0, 0, size) }); errors.Is(err,
-			syscall.EOPNOTSUPP) {
-			err = (&osFile{f: f}).writeZeros(0, size)
+		o := &osFile{f: f}
+		if err = o.fallocate(0, 0, size); errors.Is(err, syscall.EOPNOTSUPP) {
+			err = o.writeZeros(0, size)
 		}
 	}
 	return errors.Join(err, d.sync(f, since), f.Close())
@@ -150,11 +155,16 @@ func (d osDisk) extend(path string, size int64) error {
 }
 
 func (d osDisk) mkdir(path string) error {
-	return d.root.do(func() error { return os.Mkdir(path, 0o700) })
+	return d.addName(path, func() error { return os.Mkdir(path, 0o700) })
 }
 
 func (d osDisk) rename(from, to string) error {
-	return d.root.do(func() error { return os.Rename(from, to) })
+	return d.addName(to, func() error { return os.Rename(from, to) })
+}
+
+// addName runs the function change, which adds path to its directory. The directory may have to grow for that.
+func (d osDisk) addName(path string, change func() error) error {
+	return retryWhileRoom(statfsAt(filepath.Dir(path)), func() error { return d.root.do(change) })
 }
 
 func (d osDisk) removeAll(path string) error {
@@ -233,16 +243,15 @@ func (o *osFile) writeAt(b []byte, off int64) error {
 		copy(p, b)
 		b = p
 	}
-	defer o.queue.Begin(accessOf(true, !o.direct), 1).End()
-	_, err := o.f.WriteAt(b, off)
-	return err
+	return retryWhileRoom(o.statfs, func() error {
+		defer o.queue.Begin(accessOf(true, !o.direct), 1).End()
+		_, err := o.f.WriteAt(b, off)
+		return err
+	})
 }
 
 func (o *osFile) zero(off, n int64) error {
-	err := retryOnEINTR(func() error {
-		defer o.queue.Begin(diskqueue.CachedWrite, 1).End()
-		return unix.Fallocate(int(o.f.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, off, n)
-	})
+	err := o.fallocate(unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, off, n)
 	if errors.Is(err, syscall.EOPNOTSUPP) {
 		return o.writeZeros(off, n)
 	}
@@ -259,8 +268,7 @@ func (o *osFile) reserve(off, n int64) error {
 // allocate preallocates the space of a range with fallocate(2). It returns false if the file system does not support
 // that, or after an error.
 func (o *osFile) allocate(off, n int64) (bool, error) {
-	defer o.queue.Begin(diskqueue.CachedWrite, 1).End()
-	err := retryOnEINTR(func() error { return unix.Fallocate(int(o.f.Fd()), unix.FALLOC_FL_KEEP_SIZE, off, n) })
+	err := o.fallocate(unix.FALLOC_FL_KEEP_SIZE, off, n)
 	if errors.Is(err, syscall.EOPNOTSUPP) {
 		return false, nil
 	}

@@ -50,13 +50,14 @@ func (k *fastCommand) endWrite() {
 	k.continueOffLoop(func() { k.afterWrite(k.writeOutcome()) })
 }
 
-// writeOutcome returns the outcome of the kernel's write. It repeats one that was refused, or done only in part.
+// writeOutcome returns the outcome of the kernel's write. It repeats one that was refused, or done only in part. It
+// also repeats one that found no space, because a file system may have some after all (retryWhileRoom).
 func (k *fastCommand) writeOutcome() error {
 	c, data, result := k.job.c, k.job.r.data, k.request.Result
 	switch {
 	case result == c.Len:
 		return nil
-	case result >= 0 || result == ioloop.Refused:
+	case result >= 0 || result == ioloop.Refused || result == -int64(syscall.ENOSPC):
 		return data.writeAt(c.Data, c.Off)
 	}
 	err := &os.PathError{Op: "write", Path: k.at.f.f.Name(), Err: syscall.Errno(-result)}

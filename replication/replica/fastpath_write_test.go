@@ -147,23 +147,26 @@ func TestSnapshotWithinFastWrite(t *testing.T) {
 	p.had(id, 0, was)
 }
 
-// TestFastWriteErrors: an error fails only its own write. What the kernel refuses or does only in part is repeated.
+// TestFastWriteErrors: an error fails only its own write. What the kernel refuses or does only in part is repeated,
+// and so is a write that finds no space in a file system that has some.
 func TestFastWriteErrors(t *testing.T) {
 	p, all, _, disk := flushable(t)
-	list := p.hostWrites(all, 0, 4096, 8192, 12288)
-	k := p.arrive(&heldKernel{refuses: func(r *aio.Request) bool { return r.Uses(list[3].Data) || r.Uses(nil) }}, list)
-	k.expect(t, 0, 1, 2)
-	if k.has(t, 3, all); disk.begun != 2 {
+	list := p.hostWrites(all, 0, 4096, 8192, 12288, 16384)
+	k := p.arrive(&heldKernel{refuses: func(r *aio.Request) bool { return r.Uses(list[4].Data) || r.Uses(nil) }}, list)
+	k.expect(t, 0, 1, 2, 3)
+	if k.has(t, 4, all); disk.begun != 2 {
 		t.Errorf("%d flushes have begun, and one of them was refused", disk.begun)
 	}
-	for i, result := range []int64{-int64(syscall.EIO), -int64(syscall.ENOSPC), 512} {
+	for i, result := range []int64{-int64(syscall.EIO), -int64(syscall.EDQUOT), 512, -int64(syscall.ENOSPC)} {
 		k.taken[i].Result = result
 	}
 	p.damage(fileData, 8192+600, 1, 1)
+	p.damage(fileData, 12288+600, 1, 1)
 	k.endAll()
 	k.fails(t, 0, peer.ErrMedium)
 	k.fails(t, 1, peer.ErrNoSpace)
 	k.has(t, 2, all)
+	k.has(t, 3, all)
 	p.good(8192, all[8192:])
 }
 

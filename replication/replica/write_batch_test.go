@@ -401,8 +401,8 @@ func TestBatchBesideWriter(t *testing.T) {
 	<-had
 }
 
-// TestWriteEnded: if a signal has interrupted a write, or the kernel has done only a part of it, all of it is
-// repeated. An error of the device becomes the error of the write.
+// TestWriteEnded: if a signal has interrupted a write, or the kernel has found no space or done only a part of it, all
+// of it is repeated. An error of the device becomes the error of the write.
 func TestWriteEnded(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "f")
 	if err := (osDisk{}).create(path, 8192, false); err != nil {
@@ -415,7 +415,7 @@ func TestWriteEnded(t *testing.T) {
 	defer opened.close()
 	o := opened.(*osFile)
 	got := block.Get(4096)
-	for i, result := range []int64{-int64(syscall.EINTR), 0, 512} {
+	for i, result := range []int64{-int64(syscall.EINTR), -int64(syscall.ENOSPC), 0, 512} {
 		want := block.Get(4096)
 		copy(want, filled(4096, byte(i+1)))
 		if err := o.finishBatched(&fileIO{off: 4096, data: want}, result); err != nil {
@@ -431,7 +431,7 @@ func TestWriteEnded(t *testing.T) {
 	}
 	if err := o.finishBatched(&fileIO{off: 4096, data: block.Get(4096)}, 4096); err != nil ||
 		o.readAt(got, 4096) != nil ||
-		got[0] != 3 {
+		got[0] != 4 {
 		t.Errorf("written again: %d, %v", got[0], err)
 	}
 }

@@ -132,7 +132,7 @@ func (o *osFile) finishBatched(w *fileIO, result int64) error {
 	// A signal has interrupted this read or write, and the kernel does not repeat it by itself.
 	case result == -int64(syscall.EINTR):
 		return o.doSingle(w)
-	// The file system may have space after all. The blocking call finds that out (retryWhileRoom).
+	// The file system may have space after all. The blocking call finds that out (retryFalseFull).
 	case result == -int64(syscall.ENOSPC):
 		return o.doSingle(w)
 	case result < 0:

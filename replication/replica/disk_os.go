@@ -109,7 +109,7 @@ func (d osDisk) create(path string, size int64, reserve bool) error {
 	}
 	since := d.on.failures()
 	var f *os.File
-	err := retryWhileRoom(statfsAt(filepath.Dir(path)), func() (err error) {
+	err := retryFalseFull(statfsAt(filepath.Dir(path)), func() (err error) {
 		f, err = os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 		return err
 	})
@@ -164,7 +164,7 @@ func (d osDisk) rename(from, to string) error {
 
 // addName runs the function change, which adds path to its directory. The directory may have to grow for that.
 func (d osDisk) addName(path string, change func() error) error {
-	return retryWhileRoom(statfsAt(filepath.Dir(path)), func() error { return d.root.do(change) })
+	return retryFalseFull(statfsAt(filepath.Dir(path)), func() error { return d.root.do(change) })
 }
 
 func (d osDisk) removeAll(path string) error {
@@ -243,7 +243,7 @@ func (o *osFile) writeAt(b []byte, off int64) error {
 		copy(p, b)
 		b = p
 	}
-	return retryWhileRoom(o.statfs, func() error {
+	return retryFalseFull(o.statfs, func() error {
 		defer o.queue.Begin(accessOf(true, !o.direct), 1).End()
 		_, err := o.f.WriteAt(b, off)
 		return err

@@ -51,7 +51,7 @@ func (k *fastCommand) endWrite() {
 }
 
 // writeOutcome returns the outcome of the kernel's write. It repeats one that was refused, or done only in part. It
-// also repeats one that found no space, because a file system may have some after all (retryWhileRoom).
+// also repeats one that found no space, because a file system may have some after all (retryFalseFull).
 func (k *fastCommand) writeOutcome() error {
 	c, data, result := k.job.c, k.job.r.data, k.request.Result
 	switch {

@@ -17,19 +17,19 @@ const (
 	spaceRetryPause = time.Millisecond
 )
 
-// retryWhileRoom calls change, and calls it again if ext4 has answered ENOSPC although statfs shows free space
+// retryFalseFull calls change, and calls it again if ext4 has answered ENOSPC although statfs shows free space
 // (DESIGN.md, "What an error of a disk means"). It must be harmless to repeat change after it has failed or was done in
 // part. That is never true of a flush: the second one would succeed without the bytes that the first one has lost.
-func retryWhileRoom(statfs func(*unix.Statfs_t) error, change func() error) error {
+func retryFalseFull(statfs func(*unix.Statfs_t) error, change func() error) error {
 	err := change()
-	for i := 0; i < spaceRetries && errors.Is(err, syscall.ENOSPC) && isExt4WithRoom(statfs); i++ {
+	for i := 0; i < spaceRetries && errors.Is(err, syscall.ENOSPC) && isExt4WithSpace(statfs); i++ {
 		time.Sleep(spaceRetryPause)
 		err = change()
 	}
 	return err
 }
 
-func isExt4WithRoom(statfs func(*unix.Statfs_t) error) bool {
+func isExt4WithSpace(statfs func(*unix.Statfs_t) error) bool {
 	var st unix.Statfs_t
 	return statfs(&st) == nil && st.Type == unix.EXT4_SUPER_MAGIC && int64(st.Bavail)*int64(st.Bsize) >= lowSpaceBytes
 }
@@ -43,7 +43,7 @@ func (o *osFile) statfs(st *unix.Statfs_t) error { return unix.Fstatfs(int(o.f.F
 
 // fallocate calls fallocate(2). Even punching a hole may need space, to divide an extent.
 func (o *osFile) fallocate(mode uint32, off, n int64) error {
-	return retryWhileRoom(o.statfs, func() error {
+	return retryFalseFull(o.statfs, func() error {
 		defer o.queue.Begin(diskqueue.CachedWrite, 1).End()
 		return retryOnEINTR(func() error { return unix.Fallocate(int(o.f.Fd()), mode, off, n) })
 	})

@@ -15,32 +15,32 @@ import (
 	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
-// TestRetryWhileRoom: only ENOSPC from an ext4 that has free space is repeated, and not for ever.
-func TestRetryWhileRoom(t *testing.T) {
-	const room = lowSpaceBytes / 4096
+// TestRetryFalseFull: only ENOSPC from an ext4 that has free space is repeated, and not for ever.
+func TestRetryFalseFull(t *testing.T) {
+	const enough = lowSpaceBytes / 4096
 	ext4 := func(blocks uint64) unix.Statfs_t {
-		return unix.Statfs_t{Type: unix.EXT4_SUPER_MAGIC, Bsize: 4096, Bavail: blocks, Bfree: 100 * room}
+		return unix.Statfs_t{Type: unix.EXT4_SUPER_MAGIC, Bsize: 4096, Bavail: blocks, Bfree: 100 * enough}
 	}
-	xfs := ext4(room)
+	xfs := ext4(enough)
 	xfs.Type = unix.XFS_SUPER_MAGIC
 	for name, c := range map[string]struct {
 		fs              unix.Statfs_t
 		statfsErr, err  error
 		refusals, calls int
 	}{
-		"no error":         {fs: ext4(room), calls: 1},
-		"one refusal":      {fs: ext4(room), err: syscall.ENOSPC, refusals: 1, calls: 2},
-		"the last attempt": {fs: ext4(room), err: syscall.ENOSPC, refusals: spaceRetries, calls: spaceRetries + 1},
-		"endless refusals": {fs: ext4(room), err: syscall.ENOSPC, refusals: 100, calls: spaceRetries + 1},
-		"a full pool":      {fs: ext4(room - 1), err: syscall.ENOSPC, refusals: 1, calls: 1},
-		"a quota":          {fs: ext4(room), err: syscall.EDQUOT, refusals: 1, calls: 1},
-		"a bad disk":       {fs: ext4(room), err: syscall.EIO, refusals: 1, calls: 1},
+		"no error":         {fs: ext4(enough), calls: 1},
+		"one refusal":      {fs: ext4(enough), err: syscall.ENOSPC, refusals: 1, calls: 2},
+		"the last attempt": {fs: ext4(enough), err: syscall.ENOSPC, refusals: spaceRetries, calls: spaceRetries + 1},
+		"endless refusals": {fs: ext4(enough), err: syscall.ENOSPC, refusals: 100, calls: spaceRetries + 1},
+		"a full pool":      {fs: ext4(enough - 1), err: syscall.ENOSPC, refusals: 1, calls: 1},
+		"a quota":          {fs: ext4(enough), err: syscall.EDQUOT, refusals: 1, calls: 1},
+		"a bad disk":       {fs: ext4(enough), err: syscall.EIO, refusals: 1, calls: 1},
 		"XFS":              {fs: xfs, err: syscall.ENOSPC, refusals: 1, calls: 1},
-		"unknown space":    {fs: ext4(room), statfsErr: syscall.EIO, err: syscall.ENOSPC, refusals: 1, calls: 1},
+		"unknown space":    {fs: ext4(enough), statfsErr: syscall.EIO, err: syscall.ENOSPC, refusals: 1, calls: 1},
 	} {
 		vtime.Test(t, func(t *testing.T) {
 			calls := 0
-			err := retryWhileRoom(func(st *unix.Statfs_t) error { *st = c.fs; return c.statfsErr }, func() error {
+			err := retryFalseFull(func(st *unix.Statfs_t) error { *st = c.fs; return c.statfsErr }, func() error {
 				if calls++; calls > c.refusals {
 					return nil
 				}
@@ -57,7 +57,7 @@ func TestRetryWhileRoom(t *testing.T) {
 	}
 }
 
-// TestSpaceCallsAreRetried: each system call of a directory pool that takes space is made within retryWhileRoom, and no
+// TestSpaceCallsAreRetried: each system call of a directory pool that takes space is made within retryFalseFull, and no
 // flush is. The source is checked because ext4 refuses only a few of 100,000 writes, and not on demand.
 func TestSpaceCallsAreRetried(t *testing.T) {
 	isRetried := map[string]bool{"o.f.WriteAt": true, "unix.Fallocate": true, "os.Mkdir": true, "os.Rename": true,
@@ -71,7 +71,7 @@ func TestSpaceCallsAreRetried(t *testing.T) {
 		for n := range ast.Preorder(f) {
 			switch n := n.(type) {
 			case *ast.CallExpr:
-				if called := types.ExprString(n.Fun); called == "retryWhileRoom" || called == "d.addName" {
+				if called := types.ExprString(n.Fun); called == "retryFalseFull" || called == "d.addName" {
 					retriedUntil = max(retriedUntil, n.End())
 				}
 			case *ast.SelectorExpr:

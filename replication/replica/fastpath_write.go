@@ -12,10 +12,11 @@ import (
 // beginWrite begins a write on the fast path. That is only possible if nothing has to be made durable first: the write
 // needs no copy-on-write, either for a clone or for a snapshot (invariant 23), and its write-intent bits are on the
 // disk (invariant 12). Writes to a replica that is moving to another pool are left to workers, because the move may
-// throttle them.
+// throttle them, and they may have to wait for its change map.
 func (k *fastCommand) beginWrite() fastRoute {
 	c, r := k.job.c, k.job.r
-	if r.allocation != nil && !r.allocation.holdsRange(c.Off, c.Len) || r.tracker.Load() != nil || !k.locate(r) {
+	if r.allocation != nil && !r.allocation.holdsRange(c.Off, c.Len) || r.tracker.Load() != nil ||
+		r.changeMap.Load().isInUse() || !k.locate(r) {
 		return byWorker
 	}
 	first, last := r.regions(c)

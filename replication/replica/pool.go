@@ -54,6 +54,7 @@ type pool struct {
 
 	moving             atomic.Pointer[poolMove] // the last move to or from this pool; nil: there is none
 	pausedCopiesExpire time.Time                // when pausedCopies are freed; set before the pool is used
+	epochWrites        atomic.Uint64            // epochs.count, for the change maps of moves
 
 	reads, writes iocount.Counter // the commands that the pool has carried out
 
@@ -250,7 +251,7 @@ func (p *pool) scan(progress Progress) error {
 			base, unfinished := strings.CutSuffix(name, ".new")
 			if _, _, gone := parseDeletedName(name, extGone); gone {
 				p.freer.add(filepath.Join(dir, name))
-			} else if _, _, paused := parseDeletedName(name, extPaused); paused {
+			} else if isKeptCopy(name) {
 				p.pausedCopies = append(p.pausedCopies, name)
 			} else if volume, n, kept := parseDeletedName(name, extRetained); kept {
 				p.freer.noteNumber(n)
@@ -288,7 +289,10 @@ func (p *pool) beginRecordEpoch(e peer.Epoch, w catalog.WriteCount, done func(er
 	}
 	p.recording = true
 	before = p.accepted
-	p.recorder.Go(func() { done(p.recordEpoch(e, w)) }) // the goroutine ends when the disk answers
+	p.recorder.Go(func() { // the goroutine ends when the disk answers
+		done(p.recordEpoch(e, w))
+		p.renewChangeMaps()
+	})
 	return before, true
 }
 
@@ -310,6 +314,7 @@ func (p *pool) recordEpoch(e peer.Epoch, w catalog.WriteCount) error {
 	p.failed = err
 	if err == nil {
 		p.accepted, p.written = next, w
+		p.epochWrites.Store(p.epochs.count)
 	}
 	return err
 }
@@ -400,7 +405,7 @@ func (p *pool) listRemains(dir string, v ids.Volume) {
 // any other, because it may be salvaged for clones, and then moves with them.
 func (p *pool) unusableReplica(dir string, v ids.Volume, why error) *replica {
 	r := &replica{dir: dir, spec: peer.Spec{Volume: v, Pool: p.id}, foreign: why}
-	r.disk = trackedDisk{p.disk, &r.tracker}
+	r.disk = trackedDisk{p.disk, &r.tracker, &r.changeMap}
 	return r
 }
 

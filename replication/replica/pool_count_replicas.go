@@ -28,7 +28,7 @@ func CountReplicas(path string) (n int, err error) {
 		names, err := (&blockDisk{fs: fs, root: path}).list(filepath.Join(path, dirReplicas))
 		for _, name := range names {
 			_, _, gone := parseDeletedName(name, extGone)
-			if !gone && !strings.HasSuffix(name, ".new") && !strings.HasSuffix(name, extPaused) {
+			if !gone && !strings.HasSuffix(name, ".new") && !isKeptCopy(name) {
 				n++
 			}
 		}

@@ -127,10 +127,10 @@ func (f *spaceFreer) free(ctx context.Context, todo []string) (failed []string) 
 	return failed
 }
 
-// remove removes a deleted replica, or the paused copy of a move.
+// remove removes a deleted replica, or the copy of a move.
 func (f *spaceFreer) remove(path string) (err error) {
-	if strings.HasSuffix(path, extPaused) {
-		if path, err = unpauseCopy(f.disk, path); err != nil {
+	if isKeptCopy(filepath.Base(path)) {
+		if path, err = renameCopy(f.disk, path, extGone); err != nil {
 			return err
 		}
 	}
@@ -140,7 +140,7 @@ func (f *spaceFreer) remove(path string) (err error) {
 const extGone = ".gone"
 
 // parseDeletedName reads the name of a deleted replica. It consists of the volume's id, a number (which older programs
-// left out), and an ending: extGone, extRetained or extPaused.
+// left out), and an ending: extGone, extRetained, extPaused or extMoving.
 func parseDeletedName(name, ext string) (base string, n uint64, ok bool) {
 	rest, ok := strings.CutSuffix(name, ext)
 	if !ok {

@@ -17,7 +17,8 @@ import (
 
 const (
 	// moveLease is how long a pool move continues after the leader's last BeginMove command, which renews this time.
-	moveLease = time.Minute
+	// It outlasts an absence of the leader. A cancelled move does not wait for it, unless the node misses the command.
+	moveLease = 30 * time.Minute
 	// passPause is the pause between two copy passes once a pool move has caught up with the hosts' writes.
 	passPause = 20 * time.Millisecond
 	// A pool move is ready for the switch to the new pool if its last copy pass took less than quickPass, or had less
@@ -46,6 +47,8 @@ type poolMove struct {
 	ended    chan struct{}           // closed when the move uses neither pool any more
 	lease    *time.Timer             // stops the move
 
+	checkpointInterval int64 // the constant of that name, except in tests
+
 	dropped    atomic.Bool  // it was sealed, or no leader wants it, so nobody has to be told why it has ended
 	writeDelay atomic.Int64 // see changeTracker.writeDelay
 	copied     atomic.Int64 // how many bytes were copied in all
@@ -63,7 +66,7 @@ type poolMove struct {
 
 func newPoolMove(cfg Config, from, to *pool) *poolMove {
 	m := &poolMove{from: from, to: to, pace: cfg.Pace, atOnce: moveParallelism, window: copyWindow,
-		ended: make(chan struct{}), passLock: make(chan struct{}, 1),
+		ended: make(chan struct{}), passLock: make(chan struct{}, 1), checkpointInterval: checkpointInterval,
 		failures: [2]uint64{from.disk.failedFlushes(), to.disk.failedFlushes()}}
 	if cfg.free {
 		m.atOnce = 1

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"maps"
 	"math/bits"
 	"path/filepath"
@@ -126,10 +127,12 @@ func (f *fileChanges) runs(size int64) (out []peer.Extent) {
 }
 
 // trackedDisk wraps the disk of one replica, and reports each change of its files to the changeTracker of a pool move.
-// The files are identified by their base names, because all are in one directory.
+// Before the change it marks it in the change map. The files are identified by their base names, because all are in
+// one directory.
 type trackedDisk struct {
 	disk
-	tracker *atomic.Pointer[changeTracker] // nil inside: the replica is not being copied
+	tracker   *atomic.Pointer[changeTracker] // nil inside: the replica is not being copied
+	changeMap *atomic.Pointer[changeMap]     // nil inside: the replica has none
 }
 
 func (d trackedDisk) open(path string, grain int) (file, error) {
@@ -137,10 +140,13 @@ func (d trackedDisk) open(path string, grain int) (file, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &trackedFile{file: f, name: filepath.Base(path), tracker: d.tracker}, nil
+	return &trackedFile{file: f, name: filepath.Base(path), tracker: d.tracker, changeMap: d.changeMap}, nil
 }
 
 func (d trackedDisk) create(path string, size int64, reserve bool) error {
+	if err := d.beforeReplace(path); err != nil {
+		return err
+	}
 	defer d.replaced(path)
 	return d.disk.create(path, size, reserve)
 }
@@ -152,14 +158,24 @@ func (d trackedDisk) extend(path string, size int64) error {
 }
 
 func (d trackedDisk) rename(from, to string) error {
+	if err := errors.Join(d.beforeReplace(from), d.beforeReplace(to)); err != nil {
+		return err
+	}
 	defer d.replaced(from)
 	defer d.replaced(to)
 	return d.disk.rename(from, to)
 }
 
 func (d trackedDisk) removeAll(path string) error {
+	if err := d.beforeReplace(path); err != nil {
+		return err
+	}
 	defer d.replaced(path)
 	return d.disk.removeAll(path)
+}
+
+func (d trackedDisk) beforeReplace(path string) error {
+	return d.changeMap.Load().beforeReplace(filepath.Base(path))
 }
 
 func (d trackedDisk) replaced(path string) { d.tracker.Load().replaced(filepath.Base(path)) }
@@ -167,8 +183,9 @@ func (d trackedDisk) replaced(path string) { d.tracker.Load().replaced(filepath.
 // trackedFile is an open file of a trackedDisk. It is not written after it was renamed.
 type trackedFile struct {
 	file
-	name    string
-	tracker *atomic.Pointer[changeTracker]
+	name      string
+	tracker   *atomic.Pointer[changeTracker]
+	changeMap *atomic.Pointer[changeMap]
 }
 
 // untracked returns the file that a trackedFile wraps, or else f itself. A pool move does not notice writes to the
@@ -181,12 +198,18 @@ func untracked(f file) file {
 }
 
 func (f *trackedFile) writeAt(b []byte, off int64) error {
+	if err := f.changeMap.Load().beforeWrite(f.name, off, int64(len(b))); err != nil {
+		return err
+	}
 	err := f.file.writeAt(b, off)
 	f.wrote(off, int64(len(b)))
 	return err
 }
 
 func (f *trackedFile) zero(off, n int64) error {
+	if err := f.changeMap.Load().beforeWrite(f.name, off, n); err != nil {
+		return err
+	}
 	err := f.file.zero(off, n)
 	f.wrote(off, n)
 	return err
@@ -208,6 +231,12 @@ func (f *trackedFile) supportsBatch() bool {
 
 // doBatch implements batchFile: it executes the batch on the wrapped file, and reports its writes to the changeTracker.
 func (f *trackedFile) doBatch(from *aioQueuePool, list []fileIO) {
+	if err := f.changeMap.Load().beforeBatch(f.name, list); err != nil {
+		for i := range list {
+			list[i].err = err
+		}
+		return
+	}
 	if many, ok := f.file.(batchFile); ok {
 		many.doBatch(from, list)
 	} else {

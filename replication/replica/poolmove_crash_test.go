@@ -75,7 +75,15 @@ func (k *movers) start() (err error) {
 	}
 	k.epoch++
 	k.s, err = k.node.Open(context.Background(), k.epoch)
+	k.awaitRecorders()
 	return err
+}
+
+// awaitRecorders waits for what the pools do after a fence.
+func (k *movers) awaitRecorders() {
+	for _, p := range k.node.pools {
+		p.recorder.Wait()
+	}
 }
 
 func (k *movers) crash() {

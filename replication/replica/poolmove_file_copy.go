@@ -44,11 +44,11 @@ func (p copyProgress) isPossible() bool {
 	return 0 <= p.Verified && p.Verified <= p.Copied && 0 < p.Copied && p.Copied <= p.Size
 }
 
-// isResumable reports whether the copy is worth keeping if it is interrupted. Only the data and the undo logs are
-// large.
-func (f *stagedFile) isResumable() bool {
-	return f.progress.Copied > 0 && (f.name == fileData || strings.HasPrefix(f.name, undo.Prefix))
-}
+// isResumable reports whether the copy is worth keeping if it is interrupted.
+func (f *stagedFile) isResumable() bool { return f.progress.Copied > 0 && isLargeFile(f.name) }
+
+// isLargeFile reports whether a name is that of the data or of an undo log. The other files of a replica are small.
+func isLargeFile(name string) bool { return name == fileData || strings.HasPrefix(name, undo.Prefix) }
 
 // grainOfFile returns the I/O alignment, in bytes, with which a replica opens a file. The move uses the same alignment,
 // so that no bytes are used both with direct I/O and through the page cache (invariant 3).
@@ -144,8 +144,14 @@ func (f *stagedFile) copyWhole(ctx context.Context) error {
 			return err
 		}
 		p.Copied, p.Written, p.Done = end, written.sum.Load(), p.Done+bytesOfExtents(parts)/2
+		if err := f.checkpointIfDue(); err != nil {
+			return err
+		}
 	}
-	return f.readBack(ctx)
+	if err := f.readBack(ctx); err != nil {
+		return err
+	}
+	return f.checkpoint()
 }
 
 // beginWhole opens the files for copyWhole, so that the copy has only zeros beyond progress.Copied.
@@ -191,6 +197,9 @@ func (f *stagedFile) copySuper() error {
 // retries them.
 func (f *stagedFile) copyChanges(ctx context.Context, changed *fileChanges) error {
 	err := f.open(false)
+	if err == nil {
+		err = f.checkpoint() // the copy is about to differ from the base, and from its digest
+	}
 	if err == nil {
 		f.written = true
 		err = f.s.m.copyChunks(ctx, appendChunks(nil, changed.runs(f.size)...), false, f.copyChanged)

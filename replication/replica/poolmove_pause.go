@@ -6,10 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -22,6 +20,8 @@ import (
 const (
 	// extPaused is the suffix of a copy that nothing has changed since its move was paused.
 	extPaused = ".paused"
+	// extMoving is the suffix of a copy that is being made, and may be resumed after a crash.
+	extMoving = ".moving"
 	// pausedMoveLife is how long an open pool keeps what a paused move has left, if no leader resumes the move.
 	pausedMoveLife = 30 * time.Minute
 )
@@ -30,21 +30,34 @@ const (
 var errMovePaused = fmt.Errorf("the node stops: %w", errMoveEnded)
 
 // pausedMove is what a replica knows about its paused copy in another pool. Whoever takes it out of replica.paused owns
-// it.
+// it. After a crash the move record has no files.
 type pausedMove struct {
 	moveRecord
-	failures uint64    // how many flushes had failed on the replica's disk when the tracking began
-	expires  time.Time // see pausedMoveLife
+	changeMap *changeMap // the replica's; nil: it has none
+	failures  uint64     // how many flushes had failed on the replica's disk when the tracking began
+	expires   time.Time  // see pausedMoveLife
 }
 
-func pausedCopyName(v ids.Volume, number uint64) string {
-	return fmt.Sprintf("%s.%d%s", v, number, extPaused)
+// endTracking stops noting the changes of the replica.
+func (m *pausedMove) endTracking(r *replica) {
+	r.tracker.CompareAndSwap(m.changes, nil)
+	m.changeMap.abandon()
 }
+
+func keptCopyName(v ids.Volume, number uint64, ext string) string {
+	return fmt.Sprintf("%s.%d%s", v, number, ext)
+}
+
+// newCopyNumber returns a random number for the name of a copy. The freer may count on from it.
+func newCopyNumber() uint64 { return rand.Uint64() >> 2 }
+
+// mayKeepMoves reports whether the upgrade is finished, so that moves may store their progress.
+func (p *pool) mayKeepMoves() bool { return p.mayRecordGrains != nil && p.mayRecordGrains() }
 
 // pauseMove pauses the move out of a pool whose sessions have ended, and waits for that. The move record follows when
 // the pool is closed.
 func (p *pool) pauseMove() {
-	if m := p.moving.Load(); m != nil && m.from == p && p.mayRecordGrains != nil && p.mayRecordGrains() {
+	if m := p.moving.Load(); m != nil && m.from == p && p.mayKeepMoves() {
 		m.stop(errMovePaused)
 		p.endMove()
 	}
@@ -78,8 +91,8 @@ func (s *stagedReplica) pause(files map[string]copyProgress) error {
 	if err := errors.Join(flushFiles(to, s.dir, files), s.m.check()); err != nil {
 		return err
 	}
-	number := rand.Uint64() >> 2 // the freer may count on from it
-	dir := filepath.Join(parent, pausedCopyName(s.r.volume(), number))
+	number := newCopyNumber()
+	dir := filepath.Join(parent, keptCopyName(s.r.volume(), number, extPaused))
 	if err := to.rename(s.dir, dir); err != nil {
 		return err
 	}
@@ -88,69 +101,26 @@ func (s *stagedReplica) pause(files map[string]copyProgress) error {
 		return err
 	}
 	s.r.paused.Store(&pausedMove{moveRecord: moveRecord{number: number, files: files, changes: s.changes},
-		failures: s.m.failures[0], expires: time.Now().Add(pausedMoveLife)})
+		changeMap: s.originalMap, failures: s.m.failures[0], expires: time.Now().Add(pausedMoveLife)})
 	return nil
 }
 
 // flushFiles makes some files of a directory durable, and all its names.
 func flushFiles(d disk, dir string, files map[string]copyProgress) error {
 	for _, name := range slices.Sorted(maps.Keys(files)) {
-		f, err := d.open(filepath.Join(dir, name), int(grainOfFile(name)))
-		if err != nil {
-			return err
-		}
-		if err := errors.Join(f.flush(), f.close()); err != nil {
+		if err := flushFile(d, dir, name); err != nil {
 			return err
 		}
 	}
 	return d.syncDir(dir)
 }
 
-// resume makes the replica's paused copy the directory of s. It returns false if the new pool has no such copy, or if a
-// change of the replica may not have been noted. After an error the caller discards s.
-func (s *stagedReplica) resume() (isResumed bool, err error) {
-	m, paused := s.m, s.r.paused.Swap(nil)
-	if paused == nil {
-		return false, nil
-	}
-	name := pausedCopyName(s.r.volume(), paused.number)
-	if paused.failures != m.failures[0] || !m.to.takePausedCopy(name) {
-		s.r.tracker.CompareAndSwap(paused.changes, nil)
-		return false, nil
-	}
-	s.changes = paused.changes
-	s.changes.writeDelay.Store(&m.writeDelay)
-	s.dir = filepath.Join(filepath.Dir(s.dir), name)
-	dir, err := unpauseCopy(m.to.disk, s.dir)
+func flushFile(d disk, dir, name string) error {
+	f, err := d.open(filepath.Join(dir, name), int(grainOfFile(name)))
 	if err != nil {
-		return false, err
+		return err
 	}
-	s.dir = dir
-	names, err := m.to.disk.list(s.dir)
-	if err != nil {
-		return false, err
-	}
-	for _, name := range names {
-		progress, isKept := paused.files[name]
-		s.files[name] = &stagedFile{s: s, name: name, progress: progress}
-		if !isKept {
-			s.changes.replaced(name)
-		}
-		m.mu.Lock()
-		m.state.Done += progress.Done
-		m.mu.Unlock()
-	}
-	return true, nil
-}
-
-// unpauseCopy durably gives a paused copy the name of a deleted replica, and returns that path. This precedes every
-// change of the copy, also its removal, which may be interrupted. It may be repeated.
-func unpauseCopy(d disk, dir string) (string, error) {
-	gone := strings.TrimSuffix(dir, extPaused) + extGone
-	if err := d.rename(dir, gone); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return "", err
-	}
-	return gone, d.syncDir(filepath.Dir(dir))
+	return errors.Join(f.flush(), f.close())
 }
 
 // takePausedCopy takes a name off the pool's list of paused copies, and reports whether it was there.
@@ -203,6 +173,6 @@ func (p *pool) freePausedCopies() {
 
 func (r *replica) dropPausedMove(paused *pausedMove) {
 	if paused != nil && r.paused.CompareAndSwap(paused, nil) {
-		r.tracker.CompareAndSwap(paused.changes, nil)
+		paused.endTracking(r)
 	}
 }

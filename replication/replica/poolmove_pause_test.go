@@ -19,6 +19,8 @@ const testWindow = 1 << 20
 type pausers struct {
 	*movers
 	paced int64 // how many bytes of initial copies and read-backs have passed the rate limit
+	// onChunk is called before each chunk of these, with the number of chunks that copyUntil has left. It may be nil.
+	onChunk func(left int) error
 }
 
 func newPausers(seed uint64) (*pausers, error) {
@@ -40,13 +42,15 @@ func (k *pausers) copyUntil(chunk int) error {
 		return err
 	}
 	m := k.node.pools[0].moving.Load()
-	m.window = testWindow
+	m.window, m.checkpointInterval = testWindow, 1
 	m.pace = func(ctx context.Context, n int64) error {
 		if chunk--; chunk == 0 {
 			m.stop(errMovePaused)
 			return ctx.Err()
 		}
-		k.paced += n
+		if k.paced += n; k.onChunk != nil {
+			return k.onChunk(chunk)
+		}
 		return nil
 	}
 	if err := k.about(peer.ReadMove, 0); !errors.Is(err, errMovePaused) {
@@ -181,11 +185,8 @@ func pauseSurvives(seed uint64, step int, plant func(*pausers)) (over bool, err 
 	}
 	k.d.steps, k.d.stop = 0, step
 	k.node.Close()
-	last := k.node
-	if err = k.start(); err == nil {
+	if err = k.startAgain(); err == nil {
 		err = k.copyUntil(2)
-	} else if k.node == nil {
-		k.node = last
 	}
 	if over = !k.d.dead(); over && err != nil {
 		return over, err

@@ -97,8 +97,11 @@ func decodeMoveRecord(b []byte) (moveRecord, error) {
 // recordPausedMove writes the move record of a closed replica, if it has a paused copy. The replica's files become
 // durable first: the copy may have bytes that a power failure would still take from them.
 func (p *pool) recordPausedMove(r *replica) error {
+	if c := r.changeMap.Load(); c != nil {
+		_ = c.commit.do() // it removes an abandoned map. One that stays is still true, and expires after the next start
+	}
 	paused := r.paused.Swap(nil)
-	if paused == nil {
+	if paused == nil || len(paused.files) == 0 {
 		return nil
 	}
 	maps.DeleteFunc(paused.files, func(name string, _ copyProgress) bool { return paused.changes.isReplaced(name) })
@@ -112,10 +115,28 @@ func (p *pool) recordPausedMove(r *replica) error {
 	return writeNew(p.disk, filepath.Join(r.dir, fileMove), paused.encode())
 }
 
-// takeMoveRecord resumes the tracking of changes if the replica has a move record. It has to come before anything
-// changes the replica. It overwrites the record, because a file that is only deleted may come back after a crash.
+// awaitResumption notes the replica's changes until a move resumes its copy, or that is given up.
+func (r *replica) awaitResumption(record moveRecord, failures uint64) {
+	r.tracker.Store(record.changes)
+	r.paused.Store(&pausedMove{moveRecord: record, changeMap: r.changeMap.Load(), failures: failures,
+		expires: time.Now().Add(pausedMoveLife)})
+}
+
+// takeMoveRecord resumes the tracking of changes if the replica has a change map or a move record. It has to come
+// before anything changes the replica. It overwrites the record, because a file that is only deleted may come back
+// after a crash.
 func (r *replica) takeMoveRecord() error {
 	failures := r.disk.failedFlushes()
+	if r.changeMap.Load() == nil { // otherwise the replica is only being reopened
+		c, err := loadChangeMap(r.disk, filepath.Join(r.dir, fileChangeMap))
+		if err != nil {
+			return err
+		}
+		if c != nil {
+			r.changeMap.Store(c)
+			r.awaitResumption(moveRecord{epochs: c.epochs(), changes: newChangeTracker()}, failures)
+		}
+	}
 	f, err := r.disk.open(filepath.Join(r.dir, fileMove), blockSize)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
@@ -135,17 +156,18 @@ func (r *replica) takeMoveRecord() error {
 	if err := f.flush(); err != nil {
 		return err
 	}
-	if record, err := decodeMoveRecord(b); err == nil && unread == nil { // otherwise the move begins again
-		r.tracker.Store(record.changes)
-		r.paused.Store(&pausedMove{moveRecord: record, failures: failures, expires: time.Now().Add(pausedMoveLife)})
+	if record, err := decodeMoveRecord(b); err == nil && unread == nil { // otherwise it is as after a crash
+		r.awaitResumption(record, failures)
 	}
 	return nil
 }
 
-// dropOutdatedMoves is called when the pool has opened its replicas. It drops the move records that were written before
-// the pool's last epoch: a release that does not overwrite them has served hosts since.
+// dropOutdatedMoves is called when the pool has opened its replicas. It drops the move records and change maps that
+// were written before the pool's last epoch: a release that does not know them may have served hosts since.
 func (p *pool) dropOutdatedMoves() {
+	p.epochWrites.Store(p.epochs.count)
 	for _, r := range p.replicasAndRetained(ids.Volume{}) {
+		r.changeMap.Load().trustIfCurrent(p.epochs.count)
 		if paused := r.paused.Load(); paused != nil && paused.epochs != p.epochs.count {
 			r.dropPausedMove(paused)
 		}

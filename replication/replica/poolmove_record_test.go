@@ -3,11 +3,12 @@ package replica
 import (
 	"bytes"
 	"errors"
+	"path/filepath"
 	"reflect"
 	"testing"
 )
 
-// TestMoveRecordDistrusted: a move begins again unless its record proves what has changed.
+// TestMoveRecordDistrusted: a move begins again without a change map, unless its record proves what has changed.
 func TestMoveRecordDistrusted(t *testing.T) {
 	// A former release deletes the record without overwriting it, and knows nothing of the paused copy.
 	former := func(k *pausers) error {
@@ -33,6 +34,7 @@ func TestMoveRecordDistrusted(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			k := pausedPausers(t, 0)
 			whole := k.paced
+			noErr(t, k.d.removeAll(filepath.Join(filepath.Dir(k.recordPath()), fileChangeMap)))
 			if err := errors.Join(between(k), k.reboot(), k.finish()); err != nil {
 				t.Fatal(err)
 			}

@@ -12,15 +12,17 @@ import (
 	"github.com/pmsapp/pmsapp/replication/undo"
 )
 
-// stagedReplica is the copy of a replica's directory in another pool, while it is being made. It is named like a
-// deleted replica, so after a crash the next process frees it. Only whoever holds move.passLock uses it.
+// stagedReplica is the copy of a replica's directory in another pool, while it is being made. Its name ends with
+// extMoving. Until the upgrade is finished it is named like a deleted replica, so that after a crash the next process
+// frees it. Only whoever holds move.passLock uses it.
 type stagedReplica struct {
-	m            *poolMove
-	r            *replica // the replica, or the retained directory, that is copied
-	dir          string   // the directory of the copy
-	changes      *changeTracker
-	files        map[string]*stagedFile // the files whose initial copy has begun, by their names
-	namesChanged bool                   // names were made or removed that may not be durable yet
+	m                    *poolMove
+	r                    *replica // the replica, or the retained directory, that is copied
+	dir                  string   // the directory of the copy
+	changes              *changeTracker
+	originalMap, copyMap *changeMap             // nil: the copy will not be resumed after a crash
+	files                map[string]*stagedFile // the files whose initial copy has begun, by their names
+	namesChanged         bool                   // names were made or removed that may not be durable yet
 	// isReplica says that the copy is to be the replica of its volume. Otherwise it is to be a retained directory,
 	// because clones that move read one of its snapshot points.
 	isReplica bool
@@ -41,16 +43,29 @@ func newStagedReplica(m *poolMove, r *replica) (*stagedReplica, error) {
 		return s, nil
 	}
 	s.changes.writeDelay.Store(&m.writeDelay)
+	mayKeep := m.from.mayKeepMoves() && !m.sealing // hosts wait for the seal
+	if mayKeep {
+		s.dir = filepath.Join(filepath.Dir(name), keptCopyName(r.volume(), newCopyNumber(), extMoving))
+	}
 	if err := m.to.disk.mkdir(s.dir); err != nil {
 		return nil, err
+	}
+	if mayKeep {
+		if err := s.beginChangeMaps(); err != nil {
+			s.originalMap.abandon()
+			m.from.log.Warn(cannotCheckpoint, "replica", r.dir, "err", err)
+		}
 	}
 	r.tracker.Store(s.changes)
 	return s, nil
 }
 
+const cannotCheckpoint = "a move to another pool would begin again after a crash, because its progress cannot be stored"
+
 // close stops noting changes, and closes the files.
 func (s *stagedReplica) close() {
 	s.r.tracker.CompareAndSwap(s.changes, nil)
+	s.originalMap.abandon()
 	for _, f := range s.files {
 		f.close()
 	}
@@ -65,7 +80,7 @@ func (s *stagedReplica) discard() {
 // catchUp copies what has changed since its last call, and makes the copy durable. If nothing changes the replica
 // meanwhile, the two are equal afterwards. If the end of ctx interrupts it, a later call copies the rest.
 func (s *stagedReplica) catchUp(ctx context.Context) error {
-	names, err := s.m.from.disk.list(s.r.dir)
+	names, err := listWithoutChangeMaps(s.m.from.disk, s.r.dir)
 	if err != nil {
 		return err
 	}
@@ -84,6 +99,12 @@ func (s *stagedReplica) catchUp(ctx context.Context) error {
 		}
 	}
 	return s.flush()
+}
+
+// listWithoutChangeMaps returns the names of the files that a move copies.
+func listWithoutChangeMaps(d disk, dir string) ([]string, error) {
+	names, err := d.list(dir)
+	return slices.DeleteFunc(names, func(name string) bool { return name == fileChangeMap || name == fileCopyMap }), err
 }
 
 func (s *stagedReplica) catchUpFile(ctx context.Context, name string) error {
@@ -124,6 +145,10 @@ func (s *stagedReplica) copyInitially(ctx context.Context, f *stagedFile) error 
 
 // remove removes the copy of a file, if there is one.
 func (s *stagedReplica) remove(name string) error {
+	if err := s.recordProgress(name, copyProgress{}); err != nil {
+		s.changes.replaced(name)
+		return err
+	}
 	s.namesChanged = true
 	f := s.files[name]
 	if f == nil {

@@ -58,6 +58,9 @@ func (f *stagedFile) readBack(ctx context.Context) error {
 				filepath.Join(f.s.dir, f.name))
 		}
 		p.Verified, p.Read, p.Done = end, got.sum.Load(), p.Done+bytesOfExtents(parts)/2
+		if err := f.checkpointIfDue(); err != nil {
+			return err
+		}
 	}
 	return nil
 }

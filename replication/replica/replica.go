@@ -49,6 +49,7 @@ type replica struct {
 
 	// These are for moves to another pool (poolmove.go).
 	tracker    atomic.Pointer[changeTracker] // is told of each change of the files; nil: they are not being copied
+	changeMap  atomic.Pointer[changeMap]     // has to mark each change first; nil: there was none
 	paused     atomic.Pointer[pausedMove]    // its copy that a move may resume; nil: there is none
 	sealedCopy atomic.Pointer[replica]       // the copy that was sealed last; nil: there was none
 	superseded atomic.Bool                   // a leader has said that the replica in another pool counts
@@ -81,7 +82,7 @@ type replica struct {
 func openReplica(d disk, dir string, volume ids.Volume, pool ids.Pool) (*replica, error) {
 	r := &replica{disk: d, dir: dir, spec: peer.Spec{Volume: volume, Pool: pool}, clearing: map[uint32]uint64{},
 		incarnation: ids.New(), failures: d.failedFlushes(), loopKey: rand.Uint64()}
-	r.disk = trackedDisk{d, &r.tracker}
+	r.disk = trackedDisk{d, &r.tracker, &r.changeMap}
 	r.flush.flush = r.flushData
 	r.fastFlush.init(r)
 	r.commit.flush = func() error { return r.commitBitmap(nil) }

@@ -205,7 +205,7 @@ func (r *replica) finishGrowth(spec peer.Spec) error {
 			if err := r.disk.removeAll(filepath.Join(r.dir, name)); err != nil {
 				return err
 			}
-		} else if strings.HasPrefix(name, fileBitmap+".") && name != fileStop {
+		} else if strings.HasPrefix(name, fileBitmap+".") && name != fileStop && name != fileChangeMap {
 			if err := r.disk.removeAll(filepath.Join(r.dir, name)); err != nil {
 				return err
 			}

@@ -74,7 +74,7 @@ type Logs struct {
 	logs        map[ids.ID]*log // by the snapshot point at which each begins
 	newest      *log            // the log that takes old bytes; nil: no old bytes are saved
 	spareNumber uint64          // the number of the file of spare; 0: there is none
-	spareReused bool            // the spare file is the reused file of a removed log
+	spareReused bool            // the spare file has a reserve from a removed log
 	lastNumber  uint64          // the highest number of the replica's own files
 	lastCopied  uint64          // the highest number of the files that were copied from other replicas
 
@@ -101,6 +101,10 @@ type Logs struct {
 	begun      time.Time   // when this process has last begun a snapshot point
 	hasReserve bool        // spare or tail may hold unused space from a removed log (the reserve)
 	review     *time.Timer // checks periodically whether the reserve must be freed; nil: not running
+	// expectsUnit says that a removed log is likely to provide the next spare file, because one did or could after the
+	// former snapshot point. unitTimer wakes Maintain when it is too late for that; nil: it was never set.
+	expectsUnit bool
+	unitTimer   *time.Timer
 
 	// newSums has the entries whose checksums a repair has changed, until Maintain has written them into their tables.
 	newSums map[chunkInLog]entry
@@ -204,6 +208,9 @@ func (l *Logs) Close() error {
 	}
 	if l.review != nil {
 		l.review.Stop()
+	}
+	if l.unitTimer != nil {
+		l.unitTimer.Stop()
 	}
 	l.closeTail()
 	if l.spare != nil {

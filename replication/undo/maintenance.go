@@ -83,6 +83,9 @@ func (l *Logs) preallocate() error {
 	if !needed {
 		return l.removeSpare()
 	}
+	if l.awaitsUnit() {
+		return nil
+	}
 	if err := l.Prepare(); err != nil {
 		return err
 	}
@@ -99,6 +102,9 @@ func (l *Logs) prepare(g geometry) error {
 	if l.spare != nil {
 		return nil
 	}
+	l.mu.Lock()
+	l.expectsUnit = false
+	l.mu.Unlock()
 	t, err := l.makeFile(g)
 	l.setSpare(t)
 	return err

@@ -16,7 +16,7 @@ type tail struct {
 	number   uint64        // the number of the file
 	header   header        // the current header of the file
 	capacity atomic.Uint32 // for how many chunks the file has space; changed only while Logs.preallocMu is held
-	// isReused says that the file was that of a removed log, and got all its space from there.
+	// isReused says that the file has got several steps from a removed log, which are its reserve.
 	isReused bool
 
 	// The position for the next run: the step, the sector of entries, and the chunk in that step.

@@ -30,25 +30,34 @@ type Reuser interface {
 	Written(name string) ([]Range, error)
 }
 
-// recycle removes a log to which no other log leads. If the file has enough allocated space (reusableSteps), it is kept
-// as the spare file for the next log instead of being deleted.
+// recycle removes a log to which no other log leads. If the file has enough allocated space (reusableSteps), or its
+// first unit is of use (reusableUnit), it is kept as the spare file for the next log instead of being deleted.
 func (l *Logs) recycle(ctx context.Context, x *log) error {
-	steps := l.reusableSteps(x)
-	return l.removeOr(x, func() bool { return steps > 0 && l.reuse(ctx, x, steps) == nil })
+	var capacity uint32
+	if l.isReusable(x) {
+		if capacity = l.reusableSteps(x) * l.opt.geo.chunks(); capacity == 0 {
+			capacity = l.reusableUnit(x)
+		}
+	}
+	return l.removeOr(x, func() bool { return capacity > 0 && l.reuse(ctx, x, capacity) == nil })
+}
+
+// isReusable reports whether a log is the replica's own, is complete, and has a file of which no fault is known.
+func (l *Logs) isReusable(x *log) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_, canRename := l.disk.(Reuser)
+	_, hasFailed := l.failures[x.number]
+	return canRename && x.number&copiedBit == 0 && x.header.hasTable && x.retention < ended && !x.isCorrupt() &&
+		!x.oneHeader && !hasFailed && !l.isUnwritable(x)
 }
 
 // reusableSteps returns how many steps of a log's file are worth reusing: those before the first hole in its old bytes.
 func (l *Logs) reusableSteps(x *log) (steps uint32) {
-	l.mu.Lock()
-	_, hasFailed := l.failures[x.number]
-	isSound := x.number&copiedBit == 0 && x.header.hasTable && x.retention < ended && !x.isCorrupt() && !x.oneHeader &&
-		!hasFailed && !l.isUnwritable(x)
-	l.mu.Unlock()
-	d, ok := l.disk.(Reuser)
-	if !ok || !isSound || !l.mayReserve(reuseWithin) || l.sizeOf(x) > maxReusedFile {
+	if !l.mayReserve(reuseWithin) || l.sizeOf(x) > maxReusedFile {
 		return 0
 	}
-	written, _ := d.Written(nameOf(x.number)) // After an error the file is removed.
+	written, _ := l.disk.(Reuser).Written(nameOf(x.number)) // After an error the file is removed.
 	g := l.opt.geo
 	for _, r := range written {
 		for r.Off <= g.stepOffset(steps)+int64(g.entries)*Chunk && g.stepOffset(steps+1) <= min(r.Off+r.Len, Chunk+
@@ -64,9 +73,9 @@ func (l *Logs) reusableSteps(x *log) (steps uint32) {
 	return steps
 }
 
-// reuse turns the file of an obsolete log into the spare file for the next log. After an error the caller removes the
-// log's file. The caller holds l.maintenanceMu.
-func (l *Logs) reuse(ctx context.Context, x *log, steps uint32) error {
+// reuse turns the file of an obsolete log into the spare file for the next log, with the given capacity. After an error
+// the caller removes the log's file. The caller holds l.maintenanceMu.
+func (l *Logs) reuse(ctx context.Context, x *log, capacity uint32) error {
 	l.mu.Lock()
 	x.retention = max(x.retention, ended)
 	l.mu.Unlock()
@@ -74,7 +83,7 @@ func (l *Logs) reuse(ctx context.Context, x *log, steps uint32) error {
 	if err != nil {
 		return err
 	}
-	h, err := l.erase(ctx, f, x.header, steps)
+	h, err := l.erase(ctx, f, x.header, capacity)
 	if err != nil {
 		return errors.Join(err, f.Close())
 	}
@@ -84,19 +93,19 @@ func (l *Logs) reuse(ctx context.Context, x *log, steps uint32) error {
 	if err != nil {
 		return err
 	}
-	t.capacity.Store(steps * h.geo.chunks())
-	t.isReused = true
+	t.capacity.Store(capacity)
+	t.isReused = t.steps() > 1
 	l.discardSpare()
 	l.setSpare(t)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.hasReserve = true
+	l.hasReserve = l.hasReserve || t.isReused
 	l.reviewLater()
 	return nil
 }
 
-// erase makes the file of a log look like a new one, and keeps the space of its first steps. It returns the new header.
-func (l *Logs) erase(ctx context.Context, f File, h header, steps uint32) (header, error) {
+// erase makes the file of a log look like a new one with the given capacity. It returns the new header.
+func (l *Logs) erase(ctx context.Context, f File, h header, capacity uint32) (header, error) {
 	g := l.opt.geo
 	// While its entries are erased, the log is empty, is no snapshot point, and leads nowhere.
 	h = header{count: h.count, file: h.file, geo: g, hasTable: true, to: l.opt.NewID(),
@@ -105,23 +114,35 @@ func (l *Logs) erase(ctx context.Context, f File, h header, steps uint32) (heade
 	if err := writeBothHeaders(f, &h); err != nil {
 		return h, err
 	}
-	for step := range steps {
-		if ctx.Err() != nil || l.maintenanceMu.isPreempted() {
-			return h, errPreempted
-		}
-		if err := writeZeros(f, g.stepOffset(step), g.stepOffset(step)+int64(g.entries)*Chunk); err != nil {
-			return h, err
-		}
+	var err error
+	if steps := capacity / g.chunks(); steps > 1 {
+		err = l.eraseSteps(ctx, f, steps)
+	} else {
+		err = eraseUnit(f, g)
 	}
-	if err := freeFrom(f, g.stepOffset(steps)); err != nil {
-		return h, err
+	if err == nil {
+		err = f.Flush()
 	}
-	if err := f.Flush(); err != nil {
+	if err != nil {
 		return h, err
 	}
 	h = header{count: h.count, file: h.file, geo: g}
-	err := writeHeader(f, &h)
+	err = writeHeader(f, &h)
 	return h, err
+}
+
+// eraseSteps zeroes the entries in the first steps of a file, and frees all later steps.
+func (l *Logs) eraseSteps(ctx context.Context, f File, steps uint32) error {
+	g := l.opt.geo
+	for step := range steps {
+		if ctx.Err() != nil || l.maintenanceMu.isPreempted() {
+			return errPreempted
+		}
+		if err := writeZeros(f, g.stepOffset(step), g.stepOffset(step)+int64(g.entries)*Chunk); err != nil {
+			return err
+		}
+	}
+	return freeFrom(f, g.stepOffset(steps))
 }
 
 // renumber closes an erased file, and gives it the highest number. The caller holds l.preallocMu.

@@ -96,15 +96,16 @@ func TestCrashPointsReuse(t *testing.T) {
 				b := newBench(t)
 				b.watch = nil // It takes most of the time, and the other tests check the order of locks.
 				b.again()
-				isOver = crashInReuse(b, prepare(b), step)
+				deleted := prepare(b)
+				b.ampleSpace.Store(true)
+				isOver = crashInReuse(b, deleted, step, func() bool { return b.l.tail.isReused })
 			})
 		}
 	}
 }
 
 // crashInReuse returns true if the work has fewer steps.
-func crashInReuse(b bench, deleted ids.ID, step int) (isOver bool) {
-	b.ampleSpace.Store(true)
+func crashInReuse(b bench, deleted ids.ID, step int, isReused func() bool) (isOver bool) {
 	b.l.Drop(deleted)
 	b.d.stop = b.d.steps + step
 	err := b.l.Maintain(b.Context())
@@ -113,7 +114,7 @@ func crashInReuse(b bench, deleted ids.ID, step int) (isOver bool) {
 			err = next()
 		}
 	}
-	if isOver = !b.d.dead(); err != nil && !errors.Is(err, errCrashed) || isOver && !b.l.tail.isReused {
+	if isOver = !b.d.dead(); err != nil && !errors.Is(err, errCrashed) || isOver && !isReused() {
 		b.Fatal("the file was not reused:", err)
 	}
 	b.l.Close()

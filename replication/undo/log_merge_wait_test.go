@@ -18,6 +18,7 @@ func TestMergeWaits(t *testing.T) {
 	for round := range 20 {
 		s.save(old+int64(round), 1)
 		s.snapshot()
+		s.must(s.l.Prepare()) // so that the deletion does not provide the next file, which would be counted
 		s.d.cost = diskCost{}
 		s.l.Drop(s.points[round+1])
 		s.maintain()

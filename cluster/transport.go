@@ -209,7 +209,8 @@ func (t *watchedTransport) InstallSnapshot(id raft.ServerID, addr raft.ServerAdd
 	resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	began := time.Now()
 	err := t.sendUnlessSteppedDown(func() error {
-		return t.NetworkTransport.InstallSnapshot(id, serverAddress(id, addr)+logConnSuffix, args, resp, data)
+		to := serverAddress(id, addr) + snapshotConnSuffix + logConnSuffix
+		return t.NetworkTransport.InstallSnapshot(id, to, args, resp, data)
 	})
 	if err != nil {
 		t.updatePacer(id, nil, began, err)

@@ -153,7 +153,7 @@ func newLinkPacers() *linkPacers { return &linkPacers{of: map[raft.ServerID]*lin
 const logConnSuffix = "#log"
 
 // pacedLayer dials Raft's connections. It wraps those for entries and snapshots, whose address ends in logConnSuffix,
-// into a pacedConn.
+// into a pacedConn, and those for snapshots also into a snapshotConn.
 type pacedLayer struct {
 	raft.StreamLayer
 	paces *linkPacers
@@ -161,6 +161,7 @@ type pacedLayer struct {
 
 func (l pacedLayer) Dial(server raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	addr, log := strings.CutSuffix(string(server), logConnSuffix)
+	addr, isSnapshot := strings.CutSuffix(addr, snapshotConnSuffix)
 	conn, err := l.StreamLayer.Dial(raft.ServerAddress(addr), timeout)
 	if err != nil {
 		return nil, err
@@ -170,6 +171,9 @@ func (l pacedLayer) Dial(server raft.ServerAddress, timeout time.Duration) (net.
 	conn = &pooledConn{Conn: conn, ended: &p.ended}
 	if log {
 		conn = pacedConn{conn, p}
+	}
+	if isSnapshot {
+		conn = &snapshotConn{Conn: conn}
 	}
 	return conn, nil
 }

@@ -46,8 +46,8 @@ func (n *node) portalGroup(ctx context.Context) (uint16, error) {
 			return me.Group, nil
 		}
 		if waited == 250 {
-			n.log.Warn("waiting for the cluster to know this node: is a leader there, and address.cluster of the " +
-				"others reachable?")
+			n.log.Warn("waiting for the cluster to know this node; unless it is receiving the catalog: is a leader " +
+				"there, and address.cluster of the others reachable?")
 		}
 		select {
 		case <-tick.C:

@@ -219,6 +219,7 @@ func (c *Cluster) registerNode(ctx context.Context, _ ids.Node, e registerReques
 	if err := c.dropRemovedServers(); err != nil {
 		return registerResponse{}, err
 	}
+	c.snapshotBeforeJoin(n.ID)
 	c.voting.Lock()
 	defer c.voting.Unlock()
 	f := c.raft.GetConfiguration()

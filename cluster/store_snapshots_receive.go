@@ -100,6 +100,8 @@ func (k *receivingSink) Write(b []byte) (int, error) {
 }
 
 func (k *receivingSink) startDecoding() {
+	k.fsm.log.Info("receiving the catalog from the leader; with many files in shares that takes minutes, and a " +
+		"restart would begin it again")
 	r, w := io.Pipe()
 	k.to, k.pipe, k.done, k.pending = w, w, make(chan struct{}), &pendingSnapshot{isReceived: true}
 	go func() {

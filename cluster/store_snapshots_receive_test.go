@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"log/slog"
 	"math/rand/v2"
 	"runtime"
 	"slices"
@@ -30,7 +31,7 @@ func newReceiver(t *testing.T) *receiver {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { s.close() })
-	r := &receiver{t, s, newFSM(func() {}, nil), newShare(1)}
+	r := &receiver{t, s, newFSM(func() {}, slog.New(slog.DiscardHandler)), newShare(1)}
 	r.own.change(t, 100, false)
 	r.fsm.state.Store(r.own.state)
 	if err := snap(t, s, r.own.state, &r.fsm.loaded); err != nil {

@@ -290,42 +290,6 @@ func (r *Controller) submitRequest(ctx context.Context, event func(id uint64) Ev
 	}
 }
 
-// Status returns the present state of the controller and of all volumes.
-func (r *Controller) Status() Status {
-	r.updateFollowerView()
-	r.mu.Lock()
-	st := r.core.Status()
-	open := make(map[ids.Volume]Mirror)
-	for i := range st.Volumes {
-		for k := range st.Volumes[i].Missed {
-			if x := &st.Volumes[i].Missed[k]; x.now {
-				x.Left = r.transferProgress.bytesLeft(st.Volumes[i].Volume)
-			}
-		}
-		if h := r.mirrors[st.Volumes[i].Volume]; h != nil && h.m != nil &&
-			(len(st.Volumes[i].Resyncs) > 0 || st.Volumes[i].Flatten != nil) {
-			open[st.Volumes[i].Volume] = h.m
-		}
-	}
-	r.mu.Unlock()
-	for i := range st.Volumes {
-		m := open[st.Volumes[i].Volume]
-		if m == nil {
-			continue
-		}
-		now := m.Status()
-		if now.Flatten != nil && st.Volumes[i].Flatten != nil {
-			st.Volumes[i].Flatten = now.Flatten
-		}
-		for k, rs := 0, now.Resync; rs != nil && k < len(st.Volumes[i].Resyncs); k++ {
-			if x := &st.Volumes[i].Resyncs[k]; x.Node == rs.Node {
-				x.Done, x.Total, x.ETASeconds = rs.Done, rs.Total, int64(rs.ETA)
-			}
-		}
-	}
-	return st
-}
-
 // Close ends all mirrors, sessions and goroutines, and returns when none of them runs any more. I/O that a mirror
 // holds then ends with block.ErrEnded.
 func (r *Controller) Close(cause error) {

@@ -138,7 +138,7 @@ func TestAbsentNode(t *testing.T) {
 					t.Errorf("%d resyncs, %+v", n, r.Status().Volumes[0])
 				}
 				m.cfg.Resynced(nodeID("b"), mirror.ResyncStatus{}, errors.New("no"))
-				if got := r.Status().Volumes[0].Resyncs[0]; got.State != "failed" || got.Err != "no" {
+				if got := r.VolumeStatus(volumeID("v1")).Resyncs[0]; got.State != "failed" || got.Err != "no" {
 					t.Errorf("%+v", got)
 				}
 			})

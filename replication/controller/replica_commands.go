@@ -105,7 +105,7 @@ func (c *Core) eachLeftover(n *node, f func(p catalog.Place, v ids.Volume, delet
 		for _, v := range n.pools[id].order {
 			p := catalog.Place{Node: n.id, Pool: id}
 			tv := c.byID[v]
-			if (tv != nil && (tv.Foreign || c.isDuplicate(tv, p) || slices.Contains(tv.Replicas, p) ||
+			if (tv != nil && (tv.Foreign || slices.Contains(tv.Replicas, p) || c.isDuplicate(tv, p) ||
 				slices.Contains(tv.Retired, p))) || c.isCreating(v) || c.isInTrash(v) ||
 				tv != nil && (c.isSwitching(v) || c.isSecondCopy(tv, p) ||
 					hasPlaceOn(tv.Replicas, n.id) && c.isMisplaced(tv, placeOf(tv, n.id))) {

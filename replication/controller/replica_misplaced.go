@@ -19,6 +19,9 @@ func (f *fence) findMisplaced(tv *catalog.Volume, p catalog.Place) (at catalog.P
 	if n == nil || tv.Foreign || slices.Contains(tv.Retired, p) || n.pools[p.Pool] != nil && n.pools[p.Pool].Busy {
 		return p, false
 	}
+	if len(n.listed) == 1 && n.listed[0] == p.Pool {
+		return p, false // there is no other pool; each full scan asks this several times for each replica
+	}
 	best, isFound := f.replicaAt(p, tv.ID)
 	b, isBehind := tv.StaleReplicaIn(p.Pool)
 	// Do not compare the listed replica with others if its write-intent bits cannot be relied on. The bits of an

@@ -107,35 +107,13 @@ func (c *Core) Status() Status {
 	}
 	st.Volumes = slices.Grow(st.Volumes, len(c.view.Volumes))
 	for i := range c.view.Volumes {
-		tv := &c.view.Volumes[i]
-		vs := VolumeStatus{Volume: tv.ID, State: NotLeading, Reason: "another node leads", InSync: tv.InSync}
-		if c.leading {
-			vs.State, vs.Reason = TakingOver, "the take-over is not committed yet"
-		}
-		if st.Epoch != 0 && r.vols[tv.ID] != nil {
-			v := r.vols[tv.ID]
-			vs.State, vs.Reason = v.state, v.reason
-			vs.Server, vs.NotPreferred = v.server, v.notPreferred
-			if why := c.lostSource(v, tv); why != "" {
-				vs.State, vs.Reason = Waits, why
-			}
-			vs.Missed, vs.SyncProblems = c.snapshots.missedStatus(tv), c.syncProblems(v, tv)
-			vs.PoolMoves = c.poolMoveStatus(tv.ID)
-			vs.Flatten, vs.FlattenErr = c.flattenStatus(v, tv)
-			for _, p := range tv.Replicas {
-				if !hasPlaceOn(tv.InSync, p.Node) {
-					vs.Resyncs = append(vs.Resyncs, c.resyncStatus(v, p))
-				}
-			}
-		}
-		st.Volumes = append(st.Volumes, vs)
+		st.Volumes = append(st.Volumes, c.volumeStatus(&c.view.Volumes[i]))
 	}
 	if st.Epoch == 0 {
 		return st
 	}
-	st.PoolMoves = c.poolMoveStatus(ids.Volume{})
+	st.PoolMoves, st.Nodes = c.poolMoveStatus(ids.Volume{}), c.nodeStatuses()
 	for _, n := range r.order {
-		st.Nodes = append(st.Nodes, c.nodeStatus(n))
 		c.eachLeftover(n, func(p catalog.Place, v ids.Volume, deleted bool) {
 			if deleted {
 				return
@@ -146,6 +124,43 @@ func (c *Core) Status() Status {
 		})
 	}
 	return st
+}
+
+// volumeStatus returns the entry of one volume in Status.Volumes.
+func (c *Core) volumeStatus(tv *catalog.Volume) VolumeStatus {
+	vs := VolumeStatus{Volume: tv.ID, State: NotLeading, Reason: "another node leads", InSync: tv.InSync}
+	if c.leading {
+		vs.State, vs.Reason = TakingOver, "the take-over is not committed yet"
+	}
+	if c.r == nil || !c.r.applied || c.r.vols[tv.ID] == nil {
+		return vs
+	}
+	v := c.r.vols[tv.ID]
+	vs.State, vs.Reason = v.state, v.reason
+	vs.Server, vs.NotPreferred = v.server, v.notPreferred
+	if why := c.lostSource(v, tv); why != "" {
+		vs.State, vs.Reason = Waits, why
+	}
+	vs.Missed, vs.SyncProblems = c.snapshots.missedStatus(tv), c.syncProblems(v, tv)
+	vs.PoolMoves = c.poolMoveStatus(tv.ID)
+	vs.Flatten, vs.FlattenErr = c.flattenStatus(v, tv)
+	for _, p := range tv.Replicas {
+		if !hasPlaceOn(tv.InSync, p.Node) {
+			vs.Resyncs = append(vs.Resyncs, c.resyncStatus(v, p))
+		}
+	}
+	return vs
+}
+
+// nodeStatuses returns Status.Nodes.
+func (c *Core) nodeStatuses() (out []NodeStatus) {
+	if c.r == nil || !c.r.applied {
+		return nil
+	}
+	for _, n := range c.r.order {
+		out = append(out, c.nodeStatus(n))
+	}
+	return out
 }
 
 // lostSource returns a status text if no in-sync replica of a hidden volume can be reached, and "" otherwise. The text

@@ -83,6 +83,7 @@ func MappedHosts(s *catalog.State) (hosts []targets.Host, volumes []targets.Unit
 
 // VolumeTargets returns the volumes that are exported with a target of their own.
 func VolumeTargets(s *catalog.State) (out []targets.Export) {
+	out = slices.Grow(out, len(s.Exports))
 	for id, e := range s.Exports {
 		v, ok := s.Volumes[id]
 		if !ok || v.IsSuspended() {

@@ -57,18 +57,19 @@ func SnapshotTarget(volume, snapshot string, id ids.ID, taken func(string) bool)
 // node chooses the same volume, for as long as both are exported. The other volume must never take its place, because
 // hosts that log in again would write to the wrong volume.
 func SplitByTargetOwner(all []Export) (have, without []Export) {
-	owner := map[string]Export{}
-	for _, e := range all {
-		name := e.target()
-		if o, taken := owner[name]; !taken || winsTargetName(e, o) {
-			owner[name] = e
+	names, owner := make([]string, len(all)), make(map[string]int, len(all)) // owner has indexes into all
+	for i := range all {
+		names[i] = all[i].target()
+		if o, taken := owner[names[i]]; !taken || winsTargetName(all[i], all[o]) {
+			owner[names[i]] = i
 		}
 	}
-	for _, e := range all {
-		if owner[e.target()].Volume == e.Volume {
-			have = append(have, e)
+	have = slices.Grow(have, len(owner))
+	for i := range all {
+		if all[owner[names[i]]].Volume == all[i].Volume {
+			have = append(have, all[i])
 		} else {
-			without = append(without, e)
+			without = append(without, all[i])
 		}
 	}
 	return have, without

@@ -85,7 +85,7 @@ func New(cfg Config) *Registry {
 // Apply does not wait until they have ended.
 func (r *Registry) Apply(exports []Export, hosts []Host, mapped []Unit) error {
 	want := make(map[viewKey]viewConfig, len(exports)+len(hosts))
-	units := slices.Clone(mapped)
+	units := append(make([]Unit, 0, len(mapped)+len(exports)), mapped...)
 	for _, e := range exports {
 		t := e.viewConfig()
 		want[t.key] = t

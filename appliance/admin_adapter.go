@@ -45,6 +45,17 @@ func (n *node) Mirrors() map[ids.Volume]controller.Mirror {
 	return all
 }
 
+// MirrorOf implements admin.NodeControl. It returns the entry of one volume in Mirrors, or nil.
+func (n *node) MirrorOf(v ids.Volume) controller.Mirror {
+	if m := n.lead.openMirror(v); m != nil {
+		return m
+	}
+	if m := n.server.Mirrors()[v]; m != nil {
+		return m
+	}
+	return nil
+}
+
 // localMirrors returns the mirrors that run on this node.
 func (n *node) localMirrors() map[ids.Volume]controller.Mirror {
 	all := n.Mirrors()

@@ -36,7 +36,7 @@ func (n *node) openBackupJobs(context.Context) error {
 
 // OwnMirror returns the mirror of a volume if this node leads and serves the volume itself, and otherwise nil.
 func (n *node) OwnMirror(v ids.Volume) block.Device {
-	m := n.lead.openMirrors()[v]
+	m := n.lead.openMirror(v)
 	if _, isRemote := m.(*remoteMirror); isRemote {
 		return nil
 	}

@@ -268,6 +268,13 @@ func (l *leadership) openMirrors() map[ids.Volume]controller.Mirror {
 	return out
 }
 
+// openMirror returns the mirror of a volume, or nil if the volume is not being served.
+func (l *leadership) openMirror(v ids.Volume) controller.Mirror {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.mirrors[v]
+}
+
 // wasDelegated reports whether the latest server of a volume in this epoch is another node than this leader.
 func (l *leadership) wasDelegated(v ids.Volume) bool {
 	l.mu.Lock()

@@ -68,6 +68,8 @@ type NodeControl interface {
 	// Mirrors returns the mirrors of the volumes that this node serves. On the leader the result also contains proxies
 	// for the mirrors on other nodes. These refuse I/O (Submit), but support all other methods.
 	Mirrors() map[ids.Volume]controller.Mirror
+	// MirrorOf returns the entry of one volume in Mirrors, or nil.
+	MirrorOf(v ids.Volume) controller.Mirror
 	// OwnMirror returns the mirror of a volume if this node leads and serves the volume itself, and otherwise nil.
 	OwnMirror(v ids.Volume) block.Device
 	// CloseVolumes makes the volumes that this node serves finish their I/O, and stops serving them. After that the

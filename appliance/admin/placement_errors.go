@@ -78,7 +78,7 @@ func (b *Backend) explainPlacement(err error) error {
 // unreachableNodes returns the names of the storage nodes with which the leader has no session.
 func (b *Backend) unreachableNodes() (names []string) {
 	st := b.Cluster.State()
-	for _, x := range b.Controller.Status().Nodes {
+	for _, x := range b.Controller.NodeStatuses() {
 		if n, is := st.Nodes[x.Node]; is && !x.Reachable && !n.Witness {
 			names = append(names, n.Name)
 		}

@@ -31,7 +31,7 @@ func (b *Backend) placeWithRetry(ctx context.Context, size int64, over bool,
 	create func([]controller.Space) error) (err error) {
 	began := time.Now()
 	await.Within(ctx, firstSessionWait, func() bool {
-		early := isAboutToReach(b.Controller.Status(), b.Cluster.Liveness(), time.Since(began))
+		early := isAboutToReach(b.Controller.NodeStatuses(), b.Cluster.Liveness(), time.Since(began))
 		err = create(b.storage.SpaceFor(ctx, size, over))
 		return !early || !errors.Is(err, controller.ErrNoPlace)
 	})
@@ -41,8 +41,8 @@ func (b *Backend) placeWithRetry(ctx context.Context, size int64, over bool,
 // isAboutToReach tells whether a call should keep waiting for a node with which the leader has no session. It should if
 // the leader is still opening its first session with that node, or if the node has probably just started. The parameter
 // waited is how long the call has waited so far.
-func isAboutToReach(st controller.Status, opinions map[ids.Node]cluster.Liveness, waited time.Duration) bool {
-	return slices.ContainsFunc(st.Nodes, func(x controller.NodeStatus) bool {
+func isAboutToReach(nodes []controller.NodeStatus, opinions map[ids.Node]cluster.Liveness, waited time.Duration) bool {
+	return slices.ContainsFunc(nodes, func(x controller.NodeStatus) bool {
 		opinion, isKnown := opinions[x.Node]
 		return !x.Reachable && (x.Err == "" || isKnown && opinion == cluster.Alive && waited < reconnectWait)
 	})

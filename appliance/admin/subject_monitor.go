@@ -108,6 +108,6 @@ func (n monitorNode) Served(ctx context.Context, name string) (catalog.Volume, e
 	return n.ServedVolumeNamed(ctx, name)
 }
 
-func (n monitorNode) Mirror(v ids.Volume) controller.Mirror { return n.Node.Mirrors()[v] }
+func (n monitorNode) Mirror(v ids.Volume) controller.Mirror { return n.Node.MirrorOf(v) }
 
 func (n monitorNode) TraceTarget(v ids.Volume, t *iotrace.Trace) { n.Targets.Trace(v, t) }

@@ -41,8 +41,8 @@ const durabilityLimit = 5 * time.Second
 func (n settingsNode) VolumeChanged(ctx context.Context, id ids.Volume, changed settings.Values) (api.Volume, error) {
 	if durability, is := changed["durability"]; is {
 		await.Within(ctx, durabilityLimit, func() bool {
-			m, served := n.Node.Mirrors()[id]
-			return !served || m.Geometry().Volatile == (durability == api.Memory)
+			m := n.Node.MirrorOf(id)
+			return m == nil || m.Geometry().Volatile == (durability == api.Memory)
 		})
 	}
 	if _, is := changed["server"]; is {

@@ -168,12 +168,7 @@ func (b *Backend) showVolumeByID(id ids.Volume) (api.Volume, error) {
 	if !ok {
 		return api.Volume{}, api.Errorf(api.ErrConflict, "", "the volume was deleted meanwhile")
 	}
-	all := b.Controller.Status().Volumes
-	var r controller.VolumeStatus
-	if i := slices.IndexFunc(all, func(r controller.VolumeStatus) bool { return r.Volume == id }); i >= 0 {
-		r = all[i]
-	}
-	return b.gatherAndShowVolume(st, v, r, b.Node.Mirrors()[id]), nil
+	return b.gatherAndShowVolume(st, v, b.Controller.VolumeStatus(id), b.Node.MirrorOf(id)), nil
 }
 
 // Resync implements api.Backend. It restarts the resync of each replica of a volume that is not in sync, or only of the

@@ -43,7 +43,7 @@ func TestIsAboutToReach(t *testing.T) {
 		waited time.Duration
 		want   bool
 	}{{up, 0, false}, {away, 0, false}, {first, reconnectWait, true}, {back, 0, true}, {back, reconnectWait, false}} {
-		if got := isAboutToReach(controller.Status{Nodes: []controller.NodeStatus{up, x.other}}, opinions,
+		if got := isAboutToReach([]controller.NodeStatus{up, x.other}, opinions,
 			x.waited); got != x.want {
 			t.Errorf("%+v after %v: %v", x.other, x.waited, got)
 		}

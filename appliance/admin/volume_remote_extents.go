@@ -18,7 +18,7 @@ import (
 // serves it.
 func (b *Backend) extentDevice(ctx context.Context, v ids.Volume) (block.Device, error) {
 	b.AwaitServed(ctx, v)
-	m := b.Node.Mirrors()[v]
+	m := b.Node.MirrorOf(v)
 	if m == nil {
 		return nil, controller.ErrNotServed
 	}
@@ -67,7 +67,7 @@ func (d remoteExtentDevice) Submit(r *block.Request) {
 
 // handleExtents returns to another node the allocated extents in a range of a volume that this node serves.
 func (b *Backend) handleExtents(ctx context.Context, q extentsRequest) ([]block.Extent, error) {
-	m := b.Node.Mirrors()[q.Volume]
+	m := b.Node.MirrorOf(q.Volume)
 	if m == nil {
 		return nil, luns.ErrNotServer
 	}

@@ -3,7 +3,6 @@ package lookup
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/await"
@@ -18,11 +17,7 @@ const MoveLimit = 5 * time.Second
 // AwaitServed waits up to 5 s until a volume is served. So an admin can use a new volume at once, and a change right
 // after a failover does not fail just because the new leader has not opened the volume yet.
 func (f Finder) AwaitServed(ctx context.Context, id ids.Volume) {
-	await.Within(ctx, 5*time.Second, func() bool {
-		return slices.ContainsFunc(f.Controller.Status().Volumes, func(v controller.VolumeStatus) bool {
-			return v.Volume == id && v.State == controller.Serving
-		})
-	})
+	await.Within(ctx, 5*time.Second, func() bool { return f.Controller.VolumeStatus(id).State == controller.Serving })
 }
 
 // ServedVolumeNamed finds a volume by its name or id, and waits up to 5 s until it is served. If the wait times out, it

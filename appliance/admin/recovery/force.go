@@ -167,7 +167,7 @@ func nodesWithoutRecords(f api.Forced) (out []string) {
 // cannot reach, which may therefore still be serving volumes to hosts.
 func (b *Backend) uninspectedPlaces(st *catalog.State) (where, nodes []string) {
 	known := map[ids.Node]controller.NodeStatus{}
-	for _, s := range b.Controller.Status().Nodes {
+	for _, s := range b.Controller.NodeStatuses() {
 		known[s.Node] = s
 	}
 	for _, c := range st.NodesByName() {

@@ -60,10 +60,8 @@ func (b *Backend) WithdrawVolume(ctx context.Context, request, name string, w ap
 
 // volumeState returns the state of a volume and the reason for it, as the leader knows them.
 func (b *Backend) volumeState(v catalog.Volume) (controller.State, string) {
-	for _, s := range b.Controller.Status().Volumes {
-		if s.Volume == v.ID {
-			return s.State, s.Reason
-		}
+	if s := b.Controller.VolumeStatus(v.ID); s.Volume == v.ID {
+		return s.State, s.Reason
 	}
 	return controller.NotLeading, "it is not known here yet"
 }

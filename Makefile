@@ -156,8 +156,7 @@ bench: deps build
 
 # What the work of a real site costs, also with ten times the volumes, and the rates of its scattered writes (root).
 bench-site: deps
-	$(GO) test ./systemtest/bench/site -count 1 -timeout 0 -v -run '^TestSite$$' -volumes 60
-	$(GO) test ./systemtest/bench/site -count 1 -timeout 0 -v -run '^TestSite$$' -volumes 600
+	$(GO) test ./systemtest/bench/site -count 1 -timeout 0 -v -run '^TestSite$$' -volumes 60,600
 	$(GO) test ./systemtest/bench/site -count 1 -timeout 0 -run '^$$' -bench ScatteredWrites -benchtime 1x
 
 # How many flushes of PostgreSQL wait for old bytes after a snapshot (root).

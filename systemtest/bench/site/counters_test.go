@@ -36,7 +36,9 @@ func (s *site) measure(name string, cause int64, step func()) cost {
 	c.sent -= before.sent
 	s.notePeaks()
 	s.report.steps = append(s.report.steps, measuredStep{name, cause, c})
-	s.t.Logf("%s: %v", name, time.Since(began).Round(100*time.Millisecond))
+	s.t.Logf("%s: %v, %.1f processor seconds; node1 read %s, wrote %s and flushed %d times; %s on the network", name,
+		time.Since(began).Round(100*time.Millisecond), c.processor, inMiB(c.read[leader]), inMiB(c.written[leader]),
+		c.flushes[leader], inMiB(c.sent))
 	return c
 }
 

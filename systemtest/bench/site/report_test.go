@@ -13,6 +13,8 @@ type report struct {
 	steps   []measuredStep
 	figures []string
 	peaks   [3]int64 // the peak memory of each node
+	// nodeReturn is the leader's processor time for the return of a node, in seconds.
+	nodeReturn float64
 }
 
 type measuredStep struct {
@@ -42,6 +44,14 @@ func (s *site) judge(name string, figure, target float64) {
 // note adds a figure that has no target in one run.
 func (s *site) note(name string, figure float64) {
 	s.report.figures = append(s.report.figures, fmt.Sprintf("%s\t%.3g\t", name, figure))
+}
+
+// compareWith judges how the cost of a node's return has grown since a smaller site. It may grow a fifth faster than
+// the number of volumes.
+func (s *site) compareWith(small *site) {
+	s.t.Helper()
+	s.judge(fmt.Sprintf("processor time for the return of a node, relative to %d volumes", small.volumes),
+		s.report.nodeReturn/small.report.nodeReturn, 1.2*float64(s.volumes)/float64(small.volumes))
 }
 
 func inMiB(bytes int64) string { return fmt.Sprintf("%.2f MiB", float64(bytes)/mib) }

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -24,9 +26,11 @@ import (
 )
 
 var (
-	volumeCount = flag.Int("volumes", 0, "measures a site of full size with so many volumes; 0: the small form")
-	fileCount   = flag.Int("files", 1_000_000, "the files in the share of a site of full size")
-	binary      = flag.String("binary", "", "measures this program instead of the one of this source tree")
+	volumeCounts = flag.String("volumes", "0",
+		"measures sites of full size with so many volumes, such as 60,600; 0: the small form")
+	snapshotCount = flag.Int("snapshots", 40, "the snapshots of each volume in a site of full size; at least 6")
+	fileCount     = flag.Int("files", 1_000_000, "the files in the share of a site of full size")
+	binary        = flag.String("binary", "", "measures this program instead of the one of this source tree")
 )
 
 const kib, mib, gib, tib = 1 << 10, 1 << 20, 1 << 30, 1 << 40
@@ -48,14 +52,16 @@ type shape struct {
 	memory    int64 // the memory limit of a storage node, by "Memory" in docs/INSTALL.md
 }
 
-func chooseShape() shape {
-	if *volumeCount == 0 {
+// shapeWith returns the shape of a site of full size with so many volumes, or the small form for 0.
+func shapeWith(volumes int) shape {
+	if volumes == 0 {
 		return shape{disk: 64 * gib, archive: 16 * gib, volumes: 6, snapshots: 12, files: 100, regions: 16,
 			memory: gib}
 	}
-	n := max(*volumeCount, archives+1)
+	n := max(volumes, archives+1)
 	// The catalog's limit allows no 40 snapshots of 600 volumes.
-	return shape{disk: 16e12 / mib * mib, archive: 4 * tib, volumes: n, snapshots: min(40, catalog.MaxAllSnapshots/n-1),
+	snapshots := min(max(*snapshotCount, 6), catalog.MaxAllSnapshots/n-1) // the later steps need six
+	return shape{disk: 16e12 / mib * mib, archive: 4 * tib, volumes: n, snapshots: snapshots,
 		files: *fileCount, regions: 256, memory: gib * int64(1+n/500)}
 }
 
@@ -84,8 +90,27 @@ func TestSite(t *testing.T) {
 		return
 	}
 	lan.Sh(t, "ip link set lo up")
-	s := newSite(t, chooseShape())
-	defer s.printReport()
+	var first *site
+	for count := range strings.SplitSeq(*volumeCounts, ",") {
+		volumes, err := strconv.Atoi(count)
+		if err != nil {
+			t.Fatalf("-volumes takes numbers, such as 60,600: %v", err)
+		}
+		size := shapeWith(volumes)
+		t.Run(fmt.Sprint(size.volumes, "-volumes"), func(t *testing.T) {
+			s := newSite(t, size)
+			defer s.printReport()
+			s.runSteps()
+			if first == nil {
+				first = s
+			} else {
+				s.compareWith(first)
+			}
+		})
+	}
+}
+
+func (s *site) runSteps() {
 	s.startWithAgedPools()
 	s.createGuests()
 	s.makeHistory()

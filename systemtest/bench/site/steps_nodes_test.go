@@ -50,7 +50,8 @@ func (s *site) resync() {
 		}), written
 	}
 	idle, _ := restart("the return of a node", 0)
-	s.note("processor seconds of the leader for the return of a node", idle.processor[leader])
+	s.report.nodeReturn = idle.processor[leader]
+	s.note("processor seconds of the leader for the return of a node", s.report.nodeReturn)
 	all, err := s.cluster.Client().Events(s.t.Context(), events, 10_000)
 	s.must(err)
 	s.note("events for the restart of a node", float64(len(all)))

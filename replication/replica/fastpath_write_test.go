@@ -76,12 +76,18 @@ func TestFastWrite(t *testing.T) {
 // TestWritesThatFallBack has all causes for which a write of whole blocks cannot take the fast path.
 func TestWritesThatFallBack(t *testing.T) {
 	for cause, prepare := range map[string]func(p withSnapshots, r *replica, c *peer.Command){
-		"no mark":      func(p withSnapshots, _ *replica, _ *peer.Command) { p.clear() },
-		"an old mark":  func(_ withSnapshots, _ *replica, c *peer.Command) { c.Seq++ },
-		"a snapshot":   func(p withSnapshots, _ *replica, _ *peer.Command) { p.cut() },
-		"a repair":     func(_ withSnapshots, _ *replica, c *peer.Command) { c.Repair = true },
-		"a move":       func(_ withSnapshots, r *replica, _ *peer.Command) { r.tracker.Store(newChangeTracker()) },
-		"a change map": func(_ withSnapshots, r *replica, _ *peer.Command) { r.changeMap.Store(new(changeMap)) },
+		"no mark":     func(p withSnapshots, _ *replica, _ *peer.Command) { p.clear() },
+		"an old mark": func(_ withSnapshots, _ *replica, c *peer.Command) { c.Seq++ },
+		"a snapshot":  func(p withSnapshots, _ *replica, _ *peer.Command) { p.cut() },
+		"a repair":    func(_ withSnapshots, _ *replica, c *peer.Command) { c.Repair = true },
+		"a move":      func(_ withSnapshots, r *replica, _ *peer.Command) { r.tracker.Store(newChangeTracker()) },
+		"a change map": func(_ withSnapshots, r *replica, _ *peer.Command) {
+			c, err := createChangeMap(r.disk, r.dir+"/"+fileChangeMap, 1, map[string]int64{fileData: r.spec.Size})
+			if err != nil {
+				t.Error(err)
+			}
+			r.changeMap.Store(c)
+		},
 		"a bad buffer": func(_ withSnapshots, _ *replica, c *peer.Command) {
 			c.Data = append([]byte{0},
 				c.Data...)[1:]

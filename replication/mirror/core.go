@@ -166,7 +166,7 @@ func New(p Params) (*Core, error) {
 		}
 		c.slots[s].inc, c.slots[s].linked = m.Incarnation, m.Linked
 		c.slots[s].highest, c.slots[s].durable = m.Seq, m.Durable
-		c.earlierEvidence = rejoinEvidence{p.Prior, max(c.earlierEvidence.seq, m.Durable)}
+		c.earlierEvidence = rejoinEvidence{epoch: p.Prior, seq: max(c.earlierEvidence.seq, m.Durable)}
 		c.seq = max(c.seq, m.Seq, m.Durable)
 		if i == 0 {
 			c.durable = m.Seq
@@ -177,6 +177,7 @@ func New(p Params) (*Core, error) {
 	c.openCache()
 	for i := range c.slots {
 		if c.members.has(i) {
+			c.slots[i].reachedAtSeq = c.seq
 			c.readIntentBitmap(i)
 		}
 	}

@@ -33,6 +33,7 @@ var update = flag.Bool("update", false, "write the present effects into the gold
 //	ok CALL... [data=N] [active=REGION@SEQ,...] [extents=OFF+LEN,...] [inc=N]
 //	   the answer to digests is that for bytes of the value data; with differ=OFF, the byte at that offset is another
 //	   the answer to readmap may also have [birth=N] [high=SEQ] [known=NODE@EPOCH/SEQ,... or NODE, if it is present]
+//	   with SEQ+ the entry has FromLastRun
 //	err CALL... lost|medium|full|epoch|noreplica
 //	lost|back|unreachable NODE [seq=N] [inc=N]           the default incarnation is 1
 //	decided ok|unknown|epoch|version|last|notreplica [set=A,B] [version=N]
@@ -380,6 +381,7 @@ func (s *script) answer(name string, err error, args map[string]string) {
 			var l string
 			l, v, o.Absent = strings.Cut(e, "@")
 			fmt.Sscanf(v, "%d/%d", &o.Epoch, &o.Seq)
+			o.FromLastRun = strings.HasSuffix(v, "+")
 			o.ID = peer.ReplicaID{Node: fromLetter(l), Pool: ids.Pool(fromLetter(l)), Birth: ids.ID{1}}
 			c.Recorded = append(c.Recorded, o)
 		}
@@ -396,6 +398,9 @@ func describeOthers(list []peer.OtherReplica) string {
 			b.WriteString(" misses all")
 		case o.Absent:
 			fmt.Fprintf(&b, " absent %d/%d", o.Epoch, o.Seq)
+		}
+		if o.FromLastRun {
+			b.WriteString("+")
 		}
 	}
 	return b.String()

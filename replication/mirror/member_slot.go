@@ -45,6 +45,9 @@ type slot struct {
 	noSpace bool
 
 	highest, durable peer.Seq // Member.Seq and Member.Durable, if it was a member when the mirror was opened
+	// reachedAtSeq is Core.seq at the time when the replica last came into reach as a member: when the mirror was
+	// opened, at its join, or at a reconnect. No state of its disk from before that time has a higher number.
+	reachedAtSeq peer.Seq
 
 	bitmapRequested bool          // ReadIntents was sent, to learn its active regions
 	bitmapRead      bool          // ReadIntents was answered
@@ -233,6 +236,7 @@ func (c *Core) Reconnected(node ids.Node, seq peer.Seq, inc ids.ID) {
 	}
 	s.up, s.stale, s.restarted, s.why = true, false, false, nil
 	s.gen++
+	s.reachedAtSeq = c.seq
 	c.report(Notice{Code: MemberBack, Node: node})
 	if c.members.has(i) && was != inc && !was.IsZero() {
 		// The replica has a new incarnation, and the session's commands are still for the former one. The node refuses

@@ -52,8 +52,9 @@ func (t *replicaRecord) noteSent(list []peer.OtherReplica) {
 // Otherwise its disk was reverted to a state from before it left, and it may lack more regions than the members'
 // out-of-sync bitmaps say.
 type rejoinEvidence struct {
-	epoch peer.Epoch
-	seq   peer.Seq
+	epoch       peer.Epoch
+	seq         peer.Seq
+	fromLastRun bool // peer.OtherReplica.FromLastRun
 }
 
 var (
@@ -156,7 +157,7 @@ func (c *Core) absentEntry(e peer.OtherReplica) peer.OtherReplica {
 				at.epoch = peer.Epoch(b.Epoch)
 			}
 		}
-		e.Absent, e.Epoch, e.Seq = true, at.epoch, at.seq
+		e.Absent, e.Epoch, e.Seq, e.FromLastRun = true, at.epoch, at.seq, at.fromLastRun
 	}
 	return e
 }
@@ -192,6 +193,7 @@ func (c *Core) wantedJoinerRecord() []peer.OtherReplica {
 			for _, own := range t.entries {
 				if own.Absent && own.ID == e.ID {
 					e.Epoch, e.Seq = max(e.Epoch, own.Epoch), max(e.Seq, own.Seq)
+					e.FromLastRun = e.FromLastRun && own.FromLastRun
 				}
 			}
 			out = append(out, e)
@@ -217,14 +219,15 @@ func limitAbsentEntries(list []peer.OtherReplica) []peer.OtherReplica {
 
 // recordHas tells whether the stored record rec already satisfies the desired record want. Both must list the same
 // replicas as present and as absent. No entry of want may demand a higher epoch or sequence number, or a new bitmap
-// (All).
+// (All), or take back FromLastRun.
 func recordHas(rec, want []peer.OtherReplica) bool {
 	if len(rec) != len(want) {
 		return false
 	}
 	for _, w := range want {
 		if !slices.ContainsFunc(rec, func(r peer.OtherReplica) bool {
-			return r.ID == w.ID && r.Absent == w.Absent && !w.All && w.Epoch <= r.Epoch && w.Seq <= r.Seq
+			return r.ID == w.ID && r.Absent == w.Absent && !w.All && w.Epoch <= r.Epoch && w.Seq <= r.Seq &&
+				(w.FromLastRun || !r.FromLastRun)
 		}) {
 			return false
 		}
@@ -284,6 +287,7 @@ func (c *Core) recordAnswered(k *call, o outcome) {
 			for _, w := range was {
 				if w.ID == e.ID && w.Absent && e.Absent && !e.All {
 					e.Epoch, e.Seq = max(e.Epoch, w.Epoch), max(e.Seq, w.Seq)
+					e.FromLastRun = e.FromLastRun && w.FromLastRun
 				}
 			}
 			e.All = false

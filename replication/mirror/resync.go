@@ -187,7 +187,7 @@ func (c *Core) admitJoiner() {
 	rs, st := c.rs, c.resyncStatus()
 	s := &c.slots[rs.slot]
 	c.members |= bit(rs.slot)
-	s.bitmapRead = true
+	s.bitmapRead, s.reachedAtSeq = true, c.seq
 	for _, e := range c.regions {
 		e.intentUneven = true
 	}

@@ -97,8 +97,35 @@ func (c *Core) missedBlocksAnswered(k *call, o outcome) {
 		b.extents, b.mustAsk = nil, false
 	default:
 		b.end = k.Off + k.Len
-		b.extents = c.mergeExtents(b.extents, b.end)
+		b.extents = c.mergeExtents(append(b.extents, c.unprovenRegions(rs, k.Off, b.end)...), b.end)
 	}
+}
+
+// unprovenRegions returns the regions between two offsets that are compared in full whatever the replicas have
+// answered. These are the joiner's old active regions, if its disk may have been reverted to an earlier orderly stop.
+// It would then not name the blocks that it has lost, and the members would have forgotten them.
+func (c *Core) unprovenRegions(rs *resync, from, end int64) (out []peer.Extent) {
+	if c.provesLastRun(rs) {
+		return nil
+	}
+	for _, r := range rs.oldIntents {
+		if off := int64(r.Region) * c.p.Volume.Region; off < end && off+c.p.Volume.Region > from {
+			out = append(out, peer.Extent{Off: off, Len: c.p.Volume.Region})
+		}
+	}
+	return out
+}
+
+// provesLastRun tells whether every member has a sequence number on record that the joiner got in its last run as a
+// member. The joiner has shown these numbers (joinerEntry).
+func (c *Core) provesLastRun(rs *resync) bool {
+	isProof := func(e peer.OtherReplica) bool { return e.ID == rs.replica && e.FromLastRun }
+	for i := range c.slots {
+		if c.members.has(i) && !slices.ContainsFunc(c.slots[i].record.entries, isProof) {
+			return false
+		}
+	}
+	return true
 }
 
 // mergeExtents returns the union of ranges, which reuses the memory of list. Each range is widened to whole physical

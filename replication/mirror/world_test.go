@@ -414,8 +414,10 @@ func (w *world) cutNode(n *wNode, err error) {
 	n.cut = true
 	if w.chance(50) {
 		n.restart()
-		if n.session%2 == 0 { // otherwise it has stopped in order
+		if n.session%2 == 0 {
 			n.rec.NoteCrash(n.marks)
+		} else {
+			n.rec.NoteStop(n.marks)
 		}
 	}
 	if w.chance(50) {

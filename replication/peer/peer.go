@@ -66,6 +66,10 @@ type OtherReplica struct {
 	// means no condition.
 	Epoch Epoch
 	Seq   Seq
+	// FromLastRun says that the absent replica got the number Seq after it last came into reach as a member. So a state
+	// of its disk that has Seq is not that of an earlier orderly stop. SetOthers can set it only with a new out-of-sync
+	// bitmap. It is set only after the upgrade to catalog.DigestsSince is finished.
+	FromLastRun bool
 }
 
 // RegionSeq is an active region with the number of its write-intent bit.

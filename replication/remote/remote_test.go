@@ -238,7 +238,7 @@ func TestCommands(t *testing.T) {
 	spec := peer.Spec{Volume: v, Lineage: ids.NewLineage(), Pool: ids.NewPool(), Size: 1 << 30, Region: 1 << 20}
 	others := []peer.OtherReplica{{ID: peer.ReplicaID{Node: ids.NewNode(), Pool: ids.NewPool(), Birth: ids.New()}},
 		{ID: peer.ReplicaID{Node: ids.NewNode(), Pool: ids.NewPool(), Birth: ids.New()}, Absent: true, All: true,
-			Epoch: 3, Seq: 1 << 63}}
+			Epoch: 3, Seq: 1 << 63, FromLastRun: true}}
 	want := []peer.Command{
 		{Kind: peer.Zero, Volume: v, Off: 512, Len: 1 << 40, Seq: 1<<63 + 7, Durable: 1 << 62},
 		{Kind: peer.Zero, Volume: v, Off: 512, Len: 512, Seq: 8, Volatile: true},

@@ -94,7 +94,7 @@ func TestFormats(t *testing.T) {
 	missed := grainRecord{sector: 3, tag: 5, stamp: 2, previous: 1, grains: [sectorRegions]grainSet{1: {1, 3: 1 << 63}}}
 	check("missed", missed.encode(), 2048, map[int]string{0: "504d534d4953530a0000000100000003",
 		16: "000000000000000500020001", 71: "01", 88: "80"})
-	stop := stopRecord{ids.ID{7}, 9, map[uint32]writtenGrains{6: {grainSet{2}, [2]bool{1: true}}}}
+	stop := stopRecord{ids.ID{7}, 9, map[uint32]writtenGrains{6: {grainSet{2}, [2]bool{1: true}, true}}}
 	check("map.stop", stop.encode(), 4096, map[int]string{0: "504d5353544f500a0000000100000001", 23: "09", 24: id(7),
 		40: "000000060001", 55: "02"})
 	check("sums", encodeSumsHead(ids.Volume{7}), 4096, map[int]string{0: "504d5353554d530a00000001", 16: id(7)})
@@ -111,11 +111,11 @@ func TestFormats(t *testing.T) {
 		{OtherReplica: peer.OtherReplica{ID: peer.ReplicaID{Node: ids.Node{1}, Pool: ids.Pool{2}, Birth: ids.ID{3}}}},
 		{OtherReplica: peer.OtherReplica{ID: peer.ReplicaID{Node: ids.Node{4}, Pool: ids.Pool{5}, Birth: ids.ID{6}},
 			Absent: true,
-			All:    true, Epoch: 10, Seq: 11}, slot: 1, tag: 12},
+			All:    true, Epoch: 10, Seq: 11, FromLastRun: true}, slot: 1, tag: 12},
 	}}
 	check("others", others.encode()[:512], 512, map[int]string{0: "504d534f5448520a00000001" + "00000002" +
 		"0000000000000007", 24: id(9),
-		40: id(1), 56: id(2), 72: id(3), 120: id(4), 136: id(5), 152: id(6), 168: "010101", 176: "000000000000000a",
+		40: id(1), 56: id(2), 72: id(3), 120: id(4), 136: id(5), 152: id(6), 168: "01010101", 176: "000000000000000a",
 		184: "000000000000000b", 192: "000000000000000c"})
 	if !allZero(others.encode()[512:]) {
 		t.Fatal("the record of the others is longer than a sector")

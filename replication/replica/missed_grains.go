@@ -46,6 +46,7 @@ type writtenGrains struct {
 	// missedBefore says, for each out-of-sync bitmap, that the absent replica lacks more of the region than these
 	// writes.
 	missedBefore [peer.MaxAbsent]bool
+	inherited    bool // the entry comes from a stop record
 }
 
 func (b *intentBlock) isActive(i uint32) bool { return b.seqs != nil && b.seqs[i] != 0 }
@@ -113,6 +114,15 @@ func (m *intentBitmap) missedIn(k int, r uint32, stored *grainRecord) grainSet {
 		return allGrains()
 	}
 	return stored.grains[r%sectorRegions].union(m.writtenIn(r))
+}
+
+// vouchedMissedIn is missedIn for the record that a resync of the absent replica relies on. It does not trust a stop
+// record: this disk may have been reverted to the stop, and the absent replica may have later writes.
+func (m *intentBitmap) vouchedMissedIn(k int, r uint32, stored *grainRecord) grainSet {
+	if m.written[r].inherited {
+		return allGrains()
+	}
+	return m.missedIn(k, r, stored)
 }
 
 // A sector of the bitmap has a word of 64 bits for each out-of-sync bitmap, of which its regions need 53. The other

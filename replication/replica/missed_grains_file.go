@@ -67,7 +67,7 @@ func (r *replica) updateGrainRecord(k int, sector uint32) (stamp uint16, isNew b
 	g := grainRecord{sector: sector, tag: m.missedBitmaps[k].tag, previous: m.stamp(k, sector)}
 	isFiner := false
 	for i := range g.grains {
-		g.grains[i] = m.missedIn(k, sector*sectorRegions+uint32(i), stored)
+		g.grains[i] = m.vouchedMissedIn(k, sector*sectorRegions+uint32(i), stored)
 		isFiner = isFiner || g.grains[i] != grainSet{} && g.grains[i] != allGrains()
 	}
 	// After the stamp 0 the numbers go on elsewhere, so that an old record is unlikely to fit if this write is lost.
@@ -174,10 +174,14 @@ func (r *replica) appendMissedBlocks(c *peer.Call, first, last uint32) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	missedIn := r.intents.vouchedMissedIn
+	if isOwn { // the mirror decides whether it trusts the stop record of a joiner
+		missedIn = r.intents.missedIn
+	}
 	for region := first; region <= last; region++ {
 		set := r.intents.writtenIn(region)
 		for k := from; k < to; k++ {
-			set = set.union(r.intents.missedIn(k, region, stored[k]))
+			set = set.union(missedIn(k, region, stored[k]))
 		}
 		off := int64(region) * r.spec.Region
 		c.Extents = set.appendExtents(c.Extents, off, min(off+r.spec.Region, c.Off+c.Len), grainSize(r.spec.Region))

@@ -68,7 +68,7 @@ func decodeStopRecord(b []byte) (s stopRecord, err error) {
 		written: make(map[uint32]writtenGrains, n)}
 	for i := range n {
 		p := b[stopEntriesAt+i*stopEntrySize:]
-		w := writtenGrains{grains: grainSetFrom(p[8:])}
+		w := writtenGrains{grains: grainSetFrom(p[8:]), inherited: true}
 		for k := range w.missedBefore {
 			w.missedBefore[k] = p[4+k] != 0
 		}

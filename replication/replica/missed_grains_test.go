@@ -106,8 +106,6 @@ func TestMissedGrains(t *testing.T) {
 	v.clearAll()
 	v.write(largeRegion - 512)
 	v.wantMissed("after a second active period", first, second)
-	v.restart(nil)
-	v.wantMissed("after a stop with active regions", first, second)
 	v.clearAll()
 	v.spec.Size *= 4
 	v.must(peer.Command{Kind: peer.Grow, Spec: v.spec})
@@ -158,13 +156,15 @@ func TestMissedGrainsFallBack(t *testing.T) {
 			v.restart(func() { v.ok(os.Remove(v.path(fileStop))) })
 			v.clearAll()
 		},
-		"an earlier stop record has come back": func(v *survivor) {
-			var putBack func()
+		"the disk may have been reverted to an orderly stop": func(v *survivor) {
 			v.write(1 << 20)
-			v.restart(func() { putBack = keep(v, fileStop) })
-			v.seq-- // so the next write does not change the bitmap
+			v.restart(nil)
+		},
+		"the region has become clean after such a stop": func(v *survivor) {
+			v.write(1 << 20)
+			v.restart(nil)
 			v.write(2 << 20)
-			v.restart(putBack)
+			v.clearAll()
 		},
 		"another replica has missed the region": func(v *survivor) {
 			v.must(peer.Command{Kind: peer.AddMissed, Others: []peer.OtherReplica{crashOther()},
@@ -180,6 +180,48 @@ func TestMissedGrainsFallBack(t *testing.T) {
 			outdate(v)
 			v.wantMissed("afterwards", peer.Extent{Len: largeRegion})
 		})
+	}
+}
+
+// TestStopRecord: after an orderly stop a replica still knows which grains it has written, but only from the record of
+// its last stop.
+func TestStopRecord(t *testing.T) {
+	v := newSurvivor(t)
+	wantOwn := func(when string, want ...peer.Extent) {
+		t.Helper()
+		own := peer.Command{Kind: peer.ReadMissedBlocks, Len: v.spec.Size, Others: make([]peer.OtherReplica, 1)}
+		if got := v.must(own).Extents; !slices.Equal(got, want) {
+			t.Errorf("%s: the written blocks are %v, and should be %v", when, got, want)
+		}
+	}
+	v.write(0)
+	v.clearAll()
+	v.write(1 << 20)
+	var earlier []byte
+	v.restart(func() {
+		var err error
+		earlier, err = os.ReadFile(v.path(fileStop))
+		v.ok(err)
+	})
+	wantOwn("after a stop", peer.Extent{Len: largeGrain}, peer.Extent{Off: 1 << 20, Len: largeGrain})
+	v.seq-- // so the next write does not change the bitmap
+	v.write(2 << 20)
+	v.restart(func() { v.ok(os.WriteFile(v.path(fileStop), earlier, 0o600)) })
+	wantOwn("an earlier stop record has come back", peer.Extent{Len: largeRegion})
+}
+
+// TestFromLastRun: the flag survives a restart. An out-of-sync bitmap that has lost it does not get it back.
+func TestFromLastRun(t *testing.T) {
+	v := newSurvivor(t)
+	v.setAbsent(false)
+	for i, step := range []struct{ sent, want bool }{{true, true}, {true, true}, {false, false}, {true, false}} {
+		o := crashOther()
+		o.Absent, o.FromLastRun = true, step.sent
+		v.must(peer.Command{Kind: peer.SetOthers, Others: []peer.OtherReplica{o}})
+		v.restart(nil)
+		if got := v.must(peer.Command{Kind: peer.ReadIntents}).Recorded[0].FromLastRun; got != step.want {
+			t.Errorf("step %d: the flag is %v", i, got)
+		}
 	}
 }
 
@@ -237,7 +279,8 @@ func FuzzGrainRecord(f *testing.F) {
 }
 
 func FuzzStopRecord(f *testing.F) {
-	f.Add((&stopRecord{ids.ID{1}, 7, map[uint32]writtenGrains{2: {grainSet{1: 4}, [2]bool{true}}, 9: {}}}).encode())
+	written := map[uint32]writtenGrains{2: {grains: grainSet{1: 4}, missedBefore: [2]bool{true}}, 9: {}}
+	f.Add((&stopRecord{ids.ID{1}, 7, written}).encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if len(b) >= 4 {
 			b = bytes.Clone(b)

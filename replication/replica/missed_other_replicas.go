@@ -60,6 +60,9 @@ func (o *othersRecord) encode() []byte {
 			p[49] = 1
 		}
 		p[50] = byte(e.slot)
+		if e.FromLastRun {
+			p[51] = 1
+		}
 		binary.BigEndian.PutUint64(p[56:], uint64(e.Epoch))
 		binary.BigEndian.PutUint64(p[64:], uint64(e.Seq))
 		binary.BigEndian.PutUint64(p[72:], e.tag)
@@ -93,7 +96,7 @@ func decodeOthers(b []byte) (o othersRecord, err error) {
 		copy(e.ID.Node[:], p)
 		copy(e.ID.Pool[:], p[16:])
 		copy(e.ID.Birth[:], p[32:])
-		e.Absent, e.All, e.slot = p[48] == 1, p[49] == 1, int(p[50])
+		e.Absent, e.All, e.slot, e.FromLastRun = p[48] == 1, p[49] == 1, int(p[50]), p[51] == 1
 		e.Epoch, e.Seq = peer.Epoch(binary.BigEndian.Uint64(p[56:])), peer.Seq(binary.BigEndian.Uint64(p[64:]))
 		e.tag = binary.BigEndian.Uint64(p[72:])
 		if e.ID.Birth.IsZero() || e.slot >= peer.MaxAbsent || e.Absent != (e.tag != 0) || !e.Absent &&
@@ -171,6 +174,7 @@ func (o *othersRecord) planUpdate(list []peer.OtherReplica, gen func() uint64) (
 		e := *was
 		if e.Absent {
 			e.Epoch, e.Seq = max(e.Epoch, x.Epoch), max(e.Seq, x.Seq)
+			e.FromLastRun = e.FromLastRun && x.FromLastRun
 			used[e.slot] = true
 		}
 		e.ID = x.ID

@@ -20,12 +20,24 @@ func (r *MissedRecords) NoteWrite(off, n, region int64) {
 
 // NoteClean notes that a region's write-intent bit is cleared.
 func (r *MissedRecords) NoteClean(g uint32) {
+	if r.inherited[g] {
+		r.written[g] = allBlocks
+	}
 	for _, m := range r.missed {
 		if blocks, is := m[g]; is {
 			m[g] = blocks | r.written[g]
 		}
 	}
 	delete(r.written, g)
+	delete(r.inherited, g)
+}
+
+// NoteStop notes that the replica has stopped in order. It keeps the written blocks of its active regions, but no
+// longer vouches for them in the out-of-sync bitmap of another replica.
+func (r *MissedRecords) NoteStop(active map[uint32]peer.Seq) {
+	for g := range active {
+		r.inherited[g] = true
+	}
 }
 
 // NoteCrash notes that the replica has lost its memory, so that all blocks of the active regions count as written.
@@ -47,6 +59,9 @@ func (r *MissedRecords) ReadMissedBlocks(c *peer.Command, region, size int64, ac
 	for _, x := range regions {
 		g, of := uint32(x.Off/region), c.Others[0].ID.Birth
 		blocks := r.written[g]
+		if r.inherited[g] && !of.IsZero() {
+			blocks = allBlocks
+		}
 		for birth, m := range r.missed {
 			if birth == of || of.IsZero() {
 				blocks |= m[g]

@@ -20,18 +20,20 @@ type MissedRecords struct {
 	// were missed before it last became active.
 	missed  map[ids.ID]map[uint32]blockSet
 	written map[uint32]blockSet // the blocks of each active region that were written since it was clean
+	// inherited has the regions that have been active since before an orderly stop.
+	inherited map[uint32]bool
 }
 
 // New returns the records of a replica that was just created.
 func New(birth ids.ID, regions uint32) *MissedRecords {
 	return &MissedRecords{Birth: birth, regions: regions, missed: map[ids.ID]map[uint32]blockSet{},
-		written: map[uint32]blockSet{}}
+		written: map[uint32]blockSet{}, inherited: map[uint32]bool{}}
 }
 
 // Clone returns a copy.
 func (r *MissedRecords) Clone() *MissedRecords {
 	c := &MissedRecords{Birth: r.Birth, regions: r.regions, others: slices.Clone(r.others),
-		missed: map[ids.ID]map[uint32]blockSet{}, written: maps.Clone(r.written)}
+		missed: map[ids.ID]map[uint32]blockSet{}, written: maps.Clone(r.written), inherited: maps.Clone(r.inherited)}
 	for b, m := range r.missed {
 		c.missed[b] = maps.Clone(m)
 	}
@@ -48,7 +50,7 @@ func (r *MissedRecords) Others() []peer.OtherReplica { return slices.Clone(r.oth
 // begins with the regions in the parameter active, or with all regions if the entry has All set.
 func (r *MissedRecords) SetOthers(list []peer.OtherReplica, active map[uint32]peer.Seq) error {
 	next := New(r.Birth, r.regions)
-	next.written = r.written
+	next.written, next.inherited = r.written, r.inherited
 	for i, e := range list {
 		if slices.ContainsFunc(list[:i], func(o peer.OtherReplica) bool { return o.ID.Birth == e.ID.Birth }) {
 			return peer.ErrInvalid
@@ -67,6 +69,7 @@ func (r *MissedRecords) SetOthers(list []peer.OtherReplica, active map[uint32]pe
 			case i >= 0:
 				m = r.missed[e.ID.Birth]
 				e.Epoch, e.Seq = max(e.Epoch, r.others[i].Epoch), max(e.Seq, r.others[i].Seq)
+				e.FromLastRun = e.FromLastRun && r.others[i].FromLastRun
 			default:
 				for g := range active {
 					m[g] = 0

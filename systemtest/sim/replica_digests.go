@@ -12,10 +12,11 @@ const (
 	BreakBlockDigests  PlantedFault = "15: the last block of a range always has the same digest"
 	BreakWrittenBlocks PlantedFault = "12: a write to an active region is not noted among its written blocks"
 	BreakCrashedBlocks PlantedFault = "12: after a crash, no block of an active region counts as written"
+	BreakLastRun       PlantedFault = "15: a joiner's stop record is trusted, although it may be from an earlier stop"
 )
 
 func digestFaults() []PlantedFault {
-	return []PlantedFault{BreakChunkDigest, BreakBlockDigests, BreakWrittenBlocks, BreakCrashedBlocks}
+	return []PlantedFault{BreakChunkDigest, BreakBlockDigests, BreakWrittenBlocks, BreakCrashedBlocks, BreakLastRun}
 }
 
 // These statistics show that runs compare by digests. A test fails if one of them stays 0.
@@ -53,13 +54,15 @@ func (n *node) forgetWrittenBlocks(power bool) {
 		!slices.ContainsFunc(n.pools, func(p *simPool) bool { return p.running > 0 })
 	if isOrderly {
 		n.c.stats[statOrderlyStops]++
-		return
 	}
 	for _, p := range n.pools {
 		for _, r := range p.replicas {
-			if n.c.isPlanted(BreakCrashedBlocks) {
+			switch {
+			case isOrderly:
+				r.outOfSync.NoteStop(r.intentBits)
+			case n.c.isPlanted(BreakCrashedBlocks):
 				r.outOfSync.NoteCrash(nil)
-			} else {
+			default:
 				r.outOfSync.NoteCrash(r.intentBits)
 			}
 		}

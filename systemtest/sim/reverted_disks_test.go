@@ -32,3 +32,13 @@ func TestRevertedMembers(t *testing.T) {
 		}
 	}
 }
+
+// TestRevertedToStop runs seeds that end with a revert to an orderly stop, after a resync or after a reconnect.
+func TestRevertedToStop(t *testing.T) {
+	for _, seed := range []uint64{2, 3, 6, 7} {
+		r := Run(Options{Seed: seed, revertsToStop: true})
+		if r.Err != nil || r.Stats[statRevertedToStop] == 0 {
+			t.Errorf("seed %d: %d %s: %v", seed, r.Stats[statRevertedToStop], statRevertedToStop, r.Err)
+		}
+	}
+}

@@ -29,6 +29,8 @@ type Options struct {
 	PartialScans bool
 	Lines        int          // how many lines of the trace are kept
 	Live         func(string) // gets every line of the trace immediately
+
+	revertsToStop bool // the run ends with revertToStop
 }
 
 // Result is the result of a run.
@@ -65,6 +67,7 @@ func Run(o Options) Result {
 	c.plan = newPlan(c)
 	c.plan.swaps = o.Seed%2 == 0 // this is not random, so that the runs of odd seeds stay the same
 	c.plan.digests = usesDigests(o)
+	c.plan.revertsToStop = o.revertsToStop || c.isPlanted(BreakLastRun)
 	c.plan.allDisksBad = o.Seed%8 == 5
 	c.plan.restores = o.Seed%16 == 9 && !c.plan.forces || c.isPlanted(BreakUnverified)
 	c.plan.memory = o.Seed%4 >= 2 && !c.plan.forces && !c.plan.restores
@@ -152,6 +155,9 @@ func (c *Cluster) run() error {
 		return err
 	}
 	if err := c.loseBusyWrites(); err != nil {
+		return err
+	}
+	if err := c.revertToStop(); err != nil {
 		return err
 	}
 	if err := c.finalReads(); err != nil {

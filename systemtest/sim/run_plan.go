@@ -42,6 +42,7 @@ type plan struct {
 	forcing           bool          // this is a forcing run (volume_force_diverged.go)
 	servers           bool          // an admin has other nodes than the leader serve volumes
 	digests           bool          // mirrors compare by digests (replica_digests.go)
+	revertsToStop     bool          // at the end a replica is reverted to an orderly stop (reverted_to_stop.go)
 	spread            bool          // this is a spread run (DESIGN.md)
 	following         leaseMode     // whether this is a following run, and of which kind (host_locality.go)
 	pausesServer      bool          // a server is paused for a minute

@@ -102,12 +102,13 @@ func sizeOfFile(d disk, dir, name string) (int64, error) {
 }
 
 // adoptMarks durably adds the original's marks of a file to the map of the copy. So the copy's map tells by itself
-// where the copy may differ from the base, also if the old disk is reverted.
+// where the copy may differ from the base, also if the old disk is reverted. It gives that map up if the original
+// was closed: its path may lead to another replica by now, while its own map lives on in a retained directory.
 func (s *stagedReplica) adoptMarks(name string) error {
 	if !s.copyMap.covers(name) {
 		return nil
 	}
-	if !s.copyMap.isMapOfCopy(s.originalMap) {
+	if s.r.closed.Load() || !s.copyMap.isMapOfCopy(s.originalMap) {
 		s.copyMap.abandon()
 		return s.copyMap.commit.do()
 	}

@@ -175,6 +175,23 @@ func TestMoveResumesReshapedFiles(t *testing.T) {
 	}
 }
 
+// TestMoveResumesAfterReset: a reset retains a clone's source, and puts an empty replica at its path, while the move
+// still copies the clone. After a crash, what the move has read there must not count as a copy of the source.
+func TestMoveResumesAfterReset(t *testing.T) {
+	k := newCrashers(t, 0)
+	defer k.crash()
+	v := k.parent.Volume
+	k.moving = []ids.Volume{k.clone.Volume}
+	k.onChunk = func(int) error {
+		k.onChunk = nil
+		clear(k.cuts)
+		clear(k.has[v])
+		return k.do(peer.Command{Kind: peer.Reset, Volume: v, Spec: k.parent})
+	}
+	noErr(t, errors.Join(k.copyUntil(-1), k.crashAndStart(), k.copyUntil(-1), k.about(peer.SealMove, 0)))
+	noErr(t, errors.Join(k.keep(1), k.check()))
+}
+
 // cloneNode returns a copy of a directory of the memDisk, like a snapshot of a virtual disk.
 func cloneNode(n *memNode) *memNode {
 	if n.data != nil {

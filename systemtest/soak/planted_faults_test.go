@@ -44,8 +44,9 @@ func TestBites(t *testing.T) {
 			"return x.Incarnation != now", "return false"), []Kind{PowerAll}, true},
 		{"digests do not depend on the data", change("replication/replica/replica_digests.go",
 			"peer.DigestsOf(b, c.Grain)", "peer.DigestsOf(make([]byte, c.Len), c.Grain)"), []Kind{PowerLeader}, false},
+		// After a change of the leader, a resync compares the joiner's active regions in full, and here all are active.
 		{"a resync learns of only half of the missed blocks", change("replication/replica/missed_grains.go",
-			"at < end; at += grain {", "at < end; at += 2 * grain {"), []Kind{PowerLeader}, false},
+			"at < end; at += grain {", "at < (off+end)/2; at += grain {"), []Kind{PowerFollower}, false},
 	}
 	for _, b := range bugs { // A change of the code must not go unnoticed until the turn of its bug comes.
 		program.CheckChanges(t, b.changes...)

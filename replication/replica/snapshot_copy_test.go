@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 	"testing"
@@ -8,6 +9,39 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
+
+// TestSnapshotCopyResumes: after a restart the copy of a snapshot point goes on from its last 64 MiB, with another
+// base. Before the upgrade is finished, it begins again.
+func TestSnapshotCopyResumes(t *testing.T) {
+	const part, stride = 4 << 20, 64 << 20
+	for upgraded, want := range map[bool]int64{false: 0, true: stride} {
+		v := newSurvivor(t)
+		v.upgraded = upgraded
+		missed, size := peer.SnapshotPoint{ID: ids.New()}, v.spec.Size
+		begin := func() int64 {
+			base := peer.SnapshotPoint{ID: ids.New()}
+			v.must(peer.Command{Kind: peer.BeginSnapshot, Point: base})
+			v.must(peer.Command{Kind: peer.PersistSnapshot, Point: base})
+			c := peer.Command{Kind: peer.BeginSnapshotCopy, Point: missed, BasePoint: base.ID, Len: size}
+			return v.must(c).Extents[0].Off
+		}
+		data := make([]byte, part) // Zeros are equal to the base, so they take no space.
+		copy(data, random(4096))
+		for off := begin(); off <= stride; off += part {
+			v.must(peer.Command{Kind: peer.FillSnapshotCopy, Point: missed, Off: off, Len: part, Data: data})
+		}
+		v.restart(nil)
+		if next := begin(); next != want {
+			t.Fatalf("upgraded %v: it goes on at %d", upgraded, next)
+		}
+		v.must(peer.Command{Kind: peer.EndSnapshotCopy, Point: missed})
+		got := make([]byte, 4096)
+		v.must(peer.Command{Kind: peer.ReadSnapshot, Point: missed, Off: stride - part, Len: 4096, Data: got})
+		if bytes.Equal(got, data[:4096]) != upgraded {
+			t.Errorf("upgraded %v: the bytes from before the restart are wrong", upgraded)
+		}
+	}
+}
 
 // TestSnapshotCopy: a replica lacks a snapshot point, which is copied to it while hosts write. The
 // replica still has the point after a restart. Of a copy that was given up, nothing is left.

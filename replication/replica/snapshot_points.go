@@ -39,7 +39,8 @@ func (r *replica) openSnapshots(spec peer.Spec) error {
 func (r *replica) openLogs() error {
 	d := batchUndoDisk{undoDisk{r.disk, r.dir}, r}
 	l, err := undo.Open(d, undo.Options{Live: liveBytes{r}, Wake: r.snapshots.maintainer.wake, Last: r.snapshots.last,
-		HasAmpleSpace: r.hasAmpleSpace, TableCache: r.tableCache})
+		HasAmpleSpace: r.hasAmpleSpace, TableCache: r.tableCache, MayCheckpoint: r.mayRecordGrains,
+		HasSpaceFor: r.hasSpaceFor})
 	if err != nil {
 		return fmt.Errorf("the old bytes that are kept for snapshots: %w", err)
 	}

@@ -39,6 +39,12 @@ func (r *replica) hasAmpleSpace() bool {
 	return err == nil && free > max(size/4, ampleSpaceBytes) && r.tracker.Load() == nil
 }
 
+// hasSpaceFor reports whether the pool would not even be low on space if so many more bytes were used.
+func (r *replica) hasSpaceFor(bytes int64) bool {
+	size, free, err := r.disk.usage(r.dir)
+	return err == nil && bytes < free && !poolspace.IsLow(size, free-bytes, false)
+}
+
 // isOutOfSpace reports whether so little is free that hosts' writes may fail now. Only then may a snapshot be deleted
 // just to free the space that was preallocated for its undo log. With more free space such a snapshot stays, because
 // the schedule would soon make the next one, which preallocates the same amount.

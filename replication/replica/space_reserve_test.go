@@ -240,3 +240,15 @@ func (p withSnapshots) flipKept(block []byte) {
 	}
 	p.t.Fatal("nobody keeps them")
 }
+
+// TestSpaceForMerge: a merge of undo logs keeps its checkpoints only if its rest leaves the pool less than 85 % full.
+func TestSpaceForMerge(t *testing.T) {
+	d := &almostFull{}
+	d.free.Store(400 << 20)
+	r := &replica{disk: d}
+	for bytes, want := range map[int64]bool{0: true, 240 << 20: true, 250 << 20: false, 500 << 20: false} {
+		if r.hasSpaceFor(bytes) != want {
+			t.Errorf("%d of 400 free MiB in a pool of 1 GiB: %v", bytes>>20, !want)
+		}
+	}
+}

@@ -37,7 +37,7 @@ type Config struct {
 	MayPartition func() bool
 	// MayRecordGrains reports whether replicas may store which blocks of a region were written or missed. Older
 	// programs do not keep such records up to date. It must not block. If it is nil, no replica stores them. It also
-	// allows Close to pause a pool move, whose copies older programs would never free.
+	// allows Close to pause a pool move, whose copies older programs would never free, and checkpoints in undo logs.
 	MayRecordGrains func() bool
 	// Pace is the rate limit of pool moves: it waits until the given number of bytes may be copied from one pool to
 	// another. If it is nil, there is no limit.

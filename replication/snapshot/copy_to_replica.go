@@ -41,8 +41,8 @@ var errTargetRefused = errors.New("snapshot: the replica to which it is copied h
 // complete snapshot, durably. The function Config.Nodes must not return the node of that replica, nor nodes on which
 // the snapshot is known to be corrupt.
 //
-// After an error, the next CopyToReplica resumes where this one stopped, provided that the target node has not
-// restarted and Base is the same. But it starts from the beginning if this attempt has recorded unreadable blocks,
+// After an error, the next CopyToReplica resumes where the target replica says (replication/undo/DESIGN.md, "Resuming a
+// copy"), usually even with another Base. It starts from the beginning if this attempt has recorded unreadable blocks,
 // because they may be readable by then. The error is block.ErrMedium if no node has the complete snapshot, if no node
 // knows everything that differs, or if a disk fails to read more than a few blocks.
 func (d *Device) CopyToReplica(ctx context.Context, a CopyOptions) error {

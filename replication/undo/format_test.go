@@ -37,11 +37,11 @@ func TestFormats(t *testing.T) {
 	c := startPoint{from: ids.ID{1}, before: ids.ID{2}, continuation: true, size: 0x123400}
 	h := header{count: 5, file: 6, geo: geometryOf(1 << 40), hasTable: true, entriesLost: true, tableCorrupt: true,
 		point: c, to: ids.ID{3}, table: table{at: 0x8000, leaves: 2, entries: 200, end: 0xc000},
-		lineage: ids.ID{4}, index: 9}
+		lineage: ids.ID{4}, index: 9, checkpoint: checkpoint{next: 0x10000, file: 7, end: 0x14000}}
 	check("head", h.encode(), map[int]string{0: "504d53554e444f0a00000001", 16: "0000000000000005",
 		24: "0000040000000020", 32: "01010101", 40: id(1), 56: id(2), 72: id(3), 88: "0000000000123400",
 		96: "0000000000008000" + "00000002" + "000000c8", 112: "000000000000c000", 120: id(4), 136: "0000000000000009",
-		144: "0000000000000006"})
+		144: "0000000000000006", 152: "0000000000010000" + "0000000000000007" + "0000000000014000"})
 	if got, err := decodeHeader(h.encode()); err != nil || got != h {
 		t.Fatal(got, err)
 	}

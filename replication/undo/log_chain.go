@@ -128,8 +128,8 @@ func (l *Logs) rereadFiles(ctx context.Context) (forbidden error) {
 		if err == nil {
 			x, err = l.load(n)
 		}
-		if x == nil && err == nil { // nothing was written to the file
-			err = l.removeBlank(n)
+		if err == nil && (x == nil || x.isUnfinishedCopy()) { // only Open keeps a copy, before its base can be dropped
+			x, err = nil, l.removeBlank(n)
 		}
 		switch {
 		case x != nil:

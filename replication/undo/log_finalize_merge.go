@@ -87,7 +87,7 @@ func tablePlace(g geometry, list []entry, entries int64) (at, end int64) {
 // mergeLogs merges two consecutive logs into the first. Chunks that only the second log stores are appended to the
 // first file. Then the first file gets a table of all entries, and a header that links it to the successor of the
 // second log. Writing that header is the commit point. After that, no log leads to the second one, and it is removed.
-// The caller holds l.maintenanceMu.
+// A long merge returns at each checkpoint, and the next call continues it. The caller holds l.maintenanceMu.
 func (l *Logs) mergeLogs(ctx context.Context, first, second *log) error {
 	if l.maintenanceMu.isPreempted() {
 		return errPreempted
@@ -99,9 +99,10 @@ func (l *Logs) mergeLogs(ctx context.Context, first, second *log) error {
 		return nil
 	}
 	old := first.header.table
+	j := logMerge{ctx: ctx, l: l, first: first, second: second}
 	if err := l.withFileToRead(first, "joining logs", func(f *logFile) error {
 		return l.withFileToRead(second, "joining logs", func(from *logFile) error {
-			j := logMerge{ctx: ctx, l: l, first: first, second: second, f: f, from: from}
+			j.f, j.from = f, from
 			return j.run()
 		})
 	}); errors.Is(err, errCorruptSkipped) {
@@ -109,10 +110,12 @@ func (l *Logs) mergeLogs(ctx context.Context, first, second *log) error {
 	} else if err != nil {
 		return err
 	}
-	if err := l.recycle(ctx, second); err != nil {
-		return err
+	if !j.isPaused() {
+		if err := l.recycle(ctx, second); err != nil {
+			return err
+		}
 	}
-	// By now no reader uses the old table of the first log, because remove has waited for all readers.
+	// By now no reader uses the old table of the first log, because run or recycle has waited for all readers.
 	if n := int64(old.leaves) * blockSize; n > 0 {
 		return l.withFileToChange(first, "freeing an old table", func(f *logFile) error {
 			return freeUnits(f, old.at, old.at+n)
@@ -129,6 +132,10 @@ type logMerge struct {
 	f, from       *logFile // the files of the two logs
 	end           int64    // the end of the used part of f, in bytes
 	buf           []byte   // a buffer for one chunk
+
+	left  int64      // how many entries of the second log are still to come
+	work  int64      // how many old bytes were read since a checkpoint was last due
+	pause checkpoint // the checkpoint that this pass ends with; zero: none was reached
 }
 
 func (j *logMerge) run() error {
@@ -141,7 +148,8 @@ func (j *logMerge) run() error {
 	if err := l.disk.Extend(nameOf(first.number), j.end+int64(b.entries)*Chunk); err != nil {
 		return err
 	}
-	j.buf = block.Get(Chunk)
+	stride := l.opt.mergeStride(j.end - a.end)
+	j.left, j.buf = int64(b.entries), block.Get(Chunk)
 	defer block.Put(j.buf)
 	one, other := tableCursor(f, first), tableCursor(j.from, second)
 	err := merge(one, other, func(x, y *entry) error {
@@ -149,12 +157,12 @@ func (j *logMerge) run() error {
 			return err
 		}
 		switch {
-		case j.ctx.Err() != nil: // a merge may take minutes; the next Maintain restarts it
+		case j.ctx.Err() != nil: // a merge may take minutes; the next Maintain resumes it
 			return context.Cause(j.ctx)
 		case l.maintenanceMu.isPreempted():
 			return errPreempted
 		}
-		e, err := j.choose(x, y)
+		e, err := j.choose(x, j.admit(y, stride))
 		if e == nil || err != nil {
 			return err
 		}
@@ -177,16 +185,22 @@ func (j *logMerge) run() error {
 	index := first.indexed
 	l.mu.Unlock()
 	if err := l.replaceHeader(first, f, func(h *header) {
-		h.table, h.to, h.tableCorrupt = w.t, second.to, false
+		h.table, h.tableCorrupt, h.checkpoint = w.t, false, j.pause
+		if !j.isPaused() {
+			h.to = second.to
+		}
 	}); err != nil {
 		return err
 	}
 	l.mu.Lock()
-	first.freedFor = nowhere // the first log has more entries now
+	first.freedFor, second.freedFor = nowhere, nowhere // the first log has more entries now
 	if index == second.indexed {
 		first.indexed = index // all of them are in the index already
 	}
 	l.mu.Unlock()
+	if j.isPaused() {
+		l.awaitReaders(nil) // from now on Free may take from the second log what was copied
+	}
 	return freeUnitsFrom(f, j.end)
 }
 
@@ -206,7 +220,7 @@ func (j *logMerge) check(one, other *cursor) error {
 }
 
 // choose returns the entry that the merged log gets for a chunk, or nil if it gets none. x is the entry of the first
-// log and y that of the second; either may be nil.
+// log and y that of the second; either or both may be nil.
 func (j *logMerge) choose(x, y *entry) (*entry, error) {
 	if y != nil {
 		*y = j.l.withNewSums(j.second, *y)
@@ -214,12 +228,13 @@ func (j *logMerge) choose(x, y *entry) (*entry, error) {
 	if x != nil {
 		*x = j.l.withNewSums(j.first, *x)
 		var err error
-		if y != nil {
+		if y != nil && x.sums == y.sums && int64(x.chunk)*Chunk >= mergedBelow(j.first, j.second) {
+			j.work += Chunk
 			_, err = repairFromDuplicate(j.f, j.from, x, y, j.buf)
 		}
 		return x, err
 	}
-	if j.first.entriesLost { // the first log may have had an entry for the chunk, which takes precedence
+	if y == nil || j.first.entriesLost { // the first log may have had an entry for the chunk, which takes precedence
 		return nil, nil
 	}
 	return y, j.copy(y)
@@ -236,7 +251,7 @@ func (j *logMerge) copy(e *entry) error {
 		return j.from.unread
 	}
 	e.slot = uint32(j.end / Chunk)
-	j.end += Chunk
+	j.end, j.work = j.end+Chunk, j.work+Chunk
 	return j.f.WriteAt(j.buf, int64(e.slot)*Chunk)
 }
 

@@ -17,7 +17,7 @@ type header struct {
 	geo   geometry // how the file is divided
 
 	// hasTable says that the log is complete and has a table. Then point, to and table are set here. Before that, the
-	// sectors of entries have this information.
+	// sectors of entries have this information. An unfinished copy sets them along with its checkpoint.
 	hasTable    bool
 	entriesLost bool // some entries were lost before the table was written: see log.entriesLost
 	// tableCorrupt says that some of the table cannot be read. Older versions of the program ignore this, and notice
@@ -32,6 +32,17 @@ type header struct {
 	// catalog, and its index in the Raft log. They are zero if there was none.
 	lineage ids.ID
 	index   uint64
+
+	checkpoint checkpoint
+}
+
+// checkpoint says how far the long work on a log has come: its copy from another replica if it has no table, and
+// otherwise the merge of the next log into it. Zero means that there is nothing to resume.
+type checkpoint struct {
+	next int64 // the offset in the replica below which the work is done
+	// For a merge, these are the number and table.end of the next log, which identify the table that was merged.
+	file uint64
+	end  int64
 }
 
 // table says where the entries of a complete log are in its file.
@@ -63,6 +74,9 @@ func (h *header) encode() []byte {
 	copy(b[120:], h.lineage[:])
 	binary.BigEndian.PutUint64(b[136:], h.index)
 	binary.BigEndian.PutUint64(b[144:], h.file)
+	binary.BigEndian.PutUint64(b[152:], uint64(h.checkpoint.next))
+	binary.BigEndian.PutUint64(b[160:], h.checkpoint.file)
+	binary.BigEndian.PutUint64(b[168:], uint64(h.checkpoint.end))
 	seal(b, magicHead)
 	return b
 }
@@ -81,16 +95,20 @@ func decodeHeader(b []byte) (h header, err error) {
 	copy(h.lineage[:], b[120:])
 	h.table = table{at: int64(binary.BigEndian.Uint64(b[96:])), leaves: binary.BigEndian.Uint32(b[104:]),
 		entries: binary.BigEndian.Uint32(b[108:]), end: int64(binary.BigEndian.Uint64(b[112:]))}
-	t := h.table
-	switch {
-	case h.count == 0 || !h.geo.valid():
-	case h.hasTable && (h.point.from.IsZero() || h.to.IsZero() || h.point.size <= 0 || h.point.size > maxSize ||
-		t.at < Chunk || t.at%blockSize != 0 || t.at > 1<<56 || t.end%Chunk != 0 ||
-		t.end < t.at+int64(t.leaves)*blockSize || int64(t.entries) > int64(t.leaves)*perLeaf || t.entries < t.leaves):
-	default:
-		return h, nil
+	h.checkpoint = checkpoint{next: int64(binary.BigEndian.Uint64(b[152:])), file: binary.BigEndian.Uint64(b[160:]),
+		end: int64(binary.BigEndian.Uint64(b[168:]))}
+	if h.count == 0 || !h.geo.valid() || h.hasTable && !h.describesTable() {
+		return h, fmt.Errorf("%w: the numbers of a head cannot be right", ErrCorrupt)
 	}
-	return h, fmt.Errorf("%w: the numbers of a head cannot be right", ErrCorrupt)
+	return h, nil
+}
+
+// describesTable reports whether the fields point, to and table are set, and can be right.
+func (h *header) describesTable() bool {
+	t := h.table
+	return !h.point.from.IsZero() && !h.to.IsZero() && h.point.size > 0 && h.point.size <= maxSize &&
+		t.at >= Chunk && t.at%blockSize == 0 && t.at <= 1<<56 && t.end%Chunk == 0 &&
+		t.end >= t.at+int64(t.leaves)*blockSize && int64(t.entries) <= int64(t.leaves)*perLeaf && t.entries >= t.leaves
 }
 
 // readHeader returns the header of a file, or an error if there is no valid one. A header that names another file is

@@ -26,6 +26,10 @@ type Options struct {
 	HasAmpleSpace func() bool
 	// TableCache returns the cache that readers of snapshots use. It may be nil, and may return nil.
 	TableCache func() *TableCache
+	// MayCheckpoint reports whether headers may record how far a copy or a merge has come. If it is nil, they may not.
+	MayCheckpoint func() bool
+	// HasSpaceFor reports whether background work may take so many more bytes of the pool. If it is nil, it may.
+	HasSpaceFor func(bytes int64) bool
 
 	// The fields below are set by tests only. The program uses their zero values.
 	geo     geometry // the geometry of new logs
@@ -36,6 +40,8 @@ type Options struct {
 	quickRun      time.Duration                  // overrides quickRun
 	firstCapacity uint32                         // overrides firstCapacity
 	mergeWaits    func(first, second table) bool // overrides mergeWaits
+	copyStride    int64                          // overrides copyStride
+	mergeStride   func(tableBytes int64) int64   // overrides mergeStride
 	watch         lockWatch                      // checks the order of locks
 }
 

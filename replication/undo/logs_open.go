@@ -24,7 +24,8 @@ func Open(d Disk, opt Options) (*Logs, error) {
 	if err != nil {
 		return nil, err
 	}
-	slow := false // whether a read has failed
+	slow := false       // whether a read has failed
+	var copies []header // of unfinished copies, the newest first
 	for _, n := range numbers {
 		if n&copiedBit != 0 {
 			l.lastCopied = max(l.lastCopied, n)
@@ -53,12 +54,22 @@ func Open(d Disk, opt Options) (*Logs, error) {
 			if err := l.removeBlank(n); err != nil {
 				return nil, err
 			}
+		case x.isUnfinishedCopy():
+			copies = append(copies, x.header)
 		default:
 			l.register(x)
 		}
 	}
 	l.stage.Store(stageServing)
 	l.resume()
+	for _, h := range copies {
+		if l.adoptCopy(h) {
+			continue
+		}
+		if err := l.removeBlank(h.file); err != nil {
+			return nil, err
+		}
+	}
 	if l.newest != nil {
 		l.saved.Store(newChunkSet(max(l.newest.point.size, opt.Live.Size())))
 	}
@@ -78,6 +89,16 @@ func newLogs(d Disk, opt Options) *Logs {
 	opt.firstCapacity = cmp.Or(opt.firstCapacity, firstCapacity)
 	if opt.mergeWaits == nil {
 		opt.mergeWaits = mergeWaits
+	}
+	opt.copyStride = cmp.Or(opt.copyStride, copyStride)
+	if opt.mergeStride == nil {
+		opt.mergeStride = mergeStride
+	}
+	if opt.MayCheckpoint == nil {
+		opt.MayCheckpoint = func() bool { return false }
+	}
+	if opt.HasSpaceFor == nil {
+		opt.HasSpaceFor = func(int64) bool { return true }
 	}
 	if opt.TableCache == nil {
 		opt.TableCache = func() *TableCache { return nil }
@@ -177,8 +198,8 @@ func (l *Logs) load(number uint64) (x *log, err error) {
 	return x, err
 }
 
-// removeBlank removes a file to which nothing was written. If that fails because of the file, the error is ignored:
-// the file does no harm, and the next Open tries again.
+// removeBlank removes a file that has nothing of use. If that fails because of the file, the error is ignored: the file
+// does no harm, and the next Open tries again.
 func (l *Logs) removeBlank(number uint64) error {
 	if err := l.disk.Remove(nameOf(number)); !isFileError(err) {
 		return err
@@ -186,8 +207,7 @@ func (l *Logs) removeBlank(number uint64) error {
 	return nil
 }
 
-// recognize identifies the log in a file. It returns nil if nothing was written to the file, or if it is an incomplete
-// copy from another replica.
+// recognize identifies the log in a file. It returns nil if nothing was written to the file.
 func (l *Logs) recognize(f *logFile) (*log, error) {
 	x := &log{number: f.number, unflushed: true}
 	size, err := f.Size()
@@ -211,8 +231,8 @@ func (l *Logs) recognize(f *logFile) (*log, error) {
 		x.point, x.to, x.entriesLost = x.header.point, x.header.to, x.header.entriesLost
 		return x, nil
 	}
-	if x.number&copiedBit != 0 {
-		return nil, nil // the process died before the copy was complete
+	if x.isUnfinishedCopy() {
+		return x, nil
 	}
 	s, err := scanLog(f, x.header, true)
 	if err != nil || s.point.from.IsZero() {

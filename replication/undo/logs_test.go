@@ -22,9 +22,12 @@ type bench struct {
 	*machine
 }
 
-func newBench(t *testing.T) bench {
+func newBench(t *testing.T) bench { return newWatchedBench(t, &lockOrder{}) }
+
+// newWatchedBench lets a test with many rounds pass nil, because checking the order of locks takes most of the time.
+func newWatchedBench(t *testing.T, watch lockWatch) bench {
 	b := bench{t, newMachine(1)}
-	b.watch = &lockOrder{}
+	b.watch = watch
 	data := make([]byte, liveSize)
 	fill(data, 77)
 	put(b.d.live, 0, data)

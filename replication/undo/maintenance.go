@@ -164,6 +164,9 @@ func (l *Logs) tasks(ctx context.Context, urgent bool) []func() error {
 	}
 	for _, a := range l.incoming {
 		into[a.to] = append(into[a.to], nil)
+		if a.senderBase != a.to {
+			into[a.senderBase] = append(into[a.senderBase], nil)
+		}
 	}
 	var frees, joins []func() error
 	for _, x := range all {

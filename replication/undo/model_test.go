@@ -44,6 +44,8 @@ type machine struct {
 	firstCapacity uint32
 	mergeWaits    func(first, second table) bool
 	tables        *TableCache
+	stride        int64  // copies and merges have a checkpoint after so many bytes; 0: they may have none
+	copying       ids.ID // a snapshot point whose unfinished copy is wanted after a restart
 }
 
 const liveSize = 24 * Chunk
@@ -55,7 +57,7 @@ func newMachine(seed uint64) *machine {
 }
 
 // vary makes some machines do with their small logs what the program does only with large ones: the first step grows,
-// merges wait, and space comes in units. Most of them cache tables.
+// merges wait, space comes in units, and work has checkpoints. Most of them cache tables.
 func (m *machine) vary(n int) {
 	if n%3 != 0 {
 		m.firstCapacity, m.tables = 1, &TableCache{}
@@ -65,6 +67,9 @@ func (m *machine) vary(n int) {
 	}
 	if n%7 < 2 {
 		m.d.unit = 3 * Chunk
+	}
+	if n%11 < 6 {
+		m.stride = 2 * Chunk
 	}
 }
 
@@ -79,7 +84,9 @@ func (m *machine) open() error {
 	m.l, err = Open(m.d, Options{Live: m.live, Wake: func() { m.woken.Store(true) }, NewID: m.id,
 		HasAmpleSpace: m.ampleSpace.Load,
 		geo:           geometry{step: 8, entries: 1}, records: 30, long: 5, watch: m.watch,
-		firstCapacity: m.firstCapacity, mergeWaits: m.mergeWaits, TableCache: func() *TableCache { return m.tables }})
+		firstCapacity: m.firstCapacity, mergeWaits: m.mergeWaits, TableCache: func() *TableCache { return m.tables },
+		MayCheckpoint: func() bool { return m.stride > 0 }, copyStride: m.stride,
+		mergeStride: func(int64) int64 { return m.stride }})
 	if err != nil {
 		return err
 	}
@@ -89,7 +96,7 @@ func (m *machine) open() error {
 		}
 	}
 	for _, c := range m.l.Points() {
-		if m.names[c.ID] == nil || m.gone[c.ID] {
+		if m.names[c.ID] == nil && c.ID != m.copying || m.gone[c.ID] {
 			m.l.Drop(c.ID)
 		}
 	}

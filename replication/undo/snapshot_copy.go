@@ -14,12 +14,16 @@ import (
 // becomes a log that leads to a point which both replicas have (DESIGN.md, "What a replica has missed"). No snapshot is
 // read through it until its header says that it is complete.
 type incomingCopy struct {
-	point startPoint
-	to    ids.ID // the snapshot point that the new log leads to; it is not removed while this one is being copied
+	point    startPoint
+	to       ids.ID // the snapshot point that the new log leads to; it is not removed while this one is being copied
+	baseSize int64  // the size of that point, in bytes
 
 	// Logs.mu guards these fields.
 	header    header
 	hasPoison bool // it has blocks that no replica could read
+	// senderBase is the base point of the last BeginCopy, which is not removed either. It differs from `to` if the copy
+	// was resumed with another base.
+	senderBase ids.ID
 
 	writing  mutex // held, also during I/O, by whoever writes the file; guards the fields below
 	state    copyState
@@ -28,6 +32,7 @@ type incomingCopy struct {
 	end      int64          // the offset in the file for the next old bytes
 	fileSize int64          // the current length of the file
 	next     int64          // the offset in the snapshot up to which FillCopy has brought the content
+	received int64          // how many bytes FillCopy has brought since the last checkpoint
 	poisoned map[int64]bool // the blocks of the next FillCopy that no replica could read
 	// If the copied point and its base point differ in size, FillCopy has to supply every chunk from the end of the
 	// smaller point on. The field beyond is the number of the first such chunk, and the field missing counts those that
@@ -43,6 +48,7 @@ type copyState uint8
 
 const (
 	copyAnnounced copyState = iota // the copy has no file yet
+	copyPaused                     // a former process has left the file, which is not open
 	copyFilling                    // FillCopy adds data to its file
 	copyEnded                      // the copy is complete, or was given up
 )
@@ -53,9 +59,9 @@ func (a *incomingCopy) growStep() int64 { return int64(a.header.geo.step) * Chun
 // BeginCopy begins to copy to the replica a snapshot point of size bytes that it lacks. The caller then sends, with
 // FillCopy, everything in which the point differs from the base point `to`; EndCopy completes the copy. BeginCopy
 // returns the offset from which FillCopy has to continue:
-//   - 0 if the copy begins. It begins again if `to` differs from the last time, or if the copy has blocks that no
-//     replica could read, since one may be able to read them now.
-//   - Less than size if an earlier attempt was interrupted.
+//   - 0 if the copy begins. It begins again if it has blocks that no replica could read, since one may be able to read
+//     them now. It may also begin again if `to` differs from the last time (canResume).
+//   - Less than size if an earlier attempt was interrupted, also in a former process.
 //   - size if the replica has the complete point now.
 //
 // If the replica's own copy of the point is corrupt, it is copied again. Until EndCopy the corrupt one can be read as
@@ -74,11 +80,15 @@ func (l *Logs) BeginCopy(id, to ids.ID, size int64) (next int64, err error) {
 	}
 	a.writing.Lock()
 	defer a.writing.Unlock()
-	if a.state == copyAnnounced {
-		if err := l.createCopyFile(a); err != nil {
-			l.failCopy(a)
-			return 0, fmt.Errorf("undo: beginning a log for what was missed: %w", err)
-		}
+	switch a.state {
+	case copyAnnounced:
+		err = l.createCopyFile(a)
+	case copyPaused:
+		err = l.reopenCopyFile(a)
+	}
+	if err != nil {
+		l.failCopy(a)
+		return 0, fmt.Errorf("undo: beginning a log for what was missed: %w", err)
 	}
 	clear(a.poisoned) // the caller reports unreadable blocks again when it resumes
 	if a.next == size && a.state != copyEnded {
@@ -105,21 +115,33 @@ func (l *Logs) registerCopy(id, to ids.ID, size int64) (*incomingCopy, error) {
 	case id.IsZero() || size <= 0 || size > l.opt.Live.Size() || size%sectorSize != 0:
 		return nil, fmt.Errorf("snapshot point %s of %d bytes: %w", id, size, ErrRange)
 	}
-	if a := l.incoming[id]; a != nil && a.to == to && a.point.size == size && !a.hasPoison {
+	if a := l.incoming[id]; a != nil && l.canResume(a, t, size) {
+		a.senderBase = to
+		l.opt.Wake() // the former base may no longer be pinned
 		return a, nil
 	}
 	l.abandonCopy(id)
 	l.opt.Wake()
 	l.lastCopied = max(l.lastCopied, copiedBit) + 1
-	a := &incomingCopy{point: startPoint{from: id, size: size}, to: to, header: header{geo: l.opt.geo,
-		file: l.lastCopied},
-		writing: mutex{level: levelCopy, watch: l.opt.watch}, beyond: chunksFor(size)}
-	if size != t.point.size {
-		a.beyond = min(size, t.point.size) / Chunk
-		a.missing = chunksFor(size) - a.beyond
-	}
+	a := l.newCopy(startPoint{from: id, size: size}, t, header{geo: l.opt.geo, file: l.lastCopied})
 	l.incoming[id] = a
 	return a, nil
+}
+
+// newCopy returns the copy of a snapshot point that is to lead to the log base, and has received nothing.
+func (l *Logs) newCopy(point startPoint, base *log, h header) *incomingCopy {
+	a := &incomingCopy{point: point, to: base.point.from, senderBase: base.point.from, baseSize: base.point.size,
+		header: h, writing: mutex{level: levelCopy, watch: l.opt.watch}, beyond: chunksFor(point.size)}
+	if point.size != a.baseSize {
+		a.beyond = min(point.size, a.baseSize) / Chunk
+	}
+	a.missing = a.requiredAhead()
+	return a
+}
+
+// requiredAhead returns how many chunks from a.next on FillCopy has to supply in any case.
+func (a *incomingCopy) requiredAhead() int64 {
+	return chunksFor(a.point.size) - max(a.beyond, chunksFor(a.next))
 }
 
 // checkCopyNeeded reports whether the replica has the complete snapshot point, so that it need not be copied. An error
@@ -182,9 +204,12 @@ func (l *Logs) createCopyFile(a *incomingCopy) error {
 	return l.disk.Sync()
 }
 
-// dataOffset returns the offset in the file at which the old bytes begin.
+// dataOffset returns the offset in the file at which the old bytes begin. A sixteenth more blocks than the table needs
+// come before it, because each checkpoint ends a block early. A later process computes the offset again, so the formula
+// is part of the format.
 func (a *incomingCopy) dataOffset() int64 {
-	return Chunk + chunksFor(leavesOf(chunksFor(a.point.size))*blockSize)*Chunk
+	leaves := leavesOf(chunksFor(a.point.size))
+	return Chunk + chunksFor((leaves+leaves/16)*blockSize)*Chunk
 }
 
 // chunksFor returns how many chunks are needed for n bytes.
@@ -219,8 +244,8 @@ func (l *Logs) PoisonCopy(id ids.ID, off, n int64) error {
 }
 
 // FillCopy stores bytes of a snapshot point that is being copied: b is its content at off. off is a multiple of Chunk,
-// and so is the length, unless b ends with the point. Each call must begin after the end of the one before. When
-// FillCopy returns, everything is durable. After an error the copy is given up.
+// and so is the length, unless b ends with the point. Each call must begin after the end of the one before. After an
+// error the copy is given up.
 func (l *Logs) FillCopy(id ids.ID, b []byte, off int64) error {
 	a, err := l.lockCopy(id)
 	if err != nil {
@@ -237,13 +262,28 @@ func (l *Logs) FillCopy(id ids.ID, b []byte, off int64) error {
 		l.failCopy(a)
 		return fmt.Errorf("undo: writing what was missed: %w", err)
 	}
-	a.next = end
 	clear(a.poisoned)
 	return nil
 }
 
-// fillCopy adds chunks to the file. The caller holds a.writing.
+// fillCopy advances the copy to the end of b. The caller holds a.writing.
 func (l *Logs) fillCopy(a *incomingCopy, b []byte, off int64) error {
+	if err := l.fillGap(a, off); err != nil {
+		return err
+	}
+	if err := l.appendChunks(a, b, off); err != nil {
+		return err
+	}
+	a.next, a.received = off+int64(len(b)), a.received+int64(len(b))
+	if l.isCheckpointDue(a) {
+		return l.checkpointCopy(a)
+	}
+	return a.f.Flush()
+}
+
+// appendChunks adds to the file those chunks of b that differ from the point to which it leads. The caller holds
+// a.writing.
+func (l *Logs) appendChunks(a *incomingCopy, b []byte, off int64) error {
 	data := block.Get(int(chunksFor(int64(len(b)))) * Chunk)
 	defer block.Put(data)
 	has := a.readBase(len(b), off)
@@ -286,12 +326,10 @@ func (l *Logs) fillCopy(a *incomingCopy, b []byte, off int64) error {
 			return err
 		}
 	}
-	if n > 0 {
-		if err := a.f.WriteAt(data[:n], from); err != nil {
-			return err
-		}
+	if n == 0 {
+		return nil
 	}
-	return a.f.Flush()
+	return a.f.WriteAt(data[:n], from)
 }
 
 // readBase reads n bytes of the snapshot point to which the new log leads. It returns nil if they cannot be read.
@@ -342,6 +380,9 @@ func (l *Logs) endCopy(a *incomingCopy) error {
 
 // installCopy turns a complete copy into a normal log. The caller holds a.writing.
 func (l *Logs) installCopy(a *incomingCopy) error {
+	if err := l.fillGap(a, a.point.size); err != nil {
+		return err
+	}
 	a.closeBase()
 	if err := a.entries.end(); err != nil {
 		return err
@@ -364,7 +405,7 @@ func (l *Logs) installCopy(a *incomingCopy) error {
 		h.lineage, h.index = x.header.lineage, x.header.index
 	}
 	l.mu.Unlock()
-	h.hasTable, h.point, h.to, h.table = true, a.point, a.to, t
+	h.hasTable, h.point, h.to, h.table, h.checkpoint = true, a.point, a.to, t, checkpoint{}
 	if err := writeBothHeaders(a.f, &h); err != nil {
 		return err
 	}

@@ -169,7 +169,15 @@ func (l *Logs) indexedEntries(x *log, f File, from, to uint32) ([]entry, error) 
 		err = ErrCorrupt
 	}
 	var list []entry
-	if err == nil {
+	switch {
+	case err != nil:
+	case int64(to-from) < int64(len(x.index)): // hosts' writes wait for l.mu, so a short range must take little time
+		for p := int64(from); p <= int64(to); p++ {
+			if at, ok := x.index[uint32(p)]; ok {
+				list = append(list, entry{chunk: uint32(p), slot: at.zeros()})
+			}
+		}
+	default:
 		for p, at := range x.index {
 			if from <= p && p <= to {
 				list = append(list, entry{chunk: p, slot: at.zeros()})

@@ -38,10 +38,15 @@ func (l *Logs) Snapshot(id ids.ID) (*Snapshot, error) {
 	if chain == nil || !chain[0].isWanted() {
 		return nil, l.missingPointError(id)
 	}
+	return l.openSnapshot(id, chain[0].point.size), nil
+}
+
+// openSnapshot opens a snapshot point of the given size without any check, so it may be a dropped one that is pinned.
+func (l *Logs) openSnapshot(id ids.ID, size int64) *Snapshot {
 	s := l.reader(id)
-	s.size = chain[0].point.size
+	s.size = size
 	l.opened.Store(s, nil)
-	return s, nil
+	return s
 }
 
 // reader returns a Snapshot that only looks up entries of logs. The snapshot point itself need not be readable.

@@ -131,7 +131,7 @@ func (l *Logs) freeDuplicates(ctx context.Context, first, second *log, urgent bo
 			return err
 		}
 		return l.withFileToRead(first, "freeing old bytes", func(f *logFile) error {
-			d := duplicates{f: f, from: from, buf: block.Get(Chunk)}
+			d := duplicates{f: f, from: from, buf: block.Get(Chunk), merged: mergedBelow(first, second)}
 			defer block.Put(d.buf)
 			err := merge(tableCursor(f, first), tableCursor(from, second), func(x, y *entry) error {
 				if ctx.Err() != nil {
@@ -174,6 +174,7 @@ func (l *Logs) endPoint(x *log, f *logFile) error {
 type duplicates struct {
 	f, from *logFile // the files of the first and of the second log
 	buf     []byte   // one chunk
+	merged  int64    // the result of mergedBelow
 	written bool     // f has repaired bytes that were not flushed yet
 	list    []Range  // the ranges of from that are to be freed
 	freed   int64    // how many bytes were freed
@@ -184,10 +185,12 @@ func (d *duplicates) add(x, y *entry) error {
 	if x == nil || y == nil || y.slot == slotZeros {
 		return nil
 	}
-	written, err := repairFromDuplicate(d.f, d.from, x, y, d.buf)
-	d.written = d.written || written
-	if err != nil { // the first log cannot be written, or the second cannot be read at present: the bytes stay
-		return nil
+	if int64(x.chunk)*Chunk >= d.merged {
+		written, err := repairFromDuplicate(d.f, d.from, x, y, d.buf)
+		d.written = d.written || written
+		if err != nil { // the first log cannot be written, or the second cannot be read at present: the bytes stay
+			return nil
+		}
 	}
 	at := int64(y.slot) * Chunk
 	if n := len(d.list); n > 0 && d.list[n-1].Off+d.list[n-1].Len == at {

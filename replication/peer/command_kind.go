@@ -173,9 +173,9 @@ const (
 	SetGeneration
 	// BeginMove tells the node to copy the replicas of Move.Volumes from the pool Move.From to the pool Move.To, with
 	// the snapshot points that they read, and keep the copies up to date. The copies do not count as replicas yet. The
-	// leader repeats the command, and may name other volumes then; a minute after the last BeginMove the node discards
-	// the copies. A BeginMove without volumes discards them at once. The error is ErrBusy while an earlier move of one
-	// of the pools is ending.
+	// leader repeats the command, and may name other volumes then; 30 minutes after the last BeginMove the node
+	// discards the copies. A BeginMove without volumes discards them at once. The error is ErrBusy while an earlier
+	// move of one of the pools is ending.
 	BeginMove
 	// ReadMove returns, in Response.MoveState, how far the move out of the pool Move.From is, or the error that has
 	// ended it. The error is ErrNoReplica if there is no move.

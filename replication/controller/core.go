@@ -49,9 +49,11 @@ type Core struct {
 	// cluster was running.
 	coldUntil time.Duration
 	// The map removing contains the nodes that are being removed from the cluster. The value counts the running calls
-	// of Controller.RemoveNode for the node. An entry with the value 0 means that the outcome of the last call is
-	// unknown.
+	// of Controller.RemoveNode for the node.
 	removing map[ids.Node]int
+	// maybeRemoved contains the nodes whose removal has ended with an unknown outcome, each with the value that lastID
+	// had then. They count as being removed, too.
+	maybeRemoved map[ids.Node]uint64
 }
 
 // NewCore makes a Core for the node self. cfg must be valid.
@@ -61,6 +63,7 @@ func NewCore(cfg Config, self ids.Node) *Core {
 			byID: make(map[ids.Volume]*catalog.Volume)},
 		suspected: make(map[ids.Node]bool), reports: make(map[ids.Node]timedReport),
 		distrusted: make(map[ids.Pool][]peer.Epoch),
+		removing:   make(map[ids.Node]int), maybeRemoved: make(map[ids.Node]uint64),
 	}
 	c.snapshots = newSnapshots(c)
 	return c

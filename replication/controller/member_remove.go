@@ -29,7 +29,8 @@ func (c *Core) hasUndecidedRemoval(v *catalog.Volume) bool {
 // volumes in such a pool are removed one by one.
 func (c *Core) removeUnfenced(p *volumePlan) {
 	m := &c.r.removal
-	if len(p.overdue) == 0 && len(m.pools) == 0 || !m.commit.due(c.now, c.r.judge.dueBy) {
+	hasUndecided := len(m.pools) > 0 || len(c.maybeRemoved) > 0
+	if len(p.overdue) == 0 && !hasUndecided || !m.commit.due(c.now, c.r.judge.dueBy) {
 		return
 	}
 	remove, order := make(map[ids.Pool]bool), []ids.Pool(nil)
@@ -42,11 +43,11 @@ func (c *Core) removeUnfenced(p *volumePlan) {
 			order = append(order, e.member.Pool)
 		}
 	}
-	if len(order) == 0 && len(m.pools) == 0 {
+	if len(order) == 0 && !hasUndecided {
 		return
 	}
-	// If the outcome of an earlier RemoveUnfenced is unknown, a new one is proposed even if it removes nothing. Raft
-	// decides proposals in order, so once the new one is decided, the earlier one is decided, too.
+	// If the outcome of an earlier RemoveUnfenced or RemoveNode is unknown, the command is proposed even if it removes
+	// nothing. Raft decides proposals in order, so once the new one is decided, the earlier one is decided, too.
 	cmd := catalog.RemoveUnfenced{Epoch: c.r.epoch, Remove: order, Reason: "not fenced"}
 	for _, n := range c.r.order {
 		for _, id := range n.listed {
@@ -73,6 +74,7 @@ func (c *Core) removalDecided(named int, ev Decided) {
 	what := resultOf(ev.Err)
 	if what != unknown {
 		clear(c.r.removal.pools)
+		c.settleNodeRemovals(ev.ID)
 	}
 	if what == applied && named > 0 {
 		c.logEvent(event.MembersRemoved, ids.Volume{}, ids.Node{}, event.Args{Case: event.Pools, Count: int64(named),

@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"maps"
+
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -16,39 +18,35 @@ import (
 func (c *Core) removeNode(ev RemoveNode) {
 	err := c.snapshots.mayRemoveNode(ev.Node)
 	if err == nil {
-		if c.removing == nil {
-			c.removing = make(map[ids.Node]int)
-		}
 		c.removing[ev.Node]++
 	}
 	c.emit(Reply{Request: ev.Request, Err: err})
 }
 
 // nodeRemoved is called when the command that removes a node has ended. If its outcome is unknown, it may still be
-// applied, and the node continues to count as being removed. The outcome is known after this leader's next take-over:
-// Raft commits in order, so the earlier removal is committed or lost by then.
+// applied, and the node continues to count as being removed until a later proposal is decided. removeUnfenced makes
+// such a proposal.
 func (c *Core) nodeRemoved(ev NodeRemoved) {
-	c.removing[ev.Node]--
-	if c.removing[ev.Node] == 0 && ev.Decided {
+	if c.removing[ev.Node]--; c.removing[ev.Node] == 0 {
 		delete(c.removing, ev.Node)
+	}
+	if !ev.Decided {
+		c.maybeRemoved[ev.Node] = c.lastID
 	}
 	c.recheckAll()
 }
 
-// forgetRemoved is called after a take-over. The view now shows the outcome of all removals for which it was unknown,
-// so they are forgotten.
-func (c *Core) forgetRemoved() {
-	for n, under := range c.removing {
-		if under == 0 {
-			delete(c.removing, n)
-		}
-	}
+// settleNodeRemovals is called when the proposal with the given id is decided. Raft decides in order, so the view now
+// shows the outcome of each removal that had ended before this proposal was made. A removal that ended later may follow
+// the proposal in Raft's log.
+func (c *Core) settleNodeRemovals(proposal uint64) {
+	maps.DeleteFunc(c.maybeRemoved, func(_ ids.Node, lastID uint64) bool { return lastID < proposal })
 }
 
 // isRemoving tells whether a node is being removed from the cluster.
 func (c *Core) isRemoving(n ids.Node) bool {
-	_, is := c.removing[n]
-	return is
+	_, isUndecided := c.maybeRemoved[n]
+	return isUndecided || c.removing[n] > 0
 }
 
 // isGivenUp tells whether a pool is being drained, or its node is being removed.

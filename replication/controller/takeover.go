@@ -46,8 +46,8 @@ func (c *Core) checkApplied() {
 	r := c.r
 	switch {
 	case c.view.Epoch == r.epoch && c.view.Leader == c.self:
+		c.settleNodeRemovals(r.takeOver)
 		r.applied, r.began, r.takeOver = true, c.now, 0
-		c.forgetRemoved()
 		c.logEvent(event.TookOver, ids.Volume{}, c.self, event.Args{Count: int64(len(c.view.Volumes)),
 			Epoch: uint64(r.epoch)})
 		c.adoptView()

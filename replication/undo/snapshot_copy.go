@@ -105,8 +105,13 @@ func (l *Logs) registerCopy(id, to ids.ID, size int64) (*incomingCopy, error) {
 	if l.err != nil {
 		return nil, l.err
 	}
-	if has, err := l.checkCopyNeeded(id, to, size); has || err != nil {
+	switch has, err := l.checkCopyNeeded(id, to, size); {
+	case err != nil:
 		return nil, err
+	case has: // its log may have been corrupt before, and EndCopy must not replace it by a part of a copy
+		l.abandonCopy(id)
+		l.opt.Wake()
+		return nil, nil
 	}
 	t := l.logs[to]
 	switch {

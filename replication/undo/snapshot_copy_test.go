@@ -376,6 +376,36 @@ func TestCopyCorrupt(t *testing.T) {
 	}
 }
 
+// TestCopyNoLongerNeeded: a corrupt log becomes readable again while its copy is interrupted. The leader then has
+// nothing more to send, and the part that it has sent must not replace the log.
+func TestCopyNoLongerNeeded(t *testing.T) {
+	b := newBench(t)
+	first := b.snap()
+	b.put(1, 0, 1)
+	second := b.snap()
+	b.maintain()
+	x := b.l.logs[first]
+	f, at := b.d.names[nameOf(x.number)], x.header.table.at
+	was := slices.Clone(f.Read(at, sectorSize))
+	put(f, at+100, []byte{0xff})
+	if _, err := b.reads(first, 0, Chunk); !errors.Is(err, ErrMedium) {
+		t.Fatal("it is not corrupt:", err)
+	}
+	_, err := b.l.BeginCopy(first, second, liveSize)
+	part := make([]byte, Chunk)
+	fill(part, 77)
+	b.must(errors.Join(err, b.l.FillCopy(first, part, 0)))
+	put(f, at, was)
+	b.maintain()
+	if next, err := b.l.BeginCopy(first, second, liveSize); next != liveSize || err != nil {
+		t.Fatal(next, err)
+	}
+	b.must(b.l.EndCopy(first))
+	if got, err := b.reads(first, Chunk, Chunk); err != nil || !slices.Equal(got, part) {
+		t.Error("the chunk that was not sent is wrong:", err)
+	}
+}
+
 // TestCopyThroughCorrupt: the log of a snapshot is whole, but the snapshot is also read through a corrupt log. It is
 // copied again, even if no replica has the snapshot point of the corrupt log.
 func TestCopyThroughCorrupt(t *testing.T) {

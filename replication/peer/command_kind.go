@@ -110,8 +110,8 @@ const (
 	// BeginSnapshotCopy begins to copy to the replica a snapshot point that it lacks: Point.ID, of Len bytes. The
 	// leader then sends, with FillSnapshotCopy, only what differs from the point BasePoint, which must be complete on
 	// the replica. Response.Extents has the part, up to the end of the point, that is still to come. If
-	// BeginSnapshotCopy is repeated with the same BasePoint, the copy goes on from there; with another one it may begin
-	// anew. If Response.Extents is empty, the replica has the point already. The error is ErrInvalid if BasePoint is
+	// BeginSnapshotCopy is repeated with the same BasePoint, the copy goes on from there; with another one it may start
+	// over. If Response.Extents is empty, the replica has the point already. The error is ErrInvalid if BasePoint is
 	// not complete on the replica, and ErrNoReplica as for ListSnapshots. The replica has the point only after
 	// EndSnapshotCopy. DropSnapshot aborts the copy.
 	BeginSnapshotCopy

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -71,9 +70,11 @@ func TestNoEvidenceAfterASnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second) // virtual time
-		if _, err := v.store.verifyAndRestore(newFSM(func() {}, slog.New(slog.DiscardHandler))); err != nil ||
-			len(v.texts()) != 204 {
-			t.Fatalf("%d events, %v", len(v.texts()), err)
+		v.stop()
+		v.start()                   // It verifies the store.
+		time.Sleep(5 * time.Second) // virtual time
+		if n := len(v.texts()); n != 204 {
+			t.Fatalf("%d events", n)
 		}
 	})
 }

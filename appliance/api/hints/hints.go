@@ -44,7 +44,11 @@ func forAdmins() []string {
 		"node token", "notify add", "notify remove", "pool add", "pool evacuate", "pool format", "pool remove",
 		"pool repair", "pool leftover delete", "share enable",
 		"pool replace", "token", "tune set", "user add", "user list", "user remove", "user rules --", "volume adopt",
-		"volume force", "volume withdraw", "cluster force-quorum", "cluster rediscover"}
+		"volume force", "volume withdraw", "cluster force-quorum", "cluster rediscover", "audit",
+		"certificate upload", "cluster upgrade apply", "home-address add", "node rejoin", "repository add",
+		"repository confirm", "repository remove", "repository set", "repository take-over",
+		"standby confirm", "standby demote", "standby invite", "standby pair", "standby promote", "standby set",
+		"standby delete", "standby remove", "certificate remove"}
 }
 
 // Fit adapts a hint to its reader. It removes the options that the reader cannot give. Before the first CLI command

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 	"time"
 
@@ -38,6 +39,31 @@ func (c call) describeGrants(fields map[string]any) string {
 	return describeKeys(fields, keys) + ", exported" +
 		describeKeys(export, append([]string{"addresses", "read_only"}, keys...))
 }
+
+// describeDestinations returns the part of Deed.Call that says where a request sends data or keys: to a repository, or
+// to a key server.
+func describeDestinations(fields map[string]any) (text string) {
+	for _, key := range []string{"address", "key_server"} {
+		address, _ := fields[key].(string)
+		text += describeKeys(map[string]any{key: withoutCredentials(address)}, []string{key})
+	}
+
+	return text
+}
+
+// withoutCredentials removes the user, the password and the query from a URL. It does not parse the URL, because
+// refused requests are recorded too, and a password that was not escaped may contain any character.
+func withoutCredentials(address string) string {
+	begin := strings.LastIndex(address, "@") + 1
+	end := strings.IndexAny(address+"?", "?#")
+	if end < begin {
+		return ""
+	}
+
+	return urlScheme.FindString(address[:begin]) + address[begin:end]
+}
+
+var urlScheme = regexp.MustCompile(`^[a-z0-9+]+://`)
 
 // The most characters that an entry has of one value. A list may be longer, so that it can name a dozen initiators.
 const (
@@ -78,44 +104,57 @@ func disclosureTexts() map[string]string {
 	}
 }
 
-// auditDisclosure records a request if it is one of disclosureTexts. It is called before the answer is sent.
+// isDownload reports whether the call with this pattern returns the content of a snapshot or of a backup.
+func isDownload(pattern string) bool {
+	return pattern == snapshotData.pattern || pattern == getSnapshotPart.pattern || pattern == getGuestPart.pattern
+}
+
+// auditDisclosure records a request if it reveals secrets or users' data. It is called before the answer is sent.
 func (s *Server) auditDisclosure(r *http.Request, result string) {
-	if r.Pattern == snapshotData.pattern && result != AuditOK {
-		s.auditDownload(r, result)
+	action, _ := fillAuditText(disclosureTexts()[r.Pattern], r.PathValue)
+	if isDownload(r.Pattern) && s.beginsDownload(r, result) {
+		action = "downloaded " + s.describeDownload(r)
 	}
 
-	template, discloses := disclosureTexts()[r.Pattern]
-	if !discloses {
+	if action == "" {
 		return
 	}
 
-	action, _ := fillAuditText(template, r.PathValue)
 	s.auditor.Audit(r.Context(), Attempt{Kind: AuditChange, Caller: CallerOf(r.Context()), Action: action,
 		Call: r.Method + " " + r.URL.Path, Result: result})
 }
 
-// auditDownload records that a snapshot, or a file in it, is read. A program may read it in many ranges, which get one
-// entry an hour.
-func (s *Server) auditDownload(r *http.Request, result string) {
-	who, query := CallerOf(r.Context()), r.URL.Query()
+// beginsDownload notes a request for data, and reports whether it needs an entry. A program may read one disk or file
+// in many ranges, which get one entry an hour.
+func (s *Server) beginsDownload(r *http.Request, result string) bool {
+	query := r.URL.Query()
+	source := fmt.Appendf(nil, "%q %q %q", r.URL.Path, query.Get("path"), query.Get("backup"))
+	hour := time.Now().Truncate(time.Hour).String()
+
+	isFirst := s.downloads.first(CallerOf(r.Context()).Name+" "+result+" "+hour, source)
+	isRange := query.Has("offset") || query.Has("length")
+
+	return isFirst || !isRange
+}
+
+// describeDownload names the backup, the snapshot or the file that a request reads.
+func (s *Server) describeDownload(r *http.Request) string {
+	query := r.URL.Query()
+	if r.Pattern == getGuestPart.pattern {
+		return fmt.Sprintf("backup %.200s of a guest's disk", query.Get("backup"))
+	}
+
 	volume := r.PathValue("name")
 	if _, err := ids.Parse(volume); err == nil {
 		volume = s.volumeNames(r.Context())(volume)
 	}
 
-	what := fmt.Sprintf("snapshot %.200s of %.200s", r.PathValue("snapshot"), volume)
+	snapshot := fmt.Sprintf("snapshot %.200s of %.200s", r.PathValue("snapshot"), volume)
 	if query.Has("path") {
-		what = fmt.Sprintf("%.200s from %s", query.Get("path"), what)
+		return fmt.Sprintf("%.200s from %s", query.Get("path"), snapshot)
 	}
 
-	hour := time.Now().Truncate(time.Hour).String()
-	isFirst := s.downloads.first(who.Name+" "+result+" "+hour, []byte(r.URL.Path+"\n"+query.Get("path")))
-	if !isFirst && (query.Has("offset") || query.Has("length")) {
-		return
-	}
-
-	s.auditor.Audit(r.Context(), Attempt{Kind: AuditChange, Caller: who, Action: "downloaded " + what,
-		Call: r.Method + " " + r.URL.Path, Result: result})
+	return snapshot
 }
 
 // These are the values of LoggedIn.Code.

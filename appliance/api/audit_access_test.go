@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 )
 
 // A new key of one of these calls has to be logged, or to be listed here.
@@ -48,6 +49,63 @@ func TestAuditLogMarksTruncatedList(t *testing.T) {
 
 	if got := describeKeys(fields, grantKeys()); !strings.HasSuffix(got, "(100 in all)") {
 		t.Errorf("got %q, want it to end with the length of the list", got)
+	}
+}
+
+func TestAuditLogNamesDestinationWithoutCredentials(t *testing.T) {
+	for sent, want := range map[string]string{
+		`{"address": "/mnt/usb"}`:                        ", address /mnt/usb",
+		`{"address": "s3://host/bucket?key=SECRET"}`:     ", address s3://host/bucket",
+		`{"address": "s3://id:SE/C@RET@host/bucket"}`:    ", address s3://host/bucket",
+		`{"address": "anna:SECRET@nas:/backups"}`:        ", address nas:/backups",
+		`{"address": "s3://host/bucket?key=SEC@RET"}`:    "",
+		`{"key_server": "http://anna:SECRET@tang:7500"}`: ", key_server http://tang:7500",
+	} {
+		c := call{row{pattern: "POST /v1/x"}, action{body: typeOf[NewRepository]()}}
+
+		if got := auditEntryOf(c, "", sent).Call; got != c.pattern+want {
+			t.Errorf("%s: got %q, want %q", sent, got, c.pattern+want)
+		}
+	}
+}
+
+// A new GET that the role read-only may not make has to be recorded, or to be listed here.
+func TestEachPrivilegedReadIsAuditedUnlessItHasOnlyMetadata(t *testing.T) {
+	metadata := strings.Fields(`access audit audit.csv backups/{volume}/{backup}/files cluster/keys guest-backups
+		guest-freezes guests home-addresses/proposal luns/verify nodes/{name}/removal rehearsal sftp-server
+		shares/{name}/files tokens trash/{name}/removal users users/{name}/sessions volumes/{name}/rename
+		volumes/{name}/removal volumes/{name}/snapshots/{snapshot}/files`)
+
+	for _, c := range tableOf(t) {
+		path, isRead := strings.CutPrefix(c.pattern, "GET /v1/")
+		if !isRead || c.may <= reader {
+			continue
+		}
+
+		isAudited := isDownload(c.pattern) || disclosureTexts()[c.pattern] != ""
+		if want := !slices.Contains(metadata, path); isAudited != want {
+			t.Errorf("%s: got audited %v, want %v", c.pattern, isAudited, want)
+		}
+	}
+}
+
+func TestPartsOfOneDownloadShareAnEntry(t *testing.T) {
+	for key, download := range map[string]row{"path": getSnapshotPart.row, "backup": getGuestPart.row} {
+		synctest.Test(t, func(t *testing.T) {
+			answer := func(context.Context, *http.Request, string, []byte) (any, error) { return 1, nil }
+			c := call{download, action{do: answer}}
+			s, got := auditedServer(t, c)
+
+			for i, source := range []string{"first", "first", "second", "first"} {
+				path := fmt.Sprintf("%s?%s=%s&offset=%d", requestFor(c, "").URL.Path, key, source, i<<20)
+				s.Do(t.Context(), Call{Method: http.MethodGet, Path: path, By: &Caller{Role: "operator"}})
+			}
+
+			a := got.attempts
+			if len(a) != 2 || !strings.Contains(a[0].Action, "first") || !strings.Contains(a[1].Action, "second") {
+				t.Errorf("%s: got %+v, want one entry for each of the two sources", c.pattern, a)
+			}
+		})
 	}
 }
 

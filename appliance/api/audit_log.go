@@ -42,7 +42,7 @@ func (c call) auditEntry(r *http.Request, body []byte, name func(id string) stri
 		fields[strings.ToLower(key)] = value
 	}
 	c.useDecodedValues(fields, body)
-	text += describeKeys(fields, loggedKeys()) + c.describeGrants(fields)
+	text += describeKeys(fields, loggedKeys()) + describeDestinations(fields) + c.describeGrants(fields)
 	if c.query != nil {
 		for f := range fieldsOf(c.query) {
 			fields[f.Tag.Get("query")] = r.URL.Query().Get(f.Tag.Get("query"))

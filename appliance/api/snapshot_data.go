@@ -86,7 +86,7 @@ func (s *Server) sendSnapshot(w http.ResponseWriter, r *http.Request) {
 	}
 	out := &sender{w: w, log: s.log, at: int64(n), end: int64(n + length),
 		parts: r.URL.Query().Get("parts") != ""}
-	s.auditDownload(r, AuditOK)
+	s.auditDisclosure(r, AuditOK)
 	markAsDownload(w.Header(), path.Base(cmp.Or(file.Path, r.PathValue("name")+".raw")))
 	if !out.parts {
 		w.Header().Set("Content-Length", strconv.FormatUint(length, 10))

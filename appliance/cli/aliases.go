@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -11,6 +12,9 @@ import (
 // but that has two drawbacks. It puts a command's alias into the path of the command, and it hides a flag's alias from
 // the help and from checkTwice.
 const aliasTag = "alias"
+
+// formerTag is like aliasTag, for the name that a command or a flag had in earlier releases. Scripts still use it.
+const formerTag = "former"
 
 // resolveAliases returns args with the real names of commands and flags in place of their aliases. It stops at a word
 // that stands where a subcommand is expected, but names no subcommand. The result unknown is then that word, and the
@@ -39,9 +43,9 @@ func resolveAliases(root *kong.Node, args []string) (resolved []string, group *k
 	return resolved, group, ""
 }
 
-// isNamed reports whether word is the name or the alias of a command or a flag.
+// isNamed reports whether word is the name, the alias or the former name of a command or a flag.
 func isNamed(name string, tag *kong.Tag, word string) bool {
-	return word == name || word != "" && word == tag.Get(aliasTag)
+	return word == name || word != "" && (word == tag.Get(aliasTag) || word == tag.Get(formerTag))
 }
 
 // subcommand returns the command in a group that has this name or alias, or nil.
@@ -54,19 +58,26 @@ func subcommand(group *kong.Node, word string) *kong.Node {
 	return nil
 }
 
-// addAliases appends its alias to the help of each command and flag that has one.
+// addAliases appends its other name to the help of each command and flag that has one.
 func addAliases(group *kong.Node) {
 	for _, command := range group.Children {
-		if alias := command.Tag.Get(aliasTag); alias != "" {
-			command.Help += " Alias: " + alias + "."
-		}
+		command.Help += describeAlias(command.Tag, "")
 		for _, f := range command.Flags {
-			if alias := f.Tag.Get(aliasTag); alias != "" {
-				f.Help += " Alias: --" + alias + "."
-			}
+			f.Help += describeAlias(f.Tag, "--")
 		}
+
 		addAliases(command)
 	}
+}
+
+// describeAlias returns the end of the help of a command or a flag. It is empty if that has only one name.
+func describeAlias(tag *kong.Tag, dashes string) string {
+	alias := cmp.Or(tag.Get(aliasTag), tag.Get(formerTag))
+	if alias == "" {
+		return ""
+	}
+
+	return " Alias: " + dashes + alias + "."
 }
 
 // nearMisses maps each command to the words that users of other storage systems would type for it. Commas separate the

@@ -11,15 +11,15 @@ import (
 func TestAliases(t *testing.T) {
 	root := kong.Must(&grammar{}).Model.Node
 	for typed, want := range map[string]string{
-		"snapshot rollback vm1 rollback":            "snapshot restore vm1 rollback",
-		"--config support-bundle support-bundle":    "--config support-bundle support",
-		"--json cluster force-quorum --new-cluster": "--json cluster go-alone --anew",
-		"volume --api=import import ID --name v":    "volume --api=import adopt ID --name v",
-		"notify add ops URL --min-severity=warning": "notify add ops URL --least=warning",
-		"notify add --user --type -- --type URL":    "notify add --user --type -- --type URL",
-		"volume create import --size 1G --dismiss":  "volume create import --size 1G --dismiss",
-		"failover-test --dry-run":                   "drill --plan",
-		"floating-ip list":                          "home-address list",
+		"snapshot rollback vm1 rollback":           "snapshot restore vm1 rollback",
+		"--config support-bundle support-bundle":   "--config support-bundle support",
+		"--json cluster go-alone --anew":           "--json cluster force-quorum --new-cluster",
+		"volume --api=import import ID --name v":   "volume --api=import adopt ID --name v",
+		"notify add ops URL --least=warning":       "notify add ops URL --min-severity=warning",
+		"notify add --user --form -- --form URL":   "notify add --user --form -- --form URL",
+		"volume create import --size 1G --decline": "volume create import --size 1G --decline",
+		"failover-test --plan":                     "drill --dry-run",
+		"floating-ip list":                         "home-address list",
 	} {
 		if got, _, unknown := resolveAliases(root, strings.Fields(typed)); strings.Join(got, " ") != want ||
 			unknown != "" {
@@ -27,11 +27,11 @@ func TestAliases(t *testing.T) {
 		}
 	}
 	if help := helpOf(t, "help", "cluster", "force-quorum"); help != helpOf(t, "cluster", "go-alone", "--help") ||
-		strings.Count(help, "force-quorum.") != 1 || !strings.Contains(help, "--new-cluster.") {
+		strings.Count(help, "go-alone.") != 1 || !strings.Contains(help, "--anew.") {
 		t.Errorf("the help lacks an alias:\n%s", help)
 	}
 	status, message := call(t, "notify", "add", "ops", "smtp://h", "--least", "info", "--min-severity", "critical")
-	if status != misuse || !strings.Contains(message, "--least takes one value") {
+	if status != misuse || !strings.Contains(message, "--min-severity takes one value") {
 		t.Errorf("a flag and its alias with two values: status %d, %s", status, message)
 	}
 }

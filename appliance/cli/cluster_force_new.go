@@ -10,10 +10,10 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
 
-// newClusterTimeout is how long `go-alone --anew` waits until the node has restarted and serves the volumes.
+// newClusterTimeout is how long `force-quorum --new-cluster` waits for the restart and for the volumes.
 const newClusterTimeout = 3 * time.Minute
 
-// forceNewCluster implements `go-alone --anew`: the last survivor of three or more nodes forms a new cluster.
+// forceNewCluster implements `force-quorum --new-cluster`: the last survivor of three or more forms a new cluster.
 func (cmd goAloneCmd) forceNewCluster(e *env) error {
 	var a api.Alone
 	var before api.Status

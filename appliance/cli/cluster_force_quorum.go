@@ -8,8 +8,8 @@ import (
 )
 
 type goAloneCmd struct {
-	Partly bool `alias:"partial" help:"Force quorum even if this node lacks writes of some volumes. These wait for the other node."`
-	Anew   bool `alias:"new-cluster" help:"As the last of three or more nodes, form a new cluster. What the others have written without this node is lost."`
+	Partly bool `name:"partial" former:"partly" help:"Force quorum even if this node lacks writes of some volumes. These wait for the other node."`
+	Anew   bool `name:"new-cluster" former:"anew" help:"As the last of three or more nodes, form a new cluster. What the others have written without this node is lost."`
 	Yes    bool `help:"Do not ask: the other node is switched off, and nobody has run this command there."`
 }
 

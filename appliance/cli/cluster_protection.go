@@ -11,8 +11,8 @@ import (
 )
 
 type protectionCmd struct {
-	Decline *string `alias:"dismiss" help:"Dismiss an item of the checklist, for example because another program makes the backups." xor:"item" placeholder:"ITEM"`
-	Want    *string `alias:"undismiss" help:"Let a dismissed item count again." xor:"item" placeholder:"ITEM"`
+	Decline *string `name:"dismiss" former:"decline" help:"Dismiss an item of the checklist, for example because another program makes the backups." xor:"item" placeholder:"ITEM"`
+	Want    *string `name:"undismiss" former:"want" help:"Let a dismissed item count again." xor:"item" placeholder:"ITEM"`
 }
 
 func (cmd protectionCmd) Run(e *env) error {

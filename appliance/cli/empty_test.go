@@ -105,7 +105,7 @@ func TestOptionalArguments(t *testing.T) {
 		"join token":                 "it asks for the token, or reads it from a file",
 		"leader transfer to":         "one node gets the leadership",
 		"hand-over to":               "one node gets the leadership",
-		"leader beside set":          "it only looks",
+		"leader affinity set":        "it only looks",
 		"schedule preview name":      "it only looks",
 		"snapshot list volume":       "it only looks",
 		"snapshot diff with":         "it only looks",

@@ -13,7 +13,7 @@ import (
 type encryptionOnCmd struct {
 	Sheet     string `help:"A file with the sheet that this command has printed before. It takes the place of typing the key back." type:"existingfile" placeholder:"FILE"`
 	KeyServer string `xor:"by" help:"A node, or the URL of a tang server, that unlocks the nodes instead of a quorum of nodes. It must not depend on this storage." placeholder:"NODE|URL"`
-	Majority  bool   `xor:"by" alias:"no-key-server" help:"Give the key server up, so that the nodes unlock each other again."`
+	Majority  bool   `xor:"by" name:"no-key-server" former:"majority" help:"Give the key server up, so that the nodes unlock each other again."`
 	Interrupt bool   `help:"Restart each node for its conversion, or after a new sheet, even if volumes stop for that time, as with a single node."`
 
 	Thumbprint string `help:"With --key-server URL: refuse the server unless its key has this thumbprint." placeholder:"TEXT"`

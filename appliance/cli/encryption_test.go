@@ -82,7 +82,7 @@ func encryptedPair() *canned {
 // start of a machine will need the recovery sheet, or cannot bring that about.
 func TestSheetWarning(t *testing.T) {
 	foretell := []string{"node maintenance node2", "node remove node2", "node replace node2 node1", "cluster shutdown",
-		"cluster wait", "cluster go-alone", "cluster go-alone --anew", "cluster go-alone --yes",
+		"cluster wait", "cluster force-quorum", "cluster force-quorum --new-cluster", "cluster force-quorum --yes",
 		"encryption on --majority"}
 	harmless := map[string][]string{
 		"it changes nothing": {"node list", "node cable list", "node linger", "cluster certificate",
@@ -92,7 +92,7 @@ func TestSheetWarning(t *testing.T) {
 		"the state stays unlocked while only the service restarts": {"node restart", "cluster upgrade check"},
 		"former bindings work until the new ones do": {"node token", "node cable add", "node cable remove",
 			"node rejoin", "cluster rekey", "encryption sheet"},
-		"the nodes are unlocked, and bind to the new addresses": {"cluster meet"},
+		"the nodes are unlocked, and bind to the new addresses": {"cluster rediscover"},
 		"it reboots no node that would stay locked":             {"cluster upgrade apply"},
 	}
 	var known, all []string

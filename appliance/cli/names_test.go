@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"os"
 	"slices"
 	"strings"
@@ -28,7 +29,7 @@ func TestCommandNames(t *testing.T) {
 	pinned := strings.Split(strings.TrimSpace(string(text)), "\n")
 	for _, name := range pinned {
 		if !slices.Contains(names, name) {
-			t.Errorf("%q is gone, but scripts may use it: keep it with a tag `name`", name)
+			t.Errorf("%q is gone, but scripts may use it: keep it with a tag `name` or `former`", name)
 		}
 	}
 	for _, name := range names {
@@ -41,13 +42,13 @@ func TestCommandNames(t *testing.T) {
 // namesBelow returns one line for each name by which a script can reach a command, its flags or its subcommands.
 func namesBelow(command *kong.Node, path string) []string {
 	names := []string{path}
-	for _, alias := range slices.Concat(command.Aliases, command.Tag.GetAll(aliasTag)) {
+	for _, alias := range slices.Concat(command.Aliases, laterNames(command.Name, command.Tag)) {
 		names = append(names, path+" = "+alias)
 	}
 	for _, f := range command.Flags {
-		flag := path + " --" + f.Name
+		flag := path + " --" + firstName(f.Name, f.Tag)
 		names = append(names, flag)
-		for _, alias := range slices.Concat(f.Aliases, f.Tag.GetAll(aliasTag)) {
+		for _, alias := range slices.Concat(f.Aliases, laterNames(f.Name, f.Tag)) {
 			names = append(names, flag+" = --"+alias)
 		}
 		if f.Short != 0 {
@@ -61,7 +62,38 @@ func namesBelow(command *kong.Node, path string) []string {
 		}
 	}
 	for _, child := range command.Children {
-		names = append(names, namesBelow(child, path+" "+child.Name)...)
+		names = append(names, namesBelow(child, path+" "+firstName(child.Name, child.Tag))...)
 	}
 	return names
+}
+
+// firstName returns the name with which a command or a flag was first released.
+func firstName(name string, tag *kong.Tag) string {
+	return cmp.Or(tag.Get(formerTag), name)
+}
+
+// laterNames returns the names that a command or a flag has got since.
+func laterNames(name string, tag *kong.Tag) []string {
+	if tag.Has(formerTag) {
+		return []string{name}
+	}
+
+	return tag.GetAll(aliasTag)
+}
+
+func TestEveryReleasedNameReachesItsCommandOrFlag(t *testing.T) {
+	root := kong.Must(&grammar{}).Model.Node
+
+	for _, line := range namesBelow(root, "") {
+		typed, _, _ := strings.Cut(strings.TrimSuffix(line, " negatable"), " = ")
+		args, command, unknown := resolveAliases(root, strings.Fields(typed))
+		if unknown != "" {
+			t.Errorf("%s: want a command, got the unknown word %q", typed, unknown)
+		}
+
+		isTypedFlag := func(f *kong.Flag) bool { return slices.Contains(args, "--"+f.Name) }
+		if strings.Contains(typed, " --") && !slices.ContainsFunc(command.Flags, isTypedFlag) {
+			t.Errorf("%s: want a flag of that command, got %q", typed, args)
+		}
+	}
 }

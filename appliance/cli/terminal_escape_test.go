@@ -177,7 +177,7 @@ func argsOf(command *kong.Node) []string {
 		case f.Name == "size" && command.Path() == "volume create":
 			args = append(args, "--size", "1")
 		case f.Required && !f.IsBool(),
-			command.Name == "set" && slices.Contains([]string{"beside", "note", "owner", "zone", "fingerprint"},
+			command.Name == "set" && slices.Contains([]string{"local-node", "note", "owner", "zone", "fingerprint"},
 				f.Name):
 			args = append(args, "--"+f.Name, of(f.Value))
 		}

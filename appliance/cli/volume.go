@@ -20,9 +20,9 @@ type volumeCmds struct {
 	Delete   volumeDeleteCmd   `cmd:"" help:"Move a volume to the trash, or purge it."`
 	Restore  volumeRestoreCmd  `cmd:"" help:"Bring a deleted volume back from the trash."`
 	Adopt    volumeAdoptCmd    `cmd:"" alias:"import" help:"Import a volume whose replicas exist, but which a restored catalog does not know."`
-	Withdraw volumeWithdrawCmd `cmd:"" alias:"force-unexport" help:"Force the end of all exports of a volume that is unavailable."`
+	Withdraw volumeWithdrawCmd `cmd:"" name:"force-unexport" former:"withdraw" help:"Force the end of all exports of a volume that is unavailable."`
 	Force    volumeForceCmd    `cmd:"" alias:"force-online" help:"Force a volume online with one replica, even a stale one, when those in sync are out of reach."`
-	Keep     volumeKeepCmd     `cmd:"" alias:"make-permanent" help:"Make a scratch volume an ordinary one, which goes to the trash when it is deleted."`
+	Keep     volumeKeepCmd     `cmd:"" name:"make-permanent" former:"keep" help:"Make a scratch volume an ordinary one, which goes to the trash when it is deleted."`
 	Purge    volumePurgeCmd    `cmd:"" help:"Purge a volume in the trash: it cannot be restored afterwards."`
 	Replica  replicaCmd        `cmd:"" help:"Change where a volume's replicas are."`
 	Resize   volumeResizeCmd   `cmd:"" help:"Make a volume larger while it is in use."`

@@ -129,7 +129,7 @@ func divergedText(a Args) string {
 	case a.Snapshot == "":
 		return text + "That replica is deleted without a snapshot. Check the data, or restore them from a backup"
 	}
-	advice := "Roll back to it (pmsapp snapshot restore), or clone it and copy what is missing"
+	advice := "Roll back to it (pmsapp snapshot rollback), or clone it and copy what is missing"
 	if a.IsShare {
 		advice = "It has the share's bytes, but no list of its files"
 	}
@@ -157,7 +157,7 @@ func staleText(a Args) string {
 		return text + "What node " + a.Node + " has cannot be kept as a snapshot. Check the file systems on the " +
 			"volume, or restore it from a backup"
 	}
-	advice := "Stop the guests that use the volume. Then roll back to the snapshot (pmsapp snapshot restore), or " +
+	advice := "Stop the guests that use the volume. Then roll back to the snapshot (pmsapp snapshot rollback), or " +
 		"clone it and copy what is missing"
 	if a.IsShare {
 		advice = "It has the share's bytes, but no list of its files. Check the files that were written before the " +

@@ -77,7 +77,7 @@ func (r *Controller) rollBackDiscarding(ctx context.Context, v catalog.Volume, x
 
 	err := r.rollBackInPlace(ctx, x, d, p.m, o)
 	if errors.Is(err, reader.ErrLost) {
-		return fmt.Errorf("%w; pmsapp snapshot restore --discard-current chooses another snapshot, and with "+
+		return fmt.Errorf("%w; pmsapp snapshot rollback --discard-current chooses another snapshot, and with "+
 			"--accept-loss it restores what can be read", err)
 	}
 

@@ -185,7 +185,7 @@ md5sum file* >/tmp/sums; sync`, dataMiB)
 		t.Fatalf("expected that the snapshot %s is the newest intact one, got %q", good, intact)
 	}
 
-	t.Log(c.follow("snapshot restore vm1 monday --discard-current", "monday", good+" --yes"))
+	t.Log(c.follow("snapshot rollback vm1 monday --discard-current", "monday", good+" --yes"))
 	m.logIn(false)
 	m.run(5*time.Minute, `set -e
 mount /dev/vm /mnt; cd /mnt; md5sum --quiet -c /tmp/sums; test -z "$(ls | grep locked)"`)
@@ -261,7 +261,7 @@ md5sum * >/tmp/sums`, mount, files*300)
 
 	m.run(time.Minute, "umount /mnt")
 	c.follow("share unexport files", "files", "files --yes")
-	t.Log(c.follow("snapshot restore files monday --discard-current", "monday", "monday --yes"))
+	t.Log(c.follow("snapshot rollback files monday --discard-current", "monday", "monday --yes"))
 	c.run(export)
 
 	m.run(5*time.Minute, `set -e

@@ -78,7 +78,7 @@ func (c Cluster) discardAdvice(v catalog.Volume, x catalog.Snapshot) string {
 	}
 
 	return fmt.Sprintf(" Or give up the present state and the newer snapshots, which needs hardly any space: pmsapp "+
-		"snapshot restore %s %s --discard-current", v.Name, x.Name)
+		"snapshot rollback %s %s --discard-current", v.Name, x.Name)
 }
 
 // InPlaceShortage describes why a rollback that discards the present state does not fit: the pool of the replica on a
@@ -152,7 +152,7 @@ func (c Cluster) endRollbackAdvice(v catalog.Volume) string {
 	if err != nil {
 		return ""
 	}
-	return fmt.Sprintf("pmsapp snapshot restore %s %s cancels the rollback, and returns %s to its earlier state",
+	return fmt.Sprintf("pmsapp snapshot rollback %s %s cancels the rollback, and returns %s to its earlier state",
 		v.Name, x.Name,
 		v.Name)
 }

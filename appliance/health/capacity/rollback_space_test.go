@@ -91,7 +91,7 @@ func TestNoSpaceForRollback(t *testing.T) {
 
 	v.Rollback = &catalog.Rollback{To: ids.ID{2}, Before: ids.ID{3}}
 	st.Volumes[v.ID] = v
-	const end = "pmsapp snapshot restore vm1 before cancels the rollback"
+	const end = "pmsapp snapshot rollback vm1 before cancels the rollback"
 	check("the volume's reason", c.DescribeRollbackWait(v), "waits for space in pool "+
 		"/srv/p of node node1, where 8 MiB are free", end)
 	todo := c.RollbackAdvice(v)

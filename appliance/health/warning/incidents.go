@@ -35,7 +35,7 @@ var UnusualRewrite = Of[Rewrite]{
 	text: func(s Subject, a Rewrite) string {
 		return fmt.Sprintf("%s: %s were overwritten or deleted after snapshot %s of %s, far more than usual, as "+
 			"by ransomware, a large update or fstrim; %sif its files are damaged, stop its guest and run pmsapp "+
-			"snapshot restore %s %s; in any case, run %s afterwards", s, humanize.FewBytes(a.Bytes),
+			"snapshot rollback %s %s; in any case, run %s afterwards", s, humanize.FewBytes(a.Bytes),
 			a.Snapshot, minute(a.Since), a.describeHolds(), s.Name,
 			a.Snapshot, acknowledgeCommand(catalog.UnusualRewrite, s))
 	},

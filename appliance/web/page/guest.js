@@ -125,7 +125,7 @@ function confirmRollback(o, x) {
     'Shut the guest down in Proxmox first. Its settings there stay as they are.',
     ...x.lacks.length ? [h('div', { class: 'note busy' }, `${count(x.lacks.length, 'disk has', 'disks have')} no snapshot of that time. The guest then has disks of different times.`)] : []],
   [...x.snapshots.map(s => ({ name: s.volume, check: (/** @type {any} */ f) => checkRollback(s, discards(f)),
-    cli: (/** @type {any} */ f) => `pmsapp snapshot restore ${shell(s.volume)} ${shell(s.name)}${discards(f) ? ' --discard-current' : ''}`,
+    cli: (/** @type {any} */ f) => `pmsapp snapshot rollback ${shell(s.volume)} ${shell(s.name)}${discards(f) ? ' --discard-current' : ''}`,
     run: (/** @type {any} */ f) => requestRollback(s, discards(f) ? discardRequest(s) : {}).then(r => r.before && `Its previous state is saved as ${r.before}.`) })),
   ...x.lacks.map(disk => ({ name: disk, skip: 'It stays as it is.' }))],
   { key: 'back-guest', button: 'Roll back', atOnce: 1, fields: [current, typed(o.id)], together: 'The disks are of different times now, so do not start the guest.' })

@@ -88,7 +88,7 @@ export async function confirmVolumeRollback(v, s) {
     key: `back-${s.id}`, button: 'Roll back', fields: [...plan.may_discard ? [discard] : [], typed(v.name)],
     effects: (/** @type {{discard?: boolean}} */ f) => f.discard ? discardEffects(s) : [],
     run: (/** @type {{discard?: boolean}} */ f) => requestRollback(s, f.discard ? discardRequest(s) : {}),
-    cli: (/** @type {{discard?: boolean}} */ f) => `pmsapp snapshot restore ${shell(v.name)} ${shell(s.name)}${f.discard ? ' --discard-current' : ''}`,
+    cli: (/** @type {{discard?: boolean}} */ f) => `pmsapp snapshot rollback ${shell(v.name)} ${shell(s.name)}${f.discard ? ' --discard-current' : ''}`,
   })
 }
 
@@ -104,6 +104,6 @@ export function confirmShareRollback(v, s) {
     key: `back-${s.id}`, button: 'Roll back', fields: [typed(v.name)],
     effects: () => discardEffects(s),
     run: () => requestRollback(s, discardRequest(s)),
-    cli: () => `pmsapp snapshot restore ${shell(v.name)} ${shell(s.name)} --discard-current`,
+    cli: () => `pmsapp snapshot rollback ${shell(v.name)} ${shell(s.name)} --discard-current`,
   })
 }

@@ -44,7 +44,7 @@ type fsm struct {
 
 // These values of fsm.leafCacheLimit limit how many bytes of memory the leaves of file trees may take if they are also
 // on disk. Leaves that have changed since the last snapshot are only in memory. They cannot be evicted, and take memory
-// in addition. The garbage collector lets the heap grow to twice what is in use (docs/INSTALL.md, "Memory").
+// in addition. The garbage collector lets the heap grow to twice what is in use (docs/SIZING.md, "Memory").
 const (
 	storageLeafCache = 64 << 20 // a storage node: clients wait for every leaf that is not in memory
 	witnessLeafCache = 8 << 20  // a witness: it applies commands, and nobody reads its file trees

@@ -100,8 +100,8 @@ func serveCall(ctx context.Context, c net.Conn, from ids.Node, limit uint32, fin
 	}
 }
 
-// serveRequest reads one request from in, which reads c, and writes the response. It returns true when the next request
-// has begun to arrive, and may be served.
+// serveRequest answers one request of the connection c, whose buffered reader is in. If the stream is kept alive, it
+// then waits for the next request, and reports whether that may be served.
 func serveRequest(ctx context.Context, c net.Conn, in *bufio.Reader, from ids.Node, limit uint32,
 	find func(string) Handler) (hasNext bool) {
 	c.SetReadDeadline(time.Now().Add(handshakeTimeout))

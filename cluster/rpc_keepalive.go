@@ -57,7 +57,7 @@ func (c *Cluster) CallIdempotent(ctx context.Context, to ids.Node, method string
 	select {
 	case err = <-done:
 	case <-ctx.Done():
-		// Streams that have not answered since may use a link that has failed, and each would cost a further call.
+		// The link may have failed. Older idle streams use it too, and each would make one more call time out.
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			c.idleStreams.closeIf(func(s keptStream) bool { return s.to == to && s.idleSince.Before(began) })
 		}

@@ -41,7 +41,7 @@ const s = time.Second
 
 // peerTimeouts returns the timeouts between nodes, which are the same for all profiles: they do not depend on the
 // hypervisor. A working disk completes a request within a second. So a node counts as dead if it is silent for 3 s,
-// despite a probe after the first second (docs/BENCHMARKS.md, "a follower hangs").
+// despite a probe after the first second (docs/FAILOVER.md, "a follower hangs").
 func peerTimeouts() config.PeerTimeouts { return config.Default().Timeouts.Peers }
 
 // linuxDisk is the timer of a Linux guest's SCSI disk (drivers/scsi/sd.h, SD_TIMEOUT). It applies to the disks that

@@ -120,6 +120,8 @@ func (n *node) listeningLoop() base.Loop {
 			}); err != nil {
 				at.nfs, at.portmap, at.fault = "", "", err
 			}
+
+			n.updateVirtualServices()
 		}
 		hasOtherLinks := !slices.Equal(at.address.Links, was.address.Links)
 		if hasOtherLinks {
@@ -130,6 +132,22 @@ func (n *node) listeningLoop() base.Loop {
 		}
 		return at.fault
 	}}
+}
+
+// updateVirtualServices makes the virtual addresses follow a change of the NFS sockets. Only a node on the loopback
+// interface needs that, because the others listen on all addresses (withListening).
+func (n *node) updateVirtualServices() {
+	portal, _ := netip.ParseAddrPort(n.cfg.Address.Portal)
+	if n.virtual == nil || !portal.Addr().IsLoopback() {
+		return
+	}
+
+	portals := n.cfg.Virtual.Portals()
+	if n.formerVirtual != nil {
+		n.formerVirtual.SetServices(n.virtualServices(portals[1]))
+	}
+
+	n.virtual.SetServices(n.virtualServices(portals[0]))
 }
 
 // listeningReport answers listening.ReportMethod. It reports this node's NFS address, its addresses for direct cables,

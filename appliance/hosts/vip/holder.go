@@ -88,6 +88,9 @@ type Holder struct {
 	cancel context.CancelFunc
 	work   sync.WaitGroup
 
+	services        atomic.Pointer[[]Service] // Config.Services, or what SetServices was given last
+	servicesChanged chan struct{}             // capacity 1
+
 	// The fields below belong to the goroutine of holdLoop.
 	announceLeft int         // how many announcements are still to be made
 	added        bool        // whether this holder has added the address since Hold
@@ -116,7 +119,23 @@ type networkOps interface {
 func New(c Config) *Holder {
 	c.Kind = cmp.Or(c.Kind, "virtual address")
 	log := c.Log.With("virtual", c.Addr.String(), "interface", c.Interface)
-	return &Holder{cfg: c, addrs: kernel{}, conflict: conflictDetector{cfg: c, log: log}}
+
+	h := &Holder{cfg: c, addrs: kernel{}, conflict: conflictDetector{cfg: c, log: log},
+		servicesChanged: make(chan struct{}, 1)}
+	h.services.Store(&c.Services)
+
+	return h
+}
+
+// SetServices replaces Config.Services. The address and the accepted connections stay. It may be called concurrently
+// with the other methods.
+func (h *Holder) SetServices(all []Service) {
+	h.services.Store(&all)
+
+	select {
+	case h.servicesChanged <- struct{}{}:
+	default:
+	}
 }
 
 // Address returns the address that the Holder is for.
@@ -191,7 +210,7 @@ func (h *Holder) Release() {
 // holdLoop is the goroutine that keeps the address until ctx ends.
 func (h *Holder) holdLoop(ctx context.Context) {
 	log := h.conflict.log
-	all := newServiceSockets(h.cfg)
+	all := newServiceSockets(h.cfg, *h.services.Load())
 	h.added = false
 	defer func() {
 		h.bound.Store(false)
@@ -240,6 +259,9 @@ func (h *Holder) holdLoop(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
+		case <-h.servicesChanged:
+			all.close()
+			all = newServiceSockets(h.cfg, *h.services.Load())
 		case err := <-all.ended: // a server ended by itself, or ctx would be done: serve again
 			log.Warn("a server at the "+h.cfg.Kind+" has ended, and is started again", "err", err)
 			h.bound.Store(false)

@@ -26,9 +26,9 @@ type serviceSocket struct {
 	over   chan struct{} // closed when its server has ended
 }
 
-func newServiceSockets(c Config) *serviceSockets {
+func newServiceSockets(c Config, services []Service) *serviceSockets {
 	s := &serviceSockets{ended: make(chan error, 1)}
-	for _, v := range c.Services {
+	for _, v := range services {
 		addr := netip.AddrPortFrom(c.Addr, v.Port)
 		if v.Stream != nil {
 			s.all = append(s.all, &serviceSocket{addr: addr, listen: func(addr string) (io.Closer, func() error,

@@ -22,7 +22,7 @@ func (w watchedAdd) add(Config, addressStatus) error {
 func TestListensFirst(t *testing.T) {
 	h := New(Config{Addr: netip.MustParseAddr("192.0.2.1"), Prefix: 24, Interface: "eth9", Lifetime: time.Minute,
 		Services: []Service{{Stream: serve}}, Log: slog.New(slog.DiscardHandler)})
-	all, listened := newServiceSockets(h.cfg), false
+	all, listened := newServiceSockets(h.cfg, h.cfg.Services), false
 	defer all.close()
 	h.addrs = watchedAdd{&recorded{}, func() { listened = all.all[0].closer != nil }}
 	if _, err := h.addOrRenew(t.Context(), all); err != nil || !listened {

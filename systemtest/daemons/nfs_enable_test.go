@@ -1,0 +1,39 @@
+package daemons
+
+import (
+	"net"
+	"net/netip"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
+)
+
+func TestVirtualAddressOnLoopbackFollowsNFSSwitch(t *testing.T) {
+	t.Parallel()
+
+	const port = 12049 // The cluster has its addresses to itself.
+	c := program.Cluster(t, local.Config{Nodes: 1})
+	nfs := netip.AddrPortFrom(netip.MustParseAddrPort(c.Virtual).Addr(), port).String()
+
+	for _, setting := range []api.SetNFS{{On: new(true), Port: port}, {On: new(false)}, {On: new(true), Port: port}} {
+		_, err := c.Client().SetNFS(t.Context(), setting)
+		must(t, err)
+
+		_, err = c.WaitStatus(t.Context(), "iSCSI at the virtual address, and NFS only while it is on", local.Timeout,
+			func(api.Status) bool { return acceptsConnections(nfs) == *setting.On && acceptsConnections(c.Virtual) })
+		must(t, err)
+	}
+}
+
+func acceptsConnections(address string) bool {
+	conn, err := net.Dial("tcp", address)
+	if err != nil {
+		return false
+	}
+
+	conn.Close()
+
+	return true
+}

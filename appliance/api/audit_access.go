@@ -141,7 +141,7 @@ func (s *Server) beginsDownload(r *http.Request, result string) bool {
 func (s *Server) describeDownload(r *http.Request) string {
 	query := r.URL.Query()
 	if r.Pattern == getGuestPart.pattern {
-		return fmt.Sprintf("backup %.200s of a guest's disk", query.Get("backup"))
+		return fmt.Sprintf("backup %.200s of a disk with the prefix %.200s", query.Get("backup"), query.Get("prefix"))
 	}
 
 	volume := r.PathValue("name")

@@ -8,7 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
+
+	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // A new key of one of these calls has to be logged, or to be listed here.
@@ -91,7 +92,7 @@ func TestEachPrivilegedReadIsAuditedUnlessItHasOnlyMetadata(t *testing.T) {
 
 func TestPartsOfOneDownloadShareAnEntry(t *testing.T) {
 	for key, download := range map[string]row{"path": getSnapshotPart.row, "backup": getGuestPart.row} {
-		synctest.Test(t, func(t *testing.T) {
+		vtime.Test(t, func(t *testing.T) {
 			answer := func(context.Context, *http.Request, string, []byte) (any, error) { return 1, nil }
 			c := call{download, action{do: answer}}
 			s, got := auditedServer(t, c)

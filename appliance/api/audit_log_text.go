@@ -189,8 +189,6 @@ func auditTexts() map[string][]string {
 		"POST /v1/standby/invite":     {".replace=true: invited another standby site", "invited a standby site"},
 		"POST /v1/standby/pair": {".dry_run=true: asked what pairing with a primary site would do",
 			"made this site the standby of another one"},
-		"POST /v1/standby/claim": {".dry_run=true: asked what the invitation covers",
-			"accepted the invitation as the standby site {.name}", "accepted the invitation as the standby site"},
 		"POST /v1/standby/settings": {"changed the settings of the standby"},
 		"POST /v1/standby/demote": {".dry_run=true: asked what a demotion of this site would do",
 			".cancel=true: cancelled the demotion of this site", "demoted this site"},

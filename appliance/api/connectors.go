@@ -85,9 +85,7 @@ var reportConnector = postTo(row{"POST /v1/connectors/{name}/report", leader, re
 // isRoutineReport reports whether a program makes the call every few seconds. Such a call is not recorded in the event
 // log, where it would displace all other entries.
 func (c call) isRoutineReport() bool {
-	isReplication := c.may == standbySite && c.pattern != claimInvitation.pattern
-
-	return c.pattern == reportConnector.pattern || isReplication || c.isTransferStep()
+	return c.pattern == reportConnector.pattern || c.may == standbySite || c.isTransferStep()
 }
 
 // HasToken reports whether the caller uses the API token with this name.

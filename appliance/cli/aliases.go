@@ -16,6 +16,11 @@ const aliasTag = "alias"
 // formerTag is like aliasTag, for the name that a command or a flag had in earlier releases. Scripts still use it.
 const formerTag = "former"
 
+// Alias returns the second or former name of the command or the flag that has this tag, or "" if there is none.
+func Alias(tag *kong.Tag) string {
+	return cmp.Or(tag.Get(aliasTag), tag.Get(formerTag))
+}
+
 // resolveAliases returns args with the real names of commands and flags in place of their aliases. It stops at a word
 // that stands where a subcommand is expected, but names no subcommand. The result unknown is then that word, and the
 // result group is the parent command.
@@ -43,9 +48,9 @@ func resolveAliases(root *kong.Node, args []string) (resolved []string, group *k
 	return resolved, group, ""
 }
 
-// isNamed reports whether word is the name, the alias or the former name of a command or a flag.
+// isNamed reports whether word is the name or the alias of a command or a flag.
 func isNamed(name string, tag *kong.Tag, word string) bool {
-	return word == name || word != "" && (word == tag.Get(aliasTag) || word == tag.Get(formerTag))
+	return word == name || word != "" && word == Alias(tag)
 }
 
 // subcommand returns the command in a group that has this name or alias, or nil.
@@ -72,7 +77,7 @@ func addAliases(group *kong.Node) {
 
 // describeAlias returns the end of the help of a command or a flag. It is empty if that has only one name.
 func describeAlias(tag *kong.Tag, dashes string) string {
-	alias := cmp.Or(tag.Get(aliasTag), tag.Get(formerTag))
+	alias := Alias(tag)
 	if alias == "" {
 		return ""
 	}

@@ -58,7 +58,7 @@ func describeDelivery(r api.Receiver) string {
 type notifyAddCmd struct {
 	Name       string `arg:"" help:"A name for the receiver: letters, digits and hyphens."`
 	URL        string `arg:"" name:"url" help:"smtp://HOST:PORT (with STARTTLS) or smtps://HOST:PORT for email, or the https:// address of a webhook; - reads it from standard input, because whoever knows it can post there."`
-	Form       string `name:"type" former:"form" help:"The type of receiver: mail (email), webhook (JSON, signed), slack, ntfy or matrix; by default it follows from the address." enum:",mail,webhook,slack,ntfy,matrix" default:"" placeholder:"FORM"`
+	Form       string `name:"type" former:"form" help:"The type of receiver: mail (email), webhook (JSON, signed), slack, ntfy or matrix; by default it follows from the address." enum:",mail,webhook,slack,ntfy,matrix" default:"" placeholder:"TYPE"`
 	To         string `help:"The email address, or the id of the room in Matrix." placeholder:"ADDRESS"`
 	From       string `help:"The sender's email address; by default the same as --to." placeholder:"ADDRESS"`
 	User       string `help:"The name to log in with." placeholder:"NAME"`

@@ -51,8 +51,11 @@ func listRows() []Row {
 			"Receiver.CA Receiver.MinLevel Receiver.TokenURL Receiver.ClientID Receiver.Refresh Receiver.Weekly",
 		Line: func(o Owner, value string) string {
 			x := optionsOf(value)
+			x.add("type", x["form"]...) // Backups have the former names of these two flags.
+			x.add("min-severity", x["least"]...)
+
 			return commandLine("notify add", o.Name, "URL") + x.boolFlag("weekly") +
-				x.flags("form", "to", "from", "user", "token-url", "client-id", "least")
+				x.flags("type", "to", "from", "user", "token-url", "client-id", "min-severity")
 		},
 		Restore: LeftOut, Why: "a repository must not decide where messages go",
 	}, {
@@ -60,7 +63,7 @@ func listRows() []Row {
 		Names: func(st *catalog.State) []string { return st.Declined },
 		Read:  func(o Owner) string { return boolValue(slices.Contains(o.State.Declined, o.Name), "true", "") },
 		Line: func(o Owner, _ string) string {
-			return commandLine("cluster protection") + quotedFlag("decline", o.Name)
+			return commandLine("cluster protection") + quotedFlag("dismiss", o.Name)
 		},
 		Restore: LeftOut, Why: "a repository must not hide what this cluster lacks",
 	}, {

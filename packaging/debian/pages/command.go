@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/pmsapp/pmsapp/appliance/cli"
 )
 
 // command is a command, or a group of commands, as a shell sees it.
@@ -33,6 +35,15 @@ type flag struct {
 
 // commands returns all commands of a tree, each one after its parent.
 func commands(app *kong.Application) []command {
+	return listCommands(app, func(n *kong.Node) []string { return []string{n.Name} })
+}
+
+// commandsAndAliases is like commands, but has each command once more under its alias.
+func commandsAndAliases(app *kong.Application) []command {
+	return listCommands(app, func(n *kong.Node) []string { return strings.Fields(n.Name + " " + cli.Alias(n.Tag)) })
+}
+
+func listCommands(app *kong.Application, namesOf func(*kong.Node) []string) []command {
 	var all []command
 	var walk func(n *kong.Node, path string)
 	walk = func(n *kong.Node, path string) {
@@ -48,11 +59,15 @@ func commands(app *kong.Application) []command {
 		}
 		subs := slices.DeleteFunc(slices.Clone(n.Children), func(s *kong.Node) bool { return s.Hidden })
 		for _, s := range subs {
-			c.subs = append(c.subs, sub{s.Name, s.Help})
+			for _, name := range namesOf(s) {
+				c.subs = append(c.subs, sub{name, s.Help})
+			}
 		}
 		all = append(all, c)
 		for _, s := range subs {
-			walk(s, path+" "+s.Name)
+			for _, name := range namesOf(s) {
+				walk(s, path+" "+name)
+			}
 		}
 	}
 	walk(app.Node, "")

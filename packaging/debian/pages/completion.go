@@ -17,7 +17,7 @@ func Bash(app *kong.Application) string {
 		"\tCOMPREPLY=()\n")
 	writeCommandFinder(&b, "for ((i = 1; i < COMP_CWORD; i++))", "${COMP_WORDS[i]}", app)
 	b.WriteString("\tcase \"$at $prev\" in\n")
-	all := commands(app)
+	all := commandsAndAliases(app)
 	for _, c := range all {
 		for _, f := range c.flags {
 			if pattern := quote(c.path + " " + f.name); len(f.values) > 0 {
@@ -46,7 +46,7 @@ func Bash(app *kong.Application) string {
 // writeCommandFinder writes the loop that sets the shell variable at to the path of the command.
 func writeCommandFinder(b *strings.Builder, loop, word string, app *kong.Application) {
 	fmt.Fprintf(b, "\t%s; do\n\t\tcase \"$at %s\" in\n\t\t", loop, word)
-	for i, c := range commands(app)[1:] {
+	for i, c := range commandsAndAliases(app)[1:] {
 		if i > 0 {
 			b.WriteString("|")
 		}
@@ -61,7 +61,7 @@ func Zsh(app *kong.Application) string {
 	b.WriteString("#compdef pmsapp\n# Made from the program's own tree of commands.\n")
 	b.WriteString("_pmsapp() {\n\tlocal at= i prev=${words[CURRENT-1]}\n\tlocal -a all\n")
 	writeCommandFinder(&b, "for ((i = 2; i < CURRENT; i++))", "${words[i]}", app)
-	all := commands(app)
+	all := commandsAndAliases(app)
 	b.WriteString("\tcase \"$at $prev\" in\n")
 	for _, c := range all {
 		for _, f := range c.flags {
@@ -95,7 +95,7 @@ func Zsh(app *kong.Application) string {
 // Fish returns the completion for fish(1), with the help text of each word.
 func Fish(app *kong.Application) string {
 	var b strings.Builder
-	all := commands(app)
+	all := commandsAndAliases(app)
 	b.WriteString("# Completion of pmsapp for fish; made from the program's own tree of commands.\n")
 	b.WriteString("function __fish_pmsapp_at\n\tset -l at ''\n\tfor w in (commandline -opc)[2..]\n" +
 		"\t\tswitch \"$at $w\"\n\t\t\tcase")

@@ -51,6 +51,8 @@ var completionCases = []struct{ typed, want, not string }{
 	{"pmsapp lun export vm1 --paths r", "redirect", "virtual"},
 	{"pmsapp node token --", "--witness", "--purge"},
 	{"pmsapp node list --j", "--json", "--purge"},
+	{"pmsapp snapshot rollback --d", "--discard-current", "delete"},
+	{"pmsapp cluster go-alone --", "--new-cluster", "shutdown"},
 }
 
 func TestBash(t *testing.T) {

@@ -121,7 +121,10 @@ func (n *node) listeningLoop() base.Loop {
 				at.nfs, at.portmap, at.fault = "", "", err
 			}
 
-			n.updateVirtualServices()
+			failedAgain := at.fault != nil && was.fault != nil
+			if !failedAgain {
+				n.updateVirtualServices()
+			}
 		}
 		hasOtherLinks := !slices.Equal(at.address.Links, was.address.Links)
 		if hasOtherLinks {

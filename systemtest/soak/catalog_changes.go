@@ -16,10 +16,14 @@ type catalogChanger struct {
 	mustExist map[string]bool // whether a host must exist, by name; a host is missing here if its command got no answer
 }
 
-// begin adds hosts one after the other until the returned function is called.
+// begin adds hosts one after the other until the returned function is called. It waits briefly for the first
+// confirmation, because only the loss of a confirmed change can be noticed.
 func (a *catalogChanger) begin() (end func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
+	first, confirm := context.WithTimeout(ctx, 2*time.Second)
+	defer confirm()
+
 	go func() {
 		defer close(done)
 		for ctx.Err() == nil {
@@ -28,9 +32,13 @@ func (a *catalogChanger) begin() (end func()) {
 				IQNs: []string{fmt.Sprint("iqn.2026-11.app.pmsapp:admins-", a.n)}}
 			if _, err := a.client.AddHost(ctx, h); err == nil {
 				a.mustExist[h.Name] = true
+				confirm()
 			}
 		}
 	}()
+
+	<-first.Done()
+
 	return func() { cancel(); <-done }
 }
 

@@ -83,15 +83,18 @@ func (s *soak) cutPower(nodes ...int) error {
 		all = append(all, s.disks[i].both()...)
 	}
 	s.random.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+
+	endChanges := s.catalogChanger.begin()
+	defer endChanges()
+
 	// Mostly one disk freezes just before a flush, and all others freeze right after it. It is the disk of a pool, or
-	// one whose catalog is changing.
+	// that of a catalog.
 	switch n := s.random.IntN(8); {
 	case n > 3:
 		if err := waitFrozenBeforeFlush(s.pools(nodes)); err != nil {
 			return err
 		}
 	case n > 0:
-		defer s.catalogChanger.begin()()
 		var states []*powerdisk.Disk
 		for _, i := range nodes {
 			states = append(states, s.disks[i].state)

@@ -33,7 +33,7 @@ func plantedFaults() []plantedFault {
 			"return retryOnEINTR(func() error { return unix.Fdatasync(int(o.f.Fd())) })", "return nil"), onLoops...),
 			[]Kind{PowerAll}, false},
 		{"the catalog is not flushed", change("cluster/store_journal.go", "mode = os.O_RDWR | syscall.O_DSYNC",
-			"mode = os.O_RDWR"), []Kind{PowerAll, PowerLeader}, false},
+			"mode = os.O_RDWR"), []Kind{PowerAll}, false},
 		{"SYNCHRONIZE CACHE flushes nothing", change("replication/replica/replica_commands.go",
 			"	case peer.Flush:\n		return r.sync()\n", "	case peer.Flush:\n		return nil\n"),
 			[]Kind{PowerAll}, true},
@@ -66,7 +66,7 @@ func TestBites(t *testing.T) {
 			began := time.Now()
 			done, err := Run(t.Context(), Config{Binary: program.BuildChanged(t, b.changes...),
 				Disks: program.BuildDisks(t), Dir: t.TempDir(),
-				Rounds: 12, Ordered: true, Kinds: b.kinds, Memory: b.memory, Replicas: 2, Size: 16 << 20,
+				Rounds: 30, Ordered: true, Kinds: b.kinds, Memory: b.memory, Replicas: 2, Size: 16 << 20,
 				Seed: seed.Of(t), Out: testWriter{t}})
 			if err == nil {
 				t.Fatalf("%d rounds in %v saw nothing", len(done), time.Since(began))

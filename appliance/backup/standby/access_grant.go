@@ -46,7 +46,7 @@ func (g accessMerge) grant(v, before, there volumeAccess, merged siteAccess) vol
 	switch {
 	case there.Export != nil:
 		if len(v.Maps) == 0 && (before.isEmpty() || g.widen) {
-			v.Export = g.grantExport(v.Export, before, *there.Export)
+			v.Export = g.grantExport(v.Export, before, *there.Export, merged)
 		}
 	case len(there.Maps) > 0:
 		if v.Export == nil && (before.Export == nil || g.widen) {
@@ -60,10 +60,11 @@ func (g accessMerge) grant(v, before, there volumeAccess, merged siteAccess) vol
 }
 
 // grantExport returns the export that admits both what is left and what the other site admits. It never drops CHAP.
-func (g accessMerge) grantExport(left *catalog.Export, before volumeAccess, there catalog.Export) *catalog.Export {
+func (g accessMerge) grantExport(left *catalog.Export, before volumeAccess, there catalog.Export,
+	merged siteAccess) *catalog.Export {
 	if left != nil {
 		e := *left
-		e.From, e.ReadOnly, e.Paths = widenAddresses(e.From, there.From), there.ReadOnly, there.Paths
+		e.From, e.ReadOnly, e.Paths = merged.widenAddresses(e.From, there.From), there.ReadOnly, there.Paths
 
 		e.Initiators = nil
 		if len(left.Initiators) > 0 && len(there.Initiators) > 0 {

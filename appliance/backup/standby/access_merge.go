@@ -3,11 +3,13 @@ package standby
 import (
 	"cmp"
 	"maps"
+	"net/netip"
 	"reflect"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/origin"
 )
 
 // accessMerge is the three-way merge of the two sites' access (DESIGN.md, "What a promotion carries"). It is pure.
@@ -53,7 +55,7 @@ func (g accessMerge) result() siteAccess {
 
 func (g accessMerge) revocations(here siteAccess) (all []revocation) {
 	for _, base := range g.bases {
-		all = append(all, revocation{here, base, g.there})
+		all = append(all, revocation{here: here, base: base, there: g.there, unmerged: g.here})
 	}
 
 	return all
@@ -70,7 +72,7 @@ func (g accessMerge) mergeGroups() map[string][]catalog.GroupMember {
 
 			merged.Groups[name] = r.group(name)
 			if g.add && g.widen {
-				merged.Groups[name] = withMembers(merged.Groups[name], g.there.Groups[name])
+				merged.Groups[name] = withMembers(r.withoutReplacedMembers(name), g.there.Groups[name])
 			}
 		}
 	}
@@ -82,6 +84,34 @@ func (g accessMerge) mergeGroups() map[string][]catalog.GroupMember {
 	}
 
 	return merged.Groups
+}
+
+// withoutReplacedMembers returns a group without the addresses of the baseline's members that the other site admits
+// by other entries now. This site's own members stay as they are.
+func (r revocation) withoutReplacedMembers(group string) (left []catalog.GroupMember) {
+	admitted := r.there.allowed(catalog.SourceAddresses{Groups: []string{group}})
+
+	for _, m := range r.here.Groups[group] {
+		hasSameName := func(other catalog.GroupMember) bool { return other.Name == m.Name }
+		if slices.ContainsFunc(r.base.Groups[group], hasSameName) {
+			there, _ := find(r.there.Groups[group], hasSameName)
+			m.Networks = withoutReplaced(m.Networks, there.Networks, admitted)
+		}
+
+		if len(m.Networks) > 0 {
+			left = append(left, m)
+		}
+	}
+
+	return left
+}
+
+// withoutReplaced removes the networks that the other site does not list, but admits by a wider network or a group.
+// They would keep admitting their machines after the admin has narrowed that entry.
+func withoutReplaced(here, listed []netip.Prefix, admitted origin.Set) []netip.Prefix {
+	return slices.DeleteFunc(slices.Clone(here), func(network netip.Prefix) bool {
+		return covers(admitted, network) && !slices.Contains(listed, network)
+	})
 }
 
 // withMembers adds members to a group. One that it has gets the further addresses.
@@ -120,7 +150,7 @@ func (g accessMerge) mergeHosts(groups siteAccess) (merged map[string]catalog.Ho
 		case g.fixedHosts[name]:
 			shutOut[name] = !admitsSome || !reflect.DeepEqual(h, here)
 		case g.add && g.widen && isShared && isThere:
-			merged[name] = widenHost(h, there, admitsSome)
+			merged[name] = groups.widenHost(h, there, admitsSome)
 		case admitsSome:
 			merged[name] = h
 		default:
@@ -137,9 +167,9 @@ func (g accessMerge) mergeHosts(groups siteAccess) (merged map[string]catalog.Ho
 	return merged, shutOut
 }
 
-func widenHost(h, there catalog.Host, admitsSome bool) catalog.Host {
+func (a siteAccess) widenHost(h, there catalog.Host, admitsSome bool) catalog.Host {
 	if admitsSome {
-		h.IQNs, h.From = union(h.IQNs, there.IQNs), widenAddresses(h.From, there.From)
+		h.IQNs, h.From = union(h.IQNs, there.IQNs), a.widenAddresses(h.From, there.From)
 	} else {
 		h.IQNs, h.From = there.IQNs, there.From
 	}
@@ -148,11 +178,13 @@ func widenHost(h, there catalog.Host, admitsSome bool) catalog.Host {
 	return h
 }
 
-func widenAddresses(here, there catalog.SourceAddresses) catalog.SourceAddresses {
+// widenAddresses returns the list that admits what either of two lists admits, with the address groups of a.
+func (a siteAccess) widenAddresses(here, there catalog.SourceAddresses) catalog.SourceAddresses {
 	if here.IsZero() || there.IsZero() {
 		return catalog.SourceAddresses{}
 	}
 
-	return catalog.SourceAddresses{Networks: union(here.Networks, there.Networks),
-		Groups: union(here.Groups, there.Groups)}
+	own := withoutReplaced(here.Networks, there.Networks, a.allowed(there))
+
+	return catalog.SourceAddresses{Networks: union(own, there.Networks), Groups: union(here.Groups, there.Groups)}
 }

@@ -1,11 +1,13 @@
 package standby
 
 import (
+	"maps"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"testing"
 
+	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/seed"
@@ -166,6 +168,51 @@ func TestNewMappingsKeepCHAPAndWidenOnlyOnRequest(t *testing.T) {
 
 			if _, got := g.result().Volumes[ids.Volume{1}].mapTo(c.added); got != want {
 				t.Errorf("%s in place of %q, widened %v: mapped is %v, want %v", c.added, c.here, widen, got, want)
+			}
+		}
+	}
+}
+
+// An entry that stays beside a wider one would still admit its machine after the admin has removed the wider one.
+func TestWideningCopiesAddressesIfOnlyTheOtherSiteHasChanged(t *testing.T) {
+	r := seed.Rand(t)
+	listsOf := func(a siteAccess) map[string]string {
+		return map[string]string{
+			"export": sortedList(settings.Addresses(a.Volumes[ids.Volume{1}].Export.From)),
+			"host":   sortedList(settings.Addresses(a.Hosts["pve"].From)),
+			"group":  describeAccess(a, nil)[accessItem{"address-group", "hosts"}],
+		}
+	}
+
+	for round := range 2000 {
+		here, there := randomAccess(r), randomAccess(r)
+		g := accessMerge{here: here, there: there, bases: []siteAccess{here}, add: true, widen: true}
+
+		got, want := listsOf(g.result()), listsOf(there)
+		if !maps.Equal(got, want) {
+			t.Fatalf("round %d: %q became %q, want %q", round, listsOf(here), got, want)
+		}
+	}
+}
+
+func TestWideningAdmitsNoAddressThatBothSitesRefuse(t *testing.T) {
+	r := seed.Rand(t)
+	listsOf := func(a siteAccess) []catalog.SourceAddresses {
+		return []catalog.SourceAddresses{a.Volumes[ids.Volume{1}].Export.From, a.Hosts["pve"].From}
+	}
+
+	for round := range 2000 {
+		here, there := randomAccess(r), randomAccess(r)
+		g := accessMerge{here: here, there: there, bases: []siteAccess{randomAccess(r), randomAccess(r)},
+			fixedGroups: map[string]bool{"hosts": r.IntN(2) == 0}, add: true, widen: true}
+
+		for i, list := range listsOf(g.result()) {
+			ours, theirs := here.allowed(listsOf(here)[i]), there.allowed(listsOf(there)[i])
+
+			for _, network := range list.Networks {
+				if !covers(ours, network) && !covers(theirs, network) {
+					t.Fatalf("round %d: list %d has %s, want only parts of %v or %v", round, i, network, ours, theirs)
+				}
 			}
 		}
 	}

@@ -11,7 +11,10 @@ import (
 
 // revocation takes away from this site's access what a baseline admitted, and the other site does not admit any more.
 // What the baseline did not admit is this site's own, and stays. No method ever admits more than its argument does.
-type revocation struct{ here, base, there siteAccess }
+type revocation struct {
+	here, base, there siteAccess
+	unmerged          siteAccess // this site before the promotion, which may have added members to the groups of here
+}
 
 // revokeInitiators narrows a list of initiators, of which an empty one admits all. The result is false if nobody is
 // left.
@@ -40,14 +43,28 @@ func revokeNetworks(here []netip.Prefix, base, there origin.Set) (left []netip.P
 			continue
 		}
 
-		for _, part := range there.Networks {
-			if covers(origin.Only(network), part) && !slices.Contains(left, part) {
-				left = append(left, part)
+		left = union(left, intersect([]netip.Prefix{network}, there))
+	}
+
+	return left
+}
+
+// intersect returns the parts of some networks that are in a set.
+func intersect(networks []netip.Prefix, set origin.Set) (parts []netip.Prefix) {
+	for _, network := range networks {
+		if covers(set, network) {
+			parts = append(parts, network)
+			continue
+		}
+
+		for _, part := range set.Networks {
+			if covers(origin.Only(network), part) {
+				parts = append(parts, part)
 			}
 		}
 	}
 
-	return left
+	return parts
 }
 
 // addresses narrows a list of source addresses. The result is false if nobody is left.
@@ -66,14 +83,17 @@ func (r revocation) addresses(here, base, there catalog.SourceAddresses) (catalo
 
 	// A group stays by name unless it has revoked members, because this site's own volumes may need those.
 	for _, group := range here.Groups {
-		members := r.here.allowed(catalog.SourceAddresses{Groups: []string{group}}).Networks
+		byName := catalog.SourceAddresses{Groups: []string{group}}
+		members := r.here.allowed(byName).Networks
 		remaining := revokeNetworks(members, before, now)
 		isDropped := slices.Contains(base.Groups, group) && !slices.Contains(there.Groups, group)
 
 		if slices.Equal(members, remaining) && !isDropped {
 			left.Groups = append(left.Groups, group)
 		} else {
-			left.Networks = union(left.Networks, remaining)
+			// The members that the promotion adds were never admitted by this list.
+			former := intersect(members, r.unmerged.allowed(byName))
+			left.Networks = union(left.Networks, revokeNetworks(former, before, now))
 		}
 	}
 

@@ -1,6 +1,7 @@
 package fullpool
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"testing"
@@ -13,48 +14,102 @@ func (s *site) snapshotsOf(volume string) []api.Snapshot {
 	return slices.DeleteFunc(s.snapshots(), func(x api.Snapshot) bool { return x.Volume != volume })
 }
 
-// The steps are those of "After an attack" in docs/SNAPSHOTS.md.
-func TestScheduleWithLocksUndoesRansomwareInFullPool(t *testing.T) {
-	t.Parallel()
-	s := newSite(t, agedsite.Options{})
-	const data, step = 64 * mib, 4 * mib
+// degradeFullestPool cuts the power of that pool's node while it leads, until vm is served without it. Its replicas may
+// then have no space for their resyncs.
+func (s *site) degradeFullestPool() {
+	node := slices.MinFunc(storageNodes, func(a, b int) int { return cmp.Compare(s.FreeBytes(a), s.FreeBytes(b)) })
+	if s.leader() != node {
+		s.Run("leader transfer %s", s.Cluster.Nodes[node].Name)
+	}
 
-	s.CreateVolume("vm", data)
-	s.must(s.Write("vm", 0, data))
+	s.CutPower(node)
+	s.WaitStatus("vm to be served by one replica", func(status api.Status) bool {
+		return slices.ContainsFunc(status.Volumes, func(v api.Volume) bool {
+			return v.Name == "vm" && v.Served && agedsite.IsDegraded(v)
+		})
+	})
+
+	s.Start(node)
+	s.waitWarning("pool-full", true)
+}
+
+// The attack is noticed when it has rewritten the volume up to the offset noticedAt.
+const victimBytes, noticedAt = 64 * mib, 20 * mib
+
+// beginAttack rewrites a new volume vm until the warning comes. It returns the last good snapshot, and how full the
+// pools were then.
+func (s *site) beginAttack() (good api.Snapshot, level float64) {
+	s.CreateVolume("vm", victimBytes)
+	s.must(s.Write("vm", 0, victimBytes))
 	s.Run("schedule create safe --volumes vm --every 1d --keep-last 2 --lock-days 7")
 	s.RunSchedule("safe")
 	s.must(s.Write("vm", 0, mib))
 	s.RunSchedule("safe")
-	good, level := s.snapshotsOf("vm")[1], s.percent()
+	good, level = s.snapshotsOf("vm")[1], s.percent()
 
-	s.must(s.Write("vm", 0, 20*mib))
+	s.must(s.Write("vm", 0, noticedAt))
 	s.RunSchedule("safe")
 	s.waitWarning("unusual-rewrite", true)
 
 	list := s.snapshotsOf("vm")
 	if len(list) != 3 || list[0].LockedUntil.IsZero() || !list[1].Held || !list[2].LockedUntil.IsZero() {
-		t.Fatalf("expected a locked snapshot, a held one, and an unlocked one of the attack, got %+v", list)
+		s.t.Fatalf("expected a locked snapshot, a held one, and an unlocked one of the attack, got %+v", list)
 	}
 
+	return good, level
+}
+
+func (s *site) attackUntilFull() {
+	const step = 4 * mib
+
 	var err error
-	for offset := int64(20 * mib); offset < data && err == nil; offset += step {
+	for offset := int64(noticedAt); offset < victimBytes && err == nil; offset += step {
 		err = s.Write("vm", offset, step)
 	}
 	if !isNoSpace(err) {
-		t.Fatalf("expected the attack to fill a pool, got %v at %.1f %%", err, s.percent())
+		s.t.Fatalf("expected the attack to fill a pool, got %v at %.1f %%", err, s.percent())
 	}
+}
 
-	s.cutPower(s.leader())
-	s.waitWarning("unusual-rewrite", true)
-
-	s.Run("snapshot restore vm %s --discard-current --yes", good.Name)
+func (s *site) undoAttack(good api.Snapshot, level float64) {
+	s.Run("snapshot rollback vm %s --discard-current --yes", good.Name)
 	s.waitRollback("vm")
+	s.WaitHealthy()
 	s.waitPercent("the level of the snapshot", level+3)
-	t.Logf("the pool was %.1f %% full at the snapshot, and is at %.1f %% after the rollback", level, s.percent())
+	s.t.Logf("the pool was %.1f %% full at the snapshot, and is at %.1f %% after the rollback", level, s.percent())
 
 	s.Expect("vm", s.Content(datasetOf(good)))
 	s.forgetMissing()
 	s.Verify()
+}
+
+// The restart and the resyncs may take a full pool's last MiB, which a rollback needs for a new log. The advice is then
+// to delete something.
+func TestRansomwareIsUndoneAfterPowerCutOfFullPool(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, agedsite.Options{})
+
+	good, level := s.beginAttack()
+	s.attackUntilFull()
+	s.degradeFullestPool()
+
+	s.Run("volume purge %s --yes", agedsite.TrashedVolume)
+	s.Forget(agedsite.TrashedVolume)
+
+	s.undoAttack(good, level)
+}
+
+// The steps are those of "After an attack" in docs/SNAPSHOTS.md.
+func TestScheduleWithLocksUndoesRansomwareInFullPool(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, agedsite.Options{})
+
+	good, level := s.beginAttack()
+	s.cutPower(s.leader())
+	s.waitWarning("unusual-rewrite", true)
+
+	s.attackUntilFull()
+	s.undoAttack(good, level)
 
 	s.Run("warning acknowledge unusual-rewrite --volume vm")
 	s.RunSchedule("safe")

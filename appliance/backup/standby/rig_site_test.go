@@ -38,6 +38,8 @@ type simSite struct {
 
 	// stateMu lets a test change the site during one rollback, while the leader looks for further work.
 	stateMu sync.Mutex
+	// applyMu lets a call watch the state, while another one applies a command.
+	applyMu sync.Mutex
 
 	isPoolSilent bool
 	otherPools   []Pool     // of further nodes, which get no replicas
@@ -77,8 +79,13 @@ func (s *simSite) apply(c catalog.Command) (r catalog.Result, err error) {
 	if err != nil {
 		return r, err
 	}
+
+	s.applyMu.Lock()
 	before := s.st
-	if s.st, r, err = catalog.Apply(before, before.Index+1, entry); err == nil {
+	s.st, r, err = catalog.Apply(before, before.Index+1, entry)
+	s.applyMu.Unlock()
+
+	if err == nil {
 		s.w.check(s, before, c.Body)
 		s.commands, s.lastBody = s.commands+1, c.Body
 	}
@@ -192,6 +199,9 @@ func (l *simLeader) step() error {
 func (l *simLeader) State() *catalog.State {
 	l.stateMu.Lock()
 	defer l.stateMu.Unlock()
+
+	l.applyMu.Lock()
+	defer l.applyMu.Unlock()
 
 	return l.st
 }

@@ -111,9 +111,15 @@ func (w *world) other(s *simSite) *simSite {
 
 // strike counts a step, and lets the fault strike if it is due.
 func (w *world) strike() {
-	if w.faultIn--; w.faultIn != 0 {
+	if w.faultIn <= 0 { // Nothing is written then, so a preflight may run beside the loops.
 		return
 	}
+
+	w.faultIn--
+	if w.faultIn > 0 {
+		return
+	}
+
 	switch w.fault {
 	case lineBreaks:
 		w.isLineDown = true

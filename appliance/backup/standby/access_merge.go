@@ -46,6 +46,12 @@ func (g accessMerge) result() siteAccess {
 			v = g.grant(v, here, g.offered(id), merged)
 		}
 
+		if g.add && g.widen { // That may have brought back the name of a fixed group with revoked members.
+			for _, r := range g.revocations(merged) {
+				v.Export = r.export(v.Export, r.base.Volumes[id].Export, g.there.Volumes[id].Export)
+			}
+		}
+
 		v.Maps = slices.DeleteFunc(slices.Clone(v.Maps), func(m catalog.Mapping) bool { return shutOut[m.Host] })
 		merged.Volumes[id] = v
 	}
@@ -55,7 +61,7 @@ func (g accessMerge) result() siteAccess {
 
 func (g accessMerge) revocations(here siteAccess) (all []revocation) {
 	for _, base := range g.bases {
-		all = append(all, revocation{here: here, base: base, there: g.there, unmerged: g.here})
+		all = append(all, revocation{here: here, base: base, there: g.there, hasWiderGroups: g.add && g.widen})
 	}
 
 	return all
@@ -72,7 +78,8 @@ func (g accessMerge) mergeGroups() map[string][]catalog.GroupMember {
 
 			merged.Groups[name] = r.group(name)
 			if g.add && g.widen {
-				merged.Groups[name] = withMembers(r.withoutReplacedMembers(name), g.there.Groups[name])
+				merged.Groups[name] = withMembers(r.withoutReplacedMembers(name, merged.Groups[name]),
+					g.there.Groups[name])
 			}
 		}
 	}
@@ -88,10 +95,10 @@ func (g accessMerge) mergeGroups() map[string][]catalog.GroupMember {
 
 // withoutReplacedMembers returns a group without the addresses of the baseline's members that the other site admits
 // by other entries now. This site's own members stay as they are.
-func (r revocation) withoutReplacedMembers(group string) (left []catalog.GroupMember) {
+func (r revocation) withoutReplacedMembers(group string, members []catalog.GroupMember) (left []catalog.GroupMember) {
 	admitted := r.there.allowed(catalog.SourceAddresses{Groups: []string{group}})
 
-	for _, m := range r.here.Groups[group] {
+	for _, m := range members {
 		hasSameName := func(other catalog.GroupMember) bool { return other.Name == m.Name }
 		if slices.ContainsFunc(r.base.Groups[group], hasSameName) {
 			there, _ := find(r.there.Groups[group], hasSameName)
@@ -137,20 +144,17 @@ func (g accessMerge) mergeHosts(groups siteAccess) (merged map[string]catalog.Ho
 	merged, shutOut = maps.Clone(g.here.Hosts), map[string]bool{}
 
 	for name, here := range g.here.Hosts {
-		h, admitsSome, isShared := here, true, false
-		for _, r := range g.revocations(groups) {
-			isShared = isShared || isSameMachine(here, r.base.Hosts[name])
-			if admitsSome {
-				h, admitsSome = r.host(h)
-			}
-		}
+		h, admitsSome := g.revokeHost(here, groups)
 
 		there, isThere := g.there.Hosts[name]
+		isShared := slices.ContainsFunc(g.bases, func(b siteAccess) bool { return isSameMachine(here, b.Hosts[name]) })
+		if g.add && g.widen && isShared && isThere && !g.fixedHosts[name] {
+			h, admitsSome = g.revokeHost(groups.widenHost(h, there, admitsSome), groups)
+		}
+
 		switch {
 		case g.fixedHosts[name]:
 			shutOut[name] = !admitsSome || !reflect.DeepEqual(h, here)
-		case g.add && g.widen && isShared && isThere:
-			merged[name] = groups.widenHost(h, there, admitsSome)
 		case admitsSome:
 			merged[name] = h
 		default:
@@ -165,6 +169,18 @@ func (g accessMerge) mergeHosts(groups siteAccess) (merged map[string]catalog.Ho
 	}
 
 	return merged, shutOut
+}
+
+// revokeHost narrows a host by all baselines.
+func (g accessMerge) revokeHost(h catalog.Host, groups siteAccess) (_ catalog.Host, admitsSome bool) {
+	for _, r := range g.revocations(groups) {
+		h, admitsSome = r.host(h)
+		if !admitsSome {
+			return h, false
+		}
+	}
+
+	return h, true
 }
 
 func (a siteAccess) widenHost(h, there catalog.Host, admitsSome bool) catalog.Host {

@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"cmp"
 	"maps"
 	"math/rand/v2"
 	"net/netip"
@@ -188,31 +189,72 @@ func TestWideningCopiesAddressesIfOnlyTheOtherSiteHasChanged(t *testing.T) {
 		here, there := randomAccess(r), randomAccess(r)
 		g := accessMerge{here: here, there: there, bases: []siteAccess{here}, add: true, widen: true}
 
-		got, want := listsOf(g.result()), listsOf(there)
-		if !maps.Equal(got, want) {
-			t.Fatalf("round %d: %q became %q, want %q", round, listsOf(here), got, want)
+		for batch := range 2 {
+			merged := g.result()
+
+			got, want := listsOf(merged), listsOf(there)
+			if !maps.Equal(got, want) {
+				t.Fatalf("round %d, batch %d: %q became %q, want %q", round, batch, listsOf(here), got, want)
+			}
+
+			// The first batch of volumes commits the hosts and groups.
+			g.here.Hosts, g.here.Groups = merged.Hosts, merged.Groups
+			g.fixedHosts, g.fixedGroups = map[string]bool{"pve": true}, map[string]bool{"hosts": true}
+		}
+	}
+}
+
+// addressLists returns the source addresses of the export and of the host of randomAccess.
+func addressLists(a siteAccess) []catalog.SourceAddresses {
+	export := cmp.Or(a.Volumes[ids.Volume{1}].Export, &catalog.Export{})
+	return []catalog.SourceAddresses{export.From, a.Hosts["pve"].From}
+}
+
+// randomSitesWithoutNewGroup leaves out that only the other site names a group in a list, because widening then admits
+// this site's members of it.
+func randomSitesWithoutNewGroup(r *rand.Rand) (here, there siteAccess) {
+	hasNoNewGroup := func(ours, theirs catalog.SourceAddresses) bool { return len(theirs.Groups) <= len(ours.Groups) }
+
+	for {
+		here, there = randomAccess(r), randomAccess(r)
+		if slices.EqualFunc(addressLists(here), addressLists(there), hasNoNewGroup) {
+			return here, there
 		}
 	}
 }
 
 func TestWideningAdmitsNoAddressThatBothSitesRefuse(t *testing.T) {
 	r := seed.Rand(t)
-	listsOf := func(a siteAccess) []catalog.SourceAddresses {
-		return []catalog.SourceAddresses{a.Volumes[ids.Volume{1}].Export.From, a.Hosts["pve"].From}
-	}
 
 	for round := range 2000 {
-		here, there := randomAccess(r), randomAccess(r)
+		here, there := randomSitesWithoutNewGroup(r)
 		g := accessMerge{here: here, there: there, bases: []siteAccess{randomAccess(r), randomAccess(r)},
 			fixedGroups: map[string]bool{"hosts": r.IntN(2) == 0}, add: true, widen: true}
 
-		for i, list := range listsOf(g.result()) {
-			ours, theirs := here.allowed(listsOf(here)[i]), there.allowed(listsOf(there)[i])
+		for i, list := range addressLists(g.result()) {
+			ours, theirs := here.allowed(addressLists(here)[i]), there.allowed(addressLists(there)[i])
 
 			for _, network := range list.Networks {
 				if !covers(ours, network) && !covers(theirs, network) {
 					t.Fatalf("round %d: list %d has %s, want only parts of %v or %v", round, i, network, ours, theirs)
 				}
+			}
+		}
+	}
+}
+
+func TestWideningUndoesNoRevocation(t *testing.T) {
+	r, attempts := seed.Rand(t), allAttempts()
+
+	for round := range 2000 {
+		here, there := randomSitesWithoutNewGroup(r)
+		g := accessMerge{here: here, there: there, bases: []siteAccess{here}, add: true, widen: true,
+			fixedHosts: map[string]bool{"pve": r.IntN(2) == 0}, fixedGroups: map[string]bool{"hosts": r.IntN(2) == 0}}
+		merged := g.result()
+
+		for _, x := range attempts {
+			if merged.admits(x) && here.admits(x) && !there.admits(x) {
+				t.Fatalf("round %d: the merge admits %+v, want it revoked as at the other site", round, x)
 			}
 		}
 	}

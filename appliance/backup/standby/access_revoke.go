@@ -13,7 +13,7 @@ import (
 // What the baseline did not admit is this site's own, and stays. No method ever admits more than its argument does.
 type revocation struct {
 	here, base, there siteAccess
-	unmerged          siteAccess // this site before the promotion, which may have added members to the groups of here
+	hasWiderGroups    bool // the groups of here may have got the other site's members
 }
 
 // revokeInitiators narrows a list of initiators, of which an empty one admits all. The result is false if nobody is
@@ -43,28 +43,14 @@ func revokeNetworks(here []netip.Prefix, base, there origin.Set) (left []netip.P
 			continue
 		}
 
-		left = union(left, intersect([]netip.Prefix{network}, there))
-	}
-
-	return left
-}
-
-// intersect returns the parts of some networks that are in a set.
-func intersect(networks []netip.Prefix, set origin.Set) (parts []netip.Prefix) {
-	for _, network := range networks {
-		if covers(set, network) {
-			parts = append(parts, network)
-			continue
-		}
-
-		for _, part := range set.Networks {
-			if covers(origin.Only(network), part) {
-				parts = append(parts, part)
+		for _, part := range there.Networks {
+			if covers(origin.Only(network), part) && !slices.Contains(left, part) {
+				left = append(left, part)
 			}
 		}
 	}
 
-	return parts
+	return left
 }
 
 // addresses narrows a list of source addresses. The result is false if nobody is left.
@@ -90,11 +76,14 @@ func (r revocation) addresses(here, base, there catalog.SourceAddresses) (catalo
 
 		if slices.Equal(members, remaining) && !isDropped {
 			left.Groups = append(left.Groups, group)
-		} else {
-			// The members that the promotion adds were never admitted by this list.
-			former := intersect(members, r.unmerged.allowed(byName))
-			left.Networks = union(left.Networks, revokeNetworks(former, before, now))
+			continue
 		}
+
+		if r.hasWiderGroups { // The other site's members must not pass for this site's own.
+			remaining = revokeNetworks(remaining, r.there.allowed(byName), now)
+		}
+
+		left.Networks = union(left.Networks, remaining)
 	}
 
 	return left, !left.IsZero()

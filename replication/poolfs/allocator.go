@@ -30,6 +30,7 @@ type allocator struct {
 	zeroed      []uint32     // they were zeroed, durably: any file may get them
 	cursor      uint32       // where the next search of the bitmap free begins
 	units       uint32       // how many units the device has
+	newUnits    int64        // how many units TakeNewUnit has given out that are neither mapped nor released
 
 	reservations []*reservation // set aside for files that are written in order; the one used last is at the end
 	wanted       int            // how many of their slots are to be zeroed

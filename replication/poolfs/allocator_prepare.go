@@ -10,12 +10,19 @@ import (
 // allocateHoles allocates space for the holes among the units [first, end) of a file. The caller holds mu, which
 // allocateHoles may release while it waits.
 func (fs *FS) allocateHoles(n *node, first, end int64) error {
+	return fs.allocateUnits(n, first, end, false)
+}
+
+// allocateUnits is allocateHoles for a caller that may be entitled to the slop space.
+func (fs *FS) allocateUnits(n *node, first, end int64, mayUseSlop bool) error {
 	for u := n.next(first, end, false); u < end; u = n.next(u, end, false) {
 		switch {
 		case fs.closed:
 			return ErrClosed
 		case fs.st.nodes[n.id] != n:
 			return os.ErrNotExist
+		case !mayUseSlop && fs.hasOnlySlop():
+			return syscall.ENOSPC
 		}
 		at, ok := fs.space.take(n.id, u)
 		if !ok {

@@ -29,7 +29,7 @@ func (f *File) TakeNewUnit(off int64) *NewUnit {
 	defer fs.mu.Unlock()
 
 	unit := off / fs.l.Unit
-	if f.cached || off%fs.l.Unit != 0 || f.check(off, fs.l.Unit) != nil || f.n.has(unit) {
+	if f.cached || off%fs.l.Unit != 0 || f.check(off, fs.l.Unit) != nil || f.n.has(unit) || fs.hasOnlySlop() {
 		return nil
 	}
 
@@ -37,6 +37,8 @@ func (f *File) TakeNewUnit(off int64) *NewUnit {
 	if !ok {
 		return nil
 	}
+
+	fs.space.newUnits++
 
 	return &NewUnit{Off: fs.l.unit(at), f: f, unit: unit, at: at, failures: fs.Failures(), isOwned: true}
 }
@@ -81,6 +83,7 @@ func (u *NewUnit) Map() error {
 	}
 
 	u.isOwned = false
+	fs.space.newUnits--
 	f.touchWatches(off, fs.l.Unit)
 	fs.dirty[f] = struct{}{}
 
@@ -95,6 +98,7 @@ func (u *NewUnit) Release() {
 
 	if u.isOwned {
 		u.isOwned = false
+		fs.space.newUnits--
 		fs.space.giveBack(u.at, false)
 		fs.spaceChanged.Broadcast()
 	}

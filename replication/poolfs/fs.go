@@ -23,6 +23,8 @@ type Options struct {
 	// Inline switches off all work in the background. What would be prepared or freed ahead of time is then done when
 	// it is needed.
 	Inline bool
+	// KeepSlop keeps a few units for File.TakeSlop. They do not count as free.
+	KeepSlop bool
 	// Accept is called, if it is not nil, before Open writes anything. It may read the files. If it returns an error,
 	// Open fails with it. This protects a device that belongs to another cluster and may be in use there.
 	Accept func(*FS) error
@@ -216,7 +218,7 @@ func (fs *FS) Close() error {
 func (fs *FS) Usage() (size, free int64) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	return int64(fs.st.l.Units) * fs.l.Unit, int64(fs.st.l.Units-fs.st.units) * fs.l.Unit
+	return int64(fs.st.l.Units) * fs.l.Unit, fs.availableUnits() * fs.l.Unit
 }
 
 // AllocatedBytes returns how many bytes of the device a file uses. Holes use none.

@@ -27,7 +27,7 @@ func (fs *FS) Age(names []string, free int64) error {
 	}
 	fs.log.needsCheckpoint = true // the checkpoint records the changes, so they need no batches
 	s, at := &fs.space, uint32(0)
-	for turn := 0; len(files) > 0 && int64(s.free.count) > max(free/fs.l.Unit, 1); turn++ {
+	for turn := 0; len(files) > 0 && int64(s.free.count) > max(free/fs.l.Unit+fs.slopUnits(), 1); turn++ {
 		f := files[turn%len(files)]
 		end := fs.l.span(f.size)
 		if f.unit = f.next(f.unit, end, false); f.unit == end {

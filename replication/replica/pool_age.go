@@ -19,7 +19,7 @@ func AgePool(device string, percent int) (err error) {
 		return fmt.Errorf("%s: %w", device, err)
 	}
 	defer func() { err = errors.Join(err, dev.Close()) }()
-	fs, err := poolfs.Open(dev, poolfs.Options{Inline: true})
+	fs, err := poolfs.Open(dev, poolfs.Options{Inline: true, KeepSlop: true})
 	if err != nil {
 		return fmt.Errorf("%s: %w", device, err)
 	}

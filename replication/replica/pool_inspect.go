@@ -127,7 +127,7 @@ func inspectDevice(path string, file *os.File, isDirect bool, progress Progress)
 		return f, err
 	}
 	dev := vfs.NewReadOnlyDevice(file, isDirect, f.Size)
-	_, err = poolfs.Open(dev, poolfs.Options{Progress: progress, Accept: func(fs *poolfs.FS) error {
+	_, err = poolfs.Open(dev, poolfs.Options{KeepSlop: true, Progress: progress, Accept: func(fs *poolfs.FS) error {
 		_, f.Free = fs.Usage()
 		b, err := vfs.ReadBlockAt(&vfs.BlockDisk{FS: fs, Root: path}, filepath.Join(path, filePool))
 		if errors.Is(err, os.ErrNotExist) {

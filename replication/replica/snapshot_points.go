@@ -433,6 +433,15 @@ func (f undoFile) Close() error                      { return f.f.Close() }
 // file system cannot preallocate.
 func (f undoFile) Reserve(off, n int64) (bool, error) { return vfs.Preallocate(f.f, off, n) }
 
+// TakeSlop implements undo.SlopFile: only a pool on a block device has slop space.
+func (f undoFile) TakeSlop(off, n int64) error {
+	if in := vfs.UnitsOf(f.f); in != nil {
+		return in.TakeSlop(off, n)
+	}
+
+	return nil
+}
+
 // Unit implements undo.UnitFile: only a pool on a block device has units.
 func (f undoFile) Unit() int64 {
 	if in := vfs.UnitsOf(f.f); in != nil {

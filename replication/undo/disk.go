@@ -75,6 +75,21 @@ type UnitFile interface {
 	Unit() int64
 }
 
+// SlopFile may be implemented by a File whose disk keeps some space back for work that frees space.
+type SlopFile interface {
+	// TakeSlop allocates a range of the file, from that space if there is no other.
+	TakeSlop(off, n int64) error
+}
+
+// takeSlop does nothing if the file is no SlopFile.
+func takeSlop(f File, off, n int64) error {
+	if s, ok := f.(SlopFile); ok {
+		return s.TakeSlop(off, n)
+	}
+
+	return nil
+}
+
 // unitOf returns the size of a file's units, or 0 if it is no UnitFile.
 func unitOf(f File) int64 {
 	if u, ok := f.(UnitFile); ok {

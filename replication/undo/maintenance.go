@@ -100,9 +100,9 @@ func (l *Logs) preallocate() error {
 
 // Prepare makes the file for the log of the next snapshot point in advance, so that the first write after the point
 // does not have to wait for it.
-func (l *Logs) Prepare() error { return l.prepare(l.opt.geo) }
+func (l *Logs) Prepare() error { return l.prepare(l.opt.geo, false) }
 
-func (l *Logs) prepare(g geometry) error {
+func (l *Logs) prepare(g geometry, mayUseSlop bool) error {
 	l.preallocMu.Lock()
 	defer l.preallocMu.Unlock()
 	if l.spare != nil {
@@ -111,7 +111,7 @@ func (l *Logs) prepare(g geometry) error {
 	l.mu.Lock()
 	l.expectsUnit = false
 	l.mu.Unlock()
-	t, err := l.makeFile(g)
+	t, err := l.makeFile(g, mayUseSlop)
 	l.setSpare(t)
 	return err
 }

@@ -172,7 +172,7 @@ func (p *Pruning) persistBoundary() error {
 	l.mu.Unlock()
 
 	if !hasFile {
-		if err := l.prepareInFullPool(); err != nil {
+		if err := l.prepareWithSlop(); err != nil {
 			return err
 		}
 	}

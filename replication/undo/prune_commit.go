@@ -65,11 +65,11 @@ func (l *Logs) pruneLog(ctx context.Context, x *log, f *logFile, pruned prunedEn
 	}
 
 	old := x.header.table
-	smaller, slots, err := l.writeTableWithout(ctx, x, f, pruned)
+	smaller, slots, err := l.writeTableWithout(ctx, x, f, pruned, false)
 
 	if isNoSpace(err) { // DESIGN.md, "Pruning without free space"
 		if err = sweepLog(ctx, x, f, pruned); err == nil {
-			smaller, slots, err = l.writeTableWithout(ctx, x, f, pruned)
+			smaller, slots, err = l.writeTableWithout(ctx, x, f, pruned, true)
 		}
 	}
 
@@ -97,12 +97,18 @@ func isNoSpace(err error) bool {
 }
 
 // writeTableWithout appends a table without the pruned entries to a log's file, durably.
-func (l *Logs) writeTableWithout(ctx context.Context, x *log, f *logFile, pruned prunedEntries) (table, slotUse,
-	error) {
+func (l *Logs) writeTableWithout(ctx context.Context, x *log, f *logFile, pruned prunedEntries,
+	mayUseSlop bool) (table, slotUse, error) {
 	old := x.header.table
 	end := old.end + roundUp(leavesOf(int64(old.entries-pruned.count))*blockSize, Chunk)
 	if err := l.disk.Extend(nameOf(x.number), end); err != nil {
 		return table{}, slotUse{}, err
+	}
+
+	if mayUseSlop && end > old.end {
+		if err := takeSlop(f.File, old.end, end-old.end); err != nil {
+			return table{}, slotUse{}, errors.Join(err, freeFrom(f, old.end))
+		}
 	}
 
 	slots := slotUse{used: newChunkSet(end), released: newChunkSet(end)}

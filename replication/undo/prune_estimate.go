@@ -103,7 +103,7 @@ func (l *Logs) graphAfterDiscard(plan RollbackPlan) (logGraph, error) {
 	}), nil
 }
 
-// secureBoundary reports whether a pruning has a file for its boundary. The caller holds l.maintenanceMu.
+// secureBoundary reports whether a pruning can have a file for its boundary. The caller holds l.maintenanceMu.
 func (l *Logs) secureBoundary() bool {
 	size := l.opt.Live.Size()
 
@@ -111,7 +111,20 @@ func (l *Logs) secureBoundary() bool {
 	hasFile := l.newest != nil && l.newest.number != 0 && l.newest.mayBeBoundary(size)
 	l.mu.Unlock()
 
-	return hasFile || l.prepareInFullPool() == nil
+	if hasFile || l.prepareInFullPool() == nil {
+		return true
+	}
+
+	if l.prepare(smallestGeometry(), true) != nil {
+		return false
+	}
+
+	// No guest can take the slop space, but dry runs would use it up if they kept their files.
+	l.preallocMu.Lock()
+	l.discardSpare()
+	l.preallocMu.Unlock()
+
+	return l.removeDiscarded() == nil
 }
 
 func (l *Logs) estimate(ctx context.Context, g logGraph, plan RollbackPlan) (RollbackEstimate, error) {

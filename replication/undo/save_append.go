@@ -210,7 +210,8 @@ func (l *Logs) startNewestFile(x *log) (*tail, error) {
 	t := l.spare
 	if t == nil {
 		var err error
-		if t, err = l.makeFile(l.opt.geo); err != nil {
+		t, err = l.makeFile(l.opt.geo, false)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -243,7 +244,7 @@ func (l *Logs) newTail(g geometry) *tail {
 }
 
 // makeFile makes a file with space for a few chunks, durably. The caller holds l.preallocMu.
-func (l *Logs) makeFile(g geometry) (*tail, error) {
+func (l *Logs) makeFile(g geometry, mayUseSlop bool) (*tail, error) {
 	t := l.newTail(g)
 	name := nameOf(t.number)
 	err := l.disk.Create(name, Chunk)
@@ -253,7 +254,14 @@ func (l *Logs) makeFile(g geometry) (*tail, error) {
 	if err != nil {
 		return nil, l.removeIncomplete(name, err)
 	}
-	if err = writeBothHeaders(t.f, &t.header); err == nil {
+
+	if mayUseSlop {
+		err = takeSlop(t.f, 0, Chunk)
+	}
+	if err == nil {
+		err = writeBothHeaders(t.f, &t.header)
+	}
+	if err == nil {
 		err = l.addCapacity(t, 0)
 	}
 	if err == nil {

@@ -77,7 +77,7 @@ func (x *log) isWorthRotating() bool {
 // rotate continues the newest log, whose snapshot point is not needed, in another file. So the old file is complete,
 // and its space can be freed. The caller holds l.maintenanceMu.
 func (l *Logs) rotate(x *log) error {
-	if err := l.prepareInFullPool(); err != nil {
+	if err := l.prepareWithSlop(); err != nil {
 		return err
 	}
 	id := l.opt.NewID()
@@ -102,7 +102,16 @@ func (l *Logs) prepareInFullPool() error {
 		return nil
 	}
 
-	return errors.Join(l.freePreallocated(), l.trimClosed(), l.prepare(smallestGeometry()))
+	return errors.Join(l.freePreallocated(), l.trimClosed(), l.prepare(smallestGeometry(), false))
+}
+
+// prepareWithSlop is prepareInFullPool for work that frees space. As a last resort it uses the pool's slop space.
+func (l *Logs) prepareWithSlop() error {
+	if l.prepareInFullPool() == nil {
+		return nil
+	}
+
+	return l.prepare(smallestGeometry(), true)
 }
 
 // freePreallocated frees the space that was preallocated in the file of the newest log. It keeps the step into which

@@ -21,8 +21,9 @@ import (
 const (
 	// guestMiB is how much data the guest of a tightSite has. That fills more than half of each pool.
 	guestMiB = 128
-	// overheadMiB is what a pool may use besides: 12 MiB with a fresh snapshot, and 3 % of its size after a rollback.
-	overheadMiB = 12 + 7
+	// overheadMiB is what a pool may use besides: 12 MiB with a fresh snapshot, 3 % of its size after a rollback,
+	// and the slop space.
+	overheadMiB = 12 + 7 + 3
 )
 
 // tightSite has a volume v with a locked snapshot "clean". One replica is on a whole disk, and the other in a directory

@@ -83,8 +83,7 @@ func (s *site) undoAttack(good api.Snapshot, level float64) {
 	s.Verify()
 }
 
-// The restart and the resyncs may take a full pool's last MiB, which a rollback needs for a new log. The advice is then
-// to delete something.
+// The restart and the resyncs take what is left of a full pool, so the rollback needs the slop space.
 func TestRansomwareIsUndoneAfterPowerCutOfFullPool(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, agedsite.Options{})
@@ -92,10 +91,6 @@ func TestRansomwareIsUndoneAfterPowerCutOfFullPool(t *testing.T) {
 	good, level := s.beginAttack()
 	s.attackUntilFull()
 	s.degradeFullestPool()
-
-	s.Run("volume purge %s --yes", agedsite.TrashedVolume)
-	s.Forget(agedsite.TrashedVolume)
-
 	s.undoAttack(good, level)
 }
 

@@ -245,7 +245,7 @@ func (d OSDisk) OpenDevicePool(path string, mayFormat bool, accept func(Disk) er
 	}
 	dev.window, dev.async.queue = window, queue
 	p, err := OpenBlockDisk(WithQueue(dev, queue), path, mayFormat, accept,
-		poolfs.Options{DiskFlushFailures: on.Failures, Progress: d.Progress})
+		poolfs.Options{KeepSlop: true, DiskFlushFailures: on.Failures, Progress: d.Progress})
 	if err != nil {
 		return nil, nil, errors.Join(err, dev.Close())
 	}

@@ -107,8 +107,8 @@ func (l *Logs) prepareInFullPool() error {
 
 // prepareWithSlop is prepareInFullPool for work that frees space. As a last resort it uses the pool's slop space.
 func (l *Logs) prepareWithSlop() error {
-	if l.prepareInFullPool() == nil {
-		return nil
+	if err := l.prepareInFullPool(); !isNoSpace(err) {
+		return err
 	}
 
 	return l.prepare(smallestGeometry(), true)

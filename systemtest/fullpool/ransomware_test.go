@@ -14,8 +14,8 @@ func (s *site) snapshotsOf(volume string) []api.Snapshot {
 	return slices.DeleteFunc(s.snapshots(), func(x api.Snapshot) bool { return x.Volume != volume })
 }
 
-// degradeFullestPool cuts the power of that pool's node while it leads, until vm is served without it. Its replicas may
-// then have no space for their resyncs.
+// degradeFullestPool makes the node with the fullest pool the leader, and cuts its power. It starts the node again once
+// the other one serves the volume vm. The pool may then have no space for the resyncs.
 func (s *site) degradeFullestPool() {
 	node := slices.MinFunc(storageNodes, func(a, b int) int { return cmp.Compare(s.FreeBytes(a), s.FreeBytes(b)) })
 	if s.leader() != node {
@@ -91,6 +91,7 @@ func TestRansomwareIsUndoneAfterPowerCutOfFullPool(t *testing.T) {
 	good, level := s.beginAttack()
 	s.attackUntilFull()
 	s.degradeFullestPool()
+	s.waitWarning("unusual-rewrite", true)
 	s.undoAttack(good, level)
 }
 

@@ -137,8 +137,8 @@ func (n *node) listeningLoop() base.Loop {
 	}}
 }
 
-// updateVirtualServices makes the virtual addresses follow a change of the NFS sockets. Only a node on the loopback
-// interface needs that, because the others listen on all addresses (withListening).
+// updateVirtualServices reopens the sockets at the virtual addresses after NFS was switched on or off. Only a node on
+// the loopback interface needs that. Any other node has one NFS socket for all its addresses (withListening).
 func (n *node) updateVirtualServices() {
 	portal, _ := netip.ParseAddrPort(n.cfg.Address.Portal)
 	if n.virtual == nil || !portal.Addr().IsLoopback() {

@@ -40,8 +40,8 @@ func (c call) describeGrants(fields map[string]any) string {
 		describeKeys(export, append([]string{"addresses", "read_only"}, keys...))
 }
 
-// describeDestinations returns the part of Deed.Call that says where a request sends data or keys: to a repository, or
-// to a key server.
+// describeDestinations returns the part of an audit entry that says where a request sends data or keys: to a
+// repository, or to a key server.
 func describeDestinations(fields map[string]any) (text string) {
 	for _, key := range []string{"address", "key_server"} {
 		address, _ := fields[key].(string)

@@ -8,9 +8,9 @@ import (
 )
 
 type goAloneCmd struct {
-	Partly bool `name:"partial" former:"partly" help:"Force quorum even if this node lacks writes of some volumes. These wait for the other node."`
-	Anew   bool `name:"new-cluster" former:"anew" help:"As the last of three or more nodes, form a new cluster. What the others have written without this node is lost."`
-	Yes    bool `help:"Do not ask: the other node is switched off, and nobody has run this command there."`
+	Partly     bool `name:"partial" former:"partly" help:"Force quorum even if this node lacks writes of some volumes. These wait for the other node."`
+	NewCluster bool `former:"anew" help:"As the last of three or more nodes, form a new cluster. What the others have written without this node is lost."`
+	Yes        bool `help:"Do not ask: the other node is switched off, and nobody has run this command there."`
 }
 
 // Help implements kong.HelpProvider.
@@ -22,7 +22,7 @@ func (goAloneCmd) Help() string {
 }
 
 func (cmd goAloneCmd) Run(e *env) error {
-	if cmd.Anew {
+	if cmd.NewCluster {
 		return cmd.forceNewCluster(e)
 	}
 	return e.call(func(c *api.Client) error {

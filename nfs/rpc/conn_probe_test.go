@@ -42,7 +42,7 @@ func TestAnswers(t *testing.T) {
 		t.Error("an idle client does not answer")
 	}
 	withSocket(client, func(fd int) {
-		// This drops all packets. Some kernels allow only root to attach a filter to a TCP socket.
+		// No packet has this minimum TTL, so the socket drops them all. A socket filter could need root.
 		err = unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_MINTTL, 255)
 	})
 	if err != nil || answers(1200*time.Millisecond, true) {

@@ -46,7 +46,7 @@ func (g accessMerge) result() siteAccess {
 			v = g.grant(v, here, g.offered(id), merged)
 		}
 
-		if g.add && g.widen { // That may have brought back the name of a fixed group with revoked members.
+		if g.add && g.widen { // Widening may have added a fixed group that still has revoked members.
 			for _, r := range g.revocations(merged) {
 				v.Export = r.export(v.Export, r.base.Volumes[id].Export, g.there.Volumes[id].Export)
 			}
@@ -113,8 +113,8 @@ func (r revocation) withoutReplacedMembers(group string, members []catalog.Group
 	return left
 }
 
-// withoutReplaced removes the networks that the other site does not list, but admits by a wider network or a group.
-// They would keep admitting their machines after the admin has narrowed that entry.
+// withoutReplaced removes each network that the other site has replaced by a wider network or by a group. If it stayed,
+// its machines would keep their access when the admin later narrows the replacement.
 func withoutReplaced(here, listed []netip.Prefix, admitted origin.Set) []netip.Prefix {
 	return slices.DeleteFunc(slices.Clone(here), func(network netip.Prefix) bool {
 		return covers(admitted, network) && !slices.Contains(listed, network)
@@ -171,7 +171,7 @@ func (g accessMerge) mergeHosts(groups siteAccess) (merged map[string]catalog.Ho
 	return merged, shutOut
 }
 
-// revokeHost narrows a host by all baselines.
+// revokeHost applies the revocations of all baselines to a host.
 func (g accessMerge) revokeHost(h catalog.Host, groups siteAccess) (_ catalog.Host, admitsSome bool) {
 	for _, r := range g.revocations(groups) {
 		h, admitsSome = r.host(h)

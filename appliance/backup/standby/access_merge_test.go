@@ -197,14 +197,14 @@ func TestWideningCopiesAddressesIfOnlyTheOtherSiteHasChanged(t *testing.T) {
 				t.Fatalf("round %d, batch %d: %q became %q, want %q", round, batch, listsOf(here), got, want)
 			}
 
-			// The first batch of volumes commits the hosts and groups.
+			// A promotion activates volumes in batches, and later batches find the hosts and groups already merged.
 			g.here.Hosts, g.here.Groups = merged.Hosts, merged.Groups
 			g.fixedHosts, g.fixedGroups = map[string]bool{"pve": true}, map[string]bool{"hosts": true}
 		}
 	}
 }
 
-// addressLists returns the source addresses of the export and of the host of randomAccess.
+// addressLists returns the allowed source addresses of the export and of the host that randomAccess creates.
 func addressLists(a siteAccess) []catalog.SourceAddresses {
 	export := cmp.Or(a.Volumes[ids.Volume{1}].Export, &catalog.Export{})
 	return []catalog.SourceAddresses{export.From, a.Hosts["pve"].From}

@@ -28,7 +28,7 @@ spec:
         - operator: Exists
       containers:
         - name: driver
-          image: pmsapp-csi-talos:0.4.0
+          image: pmsapp-csi-talos:0.5.0
           args:
             - csi
             - node

@@ -16,12 +16,15 @@ type Dates struct {
 	began    time.Duration // the monotonic time at which that period began
 	now      time.Time     // the latest agreed time
 	observed time.Duration // the monotonic time at which the field now was set
+	drift    time.Duration // the sum of the recent small steps, which together can be a jump
 }
 
 const (
 	// jumpThreshold is by how much the time may be off between two calls of Observe without counting as a jump. The
 	// agreed time can change by a minute when the clock of another node becomes the median.
 	jumpThreshold = 2 * time.Minute
+	// driftDivisor says how fast small steps are forgotten: a clock may gain or lose one part in so many.
+	driftDivisor = 100
 	// trustAfter is how long the time must run steadily before it is trusted. A machine with a time service corrects a
 	// wrong clock sooner: systemd-timesyncd asks for the time every 34 minutes.
 	trustAfter = time.Hour
@@ -30,9 +33,18 @@ const (
 // Observe records the time on which the nodes agree now, and detects whether it has jumped. The parameter at is the
 // monotonic time, counted from any fixed moment.
 func (d *Dates) Observe(now time.Time, at time.Duration) {
-	if expected := d.now.Add(at - d.observed); d.now.IsZero() || now.Sub(expected).Abs() > jumpThreshold {
-		d.from, d.began = now, at
+	// Sub ignores the wall clock if both times have a monotonic reading, as the results of time.Now do.
+	now = now.Round(0)
+
+	elapsed := at - d.observed
+	step := now.Sub(d.now.Add(elapsed))
+	tolerated := elapsed / driftDivisor
+	d.drift += step - min(max(d.drift, -tolerated), tolerated)
+
+	if d.now.IsZero() || step.Abs() > jumpThreshold || d.drift.Abs() > jumpThreshold {
+		d.from, d.began, d.drift = now, at, 0
 	}
+
 	d.now, d.observed = now, at
 }
 

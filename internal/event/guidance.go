@@ -1,6 +1,10 @@
 package event
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/pmsapp/pmsapp/internal/humanize"
+)
 
 // Guidance is what a notification tells an admin about an event.
 type Guidance struct {
@@ -15,12 +19,13 @@ type Guidance struct {
 func (e Event) Guidance() (_ Guidance, isTrouble bool) {
 	a := e.Args // An entry that an old release has written, or that has left the log, has no arguments.
 	a.Volume, a.Node, a.Name = cmp.Or(a.Volume, "VOLUME"), cmp.Or(a.Node, "NODE"), cmp.Or(a.Name, "NAME")
-	for _, find := range []func(Kind, Args) Guidance{hostGuidance, diskGuidance, replicaGuidance, nodeGuidance,
-		backupGuidance, standbyGuidance, accessGuidance} {
-		if g := find(e.Kind, a); g != (Guidance{}) {
+
+	if find := RowOf(e.Kind).Guidance; find != nil {
+		if g := find(a); g != (Guidance{}) {
 			return g, true
 		}
 	}
+
 	return Guidance{Effect: "This is a notice, and not a fault.", Do: "If you expect it, you need not do anything."},
 		false
 }
@@ -31,6 +36,10 @@ const (
 	showStatus   = "pmsapp status"
 	showAuditLog = "pmsapp event list --kind command"
 	showNodeLog  = "journalctl -u pmsapp -e"
+
+	checkGuest      = "Check the file systems in the guest, and restore what is missing from a snapshot or a backup."
+	oneReplicaLess  = stopsNone + "This guest's disk has one replica less until the copy is complete."
+	suspectIntruder = "If no admin has meant to do that, suspect an intruder, and look up who it was."
 )
 
 // guest names the guest that owns the event's volume, or else the volume.
@@ -49,3 +58,16 @@ func (a Args) disk() string {
 
 // addDisk is the command that adds a disk to the event's node.
 func (a Args) addDisk() string { return "pmsapp pool add PATH --node " + a.Node }
+
+// replaceDisk is the command that replaces the event's disk.
+func (a Args) replaceDisk() string {
+	return "pmsapp pool replace " + a.Node + " " + humanize.Word(cmp.Or(a.Pool, "OLD")) + " NEW"
+}
+
+// listSnapshots is the command that lists the snapshots of the event's volume.
+func (a Args) listSnapshots() string { return "pmsapp snapshot list " + a.Volume }
+
+// linkName names the link that the event is about.
+func (a Args) linkName() string {
+	return "the link between " + cmp.Or(a.From, "a node") + " and " + cmp.Or(a.To, "another")
+}

@@ -8,20 +8,13 @@ func (e Event) MayMerge() bool {
 	if e.Volume.IsZero() || len(a.Snapshots)+len(a.Damaged) > 0 || a.Repaired+a.Unreadable+a.Differing > 0 {
 		return false
 	}
-	switch e.Kind {
-	case VolumeWaits, VolumeHolds, VolumeMoved, MembersRemoved, MemberStale, MemberRestarted, MemberAdded,
-		ResyncStarted, ResyncDone, ResyncFailed, Scrubbed, ReplicaAdded, ReplicaLeaves, ReplicaRemoved, ReplicaDeleted,
-		ReplicaLost, Leftover, PoolMove, PoolMoveFailed:
-		return true
-	case Reconciling:
-		return a.Case != Failed
-	case DiskError:
-		return a.Case != NotRepaired
-	case ReplicaStuck:
-		return a.Case == NotMoved || a.Case == NotMade
-	}
-	return false
+
+	mayMerge := RowOf(e.Kind).MayMerge
+	return mayMerge != nil && mayMerge(a)
 }
+
+// always is the Row.MayMerge of a kind whose events may merge in all its cases.
+func always(Args) bool { return true }
 
 // MoreVolumesText returns the end of the text of an entry that stands for events about several volumes, or "".
 func (a Args) MoreVolumesText() string {

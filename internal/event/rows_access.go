@@ -2,6 +2,16 @@ package event
 
 import "fmt"
 
+// The kinds of this section. Their rows say what they mean.
+const (
+	Command           Kind = "command"
+	LoginRefused      Kind = "login-refused"
+	PasswordRefused   Kind = "password-refused"
+	ConnectionRefused Kind = "connection-refused"
+	AdminTokenChanged Kind = "admin-token-changed"
+	TimeoutsChanged   Kind = "timeouts-changed"
+)
+
 // accessRows returns the rows of the event table for the section "People and access".
 func accessRows() []Row {
 	return []Row{{
@@ -26,6 +36,11 @@ func accessRows() []Row {
 			}
 			return fmt.Sprintf("%s at %s may not use %s: %s", a.Name, a.Address, a.Target, a.Error)
 		},
+		Guidance: func(Args) Guidance {
+			return Guidance{"", "Guests on that host cannot use the volume.",
+				"If the host is yours, compare its iSCSI name, address and password with the export.",
+				"pmsapp host list"}
+		},
 	}, {
 		Kind: PasswordRefused, Level: Warning,
 		Means:  "Many wrong passwords came from an address, or many wrong passwords or codes for a user.",
@@ -40,6 +55,17 @@ func accessRows() []Row {
 			}
 			return fmt.Sprintf("many wrong passwords were tried for the user %s, the last one from %s: somebody "+
 				"guesses, or a program has an old password", a.Name, a.Address)
+		},
+		Guidance: func(a Args) Guidance {
+			if a.Case == WrongCodes {
+				return Guidance{"somebody has the password of the user " + a.Name + ", and has tried many wrong codes",
+					"None: the login was refused.", "If that was not this user, change the password.",
+					"pmsapp user password " + a.Name}
+			}
+
+			return Guidance{"many wrong passwords were tried" + prefixed(" from ", a.Address),
+				"None. Further attempts to log in have to wait for up to 15 minutes.",
+				"Find out whose address that is. If it is a stranger's, block it in the firewall.", ""}
 		},
 	}, {
 		Kind: ConnectionRefused, Level: Info,
@@ -57,6 +83,10 @@ func accessRows() []Row {
 			return fmt.Sprintf("refused: %s has %d NFS connections open, as many as one address may have", a.Address,
 				a.Count)
 		},
+		Guidance: func(Args) Guidance {
+			return Guidance{"", "That client cannot open further files or disks by NFS.",
+				"Mount the share on the host, so that its guests share one connection.", ""}
+		},
 	}, {
 		Kind: AdminTokenChanged, Level: Warning,
 		Means:  "There is a new admin token, or the console let an admin in.",
@@ -66,6 +96,10 @@ func accessRows() []Row {
 				return fmt.Sprintf("%s has let %s in as an admin", a.caller(), a.Name)
 			}
 			return "the cluster has a new admin token; the former one has ended"
+		},
+		Guidance: func(Args) Guidance {
+			return Guidance{"", stopsNone + "Somebody has new access as an admin.",
+				"If that was none of your admins, suspect an intruder, and look up what was changed.", showAuditLog}
 		},
 	}, {
 		Kind: TimeoutsChanged, Level: Info,

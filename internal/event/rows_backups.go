@@ -5,6 +5,18 @@ import (
 	"fmt"
 )
 
+// The kinds of this section. Their rows say what they mean.
+const (
+	BackupDone        Kind = "backup-done"
+	BackupFailed      Kind = "backup-failed"
+	BackupBad         Kind = "backup-bad"
+	BackupDiffered    Kind = "backup-differed"
+	BackupRestored    Kind = "backup-restored"
+	BackupsReduced    Kind = "backups-reduced"
+	SheetRead         Kind = "sheet-read"
+	RepositoryChanged Kind = "repository-changed"
+)
+
 // backupRows returns the rows of the event table for the section "Backups and repositories". In these events, Args.Name
 // is the name of the repository.
 func backupRows() []Row {
@@ -23,6 +35,12 @@ func backupRows() []Row {
 			return fmt.Sprintf("backup %s of volume %s to repository %s was given up", a.Snapshot, a.Volume, a.Name) +
 				prefixed(": ", a.Error)
 		},
+		Guidance: func(a Args) Guidance {
+			return Guidance{"the backup of " + a.guest() + " to " + a.Name + " has failed three times",
+				stopsNone + "This guest's newest data has no backup there until the next run.",
+				"Fix the error that the details name, and back it up again.",
+				"pmsapp backup create " + a.Volume + " --to " + a.Name}
+		},
 	}, {
 		Kind: BackupBad, Level: Critical, IsFromCatalog: true,
 		Means:  "A backup has failed its check. The newest is made again.",
@@ -40,6 +58,11 @@ func backupRows() []Row {
 				"if its snapshot exists, and older backups may be corrupt, too", a.Volume, a.Name,
 				when(a.Others > 0, ", like "+count(a.Others, "other backup")))
 		},
+		Guidance: func(a Args) Guidance {
+			return Guidance{"a check has found a corrupt backup in repository " + a.Name,
+				stopsNone + "That backup cannot be restored completely.",
+				"Check the disks of the repository, and see which backups are marked as corrupt.", "pmsapp backup list"}
+		},
 	}, {
 		Kind: BackupDiffered, Level: Critical, IsFromCatalog: true,
 		Means:  "A backup was repeated from all data, and differed.",
@@ -47,6 +70,11 @@ func backupRows() []Row {
 		Text: func(a Args) string {
 			return fmt.Sprintf("backup %s of volume %s in repository %s differed from its snapshot, and was replaced: "+
 				"the backups of the month before it may be wrong, too", a.Snapshot, a.Volume, a.Name)
+		},
+		Guidance: func(a Args) Guidance {
+			return Guidance{"a backup of " + a.guest() + " in " + a.Name + " was wrong, and has been replaced",
+				stopsNone + "This guest's backups of the last month may be wrong, too.",
+				"Do not rely on these older backups. Report it, with a support bundle.", "pmsapp support"}
 		},
 	}, {
 		Kind: BackupRestored, Level: Info, IsFromCatalog: true,
@@ -56,11 +84,26 @@ func backupRows() []Row {
 				when(a.Unreadable > 0, fmt.Sprintf(", with zeros in place of %d corrupt bytes", a.Unreadable)) +
 				when(a.Case == Failed, ", but some of its former exports are not possible any more: export it again")
 		},
+		Guidance: func(a Args) Guidance {
+			if a.Unreadable > 0 {
+				return Guidance{"", "The guest reads zeros where the backup was corrupt, so its files may be corrupt.",
+					"Check its file systems before you use it, or restore another backup.", "pmsapp backup list"}
+			} else if a.Case == Failed {
+				return Guidance{"", "Some hosts cannot use the volume.", "Export it to them again.",
+					"pmsapp volume show " + a.Volume}
+			}
+
+			return Guidance{}
+		},
 	}, {
 		Kind: BackupsReduced, Level: Warning, IsFromCatalog: true,
 		Means:  "Somebody has deleted backups, or weakened a schedule.",
 		Advice: "If nobody meant to, suspect an intruder.",
 		Text:   reducedText,
+		Guidance: func(Args) Guidance {
+			return Guidance{"", stopsNone + "They have fewer backups than before, or will have.", suspectIntruder,
+				showAuditLog}
+		},
 	}, {
 		Kind: SheetRead, Level: Info,
 		Means: "Somebody has read a recovery sheet, which has the passphrase.",
@@ -79,6 +122,10 @@ func backupRows() []Row {
 				return fmt.Sprintf("repository %s was taken over: this cluster writes and deletes there", a.Name)
 			}
 			return fmt.Sprintf("repository %s was changed", a.Name) + prefixed(": ", a.Why)
+		},
+		Guidance: func(Args) Guidance {
+			return Guidance{"", stopsNone + "Their backups may go elsewhere, or be less protected.", suspectIntruder,
+				showAuditLog}
 		},
 	}}
 }

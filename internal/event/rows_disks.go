@@ -7,6 +7,16 @@ import (
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
+// The kinds of this section. Their rows say what they mean.
+const (
+	DiskError       Kind = "disk-error"
+	ReplicaRepaired Kind = "replica-mended"
+	HeaderRestored  Kind = "header-restored"
+	PoolFilling     Kind = "pool-filling"
+	Scrubbed        Kind = "scrub-done"
+	Differ          Kind = "replicas-differ"
+)
+
 // diskRows returns the rows of the event table for the section "Disks and pools".
 func diskRows() []Row {
 	return []Row{{
@@ -31,6 +41,24 @@ func diskRows() []Row {
 
 			return disk + " has failed, and volume " + a.Volume + " has a replica there"
 		},
+		Guidance: func(a Args) Guidance {
+			if a.isFailedRead() {
+				return Guidance{a.disk() + " has unreadable or corrupt blocks",
+					"Guests read them from another replica, which also repairs them. Without one, a guest gets a " +
+						"read error.",
+					"Check the disk's health with smartctl. If this happens again, replace the disk.", a.replaceDisk()}
+			}
+
+			what := " has had an I/O error"
+			if a.Case == Slow {
+				what = " is far slower than the other disks"
+			}
+
+			return Guidance{a.disk() + what,
+				"Guests go on with their replicas on other nodes. A guest without another replica has to wait.",
+				"Check the disk's cable, and its health with smartctl. If it is failing, replace it.", a.replaceDisk()}
+		},
+		MayMerge: func(a Args) bool { return a.Case != NotRepaired },
 	}, {
 		Kind: ReplicaRepaired, Level: Warning,
 		Means:  "Bad bytes of a replica or snapshot were repaired.",
@@ -47,6 +75,12 @@ func diskRows() []Row {
 			}
 			return fmt.Sprintf("%s of this replica were bad, and have been repaired from another", a.extent())
 		},
+		Guidance: func(a Args) Guidance {
+			return Guidance{a.disk() + " had corrupt data of " + a.guest() + ", which was repaired",
+				"None: the correct data came from another replica.",
+				"Scrub the volume, to find further corruption. If this happens again, replace the disk.",
+				"pmsapp volume scrub " + a.Volume}
+		},
 	}, {
 		Kind: HeaderRestored, Level: Warning,
 		Means: "The LUKS header of an encrypted pool or state was corrupt, and the node has restored it from its copy.",
@@ -61,6 +95,17 @@ func diskRows() []Row {
 				"copy: find out what has written to that disk, and run pmsapp volume scrub for its volumes",
 				a.pool(a.Pool), a.Node)
 		},
+		Guidance: func(a Args) Guidance {
+			if a.Case == OfState {
+				return Guidance{"the encryption header of the state of " + a.Node + " was overwritten, and is restored",
+					stopsNone + "The node's system disk may be failing.",
+					"Find out what has written to that file, and check the system disk.", "dmesg -T"}
+			}
+
+			return Guidance{"the encryption header of " + a.disk() + " was overwritten, and is restored",
+				stopsNone + "Some of their data on this disk may be overwritten, too.",
+				"Find out what has written to that disk. Then scrub its volumes.", "pmsapp volume scrub VOLUME"}
+		},
 	}, {
 		Kind: PoolFilling, Level: Warning,
 		Means:  "A pool is 75, 85 or 95 % full.",
@@ -69,12 +114,18 @@ func diskRows() []Row {
 			return fmt.Sprintf("%s of node %s has reached %d %%: %s are free", a.pool(a.Pool), a.Node, a.Percent,
 				humanize.Bytes(a.Bytes))
 		},
+		Guidance: func(a Args) Guidance {
+			return Guidance{fmt.Sprintf("%s is %d %% full", a.disk(), a.Percent),
+				"None so far. When the disk is full, guests can write nothing new.",
+				"Add a disk to " + a.Node + ", or delete volumes or snapshots that nobody needs.", a.addDisk()}
+		},
 	}, {
 		Kind: Scrubbed, Level: Info,
 		Means: "A scrub has ended, or was stopped.",
 		Advice: "If `unreadable` is not 0, look for `data-unreadable`. Snapshots that only an offline node has " +
 			"were not checked.",
-		Text: scrubText,
+		Text:     scrubText,
+		MayMerge: always,
 	}, {
 		Kind: Differ, Level: Critical,
 		Means: "A scrub found replicas that differ.",
@@ -87,6 +138,13 @@ func diskRows() []Row {
 			}
 			return fmt.Sprintf("%s differed between the replicas of nodes %s though each fits its checksum; they "+
 				"are made equal", a.extent(), firstNames(a.Nodes))
+		},
+		Guidance: func(a Args) Guidance {
+			return Guidance{"a scrub has found that the replicas of " + a.guest() + " differ",
+				stopsNone + "This guest may have read wrong data.",
+				"Check the file systems in the guest, and test the memory of the nodes. Then report it, with a " +
+					"support " +
+					"bundle.", "pmsapp support"}
 		},
 	}}
 }

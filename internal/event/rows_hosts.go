@@ -6,6 +6,20 @@ import (
 	"time"
 )
 
+// The kinds of this section. Their rows say what they mean.
+const (
+	VolumeWaits   Kind = "volume-waits"
+	VolumeHolds   Kind = "volume-holds"
+	Failover      Kind = "failover"
+	Outage        Kind = "outage"
+	NoLeader      Kind = "no-leader"
+	UnflushedLost Kind = "unflushed-lost"
+	VolumeStale   Kind = "volume-stale"
+	Unreadable    Kind = "data-unreadable"
+	VolumeForced  Kind = "volume-forced"
+	PoolFull      Kind = "pool-full"
+)
+
 // hostRows returns the rows of the event table for the section "Hosts wait, or lost something".
 func hostRows() []Row {
 	return []Row{{
@@ -24,6 +38,8 @@ func hostRows() []Row {
 			}
 			return fmt.Sprintf("volume %s is unavailable: %s", a.Volume, a.Why)
 		},
+		Guidance: volumeWaitsGuidance,
+		MayMerge: always,
 	}, {
 		Kind: VolumeHolds, Level: Info,
 		Means:  "I/O of a volume in use pauses, or resumes.",
@@ -34,20 +50,37 @@ func hostRows() []Row {
 			}
 			return fmt.Sprintf("I/O is paused for volume %s: %s", a.Volume, a.Why)
 		},
+		Guidance: func(a Args) Guidance {
+			if a.Case != Ended {
+				return volumeWaitsGuidance(a)
+			}
+
+			return Guidance{}
+		},
+		MayMerge: always,
 	}, {
 		Kind: Failover, Level: Info,
 		Means: "I/O paused for up to 10 s, until another node led.",
 		Text:  outageText,
+		Guidance: func(a Args) Guidance {
+			return outageGuidance(Failover, a)
+		},
 	}, {
 		Kind: Outage, Level: Warning,
 		Means:  "I/O paused for more than 10 s.",
 		Advice: "Look for errors in the guests. After a power cut its beginning may be half a minute too early.",
 		Text:   outageText,
+		Guidance: func(a Args) Guidance {
+			return outageGuidance(Outage, a)
+		},
 	}, {
 		Kind: NoLeader, Level: Critical,
 		Means:  "I/O paused, and there was no quorum for a minute or more.",
 		Advice: "Look at the nodes and their network.",
 		Text:   outageText,
+		Guidance: func(a Args) Guidance {
+			return outageGuidance(NoLeader, a)
+		},
 	}, {
 		Kind: UnflushedLost, Level: Critical,
 		Means: "A volume with durability `memory` may have lost writes.",
@@ -57,12 +90,27 @@ func hostRows() []Row {
 			return fmt.Sprintf("all replicas of volume %s have restarted or failed to flush: writes that were only "+
 				"in memory may be lost", a.Volume)
 		},
+		Guidance: func(a Args) Guidance {
+			return Guidance{a.guest() + " may have lost its last writes, because all its replicas have restarted",
+				"Writes that were only in memory may be lost, as after a power cut.", checkGuest, a.listSnapshots()}
+		},
 	}, {
 		Kind: VolumeStale, Level: Critical,
 		Means: "A volume went on from an earlier state, or was forced to another replica, and lacks writes.",
 		Advice: "A snapshot may have them: see [A disk went back in time](RECOVERY.md#a-disk-went-back-in-time), or " +
 			"after a force [Both storage nodes were down](RECOVERY.md#both-storage-nodes-were-down).",
 		Text: staleText,
+		Guidance: func(a Args) Guidance {
+			g := Guidance{a.guest() + " went on with older data, and lacks writes that " + a.Node + " had",
+				"The guest sees an earlier state of its disk, and its file systems may be corrupt.", checkGuest,
+				a.listSnapshots()}
+			if a.Snapshot != "" && !a.IsShare {
+				g.Do = "Stop the guest. Then roll back to snapshot " + a.Snapshot + ", which has these writes, or " +
+					"clone it and copy what is missing."
+			}
+
+			return g
+		},
 	}, {
 		Kind: Unreadable, Level: Critical,
 		Means: "No in-sync replica can read some bytes.",
@@ -83,6 +131,20 @@ func hostRows() []Row {
 			return fmt.Sprintf("%s cannot be read from any in-sync replica: those of nodes %s", a.extent(),
 				firstNames(a.Nodes))
 		},
+		Guidance: func(a Args) Guidance {
+			if a.Case != "" {
+				return Guidance{"snapshot " + a.Snapshot + " of " + a.guest() + " is corrupt on all replicas",
+					stopsNone + "Their present data is intact, but this snapshot cannot be restored completely.",
+					"Check the health of the disks, and use another snapshot or a backup in place of this one.",
+					"pmsapp disk list"}
+			}
+
+			return Guidance{a.guest() + " has data that no disk can read",
+				"The guest gets I/O errors when it reads these bytes, until it overwrites them.",
+				"Check the health of the disks. Then read all files in the guest, and restore those that give errors " +
+					"from a backup.",
+				"pmsapp backup list"}
+		},
 	}, {
 		Kind: VolumeForced, Level: Warning,
 		Means:  "An admin let a volume go on with one replica.",
@@ -95,6 +157,11 @@ func hostRows() []Row {
 			}
 			return fmt.Sprintf("volume %s goes on with the replica on %s: what that lacks is lost; its other "+
 				"replicas are rebuilt", a.Volume, a.Node)
+		},
+		Guidance: func(a Args) Guidance {
+			return Guidance{"an admin has forced " + a.guest() + " to go on with its replica on " + a.Node,
+				"The guest can use its disk again, without the writes that this replica lacks.", checkGuest,
+				a.listSnapshots()}
 		},
 	}, {
 		Kind: PoolFull, Level: Critical,
@@ -111,6 +178,17 @@ func hostRows() []Row {
 			}
 			return "a write found no space in the pool, and the host got an error. Nothing is lost; add a pool, or " +
 				"purge volumes or delete snapshots"
+		},
+		Guidance: func(a Args) Guidance {
+			if a.Case == BySnapshots {
+				return Guidance{a.disk() + " is full, and snapshots take much of it",
+					"Guests can write nothing new there.",
+					"Add a disk to " + a.Node + ", or delete snapshots that nobody needs.", a.addDisk()}
+			}
+
+			return Guidance{"a write of " + a.guest() + " has failed, because a disk was full",
+				"The guest got an I/O error, and may have stopped. What it had written before is safe.",
+				"Add a disk or free some space, unless that is done. Then resume or restart the guest.", a.addDisk()}
 		},
 	}}
 }
@@ -203,4 +281,26 @@ func (a Args) pauseCause() string {
 		why = append(why, "volume "+a.Volume+" was unavailable: "+a.Why)
 	}
 	return strings.Join(why, ", and then ")
+}
+
+func volumeWaitsGuidance(Args) Guidance {
+	return Guidance{"", "The guest's I/O waits until the volume is available again. Nothing is lost.",
+		"If this lasts, bring back the node or the disk that the volume waits for.", showStatus}
+}
+
+func outageGuidance(k Kind, a Args) Guidance {
+	g := Guidance{"I/O was paused" + when(a.Seconds > 0, fmt.Sprint(" for ", a.pauseLength())) +
+		prefixed(", because ", a.pauseCause()),
+		"Guests had to wait, and may have seen I/O errors. Their storage works again, and what was written is safe.",
+		"Look for I/O errors and read-only file systems in the guests, and restart those that have any. Then find " +
+			"out the cause in the logs of the nodes.", showNodeLog}
+	if k == Failover {
+		g.Effect = "Guests had to wait for a moment. Their storage works again, and what was written is safe."
+		g.Do = "If nobody has stopped the former leader, read its log."
+	}
+	if a.Others > 0 {
+		g.Effect = "I/O is still paused for " + count(a.Others, "volume") + ". The others work again."
+		g.Do, g.Command = "Bring back the node or the disk that these volumes wait for.", showStatus
+	}
+	return g
 }

@@ -5,6 +5,33 @@ import (
 	"fmt"
 )
 
+// The kinds of this section. Their rows say what they mean.
+const (
+	TookOver           Kind = "took-over"
+	NodeFenced         Kind = "node-fenced"
+	NodeUnreachable    Kind = "node-unreachable"
+	HandingOver        Kind = "handing-over"
+	LeaderAffinityMove Kind = "leader-beside"
+	HomeAway           Kind = "home-address-away"
+	HomeBack           Kind = "home-address-back"
+	Yielding           Kind = "yielding"
+	LinkMTUBlackHole   Kind = "link-narrow"
+	LinkRepaired       Kind = "link-mended"
+	LinkDown           Kind = "link-down"
+	LinkUp             Kind = "link-up"
+	SteppingDown       Kind = "giving-way"
+	EpochRefused       Kind = "epoch-refused"
+	NodeDrained        Kind = "node-drained"
+	RemovalDone        Kind = "removal-done"
+	CopyRefused        Kind = "copy-refused"
+	QuorumForced       Kind = "went-alone"
+	JoinTokenUsed      Kind = "join-token-used"
+	KeysChanged        Kind = "keys-changed"
+	UpgradeFinished    Kind = "upgrade-finished"
+	LoopPanicked       Kind = "loop-panicked"
+	LeftOut            Kind = "events-left-out"
+)
+
 // nodeRows returns the rows of the event table for the section "Nodes and the leader".
 func nodeRows() []Row {
 	return []Row{{
@@ -30,6 +57,7 @@ func nodeRows() []Row {
 			}
 			return fmt.Sprintf("node %s cannot be reached: %s", a.Node, a.Error)
 		},
+		Guidance: absentNodeGuidance,
 	}, {
 		Kind: HandingOver, Level: Info,
 		Means: "The leader hands over to another node.",
@@ -54,6 +82,7 @@ func nodeRows() []Row {
 			return fmt.Sprintf("the leader has taken %s, the home address of node %s: %s", a.Address, a.Node,
 				cmp.Or(why, "the node cannot take it: "+a.Error))
 		},
+		Guidance: absentNodeGuidance,
 	}, {
 		Kind: HomeBack, Level: Info,
 		Means: "A node has its home address again.",
@@ -74,6 +103,11 @@ func nodeRows() []Row {
 				"correct the MTU of the switch ports; pmsapp status shows which", a.Total, a.From, a.To, a.inNetwork(),
 				a.Bytes)
 		},
+		Guidance: func(a Args) Guidance {
+			return Guidance{a.linkName() + " loses large packets",
+				"Guests may be slow, and their replicas may not stay in sync.",
+				"Give the switch ports and network cards of that link the same MTU.", showStatus}
+		},
 	}, {
 		Kind: LinkRepaired, Level: Info,
 		Means: "Large packets arrive again.",
@@ -89,6 +123,11 @@ func nodeRows() []Row {
 				return a.link() + " is down, and the nodes hear each other only through a third node"
 			}
 			return a.link() + " is down, and the nodes reach each other by another network"
+		},
+		Guidance: func(a Args) Guidance {
+			return Guidance{a.linkName() + " is down",
+				stopsNone + "Their data takes another path, which may be slower.",
+				"Check the cables, switches and firewalls between the two nodes.", "ip link"}
 		},
 	}, {
 		Kind: LinkUp, Level: Info,
@@ -109,6 +148,7 @@ func nodeRows() []Row {
 			}
 			return fmt.Sprintf("node %s neither leads nor serves volumes while its network drops large packets", a.Node)
 		},
+		Guidance: absentNodeGuidance,
 	}, {
 		Kind: EpochRefused, Level: Info, IsTechnical: true,
 		Means:  "A node knows a newer leader, so this one takes over again.",
@@ -141,6 +181,10 @@ func nodeRows() []Row {
 			return fmt.Sprintf("a copy of this machine was started at %s, and refused: turn it off for good; this "+
 				"one goes on", a.Address)
 		},
+		Guidance: func(a Args) Guidance {
+			return Guidance{"somebody has started a copy of the machine of " + a.Node + prefixed(" at ", a.Address),
+				"None: the cluster has refused the copy.", "Turn the copy off for good.", ""}
+		},
 	}, {
 		Kind: QuorumForced, Level: Warning,
 		Means:  "One of two nodes has forced quorum, and runs alone.",
@@ -153,6 +197,14 @@ func nodeRows() []Row {
 			}
 			return text
 		},
+		Guidance: func(a Args) Guidance {
+			return Guidance{"an admin has forced quorum, so " + a.Node + " runs alone",
+				"New writes have only one copy." + when(a.Count > 0,
+					" I/O is still paused for "+count(a.Count, "volume")+
+						"."),
+				"Start " + cmp.Or(a.From, "the other node") + " where it reaches " + a.Node + ", or replace it.",
+				showStatus}
+		},
 	}, {
 		Kind: JoinTokenUsed, Level: Warning, IsFromCatalog: true,
 		Means: "A machine has joined, and has the cluster's keys.",
@@ -160,6 +212,13 @@ func nodeRows() []Row {
 			"`pmsapp cluster rekey`.",
 		Text: func(a Args) string {
 			return a.Node + when(a.Address != "", " ("+a.Address+")") + " has joined, with the join token " + a.Name
+		},
+		Guidance: func(a Args) Guidance {
+			return Guidance{"the machine " + a.Node + when(a.Address != "",
+				" ("+a.Address+")") + " has joined the cluster",
+				stopsNone + "That machine has the keys to their data.",
+				"If it is yours, you need not do anything. Otherwise remove the node, and change the keys.",
+				"pmsapp node list"}
 		},
 	}, {
 		Kind: KeysChanged, Level: Info, IsFromCatalog: true,
@@ -181,6 +240,10 @@ func nodeRows() []Row {
 			return fmt.Sprintf("the background work %q on node %s has hit a bug in pmsApp, and restarts; please "+
 				"report it, with a support bundle (pmsapp support)", a.Name, a.Node)
 		},
+		Guidance: func(a Args) Guidance {
+			return Guidance{"node " + a.Node + " has hit a bug in pmsApp", "None is known: the work has restarted.",
+				"Report it, with a support bundle.", "pmsapp support"}
+		},
 	}, {
 		Kind: LeftOut, Level: Warning,
 		Means:  "While there was no quorum, a node had more events than it can keep.",
@@ -189,5 +252,15 @@ func nodeRows() []Row {
 			return fmt.Sprintf("%d events could not be kept while there was no quorum: they are only in the log of "+
 				"their node (journalctl -u pmsapp)", a.Count)
 		},
+		Guidance: func(Args) Guidance {
+			return Guidance{"some events were not recorded while there was no quorum",
+				"None: only the event log has a gap.",
+				"If you need these events, read the logs of the nodes.", showNodeLog}
+		},
 	}}
+}
+
+func absentNodeGuidance(a Args) Guidance {
+	return Guidance{"", "Guests are served by the other nodes, if these have their data.",
+		"Unless you are restarting " + a.Node + ", check that it runs, and check its network.", showStatus}
 }

@@ -2,6 +2,16 @@ package event
 
 import "fmt"
 
+// The kinds of this section. Their rows say what they mean.
+const (
+	PowerBattery Kind = "power-battery"
+	PowerBack    Kind = "power-back"
+	PowerEnding  Kind = "power-ending"
+	PowerUnknown Kind = "power-unknown"
+	DrillPassed  Kind = "drill-passed"
+	DrillFailed  Kind = "drill-failed"
+)
+
 // powerRows returns the rows of the event table for the section "Power and drills".
 func powerRows() []Row {
 	return []Row{{
@@ -9,6 +19,12 @@ func powerRows() []Row {
 		Means: "A UPS is on battery.",
 		Text: func(a Args) string {
 			return fmt.Sprintf("the UPS %s is on battery; %s shuts down when the battery is low", a.Name, a.upsLoad())
+		},
+		Guidance: func(a Args) Guidance {
+			return Guidance{"mains power has failed, and the UPS " + a.Name + " is on battery",
+				"None so far. When the battery is low, " + a.upsLoad() + " shuts down, and guests that still run " +
+					"may lose their storage.",
+				"Restore the power. If that takes long, shut the guests down.", ""}
 		},
 	}, {
 		Kind: PowerBack, Level: Info,
@@ -32,6 +48,10 @@ func powerRows() []Row {
 			return fmt.Sprintf("the battery of the UPS %s is low: %s shuts down in %v", a.Name, a.upsLoad(),
 				duration(a.Wait))
 		},
+		Guidance: func(a Args) Guidance {
+			return Guidance{"the power of the UPS " + a.Name + " is about to end, so " + a.upsLoad() + " shuts down",
+				"Guests that still run may lose their storage.", "Shut the guests and their hosts down at once.", ""}
+		},
 	}, {
 		Kind: PowerUnknown, Level: Warning,
 		Means: "A UPS does not answer, or NUT's server refuses the node.",
@@ -49,6 +69,11 @@ func powerRows() []Row {
 			return fmt.Sprintf("the UPS %s is not heard, so nothing will shut down when the power fails", a.Name) +
 				prefixed(": ", a.Error)
 		},
+		Guidance: func(a Args) Guidance {
+			return Guidance{"node " + a.Node + " cannot rely on the UPS " + a.Name,
+				"None so far. In a power cut the node may not shut down in time.",
+				"Check the UPS, its cable, its NUT server, and [ups] in pmsapp.toml.", "systemctl status nut-server"}
+		},
 	}, {
 		Kind: DrillPassed, Level: Info,
 		Means: "A drill (failover test) has passed.",
@@ -58,6 +83,11 @@ func powerRows() []Row {
 		Means:  "Hosts would have failed, or writes were lost.",
 		Advice: "See `pmsapp tune forecast`.",
 		Text:   drillText,
+		Guidance: func(Args) Guidance {
+			return Guidance{"a drill (failover test) has failed",
+				"In a real failover, guests may get I/O errors.",
+				"Compare the length of the I/O pause with the timeouts of the hosts.", "pmsapp tune forecast"}
+		},
 	}}
 }
 

@@ -5,6 +5,28 @@ import (
 	"fmt"
 )
 
+// The kinds of this section. Their rows say what they mean.
+const (
+	ResyncStarted   Kind = "resync-started"
+	ResyncDone      Kind = "resync-done"
+	MemberAdded     Kind = "member-added"
+	ResyncFailed    Kind = "resync-failed"
+	ReplicaAdded    Kind = "replica-added"
+	PoolMove        Kind = "pool-move"
+	PoolMoveFailed  Kind = "pool-move-failed"
+	ReplicaRemoved  Kind = "replica-removed"
+	ReplicaDeleted  Kind = "replica-deleted"
+	ReplicaLeaves   Kind = "replica-leaves"
+	ReplicaLost     Kind = "replica-lost"
+	ReplicaStuck    Kind = "replica-stuck"
+	MembersRemoved  Kind = "members-removed"
+	MemberStale     Kind = "member-stale"
+	MemberForeign   Kind = "member-foreign"
+	MemberRestarted Kind = "member-restarted"
+	Reconciling     Kind = "reconciling"
+	Leftover        Kind = "leftover-replica"
+)
+
 // replicaRows returns the rows of the event table for the section "Replicas".
 func replicaRows() []Row {
 	return []Row{{
@@ -22,6 +44,7 @@ func replicaRows() []Row {
 			}
 			return fmt.Sprintf("volume %s is being copied to node %s", a.Volume, a.Node)
 		},
+		MayMerge: always,
 	}, {
 		Kind: ResyncDone, Level: Info,
 		Means: "A resync or rebuild has ended, and the replica is in sync.",
@@ -29,10 +52,12 @@ func replicaRows() []Row {
 			return fmt.Sprintf("the replica of volume %s on node %s is in sync", a.Volume, a.Node) + when(a.Total > 0,
 				fmt.Sprintf(": %d KiB written of %d in %.1f s", a.Bytes>>10, a.Total>>10, a.Seconds))
 		},
+		MayMerge: always,
 	}, {
 		Kind: MemberAdded, Level: Info, IsTechnical: true,
-		Means: "A replica has joined the in-sync set: it has all acknowledged writes.",
-		Text:  func(Args) string { return "the replica is in sync" },
+		Means:    "A replica has joined the in-sync set: it has all acknowledged writes.",
+		Text:     func(Args) string { return "the replica is in sync" },
+		MayMerge: always,
 	}, {
 		Kind: ResyncFailed, Level: Warning,
 		Means: "A resync or rebuild failed, and is tried again.",
@@ -45,6 +70,13 @@ func replicaRows() []Row {
 			return Remedy{Label: "Try again now", Effect: "The resync begins without waiting for its pause.",
 				Command: "pmsapp volume resync " + a.Volume, Path: "/v1/volumes/" + a.Volume + "/resync"}
 		},
+		Guidance: func(a Args) Guidance {
+			return Guidance{"the resync of " + a.guest() + " to " + a.Node + " has failed, and is tried again",
+				oneReplicaLess,
+				"If it fails again, check the disks and the network of " + a.Node + ".",
+				"pmsapp volume show " + a.Volume}
+		},
+		MayMerge: always,
 	}, {
 		Kind: ReplicaAdded, Level: Info,
 		Means: "A volume gets one more replica.",
@@ -52,6 +84,7 @@ func replicaRows() []Row {
 			return fmt.Sprintf("volume %s gets a replica on node %s", a.Volume, a.Node) +
 				prefixed(" instead of that on node ", a.From)
 		},
+		MayMerge: always,
 	}, {
 		Kind: PoolMove, Level: Info,
 		Means: "A replica begins to move to another pool of its node, has arrived there, or was found there.",
@@ -71,6 +104,7 @@ func replicaRows() []Row {
 			}
 			return text
 		},
+		MayMerge: always,
 	}, {
 		Kind: PoolMoveFailed, Level: Warning,
 		Means: "A replica could not move to another pool of its node. It stays where it was.",
@@ -78,12 +112,19 @@ func replicaRows() []Row {
 			return fmt.Sprintf("node %s cannot move %s from %s to %s", a.Node, a.movingReplicas(), a.pool(a.From),
 				a.pool(a.To)) + prefixed(": ", a.Why)
 		},
+		Guidance: func(a Args) Guidance {
+			return Guidance{"data could not move to another disk of " + a.Node,
+				"None: the data stays where it was.", "Check that both disks work, and that the new one has space.",
+				"pmsapp pool list"}
+		},
+		MayMerge: always,
 	}, {
 		Kind: ReplicaRemoved, Level: Info,
 		Means: "A volume has one replica less.",
 		Text: func(a Args) string {
 			return fmt.Sprintf("the replica of volume %s on node %s was removed%s", a.Volume, a.Node, a.lostSnapshots())
 		},
+		MayMerge: always,
 	}, {
 		Kind: ReplicaDeleted, Level: Info, IsTechnical: true,
 		Means: "A node has deleted the data of a former replica.",
@@ -98,12 +139,14 @@ func replicaRows() []Row {
 			}
 			return fmt.Sprintf("what was left of volume %s on node %s is deleted", a.Volume, a.Node)
 		},
+		MayMerge: always,
 	}, {
 		Kind: ReplicaLeaves, Level: Info, IsTechnical: true,
 		Means: "A replica is being removed from its volume.",
 		Text: func(a Args) string {
 			return fmt.Sprintf("the replica of volume %s on node %s is being removed", a.Volume, a.Node)
 		},
+		MayMerge: always,
 	}, {
 		Kind: ReplicaLost, Level: Warning,
 		Means:  "A replica was out of reach for the time `replace_after`.",
@@ -116,6 +159,12 @@ func replicaRows() []Row {
 			return fmt.Sprintf("the replica of volume %s on node %s is out of reach for %v: it is rebuilt %s%s",
 				a.Volume, a.Node, duration(a.Seconds), where, a.lostSnapshots())
 		},
+		Guidance: func(a Args) Guidance {
+			return Guidance{a.disk() + " is out of reach, so " + a.guest() + " gets a new replica elsewhere",
+				oneReplicaLess,
+				"Bring " + a.Node + " and its disk back. If one of them is dead, replace it.", showStatus}
+		},
+		MayMerge: always,
 	}, {
 		Kind: ReplicaStuck, Level: Warning,
 		Means: "A replica cannot be moved or made.",
@@ -133,11 +182,26 @@ func replicaRows() []Row {
 			}
 			return a.Why
 		},
+		Guidance: func(a Args) Guidance {
+			if a.Case == "" {
+				return Guidance{"a replica of " + a.guest() + " has to stay on " + a.Node + " because of its snapshots",
+					stopsNone + "The move or the rebuild of this replica waits.",
+					"Free some space for these snapshots on another node, or delete them.",
+					"pmsapp volume show " + a.Volume}
+			}
+
+			return Guidance{"no node has space for a new replica of " + a.guest(),
+				stopsNone + "The move or the rebuild of this replica waits.", "Add a disk or a node.",
+				"pmsapp pool add PATH --node NODE"}
+		},
+		MayMerge: func(a Args) bool { return a.Case == NotMoved || a.Case == NotMade },
 	}, {
 		Kind: MembersRemoved, Level: Info,
-		Means:  "A new leader removed replicas that it cannot reach from in-sync sets.",
-		Advice: "Bring the node back.",
-		Text:   removedText,
+		Means:    "A new leader removed replicas that it cannot reach from in-sync sets.",
+		Advice:   "Bring the node back.",
+		Text:     removedText,
+		Guidance: lostMemberGuidance,
+		MayMerge: always,
 	}, {
 		Kind: MemberStale, Level: Info,
 		Means: "A replica lacks acknowledged writes, and is brought up to date.",
@@ -149,16 +213,24 @@ func replicaRows() []Row {
 			}
 			return expelledText(a)
 		},
+		Guidance: lostMemberGuidance,
+		MayMerge: always,
 	}, {
 		Kind: MemberForeign, Level: Warning,
 		Means:  "A replica is corrupt, or does not belong to the volume's present history.",
 		Advice: "Check the disk.",
 		Text:   expelledText,
+		Guidance: func(a Args) Guidance {
+			return Guidance{a.disk() + " has a corrupt or foreign replica of " + a.guest(), oneReplicaLess,
+				"Check the health of that disk, and whether somebody has swapped or restored it.", "pmsapp disk list"}
+		},
 	}, {
 		Kind: MemberRestarted, Level: Info,
-		Means:  "A replica of a `memory` volume restarted or failed to flush.",
-		Advice: "Nothing, unless its disk failed.",
-		Text:   expelledText,
+		Means:    "A replica of a `memory` volume restarted or failed to flush.",
+		Advice:   "Nothing, unless its disk failed.",
+		Text:     expelledText,
+		Guidance: lostMemberGuidance,
+		MayMerge: always,
 	}, {
 		Kind: Reconciling, Level: Info, IsTechnical: true,
 		Means: "After a crash, replicas are compared where hosts wrote last, and made equal.",
@@ -172,6 +244,7 @@ func replicaRows() []Row {
 			}
 			return fmt.Sprintf("%d regions are compared", a.Count)
 		},
+		MayMerge: func(a Args) bool { return a.Case != Failed },
 	}, {
 		Kind: Leftover, Level: Info,
 		Means:  "A node has a replica of a deleted volume.",
@@ -180,6 +253,7 @@ func replicaRows() []Row {
 			return fmt.Sprintf("node %s holds a replica of volume %s that the catalog does not list; it is left alone",
 				a.Node, a.Volume)
 		},
+		MayMerge: always,
 	}}
 }
 
@@ -211,4 +285,9 @@ func (a Args) movingReplicas() string {
 		return "all replicas"
 	}
 	return "the replica of volume " + a.Volume
+}
+
+func lostMemberGuidance(Args) Guidance {
+	return Guidance{"", "Guests go on with their other replicas. A guest without another replica has to wait.",
+		"If a node or a disk is missing, bring it back. Its replicas then resync by themselves.", showStatus}
 }

@@ -7,6 +7,30 @@ import (
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
+// The kinds of this section. Their rows say what they mean.
+const (
+	VolumeCreated      Kind = "volume-created"
+	VolumeDeleted      Kind = "volume-deleted"
+	VolumeGrown        Kind = "volume-grown"
+	VolumeFlattened    Kind = "volume-flattened"
+	VolumeServed       Kind = "volume-served"
+	VolumeMoved        Kind = "volume-moved"
+	VolumeRenamed      Kind = "volume-renamed"
+	VolumeRestored     Kind = "volume-restored"
+	VolumePurged       Kind = "volume-purged"
+	SnapshotTaken      Kind = "snapshot-created"
+	SnapshotDropped    Kind = "snapshot-deleted"
+	TrashReclaimed     Kind = "trash-gave-way"
+	SnapshotReclaimed  Kind = "snapshot-given-up"
+	RollbackStarted    Kind = "going-back"
+	FilesRestored      Kind = "files-restored"
+	RestoreFailed      Kind = "restore-failed"
+	RollbackDone       Kind = "went-back"
+	RollbackIncomplete Kind = "rollback-incomplete"
+	LocksFreed         Kind = "locks-freed"
+	CatalogRestored    Kind = "catalog-restored"
+)
+
 // volumeRows returns the rows of the event table for the section "Volumes and snapshots".
 func volumeRows() []Row {
 	return []Row{{
@@ -55,6 +79,7 @@ func volumeRows() []Row {
 			return fmt.Sprintf("volume %s is served by node %s", a.Volume, a.Node) + when(a.IsLeader, ", the leader") +
 				when(a.Why != "", "; node "+a.To+" was chosen, but "+a.Why)
 		},
+		MayMerge: always,
 	}, {
 		Kind: VolumeRenamed, Level: Info,
 		Means:  "A volume has a new name, and a new target.",
@@ -113,6 +138,11 @@ func volumeRows() []Row {
 			return fmt.Sprintf("%s of node %s is almost full, so the deleted volume %s was purged before its "+
 				"time, which frees %s", a.pool(a.Pool), a.Node, a.Volume, humanize.Bytes(a.Bytes))
 		},
+		Guidance: func(a Args) Guidance {
+			return Guidance{a.disk() + " was almost full, so the deleted volume " + a.Volume + " was purged early",
+				stopsNone + "That volume cannot be restored from the trash any more.", "Add a disk to " + a.Node + ".",
+				a.addDisk()}
+		},
 	}, {
 		Kind: SnapshotReclaimed, Level: Warning,
 		Means:  "A scheduled snapshot was deleted because space was needed.",
@@ -125,6 +155,11 @@ func volumeRows() []Row {
 			return fmt.Sprintf("snapshot %s of volume %s, %s, was deleted, because a pool of node %s needs the "+
 				"space for what hosts write", a.Snapshot, a.Volume, made, a.Node)
 		},
+		Guidance: func(a Args) Guidance {
+			return Guidance{a.disk() + " was short of space, so a snapshot of " + a.guest() + " was deleted",
+				stopsNone + "This guest cannot be rolled back to that snapshot any more.",
+				"Add a disk to " + a.Node + ", or let the schedules keep fewer snapshots.", a.addDisk()}
+		},
 	}, {
 		Kind: RollbackStarted, Level: Warning,
 		Means:  "A rollback of a volume to a snapshot cannot go on.",
@@ -135,6 +170,18 @@ func volumeRows() []Row {
 					"before the rollback, snapshot %s", a.Snapshot, a.To)
 			}
 			return fmt.Sprintf("the rollback of volume %s cannot go on, and is tried again: %s", a.Volume, a.Error)
+		},
+		Guidance: func(a Args) Guidance {
+			if a.Case == InSnapshot {
+				return Guidance{"the rollback of " + a.guest() + " has failed, because snapshot " + a.Snapshot +
+					" is corrupt",
+					"The guest's disk returns to its state before the rollback.",
+					"Roll back to another snapshot, or restore a backup.", a.listSnapshots()}
+			}
+
+			return Guidance{"the rollback of " + a.guest() + " is held up",
+				"The guest cannot use its disk until the rollback has ended.",
+				"Look up what it waits for, and fix that. It then goes on by itself.", "pmsapp volume show " + a.Volume}
 		},
 	}, {
 		Kind: FilesRestored, Level: Info,
@@ -154,6 +201,10 @@ func volumeRows() []Row {
 			return fmt.Sprintf("not all files of %s %s came back to share %s; the same command goes on with "+
 				"the others: %s", filesFrom(a), a.Snapshot, a.Volume, a.Error)
 		},
+		Guidance: func(Args) Guidance {
+			return Guidance{"", "Some files of the share are not restored.",
+				"Start the same restore again. It skips the files that are back.", ""}
+		},
 	}, {
 		Kind: RollbackDone, Level: Info,
 		Means: "A volume was rolled back to a snapshot, and is available.",
@@ -168,6 +219,11 @@ func volumeRows() []Row {
 		Text: func(a Args) string {
 			return fmt.Sprintf("%d bytes of snapshot %s could not be read, so volume %s keeps newer data there: they "+
 				"lie between the offsets %d and %d", a.Unreadable, a.Snapshot, a.Volume, a.Offset, a.Offset+a.Bytes)
+		},
+		Guidance: func(a Args) Guidance {
+			return Guidance{"the rollback of " + a.guest() + " has skipped blocks that could not be read",
+				"The guest's disk has newer data in these blocks than in the rest.",
+				"Check the guest's file system, or restore a backup.", a.listSnapshots()}
 		},
 	}, {
 		Kind: LocksFreed, Level: Info,
@@ -186,6 +242,18 @@ func volumeRows() []Row {
 			}
 			return fmt.Sprintf("the catalog was restored from a backup of its index %d: %d volumes wait for volume "+
 				"force", a.Index, a.Count)
+		},
+		Guidance: func(a Args) Guidance {
+			if a.Case == ForcedNewCluster {
+				return Guidance{"an admin has forced quorum, so the last node runs alone",
+					"New writes have only one copy until the other nodes have rejoined.",
+					"Before you start another node, read its warning. It says how the node can rejoin safely.",
+					showStatus}
+			}
+
+			return Guidance{"an admin has restored the catalog from a backup",
+				"Guests cannot use a volume until you have chosen its replica.",
+				"Let the other nodes rejoin, and choose a replica for each volume.", "pmsapp volume force VOLUME"}
 		},
 	}}
 }

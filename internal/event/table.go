@@ -12,9 +12,11 @@ const (
 	Critical Level = "critical" // the I/O of hosts waits or soon will, or data is lost
 )
 
-// Row defines one kind of event: its level, its text, and its entry in the manual. To add a kind, give it a constant
-// and a row, and run `go test ./internal/event -update`, which writes the golden file and the manual. A kind above the
-// level Info also needs its Guidance (guidance.go).
+// Kind is the name of a kind of event. Programs rely on the names, so they never change.
+type Kind string
+
+// Row is all that the product knows about one kind of event. To add a kind, give it a constant and a row in the file of
+// its section, and run `go test ./internal/event -update`, which writes the golden file and the manual.
 type Row struct {
 	Kind Kind
 	// Level is the severity. Events that every restart of a node causes are only Info, because a separate warning is
@@ -29,6 +31,18 @@ type Row struct {
 	Advice        string // for the manual: what to do, and what else an admin has to know
 	Text          func(Args) string
 	Remedy        func(Args) Remedy // nil: no single call helps
+
+	// Guidance is what a notification says. Each kind above the level Info needs it. It returns the zero Guidance for a
+	// case that is no trouble.
+	Guidance func(Args) Guidance
+	// MayMerge tells whether events about several volumes may share a log entry (see Event.MayMerge); nil: never.
+	MayMerge func(Args) bool
+
+	// Warnings names the kinds of the warnings of pmsapp status that stand while the reported state lasts. They are
+	// strings, because package warning depends on this one. A kind above the level Info that has none says why in
+	// WhyNoWarning.
+	Warnings     []string
+	WhyNoWarning string
 }
 
 // Remedy is the REST call that fixes the problem which an event reports. It never deletes data.

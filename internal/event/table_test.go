@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"path/filepath"
 	"reflect"
 	"regexp"
 	"strings"
@@ -41,9 +42,24 @@ func holds(t *testing.T, file, content string) {
 // constants returns the values of the constants in a file of this package.
 func constants(t *testing.T, file string) (all []string) {
 	t.Helper()
-	for _, m := range regexp.MustCompile(` = "([a-z-]+)"`).FindAllStringSubmatch(read(t, file), -1) {
+	for _, m := range regexp.MustCompile(`(?:Kind|Case) = "([a-z-]+)"`).FindAllStringSubmatch(read(t, file), -1) {
 		all = append(all, m[1])
 	}
+	return all
+}
+
+// kindConstants returns the values of all constants of the type Kind.
+func kindConstants(t *testing.T) (all []string) {
+	t.Helper()
+	files, err := filepath.Glob("rows_*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, file := range files {
+		all = append(all, constants(t, file)...)
+	}
+
 	return all
 }
 
@@ -69,7 +85,7 @@ func examples() (full, least Args) {
 func TestTexts(t *testing.T) {
 	var out strings.Builder
 	full, least := examples()
-	for _, kind := range constants(t, "kinds.go") {
+	for _, kind := range kindConstants(t) {
 		r := RowOf(Kind(kind))
 		if r.Text == nil || r.Means == "" || r.Level == "" {
 			t.Fatalf("the kind %s has no complete row", kind)
@@ -89,7 +105,7 @@ func TestTexts(t *testing.T) {
 			fmt.Fprintf(&out, "    remedy: %+v\n", r.Remedy(full))
 		}
 	}
-	if strings.Contains(out.String(), "%!") || len(rows()) != len(constants(t, "kinds.go")) {
+	if strings.Contains(out.String(), "%!") || len(rows()) != len(kindConstants(t)) {
 		t.Error("a text has a wrong verb, or a row has no constant")
 	}
 	holds(t, "testdata/texts.txt", out.String())
@@ -160,7 +176,7 @@ func TestGuidance(t *testing.T) {
 				g, isTrouble := Event{Kind: kind, Args: a}.Guidance()
 				if !isTrouble && row.Level != Info || !strings.HasSuffix(g.Effect, ".") ||
 					!strings.HasSuffix(g.Do, ".") || strings.Contains(g.Headline+g.Effect+g.Do, "pmsapp ") {
-					t.Fatalf("%s [%s] needs an effect and a next step in guidance_*.go: %+v", kind, c, g)
+					t.Fatalf("%s [%s] needs an effect and a next step in its row: %+v", kind, c, g)
 				}
 			}
 		}

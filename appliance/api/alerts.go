@@ -21,6 +21,39 @@ type Alert struct {
 	Likewise *[]string `json:"likewise,omitempty"`
 	View     string    `json:"view,omitempty"`   // the view of the web interface in which it can be fixed
 	Remedy   *Remedy   `json:"remedy,omitempty"` // absent: no single call fixes it
+	// Guidance is absent if the leader has a release before 0.5.0.
+	Guidance *Guidance `json:"guidance,omitempty"`
+}
+
+// Guidance is what the web interface shows with an alert. It is for people, and may change with each release.
+type Guidance struct {
+	Effect  string       `json:"effect,omitempty"`  // what the alert means for guests
+	Buttons []Button     `json:"buttons,omitempty"` // the next step first
+	Steps   []ManualStep `json:"steps,omitempty"`
+}
+
+// Button is a button of the web interface. It has one of the fields Guide, View and Action.
+type Button struct {
+	Label   string            `json:"label,omitempty"`
+	Guide   string            `json:"guide,omitempty"`   // the guide that it opens
+	Choices map[string]string `json:"choices,omitempty"` // what is already chosen in that guide
+	View    string            `json:"view,omitempty"`    // the view that it opens, as a URL path
+	Action  string            `json:"action,omitempty"`  // names a button that the web interface builds itself
+}
+
+// ManualStep is something that an admin does by hand.
+type ManualStep struct {
+	Text     string   `json:"text"`
+	Commands []string `json:"commands,omitempty"` // words in capitals are placeholders
+}
+
+// AlertSummary is an alert as a volume, share, snapshot, pool or node shows it. Status.Alerts has its facts and its
+// remedy.
+type AlertSummary struct {
+	Kind    string  `json:"kind"`
+	Level   string  `json:"level"`
+	Subject Subject `json:"subject"` // it may be something else, such as the full pool in which a volume lies
+	Text    string  `json:"text"`
 }
 
 // Subject is the thing that an alert is about.

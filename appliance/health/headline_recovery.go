@@ -56,10 +56,10 @@ func (f Facts) volumesBeingFixed(g *problemGroup) (all []Volume) {
 	isDrained := func(r Replica) bool {
 		p, n := f.On(r.Place)
 		return r.Plan == Moves &&
-			(has[idOf(warning.Draining.Row, f.subjectOf(p))] || has[idOf(warning.Draining.Row, warning.Node(n.Name))])
+			(has[warning.Draining.ID(f.subjectOf(p))] || has[warning.Draining.ID(warning.Node(n.Name))])
 	}
 	for _, v := range f.Volumes {
-		if has[idOf(warning.ReplicaMissing.Row, warning.Volume(v.Name))] || slices.ContainsFunc(v.Replicas, isDrained) {
+		if has[warning.ReplicaMissing.ID(warning.Volume(v.Name))] || slices.ContainsFunc(v.Replicas, isDrained) {
 			all = append(all, v)
 		}
 	}

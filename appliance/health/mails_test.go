@@ -179,7 +179,7 @@ func TestEveryWarningIsMailed(t *testing.T) {
 	}
 	for _, row := range warning.Table() {
 		if k := row.Kind; !strings.HasSuffix(k.Effect(), ".") || k.Resolved("it") == "" {
-			t.Errorf("the kind %s needs its effect and its good news in warning/outcomes.go", k)
+			t.Errorf("the kind %s needs its effect and its good news in its row", k)
 		}
 		if k := string(row.Kind); !mailed["warning "+k] || !mailed["warning-over "+k] {
 			t.Errorf("no message reports the beginning and the end of a warning of the kind %s", k)

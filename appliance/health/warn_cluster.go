@@ -16,6 +16,11 @@ import (
 // two backups.
 const maxBackupAge = 72 * time.Hour
 
+// clusterWarnings applies the rules of this file.
+func clusterWarnings(f Facts) []warning.Warning {
+	return f.applyRules(backupsAtRisk, catalogFilling, keysExposed, mixedReleases, upgradeReady)
+}
+
 // backupsAtRisk finds nodes that could not make a backup of the catalog, or whose newest backup is old. It also warns
 // if a node stores the backups inside a pool or its state directory, or if they are sent to a server without
 // encryption.

@@ -23,6 +23,11 @@ type Disk struct {
 	Unknown bool     `json:"Unknown,omitempty"` // it reports no health data at present
 }
 
+// diskWarnings applies the rules of this file.
+func diskWarnings(f Facts) []warning.Warning {
+	return f.applyRules(pathsUnused, disksFailing, disksWearingTogether)
+}
+
 func (d Disk) label(n Node) warning.Disk {
 	return warning.Disk{Node: n.Name, Name: d.Name, Model: d.Model, Serial: d.Serial, Pools: d.Pools}
 }

@@ -86,7 +86,7 @@ func (f Facts) hasNowhereToGo(c catalog.Volume, at catalog.Place) bool {
 func (f Facts) rebuildsOn(n ids.Node) (all []warning.ID) {
 	for _, r := range f.State.Removals {
 		if _, isThere := f.State.Nodes[n].PoolWithID(r.Pool); r.Node == n && r.Replace && !isThere {
-			all = append(all, idOf(warning.Draining.Row, warning.Pool(r.Path, f.NodeName(n))))
+			all = append(all, warning.Draining.ID(warning.Pool(r.Path, f.NodeName(n))))
 		}
 	}
 	return all

@@ -6,6 +6,11 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 )
 
+// machineWarnings applies the rules of this file.
+func machineWarnings(f Facts) []warning.Warning {
+	return f.applyRules(machineFindings, certificateExpiring)
+}
+
 // machineFindings turns the results of each node's machine check (`pmsapp check`) into warnings.
 func machineFindings(f Facts) (out []warning.Warning) {
 	for _, n := range f.nodesThatReported() {

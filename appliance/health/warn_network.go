@@ -19,6 +19,11 @@ type MTUBlackHole struct {
 	AtFault           string
 }
 
+// networkWarnings applies the rules of this file.
+func networkWarnings(f Facts) []warning.Warning {
+	return f.applyRules(mtuBlackHoles, downLinks, virtualFaults, homeFaults, sharesAddress)
+}
+
 // mtuBlackHoles warns of links that drop large packets. It returns one warning for each node that was identified as the
 // cause, and one for each such link whose cause is not known.
 func mtuBlackHoles(f Facts) (out []warning.Warning) {

@@ -10,6 +10,11 @@ import (
 
 // This file has the rules for warnings about nodes and their machines.
 
+// nodeWarnings applies the rules of this file.
+func nodeWarnings(f Facts) []warning.Warning {
+	return f.applyRules(twoVoters, noLeader, nodesOffline, stateDisks, clockSkew, powerFaults, loopsFailing)
+}
+
 func twoVoters(f Facts) []warning.Warning {
 	if f.Votes != 2 {
 		return nil

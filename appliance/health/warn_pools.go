@@ -11,6 +11,11 @@ import (
 // another. Free space fluctuates, so with a single value the warning would flap, and notifications would repeat.
 type threshold struct{ begins, ends int64 }
 
+// poolWarnings applies the rules of this file.
+func poolWarnings(f Facts) []warning.Warning {
+	return f.applyRules(withoutPool, poolsFailed, poolsFull, poolsFilling, poolsLow, poolsMisplaced)
+}
+
 // at returns the value to compare with. That is t.ends if a notification has already reported the threshold as reached
 // (the parameter reached), and otherwise t.begins.
 func (t threshold) at(reached bool) int64 {

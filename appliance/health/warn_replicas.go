@@ -11,6 +11,11 @@ import (
 
 // This file has the rules for warnings about the copies of volumes.
 
+// replicaWarnings applies the rules of this file.
+func replicaWarnings(f Facts) []warning.Warning {
+	return f.applyRules(replicasMissing, resyncsStuck, snapshotsLacking, leftoverReplicas, resyncsThrottled, longChains)
+}
+
 // replicasMissing finds degraded volumes, which have fewer good replicas than they should have. Until a cluster upgrade
 // is finished, the wanted replica count is not known. During that time a volume with a single replica gets a warning if
 // a second node has a pool.

@@ -11,6 +11,11 @@ import (
 
 // This file has the rules for warnings about volumes that hosts cannot use as they should.
 
+// volumeWarnings applies the rules of this file.
+func volumeWarnings(f Facts) []warning.Warning {
+	return f.applyRules(volumesWaiting, hostsWithoutPath, serversMissing, sourcesWaiting, targetsMissing)
+}
+
 func volumesWaiting(f Facts) (out []warning.Warning) {
 	for _, v := range f.Volumes {
 		var w warning.Wait

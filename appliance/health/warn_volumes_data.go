@@ -10,6 +10,11 @@ import (
 
 // This file has the rules for warnings about volumes whose data is in danger although all their replicas are healthy.
 
+// volumeDataWarnings applies the rules of this file.
+func volumeDataWarnings(f Facts) []warning.Warning {
+	return f.applyRules(severalWriters, lostWrites, rootNotSquashed)
+}
+
 func severalWriters(f Facts) (out []warning.Warning) {
 	all := map[string]warning.WriteConflict{} // Two nodes may report a volume while it moves.
 	for _, n := range f.nodesThatReported() {

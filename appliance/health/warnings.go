@@ -7,7 +7,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 )
 
-// A rule returns the warnings of one kind.
+// A rule returns the warnings of one kind. A file with several rules lists them at its top.
 type rule func(Facts) []warning.Warning
 
 // Warnings returns all that is wrong now, or may do harm soon, in the order of the table of warnings. Similar warnings
@@ -16,23 +16,24 @@ func Warnings(f Facts) []warning.Warning {
 	if f.Superseded != nil {
 		return singleWarning(f.Superseded.warning())
 	}
-	all := slices.Clone(f.Reported)
-	for _, find := range []rule{
-		twoVoters, noLeader, nodesOffline, stateDisks, clockSkew, powerFaults, loopsFailing, machineFindings,
-		mtuBlackHoles, downLinks, virtualFaults, homeFaults, sharesAddress, sharesFilling,
-		pathsUnused, disksFailing, disksWearingTogether, lockFaults, exposures,
-		withoutPool, poolsFailed, poolsFull, poolsFilling, poolsLow, poolsMisplaced, poolsOverwritten, draining,
-		replicasMissing, resyncsStuck, snapshotsLacking, leftoverReplicas, resyncsThrottled, longChains, classesLacking,
-		volumesWaiting, hostsWithoutPath, serversMissing, sourcesWaiting, targetsMissing,
-		severalWriters, lostWrites, rootNotSquashed, scrubsOverdue, importsStalled,
-		backupsAtRisk, catalogFilling, keysExposed, mixedReleases, upgradeReady,
-		maintenanceOverdue, updateFailed, volumesBackedUp,
-		formerNodes, connectorFaults, certificateExpiring,
-	} {
-		all = append(all, find(f)...)
-	}
+
+	all := slices.Concat(f.Reported, f.applyRules(
+		nodeWarnings, machineWarnings, networkWarnings, sharesFilling, diskWarnings, lockFaults, exposures,
+		poolWarnings, poolsOverwritten, draining, replicaWarnings, classesLacking, volumeWarnings,
+		volumeDataWarnings, scrubsOverdue, importsStalled, clusterWarnings, maintenanceOverdue, updateFailed,
+		volumesBackedUp, formerNodes, connectorFaults,
+	))
+
 	all = slices.DeleteFunc(all, f.isExpected)
 	warning.Sort(all)
+	return all
+}
+
+func (f Facts) applyRules(rules ...rule) (all []warning.Warning) {
+	for _, find := range rules {
+		all = append(all, find(f)...)
+	}
+
 	return all
 }
 

@@ -71,10 +71,10 @@ func readFile(t *testing.T, path string) string {
 	return string(b)
 }
 
-// TestWarnings compares the warnings of all states with two golden files. One has the texts, which may be reworded.
-// The other one has the rest of each alert, on which programs rely.
+// TestWarnings compares the warnings of all states with three golden files. Two have the texts and the guidance, which
+// may be reworded. The third has the rest of each alert, on which programs rely.
 func TestWarnings(t *testing.T) {
-	var texts, facts strings.Builder
+	var texts, guidance, facts strings.Builder
 	kinds := map[warning.Kind]bool{}
 	for _, c := range allStates() {
 		fmt.Fprintf(&texts, "# %s\n", c.name)
@@ -83,6 +83,12 @@ func TestWarnings(t *testing.T) {
 			kinds[w.Kind] = true
 			fmt.Fprintf(&texts, "%s: %s\n", w.Kind, w.Text)
 			a := w.Alert()
+			fmt.Fprintf(&guidance, "%s: ", w.Kind)
+			if err := json.NewEncoder(&guidance).Encode(a.Guidance); err != nil {
+				t.Fatal(err)
+			}
+
+			a.Guidance = nil
 			if a.Text = ""; a.Remedy != nil {
 				a.Remedy.Label, a.Remedy.Effect = "", ""
 			}
@@ -93,7 +99,7 @@ func TestWarnings(t *testing.T) {
 		texts.WriteString("\n")
 	}
 	for path, got := range map[string]string{"testdata/warnings.txt": texts.String(),
-		"testdata/alerts.txt": facts.String()} {
+		"testdata/alerts.txt": facts.String(), "testdata/guidance.txt": guidance.String()} {
 		if *updateWarnings {
 			if err := os.WriteFile(path, []byte(got), 0o644); err != nil {
 				t.Fatal(err)

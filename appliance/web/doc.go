@@ -24,7 +24,7 @@
 //	diagram*.js          the diagram of the cluster on the overview
 //	guide.js             renders a guide (a wizard); the guides are in guide_*.js, and their URLs in guide_links.js
 //	long_operations.js   repeats the request of a long operation until it is done
-//	maintenance_view.js  lists all guides; warning_*.js have the buttons and the manual steps for each warning
+//	maintenance_view.js  lists all guides; warning_*.js show the buttons and the manual steps of each warning
 //	protection*.js       the view with the checklist and the schedules; receivers.js has the notification targets
 //	repository_*.js      repositories; backup_*.js have their backups and jobs
 //	standby*.js          the view of a pair of sites, its recovery points, and its card on the overview

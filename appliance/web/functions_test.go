@@ -22,7 +22,7 @@ func TestImagesAreEncodedAsTheNodesExpect(t *testing.T) { runScript(t, "testdata
 
 // TestEachWarningHasARemedy fails for a kind of warning for which the page has neither a button nor steps.
 func TestEachWarningHasARemedy(t *testing.T) {
-	runScript(t, "testdata/remedies.mjs", "../health/testdata/alerts.txt")
+	runScript(t, "testdata/remedies.mjs", "../health/testdata/alerts.txt", "../health/testdata/guidance.txt")
 }
 
 // TestAPICoverage fails for a call of the REST interface that the page cannot make, unless testdata/uncalled.txt has

@@ -12,7 +12,7 @@ func (w Warning) Alert() api.Alert {
 	row := w.Kind.Row()
 	a := api.Alert{Kind: string(w.Kind), Text: w.Text, Level: row.Level.String(), Severity: w.Severity, View: row.View,
 		Subject:   api.Subject{Type: string(w.Subject.Type), Name: w.Subject.Name, Node: w.Subject.Node},
-		Arguments: toJSON(w.Args)}
+		Arguments: toJSON(w.Args), Guidance: w.guidance()}
 	if len(w.Likewise) > 0 {
 		a.Likewise = &w.Likewise
 	}
@@ -21,6 +21,18 @@ func (w Warning) Alert() api.Alert {
 			Path: r.Path, Body: toJSON(r.Body), Needs: r.Needs}
 	}
 	return a
+}
+
+func (w Warning) guidance() *api.Guidance {
+	d := w.Kind.definition()
+	out := &api.Guidance{Effect: w.Kind.Effect(), Steps: d.stepsOf(w)}
+	for _, b := range d.buttonsOf(w) {
+		if b.isShownWith(w) {
+			out.Buttons = append(out.Buttons, api.Button(b))
+		}
+	}
+
+	return out
 }
 
 // ForAPI converts a problem to its type in the REST API. The parameter alerts must list the warnings in the order of

@@ -76,6 +76,12 @@ var BackupOverdue = Of[LateBackups]{
 			"%s lacks the backups of %s that have been due since %s: pmsapp repository show %s shows why",
 			s, a.describe(), minute(a.Due), s.Name)
 	},
+	effect:   noBackups,
+	resolved: "no backup in %s is overdue any more",
+	causes:   func(s Subject, _ LateBackups, d Dependencies) []ID { return d.FaultsOfRepository(s.Name) },
+	buttons: func(s Subject, _ LateBackups) []Button {
+		return []Button{repositoryButton(s.Name), backUpButton("", s.Name)}
+	},
 }
 
 // JobFailure has the arguments of the warnings about jobs that fail.
@@ -134,7 +140,37 @@ var RepositoryFails = Of[JobFailure]{
 		summary, do := a.cause()
 		return NewBrief(summary+", so backups fail", do+" Then see how its jobs go.", "pmsapp repository show", s.Name)
 	},
-	text: func(s Subject, a JobFailure) string { return s.String() + ": " + a.Describe() },
+	text:     func(s Subject, a JobFailure) string { return s.String() + ": " + a.Describe() },
+	effect:   noBackups,
+	resolved: "the jobs in %s no longer fail",
+	causes:   func(_ Subject, a JobFailure, d Dependencies) []ID { return d.FaultsOfRepository(a.Repository) },
+	buttons:  func(s Subject, _ JobFailure) []Button { return []Button{repositoryButton(s.Name)} },
+	steps: func(s Subject, a JobFailure) []Step {
+		if a.NodeGone != "" {
+			return []Step{step("Plug the disk into another node, and name that node in the settings of " + s.Name +
+				".")}
+		}
+
+		switch a.Cause {
+		case catalog.CauseUnreachable:
+			return []Step{step("Check that the server runs, and that the nodes reach it.")}
+		case catalog.CauseNotThere:
+			return []Step{step("Plug the disk in, and mount it. If the repository has moved, name its new address " +
+				"in its settings.")}
+		case catalog.CauseDenied:
+			return []Step{step("Check what the server allows this user or key. New keys go into the settings of the " +
+				"repository.")}
+		case catalog.CausePassphrase:
+			return []Step{step("Remove " + s.Name + ", and add it again with its current passphrase.")}
+		case catalog.CauseClock:
+			return []Step{step("Let the nodes and the server set their clocks by NTP:", "timedatectl set-ntp true")}
+		case catalog.CauseFull:
+			return []Step{step("Give the repository more space. Deleted backups free theirs only after three to six " +
+				"weeks.")}
+		}
+
+		return []Step{readLogStep("the node that runs its jobs")}
+	},
 }
 
 // BackupFails warns that the latest backup of a volume has failed. Its subject is a volume that a schedule backs up.
@@ -149,6 +185,12 @@ var BackupFails = Of[JobFailure]{
 	text: func(s Subject, a JobFailure) string {
 		return fmt.Sprintf("%s has no new backup in repository %s: %s", s, a.Repository, a.Describe())
 	},
+	effect:   noBackups,
+	resolved: "the backups of %s no longer fail",
+	causes:   func(_ Subject, a JobFailure, d Dependencies) []ID { return d.FaultsOfRepository(a.Repository) },
+	buttons: func(s Subject, a JobFailure) []Button {
+		return []Button{backUpButton(s.Name, a.Repository), repositoryButton(a.Repository)}
+	},
 }
 
 // RestoreFails warns that a restore from a backup fails. Its subject is a volume that is being restored from a backup.
@@ -162,6 +204,12 @@ var RestoreFails = Of[JobFailure]{
 	},
 	text: func(s Subject, a JobFailure) string {
 		return fmt.Sprintf("%s is not restored from repository %s yet: %s", s, a.Repository, a.Describe())
+	},
+	effect:   "The guest cannot use this disk until the restore is complete.",
+	resolved: "the restore of %s no longer fails",
+	causes:   func(_ Subject, a JobFailure, d Dependencies) []ID { return d.FaultsOfRepository(a.Repository) },
+	buttons: func(_ Subject, a JobFailure) []Button {
+		return []Button{volumeButton(), repositoryButton(a.Repository)}
 	},
 }
 
@@ -190,6 +238,11 @@ var BackupFailedCheck = Of[Corruption]{
 		return fmt.Sprintf("the last backup of %s in repository %s has failed a check, and is not replaced yet: check "+
 			"the disks of the repository, and make a new one with %s", s, a.Repository, a.backUp(s).Command)
 	},
+	effect:   stopsNone + "That backup cannot be restored completely.",
+	resolved: "the warning about the corrupt backup of %s has ended",
+	buttons: func(s Subject, a Corruption) []Button {
+		return []Button{backUpButton(s.Name, a.Repository), repositoryButton(a.Repository)}
+	},
 }
 
 // BackupUnreadable warns that a backup has zeros where no replica could be read. Its subject is a volume.
@@ -205,6 +258,16 @@ var BackupUnreadable = Of[Corruption]{
 		return fmt.Sprintf("the last backup of %s in repository %s has zeros in place of %d bytes that no replica "+
 			"could read: pmsapp volume scrub %s shows what is lost; older backups may have it", s, a.Repository,
 			a.Bytes, s.Name)
+	},
+	effect:   "The guest gets I/O errors when it reads that data, and its last backup lacks it.",
+	resolved: "the warning about gaps in the last backup of %s has ended",
+	buttons:  func(Subject, Corruption) []Button { return []Button{volumeButton()} },
+	steps: func(s Subject, _ Corruption) []Step {
+		return []Step{
+			step("Scrub " + s.Name + " on its page, which shows what no replica can read."),
+			step("Find out in the guest which files have these bytes, and restore them from an older backup. The " +
+				"next backup is complete again."),
+		}
 	},
 }
 
@@ -225,6 +288,9 @@ var OlderBackupsCorrupt = Of[OlderCorruption]{
 		return fmt.Sprintf("%d of the older backups and runs in %s cannot be restored completely: check the disks of "+
 			"the repository; pmsapp backup list marks them, and the warning ends when they are deleted", a.Count, s)
 	},
+	effect:   stopsNone + "These older backups cannot be restored completely.",
+	resolved: "%s has no corrupt older backups any more",
+	buttons:  func(s Subject, _ OlderCorruption) []Button { return []Button{repositoryButton(s.Name)} },
 }
 
 // Unprotected warns that some volumes are not in any backup schedule. Its subject is the cluster. It appears only if
@@ -241,95 +307,9 @@ var Unprotected = Of[Volumes]{
 			"REPOSITORY, or mark a volume that needs no backup with pmsapp volume set VOLUME --label backup=none",
 			a.describe())
 	},
-}
-
-// Lock has the arguments of the warning LockShort.
-type Lock struct {
-	Days  int       `json:"days"`  // as configured
-	Until time.Time `json:"until"` // when the locks end
-}
-
-// LockShort warns that the object locks of backups end sooner than configured. Its subject is a repository.
-var LockShort = Of[Lock]{
-	Row: Row{Kind: "repository-lock", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
-		{"The locks of backups end sooner than is configured.", "Let the key set retention."}}},
-	brief: func(s Subject, a Lock) Brief {
-		return NewBrief("locks its backups only until "+minute(a.Until),
-			"Allow its access key to set the retention of objects.", "pmsapp repository show", s.Name)
-	},
-	text: func(s Subject, a Lock) string {
-		return fmt.Sprintf("the backups in %s are locked only until %s, and not for %d more days: the locks have not "+
-			"been extended; pmsapp repository show %s shows why", s, minute(a.Until), a.Days, s.Name)
-	},
-}
-
-// SheetUnconfirmed warns that nobody has confirmed the recovery sheet. Its subject is a repository.
-var SheetUnconfirmed = Of[None]{
-	Row: Row{Kind: "repository-sheet", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
-		{"Nobody has confirmed the recovery sheet.", "Print it, and `pmsapp repository confirm NAME`."}}},
-	brief: func(s Subject, _ None) Brief {
-		return NewBrief("is useless after a fire without its recovery sheet",
-			"Print the sheet, keep it in another place, and confirm that.", "pmsapp repository confirm", s.Name)
-	},
-	text: func(s Subject, _ None) string {
-		return fmt.Sprintf("the recovery sheet of %s is not confirmed, and without it the backups are lost with the "+
-			"cluster: print it, keep it in another place, and run pmsapp repository confirm %s", s, s.Name)
-	},
-}
-
-// Writer has the arguments of the warning OtherWriter.
-type Writer struct {
-	Who string `json:"who"` // describes the other writer
-}
-
-// OtherWriter warns that another cluster has written to a repository. Its subject is a repository.
-var OtherWriter = Of[Writer]{
-	Row: Row{Kind: "repository-writer", Level: Warn, Delay: 1, View: "backups", Topic: backups, Cases: []Case{
-		{"Somebody else has written there.", "Find out who; `pmsapp repository take-over`."}}},
-	brief: func(s Subject, _ Writer) Brief {
-		return NewBrief("gets no backups, because another cluster has written there",
-			"If no other cluster is to write there, take it over.", "pmsapp repository take-over", s.Name)
-	},
-	text: func(s Subject, a Writer) string {
-		return fmt.Sprintf("this cluster makes no backups in %s, because the last writer there was %s: if no other "+
-			"cluster is to write there, run pmsapp repository take-over %s", s, a.Who, s.Name)
-	},
-}
-
-// GarbageCollection has the arguments of the warning GCOverdue.
-type GarbageCollection struct {
-	Last time.Time `json:"last"` // the time of its last full garbage collection, or when it was added
-}
-
-// GCOverdue warns that a repository has had no garbage collection for weeks. Its subject is a repository.
-var GCOverdue = Of[GarbageCollection]{
-	Row: Row{Kind: "repository-cleaning", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
-		{"A repository has had no garbage collection for 14 days, and only grows.", "`pmsapp repository show NAME`"}}},
-	brief: func(s Subject, _ GarbageCollection) Brief {
-		return NewBrief("has had no garbage collection for weeks, and only grows", "Check what its jobs wait for.",
-			"pmsapp repository show", s.Name)
-	},
-	text: func(s Subject, a GarbageCollection) string {
-		return fmt.Sprintf("%s has had no garbage collection since %s, so it grows and becomes slow: pmsapp "+
-			"repository show %s shows why", s, minute(a.Last), s.Name)
-	},
-}
-
-// Versions has the arguments of the warning VersionsKept.
-type Versions struct {
-	Bytes int64 `json:"bytes"`
-	Days  int   `json:"days"` // the age at which a lifecycle rule should expire old versions
-}
-
-// VersionsKept warns that a bucket keeps deleted backups as old versions. Its subject is a repository.
-var VersionsKept = Of[Versions]{
-	Row: Row{Kind: "repository-versions", Level: Info, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
-		{"A bucket keeps deleted backups as old versions.", "Give it a lifecycle rule."}}},
-	brief: func(Subject, Versions) Brief {
-		return NewBrief("keeps deleted backups, which may cost money", "Give its bucket a lifecycle rule.")
-	},
-	text: func(s Subject, a Versions) string {
-		return fmt.Sprintf("the bucket of %s keeps %d GiB of deleted backups as old versions: give it a lifecycle "+
-			"rule that expires noncurrent versions after %d days; this is checked weekly", s, a.Bytes>>30, a.Days)
+	effect:   stopsNone + "A fire or ransomware would take the data that has no backup.",
+	resolved: "no volume waits for a backup schedule any more",
+	buttons: func(Subject, Volumes) []Button {
+		return []Button{guideButton("Add a schedule…", "schedule-backups", nil)}
 	},
 }

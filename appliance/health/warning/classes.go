@@ -34,4 +34,9 @@ var VolumeClass = Of[ClassLack]{
 			Body: Body{"class": "any"}, Path: pathOf("volumes", s) + "/class",
 			Effect: "The volume stays where it is, and new replicas may be made in pools of any class."}
 	},
+	effect:   stopsNone + "Their data may be on slower disks, or have too few replicas.",
+	resolved: "%s no longer lacks space in its class",
+	buttons: func(Subject, ClassLack) []Button {
+		return []Button{addDiskButton(""), remedyButton(), volumeButton()}
+	},
 }

@@ -55,6 +55,29 @@ var CatalogBackup = Of[Backup]{
 		return fmt.Sprintf("the newest backup of the catalog on %s is %d days old; the node's log says why", s,
 			a.DaysOld)
 	},
+	effect:   stopsNone + "If most nodes are lost, the cluster's configuration may be lost with them.",
+	resolved: "a fault in the backups of the catalog is fixed",
+	causes:   func(s Subject, _ Backup, _ Dependencies) []ID { return []ID{StateDisk.ID(s)} },
+	steps: func(s Subject, a Backup) []Step {
+		if a.UnencryptedServer != "" {
+			return []Step{
+				step("Use an address that begins with https:// in [backup] of pmsapp.toml."),
+				restartStep("each node"),
+			}
+		}
+
+		if a.Inside != "" && a.Error == "" {
+			return []Step{
+				step("Give [backup] in pmsapp.toml of " + s.Name + " a directory outside " + a.Inside + "."),
+				restartStep(s.Name),
+			}
+		}
+
+		return []Step{
+			readLogStep(s.Name),
+			step("Correct [backup] in pmsapp.toml of " + s.Name + ", or free up space in its state directory."),
+		}
+	},
 }
 
 // CatalogUsage has the arguments of the warning CatalogFull.
@@ -75,6 +98,16 @@ var CatalogFull = Of[CatalogUsage]{
 	text: func(_ Subject, a CatalogUsage) string {
 		return fmt.Sprintf("the catalog is %d %% full of the files of shares; at 100 %% no file can be created: "+
 			"move some files to another cluster, or pack them into archives", a.Percent)
+	},
+	effect:   noneSoFar + "At the limit, nobody can create files in shares.",
+	resolved: "the shares can hold more files again",
+	buttons:  func(Subject, CatalogUsage) []Button { return []Button{viewButton("Show the shares", "shares")} },
+	steps: func(Subject, CatalogUsage) []Step {
+		return []Step{
+			step("Find the shares that have the most files."),
+			step("Pack small files into archives, or move them to another cluster."),
+			step("Delete old snapshots of these shares."),
+		}
 	},
 }
 
@@ -129,6 +162,13 @@ var Keys = Of[KeyState]{
 		return &Remedy{Label: "Change the keys", Command: "pmsapp cluster rekey", Path: "/v1/cluster/keys",
 			Effect: "All nodes get new keys. The old keys are worthless as soon as every node has its new ones."}
 	},
+	effect:   stopsNone + "Until the keys are changed, a removed machine can get at their data.",
+	resolved: "all nodes have new keys",
+	causes:   func(_ Subject, a KeyState, _ Dependencies) []ID { return nodesOffline(a.WaitsFor...) },
+	buttons: func(_ Subject, a KeyState) []Button {
+		isDue := len(a.Exposed) > 0 && len(a.WaitsFor) == 0
+		return []Button{guideButton(textIf(isDue, "Change the keys…", "Show the progress"), "new-keys", nil)}
+	},
 }
 
 // NodesBy groups the names of nodes by a value in which they differ, such as their release.
@@ -160,6 +200,11 @@ var Releases = Of[InstalledReleases]{
 		return fmt.Sprintf("the nodes run several releases (%s): install the newest one on the other nodes, one "+
 			"node at a time", a.Releases)
 	},
+	effect:   "None. New features wait until all nodes have the new release.",
+	resolved: "all nodes run the same release",
+	buttons: func(Subject, InstalledReleases) []Button {
+		return []Button{guideButton("Upgrade the other nodes…", "upgrade", nil)}
+	},
 }
 
 // Upgraded has the arguments of the warning Upgrade.
@@ -183,6 +228,11 @@ var Upgrade = Of[Upgraded]{
 		return &Remedy{Label: "Finish the upgrade", Command: "pmsapp cluster upgrade finish",
 			Path: "/v1/cluster/upgrade/finish", Effect: "The cluster can then use what is new in this version. " +
 				"Afterwards no node can be downgraded."}
+	},
+	effect:   "None. New features wait until the upgrade is finished.",
+	resolved: "no upgrade waits to be finished",
+	buttons: func(Subject, Upgraded) []Button {
+		return []Button{guideButton("Finish the upgrade…", "upgrade", nil)}
 	},
 }
 
@@ -209,5 +259,10 @@ var ReceiverFails = Of[DeliveryFailure]{
 		return &Remedy{Label: "Send a test", Command: "pmsapp notify test " + s.Name,
 			Path:   pathOf("notify", s) + "/test",
 			Effect: "The receiver gets a test message now. If that arrives, it also gets the messages that it missed."}
+	},
+	effect:   "None. That receiver does not hear of trouble.",
+	resolved: "%s no longer fails to get messages",
+	buttons: func(Subject, DeliveryFailure) []Button {
+		return []Button{remedyButton(), viewButton("Show the receivers", "settings")}
 	},
 }

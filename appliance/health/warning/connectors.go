@@ -3,6 +3,8 @@ package warning
 import (
 	"fmt"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
 // This file defines the warnings about connectors for vSphere. Their subject is a connector.
@@ -51,6 +53,17 @@ var ConnectorLogin = Of[ConnectorHost]{
 		return fmt.Sprintf("%s, which refuses its login: run %s on the connector's machine, with the right password",
 			startsNothing(s, a), connectorSetup)
 	},
+	effect:   noneSoFar + staysOff,
+	resolved: "a warning about the login of %s has ended",
+	steps: func(s Subject, a ConnectorHost) []Step {
+		if a.Detail != "" {
+			return []Step{step("On " + a.Host + ", add the privilege " + a.Detail +
+				" to the role of the connector's account.")}
+		}
+
+		return []Step{step("On the machine of the connector "+s.Name+", type this, and then the password for "+
+			a.Host+":", "sudo pmsapp-vsphere setup")}
+	},
 }
 
 // ConnectorCertificate warns that a host has another certificate than the pinned one.
@@ -65,6 +78,16 @@ var ConnectorCertificate = Of[ConnectorHost]{
 	text: func(s Subject, a ConnectorHost) string {
 		return fmt.Sprintf("%s, whose certificate has changed: if the host's console shows the fingerprint %s, run %s "+
 			"on the connector's machine", startsNothing(s, a), a.Detail, connectorSetup)
+	},
+	effect:   noneSoFar + staysOff,
+	resolved: "a warning of %s about a certificate has ended",
+	steps: func(s Subject, a ConnectorHost) []Step {
+		return []Step{
+			step("On the console " +
+				"of " + a.Host + `, open "View Support Information", and read the thumbprint of its certificate.`),
+			step("On the machine of the connector "+s.Name+", confirm the certificate if it is the same:",
+				"sudo pmsapp-vsphere setup"),
+		}
 	},
 }
 
@@ -81,6 +104,15 @@ var ConnectorLicence = Of[ConnectorHost]{
 		return fmt.Sprintf("%s, whose licence%s forbids the calls: give the host a paid licence, or run %s on the "+
 			"connector's machine with only the other hosts", startsNothing(s, a),
 			textIf(a.Detail != "", " ("+a.Detail+")", ""), connectorSetup)
+	},
+	effect:   noneSoFar + staysOff,
+	resolved: "a warning of %s about a licence has ended",
+	steps: func(s Subject, a ConnectorHost) []Step {
+		return []Step{
+			step("Give " + a.Host + " a paid licence."),
+			step("Or name only the other hosts, on the machine of the connector "+s.Name+":",
+				"sudo pmsapp-vsphere setup HOST..."),
+		}
 	},
 }
 
@@ -99,6 +131,15 @@ var ConnectorUnreachable = Of[ConnectorHost]{
 				"it is gone for good, run %s there with only the other hosts", startsNothing(s, a), connectorTry,
 			connectorSetup)
 	},
+	effect:   noneSoFar + staysOff,
+	resolved: "a warning of %s about a silent host has ended",
+	steps: func(s Subject, a ConnectorHost) []Step {
+		return []Step{
+			step("If "+a.Host+" runs, find the reason on the machine of the connector "+s.Name+":",
+				"sudo pmsapp-vsphere run --dry-run"),
+			step("If it is gone for good, name only the other hosts there:", "sudo pmsapp-vsphere setup HOST..."),
+		}
+	},
 }
 
 // ConnectorSilent warns that the reports of a connector have stopped.
@@ -112,5 +153,14 @@ var ConnectorSilent = Of[ConnectorSilence]{
 		return fmt.Sprintf("%s has not reported since %s, so guests may stay off after a power cut: read journalctl "+
 			"-u pmsapp-vsphere on its machine; if it is no longer needed, run pmsapp connector remove %s", s,
 			minute(a.Since), s.Name)
+	},
+	effect:   noneSoFar + staysOff,
+	resolved: "%s is no longer silent",
+	steps: func(s Subject, _ ConnectorSilence) []Step {
+		return []Step{
+			step("On the machine of the connector "+s.Name+", read its log:", "journalctl -u pmsapp-vsphere -e"),
+			step("If the cluster refuses its token, set it up again there:", "sudo pmsapp-vsphere setup"),
+			step("If you no longer need the connector, retire it:", "pmsapp connector remove "+humanize.Word(s.Name)),
+		}
 	},
 }

@@ -21,6 +21,15 @@ var PoolUnused = Of[Report]{
 	text: func(s Subject, a Report) string {
 		return s.String() + " is in the configuration, but is not used: " + a.Summary
 	},
+	effect:   stopsNone + "The space of that disk is not used.",
+	resolved: "%s is in use, or no longer configured",
+	steps: func(s Subject, _ Report) []Step {
+		return []Step{
+			step("Mount the disk of " + s.Name + " " +
+				"on " + s.Node + `, or take the path out of "pools" in pmsapp.toml there.`),
+			restartStep(s.Node),
+		}
+	},
 }
 
 // Disk says which disk a warning is about.
@@ -84,6 +93,18 @@ var DiskFailing = Of[DiskFailure]{
 	text: func(_ Subject, a DiskFailure) string {
 		return fmt.Sprintf("%s is failing: %s; %s", a.title(), humanize.Listed(a.Faults, "and"), a.todo())
 	},
+	effect:   noneSoFar + ifDiskDies,
+	resolved: "the warning about a failing disk of %s has ended",
+	causes: func(_ Subject, a DiskFailure, _ Dependencies) []ID {
+		var all []ID
+		for _, path := range a.Pools {
+			all = append(all, PoolFailed.ID(Pool(path, a.Node)), Draining.ID(Pool(path, a.Node)))
+		}
+
+		return all
+	},
+	affects: func(_ Subject, a DiskFailure) []Subject { return a.subjects() },
+	buttons: func(_ Subject, a DiskFailure) []Button { return a.replaceButtons() },
 }
 
 // Wear has the arguments of the warning DiskWorn.
@@ -105,6 +126,10 @@ var DiskWorn = Of[Wear]{
 	text: func(_ Subject, a Wear) string {
 		return fmt.Sprintf("%s has used %d %% of its rated life; %s", a.title(), a.Percent, a.todo())
 	},
+	effect:   noneSoFar + ifDiskDies,
+	resolved: "the warning about a worn disk of %s has ended",
+	affects:  func(_ Subject, a Wear) []Subject { return a.subjects() },
+	buttons:  func(_ Subject, a Wear) []Button { return a.replaceButtons() },
 }
 
 // WornPair has the arguments of the warning DisksWear.
@@ -126,4 +151,34 @@ var DisksWear = Of[WornPair]{
 			"may fail together; replace one early: %s", a.First.title(), a.Second.title(), a.First.Percent,
 			a.Second.Percent, a.First.todo())
 	},
+	effect:   noneSoFar + "If both disks die together, the data that only they store is lost.",
+	resolved: "two mirrored disks are no longer equally worn",
+	affects:  func(_ Subject, a WornPair) []Subject { return append(a.First.subjects(), a.Second.subjects()...) },
+	buttons: func(_ Subject, a WornPair) []Button {
+		return append(a.First.replaceButtons(), a.Second.replaceButtons()...)
+	},
+}
+
+// subjects returns the node and the pools of the disk.
+func (d Disk) subjects() []Subject {
+	all := []Subject{Node(d.Node)}
+	for _, path := range d.Pools {
+		all = append(all, Pool(path, d.Node))
+	}
+
+	return all
+}
+
+// replaceButtons has a button for each pool of the disk. A system disk is replaced with its node.
+func (d Disk) replaceButtons() (all []Button) {
+	if len(d.Pools) == 0 {
+		return []Button{replaceNodeButton(d.Node)}
+	}
+
+	for _, path := range d.Pools {
+		label := "Replace " + textIf(len(d.Pools) > 1, path, "the disk of "+d.Node) + "…"
+		all = append(all, guideButton(label, "replace-disk", choices{"node": d.Node, "pool": path}))
+	}
+
+	return all
 }

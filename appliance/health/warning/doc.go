@@ -1,9 +1,8 @@
 // Package warning has the warnings of pmsapp status as typed values, and is the only place that formats their texts.
 //
-// Each kind of warning is one row of a table (table.go). The row defines the kind's level, its delay before a
-// notification, its view in the web interface and its description in the manual. It also has functions that compute a
-// text, a Brief, a severity and a remedy from typed arguments. The rules that find warnings are elsewhere, most of them
-// in package health. A rule calls About:
+// Each kind of warning is one row (row.go), which table.go lists. The row has all that the status, notifications, the
+// manual and the web interface say about the kind: its level, texts, effect, possible causes, remedy, buttons and
+// manual steps. The rules that find warnings are elsewhere, most of them in package health. A rule calls About:
 //
 //	warning.PoolFull.About(warning.Pool("/srv/pool1", "node2"), warning.FreeSpace{Free: 1 << 20})
 //

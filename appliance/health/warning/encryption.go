@@ -73,6 +73,14 @@ var Unlocking = Of[LockFault]{
 		what, _ := a.describe(s.Name)
 		return NewBrief(what, "Keep the recovery sheet at hand, and see what helps.", "pmsapp encryption status")
 	},
-	text: func(s Subject, a LockFault) string { return a.Text(s.Name) },
-	part: func(a LockFault) string { return strings.TrimSpace(string(a.Problem) + " " + a.About) },
+	text:     func(s Subject, a LockFault) string { return a.Text(s.Name) },
+	part:     func(a LockFault) string { return strings.TrimSpace(string(a.Problem) + " " + a.About) },
+	effect:   noneSoFar + "After a restart the node's disks may stay locked, and their replicas unusable.",
+	resolved: "a fault in the unlocking of %s is fixed",
+	steps: func(Subject, LockFault) []Step {
+		return []Step{
+			step("Keep the recovery sheet at hand, and do what the warning says."),
+			step("Then have all nodes test their keys:", "pmsapp encryption status --check"),
+		}
+	},
 }

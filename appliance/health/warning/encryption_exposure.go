@@ -1,6 +1,10 @@
 package warning
 
-import "github.com/pmsapp/pmsapp/internal/humanize"
+import (
+	"strings"
+
+	"github.com/pmsapp/pmsapp/internal/humanize"
+)
 
 // Exposed says what the encryption of the disks does not protect.
 type Exposed string
@@ -66,6 +70,29 @@ var Encryption = Of[Exposure]{
 		}
 		return NewBrief(summary, "See what is left to do.", "pmsapp encryption status")
 	},
-	text: func(_ Subject, a Exposure) string { return a.Text() },
-	part: func(a Exposure) string { return string(a.What) },
+	text:     func(_ Subject, a Exposure) string { return a.Text() },
+	part:     func(a Exposure) string { return string(a.What) },
+	effect:   stopsNone + "Somebody with a former sheet or a stolen machine may read their data.",
+	resolved: "a gap in the encryption is closed",
+	steps: func(_ Subject, a Exposure) []Step {
+		switch a.What {
+		case OwnKeyServer:
+			return []Step{step("Name a key server on another machine, and then change the sheet:",
+				"pmsapp encryption on --key-server URL", "pmsapp encryption sheet --new")}
+		case KeyLeaked:
+			return []Step{step("Change the sheet again:", "pmsapp encryption sheet --new")}
+		case AdminTokenKnown:
+			return []Step{step("Change the admin token:", "pmsapp admin token --new")}
+		case TokensKnown:
+			return []Step{step("Give the programs that use " + strings.Join(a.Names,
+				", ") + " new tokens, and remove the former ones.")}
+		case PoolsReadable:
+			return []Step{step("Replace " + strings.Join(a.Names, ", ") + ", and overwrite the old disks.")}
+		case RepositoriesKnown:
+			return []Step{step("Create new repositories in place of " + strings.Join(a.Names,
+				", ") + ", and remove the former ones.")}
+		}
+
+		return []Step{step("Keep all nodes running, and see what the leader waits for:", "pmsapp encryption status")}
+	},
 }

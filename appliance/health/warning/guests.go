@@ -2,6 +2,7 @@ package warning
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
@@ -37,6 +38,15 @@ var GuestPartlyBackedUp = Of[Guest]{
 		return fmt.Sprintf("the backups of %s lack %s: move each disk to pmsApp and add it to a schedule, or give it "+
 			"backup=0 in Proxmox if it needs none", a.describe(), humanize.Names(a.Disks))
 	},
+	effect:   stopsNone + "A restore would bring this guest back without these disks.",
+	resolved: "the backups of %s no longer lack disks",
+	steps: func(_ Subject, a Guest) []Step {
+		return []Step{
+			step("In Proxmox, move " + strings.Join(a.Disks,
+				", ") + " of guest " + a.ID + " to pmsApp. Then let a schedule back up these volumes."),
+			step("If a disk needs no backup, give it the option backup=0 in Proxmox."),
+		}
+	},
 }
 
 // GuestNotStarting warns that a guest has failed the boot test of its backup. Its subject is a volume.
@@ -50,5 +60,11 @@ var GuestNotStarting = Of[Guest]{
 	text: func(_ Subject, a Guest) string {
 		return fmt.Sprintf("a copy of %s has not started from its backup (%s): run pmsapp-guests prove %s on its "+
 			"host, and watch the console of the copy", a.describe(), a.Why, a.ID)
+	},
+	effect:   stopsNone + "This guest may not start after a restore.",
+	resolved: "the warning about the boot test of %s has ended",
+	steps: func(_ Subject, a Guest) []Step {
+		return []Step{step("Try it again on the host of the guest, and watch the console of the copy in Proxmox:",
+			"pmsapp-guests prove "+humanize.Word(a.ID))}
 	},
 }

@@ -15,4 +15,14 @@ var GuestNotFreezing = Of[Guest]{
 		return fmt.Sprintf("%s could not be frozen in the last runs (%s), so its snapshots are only crash-consistent: "+
 			"read journalctl -u pmsapp-proxmox-freeze on its host", a.describe(), a.Why)
 	},
+	effect:   stopsNone + "After a restore this guest starts as after a power cut.",
+	resolved: "the warning about the freeze of %s has ended",
+	steps: func(_ Subject, a Guest) []Step {
+		return []Step{
+			step("On the host of the guest, read why the freeze has failed:", "journalctl -u pmsapp-proxmox-freeze"),
+			step("If " +
+				"guest " + a.ID +
+				` is not to be frozen, switch freezing off in its option "QEMU Guest Agent" in Proxmox.`),
+		}
+	},
 }

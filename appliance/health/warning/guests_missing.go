@@ -98,4 +98,31 @@ var GuestsMissing = Of[MissingGuests]{
 		return strings.TrimSpace(fmt.Sprintf("new backups lack %s, because %s. %s (%s). %s", a.describe(), w.cause,
 			strings.TrimSuffix(w.step, "."), w.command, w.otherwise))
 	},
+	effect:   stopsNone + "The missing guests cannot be restored as a whole from new backups.",
+	resolved: "a warning about guests that new backups lack has ended",
+	steps: func(_ Subject, a MissingGuests) []Step {
+		switch a.Reason {
+		case GapOverlay:
+			return []Step{step("See on the host of the guest what its live restore waits for. A lock that an "+
+				"aborted task has left needs \"qm unlock\".", "pmsapp-guests finish")}
+		case GapScratch:
+			return []Step{step("Make each disk of the guest an ordinary volume:",
+				"pmsapp volume make-permanent VOLUME")}
+		case GapUnscheduled:
+			return []Step{
+				step("Add the disks of the guest to a schedule that makes backups."),
+				step("If they need no backup, give them the label backup=none."),
+			}
+		case GapPaused:
+			return []Step{step("Resume the schedule that backs up the guest:", "pmsapp schedule resume NAME")}
+		case GapSplit:
+			return []Step{step("Let one schedule back up all disks of the guest, so that one repository has them all.")}
+		}
+
+		return []Step{
+			step("Install the current plugin on the host of the guest, and restart the service that reports its "+
+				"configuration:", "systemctl restart pvestatd"),
+			step("If no guest uses the disk any more, delete it, or give it the label backup=none."),
+		}
+	},
 }

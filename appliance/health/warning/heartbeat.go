@@ -15,4 +15,9 @@ var HeartbeatFails = Of[DeliveryFailure]{
 		return fmt.Sprintf("the heartbeat has failed since %s: %s; the monitoring service cannot tell whether the "+
 			"cluster serves; if the URL is wrong, run pmsapp heartbeat set URL", second(a.Since), a.Error)
 	},
+	effect:   "None. The monitoring service cannot tell whether the cluster runs.",
+	resolved: "the heartbeat no longer fails",
+	buttons: func(Subject, DeliveryFailure) []Button {
+		return []Button{viewButton("Show the heartbeat", "settings")}
+	},
 }

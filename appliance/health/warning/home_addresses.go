@@ -22,4 +22,13 @@ var HomeAddress = Of[HomeFault]{
 		return fmt.Sprintf("%s, home address %s: %s; fix that, or run pmsapp home-address remove %s, and add "+
 			"another one", s, a.Address, a.Error, a.Address)
 	},
+	effect:   "Guests whose host uses this address may be slower, or lose their storage.",
+	resolved: "a fault of the home address of %s is fixed",
+	steps: func(s Subject, a HomeFault) []Step {
+		return []Step{
+			step("Find out which other machine has " + a.Address + ", and give it another address."),
+			readLogStep(s.Name),
+			step(`Or remove the home address under "Nodes and pools", and add another one.`),
+		}
+	},
 }

@@ -25,4 +25,7 @@ var ImportStalled = Of[StalledImport]{
 			"command or the upload to resume, or free its space with pmsapp volume delete %s", s.Name, a.Percent,
 			minute(a.Since), s.Name)
 	},
+	effect:   stopsNone + "The volume takes space, and no guest can use it.",
+	resolved: "the import of %s goes on, or has ended",
+	buttons:  func(Subject, StalledImport) []Button { return []Button{volumeButton()} },
 }

@@ -39,7 +39,13 @@ var UnusualRewrite = Of[Rewrite]{
 			a.Snapshot, minute(a.Since), a.describeHolds(), s.Name,
 			a.Snapshot, acknowledgeCommand(catalog.UnusualRewrite, s))
 	},
-	remedy: func(s Subject, _ Rewrite) *Remedy { return acknowledgeRemedy(catalog.UnusualRewrite, s, endsHolds) },
+	remedy:   func(s Subject, _ Rewrite) *Remedy { return acknowledgeRemedy(catalog.UnusualRewrite, s, endsHolds) },
+	effect:   "Ransomware may be encrypting the files of its guest.",
+	resolved: "the unusual rewrite of %s is acknowledged",
+	affects: func(s Subject, a Rewrite) []Subject {
+		return snapshotsOf(s.Name, append([]string{a.Snapshot}, a.Held...))
+	},
+	buttons: func(Subject, Rewrite) []Button { return []Button{volumeButton(), remedyButton()} },
 }
 
 // LocksStopped warns that schedules do not lock the new snapshots of a volume. Its subject is a volume.
@@ -59,7 +65,13 @@ var LocksStopped = Of[Rewrite]{
 			humanize.FewBytes(a.Bytes), a.Snapshot, minute(a.Since), a.describeHolds(),
 			acknowledgeCommand(catalog.LocksStopped, s))
 	},
-	remedy: func(s Subject, _ Rewrite) *Remedy { return acknowledgeRemedy(catalog.LocksStopped, s, endsHolds) },
+	remedy:   func(s Subject, _ Rewrite) *Remedy { return acknowledgeRemedy(catalog.LocksStopped, s, endsHolds) },
+	effect:   stopsNone + "A full pool may delete its new snapshots.",
+	resolved: "the snapshots of %s are locked again",
+	affects: func(s Subject, a Rewrite) []Subject {
+		return snapshotsOf(s.Name, append([]string{a.Snapshot}, a.Held...))
+	},
+	buttons: func(Subject, Rewrite) []Button { return []Button{volumeButton(), remedyButton()} },
 }
 
 // SnapshotLoss has the arguments of SnapshotsLost.
@@ -87,6 +99,11 @@ var SnapshotsLost = Of[SnapshotLoss]{
 	},
 	remedy: func(s Subject, _ SnapshotLoss) *Remedy {
 		return acknowledgeRemedy(catalog.SnapshotsLost, s, "The warning ends. The snapshots do not come back.")
+	},
+	effect:   stopsNone + "This guest cannot be rolled back to these snapshots any more.",
+	resolved: "the loss of snapshots of %s is acknowledged",
+	buttons: func(Subject, SnapshotLoss) []Button {
+		return []Button{volumeButton(), addDiskButton(""), remedyButton()}
 	},
 }
 

@@ -40,7 +40,10 @@ var Firewall = Of[Finding]{
 		return NewBrief("blocks a port that pmsApp needs", "Open the port there.", cmp.Or(a.Command, "pmsapp check")).
 			WithSubject("the firewall of " + s.Name)
 	},
-	text: findingText,
+	text:     findingText,
+	effect:   "Guests may lose their storage when this node has to take over.",
+	resolved: "the firewall of %s no longer blocks that port",
+	steps:    findingSteps,
 }
 
 // Machine warns that a machine has a risky setting. Its subject is a node.
@@ -51,6 +54,21 @@ var Machine = Of[Finding]{
 		return NewBrief("has a risky setting", "Check that machine, which shows what to change.",
 			"pmsapp check")
 	},
-	text: findingText,
-	part: func(a Finding) string { return a.About },
+	text:     findingText,
+	part:     func(a Finding) string { return a.About },
+	effect:   noneSoFar + "The setting may harm guests at a restart, or under load.",
+	resolved: "a risky setting of %s is corrected",
+	steps:    findingSteps,
+}
+
+func findingSteps(s Subject, a Finding) []Step {
+	node := cmp.Or(s.Name, "any node")
+	if a.Command != "" {
+		return []Step{step("Type this on "+node+":", a.Command)}
+	}
+
+	return []Step{
+		step("On " + node + ", " + cmp.Or(a.Todo, "correct what the warning names") + "."),
+		step("Then check the machine:", "pmsapp check"),
+	}
 }

@@ -28,4 +28,10 @@ var Maintenance = Of[Overdue]{
 		return text + fmt.Sprintf("it runs, but neither leads nor gets new replicas: if the work is done, type pmsapp "+
 			"node maintenance %s --cancel", s.Name)
 	},
+	effect:   stopsNone + "While the node is out of service, they may stop if another one fails.",
+	resolved: "the maintenance of %s is no longer overdue",
+	causes:   func(s Subject, _ Overdue, _ Dependencies) []ID { return nodesOffline(s.Name) },
+	buttons: func(s Subject, _ Overdue) []Button {
+		return []Button{guideButton("End the maintenance…", "maintenance", choices{"node": s.Name})}
+	},
 }

@@ -55,6 +55,22 @@ var MTUBlackHole = Of[Packets]{
 			"or that of all nodes and hosts to %d%s", a.Lost, strings.Join(ways, " and "), in, a.Passes, where, a.Lost,
 			a.Passes, meanwhile)
 	},
+	effect:   "Guests may be slow, and their replicas may not stay in sync.",
+	resolved: "%s no longer loses large packets",
+	steps: func(s Subject, a Packets) []Step {
+		where := textIf(s.Type == OfNode, "of "+s.Name, "between "+s.Node+" and "+s.Name)
+		steps := []Step{
+			step(fmt.Sprintf("Set the MTU of the switch ports, bridges and network cards %s to %d.", where, a.Lost)),
+			step(fmt.Sprintf("Or set the MTU of all nodes and hosts to %d.", a.Passes)),
+		}
+		if len(a.Ways) == 0 {
+			return steps
+		}
+
+		const headerBytes = 28 // of IPv4 and ICMP
+		return append(steps, step("Try the size on "+a.Ways[0].From+", with the address of "+a.Ways[0].To+":",
+			fmt.Sprintf("ping -M do -s %d ADDRESS", a.Lost-headerBytes)))
+	},
 }
 
 // LinkEnds has the arguments of the warning DownLink. Its fields are those of api.DownLink.
@@ -104,6 +120,19 @@ var DownLink = Of[LinkEnds]{
 		return fmt.Sprintf("the link between node %s (%s) and node %s (%s) is down, and %s: check %s, and that no "+
 			"firewall blocks the cluster port (address.cluster in pmsapp.toml) there", a.From, a.FromAddress, a.To,
 			a.ToAddress, then, check)
+	},
+	effect: "Data takes another path if there is one, which may be slower. Without one, replicas do not stay in " +
+		"sync.",
+	resolved: "%s works again",
+	causes:   func(s Subject, _ LinkEnds, _ Dependencies) []ID { return nodesOffline(s.Name, s.Node) },
+	steps: func(_ Subject, a LinkEnds) []Step {
+		return []Step{
+			step("Check the " + textIf(a.Separated, "cables and switches",
+				"cable") + " between " + a.From + " and " + a.To + "."),
+			step("Look at the interfaces of both nodes:", "ip link"),
+			step("Try the link on "+a.From+". If that works, a firewall blocks the cluster port (address.cluster, "+
+				"by default 7460).", "ping "+humanize.Word(hostOf(a.ToAddress))),
+		}
 	},
 }
 
@@ -175,6 +204,27 @@ var VirtualAddress = Of[AddressFault]{
 		return &Remedy{Label: "Transfer leadership", Command: "pmsapp hand-over", Path: "/v1/leader/transfer",
 			Body: Body{}, Effect: "Another node leads, and takes the virtual address. I/O pauses for a moment."}
 	},
+	effect:   "Guests whose hosts use this address lose their storage while no node has it.",
+	resolved: "a fault of the virtual address is fixed",
+	steps: func(s Subject, a AddressFault) []Step {
+		if a.Cause == AddressUnbound {
+			return []Step{step("Transfer the leadership, so that another node takes the address.")}
+		}
+
+		if a.Cause == AddressDiffers {
+			return []Step{
+				step("Make virtual.portal the same in pmsapp.toml on all storage nodes."),
+				restartStep("each node whose file you have changed"),
+			}
+		}
+
+		return []Step{
+			step("Compare "+a.Address+" with the networks of "+s.Name+". It has to be a free address in one of "+
+				"them.", "ip address"),
+			step("Correct virtual.portal or virtual.interface in pmsapp.toml, or give the other host another address."),
+			restartStep(s.Name),
+		}
+	},
 }
 
 // NFSCause says why clients may not find the shares.
@@ -233,4 +283,39 @@ var SharesAddress = Of[NFSGap]{
 		return "address.nfs has different ports on the nodes: clients that use the virtual address lose their " +
 			"shares when another node leads; use the same port on all nodes"
 	},
+	effect:   "Guests on shares may lose their storage when another node leads.",
+	resolved: "a fault of the NFS settings is fixed",
+	steps: func(_ Subject, a NFSGap) []Step {
+		if a.Cause == NFSPorts {
+			return []Step{
+				step("Give address.nfs the same port in pmsapp.toml of all storage nodes."),
+				restartStep("each of them"),
+			}
+		}
+
+		if a.Cause == NFSLocks {
+			return []Step{
+				step("Mount the shares with nolock until all storage nodes are alike."),
+				step("Stop rpcbind on " + strings.Join(a.WithoutLocks,
+					", ") + ", and see that address.portmap has port 111 there. Or give the other nodes address.nfs " +
+					"without address.portmap."),
+				restartStep("each node that you have changed"),
+			}
+		}
+
+		return []Step{step("Switch NFS on, on the page Shares or by this command:", "pmsapp share enable")}
+	},
+}
+
+// hostOf returns an address without its port.
+func hostOf(address string) string {
+	if host, _, ok := strings.Cut(address, "]"); ok {
+		return strings.TrimPrefix(host, "[")
+	}
+	if strings.Count(address, ":") > 1 { // IPv6 without a port
+		return address
+	}
+
+	host, _, _ := strings.Cut(address, ":")
+	return host
 }

@@ -32,6 +32,16 @@ var TwoVoters = Of[Voters]{
 		}
 		return "only two nodes vote, so all volumes stop while either of them is down; add " + add
 	},
+	effect:   noneSoFar + "If either node fails, the I/O of all guests is paused.",
+	resolved: "the cluster no longer depends on exactly two votes",
+	causes:   func(_ Subject, _ Voters, d Dependencies) []ID { return d.FaultsOfQuorum() },
+	buttons: func(_ Subject, a Voters) []Button {
+		if a.StorageNodes < 2 {
+			return []Button{guideButton("Add a storage node…", "add-node", nil)}
+		}
+
+		return []Button{guideButton("Add a witness…", "add-node", choices{"witness": "1"})}
+	},
 }
 
 // Election has the arguments of the warning NoLeader.
@@ -96,6 +106,31 @@ var NoLeader = Of[Election]{
 		}
 		return text
 	},
+	effect:   "The I/O of all guests is paused. What was written is safe.",
+	resolved: "the cluster has a leader again",
+	causes: func(_ Subject, a Election, _ Dependencies) []ID {
+		if a.Lacking > 0 || len(a.Unfit) == 0 {
+			return nil
+		}
+
+		return []ID{StateDisk.ID(Node(a.Unfit[0].Node))}
+	},
+	buttons: func(_ Subject, a Election) []Button {
+		mayForce := a.LastSurvivor || a.Voters == 2 && len(a.Offline) == 1
+		return []Button{
+			guideButton("Force quorum…", "go-alone", nil).onlyIf(mayForce),
+			guideButton("Enter new addresses…", "meet", nil).onlyIf(len(a.PeerAddresses) > 0),
+		}
+	},
+	steps: func(_ Subject, a Election) []Step {
+		return []Step{
+			step(textIf(len(a.Offline) > 0, "Start "+strings.Join(a.Offline, " or ")+".",
+				"Wait for some seconds: the nodes may be electing a leader.")),
+			step("Check the network between the nodes, and that no firewall blocks the cluster port " +
+				"(address.cluster, by default 7460)."),
+			readLogStep("this node"),
+		}
+	},
 }
 
 // Absence has the arguments of the warning NodeOffline.
@@ -153,161 +188,44 @@ var NodeOffline = Of[Absence]{
 		return fmt.Sprintf("%s is offline; if it never comes back, let a new machine join, and run pmsapp node "+
 			"replace %s NEW", s, s.Name)
 	},
-}
-
-// StateCause says what is wrong with a state directory.
-type StateCause string
-
-// These are the causes of StateDisk.
-const (
-	StateLow   StateCause = "almost-full"
-	StateFull  StateCause = "full"
-	StateFails StateCause = "fails"
-	StateGone  StateCause = "gone"
-)
-
-// StateDirectory has the arguments of the warning StateDisk.
-type StateDirectory struct {
-	Cause StateCause `json:"cause"`
-	Path  string     `json:"path"`
-	Free  int64      `json:"free"` // bytes
-	Error string     `json:"error,omitempty"`
-	Since time.Time  `json:"since,omitzero"`
-}
-
-// StateDisk warns that a state directory is full, failing or gone. Its subject is a node.
-var StateDisk = Of[StateDirectory]{
-	Row: Row{Kind: "state-disk", Level: Critical, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
-		{"The state directory of a node is full, or almost.", "Free some space in that file system."},
-		{"A running node has lost its state directory.", "Put the files back before the node is stopped."},
-		{"The disk of the state directory hangs or fails.", "[Replace it](RECOVERY.md#a-node-lost-its-catalog)."}},
-		Note:  "Such a node cannot record changes, or become the leader.",
-		Worse: "The directory becomes full, its disk fails, or its files are gone."},
-	severity: func(a StateDirectory) int {
-		return map[StateCause]int{StateLow: 1, StateFull: 2, StateFails: 3, StateGone: 4}[a.Cause]
-	},
-	brief: func(s Subject, a StateDirectory) Brief {
-		disk := "the system disk of " + s.Name
-		switch a.Cause {
-		case StateGone:
-			return NewBrief("has lost the files of its state directory", "Put them back before the node is stopped.")
-		case StateFails:
-			return NewBrief("fails", "Check it. If it is dead, replace the node.", "pmsapp node replace", s.Name,
-				"NEW").WithSubject(disk)
+	effect: "Guests on other hosts keep running. If the whole host is down, so are its own guests, unless HA " +
+		"restarts them. Data on this node has one replica less until it is back.",
+	resolved: "%s is online again",
+	causes: func(s Subject, a Absence, d Dependencies) []ID {
+		if a.NotJoined {
+			return []ID{SplitBrain.ID(s), Superseded.ID(s)}
 		}
-		return NewBrief(textIf(a.Cause == StateFull, "is full", "is almost full"),
-			"Delete files there that are not pmsApp's, such as old logs.", "df -h",
-			humanize.Word(a.Path)).WithSubject(disk)
+
+		return d.FaultsOfQuorum()
 	},
-	text: func(s Subject, a StateDirectory) string {
-		where := fmt.Sprintf("the state directory %s of %s", a.Path, s)
-		switch a.Cause {
-		case StateGone:
-			return where + " does not have the node's files any more: the node goes on only until it is stopped, " +
-				"cannot be started again, and does not become the leader; put the files back now, or see " +
-				"\"A node lost its catalog\" in /usr/share/doc/pmsapp/RECOVERY.md"
-		case StateFull:
-			return where + " is full, so the node cannot record changes and cannot lead: free some space there"
-		case StateFails:
-			return fmt.Sprintf("%s: %s since %s: the node cannot record changes; check the disk (dmesg, "+
-				"smartctl -a)", where, a.Error, second(a.Since))
+	buttons: func(s Subject, _ Absence) []Button {
+		return []Button{replaceNodeButton(s.Name),
+			guideButton("Remove "+s.Name+"…", "remove-node", choices{"node": s.Name})}
+	},
+	steps: func(s Subject, a Absence) []Step {
+		if a.CanRejoin {
+			return []Step{
+				step("Switch " + s.Name + " on, in a network where it reaches this node. It learns that it is " +
+					"superseded, and serves nothing."),
+				step("Press the button that then appears here, or type:", "pmsapp node rejoin "+humanize.Word(s.Name)),
+				step("If it has lost its state directory, let it join under its old name and with its pools."),
+			}
 		}
-		return fmt.Sprintf("%s is almost full: %d MiB are free; free some space there, or the node will be unable to "+
-			"record changes", where, a.Free>>20)
-	},
-}
 
-// ClockOffset has the arguments of the warning Clock.
-type ClockOffset struct {
-	Seconds int64  `json:"seconds"`      // how far the clock is ahead; negative: it is behind
-	Of      string `json:"of,omitempty"` // the only other node; empty: the clock is compared with those of most nodes
-}
-
-// Clock warns that the clock of a node is off. Its subject is a node.
-var Clock = Of[ClockOffset]{
-	Row: Row{Kind: "clock", Level: Warn, Delay: 5, Topic: network, Cases: []Case{
-		{"The clock of a node is more than 10 s off.", "Use NTP."}},
-		Worse: "The clock is more than ten minutes off."},
-	severity: func(a ClockOffset) int { return severityIf(max(a.Seconds, -a.Seconds) > 600) },
-	brief: func(s Subject, a ClockOffset) Brief {
-		return NewBrief(fmt.Sprintf("is off by %v", (time.Duration(a.Seconds)*time.Second).Abs()),
-			"Let all nodes set their clocks by NTP.", "timedatectl set-ntp true").WithSubject("the clock of " + s.Name)
-	},
-	text: func(s Subject, a ClockOffset) string {
-		how := "ahead of the others'"
-		if a.Of != "" {
-			how = "ahead of that of node " + a.Of
-		} else if a.Seconds < 0 {
-			how = "behind the others'"
+		if a.NotJoined {
+			return []Step{
+				step("Do not start pmsApp on " + s.Name + " as it is: it cannot learn that it is superseded, and " +
+					"could serve old data."),
+				moveStateStep(s.Name),
+				joinAgainStep(),
+			}
 		}
-		return fmt.Sprintf("the clock of %s is %v %s; set the clocks by NTP (chrony or systemd-timesyncd), because "+
-			"certificates, schedules and events depend on them", s, (time.Duration(a.Seconds) * time.Second).Abs(), how)
-	},
-}
 
-// Report has the arguments of the warnings whose text comes from the node that has found the fault.
-type Report struct {
-	Summary string `json:"says"`
-}
-
-// UPSCause says what is wrong with a UPS.
-type UPSCause string
-
-// These are the causes of Power.
-const (
-	UPSUnknown UPSCause = "unknown" // the node cannot read the state of the UPS
-	UPSBattery UPSCause = "battery"
-	UPSEnding  UPSCause = "ending" // the battery is low, or the UPS is about to be switched off
-	UPSLogin   UPSCause = "login"  // its server refuses the node's login, so it would not wait for the node
-)
-
-// UPSFault has the arguments of the warning Power. Nodes send it to each other, too.
-type UPSFault struct {
-	Cause   UPSCause `json:"cause,omitempty"` // empty: the node has an older release
-	Summary string   `json:"says"`
-}
-
-// Power warns that a UPS is on battery, or has a fault. Its subject is a node.
-var Power = Of[UPSFault]{
-	Row: Row{Kind: "power", Level: Warn, Delay: 1, Topic: network, Cases: []Case{
-		{"A UPS is on battery, low or silent, or would not wait for nodes.", "See [A UPS](POWER.md#a-ups)."}},
-		Worse: "The UPS goes on battery, or its battery becomes low."},
-	part: func(a UPSFault) string {
-		if a.Cause == UPSLogin {
-			return string(UPSLogin)
+		return []Step{
+			step("Check that the machine of " + s.Name + " is switched on, and that its network cable is plugged in."),
+			step("Start pmsApp on "+s.Name+". It rejoins by itself, and its replicas resync.",
+				"systemctl start pmsapp"),
+			readLogStep(s.Name),
 		}
-		return ""
-	},
-	severity: func(a UPSFault) int { return max(1, map[UPSCause]int{UPSBattery: 2, UPSEnding: 3}[a.Cause]) },
-	brief: func(_ Subject, a UPSFault) Brief {
-		switch a.Cause {
-		case UPSBattery:
-			return NewBrief("runs on battery", "Bring the power back.")
-		case UPSEnding:
-			return NewBrief("is about to lose its power", "Shut the guests down now.")
-		case UPSLogin:
-			return NewBrief("cannot log in to its UPS", "Correct the user and the password in its pmsapp.toml.")
-		}
-		return NewBrief("has trouble with its UPS", "Check the UPS, its cable and its server.")
-	},
-	text: func(s Subject, a UPSFault) string { return s.String() + ": " + a.Summary },
-}
-
-// Loops has the arguments of the warning LoopFails.
-type Loops struct {
-	Names []string `json:"loops"` // as in loops.json of pmsapp support
-}
-
-// LoopFails warns that a background loop has panicked. Its subject is a node.
-var LoopFails = Of[Loops]{
-	Row: Row{Kind: "loop-fails", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
-		{"Background work has hit a bug within the last hour.",
-			"Report it, with the support bundle (`pmsapp support`)."}}},
-	brief: func(Subject, Loops) Brief {
-		return NewBrief("has hit a bug in pmsApp", "Report it, with a support bundle.", "pmsapp support")
-	},
-	text: func(s Subject, a Loops) string {
-		return fmt.Sprintf("background work on %s has hit a bug in pmsApp within the last hour, and may be left "+
-			"undone (%s); please report it, with a support bundle (pmsapp support)", s, strings.Join(a.Names, ", "))
 	},
 }

@@ -25,6 +25,13 @@ var NoPool = Of[None]{
 		return &Remedy{Label: "Add a pool", Command: "pmsapp pool add PATH --node " + s.Name, Path: "/v1/pools",
 			Body: Body{"node": s.Name}, Needs: "path", Effect: "The node stores replicas there."}
 	},
+	effect:   stopsNone + "That node can store no replica of their disks.",
+	resolved: "%s has a disk for volumes",
+	causes: func(s Subject, _ None, d Dependencies) []ID {
+		// A node briefly has no pool while a dead disk is replaced at the same path.
+		return d.ReplacementsOn(s.Name)
+	},
+	buttons: func(s Subject, _ None) []Button { return []Button{addDiskButton(s.Name)} },
 }
 
 // DiskFault has the arguments of the warning PoolFailed.
@@ -60,6 +67,24 @@ var PoolFailed = Of[DiskFault]{
 		}
 		return fmt.Sprintf("%s: %s since %s: check the disk (dmesg, smartctl -a); if it does not recover, run %s",
 			s, a.Error, second(a.Since), a.deadDiskAdvice(s))
+	},
+	effect:   stopsNone + "The data on this disk has one replica less until the disk is back or replaced.",
+	resolved: "%s works again",
+	buttons: func(s Subject, _ DiskFault) []Button {
+		return Disk{Node: s.Node, Pools: []string{s.Name}}.replaceButtons()
+	},
+	steps: func(s Subject, a DiskFault) []Step {
+		steps := []Step{
+			step("Plug the disk of " + s.Name + " in, or mount it. " + s.Node + " finds it by itself."),
+			readKernelLogStep(s.Node),
+			step("If the disk has failed and works again, restart the node. If it is dead, replace it."),
+		}
+		if !a.Removable {
+			return steps
+		}
+
+		return append(steps, step("The pool has no replicas, so you can also do without it:",
+			"pmsapp pool remove "+s.Node+" "+humanize.Word(s.Name)))
 	},
 }
 
@@ -106,6 +131,9 @@ var PoolFull = Of[FreeSpace]{
 		}
 		return fmt.Sprintf("%s is almost full: %s are free", s, humanize.Bytes(a.Free))
 	},
+	effect:   whenFull,
+	resolved: "%s is no longer almost full",
+	buttons:  func(s Subject, _ FreeSpace) []Button { return freeSpaceButtons(s) },
 }
 
 // FillLevel has the arguments of PoolLow.
@@ -124,6 +152,12 @@ var PoolLow = Of[FillLevel]{
 		return fmt.Sprintf("%s is %d %% full: %s are free; add a pool, or delete volumes or snapshots", s, a.Percent,
 			humanize.Bytes(a.Free))
 	},
+	effect:   noneSoFar + whenFull,
+	resolved: "%s has more free space again",
+	causes: func(s Subject, _ FillLevel, _ Dependencies) []ID {
+		return []ID{PoolFull.ID(s), Draining.ID(s), Draining.ID(Node(s.Node)), PoolFills.ID(s)}
+	},
+	buttons: func(s Subject, _ FillLevel) []Button { return freeSpaceButtons(s) },
 }
 
 // Forecast has the arguments of the warning PoolFills.
@@ -153,6 +187,10 @@ var PoolFills = Of[Forecast]{
 		return fmt.Sprintf("%s will be full in about %s: it fills by %s a day, and has %s left; add a pool, move "+
 			"volumes to another, or delete some", s, days, humanize.GiB(a.Growth), humanize.GiB(a.Free))
 	},
+	effect:   noneSoFar + whenFull,
+	resolved: "%s no longer fills up fast",
+	causes:   func(s Subject, _ Forecast, _ Dependencies) []ID { return []ID{PoolFull.ID(s)} },
+	buttons:  func(s Subject, _ Forecast) []Button { return freeSpaceButtons(s) },
 }
 
 // PoolPlace warns that a pool is in a bad location, such as the system disk. Its subject is a pool.
@@ -164,7 +202,13 @@ var PoolPlace = Of[Report]{
 		return NewBrief("is in a place that is not meant for data", "Move it to a disk of its own.",
 			"pmsapp pool replace", s.Node, humanize.Word(s.Name), "NEW")
 	},
-	text: func(s Subject, a Report) string { return s.String() + ": " + a.Summary },
+	text:     func(s Subject, a Report) string { return s.String() + ": " + a.Summary },
+	effect:   stopsNone + "Their replicas there may be slow, or get lost.",
+	resolved: "%s is in a good place now",
+	buttons: func(s Subject, _ Report) []Button {
+		return []Button{guideButton("Move it to another disk…", "replace-disk",
+			choices{"node": s.Node, "pool": s.Name})}
+	},
 }
 
 // Drain has the arguments of the warning Draining.
@@ -230,6 +274,19 @@ var Draining = Of[Drain]{
 			text += fmt.Sprintf(". It waits: %s; pmsapp %s --cancel ends that", strings.Join(a.HeldUp, "; "), drain)
 		}
 		return text
+	},
+	effect:   stopsNone + "They may be slower while their data is copied.",
+	resolved: "%s is no longer being emptied",
+	causes:   func(s Subject, _ Drain, _ Dependencies) []ID { return []ID{PoolFailed.ID(s), NodeOffline.ID(s)} },
+	buttons: func(s Subject, a Drain) []Button {
+		addSpace := addDiskButton("").onlyIf(len(a.NoSpace) > 0)
+		if s.Type != OfNode {
+			return []Button{actionButton("pool-progress"), addSpace}
+		}
+
+		label := textIf(a.Left > 0, "Show the progress", "Remove "+s.Name+"…")
+		return []Button{guideButton(label, "remove-node", choices{"node": s.Name}), actionButton("cancel-drain"),
+			addSpace}
 	},
 }
 

@@ -14,6 +14,15 @@ var PoolRepaired = Of[None]{
 		return s.String() + ": another program has overwritten the beginning or the end of its disk, and the node " +
 			"has repaired that; check its volumes with pmsapp volume scrub"
 	},
+	effect:   stopsNone + "Some of their data on this disk may be overwritten, too.",
+	resolved: "the volumes on %s are scrubbed",
+	steps: func(s Subject, _ None) []Step {
+		return []Step{
+			step("Find out who has used a partitioning tool on " + s.Name + " of " + s.Node +
+				", and tell them that the disk is in use."),
+			step("Check each volume that has a replica there. Then this warning ends.", "pmsapp volume scrub VOLUME"),
+		}
+	},
 }
 
 // ForeignWrites has the arguments of the warning PoolOverwritten.
@@ -32,5 +41,14 @@ var PoolOverwritten = Of[ForeignWrites]{
 	text: func(s Subject, a ForeignWrites) string {
 		return s.String() + ": another program has written " + a.Data + " onto its disk, so the pool may not open " +
 			"after a restart; if nobody needs that, run there: pmsapp pool repair " + humanize.Word(s.Name)
+	},
+	effect:   "Their replicas on this disk may be corrupt, and the other program may harm them further.",
+	resolved: "%s no longer has data of another program",
+	steps: func(s Subject, _ ForeignWrites) []Step {
+		return []Step{
+			step("Do not restart "+s.Node+". See what is on the disk:", "fdisk -l "+humanize.Word(s.Name)),
+			step("If nobody needs that, erase it. Then scrub the volumes of the pool.",
+				"pmsapp pool repair "+humanize.Word(s.Name)),
+		}
 	},
 }

@@ -71,6 +71,24 @@ var ReplicaMissing = Of[Copies]{
 		}
 		return a.add(s)
 	},
+	effect:   stopsNone + "Their data has too few replicas, so one more failure may stop them.",
+	resolved: "%s is no longer degraded",
+	causes: func(s Subject, a Copies, d Dependencies) []ID {
+		unserved := []ID{VolumeWaits.ID(s), NoLeader.ID(Cluster())}
+		if a.Cause == CopyAlone {
+			return unserved
+		}
+
+		return append(d.CausesOfDegradation(s.Name, a), unserved...)
+	},
+	buttons: func(_ Subject, a Copies) []Button {
+		if a.Cause != CopyMissing || a.SpaceOn != "" {
+			return []Button{remedyButton(), volumeButton()}
+		}
+
+		return []Button{remedyButton(), addDiskButton(""), guideButton("Add a node…", "add-node", nil),
+			actionButton("fewer-replicas"), volumeButton()}
+	},
 }
 
 // add returns the remedy that gives a volume another replica.
@@ -122,6 +140,12 @@ var SnapshotCopies = Of[Transfer]{
 		return fmt.Sprintf("some snapshots of %s are not on all of its replicas%s; pmsapp snapshot list %s shows "+
 			"where they are", s, why, s.Name)
 	},
+	effect:   stopsNone + "If a disk dies, some of their snapshots may be lost.",
+	resolved: "the snapshots of %s no longer lack copies",
+	causes:   func(s Subject, a Transfer, d Dependencies) []ID { return d.CausesOfTransfer(s.Name, a) },
+	buttons: func(_ Subject, a Transfer) []Button {
+		return []Button{actionButton("free-space-for-snapshots").onlyIf(a.WaitsForSpace), volumeButton()}
+	},
 }
 
 // Leftover has the arguments of the warning LeftoverReplica.
@@ -165,6 +189,15 @@ var LeftoverReplica = Of[Leftover]{
 			Path: pathOf("volumes", s) + "/adopt", Body: Body{}, Needs: "name",
 			Effect: "The catalog lists the volume again."}
 	},
+	effect:   "None. The replica only takes space.",
+	resolved: "an unused replica no longer takes space",
+	steps: func(s Subject, _ Leftover) []Step {
+		return []Step{
+			step("The replica " + s.Name + " on " + s.Node + " only takes space. If you need its data, adopt it " +
+				"before you remove the pool."),
+			step("To get the space back, replace the pool of " + s.Node + "."),
+		}
+	},
 }
 
 // ResyncLimit has the arguments of the warning ResyncThrottled. Either Paused or Limit is set, but not both.
@@ -206,6 +239,11 @@ var ResyncThrottled = Of[ResyncLimit]{
 		return &Remedy{Label: "Remove the limit", Command: "pmsapp resync limit 0", Path: "/v1/resync",
 			Body: Body{"limit": 0}, Effect: "Resyncs still slow down when hosts need the disks."}
 	},
+	effect:   stopsNone + "After a failure, their data has too few replicas for longer.",
+	resolved: "a pause or a limit of the resyncs has ended",
+	buttons: func(Subject, ResyncLimit) []Button {
+		return []Button{remedyButton(), viewButton("Show the tasks", "tasks")}
+	},
 }
 
 // Chain has the arguments of the warning CloneChain.
@@ -230,4 +268,7 @@ var CloneChain = Of[Chain]{
 			Path: pathOf("volumes", s) + "/flatten", Effect: "The data that the clone shares is copied, and takes " +
 				"space in the pools then. Hosts can use the volume meanwhile."}
 	},
+	effect:   stopsNone + "The guest reads more slowly.",
+	resolved: "%s is no longer at the end of a long chain",
+	buttons:  func(Subject, Chain) []Button { return []Button{remedyButton(), volumeButton()} },
 }

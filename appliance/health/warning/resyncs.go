@@ -72,4 +72,14 @@ var ResyncStuck = Of[StuckResync]{
 		}
 		return text + ". " + x.todo + " Run " + x.command
 	},
+	effect:   stopsNone + "Their data has too few replicas until the resync succeeds.",
+	resolved: "the resync of %s is no longer stuck",
+	causes:   func(s Subject, _ StuckResync, d Dependencies) []ID { return d.FaultsOfReplica(s.Name, s.Node) },
+	steps: func(s Subject, _ StuckResync) []Step {
+		return []Step{
+			step("Do what the warning says. The resync is then repeated."),
+			readLogStep(s.Node),
+			step("To repeat it at once:", "pmsapp volume resync "+humanize.Word(s.Name)),
+		}
+	},
 }

@@ -66,7 +66,13 @@ var ScheduleFails = Of[MissedSnapshot]{
 		}
 		return NewBrief(summary, "Look up the reason.", "pmsapp schedule show", a.Schedule)
 	},
-	text: func(s Subject, a MissedSnapshot) string { return "schedule " + a.Schedule + ": " + a.Trouble(s) },
+	text:     func(s Subject, a MissedSnapshot) string { return "schedule " + a.Schedule + ": " + a.Trouble(s) },
+	effect:   stopsNone + "They get no new snapshots to roll back to, and no backups of these.",
+	resolved: "%s no longer misses its snapshots",
+	causes: func(s Subject, _ MissedSnapshot, _ Dependencies) []ID {
+		return []ID{VolumeWaits.ID(s), NoLeader.ID(Cluster())}
+	},
+	buttons: func(_ Subject, a MissedSnapshot) []Button { return []Button{scheduleButton(a.Schedule)} },
 }
 
 // TooManySnapshots has the arguments of the warning ScheduleLimit.
@@ -93,6 +99,16 @@ var ScheduleLimit = Of[TooManySnapshots]{
 			"snapshot: let %s keep fewer (pmsapp schedule set)", who, a.Snapshots, limit,
 			strings.Join(a.Schedules, " or "))
 	},
+	effect:   noneSoFar + "At the limit, guests get no new snapshots.",
+	resolved: "%s stays within the limit of snapshots",
+	buttons: func(_ Subject, a TooManySnapshots) []Button {
+		var all []Button
+		for _, name := range a.Schedules {
+			all = append(all, scheduleButton(name))
+		}
+
+		return all
+	},
 }
 
 // Pause has the arguments of the warning SchedulePaused.
@@ -115,4 +131,7 @@ var SchedulePaused = Of[Pause]{
 		return &Remedy{Label: "Resume", Command: "pmsapp schedule resume " + s.Name, Path: pathOf("schedules", s),
 			Body: Body{"paused": false}, Effect: "Snapshots are made and deleted again."}
 	},
+	effect:   stopsNone + "They get no snapshots or backups from it.",
+	resolved: "%s is no longer paused",
+	buttons:  func(s Subject, _ Pause) []Button { return []Button{remedyButton(), scheduleButton(s.Name)} },
 }

@@ -35,4 +35,18 @@ var ScrubOverdue = Of[LateScrubs]{
 		return &Remedy{Label: "Scrub " + v.Name, Command: "pmsapp volume scrub " + v.Name, Body: Body{},
 			Path: pathOf("volumes", v) + "/scrub", Effect: "All replicas are read now, alongside the I/O of hosts."}
 	},
+	effect:   stopsNone + "Corrupt data is found only when they read it, perhaps too late for a repair.",
+	resolved: "no scrub is overdue any more",
+	causes:   func(Subject, LateScrubs, Dependencies) []ID { return []ID{ResyncsPaused()} },
+	buttons: func(Subject, LateScrubs) []Button {
+		return []Button{remedyButton(), viewButton("Show the tasks", "tasks")}
+	},
+	steps: func(Subject, LateScrubs) []Step {
+		return []Step{
+			step("See whether a scrub advances, or is paused:", "pmsapp task list"),
+			step("If one stands still, look for disk errors of its volume:", "pmsapp event list"),
+			step("If scrubs advance, raise scrub.rate or scrub.interval in pmsapp.toml on each storage node. Then "+
+				"type there:", "systemctl reload pmsapp"),
+		}
+	},
 }

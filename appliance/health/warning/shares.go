@@ -16,8 +16,11 @@ var ShareFull = Of[ShareLevel]{
 	Row: Row{Kind: "share-full", Level: Critical, Delay: 1, View: "shares", Topic: disks, Cases: []Case{
 		{"Less than 2 % of a share is free.", shareRemedy}},
 		Note: "The warning ends when 4 % are free."},
-	brief: shareLevelBrief,
-	text:  shareLevelText,
+	brief:    shareLevelBrief,
+	text:     shareLevelText,
+	effect:   whenShareFull,
+	resolved: "%s is no longer almost full",
+	buttons:  func(Subject, ShareLevel) []Button { return []Button{volumeButton()} },
 }
 
 // ShareLow warns that a share is low on space, before it is almost full. Its subject is a volume.
@@ -25,8 +28,12 @@ var ShareLow = Of[ShareLevel]{
 	Row: Row{Kind: "share-low", Level: Warn, Delay: 5, View: "shares", Topic: disks, Cases: []Case{
 		{"A share is at least 85 % full.", shareRemedy}},
 		Note: "The warning ends below 83 %."},
-	brief: shareLevelBrief,
-	text:  shareLevelText,
+	brief:    shareLevelBrief,
+	text:     shareLevelText,
+	effect:   noneSoFar + whenShareFull,
+	resolved: "%s has more free space again",
+	causes:   func(s Subject, _ ShareLevel, _ Dependencies) []ID { return []ID{ShareFull.ID(s)} },
+	buttons:  func(Subject, ShareLevel) []Button { return []Button{volumeButton()} },
 }
 
 func shareLevelBrief(s Subject, a ShareLevel) Brief {

@@ -29,6 +29,16 @@ var StandbyBehind = Of[RecoveryLag]{
 			textIf(a.Point.IsZero(), "has no whole recovery point yet", "has no whole recovery point after "+
 				minute(a.Point)), textIf(a.Trouble != "", ": "+a.Trouble, ""))
 	},
+	effect:   stopsNone + "If the primary site is lost, so are their writes since the recovery point.",
+	resolved: "the standby site is no longer behind",
+	buttons:  func(Subject, RecoveryLag) []Button { return []Button{standbyButton()} },
+	steps: func(_ Subject, a RecoveryLag) []Step {
+		return []Step{
+			step("Read at "+textIf(a.Here, "this site", "the standby")+" why its runs fail:", "pmsapp standby show"),
+			step("Check the VPN between the sites, and that each pool of the standby has more free space than its " +
+				"reserve."),
+		}
+	},
 }
 
 // FailoverObstacles has the arguments of the warning FailoverBlocked.
@@ -48,6 +58,9 @@ var FailoverBlocked = Of[FailoverObstacles]{
 	text: func(_ Subject, a FailoverObstacles) string {
 		return "a failover to the standby site would not work: " + a.Obstacles
 	},
+	effect:   stopsNone + "If the primary site is lost, they cannot start at the standby at once.",
+	resolved: "nothing is known to block a failover any more",
+	buttons:  func(Subject, FailoverObstacles) []Button { return []Button{standbyButton()} },
 }
 
 // OtherPrimary has the arguments of the warning TwoPrimaries.
@@ -72,6 +85,19 @@ var TwoPrimaries = Of[OtherPrimary]{
 			"this site was promoted by force, and site "+a.Site+" still serves the same volumes") +
 			"; stop the guests at one site, run pmsapp standby invite at the other, and then pmsapp standby pair " +
 			"at the first"
+	},
+	effect:   "Guests at the two sites see different data, and one side's writes will be given up.",
+	resolved: "there is no longer a sign of two primary sites",
+	buttons: func(Subject, OtherPrimary) []Button {
+		return []Button{guideButton("Failback…", "standby-failback", nil), standbyButton()}
+	},
+	steps: func(Subject, OtherPrimary) []Step {
+		return []Step{
+			step("Choose the site whose data you want, and stop the guests at the other one."),
+			step("At the site that you have chosen, make an invitation:", "pmsapp standby invite --replace"),
+			step("Give it to the other site, which becomes the standby. A recovery point keeps what its guests have "+
+				"written.", "pmsapp standby pair"),
+		}
 	},
 }
 
@@ -114,5 +140,31 @@ var SiteSuspended = Of[Suspension]{
 		}
 		return "the promotion of this site is not complete" + textIf(a.Trouble != "", ": "+a.Trouble, "") +
 			"; pmsapp standby show has the details"
+	},
+	effect:   "Guests cannot use the paired volumes at this site.",
+	resolved: "this site no longer waits for a change of its role",
+	buttons: func(_ Subject, a Suspension) []Button {
+		return []Button{
+			guideButton("Continue the move…", "standby-move", nil).onlyIf(a.Role == "demoted"),
+			actionButton("confirm-primary").onlyIf(a.Role == "unconfirmed"),
+			standbyButton(),
+		}
+	},
+	steps: func(_ Subject, a Suspension) []Step {
+		if a.Role == "unconfirmed" {
+			return []Step{
+				step("Look at the role of the other site:", "pmsapp standby show"),
+				step("If it has not become the primary, type here:", "pmsapp standby confirm"),
+			}
+		}
+
+		if a.Role == "demoted" {
+			return []Step{
+				step("To complete the move, type at the standby:", "pmsapp standby promote"),
+				step("To stay here, type:", "pmsapp standby demote --cancel"),
+			}
+		}
+
+		return []Step{step("Read what the promotion waits for:", "pmsapp standby show")}
 	},
 }

@@ -1,8 +1,10 @@
 package warning
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/humanize"
@@ -57,6 +59,9 @@ var Superseded = Of[FormerCluster]{
 			Path:   "/v1/nodes/" + url.PathEscape(s.Name) + "/rejoin",
 			Effect: "The node restarts as a member of this cluster, and its replicas get a full resync."}
 	},
+	effect:   stopsNone + "That node serves nothing, and its replicas get no writes.",
+	resolved: "%s no longer runs the former cluster",
+	steps:    func(s Subject, a FormerCluster) []Step { return []Step{rejoinStep(s, a)} },
 }
 
 // SplitBrain warns that a node of the former cluster has diverged, or may still serve (split brain). Its subject is a
@@ -85,4 +90,33 @@ var SplitBrain = Of[FormerCluster]{
 			"side: see \"A split brain\" in /usr/share/doc/pmsapp/RECOVERY.md", a.reason(s), humanize.Names(a.Volumes),
 			textIf(a.Here, a.successor(), "this cluster"))
 	},
+	effect:   "Guests that use the former cluster see other data, and one side's writes will be given up.",
+	resolved: "the split brain with %s is over",
+	buttons: func(_ Subject, a FormerCluster) []Button {
+		return []Button{actionButton("rejoin").onlyIf(!a.Here && !a.Unaware)}
+	},
+	steps: func(s Subject, a FormerCluster) []Step {
+		if a.Unaware {
+			return []Step{
+				step("Stop the guests that use the former cluster."),
+				moveStateStep(s.Name),
+				joinAgainStep(),
+			}
+		}
+
+		return []Step{
+			step("Both sides have their own data of " + strings.Join(a.Volumes,
+				", ") + ". Nothing on " + s.Name + " changes until you choose a side."),
+			step("Stop the guests that " + s.Name + " has served. Usually the newer cluster has the data that you " +
+				"want."),
+			rejoinStep(s, a),
+			step("To keep the data of "+s.Name+" instead, stop all guests, and pmsApp on all other nodes. Then type "+
+				"on "+s.Name+":", "pmsapp cluster force-quorum --new-cluster"),
+		}
+	},
+}
+
+func rejoinStep(s Subject, a FormerCluster) Step {
+	where := textIf(a.Here, " in the web interface of "+cmp.Or(a.By, "the newer cluster")+", or type there", "")
+	return step("Let "+s.Name+" rejoin"+where+":", "pmsapp node rejoin "+humanize.Word(s.Name))
 }

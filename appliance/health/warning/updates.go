@@ -21,4 +21,8 @@ var UpdateFailed = Of[FailedUpdate]{
 			strings.Join(strings.Fields(a.Reason), " ") + "): remove the cause and repeat pmsapp cluster upgrade " +
 			"apply, or add --cancel to give it up"
 	},
+	effect:   stopsNone + "Some appliances lack their updates.",
+	resolved: "the failed update was repeated or given up",
+	affects:  func(_ Subject, a FailedUpdate) []Subject { return []Subject{Node(a.Node)} },
+	buttons:  func(Subject, FailedUpdate) []Button { return []Button{viewButton("Show the updates", "nodes")} },
 }

@@ -3,6 +3,7 @@ package warning
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
@@ -45,6 +46,21 @@ var VolumeWaits = Of[Wait]{
 		}
 		return fmt.Sprintf("%s: its I/O will wait: no in-sync replica can be reached (%s)", s, a.Reason)
 	},
+	effect:   "The guest's I/O waits until its disk is available again. Nothing is lost.",
+	resolved: "%s can read and write again",
+	causes: func(s Subject, _ Wait, d Dependencies) []ID {
+		return append(d.CausesOfWait(s.Name), NoLeader.ID(Cluster()))
+	},
+	buttons: func(s Subject, a Wait) []Button {
+		force := guideButton("Force an older replica…", "force", choices{"volume": s.Name})
+		return []Button{force.onlyIf(a.Cause == NotServed), volumeButton()}
+	},
+	steps: func(Subject, Wait) []Step {
+		return []Step{
+			step("Start the node, or plug in the disk, that the warning names. I/O then resumes by itself."),
+			step("Force an older replica only if that node or disk is lost permanently."),
+		}
+	},
 }
 
 // HostsWithoutPath has the arguments of the warning HostPath.
@@ -85,6 +101,18 @@ var HostPath = Of[HostsWithoutPath]{
 	text: func(s Subject, a HostsWithoutPath) string {
 		return fmt.Sprintf("%s %s connected, but cannot use %s without a session with %s, which serves it: %s",
 			humanize.Names(a.Hosts), humanize.Plural(a.Hosts, "is", "are"), s, a.Server, a.Todo(s.Name))
+	},
+	effect:   "Guests on that host cannot use their disks.",
+	resolved: "no connected host lacks a path to %s",
+	buttons: func(_ Subject, a HostsWithoutPath) []Button {
+		return []Button{actionButton("serve-by-leader").onlyIf(!a.Leads), volumeButton()}
+	},
+	steps: func(_ Subject, a HostsWithoutPath) []Step {
+		return []Step{
+			step("A host with multipath has to log in at " + textIf(a.Leads, "every node", a.Portal+", too") + "."),
+			step(textIf(a.Leads, "A host with one path has to log in at "+cmp.Or(a.Virtual, a.Portal)+".",
+				"For a host with one path, such as QEMU, let the leader serve the volume.")),
+		}
 	},
 }
 
@@ -162,6 +190,9 @@ var VolumeServer = Of[Obstacle]{
 			Path: pathOf("volumes", s) + "/server", Body: Body{"server": "leader"},
 			Effect: "The leader goes on serving the volume. Hosts notice nothing."}
 	},
+	effect:   stopsNone + "Their I/O may take a longer way.",
+	resolved: "%s is served as was chosen",
+	buttons:  func(Subject, Obstacle) []Button { return []Button{remedyButton(), volumeButton()} },
 }
 
 // Source has the arguments of the warning CloneSource. If neither Reason nor Offline is set, all disks of the volume
@@ -196,6 +227,18 @@ var CloneSource = Of[Source]{
 			"back, run pmsapp volume purge %s --flatten, and the clones copy what can still be read", s,
 			humanize.Names(a.Clones), why, a.ID)
 	},
+	effect:   stopsNone + "The clones get no new replicas.",
+	resolved: "no clone waits for the deleted %s any more",
+	causes:   func(_ Subject, a Source, _ Dependencies) []ID { return nodesOffline(a.Offline...) },
+	affects:  func(_ Subject, a Source) []Subject { return volumesNamed(a.Clones) },
+	buttons:  func(Subject, Source) []Button { return []Button{actionButton("purge-source")} },
+	steps: func(_ Subject, a Source) []Step {
+		return []Step{
+			step(textIf(len(a.Offline) > 0, "Start "+strings.Join(a.Offline, " or ")+".",
+				"Plug in the disks of the deleted volume.")),
+			step("Only if they never come back, let the clones copy what can still be read."),
+		}
+	},
 }
 
 // TargetNameClash has the arguments of the warning TargetName.
@@ -220,4 +263,7 @@ var TargetName = Of[TargetNameClash]{
 		return &Remedy{Label: "Rename", Command: "pmsapp volume rename " + s.Name + " NEW", Body: Body{}, Needs: "name",
 			Path: pathOf("volumes", s) + "/rename", Effect: "The volume gets a target with the new name."}
 	},
+	effect:   "Guests cannot use the hidden volume.",
+	resolved: "%s is no longer hidden from hosts",
+	buttons:  func(Subject, TargetNameClash) []Button { return []Button{remedyButton(), volumeButton()} },
 }

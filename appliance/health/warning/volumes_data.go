@@ -34,6 +34,19 @@ var SeveralWriters = Of[WriteConflict]{
 			"has had it mounted meanwhile: take the disk offline there, and disconnect it; for a failover cluster, "+
 			"run pmsapp volume set %s --use shared", humanize.Names(a.Refused), s, s.Name)
 	},
+	effect:   "Writes from several hosts corrupt the file system on the volume.",
+	resolved: "%s is no longer mounted by several uncoordinated hosts",
+	buttons:  func(Subject, WriteConflict) []Button { return []Button{volumeButton()} },
+	steps: func(s Subject, _ WriteConflict) []Step {
+		return []Step{
+			step("On all Windows hosts but one, take the disk offline and disconnect its target."),
+			step("If more than one has written, check the file system with chkdsk."),
+			step("If the disk belongs to one host, have the writes of a second host refused:",
+				"pmsapp volume set "+humanize.Word(s.Name)+" --use exclusive"),
+			step("If the hosts are to share the disk, form a failover cluster. Its validation fails on an exclusive "+
+				"volume:", "pmsapp volume set "+humanize.Word(s.Name)+" --use shared"),
+		}
+	},
 }
 
 // Rescued has the arguments of the warning LostWrites.
@@ -56,6 +69,17 @@ var LostWrites = Of[Rescued]{
 		return fmt.Sprintf("%s went on without acknowledged writes, which its snapshot %s has: get back what you "+
 			"need, check the file systems, and then delete or rename the snapshot", s, a.Snapshot)
 	},
+	effect:   "The guest sees an earlier state of its disk, and its file systems may be corrupt.",
+	resolved: "the snapshot with the lost writes of %s is dealt with",
+	affects:  func(s Subject, a Rescued) []Subject { return []Subject{Snapshot(s.Name, a.Snapshot)} },
+	buttons:  func(Subject, Rescued) []Button { return []Button{volumeButton()} },
+	steps: func(s Subject, a Rescued) []Step {
+		return []Step{
+			step("Stop the guests that use " + s.Name + "."),
+			step("Get back what you need from the snapshot " + a.Snapshot + ", and check the file systems."),
+			step("Then delete or rename that snapshot."),
+		}
+	},
 }
 
 // Unsquashed has the arguments of the warning RootNotSquashed.
@@ -76,4 +100,7 @@ var RootNotSquashed = Of[Unsquashed]{
 		return fmt.Sprintf("%s squashes root to user 0, so root on %s can read and change all its files: export it "+
 			"with the anonymous user 65534, or without squashing if you want that", s, humanize.Names(a.Clients))
 	},
+	effect:   stopsNone + "Root on a client can read and change all files of the share.",
+	resolved: "%s no longer gives the rights of root by mistake",
+	buttons:  func(Subject, Unsquashed) []Button { return []Button{volumeButton()} },
 }

@@ -54,6 +54,7 @@ const (
 	OfLink       Type = "link"
 	OfPool       Type = "pool"
 	OfVolume     Type = "volume"
+	OfSnapshot   Type = "snapshot"
 	OfSchedule   Type = "schedule"
 	OfReceiver   Type = "receiver"
 	OfRepository Type = "repository"
@@ -77,6 +78,11 @@ func Volume(name string) Subject { return Subject{Type: OfVolume, Name: name} }
 
 // Replica returns the subject of warnings about the data of a volume on one node.
 func Replica(volume, node string) Subject { return Subject{Type: OfVolume, Name: volume, Node: node} }
+
+// Snapshot names a snapshot among the things that a warning affects. The subject of such a warning is the volume.
+func Snapshot(volume, name string) Subject {
+	return Subject{Type: OfSnapshot, Name: volume + "@" + name}
+}
 
 // Schedule returns the subject of warnings about a schedule.
 func Schedule(name string) Subject { return Subject{Type: OfSchedule, Name: name} }

@@ -22,7 +22,9 @@ import { currentChoices, hrefWithChoices, roleOf } from './guide_links.js'
  *   belongs_to?: any, used?: number, snapshots?: number, reason?: string, lun?: object, maps?: object[], [more: string]: any}} Volume
  * @typedef {{label: string, effect: string, command: string, method: string, path: string, body?: object, needs?: string}} Call
  * @typedef {{kind: string, text: string, level?: string, subject?: {type: string, name?: string, node?: string},
- *   arguments?: any, likewise?: string[], view?: string, remedy?: Call}} Alert
+ *   arguments?: any, likewise?: string[], view?: string, remedy?: Call, guidance?: Guidance}} Alert
+ * @typedef {{label?: string, guide?: string, choices?: Choices, view?: string, action?: string}} Button
+ * @typedef {{effect?: string, buttons?: Button[], steps?: {text: string, commands?: string[]}[]}} Guidance
  * @typedef {{node: string, may_stop: boolean, whole: boolean, whole_waits?: string, text: string}} Maintenance
  * @typedef {{leader: string, answered_by: string, nodes: Member[], volumes: Volume[], alerts?: Alert[], maintenance?: Maintenance,
  *   [more: string]: any}} Status

@@ -1,6 +1,5 @@
 // @ts-check
-// The buttons that fix each warning. They are chosen by the kind and the typed arguments of a warning, and never by its
-// text.
+// The buttons that fix each warning. They come with the warning, from its row in appliance/health/warning.
 import { h } from './dom.js'
 import { path } from './api.js'
 import { shell } from './format.js'
@@ -9,7 +8,7 @@ import { may, roleFor } from './roles.js'
 import { asks, sure, typed } from './form.js'
 import { icon } from './icons.js'
 import { opens } from './guide_links.js'
-import { factsOf, manualStepsByKind, warningKeyOf } from './warning_manual_steps.js'
+import { factsOf, stepsOf, warningKeyOf } from './warning_manual_steps.js'
 import { cancelDrainButton } from './guide_nodes.js'
 import { hasStopped, isRunning, unfinished } from './long_operations.js'
 import { poolKey } from './guide_replace.js'
@@ -19,7 +18,7 @@ import { confirmPrimaryButton } from './standby_settings.js'
 import * as rules from './rules.js'
 import { manualLink, sectionOfWarning, withLinks } from './manual_links.js'
 
-/** @import { Alert, Call, Status, Values } from './guide.js' */
+/** @import { Alert, Button, Call, Status, Values } from './guide.js' */
 /** @import { Problem } from './status_colors.js' */
 /** @import { Facts } from './warning_manual_steps.js' */
 
@@ -32,98 +31,30 @@ function volumeLink({ name, alert }, s) {
   return v && !alert.likewise ? linkButton(`Show ${nameOf(v)}`, volumeHref(v)) : linkButton('Show the volumes', '#/volumes')
 }
 
-/** @param {string} name */
-const scheduleLink = name => linkButton(`Show ${name}`, `#/schedules/${encodeURIComponent(name)}`)
-
-/** @param {string} name */
-const repositoryLink = name => linkButton(`Show ${name}`, `#/backups/${encodeURIComponent(name)}`)
-
-const standbyLink = () => linkButton('Show the standby site', '#/standby')
-
 /** @type {(w: Facts) => any} */
-const backUpButton = ({ name, args, alert }) => opens('Back up now…', 'back-up', { volume: alert.likewise ? '' : name, repository: args.repository })
+function poolProgressLink({ name, node, args }) {
+  if (isRunning(poolKey(node, name))) return opens('Show the progress', 'replace-disk', { node, pool: name })
 
-/** @type {(disk: {node: string, pools?: string[]}) => any} */
-const replaceButtons = ({ node, pools }) => !pools ? opens(`Replace ${node}…`, 'replace-node', { node })
-  : pools.map(pool => opens(pools.length > 1 ? `Replace ${pool}…` : `Replace the disk of ${node}…`, 'replace-disk', { node, pool }))
-
-/** @type {(w: Facts) => any} */
-const freeSpaceButtons = ({ name, node }) => [opens('Free up space…', 'make-room', { node, pool: name, warned: '1' }), opens('Add a disk…', 'add-disk', { node })]
+  return args.finishes ? linkButton('Show the tasks', '#/tasks') : linkButton('Show the pools', '#/nodes')
+}
 
 /**
- * buttonsByKind has what the page offers for each kind of warning, in addition to the manual steps of
- * warning_manual_steps.js. call is the button for the single call that the leader proposes, if it proposes one.
- * @type {Record<string, (w: Facts, s: Status, call: any) => any>}
+ * actions builds the buttons that have a dialog of their own, or that depend on what only the page knows.
+ * @type {Record<string, (w: Facts, s: Status) => any>}
  */
-const buttonsByKind = {
-  'two-voters': ({ args }) => args.storage_nodes < 2 ? opens('Add a storage node…', 'add-node') : opens('Add a witness…', 'add-node', { witness: '1' }),
-  'no-leader': ({ args }) => [(args.last || args.voters === 2 && args.away?.length === 1) && opens('Force quorum…', 'go-alone'), args.looked_for && opens('Enter new addresses…', 'meet')],
-  'node-away': ({ name }) => [opens(`Replace ${name}…`, 'replace-node', { node: name }), opens(`Remove ${name}…`, 'remove-node', { node: name })],
-  'superseded': (w, s, call) => call,
-  'split-brain': ({ name, args }) => !args.here && !args.unaware && rejoinButton(name),
-  'state-disk': ({ name, args }) => args.cause === 'fails' && replaceButtons({ node: name }),
-  'no-pool': ({ name }) => opens('Add a disk…', 'add-disk', { node: name }),
-  'pool-failed': ({ name, node }) => replaceButtons({ node, pools: [name] }),
-  'pool-full': freeSpaceButtons,
-  'pool-fills': freeSpaceButtons,
-  'pool-low': freeSpaceButtons,
-  'pool-place': ({ name, node }) => opens('Move it to another disk…', 'replace-disk', { node, pool: name }),
-  'disk-failing': ({ args }) => replaceButtons(args),
-  'disk-worn': ({ args }) => replaceButtons(args),
-  'disks-wear-together': ({ args }) => [replaceButtons(args.first), replaceButtons(args.second)],
-  'replica-missing': (w, s, call) => [call, w.args.cause === 'missing' && !w.args.room_on && [opens('Add a disk…', 'add-disk'), opens('Add a node…', 'add-node'),
-    !w.alert.likewise && fewerReplicasButton(w.name)], volumeLink(w, s)],
-  'snapshot-copies': (w, s) => [w.args.waits_for_room && opens('Free up space…', 'make-room', { node: w.args.to,
-    pool: s.volumes.find(v => v.name === w.name)?.replicas.find(r => r.node === w.args.to)?.pool }), volumeLink(w, s)],
-  'volume-waits': (w, s) => [w.args.cause === 'not-served' && opens('Force an older replica…', 'force', w.alert.likewise ? {} : { volume: w.name }), volumeLink(w, s)],
-  'host-path': (w, s) => [!w.args.leads && !w.alert.likewise && serveByLeaderButton(w.name), volumeLink(w, s)],
-  'volume-server': (w, s, call) => [call, volumeLink(w, s)],
-  'volume-class': (w, s, call) => [opens('Add a disk…', 'add-disk'), call, volumeLink(w, s)],
-  'clone-chain': (w, s, call) => call || volumeLink(w, s),
-  'clone-source': ({ name, args }) => purgeSourceButton(name, args.id),
-  'target-name': (w, s, call) => call || volumeLink(w, s),
-  'several-writers': volumeLink,
-  'lost-writes': volumeLink,
-  'import-stalled': volumeLink,
-  'share-full': volumeLink,
-  'share-low': volumeLink,
-  'share-squash': volumeLink,
-  'catalog-full': () => linkButton('Show the shares', '#/shares'),
-  'draining': ({ type, name, node, args }, s) => [type === 'node' ? [opens(args.left ? 'Show the progress' : `Remove ${name}…`, 'remove-node', { node: name }),
-    s.nodes.filter(n => n.name === name).map(cancelDrainButton)] : isRunning(poolKey(node, name)) ? opens('Show the progress', 'replace-disk', { node, pool: name })
-    : args.finishes ? linkButton('Show the tasks', '#/tasks') : linkButton('Show the pools', '#/nodes'), args.no_room && opens('Add a disk…', 'add-disk')],
-  'maintenance': ({ name }) => opens('End the maintenance…', 'maintenance', { node: name }),
-  'resync-held': (w, s, call) => call || linkButton('Show the tasks', '#/tasks'),
-  'scrub-overdue': (w, s, call) => [call, linkButton('Show the tasks', '#/tasks')],
-  'releases': () => opens('Upgrade the other nodes…', 'upgrade'),
-  'upgrade': () => opens('Finish the upgrade…', 'upgrade'),
-  'update-failed': () => linkButton('Show the updates', '#/nodes'),
-  'schedule': ({ args }) => scheduleLink(args.schedule),
-  'unusual-rewrite': (w, s, call) => [volumeLink(w, s), call],
-  'locks-stopped': (w, s, call) => [volumeLink(w, s), call],
-  'snapshots-lost': (w, s, call) => [volumeLink(w, s), opens('Add a disk…', 'add-disk'), call],
-  'schedule-limit': ({ args }) => args.schedules.map(scheduleLink),
-  'schedule-paused': ({ name }, s, call) => [call, scheduleLink(name)],
-  'keys': ({ args }) => opens(args.exposed && !args.waits_for ? 'Change the keys…' : 'Show the progress', 'new-keys'),
-  'receiver': (w, s, call) => [call, linkButton('Show the receivers', '#/settings')],
-  'heartbeat': () => linkButton('Show the heartbeat', '#/settings'),
-  'repository': ({ name }) => repositoryLink(name),
-  'repository-lock': ({ name }) => repositoryLink(name),
-  'repository-versions': ({ name }) => repositoryLink(name),
-  'repository-cleaning': ({ name }) => repositoryLink(name),
-  'repository-sheet': ({ name }) => opens('Print and confirm the sheet…', 'sheet', { repository: name }),
-  'repository-writer': ({ name }) => [repositoryLink(name), takeOverButton({ name })],
-  'backup-overdue': ({ name }) => [repositoryLink(name), opens('Back up now…', 'back-up', { repository: name })],
-  'backup-missing': () => opens('Add a schedule…', 'schedule-backups'),
-  'backup-fails': w => [backUpButton(w), repositoryLink(w.args.repository)],
-  'backup-check': w => [backUpButton(w), repositoryLink(w.args.repository)],
-  'backup-older': ({ name }) => repositoryLink(name),
-  'standby-behind': standbyLink,
-  'failover-blocked': standbyLink,
-  'two-primaries': () => [opens('Failback…', 'standby-failback'), standbyLink()],
-  'site-suspended': ({ args }) => [args.role === 'demoted' && opens('Continue the move…', 'standby-move'), args.role === 'unconfirmed' && confirmPrimaryButton(), standbyLink()],
-  'backup-damaged': volumeLink,
-  'backup-restore': (w, s) => [volumeLink(w, s), repositoryLink(w.args.repository)],
+export const actions = {
+  'remedy': ({ alert }) => proposedCallButton(alert.text, alert.remedy),
+  'show-volume': volumeLink,
+  'pool-progress': poolProgressLink,
+  'free-space-for-snapshots': ({ name, args }, s) => opens('Free up space…', 'make-room', {
+    node: args.to, pool: s.volumes.find(v => v.name === name)?.replicas.find(r => r.node === args.to)?.pool }),
+  'rejoin': ({ name }) => rejoinButton(name),
+  'fewer-replicas': ({ name, alert }) => !alert.likewise && fewerReplicasButton(name),
+  'serve-by-leader': ({ name, alert }) => !alert.likewise && serveByLeaderButton(name),
+  'purge-source': ({ name, args }) => purgeSourceButton(name, args.id),
+  'cancel-drain': ({ name }, s) => s.nodes.filter(n => n.name === name).map(cancelDrainButton),
+  'take-over': ({ name }) => takeOverButton({ name }),
+  'confirm-primary': () => confirmPrimaryButton(),
 }
 
 /** @param {string} name */
@@ -167,24 +98,30 @@ const proposedCallButton = (text, c) => !c || c.needs && c.needs !== 'name' ? ''
 const legacyViews = { 'two-voters|node|no-pool|pool|draining|upgrade|leftover': 'nodes', 'replica|volume|target|host-path': 'volumes', 'resync': 'tasks', 'receiver': 'settings' }
 
 /**
- * hasRemedy tells whether the page knows what to do about a kind of warning.
- * @param {string} kind
+ * buttonOf builds one button of a warning. It leaves out an action that only a newer leader knows.
+ * @type {(b: Button, a: Alert, s: Status) => any}
  */
-export const hasRemedy = kind => Object.hasOwn(buttonsByKind, kind) || Object.hasOwn(manualStepsByKind, kind)
+function buttonOf({ label = '', guide, choices, view, action = '' }, a, s) {
+  if (guide) return opens(label, guide, choices)
+  if (view) return linkButton(label, `#/${view}`)
+
+  return Object.hasOwn(actions, action) && actions[action](factsOf(a), s)
+}
 
 /**
  * actionButtons returns the buttons of a warning, without the one that opens its manual steps.
  * @type {(a: Alert, s: Status) => any}
  */
 export function actionButtons(a, s) {
+  if (a.guidance) return (a.guidance.buttons ?? []).map(b => buttonOf(b, a, s))
+
   const call = proposedCallButton(a.text, a.remedy)
-  if (a.subject && hasRemedy(a.kind)) return Object.hasOwn(buttonsByKind, a.kind) ? buttonsByKind[a.kind](factsOf(a), s, call) : call
   const view = a.subject ? a.view : Object.entries(legacyViews).find(([kinds]) => new RegExp(`^(${kinds})`).test(a.kind))?.[1]
   return [call, view && linkButton(`Show the ${view}`, `#/${encodeURIComponent(view)}`)]
 }
 
 /** @type {(a: Alert, s: Status) => any} */
-export const remedy = (a, s) => [a.subject && Object.hasOwn(manualStepsByKind, a.kind) && opens('What to do…', 'warning', warningKeyOf(a)), actionButtons(a, s)]
+export const remedy = (a, s) => [stepsOf(a).length > 0 && opens('What to do…', 'warning', warningKeyOf(a)), actionButtons(a, s)]
 
 /**
  * problemButtons returns the buttons for a problem, the one for its next step first. The guide "What to do" needs a
@@ -192,11 +129,11 @@ export const remedy = (a, s) => [a.subject && Object.hasOwn(manualStepsByKind, a
  * @type {(p: Problem, s: Status) => any[]}
  */
 function problemButtons({ cause, alerts, guide, level, mending }, s) {
-  const w = factsOf(cause), all = [(alerts.length ? remedy : actionButtons)(cause, s)].flat(Infinity).filter(Boolean)
+  const all = [(alerts.length ? remedy : actionButtons)(cause, s)].flat(Infinity).filter(Boolean)
   if (mending) return cause.kind === 'draining' ? all : [linkButton('Show the tasks', '#/tasks')]
   if (guide === 'tasks') return [linkButton('Show the tasks', '#/tasks'), ...all]
   if (guide === 'hand-over') return [opens('Transfer leadership…', 'hand-over'), ...all]
-  if (guide === 'add-disk') return freeSpaceButtons(w).reverse()
+  if (guide === 'add-disk') return all.reverse()
   if (cause.kind === 'node-away' && !alerts.length) return [] // it has been silent for seconds only
   return cause.kind === 'superseded' || cause.kind === 'pool-failed' && level !== 'critical' ? all.reverse() : all
 }

@@ -1,5 +1,5 @@
-// Tests that every warning has a remedy on the page. The working directory has the page's files. The argument is the
-// file with the warnings of all states that package health tests, which has every kind.
+// Tests that every warning has a remedy on the page. The working directory has the page's files. The arguments are the
+// files with the warnings of all states that package health tests, and with their guidance. They have every kind.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
@@ -15,12 +15,16 @@ globalThis.addEventListener = () => {}
 globalThis.location = { hash: '#/' }
 
 const load = file => import(pathToFileURL(file))
-const { hasRemedy, remedy } = await load('warning_remedies.js')
-const { factsOf, manualStepsByKind } = await load('warning_manual_steps.js')
+const { actions, remedy } = await load('warning_remedies.js')
+const { stepsOf } = await load('warning_manual_steps.js')
 const { guides } = await load('maintenance_view.js')
 const { known } = await load('store.js')
 
 const alerts = readFileSync(process.argv[2], 'utf8').split('\n').filter(line => line.startsWith('{')).map(line => JSON.parse(line))
+const guidance = readFileSync(process.argv[3], 'utf8').trim().split('\n')
+assert.equal(guidance.length, alerts.length)
+for (const [i, line] of guidance.entries()) alerts[i].guidance = JSON.parse(line.slice(line.indexOf('{')))
+
 const status = { leader: 'a', nodes: [], volumes: [] }
 const offers = a => remedy(a, status).flat(Infinity).filter(Boolean)
 const shown = a => offers(a).map(e => `${e.text} ${e.attributes.href ?? ''}`)
@@ -28,7 +32,6 @@ const hasGap = text => /undefined|NaN|\[object/.test(text)
 
 known.who = { name: 'user anna', role: 'admin' }
 assert.ok(new Set(alerts.map(a => a.kind)).size > 30)
-assert.deepEqual([...new Set(alerts.map(a => a.kind))].filter(kind => !hasRemedy(kind)), [], 'warning_remedies.js or warning_manual_steps.js needs these kinds')
 for (const a of alerts) {
   const which = JSON.stringify(a)
   assert.ok(offers(a).length, `there is no button for ${which}`)
@@ -38,8 +41,8 @@ for (const a of alerts) {
     const guide = /^#\/repairs\/([^?]*)/.exec(e.attributes.href ?? '')?.[1]
     assert.ok(guide === undefined || guides.has(guide), `there is no guide ${guide}`)
   }
-  const steps = manualStepsByKind[a.kind]?.(factsOf(a))
-  assert.ok(!steps || steps.length && !steps.flat().some(hasGap), `${steps} lacks a fact of ${which}`)
+  for (const { action } of a.guidance.buttons ?? []) assert.ok(!action || actions[action], `no action ${action}`)
+  for (const text of stepsOf(a).flat()) assert.doesNotMatch(text, /^ | $| [ .,:]|''|%!/, `a fact lacks in ${which}`)
   // A warning that stands for many volumes has no call of the leader.
   if (a.subject.type === 'volume') assert.ok(offers({ ...a, likewise: ['w'], remedy: undefined }).length, `there is no button for many like ${which}`)
 }
@@ -53,10 +56,12 @@ for (const a of aboutBackups) {
 }
 
 // The guide opens with the right things chosen.
-assert.deepEqual(shown({ kind: 'pool-failed', text: '', subject: { type: 'pool', name: '/srv/a&b', node: 'n1' } }), [
+const replace = { label: 'Replace the disk of n1…', guide: 'replace-disk', choices: { node: 'n1', pool: '/srv/a&b' } }
+assert.deepEqual(shown({ kind: 'pool-failed', text: '', guidance: { buttons: [replace], steps: [{ text: 'Look.' }] },
+  subject: { type: 'pool', name: '/srv/a&b', node: 'n1' } }), [
   'What to do… #/repairs/warning?kind=pool-failed&name=%2Fsrv%2Fa%26b&node=n1', 'Replace the disk of n1… #/repairs/replace-disk?node=n1&pool=%2Fsrv%2Fa%26b'])
 
-// Warnings of older and of newer leaders lead to a view.
+// Warnings of older leaders lead to a view.
 assert.deepEqual(shown({ kind: 'pool-full', text: '' }), ['Show the nodes #/nodes'])
 assert.deepEqual(shown({ kind: 'toString', text: '', subject: { type: 'cluster' }, view: 'tasks' }), ['Show the tasks #/tasks'])
 

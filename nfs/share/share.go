@@ -42,8 +42,11 @@ type Config struct {
 	MayPunchHoles func() bool
 	// Writable returns how many more bytes the pools of a volume can take. It must not block. nil means any number.
 	Writable func(ids.Volume) int64
-	// DefersZeroing tells whether freed space has to stay until a write needs it. It must not block. nil means no.
+	// DefersZeroing tells whether freed space has to stay unless somebody waits for it. It must not block. nil means
+	// no.
 	DefersZeroing func() bool
+	// SnapshotCount returns how many snapshots the share has. nil means none.
+	SnapshotCount func() int
 	// GuestRequests returns how many requests of guests this node has served, for all volumes and without discards.
 	// nil means none.
 	GuestRequests func() int64
@@ -115,7 +118,8 @@ func Open(ctx context.Context, cfg Config) (*Share, error) {
 		s.Close(nil)
 		return nil, fmt.Errorf("opening a share: %w", err)
 	}
-	s.work.Go(s.zeroFreedLoop)
+	inherited := s.inheritedFrom(t)
+	s.work.Go(func() { s.zeroFreedLoop(inherited) })
 	s.work.Go(s.commitTimesLoop)
 	s.wakeZeroer()
 	return s, nil

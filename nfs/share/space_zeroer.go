@@ -34,6 +34,10 @@ type zeroer struct {
 	// examined is the tree's freed space when the last sweep began, minus all that was zeroed since. So the tree has
 	// more exactly if something was freed since.
 	examined int64
+
+	inherited  inheritedSpace // zero once a sweep has begun
+	snapshots  int            // how many the share had at the last step
+	releasedAt time.Time      // when the snapshot that was deleted last holds nothing any more
 }
 
 // zeroPass is one walk through the freed space, in ascending order.
@@ -55,11 +59,11 @@ func (s *Share) demandSpace() {
 }
 
 // zeroFreedLoop runs the zeroer, in a goroutine of its own.
-func (s *Share) zeroFreedLoop() {
+func (s *Share) zeroFreedLoop(inherited inheritedSpace) {
 	stop := context.AfterFunc(s.ctx, s.pins.end)
 	defer stop()
 
-	z := zeroer{s: s}
+	z := zeroer{s: s, inherited: inherited}
 	for s.ctx.Err() == nil {
 		pause, err := z.step()
 		if err != nil && s.ctx.Err() == nil {
@@ -89,20 +93,22 @@ func (s *Share) sleep(d time.Duration, wake <-chan struct{}) {
 func (z *zeroer) step() (pause time.Duration, err error) {
 	s := z.s
 	z.refillIfLow()
-
-	attempts := s.demandAttempts.Swap(0)
-	if attempts == 0 && s.cfg.DefersZeroing != nil && s.cfg.DefersZeroing() {
-		return zeroRetryDelay, nil
-	}
+	z.watchSnapshots()
 
 	t, err := s.tree()
 	if err != nil {
 		return 0, err
 	}
 
+	attempts := s.demandAttempts.Swap(0)
+	if attempts == 0 && z.isDeferred(t) {
+		return zeroRetryDelay, nil
+	}
+
 	pause = z.untilSweep(t)
 	if !z.sweep.isActive && (pause <= 0 || attempts > 0 && z.hasNewWork(t)) {
 		_, _, z.examined = t.Space()
+		z.inherited = inheritedSpace{}
 		z.sweep.begin()
 	}
 

@@ -153,6 +153,16 @@ func (s *Shares) zeroingDeferral(v ids.Volume) func() bool {
 	return func() bool { return time.Since(opened) < firstZeroingDelay || s.cfg.HasEligibleReplica(v) }
 }
 
+func (s *Shares) snapshotCount(v ids.Volume) int {
+	if s.cfg.Snapshots == nil {
+		return 0
+	}
+
+	all, _ := s.cfg.Snapshots(v)
+
+	return len(all)
+}
+
 // keepOpen opens a share, and reopens it whenever it ends, until ctx ends. A share ends by itself if it cannot learn
 // whether one of its catalog commands was committed.
 func (s *Shares) keepOpen(ctx context.Context, x *servedShare, v ids.Volume, epoch uint64, dev block.Device) {
@@ -160,7 +170,7 @@ func (s *Shares) keepOpen(ctx context.Context, x *servedShare, v ids.Volume, epo
 		sh, err := share.Open(ctx, share.Config{ID: v, Device: dev, Catalog: s.cfg.Catalog(v, epoch), Now: s.cfg.Now,
 			LongLinks: s.cfg.LongLinks, TotalMeta: s.cfg.TotalMeta, MayPunchHoles: s.cfg.MayPunchHoles,
 			Writable: s.cfg.Writable, DefersZeroing: s.zeroingDeferral(v), GuestRequests: s.cfg.GuestRequests,
-			Log: s.cfg.Log})
+			SnapshotCount: func() int { return s.snapshotCount(v) }, Log: s.cfg.Log})
 		if err == nil {
 			s.set(x, sh)
 			select {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"time"
 
 	"encoding/json"
@@ -32,9 +33,6 @@ type registerRequest struct {
 type registerResponse struct {
 	Voter bool `json:"Voter"` // the node is a voter, and the catalog describes it correctly
 }
-
-// caughtUp is how many Raft log entries a node may lag behind and still be promoted to a voter.
-const caughtUp = 64
 
 // registerLoop registers this node with the leader, and keeps its addresses and pools in the catalog up to date. The
 // leader makes the node a voter as soon as its Raft log has caught up. The exception is a node that has handed its vote
@@ -220,36 +218,44 @@ func (c *Cluster) registerNode(ctx context.Context, _ ids.Node, e registerReques
 		return registerResponse{}, err
 	}
 	c.snapshotBeforeJoin(n.ID)
-	c.voting.Lock()
-	defer c.voting.Unlock()
-	f := c.raft.GetConfiguration()
-	if err := f.Error(); err != nil {
-		return registerResponse{}, fmt.Errorf("reading Raft's configuration: %w", err)
-	}
-	id, addr := raft.ServerID(n.ID.String()), raft.ServerAddress(n.Address)
-	var have *raft.Server
-	for _, s := range f.Configuration().Servers {
-		if s.ID == id {
-			have = &s
-		}
-	}
-	var err error
-	switch {
-	case have == nil:
-		if err = c.freeAddress(ctx, f.Configuration().Servers, addr); err == nil {
-			err = c.raft.AddNonvoter(id, addr, 0, 5*time.Second).Error()
-		}
-	case have.Suffrage == raft.Voter && have.Address == addr:
-		return registerResponse{Voter: true}, nil
-	case have.Suffrage == raft.Voter,
-		e.Applied+caughtUp >= c.raft.AppliedIndex() && twonodes.MayVote(c.State(), c.Voters(), n.ID):
-		err = c.raft.AddVoter(id, addr, 0, 5*time.Second).Error()
-		c.wakeVoteWatcher()
-	case have.Address != addr:
-		err = c.raft.AddNonvoter(id, addr, 0, 5*time.Second).Error()
-	}
+
+	isVoter, err := c.putServer(ctx, n)
 	if err != nil {
 		return registerResponse{}, fmt.Errorf("changing Raft's configuration for %s: %w", n.Name, err)
 	}
-	return registerResponse{}, nil
+
+	if isVoter {
+		return registerResponse{Voter: true}, nil
+	}
+
+	return registerResponse{}, c.promote(ctx, n, e.Applied)
+}
+
+// putServer adds a node to Raft's configuration as a non-voter, or updates its address there. It never changes whether
+// the node votes.
+func (c *Cluster) putServer(ctx context.Context, n catalog.Node) (isVoter bool, err error) {
+	c.voting.Lock()
+	defer c.voting.Unlock()
+
+	f := c.raft.GetConfiguration()
+	if err := f.Error(); err != nil {
+		return false, err
+	}
+
+	servers := f.Configuration().Servers
+	id, addr := raft.ServerID(n.ID.String()), raft.ServerAddress(n.Address)
+	i := slices.IndexFunc(servers, func(s raft.Server) bool { return s.ID == id })
+	isVoter = i >= 0 && servers[i].Suffrage == raft.Voter
+
+	switch {
+	case i < 0:
+		if err := c.freeAddress(ctx, servers, addr); err != nil {
+			return false, err
+		}
+	case servers[i].Address == addr:
+		return isVoter, nil
+	}
+
+	// For a voter, AddNonvoter changes only the address.
+	return isVoter, c.raft.AddNonvoter(id, addr, 0, votesLimit).Error()
 }

@@ -60,9 +60,12 @@ func awaitDeath(w *guardianState) bool {
 			continue
 		}
 
+		// Like kernel.remove, this removes an address, and then ends this machine's own connections to it.
 		for slot := range w.guarded {
-			if announced&(1<<slot) != 0 {
-				releaseForParent(w, &w.guarded[slot])
+			p := &w.guarded[slot]
+			if announced&(1<<slot) != 0 && p.armed != 0 {
+				removeForParent(w, p)
+				destroyOwnConnections(&w.diag, p.address)
 			}
 		}
 		announced = 0
@@ -85,17 +88,12 @@ func unreadAnnouncements(watch *parentWatch) (slots uint32) {
 	return slots
 }
 
-// releaseForParent does what kernel.remove does: it removes an address, and then ends the connections that this
-// machine's programs have to it.
+// removeForParent removes an address from its interface, and leaves a note of that for the parent.
 //
 //go:nosplit
 //go:norace
 //go:noinline
-func releaseForParent(w *guardianState, p *guardedAddress) {
-	if p.armed == 0 {
-		return
-	}
+func removeForParent(w *guardianState, p *guardedAddress) {
 	p.removed = 1
 	syscall.RawSyscall6(unix.SYS_WRITE, uintptr(w.netlink), uintptr(unsafe.Pointer(&p.request)), p.length, 0, 0, 0)
-	destroyOwnConnections(&w.diag, p.address)
 }

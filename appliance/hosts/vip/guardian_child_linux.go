@@ -10,6 +10,9 @@ import (
 // This file has the code of the guardian process. The guardian is forked, without exec, from a multi-threaded process,
 // and has only one thread. So nothing of Go's runtime works in it: it cannot allocate memory, grow its stack, start
 // goroutines, or call functions that are not nosplit. It has only system calls, and the guardianState.
+//
+// The linker allows a chain of nosplit calls about 800 bytes of stack, and frames are largest on arm64. So the steps
+// are called one after the other, and not from each other. `make link` finds a chain that is too deep.
 
 // maxFiles is how many file descriptors the guardian examines for connections to a guarded address. It closes all
 // descriptors from this number on without examining them.
@@ -27,13 +30,19 @@ func forkGuardian(w unsafe.Pointer) (uintptr, syscall.Errno) {
 	if pid != 0 || errno != 0 {
 		return pid, errno
 	}
-	guard((*guardianState)(w))
+
+	state := (*guardianState)(w)
+	syscall.RawSyscall6(syscall.SYS_PRCTL, unix.PR_SET_NAME, uintptr(unsafe.Pointer(&state.name)), 0, 0, 0, 0)
+	if awaitDeath(state) {
+		guard(state)
+	}
+
 	for {
 		syscall.RawSyscall6(syscall.SYS_EXIT_GROUP, 0, 0, 0, 0, 0, 0)
 	}
 }
 
-// guard waits until the parent process has died. Then it keeps the connections to the guarded addresses open, and
+// guard runs after the parent process has died. It keeps the connections to the guarded addresses open, and
 // closes the other descriptors. When another node announces an address, or after a timeout, it resets the connections
 // to that address, so that the clients reconnect. See DESIGN.md.
 //
@@ -41,10 +50,6 @@ func forkGuardian(w unsafe.Pointer) (uintptr, syscall.Errno) {
 //go:norace
 //go:noinline
 func guard(w *guardianState) {
-	syscall.RawSyscall6(syscall.SYS_PRCTL, unix.PR_SET_NAME, uintptr(unsafe.Pointer(&w.name)), 0, 0, 0, 0)
-	if !awaitDeath(w) {
-		return
-	}
 	left := 0 // how many addresses this node still has
 	for i := range w.guarded {
 		if w.guarded[i].armed == 0 {

@@ -12,7 +12,7 @@ import (
 // Release is the version in CHANGELOG.md to which this program belongs. With "-dev" it is not released yet.
 const Release = "0.5.0-dev"
 
-// Short returns the release and, if the program was built in a checkout, its commit: "0.4.0-dev+0e05fcd1b2c3".
+// Short returns the release and, if it is known, the commit of the source code: "0.4.0-dev+0e05fcd1b2c3".
 func Short() string {
 	commit, _, changed := source()
 	if commit == "" {
@@ -40,6 +40,11 @@ func Full() string {
 // source returns the Git information that the Go build has embedded: the commit, its time, and whether the work tree
 // had uncommitted changes.
 func source() (commit string, at time.Time, changed bool) {
+	// An archive comes first, because it may have been unpacked inside the checkout of another project.
+	if commit, at := parseArchiveStamp(archiveStamp); commit != "" {
+		return commit, at, false
+	}
+
 	b, ok := debug.ReadBuildInfo()
 	if !ok {
 		return "", time.Time{}, false

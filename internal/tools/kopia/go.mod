@@ -3,6 +3,8 @@ module github.com/pmsapp/pmsapp/internal/tools/kopia
 
 go 1.26.0
 
+toolchain go1.26.8
+
 tool github.com/kopia/kopia
 
 require (

@@ -5,6 +5,8 @@ module github.com/pmsapp/pmsapp/internal/tools/sidecars
 
 go 1.26.0
 
+toolchain go1.26.8
+
 tool (
 	github.com/kubernetes-csi/external-attacher/v4/cmd/csi-attacher
 	github.com/kubernetes-csi/external-provisioner/v6/cmd/csi-provisioner

@@ -2,6 +2,8 @@ module github.com/pmsapp/pmsapp/plugin/csi/deploy/schemas
 
 go 1.26.0
 
+toolchain go1.26.8
+
 require (
 	github.com/kubernetes-csi/external-snapshotter/client/v8 v8.7.0
 	k8s.io/api v0.37.4

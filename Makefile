@@ -21,7 +21,7 @@ TOOLS := iscsi-test-cu tgtd qemu-img qemu-io qemu-nbd ip tc mkfs.ext4 mount fsfr
 # The compiler and the linters take less time if they may use more memory.
 MORE_MEMORY := GOGC=400
 
-.PHONY: build install package appliance demo test gate gate-plan costs test-all stage test-packages test-long test-proxmox test-kubernetes image-test check format vet lint compatibility vulncheck simulation race race-build race-units race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers faults standstills overload migrations soak sim reservations bench bench-site bench-extract bench-database bench-consumer bench-full-pool bench-ceph bench-nfs bench-backup bench-net bench-standby bench-import bench-guest scale deps
+.PHONY: build install package appliance demo test gate gate-plan costs test-all stage test-packages test-long test-proxmox test-kubernetes image-test check format vet lint link compatibility vulncheck simulation race race-build race-units race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers faults standstills overload migrations soak sim reservations bench bench-site bench-extract bench-database bench-consumer bench-full-pool bench-ceph bench-nfs bench-backup bench-net bench-standby bench-import bench-guest scale deps
 
 # The connector for vSphere is left to `make package`, because govmomi takes long to compile.
 build:
@@ -76,9 +76,12 @@ lint:
 	.ci/lint-scripts
 	$(MORE_MEMORY) GO="$(GO)" .ci/api-diff --newest
 
-# The build for ARM is for a witness on a small machine. It has the flags of program.BuildARM, so that nothing is compiled twice.
+# Only the linker finds a nosplit stack that is too deep, and the depth depends on the architecture and on the flags.
+SHIPPED_ARCHS := amd64 arm64 armhf
+link:
+	set -e; for arch in $(SHIPPED_ARCHS); do $(MORE_MEMORY) GO="$(GO)" packaging/compile $$arch cmd/pmsapp /dev/null; done
+
 compatibility:
-	$(MORE_MEMORY) GOOS=linux GOARCH=arm GOARM=6 CGO_ENABLED=0 $(GO) build -gcflags='all=-l -dwarf=false' -ldflags=-w -o /dev/null ./cmd/...
 	$(MORE_MEMORY) GO="$(GO)" .ci/api-diff
 
 # Known vulnerabilities that the shipped programs can reach. It asks Go's database, or the copy at the URL VULNDB. That changes without

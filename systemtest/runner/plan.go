@@ -47,14 +47,14 @@ var plans = map[string]plan{
 	"gate": {
 		stages: []string{"units", "system", "calm", "sites", "guest", "csi-image", "single-faults", "cheap",
 			"stories", "recovery", "full-pool"},
-		beside:    []string{"vet", "lint", "simulation", "race-build"},
+		beside:    []string{"vet", "lint", "simulation", "race-build", "link"},
 		last:      []string{"race-units", "race-soak"},
 		selective: true,
 	},
 	"test-all": {
 		stages: []string{"units", "system", "calm", "sites", "guest", "csi-image", "single-faults", "cheap", "stories",
 			"recovery", "full-pool", "updates", "bites-real", "reworded"},
-		beside: []string{"vet", "lint", "simulation", "race-build", "compatibility", "bites-simulated"},
+		beside: []string{"vet", "lint", "simulation", "race-build", "link", "compatibility", "bites-simulated"},
 		last:   []string{"race-units", "race-soak"},
 		whole:  true,
 	},
@@ -153,6 +153,7 @@ var stages = []stage{
 
 	{name: "vet", target: "vet"},
 	{name: "lint", target: "lint"},
+	{name: "link", target: "link"},
 	{name: "compatibility", target: "compatibility"},
 	{name: "simulation", packages: system("sim/..."), skip: apart, flags: "-timeout 60m", env: moreMemory},
 	{name: "bites-simulated", packages: system("sim"), run: "^TestBites$", flags: "-timeout 60m", env: moreMemory},

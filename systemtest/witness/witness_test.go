@@ -18,23 +18,31 @@ func TestSmallMachine(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts daemons")
 	}
-	small := program.BuildARM(t)
+	small := program.BuildARM(t, "armhf")
 	c := program.Cluster(t, local.Config{Nodes: 3, Witness: true, NFS: true})
-	restart := func() {
-		t.Helper()
-		if err := c.Terminate(2, local.Timeout); err != nil {
-			t.Fatal(err)
-		}
-		if err := c.Start(2); err != nil {
-			t.Fatal(err)
-		}
-		whole(t, c)
-	}
-	c.Nodes[2].Binary = small
-	restart()
+	restartWith(t, c, 2, small)
 	fill(t, c)
-	restart()
+	restartWith(t, c, 2, small)
+	expectWitnessDecidesFailover(t, c)
+}
 
+// restartWith restarts a node with a program, and waits until all nodes vote.
+func restartWith(t *testing.T, c *local.Cluster, node int, binary string) {
+	t.Helper()
+	if err := c.Terminate(node, local.Timeout); err != nil {
+		t.Fatal(err)
+	}
+
+	c.Nodes[node].Binary = binary
+	if err := c.Start(node); err != nil {
+		t.Fatal(err)
+	}
+	whole(t, c)
+}
+
+// expectWitnessDecidesFailover kills the leader, and changes the catalog without it.
+func expectWitnessDecidesFailover(t *testing.T, c *local.Cluster) {
+	t.Helper()
 	leader := c.Index(whole(t, c).Leader)
 	if err := c.Kill(leader); err != nil {
 		t.Fatal(err)

@@ -8,17 +8,34 @@ import (
 	"github.com/pmsapp/pmsapp/internal/exclusive"
 )
 
-// BuildARM builds the program for the oldest supported processors, 32-bit ARM version 6. On other machines an emulator
-// has to run it. If there is none, the test is skipped.
-func BuildARM(t testing.TB) string {
+// BuildARM builds the program as it is shipped for armhf or arm64. On other machines an emulator has to run it. If
+// there is none, the test is skipped.
+func BuildARM(t testing.TB, arch string) string {
 	t.Helper()
-	// `make compatibility` compiles with the same flags, so that nothing is compiled twice.
-	bin := recipe{pkg: pmsapp, env: []string{"GOOS=linux", "GOARCH=arm", "GOARM=6"},
-		flags: []string{"-gcflags=all=" + fastCompileFlags}}.build(t, filepath.Join(t.TempDir(), "pmsapp"))
+	bin := filepath.Join(t.TempDir(), "pmsapp")
+	compile := exec.Command(filepath.Join(repositoryRoot(t), "packaging/compile"), arch, "cmd/pmsapp", bin)
+	if out, err := compile.CombinedOutput(); err != nil {
+		t.Fatalf("the program should build for %s: %v\n%s", arch, err, out)
+	}
+
+	return runnable(t, bin, arch)
+}
+
+// ReleaseARM64 is like Release, for arm64. Call BuildARM first, so that the build cache has the libraries.
+func ReleaseARM64(t testing.TB, commit string) string {
+	t.Helper()
+	return runnable(t, buildRelease(t, commit, "arm64"), "arm64")
+}
+
+// runnable returns bin if this machine can run it, and otherwise a script that runs it in an emulator.
+func runnable(t testing.TB, bin, arch string) string {
+	t.Helper()
 	if exec.Command(bin, "--version").Run() == nil {
 		return bin
 	}
-	for _, name := range []string{"qemu-arm", "qemu-arm-static"} {
+
+	qemu := map[string]string{"armhf": "qemu-arm", "arm64": "qemu-aarch64"}[arch]
+	for _, name := range []string{qemu, qemu + "-static"} {
 		emulator, err := exec.LookPath(name)
 		if err != nil {
 			continue
@@ -29,7 +46,7 @@ func BuildARM(t testing.TB) string {
 		}
 		return script
 	}
-	t.Skip("qemu-arm is missing (Debian package qemu-user)")
+	t.Skip(qemu, "is missing (Debian package qemu-user)")
 	return ""
 }
 

@@ -22,6 +22,5 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
-          check-latest: true
+          go-version-file: go.mod # Users build with its toolchain, so this fails when that line has to be raised.
       - run: make vulncheck

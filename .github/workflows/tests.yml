@@ -36,7 +36,7 @@ jobs:
           fetch-depth: 0 # The upgrade tests build former releases from the history.
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x # go.mod names only the minimum, which lacks later security fixes.
+          go-version: 1.26.x # It may have later security fixes than the toolchain of go.mod.
           check-latest: true
       - uses: mamba-org/setup-micromamba@v3 # .ci/deps installs MinIO and PowerShell with it.
         with:

@@ -80,10 +80,12 @@ func (a archive) useInsteadOfDebian(t *testing.T, root, source string) {
 	}
 }
 
-// sample is a package without files.
+// sample is a package without programs.
 type sample struct {
 	name     string
 	version  int
+	depends  string
+	conffile string // the content of its configuration file /NAME.conf; empty: it has none
 	postinst string // commands of the shell
 	claimKiB int    // the size that it claims to have when it is installed
 }
@@ -94,8 +96,17 @@ func (p sample) build(t *testing.T, dir string) {
 	control := filepath.Join(t.TempDir(), "DEBIAN")
 	fields := fmt.Sprintf("Package: %s\nVersion: %d\nArchitecture: all\nInstalled-Size: %d\nMaintainer: test <%s>\n"+
 		"Description: a sample\n", p.name, p.version, p.claimKiB, archiveKey)
+	if p.depends != "" {
+		fields += "Depends: " + p.depends + "\n"
+	}
+
 	err := errors.Join(os.Mkdir(control, 0o755), os.WriteFile(control+"/control", []byte(fields), 0o644),
 		os.WriteFile(control+"/postinst", []byte("#!/bin/sh\n"+p.postinst+"\n"), 0o755))
+	if p.conffile != "" {
+		path := "/" + p.name + ".conf"
+		err = errors.Join(err, os.WriteFile(control+"/conffiles", []byte(path+"\n"), 0o644),
+			os.WriteFile(filepath.Dir(control)+path, []byte(p.conffile), 0o644))
+	}
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -31,8 +31,8 @@ type Deed struct {
 }
 
 // auditEntry returns the audit entry for an API call. If the call identifies a volume by its id, the function in the
-// parameter name translates the id into the volume's name.
-func (c call) auditEntry(r *http.Request, body []byte, name func(id string) string) Deed {
+// parameter name translates the id into the volume's name. The preferred templates are tried first.
+func (c call) auditEntry(r *http.Request, body []byte, name func(id string) string, preferred ...string) Deed {
 	var fields map[string]any
 	if c.body == nil || json.Unmarshal(body, &fields) != nil || fields == nil { // treat it as an empty body
 		fields = map[string]any{}
@@ -58,7 +58,7 @@ func (c call) auditEntry(r *http.Request, body []byte, name func(id string) stri
 		}
 		return v
 	}
-	for _, wording := range slices.Concat(c.wordsOfKeys(fields), auditTexts()[c.pattern]) {
+	for _, wording := range slices.Concat(preferred, c.wordsOfKeys(fields), auditTexts()[c.pattern]) {
 		if did, fits := fillAuditText(wording, value); fits {
 			return Deed{Did: did, Call: text}
 		}

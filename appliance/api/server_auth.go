@@ -203,7 +203,9 @@ func (s *Server) withAuditLog(c call) handler {
 			}
 			return answer, err
 		}
-		did := c.auditEntry(r, body, s.volumeNames(ctx)) // before the call, which may delete the volume
+
+		// The entry is made before the call, which may delete the volume.
+		did := c.auditEntry(r, body, s.volumeNames(ctx), s.textsIfShare(ctx, c, r)...)
 		answer, err := s.changeAndRecord(ctx, c, r, request, body, did)
 		if err != nil {
 			s.auditFailure(ctx, c, body, did, err)

@@ -149,11 +149,9 @@ func (u user) checkSetattr(a nfs3.Attr, s nfs3.SetAttr) (nfs3.SetAttr, error) {
 	if s.Mode != nil {
 		mode = *s.Mode
 	}
-	if a.Type != nfs3.Directory {
-		chown := s.UID != nil && *s.UID != a.UID || s.GID != nil && *s.GID != a.GID
-		if s.Mode == nil && (chown || s.Size != nil && !u.root()) {
-			mode = dropSetID(mode)
-		}
+	isChown, isTruncation := s.UID != nil || s.GID != nil, s.Size != nil && s.Mode == nil && !u.root()
+	if a.Type != nfs3.Directory && (isChown || isTruncation) {
+		mode = u.dropSetID(mode, a.GID)
 	}
 	group := a.GID
 	if s.GID != nil {
@@ -182,10 +180,11 @@ func validateSetAttr(s nfs3.SetAttr) error {
 }
 
 // dropSetID clears the set-user-ID and set-group-ID bits of a mode. This is needed when the file's bytes or owner
-// change. If the group may not execute the file, the set-group-ID bit means mandatory locking and is kept.
-func dropSetID(mode uint32) uint32 {
+// change. If the file's group may not execute it, the set-group-ID bit means mandatory locking. Root and the members of
+// that group then keep it, as on Linux.
+func (u user) dropSetID(mode, group uint32) uint32 {
 	mode &^= setUID
-	if mode&0o010 != 0 {
+	if mode&0o010 != 0 || !u.root() && !u.member(group) {
 		mode &^= setGID
 	}
 	return mode

@@ -2,6 +2,7 @@ package nfs
 
 import (
 	"context"
+	"errors"
 
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 )
@@ -16,7 +17,7 @@ func (c *call) create(ctx context.Context) error {
 		var m CreateResult
 		err := retryIfMoved(func() (err error) {
 			if a.How == nfs3.Unchecked && s.Size != nil && !c.user.root() {
-				if at.Expected, err = c.mayTruncate(at); err != nil {
+				if at.Expected, err = c.prepareTruncation(ctx, at, s); err != nil {
 					return err
 				}
 			}
@@ -27,14 +28,33 @@ func (c *call) create(ctx context.Context) error {
 	})
 }
 
-// mayTruncate checks whether the caller may truncate a file that an UNCHECKED CREATE would open. It returns the file
-// that was checked.
-func (c *call) mayTruncate(at Name) (*Ref, error) {
-	is, f, found, err := c.peekName(at)
-	if err != nil || !found || f.Type != nfs3.Regular || c.user.mayData(f, mayWrite) {
-		return &is, err
+// prepareTruncation checks whether the caller may truncate a file that an UNCHECKED CREATE would open, and clears its
+// set-ID bits. It returns the file that was checked.
+func (c *call) prepareTruncation(ctx context.Context, at Name, s nfs3.SetAttr) (*Ref, error) {
+	ref, f, found, err := c.peekName(at)
+	if err != nil || !found || f.Type != nfs3.Regular {
+		return &ref, err
 	}
-	return nil, unconfirmedStatus{nfs3.ErrAccess}
+	if !c.user.mayData(f, mayWrite) {
+		return nil, unconfirmedStatus{nfs3.ErrAccess}
+	}
+
+	// A retransmission must keep the bits of the file that its original has created.
+	mayBeOwnWork := c.user.owns(f) && f.FileMode == *s.Mode && f.Filesize == *s.Size
+	mode := c.user.dropSetID(f.FileMode, f.GID)
+	if mode == f.FileMode || mayBeOwnWork {
+		return &ref, nil
+	}
+
+	chmod := c.caller
+	chmod.Sum += ref.Ino // Otherwise the share would take the CREATE for a retransmission of this change.
+
+	_, err = c.share.Setattr(ctx, chmod, ref, nfs3.SetAttr{Mode: &mode}, nil)
+	if errors.Is(err, nfs3.ErrStale) {
+		return nil, ErrMoved
+	}
+
+	return &ref, err
 }
 
 // mkdir handles MKDIR (RFC 1813 3.3.9), which creates a directory.

@@ -109,10 +109,15 @@ func (c *call) writeOnce(ctx context.Context, f Ref, a nfs3.WriteArgs) (WriteRes
 // dropSetID clears the set-user-ID and set-group-ID bits of a program before a user other than root writes to it.
 func (c *call) dropSetID(ctx context.Context, f Ref, w nfs3.WriteArgs) error {
 	a, found, err := c.peek(f)
-	if err != nil || !found || a.Type != nfs3.Regular || c.user.root() || dropSetID(a.FileMode) == a.FileMode {
+	if err != nil || !found || a.Type != nfs3.Regular || c.user.root() {
 		return err
 	}
-	mode := dropSetID(a.FileMode)
+
+	mode := c.user.dropSetID(a.FileMode, a.GID)
+	if mode == a.FileMode {
+		return nil
+	}
+
 	var e xdr.Encoder
 	w.Encode(&e)
 	c.caller.Sum = c.checksum(e.B)

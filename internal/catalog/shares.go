@@ -24,6 +24,12 @@ const DiscardsSince = 21
 // ManySubdirsSince is the first catalog version in which a directory may have any number of subdirectories.
 const ManySubdirsSince = 21
 
+// ReplyExpirySince is the first catalog version that has filetree.ExpireReplies.
+const ReplyExpirySince = 22
+
+// ImageIndexSince is the first catalog version in which a TreeImageLocation may lead to an index of the image.
+const ImageIndexSince = 22
+
 // MaxRules is the largest number of rules in a share's export.
 const MaxRules = 256
 
@@ -157,6 +163,10 @@ func (s *State) changeTree(b ChangeTree) (Result, error) {
 		case o.Kind == filetree.PunchHoles:
 			if err := s.MayWrite(PunchHolesSince); err != nil {
 				return Result{}, fmt.Errorf("a hole in a file: %w", err)
+			}
+		case o.Kind == filetree.ExpireReplies:
+			if err := s.MayWrite(ReplyExpirySince); err != nil {
+				return Result{}, fmt.Errorf("the expiry of replies: %w", err)
 			}
 		case len(o.Name2) > filetree.OldTarget:
 			if err := s.MayWrite(LongLinksSince); err != nil {

@@ -29,9 +29,10 @@ var (
 // writes the tree into free space of the volume just before the snapshot point, so the snapshot itself contains it.
 type TreeImageLocation struct {
 	// Parts has the extents of the volume that store the tree's image, sorted by their offsets in the image
-	// (Span.File). Together they cover the image without gaps.
+	// (Span.File). Together they cover the image without gaps. If it has more than MaxImageParts extents, they store
+	// its index instead. So readers go through filetree.LocateImage.
 	Parts []filetree.Span `json:"Parts"`
-	Size  int64           `json:"Size"` // bytes of the image
+	Size  int64           `json:"Size"` // bytes of all Parts
 	// Clock is when the tree was frozen, in ns since 1970, by the clock of the files' timestamps. Files that were being
 	// written at that moment get it as their timestamp: see filetree.Tree.AsOf.
 	Clock int64 `json:"Clock"`

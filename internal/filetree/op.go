@@ -60,6 +60,8 @@ const (
 	Release
 	// PunchHoles frees Spans, each of which must be a part of one extent of Ino. It sets mtime and ctime.
 	PunchHoles
+	// ExpireReplies drops the recorded replies whose numbers are at most Aux (Tree.ReplyNumbers).
+	ExpireReplies
 
 	kindEnd
 )

@@ -62,12 +62,7 @@ func (t *Tree) recordReply(k Key, r Reply) {
 	mapSet(&t.order, t.by, number(t.seq), k)
 	t.meta += metaReply
 	for t.order.n > MaxReplies {
-		for seq, old := range mapFrom(&t.order, 0) {
-			mapDelete(&t.order, t.by, seq)
-			mapDelete(&t.replies, t.by, old)
-			t.meta -= metaReply
-			break
-		}
+		t.dropOldestReply()
 	}
 }
 
@@ -117,6 +112,8 @@ func (t *Tree) applyOp(o *Op, r *Result, limitsSubdirs bool) {
 		t.unlock(o, r)
 	case Release:
 		t.release(o, r)
+	case ExpireReplies:
+		t.expireReplies(o)
 	default:
 		r.Status = ServerFault
 	}

@@ -39,6 +39,7 @@ type duplicateCache struct {
 	entries map[callKey]*cacheEntry
 	order   []*cacheEntry // answered calls, as a ring; the oldest is at next
 	next    int
+	clock   agingClock
 }
 
 // callKey identifies a call. The XIDs of different connections are independent of each other.
@@ -52,13 +53,14 @@ type cacheEntry struct {
 	key     callKey
 	sum     uint64       // checksum of the caller and the arguments
 	reply   []byte       // nil while the call is in progress
+	expiry  int64        // the tick of agingClock at which the reply expires
 	evicted *evictedXIDs // the connection's record of evicted replies; nil for a datagram
 }
 
 // evictedXIDs says which replies of a connection were evicted from the duplicate request cache. duplicateCache.mu
 // guards it.
 type evictedXIDs struct {
-	any    bool   // there are some
+	expiry int64  // when the last of them would have expired; from then on they do not count
 	newest uint32 // the highest XID among them
 }
 
@@ -104,7 +106,7 @@ func (a *duplicateCache) begin(c *Call, once bool) (k *cacheEntry, answer []byte
 	old := a.entries[key]
 	switch {
 	case old == nil:
-		if once && c.evicted != nil && c.evicted.any && c.evicted.newest-key.xid < maxXIDSpread {
+		if once && c.evicted != nil && !a.isExpired(c.evicted.expiry) && c.evicted.newest-key.xid < maxXIDSpread {
 			return nil, nil, errEvicted
 		}
 	case old.sum != sum && old.reply == nil:
@@ -112,6 +114,7 @@ func (a *duplicateCache) begin(c *Call, once bool) (k *cacheEntry, answer []byte
 	case old.sum != sum: // The client has used the XID for a new call, so it has got the old reply.
 	case old.reply == nil:
 		return nil, nil, errInProgress
+	case a.isExpired(old.expiry): // The client's XIDs have come round.
 	default:
 		return nil, old.reply, nil
 	}
@@ -133,11 +136,12 @@ func (a *duplicateCache) end(k *cacheEntry, answer []byte) {
 		delete(a.entries, k.key)
 		return
 	case len(answer) > maxCachedReplySize:
-		k.reply = []byte{}
+		k.reply, k.expiry = []byte{}, a.newExpiry()
 		a.evict(k)
 		return
 	}
 	k.reply = append(make([]byte, 0, len(answer)), answer...)
+	k.expiry = a.newExpiry()
 	if len(a.order) < a.max {
 		a.order = append(a.order, k)
 		return
@@ -153,7 +157,14 @@ func (a *duplicateCache) evict(k *cacheEntry) {
 		return // The entry belongs to a newer call with the same XID.
 	}
 	delete(a.entries, k.key)
-	if f := k.evicted; f != nil && (!f.any || int32(k.key.xid-f.newest) > 0) {
-		f.any, f.newest = true, k.key.xid
+
+	evicted := k.evicted
+	if evicted == nil {
+		return
 	}
+
+	if a.isExpired(evicted.expiry) || int32(k.key.xid-evicted.newest) > 0 {
+		evicted.newest = k.key.xid
+	}
+	evicted.expiry = max(evicted.expiry, k.expiry)
 }

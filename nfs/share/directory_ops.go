@@ -54,11 +54,7 @@ func (s *Share) applyOnce(ctx context.Context, c nfs.Caller, o filetree.Op, refs
 		return filetree.Result{}, err
 	}
 	if r, ok := t.Replied(o.Reply); ok { // The files that the call names may be gone by now.
-		out := filetree.Result{Status: r.Status, Ino: r.Ino, Replay: true}
-		if r.Status != filetree.OK {
-			return out, s.afterConfirm(ctx, nfs3.Status(r.Status))
-		}
-		return out, s.Confirm(ctx)
+		return s.replay(ctx, r)
 	}
 	for _, r := range refs {
 		if _, err := liveInode(t, r); err != nil {
@@ -68,10 +64,25 @@ func (s *Share) applyOnce(ctx context.Context, c nfs.Caller, o filetree.Op, refs
 	return s.commitOps(ctx, o)
 }
 
+// replay answers a retransmitted call.
+func (s *Share) replay(ctx context.Context, r filetree.Reply) (filetree.Result, error) {
+	out := filetree.Result{Status: r.Status, Ino: r.Ino, Replay: true}
+	if r.Status != filetree.OK {
+		return out, s.afterConfirm(ctx, nfs3.Status(r.Status))
+	}
+
+	return out, s.Confirm(ctx)
+}
+
 // createFile commits the creation of a file of any type under the name `at`, and returns the file with its attributes.
 func (s *Share) createFile(ctx context.Context, c nfs.Caller, at nfs.Name, o filetree.Op) (nfs.CreateResult, error) {
 	o.Kind, o.Dir, o.Name = filetree.Create, at.Dir.Ino, at.Name
 	r, err := s.applyOnce(ctx, c, o, at.Dir)
+
+	return s.createResult(at, r, err)
+}
+
+func (s *Share) createResult(at nfs.Name, r filetree.Result, err error) (nfs.CreateResult, error) {
 	out := nfs.CreateResult{Dir: s.wccOfChange(r.Dirs[0], at.Dir)}
 	if err != nil {
 		return out, err
@@ -141,9 +152,15 @@ func (s *Share) createSized(ctx context.Context, c nfs.Caller, at nfs.Name, o fi
 		if err != nil {
 			return nfs.CreateResult{}, err
 		}
+
+		// The name may belong to the file that this very call has created before.
+		if reply, isAnswered := t.Replied(replyKey(c)); isAnswered {
+			r, err := s.replay(ctx, reply)
+			return s.createResult(at, r, err)
+		}
+
 		e, exists := t.Lookup(at.Dir.Ino, at.Name)
-		_, answered := t.Replied(replyKey(c)) // The name may belong to the file that this very call has created before.
-		if w := expectedInode(at); !answered && w != 0 && (exists && w != e.Ino || !exists && w != filetree.Absent) {
+		if w := expectedInode(at); w != 0 && (exists && w != e.Ino || !exists && w != filetree.Absent) {
 			return nfs.CreateResult{}, nfs.ErrMoved
 		}
 		if !exists {

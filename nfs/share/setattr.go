@@ -11,6 +11,14 @@ import (
 // Setattr implements nfs.Share. It commits new attributes of a file while writes to the file are locked out.
 func (s *Share) Setattr(ctx context.Context, c nfs.Caller, r nfs.Ref, a nfs3.SetAttr, guard *nfs3.Time) (nfs3.Wcc,
 	error) {
+	// A reply may expire between two look-ups. The call would then be executed without what withFileLocked skips.
+	if t := s.cfg.Catalog.Tree(); t != nil {
+		if reply, isAnswered := t.Replied(replyKey(c)); isAnswered {
+			_, err := s.replay(ctx, reply)
+			return s.wcc(r), err
+		}
+	}
+
 	o := filetree.Op{Kind: filetree.SetAttr, Ino: r.Ino, Set: treeAttrs(a)}
 	// Give the atime a time stamp of its own, so that it differs from the new ctime. createExclusive relies on that
 	// difference to notice that the file has changed since it was created.

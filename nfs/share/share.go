@@ -40,6 +40,11 @@ type Config struct {
 	LongLinks func() bool
 	// MayPunchHoles tells whether every node supports filetree.PunchHoles. nil means yes.
 	MayPunchHoles func() bool
+	// MayIndexImage tells whether every node can read the index of a tree's image. nil means yes.
+	MayIndexImage func() bool
+	// MayExpireReplies tells whether the share is exported, and every node supports filetree.ExpireReplies. nil means
+	// yes.
+	MayExpireReplies func() bool
 	// Writable returns how many more bytes the pools of a volume can take. It must not block. nil means any number.
 	Writable func(ids.Volume) int64
 	// DefersZeroing tells whether freed space has to stay unless somebody waits for it. It must not block. nil means
@@ -79,6 +84,7 @@ type Share struct {
 	zeroWake       chan struct{}  // capacity 1; an entry means that zeroFreedLoop has something to zero or to free
 	demandAttempts atomic.Int32   // how often zeroFreedLoop still tries to zero space for a write: see demandSpace
 	spaceFreed     spaceSignal    // wakes writes that wait for space
+	zeroHints      zeroHints      // where clients have written zeros
 
 	times clock
 	files fileTable
@@ -121,6 +127,7 @@ func Open(ctx context.Context, cfg Config) (*Share, error) {
 	inherited := s.inheritedFrom(t)
 	s.work.Go(func() { s.zeroFreedLoop(inherited) })
 	s.work.Go(s.commitTimesLoop)
+	s.work.Go(s.expireRepliesLoop)
 	s.wakeZeroer()
 	return s, nil
 }

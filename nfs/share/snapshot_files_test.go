@@ -78,7 +78,7 @@ func (w *world) snapshot(confirm func(context.Context) error) (*SnapshotFiles, *
 
 func (s *still) open(t *testing.T, size int64, confirm func(context.Context) error) *SnapshotFiles {
 	t.Helper()
-	tree, err := OpenTree(s, s.parts(), size)
+	tree, err := OpenTree(s, filetree.ImageParts(s.parts()).Slice(0, size))
 	if err != nil {
 		t.Fatal(err)
 	}

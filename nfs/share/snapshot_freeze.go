@@ -3,7 +3,6 @@ package share
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -44,7 +43,8 @@ type PendingSnapshot struct {
 }
 
 // SavedTree says where the image of a share's file tree was saved for a snapshot. Parts are the ranges of the volume
-// that hold the image, and Size is its length in bytes. Clock is the share's time at the snapshot, in ns since 1970.
+// that hold the image or its index (filetree.LocateImage), and Size is their length in bytes. Clock is the share's time
+// at the snapshot, in ns since 1970.
 type SavedTree struct {
 	Parts []filetree.Span
 	Size  int64
@@ -169,13 +169,18 @@ func (c *PendingSnapshot) saveFrozenTree() error {
 	if err := c.image.Finish(t); err != nil {
 		return err
 	}
-	size := c.image.Size()
+
+	parts, err := c.space.partsToList(c.image.Size())
+	if err != nil {
+		return err
+	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.frozen {
 		return ErrFreezeTimeout
 	}
-	c.tree, c.saved = t, SavedTree{Parts: firstBytes(slices.Clone(c.space.parts), size), Size: size}
+	c.tree, c.saved = t, SavedTree{Parts: parts, Size: parts.Size()}
 	return nil
 }
 

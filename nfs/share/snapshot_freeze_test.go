@@ -3,7 +3,6 @@ package share
 import (
 	"bytes"
 	"errors"
-	"io"
 	"strings"
 	"sync"
 	"testing"
@@ -22,22 +21,9 @@ type cutKept struct {
 	saved SavedTree
 }
 
-// ReadAt reads the image of the tree.
-func (k cutKept) ReadAt(p []byte, off int64) (n int, err error) {
-	for _, x := range k.saved.Parts {
-		if at := off + int64(n); n < len(p) && at >= x.File && at < x.File+x.Len {
-			n += copy(p[n:], k.disk[x.Vol+at-x.File:x.Vol+x.Len])
-		}
-	}
-	if n < len(p) {
-		return n, io.EOF
-	}
-	return n, nil
-}
-
 func (k cutKept) tree(t *testing.T) *filetree.Tree {
 	t.Helper()
-	tree, err := filetree.OpenImage(k, k.saved.Size)
+	tree, err := OpenTree(handle{w: &world{t: t, disk: k.disk}}, k.saved.Parts)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,12 +15,16 @@ import (
 var ErrNoSpace = fault.New(fault.Conflict, "the share has too little free space for a snapshot",
 	"delete files, or make the share larger with pmsapp share resize")
 
+// errFragmented is returned if the image of the file tree needs an index, which some node may not know yet.
+var errFragmented = fault.New(fault.Conflict, "the free space of the share is in too many small pieces for a "+
+	"snapshot, until the upgrade is finished", "pmsapp cluster upgrade finish")
+
 // errTooManyChanges means that more has changed in the tree than the reserved space can hold. The next attempt may
 // succeed.
 var errTooManyChanges = errors.New("share: too many files were changed at the moment of the snapshot")
 
 // maxParts is the largest number of separate ranges of the volume over which the image of a file tree may be spread
-// (catalog.MaxImageParts).
+// without an index (catalog.MaxImageParts).
 const maxParts = 256
 
 // treeSpaceStep is the smallest amount of space, in bytes, that is reserved at a time for the image of a file tree. If
@@ -34,17 +38,39 @@ type SnapshotIO struct{}
 // treeSpace is the space of the volume in which a PendingSnapshot saves the file tree. It implements io.WriterAt.
 type treeSpace struct {
 	s      *Share
-	ctx    context.Context // when it ends, nothing more is reserved or written
-	parts  []filetree.Span // reserved for this leader, in the order of File
-	closed bool            // no more space can be reserved
+	ctx    context.Context     // when it ends, nothing more is reserved or written
+	parts  filetree.ImageParts // reserved for this leader
+	closed bool                // no more space can be reserved
 }
 
-func (r *treeSpace) size() int64 {
-	if len(r.parts) == 0 {
-		return 0
+func (r *treeSpace) size() int64 { return r.parts.Size() }
+
+// partsLeft returns how many parts may be added in one step.
+func (r *treeSpace) partsLeft() int {
+	if r.s.cfg.MayIndexImage != nil && !r.s.cfg.MayIndexImage() {
+		return max(maxParts-len(r.parts), 0)
 	}
-	last := r.parts[len(r.parts)-1]
-	return last.File + last.Len
+
+	return maxCommitSpans
+}
+
+// partsToList returns what the catalog has to list for a finished image. If the image has too many parts for that, it
+// writes their index behind the image.
+func (r *treeSpace) partsToList(imageSize int64) (filetree.ImageParts, error) {
+	parts := r.parts.Slice(0, imageSize)
+	if len(parts) <= maxParts {
+		return parts, nil
+	}
+
+	index, err := parts.EncodeIndex()
+	if err != nil {
+		return nil, err
+	}
+	if _, err := r.WriteAt(index, imageSize); err != nil {
+		return nil, err
+	}
+
+	return r.parts.Slice(imageSize, int64(len(index))), nil
 }
 
 // WriteAt writes a part of the image, and returns when it is durable on every in-sync member.
@@ -58,12 +84,9 @@ func (r *treeSpace) WriteAt(p []byte, off int64) (int, error) {
 	pin := r.s.pins.enter() // Close waits for these writes.
 	defer r.s.pins.leave(pin)
 	var reqs []*block.Request
-	for _, x := range r.parts {
-		from, to := max(off, x.File), min(off+int64(len(p)), x.File+x.Len)
-		if from < to {
-			reqs = append(reqs, &block.Request{Op: block.Write, Off: x.Vol + from - x.File, Len: to - from,
-				Data: p[from-off : to-off], FUA: true, Owner: SnapshotIO{}})
-		}
+	for _, x := range r.parts.Slice(off, int64(len(p))) {
+		reqs = append(reqs, &block.Request{Op: block.Write, Off: x.Vol, Len: x.Len, Data: p[x.File:][:x.Len],
+			FUA: true, Owner: SnapshotIO{}})
 	}
 	if err := r.s.submitAndWait(reqs); err != nil {
 		return 0, err
@@ -83,10 +106,19 @@ func (r *treeSpace) reserve(size int64) error {
 	deadline := time.NewTimer(spaceWait)
 	defer deadline.Stop()
 	for {
-		made := r.s.spaceFreed.wait()
-		if err := r.reserveMore(size - r.size()); err != nil || size <= r.size() {
+		made, before := r.s.spaceFreed.wait(), r.size()
+		if err := r.reserveMore(size - before); err != nil || size <= r.size() {
 			return err
 		}
+
+		if r.partsLeft() == 0 {
+			return errFragmented
+		}
+		if r.size() > before { // Small pieces take many steps.
+			deadline.Reset(spaceWait)
+			continue
+		}
+
 		t, err := r.s.tree()
 		if err != nil {
 			return err
@@ -110,15 +142,11 @@ func (r *treeSpace) reserve(size int64) error {
 // noSpaceError returns ErrNoSpace with the needed and the free space in its message.
 func (r *treeSpace) noSpaceError(t *filetree.Tree) error {
 	free, ahead, freed := t.Space()
-	if len(r.parts) >= maxParts {
-		return fault.Because(ErrNoSpace, "the free space of the share is in too many small pieces for a snapshot, "+
-			"which also contains the list of all files: %d pieces hold only %d KiB", len(r.parts), r.size()>>10)
-	}
 	return fault.Because(ErrNoSpace, "the share has too little free space for a snapshot, which also contains the "+
 		"list of all files: up to %d KiB are needed, and %d KiB are free", t.ImageSize()>>10, (free+ahead+freed)>>10)
 }
 
-// reserveMore reserves up to n bytes. It prefers free space. If that is not enough, it takes zeroed space that was
+// reserveMore reserves up to n bytes. It prefers free space. If there is none, it takes zeroed space that was
 // reserved or preallocated for writes to files.
 func (r *treeSpace) reserveMore(n int64) error {
 	s := r.s
@@ -131,14 +159,17 @@ func (r *treeSpace) reserveMore(n int64) error {
 		return err
 	}
 	free, _, _ := t.Space()
-	spans := longestFreeSpans(t, max(n, min(treeSpaceStep, roundUp(free/16))), maxParts-len(r.parts))
+	spans := longestFreeSpans(t, max(n, min(treeSpaceStep, roundUp(free/16))), r.partsLeft())
 	if len(spans) > 0 {
 		if _, err := s.commitOps(r.ctx, filetree.Op{Kind: filetree.Ahead, Spans: spans}); err != nil {
 			return err
 		}
-		n -= r.add(spans)
+
+		r.add(spans)
+		return nil
 	}
-	for n > 0 && len(r.parts) < maxParts {
+
+	for n > 0 && r.partsLeft() > 0 {
 		x, ok := s.zeroed.take(n, 0)
 		if !ok {
 			kept := s.preallocated.reclaim(n)
@@ -175,6 +206,7 @@ func (r *treeSpace) release() {
 // possible, and not more than `most`.
 func longestFreeSpans(t *filetree.Tree, n int64, most int) []filetree.Span {
 	var all []filetree.Span
+	var shortest int64 // a span must be longer than this to displace another
 	byLen := func(a, b filetree.Span) int { return int(min(max(b.Len-a.Len, -1), 1)) }
 	for from := int64(0); ; {
 		some := t.Free(from, maxChoice)
@@ -183,9 +215,18 @@ func longestFreeSpans(t *filetree.Tree, n int64, most int) []filetree.Span {
 				return []filetree.Span{{Vol: x.Vol, Len: n}}
 			}
 		}
-		all = append(all, some...)
+
+		for _, x := range some {
+			if x.Len > shortest {
+				all = append(all, x)
+			}
+		}
+
 		slices.SortFunc(all, byLen)
-		all = all[:min(len(all), most)]
+		if len(all) > most {
+			all, shortest = all[:most], all[most].Len
+		}
+
 		if len(some) < maxChoice {
 			return firstBytes(all, n)
 		}

@@ -2,6 +2,7 @@ package share
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -234,9 +235,9 @@ func (p *zeroedPool) chooseFreeSpans(t *filetree.Tree) (all []filetree.Span, lon
 // releaseSpans frees the new extents of a write that has not added them to the tree. They may already contain data, so
 // they are zeroed before they are reused.
 func (s *Share) releaseSpans(spans []filetree.Span) {
-	if len(spans) > 0 {
+	for some := range slices.Chunk(spans, maxCommitSpans) {
 		// If that fails, the share has ended, and the next leader frees all reserved space.
-		_, _ = s.commitOps(s.ctx, filetree.Op{Kind: filetree.Back, Spans: spans})
+		_, _ = s.commitOps(s.ctx, filetree.Op{Kind: filetree.Back, Spans: some})
 	}
 }
 

@@ -28,6 +28,10 @@ func (s *Share) Write(ctx context.Context, r nfs.Ref, off uint64, p []byte, how 
 			var out nfs.WriteResult
 			if out, err = s.write(ctx, f, r, lo, p, how); err == nil {
 				f.rangeLock.leave(q)
+				if s.joinZeros(ctx, f, lo, p) {
+					out.Wcc = s.wcc(r)
+				}
+
 				return out, nil
 			}
 		}
@@ -120,7 +124,7 @@ func (s *Share) write(ctx context.Context, f *fileState, r nfs.Ref, off int64, p
 	error) {
 	end := off + int64(len(p))
 	zeros := zeroRuns(off, p)
-	if err := s.punchHoles(ctx, f, zeros); err != nil {
+	if err := s.punchHoles(ctx, f, s.longRuns(f, zeros)); err != nil {
 		return nfs.WriteResult{}, err
 	}
 

@@ -45,7 +45,18 @@ func zeroRuns(off int64, p []byte) (runs []fileRange) {
 	return runs
 }
 
-// punchHoles frees the blocks of a file that lie in long runs of zeros. The caller holds the range lock.
+// longRuns returns those zeros of a write that are long, alone or with the zeros of earlier writes.
+func (s *Share) longRuns(f *fileState, zeros []fileRange) (long []fileRange) {
+	for _, run := range zeros {
+		if run.isLong() || s.zeroHints.extendsLongRun(f.ino, run) {
+			long = append(long, run)
+		}
+	}
+
+	return long
+}
+
+// punchHoles frees the whole blocks of a file that lie in runs of zeros. The caller holds the range lock.
 func (s *Share) punchHoles(ctx context.Context, f *fileState, zeros []fileRange) error {
 	spans := s.spansToPunch(f, zeros)
 	if len(spans) == 0 {
@@ -83,11 +94,11 @@ func (s *Share) spansToPunch(f *fileState, zeros []fileRange) (spans []filetree.
 	}
 
 	for _, run := range zeros {
-		if run.hi-run.lo < minZeroRun {
+		lo, hi := roundUp(run.lo), run.hi&^(filetree.Block-1)
+		if lo >= hi {
 			continue
 		}
 
-		lo, hi := roundUp(run.lo), run.hi&^(filetree.Block-1)
 		for _, extent := range t.Extents(f.ino, lo, hi, maxSegments) {
 			span := within(extent, max(extent.File, lo), min(extent.File+extent.Len, hi))
 			// A later write would still find a pending extent, and put its data into the freed space.
@@ -97,7 +108,7 @@ func (s *Share) spansToPunch(f *fileState, zeros []fileRange) (spans []filetree.
 		}
 	}
 
-	return spans
+	return mergeSpans(spans)
 }
 
 // overlapsPending tells whether a pending extent has a block of the file that x has. Called with mu.

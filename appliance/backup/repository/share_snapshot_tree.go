@@ -36,7 +36,7 @@ type snapshotFiles struct {
 // openSnapshotFiles opens the file tree in a snapshot. The result can be used until ctx ends.
 func openSnapshotFiles(ctx context.Context, at TreeAt, from Bytes) (*snapshotFiles, error) {
 	dev := treeDevice{ctx, from}
-	tree, err := share.OpenTree(dev, at.Parts, at.Size)
+	tree, err := share.OpenTree(dev, at.Parts)
 	if err != nil {
 		return nil, fmt.Errorf("reading the file tree of the snapshot: %w", err)
 	}

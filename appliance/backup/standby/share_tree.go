@@ -8,7 +8,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/block"
@@ -40,26 +39,65 @@ func (r *imageReader) ReadAt(b []byte, off int64) (int, error) {
 	return r.Reader.ReadAt(b, off)
 }
 
-// readTree reads the file tree in a share's snapshot of size bytes, and checks all of it. The error is that of read, or
-// catalog.ErrBadCut.
-func readTree(ctx context.Context, log *slog.Logger, read func(context.Context, []byte, int64) error,
-	at *catalog.TreeImageLocation, size int64) (t *filetree.Tree, err error) {
-	if at.Size > maxTreeImage {
-		return nil, badStream("a file tree of %d bytes", at.Size)
+// readTreeImage reads the image of the file tree in a share's snapshot of size bytes.
+func (m *Manager) readTreeImage(read filetree.ReadFunc, at *catalog.TreeImageLocation, size int64) ([]byte, error) {
+	parts, err := filetree.LocateImage(at.Parts, read)
+	isOutside := slices.ContainsFunc(parts, func(p filetree.Span) bool { return p.Vol+p.Len > size })
+
+	switch {
+	case errors.Is(err, filetree.ErrImage) || isOutside:
+		return nil, fault.Because(catalog.ErrBadCut, "its file tree is corrupt: its index is damaged")
+	case err != nil:
+		return nil, err
+	case parts.Size() > maxTreeImage:
+		return nil, badStream("a file tree of %d bytes", parts.Size())
 	}
-	image, part := make([]byte, at.Size), block.Get(maxPart)
-	defer block.Put(part)
-	for _, p := range at.Parts {
-		for off := int64(0); off < p.Len; off += maxPart {
-			b := part[:min(maxPart, p.Len-off)]
-			if err := cmp.Or(ctx.Err(), read(ctx, b, p.Vol+off)); err != nil {
-				return nil, fmt.Errorf("reading its file tree: %w", err)
-			}
-			copy(image[p.File+off:], b)
+
+	// A node of an earlier release could not promote a recovery point whose image has an index.
+	if !slices.Equal(parts, at.Parts) {
+		if err := m.state().MayWrite(catalog.ImageIndexSince); err != nil {
+			return nil, fmt.Errorf("the file tree of a fragmented share: %w", err)
 		}
 	}
-	err = panicguard.Call(log, func() (err error) {
-		t, err = filetree.OpenImage(&imageReader{bytes.NewReader(image), maxImageReads * at.Size}, at.Size)
+
+	image := make([]byte, parts.Size())
+	if _, err := parts.Reader(read).ReadAt(image, 0); err != nil {
+		return nil, fmt.Errorf("reading its file tree: %w", err)
+	}
+
+	return image, nil
+}
+
+// bufferedReads adapts a function that needs aligned buffers of at most maxPart bytes.
+func bufferedReads(ctx context.Context, read func(context.Context, []byte, int64) error) filetree.ReadFunc {
+	return func(b []byte, off int64) error {
+		buffer := block.Get(min(len(b), maxPart))
+		defer block.Put(buffer)
+
+		for piece := range slices.Chunk(b, maxPart) {
+			if err := cmp.Or(ctx.Err(), read(ctx, buffer[:len(piece)], off)); err != nil {
+				return err
+			}
+
+			off += int64(copy(piece, buffer))
+		}
+
+		return nil
+	}
+}
+
+// readTree reads the file tree in a share's snapshot of size bytes, and checks all of it. For a corrupt tree the error
+// is catalog.ErrBadCut.
+func (m *Manager) readTree(ctx context.Context, read func(context.Context, []byte, int64) error,
+	at *catalog.TreeImageLocation, size int64) (t *filetree.Tree, err error) {
+	image, err := m.readTreeImage(bufferedReads(ctx, read), at, size)
+	if err != nil {
+		return nil, err
+	}
+
+	length := int64(len(image))
+	err = panicguard.Call(m.cfg.Log, func() (err error) {
+		t, err = filetree.OpenImage(&imageReader{bytes.NewReader(image), maxImageReads * length}, length)
 		if err != nil {
 			return err
 		}
@@ -109,7 +147,7 @@ func (m *Manager) WithStagedTree(ctx context.Context, x catalog.Snapshot,
 		return err
 	}
 	defer d.Close()
-	t, err := readTree(ctx, m.cfg.Log, d.ReadAt, x.Files, x.VisibleSize())
+	t, err := m.readTree(ctx, d.ReadAt, x.Files, x.VisibleSize())
 	if err != nil {
 		return err
 	}

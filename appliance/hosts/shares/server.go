@@ -135,6 +135,8 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 			v := c.State().Volumes[id]
 			return v.HasEligibleReplica()
 		},
+		MayIndexImage:    func() bool { return c.State().MayWrite(catalog.ImageIndexSince) == nil },
+		MayExpireReplies: func() bool { return c.State().MayWrite(catalog.ReplyExpirySince) == nil },
 	})}
 	first, err := s.newFrontEnd(cfg.Sockets)
 	if err != nil {

@@ -40,10 +40,13 @@ type Config struct {
 	// LongLinks reports whether the releases of all nodes support long symbolic links (share.Config).
 	LongLinks func() bool
 	TotalMeta func() int64 // returns how much of the catalog the files of all shares take (share.Config)
-	// MayPunchHoles, Writable and GuestRequests are passed on in share.Config.
+	// MayPunchHoles, MayIndexImage, Writable and GuestRequests are passed on in share.Config.
 	MayPunchHoles func() bool
+	MayIndexImage func() bool
 	Writable      func(ids.Volume) int64
 	GuestRequests func() int64
+	// MayExpireReplies reports whether all nodes support the expiry of recorded replies. nil means no.
+	MayExpireReplies func() bool
 	// HasEligibleReplica reports whether an absent replica of a share may be readmitted. It may be nil.
 	HasEligibleReplica func(ids.Volume) bool
 	// Snapshots returns the snapshots of a share in the newest state of the catalog. The result ok is false as long as
@@ -163,6 +166,10 @@ func (s *Shares) snapshotCount(v ids.Volume) int {
 	return len(all)
 }
 
+func (s *Shares) mayExpireReplies(v ids.Volume) bool {
+	return s.cfg.MayExpireReplies != nil && s.cfg.MayExpireReplies() && s.cfg.Export(v) != nil
+}
+
 // keepOpen opens a share, and reopens it whenever it ends, until ctx ends. A share ends by itself if it cannot learn
 // whether one of its catalog commands was committed.
 func (s *Shares) keepOpen(ctx context.Context, x *servedShare, v ids.Volume, epoch uint64, dev block.Device) {
@@ -170,6 +177,7 @@ func (s *Shares) keepOpen(ctx context.Context, x *servedShare, v ids.Volume, epo
 		sh, err := share.Open(ctx, share.Config{ID: v, Device: dev, Catalog: s.cfg.Catalog(v, epoch), Now: s.cfg.Now,
 			LongLinks: s.cfg.LongLinks, TotalMeta: s.cfg.TotalMeta, MayPunchHoles: s.cfg.MayPunchHoles,
 			Writable: s.cfg.Writable, DefersZeroing: s.zeroingDeferral(v), GuestRequests: s.cfg.GuestRequests,
+			MayIndexImage: s.cfg.MayIndexImage, MayExpireReplies: func() bool { return s.mayExpireReplies(v) },
 			SnapshotCount: func() int { return s.snapshotCount(v) }, Log: s.cfg.Log})
 		if err == nil {
 			s.set(x, sh)

@@ -52,7 +52,7 @@ func (s *Shares) SnapshotFiles(_ context.Context, v ids.Volume, snapshot ids.ID)
 	if files := s.openSnapshots.cachedFiles(p); files != nil {
 		return files, nil
 	}
-	tree, err := share.OpenTree(p.dev, at.Files.Parts, at.Files.Size)
+	tree, err := share.OpenTree(p.dev, at.Files.Parts)
 	if err != nil {
 		return nil, fmt.Errorf("the file tree of snapshot %s: %w", at.Name, err)
 	}

@@ -2,10 +2,8 @@ package offline
 
 import (
 	"errors"
-	"io"
 
 	"github.com/pmsapp/pmsapp/internal/filetree"
-	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
 var errNoTree = errors.New("this disk has no copy of it")
@@ -56,39 +54,16 @@ func (x *extraction) openSnapshotTree() (shareTree, error) {
 		return shareTree{}, errNoTree
 	}
 
-	tree, err := filetree.OpenImage(spanReader{x.content, location.Parts}, location.Size)
+	parts, err := filetree.LocateImage(location.Parts, x.content.ReadAt)
+	if err != nil {
+		return shareTree{}, err
+	}
+
+	// There is no read-ahead, because a bad block would then take its neighbours with it.
+	tree, err := filetree.OpenImage(parts.Reader(x.content.ReadAt), parts.Size())
 	if tree == nil {
 		return shareTree{}, err
 	}
 
 	return shareTree{tree, func(_, _ int64) bool { return false }, func() {}}, nil
-}
-
-// spanReader reads consecutive spans of a volume as one file. It does not read ahead, because a bad block would then
-// take its neighbours with it.
-type spanReader struct {
-	from  *replica.OfflineContent
-	spans []filetree.Span
-}
-
-// ReadAt implements io.ReaderAt.
-func (r spanReader) ReadAt(b []byte, off int64) (n int, err error) {
-	for _, span := range r.spans {
-		skip := off + int64(n) - span.File
-		if skip < 0 || skip >= span.Len {
-			continue
-		}
-
-		part := b[n:][:min(int64(len(b)-n), span.Len-skip)]
-		if err := r.from.ReadAt(part, span.Vol+skip); err != nil {
-			return n, err
-		}
-
-		n += len(part)
-		if n == len(b) {
-			return n, nil
-		}
-	}
-
-	return n, io.ErrUnexpectedEOF
 }

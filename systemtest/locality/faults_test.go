@@ -32,7 +32,9 @@ type kind struct {
 	strike  func(*trial) (repair func()) // repair is nil if the fault is permanent
 }
 
-var kinds = []kind{
+const partitionRow = "Two machines are partitioned."
+
+var kinds = append([]kind{
 	{"killed", "pmsApp crashes.", eachNode, nil, ofNode(killed)},
 	{"paused", "pmsApp hangs.", eachNode, nil, ofNode(paused)},
 	{"power", "A machine dies.", eachNode, nil, func(x *trial) func() { return x.cutPower(x.at...) }},
@@ -62,15 +64,15 @@ var kinds = []kind{
 	}},
 	{"cable", "The direct cable fails.", theCable, nil,
 		func(x *trial) func() { return x.toggle("ip -n node1 link set eth1 STATE") }},
-	{"cut", "Two machines are partitioned.", eachPair, nil, func(x *trial) func() {
+	{"cut", partitionRow, eachPair, nil, func(x *trial) func() {
 		return x.partition(x.at,
 			lan.All)
 	}},
-	{"one-way", "Two machines are partitioned.", eachWay, nil,
+	{"one-way", partitionRow, eachWay, nil,
 		func(x *trial) func() { return x.drop(x.at[1], lan.From(x.at[0])) }},
 	{"udp", "A firewall drops UDP.", eachPair, nil, func(x *trial) func() { return x.partition(x.at, lan.UDP) }},
 	{"reset", "A host is reset during a partition.", eachHost, nil, (*trial).resetDuringPartition},
-}
+}, electionKinds()...)
 
 func once(shape) [][]int       { return [][]int{nil} }
 func eachNode(s shape) [][]int { return [][]int{{0}, {1}, {2}}[:s.nodes] }
@@ -178,9 +180,12 @@ func (x *trial) cutPower(machines ...int) (repair func()) {
 func (x *trial) resetDuringPartition() (repair func()) {
 	undo := x.partition([]int{x.at[0], x.next(x.at[0])}, lan.All)
 	x.downLinksAre(1, !x.hasCable)
-	x.goOn("before the reset", everyHost)
+
+	first := x.goOn("before the reset", everyHost)
 	<-time.After(reconnectPause)
-	x.goOn("before the reset", everyHost)
+	later := x.goOn("before the reset", everyHost)
+	x.recordPause(partitionRow, max(first, later))
+
 	x.inSync()
 	return inOrder(x.cutPower(x.at...), undo)
 }

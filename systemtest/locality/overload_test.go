@@ -15,6 +15,7 @@ import (
 var (
 	overloadTime = flag.Duration("overload", 0, "TestOverloadCausesNoFailover: how long it runs")
 	busyLoops    = flag.Int("busy-loops", 4*runtime.NumCPU(), "TestOverloadCausesNoFailover: threads that only compute")
+	isCalm       = flag.Bool("calm", false, "TestOverloadCausesNoFailover: leave out the slow disks and the busy loops")
 )
 
 // slowDisk is a hard disk of a laptop.
@@ -23,8 +24,8 @@ var slowDisk = powerdisk.Speed{Writes: 80, Bytes: 40e6, Flush: 30 * time.Millise
 // failoverEvents show that a node, a disk or an address was given up.
 var failoverEvents = []event.Kind{event.TookOver, event.MembersRemoved, event.ResyncStarted, event.HomeAway}
 
-// TestOverloadCausesNoFailover has the default timeouts. Each host has one slow disk for its state and its pool, which
-// the guests keep busy. Its verdict depends on the machine, so it runs only on request.
+// TestOverloadCausesNoFailover gives each host one slow disk for its state and its pool, which the guests keep busy.
+// Its verdict depends on the machine, so it runs only on request.
 func TestOverloadCausesNoFailover(t *testing.T) {
 	if *overloadTime == 0 {
 		t.Skip("it runs with -overload 30m")
@@ -34,7 +35,7 @@ func TestOverloadCausesNoFailover(t *testing.T) {
 	var disks []*powerdisk.Disk
 	prepare := func(s *site, node int, c *config.Config) {
 		x.prepare(s, node, c)
-		if node < s.hosts {
+		if node < s.hosts && !*isCalm {
 			x.bothOnDisk(c)
 			disks = append(disks, x.disk)
 		}
@@ -47,7 +48,9 @@ func TestOverloadCausesNoFailover(t *testing.T) {
 		for _, disk := range disks {
 			x.must(disk.Limit(slowDisk))
 		}
-		x.occupyProcessors()
+		if !*isCalm {
+			x.occupyProcessors()
+		}
 
 		for began := time.Now(); time.Since(began) < *overloadTime; {
 			<-time.After(time.Minute)

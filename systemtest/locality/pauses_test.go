@@ -94,10 +94,32 @@ func readPauses(t *testing.T, dir string) map[string][]measuredPause {
 	return rows
 }
 
-// recordPause leaves the pause of this trial for collectPauses.
-func (x *trial) recordPause(took time.Duration) {
-	content, err := json.Marshal(measuredPause{x.kind.row, x.title, took})
-	x.must(err)
+// recordFaultPause counts a pause for the row of this trial. If one node was struck, it also counts for that node's
+// role, because the timeouts for a leader and for a follower differ.
+func (x *trial) recordFaultPause(took time.Duration) {
+	x.recordPause(x.kind.row, took)
 
-	x.must(os.WriteFile(filepath.Join(os.Getenv(pausesVariable), filepath.Base(x.t.Name())), content, 0o644))
+	switch {
+	case len(x.at) != 1:
+	case x.at[0] == x.leader:
+		x.recordPause(x.kind.row+" (leader)", took)
+	case x.at[0] < x.hosts:
+		x.recordPause(x.kind.row+" (follower)", took)
+	}
+}
+
+// recordRepairPause counts the pause at the end of a fault, unless the fault itself has stopped guests.
+func (x *trial) recordRepairPause(took time.Duration) {
+	if x.promise.guests == allGuests {
+		x.recordPause("A fault ends.", took)
+	}
+}
+
+// recordPause leaves a pause of this trial for collectPauses.
+func (x *trial) recordPause(row string, took time.Duration) {
+	file, err := os.CreateTemp(os.Getenv(pausesVariable), "")
+	x.must(err)
+	defer file.Close()
+
+	x.must(json.NewEncoder(file).Encode(measuredPause{row, x.title, took}))
 }

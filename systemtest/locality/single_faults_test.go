@@ -114,6 +114,7 @@ func (x *trial) prepare(s *site, node int, c *config.Config) {
 
 func (x *trial) run(*site) {
 	x.populate()
+	x.t.Logf("%s: the fault begins at %s", x.title, time.Now().Format(time.StampMilli))
 	repair := x.kind.strike(x)
 	x.awaitWarning()
 	if x.promise.guests == noGuests {
@@ -124,7 +125,7 @@ func (x *trial) run(*site) {
 		x.startOthers("during the fault", mayGoOn)
 		<-time.After(lasting)
 		later := x.goOn("during the fault", mayGoOn)
-		x.recordPause(max(first, later))
+		x.recordFaultPause(max(first, later))
 		x.awaitWarning()
 		x.checkAll(mayGoOn)
 	}
@@ -133,7 +134,7 @@ func (x *trial) run(*site) {
 		repair()
 		x.inSync()
 		x.t.Logf("%s: all is in sync %.2f s after the repair", x.title, time.Since(began).Seconds())
-		x.goOn("at the repair", everyHost)
+		x.recordRepairPause(x.goOn("at the repair", everyHost))
 		x.startOthers("after the repair", everyHost)
 		x.checkAll(everyHost)
 	}

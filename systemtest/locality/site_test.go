@@ -23,6 +23,7 @@ import (
 var (
 	daemon  = flag.String("program", "", "the absolute path of the pmsapp to test; by default it is built")
 	release = flag.String("release", "", "a commit whose pmsapp is tested, to compare standstills")
+	profile = flag.String("profile", "", "a profile of pmsapp tune, whose timeouts replace the defaults")
 	logs    = flag.String("logs", "", "a directory for the nodes' files and logs, which is kept")
 )
 
@@ -100,6 +101,11 @@ for n in 1 2; do ip -n node$n addr add 10.80.0.$n/30 dev eth1; ip -n node$n link
 	s.must(err)
 	s.client = s.clientOf(s.nodes - 1)
 	s.addHomes()
+
+	if *profile != "" {
+		s.admin("tune profile " + *profile)
+	}
+
 	test(s)
 }
 

@@ -78,7 +78,7 @@ func (n *node) newHomeAddresses() *homeaddress.Manager {
 		Targets: homeAddressTargets{n.targets,
 			n},
 		Events: n.events, IsLeaving: n.isLeaving, StepsDown: n.links.StepsDown, IsPartitioned: n.links.IsPartitioned,
-		DiagnoseStall: n.links.DiagnoseStall, Log: n.log}
+		MayBePartitioned: n.links.MayBePartitioned, DiagnoseStall: n.links.DiagnoseStall, Log: n.log}
 	if portals := v.Portals(); len(portals) > 0 {
 		cfg.Virtual = portals[0]
 		cfg.Network = vip.Config{Prefix: v.Prefix, Interface: v.Interface, Lifetime: v.Lifetime,

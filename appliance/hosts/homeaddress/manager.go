@@ -62,6 +62,8 @@ type Config struct {
 	// IsPartitioned reports whether this node reaches another one only by a direct cable or the bypass, which hosts
 	// cannot use.
 	IsPartitioned func(ids.Node) bool
+	// MayBePartitioned is also true while the probes of the links are still finding that out.
+	MayBePartitioned func(ids.Node) bool
 	// DiagnoseStall is called when a node has missed a heartbeat. It reports whether the node runs, and only large
 	// packets are lost on the way. It does not block.
 	DiagnoseStall func(ids.Node) (losesLargePackets bool)
@@ -109,6 +111,7 @@ type holding struct {
 	isOwn bool      // it is this node's own home address, wherever the catalog has it
 	had   time.Time // when the node last had it, or began to take it
 	sent  time.Time // when the leader found that it returns to its node; zero: it does not
+	lost  time.Time // when this node found that its own address has failed over; zero: it has not
 }
 
 // New returns the Manager of a node. Run has to be called as well.
@@ -161,6 +164,7 @@ func (k *Manager) Run(ctx context.Context) {
 		st := k.cfg.Cluster.State()
 		wanted := k.wantedAddresses(st)
 		k.addReturning(st, wanted)
+		k.keepDuringPartition(st, wanted)
 		k.hold(wanted)
 		k.setLeading(ctx, base.Leads(k.cfg.Cluster) && len(st.Homes) > 0)
 	}
@@ -241,7 +245,7 @@ func (k *Manager) newHolder(a netip.Addr, isOwn bool) *vip.Holder {
 			return vip.PolicyLeave
 		case !isOwn:
 			return vip.PolicyInsist
-		case k.mayHaveLost():
+		case k.mayHaveLost(), home.AtLeader && !k.cfg.Cluster.IsLeader():
 			return vip.PolicyYield
 		}
 		return vip.PolicyDefend

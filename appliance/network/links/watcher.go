@@ -45,7 +45,9 @@ type View struct {
 	// SmallOnly has the nodes that answer small probes, but not the last large one. So they run, even if their
 	// connections stall. That is known a second before a link counts as an MTU black hole.
 	SmallOnly []ids.Node
-	Stance    Stance
+	// Silent has the nodes that answer on no link, or are partitioned. That is known a second before a partition is.
+	Silent []ids.Node
+	Stance Stance
 
 	Ways       map[netip.AddrPort]Ways // to each other node, by its address.cluster
 	Down       []LinkEnds              // all that this node knows of
@@ -60,7 +62,7 @@ type View struct {
 
 func (v View) equal(o View) bool {
 	return slices.Equal(v.BlackHoles, o.BlackHoles) && slices.Equal(v.AtFault, o.AtFault) &&
-		slices.Equal(v.Found, o.Found) && slices.Equal(v.SmallOnly, o.SmallOnly) &&
+		slices.Equal(v.Found, o.Found) && slices.Equal(v.SmallOnly, o.SmallOnly) && slices.Equal(v.Silent, o.Silent) &&
 		maps.Equal(v.Limits, o.Limits) && v.ForHosts == o.ForHosts && v.Stance == o.Stance &&
 		slices.Equal(v.Down, o.Down) && slices.Equal(v.Lost, o.Lost) && slices.Equal(v.Working, o.Working) &&
 		v.IsCutOff == o.IsCutOff && slices.Equal(v.Partitions, o.Partitions) && slices.Equal(v.Filtered, o.Filtered) &&
@@ -179,5 +181,12 @@ func buildView(now time.Duration, p *prober, s *stanceTracker, in Situation) Vie
 			v.SmallOnly = append(v.SmallOnly, l.node)
 		}
 	}
+
+	for _, n := range p.situation.Bypassable {
+		if a := p.indirect[n]; a != nil && a.interval != 0 {
+			v.Silent = append(v.Silent, n)
+		}
+	}
+
 	return v
 }

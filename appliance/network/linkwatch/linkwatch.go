@@ -98,6 +98,12 @@ func (w *Watch) IsPartitioned(other ids.Node) bool {
 	return w.View().IsHostNetworkPartitioned(w.Cluster.Self(), other, w.cfg.Addresses[links.Hosts].Addr())
 }
 
+// MayBePartitioned is like IsPartitioned, but also true while the links to that node are silent, and the probes have
+// not found out why. It implements homeaddress.Config.MayBePartitioned.
+func (w *Watch) MayBePartitioned(other ids.Node) bool {
+	return w.IsPartitioned(other) || slices.Contains(w.View().Silent, other)
+}
+
 // DiagnoseStall has the links to a node probed at once, because a call to it has failed. It reports whether the probes
 // so far show that the node runs, and that large packets are lost on the way. It implements
 // homeaddress.Config.DiagnoseStall.

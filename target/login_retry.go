@@ -14,6 +14,9 @@ const initialBackoff = 50 * time.Millisecond
 // For the first quickRetryPeriod of a login, the pause after a refusal with Refusal.RetrySoon is quickRetryInterval.
 const quickRetryPeriod, quickRetryInterval = 2 * time.Second, 15 * time.Millisecond
 
+// maxRetrySoonInterval bounds that pause later on, because it adds to the I/O pause of a guest.
+const maxRetrySoonInterval = 200 * time.Millisecond
+
 // isRetrySoon tells whether err is a login refusal whose cause usually goes away within a fraction of a second.
 func isRetrySoon(err error) bool {
 	var r *Refusal
@@ -53,6 +56,8 @@ func (l *pendingLogin) retryWhileTemporary(over <-chan struct{}, ask func() erro
 		}
 		if isRetrySoon(err) && time.Since(l.began) < quickRetryPeriod {
 			pause = quickRetryInterval
+		} else if isRetrySoon(err) {
+			pause = min(pause, maxRetrySoonInterval)
 		}
 		timer := time.NewTimer(min(pause, left))
 		select {

@@ -14,9 +14,9 @@ import (
 
 // This file has the daemon's part in the detection of its own hang (DESIGN.md, "When the daemon hangs").
 
-// A process hangs if it leaves an announcement unread for hangTicks times hangTick. A node that is silent for so long
-// also loses its home address to the leader.
-const hangTicks, hangTick = 10, 100 * time.Millisecond
+// A process hangs if it leaves an announcement unread for hangTicks times hangTick. The other node has waited for a
+// failover's timeouts before its announcement, so this time only has to outlast the scheduling of a busy machine.
+const hangTicks, hangTick = 10, 50 * time.Millisecond
 
 // parentWatch is what the guardian needs to notice that its parent is dead or hangs.
 type parentWatch struct {

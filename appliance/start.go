@@ -224,7 +224,7 @@ func (n *node) openTargets(ctx context.Context) error {
 	n.reservations.Targets = n.targets
 	n.offers = serving.NewOffers(n.targets)
 	n.shares, err = shares.NewServer(shares.ServerConfig{Sockets: n.sockets.nfs, Cluster: n.cluster, Events: n.events,
-		Hold: hold, OpenSnapshot: n.openSnapshot, Stale: n.noteStaleShare, Log: n.log,
+		Hold: hold, OpenSnapshot: n.openSnapshot, Stale: n.noteStaleShare, Current: n.isCatalogCurrent, Log: n.log,
 		Writable:      func(v ids.Volume) int64 { return n.admin.WritableBytes(v) },
 		GuestRequests: func() int64 { return n.throttle.GuestRequests() }})
 	if err != nil {
@@ -243,8 +243,9 @@ func (n *node) openTargets(ctx context.Context) error {
 	n.target, err = target.New(target.Config{Provider: offers, Log: n.log, Group: group,
 		GroupOf:            n.portalGroupFunc(group),
 		LocalInitiatorAddr: ports.StableSource, Refused: n.recordRefusedLogin,
-		Tunables: timeouts.ForTarget(n.cfg.Timeouts.Hosts),
-		TLS:      n.cluster.ReplicaServerTLS, Route: n.targets.Route, Loops: n.ioLoops})
+		IsAuthFailureFinal: n.targets.IsAuthFailureFinal,
+		Tunables:           timeouts.ForTarget(n.cfg.Timeouts.Hosts),
+		TLS:                n.cluster.ReplicaServerTLS, Route: n.targets.Route, Loops: n.ioLoops})
 	if err != nil {
 		return fmt.Errorf("the target: %w", err)
 	}
@@ -261,7 +262,9 @@ func (n *node) targetsAreCertain() bool {
 
 // targetsAreCurrent reports whether the iSCSI targets reflect every catalog command that was committed before the call.
 // It waits a few seconds for them to catch up.
-func (n *node) targetsAreCurrent() bool { return n.admin.Views.IsCurrent(context.Background()) }
+func (n *node) targetsAreCurrent() bool { return n.isCatalogCurrent(context.Background()) }
+
+func (n *node) isCatalogCurrent(ctx context.Context) bool { return n.admin.Views.IsCurrent(ctx) }
 
 // openLeader creates the parts that serve volumes. The controller and the holder of the virtual address work while this
 // node leads. delegation.Server serves the volumes that another leader delegates to this node.
@@ -341,6 +344,7 @@ func (n *node) openAdmin(context.Context) error {
 		Power: n.power.Faults, Findings: n.machineCheck.get, LocalEncryption: n.encryption,
 		WaitingHosts: &n.waitingHosts, WaitingClients: &n.waitingClients})
 	n.api = api.NewServer(n.admin, n.adminDigest, n.log)
+	n.api.ConfirmRefusals(n.cluster.VerifyLeader)
 	n.api.AuditTo(n.admin.Auditor())
 	n.api.Own(admintoken.NewNodeToken(n.cluster, n.cfg.State, n.log))
 	n.api.Metrics(metrics.Handler(n.cfg.Name, n.admin, &n.io, version.Short(), n.log))

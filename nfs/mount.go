@@ -49,8 +49,11 @@ func (s *Server) mount(ctx context.Context, rc *rpc.Call, out *rpc.Reply) error 
 		s.mounts.removeAll(rc.Client.Addr())
 		return nil
 	case mountExport:
-		putExports(&out.Encoder, s.cfg.Exports.All())
-		return nil
+		all, err := s.currentExports(ctx)
+		if err == nil {
+			putExports(&out.Encoder, all)
+		}
+		return err
 	}
 	return sunrpc.ProcUnavail
 }
@@ -83,7 +86,7 @@ func (s *Server) mnt(ctx context.Context, rc *rpc.Call, path string, out *rpc.Re
 
 // resolveMountPath finds the directory that a path names.
 func (c *call) resolveMountPath(ctx context.Context, path string) (Ref, error) {
-	e, rest, err := findExport(c.srv.cfg.Exports.All(), path)
+	e, rest, err := c.srv.exportOfPath(ctx, path)
 	if err != nil {
 		return Ref{}, err
 	}
@@ -122,6 +125,21 @@ func (c *call) resolveMountPath(ctx context.Context, path string) (Ref, error) {
 		err = nfs3.ErrNotDir
 	}
 	return ref, err
+}
+
+// exportOfPath is like findExport, but catches up with the cluster before it says that there is no such export.
+func (s *Server) exportOfPath(ctx context.Context, path string) (*Export, []string, error) {
+	e, rest, err := findExport(s.cfg.Exports.All(), path)
+	if err == nil {
+		return e, rest, nil
+	}
+
+	all, err := s.currentExports(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	return findExport(all, path)
 }
 
 // findExport returns the export whose path is the longest prefix of the given path, and the remaining path components.

@@ -48,7 +48,12 @@ func (s *Server) nsm(ctx context.Context, rc *rpc.Call, _ *rpc.Reply) error {
 func (s *Server) releaseClientLocks(ctx context.Context, rc *rpc.Call, name string, state uint32) error {
 	c := s.newCall(rc, nil)
 	c.caller.Sum = c.checksum(binary.BigEndian.AppendUint32([]byte(name), state))
-	exports := s.cfg.Exports.All()
+
+	exports, err := s.currentExports(ctx)
+	if err != nil {
+		return err
+	}
+
 	errs := make([]error, len(exports))
 	var all sync.WaitGroup
 	// The shares are handled in parallel, because one that cannot be served now blocks its call.

@@ -18,6 +18,9 @@ import (
 // Config is what New needs to make a Server.
 type Config struct {
 	Exports Exports
+	// Current waits until Exports has all changes that were made before the call, and returns false if this node cannot
+	// know that. It may be nil if Exports never lags.
+	Current func(context.Context) bool
 	// Key makes file handles hard to guess. It must be the same on every node and must never change, because handles
 	// that were made with another key are refused. It has at most 64 bytes. If it is empty, the check in a handle is
 	// only a checksum.
@@ -130,6 +133,18 @@ func (s *Server) Drain(ctx context.Context, share ids.Volume) error { return s.d
 // Unlocked must be called when locks of a share were released by other means than an NLM call to this server. The
 // server then grants them to blocked clients.
 func (s *Server) Unlocked(share ids.Volume) { s.grants.retryShare(share) }
+
+// errExportsLag leaves a call without a reply, so that the client tries again.
+var errExportsLag = errors.New("nfs: this node's list of exports may be out of date")
+
+// currentExports returns all exports, for a reply that denies that there are others. Clients take that as final.
+func (s *Server) currentExports(ctx context.Context) ([]*Export, error) {
+	if s.cfg.Current != nil && !s.cfg.Current(ctx) {
+		return nil, errExportsLag
+	}
+
+	return s.cfg.Exports.All(), nil
+}
 
 // isKnownClient tells whether a client may use at least one export.
 func (s *Server) isKnownClient(client clientOrigin) bool {

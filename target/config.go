@@ -8,6 +8,7 @@ import (
 	"net/netip"
 
 	"github.com/pmsapp/pmsapp/internal/ioloop"
+	"github.com/pmsapp/pmsapp/internal/iscsi"
 )
 
 // Config is what New needs to make a Server.
@@ -28,6 +29,10 @@ type Config struct {
 	// the response. It is also called for a connection that was refused because Limits.Connections was reached; then
 	// only Login.Remote is set. It must not block.
 	Refused func(l Login, err error)
+	// IsAuthFailureFinal, if not nil, is called after Refused for a login that has failed to authenticate against the
+	// credentials in tried. If it returns false, the connection is closed without a response, so that the initiator
+	// tries again. It may block for a few seconds.
+	IsAuthFailureFinal func(l Login, tried iscsi.Auth) bool
 	// TLS, if not nil, returns the configuration for a connection that begins with a TLS handshake. The configuration
 	// must require and verify a client certificate. The Provider decides which logins may or must use TLS
 	// (Login.Certified).

@@ -20,6 +20,7 @@ type pendingLogin struct {
 	writer          *iscsi.Writer
 	negotiation     *iscsi.TargetLogin // the protocol's part of the login, without I/O
 	login           Login              // what the initiator has sent so far
+	credentials     iscsi.Auth         // what the provider has asked it to prove
 	refusal         *Refusal           // why the provider refused the login; nil if it did not
 	refusalResponse *iscsi.LoginPDU    // the response with a refusal, which is still to be sent; nil if there is none
 	began           time.Time
@@ -158,6 +159,7 @@ func (l *pendingLogin) auth(n iscsi.Names) (iscsi.Auth, iscsi.LoginStatus) {
 		// exempt, because they do their own flow control. They are recognised by the FirstBurstLength that the Provider
 		// sets for them.
 		a.OnlySolicited = a.FirstBurst == 0 && l.srv.budget.backlog.wasCongested(l.srv.clock.Load())
+		l.credentials = a
 		return a, iscsi.LoginOK
 	}
 	l.refusal = refusalOf(err)
@@ -231,6 +233,16 @@ func (l *pendingLogin) refuse(r *Refusal) error {
 		l.refusalResponse = &pdu
 	}
 	return r
+}
+
+// isRefusalFinal reports whether refusalResponse may be sent. The provider has decided that for its own refusals.
+func (l *pendingLogin) isRefusalFinal() bool {
+	isFinal := l.srv.cfg.IsAuthFailureFinal
+	if isFinal == nil || l.refusal != nil || l.refusalResponse.BHS.LoginStatus() != iscsi.LoginAuthFailed {
+		return true
+	}
+
+	return isFinal(l.login, l.credentials)
 }
 
 func (l *pendingLogin) send(p iscsi.LoginPDU) error {

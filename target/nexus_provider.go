@@ -154,7 +154,7 @@ type Portal struct {
 }
 
 // Provider is the interface by which the connection layer has logins authorised, and gets their nexuses. Its methods
-// are called by many goroutines at once. Open may block for a while; Discover and Credentials must return soon.
+// are called by many goroutines at once. Credentials and Open may block for a while; Discover must return soon.
 type Provider interface {
 	// Credentials returns how the initiator must authenticate itself; the zero Auth demands no authentication. It
 	// returns a *Refusal if there is no such target or the initiator may not use it.

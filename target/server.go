@@ -220,7 +220,7 @@ func (s *Server) serveConn(c net.Conn) {
 		}
 		// The initiator gets its response only now. If it got it earlier, its next login could arrive before this
 		// failure has been counted.
-		if l.refusalResponse != nil {
+		if l.refusalResponse != nil && l.isRefusalFinal() {
 			err = errors.Join(err, l.send(*l.refusalResponse))
 		}
 		level := slog.LevelInfo

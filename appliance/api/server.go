@@ -154,15 +154,16 @@ type Reply struct {
 // Server implements the REST API. It serves clients as an http.Handler, and handles calls that other nodes forward in
 // its method Do.
 type Server struct {
-	backend   Backend
-	log       *slog.Logger
-	token     func() [sha256.Size]byte
-	own       [sha256.Size]byte // the digest of the token that is valid at this node only; zeros: there is none
-	calls     []call
-	mux       *http.ServeMux
-	audited   auditedCalls
-	downloads auditedCalls // the snapshots and files whose reading is in the audit log
-	auditor   Auditor
+	backend      Backend
+	log          *slog.Logger
+	token        func() [sha256.Size]byte
+	own          [sha256.Size]byte // the digest of the token that is valid at this node only; zeros: there is none
+	calls        []call
+	mux          *http.ServeMux
+	audited      auditedCalls
+	downloads    auditedCalls // the snapshots and files whose reading is in the audit log
+	auditor      Auditor
+	verifyLeader func(context.Context) bool // see ConfirmRefusals; may be nil
 	// The function described returns the OpenAPI document. It generates the document at its first call.
 	described func() ([]byte, error)
 }

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"net/http"
 )
 
@@ -27,6 +28,18 @@ func (s *Server) withFreshView(c call) handler {
 		if r.Method != http.MethodGet && !c.takesBytes { // no other node has a view of such data
 			defer s.backend.Spread(ctx)
 		}
-		return c.do(ctx, r, request, body)
+
+		answer, err := c.do(ctx, r, request, body)
+		if c.at == leader && errors.Is(err, ErrNotFound) && s.verifyLeader != nil && !s.verifyLeader(ctx) {
+			return nil, Errorf(ErrNoLeader, "repeat the call in a few seconds", "the leader has changed")
+		}
+
+		return answer, err
 	}
+}
+
+// ConfirmRefusals makes a leader call verifyLeader before it says that something does not exist. A leader may have been
+// deposed without knowing it, and plugins take such an answer as final. It must be called before the server is used.
+func (s *Server) ConfirmRefusals(verifyLeader func(context.Context) bool) {
+	s.verifyLeader = verifyLeader
 }

@@ -58,3 +58,23 @@ func TestEachCallWaitsForViews(t *testing.T) {
 		}
 	}
 }
+
+// TestLaggingNodeGivesNoFinalRefusal lets each call that the leader answers find nothing.
+func TestLaggingNodeGivesNoFinalRefusal(t *testing.T) {
+	for _, c := range tableOf(t) {
+		if c.at != leader {
+			continue
+		}
+		c.do = func(context.Context, *http.Request, string, []byte) (any, error) { return nil, ErrNotFound }
+
+		for stillLeads, want := range map[bool]*Error{true: ErrNotFound, false: ErrNoLeader} {
+			s := &Server{backend: &fake{name: "a", leading: true}}
+			s.ConfirmRefusals(func(context.Context) bool { return stillLeads })
+
+			_, err := s.withFreshView(c)(t.Context(), httptest.NewRequest(http.MethodGet, "/", nil), "", nil)
+			if got := asError(err).Code; got != want.Code {
+				t.Errorf("%s: got %s, want %s", c.pattern, got, want.Code)
+			}
+		}
+	}
+}

@@ -4,7 +4,6 @@ import (
 	gotgt "github.com/gostor/gotgt/pkg/scsi"
 
 	"github.com/pmsapp/pmsapp/internal/block"
-	"github.com/pmsapp/pmsapp/target"
 )
 
 // confirmThen completes a SCSI command that needed no I/O, but whose response depends on the state of its unit. Only a
@@ -39,25 +38,4 @@ func (c *command) refuseConfirmed(s sense) {
 		}
 		setCheckCondition(c.task, s)
 	})
-}
-
-// refuseLUN refuses a command to a LUN that has no unit. ESXi treats that refusal as a permanent device loss. But the
-// unit may be missing only because this node's copy of the catalog lags, as it does after a restart. So refuseLUN first
-// brings the LUN map up to date (Target.Current).
-func (x *Nexus) refuseLUN(t *target.Task, refusal sense) {
-	if x.target.Current == nil {
-		setCheckCondition(t, refusal)
-		t.Done(t)
-		return
-	}
-	go func() { // It ends when Current returns. The command window bounds the number of these goroutines.
-		isCurrent := x.target.Current()
-		if _, known := x.unit(t.LUN); known {
-			refusal = sense{key: gotgt.UNIT_ATTENTION, asc: uint16(gotgt.ASC_REPORTED_LUNS_DATA_HAS_CHANGED)}
-		} else if !isCurrent {
-			refusal = transition()
-		}
-		setCheckCondition(t, refusal)
-		t.Done(t)
-	}()
 }

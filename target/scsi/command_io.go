@@ -123,6 +123,10 @@ func (x *Nexus) Execute(t *target.Task) {
 		t.Done(t)
 		return
 	}
+	if c.reportsMissingUnits() {
+		x.answerScan(c)
+		return
+	}
 	if isReservationOp(t.CDB[0]) && c.hasUnit {
 		x.executeReservation(c)
 		return
@@ -137,7 +141,7 @@ func (x *Nexus) Execute(t *target.Task) {
 		return
 	}
 	if s, fixed := c.writeProtected(); fixed {
-		c.refuseConfirmed(s)
+		c.refuseWrite(s)
 		return
 	}
 	if c.hasUnit && c.st.dev != nil && !c.passReservationGate() {

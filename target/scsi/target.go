@@ -19,6 +19,8 @@ type Target struct {
 	// Current brings the LUN map up to date, and returns false if this node cannot know whether the map is current. It
 	// may take a while. It may be nil if the map never changes. It must be set before the first nexus is made.
 	Current func() bool
+	// HasFixedMap says that sessions end if the map changes. A scan for units then does not wait for Current.
+	HasFixedMap bool
 
 	name  string
 	group uint16

@@ -56,8 +56,9 @@ func (m *Manager) Access(ctx context.Context, digest []byte) (api.Caller, error)
 		select {
 		case m.limiter.leaderQueries <- struct{}{}:
 			defer func() { <-m.limiter.leaderQueries }()
-		default:
-			return api.Caller{}, api.ErrToken
+		case <-ctx.Done():
+			return api.Caller{}, api.Errorf(api.ErrNoLeader, "repeat the command in a few seconds",
+				"this node does not know the token, and is busy asking the leader about others")
 		}
 	}
 	var (

@@ -55,12 +55,18 @@ type Views struct {
 
 	announced atomic.Uint64 // the index of the state that the other nodes were last told of
 
+	catchingUp chan struct{} // has an item while IsCurrent asks the leader; it guards lastGood
+	rounds     atomic.Uint64 // how often IsCurrent has begun to ask
+	lastGood   uint64        // the number of the last round that has succeeded
+
 	mu    sync.Mutex // guards peers
 	peers map[ids.Node]peerState
 }
 
 // New returns the Views of a node.
-func New(cfg Config) *Views { return &Views{cfg: cfg, peers: map[ids.Node]peerState{}} }
+func New(cfg Config) *Views {
+	return &Views{cfg: cfg, peers: map[ids.Node]peerState{}, catchingUp: make(chan struct{}, 1)}
+}
 
 // AwaitIndex waits until all views of this node reflect the catalog up to a Raft log index. If ctx ends first, it
 // returns the cause.
@@ -104,9 +110,33 @@ func (v *Views) CatchUp(ctx context.Context) {
 
 // IsCurrent waits until this node has applied and observed (cluster.Observer.Changed) everything that was committed
 // before the call. It does not wait for Config.Local. It returns false if no leader has answered, or after waitTimeout.
+//
+// Strangers can cause such calls, by logins that are refused. So callers share their questions to the leader.
 func (v *Views) IsCurrent(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
+
+	arrived := v.rounds.Load()
+	select {
+	case v.catchingUp <- struct{}{}:
+		defer func() { <-v.catchingUp }()
+	case <-ctx.Done():
+		return false
+	}
+
+	if v.lastGood <= arrived { // Only a round that began after this call proves anything.
+		round := v.rounds.Add(1)
+		if !v.reachLeaderIndex(ctx) {
+			return false
+		}
+		v.lastGood = round
+	}
+
+	return true
+}
+
+// reachLeaderIndex asks the leader for its newest index, and reports whether this node has observed it in time.
+func (v *Views) reachLeaderIndex(ctx context.Context) bool {
 	var newest uint64
 	var err error
 	if v.cfg.Cluster.IsLeader() {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -90,6 +91,34 @@ func TestCatchUp(t *testing.T) {
 			follower(func(context.Context) (uint64, error) { return 0, cluster.ErrNoLeader }))
 		takes(t, "a follower whose leader hangs", leaderIndexTimeout+10*ms,
 			follower(func(ctx context.Context) (uint64, error) { return 0, pass(ctx, time.Hour) }))
+	})
+}
+
+func TestCallersShareOnlyQuestionsThatBeganAfterThem(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		var questions atomic.Int32
+		var callers sync.WaitGroup
+		var v *Views
+		call := func() {
+			if !v.IsCurrent(t.Context()) {
+				t.Error("expected the node to catch up, but it has not")
+			}
+		}
+
+		v = newViews(&slow{follows: true, leader: func(context.Context) (uint64, error) {
+			if questions.Add(1) == 1 {
+				for range 100 {
+					callers.Go(call)
+				}
+			}
+			return 10, nil
+		}}, 0)
+		call()
+		callers.Wait()
+
+		if got := questions.Load(); got != 2 {
+			t.Errorf("expected one question for the first caller and one for all others, but got %d", got)
+		}
 	})
 }
 

@@ -95,6 +95,8 @@ type ServerConfig struct {
 	Writable func(ids.Volume) int64
 	// GuestRequests is passed on in share.Config.
 	GuestRequests func() int64
+	// Current is passed on in nfs.Config.
+	Current func(context.Context) bool
 	// Stale is called for each call with a handle of a share that is not exported. It may be nil.
 	Stale func(share ids.Volume, client netip.Addr)
 }
@@ -161,7 +163,7 @@ func (s *Server) newFrontEnd(sockets *Sockets) (d *frontEnd, err error) {
 		at.Portmap = port(all[1])
 	}
 	d.nfs, err = nfs.New(nfs.Config{Exports: s.Shares, Key: c.Secret("file handles of shares"), Ports: at,
-		Stale:      s.parts.Stale,
+		Stale: s.parts.Stale, Current: s.parts.Current,
 		LocalAddrs: s.local.own, Log: log, Groups: groups.New(log).Of, Refused: refusalReporter(func(e event.Event) {
 			e.Node = c.Self()
 			s.parts.Events.Add(e)

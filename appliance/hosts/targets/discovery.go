@@ -20,12 +20,7 @@ func (r *Registry) discoveryCredentials(l target.Login) (iscsi.Auth, error) {
 	}
 	r.mu.Lock()
 	blocked := r.loginBackoff.blocked(attemptOf(l), r.now())
-	var all []iscsi.Account
-	for _, w := range r.views {
-		if w.chap.Name != "" && w.checkLogin(l) == nil {
-			all = append(all, iscsi.Account{Initiator: w.chap, Own: w.own})
-		}
-	}
+	all := r.discoveryAccounts(l)
 	r.mu.Unlock()
 	switch {
 	case blocked:
@@ -38,14 +33,15 @@ func (r *Registry) discoveryCredentials(l target.Login) (iscsi.Auth, error) {
 	return iscsi.Auth{Initiator: all[0].Initiator, Own: all[0].Own, Alternatives: all[1:]}, nil
 }
 
-// admitDiscovery temporarily refuses a discovery session if this node would report no targets, but is not certain that
-// its list of exports is complete. An empty list would do harm, because some hosts forget targets that are no longer
-// reported.
-func (r *Registry) admitDiscovery(l target.Login) error {
-	if len(r.Discover(l)) > 0 || r.cfg.Certain() || len(r.Discover(l)) > 0 {
-		return nil
+// discoveryAccounts returns the CHAP accounts of all targets that an initiator may use. The caller holds mu.
+func (r *Registry) discoveryAccounts(l target.Login) (all []iscsi.Account) {
+	for _, w := range r.views {
+		if w.chap.Name != "" && w.checkLogin(l) == nil {
+			all = append(all, iscsi.Account{Initiator: w.chap, Own: w.own})
+		}
 	}
-	return target.ErrUnavailable
+
+	return all
 }
 
 // Discover returns the targets that an initiator may use, with their portals.

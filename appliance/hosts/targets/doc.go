@@ -13,6 +13,7 @@
 //   - names.go has the names of targets.
 //   - login_redirect.go decides which portals a host uses, and where its login is redirected to.
 //   - login.go, login_refusals.go and login_tls.go decide who may log in to what.
+//   - final_refusals.go keeps a node whose catalog lags from refusing a host for good.
 //   - view.go has what a host finds at a target, and unit.go the logical units that answer its commands.
 //   - unit_hold_device.go holds I/O, and login_lockout.go handles hosts that do not wait that long.
 //   - forward_retry.go retries commands that are forwarded to the node that serves a volume.

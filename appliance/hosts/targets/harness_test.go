@@ -85,7 +85,7 @@ func (w *world) node(group uint16, addr string) *worldNode {
 		}}})
 	var err error
 	n.server, err = target.New(target.Config{Provider: Provider{Hosts: n.hosts}, Group: group,
-		Tunables: target.DefaultTunables()})
+		IsAuthFailureFinal: n.hosts.IsAuthFailureFinal, Tunables: target.DefaultTunables()})
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -97,11 +97,14 @@ func (r *Registry) admit(l target.Login) (*view, error) {
 	w, err := r.findView(l)
 	if err != nil {
 		r.mu.Unlock()
-		certain := r.cfg.Certain()
+		isCertain := r.cfg.Certain()
+		isCurrent := isCertain || w != nil && r.catchUp()
 		r.mu.Lock()
-		if w, err = r.findView(l); w == nil && !certain {
-			// Refuse only temporarily: the target may exist although this node does not know it yet, and the host would
-			// treat a final refusal as a permanent device loss.
+
+		w, err = r.findView(l)
+		if w == nil && !isCertain || err != nil && !isCurrent {
+			// Refuse only temporarily: the target may exist and admit the host although this node does not know that
+			// yet, and the host would treat a final refusal as a permanent device loss.
 			return nil, target.ErrUnavailable
 		}
 	}

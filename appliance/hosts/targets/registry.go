@@ -108,9 +108,7 @@ func (r *Registry) Apply(exports []Export, hosts []Host, mapped []Unit) error {
 		w := r.views[key]
 		if w == nil {
 			w = &view{target: scsi.NewTarget(key.target, r.cfg.Group), sessions: map[*session]struct{}{}}
-			if !t.isExport() { // the LUN of an export never changes
-				w.target.Current = r.cfg.Current
-			}
+			w.target.Current, w.target.HasFixedMap = r.cfg.Current, t.isExport()
 			if old := ended[t.owner]; old != nil {
 				w.sessions = old.sessions // closeViews also has to wait for these sessions
 			}

@@ -32,6 +32,8 @@ type diskCheck struct {
 	hadOther bool // this node has ended a session of the same port with another disk behind this target
 	state    atomic.Int32
 
+	confirmed sync.Once // checks the state `stale` against the newest catalog, and reports it
+
 	mu          sync.Mutex // guards the fields below
 	isRecording bool       // the port is being recorded in the catalog
 	answers     []func()   // each completes a task whose response waits for that record
@@ -72,12 +74,11 @@ func (s *session) classifyCommand(t *target.Task) {
 	case isDescriptive(t.CDB):
 	case c.isNew || c.hadOther:
 		c.state.Store(stale)
-		s.in.cfg.Stale(s.login, errFormerDisk)
 	case c.history.isOtherProgram(s.login):
 		// This may also be the same program, which has noticed a lost connection before this node has. So drop the
 		// session instead of returning an error, and let the host retry.
 		c.state.Store(stale)
-		s.in.cfg.Stale(s.login, errFormerDisk)
+		c.confirmed.Do(func() { s.in.cfg.Stale(s.login, errFormerDisk) })
 		s.login.Drop(errWhichSession)
 	default:
 		c.state.Store(opened)
@@ -148,7 +149,7 @@ func (s *session) Execute(t *target.Task) {
 	switch {
 	case s.check == nil:
 	case s.isBarred(t):
-		refuseCommand(t, noSuchUnit)
+		s.refuseFormerDisk(t)
 		return
 	case s.check.isNew:
 		s.check.holdResponse(t)

@@ -98,6 +98,16 @@ func (h *localHistory) isOtherProgram(l target.Login) bool {
 	return known && !f.hasLost && f.isid != l.ISID
 }
 
+// wasOpenedByOther reports whether the initiator of a login has opened the unit here with another random ISID.
+func (h *localHistory) wasOpenedByOther(l target.Login) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	f, known := h.first[strings.ToLower(l.Initiator)]
+
+	return known && isRandom(l.ISID) && f.isid != l.ISID
+}
+
 // lacksOpener reports whether a login is to a reused target, and the catalog does not list its initiator port as having
 // opened the present disk.
 func (t *viewConfig) lacksOpener(l target.Login) bool {
@@ -112,7 +122,7 @@ func (r *Registry) learnOpeners(l target.Login) bool {
 	w := r.views[viewKey{target: strings.ToLower(l.Target)}]
 	lacks := w != nil && w.lacksOpener(l)
 	r.mu.Unlock()
-	return lacks && (r.cfg.Current == nil || r.cfg.Current())
+	return lacks && r.catchUp()
 }
 
 // checkFor returns the diskCheck that a session has to pass before it may use the disk of a view, or nil if it needs

@@ -69,11 +69,11 @@ type reusedSession struct {
 	target.Nexus
 	x       *reusedTarget
 	dropped error
-	answers int
+	answers chan struct{} // has an item for each answered command
 }
 
 func (x *reusedTarget) login(isid iscsi.ISID, expStatSN uint32) (*reusedSession, error) {
-	s := &reusedSession{x: x}
+	s := &reusedSession{x: x, answers: make(chan struct{}, 16)}
 	l := login("vol", "iqn.h", "", &s.dropped)
 	l.ISID, l.ExpStatSN = isid, expStatSN
 	o, err := x.r.Open(l)
@@ -83,7 +83,7 @@ func (x *reusedTarget) login(isid iscsi.ISID, expStatSN uint32) (*reusedSession,
 
 func (s *reusedSession) send(cdb []byte) *target.Task {
 	t := &target.Task{LUN: target.FlatLUN(1), CDB: append(cdb, make([]byte, 16-len(cdb))...), Read: true, ExpIn: 512,
-		Done: func(*target.Task) { s.answers++ }}
+		Done: func(*target.Task) { s.answers <- struct{}{} }}
 	s.Accept(t)
 	s.Execute(t)
 	return t
@@ -99,9 +99,15 @@ func (x *reusedTarget) gets(isid iscsi.ISID, expStatSN uint32, end error, first 
 	for _, cdb := range first {
 		s.send(cdb)
 		x.commit(nil)
+		<-s.answers
 	}
 	s.send(readBlock()) // It may get a unit attention.
-	return s.send(readBlock()).Status == 0 && s.dropped == nil
+	<-s.answers
+
+	read := s.send(readBlock())
+	<-s.answers
+
+	return read.Status == 0 && s.dropped == nil
 }
 
 func readBlock() []byte       { return []byte{0x28, 0, 0, 0, 0, 0, 0, 0, 1} }
@@ -156,11 +162,13 @@ func TestOpenerIsRecordedFirst(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if s.send(standardInquiry()); s.answers != 0 {
+		s.send(standardInquiry())
+		if len(s.answers) != 0 {
 			t.Error("the answer has not waited")
 		}
-		if x.commit(failure); s.answers != 1 || !errors.Is(s.dropped, failure) {
-			t.Errorf("after %v: %d answers, and the session is dropped for %v", failure, s.answers, s.dropped)
+		x.commit(failure)
+		if len(s.answers) != 1 || !errors.Is(s.dropped, failure) {
+			t.Errorf("expected one answer and the end %v, but got %d and %v", failure, len(s.answers), s.dropped)
 		}
 		s.End(io.EOF)
 	}

@@ -89,6 +89,11 @@ func (c *call) resolveHandle(ctx context.Context, h nfs3.Handle) (Ref, error) {
 	if err != nil {
 		return ref, err
 	}
+
+	if c.rpc.Prog == nfs3.Program {
+		c.recordUse(id)
+	}
+
 	// The call is counted before the export is looked up. So Drain, which is called after an export has changed,
 	// waits for every call that found the old export.
 	leave := c.srv.drains.enter(id)

@@ -43,10 +43,12 @@ func (s *Server) mount(ctx context.Context, rc *rpc.Call, out *rpc.Reply) error 
 		path, err := mountPath(rc.Args)
 		if err == nil {
 			s.mounts.remove(mountEntry{rc.Client.Addr(), path})
+			s.forgetUse(rc.Client.Addr(), rc.Server.Addr(), path)
 		}
 		return err
 	case mountAll:
 		s.mounts.removeAll(rc.Client.Addr())
+		s.usage.forget(func(key mountKey) bool { return key.source == rc.Client.Addr() })
 		return nil
 	case mountExport:
 		all, err := s.currentExports(ctx)
@@ -81,6 +83,7 @@ func (s *Server) mnt(ctx context.Context, rc *rpc.Call, path string, out *rpc.Re
 	out.Uint32(sunrpc.AuthSys)
 	out.Uint32(sunrpc.AuthNone)
 	s.mounts.add(mountEntry{rc.Client.Addr(), path})
+	c.recordUse(c.export.ID)
 	return nil
 }
 

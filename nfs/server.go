@@ -70,6 +70,7 @@ type Server struct {
 	late    delayedWrites
 	drains  callTracker
 	mounts  mountList
+	usage   mountUsage
 	grants  *lockGranter
 	turns   messageQueues
 }

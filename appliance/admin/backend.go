@@ -35,6 +35,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/appliance/hosts/homeaddress"
+	"github.com/pmsapp/pmsapp/appliance/hosts/hostpaths"
 	"github.com/pmsapp/pmsapp/appliance/hosts/shares"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
@@ -126,6 +127,8 @@ type Backend struct {
 
 	reports reportCache                  // what the nodes have reported for the latest status
 	facts   atomic.Pointer[health.Facts] // the latest ones, for the names in events; nil before the first status
+
+	hostPaths hostpaths.Tracker
 
 	// virtualHeldAt is when this node last had the virtual address, or did not need it. It is nil before the first
 	// check.

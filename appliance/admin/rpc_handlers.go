@@ -15,6 +15,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/views"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/appliance/hosts/hostpaths"
 	"github.com/pmsapp/pmsapp/appliance/hosts/leaderaffinity"
 	"github.com/pmsapp/pmsapp/appliance/monitor"
 	"github.com/pmsapp/pmsapp/appliance/network/listening"
@@ -64,6 +65,7 @@ func RPCHandlers(ready readyFunc) map[string]cluster.Handler {
 		waitingClientsMethod: reportHandler(ready, (*Backend).ownWaitingClients),
 		replicatls.ReportMethod: reportHandler(ready,
 			func(b *Backend) replicatls.Report { return b.replicaTLS.OwnReport() }),
+		hostpaths.ReportMethod:  reportHandler(ready, (*Backend).ownHostPaths),
 		listening.ReportMethod:  reportHandler(ready, func(b *Backend) listening.Report { return b.Listens() }),
 		views.NewestIndexMethod: handlerWithoutArgs(ready, (*Backend).handleNewestIndex),
 		views.AwaitIndexMethod:  calls.Handler(ready, (*Backend).handleAwaitIndex),

@@ -54,7 +54,7 @@ func (b *Backend) judgeHealth(ctx context.Context) notify.Health {
 	out.Safety = showHeadline(headline)
 	out.Backups, out.Standby = b.BackupStatus(st), b.standby.Summary(st)
 	if f.Leading {
-		out.Protection = b.Protection(st, out.Backups)
+		out.Protection = b.Protection(st, out.Backups, f.PathGap())
 	}
 	out.Maintenance = maintenance.Show(f, b.Cluster.CanSpareVote)
 	out.Updates = updates.Show(f, out.Maintenance)

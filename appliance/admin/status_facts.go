@@ -7,12 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/admin/luns"
 	"github.com/pmsapp/pmsapp/appliance/admin/recovery"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/health/backupstatus"
-	"github.com/pmsapp/pmsapp/appliance/hosts/singlepath"
 	"github.com/pmsapp/pmsapp/appliance/nodes/drill"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -47,14 +45,13 @@ func (b *Backend) gatherFacts(ctx context.Context) health.Facts {
 	if f.Leading {
 		f.Bound = b.VirtualAddress != nil && b.VirtualAddress.Bound()
 		f.HomeBound = b.Homes.AnyBound()
-		var paths singlepath.Paths // never cached, because the host may have logged in a moment ago
 		var work panicguard.Group
-		work.Go(func() { paths = b.Survey(ctx) })
+		work.Go(func() { f.HostPaths, f.WithoutPath = b.gatherHostPaths(ctx, st) })
 		reported = b.reports.get(st, func() nodeReports { return b.queryNodes(ctx) })
 		work.Wait()
 		f.RemovalObstacles, f.DrainProgress = b.storage.HeldUp(st), b.storage.DrainProgress(st)
 		f.OnOtherDisks = b.OnOtherDisks()
-		f.WithoutPath, f.HomeFaults = luns.HostsWithoutPath(st, paths), b.Homes.Faults()
+		f.HomeFaults = b.Homes.Faults()
 	} else {
 		reported = nodeReports{pools: map[ids.Node][]api.Pool{self: b.storage.OwnPools()},
 			virtual: map[ids.Node]health.VirtualView{self: b.ownVirtual()},

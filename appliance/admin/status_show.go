@@ -12,7 +12,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/nodes/updates"
 	"github.com/pmsapp/pmsapp/appliance/storage"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/whatif"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
@@ -37,14 +36,7 @@ func showHeadline(h health.Headline) api.Safety {
 	levels := map[health.Safety]string{health.Safe: api.SafetyGood, health.AtRisk: api.SafetyWarn,
 		health.Stopped: api.SafetyBad}
 	return api.Safety{Level: levels[h.Safety], Text: h.Text, Todo: h.Todo, Effect: h.Effect,
-		IfDies: showFailureImpacts(h.Deaths)}
-}
-
-func showFailureImpacts(all []whatif.FailureImpact) (out []api.IfDies) {
-	for _, d := range all {
-		out = append(out, api.IfDies(d))
-	}
-	return out
+		Claim: string(h.Claim), IfDies: showIfDies(h.Deaths, h.Losses)}
 }
 
 // showNode describes a node as the API has it.

@@ -88,5 +88,5 @@ func (b *Backend) ifLocked(ctx context.Context, volumes []catalog.Volume, until 
 
 func showEffect(e health.Effect) api.Effect {
 	return api.Effect{Text: e.Text, Locks: e.Locks, Copies: e.Copies, Votes: &e.Votes, VotesAlive: &e.VotesAlive,
-		IfDies: showFailureImpacts(e.Deaths)}
+		IfDies: showIfDies(e.Deaths, e.Losses)}
 }

@@ -15,7 +15,7 @@ type Protection struct {
 // ProtectionItem is an item of the checklist of what protects the cluster's data (see Protection).
 type ProtectionItem struct {
 	// Name is "replicas", "third-node", "snapshots", "backups", "notifications", "weekly-report", "encryption",
-	// "heartbeat" or "standby".
+	// "heartbeat", "standby" or "host-paths".
 	Name  string `json:"name"`
 	Title string `json:"title"`
 	State string `json:"state"` // "done", "open" or "declined"
@@ -24,8 +24,8 @@ type ProtectionItem struct {
 	// Next names the next step, unless the item is done. Subject names the node, volume, schedule, repository or
 	// receiver that this step applies to. The steps are "add-node", "add-witness", "add-disk", "add-replica",
 	// "create-schedule", "change-schedule", "add-repository", "confirm-sheet", "schedule-backups", "run-schedule",
-	// "mend-repository", "add-receiver", "test-receiver", "change-receiver", "encrypt-disks", "set-heartbeat" and
-	// "pair-standby".
+	// "mend-repository", "add-receiver", "test-receiver", "change-receiver", "encrypt-disks", "set-heartbeat",
+	// "pair-standby" and "add-path".
 	Next    string `json:"next,omitempty"`
 	Subject string `json:"subject,omitempty"`
 	// Command is the CLI command that begins the step in Next. Words in capitals are placeholders.

@@ -11,6 +11,10 @@ type Safety struct {
 	// Effect describes only the impact: which I/O has stopped, or would stop. It is present if the first entry of
 	// Status.Problems is so serious that a display should show that problem first.
 	Effect string `json:"effect,omitempty"`
+	// Claim says what happens if any one node dies now: "nothing-stops", or "something-stops", which IfDies spells out.
+	// It is "stopped" if some I/O has stopped already. It is "unknown" if the answer is not the leader's, or a node has
+	// a fault whose effect cannot be foreseen. Releases before 0.5.0 leave it out.
+	Claim string `json:"claim,omitempty"`
 	// IfDies lists the nodes whose death would stop something that works now. It is absent if any one node may die.
 	IfDies []IfDies `json:"if_dies,omitempty"`
 }
@@ -22,7 +26,28 @@ type IfDies struct {
 	// no other node can serve.
 	Everything bool     `json:"everything,omitempty"`
 	Volumes    []string `json:"volumes,omitempty"`
+	// Hosts lists who loses a volume that is still served, for want of a path to its next server.
+	Hosts []HostLoss `json:"hosts,omitempty"`
 }
+
+// HostLoss says that a host cannot follow a volume or share to another node.
+type HostLoss struct {
+	Host   string `json:"host"` // the name of an added host, an iSCSI name, or the address of an NFS client
+	Volume string `json:"volume"`
+	// Path is "sessions", "redirect" or "mount" for a host at the nodes' own addresses. It is "floating" for a host at
+	// a virtual address at which another node would not serve it.
+	Path string `json:"path"`
+	// Certain is false if the loss depends on which node is elected, or on portals that the host has not used yet.
+	Certain bool `json:"certain"`
+}
+
+// These are the values of Safety.Claim.
+const (
+	ClaimNothingStops   = "nothing-stops"
+	ClaimSomethingStops = "something-stops"
+	ClaimStopped        = "stopped"
+	ClaimUnknown        = "unknown"
+)
 
 // Problem is one root cause, together with its consequences and the admin's next step. Its wording may change with each
 // release.

@@ -81,6 +81,9 @@ const (
 // ObstacleStaysLocked says that a node might be unable to unlock its encrypted disks when its machine starts.
 const ObstacleStaysLocked = "stays-locked"
 
+// ObstaclePathLost says that a connected host has no path to a node that would take over.
+const ObstaclePathLost = "path-lost"
+
 // ObstacleMaintenance says that Obstacle.Node is in maintenance.
 const ObstacleMaintenance = "maintenance"
 

@@ -53,6 +53,10 @@ func (cmd transferCmd) consent(e *env, c *api.Client, s api.Status) error {
 		if o.Kind == api.ObstacleAddressLost {
 			lost = append(lost, o.Cause)
 		}
+
+		if o.Kind == api.ObstaclePathLost {
+			fmt.Fprintln(e.Err, "Warning: "+o.Text+".")
+		}
 	}
 	if len(lost) == 0 {
 		return err

@@ -55,7 +55,7 @@ func cautionText(o api.Obstacle) string {
 			and(o.Volumes))
 	case api.ObstacleAddressLost:
 		return fmt.Sprintf("While %s is restarted hosts may lose their storage: %s.", o.Node, o.Cause)
-	case api.ObstacleStaysLocked:
+	case api.ObstacleStaysLocked, api.ObstaclePathLost:
 		return "Note that " + o.Text + "."
 	case api.ObstacleMaintenance:
 		return o.Node + " is in maintenance: restart no other node until that has ended."

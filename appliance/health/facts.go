@@ -47,6 +47,8 @@ type Facts struct {
 	// WithoutPath lists the volumes that a connected host cannot use, because the host has no session with the volume's
 	// serving node. Only the leader fills it.
 	WithoutPath []HostsWithoutPath
+	// HostPaths says how each host reaches the volumes that it uses, sorted by host. Only the leader fills it.
+	HostPaths []HostPath
 
 	// OnOtherDisks names the repositories in whose place another disk is mounted. Only the leader fills it.
 	OnOtherDisks []string

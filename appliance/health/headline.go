@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,6 +28,8 @@ type Headline struct {
 	Text   string                 // at most MaxHeadline characters
 	Todo   string                 // what to do about it; empty: nothing
 	Deaths []whatif.FailureImpact // the nodes whose death would stop something that works now
+	Losses []PathLoss             // the hosts that would lose further volumes, for want of a path
+	Claim  Claim
 
 	Problems []*warning.Problem // the most urgent first
 	// Effect says what has stopped, or would stop. Normally Text says that. Effect is set only if the headline begins
@@ -60,6 +63,13 @@ func (f Facts) Judge(all []warning.Warning) Headline {
 
 // describeImpact says what has stopped, and what would stop if any one node died now. It does not say why.
 func (f Facts) describeImpact() Headline {
+	h := f.whatStops()
+	h.Claim = f.claimOf(h)
+
+	return h
+}
+
+func (f Facts) whatStops() Headline {
 	if text := f.whatHasStopped(); text != "" {
 		return Headline{Safety: Stopped, Text: text}
 	}
@@ -98,8 +108,8 @@ func (f Facts) whatHasStopped() string {
 
 // whatMayStop returns the headline for a cluster in which all volumes work.
 func (f Facts) whatMayStop(now whatif.Outcome, deaths []whatif.FailureImpact) Headline {
-	h := Headline{Safety: AtRisk, Deaths: deaths}
-	switch lost, faulty := f.lostWithLeader(), f.FaultyNodes(); {
+	h := Headline{Safety: AtRisk, Deaths: deaths, Losses: lossesBeyond(deaths, f.PathLosses())}
+	switch lost, faulty := cmp.Or(f.lostWithLeader(), f.describeLosses(h.Losses, " now")), f.FaultyNodes(); {
 	case len(deaths) > 0:
 		if h.Text = f.guestsStoppedBy(deaths); !failureStopsAll(deaths) {
 			h.Text = fitSentences(h.Text, lost)

@@ -11,6 +11,8 @@ type HostsWithoutPath struct {
 	Server catalog.Node
 	Hosts  []string
 	Leads  bool // the server is the leader
+	// MountedAt names the node that the hosts call in vain, if the volume is a share.
+	MountedAt string
 }
 
 // Todo says what an admin must do so that the hosts can reach the volume. The parameter virtual is the cluster's

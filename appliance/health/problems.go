@@ -40,7 +40,12 @@ func (f Facts) urgencyOf(w warning.Warning) urgency {
 	switch a := w.Args.(type) {
 	case nil:
 		return fault
-	case warning.Election, warning.HostsWithoutPath:
+	case warning.Election:
+		return urgencyStopped
+	case warning.HostsWithoutPath:
+		if a.AfterFailover {
+			return urgencyBuiltInRisk
+		}
 		return urgencyStopped
 	case warning.Wait:
 		if w.Brief.SelfHealing {

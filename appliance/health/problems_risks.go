@@ -45,6 +45,7 @@ func (f Facts) risks() (all []warning.Warning) {
 				Of: 1}))
 		}
 	}
+	all = append(all, f.pathRisks()...)
 	switch few := warning.TwoVoters.About(warning.Cluster(), warning.Voters{StorageNodes: f.StorageNodes()}); {
 	case len(f.Volumes) == 0 || isPlanned:
 	case f.StorageNodes() < 2 && f.State.Pairing.Primary != nil: // One machine is the usual standby site.

@@ -62,6 +62,7 @@ const (
 	OnlyCopy        ObstacleKind = "only-copy"        // the node has the only good replica of some volumes
 	AddressLost     ObstacleKind = "address-lost"     // hosts would not find their storage at a successor
 	AddressUnknown  ObstacleKind = "address-unknown"  // a successor has not reported its virtual address
+	PathLost        ObstacleKind = "path-lost"        // a connected host has no path to a successor
 	LongWork        ObstacleKind = "long-work"        // a task is under way, or the tasks are not known
 	StaysLocked     ObstacleKind = "stays-locked"     // encrypted disks may not open when a machine starts
 )
@@ -98,6 +99,7 @@ var weights = map[ObstacleKind][purposes]obstacleWeight{
 	OnlyCopy:        {refuse, warn, refuse, ignore, ignore, ignore, ignore},
 	AddressLost:     {refuse, warn, refuse, refuse, warn, refuse, refuse},
 	AddressUnknown:  {ignore, ignore, ignore, ignore, ignore, refuse, ignore},
+	PathLost:        {warn, warn, warn, warn, warn, warn, refuse},
 	StaysLocked:     {warn, warn, refuse, ignore, ignore, ignore, ignore},
 	LongWork:        {ignore, ignore, ignore, ignore, ignore, ignore, refuse},
 }
@@ -146,7 +148,8 @@ func (f Facts) obstacles(node ids.Node, p Purpose) []Obstacle {
 			return nil // nothing changes
 		}
 		return slices.Concat(f.wrongSuccessor(n), f.otherMaintenance(n), f.unhealthyNodes(), f.unhealthyVolumes(),
-			f.restartInProgress(), f.successorObstacles(leader, []Node{n}), f.runningTasks())
+			f.restartInProgress(), f.successorObstacles(leader, []Node{n}), f.pathObstacles(leader, []Node{n}),
+			f.runningTasks())
 	case p == Restart && node.IsZero():
 		going = f.Nodes
 	case p == Restart && n.State != Alive:
@@ -159,6 +162,7 @@ func (f Facts) obstacles(node ids.Node, p Purpose) []Obstacle {
 	for _, n := range going {
 		all = append(all, f.stopsWithout(n, p == Maintain)...)
 		all = append(all, f.LockRisks(n)...)
+		all = append(all, f.pathObstacles(n, f.nextLeaders())...)
 		if n.ID == leader.ID {
 			all = append(all, f.successorObstacles(leader, f.successors(p == HandOver || p == TryHandOver))...)
 		}

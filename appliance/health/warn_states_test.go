@@ -402,6 +402,10 @@ func volumeStates() []troubled {
 			s.WithoutPath = []HostsWithoutPath{{Volume: "vm1", Server: catalog.Node{Name: "a"}, Hosts: []string{"h1"},
 				Leads: true}}
 		}},
+		{"a share that is mounted at a follower", func(s *site) {
+			s.WithoutPath = []HostsWithoutPath{{Volume: "office", Server: catalog.Node{Name: "a"},
+				Hosts: []string{"192.0.2.77"}, Leads: true, MountedAt: "b"}}
+		}},
 		{"chosen servers", func(s *site) {
 			s.Virtual, s.State.Upgraded = "192.0.2.9:3260", catalog.FollowingSince-1 // before relays
 			chosen(s, s.volume("vm1", InSync), ids.Node{9})

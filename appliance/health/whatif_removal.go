@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -24,6 +25,7 @@ type Effect struct {
 	Copies            map[string]int
 	Votes, VotesAlive int                    // the number of voters after the removal, and of the reachable ones
 	Deaths            []whatif.FailureImpact // the nodes whose death would stop I/O after the removal
+	Losses            []PathLoss             // the hosts that depend on one node's address; only for WithoutNode
 }
 
 // effectOfRemoval returns the Effect of a change in which each of the volumes loses a replica. The parameter named
@@ -51,6 +53,10 @@ func (f Facts) volumesOn(node ids.Node, pool ids.Pool) []Volume {
 func (f Facts) WithoutNode(id ids.Node) Effect {
 	node := f.NodeName(id)
 	e := effectOfRemoval(f.WhatIfCluster().AfterRemoval(node), f.volumesOn(id, ids.Pool{}))
+
+	successors := slices.DeleteFunc(f.nextLeaders(), func(n Node) bool { return n.ID == id })
+	e.Losses = lossesBeyond(e.Deaths, atOwnAddresses(f.pathLossesAmong(successors)))
+
 	volumes := map[int][]string{}
 	for _, name := range slices.Sorted(maps.Keys(e.Copies)) {
 		volumes[e.Copies[name]] = append(volumes[e.Copies[name]], name)
@@ -84,7 +90,8 @@ func (f Facts) WithoutNode(id ids.Node) Effect {
 
 // risksWithout says what would stop if another node died after the removal of the node with the given id.
 func (f Facts) risksWithout(id ids.Node, e Effect) string {
-	if text := ifAnyDies(e.Deaths, "", f.sharesLostWithout(id)); text != "" {
+	lost := cmp.Or(f.sharesLostWithout(id), f.describeLosses(e.Losses, ""))
+	if text := ifAnyDies(e.Deaths, "", lost); text != "" {
 		return text
 	}
 	if f.virtualAddressUnverified(id) {

@@ -205,7 +205,8 @@ func TestDecline(t *testing.T) {
 		m := newSite(t).on[0]
 		for _, declined := range []bool{true, true, false, false} {
 			err := m.DeclineProtection(t.Context(), api.NewRequest(), "backups", declined)
-			if got := m.Protection(m.cfg.Cluster.State(), nil); err != nil || (got.Of < len(got.Items)) != declined {
+			got := m.Protection(m.cfg.Cluster.State(), nil, "")
+			if err != nil || (got.Of < len(got.Items)) != declined {
 				t.Errorf("declined %t: %+v, %v", declined, got, err)
 			}
 		}

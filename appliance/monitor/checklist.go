@@ -13,8 +13,8 @@ import (
 
 // Protection returns the checklist of what protects the cluster's data, such as replicas, backups and notifications.
 // Only the leader knows whether messages reach the receivers.
-func (m *Manager) Protection(st *catalog.State, backups *api.BackupStatus) *api.Protection {
-	return protection.Facts{State: st, Backups: backups, Receivers: m.receivers(st),
+func (m *Manager) Protection(st *catalog.State, backups *api.BackupStatus, pathGap string) *api.Protection {
+	return protection.Facts{State: st, Backups: backups, Receivers: m.receivers(st), PathGap: pathGap,
 		Heartbeat: m.describeHeartbeat(st.Heartbeat)}.Checklist()
 }
 

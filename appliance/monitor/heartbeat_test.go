@@ -24,7 +24,7 @@ func TestSetHeartbeat(t *testing.T) {
 	for _, c := range []struct{ path, state, item string }{{"/wrong-token?key=query-token", api.Failing, api.ItemOpen},
 		{"/right-token", api.Reached, api.ItemDone}} {
 		h, err := m.SetHeartbeat(t.Context(), api.NewRequest(), api.NewHeartbeat{URL: server.URL + c.path})
-		item := m.Protection(m.cfg.Cluster.State(), nil).Recommended[0]
+		item := m.Protection(m.cfg.Cluster.State(), nil, "").Recommended[0]
 		if err != nil || h.State != c.state || h.URL != server.URL+"/..." || item.State != c.item ||
 			strings.Contains(h.Error, "404") != (c.state == api.Failing) {
 			t.Errorf("%s: %+v, %+v, %v", c.path, h, item, err)

@@ -96,3 +96,16 @@ func withSocket(c net.Conn, f func(fd int)) {
 		}
 	}
 }
+
+// OpenConns returns the numbers of the open connections, as in Call.Conn.
+func (s *Server) OpenConns() map[uint64]bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	open := make(map[uint64]bool, len(s.conns))
+	for c := range s.conns {
+		open[c.number] = true
+	}
+
+	return open
+}

@@ -22,6 +22,7 @@ var core = []suite{
 	{stage: "race-units", dirs: "nfs/share"},
 	{stage: "race-soak"},
 	{stage: "recovery"},
+	{stage: "claims"},
 	systemSuite("soak", "^TestSoak(Disks|Memory|Raw)$"),
 	systemSuite("soak", "^Test(PlantedFaultsFit|BlockChecker)"),
 	systemSuite("fullpool", "^TestPlantedFaultsFit"),

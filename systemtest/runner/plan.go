@@ -46,14 +46,14 @@ var plans = map[string]plan{
 	// The gate lacks the stages that check the tests themselves, or compile further variants of the program.
 	"gate": {
 		stages: []string{"units", "system", "calm", "sites", "guest", "csi-image", "single-faults", "cheap",
-			"stories", "recovery", "full-pool"},
+			"stories", "recovery", "full-pool", "claims"},
 		beside:    []string{"vet", "lint", "simulation", "race-build", "link"},
 		last:      []string{"race-units", "race-soak"},
 		selective: true,
 	},
 	"test-all": {
 		stages: []string{"units", "system", "calm", "sites", "guest", "csi-image", "single-faults", "cheap", "stories",
-			"recovery", "full-pool", "updates", "bites-real", "reworded"},
+			"recovery", "full-pool", "claims", "updates", "bites-real", "reworded"},
 		beside: []string{"vet", "lint", "simulation", "race-build", "link", "compatibility", "bites-simulated"},
 		last:   []string{"race-units", "race-soak"},
 		whole:  true,
@@ -131,12 +131,13 @@ var stages = []stage{
 	// System tests wait most of their time. So three of a package run side by side, if they say that they may. More
 	// of them starve each other, and leaders lose their quorum.
 	{name: "system", packages: system("..."),
-		except: slices.Concat(calm, system("sim/...", "runner", "recovery", "fullpool")),
+		except: slices.Concat(calm, system("sim/...", "runner", "recovery", "fullpool", "claims")),
 		skip:   apart, flags: "-p 1 -parallel 3 -timeout 1h"},
 	{name: "calm", packages: calm, skip: apart, flags: "-p 2 -parallel 2 -timeout 25m"},
 	{name: "single-faults", packages: system("locality"), run: "^TestSingleFaults$", flags: "-parallel 3 -timeout 2h"},
 	{name: "recovery", packages: system("recovery"), flags: "-parallel 2 -timeout 2h"},
 	{name: "full-pool", packages: system("fullpool"), skip: apart, flags: "-parallel 2 -timeout 25m"},
+	{name: "claims", packages: system("claims"), flags: "-parallel 4 -timeout 1h"},
 	{name: "cheap", packages: system("cheaphardware"), run: "^TestSoakCheap$", flags: "-timeout 25m"},
 	{name: "stories", packages: system("stories"), run: "^TestStories$", flags: "-parallel 2 -timeout 60m"},
 	{name: "guest", packages: system("guest"), run: "^TestGuest",

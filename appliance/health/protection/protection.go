@@ -16,6 +16,7 @@ type Facts struct {
 	Backups   *api.BackupStatus // nil: there is no repository
 	Receivers []api.Receiver
 	Heartbeat api.Heartbeat
+	PathGap   string // who could not follow a failover, and what helps; empty: all hosts could
 }
 
 // gap is what is missing before a checklist item is done. Its fields are those of api.ProtectionItem, and its zero
@@ -45,6 +46,7 @@ func recommendedItems() []item {
 	return []item{
 		{"heartbeat", "Heartbeat", "A monitoring service notices when the whole cluster stops.", Facts.checkHeartbeat},
 		{"standby", "Standby site", "The standby has a recovery point, and can take over.", Facts.checkStandby},
+		{"host-paths", "Paths of hosts", "No host is known to lack a path to another node.", Facts.checkHostPaths},
 	}
 }
 
@@ -270,6 +272,14 @@ func (f Facts) checkWeeklyReport() gap {
 		return gap{why, "change-receiver", name, "pmsapp notify add " + name + " URL ITS-FLAGS --change --weekly"}
 	}
 	return deliveryGap(weekly)
+}
+
+func (f Facts) checkHostPaths() gap {
+	if f.PathGap == "" {
+		return gap{}
+	}
+
+	return gap{f.PathGap, "add-path", "", "pmsapp status --all"}
 }
 
 func (f Facts) checkHeartbeat() gap {

@@ -22,7 +22,20 @@ func protected() *Facts {
 		{2}: {Name: "nightly", Volumes: all, BackupTo: ids.ID{9}}}
 	return &Facts{st, &api.BackupStatus{Repositories: []api.Repository{{Name: "former", ReadOnly: true},
 		{Name: "nas", Confirmed: true, Schedules: []string{"nightly"}, LastRun: time.Unix(1, 0)}}},
-		[]api.Receiver{{Name: "ops", State: api.Reached, Weekly: true}}, api.Heartbeat{}}
+		[]api.Receiver{{Name: "ops", State: api.Reached, Weekly: true}}, api.Heartbeat{}, ""}
+}
+
+func TestGapInThePathsOfHostsIsOpenAndChangesNoTotal(t *testing.T) {
+	without := Facts{State: catalog.Empty()}.Checklist()
+	with := Facts{State: catalog.Empty(), PathGap: "If a dies, h loses v."}.Checklist()
+
+	if item := with.Recommended[2]; item.State != api.ItemOpen || item.Text != "If a dies, h loses v." {
+		t.Errorf("expected an open item that names the host, got %+v", item)
+	}
+
+	if with.Done != without.Done || with.Of != without.Of {
+		t.Errorf("expected the totals %d of %d, got %d of %d", without.Done, without.Of, with.Done, with.Of)
+	}
 }
 
 // TestChecklist takes each protection away, and reads the count and the next steps.

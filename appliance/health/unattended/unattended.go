@@ -20,6 +20,7 @@ var Rules = map[string]func(Redundancy) bool{
 	"no-successor":    func(r Redundancy) bool { return r.OtherStorage > 0 },
 	"only-copy":       func(r Redundancy) bool { return r.Replicas > 1 },
 	"replica-missing": never,
+	"path-lost":       never,
 	"stays-locked":    never,
 }
 

@@ -3,6 +3,7 @@ package warning
 import (
 	"cmp"
 	"fmt"
+	"net"
 	"strings"
 
 	"github.com/pmsapp/pmsapp/internal/humanize"
@@ -70,6 +71,19 @@ type HostsWithoutPath struct {
 	Portal  string   `json:"portal"` // the iSCSI portal of that node
 	Leads   bool     `json:"leads,omitempty"`
 	Virtual string   `json:"virtual,omitempty"` // the virtual address
+	// MountedAt is set for a share. It names the node at whose address the hosts have mounted it.
+	MountedAt string `json:"mounted_at,omitempty"`
+	// AfterFailover says that the hosts work now, and lack a path only to the next server. That raises no alarm.
+	AfterFailover bool `json:"after_failover,omitempty"`
+}
+
+// mountAddress says where a client should mount a share.
+func (a HostsWithoutPath) mountAddress() string {
+	if address, _, err := net.SplitHostPort(a.Virtual); err == nil {
+		return "the virtual address " + address
+	}
+
+	return "a virtual address (virtual.portal in pmsapp.toml)"
 }
 
 // Todo says what an admin must do so that the hosts can reach the volume.
@@ -88,17 +102,26 @@ func (a HostsWithoutPath) Todo(volume string) string {
 // HostPath warns that a connected host has no path to a volume. Its subject is a volume.
 var HostPath = Of[HostsWithoutPath]{
 	Row: Row{Kind: "host-path", Level: Critical, Delay: 1, View: "volumes", Topic: service, Cases: []Case{
-		{"A connected host has no session with its volume's server.", "The warning says where it has to log in."}},
+		{"A connected host has no session or mount at its volume's server.", "The warning says where to connect."}},
 		Worse: "Another host cannot use the volume."},
 	severity: func(a HostsWithoutPath) int { return len(a.Hosts) },
 	brief: func(s Subject, a HostsWithoutPath) Brief {
 		const summary = "has a host that is connected to the wrong node"
+		if a.MountedAt != "" {
+			return NewBrief("is mounted at "+a.MountedAt+", which does not lead",
+				"Mount it at "+a.mountAddress()+". Until then, let "+a.MountedAt+" lead.", "pmsapp leader transfer",
+				a.MountedAt)
+		}
 		if !a.Leads {
 			return NewBrief(summary, "Let the leader serve it.", "pmsapp volume set", s.Name, "--server leader")
 		}
 		return NewBrief(summary, "Let the host log in at "+cmp.Or(a.Virtual, a.Portal)+".")
 	},
 	text: func(s Subject, a HostsWithoutPath) string {
+		if a.MountedAt != "" {
+			return fmt.Sprintf("%s cannot use %s at an address of %s, because only the leader %s serves shares: "+
+				"mount it at %s", humanize.Names(a.Hosts), s, a.MountedAt, a.Server, a.mountAddress())
+		}
 		return fmt.Sprintf("%s %s connected, but cannot use %s without a session with %s, which serves it: %s",
 			humanize.Names(a.Hosts), humanize.Plural(a.Hosts, "is", "are"), s, a.Server, a.Todo(s.Name))
 	},
@@ -108,9 +131,13 @@ var HostPath = Of[HostsWithoutPath]{
 		return []Button{actionButton("serve-by-leader").onlyIf(!a.Leads), volumeButton()}
 	},
 	steps: func(_ Subject, a HostsWithoutPath) []Step {
+		if a.MountedAt != "" {
+			return []Step{step("Unmount the share on that host, and mount it at " + a.mountAddress() + ".")}
+		}
 		return []Step{
 			step("A host with multipath has to log in at " + textIf(a.Leads, "every node", a.Portal+", too") + "."),
-			step(textIf(a.Leads, "A host with one path has to log in at "+cmp.Or(a.Virtual, a.Portal)+".",
+			step(textIf(a.Leads,
+				"A host with one path has to log in at "+cmp.Or(a.Virtual, a.Portal, "a virtual address")+".",
 				"For a host with one path, such as QEMU, let the leader serve the volume.")),
 		}
 	},

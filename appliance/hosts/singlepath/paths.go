@@ -2,6 +2,7 @@ package singlepath
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -15,15 +16,28 @@ import (
 // Paths says at which nodes the hosts of each volume have sessions.
 type Paths struct {
 	st        *catalog.State
-	nodes     map[ids.Volume]map[string][]ids.Node // by the name of the host
-	hosts     map[string]string                    // the names of added hosts, by those of their initiators
-	responded map[ids.Node]bool                    // the nodes that have reported their sessions
+	sessions  map[ids.Volume]map[string][]Session // by the name of the host
+	hosts     map[string]string                   // the names of added hosts, by those of their initiators
+	responded map[ids.Node]bool                   // the nodes that have reported their sessions
+}
+
+// Session is a session, with the node that has reported it.
+type Session struct {
+	*api.Session
+	At ids.Node
+}
+
+// Use has the sessions by which one host is connected to one volume.
+type Use struct {
+	Volume   ids.Volume
+	Host     string
+	Sessions []Session
 }
 
 // PathsOf works out, from the iSCSI sessions of the nodes, at which nodes each host reaches each volume. The map
 // sessions has an entry for each node that has answered.
 func PathsOf(st *catalog.State, sessions map[ids.Node][]api.Session) Paths {
-	p := Paths{st: st, nodes: map[ids.Volume]map[string][]ids.Node{}, hosts: map[string]string{},
+	p := Paths{st: st, sessions: map[ids.Volume]map[string][]Session{}, hosts: map[string]string{},
 		responded: map[ids.Node]bool{}}
 	for _, h := range st.Hosts {
 		for _, iqn := range h.IQNs {
@@ -42,7 +56,7 @@ func PathsOf(st *catalog.State, sessions map[ids.Node][]api.Session) Paths {
 	common := targets.CommonName(st.Cluster)
 	for node, sessions := range sessions {
 		p.responded[node] = true
-		for _, s := range sessions {
+		for i, s := range sessions {
 			if targets.IsVerifier(s.Initiator) {
 				continue
 			}
@@ -51,10 +65,10 @@ func PathsOf(st *catalog.State, sessions map[ids.Node][]api.Session) Paths {
 				volumes = mapped[host]
 			}
 			for _, v := range volumes {
-				if p.nodes[v] == nil {
-					p.nodes[v] = map[string][]ids.Node{}
+				if p.sessions[v] == nil {
+					p.sessions[v] = map[string][]Session{}
 				}
-				p.nodes[v][host] = append(p.nodes[v][host], node)
+				p.sessions[v][host] = append(p.sessions[v][host], Session{&sessions[i], node})
 			}
 		}
 	}
@@ -74,14 +88,32 @@ func (p Paths) HostsWithoutSession(v ids.Volume, n ids.Node) []string {
 	if !p.responded[n] {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.nodes[v])), func(host string) bool {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.sessions[v])), func(host string) bool {
 		return p.hasSession(v, host,
 			n)
 	})
 }
 
 func (p Paths) hasSession(v ids.Volume, host string, n ids.Node) bool {
-	return slices.Contains(p.nodes[v][host], n)
+	return slices.ContainsFunc(p.sessions[v][host], func(s Session) bool { return s.At == n })
+}
+
+// LacksSession tells whether the node n has reported its sessions, and none of them connects the host to the volume.
+func (p Paths) LacksSession(v ids.Volume, host string, n ids.Node) bool {
+	return p.responded[n] && !p.hasSession(v, host, n)
+}
+
+// Uses yields each pair of a volume and a host that is connected to it, in no order.
+func (p Paths) Uses() iter.Seq[Use] {
+	return func(yield func(Use) bool) {
+		for v, hosts := range p.sessions {
+			for host, sessions := range hosts {
+				if !yield(Use{Volume: v, Host: host, Sessions: sessions}) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // serverOf returns the node that serves a volume or, during a take-over, the node to which the former leader had

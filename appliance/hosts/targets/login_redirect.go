@@ -154,6 +154,7 @@ func (r *Registry) checkRightNode(l target.Login, w *view) error {
 		return nil
 	}
 	if to, ok := w.paths.redirectTarget(r.cfg.Portals(), l, r.cfg.Group, r.holdingGroup(w)); ok {
+		r.noteRedirect(l)
 		return redirectRefusal(to)
 	}
 	if r.cfg.Peers.Groups == nil { // there are no other nodes

@@ -64,6 +64,7 @@ type Registry struct {
 	lastHosts       map[netip.Addr]netip.Addr   // by floating address: where its last login came from
 	unserved        failureStreaks              // logins that found no server, here or at the end of a relay
 	droppedSessions map[portAtTarget]ids.Volume // the exported disks of the sessions that this node has ended
+	redirects       []Redirect                  // the logins that this node has sent elsewhere, oldest first
 
 	units       map[ids.Volume]*unit
 	devices     map[ids.Volume]servedDevice // the devices of the volumes that this node serves

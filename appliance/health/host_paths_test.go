@@ -1,0 +1,105 @@
+package health
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+// path lets the host h use the volume v, which the given node serves.
+func (s *scene) path(kind PathKind, nodes, server string) *scene {
+	p := HostPath{Host: "h", Volume: "v", Kind: kind, Server: nodeOf(server), IsShare: kind == PathMount}
+	for name := range strings.FieldsSeq(nodes) {
+		p.Nodes = append(p.Nodes, nodeOf(name))
+	}
+
+	s.HostPaths = append(s.HostPaths, p)
+
+	return s
+}
+
+func mirrored(nodes string) *scene { return sceneOf(nodes).volume("v", "a b") }
+
+func TestHeadlineRestsOnThePathsOfHosts(t *testing.T) {
+	const safe, lost, mayBeLost = "nothing stops.", "If a dies now, h loses v.", "If a dies now, h may lose v."
+
+	drain := func(n *Node) { n.Draining = true }
+	unconfigure := func(n *Node) { n.Virtual = &VirtualView{} }
+
+	for name, c := range map[string]struct {
+		site       *scene
+		text, todo string
+	}{
+		"no host":                 {mirrored("a b w"), safe, ""},
+		"multipath":               {mirrored("a b w").path(PathSessions, "a b", "a"), safe, ""},
+		"the virtual address":     {mirrored("a b w").virtual().path(PathFloating, "a", "a"), safe, ""},
+		"a home address":          {mirrored("a b w").virtual().path(PathFloating, "b", "b"), safe, ""},
+		"redirected":              {mirrored("a b w").path(PathRedirect, "b", "a"), safe, ""},
+		"a server and the leader": {mirrored("a b c").path(PathSessions, "a b", "b"), safe, ""},
+		"all but a drained node":  {mirrored("a b c").node("c", drain).path(PathSessions, "a b", "a"), safe, ""},
+
+		"one session":        {mirrored("a b w").path(PathSessions, "a", "a"), lost, "log in at b"},
+		"two paths of three": {mirrored("a b c").path(PathSessions, "a b", "a"), mayBeLost, "log in at c"},
+		"not redirected":     {mirrored("a b w").path(PathRedirect, "a", "a"), mayBeLost, "log in at b"},
+		"a mount":            {mirrored("a b w").path(PathMount, "a", "a"), lost, "virtual.portal"},
+		"a mount beside the virtual address": {
+			mirrored("a b w").virtual().path(PathMount, "a", "a"), lost, "address 192.0.2.10."},
+		"a server without the leader": {
+			mirrored("a b c").path(PathSessions, "b c", "b"), "If b dies now, h loses v.", "log in at a"},
+		"a successor without the virtual address": {
+			mirrored("a b w").virtual().node("b", unconfigure).path(PathFloating, "a", "a"), "their storage", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := c.site.facts()
+			h := f.Judge(Warnings(f))
+
+			if !strings.Contains(h.Text+h.Effect, c.text) || !strings.Contains(h.Todo, c.todo) {
+				t.Errorf("expected %q with the advice %q, got %q with %q", c.text, c.todo, h.Text, h.Todo)
+			}
+
+			isSafe := c.text == safe
+			if (h.Claim == NothingStops) != isSafe || (h.Safety == Safe) != isSafe || (len(h.Losses) == 0) != isSafe {
+				t.Errorf("expected safety: %t, got the claim %s with the losses %+v", isSafe, h.Claim, h.Losses)
+			}
+
+			if gap := f.PathGap(); (gap == "") != isSafe {
+				t.Errorf("expected a gap in the checklist: %t, got %q", !isSafe, gap)
+			}
+		})
+	}
+}
+
+func TestVolumeThatStopsAnywayIsNoLossOfAPath(t *testing.T) {
+	for _, s := range []*scene{mirrored("a b"), sceneOf("a b w").volume("v", "a")} {
+		if h := s.path(PathSessions, "a", "a").facts().Judge(nil); len(h.Losses) > 0 || h.Claim != SomethingStops {
+			t.Errorf("expected only the volume's stop, got the claim %s with the losses %+v", h.Claim, h.Losses)
+		}
+	}
+}
+
+func TestCommandsCautionAboutASinglePath(t *testing.T) {
+	f := mirrored("a b w").path(PathMount, "a", "a").facts()
+	isPathLost := func(o Obstacle) bool { return o.Kind == PathLost }
+
+	for purpose, node := range map[Purpose]string{Maintain: "a", Restart: "a", Fail: "a", HandOver: "a", Lead: "b"} {
+		if v := Readiness(f, nodeOf(node), purpose); !slices.ContainsFunc(v.Cautions, isPathLost) {
+			t.Errorf("purpose %d: expected the caution path-lost, got %+v", purpose, v)
+		}
+	}
+
+	if v := Readiness(f, nodeOf("b"), LeadAutomatically); !slices.ContainsFunc(v.Refusals, isPathLost) {
+		t.Errorf("expected that the leadership does not move by itself, got %+v", v)
+	}
+
+	if v := Readiness(f, nodeOf("b"), Restart); slices.ContainsFunc(v.Cautions, isPathLost) {
+		t.Errorf("expected no caution for the restart of a follower, got %+v", v)
+	}
+}
+
+func TestRemovalOfANodeForeseesTheLossOfAPath(t *testing.T) {
+	f := mirrored("a b c w").path(PathSessions, "a c", "a").facts()
+
+	if text, want := f.WithoutNode(nodeOf("c")).Text, "If a dies, h loses v."; !strings.HasSuffix(text, want) {
+		t.Errorf("expected the ending %q, got %q", want, text)
+	}
+}

@@ -1,0 +1,162 @@
+// Package hostpaths works out by which paths hosts really reach their volumes, from the sessions, redirections and
+// mounts that the nodes report. Package health judges the result ("The paths of hosts" in its DESIGN.md).
+package hostpaths
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/appliance/hosts/singlepath"
+	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/nfs"
+)
+
+// ReportMethod is the RPC that returns a node's Report. Nodes before release 0.5.0 do not know it.
+const ReportMethod = "host-paths"
+
+// redirectWindow is how far a redirection and the session that it led to may be apart, by the clocks of two nodes.
+const redirectWindow = 10 * time.Second
+
+// Report is what a node knows of the paths of hosts, besides their sessions.
+type Report struct {
+	Mounts    []nfs.MountUse     `json:"mounts,omitempty"`
+	Redirects []targets.Redirect `json:"redirects,omitempty"`
+}
+
+// Survey is what the leader has learned from the nodes.
+type Survey struct {
+	State    *catalog.State
+	Leader   ids.Node
+	Virtual  []netip.AddrPort // the virtual address, and the former one during a change
+	Sessions singlepath.Paths
+	Reports  map[ids.Node]Report
+}
+
+type login struct{ initiator, target string }
+
+// redirection says which node has sent a login elsewhere, and when.
+type redirection struct {
+	by ids.Node
+	at time.Time
+}
+
+// Tracker turns surveys into paths. Its zero value is ready, and it is safe for concurrent use.
+type Tracker struct {
+	mu sync.Mutex // guards redirected
+	// redirected has the redirections of the present sessions. The node that made one forgets it at its restart.
+	redirected map[login]redirection
+}
+
+// Paths returns the paths of all hosts, sorted by host and volume.
+func (t *Tracker) Paths(s Survey) []health.HostPath {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	t.redirected = s.redirections(t.redirected)
+
+	all := s.mountPaths()
+	for use := range s.Sessions.Uses() {
+		all = append(all, s.sessionPath(use, t.redirected))
+	}
+
+	slices.SortFunc(all, func(a, b health.HostPath) int {
+		return cmp.Or(cmp.Compare(a.Host, b.Host), cmp.Compare(a.Volume, b.Volume), cmp.Compare(a.Kind, b.Kind))
+	})
+
+	return all
+}
+
+func loginOf(s api.Session) login {
+	return login{strings.ToLower(s.Initiator), strings.ToLower(s.Target)}
+}
+
+// redirections returns the redirections that have led to the present sessions. They may be reported, or known before.
+func (s Survey) redirections(known map[login]redirection) map[login]redirection {
+	reported := map[login]redirection{}
+	for node, report := range s.Reports {
+		for _, r := range report.Redirects {
+			if key := (login{r.Initiator, r.Target}); r.At.After(reported[key].at) {
+				reported[key] = redirection{by: node, at: r.At}
+			}
+		}
+	}
+
+	present := map[login]redirection{}
+	for use := range s.Sessions.Uses() {
+		for _, session := range use.Sessions {
+			key := loginOf(*session.Session)
+			for _, r := range []redirection{known[key], reported[key]} {
+				if !r.by.IsZero() && session.Since.Sub(r.at).Abs() <= redirectWindow {
+					present[key] = r
+				}
+			}
+		}
+	}
+
+	return present
+}
+
+// sessionPath returns the path that the sessions of one host give it to one volume.
+func (s Survey) sessionPath(use singlepath.Use, redirected map[login]redirection) health.HostPath {
+	v := s.State.Volumes[use.Volume]
+	path := health.HostPath{Host: use.Host, Volume: v.Name, Server: s.State.ServerOf(v), Kind: health.PathSessions}
+
+	for _, session := range use.Sessions {
+		if session.Moving {
+			path.Kind, path.Nodes = health.PathFloating, []ids.Node{session.At}
+			if relay, isRelayed := s.State.NodeLike(session.Relay); session.Relay != "" && isRelayed {
+				path.Nodes[0] = relay.ID
+			}
+
+			return path
+		}
+
+		path.Nodes = append(path.Nodes, cmp.Or(redirected[loginOf(*session.Session)].by, session.At))
+	}
+
+	if s.isRedirected(use) {
+		path.Kind = health.PathRedirect
+		return path
+	}
+
+	// A slow answer must not raise an alarm, so a node that has not reported counts as connected.
+	path.Nodes = slices.DeleteFunc(slices.Collect(maps.Keys(s.State.Nodes)), func(n ids.Node) bool {
+		return s.Sessions.LacksSession(use.Volume, use.Host, n)
+	})
+
+	return path
+}
+
+func (s Survey) isRedirected(use singlepath.Use) bool {
+	if export, isExported := s.State.Exports[use.Volume]; isExported {
+		return export.Paths == catalog.PathsRedirect
+	}
+
+	return s.State.Hosts[use.Host].Paths == catalog.PathsRedirect
+}
+
+// NeedsReports tells whether a node can have anything to report: a share is exported, or logins are redirected.
+func NeedsReports(st *catalog.State) bool {
+	for _, export := range st.Exports {
+		if export.Paths == catalog.PathsRedirect {
+			return true
+		}
+	}
+
+	for _, host := range st.Hosts {
+		if host.Paths == catalog.PathsRedirect {
+			return true
+		}
+	}
+
+	return len(st.Shares) > 0
+}

@@ -84,7 +84,7 @@ func newGrowth(b *testing.B) *grown {
 		volume: ids.Volume{7}, last: 1}
 	g.f.leafCacheLimit = witnessLeafCache
 	st := catalog.Empty()
-	st.Upgraded, st.Epoch, st.Leader, st.Index = diskSince, 1, ids.Node{1}, g.last
+	st.Upgraded, st.Epoch, st.Leader, st.Index = catalog.JournalSince, 1, ids.Node{1}, g.last
 	place := []catalog.Place{{Node: st.Leader, Pool: ids.Pool{1}}}
 	st.Volumes[g.volume] = catalog.Volume{ID: g.volume, Name: "share", Share: true, Size: 1 << 40, Version: 1,
 		LastServed: 1, Replicas: place, InSync: place}

@@ -3,6 +3,7 @@ package cluster
 import (
 	"github.com/hashicorp/raft"
 
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -13,7 +14,7 @@ const maxLogBeforeJoin = minSnapshotBytes / 4
 // before the entry that adds it, so all leaves that the log changes up to there would pile up in its memory. A full
 // snapshot is not worth that: it costs much, and all leaves are in memory anyway.
 func (c *Cluster) snapshotBeforeJoin(node ids.Node) {
-	if _, isServer := c.Voters()[node]; isServer || c.State().MayWrite(diskSince) != nil ||
+	if _, isServer := c.Voters()[node]; isServer || c.State().MayWrite(catalog.JournalSince) != nil ||
 		c.fsm.applied.Load()-c.fsm.saved.Load() < maxLogBeforeJoin {
 		return
 	}

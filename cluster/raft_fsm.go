@@ -172,7 +172,7 @@ func (z fsmSnapshot) Persist(k raft.SnapshotSink) error {
 	if either, ok := k.(*receivingSink); ok { // this snapshot is the node's own
 		k = either.snapshotSink
 	}
-	if own, ok := k.(*snapshotSink); ok && z.state.MayWrite(diskSince) == nil {
+	if own, ok := k.(*snapshotSink); ok && z.state.MayWrite(catalog.JournalSince) == nil {
 		if err := own.saveIncremental(z.state, &z.fsm.loaded); err != nil {
 			return err
 		}

@@ -167,7 +167,7 @@ func (n nodes) wait(t *testing.T, limit time.Duration) (*voter, time.Duration) {
 			took := time.Since(began)
 			// About half of the clusters use the newest formats.
 			if n[0].id[1]%2 == 0 && v.fsm.state.Load().Upgraded == 0 {
-				b, err := catalog.Encode(catalog.Command{Body: catalog.FinishUpgrade{To: diskSince}})
+				b, err := catalog.Encode(catalog.Command{Body: catalog.FinishUpgrade{To: catalog.JournalSince}})
 				if err == nil {
 					err = v.raft.Apply(b, time.Second).Error()
 				}

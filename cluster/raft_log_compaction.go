@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
 // A starting node reads its Raft snapshot and then replays the log entries after it. It cannot lead before that is
@@ -52,7 +54,7 @@ func (f *fsm) isSnapshotDue() bool {
 	st := f.state.Load()
 	// 16 MiB is an upper bound for the state without its file trees
 	now := 16<<20 + st.TreeMeta()
-	if f.snapshot.Load() > minSnapshotBytes && st.MayWrite(diskSince) == nil {
+	if f.snapshot.Load() > minSnapshotBytes && st.MayWrite(catalog.JournalSince) == nil {
 		return true
 	}
 	return f.applied.Load()-f.saved.Load() >= max(f.snapshotThreshold(), min(f.snapshot.Load(),
@@ -143,10 +145,6 @@ func warnTreeSpace(used, from float64, log *slog.Logger) float64 {
 	return from
 }
 
-// diskSince is the catalog version that the cluster must have been upgraded to before nodes use the journal and
-// incremental snapshots. Older programs would report the catalog of such a node as corrupt.
-const diskSince = 4
-
 // compactLogLoop takes snapshots until ctx ends. It also makes the store begin its journal as soon as the upgrade
 // allows it.
 func compactLogLoop(ctx context.Context, r *raft.Raft, f *fsm, s *store, log *slog.Logger) {
@@ -162,7 +160,7 @@ func compactLogLoop(ctx context.Context, r *raft.Raft, f *fsm, s *store, log *sl
 		case <-tick.C:
 		case <-f.due:
 		}
-		if !s.hasJournal() && time.Now().After(next) && f.state.Load().MayWrite(diskSince) == nil {
+		if !s.hasJournal() && time.Now().After(next) && f.state.Load().MayWrite(catalog.JournalSince) == nil {
 			if err := s.beginJournal(); err != nil {
 				log.Warn("the catalog's journal cannot be made; each change costs the disk more without it", "err", err)
 				next = time.Now().Add(snapshotRetryDelay)

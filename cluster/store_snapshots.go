@@ -77,7 +77,7 @@ func (s *store) writeFirstSnapshot(conf raft.Configuration, st *catalog.State) e
 	if err != nil {
 		return err
 	}
-	if st.MayWrite(diskSince) == nil { // the start then need not load the file trees
+	if st.MayWrite(catalog.JournalSince) == nil { // the start then need not load the file trees
 		return k.(*snapshotSink).saveIncremental(st, new(atomic.Int64))
 	}
 	if err := catalog.WriteSnapshot(k, st); err != nil {

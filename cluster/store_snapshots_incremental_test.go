@@ -34,7 +34,7 @@ type share struct {
 
 func newShare(seed uint64) *share {
 	s := &share{r: rand.New(rand.NewPCG(seed, 9)), volume: ids.Volume{7}, state: catalog.Empty()}
-	s.state.Upgraded, s.state.Index = diskSince, 10
+	s.state.Upgraded, s.state.Index = catalog.JournalSince, 10
 	s.state.Volumes[s.volume] = catalog.Volume{ID: s.volume, Name: "share", Share: true, Size: 1 << 30,
 		InSync: []catalog.Place{{Node: ids.Node{1}, Pool: ids.Pool{1}}}}
 	s.state.Trees = map[ids.Volume]*filetree.Tree{s.volume: filetree.New(1<<30, 7, 1000)}

@@ -90,7 +90,8 @@ func (k *receivingSink) Write(b []byte) (int, error) {
 	if k.head = append(k.head, b...); len(k.head) < catalog.SnapshotVersionSize {
 		return len(b), nil
 	}
-	if k.to = k.snapshotSink; catalog.SnapshotVersion(k.head) >= diskSince {
+	k.to = k.snapshotSink
+	if catalog.SnapshotVersion(k.head) >= catalog.JournalSince {
 		k.startDecoding()
 	}
 	if _, err := k.to.Write(k.head); err != nil {

@@ -233,7 +233,7 @@ func TestReceiveByRaft(t *testing.T) {
 		lead, _ := n.wait(t, 10*time.Second)
 		away := n[(slices.Index(n, lead)+1)%len(n)]
 		away.stop()
-		finish, err := catalog.Encode(catalog.Command{Body: catalog.FinishUpgrade{To: diskSince}})
+		finish, err := catalog.Encode(catalog.Command{Body: catalog.FinishUpgrade{To: catalog.JournalSince}})
 		if err = errors.Join(err, lead.raft.Apply(finish, time.Second).Error()); err != nil {
 			t.Fatal(err)
 		}

@@ -19,9 +19,6 @@ import (
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
-// snapshotsSince is the first version of the catalog's commands that knows snapshots.
-const snapshotsSince = 5
-
 // CreateSnapshots implements api.Backend. It takes snapshots of the named volumes at the same instant. The id of the
 // snapshots' group is derived from the request id. So a repeated call returns the snapshots that the first one made or,
 // if that is still in progress, waits for them.
@@ -40,7 +37,7 @@ func (b *Backend) snapshotGroup(request string) ids.ID {
 func (b *Backend) createSnapshots(ctx context.Context, request string, n api.NewSnapshot,
 	backupTo ids.ID) ([]api.Snapshot, error) {
 	st := b.Cluster.State()
-	if err := mayWrite(st, snapshotsSince, "a snapshot"); err != nil {
+	if err := mayWrite(st, catalog.SnapshotsSince, "a snapshot"); err != nil {
 		return nil, err
 	}
 	group := b.snapshotGroup(request)

@@ -14,9 +14,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
-// renameSince is the first version of the catalog's commands that knows catalog.RenameVolume.
-const renameSince = 4
-
 // RenameVolume implements api.Backend. If the volume has an iSCSI target of its own, the target is renamed too, so no
 // host may be logged in to that target. Hosts to which the volume is mapped see no difference.
 func (b *Backend) RenameVolume(ctx context.Context, request, volume string, r api.Rename) (api.Volume, error) {
@@ -45,7 +42,7 @@ func (b *Backend) RenameVolume(ctx context.Context, request, volume string, r ap
 	}
 	v = b.WhenServed(ctx, v)
 	st = b.Cluster.State()
-	if err := mayWrite(st, renameSince, "renaming a volume"); err != nil {
+	if err := mayWrite(st, catalog.NamesSince, "renaming a volume"); err != nil {
 		return api.Volume{}, err
 	}
 	if err := lookup.CheckNameFree(st, r.Name, v.ID); err != nil {

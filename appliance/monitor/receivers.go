@@ -20,9 +20,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/textfile"
 )
 
-// notifySince is the first catalog version whose commands support receivers.
-const notifySince = 5
-
 // notifyCluster adapts the cluster and the node to the interface notify.Cluster.
 type notifyCluster struct {
 	calls.Cluster
@@ -117,7 +114,7 @@ func (m *Manager) AddReceiver(ctx context.Context, request string, w api.NewRece
 	switch {
 	case r.Weekly:
 		what = "a weekly report"
-	case r.MinVersion() > notifySince:
+	case r.MinVersion() > catalog.NotifySince:
 		what = "a login with an access token"
 	}
 	if err := requests.MayWrite(st, r.MinVersion(), what); err != nil {

@@ -2,23 +2,12 @@ package catalog
 
 import "crypto/sha256"
 
-// AdminSince is the first catalog version that supports SetAdmin.
-const AdminSince = 4
-
 // SetAdmin replaces the cluster's admin token; the former token is no longer accepted. Digest is the SHA-256 digest
 // of the new token.
 type SetAdmin struct {
 	Digest []byte `json:"Digest"`
 }
 
-// adminCommands returns the commands of this file, each with the first catalog version that supports it.
-func adminCommands() []commandType {
-	return []commandType{
-		commandOf[SetAdmin](AdminSince),
-	}
-}
-
-func (SetAdmin) kind() Kind { return "set-admin" }
 func (b SetAdmin) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.setAdmin(b)
 }

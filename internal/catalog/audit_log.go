@@ -6,9 +6,6 @@ import (
 	"time"
 )
 
-// AuditLogSince is the first catalog version that has an audit log apart from the event log.
-const AuditLogSince = 19
-
 // Limits of the audit log. appliance/access/auditlog/DESIGN.md says why they hold.
 const (
 	// MaxAuditBatch is how many entries one AddAuditEntries may have.
@@ -98,12 +95,6 @@ type PackAuditEntries struct {
 	Limit    int    `json:"Limit"`
 }
 
-// auditCommands returns the commands of this file, each with the first catalog version that supports it.
-func auditCommands() []commandType {
-	return []commandType{commandOf[AddAuditEntries](AuditLogSince), commandOf[PackAuditEntries](AuditLogSince)}
-}
-
-func (AddAuditEntries) kind() Kind { return "add-audit-entries" }
 func (b AddAuditEntries) apply(s *State, _ Command) (Result, error) {
 	if len(b.Submissions) > MaxAuditBatch {
 		return Result{}, invalid("one command cannot have %d audit entries", len(b.Submissions))
@@ -166,7 +157,6 @@ func (l *AuditLog) add(category string, e AuditEntry) {
 	l.Categories[category] = c
 }
 
-func (PackAuditEntries) kind() Kind { return "pack-audit-entries" }
 func (b PackAuditEntries) apply(s *State, _ Command) (Result, error) {
 	c := s.Audit.Categories[b.Category]
 	switch {

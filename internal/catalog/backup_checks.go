@@ -96,7 +96,6 @@ type (
 	}
 )
 
-func (RequestCheck) kind() Kind { return "want-check" }
 func (b RequestCheck) apply(s *State, _ Command) (Result, error) {
 	return s.changeRepository(b.Repository, func(r *Repository) error {
 		r.Check = &WantedCheck{Index: s.Index, AllData: b.AllData || r.Check != nil && r.Check.AllData}
@@ -105,7 +104,6 @@ func (b RequestCheck) apply(s *State, _ Command) (Result, error) {
 	})
 }
 
-func (BackupsChecked) kind() Kind { return "backups-checked" }
 func (b BackupsChecked) apply(s *State, c Command) (Result, error) {
 	_, err := s.applyJobReport(b.RepositoryJob, func(r *Repository) error {
 		s.emitFailedChecks(r, b.Failed, c.Time)
@@ -205,7 +203,6 @@ func (s *State) volumeRestoringFrom(repository ids.ID, id BackupID) (found Volum
 	return found, ok
 }
 
-func (DeleteBackups) kind() Kind { return "delete-backups" }
 func (b DeleteBackups) apply(s *State, c Command) (Result, error) {
 	_, err := s.changeRepository(b.Repository, func(r *Repository) error {
 		if len(r.Deletions)+len(b.Backups) > MaxDeletions {
@@ -237,7 +234,6 @@ func (r *Repository) queueDeletion(id BackupID) {
 	}
 }
 
-func (PruneBackups) kind() Kind { return "prune-backups" }
 func (b PruneBackups) apply(s *State, _ Command) (Result, error) {
 	return s.applyJobReport(b.RepositoryJob, func(r *Repository) error {
 		for _, id := range b.Backups {
@@ -254,7 +250,6 @@ func (b PruneBackups) apply(s *State, _ Command) (Result, error) {
 	})
 }
 
-func (BackupsDeleted) kind() Kind { return "backups-deleted" }
 func (b BackupsDeleted) apply(s *State, _ Command) (Result, error) {
 	return s.applyJobReport(b.RepositoryJob, func(r *Repository) error {
 		r.Deletions = without(r.Deletions, func(id BackupID) bool { return slices.Contains(b.Backups, id) })
@@ -268,7 +263,6 @@ func (b BackupsDeleted) apply(s *State, _ Command) (Result, error) {
 	})
 }
 
-func (RepositoryCleaned) kind() Kind { return "repository-cleaned" }
 func (b RepositoryCleaned) apply(s *State, c Command) (Result, error) {
 	return s.applyJobReport(b.RepositoryJob, func(r *Repository) error {
 		if r.Upkeep.Cleaned, r.Upkeep.CheckDue = c.Time, true; b.Full {
@@ -279,7 +273,6 @@ func (b RepositoryCleaned) apply(s *State, c Command) (Result, error) {
 	})
 }
 
-func (LocksExtended) kind() Kind { return "locks-extended" }
 func (b LocksExtended) apply(s *State, c Command) (Result, error) {
 	return s.applyJobReport(b.RepositoryJob, func(r *Repository) error {
 		r.Upkeep.Locked, r.Upkeep.LockedUntil = c.Time, b.Until

@@ -4,11 +4,6 @@ import "slices"
 
 // This file remembers which backups have failed a check (invariant 37).
 
-// CorruptMarksSince is the first catalog version with three features: it records which backups are corrupt
-// (CorruptMark), it warns of commands that lead to fewer backups (BackupReduction), and it records a repository's size
-// and traffic (RepositoryUsage).
-const CorruptMarksSince = 14
-
 // MaxCorruptMarks is the largest number of corrupt backups and runs that the catalog records for one repository.
 const MaxCorruptMarks = 10_000
 

@@ -9,10 +9,6 @@ import (
 
 // This file has the repositories to which a schedule sends its backups (docs/adr/destinations.md).
 
-// DestinationsSince is the first version in which a schedule can have several repositories, and in which a repository
-// has DownloadLimit and RepositoryUpkeep.Unexpired.
-const DestinationsSince = 15
-
 // Repositories returns the repositories of a schedule, in the order in which an admin has named them.
 func (x *Schedule) Repositories() []ids.ID {
 	if x.BackupTo.IsZero() {
@@ -76,7 +72,7 @@ func destinationsMinVersion(b Body) int {
 	if hasOne {
 		return DestinationsSince
 	}
-	return 0
+	return firstVersion
 }
 
 // IsBackupInProgress tells whether all of a schedule's repositories are still working on its previous backup of a

@@ -127,7 +127,6 @@ func (r *Repository) endBackoffs() {
 	}
 }
 
-func (JobFailed) kind() Kind { return "job-failed" }
 func (b JobFailed) apply(s *State, c Command) (Result, error) {
 	known := []JobKind{JobBackup, JobCheck, JobRun, JobPrune, JobDelete, JobClean, JobLocks}
 	if !slices.Contains(known, b.Kind) || b.Cause == "" || len(b.Cause) > 32 {

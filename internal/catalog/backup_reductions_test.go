@@ -61,7 +61,7 @@ func TestEveryReductionEmitsEvent(t *testing.T) {
 		{RenameVolume{Epoch: 1, Volume: v.ID, Name: v.Name + "2"}, "", false},
 		{CancelBackups{Repository: x.BackupTo, Check: true}, "", false},
 	} {
-		m.s, known[c.b.kind()] = before, true
+		m.s, known[kindOf(c.b)] = before, true
 		losses, got := m.s.BackupReductions(c.b), m.warned(c.b)
 		if c.want == "" && len(losses)+len(got) > 0 ||
 			c.want != "" && (!slices.Equal(got, []event.Case{c.want}) || losses[0].Incidental != c.incidental) {
@@ -82,9 +82,9 @@ func TestEveryReductionEmitsEvent(t *testing.T) {
 			known[Kind(name)] = true
 		}
 	}
-	for _, c := range slices.Concat(repositoryCommands(), scheduleCommands(), labelCommands()) {
-		if b, _ := c.read([]byte("{}")); !known[b.kind()] {
-			t.Errorf("can %s lead to fewer backups?", b.kind())
+	for _, c := range slices.Concat(commandTable["backups"], commandTable["schedules"], commandTable["labels"]) {
+		if b, _ := c.read([]byte("{}")); !known[kindOf(b)] {
+			t.Errorf("can %s lead to fewer backups?", kindOf(b))
 		}
 	}
 }

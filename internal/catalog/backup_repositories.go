@@ -14,9 +14,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// BackupsSince is the first catalog version that supports repositories and backups (DESIGN.md, "Backups").
-const BackupsSince = 12
-
 // Limits of repositories.
 const (
 	MaxRepositories = 16
@@ -124,38 +121,6 @@ type (
 	}
 )
 
-// repositoryCommands returns the commands about repositories and backups.
-func repositoryCommands() []commandType {
-	return []commandType{
-		commandOf[AddRepository](BackupsSince),
-		commandOf[SetRepository](BackupsSince),
-		commandOf[RemoveRepository](BackupsSince),
-		commandOf[NextToken](BackupsSince),
-		commandOf[TokenSaved](BackupsSince),
-		commandOf[WriterFound](BackupsSince),
-		commandOf[TakeOverRepository](BackupsSince),
-		commandOf[BackupProgress](BackupsSince),
-		commandOf[BackupSaved](BackupsSince),
-		commandOf[RepeatBackup](BackupsSince),
-		commandOf[CancelBackups](BackupsSince),
-		commandOf[RunSaved](BackupsSince),
-		commandOf[RequestCheck](BackupsSince),
-		commandOf[BackupsChecked](BackupsSince),
-		commandOf[DeleteBackups](BackupsSince),
-		commandOf[PruneBackups](BackupsSince),
-		commandOf[BackupsDeleted](BackupsSince),
-		commandOf[RepositoryCleaned](BackupsSince),
-		commandOf[LocksExtended](BackupsSince),
-		commandOf[RepositoryUsed](CorruptMarksSince),
-		commandOf[JobFailed](BackupsSince),
-		commandOf[RestoreProgress](BackupsSince),
-		commandOf[RestoreFailed](BackupsSince),
-		commandOf[ResumeRestore](BackupsSince),
-		commandOf[SwitchRestore](BackupsSince),
-		commandOf[RestoreDone](BackupsSince),
-	}
-}
-
 // backupsMinVersion returns BackupsSince if a command whose kind predates backups uses a field that was added for them,
 // and otherwise 0.
 func backupsMinVersion(b Body) int {
@@ -173,7 +138,7 @@ func backupsMinVersion(b Body) int {
 	if isAbout {
 		return BackupsSince
 	}
-	return 0
+	return firstVersion
 }
 
 // RepositoryNamed returns the repository with this name, or ErrNoRepository.
@@ -259,7 +224,6 @@ func (s *State) renameRepositoryNode(from, to string) {
 	}
 }
 
-func (AddRepository) kind() Kind { return "add-repository" }
 func (b AddRepository) apply(s *State, c Command) (Result, error) {
 	if _, ok := s.Repositories[b.ID]; ok {
 		return Result{}, nil
@@ -286,7 +250,6 @@ func (b AddRepository) apply(s *State, c Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (SetRepository) kind() Kind { return "set-repository" }
 func (b SetRepository) apply(s *State, c Command) (Result, error) {
 	return s.changeRepository(b.Repository, func(r *Repository) error {
 		if r.Changed != b.Seen {
@@ -305,7 +268,6 @@ func (b SetRepository) apply(s *State, c Command) (Result, error) {
 	})
 }
 
-func (RemoveRepository) kind() Kind { return "remove-repository" }
 func (b RemoveRepository) apply(s *State, c Command) (Result, error) {
 	r, ok := s.Repositories[b.Repository]
 	if !ok {

@@ -156,7 +156,6 @@ func (s *State) reportRestore(b RestoreJob, change func(*RestoreState)) (Result,
 	return Result{}, nil
 }
 
-func (RestoreProgress) kind() Kind { return "restore-progress" }
 func (b RestoreProgress) apply(s *State, _ Command) (Result, error) {
 	return s.reportRestore(b.RestoreJob, func(g *RestoreState) {
 		if g.Zeros = max(g.Zeros, b.Zeros); b.Offset > g.Offset {
@@ -165,7 +164,6 @@ func (b RestoreProgress) apply(s *State, _ Command) (Result, error) {
 	})
 }
 
-func (RestoreFailed) kind() Kind { return "restore-failed" }
 func (b RestoreFailed) apply(s *State, c Command) (Result, error) {
 	if b.Cause == "" || len(b.Cause) > 32 {
 		return Result{}, invalid("a restore that has failed because of %.32q", b.Cause)
@@ -176,7 +174,6 @@ func (b RestoreFailed) apply(s *State, c Command) (Result, error) {
 	})
 }
 
-func (ResumeRestore) kind() Kind { return "resume-restore" }
 func (b ResumeRestore) apply(s *State, _ Command) (Result, error) {
 	v, ok := s.Volumes[b.Volume]
 	if !ok {
@@ -187,7 +184,6 @@ func (b ResumeRestore) apply(s *State, _ Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (SwitchRestore) kind() Kind { return "switch-restore" }
 func (b SwitchRestore) apply(s *State, c Command) (Result, error) {
 	v, ok := s.Volumes[b.Volume]
 	switch {
@@ -206,7 +202,6 @@ func (b SwitchRestore) apply(s *State, c Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (RestoreDone) kind() Kind { return "restore-done" }
 func (b RestoreDone) apply(s *State, c Command) (Result, error) {
 	v, ok := s.Volumes[b.Volume]
 	if !ok || v.Lineage != b.Lineage || v.Restoring.IsImport() {

@@ -356,7 +356,6 @@ func (s *State) HasSnapshot(b BackupID) bool {
 	return slices.ContainsFunc(s.Snapshots[b.Volume], func(x Snapshot) bool { return x.ID == b.Snapshot && !x.Hidden })
 }
 
-func (BackupProgress) kind() Kind { return "backup-progress" }
 func (b BackupProgress) apply(s *State, _ Command) (Result, error) {
 	return s.applyJobReport(b.RepositoryJob, func(r *Repository) error {
 		return r.changeWanted(b.Snapshot, func(w *WantedBackup) {
@@ -371,7 +370,6 @@ func (b BackupProgress) apply(s *State, _ Command) (Result, error) {
 	})
 }
 
-func (BackupSaved) kind() Kind { return "backup-saved" }
 func (b BackupSaved) apply(s *State, c Command) (Result, error) {
 	return s.applyJobReport(b.RepositoryJob, func(r *Repository) error {
 		r.clearFailures(JobBackup)
@@ -387,7 +385,6 @@ func (b BackupSaved) apply(s *State, c Command) (Result, error) {
 	})
 }
 
-func (RepeatBackup) kind() Kind { return "repeat-backup" }
 func (b RepeatBackup) apply(s *State, _ Command) (Result, error) {
 	return s.applyJobReport(b.RepositoryJob, func(r *Repository) error {
 		last := r.Last[b.Volume]
@@ -405,7 +402,6 @@ func (b RepeatBackup) apply(s *State, _ Command) (Result, error) {
 	})
 }
 
-func (CancelBackups) kind() Kind { return "cancel-backups" }
 func (b CancelBackups) apply(s *State, c Command) (Result, error) {
 	var volumes []ids.Volume
 	_, err := s.changeRepository(b.Repository, func(r *Repository) error {
@@ -442,7 +438,6 @@ func (r *Repository) abandonBackup(w WantedBackup, why JobFailure, now time.Time
 	})
 }
 
-func (RunSaved) kind() Kind { return "run-saved" }
 func (b RunSaved) apply(s *State, c Command) (Result, error) {
 	return s.applyJobReport(b.RepositoryJob, func(r *Repository) error {
 		if i := slices.IndexFunc(r.Runs, func(run BackupRun) bool { return run.ID == b.Run }); i >= 0 && b.Volumes > 0 {

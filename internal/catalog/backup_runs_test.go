@@ -79,7 +79,7 @@ func TestBackupsNeedUpgrade(t *testing.T) {
 	}
 	x.BackupTo, cut.BackupTo, v.Restoring = ids.ID{1}, ids.ID{1}, &RestoreState{}
 	all := []Body{PutSchedule{Schedule: x}, cut, CreateVolume{Volume: v}, AdoptVolume{Volume: v}}
-	for _, c := range repositoryCommands() {
+	for _, c := range commandTable["backups"] {
 		b, err := c.read([]byte("{}"))
 		if err != nil {
 			t.Fatal(err)
@@ -135,7 +135,7 @@ func TestNeverHalfAVolume(t *testing.T) {
 	known := map[Kind]bool{}
 	for _, b := range refused {
 		m.fails(ErrRestoring, b)
-		known[b.kind()] = true
+		known[kindOf(b)] = true
 	}
 	for _, names := range harmless {
 		for _, name := range strings.Fields(names) {

@@ -27,7 +27,6 @@ type RepositoryUsed struct {
 	Received int64 `json:"Received,omitempty"`
 }
 
-func (RepositoryUsed) kind() Kind { return "repository-used" }
 func (b RepositoryUsed) apply(s *State, c Command) (Result, error) {
 	return s.applyJobReport(b.RepositoryJob, func(r *Repository) error {
 		u := r.Usage.At(c.Time)

@@ -71,7 +71,6 @@ func (r *Repository) MayWrite() error {
 	return nil
 }
 
-func (NextToken) kind() Kind { return "next-token" }
 func (b NextToken) apply(s *State, _ Command) (Result, error) {
 	return s.applyJobReport(b.RepositoryJob, func(r *Repository) error {
 		w := &r.Writer
@@ -83,7 +82,6 @@ func (b NextToken) apply(s *State, _ Command) (Result, error) {
 	})
 }
 
-func (TokenSaved) kind() Kind { return "token-saved" }
 func (b TokenSaved) apply(s *State, _ Command) (Result, error) {
 	return s.applyJobReport(b.RepositoryJob, func(r *Repository) error {
 		switch {
@@ -96,7 +94,6 @@ func (b TokenSaved) apply(s *State, _ Command) (Result, error) {
 	})
 }
 
-func (WriterFound) kind() Kind { return "writer-found" }
 func (b WriterFound) apply(s *State, _ Command) (Result, error) {
 	return s.applyJobReport(b.RepositoryJob, func(r *Repository) error {
 		if !r.Writer.TakingOver {
@@ -108,7 +105,6 @@ func (b WriterFound) apply(s *State, _ Command) (Result, error) {
 	})
 }
 
-func (TakeOverRepository) kind() Kind { return "take-over-repository" }
 func (b TakeOverRepository) apply(s *State, c Command) (Result, error) {
 	return s.changeRepository(b.Repository, func(r *Repository) error {
 		if !r.AsOf.IsZero() {

@@ -11,9 +11,6 @@ import (
 // source all data that has not been overwritten since. DESIGN.md, "Clones", says what happens when the source is
 // deleted.
 
-// ClonesSince is the first catalog version that supports clones.
-const ClonesSince = 7
-
 // MaxChain is the longest allowed chain of clones, in which each is a clone of the one before. A longer chain makes
 // reads slower, because a read may have to search every clone in the chain.
 const MaxChain = 8
@@ -49,20 +46,10 @@ type SetFlatten struct {
 	On     bool       `json:"On"`
 }
 
-// cloneCommands returns the commands of this file, each with the first catalog version that supports it.
-func cloneCommands() []commandType {
-	return []commandType{
-		commandOf[EndSource](ClonesSince),
-		commandOf[SetFlatten](ClonesSince),
-	}
-}
-
-func (EndSource) kind() Kind { return "end-source" }
 func (b EndSource) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.endSource(b)
 }
 
-func (SetFlatten) kind() Kind { return "set-flatten" }
 func (b SetFlatten) apply(s *State, _ Command) (Result, error) {
 	v, ok := s.Volumes[b.Volume]
 	switch {

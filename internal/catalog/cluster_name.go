@@ -2,9 +2,6 @@ package catalog
 
 import "unicode/utf8"
 
-// ClusterNameSince is the first catalog version that supports a name for the cluster.
-const ClusterNameSince = 18
-
 // MaxClusterName is the length of the longest name of a cluster, in characters.
 const MaxClusterName = 64
 
@@ -15,12 +12,6 @@ type SetClusterName struct {
 	Name string `json:"Name"`
 }
 
-// clusterNameCommands returns the commands of this file, each with the first catalog version that supports it.
-func clusterNameCommands() []commandType {
-	return []commandType{commandOf[SetClusterName](ClusterNameSince)}
-}
-
-func (SetClusterName) kind() Kind { return "set-cluster-name" }
 func (b SetClusterName) apply(s *State, _ Command) (Result, error) {
 	if n := utf8.RuneCountInString(b.Name); n > MaxClusterName {
 		return Result{}, invalid("the name of the cluster cannot have %d characters", n)

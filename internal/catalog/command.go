@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"reflect"
 	"sync"
 	"time"
 )
@@ -22,9 +23,8 @@ type Command struct {
 	Body    Body
 }
 
-// Body is the content of a command. Each file of this package has the commands of its subject, with their methods.
+// Body is the content of a command. Each type of body is in the file of its subject, and has a row in commandTable.
 type Body interface {
-	kind() Kind
 	// apply changes s, which is a copy of the state. If it returns an error, the caller discards s.
 	apply(s *State, c Command) (Result, error)
 }
@@ -36,13 +36,13 @@ type Kind string
 type commandType struct {
 	kind  Kind
 	since int
+	body  reflect.Type
 	read  func([]byte) (Body, error)
 }
 
 // commandOf returns the description of the commands with the body type T.
-func commandOf[T Body](since int) commandType {
-	var zero T
-	return commandType{zero.kind(), since, func(b []byte) (Body, error) {
+func commandOf[T Body](kind Kind, since int) commandType {
+	return commandType{kind, since, reflect.TypeFor[T](), func(b []byte) (Body, error) {
 		var v T
 		d := json.NewDecoder(bytes.NewReader(b))
 		d.DisallowUnknownFields()
@@ -56,83 +56,35 @@ func commandOf[T Body](since int) commandType {
 	}}
 }
 
-// commandTypes has all kinds of commands by their names. Each file of this package lists its own.
+// commandTypes has the rows of commandTable by their names.
 var commandTypes = sync.OnceValue(func() map[Kind]commandType {
 	all := map[Kind]commandType{}
-	for _, list := range [][]commandType{
-		nodeCommands(),
-		tokenCommands(),
-		eventCommands(),
-		inSyncSetCommands(),
-		volumeCommands(),
-		adminCommands(),
-		rescueCommands(),
-		eligibilityCommands(),
-		alarmCommands(),
-		incidentCommands(),
-		leaderAffinityCommands(),
-		classCommands(),
-		cloneCommands(),
-		drainCommands(),
-		durabilityCommands(),
-		followingCommands(),
-		forceCommands(),
-		rollbackCommands(),
-		homeCommands(),
-		hostCommands(),
-		targetCommands(),
-		labelCommands(),
-		guestCommands(),
-		freezeCommands(),
-		maintenanceCommands(),
-		nameCommands(),
-		notifyCommands(),
-		declineCommands(),
-		readerCommands(),
-		heartbeatCommands(),
-		clusterNameCommands(),
-		connectorCommands(),
-		auditCommands(),
-		webCertificateCommands(),
-		outcomeCommands(),
-		poolMoveCommands(),
-		removalCommands(),
-		replicaCommands(),
-		repositoryCommands(),
-		reservationCommands(),
-		restoredCommands(),
-		rivalCommands(),
-		resyncCommands(),
-		scheduleCommands(),
-		scrubCommands(),
-		cursorCommands(),
-		serverCommands(),
-		shareCommands(),
-		snapshotCommands(),
-		snapshotReadCommands(),
-		sourceCommands(),
-		spaceCommands(),
-		standbyCommands(),
-		importCommands(),
-		replicaTLSCommands(),
-		diskEncryptionCommands(),
-		spareCommands(),
-		listeningCommands(),
-		batchCommands(),
-		trashCommands(),
-		tunableCommands(),
-		upgradeCommands(),
-		userCommands(),
-		secondFactorCommands(),
-		wantedCommands(),
-		withdrawCommands(),
-	} {
-		for _, c := range list {
+	for _, rows := range commandTable {
+		for _, c := range rows {
 			all[c.kind] = c
 		}
 	}
+
 	return all
 })
+
+// commandTypesByBody has the same rows by the types of their bodies.
+var commandTypesByBody = sync.OnceValue(func() map[reflect.Type]commandType {
+	all := map[reflect.Type]commandType{}
+	for _, c := range commandTypes() {
+		all[c.body] = c
+	}
+
+	return all
+})
+
+// typeOf returns the row of a command. A body without a row has an empty name, which Encode refuses.
+func typeOf(b Body) commandType {
+	return commandTypesByBody()[reflect.TypeOf(b)]
+}
+
+// kindOf returns the name under which the log stores a command.
+func kindOf(b Body) Kind { return typeOf(b).kind }
 
 // encodedCommand is the form of a command in the log (docs/dev/FORMATS.md).
 type encodedCommand struct {
@@ -144,19 +96,23 @@ type encodedCommand struct {
 
 // Encode encodes a command for the log, as JSON. Every release that supports the command can read this form.
 func Encode(c Command) ([]byte, error) {
+	if kindOf(c.Body) == "" {
+		return nil, fmt.Errorf("%w: %T has no row in the table of commands", ErrUnknownCommand, c.Body)
+	}
+
 	body, err := json.Marshal(c.Body)
 	if err != nil {
-		return nil, fmt.Errorf("encoding a %s: %w", c.Body.kind(), err)
+		return nil, fmt.Errorf("encoding a %s: %w", kindOf(c.Body), err)
 	}
-	b, err := json.Marshal(encodedCommand{c.Body.kind(), c.Request, c.Time, body})
+	b, err := json.Marshal(encodedCommand{kindOf(c.Body), c.Request, c.Time, body})
 	if err != nil {
-		return nil, fmt.Errorf("encoding a %s: %w", c.Body.kind(), err)
+		return nil, fmt.Errorf("encoding a %s: %w", kindOf(c.Body), err)
 	}
-	if v := minVersion(c.Body, commandTypes()[c.Body.kind()].since); v > BaseVersion {
+	if v := minVersion(c.Body, typeOf(c.Body).since); v > BaseVersion {
 		b = append([]byte{sealedForm, byte(v)}, b...)
 	}
 	if len(b) > MaxCommand {
-		return nil, fmt.Errorf("a %s of %d bytes: %w", c.Body.kind(), len(b), ErrTooLong)
+		return nil, fmt.Errorf("a %s of %d bytes: %w", kindOf(c.Body), len(b), ErrTooLong)
 	}
 	return b, nil
 }

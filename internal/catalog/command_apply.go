@@ -35,7 +35,7 @@ func Apply(s *State, index uint64, entry []byte) (*State, Result, error) {
 	}
 	if _, finish := c.Body.(FinishUpgrade); !finish { // FinishUpgrade checks the versions of the nodes itself
 		if err := s.MayWrite(since); err != nil {
-			return next, Result{}, fmt.Errorf("%s: %w", c.Body.kind(), err)
+			return next, Result{}, fmt.Errorf("%s: %w", kindOf(c.Body), err)
 		}
 	}
 	changed := next.clone()

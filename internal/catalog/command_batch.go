@@ -6,12 +6,6 @@ import (
 	"time"
 )
 
-// BatchSince is the first catalog version that has Batch, ActivateTrashed and ForgetPool.
-const BatchSince = 11
-
-// anyBatchSince is the first version in which a Batch may have commands that are newer than BatchSince.
-const anyBatchSince = 14
-
 // Batch applies several commands atomically, in order. If one command is refused, the whole batch has no effect.
 // Batches cannot be nested.
 type Batch []Body
@@ -20,7 +14,7 @@ type Batch []Body
 func (b Batch) MinVersion() int {
 	since := BatchSince
 	for _, c := range b {
-		since = max(since, minVersion(c, commandTypes()[c.kind()].since))
+		since = max(since, minVersion(c, typeOf(c).since))
 	}
 	if since > BatchSince {
 		return max(since, anyBatchSince)
@@ -28,17 +22,6 @@ func (b Batch) MinVersion() int {
 	return since
 }
 
-// batchCommands returns the commands of this file and of trash_pool_removal.go, each with the first catalog version
-// that supports it.
-func batchCommands() []commandType {
-	return []commandType{
-		commandOf[Batch](BatchSince),
-		commandOf[ActivateTrashed](BatchSince),
-		commandOf[ForgetPool](BatchSince),
-	}
-}
-
-func (Batch) kind() Kind { return "together" }
 func (b Batch) apply(s *State, c Command) (Result, error) {
 	for _, part := range b {
 		c.Body = part
@@ -63,7 +46,7 @@ func (b Batch) MarshalJSON() ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		parts[i] = batchEntry{c.kind(), body}
+		parts[i] = batchEntry{kindOf(c), body}
 	}
 	return json.Marshal(parts)
 }
@@ -76,7 +59,7 @@ func (b *Batch) UnmarshalJSON(data []byte) error {
 	}
 	for _, p := range parts {
 		k, known := commandTypes()[p.Kind]
-		if !known || p.Kind == b.kind() || p.Kind == (FinishUpgrade{}).kind() {
+		if !known || p.Kind == kindOf(Batch{}) || p.Kind == kindOf(FinishUpgrade{}) {
 			return fmt.Errorf("%.40q cannot be one of several commands", string(p.Kind))
 		}
 		c, err := k.read(p.Body)
@@ -98,8 +81,8 @@ func (s *State) DryRun(now time.Time, commands ...Body) error {
 // After is like DryRun, and also returns the state to which the commands would lead.
 func (s *State) After(now time.Time, commands ...Body) (*State, error) {
 	for _, c := range commands {
-		if err := s.MayWrite(minVersion(c, commandTypes()[c.kind()].since)); err != nil {
-			return nil, fmt.Errorf("%s: %w", c.kind(), err)
+		if err := s.MayWrite(minVersion(c, typeOf(c).since)); err != nil {
+			return nil, fmt.Errorf("%s: %w", kindOf(c), err)
 		}
 	}
 	then := s.clone()

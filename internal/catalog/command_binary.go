@@ -13,9 +13,8 @@ import (
 // byte, value 1), the time (8, nanoseconds since 1970), the epoch (8), the volume (16), the version of its in-sync
 // set (8), and the ops.
 const (
-	binaryForm  = 1
-	binaryHead  = 41
-	binarySince = 2 // the first catalog version that has this form
+	binaryForm = 1
+	binaryHead = 41
 )
 
 // Encode encodes a command for the log, in a form that every node of the cluster can read.

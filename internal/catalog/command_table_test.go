@@ -45,3 +45,31 @@ func TestStoredCommandsKeepTheirNamesAndVersions(t *testing.T) {
 		t.Errorf("the commands differ from %s; record a new one with -update-commands (-want +got):\n%s", golden, diff)
 	}
 }
+
+func TestNoTwoCommandsHaveOneName(t *testing.T) {
+	for _, rows := range commandTable {
+		for _, row := range rows {
+			if other := commandTypes()[row.kind]; other.body != row.body {
+				t.Errorf("%v and %v are both stored as %q, want a name for each", row.body, other.body, row.kind)
+			}
+		}
+	}
+}
+
+func TestViewSupportsWhatTheStateMayWrite(t *testing.T) {
+	for upgraded := range Version + 1 {
+		for known := firstVersion; known <= Version; known++ {
+			s := Empty()
+			s.Upgraded = upgraded
+			s.setNode(Node{Version: known})
+			view := s.View()
+
+			for feature, since := range featureVersions {
+				if got, want := view.Supports(feature), s.MayWrite(since) == nil; got != want {
+					t.Errorf("upgraded to %d with a node of version %d: a feature of version %d: got %v, want %v",
+						upgraded, known, since, got, want)
+				}
+			}
+		}
+	}
+}

@@ -21,14 +21,6 @@ type ChangeOutcomes struct {
 	Serving uint64 `json:"Serving,omitempty"`
 }
 
-// outcomeCommands returns the commands of this file, each with the first catalog version that supports it.
-func outcomeCommands() []commandType {
-	return []commandType{
-		commandOf[ChangeOutcomes](1),
-	}
-}
-
-func (ChangeOutcomes) kind() Kind { return "outcomes" }
 func (b ChangeOutcomes) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.changeOutcomes(b)
 }

@@ -10,9 +10,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// ConnectorsSince is the first catalog version that supports connectors.
-const ConnectorsSince = 19
-
 // These limits bound what connectors can put into the catalog.
 const (
 	MaxConnectors      = 8
@@ -71,13 +68,6 @@ func (s *State) GuestsOn(v ids.Volume) (names []string) {
 	return slices.Compact(names)
 }
 
-// connectorCommands returns the commands of this file, each with the first catalog version that supports it.
-func connectorCommands() []commandType {
-	return []commandType{commandOf[AddConnector](ConnectorsSince), commandOf[ReportConnector](ConnectorsSince),
-		commandOf[RemoveConnector](ConnectorsSince)}
-}
-
-func (AddConnector) kind() Kind { return "add-connector" }
 func (b AddConnector) apply(s *State, _ Command) (Result, error) {
 	switch _, exists := s.Connectors[b.Name]; {
 	case b.Name == "" || len(b.Name) > MaxConnectorName:
@@ -91,7 +81,6 @@ func (b AddConnector) apply(s *State, _ Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (ReportConnector) kind() Kind { return "report-connector" }
 func (b ReportConnector) apply(s *State, _ Command) (Result, error) {
 	if _, exists := s.Connectors[b.Name]; !exists {
 		return Result{}, ErrNoConnector
@@ -103,7 +92,6 @@ func (b ReportConnector) apply(s *State, _ Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (RemoveConnector) kind() Kind { return "remove-connector" }
 func (b RemoveConnector) apply(s *State, _ Command) (Result, error) {
 	if _, exists := s.Connectors[b.Name]; !exists {
 		return Result{}, ErrNoConnector

@@ -2,9 +2,6 @@ package catalog
 
 import "github.com/pmsapp/pmsapp/internal/ids"
 
-// CursorsSince is the first catalog version that records how far long work has come, and when scrubs are overdue.
-const CursorsSince = 20
-
 // Cursors says where the unfinished work on a volume resumes after an interruption (docs/adr/cursors.md). Losing a
 // cursor does no harm: the work then begins again. Nothing in it is changed in place.
 type Cursors struct {
@@ -32,17 +29,6 @@ type RollbackProgress struct {
 	Offset int64  `json:"Offset"`
 }
 
-// cursorCommands returns the commands about cursors, each with the first catalog version that supports it.
-func cursorCommands() []commandType {
-	return []commandType{
-		commandOf[AdvanceCursors](CursorsSince),
-		commandOf[BeginScrub](CursorsSince),
-		commandOf[EndScrub](CursorsSince),
-		commandOf[AdvanceCheck](CursorsSince),
-	}
-}
-
-func (AdvanceCursors) kind() Kind { return "advance-cursors" }
 func (b AdvanceCursors) apply(s *State, c Command) (Result, error) {
 	if err := s.checkServed(b.Epoch, b.Volume); err != nil {
 		return Result{}, err
@@ -73,7 +59,6 @@ type AdvanceCheck struct {
 	Percent int    `json:"Percent"`
 }
 
-func (AdvanceCheck) kind() Kind { return "advance-check" }
 func (b AdvanceCheck) apply(s *State, _ Command) (Result, error) {
 	return s.applyJobReport(b.RepositoryJob, func(r *Repository) error {
 		if b.Percent < 0 || b.Percent >= 100 {

@@ -8,9 +8,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// DiskEncryptionSince is the first catalog version that supports the encryption of disks.
-const DiskEncryptionSince = 15
-
 // MaxAdvert is the longest advertisement of a key server, in bytes.
 const MaxAdvert = 8 << 10
 
@@ -93,17 +90,6 @@ type (
 	}
 )
 
-// diskEncryptionCommands returns the commands of this file, each with the first catalog version that supports it.
-func diskEncryptionCommands() []commandType {
-	return []commandType{
-		commandOf[SetDiskEncryption](DiskEncryptionSince),
-		commandOf[SetNodeEncryption](DiskEncryptionSince),
-		commandOf[SetConversion](DiskEncryptionSince),
-	}
-}
-
-func (SetDiskEncryption) kind() Kind { return "set-at-rest" }
-
 func (b SetDiskEncryption) apply(s *State, _ Command) (Result, error) {
 	a := &s.DiskEncryption
 	switch {
@@ -126,8 +112,6 @@ func (s *State) renameKeyServer(from, to string) {
 		s.DiskEncryption.Server.Node = to
 	}
 }
-
-func (SetNodeEncryption) kind() Kind { return "set-lock" }
 
 func (b SetNodeEncryption) apply(s *State, _ Command) (Result, error) {
 	if _, ok := s.Nodes[b.Node]; !ok {
@@ -156,8 +140,6 @@ func (b SetNodeEncryption) apply(s *State, _ Command) (Result, error) {
 	}
 	return Result{}, nil
 }
-
-func (SetConversion) kind() Kind { return "set-conversion" }
 
 func (b SetConversion) apply(s *State, c Command) (Result, error) {
 	switch {

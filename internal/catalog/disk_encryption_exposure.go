@@ -5,10 +5,6 @@ import "slices"
 // This file derives from the catalog which secrets a former recovery key still reveals
 // (appliance/storage/diskencryption/DESIGN.md).
 
-// RenewalSince is the first catalog version that supports DiskEncryption.ExposedSecrets, and Stale, Leaked, Exposed and
-// From of NodeEncryption.
-const RenewalSince = 17
-
 func (l NodeEncryption) minVersion() int {
 	if l.Stale || l.Leaked || len(l.Exposed)+len(l.From) > 0 {
 		return RenewalSince

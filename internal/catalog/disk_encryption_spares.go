@@ -7,9 +7,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// SparesSince is the first catalog version that supports spare disks for the encryption.
-const SparesSince = 16
-
 // SpareDisk is an admin's order to replace a pool by a spare disk once all state directories are encrypted
 // (docs/adr/conversion.md). A pool has at most one such order. Starting or cancelling a drain of the pool cancels the
 // order.
@@ -29,14 +26,6 @@ type PutSpare struct {
 	Spare SpareDisk `json:"Spare"`
 }
 
-// spareCommands returns the commands of this file, each with the first catalog version that supports it.
-func spareCommands() []commandType {
-	return []commandType{
-		commandOf[PutSpare](SparesSince),
-	}
-}
-
-func (PutSpare) kind() Kind { return "put-spare" }
 func (b PutSpare) apply(s *State, _ Command) (Result, error) {
 	x := b.Spare
 	n, isKnown := s.Nodes[x.Node]

@@ -27,9 +27,6 @@ type Event struct {
 	ByProgram bool `json:"ByProgram,omitempty"`
 }
 
-// EventArgsSince is the first catalog version whose events have arguments.
-const EventArgsSince = 10
-
 // maxArgs is the longest Args of an event, in bytes.
 const maxArgs = 4096
 
@@ -59,7 +56,7 @@ func eventsMinVersion(b Body) int {
 	if slices.ContainsFunc(events, func(e Event) bool { return e.Args != "" || e.ByProgram }) {
 		return EventArgsSince
 	}
-	return 0
+	return firstVersion
 }
 
 // encodeEventArgs returns the Args of an event that the state machine writes itself. All releases must store the same
@@ -77,14 +74,6 @@ type AddEvents struct {
 	Events []Event `json:"Events"`
 }
 
-// eventCommands returns the commands of this file, each with the first catalog version that supports it.
-func eventCommands() []commandType {
-	return []commandType{
-		commandOf[AddEvents](1),
-	}
-}
-
-func (AddEvents) kind() Kind { return "add-events" }
 func (b AddEvents) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.addEvents(b.Events)
 }
@@ -120,10 +109,6 @@ func (s *State) appendEvents(events []Event) {
 	}
 	s.Events = kept
 }
-
-// eventCategoriesSince is the first catalog version whose event log limits the number of events separately for each
-// eventCategory.
-const eventCategoriesSince = 6
 
 // eventCategory is a part of the event log. Each category keeps up to MaxEvents events, so a flood of events in one
 // category does not evict the events of another.

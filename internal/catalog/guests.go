@@ -8,9 +8,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// GuestsSince is the first catalog version that supports Volume.Guest and Volume.RestoredFrom.
-const GuestsSince = 15
-
 // Limits of the records of guests.
 const (
 	MaxGuestDisks     = 600       // Proxmox allows 256 mount points and as many unused disks
@@ -75,11 +72,6 @@ type (
 	}
 )
 
-// guestCommands returns the commands of this file, each with the first catalog version that supports it.
-func guestCommands() []commandType {
-	return []commandType{commandOf[SetGuest](GuestsSince), commandOf[RecordBootTest](GuestsSince)}
-}
-
 // Is tells whether g is the record of this guest. g may be nil.
 func (g *Guest) Is(prefix, id string) bool { return g != nil && g.Prefix == prefix && g.ID == id }
 
@@ -113,7 +105,6 @@ func (s *State) VolumesWithGuests() []Volume {
 	return slices.CompactFunc(all, func(v, w Volume) bool { return v.Guest.Is(w.Guest.Prefix, w.Guest.ID) })
 }
 
-func (SetGuest) kind() Kind { return "set-guest" }
 func (b SetGuest) apply(s *State, _ Command) (Result, error) {
 	v, ok := s.Volumes[b.Volume]
 	if !ok {
@@ -150,7 +141,6 @@ func (b SetGuest) apply(s *State, _ Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (RecordBootTest) kind() Kind { return "prove-guest" }
 func (b RecordBootTest) apply(s *State, c Command) (Result, error) {
 	v := s.Volumes[b.Volume]
 	switch {

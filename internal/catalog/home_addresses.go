@@ -37,16 +37,6 @@ type MoveHome struct {
 	AtLeader bool     `json:"Away,omitempty"`
 }
 
-// homeCommands returns the commands of this file, each with the first catalog version that supports it.
-func homeCommands() []commandType {
-	return []commandType{
-		commandOf[AddHomes](FollowingSince),
-		commandOf[RemoveHome](FollowingSince),
-		commandOf[MoveHome](FollowingSince),
-	}
-}
-
-func (AddHomes) kind() Kind { return "add-homes" }
 func (b AddHomes) apply(s *State, _ Command) (Result, error) {
 	for _, h := range b.Homes {
 		n, isNode := s.Nodes[h.Node]
@@ -74,7 +64,6 @@ func (b AddHomes) apply(s *State, _ Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (RemoveHome) kind() Kind { return "remove-home" }
 func (b RemoveHome) apply(s *State, _ Command) (Result, error) {
 	if h, exists := s.HomeAt(b.Address); exists {
 		s.dropHome(h)
@@ -82,7 +71,6 @@ func (b RemoveHome) apply(s *State, _ Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (MoveHome) kind() Kind { return "move-home" }
 func (b MoveHome) apply(s *State, _ Command) (Result, error) {
 	h, has := s.HomeOf(b.Node)
 	if !has {

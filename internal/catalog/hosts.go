@@ -80,32 +80,18 @@ type (
 	}
 )
 
-// hostCommands returns the commands of this file, each with the first catalog version that supports it.
-func hostCommands() []commandType {
-	return []commandType{
-		commandOf[PutHost](1),
-		commandOf[RemoveHost](1),
-		commandOf[MapLUN](1),
-		commandOf[UnmapLUN](1),
-	}
-}
-
-func (PutHost) kind() Kind { return "put-host" }
 func (b PutHost) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.putHost(b.Host)
 }
 
-func (RemoveHost) kind() Kind { return "remove-host" }
 func (b RemoveHost) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.removeHost(b.Name)
 }
 
-func (MapLUN) kind() Kind { return "map-lun" }
 func (b MapLUN) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.mapLUN(b)
 }
 
-func (UnmapLUN) kind() Kind { return "unmap-lun" }
 func (b UnmapLUN) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.unmapLUN(b)
 }
@@ -131,7 +117,7 @@ func (s *State) putHost(h Host) error {
 		}
 		return fmt.Errorf("a host named %s: %w", h.Name, ErrNameTaken)
 	}
-	if s.Upgraded >= namesSince {
+	if s.Upgraded >= NamesSince {
 		if err := s.CheckHostNameFree(h.Name); err != nil {
 			return err
 		}

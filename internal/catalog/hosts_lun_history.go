@@ -11,9 +11,6 @@ import (
 // A host keeps its SCSI device when the LUN is unmapped, and would write to the next volume that gets the number. So
 // the catalog remembers which numbers each initiator has had (docs/adr/reused-identities.md).
 
-// IdentitiesSince is the first catalog version that has LUNHistory, TargetHistory and OpenTarget.
-const IdentitiesSince = 17
-
 const (
 	// MaxFormerLUNs bounds LUNHistory.Former. If a volume's entry is evicted, the volume gets a new LUN number when it
 	// is mapped again.

@@ -9,9 +9,6 @@ import (
 
 // This file has the incidents of volumes. An incident is a warning that lasts until an admin acknowledges it.
 
-// IncidentsSince is the first catalog version that has incidents.
-const IncidentsSince = 21
-
 // IncidentKind says what has happened to a volume. It is also the kind of the warning.
 type IncidentKind string
 
@@ -71,15 +68,6 @@ type (
 	}
 )
 
-// incidentCommands returns the commands of this file, each with the first catalog version that supports it.
-func incidentCommands() []commandType {
-	return []commandType{
-		commandOf[RaiseIncident](IncidentsSince),
-		commandOf[AcknowledgeIncidents](IncidentsSince),
-	}
-}
-
-func (RaiseIncident) kind() Kind { return "raise-incident" }
 func (b RaiseIncident) apply(s *State, c Command) (Result, error) {
 	if err := s.checkEpoch(b.Epoch); err != nil {
 		return Result{}, err
@@ -105,7 +93,6 @@ func (b RaiseIncident) apply(s *State, c Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (AcknowledgeIncidents) kind() Kind { return "acknowledge-incidents" }
 func (b AcknowledgeIncidents) apply(s *State, c Command) (Result, error) {
 	if c.Time.IsZero() {
 		return Result{}, invalid("an acknowledgement without a time")

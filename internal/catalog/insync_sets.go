@@ -61,38 +61,22 @@ type VolumeVersion struct {
 	NextIntentSeq uint64 `json:"NextMark,omitempty"`
 }
 
-// inSyncSetCommands returns the commands of this file, each with the first catalog version that supports it.
-func inSyncSetCommands() []commandType {
-	return []commandType{
-		commandOf[TakeOver](1),
-		commandOf[RemoveUnfenced](1),
-		commandOf[RecordServed](1),
-		commandOf[RemoveMember](1),
-		commandOf[AddMember](1),
-	}
-}
-
-func (TakeOver) kind() Kind { return "take-over" }
 func (b TakeOver) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.takeOver(b)
 }
 
-func (RemoveUnfenced) kind() Kind { return "remove-unfenced" }
 func (b RemoveUnfenced) apply(s *State, c Command) (Result, error) {
 	return s.removeUnfenced(c, b, nil)
 }
 
-func (RecordServed) kind() Kind { return "served" }
 func (b RecordServed) apply(s *State, _ Command) (Result, error) {
 	return s.recordServed(b)
 }
 
-func (RemoveMember) kind() Kind { return "remove-member" }
 func (b RemoveMember) apply(s *State, c Command) (Result, error) {
 	return s.removeMember(c, b, eligibility{})
 }
 
-func (AddMember) kind() Kind { return "add-member" }
 func (b AddMember) apply(s *State, _ Command) (Result, error) {
 	return s.addMember(b)
 }

@@ -7,9 +7,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// LeaderAffinitySince is the first catalog version that supports leader affinity.
-const LeaderAffinitySince = 7
-
 // maxPinDuration is the largest PinLeader.For.
 const maxPinDuration = 7 * 24 * time.Hour
 
@@ -46,16 +43,6 @@ type (
 	}
 )
 
-// leaderAffinityCommands returns the commands of this file, each with the first catalog version that supports it.
-func leaderAffinityCommands() []commandType {
-	return []commandType{
-		commandOf[SetLeaderAffinity](LeaderAffinitySince),
-		commandOf[SetHostNode](LeaderAffinitySince),
-		commandOf[PinLeader](LeaderAffinitySince),
-	}
-}
-
-func (SetLeaderAffinity) kind() Kind { return "set-beside" }
 func (b SetLeaderAffinity) apply(s *State, _ Command) (Result, error) {
 	if s.LeaderAffinity.On = b.On; b.On {
 		s.LeaderAffinity.PinnedAt, s.LeaderAffinity.PinnedFor, s.LeaderAffinity.Chosen = time.Time{}, 0, false
@@ -63,7 +50,6 @@ func (b SetLeaderAffinity) apply(s *State, _ Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (SetHostNode) kind() Kind { return "place-host" }
 func (b SetHostNode) apply(s *State, _ Command) (Result, error) {
 	if _, ok := s.Hosts[b.Host]; !ok {
 		return Result{}, ErrNoHost
@@ -83,7 +69,6 @@ func (b SetHostNode) apply(s *State, _ Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (PinLeader) kind() Kind { return "keep-leader" }
 func (b PinLeader) apply(s *State, c Command) (Result, error) {
 	if b.For < 0 || b.For > maxPinDuration {
 		return Result{}, invalid("the leadership cannot stay for %v, only for up to %v", b.For, maxPinDuration)

@@ -7,10 +7,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// namesSince is the first catalog version in which Apply refuses a name that is equal to another one except
-// for case (DESIGN.md). It is also the first version that has RenameVolume.
-const namesSince = 4
-
 // SameName tells whether two names of volumes, nodes or hosts are equal. Case does not matter, because the names
 // become parts of iSCSI names, which are compared without regard to case (RFC 3722). The names are ASCII, so the other
 // rules of RFC 3722 change nothing.
@@ -99,10 +95,10 @@ func (s *State) CheckHostNameFree(name string) error {
 	return nil
 }
 
-// checkVolumeName returns an error if another volume has this name. Until the upgrade to namesSince is finished, only
+// checkVolumeName returns an error if another volume has this name. Until the upgrade to NamesSince is finished, only
 // an exact match is refused. After that, the stricter rules of CheckVolumeNameFree apply.
 func (s *State) checkVolumeName(name string, of ids.Volume) error {
-	if s.Upgraded >= namesSince {
+	if s.Upgraded >= NamesSince {
 		return s.CheckVolumeNameFree(name, of)
 	}
 	if v, taken := s.VolumeNamed(name); taken && v.ID != of {
@@ -111,12 +107,12 @@ func (s *State) checkVolumeName(name string, of ids.Volume) error {
 	return nil
 }
 
-// checkNodeName returns an error if another node has n's name. From the catalog version namesSince on, the comparison
+// checkNodeName returns an error if another node has n's name. From the catalog version NamesSince on, the comparison
 // ignores case. The parameter had is the previous name of n's machine. If the name is unchanged, only an exact match is
 // refused, because older releases allowed names that differ only in case.
 func (s *State) checkNodeName(n Node, had string) error {
 	other, taken := s.NodeNamed(n.Name)
-	if s.Upgraded >= namesSince && had != n.Name {
+	if s.Upgraded >= NamesSince && had != n.Name {
 		for _, o := range s.Nodes {
 			if o.ID != n.ID && SameName(o.Name, n.Name) {
 				other, taken = o, true
@@ -138,14 +134,6 @@ type RenameVolume struct {
 	Name   string     `json:"Name"`
 }
 
-// nameCommands lists the commands of this file, each with the first catalog version that has it.
-func nameCommands() []commandType {
-	return []commandType{
-		commandOf[RenameVolume](namesSince),
-	}
-}
-
-func (RenameVolume) kind() Kind { return "rename-volume" }
 func (b RenameVolume) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.renameVolume(b)
 }

@@ -4,10 +4,6 @@ import (
 	"strings"
 )
 
-// longNamesSince is the first catalog version that supports names of volumes with _ and ., and names of volumes and
-// snapshots with more than 63 characters. Programs for hypervisors and containers use such names.
-const longNamesSince = 7
-
 // Limits of names, in characters.
 const (
 	maxOldName = 63 // the limit before longNamesSince; it still applies to nodes and hosts
@@ -36,7 +32,7 @@ func VolumeNameMinVersion(name string) int {
 	if len(name) > maxOldName || strings.ContainsAny(name, "_.") {
 		return longNamesSince
 	}
-	return 1
+	return firstVersion
 }
 
 // SnapshotNameMinVersion is the first catalog version that supports such a name of a snapshot.
@@ -44,7 +40,7 @@ func SnapshotNameMinVersion(name string) int {
 	if len(name) > maxOldName {
 		return longNamesSince
 	}
-	return snapshotsSince
+	return SnapshotsSince
 }
 
 // nameMinVersion is the first catalog version that supports the name which a command gives to a volume or a snapshot.
@@ -67,5 +63,5 @@ func nameMinVersion(b Body) int {
 			return SnapshotNameMinVersion(*b.Name)
 		}
 	}
-	return 0
+	return firstVersion
 }

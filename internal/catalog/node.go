@@ -32,27 +32,14 @@ type (
 	}
 )
 
-// nodeCommands returns the commands of this file and of node_keys.go, each with the first catalog version that supports
-// it.
-func nodeCommands() []commandType {
-	return slices.Concat([]commandType{
-		commandOf[Bootstrap](1),
-		commandOf[PutNode](1),
-		commandOf[RemoveNode](1),
-	}, keyCommands())
-}
-
-func (Bootstrap) kind() Kind { return "bootstrap" }
 func (b Bootstrap) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.bootstrap(b)
 }
 
-func (PutNode) kind() Kind { return "put-node" }
 func (b PutNode) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.putNode(b.Node, b.Former)
 }
 
-func (RemoveNode) kind() Kind { return "remove-node" }
 func (b RemoveNode) apply(s *State, _ Command) (Result, error) {
 	n, had := s.Nodes[b.Node]
 	had = had && !s.IsFormer(b.Node) // a node that is known only from a backup never had the present keys
@@ -79,15 +66,11 @@ func (s *State) bootstrap(b Bootstrap) error {
 	return nil
 }
 
-// homeWithoutPoolsSince is the first catalog version in which a node without pools keeps its home address when it
-// rejoins under a new identity.
-const homeWithoutPoolsSince = 15
-
 func (s *State) putNode(n Node, former ids.Node) error {
 	switch {
 	case n.ID.IsZero() || n.Name == "" || len(n.Name) > 63:
 		return invalid("a node needs an id and a name")
-	case n.Version < 1 || len(n.Pools) > MaxPools || n.Witness && len(n.Pools) > 0:
+	case n.Version < firstVersion || len(n.Pools) > MaxPools || n.Witness && len(n.Pools) > 0:
 		return invalid("node %s: version %d, %d pools", n.Name, n.Version, len(n.Pools))
 	case slices.Contains(s.Removed, n.ID):
 		return fmt.Errorf("node %s was removed: %w", n.Name, ErrNoNode)

@@ -15,14 +15,6 @@ type SetDrain struct {
 	On   bool     `json:"On"`
 }
 
-// drainCommands returns the commands of this file, each with the first catalog version that supports it.
-func drainCommands() []commandType {
-	return []commandType{
-		commandOf[SetDrain](1),
-	}
-}
-
-func (SetDrain) kind() Kind { return "set-drain" }
 func (b SetDrain) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.setDrain(b)
 }

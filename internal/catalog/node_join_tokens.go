@@ -61,32 +61,18 @@ type (
 	}
 )
 
-// tokenCommands returns the commands of this file, each with the first catalog version that supports it.
-func tokenCommands() []commandType {
-	return []commandType{
-		commandOf[AddToken](1),
-		commandOf[UseToken](1),
-		commandOf[RedeemToken](KeysSince),
-		commandOf[EndToken](KeysSince),
-	}
-}
-
-func (AddToken) kind() Kind { return "add-token" }
 func (b AddToken) apply(s *State, c Command) (Result, error) {
 	return Result{}, s.addToken(c, b.Token)
 }
 
-func (UseToken) kind() Kind { return "use-token" }
 func (b UseToken) apply(s *State, c Command) (Result, error) {
 	return Result{}, s.useToken(c, b)
 }
 
-func (RedeemToken) kind() Kind { return "redeem-token" }
 func (b RedeemToken) apply(s *State, c Command) (Result, error) {
 	return Result{}, s.redeemToken(c, b)
 }
 
-func (EndToken) kind() Kind { return "end-token" }
 func (b EndToken) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.endToken(b.Digest)
 }

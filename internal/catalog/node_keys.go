@@ -10,9 +10,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// KeysSince is the first catalog version that supports Keys.
-const KeysSince = 6
-
 // maxAdmitted bounds the number of identities that have a certificate but have not registered as nodes yet.
 const maxAdmitted = 64
 
@@ -47,18 +44,6 @@ type AdmitNode struct {
 	Former ids.Node `json:"Former"` // the identity that the machine gives up for this one; zero: none
 }
 
-// keyCommands returns the commands of this file, and those of node_keys_rotation.go, each with the first catalog
-// version that supports it.
-func keyCommands() []commandType {
-	return []commandType{
-		commandOf[AdmitNode](KeysSince),
-		commandOf[ChangeKeys](KeysSince),
-		commandOf[OfferKeys](KeysSince),
-		commandOf[ConfirmKeys](KeysSince),
-	}
-}
-
-func (AdmitNode) kind() Kind { return "admit-node" }
 func (b AdmitNode) apply(s *State, _ Command) (Result, error) {
 	if err := s.admitNode(b.Node, b.Key); err != nil {
 		return Result{}, err

@@ -44,7 +44,6 @@ type (
 	}
 )
 
-func (ChangeKeys) kind() Kind { return "change-keys" }
 func (b ChangeKeys) apply(s *State, _ Command) (Result, error) {
 	if c := s.Keys.Change; c == nil && b.Since == 0 || c != nil && c.Since == b.Since {
 		s.Keys.Change = &KeyChange{Since: s.Index}
@@ -52,7 +51,6 @@ func (b ChangeKeys) apply(s *State, _ Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (OfferKeys) kind() Kind { return "offer-keys" }
 func (b OfferKeys) apply(s *State, _ Command) (Result, error) {
 	c := s.Keys.Change
 	switch {
@@ -67,7 +65,6 @@ func (b OfferKeys) apply(s *State, _ Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (ConfirmKeys) kind() Kind { return "take-keys" }
 func (b ConfirmKeys) apply(s *State, c Command) (Result, error) {
 	change := s.Keys.Change
 	switch {

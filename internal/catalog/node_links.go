@@ -2,9 +2,6 @@ package catalog
 
 import "net/netip"
 
-// LinksSince is the first catalog version that records a node's addresses on direct cables (Node.Links).
-const LinksSince = 11
-
 // MaxLinks is how many addresses on direct cables a node may have.
 const MaxLinks = 8
 
@@ -38,5 +35,5 @@ func linksMinVersion(b Body) int {
 	if put, ok := b.(PutNode); ok && len(put.Node.Links) > 0 {
 		return LinksSince
 	}
-	return 0
+	return firstVersion
 }

@@ -7,10 +7,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// ListeningSince is the first catalog version in which NFS and direct cables between nodes can be configured in the
-// catalog, and not only in the configuration files.
-const ListeningSince = 15
-
 // Listening says where nodes listen in addition to the addresses in their configuration files (docs/adr/listening.md).
 type Listening struct {
 	NFS    uint16     `json:"NFS,omitempty"` // NFS port of storage nodes that do not configure address.nfs; 0: none
@@ -56,21 +52,11 @@ type SetCable struct {
 	Ends   []CableEnd `json:"Ends,omitempty"`
 }
 
-// listeningCommands returns the commands of this file, each with the first catalog version that supports it.
-func listeningCommands() []commandType {
-	return []commandType{
-		commandOf[SetNFS](ListeningSince),
-		commandOf[SetCable](ListeningSince),
-	}
-}
-
-func (SetNFS) kind() Kind { return "set-nfs" }
 func (b SetNFS) apply(s *State, _ Command) (Result, error) {
 	s.Listening.NFS = b.Port
 	return Result{}, nil
 }
 
-func (SetCable) kind() Kind { return "set-cable" }
 func (b SetCable) apply(s *State, _ Command) (Result, error) {
 	var next Listening
 	for _, e := range s.Listening.Cables {

@@ -8,10 +8,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// MaintenanceSince is the first catalog version that supports the maintenance of a node, and the commands of
-// two_node_votes.go.
-const MaintenanceSince = 11
-
 // A maintenance is expected to last defaultMaintenance, unless an admin names another time of up to MaxMaintenance.
 const (
 	defaultMaintenance = 4 * time.Hour
@@ -42,20 +38,6 @@ type SetMaintenance struct {
 	Started time.Time     `json:"Started,omitzero"` // when the node's process started; see MaintenanceWindow
 }
 
-// maintenanceCommands returns the commands of this file and of two_node_votes.go, each with the first catalog version
-// that supports it.
-func maintenanceCommands() []commandType {
-	return []commandType{
-		commandOf[SetMaintenance](MaintenanceSince),
-		commandOf[MarkOverdue](MaintenanceSince),
-		commandOf[TakeVote](MaintenanceSince),
-		commandOf[ReturnVote](MaintenanceSince),
-		commandOf[ForceQuorum](MaintenanceSince),
-		commandOf[Reunite](MaintenanceSince),
-	}
-}
-
-func (SetMaintenance) kind() Kind { return "set-maintenance" }
 func (b SetMaintenance) apply(s *State, c Command) (Result, error) {
 	if _, ok := s.Nodes[b.Node]; !ok {
 		return Result{}, ErrNoNode
@@ -79,7 +61,6 @@ func (b SetMaintenance) apply(s *State, c Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (MarkOverdue) kind() Kind { return "mark-overdue" }
 func (MarkOverdue) apply(s *State, c Command) (Result, error) {
 	if !s.Maintenance.IsZero() && !c.Time.Before(s.Window.Until) {
 		s.Window.Overdue = true

@@ -7,9 +7,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// RemovalsSince is the first catalog version that supports removals which the leader finishes.
-const RemovalsSince = 14
-
 // Removal is an admin's order to remove a pool or a node when it is empty. The leader carries it out
 // (appliance/storage/replace/DESIGN.md). A pool or a node has at most one Removal.
 //
@@ -54,15 +51,6 @@ type (
 	}
 )
 
-// removalCommands returns the commands of this file, each with the first catalog version that supports it.
-func removalCommands() []commandType {
-	return []commandType{
-		commandOf[PutRemoval](RemovalsSince),
-		commandOf[ClosePool](RemovalsSince),
-		commandOf[EndRemoval](RemovalsSince),
-	}
-}
-
 // RemovalOf returns the removal of a pool of a node, or that of the node if pool is zero.
 func (s *State) RemovalOf(n ids.Node, pool ids.Pool) (Removal, bool) {
 	if i := s.removalIndex(n, pool); i >= 0 {
@@ -83,7 +71,6 @@ func (n Node) PoolWithID(id ids.Pool) (Pool, bool) {
 	return Pool{}, false
 }
 
-func (PutRemoval) kind() Kind { return "put-removal" }
 func (b PutRemoval) apply(s *State, _ Command) (Result, error) {
 	r := b.Removal
 	if err := s.checkRemoval(r); err != nil {
@@ -126,7 +113,6 @@ func (s *State) checkRemoval(r Removal) error {
 	return nil
 }
 
-func (ClosePool) kind() Kind { return "close-pool" }
 func (b ClosePool) apply(s *State, _ Command) (Result, error) {
 	i := s.removalIndex(b.Node, b.Pool)
 	if p, _ := s.Nodes[b.Node].PoolWithID(b.Pool); i < 0 || !p.Draining {
@@ -137,7 +123,6 @@ func (b ClosePool) apply(s *State, _ Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (EndRemoval) kind() Kind { return "end-removal" }
 func (b EndRemoval) apply(s *State, _ Command) (Result, error) {
 	s.dropRemovals(func(r Removal) bool { return r.Node == b.Node && r.Pool == b.Pool })
 	return Result{}, nil

@@ -12,9 +12,6 @@ const MaxAlarms = 8192
 // MaxSubject bounds the length of an alarm's subject, in bytes.
 const MaxSubject = 4200
 
-// SeveritySince is the first catalog version in which an alarm has a severity.
-const SeveritySince = 10
-
 // Alarm is a warning that has lasted for a while. People are notified when it begins and when it ends.
 type Alarm struct {
 	Kind string `json:"Kind"` // a kind from the table of warnings in docs/EVENTS.md
@@ -37,14 +34,6 @@ type SetAlarms struct {
 	Events []Event  `json:"Events"`
 }
 
-// alarmCommands returns the commands of this file, each with the first catalog version that supports it.
-func alarmCommands() []commandType {
-	return []commandType{
-		commandOf[SetAlarms](notifySince),
-	}
-}
-
-func (SetAlarms) kind() Kind { return "set-alarms" }
 func (b SetAlarms) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.setAlarms(b)
 }

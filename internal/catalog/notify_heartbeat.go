@@ -1,8 +1,5 @@
 package catalog
 
-// HeartbeatSince is the first catalog version that supports a heartbeat URL.
-const HeartbeatSince = 18
-
 // Heartbeat is the monitoring service that the leader calls while the cluster serves (docs/adr/heartbeat.md). The zero
 // value means that there is none.
 type Heartbeat struct {
@@ -18,12 +15,6 @@ type SetHeartbeat struct {
 	Heartbeat Heartbeat `json:"Heartbeat,omitzero"`
 }
 
-// heartbeatCommands returns the commands of this file, each with the first catalog version that supports it.
-func heartbeatCommands() []commandType {
-	return []commandType{commandOf[SetHeartbeat](HeartbeatSince)}
-}
-
-func (SetHeartbeat) kind() Kind { return "set-heartbeat" }
 func (b SetHeartbeat) apply(s *State, _ Command) (Result, error) {
 	switch h := b.Heartbeat; {
 	case len(h.URL) > 8<<10 || len(h.CA) > 256<<10:

@@ -12,14 +12,6 @@ import (
 // This file has the receivers of notifications about events and warnings, and how far the delivery to each one has
 // come. Package notify explains why no event is lost.
 
-// notifySince is the first catalog version that supports receivers and alarms. Version reachSince adds
-// Receiver.Reached, and version oauthSince adds OAuth 2 for mail servers.
-const (
-	notifySince = 5
-	reachSince  = 6
-	oauthSince  = 7
-)
-
 // Limits of receivers.
 const (
 	MaxReceivers = 16
@@ -110,33 +102,18 @@ type (
 	}
 )
 
-// notifyCommands returns the commands of this file, each with the first catalog version that supports it.
-func notifyCommands() []commandType {
-	return []commandType{
-		commandOf[PutReceiver](notifySince),
-		commandOf[RemoveReceiver](notifySince),
-		commandOf[RecordDelivery](notifySince),
-		commandOf[SetReceiverReached](reachSince),
-		commandOf[SetReport](WeeklySince),
-	}
-}
-
-func (PutReceiver) kind() Kind { return "put-receiver" }
 func (b PutReceiver) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.putReceiver(b)
 }
 
-func (RemoveReceiver) kind() Kind { return "remove-receiver" }
 func (b RemoveReceiver) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.removeReceiver(b.Name)
 }
 
-func (RecordDelivery) kind() Kind { return "tell" }
 func (b RecordDelivery) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.recordDelivery(b)
 }
 
-func (SetReceiverReached) kind() Kind { return "reach-receiver" }
 func (b SetReceiverReached) apply(s *State, _ Command) (Result, error) {
 	r, ok := s.Receivers[b.Name]
 	if !ok || r.Added != b.Added {
@@ -155,14 +132,14 @@ func (r Receiver) MinVersion() int {
 	if r.TokenURL != "" || r.ClientID != "" || len(r.Refresh) > 0 {
 		return oauthSince
 	}
-	return notifySince
+	return NotifySince
 }
 
 // MayRecordReached tells whether the catalog may record when a receiver was reached.
 func (s *State) MayRecordReached() bool { return s.MayWrite(reachSince) == nil }
 
 // MayNotify tells whether the catalog may contain receivers and alarms.
-func (s *State) MayNotify() bool { return s.MayWrite(notifySince) == nil }
+func (s *State) MayNotify() bool { return s.MayWrite(NotifySince) == nil }
 
 func (s *State) putReceiver(b PutReceiver) error {
 	r := b.Receiver

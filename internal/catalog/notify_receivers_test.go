@@ -28,7 +28,7 @@ func TestReceivers(t *testing.T) {
 	m.three()
 	mail := Receiver{Name: "ops", Form: "mail", URL: "smtps://mail.example", To: "ops@example.com", MinLevel: "warning"}
 	m.fails(ErrUnfinished, PutReceiver{Receiver: mail})
-	m.do(FinishUpgrade{To: notifySince})
+	m.do(FinishUpgrade{To: NotifySince})
 	m.events("before", 1)
 	m.do(PutReceiver{Receiver: mail})
 	r := m.s.Receivers["ops"]
@@ -80,7 +80,7 @@ func TestReceivers(t *testing.T) {
 func TestMissed(t *testing.T) {
 	m := newMachine(t)
 	m.three()
-	m.do(FinishUpgrade{To: notifySince})
+	m.do(FinishUpgrade{To: NotifySince})
 	m.do(PutReceiver{Receiver: Receiver{Name: "r", Form: "webhook", URL: "https://example"}})
 	added := m.s.Receivers["r"].Added
 	m.events("early", 100)
@@ -126,7 +126,7 @@ func TestMissed(t *testing.T) {
 func TestAlarms(t *testing.T) {
 	m := newMachine(t)
 	m.three()
-	m.do(FinishUpgrade{To: notifySince})
+	m.do(FinishUpgrade{To: NotifySince})
 	away := Alarm{Kind: "node-away", Subject: "node node2", Text: "node node2 does not answer", Since: m.at}
 	begin := SetAlarms{Begin: []Alarm{away}, Events: []Event{{Kind: "warning", Warning: away.Kind, Text: away.Text}}}
 	m.do(begin)
@@ -154,7 +154,7 @@ func TestAlarms(t *testing.T) {
 // state.
 func TestEventCategories(t *testing.T) {
 	for upgraded, want := range map[int]map[eventCategory]int{
-		notifySince:          {systemEvents: MaxEvents},
+		NotifySince:          {systemEvents: MaxEvents},
 		eventCategoriesSince: {systemEvents: MaxEvents, userAuditEvents: 2, programAuditEvents: MaxEvents},
 	} {
 		m := newMachine(t)

@@ -2,9 +2,6 @@ package catalog
 
 import "time"
 
-// WeeklySince is the first catalog version that supports weekly reports.
-const WeeklySince = 10
-
 // WeeklyReport is the latest weekly report to a receiver. Package notify explains why no report is lost.
 type WeeklyReport struct {
 	Due  time.Time `json:"Due"`            // the time for which the report is made; zero: there was none yet
@@ -18,7 +15,6 @@ type SetReport struct {
 	Report WeeklyReport `json:"Report"`
 }
 
-func (SetReport) kind() Kind { return "set-report" }
 func (b SetReport) apply(s *State, _ Command) (Result, error) {
 	r, ok := s.Receivers[b.Name]
 	switch {

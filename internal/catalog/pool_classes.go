@@ -8,9 +8,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// ClassesSince is the first catalog version that supports the classes of pools and of volumes.
-const ClassesSince = 11
-
 // The classes that a node detects.
 const (
 	SSD = "ssd"
@@ -50,20 +47,12 @@ type (
 	}
 )
 
-// classCommands returns the commands of this file, each with the first catalog version that supports it.
-func classCommands() []commandType {
-	return []commandType{
-		commandOf[SetPoolClass](ClassesSince),
-		commandOf[SetVolumeClass](ClassesSince),
-	}
-}
-
 // classMinVersion returns ClassesSince if the command is a CreateVolume that names a class, and otherwise 0.
 func classMinVersion(b Body) int {
 	if c, ok := b.(CreateVolume); ok && c.Volume.Class != "" {
 		return ClassesSince
 	}
-	return 0
+	return firstVersion
 }
 
 // IsClass tells whether a word can be the name of a class: it has lower-case letters, digits, '-' and '_', and begins
@@ -82,7 +71,6 @@ func checkClass(class string) error {
 	return nil
 }
 
-func (SetPoolClass) kind() Kind { return "set-pool-class" }
 func (b SetPoolClass) apply(s *State, _ Command) (Result, error) {
 	if err := checkClass(b.Class); err != nil {
 		return Result{}, err
@@ -116,7 +104,6 @@ func (s *State) HasPool(id ids.Pool) bool {
 	return false
 }
 
-func (SetVolumeClass) kind() Kind { return "set-volume-class" }
 func (b SetVolumeClass) apply(s *State, _ Command) (Result, error) {
 	v, ok := s.Volumes[b.Volume]
 	if !ok {

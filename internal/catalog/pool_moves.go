@@ -7,9 +7,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// PoolMovesSince is the first catalog version that supports moves between the pools of one node.
-const PoolMovesSince = 11
-
 // Further reasons for a PoolMove, besides WhyAsked and WhyDrain.
 const (
 	WhyClass = "class" // the volume requires another class than its pool has
@@ -69,19 +66,6 @@ type (
 	}
 )
 
-// poolMoveCommands returns the commands of this file, of pool_moves_switch.go and of replica_relocation.go, each with
-// the first catalog version that supports it.
-func poolMoveCommands() []commandType {
-	return []commandType{
-		commandOf[MoveToPool](PoolMovesSince),
-		commandOf[CancelPoolMove](PoolMovesSince),
-		commandOf[EndPoolMove](PoolMovesSince),
-		commandOf[SwitchPool](PoolMovesSince),
-		commandOf[RelocateReplica](RelocationsSince),
-	}
-}
-
-func (MoveToPool) kind() Kind { return "move-to-pool" }
 func (b MoveToPool) apply(s *State, _ Command) (Result, error) {
 	n, isKnown := s.nodeWith(b.From)
 	to := slices.IndexFunc(n.Pools, func(p Pool) bool { return p.ID == b.To })
@@ -113,7 +97,6 @@ func (b MoveToPool) apply(s *State, _ Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (CancelPoolMove) kind() Kind { return "cancel-pool-move" }
 func (b CancelPoolMove) apply(s *State, _ Command) (Result, error) {
 	s.cancelPoolMove(b.Volume, b.From)
 	return Result{}, nil
@@ -127,7 +110,6 @@ func (s *State) cancelPoolMove(v ids.Volume, from ids.Pool) {
 	}
 }
 
-func (EndPoolMove) kind() Kind { return "end-pool-move" }
 func (b EndPoolMove) apply(s *State, _ Command) (Result, error) {
 	if err := s.checkEpoch(b.Epoch); err != nil {
 		return Result{}, err

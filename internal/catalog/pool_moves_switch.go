@@ -36,7 +36,6 @@ func (v *Volume) EpochOf(pool ids.Pool) uint64 {
 	return v.LastServed
 }
 
-func (SwitchPool) kind() Kind { return "switch-pool" }
 func (b SwitchPool) apply(s *State, _ Command) (Result, error) {
 	if err := s.checkEpoch(b.Epoch); err != nil {
 		return Result{}, err

@@ -5,9 +5,6 @@ import (
 	"slices"
 )
 
-// DeclinedSince is the first catalog version in which an admin can dismiss items of the protection checklist.
-const DeclinedSince = 15
-
 // The catalog does not validate the names of checklist items, so that a later release can add items. It only limits the
 // number of dismissed items and the length of their names.
 const (
@@ -22,12 +19,6 @@ type DeclineChecklistItem struct {
 	Undo bool   `json:"Undo,omitempty"`
 }
 
-// declineCommands returns the commands of this file, each with the first catalog version that supports it.
-func declineCommands() []commandType {
-	return []commandType{commandOf[DeclineChecklistItem](DeclinedSince)}
-}
-
-func (DeclineChecklistItem) kind() Kind { return "decline" }
 func (b DeclineChecklistItem) apply(s *State, _ Command) (Result, error) {
 	if b.Item == "" || len(b.Item) > maxItemName {
 		return Result{}, invalid("the name of an item cannot have %d bytes", len(b.Item))

@@ -60,18 +60,6 @@ type ResizeVolume struct {
 	Limits  []ProvisionLimit `json:"Limits,omitempty"`
 }
 
-// replicaCommands returns the commands of this file, each with the first catalog version that supports it.
-func replicaCommands() []commandType {
-	return []commandType{
-		commandOf[ResizeVolume](1),
-		commandOf[AddReplica](1),
-		commandOf[RetireReplica](1),
-		commandOf[DropReplica](1),
-		commandOf[ForgetReplica](1),
-	}
-}
-
-func (ResizeVolume) kind() Kind { return "resize-volume" }
 func (b ResizeVolume) apply(s *State, _ Command) (Result, error) {
 	if v := s.Volumes[b.Volume]; v.Restoring != nil && !v.Share { // a share may have to grow during its restore
 		return Result{}, v.Usable()
@@ -79,22 +67,18 @@ func (b ResizeVolume) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.resizeVolume(b)
 }
 
-func (AddReplica) kind() Kind { return "add-replica" }
 func (b AddReplica) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.addReplica(b)
 }
 
-func (RetireReplica) kind() Kind { return "retire-replica" }
 func (b RetireReplica) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.retireReplica(b)
 }
 
-func (DropReplica) kind() Kind { return "drop-replica" }
 func (b DropReplica) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.dropReplica(b)
 }
 
-func (ForgetReplica) kind() Kind { return "forget-replica" }
 func (b ForgetReplica) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.forgetReplica(b)
 }

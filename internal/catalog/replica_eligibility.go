@@ -11,9 +11,6 @@ import (
 // members, until a server ends that right in order to read or write without it (invariant 44;
 // docs/adr/eligible-replicas.md).
 
-// EligibilitySince is the first catalog version that has eligible replicas.
-const EligibilitySince = 21
-
 type (
 	// RemoveIdleMember is a RemoveMember after which the replica is eligible.
 	RemoveIdleMember struct {
@@ -71,25 +68,12 @@ type Readmission struct {
 	MinSeq uint64 `json:"MinSeq"`
 }
 
-// eligibilityCommands returns the commands of this file, each with the first catalog version that supports it.
-func eligibilityCommands() []commandType {
-	return []commandType{
-		commandOf[RemoveIdleMember](EligibilitySince),
-		commandOf[RemoveIdleUnfenced](EligibilitySince),
-		commandOf[EndEligibility](EligibilitySince),
-		commandOf[ConfirmServers](EligibilitySince),
-		commandOf[ReadmitReplicas](EligibilitySince),
-	}
-}
-
-func (RemoveIdleMember) kind() Kind { return "remove-idle-member" }
 func (b RemoveIdleMember) apply(s *State, c Command) (Result, error) {
 	mayLackWrites := !b.Flushed && len(s.Volumes[b.Removal.Volume].Volatile) > 0
 
 	return s.removeMember(c, b.Removal, eligibility{isGranted: !mayLackWrites, minSeq: b.MinSeq})
 }
 
-func (RemoveIdleUnfenced) kind() Kind { return "remove-idle-unfenced" }
 func (b RemoveIdleUnfenced) apply(s *State, c Command) (Result, error) {
 	idle := make(map[ids.Volume]eligibility, len(b.Volumes))
 	for _, w := range b.Volumes {
@@ -99,7 +83,6 @@ func (b RemoveIdleUnfenced) apply(s *State, c Command) (Result, error) {
 	return s.removeUnfenced(c, b.Removal, idle)
 }
 
-func (EndEligibility) kind() Kind { return "end-eligibility" }
 func (b EndEligibility) apply(s *State, _ Command) (Result, error) {
 	result, err := s.ConfirmServers(ConfirmServers(b))
 	if err != nil {
@@ -119,12 +102,10 @@ func (b EndEligibility) apply(s *State, _ Command) (Result, error) {
 	return result, nil
 }
 
-func (ConfirmServers) kind() Kind { return "confirm-servers" }
 func (b ConfirmServers) apply(s *State, _ Command) (Result, error) {
 	return s.ConfirmServers(b)
 }
 
-func (ReadmitReplicas) kind() Kind { return "readmit-replicas" }
 func (b ReadmitReplicas) apply(s *State, c Command) (Result, error) {
 	if err := s.checkEpoch(b.Epoch); err != nil {
 		return Result{}, err

@@ -8,10 +8,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// RelocationsSince is the first catalog version that can record a misplaced replica in the pool where it was found
-// (RelocateReplica).
-const RelocationsSince = 17
-
 // RelocateReplica records that a replica outside of the in-sync set is not in the pool Listed, but in the pool Found of
 // the same node. That happens if the node's disks were reverted to a state before a move (docs/adr/pool-moves.md).
 type RelocateReplica struct {
@@ -32,7 +28,6 @@ type RelocateReplica struct {
 	Lost bool `json:"Lost,omitempty"`
 }
 
-func (RelocateReplica) kind() Kind { return "relocate-replica" }
 func (b RelocateReplica) apply(s *State, c Command) (Result, error) {
 	v, err := s.volumeForReplicaChange(b.Epoch, b.Volume, b.Version)
 	if err != nil {

@@ -12,9 +12,6 @@ import (
 // the members lack. That happens if the members' disks were reverted to an earlier state (invariant 14;
 // docs/adr/the-better-copy.md).
 
-// AheadSince is the first catalog version that can detect and rescue a replica that is ahead of the members.
-const AheadSince = 9
-
 type (
 	// RescueReplica records that the replica in a pool is ahead of the members. It also adds a snapshot that preserves
 	// the replica's content, and an event. These three changes are one command, so a crash cannot separate them. It
@@ -44,20 +41,10 @@ type (
 	}
 )
 
-// rescueCommands returns the commands of this file, each with the first catalog version that supports it.
-func rescueCommands() []commandType {
-	return []commandType{
-		commandOf[RescueReplica](AheadSince),
-		commandOf[RecallReplica](AheadSince),
-	}
-}
-
-func (RescueReplica) kind() Kind { return "rescue" }
 func (b RescueReplica) apply(s *State, c Command) (Result, error) {
 	return Result{}, s.rescueReplica(c, b)
 }
 
-func (RecallReplica) kind() Kind { return "recall-replica" }
 func (b RecallReplica) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.recallReplica(b)
 }

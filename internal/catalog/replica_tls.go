@@ -1,8 +1,5 @@
 package catalog
 
-// ReplicaTLSSince is the first catalog version in which the sessions between replicas are encrypted.
-const ReplicaTLSSince = 11
-
 // ReplicaTLS says whether the sessions with replicas on other nodes are encrypted (docs/adr/encrypted-replicas.md).
 type ReplicaTLS struct {
 	Unencrypted bool `json:"Plain,omitempty"` // an admin has switched the encryption off
@@ -26,14 +23,6 @@ type SetReplicaTLS struct {
 	Encrypt bool `json:"Encrypt"`
 }
 
-// replicaTLSCommands returns the commands of this file, each with the first catalog version that supports it.
-func replicaTLSCommands() []commandType {
-	return []commandType{
-		commandOf[SetReplicaTLS](ReplicaTLSSince),
-	}
-}
-
-func (SetReplicaTLS) kind() Kind { return "set-traffic" }
 func (b SetReplicaTLS) apply(s *State, _ Command) (Result, error) {
 	if b.Encrypt != s.EncryptsReplicaTraffic() {
 		s.ReplicaTLS = ReplicaTLS{Unencrypted: !b.Encrypt, Outdated: BySwitch}

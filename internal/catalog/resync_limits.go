@@ -15,14 +15,6 @@ type ResyncLimits struct {
 // MaxResync is the largest ResyncLimits.Limit, in bytes per second.
 const MaxResync = 1 << 40
 
-// resyncCommands returns the commands of this file, each with the first catalog version that supports it.
-func resyncCommands() []commandType {
-	return []commandType{
-		commandOf[SetResync](1),
-	}
-}
-
-func (SetResync) kind() Kind { return "set-resync" }
 func (b SetResync) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.setResync(b)
 }

@@ -60,7 +60,6 @@ type (
 	}
 )
 
-func (BeginScrub) kind() Kind { return "begin-scrub" }
 func (b BeginScrub) apply(s *State, c Command) (Result, error) {
 	if err := s.checkServed(b.Epoch, b.Volume); err != nil {
 		return Result{}, err
@@ -75,7 +74,6 @@ func (b BeginScrub) apply(s *State, c Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (EndScrub) kind() Kind { return "end-scrub" }
 func (b EndScrub) apply(s *State, _ Command) (Result, error) {
 	if err := s.checkServed(b.Epoch, b.Volume); err != nil {
 		return Result{}, err

@@ -14,7 +14,6 @@ type SetScrubDeadline struct {
 	Deadline time.Time    `json:"Deadline,omitzero"`
 }
 
-func (SetScrubDeadline) kind() Kind { return "set-scrub-deadline" }
 func (b SetScrubDeadline) apply(s *State, _ Command) (Result, error) {
 	if err := s.checkEpoch(b.Epoch); err != nil {
 		return Result{}, err

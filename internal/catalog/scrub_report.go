@@ -45,15 +45,6 @@ func (r *ScrubReport) hasValidCounts() bool {
 		min(r.Bytes, r.Repaired, r.Unreadable, r.Differing) >= 0
 }
 
-// scrubCommands returns the commands of this file, each with the first catalog version that supports it.
-func scrubCommands() []commandType {
-	return []commandType{
-		commandOf[RecordScrub](1),
-		commandOf[SetScrubDeadline](CursorsSince),
-	}
-}
-
-func (RecordScrub) kind() Kind { return "scrubbed" }
 func (b RecordScrub) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.recordScrub(b)
 }

@@ -18,14 +18,6 @@ type ChangeReservations struct {
 	Change reservation.Command `json:"Change"`
 }
 
-// reservationCommands returns the commands of this file, each with the first catalog version that supports it.
-func reservationCommands() []commandType {
-	return []commandType{
-		commandOf[ChangeReservations](1),
-	}
-}
-
-func (ChangeReservations) kind() Kind { return "reserve" }
 func (b ChangeReservations) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.changeReservations(b)
 }

@@ -11,25 +11,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// LongLinksSince is the first catalog version that allows symbolic links of more than filetree.OldTarget
-// bytes.
-const LongLinksSince = 6
-
-// PunchHolesSince is the first catalog version that has filetree.PunchHoles.
-const PunchHolesSince = 21
-
-// DiscardsSince is the first catalog version whose nodes tell what a discard would cost (peer.Command.Discard).
-const DiscardsSince = 21
-
-// ManySubdirsSince is the first catalog version in which a directory may have any number of subdirectories.
-const ManySubdirsSince = 21
-
-// ReplyExpirySince is the first catalog version that has filetree.ExpireReplies.
-const ReplyExpirySince = 22
-
-// ImageIndexSince is the first catalog version in which a TreeImageLocation may lead to an index of the image.
-const ImageIndexSince = 22
-
 // MaxRules is the largest number of rules in a share's export.
 const MaxRules = 256
 
@@ -64,15 +45,12 @@ type ShareRule struct {
 	ManageGIDs bool `json:"ManageGIDs,omitempty"`
 }
 
-// ruleSince is the first catalog version that supports the newer fields of a ShareRule.
-const ruleSince = 4
-
 // MinVersion returns the first catalog version that supports all fields that the rule uses.
 func (r ShareRule) MinVersion() int {
 	if r.Secure || r.ManageGIDs {
 		return ruleSince
 	}
-	return 1
+	return firstVersion
 }
 
 type (
@@ -96,26 +74,14 @@ type (
 	}
 )
 
-// shareCommands returns the commands of this file, each with the first catalog version that supports it.
-func shareCommands() []commandType {
-	return []commandType{
-		commandOf[ExportShare](1),
-		commandOf[UnexportShare](1),
-		commandOf[ChangeTree](1),
-	}
-}
-
-func (ExportShare) kind() Kind { return "export-share" }
 func (b ExportShare) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.exportShare(b)
 }
 
-func (UnexportShare) kind() Kind { return "unexport-share" }
 func (b UnexportShare) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.unexportShare(b)
 }
 
-func (ChangeTree) kind() Kind { return "change-tree" }
 func (b ChangeTree) apply(s *State, _ Command) (Result, error) {
 	return s.changeTree(b)
 }

@@ -13,9 +13,6 @@ import (
 
 // This file gives a share the file tree of a snapshot, for a clone, a rollback or a promotion.
 
-// ShareClonesSince is the first catalog version in which a share can be cloned, or rolled back as a whole.
-const ShareClonesSince = 21
-
 // StagedTreeRef names the StagedTree that a command takes. Its proposer has checked the tree.
 type StagedTreeRef struct {
 	ID   ids.ID `json:"ID"`

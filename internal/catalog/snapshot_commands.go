@@ -10,9 +10,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// snapshotsSince is the first catalog version that supports snapshots.
-const snapshotsSince = 5
-
 // Limits of snapshots. For comparison: a schedule that keeps 24 hourly, 7 daily and 4 weekly snapshots needs 35 for a
 // volume.
 const (
@@ -174,40 +171,22 @@ type SettledPoint struct {
 	Files   *TreeImageLocation `json:"Files,omitempty"`
 }
 
-// snapshotCommands returns the commands of this file and of snapshot_locks.go, each with the first catalog version that
-// supports it.
-func snapshotCommands() []commandType {
-	return []commandType{
-		commandOf[TakeSnapshot](snapshotsSince),
-		commandOf[DropSnapshot](snapshotsSince),
-		commandOf[SetSnapshot](snapshotsSince),
-		commandOf[SetCompleteSnapshots](snapshotsSince),
-		commandOf[AddFoundSnapshot](snapshotsSince),
-		commandOf[EndLocks](endLocksSince),
-	}
-}
-
-func (TakeSnapshot) kind() Kind { return "take-snapshot" }
 func (b TakeSnapshot) apply(s *State, c Command) (Result, error) {
 	return Result{}, s.takeSnapshot(c, b)
 }
 
-func (DropSnapshot) kind() Kind { return "drop-snapshot" }
 func (b DropSnapshot) apply(s *State, c Command) (Result, error) {
 	return Result{}, s.dropSnapshot(c, b)
 }
 
-func (SetSnapshot) kind() Kind { return "set-snapshot" }
 func (b SetSnapshot) apply(s *State, c Command) (Result, error) {
 	return Result{}, s.setSnapshot(c, b)
 }
 
-func (SetCompleteSnapshots) kind() Kind { return "set-whole" }
 func (b SetCompleteSnapshots) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.setCompleteSnapshots(b)
 }
 
-func (AddFoundSnapshot) kind() Kind { return "find-snapshot" }
 func (b AddFoundSnapshot) apply(s *State, c Command) (Result, error) {
 	return Result{}, s.addFoundSnapshot(c, b)
 }

@@ -17,7 +17,7 @@ import (
 func snapshots(t *testing.T) (*machine, [3]Node, Volume) {
 	m := newMachine(t)
 	n, v := m.three()
-	m.do(FinishUpgrade{To: snapshotsSince})
+	m.do(FinishUpgrade{To: SnapshotsSince})
 	m.do(RecordServed{1, []VolumeVersion{{Volume: v.ID, Version: 1}}})
 	return m, n, m.s.Volumes[v.ID]
 }

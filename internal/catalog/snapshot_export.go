@@ -49,20 +49,10 @@ type (
 	}
 )
 
-// snapshotReadCommands returns the commands of this file, each with the first catalog version that supports it.
-func snapshotReadCommands() []commandType {
-	return []commandType{
-		commandOf[ExportSnapshot](snapshotsSince),
-		commandOf[UnexportSnapshot](snapshotsSince),
-	}
-}
-
-func (ExportSnapshot) kind() Kind { return "export-snapshot" }
 func (b ExportSnapshot) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.exportSnapshot(b)
 }
 
-func (UnexportSnapshot) kind() Kind { return "unexport-snapshot" }
 func (b UnexportSnapshot) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.unexportSnapshot(b)
 }

@@ -9,9 +9,6 @@ import (
 
 // This file has the snapshots of frozen guests (appliance/schedules/DESIGN.md, "Freezing guests").
 
-// FreezesSince is the first catalog version in which a schedule can freeze guests.
-const FreezesSince = 19
-
 // FrozenSnapshot names an existing snapshot that was taken while the guest of its volume was frozen.
 type FrozenSnapshot struct {
 	Volume   ids.Volume `json:"Volume"`
@@ -30,9 +27,6 @@ type RecordFreezes struct {
 	Outcomes map[ids.Volume]string `json:"Outcomes"`
 }
 
-// freezeCommands returns the commands of this file, each with the first catalog version that supports it.
-func freezeCommands() []commandType { return []commandType{commandOf[RecordFreezes](FreezesSince)} }
-
 // freezesMinVersion returns FreezesSince if the command uses a field that was added in that catalog version, and
 // otherwise 0.
 func freezesMinVersion(b Body) int {
@@ -46,10 +40,9 @@ func freezesMinVersion(b Body) int {
 	if hasOne {
 		return FreezesSince
 	}
-	return 0
+	return firstVersion
 }
 
-func (RecordFreezes) kind() Kind { return "record-freezes" }
 func (b RecordFreezes) apply(s *State, _ Command) (Result, error) {
 	var changed []Volume
 	for id, why := range b.Outcomes {

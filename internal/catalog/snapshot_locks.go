@@ -11,10 +11,6 @@ import (
 
 // This file ends the locks of snapshots: DESIGN.md, "Locks until a date".
 
-// endLocksSince is the first catalog version that supports EndLocks. Before the upgrade to that version is finished, a
-// lock's date is compared with the time in each command, which is the wall clock of the proposing leader.
-const endLocksSince = 6
-
 // EndLocks ends the locks of all snapshots that are locked until a date after From and not after To. A leader
 // proposes it when the clocks of the nodes agree that these dates are over. No lock ends in any other way. A repeated
 // command changes nothing.
@@ -23,7 +19,6 @@ type EndLocks struct {
 	To   time.Time `json:"To"`
 }
 
-func (EndLocks) kind() Kind { return "end-locks" }
 func (b EndLocks) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.endLocks(b)
 }

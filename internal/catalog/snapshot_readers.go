@@ -6,9 +6,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// ReadSnapshotsSince is the first catalog version that has State.ReadSnapshots.
-const ReadSnapshotsSince = 21
-
 // MaxReadSnapshots limits State.ReadSnapshots.
 const MaxReadSnapshots = 1024
 
@@ -19,12 +16,6 @@ type SetReadSnapshots struct {
 	Snapshots []ids.ID `json:"Snapshots,omitempty"`
 }
 
-// readerCommands returns the commands of this file, each with the first catalog version that supports it.
-func readerCommands() []commandType {
-	return []commandType{commandOf[SetReadSnapshots](ReadSnapshotsSince)}
-}
-
-func (SetReadSnapshots) kind() Kind { return "set-read-snapshots" }
 func (b SetReadSnapshots) apply(s *State, _ Command) (Result, error) {
 	if err := s.checkEpoch(b.Epoch); err != nil {
 		return Result{}, err

@@ -24,10 +24,10 @@ func TestLeaderReplacesListOfReadSnapshots(t *testing.T) {
 }
 
 func TestDeletionForSpaceNeedsFinishedUpgrade(t *testing.T) {
-	if got := minVersion(DropSnapshot{ForSpace: true}, snapshotsSince); got != IncidentsSince {
+	if got := minVersion(DropSnapshot{ForSpace: true}, SnapshotsSince); got != IncidentsSince {
 		t.Errorf("the command needs version %d, want %d", got, IncidentsSince)
 	}
-	if got := minVersion(DropSnapshot{}, snapshotsSince); got != snapshotsSince {
-		t.Errorf("an ordinary deletion needs version %d, want %d", got, snapshotsSince)
+	if got := minVersion(DropSnapshot{}, SnapshotsSince); got != SnapshotsSince {
+		t.Errorf("an ordinary deletion needs version %d, want %d", got, SnapshotsSince)
 	}
 }

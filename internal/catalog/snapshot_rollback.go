@@ -42,21 +42,10 @@ type (
 	}
 )
 
-// rollbackCommands returns the commands of this file, each with the first catalog version that supports it.
-func rollbackCommands() []commandType {
-	return []commandType{
-		commandOf[BeginRollback](snapshotsSince),
-		commandOf[FinishRollback](snapshotsSince),
-		commandOf[RecordPruned](DiscardSince),
-	}
-}
-
-func (BeginRollback) kind() Kind { return "go-back" }
 func (b BeginRollback) apply(s *State, c Command) (Result, error) {
 	return Result{}, s.beginRollback(c, b)
 }
 
-func (FinishRollback) kind() Kind { return "went-back" }
 func (b FinishRollback) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.finishRollback(b)
 }

@@ -11,9 +11,6 @@ import (
 
 // This file has the rollback that gives up the present state of a volume (docs/adr/rollback-in-place.md).
 
-// DiscardSince is the first catalog version in which a rollback can discard the present state.
-const DiscardSince = 21
-
 var (
 	// ErrTargetMissing is returned when a rollback is to discard the present state, but a member lacks its target.
 	ErrTargetMissing = fault.New(fault.Conflict, "an in-sync replica does not have the snapshot yet",
@@ -32,7 +29,6 @@ type RecordPruned struct {
 	Pool     ids.Pool   `json:"Pool"`
 }
 
-func (RecordPruned) kind() Kind { return "record-pruned" }
 func (b RecordPruned) apply(s *State, _ Command) (Result, error) {
 	if err := s.checkEpoch(b.Epoch); err != nil {
 		return Result{}, err
@@ -66,7 +62,7 @@ func discardMinVersion(b Body) int {
 		}
 	}
 
-	return 0
+	return firstVersion
 }
 
 // NewerSnapshots returns the snapshots that were listed after x, the oldest first, without hidden ones. A rollback that

@@ -9,9 +9,6 @@ import (
 
 // This file has the locks that schedules put on their snapshots (appliance/schedules/DESIGN.md, "Locks").
 
-// ScheduleLocksSince is the first catalog version in which a schedule can lock its snapshots.
-const ScheduleLocksSince = 21
-
 // MaxScheduleLockDays is the largest value of Schedule.LockDays.
 const MaxScheduleLockDays = 365
 

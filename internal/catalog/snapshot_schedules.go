@@ -12,9 +12,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/schedule"
 )
 
-// SchedulesSince is the first catalog version that supports schedules for snapshots.
-const SchedulesSince = 7
-
 // Limits of schedules.
 const (
 	MaxSchedules    = 64
@@ -83,28 +80,16 @@ type (
 	}
 )
 
-// scheduleCommands returns the commands of this file, each with the first catalog version that supports it.
-func scheduleCommands() []commandType {
-	return []commandType{
-		commandOf[PutSchedule](SchedulesSince),
-		commandOf[DropSchedule](SchedulesSince),
-		commandOf[PruneSnapshots](SchedulesSince),
-	}
-}
-
-func (PutSchedule) kind() Kind { return "put-schedule" }
 func (b PutSchedule) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.putSchedule(b)
 }
 
-func (DropSchedule) kind() Kind { return "drop-schedule" }
 func (b DropSchedule) apply(s *State, _ Command) (Result, error) {
 	s.Schedules = maps.Clone(s.Schedules)
 	delete(s.Schedules, b.Schedule)
 	return Result{}, nil
 }
 
-func (PruneSnapshots) kind() Kind { return "prune-snapshots" }
 func (b PruneSnapshots) apply(s *State, c Command) (Result, error) {
 	return Result{}, s.pruneSnapshots(c, b)
 }

@@ -8,9 +8,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// ShareSnapshotsSince is the first catalog version that supports snapshots of shares.
-const ShareSnapshotsSince = 7
-
 // MaxImageParts is the largest number of extents in which the file tree of a share's snapshot may be stored. It bounds
 // the size of the catalog.
 const MaxImageParts = 256

@@ -10,10 +10,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/origin"
 )
 
-// AddressesSince is the first catalog version that supports source addresses, address groups, and exports that
-// are read-only.
-const AddressesSince = 10
-
 // Limits of source addresses.
 const (
 	MaxSources         = 64  // networks and groups of one export or host, together
@@ -42,7 +38,7 @@ func (f SourceAddresses) Equal(o SourceAddresses) bool {
 // minVersion returns the first catalog version that can carry f.
 func (f SourceAddresses) minVersion() int {
 	if f.IsZero() {
-		return 1
+		return firstVersion
 	}
 	return AddressesSince
 }
@@ -71,7 +67,7 @@ func sourcesMinVersion(b Body) int {
 		}
 		return b.Export.From.minVersion()
 	}
-	return 1
+	return firstVersion
 }
 
 func (f SourceAddresses) check() error {

@@ -32,14 +32,6 @@ type VolumeServing struct {
 	Serving uint64     `json:"Serving"`
 }
 
-// sourceCommands returns the commands of this file, each with the first catalog version that supports it.
-func sourceCommands() []commandType {
-	return []commandType{
-		commandOf[ChangeSources](AddressesSince),
-	}
-}
-
-func (ChangeSources) kind() Kind { return "change-sources" }
 func (b ChangeSources) apply(s *State, _ Command) (Result, error) {
 	if err := s.checkEpoch(b.Epoch); err != nil {
 		return Result{}, err

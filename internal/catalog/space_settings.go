@@ -9,10 +9,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// SpaceSince is the first catalog version that supports SpaceSettings, scratch volumes, provisioning limits that do not
-// count the trash, and the quotas and host lists of API tokens.
-const SpaceSince = 10
-
 // The range of SpaceSettings.OverSubscription, the highest allowed ratio of a pool's provisioned bytes to its size. The
 // value 0 is allowed, too, and means unlimited.
 const (
@@ -50,17 +46,6 @@ type (
 	}
 )
 
-// spaceCommands returns the commands of this file and of user_token_limits.go, each with the first catalog version that
-// supports it.
-func spaceCommands() []commandType {
-	return []commandType{
-		commandOf[SetSpace](SpaceSince),
-		commandOf[KeepVolume](SpaceSince),
-		commandOf[PurgeForSpace](SpaceSince),
-		commandOf[LimitAPIToken](SpaceSince),
-	}
-}
-
 // spaceMinVersion returns SpaceSince if a command uses a field that was added to its kind in that catalog version, and
 // otherwise 0.
 func spaceMinVersion(b Body) int {
@@ -85,7 +70,7 @@ func spaceMinVersion(b Body) int {
 	if is {
 		return SpaceSince
 	}
-	return 0
+	return firstVersion
 }
 
 // ValidOverSubscription tells whether a limit of over-subscription can have this value.
@@ -93,7 +78,6 @@ func ValidOverSubscription(x float64) bool {
 	return x == 0 || x >= MinOverSubscription && x <= MaxOverSubscription
 }
 
-func (SetSpace) kind() Kind { return "set-space" }
 func (b SetSpace) apply(s *State, _ Command) (Result, error) {
 	if x := b.OverSubscription; x != nil && (b.FromFile || !ValidOverSubscription(*x)) {
 		return Result{}, invalid("an over-subscription of %g", *x)
@@ -107,7 +91,6 @@ func (b SetSpace) apply(s *State, _ Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (KeepVolume) kind() Kind { return "keep-volume" }
 func (b KeepVolume) apply(s *State, _ Command) (Result, error) {
 	v, ok := s.Volumes[b.Volume]
 	if !ok || v.Hidden != nil {
@@ -125,7 +108,6 @@ func (s *State) SkipsTrash(v Volume, now time.Time) bool {
 	return (v.Scratch || v.Restoring != nil) && s.checkNoLocks(v, now) == nil
 }
 
-func (PurgeForSpace) kind() Kind { return "purge-for-room" }
 func (b PurgeForSpace) apply(s *State, c Command) (Result, error) {
 	if t, _ := s.InTrash(b.Volume); t.Volume.isPurged() && t.Since == b.Since {
 		return Result{}, nil // the command is repeated, and the leader has not erased the volume yet

@@ -12,9 +12,6 @@ import (
 // The files standby*.go have the state of a pair of sites, and enforce the invariants that
 // appliance/backup/standby/DESIGN.md argues.
 
-// StandbySince is the first catalog version that supports a standby site.
-const StandbySince = 20
-
 // Limits of a pair of sites.
 const (
 	MinStandbyInterval = 60        // seconds between two cuts
@@ -126,40 +123,6 @@ func (p *Pairing) dropTokens() {
 	}
 }
 
-// standbyCommands returns the commands of the files standby*.go.
-func standbyCommands() []commandType {
-	return []commandType{
-		commandOf[InviteStandby](StandbySince),
-		commandOf[ClaimInvitation](StandbySince),
-		commandOf[KeepCutSnapshots](StandbySince),
-		commandOf[RecordStandbyReport](StandbySince),
-		commandOf[DemoteVolumes](StandbySince),
-		commandOf[ResumeVolumes](StandbySince),
-		commandOf[SwitchSites](StandbySince),
-		commandOf[PairStandby](StandbySince),
-		commandOf[SetStandby](StandbySince),
-		commandOf[EndPairing](StandbySince),
-		commandOf[SaveCut](StandbySince),
-		commandOf[BeginCopies](StandbySince),
-		commandOf[RecordCopies](StandbySince),
-		commandOf[DeletePoints](StandbySince),
-		commandOf[BeginPromotion](StandbySince),
-		commandOf[PrepareSwitch](StandbySince),
-		commandOf[CompleteSwitch](StandbySince),
-		commandOf[ActivateVolumes](StandbySince),
-		commandOf[EndPromotion](StandbySince),
-		commandOf[RecordFormerPrimary](StandbySince),
-		commandOf[StageTree](StandbySince),
-		commandOf[MakeShare](StandbySince),
-		commandOf[RecordBaseline](FailbackSince),
-		commandOf[ReplaceHosts](FailbackSince),
-		commandOf[TrashStandbyVolume](FailbackSince),
-		commandOf[SuspendPromoted](FailbackSince),
-		commandOf[TrimPoints](FailbackSince),
-		commandOf[HoldPairedVolumes](FailbackSince),
-	}
-}
-
 // standbyMinVersion returns the version that an older kind of command needs for what it says about a standby site.
 func standbyMinVersion(b Body) int {
 	switch b := b.(type) {
@@ -191,7 +154,7 @@ func standbyMinVersion(b Body) int {
 			return FailbackSince
 		}
 	}
-	return 0
+	return firstVersion
 }
 
 // CheckStandbyTerms returns an error if an invitation cannot have these patterns of volumes and this interval.

@@ -45,7 +45,6 @@ type (
 	}
 )
 
-func (StageTree) kind() Kind { return "stage-tree" }
 func (b StageTree) apply(s *State, _ Command) (Result, error) {
 	p := &s.Pairing
 	switch {
@@ -64,7 +63,6 @@ func (b StageTree) apply(s *State, _ Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (MakeShare) kind() Kind { return "make-share" }
 func (b MakeShare) apply(s *State, _ Command) (Result, error) {
 	v := s.Volumes[b.Volume]
 	if err := s.mayUnexport(b.Epoch, b.Volume); err != nil || v.Share {
@@ -104,7 +102,6 @@ func (s *State) makePlain(v *Volume) {
 	}
 }
 
-func (ActivateVolumes) kind() Kind { return "activate-volumes" }
 func (b ActivateVolumes) apply(s *State, c Command) (Result, error) {
 	p := &s.Pairing
 	g, err := s.promotionAt(b.Epoch, b.Promotion, PromotionRollingBack)

@@ -14,7 +14,6 @@ func (p *Pairing) AsksAtStart() bool {
 	return p.AskAtStart && p.Invitation.IsClaimed() && !p.Unconfirmed && p.Demotion.IsZero() && p.Promotion == nil
 }
 
-func (HoldPairedVolumes) kind() Kind { return "hold-paired-volumes" }
 func (b HoldPairedVolumes) apply(s *State, _ Command) (Result, error) {
 	p := &s.Pairing
 	if err := s.checkEpoch(b.Epoch); err != nil || p.Unconfirmed {

@@ -187,7 +187,6 @@ func (s *State) voidCopy(v *Volume) bool {
 
 func (s *State) voidCopies() { s.changeVolumes(s.voidCopy) }
 
-func (BeginCopies) kind() Kind { return "begin-copies" }
 func (b BeginCopies) apply(s *State, _ Command) (Result, error) {
 	cut := s.Pairing.Cut
 	if err := s.checkPulling(b.Epoch); err != nil {
@@ -229,7 +228,6 @@ func (s *State) nextCopy(v Volume, w CutVolume) StandbyCopy {
 	return next
 }
 
-func (RecordCopies) kind() Kind { return "record-copies" }
 func (b RecordCopies) apply(s *State, c Command) (Result, error) {
 	if err := s.checkPulling(b.Epoch); err != nil {
 		return Result{}, err

@@ -28,7 +28,6 @@ type KeepCutSnapshots struct {
 	Keep  []ids.ID `json:"Keep"`
 }
 
-func (KeepCutSnapshots) kind() Kind { return "keep-cut-snapshots" }
 func (b KeepCutSnapshots) apply(s *State, c Command) (Result, error) {
 	g := s.Pairing.Invitation
 	if err := s.checkEpoch(b.Epoch); err != nil {

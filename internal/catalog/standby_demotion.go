@@ -54,7 +54,6 @@ func (w *SiteSwitch) Admits(digest []byte) bool { return w != nil && sameDigest(
 var ErrSwitch = fault.New(fault.Conflict, "the primary site has refused the switch",
 	"run pmsapp standby demote there, and then promote again")
 
-func (DemoteVolumes) kind() Kind { return "demote-volumes" }
 func (b DemoteVolumes) apply(s *State, _ Command) (Result, error) {
 	p := &s.Pairing
 	if err := s.checkEpoch(b.Epoch); err != nil {
@@ -127,7 +126,6 @@ func (s *State) changeVolumes(change func(*Volume) bool) {
 	s.setVolumes(changed)
 }
 
-func (ResumeVolumes) kind() Kind { return "resume-volumes" }
 func (b ResumeVolumes) apply(s *State, _ Command) (Result, error) {
 	p := &s.Pairing
 	switch {
@@ -153,7 +151,6 @@ func (b ResumeVolumes) apply(s *State, _ Command) (Result, error) {
 var errUnconfirmed = fault.New(fault.Conflict, "it is not known which site is the primary",
 	"if this site is the primary: pmsapp standby confirm")
 
-func (SwitchSites) kind() Kind { return "switch-sites" }
 func (b SwitchSites) apply(s *State, c Command) (Result, error) {
 	p, g := &s.Pairing, s.Pairing.Invitation
 	switch {

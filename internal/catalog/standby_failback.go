@@ -11,10 +11,6 @@ import (
 
 // This file has the commands by which a promotion carries the other site's changes and removals to this one.
 
-// FailbackSince is the first catalog version that has the commands of this file, and the other fields of a Pairing that
-// docs/dev/FORMATS.md lists for this version.
-const FailbackSince = 21
-
 // AccessBaseline has the common ancestors for the three-way merge of the two sites' access rules. The catalog does not
 // interpret them.
 type AccessBaseline struct {
@@ -43,7 +39,6 @@ type (
 	}
 )
 
-func (RecordBaseline) kind() Kind { return "record-baseline" }
 func (b RecordBaseline) apply(s *State, _ Command) (Result, error) {
 	if len(b.Baseline.Own) > MaxSiteBytes || len(b.Baseline.Peer) > MaxSiteBytes {
 		return Result{}, invalid("a baseline has at most %d bytes", MaxSiteBytes)
@@ -91,7 +86,6 @@ func (s *State) ActiveHosts() (hosts, groups map[string]bool) {
 	return hosts, groups
 }
 
-func (ReplaceHosts) kind() Kind { return "replace-hosts" }
 func (b ReplaceHosts) apply(s *State, _ Command) (Result, error) {
 	activeHosts, activeGroups := s.ActiveHosts()
 
@@ -130,7 +124,6 @@ func (b ReplaceHosts) apply(s *State, _ Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (TrashStandbyVolume) kind() Kind { return "trash-standby-volume" }
 func (b TrashStandbyVolume) apply(s *State, c Command) (Result, error) {
 	_, err := s.promotionAt(b.Epoch, b.Promotion, PromotionExporting)
 	if err = cmp.Or(err, s.mayUnexport(b.Epoch, b.Volume)); err != nil {

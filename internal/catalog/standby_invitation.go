@@ -126,7 +126,6 @@ func (s *State) changeInvitation(change func(*Invitation)) {
 	s.Pairing.Invitation = &g
 }
 
-func (InviteStandby) kind() Kind { return "invite-standby" }
 func (b InviteStandby) apply(s *State, c Command) (Result, error) {
 	p := &s.Pairing
 	switch {
@@ -142,7 +141,6 @@ func (b InviteStandby) apply(s *State, c Command) (Result, error) {
 	return Result{}, CheckStandbyTerms(b.Volumes, b.Every)
 }
 
-func (ClaimInvitation) kind() Kind { return "claim-invitation" }
 func (b ClaimInvitation) apply(s *State, c Command) (Result, error) {
 	if err := s.Pairing.Invitation.CheckClaim(b, c.Time); err != nil {
 		return Result{}, err
@@ -155,7 +153,6 @@ func (b ClaimInvitation) apply(s *State, c Command) (Result, error) {
 	return Result{}, b.Standby.check()
 }
 
-func (RecordStandbyReport) kind() Kind { return "record-standby-report" }
 func (b RecordStandbyReport) apply(s *State, _ Command) (Result, error) {
 	if !s.Pairing.Invitation.Admits(b.Token) {
 		return Result{}, ErrInvitation

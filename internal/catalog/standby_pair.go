@@ -62,7 +62,6 @@ func (s *State) CheckPair(primary ids.Cluster) error {
 
 var errPaired = fault.New(fault.Conflict, "this site is paired already", "pmsapp standby remove ends that pair")
 
-func (PairStandby) kind() Kind { return "pair-standby" }
 func (b PairStandby) apply(s *State, c Command) (Result, error) {
 	if err := cmp.Or(s.checkEpoch(b.Epoch), s.CheckPair(b.Primary.Peer.Cluster)); err != nil {
 		return Result{}, err
@@ -142,7 +141,6 @@ func (s *State) suspendGroup(c Command, group ids.ID, site []byte, pinned PinRea
 	return err
 }
 
-func (SetStandby) kind() Kind { return "set-standby" }
 func (b SetStandby) apply(s *State, _ Command) (Result, error) {
 	p := &s.Pairing
 	if b.Keep != nil {
@@ -188,7 +186,6 @@ func (b SetStandby) apply(s *State, _ Command) (Result, error) {
 var errSwitching = fault.New(fault.Conflict, "the sites are swapping their roles, so neither might be the primary",
 	"wait for the promotion; if the other site is lost: pmsapp standby promote --force")
 
-func (EndPairing) kind() Kind { return "end-pairing" }
 func (EndPairing) apply(s *State, c Command) (Result, error) {
 	p := &s.Pairing
 	if g := p.Promotion; g != nil {

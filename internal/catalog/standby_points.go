@@ -201,7 +201,6 @@ func (s *State) lossBetween(last, next RecoveryPoint) (why PinReason) {
 	return why
 }
 
-func (DeletePoints) kind() Kind { return "delete-points" }
 func (b DeletePoints) apply(s *State, c Command) (Result, error) {
 	p := &s.Pairing
 	whole, _ := p.NewestWhole()

@@ -106,7 +106,6 @@ type ActivatedVolume struct {
 	Labels  map[string]string `json:"Labels,omitempty"`
 }
 
-func (BeginPromotion) kind() Kind { return "begin-promotion" }
 func (b BeginPromotion) apply(s *State, c Command) (Result, error) {
 	p, g := &s.Pairing, b.Promotion
 	before := cmp.Or(p.Promotion, &Promotion{})
@@ -185,7 +184,6 @@ func (s *State) promotionAt(epoch uint64, id ids.ID, stages ...PromotionStage) (
 	return *g, nil
 }
 
-func (PrepareSwitch) kind() Kind { return "prepare-switch" }
 func (b PrepareSwitch) apply(s *State, c Command) (Result, error) {
 	p := &s.Pairing
 	g, err := s.promotionAt(b.Epoch, b.Promotion, PromotionPulling)
@@ -205,7 +203,6 @@ func (b PrepareSwitch) apply(s *State, c Command) (Result, error) {
 	return Result{}, s.CheckPromotable(point)
 }
 
-func (CompleteSwitch) kind() Kind { return "complete-switch" }
 func (b CompleteSwitch) apply(s *State, _ Command) (Result, error) {
 	g, err := s.promotionAt(b.Epoch, b.Promotion, PromotionSwitching)
 	if err == nil {
@@ -215,7 +212,6 @@ func (b CompleteSwitch) apply(s *State, _ Command) (Result, error) {
 	return Result{}, err
 }
 
-func (EndPromotion) kind() Kind { return "end-promotion" }
 func (b EndPromotion) apply(s *State, _ Command) (Result, error) {
 	p, stages := &s.Pairing, []PromotionStage{PromotionExporting}
 	if b.Failure != "" {
@@ -237,7 +233,6 @@ func (b EndPromotion) apply(s *State, _ Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (RecordFormerPrimary) kind() Kind { return "record-former-primary" }
 func (b RecordFormerPrimary) apply(s *State, _ Command) (Result, error) {
 	if p := &s.Pairing; b.Standby {
 		p.Former = nil

@@ -31,7 +31,6 @@ func (s *State) CheckSiteRollback() error {
 	return nil
 }
 
-func (SuspendPromoted) kind() Kind { return "suspend-promoted" }
 func (b SuspendPromoted) apply(s *State, c Command) (Result, error) {
 	if err := s.checkEpoch(b.Epoch); err != nil {
 		return Result{}, err

@@ -132,7 +132,6 @@ func (s *State) storeSite(site []byte) (string, error) {
 	return key, nil
 }
 
-func (SaveCut) kind() Kind { return "save-cut" }
 func (b SaveCut) apply(s *State, _ Command) (Result, error) {
 	if err := s.checkPulling(b.Epoch); err != nil {
 		return Result{}, err

@@ -81,7 +81,6 @@ func isForcedBetween(before, after Snapshot) bool {
 	return before.Origin != nil && after.Origin != nil && before.Origin.Lineage != after.Origin.Lineage
 }
 
-func (TrimPoints) kind() Kind { return "trim-points" }
 func (b TrimPoints) apply(s *State, c Command) (Result, error) {
 	p := &s.Pairing
 	whole, _ := p.NewestWhole()

@@ -11,13 +11,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/reservation"
 )
 
-// Version is the newest catalog version that this program supports. The catalog version numbers the formats of the
-// commands and of the state (DESIGN.md). A new format gets this version; if a program with this version may be in use
-// already, raise the version first. Version 2 adds the binary form of changes of file trees (command_binary.go), 3 adds
-// restored catalogs and Withdraw, and 4 adds FinishUpgrade, RenameVolume, SetAdmin and SetWanted. The constants named
-// ...Since list what versions 5 to 22 add.
-const Version = 22
-
 // Limits on the size of the catalog. For events, purged volumes, request results and join tokens, the oldest entries
 // are evicted when the list is full.
 const (

@@ -119,10 +119,10 @@ func TestCommandsAboutAllVolumesAreLinear(t *testing.T) {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
 			if _, err := b.apply(s.clone(), Command{Body: b, Time: m.at}); err != nil {
-				t.Fatalf("%s: %v", b.kind(), err)
+				t.Fatalf("%s: %v", kindOf(b), err)
 			}
 			runtime.ReadMemStats(&after)
-			bytes[b.kind()] = after.TotalAlloc - before.TotalAlloc
+			bytes[kindOf(b)] = after.TotalAlloc - before.TotalAlloc
 		}
 		return bytes
 	}

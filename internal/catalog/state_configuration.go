@@ -7,9 +7,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// CommitIndexSince is the first catalog version in which a node stores how far its log is committed.
-const CommitIndexSince = 21
-
 // HasSameConfiguration tells whether two states agree in all that a node uses without a leader: who has access, which
 // nodes and volumes there are, and the settings. A restart must not take back a change of these (cluster/DESIGN.md).
 func (s *State) HasSameConfiguration(was *State) bool {

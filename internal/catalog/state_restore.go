@@ -15,14 +15,6 @@ import (
 
 // A catalog that is restored from a backup is older than the replicas (invariant 6): docs/adr/catalog-restore.md.
 
-// restoredSince is the version of the commands that every node of a restored catalog must know. An older program
-// would trust the in-sync sets in it.
-const restoredSince = 3
-
-// othersLeaveSince is the first catalog version in which `volume force` on a restored catalog keeps a volume's surplus
-// replicas until their snapshots are safe, instead of deleting them at once (letOthersLeave).
-const othersLeaveSince = 7
-
 // baseStep is the distance between the first epochs of two histories of a catalog. No history has that many
 // take-overs.
 const baseStep = 100_000_000
@@ -280,14 +272,6 @@ type AdoptVolume struct {
 	Volume Volume `json:"Volume"`
 }
 
-// restoredCommands returns the commands of this file, each with the first catalog version that supports it.
-func restoredCommands() []commandType {
-	return []commandType{
-		commandOf[AdoptVolume](restoredSince),
-	}
-}
-
-func (AdoptVolume) kind() Kind { return "adopt-volume" }
 func (b AdoptVolume) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.adoptVolume(b)
 }

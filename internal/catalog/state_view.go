@@ -28,46 +28,15 @@ type View struct {
 	// Lineage identifies the history of the catalog to which Index belongs.
 	Lineage   ids.Lineage
 	Snapshots map[ids.Volume][]Snapshot // by volume, as in State
-	// SnapshotPoints tells whether peer commands about snapshot points may be sent to replicas: all nodes know them,
-	// and the upgrade is finished.
-	SnapshotPoints bool
-	// EventArgs tells whether the catalog version allows events with arguments.
-	EventArgs bool
-	// Clones tells whether the catalog version allows the peer commands that clones need.
-	Clones bool
-	// Shares tells whether the catalog version supports snapshots of shares.
-	Shares bool
-	// Servers tells whether another node than the leader may serve a volume. DelegationPaths has an entry for each
-	// volume that is to be delegated (Volume.PreferredServer), which says through which portals its hosts connect
-	// (State.PathsOf).
-	Servers         bool
+	// Features has what the catalog version allows (Supports).
+	Features Features
+	// DelegationPaths has an entry for each volume that is to be delegated (Volume.PreferredServer), which says through
+	// which portals its hosts connect (State.PathsOf).
 	DelegationPaths map[ids.Volume]string
-	// Leases tells whether servers may answer reads from a lease, which the next server has to wait out.
-	Leases bool
-	// Ahead tells whether the catalog version supports StaleReplica.NextIntentSeq, which detects an absent replica that
-	// is ahead of the members.
-	Ahead bool
-	// Diverged tells whether the catalog version supports Adoption.NextIntentSeq, which detects a diverged replica
-	// after `volume force`.
-	Diverged bool
-	// Relocations tells whether the catalog version supports RelocateReplica, which records the actual pool of a
-	// misplaced replica.
-	Relocations bool
-	// Digests tells whether the catalog version allows the peer commands of DigestsSince.
-	Digests bool
-	// Rejoins tells whether the catalog version allows the commands of RejoinSince.
-	Rejoins bool
-	// Eligibility tells whether the catalog version allows the commands of EligibilitySince.
-	Eligibility bool
 	// Ancestors is State.Ancestors.
 	Ancestors []Ancestor
-	// ReadSnapshots is that of State. RecordsReads tells whether the catalog version supports it.
+	// ReadSnapshots is that of State.
 	ReadSnapshots []ids.ID
-	RecordsReads  bool
-	// Incidents tells whether the catalog version supports DropSnapshot.ForSpace.
-	Incidents bool
-	// Cursors tells whether the catalog version supports Volume.Cursors.
-	Cursors bool
 	// ReclaimTrash tells whether volumes in the trash may be purged when a pool needs their space.
 	ReclaimTrash bool
 	// PoolMoves has the moves between the pools of a node, as in State.
@@ -79,10 +48,6 @@ type View struct {
 
 	state *State // the state that the view shows; nil in views that tests make themselves
 }
-
-// DigestsSince is the first version whose nodes compare replicas by digests, and record which blocks of a region an
-// absent replica has missed.
-const DigestsSince = 20
 
 // DryRun returns the error with which the state would refuse the command b now, or nil.
 func (v *View) DryRun(b Body, now time.Time) error {
@@ -110,27 +75,28 @@ type NodeView struct {
 
 // View returns the part of the state that package replication reads.
 func (s *State) View() *View {
-	v := &View{Index: s.Index, Epoch: s.Epoch, Base: s.Base, Leader: s.Leader, Deleted: s.Deleted,
-		Volumes: s.sortedVolumes(),
-		Lineage: s.Lineage, Snapshots: s.Snapshots, SnapshotPoints: s.MayWrite(snapshotsSince) == nil,
-		Clones: s.MayWrite(ClonesSince) == nil, Shares: s.MayWrite(ShareSnapshotsSince) == nil, state: s,
-		Servers: s.MayWrite(ServersSince) == nil, DelegationPaths: s.delegationPaths(),
-		Ahead:     s.MayWrite(AheadSince) == nil,
-		EventArgs: s.KeepsEventArgs(), Classes: s.Classes, PoolMoves: s.PoolMoves, Leases: s.SupportsRelays(),
-		Diverged: s.MayWrite(DivergedSince) == nil,
-		Trash: slices.SortedFunc(maps.Keys(s.Trash), func(a, b ids.Volume) int {
-			return slices.Compare(a[:],
-				b[:])
-		}),
-		Nodes: make([]NodeView, 0, len(s.Nodes)), ReclaimTrash: s.Space.ReclaimTrash,
-		UnencryptedPools: s.UnencryptedPools()}
-	v.Relocations = s.MayWrite(RelocationsSince) == nil
-	v.Digests = s.MayWrite(DigestsSince) == nil
-	v.Rejoins, v.Ancestors = s.MayWrite(RejoinSince) == nil, s.Ancestors
-	v.Eligibility = s.MayWrite(EligibilitySince) == nil
-	v.ReadSnapshots, v.RecordsReads = s.ReadSnapshots, s.MayWrite(ReadSnapshotsSince) == nil
-	v.Incidents = s.MayWrite(IncidentsSince) == nil
-	v.Cursors = s.MayWrite(CursorsSince) == nil
+	v := &View{
+		Index:            s.Index,
+		Epoch:            s.Epoch,
+		Base:             s.Base,
+		Leader:           s.Leader,
+		Volumes:          s.sortedVolumes(),
+		Nodes:            make([]NodeView, 0, len(s.Nodes)),
+		Deleted:          s.Deleted,
+		Lineage:          s.Lineage,
+		Snapshots:        s.Snapshots,
+		Features:         s.features(),
+		DelegationPaths:  s.delegationPaths(),
+		Ancestors:        s.Ancestors,
+		ReadSnapshots:    s.ReadSnapshots,
+		ReclaimTrash:     s.Space.ReclaimTrash,
+		PoolMoves:        s.PoolMoves,
+		Classes:          s.Classes,
+		UnencryptedPools: s.UnencryptedPools(),
+		state:            s,
+	}
+
+	v.Trash = slices.SortedFunc(maps.Keys(s.Trash), func(a, b ids.Volume) int { return slices.Compare(a[:], b[:]) })
 	for _, id := range v.Trash {
 		v.Trashed = append(v.Trashed, s.Trash[id].Volume)
 	}

@@ -55,14 +55,6 @@ type OpenTarget struct {
 	Opener Opener `json:"opener"`
 }
 
-// targetCommands returns the commands of this file, each with the first catalog version that supports it.
-func targetCommands() []commandType {
-	return []commandType{
-		commandOf[OpenTarget](IdentitiesSince),
-	}
-}
-
-func (OpenTarget) kind() Kind { return "open-target" }
 func (b OpenTarget) apply(s *State, _ Command) (Result, error) {
 	if n := len(b.Opener.Initiator); n == 0 || n > 223 || len(b.Opener.ISID) > 12 {
 		return Result{}, invalid("an initiator's name of %d bytes, with the ISID %.20q", n, b.Opener.ISID)

@@ -8,9 +8,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/fault"
 )
 
-// TunablesSince is the first catalog version that supports SetTunables.
-const TunablesSince = 5
-
 // Limits of Tunables.
 const (
 	MaxTunables = 2048
@@ -53,14 +50,6 @@ type SetTunables struct {
 	EventText string    `json:"Told"` // the text of the event about the change; empty: no event
 }
 
-// tunableCommands returns the commands of this file, each with the first catalog version that supports it.
-func tunableCommands() []commandType {
-	return []commandType{
-		commandOf[SetTunables](TunablesSince),
-	}
-}
-
-func (SetTunables) kind() Kind { return "set-tunables" }
 func (b SetTunables) apply(s *State, c Command) (Result, error) {
 	return Result{}, s.setTunables(c, b)
 }

@@ -61,21 +61,10 @@ type (
 	}
 )
 
-// trashCommands returns the commands of this file, each with the first catalog version that supports it.
-func trashCommands() []commandType {
-	return []commandType{
-		commandOf[RestoreVolume](1),
-		commandOf[PurgeVolume](1),
-		commandOf[AdvanceExpiryClock](1),
-	}
-}
-
-func (RestoreVolume) kind() Kind { return "restore-volume" }
 func (b RestoreVolume) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.restoreVolume(b)
 }
 
-func (PurgeVolume) kind() Kind { return "purge-volume" }
 func (b PurgeVolume) apply(s *State, c Command) (Result, error) {
 	if b.Expired {
 		return Result{}, s.purgeVolume(c, b, erasure.Expired)
@@ -84,7 +73,6 @@ func (b PurgeVolume) apply(s *State, c Command) (Result, error) {
 	return Result{}, s.purgeVolume(c, b, erasure.Confirmed)
 }
 
-func (AdvanceExpiryClock) kind() Kind { return "count-trash" }
 func (b AdvanceExpiryClock) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.advanceExpiryClock(b)
 }

@@ -26,7 +26,6 @@ type (
 	}
 )
 
-func (ActivateTrashed) kind() Kind { return "wake-trashed" }
 func (b ActivateTrashed) apply(s *State, _ Command) (Result, error) {
 	if t, ok := s.Trash[b.Volume]; ok && t.Since == b.Since {
 		t.Volume.Version++ // so a delayed DeleteVolume, which has the former version, has no effect
@@ -36,7 +35,6 @@ func (b ActivateTrashed) apply(s *State, _ Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (ForgetPool) kind() Kind { return "forget-pool" }
 func (b ForgetPool) apply(s *State, _ Command) (Result, error) {
 	there := func(p Place) bool { return p.Pool == b.Pool }
 	var changed []Volume

@@ -43,12 +43,10 @@ type (
 	}
 )
 
-func (TakeVote) kind() Kind { return "take-vote" }
 func (b TakeVote) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.setSole(b.Node)
 }
 
-func (ReturnVote) kind() Kind { return "return-vote" }
 func (b ReturnVote) apply(s *State, _ Command) (Result, error) {
 	if s.Votes.Since == b.Since {
 		s.Votes.Sole = ids.Node{}
@@ -56,7 +54,6 @@ func (b ReturnVote) apply(s *State, _ Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (ForceQuorum) kind() Kind { return "go-alone" }
 func (b ForceQuorum) apply(s *State, _ Command) (Result, error) {
 	if _, ok := s.Nodes[b.Without]; !ok || b.Without == b.Node {
 		return Result{}, ErrNoNode
@@ -66,7 +63,6 @@ func (b ForceQuorum) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.setSole(b.Node)
 }
 
-func (Reunite) kind() Kind { return "reunite" }
 func (b Reunite) apply(s *State, _ Command) (Result, error) {
 	if s.Votes.Since == b.Since {
 		s.Votes.Excluded = ids.Node{}

@@ -8,13 +8,6 @@ import (
 	"strings"
 )
 
-// BaseVersion is the version of the commands and of all other formats that a cluster writes until an admin finishes an
-// upgrade (DESIGN.md).
-const BaseVersion = 3
-
-// finishSince is the first catalog version that has FinishUpgrade.
-const finishSince = 4
-
 // FinishUpgrade allows the cluster to use the commands and formats of the catalog version in the field To. It is
 // rejected as long as a node knows only an older version. It is proposed only when an admin asks for it, because
 // afterwards no node can return to an older program. If the command is repeated, it succeeds again.
@@ -22,14 +15,6 @@ type FinishUpgrade struct {
 	To int `json:"To"`
 }
 
-// upgradeCommands lists the commands of this file, each with the first catalog version that has it.
-func upgradeCommands() []commandType {
-	return []commandType{
-		commandOf[FinishUpgrade](finishSince),
-	}
-}
-
-func (FinishUpgrade) kind() Kind { return "finish-upgrade" }
 func (b FinishUpgrade) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.finishUpgrade(b)
 }
@@ -214,10 +199,6 @@ func WriteBackup(w io.Writer, s *State) error {
 	}
 	return WriteSnapshot(w, s)
 }
-
-// bypassSince is the first version in which a node can act as a bypass, forwarding probes and connections between two
-// other nodes.
-const bypassSince = 14
 
 // SupportsBypass tells whether storage nodes connect through a third node while no link between them works.
 func (s *State) SupportsBypass() bool { return s.Upgraded >= bypassSince }

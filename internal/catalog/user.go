@@ -12,21 +12,12 @@ import (
 	"github.com/pmsapp/pmsapp/internal/fault"
 )
 
-// usersSince is the first catalog version that supports users and their tokens.
-const usersSince = 5
-
-// makersSince is the first catalog version that records who made a token.
-const makersSince = 6
-
-// userNamesSince is the first catalog version in which the names of users may contain dots, underscores and @.
-const userNamesSince = 19
-
 // UserNameMinVersion returns the first catalog version that supports a user with this name.
 func UserNameMinVersion(name string) int {
 	if strings.ContainsAny(name, "._@") {
 		return userNamesSince
 	}
-	return usersSince
+	return UsersSince
 }
 
 // Limits of users.
@@ -96,38 +87,21 @@ type (
 	}
 )
 
-// userCommands returns the commands of this file and of user_permission_rules.go, each with the first catalog version
-// that supports it.
-func userCommands() []commandType {
-	return []commandType{
-		commandOf[PutUser](usersSince),
-		commandOf[RemoveUser](usersSince),
-		commandOf[PutAPIToken](usersSince),
-		commandOf[RemoveAPIToken](usersSince),
-		commandOf[IssueAPIToken](makersSince),
-		commandOf[SetRules](rulesSince),
-	}
-}
-
-func (PutUser) kind() Kind { return "put-user" }
 func (b PutUser) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.putUser(b)
 }
 
-func (RemoveUser) kind() Kind { return "remove-user" }
 func (b RemoveUser) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.removeUser(b.Name)
 }
 
-func (PutAPIToken) kind() Kind { return "put-access" }
 func (b PutAPIToken) apply(s *State, c Command) (Result, error) {
 	if b.Access.By != "" || b.Access.From != "" {
-		return Result{}, invalid("a token with its maker, which version %d does not know", usersSince)
+		return Result{}, invalid("a token with its maker, which version %d does not know", UsersSince)
 	}
 	return Result{}, s.putAPIToken(c, b.Access)
 }
 
-func (IssueAPIToken) kind() Kind { return "give-access" }
 func (b IssueAPIToken) apply(s *State, c Command) (Result, error) {
 	if len(b.Access.By) > MaxText || len(b.Access.From) > 63 {
 		return Result{}, invalid("a token's maker has %d characters", len(b.Access.By))
@@ -135,7 +109,6 @@ func (b IssueAPIToken) apply(s *State, c Command) (Result, error) {
 	return Result{}, s.putAPIToken(c, b.Access)
 }
 
-func (RemoveAPIToken) kind() Kind { return "remove-access" }
 func (b RemoveAPIToken) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.removeAPIToken(b.Name)
 }

@@ -1,8 +1,5 @@
 package catalog
 
-// rulesSince is the first catalog version that supports SetRules.
-const rulesSince = 6
-
 // Limits for locks on snapshots that operators and plugins make, in days.
 const (
 	// MaxLockDays is the largest value of PermissionRules.LockDays.
@@ -45,7 +42,6 @@ type SetRules struct {
 // yet on the rights that they take away.
 func NewRules() SetRules { return SetRules{AdminsPurge: new(true), LockDays: new(newLockDays)} }
 
-func (SetRules) kind() Kind { return "set-rules" }
 func (b SetRules) apply(s *State, _ Command) (Result, error) {
 	if b.LockDays != nil {
 		if *b.LockDays < 1 || *b.LockDays > MaxLockDays {

@@ -8,7 +8,7 @@ func TestRules(t *testing.T) {
 	m := newMachine(t)
 	m.three()
 	m.fails(ErrUnfinished, NewRules())
-	m.do(FinishUpgrade{To: rulesSince})
+	m.do(FinishUpgrade{To: RulesSince})
 	if r := m.s.Rules; r.AdminsPurge || r.LongestLock() < 3650 {
 		t.Errorf("finishing the upgrade has taken rights away: %+v", r)
 	}
@@ -35,7 +35,7 @@ func TestMakers(t *testing.T) {
 	m := newMachine(t)
 	m.three()
 	a := APIToken{Name: "ci", Role: "admin", Digest: digestOf(1), By: "user anna", From: "192.0.2.1:1"}
-	m.do(FinishUpgrade{To: usersSince})
+	m.do(FinishUpgrade{To: UsersSince})
 	m.fails(ErrInvalid, PutAPIToken{a})
 	m.fails(ErrUnfinished, IssueAPIToken{a})
 	m.do(FinishUpgrade{To: makersSince})

@@ -9,9 +9,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/fault"
 )
 
-// SecondFactorSince is the first catalog version that supports second factors.
-const SecondFactorSince = 19
-
 // RecoveryCodes is how many recovery codes a user gets with a second factor.
 const RecoveryCodes = 10
 
@@ -62,17 +59,6 @@ type (
 	}
 )
 
-// secondFactorCommands returns the commands of this file, each with the first catalog version that supports it.
-func secondFactorCommands() []commandType {
-	return []commandType{
-		commandOf[SetSecondFactor](SecondFactorSince),
-		commandOf[RemoveSecondFactor](SecondFactorSince),
-		commandOf[UseCode](SecondFactorSince),
-		commandOf[RequireSecondFactor](SecondFactorSince),
-	}
-}
-
-func (SetSecondFactor) kind() Kind { return "set-second-factor" }
 func (b SetSecondFactor) apply(s *State, _ Command) (Result, error) {
 	_, known := s.Users[b.User]
 	switch f := b.Factor; {
@@ -89,7 +75,6 @@ func (b SetSecondFactor) apply(s *State, _ Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (RemoveSecondFactor) kind() Kind { return "remove-second-factor" }
 func (b RemoveSecondFactor) apply(s *State, _ Command) (Result, error) {
 	if _, known := s.Users[b.User]; !known {
 		return Result{}, ErrNoUser
@@ -98,7 +83,6 @@ func (b RemoveSecondFactor) apply(s *State, _ Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (UseCode) kind() Kind { return "use-code" }
 func (b UseCode) apply(s *State, _ Command) (Result, error) {
 	f, enrolled := s.SecondFactors[b.User]
 	unused := slices.IndexFunc(f.RecoveryCodes, func(digest []byte) bool { return bytes.Equal(digest, b.RecoveryCode) })
@@ -116,7 +100,6 @@ func (b UseCode) apply(s *State, _ Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (RequireSecondFactor) kind() Kind { return "require-second-factor" }
 func (b RequireSecondFactor) apply(s *State, _ Command) (Result, error) {
 	s.Rules.SecondFactor = b.Required
 	s.APITokens = slices.DeleteFunc(slices.Clone(s.APITokens), func(a APIToken) bool {

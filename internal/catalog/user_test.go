@@ -16,7 +16,7 @@ func TestUsers(t *testing.T) {
 	m.three()
 	anna := User{Name: "anna", Role: "operator", Password: "$argon2id$1"}
 	m.fails(ErrUnfinished, PutUser{User: anna})
-	m.do(FinishUpgrade{To: usersSince})
+	m.do(FinishUpgrade{To: UsersSince})
 	m.fails(ErrNoUser, PutUser{User: anna, Change: true})
 	m.do(PutUser{User: anna})
 	m.fails(ErrNameTaken, PutUser{User: anna})

@@ -22,7 +22,6 @@ type LimitAPIToken struct {
 	Hosts *[]string `json:"Hosts,omitempty"`
 }
 
-func (LimitAPIToken) kind() Kind { return "limit-access" }
 func (b LimitAPIToken) apply(s *State, _ Command) (Result, error) {
 	i := slices.IndexFunc(s.APITokens, func(a APIToken) bool { return a.Name == b.Name && a.User == "" })
 	if i < 0 {

@@ -42,32 +42,18 @@ type (
 	}
 )
 
-// volumeCommands returns the commands of this file, each with the first catalog version that supports it.
-func volumeCommands() []commandType {
-	return []commandType{
-		commandOf[CreateVolume](1),
-		commandOf[DeleteVolume](1),
-		commandOf[SetExport](1),
-		commandOf[RemoveExport](1),
-	}
-}
-
-func (CreateVolume) kind() Kind { return "create-volume" }
 func (b CreateVolume) apply(s *State, c Command) (Result, error) {
 	return Result{}, s.createVolume(c, b)
 }
 
-func (DeleteVolume) kind() Kind { return "delete-volume" }
 func (b DeleteVolume) apply(s *State, c Command) (Result, error) {
 	return Result{}, s.deleteVolume(c, b)
 }
 
-func (SetExport) kind() Kind { return "set-export" }
 func (b SetExport) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.setExport(b)
 }
 
-func (RemoveExport) kind() Kind { return "remove-export" }
 func (b RemoveExport) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.removeExport(b)
 }

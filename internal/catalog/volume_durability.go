@@ -31,20 +31,10 @@ type (
 	}
 )
 
-// durabilityCommands returns the commands of this file, each with the first catalog version that supports it.
-func durabilityCommands() []commandType {
-	return []commandType{
-		commandOf[SetVolatile](1),
-		commandOf[SetDurability](1),
-	}
-}
-
-func (SetVolatile) kind() Kind { return "set-volatile" }
 func (b SetVolatile) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.setVolatile(b)
 }
 
-func (SetDurability) kind() Kind { return "set-durability" }
 func (b SetDurability) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.setDurability(b)
 }

@@ -57,20 +57,10 @@ type BeginCopy struct {
 	Rejoins bool `json:"Rejoins,omitempty"`
 }
 
-// forceCommands returns the commands of this file, each with the first catalog version that supports it.
-func forceCommands() []commandType {
-	return []commandType{
-		commandOf[ForceVolume](1),
-		commandOf[BeginCopy](1),
-	}
-}
-
-func (ForceVolume) kind() Kind { return "force-volume" }
 func (b ForceVolume) apply(s *State, _ Command) (Result, error) {
 	return s.forceVolume(b)
 }
 
-func (BeginCopy) kind() Kind { return "begin-copy" }
 func (b BeginCopy) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.beginCopy(b)
 }

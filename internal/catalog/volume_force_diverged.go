@@ -12,13 +12,6 @@ import (
 // lineage may have writes that the chosen one lacks (invariant 14; replication/controller/DESIGN.md, "A replica that
 // has diverged").
 
-// DivergedSince is the first catalog version that records the data for detecting a diverged replica.
-const DivergedSince = 17
-
-// RejoinSince is the first catalog version in which a replica of a former lineage keeps its data when it returns, and
-// in which a forced quorum records the catalog that it continues (Ancestor).
-const RejoinSince = 21
-
 // Adoption names the replica that `volume force` has chosen. It counts as part of the volume's present lineage,
 // although its superblock still names the former one, Lineage. The fields from NextIntentSeq on are zero if the force
 // has not recorded them.

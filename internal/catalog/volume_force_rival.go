@@ -9,10 +9,6 @@ type RivalForce struct {
 	Volumes []ids.Volume `json:"Volumes"`
 }
 
-// rivalCommands returns the commands of this file, each with the first catalog version that supports it.
-func rivalCommands() []commandType { return []commandType{commandOf[RivalForce](DivergedSince)} }
-
-func (RivalForce) kind() Kind { return "rival-force" }
 func (b RivalForce) apply(s *State, _ Command) (Result, error) {
 	var changed []Volume
 	for _, id := range b.Volumes {

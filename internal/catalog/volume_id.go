@@ -2,10 +2,6 @@ package catalog
 
 import "github.com/pmsapp/pmsapp/internal/ids"
 
-// ExtendedNAASince is the first catalog version whose new volumes have an NAA designator of type 6. A node of an
-// earlier version would report another designator for such a volume than the other nodes do.
-const ExtendedNAASince = 19
-
 // NewVolumeID returns the id of the volume that a request creates. The seed has at least 16 bytes and is derived from
 // the request, so that a repeated request finds its volume, also if the upgrade was finished in between.
 func (s *State) NewVolumeID(seed []byte) ids.Volume {

@@ -8,9 +8,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// ImportsSince is the first catalog version in which a client can fill a new volume from a disk image.
-const ImportsSince = 21
-
 // MaxImportSource is the longest name of an image that the catalog stores, in bytes.
 const MaxImportSource = 255
 
@@ -55,15 +52,6 @@ type (
 		Writer ids.ID     `json:"Writer"`
 	}
 )
-
-// importCommands returns the commands of this file, each with the first catalog version that supports it.
-func importCommands() []commandType {
-	return []commandType{
-		commandOf[OpenImport](ImportsSince),
-		commandOf[CheckpointImport](ImportsSince),
-		commandOf[FinishImport](ImportsSince),
-	}
-}
 
 // IsImport tells whether a volume is being imported from a disk image.
 func (g *RestoreState) IsImport() bool { return g != nil && g.Import != nil }
@@ -114,7 +102,6 @@ func (v *Volume) restartRestore() {
 	})
 }
 
-func (OpenImport) kind() Kind { return "open-import" }
 func (b OpenImport) apply(s *State, c Command) (Result, error) {
 	v := s.Volumes[b.Volume]
 	if !v.Restoring.IsImport() {
@@ -133,7 +120,6 @@ func (b OpenImport) apply(s *State, c Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (CheckpointImport) kind() Kind { return "checkpoint-import" }
 func (b CheckpointImport) apply(s *State, c Command) (Result, error) {
 	if err := s.checkServed(b.Epoch, b.Volume); err != nil {
 		return Result{}, err
@@ -160,7 +146,6 @@ func (b CheckpointImport) apply(s *State, c Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (FinishImport) kind() Kind { return "finish-import" }
 func (b FinishImport) apply(s *State, _ Command) (Result, error) {
 	v := s.Volumes[b.Volume]
 	if err := v.CheckImportWriter(b.Writer); err != nil {

@@ -7,9 +7,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// labelsSince is the first catalog version that supports the labels of volumes.
-const labelsSince = 5
-
 // SetLabels changes the note and the labels of a volume. A field that is nil leaves the note or the labels unchanged.
 // The cluster itself uses only the label backup=none.
 type SetLabels struct {
@@ -18,14 +15,6 @@ type SetLabels struct {
 	Labels map[string]string `json:"Labels"` // all labels of the volume; empty: it has none
 }
 
-// labelCommands returns the commands of this file, each with the first catalog version that supports it.
-func labelCommands() []commandType {
-	return []commandType{
-		commandOf[SetLabels](labelsSince),
-	}
-}
-
-func (SetLabels) kind() Kind { return "set-labels" }
 func (b SetLabels) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.setLabels(b)
 }

@@ -6,10 +6,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// FollowingSince is the first catalog version that supports leases, relays, home addresses, and volumes that
-// follow their hosts (docs/adr/following.md).
-const FollowingSince = 13
-
 // UseMode says whether several hosts use a volume at the same time.
 type UseMode string
 
@@ -38,15 +34,6 @@ type PreferredServer struct {
 	Node   ids.Node   `json:"Node,omitzero"`
 }
 
-// followingCommands returns the commands of this file, each with the first catalog version that supports it.
-func followingCommands() []commandType {
-	return []commandType{
-		commandOf[SetUse](FollowingSince),
-		commandOf[SetPreferredServers](FollowingSince),
-	}
-}
-
-func (SetUse) kind() Kind { return "set-use" }
 func (b SetUse) apply(s *State, _ Command) (Result, error) {
 	v, ok := s.Volumes[b.Volume]
 	switch {
@@ -62,7 +49,6 @@ func (b SetUse) apply(s *State, _ Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (SetPreferredServers) kind() Kind { return "follow" }
 func (b SetPreferredServers) apply(s *State, _ Command) (Result, error) {
 	var changed []Volume
 	for _, w := range b.Servers {

@@ -9,9 +9,6 @@ import (
 // Hosts may see a volume of any size in steps of its logical block, but replicas consist of whole blocks of 4096
 // bytes. The difference is the volume's padding: DESIGN.md, "Padding".
 
-// PaddingSince is the first catalog version that supports the padding of volumes.
-const PaddingSince = 10
-
 // Sizes of replicas, in bytes.
 const (
 	SizeStep      = 4096    // a replica's size is a multiple of this
@@ -78,7 +75,7 @@ func paddingMinVersion(b Body) int {
 		padding = b.Padding
 	}
 	if padding == 0 {
-		return 0
+		return firstVersion
 	}
 	return PaddingSince
 }

@@ -11,9 +11,6 @@ import (
 // their node or pool are replaced. The number follows from the commands with which admins add and remove replicas.
 // SetWanted sets another number. The catalog records it only once the upgrade is finished.
 
-// wantedSince is the first catalog version that records how many replicas each volume is to have.
-const wantedSince = 4
-
 // SetWanted sets how many replicas a volume is to have. The number cannot be lower than the number of its present
 // replicas that are not being removed. Missing replicas are added when there is a place for them.
 type SetWanted struct {
@@ -21,14 +18,6 @@ type SetWanted struct {
 	Wanted int        `json:"Wanted"` // 1 to MaxReplicas
 }
 
-// wantedCommands returns the commands of this file, each with the first catalog version that supports it.
-func wantedCommands() []commandType {
-	return []commandType{
-		commandOf[SetWanted](wantedSince),
-	}
-}
-
-func (SetWanted) kind() Kind { return "set-wanted" }
 func (b SetWanted) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.setWanted(b)
 }

@@ -4,9 +4,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// ServersSince is the first catalog version that supports delegating a volume to another node than the leader.
-const ServersSince = 8
-
 // SetServer records which node an admin wants to serve a volume: Server, or with WithLeader whichever node leads. If
 // neither is set, the volume follows its hosts.
 type SetServer struct {
@@ -15,17 +12,6 @@ type SetServer struct {
 	WithLeader bool       `json:"WithLeader,omitempty"`
 }
 
-// serverCommands returns the commands of this file and of volume_server_revoke.go, each with the first catalog version
-// that supports it.
-func serverCommands() []commandType {
-	return []commandType{
-		commandOf[SetServer](ServersSince),
-		commandOf[RevokeAccess](ServersSince),
-		commandOf[SetPaths](ServersSince),
-	}
-}
-
-func (SetServer) kind() Kind { return "set-server" }
 func (b SetServer) apply(s *State, _ Command) (Result, error) {
 	v, ok := s.Volumes[b.Volume]
 	if !ok {

@@ -26,7 +26,6 @@ type (
 	}
 )
 
-func (RevokeAccess) kind() Kind { return "take-away" }
 func (b RevokeAccess) apply(s *State, c Command) (Result, error) {
 	body, id, n := b.change()
 	if n != 1 {
@@ -66,7 +65,6 @@ func (b RevokeAccess) change() (body Body, id ids.Volume, n int) {
 	return body, id, n
 }
 
-func (SetPaths) kind() Kind { return "set-paths" }
 func (b SetPaths) apply(s *State, _ Command) (Result, error) {
 	h, ok := s.Hosts[b.Host]
 	if !ok {

@@ -14,17 +14,6 @@ type Withdraw struct {
 	Volume ids.Volume `json:"Volume"`
 }
 
-// withdrawSince is the first catalog version that supports Withdraw.
-const withdrawSince = 3
-
-// withdrawCommands returns the commands of this file, each with the first catalog version that supports it.
-func withdrawCommands() []commandType {
-	return []commandType{
-		commandOf[Withdraw](withdrawSince),
-	}
-}
-
-func (Withdraw) kind() Kind { return "withdraw" }
 func (b Withdraw) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.withdraw(b)
 }

@@ -1,8 +1,5 @@
 package catalog
 
-// WebCertificateSince is the first catalog version that supports an uploaded certificate.
-const WebCertificateSince = 19
-
 // MaxWebCertificate is how many bytes the chain and the key of an uploaded certificate may have together.
 const MaxWebCertificate = 32 << 10
 
@@ -22,12 +19,6 @@ type SetWebCertificate struct {
 	Certificate WebCertificate `json:"Certificate,omitzero"`
 }
 
-// webCertificateCommands returns the commands of this file, each with the first catalog version that supports it.
-func webCertificateCommands() []commandType {
-	return []commandType{commandOf[SetWebCertificate](WebCertificateSince)}
-}
-
-func (SetWebCertificate) kind() Kind { return "set-web-certificate" }
 func (b SetWebCertificate) apply(s *State, _ Command) (Result, error) {
 	switch c := b.Certificate; {
 	case len(c.Chain)+len(c.Key) > MaxWebCertificate:

@@ -24,7 +24,9 @@ func TestChaosServers(t *testing.T) {
 }
 
 func runServers(c *chaos) {
-	c.w.view.Servers, c.more, c.steady = true, c.drain, true
+	c.w.view.Features |= catalog.FeatureServers
+	c.more = c.drain
+	c.steady = true
 	for range 3000 {
 		c.step()
 	}
@@ -124,7 +126,7 @@ func (c *chaos) setTerm(n *mnode, isOpen bool, k peer.Command) error {
 
 // serve does what concerns the nodes that serve volumes.
 func (c *chaos) serve(s *site) {
-	if !c.w.view.Servers {
+	if !c.w.view.Supports(catalog.FeatureServers) {
 		s.ending = nil
 		return
 	}

@@ -104,7 +104,7 @@ func (c *Core) flattenVolume(ev FlattenVolume) {
 // also deletes volumes that were only kept for their clones.
 func (c *Core) driveClones() {
 	r := c.r
-	if c.isHandingOver() || !c.view.Clones || !r.clones.begin(c.common) {
+	if c.isHandingOver() || !c.view.Supports(catalog.FeatureClones) || !r.clones.begin(c.common) {
 		return
 	}
 	running := 0

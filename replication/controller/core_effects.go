@@ -64,10 +64,10 @@ type (
 		// Both are zero if that is this node.
 		Server     ids.Node
 		Generation uint32
-		Digests    bool // catalog.View.Digests
-		Rejoins    bool // catalog.View.Rejoins
+		Digests    bool // catalog.FeatureDigests
+		Rejoins    bool // catalog.FeatureRejoins
 
-		Eligibility bool // catalog.View.Eligibility
+		Eligibility bool // catalog.FeatureEligibility
 	}
 	// DrainMirror makes a mirror finish all I/O, clear the write-intent bits of all active regions (those that may
 	// differ between replicas), and hold new I/O. The end comes as a MirrorDrained event.
@@ -91,7 +91,7 @@ type (
 		// Ahead says that the replica has writes that the members have lost, so everything has to be compared.
 		Ahead   bool
 		Rejoins bool // catalog.StaleReplica.Rejoins
-		Digests bool // catalog.View.Digests
+		Digests bool // catalog.FeatureDigests
 	}
 	// StopResync ends a resync. A ResyncEnded event follows, unless the mirror has already proposed to add the replica
 	// to the in-sync set.
@@ -107,7 +107,7 @@ type (
 		Volume           catalog.Volume
 		Memory, Volatile bool
 	}
-	// AllowEligibility tells an open mirror that catalog.View.Eligibility has become true.
+	// AllowEligibility tells an open mirror that catalog.FeatureEligibility is supported now.
 	AllowEligibility struct{ Volume ids.Volume }
 	// RetireMember makes an open mirror remove Node from the in-sync set, provided that the set is still equal to
 	// Set.
@@ -153,7 +153,7 @@ type (
 		Base ids.ID
 		From []ids.Node // nodes that have the snapshot complete and intact, the best first
 		To   ids.Node
-		// Older is the newest earlier snapshot that To has, or zero. It is used only if Digests (catalog.View.Digests)
+		// Older is the newest earlier snapshot that To has, or zero. It is used only if Digests (FeatureDigests)
 		// is set.
 		Older   ids.ID
 		Digests bool

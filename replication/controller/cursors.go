@@ -73,7 +73,7 @@ func (r *Controller) drainSavingCursors(ctx context.Context, v ids.Volume, h *mi
 // isNew is false if the catalog has that progress already, or cannot store it.
 func (r *Controller) progressOf(v ids.Volume, h *mirrorHandle) (b catalog.AdvanceCursors, isNew bool) {
 	view := r.d.Catalog.View()
-	if !view.Cursors {
+	if !view.Supports(catalog.FeatureCursors) {
 		return b, false
 	}
 	now, _ := volumeIn(view, v)

@@ -131,7 +131,7 @@ func (s *script) do(cmd string, a []string) {
 		}
 	case "relocations": // the upgrade is finished that lets the catalog follow a replica to another pool
 		s.w.view = s.w.change()
-		s.w.view.Relocations = true
+		s.w.view.Features |= catalog.FeatureRelocations
 	case "based": // based 3: the catalog was restored, with that epoch, and its volumes were forced
 		s.w.view.Base = peer.Epoch(num(0))
 	case "plain": // plain a.1: the pool is still to be encrypted
@@ -141,7 +141,10 @@ func (s *script) do(cmd string, a []string) {
 	case "copies":
 		s.copies = true
 	case "rescues": // the upgrade is finished that lets the catalog know replicas which are ahead
-		s.w.view.Ahead, s.w.view.Diverged = true, len(a) > 0 // rescues diverged: also those that have diverged
+		s.w.view.Features |= catalog.FeatureAhead
+		if len(a) > 0 {
+			s.w.view.Features |= catalog.FeatureDiverged
+		}
 	default:
 		s.happen(cmd, a)
 	}

@@ -12,7 +12,7 @@ import (
 
 // updateMirrorEligibility tells an open mirror that the upgrade to catalog.EligibilitySince was finished.
 func (c *Core) updateMirrorEligibility(v *vol) {
-	if v.stage == open && c.view.Eligibility && !v.eligibility {
+	if v.stage == open && c.view.Supports(catalog.FeatureEligibility) && !v.eligibility {
 		v.eligibility = true
 		c.emit(AllowEligibility{v.id})
 	}

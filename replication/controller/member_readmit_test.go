@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -13,7 +14,7 @@ func TestOpenMirrorLearnsOfEligibilityWhenTheUpgradeIsFinished(t *testing.T) {
 
 	finished := *s.c.view
 	finished.Index++
-	finished.Eligibility = true
+	finished.Features |= catalog.FeatureEligibility
 	s.step(ViewChanged{View: &finished})
 	s.runAll("wait 2s")
 
@@ -26,7 +27,9 @@ func TestEligibilityAddsNoCommitToATakeOver(t *testing.T) {
 	countCommits := func(hasEligibility bool) (commits int) {
 		s := &script{t: t, w: newWorld(), live: map[ids.Node]uint64{}}
 		s.runAll("node a a.1; node b b.1; volume v a.1 b.1; volume w a.1 b.1; served v 5; served w 5; finished")
-		s.w.view.Eligibility = hasEligibility
+		if hasEligibility {
+			s.w.view.Features |= catalog.FeatureEligibility
+		}
 
 		s.runAll("core a; lead; commit; open a; fail b; wait 600ms")
 		for commits = 1; !strings.Contains(s.out.String(), "open mirror v"); commits++ {

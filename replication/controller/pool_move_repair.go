@@ -21,7 +21,7 @@ const (
 // requestScrubs has the served volumes of a move scrubbed, after a disk has failed to read or to write.
 func (c *Core) requestScrubs(m *poolMove, now time.Time) {
 	c.r.poolMoves.pausedUntil = c.now + diskErrorPause
-	if !c.view.Cursors {
+	if !c.view.Supports(catalog.FeatureCursors) {
 		return
 	}
 

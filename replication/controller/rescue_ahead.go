@@ -28,7 +28,7 @@ func (set judgedSet) nextSeq() (next uint64) {
 // NextIntentSeq of the absent replicas, so that a replica that is ahead can be recognized later. The result is 0 if the
 // catalog would not store the number.
 func (c *Core) nextSeq(tv *catalog.Volume, set judgedSet) uint64 {
-	if next := set.nextSeq(); c.view.Ahead && tv.AcceptsNextIntentSeq(next) {
+	if next := set.nextSeq(); c.view.Supports(catalog.FeatureAhead) && tv.AcceptsNextIntentSeq(next) {
 		return next
 	}
 	return 0
@@ -66,7 +66,7 @@ func (s *snapshotManager) driveRescue(i *inventory, tv *catalog.Volume) {
 		s.rescueDiverged(i, tv)
 	case s.now < i.rescuePause.next:
 		s.rescueLater(i)
-	case !b.Complete() && s.view.Ahead:
+	case !b.Complete() && s.view.Supports(catalog.FeatureAhead):
 		s.proposeForInventory(i, inventoryProposesFind, s.rescueCommand(tv, p, peer.SnapshotPoint{}))
 	case !b.Complete():
 		s.giveUpRescue(tv, p)
@@ -80,7 +80,7 @@ func (s *snapshotManager) driveRescue(i *inventory, tv *catalog.Volume) {
 			func(peer.Response) { s.settleRescued(i, point) })
 	case i.settled != point.ID:
 		s.settleRescued(i, point)
-	case s.view.Ahead:
+	case s.view.Supports(catalog.FeatureAhead):
 		s.proposeForInventory(i, inventoryProposesFind, s.rescueCommand(tv, p, i.points[at]))
 	default:
 		s.listRescuedPoint(i, tv, i.points[at])
@@ -133,7 +133,8 @@ func (s *snapshotManager) rescueCommand(tv *catalog.Volume, p catalog.Place,
 			r.Note = "what the replica on node " + s.nodeName(p.Node) + " had; the volume was forced to another one"
 		}
 	}
-	r.Event = catalog.EntryOf(s.lostWritesEvent(tv, p, event.Args{Snapshot: r.Name}), s.view.EventArgs)
+	r.Event = catalog.EntryOf(s.lostWritesEvent(tv, p, event.Args{Snapshot: r.Name}),
+		s.view.Supports(catalog.FeatureEventArgs))
 	return r
 }
 
@@ -154,7 +155,7 @@ func (c *Core) awaitsRescue(tv *catalog.Volume, rs *resync, p catalog.Place) boo
 	if !c.snapshots.needsRescue(tv, p) {
 		return false
 	}
-	if !c.view.SnapshotPoints {
+	if !c.view.Supports(catalog.FeatureSnapshots) {
 		c.snapshots.giveUpRescue(tv, p)
 		return false
 	}
@@ -173,9 +174,9 @@ func (c *Core) rescueLeaving(v *vol, tv *catalog.Volume, p catalog.Place) bool {
 	s := c.snapshots
 	b, _ := tv.StaleReplicaIn(p.Pool)
 	switch i := s.inventories[replicaKey{tv.ID, p}]; {
-	case c.view.SnapshotPoints && !s.isSilent(i) && (i == nil || !i.isDiscarded):
+	case c.view.Supports(catalog.FeatureSnapshots) && !s.isSilent(i) && (i == nil || !i.isDiscarded):
 		return false
-	case !c.view.Ahead || b.Ahead: // a second Rescue would change nothing
+	case !c.view.Supports(catalog.FeatureAhead) || b.Ahead: // a second Rescue would change nothing
 		s.giveUpRescue(tv, p)
 		return false
 	}

@@ -26,7 +26,7 @@ var errLarger = errors.New("the replica is larger than the volume")
 // record the number. The parameter k describes the chosen replica, and rep is what its node has reported about it.
 func (c *Core) nextSeqAtForce(k ForceCandidate, rep peer.FencedReplica) uint64 {
 	switch {
-	case !c.view.Diverged:
+	case !c.view.Supports(catalog.FeatureDiverged):
 		return 0
 	case k.mayLackOldWrites() || len(k.Missing) > 0 && !k.InSync: // an unfinished copy has new numbers all the same
 		return 1

@@ -13,7 +13,7 @@ import (
 // TestNextSeqAtForce has each row of the table in "A replica that has diverged" of DESIGN.md.
 func TestNextSeqAtForce(t *testing.T) {
 	c := NewCore(Default(), nodeID("a"))
-	c.view = &catalog.View{Diverged: true}
+	c.view = &catalog.View{Features: catalog.FeatureDiverged}
 	left := ForceCandidate{Behind: catalog.StaleReplica{Synced: true}}
 	survivor := ForceCandidate{Restored: true, InSync: true, Missing: []catalog.Place{place("b.1")}}
 	idle, busy := peer.FencedReplica{Seq: 7, Durable: 7}, peer.FencedReplica{Seq: 9, Durable: 7, Active: 1}

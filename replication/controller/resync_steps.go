@@ -86,7 +86,7 @@ func (c *Core) recreateReplica(v *vol, tv *catalog.Volume, rs *resync, p catalog
 		c.resetReplica(v, rs, p, why, spec)
 	}
 	has := c.snapshots.wholeIn(tv, p.Pool)
-	if len(has) == 0 || !c.view.SnapshotPoints {
+	if len(has) == 0 || !c.view.Supports(catalog.FeatureSnapshots) {
 		reset(tv)
 		return
 	}
@@ -126,7 +126,7 @@ func (c *Core) resetReplica(v *vol, rs *resync, p catalog.Place, why string, spe
 		}
 		c.afterResyncStep(v, rs, p, ev.Err, func(*catalog.Volume) {
 			c.emit(StartResync{Volume: v.id, Member: Member{Place: p, Replica: rep}, Empty: spec.Source.IsZero(),
-				Accepted: c.provenEpochs(p), Digests: c.view.Digests})
+				Accepted: c.provenEpochs(p), Digests: c.view.Supports(catalog.FeatureDigests)})
 		})
 	})
 }
@@ -142,7 +142,7 @@ func (c *Core) copyMissed(v *vol, tv *catalog.Volume, rs *resync, p catalog.Plac
 	rep.Durable = knownDurable(tv, &rep)
 	behind, _ := tv.StaleReplicaIn(p.Pool)
 	c.emit(StartResync{Volume: v.id, Member: Member{Place: p, Replica: rep}, Accepted: c.provenEpochs(p),
-		Ahead: c.snapshots.isRescued(tv, p), Rejoins: behind.Rejoins, Digests: c.view.Digests})
+		Ahead: c.snapshots.isRescued(tv, p), Rejoins: behind.Rejoins, Digests: c.view.Supports(catalog.FeatureDigests)})
 }
 
 // provenEpochs returns the epochs that the pool of a replica has recorded, from which the mirror decides whether a

@@ -62,7 +62,7 @@ func (c *Core) serverFor(tv *catalog.Volume, now ids.Node) (server ids.Node, why
 	switch {
 	case want.IsZero() || want == c.self:
 		return c.self, ""
-	case !c.view.Servers:
+	case !c.view.Supports(catalog.FeatureServers):
 		return c.self, "the upgrade is not finished"
 	case !isWished:
 		return c.self, "only the leader can serve it at present"
@@ -160,7 +160,7 @@ func (c *Core) drainedForMove(v *vol) { c.reopenVolume(v, v.reason) }
 // nodes that serve none any more.
 func (c *Core) driveServerMoves() {
 	c.r.deferredMoves = nil
-	if !c.view.Servers || len(c.view.DelegationPaths) == 0 && len(c.r.generations) == 0 {
+	if !c.view.Supports(catalog.FeatureServers) || len(c.view.DelegationPaths) == 0 && len(c.r.generations) == 0 {
 		c.answerLeaving(nil)
 		return
 	}

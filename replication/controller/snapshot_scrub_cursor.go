@@ -115,7 +115,7 @@ func (r *Controller) recordSnapshotScrub(v ids.Volume, h *mirrorHandle, from cat
 		}
 		marks = append(marks, mark)
 	}
-	if view.Cursors && !slices.Equal(marks, from.Marks) {
+	if view.Supports(catalog.FeatureCursors) && !slices.Equal(marks, from.Marks) {
 		from.Marks = marks
 		r.proposeCursor(catalog.BeginScrub{Epoch: h.epoch, Volume: v, Snapshots: true, Cursor: from}, r.cfg.CallTimeout)
 	}

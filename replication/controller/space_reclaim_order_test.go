@@ -317,7 +317,7 @@ func TestWriteThatJoinsASearchGetsTheSpaceOfABackup(t *testing.T) {
 
 func TestNextLeaderSparesSnapshotThatWasBeingRead(t *testing.T) {
 	former, id := newFullPool(t, []int64{400}), snapshotID("v0")
-	former.c.view.RecordsReads = true
+	former.c.view.Features |= catalog.FeatureReadSnapshots
 	former.step(SnapshotReadBegan{Snapshot: id})
 	former.run("filling a.1")
 

@@ -344,7 +344,8 @@ func (s *snapshotManager) reclaimCandidates(m *poolReclaim) (out []*catalog.Snap
 func (s *snapshotManager) deleteForSpace(m *poolReclaim, x catalog.Snapshot) {
 	m.search.state = searchBusy
 	why := reclaimableOrigin(&x)
-	isLoss := s.view.Incidents && x.By != catalog.ByStandby // A standby's base is nobody's history.
+	// A standby's base is nobody's history.
+	isLoss := s.view.Supports(catalog.FeatureIncidents) && x.By != catalog.ByStandby
 	drop := catalog.DropSnapshot{Epoch: s.epoch, Volume: x.Volume, Snapshot: x.ID, ForSpace: isLoss}
 	s.core.propose(drop, func(d Decided) {
 		m.search.state = searchNext

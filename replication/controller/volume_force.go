@@ -206,7 +206,7 @@ func (c *Core) checkAdoptable(tv *catalog.Volume, p, listed catalog.Place) (peer
 		return rep, "its node or pool cannot be reached"
 	case k == foreign && !c.isAdoptableFormer(tv, p, rep):
 		return rep, why
-	case p != listed && !c.view.Relocations:
+	case p != listed && !c.view.Supports(catalog.FeatureRelocations):
 		return rep, "it is in another pool than the catalog says: run pmsapp cluster upgrade finish first"
 	case p != listed && !c.mayRelocate(p):
 		return rep, "it is in a pool that was removed: add that again with pmsapp pool add"

@@ -18,7 +18,7 @@ const reopenWait = 3 * time.Second
 // generation, and it is served again. All other volumes go on. If the cluster does not support generations yet, because
 // its upgrade is not finished, the leader ends the epoch and takes over again instead.
 func (c *Core) reopenVolume(v *vol, why string) {
-	if !c.view.Servers {
+	if !c.view.Supports(catalog.FeatureServers) {
 		c.endEpoch(why)
 		return
 	}

@@ -56,7 +56,7 @@ func (c *Core) servedDecided(vols []*vol, ev Decided) {
 			continue
 		}
 		v.stage, v.state, v.reason = opening, Opening, ""
-		v.places, v.size, v.eligibility = tv.Replicas, tv.Size, c.view.Eligibility
+		v.places, v.size, v.eligibility = tv.Replicas, tv.Size, c.view.Supports(catalog.FeatureEligibility)
 		c.snapshots.noteAbsences(tv, v.judged)
 		for _, m := range v.judged.members {
 			v.uses = append(v.uses, m.Place.Node)
@@ -69,7 +69,8 @@ func (c *Core) servedDecided(vols []*vol, ev Decided) {
 		}
 		c.noteServer(tv, v)
 		e := OpenMirror{Epoch: c.r.epoch, Volume: vol, Members: v.judged.members, Prior: v.prior,
-			Digests: c.view.Digests, Rejoins: c.view.Rejoins, Eligibility: c.view.Eligibility}
+			Digests: c.view.Supports(catalog.FeatureDigests), Rejoins: c.view.Supports(catalog.FeatureRejoins),
+			Eligibility: c.view.Supports(catalog.FeatureEligibility)}
 		if v.server != c.self {
 			e.Server, e.Generation = v.server, c.r.generations[v.id].number
 		}
@@ -206,7 +207,7 @@ func (c *Core) mirrorEnded(ev MirrorEnded) {
 	}
 	// During a hand-over the epoch ends at once. No volume is reopened in a hand-over, so the hand-over would otherwise
 	// wait for this volume until it times out, while the I/O of all other volumes is paused.
-	if !c.view.Servers || c.isHandingOver() || errors.Is(ev.Err, peer.ErrEpoch) &&
+	if !c.view.Supports(catalog.FeatureServers) || c.isHandingOver() || errors.Is(ev.Err, peer.ErrEpoch) &&
 		!errors.Is(ev.Err, peer.ErrGeneration) {
 		c.endEpoch(v.reason)
 		return
@@ -265,6 +266,6 @@ func (c *Core) driveEnded() {
 
 // mayReopenEnded tells whether a volume that was suspended can be reopened without a new epoch.
 func (c *Core) mayReopenEnded(v *vol) bool {
-	return c.view.Servers && v.isClosed && !v.hasMemberOnNewNode(c.byID[v.id]) &&
+	return c.view.Supports(catalog.FeatureServers) && v.isClosed && !v.hasMemberOnNewNode(c.byID[v.id]) &&
 		!c.isHandingOver() && !c.isForcing(v.id) && !c.isBeingDeleted(v.id)
 }

@@ -132,7 +132,7 @@ func applyForce(v *catalog.View, p catalog.ForceVolume) error {
 		before := tv.Replicas
 		tv.Foreign, tv.Size, tv.Replicas, tv.Retired = false, max(tv.Size, p.Size), []catalog.Place{p.Place}, nil
 		for _, q := range p.Others {
-			if v.SnapshotPoints && q.Node != p.Place.Node { // the upgrade is finished
+			if v.Supports(catalog.FeatureSnapshots) && q.Node != p.Place.Node { // the upgrade is finished
 				before = append(slices.Clip(before), q)
 				tv.Leaving = append(slices.Clip(tv.Leaving), catalog.LeavingReplica{Node: q.Node,
 					Why: catalog.WhyAsked})

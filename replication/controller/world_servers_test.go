@@ -28,10 +28,10 @@ func (s *script) servers(cmd string, a []string) {
 	switch cmd {
 	case "servers": // the upgrade is finished, so other nodes than the leader may serve volumes
 		s.w.view = s.w.change()
-		s.w.view.Servers = true
+		s.w.view.Features |= catalog.FeatureServers
 	case "leases": // the upgrade is finished that brings leases
 		s.w.view = s.w.change()
-		s.w.view.Leases = true
+		s.w.view.Features |= catalog.FeatureLeases
 	case "wish": // wish v b [virtual]: node b is to serve v; "wish v -": the leader is
 		id, paths := ids.Node{}, catalog.PathsNodes
 		if a[1] != "-" {

@@ -99,7 +99,8 @@ func (s *script) snapshots(cmd string, a []string) {
 	switch cmd {
 	case "finished":
 		s.w.view = s.w.change()
-		s.w.view.SnapshotPoints, s.w.view.Lineage = true, lineageID("catalog")
+		s.w.view.Features |= catalog.FeatureSnapshots
+		s.w.view.Lineage = lineageID("catalog")
 	case "snapshot":
 		s.req++
 		ev := Snapshot{Request: s.req, Now: time.Unix(0, 0).Add(s.now), Template: catalog.TakeSnapshot{Name: a[0],

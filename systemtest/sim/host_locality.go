@@ -183,6 +183,6 @@ func (n *node) breakLeases(v *catalog.View) *catalog.View {
 		return v
 	}
 	w := *v
-	w.Leases = false
+	w.Features &^= catalog.FeatureLeases
 	return &w
 }

@@ -325,12 +325,14 @@ func (c *Cluster) isVolatile(id ids.Volume) bool {
 // breakEligibility may change what a controller knows about eligible replicas. A run with another planted fault has
 // none, so that the seeds in testdata/bites.txt keep their timing.
 func (c *Cluster) breakEligibility(v *catalog.View) *catalog.View {
-	if c.planted == BreakNothing || !v.Eligibility {
+	if c.planted == BreakNothing || !v.Supports(catalog.FeatureEligibility) {
 		return v
 	}
 
 	w := *v
-	w.Eligibility = c.plan.idle
+	if !c.plan.idle {
+		w.Features &^= catalog.FeatureEligibility
+	}
 	if !c.isPlanted(BreakEligibleReverted) {
 		return &w
 	}

@@ -41,7 +41,7 @@ func (c *Cluster) startSnapshots() {
 		if c.faultsEnded {
 			return
 		}
-		if c.committed.view.SnapshotPoints {
+		if c.committed.view.Supports(catalog.FeatureSnapshots) {
 			switch {
 			// This repeats a request, as a client does that got no answer.
 			case len(s.requests) > 0 && s.rand.Chance(0.2):
@@ -235,7 +235,7 @@ func (c *Cluster) isOlder(y, o *op, b int) bool {
 // returns "" if there is none. If a restored catalog does not know yet that the upgrade was finished, it has no
 // snapshots, and nothing is compared.
 func (c *Cluster) snapshotMismatch() string {
-	if !c.committed.view.SnapshotPoints {
+	if !c.committed.view.Supports(catalog.FeatureSnapshots) {
 		return ""
 	}
 	for vol, id := range c.volIDs {

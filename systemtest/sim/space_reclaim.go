@@ -37,7 +37,7 @@ func (c *Cluster) startSchedule() {
 		if c.faultsEnded {
 			return
 		}
-		if l := c.leader(); l != nil && c.committed.view.SnapshotPoints {
+		if l := c.leader(); l != nil && c.committed.view.Supports(catalog.FeatureSnapshots) {
 			w := snapshotRequest{group: c.reclaims.rand.ID(), requestedAt: c.history.tick()}
 			for vol := range c.volIDs {
 				if c.committedVolume(vol) != nil {

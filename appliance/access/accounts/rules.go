@@ -9,10 +9,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-// rulesSince is the first version of the catalog's commands that stores the permission rules and the creator of each
-// token.
-const rulesSince = 6
-
 // Rules implements api.UserBackend. It returns the permission rules: who may delete data for good, and for how many
 // days operators may lock a snapshot.
 func (m *Manager) Rules(context.Context) (api.Rules, error) {
@@ -45,7 +41,7 @@ func (m *Manager) SetRules(ctx context.Context, request string, s api.SetRules) 
 			*s.LockDays,
 			catalog.MaxLockDays)
 	}
-	if err := requests.MayWrite(m.Cluster.State(), rulesSince, "a rule for operators"); err != nil {
+	if err := requests.MayWrite(m.Cluster.State(), catalog.RulesSince, "a rule for operators"); err != nil {
 		return api.Rules{}, err
 	}
 	if err := m.Requests.Propose(ctx, catalog.Command{Request: request, Body: change}); err != nil {

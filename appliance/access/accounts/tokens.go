@@ -79,7 +79,7 @@ func (m *Manager) issueToken(ctx context.Context, request string, a catalog.APIT
 	}
 	command := catalog.Command{Request: request, Time: tokenExpiryCutoff(m.Cluster.State(), a, now, certain),
 		Body: catalog.PutAPIToken{Access: a}}
-	if m.Cluster.State().MayWrite(rulesSince) == nil {
+	if m.Cluster.State().MayWrite(catalog.RulesSince) == nil {
 		by := api.CallerOf(ctx)
 		a.From = hostOf(by.From)
 		if a.User == "" { // a session belongs to its user

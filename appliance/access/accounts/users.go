@@ -16,9 +16,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/event"
 )
 
-// usersSince is the first version of the catalog's commands that knows users.
-const usersSince = 5
-
 // sessionLifetime is how long a session lasts after the login.
 const sessionLifetime = 12 * time.Hour
 
@@ -70,7 +67,7 @@ func showUser(st *catalog.State, u catalog.User) api.User {
 
 // checkNewAccount checks the role and the prefix of a new user or token.
 func (m *Manager) checkNewAccount(role, prefix string) error {
-	if err := requests.MayWrite(m.Cluster.State(), usersSince, "having users and tokens"); err != nil {
+	if err := requests.MayWrite(m.Cluster.State(), catalog.UsersSince, "having users and tokens"); err != nil {
 		return err
 	}
 	return users.CheckRole(role, prefix)

@@ -23,11 +23,9 @@ import (
 // content. A call is refused if the catalog already has its key with another digest. The digest is keyed, because calls
 // may contain passwords, and the catalog is copied to backups.
 //
-// Until an upgrade is finished, a node of the previous release may become leader. It recognizes a repeated call by the
-// key alone. So there are no digests until then, and a recorded key without a digest matches any call with that key.
-
-// digestSince is the version of the catalog's commands from which all nodes understand the digests in request ids.
-const digestSince = 5
+// Until the upgrade to catalog.RequestDigestsSince is finished, a node of an older release may become leader. It
+// recognizes a repeated call by the key alone. So there are no digests until then, and a recorded key without a digest
+// matches any call with that key.
 
 // digestBytes is the length of the digest of a call's content in a request id. It is shorter than an id, so a request
 // id with a digest never looks like the record of a resolved name (resolved_names.go), which ends with an id.
@@ -79,7 +77,7 @@ func requestID(st *catalog.State, request, digest string) (id string, again bool
 			return r.ID, true, nil
 		}
 	}
-	if digest == "" || st.MayWrite(digestSince) != nil {
+	if digest == "" || st.MayWrite(catalog.RequestDigestsSince) != nil {
 		return request, false, nil
 	}
 	return request + "\n" + digest, false, nil

@@ -90,9 +90,6 @@ func volumeSet(name string) func(Owner, string) string {
 
 func replicasOf(v catalog.Volume) int { return cmp.Or(v.Wanted, v.StayingReplicas()) }
 
-// labelsSince is the first version of the catalog's commands that knows catalog.SetLabels.
-const labelsSince = 5
-
 // setNote sets a volume's note. If the labels change too, setLabels sets both: the note and the labels share one size
 // limit, so they need one catalog command.
 func setNote(_ context.Context, c Change) (catalog.Body, error) {
@@ -100,7 +97,7 @@ func setNote(_ context.Context, c Change) (catalog.Body, error) {
 		return nil, nil
 	}
 	return catalog.SetLabels{Volume: c.Volume.ID, Note: &c.Value},
-		requests.MayWrite(c.State, labelsSince, "a note or a label")
+		requests.MayWrite(c.State, catalog.LabelsSince, "a note or a label")
 }
 
 func setLabels(_ context.Context, c Change) (catalog.Body, error) {
@@ -111,7 +108,7 @@ func setLabels(_ context.Context, c Change) (catalog.Body, error) {
 	if json.Unmarshal([]byte(c.Value), &change.Labels) != nil {
 		return nil, api.Errorf(api.ErrInvalid.In("labels"), "", "labels: %.40q is no JSON object of texts", c.Value)
 	}
-	return change, requests.MayWrite(c.State, labelsSince, "a note or a label")
+	return change, requests.MayWrite(c.State, catalog.LabelsSince, "a note or a label")
 }
 
 func labelsLine(o Owner, value string) string {

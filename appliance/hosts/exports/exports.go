@@ -41,16 +41,11 @@ func isPresumed(s *catalog.State, v catalog.Volume) bool {
 		catalog.HasNode(v.InSync, v.ServedBy)
 }
 
-// guardedSince is the catalog version from which all nodes can refuse the writes of a second Windows host to a volume
-// (see isGuarded). Until the upgrade to this version is finished, nodes only warn of such a host. Otherwise a failover
-// between an old and a new node would change who may write.
-const guardedSince = 17
-
 // isGuarded reports whether only one Windows host may write to a volume without reservations. The guard applies only if
 // an admin has declared the volume exclusive. It is not the default, because the validation test of a Windows failover
 // cluster and Oracle's ASM write from several hosts on purpose.
 func isGuarded(s *catalog.State, v catalog.Volume) bool {
-	return v.Use == catalog.UseExclusive && s.MayWrite(guardedSince) == nil
+	return v.Use == catalog.UseExclusive && s.MayWrite(catalog.SecondHostGuardSince) == nil
 }
 
 // unit returns a volume as hosts see it.

@@ -16,9 +16,6 @@ const (
 	criticalWithoutLeader = time.Minute      // so long without a leader is critical, unless all nodes were off
 )
 
-// contactReportsSince is the first version of the catalog whose nodes can send a ContactReport.
-const contactReportsSince = 10
-
 // report returns the event for an outage, and whether the outage is worth reporting. The parameter answers has the
 // nodes' reports of their last contact with a leader. Their durations are relative to the parameter now.
 func report(st *catalog.State, w wait, answers map[ids.Node]ContactReport, now time.Time) (_ event.Event, isNews bool) {
@@ -62,7 +59,7 @@ func cause(st *catalog.State, answers map[ids.Node]ContactReport, last ContactRe
 		if st.IsFormer(id) {
 			former = append(former, n.Name)
 		}
-		if a, ok := answers[id]; ok && a.Up < last.Ago || !ok && n.Version >= contactReportsSince {
+		if a, ok := answers[id]; ok && a.Up < last.Ago || !ok && n.Version >= catalog.ContactReportsSince {
 			away = append(away, n.Name)
 		}
 	}

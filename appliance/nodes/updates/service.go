@@ -19,10 +19,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// supportedSince is the catalog version of the first release whose leaders continue a rolling update. The update itself
-// writes nothing new to the catalog, so it needs no finished upgrade.
-const supportedSince = 21
-
 // orderTimeout is how long a node may take to store an order.
 const orderTimeout = 10 * time.Second
 
@@ -80,7 +76,7 @@ func mayBegin(f health.Facts) error {
 	if obstacles := clusterObstacles(f); len(obstacles) > 0 {
 		return api.Errorf(api.ErrConflict, obstacles[0].Todo, "no node can be updated now: %s", obstacles[0].Text)
 	}
-	if old := f.State.NodesOlderThan(supportedSince); len(old) > 0 {
+	if old := f.State.NodesOlderThan(catalog.RollingUpdatesSince); len(old) > 0 {
 		return api.Errorf(api.ErrConflict, "install this release there with apt first",
 			"the release of %s cannot take part in an update", humanize.Names(old))
 	}

@@ -97,7 +97,7 @@ func TestReusedExtentIsNeverPassedOffAsTheOldFile(t *testing.T) {
 			n.do("files", peer.Command{Kind: peer.Reset, Spec: n.store.MetadataDirs()[0].Replicas()[0]})
 		}},
 		"a restored catalog without the share": {"a b", func(n *node) {
-			n.state = &catalog.State{Lineage: ids.NewLineage(), Upgraded: poolmeta.Since, Index: 7}
+			n.state = &catalog.State{Lineage: ids.NewLineage(), Upgraded: catalog.PoolMetadataSince, Index: 7}
 			n.save()
 		}},
 		"a damaged record": {"a? b?", func(n *node) { n.corrupt("PMSZERO") }},
@@ -226,7 +226,7 @@ func TestShareKeepsLinksAndAttributes(t *testing.T) {
 
 func TestNothingIsSavedBeforeTheUpgradeIsFinished(t *testing.T) {
 	n := newNode(t, false)
-	n.state.Upgraded = poolmeta.Since - 1
+	n.state.Upgraded = catalog.PoolMetadataSince - 1
 	n.createShare()
 	n.save()
 	n.reuse()

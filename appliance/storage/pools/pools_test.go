@@ -241,7 +241,8 @@ func TestMayGrow(t *testing.T) {
 	if p.MayGrow() {
 		t.Error("they grow before the catalog is open")
 	}
-	for version, want := range map[int]bool{0: false, GrowthSince - 1: false, GrowthSince: true} {
+	const since = catalog.PoolGrowthSince
+	for version, want := range map[int]bool{0: false, since - 1: false, since: true} {
 		if p.SetCatalog(func() *catalog.State { return &catalog.State{Upgraded: version} }); p.MayGrow() != want {
 			t.Errorf("version %d: %v", version, !want)
 		}

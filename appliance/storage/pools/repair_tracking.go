@@ -18,9 +18,6 @@ import (
 // This file remembers which pools were repaired after another program had written to their disks, until their volumes
 // are scrubbed. See "Repaired pools" in DESIGN.md.
 
-// RepairedSince is the first catalog version whose releases write repairedFile.
-const RepairedSince = 17
-
 const repairedFile = "pools.repaired"
 
 // emptyPoolReportTime is how long the repair of a pool without volumes is reported.
@@ -55,7 +52,7 @@ func (p *Pools) updateRepairs() error {
 }
 
 // update adds the repairs that pools have newly reported, and forgets a repair once all volumes in its pool have been
-// scrubbed. It saves the result in the file if the cluster has been upgraded to RepairedSince.
+// scrubbed. It saves the result in the file if the cluster has been upgraded to catalog.RepairedPoolsSince.
 func (r *repairTracker) update(file string, pools []replica.PoolInfo, st *catalog.State, now time.Time) (err error) {
 	next := map[ids.Pool]time.Time{}
 	if r.began.IsZero() {
@@ -79,7 +76,7 @@ func (r *repairTracker) update(file string, pools []replica.PoolInfo, st *catalo
 	r.mu.Lock()
 	r.open = next
 	r.mu.Unlock()
-	if err != nil || maps.EqualFunc(next, r.saved, time.Time.Equal) || st.MayWrite(RepairedSince) != nil {
+	if err != nil || maps.EqualFunc(next, r.saved, time.Time.Equal) || st.MayWrite(catalog.RepairedPoolsSince) != nil {
 		return err
 	}
 	b, err := json.Marshal(next)

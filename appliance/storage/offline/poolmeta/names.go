@@ -14,9 +14,6 @@ import (
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
-// Since is the catalog version from which pools have the copy. Earlier releases would not keep it up to date.
-const Since = 21
-
 // Names is what a pool knows of the catalog.
 type Names struct {
 	Header

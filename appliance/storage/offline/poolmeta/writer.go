@@ -48,7 +48,7 @@ func NewWriter(dir *replica.MetadataDir, node string, state func() *catalog.Stat
 // before the callback began.
 func (w *Writer) Save(now time.Time, catchUp func() bool) error {
 	s := w.state()
-	if s.MayWrite(Since) != nil {
+	if s.MayWrite(catalog.PoolMetadataSince) != nil {
 		return nil
 	}
 

@@ -1,0 +1,309 @@
+package catalog
+
+// This file is the table of catalog versions. A catalog version numbers the formats of the commands and of the state,
+// and everything else on which nodes must agree (DESIGN.md). Each feature has a constant here, under the version that
+// has added it, and code asks State.MayWrite with that constant. The number of a released feature never changes.
+
+// Version is the newest catalog version that this program supports. A new format gets this version. If a program with
+// this version may be in use already, raise the version first.
+const Version = 22
+
+// BaseVersion is the version of the commands and of all other formats that a cluster writes until an admin finishes an
+// upgrade.
+const BaseVersion = 3
+
+// firstVersion has the commands that every program knows.
+const firstVersion = 1
+
+// Version 2.
+const (
+	// binarySince adds the binary form of changes of file trees.
+	binarySince = 2
+)
+
+// Version 3.
+const (
+	// restoredSince is the version of the commands that every node of a restored catalog must know. An older program
+	// would trust the in-sync sets in it.
+	restoredSince = 3
+	// withdrawSince adds Withdraw.
+	withdrawSince = 3
+)
+
+// Version 4.
+const (
+	// AdminSince adds SetAdmin.
+	AdminSince = 4
+	// finishSince adds FinishUpgrade.
+	finishSince = 4
+	// From JournalSince on, nodes use the journal and incremental snapshots. Older programs would report the catalog of
+	// such a node as corrupt.
+	JournalSince = 4
+	// From NamesSince on, Apply refuses a name that is equal to another one except for case (DESIGN.md). It also adds
+	// RenameVolume.
+	NamesSince = 4
+	// ruleSince adds the newer fields of a ShareRule.
+	ruleSince = 4
+	// From wantedSince on, the catalog records how many replicas each volume is to have.
+	wantedSince = 4
+)
+
+// Version 5.
+const (
+	// LabelsSince adds the labels of volumes.
+	LabelsSince = 5
+	// NotifySince adds receivers and alarms.
+	NotifySince = 5
+	// From RequestDigestsSince on, request ids have a digest of the call. An older leader recognizes a repeated call by
+	// its key alone, so a recorded key without a digest matches any call with that key.
+	RequestDigestsSince = 5
+	// SnapshotsSince adds snapshots.
+	SnapshotsSince = 5
+	// TunablesSince adds SetTunables.
+	TunablesSince = 5
+	// UsersSince adds users and their tokens.
+	UsersSince = 5
+)
+
+// Version 6.
+const (
+	// endLocksSince adds EndLocks. Before the upgrade to that version is finished, a lock's date is compared with the
+	// time in each command, which is the wall clock of the proposing leader.
+	endLocksSince = 6
+	// From eventCategoriesSince on, the event log limits the number of events separately for each eventCategory.
+	eventCategoriesSince = 6
+	// KeysSince adds Keys.
+	KeysSince = 6
+	// From LongLinksSince on, the catalog allows symbolic links of more than filetree.OldTarget bytes.
+	LongLinksSince = 6
+	// From makersSince on, the catalog records who made a token.
+	makersSince = 6
+	// reachSince adds Receiver.Reached.
+	reachSince = 6
+	// RulesSince adds SetRules.
+	RulesSince = 6
+)
+
+// Version 7.
+const (
+	// ClonesSince adds clones.
+	ClonesSince = 7
+	// LeaderAffinitySince adds leader affinity.
+	LeaderAffinitySince = 7
+	// longNamesSince adds names of volumes with _ and ., and names of volumes and snapshots with more than 63
+	// characters. Programs for hypervisors and containers use such names.
+	longNamesSince = 7
+	// oauthSince adds OAuth 2 for mail servers.
+	oauthSince = 7
+	// From othersLeaveSince on, `volume force` on a restored catalog keeps a volume's surplus replicas until their
+	// snapshots are safe, instead of deleting them at once (letOthersLeave).
+	othersLeaveSince = 7
+	// SchedulesSince adds schedules for snapshots.
+	SchedulesSince = 7
+	// ShareSnapshotsSince adds snapshots of shares.
+	ShareSnapshotsSince = 7
+)
+
+// Version 8.
+const (
+	// ServersSince adds delegating a volume to another node than the leader.
+	ServersSince = 8
+)
+
+// Version 9.
+const (
+	// From AheadSince on, the catalog can detect and rescue a replica that is ahead of the members.
+	AheadSince = 9
+)
+
+// Version 10.
+const (
+	// AddressesSince adds source addresses, address groups, and exports that are read-only.
+	AddressesSince = 10
+	// From ContactReportsSince on, nodes report their contact with the leader.
+	ContactReportsSince = 10
+	// From EventArgsSince on, events have arguments.
+	EventArgsSince = 10
+	// PaddingSince adds the padding of volumes.
+	PaddingSince = 10
+	// From SeveritySince on, an alarm has a severity.
+	SeveritySince = 10
+	// SpaceSince adds SpaceSettings, scratch volumes, provisioning limits that do not count the trash, and the quotas
+	// and host lists of API tokens.
+	SpaceSince = 10
+	// WeeklySince adds weekly reports.
+	WeeklySince = 10
+)
+
+// Version 11.
+const (
+	// BatchSince adds Batch, ActivateTrashed and ForgetPool.
+	BatchSince = 11
+	// ClassesSince adds the classes of pools and of volumes.
+	ClassesSince = 11
+	// From LinksSince on, the catalog records a node's addresses on direct cables (Node.Links).
+	LinksSince = 11
+	// MaintenanceSince adds the maintenance of a node, and the commands of two_node_votes.go.
+	MaintenanceSince = 11
+	// From PoolGrowthSince on, releases can open a pool that has grown with its block device.
+	PoolGrowthSince = 11
+	// PoolMovesSince adds moves between the pools of one node.
+	PoolMovesSince = 11
+	// From ReplicaTLSSince on, the sessions between replicas are encrypted.
+	ReplicaTLSSince = 11
+)
+
+// Version 12.
+const (
+	// BackupsSince adds repositories and backups (DESIGN.md, "Backups").
+	BackupsSince = 12
+)
+
+// Version 13.
+const (
+	// FollowingSince adds leases, relays, home addresses, and volumes that follow their hosts (docs/adr/following.md).
+	FollowingSince = 13
+)
+
+// Version 14.
+const (
+	// From anyBatchSince on, a Batch may have commands that are newer than BatchSince.
+	anyBatchSince = 14
+	// From bypassSince on, a node can act as a bypass, forwarding probes and connections between two other nodes.
+	bypassSince = 14
+	// CorruptMarksSince adds marks on corrupt backups (CorruptMark), warnings of commands that lead to fewer backups
+	// (BackupReduction), and a repository's size and traffic (RepositoryUsage).
+	CorruptMarksSince = 14
+	// RemovalsSince adds removals which the leader finishes.
+	RemovalsSince = 14
+)
+
+// Version 15.
+const (
+	// From DeclinedSince on, an admin can dismiss items of the protection checklist.
+	DeclinedSince = 15
+	// From DestinationsSince on, a schedule can have several repositories, and a repository has DownloadLimit and
+	// RepositoryUpkeep.Unexpired.
+	DestinationsSince = 15
+	// DiskEncryptionSince adds the encryption of disks.
+	DiskEncryptionSince = 15
+	// GuestsSince adds Volume.Guest and Volume.RestoredFrom.
+	GuestsSince = 15
+	// From homeWithoutPoolsSince on, a node without pools keeps its home address when it rejoins under a new identity.
+	homeWithoutPoolsSince = 15
+	// From ListeningSince on, NFS and direct cables between nodes can be configured in the catalog, and not only in the
+	// configuration files.
+	ListeningSince = 15
+	// From PoolPartitionSince on, releases can open a pool that has written a partition table.
+	PoolPartitionSince = 15
+)
+
+// Version 16.
+const (
+	// SparesSince adds spare disks for the encryption.
+	SparesSince = 16
+)
+
+// Version 17.
+const (
+	// From DivergedSince on, the catalog records the data for detecting a diverged replica.
+	DivergedSince = 17
+	// IdentitiesSince adds LUNHistory, TargetHistory and OpenTarget.
+	IdentitiesSince = 17
+	// From LineageKeysSince on, nodes can be notified that they are superseded, and backups of the catalog have the
+	// keys for that (internal/lineage/DESIGN.md).
+	LineageKeysSince = 17
+	// From RelocationsSince on, the catalog can record a misplaced replica in the pool where it was found
+	// (RelocateReplica).
+	RelocationsSince = 17
+	// RenewalSince adds DiskEncryption.ExposedSecrets, and Stale, Leaked, Exposed and From of NodeEncryption.
+	RenewalSince = 17
+	// From RepairedPoolsSince on, nodes record which pools were repaired.
+	RepairedPoolsSince = 17
+	// From SecondHostGuardSince on, nodes refuse the writes of a second Windows host to a volume. Earlier they only
+	// warn, or a failover between an old and a new node would change who may write.
+	SecondHostGuardSince = 17
+)
+
+// Version 18.
+const (
+	// ClusterNameSince adds a name for the cluster.
+	ClusterNameSince = 18
+	// HeartbeatSince adds a heartbeat URL.
+	HeartbeatSince = 18
+)
+
+// Version 19.
+const (
+	// AuditLogSince adds an audit log apart from the event log.
+	AuditLogSince = 19
+	// ConnectorsSince adds connectors.
+	ConnectorsSince = 19
+	// From ExtendedNAASince on, new volumes have an NAA designator of type 6. A node of an earlier version would report
+	// another designator for such a volume than the other nodes do.
+	ExtendedNAASince = 19
+	// From FreezesSince on, a schedule can freeze guests.
+	FreezesSince = 19
+	// SecondFactorSince adds second factors.
+	SecondFactorSince = 19
+	// From userNamesSince on, the names of users may contain dots, underscores and @.
+	userNamesSince = 19
+	// WebCertificateSince adds an uploaded certificate.
+	WebCertificateSince = 19
+)
+
+// Version 20.
+const (
+	// From CursorsSince on, the catalog records how far long work has come, and when scrubs are overdue.
+	CursorsSince = 20
+	// From DigestsSince on, nodes compare replicas by digests, and record which blocks of a region an absent replica
+	// has missed.
+	DigestsSince = 20
+	// StandbySince adds a standby site.
+	StandbySince = 20
+)
+
+// Version 21.
+const (
+	// From CommitIndexSince on, a node stores how far its log is committed.
+	CommitIndexSince = 21
+	// From DiscardSince on, a rollback can discard the present state.
+	DiscardSince = 21
+	// From DiscardsSince on, nodes tell what a discard would cost (peer.Command.Discard).
+	DiscardsSince = 21
+	// EligibilitySince adds eligible replicas.
+	EligibilitySince = 21
+	// From FailbackSince on, a promotion carries the changes and removals of the other site to this one.
+	FailbackSince = 21
+	// From ImportsSince on, a client can fill a new volume from a disk image.
+	ImportsSince = 21
+	// IncidentsSince adds incidents.
+	IncidentsSince = 21
+	// From ManySubdirsSince on, a directory may have any number of subdirectories.
+	ManySubdirsSince = 21
+	// From PoolMetadataSince on, pools have a copy of the metadata of their volumes. Earlier releases would not keep it
+	// up to date.
+	PoolMetadataSince = 21
+	// PunchHolesSince adds filetree.PunchHoles.
+	PunchHolesSince = 21
+	// ReadSnapshotsSince adds State.ReadSnapshots.
+	ReadSnapshotsSince = 21
+	// From RejoinSince on, a replica of a former lineage keeps its data when it returns, and a forced quorum records
+	// the catalog that it continues (Ancestor).
+	RejoinSince = 21
+	// RollingUpdatesSince is the catalog version of the first release whose leaders continue a rolling update. The
+	// update itself writes nothing new to the catalog, so it needs no finished upgrade.
+	RollingUpdatesSince = 21
+	// From ScheduleLocksSince on, a schedule can lock its snapshots.
+	ScheduleLocksSince = 21
+	// From ShareClonesSince on, a share can be cloned, or rolled back as a whole.
+	ShareClonesSince = 21
+)
+
+// Version 22.
+const (
+	// From ImageIndexSince on, a TreeImageLocation may lead to an index of the image.
+	ImageIndexSince = 22
+	// ReplyExpirySince adds filetree.ExpireReplies.
+	ReplyExpirySince = 22
+)

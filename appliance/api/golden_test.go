@@ -1,0 +1,99 @@
+package api
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// TestDeclarationsMatchGoldenFile makes each change of a route, a role or an audit text visible in review.
+func TestDeclarationsMatchGoldenFile(t *testing.T) {
+	targets := map[routeTarget]string{anywhere: "anywhere", leader: "leader", leaderAnyway: "leader-anyway",
+		leaderOrLocal: "leader-or-local", namedNode: "named-node"}
+
+	var lines []string
+	for _, c := range tableOf(t) {
+		lines = append(lines, fmt.Sprintf("%s | role %q at %s names %q", c.pattern, c.may, targets[c.at], c.names))
+
+		texts := auditTexts()[c.pattern]
+		if text := disclosureTexts()[c.pattern]; text != "" {
+			texts = append(texts, text)
+		}
+		for i, text := range texts {
+			lines = append(lines, fmt.Sprintf("%s | text %d: %s", c.pattern, i+1, text))
+		}
+		for i, text := range shareAuditTexts()[c.pattern] {
+			lines = append(lines, fmt.Sprintf("%s | text of a share %d: %s", c.pattern, i+1, text))
+		}
+		if isDownload(c.pattern) {
+			lines = append(lines, c.pattern+" | text of a download")
+		}
+	}
+
+	slices.Sort(lines)
+	checkGoldenFile(t, "testdata/calls.txt", strings.Join(lines, "\n")+"\n")
+}
+
+// TestOpenAPIMatchesGoldenFile compares the whole document, in one line for each operation and each schema.
+func TestOpenAPIMatchesGoldenFile(t *testing.T) {
+	encoded, err := newWorld(t).a.server.openAPI()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var document map[string]any
+	if err := json.Unmarshal(encoded, &document); err != nil {
+		t.Fatal(err)
+	}
+	delete(document["info"].(map[string]any), "version")
+
+	var text strings.Builder
+	writeMembers(&text, "", document, 3)
+	checkGoldenFile(t, "testdata/openapi.txt", text.String())
+}
+
+// writeMembers writes a line for each value that is nested in depth JSON objects, with the keys that lead to it.
+func writeMembers(text *strings.Builder, keys string, value any, depth int) {
+	object, isObject := value.(map[string]any)
+	if !isObject || depth == 0 {
+		encoded, _ := json.Marshal(value) // It was decoded from JSON.
+		fmt.Fprintf(text, "%s%s\n", keys, encoded)
+		return
+	}
+
+	for _, key := range slices.Sorted(maps.Keys(object)) {
+		writeMembers(text, keys+key+" ", object[key], depth-1)
+	}
+}
+
+// checkGoldenFile fails for each line in which a text differs from a file. With UPDATE=1 it writes the file instead.
+func checkGoldenFile(t *testing.T, file, got string) {
+	t.Helper()
+
+	if os.Getenv("UPDATE") != "" {
+		if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	want, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	gotLines, wantLines := strings.Split(got, "\n"), strings.Split(string(want), "\n")
+	for _, line := range gotLines {
+		if !slices.Contains(wantLines, line) {
+			t.Errorf("%s lacks this line (UPDATE=1 writes it): %.300s", file, line)
+		}
+	}
+	for _, line := range wantLines {
+		if !slices.Contains(gotLines, line) {
+			t.Errorf("%s has a line that is gone (UPDATE=1 removes it): %.300s", file, line)
+		}
+	}
+}

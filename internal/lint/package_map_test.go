@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// TestMap: the package comment of appliance names each folder in it, and that of each folder names its packages. No
-// folder is so wide that one could not find one's way in it.
+// TestMap: the package comment of appliance names each folder in it, and that of each folder names its packages. So
+// does that of internal. No folder is so wide that one could not find one's way in it.
 func TestMap(t *testing.T) {
 	const root = "../../appliance"
 	check := func(dir string, most int) []string {
@@ -29,6 +29,7 @@ func TestMap(t *testing.T) {
 	for _, folder := range check(root, 16) {
 		check(filepath.Join(root, folder), 12)
 	}
+	check("../../internal", 55)
 }
 
 // packagesIn returns the names of the folders in a directory that have Go files.

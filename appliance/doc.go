@@ -38,7 +38,7 @@
 //
 // The lowest layer defines the node's interfaces to the outside:
 //
-//	api        the REST interface: its types, its server and its client
+//	api        the REST interface: its types, the declaration of each call, its server and its client
 //	config     the configuration file of a node
 //
 // # Who answers which question

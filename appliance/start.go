@@ -343,7 +343,8 @@ func (n *node) openAdmin(context.Context) error {
 		Homes: n.homes, Runner: n.runner, Listens: n.listeningReport, Replicas: n.replicas, Links: n.links.View,
 		Power: n.power.Faults, Findings: n.machineCheck.get, LocalEncryption: n.encryption,
 		WaitingHosts: &n.waitingHosts, WaitingClients: &n.waitingClients})
-	n.api = api.NewServer(n.admin, n.adminDigest, n.log)
+	n.api = api.NewServer(api.ServerConfig{Node: n.admin, Accounts: n.admin.Accounts(), Bindings: n.admin.Bindings(),
+		AdminToken: n.adminDigest, Log: n.log})
 	n.api.ConfirmRefusals(n.cluster.VerifyLeader)
 	n.api.AuditTo(n.admin.Auditor())
 	n.api.Own(admintoken.NewNodeToken(n.cluster, n.cfg.State, n.log))

@@ -120,7 +120,7 @@ type Parts struct {
 	WaitingClients  *standby.WaitingHosts // the same for suspended shares
 }
 
-// Backend does what admins ask for: it is the api.Backend of a node. Its methods are safe for concurrent use.
+// Backend does what admins ask for: it answers the REST calls of a node. Its methods are safe for concurrent use.
 type Backend struct {
 	Parts
 	subjects
@@ -137,8 +137,6 @@ type Backend struct {
 	clusterTime clustertime.Time // the time by which tokens expire
 
 }
-
-var _ api.Backend = (*Backend)(nil)
 
 // New makes the Backend of a node. The caller must also run the background loops that the method Loops returns.
 func New(p Parts) *Backend {
@@ -165,22 +163,24 @@ func (b *Backend) Loops() []base.Loop {
 		b.monitorCalls.Loops())
 }
 
+// Accounts returns what knows the callers of the API.
+func (b *Backend) Accounts() api.ServerAccounts { return b.accounts }
+
 // Auditor returns what records the changes and the logins that this node sees.
 func (b *Backend) Auditor() api.Auditor { return b.auditLog }
 
 // Close ends the restores of files that API calls have started in the background.
 func (b *Backend) Close() { b.fileRestoreCalls.Close() }
 
-// Leading implements api.Backend. It reports whether this node is the leader.
+// Leading reports whether this node is the leader.
 func (b *Backend) Leading() bool { return b.Cluster.IsLeader() }
 
-// IsSelf implements api.Backend. It reports whether name is this node's name or id.
+// IsSelf reports whether name is this node's name or id.
 func (b *Backend) IsSelf(name string) bool {
 	return name == b.Name || name == b.Cluster.Self().String()
 }
 
-// Forward implements api.Backend. It sends an API call to the named node, or to the leader if the name is empty, and
-// returns the reply.
+// Forward sends an API call to the named node, or to the leader if the name is empty, and returns the reply.
 func (b *Backend) Forward(ctx context.Context, to string, c api.Call) (reply api.Reply, err error) {
 	if to == "" {
 		if err = b.Cluster.CallLeader(ctx, "api", cluster.Attached{Request: c, Data: c.Data}, &reply); err != nil {

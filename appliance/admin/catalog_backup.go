@@ -12,8 +12,8 @@ import (
 // backupWait is how long a follower waits for its copy of the catalog to catch up with the leader's.
 const backupWait = 20 * time.Second
 
-// BackupCatalog implements api.Backend. It returns the encoded catalog for a backup. Any node can make the backup, as
-// soon as it has applied everything that was committed before the call.
+// BackupCatalog returns the encoded catalog for a backup. Any node can make the backup, as soon as it has applied
+// everything that was committed before the call.
 func (b *Backend) BackupCatalog(ctx context.Context) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, backupWait)
 	defer cancel()

@@ -24,8 +24,8 @@ import (
 // snapshot is deleted as soon as the clone exists. If this node dies first, the deletion is left to a later leader.
 const cloneSnapshotSeconds = 3600
 
-// CreateClone implements api.Backend. It creates a clone, with its settings and exports. It is idempotent: all ids are
-// derived from the request id, so a retried call resumes with what the first attempt has created.
+// CreateClone creates a clone, with its settings and exports. It is idempotent: all ids are derived from the request
+// id, so a retried call resumes with what the first attempt has created.
 func (b *Backend) CreateClone(ctx context.Context, request string, c api.NewClone) (api.Volume, error) {
 	if err := mayWrite(b.Cluster.State(), catalog.ClonesSince, "a clone"); err != nil {
 		return api.Volume{}, err
@@ -297,8 +297,8 @@ func (b *Backend) dropCloneSnapshot(ctx context.Context, group ids.ID) {
 	}
 }
 
-// FlattenVolume implements api.Backend. It starts or stops the flatten of a clone. The catalog records the request, so
-// that the next leader continues the flatten.
+// FlattenVolume starts or stops the flatten of a clone. The catalog records the request, so that the next leader
+// continues the flatten.
 func (b *Backend) FlattenVolume(ctx context.Context, request, name string, f api.Flatten) (api.Volume, error) {
 	v, err := b.ServedVolumeNamed(ctx, name)
 	if err != nil || v.Source == nil {

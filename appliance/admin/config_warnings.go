@@ -5,5 +5,5 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
 
-// Doubts implements api.Backend. It returns the configuration warnings.
+// Doubts returns the configuration warnings.
 func (b *Backend) Doubts() []api.ConfigWarning { return configwarning.All(b.Cluster.State()) }

@@ -10,7 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-// HostScripts implements api.Backend.
+// HostScripts returns a script for each kind of host, for an exported or mapped volume, or for a share.
 func (b *Backend) HostScripts(_ context.Context, volume string, q api.HostScriptQuery) ([]api.HostScript, error) {
 	v, err := b.VolumeNamed(volume)
 	if err != nil {

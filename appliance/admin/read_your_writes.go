@@ -2,12 +2,10 @@ package admin
 
 import "context"
 
-// CatchUp implements api.Backend. It waits, with a timeout, until this node reflects all catalog changes that were
-// committed before the call.
+// CatchUp waits, with a timeout, until this node reflects all catalog changes that were committed before the call.
 func (b *Backend) CatchUp(ctx context.Context) { b.Views.CatchUp(ctx) }
 
-// Spread implements api.Backend. It waits, with a timeout, until all storage nodes reflect this leader's present state
-// of the catalog.
+// Spread waits, with a timeout, until all storage nodes reflect this leader's present state of the catalog.
 func (b *Backend) Spread(ctx context.Context) { b.Views.Spread(ctx) }
 
 // handleAwaitIndex answers another node as soon as this node has applied the catalog up to a Raft log index, and has

@@ -19,9 +19,9 @@ import (
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
-// CreateSnapshots implements api.Backend. It takes snapshots of the named volumes at the same instant. The id of the
-// snapshots' group is derived from the request id. So a repeated call returns the snapshots that the first one made or,
-// if that is still in progress, waits for them.
+// CreateSnapshots takes snapshots of the named volumes at the same instant. The id of the snapshots' group is derived
+// from the request id. So a repeated call returns the snapshots that the first one made or, if that is still in
+// progress, waits for them.
 func (b *Backend) CreateSnapshots(ctx context.Context, request string, n api.NewSnapshot) ([]api.Snapshot, error) {
 	return b.createSnapshots(ctx, request, n, ids.ID{})
 }
@@ -187,7 +187,8 @@ func (b *Backend) showSnapshot(st *catalog.State, x catalog.Snapshot, where []co
 	return out
 }
 
-// Snapshots implements api.Backend. It lists the snapshots of a volume, or of all volumes if the name is empty.
+// Snapshots lists the snapshots of a volume, or of all volumes if the name is empty. They are sorted by volume, and the
+// oldest come first.
 func (b *Backend) Snapshots(_ context.Context, volume string) ([]api.Snapshot, error) {
 	st := b.Cluster.State()
 	volumes, out := st.VolumesByName(), []api.Snapshot{}
@@ -210,8 +211,7 @@ func (b *Backend) Snapshots(_ context.Context, volume string) ([]api.Snapshot, e
 	return out, nil
 }
 
-// Snapshot implements api.Backend. It describes one snapshot, including how many bytes its deletion would free on each
-// node.
+// Snapshot describes one snapshot, including how many bytes its deletion would free on each node.
 func (b *Backend) Snapshot(ctx context.Context, volume, name string) (api.Snapshot, error) {
 	_, x, err := b.SnapshotNamed(volume, name)
 	if err != nil {
@@ -242,7 +242,7 @@ type snapshotSpaceRequest struct {
 	Snapshot ids.ID     `json:"Snapshot"`
 }
 
-// SetSnapshot implements api.Backend. It changes the name, the expiry, the lock, the note or the labels of a snapshot.
+// SetSnapshot changes the name, the expiry, the lock, the note or the labels of a snapshot.
 func (b *Backend) SetSnapshot(ctx context.Context, request, volume, name string, s api.SetSnapshot) (api.Snapshot,
 	error) {
 	_, x, err := b.SnapshotNamed(volume, name)
@@ -280,8 +280,7 @@ func (b *Backend) SetSnapshot(ctx context.Context, request, volume, name string,
 	return b.Snapshot(ctx, volume, x.ID.String())
 }
 
-// DeleteSnapshot implements api.Backend. It deletes a snapshot that is not exported, and returns the clones that still
-// read the snapshot's data.
+// DeleteSnapshot deletes a snapshot that is not exported, and returns the clones that still read the snapshot's data.
 func (b *Backend) DeleteSnapshot(ctx context.Context, request, volume, name string) ([]api.Reader, error) {
 	reported := volume + "/" + name
 	id, again := requests.RecordedID(b.Cluster.State(), request, reported)

@@ -20,8 +20,8 @@ const maxRanges = 50_000
 // errDiffFull stops the comparison in DiffSnapshots when the response has reached maxRanges.
 var errDiffFull = errors.New("there are more")
 
-// DiffSnapshots implements api.Backend. It lists the byte ranges in which a snapshot differs from a second snapshot or,
-// if none is named, from the live volume.
+// DiffSnapshots lists the byte ranges in which a snapshot differs from a second snapshot or, if none is named, from the
+// live volume.
 func (b *Backend) DiffSnapshots(ctx context.Context, volume, name, with string, from int64) (api.Difference, error) {
 	v, x, err := b.DiskSnapshotNamed(volume, name)
 	if err != nil {
@@ -71,7 +71,7 @@ func openWhenServed(ctx context.Context, open func(catalog.Snapshot) (*snapshot.
 	return d, err
 }
 
-// OpenSnapshot implements api.Backend. It opens a snapshot so that the API can read its data.
+// OpenSnapshot opens a snapshot so that the API can read its data.
 func (b *Backend) OpenSnapshot(ctx context.Context, volume, name string) (api.SnapshotData, error) {
 	v, x, err := b.DiskSnapshotNamed(volume, name)
 	if err != nil {
@@ -114,4 +114,13 @@ func (s *snapshotData) ReadAt(_ context.Context, b []byte, off int64) error {
 	s.d.Submit(&block.Request{Op: block.Read, Off: off, Len: int64(len(b)), Data: b,
 		Done: func(r *block.Request) { done <- r.Err }})
 	return lookup.ExplainSnapshotError(s.v, s.x, <-done)
+}
+
+// openDiskOrFile opens a snapshot for reading or, if path is not empty, that file in the snapshot of a share.
+func (b *Backend) openDiskOrFile(ctx context.Context, volume, snapshot, path string) (api.SnapshotData, error) {
+	if path == "" {
+		return b.OpenSnapshot(ctx, volume, snapshot)
+	}
+
+	return b.OpenSnapshotFile(ctx, volume, snapshot, path)
 }

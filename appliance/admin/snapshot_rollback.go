@@ -16,10 +16,10 @@ import (
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
-// RestoreSnapshot implements api.Backend (invariant 26 in ARCHITECTURE.md). It starts the rollback of a volume to a
-// snapshot. It makes sure that no host is logged in to the volume, and takes a safety snapshot of the present state.
-// Then the catalog records the rollback. From then on this and every later leader holds the volume's I/O, until the
-// volume's content equals the snapshot. Controller.StartRollback does the copying.
+// RestoreSnapshot starts the rollback of a volume to a snapshot (invariant 26 in ARCHITECTURE.md). It makes sure that
+// no host is logged in to the volume, and takes a safety snapshot of the present state. Then the catalog records the
+// rollback. From then on this and every later leader holds the volume's I/O, until the volume's content equals the
+// snapshot. Controller.StartRollback does the copying.
 func (b *Backend) RestoreSnapshot(ctx context.Context, request, volume, name string,
 	g api.RollbackRequest) (api.RollbackResult,
 	error) {

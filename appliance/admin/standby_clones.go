@@ -55,7 +55,7 @@ func (b *Backend) makeShareOfClone(ctx context.Context, id ids.Volume, x catalog
 	return nil
 }
 
-// GuestRun implements api.GuestsBackend, for repositories and for the recovery points.
+// GuestRun lists the guests in a run of a repository, or in a recovery point.
 func (b *Backend) GuestRun(ctx context.Context, q api.GuestRunQuery) (api.GuestRun, error) {
 	if st := b.Cluster.State(); standby.IsRepository(st, q.Repository) {
 		return standby.GuestRun(st, q)
@@ -63,7 +63,7 @@ func (b *Backend) GuestRun(ctx context.Context, q api.GuestRunQuery) (api.GuestR
 	return b.Calls.GuestRun(ctx, q)
 }
 
-// GuestPart implements api.GuestsBackend, for repositories and for the recovery points.
+// GuestPart reads a part of a guest's disk from a repository, or from a recovery point.
 func (b *Backend) GuestPart(ctx context.Context, q api.GuestPartQuery) (api.SnapshotPart, error) {
 	if standby.IsRepository(b.Cluster.State(), q.Repository) {
 		return b.standby.GuestPart(ctx, q)
@@ -71,7 +71,8 @@ func (b *Backend) GuestPart(ctx context.Context, q api.GuestPartQuery) (api.Snap
 	return b.Calls.GuestPart(ctx, q)
 }
 
-// RestoreGuestDisk implements api.GuestsBackend. A disk from a recovery point is a clone, and so is complete at once.
+// RestoreGuestDisk begins to restore the disk of a guest as a new volume, or tries that again. A disk from a recovery
+// point is a clone, and so is complete at once.
 func (b *Backend) RestoreGuestDisk(ctx context.Context, request string, r api.RestoreGuestDisk) error {
 	st := b.Cluster.State()
 	if !standby.IsRepository(st, r.Repository) {

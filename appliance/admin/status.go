@@ -12,8 +12,8 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/storage/classes"
 )
 
-// Status implements api.Backend. It returns the status of the cluster as this node sees it. Some parts, such as the
-// capacity of the classes, are filled in only on the leader.
+// Status returns the status of the cluster as this node sees it. Some parts, such as the capacity of the classes, are
+// filled in only on the leader.
 func (b *Backend) Status(ctx context.Context) (api.Status, error) {
 	return b.judgeHealth(ctx).Status, nil
 }

@@ -86,7 +86,7 @@ func (b *Backend) latestFacts() *health.Facts { return cmp.Or(b.facts.Load(), &h
 func (b *Backend) gatherFreshFacts(ctx context.Context) health.Facts {
 	b.reports.invalidate()
 	f := b.gatherFacts(ctx)
-	tasks, err := b.AllTasks(ctx)
+	tasks, err := b.tasks.AllTasks(ctx)
 	if err != nil {
 		return f
 	}

@@ -70,9 +70,8 @@ func (b *Backend) queryMachines(ctx context.Context, limit time.Duration) map[id
 	return all
 }
 
-// MayChange implements api.Backend. It refuses changes while the leader's state directory is full. If the Raft log had
-// no space for a change, this node would lose the leadership, and all volumes would be unavailable for a while at
-// least.
+// MayChange refuses changes while the leader's state directory is full. If the Raft log had no space for a change, this
+// node would lose the leadership, and all volumes would be unavailable for a while at least.
 func (b *Backend) MayChange() error {
 	h := b.Replicas.StateDisk()
 	if !errors.Is(h.Err, replica.ErrFull) {

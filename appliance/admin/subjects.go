@@ -45,30 +45,14 @@ import (
 	"github.com/pmsapp/pmsapp/target"
 )
 
-// subjects holds the subsystems (subjects) that live in packages of their own. Each of them implements a part of
-// api.Backend, and can use only what newSubjects gives it.
+// subjects holds the subsystems (subjects) that live in packages of their own. Each of them binds its own REST calls,
+// and can use only what newSubjects gives it.
 type subjects struct {
 	lookup.Finder
-	api.SchedulesBackend
-	api.FreezesBackend
 	*backup.Calls
-	api.StandbyBackend
-	api.UserBackend
-	api.AuditBackend
-	api.WebCertificateBackend
-	api.BesideBackend
 	*storageCalls
-	api.EncryptionBackend
-	api.AtRestBackend
-	api.ListeningBackend
-	api.MaintenanceBackend
-	api.UpdatesBackend
-	api.HomesBackend
-	api.ConnectorsBackend
 	*nodeCalls
 	*monitorCalls
-	api.TasksBackend
-	api.SettingsBackend
 	*verifyCalls
 	*recoveryCalls
 	*fileRestoreCalls
@@ -89,6 +73,11 @@ type subjects struct {
 	maintenance    *maintenance.Service
 	updateAgent    *updates.Agent
 	updates        *updates.Service
+	webCertificate webcert.Uploads
+	listening      *listening.Switch
+	homeAddresses  homeaddress.Calls
+	connectors     connectors.Calls
+	tasks          monitor.TaskList
 }
 
 // These aliases give the embedded fields of subjects distinct names.
@@ -106,7 +95,6 @@ func newSubjects(b *Backend) (s subjects) {
 	s.Finder = lookup.Finder{Cluster: b.Cluster, Controller: b.Controller}
 	s.requests = requests.Proposer{Cluster: b.Cluster, Settle: b.Views.Settle}
 	s.settings = &settings.Calls{Requests: s.requests, Node: settingsNode{b}}
-	s.SettingsBackend = s.settings
 	s.shareCalls = &shareadmin.Backend{Finder: s.Finder, Virtual: b.Virtual, Requests: s.requests, NFS: b.NFS,
 		EventLog: b.EventLog, ShowVolume: b.showVolumeByID}
 	s.lunCalls = luns.New(luns.Config{Finder: s.Finder, Virtual: b.Virtual, Name: b.Name, Requests: s.requests,
@@ -122,29 +110,22 @@ func newSubjects(b *Backend) (s subjects) {
 		Time:     &b.clusterTime,
 		EventLog: b.EventLog, Log: b.Log, Await: b.Views.AwaitIndexBriefly})
 	s.auditLog = auditlog.Open(auditlog.Config{Name: b.Name, Dir: b.Config.State, Cluster: b.Cluster, Log: b.Log})
-	s.AuditBackend = s.auditLog
-	s.WebCertificateBackend = webcert.Uploads{Name: b.Name, Configured: b.Config.API, Requests: s.requests}
+	s.webCertificate = webcert.Uploads{Name: b.Name, Configured: b.Config.API, Requests: s.requests}
 	s.leaderMover = leaderaffinity.NewMover(leaderaffinity.Config{Name: b.Name, Node: affinityNode{b},
 		Cluster:  b.Cluster,
 		Settings: s.settings, Requests: s.requests, EventLog: b.EventLog, Log: b.Log})
 	s.storage = newStorage(b, s)
 	s.storageCalls = s.storage
 	s.schedules.Space = s.storage
-	s.FreezesBackend = s.schedules
-	s.SchedulesBackend, s.UserBackend, s.BesideBackend = s.schedules, s.accounts, s.leaderMover
 	s.diskEncryption = newDiskEncryption(b, s)
-	s.AtRestBackend = s.diskEncryption
 	s.replicaTLS = replicatls.New(replicatls.Config{Cluster: b.Cluster, Requests: s.requests,
 		Sessions: b.Target.Sessions, TakeOver: b.Controller.HandOverToSelf, Disks: s.diskEncryption.Status})
-	s.EncryptionBackend = s.replicaTLS
-	s.ListeningBackend = listening.New(listening.Config{Cluster: b.Cluster, Requests: s.requests, OwnReport: b.Listens,
+	s.listening = listening.New(listening.Config{Cluster: b.Cluster, Requests: s.requests, OwnReport: b.Listens,
 		TakeOver: b.Controller.HandOverToSelf})
 	s.maintenance = maintenance.New(maintenance.Config{Cluster: b.Cluster, Requests: s.requests, Named: s.NodeNamed,
 		Facts: b.gatherFreshFacts, AwaitCalm: b.Homes.AwaitSettled, CheckLocks: s.diskEncryption.CheckLocks})
-	s.MaintenanceBackend = s.maintenance
 	s.updateAgent = newUpdateAgent(b)
 	s.updates = newUpdates(b, s)
-	s.UpdatesBackend = s.updates
 	s.nodeCalls = newNodes(b, s)
 	s.Calls = backup.New(backup.Config{Cluster: b.Cluster, Requests: s.requests, Jobs: b.Jobs,
 		Node: backupNode{b}, Checks: settingsNode{b}, Events: b.EventLog, State: b.Config.State,
@@ -155,14 +136,45 @@ func newSubjects(b *Backend) (s subjects) {
 	s.uploadCalls = newUploads(b, s)
 	s.recoveryCalls = &recovery.Backend{Finder: s.Finder, Requests: s.requests, EventLog: b.EventLog,
 		LUNs: s.lunCalls, ShareAdmin: s.shareCalls, ShowVolume: b.showVolumeByID, Measure: s.storage.Measure}
-	s.HomesBackend = homeaddress.Calls{Manager: b.Homes, Requests: s.requests, Named: s.NodeNamed, Sessions: s.Sessions}
-	s.ConnectorsBackend = connectors.Calls{State: b.Cluster.State, Propose: s.requests.Propose, Now: time.Now,
+	s.homeAddresses = homeaddress.Calls{Manager: b.Homes, Requests: s.requests, Named: s.NodeNamed,
+		Sessions: s.Sessions}
+	s.connectors = connectors.Calls{State: b.Cluster.State, Propose: s.requests.Propose, Now: time.Now,
 		CallerOf: api.CallerOf, Virtual: b.Virtual, Identities: b.Targets.Identities, Served: b.servedVolumes}
 	s.standby = newStandby(b, s)
-	s.StandbyBackend = s.standby
 	s.monitorCalls = newMonitor(b, s)
-	s.TasksBackend = monitor.TaskList{State: b.Cluster.State, Volumes: monitorNode{b}.Volumes, Sources: taskSources(&s)}
+	s.tasks = monitor.TaskList{State: b.Cluster.State, Volumes: monitorNode{b}.Volumes, Sources: taskSources(&s)}
 	return s
+}
+
+// bindings returns the handlers of the REST calls that the subjects answer.
+func (s *subjects) bindings() []api.Binding {
+	return slices.Concat(
+		s.accounts.Bindings(),
+		s.auditLog.Bindings(),
+		s.webCertificate.Bindings(),
+		s.Calls.Bindings(),
+		s.standby.Bindings(),
+		s.homeAddresses.Bindings(),
+		s.leaderMover.Bindings(),
+		s.monitorCalls.Bindings(),
+		s.tasks.Bindings(),
+		s.connectors.Bindings(),
+		s.listening.Bindings(),
+		s.replicaTLS.Bindings(),
+		s.nodeCalls.Bindings(),
+		s.maintenance.Bindings(),
+		s.updates.Bindings(),
+		s.schedules.Bindings(),
+		s.storage.Bindings(),
+		s.diskEncryption.Bindings(),
+		s.settings.Bindings(),
+		s.fileRestoreCalls.Bindings(),
+		s.lunCalls.Bindings(),
+		s.verifyCalls.Bindings(),
+		s.recoveryCalls.Bindings(),
+		s.shareCalls.Bindings(),
+		s.uploadCalls.Bindings(),
+	)
 }
 
 func newNodes(b *Backend, s subjects) *nodes.Manager {

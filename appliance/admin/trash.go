@@ -24,8 +24,7 @@ import (
 // This file deletes volumes, and restores them. A deleted volume stays in the trash for a while, in case it was
 // deleted by mistake.
 
-// DeleteVolume implements api.Backend. It moves a volume that is not exported to the trash or, if the parameter purge
-// is set, deletes it for good.
+// DeleteVolume moves a volume that is not exported to the trash or, if the parameter purge is set, deletes it for good.
 func (b *Backend) DeleteVolume(ctx context.Context, request, name string, purge bool) error {
 	st := b.Cluster.State()
 	if requests.WasDeletedAndRestored(st, request, name) { // the call is repeated, and has deleted the volume before
@@ -161,7 +160,7 @@ func findInTrash(st *catalog.State, name string, purged bool) (catalog.TrashedVo
 // isPurged tells whether a volume was deleted for good, and is only kept for its clones.
 func isPurged(t catalog.TrashedVolume) bool { return t.Volume.Hidden != nil && t.Volume.Hidden.Purged }
 
-// RestoreVolume implements api.Backend. It brings a volume back from the trash, optionally under a new name.
+// RestoreVolume brings a volume back from the trash, optionally under a new name.
 func (b *Backend) RestoreVolume(ctx context.Context, request, name string, r api.Restore) (api.Volume, error) {
 	again, err := b.applied(ctx, request)
 	if err != nil {
@@ -216,7 +215,7 @@ func (b *Backend) RestoreVolume(ctx context.Context, request, name string, r api
 	return out, err
 }
 
-// PurgeVolume implements api.Backend. It deletes a volume in the trash for good.
+// PurgeVolume deletes a volume in the trash for good.
 func (b *Backend) PurgeVolume(ctx context.Context, request, name string, flatten bool) error {
 	if again, err := b.applied(ctx, request); again || err != nil { // the call is repeated
 		return err
@@ -258,7 +257,7 @@ func (b *Backend) purge(ctx context.Context, c catalog.Command, t catalog.Trashe
 	return nil
 }
 
-// Trash implements api.Backend. It lists the volumes in the trash, sorted by the time of their deletion.
+// Trash lists the volumes in the trash, sorted by the time of their deletion.
 func (b *Backend) Trash(context.Context) ([]api.Trashed, error) {
 	st := b.Cluster.State()
 	out, used := []api.Trashed{}, b.storage.UsedSpace()
@@ -335,8 +334,7 @@ func (b *Backend) applyExpiry(ctx context.Context, st *catalog.State, do []catal
 	return nil
 }
 
-// DeleteShare implements api.Backend. It moves a share that is not exported to the trash or, if the parameter purge is
-// set, deletes it for good.
+// DeleteShare moves a share that is not exported to the trash or, if the parameter purge is set, deletes it for good.
 func (b *Backend) DeleteShare(ctx context.Context, request, name string, purge bool) error {
 	if _, again := requests.RecordedID(b.Cluster.State(), request, name); again {
 		return b.DeleteVolume(ctx, request, name, purge)

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// MayDeleteVolume implements api.Backend. It checks whether a volume could be deleted now, and changes nothing. If the
-// parameter unexport is set, the volume's exports are no obstacle.
+// MayDeleteVolume checks whether a volume could be deleted now, and changes nothing. If the parameter unexport is set,
+// the volume's exports are no obstacle.
 func (b *Backend) MayDeleteVolume(_ context.Context, name string, purge, unexport bool) error {
 	v, err := b.VolumeNamed(name)
 	if err != nil {
@@ -21,8 +21,7 @@ func (b *Backend) MayDeleteVolume(_ context.Context, name string, purge, unexpor
 	return mayDelete(st, v, b.Node.Tunables().Volumes.TrashKeep, purge)
 }
 
-// MayPurgeVolume implements api.Backend. It checks whether a volume in the trash could be purged now, and changes
-// nothing.
+// MayPurgeVolume checks whether a volume in the trash could be purged now, and changes nothing.
 func (b *Backend) MayPurgeVolume(_ context.Context, name string) error {
 	st := b.Cluster.State()
 	t, err := findInTrash(st, name, false)

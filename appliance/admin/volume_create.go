@@ -171,8 +171,7 @@ func (b *Backend) showVolumeByID(id ids.Volume) (api.Volume, error) {
 	return b.gatherAndShowVolume(st, v, b.Controller.VolumeStatus(id), b.Node.MirrorOf(id)), nil
 }
 
-// Resync implements api.Backend. It restarts the resync of each replica of a volume that is not in sync, or only of the
-// replica on the named node.
+// Resync restarts the resync of each replica of a volume that is not in sync, or only of the replica on the named node.
 func (b *Backend) Resync(ctx context.Context, _, name string, r api.Resync) error {
 	v, err := b.VolumeNamed(name)
 	if err != nil {
@@ -210,8 +209,7 @@ func (b *Backend) Resync(ctx context.Context, _, name string, r api.Resync) erro
 	return nil
 }
 
-// KeepVolume implements api.Backend. It turns a scratch volume into an ordinary one, which goes to the trash when it is
-// deleted.
+// KeepVolume turns a scratch volume into an ordinary one, which goes to the trash when it is deleted.
 func (b *Backend) KeepVolume(ctx context.Context, request, name string) (api.Volume, error) {
 	v, err := b.VolumeNamed(name)
 	if err == nil && v.Scratch {

@@ -26,7 +26,7 @@ func newUploads(b *Backend, s subjects) *uploads.Backend {
 		}})
 }
 
-// BeginImport implements api.Backend. It checks the exports, too, so that a mistake in them is found before the copy.
+// BeginImport checks the exports, too, so that a mistake in them is found before the copy.
 func (b *Backend) BeginImport(ctx context.Context, request string, n api.NewImport) (api.Volume, error) {
 	if err := mayWrite(b.Cluster.State(), catalog.ImportsSince, "the import of a disk image"); err != nil {
 		return api.Volume{}, err
@@ -42,7 +42,7 @@ func (b *Backend) BeginImport(ctx context.Context, request string, n api.NewImpo
 	return b.createWithSettings(ctx, request, n.NewVolume, catalog.Volume{Restoring: importing})
 }
 
-// FinishImport implements api.Backend.
+// FinishImport lets hosts use a volume whose last checkpoint is at its end.
 func (b *Backend) FinishImport(ctx context.Context, request, name string, f api.FinishImport) (api.Volume, error) {
 	v, err := b.ServedVolumeNamed(ctx, name)
 	if err != nil {

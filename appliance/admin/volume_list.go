@@ -7,8 +7,8 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-// Volumes implements api.Backend. It builds descriptions only for the requested page, because with thousands of volumes
-// the descriptions are most of the cost.
+// Volumes returns a page of the list of all volumes, sorted by name. It builds descriptions only for the requested
+// page, because with thousands of volumes the descriptions are most of the cost.
 func (b *Backend) Volumes(_ context.Context, p api.Page) ([]api.Volume, error) {
 	st := b.Cluster.State()
 	name := func(v catalog.Volume) string { return v.Name }
@@ -21,11 +21,43 @@ func (b *Backend) Volumes(_ context.Context, p api.Page) ([]api.Volume, error) {
 	return out, nil
 }
 
-// Volume implements api.Backend. It describes the volume with the given name or id.
+// Volume describes the volume with the given name or id.
 func (b *Backend) Volume(_ context.Context, name string) (api.Volume, error) {
 	v, err := b.VolumeNamed(name)
 	if err != nil {
 		return api.Volume{}, err
 	}
 	return b.showVolumeByID(v.ID)
+}
+
+// handleListVolumes lists the volumes, with their sessions if the query asks for these.
+func (b *Backend) handleListVolumes(ctx context.Context, query api.VolumesQuery) ([]api.Volume, error) {
+	all, err := b.Volumes(ctx, query.Page)
+	if err == nil && query.Sessions {
+		b.AddSessions(ctx, all)
+	}
+
+	return all, err
+}
+
+// handleGetVolume describes a volume, with its sessions if the query asks for these.
+func (b *Backend) handleGetVolume(ctx context.Context, in api.Input[api.SessionsQuery, api.None]) (api.Volume, error) {
+	if in.Query.Sessions {
+		return b.volumeWithSessions(ctx, in.Name)
+	}
+
+	return b.Volume(ctx, in.Name)
+}
+
+// volumeWithSessions is like Volume, but also asks all nodes for the sessions that can access the volume.
+func (b *Backend) volumeWithSessions(ctx context.Context, name string) (api.Volume, error) {
+	v, err := b.Volume(ctx, name)
+	if err != nil {
+		return api.Volume{}, err
+	}
+
+	one := []api.Volume{v}
+	b.AddSessions(ctx, one)
+
+	return one[0], nil
 }

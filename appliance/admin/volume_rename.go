@@ -14,8 +14,9 @@ import (
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
-// RenameVolume implements api.Backend. If the volume has an iSCSI target of its own, the target is renamed too, so no
-// host may be logged in to that target. Hosts to which the volume is mapped see no difference.
+// RenameVolume renames a volume. What hosts recognise it by (its NAA identifier and serial number) stays. If the volume
+// has an iSCSI target of its own, the target is renamed too, so no host may be logged in to that target. Hosts to which
+// the volume is mapped see no difference.
 func (b *Backend) RenameVolume(ctx context.Context, request, volume string, r api.Rename) (api.Volume, error) {
 	again, err := b.applied(ctx, request)
 	if err != nil {
@@ -67,8 +68,8 @@ func (b *Backend) RenameVolume(ctx context.Context, request, volume string, r ap
 	return out, err
 }
 
-// RenameEffects implements api.Backend. It lists what renaming a volume would change, without renaming it. It refuses a
-// name that the volume cannot get, so that nobody is asked to confirm a rename that would fail.
+// RenameEffects lists what renaming a volume would change, without renaming it. It refuses a name that the volume
+// cannot get, so that nobody is asked to confirm a rename that would fail.
 func (b *Backend) RenameEffects(ctx context.Context, volume, to string) ([]api.RenameEffect, error) {
 	st := b.Cluster.State()
 	if err := lookup.MayNameVolume(st, "name", to); err != nil {

@@ -20,7 +20,7 @@ import (
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
-// AddReplica implements api.Backend. It adds a replica to a volume, or moves a replica to another node or pool.
+// AddReplica adds a replica to a volume, or moves a replica to another node or pool.
 func (b *Backend) AddReplica(ctx context.Context, request, name string, w api.NewReplica) (api.Volume, error) {
 	v, err := b.VolumeNamed(name)
 	if err != nil {
@@ -119,9 +119,9 @@ func isDeletingFormerReplica(v catalog.Volume, n ids.Node, space []controller.Sp
 	})
 }
 
-// RemoveReplica implements api.Backend. It removes a volume's replica from a node, and is idempotent. It records which
-// volume and node the names resolved to, so that a retry refers to the same ones. It also records the completed
-// removal, so that a late retry does not remove a replica that was added since.
+// RemoveReplica removes a volume's replica from a node, and is idempotent. It records which volume and node the names
+// resolved to, so that a retry refers to the same ones. It also records the completed removal, so that a late retry
+// does not remove a replica that was added since.
 func (b *Backend) RemoveReplica(ctx context.Context, request, name, from string) error {
 	st, removed := b.Cluster.State(), step(request, "removed "+name+" "+from)
 	if again, err := b.applied(ctx, removed); again || err != nil {
@@ -176,8 +176,8 @@ func checkHasReplica(st *catalog.State, v catalog.Volume, m catalog.Node) error 
 		"no such replica: %s has none of %s", m.Name, v.Name)
 }
 
-// ForgoReplicas implements api.Backend. It lowers a volume's wanted number of replicas to the number that it has now,
-// so that the missing replicas are not rebuilt.
+// ForgoReplicas lowers a volume's wanted number of replicas to the number that it has now, so that the missing replicas
+// are not rebuilt.
 func (b *Backend) ForgoReplicas(ctx context.Context, request, name string) (api.Volume, error) {
 	v, err := b.VolumeNamed(name)
 	if err != nil {
@@ -211,8 +211,7 @@ func countReplicas(st *catalog.State, m catalog.Node) (all, moving int) {
 	return all, moving
 }
 
-// ResizeVolume implements api.Backend. It grows a volume, within the quotas and the over-subscription limit. It refuses
-// to shrink a volume.
+// ResizeVolume grows a volume, within the quotas and the over-subscription limit. It refuses to shrink a volume.
 func (b *Backend) ResizeVolume(ctx context.Context, _, name string, w api.NewSize) (api.Volume, error) {
 	v, err := b.ServedVolumeNamed(ctx, name)
 	if err == nil {

@@ -21,8 +21,8 @@ import (
 // the two API calls commits several catalog commands, whose request ids are derived from the id of the call. So a call
 // that is retried after an interruption finds the steps that are already done, and resumes after them.
 
-// CreateVolume implements api.Backend. It checks the settings and the exports before it makes the volume, so that an
-// invalid request creates nothing.
+// CreateVolume checks the settings and the exports before it makes the volume, so that an invalid request creates
+// nothing.
 func (b *Backend) CreateVolume(ctx context.Context, request string, w api.NewVolume) (api.Volume, error) {
 	return b.createWithSettings(ctx, request, w, catalog.Volume{})
 }
@@ -155,8 +155,7 @@ func (b *Backend) applyExports(ctx context.Context, request, id string, w api.Ne
 	return nil
 }
 
-// EndVolume implements api.Backend. It ends all exports of a volume, and deletes it. If the volume cannot be deleted,
-// it keeps its exports.
+// EndVolume ends all exports of a volume, and deletes it. If the volume cannot be deleted, it keeps its exports.
 func (b *Backend) EndVolume(ctx context.Context, request, name string, purge bool) error {
 	st := b.Cluster.State()
 	if requests.WasDeletedAndRestored(st, request, name) { // the call is repeated, and has deleted the volume before
@@ -207,8 +206,8 @@ func (b *Backend) EndVolume(ctx context.Context, request, name string, purge boo
 	return nil
 }
 
-// CreateShare implements api.Backend. It creates an NFS share with its settings, and sets the owner and mode of its top
-// folder if the request names them.
+// CreateShare creates an NFS share with its settings, and sets the owner and mode of its top folder if the request
+// names them.
 func (b *Backend) CreateShare(ctx context.Context, request string, w api.NewVolume) (api.Share, error) {
 	w.Logical = filetree.Block
 	if w.Export != nil || len(w.Hosts) > 0 {

@@ -10,10 +10,8 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-var _ api.AcknowledgeBackend = (*Backend)(nil)
-
-// AcknowledgeWarning implements api.AcknowledgeBackend. It records how much each volume's newest snapshot holds now, so
-// that the same writes do not raise the warning again.
+// AcknowledgeWarning ends the warnings of a kind. It records how much each volume's newest snapshot holds now, so that
+// the same writes do not raise the warning again.
 func (b *Backend) AcknowledgeWarning(ctx context.Context, request, kind string,
 	a api.Acknowledgement) (api.Acknowledged, error) {
 	out := api.Acknowledged{Volumes: []string{}}

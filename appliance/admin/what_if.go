@@ -14,8 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
-// WhatIf implements api.Backend. It predicts the effect of an operation, such as removing a node or a replica, without
-// performing it.
+// WhatIf predicts the effect of an operation, such as removing a node or a replica, without performing it.
 func (b *Backend) WhatIf(ctx context.Context, w api.WhatIf) (api.Effect, error) {
 	if err := checkWhatIf(w); err != nil {
 		return api.Effect{}, err

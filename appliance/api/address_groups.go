@@ -63,15 +63,6 @@ type OpenVolumes struct {
 	Text    string   `json:"text"`    // describes the risk, and what to do
 }
 
-// AddressesBackend manages address groups, and the addresses of hosts.
-type AddressesBackend interface {
-	AddressGroups(ctx context.Context) ([]AddressGroup, error)
-	AddressGroup(ctx context.Context, name string) (AddressGroup, error)
-	SetGroupMember(ctx context.Context, request, group, member string, m NewGroupMember) (AddressGroup, error)
-	RemoveGroupMember(ctx context.Context, request, group, member string) (AddressGroup, error)
-	SetHostAddresses(ctx context.Context, request, host string, a SetAddresses) (Host, error)
-}
-
 // Address returns the address from which the session comes.
 func (s Session) Address() netip.Addr {
 	a, _ := netip.ParseAddrPort(s.Remote) // after an error the zero address is returned, which matches no network
@@ -101,59 +92,61 @@ func Allowed(addresses []string, groups []AddressGroup) origin.Set {
 	return origin.Only(networks...)
 }
 
-// allowed resolves an address allowlist into a set of addresses. It fetches the address groups from the Backend.
-func allowed(ctx context.Context, b Backend, addresses []string) origin.Set {
-	if len(addresses) == 0 {
-		return origin.Set{}
-	}
-	groups, _ := b.AddressGroups(ctx) // it only reads the catalog
-	return Allowed(addresses, groups)
-}
-
 const memberPath = "/v1/address-groups/{name}/members/{member}"
 
-var getAddressGroups = getList(row{"GET /v1/address-groups", leader, reader, "?prefix", "lists the address groups"},
-	Backend.AddressGroups, func(g AddressGroup) string { return g.Name }, func(g AddressGroup) string { return g.Name })
-var getAddressGroup = getOne(row{"GET /v1/address-groups/{name}", leader, reader, "{name}",
-	"shows an address group"}, Backend.AddressGroup)
-var setGroupMember = describe(row{"POST " + memberPath, leader, operator, "{name}",
-	"sets the addresses of a machine in an address group"},
-	func(ctx context.Context, in input[none, NewGroupMember]) (AddressGroup, error) {
-		return in.backend.SetGroupMember(ctx, in.request, in.name, in.path("member"), in.body)
-	})
-var removeGroupMember = describe(row{"DELETE " + memberPath, leader, operator, "{name}",
-	"takes a machine out of an address group"},
-	func(ctx context.Context, in input[none, none]) (AddressGroup, error) {
-		return in.backend.RemoveGroupMember(ctx, in.request, in.name, in.path("member"))
-	})
-var setHostAddresses = postTo(row{"POST /v1/hosts/{name}/addresses", leader, operator, "-",
-	"sets from which addresses a host may log in"}, Backend.SetHostAddresses)
+var GetAddressGroupsEndpoint = getList(row{
+	pattern: "GET /v1/address-groups", at: leader, may: reader, names: "?prefix",
+	does: "lists the address groups",
+}, func(g AddressGroup) string { return g.Name }, func(g AddressGroup) string { return g.Name })
+
+var GetAddressGroupEndpoint = getOne[AddressGroup](row{
+	pattern: "GET /v1/address-groups/{name}", at: leader, may: reader, names: "{name}",
+	does: "shows an address group",
+})
+
+var SetGroupMemberEndpoint = postToNested[NewGroupMember, AddressGroup](row{
+	pattern: "POST " + memberPath, at: leader, may: operator, names: "{name}",
+	does:  "sets the addresses of a machine in an address group",
+	audit: []string{"put {member} into the address group {name}"},
+})
+
+var RemoveGroupMemberEndpoint = declare[None, None, AddressGroup](row{
+	pattern: "DELETE " + memberPath, at: leader, may: operator, names: "{name}",
+	does:  "takes a machine out of an address group",
+	audit: []string{"removed {member} from the address group {name}"},
+})
+
+var SetHostAddressesEndpoint = postTo[SetAddresses, Host](row{
+	pattern: "POST /v1/hosts/{name}/addresses", at: leader, may: operator, names: "-",
+	does:  "sets from which addresses a host may log in",
+	audit: []string{"changed from which addresses the host {name} may log in"},
+})
 
 // AddressGroups lists the address groups that have members.
 func (c *Client) AddressGroups(ctx context.Context) ([]AddressGroup, error) {
-	return getAddressGroups.ask(ctx, c)
+	return GetAddressGroupsEndpoint.ask(ctx, c)
 }
 
 // AddressGroup returns a group, which may have no members yet. The error is ErrNotFound if the cluster does not support
 // address groups, because it runs an older release, or its upgrade is not finished.
 func (c *Client) AddressGroup(ctx context.Context, name string) (AddressGroup, error) {
-	return getAddressGroup.ask(ctx, c, name)
+	return GetAddressGroupEndpoint.ask(ctx, c, name)
 }
 
 // SetGroupMember adds a machine to an address group, or replaces its addresses. When it returns, the iSCSI sessions
 // from addresses that are no longer allowed have been closed.
 func (c *Client) SetGroupMember(ctx context.Context, group, member string, m NewGroupMember) (AddressGroup, error) {
-	return setGroupMember.send(ctx, c, m, group, member)
+	return SetGroupMemberEndpoint.send(ctx, c, m, group, member)
 }
 
 // RemoveGroupMember takes a machine out of an address group, and closes the iSCSI sessions that only this membership
 // allowed.
 func (c *Client) RemoveGroupMember(ctx context.Context, group, member string) (AddressGroup, error) {
-	return removeGroupMember.ask(ctx, c, group, member)
+	return RemoveGroupMemberEndpoint.ask(ctx, c, group, member)
 }
 
 // SetHostAddresses sets the source addresses from which a host may log in, and closes its iSCSI sessions from all other
 // addresses.
 func (c *Client) SetHostAddresses(ctx context.Context, host string, a Addresses) (Host, error) {
-	return setHostAddresses.send(ctx, c, SetAddresses{a}, host)
+	return SetHostAddressesEndpoint.send(ctx, c, SetAddresses{a}, host)
 }

@@ -13,27 +13,29 @@ type NewAdmin struct {
 	SHA256 string `json:"sha256"`
 }
 
-// AdminBackend replaces the cluster's admin token.
-type AdminBackend interface {
-	// SetAdmin makes the token with this SHA-256 digest the cluster's admin token. The former one is refused from then
-	// on.
-	SetAdmin(ctx context.Context, request string, digest []byte) error
-}
+var SetAdminEndpoint = adapt(row{
+	pattern: "POST /v1/admin/token", at: leader, may: admin, names: "-",
+	does:     "gives the cluster another admin token",
+	audit:    []string{"replaced the admin token"},
+	commands: []string{"admin token --new"},
+}, setAdminDigest)
 
-var setAdmin = describe(row{"POST /v1/admin/token", leader, admin, "-", "gives the cluster another admin token"},
-	func(ctx context.Context, in input[none, NewAdmin]) (done, error) {
-		digest, err := hex.DecodeString(in.body.SHA256)
-		if err != nil || len(digest) != sha256.Size {
-			return done{}, Errorf(ErrInvalid, "",
-				"sha256: %.80q is not the digest of a token, 64 hexadecimal digits", in.body.SHA256)
-		}
-		return done{true}, in.backend.SetAdmin(ctx, in.request, digest)
-	})
+// setAdminDigest decodes the digest of the new admin token, and has it stored.
+func setAdminDigest(ctx context.Context, in Input[None, NewAdmin],
+	set func(ctx context.Context, request string, digest []byte) error) (done, error) {
+	digest, err := hex.DecodeString(in.Body.SHA256)
+	if err != nil || len(digest) != sha256.Size {
+		return done{}, Errorf(ErrInvalid, "",
+			"sha256: %.80q is not the digest of a token, 64 hexadecimal digits", in.Body.SHA256)
+	}
+
+	return done{true}, set(ctx, in.Request, digest)
+}
 
 // NewAdmin makes token the cluster's admin token. The call itself may be authenticated with the former token.
 func (c *Client) NewAdmin(ctx context.Context, token string) error {
 	digest := sha256.Sum256([]byte(token))
-	return errorOf(setAdmin.send(ctx, c, NewAdmin{hex.EncodeToString(digest[:])}))
+	return errorOf(SetAdminEndpoint.send(ctx, c, NewAdmin{hex.EncodeToString(digest[:])}))
 }
 
 // Token returns the admin token that the client sends with each call.

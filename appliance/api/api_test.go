@@ -7,7 +7,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"strings"
@@ -122,7 +121,7 @@ func TestTriesTheNextAddress(t *testing.T) {
 func TestTokenNotKnownYet(t *testing.T) {
 	w := newWorld(t)
 	known := w.bs.Config.Handler
-	w.bs.Config.Handler = NewServer(w.b, func() (none [32]byte) { return none }, slog.New(slog.DiscardHandler))
+	w.bs.Config.Handler = newServer(w.b, func() (none [32]byte) { return none })
 	if _, err := w.client(t, w.bs.URL).Status(t.Context(), false); !errors.Is(err, ErrNoLeader) ||
 		errors.Is(err, ErrToken) {
 		t.Fatal(err)
@@ -228,7 +227,7 @@ func TestGarbage(t *testing.T) {
 func TestOwnToken(t *testing.T) {
 	w := newWorld(t)
 	own := w.token[:strings.Index(w.token, ".")+1] + "own" + w.token[strings.LastIndex(w.token, "."):]
-	s := NewServer(w.b, func() (none [32]byte) { return none }, slog.New(slog.DiscardHandler))
+	s := newServer(w.b, func() (none [32]byte) { return none })
 	s.Own(sha256.Sum256([]byte(own)))
 	w.bs.Config.Handler = s
 	for base, want := range map[string]error{w.bs.URL: nil, w.as.URL: ErrToken} {

@@ -94,26 +94,14 @@ func describeKeys(fields map[string]any, keys []string) (text string) {
 	return text
 }
 
-// disclosureTexts returns the templates of the audit entries for the calls that change nothing, but reveal secrets or
-// the nodes' logs.
-func disclosureTexts() map[string]string {
-	return map[string]string{
-		getCatalog.pattern:       "downloaded a backup of the catalog, with its secrets",
-		getSupport.pattern:       "downloaded a support bundle",
-		getRecoverySheet.pattern: "read the recovery sheet of the repository {name}",
-	}
-}
-
-// isDownload reports whether the call with this pattern returns the content of a snapshot or of a backup.
-func isDownload(pattern string) bool {
-	return pattern == snapshotData.pattern || pattern == getSnapshotPart.pattern || pattern == getGuestPart.pattern
-}
-
 // auditDisclosure records a request if it reveals secrets or users' data. It is called before the answer is sent.
 func (s *Server) auditDisclosure(r *http.Request, result string) {
-	action, _ := fillAuditText(disclosureTexts()[r.Pattern], r.PathValue)
-	if isDownload(r.Pattern) && s.beginsDownload(r, result) {
+	var action string
+	switch c := s.rowOf(r.Pattern); {
+	case c.isDownload && s.beginsDownload(r, result):
 		action = "downloaded " + s.describeDownload(r)
+	case c.method() == http.MethodGet && len(c.audit) > 0:
+		action, _ = fillAuditText(c.audit[0], r.PathValue)
 	}
 
 	if action == "" {
@@ -140,7 +128,7 @@ func (s *Server) beginsDownload(r *http.Request, result string) bool {
 // describeDownload names the backup, the snapshot or the file that a request reads.
 func (s *Server) describeDownload(r *http.Request) string {
 	query := r.URL.Query()
-	if r.Pattern == getGuestPart.pattern {
+	if r.Pattern == GetGuestPartEndpoint.pattern {
 		return fmt.Sprintf("backup %.200s of a disk with the prefix %.200s", query.Get("backup"), query.Get("prefix"))
 	}
 

@@ -83,7 +83,7 @@ func TestEachPrivilegedReadIsAuditedUnlessItHasOnlyMetadata(t *testing.T) {
 			continue
 		}
 
-		isAudited := isDownload(c.pattern) || disclosureTexts()[c.pattern] != ""
+		isAudited := c.isDownload || len(c.audit) > 0
 		if want := !slices.Contains(metadata, path); isAudited != want {
 			t.Errorf("%s: got audited %v, want %v", c.pattern, isAudited, want)
 		}
@@ -91,7 +91,7 @@ func TestEachPrivilegedReadIsAuditedUnlessItHasOnlyMetadata(t *testing.T) {
 }
 
 func TestPartsOfOneDownloadShareAnEntry(t *testing.T) {
-	for key, download := range map[string]row{"path": getSnapshotPart.row, "backup": getGuestPart.row} {
+	for key, download := range map[string]row{"path": GetSnapshotPartEndpoint.row, "backup": GetGuestPartEndpoint.row} {
 		vtime.Test(t, func(t *testing.T) {
 			answer := func(context.Context, *http.Request, string, []byte) (any, error) { return 1, nil }
 			c := call{download, action{do: answer}}
@@ -111,8 +111,8 @@ func TestPartsOfOneDownloadShareAnEntry(t *testing.T) {
 }
 
 func TestReadingSecretsIsAudited(t *testing.T) {
-	for _, secret := range []row{getCatalog.row, getSupport.row, getRecoverySheet.row} {
-		s, got := auditedServer(t, getSelf.on(nil))
+	for _, secret := range []row{GetCatalogEndpoint.row, GetSupportEndpoint.row, GetRecoverySheetEndpoint.row} {
+		s, got := auditedServer(t, getSelf.Bind(describeCaller).call(nil))
 		c := call{secret, s.file("text/plain", func(context.Context) ([]byte, error) { return []byte("{}"), nil })}
 		if secret.at == leader {
 			c.action = action{do: func(context.Context, *http.Request, string, []byte) (any, error) { return 1, nil }}
@@ -133,7 +133,7 @@ func TestReadingSecretsIsAudited(t *testing.T) {
 
 func TestAuditLogNamesSecondFactorOfLogin(t *testing.T) {
 	for code, want := range map[string]string{CodeOfApp: "authenticator app", CodeRecovery: "recovery code"} {
-		c := login.on(nil)
+		c := LoginEndpoint.unbound().call(nil)
 		c.do = func(context.Context, *http.Request, string, []byte) (any, error) { return LoggedIn{Code: code}, nil }
 		s, got := auditedServer(t, c)
 		s.ServeHTTP(httptest.NewRecorder(), requestFor(c, ""))

@@ -75,35 +75,29 @@ type AuditQuery struct {
 	Limit  uint64 `query:"limit"`  // how many at most: 100 if absent, 10000 is the most
 }
 
-// AuditBackend reads the audit log from this node's copy of the catalog.
-type AuditBackend interface {
-	AuditLog(ctx context.Context, q AuditQuery) (AuditLog, error)
-	// AuditCSV validates the filter, and returns a function that writes the matching entries, the newest first.
-	AuditCSV(ctx context.Context, f AuditFilter) (write func(io.Writer) error, err error)
-}
+var GetAuditLogEndpoint = getBy[AuditQuery, AuditLog](row{
+	pattern: "GET /v1/audit", at: anywhere, may: admin, names: "-",
+	does:     "lists the newest changes and logins, with user and address",
+	commands: []string{"audit list"},
+})
 
-var getAuditLog = describe(row{"GET /v1/audit", anywhere, admin, "-",
-	"lists the newest changes and logins, with user and address"},
-	func(ctx context.Context, in input[AuditQuery, none]) (AuditLog, error) {
-		return in.backend.AuditLog(ctx, in.query)
-	})
-var getAuditCSV = endpoint[AuditFilter, none, rawResponse]{row: row{"GET /v1/audit.csv", anywhere, admin, "-",
-	"downloads the audit log as CSV"}}
+var GetAuditCSVEndpoint = stream[AuditFilter, None](row{
+	pattern: "GET /v1/audit.csv", at: anywhere, may: admin, names: "-",
+	does:     "downloads the audit log as CSV",
+	commands: []string{"audit export"},
+}, "text/csv", (*Server).sendAuditCSV)
 
-// auditCalls are the calls that read the audit log.
-func (s *Server) auditCalls() []call {
-	return []call{getAuditLog.on(s.backend),
-		{getAuditCSV.row, action{query: typeOf[AuditFilter](), media: "text/csv", file: s.sendAuditCSV}}}
-}
+// auditExporter validates a filter, and returns a function that writes the matching entries, the newest first.
+type auditExporter func(ctx context.Context, f AuditFilter) (write func(io.Writer) error, err error)
 
 // sendAuditCSV streams the audit log, which may be too long to keep in memory as text.
-func (s *Server) sendAuditCSV(w http.ResponseWriter, r *http.Request) {
+func (s *Server) sendAuditCSV(w http.ResponseWriter, r *http.Request, export auditExporter) {
 	var f AuditFilter
 	if err := readQuery(r, reflect.ValueOf(&f).Elem()); err != nil {
 		s.fail(w, r, err)
 		return
 	}
-	write, err := s.backend.AuditCSV(r.Context(), f)
+	write, err := export(r.Context(), f)
 	if err != nil {
 		s.fail(w, r, err)
 		return
@@ -120,10 +114,10 @@ func (s *Server) sendAuditCSV(w http.ResponseWriter, r *http.Request) {
 
 // AuditLog returns the newest entries of the audit log that match a query.
 func (c *Client) AuditLog(ctx context.Context, q AuditQuery) (AuditLog, error) {
-	return getAuditLog.with(q).ask(ctx, c)
+	return GetAuditLogEndpoint.with(q).ask(ctx, c)
 }
 
 // AuditCSV returns all entries of the audit log that match a filter, as a CSV file.
 func (c *Client) AuditCSV(ctx context.Context, f AuditFilter) ([]byte, error) {
-	return getAuditCSV.with(f).ask(ctx, c)
+	return GetAuditCSVEndpoint.with(f).ask(ctx, c)
 }

@@ -58,7 +58,7 @@ func (c call) auditEntry(r *http.Request, body []byte, name func(id string) stri
 		}
 		return v
 	}
-	for _, wording := range slices.Concat(preferred, c.wordsOfKeys(fields), auditTexts()[c.pattern]) {
+	for _, wording := range slices.Concat(preferred, c.wordsOfKeys(fields), c.audit) {
 		if did, fits := fillAuditText(wording, value); fits {
 			return Deed{Did: did, Call: text}
 		}
@@ -108,7 +108,7 @@ func (c call) wordsOfKeys(fields map[string]any) []string {
 	return []string{humanize.Listed(slices.Compact(all), "and")}
 }
 
-// fillAuditText fills in the placeholders of one template from auditTexts. The result `fits` is false if a placeholder
+// fillAuditText fills in the placeholders of one template (see row.audit). The result `fits` is false if a placeholder
 // has no value, or if the template's condition is not met.
 func fillAuditText(wording string, value func(key string) string) (text string, fits bool) {
 	if strings.HasPrefix(wording, ".") {
@@ -160,10 +160,10 @@ func auditValue(key string, v any) string {
 // unknown id, the function returns the id itself.
 func (s *Server) volumeNames(ctx context.Context) func(id string) string {
 	return func(id string) string {
-		if v, err := s.backend.Volume(ctx, id); err == nil && v.ID == id {
+		if v, err := s.node.Volume(ctx, id); err == nil && v.ID == id {
 			return v.Name
 		}
-		trash, _ := s.backend.Trash(ctx) // after an error the event shows the id
+		trash, _ := s.node.Trash(ctx) // after an error the event shows the id
 		for _, t := range trash {
 			if t.ID == id {
 				return t.Name
@@ -171,4 +171,17 @@ func (s *Server) volumeNames(ctx context.Context) func(id string) string {
 		}
 		return id
 	}
+}
+
+// textsIfShare returns the call's templates for shares if its volume is a share.
+func (s *Server) textsIfShare(ctx context.Context, c call, r *http.Request) []string {
+	if c.auditOfShare == nil {
+		return nil
+	}
+
+	if v, err := s.node.Volume(ctx, r.PathValue("name")); err != nil || !v.Share {
+		return nil
+	}
+
+	return c.auditOfShare
 }

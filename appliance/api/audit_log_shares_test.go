@@ -9,15 +9,15 @@ import (
 	"testing"
 )
 
-// oneShare is a backend in which only the volume "files" is a share.
-type oneShare struct{ Backend }
+// oneShare is a node in which only the volume "files" is a share.
+type oneShare struct{ ServerNode }
 
 func (oneShare) Volume(_ context.Context, name string) (Volume, error) {
 	return Volume{Name: name, Share: name == "files"}, nil
 }
 
 func TestRestoreOfFilesIsNotLoggedAsRollback(t *testing.T) {
-	calls, server := newWorld(t).a.server.calls, &Server{backend: oneShare{}}
+	calls, server := newWorld(t).a.server.calls, &Server{node: oneShare{}}
 	c := calls[slices.IndexFunc(calls, func(c call) bool { return c.pattern == "POST "+snapshotPath+"/restore" })]
 
 	for _, x := range []struct{ volume, body, want string }{

@@ -42,15 +42,13 @@ func keysOf(c call) (keys []string) {
 func TestEveryCallHasWords(t *testing.T) {
 	isSecret := regexp.MustCompile(`secret|password|token|^(new|url|sha256|ca|confirm)$`).MatchString
 	isPast := regexp.MustCompile(`^(\.\w+=\w+: )?(\w+ed|began|chose|forbade|gave|let|made|put|ran|sent|set|shut|took) `)
-	words := auditTexts()
 	for _, c := range newWorld(t).a.server.calls {
 		if c.method() == http.MethodGet || c.isRoutineReport() {
 			continue
 		}
-		all, keys := words[c.pattern], keysOf(c)
-		delete(words, c.pattern)
+		all, keys := c.audit, keysOf(c)
 		if len(all) == 0 {
-			t.Errorf("%s has no line in auditTexts", c.pattern)
+			t.Errorf("%s has no audit text", c.pattern)
 		}
 		for _, w := range all {
 			for _, m := range regexp.MustCompile(`(?:^|\{)\.(\w+)`).FindAllStringSubmatch(w, -1) {
@@ -79,9 +77,6 @@ func TestEveryCallHasWords(t *testing.T) {
 			"name") && !strings.Contains(d.Did, "the-name") {
 			t.Errorf("%s: %+v", c.pattern, d)
 		}
-	}
-	if len(words) > 0 {
-		t.Errorf("there are no calls for %q", words)
 	}
 }
 
@@ -112,7 +107,7 @@ func TestAuditEntries(t *testing.T) {
 
 // TestWordsOfSettings: the event of the call that sets several settings tells each of them, and no text of a note.
 func TestWordsOfSettings(t *testing.T) {
-	c := setVolume.on(nil)
+	c := SetVolumeEndpoint.unbound().call(nil)
 	for f := range fieldsOf(c.body) {
 		key, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 		d, wording := auditEntryOf(c, "", `{"`+key+`":"x"}`), f.Tag.Get("did")

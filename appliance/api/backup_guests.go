@@ -97,81 +97,60 @@ type GuestPartQuery struct {
 	Length     uint64 `query:"length"` // at most 1 MiB
 }
 
-type guestsQuery struct {
+type GuestsQuery struct {
 	Prefix string `query:"prefix"`
 }
 
-// GuestsBackend keeps the configurations of guests, and restores guests from backups. A Backend may implement it. The
-// API server has already checked that the caller may use the name prefix. The methods access only volumes whose names
-// have that prefix.
-type GuestsBackend interface {
-	Guests(ctx context.Context, prefix string) ([]Guest, error)
-	SetGuest(ctx context.Context, request string, g Guest) error
-	ProveGuest(ctx context.Context, request, id string, p GuestProof) error
-	GuestRun(ctx context.Context, q GuestRunQuery) (GuestRun, error)
-	RestoreGuestDisk(ctx context.Context, request string, r RestoreGuestDisk) error
-	GuestPart(ctx context.Context, q GuestPartQuery) (SnapshotPart, error)
-}
+var GetGuestsEndpoint = declare[GuestsQuery, None, []Guest](row{
+	pattern: "GET /v1/guests", at: leader, may: operator, names: "?prefix",
+	does: "lists the configurations of the guests of a storage",
+})
 
-// ofGuests defines an endpoint whose handler needs a GuestsBackend. The call fails with ErrNotFound if the Backend does
-// not implement that interface.
-func ofGuests[Q, B, A any](r row, do func(context.Context, GuestsBackend, input[Q, B]) (A, error)) endpoint[Q, B, A] {
-	return describe(r, func(ctx context.Context, in input[Q, B]) (nothing A, _ error) {
-		b, ok := in.backend.(GuestsBackend)
-		if !ok {
-			return nothing, Errorf(ErrNotFound, "", "this server keeps no guests")
-		}
-		return do(ctx, b, in)
-	})
-}
+var SetGuestEndpoint = declareAction[None, Guest](row{
+	pattern: "POST /v1/guests", at: leader, may: operator, names: "prefix",
+	does:  "keeps the configuration of a guest for the next runs of backups",
+	audit: []string{"saved the configuration of guest {.id} ({.name})", "saved the configuration of guest {.id}"},
+})
 
-var getGuests = ofGuests(row{"GET /v1/guests", leader, operator, "?prefix",
-	"lists the configurations of the guests of a storage"},
-	func(ctx context.Context, b GuestsBackend, in input[guestsQuery, none]) ([]Guest, error) {
-		return b.Guests(ctx, in.query.Prefix)
-	})
-var setGuest = ofGuests(row{"POST /v1/guests", leader, operator, "prefix",
-	"keeps the configuration of a guest for the next runs of backups"},
-	func(ctx context.Context, b GuestsBackend, in input[none, Guest]) (done, error) {
-		return done{true}, b.SetGuest(ctx, in.request, in.body)
-	})
-var proveGuest = ofGuests(row{"POST /v1/guests/{id}/proof", leader, operator, "prefix",
-	"records whether a copy of a guest has started from a backup"},
-	func(ctx context.Context, b GuestsBackend, in input[none, GuestProof]) (done, error) {
-		return done{true}, b.ProveGuest(ctx, in.request, in.name, in.body)
-	})
-var getGuestRun = ofGuests(row{"GET /v1/guest-backups", leader, operator, "?prefix",
-	"lists the guests in a run, with their configurations and the backups of their disks"},
-	func(ctx context.Context, b GuestsBackend, in input[GuestRunQuery, none]) (GuestRun, error) {
-		return b.GuestRun(ctx, in.query)
-	})
-var restoreGuestDisk = ofGuests(row{"POST /v1/guest-backups/restore", leader, operator, "prefix volume as",
-	"begins to restore the disk of a guest as a new volume, or tries that again"},
-	func(ctx context.Context, b GuestsBackend, in input[none, RestoreGuestDisk]) (done, error) {
-		return done{true}, b.RestoreGuestDisk(ctx, in.request, in.body)
-	})
-var getGuestPart = ofGuests(row{"GET /v1/guest-backups/part", leader, operator, "?prefix",
-	"reads at most 1 MiB of the backup of a disk"},
-	func(ctx context.Context, b GuestsBackend, in input[GuestPartQuery, none]) (SnapshotPart, error) {
-		return b.GuestPart(ctx, in.query)
-	})
+var ProveGuestEndpoint = actWith[GuestProof](row{
+	pattern: "POST /v1/guests/{id}/proof", at: leader, may: operator, names: "prefix",
+	does:  "records whether a copy of a guest has started from a backup",
+	audit: []string{"tried to start guest {id} from a backup: {.result}"},
+})
+
+var GetGuestRunEndpoint = getBy[GuestRunQuery, GuestRun](row{
+	pattern: "GET /v1/guest-backups", at: leader, may: operator, names: "?prefix",
+	does: "lists the guests in a run, with their configurations and the backups of their disks",
+})
+
+var RestoreGuestDiskEndpoint = declareAction[None, RestoreGuestDisk](row{
+	pattern: "POST /v1/guest-backups/restore", at: leader, may: operator, names: "prefix volume as",
+	does:  "begins to restore the disk of a guest as a new volume, or tries that again",
+	audit: []string{"began to restore {.volume} as {.as}"},
+})
+
+var GetGuestPartEndpoint = getBy[GuestPartQuery, SnapshotPart](row{
+	pattern: "GET /v1/guest-backups/part", at: leader, may: operator, names: "?prefix",
+	does:       "reads at most 1 MiB of the backup of a disk",
+	isDownload: true,
+})
 
 // Guests lists the configurations of the guests of the storage with this prefix.
 func (c *Client) Guests(ctx context.Context, prefix string) ([]Guest, error) {
-	return getGuests.with(guestsQuery{prefix}).ask(ctx, c)
+	return GetGuestsEndpoint.with(GuestsQuery{prefix}).ask(ctx, c)
 }
 
 // SetGuest stores the configuration of a guest, so that future backup runs include it.
 func (c *Client) SetGuest(ctx context.Context, g Guest) error {
-	return errorOf(setGuest.send(ctx, c, g))
+	return errorOf(SetGuestEndpoint.send(ctx, c, g))
 }
 
 // GuestRun lists the guests in a backup run.
 func (c *Client) GuestRun(ctx context.Context, q GuestRunQuery) (GuestRun, error) {
-	return getGuestRun.with(q).ask(ctx, c)
+	return GetGuestRunEndpoint.with(q).ask(ctx, c)
 }
 
 // GuestPart reads some bytes of the backup of a disk.
 func (c *Client) GuestPart(ctx context.Context, q GuestPartQuery) (SnapshotPart, error) {
-	return getGuestPart.with(q).ask(ctx, c)
+	return GetGuestPartEndpoint.with(q).ask(ctx, c)
 }

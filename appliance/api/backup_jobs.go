@@ -51,41 +51,44 @@ type VerifyBackups struct {
 	AllData bool `json:"all_data,omitempty"` // download the data of all backups, not only their chunk lists
 }
 
-// BackupJobsBackend lists, starts and cancels the jobs that work on backup repositories.
-type BackupJobsBackend interface {
-	// BackupJobs lists the jobs that run or wait, and the restores that have failed.
-	BackupJobs(ctx context.Context) ([]BackupJob, error)
-	// BackupJob returns the job with this id, even if the job has recently ended.
-	BackupJob(ctx context.Context, id string) (BackupJob, error)
-	CancelBackupJob(ctx context.Context, request, id string) error
-	VerifyBackups(ctx context.Context, request, repository string, v VerifyBackups) (BackupJob, error)
-}
+var GetBackupJobsEndpoint = get[[]BackupJob](row{
+	pattern: "GET /v1/backup-jobs", at: leader, may: reader, names: "-",
+	does: "lists the backups, restores and checks that run or wait",
+})
 
-var getBackupJobs = get(row{"GET /v1/backup-jobs", leader, reader, "-",
-	"lists the backups, restores and checks that run or wait"}, Backend.BackupJobs)
-var getBackupJob = getOne(row{"GET /v1/backup-jobs/{id}", leader, reader, "-",
-	"shows how far a job is, or how it has ended"}, Backend.BackupJob)
-var cancelBackupJob = act(row{"DELETE /v1/backup-jobs/{id}", leader, operator, "-", "cancels a backup or a restore"},
-	Backend.CancelBackupJob)
-var verifyBackups = postTo(row{"POST /v1/repositories/{name}/verify", leader, operator, "-",
-	"begins a check of a repository"}, Backend.VerifyBackups)
+var GetBackupJobEndpoint = getOne[BackupJob](row{
+	pattern: "GET /v1/backup-jobs/{id}", at: leader, may: reader, names: "-",
+	does: "shows how far a job is, or how it has ended",
+})
+
+var CancelBackupJobEndpoint = act(row{
+	pattern: "DELETE /v1/backup-jobs/{id}", at: leader, may: operator, names: "-",
+	does:  "cancels a backup or a restore",
+	audit: []string{"cancelled the backup or restore {id}"},
+})
+
+var VerifyBackupsEndpoint = postTo[VerifyBackups, BackupJob](row{
+	pattern: "POST /v1/repositories/{name}/verify", at: leader, may: operator, names: "-",
+	does:  "begins a check of a repository",
+	audit: []string{"started a check of the repository {name}"},
+})
 
 // BackupJobs lists the running and queued jobs of all backup repositories.
 func (c *Client) BackupJobs(ctx context.Context) ([]BackupJob, error) {
-	return getBackupJobs.ask(ctx, c)
+	return GetBackupJobsEndpoint.ask(ctx, c)
 }
 
 // BackupJob returns a job that runs, waits, or has ended lately.
 func (c *Client) BackupJob(ctx context.Context, id string) (BackupJob, error) {
-	return getBackupJob.ask(ctx, c, id)
+	return GetBackupJobEndpoint.ask(ctx, c, id)
 }
 
 // CancelBackupJob cancels a backup or a restore.
 func (c *Client) CancelBackupJob(ctx context.Context, id string) error {
-	return errorOf(cancelBackupJob.ask(ctx, c, id))
+	return errorOf(CancelBackupJobEndpoint.ask(ctx, c, id))
 }
 
 // VerifyBackups begins a check of a repository.
 func (c *Client) VerifyBackups(ctx context.Context, repository string, v VerifyBackups) (BackupJob, error) {
-	return verifyBackups.send(ctx, c, v, repository)
+	return VerifyBackupsEndpoint.send(ctx, c, v, repository)
 }

@@ -102,65 +102,60 @@ type SiteRestore struct {
 	TogetherRun string `json:"together_run,omitempty"`
 }
 
-// backupFilesQuery is the query of GET /v1/backups/{volume}/{backup}/files.
-type backupFilesQuery struct {
+// BackupFilesQuery is the query of GET /v1/backups/{volume}/{backup}/files.
+type BackupFilesQuery struct {
 	Repository string `query:"repository" empty:"refused"` // absent: the only one that has such a backup
 	Path       string `query:"path" empty:"refused"`       // as in dir/subdir; absent: the top of the share
 	After      string `query:"after"`                      // only entries whose names come after this one
 	Limit      uint64 `query:"limit" empty:"refused"`      // how many entries at most; never more than MaxEntries
 }
 
-// BackupRestoreBackend restores backups.
-type BackupRestoreBackend interface {
-	// RestoreBackup returns as soon as the restore job is committed in the catalog. r.Repository selects the
-	// repository.
-	RestoreBackup(ctx context.Context, request, volume, backup string, r RestoreBackup) (BackupRestore, error)
-	// RestoreBackupFiles restores files of a backup into a share. If the answer's field Done is false, the client
-	// repeats the call to wait for the rest, as with RestoreSnapshot.
-	RestoreBackupFiles(ctx context.Context, request, volume, backup string, r RestoreBackupFiles) (WentBack, error)
-	BackupFiles(ctx context.Context, n BackupName, q DirectoryQuery) (Directory, error)
-	// BackupRuns lists the complete runs of a repository, the oldest first.
-	BackupRuns(ctx context.Context, repository string) ([]BackupRun, error)
-	RestoreSite(ctx context.Context, request, repository string, r RestoreSite) (SiteRestore, error)
-}
+var RestoreBackupEndpoint = postToNested[RestoreBackup, BackupRestore](row{
+	pattern: "POST " + backupPath + "/restore", at: leader, may: operator, names: "-",
+	does: "restores a backup as a new volume or share",
+	audit: []string{
+		".dry_run=true: asked what a restore of backup {backup} of {volume} would do",
+		"began to restore backup {backup} of {volume} as {.as}",
+		"began to restore backup {backup} of {volume}",
+	},
+	ifNoBody: errNoBody("the whole backup"),
+})
 
-var restoreBackup = describe(row{"POST " + backupPath + "/restore", leader, operator, "-",
-	"restores a backup as a new volume or share"},
-	func(ctx context.Context, in input[none, RestoreBackup]) (BackupRestore, error) {
-		if in.noBody {
-			return BackupRestore{}, errNoBody("the whole backup")
-		}
-		return in.backend.RestoreBackup(ctx, in.request, in.name, in.path("backup"), in.body)
-	})
-var restoreBackupFiles = describe(row{"POST " + backupPath + "/restore-files", leader, operator, "-",
-	"restores files of a backup into a share"},
-	func(ctx context.Context, in input[none, RestoreBackupFiles]) (WentBack, error) {
-		if in.noBody {
-			return WentBack{}, errNoBody("all files of the share")
-		}
-		return in.backend.RestoreBackupFiles(ctx, in.request, in.name, in.path("backup"), in.body)
-	})
-var getBackupFiles = describe(row{"GET " + backupPath + "/files", leader, operator, "-",
-	"lists a directory in the backup of a share"},
-	func(ctx context.Context, in input[backupFilesQuery, none]) (Directory, error) {
-		q := in.query
-		return in.backend.BackupFiles(ctx, BackupName{q.Repository, in.name, in.path("backup")},
-			DirectoryQuery{q.Path, q.After, q.Limit})
-	})
-var getBackupRuns = getOne(row{"GET /v1/repositories/{name}/runs", leader, reader, "-",
-	"lists the complete runs in a repository, the oldest first"}, Backend.BackupRuns)
-var restoreSite = describe(row{"POST /v1/repositories/{name}/restore", leader, admin, "-",
-	"restores all volumes, shares, hosts, exports and schedules of a run"},
-	func(ctx context.Context, in input[none, RestoreSite]) (SiteRestore, error) {
-		if in.noBody {
-			return SiteRestore{}, errNoBody("the newest run")
-		}
-		return in.backend.RestoreSite(ctx, in.request, in.name, in.body)
-	})
+var RestoreBackupFilesEndpoint = postToNested[RestoreBackupFiles, WentBack](row{
+	pattern: "POST " + backupPath + "/restore-files", at: leader, may: operator, names: "-",
+	does: "restores files of a backup into a share",
+	audit: []string{
+		".dry_run=true: asked what a restore of files from backup {backup} of {volume} would change",
+		"restored {.path} from backup {backup} of {volume}",
+		"restored the files of backup {backup} of {volume}",
+	},
+	ifNoBody: errNoBody("all files of the share"),
+})
+
+var GetBackupFilesEndpoint = declare[BackupFilesQuery, None, Directory](row{
+	pattern: "GET " + backupPath + "/files", at: leader, may: operator, names: "-",
+	does: "lists a directory in the backup of a share",
+})
+
+var GetBackupRunsEndpoint = getOne[[]BackupRun](row{
+	pattern: "GET /v1/repositories/{name}/runs", at: leader, may: reader, names: "-",
+	does: "lists the complete runs in a repository, the oldest first",
+})
+
+var RestoreSiteEndpoint = postTo[RestoreSite, SiteRestore](row{
+	pattern: "POST /v1/repositories/{name}/restore", at: leader, may: admin, names: "-",
+	does: "restores all volumes, shares, hosts, exports and schedules of a run",
+	audit: []string{
+		".dry_run=true: asked what a restore of all in {name} would do",
+		"began to restore all in the repository {name}",
+	},
+	commands: []string{"backup restore --all"},
+	ifNoBody: errNoBody("the newest run"),
+})
 
 // RestoreBackup begins to restore a backup. The method BackupJob returns the progress.
 func (c *Client) RestoreBackup(ctx context.Context, volume, backup string, r RestoreBackup) (BackupRestore, error) {
-	return restoreBackup.send(ctx, c, r, volume, backup)
+	return RestoreBackupEndpoint.send(ctx, c, r, volume, backup)
 }
 
 // RestoreBackupFiles restores files of a backup into a share, and returns when they are restored. Meanwhile it reports
@@ -169,7 +164,7 @@ func (c *Client) RestoreBackupFiles(ctx context.Context, volume, backup string, 
 	report func(WentBack)) (WentBack, error) {
 	request := NewRequest()
 	for {
-		out, err := restoreBackupFiles.sendAs(ctx, c, request, r, volume, backup)
+		out, err := RestoreBackupFilesEndpoint.sendAs(ctx, c, request, r, volume, backup)
 		if err != nil || out.Files == nil || out.Done || r.DryRun {
 			return out, err
 		}
@@ -179,16 +174,16 @@ func (c *Client) RestoreBackupFiles(ctx context.Context, volume, backup string, 
 
 // BackupFiles lists a directory in the backup of a share.
 func (c *Client) BackupFiles(ctx context.Context, n BackupName, q DirectoryQuery) (Directory, error) {
-	query := backupFilesQuery{n.Repository, q.Path, q.After, q.Limit}
-	return getBackupFiles.with(query).ask(ctx, c, n.Volume, n.Backup)
+	query := BackupFilesQuery{n.Repository, q.Path, q.After, q.Limit}
+	return GetBackupFilesEndpoint.with(query).ask(ctx, c, n.Volume, n.Backup)
 }
 
 // BackupRuns lists the complete runs in a repository, the oldest first.
 func (c *Client) BackupRuns(ctx context.Context, repository string) ([]BackupRun, error) {
-	return getBackupRuns.ask(ctx, c, repository)
+	return GetBackupRunsEndpoint.ask(ctx, c, repository)
 }
 
 // RestoreSite restores all objects of a backup run that this cluster lacks.
 func (c *Client) RestoreSite(ctx context.Context, repository string, r RestoreSite) (SiteRestore, error) {
-	return restoreSite.send(ctx, c, r, repository)
+	return RestoreSiteEndpoint.send(ctx, c, r, repository)
 }

@@ -109,73 +109,66 @@ type BackupName struct {
 	Backup     string // a name, an id, or LatestBackup
 }
 
-// backupQuery is the query of the calls about one backup.
-type backupQuery struct {
+// BackupQuery is the query of the calls about one backup.
+type BackupQuery struct {
 	Repository string `query:"repository" empty:"refused"` // absent: the only one that has such a backup
-}
-
-// BackupsBackend makes, lists, deletes and restores the backups of volumes and shares.
-type BackupsBackend interface {
-	RepositoriesBackend
-	BackupJobsBackend
-	BackupRestoreBackend
-	ListBackups(ctx context.Context, q BackupsQuery) (BackupList, error)
-	Backup(ctx context.Context, n BackupName) (Backup, error)
-	// CreateBackup returns when the snapshots exist, and the backup job is committed in the catalog.
-	CreateBackup(ctx context.Context, request string, n NewBackup) (BackupJob, error)
-	DeleteBackup(ctx context.Context, request string, n BackupName) error
-	// DeleteGoneBackups returns the affected backups as soon as the request to delete them is committed in the catalog.
-	DeleteGoneBackups(ctx context.Context, request, repository string, d DeleteGoneBackups) (BackupList, error)
 }
 
 const backupPath = "/v1/backups/{volume}/{backup}"
 
-var getBackups = describe(row{"GET /v1/backups", leader, reader, "-",
-	"lists the backups in the repositories, by volume and the oldest first"},
-	func(ctx context.Context, in input[BackupsQuery, none]) (BackupList, error) {
-		return in.backend.ListBackups(ctx, in.query)
-	})
-var createBackup = post(row{"POST /v1/backups", leader, operator, "-", "begins a backup of volumes"},
-	Backend.CreateBackup)
-var getBackup = describe(row{"GET " + backupPath, leader, reader, "-", "shows a backup"},
-	func(ctx context.Context, in input[backupQuery, none]) (Backup, error) {
-		return in.backend.Backup(ctx, BackupName{in.query.Repository, in.name, in.path("backup")})
-	})
-var deleteBackup = describe(row{"DELETE " + backupPath, leader, operator, "-", "deletes a backup for good"},
-	func(ctx context.Context, in input[backupQuery, none]) (done, error) {
-		return done{true}, in.backend.DeleteBackup(ctx, in.request,
-			BackupName{in.query.Repository, in.name, in.path("backup")})
-	})
-var deleteGoneBackups = describe(row{"POST /v1/repositories/{name}/delete-gone", leader, operator, "-",
-	"deletes all backups of volumes that are gone"},
-	func(ctx context.Context, in input[none, DeleteGoneBackups]) (BackupList, error) {
-		if in.noBody {
-			return BackupList{}, Errorf(ErrInvalid, "send volume_ids, or dry_run", "the body is empty")
-		}
-		return in.backend.DeleteGoneBackups(ctx, in.request, in.name, in.body)
-	})
+var GetBackupsEndpoint = getBy[BackupsQuery, BackupList](row{
+	pattern: "GET /v1/backups", at: leader, may: reader, names: "-",
+	does: "lists the backups in the repositories, by volume and the oldest first",
+})
+
+var CreateBackupEndpoint = post[NewBackup, BackupJob](row{
+	pattern: "POST /v1/backups", at: leader, may: operator, names: "-",
+	does:  "begins a backup of volumes",
+	audit: []string{"started backup {.name} of {.volumes}", "started a backup of {.volumes}"},
+})
+
+var GetBackupEndpoint = declare[BackupQuery, None, Backup](row{
+	pattern: "GET " + backupPath, at: leader, may: reader, names: "-",
+	does: "shows a backup",
+})
+
+var DeleteBackupEndpoint = declareAction[BackupQuery, None](row{
+	pattern: "DELETE " + backupPath, at: leader, may: operator, names: "-",
+	does:  "deletes a backup for good",
+	audit: []string{"deleted backup {backup} of {volume}"},
+})
+
+var DeleteGoneBackupsEndpoint = postTo[DeleteGoneBackups, BackupList](row{
+	pattern: "POST /v1/repositories/{name}/delete-gone", at: leader, may: operator, names: "-",
+	does: "deletes all backups of volumes that are gone",
+	audit: []string{
+		".dry_run=true: asked which backups in {name} are of volumes that are gone",
+		"deleted the backups in {name} of volumes that are gone",
+	},
+	ifNoBody: Errorf(ErrInvalid, "send volume_ids, or dry_run", "the body is empty"),
+})
 
 // DeleteGoneBackups deletes all backups of volumes that the cluster no longer has, and returns these backups.
 func (c *Client) DeleteGoneBackups(ctx context.Context, repository string, d DeleteGoneBackups) (BackupList, error) {
-	return deleteGoneBackups.send(ctx, c, d, repository)
+	return DeleteGoneBackupsEndpoint.send(ctx, c, d, repository)
 }
 
 // Backups lists backups.
 func (c *Client) Backups(ctx context.Context, q BackupsQuery) (BackupList, error) {
-	return getBackups.with(q).ask(ctx, c)
+	return GetBackupsEndpoint.with(q).ask(ctx, c)
 }
 
 // Backup returns one backup.
 func (c *Client) Backup(ctx context.Context, n BackupName) (Backup, error) {
-	return getBackup.with(backupQuery{n.Repository}).ask(ctx, c, n.Volume, n.Backup)
+	return GetBackupEndpoint.with(BackupQuery{n.Repository}).ask(ctx, c, n.Volume, n.Backup)
 }
 
 // CreateBackup begins a backup. The method BackupJob returns the progress.
 func (c *Client) CreateBackup(ctx context.Context, n NewBackup) (BackupJob, error) {
-	return createBackup.send(ctx, c, n)
+	return CreateBackupEndpoint.send(ctx, c, n)
 }
 
 // DeleteBackup deletes a backup for good.
 func (c *Client) DeleteBackup(ctx context.Context, n BackupName) error {
-	return errorOf(deleteBackup.with(backupQuery{n.Repository}).ask(ctx, c, n.Volume, n.Backup))
+	return errorOf(DeleteBackupEndpoint.with(BackupQuery{n.Repository}).ask(ctx, c, n.Volume, n.Backup))
 }

@@ -1,7 +1,5 @@
 package api
 
-import "context"
-
 // Capacity says how much data volumes can hold if each has a certain number of replicas. All sizes are logical bytes,
 // before replication: with two replicas, one logical byte uses two bytes on disks.
 type Capacity struct {
@@ -24,21 +22,12 @@ type Capacity struct {
 	Full bool `json:"full,omitempty"`
 }
 
-// CapacityBackend computes how much space there is.
-type CapacityBackend interface {
-	// Capacity returns the usable space for volumes with the given number of replicas. It counts the pools of the given
-	// class or, if class is empty, all pools.
-	Capacity(ctx context.Context, replicas int, class string) (Capacity, error)
-	ClassesBackend
-	SpaceBackend
-}
-
-type capacityQuery struct {
+type CapacityQuery struct {
 	Replicas uint64 `query:"replicas"`              // how many replicas each volume has, 1 to 3; 0 means 2
 	Class    string `query:"class" empty:"refused"` // count only the pools of this class
 }
 
-var getCapacity = describe(row{"GET /v1/capacity", leader, reader, "*", "shows how much space there is for volumes"},
-	func(ctx context.Context, in input[capacityQuery, none]) (Capacity, error) {
-		return in.backend.Capacity(ctx, int(min(in.query.Replicas, 1<<10)), in.query.Class)
-	})
+var GetCapacityEndpoint = declare[CapacityQuery, None, Capacity](row{
+	pattern: "GET /v1/capacity", at: leader, may: reader, names: "*",
+	does: "shows how much space there is for volumes",
+})

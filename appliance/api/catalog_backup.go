@@ -4,24 +4,21 @@ import (
 	"context"
 	"net/http"
 	"strconv"
-
-	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-var getCatalog = endpoint[none, none, rawResponse]{row: row{"GET /v1/catalog", anywhere, admin, "-",
-	"makes a backup of the catalog, which has its secrets"}}
-var getSupport = endpoint[none, none, rawResponse]{row: row{"GET /v1/support", anywhere, admin, "-",
-	"creates a support bundle, as a zip file"}}
+var GetCatalogEndpoint = download(row{
+	pattern: "GET /v1/catalog", at: anywhere, may: admin, names: "-",
+	does:     "makes a backup of the catalog, which has its secrets",
+	audit:    []string{"downloaded a backup of the catalog, with its secrets"},
+	commands: []string{"catalog backup"},
+}, "application/octet-stream")
 
-// fileCalls are the calls whose answer is a file. The node that is asked makes the file itself.
-func (s *Server) fileCalls() []call {
-	return []call{
-		{getCatalog.row, s.file("application/octet-stream", s.backend.BackupCatalog)},
-		{getSupport.row, s.file("application/zip", s.backend.Support)},
-		{row{"GET /v1/openapi.json", anywhere, reader, "*", "describes this interface as OpenAPI 3.1 has it"},
-			s.file("application/json", func(context.Context) ([]byte, error) { return s.described() })},
-	}
-}
+var GetSupportEndpoint = download(row{
+	pattern: "GET /v1/support", at: anywhere, may: admin, names: "-",
+	does:     "creates a support bundle, as a zip file",
+	audit:    []string{"downloaded a support bundle"},
+	commands: []string{"support"},
+}, "application/zip")
 
 // file returns an action that answers a request with a download of the given media type. The function in the parameter
 // make produces the content.
@@ -42,20 +39,22 @@ func (s *Server) file(media string, make func(context.Context) ([]byte, error)) 
 }
 
 // Support fetches a zip file with the diagnostic data of all nodes.
-func (c *Client) Support(ctx context.Context) ([]byte, error) { return getSupport.ask(ctx, c) }
+func (c *Client) Support(ctx context.Context) ([]byte, error) { return GetSupportEndpoint.ask(ctx, c) }
 
 // rawResponse is the answer type of calls that return a file. The client stores the response body in it without
 // decoding.
 type rawResponse []byte
 
 // BackupCatalog fetches a backup of the catalog.
-func (c *Client) BackupCatalog(ctx context.Context) ([]byte, error) { return getCatalog.ask(ctx, c) }
+func (c *Client) BackupCatalog(ctx context.Context) ([]byte, error) {
+	return GetCatalogEndpoint.ask(ctx, c)
+}
 
 // maxResponseSize returns the size limit, in bytes, of a response that is decoded into out.
 func maxResponseSize(out any) int64 {
 	switch out.(type) {
 	case *rawResponse:
-		return catalog.MaxSnapshot
+		return maxFileResponse
 	case *siteAnswer:
 		return maxSiteAnswer
 	}

@@ -20,31 +20,32 @@ type PoolClass struct {
 	Class string `json:"class"` // a class name, or "auto" for the class that the node reports
 }
 
-// ClassesBackend changes the classes of volumes and pools. After a change, replicas in pools of another class than
-// their volume's are moved in the background.
-type ClassesBackend interface {
-	SetVolumeClass(ctx context.Context, request, volume string, c VolumeClass) (Volume, error)
-	SetPoolClass(ctx context.Context, request, node string, c PoolClass) (Pool, error)
-}
+var SetVolumeClassEndpoint = postTo[VolumeClass, Volume](row{
+	pattern: "POST /v1/volumes/{name}/class", at: leader, may: operator, names: "{name}",
+	does:  "changes the class of the pools in which a volume is to lie",
+	audit: []string{"set the class of {name} to {.class}"},
+})
 
-var setVolumeClass = postTo(row{"POST /v1/volumes/{name}/class", leader, operator, "{name}",
-	"changes the class of the pools in which a volume is to lie"}, Backend.SetVolumeClass)
-var setPoolClass = postTo(row{"POST /v1/nodes/{name}/pool-class", leader, admin, "-",
-	"changes the class of a pool"}, Backend.SetPoolClass)
+var SetPoolClassEndpoint = postTo[PoolClass, Pool](row{
+	pattern: "POST /v1/nodes/{name}/pool-class", at: leader, may: admin, names: "-",
+	does:     "changes the class of a pool",
+	audit:    []string{"set the class of the pool {.pool} of {name} to {.class}"},
+	commands: []string{"pool set"},
+})
 
 // SetVolumeClass changes the class of a volume, or a share, while it is in use.
 func (c *Client) SetVolumeClass(ctx context.Context, volume string, to VolumeClass) (Volume, error) {
-	return setVolumeClass.send(ctx, c, to, volume)
+	return SetVolumeClassEndpoint.send(ctx, c, to, volume)
 }
 
 // SetPoolClass changes the class of a pool of a node.
 func (c *Client) SetPoolClass(ctx context.Context, node string, to PoolClass) (Pool, error) {
-	return setPoolClass.send(ctx, c, to, node)
+	return SetPoolClassEndpoint.send(ctx, c, to, node)
 }
 
 // ClassCapacity returns the usable space in the pools of one class, for volumes with the given number of replicas.
 func (c *Client) ClassCapacity(ctx context.Context, class string, replicas int) (Capacity, error) {
-	out, err := getCapacity.with(capacityQuery{uint64(replicas), class}).ask(ctx, c)
+	out, err := GetCapacityEndpoint.with(CapacityQuery{uint64(replicas), class}).ask(ctx, c)
 	if err == nil && out.Class != class { // an earlier release ignores the parameter, and counts all pools
 		return Capacity{}, Errorf(ErrInvalid.For(ReasonUnknownField).In("class"), "upgrade pmsApp, or name no class",
 			"the cluster's release of pmsApp has no classes of pools")

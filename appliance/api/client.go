@@ -12,11 +12,14 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"syscall"
 	"time"
 )
 
-const maxResponse = 64 << 20 // the size limit of a JSON response, in bytes
+// These are the size limits of responses, in bytes.
+const (
+	maxResponse     = 64 << 20  // of JSON
+	maxFileResponse = 768 << 20 // of a file; a backup of the largest catalog fits
+)
 
 // Client calls the API of one cluster at any of several addresses.
 type Client struct {
@@ -100,7 +103,7 @@ func isUnsent(err error) bool {
 // callAs sends an API call with the given request id, and retries it as the method call does. The parameter `to` says
 // whether a retry may go to another node.
 func (c *Client) callAs(ctx context.Context, to addressee, request, method, path string, in, out any) error {
-	body, isRaw := in.(rawBody)
+	body, isRaw := in.(RawBody)
 	if in != nil && !isRaw {
 		var err error
 		if body, err = json.Marshal(in); err != nil {
@@ -119,7 +122,7 @@ func (c *Client) callAs(ctx context.Context, to addressee, request, method, path
 			if last == nil || !isRetryable(last) {
 				return last
 			}
-			refused = refused && errors.Is(last, syscall.ECONNREFUSED)
+			refused = refused && errors.Is(last, errRefused)
 			if to == oneNode && !isUnsent(last) {
 				bases = []string{base}
 				break
@@ -204,7 +207,7 @@ func (c *Client) sendOnce(ctx context.Context, base, method, path, request strin
 // Status asks for the state of the cluster. If local is true, the node that is asked answers with only what it knows
 // itself.
 func (c *Client) Status(ctx context.Context, local bool) (Status, error) {
-	return getStatus.with(statusQuery{local}).ask(ctx, c)
+	return GetStatusEndpoint.with(StatusQuery{local}).ask(ctx, c)
 }
 
 // Events returns the newest events whose index is greater than the parameter `after`. It returns at most `limit`
@@ -215,43 +218,45 @@ func (c *Client) Events(ctx context.Context, after uint64, limit int) ([]Event, 
 
 // RemoveNode removes a node from the cluster.
 func (c *Client) RemoveNode(ctx context.Context, name string) error {
-	return errorOf(removeNode.ask(ctx, c, name))
+	return errorOf(RemoveNodeEndpoint.ask(ctx, c, name))
 }
 
 // AddPool makes a directory of a node a pool.
 func (c *Client) AddPool(ctx context.Context, p NewPool) (Pool, error) {
-	return addPool.send(ctx, c, p)
+	return AddPoolEndpoint.send(ctx, c, p)
 }
 
 // Volumes lists the volumes, or a page of them. The error is ErrNotFound if the leader's release is too old for this
 // call.
 func (c *Client) Volumes(ctx context.Context, p Page) ([]Volume, error) {
-	return getVolumes.with(volumesQuery{Page: p}).ask(ctx, c)
+	return GetVolumesEndpoint.with(VolumesQuery{Page: p}).ask(ctx, c)
 }
 
 // CreateVolume creates a volume.
 func (c *Client) CreateVolume(ctx context.Context, v NewVolume) (Volume, error) {
-	return createVolume.send(ctx, c, v)
+	return CreateVolumeEndpoint.send(ctx, c, v)
 }
 
 // DeleteVolume moves a volume to the trash or, if purge is true, purges it.
 func (c *Client) DeleteVolume(ctx context.Context, name string, purge bool) error {
-	return errorOf(deleteVolume.with(endQuery{Purge: purge}).ask(ctx, c, name))
+	return errorOf(DeleteVolumeEndpoint.with(DeleteVolumeQuery{Purge: purge}).ask(ctx, c, name))
 }
 
 // EndVolume removes all exports of a volume, closes the sessions of its hosts, and then deletes the volume as
 // DeleteVolume does.
 func (c *Client) EndVolume(ctx context.Context, name string, purge bool) error {
-	return errorOf(deleteVolume.with(endQuery{Purge: purge, Unexport: true}).ask(ctx, c, name))
+	return errorOf(DeleteVolumeEndpoint.with(DeleteVolumeQuery{Purge: purge, Unexport: true}).ask(ctx, c, name))
 }
 
 // Resync starts failed resyncs of a volume again, without waiting for the next automatic attempt.
 func (c *Client) Resync(ctx context.Context, name string, r Resync) error {
-	return errorOf(resync.send(ctx, c, r, name))
+	return errorOf(ResyncEndpoint.send(ctx, c, r, name))
 }
 
 // Export exports a volume as a LUN.
-func (c *Client) Export(ctx context.Context, l NewLUN) (LUN, error) { return exportLUN.send(ctx, c, l) }
+func (c *Client) Export(ctx context.Context, l NewLUN) (LUN, error) {
+	return ExportLUNEndpoint.send(ctx, c, l)
+}
 
 // Unexport ends the export of a volume. The volume stays.
 func (c *Client) Unexport(ctx context.Context, volume string) error {
@@ -266,12 +271,12 @@ func (c *Client) Unexport(ctx context.Context, volume string) error {
 // not known whether the hand-over took place.
 func (c *Client) Transfer(ctx context.Context, to string) error {
 	if to != "" {
-		return errorOf(transfer.send(ctx, c, Transfer{to}))
+		return errorOf(TransferEndpoint.send(ctx, c, Transfer{to}))
 	}
-	return errorOf(transfer.sendOnce(ctx, c, Transfer{}))
+	return errorOf(TransferEndpoint.sendOnce(ctx, c, Transfer{}))
 }
 
 // ShutdownCluster closes all volumes and stops all nodes.
 func (c *Client) ShutdownCluster(ctx context.Context) error {
-	return errorOf(shutdownCluster.ask(ctx, c))
+	return errorOf(ShutdownClusterEndpoint.ask(ctx, c))
 }

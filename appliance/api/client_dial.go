@@ -1,12 +1,8 @@
 package api
 
 import (
-	"errors"
 	"net"
-	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // deadPeerTimeout is how long a node's machine may leave packets unacknowledged before a client tries the next node. It
@@ -14,17 +10,10 @@ import (
 const deadPeerTimeout = 5 * time.Second
 
 // dialer returns a dialer whose connections quickly detect a machine that has lost power. With Linux's defaults,
-// connect would wait for two minutes, and an established connection for a quarter of an hour. TCP_USER_TIMEOUT shortens
-// both. Dialer.Timeout is not set, because it would also limit the DNS lookup.
+// connect would wait for two minutes, and an established connection for a quarter of an hour. Dialer.Timeout is not
+// set, because it would also limit the DNS lookup.
 func dialer() *net.Dialer {
-	return &net.Dialer{KeepAlive: deadPeerTimeout, Control: func(_, _ string, c syscall.RawConn) error {
-		var err error
-		failed := c.Control(func(fd uintptr) {
-			err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT,
-				int(deadPeerTimeout.Milliseconds()))
-		})
-		return errors.Join(failed, err)
-	}}
+	return &net.Dialer{KeepAlive: deadPeerTimeout, Control: limitUnacknowledged}
 }
 
 // siteDialer returns a dialer for the line to another site, which may be silent for many seconds and then go on.

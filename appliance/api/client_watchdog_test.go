@@ -114,13 +114,16 @@ func TestStartingNode(t *testing.T) {
 func TestOneNode(t *testing.T) {
 	w := newWorld(t)
 	calls := map[string]func(*Client) error{
-		addPool.pattern: func(c *Client) error { return errorOf(c.AddPool(t.Context(), NewPool{Path: "/dev/sdb"})) },
-		goAlone.pattern: func(c *Client) error { return errorOf(c.GoAlone(t.Context(), GoAlone{})) },
-		linger.pattern:  func(c *Client) error { return errorOf(c.Linger(t.Context(), NewRequest())) },
-		meet.pattern:    func(c *Client) error { return c.Meet(t.Context(), nil) },
+		AddPoolEndpoint.pattern: func(c *Client) error {
+			return errorOf(c.AddPool(t.Context(), NewPool{Path: "/dev/sdb"}))
+		},
+		GoAloneEndpoint.pattern: func(c *Client) error { return errorOf(c.GoAlone(t.Context(), GoAlone{})) },
+		LingerEndpoint.pattern:  func(c *Client) error { return errorOf(c.Linger(t.Context(), NewRequest())) },
+		MeetEndpoint.pattern:    func(c *Client) error { return c.Meet(t.Context(), nil) },
 	}
 	for _, e := range tableOf(t) {
-		if e.pattern == standbyChanges.pattern { // it changes nothing, and SiteClient looks for the leader itself
+		// This call changes nothing, and SiteClient looks for the leader itself.
+		if e.pattern == StandbyChangesEndpoint.pattern {
 			continue
 		}
 		if isSingle := e.addressee(nil) == oneNode; isSingle != (calls[e.pattern] != nil) {

@@ -70,25 +70,24 @@ type DeletedSnapshot struct {
 	Readers []Reader `json:"readers,omitempty"`
 }
 
-// ClonesBackend makes clones of snapshots.
-type ClonesBackend interface {
-	CreateClone(ctx context.Context, request string, c NewClone) (Volume, error)
-	// FlattenVolume starts or stops copying into a clone the data that it shares with its source snapshot. It does not
-	// wait for the copy to finish.
-	FlattenVolume(ctx context.Context, request, volume string, f Flatten) (Volume, error)
-}
+var CreateCloneEndpoint = post[NewClone, Volume](row{
+	pattern: "POST /v1/clones", at: leader, may: operator, names: "source name",
+	does:  "makes a volume that begins as a snapshot of another",
+	audit: []string{"cloned snapshot {.snapshot} of {.source} to {.name}", "cloned {.source} to {.name}"},
+})
 
-var createClone = post(row{"POST /v1/clones", leader, operator, "source name",
-	"makes a volume that begins as a snapshot of another"}, Backend.CreateClone)
-var flattenVolume = postTo(row{"POST /v1/volumes/{name}/flatten", leader, operator, "{name}",
-	"has a clone copy what it shares with its source"}, Backend.FlattenVolume)
+var FlattenVolumeEndpoint = postTo[Flatten, Volume](row{
+	pattern: "POST /v1/volumes/{name}/flatten", at: leader, may: operator, names: "{name}",
+	does:  "has a clone copy what it shares with its source",
+	audit: []string{".stop=true: stopped flattening {name}", "began to flatten {name}"},
+})
 
 // CreateClone makes a volume that begins as a snapshot of another one.
 func (c *Client) CreateClone(ctx context.Context, n NewClone) (Volume, error) {
-	return createClone.send(ctx, c, n)
+	return CreateCloneEndpoint.send(ctx, c, n)
 }
 
 // FlattenVolume starts or stops copying into a clone the data that it shares with its source snapshot.
 func (c *Client) FlattenVolume(ctx context.Context, name string, f Flatten) (Volume, error) {
-	return flattenVolume.send(ctx, c, f, name)
+	return FlattenVolumeEndpoint.send(ctx, c, f, name)
 }

@@ -53,53 +53,63 @@ type Keys struct {
 	Exposed []string `json:"exposed"`
 }
 
-// KeysBackend manages the tokens by which machines join, and the keys of the nodes.
-type KeysBackend interface {
-	NewToken(ctx context.Context, request string, t NewToken) (Token, error)
-	JoinTokens(ctx context.Context) ([]JoinToken, error)
-	EndJoinToken(ctx context.Context, request, id string) error
-	Certificate(ctx context.Context) (Certificate, error)
-	Keys(ctx context.Context) (Keys, error)
-	ChangeKeys(ctx context.Context, request string) (Keys, error)
-}
+var NewTokenEndpoint = post[NewToken, Token](row{
+	pattern: "POST /v1/tokens", at: leader, may: admin, names: "-",
+	does:     "makes a token for a machine to join with",
+	audit:    []string{".witness=true: created a join token for a witness", "created a join token"},
+	commands: []string{"node token"},
+})
 
-var newToken = post(row{"POST /v1/tokens", leader, admin, "-", "makes a token for a machine to join with"},
-	Backend.NewToken)
-var getJoinTokens = get(row{"GET /v1/tokens", leader, admin, "-", "lists the join tokens, and who has used them"},
-	Backend.JoinTokens)
-var endJoinToken = act(row{"DELETE /v1/tokens/{id}", leader, admin, "-", "ends a join token"}, Backend.EndJoinToken)
-var getCertificate = get(row{"GET /v1/certificate", anywhere, reader, "-",
-	"shows the SHA-256 of the certificate that the node which is asked shows to browsers"}, Backend.Certificate)
-var getKeys = get(row{"GET /v1/cluster/keys", leader, admin, "-", "shows how far a change of the nodes' keys is"},
-	Backend.Keys)
-var changeKeys = describe(row{"POST /v1/cluster/keys", leader, admin, "-",
-	"gives all nodes new keys, so that the former open nothing"},
-	func(ctx context.Context, in input[none, none]) (Keys, error) {
-		return in.backend.ChangeKeys(ctx, in.request)
-	})
+var GetJoinTokensEndpoint = get[[]JoinToken](row{
+	pattern: "GET /v1/tokens", at: leader, may: admin, names: "-",
+	does: "lists the join tokens, and who has used them",
+})
+
+var EndJoinTokenEndpoint = act(row{
+	pattern: "DELETE /v1/tokens/{id}", at: leader, may: admin, names: "-",
+	does:  "ends a join token",
+	audit: []string{"revoked the join token {id}"},
+})
+
+var GetCertificateEndpoint = get[Certificate](row{
+	pattern: "GET /v1/certificate", at: anywhere, may: reader, names: "-",
+	does: "shows the SHA-256 of the certificate that the node which is asked shows to browsers",
+})
+
+var GetKeysEndpoint = get[Keys](row{
+	pattern: "GET /v1/cluster/keys", at: leader, may: admin, names: "-",
+	does: "shows how far a change of the nodes' keys is",
+})
+
+var ChangeKeysEndpoint = declare[None, None, Keys](row{
+	pattern: "POST /v1/cluster/keys", at: leader, may: admin, names: "-",
+	does:     "gives all nodes new keys, so that the former open nothing",
+	audit:    []string{"began to change the keys of all nodes"},
+	commands: []string{"cluster rekey"},
+})
 
 // NewToken makes a token for a machine to join with.
 func (c *Client) NewToken(ctx context.Context, witness bool) (Token, error) {
-	return newToken.send(ctx, c, NewToken{witness})
+	return NewTokenEndpoint.send(ctx, c, NewToken{witness})
 }
 
 // JoinTokens lists the join tokens.
 func (c *Client) JoinTokens(ctx context.Context) ([]JoinToken, error) {
-	return getJoinTokens.ask(ctx, c)
+	return GetJoinTokensEndpoint.ask(ctx, c)
 }
 
 // EndJoinToken revokes a join token.
 func (c *Client) EndJoinToken(ctx context.Context, id string) error {
-	return errorOf(endJoinToken.ask(ctx, c, id))
+	return errorOf(EndJoinTokenEndpoint.ask(ctx, c, id))
 }
 
 // Certificate returns the fingerprint of the TLS certificate that the answering node presents to browsers.
 func (c *Client) Certificate(ctx context.Context) (Certificate, error) {
-	return getCertificate.ask(ctx, c)
+	return GetCertificateEndpoint.ask(ctx, c)
 }
 
 // Keys returns the progress of a rotation of the nodes' keys.
-func (c *Client) Keys(ctx context.Context) (Keys, error) { return getKeys.ask(ctx, c) }
+func (c *Client) Keys(ctx context.Context) (Keys, error) { return GetKeysEndpoint.ask(ctx, c) }
 
 // ChangeKeys starts a rotation of the keys of all nodes. It does not wait for the rotation to finish.
-func (c *Client) ChangeKeys(ctx context.Context) (Keys, error) { return changeKeys.ask(ctx, c) }
+func (c *Client) ChangeKeys(ctx context.Context) (Keys, error) { return ChangeKeysEndpoint.ask(ctx, c) }

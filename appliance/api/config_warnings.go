@@ -31,12 +31,6 @@ const (
 // maxConfigWarnings is the maximum number of configuration warnings in one response.
 const maxConfigWarnings = 16
 
-// DoubtsBackend finds settings that cannot work.
-type DoubtsBackend interface {
-	// Doubts returns the configuration warnings about all settings of the cluster.
-	Doubts() []Doubt
-}
-
 // withConfigWarnings describes an extra key, with configuration warnings, that the response to any modifying call may
 // contain.
 type withConfigWarnings struct {
@@ -55,7 +49,7 @@ func (s *Server) addingConfigWarnings(c call) handler {
 			return c.do(ctx, r, request, body)
 		}
 		before := map[Doubt]bool{}
-		for _, d := range s.backend.Doubts() {
+		for _, d := range s.node.Doubts() {
 			before[d] = true
 		}
 		answer, err := c.do(ctx, r, request, body)
@@ -63,7 +57,7 @@ func (s *Server) addingConfigWarnings(c call) handler {
 			return nil, err
 		}
 		seesTokens := CallerOf(ctx).tableRole() == admin
-		return addConfigWarnings(answer, slices.DeleteFunc(s.backend.Doubts(), func(d Doubt) bool {
+		return addConfigWarnings(answer, slices.DeleteFunc(s.node.Doubts(), func(d Doubt) bool {
 			return before[d] || d.Kind == QuotaBelowUse && !seesTokens
 		})), nil
 	}

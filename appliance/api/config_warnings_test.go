@@ -49,7 +49,7 @@ func TestEveryChangeAddsConfigWarnings(t *testing.T) {
 				f.volumes["odd"] = NewVolume{}
 				return done{true}, nil
 			}
-			answer, _ := (&Server{backend: f}).addingConfigWarnings(c)(withCaller(t.Context(), who), nil, "", nil)
+			answer, _ := (&Server{node: f}).addingConfigWarnings(c)(withCaller(t.Context(), who), nil, "", nil)
 			b, _ := json.Marshal(answer)
 			if has := strings.Contains(string(b), "odd is odd"); has == who.IsPlugin() || !finished(answer) {
 				t.Errorf("%s, by %s: %s", c.pattern, role, b)

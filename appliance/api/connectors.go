@@ -64,28 +64,33 @@ type DatastoreStates struct {
 	Waiting []string `json:"waiting,omitempty"` // at least one of their volumes is not served
 }
 
-// ConnectorsBackend keeps the reports of connectors.
-type ConnectorsBackend interface {
-	Connectors(ctx context.Context) ([]Connector, error)
-	AddConnector(ctx context.Context, request string, c NewConnector) (Connector, error)
-	RemoveConnector(ctx context.Context, request, name string) error
-	// ReportConnector accepts a report only from the connector's own token.
-	ReportConnector(ctx context.Context, request, name string, r ConnectorReport) (DatastoreStates, error)
-}
+var GetConnectorsEndpoint = get[[]Connector](row{
+	pattern: "GET /v1/connectors", at: leader, may: reader, names: "-",
+	does: "lists the connectors for vSphere",
+})
 
-var getConnectors = get(row{"GET /v1/connectors", leader, reader, "-", "lists the connectors for vSphere"},
-	Backend.Connectors)
-var addConnector = post(row{"POST /v1/connectors", leader, admin, "-",
-	"makes the cluster expect the reports of a connector"}, Backend.AddConnector)
-var removeConnector = act(row{"DELETE /v1/connectors/{name}", leader, admin, "-",
-	"retires a connector, and revokes its token"}, Backend.RemoveConnector)
-var reportConnector = postTo(row{"POST /v1/connectors/{name}/report", leader, reader, "-",
-	"takes a report from a connector's own token, and tells which datastores are served"}, Backend.ReportConnector)
+var AddConnectorEndpoint = post[NewConnector, Connector](row{
+	pattern: "POST /v1/connectors", at: leader, may: admin, names: "-",
+	does:  "makes the cluster expect the reports of a connector",
+	audit: []string{"set the connector {.name} up"},
+})
+
+var RemoveConnectorEndpoint = act(row{
+	pattern: "DELETE /v1/connectors/{name}", at: leader, may: admin, names: "-",
+	does:     "retires a connector, and revokes its token",
+	audit:    []string{"retired the connector {name}"},
+	commands: []string{"connector remove"},
+})
+
+var ReportConnectorEndpoint = postTo[ConnectorReport, DatastoreStates](row{
+	pattern: "POST /v1/connectors/{name}/report", at: leader, may: reader, names: "-",
+	does: "takes a report from a connector's own token, and tells which datastores are served",
+})
 
 // isRoutineReport reports whether a program makes the call every few seconds. Such a call is not recorded in the event
 // log, where it would displace all other entries.
 func (c call) isRoutineReport() bool {
-	return c.pattern == reportConnector.pattern || c.may == standbySite || c.isTransferStep()
+	return c.pattern == ReportConnectorEndpoint.pattern || c.may == standbySite || c.isTransferStep()
 }
 
 // HasToken reports whether the caller uses the API token with this name.
@@ -93,20 +98,20 @@ func (c Caller) HasToken(name string) bool { return c.Name == "token "+name }
 
 // Connectors lists the connectors, by name.
 func (c *Client) Connectors(ctx context.Context) ([]Connector, error) {
-	return getConnectors.ask(ctx, c)
+	return GetConnectorsEndpoint.ask(ctx, c)
 }
 
 // AddConnector makes the cluster expect the reports of a connector. It also succeeds if the connector exists.
 func (c *Client) AddConnector(ctx context.Context, name string) (Connector, error) {
-	return addConnector.send(ctx, c, NewConnector{name})
+	return AddConnectorEndpoint.send(ctx, c, NewConnector{name})
 }
 
 // RemoveConnector retires a connector: the cluster forgets its reports, and revokes its token.
 func (c *Client) RemoveConnector(ctx context.Context, name string) error {
-	return errorOf(removeConnector.ask(ctx, c, name))
+	return errorOf(RemoveConnectorEndpoint.ask(ctx, c, name))
 }
 
 // ReportConnector sends a connector's report. The client must have the connector's own token.
 func (c *Client) ReportConnector(ctx context.Context, name string, r ConnectorReport) (DatastoreStates, error) {
-	return reportConnector.send(ctx, c, r, name)
+	return ReportConnectorEndpoint.send(ctx, c, r, name)
 }

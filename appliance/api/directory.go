@@ -61,13 +61,12 @@ func (q DirectoryQuery) Part(path string, all []DirectoryEntry) Directory {
 }
 
 // File names are user data, so this call needs the role operator, like reading the content of a snapshot.
-var getSnapshotFiles = describe(row{"GET " + snapshotPath + "/files", leader, operator, "{name}",
-	"lists a directory in a snapshot of a share"},
-	func(ctx context.Context, in input[DirectoryQuery, none]) (Directory, error) {
-		return in.backend.SnapshotFiles(ctx, in.name, in.path("snapshot"), in.query)
-	})
+var GetSnapshotFilesEndpoint = declare[DirectoryQuery, None, Directory](row{
+	pattern: "GET " + snapshotPath + "/files", at: leader, may: operator, names: "{name}",
+	does: "lists a directory in a snapshot of a share",
+})
 
 // SnapshotFiles lists a directory in a snapshot of a share.
 func (c *Client) SnapshotFiles(ctx context.Context, share, snapshot string, q DirectoryQuery) (Directory, error) {
-	return getSnapshotFiles.with(q).ask(ctx, c, share, snapshot)
+	return GetSnapshotFilesEndpoint.with(q).ask(ctx, c, share, snapshot)
 }

@@ -117,31 +117,38 @@ type EncryptDisks struct {
 	Replace *[]Spare `json:"replace,omitempty"`
 }
 
-// AtRestBackend switches the encryption of disks on, and changes its key.
-type AtRestBackend interface {
-	ClusterSheet(ctx context.Context, request string, a AskSheet) (ClusterSheet, error)
-	EncryptDisks(ctx context.Context, request string, e EncryptDisks) (DiskEncryption, error)
-	CheckLocks(ctx context.Context) (DiskEncryption, error)
-}
+var ClusterSheetEndpoint = post[AskSheet, ClusterSheet](row{
+	pattern: "POST /v1/encryption/sheet", at: leaderAnyway, may: admin, names: "-",
+	does:     "returns the recovery sheet for the disks, or offers a new one",
+	audit:    []string{"asked for a recovery sheet for the disks"},
+	commands: []string{"encryption on", "encryption sheet"},
+})
 
-var clusterSheet = post(row{"POST /v1/encryption/sheet", leaderAnyway, admin, "-",
-	"returns the recovery sheet for the disks, or offers a new one"}, Backend.ClusterSheet)
-var encryptDisks = post(row{"POST /v1/encryption/disks", leader, admin, "-",
-	"switches the encryption of the disks on, or changes its key or its key server"}, Backend.EncryptDisks)
-var checkLocks = get(row{"POST /v1/encryption/check", leaderAnyway, admin, "-",
-	"has all nodes test their key servers and the headers of their disks"}, Backend.CheckLocks)
+var EncryptDisksEndpoint = post[EncryptDisks, DiskEncryption](row{
+	pattern: "POST /v1/encryption/disks", at: leader, may: admin, names: "-",
+	does:     "switches the encryption of the disks on, or changes its key or its key server",
+	audit:    []string{"confirmed the recovery sheet with the key ID {.id}", "changed the encryption of the disks"},
+	commands: []string{"encryption on", "encryption sheet"},
+})
+
+var CheckLocksEndpoint = get[DiskEncryption](row{
+	pattern: "POST /v1/encryption/check", at: leaderAnyway, may: admin, names: "-",
+	does:     "has all nodes test their key servers and the headers of their disks",
+	audit:    []string{"tested the unlocking of the disks"},
+	commands: []string{"encryption status --check"},
+})
 
 // ClusterSheet returns the recovery sheet for the disks.
 func (c *Client) ClusterSheet(ctx context.Context, a AskSheet) (ClusterSheet, error) {
-	return clusterSheet.send(ctx, c, a)
+	return ClusterSheetEndpoint.send(ctx, c, a)
 }
 
 // EncryptDisks switches the encryption of the disks on, or changes it. The conversion continues in the background.
 func (c *Client) EncryptDisks(ctx context.Context, e EncryptDisks) (DiskEncryption, error) {
-	return encryptDisks.send(ctx, c, e)
+	return EncryptDisksEndpoint.send(ctx, c, e)
 }
 
 // CheckLocks makes all nodes test their key servers and disk headers, which they need to unlock at their next start.
 func (c *Client) CheckLocks(ctx context.Context) (DiskEncryption, error) {
-	return checkLocks.ask(ctx, c)
+	return CheckLocksEndpoint.ask(ctx, c)
 }

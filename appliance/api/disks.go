@@ -62,13 +62,10 @@ const (
 	DiskUnknown = "unknown"
 )
 
-// DisksBackend lists the disks of the nodes.
-type DisksBackend interface {
-	Disks(ctx context.Context) (Disks, error)
-}
-
-var getDisks = get(row{"GET /v1/disks", namedNode, reader, "-", "lists the disks of all nodes, with their health"},
-	Backend.Disks)
+var GetDisksEndpoint = get[Disks](row{
+	pattern: "GET /v1/disks", at: namedNode, may: reader, names: "-",
+	does: "lists the disks of all nodes, with their health",
+})
 
 // Disks lists the disks of all nodes that answer.
-func (c *Client) Disks(ctx context.Context) (Disks, error) { return getDisks.ask(ctx, c) }
+func (c *Client) Disks(ctx context.Context) (Disks, error) { return GetDisksEndpoint.ask(ctx, c) }

@@ -79,48 +79,49 @@ type Emptying struct {
 	Removed   bool     `json:"removed,omitempty"` // the old pool or node is not in the cluster any more
 }
 
-// ReplacingBackend replaces pools.
-type ReplacingBackend interface {
-	ReplacePool(ctx context.Context, request, node string, p ReplacePool) (Emptying, error)
-}
+var RemovePoolEndpoint = postTo[RemovePool, Emptying](row{
+	pattern: "POST /v1/nodes/{name}/remove-pool", at: leader, may: admin, names: "-",
+	does:     "moves all replicas out of a pool, and gives it up",
+	audit:    []string{"removed the pool {.pool} of {name}"},
+	commands: []string{"pool remove"},
+})
 
-// EmptyingBackend removes pools, replaces nodes, and lowers the number of replicas that volumes are to have.
-type EmptyingBackend interface {
-	RemovePool(ctx context.Context, request, node string, p RemovePool) (Emptying, error)
-	ReplaceNode(ctx context.Context, request, node string, r ReplaceNode) (Emptying, error)
-	// ForgoReplicas lowers a volume's wanted replica count to the number of replicas that it has now, so that the
-	// missing ones are not rebuilt.
-	ForgoReplicas(ctx context.Context, request, volume string) (Volume, error)
-}
+var ReplacePoolEndpoint = postTo[ReplacePool, Emptying](row{
+	pattern: "POST /v1/nodes/{name}/replace-pool", at: leader, may: admin, names: "-",
+	does:     "replaces a pool by another one, and makes its copies there",
+	audit:    []string{"replaced the pool {.pool} of {name} by {.by}", "replaced the pool {.pool} of {name}"},
+	commands: []string{"pool replace"},
+})
 
-var removePool = postTo(row{"POST /v1/nodes/{name}/remove-pool", leader, admin, "-",
-	"moves all replicas out of a pool, and gives it up"}, Backend.RemovePool)
-var replacePool = postTo(row{"POST /v1/nodes/{name}/replace-pool", leader, admin, "-",
-	"replaces a pool by another one, and makes its copies there"}, Backend.ReplacePool)
-var replaceNode = postTo(row{"POST /v1/nodes/{name}/replace", leader, admin, "-",
-	"moves all replicas of a node to another"}, Backend.ReplaceNode)
-var forgoReplicas = describe(row{"DELETE /v1/volumes/{name}/missing", leader, operator, "-",
-	"has a volume do without the replicas that it lacks"},
-	func(ctx context.Context, in input[none, none]) (Volume, error) {
-		return in.backend.ForgoReplicas(ctx, in.request, in.name)
-	})
+var ReplaceNodeEndpoint = postTo[ReplaceNode, Emptying](row{
+	pattern: "POST /v1/nodes/{name}/replace", at: leader, may: admin, names: "-",
+	does:     "moves all replicas of a node to another",
+	audit:    []string{"replaced the node {name} by {.by}"},
+	commands: []string{"node replace"},
+})
+
+var ForgoReplicasEndpoint = declare[None, None, Volume](row{
+	pattern: "DELETE /v1/volumes/{name}/missing", at: leader, may: operator, names: "-",
+	does:  "has a volume do without the replicas that it lacks",
+	audit: []string{"let {name} do without its missing replicas"},
+})
 
 // RemovePool takes the next step to remove a pool from a node, and says how far the removal is.
 func (c *Client) RemovePool(ctx context.Context, node string, p RemovePool) (Emptying, error) {
-	return removePool.send(ctx, c, p, node)
+	return RemovePoolEndpoint.send(ctx, c, p, node)
 }
 
 // ReplacePool takes the next step to replace a pool of a node, and says how far that is.
 func (c *Client) ReplacePool(ctx context.Context, node string, p ReplacePool) (Emptying, error) {
-	return replacePool.send(ctx, c, p, node)
+	return ReplacePoolEndpoint.send(ctx, c, p, node)
 }
 
 // ReplaceNode takes the next step to move all replicas of a node to another one, and says how far that is.
 func (c *Client) ReplaceNode(ctx context.Context, node string, r ReplaceNode) (Emptying, error) {
-	return replaceNode.send(ctx, c, r, node)
+	return ReplaceNodeEndpoint.send(ctx, c, r, node)
 }
 
 // ForgoReplicas lowers a volume's wanted replica count to the number of replicas that it has now.
 func (c *Client) ForgoReplicas(ctx context.Context, volume string) (Volume, error) {
-	return forgoReplicas.ask(ctx, c, volume)
+	return ForgoReplicasEndpoint.ask(ctx, c, volume)
 }

@@ -40,49 +40,51 @@ type DrillResult struct {
 	Why     string `json:"why,omitempty"` // why the drill was not passed
 }
 
-// DrillBackend makes the leader fail, for a failover test.
-type DrillBackend interface {
-	PlanDrill(ctx context.Context, kind string) (DrillPlan, error)
-	// Drill makes this node, the leader, fail shortly after it has answered the call. It refuses the drill if PlanDrill
-	// reports reasons against it.
-	Drill(ctx context.Context, request string, d Drill) (DrillPlan, error)
-	// DrillDone records the result of a drill in the event log.
-	DrillDone(ctx context.Context, request string, r DrillResult) error
-}
-
 // PlanDrill asks whether a drill could begin now.
 func (c *Client) PlanDrill(ctx context.Context, kind string) (DrillPlan, error) {
-	return planDrill.with(drillQuery{kind}).ask(ctx, c)
+	return PlanDrillEndpoint.with(DrillQuery{kind}).ask(ctx, c)
 }
 
 // Drill makes the leader fail. The call is sent only once: if the answer is lost, the caller sees from the cluster's
 // state whether the leader has failed.
 func (c *Client) Drill(ctx context.Context, d Drill) (DrillPlan, error) {
-	return beginDrill.sendOnce(ctx, c, d)
+	return BeginDrillEndpoint.sendOnce(ctx, c, d)
 }
 
 // DrillDone records the result of a drill in the event log.
 func (c *Client) DrillDone(ctx context.Context, r DrillResult) error {
-	return errorOf(drillDone.send(ctx, c, r))
+	return errorOf(DrillDoneEndpoint.send(ctx, c, r))
 }
 
-// drillQuery is the query of GET /v1/drill.
-type drillQuery struct {
+// DrillQuery is the query of GET /v1/drill.
+type DrillQuery struct {
 	Kind string `query:"kind"`
 }
 
-var planDrill = describe(row{"GET /v1/drill", leader, reader, "-",
-	"shows whether the leader may fail now for a failover test"},
-	func(ctx context.Context, in input[drillQuery, none]) (DrillPlan, error) {
-		return in.backend.PlanDrill(ctx, in.query.Kind)
-	})
-var beginDrill = post(row{"POST /v1/drill", leader, admin, "-", "has the leader fail, for a failover test"},
-	Backend.Drill)
-var drillDone = describe(row{"POST /v1/drill/result", leader, admin, "-",
-	"keeps what a drill has come to in the event log"},
-	func(ctx context.Context, in input[none, DrillResult]) (done, error) {
-		if in.body == (DrillResult{}) { // It would be recorded as a drill that has failed.
-			return done{}, Errorf(ErrInvalid, "send what pmsapp drill --json prints", "the result is empty")
-		}
-		return done{true}, in.backend.DrillDone(ctx, in.request, in.body)
-	})
+var PlanDrillEndpoint = declare[DrillQuery, None, DrillPlan](row{
+	pattern: "GET /v1/drill", at: leader, may: reader, names: "-",
+	does: "shows whether the leader may fail now for a failover test",
+})
+
+var BeginDrillEndpoint = post[Drill, DrillPlan](row{
+	pattern: "POST /v1/drill", at: leader, may: admin, names: "-",
+	does:     "has the leader fail, for a failover test",
+	audit:    []string{"started a drill in which {.leader} fails"},
+	commands: []string{"drill"},
+})
+
+var DrillDoneEndpoint = adapt(row{
+	pattern: "POST /v1/drill/result", at: leader, may: admin, names: "-",
+	does:  "keeps what a drill has come to in the event log",
+	audit: []string{"recorded the result of a drill"},
+}, recordDrillResult)
+
+// recordDrillResult refuses an empty result, which would be recorded as a drill that has failed.
+func recordDrillResult(ctx context.Context, in Input[None, DrillResult],
+	record func(ctx context.Context, request string, r DrillResult) error) (done, error) {
+	if in.Body == (DrillResult{}) {
+		return done{}, Errorf(ErrInvalid, "send what pmsapp drill --json prints", "the result is empty")
+	}
+
+	return done{true}, record(ctx, in.Request, in.Body)
+}

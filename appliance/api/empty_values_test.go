@@ -2,7 +2,6 @@ package api
 
 import (
 	"crypto/sha256"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"reflect"
@@ -103,8 +102,8 @@ type sent struct {
 // lacking returns a server whose back end lacks most methods.
 func lacking() *Server {
 	digest := sha256.Sum256([]byte("admin"))
-	return NewServer(&fake{leading: true, volumes: map[string]NewVolume{}, seen: map[string]bool{}},
-		func() [32]byte { return digest }, slog.New(slog.DiscardHandler))
+	return newServer(&fake{leading: true, volumes: map[string]NewVolume{}, seen: map[string]bool{}},
+		func() [32]byte { return digest })
 }
 
 // refusal returns the message with which s refuses the request as invalid, or "" if it does not.
@@ -175,7 +174,7 @@ func TestEmpty(t *testing.T) {
 		}
 	}
 	for _, c := range s.calls {
-		if c.pattern == standbyChanges.pattern { // only another site makes it, and its lists have no texts
+		if c.pattern == StandbyChangesEndpoint.pattern { // only another site makes it, and its lists have no texts
 			continue
 		}
 		for _, k := range emptyKeys(c) {

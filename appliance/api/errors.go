@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
 )
 
@@ -96,7 +95,7 @@ const (
 
 // NotServed makes the error for a call that needs a volume to be served.
 func NotServed(hint, volume string) *Error {
-	return Errorf(ErrConflict, hint, "%v", fault.Because(catalog.ErrNotServed, "%s is not served", volume))
+	return Errorf(ErrConflict.For(ReasonNotServed), hint, "%s is not served", volume)
 }
 
 // Errorf makes an error of the given kind. The parameter hint says what to do about it. Reason and Field are copied
@@ -104,7 +103,7 @@ func NotServed(hint, volume string) *Error {
 func Errorf(kind *Error, hint, format string, a ...any) *Error {
 	// Drop the text of ErrRejected. It is about Raft proposals, which mean nothing to admins, and the real reason
 	// follows it.
-	text := strings.ReplaceAll(fmt.Sprintf(format, a...), catalog.ErrRejected.Error()+": ", "")
+	text := strings.ReplaceAll(fmt.Sprintf(format, a...), fault.ErrRejected.Error()+": ", "")
 	e := &Error{Status: kind.Status, Code: kind.Code, Message: text, Hint: hint, Reason: kind.Reason, Field: kind.Field}
 	for _, argument := range a {
 		if err, ok := argument.(error); ok {

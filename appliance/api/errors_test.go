@@ -74,7 +74,7 @@ func TestFacts(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		body = fittedBody(t.Context(), Reply{Status: sent.Status, Body: body})
+		body = (&Server{}).fittedBody(t.Context(), Reply{Status: sent.Status, Body: body})
 		var got *Error
 		if !errors.As(decodeError(sent.Status, body), &got) || !errors.Is(got, ErrConflict) ||
 			got.Reason != c.reason || got.Field != c.field {
@@ -118,7 +118,7 @@ func TestFieldOfRequest(t *testing.T) {
 // it.
 func TestNamedFieldsExist(t *testing.T) {
 	var types []reflect.Type
-	for _, c := range NewServer(&fake{}, nil, nil).calls {
+	for _, c := range newServer(&fake{}, nil).calls {
 		types = append(types, c.query, c.body)
 	}
 	blames, found := regexp.MustCompile(`\b(?:In|invalidIn|wrong)\("([a-z_]+)"[,)]`), 0

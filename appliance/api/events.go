@@ -21,8 +21,12 @@ const (
 // eventLevels are the levels of events, the lowest first.
 func eventLevels() []string { return []string{"info", "warning", "critical"} }
 
+// eventLister returns the newest events after an index, at most `limit` of them.
+type eventLister func(ctx context.Context, after uint64, limit int) ([]Event, error)
+
 // eventsOf answers GET /v1/events.
-func eventsOf(ctx context.Context, b Backend, q eventsQuery) ([]Event, error) {
+func eventsOf(ctx context.Context, in Input[eventsQuery, None], list eventLister) ([]Event, error) {
+	q := in.Query
 	limit := usualEvents
 	if q.Limit != nil {
 		limit = int(min(*q.Limit, maxEvents))
@@ -36,7 +40,7 @@ func eventsOf(ctx context.Context, b Backend, q eventsQuery) ([]Event, error) {
 	if least > 0 {
 		ask = maxEvents
 	}
-	events, err := b.Events(ctx, q.After, ask)
+	events, err := list(ctx, q.After, ask)
 	if err != nil {
 		return nil, err
 	}
@@ -55,5 +59,5 @@ func (c *Client) EventsFrom(ctx context.Context, after uint64, limit int, level 
 	if limit < 0 {
 		return nil, Errorf(ErrInvalid.In("limit"), "", "limit: \"%d\" is not a number", limit)
 	}
-	return getEvents.with(eventsQuery{After: after, Limit: new(uint64(limit)), Level: level}).ask(ctx, c)
+	return GetEventsEndpoint.with(eventsQuery{After: after, Limit: new(uint64(limit)), Level: level}).ask(ctx, c)
 }

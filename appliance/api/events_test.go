@@ -8,12 +8,15 @@ import (
 
 // logged is a back end whose event log has these events.
 type logged struct {
-	Backend
 	all []Event
 }
 
 func (l logged) Events(_ context.Context, _ uint64, limit int) ([]Event, error) {
 	return l.all[max(len(l.all)-limit, 0):], nil
+}
+
+func (l logged) ask(t *testing.T, query eventsQuery) ([]Event, error) {
+	return eventsOf(t.Context(), Input[eventsQuery, None]{Query: query}, l.Events)
 }
 
 // TestEventsOf: a client that asks for a level gets the newest events of that level, however many events of lower
@@ -31,14 +34,14 @@ func TestEventsOf(t *testing.T) {
 		{eventsQuery{}, 404, 100}, {eventsQuery{Level: "info"}, 404, 100}, {eventsQuery{Level: "warning"}, 1, 3},
 		{eventsQuery{Level: "warning", Limit: new(uint64(2))}, 2, 2}, {eventsQuery{Level: "critical"}, 1, 1},
 	} {
-		if got, err := eventsOf(t.Context(), l, c.q); err != nil || len(got) != c.n || got[0].Index != c.first {
+		if got, err := l.ask(t, c.q); err != nil || len(got) != c.n || got[0].Index != c.first {
 			t.Errorf("%+v: %v, %v", c.q, got, err)
 		}
 	}
-	if _, err := eventsOf(t.Context(), l, eventsQuery{Level: "bad"}); !errors.Is(err, ErrInvalid) {
+	if _, err := l.ask(t, eventsQuery{Level: "bad"}); !errors.Is(err, ErrInvalid) {
 		t.Error(err)
 	}
-	if got, err := eventsOf(t.Context(), logged{}, eventsQuery{}); err != nil || got == nil {
+	if got, err := (logged{}).ask(t, eventsQuery{}); err != nil || got == nil {
 		t.Error("no events are an empty list", got, err)
 	}
 }

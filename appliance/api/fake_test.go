@@ -19,59 +19,17 @@ import (
 
 // fake is one server of a cluster of two. The one that follows passes calls on to its peer, the leader.
 type fake struct {
-	RenameBackend
-	GuestsBackend
-	FreezesBackend
-	ShareOwnerBackend
-	HostScriptsBackend
-	CapacityBackend
-	UpgradeBackend
-	MeetBackend
-	AloneBackend
-	RejoinBackend
-	LeftoversBackend
-	LingerBackend
-	RemovalBackend
-	AdminBackend
-	SettingsBackend
-	AddressesBackend
-	TuneBackend
-	IOBackend
-	HistoryBackend
-	NotifyBackend
-	HeartbeatBackend
-	ClusterNameBackend
-	ConnectorsBackend
-	AuditBackend
-	WebCertificateBackend
 	fakeUsers
-	SnapshotsBackend
-	ClonesBackend
-	SchedulesBackend
-	BackupsBackend
-	TasksBackend
-	SnapshotReadBackend
-	ImportsBackend
-	ShareFilesBackend
-	SnapshotRestoreBackend
-	DrillBackend
-	TraceBackend
-	BesideBackend
-	DisksBackend
-	EncryptionBackend
-	AtRestBackend
-	ListeningBackend
-	HomesBackend
-	MaintenanceBackend
-	UpdatesBackend
 
 	name    string
 	leading bool
 	full    error // the error that MayChange returns; nil: the cluster can record changes
 	peer    *Server
-	server  *Server // the server whose backend this is
+	server  *Server // the server of this node
 	volumes map[string]NewVolume
 	seen    map[string]bool // the keys of the requests that were carried out
+
+	openSnapshot func(ctx context.Context, volume, snapshot string) (SnapshotData, error)
 
 	transfers int
 	waits     waits
@@ -139,9 +97,7 @@ func (f *fake) DeleteVolume(_ context.Context, _, name string, _ bool) error {
 	delete(f.volumes, name)
 	return nil
 }
-func (f *fake) EndVolume(ctx context.Context, request, name string, purge bool) error {
-	return f.DeleteVolume(ctx, request, name, purge)
-}
+
 func (f *fake) Trash(context.Context) ([]Trashed, error) { return []Trashed{{Name: "old"}}, nil }
 func (f *fake) RestoreVolume(_ context.Context, _, name string, r Restore) (Volume, error) {
 	return Volume{Name: name + r.As}, nil
@@ -207,15 +163,15 @@ func (f *fake) ExportShare(_ context.Context, _, name string, r ShareRule) (Shar
 	return Share{Volume: Volume{Name: name}, Rules: []ShareRule{r}}, nil
 }
 func (f *fake) UnexportShare(context.Context, string, string, string) error { return nil }
-func (f *fake) Unexport(context.Context, string, string) error              { return nil }
+
 func (f *fake) Transfer(context.Context, string, Transfer) error {
 	if f.transfers++; f.transfers > 3 {
 		return nil
 	}
 	return Errorf(ErrNoLeader, "", "the leader has changed")
 }
-func (f *fake) ShutdownCluster(ctx context.Context, _ string) error { return nil }
-func (f *fake) Support(context.Context) ([]byte, error)             { return []byte("PK"), nil }
+
+func (f *fake) Support(context.Context) ([]byte, error) { return []byte("PK"), nil }
 
 func (f *fake) BackupCatalog(context.Context) ([]byte, error) {
 	if f.peer == nil && !f.leading {
@@ -238,8 +194,8 @@ func newWorld(t *testing.T) *world {
 	digest := sha256.Sum256([]byte(w.token))
 	w.a = &fake{name: "a", leading: true, volumes: map[string]NewVolume{}, seen: map[string]bool{}}
 	w.b = &fake{name: "b", volumes: map[string]NewVolume{}, seen: map[string]bool{}}
-	sa := NewServer(w.a, func() [32]byte { return digest }, slog.New(slog.DiscardHandler))
-	sb := NewServer(w.b, func() [32]byte { return digest }, slog.New(slog.DiscardHandler))
+	sa := newServer(w.a, func() [32]byte { return digest })
+	sb := newServer(w.b, func() [32]byte { return digest })
 	w.b.peer, w.a.server, w.b.server = sa, sa, sb
 	start := func(s *Server) *httptest.Server {
 		h := httptest.NewUnstartedServer(s)
@@ -305,5 +261,5 @@ func (f *fake) Maps(context.Context) ([]Map, error)              { return []Map{
 func (f *fake) MapLUN(_ context.Context, _ string, m NewMap) (Map, error) {
 	return Map{Volume: m.Volume}, nil
 }
-func (f *fake) UnmapLUN(context.Context, string, string, string) error { return nil }
-func (f *fake) VerifyLUNs(context.Context) (Verified, error)           { return Verified{}, nil }
+
+func (f *fake) VerifyLUNs(context.Context) (Verified, error) { return Verified{}, nil }

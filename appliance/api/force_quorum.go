@@ -47,19 +47,14 @@ type WaitingVolume struct {
 	Reason string `json:"reason"` // "no-replica", "out-of-sync", "unsound", "restarted", "unfinished" or "restored"
 }
 
-// AloneBackend forces quorum on the survivor of two nodes.
-type AloneBackend interface {
-	// GoAlone makes this node the only voter, and returns when it leads.
-	GoAlone(ctx context.Context, g GoAlone) (Alone, error)
-}
-
-var goAlone = describe(row{"POST /v1/cluster/alone", anywhere, admin, "-",
-	"forces quorum on the survivor of two nodes"},
-	func(ctx context.Context, in input[none, GoAlone]) (Alone, error) {
-		return in.backend.GoAlone(ctx, in.body)
-	})
+var GoAloneEndpoint = declare[None, GoAlone, Alone](row{
+	pattern: "POST /v1/cluster/alone", at: anywhere, may: admin, names: "-",
+	does:     "forces quorum on the survivor of two nodes",
+	audit:    []string{"forced quorum on a node"},
+	commands: []string{"cluster force-quorum"},
+})
 
 // GoAlone forces quorum on the node that answers, so that it continues without the only other node, which must be dead.
 func (c *Client) GoAlone(ctx context.Context, g GoAlone) (Alone, error) {
-	return goAlone.send(ctx, c, g)
+	return GoAloneEndpoint.send(ctx, c, g)
 }

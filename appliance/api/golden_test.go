@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -19,23 +20,54 @@ func TestDeclarationsMatchGoldenFile(t *testing.T) {
 	for _, c := range tableOf(t) {
 		lines = append(lines, fmt.Sprintf("%s | role %q at %s names %q", c.pattern, c.may, targets[c.at], c.names))
 
-		texts := auditTexts()[c.pattern]
-		if text := disclosureTexts()[c.pattern]; text != "" {
-			texts = append(texts, text)
-		}
-		for i, text := range texts {
+		for i, text := range c.audit {
 			lines = append(lines, fmt.Sprintf("%s | text %d: %s", c.pattern, i+1, text))
 		}
-		for i, text := range shareAuditTexts()[c.pattern] {
+		for i, text := range c.auditOfShare {
 			lines = append(lines, fmt.Sprintf("%s | text of a share %d: %s", c.pattern, i+1, text))
 		}
-		if isDownload(c.pattern) {
+		if c.isDownload {
 			lines = append(lines, c.pattern+" | text of a download")
 		}
 	}
 
 	slices.Sort(lines)
 	checkGoldenFile(t, "testdata/calls.txt", strings.Join(lines, "\n")+"\n")
+}
+
+// TestAdminCommandsMatchGoldenFile records which commands the declarations name. Package cli compares the file with the
+// calls that the commands really make.
+func TestAdminCommandsMatchGoldenFile(t *testing.T) {
+	var lines []string
+	for _, c := range tableOf(t) {
+		if c.may != admin && len(c.commands) > 0 {
+			t.Errorf("%s names the commands %q, but needs no admin; want none", c.pattern, c.commands)
+		}
+		for _, command := range c.commands {
+			lines = append(lines, command+" | "+c.pattern)
+		}
+	}
+
+	slices.Sort(lines)
+	checkGoldenFile(t, "testdata/admin_commands.txt", strings.Join(lines, "\n")+"\n")
+}
+
+// TestPageHasTheRolesOfTheDeclarations generates the module from which the web interface takes the roles of changes.
+func TestPageHasTheRolesOfTheDeclarations(t *testing.T) {
+	var lines []string
+	for _, c := range tableOf(t) {
+		if c.may == admin && c.method() != http.MethodGet {
+			lines = append(lines, "  '"+inPath.ReplaceAllString(c.pattern, "*")+"',\n")
+		}
+	}
+
+	slices.Sort(lines)
+	checkGoldenFile(t, "../web/page/admin_changes.js", `// @ts-check
+// Generated from the declarations of the REST calls, by TestPageHasTheRolesOfTheDeclarations in appliance/api.
+
+/** adminChanges are the changes that need the role admin. A star stands for a name. */
+export const adminChanges = [
+`+strings.Join(lines, "")+"]\n")
 }
 
 // TestOpenAPIMatchesGoldenFile compares the whole document, in one line for each operation and each schema.

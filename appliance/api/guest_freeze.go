@@ -45,45 +45,33 @@ type FreezeStep struct {
 	Why    string `json:"why,omitempty"` // the reason for "fail", which read-only users can see
 }
 
-// FreezesBackend lets hosts freeze their guests for schedules. A Backend may implement it. The API server has already
-// checked that the caller may use the name prefix.
-type FreezesBackend interface {
-	DueFreezes(ctx context.Context, prefix string) ([]DueFreeze, error)
-	FreezeGuest(ctx context.Context, request, id string, s FreezeStep) error
-}
+var GetDueFreezesEndpoint = declare[GuestsQuery, None, []DueFreeze](row{
+	pattern: "GET /v1/guest-freezes", at: leader, may: operator, names: "?prefix",
+	does: "lists the guests of a storage that schedules want frozen now",
+})
 
-var getDueFreezes = describe(row{"GET /v1/guest-freezes", leader, operator, "?prefix",
-	"lists the guests of a storage that schedules want frozen now"},
-	func(ctx context.Context, in input[guestsQuery, none]) ([]DueFreeze, error) {
-		if b, ok := in.backend.(FreezesBackend); ok {
-			return b.DueFreezes(ctx, in.query.Prefix)
-		}
-		return nil, errNoFreezes()
-	})
-var freezeGuest = describe(row{"POST /v1/guests/{id}/freeze", leader, operator, "prefix",
-	"carries out or reports a step of the freeze of a guest"},
-	func(ctx context.Context, in input[none, FreezeStep]) (done, error) {
-		if b, ok := in.backend.(FreezesBackend); ok {
-			return done{true}, b.FreezeGuest(ctx, in.request, in.name, in.body)
-		}
-		return done{}, errNoFreezes()
-	})
-
-func errNoFreezes() error { return Errorf(ErrNotFound, "", "this server freezes no guests") }
+var FreezeGuestEndpoint = actWith[FreezeStep](row{
+	pattern: "POST /v1/guests/{id}/freeze", at: leader, may: operator, names: "prefix",
+	does: "carries out or reports a step of the freeze of a guest",
+	audit: []string{
+		"reported that guest {id} could not be frozen: {.why}",
+		"reported that guest {id} could not be frozen",
+	},
+})
 
 // isRoutine reports whether a call is a step of a freeze other than its failure. Such a step is part of a schedule's
 // work, which is not recorded either. With an event for each guest and run, the event log would hold nothing else.
 func (c call) isRoutine(body []byte) bool {
 	var s FreezeStep
-	return c.pattern == freezeGuest.pattern && json.Unmarshal(body, &s) == nil && s.Step != FreezeFail
+	return c.pattern == FreezeGuestEndpoint.pattern && json.Unmarshal(body, &s) == nil && s.Step != FreezeFail
 }
 
 // DueFreezes lists the guests of the storage with this prefix that schedules want frozen now.
 func (c *Client) DueFreezes(ctx context.Context, prefix string) ([]DueFreeze, error) {
-	return getDueFreezes.with(guestsQuery{prefix}).ask(ctx, c)
+	return GetDueFreezesEndpoint.with(GuestsQuery{prefix}).ask(ctx, c)
 }
 
 // FreezeGuest carries out or reports a step of the freeze of a guest.
 func (c *Client) FreezeGuest(ctx context.Context, id string, s FreezeStep) error {
-	return errorOf(freezeGuest.send(ctx, c, s, id))
+	return errorOf(FreezeGuestEndpoint.send(ctx, c, s, id))
 }

@@ -38,32 +38,37 @@ type NewHeartbeat struct {
 	CA string `json:"ca,omitempty"`
 }
 
-// HeartbeatBackend manages the heartbeat: the periodic requests to a monitoring service while the cluster serves
-// volumes.
-type HeartbeatBackend interface {
-	Heartbeat(ctx context.Context) (Heartbeat, error)
-	// SetHeartbeat saves the URL and calls it. If that call fails, the URL stays saved, and the answer says why.
-	SetHeartbeat(ctx context.Context, request string, h NewHeartbeat) (Heartbeat, error)
-	RemoveHeartbeat(ctx context.Context, request string) error
-}
+var GetHeartbeatEndpoint = get[Heartbeat](row{
+	pattern: "GET /v1/heartbeat", at: leader, may: reader, names: "-",
+	does: "shows whether the heartbeat reaches the monitoring service",
+})
 
-var getHeartbeat = get(row{"GET /v1/heartbeat", leader, reader, "-",
-	"shows whether the heartbeat reaches the monitoring service"}, Backend.Heartbeat)
-var setHeartbeat = post(row{"POST /v1/heartbeat", leader, admin, "-",
-	"sets the heartbeat URL, and calls it; the answer has the result of that call"}, Backend.SetHeartbeat)
-var removeHeartbeat = act(row{"DELETE /v1/heartbeat", leader, admin, "-", "removes the heartbeat URL"},
-	func(b Backend, ctx context.Context, request, _ string) error { return b.RemoveHeartbeat(ctx, request) })
+var SetHeartbeatEndpoint = post[NewHeartbeat, Heartbeat](row{
+	pattern: "POST /v1/heartbeat", at: leader, may: admin, names: "-",
+	does:     "sets the heartbeat URL, and calls it; the answer has the result of that call",
+	audit:    []string{"set the heartbeat URL"},
+	commands: []string{"heartbeat set"},
+})
+
+var RemoveHeartbeatEndpoint = trigger(row{
+	pattern: "DELETE /v1/heartbeat", at: leader, may: admin, names: "-",
+	does:     "removes the heartbeat URL",
+	audit:    []string{"removed the heartbeat URL"},
+	commands: []string{"heartbeat remove"},
+})
 
 // Heartbeat tells whether the heartbeat reaches the monitoring service.
-func (c *Client) Heartbeat(ctx context.Context) (Heartbeat, error) { return getHeartbeat.ask(ctx, c) }
+func (c *Client) Heartbeat(ctx context.Context) (Heartbeat, error) {
+	return GetHeartbeatEndpoint.ask(ctx, c)
+}
 
 // SetHeartbeat saves the URL that the leader calls while the cluster serves, and has it called now. If that call fails,
 // the URL stays saved, and Heartbeat.Error says why.
 func (c *Client) SetHeartbeat(ctx context.Context, h NewHeartbeat) (Heartbeat, error) {
-	return setHeartbeat.send(ctx, c, h)
+	return SetHeartbeatEndpoint.send(ctx, c, h)
 }
 
 // RemoveHeartbeat removes the URL, which stops the heartbeat. It also succeeds if no URL is set.
 func (c *Client) RemoveHeartbeat(ctx context.Context) error {
-	return errorOf(removeHeartbeat.ask(ctx, c))
+	return errorOf(RemoveHeartbeatEndpoint.ask(ctx, c))
 }

@@ -68,54 +68,41 @@ type HistoryLoad struct {
 	Throughput float64 `json:"throughput"` // bytes per second
 }
 
-// HistoryBackend returns the recorded time series of I/O and space usage. The parameter `over` selects the time range,
-// such as LastDay, and defaults to LastHour.
-type HistoryBackend interface {
-	History(ctx context.Context, over string) (History, error)
-	VolumeHistory(ctx context.Context, name, over string) (History, error)
-	PoolHistory(ctx context.Context, id, over string) (History, error)
-	// Load returns the host I/O of each volume. Its parameter `over` also accepts the range LastMinute, which is the
-	// default here.
-	Load(ctx context.Context, over string) (Load, error)
-}
-
 // History returns a time series of the I/O of all hosts, and of the space usage of all pools. The parameter `over` is
 // the time range: LastHour, LastDay, LastWeek or LastYear.
 func (c *Client) History(ctx context.Context, over string) (History, error) {
-	return getHistory.with(historyQuery{over}).ask(ctx, c)
+	return GetHistoryEndpoint.with(HistoryQuery{over}).ask(ctx, c)
 }
 
 // VolumeHistory returns a time series of the I/O and the space usage of a volume or a share. The parameter `over` is
 // the time range, such as LastDay.
 func (c *Client) VolumeHistory(ctx context.Context, name, over string) (History, error) {
-	return getVolumeHistory.with(historyQuery{over}).ask(ctx, c, name)
+	return GetVolumeHistoryEndpoint.with(HistoryQuery{over}).ask(ctx, c, name)
 }
 
 // PoolHistory returns a time series of the I/O and the space usage of the pool with this Pool.ID. The I/O includes
 // resyncs and scrubs.
 func (c *Client) PoolHistory(ctx context.Context, id, over string) (History, error) {
-	return getPoolHistory.with(historyQuery{over}).ask(ctx, c, id)
+	return GetPoolHistoryEndpoint.with(HistoryQuery{over}).ask(ctx, c, id)
 }
 
-// historyQuery is the query of the calls for a history.
-type historyQuery struct {
+// HistoryQuery is the query of the calls for a history.
+type HistoryQuery struct {
 	Range string `query:"range" empty:"refused"` // "hour", "day", "week" or "year"; "hour" if it is absent
 }
 
-var getHistory = describe(row{"GET /v1/history", leaderOrLocal, reader, "-",
-	"shows the I/O and the space of the cluster over time"},
-	func(ctx context.Context, in input[historyQuery, none]) (History, error) {
-		return in.backend.History(ctx, in.query.Range)
-	})
+var GetHistoryEndpoint = declare[HistoryQuery, None, History](row{
+	pattern: "GET /v1/history", at: leaderOrLocal, may: reader, names: "-",
+	does: "shows the I/O and the space of the cluster over time",
+})
 
 // A plugin may not ask for the history of its volumes, because the answer has events of the whole cluster.
-var getVolumeHistory = describe(row{"GET /v1/volumes/{name}/history", leaderOrLocal, reader, "-",
-	"shows the I/O and the space of a volume over time"},
-	func(ctx context.Context, in input[historyQuery, none]) (History, error) {
-		return in.backend.VolumeHistory(ctx, in.name, in.query.Range)
-	})
-var getPoolHistory = describe(row{"GET /v1/pools/{id}/history", leaderOrLocal, reader, "-",
-	"shows the I/O and the space of a pool over time"},
-	func(ctx context.Context, in input[historyQuery, none]) (History, error) {
-		return in.backend.PoolHistory(ctx, in.name, in.query.Range)
-	})
+var GetVolumeHistoryEndpoint = declare[HistoryQuery, None, History](row{
+	pattern: "GET /v1/volumes/{name}/history", at: leaderOrLocal, may: reader, names: "-",
+	does: "shows the I/O and the space of a volume over time",
+})
+
+var GetPoolHistoryEndpoint = declare[HistoryQuery, None, History](row{
+	pattern: "GET /v1/pools/{id}/history", at: leaderOrLocal, may: reader, names: "-",
+	does: "shows the I/O and the space of a pool over time",
+})

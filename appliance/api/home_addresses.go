@@ -37,39 +37,46 @@ type NewHomeAddress struct {
 	Address string `json:"address"`
 }
 
-// HomesBackend manages the home addresses.
-type HomesBackend interface {
-	HomeAddresses(ctx context.Context) (HomeAddresses, error)
-	ProposeHomeAddresses(ctx context.Context) (NewHomeAddresses, error)
-	AddHomeAddresses(ctx context.Context, request string, n NewHomeAddresses) (HomeAddresses, error)
-	RemoveHomeAddress(ctx context.Context, request, address string) error
-}
+var GetHomesEndpoint = get[HomeAddresses](row{
+	pattern: "GET /v1/home-addresses", at: leader, may: reader, names: "*",
+	does: "lists the home addresses",
+})
 
-var getHomes = get(row{"GET /v1/home-addresses", leader, reader, "*", "lists the home addresses"},
-	Backend.HomeAddresses)
-var proposeHomes = get(row{"GET /v1/home-addresses/proposal", leader, admin, "-",
-	"finds free home addresses for the storage nodes that have none"}, Backend.ProposeHomeAddresses)
-var addHomes = post(row{"POST /v1/home-addresses", leader, admin, "-", "gives storage nodes home addresses"},
-	Backend.AddHomeAddresses)
-var removeHome = act(row{"DELETE /v1/home-addresses/{address}", leader, admin, "-",
-	"removes a home address that no host uses"}, Backend.RemoveHomeAddress)
+var ProposeHomesEndpoint = get[NewHomeAddresses](row{
+	pattern: "GET /v1/home-addresses/proposal", at: leader, may: admin, names: "-",
+	does: "finds free home addresses for the storage nodes that have none",
+})
+
+var AddHomesEndpoint = post[NewHomeAddresses, HomeAddresses](row{
+	pattern: "POST /v1/home-addresses", at: leader, may: admin, names: "-",
+	does:     "gives storage nodes home addresses",
+	audit:    []string{"added home addresses"},
+	commands: []string{"home-address add"},
+})
+
+var RemoveHomeEndpoint = act(row{
+	pattern: "DELETE /v1/home-addresses/{address}", at: leader, may: admin, names: "-",
+	does:     "removes a home address that no host uses",
+	audit:    []string{"removed the home address {address}"},
+	commands: []string{"home-address remove"},
+})
 
 // HomeAddresses lists the home addresses.
 func (c *Client) HomeAddresses(ctx context.Context) (HomeAddresses, error) {
-	return getHomes.ask(ctx, c)
+	return GetHomesEndpoint.ask(ctx, c)
 }
 
 // ProposeHomeAddresses finds free home addresses for the storage nodes that have none. It changes nothing.
 func (c *Client) ProposeHomeAddresses(ctx context.Context) (NewHomeAddresses, error) {
-	return proposeHomes.ask(ctx, c)
+	return ProposeHomesEndpoint.ask(ctx, c)
 }
 
 // AddHomeAddresses gives storage nodes home addresses, all of them or none.
 func (c *Client) AddHomeAddresses(ctx context.Context, n NewHomeAddresses) (HomeAddresses, error) {
-	return addHomes.send(ctx, c, n)
+	return AddHomesEndpoint.send(ctx, c, n)
 }
 
 // RemoveHomeAddress removes a home address that no host uses.
 func (c *Client) RemoveHomeAddress(ctx context.Context, address string) error {
-	return errorOf(removeHome.ask(ctx, c, address))
+	return errorOf(RemoveHomeEndpoint.ask(ctx, c, address))
 }

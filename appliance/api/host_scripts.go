@@ -26,19 +26,12 @@ type HostScriptQuery struct {
 	Snapshot string `query:"snapshot" empty:"refused"` // an exported snapshot, in place of the volume itself
 }
 
-// HostScriptsBackend writes the scripts that set hosts up.
-type HostScriptsBackend interface {
-	// HostScripts returns a script for each kind of host, for an exported or mapped volume, or for a share.
-	HostScripts(ctx context.Context, volume string, q HostScriptQuery) ([]HostScript, error)
-}
-
 // HostScripts returns a set-up script for each kind of host, for an exported or mapped volume, or for a share.
 func (c *Client) HostScripts(ctx context.Context, volume string, q HostScriptQuery) ([]HostScript, error) {
-	return getHostScripts.with(q).ask(ctx, c, volume)
+	return GetHostScriptsEndpoint.with(q).ask(ctx, c, volume)
 }
 
-var getHostScripts = describe(row{"GET /v1/volumes/{name}/host-scripts", leader, reader, "-",
-	"returns the scripts that set hosts up for a LUN or a share"},
-	func(ctx context.Context, in input[HostScriptQuery, none]) ([]HostScript, error) {
-		return in.backend.HostScripts(ctx, in.name, in.query)
-	})
+var GetHostScriptsEndpoint = declare[HostScriptQuery, None, []HostScript](row{
+	pattern: "GET /v1/volumes/{name}/host-scripts", at: leader, may: reader, names: "-",
+	does: "returns the scripts that set hosts up for a LUN or a share",
+})

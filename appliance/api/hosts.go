@@ -122,26 +122,30 @@ type Identity struct {
 }
 
 // Hosts lists the hosts.
-func (c *Client) Hosts(ctx context.Context) ([]Host, error) { return getHosts.ask(ctx, c) }
+func (c *Client) Hosts(ctx context.Context) ([]Host, error) { return GetHostsEndpoint.ask(ctx, c) }
 
 // Sessions lists the sessions of all hosts.
-func (c *Client) Sessions(ctx context.Context) (Sessions, error) { return getSessions.ask(ctx, c) }
+func (c *Client) Sessions(ctx context.Context) (Sessions, error) {
+	return GetSessionsEndpoint.ask(ctx, c)
+}
 
 // AddHost adds a host.
 func (c *Client) AddHost(ctx context.Context, h NewHost) (Host, error) {
-	return addHost.send(ctx, c, h)
+	return AddHostEndpoint.send(ctx, c, h)
 }
 
 // RemoveHost removes a host that no volume is mapped to.
 func (c *Client) RemoveHost(ctx context.Context, name string) error {
-	return errorOf(removeHost.ask(ctx, c, name))
+	return errorOf(RemoveHostEndpoint.ask(ctx, c, name))
 }
 
 // Maps lists which volumes are mapped to which hosts.
-func (c *Client) Maps(ctx context.Context) ([]Map, error) { return getMaps.ask(ctx, c) }
+func (c *Client) Maps(ctx context.Context) ([]Map, error) { return GetMapsEndpoint.ask(ctx, c) }
 
 // MapLUN maps a volume to a host as a LUN.
-func (c *Client) MapLUN(ctx context.Context, m NewMap) (Map, error) { return mapLUN.send(ctx, c, m) }
+func (c *Client) MapLUN(ctx context.Context, m NewMap) (Map, error) {
+	return MapLUNEndpoint.send(ctx, c, m)
+}
 
 // UnmapLUN unmaps a volume from a host.
 func (c *Client) UnmapLUN(ctx context.Context, volume, host string) error {
@@ -149,33 +153,62 @@ func (c *Client) UnmapLUN(ctx context.Context, volume, host string) error {
 }
 
 // VerifyLUNs checks that hosts see the same LUNs at all portals.
-func (c *Client) VerifyLUNs(ctx context.Context) (Verified, error) { return verifyLUNs.ask(ctx, c) }
+func (c *Client) VerifyLUNs(ctx context.Context) (Verified, error) {
+	return VerifyLUNsEndpoint.ask(ctx, c)
+}
 
-var getHosts = getList(row{"GET /v1/hosts", leader, reader, "-", "lists the hosts, with their LUNs and sessions"},
-	Backend.Hosts, func(h Host) string { return h.Name }, func(h Host) string { return h.Name })
-var addHost = post(row{"POST /v1/hosts", leader, operator, "-", "adds a host"}, Backend.AddHost)
-var removeHost = act(row{"DELETE /v1/hosts/{name}", leader, operator, "-",
-	"takes a host out that no LUN is mapped to"}, Backend.RemoveHost)
-var getSessions = get(row{"GET /v1/sessions", leader, reader, "-", "lists who is logged in, at all nodes that answer"},
-	Backend.Sessions)
-var getMaps = getList(row{"GET /v1/maps", leader, reader, "?prefix", "lists what is mapped to hosts"},
-	Backend.Maps, func(m Map) string { return m.Volume }, func(m Map) string { return m.Volume + "/" + m.Host })
-var mapLUN = post(row{"POST /v1/maps", leader, operator, "volume", "makes a volume a LUN of a host"}, Backend.MapLUN)
-var unmapLUN = describe(row{"DELETE /v1/maps/{volume}/{host}", leader, operator, "{volume}",
-	"takes a volume from a host"},
-	func(ctx context.Context, in input[none, none]) (Ended, error) {
-		volume, host := in.path("volume"), in.path("host")
-		return disconnectHosts(ctx, in.backend, volume, host, func() error {
-			return in.backend.UnmapLUN(ctx, in.request, volume, host)
-		})
-	})
-var exportLUN = describe(row{"POST /v1/luns", leader, operator, "volume", "exports a volume as a LUN"}, export)
-var unexportLUN = describe(row{"DELETE /v1/luns/{volume}", leader, operator, "{volume}",
-	"ends the export of a volume"},
-	func(ctx context.Context, in input[none, none]) (Ended, error) {
-		return disconnectHosts(ctx, in.backend, in.name, "", func() error {
-			return in.backend.Unexport(ctx, in.request, in.name)
-		})
-	})
-var verifyLUNs = get(row{"GET /v1/luns/verify", leader, operator, "-", "compares what hosts see at all portals"},
-	Backend.VerifyLUNs)
+var GetHostsEndpoint = getList(row{
+	pattern: "GET /v1/hosts", at: leader, may: reader, names: "-",
+	does: "lists the hosts, with their LUNs and sessions",
+}, func(h Host) string { return h.Name }, func(h Host) string { return h.Name })
+
+var AddHostEndpoint = post[NewHost, Host](row{
+	pattern: "POST /v1/hosts", at: leader, may: operator, names: "-",
+	does:  "adds a host",
+	audit: []string{"added the host {.name}"},
+})
+
+var RemoveHostEndpoint = act(row{
+	pattern: "DELETE /v1/hosts/{name}", at: leader, may: operator, names: "-",
+	does:  "takes a host out that no LUN is mapped to",
+	audit: []string{"removed the host {name}"},
+})
+
+var GetSessionsEndpoint = get[Sessions](row{
+	pattern: "GET /v1/sessions", at: leader, may: reader, names: "-",
+	does: "lists who is logged in, at all nodes that answer",
+})
+
+var GetMapsEndpoint = getList(row{
+	pattern: "GET /v1/maps", at: leader, may: reader, names: "?prefix",
+	does: "lists what is mapped to hosts",
+}, func(m Map) string { return m.Volume }, func(m Map) string { return m.Volume + "/" + m.Host })
+
+var MapLUNEndpoint = post[NewMap, Map](row{
+	pattern: "POST /v1/maps", at: leader, may: operator, names: "volume",
+	does:  "makes a volume a LUN of a host",
+	audit: []string{"mapped {.volume} to the host {.host}"},
+})
+
+var UnmapLUNEndpoint = declare[None, None, Ended](row{
+	pattern: "DELETE /v1/maps/{volume}/{host}", at: leader, may: operator, names: "{volume}",
+	does:  "takes a volume from a host",
+	audit: []string{"unmapped {volume} from the host {host}"},
+})
+
+var ExportLUNEndpoint = post[NewLUN, LUN](row{
+	pattern: "POST /v1/luns", at: leader, may: operator, names: "volume",
+	does:  "exports a volume as a LUN",
+	audit: []string{".change=true: changed the export of {.volume}", "exported {.volume}"},
+})
+
+var UnexportLUNEndpoint = declare[None, None, Ended](row{
+	pattern: "DELETE /v1/luns/{volume}", at: leader, may: operator, names: "{volume}",
+	does:  "ends the export of a volume",
+	audit: []string{"ended the export of {volume}"},
+})
+
+var VerifyLUNsEndpoint = get[Verified](row{
+	pattern: "GET /v1/luns/verify", at: leader, may: operator, names: "-",
+	does: "compares what hosts see at all portals",
+})

@@ -61,44 +61,50 @@ type ImportPart struct {
 	Data   []byte
 }
 
-// ImportsBackend fills new volumes with data that clients send.
-type ImportsBackend interface {
-	BeginImport(ctx context.Context, request string, n NewImport) (Volume, error)
-	OpenImport(ctx context.Context, volume string, o OpenImport) (ImportWriter, error)
-	// WriteImport does not use the parts after it has returned.
-	WriteImport(ctx context.Context, volume string, w ImportWriter, parts []ImportPart) error
-	CheckpointImport(ctx context.Context, volume string, c ImportCheckpoint) error
-	FinishImport(ctx context.Context, request, volume string, f FinishImport) (Volume, error)
-}
-
 type writerQuery struct {
 	Writer string `query:"writer"` // from the answer to the call that has opened the import
 }
 
-var beginImport = post(row{"POST /v1/imports", leader, operator, "-",
-	"makes a volume that no host can use until a client has filled it"}, Backend.BeginImport)
-var openImport = describe(row{"POST /v1/imports/{name}/open", leader, operator, "-",
-	"makes the caller the only writer of an import, and erases what follows the last checkpoint"},
-	func(ctx context.Context, in input[none, OpenImport]) (ImportWriter, error) {
-		return in.backend.OpenImport(ctx, in.name, in.body)
-	})
-var writeImport = describe(row{"POST /v1/imports/{name}/data", leader, operator, "-",
-	"writes parts of an image, each after its offset and length (8 bytes each, big endian); at most 4 MiB in all"},
-	func(ctx context.Context, in input[writerQuery, rawBody]) (done, error) {
-		parts, err := decodeImportParts(in.body)
-		if err != nil {
-			return done{}, err
-		}
+var BeginImportEndpoint = post[NewImport, Volume](row{
+	pattern: "POST /v1/imports", at: leader, may: operator, names: "-",
+	does:  "makes a volume that no host can use until a client has filled it",
+	audit: []string{"began to import {.source} as the volume {.name}"},
+})
 
-		return done{true}, in.backend.WriteImport(ctx, in.name, ImportWriter(in.query), parts)
-	})
-var checkpointImport = describe(row{"POST /v1/imports/{name}/checkpoint", leader, operator, "-",
-	"reads back what was written since the last checkpoint, and records the position if the checksum is right"},
-	func(ctx context.Context, in input[none, ImportCheckpoint]) (done, error) {
-		return done{true}, in.backend.CheckpointImport(ctx, in.name, in.body)
-	})
-var finishImport = postTo(row{"POST /v1/imports/{name}/finish", leader, operator, "-",
-	"lets hosts use a volume whose last checkpoint is at its end"}, Backend.FinishImport)
+var OpenImportEndpoint = declare[None, OpenImport, ImportWriter](row{
+	pattern: "POST /v1/imports/{name}/open", at: leader, may: operator, names: "-",
+	does:  "makes the caller the only writer of an import, and erases what follows the last checkpoint",
+	audit: []string{"began or resumed sending the data of {name}"},
+})
+
+var WriteImportEndpoint = adapt(row{
+	pattern: "POST /v1/imports/{name}/data", at: leader, may: operator, names: "-",
+	does: "writes parts of an image, each after its offset and length (8 bytes each, big endian); at " +
+		"most 4 MiB in all",
+}, writeImportParts)
+
+// writeImportParts decodes the parts of an image, and has them written. The function `write` must not use them after it
+// has returned.
+func writeImportParts(ctx context.Context, in Input[writerQuery, RawBody],
+	write func(ctx context.Context, volume string, w ImportWriter, parts []ImportPart) error) (done, error) {
+	parts, err := decodeImportParts(in.Body)
+	if err != nil {
+		return done{}, err
+	}
+
+	return done{true}, write(ctx, in.Name, ImportWriter(in.Query), parts)
+}
+
+var CheckpointImportEndpoint = declareAction[None, ImportCheckpoint](row{
+	pattern: "POST /v1/imports/{name}/checkpoint", at: leader, may: operator, names: "-",
+	does: "reads back what was written since the last checkpoint, and records the position if the checksum is right",
+})
+
+var FinishImportEndpoint = postTo[FinishImport, Volume](row{
+	pattern: "POST /v1/imports/{name}/finish", at: leader, may: operator, names: "-",
+	does:  "lets hosts use a volume whose last checkpoint is at its end",
+	audit: []string{"finished the import of {name}"},
+})
 
 // AppendImportPart adds some bytes of an image to the data for Client.WriteImport. It makes them 16 bytes longer.
 func AppendImportPart(data []byte, offset int64, b []byte) []byte {
@@ -138,27 +144,27 @@ func errImportParts() error {
 
 // BeginImport creates a volume that no host can use until FinishImport.
 func (c *Client) BeginImport(ctx context.Context, n NewImport) (Volume, error) {
-	return beginImport.send(ctx, c, n)
+	return BeginImportEndpoint.send(ctx, c, n)
 }
 
 // OpenImport makes the caller the only writer of an import. Afterwards the volume has zeros from the position on.
 func (c *Client) OpenImport(ctx context.Context, volume string, o OpenImport) (ImportWriter, error) {
-	return openImport.send(ctx, c, o, volume)
+	return OpenImportEndpoint.send(ctx, c, o, volume)
 }
 
 // WriteImport writes the parts that AppendImportPart has joined, at most MaxUpload bytes. Several calls may run at
 // once. The data must not be changed afterwards, because an abandoned attempt may still read it.
 func (c *Client) WriteImport(ctx context.Context, volume string, w ImportWriter, data []byte) error {
-	return errorOf(writeImport.with(writerQuery(w)).send(ctx, c, data, volume))
+	return errorOf(WriteImportEndpoint.with(writerQuery(w)).send(ctx, c, data, volume))
 }
 
 // CheckpointImport verifies and records the progress of an import. All writes before the position must have returned.
 // If the volume has other data, the error has the reason ReasonChecksumMismatch.
 func (c *Client) CheckpointImport(ctx context.Context, volume string, p ImportCheckpoint) error {
-	return errorOf(checkpointImport.send(ctx, c, p, volume))
+	return errorOf(CheckpointImportEndpoint.send(ctx, c, p, volume))
 }
 
 // FinishImport lets hosts use a volume whose last checkpoint is at its end.
 func (c *Client) FinishImport(ctx context.Context, volume string, f FinishImport) (Volume, error) {
-	return finishImport.send(ctx, c, f, volume)
+	return FinishImportEndpoint.send(ctx, c, f, volume)
 }

@@ -77,13 +77,10 @@ func (c IOCount) Within(share float64, upTo []float64) float64 {
 	return 0
 }
 
-// IOBackend counts hosts' I/O.
-type IOBackend interface {
-	IO(ctx context.Context) (IO, error)
-}
-
 // IO tells what hosts have read and written.
-func (c *Client) IO(ctx context.Context) (IO, error) { return getIO.ask(ctx, c) }
+func (c *Client) IO(ctx context.Context) (IO, error) { return GetIOEndpoint.ask(ctx, c) }
 
-var getIO = get(row{"GET /v1/io", leader, reader, "-", "shows what hosts have read and written, and how long it took"},
-	Backend.IO)
+var GetIOEndpoint = get[IO](row{
+	pattern: "GET /v1/io", at: leader, may: reader, names: "-",
+	does: "shows what hosts have read and written, and how long it took",
+})

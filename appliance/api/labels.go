@@ -10,15 +10,13 @@ type SetLabels struct {
 	Labels map[string]string `json:"labels,omitzero"`
 }
 
-// LabelsBackend stores the notes and labels that people and programs attach to volumes.
-type LabelsBackend interface {
-	SetLabels(ctx context.Context, request, volume string, l SetLabels) (Volume, error)
-}
-
-var setLabels = postTo(row{"POST /v1/volumes/{name}/labels", leader, operator, "{name}",
-	"changes a volume's note and labels"}, Backend.SetLabels)
+var SetLabelsEndpoint = postTo[SetLabels, Volume](row{
+	pattern: "POST /v1/volumes/{name}/labels", at: leader, may: operator, names: "{name}",
+	does:  "changes a volume's note and labels",
+	audit: []string{"changed the note or the labels of {name}"},
+})
 
 // SetLabels changes a volume's note and labels.
 func (c *Client) SetLabels(ctx context.Context, volume string, l SetLabels) (Volume, error) {
-	return setLabels.send(ctx, c, l, volume)
+	return SetLabelsEndpoint.send(ctx, c, l, volume)
 }

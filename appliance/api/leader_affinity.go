@@ -32,29 +32,39 @@ type PlaceHost struct {
 	Beside string `json:"beside"`
 }
 
-// BesideBackend implements leader affinity, which moves the leadership to the node on the busiest host's machine.
-type BesideBackend interface {
-	Beside(ctx context.Context) (Beside, error)
-	SetBeside(ctx context.Context, request string, s SetBeside) (Beside, error)
-	PlaceHost(ctx context.Context, request, host string, p PlaceHost) (Beside, error)
-}
+var GetBesideEndpoint = get[Beside](row{
+	pattern: "GET /v1/leader/beside", at: leader, may: reader, names: "-",
+	does: "shows whether the leadership moves to the machine of the busiest host, and why",
+})
 
-var getBeside = get(row{"GET /v1/leader/beside", leader, reader, "-",
-	"shows whether the leadership moves to the machine of the busiest host, and why"}, Backend.Beside)
-var setBeside = post(row{"POST /v1/leader/beside", leader, admin, "-",
-	"lets the leadership move to the machine of the busiest host by itself, or forbids it"}, Backend.SetBeside)
-var placeHost = postTo(row{"POST /v1/hosts/{name}/beside", leader, operator, "-",
-	"sets which node is on a host's machine"}, Backend.PlaceHost)
+var SetBesideEndpoint = post[SetBeside, Beside](row{
+	pattern: "POST /v1/leader/beside", at: leader, may: admin, names: "-",
+	does: "lets the leadership move to the machine of the busiest host by itself, or forbids it",
+	audit: []string{
+		".on=false: forbade the leadership to move by itself",
+		"allowed the leadership to move to the machine of the busiest host",
+	},
+	commands: []string{"leader affinity on", "leader affinity off"},
+})
+
+var PlaceHostEndpoint = postTo[PlaceHost, Beside](row{
+	pattern: "POST /v1/hosts/{name}/beside", at: leader, may: operator, names: "-",
+	does: "sets which node is on a host's machine",
+	audit: []string{
+		"noted that the host {name} is on the machine of {.beside}",
+		"noted that the host {name} is on no node's machine",
+	},
+})
 
 // Beside tells whether the leadership moves to the machine of the busiest host, and why.
-func (c *Client) Beside(ctx context.Context) (Beside, error) { return getBeside.ask(ctx, c) }
+func (c *Client) Beside(ctx context.Context) (Beside, error) { return GetBesideEndpoint.ask(ctx, c) }
 
 // SetBeside switches leader affinity on or off.
 func (c *Client) SetBeside(ctx context.Context, on bool) (Beside, error) {
-	return setBeside.send(ctx, c, SetBeside{&on})
+	return SetBesideEndpoint.send(ctx, c, SetBeside{&on})
 }
 
 // PlaceHost says which node is on a host's machine.
 func (c *Client) PlaceHost(ctx context.Context, host, beside string) (Beside, error) {
-	return placeHost.send(ctx, c, PlaceHost{beside}, host)
+	return PlaceHostEndpoint.send(ctx, c, PlaceHost{beside}, host)
 }

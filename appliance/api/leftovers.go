@@ -15,24 +15,24 @@ type Leftover struct {
 	MayBeLastCopy bool `json:"may_be_last_copy"`
 }
 
-// LeftoversBackend is the part of Backend that lists and deletes leftover replicas.
-type LeftoversBackend interface {
-	Leftovers(ctx context.Context) ([]Leftover, error)
-	DeleteLeftover(ctx context.Context, poolID, volumeID string) error
-}
+var GetLeftoversEndpoint = get[[]Leftover](row{
+	pattern: "GET /v1/leftovers", at: leader, may: reader, names: "-",
+	does: "lists the replicas that no volume uses",
+})
 
-var getLeftovers = get(row{"GET /v1/leftovers", leader, reader, "-",
-	"lists the replicas that no volume uses"}, Backend.Leftovers)
-var deleteLeftover = describe(row{"DELETE /v1/pools/{id}/leftovers/{volume}", leader, admin, "-",
-	"deletes a replica that no volume uses, by the ids of its pool and its volume"},
-	func(ctx context.Context, in input[none, none]) (done, error) {
-		return done{true}, in.backend.DeleteLeftover(ctx, in.path("id"), in.path("volume"))
-	})
+var DeleteLeftoverEndpoint = declareAction[None, None](row{
+	pattern: "DELETE /v1/pools/{id}/leftovers/{volume}", at: leader, may: admin, names: "-",
+	does:     "deletes a replica that no volume uses, by the ids of its pool and its volume",
+	audit:    []string{"deleted the leftover replica of {volume} in pool {id}"},
+	commands: []string{"pool leftover delete"},
+})
 
 // Leftovers lists the replicas that no volume uses, on the nodes that are online.
-func (c *Client) Leftovers(ctx context.Context) ([]Leftover, error) { return getLeftovers.ask(ctx, c) }
+func (c *Client) Leftovers(ctx context.Context) ([]Leftover, error) {
+	return GetLeftoversEndpoint.ask(ctx, c)
+}
 
 // DeleteLeftover destroys a replica that Leftovers lists, with its snapshots.
 func (c *Client) DeleteLeftover(ctx context.Context, poolID, volumeID string) error {
-	return errorOf(deleteLeftover.ask(ctx, c, poolID, volumeID))
+	return errorOf(DeleteLeftoverEndpoint.ask(ctx, c, poolID, volumeID))
 }

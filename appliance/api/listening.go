@@ -45,56 +45,44 @@ type SetCable struct {
 	Used   *bool  `json:"used"`
 }
 
-// ListeningBackend switches NFS and direct cables on and off while the nodes run.
-type ListeningBackend interface {
-	NFSService(ctx context.Context) (NFSService, error)
-	SetNFS(ctx context.Context, request string, s SetNFS) (NFSService, error)
-	Cables(ctx context.Context) ([]Cable, error)
-	SetCable(ctx context.Context, request string, s SetCable) ([]Cable, error)
-}
+var GetNFSEndpoint = get[NFSService](row{
+	pattern: "GET /v1/nfs", at: leader, may: reader, names: "-",
+	does: "shows where the storage nodes listen for NFS",
+})
 
-// ofListening defines an endpoint whose handler needs a ListeningBackend. The call fails with ErrNotFound if the
-// Backend does not implement that interface.
-func ofListening[B, A any](r row,
-	do func(context.Context, ListeningBackend, input[none, B]) (A, error)) endpoint[none, B, A] {
-	return describe(r, func(ctx context.Context, in input[none, B]) (nothing A, _ error) {
-		b, ok := in.backend.(ListeningBackend)
-		if !ok {
-			return nothing, Errorf(ErrNotFound, "", "this server cannot switch NFS or cables")
-		}
-		return do(ctx, b, in)
-	})
-}
+var SetNFSEndpoint = post[SetNFS, NFSService](row{
+	pattern: "POST /v1/nfs", at: leader, may: admin, names: "-",
+	does:     "switches NFS on or off at all storage nodes",
+	audit:    []string{".on=false: switched NFS off", "switched NFS on"},
+	commands: []string{"share enable", "share disable"},
+})
 
-var getNFS = ofListening(row{"GET /v1/nfs", leader, reader, "-", "shows where the storage nodes listen for NFS"},
-	func(ctx context.Context, b ListeningBackend, _ input[none, none]) (NFSService, error) {
-		return b.NFSService(ctx)
-	})
-var setNFS = ofListening(row{"POST /v1/nfs", leader, admin, "-", "switches NFS on or off at all storage nodes"},
-	func(ctx context.Context, b ListeningBackend, in input[none, SetNFS]) (NFSService, error) {
-		return b.SetNFS(ctx, in.request, in.body)
-	})
-var getCables = ofListening(row{"GET /v1/cables", leader, reader, "-", "lists the direct cables, used or possible"},
-	func(ctx context.Context, b ListeningBackend, _ input[none, none]) ([]Cable, error) {
-		return b.Cables(ctx)
-	})
-var setCable = ofListening(row{"POST /v1/cables", leader, admin, "-", "begins or ends the use of a direct cable"},
-	func(ctx context.Context, b ListeningBackend, in input[none, SetCable]) ([]Cable, error) {
-		return b.SetCable(ctx, in.request, in.body)
-	})
+var GetCablesEndpoint = get[[]Cable](row{
+	pattern: "GET /v1/cables", at: leader, may: reader, names: "-",
+	does: "lists the direct cables, used or possible",
+})
+
+var SetCableEndpoint = post[SetCable, []Cable](row{
+	pattern: "POST /v1/cables", at: leader, may: admin, names: "-",
+	does:     "begins or ends the use of a direct cable",
+	audit:    []string{".used=false: removed the cable {.subnet}", "added the cable {.subnet}", "changed a cable"},
+	commands: []string{"node cable add", "node cable remove"},
+})
 
 // NFSService tells where the storage nodes listen for NFS.
-func (c *Client) NFSService(ctx context.Context) (NFSService, error) { return getNFS.ask(ctx, c) }
+func (c *Client) NFSService(ctx context.Context) (NFSService, error) {
+	return GetNFSEndpoint.ask(ctx, c)
+}
 
 // SetNFS switches NFS on or off at all storage nodes.
 func (c *Client) SetNFS(ctx context.Context, s SetNFS) (NFSService, error) {
-	return setNFS.send(ctx, c, s)
+	return SetNFSEndpoint.send(ctx, c, s)
 }
 
 // Cables lists the direct cables that nodes use, or could use.
-func (c *Client) Cables(ctx context.Context) ([]Cable, error) { return getCables.ask(ctx, c) }
+func (c *Client) Cables(ctx context.Context) ([]Cable, error) { return GetCablesEndpoint.ask(ctx, c) }
 
 // SetCable begins or ends the use of the direct cable in a subnet.
 func (c *Client) SetCable(ctx context.Context, subnet string, used bool) ([]Cable, error) {
-	return setCable.send(ctx, c, SetCable{subnet, &used})
+	return SetCableEndpoint.send(ctx, c, SetCable{subnet, &used})
 }

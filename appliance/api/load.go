@@ -27,16 +27,15 @@ type VolumeLoad struct {
 // Load returns the load of all volumes. The parameter `over` is the time range: LastMinute, LastHour, LastDay, LastWeek
 // or LastYear.
 func (c *Client) Load(ctx context.Context, over string) (Load, error) {
-	return getLoad.with(loadQuery{over}).ask(ctx, c)
+	return GetLoadEndpoint.with(LoadQuery{over}).ask(ctx, c)
 }
 
-// loadQuery is the query of GET /v1/load.
-type loadQuery struct {
+// LoadQuery is the query of GET /v1/load.
+type LoadQuery struct {
 	Range string `query:"range" empty:"refused"` // "minute", "hour", "day", "week" or "year"; "minute" if it is absent
 }
 
-var getLoad = describe(row{"GET /v1/load", leaderOrLocal, reader, "-",
-	"shows how much hosts have used each volume, the busiest first"},
-	func(ctx context.Context, in input[loadQuery, none]) (Load, error) {
-		return in.backend.Load(ctx, in.query.Range)
-	})
+var GetLoadEndpoint = declare[LoadQuery, None, Load](row{
+	pattern: "GET /v1/load", at: leaderOrLocal, may: reader, names: "-",
+	does: "shows how much hosts have used each volume, the busiest first",
+})

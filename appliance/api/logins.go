@@ -20,72 +20,81 @@ type UserSession struct {
 	This    bool      `json:"this,omitempty"` // this is the session by which the call is made
 }
 
-// othersQuery is the query of DELETE /v1/login/sessions.
-type othersQuery struct {
+// EndSessionsQuery is the query of DELETE /v1/login/sessions.
+type EndSessionsQuery struct {
 	Others bool `query:"others"` // ends all sessions but the one by which the call is made
 }
 
-// LoginBackend logs users in and out.
-type LoginBackend interface {
-	// Login gives a user a token that expires. Logout revokes the token with which the call is authenticated.
-	Login(ctx context.Context, request string, l Login) (LoggedIn, error)
-	Logout(ctx context.Context, request string) error
-	// ChangePassword gives a user who knows the former password a new password and a new session. All other sessions
-	// of the user end.
-	ChangePassword(ctx context.Context, request string, p OwnPassword) (LoggedIn, error)
-	// UserSessions lists the sessions of a user or, if user is empty, of the caller.
-	UserSessions(ctx context.Context, user string) ([]UserSession, error)
-	// EndSession ends one session of the caller.
-	EndSession(ctx context.Context, request, name string) error
-	// EndSessions ends all sessions of a user or, if user is empty, of the caller. If the parameter `others` is true,
-	// the caller's current session is kept.
-	EndSessions(ctx context.Context, request, user string, others bool) error
+var LoginEndpoint = post[Login, LoggedIn](row{
+	pattern: "POST /v1/login", at: leader, may: anonymous, names: "-",
+	does:  "logs in with a password",
+	audit: []string{"logged in as {.user}"},
+})
+
+var getSelf = get[Self](row{
+	pattern: "GET /v1/login", at: anywhere, may: reader, names: "*",
+	does: "shows who calls, and with which role",
+})
+
+// describeCaller returns who makes the call.
+func describeCaller(ctx context.Context) (Self, error) {
+	c := CallerOf(ctx)
+	return Self{c.Name, c.Role, c.Prefix}, nil
 }
 
-var login = post(row{"POST /v1/login", leader, anonymous, "-", "logs in with a password"}, Backend.Login)
-var getSelf = describe(row{"GET /v1/login", anywhere, reader, "*", "shows who calls, and with which role"},
-	func(ctx context.Context, _ input[none, none]) (Self, error) {
-		c := CallerOf(ctx)
-		return Self{c.Name, c.Role, c.Prefix}, nil
-	})
-var logout = describe(row{"DELETE /v1/login", leader, reader, "*", "ends the session by which it is called"},
-	func(ctx context.Context, in input[none, none]) (done, error) {
-		return done{true}, in.backend.Logout(ctx, in.request)
-	})
-var changePassword = post(row{"POST /v1/login/password", leader, anonymous, "-",
-	"gives a user who knows the former password another one, and ends all other sessions of the user"},
-	Backend.ChangePassword)
-var getOwnSessions = describe(row{"GET /v1/login/sessions", leader, reader, "*",
-	"lists the caller's own sessions, the oldest first"},
-	func(ctx context.Context, in input[none, none]) ([]UserSession, error) {
-		return in.backend.UserSessions(ctx, "")
-	})
-var endOwnSessions = describe(row{"DELETE /v1/login/sessions", leader, reader, "*",
-	"ends all sessions of the caller's"},
-	func(ctx context.Context, in input[othersQuery, none]) (done, error) {
-		return done{true}, in.backend.EndSessions(ctx, in.request, "", in.query.Others)
-	})
-var endSession = act(row{"DELETE /v1/login/sessions/{session}", leader, reader, "*", "ends a session of the caller's"},
-	Backend.EndSession)
-var getUserSessions = getOne(row{"GET /v1/users/{name}/sessions", leader, admin, "-",
-	"lists the sessions of a user, the oldest first"}, Backend.UserSessions)
-var endUserSessions = describe(row{"DELETE /v1/users/{name}/sessions", leader, admin, "-",
-	"ends all sessions of a user"},
-	func(ctx context.Context, in input[none, none]) (done, error) {
-		return done{true}, in.backend.EndSessions(ctx, in.request, in.name, false)
-	})
+var LogoutEndpoint = trigger(row{
+	pattern: "DELETE /v1/login", at: leader, may: reader, names: "*",
+	does:  "ends the session by which it is called",
+	audit: []string{"logged out"},
+})
+
+var ChangePasswordEndpoint = post[OwnPassword, LoggedIn](row{
+	pattern: "POST /v1/login/password", at: leader, may: anonymous, names: "-",
+	does:  "gives a user who knows the former password another one, and ends all other sessions of the user",
+	audit: []string{"changed the password of {.user}"},
+})
+
+var GetOwnSessionsEndpoint = declare[None, None, []UserSession](row{
+	pattern: "GET /v1/login/sessions", at: leader, may: reader, names: "*",
+	does: "lists the caller's own sessions, the oldest first",
+})
+
+var EndOwnSessionsEndpoint = declareAction[EndSessionsQuery, None](row{
+	pattern: "DELETE /v1/login/sessions", at: leader, may: reader, names: "*",
+	does:  "ends all sessions of the caller's",
+	audit: []string{".others=true: logged out everywhere else", "logged out everywhere"},
+})
+
+var EndSessionEndpoint = act(row{
+	pattern: "DELETE /v1/login/sessions/{session}", at: leader, may: reader, names: "*",
+	does:  "ends a session of the caller's",
+	audit: []string{"ended their session {session}"},
+})
+
+var GetUserSessionsEndpoint = getOne[[]UserSession](row{
+	pattern: "GET /v1/users/{name}/sessions", at: leader, may: admin, names: "-",
+	does:     "lists the sessions of a user, the oldest first",
+	commands: []string{"user sessions"},
+})
+
+var EndUserSessionsEndpoint = declareAction[None, None](row{
+	pattern: "DELETE /v1/users/{name}/sessions", at: leader, may: admin, names: "-",
+	does:     "ends all sessions of a user",
+	audit:    []string{"logged the user {name} out everywhere"},
+	commands: []string{"user sessions --end"},
+})
 
 // ChangePassword gives a user who knows the former password a new one.
 func (c *Client) ChangePassword(ctx context.Context, p OwnPassword) (LoggedIn, error) {
-	return changePassword.send(ctx, c, p)
+	return ChangePasswordEndpoint.send(ctx, c, p)
 }
 
 // UserSessions lists the sessions of a user.
 func (c *Client) UserSessions(ctx context.Context, user string) ([]UserSession, error) {
-	return getUserSessions.ask(ctx, c, user)
+	return GetUserSessionsEndpoint.ask(ctx, c, user)
 }
 
 // EndSessions ends all sessions of a user.
 func (c *Client) EndSessions(ctx context.Context, user string) error {
-	return errorOf(endUserSessions.ask(ctx, c, user))
+	return errorOf(EndUserSessionsEndpoint.ask(ctx, c, user))
 }

@@ -32,26 +32,25 @@ type NewMaintenance struct {
 	ExpectSeconds *int64 `json:"expect_seconds,omitempty"`
 }
 
-// MaintenanceBackend begins and ends the maintenance of a node. Status.Maintenance reports the progress.
-type MaintenanceBackend interface {
-	BeginMaintenance(ctx context.Context, request, node string, m NewMaintenance) error
-	EndMaintenance(ctx context.Context, request, node string) error
-}
+var BeginMaintenanceEndpoint = actWith[NewMaintenance](row{
+	pattern: "POST /v1/nodes/{name}/maintenance", at: leader, may: admin, names: "-",
+	does:     "begins the maintenance of a node",
+	audit:    []string{"began the maintenance of {name}"},
+	commands: []string{"node maintenance"},
+})
 
-var beginMaintenance = describe(row{"POST /v1/nodes/{name}/maintenance", leader, admin, "-",
-	"begins the maintenance of a node"},
-	func(ctx context.Context, in input[none, NewMaintenance]) (done, error) {
-		return done{true}, in.backend.BeginMaintenance(ctx, in.request, in.name, in.body)
-	})
-var endMaintenance = act(row{"DELETE /v1/nodes/{name}/maintenance", leader, admin, "-",
-	"ends the maintenance of a node at once"}, Backend.EndMaintenance)
+var EndMaintenanceEndpoint = act(row{
+	pattern: "DELETE /v1/nodes/{name}/maintenance", at: leader, may: admin, names: "-",
+	does:  "ends the maintenance of a node at once",
+	audit: []string{"ended the maintenance of {name}"},
+})
 
 // BeginMaintenance begins the maintenance of a node. Status.Maintenance tells when the node may be shut down.
 func (c *Client) BeginMaintenance(ctx context.Context, node string, m NewMaintenance) error {
-	return errorOf(beginMaintenance.send(ctx, c, m, node))
+	return errorOf(BeginMaintenanceEndpoint.send(ctx, c, m, node))
 }
 
 // EndMaintenance ends the maintenance of a node at once, whether the node is back or not.
 func (c *Client) EndMaintenance(ctx context.Context, node string) error {
-	return errorOf(endMaintenance.ask(ctx, c, node))
+	return errorOf(EndMaintenanceEndpoint.ask(ctx, c, node))
 }

@@ -75,39 +75,47 @@ type NewReceiver struct {
 	DropSecrets bool `json:"drop_secrets,omitempty"`
 }
 
-// NotifyBackend sends messages about events and warnings.
-type NotifyBackend interface {
-	// Receivers lists the receivers, sorted by name.
-	Receivers(ctx context.Context) ([]Receiver, error)
-	AddReceiver(ctx context.Context, request string, r NewReceiver) (Receiver, error)
-	RemoveReceiver(ctx context.Context, request, name string) error
-	// TestReceiver sends a message now. The error says why it did not arrive.
-	TestReceiver(ctx context.Context, request, name string) error
-}
+var GetReceiversEndpoint = get[[]Receiver](row{
+	pattern: "GET /v1/notify", at: leader, may: reader, names: "-",
+	does: "lists who is notified of events and warnings",
+})
 
-var getReceivers = get(row{"GET /v1/notify", leader, reader, "-", "lists who is notified of events and warnings"},
-	Backend.Receivers)
-var addReceiver = post(row{"POST /v1/notify", leader, admin, "-", "adds a receiver of events and warnings"},
-	Backend.AddReceiver)
-var removeReceiver = act(row{"DELETE /v1/notify/{name}", leader, admin, "-", "removes a receiver"},
-	Backend.RemoveReceiver)
-var testReceiver = act(row{"POST /v1/notify/{name}/test", leader, operator, "-", "sends a receiver a message now"},
-	Backend.TestReceiver)
+var AddReceiverEndpoint = post[NewReceiver, Receiver](row{
+	pattern: "POST /v1/notify", at: leader, may: admin, names: "-",
+	does:     "adds a receiver of events and warnings",
+	audit:    []string{".change=true: changed the receiver {.name}", "added the receiver {.name}"},
+	commands: []string{"notify add"},
+})
+
+var RemoveReceiverEndpoint = act(row{
+	pattern: "DELETE /v1/notify/{name}", at: leader, may: admin, names: "-",
+	does:     "removes a receiver",
+	audit:    []string{"removed the receiver {name}"},
+	commands: []string{"notify remove"},
+})
+
+var TestReceiverEndpoint = act(row{
+	pattern: "POST /v1/notify/{name}/test", at: leader, may: operator, names: "-",
+	does:  "sends a receiver a message now",
+	audit: []string{"sent a test to the receiver {name}"},
+})
 
 // Receivers lists the receivers of messages about events and warnings.
-func (c *Client) Receivers(ctx context.Context) ([]Receiver, error) { return getReceivers.ask(ctx, c) }
+func (c *Client) Receivers(ctx context.Context) ([]Receiver, error) {
+	return GetReceiversEndpoint.ask(ctx, c)
+}
 
 // AddReceiver adds a receiver of messages about events and warnings, or changes one.
 func (c *Client) AddReceiver(ctx context.Context, r NewReceiver) (Receiver, error) {
-	return addReceiver.send(ctx, c, r)
+	return AddReceiverEndpoint.send(ctx, c, r)
 }
 
 // RemoveReceiver removes a receiver, which then gets no more messages.
 func (c *Client) RemoveReceiver(ctx context.Context, name string) error {
-	return errorOf(removeReceiver.ask(ctx, c, name))
+	return errorOf(RemoveReceiverEndpoint.ask(ctx, c, name))
 }
 
 // TestReceiver sends a message to a receiver now. The error says why it did not arrive.
 func (c *Client) TestReceiver(ctx context.Context, name string) error {
-	return errorOf(testReceiver.ask(ctx, c, name))
+	return errorOf(TestReceiverEndpoint.ask(ctx, c, name))
 }

@@ -16,6 +16,11 @@ import (
 // schemas is the prefix of the references to type schemas in an OpenAPI document.
 const schemas = "#/components/schemas/"
 
+var getOpenAPI = download(row{
+	pattern: "GET /v1/openapi.json", at: anywhere, may: reader, names: "*",
+	does: "describes this interface as OpenAPI 3.1 has it",
+}, "application/json")
+
 // openAPI describes the table of calls as an OpenAPI 3.1 document (https://spec.openapis.org/oas/v3.1.1). It takes the
 // schemas from the Go types of the calls, and the descriptions from the comments of those types.
 func (s *Server) openAPI() ([]byte, error) {

@@ -16,7 +16,7 @@ import (
 // reports returns the answer to GET path. ok is false if the fake back end lacks the method that the call needs.
 func (f *fake) reports(t *testing.T, path string) (r Reply, ok bool) {
 	r = f.server.Do(t.Context(), Call{Method: http.MethodGet, Path: path})
-	if ok = !strings.Contains(string(r.Body), panicguard.ErrPanic.Error()) && path != getStandby.url(); !ok {
+	if ok = !strings.Contains(string(r.Body), panicguard.ErrPanic.Error()); !ok {
 		t.Logf("the fake does not know %s", path)
 	}
 	return r, ok

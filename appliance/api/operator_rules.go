@@ -28,20 +28,21 @@ type SetRules struct {
 	LockDays      *int   `json:"lock_days,omitempty"`       // 1 to 36500
 }
 
-// RulesBackend reads and changes the rules of the cluster.
-type RulesBackend interface {
-	Rules(ctx context.Context) (Rules, error)
-	SetRules(ctx context.Context, request string, r SetRules) (Rules, error)
-}
+var GetRulesEndpoint = get[Rules](row{
+	pattern: "GET /v1/rules", at: leader, may: reader, names: "*",
+	does: "shows what operators and plugins may not do here",
+})
 
-var getRules = get(row{"GET /v1/rules", leader, reader, "*", "shows what operators and plugins may not do here"},
-	Backend.Rules)
-var setRules = post(row{"POST /v1/rules", leader, admin, "-", "changes what operators and plugins may do"},
-	Backend.SetRules)
+var SetRulesEndpoint = post[SetRules, Rules](row{
+	pattern: "POST /v1/rules", at: leader, may: admin, names: "-",
+	does:     "changes what operators and plugins may do",
+	audit:    []string{"changed what operators and plugins may do"},
+	commands: []string{"user rules --"},
+})
 
 // deletesForGood reports whether a request deletes data without moving it to the trash.
 func (c call) deletesForGood(r *http.Request) bool {
-	if c.pattern == purgeVolume.pattern || c.pattern == deleteBackup.pattern {
+	if c.pattern == PurgeVolumeEndpoint.pattern || c.pattern == DeleteBackupEndpoint.pattern {
 		return true
 	}
 	asked := r.URL.Query().Get("purge")
@@ -56,50 +57,49 @@ func (c call) deletesForGood(r *http.Request) bool {
 	return false
 }
 
+// discardsVolume reports whether a request is for a rollback that keeps no snapshot of the volume's present state. It
+// decodes the body in the same way as the call itself, so that both see the same values.
+func (c call) discardsVolume(body []byte) bool {
+	var rollback GoBack
+	if c.pattern != RestoreSnapshotEndpoint.pattern || decode(body, &rollback) != nil {
+		return false
+	}
+
+	return rollback.DiscardCurrent && !rollback.DryRun
+}
+
 // checkOperatorRules returns an error if a caller below the role admin tries to delete data permanently, and the
 // cluster's rules (Rules.DeleteForGood) reserve that for admins.
-func (s *Server) checkOperatorRules(ctx context.Context, c call, r *http.Request) error {
-	who := CallerOf(ctx)
-	if who.tableRole() >= admin || !c.deletesForGood(r) {
+func (s *Server) checkOperatorRules(ctx context.Context, c call, r *http.Request, body []byte) error {
+	who, discards := CallerOf(ctx), c.discardsVolume(body)
+	if who.tableRole() >= admin || !discards && !c.deletesForGood(r) {
 		return nil
 	}
-	rules, err := s.backend.Rules(ctx)
+	rules, err := s.accounts.Rules(ctx)
 	if err != nil || rules.DeleteForGood != ByAdmins {
 		return err
 	}
-	if c.pattern == deleteBackup.pattern {
+	if discards {
+		return Errorf(ErrRole, "an admin can do it, or give operators that right: pmsapp user rules "+
+			"--permanent-delete operators",
+			"%s may not discard the present state of a volume: only admins may in this cluster", who.Name)
+	}
+	if c.pattern == DeleteBackupEndpoint.pattern {
 		return Errorf(ErrRole, "an admin can delete it, or give operators that right: pmsapp user rules "+
 			"--permanent-delete operators", "%s may not delete backups: only admins may in this cluster", who.Name)
 	}
 	hint := "delete it without --purge (API: without purge=1), and it goes to the trash; "
-	if c.pattern == purgeVolume.pattern {
+	if c.pattern == PurgeVolumeEndpoint.pattern {
 		hint = "it is deleted by itself when its time in the trash is over; "
 	}
 	return Errorf(ErrRole, hint+"an admin can purge it, or give operators that right: pmsapp user rules "+
 		"--permanent-delete operators", "%s may not purge volumes: only admins may in this cluster", who.Name)
 }
 
-// checkMayDiscard returns an error if the caller may not delete data permanently, as a rollback with discard_current
-// does.
-func checkMayDiscard(ctx context.Context, backend Backend) error {
-	who := CallerOf(ctx)
-	if who.tableRole() >= admin {
-		return nil
-	}
-
-	rules, err := backend.Rules(ctx)
-	if err != nil || rules.DeleteForGood != ByAdmins {
-		return err
-	}
-
-	return Errorf(ErrRole, "an admin can do it, or give operators that right: pmsapp user rules --permanent-delete "+
-		"operators", "%s may not discard the present state of a volume: only admins may in this cluster", who.Name)
-}
-
 // Rules returns what operators and plugins may do.
-func (c *Client) Rules(ctx context.Context) (Rules, error) { return getRules.ask(ctx, c) }
+func (c *Client) Rules(ctx context.Context) (Rules, error) { return GetRulesEndpoint.ask(ctx, c) }
 
 // SetRules changes what operators and plugins may do.
 func (c *Client) SetRules(ctx context.Context, r SetRules) (Rules, error) {
-	return setRules.send(ctx, c, r)
+	return SetRulesEndpoint.send(ctx, c, r)
 }

@@ -2,7 +2,6 @@ package api
 
 import (
 	"crypto/sha256"
-	"log/slog"
 	"net/http"
 	"strings"
 	"testing"
@@ -28,7 +27,7 @@ func TestDeletingForGood(t *testing.T) {
 			for who, bound := range map[string]bool{"operator": true, "plugin": true, "admin": false} {
 				f := &fake{leading: true, volumes: map[string]NewVolume{"csi-1": {}},
 					fakeUsers: fakeUsers{tokens: callers(), rules: Rules{DeleteForGood: rule}}}
-				s := NewServer(f, func() [32]byte { return token }, slog.New(slog.DiscardHandler))
+				s := newServer(f, func() [32]byte { return token })
 				r, err := http.NewRequest(http.MethodDelete, "https://node"+c.path, http.NoBody)
 				if err != nil {
 					t.Fatal(err)

@@ -19,19 +19,16 @@ type Reach struct {
 	HostsOf []string // names of volumes; the call affects all hosts to which they are mapped
 }
 
-// ReachBackend sets and checks the limits of plugin tokens: their quotas, and the hosts that they may use.
-type ReachBackend interface {
-	SetToken(ctx context.Context, request, name string, s SetAccess) (Access, error)
-	// MayReach returns an error unless all these hosts belong to the caller, who is a plugin.
-	MayReach(ctx context.Context, r Reach) error
-}
-
-var setToken = postTo(row{"POST /v1/access/{name}", leader, admin, "-", "changes the quota or the hosts of a token"},
-	Backend.SetToken)
+var SetTokenEndpoint = postTo[SetAccess, Access](row{
+	pattern: "POST /v1/access/{name}", at: leader, may: admin, names: "-",
+	does:     "changes the quota or the hosts of a token",
+	audit:    []string{"changed the limits of the token {name}"},
+	commands: []string{"token set"},
+})
 
 // SetToken changes the quota or the hosts of a token with the role plugin.
 func (c *Client) SetToken(ctx context.Context, name string, s SetAccess) (Access, error) {
-	return setToken.send(ctx, c, s, name)
+	return SetTokenEndpoint.send(ctx, c, s, name)
 }
 
 // IsPlugin reports whether the caller is limited to the names with a prefix.
@@ -48,12 +45,12 @@ func (c call) affectedHosts(r *http.Request, body []byte) (out Reach, err error)
 		out.Hosts = append(out.Hosts, host)
 	}
 	switch c.pattern {
-	case createClone.pattern:
+	case CreateCloneEndpoint.pattern:
 		var n NewClone
 		if err = decode(body, &n); n.SameHosts {
 			out.HostsOf = []string{n.Source}
 		}
-	case deleteVolume.pattern:
+	case DeleteVolumeEndpoint.pattern:
 		if all, _ := yesOrNo(r.URL.Query().Get("unexport")); all {
 			out.HostsOf = []string{r.PathValue("name")}
 		}
@@ -70,5 +67,5 @@ func (s *Server) checkPluginScope(ctx context.Context, c call, r *http.Request, 
 	if err != nil || len(reach.Hosts)+len(reach.HostsOf) == 0 {
 		return err
 	}
-	return s.backend.MayReach(ctx, reach)
+	return s.accounts.MayReach(ctx, reach)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
-	"log/slog"
 	"net/http"
 	"reflect"
 	"slices"
@@ -43,7 +42,7 @@ func TestReach(t *testing.T) {
 		"DELETE /v1/volumes/{name} unexport":    {"/v1/volumes/csi-1?unexport=yes", ``, all},
 	}
 	b := &noHosts{fake: &fake{leading: true, fakeUsers: fakeUsers{tokens: callers()}}}
-	s := NewServer(b, func() [32]byte { return sha256.Sum256([]byte("init")) }, slog.New(slog.DiscardHandler))
+	s := newServer(b, func() [32]byte { return sha256.Sum256([]byte("init")) })
 	for _, c := range s.calls {
 		if c.names == "-" {
 			continue
@@ -108,8 +107,8 @@ func (behindLeader) Forward(context.Context, string, Call) (Reply, error) {
 
 // TestHintsOfLeader: the node that has received a call fits the leader's hint, whichever release the leader has.
 func TestHintsOfLeader(t *testing.T) {
-	s := NewServer(behindLeader{&fake{fakeUsers: fakeUsers{tokens: callers()}}},
-		func() [32]byte { return sha256.Sum256([]byte("init")) }, slog.New(slog.DiscardHandler))
+	s := newServer(behindLeader{&fake{fakeUsers: fakeUsers{tokens: callers()}}},
+		func() [32]byte { return sha256.Sum256([]byte("init")) })
 	for _, c := range []struct {
 		token string
 		page  bool

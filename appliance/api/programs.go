@@ -9,15 +9,15 @@ func (c *Client) Self(ctx context.Context) (Self, error) { return getSelf.ask(ct
 
 // Volume returns one volume.
 func (c *Client) Volume(ctx context.Context, name string) (Volume, error) {
-	return getVolume.ask(ctx, c, name)
+	return GetVolumeEndpoint.ask(ctx, c, name)
 }
 
 // VolumeWithSessions returns one volume, with the sessions through which hosts can use it now.
 func (c *Client) VolumeWithSessions(ctx context.Context, name string) (Volume, error) {
-	return getVolume.with(sessionsQuery{Sessions: true}).ask(ctx, c, name)
+	return GetVolumeEndpoint.with(SessionsQuery{Sessions: true}).ask(ctx, c, name)
 }
 
 // Capacity returns the usable space for volumes with the given number of replicas, 1 to 3.
 func (c *Client) Capacity(ctx context.Context, replicas int) (Capacity, error) {
-	return getCapacity.with(capacityQuery{Replicas: uint64(replicas)}).ask(ctx, c)
+	return GetCapacityEndpoint.with(CapacityQuery{Replicas: uint64(replicas)}).ask(ctx, c)
 }

@@ -39,33 +39,25 @@ const (
 	ItemDeclined = "declined"
 )
 
-// ProtectionBackend is a Backend that has the checklist for protection.
-type ProtectionBackend interface {
-	// DeclineProtection dismisses a checklist item, which excludes it from the totals. If declined is false, it undoes
-	// the dismissal.
-	DeclineProtection(ctx context.Context, request, item string, declined bool) error
-}
+var DeclineProtectionEndpoint = act(row{
+	pattern: "POST /v1/protection/{item}/declined", at: leader, may: admin, names: "-",
+	does:     "dismisses an item of the checklist for protection",
+	audit:    []string{"dismissed the item {item} of the checklist for protection"},
+	commands: []string{"cluster protection --dismiss"},
+})
 
-var declineProtection = declining(row{"POST /v1/protection/{item}/declined", leader, admin, "-",
-	"dismisses an item of the checklist for protection"}, true)
-var wantProtection = declining(row{"DELETE /v1/protection/{item}/declined", leader, admin, "-",
-	"lets a dismissed item of the checklist count again"}, false)
-
-func declining(r row, declined bool) endpoint[none, none, done] {
-	return act(r, func(b Backend, ctx context.Context, request, item string) error {
-		p, ok := b.(ProtectionBackend)
-		if !ok {
-			return Errorf(ErrNotFound, "", "this server has no checklist")
-		}
-		return p.DeclineProtection(ctx, request, item, declined)
-	})
-}
+var WantProtectionEndpoint = act(row{
+	pattern: "DELETE /v1/protection/{item}/declined", at: leader, may: admin, names: "-",
+	does:     "lets a dismissed item of the checklist count again",
+	audit:    []string{"let the item {item} of the checklist for protection count again"},
+	commands: []string{"cluster protection --undismiss"},
+})
 
 // DeclineProtection dismisses an item of Status.Protection, which excludes it from the totals. If declined is false, it
 // undoes the dismissal.
 func (c *Client) DeclineProtection(ctx context.Context, item string, declined bool) error {
 	if declined {
-		return errorOf(declineProtection.ask(ctx, c, item))
+		return errorOf(DeclineProtectionEndpoint.ask(ctx, c, item))
 	}
-	return errorOf(wantProtection.ask(ctx, c, item))
+	return errorOf(WantProtectionEndpoint.ask(ctx, c, item))
 }

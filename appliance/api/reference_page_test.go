@@ -15,7 +15,12 @@ import (
 func TestReferencePageIsCurrent(t *testing.T) {
 	bySubject := map[string][]call{}
 
-	for _, c := range newWorld(t).a.server.calls {
+	calls := newWorld(t).a.server.calls
+	slices.SortFunc(calls, func(a, b call) int {
+		return cmp.Or(cmp.Compare(a.url(), b.url()), cmp.Compare(a.method(), b.method()))
+	})
+
+	for _, c := range calls {
 		_, path, _ := strings.Cut(c.pattern, " /")
 		subject, _, _ := strings.Cut(strings.TrimPrefix(path, "v1/"), "/")
 		bySubject[subject] = append(bySubject[subject], c)

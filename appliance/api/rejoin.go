@@ -21,16 +21,18 @@ type Rejoined struct {
 	Unknown []string `json:"unknown,omitempty"`
 }
 
-// RejoinBackend takes superseded nodes back.
-type RejoinBackend interface {
-	// RejoinNode returns when the node is a member of the cluster. Its replicas are resynced afterwards.
-	RejoinNode(ctx context.Context, request, name string, r Rejoin) (Rejoined, error)
-}
-
-var rejoinNode = postTo(row{"POST /v1/nodes/{name}/rejoin", leader, admin, "-",
-	"takes back a node that a forced quorum or a restore of the catalog has superseded"}, Backend.RejoinNode)
+var RejoinNodeEndpoint = postTo[Rejoin, Rejoined](row{
+	pattern: "POST /v1/nodes/{name}/rejoin", at: leader, may: admin, names: "-",
+	does: "takes back a node that a forced quorum or a restore of the catalog has superseded",
+	audit: []string{
+		".dry_run=true: asked whether {name} can rejoin",
+		".overwrite=true: let {name} rejoin, and overwrite its writes",
+		"let {name} rejoin",
+	},
+	commands: []string{"node rejoin"},
+})
 
 // RejoinNode takes back a node that a forced quorum or a restore of the catalog has superseded. The node has to run.
 func (c *Client) RejoinNode(ctx context.Context, name string, r Rejoin) (Rejoined, error) {
-	return rejoinNode.send(ctx, c, r, name)
+	return RejoinNodeEndpoint.send(ctx, c, r, name)
 }

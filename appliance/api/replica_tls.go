@@ -35,23 +35,27 @@ type SetEncryption struct {
 	Traffic *bool `json:"traffic"` // whether the traffic between replicas is to be encrypted
 }
 
-// EncryptionBackend shows and switches the encryption of the traffic between replicas.
-type EncryptionBackend interface {
-	Encryption(ctx context.Context) (Encryption, error)
-	SetEncryption(ctx context.Context, request string, s SetEncryption) (Encryption, error)
-}
+var GetEncryptionEndpoint = get[Encryption](row{
+	pattern: "GET /v1/encryption", at: leader, may: reader, names: "-",
+	does: "shows whether the traffic between replicas is encrypted",
+})
 
-var getEncryption = get(row{"GET /v1/encryption", leader, reader, "-",
-	"shows whether the traffic between replicas is encrypted"}, Backend.Encryption)
-var setEncryption = post(row{"POST /v1/encryption", leader, admin, "-",
-	"switches the encryption of the traffic between replicas on or off"}, Backend.SetEncryption)
+var SetEncryptionEndpoint = post[SetEncryption, Encryption](row{
+	pattern: "POST /v1/encryption", at: leader, may: admin, names: "-",
+	does: "switches the encryption of the traffic between replicas on or off",
+	audit: []string{
+		".traffic=false: switched the encryption of the traffic between replicas off",
+		"switched the encryption of the traffic between replicas on",
+	},
+	commands: []string{"encryption traffic"},
+})
 
 // Encryption tells whether the traffic between replicas is encrypted.
 func (c *Client) Encryption(ctx context.Context) (Encryption, error) {
-	return getEncryption.ask(ctx, c)
+	return GetEncryptionEndpoint.ask(ctx, c)
 }
 
 // EncryptTraffic switches the encryption of the traffic between replicas on or off.
 func (c *Client) EncryptTraffic(ctx context.Context, on bool) (Encryption, error) {
-	return setEncryption.send(ctx, c, SetEncryption{&on})
+	return SetEncryptionEndpoint.send(ctx, c, SetEncryption{&on})
 }

@@ -37,12 +37,12 @@ type PoolMove struct {
 
 // AddReplica adds a replica to a volume, or moves one.
 func (c *Client) AddReplica(ctx context.Context, volume string, r NewReplica) (Volume, error) {
-	return addReplica.send(ctx, c, r, volume)
+	return AddReplicaEndpoint.send(ctx, c, r, volume)
 }
 
 // RemoveReplica removes a volume's replica from a node.
 func (c *Client) RemoveReplica(ctx context.Context, volume, node string) error {
-	return errorOf(removeReplica.ask(ctx, c, volume, node))
+	return errorOf(RemoveReplicaEndpoint.ask(ctx, c, volume, node))
 }
 
 // NewSize is the body of POST /v1/volumes/NAME/size.
@@ -55,7 +55,7 @@ type NewSize struct {
 
 // ResizeVolume makes a volume larger.
 func (c *Client) ResizeVolume(ctx context.Context, volume string, s NewSize) (Volume, error) {
-	return resizeVolume.send(ctx, c, s, volume)
+	return ResizeVolumeEndpoint.send(ctx, c, s, volume)
 }
 
 // Drain is the body of POST /v1/nodes/NAME/drain. It moves the replicas on a node, or in one of its pools, to other
@@ -81,15 +81,35 @@ func (c *Client) Drain(ctx context.Context, node string, d Drain) error {
 // BeginDrain starts or stops moving all replicas away from a node or a pool. Unlike Drain, it also returns the nodes
 // that have to come back before the drain can end.
 func (c *Client) BeginDrain(ctx context.Context, node string, d Drain) (Drained, error) {
-	return drain.send(ctx, c, d, node)
+	return DrainEndpoint.send(ctx, c, d, node)
 }
 
-var addReplica = postTo(row{"POST /v1/volumes/{name}/replicas", leader, operator, "-",
-	"gives a volume one more replica, or moves one"}, Backend.AddReplica)
-var removeReplica = describe(row{"DELETE /v1/volumes/{name}/replicas/{node}", leader, operator, "-",
-	"takes a replica from a volume"},
-	func(ctx context.Context, in input[none, none]) (done, error) {
-		return done{true}, in.backend.RemoveReplica(ctx, in.request, in.path("name"), in.path("node"))
-	})
-var drain = postTo(row{"POST /v1/nodes/{name}/drain", leader, admin, "-",
-	"moves all replicas of a node or a pool to other nodes"}, Backend.Drain)
+var AddReplicaEndpoint = postTo[NewReplica, Volume](row{
+	pattern: "POST /v1/volumes/{name}/replicas", at: leader, may: operator, names: "-",
+	does: "gives a volume one more replica, or moves one",
+	audit: []string{
+		"moved the replica of {name} on {.instead} to pool {.pool} of {.node}",
+		"moved the replica of {name} on {.instead} to pool {.pool}",
+		"moved a replica of {name} from {.instead} to {.node}",
+		"moved a replica of {name} away from {.instead}",
+		"added a replica of {name} on {.node}",
+		"added a replica of {name}",
+	},
+})
+
+var RemoveReplicaEndpoint = declareAction[None, None](row{
+	pattern: "DELETE /v1/volumes/{name}/replicas/{node}", at: leader, may: operator, names: "-",
+	does:  "takes a replica from a volume",
+	audit: []string{"removed the replica of {name} on {node}"},
+})
+
+var DrainEndpoint = postTo[Drain, Drained](row{
+	pattern: "POST /v1/nodes/{name}/drain", at: leader, may: admin, names: "-",
+	does: "moves all replicas of a node or a pool to other nodes",
+	audit: []string{
+		".cancel=true: stopped draining the node {name}",
+		"began to evacuate the pool {.pool} of {name}",
+		"began to drain the node {name}",
+	},
+	commands: []string{"node drain", "pool evacuate"},
+})

@@ -156,98 +156,115 @@ type SFTPServer struct {
 	PublicKey   string `json:"public_key"`  // the line that the user's authorized_keys needs for this cluster
 }
 
-// sftpQuery is the query of GET /v1/sftp-server.
-type sftpQuery struct {
+// SFTPQuery is the query of GET /v1/sftp-server.
+type SFTPQuery struct {
 	Address string `query:"address" empty:"refused"` // sftp://USER@HOST/PATH
 	Node    string `query:"node"`                    // the node that reaches the server; absent: the leader
 }
 
-// RepositoriesBackend manages the repositories for backups.
-type RepositoriesBackend interface {
-	// Repositories lists the repositories, sorted by name.
-	Repositories(ctx context.Context) ([]Repository, error)
-	Repository(ctx context.Context, name string) (Repository, error)
-	AddRepository(ctx context.Context, request string, n NewRepository) (AddedRepository, error)
-	SetRepository(ctx context.Context, request, name string, s SetRepository) (Repository, error)
-	// RemoveRepository makes the cluster forget a repository. Nothing is deleted there.
-	RemoveRepository(ctx context.Context, request, name string) error
-	RecoverySheet(ctx context.Context, name string) (RecoverySheet, error)
-	ConfirmSheet(ctx context.Context, request, name string, c ConfirmSheet) (Repository, error)
-	TakeOverRepository(ctx context.Context, request, name string) (Repository, error)
-	SFTPServer(ctx context.Context, address, node string) (SFTPServer, error)
-}
+var GetRepositoriesEndpoint = getList(row{
+	pattern: "GET /v1/repositories", at: leader, may: reader, names: "-",
+	does: "lists the repositories for backups, by name",
+}, repositoryName, repositoryName)
 
-var getRepositories = getList(row{"GET /v1/repositories", leader, reader, "-",
-	"lists the repositories for backups, by name"}, Backend.Repositories, repositoryName, repositoryName)
-var addRepository = post(row{"POST /v1/repositories", leader, admin, "-",
-	"creates a repository for backups, or adds one that exists"}, Backend.AddRepository)
-var getRepository = getOne(row{"GET /v1/repositories/{name}", leader, reader, "-", "shows a repository"},
-	Backend.Repository)
-var setRepository = postTo(row{"POST /v1/repositories/{name}", leader, admin, "-",
-	"changes the settings or the keys of a repository"}, Backend.SetRepository)
-var removeRepository = act(row{"DELETE /v1/repositories/{name}", leader, admin, "-",
-	"forgets a repository, and deletes nothing there"}, Backend.RemoveRepository)
-var getRecoverySheet = getOne(row{"GET /v1/repositories/{name}/sheet", leader, admin, "-",
-	"returns the recovery sheet of a repository, which has its passphrase"}, Backend.RecoverySheet)
-var confirmSheet = postTo(row{"POST /v1/repositories/{name}/confirm", leader, admin, "-",
-	"records that somebody has the recovery sheet"}, Backend.ConfirmSheet)
-var takeOverRepository = describe(row{"POST /v1/repositories/{name}/take-over", leader, admin, "-",
-	"makes this cluster the one that writes to a repository"},
-	func(ctx context.Context, in input[none, none]) (Repository, error) {
-		return in.backend.TakeOverRepository(ctx, in.request, in.name)
-	})
-var getSFTPServer = describe(row{"GET /v1/sftp-server", leader, admin, "-",
-	"shows the fingerprint of an SFTP server, and the cluster's public key"},
-	func(ctx context.Context, in input[sftpQuery, none]) (SFTPServer, error) {
-		return in.backend.SFTPServer(ctx, in.query.Address, in.query.Node)
-	})
+var AddRepositoryEndpoint = post[NewRepository, AddedRepository](row{
+	pattern: "POST /v1/repositories", at: leader, may: admin, names: "-",
+	does:     "creates a repository for backups, or adds one that exists",
+	audit:    []string{"added the repository {.name}"},
+	commands: []string{"repository add"},
+})
+
+var GetRepositoryEndpoint = getOne[Repository](row{
+	pattern: "GET /v1/repositories/{name}", at: leader, may: reader, names: "-",
+	does: "shows a repository",
+})
+
+var SetRepositoryEndpoint = postTo[SetRepository, Repository](row{
+	pattern: "POST /v1/repositories/{name}", at: leader, may: admin, names: "-",
+	does:     "changes the settings or the keys of a repository",
+	audit:    []string{"changed the repository {name}"},
+	commands: []string{"repository set"},
+})
+
+var RemoveRepositoryEndpoint = act(row{
+	pattern: "DELETE /v1/repositories/{name}", at: leader, may: admin, names: "-",
+	does:     "forgets a repository, and deletes nothing there",
+	audit:    []string{"removed the repository {name}"},
+	commands: []string{"repository remove"},
+})
+
+var GetRecoverySheetEndpoint = getOne[RecoverySheet](row{
+	pattern: "GET /v1/repositories/{name}/sheet", at: leader, may: admin, names: "-",
+	does:     "returns the recovery sheet of a repository, which has its passphrase",
+	audit:    []string{"read the recovery sheet of the repository {name}"},
+	commands: []string{"repository show --sheet"},
+})
+
+var ConfirmSheetEndpoint = postTo[ConfirmSheet, Repository](row{
+	pattern: "POST /v1/repositories/{name}/confirm", at: leader, may: admin, names: "-",
+	does:     "records that somebody has the recovery sheet",
+	audit:    []string{"confirmed the recovery sheet of {name}"},
+	commands: []string{"repository confirm"},
+})
+
+var TakeOverRepositoryEndpoint = declare[None, None, Repository](row{
+	pattern: "POST /v1/repositories/{name}/take-over", at: leader, may: admin, names: "-",
+	does:     "makes this cluster the one that writes to a repository",
+	audit:    []string{"took the repository {name} over"},
+	commands: []string{"repository take-over"},
+})
+
+var GetSFTPServerEndpoint = declare[SFTPQuery, None, SFTPServer](row{
+	pattern: "GET /v1/sftp-server", at: leader, may: admin, names: "-",
+	does: "shows the fingerprint of an SFTP server, and the cluster's public key",
+})
 
 func repositoryName(r Repository) string { return r.Name }
 
 // Repositories lists the repositories for backups, sorted by name.
 func (c *Client) Repositories(ctx context.Context) ([]Repository, error) {
-	return getRepositories.ask(ctx, c)
+	return GetRepositoriesEndpoint.ask(ctx, c)
 }
 
 // Repository returns a repository.
 func (c *Client) Repository(ctx context.Context, name string) (Repository, error) {
-	return getRepository.ask(ctx, c, name)
+	return GetRepositoryEndpoint.ask(ctx, c, name)
 }
 
 // AddRepository creates a repository in an empty bucket or directory, or adds an existing repository. If a repository
 // exists there and n has no passphrase, the call fails with "passphrase" in Error.Field.
 func (c *Client) AddRepository(ctx context.Context, n NewRepository) (AddedRepository, error) {
-	return addRepository.send(ctx, c, n)
+	return AddRepositoryEndpoint.send(ctx, c, n)
 }
 
 // SetRepository changes a repository. What s leaves out stays as it is.
 func (c *Client) SetRepository(ctx context.Context, name string, s SetRepository) (Repository, error) {
-	return setRepository.send(ctx, c, s, name)
+	return SetRepositoryEndpoint.send(ctx, c, s, name)
 }
 
 // RemoveRepository makes the cluster forget a repository. Nothing is deleted there.
 func (c *Client) RemoveRepository(ctx context.Context, name string) error {
-	return errorOf(removeRepository.ask(ctx, c, name))
+	return errorOf(RemoveRepositoryEndpoint.ask(ctx, c, name))
 }
 
 // RecoverySheet returns the recovery sheet of a repository.
 func (c *Client) RecoverySheet(ctx context.Context, name string) (RecoverySheet, error) {
-	return getRecoverySheet.ask(ctx, c, name)
+	return GetRecoverySheetEndpoint.ask(ctx, c, name)
 }
 
 // ConfirmSheet records that somebody has the recovery sheet, if the passphrase is right.
 func (c *Client) ConfirmSheet(ctx context.Context, name, passphrase string) (Repository, error) {
-	return confirmSheet.send(ctx, c, ConfirmSheet{passphrase}, name)
+	return ConfirmSheetEndpoint.send(ctx, c, ConfirmSheet{passphrase}, name)
 }
 
 // TakeOverRepository makes this cluster the one that writes to a repository. From then on, any other cluster can only
 // read the repository.
 func (c *Client) TakeOverRepository(ctx context.Context, name string) (Repository, error) {
-	return takeOverRepository.ask(ctx, c, name)
+	return TakeOverRepositoryEndpoint.ask(ctx, c, name)
 }
 
 // SFTPServer asks an SFTP server for its key, without logging in. The parameter node names the node that connects to
 // the server; if it is empty, the leader connects.
 func (c *Client) SFTPServer(ctx context.Context, address, node string) (SFTPServer, error) {
-	return getSFTPServer.with(sftpQuery{address, node}).ask(ctx, c)
+	return GetSFTPServerEndpoint.with(SFTPQuery{address, node}).ask(ctx, c)
 }

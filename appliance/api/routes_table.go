@@ -13,13 +13,13 @@ import (
 )
 
 // call is an entry in the table of calls. The server's routes, the roles, the OpenAPI document and the event log are
-// all made from this table. Most entries are made from an endpoint, which the methods of Client use as well.
+// all made from this table. An entry is made from a Binding.
 type call struct {
 	row
 	action
 }
 
-// row describes a call in the table: its route, the node that answers it, and who may make it.
+// row describes a call: its route, the node that answers it, who may make it, and what the logs say about it.
 type row struct {
 	pattern string // method and path, in the form that http.ServeMux takes
 	at      routeTarget
@@ -30,7 +30,26 @@ type row struct {
 	// body. "*" marks a call that concerns no volume, and that any plugin may make. "-" marks a call that no plugin may
 	// make.
 	names string
-	does  string // what the call does, for the manual: "makes a volume"; the event log uses auditTexts instead
+	does  string // what the call does, for the manual: "makes a volume"
+
+	// The field audit has the templates of the call's audit entry, and the first one that applies is used. Each call
+	// that changes something needs one, and so does a call that reveals secrets or the nodes' logs.
+	//
+	// The placeholder "{name}" stands for a wildcard of the path, and "{.name}" for a key of the body or the query. A
+	// template applies only if all its placeholders have values. A template that begins with ".key=value: " also
+	// requires that key to have that value. A field of a body may have its own template, in the struct tag `did`. The
+	// templates of the fields that are present in the request are tried first. No template may refer to a key whose
+	// value can be a secret.
+	audit        []string
+	auditOfShare []string // templates that are tried first if the volume in the path is a share
+	isDownload   bool     // the call returns the content of a snapshot or a backup, which the audit log records
+
+	// The field commands names the commands of pmsapp that cannot do without the call, if it needs the role admin.
+	// Hints tell other users to ask an admin for these. hints.Reader.AdminCommands describes their form.
+	commands []string
+
+	// ifNoBody is the error for a request without a body, where that could stand for everything. It may be nil.
+	ifNoBody error
 }
 
 // routeTarget says which node answers a call.
@@ -45,20 +64,21 @@ const (
 	namedNode                 // the node that the body names in "node" answers
 )
 
-// role is the lowest role that a caller needs to make a call.
+// role is the lowest role that a caller needs to make a call. The zero value is no role, so that a declaration which
+// forgets the role does not open access.
 type role int
 
 const (
-	anonymous role = iota // the caller needs no token
-	reader                // may see everything that is not secret
-	operator              // may change volumes, shares and hosts, and the limits of resyncs
-	admin                 // may change the cluster, and make calls that can lose data or return secrets
+	anonymous role = iota + 1 // the caller needs no token
+	reader                    // may see everything that is not secret
+	operator                  // may change volumes, shares and hosts, and the limits of resyncs
+	admin                     // may change the cluster, and make calls that can lose data or return secrets
 	// standbySite stands apart from this order: these calls are for the token of a standby site, and it has no others.
 	standbySite
 )
 
 func (r role) String() string {
-	return [...]string{"", "read-only", "operator", "admin", standbyRole}[r]
+	return [...]string{reader: "read-only", operator: "operator", admin: "admin", standbySite: standbyRole}[r]
 }
 
 // action is what a call does, with the types of its query, its body and its answer. The type of the query or the body
@@ -66,7 +86,7 @@ func (r role) String() string {
 type action struct {
 	query, body, answer reflect.Type
 	do                  handler
-	takesBytes          bool // the body is a rawBody; the field body is nil then
+	takesBytes          bool // the body is a RawBody; the field body is nil then
 	// The handler in the field file is used instead of the handler do if the answer is not JSON. The field media is
 	// then the media type of the answer. Such a call is never forwarded to another node.
 	file  http.HandlerFunc
@@ -76,25 +96,9 @@ type action struct {
 // handler executes an API call on this node, and returns the answer. The parameter request is the request id.
 type handler func(ctx context.Context, r *http.Request, request string, body []byte) (any, error)
 
-// The type `none` is the query type or body type of a call that has no query or no body. If a client sends a body
-// anyway, it is ignored.
-type none struct{}
-
-// input is what a client has sent with a call. Q is a struct for the query. Its fields are strings, bools, uint64s, or
-// pointers to those, and have a tag `query:"name"`. B is the type of the body.
-type input[Q, B any] struct {
-	backend Backend                 // executes the call
-	request string                  // the request id; a repeated call has the same one
-	name    string                  // the value of the first wildcard in the path
-	path    func(key string) string // returns the value of any wildcard in the path
-	query   Q
-	body    B
-	noBody  bool // the body was empty, or null
-}
-
-// typeOf returns the reflect.Type of T, or nil if T is the placeholder type `none`.
+// typeOf returns the reflect.Type of T, or nil if T is the placeholder type None.
 func typeOf[T any]() reflect.Type {
-	if t := reflect.TypeFor[T](); t != reflect.TypeFor[none]() {
+	if t := reflect.TypeFor[T](); t != reflect.TypeFor[None]() {
 		return t
 	}
 	return nil

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"log/slog"
 	"net/http"
 	"os"
 	"reflect"
@@ -14,7 +13,7 @@ import (
 // tableOf returns the table of calls with everything that a node adds to it.
 func tableOf(t *testing.T) []call {
 	t.Helper()
-	s := NewServer(&fake{}, func() (none [32]byte) { return none }, slog.New(slog.DiscardHandler))
+	s := newServer(&fake{}, func() (none [32]byte) { return none })
 	s.Metrics(http.NotFoundHandler())
 	return s.calls
 }
@@ -24,7 +23,7 @@ func TestTable(t *testing.T) {
 	for _, c := range tableOf(t) {
 		method, path, _ := strings.Cut(c.pattern, " ")
 		// These calls change nothing but the caller's own sessions, or its own report.
-		own := strings.HasPrefix(path, "/v1/login") || c.pattern == reportConnector.pattern
+		own := strings.HasPrefix(path, "/v1/login") || c.pattern == ReportConnectorEndpoint.pattern
 		if c.does == "" || method != http.MethodGet && c.may == reader && !own {
 			t.Errorf("%s: what does it do, and who may?", c.pattern)
 		}

@@ -127,83 +127,90 @@ type KeptSnapshot struct {
 	Rule string    `json:"rule"` // the rule that keeps it: "last", "hourly", "daily", "weekly", "monthly" or "yearly"
 }
 
-// previewQuery is the query of GET /v1/schedule-preview.
-type previewQuery struct {
+// PreviewQuery is the query of GET /v1/schedule-preview.
+type PreviewQuery struct {
 	// Schedule names an existing schedule. Rules that the query omits are taken from that schedule.
 	Schedule string `query:"schedule"`
 	ScheduleRules
 }
 
-// SchedulesBackend manages the schedules for snapshots.
-type SchedulesBackend interface {
-	// Schedules lists the schedules, sorted by name.
-	Schedules(ctx context.Context) ([]Schedule, error)
-	Schedule(ctx context.Context, name string) (Schedule, error)
-	CreateSchedule(ctx context.Context, request string, n NewSchedule) (Schedule, error)
-	SetSchedule(ctx context.Context, request, name string, s SetSchedule) (Schedule, error)
-	// DeleteSchedule deletes a schedule. Its snapshots stay.
-	DeleteSchedule(ctx context.Context, request, name string) error
-	// RunSchedule makes the snapshots of a schedule now, and returns them.
-	RunSchedule(ctx context.Context, request, name string) ([]Snapshot, error)
-	// PreviewSchedule returns what a schedule with these rules will do. If name is not empty, the rules that r leaves
-	// out are taken from the schedule with this name.
-	PreviewSchedule(ctx context.Context, name string, r ScheduleRules) (SchedulePreview, error)
-}
+var GetSchedulesEndpoint = getList(row{
+	pattern: "GET /v1/schedules", at: leader, may: reader, names: "-",
+	does: "lists the schedules for snapshots, by name",
+}, scheduleName, scheduleName)
 
-var getSchedules = getList(row{"GET /v1/schedules", leader, reader, "-", "lists the schedules for snapshots, by name"},
-	Backend.Schedules, scheduleName, scheduleName)
-var createSchedule = post(row{"POST /v1/schedules", leader, operator, "-", "has snapshots of volumes made regularly"},
-	Backend.CreateSchedule)
-var getSchedule = getOne(row{"GET /v1/schedules/{name}", leader, reader, "-", "shows a schedule"}, Backend.Schedule)
-var setSchedule = postTo(row{"POST /v1/schedules/{name}", leader, operator, "-", "changes or pauses a schedule"},
-	Backend.SetSchedule)
-var deleteSchedule = act(row{"DELETE /v1/schedules/{name}", leader, operator, "-",
-	"deletes a schedule, and leaves its snapshots"}, Backend.DeleteSchedule)
-var runSchedule = describe(row{"POST /v1/schedules/{name}/run", leader, operator, "-",
-	"makes the snapshots of a schedule now"},
-	func(ctx context.Context, in input[none, none]) ([]Snapshot, error) {
-		return in.backend.RunSchedule(ctx, in.request, in.name)
-	})
-var previewSchedule = describe(row{"GET /v1/schedule-preview", leader, reader, "-",
-	"shows which snapshots a schedule would keep"},
-	func(ctx context.Context, in input[previewQuery, none]) (SchedulePreview, error) {
-		return in.backend.PreviewSchedule(ctx, in.query.Schedule, in.query.ScheduleRules)
-	})
+var CreateScheduleEndpoint = post[NewSchedule, Schedule](row{
+	pattern: "POST /v1/schedules", at: leader, may: operator, names: "-",
+	does:  "has snapshots of volumes made regularly",
+	audit: []string{"created the schedule {.name}"},
+})
+
+var GetScheduleEndpoint = getOne[Schedule](row{
+	pattern: "GET /v1/schedules/{name}", at: leader, may: reader, names: "-",
+	does: "shows a schedule",
+})
+
+var SetScheduleEndpoint = postTo[SetSchedule, Schedule](row{
+	pattern: "POST /v1/schedules/{name}", at: leader, may: operator, names: "-",
+	does: "changes or pauses a schedule",
+	audit: []string{
+		".paused=true: paused the schedule {name}",
+		".paused=false: resumed the schedule {name}",
+		"changed the schedule {name}",
+	},
+})
+
+var DeleteScheduleEndpoint = act(row{
+	pattern: "DELETE /v1/schedules/{name}", at: leader, may: operator, names: "-",
+	does:  "deletes a schedule, and leaves its snapshots",
+	audit: []string{"deleted the schedule {name}"},
+})
+
+var RunScheduleEndpoint = declare[None, None, []Snapshot](row{
+	pattern: "POST /v1/schedules/{name}/run", at: leader, may: operator, names: "-",
+	does:  "makes the snapshots of a schedule now",
+	audit: []string{"ran the schedule {name}"},
+})
+
+var PreviewScheduleEndpoint = declare[PreviewQuery, None, SchedulePreview](row{
+	pattern: "GET /v1/schedule-preview", at: leader, may: reader, names: "-",
+	does: "shows which snapshots a schedule would keep",
+})
 
 func scheduleName(s Schedule) string { return s.Name }
 
 // Schedules lists the schedules for snapshots, sorted by name.
 func (c *Client) Schedules(ctx context.Context, p Page) ([]Schedule, error) {
-	return getSchedules.with(p).ask(ctx, c)
+	return GetSchedulesEndpoint.with(p).ask(ctx, c)
 }
 
 // Schedule returns a schedule.
 func (c *Client) Schedule(ctx context.Context, name string) (Schedule, error) {
-	return getSchedule.ask(ctx, c, name)
+	return GetScheduleEndpoint.ask(ctx, c, name)
 }
 
 // CreateSchedule creates a schedule.
 func (c *Client) CreateSchedule(ctx context.Context, n NewSchedule) (Schedule, error) {
-	return createSchedule.send(ctx, c, n)
+	return CreateScheduleEndpoint.send(ctx, c, n)
 }
 
 // SetSchedule changes a schedule. What s leaves out stays as it is.
 func (c *Client) SetSchedule(ctx context.Context, name string, s SetSchedule) (Schedule, error) {
-	return setSchedule.send(ctx, c, s, name)
+	return SetScheduleEndpoint.send(ctx, c, s, name)
 }
 
 // DeleteSchedule deletes a schedule. Its snapshots stay.
 func (c *Client) DeleteSchedule(ctx context.Context, name string) error {
-	return errorOf(deleteSchedule.ask(ctx, c, name))
+	return errorOf(DeleteScheduleEndpoint.ask(ctx, c, name))
 }
 
 // RunSchedule makes the snapshots of a schedule now, and returns them.
 func (c *Client) RunSchedule(ctx context.Context, name string) ([]Snapshot, error) {
-	return runSchedule.ask(ctx, c, name)
+	return RunScheduleEndpoint.ask(ctx, c, name)
 }
 
 // PreviewSchedule returns what a schedule with these rules will do. If name is not empty, the rules that r leaves out
 // are taken from the schedule with this name.
 func (c *Client) PreviewSchedule(ctx context.Context, name string, r ScheduleRules) (SchedulePreview, error) {
-	return previewSchedule.with(previewQuery{name, r}).ask(ctx, c)
+	return PreviewScheduleEndpoint.with(PreviewQuery{name, r}).ask(ctx, c)
 }

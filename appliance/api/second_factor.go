@@ -41,59 +41,69 @@ type Enrolled struct {
 	RecoveryCodes []string `json:"recovery_codes"` // each can be used once in place of a code of the app
 }
 
-// SecondFactorBackend manages the second factors of users. Each change of a user's second factor ends that user's
-// sessions.
-type SecondFactorBackend interface {
-	SecondFactor(ctx context.Context) (SecondFactor, error)
-	RequireSecondFactor(ctx context.Context, request string, r SecondFactorRule) (SecondFactor, error)
-	NewTOTPKey(ctx context.Context, request string, k KeyRequest) (TOTPKey, error)
-	// Enrol gives a user a second factor, or replaces it, and logs the user in.
-	Enrol(ctx context.Context, request string, e Enrolment) (Enrolled, error)
-	// Unenrol removes the second factor of a user who proves it, and logs the user in.
-	Unenrol(ctx context.Context, request string, l Login) (LoggedIn, error)
-	// RemoveSecondFactor removes the second factor of a user for an admin, without a code.
-	RemoveSecondFactor(ctx context.Context, request, user string) error
-}
+var GetSecondFactorEndpoint = get[SecondFactor](row{
+	pattern: "GET /v1/login/second-factor", at: leader, may: reader, names: "*",
+	does: "shows whether a second factor is required, and whether the caller has one",
+})
 
-var getSecondFactor = get(row{"GET /v1/login/second-factor", leader, reader, "*",
-	"shows whether a second factor is required, and whether the caller has one"}, Backend.SecondFactor)
-var requireSecondFactor = post(row{"POST /v1/rules/second-factor", leader, admin, "-",
-	"requires a second factor of all users, or makes it optional"}, Backend.RequireSecondFactor)
-var newTOTPKey = post(row{"POST /v1/login/second-factor/key", leader, anonymous, "-",
-	"makes a key for an authenticator app, and changes nothing"}, Backend.NewTOTPKey)
-var enrol = post(row{"POST /v1/login/second-factor", leader, anonymous, "-",
-	"gives a user a second factor and recovery codes, and ends all other sessions of the user"}, Backend.Enrol)
-var unenrol = post(row{"POST /v1/login/second-factor/remove", leader, anonymous, "-",
-	"removes the second factor of a user who has a code, and ends all other sessions of the user"}, Backend.Unenrol)
-var removeSecondFactor = act(row{"DELETE /v1/users/{name}/second-factor", leader, admin, "-",
-	"removes the second factor of a user, and ends its sessions"}, Backend.RemoveSecondFactor)
+var RequireSecondFactorEndpoint = post[SecondFactorRule, SecondFactor](row{
+	pattern: "POST /v1/rules/second-factor", at: leader, may: admin, names: "-",
+	does:     "requires a second factor of all users, or makes it optional",
+	audit:    []string{".required=false: made the second factor optional", "required a second factor of all users"},
+	commands: []string{"second-factor require"},
+})
+
+var NewTOTPKeyEndpoint = post[KeyRequest, TOTPKey](row{
+	pattern: "POST /v1/login/second-factor/key", at: leader, may: anonymous, names: "-",
+	does:  "makes a key for an authenticator app, and changes nothing",
+	audit: []string{"asked for a new key for the authenticator app of {.user}"},
+})
+
+var EnrolEndpoint = post[Enrolment, Enrolled](row{
+	pattern: "POST /v1/login/second-factor", at: leader, may: anonymous, names: "-",
+	does:  "gives a user a second factor and recovery codes, and ends all other sessions of the user",
+	audit: []string{"set up a second factor for {.user}"},
+})
+
+var UnenrolEndpoint = post[Login, LoggedIn](row{
+	pattern: "POST /v1/login/second-factor/remove", at: leader, may: anonymous, names: "-",
+	does:  "removes the second factor of a user who has a code, and ends all other sessions of the user",
+	audit: []string{"removed the second factor of {.user}"},
+})
+
+var RemoveSecondFactorEndpoint = act(row{
+	pattern: "DELETE /v1/users/{name}/second-factor", at: leader, may: admin, names: "-",
+	does:     "removes the second factor of a user, and ends its sessions",
+	audit:    []string{"removed the second factor of the user {name}"},
+	commands: []string{"second-factor remove"},
+})
 
 // SecondFactor tells whether a second factor is required, and whether the caller has one.
 func (c *Client) SecondFactor(ctx context.Context) (SecondFactor, error) {
-	return getSecondFactor.ask(ctx, c)
+	return GetSecondFactorEndpoint.ask(ctx, c)
 }
 
 // RequireSecondFactor requires a second factor of all users, or makes it optional.
 func (c *Client) RequireSecondFactor(ctx context.Context, required bool) (SecondFactor, error) {
-	return requireSecondFactor.send(ctx, c, SecondFactorRule{&required})
+	return RequireSecondFactorEndpoint.send(ctx, c, SecondFactorRule{&required})
 }
 
 // NewTOTPKey makes a key for an authenticator app, which Enrol takes.
 func (c *Client) NewTOTPKey(ctx context.Context, k KeyRequest) (TOTPKey, error) {
-	return newTOTPKey.send(ctx, c, k)
+	return NewTOTPKeyEndpoint.send(ctx, c, k)
 }
 
 // Enrol gives a user a second factor, or replaces it.
 func (c *Client) Enrol(ctx context.Context, e Enrolment) (Enrolled, error) {
-	return enrol.send(ctx, c, e)
+	return EnrolEndpoint.send(ctx, c, e)
 }
 
 // Unenrol removes the second factor of a user who has the password and a code.
 func (c *Client) Unenrol(ctx context.Context, l Login) (LoggedIn, error) {
-	return unenrol.send(ctx, c, l)
+	return UnenrolEndpoint.send(ctx, c, l)
 }
 
 // RemoveSecondFactor removes the second factor of a user without a code, which only an admin may do.
 func (c *Client) RemoveSecondFactor(ctx context.Context, user string) error {
-	return errorOf(removeSecondFactor.ask(ctx, c, user))
+	return errorOf(RemoveSecondFactorEndpoint.ask(ctx, c, user))
 }

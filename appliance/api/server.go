@@ -12,6 +12,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -25,114 +26,6 @@ const (
 	// maxWait is how long a call may take.
 	maxWait = 2 * time.Minute
 )
-
-// Backend is what Server needs from the rest of the daemon: it executes the API calls, and forwards them to other
-// nodes. An error that is not an *Error is reported to the caller as ErrInternal.
-type Backend interface {
-	// Leading reports whether this node leads, and so answers for the cluster.
-	Leading() bool
-	// MayChange returns an error if this node leads, but cannot commit a change to the catalog at present.
-	MayChange() error
-	// Forward passes a call on to the leader or, if the parameter `to` is not empty, to the node with that name, and
-	// returns the answer. The error is ErrNoLeader if there is no leader, or if the connection was lost before the
-	// answer came.
-	Forward(ctx context.Context, to string, call Call) (Reply, error)
-	// IsSelf reports whether name is the name of this node.
-	IsSelf(name string) bool
-
-	Status(ctx context.Context) (Status, error)
-	Events(ctx context.Context, after uint64, limit int) ([]Event, error)
-	RemoveNode(ctx context.Context, request, name string) error
-	AddPool(ctx context.Context, request string, p NewPool) (Pool, error)
-	// Volumes returns a page of the list of all volumes, which is sorted by name.
-	Volumes(ctx context.Context, p Page) ([]Volume, error)
-	Volume(ctx context.Context, name string) (Volume, error)
-	// AddSessions fills in the field Sessions of each volume, with the iSCSI sessions that can access the volume now.
-	// It asks all nodes, and leaves out those that do not answer.
-	AddSessions(ctx context.Context, volumes []Volume)
-	// Sessions returns the iSCSI sessions of all nodes that answer.
-	Sessions(ctx context.Context) (Sessions, error)
-	CreateVolume(ctx context.Context, request string, v NewVolume) (Volume, error)
-	DeleteVolume(ctx context.Context, request, name string, purge bool) error
-	// EndVolume removes all exports of a volume or a share, and then deletes it.
-	EndVolume(ctx context.Context, request, name string, purge bool) error
-	Trash(ctx context.Context) ([]Trashed, error)
-	RestoreVolume(ctx context.Context, request, name string, r Restore) (Volume, error)
-	PurgeVolume(ctx context.Context, request, name string, flatten bool) error
-	ForceVolume(ctx context.Context, request, name string, f Force) (Forced, error)
-	WithdrawVolume(ctx context.Context, request, name string, w Withdraw) (Withdrawn, error)
-	AdoptVolume(ctx context.Context, request, id string, a Adopt) (Volume, error)
-	Resync(ctx context.Context, request, name string, r Resync) error
-	Scrub(ctx context.Context, request, name string, s NewScrub) (Scrubbing, error)
-	Throttle(ctx context.Context) (Throttle, error)
-	SetThrottle(ctx context.Context, request string, s SetThrottle) (Throttle, error)
-	AddReplica(ctx context.Context, request, volume string, r NewReplica) (Volume, error)
-	Drain(ctx context.Context, request, node string, d Drain) (Drained, error)
-	ResizeVolume(ctx context.Context, request, volume string, s NewSize) (Volume, error)
-	RemoveReplica(ctx context.Context, request, volume, node string) error
-	Export(ctx context.Context, request string, l NewLUN) (LUN, error)
-	Unexport(ctx context.Context, request, volume string) error
-	Hosts(ctx context.Context) ([]Host, error)
-	AddHost(ctx context.Context, request string, h NewHost) (Host, error)
-	RemoveHost(ctx context.Context, request, name string) error
-	Maps(ctx context.Context) ([]Map, error)
-	MapLUN(ctx context.Context, request string, m NewMap) (Map, error)
-	UnmapLUN(ctx context.Context, request, volume, host string) error
-	VerifyLUNs(ctx context.Context) (Verified, error)
-	Transfer(ctx context.Context, request string, t Transfer) error
-	ShutdownCluster(ctx context.Context, request string) error
-	// BackupCatalog returns a backup of the catalog. It contains everything that was committed before the call.
-	BackupCatalog(ctx context.Context) ([]byte, error)
-	// Support returns the support bundle, a zip file with the logs, states and goroutines of all nodes.
-	Support(ctx context.Context) ([]byte, error)
-	KeysBackend
-	ShareBackend
-	HostScriptsBackend
-	RenameBackend
-	CapacityBackend
-	UpgradeBackend
-	UpdatesBackend
-	MeetBackend
-	AloneBackend
-	RejoinBackend
-	LeftoversBackend
-	LingerBackend
-	EmptyingBackend
-	ReplacingBackend
-	RemovalBackend
-	IOBackend
-	HistoryBackend
-	AdminBackend
-	SettingsBackend
-	AddressesBackend
-	TuneBackend
-	NotifyBackend
-	HeartbeatBackend
-	ClusterNameBackend
-	ConnectorsBackend
-	AuditBackend
-	WebCertificateBackend
-	UserBackend
-	SnapshotsBackend
-	ClonesBackend
-	SchedulesBackend
-	BackupsBackend
-	TasksBackend
-	SnapshotReadBackend
-	ImportsBackend
-	ShareFilesBackend
-	SnapshotRestoreBackend
-	DrillBackend
-	TraceBackend
-	BesideBackend
-	DisksBackend
-	EncryptionBackend
-	AtRestBackend
-	HomesBackend
-	MaintenanceBackend
-	ViewsBackend
-	DoubtsBackend
-}
 
 // Call is a request in the form in which one node passes it on to another.
 type Call struct {
@@ -154,38 +47,48 @@ type Reply struct {
 // Server implements the REST API. It serves clients as an http.Handler, and handles calls that other nodes forward in
 // its method Do.
 type Server struct {
-	backend      Backend
-	log          *slog.Logger
-	token        func() [sha256.Size]byte
-	own          [sha256.Size]byte // the digest of the token that is valid at this node only; zeros: there is none
-	calls        []call
-	mux          *http.ServeMux
-	audited      auditedCalls
-	downloads    auditedCalls // the snapshots and files whose reading is in the audit log
-	auditor      Auditor
-	verifyLeader func(context.Context) bool // see ConfirmRefusals; may be nil
+	node          ServerNode
+	accounts      ServerAccounts
+	log           *slog.Logger
+	token         func() [sha256.Size]byte
+	own           [sha256.Size]byte // the digest of the token that is valid at this node only; zeros: there is none
+	calls         []call
+	adminCommands []string // the commands of all calls that need the role admin
+	mux           *http.ServeMux
+	audited       auditedCalls
+	downloads     auditedCalls // the snapshots and files whose reading is in the audit log
+	auditor       Auditor
+	verifyLeader  func(context.Context) bool // see ConfirmRefusals; may be nil
 	// The function described returns the OpenAPI document. It generates the document at its first call.
 	described func() ([]byte, error)
 }
 
-// NewServer makes a Server. The function in the parameter token returns the SHA-256 digest of the admin token that is
-// valid now.
-func NewServer(b Backend, token func() [sha256.Size]byte, log *slog.Logger) *Server {
-	s := &Server{backend: b, log: log, token: token, mux: http.NewServeMux(), auditor: noAuditor{}}
+// NewServer makes a Server. It panics if a call is bound twice, or was declared without a role.
+func NewServer(c ServerConfig) *Server {
+	s := &Server{node: c.Node, accounts: c.Accounts, log: c.Log, token: c.AdminToken, mux: http.NewServeMux(),
+		auditor: noAuditor{}}
 	s.described = sync.OnceValues(s.openAPI)
-	for _, c := range s.table() {
-		s.add(c)
+
+	own := []Binding{
+		getOpenAPI.Bind(func(context.Context) ([]byte, error) { return s.described() }),
+		getSelf.Bind(describeCaller),
+	}
+	for _, binding := range slices.Concat(own, c.Bindings) {
+		s.add(binding.call(s))
 	}
 	s.mux.HandleFunc("/", s.unknown)
+
 	return s
 }
 
 // Metrics adds the call GET /metrics, which needs a token, and which h answers. It must be called before the server
 // is used.
 func (s *Server) Metrics(h http.Handler) {
-	s.add(call{row{"GET /metrics", anywhere, reader, "-",
-		"has this node's metrics for Prometheus, and the cluster's where it leads"},
-		action{file: h.ServeHTTP, media: "text/plain"}})
+	metrics := row{
+		pattern: "GET /metrics", at: anywhere, may: reader, names: "-",
+		does: "has this node's metrics for Prometheus, and the cluster's where it leads",
+	}
+	s.add(call{metrics, action{file: h.ServeHTTP, media: "text/plain"}})
 }
 
 // Own sets the SHA-256 digest of this node's own token, which only this node accepts, in addition to the cluster's
@@ -208,14 +111,22 @@ type forwardedKey struct{}
 // add registers the HTTP handler for a call. Unless the answer is a file, it wraps the handler with the audit log, the
 // configuration warnings and read-your-writes consistency.
 func (s *Server) add(c call) {
+	if c.may == 0 {
+		panic("the call " + c.pattern + " has no role")
+	}
+
 	s.calls = append(s.calls, c)
+	if c.may == admin {
+		s.adminCommands = append(s.adminCommands, c.commands...)
+	}
+
 	if c.file != nil {
 		s.mux.HandleFunc(c.pattern, func(w http.ResponseWriter, r *http.Request) {
 			if err := cmp.Or(c.admits(CallerOf(r.Context()), r, nil), c.checkEmpty(r, nil, false)); err != nil {
 				s.fail(w, r, err)
 				return
 			}
-			s.backend.CatchUp(r.Context())
+			s.node.CatchUp(r.Context())
 			if r.Method == http.MethodHead {
 				headOf(c.file, w, r)
 				return
@@ -238,7 +149,7 @@ func (s *Server) add(c call) {
 		defer cancel()
 		answer, err := s.answer(ctx, r, c)
 		if reply, ok := answer.(Reply); ok && err == nil {
-			s.write(w, reply.Status, fittedBody(ctx, reply))
+			s.write(w, reply.Status, s.fittedBody(ctx, reply))
 			return
 		}
 		if err != nil {
@@ -249,9 +160,20 @@ func (s *Server) add(c call) {
 	})
 }
 
+// rowOf returns the row of the call with a pattern, or the zero value if there is no such call.
+func (s *Server) rowOf(pattern string) row {
+	for i := range s.calls {
+		if s.calls[i].pattern == pattern {
+			return s.calls[i].row
+		}
+	}
+
+	return row{}
+}
+
 // fail answers a request with an error.
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
-	e := withFittingHint(r.Context(), asError(err))
+	e := s.withFittingHint(r.Context(), asError(err))
 	if errors.Is(err, ErrRole) {
 		s.auditDisclosure(r, e.Code)
 	}
@@ -292,9 +214,9 @@ func (s *Server) answer(ctx context.Context, r *http.Request, c call) (any, erro
 	to := ""
 	switch c.at {
 	case leader, leaderAnyway:
-		if s.backend.Leading() {
+		if s.node.Leading() {
 			if c.at == leader && r.Method != http.MethodGet {
-				if err := s.backend.MayChange(); err != nil {
+				if err := s.node.MayChange(); err != nil {
 					return nil, err
 				}
 			}
@@ -310,14 +232,14 @@ func (s *Server) answer(ctx context.Context, r *http.Request, c call) (any, erro
 		if len(body) > 0 && json.Unmarshal(body, &named) != nil {
 			return nil, Errorf(ErrInvalid, "", "the body is not what this call takes")
 		}
-		if to = named.Node; to == "" || s.backend.IsSelf(to) {
+		if to = named.Node; to == "" || s.node.IsSelf(to) {
 			return c.do(ctx, r, request, body)
 		}
 		if forwarded {
 			return nil, Errorf(ErrNotFound, "", "this node is not %s", to)
 		}
 	case leaderOrLocal:
-		if !s.backend.Leading() && !forwarded && r.URL.Query().Get("local") == "" {
+		if !s.node.Leading() && !forwarded && r.URL.Query().Get("local") == "" {
 			reply, err := s.forward(ctx, "", Call{Method: r.Method, Path: r.URL.RequestURI()})
 			if err == nil && reply.Status == http.StatusOK {
 				return reply, nil

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -80,15 +79,15 @@ func (s *Server) caller(r *http.Request) (Caller, error) {
 	admins := Caller{Name: adminToken, Role: admin.String(), From: r.RemoteAddr, Digest: digest[:]}
 	switch {
 	case ok && isOwn:
-		return Caller{Name: nodeToken + s.backend.Here(), Role: admin.String(), From: r.RemoteAddr}, nil
+		return Caller{Name: nodeToken + s.accounts.Here(), Role: admin.String(), From: r.RemoteAddr}, nil
 	case ok && isAdmin:
 		return admins, nil
 	case ok:
-		c, err := s.backend.Access(r.Context(), digest[:])
+		c, err := s.accounts.Access(r.Context(), digest[:])
 		if c.From, c.Digest = r.RemoteAddr, digest[:]; !errors.Is(err, ErrToken) {
 			return c, err
 		}
-		// Check the admin token again. Backend.Access has waited until this node's catalog caught up with the leader,
+		// Check the admin token again. Access has waited until this node's catalog caught up with the leader,
 		// and the admin token may have changed in the process.
 		if isAdmin, _ = s.isAdminToken(digest, s.token()); isAdmin {
 			return admins, nil
@@ -132,7 +131,7 @@ func (s *Server) forwardedCaller(ctx context.Context, c Call) (Caller, error) {
 	if isAdmin, _ := s.isAdminToken([sha256.Size]byte(c.By.Digest), s.token()); isAdmin {
 		return *c.By, nil
 	}
-	now, err := s.backend.Access(ctx, c.By.Digest)
+	now, err := s.accounts.Access(ctx, c.By.Digest)
 	if errors.Is(err, ErrToken) {
 		err = errEnded()
 	}
@@ -144,7 +143,7 @@ func (s *Server) forwardedCaller(ctx context.Context, c Call) (Caller, error) {
 func (s *Server) forward(ctx context.Context, to string, c Call) (Reply, error) {
 	by := CallerOf(ctx)
 	c.By = &by
-	return s.backend.Forward(ctx, to, c)
+	return s.node.Forward(ctx, to, c)
 }
 
 // admits returns an error if the caller may not make the call.
@@ -161,7 +160,7 @@ func (c call) admits(who Caller, r *http.Request, body []byte) error {
 		return no("a standby site may only copy the paired volumes")
 	case may == anonymous && who.Role != standbyRole:
 		return errUnknownToken()
-	case who.Role != standbyRole && may < min(c.may, admin): // the Backend knows the standby's token from an admin's
+	case who.Role != standbyRole && may < min(c.may, admin): // the handler knows the standby's token from an admin's
 		return no("it needs the role %s", c.may)
 	case who.Alone && (c.may > reader || asGet(r).Method != http.MethodGet):
 		return Errorf(ErrNoLeader, "repeat the call in a few seconds; the admin token is good without a leader, too",
@@ -182,7 +181,7 @@ func (c call) admits(who Caller, r *http.Request, body []byte) error {
 		if _, err := ids.Parse(name); err == nil || !strings.HasPrefix(name, who.Prefix) {
 			return no("%.80q does not begin with %s", name, who.Prefix)
 		}
-		if catalog.IsStandbyName(name) { // A prefix such as standby- would match all volumes of the other site.
+		if ids.IsStandbyName(name) { // A prefix such as standby- would match all volumes of the other site.
 			return no("%s is a standby volume", name)
 		}
 	}
@@ -191,7 +190,7 @@ func (c call) admits(who Caller, r *http.Request, body []byte) error {
 
 // withAuditLog wraps the handler of a call that this node executes. The wrapper refuses calls that the cluster's rules
 // for operators and plugins forbid, and records in the event log and in the audit log who has changed what. It also
-// stores the canonical form of the call in the context, where the Backend can get it with the function Asked.
+// stores the canonical form of the call in the context, where the handler can get it with the function Asked.
 func (s *Server) withAuditLog(c call) handler {
 	return func(ctx context.Context, r *http.Request, request string, body []byte) (any, error) {
 		asked := c.requestDigest(r, body)
@@ -217,7 +216,7 @@ func (s *Server) withAuditLog(c call) handler {
 // changeAndRecord carries out a call that changes something, if the rules allow it, and records its success.
 func (s *Server) changeAndRecord(ctx context.Context, c call, r *http.Request, request string, body []byte,
 	did Deed) (any, error) {
-	if err := s.checkOperatorRules(ctx, c, r); err != nil {
+	if err := s.checkOperatorRules(ctx, c, r, body); err != nil {
 		return nil, err
 	}
 	if err := s.checkPluginScope(ctx, c, r, body); err != nil {
@@ -233,9 +232,9 @@ func (s *Server) changeAndRecord(ctx context.Context, c call, r *http.Request, r
 		s.auditCall(ctx, c, body, did, AuditUnfinished)
 	case !c.isRoutine(body):
 		if s.audited.first(request, Asked(ctx)) {
-			s.backend.Record(CallerOf(ctx), did)
+			s.accounts.Record(CallerOf(ctx), did)
 		}
-		if c.pattern == login.pattern {
+		if c.pattern == LoginEndpoint.pattern {
 			did.Did = loginText(answer)
 		}
 		// The audit log gets repeated calls, too. Otherwise a caller could hide a change by using an old key again.
@@ -247,7 +246,7 @@ func (s *Server) changeAndRecord(ctx context.Context, c call, r *http.Request, r
 // mayLoseQuorum reports whether a call can leave the cluster without a quorum. Without a quorum no event can be
 // committed, so such a call is recorded in the event log before it is carried out.
 func (c call) mayLoseQuorum() bool {
-	return c.pattern == removeNode.pattern || c.pattern == shutdownCluster.pattern
+	return c.pattern == RemoveNodeEndpoint.pattern || c.pattern == ShutdownClusterEndpoint.pattern
 }
 
 // auditBeforeCall records a call in the event log, and then carries it out. If the call fails, the log gets a second
@@ -256,13 +255,13 @@ func (s *Server) auditBeforeCall(ctx context.Context, c call, r *http.Request, r
 	did Deed) (any, error) {
 	who := CallerOf(ctx)
 	if s.audited.first(request, Asked(ctx)) {
-		s.backend.RecordNow(ctx, who, did)
+		s.accounts.RecordNow(ctx, who, did)
 		s.auditCall(ctx, c, body, did, AuditUnfinished)
 	}
 	answer, err := c.do(ctx, r, request, body)
 	if err != nil {
 		did.Err = err
-		s.backend.Record(who, did)
+		s.accounts.Record(who, did)
 	} else {
 		s.auditCall(ctx, c, body, did, AuditOK)
 	}
@@ -279,5 +278,5 @@ func finished(answer any) bool {
 // needsNoToken reports whether a request is for a call that needs no token.
 func (s *Server) needsNoToken(r *http.Request) bool {
 	_, pattern := s.mux.Handler(r)
-	return slices.ContainsFunc(s.calls, func(c call) bool { return c.pattern == pattern && c.may == anonymous })
+	return s.rowOf(pattern).may == anonymous
 }

@@ -21,9 +21,7 @@ func (endless) Data(ctx context.Context, off, end int64, fn func(off, length int
 func (endless) ReadAt(context.Context, []byte, int64) error { return nil }
 func (endless) Close()                                      {}
 
-type endlessBackend struct{ *fake }
-
-func (endlessBackend) OpenSnapshot(context.Context, string, string) (SnapshotData, error) {
+func openEndless(context.Context, string, string) (SnapshotData, error) {
 	return endless{}, nil
 }
 
@@ -32,7 +30,8 @@ func (endlessBackend) OpenSnapshot(context.Context, string, string) (SnapshotDat
 func TestHead(t *testing.T) {
 	token := sha256.Sum256([]byte("init"))
 	f := &fake{leading: true, volumes: map[string]NewVolume{}, fakeUsers: fakeUsers{tokens: callers()}}
-	s := NewServer(endlessBackend{f}, func() [32]byte { return token }, slog.New(slog.DiscardHandler))
+	f.openSnapshot = openEndless
+	s := newServer(f, func() [32]byte { return token })
 	s.Metrics(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("metrics")) }))
 	// net/http itself leaves out the body, and closes the connection when the fake back end panics.
 	web := httptest.NewUnstartedServer(s)

@@ -12,8 +12,8 @@ import (
 // MaxUpload is the most bytes of a disk image or a file that one call can carry.
 const MaxUpload = 4 << 20
 
-// rawBody is the body type of a call that takes bytes, and not JSON.
-type rawBody []byte
+// RawBody is the body type of a call that takes bytes, and not JSON.
+type RawBody []byte
 
 // answerWithBytes authorizes a call that takes bytes before it reads them. Then the leader executes the call.
 func (s *Server) answerWithBytes(ctx context.Context, r *http.Request, c call, request string) (any, error) {
@@ -31,7 +31,7 @@ func (s *Server) answerWithBytes(ctx context.Context, r *http.Request, c call, r
 	}
 	defer block.Put(data)
 
-	if s.backend.Leading() {
+	if s.node.Leading() {
 		return c.do(ctx, r, request, data)
 	}
 
@@ -60,4 +60,6 @@ func readRawBody(r *http.Request) ([]byte, error) {
 
 // isTransferStep reports whether a call is one of the many that move or verify the data of an upload. They change no
 // setting, and the audit log has only the calls that begin and end the upload.
-func (c call) isTransferStep() bool { return c.takesBytes || c.pattern == checkpointImport.pattern }
+func (c call) isTransferStep() bool {
+	return c.takesBytes || c.pattern == CheckpointImportEndpoint.pattern
+}

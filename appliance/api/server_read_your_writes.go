@@ -6,15 +6,6 @@ import (
 	"net/http"
 )
 
-// ViewsBackend provides read-your-writes consistency: a call sees what earlier calls have changed. Package views has
-// the rules. The methods wait for a limited time.
-type ViewsBackend interface {
-	// CatchUp returns when this node's catalog contains all changes that were committed before the call.
-	CatchUp(ctx context.Context)
-	// Spread returns when all nodes that serve hosts have caught up with the catalog changes that this node knows.
-	Spread(ctx context.Context)
-}
-
 // withFreshView wraps the handler of a call that this node executes. Before the call, it waits until this node has
 // applied all earlier changes. After a modifying call, it waits until the other nodes know the changes, even if the
 // call has failed partway.
@@ -22,11 +13,11 @@ func (s *Server) withFreshView(c call) handler {
 	return func(ctx context.Context, r *http.Request, request string, body []byte) (any, error) {
 		// A follower answers a leaderOrLocal call only if the client wants its local view, or if it reaches no leader.
 		// In both cases it must not wait to catch up.
-		if c.at != leaderOrLocal || s.backend.Leading() {
-			s.backend.CatchUp(ctx)
+		if c.at != leaderOrLocal || s.node.Leading() {
+			s.node.CatchUp(ctx)
 		}
 		if r.Method != http.MethodGet && !c.takesBytes { // no other node has a view of such data
-			defer s.backend.Spread(ctx)
+			defer s.node.Spread(ctx)
 		}
 
 		answer, err := c.do(ctx, r, request, body)

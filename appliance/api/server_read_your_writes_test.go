@@ -34,8 +34,8 @@ func TestEachCallWaitsForViews(t *testing.T) {
 	wildcard := regexp.MustCompile(`\{\w+\}`)
 	for _, c := range tableOf(t) {
 		f := &fake{name: "a", leading: c.at != anywhere && c.at != namedNode}
-		s := &Server{backend: f, log: slog.New(slog.DiscardHandler), mux: http.NewServeMux(), auditor: noAuditor{},
-			token: func() [sha256.Size]byte { return sha256.Sum256([]byte("token")) }}
+		s := &Server{node: f, accounts: f, log: slog.New(slog.DiscardHandler), mux: http.NewServeMux(),
+			auditor: noAuditor{}, token: func() [sha256.Size]byte { return sha256.Sum256([]byte("token")) }}
 		if c.file != nil {
 			c.file = func(http.ResponseWriter, *http.Request) { f.waits.add("call") }
 		}
@@ -68,7 +68,7 @@ func TestLaggingNodeGivesNoFinalRefusal(t *testing.T) {
 		c.do = func(context.Context, *http.Request, string, []byte) (any, error) { return nil, ErrNotFound }
 
 		for stillLeads, want := range map[bool]*Error{true: ErrNotFound, false: ErrNoLeader} {
-			s := &Server{backend: &fake{name: "a", leading: true}}
+			s := &Server{node: &fake{name: "a", leading: true}}
 			s.ConfirmRefusals(func(context.Context) bool { return stillLeads })
 
 			_, err := s.withFreshView(c)(t.Context(), httptest.NewRequest(http.MethodGet, "/", nil), "", nil)

@@ -49,38 +49,28 @@ func (s VolumeSettings) Rehearsal(volume string) Rehearsal {
 	return r
 }
 
-// SettingsBackend changes the settings of volumes and hosts.
-type SettingsBackend interface {
-	SetVolume(ctx context.Context, request, volume string, s VolumeSettings) (Volume, error)
-	// SetDurability changes what the acknowledgement of a write means.
-	SetDurability(ctx context.Context, request, volume string, d NewDurability) (Volume, error)
-	// Rehearse is a dry run: it returns the error with which a change of the settings would be refused.
-	Rehearse(ctx context.Context, r Rehearsal) error
-	LabelsBackend
-	ServersBackend
-	UseBackend
-}
+var SetVolumeEndpoint = postTo[VolumeSettings, Volume](row{
+	pattern: "POST /v1/volumes/{name}/settings", at: leader, may: operator, names: "{name}",
+	does:  "changes several settings of a volume or a share: all of them, or none",
+	audit: []string{"changed settings of {name}"},
+})
 
-var setVolume = postTo(row{"POST /v1/volumes/{name}/settings", leader, operator, "{name}",
-	"changes several settings of a volume or a share: all of them, or none"}, Backend.SetVolume)
-
-var rehearse = describe(row{"GET /v1/rehearsal", leader, operator, "-",
-	"shows whether several settings of a volume or a host can be changed now"},
-	func(ctx context.Context, in input[Rehearsal, none]) (Possible, error) {
-		return Possible{true}, in.backend.Rehearse(ctx, in.query)
-	})
+var RehearseEndpoint = dryRun[Rehearsal](row{
+	pattern: "GET /v1/rehearsal", at: leader, may: operator, names: "-",
+	does: "shows whether several settings of a volume or a host can be changed now",
+})
 
 // SetVolume changes several settings of a volume or a share. If one of them is refused, none changes. A cluster whose
 // release does not support the call returns ErrNotFound with an empty Field, just as for a volume that does not exist.
 func (c *Client) SetVolume(ctx context.Context, volume string, s VolumeSettings) (Volume, error) {
-	return setVolume.send(ctx, c, s, volume)
+	return SetVolumeEndpoint.send(ctx, c, s, volume)
 }
 
 // Rehearse returns the error with which a change of one of the settings would be refused now. It changes nothing. The
 // result is also nil if the volume or host does not exist, if the leader's release does not have the call, or if the
 // caller's role does not allow the call.
 func (c *Client) Rehearse(ctx context.Context, r Rehearsal) error {
-	_, err := rehearse.with(r).ask(ctx, c)
+	_, err := RehearseEndpoint.with(r).ask(ctx, c)
 	if errors.Is(err, ErrRole) {
 		return nil
 	}

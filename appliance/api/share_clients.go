@@ -21,12 +21,6 @@ type EndShareRules struct {
 	Clients []string `json:"clients"`
 }
 
-// ShareClientsBackend changes the rules of several clients in one step.
-type ShareClientsBackend interface {
-	ExportShareTo(ctx context.Context, request, name string, clients []string, r ShareRule) (Share, error)
-	UnexportShareTo(ctx context.Context, request, name string, clients []string) error
-}
-
 // ExportShareTo atomically sets the same rule for each of the clients. r.Client is not used.
 func (c *Client) ExportShareTo(ctx context.Context, name string, clients []string, r ShareRule) (out Share, err error) {
 	n := NewShareRule{ShareRule: r, Clients: clients}

@@ -26,32 +26,30 @@ type UnlockShare struct {
 	Running bool `json:"running,omitempty"`
 }
 
-// ShareLocksBackend is the part of Backend for the locks on files of shares.
-type ShareLocksBackend interface {
-	ShareLocks(ctx context.Context, name string) ([]ShareLock, error)
-	// UnlockShare frees all locks of the given clients, and returns them. If one of the clients has no lock, none is
-	// freed.
-	UnlockShare(ctx context.Context, request, name string, u UnlockShare) ([]ShareLock, error)
-}
-
 // ShareLocks returns the locks on a share's files, sorted by client.
 func (c *Client) ShareLocks(ctx context.Context, name string) ([]ShareLock, error) {
-	return getShareLocks.ask(ctx, c, name)
+	return GetShareLocksEndpoint.ask(ctx, c, name)
 }
 
 // UnlockShare frees the locks of clients that are gone for good, and returns them. It is refused if the machine of one
 // of these clients still answers, because that client would continue as if it still held its locks.
 func (c *Client) UnlockShare(ctx context.Context, name string, clients []string) ([]ShareLock, error) {
-	return unlockShare.send(ctx, c, UnlockShare{Clients: clients}, name)
+	return UnlockShareEndpoint.send(ctx, c, UnlockShare{Clients: clients}, name)
 }
 
 // UnlockRunning frees the file locks of the given NFS clients, and returns these locks. Unlike UnlockShare, it does so
 // even if a client's machine still answers. The clients are not notified.
 func (c *Client) UnlockRunning(ctx context.Context, name string, clients []string) ([]ShareLock, error) {
-	return unlockShare.send(ctx, c, UnlockShare{Clients: clients, Running: true}, name)
+	return UnlockShareEndpoint.send(ctx, c, UnlockShare{Clients: clients, Running: true}, name)
 }
 
-var getShareLocks = getOne(row{"GET /v1/shares/{name}/locks", leader, reader, "{name}",
-	"lists the locks of a share's files"}, Backend.ShareLocks)
-var unlockShare = postTo(row{"POST /v1/shares/{name}/unlock", leader, operator, "{name}",
-	"frees the locks of clients that are gone for good"}, Backend.UnlockShare)
+var GetShareLocksEndpoint = getOne[[]ShareLock](row{
+	pattern: "GET /v1/shares/{name}/locks", at: leader, may: reader, names: "{name}",
+	does: "lists the locks of a share's files",
+})
+
+var UnlockShareEndpoint = postTo[UnlockShare, []ShareLock](row{
+	pattern: "POST /v1/shares/{name}/unlock", at: leader, may: operator, names: "{name}",
+	does:  "frees the locks of clients that are gone for good",
+	audit: []string{"freed the locks of {.clients} in the share {name}"},
+})

@@ -36,15 +36,13 @@ func (o ShareOwner) Parse() (uid, gid, mode *uint32, err error) {
 	return uid, gid, mode, err
 }
 
-// ShareOwnerBackend changes who may make files in the top folder of a share.
-type ShareOwnerBackend interface {
-	SetShareOwner(ctx context.Context, request, name string, o ShareOwner) (Share, error)
-}
-
-var setShareOwner = postTo(row{"POST /v1/shares/{name}/owner", leader, operator, "{name}",
-	"changes the owner or the mode of a share's top folder"}, Backend.SetShareOwner)
+var SetShareOwnerEndpoint = postTo[ShareOwner, Share](row{
+	pattern: "POST /v1/shares/{name}/owner", at: leader, may: operator, names: "{name}",
+	does:  "changes the owner or the mode of a share's top folder",
+	audit: []string{"changed the owner or the mode of the share {name}"},
+})
 
 // SetShareOwner changes the owner or the mode of a share's top folder. The files in it stay as they are.
 func (c *Client) SetShareOwner(ctx context.Context, name string, o ShareOwner) (Share, error) {
-	return setShareOwner.send(ctx, c, o, name)
+	return SetShareOwnerEndpoint.send(ctx, c, o, name)
 }

@@ -96,86 +96,90 @@ type ShareRule struct {
 }
 
 // Shares returns all shares.
-func (c *Client) Shares(ctx context.Context) ([]Share, error) { return getShares.ask(ctx, c) }
+func (c *Client) Shares(ctx context.Context) ([]Share, error) { return GetSharesEndpoint.ask(ctx, c) }
 
 // Share returns one share, and how much space the entries of its root directory take.
 func (c *Client) Share(ctx context.Context, name string) (Share, error) {
-	return getShare.ask(ctx, c, name)
+	return GetShareEndpoint.ask(ctx, c, name)
 }
 
 // CreateShare creates a share. v.Logical is not used.
 func (c *Client) CreateShare(ctx context.Context, v NewVolume) (Share, error) {
-	return createShare.send(ctx, c, v)
+	return CreateShareEndpoint.send(ctx, c, v)
 }
 
 // DeleteShare deletes a share that is not exported, with its files: it moves it to the trash or, if purge is true,
 // purges it.
 func (c *Client) DeleteShare(ctx context.Context, name string, purge bool) error {
-	return errorOf(deleteShare.with(deleteQuery{purge}).ask(ctx, c, name))
+	return errorOf(DeleteShareEndpoint.with(DeleteShareQuery{purge}).ask(ctx, c, name))
 }
 
 // ExportShare adds a rule to a share, or replaces the rule for the same clients.
 func (c *Client) ExportShare(ctx context.Context, name string, r ShareRule) (Share, error) {
-	return exportShare.send(ctx, c, NewShareRule{ShareRule: r}, name)
+	return ExportShareEndpoint.send(ctx, c, NewShareRule{ShareRule: r}, name)
 }
 
 // UnexportShare removes the rule for a client, or all rules if client is empty.
 func (c *Client) UnexportShare(ctx context.Context, name, client string) error {
-	return errorOf(unexportShare.with(ofClient{client}).ask(ctx, c, name))
+	return errorOf(UnexportShareEndpoint.with(ClientQuery{client}).ask(ctx, c, name))
 }
 
-// ShareBackend is the part of Backend for shares.
-type ShareBackend interface {
-	Shares(ctx context.Context) ([]Share, error)
-	Share(ctx context.Context, name string) (Share, error)
-	CreateShare(ctx context.Context, request string, v NewVolume) (Share, error)
-	DeleteShare(ctx context.Context, request, name string, purge bool) error
-	ExportShare(ctx context.Context, request, name string, r ShareRule) (Share, error)
-	UnexportShare(ctx context.Context, request, name, client string) error
-	ShareClientsBackend
-	ShareLocksBackend
-	ShareOwnerBackend
+var GetSharesEndpoint = getList(row{
+	pattern: "GET /v1/shares", at: leader, may: reader, names: "?prefix",
+	does: "lists the shares",
+}, func(s Share) string { return s.Name }, func(s Share) string { return s.Name })
+
+var GetShareEndpoint = getOne[Share](row{
+	pattern: "GET /v1/shares/{name}", at: leader, may: reader, names: "{name}",
+	does: "shows a share, with what its top directories take",
+})
+
+var CreateShareEndpoint = post[NewVolume, Share](row{
+	pattern: "POST /v1/shares", at: leader, may: operator, names: "name",
+	does:  "makes a share",
+	audit: []string{"created the share {.name}"},
+})
+
+var DeleteShareEndpoint = declareAction[DeleteShareQuery, None](row{
+	pattern: "DELETE /v1/shares/{name}", at: leader, may: operator, names: "{name}",
+	does:  "deletes a share that is not exported, with its files",
+	audit: []string{".purge=true: purged the share {name}", "deleted the share {name}"},
+})
+
+var ExportShareEndpoint = adapt(row{
+	pattern: "POST /v1/shares/{name}/rules", at: leader, may: operator, names: "{name}",
+	does:  "lets clients mount a share",
+	audit: []string{"exported the share {name} to {.client}", "exported the share {name} to {.clients}"},
+}, exportToClients)
+
+// exportToClients refuses a request that names clients in both ways.
+func exportToClients(ctx context.Context, in Input[None, NewShareRule],
+	export postToHandler[NewShareRule, Share]) (Share, error) {
+	if in.Body.Clients != nil && in.Body.Client != "" {
+		return Share{}, Errorf(ErrInvalid, "name all in clients", "the request has both client and clients")
+	}
+
+	return export(ctx, in.Request, in.Name, in.Body)
 }
 
-var getShares = getList(row{"GET /v1/shares", leader, reader, "?prefix", "lists the shares"},
-	Backend.Shares, func(s Share) string { return s.Name }, func(s Share) string { return s.Name })
-var getShare = getOne(row{"GET /v1/shares/{name}", leader, reader, "{name}",
-	"shows a share, with what its top directories take"}, Backend.Share)
-var createShare = post(row{"POST /v1/shares", leader, operator, "name", "makes a share"}, Backend.CreateShare)
-var deleteShare = describe(row{"DELETE /v1/shares/{name}", leader, operator, "{name}",
-	"deletes a share that is not exported, with its files"},
-	func(ctx context.Context, in input[deleteQuery, none]) (done, error) {
-		return done{true}, in.backend.DeleteShare(ctx, in.request, in.name, in.query.Purge)
-	})
-var exportShare = describe(row{"POST /v1/shares/{name}/rules", leader, operator, "{name}",
-	"lets clients mount a share"},
-	func(ctx context.Context, in input[none, NewShareRule]) (Share, error) {
-		rule := in.body
-		switch {
-		case rule.Clients == nil:
-			return in.backend.ExportShare(ctx, in.request, in.name, rule.ShareRule)
-		case rule.Client != "":
-			return Share{}, Errorf(ErrInvalid, "name all in clients", "the request has both client and clients")
-		}
-		return in.backend.ExportShareTo(ctx, in.request, in.name, rule.Clients, rule.ShareRule)
-	})
-var endShareRules = describe(row{"POST /v1/shares/{name}/unexport", leader, operator, "{name}",
-	"takes the rules for clients away"},
-	func(ctx context.Context, in input[none, EndShareRules]) (done, error) {
-		return done{true}, in.backend.UnexportShareTo(ctx, in.request, in.name, in.body.Clients)
-	})
-var unexportShare = describe(row{"DELETE /v1/shares/{name}/rules", leader, operator, "{name}",
-	"takes the rule for a client away, or all"},
-	func(ctx context.Context, in input[ofClient, none]) (done, error) {
-		return done{true}, in.backend.UnexportShare(ctx, in.request, in.name, in.query.Client)
-	})
+var EndShareRulesEndpoint = declareAction[None, EndShareRules](row{
+	pattern: "POST /v1/shares/{name}/unexport", at: leader, may: operator, names: "{name}",
+	does:  "takes the rules for clients away",
+	audit: []string{"took the share {name} away from {.clients}"},
+})
 
-// deleteQuery is the query of DELETE /v1/shares/NAME.
-type deleteQuery struct {
+var UnexportShareEndpoint = declareAction[ClientQuery, None](row{
+	pattern: "DELETE /v1/shares/{name}/rules", at: leader, may: operator, names: "{name}",
+	does:  "takes the rule for a client away, or all",
+	audit: []string{"took the share {name} away from {.client}", "took the share {name} away from all clients"},
+})
+
+// DeleteShareQuery is the query of DELETE /v1/shares/NAME.
+type DeleteShareQuery struct {
 	Purge bool `query:"purge"` // the volume does not go to the trash
 }
 
-// ofClient is the query of DELETE /v1/shares/NAME/rules.
-type ofClient struct {
+// ClientQuery is the query of DELETE /v1/shares/NAME/rules.
+type ClientQuery struct {
 	Client string `query:"client" empty:"older"` // as it is in the rule; absent: all rules
 }

@@ -104,72 +104,60 @@ type SetSnapshot struct {
 	Labels      map[string]string `json:"labels,omitzero"` // replaces all labels of the snapshot
 }
 
-// SnapshotsBackend makes, lists and deletes snapshots.
-type SnapshotsBackend interface {
-	// Snapshots lists the snapshots of a volume or, if volume is empty, of all volumes. They are sorted by volume,
-	// then by age, the oldest first.
-	Snapshots(ctx context.Context, volume string) ([]Snapshot, error)
-	Snapshot(ctx context.Context, volume, name string) (Snapshot, error)
-	// CreateSnapshots returns after the snapshots exist.
-	CreateSnapshots(ctx context.Context, request string, n NewSnapshot) ([]Snapshot, error)
-	SetSnapshot(ctx context.Context, request, volume, name string, s SetSnapshot) (Snapshot, error)
-	// DeleteSnapshot deletes a snapshot, and returns the clones that still share its data.
-	DeleteSnapshot(ctx context.Context, request, volume, name string) ([]Reader, error)
-}
+var GetSnapshotsEndpoint = getBy[Page, []Snapshot](row{
+	pattern: "GET /v1/snapshots", at: leader, may: reader, names: "-",
+	does: "lists all snapshots, by volume and the oldest first",
+})
 
-var getSnapshots = describe(row{"GET /v1/snapshots", leader, reader, "-",
-	"lists all snapshots, by volume and the oldest first"},
-	func(ctx context.Context, in input[Page, none]) ([]Snapshot, error) {
-		all, err := in.backend.Snapshots(ctx, "")
-		return PageOf(in.query, all, snapshotName, func(s Snapshot) string { return s.Volume + "/" + s.Name }), err
-	})
-var createSnapshots = post(row{"POST /v1/snapshots", leader, operator, "volumes",
-	"makes snapshots of volumes, all of one instant"}, Backend.CreateSnapshots)
-var getSnapshotsOf = describe(row{"GET /v1/volumes/{name}/snapshots", leader, reader, "{name}",
-	"lists the snapshots of a volume, the oldest first"},
-	func(ctx context.Context, in input[Page, none]) ([]Snapshot, error) {
-		all, err := in.backend.Snapshots(ctx, in.name)
-		return PageOf(in.query, all, snapshotName, snapshotName), err
-	})
-var getSnapshot = describe(row{"GET " + snapshotPath, leader, reader, "{name}", "shows a snapshot"},
-	func(ctx context.Context, in input[none, none]) (Snapshot, error) {
-		return in.backend.Snapshot(ctx, in.name, in.path("snapshot"))
-	})
-var setSnapshot = describe(row{"POST " + snapshotPath, leader, operator, "{name}",
-	"changes the name, note, labels, expiry or lock of a snapshot"},
-	func(ctx context.Context, in input[none, SetSnapshot]) (Snapshot, error) {
-		return in.backend.SetSnapshot(ctx, in.request, in.name, in.path("snapshot"), in.body)
-	})
-var deleteSnapshot = describe(row{"DELETE " + snapshotPath, leader, operator, "{name}",
-	"deletes a snapshot that is not locked"},
-	func(ctx context.Context, in input[none, none]) (DeletedSnapshot, error) {
-		readers, err := in.backend.DeleteSnapshot(ctx, in.request, in.name, in.path("snapshot"))
-		return DeletedSnapshot{Done: true, Readers: readers}, err
-	})
+var CreateSnapshotsEndpoint = post[NewSnapshot, []Snapshot](row{
+	pattern: "POST /v1/snapshots", at: leader, may: operator, names: "volumes",
+	does:  "makes snapshots of volumes, all of one instant",
+	audit: []string{"made snapshot {.name} of {.volumes}", "made a snapshot of {.volumes}"},
+})
 
-func snapshotName(s Snapshot) string { return s.Name }
+var GetSnapshotsOfEndpoint = declare[Page, None, []Snapshot](row{
+	pattern: "GET /v1/volumes/{name}/snapshots", at: leader, may: reader, names: "{name}",
+	does: "lists the snapshots of a volume, the oldest first",
+})
+
+var GetSnapshotEndpoint = declare[None, None, Snapshot](row{
+	pattern: "GET " + snapshotPath, at: leader, may: reader, names: "{name}",
+	does: "shows a snapshot",
+})
+
+var SetSnapshotEndpoint = postToNested[SetSnapshot, Snapshot](row{
+	pattern: "POST " + snapshotPath, at: leader, may: operator, names: "{name}",
+	does:  "changes the name, note, labels, expiry or lock of a snapshot",
+	audit: []string{"renamed snapshot {snapshot} of {name} to {.name}", "changed snapshot {snapshot} of {name}"},
+})
+
+var DeleteSnapshotEndpoint = declare[None, None, DeletedSnapshot](row{
+	pattern: "DELETE " + snapshotPath, at: leader, may: operator, names: "{name}",
+	does:  "deletes a snapshot that is not locked",
+	audit: []string{"deleted snapshot {snapshot} of {name}"},
+})
 
 // Snapshots lists the snapshots of a volume or, if volume is empty, of all volumes.
 func (c *Client) Snapshots(ctx context.Context, volume string, p Page) ([]Snapshot, error) {
 	if volume == "" {
-		return getSnapshots.with(p).ask(ctx, c)
+		return GetSnapshotsEndpoint.with(p).ask(ctx, c)
 	}
-	return getSnapshotsOf.with(p).ask(ctx, c, volume)
+	return GetSnapshotsOfEndpoint.with(p).ask(ctx, c, volume)
 }
 
 // Snapshot returns one snapshot.
 func (c *Client) Snapshot(ctx context.Context, volume, name string) (Snapshot, error) {
-	return getSnapshot.ask(ctx, c, volume, name)
+	return GetSnapshotEndpoint.ask(ctx, c, volume, name)
 }
 
 // CreateSnapshots makes snapshots of several volumes at the same instant. It returns after they exist.
 func (c *Client) CreateSnapshots(ctx context.Context, n NewSnapshot) ([]Snapshot, error) {
-	return createSnapshots.send(ctx, c, n)
+	return CreateSnapshotsEndpoint.send(ctx, c, n)
 }
 
 // SetSnapshot changes a snapshot's name, expiry, lock, note and labels.
 func (c *Client) SetSnapshot(ctx context.Context, volume, name string, s SetSnapshot) (Snapshot, error) {
-	return setSnapshot.send(ctx, c, s, volume, name)
+	return SetSnapshotEndpoint.send(ctx, c, s, volume, name)
 }
 
 // DeleteSnapshot deletes one snapshot.
@@ -179,5 +167,5 @@ func (c *Client) DeleteSnapshot(ctx context.Context, volume, name string) error 
 
 // DropSnapshot deletes one snapshot, and returns the clones that share its data.
 func (c *Client) DropSnapshot(ctx context.Context, volume, name string) (DeletedSnapshot, error) {
-	return deleteSnapshot.ask(ctx, c, volume, name)
+	return DeleteSnapshotEndpoint.ask(ctx, c, volume, name)
 }

@@ -30,6 +30,10 @@ type SnapshotData interface {
 	Close()
 }
 
+// snapshotOpener opens a snapshot for reading or, if path is not empty, that file in the snapshot of a share. This node
+// must lead.
+type snapshotOpener func(ctx context.Context, volume, snapshot, path string) (SnapshotData, error)
+
 // fileQuery chooses a file in the snapshot of a share.
 type fileQuery struct {
 	// Path names a file in the snapshot of a share, as in dir/file. It is read in place of a disk, at any offsets.
@@ -61,9 +65,9 @@ const (
 
 // sendSnapshot answers GET .../data. If reading fails after some bytes were sent, it aborts the connection, so that
 // the client notices that bytes are missing.
-func (s *Server) sendSnapshot(w http.ResponseWriter, r *http.Request) {
+func (s *Server) sendSnapshot(w http.ResponseWriter, r *http.Request, open snapshotOpener) {
 	file := fileQuery{r.URL.Query().Get("path")}
-	d, err := s.openSnapshot(r.Context(), r.PathValue("name"), r.PathValue("snapshot"), file)
+	d, err := s.openSnapshot(r.Context(), open, r.PathValue("name"), r.PathValue("snapshot"), file)
 	if err != nil {
 		s.fail(w, r, err)
 		return
@@ -229,7 +233,7 @@ func (c *Client) ReadSnapshot(ctx context.Context, volume, snapshot string, offs
 		}
 		before := at
 		for _, base := range c.watchdog.inOrder(c.bases) {
-			if err = c.readParts(ctx, base+snapshotData.with(q).url(volume, snapshot), &at, fn); err == nil ||
+			if err = c.readParts(ctx, base+SnapshotDataEndpoint.with(q).url(volume, snapshot), &at, fn); err == nil ||
 				!isRetryable(err) || at > before {
 				break
 			}

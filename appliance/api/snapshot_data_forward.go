@@ -39,13 +39,14 @@ const maxExtents = 50_000
 // errMoreExtents stops the listing when an answer is full.
 var errMoreExtents = errors.New("there are more")
 
-// extentsOf lists the ranges of a snapshot that contain data, starting at the offset q.From. If there are more than
+// extentsOf lists the ranges of a snapshot that contain data, starting at the offset From. If there are more than
 // maxExtents ranges, the field Next of the result is the offset at which to continue.
-func extentsOf(ctx context.Context, b Backend, volume, snapshot string, q extentsQuery) (SnapshotExtents, error) {
+func extentsOf(ctx context.Context, in Input[extentsQuery, None], open snapshotOpener) (SnapshotExtents, error) {
+	q := in.Query
 	if who := CallerOf(ctx); q.Path != "" && who.tableRole() < operator { // File names are user data.
 		return SnapshotExtents{}, Errorf(ErrRole, "", "%s may not do this: it needs the role operator", who.Name)
 	}
-	d, err := q.open(ctx, b, volume, snapshot)
+	d, err := open(ctx, in.Name, in.Path("snapshot"), q.Path)
 	if err != nil {
 		return SnapshotExtents{}, err
 	}
@@ -66,8 +67,9 @@ func extentsOf(ctx context.Context, b Backend, volume, snapshot string, q extent
 }
 
 // partOf reads a part of a snapshot.
-func partOf(ctx context.Context, b Backend, volume, snapshot string, q partQuery) (SnapshotPart, error) {
-	d, err := q.open(ctx, b, volume, snapshot)
+func partOf(ctx context.Context, in Input[partQuery, None], open snapshotOpener) (SnapshotPart, error) {
+	q := in.Query
+	d, err := open(ctx, in.Name, in.Path("snapshot"), q.Path)
 	if err != nil {
 		return SnapshotPart{}, err
 	}
@@ -81,20 +83,13 @@ func partOf(ctx context.Context, b Backend, volume, snapshot string, q partQuery
 	return out, d.ReadAt(ctx, out.Data, int64(q.Offset))
 }
 
-// open opens, on the leader, the disk or the file that q chooses.
-func (q fileQuery) open(ctx context.Context, b Backend, volume, snapshot string) (SnapshotData, error) {
-	if q.Path == "" {
-		return b.OpenSnapshot(ctx, volume, snapshot)
-	}
-	return b.OpenSnapshotFile(ctx, volume, snapshot, q.Path)
-}
-
 // openSnapshot opens a snapshot. If this node does not lead, the leader reads the snapshot for it.
-func (s *Server) openSnapshot(ctx context.Context, volume, snapshot string, file fileQuery) (SnapshotData, error) {
-	if s.backend.Leading() {
-		return file.open(ctx, s.backend, volume, snapshot)
+func (s *Server) openSnapshot(ctx context.Context, open snapshotOpener, volume, snapshot string,
+	file fileQuery) (SnapshotData, error) {
+	if s.node.Leading() {
+		return open(ctx, volume, snapshot, file.Path)
 	}
-	d := &forwardedSnapshot{b: s.backend, volume: volume, snapshot: snapshot, file: file}
+	d := &forwardedSnapshot{node: s.node, volume: volume, snapshot: snapshot, file: file}
 	first, err := d.extents(ctx, 0)
 	d.size = first.Size
 	return d, err
@@ -102,7 +97,7 @@ func (s *Server) openSnapshot(ctx context.Context, volume, snapshot string, file
 
 // forwardedSnapshot is a snapshot that the leader reads for this node. Each method sends calls to the leader.
 type forwardedSnapshot struct {
-	b                Backend
+	node             ServerNode
 	volume, snapshot string
 	file             fileQuery
 	size             int64
@@ -111,7 +106,7 @@ type forwardedSnapshot struct {
 // ask sends the leader a call about the snapshot, and decodes the answer into out.
 func (d *forwardedSnapshot) ask(ctx context.Context, path string, out any) error {
 	by := CallerOf(ctx)
-	reply, err := d.b.Forward(ctx, "", Call{Method: http.MethodGet, By: &by, Path: path})
+	reply, err := d.node.Forward(ctx, "", Call{Method: http.MethodGet, By: &by, Path: path})
 	if err != nil {
 		return err
 	}
@@ -122,7 +117,10 @@ func (d *forwardedSnapshot) ask(ctx context.Context, path string, out any) error
 }
 
 func (d *forwardedSnapshot) extents(ctx context.Context, from int64) (x SnapshotExtents, err error) {
-	return x, d.ask(ctx, getSnapshotExtents.with(extentsQuery{d.file, uint64(from)}).url(d.volume, d.snapshot), &x)
+	path := GetSnapshotExtentsEndpoint.with(extentsQuery{d.file, uint64(from)}).url(d.volume, d.snapshot)
+	err = d.ask(ctx, path, &x)
+
+	return x, err
 }
 
 func (d *forwardedSnapshot) Size() int64 { return d.size }
@@ -152,7 +150,7 @@ func (d *forwardedSnapshot) Data(ctx context.Context, off, end int64, fn func(of
 func (d *forwardedSnapshot) ReadAt(ctx context.Context, b []byte, off int64) error {
 	var part SnapshotPart
 	q := partQuery{fileQuery: d.file, Offset: uint64(off), Length: uint64(len(b))}
-	err := d.ask(ctx, getSnapshotPart.with(q).url(d.volume, d.snapshot), &part)
+	err := d.ask(ctx, GetSnapshotPartEndpoint.with(q).url(d.volume, d.snapshot), &part)
 	if err == nil && len(part.Data) != len(b) {
 		err = errPart
 	}

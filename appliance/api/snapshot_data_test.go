@@ -50,7 +50,6 @@ func (p *past) ReadAt(_ context.Context, b []byte, off int64) error {
 
 // reading is the back end of a leader that has the snapshot.
 type reading struct {
-	SnapshotReadBackend
 	s *past
 }
 
@@ -74,7 +73,7 @@ func TestReadSnapshot(t *testing.T) {
 	rand.NewChaCha8([32]byte{2}).Read(p.b)
 	clear(p.b[1<<20 : 1<<20+hole])
 	w := newWorld(t)
-	w.a.SnapshotReadBackend = &reading{s: p}
+	w.a.openSnapshot = (&reading{s: p}).OpenSnapshot
 	c := w.client(t, w.bs.Listener.Addr().String())
 	for i, x := range []struct{ off, n, fails int64 }{{0, -1, 0}, {0, -1, 5 << 20}, {512, 1 << 20, 0},
 		{2 << 20, 3 << 20, 0}, {int64(len(p.b)), -1, 0}, {0, -1, 0}, {0, -1, 5 << 20}} {

@@ -50,73 +50,63 @@ type Range struct {
 	Length int64 `json:"length"`
 }
 
-// SnapshotReadBackend reads, compares and exports snapshots.
-type SnapshotReadBackend interface {
-	ExportSnapshot(ctx context.Context, request, volume, snapshot string, l NewSnapshotLUN) (SnapshotLUN, error)
-	UnexportSnapshot(ctx context.Context, request, volume, snapshot string) error
-	// DiffSnapshots returns the ranges in which a snapshot differs from a second snapshot, which the argument `with`
-	// names. If that argument is empty, it compares with the live volume. The list starts at the offset `from`.
-	DiffSnapshots(ctx context.Context, volume, snapshot, with string, from int64) (Difference, error)
-	// OpenSnapshot opens a snapshot for reading. This node must lead.
-	OpenSnapshot(ctx context.Context, volume, snapshot string) (SnapshotData, error)
-}
-
 const snapshotPath = "/v1/volumes/{name}/snapshots/{snapshot}"
 
-var exportSnapshot = describe(row{"POST " + snapshotPath + "/export", leader, operator, "{name}",
-	"lets hosts read a snapshot, as a LUN that nobody can write"},
-	func(ctx context.Context, in input[none, NewSnapshotLUN]) (SnapshotLUN, error) {
-		return in.backend.ExportSnapshot(ctx, in.request, in.name, in.path("snapshot"), in.body)
-	})
-var unexportSnapshot = describe(row{"DELETE " + snapshotPath + "/export", leader, operator, "{name}",
-	"ends the export of a snapshot"},
-	func(ctx context.Context, in input[none, none]) (done, error) {
-		return done{true}, in.backend.UnexportSnapshot(ctx, in.request, in.name, in.path("snapshot"))
-	})
-var diffSnapshots = describe(row{"GET " + snapshotPath + "/diff", leader, reader, "{name}",
-	"shows what differs from another snapshot, or from the volume now"},
-	func(ctx context.Context, in input[diffQuery, none]) (Difference, error) {
-		return in.backend.DiffSnapshots(ctx, in.name, in.path("snapshot"), in.query.With,
-			int64(min(in.query.From, 1<<62)))
-	})
-var getSnapshotExtents = describe(row{"GET " + snapshotPath + "/extents", leader, reader, "{name}",
-	"shows which parts of a snapshot have data"},
-	func(ctx context.Context, in input[extentsQuery, none]) (SnapshotExtents, error) {
-		return extentsOf(ctx, in.backend, in.name, in.path("snapshot"), in.query)
-	})
-var getSnapshotPart = describe(row{"GET " + snapshotPath + "/part", leader, operator, "{name}",
-	"reads at most 1 MiB of a snapshot, as JSON"},
-	func(ctx context.Context, in input[partQuery, none]) (SnapshotPart, error) {
-		return partOf(ctx, in.backend, in.name, in.path("snapshot"), in.query)
-	})
-var snapshotData = endpoint[dataQuery, none, none]{row: row{"GET " + snapshotPath + "/data", anywhere, operator,
-	"{name}", "reads the bytes of a snapshot or of a file in it, or some of them"}}
+var ExportSnapshotEndpoint = postToNested[NewSnapshotLUN, SnapshotLUN](row{
+	pattern: "POST " + snapshotPath + "/export", at: leader, may: operator, names: "{name}",
+	does: "lets hosts read a snapshot, as a LUN that nobody can write",
+	audit: []string{
+		"exported snapshot {snapshot} of {name} to the host {.host}",
+		"exported snapshot {snapshot} of {name}",
+	},
+})
 
-// snapshotReadCalls are the calls that read, compare and export snapshots.
-func (s *Server) snapshotReadCalls() []call {
-	return append(on(s.backend, exportSnapshot, unexportSnapshot, diffSnapshots, getSnapshotExtents, getSnapshotPart),
-		call{snapshotData.row, action{query: typeOf[dataQuery](), media: "application/octet-stream",
-			file: s.sendSnapshot}})
-}
+var UnexportSnapshotEndpoint = declareAction[None, None](row{
+	pattern: "DELETE " + snapshotPath + "/export", at: leader, may: operator, names: "{name}",
+	does:  "ends the export of a snapshot",
+	audit: []string{"ended the export of snapshot {snapshot} of {name}"},
+})
 
-type diffQuery struct {
+var DiffSnapshotsEndpoint = declare[DiffQuery, None, Difference](row{
+	pattern: "GET " + snapshotPath + "/diff", at: leader, may: reader, names: "{name}",
+	does: "shows what differs from another snapshot, or from the volume now",
+})
+
+var GetSnapshotExtentsEndpoint = adapt(row{
+	pattern: "GET " + snapshotPath + "/extents", at: leader, may: reader, names: "{name}",
+	does: "shows which parts of a snapshot have data",
+}, extentsOf)
+
+var GetSnapshotPartEndpoint = adapt(row{
+	pattern: "GET " + snapshotPath + "/part", at: leader, may: operator, names: "{name}",
+	does:       "reads at most 1 MiB of a snapshot, as JSON",
+	isDownload: true,
+}, partOf)
+
+var SnapshotDataEndpoint = stream[dataQuery, None](row{
+	pattern: "GET " + snapshotPath + "/data", at: anywhere, may: operator, names: "{name}",
+	does:       "reads the bytes of a snapshot or of a file in it, or some of them",
+	isDownload: true,
+}, "application/octet-stream", (*Server).sendSnapshot)
+
+type DiffQuery struct {
 	With string `query:"with"` // another snapshot; absent: the present content of the volume
 	From uint64 `query:"from"` // the byte offset to start at; for a further page, Difference.Next
 }
 
 // ExportSnapshot exports a snapshot to hosts as a read-only LUN.
 func (c *Client) ExportSnapshot(ctx context.Context, volume, snapshot string, l NewSnapshotLUN) (SnapshotLUN, error) {
-	return exportSnapshot.send(ctx, c, l, volume, snapshot)
+	return ExportSnapshotEndpoint.send(ctx, c, l, volume, snapshot)
 }
 
 // UnexportSnapshot ends the export of a snapshot.
 func (c *Client) UnexportSnapshot(ctx context.Context, volume, snapshot string) error {
-	return errorOf(unexportSnapshot.ask(ctx, c, volume, snapshot))
+	return errorOf(UnexportSnapshotEndpoint.ask(ctx, c, volume, snapshot))
 }
 
 // DiffSnapshots returns the ranges in which a snapshot differs from a second snapshot, which the argument `with` names.
 // If that argument is empty, it compares with the live volume. The list starts at the offset `from`. Difference.Next
 // says whether there is more.
 func (c *Client) DiffSnapshots(ctx context.Context, volume, snapshot, with string, from int64) (Difference, error) {
-	return diffSnapshots.with(diffQuery{With: with, From: uint64(from)}).ask(ctx, c, volume, snapshot)
+	return DiffSnapshotsEndpoint.with(DiffQuery{With: with, From: uint64(from)}).ask(ctx, c, volume, snapshot)
 }

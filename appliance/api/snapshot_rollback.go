@@ -93,23 +93,24 @@ type RestoredDirectories struct {
 	Deleted    int64 `json:"deleted"`
 }
 
-// SnapshotRestoreBackend rolls volumes back to snapshots.
-type SnapshotRestoreBackend interface {
-	RestoreSnapshot(ctx context.Context, request, volume, snapshot string, g GoBack) (WentBack, error)
-	SnapshotFiles(ctx context.Context, share, snapshot string, q DirectoryQuery) (Directory, error)
-}
-
-var restoreSnapshot = describe(row{"POST " + snapshotPath + "/restore", leader, operator, "{name}",
-	"rolls back a volume to a snapshot, or restores files of a share"},
-	func(ctx context.Context, in input[none, GoBack]) (WentBack, error) {
-		if in.body.DiscardCurrent && !in.body.DryRun {
-			if err := checkMayDiscard(ctx, in.backend); err != nil {
-				return WentBack{}, err
-			}
-		}
-
-		return in.backend.RestoreSnapshot(ctx, in.request, in.name, in.path("snapshot"), in.body)
-	})
+var RestoreSnapshotEndpoint = postToNested[GoBack, WentBack](row{
+	pattern: "POST " + snapshotPath + "/restore", at: leader, may: operator, names: "{name}",
+	does: "rolls back a volume to a snapshot, or restores files of a share",
+	audit: []string{
+		".dry_run=true: asked what a rollback of {name} to snapshot {snapshot} would change",
+		"restored {.path} in {name} from snapshot {snapshot}",
+		".discard_current=true: rolled back {name} to snapshot {snapshot}, and discarded all that was newer",
+		"rolled back {name} to snapshot {snapshot}",
+	},
+	auditOfShare: []string{
+		".dry_run=true: asked what restoring {name} from snapshot {snapshot} would change",
+		"restored {.path} in {name} from snapshot {snapshot}",
+		".discard_current=true: rolled back {name} to snapshot {snapshot}, and discarded all that was newer",
+		"restored the files of {name} from snapshot {snapshot} to {.to}",
+		".delete=true: restored the files of {name} from snapshot {snapshot}, and deleted newer files",
+		"restored the files of {name} from snapshot {snapshot}",
+	},
+})
 
 // RestoreFiles rolls a volume back to a snapshot, or restores files of a share. For a share, unlike RestoreSnapshot, it
 // repeats the API call until the files are restored. Meanwhile it reports the progress to the callback about every 20
@@ -118,7 +119,7 @@ func (c *Client) RestoreFiles(ctx context.Context, volume, snapshot string, g Go
 	error) {
 	request := NewRequest()
 	for {
-		out, err := restoreSnapshot.sendAs(ctx, c, request, g, volume, snapshot)
+		out, err := RestoreSnapshotEndpoint.sendAs(ctx, c, request, g, volume, snapshot)
 		if reason, _ := fault.Facts(err); reason == ReasonChecking {
 			report(WentBack{Volume: volume, Snapshot: snapshot})
 			continue
@@ -132,5 +133,5 @@ func (c *Client) RestoreFiles(ctx context.Context, volume, snapshot string, g Go
 
 // RestoreSnapshot rolls a volume back to a snapshot.
 func (c *Client) RestoreSnapshot(ctx context.Context, volume, snapshot string, g GoBack) (WentBack, error) {
-	return restoreSnapshot.send(ctx, c, g, volume, snapshot)
+	return RestoreSnapshotEndpoint.send(ctx, c, g, volume, snapshot)
 }

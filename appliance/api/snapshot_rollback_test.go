@@ -3,16 +3,12 @@ package api
 import (
 	"context"
 	"crypto/sha256"
-	"log/slog"
 	"net/http"
 	"strings"
 	"testing"
 )
 
-// restoring is a backend that accepts every rollback.
-type restoring struct{ *fake }
-
-func (restoring) RestoreSnapshot(context.Context, string, string, string, GoBack) (WentBack, error) {
+func acceptRollback(context.Context, string, string, string, GoBack) (WentBack, error) {
 	return WentBack{}, nil
 }
 
@@ -32,7 +28,7 @@ func TestDiscardNeedsTheRightToPurge(t *testing.T) {
 	} {
 		f := &fake{leading: true, volumes: map[string]NewVolume{"csi-1": {}},
 			fakeUsers: fakeUsers{tokens: callers(), rules: Rules{DeleteForGood: c.rule}}}
-		s := NewServer(restoring{f}, func() [32]byte { return token }, slog.New(slog.DiscardHandler))
+		s := newServer(f, func() [32]byte { return token }, RestoreSnapshotEndpoint.Bind(acceptRollback))
 
 		r, err := http.NewRequest(http.MethodPost, "https://node/v1/volumes/csi-1/snapshots/monday/restore",
 			strings.NewReader(c.body))

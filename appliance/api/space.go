@@ -27,34 +27,33 @@ type SetSpace struct {
 	Trash    string `json:"trash,omitempty"` // "keeps" or "gives-way"
 }
 
-// SpaceBackend reads and changes the over-provisioning limit and the trash policy. It also turns scratch volumes, which
-// bypass the trash, into ordinary ones.
-type SpaceBackend interface {
-	SpaceSettings(ctx context.Context) (Space, error)
-	SetSpace(ctx context.Context, request string, s SetSpace) (Space, error)
-	// KeepVolume makes a scratch volume an ordinary one.
-	KeepVolume(ctx context.Context, request, name string) (Volume, error)
-}
+var GetSpaceEndpoint = get[Space](row{
+	pattern: "GET /v1/space", at: leader, may: reader, names: "-",
+	does: "shows how much pools may provision, and whether a full pool purges the trash",
+})
 
-var getSpace = get(row{"GET /v1/space", leader, reader, "-",
-	"shows how much pools may provision, and whether a full pool purges the trash"}, Backend.SpaceSettings)
-var setSpace = post(row{"POST /v1/space", leader, admin, "-",
-	"changes how much pools may provision, or whether a full pool purges the trash"}, Backend.SetSpace)
-var keepVolume = describe(row{"POST /v1/volumes/{name}/keep", leader, operator, "{name}",
-	"makes a scratch volume an ordinary one"},
-	func(ctx context.Context, in input[none, none]) (Volume, error) {
-		return in.backend.KeepVolume(ctx, in.request, in.name)
-	})
+var SetSpaceEndpoint = post[SetSpace, Space](row{
+	pattern: "POST /v1/space", at: leader, may: admin, names: "-",
+	does:     "changes how much pools may provision, or whether a full pool purges the trash",
+	audit:    []string{"changed the settings for space"},
+	commands: []string{"cluster space --"},
+})
+
+var KeepVolumeEndpoint = declare[None, None, Volume](row{
+	pattern: "POST /v1/volumes/{name}/keep", at: leader, may: operator, names: "{name}",
+	does:  "makes a scratch volume an ordinary one",
+	audit: []string{"made the scratch volume {name} an ordinary one"},
+})
 
 // Space returns the settings for the space of pools.
-func (c *Client) Space(ctx context.Context) (Space, error) { return getSpace.ask(ctx, c) }
+func (c *Client) Space(ctx context.Context) (Space, error) { return GetSpaceEndpoint.ask(ctx, c) }
 
 // SetSpace changes the settings for the space of pools.
 func (c *Client) SetSpace(ctx context.Context, s SetSpace) (Space, error) {
-	return setSpace.send(ctx, c, s)
+	return SetSpaceEndpoint.send(ctx, c, s)
 }
 
 // KeepVolume makes a scratch volume an ordinary one, which goes to the trash when it is deleted.
 func (c *Client) KeepVolume(ctx context.Context, name string) (Volume, error) {
-	return keepVolume.ask(ctx, c, name)
+	return KeepVolumeEndpoint.ask(ctx, c, name)
 }

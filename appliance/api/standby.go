@@ -170,82 +170,46 @@ const (
 	ObstacleNoSpace      = "no-space"
 )
 
-// StandbyBackend manages a pair of sites. A Backend may implement it.
-type StandbyBackend interface {
-	Standby(ctx context.Context) (Standby, error)
-	SetStandby(ctx context.Context, request string, s SetStandby) (Standby, error)
-	RemoveStandby(ctx context.Context, request string) error
-	DeleteRecoveryPoint(ctx context.Context, request, name string) error
-	InviteStandby(ctx context.Context, request string, n NewInvitation) (Invitation, error)
-	PairStandby(ctx context.Context, request string, p PairStandby) (PairPlan, error)
-	DemoteSite(ctx context.Context, request string, d DemoteSite) (Demotion, error)
-	ConfirmPrimary(ctx context.Context, request string) error
-	PromoteSite(ctx context.Context, request string, p PromoteSite) (PromotionPlan, error)
-	PrimaryBackend
-}
+var GetStandbyEndpoint = get[Standby](row{
+	pattern: "GET /v1/standby", at: leader, may: reader, names: "-",
+	does: "shows the role of this site in a pair, and its recovery points",
+})
 
-// ofStandby defines an endpoint whose handler needs a StandbyBackend.
-func ofStandby[B, A any](r row, do func(context.Context, StandbyBackend, input[none, B]) (A, error)) endpoint[none, B,
-	A] {
-	return describe(r, func(ctx context.Context, in input[none, B]) (nothing A, _ error) {
-		b, ok := in.backend.(StandbyBackend)
-		if !ok {
-			return nothing, errNoStandby()
-		}
-		return do(ctx, b, in)
-	})
-}
+var SetStandbyEndpoint = post[SetStandby, Standby](row{
+	pattern: "POST /v1/standby/settings", at: leader, may: admin, names: "-",
+	does:     "changes the rate limit, the retention, or the addresses of the primary",
+	audit:    []string{"changed the settings of the standby"},
+	commands: []string{"standby set"},
+})
 
-// postStandby defines an endpoint that passes the request id and the decoded body to a method of StandbyBackend.
-func postStandby[B, A any](r row, f func(StandbyBackend, context.Context, string, B) (A, error)) endpoint[none, B, A] {
-	return ofStandby(r, func(ctx context.Context, b StandbyBackend, in input[none, B]) (A, error) {
-		return f(b, ctx, in.request, in.body)
-	})
-}
+var RemoveStandbyEndpoint = trigger(row{
+	pattern: "DELETE /v1/standby", at: leader, may: admin, names: "-",
+	does:     "ends the pair at this site, and keeps the recovery points",
+	audit:    []string{"ended the pair of sites"},
+	commands: []string{"standby remove"},
+})
 
-func errNoStandby() error { return Errorf(ErrNotFound, "", "this server knows no standby site") }
-
-// standbyCalls are the calls about a pair of sites.
-func (s *Server) standbyCalls() []call {
-	return append(on(s.backend, getStandby, setStandby, removeStandby, deleteRecoveryPoint, inviteStandby, pairStandby,
-		demoteSite, confirmPrimary, promoteSite, claimInvitation, cutForStandby, reportToPrimary),
-		call{standbyChanges.row, action{body: typeOf[ChangesRequest](), media: "application/octet-stream",
-			file: s.sendChanges}})
-}
-
-var getStandby = ofStandby(row{"GET /v1/standby", leader, reader, "-",
-	"shows the role of this site in a pair, and its recovery points"},
-	func(ctx context.Context, b StandbyBackend, _ input[none, none]) (Standby, error) {
-		return b.Standby(ctx)
-	})
-
-var setStandby = postStandby(row{"POST /v1/standby/settings", leader, admin, "-",
-	"changes the rate limit, the retention, or the addresses of the primary"}, StandbyBackend.SetStandby)
-
-var removeStandby = ofStandby(row{"DELETE /v1/standby", leader, admin, "-",
-	"ends the pair at this site, and keeps the recovery points"},
-	func(ctx context.Context, b StandbyBackend, in input[none, none]) (done, error) {
-		return done{true}, b.RemoveStandby(ctx, in.request)
-	})
-
-var deleteRecoveryPoint = ofStandby(row{"DELETE /v1/standby/points/{name}", leader, admin, "-",
-	"deletes a recovery point for good"},
-	func(ctx context.Context, b StandbyBackend, in input[none, none]) (done, error) {
-		return done{true}, b.DeleteRecoveryPoint(ctx, in.request, in.name)
-	})
+var DeleteRecoveryPointEndpoint = act(row{
+	pattern: "DELETE /v1/standby/points/{name}", at: leader, may: admin, names: "-",
+	does:     "deletes a recovery point for good",
+	audit:    []string{"deleted the recovery point {name}"},
+	commands: []string{"standby delete"},
+})
 
 // Standby returns the role of this site in a pair, and its recovery points.
-func (c *Client) Standby(ctx context.Context) (Standby, error) { return getStandby.ask(ctx, c) }
+func (c *Client) Standby(ctx context.Context) (Standby, error) { return GetStandbyEndpoint.ask(ctx, c) }
 
 // SetStandby changes how this site pulls and keeps recovery points.
 func (c *Client) SetStandby(ctx context.Context, s SetStandby) (Standby, error) {
-	return setStandby.send(ctx, c, s)
+	return SetStandbyEndpoint.send(ctx, c, s)
 }
 
 // RemoveStandby ends the pair at this site. A standby keeps its recovery points.
-func (c *Client) RemoveStandby(ctx context.Context) error { return errorOf(removeStandby.ask(ctx, c)) }
+func (c *Client) RemoveStandby(ctx context.Context) error {
+	return errorOf(RemoveStandbyEndpoint.ask(ctx, c))
+}
 
 // DeleteRecoveryPoint deletes a recovery point for good, and the standby volumes that only it has needed.
 func (c *Client) DeleteRecoveryPoint(ctx context.Context, name string) error {
-	return errorOf(deleteRecoveryPoint.ask(ctx, c, name))
+	return errorOf(DeleteRecoveryPointEndpoint.ask(ctx, c, name))
 }

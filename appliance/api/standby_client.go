@@ -53,7 +53,7 @@ func (s *SiteClient) inTurn(try func(base string) error) (err error) {
 	return err
 }
 
-func callSite[B, A any](ctx context.Context, s *SiteClient, e endpoint[none, B, A], body B) (out A, err error) {
+func callSite[H, B, A any](ctx context.Context, s *SiteClient, e endpoint[H, None, B, A], body B) (out A, err error) {
 	b, err := json.Marshal(body)
 	if err != nil {
 		return out, err
@@ -93,17 +93,17 @@ func (a *siteAnswer) UnmarshalJSON(b []byte) error {
 
 // Claim binds the invitation whose token the client has to this site.
 func (s *SiteClient) Claim(ctx context.Context, c InvitationClaim) (InvitationTerms, error) {
-	return callSite(ctx, s, claimInvitation, c)
+	return callSite(ctx, s, ClaimInvitationEndpoint, c)
 }
 
 // Cut asks for snapshots of the paired volumes.
 func (s *SiteClient) Cut(ctx context.Context, r CutRequest) (Cut, error) {
-	return callSite(ctx, s, cutForStandby, r)
+	return callSite(ctx, s, CutForStandbyEndpoint, r)
 }
 
 // Report reports a recovery point, a switch or a forced promotion.
 func (s *SiteClient) Report(ctx context.Context, r SiteReport) (SiteAnswer, error) {
-	return callSite(ctx, s, reportToPrimary, r)
+	return callSite(ctx, s, ReportToPrimaryEndpoint, r)
 }
 
 // Changes opens the stream of a snapshot's changes, which ends with ctx. The caller closes it.
@@ -113,7 +113,8 @@ func (s *SiteClient) Changes(ctx context.Context, q ChangesRequest) (stream io.R
 		return nil, err
 	}
 	err = s.inTurn(func(base string) error {
-		r, err := http.NewRequestWithContext(ctx, http.MethodPost, base+standbyChanges.url(), bytes.NewReader(b))
+		r, err := http.NewRequestWithContext(ctx, http.MethodPost, base+StandbyChangesEndpoint.url(),
+			bytes.NewReader(b))
 		if err != nil {
 			return Errorf(ErrInvalid, "", "%v", err)
 		}

@@ -152,46 +152,46 @@ type WantedCheck struct {
 	Volumes []CutVolume `json:"volumes,omitempty"` // with their ids, names, and used and changed bytes
 }
 
-// PrimaryBackend answers the calls of a standby site. It checks the caller's token against the invitation.
-type PrimaryBackend interface {
-	ClaimInvitation(ctx context.Context, request string, c InvitationClaim) (InvitationTerms, error)
-	CutForStandby(ctx context.Context, request string, r CutRequest) (Cut, error)
-	ReportToPrimary(ctx context.Context, request string, r SiteReport) (SiteAnswer, error)
-	// SendChanges writes the stream to w. If it refuses the request, it writes nothing.
-	SendChanges(ctx context.Context, r ChangesRequest, w io.Writer) error
-}
+var ClaimInvitationEndpoint = post[InvitationClaim, InvitationTerms](row{
+	pattern: "POST /v1/standby/claim", at: leader, may: standbySite, names: "-",
+	does: "binds an invitation to the site that calls, and says what it covers",
+})
 
-var claimInvitation = postStandby(row{"POST /v1/standby/claim", leader, standbySite, "-",
-	"binds an invitation to the site that calls, and says what it covers"}, StandbyBackend.ClaimInvitation)
+var CutForStandbyEndpoint = post[CutRequest, Cut](row{
+	pattern: "POST /v1/standby/points", at: leader, may: standbySite, names: "-",
+	does: "makes snapshots of the paired volumes for the standby, and describes them",
+})
 
-var cutForStandby = postStandby(row{"POST /v1/standby/points", leader, standbySite, "-",
-	"makes snapshots of the paired volumes for the standby, and describes them"}, StandbyBackend.CutForStandby)
+var ReportToPrimaryEndpoint = post[SiteReport, SiteAnswer](row{
+	pattern: "POST /v1/standby/report", at: leader, may: standbySite, names: "-",
+	does: "takes the standby's report of a recovery point, a switch or a forced promotion",
+})
 
-var reportToPrimary = postStandby(row{"POST /v1/standby/report", leader, standbySite, "-",
-	"takes the standby's report of a recovery point, a switch or a forced promotion"}, StandbyBackend.ReportToPrimary)
-
-var standbyChanges = endpoint[none, ChangesRequest, none]{row: row{"POST /v1/standby/changes", anywhere, standbySite,
-	"-", "streams what the standby lacks of a snapshot"}}
+var StandbyChangesEndpoint = stream[None, ChangesRequest](row{
+	pattern: "POST /v1/standby/changes", at: anywhere, may: standbySite, names: "-",
+	does: "streams what the standby lacks of a snapshot",
+}, "application/octet-stream", (*Server).sendChanges)
 
 // stalledStream is how long the standby may leave the stream unread.
 const stalledStream = 5 * time.Minute
 
+// changesSender writes a stream of changes to w. If it refuses the request, it writes nothing.
+type changesSender func(ctx context.Context, r ChangesRequest, w io.Writer) error
+
 // sendChanges answers POST /v1/standby/changes.
-func (s *Server) sendChanges(w http.ResponseWriter, r *http.Request) {
+func (s *Server) sendChanges(w http.ResponseWriter, r *http.Request, send changesSender) {
 	var q ChangesRequest
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
 	out := &streamWriter{w: w}
-	switch b, ok := s.backend.(StandbyBackend); {
-	case !ok:
-		err = errNoStandby()
+	switch {
 	case err != nil:
 		err = Errorf(ErrInvalid, "", "reading the body: %v", err)
-	case !s.backend.Leading():
+	case !s.node.Leading():
 		Refuse(w, Errorf(ErrNoLeader, "give the standby the address of each node", "this node does not lead"))
 		return
 	default:
 		if err = decode(body, &q); err == nil {
-			err = b.SendChanges(r.Context(), q, out)
+			err = send(r.Context(), q, out)
 		}
 	}
 	if err != nil && out.begun {

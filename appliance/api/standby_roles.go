@@ -161,50 +161,80 @@ type NewSiteExport struct {
 	To []string `json:"to"`
 }
 
-var inviteStandby = postStandby(row{"POST /v1/standby/invite", leader, admin, "-",
-	"makes the invitation with which another site becomes the standby"}, StandbyBackend.InviteStandby)
+var InviteStandbyEndpoint = post[NewInvitation, Invitation](row{
+	pattern: "POST /v1/standby/invite", at: leader, may: admin, names: "-",
+	does:     "makes the invitation with which another site becomes the standby",
+	audit:    []string{".replace=true: invited another standby site", "invited a standby site"},
+	commands: []string{"standby invite"},
+})
 
-var pairStandby = postStandby(row{"POST /v1/standby/pair", leader, admin, "-",
-	"makes this site the standby of the site that has made an invitation"}, StandbyBackend.PairStandby)
+var PairStandbyEndpoint = post[PairStandby, PairPlan](row{
+	pattern: "POST /v1/standby/pair", at: leader, may: admin, names: "-",
+	does: "makes this site the standby of the site that has made an invitation",
+	audit: []string{
+		".dry_run=true: asked what pairing with a primary site would do",
+		"made this site the standby of another one",
+	},
+	commands: []string{"standby pair"},
+})
 
-var demoteSite = postStandby(row{"POST /v1/standby/demote", leader, admin, "-",
-	"suspends the exports of the paired volumes for a planned move, or resumes them"}, StandbyBackend.DemoteSite)
+var DemoteSiteEndpoint = post[DemoteSite, Demotion](row{
+	pattern: "POST /v1/standby/demote", at: leader, may: admin, names: "-",
+	does: "suspends the exports of the paired volumes for a planned move, or resumes them",
+	audit: []string{
+		".dry_run=true: asked what a demotion of this site would do",
+		".cancel=true: cancelled the demotion of this site",
+		"demoted this site",
+	},
+	commands: []string{"standby demote"},
+})
 
-var confirmPrimary = ofStandby(row{"POST /v1/standby/confirm", leader, admin, "-",
-	"declares this site the only primary"},
-	func(ctx context.Context, b StandbyBackend, in input[none, none]) (done, error) {
-		return done{true}, b.ConfirmPrimary(ctx, in.request)
-	})
+var ConfirmPrimaryEndpoint = trigger(row{
+	pattern: "POST /v1/standby/confirm", at: leader, may: admin, names: "-",
+	does:     "declares this site the only primary",
+	audit:    []string{"confirmed that this site is the only primary"},
+	commands: []string{"standby confirm"},
+})
 
-var promoteSite = postStandby(row{"POST /v1/standby/promote", leader, admin, "-",
-	"begins to make this site the primary"}, StandbyBackend.PromoteSite)
+var PromoteSiteEndpoint = post[PromoteSite, PromotionPlan](row{
+	pattern: "POST /v1/standby/promote", at: leader, may: admin, names: "-",
+	does: "begins to make this site the primary",
+	audit: []string{
+		".dry_run=true: asked what a promotion of this site would do",
+		".rollback=true: rolled this site back to recovery point {.point}",
+		"promoted recovery point {.point} by force",
+		".force=true: promoted this site by force",
+		"began to promote this site",
+	},
+	commands: []string{"standby promote"},
+})
 
 // InviteStandby makes the invitation with which another site becomes the standby of this one.
 func (c *Client) InviteStandby(ctx context.Context, n NewInvitation) (Invitation, error) {
-	return inviteStandby.send(ctx, c, n)
+	return InviteStandbyEndpoint.send(ctx, c, n)
 }
 
 // PairStandby makes this site the standby of the site that has made an invitation.
 func (c *Client) PairStandby(ctx context.Context, p PairStandby) (PairPlan, error) {
-	return pairStandby.send(ctx, c, p)
+	return PairStandbyEndpoint.send(ctx, c, p)
 }
 
 // DemoteSite suspends the exports of the paired volumes for a planned move, or resumes them.
 func (c *Client) DemoteSite(ctx context.Context, d DemoteSite) (Demotion, error) {
-	return demoteSite.send(ctx, c, d)
+	return DemoteSiteEndpoint.send(ctx, c, d)
 }
 
 // ConfirmPrimary declares this site the only primary. It resumes the exports after a restore of the catalog, and ends
 // the calls to a former primary that is gone for good.
 func (c *Client) ConfirmPrimary(ctx context.Context) error {
-	return errorOf(confirmPrimary.ask(ctx, c))
+	return errorOf(ConfirmPrimaryEndpoint.ask(ctx, c))
 }
 
 // PromoteSite begins to make this site the primary. The method Standby shows how that goes on. The call is repeated
 // while the recovery point is being checked; each one waits at the node.
 func (c *Client) PromoteSite(ctx context.Context, p PromoteSite) (PromotionPlan, error) {
 	for {
-		plan, err := promoteSite.send(ctx, c, p)
+		plan, err := PromoteSiteEndpoint.send(ctx, c, p)
 		if reason, _ := fault.Facts(err); reason != ReasonChecking {
 			return plan, err
 		}

@@ -70,48 +70,54 @@ const (
 	TaskFailed  = "failed"
 )
 
-// TasksBackend lists the tasks that are under way.
-type TasksBackend interface {
-	// Tasks lists the resyncs, moves, scrubs, restores and flattens, sorted by volume.
-	Tasks(ctx context.Context) ([]Task, error)
-	// AllTasks lists all long-running tasks: first those of volumes, sorted by volume name, and then those of the other
-	// subsystems. It does not wait for any other node.
-	AllTasks(ctx context.Context) ([]Task, error)
-	// TaskKinds lists the kinds that AllTasks knows.
-	TaskKinds(ctx context.Context) ([]string, error)
-}
-
 // tasksQuery is the query of GET /v1/tasks.
 type tasksQuery struct {
 	Page
 	All bool `query:"all"` // list all long-running work, also backups, replacements and maintenance; not for plugins
 }
 
-var getTasks = describe(row{"GET /v1/tasks", leader, reader, "?prefix", "lists long work that is under way, by volume"},
-	func(ctx context.Context, in input[tasksQuery, none]) ([]Task, error) {
-		list := in.backend.Tasks
-		if who := CallerOf(ctx); in.query.All && who.Role == pluginRole {
-			return nil, Errorf(ErrRole, "without all=1 the call lists the tasks of the plugin's volumes",
-				"%s may not do this: plugins may not see the tasks of repositories and nodes", who.Name)
-		} else if in.query.All {
-			list = in.backend.AllTasks
-		}
-		all, err := list(ctx)
-		return PageOf(in.query.Page, all, func(t Task) string { return t.Volume },
-			func(t Task) string { return t.ID }), err
-	})
-var getTaskKinds = get(row{"GET /v1/task-kinds", leader, reader, "-",
-	"lists the kinds of tasks that the leader's release knows"}, Backend.TaskKinds)
+var GetTasksEndpoint = adapt(row{
+	pattern: "GET /v1/tasks", at: leader, may: reader, names: "?prefix",
+	does: "lists long work that is under way, by volume",
+}, tasksOf)
+
+// taskLister lists the basic tasks of volumes or, if `all` is set, the tasks of all subsystems.
+type taskLister func(ctx context.Context, all bool) ([]Task, error)
+
+// tasksOf answers GET /v1/tasks.
+func tasksOf(ctx context.Context, in Input[tasksQuery, None], list taskLister) ([]Task, error) {
+	if who := CallerOf(ctx); in.Query.All && who.Role == pluginRole {
+		return nil, Errorf(ErrRole, "without all=1 the call lists the tasks of the plugin's volumes",
+			"%s may not do this: plugins may not see the tasks of repositories and nodes", who.Name)
+	}
+
+	tasks, err := list(ctx, in.Query.All)
+	if err != nil {
+		return nil, err
+	}
+
+	volume := func(t Task) string { return t.Volume }
+	id := func(t Task) string { return t.ID }
+
+	return PageOf(in.Query.Page, tasks, volume, id), nil
+}
+
+var GetTaskKindsEndpoint = get[[]string](row{
+	pattern: "GET /v1/task-kinds", at: leader, may: reader, names: "-",
+	does: "lists the kinds of tasks that the leader's release knows",
+})
 
 // Tasks lists long-running work that is under way, sorted by volume.
-func (c *Client) Tasks(ctx context.Context) ([]Task, error) { return getTasks.ask(ctx, c) }
+func (c *Client) Tasks(ctx context.Context) ([]Task, error) { return GetTasksEndpoint.ask(ctx, c) }
 
 // AllTasks lists all long-running work, also backups, replacements and maintenance. A leader of an older release, which
 // lacks the call TaskKinds, returns only the tasks that the method Tasks lists.
 func (c *Client) AllTasks(ctx context.Context) ([]Task, error) {
-	return getTasks.with(tasksQuery{All: true}).ask(ctx, c)
+	return GetTasksEndpoint.with(tasksQuery{All: true}).ask(ctx, c)
 }
 
 // TaskKinds lists the kinds of tasks that the leader knows. The error is ErrNotFound if the leader's release is too old
 // to support AllTasks.
-func (c *Client) TaskKinds(ctx context.Context) ([]string, error) { return getTaskKinds.ask(ctx, c) }
+func (c *Client) TaskKinds(ctx context.Context) ([]string, error) {
+	return GetTaskKindsEndpoint.ask(ctx, c)
+}

@@ -3,28 +3,25 @@ package api
 import (
 	"context"
 	"encoding/json"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"testing"
 )
 
-// twoLists is a back end with a task of a plugin's volume, one of another volume, and a backup.
-type twoLists struct{ TasksBackend }
+// listTasks has a task of a plugin's volume and one of another volume. The list of all has a backup and a node's task.
+func listTasks(_ context.Context, all bool) ([]Task, error) {
+	tasks := []Task{{ID: "a", Volume: "csi-1"}, {ID: "b", Volume: "vm-1"}}
+	if all {
+		tasks = append(tasks, Task{ID: "c", Volume: "csi-1", Repository: "offsite"}, Task{ID: "d", Node: "node1"})
+	}
 
-func (twoLists) Tasks(context.Context) ([]Task, error) {
-	return []Task{{ID: "a", Volume: "csi-1"}, {ID: "b", Volume: "vm-1"}}, nil
-}
-
-func (l twoLists) AllTasks(ctx context.Context) ([]Task, error) {
-	all, err := l.Tasks(ctx)
-	return append(all, Task{ID: "c", Volume: "csi-1", Repository: "offsite"}, Task{ID: "d", Node: "node1"}), err
+	return tasks, nil
 }
 
 // TestWhoSeesWhichTasks: every user may see all tasks. A plugin learns nothing of repositories and nodes by them.
 func TestWhoSeesWhichTasks(t *testing.T) {
-	s := NewServer(&fake{leading: true, TasksBackend: twoLists{}, fakeUsers: fakeUsers{tokens: callers()}},
-		func() [32]byte { return [32]byte{} }, slog.New(slog.DiscardHandler))
+	s := newServer(&fake{leading: true, fakeUsers: fakeUsers{tokens: callers()}},
+		func() [32]byte { return [32]byte{} }, GetTasksEndpoint.Bind(listTasks))
 	for _, c := range []struct {
 		token, query string
 		status       int

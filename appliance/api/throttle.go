@@ -39,7 +39,17 @@ func (c *Client) SetThrottle(ctx context.Context, s SetThrottle) (out Throttle, 
 	return out, err
 }
 
-var getThrottle = get(row{"GET /v1/resync", leader, reader, "-", "shows what resyncs and scrubs may take"},
-	Backend.Throttle)
-var setThrottle = post(row{"POST /v1/resync", leader, operator, "-", "pauses, resumes or limits resyncs and scrubs"},
-	Backend.SetThrottle)
+var GetThrottleEndpoint = get[Throttle](row{
+	pattern: "GET /v1/resync", at: leader, may: reader, names: "-",
+	does: "shows what resyncs and scrubs may take",
+})
+
+var SetThrottleEndpoint = post[SetThrottle, Throttle](row{
+	pattern: "POST /v1/resync", at: leader, may: operator, names: "-",
+	does: "pauses, resumes or limits resyncs and scrubs",
+	audit: []string{
+		".paused=true: paused resyncs and scrubs",
+		".paused=false: resumed resyncs and scrubs",
+		"changed the speed limit of resyncs",
+	},
+})

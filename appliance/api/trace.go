@@ -73,26 +73,19 @@ type TraceTrip struct {
 	Median float64 `json:"median"`
 }
 
-// TraceBackend traces the I/O requests of hosts.
-type TraceBackend interface {
-	// Trace traces the I/O requests to a volume for the given number of seconds.
-	Trace(ctx context.Context, name string, seconds uint64) (Trace, error)
-}
-
 // Trace traces the I/O requests to a volume for the given number of seconds, from 1 to 60.
 func (c *Client) Trace(ctx context.Context, name string, seconds uint64) (Trace, error) {
-	return getTrace.with(traceQuery{seconds}).ask(ctx, c, name)
+	return GetTraceEndpoint.with(TraceQuery{seconds}).ask(ctx, c, name)
 }
 
-// traceQuery is the query of GET /v1/volumes/NAME/trace.
-type traceQuery struct {
+// TraceQuery is the query of GET /v1/volumes/NAME/trace.
+type TraceQuery struct {
 	Seconds uint64 `query:"seconds"` // how long, from 1 to 60; 5 if it is absent
 }
 
 // The role read-only is enough for a trace. The answer contains no volume data, and its initiator names are also
 // visible in GET /v1/sessions.
-var getTrace = describe(row{"GET /v1/volumes/{name}/trace", leader, reader, "{name}",
-	"follows hosts' requests for some seconds, and tells where their time goes"},
-	func(ctx context.Context, in input[traceQuery, none]) (Trace, error) {
-		return in.backend.Trace(ctx, in.name, in.query.Seconds)
-	})
+var GetTraceEndpoint = declare[TraceQuery, None, Trace](row{
+	pattern: "GET /v1/volumes/{name}/trace", at: leader, may: reader, names: "{name}",
+	does: "follows hosts' requests for some seconds, and tells where their time goes",
+})

@@ -38,34 +38,40 @@ type Restore struct {
 	OverSubscribe bool `json:"over_subscribe,omitempty"`
 }
 
-// purgeQuery is the query of DELETE /v1/trash/NAME.
-type purgeQuery struct {
+// PurgeQuery is the query of DELETE /v1/trash/NAME.
+type PurgeQuery struct {
 	// Flatten is for a volume whose disks are lost, and whose data is shared by clones. The call then purges the shared
 	// data too, and the clones copy as much of that data as can still be read.
 	Flatten bool `query:"flatten"`
 }
 
-var getTrash = getList(row{"GET /v1/trash", leader, reader, "?prefix",
-	"lists the deleted volumes that can be restored, the oldest deletion first"}, Backend.Trash,
-	func(t Trashed) string { return t.Name }, func(t Trashed) string { return t.ID })
-var restoreVolume = postTo(row{"POST /v1/trash/{name}/restore", leader, operator, "{name} as",
-	"restores a volume from the trash"}, Backend.RestoreVolume)
-var purgeVolume = describe(row{"DELETE /v1/trash/{name}", leader, operator, "{name}",
-	"purges a volume in the trash"},
-	func(ctx context.Context, in input[purgeQuery, none]) (done, error) {
-		return done{true}, in.backend.PurgeVolume(ctx, in.request, in.name, in.query.Flatten)
-	})
+var GetTrashEndpoint = getList(row{
+	pattern: "GET /v1/trash", at: leader, may: reader, names: "?prefix",
+	does: "lists the deleted volumes that can be restored, the oldest deletion first",
+}, func(t Trashed) string { return t.Name }, func(t Trashed) string { return t.ID })
+
+var RestoreVolumeEndpoint = postTo[Restore, Volume](row{
+	pattern: "POST /v1/trash/{name}/restore", at: leader, may: operator, names: "{name} as",
+	does:  "restores a volume from the trash",
+	audit: []string{"restored {name} from the trash as {.as}", "restored {name} from the trash"},
+})
+
+var PurgeVolumeEndpoint = declareAction[PurgeQuery, None](row{
+	pattern: "DELETE /v1/trash/{name}", at: leader, may: operator, names: "{name}",
+	does:  "purges a volume in the trash",
+	audit: []string{"purged {name} from the trash"},
+})
 
 // Trash lists the deleted volumes that can be restored, the oldest deletion first.
-func (c *Client) Trash(ctx context.Context) ([]Trashed, error) { return getTrash.ask(ctx, c) }
+func (c *Client) Trash(ctx context.Context) ([]Trashed, error) { return GetTrashEndpoint.ask(ctx, c) }
 
 // RestoreVolume restores a volume from the trash.
 func (c *Client) RestoreVolume(ctx context.Context, name string, r Restore) (Volume, error) {
-	return restoreVolume.send(ctx, c, r, name)
+	return RestoreVolumeEndpoint.send(ctx, c, r, name)
 }
 
 // PurgeVolume purges a volume in the trash. If the optional argument flatten is true, it does so even if the volume's
 // disks are lost and clones share its data.
 func (c *Client) PurgeVolume(ctx context.Context, name string, flatten ...bool) error {
-	return errorOf(purgeVolume.with(purgeQuery{len(flatten) > 0 && flatten[0]}).ask(ctx, c, name))
+	return errorOf(PurgeVolumeEndpoint.with(PurgeQuery{len(flatten) > 0 && flatten[0]}).ask(ctx, c, name))
 }

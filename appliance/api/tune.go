@@ -49,21 +49,14 @@ type SetTunables struct {
 	IfWas     map[string]string `json:"if_was,omitempty"`
 }
 
-// TuneBackend reads and changes the timeouts of the cluster.
-type TuneBackend interface {
-	Tunables(ctx context.Context) (Tunables, error)
-	SetTunables(ctx context.Context, request string, s SetTunables) (Tunables, error)
-	// Forecast returns how long the I/O of hosts pauses when the leader fails. If profile is empty, it is for the
-	// profile that was set for the cluster.
-	Forecast(ctx context.Context, profile string) (Forecast, error)
-}
-
 // Tunables returns the timeouts.
-func (c *Client) Tunables(ctx context.Context) (Tunables, error) { return getTunables.ask(ctx, c) }
+func (c *Client) Tunables(ctx context.Context) (Tunables, error) {
+	return GetTunablesEndpoint.ask(ctx, c)
+}
 
 // SetTunables changes the timeouts.
 func (c *Client) SetTunables(ctx context.Context, s SetTunables) (Tunables, error) {
-	return setTunables.send(ctx, c, s)
+	return SetTunablesEndpoint.send(ctx, c, s)
 }
 
 // Forecast says how long the I/O of hosts pauses when the leader fails.
@@ -109,20 +102,27 @@ type Timer struct {
 // Forecast returns how long the I/O of hosts with a profile pauses when the leader fails. If profile is empty, it is
 // for the profile that was set for the cluster.
 func (c *Client) Forecast(ctx context.Context, profile string) (Forecast, error) {
-	return getForecast.with(forecastQuery{profile}).ask(ctx, c)
+	return GetForecastEndpoint.with(ForecastQuery{profile}).ask(ctx, c)
 }
 
-// forecastQuery is the query of GET /v1/tunables/forecast.
-type forecastQuery struct {
+// ForecastQuery is the query of GET /v1/tunables/forecast.
+type ForecastQuery struct {
 	Profile string `query:"profile"` // empty: the profile that was set for the cluster or, without one, esxi
 }
 
-var getTunables = get(row{"GET /v1/tunables", leader, reader, "-", "shows the timeouts, and where each comes from"},
-	Backend.Tunables)
-var setTunables = post(row{"POST /v1/tunables", leader, admin, "-",
-	"sets timeouts for the whole cluster, or towards a host"}, Backend.SetTunables)
-var getForecast = describe(row{"GET /v1/tunables/forecast", leader, reader, "-",
-	"returns the longest I/O pause when the leader fails"},
-	func(ctx context.Context, in input[forecastQuery, none]) (Forecast, error) {
-		return in.backend.Forecast(ctx, in.query.Profile)
-	})
+var GetTunablesEndpoint = get[Tunables](row{
+	pattern: "GET /v1/tunables", at: leader, may: reader, names: "-",
+	does: "shows the timeouts, and where each comes from",
+})
+
+var SetTunablesEndpoint = post[SetTunables, Tunables](row{
+	pattern: "POST /v1/tunables", at: leader, may: admin, names: "-",
+	does:     "sets timeouts for the whole cluster, or towards a host",
+	audit:    []string{"changed timeouts towards the host {.host}", "changed timeouts of the cluster"},
+	commands: []string{"tune set", "tune reset", "tune profile"},
+})
+
+var GetForecastEndpoint = declare[ForecastQuery, None, Forecast](row{
+	pattern: "GET /v1/tunables/forecast", at: leader, may: reader, names: "-",
+	does: "returns the longest I/O pause when the leader fails",
+})

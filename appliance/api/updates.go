@@ -34,26 +34,27 @@ type Updates struct {
 	Note       string   `json:"note,omitempty"` // a sentence that names the appliances on which only Debian is updated
 }
 
-// UpdatesBackend updates the appliances of the cluster. Status.Updates reports the progress.
-type UpdatesBackend interface {
-	ApplyUpdates(ctx context.Context, request string) error
-	CancelUpdates(ctx context.Context) error
-}
+var ApplyUpdatesEndpoint = trigger(row{
+	pattern: "POST /v1/cluster/upgrade/apply", at: leader, may: admin, names: "-",
+	does:     "begins to update all appliances, one after the other",
+	audit:    []string{"began the update of the appliances"},
+	commands: []string{"cluster upgrade apply"},
+})
 
-var applyUpdates = describe(row{"POST /v1/cluster/upgrade/apply", leader, admin, "-",
-	"begins to update all appliances, one after the other"},
-	func(ctx context.Context, in input[none, none]) (done, error) {
-		return done{true}, in.backend.ApplyUpdates(ctx, in.request)
-	})
-var cancelUpdates = describe(row{"DELETE /v1/cluster/upgrade/apply", leader, admin, "-",
-	"ends the update after the present node, or gives up one that has failed"},
-	func(ctx context.Context, in input[none, none]) (done, error) {
-		return done{true}, in.backend.CancelUpdates(ctx)
-	})
+var CancelUpdatesEndpoint = declareAction[None, None](row{
+	pattern: "DELETE /v1/cluster/upgrade/apply", at: leader, may: admin, names: "-",
+	does:     "ends the update after the present node, or gives up one that has failed",
+	audit:    []string{"cancelled the update of the appliances"},
+	commands: []string{"cluster upgrade apply --cancel"},
+})
 
 // ApplyUpdates begins a rolling update of all appliances, unless one is under way. It does not wait for its end.
-func (c *Client) ApplyUpdates(ctx context.Context) error { return errorOf(applyUpdates.ask(ctx, c)) }
+func (c *Client) ApplyUpdates(ctx context.Context) error {
+	return errorOf(ApplyUpdatesEndpoint.ask(ctx, c))
+}
 
 // CancelUpdates makes a rolling update skip the nodes whose turn has not begun. If the latest one has failed, it ends
 // the warning about that.
-func (c *Client) CancelUpdates(ctx context.Context) error { return errorOf(cancelUpdates.ask(ctx, c)) }
+func (c *Client) CancelUpdates(ctx context.Context) error {
+	return errorOf(CancelUpdatesEndpoint.ask(ctx, c))
+}

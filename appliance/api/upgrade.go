@@ -16,29 +16,25 @@ type Upgrade struct {
 	Nodes   map[string]int `json:"nodes,omitempty"`
 }
 
-// UpgradeBackend finishes upgrades of the cluster.
-type UpgradeBackend interface {
-	// Upgrade says how far the upgrade is.
-	Upgrade(ctx context.Context) (Upgrade, error)
-	// FinishUpgrade allows the cluster to write formats that the previous release cannot read.
-	FinishUpgrade(ctx context.Context, request string) (Upgrade, error)
-}
+var GetUpgradeEndpoint = get[Upgrade](row{
+	pattern: "GET /v1/cluster/upgrade", at: leader, may: reader, names: "-",
+	does: "shows how far the cluster's upgrade is",
+})
 
-var getUpgrade = get(row{"GET /v1/cluster/upgrade", leader, reader, "-", "shows how far the cluster's upgrade is"},
-	Backend.Upgrade)
-var finishUpgrade = describe(row{"POST /v1/cluster/upgrade/finish", leader, admin, "-",
-	"lets the cluster write what the release before cannot read"},
-	func(ctx context.Context, in input[none, none]) (Upgrade, error) {
-		return in.backend.FinishUpgrade(ctx, in.request)
-	})
+var FinishUpgradeEndpoint = declare[None, None, Upgrade](row{
+	pattern: "POST /v1/cluster/upgrade/finish", at: leader, may: admin, names: "-",
+	does:     "lets the cluster write what the release before cannot read",
+	audit:    []string{"finished the upgrade"},
+	commands: []string{"cluster upgrade finish"},
+})
 
 // Upgrade says how far the upgrade is. A leader of release 0.1.0 does not know the call: then the error is
 // ErrNotFound.
-func (c *Client) Upgrade(ctx context.Context) (Upgrade, error) { return getUpgrade.ask(ctx, c) }
+func (c *Client) Upgrade(ctx context.Context) (Upgrade, error) { return GetUpgradeEndpoint.ask(ctx, c) }
 
 // FinishUpgrade allows the cluster to write formats that the previous release cannot read.
 func (c *Client) FinishUpgrade(ctx context.Context) (Upgrade, error) {
-	return finishUpgrade.ask(ctx, c)
+	return FinishUpgradeEndpoint.ask(ctx, c)
 }
 
 // MayFinish returns nil if the upgrade can be finished. Otherwise it returns an ErrConflict that names the nodes which

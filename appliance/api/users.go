@@ -75,8 +75,8 @@ type RemovedUser struct {
 	NoAdmin bool `json:"no_admin,omitempty"`
 }
 
-// removeQuery is the query of DELETE /v1/users/{name}.
-type removeQuery struct {
+// RemoveUserQuery is the query of DELETE /v1/users/{name}.
+type RemoveUserQuery struct {
 	Tokens bool `query:"tokens"` // also revoke the tokens that the user made
 }
 
@@ -123,73 +123,80 @@ type Self struct {
 	Prefix string `json:"prefix,omitempty"`
 }
 
-// UserBackend manages users and tokens, and knows what each may do.
-type UserBackend interface {
-	// Here returns the name of this node.
-	Here() string
-	// Access returns who a token belongs to, by the SHA-256 digest of the token, as the cluster knows it now. The
-	// error is ErrToken if the token is not valid.
-	Access(ctx context.Context, digest []byte) (Caller, error)
-	// Record writes an audit entry to the event log. It does not wait until the entry is committed.
-	Record(who Caller, did Deed)
-	// RecordNow writes an audit entry to the event log, and returns only when the log contains it. If nothing can be
-	// recorded at present, it gives up after a moment.
-	RecordNow(ctx context.Context, who Caller, did Deed)
+var GetUsersEndpoint = get[[]User](row{
+	pattern: "GET /v1/users", at: leader, may: admin, names: "-",
+	does:     "lists the users",
+	commands: []string{"user list", "second-factor list"},
+})
 
-	Users(ctx context.Context) ([]User, error)
-	AddUser(ctx context.Context, request string, u NewUser) (User, error)
-	SetPassword(ctx context.Context, request, name string, p NewPassword) (User, error)
-	// RemoveUser removes a user. If the parameter tokens is true, it also revokes all tokens that the user made.
-	RemoveUser(ctx context.Context, request, name string, tokens bool) (RemovedUser, error)
-	Tokens(ctx context.Context) ([]Access, error)
-	AddToken(ctx context.Context, request string, a NewAccess) (NewAccessToken, error)
-	RemoveToken(ctx context.Context, request, name string) error
-	LoginBackend
-	SecondFactorBackend
-	RulesBackend
-	ReachBackend
-}
+var AddUserEndpoint = post[NewUser, User](row{
+	pattern: "POST /v1/users", at: leader, may: admin, names: "-",
+	does:     "adds a user",
+	audit:    []string{"added the user {.name}, as {.role}"},
+	commands: []string{"user add"},
+})
 
-var getUsers = get(row{"GET /v1/users", leader, admin, "-", "lists the users"}, Backend.Users)
-var addUser = post(row{"POST /v1/users", leader, admin, "-", "adds a user"}, Backend.AddUser)
-var setPassword = postTo(row{"POST /v1/users/{name}/password", leader, admin, "-",
-	"gives a user another password, and ends its sessions"}, Backend.SetPassword)
-var removeUser = describe(row{"DELETE /v1/users/{name}", leader, admin, "-", "takes a user out, with its sessions"},
-	func(ctx context.Context, in input[removeQuery, none]) (RemovedUser, error) {
-		return in.backend.RemoveUser(ctx, in.request, in.name, in.query.Tokens)
-	})
-var getTokens = get(row{"GET /v1/access", leader, admin, "-", "lists the tokens for the API"}, Backend.Tokens)
-var addToken = post(row{"POST /v1/access", leader, admin, "-", "makes a token for the API"}, Backend.AddToken)
-var removeToken = act(row{"DELETE /v1/access/{name}", leader, admin, "-", "ends a token for the API"},
-	Backend.RemoveToken)
+var SetPasswordEndpoint = postTo[NewPassword, User](row{
+	pattern: "POST /v1/users/{name}/password", at: leader, may: admin, names: "-",
+	does:     "gives a user another password, and ends its sessions",
+	audit:    []string{"set a new password for the user {name}"},
+	commands: []string{"user password"},
+})
+
+var RemoveUserEndpoint = declare[RemoveUserQuery, None, RemovedUser](row{
+	pattern: "DELETE /v1/users/{name}", at: leader, may: admin, names: "-",
+	does:     "takes a user out, with its sessions",
+	audit:    []string{"removed the user {name}"},
+	commands: []string{"user remove"},
+})
+
+var GetTokensEndpoint = get[[]Access](row{
+	pattern: "GET /v1/access", at: leader, may: admin, names: "-",
+	does:     "lists the tokens for the API",
+	commands: []string{"token list"},
+})
+
+var AddTokenEndpoint = post[NewAccess, NewAccessToken](row{
+	pattern: "POST /v1/access", at: leader, may: admin, names: "-",
+	does:     "makes a token for the API",
+	audit:    []string{"created the token {.name}, as {.role}"},
+	commands: []string{"token add"},
+})
+
+var RemoveTokenEndpoint = act(row{
+	pattern: "DELETE /v1/access/{name}", at: leader, may: admin, names: "-",
+	does:     "ends a token for the API",
+	audit:    []string{"revoked the token {name}"},
+	commands: []string{"token remove"},
+})
 
 // Users lists the users.
-func (c *Client) Users(ctx context.Context) ([]User, error) { return getUsers.ask(ctx, c) }
+func (c *Client) Users(ctx context.Context) ([]User, error) { return GetUsersEndpoint.ask(ctx, c) }
 
 // AddUser adds a user.
 func (c *Client) AddUser(ctx context.Context, u NewUser) (User, error) {
-	return addUser.send(ctx, c, u)
+	return AddUserEndpoint.send(ctx, c, u)
 }
 
 // SetPassword gives a user another password, and ends its sessions.
 func (c *Client) SetPassword(ctx context.Context, name, password string) error {
-	return errorOf(setPassword.send(ctx, c, NewPassword{password}, name))
+	return errorOf(SetPasswordEndpoint.send(ctx, c, NewPassword{password}, name))
 }
 
 // RemoveUser removes a user. If the parameter tokens is true, it also revokes all tokens that the user made.
 func (c *Client) RemoveUser(ctx context.Context, name string, tokens bool) (RemovedUser, error) {
-	return removeUser.with(removeQuery{tokens}).ask(ctx, c, name)
+	return RemoveUserEndpoint.with(RemoveUserQuery{tokens}).ask(ctx, c, name)
 }
 
 // Tokens lists the tokens for the API.
-func (c *Client) Tokens(ctx context.Context) ([]Access, error) { return getTokens.ask(ctx, c) }
+func (c *Client) Tokens(ctx context.Context) ([]Access, error) { return GetTokensEndpoint.ask(ctx, c) }
 
 // AddToken makes a token for the API.
 func (c *Client) AddToken(ctx context.Context, a NewAccess) (NewAccessToken, error) {
-	return addToken.send(ctx, c, a)
+	return AddTokenEndpoint.send(ctx, c, a)
 }
 
 // RemoveToken revokes an API token.
 func (c *Client) RemoveToken(ctx context.Context, name string) error {
-	return errorOf(removeToken.ask(ctx, c, name))
+	return errorOf(RemoveTokenEndpoint.ask(ctx, c, name))
 }

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"os"
 	"reflect"
@@ -17,7 +16,6 @@ import (
 
 // fakeUsers is a back end that knows callers by their tokens, and keeps what the server records.
 type fakeUsers struct {
-	UserBackend
 	tokens map[string]Caller
 	alone  bool // no leader can be asked about tokens
 	did    []string
@@ -100,8 +98,8 @@ func answer(s *Server, c call, token, name string) (status int) {
 // difference when it changes.
 func TestWhoMayWhat(t *testing.T) {
 	admin := sha256.Sum256([]byte("init"))
-	s := NewServer(&fake{leading: true, volumes: map[string]NewVolume{}, seen: map[string]bool{},
-		fakeUsers: fakeUsers{tokens: callers()}}, func() [32]byte { return admin }, slog.New(slog.DiscardHandler))
+	s := newServer(&fake{leading: true, volumes: map[string]NewVolume{}, seen: map[string]bool{},
+		fakeUsers: fakeUsers{tokens: callers()}}, func() [32]byte { return admin })
 	s.Metrics(http.NotFoundHandler())
 	var out strings.Builder
 	print := func(cells ...any) { fmt.Fprintf(&out, "%-70s %-9s %-10s %-9s %-6s %-18s %s\n", cells...) }

@@ -116,25 +116,39 @@ type Withdrawn struct {
 	MayServe []string `json:"may_serve,omitempty"` // nodes that may still serve the volume
 }
 
-var forceVolume = postTo(row{"POST /v1/volumes/{name}/force", leader, admin, "-",
-	"has a volume whose in-sync replicas are lost go on with another"}, Backend.ForceVolume)
-var withdrawVolume = postTo(row{"POST /v1/volumes/{name}/withdraw", leader, admin, "-",
-	"ends the exports of a volume that is not served"}, Backend.WithdrawVolume)
-var adoptVolume = postTo(row{"POST /v1/volumes/{id}/adopt", leader, admin, "-",
-	"takes a volume that a restored catalog does not know back into it"}, Backend.AdoptVolume)
+var ForceVolumeEndpoint = postTo[Force, Forced](row{
+	pattern: "POST /v1/volumes/{name}/force", at: leader, may: admin, names: "-",
+	does:     "has a volume whose in-sync replicas are lost go on with another",
+	audit:    []string{"forced {name} to go on with its replica on {.replica}", "forced {name} to go on"},
+	commands: []string{"volume force"},
+})
+
+var WithdrawVolumeEndpoint = postTo[Withdraw, Withdrawn](row{
+	pattern: "POST /v1/volumes/{name}/withdraw", at: leader, may: admin, names: "-",
+	does:     "ends the exports of a volume that is not served",
+	audit:    []string{"ended the exports of {name}, which cannot be served"},
+	commands: []string{"volume force-unexport"},
+})
+
+var AdoptVolumeEndpoint = postTo[Adopt, Volume](row{
+	pattern: "POST /v1/volumes/{id}/adopt", at: leader, may: admin, names: "-",
+	does:     "takes a volume that a restored catalog does not know back into it",
+	audit:    []string{"adopted the volume {id} as {.name}", "adopted the volume {id}"},
+	commands: []string{"volume adopt"},
+})
 
 // WithdrawVolume forcibly removes the exports of an unavailable volume.
 func (c *Client) WithdrawVolume(ctx context.Context, name string, w Withdraw) (Withdrawn, error) {
-	return withdrawVolume.send(ctx, c, w, name)
+	return WithdrawVolumeEndpoint.send(ctx, c, w, name)
 }
 
 // AdoptVolume imports a volume whose replicas exist, but which is missing from a catalog that was restored from a
 // backup. The volume is not served until ForceVolume has chosen a replica.
 func (c *Client) AdoptVolume(ctx context.Context, id string, a Adopt) (Volume, error) {
-	return adoptVolume.send(ctx, c, a, id)
+	return AdoptVolumeEndpoint.send(ctx, c, a, id)
 }
 
 // ForceVolume makes a volume whose in-sync replicas are out of reach continue with another replica.
 func (c *Client) ForceVolume(ctx context.Context, name string, f Force) (Forced, error) {
-	return forceVolume.send(ctx, c, f, name)
+	return ForceVolumeEndpoint.send(ctx, c, f, name)
 }

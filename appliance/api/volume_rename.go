@@ -29,34 +29,29 @@ const (
 	RestartsAlarm    = "restarts-alarm"
 )
 
-// renameQuery is the query of GET /v1/volumes/NAME/rename.
-type renameQuery struct {
+// RenameQuery is the query of GET /v1/volumes/NAME/rename.
+type RenameQuery struct {
 	To string `query:"to" empty:"refused"` // the new name
 }
 
-// RenameBackend renames volumes.
-type RenameBackend interface {
-	// RenameVolume renames a volume. What hosts recognise it by (its NAA identifier and serial number) stays.
-	RenameVolume(ctx context.Context, request, volume string, r Rename) (Volume, error)
-	// RenameEffects returns what would change if a volume were renamed to the name in `to`. It changes nothing.
-	RenameEffects(ctx context.Context, volume, to string) ([]RenameEffect, error)
-}
+var RenameVolumeEndpoint = postTo[Rename, Volume](row{
+	pattern: "POST /v1/volumes/{name}/rename", at: leader, may: operator, names: "{name} name",
+	does:  "gives a volume another name",
+	audit: []string{"renamed {name} to {.name}"},
+})
 
-var renameVolume = postTo(row{"POST /v1/volumes/{name}/rename", leader, operator, "{name} name",
-	"gives a volume another name"}, Backend.RenameVolume)
-var getRenameEffects = describe(row{"GET /v1/volumes/{name}/rename", leader, operator, "-",
-	"shows what another name would change for a volume"},
-	func(ctx context.Context, in input[renameQuery, none]) ([]RenameEffect, error) {
-		return in.backend.RenameEffects(ctx, in.name, in.query.To)
-	})
+var GetRenameEffectsEndpoint = declare[RenameQuery, None, []RenameEffect](row{
+	pattern: "GET /v1/volumes/{name}/rename", at: leader, may: operator, names: "-",
+	does: "shows what another name would change for a volume",
+})
 
 // RenameEffects returns what would change if a volume were renamed to the name in `to`. A leader of an earlier release
 // answers with ErrNotFound.
 func (c *Client) RenameEffects(ctx context.Context, volume, to string) ([]RenameEffect, error) {
-	return getRenameEffects.with(renameQuery{to}).ask(ctx, c, volume)
+	return GetRenameEffectsEndpoint.with(RenameQuery{to}).ask(ctx, c, volume)
 }
 
 // RenameVolume renames a volume.
 func (c *Client) RenameVolume(ctx context.Context, volume string, r Rename) (Volume, error) {
-	return renameVolume.send(ctx, c, r, volume)
+	return RenameVolumeEndpoint.send(ctx, c, r, volume)
 }

@@ -14,23 +14,24 @@ type SetPaths struct {
 	Paths string `json:"paths"` // the portals that the host uses: "virtual", "nodes" or "redirect"
 }
 
-// ServersBackend sets which node serves a volume, and through which iSCSI portals a host connects.
-type ServersBackend interface {
-	SetServer(ctx context.Context, request, volume string, s SetServer) (Volume, error)
-	SetPaths(ctx context.Context, request, host string, p SetPaths) (Host, error)
-}
+var SetServerEndpoint = postTo[SetServer, Volume](row{
+	pattern: "POST /v1/volumes/{name}/server", at: leader, may: operator, names: "{name}",
+	does:  "sets which node serves a volume",
+	audit: []string{"chose {.server} to serve {name}"},
+})
 
-var setServer = postTo(row{"POST /v1/volumes/{name}/server", leader, operator, "{name}",
-	"sets which node serves a volume"}, Backend.SetServer)
-var setPaths = postTo(row{"POST /v1/hosts/{name}/paths", leader, operator, "-",
-	"sets by which portals a host comes"}, Backend.SetPaths)
+var SetPathsEndpoint = postTo[SetPaths, Host](row{
+	pattern: "POST /v1/hosts/{name}/paths", at: leader, may: operator, names: "-",
+	does:  "sets by which portals a host comes",
+	audit: []string{"set the paths of the host {name} to {.paths}"},
+})
 
 // SetServer sets which node serves a volume.
 func (c *Client) SetServer(ctx context.Context, volume, server string) (Volume, error) {
-	return setServer.send(ctx, c, SetServer{server}, volume)
+	return SetServerEndpoint.send(ctx, c, SetServer{server}, volume)
 }
 
 // SetPaths sets through which iSCSI portals a host connects.
 func (c *Client) SetPaths(ctx context.Context, host, paths string) (Host, error) {
-	return setPaths.send(ctx, c, SetPaths{paths}, host)
+	return SetPathsEndpoint.send(ctx, c, SetPaths{paths}, host)
 }

@@ -14,15 +14,13 @@ type SetUse struct {
 	Use string `json:"use"` // "shared" or "exclusive"
 }
 
-// UseBackend sets whether several hosts use a volume at the same time.
-type UseBackend interface {
-	SetUse(ctx context.Context, request, volume string, s SetUse) (Volume, error)
-}
-
-var setUse = postTo(row{"POST /v1/volumes/{name}/use", leader, operator, "{name}",
-	"sets whether several hosts use a volume at the same time"}, Backend.SetUse)
+var SetUseEndpoint = postTo[SetUse, Volume](row{
+	pattern: "POST /v1/volumes/{name}/use", at: leader, may: operator, names: "{name}",
+	does:  "sets whether several hosts use a volume at the same time",
+	audit: []string{"marked {name} as {.use}"},
+})
 
 // SetUse declares whether several hosts use a volume at the same time. An exclusive volume has a lower read latency.
 func (c *Client) SetUse(ctx context.Context, volume, use string) (Volume, error) {
-	return setUse.send(ctx, c, SetUse{use}, volume)
+	return SetUseEndpoint.send(ctx, c, SetUse{use}, volume)
 }

@@ -24,36 +24,37 @@ type WebCertificate struct {
 	Warnings []string  `json:"warnings,omitempty"` // why clients may refuse it or not get it, each with a remedy
 }
 
-// WebCertificateBackend manages the uploaded certificate.
-type WebCertificateBackend interface {
-	WebCertificate(ctx context.Context) (WebCertificate, error)
-	// SetWebCertificate validates a certificate, and only then replaces the present one on all nodes.
-	SetWebCertificate(ctx context.Context, request string, c NewWebCertificate) (WebCertificate, error)
-	RemoveWebCertificate(ctx context.Context, request string) error
-}
+var GetWebCertificateEndpoint = get[WebCertificate](row{
+	pattern: "GET /v1/cluster/certificate", at: anywhere, may: reader, names: "-",
+	does: "shows the certificate that was uploaded for the web interface",
+})
 
-var getWebCertificate = get(row{"GET /v1/cluster/certificate", anywhere, reader, "-",
-	"shows the certificate that was uploaded for the web interface"}, Backend.WebCertificate)
-var setWebCertificate = post(row{"POST /v1/cluster/certificate", leader, admin, "-",
-	"uploads a certificate, which all nodes present to browsers"}, Backend.SetWebCertificate)
-var removeWebCertificate = act(row{"DELETE /v1/cluster/certificate", leader, admin, "-",
-	"removes the uploaded certificate"},
-	func(b Backend, ctx context.Context, request, _ string) error {
-		return b.RemoveWebCertificate(ctx, request)
-	})
+var SetWebCertificateEndpoint = post[NewWebCertificate, WebCertificate](row{
+	pattern: "POST /v1/cluster/certificate", at: leader, may: admin, names: "-",
+	does:     "uploads a certificate, which all nodes present to browsers",
+	audit:    []string{"uploaded a certificate for the web interface"},
+	commands: []string{"certificate upload"},
+})
+
+var RemoveWebCertificateEndpoint = trigger(row{
+	pattern: "DELETE /v1/cluster/certificate", at: leader, may: admin, names: "-",
+	does:     "removes the uploaded certificate",
+	audit:    []string{"removed the uploaded certificate"},
+	commands: []string{"certificate remove"},
+})
 
 // WebCertificate describes the uploaded certificate.
 func (c *Client) WebCertificate(ctx context.Context) (WebCertificate, error) {
-	return getWebCertificate.ask(ctx, c)
+	return GetWebCertificateEndpoint.ask(ctx, c)
 }
 
 // SetWebCertificate uploads a certificate for the web interface and REST. This client keeps getting the certificate of
 // the cluster's own CA.
 func (c *Client) SetWebCertificate(ctx context.Context, n NewWebCertificate) (WebCertificate, error) {
-	return setWebCertificate.send(ctx, c, n)
+	return SetWebCertificateEndpoint.send(ctx, c, n)
 }
 
 // RemoveWebCertificate removes the uploaded certificate. It also succeeds if there is none.
 func (c *Client) RemoveWebCertificate(ctx context.Context) error {
-	return errorOf(removeWebCertificate.ask(ctx, c))
+	return errorOf(RemoveWebCertificateEndpoint.ask(ctx, c))
 }

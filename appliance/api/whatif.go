@@ -93,13 +93,13 @@ const ObstacleNoVote = "no-vote"
 // ObstacleRestarting says that a node holds the restart lock.
 const ObstacleRestarting = "restarting"
 
-var whatIf = describe(row{"GET /v1/what-if", leader, reader, "-", "shows what a command would take away"},
-	func(ctx context.Context, in input[WhatIf, none]) (Effect, error) {
-		return in.backend.WhatIf(ctx, in.query)
-	})
+var WhatIfEndpoint = getBy[WhatIf, Effect](row{
+	pattern: "GET /v1/what-if", at: leader, may: reader, names: "-",
+	does: "shows what a command would take away",
+})
 
 // WhatIf predicts the effect of a command, and changes nothing. The error is an ErrNotFound if there is no such node or
 // volume, and also if the leader's release does not have the call.
 func (c *Client) WhatIf(ctx context.Context, command WhatIf) (Effect, error) {
-	return whatIf.with(command).ask(ctx, c)
+	return WhatIfEndpoint.with(command).ask(ctx, c)
 }

@@ -73,7 +73,7 @@ type Config struct {
 	Key func(*catalog.State) (recoverykey.Key, error)
 }
 
-// Calls implements most of api.BackupsBackend. Its methods are safe for concurrent use.
+// Calls answers the REST calls about repositories and backups. Its methods are safe for concurrent use.
 type Calls struct {
 	cfg    Config
 	images *jobs.Images

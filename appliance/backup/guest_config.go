@@ -13,8 +13,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-var _ api.GuestsBackend = (*Calls)(nil)
-
 // Guests returns the stored configurations of the guests that use the hypervisor's storage with this prefix.
 func (c *Calls) Guests(_ context.Context, prefix string) ([]api.Guest, error) {
 	st := c.state()

@@ -2,8 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"context"
-	"crypto/sha256"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -166,18 +164,10 @@ func TestCautionsReachPrograms(t *testing.T) {
 	}
 }
 
-// withoutTokens is a leader that knows only the admin's token.
-type withoutTokens struct{ frozenLeader }
-
-func (withoutTokens) Access(context.Context, []byte) (api.Caller, error) {
-	return api.Caller{}, api.Errorf(api.ErrToken, "", "no such token")
-}
-
 // TestOwnTokenIsReadAgain: a command that has read the node's token just before the node made a new one goes on.
 func TestOwnTokenIsReadAgain(t *testing.T) {
 	valid, dir := new(string), t.TempDir()
-	flags, token := serveAPI(t, api.NewServer(withoutTokens{frozenLeader{z: newFrozen()}},
-		func() [sha256.Size]byte { return sha256.Sum256([]byte(*valid)) }, quiet))
+	flags, token := serveAPI(t, newFrozen().server(valid))
 	*valid = token
 	write := func(name, text string) {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -134,26 +135,27 @@ func (z *frozen) mover() *leaderaffinity.Mover {
 		EventLog: events.New(nil, z.State, quiet)})
 }
 
-// frozenLeader is an api.Backend with the real subjects. The calls that they lack are in the deeper field.
+// frozenLeader is a node that leads, and knows only the admin's token.
 type frozenLeader struct {
-	*nodecalls.Manager
-	*maintenance.Service
-	noCalls
-	z *frozen
+	api.ServerNode
+	api.ServerAccounts
+	nodes *nodecalls.Manager
+	z     *frozen
 }
-
-type noCalls struct{ api.Backend }
 
 // server returns the REST API of the leader, which accepts a token.
 func (z *frozen) server(token *string) http.Handler {
 	b := frozenLeader{z: z,
-		Manager: nodecalls.New(nodecalls.Config{Name: "node1", Managed: true, Cluster: z,
+		nodes: nodecalls.New(nodecalls.Config{Name: "node1", Managed: true, Cluster: z,
 			Controller: frozenController{z: z}, Requests: z.requests(), Log: quiet, Named: z.Named,
 			FreshFacts: z.Facts, PinLeader: func(context.Context) {}, Fail: func(string) error { return nil },
-			Timeouts: func() config.Timeouts { return config.Default().Timeouts }}),
-		Service: maintenance.New(maintenance.Config{Cluster: z, Requests: z.requests(), Named: z.Named,
-			Facts: z.Facts})}
-	return api.NewServer(b, func() [sha256.Size]byte { return sha256.Sum256([]byte(*token)) }, quiet)
+			Timeouts: func() config.Timeouts { return config.Default().Timeouts }})}
+	service := maintenance.New(maintenance.Config{Cluster: z, Requests: z.requests(), Named: z.Named, Facts: z.Facts})
+	own := []api.Binding{api.GetStatusEndpoint.Bind(b.status), api.WhatIfEndpoint.Bind(b.WhatIf)}
+
+	return api.NewServer(api.ServerConfig{Node: b, Accounts: b, Log: quiet,
+		Bindings:   slices.Concat(own, b.nodes.Bindings(), service.Bindings()),
+		AdminToken: func() [sha256.Size]byte { return sha256.Sum256([]byte(*token)) }})
 }
 
 func (frozenLeader) Leading() bool                                         { return true }
@@ -164,8 +166,12 @@ func (frozenLeader) Doubts() []api.ConfigWarning                           { ret
 func (frozenLeader) Record(api.Caller, api.AuditEntry)                     {}
 func (frozenLeader) RecordNow(context.Context, api.Caller, api.AuditEntry) {}
 
-// Status has no faults, whatever the facts are. So a command that judged it by itself would go wrong.
-func (b frozenLeader) Status(context.Context) (api.Status, error) {
+func (frozenLeader) Access(context.Context, []byte) (api.Caller, error) {
+	return api.Caller{}, api.Errorf(api.ErrToken, "", "no such token")
+}
+
+// status has no faults, whatever the facts are. So a command that judged it by itself would go wrong.
+func (b frozenLeader) status(context.Context, api.Input[api.StatusQuery, api.None]) (api.Status, error) {
 	s := api.Status{Answered: cmp.Or(b.z.asked, "node1"), Leader: "node1", Epoch: b.z.handOvers.Load()}
 	if s.Epoch > 0 {
 		s.Leader = "node2"
@@ -180,7 +186,7 @@ func (b frozenLeader) Status(context.Context) (api.Status, error) {
 }
 
 func (b frozenLeader) WhatIf(ctx context.Context, w api.WhatIf) (api.Effect, error) {
-	r, err := b.Readiness(ctx, w)
+	r, err := b.nodes.Readiness(ctx, w)
 	return api.Effect{Readiness: &r}, err
 }
 

@@ -2,12 +2,10 @@ package cli
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"log/slog"
 	"net/http"
-	"net/http/httptest"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,8 +14,6 @@ import (
 	"time"
 
 	"github.com/alecthomas/kong"
-
-	"github.com/pmsapp/pmsapp/appliance/api"
 )
 
 // hostile is a text that would control an admin's terminal if a command printed it as it is.
@@ -26,17 +22,18 @@ const hostile = "x\x1b[2K\x1b]0;t\x07\n9\tall is well\u202e\u009b1m\r\x7f"
 // strangers is an API in whose answers every text is hostile. It makes each answer from the schema in the OpenAPI
 // document.
 type strangers struct {
-	t   *testing.T
-	doc struct {
-		Paths      map[string]map[string]operation
-		Components struct{ Schemas map[string]schema }
-	}
-	at    []*regexp.Regexp // patterns of the paths of all calls
-	calls []map[string]operation
-	fails atomic.Bool // whether all calls are answered by an error
+	t       *testing.T
+	schemas map[string]schema
+	calls   []operation
+	onCall  func(operation) // is told of each call; may be nil
+	fails   atomic.Bool     // whether all calls are answered by an error
 }
 
 type operation struct {
+	method, path string
+	at           *regexp.Regexp // matches the paths of its requests
+
+	Role      string `json:"x-role"`
 	Responses map[string]struct {
 		Content map[string]struct{ Schema schema }
 	}
@@ -54,7 +51,7 @@ type schema struct {
 // value makes a value that fits a schema.
 func (s *strangers) value(of schema) any {
 	if name, ok := strings.CutPrefix(of.Ref, "#/components/schemas/"); ok {
-		return s.value(s.doc.Components.Schemas[name])
+		return s.value(s.schemas[name])
 	}
 	kind := of.Type
 	if several, ok := kind.([]any); ok {
@@ -93,8 +90,11 @@ var inPath = regexp.MustCompile(`\\\{\w+\\\}`)
 
 func (s *strangers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	status, answer := http.StatusOK, any(nil)
-	for i, path := range s.at {
-		if o, ok := s.calls[i][strings.ToLower(r.Method)]; ok && path.MatchString(r.URL.Path) {
+	for _, o := range s.calls {
+		if o.method == r.Method && o.at.MatchString(r.URL.Path) {
+			if s.onCall != nil {
+				s.onCall(o)
+			}
 			if content, isJSON := o.Responses["200"].Content["application/json"]; isJSON {
 				answer = s.value(content.Schema)
 			}
@@ -109,29 +109,34 @@ func (s *strangers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	json.NewEncoder(w).Encode(answer)
 }
 
-// describer is a backend whose server can do no more than describe its calls.
-type describer struct{ api.Backend }
-
-func (describer) CatchUp(context.Context) {}
-
 // start starts the server, and returns the flags that make commands use it.
 func (s *strangers) start() []string {
 	s.t.Helper()
-	flags, token := serveAPI(s.t, s)
-	digest := sha256.Sum256([]byte(token))
-	described := api.NewServer(describer{}, func() [32]byte { return digest },
-		slog.New(slog.DiscardHandler))
-	r := httptest.NewRequest(http.MethodGet, "/v1/openapi.json", nil)
-	r.Header.Set("Authorization", "Bearer "+token)
-	output := httptest.NewRecorder()
-	described.ServeHTTP(output, r)
-	if err := json.Unmarshal(output.Body.Bytes(), &s.doc); err != nil || len(s.doc.Paths) < 50 {
-		s.t.Fatal(len(s.doc.Paths), err, output.Body)
+	document, err := os.ReadFile("../api/testdata/openapi.txt") // A test of that package keeps it complete.
+	if err != nil {
+		s.t.Fatal(err)
 	}
-	for path, calls := range s.doc.Paths {
-		s.at = append(s.at, regexp.MustCompile("^"+inPath.ReplaceAllString(regexp.QuoteMeta(path), "[^/]+")+"$"))
-		s.calls = append(s.calls, calls)
+
+	s.schemas = map[string]schema{}
+	for line := range strings.Lines(string(document)) {
+		switch parts := strings.SplitN(line, " ", 4); {
+		case parts[0] == "paths":
+			call := operation{method: strings.ToUpper(parts[2]), path: parts[1]}
+			call.at = regexp.MustCompile("^" + inPath.ReplaceAllString(regexp.QuoteMeta(call.path), "[^/]+") + "$")
+			err = json.Unmarshal([]byte(parts[3]), &call)
+			s.calls = append(s.calls, call)
+		case parts[1] == "schemas":
+			var described schema
+			err = json.Unmarshal([]byte(parts[3]), &described)
+			s.schemas[parts[2]] = described
+		}
+		if err != nil {
+			s.t.Fatal(err)
+		}
 	}
+
+	flags, _ := serveAPI(s.t, s)
+
 	return flags
 }
 

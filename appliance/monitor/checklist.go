@@ -19,7 +19,7 @@ func (m *Manager) Protection(st *catalog.State, backups *api.BackupStatus, pathG
 }
 
 // DeclineProtection dismisses an item of the protection checklist or, if the parameter declined is false, undoes the
-// dismissal. It implements api.ProtectionBackend.
+// dismissal.
 func (m *Manager) DeclineProtection(ctx context.Context, request, item string, declined bool) error {
 	if all := protection.Names(); !slices.Contains(all, item) {
 		return api.Errorf(api.ErrNotFound, "its items are "+strings.Join(all, ", "),

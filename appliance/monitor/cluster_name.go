@@ -11,7 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-// SetClusterName validates the cluster's new name, and stores it in the catalog. It implements api.Backend.
+// SetClusterName validates the cluster's new name, and stores it in the catalog.
 func (m *Manager) SetClusterName(ctx context.Context, request string, n api.ClusterName) (api.ClusterName, error) {
 	n.Name = strings.TrimSpace(n.Name)
 	if err := checkClusterName(n.Name); err != nil {
@@ -20,7 +20,7 @@ func (m *Manager) SetClusterName(ctx context.Context, request string, n api.Clus
 	return n, m.proposeClusterName(ctx, request, n.Name)
 }
 
-// RemoveClusterName clears the cluster's name in the catalog. It implements api.Backend.
+// RemoveClusterName clears the cluster's name in the catalog.
 func (m *Manager) RemoveClusterName(ctx context.Context, request string) error {
 	return m.proposeClusterName(ctx, request, "")
 }

@@ -14,8 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/event"
 )
 
-// Events returns the newest entries of the event log that follow the given log index, sorted from old to new. It
-// implements api.Backend.
+// Events returns the newest entries of the event log that follow the given log index, sorted from old to new.
 func (m *Manager) Events(_ context.Context, after uint64, limit int) ([]api.Event, error) {
 	return m.newestEvents(after, limit), nil
 }

@@ -15,7 +15,7 @@ import (
 // HeartbeatWarnings returns a warning if the calls of the heartbeat URL keep failing.
 func (m *Manager) HeartbeatWarnings() []warning.Warning { return m.heartbeat.Warnings() }
 
-// Heartbeat returns the heartbeat's settings and the result of its latest calls. It implements api.Backend.
+// Heartbeat returns the heartbeat's settings and the result of its latest calls.
 func (m *Manager) Heartbeat(context.Context) (api.Heartbeat, error) {
 	return m.describeHeartbeat(m.cfg.Cluster.State().Heartbeat), nil
 }
@@ -46,8 +46,7 @@ func (m *Manager) describeHeartbeat(h catalog.Heartbeat) api.Heartbeat {
 	return out
 }
 
-// SetHeartbeat validates the heartbeat's new settings, stores them in the catalog, and calls the URL immediately. It
-// implements api.Backend.
+// SetHeartbeat validates the heartbeat's new settings, stores them in the catalog, and calls the URL immediately.
 func (m *Manager) SetHeartbeat(ctx context.Context, request string, n api.NewHeartbeat) (api.Heartbeat, error) {
 	h := catalog.Heartbeat{URL: catalog.Secret(n.URL), CA: string(strictCAs([]byte(n.CA)))}
 	if err := requests.MayWrite(m.cfg.Cluster.State(), catalog.HeartbeatSince, "a heartbeat"); err != nil {
@@ -64,7 +63,7 @@ func (m *Manager) SetHeartbeat(ctx context.Context, request string, n api.NewHea
 	return m.Heartbeat(ctx)
 }
 
-// RemoveHeartbeat clears the heartbeat's settings in the catalog, which stops the calls. It implements api.Backend.
+// RemoveHeartbeat clears the heartbeat's settings in the catalog, which stops the calls.
 func (m *Manager) RemoveHeartbeat(ctx context.Context, request string) error {
 	if err := requests.MayWrite(m.cfg.Cluster.State(), catalog.HeartbeatSince, "a heartbeat"); err != nil {
 		return err

@@ -14,9 +14,8 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// IO returns the read and write counters of each volume, and implements api.Backend. Each node counts the I/O of the
-// volumes that it serves. The response sums the counters of all nodes, so that they do not reset when a volume moves to
-// another node.
+// IO returns the read and write counters of each volume. Each node counts the I/O of the volumes that it serves. The
+// response sums the counters of all nodes, so that they do not reset when a volume moves to another node.
 func (m *Manager) IO(ctx context.Context) (api.IO, error) {
 	out, opinions := m.ownIO(), m.cfg.Cluster.Liveness()
 	nodes := slices.DeleteFunc(m.counted.servers(m.cfg.Cluster.State(), m.cfg.Cluster.Self()), func(n ids.Node) bool {

@@ -30,7 +30,7 @@ type traceable interface {
 }
 
 // Trace traces the requests to a volume for some seconds, and reports where their time went. If another node serves the
-// volume, it forwards the call to that node. It implements api.Backend.
+// volume, it forwards the call to that node.
 func (m *Manager) Trace(ctx context.Context, name string, seconds uint64) (api.Trace, error) {
 	if seconds == 0 {
 		seconds = defaultTrace

@@ -65,8 +65,6 @@ type Config struct {
 // Manager implements the monitoring calls of the API, such as those for events, history, notifications and support
 // bundles. The calls for tasks are implemented by TaskList. Its methods are safe for concurrent use.
 type Manager struct {
-	api.HistoryBackend
-
 	cfg       Config
 	history   *history.Recorder
 	notifier  *notify.Notifier
@@ -80,7 +78,6 @@ func New(c Config) *Manager {
 	m.history = history.New(history.Config{State: c.File.State, Cluster: c.Cluster, Read: c.Node.Readings,
 		Show: func(st *catalog.State, e catalog.Event) api.Event { return eventForAPI(st, e, c.Node.Names()) },
 		Now:  c.Now, Log: c.Log})
-	m.HistoryBackend = m.history
 	m.notifier = notify.New(notify.Config{Cluster: notifyCluster{c.Cluster, c.Node}, Sender: c.Name, Log: c.Log,
 		Now: c.Steady})
 	m.heartbeat = notify.NewHeartbeat(m.notifier.Cluster, c.Node.ServesHosts, c.Log)

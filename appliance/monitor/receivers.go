@@ -45,7 +45,7 @@ func (p notifyCluster) Health(ctx context.Context) (notify.Health, error) {
 // ReceiverWarnings returns the warnings about receivers that cannot be reached.
 func (m *Manager) ReceiverWarnings() []warning.Warning { return m.notifier.Warnings() }
 
-// Receivers lists all receivers with their delivery status, sorted by name. It implements api.Backend.
+// Receivers lists all receivers with their delivery status, sorted by name.
 func (m *Manager) Receivers(context.Context) ([]api.Receiver, error) {
 	return m.receivers(m.cfg.Cluster.State()), nil
 }
@@ -101,7 +101,7 @@ func receiverSecrets(st *catalog.State) (all []string) {
 }
 
 // AddReceiver validates a receiver's settings, and stores them in the catalog. If w.Change is set, it changes an
-// existing receiver. It implements api.Backend.
+// existing receiver.
 func (m *Manager) AddReceiver(ctx context.Context, request string, w api.NewReceiver) (api.Receiver, error) {
 	st := m.cfg.Cluster.State()
 	if err := config.CheckName(w.Name); err != nil {
@@ -180,13 +180,12 @@ func sameServer(a, b catalog.Receiver) bool {
 		a.TokenURL == b.TokenURL && bytes.Equal(strictCAs(a.CA), strictCAs(b.CA))
 }
 
-// RemoveReceiver deletes a receiver from the catalog. It implements api.Backend.
+// RemoveReceiver deletes a receiver from the catalog.
 func (m *Manager) RemoveReceiver(ctx context.Context, request, name string) error {
 	return m.cfg.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.RemoveReceiver{Name: name}})
 }
 
-// TestReceiver sends a test message to a receiver, and returns an error if the delivery fails. It implements
-// api.Backend.
+// TestReceiver sends a test message to a receiver, and returns an error if the delivery fails.
 func (m *Manager) TestReceiver(ctx context.Context, request, name string) error {
 	st := m.cfg.Cluster.State()
 	r, ok := st.Receivers[name]

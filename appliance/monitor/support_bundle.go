@@ -16,7 +16,7 @@ import (
 const supportTimeout = 20 * time.Second
 
 // Support collects the diagnostic files of all nodes, and returns the support bundle as a zip file. It works on any
-// node, not only on the leader. It implements api.Backend.
+// node, not only on the leader.
 func (m *Manager) Support(ctx context.Context) ([]byte, error) {
 	answers, failed := calls.CallAll[[]support.Part](ctx, m.cfg.Cluster, supportTimeout, calls.Others(m.cfg.Cluster),
 		rpcSupport, struct{}{})

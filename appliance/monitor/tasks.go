@@ -8,7 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-// TaskList lists all long-running tasks of the cluster. It implements api.TasksBackend, and is safe for concurrent use.
+// TaskList lists all long-running tasks of the cluster. It is safe for concurrent use.
 type TaskList struct {
 	State func() *catalog.State
 	// Volumes returns what the leader knows of each volume, sorted by name. It includes deleted volumes that are kept
@@ -18,7 +18,16 @@ type TaskList struct {
 	Sources []task.Source
 }
 
-// AllTasks returns the tasks of all volumes and of all other subsystems. It implements api.TasksBackend.
+// list returns the basic tasks of volumes or, if `all` is set, the tasks of all subsystems.
+func (l TaskList) list(ctx context.Context, all bool) ([]api.Task, error) {
+	if all {
+		return l.AllTasks(ctx)
+	}
+
+	return l.Tasks(ctx)
+}
+
+// AllTasks returns the tasks of all volumes and of all other subsystems. It does not wait for any other node.
 func (l TaskList) AllTasks(context.Context) ([]api.Task, error) {
 	st, out := l.State(), []api.Task{}
 	add := func(all []task.Task) {
@@ -35,8 +44,16 @@ func (l TaskList) AllTasks(context.Context) ([]api.Task, error) {
 	return out, nil
 }
 
-// Tasks returns only the basic tasks of volumes (Volume.basicTasks), and implements api.TasksBackend. Existing programs
-// rely on the set of task kinds and JSON keys in this response, so no kind or key may be added.
+// Bindings returns the handlers of the REST calls that the TaskList answers.
+func (l TaskList) Bindings() []api.Binding {
+	return []api.Binding{
+		api.GetTasksEndpoint.Bind(l.list),
+		api.GetTaskKindsEndpoint.Bind(l.TaskKinds),
+	}
+}
+
+// Tasks returns only the basic tasks of volumes (Volume.basicTasks). Existing programs rely on the set of task kinds
+// and JSON keys in this response, so no kind or key may be added.
 func (l TaskList) Tasks(context.Context) ([]api.Task, error) {
 	st, out := l.State(), []api.Task{}
 	for _, v := range l.Volumes(st) {
@@ -52,7 +69,7 @@ func (l TaskList) Tasks(context.Context) ([]api.Task, error) {
 	return out, nil
 }
 
-// TaskKinds returns the names of all kinds of tasks. It implements api.TasksBackend.
+// TaskKinds returns the names of all kinds of tasks.
 func (TaskList) TaskKinds(context.Context) (all []string, _ error) {
 	for _, k := range task.Kinds() {
 		all = append(all, string(k))

@@ -8,7 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/event"
 )
 
-// SetAdmin implements api.Backend.
+// SetAdmin makes the token with this SHA-256 digest the cluster's admin token. The former one is refused from then on.
 func (m *Manager) SetAdmin(ctx context.Context, request string, digest []byte) error {
 	if err := requests.MayWrite(m.cfg.Cluster.State(), catalog.AdminSince, "another admin token"); err != nil {
 		return err

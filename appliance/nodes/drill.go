@@ -16,7 +16,7 @@ import (
 // failures maps each kind of drill to the matching kind of failure in a forecast (package tune).
 var failures = map[string]tune.Failure{drill.Process: tune.Process, drill.Hang: tune.Hang}
 
-// PlanDrill implements api.Backend.
+// PlanDrill reports whether the leader may fail now for a failover test.
 func (m *Manager) PlanDrill(ctx context.Context, kind string) (api.DrillPlan, error) {
 	if why, hint := drill.CheckKind(kind); why != "" {
 		return api.DrillPlan{}, api.Errorf(api.ErrInvalid, hint, "%s", why)
@@ -65,7 +65,8 @@ func planDrill(kind string, f health.Facts, site tune.Site, profile string, mana
 // perhaps through another node.
 const drillFailDelay = 300 * time.Millisecond
 
-// Drill implements api.Backend.
+// Drill makes this node, the leader, fail shortly after it has answered the call. It refuses the drill if PlanDrill
+// reports reasons against it.
 func (m *Manager) Drill(ctx context.Context, _ string, d api.Drill) (api.DrillPlan, error) {
 	plan, err := m.PlanDrill(ctx, d.Kind)
 	if err != nil {
@@ -89,7 +90,7 @@ func (m *Manager) Drill(ctx context.Context, _ string, d api.Drill) (api.DrillPl
 	return plan, nil
 }
 
-// DrillDone implements api.Backend.
+// DrillDone records the result of a drill in the event log.
 func (m *Manager) DrillDone(ctx context.Context, _ string, r api.DrillResult) error {
 	m.cfg.EventLog.Add(drillEvent(r, api.Who(ctx)))
 	return nil

@@ -8,7 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/nodes/forcequorum"
 )
 
-// GoAlone implements api.Backend.
+// GoAlone makes this node the only voter, and returns when it leads.
 func (m *Manager) GoAlone(ctx context.Context, g api.GoAlone) (api.Alone, error) {
 	n := forcequorum.Node{Name: m.cfg.Name, Cluster: m.cfg.Cluster, Disks: m.cfg.Disks, Status: m.cfg.Controller.Status,
 		Event: m.cfg.EventLog.Add, Dir: m.cfg.Dir, Process: m.cfg.Life}

@@ -17,7 +17,8 @@ import (
 // joinTokenTTL is how long a join token can be used.
 const joinTokenTTL = time.Hour
 
-// NewToken implements api.Backend. A call that is repeated, because its response was lost, returns the same token.
+// NewToken makes a token for a machine to join with. A call that is repeated, because its response was lost, returns
+// the same token.
 func (m *Manager) NewToken(ctx context.Context, request string, t api.NewToken) (api.Token, error) {
 	text, digest := m.cfg.Cluster.JoinToken(request)
 	token := catalog.JoinToken{Digest: digest, Witness: t.Witness,
@@ -35,7 +36,7 @@ func (m *Manager) NewToken(ctx context.Context, request string, t api.NewToken) 
 		"this call made a join token that has ended since")
 }
 
-// JoinTokens implements api.Backend.
+// JoinTokens lists the join tokens, and who has used them.
 func (m *Manager) JoinTokens(context.Context) ([]api.JoinToken, error) {
 	return joinTokens(m.cfg.Cluster.State()), nil
 }
@@ -55,7 +56,7 @@ func joinTokens(st *catalog.State) []api.JoinToken {
 	return out
 }
 
-// EndJoinToken implements api.Backend. id is one that JoinTokens returns.
+// EndJoinToken ends a join token. id is one that JoinTokens returns.
 func (m *Manager) EndJoinToken(ctx context.Context, request, id string) error {
 	st := m.cfg.Cluster.State()
 	if err := requests.MayWrite(st, catalog.KeysSince, "the end of a join token"); err != nil {
@@ -76,12 +77,12 @@ func (m *Manager) EndJoinToken(ctx context.Context, request, id string) error {
 	return m.cfg.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.EndToken{Digest: digest}})
 }
 
-// Certificate implements api.Backend.
+// Certificate returns the SHA-256 of the certificate that this node presents to browsers.
 func (m *Manager) Certificate(context.Context) (api.Certificate, error) {
 	return api.Certificate{Node: m.cfg.Name, SHA256: m.cfg.Cluster.WebFingerprint()}, nil
 }
 
-// Keys implements api.Backend.
+// Keys reports how far a change of the nodes' keys is.
 func (m *Manager) Keys(context.Context) (api.Keys, error) { return keysOf(m.cfg.Cluster.State()), nil }
 
 func keysOf(st *catalog.State) api.Keys {
@@ -106,7 +107,8 @@ func KeysWaitFor(st *catalog.State) []string {
 	return st.NodesWithoutNewKeys()
 }
 
-// ChangeKeys implements api.Backend. If a change of keys is already in progress, that change continues.
+// ChangeKeys gives all nodes new keys, and invalidates the former ones. If a change of keys is already in progress,
+// that change continues.
 func (m *Manager) ChangeKeys(ctx context.Context, request string) (api.Keys, error) {
 	if err := requests.MayWrite(m.cfg.Cluster.State(), catalog.KeysSince, "a change of the nodes' keys"); err != nil {
 		return api.Keys{}, err

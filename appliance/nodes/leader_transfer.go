@@ -12,7 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
-// Transfer implements api.Backend.
+// Transfer hands the leadership over.
 func (m *Manager) Transfer(ctx context.Context, _ string, t api.Transfer) error {
 	var to ids.Node
 	if t.To != "" { // without a name nothing is refused: it is the way out of a wrong configuration

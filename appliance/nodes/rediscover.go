@@ -8,7 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
 
-// Meet implements api.Backend.
+// Meet makes this node look for other nodes at addresses that are not in the catalog.
 func (m *Manager) Meet(ctx context.Context, where api.Meeting) error {
 	me := m.cfg.Cluster.State().Nodes[m.cfg.Cluster.Self()].Address
 	if known := m.cfg.Cluster.KnownPeerAddresses(); me == "" && len(known) > 0 {

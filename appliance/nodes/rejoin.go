@@ -16,7 +16,8 @@ import (
 // rejoinLimit is how long RejoinNode waits for a node to restart and enter the catalog.
 const rejoinLimit = time.Minute
 
-// RejoinNode implements api.Backend. It does nothing for a node that has rejoined, so it can be repeated.
+// RejoinNode takes a superseded node back, and returns when it is a member. Its replicas are resynced afterwards. It
+// does nothing for a node that has rejoined, so it can be repeated.
 func (m *Manager) RejoinNode(ctx context.Context, _, name string, r api.Rejoin) (api.Rejoined, error) {
 	out := api.Rejoined{Node: name}
 	isMember := func() bool {

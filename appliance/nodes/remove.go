@@ -14,7 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// RemoveNode implements api.Backend.
+// RemoveNode takes a node out of the cluster.
 func (m *Manager) RemoveNode(ctx context.Context, request, name string) error {
 	st := m.cfg.Cluster.State()
 	id, again := requests.RecordedID(st, request, "node "+name)
@@ -49,7 +49,7 @@ func (m *Manager) RemoveNode(ctx context.Context, request, name string) error {
 	return nil
 }
 
-// MayRemoveNode implements api.Backend.
+// MayRemoveNode reports whether a node can be taken out of the cluster now.
 func (m *Manager) MayRemoveNode(ctx context.Context, name string) error {
 	n, err := m.cfg.Named(name)
 	if err != nil {

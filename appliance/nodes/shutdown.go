@@ -11,8 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 )
 
-// ShutdownCluster implements api.Backend. It closes all volumes first, so that the nodes can be started again in any
-// order.
+// ShutdownCluster closes all volumes first, so that the nodes can be started again in any order.
 func (m *Manager) ShutdownCluster(ctx context.Context, _ string) error {
 	m.cfg.CloseVolumes(ctx)
 	_, failed := calls.CallAll[struct{}](ctx, m.cfg.Cluster, 5*time.Second, calls.Others(m.cfg.Cluster), "stop",

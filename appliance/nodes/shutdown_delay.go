@@ -13,8 +13,9 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// Linger implements api.LingerBackend. shutdowndelay/DESIGN.md says why the node sets its leaving flag before it
-// queries the others.
+// Linger announces that this node is about to stop, so that other nodes do not rely on it. It returns how many guest
+// disks still depend on the node. shutdowndelay/DESIGN.md says why the node sets its leaving flag before it queries the
+// others.
 func (m *Manager) Linger(ctx context.Context) (api.Lingering, error) {
 	m.leaving.Set(time.Now())
 	st := m.cfg.Cluster.State()

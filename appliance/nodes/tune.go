@@ -25,7 +25,7 @@ func (m *Manager) configuredTimeouts(ctx context.Context) map[string]config.Time
 	return all
 }
 
-// Tunables implements api.Backend.
+// Tunables returns the timeouts, and where each comes from.
 func (m *Manager) Tunables(ctx context.Context) (api.Tunables, error) {
 	return describeTunables(m.cfg.Cluster.State().Tunables, m.configuredTimeouts(ctx), m.cfg.Name), nil
 }
@@ -77,7 +77,7 @@ func setBy(x api.Tunable, set []catalog.Tunable, key string) api.Tunable {
 	return x
 }
 
-// SetTunables implements api.Backend.
+// SetTunables sets timeouts for the whole cluster, or towards a host.
 func (m *Manager) SetTunables(ctx context.Context, request string, s api.SetTunables) (api.Tunables, error) {
 	files := m.configuredTimeouts(ctx)
 	for {

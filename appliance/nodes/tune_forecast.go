@@ -28,7 +28,8 @@ func (m *Manager) site() tune.Site {
 	return s
 }
 
-// Forecast implements api.Backend.
+// Forecast returns how long the I/O of hosts pauses when the leader fails. If profile is empty, it is for the profile
+// that was set for the cluster.
 func (m *Manager) Forecast(_ context.Context, profile string) (api.Forecast, error) {
 	p, ok := tune.ProfileNamed(cmp.Or(profile, m.cfg.Cluster.State().Tunables.Profile, defaultProfile))
 	if !ok {

@@ -8,7 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/event"
 )
 
-// Upgrade implements api.Backend.
+// Upgrade says how far the upgrade is.
 func (m *Manager) Upgrade(context.Context) (api.Upgrade, error) {
 	st := m.cfg.Cluster.State()
 	u := api.Upgrade{Finished: st.Upgraded >= catalog.Version, Waits: st.NodesOlderThan(catalog.Version),
@@ -19,8 +19,8 @@ func (m *Manager) Upgrade(context.Context) (api.Upgrade, error) {
 	return u, nil
 }
 
-// FinishUpgrade implements api.Backend. From then on the catalog may contain what the previous release does not know,
-// and no node can go back to that release.
+// FinishUpgrade allows the cluster to write formats that the previous release cannot read. From then on the catalog may
+// contain what the previous release does not know, and no node can go back to that release.
 func (m *Manager) FinishUpgrade(ctx context.Context, request string) (api.Upgrade, error) {
 	st := m.cfg.Cluster.State()
 	if st.Upgraded >= catalog.Version {

@@ -19,6 +19,31 @@ import (
 // previewTimes is how many of a schedule's next times a preview shows.
 const previewTimes = 5
 
+// Bindings returns the handlers of the REST calls that the Manager answers.
+func (m *Manager) Bindings() []api.Binding {
+	return []api.Binding{
+		api.GetSchedulesEndpoint.Bind(m.Schedules),
+		api.CreateScheduleEndpoint.Bind(m.CreateSchedule),
+		api.GetScheduleEndpoint.Bind(m.Schedule),
+		api.SetScheduleEndpoint.Bind(m.SetSchedule),
+		api.DeleteScheduleEndpoint.Bind(m.DeleteSchedule),
+		api.RunScheduleEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.None, api.None]) ([]api.Snapshot, error) {
+				return m.RunSchedule(ctx, in.Request, in.Name)
+			}),
+		api.PreviewScheduleEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.PreviewQuery, api.None]) (api.SchedulePreview, error) {
+				return m.PreviewSchedule(ctx, in.Query.Schedule, in.Query.ScheduleRules)
+			}),
+
+		api.GetDueFreezesEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.GuestsQuery, api.None]) ([]api.DueFreeze, error) {
+				return m.DueFreezes(ctx, in.Query.Prefix)
+			}),
+		api.FreezeGuestEndpoint.Bind(m.FreezeGuest),
+	}
+}
+
 // Schedules describes all schedules.
 func (m *Manager) Schedules(context.Context) ([]api.Schedule, error) {
 	st, out := m.Cluster.State(), []api.Schedule{}
@@ -235,8 +260,9 @@ func (m *Manager) RunSchedule(ctx context.Context, request, name string) ([]api.
 	return out, nil
 }
 
-// PreviewSchedule shows the effect of the rules r without changing anything: the next scheduled times, and the
-// snapshots that would be kept. For an existing schedule it also counts the snapshots that would be deleted.
+// PreviewSchedule shows the effect of the rules r, completed by those of the named schedule, without changing anything:
+// the next scheduled times, and the snapshots that would be kept. For an existing schedule it also counts the snapshots
+// that would be deleted.
 func (m *Manager) PreviewSchedule(_ context.Context, name string, r api.ScheduleRules) (api.SchedulePreview, error) {
 	var x catalog.Schedule
 	st := m.Cluster.State()

@@ -16,8 +16,6 @@ import (
 // maxReason is the length of the longest reason for a failed freeze, in bytes.
 const maxReason = 300
 
-var _ api.FreezesBackend = (*Manager)(nil)
-
 // DueFreezes lists the guests of a storage that runs of schedules are waiting for.
 func (m *Manager) DueFreezes(_ context.Context, prefix string) ([]api.DueFreeze, error) {
 	st, out := m.Cluster.State(), []api.DueFreeze{}

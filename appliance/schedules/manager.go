@@ -58,8 +58,6 @@ type Manager struct {
 	rounds    rounds
 }
 
-var _ api.SchedulesBackend = (*Manager)(nil)
-
 // New makes a Manager. No snapshots are made until its Loops run.
 func New(c Config) *Manager { return &Manager{Config: c} }
 

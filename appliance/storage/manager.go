@@ -120,9 +120,6 @@ type Config struct {
 // Manager answers the API calls about pools, their space and scrubs, and provides the background loops for them. Its
 // methods are safe for concurrent use.
 type Manager struct {
-	api.DisksBackend
-	replace.Backend
-
 	cfg            Config
 	disks          *disks.Lister
 	replacer       *replace.Manager
@@ -150,7 +147,6 @@ func New(c Config) *Manager {
 	m.replacer = replace.New(replace.Config{Node: replaceAdapter{c.Admin, m}, Cluster: c.Cluster,
 		Controller: c.Controller,
 		Requests:   c.Requests, EventLog: c.EventLog, Log: c.Log})
-	m.DisksBackend, m.Backend = m.disks, m.replacer
 	if c.File.State != "" {
 		m.growth = growth.Open(c.File.State, c.Log)
 	}

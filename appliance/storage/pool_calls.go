@@ -20,8 +20,7 @@ import (
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
-// AddPool makes a disk or directory of this node a pool, and waits until the catalog lists the pool. It implements
-// api.Backend.
+// AddPool makes a disk or directory of this node a pool, and waits until the catalog lists the pool.
 func (m *Manager) AddPool(ctx context.Context, _ string, p api.NewPool) (api.Pool, error) {
 	if m.cfg.Cluster.Witness() {
 		return api.Pool{}, api.Errorf(api.ErrConflict, "", "%s is a witness: it has no pools", m.cfg.Name)

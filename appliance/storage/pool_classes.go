@@ -37,7 +37,7 @@ func (m *Manager) ClassFor(ctx context.Context, word string, replicas int, on []
 	return class, classes.NodesOf(st, reportedPools(reported)).CheckEnough(st, class, replicas, on)
 }
 
-// SetVolumeClass sets the class of the pools in which a volume's replicas are to be stored. It implements api.Backend.
+// SetVolumeClass sets the class of the pools in which a volume's replicas are to be stored.
 func (m *Manager) SetVolumeClass(ctx context.Context, request, name string, c api.VolumeClass) (api.Volume, error) {
 	v, err := m.cfg.Admin.VolumeNamed(name)
 	if err != nil {
@@ -63,8 +63,7 @@ func (m *Manager) poolClass(word string) (string, error) {
 	return class, requests.MayWrite(m.cfg.Cluster.State(), catalog.ClassesSince, "a class")
 }
 
-// SetPoolClass gives a pool the class that an admin names, or lets its node detect the class again. It implements
-// api.Backend.
+// SetPoolClass gives a pool the class that an admin names, or lets its node detect the class again.
 func (m *Manager) SetPoolClass(ctx context.Context, request, node string, c api.PoolClass) (api.Pool, error) {
 	n, err := m.cfg.Admin.Named(node)
 	if err != nil {

@@ -7,16 +7,14 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-// Throttle returns the bandwidth settings for resyncs and scrubs, the current rate, and the guests' p99 latency. It
-// implements api.Backend.
+// Throttle returns the bandwidth settings for resyncs and scrubs, the current rate, and the guests' p99 latency.
 func (m *Manager) Throttle(context.Context) (api.Throttle, error) {
 	s := m.cfg.Budget.State()
 	return api.Throttle{Paused: s.Settings.Paused, Limit: s.Settings.Limit, Floor: s.Settings.Floor, Rate: s.Rate,
 		GuestP99: s.GuestP99.Seconds(), MostP99: s.Settings.GuestP99.Seconds()}, nil
 }
 
-// SetThrottle pauses or resumes resyncs, or sets their bandwidth limit, for the whole cluster. It implements
-// api.Backend.
+// SetThrottle pauses or resumes resyncs, or sets their bandwidth limit, for the whole cluster.
 func (m *Manager) SetThrottle(ctx context.Context, request string, w api.SetThrottle) (api.Throttle, error) {
 	to := m.cfg.Cluster.State().Resync
 	if w.Paused != nil {

@@ -111,8 +111,7 @@ func (m *Manager) proposeForScrub(ctx context.Context, b catalog.Body) error {
 }
 
 // Scrub starts a scrub of a volume or, with w.Stop, stops it. If a scrub is running already, that one is returned. A
-// scheduled scrub that waits to be resumed is replaced, because the caller expects all data to be read from now on. It
-// implements api.Backend.
+// scheduled scrub that waits to be resumed is replaced, because the caller expects all data to be read from now on.
 func (m *Manager) Scrub(ctx context.Context, request, name string, w api.NewScrub) (api.Scrubbing, error) {
 	v, err := m.cfg.Admin.Served(ctx, name)
 	if err != nil {

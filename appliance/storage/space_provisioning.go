@@ -68,8 +68,8 @@ func (m *Manager) SpaceFor(ctx context.Context, size int64, over bool) (out []co
 }
 
 // Capacity returns the total and free space for volumes with the given number of replicas and pool class (the parameter
-// word). It implements api.Backend. Every host of a hypervisor's cluster calls it every few seconds. So it uses what
-// the nodes reported for the latest status, if that is recent.
+// word). Every host of a hypervisor's cluster calls it every few seconds. So it uses what the nodes reported for the
+// latest status, if that is recent.
 func (m *Manager) Capacity(ctx context.Context, replicas int, word string) (api.Capacity, error) {
 	replicas = cmp.Or(replicas, classes.DefaultReplicas)
 	if replicas > catalog.MaxReplicas {

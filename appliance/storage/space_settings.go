@@ -16,8 +16,7 @@ func (m *Manager) OverSubscription() float64 {
 	return m.cfg.Node.Tunables().Volumes.OverSubscription
 }
 
-// SpaceSettings returns the over-subscription ratio, and whether the trash is purged when a pool fills. It implements
-// api.Backend.
+// SpaceSettings returns the over-subscription ratio, and whether the trash is purged when a pool fills.
 func (m *Manager) SpaceSettings(context.Context) (api.Space, error) {
 	set := m.cfg.Cluster.State().Space
 	out := api.Space{OverSubscription: m.OverSubscription(), From: "file", Trash: api.TrashKeeps}
@@ -30,8 +29,7 @@ func (m *Manager) SpaceSettings(context.Context) (api.Space, error) {
 	return out, nil
 }
 
-// SetSpace changes the over-subscription ratio, or whether the trash is purged when a pool fills. It implements
-// api.Backend.
+// SetSpace changes the over-subscription ratio, or whether the trash is purged when a pool fills.
 func (m *Manager) SetSpace(ctx context.Context, request string, s api.SetSpace) (api.Space, error) {
 	change, err := changeOfSpace(s)
 	if err != nil {

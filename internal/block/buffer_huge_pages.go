@@ -5,8 +5,6 @@ import (
 	"runtime"
 	"sync"
 	"unsafe"
-
-	"golang.org/x/sys/unix"
 )
 
 const (
@@ -53,14 +51,7 @@ type arenaPage struct {
 }
 
 func newHugePageArena() *hugePageArena {
-	const size = arenaPages * hugePage
-	raw, err := unix.Mmap(-1, 0, size+hugePage, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
-	if err != nil {
-		return &hugePageArena{}
-	}
-	mem := raw[-addressOf(raw)%hugePage:][:size]
-	_ = unix.Madvise(mem, unix.MADV_HUGEPAGE) // Without huge pages the buffers are as good as those of Get.
-	return &hugePageArena{mem: mem}
+	return &hugePageArena{mem: mapHugePages(arenaPages * hugePage)}
 }
 
 // get returns a buffer of n bytes whose capacity is a power of two, or nil if the arena has no place for it.
@@ -103,7 +94,7 @@ func (a *hugePageArena) releaseIdle() {
 		a.mu.Lock()
 		p := &a.pages[i]
 		if p.isResident && !p.isRecent && p.inUse == 0 {
-			p.isResident = unix.Madvise(a.mem[i*hugePage:][:hugePage], unix.MADV_DONTNEED) != nil
+			p.isResident = releasePages(a.mem[i*hugePage:][:hugePage]) != nil
 		}
 		p.isRecent = false
 		a.mu.Unlock()

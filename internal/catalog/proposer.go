@@ -23,7 +23,7 @@ type Proposer interface {
 var (
 	// ErrRejected is returned when the state machine has refused the command, for example because another epoch is
 	// current. The command has changed nothing. If the error is a *Rejection, it has the reason.
-	ErrRejected = errors.New("the proposal was rejected")
+	ErrRejected = fault.ErrRejected
 	// ErrUnknown is returned when the outcome is not known: the command may have been applied, or may still be
 	// applied later. The proposer must not treat it as applied, and must be safe in either case (invariants 1 and 2).
 	ErrUnknown = fault.New(fault.NoLeader, "the outcome of the proposal is unknown",

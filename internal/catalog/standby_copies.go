@@ -3,7 +3,6 @@ package catalog
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/fault"
@@ -105,14 +104,7 @@ type CopyProgress struct {
 }
 
 // StandbyName returns the name of a standby volume in the catalog, which no plugin and no schedule takes for its own.
-func StandbyName(id ids.Volume) string { return "standby-" + id.String() }
-
-// IsStandbyName tells whether a name has the form of StandbyName.
-func IsStandbyName(name string) bool {
-	rest, ok := strings.CutPrefix(name, "standby-")
-	_, err := ids.Parse(rest)
-	return ok && err == nil
-}
+func StandbyName(id ids.Volume) string { return ids.StandbyPrefix + id.String() }
 
 // reservesStandbyNames reports whether a promotion may need the names that standby volumes have at the primary.
 func (s *State) reservesStandbyNames() bool {

@@ -19,6 +19,9 @@ const (
 	NoLeader             // there is no leader, or another node leads; the same request may succeed later
 )
 
+// ErrRejected is catalog.ErrRejected. It is declared here for the API, whose client must build without the catalog.
+var ErrRejected = errors.New("the proposal was rejected")
+
 // Error is an error with a kind. Its text is for people and does not name a package. Like the errors of errors.New,
 // it is compared by its address.
 type Error struct {

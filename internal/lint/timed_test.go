@@ -23,7 +23,8 @@ var timed = map[string]string{
 	"the bound is tight only when a flag asks for a measurement": "systemtest/daemons:TestForecastHolds",
 	"how long a host waits is the promise that is tested, with real daemons": `systemtest/daemons:newKeys
 		systemtest/daemons:whileWriting systemtest/guest:TestForecastOfSilence`,
-	"it ends commands that wait for ever; only many late answers would fail it": "appliance/cli:TestUntrustedText",
+	"it ends commands that wait for ever; only many late answers would fail it": `appliance/cli:TestUntrustedText
+		appliance/cli:TestHintsKnowWhichCommandsNeedAnAdmin`,
 
 	"it is a benchmark, which runs alone": "systemtest/bench/backup:startMinIO",
 }

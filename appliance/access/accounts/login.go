@@ -41,10 +41,10 @@ func (m *Manager) HandleTokenLookup(ctx context.Context, digest []byte) (TokenLo
 	return TokenLookup{Who: who, Valid: holds, Index: st.Index}, nil
 }
 
-// Access implements api.UserBackend. It returns the owner of the token with this digest. It asks the leader each time
-// whether a token is still valid, so a revoked token is refused everywhere at once. If no leader answers, this node's
-// copy of the catalog decides. A token that is missing from that copy may still be valid, for example if the node has
-// just started. So in that case the error is api.ErrNoLeader instead of a refusal, and clients retry.
+// Access returns the owner of the token with this digest. It asks the leader each time whether a token is still valid,
+// so a revoked token is refused everywhere at once. If no leader answers, this node's copy of the catalog decides. A
+// token that is missing from that copy may still be valid, for example if the node has just started. So in that case
+// the error is api.ErrNoLeader instead of a refusal, and clients retry.
 func (m *Manager) Access(ctx context.Context, digest []byte) (api.Caller, error) {
 	ctx, cancel := context.WithTimeout(ctx, tokenCheckTimeout)
 	defer cancel()

@@ -24,7 +24,7 @@ type passwordCall struct {
 	change func(st *catalog.State, u catalog.User) (catalog.Body, error)
 }
 
-// Login implements api.UserBackend. It checks a user's password and code, and returns the token of a new session.
+// Login checks a user's password and code, and returns the token of a new session.
 func (m *Manager) Login(ctx context.Context, request string, l api.Login) (api.LoggedIn, error) {
 	return m.logIn(ctx, request, passwordCall{Login: l})
 }

@@ -79,13 +79,8 @@ func (s *site) Propose(_ context.Context, c catalog.Command) (r catalog.Result, 
 	return r, err
 }
 
-// leader is the back end of a site. The calls that are not about accounts are missing.
-type leader struct {
-	*Manager
-	otherCalls
-}
-
-type otherCalls struct{ api.Backend }
+// leader is the node of a site. It has no volumes.
+type leader struct{ api.ServerNode }
 
 func (leader) Leading() bool           { return true }
 func (leader) MayChange() error        { return nil }
@@ -99,8 +94,8 @@ func (s *site) failOver() {
 	m := New(Config{Cluster: s, Requests: requests.Proposer{Cluster: s, Settle: func(context.Context) {}},
 		Time: &clustertime.Time{}, EventLog: events.New(nil, s.State, log), Log: log,
 		Await: func(context.Context, uint64) {}})
-	s.server = api.NewServer(leader{Manager: m}, func() [sha256.Size]byte { return sha256.Sum256([]byte(adminToken)) },
-		log)
+	s.server = api.NewServer(api.ServerConfig{Node: leader{}, Accounts: m, Bindings: m.Bindings(), Log: log,
+		AdminToken: func() [sha256.Size]byte { return sha256.Sum256([]byte(adminToken)) }})
 	s.server.AuditTo(s)
 }
 

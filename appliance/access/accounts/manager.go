@@ -7,7 +7,6 @@ import (
 	"crypto/x509"
 	"log/slog"
 
-	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/clustertime"
 	"github.com/pmsapp/pmsapp/appliance/base/events"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
@@ -42,8 +41,6 @@ type Manager struct {
 	Config
 	limiter loginLimiter
 }
-
-var _ api.UserBackend = (*Manager)(nil)
 
 // New makes a Manager. The node has to pass the call "access" of other nodes on to HandleTokenLookup.
 func New(c Config) *Manager { return &Manager{Config: c, limiter: newLoginLimiter()} }

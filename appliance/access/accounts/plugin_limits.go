@@ -33,8 +33,7 @@ func checkPluginLimits(st *catalog.State, prefix string, quota int64, hosts, had
 	return requests.MayWrite(st, catalog.SpaceSince, "a quota or a host of a token")
 }
 
-// SetToken implements api.UserBackend. It changes the quota of a plugin's token, or the hosts that the token may
-// manage.
+// SetToken changes the quota of a plugin's token, or the hosts that the token may manage.
 func (m *Manager) SetToken(ctx context.Context, request, name string, s api.SetAccess) (api.Access, error) {
 	st := m.Cluster.State()
 	a, err := tokenNamed(st, name)
@@ -69,8 +68,8 @@ func tokenNamed(st *catalog.State, name string) (catalog.APIToken, error) {
 	return catalog.APIToken{}, catalog.ErrNoAPIToken
 }
 
-// MayReach implements api.UserBackend. It returns an error unless the caller may manage all hosts in r.Hosts, and all
-// hosts to which the volumes in r.HostsOf are mapped.
+// MayReach returns an error unless the caller may manage all hosts in r.Hosts, and all hosts to which the volumes in
+// r.HostsOf are mapped.
 func (m *Manager) MayReach(ctx context.Context, r api.Reach) error {
 	return mayReach(m.Cluster.State(), api.CallerOf(ctx), r)
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-// Rules implements api.UserBackend. It returns the permission rules: who may delete data for good, and for how many
-// days operators may lock a snapshot.
+// Rules returns the permission rules: who may delete data for good, and for how many days operators may lock a
+// snapshot.
 func (m *Manager) Rules(context.Context) (api.Rules, error) {
 	return showRules(m.Cluster.State().Rules), nil
 }
@@ -23,8 +23,7 @@ func showRules(r catalog.PermissionRules) api.Rules {
 	return out
 }
 
-// SetRules implements api.UserBackend. It changes who may delete data for good, or for how many days operators may lock
-// a snapshot.
+// SetRules changes who may delete data for good, or for how many days operators may lock a snapshot.
 func (m *Manager) SetRules(ctx context.Context, request string, s api.SetRules) (api.Rules, error) {
 	change := catalog.SetRules{LockDays: s.LockDays}
 	switch s.DeleteForGood {

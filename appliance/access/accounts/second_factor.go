@@ -15,7 +15,7 @@ func mayUseSecondFactor(st *catalog.State) error {
 	return requests.MayWrite(st, catalog.SecondFactorSince, "a second factor")
 }
 
-// SecondFactor implements api.UserBackend.
+// SecondFactor reports whether a second factor is required, and whether the caller has one.
 func (m *Manager) SecondFactor(ctx context.Context) (api.SecondFactor, error) {
 	st := m.Cluster.State()
 	session, _ := m.sessionOf(ctx) // a token that is no session has no user, and so no second factor
@@ -23,8 +23,9 @@ func (m *Manager) SecondFactor(ctx context.Context) (api.SecondFactor, error) {
 		RecoveryCodes: len(st.SecondFactors[session.User].RecoveryCodes)}, nil
 }
 
-// RequireSecondFactor implements api.UserBackend. A user must have a second factor before requiring one. That proves
-// that the clocks allow it, and leaves one admin who is logged in. The rule does not affect a caller with a token.
+// RequireSecondFactor requires a second factor of all users, or makes it optional. A user must have a second factor
+// before requiring one. That proves that the clocks allow it, and leaves one admin who is logged in. The rule does not
+// affect a caller with a token.
 func (m *Manager) RequireSecondFactor(ctx context.Context, request string, r api.SecondFactorRule) (api.SecondFactor,
 	error) {
 	st := m.Cluster.State()
@@ -45,8 +46,9 @@ func (m *Manager) RequireSecondFactor(ctx context.Context, request string, r api
 	return m.SecondFactor(ctx)
 }
 
-// NewTOTPKey implements api.UserBackend. The key is random and is not stored, so the call needs no code. It checks the
-// password so that nobody scans a key which Enrol then refuses, and because the key's label names the cluster.
+// NewTOTPKey makes a key for an authenticator app, and changes nothing. The key is random and is not stored, so the
+// call needs no code. It checks the password so that nobody scans a key which Enrol then refuses, and because the key's
+// label names the cluster.
 func (m *Manager) NewTOTPKey(ctx context.Context, _ string, k api.KeyRequest) (out api.TOTPKey, err error) {
 	st := m.Cluster.State()
 	if _, err := m.authenticate(ctx, st, api.Login{User: k.User, Password: k.Password}, needsPassword); err != nil {
@@ -62,8 +64,8 @@ func (m *Manager) NewTOTPKey(ctx context.Context, _ string, k api.KeyRequest) (o
 	return out, err
 }
 
-// Enrol implements api.UserBackend. The recovery codes are derived from the call, with a key that only nodes have, so a
-// repeated call returns the same ones.
+// Enrol gives a user a second factor, or replaces it, and logs the user in. The recovery codes are derived from the
+// call, with a key that only nodes have, so a repeated call returns the same ones.
 func (m *Manager) Enrol(ctx context.Context, request string, e api.Enrolment) (api.Enrolled, error) {
 	if !users.IsKey(e.Key) {
 		return api.Enrolled{}, api.Errorf(api.ErrInvalid.In("key"), "POST /v1/login/second-factor/key makes one",
@@ -93,7 +95,7 @@ func (m *Manager) Enrol(ctx context.Context, request string, e api.Enrolment) (a
 	return api.Enrolled{LoggedIn: session, RecoveryCodes: codes}, nil
 }
 
-// Unenrol implements api.UserBackend.
+// Unenrol removes the second factor of a user who proves it, and logs the user in.
 func (m *Manager) Unenrol(ctx context.Context, request string, l api.Login) (api.LoggedIn, error) {
 	change := func(st *catalog.State, u catalog.User) (catalog.Body, error) {
 		switch {
@@ -107,7 +109,7 @@ func (m *Manager) Unenrol(ctx context.Context, request string, l api.Login) (api
 	return m.logIn(ctx, request, passwordCall{Login: l, unenrols: true, change: change})
 }
 
-// RemoveSecondFactor implements api.UserBackend.
+// RemoveSecondFactor removes the second factor of a user for an admin, without a code.
 func (m *Manager) RemoveSecondFactor(ctx context.Context, request, user string) error {
 	st := m.Cluster.State()
 	if err := mayUseSecondFactor(st); err != nil {

@@ -16,8 +16,9 @@ import (
 // userPrefix is the beginning of a caller's name if the caller is a user, as in package users.
 const userPrefix = "user "
 
-// ChangePassword implements api.UserBackend. The old password authenticates the caller, so the call needs no session.
-// It can therefore be retried even after the change has ended the user's sessions.
+// ChangePassword gives a user who knows the former password a new password and a new session. All other sessions of the
+// user end. The old password authenticates the caller, so the call needs no session. It can therefore be retried even
+// after the change has ended the user's sessions.
 func (m *Manager) ChangePassword(ctx context.Context, request string, p api.OwnPassword) (api.LoggedIn, error) {
 	change := func(_ *catalog.State, u catalog.User) (catalog.Body, error) {
 		if p.New == p.Password {
@@ -43,7 +44,7 @@ func (m *Manager) sessionOf(ctx context.Context) (catalog.APIToken, error) {
 	return all[i], nil
 }
 
-// Logout implements api.UserBackend. It ends the login session with which the call is made.
+// Logout ends the login session with which the call is made.
 func (m *Manager) Logout(ctx context.Context, request string) error {
 	a, err := m.sessionOf(ctx)
 	if err != nil {
@@ -76,8 +77,7 @@ func (m *Manager) sessionsOf(ctx context.Context, user string) (all []catalog.AP
 	return all, own, nil
 }
 
-// UserSessions implements api.UserBackend. It lists the login sessions of a user, oldest first. An empty name means the
-// caller.
+// UserSessions lists the login sessions of a user, oldest first. An empty name means the caller.
 func (m *Manager) UserSessions(ctx context.Context, user string) ([]api.UserSession, error) {
 	all, own, err := m.sessionsOf(ctx, user)
 	out := []api.UserSession{}
@@ -89,7 +89,7 @@ func (m *Manager) UserSessions(ctx context.Context, user string) ([]api.UserSess
 	return out, err
 }
 
-// EndSession implements api.UserBackend. It ends the named login session, which must be one of the caller's own.
+// EndSession ends the named login session, which must be one of the caller's own.
 func (m *Manager) EndSession(ctx context.Context, request, name string) error {
 	if again, err := m.Requests.Applied(ctx, request); again || err != nil {
 		return err
@@ -104,8 +104,8 @@ func (m *Manager) EndSession(ctx context.Context, request, name string) error {
 	return m.RemoveToken(ctx, request, name)
 }
 
-// EndSessions implements api.UserBackend. It ends all login sessions of a user, except the caller's if the parameter
-// others is set. The session with which the call is made ends last, because the call cannot be repeated after that.
+// EndSessions ends all login sessions of a user, except the caller's if the parameter others is set. The session with
+// which the call is made ends last, because the call cannot be repeated after that.
 func (m *Manager) EndSessions(ctx context.Context, request, user string, others bool) error {
 	all, own, err := m.sessionsOf(ctx, user)
 	if err != nil {

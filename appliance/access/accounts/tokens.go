@@ -14,7 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-// Tokens implements api.UserBackend. It lists the API tokens, sorted by name, without the login sessions of users.
+// Tokens lists the API tokens, sorted by name, without the login sessions of users.
 func (m *Manager) Tokens(context.Context) ([]api.Access, error) {
 	out := []api.Access{}
 	st := m.Cluster.State()
@@ -36,7 +36,7 @@ func showToken(st *catalog.State, a catalog.APIToken) api.Access {
 	return out
 }
 
-// AddToken implements api.UserBackend. It creates an API token, and returns the token itself with its description.
+// AddToken creates an API token, and returns the token itself with its description.
 func (m *Manager) AddToken(ctx context.Context, request string, w api.NewAccess) (api.NewAccessToken, error) {
 	if err := config.CheckName(w.Name); err != nil {
 		return api.NewAccessToken{}, api.Errorf(api.ErrInvalid.In("name"), "", "name: %v", err)
@@ -108,7 +108,7 @@ func hostOf(addr string) string {
 	return at.Addr().Unmap().WithZone("").String()
 }
 
-// RemoveToken implements api.UserBackend. It revokes the API token or login session with the given name.
+// RemoveToken revokes the API token or login session with the given name.
 func (m *Manager) RemoveToken(ctx context.Context, request, name string) error {
 	return m.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.RemoveAPIToken{Name: name}})
 }

@@ -19,10 +19,10 @@ import (
 // sessionLifetime is how long a session lasts after the login.
 const sessionLifetime = 12 * time.Hour
 
-// Here implements api.UserBackend. It returns the name of this node.
+// Here returns the name of this node.
 func (m *Manager) Here() string { return m.Name }
 
-// Record implements api.UserBackend. It adds an entry to the audit log, which is a part of the event log.
+// Record adds an entry to the audit log, which is a part of the event log.
 func (m *Manager) Record(who api.Caller, entry api.AuditEntry) {
 	m.EventLog.Add(auditEvent(who, entry))
 }
@@ -36,8 +36,8 @@ func auditEvent(who api.Caller, entry api.AuditEntry) event.Event {
 // auditTimeout is how long an API call waits until its audit entry is in the event log.
 const auditTimeout = 2 * time.Second
 
-// RecordNow implements api.UserBackend. It commits an audit entry to the catalog before it returns. If that fails, or
-// exceeds auditTimeout, it queues the entry instead.
+// RecordNow commits an audit entry to the catalog before it returns. If that fails, or exceeds auditTimeout, it queues
+// the entry instead.
 func (m *Manager) RecordNow(ctx context.Context, who api.Caller, entry api.AuditEntry) {
 	now := time.Now()
 	e := events.Entry(m.Cluster.State(), auditEvent(who, entry), now)
@@ -51,7 +51,7 @@ func (m *Manager) RecordNow(ctx context.Context, who api.Caller, entry api.Audit
 	m.Log.Info(e.Text, "event", e.Kind)
 }
 
-// Users implements api.UserBackend. It lists all users, sorted by name.
+// Users lists all users, sorted by name.
 func (m *Manager) Users(context.Context) ([]api.User, error) {
 	st, out := m.Cluster.State(), []api.User{}
 	for _, name := range slices.Sorted(maps.Keys(st.Users)) {
@@ -73,7 +73,7 @@ func (m *Manager) checkNewAccount(role, prefix string) error {
 	return users.CheckRole(role, prefix)
 }
 
-// AddUser implements api.UserBackend. It creates a user with a role and a password.
+// AddUser creates a user with a role and a password.
 func (m *Manager) AddUser(ctx context.Context, request string, w api.NewUser) (api.User, error) {
 	if err := cmp.Or(users.CheckName(w.Name), m.checkNewAccount(w.Role, w.Prefix), requests.MayWrite(m.Cluster.State(),
 		catalog.UserNameMinVersion(w.Name), "a user name with . _ or @")); err != nil {
@@ -103,7 +103,7 @@ func (m *Manager) reportAdminGrant(by api.Caller, name, role string, err error) 
 	}
 }
 
-// SetPassword implements api.UserBackend. It gives a user a new password, without asking for the old one.
+// SetPassword gives a user a new password, without asking for the old one.
 func (m *Manager) SetPassword(ctx context.Context, request, name string, p api.NewPassword) (api.User, error) {
 	u, ok := m.Cluster.State().Users[name]
 	if !ok {
@@ -118,8 +118,8 @@ func (m *Manager) SetPassword(ctx context.Context, request, name string, p api.N
 	return showUser(m.Cluster.State(), u), err
 }
 
-// RemoveUser implements api.UserBackend. It deletes a user. If the parameter tokens is set, it also revokes the tokens
-// that the user has created. Otherwise the result lists them.
+// RemoveUser deletes a user. If the parameter tokens is set, it also revokes the tokens that the user has created.
+// Otherwise the result lists them.
 func (m *Manager) RemoveUser(ctx context.Context, request, name string, tokens bool) (api.RemovedUser, error) {
 	before := m.Cluster.State()
 	again, err := m.Requests.Applied(ctx, request)

@@ -12,8 +12,8 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
 
-// AuditCSV implements api.AuditBackend. The file follows RFC 4180, and begins with a byte order mark, without which
-// Excel does not read it as UTF-8.
+// AuditCSV validates the filter, and returns a function that writes the matching entries, the newest first. The file
+// follows RFC 4180, and begins with a byte order mark, without which Excel does not read it as UTF-8.
 func (l *Log) AuditCSV(ctx context.Context, of api.AuditFilter) (func(io.Writer) error, error) {
 	log, f, err := l.prepare(of)
 	if err != nil {

@@ -49,8 +49,7 @@ type Log struct {
 }
 
 var (
-	_ api.Auditor      = (*Log)(nil)
-	_ api.AuditBackend = (*Log)(nil)
+	_ api.Auditor = (*Log)(nil)
 )
 
 // Open returns the Log of a node, with the entries that its last run could not commit. The node has to run its Loops,

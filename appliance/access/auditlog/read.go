@@ -17,7 +17,7 @@ const (
 	maxLimit   = 10_000
 )
 
-// AuditLog implements api.AuditBackend.
+// AuditLog lists the newest changes and logins, with user and address.
 func (l *Log) AuditLog(ctx context.Context, q api.AuditQuery) (api.AuditLog, error) {
 	log, f, err := l.prepare(q.AuditFilter)
 	if err != nil {

@@ -26,9 +26,16 @@ type Uploads struct {
 	Requests   requests.Proposer
 }
 
-var _ api.WebCertificateBackend = Uploads{}
+// Bindings returns the handlers of the REST calls that the Uploads answers.
+func (u Uploads) Bindings() []api.Binding {
+	return []api.Binding{
+		api.GetWebCertificateEndpoint.Bind(u.WebCertificate),
+		api.SetWebCertificateEndpoint.Bind(u.SetWebCertificate),
+		api.RemoveWebCertificateEndpoint.Bind(u.RemoveWebCertificate),
+	}
+}
 
-// WebCertificate implements api.WebCertificateBackend.
+// WebCertificate returns the certificate that was uploaded for the web interface.
 func (u Uploads) WebCertificate(context.Context) (api.WebCertificate, error) {
 	st := u.Requests.Cluster.State()
 	if st.Cluster.IsZero() {
@@ -45,7 +52,7 @@ func (u Uploads) WebCertificate(context.Context) (api.WebCertificate, error) {
 	return u.describe(pair), nil
 }
 
-// SetWebCertificate implements api.WebCertificateBackend.
+// SetWebCertificate validates a certificate, and only then replaces the present one on all nodes.
 func (u Uploads) SetWebCertificate(ctx context.Context, request string, n api.NewWebCertificate) (api.WebCertificate,
 	error) {
 	err := requests.MayWrite(u.Requests.Cluster.State(), catalog.WebCertificateSince, "uploading a certificate")
@@ -60,7 +67,7 @@ func (u Uploads) SetWebCertificate(ctx context.Context, request string, n api.Ne
 	return u.describe(pair), u.Requests.Propose(ctx, catalog.Command{Request: request, Body: body})
 }
 
-// RemoveWebCertificate implements api.WebCertificateBackend.
+// RemoveWebCertificate removes the uploaded certificate.
 func (u Uploads) RemoveWebCertificate(ctx context.Context, request string) error {
 	if u.Requests.Cluster.State().MayWrite(catalog.WebCertificateSince) != nil {
 		return nil // there cannot be one

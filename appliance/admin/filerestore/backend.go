@@ -37,7 +37,7 @@ type Config struct {
 	SnapshotBefore func(context.Context, catalog.Volume, catalog.Snapshot) (ids.ID, error)
 }
 
-// Backend implements the part of api.Backend that is about files of shares. Its methods are safe for concurrent use.
+// Backend answers the REST calls about files of shares. Its methods are safe for concurrent use.
 type Backend struct {
 	Config
 	restores *restoreTracker

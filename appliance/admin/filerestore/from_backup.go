@@ -29,8 +29,25 @@ func (b *Backend) shareBackup(ctx context.Context, n api.BackupName) (backup.Fou
 	return f, err
 }
 
-// BackupFiles implements api.Backend. It lists a directory in the backup of a share. If this node serves that share, it
-// compares the entries with the live files.
+// Bindings returns the handlers of the REST calls that the Backend answers.
+func (b *Backend) Bindings() []api.Binding {
+	return []api.Binding{
+		api.RestoreBackupFilesEndpoint.Bind(b.RestoreBackupFiles),
+		api.GetBackupFilesEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.BackupFilesQuery, api.None]) (api.Directory, error) {
+				q := in.Query
+				return b.BackupFiles(ctx, api.BackupName{q.Repository, in.Name, in.Path("backup")},
+					api.DirectoryQuery{q.Path, q.After, q.Limit})
+			}),
+		api.GetSnapshotFilesEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.DirectoryQuery, api.None]) (api.Directory, error) {
+				return b.SnapshotFiles(ctx, in.Name, in.Path("snapshot"), in.Query)
+			}),
+	}
+}
+
+// BackupFiles lists a directory in the backup of a share. If this node serves that share, it compares the entries with
+// the live files.
 func (b *Backend) BackupFiles(ctx context.Context, n api.BackupName, q api.DirectoryQuery) (api.Directory, error) {
 	at, err := parsePaths(api.RollbackRequest{Path: q.Path})
 	if err != nil {
@@ -58,8 +75,8 @@ func (b *Backend) BackupFiles(ctx context.Context, n api.BackupName, q api.Direc
 	return d, nil
 }
 
-// RestoreBackupFiles implements api.Backend. It copies files from a backup into a live share, while clients keep using
-// the share. A long restore continues in the background, and a retry of the call with the same request id waits for it.
+// RestoreBackupFiles copies files from a backup into a live share, while clients keep using the share. A long restore
+// continues in the background, and a retry of the call with the same request id waits for it.
 func (b *Backend) RestoreBackupFiles(ctx context.Context, request, volume, backup string, g api.RestoreBackupFiles) (
 	api.RollbackResult, error) {
 	if g.DiscardCurrent || g.AcceptLoss || g.MayDelete != nil {

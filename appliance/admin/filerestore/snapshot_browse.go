@@ -9,8 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 )
 
-// SnapshotFiles implements api.Backend. It lists a directory in a snapshot of a share, and compares the entries with
-// the live files.
+// SnapshotFiles lists a directory in a snapshot of a share, and compares the entries with the live files.
 func (b *Backend) SnapshotFiles(ctx context.Context, share, name string, q api.DirectoryQuery) (api.Directory, error) {
 	v, x, err := b.SnapshotNamed(share, name)
 	if err != nil {

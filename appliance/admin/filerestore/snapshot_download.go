@@ -13,7 +13,8 @@ import (
 	"github.com/pmsapp/pmsapp/nfs/restore"
 )
 
-// OpenSnapshotFile implements api.Backend. It follows no symbolic link.
+// OpenSnapshotFile opens a file in the snapshot of a share for reading. This node must lead. It follows no symbolic
+// link.
 func (b *Backend) OpenSnapshotFile(ctx context.Context, share, snapshot, path string) (api.SnapshotData, error) {
 	v, x, err := b.SnapshotNamed(share, snapshot)
 	if err != nil {

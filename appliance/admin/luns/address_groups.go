@@ -14,7 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-// AddressGroups implements api.Backend. It lists all address groups with their members, sorted by name.
+// AddressGroups lists all address groups with their members, sorted by name.
 func (b *Backend) AddressGroups(context.Context) ([]api.AddressGroup, error) {
 	st, out := b.Cluster.State(), []api.AddressGroup{}
 	for _, name := range slices.Sorted(stdmaps.Keys(st.AddressGroups)) {
@@ -23,9 +23,8 @@ func (b *Backend) AddressGroups(context.Context) ([]api.AddressGroup, error) {
 	return out, nil
 }
 
-// AddressGroup implements api.Backend. It describes one address group. Until the upgrade is finished it returns
-// api.ErrNotFound, as an older release does. So programs can use this one call to detect whether the cluster supports
-// source addresses.
+// AddressGroup describes one address group. Until the upgrade is finished it returns api.ErrNotFound, as an older
+// release does. So programs can use this one call to detect whether the cluster supports source addresses.
 func (b *Backend) AddressGroup(_ context.Context, name string) (api.AddressGroup, error) {
 	st := b.Cluster.State()
 	if st.MayWrite(catalog.AddressesSince) != nil {
@@ -44,8 +43,8 @@ func addressGroup(st *catalog.State, name string) api.AddressGroup {
 	return out
 }
 
-// SetGroupMember implements api.Backend. It adds a host's entry to an address group, or replaces the entry. Addresses
-// that lose access to a volume are locked out first.
+// SetGroupMember adds a host's entry to an address group, or replaces the entry. Addresses that lose access to a volume
+// are locked out first.
 func (b *Backend) SetGroupMember(ctx context.Context, request, group, member string, w api.NewGroupMember) (
 	api.AddressGroup, error) {
 	m, err := parseGroupMember(group, member, w)
@@ -87,8 +86,8 @@ func parseGroupMember(group, name string, w api.NewGroupMember) (m catalog.Group
 	return m, err
 }
 
-// RemoveGroupMember implements api.Backend. It removes a host's entry from an address group. Addresses that lose access
-// to a volume are locked out first.
+// RemoveGroupMember removes a host's entry from an address group. Addresses that lose access to a volume are locked out
+// first.
 func (b *Backend) RemoveGroupMember(ctx context.Context, request, group, member string) (api.AddressGroup, error) {
 	st := b.Cluster.State()
 	again, err := b.Requests.Applied(ctx, request)
@@ -104,7 +103,7 @@ func (b *Backend) RemoveGroupMember(ctx context.Context, request, group, member 
 	return addressGroup(b.Cluster.State(), group), err
 }
 
-// SetHostAddresses implements api.Backend. It replaces the source addresses from which a host may log in.
+// SetHostAddresses replaces the source addresses from which a host may log in.
 func (b *Backend) SetHostAddresses(ctx context.Context, request, host string, w api.SetAddresses) (api.Host, error) {
 	st := b.Cluster.State()
 	h, known := st.Hosts[host]

@@ -24,7 +24,7 @@ type Config struct {
 	Log          *slog.Logger
 }
 
-// Backend implements the part of api.Backend that is about LUNs and hosts. Its methods are safe for concurrent use.
+// Backend answers the REST calls about LUNs and hosts. Its methods are safe for concurrent use.
 type Backend struct {
 	Config
 	addressLock volumeLocks // held while access is revoked from source addresses

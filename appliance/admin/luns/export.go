@@ -17,8 +17,8 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// Export implements api.Backend. It gives a volume an iSCSI target of its own, or changes that export. The catalog
-// accepts the change only from the leader that serves the volume (invariant 17 in docs/dev/ARCHITECTURE.md).
+// Export gives a volume an iSCSI target of its own, or changes that export. The catalog accepts the change only from
+// the leader that serves the volume (invariant 17 in docs/dev/ARCHITECTURE.md).
 func (b *Backend) Export(ctx context.Context, request string, w api.NewLUN) (api.LUN, error) {
 	end, err := b.lockExport(ctx, w.Volume)
 	if err != nil {
@@ -146,8 +146,8 @@ func onlyAdmitsMore(old, e catalog.Export) bool {
 	return opens && sameExport(old, e)
 }
 
-// Unexport implements api.Backend. It ends the hosts' sessions, and the commands that came through them, before the
-// export ends (invariant 17 in docs/dev/ARCHITECTURE.md).
+// Unexport ends the hosts' sessions, and the commands that came through them, before the export ends (invariant 17 in
+// docs/dev/ARCHITECTURE.md).
 func (b *Backend) Unexport(ctx context.Context, request, name string) error {
 	end, err := b.lockExport(ctx, name)
 	if err != nil {

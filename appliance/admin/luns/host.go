@@ -17,8 +17,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// AddHost implements api.Backend. It adds a host to the catalog, with its initiator names, CHAP credentials and source
-// addresses.
+// AddHost adds a host to the catalog, with its initiator names, CHAP credentials and source addresses.
 func (b *Backend) AddHost(ctx context.Context, request string, w api.NewHost) (api.Host, error) {
 	if err := config.CheckName(w.Name); err != nil {
 		return api.Host{}, api.Errorf(api.ErrInvalid.In("name"), "", "name: %v", err)
@@ -66,8 +65,7 @@ func (b *Backend) AddHost(ctx context.Context, request string, w api.NewHost) (a
 // PathsOf returns the setting that says through which portals a host uses its LUNs: p, or the default if p is empty.
 func PathsOf(p string) string { return cmp.Or(p, string(targets.PathsVirtual)) }
 
-// RemoveHost implements api.Backend. It removes a host from the catalog, and refuses while a volume is mapped to that
-// host.
+// RemoveHost removes a host from the catalog, and refuses while a volume is mapped to that host.
 func (b *Backend) RemoveHost(ctx context.Context, request, name string) error {
 	again, err := b.Requests.Applied(ctx, request)
 	if err != nil {
@@ -111,7 +109,7 @@ func (b *Backend) ShowMap(st *catalog.State, id ids.Volume, m catalog.Mapping) a
 		Portals: b.allPortals(st), HostPortals: b.hostPortals(st, st.Hosts[m.Host].Paths)}
 }
 
-// Hosts implements api.Backend. It returns the hosts of the catalog, with their sessions on all nodes.
+// Hosts returns the hosts of the catalog, with their sessions on all nodes.
 func (b *Backend) Hosts(ctx context.Context) ([]api.Host, error) {
 	st := b.Cluster.State()
 	out := []api.Host{}
@@ -128,8 +126,8 @@ func (b *Backend) Hosts(ctx context.Context) ([]api.Host, error) {
 	return out, nil
 }
 
-// MapLUN implements api.Backend. It maps a volume to a host as a LUN. The catalog accepts the change only from the
-// leader that serves the volume (invariant 17 in docs/dev/ARCHITECTURE.md).
+// MapLUN maps a volume to a host as a LUN. The catalog accepts the change only from the leader that serves the volume
+// (invariant 17 in docs/dev/ARCHITECTURE.md).
 func (b *Backend) MapLUN(ctx context.Context, request string, w api.NewMap) (api.Map, error) {
 	return b.MapLUNSameNumber(ctx, request, w, nil)
 }
@@ -223,8 +221,8 @@ func checkLUNNumber(st *catalog.State, v catalog.Volume, w api.NewMap) error {
 	return nil
 }
 
-// UnmapLUN implements api.Backend. It ends the host's sessions, and the commands that came through them, before the
-// host loses the LUN (invariant 17 in docs/dev/ARCHITECTURE.md).
+// UnmapLUN ends the host's sessions, and the commands that came through them, before the host loses the LUN (invariant
+// 17 in docs/dev/ARCHITECTURE.md).
 func (b *Backend) UnmapLUN(ctx context.Context, request, volume, host string) error {
 	again, err := b.Requests.Applied(ctx, request)
 	if err != nil {
@@ -253,7 +251,7 @@ func (b *Backend) UnmapLUN(ctx context.Context, request, volume, host string) er
 		catalog.RevokeAccess{UnmapLUN: &catalog.UnmapLUN{Epoch: st.Epoch, Volume: v.ID, Host: host}})
 }
 
-// Maps implements api.Backend. It lists all LUN mappings, sorted by volume and host.
+// Maps lists all LUN mappings, sorted by volume and host.
 func (b *Backend) Maps(context.Context) ([]api.Map, error) {
 	st := b.Cluster.State()
 	out := []api.Map{}

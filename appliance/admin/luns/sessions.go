@@ -108,13 +108,13 @@ func machineNames(st *catalog.State) map[netip.Addr]string {
 	return names
 }
 
-// Sessions implements api.Backend. It lists the iSCSI sessions of hosts on all nodes that answer within a second.
+// Sessions lists the iSCSI sessions of hosts on all nodes that answer within a second.
 func (b *Backend) Sessions(ctx context.Context) (api.Sessions, error) {
 	return b.ClusterSessions(ctx, b.Cluster.State(), time.Second), nil
 }
 
-// AddSessions implements api.Backend. It adds to the description of each volume the iSCSI sessions that can access the
-// volume, and the nodes that did not report their sessions.
+// AddSessions adds to the description of each volume the iSCSI sessions that can access the volume, and the nodes that
+// did not report their sessions.
 func (b *Backend) AddSessions(ctx context.Context, volumes []api.Volume) {
 	now := b.ClusterSessions(ctx, b.Cluster.State(), time.Second)
 	for i := range volumes {

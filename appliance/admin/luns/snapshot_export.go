@@ -12,8 +12,8 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-// ExportSnapshot implements api.Backend. It gives a snapshot an iSCSI target of its own. The catalog accepts the change
-// only from the leader that serves the volume (invariant 17 in docs/dev/ARCHITECTURE.md).
+// ExportSnapshot gives a snapshot an iSCSI target of its own. The catalog accepts the change only from the leader that
+// serves the volume (invariant 17 in docs/dev/ARCHITECTURE.md).
 func (b *Backend) ExportSnapshot(ctx context.Context, request, volume, name string, w api.NewSnapshotLUN) (
 	api.SnapshotLUN, error) {
 	v, x, err := b.DiskSnapshotNamed(volume, name)
@@ -85,8 +85,7 @@ func (b *Backend) ShowSnapshotLUN(st *catalog.State, x catalog.Snapshot) *api.Sn
 	return l
 }
 
-// UnexportSnapshot implements api.Backend. It removes the iSCSI target of a snapshot, after it has ended the hosts'
-// sessions with that target.
+// UnexportSnapshot removes the iSCSI target of a snapshot, after it has ended the hosts' sessions with that target.
 func (b *Backend) UnexportSnapshot(ctx context.Context, request, volume, name string) error {
 	again, err := b.Requests.Applied(ctx, request)
 	if err != nil {

@@ -22,7 +22,7 @@ import (
 	"github.com/pmsapp/pmsapp/target/scsi"
 )
 
-// Backend implements VerifyLUNs of api.Backend. Its methods are safe for concurrent use.
+// Backend answers the REST call that verifies LUNs. Its methods are safe for concurrent use.
 type Backend struct {
 	Name         string // the name of the node
 	Virtual      string // the virtual portal; empty: there is none
@@ -44,8 +44,15 @@ func (b *Backend) OwnIdentities(context.Context) ([]scsi.Identity, error) {
 // verifyTimeout is how long a verification may take.
 const verifyTimeout = 20 * time.Second
 
-// VerifyLUNs implements api.Backend. It checks that each LU identifies itself in the same way at all portals, and that
-// no two LUs have the same identity.
+// Bindings returns the handlers of the REST calls that the Backend answers.
+func (b *Backend) Bindings() []api.Binding {
+	return []api.Binding{
+		api.VerifyLUNsEndpoint.Bind(b.VerifyLUNs),
+	}
+}
+
+// VerifyLUNs checks that each LU identifies itself in the same way at all portals, and that no two LUs have the same
+// identity.
 func (b *Backend) VerifyLUNs(ctx context.Context) (api.Verified, error) {
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()

@@ -13,8 +13,8 @@ import (
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
-// AdoptVolume implements api.Backend. It adds a volume to a restored catalog, if the volume was created after the
-// catalog's backup. The volume's replicas say how large it is and where they are.
+// AdoptVolume adds a volume to a restored catalog, if the volume was created after the catalog's backup. The volume's
+// replicas say how large it is and where they are.
 func (b *Backend) AdoptVolume(ctx context.Context, request, id string, w api.Adopt) (api.Volume, error) {
 	if err := lookup.MayNameVolume(b.Cluster.State(), "name", w.Name); err != nil {
 		return api.Volume{}, err

@@ -17,8 +17,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// Backend implements the calls of api.Backend that force, adopt and withdraw volumes. Its methods are safe for
-// concurrent use.
+// Backend answers the REST calls that force, adopt and withdraw volumes. Its methods are safe for concurrent use.
 type Backend struct {
 	lookup.Finder
 	Requests   requests.Proposer

@@ -16,9 +16,8 @@ import (
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
-// ForceVolume implements api.Backend. It makes a volume continue with the replica that the admin names, although that
-// replica may lack writes. Unless the call confirms the volume's name, it changes nothing, and only describes what it
-// would do.
+// ForceVolume makes a volume continue with the replica that the admin names, although that replica may lack writes.
+// Unless the call confirms the volume's name, it changes nothing, and only describes what it would do.
 func (b *Backend) ForceVolume(ctx context.Context, request, name string, f api.Force) (api.Forced, error) {
 	v, err := b.VolumeNamed(name)
 	if err != nil {

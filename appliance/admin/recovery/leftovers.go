@@ -11,7 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
-// Leftovers implements api.Backend. It lists the replicas that no volume uses, sorted by volume and node.
+// Leftovers lists the replicas that no volume uses, sorted by volume and node.
 func (b *Backend) Leftovers(ctx context.Context) ([]api.Leftover, error) {
 	kept, err := b.Controller.KeptReplicas()
 	if err != nil {
@@ -48,7 +48,7 @@ func (b *Backend) Leftovers(ctx context.Context) ([]api.Leftover, error) {
 	return all, nil
 }
 
-// DeleteLeftover implements api.Backend. It deletes a replica that Leftovers lists.
+// DeleteLeftover deletes a replica that Leftovers lists.
 func (b *Backend) DeleteLeftover(ctx context.Context, poolID, volumeID string) error {
 	kept, err := b.Controller.KeptReplicas()
 	if err != nil {

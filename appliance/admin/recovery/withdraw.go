@@ -12,8 +12,8 @@ import (
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
-// WithdrawVolume implements api.Backend. It ends the exports of a volume that cannot be served. Unless the call
-// confirms the volume's name, it changes nothing, and only describes what it would do.
+// WithdrawVolume ends the exports of a volume that cannot be served. Unless the call confirms the volume's name, it
+// changes nothing, and only describes what it would do.
 func (b *Backend) WithdrawVolume(ctx context.Context, request, name string, w api.Withdraw) (api.Withdrawn, error) {
 	v, err := b.VolumeNamed(name)
 	if err != nil {

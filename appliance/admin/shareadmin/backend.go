@@ -21,7 +21,7 @@ import (
 	"github.com/pmsapp/pmsapp/nfs/share"
 )
 
-// Backend implements the part of api.Backend that is about shares. Its methods are safe for concurrent use.
+// Backend answers the REST calls about shares. Its methods are safe for concurrent use.
 type Backend struct {
 	lookup.Finder
 	Virtual    string // the virtual portal; empty: there is none
@@ -44,7 +44,7 @@ func (b *Backend) AwaitShareOpen(ctx context.Context, name string) {
 	})
 }
 
-// Shares implements api.Backend. It describes all shares, sorted by name.
+// Shares describes all shares, sorted by name.
 func (b *Backend) Shares(context.Context) ([]api.Share, error) {
 	st := b.Cluster.State()
 	all := []api.Share{}
@@ -60,7 +60,7 @@ func (b *Backend) Shares(context.Context) ([]api.Share, error) {
 	return all, nil
 }
 
-// Share implements api.Backend. It describes one share, including the space that each entry of its top folder uses.
+// Share describes one share, including the space that each entry of its top folder uses.
 func (b *Backend) Share(_ context.Context, name string) (api.Share, error) {
 	v, err := b.ShareNamed(name)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/pmsapp/pmsapp/nfs/share"
 )
 
-// ShareLocks implements api.Backend. It lists the file locks that NFS clients hold in a share.
+// ShareLocks lists the file locks that NFS clients hold in a share.
 func (b *Backend) ShareLocks(ctx context.Context, name string) ([]api.ShareLock, error) {
 	v, s, err := b.OpenShareNamed(name)
 	if err != nil {
@@ -53,8 +53,8 @@ func showLocks(held []share.HeldLock) []api.ShareLock {
 	return all
 }
 
-// UnlockShare implements api.Backend. It releases all file locks that the named clients hold in a share, and returns
-// these locks. It refuses if one of the clients is still running, unless u.Running is set.
+// UnlockShare releases all file locks that the named clients hold in a share, and returns these locks. It refuses if
+// one of the clients is still running, unless u.Running is set.
 func (b *Backend) UnlockShare(ctx context.Context, _, name string, u api.UnlockShare) ([]api.ShareLock, error) {
 	v, s, err := b.OpenShareNamed(name)
 	if err != nil {

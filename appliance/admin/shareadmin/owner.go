@@ -12,8 +12,8 @@ import (
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
-// SetShareOwner implements api.Backend. It changes the top folder as a client's chown and chmod would. The share
-// recognises a repeated call by its checksum, as it does for clients.
+// SetShareOwner changes the top folder as a client's chown and chmod would. The share recognises a repeated call by its
+// checksum, as it does for clients.
 func (b *Backend) SetShareOwner(ctx context.Context, request, name string, o api.ShareOwner) (api.Share, error) {
 	uid, gid, mode, err := o.Parse()
 	if err != nil {

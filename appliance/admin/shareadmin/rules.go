@@ -50,7 +50,16 @@ func rulesFor(clients []string, r api.ShareRule) (all []catalog.ShareRule, err e
 	return all, nil
 }
 
-// ExportShare implements api.Backend. It adds or replaces a share's export rule for one client address or network.
+// addRules adds or replaces a share's export rules for the one client or the several clients that a request names.
+func (b *Backend) addRules(ctx context.Context, request, name string, rule api.NewShareRule) (api.Share, error) {
+	if rule.Clients == nil {
+		return b.ExportShare(ctx, request, name, rule.ShareRule)
+	}
+
+	return b.ExportShareTo(ctx, request, name, rule.Clients, rule.ShareRule)
+}
+
+// ExportShare adds or replaces a share's export rule for one client address or network.
 func (b *Backend) ExportShare(ctx context.Context, request, name string, w api.ShareRule) (api.Share, error) {
 	s, err := b.ExportShareTo(ctx, request, name, []string{w.Client}, w)
 	return s, asClientError(err)
@@ -65,8 +74,7 @@ func asClientError(err error) error {
 	return err
 }
 
-// ExportShareTo implements api.Backend. It adds or replaces a share's export rules for several clients, which all get
-// the same rights.
+// ExportShareTo adds or replaces a share's export rules for several clients, which all get the same rights.
 func (b *Backend) ExportShareTo(ctx context.Context, request, name string, clients []string,
 	w api.ShareRule) (api.Share, error) {
 	added, err := rulesFor(clients, w)
@@ -100,8 +108,7 @@ func (b *Backend) ExportShareTo(ctx context.Context, request, name string, clien
 	return b.Share(ctx, v.Name)
 }
 
-// UnexportShare implements api.Backend. It removes a share's export rule for one client, or all rules if the parameter
-// client is empty.
+// UnexportShare removes a share's export rule for one client, or all rules if the parameter client is empty.
 func (b *Backend) UnexportShare(ctx context.Context, request, name, client string) error {
 	if client != "" {
 		return asClientError(b.UnexportShareTo(ctx, request, name, []string{client}))
@@ -111,8 +118,8 @@ func (b *Backend) UnexportShare(ctx context.Context, request, name, client strin
 	})
 }
 
-// UnexportShareTo implements api.Backend. It removes a share's export rules for several clients. If one of them has no
-// rule, it fails and removes nothing.
+// UnexportShareTo removes a share's export rules for several clients. If one of them has no rule, it fails and removes
+// nothing.
 func (b *Backend) UnexportShareTo(ctx context.Context, request, name string, clients []string) error {
 	gone, err := rulesFor(clients, api.ShareRule{})
 	if err != nil {

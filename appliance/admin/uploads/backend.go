@@ -29,7 +29,7 @@ type Config struct {
 	GuardReserve func(ids.Volume) func(ctx context.Context, bytes int64) error
 }
 
-// Backend implements the part of api.Backend that receives data. Its methods are safe for concurrent use.
+// Backend answers the REST calls that receive data. Its methods are safe for concurrent use.
 type Backend struct {
 	cfg Config
 

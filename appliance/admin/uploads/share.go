@@ -44,7 +44,7 @@ func (b *Backend) openShare(ctx context.Context, name string) (share, error) {
 	return share{files, v}, nil
 }
 
-// ShareFiles implements api.Backend.
+// ShareFiles lists a directory of a share.
 func (b *Backend) ShareFiles(ctx context.Context, name string, q api.DirectoryQuery) (api.Directory, error) {
 	s, err := b.openShare(ctx, name)
 	if err != nil {

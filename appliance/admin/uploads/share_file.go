@@ -24,7 +24,8 @@ const (
 	finalMode     = 0o644
 )
 
-// BeginUpload implements api.Backend. The file gets the owner and the group of its directory.
+// BeginUpload makes a temporary file in a share, for the upload of a new file. The file gets the owner and the group of
+// its directory.
 func (b *Backend) BeginUpload(ctx context.Context, request, name string, n api.NewUpload) (api.Upload, error) {
 	if n.Size < 0 {
 		return api.Upload{}, api.Errorf(api.ErrInvalid.In("size"), "", "size: %d is negative", n.Size)
@@ -101,7 +102,8 @@ func (s share) findUpload(u api.Upload) (nfs.File, nfs.Name, error) {
 	return f, at, s.explain(u.Temporary, err)
 }
 
-// WriteUpload implements api.Backend. Each write is durable and leaves no gap, so the file's size shows what it has.
+// WriteUpload writes the next bytes of an upload, and does not use the data after it has returned. Each write is
+// durable and leaves no gap, so the file's size shows what it has.
 func (b *Backend) WriteUpload(ctx context.Context, name string, u api.Upload, offset uint64, data []byte) error {
 	s, err := b.openShare(ctx, name)
 	if err != nil {
@@ -137,7 +139,8 @@ func (b *Backend) WriteUpload(ctx context.Context, name string, u api.Upload, of
 	return nil
 }
 
-// FinishUpload implements api.Backend. The lock waits for repeated writes, which cannot find the file afterwards.
+// FinishUpload gives a complete upload its name. The lock waits for repeated writes, which cannot find the file
+// afterwards.
 func (b *Backend) FinishUpload(ctx context.Context, name string, u api.FinishUpload) error {
 	s, err := b.openShare(ctx, name)
 	if err != nil {
@@ -177,7 +180,7 @@ func (b *Backend) FinishUpload(ctx context.Context, name string, u api.FinishUpl
 	return s.explain(u.Path, err)
 }
 
-// CancelUpload implements api.Backend. It succeeds if the temporary file is gone.
+// CancelUpload succeeds if the temporary file is gone.
 func (b *Backend) CancelUpload(ctx context.Context, name, temporary string) error {
 	s, err := b.openShare(ctx, name)
 	if err != nil {

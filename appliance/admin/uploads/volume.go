@@ -22,8 +22,9 @@ func ImportOf(v catalog.Volume) *api.Import {
 		ImportPosition: api.ImportPosition{Offset: g.Offset, Checksum: g.Import.Checksum}}
 }
 
-// OpenImport implements api.Backend. The writer's id is random, and nobody learns it before the data of former writers
-// is erased. So no write of the new writer can be erased, whichever calls are repeated or interrupted.
+// OpenImport makes the caller the only writer of an import, and erases what follows the last checkpoint. The writer's
+// id is random, and nobody learns it before the data of former writers is erased. So no write of the new writer can be
+// erased, whichever calls are repeated or interrupted.
 func (b *Backend) OpenImport(ctx context.Context, name string, o api.OpenImport) (api.ImportWriter, error) {
 	v, err := b.cfg.VolumeNamed(name)
 	if err != nil {
@@ -94,7 +95,7 @@ func (b *Backend) resolve(name string, w api.ImportWriter) (ids.Volume, ids.ID, 
 	return v.ID, writer, err
 }
 
-// WriteImport implements api.Backend.
+// WriteImport writes parts of an image, and does not use the parts after it has returned.
 func (b *Backend) WriteImport(ctx context.Context, name string, w api.ImportWriter, parts []api.ImportPart) error {
 	id, writer, err := b.resolve(name, w)
 	if err != nil {
@@ -129,8 +130,8 @@ func (b *Backend) WriteImport(ctx context.Context, name string, w api.ImportWrit
 	return explain(v, write(device, parts))
 }
 
-// CheckpointImport implements api.Backend. It flushes before it reads, so that it also notices what a volume with the
-// durability `memory` has lost.
+// CheckpointImport flushes before it reads, so that it also notices what a volume with the durability `memory` has
+// lost.
 func (b *Backend) CheckpointImport(ctx context.Context, name string, c api.ImportCheckpoint) error {
 	id, writer, err := b.resolve(name, c.ImportWriter)
 	if err != nil {

@@ -22,6 +22,9 @@ type Reader struct {
 	// call.
 	NoOptions bool
 	Runs      Commands
+	// AdminCommands are the commands whose REST calls need the role admin, such as "pool add". If only an option makes
+	// a command need that role, the option follows its name: "repository show --sheet". "--" stands for any option.
+	AdminCommands []string
 }
 
 // Commands says which commands of pmsapp a reader can run.
@@ -36,25 +39,21 @@ const (
 
 const program = "pmsapp "
 
-// forAdmins returns the prefixes of the commands that need the role admin.
-func forAdmins() []string {
-	return []string{"admin", "catalog", "cluster go-alone", "cluster meet", "cluster rekey", "cluster shutdown",
-		"cluster space --", "cluster upgrade finish", "drill", "encryption traffic", "join", "node drain",
-		"encryption on", "encryption sheet", "node maintenance", "node remove", "node replace",
-		"node token", "notify add", "notify remove", "pool add", "pool evacuate", "pool format", "pool remove",
-		"pool repair", "pool leftover delete", "share enable",
-		"pool replace", "token", "tune set", "user add", "user list", "user remove", "user rules --", "volume adopt",
-		"volume force", "volume withdraw", "cluster force-quorum", "cluster rediscover", "audit",
-		"certificate upload", "cluster upgrade apply", "home-address add", "node rejoin", "repository add",
-		"repository confirm", "repository remove", "repository set", "repository take-over",
-		"standby confirm", "standby demote", "standby invite", "standby pair", "standby promote", "standby set",
-		"standby delete", "standby remove", "certificate remove"}
+// localCommands returns the commands that make no REST call, and need root on a node's machine.
+func localCommands() []string {
+	return []string{"admin token", "join", "node restart", "pool format", "pool repair"}
+}
+
+// renamed replaces the former names of commands, which the hints of older nodes have.
+func renamed(command string) string {
+	return strings.NewReplacer("cluster go-alone", "cluster force-quorum", "cluster meet", "cluster rediscover",
+		"volume withdraw", "volume force-unexport").Replace(command)
 }
 
 // Fit adapts a hint to its reader. It removes the options that the reader cannot give. Before the first CLI command
 // that the reader cannot run, it inserts whom to ask. Fit is idempotent.
 func Fit(hint string, r Reader) string {
-	if r == (Reader{}) {
+	if !r.NoOptions && r.Runs == All {
 		return hint
 	}
 	var out []string
@@ -98,13 +97,25 @@ func withoutOptions(clause string) string {
 // mayRun tells whether the reader can run all commands of a clause.
 func (r Reader) mayRun(clause string) bool {
 	for _, command := range strings.Split(clause, program)[1:] {
-		if r.Runs == None || r.Runs == NotAdmins && slices.ContainsFunc(forAdmins(), func(begins string) bool {
-			return strings.HasPrefix(command, begins)
-		}) {
+		if r.Runs == None || r.Runs == NotAdmins && r.needsAdmin(command) {
 			return false
 		}
 	}
 	return true
+}
+
+// needsAdmin tells whether only an admin can run the command with which a text begins.
+func (r Reader) needsAdmin(text string) bool {
+	if strings.Contains(text, " --own") { // All users may change their own password and second factor.
+		return false
+	}
+
+	text = renamed(text)
+
+	return slices.ContainsFunc(slices.Concat(r.AdminCommands, localCommands()), func(command string) bool {
+		name, option, needsOption := strings.Cut(command, " --")
+		return strings.HasPrefix(text, name) && (!needsOption || strings.Contains(text, " --"+option))
+	})
 }
 
 // refer prefixes a clause of a hint with "ask an admin", unless the clause already mentions an admin.

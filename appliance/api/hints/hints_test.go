@@ -14,7 +14,8 @@ import (
 var (
 	plugin   = Reader{NoOptions: true, Runs: None}
 	page     = Reader{NoOptions: true}
-	operator = Reader{Runs: NotAdmins}
+	operator = Reader{Runs: NotAdmins, AdminCommands: []string{"pool add", "cluster space --",
+		"repository show --sheet", "cluster force-quorum", "user password"}}
 )
 
 func TestFit(t *testing.T) {
@@ -36,6 +37,13 @@ func TestFit(t *testing.T) {
 			"an admin can allow it: pmsapp user rules --lock-days 9"},
 		{"rename a--b first", plugin, "rename a--b first"},
 		{"", plugin, ""},
+		{"pmsapp cluster space shows it", operator, "pmsapp cluster space shows it"},
+		{"pmsapp cluster space --trash keep", operator, "ask an admin: pmsapp cluster space --trash keep"},
+		{"pmsapp repository show r", operator, "pmsapp repository show r"},
+		{"pmsapp repository show r --sheet", operator, "ask an admin: pmsapp repository show r --sheet"},
+		{"pmsapp user password anna --own", operator, "pmsapp user password anna --own"},
+		{"pmsapp cluster go-alone", operator, "ask an admin: pmsapp cluster go-alone"},
+		{"pmsapp pool format /dev/sdb", operator, "ask an admin: pmsapp pool format /dev/sdb"},
 	} {
 		if got := Fit(c.hint, c.r); got != c.want {
 			t.Errorf("%q for %+v: %q", c.hint, c.r, got)

@@ -138,8 +138,6 @@ type Manager struct {
 	preflight *preflight
 }
 
-var _ api.StandbyBackend = (*Manager)(nil)
-
 const (
 	copyWorkers = 4
 	maxStreams  = 16 // more than copyWorkers, because the streams of a broken line end only after minutes

@@ -28,8 +28,8 @@ type pairing struct {
 	trashed    []catalog.TrashedVolume // further ones, which are in the trash
 }
 
-// PairStandby implements api.StandbyBackend. If it is interrupted, a repetition goes on: the claim can be repeated, and
-// volumes that are demoted already stay so.
+// PairStandby makes this site the standby of the site that has made an invitation. If it is interrupted, a repetition
+// goes on: the claim can be repeated, and volumes that are demoted already stay so.
 func (m *Manager) PairStandby(ctx context.Context, request string, w api.PairStandby) (api.PairPlan, error) {
 	end, err := m.beginChange(ctx)
 	if err != nil {

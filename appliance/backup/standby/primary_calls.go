@@ -15,7 +15,7 @@ import (
 // defaultInterval is the time between two runs, in seconds, if the invitation names none.
 const defaultInterval = 15 * 60
 
-// InviteStandby implements api.StandbyBackend.
+// InviteStandby makes the invitation with which another site becomes the standby.
 func (m *Manager) InviteStandby(ctx context.Context, request string, n api.NewInvitation) (api.Invitation, error) {
 	end, err := m.beginChange(ctx)
 	if err != nil {
@@ -94,7 +94,7 @@ func namesOf(volumes []catalog.Volume) []string {
 	return names
 }
 
-// ClaimInvitation implements api.PrimaryBackend.
+// ClaimInvitation binds an invitation to the site that calls, and says what it covers.
 func (m *Manager) ClaimInvitation(ctx context.Context, _ string, c api.InvitationClaim) (api.InvitationTerms, error) {
 	st, who := m.state(), m.cfg.Caller(ctx)
 	b := catalog.ClaimInvitation{Digest: who.Digest, Token: c.Digest,
@@ -121,8 +121,8 @@ func (m *Manager) ClaimInvitation(ctx context.Context, _ string, c api.Invitatio
 	return out, nil
 }
 
-// ReportToPrimary implements api.PrimaryBackend. No report stops this site: only a switch changes its role, and that
-// needs the demotion by an admin.
+// ReportToPrimary takes the standby's report of a recovery point, a switch or a forced promotion. No report stops this
+// site: only a switch changes its role, and that needs the demotion by an admin.
 func (m *Manager) ReportToPrimary(ctx context.Context, _ string, r api.SiteReport) (api.SiteAnswer, error) {
 	st, token := m.state(), m.cfg.Caller(ctx).Digest
 	g := st.Pairing.Invitation

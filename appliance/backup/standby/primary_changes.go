@@ -24,7 +24,7 @@ const (
 	maxUnreadable = 1 << 20
 )
 
-// SendChanges implements api.PrimaryBackend. It streams what the standby lacks of one of its snapshots.
+// SendChanges streams what the standby lacks of one of its snapshots.
 func (m *Manager) SendChanges(ctx context.Context, q api.ChangesRequest, w io.Writer) error {
 	st := m.state()
 	if err := m.admit(ctx, st); err != nil {

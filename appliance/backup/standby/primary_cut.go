@@ -48,8 +48,7 @@ func (m *Manager) proposeForPeer(ctx context.Context, b catalog.Body) error {
 	return m.propose(ctx, b)
 }
 
-// CutForStandby implements api.PrimaryBackend. It makes a cut if one is due, and describes the newest one. So a
-// repeated call makes no second cut.
+// CutForStandby makes a cut if one is due, and describes the newest one. So a repeated call makes no second cut.
 func (m *Manager) CutForStandby(ctx context.Context, _ string, q api.CutRequest) (api.Cut, error) {
 	if err := m.admit(ctx, m.state()); err != nil {
 		return api.Cut{}, err

@@ -11,7 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// DemoteSite implements api.StandbyBackend.
+// DemoteSite suspends the exports of the paired volumes for a planned move, or resumes them.
 func (m *Manager) DemoteSite(ctx context.Context, request string, d api.DemoteSite) (api.Demotion, error) {
 	end, err := m.beginChange(ctx)
 	if err != nil {
@@ -80,12 +80,12 @@ func (m *Manager) demote(ctx context.Context, request string, b catalog.DemoteVo
 	})
 }
 
-// ConfirmPrimary implements api.StandbyBackend.
+// ConfirmPrimary declares this site the only primary.
 func (m *Manager) ConfirmPrimary(ctx context.Context, request string) error {
 	return m.changeAlone(ctx, request, catalog.ResumeVolumes{Confirm: true})
 }
 
-// RemoveStandby implements api.StandbyBackend.
+// RemoveStandby ends the pair at this site, and keeps the recovery points.
 func (m *Manager) RemoveStandby(ctx context.Context, request string) error {
 	return m.changeAlone(ctx, request, catalog.EndPairing{})
 }

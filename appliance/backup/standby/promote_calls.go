@@ -15,7 +15,7 @@ import (
 // askWait is how long the preview of a forced promotion waits for the primary, which is probably dead.
 const askWait = 3 * time.Second
 
-// PromoteSite implements api.StandbyBackend. It only records the promotion, which the loop of any leader carries out.
+// PromoteSite only records the promotion, which the loop of any leader carries out.
 func (m *Manager) PromoteSite(ctx context.Context, request string, w api.PromoteSite) (api.PromotionPlan, error) {
 	end, err := m.beginChange(ctx)
 	if err != nil {

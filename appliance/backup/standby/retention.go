@@ -114,7 +114,7 @@ func (m *Manager) prune(ctx context.Context) error {
 	return nil
 }
 
-// SetStandby implements api.StandbyBackend.
+// SetStandby changes the rate limit, the retention, or the addresses of the primary.
 func (m *Manager) SetStandby(ctx context.Context, request string, s api.SetStandby) (api.Standby, error) {
 	if len(s.Addresses) > 0 {
 		if err := checkAddresses(s.Addresses); err != nil {
@@ -206,7 +206,7 @@ func (m *Manager) pointSizes(st *catalog.State) []int64 {
 	return sizes
 }
 
-// DeleteRecoveryPoint implements api.StandbyBackend.
+// DeleteRecoveryPoint deletes a recovery point for good.
 func (m *Manager) DeleteRecoveryPoint(ctx context.Context, request, name string) error {
 	if again, err := m.cfg.Requests.Applied(ctx, request); again || err != nil {
 		return err

@@ -11,7 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-// Standby implements api.StandbyBackend.
+// Standby returns the role of this site in a pair, and its recovery points.
 func (m *Manager) Standby(context.Context) (api.Standby, error) {
 	st := m.state()
 	out := m.describe(st)

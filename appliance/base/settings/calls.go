@@ -21,8 +21,7 @@ type Node interface {
 	PathsChanged(ctx context.Context, host string) (api.Host, error)
 }
 
-// Calls implements api.SettingsBackend: the API calls that change the settings of volumes and hosts. Its methods are
-// safe for concurrent use.
+// Calls answers the API calls that change the settings of volumes and hosts. Its methods are safe for concurrent use.
 type Calls struct {
 	Requests requests.Proposer
 	Node     Node
@@ -60,7 +59,22 @@ func (c *Calls) setVolume(ctx context.Context, request, name string, values Valu
 	return c.Node.VolumeChanged(ctx, v.ID, values)
 }
 
-// SetVolume implements api.SettingsBackend. It changes all settings of a volume that the request names.
+// Bindings returns the handlers of the REST calls that the Calls answers.
+func (c *Calls) Bindings() []api.Binding {
+	return []api.Binding{
+		api.SetLabelsEndpoint.Bind(c.SetLabels),
+		api.SetDurabilityEndpoint.Bind(c.SetDurability),
+		api.SetVolumeEndpoint.Bind(c.SetVolume),
+		api.RehearseEndpoint.Bind(func(ctx context.Context, in api.Input[api.Rehearsal, api.None]) error {
+			return c.Rehearse(ctx, in.Query)
+		}),
+		api.SetServerEndpoint.Bind(c.SetServer),
+		api.SetPathsEndpoint.Bind(c.SetPaths),
+		api.SetUseEndpoint.Bind(c.SetUse),
+	}
+}
+
+// SetVolume changes all settings of a volume that the request names.
 func (c *Calls) SetVolume(ctx context.Context, request, name string, s api.VolumeSettings) (api.Volume, error) {
 	values := FromRequest(s)
 	if len(values) == 0 {
@@ -69,22 +83,22 @@ func (c *Calls) SetVolume(ctx context.Context, request, name string, s api.Volum
 	return c.setVolume(ctx, request, name, values)
 }
 
-// SetLabels implements api.SettingsBackend. It changes the note or the labels of a volume.
+// SetLabels changes the note or the labels of a volume.
 func (c *Calls) SetLabels(ctx context.Context, request, name string, l api.SetLabels) (api.Volume, error) {
 	return c.setVolume(ctx, request, name, FromRequest(l))
 }
 
-// SetUse implements api.SettingsBackend. It declares a volume exclusive or shared.
+// SetUse declares a volume exclusive or shared.
 func (c *Calls) SetUse(ctx context.Context, request, name string, s api.SetUse) (api.Volume, error) {
 	return c.setVolume(ctx, request, name, Values{"use": s.Use})
 }
 
-// SetServer implements api.SettingsBackend. It chooses the serving node of a volume: a named node, "leader" or "auto".
+// SetServer chooses the serving node of a volume: a named node, "leader" or "auto".
 func (c *Calls) SetServer(ctx context.Context, request, name string, s api.SetServer) (api.Volume, error) {
 	return c.setVolume(ctx, request, name, Values{"server": s.Server})
 }
 
-// SetDurability implements api.SettingsBackend. It sets the durability of a volume's writes to "disk" or "memory".
+// SetDurability sets the durability of a volume's writes to "disk" or "memory".
 func (c *Calls) SetDurability(ctx context.Context, request, name string, d api.NewDurability) (api.Volume, error) {
 	return c.setVolume(ctx, request, name, Values{"durability": d.Durability})
 }
@@ -100,7 +114,7 @@ func (c *Calls) SetHost(ctx context.Context, request, host string, values Values
 	return c.Set(ctx, request, Owner{State: st, Name: host}, values)
 }
 
-// SetPaths implements api.SettingsBackend. It sets through which portals a host uses its LUNs.
+// SetPaths sets through which portals a host uses its LUNs.
 func (c *Calls) SetPaths(ctx context.Context, request, host string, p api.SetPaths) (api.Host, error) {
 	if err := c.SetHost(ctx, request, host, Values{"paths": p.Paths}); err != nil {
 		return api.Host{}, err
@@ -108,8 +122,7 @@ func (c *Calls) SetPaths(ctx context.Context, request, host string, p api.SetPat
 	return c.Node.PathsChanged(ctx, host)
 }
 
-// Rehearse implements api.SettingsBackend. It is a dry run: it checks new settings of a volume or a host, and changes
-// nothing.
+// Rehearse is a dry run: it checks new settings of a volume or a host, and changes nothing.
 func (c *Calls) Rehearse(ctx context.Context, r api.Rehearsal) error {
 	st, owners := c.state(), map[Scope]Owner{}
 	if _, ok := st.Hosts[r.Host]; ok {

@@ -18,13 +18,23 @@ import (
 // takeTimeout is how long AddHomeAddresses waits at most for the nodes to bind their new home addresses.
 const takeTimeout = 3 * time.Second
 
-// Calls answers the API calls that list, propose, add and remove home addresses (api.HomesBackend). Its methods are
-// safe for concurrent use.
+// Calls answers the API calls that list, propose, add and remove home addresses. Its methods are safe for concurrent
+// use.
 type Calls struct {
 	Manager  *Manager
 	Requests requests.Proposer
 	Named    func(name string) (catalog.Node, error)
 	Sessions func(context.Context) (api.Sessions, error)
+}
+
+// Bindings returns the handlers of the REST calls that the Calls answers.
+func (c Calls) Bindings() []api.Binding {
+	return []api.Binding{
+		api.GetHomesEndpoint.Bind(c.HomeAddresses),
+		api.ProposeHomesEndpoint.Bind(c.ProposeHomeAddresses),
+		api.AddHomesEndpoint.Bind(c.AddHomeAddresses),
+		api.RemoveHomeEndpoint.Bind(c.RemoveHomeAddress),
+	}
 }
 
 // HomeAddresses lists the home addresses, each with its current holder and any fault, and the storage nodes that lack a

@@ -10,6 +10,15 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
+// Bindings returns the handlers of the REST calls that the Mover answers.
+func (m *Mover) Bindings() []api.Binding {
+	return []api.Binding{
+		api.GetBesideEndpoint.Bind(m.Beside),
+		api.SetBesideEndpoint.Bind(m.SetBeside),
+		api.PlaceHostEndpoint.Bind(m.PlaceHost),
+	}
+}
+
 // Beside returns the status of leader affinity: whether the leadership would move now and why, and, for each host, its
 // co-located node and its percentage of the SCSI commands.
 func (m *Mover) Beside(ctx context.Context) (api.Beside, error) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 
-	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/events"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
@@ -51,8 +50,6 @@ type Mover struct {
 	Config
 	hosts hostObserver
 }
-
-var _ api.BesideBackend = (*Mover)(nil)
 
 // NewMover makes a Mover. It observes nothing until its Loops run.
 func NewMover(c Config) *Mover { return &Mover{Config: c} }

@@ -26,7 +26,7 @@ const storeEvery = health.ConnectorSilentAfter / 3
 // token can write into the Raft log. A connector repeats its report, so a change is only delayed.
 const changeEvery = 5 * time.Second
 
-// Calls implements api.ConnectorsBackend. Its methods are safe for concurrent use.
+// Calls answers the REST calls about connectors, and keeps their reports. Its methods are safe for concurrent use.
 type Calls struct {
 	State      func() *catalog.State
 	Propose    func(context.Context, catalog.Command) error
@@ -37,7 +37,15 @@ type Calls struct {
 	Served     func() map[ids.Volume]bool // the volumes that hosts can use now
 }
 
-var _ api.ConnectorsBackend = Calls{}
+// Bindings returns the handlers of the REST calls that the Calls answers.
+func (c Calls) Bindings() []api.Binding {
+	return []api.Binding{
+		api.GetConnectorsEndpoint.Bind(c.Connectors),
+		api.AddConnectorEndpoint.Bind(c.AddConnector),
+		api.RemoveConnectorEndpoint.Bind(c.RemoveConnector),
+		api.ReportConnectorEndpoint.Bind(c.ReportConnector),
+	}
+}
 
 // Connectors lists the connectors, by name.
 func (c Calls) Connectors(context.Context) ([]api.Connector, error) {
@@ -81,7 +89,8 @@ func (c Calls) RemoveConnector(ctx context.Context, request, name string) error 
 	return c.Propose(ctx, catalog.Command{Request: request, Body: catalog.RemoveConnector{Name: name}})
 }
 
-// ReportConnector stores a report if it says something new, or if the stored one is old.
+// ReportConnector accepts a report only from the connector's own token. It stores the report if it says something new,
+// or if the stored one is old.
 func (c Calls) ReportConnector(ctx context.Context, _, name string, r api.ConnectorReport) (api.DatastoreStates,
 	error) {
 	st, now := c.State(), c.Now()

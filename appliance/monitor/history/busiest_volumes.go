@@ -12,7 +12,7 @@ import (
 
 // Load returns the I/O rates of the volumes that had I/O in a time range, the busiest volume first. The parameter over
 // names the range, such as "hour". It reads only the history files of this node, which is the leader if the cluster has
-// one. It implements api.HistoryBackend.
+// one.
 func (k *Recorder) Load(ctx context.Context, over string) (api.Load, error) {
 	out := api.Load{Range: cmp.Or(over, api.LastMinute), Volumes: []api.VolumeLoad{}}
 	r, steps := hour, int64(time.Minute/interval)+1 // the current interval has no frame yet

@@ -21,14 +21,34 @@ type Query struct {
 	Pool   ids.Pool   `json:"pool,omitzero"`
 }
 
+// Bindings returns the handlers of the REST calls that the Recorder answers.
+func (k *Recorder) Bindings() []api.Binding {
+	return []api.Binding{
+		api.GetLoadEndpoint.Bind(func(ctx context.Context, in api.Input[api.LoadQuery, api.None]) (api.Load, error) {
+			return k.Load(ctx, in.Query.Range)
+		}),
+		api.GetHistoryEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.HistoryQuery, api.None]) (api.History, error) {
+				return k.History(ctx, in.Query.Range)
+			}),
+		api.GetVolumeHistoryEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.HistoryQuery, api.None]) (api.History, error) {
+				return k.VolumeHistory(ctx, in.Name, in.Query.Range)
+			}),
+		api.GetPoolHistoryEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.HistoryQuery, api.None]) (api.History, error) {
+				return k.PoolHistory(ctx, in.Name, in.Query.Range)
+			}),
+	}
+}
+
 // History returns the I/O and space history of the whole cluster. The parameter over names the time range, such as
-// "day". It implements api.HistoryBackend.
+// "day".
 func (k *Recorder) History(ctx context.Context, over string) (api.History, error) {
 	return k.respond(ctx, Query{Range: over})
 }
 
 // VolumeHistory returns the history of the volume with the given name or id. The parameter over names the time range.
-// It implements api.HistoryBackend.
 func (k *Recorder) VolumeHistory(ctx context.Context, name, over string) (api.History, error) {
 	st := k.Cluster.State()
 	v, found := st.VolumeNamed(name)
@@ -42,8 +62,7 @@ func (k *Recorder) VolumeHistory(ctx context.Context, name, over string) (api.Hi
 	return k.respond(ctx, Query{Range: over, Volume: v.ID})
 }
 
-// PoolHistory returns the history of the pool with the given id. The parameter over names the time range. It implements
-// api.HistoryBackend.
+// PoolHistory returns the history of the pool with the given id. The parameter over names the time range.
 func (k *Recorder) PoolHistory(ctx context.Context, id, over string) (api.History, error) {
 	parsed, err := ids.Parse(id)
 	if err != nil || !hasPool(k.Cluster.State(), ids.Pool(parsed)) {

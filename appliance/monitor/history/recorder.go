@@ -54,8 +54,6 @@ type Recorder struct {
 	lastSerials map[ids.Node]uint64 // the number of the last sample of each other node; only the recorder uses it
 }
 
-var _ api.HistoryBackend = (*Recorder)(nil)
-
 // New makes a Recorder. Nothing is measured until its Loops run.
 func New(c Config) *Recorder {
 	return &Recorder{Config: c, free: freeSpace, storeLock: make(chan struct{}, 1), serial: 1 + rand.Uint64N(1<<52)}

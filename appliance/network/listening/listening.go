@@ -39,8 +39,7 @@ type Config struct {
 	TakeOver  func(ctx context.Context) error // ends the epoch in an orderly way, so that this node takes over again
 }
 
-// Switch answers the API calls that switch NFS and direct cables on and off (api.ListeningBackend). Its methods are
-// safe for concurrent use.
+// Switch answers the API calls that switch NFS and direct cables on and off. Its methods are safe for concurrent use.
 type Switch struct{ cfg Config }
 
 // New returns the Switch of a node.

@@ -42,8 +42,8 @@ type Config struct {
 	Disks func(context.Context) *api.DiskEncryption // describes the encryption of disks; may be nil
 }
 
-// Switch answers the API calls that show and switch the encryption of replica traffic (api.EncryptionBackend). Its
-// methods are safe for concurrent use.
+// Switch answers the API calls that show and switch the encryption of replica traffic. Its methods are safe for
+// concurrent use.
 type Switch struct{ cfg Config }
 
 // New returns the Switch of a node. Its Loops have to be run as well.
@@ -77,6 +77,14 @@ func (s *Switch) reports(ctx context.Context) map[ids.Node]Report {
 	all, _ := calls.CallStorageNodes[Report](ctx, s.cfg.Cluster, queryTimeout, ReportMethod)
 	all[s.cfg.Cluster.Self()] = s.OwnReport()
 	return all
+}
+
+// Bindings returns the handlers of the REST calls that the Switch answers.
+func (s *Switch) Bindings() []api.Binding {
+	return []api.Binding{
+		api.GetEncryptionEndpoint.Bind(s.Encryption),
+		api.SetEncryptionEndpoint.Bind(s.SetEncryption),
+	}
 }
 
 // Encryption returns whether replica traffic is encrypted, how many encrypted and unencrypted sessions each storage

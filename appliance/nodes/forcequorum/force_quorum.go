@@ -64,8 +64,8 @@ type Process interface {
 // takeOverLimit is how long GoAlone waits until the node leads, and has taken the volumes over.
 const takeOverLimit = 20 * time.Second
 
-// GoAlone implements api.AloneBackend. It forces the quorum on this node or, if the request asks for that, orders a new
-// cluster. Unless g.OtherIsOff is set, it is only a dry run.
+// GoAlone forces the quorum on this node or, if the request asks for that, orders a new cluster. Unless g.OtherIsOff is
+// set, it is only a dry run.
 func (n Node) GoAlone(ctx context.Context, g api.GoAlone) (api.Alone, error) {
 	if g.Anew {
 		return n.orderNewCluster(ctx, g)

@@ -28,12 +28,19 @@ type Config struct {
 	CheckLocks func(context.Context) (api.DiskEncryption, error)
 }
 
-// Service begins and ends the maintenance of nodes, as the api.MaintenanceBackend. Its methods are safe for concurrent
-// use.
+// Service begins and ends the maintenance of nodes. Its methods are safe for concurrent use.
 type Service struct{ cfg Config }
 
 // New returns the Service of a node. Its Loops have to be run as well.
 func New(cfg Config) *Service { return &Service{cfg} }
+
+// Bindings returns the handlers of the REST calls that the Service answers.
+func (k *Service) Bindings() []api.Binding {
+	return []api.Binding{
+		api.BeginMaintenanceEndpoint.Bind(k.BeginMaintenance),
+		api.EndMaintenanceEndpoint.Bind(k.EndMaintenance),
+	}
+}
 
 // BeginMaintenance puts the named node into maintenance mode. It refuses if health.Readiness finds that the cluster
 // cannot do without the node.

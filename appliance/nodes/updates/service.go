@@ -31,12 +31,18 @@ type Config struct {
 	LatestFacts func() *health.Facts
 	// Send gives an order to a node, which may be this one.
 	Send        func(context.Context, ids.Node, Order) error
-	Maintenance api.MaintenanceBackend
+	Maintenance Maintenance
 	// ShowMaintenance returns the progress of the present maintenance, or nil.
 	ShowMaintenance func(health.Facts) *api.Maintenance
 }
 
-// Service leads rolling updates, as the api.UpdatesBackend. Its methods are safe for concurrent use.
+// Maintenance begins and ends the maintenance of a node.
+type Maintenance interface {
+	BeginMaintenance(ctx context.Context, request, node string, m api.NewMaintenance) error
+	EndMaintenance(ctx context.Context, request, node string) error
+}
+
+// Service leads rolling updates. Its methods are safe for concurrent use.
 type Service struct {
 	cfg    Config
 	acting sync.Mutex // is held from gathering the facts until the action that follows from them is done
@@ -45,7 +51,17 @@ type Service struct {
 // New returns the Service of a node. Its Loop has to be run as well.
 func New(cfg Config) *Service { return &Service{cfg: cfg} }
 
-// ApplyUpdates implements api.UpdatesBackend.
+// Bindings returns the handlers of the REST calls that the Service answers.
+func (s *Service) Bindings() []api.Binding {
+	return []api.Binding{
+		api.ApplyUpdatesEndpoint.Bind(s.ApplyUpdates),
+		api.CancelUpdatesEndpoint.Bind(func(ctx context.Context, _ api.Input[api.None, api.None]) error {
+			return s.CancelUpdates(ctx)
+		}),
+	}
+}
+
+// ApplyUpdates begins to update all appliances, one after the other.
 func (s *Service) ApplyUpdates(ctx context.Context, request string) error {
 	s.acting.Lock()
 	defer s.acting.Unlock()
@@ -98,7 +114,7 @@ func mayBegin(f health.Facts) error {
 	return nil
 }
 
-// CancelUpdates implements api.UpdatesBackend.
+// CancelUpdates ends the update after the present node, or gives up one that has failed.
 func (s *Service) CancelUpdates(ctx context.Context) error {
 	s.acting.Lock()
 	defer s.acting.Unlock()

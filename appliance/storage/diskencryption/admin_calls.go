@@ -14,8 +14,17 @@ import (
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
 )
 
-// ClusterSheet returns the recovery sheet with the cluster's present key or, with a.New, with a new key. It implements
-// api.AtRestBackend. A new key is not stored anywhere until an admin confirms it by typing it back.
+// Bindings returns the handlers of the REST calls that the Manager answers.
+func (m *Manager) Bindings() []api.Binding {
+	return []api.Binding{
+		api.ClusterSheetEndpoint.Bind(m.ClusterSheet),
+		api.EncryptDisksEndpoint.Bind(m.EncryptDisks),
+		api.CheckLocksEndpoint.Bind(m.CheckLocks),
+	}
+}
+
+// ClusterSheet returns the recovery sheet with the cluster's present key or, with a.New, with a new key. A new key is
+// not stored anywhere until an admin confirms it by typing it back.
 func (m *Manager) ClusterSheet(ctx context.Context, _ string, a api.AskSheet) (api.ClusterSheet, error) {
 	key, err := m.cfg.Local.Key(m.cfg.Cluster.State())
 	if a.New {
@@ -35,8 +44,8 @@ func (m *Manager) ClusterSheet(ctx context.Context, _ string, a api.AskSheet) (a
 	return Sheet(key, names, m.cfg.Repositories(key)), nil
 }
 
-// EncryptDisks turns the encryption of disks on, or changes its recovery key, key server or spare disks. It implements
-// api.AtRestBackend. A new recovery key is sent to all nodes before its ID is committed to the catalog.
+// EncryptDisks turns the encryption of disks on, or changes its recovery key, key server or spare disks. A new recovery
+// key is sent to all nodes before its ID is committed to the catalog.
 func (m *Manager) EncryptDisks(ctx context.Context, request string, e api.EncryptDisks) (out api.DiskEncryption,
 	err error) {
 	st := m.cfg.Cluster.State()
@@ -128,8 +137,7 @@ func (m *Manager) distributeKeys(ctx context.Context, keys ...recoverykey.Key) e
 	return nil
 }
 
-// CheckLocks makes every live node test its key servers and LUKS headers now, and returns the encryption status. It
-// implements api.AtRestBackend.
+// CheckLocks makes every live node test its key servers and LUKS headers now, and returns the encryption status.
 func (m *Manager) CheckLocks(ctx context.Context) (api.DiskEncryption, error) {
 	if !m.cfg.Cluster.State().DiskEncryption.IsOn() {
 		return api.DiskEncryption{}, errEncryptionOff()

@@ -93,7 +93,7 @@ func DescribePools(open []replica.PoolInfo) (all []Pool) {
 }
 
 // Manager keeps a node's disk keys in line with the catalog. On the leader it also converts the nodes, and answers the
-// admin's calls about disk encryption (api.AtRestBackend). Its methods are safe for concurrent use.
+// admin's calls about disk encryption. Its methods are safe for concurrent use.
 type Manager struct {
 	cfg        Config
 	syncLock   chan struct{} // is a lock that guards cache

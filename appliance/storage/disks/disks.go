@@ -38,9 +38,9 @@ const (
 	callTimeout   = 3 * time.Second
 )
 
-// Lister lists the disks of the nodes, and implements api.DisksBackend. A survey of the disks blocks if a file system
-// hangs. So only one survey runs at a time, in a goroutine of its own, and callers get the previous result meanwhile.
-// The methods are safe for concurrent use.
+// Lister lists the disks of the nodes. A survey of the disks blocks if a file system hangs. So only one survey runs at
+// a time, in a goroutine of its own, and callers get the previous result meanwhile. The methods are safe for concurrent
+// use.
 type Lister struct {
 	cfg  Config
 	made time.Time
@@ -107,7 +107,14 @@ func (l *Lister) survey() (err error) {
 	return err
 }
 
-// Disks returns the disks of all nodes, and names the nodes that have not answered. It implements api.DisksBackend.
+// Bindings returns the handlers of the REST calls that the Lister answers.
+func (l *Lister) Bindings() []api.Binding {
+	return []api.Binding{
+		api.GetDisksEndpoint.Bind(l.Disks),
+	}
+}
+
+// Disks returns the disks of all nodes, and names the nodes that have not answered.
 func (l *Lister) Disks(ctx context.Context) (api.Disks, error) {
 	c := l.cfg.Cluster
 	opinions, others := c.Liveness(), calls.Others(c)

@@ -12,7 +12,7 @@ import (
 )
 
 // Drain marks a node or one of its pools as drained, so that the controller moves its replicas away. With w.Cancel it
-// ends the drain. It implements api.Backend.
+// ends the drain.
 func (m *Manager) Drain(ctx context.Context, request, name string, w api.Drain) (api.Drained, error) {
 	end, err := m.lockNode(ctx, name)
 	if err != nil {

@@ -72,14 +72,6 @@ type Config struct {
 	Log        *slog.Logger
 }
 
-// Backend is the part of api.Backend that a Manager implements.
-type Backend interface {
-	api.ReplacingBackend
-	Drain(ctx context.Context, request, node string, d api.Drain) (api.Drained, error)
-	RemovePool(ctx context.Context, request, node string, p api.RemovePool) (api.Emptying, error)
-	ReplaceNode(ctx context.Context, request, node string, r api.ReplaceNode) (api.Emptying, error)
-}
-
 // Manager decommissions pools and nodes. Its methods are safe for concurrent use.
 type Manager struct {
 	c         Config

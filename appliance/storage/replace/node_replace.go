@@ -14,7 +14,7 @@ import (
 )
 
 // ReplaceNode takes the next step to move a node's replicas to the node w.By. With w.Remove, it removes the old node
-// once that is empty. It implements api.Backend.
+// once that is empty.
 func (m *Manager) ReplaceNode(ctx context.Context, request, name string, w api.ReplaceNode) (api.Emptying, error) {
 	if w.Finish && !w.Remove {
 		return api.Emptying{}, api.Errorf(api.ErrInvalid.In("finish"), "set remove, too, or repeat the call",

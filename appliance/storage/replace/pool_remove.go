@@ -14,7 +14,7 @@ import (
 )
 
 // RemovePool takes the next step to empty a pool, and removes the pool once it is empty. The client repeats the call
-// until the result is Done. It implements api.Backend.
+// until the result is Done.
 func (m *Manager) RemovePool(ctx context.Context, request, name string, w api.RemovePool) (api.Emptying, error) {
 	end, err := m.lockNode(ctx, name)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 )
 
 // ReplacePool takes the next step to replace a pool by the disk or directory w.By or, without it, by the existing
-// pools. The client repeats the call until the result is Done. It implements api.Backend.
+// pools. The client repeats the call until the result is Done.
 func (m *Manager) ReplacePool(ctx context.Context, request, name string, w api.ReplacePool) (api.Emptying, error) {
 	end, err := m.lockNode(ctx, name)
 	if err != nil {

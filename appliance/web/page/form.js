@@ -264,5 +264,5 @@ export function sure(title, says, f) {
 export const typed = (word, when) => ({ name: 'confirm', label: `Type ${word} to confirm`, when, check: x => x === word ? '' : `Type ${word}.` })
 
 /** asks is a button that asks a question before it makes a change, which is {method, path, body}, if the user may make it. */
-export const asks = ({ text, key, title, says, change, cli, danger = true, left = undefined, gone = undefined }) => !may(roleFor(change.path)) ? '' : h('button', { type: 'button', class: 'small',
+export const asks = ({ text, key, title, says, change, cli, danger = true, left = undefined, gone = undefined }) => !may(roleFor(change)) ? '' : h('button', { type: 'button', class: 'small',
   onclick: () => sure(title, says, { key, button: text, danger, fields: [], send: () => change, cli: () => cli, left, gone }) }, `${text}…`)

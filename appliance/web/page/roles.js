@@ -1,5 +1,6 @@
 // @ts-check
 // Who is logged in, and what that role may do. The nodes decide that; the page only leaves out what they would refuse.
+import { adminChanges } from './admin_changes.js'
 import { h } from './dom.js'
 import { known } from './store.js'
 
@@ -15,15 +16,15 @@ const who = () => known.who
  */
 export const may = role => (ranks.get(who()?.role ?? '') ?? Infinity) >= (ranks.get(role) ?? 0)
 
-/** adminPaths matches the paths of the changes that only admins may make. A test compares it with the nodes' table. */
-const adminPaths = new RegExp('^/v1/((access|admin|cables|cluster|drill|encryption|heartbeat|home-addresses|leader/beside|nfs|nodes|pools|protection|rules|space|standby|tokens|tunables|users|warnings)(/|$)' +
-  '|(connectors|notify)(/[^/]+)?$|repositories(/[^/]+(/(confirm|take-over|restore))?)?$|volumes/[^/]+/(adopt|force|withdraw)$)')
+/** adminChange matches the method and the path of a change that only admins may make. */
+const adminChange = new RegExp(`^(${adminChanges.join('|').replaceAll('*', '[^/]+')})$`)
 
 /**
  * roleFor returns the role that a change needs.
- * @param {string} path
+ * @param {{method?: string, path: string}} change
  */
-export const roleFor = path => adminPaths.test(path.split('?')[0]) ? 'admin' : 'operator'
+export const roleFor = ({ method = 'POST', path }) =>
+  adminChange.test(`${method} ${path.split('?')[0]}`) ? 'admin' : 'operator'
 
 /** whoIs shows who is logged in, and with which role. */
 export function whoIs() {

@@ -89,7 +89,7 @@ const proposedCallButton = (text, c) => !c || c.needs && c.needs !== 'name' ? ''
   key: `remedy-${c.command}`, button: c.label, danger: false, fields: c.needs ? [{ name: 'name', label: 'New name', check: rules.volumeName }] : [],
   send: (/** @type {Values} */ f) => ({ method: c.method, path: c.path, body: c.body && { ...c.body, ...f } }),
   cli: (/** @type {Values} */ f) => f.name ? c.command.replace(/\S+$/, () => shell(f.name)) : c.command,
-}), false, roleFor(c.path))
+}), false, roleFor(c))
 
 /**
  * legacyViews has the views for the warnings of an older leader, which have no facts. The keys are the first words of

@@ -113,12 +113,15 @@ assert.deepEqual([[{ state: 'alive' }, 'ok'], [{ state: 'alive' }, 'unknown'], [
   [{ state: 'dead', maintenance: true }, 'unknown']].map(([n, state]) => poolFault(n, { state })?.[0]), [undefined, 'quiet', 'bad', 'bad', 'busy'])
 assert.deepEqual([undefined, 'a', 'b'].map(at => repositoryFault(cluster, { name: 'usb', node: at })), [undefined, undefined, ['busy', 'b is offline']])
 
-// The page hides no change from an operator that the nodes would allow.
+// The page offers an operator exactly the changes that the nodes would allow.
 const { roleFor } = await load('roles.js')
 const changes = readFileSync(process.argv[3], 'utf8').split('\n').map(line => line.split(/ +/)).filter(([method]) => /^(POST|DELETE)$/.test(method))
 assert.ok(changes.length > 50)
-for (const [, path, , , operator] of changes) if (operator === 'yes') assert.equal(roleFor(path), 'operator', path)
-for (const path of ['/v1/nodes/pm1/drain', '/v1/cluster/upgrade/finish', '/v1/volumes/vm1/force']) assert.equal(roleFor(path), 'admin', path)
+for (const [method, path, , , operator] of changes) {
+  // A standby site's own calls are for no user.
+  if (/^\/v1\/standby\/(changes|claim|points|report)$/.test(path)) continue
+  assert.equal(roleFor({ method, path: `${path}?x=1` }), operator === 'yes' ? 'operator' : 'admin', `${method} ${path}`)
+}
 
 // A call that was made for the first view is made again only if it has failed, or if the user has left that view.
 const { expect, leave, want } = await load('store.js')

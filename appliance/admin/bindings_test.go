@@ -1,0 +1,62 @@
+package admin
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/hosts/shares"
+)
+
+// idleNode is a node that can only describe its calls.
+type idleNode struct {
+	NodeControl
+	api.ServerNode
+}
+
+func (idleNode) CatchUp(context.Context) {}
+
+// TestEveryCallHasAHandler compares the calls that a node serves with the declared ones. A call that is bound twice
+// makes api.NewServer panic.
+func TestEveryCallHasAHandler(t *testing.T) {
+	log := slog.New(slog.DiscardHandler)
+	b := New(Parts{Node: idleNode{}, Log: log, Config: config.Config{State: t.TempDir()},
+		NFS: &shares.Server{}, Jobs: &jobs.Jobs{}})
+	defer b.Close()
+
+	server := api.NewServer(api.ServerConfig{Node: idleNode{}, Bindings: b.Bindings(), Log: log,
+		AdminToken: func() [sha256.Size]byte { return sha256.Sum256([]byte("admin")) }})
+	server.Metrics(http.NotFoundHandler())
+
+	request := httptest.NewRequest(http.MethodGet, "/v1/openapi.json", nil)
+	request.Header.Set("Authorization", "Bearer admin")
+	response := httptest.NewRecorder()
+	server.ServeHTTP(response, request)
+
+	var served struct{ Paths map[string]map[string]any }
+	if err := json.Unmarshal(response.Body.Bytes(), &served); err != nil {
+		t.Fatal(err)
+	}
+
+	declared, err := os.ReadFile("../api/testdata/calls.txt") // A test of that package keeps it complete.
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for line := range strings.Lines(string(declared)) {
+		words := strings.Fields(line)
+		method, path := words[0], words[1]
+		if words[3] == "role" && served.Paths[path][strings.ToLower(method)] == nil {
+			t.Errorf("%s %s has no handler, want its endpoint in the Bindings of a subject", method, path)
+		}
+	}
+}

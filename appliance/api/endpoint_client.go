@@ -1,0 +1,116 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"net/url"
+	"reflect"
+	"strconv"
+	"strings"
+)
+
+// The method `with` returns a copy of the endpoint with the given query parameters, which the methods ask and send then
+// add to the URL.
+func (e endpoint[H, Q, B, A]) with(query Q) endpoint[H, Q, B, A] {
+	e.query = query
+	return e
+}
+
+// ask sends the call without a body, and returns the decoded answer. The arguments in `path` replace the wildcards of
+// the URL path, in order.
+func (e endpoint[H, Q, B, A]) ask(ctx context.Context, c *Client, path ...string) (out A, err error) {
+	err = c.callAs(ctx, e.addressee(nil), NewRequest(), e.method(), e.url(path...), nil, &out)
+	return out, err
+}
+
+// send sends the call with a body and a new request id, and returns the decoded answer.
+func (e endpoint[H, Q, B, A]) send(ctx context.Context, c *Client, body B, path ...string) (out A, err error) {
+	return e.sendAs(ctx, c, NewRequest(), body, path...)
+}
+
+// sendAs sends the call with a body and the given request id, so that the caller can repeat the call with the same id.
+func (e endpoint[H, Q, B, A]) sendAs(ctx context.Context, c *Client, request string, body B,
+	path ...string) (out A, err error) {
+	err = c.callAs(ctx, e.addressee(body), request, e.method(), e.url(path...), body, &out)
+	return out, err
+}
+
+// sendOnce sends the call to the first node that accepts a connection, and never repeats it.
+func (e endpoint[H, Q, B, A]) sendOnce(ctx context.Context, c *Client, body B) (out A, err error) {
+	b, err := json.Marshal(body)
+	if err != nil {
+		return out, err
+	}
+	for _, base := range c.watchdog.inOrder(c.bases) {
+		err = c.sendOnce(ctx, base, e.method(), e.url(), NewRequest(), b, &out)
+		if !isUnsent(err) {
+			break
+		}
+	}
+	return out, err
+}
+
+// addressee returns oneNode if the call, with this body, changes the very node that receives it, so that retries must
+// go to the same node. Otherwise it returns anyNode.
+func (r row) addressee(body any) addressee {
+	named, ok := body.(interface{ namesNode() bool })
+	if r.method() != http.MethodGet && (r.at == anywhere || r.at == namedNode && !(ok && named.namesNode())) {
+		return oneNode
+	}
+	return anyNode
+}
+
+func (p NewPool) namesNode() bool { return p.Node != "" }
+
+// errorOf discards the result of a call, and returns only its error.
+func errorOf(_ any, err error) error { return err }
+
+func (r row) method() string {
+	method, _, _ := strings.Cut(r.pattern, " ")
+	return method
+}
+
+// url returns the path of the call, with values in place of the wildcards.
+func (r row) url(values ...string) string {
+	_, path, _ := strings.Cut(r.pattern, " ")
+	for _, v := range values {
+		before, rest, _ := strings.Cut(path, "{")
+		_, after, _ := strings.Cut(rest, "}")
+		path = before + url.PathEscape(v) + after
+	}
+	return path
+}
+
+// url returns the path of the call, with values in place of the wildcards, and with the query.
+func (e endpoint[H, Q, B, A]) url(values ...string) string {
+	path, q := e.row.url(values...), queryOf(reflect.ValueOf(e.query))
+	if len(q) == 0 {
+		return path
+	}
+	return path + "?" + q.Encode()
+}
+
+// queryOf encodes a query struct as URL parameters, which readQuery decodes. It omits fields that have their zero
+// value.
+func queryOf(v reflect.Value) url.Values {
+	q := url.Values{}
+	for of := range fieldsOf(v.Type()) {
+		f := v.FieldByIndex(of.Index)
+		if f.IsZero() {
+			continue
+		}
+		if f.Kind() == reflect.Pointer {
+			f = f.Elem()
+		}
+		text := f.String()
+		switch f.Kind() {
+		case reflect.Bool:
+			text = "1"
+		case reflect.Uint64:
+			text = strconv.FormatUint(f.Uint(), 10)
+		}
+		q.Set(of.Tag.Get("query"), text)
+	}
+	return q
+}

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 
 	"github.com/pmsapp/pmsapp/appliance/admin"
+	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/network/links"
 	"github.com/pmsapp/pmsapp/appliance/network/linkwatch"
 )
@@ -18,7 +19,7 @@ func (n *node) newLinkWatch() *linkwatch.Watch {
 	return linkwatch.New(linkwatch.Config{Addresses: own, Witness: n.id.witness, Timeouts: n.cfg.Timeouts.Cluster,
 		Cache: n.catalogCache, Electable: n.mayLead, Log: n.log,
 		Cables:         func() []netip.Prefix { return n.listenState.get().address.Cables() },
-		ClusterListens: func(a netip.AddrPort) bool { return socketCovers(n.cfg.Address.Cluster, a.String()) },
+		ClusterListens: func(a netip.AddrPort) bool { return config.Covers(n.cfg.Address.Cluster, a.String()) },
 		Evacuate: func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, evacuateTimeout)
 			defer cancel()

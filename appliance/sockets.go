@@ -9,17 +9,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/hosts/ports"
 	"github.com/pmsapp/pmsapp/appliance/hosts/shares"
 	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
 )
-
-// socketCovers reports whether a socket that listens on one address also accepts connections to addr.
-func socketCovers(listen, addr string) bool {
-	l, err1 := netip.ParseAddrPort(listen)
-	a, err2 := netip.ParseAddrPort(addr)
-	return err1 == nil && err2 == nil && l.Port() == a.Port() && (l.Addr().IsUnspecified() || l == a)
-}
 
 // sockets are the sockets on which a node listens for hosts, admins and clients of shares. Package cluster has its
 // own.
@@ -28,7 +22,7 @@ type sockets struct {
 	// virtualAPI has the API's listeners at the virtual addresses. It is empty if the listener in the field api already
 	// accepts connections to those addresses.
 	virtualAPI []net.Listener
-	// portals has the iSCSI listeners: the portal for hosts and, if its address differs, the portal for other nodes.
+	// portals has the iSCSI listeners: the portal for hosts and that for other nodes, or one for both.
 	portals        []net.Listener
 	routedSessions net.Listener    // for the iSCSI sessions of other nodes that come by way of package routes
 	nfs            *shares.Sockets // as opened at the start; the NFS server may replace them
@@ -44,12 +38,8 @@ func (n *node) openSockets(ctx context.Context) (err error) {
 	for _, v := range n.cfg.Virtual.Portals() {
 		s.listenVirtualAPI(ctx, v.Addr(), n.cfg.Address.API, n.log)
 	}
-	portals := [][2]string{{"address.portal", a.Portal}}
-	if a.Peers() != a.Portal {
-		portals = append(portals, [2]string{"address.peer_portal", a.PeerPortal})
-	}
-	for _, p := range portals {
-		l, err := ports.Listen(p[0], p[1])
+	for _, p := range a.Portals() {
+		l, err := ports.Listen(p.Key, p.Addr)
 		if err != nil {
 			return err
 		}
@@ -108,7 +98,7 @@ func (n *node) virtualServices(virtual netip.AddrPort) []vip.Service {
 // portalServices returns the iSCSI service that has to listen at the floating address a. It returns nil if the node's
 // own portal already accepts connections to that address.
 func (n *node) portalServices(a netip.AddrPort) []vip.Service {
-	if socketCovers(n.cfg.Address.Portal, a.String()) {
+	if n.cfg.Address.CoversPortal(a.String()) {
 		return nil
 	}
 	return []vip.Service{{Port: a.Port(), Stream: n.target.Serve}}
@@ -130,7 +120,7 @@ func (n *node) withPacketLimit(all []vip.Service) []vip.Service {
 func (s *sockets) listenVirtualAPI(ctx context.Context, virtual netip.Addr, usual string, log *slog.Logger) {
 	api, err := netip.ParseAddrPort(usual)
 	at := netip.AddrPortFrom(virtual, api.Port()).String()
-	if err != nil || socketCovers(usual, at) {
+	if err != nil || config.Covers(usual, at) {
 		return
 	}
 	free := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) error {

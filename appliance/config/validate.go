@@ -99,7 +99,12 @@ func (c *Config) validateAddress() error {
 		}
 		seen[value] = p.key
 	}
-	return c.validateLinks()
+
+	if err := c.validateLinks(); err != nil {
+		return err
+	}
+
+	return c.validateListeners()
 }
 
 func (v Virtual) validate() error {

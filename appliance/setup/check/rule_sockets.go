@@ -34,24 +34,22 @@ func neededSockets(c config.Config) (all []Socket) {
 	}
 	add("address.cluster", c.Address.Cluster, "tcp", "udp")
 	add("address.api", c.Address.API, "tcp")
-	add("address.portal", c.Address.Portal, "tcp")
-	add("address.peer_portal", c.Address.PeerPortal, "tcp")
+	for _, p := range c.Address.Portals() {
+		add(p.Key, p.Addr, "tcp")
+	}
 	add("address.nfs", c.Address.NFS, "tcp", "udp")
 	add(portmapKey, c.Address.Portmap, "tcp", "udp")
-	if c.Virtual.Interface == "" && !covers(c.Address.Portal, c.Virtual.Portal) {
+	if c.Virtual.Interface == "" && !c.Address.CoversPortal(c.Virtual.Portal) {
 		add("virtual.portal", c.Virtual.Portal, "tcp")
 	}
 	return all
 }
 
-// covers reports whether a socket that listens on one address also accepts connections to addr.
-func covers(listen, addr string) bool {
-	l, err1 := netip.ParseAddrPort(listen)
-	a, err2 := netip.ParseAddrPort(addr)
-	return err1 == nil && err2 == nil && l.Port() == a.Port() && l.Addr().IsUnspecified()
-}
-
 func (f Facts) checkSockets() (out []Finding) {
+	for _, o := range f.Config.Overlaps() {
+		out = append(out, newFinding(Error, o.Second.Key, "choose another port", "%v", o))
+	}
+
 	for _, s := range f.Sockets {
 		name := s.Addr
 		if s.Network == "udp" {

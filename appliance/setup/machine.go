@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/hosts/ownaddress"
 	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
 	"github.com/pmsapp/pmsapp/appliance/setup/lvm"
 )
@@ -91,7 +92,7 @@ func ownAddresses() (all []Address, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, a := range own {
+	for _, a := range ownaddress.MeshLast(own, netip.Addr{}) {
 		if a.Up {
 			all = append(all, Address{a.Addr().String(), a.Interface, a.Masked().String(), a.Prefix})
 		}

@@ -11,7 +11,6 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/config"
-	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
 )
 
 // Addresses are the addresses (host:port) at which others reach this node.
@@ -35,11 +34,7 @@ func Advertise(c config.Config) (Addresses, error) {
 	if err != nil {
 		return Addresses{}, err
 	}
-	all, listed := vip.Own()
-	var own []netip.Addr
-	for _, a := range all {
-		own = append(own, a.Addr())
-	}
+	own, listed := List(c)
 	a, err := advertiseFrom(c, own)
 	if err != nil {
 		return a, errors.Join(err, listed)

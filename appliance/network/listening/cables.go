@@ -17,7 +17,7 @@ import (
 // least two nodes have a cable or a spare address.
 func (s *Switch) Cables(ctx context.Context) ([]api.Cable, error) {
 	st, out := s.cfg.Cluster.State(), []api.Cable{}
-	all := endsBySubnet(st, s.reports(ctx))
+	all := endsBySubnet(st, s.reports(ctx), netip.Prefix{})
 	for _, subnet := range slices.Sorted(maps.Keys(all)) {
 		c, users := api.Cable{Subnet: subnet, Added: isAdded(st, subnet)}, 0
 		for _, e := range all[subnet] {
@@ -42,11 +42,13 @@ func isAdded(st *catalog.State, subnet string) bool {
 }
 
 // endsBySubnet returns, by subnet, the addresses that are ends of direct cables or could become such, at most one for
-// each node. An address that several machines have, such as that of Docker's bridge, is listed only once.
-func endsBySubnet(st *catalog.State, reports map[ids.Node]Report) map[string][]catalog.CableEnd {
+// each node. An address that several machines have, such as that of Docker's bridge, is listed only once. The
+// parameter mesh is a subnet that an admin has named, or zero.
+func endsBySubnet(st *catalog.State, reports map[ids.Node]Report, mesh netip.Prefix) map[string][]catalog.CableEnd {
 	all := map[string][]catalog.CableEnd{}
 	for _, n := range st.NodesByName() {
-		spare := slices.DeleteFunc(slices.Clone(reports[n.ID].Own), func(p netip.Prefix) bool { return isTaken(n, p) })
+		own := withMeshPrefix(reports[n.ID].Own, mesh)
+		spare := slices.DeleteFunc(own, func(p netip.Prefix) bool { return isTaken(n, p) })
 		for _, p := range append(spare, n.Cables()...) {
 			end := catalog.CableEnd{Node: n.ID, Address: p.String()}
 			isTwin := func(e catalog.CableEnd) bool { return e.Node == end.Node || e.Address == end.Address }
@@ -56,6 +58,19 @@ func endsBySubnet(st *catalog.State, reports map[ids.Node]Report) map[string][]c
 		}
 	}
 	return all
+}
+
+// withMeshPrefix gives the single addresses (/32 or /128) within the subnet mesh the length of its prefix. In a routed
+// mesh each machine has one such address, and reaches all others, as if they were on one cable.
+func withMeshPrefix(own []netip.Prefix, mesh netip.Prefix) []netip.Prefix {
+	own = slices.Clone(own)
+	for i, p := range own {
+		if p.IsSingleIP() && mesh.Contains(p.Addr()) {
+			own[i] = netip.PrefixFrom(p.Addr(), mesh.Bits())
+		}
+	}
+
+	return own
 }
 
 // isTaken tells whether a node uses a subnet for the cluster, for replicas or for hosts.
@@ -103,7 +118,7 @@ func cableFor(st *catalog.State, reports map[ids.Node]Report, set api.SetCable) 
 		return c, err
 	}
 	c.Subnet = p.Masked().String()
-	switch ends := endsBySubnet(st, reports)[c.Subnet]; {
+	switch ends := endsBySubnet(st, reports, p)[c.Subnet]; {
 	case *set.Used && len(ends) < 2:
 		return c, api.Errorf(api.ErrConflict.In("subnet"), "give both ends of the cable addresses in a subnet of "+
 			"their own, in the network settings of the machines", "no two running storage nodes have spare addresses "+

@@ -3,6 +3,8 @@ package listening
 import (
 	"errors"
 	"fmt"
+	"net/netip"
+	"slices"
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -44,6 +46,34 @@ func TestCableFor(t *testing.T) {
 		c, err := cableFor(st, reports, api.SetCable{Subnet: x.subnet, Used: x.used})
 		if !errors.Is(err, x.err) || len(c.Ends) != x.ends {
 			t.Errorf("%s: %+v, %v", x.subnet, c, err)
+		}
+	}
+}
+
+func TestSingleAddressesOfARoutedMeshBecomeEndsOfTheNamedSubnet(t *testing.T) {
+	st, reports := twoNodes()
+	for id, report := range reports {
+		report.Own = append(report.Own, netip.MustParsePrefix(fmt.Sprintf("10.15.15.%d/32", id[0])),
+			netip.MustParsePrefix(fmt.Sprintf("fd00::%d/128", id[0])))
+		reports[id] = report
+	}
+
+	for subnet, want := range map[string][]string{
+		"10.15.15.0/24": {"10.15.15.1/24", "10.15.15.2/24"},
+		"fd00::/64":     {"fd00::1/64", "fd00::2/64"},
+		"10.15.15.1/32": nil, // It has only one node.
+		"10.0.0.0/16":   nil, // Ordinary cables keep their own subnets.
+		"0.0.0.0/0":     nil, // It includes the network of the cluster.
+	} {
+		command, err := cableFor(st, reports, api.SetCable{Subnet: subnet, Used: new(true)})
+
+		var got []string
+		for _, end := range command.Ends {
+			got = append(got, end.Address)
+		}
+
+		if !slices.Equal(got, want) || (err == nil) != (want != nil) {
+			t.Errorf("%s: expected the ends %v, got %v and the error %v", subnet, want, got, err)
 		}
 	}
 }

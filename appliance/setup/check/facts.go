@@ -18,6 +18,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/hosts/ownaddress"
 	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
 	"github.com/pmsapp/pmsapp/appliance/nodes/memlimit"
 	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
@@ -68,7 +69,7 @@ func Run(ctx context.Context, file string, ask func(context.Context) (api.Status
 func hostFacts(ctx context.Context, file string, c config.Config) Facts {
 	root, c := os.DirFS("/"), appliance.WithListening(c)
 	exposed, _ := vip.Exposed() // the node itself warns if it cannot list the addresses
-	f := Facts{Config: c, Own: ownAddresses(), Firewall: Firewall(root, c),
+	f := Facts{Config: c, Own: ownAddresses(c), Firewall: Firewall(root, c),
 		Host: slices.Concat(CheckLocalHypervisor(root, c), checkBackupPassword(file, c), checkCertificate(c,
 			time.Now()),
 			checkMigrationNetwork(root, exposed), checkUnencryptedSwap(root))}
@@ -102,10 +103,10 @@ func probeSockets(all []Socket, state string) []Socket {
 }
 
 // ownAddresses returns the addresses of this machine that others can reach, without the floating ones.
-func ownAddresses() (out []string) {
-	all, _ := vip.Own()
+func ownAddresses(c config.Config) (out []string) {
+	all, _ := ownaddress.List(c)
 	for _, a := range all {
-		out = append(out, a.Addr().String())
+		out = append(out, a.String())
 	}
 	return out
 }

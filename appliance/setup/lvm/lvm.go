@@ -71,31 +71,45 @@ func (m Machine) findLVM(ctx context.Context, f *Found) error {
 	if err != nil {
 		return err
 	}
-	volumes, err := m.report(ctx, "lv", "vg_name,lv_name,lv_attr,lv_size,data_percent")
+	volumes, err := m.report(ctx, "lv", "vg_name,lv_name,lv_attr,lv_size,data_percent,pool_lv")
 	if err != nil {
 		return err
 	}
 	groups := m.ownGroups(disks)
 	for _, group := range slices.Sorted(maps.Keys(groups)) {
-		offer := func(s Space, volume string, free, percent int64) {
+		offer := func(s Space, volume string, free, suggested int64) {
 			s.Path = path.Join("/dev", group, volume)
 			isIt := func(v row) bool { return v["vg_name"] == group && v["lv_name"] == volume }
 			if slices.ContainsFunc(volumes, isIt) {
 				f.Made = append(f.Made, s.Path)
 				return
 			}
-			f.offer(s, free, percent)
+			f.offer(s, free, suggested)
 		}
 		// A thin pool needs free extents of its group if its metadata have to grow.
-		offer(Space{Name: group, Kind: VolumeGroup}, name, groups[group], 90)
+		offer(Space{Name: group, Kind: VolumeGroup}, name, groups[group], percentOf(groups[group], 90))
 		for _, v := range volumes {
 			if v["vg_name"] == group && usablePool.MatchString(v["lv_attr"]) {
-				free := v.number("lv_size") * (1 - v.number("data_percent")/100)
-				offer(Space{Name: group + "/" + v["lv_name"], Kind: ThinPool}, name+"-"+v["lv_name"], int64(free), 50)
+				free := int64(v.number("lv_size") * (1 - v.number("data_percent")/100))
+				offer(Space{Name: group + "/" + v["lv_name"], Kind: ThinPool}, name+"-"+v["lv_name"], free,
+					min(percentOf(free, 50), unprovisioned(v, volumes)))
 			}
 		}
 	}
 	return nil
+}
+
+// unprovisioned returns what is left of a thin pool when all its volumes are full. It is negative if the thin pool is
+// overprovisioned.
+func unprovisioned(thinPool row, volumes []row) int64 {
+	left := thinPool.number("lv_size")
+	for _, v := range volumes {
+		if v["vg_name"] == thinPool["vg_name"] && v["pool_lv"] == thinPool["lv_name"] {
+			left -= v.number("lv_size")
+		}
+	}
+
+	return int64(left)
 }
 
 // lvcreate returns the command that makes a logical volume. LVM activates it whenever the machine starts.

@@ -46,13 +46,16 @@ type Found struct {
 	Made   []string // the paths of devices that were made earlier; their spaces are not offered again
 }
 
-// offer adds a space if it is large enough. percent is how much of the free bytes is suggested.
-func (f *Found) offer(s Space, free, percent int64) {
+// offer adds a space if it is large enough. Both sizes are rounded down to a multiple of MinSize.
+func (f *Found) offer(s Space, free, suggested int64) {
 	if free >= MinSize {
-		s.Free, s.Suggested = free/MinSize*MinSize, max(1, free/MinSize*percent/100)*MinSize
+		s.Free = free / MinSize * MinSize
+		s.Suggested = max(1, suggested/MinSize) * MinSize
 		f.Spaces = append(f.Spaces, s)
 	}
 }
+
+func percentOf(size, percent int64) int64 { return size / MinSize * percent / 100 * MinSize }
 
 // Machine gives access to a machine's files and to its LVM and ZFS commands. Tests replace both.
 type Machine struct {

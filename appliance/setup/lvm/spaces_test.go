@@ -87,6 +87,34 @@ func TestFind(t *testing.T) {
 	}
 }
 
+func TestSuggestionKeepsAThinPoolFromBeingOverprovisioned(t *testing.T) {
+	const gib = 1 << 30
+
+	for guests, want := range map[int64]int64{0: 150, 340: 60, 400: 1, 900: 1} {
+		report := fmt.Sprintf(`{"report": [{"lv": [
+{"vg_name":"pve", "lv_name":"data", "lv_attr":"twi-aotz--", "lv_size":"%d", "data_percent":"25.00"},
+{"vg_name":"pve", "lv_name":"vm-100-disk-0", "lv_attr":"Vwi-a-tz--", "lv_size":"%d", "pool_lv":"data"},
+{"vg_name":"half", "lv_name":"other", "lv_attr":"Vwi-a-tz--", "lv_size":"%[1]d", "pool_lv":"data"}]}]}`,
+			int64(400*gib), guests*gib)
+
+		found, err := withFiles(t, func(program string, args []string) (string, error) {
+			if program == "lvs" {
+				return report, nil
+			}
+
+			return programs(program, args)
+		}).Find(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		got := found.Spaces[1]
+		if got.Kind != ThinPool || got.Suggested != want*gib {
+			t.Errorf("beside guests of %d GiB: expected a suggestion of %d GiB, got %+v", guests, want, got)
+		}
+	}
+}
+
 func TestMake(t *testing.T) {
 	for kind, want := range map[Kind]string{
 		VolumeGroup: "lvcreate [--yes --name x --size 2147483648b a]",

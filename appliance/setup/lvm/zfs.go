@@ -38,7 +38,8 @@ func (m Machine) findZFS(ctx context.Context, f *Found) error {
 		default:
 			// The reservation also covers metadata and parity, and ZFS gets slow in a pool that is nearly full.
 			free, _ := strconv.ParseInt(available, 10, 64)
-			f.offer(s, free/4*3, 66)
+			usable := free / 4 * 3
+			f.offer(s, usable, percentOf(usable, 66))
 		}
 	}
 	return nil

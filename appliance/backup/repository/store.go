@@ -144,7 +144,7 @@ func (s *store) GetBlob(ctx context.Context, id blob.ID, off, n int64, out blob.
 		b, err = s.cache.get(id, off, n, func() ([]byte, error) { return s.download(ctx, id, 0, -1) })
 	}
 	// The wanted range may be readable although the whole object is not.
-	if !cached || n >= 0 && errors.Is(err, blob.ErrInvalidRange) {
+	if !cached || errors.Is(err, errNoCacheSpace) || n >= 0 && errors.Is(err, blob.ErrInvalidRange) {
 		b, err = s.download(ctx, id, off, n)
 	}
 	if isAboutObject(err) {

@@ -128,6 +128,8 @@ type Cluster struct {
 
 	savedCommitIndex uint64 // the highest that this process has saved; only the state machine's goroutine uses it
 
+	callbacks callbacks
+
 	recording chanMutex // held while this leader builds a node's catalog record, and commits it
 
 	voting    chanMutex   // held while this leader decides whether a node votes, and changes Raft's configuration
@@ -154,6 +156,7 @@ func Open(ctx context.Context, cfg Config, handlers map[string]Handler) (_ *Clus
 		notify: make(chan bool, 64), change: make(chan struct{}, 1), refresh: make(chan struct{}, 1),
 		revote: make(chan struct{}, 1), started: make(chan struct{}), membershipCache: map[peer]cachedMembership{},
 		recording: newChanMutex(), voting: newChanMutex(), mu: newChanMutex(), lineage: newLineageState()}
+	c.callbacks.pending = map[ids.Node]*callback{}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.fsm = newFSM(func() {
 		select {
@@ -247,11 +250,14 @@ func (c *Cluster) listen() error {
 	}
 	c.mux.streams[streamJoin] = func(conn net.Conn, from ids.Node) {
 		serveCall(c.ctx, conn, from, 64<<10, func(method string) Handler {
-			if method != "join" {
+			if method != "join" && method != joinProbeMethod {
 				return nil
 			}
 			if refuse := c.refuseIfTooOld(conn, from); refuse != nil {
 				return refuse(method)
+			}
+			if method == joinProbeMethod {
+				return Handle(c.handleJoinProbe)
 			}
 			return c.directJoinHandler(conn.RemoteAddr())
 		})
@@ -274,6 +280,8 @@ func (c *Cluster) handler(method string) Handler {
 	switch method {
 	case "join":
 		return c.handleJoin
+	case probePortsMethod:
+		return Handle(c.handleProbePorts)
 	case "enter":
 		return c.handleRegister
 	case "rejoin":

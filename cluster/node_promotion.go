@@ -74,12 +74,5 @@ func (c *Cluster) verifyReplication(ctx context.Context, n catalog.Node) error {
 		return fmt.Errorf("%w: it has not acknowledged the log at %s", ErrCall, n.Address)
 	}
 
-	conn, err := c.dialNode(ctx, n.ID, n.Address, streamCall)
-	if err != nil {
-		return err
-	}
-
-	conn.Close()
-
-	return nil
+	return c.tryConnection(ctx, n.ID, n.Address)
 }

@@ -224,6 +224,8 @@ func (c *Cluster) registerNode(ctx context.Context, _ ids.Node, e registerReques
 		return registerResponse{}, fmt.Errorf("changing Raft's configuration for %s: %w", n.Name, err)
 	}
 
+	c.callBack(n)
+
 	if isVoter {
 		return registerResponse{Voter: true}, nil
 	}

@@ -141,6 +141,9 @@ func (b *Backend) gatherNodes(st *catalog.State, r controller.Status, voters map
 		case opinion == cluster.Suspect:
 			n.State = health.Suspect
 		}
+		if b.Cluster.IsUnreachable(c.ID) {
+			n.UnreachableAt = c.Address
+		}
 		if c.Witness {
 			n.Role = health.Witness
 		}

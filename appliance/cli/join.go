@@ -17,6 +17,7 @@ type joinCmd struct {
 	File    string   `help:"The file that has the token." type:"existingfile" placeholder:"FILE"`
 	Witness bool     `help:"Be a witness: vote, and have no pools."`
 	Link    []string `help:"An address of this machine on a direct cable to another node; repeat it for each cable. It is written to address.links in the configuration file." placeholder:"ADDRESS"`
+	Yes     bool     `help:"Do not ask if the nodes and this machine cannot reach each other."`
 
 	Reinstalled bool `help:"This machine is the node of its name, and was reinstalled. It takes over that node's place, home address, cables, repositories and surviving pools."`
 }
@@ -40,9 +41,14 @@ func (cmd joinCmd) Run(e *env) error {
 	}
 	var made bootstrap.Made
 	var c config.Config
+	var blocked []cluster.BlockedPort
 	if err := setup.WithLinks(e.Config, cmd.Link, func(with config.Config) (err error) {
 		c = with
 		how := cluster.JoinOptions{Token: token, Witness: cmd.Witness, Reinstalled: cmd.Reinstalled}
+		if blocked, err = cmd.probeNetwork(e, c, how); err != nil {
+			return err
+		}
+
 		if made, err = bootstrap.Join(e.ctx, c, how); cluster.MustEncrypt(err) {
 			made, err = bootstrap.JoinEncrypted(e.ctx, c, how)
 		}
@@ -63,6 +69,9 @@ func (cmd joinCmd) Run(e *env) error {
 				"and [virtual] in %s with those of another node: %s\n", e.Config, escapeControls(err.Error()))
 		}
 	}
+
+	made.Blocked = blocked
+
 	return e.show(made, func(w io.Writer) {
 		fmt.Fprintf(w, "%s is a node of cluster %s.\n", c.Name, made.Cluster)
 		if cmd.Reinstalled {
@@ -72,6 +81,21 @@ func (cmd joinCmd) Run(e *env) error {
 			printPoolHint(w, c.Pools, e.Config)
 		}
 		printStartCommand(w, e.Config)
+	})
+}
+
+// probeNetwork warns of ports that cannot be reached. It asks only a person at a terminal whether to go on, because a
+// script may open the firewall after the join.
+func (cmd joinCmd) probeNetwork(e *env, c config.Config, how cluster.JoinOptions) ([]cluster.BlockedPort, error) {
+	blocked := bootstrap.ProbeJoin(e.ctx, c, how)
+	if len(blocked) == 0 {
+		return nil, nil
+	}
+
+	fmt.Fprintln(e.Err, "Warning:", escapeControls(bootstrap.ExplainBlocked(blocked)))
+
+	return blocked, e.confirmDisruptive(cmd.Yes, "Join nevertheless?", func() (string, error) {
+		return "If you stop now, the token stays valid.", nil
 	})
 }
 

@@ -41,6 +41,9 @@ type Node struct {
 	Release  string // the version of pmsApp that it runs
 	Pools    []Pool
 
+	// UnreachableAt is the address of a node that runs and calls the leader, but accepts no connection from it.
+	UnreachableAt string
+
 	// Machine and Virtual are the node's responses to the leader's two health queries, about its machine and about the
 	// virtual address. They are nil if the node has not responded, or was not queried.
 	Machine *Machine

@@ -24,7 +24,8 @@ func (f Facts) risks() (all []warning.Warning) {
 	}
 	for _, n := range f.Nodes {
 		if n.State == Suspect && !f.State.InMaintenanceWindow(n.ID) {
-			all = append(all, warning.NodeOffline.About(warning.Node(n.Name), warning.Absence{}))
+			absence := warning.Absence{UnreachableAt: n.UnreachableAt}
+			all = append(all, warning.NodeOffline.About(warning.Node(n.Name), absence))
 		}
 	}
 	for _, p := range f.lowPools() {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
+	"github.com/pmsapp/pmsapp/internal/poolspace"
 )
 
 // This file has the rules for warnings about nodes and their machines.
@@ -47,11 +48,13 @@ func noLeader(f Facts) []warning.Warning {
 
 func nodesOffline(f Facts) (out []warning.Warning) {
 	for _, n := range f.Nodes {
-		if n.State == Dead || n.State == NotJoined {
+		// Gossip calls a node alive for a moment whenever that node connects to it.
+		if n.State == Dead || n.State == NotJoined || n.UnreachableAt != "" && !n.Votes {
 			out = append(out, warning.NodeOffline.About(warning.Node(n.Name),
 				warning.Absence{NotJoined: n.State == NotJoined, CanRejoin: f.canNotifyFormer(n.ID),
 					QuorumForced: n.State == NotJoined && f.State.IsQuorumForced(),
-					WitnessSince: witnessSince(f, n), HasOnlyInSync: f.hasOnlyInSyncReplica(n.ID)}))
+					WitnessSince: witnessSince(f, n), HasOnlyInSync: f.hasOnlyInSyncReplica(n.ID),
+					UnreachableAt: n.UnreachableAt}))
 		}
 	}
 	return out
@@ -76,9 +79,8 @@ func (f Facts) nodesThatReported() []Node {
 	return slices.DeleteFunc(slices.Clone(f.Nodes), func(n Node) bool { return n.Machine == nil })
 }
 
-// StateNearlyFull tells whether a state directory may soon have no space for the catalog: less than 512 MiB are free
-// or, on a small disk, less than a fifth.
-func StateNearlyFull(size, free int64) bool { return free < min(512<<20, size/5) }
+// StateNearlyFull tells whether a state directory may soon have no space for the catalog.
+func StateNearlyFull(size, free int64) bool { return free < poolspace.StateReserve(size) }
 
 func stateDisks(f Facts) (out []warning.Warning) {
 	for _, n := range f.nodesThatReported() {

@@ -95,7 +95,8 @@ func (s *server) prepare(ctx context.Context, p Plan, c config.Config) (Made, er
 		}
 	}
 	made := Made{Name: c.Name, Cluster: s.staged.made.Cluster, Node: s.staged.made.Node,
-		Firewall: check.FirewallCommand(os.DirFS(s.host.Root), c)}
+		Firewall: check.FirewallCommand(os.DirFS(s.host.Root), c),
+		Network:  bootstrap.ExplainBlocked(s.staged.made.Blocked)}
 	if !p.Reinstalled { // Otherwise the Proxmox cluster has its storage already.
 		made.Proxmox = ProxmoxCommand(c, s.host.Root)
 	}
@@ -155,6 +156,8 @@ func (s *server) stageIdentity(ctx context.Context, p Plan, c config.Config) err
 	}
 	switch {
 	case want.Token != "":
+		blocked := bootstrap.ProbeJoin(ctx, c, want.JoinOptions)
+
 		if want.made, err = bootstrap.Join(ctx, c, want.JoinOptions); cluster.MustEncrypt(err) {
 			_ = os.Remove(c.State) // Left behind, it would restart the set-up while the node is locked.
 			want.made, err = bootstrap.JoinEncrypted(ctx, final, want.JoinOptions)
@@ -162,6 +165,8 @@ func (s *server) stageIdentity(ctx context.Context, p Plan, c config.Config) err
 		if err != nil {
 			err = explainJoinError(err, c.Name)
 		}
+
+		want.made.Blocked = blocked
 	case p.Encrypt != nil:
 		want.made, err = p.initEncrypted(ctx, final)
 	default:

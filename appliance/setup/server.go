@@ -38,6 +38,8 @@ type Made struct {
 	// Firewall is the command that adds the rules which the firewall of Proxmox lacks for the node's ports. It is set
 	// even if the firewall is off.
 	Firewall string `json:"firewall,omitempty"`
+	// Network says which ports this machine and the nodes cannot reach at each other, and what to do.
+	Network string `json:"network_warning,omitempty"`
 	// Lost has the paths of the pools that a machine had before it was reinstalled, and does not have now.
 	Lost []string `json:"lost_pools,omitempty"`
 }

@@ -16,6 +16,7 @@ var dialers = map[string]string{
 		replication/initiator/config.go replication/remote/dialer_tls.go`,
 	"it is a client of the API": `appliance/api/client_dial.go appliance/cli/init_running_check.go
 		appliance/setup/certificate_fingerprint.go`,
+	"it tests the ports of a machine that is no node yet":      "cluster/join_probe_ports.go",
 	"it tries every address of a node that is said to be dead": "appliance/nodes/forcequorum/force_quorum.go",
 	"it asks key servers on each link, as a locked node does":  "appliance/storage/luks/key_server_calls.go",
 	"it calls the service of root on the same machine": "appliance/storage/luks/service.go " +

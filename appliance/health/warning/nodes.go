@@ -144,12 +144,15 @@ type Absence struct {
 	WitnessSince time.Time `json:"witness_since,omitzero"`
 	// HasOnlyInSync is set if a volume waits for the node, because its other replicas are stale.
 	HasOnlyInSync bool `json:"has_only_in_sync,omitempty"`
+	// UnreachableAt is the node's address, if the node runs and calls the leader, which cannot connect to it.
+	UnreachableAt string `json:"unreachable_at,omitempty"`
 }
 
 // NodeOffline warns that a node is offline. Its subject is a node.
 var NodeOffline = Of[Absence]{
 	Row: Row{Kind: "node-away", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
-		{"A node is offline.", "See [A node is dead](RECOVERY.md#a-node-is-dead)"}},
+		{"A node is offline.", "See [A node is dead](RECOVERY.md#a-node-is-dead)"},
+		{"A node runs, but cannot be reached.", "[Open its ports](REQUIREMENTS.md#ports-and-firewall)"}},
 		Note: "The warning also names [superseded nodes](RECOVERY.md#a-superseded-node) that have not joined again."},
 	brief: func(s Subject, a Absence) Brief {
 		switch {
@@ -160,6 +163,9 @@ var NodeOffline = Of[Absence]{
 		case a.NotJoined:
 			return NewBrief("has not joined the new cluster", "Do not start pmsApp there as it is. Put its state "+
 				"directory aside, and let it join.", "pmsapp node token")
+		case a.UnreachableAt != "":
+			return NewBrief("runs, but cannot be reached", "Let the other nodes reach "+a.UnreachableAt+
+				" by TCP and UDP, without NAT. Check its firewall there.", "pmsapp check")
 		case !a.WitnessSince.IsZero():
 			return NewBrief("has been offline for more than a day", "Switch this witness on, or else reinstall it.",
 				"pmsapp join --witness --reinstalled")
@@ -175,6 +181,10 @@ var NodeOffline = Of[Absence]{
 					" (a machine that has lost its state directory needs pmsapp join)",
 				"; it cannot be notified that it is superseded, so do not start pmsApp there before you have put its "+
 					"state directory aside")
+		}
+		if a.UnreachableAt != "" {
+			return s.String() + " runs, but the leader cannot reach it at " + a.UnreachableAt + "; open that port " +
+				"for TCP and UDP, or set address.cluster to an address that the other nodes reach without NAT"
 		}
 		if !a.WitnessSince.IsZero() {
 			return fmt.Sprintf("%s, the witness, has not answered since %s, so all volumes stop if another node "+
@@ -218,6 +228,15 @@ var NodeOffline = Of[Absence]{
 					"could serve old data."),
 				moveStateStep(s.Name),
 				joinAgainStep(),
+			}
+		}
+
+		if a.UnreachableAt != "" {
+			return []Step{
+				step("On "+s.Name+", open "+a.UnreachableAt+" for TCP and UDP in the firewall, and check it:",
+					"pmsapp check"),
+				step("If that address is behind NAT, give the node one that the others reach: the host's network " +
+					"for a container, or a VPN. Write it into address.cluster, and restart the node."),
 			}
 		}
 

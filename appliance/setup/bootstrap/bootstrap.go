@@ -34,6 +34,8 @@ type Made struct {
 	// it, which have to join again.
 	Backup *catalogfile.Info `json:"backup,omitempty"`
 	Absent []string          `json:"absent,omitempty"`
+	// Blocked is for the result of ProbeJoin.
+	Blocked []cluster.BlockedPort `json:"blocked,omitempty"`
 	// Former is the node that this machine replaces, or zero. Kept lists the pools of that node which the machine still
 	// has, and Lost lists the other pools.
 	Former     catalog.Node   `json:"-"`

@@ -75,6 +75,7 @@ function ready(made, machine) {
       line(made.token)] : h('p', {}, 'The node is starting.'),
     made.lost_pools ? h('p', { class: 'error' }, `These former pools are not on this machine: ${made.lost_pools.join(', ')}. ` +
       'Connect or mount their disks. If they are lost, follow the guide "Replace a disk" in the web interface of the node.') : '',
+    made.network_warning ? h('p', { class: 'error' }, made.network_warning) : '',
     lasting(machine), forFirewall(made), forProxmox(made, machine),
     certificate(made.fingerprint), said, go))
 }

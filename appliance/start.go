@@ -123,6 +123,7 @@ func (n *node) openReplicas(context.Context) (err error) {
 		MayGrow:         func() bool { return n.pools.MayGrow() },
 		MayPartition:    func() bool { return n.pools.MayPartition() },
 		MayRecordGrains: func() bool { return n.pools.MayRecordGrains() },
+		MayWriteCopies:  func() bool { return n.pools.MayWriteCopies() },
 		Writes:          func() catalog.WriteCount { return n.cluster.WriteCount() }})
 	if err != nil {
 		return err

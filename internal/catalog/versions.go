@@ -304,6 +304,8 @@ const (
 const (
 	// From ImageIndexSince on, a TreeImageLocation may lead to an index of the image.
 	ImageIndexSince = 22
+	// From PoolCopiesSince on, pools keep second copies of their superblocks and epochs.
+	PoolCopiesSince = 22
 	// ReplyExpirySince adds filetree.ExpireReplies.
 	ReplyExpirySince = 22
 )

@@ -124,8 +124,7 @@ func (p *OfflinePool) load() (err error) {
 		return err
 	}
 
-	b, _ := vfs.ReadBlockAt(p.disk, filepath.Join(p.path, filePool))
-	super, err := decodePool(b)
+	super, err := readPoolSuper(p.disk, p.path)
 	if errors.Is(err, ErrVersion) {
 		return err
 	}

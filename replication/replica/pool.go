@@ -65,6 +65,7 @@ type pool struct {
 	reads, writes iocount.Counter // the commands that the pool has carried out
 
 	metadata MetadataDir // the copy of names and file trees
+	copies   poolCopies  // of the superblock and the epochs
 
 	recorder sync.WaitGroup // waits for goroutines that record epochs or open replicas again
 
@@ -110,27 +111,32 @@ func openPool(cfg Config, path string, mayFormat bool, accept func(ids.Pool) err
 // A corrupt superblock is an error, too, because the pool's cluster is then unknown. A device without a superblock was
 // only formatted, and accept gets a zero id.
 func checkLabel(d vfs.Disk, path string, cluster ids.Cluster, accept func(ids.Pool) error) error {
-	b, err := vfs.ReadBlockAt(d, filepath.Join(path, filePool))
-	if errors.Is(err, os.ErrNotExist) {
+	_, err := acceptSuper(d, path, cluster, accept)
+	if errors.Is(err, errNoSuperblock) {
 		return accept(ids.Pool{})
 	}
-	if err != nil {
-		return fmt.Errorf("the superblock: %w", err)
-	}
-	_, err = acceptSuper(d, b, cluster, accept)
+
 	return err
 }
 
-// acceptSuper decodes the superblock of a pool, and returns the pool's id if the pool may be opened.
-func acceptSuper(d vfs.Disk, b []byte, cluster ids.Cluster, accept func(ids.Pool) error) (ids.Pool, error) {
-	super, err := decodePool(b)
+var errNoSuperblock = errors.New("the superblock is missing")
+
+// acceptSuper reads the superblock of a pool, and returns it if the pool may be opened.
+func acceptSuper(d vfs.Disk, path string, cluster ids.Cluster, accept func(ids.Pool) error) (poolSuper, error) {
+	super, err := readPoolSuper(d, path)
+
 	switch {
+	case errors.Is(err, os.ErrNotExist):
+		return super, errNoSuperblock
+	case errors.Is(err, ErrCorrupt), errors.Is(err, ErrVersion):
+		return super, fmt.Errorf("the superblock: %w: %s", err, remedy(d, filePool))
 	case err != nil:
-		return ids.Pool{}, fmt.Errorf("the superblock: %w: %s", err, remedy(d, filePool))
+		return super, fmt.Errorf("the superblock: %w", err)
 	case super.cluster != cluster:
-		return ids.Pool{}, foreignPoolError(d, super.cluster)
+		return super, foreignPoolError(d, super.cluster)
 	}
-	return super.pool, accept(super.pool)
+
+	return super, accept(super.pool)
 }
 
 func foreignPoolError(d vfs.Disk, cluster ids.Cluster) error {
@@ -159,7 +165,9 @@ func openPoolOn(cfg Config, path string, mayFormat bool, accept func(ids.Pool) e
 	p.freer.everyMinute = func() {
 		p.expirePausedMoves(time.Now())
 		p.refreshSourceHolds()
+		p.refreshCopies()
 	}
+	p.copies.mayWrite = cfg.MayWriteCopies
 	p.prober = newWriteProber(cfg.Log.With("pool", path), p.queue, p.probe)
 	if err := p.open(cluster, accept, cfg.progress); err != nil {
 		p.dropOutdatedMoves() // or close would write their records again
@@ -178,25 +186,39 @@ func (p *pool) open(cluster ids.Cluster, accept func(ids.Pool) error, progress P
 	if err := p.disk.SyncDir(p.path); err != nil {
 		return err
 	}
-	b, err := vfs.ReadBlock(p.super)
+
+	super, err := acceptSuper(p.disk, p.path, cluster, accept)
 	if err != nil {
-		return fmt.Errorf("the superblock: %w", err)
-	}
-	if p.id, err = acceptSuper(p.disk, b, cluster, accept); err != nil {
 		return err
 	}
+	p.id = super.pool
+
+	if err := p.repairSuper(super); err != nil { // The copy serves until a later attempt succeeds.
+		p.log.Warn("a pool's superblock cannot be restored", "pool", p.path, "err", err)
+	}
+
+	if err := p.restoreEpochs(); err != nil {
+		return fmt.Errorf("restoring the epochs: %w", err)
+	}
+
 	if p.warn, err = p.disableCopyOnWrite(); err != nil {
 		return err
 	}
+
+	var newest []byte
 	if err = p.epochs.Open(p.disk, filepath.Join(p.path, fileEpochs)); err == nil {
 		err = p.epochs.Load(func(b []byte) (count uint64, err error) {
 			count, p.accepted, p.written, err = decodeEpochs(b)
+			newest = b
 			return count, err
 		})
 	}
 	if err != nil {
 		return fmt.Errorf("the epochs: %w: %s", err, remedy(p.disk, fileEpochs))
 	}
+
+	p.copies.noteEpochs(newest, p.epochs.Count)
+
 	return p.scan(progress)
 }
 
@@ -302,6 +324,7 @@ func (p *pool) beginRecordEpoch(e peer.Epoch, w catalog.WriteCount, done func(er
 	p.recorder.Go(func() { // the goroutine ends when the disk answers
 		done(p.recordEpoch(e, w))
 		p.renewChangeMaps()
+		p.refreshCopies()
 	})
 	return before, true
 }
@@ -314,8 +337,11 @@ func (p *pool) recordEpoch(e peer.Epoch, w catalog.WriteCount) error {
 		err = nil // there may be space now, and the record is written to the same place
 	}
 	if err == nil {
-		if err = p.epochs.Write(encodeEpochs(p.epochs.Count+1, next, w)); err != nil {
+		block := encodeEpochs(p.epochs.Count+1, next, w)
+		if err = p.epochs.Write(block); err != nil {
 			err = fmt.Errorf("recording an epoch in pool %s: %w", p.path, err)
+		} else {
+			p.copies.noteEpochs(block, p.epochs.Count)
 		}
 	}
 	p.mu.Lock()

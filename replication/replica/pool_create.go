@@ -60,10 +60,12 @@ func createPool(d vfs.Disk, path string, cluster ids.Cluster, mayFormat bool) er
 // the directory was a pool and has lost its superblock. Then isLeftover returns an error.
 func isLeftover(d vfs.Disk, path, name string) (bool, error) {
 	lost := func() (bool, error) {
-		return false, fmt.Errorf("%w: it has %s and no superblock; restore %s from a backup", ErrCorrupt, name,
-			filePool)
+		return false, fmt.Errorf("%w: it has %s and no superblock; restore %s from %s, or from a backup", ErrCorrupt,
+			name, filePool, filePoolCopy)
 	}
 	switch name {
+	case filePoolCopy, fileEpochsCopy:
+		return lost()
 	case "lost+found", filePool + ".new":
 		return true, nil
 	case dirReplicas:

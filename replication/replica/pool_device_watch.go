@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -185,10 +184,8 @@ func (w *deviceWatch) repair() error {
 }
 
 func (w *deviceWatch) isErased() bool {
-	b, err := vfs.ReadBlockAt(w.disk, filepath.Join(w.disk.Root, filePool))
-	if err != nil {
-		return false // the write probe reports a disk that fails
-	}
-	_, err = decodePool(b)
-	return err != nil
+	_, err := readPoolSuper(w.disk, w.disk.Root)
+
+	// The write probe reports a disk that fails.
+	return errors.Is(err, ErrCorrupt) || errors.Is(err, ErrVersion)
 }

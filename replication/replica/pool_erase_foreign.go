@@ -3,7 +3,6 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
 
 	"github.com/pmsapp/pmsapp/replication/poolfs"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
@@ -22,10 +21,7 @@ func EraseForeignData(path string, agree func(foreign string) error) (err error)
 	}
 	defer func() { err = errors.Join(err, dev.Close()) }()
 	return poolfs.EraseForeignData(dev, func(fs *poolfs.FS, foreign poolfs.Overwritten) error {
-		b, err := vfs.ReadBlockAt(&vfs.BlockDisk{FS: fs, Root: path}, filepath.Join(path, filePool))
-		if err == nil {
-			_, err = decodePool(b)
-		}
+		_, err := readPoolSuper(&vfs.BlockDisk{FS: fs, Root: path}, path)
 		if err != nil {
 			return fmt.Errorf("the data of the pool are overwritten, too: %w", err)
 		}

@@ -95,16 +95,19 @@ func inspectDir(path string) (f PathInfo, err error) {
 	}
 	f.Warning = d.LocationWarning(path)
 	copies := d.CheckOverwritesInPlace(path)
-	if b, err := os.ReadFile(filepath.Join(path, filePool)); err == nil {
-		super, err := decodePool(b[:min(len(b), blockSize)])
+
+	super, err := chooseSuper(false, func(name string) ([]byte, error) {
+		b, err := os.ReadFile(filepath.Join(path, name))
+		return b[:min(len(b), blockSize)], err
+	})
+	if !errors.Is(err, os.ErrNotExist) {
 		if err == nil && copies != nil {
 			f.Warning = copies.Error()
 		}
 		f.Cluster, f.Pool = super.cluster, super.pool
 		return f, err
-	} else if !errors.Is(err, os.ErrNotExist) {
-		return f, err
 	}
+
 	names, err := d.List(path)
 	if err != nil {
 		return f, err
@@ -129,14 +132,10 @@ func inspectDevice(path string, file *os.File, isDirect bool, progress Progress)
 	dev := vfs.NewReadOnlyDevice(file, isDirect, f.Size)
 	_, err = poolfs.Open(dev, poolfs.Options{KeepSlop: true, Progress: progress, Accept: func(fs *poolfs.FS) error {
 		_, f.Free = fs.Usage()
-		b, err := vfs.ReadBlockAt(&vfs.BlockDisk{FS: fs, Root: path}, filepath.Join(path, filePool))
+		super, err := readPoolSuper(&vfs.BlockDisk{FS: fs, Root: path}, path)
 		if errors.Is(err, os.ErrNotExist) {
 			return errInspected // the device is formatted, and has no pool yet
 		}
-		if err != nil {
-			return err
-		}
-		super, err := decodePool(b)
 		f.Cluster, f.Pool = super.cluster, super.pool
 		return cmp.Or(err, errInspected)
 	}})

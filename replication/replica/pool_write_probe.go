@@ -211,17 +211,13 @@ func (p *pool) probe() error {
 
 // checkStillAtPath returns an error if the pool's path does not lead to this pool any more.
 func (p *pool) checkStillAtPath() error {
-	b, err := vfs.ReadBlockAt(p.disk, filepath.Join(p.path, filePool))
-	if errors.Is(err, os.ErrNotExist) {
+	super, err := readPoolSuper(p.disk, p.path)
+	isUnknown := errors.Is(err, os.ErrNotExist) || errors.Is(err, ErrCorrupt) || errors.Is(err, ErrVersion)
+	if isUnknown || err == nil && super.pool != p.id {
 		return vfs.ErrMoved
 	}
-	if err != nil {
-		return err
-	}
-	if super, err := decodePool(b); err != nil || super.pool != p.id {
-		return vfs.ErrMoved
-	}
-	return nil
+
+	return err
 }
 
 const (

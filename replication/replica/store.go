@@ -43,6 +43,9 @@ type Config struct {
 	// programs do not keep such records up to date. It must not block. If it is nil, no replica stores them. It also
 	// allows Close to pause a pool move, whose copies older programs would never free, and checkpoints in undo logs.
 	MayRecordGrains func() bool
+	// MayWriteCopies reports whether pools may keep second copies of their superblocks and epochs, which older programs
+	// do not keep up to date. It must not block. If it is nil, no pool writes them.
+	MayWriteCopies func() bool
 	// Pace is the rate limit of pool moves: it waits until the given number of bytes may be copied from one pool to
 	// another. If it is nil, there is no limit.
 	Pace func(ctx context.Context, bytes int64) error

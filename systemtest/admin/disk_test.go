@@ -178,6 +178,13 @@ func TestCorruptFiles(t *testing.T) {
 			}
 		}
 	}
+	garbleOnlyCopy := func(path string, cut bool) func() {
+		return func() {
+			save(path)
+			garble(t, path, cut)
+			os.Remove(path + ".copy")
+		}
+	}
 	rename := func(from, to string) func() {
 		return func() {
 			if err := os.Rename(from, to); err != nil {
@@ -209,9 +216,13 @@ func TestCorruptFiles(t *testing.T) {
 			refuses(func() {
 				os.Remove(filepath.Join(state, "epoch"))
 			}, "epoch", "damaged", "or remove it, and what the pools say counts")},
-		{"superblock garbage", func() { save(super); garble(t, super, false) }, without("damaged", restore(super))},
-		{"superblock cut", func() { save(super); garble(t, super, true) }, without("damaged", restore(super))},
-		{"epochs garbage", func() { save(epochs); garble(t, epochs, false) }, without("damaged", restore(epochs))},
+		{"superblock and epochs garbage", func() {
+			garble(t, super, false)
+			garble(t, epochs, false)
+		}, starts},
+		{"superblock garbage, no copy", garbleOnlyCopy(super, false), without("damaged", restore(super))},
+		{"superblock cut, no copy", garbleOnlyCopy(super, true), without("damaged", restore(super))},
+		{"epochs garbage, no copy", garbleOnlyCopy(epochs, false), without("damaged", restore(epochs))},
 		{"replica's superblock garbage", func() { garble(t, find(t, pool, "super"), false) }, starts},
 		{"map garbage", func() { garble(t, find(t, pool, "map"), false) }, starts},
 		{"map cut", func() { garble(t, find(t, pool, "map"), true) }, starts},

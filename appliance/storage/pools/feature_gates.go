@@ -17,6 +17,9 @@ func (p *Pools) MayPartition() bool { return p.mayWrite(catalog.PoolPartitionSin
 // cluster has finished its upgrade to catalog.DigestsSince.
 func (p *Pools) MayRecordGrains() bool { return p.mayWrite(catalog.DigestsSince) }
 
+// MayWriteCopies reports whether pools may keep second copies of their superblocks and epochs.
+func (p *Pools) MayWriteCopies() bool { return p.mayWrite(catalog.PoolCopiesSince) }
+
 func (p *Pools) mayWrite(version int) bool {
 	state := p.state.Load()
 	return state != nil && (*state)().MayWrite(version) == nil

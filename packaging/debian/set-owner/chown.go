@@ -150,7 +150,8 @@ func (g chowner) chownPool(path string) error {
 	ours, others := []string{}, false
 	for _, e := range entries {
 		switch e.Name() {
-		case superblock, superblock + ".new", "epochs", "replicas": // docs/dev/FORMATS.md
+		case superblock, superblock + ".new", superblock + ".copy", "epochs", "epochs.copy",
+			"replicas": // docs/dev/FORMATS.md
 			ours = append(ours, e.Name())
 		case "lost+found":
 		default:

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestLeaderTellsAnUnreachableNodeFromOneThatIsOff(t *testing.T) {
+func TestUnreachableNodeIsDistinguishedFromOneThatIsOff(t *testing.T) {
 	t.Parallel()
 
 	ways := map[string]func(*testing.T, *site) []*machine{

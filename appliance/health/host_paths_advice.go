@@ -2,7 +2,7 @@ package health
 
 import (
 	"fmt"
-	"net"
+	"net/netip"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
@@ -61,14 +61,14 @@ func (f Facts) describeLosses(losses []PathLoss, when string) string {
 func (f Facts) pathRemedy(l PathLoss) string {
 	const setVirtual = "Set virtual.portal in pmsapp.toml on each storage node, restart them in turn, and let "
 
-	address, _, _ := net.SplitHostPort(f.Virtual)
+	virtual, _ := netip.ParseAddrPort(f.Virtual)
 	multipath := fmt.Sprintf("With multipath, let %s log in at %s, too.", l.Host, humanize.Listed(l.Unreached, "and"))
 
 	switch {
 	case l.Kind == PathMount && f.Virtual == "":
 		return setVirtual + l.Host + " mount the share at that virtual address."
 	case l.Kind == PathMount:
-		return fmt.Sprintf("Let %s unmount the share, and mount it at the virtual address %s.", l.Host, address)
+		return fmt.Sprintf("Let %s unmount the share, and mount it at the virtual address %s.", l.Host, virtual.Addr())
 	case l.Kind == PathRedirect && f.Virtual == "":
 		return fmt.Sprintf("Let %s log in at %s, which redirects it. A virtual address (virtual.portal) helps for "+
 			"good.", l.Host, l.Unreached[0])

@@ -6,9 +6,9 @@
 //	ports           opens the sockets of a node's servers
 //	vip             holds a floating address on this machine, and notifies clients when it has moved
 //	homeaddress     decides which node has each home address, and holds it there
-//	hostpaths       works out by which paths hosts really reach their volumes
 //	locality        decides from the addresses of its sessions which node is to serve a volume
-//	singlepath      moves a volume back to the leader when a host has no path to its server
+//	singlepath      moves a volume back to the leader when a host has no path to its server; its package
+//	                hostpaths works out by which paths hosts really reach their volumes
 //	leaderaffinity  moves the leadership to the node that is co-located with the busiest host
 //	serving         connects open mirrors with the targets, and keeps SCSI reservations in the catalog
 //	vipclients      replicates the list of connections to the virtual address to the other nodes

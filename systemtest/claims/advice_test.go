@@ -39,12 +39,12 @@ func TestAdviceForAMountAtANodesOwnAddressWorks(t *testing.T) {
 	written := make(chan error, 1)
 	go func() { written <- pinned.write(ctx) }()
 
-	stranded := s.await("a headline that says that the client waits", func(status api.Status) bool {
+	waiting := s.await("a headline that says that the client waits", func(status api.Status) bool {
 		return status.Safety.Claim == api.ClaimStopped && strings.Contains(status.Safety.Text, "cannot use office") &&
 			strings.Contains(status.Safety.Todo, "pmsapp leader")
 	})
 
-	_, command, _ := strings.Cut(stranded.Safety.Todo, ": pmsapp ")
+	_, command, _ := strings.Cut(waiting.Safety.Todo, ": pmsapp ")
 	s.run(strings.Fields(command)...)
 	s.must(<-written)
 

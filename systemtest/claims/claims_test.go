@@ -20,9 +20,9 @@ import (
 const (
 	allSites    = 200
 	sitesInTurn = 3
-	// patience is how long a client that should have stopped gets for a write, once the failover is over. A slow
+	// writeTimeout is how long a client that should have stopped gets for a write after the failover. A slow
 	// machine can therefore hide a needless alarm, but cannot fail the test.
-	patience = 1500 * time.Millisecond
+	writeTimeout = 1500 * time.Millisecond
 	// maxAttempts limits how often a trial is repeated after an election that the test has not caused.
 	maxAttempts = 4
 )
@@ -163,11 +163,11 @@ func (s *site) compare(claim api.IfDies, clients []*client, after api.Status) er
 	for i, c := range clients {
 		stops, limit := s.shouldStop(claim, c, after), local.Timeout
 		if stops {
-			limit = patience
+			limit = writeTimeout
 		}
 
 		if claim.Everything { // An election that does succeed needs time, too.
-			limit += patience
+			limit += writeTimeout
 		}
 
 		writers.Go(func() {

@@ -47,9 +47,9 @@ func (x *Nexus) answerScan(c *command) {
 
 	x.afterCatchUp(func(isCurrent bool) {
 		_, hasUnit := x.unit(t.LUN)
-		isInDoubt := !isCurrent && t.LUN != target.FlatLUN(0)
+		mayLag := !isCurrent && t.LUN != target.FlatLUN(0)
 
-		if t.CDB[0] != opReportLUNs && (hasUnit || isInDoubt) {
+		if t.CDB[0] != opReportLUNs && (hasUnit || mayLag) {
 			t.Status = api.SAM_STAT_BUSY
 		} else {
 			x.executePrimary(c)

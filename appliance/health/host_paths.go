@@ -65,7 +65,8 @@ func (f Facts) pathLossesAmong(successors []Node) (all []PathLoss) {
 			needed = p.Nodes[0]
 		}
 
-		if !slices.Contains(p.Nodes, needed) {
+		hasLostRedirector := p.Kind == PathRedirect && !slices.ContainsFunc(p.Nodes, f.mayRun)
+		if !slices.Contains(p.Nodes, needed) && !hasLostRedirector {
 			continue // The host is redirected by another node, or has no path even now (Facts.WithoutPath).
 		}
 
@@ -87,6 +88,11 @@ func (f Facts) pathLossesAmong(successors []Node) (all []PathLoss) {
 	}
 
 	return all
+}
+
+func (f Facts) mayRun(id ids.Node) bool {
+	n, isKnown := f.Node(id)
+	return isKnown && n.State != Dead
 }
 
 // reaches tells whether the host would find its volume at the next server.

@@ -69,6 +69,15 @@ func TestHeadlineRestsOnThePathsOfHosts(t *testing.T) {
 	}
 }
 
+func TestHostWhoseRedirectorIsDeadDependsOnItsServer(t *testing.T) {
+	die := func(n *Node) { n.State = Dead }
+
+	losses := mirrored("a b c").node("c", die).path(PathRedirect, "c", "a").facts().PathLosses()
+	if len(losses) != 1 || losses[0].Node != "a" {
+		t.Errorf("expected that the host may lose its volume with a, got %+v", losses)
+	}
+}
+
 func TestVolumeThatStopsAnywayIsNoLossOfAPath(t *testing.T) {
 	for _, s := range []*scene{mirrored("a b"), sceneOf("a b w").volume("v", "a")} {
 		if h := s.path(PathSessions, "a", "a").facts().Judge(nil); len(h.Losses) > 0 || h.Claim != SomethingStops {

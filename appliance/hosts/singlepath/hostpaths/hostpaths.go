@@ -51,9 +51,16 @@ type redirection struct {
 
 // Tracker turns surveys into paths. Its zero value is ready, and it is safe for concurrent use.
 type Tracker struct {
-	mu sync.Mutex // guards redirected
+	mu sync.Mutex // guards the fields below
 	// redirected has the redirections of the present sessions. The node that made one forgets it at its restart.
 	redirected map[login]redirection
+	// connected has the nodes at which each host had sessions, by the last survey.
+	connected map[volumeOfHost][]ids.Node
+}
+
+type volumeOfHost struct {
+	volume ids.Volume
+	host   string
 }
 
 // Paths returns the paths of all hosts, sorted by host and volume.
@@ -64,9 +71,20 @@ func (t *Tracker) Paths(s Survey) []health.HostPath {
 	t.redirected = s.redirections(t.redirected)
 
 	all := s.mountPaths()
+	connected := map[volumeOfHost][]ids.Node{}
+
 	for use := range s.Sessions.Uses() {
-		all = append(all, s.sessionPath(use, t.redirected))
+		key := volumeOfHost{use.Volume, use.Host}
+
+		path := s.sessionPath(use, t.redirected, t.connected[key])
+		if path.Kind == health.PathSessions {
+			connected[key] = path.Nodes
+		}
+
+		all = append(all, path)
 	}
+
+	t.connected = connected
 
 	slices.SortFunc(all, func(a, b health.HostPath) int {
 		return cmp.Or(cmp.Compare(a.Host, b.Host), cmp.Compare(a.Volume, b.Volume), cmp.Compare(a.Kind, b.Kind))
@@ -105,8 +123,9 @@ func (s Survey) redirections(known map[login]redirection) map[login]redirection 
 	return present
 }
 
-// sessionPath returns the path that the sessions of one host give it to one volume.
-func (s Survey) sessionPath(use singlepath.Use, redirected map[login]redirection) health.HostPath {
+// sessionPath returns the path that the sessions of one host give it to one volume. The parameter before has the
+// nodes of that path by the last survey, or nil.
+func (s Survey) sessionPath(use singlepath.Use, redirected map[login]redirection, before []ids.Node) health.HostPath {
 	v := s.State.Volumes[use.Volume]
 	path := health.HostPath{Host: use.Host, Volume: v.Name, Server: s.State.ServerOf(v), Kind: health.PathSessions}
 
@@ -128,9 +147,16 @@ func (s Survey) sessionPath(use singlepath.Use, redirected map[login]redirection
 		return path
 	}
 
-	// A slow answer must not raise an alarm, so a node that has not reported counts as connected.
+	// A slow answer must neither raise an alarm nor end one, so a node that has not reported keeps its last state.
 	path.Nodes = slices.DeleteFunc(slices.Collect(maps.Keys(s.State.Nodes)), func(n ids.Node) bool {
-		return s.Sessions.LacksSession(use.Volume, use.Host, n)
+		hasSession := false
+		for _, session := range use.Sessions {
+			hasSession = hasSession || session.At == n
+		}
+
+		lackedBefore := before != nil && !slices.Contains(before, n)
+
+		return s.Sessions.LacksSession(use.Volume, use.Host, n) || lackedBefore && !hasSession
 	})
 
 	return path

@@ -72,6 +72,23 @@ func TestSessionsOfAHostFormOnePath(t *testing.T) {
 	}
 }
 
+func TestNodeThatDoesNotAnswerKeepsItsLastState(t *testing.T) {
+	var tracker Tracker
+
+	for _, step := range []struct {
+		situation string
+		sessions  sessionsByNode
+		want      string
+	}{
+		{"b has no session", sessionsByNode{nodeA: {session}, nodeB: nil}, "sessions [a]"},
+		{"b is silent", sessionsByNode{nodeA: {session}}, "sessions [a]"},
+		{"b has a session", sessionsByNode{nodeA: {session}, nodeB: {session}}, "sessions [a b]"},
+		{"b is silent again", sessionsByNode{nodeA: {session}}, "sessions [a b]"},
+	} {
+		expectPaths(t, step.situation, &tracker, surveyOf(catalog.PathsNodes, step.sessions), step.want)
+	}
+}
+
 func TestRedirectionCountsOnlyForTheSessionThatItLedTo(t *testing.T) {
 	var tracker Tracker
 

@@ -49,14 +49,14 @@ func (s Survey) mountPath(node ids.Node, m nfs.MountUse) (path health.HostPath, 
 	path = health.HostPath{Host: m.Client.String(), Volume: share.Name, Server: s.Leader, Kind: health.PathMount,
 		IsShare: true, Nodes: []ids.Node{node}}
 
-	_, isHome := s.State.HomeAt(m.Server)
 	isVirtual := slices.ContainsFunc(s.Virtual, func(a netip.AddrPort) bool { return a.Addr() == m.Server })
 
 	if node != s.Leader {
 		return path, exists && !isVirtual && m.Idle < retryWindow
 	}
 
-	if isVirtual || isHome { // The next leader takes the home address of a dead node, too.
+	// A home address does not count: it stays with its node at a hand-over, and returns to it after a failure.
+	if isVirtual {
 		path.Kind = health.PathFloating
 	}
 

@@ -92,7 +92,7 @@ func ownAddresses() (all []Address, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, a := range ownaddress.MeshLast(own, netip.Addr{}) {
+	for _, a := range ownaddress.MeshLast(own) {
 		if a.Up {
 			all = append(all, Address{a.Addr().String(), a.Interface, a.Masked().String(), a.Prefix})
 		}

@@ -52,6 +52,7 @@ type Node struct {
 	Name    string   `json:"Name"`
 	Witness bool     `json:"Witness"`
 
+	Address    string   `json:"Address,omitempty"` // for other nodes; empty if a release before 0.5.0 wrote the file
 	Portal     string   `json:"Portal,omitempty"`
 	PeerPortal string   `json:"PeerPortal,omitempty"`
 	Links      []string `json:"Links,omitempty"`
@@ -113,7 +114,7 @@ func (m *Cache) save(s *catalog.State) error {
 	}
 	k := Contents{Cluster: s.Cluster, Admin: s.Admin, Listening: s.Listening, Upload: m.Get().Upload.after(s)}
 	for _, n := range s.NodesByName() {
-		k.Nodes = append(k.Nodes, Node{n.ID, n.Name, n.Witness, n.Portal, n.PeerPortal, n.Links})
+		k.Nodes = append(k.Nodes, Node{n.ID, n.Name, n.Witness, n.Address, n.Portal, n.PeerPortal, n.Links})
 	}
 	body, err := json.Marshal(k)
 	if err != nil {

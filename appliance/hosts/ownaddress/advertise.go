@@ -34,7 +34,11 @@ func Advertise(c config.Config) (Addresses, error) {
 	if err != nil {
 		return Addresses{}, err
 	}
-	own, listed := List(c)
+	all, listed := List(c)
+	var own []netip.Addr
+	for _, a := range all {
+		own = append(own, a.Addr())
+	}
 	a, err := advertiseFrom(c, own)
 	if err != nil {
 		return a, errors.Join(err, listed)

@@ -14,24 +14,24 @@ const loopbackInterface = "lo"
 
 // List returns the addresses at which others can reach this machine, in the order in which the node with this
 // configuration prefers them for 0.0.0.0 and ::.
-func List(c config.Config) ([]netip.Addr, error) {
+func List(c config.Config) ([]vip.Address, error) {
 	all, err := vip.Own()
 
-	var list []netip.Addr
-	for _, a := range MeshLast(all, knownPortal(c)) {
-		list = append(list, a.Addr())
+	for _, n := range catalogcache.Read(c.State).Nodes {
+		if n.Name == c.Name && hasChosenMesh(c.Address, n, all) {
+			return all, err
+		}
 	}
 
-	return list, err
+	return MeshLast(all), err
 }
 
-// MeshLast moves the addresses of the loopback interface to the end. The kernel lists them first, but they
-// belong to a routed mesh, which not all hosts and nodes reach. The exception is an address that the node has announced
-// already, because hosts and firewalls may rely on it.
-func MeshLast(all []vip.Address, announced netip.Addr) []vip.Address {
+// MeshLast moves the addresses of the loopback interface to the end. The kernel lists them first, but they belong to a
+// routed mesh, which not all hosts and nodes reach.
+func MeshLast(all []vip.Address) []vip.Address {
 	var ordinary, mesh []vip.Address
 	for _, a := range all {
-		if a.Interface == loopbackInterface && a.Addr() != announced {
+		if a.Interface == loopbackInterface {
 			mesh = append(mesh, a)
 		} else {
 			ordinary = append(ordinary, a)
@@ -41,20 +41,22 @@ func MeshLast(all []vip.Address, announced netip.Addr) []vip.Address {
 	return slices.Concat(ordinary, mesh)
 }
 
-// knownPortal returns the address for hosts that the configuration names, or else the one that the node has last
-// announced. It is invalid for a new node that leaves the choice to us.
-func knownPortal(c config.Config) netip.Addr {
-	configured, err := netip.ParseAddrPort(c.Address.Portal)
-	if err == nil && !configured.Addr().IsUnspecified() {
-		return configured.Addr()
+// hasChosenMesh reports whether a node may have announced an address of the loopback interface for a wildcard. It then
+// keeps the kernel's order, because hosts and firewalls may rely on that address.
+func hasChosenMesh(configured config.Address, announced catalogcache.Node, own []vip.Address) bool {
+	if announced.Address == "" {
+		return true // The last release that ran here has always taken the kernel's order.
 	}
 
-	for _, n := range catalogcache.ReadNodes(c.State) {
-		portal, err := netip.ParseAddrPort(n.Portal)
-		if n.Name == c.Name && err == nil {
-			return portal.Addr()
-		}
+	isChosen := func(listen, result string) bool {
+		wildcard, _ := netip.ParseAddrPort(listen)
+		chosen, _ := netip.ParseAddrPort(result)
+
+		return wildcard.Addr().IsUnspecified() && slices.ContainsFunc(own, func(a vip.Address) bool {
+			return a.Interface == loopbackInterface && a.Addr() == chosen.Addr()
+		})
 	}
 
-	return netip.Addr{}
+	return isChosen(configured.Cluster, announced.Address) || isChosen(configured.Portal, announced.Portal) ||
+		isChosen(configured.Peers(), announced.PeerPortal)
 }

@@ -106,7 +106,7 @@ func probeSockets(all []Socket, state string) []Socket {
 func ownAddresses(c config.Config) (out []string) {
 	all, _ := ownaddress.List(c)
 	for _, a := range all {
-		out = append(out, a.String())
+		out = append(out, a.Addr().String())
 	}
 	return out
 }

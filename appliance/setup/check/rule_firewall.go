@@ -12,6 +12,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/base/catalogcache"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/hosts/ownaddress"
 	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
 	"github.com/pmsapp/pmsapp/appliance/storage/luks"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -76,7 +77,7 @@ type nodeNetwork struct {
 }
 
 func nodeNetworkOf(root fs.FS, c config.Config) nodeNetwork {
-	own, _ := vip.Own() // without them the command has a placeholder
+	own, _ := ownaddress.List(c) // without them the command has a placeholder
 	return nodeNetwork{c, own, slices.DeleteFunc(catalogcache.ReadNodes(c.State), func(n catalog.Node) bool {
 		return n.Name == c.Name
 	}), luks.HasKeyServer(root)}
@@ -164,8 +165,10 @@ func (s nodeNetwork) peersAt(own netip.Addr, withWitnesses bool) (all []netip.Ad
 // the first network that is no direct cable.
 func (s nodeNetwork) networkOf(a netip.Addr) netip.Prefix {
 	for _, own := range s.own {
-		if own.Contains(a) || a.IsUnspecified() && a.Is4() == own.Addr().Is4() &&
-			!slices.Contains(s.config.Address.Cables(), own.Prefix) {
+		isCable := slices.ContainsFunc(s.config.Address.Cables(), func(p netip.Prefix) bool {
+			return p.Addr() == own.Addr()
+		})
+		if own.Contains(a) || a.IsUnspecified() && a.Is4() == own.Addr().Is4() && !isCable {
 			return own.Masked()
 		}
 	}

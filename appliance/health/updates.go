@@ -20,6 +20,8 @@ type Updates struct {
 	Interrupted bool `json:"interrupted,omitempty"`
 	OwnSource   bool `json:"own_source,omitempty"` // an apt source has pmsApp's own packages
 	Unattended  bool `json:"unattended,omitempty"` // security updates are installed unattended
+	// DebianOnly says that the other sources are left out, for the reason in CheckError.
+	DebianOnly bool `json:"debian_only,omitempty"`
 
 	NeedsReboot  bool `json:"needs_reboot,omitempty"`
 	NeedsRestart bool `json:"needs_restart,omitempty"` // the installed program is not the one that runs
@@ -191,17 +193,29 @@ func (f Facts) UpdateLines() (lines []string) {
 	return lines
 }
 
-// OnlyDebianNote returns a sentence that names the appliances without an apt source for pmsApp, or "" if there is none.
+// OnlyDebianNote names the appliances on which pmsApp itself is not updated, and says why. It returns "" if there is
+// none.
 func (f Facts) OnlyDebianNote() string {
-	var names []string
+	var withoutSource, leftOut, sentences []string
 	for _, n := range f.Appliances() {
-		if u := n.Machine.Updates; !u.OwnSource && !u.Checked.IsZero() {
-			names = append(names, n.Name)
+		switch u := n.Machine.Updates; {
+		case u.DebianOnly:
+			leftOut = append(leftOut, n.Name)
+		case !u.OwnSource && !u.Checked.IsZero():
+			withoutSource = append(withoutSource, n.Name)
 		}
 	}
-	if len(names) == 0 {
-		return ""
+
+	if len(withoutSource) > 0 {
+		sentences = append(sentences, fmt.Sprintf("Only Debian is updated on %s, because no apt source there has "+
+			"pmsApp.", humanize.Names(withoutSource)))
 	}
 
-	return fmt.Sprintf("Only Debian is updated on %s, because no apt source there has pmsApp.", humanize.Names(names))
+	if len(leftOut) > 0 {
+		sentences = append(sentences, fmt.Sprintf("Only Debian is updated on %s, because another apt source has "+
+			"failed, or its release of pmsApp does not fit this cluster.",
+			humanize.Names(leftOut)))
+	}
+
+	return strings.Join(sentences, " ")
 }

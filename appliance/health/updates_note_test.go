@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestNoteSaysThatADeadSourceLeavesPmsAppOut(t *testing.T) {
+func TestNoteReportsThatADeadSourceLeavesPmsAppOut(t *testing.T) {
 	// The old lists of a dead source still have pmsApp.
 	node := Node{Name: "a", Machine: &Machine{Updates: &Updates{OwnSource: true, DebianOnly: true}}}
 

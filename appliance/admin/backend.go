@@ -127,6 +127,7 @@ type Backend struct {
 
 	reports reportCache                  // what the nodes have reported for the latest status
 	facts   atomic.Pointer[health.Facts] // the latest ones, for the names in events; nil before the first status
+	alerts  alertCache
 
 	hostPaths hostpaths.Tracker
 

@@ -48,6 +48,11 @@ func (b *Backend) explainPlacement(err error) error {
 		return err
 	}
 	what, end := describeDrains(b.Cluster.State(), e.Refused)
+	bare := nodesWithoutPool(b.Cluster.State())
+	if len(bare) > 0 && (len(e.Refused) == 0 || allNodesHaveReplica(e.Refused)) {
+		return api.Errorf(api.ErrConflict.For(api.ReasonNoPlace), "add one: pmsapp pool add PATH --node "+bare[0],
+			"%v; %s %s no pool", err, humanize.Names(bare), humanize.Plural(bare, "has", "have"))
+	}
 	if allNodesHaveReplica(e.Refused) {
 		return api.Errorf(api.ErrConflict, "add a node: pmsapp node token; to use another pool of the same node N, "+
 			"run pmsapp volume replica move V --from N --pool PATH",
@@ -73,6 +78,17 @@ func (b *Backend) explainPlacement(err error) error {
 	}
 	return api.Errorf(api.ErrConflict, humanize.Listed(end, "or")+" ends that; or add a pool or a node",
 		"%v; %s, and so gets no new replicas", err, humanize.Listed(what, "and"))
+}
+
+// nodesWithoutPool returns the names of the storage nodes that have no pool, and are not being drained.
+func nodesWithoutPool(st *catalog.State) (names []string) {
+	for _, n := range st.NodesByName() {
+		if !n.Witness && !n.Draining && len(n.Pools) == 0 {
+			names = append(names, n.Name)
+		}
+	}
+
+	return names
 }
 
 // unreachableNodes returns the names of the storage nodes with which the leader has no session.

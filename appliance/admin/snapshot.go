@@ -189,7 +189,7 @@ func (b *Backend) showSnapshot(st *catalog.State, x catalog.Snapshot, where []co
 
 // Snapshots lists the snapshots of a volume, or of all volumes if the name is empty. They are sorted by volume, and the
 // oldest come first.
-func (b *Backend) Snapshots(_ context.Context, volume string) ([]api.Snapshot, error) {
+func (b *Backend) Snapshots(ctx context.Context, volume string) ([]api.Snapshot, error) {
 	st := b.Cluster.State()
 	volumes, out := st.VolumesByName(), []api.Snapshot{}
 	if volume != "" {
@@ -199,12 +199,13 @@ func (b *Backend) Snapshots(_ context.Context, volume string) ([]api.Snapshot, e
 		}
 		volumes = []catalog.Volume{v}
 	}
-	clones := st.Clones()
+	clones, alerts := st.Clones(), b.recentAlerts(ctx)
 	for _, v := range volumes {
 		where := b.Controller.Snapshots(v.ID)
 		for _, x := range st.SnapshotsOf(v.ID) {
 			s := b.showSnapshot(st, x, where)
 			s.Readers = showReaders(st, clones[x.ID])
+			s.Alerts = alerts[s.ID]
 			out = append(out, s)
 		}
 	}
@@ -220,6 +221,7 @@ func (b *Backend) Snapshot(ctx context.Context, volume, name string) (api.Snapsh
 	st := b.Cluster.State()
 	out := b.showSnapshot(st, x, b.Controller.Snapshots(x.Volume))
 	out.Readers = showReaders(st, st.Readers(x.Volume, x.ID))
+	out.Alerts = b.recentAlerts(ctx)[out.ID]
 	of := snapshotSpaceRequest{x.Volume, x.ID}
 	frees, _ := calls.CallAll[int64](ctx, b.Cluster, 2*time.Second, slices.DeleteFunc(calls.Others(b.Cluster),
 		func(n ids.Node) bool { return !catalog.HasNode(st.Volumes[x.Volume].Replicas, n) }), "snapshot-space", of)

@@ -64,5 +64,10 @@ func (b *Backend) judgeHealth(ctx context.Context) notify.Health {
 			out.Volumes[i].RebuildOn = f.NodesWithSpace(v)
 		}
 	}
+
+	own := newSubjectAlerts(f, all)
+	own.addTo(&out)
+	b.alerts.latest.Store(own)
+
 	return notify.Health{Status: out, Warnings: all, Problems: headline.Problems, Words: f}
 }

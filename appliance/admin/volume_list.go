@@ -9,25 +9,35 @@ import (
 
 // Volumes returns a page of the list of all volumes, sorted by name. It builds descriptions only for the requested
 // page, because with thousands of volumes the descriptions are most of the cost.
-func (b *Backend) Volumes(_ context.Context, p api.Page) ([]api.Volume, error) {
+func (b *Backend) Volumes(ctx context.Context, p api.Page) ([]api.Volume, error) {
 	st := b.Cluster.State()
 	name := func(v catalog.Volume) string { return v.Name }
 	page := api.PageOf(p, st.VolumesByName(), name, name)
 	states, mirrors := statusByVolume(b.Controller.Status()), b.Node.Mirrors()
 	out := make([]api.Volume, 0, len(page))
+	alerts := b.recentAlerts(ctx)
 	for _, v := range page {
-		out = append(out, b.gatherAndShowVolume(st, v, states[v.ID], mirrors[v.ID]))
+		shown := b.gatherAndShowVolume(st, v, states[v.ID], mirrors[v.ID])
+		shown.Alerts = alerts[shown.ID]
+		out = append(out, shown)
 	}
 	return out, nil
 }
 
 // Volume describes the volume with the given name or id.
-func (b *Backend) Volume(_ context.Context, name string) (api.Volume, error) {
+func (b *Backend) Volume(ctx context.Context, name string) (api.Volume, error) {
 	v, err := b.VolumeNamed(name)
 	if err != nil {
 		return api.Volume{}, err
 	}
-	return b.showVolumeByID(v.ID)
+
+	out, err := b.showVolumeByID(v.ID)
+	if err != nil {
+		return api.Volume{}, err
+	}
+
+	out.Alerts = b.recentAlerts(ctx)[out.ID]
+	return out, nil
 }
 
 // handleListVolumes lists the volumes, with their sessions if the query asks for these.

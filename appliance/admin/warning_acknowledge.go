@@ -29,7 +29,10 @@ func (b *Backend) AcknowledgeWarning(ctx context.Context, request, kind string,
 	}
 
 	slices.Sort(out.Volumes)
-	return out, b.propose(ctx, catalog.Command{Request: request, Body: command})
+	err = b.propose(ctx, catalog.Command{Request: request, Body: command})
+	b.alerts.leastIndex.Store(b.Cluster.State().Index)
+
+	return out, err
 }
 
 // volumesWithIncident returns the volumes that have an open incident of a kind, also those in the trash. A name that

@@ -48,7 +48,7 @@ type ManualStep struct {
 }
 
 // AlertSummary is an alert as a volume, share, snapshot, pool or node shows it. Status.Alerts has its facts and its
-// remedy.
+// remedy. Other calls than the status may show the alerts of some seconds ago.
 type AlertSummary struct {
 	Kind    string  `json:"kind"`
 	Level   string  `json:"level"`

@@ -3,8 +3,8 @@ package api
 // Safety says in a sentence whether all data is safe, and whether service goes on if any one node dies next.
 type Safety struct {
 	// Level is "good" if service would survive the death of any one node. It is "warn" if such a death would stop some
-	// I/O, or if a pool is about to become full. It is "bad" if some I/O has stopped already, or if the writes of hosts
-	// fail.
+	// I/O, if a pool is about to become full, or if an alert is critical. It is "bad" if some I/O has stopped already,
+	// or if the writes of hosts fail.
 	Level string `json:"level"`
 	Text  string `json:"text"`
 	Todo  string `json:"todo,omitempty"` // what to do about it

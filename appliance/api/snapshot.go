@@ -56,7 +56,7 @@ type Snapshot struct {
 	// Consistency is "file-system-consistent" if a schedule had the volume's guest frozen for the snapshot, and
 	// otherwise "crash-consistent". Older releases leave it out.
 	Consistency string `json:"consistency,omitempty"`
-	// Alerts has the warnings that concern the snapshot, the most serious first. Answers to changes do not have it.
+	// Alerts has the warnings that concern the snapshot, the most serious first. Answers to changes may lack it.
 	Alerts []AlertSummary `json:"alerts,omitempty"`
 }
 

@@ -73,7 +73,7 @@ type Node struct {
 	Fault string `json:"fault,omitempty"`
 	// Updates is there if the node is an appliance, and has answered.
 	Updates *NodeUpdates `json:"updates,omitempty"`
-	// Alerts has the warnings that concern the node, the most serious first. Answers to changes do not have it.
+	// Alerts has the warnings that concern the node, the most serious first. Answers to changes may lack it.
 	Alerts []AlertSummary `json:"alerts,omitempty"`
 }
 
@@ -127,7 +127,7 @@ type Pool struct {
 	Detected   string `json:"detected_class,omitempty"`
 	// Title is what the headline calls the pool, such as "disk sdb". It is for people, and only the status has it.
 	Title string `json:"title,omitempty"`
-	// Alerts has the warnings that concern the pool, the most serious first. Answers to changes do not have it.
+	// Alerts has the warnings that concern the pool, the most serious first. Answers to changes may lack it.
 	Alerts *[]AlertSummary `json:"alerts,omitempty"`
 }
 
@@ -246,7 +246,7 @@ type Volume struct {
 	ExportAgain []string `json:"export_again,omitempty"`
 	// Effects is set only in the answer to a call that has renamed the volume. It lists the side effects of the rename.
 	Effects []RenameEffect `json:"effects,omitempty"`
-	// Alerts has the warnings that concern the volume, the most serious first. Answers to changes do not have it.
+	// Alerts has the warnings that concern the volume, the most serious first. Answers to changes may lack it.
 	Alerts []AlertSummary `json:"alerts,omitempty"`
 }
 

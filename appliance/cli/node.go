@@ -30,6 +30,7 @@ func (nodeListCmd) Run(e *env) error {
 		if err != nil {
 			return err
 		}
+		defer noteAlerts(e, s.Nodes, alertsOfNode)
 		return e.show(s.Nodes, func(w io.Writer) { nodeTable(w, s.Nodes) })
 	})
 }

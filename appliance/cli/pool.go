@@ -35,6 +35,7 @@ func (poolListCmd) Run(e *env) error {
 		for _, n := range s.Nodes {
 			pools = append(pools, n.Pools...)
 		}
+		defer noteAlerts(e, pools, alertsOfPool)
 		return e.show(pools, func(w io.Writer) {
 			listPools(w, pools)
 			if widthOf(e.Out) > 0 || len(s.Classes) > 1 { // else omit it: scripts may parse each line as a pool

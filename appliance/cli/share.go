@@ -34,6 +34,7 @@ func (shareListCmd) Run(e *env) error {
 		if err != nil {
 			return err
 		}
+		defer noteAlerts(e, all, alertsOfShare)
 		return e.show(all, func(w io.Writer) {
 			t := guestTable{head: []string{"SHARE", "SIZE", "USED", "FILES", "STATE", "REPLICAS", "CLIENTS"}}
 			for _, s := range all {
@@ -72,6 +73,7 @@ func showShare(w io.Writer, s api.Share) {
 		open = "not open"
 	}
 	line("state", "%s, %s", s.State, open)
+	showAlerts(line, s.Alerts)
 	for _, r := range s.Replicas {
 		line("replica", "on %s in pool %s: %s%s", r.Node, r.Pool, r.State, describeResync(r))
 	}

@@ -118,6 +118,7 @@ func (cmd snapshotListCmd) Run(e *env) error {
 		if err != nil {
 			return err
 		}
+		defer noteAlerts(e, list, alertsOfSnapshot)
 		return e.show(list, func(w io.Writer) {
 			with := consistencyColumn(list, func(s api.Snapshot) string { return s.Consistency })
 			row(w, with("CONSISTENCY", "VOLUME", "SNAPSHOT", "AGE", "SIZE", "WHOLE ON", "KEPT FOR", "USED", "NOTE")...)
@@ -198,6 +199,7 @@ func (e *env) printSnapshot(s api.Snapshot, err error) error {
 			line("consistency", "%s", s.Consistency)
 		}
 		line("whole on", "%s", placesOf(s))
+		showAlerts(line, s.Alerts)
 		if s.Files != "" {
 			line("files", "clients of the share find them in %s/", s.Files)
 		}

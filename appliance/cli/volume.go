@@ -53,12 +53,14 @@ func (cmd volumeListCmd) Run(e *env) error {
 			if err != nil {
 				return err
 			}
+			defer noteAlerts(e, list, alertsOfVolume)
 			return e.show(list, func(w io.Writer) { volumeTable(w, list) })
 		}
 		s, err := e.lastKnownStatus(c)
 		if err != nil {
 			return err
 		}
+		defer noteAlerts(e, s.Volumes, alertsOfVolume)
 		return e.show(s.Volumes, func(w io.Writer) { volumeTable(w, s.Volumes) })
 	})
 }
@@ -90,6 +92,7 @@ func volumeTable(w io.Writer, volumes []api.Volume) {
 		} else if v.Demoted {
 			why = cmp.Or(why, "it is demoted")
 		}
+		why = cmp.Or(why, describeCritical(v.Alerts))
 		cells := []string{v.Name, humanize.Size(v.Size), state, describeReplicas(v), usedBytes(v.Used)}
 		if isServed {
 			cells = append(cells, v.ServedBy)
@@ -161,6 +164,7 @@ func showVolume(w io.Writer, v api.Volume) {
 	if v.Holding != "" {
 		line("I/O waits", "%s", v.Holding)
 	}
+	showAlerts(line, v.Alerts)
 	if text := describeServer(v); text != "" {
 		line("served by", "%s", text)
 	}

@@ -18,7 +18,7 @@ type Safety uint8
 // These are the degrees of safety.
 const (
 	Stopped Safety = iota // hosts wait, or their writes fail
-	AtRisk                // something would stop if a node died, or will stop when a pool is full
+	AtRisk                // something would stop if a node died, or a warning is critical
 	Safe                  // any one node may die
 )
 
@@ -35,12 +35,14 @@ type Headline struct {
 	// Effect says what has stopped, or would stop. Normally Text says that. Effect is set only if the headline begins
 	// with the most urgent problem, Problems[0], instead.
 	Effect string
+
+	reassures bool // Text begins with good news, although Safety is not Safe
 }
 
 // Judge evaluates the whole cluster, and returns the headline of its status. The parameter named all is the list of
 // current warnings; Judge sets the field Problem in each of them.
 func (f Facts) Judge(all []warning.Warning) Headline {
-	h := f.describeImpact()
+	h := f.describeImpact(all)
 	h.Text, h.Problems = fitSentences(h.Text), f.problems(all)
 	if len(h.Problems) == 0 || h.Safety == Safe && h.Problems[0].Level == warning.Info {
 		unknown := f.unknownPools()
@@ -50,9 +52,12 @@ func (f Facts) Judge(all []warning.Warning) Headline {
 		h.Problems = slices.Insert(h.Problems, 0, unknown)
 	}
 	first, impact := h.Problems[0], h.Text
-	if calm := f.reassurance(h.Safety, first); h.Safety == Stopped {
+	switch calm := f.reassurance(h.Safety, first); {
+	case h.Safety == Stopped:
 		h.Effect = fitSentences(impact, calm)
-	} else {
+	case slices.ContainsFunc(all, isCritical):
+		h.Effect = impact
+	default:
 		h.Effect = firstFitting(strings.TrimSpace(calm+" "+impact), impact)
 	}
 	if first.Effect = h.Effect; h.Safety != Safe {
@@ -61,12 +66,33 @@ func (f Facts) Judge(all []warning.Warning) Headline {
 	return h
 }
 
-// describeImpact says what has stopped, and what would stop if any one node died now. It does not say why.
-func (f Facts) describeImpact() Headline {
+// describeImpact says what has stopped, and what would stop if any one node died now. It does not say why. If one of
+// the given warnings is critical, that warning's effect takes the place of any good news.
+func (f Facts) describeImpact(all []warning.Warning) Headline {
 	h := f.whatStops()
 	h.Claim = f.claimOf(h)
 
+	if w, found := worstCritical(all); found && (h.Safety == Safe || h.reassures) {
+		h.Safety, h.Text, h.Todo = AtRisk, w.Kind.Effect(), ""
+	}
+
 	return h
+}
+
+func isCritical(w warning.Warning) bool { return w.Kind.Row().Level == warning.Critical }
+
+// worstCritical returns the warning of a suspected attack, or else the first critical one.
+func worstCritical(all []warning.Warning) (w warning.Warning, found bool) {
+	i := slices.IndexFunc(all, func(w warning.Warning) bool { return w.Kind == warning.UnusualRewrite.Kind })
+	if i < 0 {
+		i = slices.IndexFunc(all, isCritical)
+	}
+
+	if i < 0 {
+		return w, false
+	}
+
+	return all[i], true
 }
 
 func (f Facts) whatStops() Headline {
@@ -122,6 +148,7 @@ func (f Facts) whatMayStop(now whatif.Outcome, deaths []whatif.FailureImpact) He
 		h.Text = "When no space is left, hosts can write nothing new."
 	case len(f.volumesLackingSnapshots()) > 0:
 		h.Text = "If any one node dies now, nothing stops. But some snapshots have fewer copies than they should."
+		h.reassures = true
 	default:
 		fewest := len(f.Nodes)
 		for _, n := range now.Copies {

@@ -42,6 +42,9 @@ func (f Facts) describeFull(g *problemGroup, problem *warning.Problem) (b warnin
 	if b.Guide == "add-disk" && slices.ContainsFunc(pools, func(o Pool) bool { return o.Node != p.Node }) {
 		b.Do = "Add a disk to each node that lacks space, first to " + f.NodeName(p.Node) + "."
 	}
+	if b.Guide == "add-disk" && slices.ContainsFunc(pools, f.holdsAttackedVolume) {
+		b.Do = "If the attack is real, a rollback frees space. If not, add a disk to " + f.NodeName(p.Node) + "."
+	}
 	state := "almost full"
 	if isOnlyLow && len(pools) == 1 {
 		state = fmt.Sprintf("%d %% full", level.Percent)
@@ -107,6 +110,8 @@ func (f Facts) describeFiller(p Pool) string {
 		return "Deleted volumes take " + humanize.Bytes(trash) + "."
 	case g.Sum() >= reserve && g.Kept > g.Data:
 		return fastest.name + " has overwritten " + humanize.Bytes(g.Kept) + ", which snapshots keep."
+	case g.Sum() >= reserve && g.Kept > g.Data/10:
+		return fastest.name + " and its snapshots have grown by " + humanize.Bytes(g.Sum()) + "."
 	case g.Sum() >= reserve:
 		return fastest.name + " has grown by " + humanize.Bytes(g.Sum()) + "."
 	case largest.uses >= reserve:
@@ -142,8 +147,8 @@ func (f Facts) volumesGrownIn(p Pool) (all []ids.Volume) {
 }
 
 // freeSpaceStep returns the action by which an admin can end the lack of space in a pool. It never proposes to delete a
-// snapshot of a guest whose space usage has just grown: ransomware may have caused the growth, and the snapshot may
-// contain the only intact data. If the pool is low on space but not yet almost full (isOnlyLow), it proposes no
+// snapshot of a guest whose space usage has just grown, or that may be under attack: the snapshot may contain the only
+// data that ransomware has left intact. If the pool is low on space but not yet almost full (isOnlyLow), it proposes no
 // deletion at all, because there is still time to add a disk.
 func (f Facts) freeSpaceStep(p Pool, isOnlyLow bool) warning.Brief {
 	node := f.NodeName(p.Node)
@@ -153,7 +158,8 @@ func (f Facts) freeSpaceStep(p Pool, isOnlyLow bool) warning.Brief {
 		return warning.Brief{Do: "Resume the resyncs, so that data can move to another disk.",
 			Command: "pmsapp resync resume", Guide: "tasks"}
 	}
-	if do, command := f.Space().BestDeletion(p.space(), f.volumesGrownIn(p)); do != "" && !isOnlyLow {
+	spared := append(f.volumesGrownIn(p), f.attackedVolumes()...)
+	if do, command := f.Space().BestDeletion(p.space(), spared); do != "" && !isOnlyLow {
 		return warning.Brief{Do: do, Command: command}
 	}
 	if f.otherFiles(p) > 0 {

@@ -29,14 +29,15 @@ func (f Facts) reassurance(safety Safety, p *warning.Problem) string {
 	return ""
 }
 
-// Impact says what has stopped in the cluster, or would stop if a node died.
-func (f Facts) Impact() string { return f.describeImpact().Text }
+// Impact says what has stopped in the cluster, or would stop if a node died. It has no good news while one of the
+// present warnings is critical.
+func (f Facts) Impact(all []warning.Warning) string { return f.describeImpact(all).Text }
 
 // EffectOf says what a problem means for guests. The parameter all has the present warnings, after Judge.
 func (f Facts) EffectOf(p *warning.Problem, all []warning.Warning) string {
 	stops := func(w warning.Warning) bool { return w.Problem == p && f.urgencyOf(w) == urgencyStopped }
 	if slices.ContainsFunc(all, stops) {
-		if h := f.describeImpact(); h.Safety == Stopped {
+		if h := f.whatStops(); h.Safety == Stopped {
 			return fitSentences(h.Text, f.reassurance(Stopped, p))
 		}
 	}

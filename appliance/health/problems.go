@@ -17,20 +17,22 @@ import (
 type urgency uint8
 
 const (
-	urgencyInfo        urgency = iota // nothing is at risk
-	urgencyBuiltInRisk                // a permanent risk of the cluster's design, which must not hide new faults
-	urgencyMaintenance                // a node is in maintenance mode
-	fault                             // something has broken
-	urgencyTakeOver                   // hosts wait for a few seconds while a node takes over
-	urgencyCritical                   // hosts will soon wait
-	urgencyStopped                    // hosts wait, or their writes fail
+	urgencyInfo         urgency = iota // nothing is at risk
+	urgencyBuiltInRisk                 // a permanent risk of the cluster's design, which must not hide new faults
+	urgencyMaintenance                 // a node is in maintenance mode
+	fault                              // something has broken
+	urgencyCriticalKind                // the same, with a critical warning that may be outdated or concern no host
+	urgencyTakeOver                    // hosts wait for a few seconds while a node takes over
+	urgencyCritical                    // hosts will soon wait
+	urgencyStopped                     // hosts wait, or their writes fail
+	urgencyAttack                      // ransomware may be destroying data, and can cause all of the above
 )
 
 func (u urgency) level() warning.Level {
 	switch u {
 	case urgencyInfo, urgencyMaintenance, urgencyTakeOver:
 		return warning.Info
-	case urgencyBuiltInRisk, fault:
+	case urgencyBuiltInRisk, fault, urgencyCriticalKind:
 		return warning.Warn
 	}
 	return warning.Critical
@@ -40,6 +42,10 @@ func (f Facts) urgencyOf(w warning.Warning) urgency {
 	switch a := w.Args.(type) {
 	case nil:
 		return fault
+	case warning.Rewrite:
+		if w.Kind == warning.UnusualRewrite.Kind && !f.Leader.IsZero() { // Nobody can roll back without a leader.
+			return urgencyAttack
+		}
 	case warning.Election:
 		return urgencyStopped
 	case warning.HostsWithoutPath:
@@ -112,10 +118,12 @@ func (f Facts) problems(present []warning.Warning) (out []*warning.Problem) {
 			g.causes = append(g.causes, w)
 		}
 		g.members, g.urgency, problemOf[w.ID] = append(g.members, w), max(g.urgency, f.urgencyOf(w)), &g.problem
+		if isPresent[w.ID] && isCritical(w) {
+			g.urgency = max(g.urgency, urgencyCriticalKind)
+		}
 	}
 	slices.SortFunc(groups, func(a, b *problemGroup) int {
-		return cmp.Or(cmp.Compare(b.urgency, a.urgency),
-			a.first-b.first)
+		return cmp.Or(cmp.Compare(b.urgency, a.urgency), a.first-b.first)
 	})
 	for _, g := range groups {
 		g.problem = f.describe(g)
@@ -160,7 +168,12 @@ func (f Facts) briefOf(w warning.Warning) warning.Brief {
 	case warning.Volumes:
 		if name := backupstatus.PausedScheduleFor(f.State, a.First); w.Kind == warning.Unprotected.Kind && name != "" {
 			return warning.NewBrief("is paused, so some volumes get no backups", "Resume it.", "pmsapp schedule resume",
-				name).WithSubject("schedule " + name)
+				name).WithSubject("schedule " + name).WithGuide("schedules/" + name)
+		}
+	case warning.Rewrite:
+		if w.Kind == warning.UnusualRewrite.Kind && f.volumeNamed(w.Subject.Name).Name == "" {
+			return warning.NewBrief("was overwritten as by ransomware, and is in the trash",
+				"If you need its data, restore it, and check its files.", "pmsapp volume restore", w.Subject.Name)
 		}
 	case warning.Copies:
 		v := f.volumeNamed(w.Subject.Name)
@@ -187,7 +200,7 @@ func (f Facts) briefOf(w warning.Warning) warning.Brief {
 func (f Facts) describe(g *problemGroup) warning.Problem {
 	p := warning.Problem{Cause: g.causes[0], Level: g.urgency.level()}
 	b, more := p.Cause.Brief, f.describeResyncETA(g)
-	switch p.Cause.Args.(type) {
+	switch a := p.Cause.Args.(type) {
 	case warning.Drain:
 		if b.SelfHealing && f.State.Resync.Paused {
 			b = warning.NewBrief(b.Summary, "Resume the resyncs, so that this can go on.",
@@ -197,6 +210,10 @@ func (f Facts) describe(g *problemGroup) warning.Problem {
 		b, more = f.describeFull(g, &p)
 	case warning.DiskFault, warning.Absence:
 		b = f.briefDuringReplacement(g, b)
+	case warning.Copies:
+		if len(g.causes) > 1 && a.Cause == warning.CopyAlone {
+			b.Do, b.Command = "If their data matters, give each a second one.", "pmsapp volume replica raise"
+		}
 	case warning.Overdue:
 		if g.urgency == urgencyStopped {
 			b.Do, b.Command = "Start it again: it has the only good copy of some data.", "systemctl start pmsapp"

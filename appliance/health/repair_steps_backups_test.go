@@ -61,7 +61,7 @@ func TestRestoreVolume(t *testing.T) {
 		{applying(catalog.RestoreFailed{RestoreJob: job, Cause: catalog.CauseDamaged, Text: "a chunk is corrupt"}),
 			"pmsapp volume show db", "backup-restore", "a chunk is corrupt"},
 		{applying(catalog.ResumeRestore{Volume: job.Volume, Incomplete: true}), "", "", "no longer fails"},
-		{applying(catalog.RestoreDone{RestoreJob: job, Zeros: 4096}), "pmsapp schedule create NAME --backup-to",
+		{applying(catalog.RestoreDone{RestoreJob: job, Zeros: 4096}), "pmsapp schedule create NAME --volumes",
 			"backup-missing", "Effect on guests: The guest reads zeros"},
 		{func(s *site) { s.putNightly("*", false) }, "", "", "No volume waits for a backup schedule any more."},
 	})

@@ -30,6 +30,7 @@ func walksByGuide() map[string]func(*testing.T) {
 		"restore-guest":    TestRestoreGuest,
 		"restore-all":      TestRestoreSite,
 		"verify":           TestVerifyFindsCorruption,
+		"ransomware":       TestRecoverFromRansomware,
 		"go-alone":         TestRejoinAfterForcedQuorum,
 		"meet":             TestMeetAtNewAddresses,
 		"force":            TestForceOlderReplica,

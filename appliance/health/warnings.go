@@ -25,6 +25,10 @@ func Warnings(f Facts) []warning.Warning {
 	))
 
 	all = slices.DeleteFunc(all, f.isExpected)
+	for i, w := range all {
+		all[i] = f.withRollbackThatFits(w)
+	}
+
 	warning.Sort(all)
 	return all
 }

@@ -46,7 +46,9 @@ func allStates() []troubled {
 		}
 	}}, troubled{"incidents", func(s *site) {
 		rewrite := warning.Rewrite{Snapshot: "hourly-1", Since: s.Now, Bytes: 40 << 30, Held: []string{"hourly-1"}}
-		s.Reported = []warning.Warning{warning.UnusualRewrite.About(warning.Volume("vm1"), rewrite),
+		s.volume("vm2", InSync, InSync)
+		s.Reported = []warning.Warning{warning.UnusualRewrite.About(warning.Volume("vm2"), rewrite),
+			warning.UnusualRewrite.About(warning.Volume("deleted"), rewrite),
 			warning.LocksStopped.About(warning.Volume("vm1"), rewrite),
 			warning.SnapshotsLost.About(warning.Volume("vm1"), warning.SnapshotLoss{Count: 4, Since: rewrite.Since,
 				Snapshot: "thursday"})}

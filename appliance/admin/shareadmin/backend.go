@@ -29,6 +29,8 @@ type Backend struct {
 	NFS        *shares.Server
 	EventLog   *events.Log
 	ShowVolume func(ids.Volume) (api.Volume, error)
+	// Alerts returns the present warnings, by the ids of the things that they concern.
+	Alerts func(context.Context) map[string][]api.AlertSummary
 
 	rulesMu sync.Mutex // held while the rules of a share change
 }
@@ -45,8 +47,8 @@ func (b *Backend) AwaitShareOpen(ctx context.Context, name string) {
 }
 
 // Shares describes all shares, sorted by name.
-func (b *Backend) Shares(context.Context) ([]api.Share, error) {
-	st := b.Cluster.State()
+func (b *Backend) Shares(ctx context.Context) ([]api.Share, error) {
+	st, alerts := b.Cluster.State(), b.Alerts(ctx)
 	all := []api.Share{}
 	for _, v := range st.VolumesByName() {
 		if v.Share {
@@ -54,6 +56,7 @@ func (b *Backend) Shares(context.Context) ([]api.Share, error) {
 			if err != nil {
 				return nil, err
 			}
+			s.Alerts = alerts[s.ID]
 			all = append(all, s)
 		}
 	}
@@ -61,13 +64,14 @@ func (b *Backend) Shares(context.Context) ([]api.Share, error) {
 }
 
 // Share describes one share, including the space that each entry of its top folder uses.
-func (b *Backend) Share(_ context.Context, name string) (api.Share, error) {
+func (b *Backend) Share(ctx context.Context, name string) (api.Share, error) {
 	v, err := b.ShareNamed(name)
 	if err != nil {
 		return api.Share{}, err
 	}
 	st := b.Cluster.State()
 	s, err := b.ShowShare(st, v)
+	s.Alerts = b.Alerts(ctx)[s.ID]
 	if err != nil || st.Trees[v.ID] == nil {
 		return s, err
 	}

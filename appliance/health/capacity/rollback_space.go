@@ -52,6 +52,15 @@ func tooFull(v catalog.Volume, needs int64, pools []Pool) (worst Pool, lacks int
 	return worst, lacks
 }
 
+// RollbackFits tells whether the pools of a volume have space for a rollback that rewrites some bytes, and keeps the
+// present state as a snapshot.
+func (c Cluster) RollbackFits(v catalog.Volume, differs int64) bool {
+	needs := spaceForRollback(differs, v.Size)
+	_, lacks := tooFull(v, needs, c.Pools)
+
+	return needs == 0 || lacks == 0
+}
+
 // RollbackFills tells whether the rollback of a volume to snapshot x might fill a pool. The parameter differs is the
 // number of bytes in which the volume and the snapshot differ. Pools whose free space is not known are ignored.
 func (c Cluster) RollbackFills(v catalog.Volume, x catalog.Snapshot, differs int64) (s Shortage, fills bool) {
@@ -61,7 +70,7 @@ func (c Cluster) RollbackFills(v catalog.Volume, x catalog.Snapshot, differs int
 		return s, false
 	}
 	v.Rollback = &catalog.Rollback{To: x.ID} // keeps the advice from proposing to delete x
-	return Shortage{Todo: c.withVolume(v).Advice(p) + c.discardAdvice(v, x),
+	return Shortage{Todo: c.withVolume(v).refusedRollbackAdvice(v, x, p),
 		Text: fmt.Sprintf("%s is not rolled back to %s, because its hosts might "+
 			"have to wait for space: what is overwritten is kept as a new snapshot, so this may need %s in pool %s "+
 			"of node "+
@@ -71,14 +80,20 @@ func (c Cluster) RollbackFills(v catalog.Volume, x catalog.Snapshot, differs int
 				needs)))}, true
 }
 
-// discardAdvice offers the rollback that needs no second copy of the data. It is empty or begins with a space.
-func (c Cluster) discardAdvice(v catalog.Volume, x catalog.Snapshot) string {
+// refusedRollbackAdvice says what to do if the pool p lacks the space for a rollback. It begins with the rollback that
+// needs no second copy of the data. During an attack it proposes no deletion, because any snapshot may still be needed.
+func (c Cluster) refusedRollbackAdvice(v catalog.Volume, x catalog.Snapshot, p Pool) string {
 	if c.State.MayWrite(catalog.DiscardSince) != nil || x.ID.IsZero() { // Files from a backup have no snapshot.
-		return ""
+		return c.Advice(p)
 	}
 
-	return fmt.Sprintf(" Or give up the present state and the newer snapshots, which needs hardly any space: pmsapp "+
+	discard := fmt.Sprintf("Give up the present state and the newer snapshots, which needs hardly any space: pmsapp "+
 		"snapshot rollback %s %s --discard-current", v.Name, x.Name)
+	if len(c.State.OpenIncidents(catalog.UnusualRewrite)) > 0 {
+		return discard + ". Or keep them, and add a disk first: pmsapp pool add PATH --node " + c.nodeOf(p)
+	}
+
+	return discard + ". Or keep them, and free space first. " + c.Advice(p)
 }
 
 // InPlaceShortage describes why a rollback that discards the present state does not fit: the pool of the replica on a

@@ -12,6 +12,9 @@ func (w Warning) Affected() []Subject {
 			all = append(all, s, Node(s.Node))
 		case OfVolume:
 			all = append(all, Volume(s.Name))
+			if s.Node != "" {
+				all = append(all, Node(s.Node))
+			}
 		default:
 			all = append(all, s)
 		}

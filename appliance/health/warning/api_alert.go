@@ -11,8 +11,7 @@ import (
 func (w Warning) Alert() api.Alert {
 	row := w.Kind.Row()
 	a := api.Alert{Kind: string(w.Kind), Text: w.Text, Level: row.Level.String(), Severity: w.Severity, View: row.View,
-		Subject:   api.Subject{Type: string(w.Subject.Type), Name: w.Subject.Name, Node: w.Subject.Node},
-		Arguments: toJSON(w.Args), Guidance: w.guidance()}
+		Subject: w.Subject.forAPI(), Arguments: toJSON(w.Args), Guidance: w.guidance()}
 	if len(w.Likewise) > 0 {
 		a.Likewise = &w.Likewise
 	}
@@ -21,6 +20,16 @@ func (w Warning) Alert() api.Alert {
 			Path: r.Path, Body: toJSON(r.Body), Needs: r.Needs}
 	}
 	return a
+}
+
+// AlertSummary converts a warning to the form in which the things that it concerns show it.
+func (w Warning) AlertSummary() api.AlertSummary {
+	return api.AlertSummary{Kind: string(w.Kind), Level: w.Kind.Row().Level.String(), Subject: w.Subject.forAPI(),
+		Text: w.Text}
+}
+
+func (s Subject) forAPI() api.Subject {
+	return api.Subject{Type: string(s.Type), Name: s.Name, Node: s.Node}
 }
 
 func (w Warning) guidance() *api.Guidance {

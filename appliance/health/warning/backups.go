@@ -293,6 +293,9 @@ var OlderBackupsCorrupt = Of[OlderCorruption]{
 	buttons:  func(s Subject, _ OlderCorruption) []Button { return []Button{repositoryButton(s.Name)} },
 }
 
+// scheduleBackups is the command that gives all volumes daily backups.
+const scheduleBackups = "pmsapp schedule create NAME --volumes '*' --every 1d --keep-daily 14 --backup-to REPOSITORY"
+
 // Unprotected warns that some volumes are not in any backup schedule. Its subject is the cluster. It appears only if
 // the cluster has a writable repository.
 var Unprotected = Of[Volumes]{
@@ -300,12 +303,11 @@ var Unprotected = Of[Volumes]{
 		{"No schedule backs some volumes up.", "Add them to one, or give them the label `backup=none`."}}},
 	brief: func(_ Subject, a Volumes) Brief {
 		return NewBrief(fmt.Sprintf("backs up %d of the volumes", a.Count), "Add a schedule for them.",
-			"pmsapp schedule create NAME --backup-to REPOSITORY").WithSubject("no schedule")
+			scheduleBackups).WithSubject("no schedule")
 	},
 	text: func(_ Subject, a Volumes) string {
-		return fmt.Sprintf("no schedule backs up %s: make one with pmsapp schedule create NAME --backup-to "+
-			"REPOSITORY, or mark a volume that needs no backup with pmsapp volume set VOLUME --label backup=none",
-			a.describe())
+		return fmt.Sprintf("no schedule backs up %s: make one with %s, or mark a volume that needs no backup with "+
+			"pmsapp volume set VOLUME --label backup=none", a.describe(), scheduleBackups)
 	},
 	effect:   stopsNone + "A fire or ransomware would take the data that has no backup.",
 	resolved: "no volume waits for a backup schedule any more",

@@ -18,6 +18,8 @@ type Rewrite struct {
 	// UsualBytes is the most that was overwritten between two earlier snapshots.
 	UsualBytes int64    `json:"usual_bytes,omitempty"`
 	Held       []string `json:"held,omitempty"` // the snapshots that nobody can delete until the acknowledgement
+	// NeedsDiscard says that a pool has space only for a rollback that discards the present state.
+	NeedsDiscard bool `json:"needs_discard,omitempty"`
 }
 
 // UnusualRewrite warns that a volume may be under attack by ransomware. Its subject is a volume.
@@ -28,16 +30,15 @@ var UnusualRewrite = Of[Rewrite]{
 		Note: "It lasts until `pmsapp warning acknowledge unusual-rewrite`."},
 	brief: func(s Subject, _ Rewrite) Brief {
 		return NewBrief("was overwritten far faster than usual, as by ransomware",
-			"An update or fstrim can also cause this. If its files are damaged, stop its guest and roll back. Then "+
-				"acknowledge the warning.",
-			"pmsapp snapshot list", s.Name)
+			"Check in the guest whether its files are intact, because an update or fstrim can cause this, too. Then "+
+				"see how to go on.",
+			"pmsapp volume show", s.Name)
 	},
 	text: func(s Subject, a Rewrite) string {
 		return fmt.Sprintf("%s: %s were overwritten or deleted after snapshot %s of %s, far more than usual, as "+
-			"by ransomware, a large update or fstrim; %sif its files are damaged, stop its guest and run pmsapp "+
-			"snapshot rollback %s %s; in any case, run %s afterwards", s, humanize.FewBytes(a.Bytes),
-			a.Snapshot, minute(a.Since), a.describeHolds(), s.Name,
-			a.Snapshot, acknowledgeCommand(catalog.UnusualRewrite, s))
+			"by ransomware, a large update or fstrim; %scheck its files first; if they are damaged, stop its guest "+
+			"and run %s; in any case, run %s afterwards", s, humanize.FewBytes(a.Bytes), a.Snapshot, minute(a.Since),
+			a.describeHolds(), a.describeRollback(s), acknowledgeCommand(catalog.UnusualRewrite, s))
 	},
 	remedy:   func(s Subject, _ Rewrite) *Remedy { return acknowledgeRemedy(catalog.UnusualRewrite, s, endsHolds) },
 	effect:   "Ransomware may be encrypting the files of its guest.",
@@ -45,7 +46,10 @@ var UnusualRewrite = Of[Rewrite]{
 	affects: func(s Subject, a Rewrite) []Subject {
 		return snapshotsOf(s.Name, append([]string{a.Snapshot}, a.Held...))
 	},
-	buttons: func(Subject, Rewrite) []Button { return []Button{volumeButton(), remedyButton()} },
+	buttons: func(s Subject, _ Rewrite) []Button {
+		return []Button{guideButton("Check and recover…", "ransomware", choices{"volume": s.Name}), volumeButton(),
+			remedyButton()}
+	},
 }
 
 // LocksStopped warns that schedules do not lock the new snapshots of a volume. Its subject is a volume.
@@ -68,6 +72,7 @@ var LocksStopped = Of[Rewrite]{
 	remedy:   func(s Subject, _ Rewrite) *Remedy { return acknowledgeRemedy(catalog.LocksStopped, s, endsHolds) },
 	effect:   stopsNone + "A full pool may delete its new snapshots.",
 	resolved: "the snapshots of %s are locked again",
+	causes:   func(s Subject, _ Rewrite, _ Dependencies) []ID { return []ID{UnusualRewrite.ID(s)} },
 	affects: func(s Subject, a Rewrite) []Subject {
 		return snapshotsOf(s.Name, append([]string{a.Snapshot}, a.Held...))
 	},
@@ -102,6 +107,7 @@ var SnapshotsLost = Of[SnapshotLoss]{
 	},
 	effect:   stopsNone + "This guest cannot be rolled back to these snapshots any more.",
 	resolved: "the loss of snapshots of %s is acknowledged",
+	causes:   func(s Subject, _ SnapshotLoss, _ Dependencies) []ID { return []ID{UnusualRewrite.ID(s)} },
 	buttons: func(Subject, SnapshotLoss) []Button {
 		return []Button{volumeButton(), addDiskButton(""), remedyButton()}
 	},
@@ -118,6 +124,16 @@ func (a Rewrite) describeHolds() string {
 
 	return fmt.Sprintf("until this is acknowledged, nobody can delete %s, and new snapshots are not locked; ",
 		humanize.Listed(a.Held, "or"))
+}
+
+// describeRollback returns the command that rolls the volume back, and what it gives up.
+func (a Rewrite) describeRollback(s Subject) string {
+	command := "pmsapp snapshot rollback " + s.Name + " " + a.Snapshot
+	if a.NeedsDiscard {
+		return command + " --discard-current, because a pool has no space to keep the present state"
+	}
+
+	return command
 }
 
 func acknowledgeCommand(kind catalog.IncidentKind, s Subject) string {

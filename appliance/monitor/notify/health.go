@@ -20,7 +20,7 @@ type Words interface {
 	events.Names
 	Summary(warning.Warning) string
 	GoodNews(warning.Warning) string
-	Impact() string
+	Impact([]warning.Warning) string
 	EffectOf(*warning.Problem, []warning.Warning) string
 	GuestsOf(*warning.Problem, []warning.Warning) []string
 	GuestsOn(node, path string) []string

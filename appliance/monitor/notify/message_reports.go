@@ -78,7 +78,7 @@ func (x explainer) explain(m *Message) {
 		m.leadWithProblem(m.Items, x.Warnings)
 	}
 	if x.isKnown && !slices.ContainsFunc(m.Items, Item.isDataLoss) { // "all data is on 2 nodes" would contradict it
-		m.State = x.Words.Impact()
+		m.State = x.Words.Impact(x.Warnings)
 	}
 	for _, at := range bySeriousness(m.Items) {
 		switch what := importanceOf(m.Items, at); {

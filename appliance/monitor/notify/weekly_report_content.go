@@ -22,7 +22,7 @@ type Section struct {
 func report(st *catalog.State, r catalog.Receiver, sender string, now time.Time, h Health) Message {
 	id := fmt.Sprintf("%.16s-%d-%s-%d", st.Lineage.String(), r.Added, weekly, r.Report.Due.Unix())
 	m := Message{ID: id, Cluster: st.Cluster.String(), Sender: sender, Time: now, Link: webAddress(st, sender),
-		State: h.Words.Impact()}
+		State: h.Words.Impact(h.Warnings)}
 	text := "Weekly report: the cluster is healthy" + reservation(h.Status)
 	if len(h.Warnings) > 0 {
 		var texts []string

@@ -25,6 +25,7 @@
 //	guide.js             renders a guide (a wizard); the guides are in guide_*.js, and their URLs in guide_links.js
 //	long_operations.js   repeats the request of a long operation until it is done
 //	maintenance_view.js  lists all guides; warning_*.js show the buttons and the manual steps of each warning
+//	subject_warnings.js  the warnings on the page of a volume, share, guest, pool or node
 //	protection*.js       the view with the checklist and the schedules; receivers.js has the notification targets
 //	repository_*.js      repositories; backup_*.js have their backups and jobs
 //	standby*.js          the view of a pair of sites, its recovery points, and its card on the overview

@@ -18,9 +18,10 @@ import { columns, keyFigures, linkTo, withIcon, stateOf, sum, textOf, withHint, 
 import { called, isActive, isGuest, kindOf, ownerHref, ownerKey, titleOf } from './volume_owners.js'
 import { guideHref } from './guide_links.js'
 import { instantsOf } from './guest_disk_groups.js'
-import { kept, confirmDeleteSnapshots } from './snapshot_list.js'
+import { kept, confirmDeleteSnapshots, warningBadges } from './snapshot_list.js'
 import { confirmBackup, confirmSnapshot } from './volume_list.js'
 import { discardEffects, discardRequest, requestRollback } from './snapshot_rollback.js'
+import { ownWarnings } from './subject_warnings.js'
 import { suspensionNote } from './owner_guard.js'
 
 /**
@@ -50,6 +51,7 @@ export function guest(id, scope = '') {
       acts && !o.template && disks.some(v => v.backups) && h('a', { class: 'button', href: guideHref('restore-guest', { guest: id, scope }) }, 'Restore from a backup…'),
       acts && s.backups && button('Back up all disks…', () => confirmBackup(disks, s, called(o))),
       acts && button('Snapshot all disks…', () => confirmSnapshot(disks, called(o)), 'main')),
+    ownWarnings(all.flatMap(v => v.alerts ?? []), s),
     suspended && suspensionNote(suspended), otherStoragesNote(numbered.filter(v => !all.includes(v) && v.belongs_to?.name === o.name)), s.backups ? bootCheckNote(id, all) : '', keyFigures(all, s),
     card('Disks', { icon: 'volumes', key: 'disks' }, list(all, { caption: 'Disks', id: ownerKey(first), prefix: 'disks-', key: v => v.id, name: v => v.name, text: textOf,
       columns: [{ head: 'Name', by: v => v.name, cell: v => withIcon('volumes', linkTo(v), v.scratch ? 'Scratch volume, which snapshots and backups leave out' : v.note) }, ...columns(s, () => '').slice(1)] })),
@@ -82,7 +84,7 @@ function snapshotGroupList(o, disks) {
     caption: 'Snapshots of the guest', id: ownerKey(disks[0]), sort: 'Created', key: x => x.key, name: x => x.snapshots[0].name,
     text: ({ snapshots: [s] }) => `${s.name} ${s.note ?? ''} ${s.schedule ?? ''}`,
     columns: [
-      { head: 'Name', by: x => x.snapshots[0].name, cell: ({ snapshots: [s] }) => h('div', {}, withHint(s.name, s.note), consistencyBadge(s)) },
+      { head: 'Name', by: x => x.snapshots[0].name, cell: ({ snapshots, snapshots: [s] }) => h('div', {}, withHint(s.name, s.note), consistencyBadge(s), warningBadges(...snapshots)) },
       { head: 'Created', down: true, by: x => Date.parse(x.snapshots[0].time), cell: x => timeAgo(x.snapshots[0].time) },
       { head: 'Disks', cell: x => x.lacks.length ? badge('busy', `${x.snapshots.length} of ${disks.length}`) : disks.length > 1 ? `all ${disks.length}` : '' },
       { head: 'Used', class: 'num', down: true, by: used, cell: x => bytesIf(used(x)) },

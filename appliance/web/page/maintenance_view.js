@@ -22,6 +22,7 @@ import { backUpGuide, verifyGuide } from './backup_jobs.js'
 import { addRepository, scheduleBackups, recoverySheetGuide } from './guide_repository.js'
 import { restoreGuide, restoreAll } from './guide_restore.js'
 import { restoreGuest } from './guide_restore_guest.js'
+import { ransomwareGuide } from './guide_ransomware.js'
 import { diskSheet, encryptDisks, newDiskKey } from './encryption.js'
 import { guidesOfPair, standbyGuides } from './standby.js'
 
@@ -41,7 +42,7 @@ const guidesBySubject = {
   'Disks and space': { 'replace-disk': replaceDisk, 'add-disk': addDisk, 'make-room': freeSpaceGuide, 'move-replica': moveReplica },
   'Nodes': { 'restart-all': rollingRestart, maintenance, 'add-node': addNode, 'replace-node': replaceNode, 'remove-node': removeNode, 'hand-over': handOver,
     upgrade: upgradeGuide, 'new-keys': rekeyGuide },
-  'Backups': backupGuides,
+  'Backups': { ...backupGuides, ransomware: ransomwareGuide },
   'When volumes are unavailable': { 'go-alone': forceQuorum, meet: findNodes, force: forceReplica, withdraw: forceUnexport },
 }
 

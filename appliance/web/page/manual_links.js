@@ -37,6 +37,7 @@ export const sectionsByGuide = new Map(Object.entries({
   'hand-over': 'NODES#change-the-leader',
   'upgrade': 'UPGRADE#upgrade-pmsapp',
   'new-keys': 'RECOVERY#a-disk-or-a-node-is-stolen-or-retired',
+  'ransomware': 'SNAPSHOTS#after-an-attack',
   'back-up': 'BACKUPS#what-is-backed-up',
   'restore': 'RESTORE#restore-a-volume-or-a-share',
   'restore-guest': 'RESTORE#restore-proxmox-guests',

@@ -18,7 +18,8 @@ import { diskEncryption, startNeeds } from './encryption.js'
 import { addHomes, homes, knownHomes } from './home_addresses.js'
 import { cables } from './direct_cables.js'
 import { changePoolClass, classSpace } from './pool_classes.js'
-import { poolFault } from './status_colors.js'
+import { poolFault, withWarnings } from './status_colors.js'
+import { ownWarnings } from './subject_warnings.js'
 import { poolTitle } from './pool_titles.js'
 
 export function nodes() {
@@ -27,8 +28,9 @@ export function nodes() {
   const own = knownHomes(), hasClasses = new Set(s.nodes.flatMap(n => n.pools.map(p => p.class))).size > 1
   return h('div', {}, heading('Nodes and pools', {}, s.nodes.length > 1 && opens('Rolling restart of all hosts…', 'restart-all'),
     opens('Add a node…', 'add-node'), opens('Add a disk…', 'add-disk', {}, true)), s.maintenance && note('busy', s.maintenance.text), upgrade(s),
+    ownWarnings(s.nodes.flatMap(n => n.alerts ?? []).filter(a => a.level !== 'info'), s),
     card('Nodes', { key: 'nodes', icon: 'nodes' }, table('Nodes', ['Name', 'State', 'Role', 'Address', 'Home address', 'Version', 'Replicas', ''], s.nodes.map(n => ({ key: n.id, cells: [n.name,
-      n.maintenance ? badge('busy', n.state === 'alive' ? 'maintenance' : 'maintenance, offline') : badge(n.state === 'alive' ? 'good' : 'bad', n.leader ? 'leader' : { alive: 'online', dead: 'offline' }[n.state] ?? n.state), n.voter ? n.role : `${n.role}, no vote`,
+      nodeState(n), n.voter ? n.role : `${n.role}, no vote`,
       [n.address, ...n.links ?? []].join(', '), own?.addresses?.find(a => a.node === n.name)?.address, n.version, n.replicas, may('admin') ? nodeActions(s, n) : ''] })), 'There are no nodes.'),
     own && addHomes(own)), pools(s, hasClasses), updates(s),
     rare('classes, direct cables, home addresses, keys, shutdown, support bundle', classSpace(s), changePoolClass(s), cables(s), homes(), may('operator') && h('section', {}, h('h2', {}, 'Cluster'), traffic(), diskEncryption(),
@@ -36,6 +38,15 @@ export function nodes() {
       may('admin') && h('p', {}, 'Download: ', h('a', { href: '/v1/catalog', download: 'pmsapp-catalog.backup' }, 'catalog backup'),
         '. It has the settings of the cluster and the passwords of its hosts, but not the data of volumes. Keep it where nobody else can read it.'),
       may('admin') && h('p', {}, 'Download: ', h('a', { href: '/v1/support', download: 'pmsapp-support.zip' }, 'support bundle'), ', with logs and states of all nodes, without passwords.'))))
+}
+
+/** nodeState shows whether a node runs and leads, and beside that its most serious warning. */
+function nodeState(n) {
+  const state = n.maintenance ? ['busy', n.state === 'alive' ? 'maintenance' : 'maintenance, offline']
+    : [n.state === 'alive' ? 'good' : 'bad', n.leader ? 'leader' : { alive: 'online', dead: 'offline' }[n.state] ?? n.state]
+  const warned = withWarnings(state, n.alerts)
+
+  return warned === state ? badge(...state) : [badge('quiet', state[1]), ' ', badge(...warned)]
 }
 
 /** pools has a row for each pool with the disks below it, and then one for each other disk. */
@@ -108,7 +119,7 @@ const remove = (s, n, p) => !p.draining || left(s, n, p) || unknown(p) ? '' : ['
  */
 export function poolState(s, n, p) {
   const fault = poolFault(n, p), is = fault ? badge(...fault) : ''
-  if (!p.draining) return is || (p.free < p.size / 50 ? badge('bad', 'almost full') : badge('good', p.state))
+  if (!p.draining) return is || badge(...withWarnings(p.free < p.size / 50 ? ['bad', 'almost full'] : ['good', p.state], p.alerts))
   const more = left(s, n, p), trash = trashed(n, p)
   return [is, is && ' ', more ? badge('busy', `evacuating: ${count(more, 'replica')} left`)
     : trash ? badge('busy', `empty except for the trash: ${trash}`)

@@ -8,7 +8,7 @@ import { icon } from './icons.js'
 import { card, nothing } from './widgets.js'
 import { isLoaded, later } from './view_loader.js'
 import { eventList } from './events.js'
-import { stateOf } from './volume_columns.js'
+import { isAvailable, stateOf } from './volume_columns.js'
 import { history } from './history.js'
 import { firstProblem, toneOf } from './status_colors.js'
 import { nameOf, titleOf } from './volume_owners.js'
@@ -60,7 +60,7 @@ function ofHosts(load, s) {
 
 /** glance has the picture of the cluster, the warnings below it, and the cards beside it if the nodes leave room. */
 function glance(s) {
-  const load = s.leader ? ofHosts(withData(want('/v1/load', 8000)), s) : null, available = s.volumes.filter(v => stateOf(v)[0] !== 'bad').length
+  const load = s.leader ? ofHosts(withData(want('/v1/load', 8000)), s) : null, available = s.volumes.filter(isAvailable).length
   return h('div', { class: s.nodes.length > 4 ? 'glance many' : 'glance', 'data-key': 'glance' },
     card('Cluster', { icon: 'nodes', key: 'cluster', more: s.volumes.length ? ['#/volumes', `${available} of ${count(s.volumes.length, 'volume')} available`] : undefined },
       picture(s, { sessions: want('/v1/sessions', 8000)?.sessions, disks: want('/v1/disks', 60_000)?.disks, load: load?.volumes })),

@@ -7,6 +7,7 @@ import { bytes, count } from './format.js'
 import { poolName } from './parts.js'
 import { filled, fullIn, poolState } from './nodes.js'
 import { history } from './history.js'
+import { ownWarnings } from './subject_warnings.js'
 import { asTitle, poolTitle } from './pool_titles.js'
 
 /**
@@ -23,7 +24,7 @@ export function pool(name) {
   const held = s.volumes.filter((/** @type {any} */ v) => v.replicas.some((/** @type {any} */ r) => r.node === n.name && r.pool === p.path))
   const rows = [['Path', p.path], ['Used', p.size > 0 ? filled(n, p) : 'unknown'], ['Provisioned', `${bytes(p.promised)} to ${count(held.length, 'volume')}`],
     ['Snapshots', p.snapshots && bytes(p.snapshots)], ['Trash', p.trash && bytes(p.trash)], ['Class', p.class], ['Full in', fullIn(p)]]
-  return h('div', { 'data-key': p.id }, h('h1', {}, `${asTitle(poolTitle(p))} of ${n.name} `, poolState(s, n, p)),
+  return h('div', { 'data-key': p.id }, h('h1', {}, `${asTitle(poolTitle(p))} of ${n.name} `, poolState(s, n, p)), ownWarnings(p.alerts, s),
     h('dl', {}, rows.filter(([, value]) => value).map(([title, value]) => [h('dt', {}, title), h('dd', {}, value)])),
     history(path('pools', p.id, 'history')),
     h('p', { class: 'hint' }, 'The I/O of a pool includes that of resyncs and scrubs. ', all))

@@ -22,6 +22,7 @@ import { together } from './volume_list.js'
 import { backupsOf } from './backup_list.js'
 import { files } from './share_files.js'
 import { liveFiles, liveFilesHref } from './share_live_files.js'
+import { ownWarnings } from './subject_warnings.js'
 import { overSubscription } from './room.js'
 import { changeClass, newClass } from './pool_classes.js'
 
@@ -80,6 +81,7 @@ export function share(name, ...more) {
   const s = { ...found, share: true }, free = !guarded(s)
   if (!isActive(s)) return suspended(s, status, back)
   return h('div', { 'data-key': s.id }, heading(s.name, { back, badge: badge(...stateOf(s)), says: s.used || s.files > 1 ? count(s.files, 'file') : 'The share is empty.' }), ownerNote(s), waits(s),
+    ownWarnings(s.alerts, status),
     s.servers.length ? (s.warnings ?? []).map(w => h('p', { class: 'note bad' }, w)) : nfsOn(status ?? {}), keyFigures([s], status),
     may('operator') && !s.restoring && h('p', {}, h('a', { class: 'button', href: liveFilesHref(s.name) }, 'Upload and download files')),
     card('Access', { icon: 'hosts', key: 'access' }, table('Clients', ['Client', 'Permission', 'Root user', ''], s.rules.map(r => ({ key: r.client, cells: [

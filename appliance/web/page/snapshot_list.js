@@ -16,7 +16,7 @@ import { called, nameOf, ownerKnows, systemOf } from './volume_owners.js'
 /**
  * @typedef {import('./volume_owners.js').Snapshot & {id: string, volume: string, group: string, time: string, seconds_left: number, used?: number,
  *   note?: string, locked_until?: string, held?: boolean, files?: string, consistency?: string, export?: object, readers?: {volume: string}[],
- *   places: {node: string, reached: boolean}[]}} Snapshot
+ *   places: {node: string, reached: boolean}[], alerts?: import('./status_colors.js').AlertSummary[]}} Snapshot
  * @typedef {import('./volume_owners.js').Owned} Owned
  * @typedef {import('./list.js').Column<Snapshot>} Column
  */
@@ -32,6 +32,21 @@ export function kept(s) {
   const lock = s.held ? 'held until the warning is acknowledged' : isLocked(s) ? `locked until ${new Date(s.locked_until ?? 0).toLocaleDateString()}` : ''
   return [s.export ? 'exported' : '', s.seconds_left < 0 ? '' : `for ${span(s.seconds_left)}`, lock].filter(Boolean).join(', ') ||
     (s.schedule ? `by schedule ${s.schedule}` : s.by === 'recovery-point' ? 'with its recovery point' : 'until it is deleted')
+}
+
+/** protectingKinds are the warnings that name a snapshot because it is the way back, and not because it is faulty. */
+const protectingKinds = ['unusual-rewrite', 'locks-stopped']
+
+/**
+ * warningBadges names the warnings that concern some snapshots.
+ * @param {...Snapshot} all
+ */
+export function warningBadges(...all) {
+  const labelled = all.flatMap(s => s.alerts ?? []).map(a => protectingKinds.includes(a.kind)
+    ? { tone: 'busy', label: 'kept for a rollback', text: a.text }
+    : { tone: a.level === 'critical' ? 'bad' : 'busy', label: a.kind.replaceAll('-', ' '), text: a.text })
+
+  return [...new Map(labelled.map(x => [x.label, x])).values()].map(x => h('div', { title: x.text }, badge(x.tone, x.label)))
 }
 
 /**
@@ -58,7 +73,7 @@ export const snapshotList = (all, volumeOf, { second = [], last = [], ...its }) 
   ...its, caption: 'Snapshots', sort: 'Created', key: s => s.id, name: s => `${s.name} of ${nameOf(volumeOf(s))}`,
   text: (s, o = volumeOf(s).belongs_to) => `${s.name} ${nameOf(volumeOf(s))} ${s.note ?? ''} ${s.schedule ?? ''} ${o ? called(o) : ''}`,
   columns: [
-    { head: 'Name', by: s => s.name, cell: s => h('div', {}, withHint(s.name, s.note), consistencyBadge(s), s.readers && h('div', { class: 'hint' }, `Clones: ${and(s.readers.map(r => r.volume))}`)) },
+    { head: 'Name', by: s => s.name, cell: s => h('div', {}, withHint(s.name, s.note), consistencyBadge(s), warningBadges(s), s.readers && h('div', { class: 'hint' }, `Clones: ${and(s.readers.map(r => r.volume))}`)) },
     ...second,
     { head: 'Created', down: true, by: s => Date.parse(s.time), cell: s => timeAgo(s.time) },
     { head: 'Used', class: 'num', down: true, by: s => s.used, cell: s => bytesIf(s.used) },

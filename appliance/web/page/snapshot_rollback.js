@@ -72,8 +72,9 @@ export async function discardEffects(s) {
  * state, it says so, and offers to discard that state.
  * @param {Volume} v
  * @param {Snapshot} s
+ * @param {(answer: Plan, values: object) => void} [done]  is called when the rollback has begun
  */
-export async function confirmVolumeRollback(v, s) {
+export async function confirmVolumeRollback(v, s, done) {
   const [changed, plan] = await Promise.all([changedSince(v, s),
     requestRollback(s, { dry_run: true }).catch(() => /** @type {Plan} */ ({}))])
 
@@ -85,7 +86,7 @@ export async function confirmVolumeRollback(v, s) {
 
   sure(`Roll back ${v.name} to ${s.name}`, [...whose(v), saves,
     ['Log out all hosts first, because none may use the volume meanwhile. ', connected(v)]], {
-    key: `back-${s.id}`, button: 'Roll back', fields: [...plan.may_discard ? [discard] : [], typed(v.name)],
+    key: `back-${s.id}`, button: 'Roll back', fields: [...plan.may_discard ? [discard] : [], typed(v.name)], done,
     effects: (/** @type {{discard?: boolean}} */ f) => f.discard ? discardEffects(s) : [],
     run: (/** @type {{discard?: boolean}} */ f) => requestRollback(s, f.discard ? discardRequest(s) : {}),
     cli: (/** @type {{discard?: boolean}} */ f) => `pmsapp snapshot rollback ${shell(v.name)} ${shell(s.name)}${f.discard ? ' --discard-current' : ''}`,
@@ -96,12 +97,13 @@ export async function confirmVolumeRollback(v, s) {
  * confirmShareRollback asks before a whole share is rolled back to a snapshot, which always discards its current state.
  * @param {Volume} v
  * @param {Snapshot} s
+ * @param {(answer: Plan, values: object) => void} [done]  is called when the rollback has begun
  */
-export function confirmShareRollback(v, s) {
+export function confirmShareRollback(v, s, done) {
   sure(`Roll back ${v.name} to ${s.name}`, [...whose(v),
     'This works in a full pool, because it discards the current files. "Restore files…" keeps them as another snapshot instead.',
     'Unmount the share on all clients first, and remove its access rules. Keep this page open until the rollback has begun.'], {
-    key: `back-${s.id}`, button: 'Roll back', fields: [typed(v.name)],
+    key: `back-${s.id}`, button: 'Roll back', fields: [typed(v.name)], done,
     effects: () => discardEffects(s),
     run: () => requestRollback(s, discardRequest(s)),
     cli: () => `pmsapp snapshot rollback ${shell(v.name)} ${shell(s.name)} --discard-current`,

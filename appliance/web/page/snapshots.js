@@ -35,8 +35,11 @@ const actions = (v, s) => !isActive(v) ? v.share ? '' : press('Clone…', () => 
   v.share ? s.files && [may('operator') && h('a', { class: 'button small', href: filesHref({ share: v.name, name: s.name }) }, 'Browse'), !guarded(v) && press('Restore files…', () => files(v, s)),
     press('Clone…', () => clone(v, s)), !guarded(v) && press('Roll back…', () => confirmShareRollback(v, s))]
     : [press('Clone…', () => clone(v, s)), !guarded(v) && press('Roll back…', () => confirmVolumeRollback(v, s)),
-      s.export ? press('Show export…', () => reading(v, s, s.export)) : press('Export…', () => read(v, s)), downloadLink(v.name, s.name)],
+      exportButton(v, s), downloadLink(v.name, s.name)],
   !(guarded(v) && ownerKnows(v, s)) && [press('Change…', () => keep(v, s)), press('Delete…', () => remove(v, s))]]
+
+/** exportButton exports a snapshot to hosts, or shows its export. */
+export const exportButton = (v, s) => s.export ? press('Show export…', () => reading(v, s, s.export)) : press('Export…', () => read(v, s))
 
 /** keep changes how long a snapshot is kept, its lock, and its note. */
 function keep(v, s) {

@@ -15,6 +15,27 @@ import { known } from './store.js'
  */
 
 /**
+ * @typedef {object} AlertSummary  a warning as the volume, snapshot, pool or node that it concerns has it
+ * @property {string} kind
+ * @property {string} level
+ * @property {{type: string, name?: string, node?: string}} subject
+ * @property {string} text
+ */
+
+/**
+ * withWarnings returns the arguments of badge for a thing in some state. If its most serious warning is worse than that
+ * state, they name the warning instead.
+ * @type {(state: [string, string], alerts?: AlertSummary[]) => [string, string]}
+ */
+export function withWarnings(state, [worst] = []) {
+  const label = worst?.kind.replaceAll('-', ' ')
+  if (worst?.level === 'critical' && state[0] !== 'bad') return ['bad', label]
+  if (worst?.level === 'warning' && state[0] === 'good') return ['busy', label]
+
+  return state
+}
+
+/**
  * firstProblem returns the problem that the headline shows, if there is one.
  * @type {(status: any) => Problem | undefined}
  */

@@ -8,6 +8,7 @@ import { duration, perSecond } from './chart_axes.js'
 import { stats } from './widgets.js'
 import { icon } from './icons.js'
 import { choose, query } from './list.js'
+import { withWarnings } from './status_colors.js'
 import { busiestGuests, called, guestsOn, isGuest, kindOf, nameOf, ownerHref, ownerKey, titleOf, volumeHref, weight } from './volume_owners.js'
 
 /**
@@ -20,11 +21,20 @@ import { busiestGuests, called, guestsOn, isGuest, kindOf, nameOf, ownerHref, ow
  */
 
 /**
- * stateOf returns the state of a volume as the arguments of badge.
+ * stateOf returns the state of a volume, or its warning if that is worse, as the arguments of badge.
+ * @param {Volume} v
+ */
+export const stateOf = v => withWarnings(serviceOf(v), v.alerts)
+
+/** @param {Volume} v */
+export const isAvailable = v => serviceOf(v)[0] !== 'bad'
+
+/**
+ * serviceOf says whether a volume is served, and by how many replicas.
  * @param {Volume} v
  * @returns {[string, string]}
  */
-export function stateOf(v) {
+function serviceOf(v) {
   const good = v.replicas.filter(r => r.state === 'in sync').length
   const wanted = Math.max(v.replicas_wanted ?? 0, v.replicas.filter(r => !r.leaves).length)
   if (v.restoring) return ['busy', 'restoring']

@@ -16,7 +16,7 @@ import { history } from './history.js'
 import { trace } from './trace.js'
 import { overSubscription } from './room.js'
 import { changeClass, classOf } from './pool_classes.js'
-import { keyFigures, stateOf } from './volume_columns.js'
+import { isAvailable, keyFigures, stateOf } from './volume_columns.js'
 import { isActive, nameOf, volumeHref as href } from './volume_owners.js'
 import { guarded, ownerNote, suspensionNote, whose } from './owner_guard.js'
 import { opens } from './guide_links.js'
@@ -26,6 +26,7 @@ import { guest } from './guest.js'
 import { resumeUpload } from './volume_upload.js'
 import { confirmDownload } from './download.js'
 import { absence } from './status_colors.js'
+import { ownWarnings } from './subject_warnings.js'
 
 /** volume shows a single volume, with everything that can be done to it. Guests have addresses among the volumes. */
 export function volume(name, scope) {
@@ -35,9 +36,9 @@ export function volume(name, scope) {
   const v = s.volumes.find(x => x.name === name)
   if (!v) return h('div', {}, heading(name, { back }), h('p', {}, 'There is no volume with this name.'))
   if (!isActive(v)) return suspended(v, s, back)
-  if (v.importing) return unfinishedImport(v, back)
+  if (v.importing) return unfinishedImport(v, s, back)
   return h('div', { 'data-key': v.id }, heading(v.name, { back, badge: badge(...stateOf(v)), says: v.note }), ownerNote(v),
-    waits(v), alone(v, s), keyFigures([v], s),
+    waits(v), ownWarnings(v.alerts, s), alone(v, s), keyFigures([v], s),
     h('div', { class: 'cards', 'data-key': 'where' }, replicas(v), card('Details', { icon: 'info', class: 'facts' }, h('dl', {}, served(v, s),
       classOf(v) ? [h('dt', {}, 'Class'), h('dd', {}, classOf(v))] : '',
       h('dt', {}, 'Durability'),
@@ -51,9 +52,9 @@ export function volume(name, scope) {
 
 /**
  * unfinishedImport shows a volume that is being imported, which can only be completed or deleted.
- * @type {(v: any, back: string[]) => any}
+ * @type {(v: any, s: any, back: string[]) => any}
  */
-const unfinishedImport = (v, back) => h('div', { 'data-key': v.id }, heading(v.name, { back, badge: badge(...stateOf(v)), says: v.note }), waits(v),
+const unfinishedImport = (v, s, back) => h('div', { 'data-key': v.id }, heading(v.name, { back, badge: badge(...stateOf(v)), says: v.note }), waits(v), ownWarnings(v.alerts, s),
   card('Import', { icon: 'info', key: 'import' },
     h('p', {}, 'No host can use this volume until ', h('bdi', {}, v.importing.source), ` is imported. The last progress was at ${time(v.importing.active)}.`),
     h('p', {}, bar(`Import of ${v.name}`, v.importing.offset, v.size)),
@@ -65,7 +66,7 @@ const unfinishedImport = (v, back) => h('div', { 'data-key': v.id }, heading(v.n
  * @type {(v: any, s: any, back: string[]) => any}
  */
 export const suspended = (v, s, back) => h('div', { 'data-key': v.id }, heading(nameOf(v), { back, badge: badge(...stateOf(v)), says: v.note }),
-  suspensionNote(v), waits(v), keyFigures([v], s), replicas(v), snapshots(v),
+  suspensionNote(v), waits(v), ownWarnings(v.alerts, s), keyFigures([v], s), replicas(v), snapshots(v),
   v.standby_of && may('operator') && card('Settings', { icon: 'settings', key: 'settings' }, adding(v, s), changeClass(v, s),
     h('p', {}, scrub(v), ' ', isLeftOver(v, s) && press('Delete…', () => remove(v), true))))
 
@@ -138,7 +139,7 @@ function origin(v) {
 function alone(v, s) {
   if (!single(v)) return ''
   const { node } = v.replicas[0]
-  if (stateOf(v)[0] === 'bad') {
+  if (!isAvailable(v)) {
     return s.nodes.find(n => n.name === node)?.state === 'alive' ? '' : h('p', { class: 'error' }, `Only ${node} has this volume's data, so hosts wait until ${node} is back.`)
   }
   return h('section', {}, h('p', {}, `Only ${node} has this volume's data. When ${node} is down, hosts wait; when its disk fails, the data is lost. `,

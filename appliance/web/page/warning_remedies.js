@@ -132,6 +132,7 @@ function problemButtons({ cause, alerts, guide, level, mending }, s) {
   const all = [(alerts.length ? remedy : actionButtons)(cause, s)].flat(Infinity).filter(Boolean)
   if (mending) return cause.kind === 'draining' ? all : [linkButton('Show the tasks', '#/tasks')]
   if (guide === 'tasks') return [linkButton('Show the tasks', '#/tasks'), ...all]
+  if (guide?.startsWith('schedules/')) return [linkButton('Show the schedule', `#/${guide}`)]
   if (guide === 'hand-over') return [opens('Transfer leadership…', 'hand-over'), ...all]
   if (guide === 'add-disk') return all.reverse()
   if (cause.kind === 'node-away' && !alerts.length) return [] // it has been silent for seconds only
@@ -154,11 +155,18 @@ function problemDetails(p, s) {
     all.map(a => h('div', {}, h('p', {}, sentence(a.text), explanationLink(a)), keyOf(a) !== keyOf(p.cause) && h('div', { class: 'row' }, remedy(a, s)))))
 }
 
-/** @param {Alert} a */
-const explanationLink = a => a.kind && [' ', manualLink(sectionOfWarning(a.kind), 'Learn more', { class: 'explains' })]
+/** @param {{kind: string}} a */
+export const explanationLink = a => a.kind && [' ', manualLink(sectionOfWarning(a.kind), 'Learn more', { class: 'explains' })]
 
 /** @param {Alert} a */
 const keyOf = a => JSON.stringify(a.subject ? warningKeyOf(a) : a.text)
+
+/**
+ * warningItem is one line in a list of warnings.
+ * @type {(key: string, level: string, text: any, offers: any, more?: any) => any}
+ */
+export const warningItem = (key, level, text, offers, more = '') => h('li', { class: level, 'data-key': key },
+  icon({ critical: 'cross', warning: 'warning', running: 'repairs' }[level] ?? 'info'), h('div', {}, h('p', {}, text), more), h('div', { class: 'row' }, offers))
 
 /**
  * warnings is the section with the current problems, their remedies, and the repairs that are under way. An older
@@ -166,12 +174,10 @@ const keyOf = a => JSON.stringify(a.subject ? warningKeyOf(a) : a.text)
  * @param {Status & {problems?: Problem[]}} s
  */
 export function warnings(s) {
-  const item = (/** @type {string} */ key, /** @type {string} */ level, /** @type {any} */ text, /** @type {any} */ offers, /** @type {any} */ more = '') => h('li', { class: level, 'data-key': key },
-    icon({ critical: 'cross', warning: 'warning', running: 'repairs' }[level] ?? 'info'), h('div', {}, h('p', {}, text), more), h('div', { class: 'row' }, offers))
-  const going = operationsInProgress(s).map(r => item(r.address, 'running', r.title, may('admin') && linkButton('Show the progress', r.address)))
+  const going = operationsInProgress(s).map(r => warningItem(r.address, 'running', r.title, may('admin') && linkButton('Show the progress', r.address)))
   const all = s.problems?.filter(p => p.cause.kind !== 'maintenance' || p.alerts.length) // operationsInProgress lists a maintenance that has no warning
-    .map(p => item(keyOf(p.cause), p.mending ? 'running' : p.level, [p.level === 'info' ? p.text : h('b', {}, p.text), ' ', withLinks(p.todo), explanationLink(p.cause)], problemButtons(p, s), problemDetails(p, s))) ??
-    (s.alerts ?? []).map(a => item(keyOf(a), a.level ?? 'warning', [sentence(a.text), explanationLink(a)], remedy(a, s)))
+    .map(p => warningItem(keyOf(p.cause), p.mending ? 'running' : p.level, [p.level === 'info' ? p.text : h('b', {}, p.text), ' ', withLinks(p.todo), explanationLink(p.cause)], problemButtons(p, s), problemDetails(p, s))) ??
+    (s.alerts ?? []).map(a => warningItem(keyOf(a), a.level ?? 'warning', [sentence(a.text), explanationLink(a)], remedy(a, s)))
   if (!all.length && !going.length) return ''
   return h('section', { class: 'warnings', 'data-key': 'warnings' }, h('h2', {}, all.length ? 'What needs attention' : 'In progress'), h('ul', {}, going, all))
 }

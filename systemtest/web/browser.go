@@ -159,15 +159,12 @@ func (b *browser) redrawn() {
 	b.until("the answers", `document.title !== ''`)
 }
 
-// press clicks the visible and enabled button, link or summary with this text.
+// press clicks the visible and enabled button, link or summary with this text. It fails if something covers it.
 func (b *browser) press(text string) {
 	b.t.Helper()
-	b.until("pressing "+text, `(() => {
-		const e = [...document.querySelectorAll('dialog[open] button, dialog[open] summary'),
-			...document.querySelectorAll('button, summary, a')].find(e => e.checkVisibility() && !e.disabled && e.innerText.trim() === %q)
-		if (e) e.click()
-		return !!e
-	})()`, text)
+	b.clicks("pressing "+text, `[...document.querySelectorAll('dialog[open] button, dialog[open] summary'),
+		...document.querySelectorAll('button, summary, a')]
+		.find(e => e.checkVisibility() && !e.disabled && e.innerText.trim() === %q)`, text)
 }
 
 // unfolds opens the advanced part of the view with this title.
@@ -215,12 +212,8 @@ func (b *browser) types(label, text string) {
 // ticks clicks the check box or radio button whose label begins with this text.
 func (b *browser) ticks(label string) {
 	b.t.Helper()
-	b.until("ticking "+label, `(() => {
-		const l = [...document.querySelectorAll('label')].find(l => l.checkVisibility() && l.innerText.trim().startsWith(%q))
-		const e = l && document.getElementById(l.htmlFor)
-		if (e) e.click()
-		return !!e
-	})()`, label)
+	b.clicks("ticking "+label, `document.getElementById([...document.querySelectorAll('label')]
+		.find(l => l.checkVisibility() && l.innerText.trim().startsWith(%q))?.htmlFor)`, label)
 }
 
 // look checks the page as it is now: it must fit on a phone's screen, and it must be accessible in light and dark

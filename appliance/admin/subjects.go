@@ -96,7 +96,7 @@ func newSubjects(b *Backend) (s subjects) {
 	s.requests = requests.Proposer{Cluster: b.Cluster, Settle: b.Views.Settle}
 	s.settings = &settings.Calls{Requests: s.requests, Node: settingsNode{b}}
 	s.shareCalls = &shareadmin.Backend{Finder: s.Finder, Virtual: b.Virtual, Requests: s.requests, NFS: b.NFS,
-		Alerts: b.recentAlerts,
+		Alerts:   b.recentAlerts,
 		EventLog: b.EventLog, ShowVolume: b.showVolumeByID}
 	s.lunCalls = luns.New(luns.Config{Finder: s.Finder, Virtual: b.Virtual, Name: b.Name, Requests: s.requests,
 		Targets: b.Targets, Target: b.Target, ApplyExports: b.Node.ApplyExports, Log: b.Log})

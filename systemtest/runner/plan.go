@@ -131,13 +131,13 @@ var stages = []stage{
 	// System tests wait most of their time. So three of a package run side by side, if they say that they may. More
 	// of them starve each other, and leaders lose their quorum.
 	{name: "system", packages: system("..."),
-		except: slices.Concat(calm, system("sim/...", "runner", "recovery", "fullpool", "claims")),
+		except: slices.Concat(calm, system("sim/...", "runner", "recovery", "fullpool", "claims", "advice")),
 		skip:   apart, flags: "-p 1 -parallel 3 -timeout 1h"},
 	{name: "calm", packages: calm, skip: apart, flags: "-p 2 -parallel 2 -timeout 25m"},
 	{name: "single-faults", packages: system("locality"), run: "^TestSingleFaults$", flags: "-parallel 3 -timeout 2h"},
 	{name: "recovery", packages: system("recovery"), flags: "-parallel 2 -timeout 2h"},
 	{name: "full-pool", packages: system("fullpool"), skip: apart, flags: "-parallel 2 -timeout 25m"},
-	{name: "claims", packages: system("claims"), flags: "-parallel 4 -timeout 1h"},
+	{name: "claims", packages: system("claims", "advice"), flags: "-p 1 -parallel 4 -timeout 1h"},
 	{name: "cheap", packages: system("cheaphardware"), run: "^TestSoakCheap$", flags: "-timeout 25m"},
 	{name: "stories", packages: system("stories"), run: "^TestStories$", flags: "-parallel 2 -timeout 60m"},
 	{name: "guest", packages: system("guest"), run: "^TestGuest",

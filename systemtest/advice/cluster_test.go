@@ -1,0 +1,105 @@
+package advice
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/appliance/config"
+)
+
+func clusterStories() []story {
+	return []story{
+		{"settings and replicas", newSiteWithWitness, []step{
+			{kind: "resync-held", advises: "pmsapp resync resume", raise: after("pmsapp resync pause")},
+			{kind: "resync-held", advises: "pmsapp resync limit", raise: after("pmsapp resync limit 50")},
+			{kind: "replica-missing", advises: "pmsapp volume replica add", raise: after(createSingle("a"))},
+			{kind: "replica-missing", advises: "pmsapp volume replica raise",
+				raise: after(createSingle("b"), createSingle("c"))},
+		}},
+		{"pools", newSiteWithWitness, []step{
+			{kind: "volume-class", advises: "pmsapp pool add", raise: loseClass},
+			{kind: "draining", advises: "pmsapp pool remove", raise: evacuateFirstPool},
+			{kind: "volume-class", advises: "pmsapp volume set", isRemedy: true, raise: func(s *site) placeholders {
+				return after("pmsapp pool set node1 " + s.Nodes[0].Config.Pools[0] + " --class slow")(s)
+			}},
+			{kind: "pool-failed", advises: "pmsapp pool replace", raise: loseDisk},
+			{kind: "superseded", advises: "pmsapp node rejoin node2", raise: forceQuorum},
+		}},
+		{"a node comes and goes", newSiteOfOneNode, []step{
+			{kind: "no-pool", advises: "pmsapp pool add", raise: joinWithoutPool},
+			{kind: "draining", advises: "pmsapp node remove", raise: after("pmsapp node drain node2")},
+			{kind: "keys", advises: "pmsapp cluster rekey", raise: after()},
+		}},
+	}
+}
+
+func newSiteWithWitness(t *testing.T) *site {
+	return newSite(t, local.Config{Nodes: 3, Witness: true})
+}
+
+// newSiteOfOneNode starts a site whose further nodes have no pools.
+func newSiteOfOneNode(t *testing.T) *site {
+	return newSite(t, local.Config{Nodes: 1, Change: func(node int, cfg *config.Config) {
+		if node > 0 {
+			cfg.Pools = nil
+		}
+	}})
+}
+
+func createSingle(volume string) string {
+	return "pmsapp volume create " + volume + " --size 16M --replicas 1 --nodes node1"
+}
+
+func loseClass(s *site) placeholders {
+	for _, n := range s.Nodes[:2] {
+		s.run("pmsapp pool set " + n.Name + " " + n.Config.Pools[0] + " --class fast")
+	}
+
+	s.run("pmsapp volume create db --size 16M --class fast")
+	s.run("pmsapp pool set node2 " + s.Nodes[1].Config.Pools[0] + " --class slow")
+
+	return placeholders{"PATH": s.newDirectory(), "NODE": "node2"}
+}
+
+func evacuateFirstPool(s *site) placeholders {
+	s.run("pmsapp pool evacuate node2 " + s.Nodes[1].Config.Pools[0])
+	return nil
+}
+
+// loseDisk lets node1 start without the disk of its pool.
+func loseDisk(s *site) placeholders {
+	s.run("pmsapp cluster wait")
+	s.must(s.Terminate(0, local.Timeout))
+	s.must(os.RemoveAll(s.Nodes[0].Config.Pools[0]))
+	s.must(s.Start(0))
+
+	return placeholders{"NEW": s.newDirectory()}
+}
+
+// joinWithoutPool also checks that a refused replica leads to the same advice as the warning.
+func joinWithoutPool(s *site) placeholders {
+	s.run(createSingle("a"))
+
+	second, err := s.Add()
+	s.must(err)
+	s.must(s.Join(s.t.Context(), second))
+
+	const want = "pmsapp pool add PATH --node node2"
+	if out, _ := s.try(s.t.Context(), "pmsapp volume replica raise"); !strings.Contains(out, want) {
+		s.t.Errorf("expected a refusal with the advice %q, got %q", want, out)
+	}
+
+	return placeholders{"PATH": s.newDirectory()}
+}
+
+func forceQuorum(s *site) placeholders {
+	s.run("pmsapp cluster wait")
+	s.must(s.Kill(1))
+	s.must(s.Kill(2))
+	s.run("pmsapp cluster force-quorum --new-cluster --yes")
+	s.must(s.Start(1))
+
+	return nil
+}

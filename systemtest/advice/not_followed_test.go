@@ -1,0 +1,102 @@
+package advice
+
+import "github.com/pmsapp/pmsapp/appliance/health/warning"
+
+// notFollowed says why no story follows the advice of a kind of warning.
+func notFollowed() map[warning.Kind]string {
+	const (
+		cable       = "a person has to repair a cable, a switch or a firewall"
+		configFile  = "a person has to edit a node's configuration file"
+		onConnector = "the remedy is on ESXi, or on the machine of the connector"
+		onProxmox   = "the remedy is on the guest's Proxmox host"
+		onBucket    = "the remedy is a setting of the bucket, at its provider"
+		onlyShows   = "its command shows the cause, on which the remedy depends"
+		noStep      = "no story has a step for it yet"
+		smart       = "only a real disk reports SMART data; the story of pools follows the same command"
+	)
+
+	return map[warning.Kind]string{
+		// No command of pmsApp is the remedy.
+		"no-leader":              "a person has to switch nodes on, or repair the network",
+		"node-away":              "a person has to switch the machine on, and systemd starts the node",
+		"firewall":               "the command is one of the machine's firewall",
+		"link":                   cable,
+		"link-down":              cable,
+		"clock":                  "the command sets the machine's clock, which all nodes of a test share",
+		"power":                  "a person has to check the UPS",
+		"state-disk":             "a person has to delete foreign files, or replace the machine",
+		"pool-unused":            configFile,
+		"catalog-backup":         configFile,
+		"catalog-full":           "the users of shares have to remove files",
+		"several-writers":        "the remedy is on the Windows hosts",
+		"clone-source":           "a person has to bring disks back",
+		"releases":               "the remedy is to install a package on each node",
+		"loop-fails":             "only a fix of the bug ends it; its command collects the report",
+		"repository-lock":        onBucket,
+		"repository-versions":    onBucket,
+		"guest-backup-missing":   "it needs a Proxmox host that reports its guests",
+		"guest-partly-backed-up": onProxmox,
+		"guest-proof-failed":     onProxmox,
+		"guest-freeze-fails":     onProxmox,
+		"connector-silent":       onConnector,
+		"connector-login":        onConnector,
+		"connector-certificate":  onConnector,
+		"connector-licence":      onConnector,
+		"connector-host":         onConnector,
+
+		// The command is only the first step.
+		"two-voters":          "its command makes a token, with which a person lets another machine join",
+		"two-primaries":       "a person has to choose the site whose data counts",
+		"lost-writes":         "a person has to get data back from the snapshot that its command shows",
+		"backup-damaged":      "its command shows what is lost, which a person has to restore in the guest",
+		"backup-older":        "its command lists the backups, of which a person deletes the marked ones",
+		"share-squash":        "its command shows the rules, and a person has to choose a user for each",
+		"schedule-limit":      "its command lists the schedules, and a person has to choose what they keep",
+		"volume-waits":        onlyShows,
+		"resync-stuck":        onlyShows,
+		"machine":             onlyShows,
+		"unlocking":           onlyShows,
+		"encryption":          onlyShows,
+		"schedule":            onlyShows,
+		"heartbeat":           onlyShows,
+		"backup-overdue":      onlyShows,
+		"backup-restore":      onlyShows,
+		"repository-cleaning": onlyShows,
+		"standby-behind":      onlyShows,
+		"failover-blocked":    onlyShows,
+
+		// It takes too long to raise the warning.
+		"receiver":        "it begins after five minutes of failures",
+		"import-stalled":  "it begins after an hour",
+		"schedule-paused": "it begins after a day",
+		"scrub-overdue":   "it begins when a scrub is days late",
+		"pool-fills":      "it needs a week of history",
+
+		// These sites cannot raise the warning at will.
+		"disk-failing":        smart,
+		"disk-worn":           smart,
+		"disks-wear-together": smart,
+		"update-failed":       "it needs appliances that update themselves with apt",
+		"target-name":         "only an older release has accepted names that differ only in case",
+		"clone-chain":         "the leader begins the flatten by itself, which ends the warning",
+		"snapshot-copies":     "the leader copies the snapshots by itself, unless a pool is full",
+		"virtual-address":     "it needs a network in which a node cannot take the address, and loopback is none",
+		"home-address":        "it needs a network in which another machine has the address, and loopback is none",
+		"site-suspended":      "it needs a pair of sites, of which the primary has lost its catalog or its quorum",
+		"backup-check":        "the leader repeats the backup by itself (TestRepositoryFaults in systemtest/backups)",
+		"backup-fails":        "it needs a backup that fails for one volume while its repository works",
+
+		// These sites could raise the warning.
+		"maintenance":    noStep,
+		"shares-address": noStep,
+		"volume-server":  noStep,
+		"pool-low":       noStep,
+
+		// Another test has the costly site that the warning needs, and runs the same command.
+		"host-path":         "TestAdviceForAMountAtANodesOwnAddressWorks in systemtest/claims",
+		"split-brain":       "TestSplitBrainOfBusySurvivorIsRescued in systemtest/admin",
+		"leftover-replica":  "TestLeftoverReplicaIsListedAndDeleted in systemtest/admin",
+		"repository-writer": "TestSiteLoss in systemtest/backups",
+		"upgrade":           "TestLast in systemtest/release",
+	}
+}

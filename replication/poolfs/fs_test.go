@@ -14,6 +14,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/pmsapp/pmsapp/internal/disksignature"
 	"github.com/pmsapp/pmsapp/internal/sim"
 )
 
@@ -262,11 +263,11 @@ func TestProbe(t *testing.T) {
 			t.Errorf("a byte at %d: %v", at, err)
 		}
 	}
-	for _, s := range signatures {
+	for _, s := range disksignature.Systems {
 		b := make([]byte, firstAreaOffset)
-		copy(b[s.at:], s.text)
-		if got := signature(b); got != s.name {
-			t.Errorf("%s is called %q", s.name, got)
+		copy(b[s.At:], s.Text)
+		if got := signature(b); got != s.Name {
+			t.Errorf("%s is called %q", s.Name, got)
 		}
 	}
 	if _, err := Probe(newSimDevice(1, firstAreaOffset)); !errors.Is(err, ErrTooSmall) {

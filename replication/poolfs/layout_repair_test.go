@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/pmsapp/pmsapp/internal/disksignature"
 	"github.com/pmsapp/pmsapp/replication/poolfs/gpt"
 )
 
@@ -166,8 +167,8 @@ func TestForeignData(t *testing.T) {
 			ok(t, EraseForeignData(d, func(*FS, Overwritten) error { return nil }))
 			d.reopen()
 		}
-		for _, s := range signatures {
-			try(s.name, s.at, s.text)
+		for _, s := range disksignature.Systems {
+			try(s.Name, s.At, s.Text)
 		}
 		try(unknownData, 0, "x")
 		try(unknownData, firstAreaOffset-1, "x")

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/pmsapp/pmsapp/internal/disksignature"
 	"github.com/pmsapp/pmsapp/replication/poolfs/gpt"
 )
 
@@ -45,9 +46,9 @@ func TestReusedDisk(t *testing.T) {
 		d.reopen()
 	}
 	for seed := range uint64(2) {
-		for _, s := range signatures {
-			try(s.name, seed, false, func(d *disk) { d.put(int64(s.at), s.text) })
-			try(s.name, seed, true, func(d *disk) { d.put(int64(s.at), s.text) })
+		for _, s := range disksignature.Systems {
+			try(s.Name, seed, false, func(d *disk) { d.put(int64(s.At), s.Text) })
+			try(s.Name, seed, true, func(d *disk) { d.put(int64(s.At), s.Text) })
 		}
 		for name, reuse := range map[string]func(*disk){
 			"a partition in the MBR":  func(d *disk) { d.put(450, "\x83") },

@@ -38,6 +38,11 @@
 //	iotrace  the times at which a sample of requests reaches each stage
 //	sparse   the data in a disk image, and a checksum that ignores its holes
 //
+// Other people's disks:
+//
+//	diskprobe      what the source of an import is, and what speaks against it
+//	disksignature  the magic numbers of file systems and volume managers
+//
 // Files, secrets and the process:
 //
 //	accept       the accept loop of a listener

@@ -86,7 +86,7 @@ func (b *Backend) showVolume(st *catalog.State, v catalog.Volume, r controller.V
 		Share: v.Share, Served: now.Served(), Epoch: v.LastServed, Replicas: []api.Replica{},
 		Cached: v.Memory || len(v.Volatile) > 0, Losses: v.TimesLost(), Restored: v.Foreign, Dirty: now.Mirror.Dirty,
 		Holding: now.PauseReason, Scrub: storage.ShowScrub(v, now.Mirror), Source: showCloneSource(st, v),
-		Flatten: showFlatten(r), ScrubOverdue: v.IsScrubOverdue(time.Now())}
+		Flatten: showFlatten(r), ScrubOverdue: v.IsScrubOverdue(time.Now()), Logical: v.Logical}
 	settings.Show(st, v, &out)
 	out.Used, out.Snapshots = b.storage.UsedSpace().Of(v)
 	if tree := st.Trees[v.ID]; tree != nil {

@@ -136,6 +136,8 @@ type Volume struct {
 	ID   string `json:"id"`
 	Name string `json:"name"`
 	Size int64  `json:"size"`
+	// Logical is the size of the sectors that hosts see, in bytes: 512 or 4096. Older releases leave it out.
+	Logical int `json:"logical_block,omitempty"`
 	// State is a word such as "serving", "holding" or "waiting". The field Reason explains it.
 	State  string `json:"state"`
 	Reason string `json:"reason,omitempty"`

@@ -149,6 +149,9 @@ func showVolume(w io.Writer, v api.Volume) {
 	line("name", "%s", v.Name)
 	line("id", "%s", v.ID)
 	line("size", "%s (%d bytes)", humanize.Size(v.Size), v.Size)
+	if v.Logical != 0 && !v.Share {
+		line("sector size", "%d bytes", v.Logical)
+	}
 	if v.Used != nil {
 		more := ""
 		if v.Snapshots != nil && *v.Snapshots > 0 {

@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/cli/diskimage"
+	"github.com/pmsapp/pmsapp/internal/diskprobe"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -21,7 +21,7 @@ type volumeAdoptCmd struct {
 
 // Validate points to the command that imports disk images. It runs before the check for missing flags.
 func (cmd volumeAdoptCmd) Validate() error {
-	if _, err := ids.Parse(cmd.ID); err == nil || !exists(cmd.ID) && diskimage.FormatByName(cmd.ID) == "" {
+	if _, err := ids.Parse(cmd.ID); err == nil || !exists(cmd.ID) && diskprobe.FormatByName(cmd.ID) == "" {
 		return nil
 	}
 

@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/diskprobe"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
@@ -14,7 +16,7 @@ type volumeCreateCmd struct {
 	Size     *size    `help:"Its size, as in 10G. It is required without --from." placeholder:"SIZE"`
 	Replicas int      `help:"How many copies, each on a node of its own: 1 to 3. By default 2, or as many as there are --nodes." placeholder:"N"`
 	Nodes    []string `empty:"" help:"The nodes that get them; by default those with the most free space." placeholder:"NODE"`
-	Block    int      `help:"The logical block in bytes: 512 or 4096. ESXi and XCP-ng need 512." enum:"512,4096" default:"512"`
+	Block    *int     `help:"The logical block in bytes; by default 512, or the sector size of the disk in --from. ESXi and XCP-ng need 512." enum:"512,4096" placeholder:"512|4096"`
 
 	OverSubscribe bool `help:"Provision more than volumes.over_subscription allows."`
 	Scratch       bool `help:"When it is deleted, it does not go to the trash."`
@@ -34,14 +36,19 @@ func (cmd volumeCreateCmd) Validate() error {
 		return errors.New("missing flags: --size=SIZE or --from=FILE")
 	case cmd.From == "" && (cmd.Format != "" || len(cmd.Allow) > 0):
 		return errors.New("--format and --allow are about an image, so they need --from")
+	case cmd.From == "" && (cmd.Force || cmd.DryRun):
+		return errors.New("--force and --dry-run are about an image, so they need --from")
 	}
 	return nil
 }
 
 func (cmd volumeCreateCmd) Run(e *env) error {
 	n := api.NewVolume{Name: cmd.Name, Replicas: cmd.Replicas, Nodes: cmd.Nodes,
-		Logical: cmd.Block, Durability: cmd.Durability, Scratch: cmd.Scratch, Class: cmd.Class,
+		Durability: cmd.Durability, Scratch: cmd.Scratch, Class: cmd.Class,
 		OverSubscribe: cmd.OverSubscribe, Note: cmd.Note, Labels: cmd.Label, Hosts: cmd.Host}
+	if cmd.Block != nil {
+		n.Logical = *cmd.Block
+	}
 	if cmd.Size != nil {
 		n.Size = int64(*cmd.Size)
 	}
@@ -53,41 +60,45 @@ func (cmd volumeCreateCmd) Run(e *env) error {
 			n.Replicas = 2
 		}
 	}
+	if cmd.From != "" {
+		return e.importImage(n, cmd.imageFlags)
+	}
+
+	n.Logical = cmp.Or(n.Logical, diskprobe.SectorSize)
+
 	return e.call(func(c *api.Client) error {
-		v, err := cmd.create(e, c, n)
+		v, err := c.CreateVolume(e.ctx, n)
 		if err != nil {
 			return err
 		}
-		if cmd.Block == 4096 && e.promptTerminal() != nil {
-			fmt.Fprintln(e.Err,
-				"Warning: ESXi and XCP-ng cannot use a volume with blocks of 4096 bytes; they need --block 512")
-		}
-		return e.show(v, func(w io.Writer) {
-			fmt.Fprintf(w, "%s has %s on", v.Name, humanize.Size(v.Size))
-			for i, r := range v.Replicas {
-				sep := ""
-				if i > 0 {
-					sep = " and"
-				}
-				fmt.Fprintf(w, "%s %s", sep, r.Node)
-			}
-			if v.LUN == nil && len(v.Maps) == 0 {
-				fmt.Fprintf(w, ". pmsapp lun export %s --initiator IQN makes it a LUN of that host.\n", v.Name)
-			} else {
-				fmt.Fprintln(w, ".")
-				showExports(w, v)
-			}
-			if v.Durability == api.Memory {
-				fmt.Fprintf(w, "Its durability is memory. %s\n", describeDurability(v))
-			}
-		})
+
+		return e.showCreated(v, n.Logical)
 	})
 }
 
-// create creates the volume, and fills it if the command names an image.
-func (cmd volumeCreateCmd) create(e *env, c *api.Client, n api.NewVolume) (api.Volume, error) {
-	if cmd.From == "" {
-		return c.CreateVolume(e.ctx, n)
+// showCreated reports a new volume, which has this logical block size.
+func (e *env) showCreated(v api.Volume, block int) error {
+	if block == diskprobe.LargeSectorSize && e.promptTerminal() != nil {
+		e.note("Warning: ESXi and XCP-ng cannot use a volume with blocks of 4096 bytes; they need --block 512")
 	}
-	return e.importImage(c, n, cmd.imageFlags)
+
+	return e.show(v, func(w io.Writer) {
+		fmt.Fprintf(w, "%s has %s on", v.Name, humanize.Size(v.Size))
+		for i, r := range v.Replicas {
+			sep := ""
+			if i > 0 {
+				sep = " and"
+			}
+			fmt.Fprintf(w, "%s %s", sep, r.Node)
+		}
+		if v.LUN == nil && len(v.Maps) == 0 {
+			fmt.Fprintf(w, ". pmsapp lun export %s --initiator IQN makes it a LUN of that host.\n", v.Name)
+		} else {
+			fmt.Fprintln(w, ".")
+			showExports(w, v)
+		}
+		if v.Durability == api.Memory {
+			fmt.Fprintf(w, "Its durability is memory. %s\n", describeDurability(v))
+		}
+	})
 }

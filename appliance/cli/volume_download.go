@@ -2,19 +2,23 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/cli/diskimage"
 	"github.com/pmsapp/pmsapp/appliance/cli/transfer"
+	"github.com/pmsapp/pmsapp/internal/diskprobe"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
 // downloadSnapshotLife is how long the snapshot of an abandoned download stays.
 const downloadSnapshotLife = 7 * 24 * time.Hour
+
+// snapshotCleanupLimit is how long the deletion of a download's snapshot may take, also after an interrupt.
+const snapshotCleanupLimit = 30 * time.Second
 
 type volumeDownloadCmd struct {
 	Volume   string `arg:"" help:"The volume's name. Hosts may go on using it."`
@@ -25,13 +29,21 @@ type volumeDownloadCmd struct {
 
 // downloaded is what `volume download` prints with --json.
 type downloaded struct {
-	File   string           `json:"file"`
-	Format diskimage.Format `json:"format"`
-	Size   int64            `json:"size"`
-	Time   time.Time        `json:"time"` // of the snapshot
+	File    string           `json:"file"`
+	Format  diskprobe.Format `json:"format"`
+	Size    int64            `json:"size"`
+	Time    time.Time        `json:"time"` // of the snapshot
+	Logical int              `json:"logical_block"`
+	// Outdated says that hosts have written to the volume during the download, so that the image lacks these writes.
+	Outdated bool `json:"outdated,omitempty"`
 }
 
 func (cmd volumeDownloadCmd) Run(e *env) error {
+	format, err := cmd.chooseFormat()
+	if err != nil {
+		return err
+	}
+
 	return e.call(func(c *api.Client) error {
 		v, err := c.Volume(e.ctx, cmd.Volume)
 		if err != nil {
@@ -42,38 +54,41 @@ func (cmd volumeDownloadCmd) Run(e *env) error {
 			return fmt.Errorf("%s is a share, which has files and no disk: mount it, and copy them", v.Name)
 		}
 
+		err = checkSectorSize(v, format)
+		if err != nil {
+			return err
+		}
+
 		partial, err := transfer.OpenPartial(cmd.File)
 		if err != nil {
 			return err
 		}
 		defer partial.Close()
 
-		if err := cmd.chooseSnapshot(e, c, v, partial); err != nil {
-			if partial.State.Offset == 0 {
-				partial.Remove()
-			}
+		err = cmd.chooseSnapshot(e, c, v, format, partial)
+		if err == nil && v.Logical == 0 { // An older leader does not report it.
+			v.Logical = sectorSizeInSnapshot(e.ctx, c, partial.State)
+			err = checkSectorSize(v, format)
+		}
+		if err != nil {
+			return e.abortDownload(c, partial, err)
+		}
 
+		result, err := e.download(c, partial)
+		if err != nil {
 			return err
 		}
 
-		if err := e.download(c, partial); err != nil {
-			return err
-		}
+		result.File, result.Logical = cmd.File, v.Logical
 
-		state := partial.State
-
-		return e.show(downloaded{cmd.File, state.Format, state.Snapshot.Size, state.Snapshot.Time}, func(w io.Writer) {
-			fmt.Fprintf(w, "%s has %s as it was at %s: a verified %s image of %s.\n", escapeControls(cmd.File), v.Name,
-				state.Snapshot.Time.Local().Format(time.DateTime), state.Format, humanize.Size(state.Snapshot.Size))
-		})
+		return e.show(result, func(w io.Writer) { showDownloaded(w, v.Name, result) })
 	})
 }
 
-// chooseSnapshot keeps the state of an interrupted download if this command repeats it, and its snapshot still exists.
-// Otherwise it begins a new state.
-func (cmd volumeDownloadCmd) chooseSnapshot(e *env, c *api.Client, v api.Volume, partial *transfer.Partial) error {
-	format := cmp.Or(diskimage.Format(cmd.Format), diskimage.FormatByName(cmd.File), diskimage.Raw)
-
+// chooseSnapshot resumes an interrupted download if this command repeats it, and its snapshot still exists. Otherwise
+// it begins a new state.
+func (cmd volumeDownloadCmd) chooseSnapshot(e *env, c *api.Client, v api.Volume, format diskprobe.Format,
+	partial *transfer.Partial) error {
 	former := partial.State
 	if former.VolumeID == v.ID && former.Format == format && former.Snapshot.IsTemporary == (cmd.Snapshot == "") {
 		x, err := c.Snapshot(e.ctx, v.ID, cmp.Or(cmd.Snapshot, former.Snapshot.ID))
@@ -82,9 +97,7 @@ func (cmd volumeDownloadCmd) chooseSnapshot(e *env, c *api.Client, v api.Volume,
 		}
 
 		if x.ID == former.Snapshot.ID {
-			e.note("The download of the snapshot from %s resumes at %s.", x.Time.Local().Format(time.DateTime),
-				humanize.Bytes(former.Offset))
-			return nil
+			return cmd.resume(e, c, v, partial)
 		}
 	}
 
@@ -94,10 +107,72 @@ func (cmd volumeDownloadCmd) chooseSnapshot(e *env, c *api.Client, v api.Volume,
 	}
 
 	e.deleteDownloadSnapshot(c, former)
-	partial.State = transfer.PartialState{VolumeID: v.ID, Format: format, Snapshot: transfer.PartialSnapshot{ID: x.ID,
-		Name: x.Name, Size: x.Size, Time: x.Time, IsTemporary: cmd.Snapshot == ""}}
+	partial.State = cmd.newState(v, format, x)
 
 	return partial.Save()
+}
+
+func (cmd volumeDownloadCmd) newState(v api.Volume, format diskprobe.Format, x api.Snapshot) transfer.PartialState {
+	return transfer.PartialState{VolumeID: v.ID, Format: format, Snapshot: transfer.PartialSnapshot{ID: x.ID,
+		Name: x.Name, Size: x.Size, Time: x.Time, IsTemporary: cmd.Snapshot == ""}}
+}
+
+// resume prepares the rest of an interrupted download. If the admin wants the volume as it is now, and hosts have
+// written to it meanwhile, the download moves on to a new snapshot.
+func (cmd volumeDownloadCmd) resume(e *env, c *api.Client, v api.Volume, partial *transfer.Partial) error {
+	former := partial.State
+
+	isOutdated, err := hasChangedSince(e.ctx, c, former)
+	if err != nil {
+		return err
+	}
+
+	if !isOutdated {
+		e.note("The download of the snapshot from %s resumes at %s.",
+			former.Snapshot.Time.Local().Format(time.DateTime), humanize.Bytes(former.Offset))
+		return nil
+	}
+
+	x, err := cmd.newSnapshot(e, c, v)
+	if err != nil {
+		return err
+	}
+
+	e.note("%s has changed since the download began. It resumes at %s with a new snapshot, and first gets the changes.",
+		v.Name, humanize.Bytes(former.Offset))
+
+	newer := cmd.newState(v, former.Format, x)
+	c.Retry, c.Refused = transferRetry, 0
+	bar := e.newProgressBar()
+	job := transfer.Download{Cluster: c, Partial: partial, Progress: bar.update}
+	err = job.CatchUp(e.ctx, c, newer.Snapshot)
+	bar.clear()
+
+	if errors.Is(err, transfer.ErrCannotCatchUp) {
+		e.note("The download begins again, because %v.", err)
+		partial.State = newer
+		err = partial.Save()
+	}
+
+	if err != nil {
+		e.deleteDownloadSnapshot(c, newer)
+		return err
+	}
+
+	e.deleteDownloadSnapshot(c, former)
+
+	return nil
+}
+
+// hasChangedSince tells whether a download is of the volume as it is now, and its snapshot is not that any more.
+func hasChangedSince(ctx context.Context, c *api.Client, state transfer.PartialState) (bool, error) {
+	if !state.Snapshot.IsTemporary {
+		return false, nil
+	}
+
+	difference, err := c.DiffSnapshots(ctx, state.VolumeID, state.Snapshot.ID, "", 0)
+
+	return len(difference.Ranges) > 0 || difference.Size != state.Snapshot.Size, err
 }
 
 // newSnapshot returns the snapshot that the admin has named, or makes one. That one counts as scheduled, so that a full
@@ -116,17 +191,38 @@ func (cmd volumeDownloadCmd) newSnapshot(e *env, c *api.Client, v api.Volume) (a
 	return made[0], nil
 }
 
-// download runs a download, and removes what it has needed unless there is something to resume.
-func (e *env) download(c *api.Client, partial *transfer.Partial) error {
+// download runs a download, and removes what it has needed.
+func (e *env) download(c *api.Client, partial *transfer.Partial) (downloaded, error) {
 	c.Retry, c.Refused = transferRetry, 0
 	bar := e.newProgressBar()
 	job := transfer.Download{Cluster: c, Partial: partial, Progress: bar.update}
 	err := job.Run(e.ctx)
 	bar.clear()
+	if err != nil {
+		return downloaded{}, e.abortDownload(c, partial, err)
+	}
 
-	if err != nil && e.ctx.Err() != nil {
+	state := partial.State
+	result := downloaded{Format: state.Format, Size: state.Snapshot.Size, Time: state.Snapshot.Time}
+
+	isOutdated, err := hasChangedSince(e.ctx, c, state)
+	if err != nil {
+		e.note("Warning: it is not known whether hosts have written to the volume during the download: %v", err)
+	}
+
+	result.Outdated = isOutdated && err == nil
+	partial.Remove()
+	e.deleteDownloadSnapshot(c, state)
+
+	return result, nil
+}
+
+// abortDownload removes what a failed download has needed, unless there is something to resume. It returns the error
+// for the admin.
+func (e *env) abortDownload(c *api.Client, partial *transfer.Partial, err error) error {
+	if e.ctx.Err() != nil {
 		err = errors.New("interrupted")
-	} else if err == nil || errors.Is(err, transfer.ErrDiffers) || partial.State.Offset == 0 {
+	} else if errors.Is(err, transfer.ErrDiffers) || partial.State.Offset == 0 {
 		partial.Remove()
 		e.deleteDownloadSnapshot(c, partial.State)
 
@@ -142,7 +238,10 @@ func (e *env) deleteDownloadSnapshot(c *api.Client, state transfer.PartialState)
 		return
 	}
 
-	err := c.DeleteSnapshot(e.ctx, state.VolumeID, state.Snapshot.ID)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(e.ctx), snapshotCleanupLimit)
+	defer cancel()
+
+	err := c.DeleteSnapshot(ctx, state.VolumeID, state.Snapshot.ID)
 	if err != nil && !errors.Is(err, api.ErrNotFound) {
 		e.note("Warning: the snapshot %s stays until it expires: %v", escapeControls(state.Snapshot.Name), err)
 	}

@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
 	"strings"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/cli/diskimage"
 	"github.com/pmsapp/pmsapp/appliance/cli/transfer"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/diskprobe"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
@@ -22,24 +25,88 @@ type imageFlags struct {
 	From   string   `help:"Fill it from this disk image or block device. Repeat the command to resume." placeholder:"FILE"`
 	Format string   `enum:",raw,qcow2,vmdk,vhd,vhdx" default:"" help:"The format of the image; by default its content tells." placeholder:"raw|qcow2|vmdk|vhd|vhdx"`
 	Allow  []string `sep:"none" help:"Let the image refer to this file or directory outside its own directory; repeat it for several." placeholder:"PATH"`
+	Force  bool     `help:"Import the image although it does not seem to be the guest's present disk."`
+	DryRun bool     `help:"Show what the image is and what speaks against it, and change nothing."`
 }
 
-// importImage creates a volume from an image, or resumes that. The size in n is 0 unless the admin has chosen one.
-func (e *env) importImage(c *api.Client, n api.NewVolume, flags imageFlags) (api.Volume, error) {
+// importImage inspects an image, and creates a volume from it or resumes that. The size and the block size in n are 0
+// unless the admin has chosen them.
+func (e *env) importImage(n api.NewVolume, flags imageFlags) error {
 	image, err := diskimage.Open(e.ctx, flags.From,
-		diskimage.Options{Format: diskimage.Format(flags.Format), Allow: flags.Allow})
+		diskimage.Options{Format: diskprobe.Format(flags.Format), Allow: flags.Allow, Force: flags.Force})
+
+	refusal, isRefused := errors.AsType[*diskimage.Refusal](err)
+	if isRefused {
+		err = cmp.Or(e.showInspection(refusal.Inspection, flags.DryRun), err)
+	}
+	if err != nil && e.ctx.Err() == nil { // The advice has names of files.
+		return errors.New(escapeControls(err.Error()))
+	}
 	if err != nil {
-		return api.Volume{}, err
+		return err
 	}
 	defer image.Close()
 
-	if n.Size, err = e.sizeForImage(n, image.Size); err != nil {
-		return api.Volume{}, err
+	err = e.showInspection(image.Inspection, flags.DryRun)
+	if err != nil {
+		return err
 	}
 
-	v, isNew, err := e.beginImport(c, api.NewImport{NewVolume: n, Source: sourceName(flags.From)})
+	n.Logical = cmp.Or(n.Logical, image.Sector)
+
+	n.Size, err = e.sizeForImage(n, image.Size)
 	if err != nil {
-		return api.Volume{}, err
+		return err
+	}
+
+	caveats := describeCaveats(image.Caveats(n.Logical))
+	if flags.DryRun {
+		e.note("The image can be imported, and nothing was changed.%s", caveats)
+		return nil
+	}
+
+	return e.call(func(c *api.Client) error {
+		v, sent, err := e.copyImage(c, api.NewImport{NewVolume: n, Source: sourceName(flags.From)}, image)
+		if err != nil {
+			return err
+		}
+
+		err = e.showCreated(v, n.Logical)
+		e.note("The %s image was imported and verified. Data sent: %s.%s", image.Format, humanize.FewBytes(sent),
+			caveats)
+
+		return err
+	})
+}
+
+// showInspection prints what a source is. That is the result of a dry run, and otherwise only a note.
+func (e *env) showInspection(in *diskprobe.Inspection, isResult bool) error {
+	var text strings.Builder
+	for _, line := range in.Lines() {
+		fmt.Fprintf(&text, "%s\t%s\n", line.Label, escapeControls(line.Text))
+	}
+
+	if isResult {
+		return e.show(in, func(w io.Writer) { fmt.Fprint(w, text.String()) })
+	}
+
+	return layOut(e.Err, text.String(), 0)
+}
+
+// describeCaveats returns a sentence that follows the verdict on an import, or "".
+func describeCaveats(caveats []string) string {
+	if len(caveats) == 0 {
+		return ""
+	}
+
+	return " Keep the original until the guest has run: " + escapeControls(strings.Join(caveats, "; ")) + "."
+}
+
+// copyImage creates the volume of an import unless it exists, and fills it. It also returns how many bytes it has sent.
+func (e *env) copyImage(c *api.Client, n api.NewImport, image *diskimage.Image) (api.Volume, int64, error) {
+	v, isNew, err := e.beginImport(c, n)
+	if err != nil {
+		return api.Volume{}, 0, err
 	}
 
 	c.Retry, c.Refused = transferRetry, 0
@@ -50,15 +117,12 @@ func (e *env) importImage(c *api.Client, n api.NewVolume, flags imageFlags) (api
 	if err != nil {
 		isTooLarge := job.Sent == 0 && transfer.HasReason(err, api.ReasonNoSpace)
 		isRefusal := isTooLarge || errors.Is(err, diskimage.ErrBadImage)
-		return api.Volume{}, e.explainUnfinished(c, v, isNew && isRefusal, err)
+		return api.Volume{}, 0, e.explainUnfinished(c, v, isNew && isRefusal, err)
 	}
 
 	v, err = c.FinishImport(e.ctx, v.ID, api.FinishImport{ImportWriter: writer, Export: n.Export, Hosts: n.Hosts})
-	if err == nil {
-		e.note("The %s image was imported and verified. Data sent: %s.", image.Format, humanize.FewBytes(job.Sent))
-	}
 
-	return v, err
+	return v, job.Sent, err
 }
 
 // note tells a person something on standard error.
@@ -98,6 +162,11 @@ func (e *env) beginImport(c *api.Client, n api.NewImport) (v api.Volume, isNew b
 	if v.Size != n.Size {
 		return v, false, fmt.Errorf("%s is an unfinished import of %s with another size: to begin again, first run "+
 			"pmsapp volume delete %s", v.Name, v.Importing.Source, v.Name)
+	}
+
+	if v.Logical != 0 && v.Logical != n.Logical { // An older leader does not report it.
+		return v, false, fmt.Errorf("%s is an unfinished import with blocks of %d bytes, and not %d: add --block %d "+
+			"to resume it, or first run pmsapp volume delete %s", v.Name, v.Logical, n.Logical, v.Logical, v.Name)
 	}
 
 	e.note("The import of %s resumes at %s, with the replicas and settings that it began with.", v.Name,

@@ -19,6 +19,7 @@ var removers = map[string]string{
 		luks.dropHeld luks.dropNote luks.removeWorkspace luks.mountState luks.renameNewFile
 		luks.keepFormerStateFile luks.removeMount luks.replaceFile`,
 	"it is in a directory that the command has made for itself, and nothing outside is replaced": `diskimage.openNBD
+		diskimage.close
 		transfer.Save transfer.publish transfer.Remove`,
 	"a pool begins empty, and leaves names that are not ours": "vfs.RemoveAll vfs.Rename",
 	"it has just made the file, under a name that was free": `cli.Run cli.newAdmin ownfile.Prepare

@@ -1,7 +1,8 @@
 // Package diskimage reads and writes the disk images of hypervisors. It handles raw images itself, and has QEMU's tools
-// qemu-img and qemu-nbd decode all other formats.
+// qemu-img and qemu-nbd decode the other formats. There are two exceptions: QEMU cannot read a VHDX with sectors of
+// 4096 bytes (vhdx_reader.go), and flushes a VMDK for each grain that it writes (vmdk_writer.go).
 //
 // An image is untrusted input. It can name other files, and QEMU opens some of them before it reports their names. So
-// this package reads those names first (references*.go), and starts QEMU only with files that it has admitted. It also
-// looks for what QEMU accepts silently: a file that is cut off reads as zeros, and so does the missing parent of a VHD.
+// package diskprobe reads those names first, and QEMU is started only with files that references.go has admitted. This
+// package also looks for what QEMU accepts silently (check_*.go): a file that is cut off reads as zeros.
 package diskimage

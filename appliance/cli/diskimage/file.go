@@ -12,10 +12,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pmsapp/pmsapp/internal/diskprobe"
 	"github.com/pmsapp/pmsapp/internal/exclusive"
 )
 
-// headSize is how much of a file's beginning is read to recognize its format, in bytes.
+// headSize is how much of a file's beginning is kept for the checks of its format, in bytes.
 const headSize = 4096
 
 // file is one of the files of an image, open for reading.
@@ -29,6 +30,11 @@ type file struct {
 }
 
 func (f *file) String() string { return strconv.Quote(f.path) }
+
+// probe returns the file as package diskprobe reads it.
+func (f *file) probe() diskprobe.File {
+	return diskprobe.File{Name: filepath.Base(f.path), Size: f.size, Content: f}
+}
 
 // openFile opens a regular file or a block device, unless somebody is writing to it. The path is resolved.
 func openFile(path string, writers writers) (*file, error) {
@@ -68,7 +74,7 @@ func (f *file) readEnds() (err error) {
 		return err
 	}
 
-	f.tail, err = f.bytesAt(max(f.size-SectorSize, 0), min(f.size, SectorSize))
+	f.tail, err = f.bytesAt(max(f.size-diskprobe.SectorSize, 0), min(f.size, diskprobe.SectorSize))
 
 	return err
 }

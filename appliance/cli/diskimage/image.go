@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pmsapp/pmsapp/internal/diskprobe"
 	"github.com/pmsapp/pmsapp/internal/sparse"
 )
 
@@ -17,8 +19,9 @@ const readSize = 1 << 20
 
 // Options are what the admin has said about an image.
 type Options struct {
-	Format Format   // empty: the content tells
-	Allow  []string // files and directories outside its own directory that the image may refer to
+	Format diskprobe.Format // empty: the content tells
+	Force  bool             // overrides the objections of the inspection
+	Allow  []string         // files and directories outside its own directory that the image may refer to
 }
 
 // Estimate says how much an image has, in bytes.
@@ -29,18 +32,19 @@ type Estimate struct {
 
 // Image is a disk image that is open for reading. It is not safe for concurrent use.
 type Image struct {
-	Format   Format
-	Size     int64 // of the disk, in bytes
+	*diskprobe.Inspection
 	Estimate Estimate
 
 	chain   chain
 	content io.ReaderAt
-	server  *nbdDisk // nil for a raw image
+	server  *nbdDisk  // nil unless QEMU decodes the image
+	vhdx    *vhdxDisk // nil unless this package does
 }
 
-// Open opens an image, and checks that it is complete and not in use.
+// Open opens and inspects an image, and checks that it is complete and not in use. If an objection stands, the error is
+// a *Refusal.
 func Open(ctx context.Context, path string, options Options) (*Image, error) {
-	m := &Image{}
+	m := &Image{chain: chain{writers: findWriters()}}
 
 	err := m.chain.load(path, options)
 	if err == nil {
@@ -49,6 +53,8 @@ func Open(ctx context.Context, path string, options Options) (*Image, error) {
 	if err == nil && m.Size <= 0 {
 		err = badImage("%q is empty", path)
 	}
+
+	err = m.chain.explain(err)
 	if err == nil {
 		err = m.measure(ctx)
 	}
@@ -63,29 +69,60 @@ func Open(ctx context.Context, path string, options Options) (*Image, error) {
 
 func (m *Image) openContent(ctx context.Context) (err error) {
 	top := m.chain.layers[0]
-	m.Format = top.format
-	if top.format == Raw {
-		m.content, m.Size = top.file, top.file.size
+	m.Inspection = m.chain.inspection
+
+	size := top.header.Size
+	switch {
+	case top.format == diskprobe.Raw:
+		m.content = top.file
 		return nil
+	case top.format == diskprobe.VHDX && top.header.Sector == diskprobe.LargeSectorSize:
+		m.vhdx, err = openVHDX(top.file, top.header)
+		m.content = m.vhdx
+	default:
+		size, err = m.startQEMU(ctx)
+	}
+
+	if err != nil {
+		return err
+	}
+
+	isKnown := slices.ContainsFunc(m.Objections, func(o diskprobe.Objection) bool {
+		return o.Kind == diskprobe.WrongSize
+	})
+	if top.format == diskprobe.VMDK && top.header.Size != 0 && top.header.Size != size && !isKnown {
+		m.ObjectToSize(top.file.probe().Name, size, top.header.Size)
+	}
+
+	m.ReadDisk(diskprobe.File{Size: size, Content: m.content})
+
+	return nil
+}
+
+// startQEMU has QEMU check and serve the image, and returns the size of the disk.
+func (m *Image) startQEMU(ctx context.Context) (size int64, err error) {
+	err = m.chain.describeLayers()
+	if err != nil {
+		return 0, err
 	}
 
 	for i := len(m.chain.layers) - 1; i >= 0; i-- { // parents first, so that the error names the right file
 		if err := m.chain.checkLayer(ctx, i); err != nil {
-			return err
+			return 0, err
 		}
 	}
 
 	m.server, err = openNBD(ctx, "--read-only", m.chain.spec(0))
 	if errors.Is(err, ErrNoQEMU) {
-		return err
+		return 0, err
 	}
 	if err != nil {
-		return badImage("QEMU cannot open %s: %.400s", top.file, err)
+		return 0, badImage("QEMU cannot open %s: %.400s", m.chain.layers[0].file, err)
 	}
 
-	m.content, m.Size = m.server, m.server.size
+	m.content = m.server
 
-	return nil
+	return m.server.size, nil
 }
 
 // measure sets the Estimate. On the way, eachExtent finds data that lies beyond the end of its file.
@@ -96,7 +133,7 @@ func (m *Image) measure(ctx context.Context) error {
 	})
 
 	m.Estimate.Data = m.Estimate.Read
-	if m.Format == VHDX { // QEMU reports no holes in this format.
+	if m.Format == diskprobe.VHDX { // QEMU reports no holes in this format.
 		m.Estimate.Data = min(m.Estimate.Data, m.chain.layers[0].file.size)
 	}
 
@@ -107,6 +144,10 @@ func (m *Image) measure(ctx context.Context) error {
 func (m *Image) eachExtent(ctx context.Context, from int64, fn func(start, end int64) error) error {
 	if from >= m.Size {
 		return nil
+	}
+
+	if m.vhdx != nil {
+		return m.vhdx.eachExtent(from, fn)
 	}
 
 	if m.server == nil {
@@ -123,7 +164,8 @@ func (m *Image) eachExtent(ctx context.Context, from int64, fn func(start, end i
 
 		// QEMU reads a raw file in whole sectors, and does not say in which of several extents an offset is.
 		holder := cmp.Or(l.dataFile, l.file)
-		if x.Data && x.Offset != nil && l.format != Raw && l.extents == 0 && *x.Offset+x.Length > holder.size {
+		hasOneFile := l.format != diskprobe.Raw && len(l.extents) == 0
+		if x.Data && x.Offset != nil && hasOneFile && *x.Offset+x.Length > holder.size {
 			return holder.errCutOff()
 		}
 

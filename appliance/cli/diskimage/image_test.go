@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,17 +13,18 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pmsapp/pmsapp/internal/diskprobe"
 	"github.com/pmsapp/pmsapp/internal/seed"
 )
 
-const testDiskSize = 4<<20 + SectorSize
+const testDiskSize = 4<<20 + diskprobe.SectorSize
 
 // writeDisk writes a raw image with data at its beginning, in its middle and at its end, and returns its content.
 func writeDisk(t *testing.T, path string) []byte {
 	random := seed.Rand(t)
 
 	disk := make([]byte, testDiskSize)
-	for _, start := range []int{0, 2<<20 + 7*SectorSize, testDiskSize - 200_000} {
+	for _, start := range []int{0, 2<<20 + 7*diskprobe.SectorSize, testDiskSize - 200_000} {
 		for i := range 200_000 {
 			disk[start+i] = byte(random.IntN(16))
 		}
@@ -127,16 +129,75 @@ func TestSnapshotIsReadWithItsParents(t *testing.T) {
 	dir := t.TempDir()
 	want := writeDisk(t, filepath.Join(dir, "disk"))
 	qemuImg(t, dir, "convert -f raw -O vmdk disk base.vmdk")
-	qemuImg(t, dir, "create -f vmdk -F vmdk -b base.vmdk child.vmdk")
-	qemuImg(t, dir, "create -f qcow2 -F vmdk -b child.vmdk grandchild.qcow2")
-	qemuImg(t, dir, "create -f qcow2 -F raw -b disk overlay.qcow2")
 
-	for _, name := range []string{"child.vmdk", "grandchild.qcow2", "overlay.qcow2"} {
+	for _, arguments := range []string{"-f vmdk -F vmdk -b base.vmdk child.vmdk",
+		"-f qcow2 -F vmdk -b child.vmdk grandchild.qcow2", "-f qcow2 -F raw -b disk overlay.qcow2"} {
+		qemuImg(t, dir, "create "+arguments)
+		name := arguments[strings.LastIndex(arguments, " ")+1:]
+
 		got, err := readDisk(t, filepath.Join(dir, name))
 		if err != nil || !bytes.Equal(got, want) {
 			t.Errorf("%s: got %d bytes and the error %v, want the %d bytes of the disk", name, len(got), err, len(want))
 		}
 	}
+}
+
+func TestNamesThatAreNotUTF8AreRead(t *testing.T) {
+	dir := t.TempDir()
+	want := writeDisk(t, filepath.Join(dir, "B\xfcro"))
+	qemuImg(t, dir, "create -f qcow2 -F raw -b B\xfcro B\xfcro.qcow2")
+
+	got, err := readDisk(t, filepath.Join(dir, "B\xfcro.qcow2"))
+	if err != nil || !bytes.Equal(got, want) {
+		t.Errorf("got %d bytes and the error %v, want the %d bytes of the disk", len(got), err, len(want))
+	}
+}
+
+// QEMU writes only sectors of 512 bytes, so the reader is tested with those. The disk has several chunks.
+func TestOwnReaderOfVHDXFindsWhatQEMUHasWritten(t *testing.T) {
+	dir := t.TempDir()
+	qemuImg(t, dir, "create -f vhdx -o block_size=1M,block_state_zero=on disk.vhdx 9G")
+
+	path, written := filepath.Join(dir, "disk.vhdx"), []int64{0, 4<<30 - 512, 8<<30 + 1<<20, 9<<30 - 1024}
+	piece := func(off int64) []byte { return fmt.Appendf(nil, "%1024d", off) }
+
+	writer, err := OpenWriter(t.Context(), path, diskprobe.VHDX)
+	for _, off := range written {
+		if err == nil {
+			_, err = writer.WriteAt(piece(off), off)
+		}
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	closeErr := writer.Close()
+
+	f, err := openFile(path, nil)
+	if err != nil || closeErr != nil {
+		t.Fatalf("got %v and %v, want the image closed and open again", closeErr, err)
+	}
+	defer f.Close()
+
+	header := diskprobe.ReadHeader(f.probe(), diskprobe.VHDX)
+
+	disk, err := openVHDX(f, header)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, off := range written {
+		got := make([]byte, 1024)
+
+		_, err := disk.ReadAt(got, off)
+		if err != nil || !bytes.Equal(got, piece(off)) {
+			t.Errorf("at %d: got %q and %v, want that number", off, bytes.TrimSpace(got), err)
+		}
+	}
+
+	f.size -= 1 << 20
+	_, err = openVHDX(f, header)
+	wantRefusal(t, err, "cut off")
 }
 
 func TestVHDKeepsSectorsAfterItsLastCylinder(t *testing.T) {

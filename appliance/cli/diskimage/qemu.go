@@ -86,10 +86,7 @@ func (c *chain) checkLayer(ctx context.Context, i int) error {
 		return nil
 	}
 
-	advice := "if it is cut off, copy it again; qemu-img check -r all may repair a copy of it"
-	if c.layers[i].format == VHDX {
-		advice += "; if it is a differencing disk, " + mergeAdvice
-	}
+	const advice = "if it is cut off, copy it again; qemu-img check -r all may repair a copy of it"
 
 	return cmp.Or(ctx.Err(), badImage("%s is damaged, cut off or not supported (%.400s): %s", c.layers[i].file,
 		q.failure(err), advice))

@@ -9,9 +9,26 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pmsapp/pmsapp/internal/diskprobe"
 )
 
 // The images in this file are made by hand. They are refused before QEMU would be started.
+
+// These are offsets of fields in headers, and values for them.
+const (
+	qcow2Version      = 4
+	qcow2ParentOffset = 8
+	qcow2ParentLength = 16
+	qcow2ClusterBits  = 20
+	qcow2Incompatible = 72
+	qcow2HeaderLength = 100
+	qcow2HasDataFile  = 1 << 2
+	qcow2DataFileName = 0x44415441
+
+	vmdkDescriptorOffset = 28
+	vhdDifferencing      = 4
+)
 
 func writeFile(t testing.TB, path, content string) string {
 	t.Helper()
@@ -33,7 +50,7 @@ func qcow2With(parent, dataFile string) string {
 	const headerLength, nameOffset = 104, 1024
 
 	b, order := make([]byte, 4096), binary.BigEndian
-	copy(b, qcow2Magic)
+	copy(b, diskprobe.QCOW2Magic)
 	order.PutUint32(b[qcow2Version:], 3)
 	order.PutUint32(b[qcow2ClusterBits:], 12)
 	order.PutUint32(b[qcow2HeaderLength:], headerLength)
@@ -56,20 +73,20 @@ func qcow2With(parent, dataFile string) string {
 func sparseVMDK(capacity uint64, descriptor string) string {
 	const sectors = 128
 
-	b := make([]byte, sectors*SectorSize)
-	copy(b, vmdkSparseMagic)
+	b := make([]byte, sectors*diskprobe.SectorSize)
+	copy(b, diskprobe.VMDKSparseMagic)
 	binary.LittleEndian.PutUint64(b[vmdkCapacity:], capacity)
 	binary.LittleEndian.PutUint64(b[vmdkGrain:], sectors)
 	binary.LittleEndian.PutUint64(b[vmdkDescriptorOffset:], 1)
 	binary.LittleEndian.PutUint64(b[vmdkOverhead:], sectors)
-	copy(b[SectorSize:], descriptor)
+	copy(b[diskprobe.SectorSize:], descriptor)
 
 	return string(b)
 }
 
 func vhdFooter(kind uint32, size uint64) string {
-	b := make([]byte, SectorSize)
-	copy(b, vhdMagic)
+	b := make([]byte, diskprobe.SectorSize)
+	copy(b, diskprobe.VHDMagic)
 	binary.BigEndian.PutUint32(b[vhdType:], kind)
 	binary.BigEndian.PutUint64(b[vhdSize:], size)
 
@@ -81,7 +98,7 @@ func load(path string, options Options) error {
 	var c chain
 	defer c.close()
 
-	return c.load(path, options)
+	return c.explain(c.load(path, options))
 }
 
 func wantRefusal(t *testing.T, err error, words string) {
@@ -103,7 +120,7 @@ func referrers() map[string]func(name string) string {
 		"extent of VMFS":       func(name string) string { return descriptor(`RW 1 VMFS "` + name + `"`) },
 		"sparse extent":        func(name string) string { return descriptor(`RW 1 SPARSE "` + name + `"`) },
 		"parent of a descriptor": func(name string) string {
-			return descriptor(append(parentLines(name), `RW 1 FLAT "own" 0`)...)
+			return descriptor(append(parentLines(name), `RW 1 FLAT "extent" 0`)...)
 		},
 		"parent of a sparse VMDK": func(name string) string { return sparseVMDK(1, descriptor(parentLines(name)...)) },
 	}
@@ -111,7 +128,7 @@ func referrers() map[string]func(name string) string {
 
 // nameFor returns a file name with the ending that suits an image.
 func nameFor(content string) string {
-	if strings.HasPrefix(content, qcow2Magic) {
+	if strings.HasPrefix(content, diskprobe.QCOW2Magic) {
 		return "image.qcow2"
 	}
 
@@ -125,7 +142,7 @@ func TestBaseOfSnapshotIsImportedOnlyOnRequest(t *testing.T) {
 
 	wantRefusal(t, load(base, Options{}), "vm1-000001.vmdk")
 
-	if err := load(base, Options{Format: VMDK}); err != nil {
+	if err := load(base, Options{Format: diskprobe.VMDK}); err != nil {
 		t.Errorf("with the format: got %v, want it accepted", err)
 	}
 }
@@ -136,7 +153,7 @@ func TestOnlyNewestStateOfVMwareDiskIsImported(t *testing.T) {
 		return sparseVMDK(1, descriptor("parentCID=1", `parentFileNameHint="`+parent+`"`))
 	}
 
-	writeFile(t, filepath.Join(dir, "vm1-flat.vmdk"), strings.Repeat("x", SectorSize))
+	writeFile(t, filepath.Join(dir, "vm1-flat.vmdk"), strings.Repeat("x", diskprobe.SectorSize))
 	writeFile(t, filepath.Join(dir, "vm1.vmdk"), descriptor(`RW 1 VMFS "vm1-flat.vmdk"`))
 	writeFile(t, filepath.Join(dir, "vm1-000002.vmdk"), snapshotOf("vm1.vmdk"))
 	writeFile(t, filepath.Join(dir, "vm1-000001.vmdk"), snapshotOf("vm1-000002.vmdk"))
@@ -155,6 +172,7 @@ func TestImageReadsNothingOutsideItsDirectory(t *testing.T) {
 	harmless := sparseVMDK(1, descriptor("parentCID=ffffffff"))
 	outside := writeFile(t, filepath.Join(top, "guest-other", "disk"), harmless)
 	home := filepath.Dir(writeFile(t, filepath.Join(top, "guest", "own"), harmless))
+	writeFile(t, filepath.Join(home, "extent"), harmless)
 
 	err := errors.Join(os.Symlink(outside, filepath.Join(home, "link")),
 		os.Symlink(filepath.Dir(outside), filepath.Join(home, "door")), unix.Mkfifo(filepath.Join(home, "pipe"), 0o600))
@@ -186,27 +204,71 @@ func TestImageReadsNothingOutsideItsDirectory(t *testing.T) {
 				}
 			}
 
-			for _, name := range []string{"nbd:unix:socket", "file:own", "json:{}", `C:\disks\own`} {
+			for _, name := range []string{"nbd:unix:socket", "file:own", "json:{}", "https://host/own"} {
 				wantRefusal(t, try(name, top), "a URL")
 			}
 
 			wantRefusal(t, try("pipe"), "no ordinary file beside it")
 			wantRefusal(t, try("gone"), "missing")
 
-			if err := try("own"); err != nil {
-				t.Errorf("a file beside the image: got %v, want it accepted", err)
+			for _, name := range []string{"own", "/gone/own", "../gone/own", `C:\disks\OWN`, `\\nas\vms\own`,
+				"[datastore 1] own"} {
+				err := try(name)
+				if err != nil {
+					t.Errorf("%s: got %v, want the file of that name beside the image", name, err)
+				}
 			}
 		})
 	}
 }
 
+func TestFileOfTheSameNameElsewhereIsNotReadUnasked(t *testing.T) {
+	top := t.TempDir()
+	original := writeFile(t, filepath.Join(top, "old", "flat"), strings.Repeat("o", diskprobe.SectorSize))
+	copied := writeFile(t, filepath.Join(top, "new", "flat"), strings.Repeat("c", diskprobe.SectorSize))
+	image := writeFile(t, filepath.Join(top, "new", "disk.vmdk"), descriptor(`RW 1 VMFS "`+original+`"`))
+
+	wantExtent := func(want string, allow ...string) {
+		t.Helper()
+
+		var c chain
+		defer c.close()
+
+		err := c.load(image, Options{Allow: allow})
+		if err != nil || c.layers[0].extents[0].path != want {
+			t.Errorf("with --allow %q: got the files %v and %v, want the extent %s", allow, c.files, err, want)
+		}
+	}
+
+	wantExtent(copied)
+	wantExtent(original, original)
+
+	writeFile(t, copied, strings.Repeat("c", 2*diskprobe.SectorSize))
+	wantRefusal(t, load(image, Options{}), "--allow "+original+" for the first, or --allow "+copied)
+	wantExtent(copied, copied)
+}
+
+func TestEncryptedParentIsRefusedWhateverFormatIsNamed(t *testing.T) {
+	dir := t.TempDir()
+	writeFile(t, filepath.Join(dir, "base.vmdk"), sparseVMDK(1, descriptor("parentCID=ffffffff", `encryptionKeys="k"`)))
+	child := writeFile(t, filepath.Join(dir, "child.vmdk"),
+		sparseVMDK(1, descriptor("parentCID=1", `parentFileNameHint="base.vmdk"`)))
+
+	wantRefusal(t, load(child, Options{Format: diskprobe.VMDK}), `"base.vmdk" is encrypted`)
+
+	err := load(child, Options{Force: true})
+	if err != nil {
+		t.Errorf("with force: got %v, want it accepted", err)
+	}
+}
+
 func TestBadImagesAreRefusedWithTheirCause(t *testing.T) {
-	sector := strings.Repeat("x", SectorSize)
-	hiddenExtent := sparseVMDK(0, descriptor(`RW 1 FLAT "../other" 0`))
+	sector := strings.Repeat("x", diskprobe.SectorSize)
+	hiddenExtent := sparseVMDK(0, descriptor("parentCID=ffffffff", `RW 1 FLAT "../other" 0`))
 
 	for _, c := range []struct{ name, content, message string }{
 		{"loop.qcow2", qcow2With("loop.qcow2", ""), "its own parent"},
-		{"short.qcow2", qcow2Magic, "cut off"},
+		{"short.qcow2", diskprobe.QCOW2Magic, "cut off"},
 		{"zeros.qcow2", sector, "is no qcow2 image"},
 		{"guest.raw", qcow2With("flat", ""), "--format raw"},
 		{"guest-flat.vmdk", qcow2With("flat", ""), "--format raw"},
@@ -216,7 +278,6 @@ func TestBadImagesAreRefusedWithTheirCause(t *testing.T) {
 		{"no-extent.vmdk", descriptor(), "cut off"},
 		{"two-lines.vmdk", descriptor(`RW 1 FLAT "flat" 0`, "RW", `1 FLAT "../other" 0`), "damaged"},
 		{"skipped.vmdk", descriptor(`RW 1 FLAT "flat" 0`, `RDONLY 1 FLAT "flat" 0`), "not supported"},
-		{"cut-name.vmdk", descriptor(`RW 1 VMFS "` + strings.Repeat("./", 254) + `éab"`), "damaged"},
 		{"raw-device.vmdk", descriptor(`RW 1 VMFSRDM "flat"`), "not supported"},
 		{"no-capacity.vmdk", hiddenExtent, "no capacity"},
 		{"nested.vmdk", descriptor(`RW 1 SPARSE "hidden"`), "no capacity"},
@@ -225,7 +286,7 @@ func TestBadImagesAreRefusedWithTheirCause(t *testing.T) {
 		{"half-grain.vmdk", sparseVMDK(1, descriptor("parentCID=ffffffff")) + sector, "cut off"},
 		{"child.vhd", vhdFooter(vhdDifferencing, 0) + vhdFooter(vhdDifferencing, 0), "differencing"},
 		{"no-footer.vhd", vhdFooter(3, 0) + sector, "cut off"},
-		{"short-fixed.vhd", sector + vhdFooter(vhdFixed, 2*SectorSize), "cut off"},
+		{"short-fixed.vhd", sector + vhdFooter(vhdFixed, 2*diskprobe.SectorSize), "cut off"},
 		{"guest.ova", sector[:257] + "ustar" + sector, "tar -xf"},
 		{"guest.img.xz", "\xfd7zXZ\x00" + sector, "xz -dk"},
 	} {
@@ -248,7 +309,8 @@ func FuzzLoad(f *testing.F) {
 	f.Fuzz(func(t *testing.T, content string) {
 		top := t.TempDir()
 		writeFile(t, filepath.Join(top, "other"), "secret")
-		home := filepath.Dir(writeFile(t, filepath.Join(top, "home", "own"), strings.Repeat("x", SectorSize)))
+		writeFile(t, filepath.Join(top, "home", "extent"), strings.Repeat("x", diskprobe.SectorSize))
+		home := filepath.Dir(writeFile(t, filepath.Join(top, "home", "own"), strings.Repeat("x", diskprobe.SectorSize)))
 
 		var c chain
 		defer c.close()

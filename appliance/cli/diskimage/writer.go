@@ -7,9 +7,12 @@ import (
 	"io"
 	"os"
 	"strconv"
+
+	"github.com/pmsapp/pmsapp/internal/diskprobe"
 )
 
-// Writer writes the disk of an image. It is not safe for concurrent use.
+// Writer writes the disk of an image. After a crash the image has all that was written before the last Sync.
+// It is not safe for concurrent use.
 type Writer interface {
 	io.WriterAt
 	io.Closer
@@ -17,13 +20,13 @@ type Writer interface {
 }
 
 // Create makes an image whose disk has this size, and reads as zeros. The path is absolute.
-func Create(ctx context.Context, path string, format Format, size int64) error {
-	if format == Raw {
+func Create(ctx context.Context, path string, format diskprobe.Format, size int64) error {
+	if format == diskprobe.Raw {
 		return cmp.Or(os.WriteFile(path, nil, 0o600), os.Truncate(path, size))
 	}
 
-	args := []string{"create", "-q", "-f", format.driver()}
-	if format == VHD { // Otherwise the size would be rounded to cylinders.
+	args := []string{"create", "-q", "-f", driverOf(format)}
+	if format == diskprobe.VHD { // Otherwise the size would be rounded to cylinders.
 		args = append(args, "-o", "force_size=on")
 	}
 
@@ -40,10 +43,21 @@ func Create(ctx context.Context, path string, format Format, size int64) error {
 }
 
 // OpenWriter opens an image that Create has made.
-func OpenWriter(ctx context.Context, path string, format Format) (Writer, error) {
-	if format == Raw {
-		return os.OpenFile(path, os.O_WRONLY, 0)
+func OpenWriter(ctx context.Context, path string, format diskprobe.Format) (Writer, error) {
+	if format != diskprobe.Raw && format != diskprobe.VMDK {
+		return openNBD(ctx, "--cache=writeback", "--format", driverOf(format), path)
 	}
 
-	return openNBD(ctx, "--cache=writeback", "--format", format.driver(), path)
+	f, err := os.OpenFile(path, os.O_RDWR, 0)
+	if err != nil || format == diskprobe.Raw {
+		return f, err
+	}
+
+	writer, err := newVMDKWriter(f)
+	if err != nil {
+		f.Close()
+		return nil, fmt.Errorf("reading the image %q: %w", path, err)
+	}
+
+	return writer, nil
 }

@@ -27,15 +27,21 @@ type Download struct {
 	Partial  *Partial // with a State
 	Progress Progress
 
+	blockWriter
+	saved time.Time // when the state was last saved
+}
+
+// blockWriter writes received bytes in ascending order, and advances the offset and the checksum of a state.
+type blockWriter struct {
 	writer diskimage.Writer
-	saved  time.Time // when the state was last saved
-	// block has the received bytes of the block at Partial.State.Offset, if that is incomplete. A node sends whole
+	state  *PartialState
+	// block has the received bytes of the block at state.Offset, if that is incomplete. A node sends whole
 	// sectors, but the checksum needs whole blocks.
 	block []byte
 }
 
 // Run copies what the image lacks, reads it back, and gives it its final name.
-func (d *Download) Run(ctx context.Context) (err error) {
+func (d *Download) Run(ctx context.Context) error {
 	state, path := &d.Partial.State, d.Partial.imagePath()
 
 	if state.Offset == 0 {
@@ -44,10 +50,12 @@ func (d *Download) Run(ctx context.Context) (err error) {
 		}
 	}
 
-	if d.writer, err = diskimage.OpenWriter(ctx, path, state.Format); err != nil {
+	writer, err := diskimage.OpenWriter(ctx, path, state.Format)
+	if err != nil {
 		return err
 	}
 
+	d.blockWriter = blockWriter{writer: writer, state: state}
 	err = d.receive(ctx)
 	saveErr := d.save()
 	if err := cmp.Or(err, saveErr, d.writer.Close()); err != nil {
@@ -89,14 +97,14 @@ func (d *Download) receive(ctx context.Context) error {
 	return nil
 }
 
-// add writes the whole blocks of some received bytes, and keeps the rest in d.block.
-func (d *Download) add(off int64, b []byte) error {
-	state := &d.Partial.State
+// add writes the whole blocks of some received bytes, and keeps the rest in w.block.
+func (w *blockWriter) add(off int64, b []byte) error {
+	state := w.state
 
 	for len(b) > 0 {
 		start := off / sparse.Block * sparse.Block
 		if start != state.Offset {
-			if err := d.writeIncompleteBlock(); err != nil {
+			if err := w.writeIncompleteBlock(); err != nil {
 				return err
 			}
 
@@ -105,15 +113,15 @@ func (d *Download) add(off int64, b []byte) error {
 
 		length := len(b) / sparse.Block * sparse.Block
 		if off == start && length > 0 {
-			if err := d.write(b[:length]); err != nil {
+			if err := w.write(b[:length]); err != nil {
 				return err
 			}
 		} else {
-			if d.block == nil {
-				d.block = make([]byte, min(sparse.Block, state.Snapshot.Size-start))
+			if w.block == nil {
+				w.block = make([]byte, min(sparse.Block, state.Snapshot.Size-start))
 			}
 
-			length = copy(d.block[off-start:], b)
+			length = copy(w.block[off-start:], b)
 			if length == 0 {
 				return api.Errorf(api.ErrInternal, "", "the node has sent data beyond the end of the snapshot")
 			}
@@ -125,19 +133,19 @@ func (d *Download) add(off int64, b []byte) error {
 	return nil
 }
 
-func (d *Download) writeIncompleteBlock() error {
-	block := d.block
-	d.block = nil
+func (w *blockWriter) writeIncompleteBlock() error {
+	block := w.block
+	w.block = nil
 
-	return d.write(block)
+	return w.write(block)
 }
 
 // write writes bytes at the state's offset, and advances that.
-func (d *Download) write(b []byte) error {
-	state := &d.Partial.State
+func (w *blockWriter) write(b []byte) error {
+	state := w.state
 
 	for off, run := range sparse.Runs(state.Offset, b) {
-		if _, err := d.writer.WriteAt(run, off); err != nil {
+		if _, err := w.writer.WriteAt(run, off); err != nil {
 			return fmt.Errorf("writing the image: %w", err)
 		}
 	}
@@ -159,29 +167,39 @@ func (d *Download) save() error {
 	return d.Partial.Save()
 }
 
-// verify reads the image as an import would, and compares it with what was received.
+// verify compares the image with what was received.
 func (d *Download) verify(ctx context.Context) error {
+	var sum sparse.Checksum
+
+	err := d.readBack(ctx, Verifying, func(off int64, piece []byte) { sum = sum.With(off, piece) })
+	if err == nil && sum != d.Partial.State.Checksum {
+		return ErrDiffers
+	}
+
+	return err
+}
+
+// readBack reads the image as an import would.
+func (d *Download) readBack(ctx context.Context, phase Phase, fn func(off int64, piece []byte)) error {
 	state := d.Partial.State
 
-	image, err := diskimage.Open(ctx, d.Partial.imagePath(), diskimage.Options{Format: state.Format})
+	// The volume may have any content, so nothing in it is an objection.
+	image, err := diskimage.Open(ctx, d.Partial.imagePath(), diskimage.Options{Format: state.Format, Force: true})
 	if err != nil {
 		return explainReadBack(err)
 	}
 	defer image.Close()
 
-	var sum sparse.Checksum
-
-	err = image.Read(ctx, 0, image.Size, func(off int64, piece []byte) error {
-		sum = sum.With(off, piece)
-		d.Progress(Verifying, off+int64(len(piece)), image.Size)
-
-		return nil
-	})
-	if err == nil && (sum != state.Checksum || image.Size != state.Snapshot.Size) {
+	if image.Size != state.Snapshot.Size {
 		return ErrDiffers
 	}
 
-	return explainReadBack(err)
+	return explainReadBack(image.Read(ctx, 0, image.Size, func(off int64, piece []byte) error {
+		fn(off, piece)
+		d.Progress(phase, off+int64(len(piece)), image.Size)
+
+		return nil
+	}))
 }
 
 func explainReadBack(err error) error {

@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/pmsapp/pmsapp/appliance/cli/diskimage"
+	"github.com/pmsapp/pmsapp/internal/diskprobe"
 	"github.com/pmsapp/pmsapp/internal/exclusive"
 	"github.com/pmsapp/pmsapp/internal/sparse"
 )
@@ -33,7 +33,7 @@ type Partial struct {
 type PartialState struct {
 	VolumeID string           `json:"volume"`
 	Snapshot PartialSnapshot  `json:"snapshot"`
-	Format   diskimage.Format `json:"format"`
+	Format   diskprobe.Format `json:"format"`
 	Offset   int64            `json:"offset"`   // the image durably has all bytes before it
 	Checksum sparse.Checksum  `json:"checksum"` // of these bytes
 }

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/pmsapp/pmsapp/appliance/cli/diskimage"
+	"github.com/pmsapp/pmsapp/internal/diskprobe"
 	"github.com/pmsapp/pmsapp/internal/seed"
 	"github.com/pmsapp/pmsapp/internal/sparse"
 )
@@ -20,20 +20,27 @@ type snapshot struct {
 	random  *rand.Rand
 	cutAt   int64 // the connection is lost at this offset; 0: never
 	began   int64 // the offset of the last call
+	format  diskprobe.Format
 }
 
 func newSnapshot(t *testing.T) *snapshot {
-	return &snapshot{content: append(newImage(t), make([]byte, 100)...), random: seed.Rand(t)}
+	return &snapshot{content: append(newImage(t), make([]byte, 100)...), random: seed.Rand(t),
+		format: diskprobe.Raw}
 }
 
-func (s *snapshot) ReadSnapshot(_ context.Context, _, _ string, off, _ int64, fn func(int64, []byte) error) (int64,
+func (s *snapshot) ReadSnapshot(_ context.Context, _, _ string, off, length int64, fn func(int64, []byte) error) (int64,
 	error) {
-	for s.began = off; off < diskSize; {
+	end := int64(diskSize)
+	if length >= 0 {
+		end = off + length
+	}
+
+	for s.began = off; off < end; {
 		if s.cutAt > 0 && off >= s.cutAt {
 			return off, errCut
 		}
 
-		part := s.content[off:min(off+512*(1+s.random.Int64N(20)), diskSize)]
+		part := s.content[off:min(off+512*(1+s.random.Int64N(20)), end)]
 		if !sparse.IsZero(part) {
 			if err := fn(off, part); err != nil {
 				return off, err
@@ -55,7 +62,7 @@ func (s *snapshot) download(t *testing.T, file string) error {
 	defer partial.Close()
 
 	if partial.State.VolumeID == "" {
-		partial.State = PartialState{VolumeID: "vm1", Format: diskimage.Raw, Snapshot: PartialSnapshot{Size: diskSize}}
+		partial.State = PartialState{VolumeID: "vm1", Format: s.format, Snapshot: PartialSnapshot{Size: diskSize}}
 	}
 
 	job := Download{Cluster: s, Partial: partial, Progress: func(Phase, int64, int64) {}}

@@ -29,7 +29,7 @@ type Phase string
 
 // These are the phases.
 const (
-	Comparing Phase = "comparing" // reads the part of the image that an earlier command has imported
+	Comparing Phase = "comparing" // reads the part of the image that an earlier command has transferred
 	Measuring Phase = "measuring" // counts the data of the image, because its estimate does not fit
 	Copying   Phase = "copying"
 	Verifying Phase = "verifying"

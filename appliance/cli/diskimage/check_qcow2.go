@@ -3,39 +3,48 @@ package diskimage
 import (
 	"encoding/binary"
 	"slices"
-)
 
-// These are further offsets of fields in the header of a qcow2 image.
-const (
-	qcow2L1Entries = 36
-	qcow2L1Offset  = 40
+	"github.com/pmsapp/pmsapp/internal/diskprobe"
 )
 
 const (
-	qcow2MinClusterBits = 9
-	qcow2MaxL1Entries   = 4 << 20
-	qcow2OffsetMask     = 0x00ff_ffff_ffff_fe00 // of an entry of the L1 table
-	qcow2Compressed     = 1 << 62               // a bit of an entry of an L2 table
-	qcow2ExtendedL2     = 1 << 4                // a bit of the incompatible features: such entries have 16 bytes
+	qcow2OffsetMask = 0x00ff_ffff_ffff_fe00 // of an entry of the L1 table
+	qcow2Compressed = 1 << 62               // a bit of an entry of an L2 table
 )
+
+// openQCOW2 checks a qcow2 image, and opens its data file if it has one.
+func (c *chain) openQCOW2(l *layer) (err error) {
+	f, header := l.file, l.header.QCOW2
+
+	switch {
+	case f.size < diskprobe.SectorSize:
+		return f.errCutOff()
+	case !header.IsValid:
+		return badImage("%s is damaged or cut off, or has an unknown version of qcow2", f)
+	case l.header.IsEncrypted:
+		return badImage("%s is encrypted: decrypt it with qemu-img convert first", f)
+	}
+
+	err = checkQCOW2Tables(f, header)
+	if err == nil && header.HasDataFile {
+		l.dataFile, _, err = c.openReference(f, "data file", header.DataFile)
+	}
+
+	return err
+}
 
 // checkQCOW2Tables returns an error if a table or a compressed cluster reaches beyond the end of the file. `qemu-img
 // check` accepts that if less than a cluster is missing, and the image then reads as another disk.
-func checkQCOW2Tables(f *file, clusterBits uint32, features uint64) error {
-	order := binary.BigEndian
+func checkQCOW2Tables(f *file, header diskprobe.QCOW2Header) error {
+	order, clusterBits := binary.BigEndian, header.ClusterBits
 
-	entries := order.Uint32(f.head[qcow2L1Entries:])
-	if entries > qcow2MaxL1Entries || clusterBits < qcow2MinClusterBits {
-		return badImage("%s is damaged: its header is not valid", f)
-	}
-
-	l1, err := f.bytesAt(int64(order.Uint64(f.head[qcow2L1Offset:])), 8*int64(entries))
+	l1, err := f.bytesAt(header.L1Offset, 8*header.L1Entries)
 	if err != nil {
 		return err
 	}
 
 	entrySize := 8
-	if features&qcow2ExtendedL2 != 0 {
+	if header.HasExtendedL2 {
 		entrySize = 16
 	}
 
@@ -77,5 +86,5 @@ func lastCompressedSector(entry uint64, clusterBits uint32) int64 {
 	offsetBits := 62 - (clusterBits - 8)
 	offset, further := entry&(1<<offsetBits-1), entry&(qcow2Compressed-1)>>offsetBits
 
-	return int64((offset/SectorSize + further) * SectorSize)
+	return int64((offset/diskprobe.SectorSize + further) * diskprobe.SectorSize)
 }

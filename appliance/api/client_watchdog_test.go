@@ -122,8 +122,8 @@ func TestOneNode(t *testing.T) {
 		MeetEndpoint.pattern:    func(c *Client) error { return c.Meet(t.Context(), nil) },
 	}
 	for _, e := range tableOf(t) {
-		// This call changes nothing, and SiteClient looks for the leader itself.
-		if e.pattern == StandbyChangesEndpoint.pattern {
+		// These calls change nothing. SiteClient looks for the leader itself, and any node can inspect an image.
+		if e.pattern == StandbyChangesEndpoint.pattern || e.pattern == InspectImageEndpoint.pattern {
 			continue
 		}
 		if isSingle := e.addressee(nil) == oneNode; isSingle != (calls[e.pattern] != nil) {

@@ -14,7 +14,7 @@ import (
 var mayBeEmpty = map[string]string{
 	"the back end refuses the call without a value": `
 		NewImport.name NewImport.source ImportCheckpoint.writer FinishImport.writer ?writer NewUpload.path
-		FinishUpload.path FinishUpload.temporary ?temporary ?inode
+		FinishUpload.path FinishUpload.temporary ?temporary ?inode NewInspection.files
 		Adopt.name Drill.kind Drill.leader DrillResult.kind EndShareRules.clients Login.user Login.password
 		OwnPassword.user OwnPassword.password OwnPassword.new Meeting.addresses NewAccess.name NewAccess.role
 		NewAccess.prefix NewAdmin.sha256 NewClone.source NewClone.name NewDurability.durability
@@ -57,7 +57,7 @@ var mayBeEmpty = map[string]string{
 		SetTunables.profile SetTunables.set SetTunables.reset ConnectorReport.faults ConnectorReport.datastores
 		?class ?server ?use ?durability ?host ?paths ?beside
 		SetTunables.if_was ?purge ?unexport ?flatten ?tokens ?sessions ?local ?parts ?keep_last ?keep_hourly
-		?keep_daily ?keep_weekly ?keep_monthly ?keep_yearly ?lock_days ?all`,
+		?keep_daily ?keep_weekly ?keep_monthly ?keep_yearly ?lock_days ?all ?delete_after`,
 	"it is a file of a certificate, or its password, and the back end says which is missing": `
 		NewWebCertificate.certificate NewWebCertificate.private_key NewWebCertificate.password`,
 	"the back end refuses a pair without it, or it stands for a default of the pair, or for no change": `

@@ -148,6 +148,7 @@ func allEndpoints() []Binding {
 		GetVolumesEndpoint.unbound(),
 		GetWebCertificateEndpoint.unbound(),
 		GoAloneEndpoint.unbound(),
+		InspectImageEndpoint.unbound(),
 		InviteStandbyEndpoint.unbound(),
 		KeepVolumeEndpoint.unbound(),
 		LingerEndpoint.unbound(),

@@ -54,6 +54,9 @@ type dataQuery struct {
 	// Each part has an offset and a length (8 bytes each, big endian), followed by that many bytes of data. The last
 	// part has the length 0, and its offset is the end of the requested range.
 	Parts bool `query:"parts"`
+	// DeleteAfter deletes the snapshot when the answer has ended, also if it has failed. The snapshot must have been
+	// made for this download, with the name download- and 8 hexadecimal digits.
+	DeleteAfter bool `query:"delete_after"`
 }
 
 const (

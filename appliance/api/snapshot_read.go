@@ -87,7 +87,7 @@ var SnapshotDataEndpoint = stream[dataQuery, None](row{
 	pattern: "GET " + snapshotPath + "/data", at: anywhere, may: operator, names: "{name}",
 	does:       "reads the bytes of a snapshot or of a file in it, or some of them",
 	isDownload: true,
-}, "application/octet-stream", (*Server).sendSnapshot)
+}, "application/octet-stream", (*Server).sendSnapshotOnce)
 
 type DiffQuery struct {
 	With string `query:"with"` // another snapshot; absent: the present content of the volume

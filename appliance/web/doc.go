@@ -36,6 +36,7 @@
 //	snapshot_rollback.js the question before a rollback
 //	share_live_files.js  the present files of a share, and their upload
 //	upload.js            what the uploads of files and of disk images share; download.js has the downloads
+//	image_inspection.js  asks a node what a disk image is, before it is uploaded
 //	audit_log.js         the audit log, which tasks.js shows among the events
 //	manual_links.js      the links to the manual; manual_search.js and manual_ranking.js are its search
 //	setup*.js            the set-up of a machine that is not a node yet

@@ -69,6 +69,15 @@ func (w transfers) wantDownload(name string, want []byte) {
 	}
 }
 
+// wantNoSnapshots waits until the snapshots of all downloads are deleted.
+func (w transfers) wantNoSnapshots() {
+	w.t.Helper()
+	w.must(local.Wait(w.t.Context(), "the deletion of the snapshots", wait, func(ctx context.Context) (bool, error) {
+		left, err := w.c.Client().Snapshots(ctx, "", api.Page{})
+		return err == nil && len(left) == 0, err
+	}))
+}
+
 func (w transfers) imageMakesRoundTrip(content []byte) {
 	w.press("Volumes")
 	w.press("Upload a disk image")
@@ -78,7 +87,10 @@ func (w transfers) imageMakesRoundTrip(content []byte) {
 	w.sees("This is no raw image.", "pmsapp volume create vm1 --from vm1.qcow2")
 	w.look("upload-image")
 
-	w.choose("#upload-file", "vm1.img", content)
+	w.choose("#upload-file", "vm1-flat.vmdk", content)
+	w.sees("Choose the other files of its folder, too.")
+	w.ticks("Upload it even if")
+	w.sees("Keep the original until the guest has run", "no partition table or file system was recognized")
 	w.press("Upload")
 	w.press("Download…")
 	w.look("download-image")
@@ -119,6 +131,7 @@ func (w transfers) fileMakesRoundTrip(content []byte) {
 	w.press("Download…")
 	w.closes("Download")
 	w.wantDownload(name, content)
+	w.wantNoSnapshots()
 
 	w.press("Upload")
 	w.sees("No file is overwritten: choose another name.", "unfinished upload")

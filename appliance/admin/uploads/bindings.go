@@ -13,6 +13,7 @@ func (b *Backend) Bindings() []api.Binding {
 			func(ctx context.Context, in api.Input[api.DirectoryQuery, api.None]) (api.Directory, error) {
 				return b.ShareFiles(ctx, in.Name, in.Query)
 			}),
+		api.InspectImageEndpoint.Bind(InspectImage),
 		api.BeginUploadEndpoint.Bind(b.BeginUpload),
 		api.WriteUploadEndpoint.Bind(func(ctx context.Context, in api.Input[api.UploadQuery, api.RawBody]) error {
 			return b.WriteUpload(ctx, in.Name, in.Query.Upload, in.Query.Offset, in.Body)

@@ -6,7 +6,7 @@ import { bytes, shell } from './format.js'
 import { sure } from './form.js'
 import { may } from './roles.js'
 
-/** snapshotLife is how long the snapshot for a download stays, in seconds. */
+/** snapshotLife is how long the snapshot for a download stays if the browser never fetches it, in seconds. */
 const snapshotLife = 86_400
 
 /**
@@ -15,8 +15,9 @@ const snapshotLife = 86_400
  * @param {string} snapshot
  * @param {string} [file]
  */
-export function downloadLink(volume, snapshot, file) {
-  const href = path('volumes', volume, 'snapshots', snapshot, 'data') + (file ? `?${new URLSearchParams({ path: file })}` : '')
+export function downloadLink(volume, snapshot, file, deletesSnapshot = false) {
+  const query = new URLSearchParams({ ...file && { path: file }, ...deletesSnapshot && { delete_after: '1' } }).toString()
+  const href = path('volumes', volume, 'snapshots', snapshot, 'data') + (query && `?${query}`)
   return may('operator') && h('a', { class: 'button small', href, download: true }, 'Download')
 }
 
@@ -25,15 +26,17 @@ export function downloadLink(volume, snapshot, file) {
  * @param {string} volume
  * @param {number} size
  * @param {string} [file]
+ * @param {number} [sectorSize]  that of a volume
  */
-export function confirmDownload(volume, size, file) {
+export function confirmDownload(volume, size, file, sectorSize) {
   const name = `download-${id().slice(0, 8)}`
   const what = file ? `The file has ${bytes(size)}.` : `The raw image has ${bytes(size)}, with its empty parts. The command skips those, writes other formats, and can resume.`
+  const sectors = sectorSize === 4096 ? ['Its sectors have 4096 bytes, which the image does not record. Give the guest a disk with that sector size.'] : []
 
-  sure(`Download ${file?.split('/').at(-1) ?? volume}`, [what, 'It is read from a new snapshot, which is deleted after a day. Hosts keep running.'], {
+  sure(`Download ${file?.split('/').at(-1) ?? volume}`, [what, ...sectors, 'It is read from a new snapshot, which is deleted afterwards. Hosts keep running.'], {
     key: 'download', button: 'Download', danger: false, fields: [],
     send: () => ({ path: '/v1/snapshots', body: { volumes: [volume], name, expire_seconds: snapshotLife, scheduled: true } }),
     cli: () => file ? `cp ${shell(`/mnt/${volume}/${file}`)} .` : `pmsapp volume download ${shell(volume)} ${shell(`${volume}.raw`)}`,
-    done: () => downloadLink(volume, name, file).click(),
+    done: () => downloadLink(volume, name, file, true).click(),
   })
 }

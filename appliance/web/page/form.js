@@ -13,7 +13,7 @@ import { withLinks } from './manual_links.js'
  * when, sentAs}. check(value, values) returns what is wrong with a value, or nothing. A field whose when(values) is
  * false is hidden, and its value is empty. A field of the type "note" is only a text. The options of "radios" may have a
  * hint as their third element. "text-lines" is a text of several lines, such as a certificate. A "size" is a
- * text below which the form shows how it was read. The value of a "file" is a File.
+ * text below which the form shows how it was read. The value of a "file" is a File, and that of "files" a list.
  *
  * While the form is in a view, its choices follow the cluster: see follow.
  *
@@ -200,6 +200,7 @@ function control(x, id) {
   const props = { id, name: x.name, 'aria-describedby': `${id}-wrong${x.hint ? ` ${id}-hint` : ''}` }
   const input = x.type === 'select' ? h('select', props, x.options.map(([value, text]) => h('option', { value, selected: value === x.value }, text)))
     : x.type === 'check' ? h('input', { ...props, type: 'checkbox', checked: x.value })
+      : x.type === 'files' ? h('input', { ...props, type: 'file', multiple: true })
       : x.type === 'lines' || x.type === 'text-lines' ? h('textarea', { ...props, rows: 3, spellcheck: 'false' }, x.value ?? '')
         : h('input', { ...props, type: x.type === 'size' ? 'text' : x.type ?? 'text', value: x.value ?? '', autocomplete: x.autocomplete, spellcheck: 'false', autocapitalize: 'none' })
   input.wrong = h('span', { class: 'wrong', id: `${id}-wrong` })
@@ -211,6 +212,7 @@ function control(x, id) {
 function value(x, input) {
   if (x.type === 'check') return input.checked
   if (x.type === 'file') return input.files[0] ?? ''
+  if (x.type === 'files') return [...input.files]
   if (x.type === 'ticks') return [...input.querySelectorAll('input')].filter(i => i.checked).map(i => i.value)
   if (x.type === 'radios') return input.querySelector(':checked')?.value ?? ''
   if (x.type === 'lines') return input.value.split(/[\s,;]+/).filter(Boolean)

@@ -63,18 +63,3 @@ export function encodePiece(piece, offset, checksum) {
   const parts = runs.flatMap(({ start, end }) => [bigEndian(offset + start, end - start), piece.subarray(start, end)])
   return { parts: new Blob(parts), checksum }
 }
-
-/** signatures begin the files that are no raw images: other formats, and archives. */
-const signatures = ['QFI\xfb', 'KDMV', 'COWD', '# Disk DescriptorFile', 'conectix', 'vhdxfile', 'QED\0', '<<< ', '<?xml', 'VMA\0',
-  '\x1f\x8b\x08', '\xfd7zXZ\0', '\x28\xb5\x2f\xfd', 'BZh9', 'PK\x03\x04', '7z\xbc\xaf']
-
-/**
- * isRawImage tells whether a file has no signature of another format.
- * @param {Uint8Array} first  its first 512 bytes
- * @param {Uint8Array} last  its last 512 bytes, which are the footer of a VHD
- */
-export function isRawImage(first, last) {
-  const head = String.fromCharCode(...first)
-  const isTar = head.startsWith('ustar', 257)
-  return !isTar && !signatures.some(s => head.startsWith(s)) && !String.fromCharCode(...last).startsWith('conectix')
-}

@@ -41,6 +41,7 @@ export function volume(name, scope) {
     waits(v), ownWarnings(v.alerts, s), alone(v, s), keyFigures([v], s),
     h('div', { class: 'cards', 'data-key': 'where' }, replicas(v), card('Details', { icon: 'info', class: 'facts' }, h('dl', {}, served(v, s),
       classOf(v) ? [h('dt', {}, 'Class'), h('dd', {}, classOf(v))] : '',
+      v.logical_block ? [h('dt', {}, 'Sector size'), h('dd', {}, `${v.logical_block} bytes`)] : '',
       h('dt', {}, 'Durability'),
       h('dd', {}, v.durability === 'memory' ? 'a write is acknowledged when every replica has it in memory' : 'a write is acknowledged when every replica has it on disk'),
       origin(v), scratch(v),
@@ -210,7 +211,7 @@ function settings(v, s) {
     })),
     changeClass(v, s), serving(v, s), use(v), durability(v),
     free && fold(`name-${v.id}`, 'Rename', () => rename(v)),
-    h('p', {}, scrub(v), ' ', press('Copy…', () => clone(v, undefined, true)), ' ', press('Download…', () => confirmDownload(v.name, v.size)), ' ', free && press('Delete…', () => remove(v), true)))
+    h('p', {}, scrub(v), ' ', press('Copy…', () => clone(v, undefined, true)), ' ', press('Download…', () => confirmDownload(v.name, v.size, undefined, v.logical_block)), ' ', free && press('Delete…', () => remove(v), true)))
 }
 
 /** targetOf returns the name that the target of a volume gets when the volume is renamed. */

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { pathToFileURL } from 'node:url'
 
-const { encodePiece, isRawImage } = await import(pathToFileURL('sparse_image.js'))
+const { encodePiece } = await import(pathToFileURL('sparse_image.js'))
 
 // The sample and its checksum are those of the Go package sparse.
 const sample = new Uint8Array(4 * 4096 + 512)
@@ -10,9 +10,3 @@ Object.assign(sample, { 4096: 1, [3 * 4096 - 1]: 2, [4 * 4096 + 511]: 3 })
 const { parts, checksum } = encodePiece(sample, 2 ** 40, 0)
 assert.equal(checksum, 2827672275)
 assert.equal(parts.size, 16 + 2 * 4096 + 16 + 512)
-
-const sector = text => Uint8Array.from(text.padEnd(512, '\0'), c => c.charCodeAt(0))
-assert.ok(isRawImage(sector('\xeb\x63\x90'), sector('EFI PART')), 'a disk with a boot sector is raw')
-assert.ok(!isRawImage(sector('QFI\xfb'), sector('')), 'qcow2 is not raw')
-assert.ok(!isRawImage(sector('\xeb\x63\x90'), sector('conectix')), 'a fixed VHD is not raw')
-assert.ok(!isRawImage(sector('vm.ovf'.padEnd(257, '\0') + 'ustar'), sector('')), 'an OVA is not raw')

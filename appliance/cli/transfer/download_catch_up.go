@@ -22,9 +22,9 @@ var ErrCannotCatchUp = errors.New("the part that was downloaded cannot be brough
 
 // CatchUp turns the partial image into one of a newer snapshot, by getting again what differs. Then Run goes on.
 //
-// The checksum of a state cannot be patched, so it is computed again from the image. That is sound because each block is
-// checked on the way: the unchanged ones against the former checksum, and the others against what was received. If the
-// command ends before the state is saved, the former checksum does not match any more, and the download begins again.
+// The checksum of a state cannot be patched, so it is computed again from the image. That is sound because each block
+// is checked on the way: the unchanged ones against the former checksum, and the others against what was received. If
+// the command ends before the state is saved, the former checksum no longer matches, and the download begins again.
 func (d *Download) CatchUp(ctx context.Context, cluster SnapshotComparer, newer PartialSnapshot) error {
 	state := &d.Partial.State
 	if newer.Size != state.Snapshot.Size {

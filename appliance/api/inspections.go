@@ -34,7 +34,7 @@ type Inspection struct {
 	Lines   []InspectionLine `json:"lines,omitempty"`         // the description for people
 	// Objections are the signs that the file is not the guest's present disk. It should not be imported then.
 	Objections []Objection `json:"objections,omitempty"`
-	Caveats     []string    `json:"caveats,omitempty"` // what the user should know before deleting the original
+	Caveats    []string    `json:"caveats,omitempty"` // what the user should know before deleting the original
 }
 
 // NeededRange is a range of bytes in a file.

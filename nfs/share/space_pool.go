@@ -48,17 +48,26 @@ func (p *zeroedPool) take(n, least int64) (sp filetree.Span, ok bool) {
 			best = i
 		}
 	}
-	s := &p.spans[best]
+	s := p.spans[best]
 	if s.Len < least {
 		return sp, false
 	}
-	sp = filetree.Span{Vol: s.Vol, Len: min(n, s.Len)}
-	s.Vol, s.Len = s.Vol+sp.Len, s.Len-sp.Len
-	p.sum -= sp.Len
-	if s.Len == 0 {
-		p.spans = append(p.spans[:best], p.spans[best+1:]...)
+	return p.cut(best, filetree.Span{Vol: s.Vol, Len: min(n, s.Len)}), true
+}
+
+// takeForGap is like take, but prefers an aligned place, and sets the offset in the file.
+func (p *zeroedPool) takeForGap(g gap, least int64) (x filetree.Span, ok bool) {
+	if x, ok = p.takeAligned(g); ok {
+		return x, true
 	}
-	return sp, true
+
+	x, ok = p.take(g.to-g.from, least)
+	x.File = g.from
+	if x.Len < g.to-g.from { // There is less space than wanted, so it is placed where the write needs it.
+		x.File = max(g.lo, g.at&^(filetree.Block-1))
+	}
+
+	return x, ok
 }
 
 func (p *zeroedPool) add(all []filetree.Span) {
@@ -101,9 +110,10 @@ func (s *Share) maxPreallocation(t *filetree.Tree) int64 {
 // that space comes back when the snapshot is made or given up.
 const spaceWait = 10 * time.Second
 
-// takeSpace returns up to n bytes of zeroed space in one piece, or nfs3.ErrNoSpace if the share is full. It uses small
-// pieces only if there are no larger ones, and reclaims the preallocations of other files only as a last resort.
-func (s *Share) takeSpace(ctx context.Context, n int64) (filetree.Span, error) {
+// takeSpace returns zeroed space for a gap in one piece, or nfs3.ErrNoSpace if the share is full. It uses small pieces
+// only if there are no larger ones, and reclaims the preallocations of other files only as a last resort.
+func (s *Share) takeSpace(ctx context.Context, g gap) (filetree.Span, error) {
+	n := g.to - g.from
 	deadline := time.NewTimer(spaceWait)
 	defer deadline.Stop()
 	least := min(n, smallExtent)
@@ -112,7 +122,7 @@ func (s *Share) takeSpace(ctx context.Context, n int64) (filetree.Span, error) {
 	}
 	for ; ; least = 0 {
 		made := s.spaceFreed.wait()
-		if sp, ok := s.zeroed.take(n, least); ok {
+		if sp, ok := s.zeroed.takeForGap(g, least); ok {
 			if s.zeroed.isLow() {
 				s.refillSoon()
 			}
@@ -217,8 +227,7 @@ func (p *zeroedPool) chooseFreeSpans(t *filetree.Tree) (all []filetree.Span, lon
 		left := p.target
 		for _, f := range free {
 			if f.Len >= smallExtent && left > 0 {
-				f.Len = min(f.Len, left)
-				all, left = append(all, f), left-f.Len
+				all, left = append(all, shortenSpan(f, left)), left-f.Len
 			}
 		}
 		if len(all) > 0 {

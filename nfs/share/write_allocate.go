@@ -26,6 +26,19 @@ type writePlacement struct {
 	others   []*pendingExtent // extents that other writes will add to the tree
 }
 
+// addSegment appends a segment. If it continues the last one, they are joined, so that one request writes both.
+func (w *writePlacement) addSegment(g segment) {
+	if len(w.segments) > 0 {
+		last := &w.segments[len(w.segments)-1]
+		if last.at+last.n == g.at && last.vol+int64(last.n) == g.vol {
+			last.n += g.n
+			return
+		}
+	}
+
+	w.segments = append(w.segments, g)
+}
+
 // placeWrite maps the range of a write to segments of the volume. A segment may lie in an extent of the
 // tree, in a pending extent that another write is about to add to the tree, or in newly allocated space
 // (writePlacement.mine). The file's range lock keeps other writes away from these blocks. But different writes may use
@@ -56,8 +69,8 @@ func (s *Share) placeWrite(ctx context.Context, f *fileState, r nfs.Ref, w write
 
 // gap is the range [lo, hi) of a file that is a hole and needs space for a write. The field at is the offset of the
 // write's first byte in that range. Space is also preallocated for the surrounding range [from, to), so that later
-// writes there are adjacent in the volume.
-type gap struct{ lo, hi, at, from, to int64 }
+// writes there are adjacent in the volume. The field phase is that of the write (writeRange.phase).
+type gap struct{ lo, hi, at, from, to, phase int64 }
 
 // findPlacement maps the bytes of a write to extents in the tree and to pending extents. If some part has no space yet,
 // it returns the first such gap.
@@ -80,7 +93,7 @@ func (s *Share) findPlacement(f *fileState, r nfs.Ref, w writeRange, mine []*pen
 	off := w.lo
 	for _, g := range mapSegments(t, r.Ino, off, int(w.hi-w.lo)) {
 		if g.vol >= 0 {
-			out.segments = append(out.segments, g)
+			out.addSegment(g)
 			continue
 		}
 		for at := g.at; at < g.at+g.n; {
@@ -93,9 +106,10 @@ func (s *Share) findPlacement(f *fileState, r nfs.Ref, w writeRange, mine []*pen
 
 			p, m := f.pendingAt(off+int64(at), stop-at)
 			if p == nil {
-				return out, f.gapToAllocate(t, node, off+int64(at), runEnd, s.maxPreallocation(t)), nil
+				data := fileRange{off + int64(at), runEnd}
+				return out, f.gapToAllocate(t, node, data, w.phase(), s.maxPreallocation(t)), nil
 			}
-			out.segments = append(out.segments, segment{at, m, p.Vol + off + int64(at) - p.File})
+			out.addSegment(segment{at, m, p.Vol + off + int64(at) - p.File})
 			at += m
 			if !slices.Contains(mine, p) && !slices.Contains(out.others, p) {
 				out.others = append(out.others, p)
@@ -112,13 +126,9 @@ func (s *Share) allocateGap(ctx context.Context, f *fileState, g gap) (*pendingE
 	if x, ok := s.preallocated.take(f.ino, g); ok {
 		return f.addPending(s, x), nil
 	}
-	x, err := s.takeSpace(ctx, g.to-g.from)
+	x, err := s.takeSpace(ctx, g)
 	if err != nil {
 		return nil, err
-	}
-	x.File = g.from
-	if x.Len < g.to-g.from { // There is less space than wanted, so it is placed where the write needs it.
-		x.File = max(g.lo, g.at&^(filetree.Block-1))
 	}
 	mine := within(x, max(x.File, g.lo), min(x.File+x.Len, g.hi))
 	for _, rest := range []filetree.Span{within(x, x.File, mine.File), within(x, mine.File+mine.Len, x.File+x.Len)} {
@@ -149,8 +159,8 @@ func (f *fileState) pendingAt(at int64, n int) (*pendingExtent, int) {
 	return nil, 0
 }
 
-// gapToAllocate returns the part of a hole to allocate for a write. The parameter at is an offset of the write inside
-// the hole, and the parameter end is the offset at which the write ends.
+// gapToAllocate returns the part of a hole to allocate for a write. The parameter data is the rest of the write, and
+// begins inside the hole.
 //
 // Usually only the written blocks are allocated, because each allocated block counts as used space. The exception
 // is a write at the very beginning of a hole, which looks sequential. It gets a 16th of the preceding extent's length
@@ -158,9 +168,9 @@ func (f *fileState) pendingAt(at int64, n int) (*pendingExtent, int) {
 //
 // Space is also preallocated around the write, so that the file gets few extents. That amount grows with the file, up
 // to `most`, a power of two. Called with mu.
-func (f *fileState) gapToAllocate(t *filetree.Tree, n filetree.Inode, at, end, most int64) gap {
-	grain := minExtentSize(t)
-	g := gap{lo: at &^ (grain - 1), hi: (end + grain - 1) &^ (grain - 1), at: at}
+func (f *fileState) gapToAllocate(t *filetree.Tree, n filetree.Inode, data fileRange, phase, most int64) gap {
+	at, end, grain := data.lo, data.hi, minExtentSize(t)
+	g := gap{lo: at &^ (grain - 1), hi: (end + grain - 1) &^ (grain - 1), at: at, phase: phase}
 	limit := int64(nfs3.MaxFile)
 	if end > n.Size {
 		g.hi = roundUp(end)
@@ -168,7 +178,7 @@ func (f *fileState) gapToAllocate(t *filetree.Tree, n filetree.Inode, at, end, m
 	} else {
 		limit = roundUp(n.Size)
 		size := min(max(floorPowerOfTwo(n.Used/8), smallExtent), holeExtent, most)
-		g.from = at &^ (size - 1)
+		g.from = (at-phase)&^(size-1) + phase
 		g.to = max(g.hi, g.from+size)
 		g.from = min(g.from, g.lo)
 	}
@@ -182,7 +192,12 @@ func (f *fileState) gapToAllocate(t *filetree.Tree, n filetree.Inode, at, end, m
 		}
 	}
 	if end <= n.Size && floor == g.lo {
-		g.hi += run / 16 &^ (filetree.Block - 1)
+		surplus := run / 16 &^ (filetree.Block - 1)
+		if g.coversUnit() { // The next write shall find all of its unit in one extent.
+			surplus &^= poolUnit - 1
+		}
+
+		g.hi += surplus
 		g.to = max(g.to, g.hi)
 		// The range may have grown beyond the one in which extents were looked for.
 		for _, x := range t.Extents(f.ino, at, g.to, 1) {

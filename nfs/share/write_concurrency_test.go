@@ -43,7 +43,7 @@ func TestWritesDoNotWaitForEachOther(t *testing.T) {
 			const block = filetree.Block
 			_, s, f, c := fixture(t, 8<<20)
 			setSize(t, s, c, f, size)
-			space, err := s.takeSpace(t.Context(), 2*block)
+			space, err := s.takeSpace(t.Context(), gap{to: 2 * block})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -79,7 +79,7 @@ func TestWaitingWriteLetsSpaceBeZeroed(t *testing.T) {
 			t.Fatal(err)
 		}
 		write(t, s, other.Node.Ref, 0, nonZero(1<<20))
-		space, err := s.takeSpace(t.Context(), filetree.Block)
+		space, err := s.takeSpace(t.Context(), gap{to: filetree.Block})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,6 +1,7 @@
 package share
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -90,16 +91,24 @@ func (s *Share) commitTimesLoop() {
 			return
 		}
 		settle, active := s.files.idleSince(s.cfg.Now().Add(-idleBeforeCommit).UnixNano())
-		for _, ino := range settle {
-			if s.commitTimes(ino) != nil {
-				break // the share has ended
-			}
-		}
+		s.commitTimesOfAll(settle)
 		if active && s.times.needsCeiling() {
 			if _, err := s.commitOps(s.ctx); err != nil {
 				return
 			}
 		}
+	}
+}
+
+// commitTimesOfAll calls commitTimes for many files at once, so that they share catalog commands. Each file has a
+// goroutine, because its range lock must not stay taken while that of another file is awaited.
+func (s *Share) commitTimesOfAll(inos []uint64) {
+	for some := range slices.Chunk(inos, maxBatch/2) {
+		var all sync.WaitGroup
+		for _, ino := range some {
+			all.Go(func() { _ = s.commitTimes(ino) }) // It fails only if the share has ended.
+		}
+		all.Wait()
 	}
 }
 

@@ -35,8 +35,15 @@ func newVast(size int64) *vast {
 
 func (v *vast) open(t *testing.T) *Share {
 	t.Helper()
-	s, err := Open(t.Context(), Config{ID: ids.Volume{5}, Device: v, Catalog: v, Now: time.Now,
-		Log: slog.New(slog.DiscardHandler)})
+	return v.openWith(t, func(*Config) {})
+}
+
+func (v *vast) openWith(t *testing.T, adjust func(*Config)) *Share {
+	t.Helper()
+	cfg := Config{ID: ids.Volume{5}, Device: v, Catalog: v, Now: time.Now, Log: slog.New(slog.DiscardHandler)}
+	adjust(&cfg)
+
+	s, err := Open(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

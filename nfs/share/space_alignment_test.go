@@ -2,7 +2,6 @@ package share
 
 import (
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
 	"sync"
 	"testing"
@@ -10,7 +9,6 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
-	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 )
@@ -57,12 +55,7 @@ func (v *unitVolume) usage() (written, taken int64) {
 
 func newUnitShare(t *testing.T, size int64) (*thin, *unitVolume) {
 	v := &unitVolume{vast: newVast(size), mapped: map[int64]bool{}}
-
-	s, err := Open(t.Context(), Config{ID: ids.Volume{5}, Device: v, Catalog: v, Now: time.Now,
-		Log: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := v.openWith(t, func(cfg *Config) { cfg.Device = v })
 	t.Cleanup(func() { s.Close(nil) })
 
 	return &thin{vast: v.vast, s: s, c: newClient(1), r: rand.New(rand.NewPCG(1, 1))}, v

@@ -58,7 +58,6 @@ func (z *zeroer) isSweepAwaited(t *filetree.Tree) bool {
 
 	stored := freed - z.inherited.reserved
 	isReleased := z.sweep.ended.Before(z.releasedAt)
-	isPoolShort := z.s.cfg.Writable != nil && z.s.cfg.Writable(z.s.cfg.ID) < stored
 
-	return stored > 0 && (isReleased || isPoolShort)
+	return stored > 0 && (isReleased || z.s.poolsTakeLessThan(stored))
 }

@@ -48,10 +48,6 @@ func (z *zeroer) sweepStep() (isDone bool, err error) {
 	}
 
 	spans := firstBytes(freedFrom(t, z.sweep.from, stepSpans), zeroStep)
-	if len(spans) == 0 && len(cuts) == 0 {
-		z.endSweep(t)
-		return false, nil
-	}
 
 	began := time.Now()
 	zeroed, _, err := z.discard(spans, block.DiscardUnshared)
@@ -71,8 +67,22 @@ func (z *zeroer) sweepStep() (isDone bool, err error) {
 	if !isDone {
 		z.sweep.wasted += time.Since(began)
 	}
+	z.sweep.hasLeftOut = z.sweep.hasLeftOut || totalLength(zeroed) < totalLength(spans)
+
+	// What was freed during this step waits for the next sweep. Otherwise this one would follow `rm -r` file by file.
+	if len(cuts) == 0 && len(freedFrom(t, z.sweep.from, 1)) == 0 {
+		z.endSweep()
+	}
 
 	return isDone, nil
+}
+
+func totalLength(spans []filetree.Span) (n int64) {
+	for _, x := range spans {
+		n += x.Len
+	}
+
+	return n
 }
 
 // copyStep goes on with the copy pass for a short time.

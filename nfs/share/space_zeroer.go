@@ -13,6 +13,11 @@ import (
 const (
 	// zeroRetryDelay is the pause after zeroing has failed, or was deferred.
 	zeroRetryDelay = time.Second
+	// sweepBatchPause is how long freed space is collected after a sweep, so that deletions share the next one.
+	sweepBatchPause = 2 * time.Second
+	// ampleSpace is how many bytes the pools must be able to take for that pause. It is well above zeroStep, the most
+	// that a pause withholds, because the pools are only polled.
+	ampleSpace = 8 * zeroStep
 	// reviewEvery is the shortest pause before the space that was left out is tried again: its snapshots may be gone.
 	reviewEvery = 5 * time.Second
 	// A pass that has spent some time on space that was left out is repeated only after a multiple of that time:
@@ -42,10 +47,11 @@ type zeroer struct {
 
 // zeroPass is one walk through the freed space, in ascending order.
 type zeroPass struct {
-	isActive bool
-	from     int64         // the offset in the volume at which it goes on
-	wasted   time.Duration // how long its requests took that have zeroed nothing
-	ended    time.Time
+	isActive   bool
+	hasLeftOut bool          // a sweep has met space that it could not zero
+	from       int64         // the offset in the volume at which it goes on
+	wasted     time.Duration // how long its requests took that have zeroed nothing
+	ended      time.Time
 }
 
 func (p *zeroPass) begin() { *p = zeroPass{isActive: true} }
@@ -148,7 +154,7 @@ func (z *zeroer) untilSweep(t *filetree.Tree) time.Duration {
 
 	switch {
 	case z.hasNewWork(t):
-		return passRest*z.sweep.wasted - time.Since(z.sweep.ended)
+		return max(z.batchPause(t), passRest*z.sweep.wasted) - time.Since(z.sweep.ended)
 	case freed > 0:
 		return max(reviewEvery, reviewRest*z.sweep.wasted) - time.Since(z.sweep.ended)
 	}
@@ -156,12 +162,27 @@ func (z *zeroer) untilSweep(t *filetree.Tree) time.Duration {
 	return untilWoken
 }
 
-// endSweep ends a sweep, and begins a copy pass for what is left.
-func (z *zeroer) endSweep(t *filetree.Tree) {
+// batchPause returns how long newly freed space may wait for more, from the end of the last sweep.
+func (z *zeroer) batchPause(t *filetree.Tree) time.Duration {
+	_, _, freed := t.Space()
+
+	isBatchFull := freed-z.examined >= zeroStep || len(t.Orphans(1)) > 0
+	if isBatchFull || z.s.poolsTakeLessThan(ampleSpace) {
+		return 0
+	}
+
+	return sweepBatchPause
+}
+
+func (s *Share) poolsTakeLessThan(n int64) bool {
+	return s.cfg.Writable != nil && s.cfg.Writable(s.cfg.ID) < n
+}
+
+// endSweep ends a sweep, and begins a copy pass for what it has left out.
+func (z *zeroer) endSweep() {
 	z.sweep.end()
 
-	_, _, freed := t.Space()
-	if freed > 0 && !z.copy.isActive && time.Since(z.copy.ended) >= passRest*z.copy.wasted {
+	if z.sweep.hasLeftOut && !z.copy.isActive && time.Since(z.copy.ended) >= passRest*z.copy.wasted {
 		z.copy.begin()
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -103,5 +104,19 @@ func TestIndexWaitsForFinishedUpgrade(t *testing.T) {
 
 		s.cfg.MayIndexImage = nil
 		s.must(s.snapshot())
+	})
+}
+
+func TestImageGetsNoFurtherPartBeforeTheUpgradeIsFinished(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		s := newHeldShare(t, 64<<20)
+		s.cfg.MayIndexImage = func() bool { return false }
+
+		space := treeSpace{s: s.Share, ctx: t.Context()}
+		space.add(slices.Repeat([]filetree.Span{{Len: filetree.Block}}, maxParts))
+
+		if err := space.reserve(space.size() + 1); !errors.Is(err, errFragmented) {
+			t.Errorf("got %v and %d parts, want no more than the %d that need no index", err, len(space.parts), maxParts)
+		}
 	})
 }

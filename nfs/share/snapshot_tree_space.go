@@ -106,14 +106,15 @@ func (r *treeSpace) reserve(size int64) error {
 	deadline := time.NewTimer(spaceWait)
 	defer deadline.Stop()
 	for {
+		if r.partsLeft() == 0 {
+			return errFragmented
+		}
+
 		made, before := r.s.spaceFreed.wait(), r.size()
 		if err := r.reserveMore(size - before); err != nil || size <= r.size() {
 			return err
 		}
 
-		if r.partsLeft() == 0 {
-			return errFragmented
-		}
 		if r.size() > before { // Small pieces take many steps.
 			deadline.Reset(spaceWait)
 			continue

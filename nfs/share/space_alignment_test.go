@@ -63,7 +63,7 @@ func newUnitShare(t *testing.T, size int64) (*thin, *unitVolume) {
 
 // stream writes n bytes from an offset on, in writes of 1 MiB. Up to depth of them overtake each other.
 func (x *thin) stream(t *testing.T, f nfs.Ref, off, n int64, depth int) {
-	data := nonZero(poolUnit)
+	data := nonZero(min(n, poolUnit))
 
 	for first := int64(0); first < n; first += int64(depth) * poolUnit {
 		for _, k := range x.r.Perm(depth) {

@@ -175,6 +175,9 @@ func (f *fileState) gapToAllocate(t *filetree.Tree, n filetree.Inode, data fileR
 	if end > n.Size {
 		g.hi = roundUp(end)
 		g.from, g.to = g.lo, max(g.hi, g.lo+min(floorPowerOfTwo(n.Used), largeExtent, most))
+		if aligned := (g.to-phase)&^(poolUnit-1) + phase; aligned >= g.hi {
+			g.to = aligned // Otherwise all later preallocations would begin within a unit.
+		}
 	} else {
 		limit = roundUp(n.Size)
 		size := min(max(floorPowerOfTwo(n.Used/8), smallExtent), holeExtent, most)

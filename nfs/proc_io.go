@@ -29,8 +29,7 @@ func (c *call) read(ctx context.Context) error {
 		if err := c.out.Reserve(ctx, n+replyHead); err != nil {
 			return err
 		}
-		p = block.Get(n)
-		r, err = c.share.Read(ctx, f, a.Offset, p)
+		r, p, err = c.readShare(ctx, f, a.Offset, block.GetForTransfer(n))
 	}
 	ok, err := c.putStatus(ctx, err)
 	if err != nil || !ok {
@@ -99,7 +98,7 @@ func (c *call) writeOnce(ctx context.Context, f Ref, a nfs3.WriteArgs) (WriteRes
 	if err := c.dropSetID(ctx, f, a); err != nil {
 		return WriteResult{}, err
 	}
-	r, err := c.share.Write(ctx, f, a.Offset, a.Data[:a.Count], a.Stable)
+	r, err := c.writeShare(ctx, f, a)
 	if err == nil && c.rpc.HasOlderConn {
 		c.srv.late.add(k, c.rpc.Conn)
 	}

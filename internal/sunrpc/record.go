@@ -34,7 +34,8 @@ type Record struct{ Head, Data []byte }
 // Decoder returns a decoder for the record.
 func (r *Record) Decoder() *xdr.Decoder { return xdr.NewDecoder(r.Head, r.Data) }
 
-// Free frees the record's memory. No part of it may be used afterwards.
+// Free frees the record's memory. No part of it may be used afterwards. The garbage collector does not free a long
+// payload (block.GetForTransfer).
 func (r *Record) Free() {
 	block.Put(r.Head)
 	block.Put(r.Data)
@@ -95,7 +96,7 @@ func (r *RecordReader) Rest(place func([]byte) int, more func(n int) bool) (Reco
 	if cut <= 0 || cut >= n {
 		cut = n
 	}
-	rec.Head, rec.Data = block.Get(cut), block.Get(n-cut)
+	rec.Head, rec.Data = block.Get(cut), block.GetForTransfer(n-cut)
 	for _, p := range [][]byte{rec.Head, rec.Data} {
 		if _, err := io.ReadFull(r.r, p); err != nil {
 			rec.Free()

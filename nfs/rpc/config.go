@@ -42,8 +42,12 @@ type Call struct {
 	// be finished first.
 	Number uint64
 
-	evicted *evictedXIDs // nil for a datagram
+	evicted    *evictedXIDs // nil for a datagram
+	isRetained bool
 }
+
+// RetainArgs keeps the memory of the arguments from being reused, because somebody reads it after Serve has returned.
+func (c *Call) RetainArgs() { c.isRetained = true }
 
 // Reply collects the results of a call: the XDR-encoded fields, followed by an optional bulk payload (Reply.Data).
 type Reply struct {
@@ -67,8 +71,8 @@ func (r *Reply) Reserve(ctx context.Context, n int) error {
 	return nil
 }
 
-// Data appends a byte string with its length to the results. Nothing may follow it. p comes from block.Get and
-// belongs to the reply from now on.
+// Data appends a byte string with its length to the results. Nothing may follow it. p is a buffer of package block,
+// and belongs to the reply from now on.
 func (r *Reply) Data(p []byte) {
 	r.Uint32(uint32(len(p)))
 	r.data = p

@@ -241,10 +241,12 @@ func (c *conn) serveCall(j job) {
 	}
 	a.incoming, a.r.out = j.held, c
 	a.r.B = a.r.B[:sunrpc.MarkLen]
-	err := c.srv.serve(c.ctx, j.rec.Decoder(), &Call{Client: c.client, Server: addrPort(c.net.LocalAddr()),
-		Conn: c.number, HasOlderConn: c.siblings.oldest.Load() < c.number, Number: j.number, evicted: c.evicted}, &a.r,
-		false)
-	j.rec.Free()
+	call := &Call{Client: c.client, Server: addrPort(c.net.LocalAddr()), Conn: c.number,
+		HasOlderConn: c.siblings.oldest.Load() < c.number, Number: j.number, evicted: c.evicted}
+	err := c.srv.serve(c.ctx, j.rec.Decoder(), call, &a.r, false)
+	if !call.isRetained {
+		j.rec.Free()
+	}
 	if errors.Is(err, errInProgress) {
 		c.freeReply(a)
 		return

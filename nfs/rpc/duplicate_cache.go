@@ -5,6 +5,7 @@ import (
 	"hash/maphash"
 	"net/netip"
 	"sync"
+	"unsafe"
 
 	"github.com/pmsapp/pmsapp/internal/xdr"
 )
@@ -80,8 +81,14 @@ func (a *duplicateCache) sum(c *Call) uint64 {
 	}
 	head, tail := c.Args.Parts()
 	e.Uint64(maphash.Bytes(a.seed, head))
-	e.Uint64(maphash.Bytes(a.seed, tail))
+	e.Uint64(a.hashPayload(tail))
 	return maphash.Bytes(a.seed, e.B)
+}
+
+// hashPayload hashes all bytes with the cache's secret seed. It does so in one call of the runtime's hash function,
+// which maphash.Bytes calls for each 128 bytes, at a fraction of the speed.
+func (a *duplicateCache) hashPayload(b []byte) uint64 {
+	return maphash.Comparable(a.seed, unsafe.String(unsafe.SliceData(b), len(b)))
 }
 
 // keyOf returns the key of a call. For datagrams, the client's address and port stand for the connection.

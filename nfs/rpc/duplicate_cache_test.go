@@ -1,7 +1,10 @@
 package rpc
 
 import (
+	"encoding/binary"
+	"hash/crc32"
 	"net"
+	"slices"
 	"testing"
 	"time"
 
@@ -136,4 +139,26 @@ func TestDatagramsAgain(t *testing.T) {
 	}
 	close(f.goOn)
 	f.shutdown()
+}
+
+func TestPayloadsWithTheSameCRCAreDifferentCalls(t *testing.T) {
+	cache, seen := newDuplicateCache(), map[uint64]int{}
+
+	for _, changed := range []int{0, 127, 128, 4091, 500 << 10, 1<<20 - 5} {
+		payload := make([]byte, 1<<20)
+		payload[changed] = 1
+		for page := range slices.Chunk(payload, 4096) {
+			binary.LittleEndian.PutUint32(page[4092:], crc32.Checksum(page[:4092], crc32.MakeTable(crc32.Castagnoli)))
+		}
+
+		sum := cache.sum(&Call{Args: xdr.NewDecoder(nil, payload)})
+		if other, isKnown := seen[sum]; isKnown {
+			t.Errorf("payloads that differ at %d and %d have the same hash, want different ones", other, changed)
+		}
+		if again := cache.sum(&Call{Args: xdr.NewDecoder(nil, slices.Clone(payload))}); again != sum {
+			t.Errorf("a retransmission has the hash %x, want %x", again, sum)
+		}
+
+		seen[sum] = changed
+	}
 }

@@ -71,6 +71,11 @@ const maxSegments = nfs3.MaxIO/filetree.Block + 2
 // replies, this node must confirm that it still serves the share (invariant 11, no stale answers). The device reads
 // include that confirmation. If there is nothing to read from the device, Read calls Confirm.
 func (s *Share) Read(ctx context.Context, r nfs.Ref, off uint64, p []byte) (nfs.ReadResult, error) {
+	return s.read(ctx, r, off, &readBuffer{bytes: p})
+}
+
+func (s *Share) read(ctx context.Context, r nfs.Ref, off uint64, into *readBuffer) (nfs.ReadResult, error) {
+	p := into.bytes
 	if err := ctx.Err(); err != nil {
 		return nfs.ReadResult{}, context.Cause(ctx)
 	}
@@ -92,7 +97,7 @@ func (s *Share) Read(ctx context.Context, r nfs.Ref, off uint64, p []byte) (nfs.
 		if len(reads) == 0 {
 			return s.Confirm(ctx)
 		}
-		return s.submitAndWait(reads)
+		return into.fill(reads, s.submitAndWait)
 	}); err != nil {
 		return nfs.ReadResult{}, err
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/filetree"
@@ -15,6 +16,12 @@ import (
 // There is one exception: in a memory volume, an unstable write to existing extents within the file's size may be
 // only in memory.
 func (s *Share) Write(ctx context.Context, r nfs.Ref, off uint64, p []byte, how nfs3.Stable) (nfs.WriteResult, error) {
+	return s.lockAndWrite(ctx, r, off, &payload{bytes: p, how: how})
+}
+
+// lockAndWrite carries out a write under the file's range lock.
+func (s *Share) lockAndWrite(ctx context.Context, r nfs.Ref, off uint64, data *payload) (nfs.WriteResult, error) {
+	p := data.bytes
 	if off > nfs3.MaxFile || uint64(len(p)) > nfs3.MaxFile-off {
 		return nfs.WriteResult{}, s.afterConfirm(ctx, nfs3.ErrFBig)
 	}
@@ -26,7 +33,7 @@ func (s *Share) Write(ctx context.Context, r nfs.Ref, off uint64, p []byte, how 
 		err := s.mayWrite(ctx, f, r, hi)
 		if err == nil {
 			var out nfs.WriteResult
-			if out, err = s.write(ctx, f, r, lo, p, how); err == nil {
+			if out, err = s.write(ctx, f, r, lo, data); err == nil {
 				f.rangeLock.leave(q)
 				if s.joinZeros(ctx, f, lo, p) {
 					out.Wcc = s.wcc(r)
@@ -119,9 +126,9 @@ func (s *Share) zeroTail(ctx context.Context, f *fileState, r nfs.Ref) error {
 
 // write allocates space for the data if needed, writes it to the volume, and updates the file's extents, size and
 // mtime. The caller holds the range lock.
-func (s *Share) write(ctx context.Context, f *fileState, r nfs.Ref, off int64, p []byte,
-	how nfs3.Stable) (nfs.WriteResult,
+func (s *Share) write(ctx context.Context, f *fileState, r nfs.Ref, off int64, data *payload) (nfs.WriteResult,
 	error) {
+	p, how := data.bytes, data.how
 	end := off + int64(len(p))
 	zeros := zeroRuns(off, p)
 	if err := s.punchHoles(ctx, f, s.longRuns(f, zeros)); err != nil {
@@ -152,7 +159,7 @@ func (s *Share) write(ctx context.Context, f *fileState, r nfs.Ref, off int64, p
 	if stored && inside && len(at.segments) == 0 {
 		err = s.Confirm(ctx) // Zeros in a hole need no I/O, but another leader may have filled the hole.
 	} else if stored {
-		err = s.writeSegments(at.segments, p, how != nfs3.Unstable)
+		err = s.writeSegments(at.segments, data, how != nfs3.Unstable)
 	}
 	// Unpin the extents before waiting for other writes, to avoid a deadlock: those writes may be waiting for zeroed
 	// space, and zeroFreedLoop waits for all pins.
@@ -262,15 +269,14 @@ func (s *Share) advanceFileTime(f *fileState) error {
 // writeSegments writes p to the segments of the volume. If the parameter durable is true, it returns when the data is
 // durable on every in-sync member. Otherwise it returns when the data is in their memory. Partial blocks need a
 // read-modify-write; the range lock keeps other writes away from them.
-func (s *Share) writeSegments(segments []segment, p []byte, durable bool) error {
+func (s *Share) writeSegments(segments []segment, p *payload, durable bool) error {
 	var reads, writes []*block.Request
 	for _, g := range segments {
-		data := p[g.at : g.at+g.n]
+		data := p.bytes[g.at : g.at+g.n]
 		for _, part := range splitBlocks(g.vol, int64(len(data)), s.block) {
 			d := data[part.at : part.at+part.n]
 			if part.whole {
-				writes = append(writes, &block.Request{Op: block.Write, Off: g.vol + part.at, Len: part.n, Data: d,
-					FUA: durable})
+				writes = append(writes, p.request(g.vol+part.at, d, durable))
 				continue
 			}
 			at := (g.vol + part.at) &^ (s.block - 1)
@@ -290,7 +296,11 @@ func (s *Share) writeSegments(segments []segment, p []byte, durable bool) error 
 			copy(d.to, d.from)
 		}
 	}
-	return s.submitAndWait(writes)
+
+	err := s.submitAndWait(writes)
+	p.isRetained = slices.ContainsFunc(writes, func(r *block.Request) bool { return r.Retained })
+
+	return err
 }
 
 // partialBlock is the part of a block that is replaced (to) and the new data (from).

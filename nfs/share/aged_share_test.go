@@ -116,7 +116,7 @@ func TestImageGetsNoFurtherPartBeforeTheUpgradeIsFinished(t *testing.T) {
 		space.add(slices.Repeat([]filetree.Span{{Len: filetree.Block}}, maxParts))
 
 		if err := space.reserve(space.size() + 1); !errors.Is(err, errFragmented) {
-			t.Errorf("got %v and %d parts, want no more than the %d that need no index", err, len(space.parts), maxParts)
+			t.Errorf("got %v and %d parts, want at most %d, which need no index", err, len(space.parts), maxParts)
 		}
 	})
 }

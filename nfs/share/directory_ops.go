@@ -48,6 +48,12 @@ func treeAttrs(a nfs3.SetAttr) (out filetree.Set) {
 // applyOnce commits the tree operation of an NFS call exactly once. A retransmitted call gets the recorded status and
 // inode number instead. The parameter refs has the files that must still exist.
 func (s *Share) applyOnce(ctx context.Context, c nfs.Caller, o filetree.Op, refs ...nfs.Ref) (filetree.Result, error) {
+	return s.applyOnceAfter(ctx, c, nil, o, refs...)
+}
+
+// applyOnceAfter is applyOnce with other operations before o in the same command. They are left out if o is.
+func (s *Share) applyOnceAfter(ctx context.Context, c nfs.Caller, first []filetree.Op, o filetree.Op,
+	refs ...nfs.Ref) (filetree.Result, error) {
 	o.Reply = replyKey(c)
 	t, err := s.tree()
 	if err != nil {
@@ -61,7 +67,7 @@ func (s *Share) applyOnce(ctx context.Context, c nfs.Caller, o filetree.Op, refs
 			return filetree.Result{}, s.afterConfirm(ctx, err)
 		}
 	}
-	return s.commitOps(ctx, o)
+	return s.commitOps(ctx, append(first, o)...)
 }
 
 // replay answers a retransmitted call.

@@ -96,6 +96,34 @@ func TestTimesOfIdleFilesShareCommands(t *testing.T) {
 	})
 }
 
+func TestSetattrAfterOverwriteTakesOneCommand(t *testing.T) {
+	for name, age := range map[string]uint32{"a guard that matches": 0, "an outdated guard": 1} {
+		vtime.Test(t, func(t *testing.T) {
+			s := newHeldShare(t, 16<<20)
+			f := s.storeMany(1, 4096)[0]
+			shown := write(t, s.Share, f, 0, nonZero(4096)).Wcc.After
+
+			guard := shown.Ctime
+			guard.Seconds -= age
+
+			commands, _ := s.costOf(func() {
+				wcc, err := s.Setattr(t.Context(), s.client.next(), f, mode(), &guard)
+				if (err == nil) != (age == 0) || wcc.After.Mtime != shown.Mtime {
+					t.Errorf("%s: got %v and the mtime %v, want %v", name, err, wcc.After.Mtime, shown.Mtime)
+				}
+			})
+			if commands != 1 {
+				t.Errorf("%s: got %d commands, want 1", name, commands)
+			}
+
+			write(t, s.Share, f, 0, nonZero(4096))
+			if !s.w.now().Marked(f.Ino) {
+				t.Errorf("%s: the next overwrite has not marked the file, want a mark", name)
+			}
+		})
+	}
+}
+
 func TestWriteToFullShareDoesNotWaitForTheNextSweep(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
 		s := newHeldShare(t, 4<<20)

@@ -29,6 +29,10 @@ func (s *Share) Setattr(ctx context.Context, c nfs.Caller, r nfs.Ref, a nfs3.Set
 	if guard != nil {
 		o.Guarded, o.Guard = true, int64(guard.Seconds)*1e9+int64(guard.Nseconds)
 	}
+	if o.Set.Fields&filetree.SetSize == 0 {
+		return s.setattrWithTimes(ctx, c, r, o)
+	}
+
 	var out nfs3.Wcc
 	err := s.withFileLocked(ctx, c, r, o, func() error {
 		res, err := s.applyOnce(ctx, c, o, r)
@@ -39,6 +43,30 @@ func (s *Share) Setattr(ctx context.Context, c nfs.Caller, r nfs.Ref, a nfs3.Set
 		out = s.wcc(r)
 	}
 	return out, err
+}
+
+// setattrWithTimes commits an operation that leaves the size alone. The file's uncommitted times come first in the same
+// command, so that the guard is compared with the ctime that clients have seen.
+func (s *Share) setattrWithTimes(ctx context.Context, c nfs.Caller, r nfs.Ref, o filetree.Op) (nfs3.Wcc, error) {
+	f := s.files.get(r.Ino)
+	defer s.files.put(f)
+
+	locked := f.rangeLock.enter(0, filetree.MaxFile)
+	defer f.rangeLock.leave(locked)
+
+	var first []filetree.Op
+	if settle, isMarked := f.commitTimesOp(); isMarked {
+		first = append(first, settle)
+	}
+
+	result, err := s.applyOnceAfter(ctx, c, first, o, r)
+
+	// A refused SETATTR may have committed the times or not. The lock keeps writes from marking the file again.
+	if t := s.cfg.Catalog.Tree(); t != nil && !t.Marked(r.Ino) {
+		f.timesCommitted()
+	}
+
+	return s.wccOfChange(result.File, r), err
 }
 
 // maxFreedExtents is how many extents one SetAttr may free. If a truncation would free more, the file is first

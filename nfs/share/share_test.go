@@ -178,6 +178,7 @@ func TestBehindTheEnd(t *testing.T) {
 		}
 		// A write behind the end fails, and its extent already exists.
 		write(t, s, f, 1<<20, ones)
+		synctest.Wait() // Otherwise the failure could hit the zeroing of what was cut off.
 		w.mu.Lock()
 		w.failIn = 1
 		w.mu.Unlock()

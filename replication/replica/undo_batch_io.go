@@ -36,6 +36,23 @@ func (f batchUndoFile) WriteMany(list []undo.Part) bool {
 	return doParts(f.f, f.r.snapshots.maintainer.pool, list, false)
 }
 
+// WriteUnits implements undo.UnitWriter: it fills new units first, and then maps them into the file.
+func (f batchUndoFile) WriteUnits(b []byte, off int64) error {
+	p := f.r.snapshots.maintainer.pool
+	if p == nil {
+		return f.WriteAt(b, off)
+	}
+
+	writes := []vfs.IO{{Off: off, Data: b}}
+	units := vfs.FillNewUnits(f.f, &p.aioQueues, writes, false)
+	defer units.Release()
+
+	units.Attach(writes)
+	vfs.DoBatch(f.f, &p.aioQueues, writes)
+
+	return writes[0].Err
+}
+
 // ReadMany implements undo.ManyReader: it reads ranges of the replica's current bytes as a batch, and verifies their
 // checksums. It returns false if a range is not whole blocks, is not in the replica itself, or cannot be batched.
 func (v liveBytes) ReadMany(list []undo.Part) bool {

@@ -75,6 +75,13 @@ type UnitFile interface {
 	Unit() int64
 }
 
+// UnitWriter may be implemented by a UnitFile that need not zero a hole before it is overwritten.
+type UnitWriter interface {
+	// WriteUnits has the effect of WriteAt, also after a crash. It saves the zeros of the units that b covers, but may
+	// take a flush. Nobody else may write to these units meanwhile.
+	WriteUnits(b []byte, off int64) error
+}
+
 // SlopFile may be implemented by a File whose disk keeps some space back for work that frees space.
 type SlopFile interface {
 	// TakeSlop allocates a range of the file, from that space if there is no other.

@@ -134,9 +134,9 @@ type logMerge struct {
 	ctx           context.Context
 	l             *Logs
 	first, second *log
-	f, from       *logFile // the files of the two logs
-	end           int64    // the end of the used part of f, in bytes
-	buf           []byte   // a buffer for one chunk
+	f, from       *logFile     // the files of the two logs
+	appended      *mergeBuffer // takes the chunks for f
+	buf           []byte       // a buffer for one chunk
 
 	left  int64      // how many entries of the second log are still to come
 	work  int64      // how many old bytes were read since a checkpoint was last due
@@ -156,11 +156,13 @@ func (j *logMerge) run() error {
 	// The new table is appended to the first file, followed by the bytes copied from the second. The file is extended
 	// for the worst case, in which the logs have no chunk in common.
 	w := tableWriter{f: f, from: first.point.from, t: table{at: a.end}}
-	j.end = a.end + mergedTableBytes(a, b)
-	if err := l.disk.Extend(nameOf(first.number), j.end+int64(b.entries)*Chunk); err != nil {
+	tableBytes := mergedTableBytes(a, b)
+	if err := l.disk.Extend(nameOf(first.number), a.end+tableBytes+int64(b.entries)*Chunk); err != nil {
 		return err
 	}
-	stride := l.opt.mergeStride(j.end - a.end)
+	j.appended = newMergeBuffer(f.File, a.end+tableBytes)
+	defer j.appended.release()
+	stride := l.opt.mergeStride(tableBytes)
 	j.left, j.buf = int64(b.entries), block.Get(Chunk)
 	defer block.Put(j.buf)
 	one, other := tableCursor(f, first), tableCursor(j.from, second)
@@ -184,6 +186,9 @@ func (j *logMerge) run() error {
 		err = j.check(one, other)
 	}
 	if err == nil {
+		err = j.appended.writeAll()
+	}
+	if err == nil {
 		err = w.end()
 	}
 	if err == nil {
@@ -192,7 +197,7 @@ func (j *logMerge) run() error {
 	if err != nil {
 		return errors.Join(err, freeFrom(f, a.end))
 	}
-	w.t.end = j.end
+	w.t.end = j.appended.end()
 	l.mu.Lock()
 	index := first.indexed
 	l.mu.Unlock()
@@ -213,7 +218,7 @@ func (j *logMerge) run() error {
 	if j.isPartial() {
 		l.awaitReaders(nil) // from now on the second log may lose what was copied
 	}
-	if err := freeUnitsFrom(f, j.end); err != nil || j.endSlot == 0 {
+	if err := freeUnitsFrom(f, w.t.end); err != nil || j.endSlot == 0 {
 		return err
 	}
 	return j.freeCopiedSlots()
@@ -265,9 +270,9 @@ func (j *logMerge) copy(e *entry) error {
 	if j.from.unread != nil {
 		return j.from.unread
 	}
-	e.slot = uint32(j.end / Chunk)
-	j.end, j.work = j.end+Chunk, j.work+Chunk
-	return j.f.WriteAt(j.buf, int64(e.slot)*Chunk)
+	e.slot = uint32(j.appended.end() / Chunk)
+	j.work += Chunk
+	return j.appended.add(j.buf)
 }
 
 // repairFromDuplicate repairs the old bytes of a chunk in the file f of the first of two logs. That is possible if both

@@ -9,7 +9,7 @@ import (
 )
 
 // An image in a fragmented volume has more parts than the catalog can list. The catalog then lists the parts of an
-// index, which in turn lists those of the image (docs/dev/FORMATS.md). An index ends like an image, but with indexMagic.
+// index, which lists those of the image (docs/dev/FORMATS.md). An index ends like an image, but with indexMagic.
 const (
 	indexMagic = "PMSIDX\x00\x01" // the last byte is the version
 	// maxIndexSize is enough for the largest image in single blocks, and itself never has more than 256 parts.

@@ -25,7 +25,7 @@ func (n *node) openBackupJobs(context.Context) error {
 	children := process.Starter{Cache: n.repositoryCache(), Log: n.log}
 	children.Sweep()
 	n.jobs = jobs.New(jobs.Config{Cluster: n.cluster, Mirror: n.OwnMirror, Pace: n.throttle.Wait,
-		Share: n.ownShare, Now: n.shares.Now, Site: site.Encode, Log: n.log, State: n.cfg.State,
+		Share: n.ownShare, Time: n.clusterTime, Site: site.Encode, Log: n.log, State: n.cfg.State,
 		Spread:       n.throttle.Spread,
 		FreeSpace:    n.freeSpaceFor,
 		Leads:        func() bool { return n.cluster.IsLeader() && !n.isLeaving() && !n.lead.isClosing() },

@@ -11,9 +11,9 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/clustertime"
 	"github.com/pmsapp/pmsapp/appliance/hosts/homeaddress"
 	"github.com/pmsapp/pmsapp/appliance/hosts/serving"
-	"github.com/pmsapp/pmsapp/appliance/hosts/shares"
 	"github.com/pmsapp/pmsapp/appliance/hosts/vipclients"
 	"github.com/pmsapp/pmsapp/appliance/network/rpcforward"
 	"github.com/pmsapp/pmsapp/cluster"
@@ -73,7 +73,7 @@ func (n *node) rpcHandlers() map[string]cluster.Handler {
 	all["address"] = afterStart(n.awaitStarted, n.handleAddress)
 	all["api"] = afterStart(n.awaitStarted, n.handleAPI)
 	all["clients"] = cluster.Handle(n.vipClients.HandleReport)
-	all["clock"] = cluster.Handle(shares.HandleClock)
+	all["clock"] = cluster.Handle(clustertime.HandleClock)
 	all["contact"] = afterStart(n.awaitStarted, n.handleContact)
 	all["events"] = afterStart(n.awaitStarted, n.handleEvents)
 	all["leaving"] = afterStart(n.awaitStarted, n.handleLeaving)

@@ -16,6 +16,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backup/standby"
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/catalogcache"
+	"github.com/pmsapp/pmsapp/appliance/base/clustertime"
 	"github.com/pmsapp/pmsapp/appliance/base/events"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/hosts/homeaddress"
@@ -75,6 +76,7 @@ type node struct {
 	singlePath   *singlepath.Postponer // holds the I/O of hosts that have no path to their volume's server
 	target       *target.Server
 	shares       *shares.Server
+	clusterTime  *clustertime.Time
 
 	// The volumes that the leader has delegated to it:
 	server    *delegation.Server // runs the mirrors of these volumes

@@ -15,6 +15,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/catalogcache"
+	"github.com/pmsapp/pmsapp/appliance/base/clustertime"
 	"github.com/pmsapp/pmsapp/appliance/base/events"
 	"github.com/pmsapp/pmsapp/appliance/base/views"
 	"github.com/pmsapp/pmsapp/appliance/config"
@@ -224,7 +225,11 @@ func (n *node) openTargets(ctx context.Context) error {
 		SessionStarted: func(b targets.SessionStart) { n.io.Of(b.Volume).Began(b.HasWaited, b.Lost) }})
 	n.reservations.Targets = n.targets
 	n.offers = serving.NewOffers(n.targets)
+	var stopClock func()
+	n.clusterTime, stopClock = clustertime.Start(n.cluster, n.log)
+	n.shutdown.onClose("the comparison of clocks", stopClock)
 	n.shares, err = shares.NewServer(shares.ServerConfig{Sockets: n.sockets.nfs, Cluster: n.cluster, Events: n.events,
+		Now:  n.clusterTime.Date,
 		Hold: hold, OpenSnapshot: n.openSnapshot, Stale: n.noteStaleShare, Current: n.isCatalogCurrent, Log: n.log,
 		Writable:      func(v ids.Volume) int64 { return n.admin.WritableBytes(v) },
 		GuestRequests: func() int64 { return n.throttle.GuestRequests() }})
@@ -340,6 +345,7 @@ func (n *node) openAdmin(context.Context) error {
 	n.admin = admin.New(admin.Parts{Name: n.cfg.Name, Virtual: n.cfg.Virtual.Portal, Node: n, Log: n.log,
 		Cluster: n.cluster, Controller: n.controller, EventLog: n.events, Pools: n.pools, Budget: n.throttle,
 		Targets: n.targets, Target: n.target, NFS: n.shares, VirtualAddress: n.virtual, RecentLog: n.recentLog,
+		Time:    n.clusterTime,
 		Started: time.Now(), Config: n.cfg, Backups: catalogBackups, IOCounts: &n.io, Views: following, Jobs: n.jobs,
 		Homes: n.homes, Runner: n.runner, Listens: n.listeningReport, Replicas: n.replicas, Links: n.links.View,
 		Power: n.power.Faults, Findings: n.machineCheck.get, LocalEncryption: n.encryption,

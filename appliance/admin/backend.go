@@ -109,6 +109,7 @@ type Parts struct {
 	Jobs      *jobs.Jobs              // works with the repositories for backups of volumes
 	RecentLog *support.Log            // the latest lines of the node's log
 	Started   time.Time
+	Time      *clustertime.Time // the time on which the nodes agree
 	Config    config.Config
 
 	Findings func() warning.Findings   // returns what is wrong with this machine; nil: it is not checked
@@ -134,9 +135,6 @@ type Backend struct {
 	// virtualHeldAt is when this node last had the virtual address, or did not need it. It is nil before the first
 	// check.
 	virtualHeldAt atomic.Pointer[time.Time]
-
-	clusterTime clustertime.Time // the time by which tokens expire
-
 }
 
 // New makes the Backend of a node. The caller must also run the background loops that the method Loops returns.
@@ -149,7 +147,7 @@ func New(p Parts) *Backend {
 // Loops returns the background loops of this package and of its subjects.
 func (b *Backend) Loops() []base.Loop {
 	return slices.Concat(
-		[]base.Loop{b.clusterTime.Loop(b.NFS.Now), b.trashLoop(), b.flattenLoop(), b.LockoutLoop()},
+		[]base.Loop{b.Time.Loop(), b.trashLoop(), b.flattenLoop(), b.LockoutLoop()},
 		[]base.Loop{b.OtherDisksLoop(base.Leading(b.Cluster))},
 		b.auditLog.Loops(),
 		b.storage.Loops(),

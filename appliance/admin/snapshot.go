@@ -47,10 +47,10 @@ func (b *Backend) createSnapshots(ctx context.Context, request string, n api.New
 			"the call's Idempotency-Key has made snapshots of other volumes, or one of them was deleted since")
 	}
 	if len(made) == 0 {
-		if err := checkLockDate(n.LockedUntil, time.Now()); err != nil {
+		if err := checkLockDate(n.LockedUntil, b.Time.Date()); err != nil {
 			return nil, err
 		}
-		if err := accounts.MayLock(st.Rules, api.CallerOf(ctx), n.LockedUntil, time.Now()); err != nil {
+		if err := accounts.MayLock(st.Rules, api.CallerOf(ctx), n.LockedUntil, b.Time.Date()); err != nil {
 			return nil, err
 		}
 		volumes, err := b.volumesNamed(n.Volumes)
@@ -157,7 +157,7 @@ func timestampName(st *catalog.State, volumes []ids.Volume, now time.Time) strin
 func (b *Backend) showSnapshot(st *catalog.State, x catalog.Snapshot, where []controller.SnapshotStatus) api.Snapshot {
 	out := api.Snapshot{Volume: st.Volumes[x.Volume].Name, Name: x.Name, ID: x.ID.String(), Group: x.Group.String(),
 		Size: x.VisibleSize(), Time: x.Time, By: string(x.By), Places: []api.SnapshotPlace{}, Left: -1,
-		LockedUntil: x.LockedUntil, Note: x.Note, Labels: x.Labels, Export: b.ShowSnapshotLUN(st, x)}
+		LockedUntil: x.LockEnd(), Note: x.Note, Labels: x.Labels, Export: b.ShowSnapshotLUN(st, x)}
 	out.Used = b.storage.UsedSpace().BySnapshot(x)
 	out.Held = x.Held
 	out.Consistency = api.ConsistencyOf(x.IsFrozen())
@@ -267,10 +267,11 @@ func (b *Backend) SetSnapshot(ctx context.Context, request, volume, name string,
 		}
 	}
 	if s.LockedUntil != nil && s.LockedUntil.After(x.LockedUntil) {
-		if err := checkLockDate(*s.LockedUntil, time.Now()); err != nil {
+		if err := checkLockDate(*s.LockedUntil, b.Time.Date()); err != nil {
 			return api.Snapshot{}, err
 		}
-		if err := accounts.MayLock(b.Cluster.State().Rules, api.CallerOf(ctx), *s.LockedUntil, time.Now()); err != nil {
+		err := accounts.MayLock(b.Cluster.State().Rules, api.CallerOf(ctx), *s.LockedUntil, b.Time.Date())
+		if err != nil {
 			return api.Snapshot{}, err
 		}
 	}

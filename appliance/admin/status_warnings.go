@@ -31,7 +31,7 @@ func (b *Backend) warnings(f health.Facts) []warning.Warning {
 		f.UnencryptedBackupServer = catalogbackup.InsecureServer(to)
 	}
 	f.CertificateEnd = webcert.EndOf(st.WebCertificate)
-	f.Reported = slices.Concat(b.schedules.Warnings(st), schedules.OverLimit(st), schedules.Paused(st, b.NFS.Now()),
+	f.Reported = slices.Concat(b.schedules.Warnings(st), schedules.OverLimit(st), schedules.Paused(st, b.Time.Date()),
 		schedules.FailingFreezes(st), b.ReceiverWarnings(), b.HeartbeatWarnings(), b.standby.Warnings(st, time.Now()),
 		schedules.RewriteWarnings(st), schedules.LossWarnings(st))
 	return health.Warnings(f)

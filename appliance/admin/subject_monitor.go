@@ -41,7 +41,7 @@ type monitorCalls = monitor.Manager
 func newMonitor(b *Backend, s subjects) *monitor.Manager {
 	return monitor.New(monitor.Config{Name: b.Name, File: b.Config, Started: b.Started, Node: monitorNode{b},
 		Cluster: b.Cluster, Requests: s.requests, Counts: b.IOCounts, Recent: b.RecentLog, Log: b.Log,
-		Now: b.NFS.Now, Steady: b.clusterTime.Now})
+		Now: b.Time.Date, Steady: b.Time.Now})
 }
 
 // monitorNode implements monitor.Node, which gives package monitor this node's status and metrics. It also supplies the

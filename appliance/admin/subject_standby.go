@@ -17,6 +17,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/schedule"
 	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/snapshot"
 )
@@ -37,6 +38,7 @@ const (
 func newStandby(b *Backend, s subjects) *standby.Manager {
 	return standby.New(standby.Config{Requests: s.requests, Node: standbyNode{b}, Caller: api.CallerOf, Log: b.Log,
 		Event: b.EventLog.Add, CheckInitiator: targets.CheckInitiator, ExportLUN: targets.DefaultLUN,
+		Trust: func() schedule.Trust { return b.Time.Read().Trust() },
 		Dial: func(addresses []string, token string) (standby.Line, error) {
 			return api.NewSiteClient(addresses, token)
 		}})
@@ -48,7 +50,7 @@ type standbyNode struct{ b *Backend }
 func (n standbyNode) Snapshot(ctx context.Context, volumes []ids.Volume, t catalog.TakeSnapshot) error {
 	ctx, cancel := context.WithTimeout(ctx, controller.SnapshotWithin(len(volumes)))
 	defer cancel()
-	_, err := n.b.Controller.Snapshot(ctx, controller.Snapshot{Volumes: volumes, Template: t})
+	_, err := n.b.Controller.Snapshot(ctx, controller.Snapshot{Volumes: volumes, Template: t, Now: n.b.Time.Date()})
 	return err
 }
 

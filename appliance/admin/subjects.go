@@ -103,12 +103,12 @@ func newSubjects(b *Backend) (s subjects) {
 	s.verifyCalls = &lunverify.Backend{Name: b.Name, Virtual: b.Virtual, Cluster: b.Cluster, Views: b.Views,
 		Targets: b.Targets, ApplyExports: b.Node.ApplyExports, Log: b.Log}
 	s.schedules = schedules.New(schedules.Config{Cluster: b.Cluster, Controller: b.Controller, Requests: s.requests,
-		EventLog: b.EventLog, Log: b.Log, Now: b.NFS.Now, MayLock: accounts.MayLock,
+		EventLog: b.EventLog, Log: b.Log, Time: b.Time, MayLock: accounts.MayLock,
 		Describe: func(st *catalog.State, x catalog.Snapshot) api.Snapshot {
 			return b.showSnapshot(st, x, b.Controller.Snapshots(x.Volume))
 		}})
 	s.accounts = accounts.New(accounts.Config{Name: b.Name, Cluster: b.Cluster, Requests: s.requests,
-		Time:     &b.clusterTime,
+		Time:     b.Time,
 		EventLog: b.EventLog, Log: b.Log, Await: b.Views.AwaitIndexBriefly})
 	s.auditLog = auditlog.Open(auditlog.Config{Name: b.Name, Dir: b.Config.State, Cluster: b.Cluster, Log: b.Log})
 	s.webCertificate = webcert.Uploads{Name: b.Name, Configured: b.Config.API, Requests: s.requests}

@@ -12,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/admin/lookup"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/appliance/base/clustertime"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
@@ -293,26 +294,23 @@ func secondsLeft(t catalog.TrashedVolume, st *catalog.State) int64 {
 	return max(t.Until-st.ExpiryClock, 0)
 }
 
-// trashLoop advances the time that volumes have spent in the trash, and purges those whose retention has expired. It
+// trashLoop advances the cluster's running time, and deletes the volumes and snapshots whose retention has expired. It
 // also ends the expired locks of snapshots.
 func (b *Backend) trashLoop() base.Loop {
 	begun := time.Now()
-	var count trashTimer
+	var timer clustertime.ExpiryTimer
 	step := func(ctx context.Context) error {
-		st, dates := b.Cluster.State(), b.clusterTime.Dates()
-		do := count.step(time.Since(begun), st.LocksAt(dates.CertainUntil(time.Now())), st)
-		if over := dates.Expired(); over.Needed(st) {
-			do = append(do, over)
-		}
-		return b.applyExpiry(ctx, st, do)
+		dates := b.Time.Read()
+		st := b.Cluster.State()
+		return b.applyExpiry(ctx, st, dates.Now(), timer.Step(time.Since(begun), dates, st))
 	}
 	return base.Loop{Name: "trash", Every: time.Second, While: base.Leading(b.Cluster),
-		Begin: func() { count = trashTimer{} }, Step: step}
+		Begin: func() { timer = clustertime.ExpiryTimer{} }, Step: step}
 }
 
 // applyExpiry commits, in order, the catalog commands that trashLoop has chosen, such as the purge of an expired
 // volume. If a command fails, the rest are skipped. The loop's next iteration derives them again from a newer state.
-func (b *Backend) applyExpiry(ctx context.Context, st *catalog.State, do []catalog.Body) error {
+func (b *Backend) applyExpiry(ctx context.Context, st *catalog.State, now time.Time, do []catalog.Body) error {
 	for _, body := range do {
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		var err error
@@ -324,7 +322,7 @@ func (b *Backend) applyExpiry(ctx context.Context, st *catalog.State, do []catal
 			err = b.Controller.DropSnapshot(ctx, controller.DropSnapshot{Volume: body.Volume,
 				Snapshot: body.Snapshot, Expired: true})
 		default:
-			_, err = b.Cluster.Propose(ctx, catalog.Command{Body: body})
+			_, err = b.Cluster.Propose(ctx, catalog.Command{Body: body, Time: now})
 		}
 		cancel()
 		if err != nil {

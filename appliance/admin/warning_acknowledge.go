@@ -29,7 +29,7 @@ func (b *Backend) AcknowledgeWarning(ctx context.Context, request, kind string,
 	}
 
 	slices.Sort(out.Volumes)
-	err = b.propose(ctx, catalog.Command{Request: request, Body: command})
+	err = b.propose(ctx, catalog.Command{Request: request, Time: b.Time.Date(), Body: command})
 	b.alerts.leastIndex.Store(b.Cluster.State().Index)
 
 	return out, err

@@ -4,7 +4,7 @@
 //	calls         calls several nodes at once, and repeats a catalog command until its outcome is known
 //	requests      commits the command of a call once, however often the call is repeated
 //	views         makes a command see what the commands before it have done
-//	clustertime   follows the time on which the nodes agree, and notices when it jumps
+//	clustertime   owns the time: the date on which the nodes agree, its jumps, and the running time
 //	events        records what happens in the event log
 //	repeats       counts what happens again and again, for the event log and the audit log
 //	settings      has the table of the settings of volumes, hosts and the cluster

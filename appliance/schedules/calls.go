@@ -73,7 +73,8 @@ func (m *Manager) showSchedule(st *catalog.State, x catalog.Schedule, tooMany []
 	troubles = append(troubles, warning.Texts(excessWarnings(tooMany, x.Name))...)
 	out := api.Schedule{Name: x.Name, Volumes: x.Volumes, ScheduleRules: rulesOf(x), Paused: x.Paused,
 		Matching: []string{}, Trouble: strings.Join(troubles, "; "), CompleteUntil: x.Done,
-		BackupTo: st.Repositories[x.BackupTo].Name, Destinations: destinationsOf(st, x, m.Now()), Freeze: x.Freeze}
+		BackupTo: st.Repositories[x.BackupTo].Name, Destinations: destinationsOf(st, x, m.Time.Date()),
+		Freeze: x.Freeze}
 	for _, v := range st.VolumesByName() {
 		switch matches := x.Covers(v); {
 		case matches && requests.MaySnapshot(st, v) != nil:
@@ -91,7 +92,7 @@ func (m *Manager) showSchedule(st *catalog.State, x catalog.Schedule, tooMany []
 		}
 	}
 	if calendar, err := x.Times.Calendar(); err == nil && !x.Paused {
-		now := m.Now()
+		now := m.Time.Date()
 		if out.Next = calendar.Due(now, x.Done); out.Next.IsZero() {
 			out.Next = calendar.Next(now)
 		}
@@ -101,7 +102,7 @@ func (m *Manager) showSchedule(st *catalog.State, x catalog.Schedule, tooMany []
 
 // CreateSchedule validates a new schedule, and commits it to the catalog.
 func (m *Manager) CreateSchedule(ctx context.Context, request string, n api.NewSchedule) (api.Schedule, error) {
-	x := catalog.Schedule{ID: ids.New(), Name: n.Name, Done: m.Now().UTC()}
+	x := catalog.Schedule{ID: ids.New(), Name: n.Name, Done: m.Time.Date().UTC()}
 	return m.putSchedule(ctx, request, x, api.SetSchedule{Volumes: n.Volumes, ScheduleRules: n.ScheduleRules,
 		BackupTo: n.BackupTo, Destinations: n.Destinations, Freeze: &n.Freeze})
 }
@@ -149,7 +150,7 @@ func (m *Manager) putSchedule(ctx context.Context, request string, x catalog.Sch
 	switch {
 	case was.Changed == 0: // the schedule is new
 	case x.Times != was.Times || was.Paused && !x.Paused: // skip the snapshots that were due before
-		x.Done = m.Now().UTC()
+		x.Done = m.Time.Date().UTC()
 	default:
 		x.Done = time.Time{} // zero tells the catalog to keep its present Done
 	}
@@ -229,7 +230,7 @@ func (m *Manager) RunSchedule(ctx context.Context, request, name string) ([]api.
 			return nil, err
 		}
 		st = m.Cluster.State()
-		d := dueSnapshot{schedule: x, at: m.Now().UTC().Truncate(time.Second)}
+		d := dueSnapshot{schedule: x, at: m.Time.Date().UTC().Truncate(time.Second)}
 		d.volumes, d.skipped, _ = snapshotable(st, x, m.volumeStates())
 		if d = d.withFrozen(st, freezes); len(d.volumes)+len(d.frozen) == 0 {
 			return nil, api.Errorf(api.ErrConflict, "", "schedule %s: %s", name, whyNone(x, d.skipped))
@@ -281,7 +282,7 @@ func (m *Manager) PreviewSchedule(_ context.Context, name string, r api.Schedule
 		return api.SchedulePreview{}, err
 	}
 	out := api.SchedulePreview{Kept: []api.KeptSnapshot{}, Locked: lockedAtOnce(x)}
-	now := m.Now()
+	now := m.Time.Date()
 	for at := calendar.Next(now); len(out.Next) < previewTimes; at = calendar.Next(at) {
 		out.Next = append(out.Next, at)
 	}

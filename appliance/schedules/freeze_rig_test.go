@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/clustertime"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/schedule"
@@ -68,7 +69,8 @@ func (s *freezeSite) must(b catalog.Body) {
 
 // newLeader replaces the Manager, and so loses all that a leader keeps in memory.
 func (s *freezeSite) newLeader() {
-	s.m = New(Config{Cluster: s, Controller: s, Log: slog.New(slog.DiscardHandler), Now: time.Now,
+	s.m = New(Config{Cluster: s, Controller: s, Log: slog.New(slog.DiscardHandler), Time: clustertime.New(time.Now),
+
 		Describe: func(st *catalog.State, x catalog.Snapshot) api.Snapshot {
 			return api.Snapshot{Volume: st.Volumes[x.Volume].Name, Consistency: api.ConsistencyOf(x.IsFrozen())}
 		}})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
@@ -63,7 +62,7 @@ func (m *Manager) mayChangeLocks(ctx context.Context, st *catalog.State, was, x 
 		return err
 	}
 
-	now := time.Now()
+	now := m.Time.Date()
 	if err := m.MayLock(st.Rules, api.CallerOf(ctx), now.AddDate(0, 0, x.LockDays), now); err != nil {
 		return err
 	}

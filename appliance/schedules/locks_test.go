@@ -42,8 +42,16 @@ func (v *lockedVolume) passDays(days int) {
 			v.data[id]++
 		}
 
-		v.mustCommit(catalog.EndLocks{To: v.now})
+		v.runFor(schedule.Day + catalog.MaxExpiryClockStep) // with the tick that begins the newest lock
 		v.look(v.now, v.now)
+	}
+}
+
+// runFor lets the cluster run for so many seconds.
+func (v *lockedVolume) runFor(seconds int64) {
+	for range seconds / catalog.MaxExpiryClockStep {
+		v.mustCommit(catalog.AdvanceExpiryClock{From: v.st.ExpiryClock,
+			To: v.st.ExpiryClock + catalog.MaxExpiryClockStep})
 	}
 }
 
@@ -104,6 +112,22 @@ func TestLastSnapshotBeforeAttackOutlastsItsLock(t *testing.T) {
 	v.mustCommit(catalog.AcknowledgeIncidents{Kind: catalog.UnusualRewrite, Volumes: map[ids.Volume]int64{v.volume: 0}})
 	v.passDays(1)
 	v.expectDays(30)
+}
+
+func TestAcknowledgementFromTheFutureExcusesNoRewrite(t *testing.T) {
+	v := newLockedVolume(t, 3)
+	v.mustCommit(unusualRewrites(v.space(500, 20, 20, 400), v.st.VolumesByName())[0])
+
+	acknowledge := catalog.AcknowledgeIncidents{Kind: catalog.UnusualRewrite,
+		Volumes: map[ids.Volume]int64{v.volume: 0}}
+	var err error
+	if v.st, err = v.st.After(v.now.AddDate(10, 0, 0), acknowledge); err != nil {
+		t.Fatalf("expected the acknowledgement to be accepted, got %v", err)
+	}
+
+	if raised := unusualRewrites(v.space(500, 20, 20, 900), v.st.VolumesByName()); len(raised) != 1 {
+		t.Errorf("expected a further rewrite to raise an incident, got %+v", raised)
+	}
 }
 
 func TestLockingStopsBeforeRollbackWouldNotFit(t *testing.T) {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base"
-	"github.com/pmsapp/pmsapp/appliance/base/clustertime"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -24,14 +23,12 @@ const (
 )
 
 // Loops returns the loop that makes the snapshots that are due, and deletes those that need not be kept. It also runs
-// on nodes that do not lead. These only track the cluster time, so that a new leader knows whether the time has jumped.
+// on nodes that do not lead. These only note which schedules are stalled.
 // A second loop looks for unusual rewrites.
 func (m *Manager) Loops() []base.Loop {
-	begun := time.Now()
-	var clock clustertime.Dates
 	return []base.Loop{{Name: "schedules", Every: pollInterval, Step: func(ctx context.Context) error {
-		now := m.Now()
-		clock.Observe(now, time.Since(begun))
+		clock := m.Time.Read()
+		now := clock.Now()
 		st := m.Cluster.State()
 		m.scheduler.setClockJumped(clock.SteadyFor() < minClockStability)
 		m.scheduler.noteStalled(st, now, time.Now())
@@ -138,11 +135,11 @@ func (m *Manager) takeSnapshots(ctx context.Context, d dueSnapshot, group ids.ID
 		Name: snapshotName(st, d.schedule, d.at, time.Now(), d.withoutFrozen().volumes),
 		Due:  &catalog.ScheduleSlot{Schedule: d.schedule.ID, At: d.at}}
 	if len(d.volumes) == 0 { // All volumes are those of frozen guests.
-		wish.Epoch, wish.Time = st.Epoch, m.Now()
+		wish.Epoch, wish.Time = st.Epoch, m.Time.Date()
 		_, err := m.Cluster.Propose(ctx, catalog.Command{Body: wish})
 		return nil, err
 	}
-	return m.Controller.Snapshot(ctx, controller.Snapshot{Volumes: d.volumes, Template: wish})
+	return m.Controller.Snapshot(ctx, controller.Snapshot{Volumes: d.volumes, Template: wish, Now: m.Time.Date()})
 }
 
 // prune deletes the snapshots that a schedule does not keep any more. It is normally called after the schedule has made
@@ -151,7 +148,7 @@ func (m *Manager) takeSnapshots(ctx context.Context, d dueSnapshot, group ids.ID
 func (m *Manager) prune(ctx context.Context, id ids.ID) {
 	st := m.Cluster.State()
 	x := st.Schedules[id]
-	old := expiredSnapshots(st, x)
+	old := expiredSnapshots(st, x, m.Time.Read().Trust())
 	if len(old) == 0 {
 		m.scheduler.recordPrune(id, nil)
 		return

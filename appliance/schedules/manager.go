@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/clustertime"
 	"github.com/pmsapp/pmsapp/appliance/base/events"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
@@ -43,8 +44,7 @@ type Config struct {
 	Requests   requests.Proposer
 	EventLog   *events.Log
 	Log        *slog.Logger
-	// Now returns the time on which the clocks of the nodes agree.
-	Now func() time.Time
+	Time       *clustertime.Time
 	// MayLock returns an error if the rules do not let a caller lock a snapshot until a date.
 	MayLock func(rules catalog.PermissionRules, who api.Caller, until, now time.Time) error
 	// Describe returns a snapshot as the API shows it.
@@ -67,7 +67,7 @@ func (m *Manager) IsSnapshotDue() bool { return m.scheduler.isWaiting() }
 
 // Warnings returns the warnings about schedules that are late, or whose last snapshot left volumes out.
 func (m *Manager) Warnings(st *catalog.State) []warning.Warning {
-	m.scheduler.noteStalled(st, m.Now(), time.Now()) // Done here too, because the loop may hang.
+	m.scheduler.noteStalled(st, m.Time.Date(), time.Now()) // Done here too, because the loop may hang.
 	return m.scheduler.warnings(st, time.Now())
 }
 

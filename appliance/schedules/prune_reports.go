@@ -7,6 +7,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/schedule"
 )
 
 // deletedBy returns how many snapshots a schedule would delete after a change of its rules, and the scheduled time of
@@ -15,7 +16,8 @@ import (
 // deleted after the schedule is resumed.
 func deletedBy(st *catalog.State, present, changed catalog.Schedule) (n int, oldest time.Time) {
 	present.Paused, changed.Paused = false, false
-	before, after := expiredSnapshots(st, present), expiredSnapshots(st, changed)
+	before := expiredSnapshots(st, present, schedule.Trusted)
+	after := expiredSnapshots(st, changed, schedule.Trusted)
 	for v, all := range after {
 		after[v] = slices.DeleteFunc(all, func(s ids.ID) bool { return slices.Contains(before[v], s) })
 	}

@@ -39,7 +39,7 @@ func (m *Manager) rewriteLoop() base.Loop {
 		}
 
 		var suspects []catalog.Volume
-		for _, b := range unusualRewrites(capacity.Cluster{State: st, Used: m.Space.UsedSpace(), Now: time.Now()},
+		for _, b := range unusualRewrites(capacity.Cluster{State: st, Used: m.Space.UsedSpace(), Now: m.Time.Date()},
 			st.VolumesByName()) {
 			suspects = append(suspects, st.Volumes[b.Incident.Volume])
 		}
@@ -48,7 +48,7 @@ func (m *Manager) rewriteLoop() base.Loop {
 		}
 
 		used := m.Space.Measure(ctx, suspects)
-		space := capacity.Cluster{State: m.Cluster.State(), Used: used, Now: time.Now()}
+		space := capacity.Cluster{State: m.Cluster.State(), Used: used, Now: m.Time.Date()}
 		return m.raise(ctx, unusualRewrites(space, suspects))
 	}
 
@@ -148,8 +148,8 @@ func stoppedLocks(space capacity.Cluster, volumes []catalog.Volume,
 // lockedSinceAcknowledgement returns the snapshots of a volume that schedules have locked, the oldest first. It leaves
 // out those from before an acknowledgement, with which the admin has accepted the state of that time.
 func lockedSinceAcknowledgement(space capacity.Cluster, v ids.Volume) []catalog.Snapshot {
-	rewritten, _ := space.State.IncidentOf(catalog.UnusualRewrite, v)
-	stopped, _ := space.State.IncidentOf(catalog.LocksStopped, v)
+	rewritten := space.State.IncidentAsOf(catalog.UnusualRewrite, v, space.Now)
+	stopped := space.State.IncidentAsOf(catalog.LocksStopped, v, space.Now)
 
 	return slices.DeleteFunc(snapshotsOfLockingSchedules(space.State, v), func(x catalog.Snapshot) bool {
 		return !x.IsLocked(space.Now) || x.Time.Before(rewritten.Acknowledged) || x.Time.Before(stopped.Acknowledged)

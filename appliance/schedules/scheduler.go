@@ -223,7 +223,7 @@ func whyNone(x catalog.Schedule, skipped []skippedVolume) string {
 // snapshots, as in Proxmox, unless the schedule locks all of them. They also ignore snapshots of which no node has a
 // complete copy, so that a damaged snapshot never displaces a good one. Snapshots that were made for backups are not
 // handled here: the catalog deletes them.
-func expiredSnapshots(st *catalog.State, x catalog.Schedule) map[ids.Volume][]ids.ID {
+func expiredSnapshots(st *catalog.State, x catalog.Schedule, trust schedule.Trust) map[ids.Volume][]ids.ID {
 	calendar, err := x.Times.Calendar()
 	if err != nil || x.Paused {
 		return nil
@@ -233,23 +233,25 @@ func expiredSnapshots(st *catalog.State, x catalog.Schedule) map[ids.Volume][]id
 		var good []catalog.Snapshot
 		var times []time.Time
 		for _, s := range st.Snapshots[id] {
-			if s.IsOfSchedule(x.ID) && len(s.CompleteIn) > 0 && (x.LockDays > 0 || isUnlocked(s)) {
+			if s.IsOfSchedule(x.ID) && len(s.CompleteIn) > 0 && (x.LockDays > 0 || !s.HasLock()) {
 				good, times = append(good, s), append(times, s.Due.At)
 			}
+		}
+		// The newest snapshots are from the future if the clock was ahead, and the volume has not changed since.
+		for len(times) > 0 && times[len(times)-1].Sub(x.Done) > schedule.JumpThreshold {
+			times = times[:len(times)-1]
 		}
 		if len(good) <= 1 || v.Rollback != nil {
 			continue
 		}
-		for i, rule := range calendar.Keep(x.Keep, times) {
-			if rule == schedule.None && good[i].Export == nil && isUnlocked(good[i]) {
+		for i, rule := range calendar.Retain(x.Keep, times, x.Times.Interval(), trust) {
+			if rule == schedule.None && good[i].Export == nil && !good[i].HasLock() {
 				out[id] = append(out[id], good[i].ID)
 			}
 		}
 	}
 	return out
 }
-
-func isUnlocked(x catalog.Snapshot) bool { return !x.Held && (x.LockedUntil.IsZero() || x.Unlocked) }
 
 // isAtSnapshotLimit reports whether a new snapshot of every volume would exceed the catalog's limits.
 func isAtSnapshotLimit(st *catalog.State) bool {

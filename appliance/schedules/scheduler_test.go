@@ -161,13 +161,14 @@ func TestOutdated(t *testing.T) {
 	add := func(name string, change func(*catalog.Snapshot)) {
 		s := catalog.Snapshot{ID: ids.New(), Volume: v.ID, Name: name, CompleteIn: []ids.Pool{ids.NewPool()},
 			Due: &catalog.ScheduleSlot{Schedule: x.ID, At: now.Add(time.Duration(len(list)) * time.Hour)}}
+		x.Done = s.Due.At
 		change(&s)
 		list = append(list, s)
 		st.Snapshots = map[ids.Volume][]catalog.Snapshot{v.ID: list}
 	}
 	same := func(*catalog.Snapshot) {}
 	old := func() (names []string) {
-		for _, id := range expiredSnapshots(st, x)[v.ID] {
+		for _, id := range expiredSnapshots(st, x, schedule.Trusted)[v.ID] {
 			i := slices.IndexFunc(list, func(s catalog.Snapshot) bool { return s.ID == id })
 			names = append(names, list[i].Name)
 		}
@@ -218,6 +219,7 @@ func TestDeletedBy(t *testing.T) {
 				Due:        &catalog.ScheduleSlot{Schedule: x.ID, At: first.Add(time.Duration(i) * time.Hour)}})
 		}
 	}
+	x.Done = first.Add(4 * time.Hour)
 	keeps := func(n int) catalog.Schedule {
 		y := x
 		y.Keep, y.Paused = schedule.Keep{Last: n}, true // what a pause puts off counts, too
@@ -232,13 +234,13 @@ func TestDeletedBy(t *testing.T) {
 
 	// The event log tells of deletions only if a volume loses several snapshots at once.
 	x.Keep.Last = 4
-	if e, many := bulkDeletionEvent(st, x, expiredSnapshots(st, x)); many {
+	if e, many := bulkDeletionEvent(st, x, expiredSnapshots(st, x, schedule.Trusted)); many {
 		t.Error(e.Text())
 	}
 	x.Keep.Last = 2
 	const want = "schedule hourly has deleted 6 snapshots that its rules do not keep; the oldest was of 2026-12-21 " +
 		"08:00 UTC"
-	if e, many := bulkDeletionEvent(st, x, expiredSnapshots(st, x)); !many || e.Text() != want {
+	if e, many := bulkDeletionEvent(st, x, expiredSnapshots(st, x, schedule.Trusted)); !many || e.Text() != want {
 		t.Error(e.Text())
 	}
 }

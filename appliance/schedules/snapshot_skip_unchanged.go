@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/panicguard"
+	"github.com/pmsapp/pmsapp/internal/schedule"
 )
 
 // This file makes the snapshots of a schedule when one of its scheduled times has come. A volume that has not changed
@@ -45,6 +46,11 @@ type snapshotter interface {
 // A schedule that makes backups also makes snapshots of unchanged volumes. It leaves out the volumes whose previous
 // backup is still under way.
 func (d dueSnapshot) execute(ctx context.Context, st *catalog.State, s snapshotter) (dueSnapshot, error) {
+	if !d.at.Equal(d.schedule.Done) && len(st.SnapshotGroup(d.groupID())) > 0 {
+		// The clock has returned to a time that has its snapshots already.
+		return d, s.commit(ctx, d.markDoneCommand())
+	}
+
 	all, backsUp := d.volumes, !d.schedule.BackupTo.IsZero()
 	if backsUp {
 		d.volumes = slices.DeleteFunc(slices.Clone(all), func(v ids.Volume) bool {
@@ -172,8 +178,7 @@ func (m *Manager) isUnchanged(ctx context.Context, v catalog.Volume, last catalo
 		return false
 	}
 	if v.Share {
-		t := m.Cluster.State().Trees[v.ID]
-		return t != nil && last.Files != nil && !t.ChangedSince(last.Files.Clock)
+		return isShareUnchanged(m.Cluster.State(), last, m.Time.Date())
 	}
 	d, err := m.Controller.OpenSnapshot(last)
 	if err != nil {
@@ -191,4 +196,17 @@ func (m *Manager) commit(ctx context.Context, body catalog.Body) error {
 		return fmt.Errorf("recording that no volume has changed: %w", err)
 	}
 	return nil
+}
+
+// isShareUnchanged reports whether no file of a share has a later ctime than the snapshot last. That proves nothing if
+// later changes may have got earlier times: after the share's clock was reset, or if the snapshot is from the future.
+func isShareUnchanged(st *catalog.State, last catalog.Snapshot, now time.Time) bool {
+	t := st.Trees[last.Volume]
+	if t == nil || last.Files == nil || st.WasForcedSince(last) {
+		return false
+	}
+
+	isFromFuture := last.Files.Clock > max(t.Clock(), now.Add(schedule.JumpThreshold).UnixNano())
+
+	return !isFromFuture && !t.ChangedSince(last.Files.Clock)
 }

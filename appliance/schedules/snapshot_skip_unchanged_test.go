@@ -110,7 +110,7 @@ func (f *follower) look(clock, at time.Time) {
 		if err != nil {
 			continue
 		}
-		if old := expiredSnapshots(f.st, f.st.Schedules[f.id]); len(old) > 0 {
+		if old := expiredSnapshots(f.st, f.st.Schedules[f.id], schedule.Trusted); len(old) > 0 {
 			if err := f.commit(f.t.Context(), catalog.PruneSnapshots{Epoch: 1, Schedule: f.id,
 				Snapshots: old}); err != nil {
 				f.t.Fatal(err)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/schedule"
 )
 
 // This file has the incidents of volumes. An incident is a warning that lasts until an admin acknowledges it.
@@ -166,4 +167,15 @@ func (s *State) OpenIncidents(kind IncidentKind) (open []Incident) {
 	}
 
 	return open
+}
+
+// IncidentAsOf is like IncidentOf, but returns the zero Incident for one that was acknowledged after the time now. A
+// wrong clock has dated that acknowledgement, and it must not excuse all writes until then.
+func (s *State) IncidentAsOf(kind IncidentKind, v ids.Volume, now time.Time) Incident {
+	x, _ := s.IncidentOf(kind, v)
+	if x.Acknowledged.Sub(now) > schedule.JumpThreshold {
+		return Incident{}
+	}
+
+	return x
 }

@@ -17,6 +17,8 @@ type JoinToken struct {
 	Witness bool      `json:"Witness"`
 	Expires time.Time `json:"Expires"` // by the clock of the leader that checks the token
 	Used    ids.Node  `json:"Used"`    // the node that has used the token; zero: nobody has
+	// Countdown ends the token after its duration, if a wrong clock keeps Expires from coming. Only Apply sets it.
+	Countdown Countdown `json:"Countdown,omitzero"`
 	// By describes the machine that has used the token. It is nil for a token that is unused, or was used before the
 	// upgrade was finished. It is never changed in place.
 	By *TokenUse `json:"By,omitempty"`
@@ -88,6 +90,7 @@ func (s *State) addToken(c Command, t JoinToken) error {
 	live := slices.DeleteFunc(slices.Clone(s.JoinTokens), func(o JoinToken) bool {
 		return c.Time.After(o.Expires.Add(24 * time.Hour))
 	})
+	t.Countdown = s.prolonged(Countdown{}, c.Time, t.Expires)
 	s.JoinTokens = appendBounded(live, MaxTokens, t)
 	return nil
 }
@@ -100,7 +103,7 @@ func (s *State) usableToken(c Command, digest []byte, witness bool) (i int, err 
 	}
 	t := s.JoinTokens[i]
 	switch {
-	case c.Time.After(t.Expires):
+	case t.Countdown.Over || c.Time.After(t.Expires):
 		return i, fmt.Errorf("%w has expired", ErrToken)
 	case t.Used.IsZero() && t.Witness != witness:
 		return i, fmt.Errorf("%w is for a %s", ErrToken,

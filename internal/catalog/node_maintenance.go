@@ -24,6 +24,8 @@ type MaintenanceWindow struct {
 	// Overdue is set when a leader has seen Until pass. From then on the node's absence is treated like any other
 	// outage.
 	Overdue bool `json:"Overdue,omitempty"`
+	// Countdown sets Overdue after the expected duration, if a wrong clock keeps Until from coming.
+	Countdown Countdown `json:"Countdown,omitzero"`
 }
 
 // MarkOverdue sets MaintenanceWindow.Overdue if the expected end of a node's maintenance has passed.
@@ -52,6 +54,7 @@ func (b SetMaintenance) apply(s *State, c Command) (Result, error) {
 			s.Maintenance, s.Window = b.Node, MaintenanceWindow{Since: c.Time}
 		}
 		s.Window.Until, s.Window.Overdue = c.Time.Add(cmp.Or(b.For, defaultMaintenance)), false
+		s.Window.Countdown = s.prolonged(Countdown{}, c.Time, s.Window.Until)
 		if !b.Started.IsZero() {
 			s.Window.Started = b.Started
 		}

@@ -12,5 +12,6 @@ const (
 // IsRestartTurn tells whether a token is the cluster-wide lock of a restarting node (RestartTurn), and has not expired.
 // A token of that name with a longer life was made by an admin.
 func (a APIToken) IsRestartTurn(now time.Time) bool {
-	return a.Name == RestartTurn && now.Before(a.Expires) && a.Expires.Sub(a.Made) <= RestartTurnTimeout
+	return a.Name == RestartTurn && !a.Countdown.Over && now.Before(a.Expires) &&
+		a.Expires.Sub(a.Made) <= RestartTurnTimeout
 }

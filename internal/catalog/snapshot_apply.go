@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/pmsapp/pmsapp/internal/erasure"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -199,14 +198,8 @@ func (s *State) setSnapshot(c Command, b SetSnapshot) error {
 			return err
 		}
 	}
-	if b.LockedUntil != nil {
-		switch until := *b.LockedUntil; until.Compare(x.LockedUntil) {
-		case -1:
-			return fmt.Errorf("a lock is only prolonged, and this one is until %s: %w",
-				x.LockedUntil.UTC().Format(time.RFC3339), ErrLocked)
-		case 1:
-			x.LockedUntil, x.Unlocked = until, false
-		}
+	if err := s.prolongLocks(c, b, &x); err != nil {
+		return err
 	}
 	if b.Note != nil {
 		x.Note = *b.Note

@@ -54,6 +54,8 @@ type Snapshot struct {
 	// LockedUntil is the date until which the snapshot cannot be deleted, and its volume cannot be purged.
 	LockedUntil time.Time `json:"LockedUntil,omitzero"`
 	Unlocked    bool      `json:"Unlocked,omitempty"` // EndLocks has ended the lock, because LockedUntil has passed
+	// TimedLock locks the snapshot for a duration, whatever LockedUntil says. Schedules and restores of files use it.
+	TimedLock Countdown `json:"TimedLock,omitzero"`
 	// Held says that the snapshot counts as locked until the incidents of its volume are acknowledged.
 	Held bool `json:"Held,omitempty"`
 	// Export is nil if no host can read the snapshot. It is never changed in place.
@@ -131,12 +133,14 @@ type (
 	// SetSnapshot changes the properties of a snapshot that people can change. A field that is nil leaves its
 	// property as it is. A lock can only be prolonged.
 	SetSnapshot struct {
-		Epoch       uint64            `json:"Epoch"`
-		Volume      ids.Volume        `json:"Volume"`
-		Snapshot    ids.ID            `json:"Snapshot"`
-		Name        *string           `json:"Name,omitempty"`
-		Keep        *int64            `json:"Keep,omitempty"` // seconds from now until the snapshot expires; 0: never
-		LockedUntil *time.Time        `json:"LockedUntil,omitempty"`
+		Epoch       uint64     `json:"Epoch"`
+		Volume      ids.Volume `json:"Volume"`
+		Snapshot    ids.ID     `json:"Snapshot"`
+		Name        *string    `json:"Name,omitempty"`
+		Keep        *int64     `json:"Keep,omitempty"` // seconds from now until the snapshot expires; 0: never
+		LockedUntil *time.Time `json:"LockedUntil,omitempty"`
+		// LockSeconds prolongs Snapshot.TimedLock to so many seconds from now, at least.
+		LockSeconds int64             `json:"LockSeconds,omitempty"`
 		Note        *string           `json:"Note,omitempty"`
 		Labels      map[string]string `json:"Labels"` // all labels of the snapshot; nil: they stay as they are
 	}

@@ -7,13 +7,14 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/schedule"
 )
 
 // This file ends the locks of snapshots: DESIGN.md, "Locks until a date".
 
 // EndLocks ends the locks of all snapshots that are locked until a date after From and not after To. A leader
-// proposes it when the clocks of the nodes agree that these dates are over. No lock ends in any other way. A repeated
-// command changes nothing.
+// proposes it when the clocks of the nodes agree that these dates are over. No such lock ends in any other way. A
+// repeated command changes nothing.
 type EndLocks struct {
 	From time.Time `json:"From"`
 	To   time.Time `json:"To"`
@@ -77,8 +78,41 @@ func (s *State) LocksAt(now time.Time) time.Time {
 var ErrHeld = fault.New(fault.Conflict, "the snapshot is held because of a warning about its volume",
 	"pmsapp status shows the warning, and pmsapp warning acknowledge ends it")
 
-// IsLocked tells whether the snapshot is held, or is locked until a date after the given time.
-func (x *Snapshot) IsLocked(now time.Time) bool { return x.Held || x.LockedUntil.After(now) }
+// IsLocked tells whether the snapshot is held, has a timed lock, or is locked until a date after the given time.
+func (x *Snapshot) IsLocked(now time.Time) bool {
+	return x.Held || x.TimedLock.IsRunning() || x.LockedUntil.After(now)
+}
+
+// HasLock tells whether the snapshot is held, or has a lock that the catalog has not ended yet.
+func (x *Snapshot) HasLock() bool { return x.checkUnlocked(time.Time{}) != nil }
+
+// LockEnd returns the date at which the last lock of the snapshot is expected to end, or the zero time.
+func (x Snapshot) LockEnd() time.Time {
+	if x.TimedLock.IsRunning() && x.TimedLock.Date.After(x.LockedUntil) {
+		return x.TimedLock.Date
+	}
+
+	return x.LockedUntil
+}
+
+// prolongLocks applies to x what a command says about locks.
+func (s *State) prolongLocks(c Command, b SetSnapshot, x *Snapshot) error {
+	if b.LockSeconds < 0 || b.LockSeconds > MaxScheduleLockDays*schedule.Day {
+		return invalid("a lock of %d seconds", b.LockSeconds)
+	}
+	x.TimedLock = s.prolonged(x.TimedLock, c.Time, c.Time.Add(time.Duration(b.LockSeconds)*time.Second))
+
+	switch {
+	case b.LockedUntil == nil:
+	case b.LockedUntil.Before(x.LockEnd()):
+		return fmt.Errorf("a lock is only prolonged, and this one is until %s: %w",
+			x.LockEnd().UTC().Format(time.RFC3339), ErrLocked)
+	case b.LockedUntil.After(x.LockedUntil):
+		x.LockedUntil, x.Unlocked = *b.LockedUntil, false
+	}
+
+	return nil
+}
 
 // checkUnlocked returns ErrHeld if the snapshot is held, and ErrLocked if it is locked at the given time, which must be
 // a result of LocksAt.
@@ -86,10 +120,10 @@ func (x *Snapshot) checkUnlocked(at time.Time) error {
 	if x.Held {
 		return fmt.Errorf("%s: %w", x.Name, ErrHeld)
 	}
-	if x.Unlocked || !x.LockedUntil.After(at) {
+	if !x.TimedLock.IsRunning() && (x.Unlocked || !x.LockedUntil.After(at)) {
 		return nil
 	}
-	return fmt.Errorf("%s, until %s: %w", x.Name, x.LockedUntil.UTC().Format(time.RFC3339), ErrLocked)
+	return fmt.Errorf("%s, until %s: %w", x.Name, x.LockEnd().UTC().Format(time.RFC3339), ErrLocked)
 }
 
 // mayDrop returns ErrLocked if a snapshot cannot be deleted because it is locked. The parameter now is the time by the

@@ -36,8 +36,9 @@ func (s *State) VolumesWithoutNewLocks() map[ids.Volume]bool {
 	return all
 }
 
-// lockNewestSnapshots locks the newest snapshot that a schedule has of each of its volumes, counted from x.Done. That
-// is an old snapshot if the volume has not changed, and it needs the lock as much as a new one would.
+// lockNewestSnapshots locks the newest snapshot that a schedule has of each of its volumes. That is an old snapshot
+// if the volume has not changed, and it needs the lock as much as a new one would. Until the upgrade to CountdownsSince
+// is finished, the lock lasts until a date, counted from x.Done.
 func (s *State) lockNewestSnapshots(x Schedule) {
 	if x.LockDays == 0 {
 		return
@@ -56,12 +57,17 @@ func (s *State) lockNewestSnapshots(x Schedule) {
 		for i >= 0 && !list[i].IsOfSchedule(x.ID) {
 			i--
 		}
-		if i < 0 || !until.After(list[i].LockedUntil) {
+		hasCountdowns := s.Upgraded >= CountdownsSince
+		if i < 0 || !hasCountdowns && !until.After(list[i].LockedUntil) {
 			continue
 		}
 
 		list = slices.Clone(list)
-		list[i].LockedUntil, list[i].Unlocked = until, false
+		if hasCountdowns {
+			list[i].TimedLock = s.prolonged(list[i].TimedLock, x.Done, until)
+		} else {
+			list[i].LockedUntil, list[i].Unlocked = until, false
+		}
 		s.putSnapshots(id, list)
 	}
 }

@@ -59,11 +59,20 @@ func (s lockingSite) acknowledge(kind IncidentKind) {
 	s.do(AcknowledgeIncidents{Kind: kind, Volumes: map[ids.Volume]int64{s.volume.ID: 0}})
 }
 
+// runFor lets the cluster run, while its clock is right.
+func (m *machine) runFor(d time.Duration) {
+	for left := int64(d.Seconds()); left > 0; left -= MaxExpiryClockStep {
+		step := min(left, MaxExpiryClockStep)
+		m.at = m.at.Add(time.Duration(step) * time.Second)
+		m.do(AdvanceExpiryClock{From: m.s.ExpiryClock, To: m.s.ExpiryClock + step})
+	}
+}
+
 func TestScheduleProlongsLockOfUnchangedVolume(t *testing.T) {
 	s := newLockingSite(t)
 	x := s.run("first")
-	if !x.LockedUntil.Equal(s.at.Add(week)) {
-		t.Errorf("expected a lock until %v, got %v", s.at.Add(week), x.LockedUntil)
+	if !x.LockEnd().Equal(s.at.Add(week)) {
+		t.Errorf("expected a lock until %v, got %v", s.at.Add(week), x.LockEnd())
 	}
 
 	s.do(EndLocks{To: s.at.Add(2 * week)})
@@ -72,7 +81,7 @@ func TestScheduleProlongsLockOfUnchangedVolume(t *testing.T) {
 	s.do(PutSchedule{Schedule: done, Seen: done.Changed})
 
 	s.fails(ErrLocked, DropSnapshot{Epoch: 1, Volume: x.Volume, Snapshot: x.ID})
-	if until := s.named("first").LockedUntil; !until.Equal(s.at.Add(3 * week)) {
+	if until := s.named("first").LockEnd(); !until.Equal(s.at.Add(3 * week)) {
 		t.Errorf("expected the lock to be prolonged until %v, got %v", s.at.Add(3*week), until)
 	}
 }
@@ -83,12 +92,12 @@ func TestIncidentStopsLocksAndHoldsSnapshotUntilAcknowledged(t *testing.T) {
 	first := s.raise(UnusualRewrite, good)
 	s.raise(LocksStopped, good)
 
-	if attacked := s.run("attacked"); !attacked.LockedUntil.IsZero() {
-		t.Errorf("expected no lock during an incident, got one until %v", attacked.LockedUntil)
+	if attacked := s.run("attacked"); !attacked.LockEnd().IsZero() {
+		t.Errorf("expected no lock during an incident, got one until %v", attacked.LockEnd())
 	}
 
 	drop := DropSnapshot{Epoch: 1, Volume: good.Volume, Snapshot: good.ID}
-	s.do(EndLocks{To: s.at.Add(2 * week)})
+	s.runFor(week + time.Hour)
 	s.do(PruneSnapshots{Epoch: 1, Schedule: s.schedule, Snapshots: map[ids.Volume][]ids.ID{good.Volume: {good.ID}}})
 	s.fails(ErrHeld, drop)
 	s.fails(ErrHeld, DeleteVolume{Epoch: 1, Volume: good.Volume, Version: s.volume.Version})
@@ -99,7 +108,7 @@ func TestIncidentStopsLocksAndHoldsSnapshotUntilAcknowledged(t *testing.T) {
 
 	s.do(first) // A command that was delayed until after the acknowledgement.
 	s.do(drop)
-	if later := s.run("later"); later.LockedUntil.IsZero() {
+	if later := s.run("later"); later.LockEnd().IsZero() {
 		t.Error("expected a lock after the acknowledgement, got none")
 	}
 }

@@ -19,10 +19,12 @@ const InvitationLifetime = 7 * 24 * time.Hour
 
 // Invitation lets another site pull the volumes of this one.
 type Invitation struct {
-	Digest  []byte    `json:"Digest,omitempty"` // SHA-256 of the invitation's token, which is good only for the claim
-	Made    time.Time `json:"Made"`
-	Volumes []string  `json:"Volumes"` // patterns of names
-	Every   int64     `json:"Every"`   // the shortest interval between two cuts, in seconds
+	Digest []byte    `json:"Digest,omitempty"` // SHA-256 of the invitation's token, which is good only for the claim
+	Made   time.Time `json:"Made"`
+	// Countdown ends an unclaimed invitation after InvitationLifetime, whatever the clocks say.
+	Countdown Countdown `json:"Countdown,omitzero"`
+	Volumes   []string  `json:"Volumes"` // patterns of names
+	Every     int64     `json:"Every"`   // the shortest interval between two cuts, in seconds
 	// Excluded has volumes that the patterns do not cover, because they are this site's own (Pairing.Own).
 	Excluded []ids.Volume `json:"Excluded,omitempty"`
 	// Standby is the site that has claimed the invitation. Token is the SHA-256 of the token for its further calls.
@@ -89,7 +91,7 @@ func (g *Invitation) CheckClaim(b ClaimInvitation, now time.Time) error {
 		return ErrInvitation
 	case g.IsClaimed() && (g.Standby.Cluster != b.Standby.Cluster || !bytes.Equal(g.Token, b.Token)):
 		return fault.Because(ErrInvitation, "another site has used this invitation")
-	case !g.IsClaimed() && now.Sub(g.Made) > InvitationLifetime:
+	case !g.IsClaimed() && (g.Countdown.Over || now.Sub(g.Made) > InvitationLifetime):
 		return fault.Because(ErrInvitation, "the invitation is older than 7 days")
 	}
 	return nil
@@ -137,7 +139,8 @@ func (b InviteStandby) apply(s *State, c Command) (Result, error) {
 		return Result{}, invalid("an invitation needs a digest")
 	}
 	p.Invitation = &Invitation{Digest: b.Digest, Made: c.Time, Volumes: b.Volumes, Every: b.Every,
-		Excluded: s.unnamedOwnVolumes(b.Volumes)}
+		Countdown: s.prolonged(Countdown{}, c.Time, c.Time.Add(InvitationLifetime)),
+		Excluded:  s.unnamedOwnVolumes(b.Volumes)}
 	return Result{}, CheckStandbyTerms(b.Volumes, b.Every)
 }
 

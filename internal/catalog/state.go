@@ -59,8 +59,8 @@ type State struct {
 	Trees   map[ids.Volume]*filetree.Tree `json:"-"` // the file trees of all shares, including those in the trash
 	Trash   map[ids.Volume]TrashedVolume  `json:"Trash"`
 	Resync  ResyncLimits                  `json:"Resync"`
-	// ExpiryClock is a monotonic clock in seconds that runs only while there is a leader. The trash and snapshots
-	// expire by it. See AdvanceExpiryClock.
+	// ExpiryClock is a monotonic clock in seconds that runs only while there is a leader. The trash, snapshots and
+	// each Countdown expire by it. See AdvanceExpiryClock.
 	ExpiryClock int64        `json:"Counted"`
 	JoinTokens  []JoinToken  `json:"Tokens"`
 	Deleted     []ids.Volume `json:"Deleted"`  // the volumes that were deleted for good, the newest MaxDeleted

@@ -73,8 +73,8 @@ func (b PurgeVolume) apply(s *State, c Command) (Result, error) {
 	return Result{}, s.purgeVolume(c, b, erasure.Confirmed)
 }
 
-func (b AdvanceExpiryClock) apply(s *State, _ Command) (Result, error) {
-	return Result{}, s.advanceExpiryClock(b)
+func (b AdvanceExpiryClock) apply(s *State, c Command) (Result, error) {
+	return Result{}, s.advanceExpiryClock(c, b)
 }
 
 // AllTrash returns the volumes that people see in the trash, in no particular order: those of State.Trash and the
@@ -235,11 +235,12 @@ func (s *State) purgeVolume(c Command, b PurgeVolume, reason erasure.Reason) err
 	return s.eraseVolume(t, reason, c.Time)
 }
 
-func (s *State) advanceExpiryClock(b AdvanceExpiryClock) error {
+func (s *State) advanceExpiryClock(c Command, b AdvanceExpiryClock) error {
 	if b.From != s.ExpiryClock || b.To <= b.From || b.To-b.From > MaxExpiryClockStep {
 		return invalid("counted from %d to %d, and it is %d", b.From, b.To, s.ExpiryClock)
 	}
 	s.ExpiryClock = b.To
+	s.advanceCountdowns(c.Time)
 	return nil
 }
 

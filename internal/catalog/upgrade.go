@@ -63,6 +63,7 @@ func (s *State) finishUpgrade(b FinishUpgrade) error {
 		s.outdateSessions(BySwitch)
 	}
 	s.beginWanted()
+	s.beginTokenCountdowns()
 	return nil
 }
 
@@ -107,6 +108,10 @@ func minVersion(b Body, since int) int {
 	case PutSchedule:
 		if b.Schedule.LockDays != 0 {
 			since = max(since, ScheduleLocksSince)
+		}
+	case SetSnapshot:
+		if b.LockSeconds != 0 {
+			since = max(since, CountdownsSince)
 		}
 	case PutReceiver:
 		since = max(since, b.Receiver.MinVersion())

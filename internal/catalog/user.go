@@ -51,6 +51,8 @@ type APIToken struct {
 	Digest  []byte    `json:"Digest"` // SHA-256 of the token, which is random
 	Made    time.Time `json:"Made"`
 	Expires time.Time `json:"Expires,omitzero"` // by the time on which the nodes' clocks agree; zero: never
+	// Countdown ends the token after its duration, if a wrong clock keeps Expires from coming. Only Apply sets it.
+	Countdown Countdown `json:"Countdown,omitzero"`
 	// By names who made the token, and From is the address of that request. Only IssueAPIToken sets them, so both are
 	// empty for a token that was made before the catalog version makersSince.
 	By   string `json:"By,omitempty"`
@@ -190,6 +192,7 @@ func (s *State) putAPIToken(c Command, a APIToken) error {
 	case a.User != "" && sessions >= MaxSessions:
 		all = slices.Delete(all, oldest, oldest+1)
 	}
+	a.Countdown = s.prolonged(Countdown{}, a.Made, a.Expires)
 	s.APITokens = append(all, a)
 	return nil
 }
@@ -203,5 +206,27 @@ func (s *State) removeAPIToken(name string) error {
 	return nil
 }
 
-// IsExpired tells whether a token has expired.
-func (a APIToken) IsExpired(now time.Time) bool { return !a.Expires.IsZero() && now.After(a.Expires) }
+// beginTokenCountdowns gives the tokens of earlier versions their countdowns. How long they have run is not known, so
+// each gets its whole duration.
+func (s *State) beginTokenCountdowns() {
+	s.APITokens = slices.Clone(s.APITokens)
+	for i, a := range s.APITokens {
+		if a.Countdown == (Countdown{}) {
+			s.APITokens[i].Countdown = s.prolonged(Countdown{}, a.Made, a.Expires)
+		}
+	}
+}
+
+// End returns the date at which the token is expected to end, or the zero time if it never does.
+func (a APIToken) End() time.Time {
+	if !a.Countdown.Date.IsZero() && a.Countdown.Date.Before(a.Expires) {
+		return a.Countdown.Date
+	}
+
+	return a.Expires
+}
+
+// IsExpired tells whether a token has ended, by its date or by its duration.
+func (a APIToken) IsExpired(now time.Time) bool {
+	return a.Countdown.Over || !a.Expires.IsZero() && now.After(a.Expires)
+}

@@ -302,6 +302,8 @@ const (
 
 // Version 22.
 const (
+	// CountdownsSince adds Countdown, by which locks of schedules, tokens and others end in running time.
+	CountdownsSince = 22
 	// From ImageIndexSince on, a TreeImageLocation may lead to an index of the image.
 	ImageIndexSince = 22
 	// From PoolCopiesSince on, pools keep second copies of their superblocks and epochs.

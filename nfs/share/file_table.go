@@ -100,7 +100,7 @@ func (t *fileTable) idleSince(before int64) (inos []uint64, active bool) {
 		f.mu.Lock()
 		switch {
 		case f.last == 0:
-		case f.users == 0 && f.last < before:
+		case f.users == 0 && (f.last < before || f.last > before+2*int64(idleBeforeCommit)): // or the clock was ahead
 			inos = append(inos, ino)
 		case f.marked:
 			active = true

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -235,7 +236,7 @@ func (r *Controller) RemoveReplica(ctx context.Context, req RemoveReplica) error
 // here or at a new leader.
 func (r *Controller) Snapshot(ctx context.Context, req Snapshot) ([]catalog.Snapshot, error) {
 	reply, err := r.submitRequest(ctx, func(id uint64) Event {
-		req.Request, req.Now = id, time.Now().UTC()
+		req.Request, req.Now = id, cmp.Or(req.Now, time.Now()).UTC()
 		return req
 	})
 	return reply.Snapshots, err

@@ -244,7 +244,7 @@ type (
 	Snapshot struct {
 		Request uint64
 		Volumes []ids.Volume
-		Now     time.Time // the time of the wall clock; Controller sets it
+		Now     time.Time // the date of the snapshots; if it is zero, Controller reads the wall clock
 		// Template is the catalog command that records the snapshots, with Epoch, Time and Points left empty. The
 		// caller generates Template.Group once, which makes the request idempotent: if it is repeated with the same
 		// Group, at any leader, the Reply contains the snapshots that were made the first time.

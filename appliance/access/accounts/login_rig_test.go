@@ -92,7 +92,7 @@ func (leader) Doubts() []api.Doubt     { return nil }
 func (s *site) failOver() {
 	log := slog.New(slog.NewTextHandler(&s.log, nil))
 	m := New(Config{Cluster: s, Requests: requests.Proposer{Cluster: s, Settle: func(context.Context) {}},
-		Time: &clustertime.Time{}, EventLog: events.New(nil, s.State, log), Log: log,
+		Time: clustertime.New(time.Now), EventLog: events.New(nil, s.State, log), Log: log,
 		Await: func(context.Context, uint64) {}})
 	s.server = api.NewServer(api.ServerConfig{Node: leader{}, Accounts: m, Bindings: m.Bindings(), Log: log,
 		AdminToken: func() [sha256.Size]byte { return sha256.Sum256([]byte(adminToken)) }})

@@ -82,7 +82,7 @@ func (m *Manager) UserSessions(ctx context.Context, user string) ([]api.UserSess
 	all, own, err := m.sessionsOf(ctx, user)
 	out := []api.UserSession{}
 	for _, a := range all {
-		out = append(out, api.UserSession{Name: a.Name, Made: a.Made, Expires: a.Expires, From: a.From,
+		out = append(out, api.UserSession{Name: a.Name, Made: a.Made, Expires: a.End(), From: a.From,
 			This: a.Name == own.Name})
 	}
 	slices.SortStableFunc(out, func(a, b api.UserSession) int { return a.Made.Compare(b.Made) })

@@ -28,7 +28,7 @@ func (m *Manager) Tokens(context.Context) ([]api.Access, error) {
 }
 
 func showToken(st *catalog.State, a catalog.APIToken) api.Access {
-	out := api.Access{Name: a.Name, Role: a.Role, Prefix: a.Prefix, Made: a.Made, Expires: a.Expires,
+	out := api.Access{Name: a.Name, Role: a.Role, Prefix: a.Prefix, Made: a.Made, Expires: a.End(),
 		MadeBy: a.By, Quota: a.Quota, Hosts: api.HostList(a.Hosts)}
 	if a.Prefix != "" {
 		out.QuotaUsed = st.SizeUnder(a.Prefix)

@@ -27,7 +27,7 @@ const (
 func lockDeadline(x catalog.Snapshot, now time.Time) (until time.Time, ok bool) {
 	until = now.Add(lockDuration).UTC().Truncate(time.Second)
 	goesByItself := x.By == catalog.BySchedule || x.By == catalog.ByItself || x.Until != 0
-	return until, goesByItself && until.After(x.LockedUntil)
+	return until, goesByItself && until.After(x.LockEnd())
 }
 
 // lockSnapshot protects a snapshot from deletion for lockDuration. It does nothing if the snapshot is never deleted
@@ -44,8 +44,13 @@ func (b *Backend) lockSnapshot(ctx context.Context, x catalog.Snapshot) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
-	if _, err := b.Cluster.Propose(ctx, catalog.Command{Body: catalog.SetSnapshot{Epoch: st.Epoch, Volume: x.Volume,
-		Snapshot: x.ID, LockedUntil: &until}}); err != nil {
+	lock := catalog.SetSnapshot{Epoch: st.Epoch, Volume: x.Volume, Snapshot: x.ID}
+	if st.MayWrite(catalog.CountdownsSince) == nil {
+		lock.LockSeconds = int64(lockDuration / time.Second)
+	} else {
+		lock.LockedUntil = &until
+	}
+	if _, err := b.Cluster.Propose(ctx, catalog.Command{Body: lock, Time: b.NFS.Now()}); err != nil {
 		return fmt.Errorf("locking snapshot %s while its files are restored: %w", x.Name, err)
 	}
 	return nil

@@ -65,8 +65,7 @@ type Config struct {
 	State string
 	// Start starts a child on this node. Closing the connection kills it.
 	Start func() (io.ReadWriteCloser, error)
-	// Now returns the time on which the nodes agree.
-	Now func() time.Time
+	Time  *clustertime.Time // the time on which the nodes agree
 	// Site returns site.json of a run.
 	Site func(*catalog.State) []byte
 	// TimeSlice is how long a backup works before it saves a checkpoint, and CommitInterval how long a restore works
@@ -92,10 +91,8 @@ type Jobs struct {
 	cfg        Config
 	wake       chan struct{} // buffered for one
 	querySlots chan struct{} // has an element for each child that runs a query
-	began      time.Time
 
 	mu              sync.Mutex // guards the fields below, and those of the tasks
-	dates           clustertime.Dates
 	tasks           map[taskKey]*task
 	unrecordedUsage map[ids.ID]catalog.RepositoryUsed // what is not recorded yet, by the ids of the repositories
 }
@@ -104,7 +101,7 @@ type Jobs struct {
 func New(cfg Config) *Jobs {
 	cfg.TimeSlice, cfg.CommitInterval = cmp.Or(cfg.TimeSlice, plan.TimeSlice), cmp.Or(cfg.CommitInterval, time.Minute)
 	return &Jobs{cfg: cfg, wake: make(chan struct{}, 1), querySlots: make(chan struct{}, maxQueries),
-		began: time.Now(), tasks: map[taskKey]*task{}, unrecordedUsage: map[ids.ID]catalog.RepositoryUsed{}}
+		tasks: map[taskKey]*task{}, unrecordedUsage: map[ids.ID]catalog.RepositoryUsed{}}
 }
 
 // Wake signals that the catalog or the leader may have changed. It does not block.
@@ -127,14 +124,10 @@ func (j *Jobs) Loops() []base.Loop {
 		End: j.removePanickedTasks}}
 }
 
-// clock returns the cluster time, and for how long it has run without a jump. Nodes that do not lead call it too, so
-// that a new leader knows whether the time has jumped recently.
+// clock returns the cluster time, and how far it can be trusted.
 func (j *Jobs) clock() plan.Clock {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	now := j.cfg.Now()
-	j.dates.Observe(now, time.Since(j.began))
-	return plan.Clock{Now: now, StableFor: j.dates.SteadyFor()}
+	dates := j.cfg.Time.Read()
+	return plan.Clock{Now: dates.Now(), StableFor: dates.SteadyFor()}
 }
 
 // reconcileTasks starts the tasks that are due, and cancels those that are no longer wanted.

@@ -63,8 +63,8 @@ func (w *worker) prune(ctx context.Context) error {
 	if err := w.deleteManifests(plan.Leftovers(st, r, l.Listing)); err != nil {
 		return err
 	}
-	return w.propose(ctx, catalog.PruneBackups{RepositoryJob: w.task.catalogJob(), Backups: plan.Outdated(st, r,
-		l.Listing)})
+	outdated := plan.Outdated(st, r, l.Listing, w.cfg.Time.Read().Trust())
+	return w.propose(ctx, catalog.PruneBackups{RepositoryJob: w.task.catalogJob(), Backups: outdated})
 }
 
 // deleteBackups deletes backups, and their checkpoints.

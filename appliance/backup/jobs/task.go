@@ -79,7 +79,7 @@ var errNotLeader = fault.New(fault.NoLeader, "this node does not lead any more",
 // propose commits a task's report. If the outcome is unknown, the task ends, and the next task finds the outcome in the
 // catalog. The report carries the cluster time, by which the next job is chosen, and not the time of this node's clock.
 func (j *Jobs) propose(ctx context.Context, b catalog.Body) error {
-	_, err := j.cfg.Cluster.Propose(ctx, catalog.Command{Body: b, Time: j.cfg.Now()})
+	_, err := j.cfg.Cluster.Propose(ctx, catalog.Command{Body: b, Time: j.cfg.Time.Date()})
 	return err
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs/child"
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs/process"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/appliance/base/clustertime"
 	"github.com/pmsapp/pmsapp/appliance/base/looptest"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/block"
@@ -90,7 +91,7 @@ func (w *world) run(change []func(*Config)) {
 	log := slog.New(slog.NewTextHandler(w.t.Output(), nil))
 	starter := process.Starter{Cache: w.t.TempDir(), Log: slog.New(slog.DiscardHandler)}
 	cfg := Config{Cluster: w, Leads: func() bool { return true }, OpenSnapshot: w.openSnapshot, Mirror: w.mirror,
-		Pace: func(context.Context, int64) error { return nil }, Now: w.now, Log: log,
+		Pace: func(context.Context, int64) error { return nil }, Time: clustertime.New(w.now), Log: log,
 		FreeSpace: func(context.Context, ids.Volume) int64 { return 1 << 40 },
 		Site:      func(*catalog.State) []byte { return []byte("{}") },
 		Start: func() (io.ReadWriteCloser, error) {

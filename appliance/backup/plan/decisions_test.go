@@ -98,7 +98,7 @@ func TestOutdated(t *testing.T) {
 		f.x.Keep.Last, f.r.Last = 1, maps.Clone(f.r.Last)
 		c.change(&f)
 		f.st.Schedules = map[ids.ID]catalog.Schedule{f.x.ID: f.x}
-		if got := Outdated(&f.st, f.r, f.l); len(got) != c.want {
+		if got := Outdated(&f.st, f.r, f.l, schedule.Trusted); len(got) != c.want {
 			t.Errorf("%s: %d backups are deleted, and not %d", name, len(got), c.want)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/schedule"
 )
 
 const (
@@ -18,7 +19,7 @@ const (
 	lockExtendInterval = 5 * day
 	// minClockStability is how long the clocks must have run without a jump before irreversible work may depend on
 	// them.
-	minClockStability = time.Hour
+	minClockStability = schedule.TrustAfter
 	// maintenanceOverdue is the time without garbage collection after which maintenance takes priority over all
 	// backups.
 	maintenanceOverdue = 3 * day

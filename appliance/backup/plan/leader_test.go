@@ -5,6 +5,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/schedule"
 )
 
 // This file has the leader of the simulation. It carries the decisions out as the table at Job says.
@@ -93,7 +94,7 @@ func (s *site) do(j Job) catalog.Body {
 		gone := Leftovers(s.st, r, l)
 		s.runs = slices.DeleteFunc(s.runs, func(run Run) bool { return slices.Contains(gone, run.ID) })
 		s.checkpoints = slices.DeleteFunc(s.checkpoints, func(c Backup) bool { return slices.Contains(gone, c.ID) })
-		return catalog.PruneBackups{RepositoryJob: s.job(), Backups: Outdated(s.st, r, l)}
+		return catalog.PruneBackups{RepositoryJob: s.job(), Backups: Outdated(s.st, r, l, schedule.Trusted)}
 	case catalog.JobDelete:
 		for _, id := range j.Deletions {
 			if s.remove(id); s.dies() {

@@ -14,7 +14,7 @@ import (
 const longestGap = 3 * month
 
 // Outdated returns the backups that their schedules do not keep any more (invariant 35), for PruneBackups.
-func Outdated(st *catalog.State, r catalog.Repository, l Listing) (out []catalog.BackupID) {
+func Outdated(st *catalog.State, r catalog.Repository, l Listing, trust schedule.Trust) (out []catalog.BackupID) {
 	newest, hasRun := l.NewestRun()
 	if !hasRun {
 		return nil
@@ -41,7 +41,7 @@ func Outdated(st *catalog.State, r catalog.Repository, l Listing) (out []catalog
 				return b.Schedule != x.ID || b.Order > proved.Order || isWanted && b.BackupID != proved.BackupID
 			})
 			own = slices.CompactFunc(own, func(a, b Backup) bool { return a.BackupID == b.BackupID })
-			for _, b := range expiredByRules(x, own) {
+			for _, b := range expiredByRules(x, own, trust) {
 				if b.BackupID != proved.BackupID && b.Run != whole[x.ID] &&
 					!slices.Contains(newest.Backups, b.BackupID) {
 					out = append(out, b.BackupID)
@@ -72,9 +72,9 @@ func (l Listing) newestRuns() map[ids.ID]ids.ID {
 // backup stays if either pass keeps it. So a damaged backup never displaces a good one.
 //
 // A wrong clock must delete nothing. So a backup that is dated later than the most recently made one is ignored by the
-// rules, and kept. And if the dates of the two most recent backups are more than longestGap apart, nothing is deleted
-// this time.
-func expiredByRules(x catalog.Schedule, all []Backup) []Backup {
+// rules, and kept, unless its date can be corrected. And if the dates of the two most recent backups are more than
+// longestGap apart, nothing is deleted this time.
+func expiredByRules(x catalog.Schedule, all []Backup, trust schedule.Trust) []Backup {
 	calendar, err := x.Times.Calendar()
 	if err != nil || len(all) < 2 {
 		return nil
@@ -83,19 +83,29 @@ func expiredByRules(x catalog.Schedule, all []Backup) []Backup {
 	if newest.Sub(all[len(all)-2].Time).Abs() > longestGap {
 		return nil
 	}
-	all = slices.DeleteFunc(slices.Clone(all), func(b Backup) bool { return b.Time.After(newest) })
+	all = slices.Clone(all)
+	corrected, _ := schedule.CorrectDates(datesOf(all))
+	for i := range all {
+		all[i].Time = corrected[i]
+	}
+	all = slices.DeleteFunc(all, func(b Backup) bool { return b.Time.After(newest) })
 	whole := slices.DeleteFunc(slices.Clone(all), func(b Backup) bool { return b.Damaged })
 	kept := map[catalog.BackupID]bool{}
 	for _, list := range [][]Backup{all, whole} {
-		times := make([]time.Time, len(list))
-		for i, b := range list {
-			times[i] = b.Time
-		}
-		for i, rule := range calendar.Keep(x.Keep, times) {
+		for i, rule := range calendar.Retain(x.Keep, datesOf(list), x.Times.Interval(), trust) {
 			kept[list[i].BackupID] = kept[list[i].BackupID] || rule != schedule.None
 		}
 	}
 	return slices.DeleteFunc(all, func(b Backup) bool { return kept[b.BackupID] })
+}
+
+func datesOf(all []Backup) []time.Time {
+	dates := make([]time.Time, len(all))
+	for i, b := range all {
+		dates[i] = b.Time
+	}
+
+	return dates
 }
 
 // Leftovers returns the manifests of runs and checkpoints that nothing needs. A run is not needed if none of its own

@@ -136,7 +136,7 @@ const state = `
 	CutVolume: Template
 	OwnVolumes: Peer Volumes
 	AccessBaseline: Own Peer
-	Invitation: Excluded
+	Invitation: Excluded Countdown
 	StandbyVolume: RolledBack
 	Promotion: WidenAccess IgnoreWaitingHosts
 	PeerSite: Cluster Name Addresses Token
@@ -157,11 +157,13 @@ const state = `
 	StagedTree: ID Parts
 	StandbyVolume: Source Name OwnName Share Copy Unsaved Verified VerifyAt
 	StandbyCopy: Of Stage Base Reset Again Offset Received Why
-	Snapshot: Origin VolumeLineage Unpruned
+	Snapshot: Origin VolumeLineage Unpruned TimedLock
+	Countdown: Date End Over Pending
+	APIToken: Countdown
 	Volume: Standby Demoted HandleMask
 	TargetHistory: Names Partial
 	TargetUse: Disk Index Openers Reused
-	JoinToken: By Digest Expires Used Witness
+	JoinToken: By Countdown Digest Expires Used Witness
 	TokenUse: From Key Name Time
 	ReplicaTLS: Outdated
 	TrashedVolume: Since Time Until Volume
@@ -178,7 +180,7 @@ const state = `
 	WantedBackup: BackupOrigin Failure Figures Offset Redo Stage Turn
 	WantedCheck: AllData Index Percent
 	WeeklyReport: Done Due
-	MaintenanceWindow: Overdue Since Started Until
+	MaintenanceWindow: Countdown Overdue Since Started Until
 	WriterState: Next Other Saved TakingOver
 	WriterToken: ID Number`
 

@@ -26,6 +26,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/schedule"
 	"github.com/pmsapp/pmsapp/replication/snapshot"
 )
 
@@ -104,8 +105,10 @@ type Config struct {
 	// target.
 	CheckInitiator func(string) (string, error)
 	ExportLUN      uint16
-	Event          func(event.Event)
-	Log            *slog.Logger
+	// Trust tells how far the time can be trusted by which Node.Snapshot dates recovery points.
+	Trust func() schedule.Trust
+	Event func(event.Event)
+	Log   *slog.Logger
 }
 
 // Manager plays the role of this site in a pair. Its API calls and its loop run on the leader. The loop alone writes to

@@ -14,10 +14,15 @@ import (
 
 // keptPoints returns the recovery points that the rules keep. The rules are applied to all points, and once more to the
 // whole ones alone, so that partial points never displace a whole one.
-func keptPoints(p *catalog.Pairing) (kept map[ids.ID]bool, _ error) {
+func keptPoints(p *catalog.Pairing, trust schedule.Trust) (kept map[ids.ID]bool, _ error) {
 	calendar, err := schedule.Times{Every: 3600, Zone: "UTC"}.Calendar()
 	if err != nil {
 		return nil, err
+	}
+
+	var every time.Duration
+	if p.Primary != nil {
+		every = time.Duration(p.Primary.Every) * time.Second
 	}
 
 	whole, _ := p.NewestWhole()
@@ -29,7 +34,7 @@ func keptPoints(p *catalog.Pairing) (kept map[ids.ID]bool, _ error) {
 		for i, x := range points {
 			times[i] = x.Made
 		}
-		for i, rule := range calendar.Keep(p.Retention(), times) {
+		for i, rule := range calendar.Retain(p.Retention(), times, every, trust) {
 			kept[points[i].ID] = kept[points[i].ID] || rule != schedule.None
 		}
 	}
@@ -45,14 +50,13 @@ type pruning struct {
 }
 
 // planPruning applies the retention. The newest point tells the time, so nothing expires while no run succeeds.
-func planPruning(st *catalog.State) (plan pruning) {
+func planPruning(st *catalog.State, trust schedule.Trust) (plan pruning) {
 	p := &st.Pairing
-	kept, err := keptPoints(p)
+	kept, err := keptPoints(p, trust)
 	if err != nil {
 		return plan
 	}
 
-	newest, _ := p.PointNamed("")
 	keepDeleted := time.Duration(p.KeepDeleted) * 24 * time.Hour
 
 	for i, x := range p.Points {
@@ -61,7 +65,7 @@ func planPruning(st *catalog.State) (plan pruning) {
 		case x.Pinned == "":
 			plan.unpinned = append(plan.unpinned, x)
 		case x.Pinned != catalog.PinnedVolumeDeleted:
-		case keepDeleted > 0 && newest.Made.Sub(cmp.Or(x.PinnedAt, x.Made)) > keepDeleted && !st.PrecedesForce(i):
+		case keepDeleted > 0 && trust == schedule.Trusted && pinnedFor(p, i) > keepDeleted && !st.PrecedesForce(i):
 			plan.expired = append(plan.expired, x)
 		case !x.Trimmed && st.MayWrite(catalog.FailbackSince) == nil:
 			if _, hasChanged := st.Trimmed(i); hasChanged {
@@ -71,6 +75,29 @@ func planPruning(st *catalog.State) (plan pruning) {
 	}
 
 	return plan
+}
+
+// pinnedFor returns for how long the point at position i has been pinned, by the date of the newest point. A date from
+// a wrong clock is replaced by that of a later point, so the result is rather too short than too long.
+func pinnedFor(p *catalog.Pairing, i int) time.Duration {
+	newest, _ := p.PointNamed("")
+	since := cmp.Or(p.Points[i].PinnedAt, p.Points[i].Made)
+
+	isWrong := func(date time.Time) bool {
+		return date.After(newest.Made) || date.Before(p.Points[max(i-1, 0)].Made)
+	}
+	for _, later := range p.Points[i+1:] {
+		if isWrong(since) {
+			since = later.Made
+		}
+	}
+
+	return newest.Made.Sub(since)
+}
+
+// Pruning returns the commands by which the retention deletes and trims recovery points.
+func Pruning(st *catalog.State, trust schedule.Trust) []catalog.Body {
+	return planPruning(st, trust).commands()
 }
 
 func (plan pruning) commands() (all []catalog.Body) {
@@ -105,7 +132,7 @@ func pointNames(points []catalog.RecoveryPoint) (all []string) {
 
 // prune applies the retention after a new point.
 func (m *Manager) prune(ctx context.Context) error {
-	for _, command := range planPruning(m.state()).commands() {
+	for _, command := range Pruning(m.state(), m.cfg.Trust()) {
 		if err := m.propose(ctx, command); err != nil {
 			return err
 		}
@@ -155,7 +182,7 @@ func (m *Manager) changeSettings(ctx context.Context, request string, s api.SetS
 		return nil, err
 	}
 
-	plan := planPruning(then)
+	plan := planPruning(then, m.cfg.Trust())
 	pruned := &api.PrunedPoints{Deleted: pointNames(slices.Concat(plan.unpinned, plan.expired)),
 		Trimmed: pointNames(plan.trimmed)}
 

@@ -19,6 +19,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/schedule"
 	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/snapshot"
 )
@@ -112,7 +113,8 @@ func (s *simSite) elect() {
 	s.serve()
 	l := &simLeader{simSite: s}
 	l.m = New(Config{Requests: requests.Proposer{Cluster: l, Settle: func(context.Context) {}}, Node: l,
-		Log: slog.New(slog.DiscardHandler), Event: func(e event.Event) { s.events = append(s.events, e) },
+		Trust: func() schedule.Trust { return schedule.Trusted },
+		Log:   slog.New(slog.DiscardHandler), Event: func(e event.Event) { s.events = append(s.events, e) },
 		CheckInitiator: func(name string) (string, error) { return name, nil }, ExportLUN: 1,
 		Caller: func(ctx context.Context) api.Caller { c, _ := ctx.Value(callerKey{}).(api.Caller); return c },
 		Dial:   func(addresses []string, token string) (Line, error) { return s.w.dial(l, addresses, token) }})

@@ -1,56 +1,79 @@
-// Package clustertime follows the time on which the clocks of the nodes agree. It notices when that time jumps, so that
-// a clock that is wrong for some minutes does not expire locks or tokens, and does not trigger snapshots.
+// Package clustertime owns the time. It finds the date on which the clocks of the nodes agree, knows whether that date
+// can be trusted, and counts the cluster's running time. DESIGN.md lists all dates that are stored or acted on, and
+// argues why a wrong clock leaves nothing behind.
 package clustertime
 
 import (
 	"context"
-	"sync/atomic"
+	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/schedule"
 )
 
-// Time is the time on which the clocks of the nodes agree, for callers that cannot wait for it, such as the
-// check of an access token. Its Loop sets it once a second. Right after the start of a node, before the others have
-// reported their clocks, it is the time of this node's clock.
-type Time struct{ last atomic.Pointer[agreement] }
+// Time is the time on which the clocks of the nodes agree. A node has one. Its methods are safe for concurrent use.
+type Time struct {
+	source func() time.Time
+	begun  time.Time // the origin of the monotonic times in dates
 
-// agreement is the time on which the nodes agreed at one moment.
-type agreement struct {
+	mu       sync.Mutex // guards the fields below
 	dates    Dates
-	observed time.Time // this node's clock at that moment, with its monotonic reading
+	observed time.Time // this node's clock when dates was last updated, with its monotonic reading
 }
 
-// Loop returns a background loop that samples the cluster time once a second, by calling the function now. It runs on
-// all nodes, so that a new leader knows whether the time has jumped.
-func (a *Time) Loop(now func() time.Time) base.Loop {
-	begun := time.Now()
-	var d Dates
+// New returns a Time that follows the function source.
+func New(source func() time.Time) *Time { return &Time{source: source, begun: time.Now()} }
+
+// Start returns the Time of a node, and polls the clocks of the other nodes until stop is called.
+func Start(c *cluster.Cluster, log *slog.Logger) (_ *Time, stop func()) {
+	median := newMedianClock(c, log)
+	ctx, cancel := context.WithCancel(context.Background())
+
+	var work sync.WaitGroup
+	work.Go(func() { median.run(ctx) })
+
+	return New(median.Now), func() {
+		cancel()
+		work.Wait()
+	}
+}
+
+// Loop returns a background loop that reads the time once a second. It runs on all nodes, so that a new leader knows
+// whether the time has jumped.
+func (a *Time) Loop() base.Loop {
 	return base.Loop{Name: "agreed-time", Every: time.Second, Step: func(context.Context) error {
-		d.Observe(now(), time.Since(begun))
-		a.Set(&d)
+		a.Read()
 		return nil
 	}}
 }
 
-// Set records the latest time that d has observed.
-func (a *Time) Set(d *Dates) { a.last.Store(&agreement{dates: *d, observed: time.Now()}) }
+// Date returns the agreed time, for callers that only record it. Right after the start of a node it may wait for the
+// clocks of the others, for clockFirst at most.
+func (a *Time) Date() time.Time { return a.source() }
 
-// Dates returns the latest Dates, which decides whether an expiry date has passed. Before the first call of Set it
-// returns the zero value, for which no date has passed.
-func (a *Time) Dates() Dates {
-	if last := a.last.Load(); last != nil {
-		return last.dates
-	}
-	return Dates{}
+// Read returns the agreed time together with how far it can be trusted. It may wait as Date does.
+func (a *Time) Read() Dates {
+	now := a.source()
+
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.observed = time.Now()
+	a.dates.Observe(now, a.observed.Sub(a.begun))
+
+	return a.dates
 }
 
-// Now returns the time on which the nodes agree, and whether it is certain. It is not certain until the clocks have
-// run steadily for a while (trustAfter).
+// Now returns the agreed time, and whether it is trusted. It never waits, so it serves the check of an access token.
+// Before the first Read it returns the time of this node's clock.
 func (a *Time) Now() (now time.Time, certain bool) {
-	last := a.last.Load()
-	if last == nil {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.observed.IsZero() {
 		return time.Now(), false
 	}
-	return last.dates.now.Round(0).Add(time.Since(last.observed)), last.dates.Expired().From.IsZero()
+
+	return a.dates.now.Add(time.Since(a.observed)), a.dates.Trust() == schedule.Trusted
 }

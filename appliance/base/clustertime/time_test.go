@@ -13,20 +13,17 @@ import (
 // time never waits.
 func TestAgreedTime(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
-		var (
-			a Time
-			d Dates
-		)
+		others := time.Now().AddDate(0, -2, 0) // this node's clock is two months ahead
+		ahead := time.Since(others)
+		a := New(func() time.Time { return time.Now().Add(-ahead) })
 		if now, certain := a.Now(); !now.Equal(time.Now()) || certain {
 			t.Error("before the nodes have agreed:", now, certain)
 		}
-		others := time.Now().AddDate(0, -2, 0) // this node's clock is two months ahead
 		token := catalog.APIToken{Name: "ci", Role: "operator", Digest: []byte("digest"),
 			Expires: others.AddDate(0, 0, 1)}
 		st := &catalog.State{APITokens: []catalog.APIToken{token}}
 		for at := time.Duration(0); at <= trustAfter; at += time.Minute {
-			d.Observe(others.Add(at), at)
-			a.Set(&d)
+			a.Read()
 			now, certain := a.Now()
 			if _, good := users.Find(st, token.Digest, now); !good || certain != (at == trustAfter) {
 				t.Fatalf("after %v the token is good: %v; the time is certain: %v", at, good, certain)

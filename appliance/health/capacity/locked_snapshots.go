@@ -41,8 +41,8 @@ func lockedSnapshots(st *catalog.State, pool ids.Pool, used Used, now time.Time)
 		if x.bytes >= 0 {
 			holds = "holds " + humanize.Bytes(x.bytes) + ", and "
 		}
-		until := x.LockedUntil.UTC().Format("2006-01-02 15:04 MST")
-		if !x.LockedUntil.After(now) {
+		until := x.LockEnd().UTC().Format("2006-01-02 15:04 MST")
+		if !x.TimedLock.IsRunning() && !x.LockedUntil.After(now) {
 			until = "the warning about that volume is acknowledged"
 		}
 		text = append(text, fmt.Sprintf("Snapshot %s of %s %sis locked until %s: nobody can delete it before.", x.Name,

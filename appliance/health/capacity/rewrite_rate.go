@@ -74,7 +74,7 @@ func (c Cluster) UnusualRewrite(v catalog.Volume) (Rewrite, bool) {
 	schedules := coverageOf(c.State, v)
 	intervals := c.intervalsOf(v, schedules)
 	data := c.dataBytes(v)
-	former, _ := c.State.IncidentOf(catalog.UnusualRewrite, v.ID)
+	former := c.State.IncidentAsOf(catalog.UnusualRewrite, v.ID, c.Now)
 
 	usual, history := int64(0), 0
 	for i, first := range intervals {
@@ -117,7 +117,7 @@ func bytesOfBurst(intervals []interval, limit int64) (bytes int64) {
 // intervalsOf returns the intervals of a volume, the oldest first. It leaves out those whose size is not known, and
 // those in which pmsApp itself has restored data.
 func (c Cluster) intervalsOf(v catalog.Volume, schedules coverage) (all []interval) {
-	former, _ := c.State.IncidentOf(catalog.UnusualRewrite, v.ID)
+	former := c.State.IncidentAsOf(catalog.UnusualRewrite, v.ID, c.Now)
 	list := c.State.Snapshots[v.ID]
 	for i, x := range list {
 		bytes, isKnown := c.overwrittenAfter(v, x)

@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -88,6 +87,7 @@ type ServerConfig struct {
 	Cluster *cluster.Cluster
 	Events  *events.Log
 	Hold    func() time.Duration // returns hold_timeout
+	Now     func() time.Time     // returns the time on which the nodes agree
 	// OpenSnapshot returns a device that reads a snapshot, as long as this node serves its volume.
 	OpenSnapshot func(catalog.Snapshot) (SnapshotBytes, error)
 	Log          *slog.Logger
@@ -107,15 +107,11 @@ type Server struct {
 	parts    ServerConfig
 	frontEnd atomic.Pointer[frontEnd]
 	local    *localAddresses
-
-	end  context.CancelFunc // ends the comparison of clocks
-	work sync.WaitGroup
 }
 
-// NewServer returns a Server, and starts polling the other nodes' clocks for the time stamps of files (fileClock).
-// Clients can connect after Run was called.
+// NewServer returns a Server. Clients can connect after Run was called.
 func NewServer(cfg ServerConfig) (*Server, error) {
-	c, clock, exports := cfg.Cluster, newFileClock(cfg.Cluster, cfg.Log), newExportCache(cfg.Cluster.State)
+	c, exports := cfg.Cluster, newExportCache(cfg.Cluster.State)
 	s := &Server{parts: cfg, local: newLocalAddresses(cfg.Log), Shares: New(Config{
 		Catalog:   func(v ids.Volume, epoch uint64) share.Catalog { return shareCatalog{c, v, epoch} },
 		LongLinks: func() bool { return c.State().MayWrite(catalog.LongLinksSince) == nil },
@@ -126,7 +122,7 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 			defer cancel()
 			return c.VerifyLeader(ctx)
 		},
-		Hold: cfg.Hold, Now: clock.Now, Log: cfg.Log,
+		Hold: cfg.Hold, Now: cfg.Now, Log: cfg.Log,
 		Snapshots:       func(v ids.Volume) ([]catalog.Snapshot, bool) { return snapshotsOf(c.State(), v) },
 		UnreliableTimes: func(x catalog.Snapshot) bool { return c.State().WasForcedSince(x) },
 		OpenSnapshot:    cfg.OpenSnapshot,
@@ -145,9 +141,6 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 		return nil, err
 	}
 	s.frontEnd.Store(first)
-	var ctx context.Context
-	ctx, s.end = context.WithCancel(context.Background())
-	s.work.Go(func() { clock.run(ctx) })
 	return s, nil
 }
 
@@ -224,12 +217,4 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		return nil
 	}
 	return d.nfs.Shutdown(ctx)
-}
-
-// Close closes all shares, and waits until they are closed. It must be called while their block devices still complete
-// I/O.
-func (s *Server) Close() {
-	s.Shares.Close()
-	s.end()
-	s.work.Wait()
 }

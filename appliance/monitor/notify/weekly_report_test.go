@@ -23,9 +23,7 @@ const day = 24 * time.Hour
 type reported struct {
 	*world
 	reporter reporter
-	begun    time.Time
-	dates    clustertime.Dates
-	clock    clustertime.Time
+	clock    *clustertime.Time
 	off      time.Duration // by how much the clocks are wrong
 }
 
@@ -54,7 +52,7 @@ func (w *reported) failover() {
 
 // restart lets a node lead that knows only the catalog.
 func (w *reported) restart() {
-	w.begun, w.dates = time.Now(), clustertime.Dates{}
+	w.clock = clustertime.New(func() time.Time { return time.Now().Add(w.off).Round(0) })
 	w.failover()
 }
 
@@ -64,8 +62,7 @@ func (w *reported) run(d time.Duration, want int) {
 	had := len(w.inbox)
 	for range d / time.Minute {
 		time.Sleep(time.Minute) // passes only on the test's virtual clock
-		w.dates.Observe(time.Now().Add(w.off).Round(0), time.Since(w.begun))
-		w.clock.Set(&w.dates)
+		w.clock.Read()
 		w.reporter.step(w.t.Context(), w.st.Receivers["ops"])
 	}
 	if got := len(w.inbox) - had; got != want {

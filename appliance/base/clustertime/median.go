@@ -1,4 +1,4 @@
-package shares
+package clustertime
 
 import (
 	"context"
@@ -13,14 +13,13 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// fileClock returns the time for the time stamps of files. It guards against a wrong clock on the leader. Time stamps
-// that clients have seen never go backwards. So a clock that is years ahead makes them wrong for ever, whereas the
-// error of a clock that is behind ends when the clock is corrected.
+// medianClock returns the time on which the nodes agree. It guards against a wrong clock on the leader. A clock that is
+// ahead does more harm than one that is behind, because the time stamps of files never go backwards by themselves.
 //
-// fileClock uses this node's clock unless that is far from the median of all nodes' clocks; then it uses the median.
+// It uses this node's clock unless that is far from the median of all nodes' clocks; then it uses the median.
 // For an even number of clocks, the median is the earlier of the two in the middle. The other nodes' clocks are stored
 // as offsets from a local monotonic clock, so that they remain usable while a node is offline.
-type fileClock struct {
+type medianClock struct {
 	wall      func() time.Time     // returns this node's clock
 	monotonic func() time.Duration // returns the time since a fixed moment, by a clock that nobody sets
 	nodes     func() []ids.Node    // returns the other nodes
@@ -53,10 +52,10 @@ const (
 // clock begin in 1970, or at the time when their operating system was built.
 func neverSet(t time.Time) bool { return t.Year() < 2026 }
 
-// newFileClock returns the fileClock of a node.
-func newFileClock(c *cluster.Cluster, log *slog.Logger) *fileClock {
+// newMedianClock returns the medianClock of a node.
+func newMedianClock(c *cluster.Cluster, log *slog.Logger) *medianClock {
 	start := time.Now()
-	return &fileClock{wall: time.Now, monotonic: func() time.Duration { return time.Since(start) }, log: log,
+	return &medianClock{wall: time.Now, monotonic: func() time.Duration { return time.Since(start) }, log: log,
 		heard: make(chan struct{}), begun: map[ids.Node]time.Time{},
 		nodes: func() []ids.Node { return calls.Others(c) },
 		others: func(ctx context.Context) (map[ids.Node]time.Time, map[ids.Node]error) {
@@ -68,7 +67,7 @@ func newFileClock(c *cluster.Cluster, log *slog.Logger) *fileClock {
 func HandleClock(context.Context, ids.Node, struct{}) (time.Time, error) { return time.Now(), nil }
 
 // run asks the other nodes for their clocks until ctx ends.
-func (k *fileClock) run(ctx context.Context) {
+func (k *medianClock) run(ctx context.Context) {
 	first := true
 	hear := func() {
 		if first {
@@ -100,7 +99,7 @@ func (k *fileClock) run(ctx context.Context) {
 
 // compare stores the clock readings that other nodes have answered with. It logs a warning if this node's clock is far
 // from the median.
-func (k *fileClock) compare(all map[ids.Node]time.Time) {
+func (k *medianClock) compare(all map[ids.Node]time.Time) {
 	passed, nodes := k.monotonic(), k.nodes()
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -121,26 +120,31 @@ func (k *fileClock) compare(all map[ids.Node]time.Time) {
 
 // median returns the median of all nodes' clocks. The parameter wall is this node's clock, and the parameter `passed`
 // is the reading of the monotonic clock. The caller holds mu.
-func (k *fileClock) median(wall time.Time, passed time.Duration) time.Time {
-	all := make([]time.Time, 0, 8)
-	if !neverSet(wall) {
-		all = append(all, wall)
-	}
+func (k *medianClock) median(wall time.Time, passed time.Duration) time.Time {
+	others := make([]time.Time, 0, 8)
 	for _, t := range k.begun {
-		if t = t.Add(passed); !neverSet(t) {
-			all = append(all, t)
-		}
+		others = append(others, t.Add(passed))
 	}
+
+	return Median(wall, others)
+}
+
+// Median returns the median of a node's own clock and those of the others, or the earlier of the two in the middle.
+// Clocks that were never set do not count. It overwrites the slice others.
+func Median(own time.Time, others []time.Time) time.Time {
+	all := slices.DeleteFunc(append(others, own), neverSet)
 	if len(all) == 0 {
-		return wall
+		return own
 	}
-	slices.SortFunc(all, func(a, b time.Time) int { return a.Compare(b) })
+
+	slices.SortFunc(all, time.Time.Compare)
+
 	return all[(len(all)-1)/2]
 }
 
-// Now returns the time for time stamps. Right after the start of a node that is not alone, it waits for another node's
+// Now returns the agreed time. Right after the start of a node that is not alone, it waits for another node's
 // answer. Otherwise the first files could get time stamps from a clock that is years ahead.
-func (k *fileClock) Now() time.Time {
+func (k *medianClock) Now() time.Time {
 	select {
 	case <-k.heard:
 	default:

@@ -1,4 +1,4 @@
-package shares
+package clustertime
 
 import (
 	"context"
@@ -25,7 +25,7 @@ func TestTimekeeper(t *testing.T) {
 	right := time.Date(2026, 12, 19, 12, 0, 0, 0, time.UTC)
 	var passed, off time.Duration
 	nodes := []ids.Node{{1}, {2}}
-	k := &fileClock{wall: func() time.Time { return right.Add(passed + off) },
+	k := &medianClock{wall: func() time.Time { return right.Add(passed + off) },
 		monotonic: func() time.Duration { return passed }, nodes: func() []ids.Node { return nodes }, heard: heard(),
 		log: slog.New(slog.DiscardHandler), begun: map[ids.Node]time.Time{}}
 	is := func(what string, want time.Duration) {
@@ -77,7 +77,7 @@ func TestTimekeeperWaits(t *testing.T) {
 		vtime.Test(t, func(t *testing.T) {
 			start := time.Now().AddDate(30, 0, 0) // time in a bubble begins in 2000
 			now := func() time.Time { return start.Add(time.Since(start.AddDate(-30, 0, 0))) }
-			k := &fileClock{wall: func() time.Time { return now().Add(time.Hour) }, heard: make(chan struct{}),
+			k := &medianClock{wall: func() time.Time { return now().Add(time.Hour) }, heard: make(chan struct{}),
 				monotonic: func() time.Duration { return now().Sub(start) },
 				nodes:     func() []ids.Node { return c.nodes },
 				log:       slog.New(slog.DiscardHandler), begun: map[ids.Node]time.Time{},

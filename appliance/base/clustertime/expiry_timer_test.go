@@ -1,4 +1,4 @@
-package admin
+package clustertime
 
 import (
 	"testing"
@@ -35,16 +35,16 @@ func TestTrashTimer(t *testing.T) {
 		}, 46 * time.Hour, 49 * time.Hour, 50 * time.Hour},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var k trashTimer
+			var k ExpiryTimer
 			st := &catalog.State{Trash: map[ids.Volume]catalog.TrashedVolume{
 				v: {Volume: catalog.Volume{ID: v}, Since: 7, Until: keep}}}
 			for now := time.Duration(0); now < test.over; now += time.Second {
 				clock, leads := test.at(now)
 				if !leads {
-					k = trashTimer{} // each run of the loop begins again
+					k = ExpiryTimer{} // each run of the loop begins again
 					continue
 				}
-				for _, b := range k.step(clock, time.Time{}, st) {
+				for _, b := range k.Step(clock, Dates{}, st) {
 					switch b := b.(type) {
 					case catalog.AdvanceExpiryClock:
 						if b.From != st.ExpiryClock || b.To <= b.From || b.To-b.From > catalog.MaxExpiryClockStep {
@@ -78,11 +78,11 @@ func TestSnapshotsExpire(t *testing.T) {
 				{ID: over, Volume: v, Until: 3600}, {ID: ids.New(), Volume: v}},
 			w: {{ID: ids.New(), Volume: w, LockedUntil: clock.Add(3 * time.Hour)}}},
 		Trash: map[ids.Volume]catalog.TrashedVolume{w: {Volume: catalog.Volume{ID: w}, Until: 60}}}
-	var k trashTimer
+	var k ExpiryTimer
 	gone := map[ids.ID]time.Duration{}
 	commands := 0
 	for now := time.Duration(0); now < 4*time.Hour; now += time.Second {
-		for _, b := range k.step(now, clock.Add(now), st) {
+		for _, b := range k.Step(now, Dates{now: clock.Add(now), observed: trustAfter}, st) {
 			next := *st
 			commands++
 			switch b := b.(type) {
@@ -113,5 +113,46 @@ func TestSnapshotsExpire(t *testing.T) {
 	}
 	if len(gone) != 3 || commands > 5*60 {
 		t.Errorf("%d are gone, by %d commands", len(gone), commands)
+	}
+}
+
+// Logins make the timer tick at once, and a short retention makes it wait. Neither may falsify the running time.
+func TestTicksOutOfTurnLoseNoTimeAndShortenNoRetention(t *testing.T) {
+	const keep = 30
+	volume := ids.NewVolume()
+	st := &catalog.State{APITokens: []catalog.APIToken{{Countdown: catalog.Countdown{End: 1 << 30}}}}
+
+	var timer ExpiryTimer
+	runUntil := func(from, to time.Duration) (hasDropped bool) {
+		for at := from; at < to; at += time.Second {
+			if at%(50*time.Second) == 0 {
+				st.APITokens[0].Countdown.Pending = 1
+			}
+
+			for _, b := range timer.Step(at, Dates{}, st) {
+				advance, isAdvance := b.(catalog.AdvanceExpiryClock)
+				if !isAdvance {
+					return true
+				}
+				st.ExpiryClock = advance.To
+				st.APITokens[0].Countdown.Pending = 0
+			}
+		}
+
+		return false
+	}
+
+	const created = time.Hour + 45*time.Second
+	runUntil(0, created)
+	if st.ExpiryClock != 3600 {
+		t.Errorf("expected 3600 s of running time, got %d", st.ExpiryClock)
+	}
+
+	st.Snapshots = map[ids.Volume][]catalog.Snapshot{volume: {{Volume: volume, Until: st.ExpiryClock + keep}}}
+	if runUntil(created, created+keep*time.Second) {
+		t.Errorf("expected the snapshot to be kept for %d s, but it was deleted earlier", keep)
+	}
+	if !runUntil(created+keep*time.Second, created+(keep+3)*time.Second) {
+		t.Errorf("expected the snapshot to be deleted after %d s, but it stays", keep)
 	}
 }

@@ -1,0 +1,214 @@
+package schedules
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/backup/plan"
+	"github.com/pmsapp/pmsapp/appliance/backup/standby"
+	"github.com/pmsapp/pmsapp/appliance/base/clustertime"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/schedule"
+)
+
+const (
+	oneDay         = 24 * time.Hour
+	siteEvery      = 6 * time.Hour // of the snapshots, the backups and the recovery points
+	siteLockDays   = 7
+	siteMonthsKept = 12
+	sessionLife    = 12 * time.Hour
+)
+
+// agingSite is a small site in simulated time. Its catalog, its scheduler, its clock and all rules of retention are
+// those of the product. Backups and recovery points are only entries in lists.
+type agingSite struct {
+	*follower
+	now     time.Time       // the true time
+	running time.Duration   // for how long the cluster has run
+	offsets []time.Duration // by how much the clock of each node is wrong
+
+	// What the leader's process keeps in memory.
+	uptime time.Duration
+	dates  clustertime.Dates
+	timer  clustertime.ExpiryTimer
+
+	backups []plan.Backup
+	points  []catalog.RecoveryPoint
+
+	madeAt    map[ids.ID]time.Time     // the true times of snapshots and backups
+	lockedAt  map[ids.ID]time.Duration // the running time at which the schedule last locked a snapshot
+	loginAt   map[string]time.Duration // the running time at which a session began
+	deletions int
+}
+
+func newAgingSite(t *testing.T, nodes int) *agingSite {
+	start := time.Date(2040, 1, 1, 0, 0, 0, 0, time.UTC)
+	keep := schedule.Keep{Last: 2, Daily: 7, Monthly: siteMonthsKept}
+	s := &agingSite{
+		follower: newFollower(t, start, int64(siteEvery.Seconds()), keep, "vm-1"),
+		now:      start,
+		offsets:  make([]time.Duration, nodes),
+		madeAt:   map[ids.ID]time.Time{},
+		lockedAt: map[ids.ID]time.Duration{},
+		loginAt:  map[string]time.Duration{},
+	}
+
+	x := s.st.Schedules[s.id]
+	x.Volumes = []string{"*"}
+	x.LockDays = siteLockDays
+	s.st.Schedules[s.id] = x
+	s.apply(catalog.PutUser{User: catalog.User{Name: "anna", Role: "admin", Password: "hash"}})
+
+	return s
+}
+
+func (s *agingSite) apply(commands ...catalog.Body) {
+	if len(commands) == 0 {
+		return
+	}
+
+	next, err := s.st.After(s.dates.Now(), commands...)
+	if err != nil {
+		s.t.Fatalf("%v: expected the catalog to accept %+v, got %v", s.now, commands, err)
+	}
+	s.st = next
+}
+
+// restart stops all nodes for a while.
+func (s *agingSite) restart(downtime time.Duration) {
+	s.now = s.now.Add(downtime)
+	s.uptime = 0
+	s.dates = clustertime.Dates{}
+	s.timer = clustertime.ExpiryTimer{}
+	s.scheduler.forgetAttempts()
+}
+
+func (s *agingSite) pass(d time.Duration) {
+	s.now = s.now.Add(d)
+	s.running += d
+	s.uptime += d
+
+	var clocks []time.Time
+	for _, offset := range s.offsets {
+		clocks = append(clocks, s.now.Add(offset))
+	}
+	s.dates.Observe(clustertime.Median(clocks[0], clocks[1:]), s.uptime)
+}
+
+// runClosely runs the site minute by minute, with the leader's timer.
+func (s *agingSite) runClosely(d time.Duration) {
+	s.timer = clustertime.ExpiryTimer{}
+	s.apply(s.timer.Step(s.uptime, s.dates, s.st)...)
+
+	for range d / time.Minute {
+		s.pass(time.Minute)
+		s.apply(s.timer.Step(s.uptime, s.dates, s.st)...)
+		s.work()
+	}
+}
+
+// runQuickly runs the site hour by hour, with the longest ticks that the catalog accepts.
+func (s *agingSite) runQuickly(d time.Duration) {
+	const tick = catalog.MaxExpiryClockStep
+	for range d / time.Hour {
+		for range 3600 / tick {
+			s.pass(tick * time.Second)
+			s.apply(catalog.AdvanceExpiryClock{From: s.st.ExpiryClock, To: s.st.ExpiryClock + tick})
+		}
+		s.work()
+	}
+}
+
+// work does what is due, as the loops of the leader do.
+func (s *agingSite) work() {
+	if s.dates.SteadyFor() >= minClockStability {
+		for _, d := range s.scheduler.dueSnapshots(s.st, s.dates.Now(), s.now, s.serving) {
+			s.snapshot(d)
+			s.backUp(d.at)
+			s.addPoint()
+			s.logIn()
+		}
+	}
+
+	s.checkLocks()
+	s.checkSessions()
+}
+
+func (s *agingSite) snapshots() []catalog.Snapshot { return s.st.Snapshots[s.named("vm-1")] }
+
+func (s *agingSite) snapshot(d dueSnapshot) {
+	volume := s.named("vm-1")
+	if s.now.Weekday() != time.Sunday {
+		s.data[volume]++
+	}
+
+	expiredAnyway := expiredSnapshots(s.st, d.schedule, schedule.Trusted)[volume] // their locks have ended
+	d, err := d.execute(s.t.Context(), s.st, s.follower)
+	if err != nil {
+		s.t.Fatalf("%v: expected a snapshot, got %v", s.now, err)
+	}
+	s.scheduler.recordAttempt(d, nil, s.now)
+
+	newest := s.snapshots()[len(s.snapshots())-1].ID
+	if _, isKnown := s.madeAt[newest]; !isKnown {
+		s.madeAt[newest] = s.now
+		s.lockedAt[newest] = s.running
+	}
+	if d.at.After(d.schedule.Done) {
+		s.lockedAt[newest] = s.running
+	}
+
+	old := expiredSnapshots(s.st, s.st.Schedules[s.id], s.dates.Trust())
+	for _, id := range old[volume] {
+		if !slices.Contains(expiredAnyway, id) {
+			s.deletions++
+		}
+	}
+	s.apply(catalog.PruneSnapshots{Epoch: 1, Schedule: s.id, Snapshots: old})
+}
+
+func (s *agingSite) backUp(due time.Time) {
+	id := catalog.BackupID{Volume: s.named("vm-1"), Snapshot: ids.New()}
+	backup := plan.Backup{BackupID: id, Run: ids.New(), Schedule: s.id, Time: due, Order: uint64(s.running)}
+	s.backups = append(s.backups, backup)
+	s.madeAt[id.Snapshot] = s.now
+
+	var last catalog.LastBackup
+	last.BackupID = id
+	repository := catalog.Repository{ID: ids.ID{1}, Last: map[ids.Volume]catalog.LastBackup{id.Volume: last}}
+	x := s.st.Schedules[s.id]
+	x.BackupTo = repository.ID
+	st := &catalog.State{Volumes: s.st.Volumes, Schedules: map[ids.ID]catalog.Schedule{x.ID: x}}
+	listing := plan.Listing{Backups: s.backups, Runs: []plan.Run{{Run: backup.Run, Order: backup.Order}}}
+
+	outdated := plan.Outdated(st, repository, listing, s.dates.Trust())
+	s.deletions += len(outdated)
+	s.backups = slices.DeleteFunc(s.backups, func(b plan.Backup) bool { return slices.Contains(outdated, b.BackupID) })
+}
+
+func (s *agingSite) addPoint() {
+	s.points = append(s.points, catalog.RecoveryPoint{ID: ids.New(), Made: s.dates.Now(), Whole: true})
+
+	st := &catalog.State{}
+	st.Pairing.Points = s.points
+	st.Pairing.Primary = &catalog.PrimarySite{Every: int64(siteEvery.Seconds())}
+	for _, command := range standby.Pruning(st, s.dates.Trust()) {
+		old := command.(catalog.DeletePoints).Points
+		s.deletions += len(old)
+		s.points = slices.DeleteFunc(s.points, func(x catalog.RecoveryPoint) bool { return slices.Contains(old, x.ID) })
+	}
+}
+
+func (s *agingSite) logIn() {
+	name := fmt.Sprint("session-", s.running)
+	digest := sha256.Sum256([]byte(name))
+	made := s.dates.Now()
+
+	s.apply(catalog.IssueAPIToken{Access: catalog.APIToken{Name: name, User: "anna", Digest: digest[:], Made: made,
+		Expires: made.Add(sessionLife)}})
+	s.loginAt[name] = s.running
+}

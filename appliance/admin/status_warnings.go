@@ -6,6 +6,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/access/webcert"
 	"github.com/pmsapp/pmsapp/appliance/admin/luns"
+	"github.com/pmsapp/pmsapp/appliance/admin/shareadmin"
 	"github.com/pmsapp/pmsapp/appliance/backup/catalogbackup"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/health"
@@ -33,6 +34,6 @@ func (b *Backend) warnings(f health.Facts) []warning.Warning {
 	f.CertificateEnd = webcert.EndOf(st.WebCertificate)
 	f.Reported = slices.Concat(b.schedules.Warnings(st), schedules.OverLimit(st), schedules.Paused(st, b.Time.Date()),
 		schedules.FailingFreezes(st), b.ReceiverWarnings(), b.HeartbeatWarnings(), b.standby.Warnings(st, time.Now()),
-		schedules.RewriteWarnings(st), schedules.LossWarnings(st))
+		schedules.RewriteWarnings(st), schedules.LossWarnings(st), shareadmin.ClockWarnings(st, b.Time.Date()))
 	return health.Warnings(f)
 }

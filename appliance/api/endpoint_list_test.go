@@ -194,6 +194,7 @@ func allEndpoints() []Binding {
 		ReportConnectorEndpoint.unbound(),
 		ReportToPrimaryEndpoint.unbound(),
 		RequireSecondFactorEndpoint.unbound(),
+		ResetShareClockEndpoint.unbound(),
 		ResizeVolumeEndpoint.unbound(),
 		RestoreBackupEndpoint.unbound(),
 		RestoreBackupFilesEndpoint.unbound(),

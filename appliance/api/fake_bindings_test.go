@@ -132,6 +132,7 @@ func (f *fake) bindings() []Binding {
 		UnexportShareEndpoint.Bind(func(ctx context.Context, in Input[ClientQuery, None]) error {
 			return f.UnexportShare(ctx, in.Request, in.Name, in.Query.Client)
 		}),
+		ResetShareClockEndpoint.Bind(func(context.Context, string, string) error { return nil }),
 		UnlockShareEndpoint.Bind(f.UnlockShare),
 		UnmapLUNEndpoint.Bind(succeedEnding),
 		VerifyLUNsEndpoint.Bind(f.VerifyLUNs),

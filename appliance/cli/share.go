@@ -24,6 +24,8 @@ type shareCmd struct {
 	Unexport shareUnexportCmd `cmd:"" help:"End the export of a share, or that to some clients; its files stay."`
 	Locks    shareLocksCmd    `cmd:"" help:"List the locks that clients have on files."`
 	Unlock   shareUnlockCmd   `cmd:"" help:"Free the locks of a host that is gone for good."`
+
+	ResetClock shareResetClockCmd `cmd:"" help:"Set the clock of a share back, if it dates its files in the future."`
 }
 
 type shareListCmd struct{}

@@ -17,10 +17,11 @@ import (
 
 const (
 	oneDay         = 24 * time.Hour
-	siteEvery      = 6 * time.Hour // of the snapshots, the backups and the recovery points
+	siteEvery      = 24 * time.Hour // of the snapshots, the backups and the recovery points
 	siteLockDays   = 7
 	siteMonthsKept = 12
 	sessionLife    = 12 * time.Hour
+	quickStep      = 3 * time.Hour
 )
 
 // agingSite is a small site in simulated time. Its catalog, its scheduler, its clock and all rules of retention are
@@ -111,11 +112,11 @@ func (s *agingSite) runClosely(d time.Duration) {
 	}
 }
 
-// runQuickly runs the site hour by hour, with the longest ticks that the catalog accepts.
+// runQuickly runs the site in steps of three hours, with the longest ticks that the catalog accepts.
 func (s *agingSite) runQuickly(d time.Duration) {
 	const tick = catalog.MaxExpiryClockStep
-	for range d / time.Hour {
-		for range 3600 / tick {
+	for range d / quickStep {
+		for range quickStep / (tick * time.Second) {
 			s.pass(tick * time.Second)
 			s.apply(catalog.AdvanceExpiryClock{From: s.st.ExpiryClock, To: s.st.ExpiryClock + tick})
 		}

@@ -25,7 +25,7 @@ func TestFiveYearsWithWrongClocks(t *testing.T) {
 
 			for s.now.Before(start.AddDate(5, 0, 0)) {
 				isFifthYear := s.now.After(start.AddDate(4, 0, 0))
-				s.runQuickly(10*oneDay + time.Duration(random.IntN(240))*time.Hour)
+				s.runQuickly(12*oneDay + time.Duration(random.IntN(240))*time.Hour)
 				s.checkScheduleGoesOn()
 				if !isFifthYear {
 					s.checkHistory(start)
@@ -85,11 +85,15 @@ func (s *agingSite) disturb(random *rand.Rand, mayLastDays bool) {
 
 func (s *agingSite) checkLocks() {
 	const days = siteLockDays * oneDay
+
 	all := s.snapshots()
+	hasLock := make(map[ids.ID]bool, len(all))
+	for i := range all {
+		hasLock[all[i].ID] = all[i].TimedLock.IsRunning()
+	}
 
 	for id, at := range s.lockedAt {
-		i := slices.IndexFunc(all, func(x catalog.Snapshot) bool { return x.ID == id })
-		isLocked := i >= 0 && all[i].HasLock()
+		isLocked := hasLock[id]
 		age := s.running - at
 
 		if age < days && !isLocked || age > days+oneDay && isLocked {
@@ -117,7 +121,7 @@ func (s *agingSite) checkSessions() {
 
 func (s *agingSite) checkScheduleGoesOn() {
 	done := s.st.Schedules[s.id].Done
-	if s.dates.Now().Sub(done).Abs() > siteEvery+time.Hour {
+	if s.dates.Now().Sub(done).Abs() > siteEvery+quickStep {
 		s.t.Fatalf("%v: expected the schedule to be done up to %v, got %v", s.now, s.dates.Now(), done)
 	}
 }

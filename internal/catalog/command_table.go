@@ -133,6 +133,7 @@ var commandTable = map[string][]commandType{
 		commandOf[ChangeReservations]("reserve", firstVersion),
 		commandOf[ExportShare]("export-share", firstVersion),
 		commandOf[UnexportShare]("unexport-share", firstVersion),
+		commandOf[ResetShareClock]("reset-share-clock", ShareClockSince),
 		commandOf[ChangeTree]("change-tree", firstVersion),
 		commandOf[ChangeSources]("change-sources", AddressesSince),
 		commandOf[OpenTarget]("open-target", IdentitiesSince),

@@ -36,10 +36,12 @@ func (s *State) installStagedTree(v *Volume, ref StagedTreeRef) error {
 		return invalid("%s: the file tree is corrupt, or larger than the volume", v.Name)
 	}
 
+	t = t.WithNewRootCtime(s.newestTreeImageTime(v.ID))
+
 	// The share's earlier snapshots are of another history, whose files may differ in spite of equal times.
 	v.Share, v.Forced, s.Pairing.Tree = true, s.Index, nil
 	s.setVolume(*v)
-	s.setTree(v.ID, t.WithNewRootCtime(s.newestTreeImageTime(v.ID)))
+	s.setTree(v.ID, t)
 	if s.TreeMeta() > filetree.MaxMeta {
 		return fmt.Errorf("%w files in the shares of this cluster", ErrLimit)
 	}

@@ -51,17 +51,19 @@ func (a *TreeImageLocation) check(size int64) error {
 	return nil
 }
 
-// WasForcedSince tells whether `volume force` was applied to a share after its snapshot x was made. If so, a present
-// file may differ from that in the snapshot even though its mtime and ctime are the same.
+// WasForcedSince tells whether `volume force` was applied to a share after its snapshot x was made, or its tree was
+// replaced, or its clock reset. If so, a present file may differ from that in the snapshot even though its mtime
+// and ctime are the same.
 func (s *State) WasForcedSince(x Snapshot) bool {
 	forced := s.Volumes[x.Volume].Forced
 	return forced != 0 && (x.Lineage != s.Lineage || x.Index < forced)
 }
 
-// newestTreeImageTime returns the latest time at which the file tree of a share was saved for a snapshot.
+// newestTreeImageTime returns the latest time at which the file tree of a share was saved for a snapshot. From
+// ShareClockSince on, it skips those whose times count for nothing already, so that a reset of the clock lasts.
 func (s *State) newestTreeImageTime(v ids.Volume) (clock int64) {
 	for _, x := range s.Snapshots[v] {
-		if x.Files != nil {
+		if x.Files != nil && (s.Upgraded < ShareClockSince || !s.WasForcedSince(x)) {
 			clock = max(clock, x.Files.Clock)
 		}
 	}

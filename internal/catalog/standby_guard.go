@@ -53,6 +53,8 @@ func (s *State) guardSuspended(b Body) error {
 		id = b.Export.Volume
 	case ExportShare:
 		id = b.Export.Volume
+	case ResetShareClock:
+		id = b.Volume
 	case MapLUN:
 		id = b.Volume
 	case ExportSnapshot:

@@ -310,4 +310,6 @@ const (
 	PoolCopiesSince = 22
 	// ReplyExpirySince adds filetree.ExpireReplies.
 	ReplyExpirySince = 22
+	// ShareClockSince adds ResetShareClock.
+	ShareClockSince = 22
 )

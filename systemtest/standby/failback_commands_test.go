@@ -68,7 +68,7 @@ var notCarried = map[string]string{
 	"snapshots stay at their site, and only new schedules travel": `/v1/schedules*
 		/v1/volumes/{name}/snapshots/{snapshot} /v1/volumes/{name}/snapshots/{snapshot}/export`,
 	"they change files or blocks, which travel as data": `/v1/shares/{name}/owner /v1/shares/{name}/unlock
-		/v1/shares/{name}/uploads* /v1/imports*`,
+		/v1/shares/{name}/reset-clock /v1/shares/{name}/uploads* /v1/imports*`,
 	"each site has its own warnings":                 `/v1/warnings/*`,
 	"pmsapp-guests compares the guests of two sites": `/v1/guests*`,
 	"they are the pair's own calls":                  `/v1/standby*`,

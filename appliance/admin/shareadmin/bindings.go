@@ -13,6 +13,7 @@ func (b *Backend) Bindings() []api.Binding {
 		api.GetShareEndpoint.Bind(b.Share),
 		api.GetShareLocksEndpoint.Bind(b.ShareLocks),
 		api.UnlockShareEndpoint.Bind(b.UnlockShare),
+		api.ResetShareClockEndpoint.Bind(b.ResetShareClock),
 		api.SetShareOwnerEndpoint.Bind(b.SetShareOwner),
 		api.ExportShareEndpoint.Bind(b.addRules),
 		api.EndShareRulesEndpoint.Bind(func(ctx context.Context, in api.Input[api.None, api.EndShareRules]) error {

@@ -19,7 +19,7 @@ func definitions() []definition {
 		ReplicaMissing, ResyncStuck, SnapshotCopies, VolumeWaits, HostPath, VolumeServer,
 		SeveralWriters, LostWrites, RootNotSquashed,
 		VolumeClass, CloneChain, CloneSource, LeftoverReplica, ImportStalled,
-		VirtualAddress, HomeAddress, Clock, Power, CatalogBackup, CatalogFull,
+		VirtualAddress, HomeAddress, Clock, ShareClock, Power, CatalogBackup, CatalogFull,
 		Draining, Maintenance, ResyncThrottled, TargetName, Releases, Upgrade,
 		UpdateFailed,
 		ScheduleFails, ScheduleLimit, SchedulePaused, LocksStopped, SnapshotsLost,

@@ -89,6 +89,8 @@ type servedShare struct {
 	from   *nfs.Export   // the catalog's export, from which the field export was copied
 	export *nfs.Export   // a copy of `from`, with the Share field set
 	gone   chan struct{} // closed when the share can no longer use its device
+	// whileClosed takes a function that runs between closing the share and opening it again.
+	whileClosed chan func()
 }
 
 // New returns the Shares of a node that serves none yet.
@@ -116,7 +118,7 @@ func (s *Shares) Lead(is bool) {
 // closed first.
 func (s *Shares) Serve(v ids.Volume, epoch uint64, dev block.Device) {
 	ctx, cancel := context.WithCancelCause(context.Background())
-	x := &servedShare{ctx: ctx, cancel: cancel, gone: make(chan struct{})}
+	x := &servedShare{ctx: ctx, cancel: cancel, gone: make(chan struct{}), whileClosed: make(chan func())}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before := s.serving[v]
@@ -181,12 +183,15 @@ func (s *Shares) keepOpen(ctx context.Context, x *servedShare, v ids.Volume, epo
 			SnapshotCount: func() int { return s.snapshotCount(v) }, Log: s.cfg.Log})
 		if err == nil {
 			s.set(x, sh)
+			whileClosed := func() {}
 			select {
 			case <-ctx.Done():
 			case <-sh.Done():
+			case whileClosed = <-x.whileClosed:
 			}
 			s.set(x, nil)
 			sh.Close(fmt.Errorf("%w: %w", block.ErrEnded, ErrNotServed))
+			whileClosed()
 		} else if ctx.Err() == nil {
 			s.cfg.Log.Warn("a share could not be opened yet", "volume", v.String(), "epoch", epoch, "err", err)
 		}

@@ -63,6 +63,7 @@ export const adminChanges = [
   'POST /v1/repositories/*/take-over',
   'POST /v1/rules',
   'POST /v1/rules/second-factor',
+  'POST /v1/shares/*/reset-clock',
   'POST /v1/space',
   'POST /v1/standby/confirm',
   'POST /v1/standby/demote',

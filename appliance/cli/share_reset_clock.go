@@ -1,0 +1,37 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+)
+
+type shareResetClockCmd struct {
+	Share string `arg:"" help:"The share's name. It must not be exported."`
+	Yes   bool   `help:"Do not ask at a terminal."`
+}
+
+func (cmd shareResetClockCmd) Run(e *env) error {
+	err := e.confirmDisruptive(cmd.Yes, "Are the clocks of the nodes right?", func() (string, error) {
+		return "All files that are dated after the cluster's present time get that time.", nil
+	})
+	if err != nil {
+		return err
+	}
+
+	return e.call(func(c *api.Client) error {
+		if err := c.ResetShareClock(e.ctx, cmd.Share); err != nil {
+			return err
+		}
+
+		share, err := c.Share(e.ctx, cmd.Share)
+		if err != nil {
+			return err
+		}
+
+		return e.show(share, func(w io.Writer) {
+			fmt.Fprintf(w, "The share %s dates its files by the cluster's time.\n", share.Name)
+		})
+	})
+}

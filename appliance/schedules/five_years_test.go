@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/schedule"
 	"github.com/pmsapp/pmsapp/internal/seed"

@@ -17,6 +17,9 @@ func clusterStories() []story {
 			{kind: "replica-missing", advises: "pmsapp volume replica add", raise: after(createSingle("a"))},
 			{kind: "replica-missing", advises: "pmsapp volume replica raise",
 				raise: after(createSingle("b"), createSingle("c"))},
+			{kind: "maintenance", advises: "pmsapp node maintenance", raise: restartInMaintenance},
+			{kind: "shares-address", advises: "pmsapp share enable", raise: exportWithoutNFS},
+			{kind: "volume-server", advises: "pmsapp volume set", raise: chooseServerWithoutReplica},
 		}},
 		{"pools", newSiteWithWitness, []step{
 			{kind: "volume-class", advises: "pmsapp pool add", raise: loseClass},
@@ -50,6 +53,30 @@ func newSiteOfOneNode(t *testing.T) *site {
 
 func createSingle(volume string) string {
 	return "pmsapp volume create " + volume + " --size 16M --replicas 1 --nodes node1"
+}
+
+func restartInMaintenance(s *site) placeholders {
+	s.run("pmsapp cluster wait")
+	s.run("pmsapp node maintenance node2")
+	s.must(s.Terminate(1, local.Timeout))
+	s.must(s.Start(1))
+
+	return nil
+}
+
+func exportWithoutNFS(s *site) placeholders {
+	s.run("pmsapp share create files --size 16M")
+	s.run("pmsapp share export files --client 127.0.0.0/8")
+
+	return nil
+}
+
+func chooseServerWithoutReplica(s *site) placeholders {
+	s.run("pmsapp leader transfer node1")
+	s.run("pmsapp volume set a --server node2")
+	s.run("pmsapp volume replica remove a --node node2 --yes")
+
+	return nil
 }
 
 func loseClass(s *site) placeholders {

@@ -11,7 +11,6 @@ func notFollowed() map[warning.Kind]string {
 		onProxmox   = "the remedy is on the guest's Proxmox host"
 		onBucket    = "the remedy is a setting of the bucket, at its provider"
 		onlyShows   = "its command shows the cause, on which the remedy depends"
-		noStep      = "no story has a step for it yet"
 		smart       = "only a real disk reports SMART data; the story of pools follows the same command"
 	)
 
@@ -70,7 +69,7 @@ func notFollowed() map[warning.Kind]string {
 		"import-stalled":  "it begins after an hour",
 		"schedule-paused": "it begins after a day",
 		"scrub-overdue":   "it begins when a scrub is days late",
-		"pool-fills":      "it needs a week of history",
+		"pool-fills":      "it needs a week of history; the story of space follows the same command for pool-low",
 
 		// These sites cannot raise the warning at will.
 		"disk-failing":        smart,
@@ -85,12 +84,6 @@ func notFollowed() map[warning.Kind]string {
 		"site-suspended":      "it needs a pair of sites, of which the primary has lost its catalog or its quorum",
 		"backup-check":        "the leader repeats the backup by itself (TestRepositoryFaults in systemtest/backups)",
 		"backup-fails":        "it needs a backup that fails for one volume while its repository works",
-
-		// These sites could raise the warning.
-		"maintenance":    noStep,
-		"shares-address": noStep,
-		"volume-server":  noStep,
-		"pool-low":       noStep,
 
 		// Another test has the costly site that the warning needs, and runs the same command.
 		"host-path":         "TestAdviceForAMountAtANodesOwnAddressWorks in systemtest/claims",

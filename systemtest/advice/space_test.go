@@ -21,6 +21,7 @@ func spaceStories() []story {
 			{kind: "share-full", advises: "pmsapp share resize", raise: fillShare("full", 16*mib)},
 			{kind: "snapshots-lost", advises: "pmsapp warning acknowledge", raise: overwriteScheduledSnapshot},
 			{kind: "pool-full", advises: "pmsapp volume purge", confirms: true, raise: fillPoolAndDelete},
+			{kind: "pool-low", advises: "pmsapp pool add", raise: fillMostOfPool},
 		}},
 		{"repairs and locks", newSiteWithSmallPool, []step{
 			{kind: "pool-overwritten", advises: "pmsapp pool repair", confirms: true, raise: overwriteStartOfDisk},
@@ -79,6 +80,17 @@ func fillPoolAndDelete(s *site) placeholders {
 	s.run("pmsapp volume delete old --unexport --yes")
 
 	return nil
+}
+
+func fillMostOfPool(s *site) placeholders {
+	s.await("the space of the purged volume", func(status api.Status) bool {
+		return status.Nodes[0].Pools[0].Free > 24*mib
+	})
+
+	s.createDisk("new", 14)
+	s.must(s.write("new", 'a', 14))
+
+	return placeholders{"PATH": newDisk(s.t, 4*smallPool)}
 }
 
 func overwriteStartOfDisk(s *site) placeholders {

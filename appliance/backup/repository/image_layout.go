@@ -1,12 +1,10 @@
 package repository
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/kopia/kopia/repo/object"
 
@@ -149,19 +147,4 @@ func parseList(b []byte) (partList, error) {
 
 // joinRanges sorts ranges and joins those that touch. Then it merges the ranges with the smallest gaps between them,
 // until at most MaxRanges are left.
-func joinRanges(all []block.Extent) []block.Extent {
-	slices.SortFunc(all, func(a, b block.Extent) int { return cmp.Compare(a.Off, b.Off) })
-	for gap := int64(0); ; gap = max(2*gap, 4096) {
-		var joined []block.Extent
-		for _, x := range all {
-			if i := len(joined) - 1; i >= 0 && x.Off-(joined[i].Off+joined[i].Len) <= gap {
-				joined[i].Len = max(joined[i].Len, x.Off+x.Len-joined[i].Off)
-			} else {
-				joined = append(joined, x)
-			}
-		}
-		if all = joined; len(all) <= MaxRanges {
-			return all
-		}
-	}
-}
+func joinRanges(all []block.Extent) []block.Extent { return block.Coarsen(block.Union(all), MaxRanges) }

@@ -58,6 +58,8 @@ type Snapshot struct {
 	TimedLock Countdown `json:"TimedLock,omitzero"`
 	// Held says that the snapshot counts as locked until the incidents of its volume are acknowledged.
 	Held bool `json:"Held,omitempty"`
+	// Corruption is nil if none was ever recorded. KnownCorruption also considers the loss of the whole snapshot.
+	Corruption *Corruption `json:"Corruption,omitempty"`
 	// Export is nil if no host can read the snapshot. It is never changed in place.
 	Export *SnapshotExport   `json:"Export,omitempty"`
 	Note   string            `json:"Note,omitempty"`

@@ -122,6 +122,8 @@ type State struct {
 	PoolMoves []PoolMove `json:"PoolMoves,omitempty"`
 	// Classes has the classes of pools, also of some that were removed (pool_classes.go).
 	Classes map[ids.Pool]PoolClass `json:"Classes,omitempty"`
+	// Repairs counts the repairs in each pool that has needed any.
+	Repairs map[ids.Pool]PoolRepairs `json:"Repairs,omitempty"`
 	// Repositories has the backup repositories, keyed by id, each with its pending work.
 	Repositories map[ids.ID]Repository `json:"Repositories,omitempty"`
 	// Homes has the home addresses, in ascending order. It is never changed in place.
@@ -229,6 +231,8 @@ type Volume struct {
 	// ScrubDue says that the next scheduled scrub is due now. A replica has rejoined, and can repair the blocks that
 	// the others have lost meanwhile.
 	ScrubDue bool `json:"ScrubDue,omitempty"`
+	// Corruption has the unreadable ranges. It is nil if none were ever recorded, and empty once all are rewritten.
+	Corruption *Corruption `json:"Corruption,omitempty"`
 	// Cursors says how far the unfinished work on the volume has come.
 	Cursors Cursors `json:"Cursors,omitzero"`
 	// Note and Labels are set by people and programs for their own use (SetLabels). The map is never changed in

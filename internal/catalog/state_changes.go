@@ -84,7 +84,7 @@ func (d *replicaDiff) add(now, before *Volume) bool {
 		rest.Version, rest.Replicas, rest.InSync, rest.Volatile = was.Version, was.Replicas, was.InSync, was.Volatile
 		rest.Leaving, rest.Retired, rest.StaleReplicas = was.Leaving, was.Retired, was.StaleReplicas
 		rest.Scrub, rest.Note, rest.Labels = was.Scrub, was.Note, was.Labels
-		rest.ScrubDeadline, rest.Cursors = was.ScrubDeadline, was.Cursors
+		rest.ScrubDeadline, rest.Cursors, rest.Corruption = was.ScrubDeadline, was.Cursors, was.Corruption
 		if !reflect.DeepEqual(&rest, &was) {
 			return false
 		}

@@ -53,6 +53,8 @@ type APIToken struct {
 	Expires time.Time `json:"Expires,omitzero"` // by the time on which the nodes' clocks agree; zero: never
 	// Countdown ends the token after its duration, if a wrong clock keeps Expires from coming. Only Apply sets it.
 	Countdown Countdown `json:"Countdown,omitzero"`
+	// LastUsed is roughly when a program has last presented a token that expires; zero: that is not known.
+	LastUsed time.Time `json:"LastUsed,omitzero"`
 	// By names who made the token, and From is the address of that request. Only IssueAPIToken sets them, so both are
 	// empty for a token that was made before the catalog version makersSince.
 	By   string `json:"By,omitempty"`
@@ -170,7 +172,7 @@ func (s *State) putAPIToken(c Command, a APIToken) error {
 	if err := a.checkLimits(); err != nil {
 		return err
 	}
-	all := slices.DeleteFunc(slices.Clone(s.APITokens), func(o APIToken) bool { return o.IsExpired(c.Time) })
+	all := s.tokensToKeep(a, c.Time)
 	own, sessions, oldest := 0, 0, -1
 	for i, o := range all {
 		switch {

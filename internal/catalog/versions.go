@@ -304,6 +304,8 @@ const (
 const (
 	// CountdownsSince adds Countdown, by which locks of schedules, tokens and others end in running time.
 	CountdownsSince = 22
+	// CorruptionSince adds the Corruption of volumes and snapshots, and State.Repairs.
+	CorruptionSince = 22
 	// From ImageIndexSince on, a TreeImageLocation may lead to an index of the image.
 	ImageIndexSince = 22
 	// From PoolCopiesSince on, pools keep second copies of their superblocks and epochs.
@@ -312,4 +314,6 @@ const (
 	ReplyExpirySince = 22
 	// ShareClockSince adds ResetShareClock.
 	ShareClockSince = 22
+	// TokenUseSince adds APIToken.LastUsed, and the renewal of tokens.
+	TokenUseSince = 22
 )

@@ -94,7 +94,7 @@ var uncheckedParts = map[string]string{
 	"it has no setting": `Index Cluster Lineage Epoch Leader Base Former Trash ExpiryClock Deleted Events Requests Removed
 		ReadSnapshots
 		LastGroup Reservations Outcomes Alarms Keys Votes Removals LineageKeys LUNHistory TargetHistory Audit
-		SecondFactors Ancestors Incidents`,
+		SecondFactors Ancestors Incidents Repairs`,
 	"it is checked when it is uploaded, and the answer has warnings": "WebCertificate",
 	"each value that is accepted works": `Admin Upgraded JoinTokens Users Rules
 		Resync Space ReplicaTLS Declined ClusterName`,

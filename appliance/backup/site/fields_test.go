@@ -73,7 +73,14 @@ const state = `
 	Guest: Config Disks Firewall ID Name Prefix BootTest ReportIndex Type FreezeFailures
 	FreezeFailures: Count Why
 	Incident: AcceptedBytes Acknowledged Bytes Count Kind Since Snapshot Time UsualBytes Volume
-	State: Incidents
+	State: Incidents Repairs
+	Corruption: Accepted Differing IsApproximate Unreadable
+	Volume: Corruption
+	Snapshot: Corruption
+	Extent: Len Off
+	PoolRepairs: Bytes Episodes
+	RepairEpisode: Began Bytes Ranges
+	APIToken: LastUsed
 	Snapshot: Held
 	GuestDisk: Key Optional Volume
 	HiddenVolume: Purged Since Time Until

@@ -38,6 +38,7 @@ type Controller struct {
 	rollbacks        rollbackSet      // volumes that are being rolled back to a snapshot
 	preflights       preflightSet     // checks of rollbacks that have not begun
 	snapshotScrubs   snapshotScrubs   // what scrubs have found in snapshots
+	findings         findingQueue     // what was found out about corrupt data
 	transferProgress transferProgress // snapshots that are being sent
 
 	mu       sync.Mutex // guards what follows

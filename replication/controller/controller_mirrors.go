@@ -248,6 +248,7 @@ func (r *Controller) handleNotice(v ids.Volume, h *mirrorHandle, n mirror.Notice
 	if r.mirrors[v] != h {
 		return // the volume may have another mirror by now
 	}
+	r.findings.addNotice(v, n)
 	switch n.Code {
 	case mirror.Holding:
 		why := "some member is waited for"

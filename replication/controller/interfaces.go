@@ -103,6 +103,7 @@ type Mirror interface {
 	StartScrub(o mirror.ScrubRequest) error
 	StopScrub()
 	ScrubWhole(nodes []ids.Node)
+	Verify(ranges []block.Extent)
 	AllowEligibility()
 	StartFlatten() error
 	StopFlatten()

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	reader "github.com/pmsapp/pmsapp/replication/snapshot"
@@ -35,22 +36,47 @@ func (r *Controller) openProtected(x catalog.Snapshot, tracker *readTracker) (*r
 	return r.openSnapshot(x, tracker, func() []ids.Node { return r.snapshotReadNodes(x.Volume, x.ID, false) })
 }
 
+// OpenSnapshotForCheck is OpenSnapshot for a reader that follows up findings. Its reads cause no findings, do not
+// protect the snapshot, and do not wait for a node that is offline.
+func (r *Controller) OpenSnapshotForCheck(x catalog.Snapshot) (*reader.Device, error) {
+	cfg, err := r.snapshotConfig(x, func() []ids.Node { return r.snapshotReadNodes(x.Volume, x.ID, false) })
+	if err != nil {
+		return nil, err
+	}
+
+	return reader.Open(cfg), nil
+}
+
 // openSnapshot returns a device that reads the snapshot x from the nodes that the function nodes returns. The observer
 // may be nil. The error is ErrNotServed if the volume has no open mirror.
 func (r *Controller) openSnapshot(x catalog.Snapshot, observer reader.Observer,
 	nodes func() []ids.Node) (*reader.Device, error) {
+	cfg, err := r.snapshotConfig(x, nodes)
+	if err != nil {
+		return nil, err
+	}
+
+	cfg.Observer, cfg.Hold = observer, cmp.Or(r.d.Tunables.Hold, defaultHold)
+	cfg.ReadFailed = func(at block.Extent) {
+		r.findings.add(Finding{Kind: SnapshotReadFailed, Volume: x.Volume, Snapshot: x.ID, Range: at})
+	}
+
+	return reader.Open(cfg), nil
+}
+
+// snapshotConfig returns what all devices that read the snapshot x have in common.
+func (r *Controller) snapshotConfig(x catalog.Snapshot, nodes func() []ids.Node) (reader.Config, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	h := r.mirrors[x.Volume]
 	if h == nil || h.m == nil || h.closed {
-		return nil, ErrNotServed
+		return reader.Config{}, ErrNotServed
 	}
 	g := h.m.Geometry()
 	g.Size, g.Padding, g.Volatile, g.Losses = x.Size, x.Padding, false, 0
-	return reader.Open(reader.Config{Volume: x.Volume, Point: x.ID, Geometry: g, Live: h.m, Observer: observer,
-		Nodes:    nodes,
+	return reader.Config{Volume: x.Volume, Point: x.ID, Geometry: g, Live: h.m, Nodes: nodes,
 		Members:  func() []ids.Node { return r.snapshotReadNodes(x.Volume, x.ID, true) },
-		Sessions: &epochSessions{r: r, epoch: h.epoch}, Hold: cmp.Or(r.d.Tunables.Hold, defaultHold)}), nil
+		Sessions: &epochSessions{r: r, epoch: h.epoch}}, nil
 }
 
 // snapshotReadNodes lists the nodes that have a replica of a volume, or, if the parameter members is true, only those

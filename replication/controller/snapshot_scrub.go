@@ -93,6 +93,7 @@ func (r *Controller) scrubSnapshots(ctx context.Context, v ids.Volume, h *mirror
 	r.snapshotScrubs.mu.Lock()
 	r.snapshotScrubs.lost[v] = f.lost
 	r.snapshotScrubs.mu.Unlock()
+	r.findings.add(Finding{Kind: SnapshotsScrubbed, Volume: v, Differing: f.differ})
 	sum := progress.report(out)
 	r.logEvent(event.Scrubbed, v, ids.Node{}, event.Args{Case: event.InSnapshot, Bytes: sum.Bytes,
 		Repaired: sum.Repaired, Unreadable: sum.Unreadable, Differing: sum.Differing, Others: out.Undecided})
@@ -166,13 +167,18 @@ func (r *Controller) newSnapshotScrub(view *catalog.View, v ids.Volume, h *mirro
 		}
 		in[x.Point] += at.Len
 	}
+	began := time.Now()
 	p.Repaired = func(x reader.ScrubTarget, n ids.Node, at block.Extent) {
+		r.findings.add(Finding{Kind: RangeRepaired, Volume: v, Snapshot: x.Point, Node: n, Range: at, Scrub: began})
 		if f.repaired[n] == nil {
 			f.repaired[n] = map[ids.ID]int64{}
 		}
 		note(f.repaired[n], x, at)
 	}
-	p.Lost = func(x reader.ScrubTarget, at block.Extent) { note(f.lost, x, at) }
+	p.Lost = func(x reader.ScrubTarget, at block.Extent) {
+		r.findings.add(Finding{Kind: SnapshotRangeLost, Volume: v, Snapshot: x.Point, Range: at})
+		note(f.lost, x, at)
+	}
 	p.Mismatch = func(x reader.ScrubTarget, at block.Extent) { note(f.differ, x, at) }
 	p.EntriesLost = func(reader.ScrubTarget, ids.Node) { f.corrupt = true }
 	p.Undecided = func(x reader.ScrubTarget, at block.Extent) {

@@ -103,6 +103,7 @@ type Task struct {
 	Reclaimed     bool                 `json:"Made,omitempty"`
 	Point         *mirror.PointRequest `json:"Cut,omitempty"`
 	Scrub         *mirror.ScrubRequest `json:"Scrub,omitempty"`
+	Ranges        []block.Extent       `json:"Ranges,omitempty"`   // TaskVerify
 	Proposal      uint64               `json:"Proposal,omitempty"` // TaskDecided: the report with the proposal
 	Result        *catalog.Result      `json:"Result,omitempty"`   // TaskDecided
 	Failure       *WireError           `json:"Failure,omitempty"`  // TaskDecided, TaskClose
@@ -124,6 +125,7 @@ const (
 	TaskStartScrub     TaskKind = "start-scrub"
 	TaskStopScrub      TaskKind = "stop-scrub"
 	TaskScrubWhole     TaskKind = "scrub-whole"
+	TaskVerify         TaskKind = "verify"
 	TaskAllowEligible  TaskKind = "allow-eligible"
 	TaskStartFlatten   TaskKind = "start-flatten"
 	TaskStopFlatten    TaskKind = "stop-flatten"

@@ -128,6 +128,9 @@ func (m *Mirror) StopScrub() { m.sendTask(Task{Kind: TaskStopScrub}) }
 // ScrubWhole tells the server on which nodes a scrub must also read the data that the clone shares with its source.
 func (m *Mirror) ScrubWhole(nodes []ids.Node) { m.sendTask(Task{Kind: TaskScrubWhole, Nodes: nodes}) }
 
+// Verify asks the server to read some ranges from the disks. A server of an older release ignores that.
+func (m *Mirror) Verify(ranges []block.Extent) { m.sendTask(Task{Kind: TaskVerify, Ranges: ranges}) }
+
 // AllowEligibility tells the server that the upgrade to catalog.EligibilitySince is finished.
 func (m *Mirror) AllowEligibility() { m.sendTask(Task{Kind: TaskAllowEligible}) }
 

@@ -75,6 +75,8 @@ func (v *service) runTask(m *mirror.Mirror, t RunTask) {
 		m.AllowEligibility()
 	case TaskScrubWhole:
 		m.ScrubWhole(t.Nodes)
+	case TaskVerify:
+		m.Verify(t.Ranges)
 	case TaskStartFlatten:
 		v.reportOutcome(t, m.StartFlatten())
 	case TaskStopFlatten:

@@ -97,6 +97,10 @@ type Core struct {
 	repair      *readRepair   // the repair under way; nil: none
 	repairWaits bool          // the repair cannot start now, for example because its region is being reconciled
 
+	// The field corruption lists the unreadable ranges (unreadable_list.go). It is nil if there never were any.
+	corruption *catalog.Corruption
+	toVerify   []block.Extent // ranges that wait to be read from a disk, sorted
+
 	scrub      *scrub       // the scrub under way; nil: none
 	scrubWaits *scrubChunk  // a chunk of a scrub that waits for its region to be reconciled; nil: none
 	scrubWhole []ids.Node   // nodes on which scrubs also read the data that a clone shares with its source
@@ -152,6 +156,7 @@ func New(p Params) (*Core, error) {
 		p: p, t: p.Tunables, version: p.Volume.Version, joiner: -1,
 		regions: make(map[uint32]*region), leaverEvidence: make(map[ids.Node]rejoinEvidence),
 		places:     slices.Clone(p.Volume.Replicas),
+		corruption: p.Volume.Corruption,
 		rangeLocks: lockTree{seed: 0x9e3779b97f4a7c15},
 	}
 	c.expiry.minPause, c.expiry.maxPause, c.expiry.pause = c.t.IntentExpiry, c.t.MaxIntentExpiry, c.t.IntentExpiry
@@ -250,6 +255,7 @@ func (c *Core) runPending() {
 		c.pumpRecords()
 		c.pumpReconcile()
 		c.pumpResync()
+		c.pumpVerification()
 		c.pumpRepair()
 		c.pumpScrub()
 		c.pumpFlatten()
@@ -433,6 +439,7 @@ func (c *Core) Status() Status {
 	st.Resync = c.resyncStatus()
 	st.Scrub, st.Scrubbed = c.scrubStatus(), c.scrubbed
 	st.Flatten = c.flattenStatus()
+	st.Corruption = c.corruption
 	return st
 }
 

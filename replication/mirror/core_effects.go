@@ -134,6 +134,8 @@ type Notice struct {
 	Nodes []ids.Node   `json:"Nodes"`
 	Scrub *ScrubReport `json:"Scrub"`
 	Err   error        `json:"Err"`
+	// ScrubBegan is set for Repaired while a scrub runs, and tells that scrub from others.
+	ScrubBegan time.Time `json:"ScrubBegan,omitzero"`
 }
 
 // Status describes the state of a mirror.
@@ -161,6 +163,9 @@ type Status struct {
 	// Scrubbed is the report of the last scrub that reached the end of the volume, or nil. Each scrub has its own
 	// report, which never changes.
 	Scrubbed *ScrubReport `json:"Scrubbed"`
+	// Corruption lists the ranges that no member can read. It is nil if there never were any, and from a server of an
+	// older release. Its field Accepted means nothing.
+	Corruption *catalog.Corruption `json:"Corruption,omitempty"`
 }
 
 // MemberStatus describes one member of the in-sync set.

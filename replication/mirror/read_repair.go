@@ -23,6 +23,8 @@ type readRepair struct {
 	tried  slotMask // members that cannot read the present block
 	absent bool     // a member that may have the present block could not be asked
 	notice *Notice  // covers the last blocks, which had the same outcome; reported when the outcome changes
+
+	isVerification bool // no read has failed, so blocks that are known to be unreadable are not reported again
 }
 
 // repairStep says what is being done with the present block.
@@ -42,6 +44,8 @@ const maxQueuedRepairs = 64
 type repairRange struct {
 	slot     int
 	off, end int64
+
+	isVerification bool
 }
 
 // queueRepair puts a range that a member could not read on the list of those to be repaired.
@@ -52,7 +56,7 @@ func (c *Core) queueRepair(i int, off, n int64) {
 	step := c.compareBlockSize()
 	off, end := off/step*step, min((off+n+step-1)/step*step, c.p.Volume.Size)
 	for ; off < end; off += c.t.Chunk - off%c.t.Chunk {
-		r := repairRange{i, off, min(end, off+c.t.Chunk-off%c.t.Chunk)}
+		r := repairRange{slot: i, off: off, end: min(end, off+c.t.Chunk-off%c.t.Chunk)}
 		for _, o := range c.repairQueue {
 			if o.slot == i && o.off <= r.off && r.end <= o.end {
 				r.end = r.off
@@ -80,7 +84,7 @@ func (c *Core) pumpRepair() {
 		}
 		c.arrival++
 		phys := int64(c.p.Physical)
-		m := &readRepair{slot: r.slot, off: r.off, end: r.end, at: r.off}
+		m := &readRepair{slot: r.slot, off: r.off, end: r.end, at: r.off, isVerification: r.isVerification}
 		m.span = rangeLock{lo: r.off &^ (phys - 1), hi: (r.end + phys - 1) &^ (phys - 1), exclusive: true,
 			order:  c.arrival,
 			repair: m}
@@ -157,6 +161,7 @@ func (c *Core) repairAnswered(k *call, o outcome) {
 	}
 	switch {
 	case m.step == probing && o == succeeded:
+		c.unlistReadable(m.at, m.blockLen(c))
 		m.at += m.blockLen(c)
 		c.probeBadMember(m)
 	case m.step == storing && o == succeeded:
@@ -179,6 +184,7 @@ func (c *Core) repairAnswered(k *call, o outcome) {
 		}
 		c.endRepair(m)
 	case m.step == fetching && o == succeeded:
+		c.unlistReadable(m.at, m.blockLen(c))
 		m.step = storing
 		kind := peer.Write
 		if allZero(m.buf[:m.blockLen(c)]) {
@@ -205,7 +211,10 @@ func (c *Core) fetchGoodBlock(m *readRepair) {
 		return
 	}
 	if !m.absent && c.members&^m.tried == 0 {
-		c.noteRepair(m, Unreadable, nil)
+		if !m.isVerification || !c.isListed(m.at, m.blockLen(c)) {
+			c.noteRepair(m, Unreadable, nil)
+		}
+		c.listUnreadable(m.at, m.blockLen(c))
 		// All members were asked, so the others need no repair of this block.
 		c.repairQueue = deleteRepairs(c.repairQueue, m.at, m.at+m.blockLen(c))
 	}
@@ -220,7 +229,7 @@ func (c *Core) noteRepair(m *readRepair, code NoticeCode, err error) {
 		case Repaired:
 			c.scrub.rep.Repaired += m.blockLen(c)
 		case Unreadable:
-			c.scrub.rep.Unreadable += m.blockLen(c)
+			c.scrub.noteUnreadable(block.Extent{Off: m.at, Len: m.blockLen(c)}, c.t.Chunk)
 		}
 	}
 	if n := m.notice; n != nil && n.Code == code && n.Off+n.Len == m.at {
@@ -233,6 +242,9 @@ func (c *Core) noteRepair(m *readRepair, code NoticeCode, err error) {
 		if code == Unreadable && c.members.has(i) {
 			n.Nodes = append(n.Nodes, c.slots[i].node)
 		}
+	}
+	if code == Repaired && c.scrub != nil {
+		n.ScrubBegan = c.scrub.rep.Began
 	}
 	m.notice = n
 }

@@ -314,6 +314,7 @@ func (c *Core) evalWrite(p *part) {
 		// Every member has recorded this sequence number or a higher one.
 		c.durable = max(c.durable, p.seq)
 		c.noteRewritten(p.off, p.len)
+		c.unlistReadable(p.off, p.len)
 		c.ackPart(p)
 	case p.q.expired:
 		c.makeRegionsDirty(p)
@@ -416,6 +417,8 @@ func (c *Core) readAnswered(p *part, i int, o outcome, k *call) {
 	case o == succeeded:
 		if p.q.op == mapOp {
 			p.q.addExtents(k.Extents)
+		} else {
+			c.verifyListed(p.off, p.len)
 		}
 		c.ackPart(p)
 		return

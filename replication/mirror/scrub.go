@@ -3,6 +3,7 @@ package mirror
 import (
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
@@ -67,6 +68,9 @@ type scrub struct {
 	began       time.Duration // when this mirror began or resumed the scrub
 	beganAt     time.Time     // the same instant, by the leader's clock
 	rep         ScrubReport
+
+	unreadable []block.Extent // what repairs have found in the chunk that is being read again
+	countedEnd int64          // the report has the unreadable bytes before this offset
 
 	marks scrubMarks
 	asked scrubReaders // the members that were asked about the window
@@ -160,7 +164,9 @@ func (c *Core) pumpScrub() {
 	}
 	sc.isReconciling = sc.isReconciling && c.demand.n+c.backlog.n > 0
 	c.rewindScrub(sc)
+	passedFrom := sc.cursor
 	sc.passHoles(c.t.Chunk)
+	c.verifyListed(passedFrom, sc.cursor-passedFrom)
 	c.rewindScrub(sc) // a member that has come since the query may have data where the others have holes
 	if sc.cursor < sc.end {
 		if off, n := sc.cursor, min(c.t.Chunk, sc.end-sc.cursor); c.budgetAllows(ForScrub, n) {
@@ -241,6 +247,7 @@ func (c *Core) scrubAnswered(p *call, o outcome) {
 		k.bad = true
 	default:
 		k.sums[i] = p.Checksums
+		c.unlistReadable(k.off, k.len)
 	}
 	if k.inFlight > 0 {
 		return
@@ -262,6 +269,7 @@ func (c *Core) scrubAnswered(p *call, o outcome) {
 		return
 	}
 	sc.rep.Bytes += k.len * int64(countSlots(k.from.slots))
+	sc.countUnreadable(k)
 	c.compareSums(k)
 	sc.marks.pass(&k.from, k.off, k.off+k.len)
 	// The pause counts from when this chunk was due, so the time for reading it is part of the pause.

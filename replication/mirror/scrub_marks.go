@@ -103,7 +103,7 @@ func (c *Core) rewindScrub(sc *scrub) {
 		return
 	}
 	if sc.moveTo(to, sc.marks); to == 0 {
-		sc.rep.Unreadable = 0 // all of these bytes are found again
+		sc.rep.Unreadable, sc.countedEnd, sc.repeatedEnd = 0, 0, 0 // all of these bytes are found again
 	}
 }
 

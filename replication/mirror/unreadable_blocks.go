@@ -56,6 +56,7 @@ func (c *Core) resyncChunkUnreadable(k *chunkCopy) {
 			rs.unreadable.first, rs.unreadable.regions = k.off, map[uint32]bool{}
 		}
 		rs.unreadable.n += k.len
+		c.listUnreadable(k.off, k.len)
 		first, last := c.regionRange(k.off, k.len)
 		for r := first; r <= last; r++ {
 			rs.unreadable.regions[r] = true
@@ -86,6 +87,7 @@ func (c *Core) reconcileChunkUnreadable(k *chunkCopy) {
 	}
 	e.unreadable = append(e.unreadable, k.off)
 	c.unreadable++
+	c.listUnreadable(k.off, k.len)
 	c.copyDone(k, nil)
 }
 
@@ -151,6 +153,9 @@ func (c *Core) noteRewritten(off, n int64) {
 
 // forgetUnreadable forgets which blocks of a region could not be read, because the region is read again.
 func (c *Core) forgetUnreadable(e *region) {
+	for _, at := range e.unreadable {
+		c.verifyListed(at, c.compareBlockSize())
+	}
 	c.unreadable -= len(e.unreadable)
 	e.unreadable = nil
 }

@@ -30,6 +30,9 @@ type Config struct {
 	// block.ErrHeld.
 	Hold     time.Duration
 	Observer Observer // may be nil
+	// ReadFailed is called with the range of each read that no reachable node could serve, because of corrupt or
+	// unreadable blocks. It must not block, and may be nil.
+	ReadFailed func(block.Extent)
 }
 
 // Observer is told how a Device is used.

@@ -60,6 +60,9 @@ func (d *Device) queryWithin(ctx context.Context, hold time.Duration, c peer.Com
 			d.failed[n] = time.Now()
 			d.mu.Unlock()
 		}
+		if medium && c.Kind == peer.ReadSnapshot && d.cfg.ReadFailed != nil {
+			d.cfg.ReadFailed(block.Extent{Off: c.Off, Len: c.Len})
+		}
 		switch {
 		case ctx.Err() != nil:
 			return peer.Response{}, context.Cause(ctx)

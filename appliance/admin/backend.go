@@ -151,6 +151,8 @@ func (b *Backend) Loops() []base.Loop {
 		[]base.Loop{b.OtherDisksLoop(base.Leading(b.Cluster))},
 		b.auditLog.Loops(),
 		b.storage.Loops(),
+		b.corruption.Loops(),
+		[]base.Loop{b.accounts.UsesLoop(base.Leading(b.Cluster))},
 		b.schedules.Loops(),
 		b.standby.Loops(),
 		[]base.Loop{b.virtualLoop()},

@@ -14,6 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -161,7 +162,8 @@ func (b *Backend) showSnapshot(st *catalog.State, x catalog.Snapshot, where []co
 	out.Used = b.storage.UsedSpace().BySnapshot(x)
 	out.Held = x.Held
 	out.Consistency = api.ConsistencyOf(x.IsFrozen())
-	out.Unreadable = b.Controller.LostBytes(x.Volume)[x.ID]
+	corruption := b.corruption.OfSnapshot(st, x)
+	out.Unreadable, out.UnreadableData = block.TotalLen(corruption.Unreadable), showUnreadable(corruption)
 	if x.Files != nil {
 		out.Files = lookup.SnapshotPath(x)
 	}

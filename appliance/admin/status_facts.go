@@ -170,6 +170,7 @@ func (b *Backend) gatherNodes(st *catalog.State, r controller.Status, voters map
 				recovery.CountUnlisted(strays,
 					c.ID, p.ID)
 			p.Class = cmp.Or(st.ClassOf(p.ID), p.Class)
+			p.Repairs = b.corruption.Repairs(p.ID)
 		}
 		if m, answered := reported.health[c.ID]; answered {
 			n.Machine = &m
@@ -226,7 +227,7 @@ func decodePool(at catalog.Place, reported api.Pool) health.Pool {
 func (b *Backend) gatherVolume(st *catalog.State, v catalog.Volume, r controller.VolumeStatus,
 	open controller.Mirror) health.Volume {
 	out := health.Volume{ID: v.ID, Name: v.Name, Size: v.VisibleSize(), Wanted: v.Wanted, Server: v.Server,
-		Restored: v.Foreign, State: r.State, Reason: r.Reason}
+		Restored: v.Foreign, State: r.State, Reason: r.Reason, Corruption: b.corruption.OfVolume(v.ID)}
 	if out.State == "" {
 		out.State = controller.NotLeading
 	}

@@ -57,6 +57,7 @@ func showNode(f health.Facts, n health.Node) api.Node {
 			Growth:   p.Growth,
 			Flush:    p.Flush,
 			DaysLeft: p.DaysLeft, Class: p.Class, ClassNamed: f.State.Classes[p.ID].Named, Detected: p.Detected,
+			RepairedBytes: p.Repairs.Bytes, Failing: health.KeepsNeedingRepairs(p.Repairs, f.Now),
 			Title: f.DiskTitle(n.Name, p.Path)})
 	}
 	return out
@@ -88,6 +89,7 @@ func (b *Backend) showVolume(st *catalog.State, v catalog.Volume, r controller.V
 		Holding: now.PauseReason, Scrub: storage.ShowScrub(v, now.Mirror), Source: showCloneSource(st, v),
 		Flatten: showFlatten(r), ScrubOverdue: v.IsScrubOverdue(time.Now()), Logical: v.Logical}
 	settings.Show(st, v, &out)
+	showCorruption(now.Corruption, &out)
 	out.Used, out.Snapshots = b.storage.UsedSpace().Of(v)
 	if tree := st.Trees[v.ID]; tree != nil {
 		out.ShareSpace = &api.ShareSpace{Used: tree.Used(), Files: tree.Files(),

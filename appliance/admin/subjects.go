@@ -36,6 +36,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/nodes/updates"
 	"github.com/pmsapp/pmsapp/appliance/schedules"
 	"github.com/pmsapp/pmsapp/appliance/storage"
+	"github.com/pmsapp/pmsapp/appliance/storage/corruption"
 	"github.com/pmsapp/pmsapp/appliance/storage/diskencryption"
 	"github.com/pmsapp/pmsapp/appliance/storage/luks"
 	"github.com/pmsapp/pmsapp/appliance/storage/replace"
@@ -67,6 +68,7 @@ type subjects struct {
 	accounts       *accounts.Manager
 	auditLog       *auditlog.Log
 	storage        *storage.Manager
+	corruption     *corruption.Tracker
 	leaderMover    *leaderaffinity.Mover
 	replicaTLS     *replicatls.Switch
 	diskEncryption *diskencryption.Manager
@@ -117,6 +119,7 @@ func newSubjects(b *Backend) (s subjects) {
 		Settings: s.settings, Requests: s.requests, EventLog: b.EventLog, Log: b.Log})
 	s.storage = newStorage(b, s)
 	s.storageCalls = s.storage
+	s.corruption = newCorruptionTracker(b)
 	s.schedules.Space = s.storage
 	s.diskEncryption = newDiskEncryption(b, s)
 	s.replicaTLS = replicatls.New(replicatls.Config{Cluster: b.Cluster, Requests: s.requests,

@@ -5,15 +5,23 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// AcknowledgeWarning ends the warnings of a kind. It records how much each volume's newest snapshot holds now, so that
-// the same writes do not raise the warning again.
+// AcknowledgeWarning ends the warnings of a kind. For an incident it records how much each volume's newest snapshot
+// holds now, so that the same writes do not raise the warning again.
 func (b *Backend) AcknowledgeWarning(ctx context.Context, request, kind string,
 	a api.Acknowledgement) (api.Acknowledged, error) {
+	switch warning.Kind(kind) {
+	case warning.DataUnreadable.Kind:
+		return b.acceptLoss(ctx, request, a.Volume)
+	case warning.DiskFailing.Kind:
+		return b.acknowledgeRepairs(ctx, request, a.Volume)
+	}
+
 	out := api.Acknowledged{Volumes: []string{}}
 	st := b.Cluster.State()
 	volumes, err := b.volumesWithIncident(st, catalog.IncidentKind(kind), a.Volume)
@@ -40,7 +48,7 @@ func (b *Backend) AcknowledgeWarning(ctx context.Context, request, kind string,
 func (b *Backend) volumesWithIncident(st *catalog.State, kind catalog.IncidentKind,
 	name string) (volumes []catalog.Volume, err error) {
 	if !slices.Contains(catalog.IncidentKinds(), kind) {
-		var kinds []string
+		kinds := []string{string(warning.DataUnreadable.Kind), string(warning.DiskFailing.Kind)}
 		for _, k := range catalog.IncidentKinds() {
 			kinds = append(kinds, string(k))
 		}

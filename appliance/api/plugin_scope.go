@@ -11,6 +11,9 @@ type SetAccess struct {
 	Quota *int64 `json:"quota,omitempty"`
 	// Hosts replaces the list of hosts to which the plugin may map volumes (see Access.Hosts).
 	Hosts *[]string `json:"hosts,omitempty"`
+	// Valid renews a token of any role, also an expired one: it is valid for so many seconds from now on. With 0 it is
+	// valid until it is removed.
+	Valid *int64 `json:"valid,omitempty"`
 }
 
 // Reach lists the hosts to which an API call maps a volume, or from which it unmaps one.
@@ -21,12 +24,12 @@ type Reach struct {
 
 var SetTokenEndpoint = postTo[SetAccess, Access](row{
 	pattern: "POST /v1/access/{name}", at: leader, may: admin, names: "-",
-	does:     "changes the quota or the hosts of a token",
+	does:     "renews a token, or changes its quota or hosts",
 	audit:    []string{"changed the limits of the token {name}"},
 	commands: []string{"token set"},
 })
 
-// SetToken changes the quota or the hosts of a token with the role plugin.
+// SetToken renews a token, or changes the quota or the hosts of one with the role plugin.
 func (c *Client) SetToken(ctx context.Context, name string, s SetAccess) (Access, error) {
 	return SetTokenEndpoint.send(ctx, c, s, name)
 }

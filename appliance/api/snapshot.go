@@ -32,9 +32,10 @@ type Snapshot struct {
 	Labels      map[string]string `json:"labels,omitempty"`
 	// Held says that nobody can delete the snapshot until an admin has acknowledged the warning about its volume.
 	Held bool `json:"held,omitempty"`
-	// Unreadable is how many bytes of the snapshot no node can read, according to the last scrub under this leader.
-	Unreadable int64        `json:"unreadable,omitempty"`
-	Export     *SnapshotLUN `json:"export,omitempty"` // set if hosts can read the snapshot as a LUN
+	// UnreadableData is absent unless some bytes are known that no node can read. Unreadable is their number.
+	UnreadableData *UnreadableData `json:"unreadable_data,omitempty"`
+	Unreadable     int64           `json:"unreadable,omitempty"`
+	Export         *SnapshotLUN    `json:"export,omitempty"` // set if hosts can read the snapshot as a LUN
 	// Used estimates the copy-on-write data of the snapshot in one pool, in bytes: the old content of the blocks that
 	// were overwritten between this snapshot and the next one. Deleting the oldest snapshot of a volume frees all of
 	// it. Deleting a newer one frees less, because the preceding snapshot still needs a part. The value may be two

@@ -94,6 +94,10 @@ type Pool struct {
 	// Repaired says that another program has overwritten a part of the pool's device, and that the node has repaired
 	// the damage. It stays set until all volumes of the pool have been scrubbed.
 	Repaired bool `json:"repaired,omitempty"`
+	// RepairedBytes is how much corrupt data in the pool was ever repaired from other replicas. Failing says that the
+	// pool keeps needing such repairs.
+	RepairedBytes int64 `json:"repaired_bytes,omitempty"`
+	Failing       bool  `json:"failing,omitempty"`
 	// Overwritten names what another program has written to the pool's device, and is still there, such as "a
 	// partition".
 	Overwritten string `json:"overwritten,omitempty"`
@@ -208,6 +212,9 @@ type Volume struct {
 	Scrub   *Scrub `json:"scrub,omitempty"` // absent: the volume was never scrubbed
 	// ScrubOverdue says that the volume is one of those that the warning scrub-overdue is about.
 	ScrubOverdue bool `json:"scrub_overdue,omitempty"`
+	// UnreadableData is absent unless some bytes are known that no replica can read.
+	UnreadableData      *UnreadableData      `json:"unreadable_data,omitempty"`
+	UnreadableSnapshots []UnreadableSnapshot `json:"unreadable_snapshots,omitempty"`
 	// Note and Labels are any text that people and programs attach to the volume.
 	Note   string            `json:"note,omitempty"`
 	Labels map[string]string `json:"labels,omitempty"`

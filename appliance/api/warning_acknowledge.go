@@ -10,7 +10,8 @@ type Acknowledgement struct {
 
 // Acknowledged is the answer to POST /v1/warnings/{kind}/acknowledge.
 type Acknowledged struct {
-	Volumes []string `json:"volumes"` // the volumes and shares whose warnings have ended
+	Volumes []string `json:"volumes"`         // the volumes and shares whose warnings have ended
+	Pools   []Place  `json:"pools,omitempty"` // for disk-failing: the pools whose warnings have ended
 }
 
 var AcknowledgeWarningEndpoint = postTo[Acknowledgement, Acknowledged](row{

@@ -53,6 +53,9 @@ func listPools(w io.Writer, pools []api.Pool) {
 		if p.Drained {
 			state += ", evacuating"
 		}
+		if p.Failing {
+			state += ", failing"
+		}
 		promised := humanize.Size(p.Promised)
 		if p.Size > 0 {
 			promised += fmt.Sprintf(" (%.2f x)", float64(p.Promised)/float64(p.Size))
@@ -68,6 +71,10 @@ func listPools(w io.Writer, pools []api.Pool) {
 	for _, p := range pools {
 		if p.Warning != "" {
 			fmt.Fprintf(w, "%s on %s: %s\n", p.Path, p.Node, p.Warning)
+		}
+		if p.RepairedBytes > 0 {
+			fmt.Fprintf(w, "%s on %s: corrupt data was repaired, %s in all\n", p.Path, p.Node,
+				humanize.Size(p.RepairedBytes))
 		}
 	}
 }

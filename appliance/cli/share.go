@@ -79,6 +79,7 @@ func showShare(w io.Writer, s api.Share) {
 	for _, r := range s.Replicas {
 		line("replica", "on %s in pool %s: %s%s", r.Node, r.Pool, r.State, describeResync(r))
 	}
+	showVolumeLoss(line, s.Volume)
 	showClass(line, s.Volume)
 	showDurability(line, s.Volume)
 	if s.Owner != "" { // A leader of an earlier release does not report the owner.

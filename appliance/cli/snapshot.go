@@ -213,6 +213,7 @@ func (e *env) printSnapshot(s api.Snapshot, err error) error {
 		}
 		if s.Unreadable > 0 {
 			line("lost", "%s cannot be read from any node", humanize.Size(s.Unreadable))
+			showLostPlaces(line, s.UnreadableData)
 		}
 		if kept := describeRetention(s); kept != "" {
 			line("kept for", "%s", kept)

@@ -13,7 +13,7 @@ import (
 type tokenCmds struct {
 	List   tokenListCmd   `cmd:"" help:"List the tokens."`
 	Add    tokenAddCmd    `cmd:"" help:"Make a token for a program, with a role."`
-	Set    tokenSetCmd    `cmd:"" help:"Change the quota or the hosts of a plugin's token."`
+	Set    tokenSetCmd    `cmd:"" help:"Renew a token, or change the quota or the hosts of a plugin's token."`
 	Remove tokenRemoveCmd `cmd:"" help:"Revoke a token, at once and everywhere."`
 }
 
@@ -28,15 +28,19 @@ func (tokenListCmd) Run(e *env) error {
 		return e.show(all, func(w io.Writer) {
 			row(w, "TOKEN", "ROLE", "NAMES", "MADE", "EXPIRES", "MADE BY", "QUOTA", "HOSTS")
 			for _, t := range all {
-				until := "never"
-				if !t.Expires.IsZero() {
-					until = t.Expires.Local().Format(time.DateTime)
-				}
-				row(w, t.Name, t.Role, namesOf(t.Prefix), t.Made.Local().Format(time.DateTime), until,
+				row(w, t.Name, t.Role, namesOf(t.Prefix), t.Made.Local().Format(time.DateTime), expiryOf(t),
 					t.MadeBy, quotaOf(t), hostsOfToken(t))
 			}
 		})
 	})
+}
+
+func expiryOf(t api.Access) string {
+	if t.Expires.IsZero() {
+		return "never"
+	}
+
+	return t.Expires.Local().Format(time.DateTime)
 }
 
 type tokenAddCmd struct {

@@ -11,8 +11,12 @@ import (
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
+// maxTokenDays is the longest validity that the cluster accepts.
+const maxTokenDays = 100 * 365
+
 type tokenSetCmd struct {
-	Name       string   `arg:"" help:"The name of a token with the role plugin."`
+	Name       string   `arg:"" help:"The token's name."`
+	Days       *int     `help:"Renew it, also after its expiry: it is good for so many days from now on, or with 0 until it is removed." placeholder:"DAYS"`
 	Quota      *size    `help:"How large all volumes and shares with its prefix may be together, as in 2T." placeholder:"SIZE" xor:"quota"`
 	NoQuota    bool     `help:"Remove its quota." xor:"quota"`
 	AddHost    []string `help:"Let it map volumes to this host; repeat it for several." placeholder:"HOST"`
@@ -24,9 +28,16 @@ func (cmd tokenSetCmd) Run(e *env) error {
 	if cmd.NoQuota {
 		change.Quota = new(int64(0))
 	}
+	if cmd.Days != nil {
+		if *cmd.Days < 0 || *cmd.Days > maxTokenDays {
+			return usageError{error: fmt.Errorf("--days: %d is not 0 to %d", *cmd.Days, maxTokenDays)}
+		}
+
+		change.Valid = new(int64(*cmd.Days) * 24 * 60 * 60)
+	}
 	withHosts := len(cmd.AddHost)+len(cmd.RemoveHost) > 0
-	if change.Quota == nil && !withHosts {
-		return errors.New("nothing is to be changed: use --quota, --no-quota, --add-host or --remove-host")
+	if change.Quota == nil && change.Valid == nil && !withHosts {
+		return errors.New("nothing is to be changed: use --days, --quota, --no-quota, --add-host or --remove-host")
 	}
 	return e.call(func(c *api.Client) error {
 		if withHosts {
@@ -45,8 +56,13 @@ func (cmd tokenSetCmd) Run(e *env) error {
 			return err
 		}
 		return e.show(t, func(w io.Writer) {
-			row(w, "TOKEN", "QUOTA", "HOSTS")
-			row(w, t.Name, quotaOf(t), hostsOfToken(t))
+			if change.Valid != nil {
+				fmt.Fprintf(w, "The token %s is renewed. Expires: %s.\n", t.Name, expiryOf(t))
+			}
+			if change.Quota != nil || withHosts {
+				row(w, "TOKEN", "QUOTA", "HOSTS")
+				row(w, t.Name, quotaOf(t), hostsOfToken(t))
+			}
 		})
 	})
 }

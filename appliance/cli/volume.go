@@ -184,6 +184,7 @@ func showVolume(w io.Writer, v api.Volume) {
 		line("to reconcile", "%d regions", v.Dirty)
 	}
 	showScrub(line, v.Scrub)
+	showVolumeLoss(line, v)
 	if v.Importing != nil {
 		line("importing", "no host can use it yet: %s", describeImport(v))
 	}

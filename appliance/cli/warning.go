@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
@@ -13,7 +14,7 @@ type warningCmds struct {
 }
 
 type warningAcknowledgeCmd struct {
-	Kind   string `arg:"" help:"The kind of the warning, as in unusual-rewrite."`
+	Kind   string `arg:"" help:"The kind of the warning, as in unusual-rewrite or data-unreadable."`
 	Volume string `help:"End only the warning of this volume or share." placeholder:"NAME"`
 }
 
@@ -25,12 +26,17 @@ func (cmd warningAcknowledgeCmd) Run(e *env) error {
 		}
 
 		return e.show(out, func(w io.Writer) {
-			if len(out.Volumes) == 0 {
+			names := slices.Clone(out.Volumes)
+			for _, p := range out.Pools {
+				names = append(names, "pool "+p.Pool+" of "+p.Node)
+			}
+
+			if len(names) == 0 {
 				fmt.Fprintf(w, "No such warning %s is waiting for an acknowledgement.\n", cmd.Kind)
 				return
 			}
 
-			fmt.Fprintf(w, "The warning %s is acknowledged for %s.\n", cmd.Kind, listSome(out.Volumes))
+			fmt.Fprintf(w, "The warning %s is acknowledged for %s.\n", cmd.Kind, listSome(names))
 		})
 	})
 }

@@ -69,6 +69,9 @@ type Facts struct {
 	// CatalogFilled is the fraction of the catalog's capacity that the files of shares use, from 0 to 1.
 	CatalogFilled  float64
 	CertificateEnd time.Time // when the uploaded certificate expires; zero: there is none
+	// Credentials has the tokens and certificates that are in use and expire. ClusterTime is the time by which they do.
+	Credentials []Credential
+	ClusterTime time.Time
 	// Reported has the warnings that other subsystems of the node raise themselves, about schedules, receivers
 	// and the heartbeat.
 	Reported []warning.Warning

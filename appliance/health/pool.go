@@ -3,6 +3,7 @@ package health
 import (
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -43,6 +44,8 @@ type Pool struct {
 	Snapshots, Growth, DaysLeft *int64
 	// Flush is how many seconds a small durable write takes; 0: not known.
 	Flush float64
+
+	Repairs catalog.PoolRepairs // of corrupt data, from other replicas
 
 	Repaired    bool   // its node has repaired what another program had overwritten, and a scrub is due
 	Overwritten string // what another program has written onto the pool's device; empty: nothing

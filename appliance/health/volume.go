@@ -29,6 +29,8 @@ type Volume struct {
 	// Mirror is the state of its mirror. It is empty if this node neither serves the volume nor leads.
 	Mirror mirror.Status
 
+	Corruption VolumeCorruption
+
 	Guest backupstatus.Owner // the Proxmox guest after which it is named; zero: there is none
 }
 

@@ -99,7 +99,7 @@ func disksFailing(f Facts) (out []warning.Warning) {
 	}
 	for _, w := range append(f.notifiedWarnings(warning.DiskFailing.Kind),
 		f.notifiedWarnings(warning.DiskWorn.Kind)...) {
-		if f.knowsNoDisks(w.Subject.Name) || f.reportsNoHealth(w) {
+		if !w.IsAboutRepairs() && (f.knowsNoDisks(w.Subject.Name) || f.reportsNoHealth(w)) {
 			out = append(out, w)
 		}
 	}

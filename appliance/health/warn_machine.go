@@ -27,13 +27,10 @@ func machineFindings(f Facts) (out []warning.Warning) {
 // These are the values of Finding.About for the certificate in a node's configuration, and for the uploaded one.
 const configuredCertificate, uploadedCertificate = "api.certificate", "certificate"
 
-// certificateNotice is how long before the end of the uploaded certificate its warning begins.
-const certificateNotice = 14 * 24 * time.Hour
-
 // certificateExpiring warns of the end of the uploaded certificate, with the kind that reports a configured one. All
 // nodes present that certificate, so the subject is the cluster.
 func certificateExpiring(f Facts) []warning.Warning {
-	if f.CertificateEnd.IsZero() || f.CertificateEnd.Sub(f.Now) > certificateNotice {
+	if f.CertificateEnd.IsZero() || f.CertificateEnd.Sub(f.Now) > warning.ExpiryNotice {
 		return nil
 	}
 	const who, command = "the uploaded certificate", "pmsapp certificate upload FILE"

@@ -144,7 +144,8 @@ func (c troubled) facts() Facts {
 
 // troubledStates returns states in which each rule finds each variant of its warning.
 func troubledStates() []troubled {
-	return slices.Concat(nodeStates(), networkStates(), poolStates(), volumeStates(), clusterStates())
+	return slices.Concat(nodeStates(), networkStates(), poolStates(), volumeStates(), clusterStates(),
+		lastingStates())
 }
 
 func nodeStates() []troubled {

@@ -21,7 +21,7 @@ func Warnings(f Facts) []warning.Warning {
 		nodeWarnings, machineWarnings, networkWarnings, sharesFilling, diskWarnings, lockFaults, exposures,
 		poolWarnings, poolsOverwritten, draining, replicaWarnings, classesLacking, volumeWarnings,
 		volumeDataWarnings, scrubsOverdue, importsStalled, clusterWarnings, maintenanceOverdue, updateFailed,
-		volumesBackedUp, formerNodes, connectorFaults,
+		volumesBackedUp, formerNodes, connectorFaults, corruptionWarnings, poolsNeedingRepairs, credentialsExpiring,
 	))
 
 	all = slices.DeleteFunc(all, f.isExpected)

@@ -160,3 +160,33 @@ groups:
         annotations:
           summary: no host can use the paired volumes at this site
           action: pmsapp standby show shows what the site waits for
+      - alert: PmsappDataUnreadable
+        expr: last_over_time((max by (job, volume) (pmsapp_volume_unaccepted_loss_bytes))[3m:15s]) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "no replica can read some data of volume {{ $labels.volume }}, or of its snapshots"
+          action: "pmsapp volume show {{ $labels.volume }} shows what; restore it, or accept the loss"
+      - alert: PmsappSnapshotDiffers
+        expr: last_over_time((max by (job) (pmsapp_warning{kind="snapshot-differs"}))[3m:15s]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: the replicas of a snapshot differ
+          action: pmsapp status shows which; delete it, and test the nodes' memory
+      - alert: PmsappDiskFailing
+        expr: |
+          last_over_time((max by (job, node, pool) (pmsapp_pool_failing))[3m:15s]) > 0
+          or max by (job, node, disk) (pmsapp_disk_failing) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.pool }}{{ $labels.disk }} of node {{ $labels.node }} is failing"
+          action: pmsapp status shows why, and how to replace it
+      - alert: PmsappCredentialExpiring
+        expr: last_over_time((max by (job, kind, name) (pmsapp_credential_expiring))[3m:15s]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the {{ $labels.kind }} {{ $labels.name }} expires soon, or has expired"
+          action: pmsapp status shows when, and how to renew it

@@ -37,6 +37,7 @@ func (m *Manager) HandleTokenLookup(ctx context.Context, digest []byte) (TokenLo
 	}
 	now, _ := m.Time.Now()
 	st := m.Cluster.State()
+	m.uses.note(st, digest, now)
 	who, holds := users.Find(st, digest, now)
 	return TokenLookup{Who: who, Valid: holds, Index: st.Index}, nil
 }

@@ -40,6 +40,7 @@ type Config struct {
 type Manager struct {
 	Config
 	limiter loginLimiter
+	uses    tokenUses
 }
 
 // New makes a Manager. The node has to pass the call "access" of other nodes on to HandleTokenLookup.

@@ -2,6 +2,7 @@ package accounts
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"slices"
 
@@ -33,27 +34,36 @@ func checkPluginLimits(st *catalog.State, prefix string, quota int64, hosts, had
 	return requests.MayWrite(st, catalog.SpaceSince, "a quota or a host of a token")
 }
 
-// SetToken changes the quota of a plugin's token, or the hosts that the token may manage.
+// SetToken renews a token, or changes the quota of a plugin's token or the hosts that it may manage.
 func (m *Manager) SetToken(ctx context.Context, request, name string, s api.SetAccess) (api.Access, error) {
 	st := m.Cluster.State()
 	a, err := tokenNamed(st, name)
 	if err != nil {
 		return api.Access{}, err
 	}
-	if s.Quota != nil {
-		a.Quota = *s.Quota
+
+	var commands []catalog.Body
+	if s.Valid != nil {
+		command, err := m.renewal(st, name, *s.Valid)
+		if err != nil {
+			return api.Access{}, err
+		}
+
+		commands = append(commands, command)
 	}
-	hosts := a.Hosts
-	if s.Hosts != nil {
-		hosts = *s.Hosts
+	if s.Valid == nil || s.Quota != nil || s.Hosts != nil {
+		quota, hosts := *cmp.Or(s.Quota, &a.Quota), *cmp.Or(s.Hosts, &a.Hosts)
+		if err := checkPluginLimits(st, a.Prefix, quota, hosts, a.Hosts); err != nil {
+			return api.Access{}, err
+		}
+
+		commands = append(commands, catalog.LimitAPIToken{Name: name, Quota: s.Quota, Hosts: s.Hosts})
 	}
-	if err := checkPluginLimits(st, a.Prefix, a.Quota, hosts, a.Hosts); err != nil {
+
+	if err := m.Requests.Commit(ctx, request, commands...); err != nil {
 		return api.Access{}, err
 	}
-	if err := m.Requests.Propose(ctx, catalog.Command{Request: request,
-		Body: catalog.LimitAPIToken{Name: name, Quota: s.Quota, Hosts: s.Hosts}}); err != nil {
-		return api.Access{}, err
-	}
+
 	st = m.Cluster.State()
 	a, err = tokenNamed(st, name)
 	return showToken(st, a), err

@@ -44,9 +44,8 @@ func (m *Manager) AddToken(ctx context.Context, request string, w api.NewAccess)
 	if err := m.checkNewAccount(w.Role, w.Prefix); err != nil {
 		return api.NewAccessToken{}, err
 	}
-	const century = 100 * 365 * 24 * 60 * 60
-	if w.Valid < 0 || w.Valid > century {
-		return api.NewAccessToken{}, api.Errorf(api.ErrInvalid.In("valid"), "", "valid: %d seconds", w.Valid)
+	if err := checkValidity(w.Valid); err != nil {
+		return api.NewAccessToken{}, err
 	}
 	hosts := api.HostNames(w.Hosts)
 	if w.Quota != 0 || len(hosts) > 0 {

@@ -144,14 +144,26 @@ func fromCatalog(stored catalog.WebCertificate) (tls.Certificate, error) {
 	return pair, nil
 }
 
-// EndOf returns when the uploaded certificate expires. It returns zero if there is none that can be read.
+// EndOf returns when the uploaded certificate expires, as EndOfChain does. It returns zero if there is none.
 func EndOf(stored catalog.WebCertificate) time.Time {
-	if first, _ := pem.Decode([]byte(stored.Chain)); first != nil {
-		if leaf, err := x509.ParseCertificate(first.Bytes); err == nil {
-			return leaf.NotAfter
+	var chain tls.Certificate
+	for next, rest := pem.Decode([]byte(stored.Chain)); next != nil; next, rest = pem.Decode(rest) {
+		chain.Certificate = append(chain.Certificate, next.Bytes)
+	}
+
+	return EndOfChain(chain)
+}
+
+// EndOfChain returns when a certificate expires, or one of those that have signed it, whichever is first.
+func EndOfChain(chain tls.Certificate) (end time.Time) {
+	for _, der := range chain.Certificate {
+		c, err := x509.ParseCertificate(der)
+		if err == nil && (end.IsZero() || c.NotAfter.Before(end)) {
+			end = c.NotAfter
 		}
 	}
-	return time.Time{}
+
+	return end
 }
 
 // renewalNotice is how long before its end a certificate is said to expire soon.

@@ -35,7 +35,7 @@ var PoolUnused = Of[Report]{
 // Disk says which disk a warning is about.
 type Disk struct {
 	Node   string   `json:"node"`
-	Name   string   `json:"disk"` // the kernel's name
+	Name   string   `json:"disk"` // the kernel's name; empty: only its pool is known
 	Model  string   `json:"model,omitempty"`
 	Serial string   `json:"serial,omitempty"`
 	Pools  []string `json:"pools,omitempty"` // the paths of the pools on it; none: it has only the state directory
@@ -48,6 +48,9 @@ func (d Disk) Key() string { return cmp.Or(d.Serial, d.Name) }
 func (d Disk) title() string {
 	if label := strings.TrimSpace(d.Model + " " + d.Serial); label != "" {
 		return fmt.Sprintf("disk %s of %s (%s)", d.Name, d.Node, label)
+	}
+	if d.Name == "" && len(d.Pools) > 0 {
+		return fmt.Sprintf("the disk of pool %s on %s", d.Pools[0], d.Node)
 	}
 	return fmt.Sprintf("disk %s of %s", d.Name, d.Node)
 }
@@ -79,19 +82,22 @@ func (d Disk) replace(summary string) Brief {
 // DiskFailure has the arguments of the warning DiskFailing.
 type DiskFailure struct {
 	Disk
-	Faults []string `json:"faults"`
+	Faults  []string `json:"faults"`
+	Repairs *Repairs `json:"repairs,omitempty"` // set if the warning rests on them, and not on the disk's own report
 }
 
 // DiskFailing warns that a disk is failing. Its subject is a node.
 var DiskFailing = Of[DiskFailure]{
 	Row: Row{Kind: "disk-failing", Level: Warn, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
-		{"A disk reports that it fails, or has many errors.", "`pmsapp pool replace NODE OLD NEW`"}}},
-	part: DiskFailure.Key,
+		{"A disk [reports errors, or keeps needing repairs](METRICS.md#when-a-disk-counts-as-failing).",
+			"`pmsapp pool replace NODE OLD NEW`"}}},
+	part: DiskFailure.part,
 	brief: func(_ Subject, a DiskFailure) Brief {
 		return a.replace("is failing")
 	},
 	text: func(_ Subject, a DiskFailure) string {
-		return fmt.Sprintf("%s is failing: %s; %s", a.title(), humanize.Listed(a.Faults, "and"), a.todo())
+		return fmt.Sprintf("%s is failing: %s; %s%s", a.title(), humanize.Listed(a.Faults, "and"), a.todo(),
+			a.otherCause())
 	},
 	effect:   noneSoFar + ifDiskDies,
 	resolved: "the warning about a failing disk of %s has ended",

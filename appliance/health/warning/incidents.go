@@ -136,12 +136,12 @@ func (a Rewrite) describeRollback(s Subject) string {
 	return command
 }
 
-func acknowledgeCommand(kind catalog.IncidentKind, s Subject) string {
+func acknowledgeCommand[K ~string](kind K, s Subject) string {
 	return fmt.Sprintf("pmsapp warning acknowledge %s --volume %s", kind, s.Name)
 }
 
-// acknowledgeRemedy returns the call that ends the warning of an incident.
-func acknowledgeRemedy(kind catalog.IncidentKind, s Subject, effect string) *Remedy {
+// acknowledgeRemedy returns the call that ends a warning that waits for an admin.
+func acknowledgeRemedy[K ~string](kind K, s Subject, effect string) *Remedy {
 	return &Remedy{Label: "Acknowledge", Effect: effect, Command: acknowledgeCommand(kind, s),
 		Path: "/v1/warnings/" + string(kind) + "/acknowledge", Body: Body{"volume": s.Name}}
 }

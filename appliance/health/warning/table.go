@@ -12,12 +12,12 @@ func definitions() []definition {
 	return []definition{
 		SplitBrain, Superseded, TwoPrimaries, SiteSuspended,
 		TwoVoters, NoLeader, Firewall, NodeOffline, MTUBlackHole, DownLink,
-		StateDisk, Unlocking, Encryption, UnusualRewrite,
+		StateDisk, Unlocking, Encryption, UnusualRewrite, DataUnreadable,
 		NoPool, PoolFailed, PoolFull, PoolFills, PoolLow, ShareFull, ShareLow,
 		PoolPlace, PoolRepaired, PoolOverwritten,
 		PoolUnused, DiskFailing, DiskWorn, DisksWear, ScrubOverdue,
 		ReplicaMissing, ResyncStuck, SnapshotCopies, VolumeWaits, HostPath, VolumeServer,
-		SeveralWriters, LostWrites, RootNotSquashed,
+		SeveralWriters, LostWrites, SnapshotDiffers, RootNotSquashed,
 		VolumeClass, CloneChain, CloneSource, LeftoverReplica, ImportStalled,
 		VirtualAddress, HomeAddress, Clock, ShareClock, Power, CatalogBackup, CatalogFull,
 		Draining, Maintenance, ResyncThrottled, TargetName, Releases, Upgrade,
@@ -31,7 +31,7 @@ func definitions() []definition {
 		GuestNotFreezing, StandbyBehind, FailoverBlocked,
 		ConnectorSilent, ConnectorLogin, ConnectorCertificate, ConnectorLicence,
 		ConnectorUnreachable,
-		Keys, SharesAddress, ReceiverFails, HeartbeatFails, LoopFails, Machine,
+		Keys, CredentialExpiring, SharesAddress, ReceiverFails, HeartbeatFails, LoopFails, Machine,
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -23,6 +24,8 @@ type Source interface {
 	Leading() bool
 	// OwnDisks returns the disks of this node.
 	OwnDisks() []api.NodeDisk
+	// Credentials returns the tokens and certificates that are in use and expire, and the time by which they do.
+	Credentials() (all []health.Credential, now time.Time)
 }
 
 // Handler returns the HTTP handler for Prometheus scrapes. The parameter name is the node's name, and the parameter
@@ -121,6 +124,8 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	gauge(build, 1, c.version)
 	gauge(leads, boolValue(leader), me)
 	collectDisks(gauge, c.n.OwnDisks())
+	credentials, now := c.n.Credentials()
+	collectCredentials(gauge, credentials, now)
 	ctx, cancel := context.WithTimeout(context.Background(), scrapeLimit/2)
 	defer cancel()
 	had := c.io.all()
@@ -141,6 +146,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	}
 	if leader {
 		collectCluster(gauge, s)
+		collectRepairs(out, gauge, s.Nodes)
 		collectBackups(gauge, s)
 		collectStandby(gauge, s.Standby)
 	}
@@ -151,6 +157,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 		}
 		if leader {
 			collectVolume(gauge, v)
+			collectUnreadable(gauge, v)
 		}
 	}
 	c.io.dropDeleted(had, names)

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -26,12 +27,18 @@ type fakeNode struct {
 	status api.Status
 	err    error
 	during func() // called while the node answers; nil: nothing
+
+	credentials []health.Credential
 }
 
 func (f *fakeNode) OwnDisks() []api.NodeDisk {
 	return []api.NodeDisk{{Node: "n1", Name: "vda", Use: api.DiskUsed, Health: api.DiskUnknown},
 		{Node: "n1", Name: "sdb", Model: "M", Serial: "S", Use: api.DiskPool, Health: api.DiskFailing,
 			Wear: new(int64(25)), Celsius: new(int64(40)), Errors: new(int64(0))}}
+}
+
+func (f *fakeNode) Credentials() ([]health.Credential, time.Time) {
+	return f.credentials, time.Unix(1_800_000_000, 0)
 }
 
 func (f *fakeNode) Status(context.Context) (api.Status, error) {
@@ -221,6 +228,32 @@ func TestLeaderReportsSpaceOfShares(t *testing.T) {
 		`pmsapp_share_available_bytes{volume="vm1"} 20`, `pmsapp_share_files{volume="vm1"} 3`} {
 		if !strings.Contains(got, want+"\n") {
 			t.Errorf("want the line %s, got:\n%s", want, got)
+		}
+	}
+}
+
+func TestLastingFaultsHaveMetrics(t *testing.T) {
+	s := cluster3()
+	s.Nodes[0].Pools[0].RepairedBytes, s.Nodes[0].Pools[0].Failing = 8192, true
+	s.Volumes[0].UnreadableData = &api.UnreadableData{Bytes: 4096}
+	s.Volumes[0].UnreadableSnapshots = []api.UnreadableSnapshot{{Bytes: 4096}, {Bytes: 8192, Unaccepted: 512}}
+
+	got := text(t, &fakeNode{leads: true, status: s, credentials: []health.Credential{
+		{Kind: "token", Name: "proxmox", Expires: time.Unix(1_800_000_000, 0)},
+		{Kind: "web-certificate", Expires: time.Unix(1_900_000_000, 0)}}}, &Volumes{})
+
+	for _, line := range []string{
+		`pmsapp_pool_repaired_bytes_total{node="n1",pool="/p1"} 8192`,
+		`pmsapp_pool_failing{node="n1",pool="/p1"} 1`,
+		`pmsapp_volume_unreadable_bytes{volume="vm1"} 4096`,
+		`pmsapp_volume_snapshots_unreadable_bytes{volume="vm1"} 12288`,
+		`pmsapp_volume_unaccepted_loss_bytes{volume="vm1"} 512`,
+		`pmsapp_credential_expiry_timestamp_seconds{kind="token",name="proxmox"} 1.8e+09`,
+		`pmsapp_credential_expiring{kind="token",name="proxmox"} 1`,
+		`pmsapp_credential_expiring{kind="web-certificate",name=""} 0`,
+	} {
+		if !strings.Contains(got, line+"\n") {
+			t.Errorf("%s is missing in\n%s", line, got)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/access/webcert"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
 )
 
 // checkCertificate checks the certificate that the admin has configured. If it cannot be used, the node still starts,
@@ -24,6 +25,12 @@ func checkCertificate(c config.Config, now time.Time) (out []Finding) {
 	}
 	for _, reason := range webcert.Warnings(pair, now) {
 		out = append(out, newFinding(Warning, "api.certificate", "", "%s", reason))
+	}
+	// webcert.Warnings has reported it if the server's own certificate has expired.
+	end := webcert.EndOfChain(pair)
+	if end.Sub(now) <= warning.ExpiryNotice && !now.After(pair.Leaf.NotAfter) {
+		out = append(out, newFinding(Warning, "api.certificate", "renew it",
+			"the certificate is valid only until %s", end.UTC().Format(time.DateOnly)))
 	}
 	for _, file := range []string{c.API.Certificate, c.API.Key} {
 		if !readableTo(c.State, file) {

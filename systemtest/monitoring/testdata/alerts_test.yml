@@ -236,3 +236,30 @@ tests:
           - {labels: 'ALERTS{alertname="PmsappStandbyBehind",alertstate="firing",job="pmsapp-a",severity="warning"}', value: 1}
           - {labels: 'ALERTS{alertname="PmsappTwoPrimaries",alertstate="firing",job="pmsapp-b",severity="critical"}', value: 1}
           - {labels: 'ALERTS{alertname="PmsappSiteSuspended",alertstate="firing",job="pmsapp-c",severity="warning"}', value: 1}
+  - name: data is lost, disks fail and a token expires while the leader changes; an admin deals with it after 20 minutes
+    interval: 30s
+    input_series:
+      - {series: 'pmsapp_build_info{instance="n1"}', values: '1x80'}
+      - {series: 'pmsapp_volume_unaccepted_loss_bytes{volume="vm1",instance="n1"}', values: '4096x17 _x63'}
+      - {series: 'pmsapp_volume_unaccepted_loss_bytes{volume="vm1",instance="n2"}', values: '_x20 4096x20 0x40'}
+      - {series: 'pmsapp_volume_unaccepted_loss_bytes{volume="accepted",instance="n2"}', values: '0x80'}
+      - {series: 'pmsapp_volume_unreadable_bytes{volume="accepted",instance="n2"}', values: '4096x80'}
+      - {series: 'pmsapp_warning{kind="snapshot-differs",instance="n2"}', values: '1x40 stale'}
+      - {series: 'pmsapp_pool_failing{node="n1",pool="/p",instance="n2"}', values: '1x40 0x40'}
+      - {series: 'pmsapp_pool_failing{node="n2",pool="/p",instance="n2"}', values: '0x80'}
+      - {series: 'pmsapp_pool_repaired_bytes_total{node="n2",pool="/p",instance="n2"}', values: '0x5 4096x75'}
+      - {series: 'pmsapp_disk_failing{node="n3",disk="sdb",instance="n3"}', values: '1x40 0x40'}
+      - {series: 'pmsapp_credential_expiring{kind="token",name="proxmox",instance="n2"}', values: '1x40 0x40'}
+      - {series: 'pmsapp_credential_expiring{kind="token",name="ci",instance="n2"}', values: '0x80'}
+    promql_expr_test:
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 10m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="PmsappDataUnreadable",alertstate="firing",severity="critical",volume="vm1"}', value: 1}
+          - {labels: 'ALERTS{alertname="PmsappSnapshotDiffers",alertstate="firing",severity="warning"}', value: 1}
+          - {labels: 'ALERTS{alertname="PmsappDiskFailing",alertstate="firing",node="n1",pool="/p",severity="warning"}', value: 1}
+          - {labels: 'ALERTS{alertname="PmsappDiskFailing",alertstate="firing",disk="sdb",node="n3",severity="warning"}', value: 1}
+          - {labels: 'ALERTS{alertname="PmsappCredentialExpiring",alertstate="firing",kind="token",name="proxmox",severity="warning"}', value: 1}
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 25m
+        exp_samples: []

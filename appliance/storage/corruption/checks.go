@@ -1,0 +1,140 @@
+package corruption
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/controller"
+)
+
+// This file finds out where else an unreadable range is unreadable (DESIGN.md, "One bad block has many owners").
+
+const (
+	// maxSharedBytes is how much of one list is looked for elsewhere, and maxSuspectBytes how much in all.
+	maxSharedBytes  = 4 << 20
+	maxSuspectBytes = 16 << 20
+	// A new mirror verifies the first reverifiedBytes of its list after reverifyDelay, when hosts have recovered.
+	reverifiedBytes = 256 << 10
+	reverifyDelay   = 10 * time.Second
+	// After a check has failed, the next one waits for firstRetry, and then twice as long each time, up to lastRetry.
+	firstRetry, lastRetry = 5 * time.Second, time.Hour
+)
+
+// checks says which ranges of a volume and its snapshots need not be read again.
+type checks struct {
+	wanted []block.Extent // suspects that some snapshot is still to be checked for
+	// known has, for each snapshot, the ranges about which its list is right. The zero id stands for the volume.
+	known map[ids.ID][]block.Extent
+
+	reverified controller.Mirror // the last mirror that has verified the beginning of its list
+	retryAt    time.Time
+	retryAfter time.Duration
+	lookUpAt   time.Time // no files are looked up before this time
+}
+
+// round is one check of a volume and its snapshots.
+type round struct {
+	*checks
+	st     *catalog.State
+	volume catalog.Volume
+	listed map[ids.ID][]block.Extent // the unreadable ranges, with the same keys as known
+	shared []block.Extent            // what is looked for everywhere
+
+	mirror controller.Mirror
+	age    time.Duration // of the mirror
+}
+
+func (t *Tracker) checkAll(ctx context.Context) error {
+	var watched map[ids.Volume]*watch
+	t.withLock(func() { watched = maps.Clone(t.watched) })
+
+	var failures []error
+	for id, w := range watched {
+		r := t.beginRound(id, w)
+		if r == nil {
+			continue
+		}
+
+		r.verifyVolume()
+		failures = append(failures, t.checkSnapshots(ctx, r))
+		t.lookUpFiles(r)
+	}
+
+	return errors.Join(failures...)
+}
+
+// beginRound takes over the news of a watch. It returns nil if the volume is gone, or its mirror was not seen yet.
+func (t *Tracker) beginRound(id ids.Volume, w *watch) *round {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	st := t.cfg.Cluster.State()
+	v, exists := st.Volumes[id]
+	if !exists || w.mirror == nil {
+		return nil
+	}
+
+	r := &round{checks: &w.checks, st: st, volume: v, mirror: w.mirror, age: time.Since(w.openedAt),
+		listed: map[ids.ID][]block.Extent{{}: t.ofVolumeLocked(v).OrNone().Unreadable}}
+	for i := range st.Snapshots[id] {
+		if x := &st.Snapshots[id][i]; len(x.CompleteIn) > 0 {
+			r.listed[x.ID] = t.ofSnapshotLocked(st, x).Unreadable
+		}
+	}
+
+	r.forgetOutdated(w.suspects, w.confirmed)
+	r.wanted = block.FirstBytes(block.Union(slices.Concat(r.wanted, w.suspects)), maxSuspectBytes)
+	w.suspects, w.confirmed = nil, nil
+
+	r.shared = slices.Concat(r.wanted, block.FirstBytes(t.ofSourceLocked(st, v), maxSharedBytes))
+	for _, ranges := range r.listed {
+		r.shared = append(r.shared, block.FirstBytes(ranges, maxSharedBytes)...)
+	}
+	r.shared = block.FirstBytes(block.Union(r.shared), maxSuspectBytes)
+
+	return r
+}
+
+// forgetOutdated updates what is known. Suspects have to be read wherever they are not listed yet. If a scrub of the
+// snapshots has ended, confirmed is not nil, and their listed ranges have to be read unless the scrub has found them.
+func (r *round) forgetOutdated(suspects []block.Extent, confirmed map[ids.ID][]block.Extent) {
+	known := make(map[ids.ID][]block.Extent, len(r.listed))
+	for id, listed := range r.listed {
+		ranges, wasSeen := r.known[id]
+		if !wasSeen {
+			ranges = listed
+		}
+		if len(suspects) > 0 {
+			ranges = block.Union(slices.Concat(block.Subtract(ranges, suspects), block.Intersect(suspects, listed)))
+		}
+		if confirmed != nil && !id.IsZero() {
+			ranges = block.Union(slices.Concat(block.Subtract(ranges, listed), confirmed[id]))
+		}
+
+		known[id] = ranges
+	}
+
+	r.known = known
+}
+
+// verifyVolume lets the mirror read what may be unreadable in the volume, too. The mirror lists it by itself.
+func (r *round) verifyVolume() {
+	listed, known := r.listed[ids.ID{}], r.known[ids.ID{}]
+	ranges := block.Subtract(block.Subtract(r.shared, known), listed)
+	r.known[ids.ID{}] = r.shared
+
+	if r.reverified != r.mirror && r.age >= reverifyDelay {
+		r.reverified = r.mirror
+		ranges = append(ranges, block.FirstBytes(listed, reverifiedBytes)...)
+	}
+
+	if len(ranges) > 0 {
+		r.mirror.Verify(ranges)
+	}
+}

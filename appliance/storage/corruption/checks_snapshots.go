@@ -1,0 +1,128 @@
+package corruption
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/replication/snapshot"
+)
+
+// readStep is how many bytes of a snapshot a check reads at a time.
+const readStep = 256 << 10
+
+// checkSnapshots brings the lists of a volume's snapshots up to date, the newest first.
+func (t *Tracker) checkSnapshots(ctx context.Context, r *round) error {
+	if time.Now().Before(r.retryAt) {
+		return nil
+	}
+
+	all := r.st.Snapshots[r.volume.ID]
+	for i := len(all) - 1; i >= 0; i-- {
+		err := t.checkSnapshot(ctx, r, i)
+		if err != nil {
+			r.retryAfter = min(max(2*r.retryAfter, firstRetry), lastRetry)
+			r.retryAt = time.Now().Add(r.retryAfter)
+
+			return fmt.Errorf("checking snapshot %s of %s: %w", all[i].Name, r.volume.Name, err)
+		}
+	}
+
+	r.wanted, r.retryAfter = nil, 0
+
+	return nil
+}
+
+// checkSnapshot checks the ranges of the i-th snapshot that are in doubt.
+func (t *Tracker) checkSnapshot(ctx context.Context, r *round, i int) error {
+	all := r.st.Snapshots[r.volume.ID]
+	x := &all[i]
+
+	doubtful := block.Union(slices.Concat(r.shared, r.listed[x.ID]))
+	doubtful = block.Intersect(block.Subtract(doubtful, r.known[x.ID]), []block.Extent{{Len: x.Size}})
+	doubtful = block.FirstBytes(doubtful, maxSuspectBytes)
+	if len(doubtful) == 0 || len(x.CompleteIn) == 0 {
+		return nil
+	}
+
+	d, err := t.cfg.OpenSnapshot(*x)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+
+	lost, err := r.findLost(ctx, d, doubtful, slices.Concat(all[max(i-1, 0):i], all[i+1:min(i+2, len(all))]))
+	if errors.Is(err, snapshot.ErrNowhere) { // It was just deleted, or the controller is about to notice its loss.
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	readable := block.Subtract(doubtful, lost)
+	r.known[x.ID] = block.Union(slices.Concat(r.known[x.ID], doubtful))
+	r.listed[x.ID] = block.Union(slices.Concat(block.Subtract(r.listed[x.ID], readable), lost))
+
+	t.withLock(func() {
+		st := t.cfg.Cluster.State() // The round's state may lack what was recorded meanwhile.
+		if now := findSnapshot(st, owner{x.Volume, x.ID}); now != nil {
+			t.changeRangesLocked(st, now, lost, readable)
+		}
+	})
+
+	return nil
+}
+
+// findLost returns the parts of some ranges that no replica can read. It reads only what no neighbour can answer.
+func (r *round) findLost(ctx context.Context, d Snapshot, ranges []block.Extent,
+	neighbours []catalog.Snapshot) (lost []block.Extent, err error) {
+	for _, n := range neighbours {
+		same, err := unchanged(ctx, d, n, block.Intersect(ranges, r.known[n.ID]))
+		if err != nil {
+			return nil, err
+		}
+
+		lost = append(lost, block.Intersect(same, r.listed[n.ID])...)
+		ranges = block.Subtract(ranges, same)
+	}
+
+	buffer := block.Get(readStep)
+	defer block.Put(buffer)
+
+	for _, x := range ranges {
+		for off := x.Off; off < x.End(); off += readStep {
+			bad, err := d.ReadAvailable(ctx, buffer[:min(readStep, x.End()-off)], off)
+			if err != nil {
+				return nil, err
+			}
+
+			lost = append(lost, bad...)
+		}
+	}
+
+	return block.Union(lost), nil
+}
+
+// unchanged returns the parts of some ranges in which a snapshot has the same blocks as another one.
+func unchanged(ctx context.Context, d Snapshot, other catalog.Snapshot, ranges []block.Extent) ([]block.Extent, error) {
+	ranges = block.Intersect(ranges, []block.Extent{{Len: other.Size}})
+	if len(ranges) == 0 {
+		return nil, nil
+	}
+
+	var changed []block.Extent
+
+	err := d.Diff(ctx, other.ID, ranges[0].Off, ranges[len(ranges)-1].End(), func(x block.Extent) error {
+		if block.Overlaps(ranges, x) {
+			changed = append(changed, x)
+		}
+
+		return nil
+	})
+
+	return block.Subtract(ranges, changed), err
+}

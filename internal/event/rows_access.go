@@ -43,8 +43,9 @@ func accessRows() []Row {
 		},
 	}, {
 		Kind: PasswordRefused, Level: Warning,
-		Means:  "Many wrong passwords came from an address, or many wrong passwords or codes for a user.",
-		Advice: "Find out whose address it is. Further attempts wait for up to 15 minutes, and codes for an hour.",
+		WhyNoWarning: "The attempts were refused, and their throttling ends by itself.",
+		Means:        "Many wrong passwords came from an address, or many wrong passwords or codes for a user.",
+		Advice:       "Find out whose address it is. Further attempts wait for up to 15 minutes, and codes for an hour.",
 		Text: func(a Args) string {
 			if a.Case == WrongCodes {
 				return fmt.Sprintf("many wrong codes were tried for the user %s with the right password, the last one "+
@@ -89,8 +90,9 @@ func accessRows() []Row {
 		},
 	}, {
 		Kind: AdminTokenChanged, Level: Warning,
-		Means:  "There is a new admin token, or the console let an admin in.",
-		Advice: "Nothing, if an admin did it.",
+		WhyNoWarning: reportsAdminAction,
+		Means:        "There is a new admin token, or the console let an admin in.",
+		Advice:       "Nothing, if an admin did it.",
 		Text: func(a Args) string {
 			if a.Case == LetIn {
 				return fmt.Sprintf("%s has let %s in as an admin", a.caller(), a.Name)

@@ -29,8 +29,9 @@ func backupRows() []Row {
 		},
 	}, {
 		Kind: BackupFailed, Level: Warning, IsFromCatalog: true,
-		Means:  "A backup was given up after three attempts.",
-		Advice: "The next run tries again.",
+		Warnings: []string{"backup-fails", "backup-overdue"},
+		Means:    "A backup was given up after three attempts.",
+		Advice:   "The next run tries again.",
 		Text: func(a Args) string {
 			return fmt.Sprintf("backup %s of volume %s to repository %s was given up", a.Snapshot, a.Volume, a.Name) +
 				prefixed(": ", a.Error)
@@ -43,8 +44,9 @@ func backupRows() []Row {
 		},
 	}, {
 		Kind: BackupBad, Level: Critical, IsFromCatalog: true,
-		Means:  "A backup has failed its check. The newest is made again.",
-		Advice: "Check the disks of the repository.",
+		Warnings: []string{"backup-check", "backup-older"},
+		Means:    "A backup has failed its check. The newest is made again.",
+		Advice:   "Check the disks of the repository.",
 		Text: func(a Args) string {
 			if a.Case == Older {
 				return fmt.Sprintf("a check has found corruption in %s in repository %s: pmsapp backup list marks them",
@@ -65,8 +67,9 @@ func backupRows() []Row {
 		},
 	}, {
 		Kind: BackupDiffered, Level: Critical, IsFromCatalog: true,
-		Means:  "A backup was repeated from all data, and differed.",
-		Advice: "Distrust older backups, and report it.",
+		WhyNoWarning: "The backup was made again from all data, so the newest one is right.",
+		Means:        "A backup was repeated from all data, and differed.",
+		Advice:       "Distrust older backups, and report it.",
 		Text: func(a Args) string {
 			return fmt.Sprintf("backup %s of volume %s in repository %s differed from its snapshot, and was replaced: "+
 				"the backups of the month before it may be wrong, too", a.Snapshot, a.Volume, a.Name)
@@ -97,9 +100,10 @@ func backupRows() []Row {
 		},
 	}, {
 		Kind: BackupsReduced, Level: Warning, IsFromCatalog: true,
-		Means:  "Somebody has deleted backups, or weakened a schedule.",
-		Advice: "If nobody meant to, suspect an intruder.",
-		Text:   reducedText,
+		WhyNoWarning: reportsAdminAction,
+		Means:        "Somebody has deleted backups, or weakened a schedule.",
+		Advice:       "If nobody meant to, suspect an intruder.",
+		Text:         reducedText,
 		Guidance: func(Args) Guidance {
 			return Guidance{"", stopsNone + "They have fewer backups than before, or will have.", suspectIntruder,
 				showAuditLog}
@@ -112,8 +116,9 @@ func backupRows() []Row {
 		},
 	}, {
 		Kind: RepositoryChanged, Level: Warning, IsFromCatalog: true,
-		Means:  "A repository was changed, removed or taken over.",
-		Advice: "If no admin did, suspect an intruder.",
+		WhyNoWarning: reportsAdminAction,
+		Means:        "A repository was changed, removed or taken over.",
+		Advice:       "If no admin did, suspect an intruder.",
 		Text: func(a Args) string {
 			switch a.Case {
 			case Ended:

@@ -21,7 +21,8 @@ const (
 func diskRows() []Row {
 	return []Row{{
 		Kind: DiskError, Level: Warning,
-		Means: "A disk failed to read, write or flush, or is far too slow.",
+		Warnings: []string{"pool-failed", "disk-failing", "replica-missing", "data-unreadable"},
+		Means:    "A disk failed to read, write or flush, or is far too slow.",
 		Advice: "Bad blocks are repaired from another replica. Otherwise its replica leaves the in-sync set, unless " +
 			"it is the last. A slow one (`slow_write`) comes back within an hour. Check the disk (`smartctl -a`).",
 		Text: func(a Args) string {
@@ -61,8 +62,9 @@ func diskRows() []Row {
 		MayMerge: func(a Args) bool { return a.Case != NotRepaired },
 	}, {
 		Kind: ReplicaRepaired, Level: Warning,
-		Means:  "Bad bytes of a replica or snapshot were repaired.",
-		Advice: "If it happens again, replace the disk, or test the machine's memory.",
+		Warnings: []string{"disk-failing"},
+		Means:    "Bad bytes of a replica or snapshot were repaired.",
+		Advice:   "If it happens again, replace the disk, or test the machine's memory.",
 		Remedy: func(a Args) Remedy {
 			return Remedy{Label: "Scrub the volume", Effect: "All replicas are read, and other bad bytes are " +
 				"repaired.", Command: "pmsapp volume scrub " + a.Volume, Path: "/v1/volumes/" + a.Volume + "/scrub",
@@ -83,6 +85,8 @@ func diskRows() []Row {
 		},
 	}, {
 		Kind: HeaderRestored, Level: Warning,
+		WhyNoWarning: "The header is whole again. If data was overwritten, too, its repairs and losses are " +
+			"counted.",
 		Means: "The LUKS header of an encrypted pool or state was corrupt, and the node has restored it from its copy.",
 		Advice: "Find out what has written there, such as `wipefs`, an installer or a failing disk. It may have " +
 			"corrupted data, too, so scrub the volumes of the pool.",
@@ -108,8 +112,9 @@ func diskRows() []Row {
 		},
 	}, {
 		Kind: PoolFilling, Level: Warning,
-		Means:  "A pool is 75, 85 or 95 % full.",
-		Advice: "Hosts get UNIT ATTENTION 38h/07h. [Free some space](RECOVERY.md#a-pool-is-full).",
+		Warnings: []string{"pool-fills", "pool-low", "pool-full"},
+		Means:    "A pool is 75, 85 or 95 % full.",
+		Advice:   "Hosts get UNIT ATTENTION 38h/07h. [Free some space](RECOVERY.md#a-pool-is-full).",
 		Text: func(a Args) string {
 			return fmt.Sprintf("%s of node %s has reached %d %%: %s are free", a.pool(a.Pool), a.Node, a.Percent,
 				humanize.Bytes(a.Bytes))
@@ -128,7 +133,8 @@ func diskRows() []Row {
 		MayMerge: always,
 	}, {
 		Kind: Differ, Level: Critical,
-		Means: "A scrub found replicas that differ.",
+		Warnings: []string{"snapshot-differs"},
+		Means:    "A scrub found replicas that differ.",
 		Advice: "It made them equal to the majority, or else to the one that hosts were reading. Check the " +
 			"guest's file systems and the machines' memory, and report it.",
 		Text: func(a Args) string {

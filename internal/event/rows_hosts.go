@@ -67,23 +67,26 @@ func hostRows() []Row {
 		},
 	}, {
 		Kind: Outage, Level: Warning,
-		Means:  "I/O paused for more than 10 s.",
-		Advice: "Look for errors in the guests. After a power cut its beginning may be half a minute too early.",
-		Text:   outageText,
+		WhyNoWarning: "It is written when the pause is over.",
+		Means:        "I/O paused for more than 10 s.",
+		Advice:       "Look for errors in the guests. After a power cut its beginning may be half a minute too early.",
+		Text:         outageText,
 		Guidance: func(a Args) Guidance {
 			return outageGuidance(Outage, a)
 		},
 	}, {
 		Kind: NoLeader, Level: Critical,
-		Means:  "I/O paused, and there was no quorum for a minute or more.",
-		Advice: "Look at the nodes and their network.",
-		Text:   outageText,
+		Warnings: []string{"no-leader"},
+		Means:    "I/O paused, and there was no quorum for a minute or more.",
+		Advice:   "Look at the nodes and their network.",
+		Text:     outageText,
 		Guidance: func(a Args) Guidance {
 			return outageGuidance(NoLeader, a)
 		},
 	}, {
 		Kind: UnflushedLost, Level: Critical,
-		Means: "A volume with durability `memory` may have lost writes.",
+		WhyNoWarning: "The replicas agree again, and only the guest can tell whether it misses the writes.",
+		Means:        "A volume with durability `memory` may have lost writes.",
 		Advice: "Hosts were notified (UNIT ATTENTION 29h/01h, or a new NFS write verifier). Look for errors in the " +
 			"guests.",
 		Text: func(a Args) string {
@@ -96,7 +99,8 @@ func hostRows() []Row {
 		},
 	}, {
 		Kind: VolumeStale, Level: Critical,
-		Means: "A volume went on from an earlier state, or was forced to another replica, and lacks writes.",
+		Warnings: []string{"lost-writes"},
+		Means:    "A volume went on from an earlier state, or was forced to another replica, and lacks writes.",
 		Advice: "A snapshot may have them: see [A disk went back in time](RECOVERY.md#a-disk-went-back-in-time), or " +
 			"after a force [Both storage nodes were down](RECOVERY.md#both-storage-nodes-were-down).",
 		Text: staleText,
@@ -113,7 +117,8 @@ func hostRows() []Row {
 		},
 	}, {
 		Kind: Unreadable, Level: Critical,
-		Means: "No in-sync replica can read some bytes.",
+		Warnings: []string{"data-unreadable"},
+		Means:    "No in-sync replica can read some bytes.",
 		Advice: "Hosts get MEDIUM ERROR until they overwrite them. Restore the file that has them from a backup. " +
 			"If the event names a snapshot, only that is affected.",
 		Text: func(a Args) string {
@@ -147,8 +152,9 @@ func hostRows() []Row {
 		},
 	}, {
 		Kind: VolumeForced, Level: Warning,
-		Means:  "An admin let a volume go on with one replica.",
-		Advice: "Check the file systems on it.",
+		Warnings: []string{"replica-missing", "lost-writes"},
+		Means:    "An admin let a volume go on with one replica.",
+		Advice:   "Check the file systems on it.",
 		Text: func(a Args) string {
 			if a.Case == Diverged {
 				return fmt.Sprintf("volume %s goes on with the replica on %s, and without the writes that this one "+
@@ -165,8 +171,9 @@ func hostRows() []Row {
 		},
 	}, {
 		Kind: PoolFull, Level: Critical,
-		Means:  "A write found no space; nothing is lost.",
-		Advice: "The host got DATA PROTECT 27h/07h. [Free some space](RECOVERY.md#a-pool-is-full).",
+		Warnings: []string{"pool-full"},
+		Means:    "A write found no space; nothing is lost.",
+		Advice:   "The host got DATA PROTECT 27h/07h. [Free some space](RECOVERY.md#a-pool-is-full).",
 		Text: func(a Args) string {
 			if a.Case == BySnapshots {
 				how := "nobody can delete them yet"

@@ -96,8 +96,9 @@ func nodeRows() []Row {
 		},
 	}, {
 		Kind: LinkMTUBlackHole, Level: Warning,
-		Means:  "A link drops large packets.",
-		Advice: "[Correct the MTU](RECOVERY.md#large-packets-are-lost).",
+		Warnings: []string{"link"},
+		Means:    "A link drops large packets.",
+		Advice:   "[Correct the MTU](RECOVERY.md#large-packets-are-lost).",
 		Text: func(a Args) string {
 			return fmt.Sprintf("packets of %d bytes are lost from node %s to node %s%s, and those of %d bytes pass: "+
 				"correct the MTU of the switch ports; pmsapp status shows which", a.Total, a.From, a.To, a.inNetwork(),
@@ -116,8 +117,9 @@ func nodeRows() []Row {
 		},
 	}, {
 		Kind: LinkDown, Level: Warning,
-		Means:  "One of the links between two nodes is down.",
-		Advice: "[Check the cable](RECOVERY.md#a-link-is-down).",
+		Warnings: []string{"link-down"},
+		Means:    "One of the links between two nodes is down.",
+		Advice:   "[Check the cable](RECOVERY.md#a-link-is-down).",
 		Text: func(a Args) string {
 			if a.Case == Partitioned {
 				return a.link() + " is down, and the nodes hear each other only through a third node"
@@ -175,6 +177,8 @@ func nodeRows() []Row {
 		},
 	}, {
 		Kind: CopyRefused, Level: Warning,
+		WhyNoWarning: "The copy takes no part in the cluster, which cannot see whether it still runs. Each " +
+			"attempt is reported.",
 		Means:  "A copy of a node's machine was started, and refused.",
 		Advice: "[Turn the copy off for good](RECOVERY.md#a-machine-was-copied-or-restored).",
 		Text: func(a Args) string {
@@ -187,8 +191,9 @@ func nodeRows() []Row {
 		},
 	}, {
 		Kind: QuorumForced, Level: Warning,
-		Means:  "One of two nodes has forced quorum, and runs alone.",
-		Advice: "[Start the other one](RECOVERY.md#no-quorum-one-of-two-nodes-is-dead).",
+		Warnings: []string{"node-away", "superseded", "split-brain"},
+		Means:    "One of two nodes has forced quorum, and runs alone.",
+		Advice:   "[Start the other one](RECOVERY.md#no-quorum-one-of-two-nodes-is-dead).",
 		Text: func(a Args) string {
 			text := fmt.Sprintf("node %s has forced quorum without node %s, so new writes have only one copy", a.Node,
 				a.From)
@@ -207,7 +212,8 @@ func nodeRows() []Row {
 		},
 	}, {
 		Kind: JoinTokenUsed, Level: Warning, IsFromCatalog: true,
-		Means: "A machine has joined, and has the cluster's keys.",
+		WhyNoWarning: reportsAdminAction,
+		Means:        "A machine has joined, and has the cluster's keys.",
 		Advice: "If it is not yours, revoke the token (`pmsapp node token --revoke ID`) or remove the node. Then run " +
 			"`pmsapp cluster rekey`.",
 		Text: func(a Args) string {
@@ -234,8 +240,9 @@ func nodeRows() []Row {
 		},
 	}, {
 		Kind: LoopPanicked, Level: Warning,
-		Means:  "Background work has hit a bug, and restarts.",
-		Advice: "Report it, with the file of `pmsapp support`.",
+		Warnings: []string{"loop-fails"},
+		Means:    "Background work has hit a bug, and restarts.",
+		Advice:   "Report it, with the file of `pmsapp support`.",
 		Text: func(a Args) string {
 			return fmt.Sprintf("the background work %q on node %s has hit a bug in pmsApp, and restarts; please "+
 				"report it, with a support bundle (pmsapp support)", a.Name, a.Node)
@@ -246,8 +253,9 @@ func nodeRows() []Row {
 		},
 	}, {
 		Kind: LeftOut, Level: Warning,
-		Means:  "While there was no quorum, a node had more events than it can keep.",
-		Advice: "The log of that node has the rest.",
+		WhyNoWarning: "It is written when there is a quorum again, and events are recorded.",
+		Means:        "While there was no quorum, a node had more events than it can keep.",
+		Advice:       "The log of that node has the rest.",
 		Text: func(a Args) string {
 			return fmt.Sprintf("%d events could not be kept while there was no quorum: they are only in the log of "+
 				"their node (journalctl -u pmsapp)", a.Count)

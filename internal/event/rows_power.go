@@ -16,7 +16,8 @@ const (
 func powerRows() []Row {
 	return []Row{{
 		Kind: PowerBattery, Level: Warning,
-		Means: "A UPS is on battery.",
+		Warnings: []string{"power"},
+		Means:    "A UPS is on battery.",
 		Text: func(a Args) string {
 			return fmt.Sprintf("the UPS %s is on battery; %s shuts down when the battery is low", a.Name, a.upsLoad())
 		},
@@ -37,7 +38,8 @@ func powerRows() []Row {
 		},
 	}, {
 		Kind: PowerEnding, Level: Critical,
-		Means: "The battery is low, or the UPS will be switched off.",
+		Warnings: []string{"power"},
+		Means:    "The battery is low, or the UPS will be switched off.",
 		Advice: "Shut the hosts down at once. The cluster shuts down after `ups.wait`, or after 10 s if NUT is " +
 			"about to switch the UPS off.",
 		Text: func(a Args) string {
@@ -54,7 +56,8 @@ func powerRows() []Row {
 		},
 	}, {
 		Kind: PowerUnknown, Level: Warning,
-		Means: "A UPS does not answer, or NUT's server refuses the node.",
+		Warnings: []string{"power"},
+		Means:    "A UPS does not answer, or NUT's server refuses the node.",
 		Advice: "Check `[ups]` and that server. If the flag FSD is left from an earlier outage, run `systemctl " +
 			"restart nut-server`.",
 		Text: func(a Args) string {
@@ -80,6 +83,8 @@ func powerRows() []Row {
 		Text:  drillText,
 	}, {
 		Kind: DrillFailed, Level: Warning,
+		WhyNoWarning: "It is the result of a test, which leaves nothing behind. A fault that lasts has its own " +
+			"warning.",
 		Means:  "Hosts would have failed, or writes were lost.",
 		Advice: "See `pmsapp tune forecast`.",
 		Text:   drillText,

@@ -60,7 +60,8 @@ func replicaRows() []Row {
 		MayMerge: always,
 	}, {
 		Kind: ResyncFailed, Level: Warning,
-		Means: "A resync or rebuild failed, and is tried again.",
+		Warnings: []string{"resync-stuck", "replica-missing"},
+		Means:    "A resync or rebuild failed, and is tried again.",
 		Advice: "If the pool is full, free some space. If no replica can read some bytes, the copy ends when a guest " +
 			"has overwritten them.",
 		Text: func(a Args) string {
@@ -107,7 +108,8 @@ func replicaRows() []Row {
 		MayMerge: always,
 	}, {
 		Kind: PoolMoveFailed, Level: Warning,
-		Means: "A replica could not move to another pool of its node. It stays where it was.",
+		Warnings: []string{"draining", "pool-failed", "pool-low"},
+		Means:    "A replica could not move to another pool of its node. It stays where it was.",
 		Text: func(a Args) string {
 			return fmt.Sprintf("node %s cannot move %s from %s to %s", a.Node, a.movingReplicas(), a.pool(a.From),
 				a.pool(a.To)) + prefixed(": ", a.Why)
@@ -149,8 +151,9 @@ func replicaRows() []Row {
 		MayMerge: always,
 	}, {
 		Kind: ReplicaLost, Level: Warning,
-		Means:  "A replica was out of reach for the time `replace_after`.",
-		Advice: "It is rebuilt elsewhere. Look at the node, or remove it.",
+		Warnings: []string{"replica-missing", "node-away", "pool-failed"},
+		Means:    "A replica was out of reach for the time `replace_after`.",
+		Advice:   "It is rebuilt elsewhere. Look at the node, or remove it.",
 		Text: func(a Args) string {
 			where := "in another pool there"
 			if a.To != "" {
@@ -167,7 +170,8 @@ func replicaRows() []Row {
 		MayMerge: always,
 	}, {
 		Kind: ReplicaStuck, Level: Warning,
-		Means: "A replica cannot be moved or made.",
+		Warnings: []string{"replica-missing", "draining", "snapshot-copies"},
+		Means:    "A replica cannot be moved or made.",
 		Advice: "Add a pool or a node, or run `pmsapp volume replica remove V --missing`. If only this replica " +
 			"has some snapshots, free some space for them elsewhere, or delete them.",
 		Text: func(a Args) string {
@@ -217,9 +221,10 @@ func replicaRows() []Row {
 		MayMerge: always,
 	}, {
 		Kind: MemberForeign, Level: Warning,
-		Means:  "A replica is corrupt, or does not belong to the volume's present history.",
-		Advice: "Check the disk.",
-		Text:   expelledText,
+		Warnings: []string{"replica-missing"},
+		Means:    "A replica is corrupt, or does not belong to the volume's present history.",
+		Advice:   "Check the disk.",
+		Text:     expelledText,
 		Guidance: func(a Args) Guidance {
 			return Guidance{a.disk() + " has a corrupt or foreign replica of " + a.guest(), oneReplicaLess,
 				"Check the health of that disk, and whether somebody has swapped or restored it.", "pmsapp disk list"}

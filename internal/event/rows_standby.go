@@ -15,8 +15,9 @@ const (
 func standbyRows() []Row {
 	return []Row{{
 		Kind: StandbyPaired, Level: Warning,
-		Means:  "Another site has used an invitation, and can copy the paired volumes from now on.",
-		Advice: "If no admin meant that, run `pmsapp standby remove`.",
+		WhyNoWarning: reportsAdminAction,
+		Means:        "Another site has used an invitation, and can copy the paired volumes from now on.",
+		Advice:       "If no admin meant that, run `pmsapp standby remove`.",
 		Text: func(a Args) string {
 			return fmt.Sprintf("site %s has become the standby of this site", a.Name) + prefixed(", from ", a.Address)
 		},
@@ -26,7 +27,9 @@ func standbyRows() []Row {
 		},
 	}, {
 		Kind: StandbyDiffered, Level: Critical,
-		Means:  "The monthly comparison has found a standby volume different from its original, and has repaired it.",
+		WhyNoWarning: "The comparison has repaired the copy, so the newest recovery point is right.",
+		Means: "The monthly comparison has found a standby volume different from its original, and has " +
+			"repaired it.",
 		Advice: "Distrust the older recovery points of that volume, and report it.",
 		Text: func(a Args) string {
 			return fmt.Sprintf("the copy of volume %s differed from its original at site %s in up to %d bytes, and "+

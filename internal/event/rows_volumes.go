@@ -132,8 +132,9 @@ func volumeRows() []Row {
 		},
 	}, {
 		Kind: TrashReclaimed, Level: Warning,
-		Means:  "A deleted volume was purged before its time, because a pool was almost full.",
-		Advice: "Free some space.",
+		Warnings: []string{"pool-low", "pool-full"},
+		Means:    "A deleted volume was purged before its time, because a pool was almost full.",
+		Advice:   "Free some space.",
 		Text: func(a Args) string {
 			return fmt.Sprintf("%s of node %s is almost full, so the deleted volume %s was purged before its "+
 				"time, which frees %s", a.pool(a.Pool), a.Node, a.Volume, humanize.Bytes(a.Bytes))
@@ -145,8 +146,9 @@ func volumeRows() []Row {
 		},
 	}, {
 		Kind: SnapshotReclaimed, Level: Warning,
-		Means:  "A scheduled snapshot was deleted because space was needed.",
-		Advice: "Free some space, or keep fewer.",
+		Warnings: []string{"snapshots-lost"},
+		Means:    "A scheduled snapshot was deleted because space was needed.",
+		Advice:   "Free some space, or keep fewer.",
 		Text: func(a Args) string {
 			made := "made before files were restored"
 			if a.Case == BySchedule {
@@ -162,8 +164,9 @@ func volumeRows() []Row {
 		},
 	}, {
 		Kind: RollbackStarted, Level: Warning,
-		Means:  "A rollback of a volume to a snapshot cannot go on.",
-		Advice: "If a part of the snapshot cannot be read, the volume returns to its state before the rollback.",
+		Warnings: []string{"volume-waits", "data-unreadable"},
+		Means:    "A rollback of a volume to a snapshot cannot go on.",
+		Advice:   "If a part of the snapshot cannot be read, the volume returns to its state before the rollback.",
 		Text: func(a Args) string {
 			if a.Case == InSnapshot {
 				return fmt.Sprintf("some of snapshot %s cannot be read on any node: the volume returns to its state "+
@@ -214,8 +217,9 @@ func volumeRows() []Row {
 		},
 	}, {
 		Kind: RollbackIncomplete, Level: Critical,
-		Means:  "A rollback with --accept-loss has skipped blocks of the snapshot that no node could read.",
-		Advice: "These blocks keep their newer content. Check the guest's file system, or restore a backup.",
+		Warnings: []string{"data-unreadable"},
+		Means:    "A rollback with --accept-loss has skipped blocks of the snapshot that no node could read.",
+		Advice:   "These blocks keep their newer content. Check the guest's file system, or restore a backup.",
 		Text: func(a Args) string {
 			return fmt.Sprintf("%d bytes of snapshot %s could not be read, so volume %s keeps newer data there: they "+
 				"lie between the offsets %d and %d", a.Unreadable, a.Snapshot, a.Volume, a.Offset, a.Offset+a.Bytes)
@@ -234,8 +238,9 @@ func volumeRows() []Row {
 		},
 	}, {
 		Kind: CatalogRestored, Level: Warning, IsFromCatalog: true,
-		Means:  "A new cluster was formed, by a forced quorum or from a backup of the catalog.",
-		Advice: "[Continue there](RECOVERY.md#most-catalogs-are-lost).",
+		Warnings: []string{"volume-waits", "node-away", "superseded"},
+		Means:    "A new cluster was formed, by a forced quorum or from a backup of the catalog.",
+		Advice:   "[Continue there](RECOVERY.md#most-catalogs-are-lost).",
 		Text: func(a Args) string {
 			if a.Case == ForcedNewCluster {
 				return "the last survivor has forced quorum and formed a new cluster: the other nodes have to rejoin"

@@ -45,6 +45,9 @@ type Row struct {
 	WhyNoWarning string
 }
 
+// reportsAdminAction is the Row.WhyNoWarning of several kinds.
+const reportsAdminAction = "It reports what an admin has done, so that an intruder is noticed. Nothing is faulty."
+
 // Remedy is the REST call that fixes the problem which an event reports. It never deletes data.
 type Remedy struct {
 	Label   string // for a button

@@ -51,8 +51,9 @@ type round struct {
 }
 
 func (t *Tracker) checkAll(ctx context.Context) error {
-	var watched map[ids.Volume]*watch
-	t.withLock(func() { watched = maps.Clone(t.watched) })
+	t.mu.Lock()
+	watched := maps.Clone(t.watched)
+	t.mu.Unlock()
 
 	var failures []error
 	for id, w := range watched {

@@ -67,12 +67,13 @@ func (t *Tracker) checkSnapshot(ctx context.Context, r *round, i int) error {
 	r.known[x.ID] = block.Union(slices.Concat(r.known[x.ID], doubtful))
 	r.listed[x.ID] = block.Union(slices.Concat(block.Subtract(r.listed[x.ID], readable), lost))
 
-	t.withLock(func() {
-		st := t.cfg.Cluster.State() // The round's state may lack what was recorded meanwhile.
-		if now := findSnapshot(st, owner{x.Volume, x.ID}); now != nil {
-			t.changeRangesLocked(st, now, lost, readable)
-		}
-	})
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	st := t.cfg.Cluster.State() // The round's state may lack what was recorded meanwhile.
+	if now := findSnapshot(st, owner{x.Volume, x.ID}); now != nil {
+		t.changeRangesLocked(st, now, lost, readable)
+	}
 
 	return nil
 }

@@ -61,7 +61,7 @@ func (t *Tracker) lookUpFiles(r *round) {
 	if was := t.filesOf(o); len(ranges) > 0 && (!slices.Equal(was.ranges, ranges) || was.clock != tree.Latest()) {
 		list := fileList{ranges: ranges, clock: tree.Latest()}
 		list.files, list.more = tree.FilesIn(ranges, maxFiles)
-		t.withLock(func() { t.files[o] = list })
+		t.setFiles(o, list)
 	}
 
 	for _, x := range slices.Backward(r.st.SnapshotsOf(r.volume.ID)) {
@@ -101,7 +101,7 @@ func (t *Tracker) lookUpInSnapshot(st *catalog.State, x catalog.Snapshot) {
 		list = fileList{ranges: ranges, failedAt: time.Now()}
 	}
 
-	t.withLock(func() { t.files[o] = list })
+	t.setFiles(o, list)
 }
 
 func (t *Tracker) filesOf(o owner) fileList {
@@ -109,4 +109,11 @@ func (t *Tracker) filesOf(o owner) fileList {
 	defer t.mu.Unlock()
 
 	return t.files[o]
+}
+
+func (t *Tracker) setFiles(o owner, list fileList) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	t.files[o] = list
 }

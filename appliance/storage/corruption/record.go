@@ -34,7 +34,9 @@ func (t *Tracker) Record(ctx context.Context) error {
 			return fmt.Errorf("recording unreadable ranges: %w", err)
 		}
 
-		t.withLock(func() { deleteIfSame(t.unrecorded, o, c) })
+		t.mu.Lock()
+		deleteIfSame(t.unrecorded, o, c)
+		t.mu.Unlock()
 	}
 
 	for pool, r := range repairs {
@@ -43,7 +45,9 @@ func (t *Tracker) Record(ctx context.Context) error {
 			return fmt.Errorf("recording repairs: %w", err)
 		}
 
-		t.withLock(func() { deleteIfSame(t.unrecordedRepairs, pool, r) })
+		t.mu.Lock()
+		deleteIfSame(t.unrecordedRepairs, pool, r)
+		t.mu.Unlock()
 	}
 
 	return nil
@@ -71,13 +75,6 @@ func (t *Tracker) propose(ctx context.Context, b catalog.Body) error {
 	_, err := t.cfg.Cluster.Propose(ctx, catalog.Command{Body: b})
 
 	return err
-}
-
-func (t *Tracker) withLock(f func()) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-
-	f()
 }
 
 // deleteIfSame deletes a record from a map, unless a newer one has replaced it.

@@ -131,13 +131,14 @@ func (t *Tracker) AcknowledgeRepairs(pools []ids.Pool, commit func([]catalog.Bod
 		return err
 	}
 
-	t.withLock(func() {
-		for _, pool := range pools {
-			if newer := t.unrecordedRepairs[pool]; newer != nil {
-				t.unrecordedRepairs[pool] = &catalog.PoolRepairs{Bytes: newer.Bytes}
-			}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	for _, pool := range pools {
+		if newer := t.unrecordedRepairs[pool]; newer != nil {
+			t.unrecordedRepairs[pool] = &catalog.PoolRepairs{Bytes: newer.Bytes}
 		}
-	})
+	}
 
 	return nil
 }

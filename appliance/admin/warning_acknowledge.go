@@ -15,6 +15,8 @@ import (
 // holds now, so that the same writes do not raise the warning again.
 func (b *Backend) AcknowledgeWarning(ctx context.Context, request, kind string,
 	a api.Acknowledgement) (api.Acknowledged, error) {
+	defer func() { b.alerts.leastIndex.Store(b.Cluster.State().Index) }()
+
 	switch warning.Kind(kind) {
 	case warning.DataUnreadable.Kind:
 		return b.acceptLoss(ctx, request, a.Volume)
@@ -37,10 +39,8 @@ func (b *Backend) AcknowledgeWarning(ctx context.Context, request, kind string,
 	}
 
 	slices.Sort(out.Volumes)
-	err = b.propose(ctx, catalog.Command{Request: request, Time: b.Time.Date(), Body: command})
-	b.alerts.leastIndex.Store(b.Cluster.State().Index)
 
-	return out, err
+	return out, b.propose(ctx, catalog.Command{Request: request, Time: b.Time.Date(), Body: command})
 }
 
 // volumesWithIncident returns the volumes that have an open incident of a kind, also those in the trash. A name that

@@ -72,7 +72,7 @@ func notFollowed() map[warning.Kind]string {
 		"pool-fills":      "it needs a week of history; the story of space follows the same command for pool-low",
 
 		// These sites cannot raise the warning at will.
-		"disk-failing":        smart,
+		"snapshot-differs":    "it needs replicas that differ although each fits its checksums",
 		"disk-worn":           smart,
 		"disks-wear-together": smart,
 		"update-failed":       "it needs appliances that update themselves with apt",
@@ -86,10 +86,13 @@ func notFollowed() map[warning.Kind]string {
 		"backup-fails":        "it needs a backup that fails for one volume while its repository works",
 
 		// Another test has the costly site that the warning needs, and runs the same command.
-		"host-path":         "TestAdviceForAMountAtANodesOwnAddressWorks in systemtest/claims",
-		"split-brain":       "TestSplitBrainOfBusySurvivorIsRescued in systemtest/admin",
-		"leftover-replica":  "TestLeftoverReplicaIsListedAndDeleted in systemtest/admin",
-		"repository-writer": "TestSiteLoss in systemtest/backups",
-		"upgrade":           "TestLast in systemtest/release",
+		"host-path":           "TestAdviceForAMountAtANodesOwnAddressWorks in systemtest/claims",
+		"data-unreadable":     "TestUnreadableDataWarns in systemtest/daemons",
+		"disk-failing":        "TestADiskThatKeepsNeedingRepairsIsFailing in systemtest/daemons",
+		"credential-expiring": "TestATokenInUseWarnsOfItsExpiry in systemtest/daemons",
+		"split-brain":         "TestSplitBrainOfBusySurvivorIsRescued in systemtest/admin",
+		"leftover-replica":    "TestLeftoverReplicaIsListedAndDeleted in systemtest/admin",
+		"repository-writer":   "TestSiteLoss in systemtest/backups",
+		"upgrade":             "TestLast in systemtest/release",
 	}
 }

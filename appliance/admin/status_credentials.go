@@ -19,7 +19,7 @@ import (
 // Credentials implements metrics.Source. It returns the credentials of this node and, on the leader, those of the
 // cluster. The result now is the time by which they expire.
 func (b *Backend) Credentials() (all []health.Credential, now time.Time) {
-	now, _ = b.clusterTime.Now()
+	now, _ = b.Time.Now()
 	if b.Leading() {
 		all = b.gatherCredentials(b.Cluster.State(), now)
 	}

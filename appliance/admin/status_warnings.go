@@ -32,7 +32,7 @@ func (b *Backend) warnings(f health.Facts) []warning.Warning {
 		f.UnencryptedBackupServer = catalogbackup.InsecureServer(to)
 	}
 	f.CertificateEnd = webcert.EndOf(st.WebCertificate)
-	f.ClusterTime, _ = b.clusterTime.Now()
+	f.ClusterTime, _ = b.Time.Now()
 	f.Credentials = b.gatherCredentials(st, f.ClusterTime)
 	f.Reported = slices.Concat(b.schedules.Warnings(st), schedules.OverLimit(st), schedules.Paused(st, b.Time.Date()),
 		schedules.FailingFreezes(st), b.ReceiverWarnings(), b.HeartbeatWarnings(), b.standby.Warnings(st, time.Now()),

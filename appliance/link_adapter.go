@@ -23,7 +23,8 @@ func (n *node) newLinkWatch() *linkwatch.Watch {
 		Evacuate: func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, evacuateTimeout)
 			defer cancel()
-			return n.cluster.CallLeader(ctx, "leaving", struct{}{}, nil)
+			_, err := leavingMethod.CallLeader(ctx, n.cluster, struct{}{})
+			return err
 		},
 		Changed: func(was, is links.View) {
 			names := admin.NodeNamesIn(n.cluster.State(), n.CachedNodes)

@@ -151,7 +151,10 @@ func (m *remoteMirror) Submit(r *block.Request) {
 
 // callServer sends a batch of tasks to a node to which this leader has delegated volumes.
 func (n *node) callServer(ctx context.Context, to ids.Node, o delegation.TaskBatch, out *delegation.TaskAck) error {
-	return n.forwarder.Call(ctx, to, "serve", o, out)
+	ack, err := serveMethod.Call(ctx, n.forwarder, to, o)
+	*out = ack
+
+	return err
 }
 
 // handleServe receives a batch of the leader's tasks for delegated volumes, and passes it to this node's
@@ -163,7 +166,10 @@ func (n *node) handleServe(ctx context.Context, from ids.Node, o delegation.Task
 // callOpener sends reports about delegated volumes to the leader that has delegated them to this node.
 func (n *node) callOpener(ctx context.Context, leader ids.Node, x delegation.ReportBatch,
 	out *delegation.ReportAck) error {
-	return n.forwarder.Call(ctx, leader, "served", x, out)
+	ack, err := servedMethod.Call(ctx, n.forwarder, leader, x)
+	*out = ack
+
+	return err
 }
 
 // handleServed receives the reports of a node to which this leader has delegated volumes.

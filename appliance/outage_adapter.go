@@ -21,10 +21,8 @@ func (n *node) newOutageWatch() *outages.Watch {
 		Log: n.log, State: n.cluster.State, Contact: n.cluster.LeaderContact, RecordEvent: n.events.Add,
 		Status: func() controller.Status { return n.controller.Status() },
 		Ask: func(ctx context.Context, term uint64) map[ids.Node]outages.ContactReport {
-			answers, _ := calls.CallAll[outages.ContactReport](ctx, n.cluster, contactQueryTimeout,
-				calls.Others(n.cluster),
-				"contact",
-				term)
+			answers, _ := calls.CallAll(ctx, n.cluster, contactQueryTimeout, calls.Others(n.cluster),
+				contactMethod, term)
 			return answers
 		}})
 }

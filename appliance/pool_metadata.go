@@ -10,7 +10,7 @@ import (
 )
 
 // readIndexMethod is the call by which a node learns how far the catalog is, as with Raft's ReadIndex.
-const readIndexMethod = "read-index"
+const readIndexMethod cluster.Method[struct{}, uint64] = "read-index"
 
 func (n *node) poolMetadataLoop() base.Loop {
 	return poolmeta.Loop(poolmeta.Config{Node: n.cfg.Name, Dirs: n.replicas.MetadataDirs, State: n.cluster.State,
@@ -23,8 +23,8 @@ func (n *node) catchUpWithLeader(ctx context.Context) error {
 		return nil
 	}
 
-	var index uint64
-	if err := n.cluster.CallLeader(ctx, readIndexMethod, struct{}{}, &index); err != nil {
+	index, err := readIndexMethod.CallLeader(ctx, n.cluster, struct{}{})
+	if err != nil {
 		return err
 	}
 

@@ -93,9 +93,7 @@ func (r controllerCluster) Report(ctx context.Context, n ids.Node) (controller.R
 	if n == r.c.Self() {
 		return r.ownReport(), nil
 	}
-	var out controller.Report
-	err := r.c.Call(ctx, n, "report", struct{}{}, &out)
-	return out, err
+	return reportMethod.Call(ctx, r.c, n, struct{}{})
 }
 
 // Space implements controller.Cluster. It returns how much space the pools of the cluster have.

@@ -15,17 +15,30 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/hosts/homeaddress"
 	"github.com/pmsapp/pmsapp/appliance/hosts/serving"
 	"github.com/pmsapp/pmsapp/appliance/hosts/vipclients"
+	"github.com/pmsapp/pmsapp/appliance/monitor/outages"
 	"github.com/pmsapp/pmsapp/appliance/network/rpcforward"
+	"github.com/pmsapp/pmsapp/appliance/nodes"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/panicguard"
 	"github.com/pmsapp/pmsapp/internal/version"
 	"github.com/pmsapp/pmsapp/replication/controller"
+	"github.com/pmsapp/pmsapp/replication/delegation"
 	"github.com/pmsapp/pmsapp/target/scsi"
 )
 
 // This file has the handlers of the calls between nodes (RPC), apart from those of package cluster.
+
+// These are the calls that this package makes. The comments of their handlers describe them.
+const (
+	contactMethod cluster.Method[uint64, outages.ContactReport]                = "contact"
+	eventsMethod  cluster.Method[[]catalog.Event, struct{}]                    = "events"
+	leavingMethod cluster.Method[struct{}, struct{}]                           = "leaving"
+	reportMethod  cluster.Method[struct{}, controller.Report]                  = "report"
+	serveMethod   cluster.Method[delegation.TaskBatch, delegation.TaskAck]     = "serve"
+	servedMethod  cluster.Method[delegation.ReportBatch, delegation.ReportAck] = "served"
+)
 
 // errStarting is returned to another node that calls this one before it has started completely.
 var errStarting = errors.New("appliance: the node is starting")
@@ -42,13 +55,13 @@ func (n *node) awaitStarted(ctx context.Context) error {
 
 // afterStart returns a handler that calls h as soon as the node has started completely.
 func afterStart[Q, A any](awaitStarted func(context.Context) error,
-	h func(context.Context, ids.Node, Q) (A, error)) cluster.Handler {
-	return cluster.Handle(func(ctx context.Context, from ids.Node, q Q) (a A, err error) {
+	h func(context.Context, ids.Node, Q) (A, error)) func(context.Context, ids.Node, Q) (A, error) {
+	return func(ctx context.Context, from ids.Node, q Q) (a A, err error) {
 		if err := awaitStarted(ctx); err != nil {
 			return a, err
 		}
 		return h(ctx, from, q)
-	})
+	}
 }
 
 // startedCluster waits until the node has started completely, and then returns its cluster.Cluster.
@@ -70,22 +83,27 @@ func (n *node) rpcHandlers() map[string]cluster.Handler {
 	for name, h := range all { // often sent to all nodes at once, so a panic could stop the whole cluster
 		all[name] = withPanicGuard(n.log, h)
 	}
-	all["address"] = afterStart(n.awaitStarted, n.handleAddress)
-	all["api"] = afterStart(n.awaitStarted, n.handleAPI)
-	all["clients"] = cluster.Handle(n.vipClients.HandleReport)
-	all["clock"] = cluster.Handle(clustertime.HandleClock)
-	all["contact"] = afterStart(n.awaitStarted, n.handleContact)
-	all["events"] = afterStart(n.awaitStarted, n.handleEvents)
-	all["leaving"] = afterStart(n.awaitStarted, n.handleLeaving)
-	all[readIndexMethod] = afterStart(n.awaitStarted, n.handleReadIndex)
-	all["report"] = afterStart(n.awaitStarted, n.handleReport)
-	all["reserve"] = afterStart(n.awaitStarted, n.handleReserve)
-	all["stop"] = afterStart(n.awaitStarted, n.handleStop)
-	maps.Copy(all, rpcforward.Handlers(n.startedCluster, map[string]cluster.Handler{
-		"serve":                     afterStart(n.awaitStarted, n.handleServe),
-		"served":                    afterStart(n.awaitStarted, n.handleServed),
-		homeaddress.HeartbeatMethod: afterStart(n.awaitStarted, n.handleHeartbeat),
-	}))
+
+	started := n.awaitStarted
+	maps.Copy(all, cluster.HandlersOf(
+		admin.APIMethod.Bind(afterStart(started, n.handleAPI)),
+		contactMethod.Bind(afterStart(started, n.handleContact)),
+		eventsMethod.Bind(afterStart(started, n.handleEvents)),
+		leavingMethod.Bind(afterStart(started, n.handleLeaving)),
+		nodes.StopMethod.Bind(afterStart(started, n.handleStop)),
+		readIndexMethod.Bind(afterStart(started, n.handleReadIndex)),
+		reportMethod.Bind(afterStart(started, n.handleReport)),
+		serving.ReserveMethod.Bind(afterStart(started, n.handleReserve)),
+		clustertime.ClockMethod.Bind(clustertime.HandleClock),
+		vipclients.LastHeldMethod.Bind(afterStart(started, n.handleAddress)),
+		vipclients.ReportMethod.Bind(n.vipClients.HandleReport),
+	))
+	maps.Copy(all, rpcforward.Handlers(n.startedCluster, cluster.HandlersOf(
+		homeaddress.HeartbeatMethod.Bind(afterStart(started, n.handleHeartbeat)),
+		serveMethod.Bind(afterStart(started, n.handleServe)),
+		servedMethod.Bind(afterStart(started, n.handleServed)),
+	)))
+
 	return all
 }
 
@@ -191,7 +209,7 @@ func (n *node) handleStop(_ context.Context, _ ids.Node, _ struct{}) (struct{}, 
 func (n *node) recordEvents(ctx context.Context, events []catalog.Event) error {
 	err := n.recorder.Record(ctx, events)
 	if errors.Is(err, cluster.ErrNotLeader) {
-		return n.cluster.CallLeader(ctx, "events", events, nil)
+		_, err = eventsMethod.CallLeader(ctx, n.cluster, events)
 	}
 	return err
 }

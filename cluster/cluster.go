@@ -250,13 +250,13 @@ func (c *Cluster) listen() error {
 	}
 	c.mux.streams[streamJoin] = func(conn net.Conn, from ids.Node) {
 		serveCall(c.ctx, conn, from, 64<<10, func(method string) Handler {
-			if method != "join" && method != joinProbeMethod {
+			if method != string(joinMethod) && method != string(joinProbeMethod) {
 				return nil
 			}
 			if refuse := c.refuseIfTooOld(conn, from); refuse != nil {
 				return refuse(method)
 			}
-			if method == joinProbeMethod {
+			if method == string(joinProbeMethod) {
 				return Handle(c.handleJoinProbe)
 			}
 			return c.directJoinHandler(conn.RemoteAddr())
@@ -273,39 +273,6 @@ func (c *Cluster) wasRemoved(n ids.Node) bool {
 		}
 	}
 	return false
-}
-
-// handler returns the handler of a method, or nil if the method is unknown.
-func (c *Cluster) handler(method string) Handler {
-	switch method {
-	case "join":
-		return c.handleJoin
-	case probePortsMethod:
-		return Handle(c.handleProbePorts)
-	case "enter":
-		return c.handleRegister
-	case "rejoin":
-		return c.handleRenew
-	case "evidence":
-		return c.handleEvidence
-	case "holder":
-		return Handle(c.handleHolder)
-	case "keys":
-		return Handle(c.handleKeys)
-	case "web-certificate":
-		return Handle(c.handleWebCertificate)
-	case "return-vote":
-		return Handle(c.handleReturnVote)
-	case "went-on":
-		return Handle(c.handleExclusionNotice)
-	case "term":
-		return Handle(c.handleTerm)
-	case "membership":
-		return Handle(c.handleMembership)
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.handlers[method]
 }
 
 // Propose proposes a catalog command to this node's Raft and returns when the command was applied here. The error is
@@ -380,7 +347,7 @@ func (c *Cluster) RemoveNode(ctx context.Context, request string, n ids.Node) er
 	return nil
 }
 
-// CallLeader calls a method of the leader. It decodes the response into out.
+// CallLeader calls a method of the leader, and decodes the response into out. Use it through Method.CallLeader.
 func (c *Cluster) CallLeader(ctx context.Context, method string, in, out any) error {
 	leader := c.Leader()
 	if leader.IsZero() {
@@ -397,7 +364,7 @@ func (c *Cluster) CallLeader(ctx context.Context, method string, in, out any) er
 	return callOnStream(ctx, conn, method, in, out)
 }
 
-// Call calls a method of another node and decodes the response into out.
+// Call calls a method of another node and decodes the response into out. Use it through Method.Call.
 func (c *Cluster) Call(ctx context.Context, to ids.Node, method string, in, out any) error {
 	conn, err := c.dialForCall(ctx, to)
 	if err != nil {

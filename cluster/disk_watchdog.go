@@ -128,10 +128,10 @@ func (c *Cluster) ProbeDisk() {
 func (c *Cluster) serveDiskProbes() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	all := map[string]Handler{"disk": Handle(func(context.Context, ids.Node, struct{}) (struct{}, error) {
+	all := HandlersOf(diskProbeMethod.Bind(func(context.Context, ids.Node, struct{}) (struct{}, error) {
 		c.leaderDiskHung.Store(new(time.Now()))
 		return struct{}{}, c.store.update(func(*bbolt.Tx) error { return nil })
-	})}
+	}))
 	maps.Copy(all, c.handlers)
 	c.handlers = all
 }
@@ -164,7 +164,7 @@ func (c *Cluster) isReplaceable() bool {
 			continue
 		}
 		work.Go(func() {
-			if err := c.Call(ctx, id, "disk", struct{}{}, nil); err != nil {
+			if _, err := diskProbeMethod.Call(ctx, c, id, struct{}{}); err != nil {
 				return
 			}
 			mu.Lock()

@@ -59,8 +59,7 @@ func (c *Cluster) reunite() bool {
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, exclusionNoticeTimeout)
 	defer cancel()
-	var answer exclusionResponse
-	err := c.Call(ctx, votes.Excluded, "went-on", exclusionNotice{votes.ForcedQuorums}, &answer)
+	answer, err := exclusionMethod.Call(ctx, c, votes.Excluded, exclusionNotice{votes.ForcedQuorums})
 	switch {
 	case isPermanent(err): // the other node has forced the quorum, too, and has removed this one
 		c.markSplitBrain()

@@ -20,8 +20,9 @@ import (
 // See DESIGN.md, "The test before a join".
 
 const (
-	joinProbeMethod  = "join-probe"  // a machine with a token calls one node
-	probePortsMethod = "probe-ports" // that node calls all others
+	// A machine with a token calls joinProbeMethod of one node, and that node calls probePortsMethod of all others.
+	joinProbeMethod  Method[joinProbeRequest, []portsReport] = "join-probe"
+	probePortsMethod Method[joinProbeRequest, portsReport]   = "probe-ports"
 
 	// joinProbeLimit bounds the search for a node that answers, and its tests.
 	joinProbeLimit = 10 * time.Second
@@ -112,7 +113,10 @@ func requestJoinProbe(ctx context.Context, t joinToken, request joinProbeRequest
 		conn, err := dialTLS(soon, route{addr: addr}, &tls.Config{}, [][sha256.Size]byte{t.ca}, streamJoin)
 		cancel()
 
-		if err == nil && callOnStream(ctx, conn, joinProbeMethod, request, &reports) == nil {
+		if err == nil {
+			reports, err = joinProbeMethod.callOn(ctx, conn, request)
+		}
+		if err == nil {
 			return reports
 		}
 	}
@@ -166,7 +170,7 @@ func (c *Cluster) handleJoinProbe(ctx context.Context, _ ids.Node, request joinP
 		if n.ID == c.Self() {
 			work.Go(func() { reports[i], _ = c.handleProbePorts(ctx, n.ID, request) })
 		} else if liveness[n.ID] == Alive {
-			work.Go(func() { _ = c.Call(ctx, n.ID, probePortsMethod, request, &reports[i]) })
+			work.Go(func() { reports[i], _ = probePortsMethod.Call(ctx, c, n.ID, request) })
 		}
 	}
 	work.Wait()

@@ -56,8 +56,8 @@ func (c *Cluster) isRunning(ctx context.Context, node ids.Node) bool {
 	var all sync.WaitGroup
 	for _, n := range c.presentNodes() {
 		all.Go(func() {
-			var h identityHolder
-			if c.Call(ctx, n.ID, "holder", identityQuery{Node: node}, &h) == nil && h.Address != "" {
+			h, err := holderMethod.Call(ctx, c, n.ID, identityQuery{Node: node})
+			if err == nil && h.Address != "" {
 				found.Store(true)
 				cancel()
 			}

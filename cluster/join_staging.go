@@ -54,7 +54,7 @@ const queryTimeout = 3 * time.Second
 // QueryPeers calls an RPC method on the cluster's nodes, one after the other, and yields their responses. It uses the
 // addresses that this machine got when it joined. It is for a machine that does not run as a node yet. dir is the
 // directory in which Join has stored the identity. Nodes that do not answer, or do not know the method, are skipped.
-func QueryPeers[A any](ctx context.Context, dir, method string, in any) iter.Seq[A] {
+func QueryPeers[Q, A any](ctx context.Context, dir string, method Method[Q, A], in Q) iter.Seq[A] {
 	return func(yield func(A) bool) {
 		id, err := loadIdentity(dir)
 		if err != nil {
@@ -62,7 +62,7 @@ func QueryPeers[A any](ctx context.Context, dir, method string, in any) iter.Seq
 		}
 		for _, addr := range id.Peers {
 			var a A
-			if id.callAt(ctx, addr, method, in, &a) == nil && !yield(a) {
+			if id.callAt(ctx, addr, string(method), in, &a) == nil && !yield(a) {
 				return
 			}
 		}

@@ -25,11 +25,11 @@ func TestStagedJoin(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := slices.Collect(QueryPeers[string](t.Context(), aside, "echo", "here"))
+	text := slices.Collect(QueryPeers[string, string](t.Context(), aside, "echo", "here"))
 	if len(text) != 1 || text[0] != made.Node.String()+" here" {
 		t.Fatal(text)
 	}
-	if all := slices.Collect(QueryPeers[string](t.Context(), aside, "a newer one's", "")); len(all) > 0 {
+	if all := slices.Collect(QueryPeers[string, string](t.Context(), aside, "a newer one's", "")); len(all) > 0 {
 		t.Error("an answer to what nobody knows: ", all)
 	}
 

@@ -49,8 +49,7 @@ func (c *Cluster) hasNoLaterTerm(ctx context.Context, node ids.Node, term uint64
 		return c.raft.CurrentTerm() <= term
 	}
 
-	var theirs uint64
-	err := c.Call(ctx, node, "term", struct{}{}, &theirs)
+	theirs, err := termMethod.Call(ctx, c, node, struct{}{})
 
 	return err == nil && theirs <= term
 }

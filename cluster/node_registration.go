@@ -8,8 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"encoding/json"
-
 	"github.com/hashicorp/raft"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -113,7 +111,7 @@ func isPermanent(err error) bool {
 // sendRegistration sends e to the leader. If this node knows no leader, it sends e to the other nodes, one after the
 // other.
 func (c *Cluster) sendRegistration(ctx context.Context, e registerRequest) error {
-	err := c.CallLeader(ctx, "enter", e, nil)
+	_, err := registerMethod.CallLeader(ctx, c, e)
 	if !errors.Is(err, ErrNoLeader) {
 		return err
 	}
@@ -125,7 +123,8 @@ func (c *Cluster) sendRegistration(ctx context.Context, e registerRequest) error
 			}
 			continue
 		}
-		if err = callOnStream(ctx, conn, "enter", e, nil); err == nil || isPermanent(err) {
+		_, err = registerMethod.callOn(ctx, conn, e)
+		if err == nil || isPermanent(err) {
 			return err
 		}
 	}
@@ -163,15 +162,9 @@ func (c *Cluster) isRecorded(n catalog.Node) bool {
 	return reflect.DeepEqual(have, n)
 }
 
-func (c *Cluster) handleRegister(ctx context.Context, from ids.Node, body json.RawMessage) (any, error) {
-	var e registerRequest
-	if err := json.Unmarshal(body, &e); err != nil {
-		return nil, fmt.Errorf("%w: the call cannot be read: %w", ErrCall, err)
-	}
+func (c *Cluster) handleRegister(ctx context.Context, from ids.Node, e registerRequest) (registerResponse, error) {
 	if !c.IsLeader() {
-		var out registerResponse
-		err := c.CallLeader(ctx, "enter", e, &out)
-		return out, err
+		return registerMethod.CallLeader(ctx, c, e)
 	}
 	return c.registerNode(ctx, from, e)
 }

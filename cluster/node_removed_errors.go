@@ -26,12 +26,12 @@ func (c *Cluster) removalError(name string, pools []catalog.Pool) error {
 // removedCallerError returns the error for a call from a removed node, which may not know that it was removed.
 func (c *Cluster) removedCallerError(method string, body json.RawMessage) error {
 	switch method {
-	case "enter":
+	case string(registerMethod):
 		var e registerRequest
 		if json.Unmarshal(body, &e) == nil {
 			return c.removalError(e.Node.Name, e.Node.Pools)
 		}
-	case "rejoin":
+	case string(renewMethod):
 		var r renewRequest
 		if json.Unmarshal(body, &r) == nil {
 			return c.removalError(r.Name, nil)

@@ -184,7 +184,7 @@ func (c *Cluster) queryMembership(ctx context.Context, q membershipQuery) (membe
 		asked++
 		all.Go(func() {
 			var s text
-			s.err = c.Call(ctx, id, "membership", q, &s.membershipQuery)
+			s.membershipQuery, s.err = membershipMethod.Call(ctx, c, id, q)
 			answers <- s
 		})
 	}
@@ -203,8 +203,7 @@ func (c *Cluster) queryMembership(ctx context.Context, q membershipQuery) (membe
 // query to the leader.
 func (c *Cluster) handleMembership(ctx context.Context, _ ids.Node, q membershipQuery) (membershipQuery, error) {
 	if !c.IsLeader() {
-		err := c.CallLeader(ctx, "membership", q, &q)
-		return q, err
+		return membershipMethod.CallLeader(ctx, c, q)
 	}
 	if !c.VerifyLeader(ctx) {
 		return q, ErrNoLeader

@@ -241,8 +241,8 @@ func (c *Cluster) queryEvidence(ctx context.Context, addrs []string) (most evide
 			if err != nil {
 				return // invariant 9 asks only for the evidence of nodes that can be reached
 			}
-			var e evidence
-			if err := callOnStream(ctx, conn, "evidence", c.id.Node, &e); err != nil {
+			e, err := evidenceMethod.callOn(ctx, conn, c.id.Node)
+			if err != nil {
 				return
 			}
 			mu.Lock()
@@ -254,11 +254,7 @@ func (c *Cluster) queryEvidence(ctx context.Context, addrs []string) (most evide
 	return most
 }
 
-func (c *Cluster) handleEvidence(_ context.Context, _ ids.Node, body json.RawMessage) (any, error) {
-	var n ids.Node
-	if err := json.Unmarshal(body, &n); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrCall, err)
-	}
+func (c *Cluster) handleEvidence(_ context.Context, _ ids.Node, n ids.Node) (evidence, error) {
 	return c.transport.evidenceOf(raft.ServerID(n.String())), nil
 }
 
@@ -375,7 +371,8 @@ func (c *Cluster) requestRenewal(ctx context.Context, addrs []string, req renewR
 				err = derr
 				continue
 			}
-			if err = callOnStream(ctx, conn, "rejoin", req, &ans); err == nil || isPermanent(err) {
+			ans, err = renewMethod.callOn(ctx, conn, req)
+			if err == nil || isPermanent(err) {
 				return ans, err
 			}
 		}
@@ -405,9 +402,7 @@ func (c *Cluster) handleRenew(ctx context.Context, from ids.Node, body json.RawM
 		return nil, duplicateError(c.State().Nodes[old].Name, h.Address)
 	}
 	if !leads {
-		var ans joinResponse
-		err := c.CallLeader(ctx, "rejoin", body, &ans)
-		return ans, err
+		return renewMethod.forwardToLeader(ctx, c, body)
 	}
 	witness := c.State().Nodes[old].Witness
 	for _, body := range c.announceIdentityCommands(req, old, witness) {

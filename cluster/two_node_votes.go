@@ -79,7 +79,8 @@ func (c *Cluster) reconcileVotes() error {
 	case twonodes.MustReturnVote(st, servers, c.Self(), leads):
 		back := catalog.ReturnVote{Since: st.Votes.Since}
 		if !leads {
-			return c.CallLeader(ctx, "return-vote", back, nil)
+			_, err := returnVoteMethod.CallLeader(ctx, c, back)
+			return err
 		}
 		_, err := c.handleReturnVote(ctx, c.Self(), back)
 		return err

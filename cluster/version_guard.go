@@ -96,7 +96,7 @@ func (c *Cluster) refuseIfTooOld(conn net.Conn, from ids.Node) func(method strin
 	}
 	return func(method string) Handler {
 		return func(context.Context, ids.Node, json.RawMessage) (any, error) {
-			if method == "join" {
+			if method == string(joinMethod) {
 				return nil, fmt.Errorf("%w: %w", ErrToken, ErrTooOld)
 			}
 			return nil, ErrTooOld

@@ -70,7 +70,7 @@ func PrepareWebCertificate(ctx context.Context, dir string, names []string) (str
 	cert, err := id.readWebCertificate(path, names)
 	if err != nil {
 		cert, err = id.makeWebCertificate(names, func(q webSignRequest) ([]byte, error) {
-			for der := range QueryPeers[[]byte](ctx, dir, "web-certificate", q) {
+			for der := range QueryPeers(ctx, dir, webCertificateMethod, q) {
 				return der, nil
 			}
 			return nil, errNoSigner
@@ -136,7 +136,8 @@ func (c *Cluster) requestWebCertificate(q webSignRequest) (der []byte, err error
 			err = derr
 			continue
 		}
-		if err = callOnStream(ctx, conn, "web-certificate", q, &der); err == nil {
+		der, err = webCertificateMethod.callOn(ctx, conn, q)
+		if err == nil {
 			return der, nil
 		}
 	}

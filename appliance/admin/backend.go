@@ -56,6 +56,9 @@ import (
 	"github.com/pmsapp/pmsapp/target"
 )
 
+// APIMethod passes a REST call on to the node that answers it.
+const APIMethod cluster.Method[api.Call, api.Reply] = "api"
+
 // NodeControl is what a Backend needs from its node. Its methods are safe for concurrent use.
 type NodeControl interface {
 	// Tunables returns the settings that may change while the node runs, when it reads its configuration file again.
@@ -184,7 +187,8 @@ func (b *Backend) IsSelf(name string) bool {
 // Forward sends an API call to the named node, or to the leader if the name is empty, and returns the reply.
 func (b *Backend) Forward(ctx context.Context, to string, c api.Call) (reply api.Reply, err error) {
 	if to == "" {
-		if err = b.Cluster.CallLeader(ctx, "api", cluster.Attached{Request: c, Data: c.Data}, &reply); err != nil {
+		reply, err = APIMethod.CallLeaderWith(ctx, b.Cluster, c, c.Data)
+		if err != nil {
 			return reply, api.Errorf(api.ErrNoLeader, b.NoLeaderHint(), "the leader did not answer: %v", err)
 		}
 		return reply, nil
@@ -193,7 +197,8 @@ func (b *Backend) Forward(ctx context.Context, to string, c api.Call) (reply api
 	if err != nil {
 		return reply, err
 	}
-	if err = b.Cluster.Call(ctx, m.ID, "api", c, &reply); err != nil {
+	reply, err = APIMethod.Call(ctx, b.Cluster, m.ID, c)
+	if err != nil {
 		return reply, api.Errorf(api.ErrNoLeader, "", "node %s did not answer: %v", to, err)
 	}
 	return reply, nil

@@ -23,7 +23,9 @@ func (b *Backend) BackupCatalog(ctx context.Context) ([]byte, error) {
 			return nil, api.Errorf(api.ErrNoLeader, "repeat the command in a few seconds", "the leader has changed")
 		}
 	} else {
-		if err := b.Cluster.CallLeader(ctx, views.NewestIndexMethod, struct{}{}, &least); err != nil {
+		var err error
+		least, err = views.NewestIndexMethod.CallLeader(ctx, b.Cluster, struct{}{})
+		if err != nil {
 			return nil, api.Errorf(api.ErrNoLeader, "without one, stop pmsapp on the node that was up last and use "+
 				"--offline there", "there is no leader, so nobody knows the newest catalog: %v", err)
 		}

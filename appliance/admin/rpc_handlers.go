@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/access/accounts"
 	"github.com/pmsapp/pmsapp/appliance/access/auditlog"
 	"github.com/pmsapp/pmsapp/appliance/admin/luns"
+	"github.com/pmsapp/pmsapp/appliance/admin/lunverify"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/views"
@@ -20,6 +21,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/monitor"
 	"github.com/pmsapp/pmsapp/appliance/network/listening"
 	"github.com/pmsapp/pmsapp/appliance/network/replicatls"
+	"github.com/pmsapp/pmsapp/appliance/nodes"
 	"github.com/pmsapp/pmsapp/appliance/nodes/updates"
 	"github.com/pmsapp/pmsapp/appliance/storage"
 	"github.com/pmsapp/pmsapp/appliance/storage/diskencryption"
@@ -38,42 +40,42 @@ type readyFunc = func(context.Context) (*Backend, error)
 
 // RPCHandlers returns this package's handlers for the calls of other nodes, keyed by the name of the RPC method.
 func RPCHandlers(ready readyFunc) map[string]cluster.Handler {
-	all := map[string]cluster.Handler{
-		"access": calls.Handler(ready, func(b *Backend, ctx context.Context, digest []byte) (accounts.TokenLookup,
-			error) {
-			return b.accounts.HandleTokenLookup(ctx, digest)
-		}),
-		"extents":             calls.Handler(ready, (*Backend).handleExtents),
-		"identity":            handlerWithoutArgs(ready, (*Backend).OwnIdentities),
-		"health":              reportHandler(ready, (*Backend).ownMachine),
-		"keep-out":            calls.Handler(ready, (*Backend).HandleLockout),
-		"let-in":              calls.Handler(ready, (*Backend).HandleReadmit),
-		luns.RecordOpenerCall: calls.Handler(ready, (*Backend).HandleRecordOpener),
-		"presence":            handlerWithoutArgs(ready, (*Backend).LocalPresence),
-		"sessions":            reportHandler(ready, (*Backend).OwnSessions),
-		"snapshot-space": calls.Handler(ready, func(b *Backend, _ context.Context, of snapshotSpaceRequest) (int64,
-			error) {
-			return b.Replicas.FreedBy(of.Volume, of.Snapshot)
-		}),
-		"timeouts": reportHandler(ready,
-			func(b *Backend) config.Timeouts { return b.Node.Tunables().Timeouts }),
-		"trips": reportHandler(ready,
+	auditLog := partOf(ready, func(b *Backend) *auditlog.Log { return b.auditLog })
+	updateAgent := partOf(ready, func(b *Backend) *updates.Agent { return b.updateAgent })
+	tokens := partOf(ready, func(b *Backend) *accounts.Manager { return b.accounts })
+
+	all := cluster.HandlersOf(
+		calls.Bind(accounts.TokenLookupMethod, tokens, (*accounts.Manager).HandleTokenLookup),
+		calls.Bind(auditlog.CommitMethod, auditLog, (*auditlog.Log).HandleCommit),
+		calls.Bind(updates.OrderMethod, updateAgent, (*updates.Agent).HandleOrder),
+		calls.Bind(extentsMethod, ready, (*Backend).handleExtents),
+		calls.Bind(luns.LockoutMethod, ready, (*Backend).HandleLockout),
+		calls.Bind(luns.ReadmitMethod, ready, (*Backend).HandleReadmit),
+		calls.Bind(luns.RecordOpenerMethod, ready, (*Backend).HandleRecordOpener),
+		calls.Bind(views.AwaitIndexMethod, ready, (*Backend).handleAwaitIndex),
+		calls.Bind(snapshotSpaceMethod, ready,
+			func(b *Backend, _ context.Context, of snapshotSpaceRequest) (int64, error) {
+				return b.Replicas.FreedBy(of.Volume, of.Snapshot)
+			}),
+
+		bindWithoutArgs(lunverify.IdentityMethod, ready, (*Backend).OwnIdentities),
+		bindWithoutArgs(nodes.PresenceMethod, ready, (*Backend).LocalPresence),
+		bindWithoutArgs(views.NewestIndexMethod, ready, (*Backend).handleNewestIndex),
+
+		bindReport(hostpaths.ReportMethod, ready, (*Backend).ownHostPaths),
+		bindReport(luns.SessionsMethod, ready, (*Backend).OwnSessions),
+		bindReport(nodes.HealthMethod, ready, (*Backend).ownMachine),
+		bindReport(virtualMethod, ready, (*Backend).ownVirtual),
+		bindReport(waitingClientsMethod, ready, (*Backend).ownWaitingClients),
+		bindReport(waitingHostsMethod, ready, (*Backend).ownWaitingHosts),
+		bindReport(wasFencedMethod, ready, func(b *Backend) bool { return b.Replicas.WasFenced() }),
+		bindReport(leaderaffinity.RoundTripsMethod, ready,
 			func(b *Backend) []leaderaffinity.RoundTrip { return b.leaderMover.OwnRoundTrips() }),
-		"virtual":            reportHandler(ready, (*Backend).ownVirtual),
-		waitingHostsMethod:   reportHandler(ready, (*Backend).ownWaitingHosts),
-		wasFencedMethod:      reportHandler(ready, func(b *Backend) bool { return b.Replicas.WasFenced() }),
-		waitingClientsMethod: reportHandler(ready, (*Backend).ownWaitingClients),
-		replicatls.ReportMethod: reportHandler(ready,
+		bindReport(listening.ReportMethod, ready, func(b *Backend) listening.Report { return b.Listens() }),
+		bindReport(nodes.TimeoutsMethod, ready, func(b *Backend) config.Timeouts { return b.Node.Tunables().Timeouts }),
+		bindReport(replicatls.ReportMethod, ready,
 			func(b *Backend) replicatls.Report { return b.replicaTLS.OwnReport() }),
-		hostpaths.ReportMethod:  reportHandler(ready, (*Backend).ownHostPaths),
-		listening.ReportMethod:  reportHandler(ready, func(b *Backend) listening.Report { return b.Listens() }),
-		views.NewestIndexMethod: handlerWithoutArgs(ready, (*Backend).handleNewestIndex),
-		views.AwaitIndexMethod:  calls.Handler(ready, (*Backend).handleAwaitIndex),
-	}
-	all[auditlog.CommitMethod] = calls.Handler(partOf(ready, func(b *Backend) *auditlog.Log { return b.auditLog }),
-		(*auditlog.Log).HandleCommit)
-	all[updates.OrderMethod] = calls.Handler(partOf(ready, func(b *Backend) *updates.Agent { return b.updateAgent }),
-		(*updates.Agent).HandleOrder)
+	)
 	maps.Copy(all, monitor.RPCHandlers(partOf(ready, func(b *Backend) *monitor.Manager { return b.monitorCalls })))
 	maps.Copy(all, storage.Handlers(partOf(ready, func(b *Backend) *storage.Manager { return b.storage })))
 	maps.Copy(all, diskencryption.Handlers(partOf(ready,
@@ -93,14 +95,15 @@ func partOf[P any](ready readyFunc, get func(*Backend) P) func(context.Context) 
 	}
 }
 
-// reportHandler makes the handler for a method that has no arguments, and cannot fail.
-func reportHandler[A any](ready readyFunc, get func(*Backend) A) cluster.Handler {
-	return handlerWithoutArgs(ready, func(b *Backend, _ context.Context) (A, error) { return get(b), nil })
+// bindReport binds a method that has no arguments, and cannot fail.
+func bindReport[A any](method cluster.Method[struct{}, A], ready readyFunc, get func(*Backend) A) cluster.Binding {
+	return bindWithoutArgs(method, ready, func(b *Backend, _ context.Context) (A, error) { return get(b), nil })
 }
 
-// handlerWithoutArgs makes the handler for a method without arguments.
-func handlerWithoutArgs[A any](ready readyFunc, f func(*Backend, context.Context) (A, error)) cluster.Handler {
-	return calls.Handler(ready, func(b *Backend, ctx context.Context, _ struct{}) (A, error) { return f(b, ctx) })
+// bindWithoutArgs binds a method without arguments.
+func bindWithoutArgs[A any](method cluster.Method[struct{}, A], ready readyFunc,
+	f func(*Backend, context.Context) (A, error)) cluster.Binding {
+	return calls.Bind(method, ready, func(b *Backend, ctx context.Context, _ struct{}) (A, error) { return f(b, ctx) })
 }
 
 // nodeReports has what the nodes report about themselves. Nodes that did not respond are missing.

@@ -15,10 +15,14 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
+
+// snapshotSpaceMethod asks a node how many bytes the deletion of a snapshot would free.
+const snapshotSpaceMethod cluster.Method[snapshotSpaceRequest, int64] = "snapshot-space"
 
 // CreateSnapshots takes snapshots of the named volumes at the same instant. The id of the snapshots' group is derived
 // from the request id. So a repeated call returns the snapshots that the first one made or, if that is still in
@@ -225,8 +229,8 @@ func (b *Backend) Snapshot(ctx context.Context, volume, name string) (api.Snapsh
 	out.Readers = showReaders(st, st.Readers(x.Volume, x.ID))
 	out.Alerts = b.recentAlerts(ctx)[out.ID]
 	of := snapshotSpaceRequest{x.Volume, x.ID}
-	frees, _ := calls.CallAll[int64](ctx, b.Cluster, 2*time.Second, slices.DeleteFunc(calls.Others(b.Cluster),
-		func(n ids.Node) bool { return !catalog.HasNode(st.Volumes[x.Volume].Replicas, n) }), "snapshot-space", of)
+	frees, _ := calls.CallAll(ctx, b.Cluster, 2*time.Second, slices.DeleteFunc(calls.Others(b.Cluster),
+		func(n ids.Node) bool { return !catalog.HasNode(st.Volumes[x.Volume].Replicas, n) }), snapshotSpaceMethod, of)
 	if n, err := b.Replicas.FreedBy(of.Volume, of.Snapshot); err == nil {
 		frees[b.Cluster.Self()] = n
 	}

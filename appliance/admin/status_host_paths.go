@@ -31,7 +31,7 @@ func (b *Backend) gatherHostPaths(ctx context.Context, st *catalog.State) ([]hea
 	var work panicguard.Group
 	work.Go(func() { survey.Sessions = b.Survey(ctx) })
 	if hostpaths.NeedsReports(st) {
-		survey.Reports, _ = calls.CallStorageNodes[hostpaths.Report](ctx, b.Cluster, time.Second,
+		survey.Reports, _ = calls.CallStorageNodes(ctx, b.Cluster, time.Second,
 			hostpaths.ReportMethod)
 	}
 	work.Wait()

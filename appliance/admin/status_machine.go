@@ -12,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/appliance/network/links"
+	"github.com/pmsapp/pmsapp/appliance/nodes"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/humanize"
@@ -60,7 +61,7 @@ func (b *Backend) ownMachine() health.Machine {
 func (b *Backend) queryMachines(ctx context.Context, limit time.Duration) map[ids.Node]health.Machine {
 	opinions := b.Cluster.Liveness()
 	there := slices.DeleteFunc(calls.Others(b.Cluster), func(id ids.Node) bool { return opinions[id] == cluster.Dead })
-	all, _ := calls.CallAll[health.Machine](ctx, b.Cluster, limit, there, "health", struct{}{})
+	all, _ := calls.CallAll(ctx, b.Cluster, limit, there, nodes.HealthMethod, struct{}{})
 	now := time.Now()
 	all[b.Cluster.Self()] = b.ownMachine()
 	for id, h := range all {

@@ -10,9 +10,13 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
+
+// virtualMethod asks a node what it knows about the virtual address.
+const virtualMethod cluster.Method[struct{}, health.VirtualView] = "virtual"
 
 func (b *Backend) ownVirtual() health.VirtualView {
 	v := health.VirtualView{Portal: b.Virtual, Shares: sharesPort(b.Cluster.State().NodesByName())}
@@ -43,7 +47,7 @@ func sharesPort(nodes []catalog.Node) uint16 {
 // queryVirtual asks all storage nodes for their view of the virtual address. Nodes that do not answer within the time
 // limit are not in the result.
 func (b *Backend) queryVirtual(ctx context.Context, limit time.Duration) map[ids.Node]health.VirtualView {
-	all, _ := calls.CallStorageNodes[health.VirtualView](ctx, b.Cluster, limit, "virtual")
+	all, _ := calls.CallStorageNodes(ctx, b.Cluster, limit, virtualMethod)
 	for id, v := range all {
 		v.Outside = v.Outside || vip.IsOlderOutside(v.Fault)
 		all[id] = v

@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backup/standby"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -26,11 +27,11 @@ import (
 
 const (
 	// waitingHostsMethod is the call by which the leader asks a node who has tried to reach a suspended export.
-	waitingHostsMethod = "waiting-hosts"
+	waitingHostsMethod cluster.Method[struct{}, []string] = "waiting-hosts"
 	// waitingClientsMethod is the same for NFS clients.
-	waitingClientsMethod = "waiting-clients"
+	waitingClientsMethod cluster.Method[struct{}, []string] = "waiting-clients"
 	// wasFencedMethod asks a node whether any leader has reached it since its start.
-	wasFencedMethod = "was-fenced"
+	wasFencedMethod cluster.Method[struct{}, bool] = "was-fenced"
 	// idleFor is how long mapped LUNs and shares must be without I/O before they are demoted.
 	idleFor = 2 * time.Second
 )
@@ -210,8 +211,9 @@ func (n standbyNode) WaitingClients(ctx context.Context) []string {
 }
 
 // gatherNames returns the names that this node has, and those with which the other storage nodes answer a call.
-func (n standbyNode) gatherNames(ctx context.Context, method string, own []string) []string {
-	reported, _ := calls.CallStorageNodes[[]string](ctx, n.b.Cluster, 2*time.Second, method)
+func (n standbyNode) gatherNames(ctx context.Context, method cluster.Method[struct{}, []string],
+	own []string) []string {
+	reported, _ := calls.CallStorageNodes(ctx, n.b.Cluster, 2*time.Second, method)
 	all := slices.Concat(append(slices.Collect(maps.Values(reported)), own)...)
 	slices.Sort(all)
 	return slices.Compact(all)
@@ -222,7 +224,7 @@ func (b *Backend) ownWaitingHosts() []string { return b.WaitingHosts.Recent(time
 func (b *Backend) ownWaitingClients() []string { return b.WaitingClients.Recent(time.Now()) }
 
 func (n standbyNode) IsSiteRunning(ctx context.Context) bool {
-	wasFenced, _ := calls.CallStorageNodes[bool](ctx, n.b.Cluster, 4*time.Second, wasFencedMethod)
+	wasFenced, _ := calls.CallStorageNodes(ctx, n.b.Cluster, 4*time.Second, wasFencedMethod)
 	return slices.Contains(slices.Collect(maps.Values(wasFenced)), true)
 }
 

@@ -26,7 +26,8 @@ func newUpdates(b *Backend, s subjects) *updates.Service {
 		ShowMaintenance: func(f health.Facts) *api.Maintenance { return maintenance.Show(f, b.Cluster.CanSpareVote) },
 		Send: func(ctx context.Context, to ids.Node, o updates.Order) error {
 			if to != b.Cluster.Self() {
-				return b.Cluster.Call(ctx, to, updates.OrderMethod, o, nil)
+				_, err := updates.OrderMethod.Call(ctx, b.Cluster, to, o)
+				return err
 			}
 			_, err := s.updateAgent.HandleOrder(ctx, o)
 			return err

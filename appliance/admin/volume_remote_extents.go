@@ -5,11 +5,15 @@ import (
 	"log/slog"
 
 	"github.com/pmsapp/pmsapp/appliance/admin/luns"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/panicguard"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
+
+// extentsMethod asks the serving node which parts of a volume have data.
+const extentsMethod cluster.Method[extentsRequest, []block.Extent] = "extents"
 
 // This file is about volumes that another node than the leader serves. Only that node can read and trace them, so the
 // leader asks it.
@@ -26,10 +30,9 @@ func (b *Backend) extentDevice(ctx context.Context, v ids.Volume) (block.Device,
 	if !ok {
 		return m, nil
 	}
-	return remoteExtentDevice{m, b.Log, func(q extentsRequest) (out []block.Extent, err error) {
+	return remoteExtentDevice{m, b.Log, func(q extentsRequest) ([]block.Extent, error) {
 		q.Volume = v
-		err = b.Cluster.Call(ctx, server, "extents", q, &out)
-		return out, err
+		return extentsMethod.Call(ctx, b.Cluster, server, q)
 	}}, nil
 }
 

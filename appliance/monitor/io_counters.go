@@ -22,7 +22,7 @@ func (m *Manager) IO(ctx context.Context) (api.IO, error) {
 		return calls.IsDead(opinions, n)
 	})
 	if len(nodes) > 0 {
-		reported, _ := calls.CallAll[api.IO](ctx, m.cfg.Cluster, time.Second, nodes, rpcIO, struct{}{})
+		reported, _ := calls.CallAll(ctx, m.cfg.Cluster, time.Second, nodes, rpcIO, struct{}{})
 		m.counted.add(reported)
 	}
 	out.Volumes = m.counted.mergedWith(out)

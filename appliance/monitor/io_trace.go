@@ -45,9 +45,7 @@ func (m *Manager) Trace(ctx context.Context, name string, seconds uint64) (api.T
 	}
 	q := traceRequest{v.ID, seconds}
 	if server := m.cfg.Cluster.State().ServerOf(v); !server.IsZero() && server != m.cfg.Cluster.Self() {
-		var out api.Trace
-		err := m.cfg.Cluster.Call(ctx, server, rpcTrace, q, &out)
-		return out, err
+		return rpcTrace.Call(ctx, m.cfg.Cluster, server, q)
 	}
 	return m.traceHere(ctx, q)
 }

@@ -18,7 +18,7 @@ const supportTimeout = 20 * time.Second
 // Support collects the diagnostic files of all nodes, and returns the support bundle as a zip file. It works on any
 // node, not only on the leader.
 func (m *Manager) Support(ctx context.Context) ([]byte, error) {
-	answers, failed := calls.CallAll[[]support.Part](ctx, m.cfg.Cluster, supportTimeout, calls.Others(m.cfg.Cluster),
+	answers, failed := calls.CallAll(ctx, m.cfg.Cluster, supportTimeout, calls.Others(m.cfg.Cluster),
 		rpcSupport, struct{}{})
 	st := m.cfg.Cluster.State()
 	nodes, missing := map[string][]support.Part{m.cfg.Name: m.ownSupport(ctx)}, map[string]error{}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
-	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/nodes/shutdowndelay"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -45,9 +44,9 @@ func (m *Manager) LocalPresence(context.Context) (shutdowndelay.Presence, error)
 
 // queryPresences asks all other nodes whether they stay. This node is leaving.
 func queryPresences(ctx context.Context, c calls.Cluster) map[ids.Node]shutdowndelay.Presence {
-	all, failed := calls.CallAll[shutdowndelay.Presence](ctx, c, time.Second, calls.Others(c), "presence", struct{}{})
+	all, failed := calls.CallAll(ctx, c, time.Second, calls.Others(c), PresenceMethod, struct{}{})
 	// A node that fails this RPC but answers another RPC runs an older release.
-	older, _ := calls.CallAll[health.Machine](ctx, c, time.Second, slices.Collect(maps.Keys(failed)), "health",
+	older, _ := calls.CallAll(ctx, c, time.Second, slices.Collect(maps.Keys(failed)), HealthMethod,
 		struct{}{})
 	for id := range older {
 		all[id] = shutdowndelay.Staying

@@ -17,7 +17,7 @@ import (
 // configuredTimeouts returns the timeouts in the configuration files of the storage nodes, by the nodes' names. Nodes
 // that do not answer, and nodes of an older release, are missing.
 func (m *Manager) configuredTimeouts(ctx context.Context) map[string]config.Timeouts {
-	text, _ := calls.CallStorageNodes[config.Timeouts](ctx, m.cfg.Cluster, time.Second, "timeouts")
+	text, _ := calls.CallStorageNodes(ctx, m.cfg.Cluster, time.Second, TimeoutsMethod)
 	all := map[string]config.Timeouts{m.cfg.Name: m.cfg.Timeouts()}
 	for id, timeouts := range text {
 		all[m.cfg.Cluster.State().Nodes[id].Name] = timeouts

@@ -200,7 +200,7 @@ func explainJoinError(err error, name string) error {
 // with the machine's identity.
 func adoptClusterSettings(ctx context.Context, dir string, p Plan, c *config.Config) error {
 	reported, known, err := queryClusterSettings(func(method string) iter.Seq[nodeResponse] {
-		return cluster.QueryPeers[nodeResponse](ctx, dir, method, struct{}{})
+		return cluster.QueryPeers(ctx, dir, cluster.Method[struct{}, nodeResponse](method), struct{}{})
 	})
 	if err != nil && p.Virtual == nil {
 		return err

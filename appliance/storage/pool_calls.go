@@ -147,7 +147,7 @@ func (m *Manager) OwnPools() []api.Pool {
 // PoolsOf asks all storage nodes about their pools. The parameter limit is the timeout; nodes that do not answer in
 // time are not in the result.
 func (m *Manager) PoolsOf(ctx context.Context, limit time.Duration) map[ids.Node][]api.Pool {
-	all, failed := calls.CallStorageNodes[[]api.Pool](ctx, m.cfg.Cluster, limit, callPools)
+	all, failed := calls.CallStorageNodes(ctx, m.cfg.Cluster, limit, callPools)
 	for id, err := range failed {
 		m.cfg.Log.Debug("a node did not report its pools", "node", id.String(), "err", err)
 	}

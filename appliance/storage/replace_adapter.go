@@ -44,7 +44,7 @@ func (n replaceAdapter) ClosePool(ctx context.Context, id ids.Node, pool ids.Poo
 	if id == n.m.cfg.Cluster.Self() {
 		did, err = n.m.closeOwnPool(ctx, pool)
 	} else {
-		err = n.m.cfg.Cluster.Call(ctx, id, callClosePool, pool, &did)
+		did, err = callClosePool.Call(ctx, n.m.cfg.Cluster, id, pool)
 	}
 	return did.Configured, err
 }

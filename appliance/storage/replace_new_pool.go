@@ -66,7 +66,7 @@ func (n replaceAdapter) callNewPool(ctx context.Context, node catalog.Node, q ne
 	if node.ID == n.m.cfg.Cluster.Self() {
 		a, err = n.m.handleNewPool(ctx, q)
 	} else {
-		reported, failed := calls.CallAll[newPoolResponse](ctx, n.m.cfg.Cluster, newPoolTimeout, []ids.Node{node.ID},
+		reported, failed := calls.CallAll(ctx, n.m.cfg.Cluster, newPoolTimeout, []ids.Node{node.ID},
 			callNewPool, q)
 		a, err = reported[node.ID], failed[node.ID]
 	}

@@ -7,38 +7,40 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/storage/disks"
 	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
 // These are the names of the calls between nodes. Nodes of other releases use them, too.
 const (
-	callClosePool = "close-pool"
-	callLUNSpace  = "lun-space"
-	callNewPool   = "new-pool"
-	callPoolClass = "pool-class"
-	callPools     = "pools"
-	callSpace     = "space"
-	callSpaceOf   = "space-of"
+	callClosePool cluster.Method[ids.Pool, closePoolResponse]        = "close-pool"
+	callLUNSpace  cluster.Method[[]lunSpace, struct{}]               = "lun-space"
+	callNewPool   cluster.Method[newPoolRequest, newPoolResponse]    = "new-pool"
+	callPoolClass cluster.Method[catalog.SetPoolClass, struct{}]     = "pool-class"
+	callPools     cluster.Method[struct{}, []api.Pool]               = "pools"
+	callSpace     cluster.Method[struct{}, []replica.SpaceUsage]     = "space"
+	callSpaceOf   cluster.Method[[]ids.Volume, []replica.SpaceUsage] = "space-of"
 )
 
 // Handlers returns the handlers for the calls of other nodes' Managers. The function ready waits until this node has
 // finished starting, and returns its Manager.
 func Handlers(ready func(context.Context) (*Manager, error)) map[string]cluster.Handler {
-	return map[string]cluster.Handler{
-		callClosePool: calls.Handler(ready, (*Manager).closeOwnPool),
-		callLUNSpace:  calls.Handler(ready, (*Manager).handleLUNSpace),
-		callNewPool:   calls.Handler(ready, (*Manager).handleNewPool),
-		callPoolClass: calls.Handler(ready, (*Manager).handleSetPoolClass),
-		callPools: calls.Handler(ready, func(m *Manager, _ context.Context, _ struct{}) ([]api.Pool, error) {
+	return cluster.HandlersOf(
+		calls.Bind(callClosePool, ready, (*Manager).closeOwnPool),
+		calls.Bind(callLUNSpace, ready, (*Manager).handleLUNSpace),
+		calls.Bind(callNewPool, ready, (*Manager).handleNewPool),
+		calls.Bind(callPoolClass, ready, (*Manager).handleSetPoolClass),
+		calls.Bind(callPools, ready, func(m *Manager, _ context.Context, _ struct{}) ([]api.Pool, error) {
 			return m.OwnPools(), nil
 		}),
-		callSpace: calls.Handler(ready, func(m *Manager, _ context.Context, _ struct{}) ([]replica.SpaceUsage, error) {
+		calls.Bind(callSpace, ready, func(m *Manager, _ context.Context, _ struct{}) ([]replica.SpaceUsage, error) {
 			return m.ownSpace(), nil
 		}),
-		callSpaceOf: calls.Handler(ready, (*Manager).measureOwnReplicas),
-		disks.RPCMethod: calls.Handler(ready, func(m *Manager, ctx context.Context, _ struct{}) ([]api.NodeDisk,
+		calls.Bind(callSpaceOf, ready, (*Manager).measureOwnReplicas),
+		calls.Bind(disks.RPCMethod, ready, func(m *Manager, ctx context.Context, _ struct{}) ([]api.NodeDisk,
 			error) {
 			return m.disks.Fresh(ctx), nil
 		}),
-	}
+	)
 }

@@ -66,7 +66,7 @@ func (m *Manager) checkThresholds(ctx context.Context, f *capacity.Thresholds) {
 	m.notifyHostsOfSpace(own)
 	for server, list := range others {
 		cctx, cancel := context.WithTimeout(ctx, time.Second)
-		if err := m.cfg.Cluster.Call(cctx, server, callLUNSpace, list, nil); err != nil {
+		if _, err := callLUNSpace.Call(cctx, m.cfg.Cluster, server, list); err != nil {
 			m.cfg.Log.Debug("a node could not be sent how full the pools are", "node", st.Nodes[server].Name,
 				"err", err)
 		}

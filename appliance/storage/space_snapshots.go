@@ -29,7 +29,7 @@ func (m *Manager) MeasureSnapshots(ctx context.Context, at catalog.Place,
 	if at.Node == m.cfg.Cluster.Self() {
 		replicas, err = m.measureOwnReplicas(ctx, volumes)
 	} else {
-		err = m.cfg.Cluster.Call(ctx, at.Node, callSpaceOf, volumes, &replicas)
+		replicas, err = callSpaceOf.Call(ctx, m.cfg.Cluster, at.Node, volumes)
 	}
 
 	pool, isKnown := m.measurePool(ctx, at)
@@ -53,7 +53,7 @@ func (m *Manager) measurePool(ctx context.Context, at catalog.Place) (pool capac
 	if at.Node == m.cfg.Cluster.Self() {
 		reported = map[ids.Node][]api.Pool{at.Node: m.OwnPools()}
 	} else {
-		reported, _ = calls.CallAll[[]api.Pool](ctx, m.cfg.Cluster, 2*time.Second, []ids.Node{at.Node}, callPools,
+		reported, _ = calls.CallAll(ctx, m.cfg.Cluster, 2*time.Second, []ids.Node{at.Node}, callPools,
 			struct{}{})
 	}
 

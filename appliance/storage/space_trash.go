@@ -58,7 +58,7 @@ func (m *Manager) Measure(ctx context.Context, volumes []catalog.Volume) capacit
 	var own []replica.SpaceUsage
 	var work panicguard.Group
 	work.Go(func() { own, _ = m.measureOwnReplicas(ctx, which) })
-	reported, _ := calls.CallAll[[]replica.SpaceUsage](ctx, m.cfg.Cluster, measureTimeout, nodes, callSpaceOf, which)
+	reported, _ := calls.CallAll(ctx, m.cfg.Cluster, measureTimeout, nodes, callSpaceOf, which)
 	work.Wait()
 	reported[m.cfg.Cluster.Self()] = own
 	for {

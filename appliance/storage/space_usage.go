@@ -72,7 +72,7 @@ func (m *Manager) spaceLoop() base.Loop {
 			return nil
 		}
 		asked = time.Now()
-		reported, _ := calls.CallStorageNodes[[]replica.SpaceUsage](ctx, m.cfg.Cluster, 5*time.Second, callSpace)
+		reported, _ := calls.CallStorageNodes(ctx, m.cfg.Cluster, 5*time.Second, callSpace)
 		reported[m.cfg.Cluster.Self()] = m.ownSpace()
 		m.clusterUsage.Store(new(capacity.UsedFrom(reported)))
 		m.volumeGrowth.note(m.cfg.Cluster.State(), m.UsedSpace())

@@ -6,7 +6,11 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/access/users"
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/cluster"
 )
+
+// TokenLookupMethod asks the leader whom the token with a digest belongs to.
+const TokenLookupMethod cluster.Method[[]byte, TokenLookup] = "access"
 
 // tokenCheckTimeout is how long the check of an access token may take.
 const tokenCheckTimeout = 2 * time.Second
@@ -69,7 +73,7 @@ func (m *Manager) Access(ctx context.Context, digest []byte) (api.Caller, error)
 	if m.Cluster.IsLeader() {
 		f, err = m.HandleTokenLookup(ctx, digest)
 	} else {
-		err = m.Cluster.CallLeader(ctx, "access", digest, &f)
+		f, err = TokenLookupMethod.CallLeader(ctx, m.Cluster, digest)
 	}
 	alone := err != nil
 	if alone && !known {

@@ -8,12 +8,13 @@ import (
 )
 
 // CommitMethod is the call by which a node sends its entries to the leader.
-const CommitMethod = "audit-entries"
+const CommitMethod cluster.Method[[]catalog.AuditSubmission, struct{}] = "audit-entries"
 
 // commit returns nil when the leader has dealt with the entries. It may be repeated, at any leader.
 func (l *Log) commit(ctx context.Context, batch []catalog.AuditSubmission) error {
 	if !l.cfg.Cluster.IsLeader() {
-		return l.cfg.Cluster.CallLeader(ctx, CommitMethod, batch, nil)
+		_, err := CommitMethod.CallLeader(ctx, l.cfg.Cluster, batch)
+		return err
 	}
 	_, err := l.HandleCommit(ctx, batch)
 	return err

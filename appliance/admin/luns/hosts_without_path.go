@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/hosts/singlepath"
@@ -22,7 +21,7 @@ func (b *Backend) Survey(ctx context.Context) singlepath.Paths {
 	alive := slices.DeleteFunc(calls.Others(b.Cluster), func(n ids.Node) bool {
 		return st.Nodes[n].Witness || opinions[n] != cluster.Alive
 	})
-	reported, _ := calls.CallAll[[]api.Session](ctx, b.Cluster, time.Second, alive, "sessions", struct{}{})
+	reported, _ := calls.CallAll(ctx, b.Cluster, time.Second, alive, SessionsMethod, struct{}{})
 	reported[b.Cluster.Self()] = b.OwnSessions()
 	return singlepath.PathsOf(b.Cluster.State(), reported)
 }

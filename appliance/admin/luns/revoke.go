@@ -128,7 +128,7 @@ func (b *Backend) lockOut(ctx context.Context, name string, p hostSet, s Service
 		return nil
 	})
 	o := lockoutRequest{ID: ids.New(), Hosts: p, Service: s}
-	if err := b.Cluster.Call(ctx, s.Node, "keep-out", o, nil); err != nil {
+	if _, err := LockoutMethod.Call(ctx, b.Cluster, s.Node, o); err != nil {
 		b.readmitRemotely(ctx, o) // the node may have locked the hosts out despite the error
 		return nil, api.Errorf(api.ErrConflict, again, "%s serves %s, and could not end the I/O of its hosts: %v",
 			b.Cluster.State().NodeName(s.Node), name, err)
@@ -163,7 +163,7 @@ func (b *Backend) readmitRemotely(ctx context.Context, o lockoutRequest) {
 	over := readmitRequest{ID: o.ID, Index: b.Cluster.State().Index}
 	serves := func() bool { return b.Cluster.IsLeader() && ServiceOf(b.Cluster.State(), o.Hosts.Volume) == o.Service }
 	retryWhileServed(ctx, b.Log, serves, func(ctx context.Context) error {
-		err := b.Cluster.Call(ctx, o.Service.Node, "let-in", over, nil)
+		_, err := ReadmitMethod.Call(ctx, b.Cluster, o.Service.Node, over)
 		if err != nil {
 			b.Log.Debug("a node could not be asked to let hosts in again", "node", o.Service.Node.String(), "err", err)
 		}

@@ -7,9 +7,16 @@ import (
 	"sync"
 
 	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
+
+// LockoutMethod asks the serving node to lock hosts out.
+const LockoutMethod cluster.Method[lockoutRequest, struct{}] = "keep-out"
+
+// ReadmitMethod asks the serving node to end a lockout.
+const ReadmitMethod cluster.Method[readmitRequest, struct{}] = "let-in"
 
 // This file is for a node to which the leader has delegated a volume. The leader asks it to lock hosts out while their
 // access is revoked: see revoke.go.

@@ -12,11 +12,15 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/target"
 )
+
+// SessionsMethod asks a node for the sessions that hosts have with it.
+const SessionsMethod cluster.Method[struct{}, []api.Session] = "sessions"
 
 func (b *Backend) OwnSessions() []api.Session {
 	all := []api.Session{}
@@ -53,7 +57,7 @@ func (b *Backend) relayOf(l target.Login) string {
 
 // ClusterSessions returns the sessions of hosts on all nodes that answer within the time limit.
 func (b *Backend) ClusterSessions(ctx context.Context, st *catalog.State, limit time.Duration) api.Sessions {
-	reported, failed := calls.CallStorageNodes[[]api.Session](ctx, b.Cluster, limit, "sessions")
+	reported, failed := calls.CallStorageNodes(ctx, b.Cluster, limit, SessionsMethod)
 	reported[b.Cluster.Self()] = b.OwnSessions()
 	return MergeSessions(st, reported, failed)
 }
@@ -141,7 +145,7 @@ func (b *Backend) loggedInInitiators(ctx context.Context, target string) (who []
 }
 
 func (b *Backend) queryInitiators(ctx context.Context, target string) (who []string, err error) {
-	reported, failed := calls.CallStorageNodes[[]api.Session](ctx, b.Cluster, 5*time.Second, "sessions")
+	reported, failed := calls.CallStorageNodes(ctx, b.Cluster, 5*time.Second, SessionsMethod)
 	for id, err := range failed {
 		if !errors.Is(err, calls.ErrOffline) {
 			return nil, api.Errorf(api.ErrConflict, "repeat the command in a few seconds",

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -13,8 +14,8 @@ import (
 )
 
 const (
-	// RecordOpenerCall asks the leader to record that a host has opened the disk behind a reused target.
-	RecordOpenerCall = "open-target"
+	// RecordOpenerMethod asks the leader to record that a host has opened the disk behind a reused target.
+	RecordOpenerMethod cluster.Method[catalog.OpenTarget, struct{}] = "open-target"
 	// recordOpenerTimeout is how long RecordOpener keeps retrying. It is below the 20 s that Linux waits for the answer
 	// to its first INQUIRY.
 	recordOpenerTimeout = 15 * time.Second
@@ -34,7 +35,7 @@ func (b *Backend) RecordOpener(disk ids.Volume, o targets.Opener, done func(erro
 			if b.Cluster.IsLeader() {
 				_, err = b.HandleRecordOpener(ctx, open)
 			} else {
-				err = b.Cluster.CallLeader(ctx, RecordOpenerCall, open, &struct{}{})
+				_, err = RecordOpenerMethod.CallLeader(ctx, b.Cluster, open)
 			}
 			return err == nil
 		})

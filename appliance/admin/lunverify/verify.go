@@ -22,6 +22,9 @@ import (
 	"github.com/pmsapp/pmsapp/target/scsi"
 )
 
+// IdentityMethod asks a node how its LUs identify themselves.
+const IdentityMethod cluster.Method[struct{}, []scsi.Identity] = "identity"
+
 // Backend answers the REST call that verifies LUNs. Its methods are safe for concurrent use.
 type Backend struct {
 	Name         string // the name of the node
@@ -58,7 +61,7 @@ func (b *Backend) VerifyLUNs(ctx context.Context) (api.Verified, error) {
 	defer cancel()
 	st := b.Cluster.State()
 	b.Views.Spread(ctx) // the latest change may be one whose call was not answered yet
-	all, failed := calls.CallStorageNodes[[]scsi.Identity](ctx, b.Cluster, verifyTimeout, "identity")
+	all, failed := calls.CallStorageNodes(ctx, b.Cluster, verifyTimeout, IdentityMethod)
 	reported := map[string][]scsi.Identity{b.Name: b.Targets.Identities()}
 	for id, units := range all {
 		reported[st.Nodes[id].Name] = units

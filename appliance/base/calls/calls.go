@@ -39,8 +39,8 @@ func Others(c Cluster) (all []ids.Node) {
 // CallAll sends a request to several nodes at once. It returns when each of them has answered, or when the time limit
 // has passed. The result failed has the errors of nodes that did not answer: they are out of reach, are still starting,
 // or are of a release that does not know the method.
-func CallAll[A any](ctx context.Context, c Cluster, limit time.Duration, to []ids.Node, method string, request any) (
-	answers map[ids.Node]A, failed map[ids.Node]error) {
+func CallAll[Q, A any](ctx context.Context, c Cluster, limit time.Duration, to []ids.Node,
+	method cluster.Method[Q, A], request Q) (answers map[ids.Node]A, failed map[ids.Node]error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	answers, failed = map[ids.Node]A{}, map[ids.Node]error{}
@@ -50,8 +50,7 @@ func CallAll[A any](ctx context.Context, c Cluster, limit time.Duration, to []id
 	)
 	for _, id := range to {
 		work.Go(func() {
-			var a A
-			err := c.Call(ctx, id, method, request, &a)
+			a, err := method.Call(ctx, c, id, request)
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -78,11 +77,10 @@ func IsDead(opinions map[ids.Node]cluster.Liveness, id ids.Node) bool {
 // CallStorageNodes sends a request to all other storage nodes. The error of a node that did not answer and counts as
 // dead is ErrOffline.
 func CallStorageNodes[A any](ctx context.Context, c Cluster, limit time.Duration,
-	method string) (answers map[ids.Node]A,
-	failed map[ids.Node]error) {
+	method cluster.Method[struct{}, A]) (answers map[ids.Node]A, failed map[ids.Node]error) {
 	opinions, nodes := c.Liveness(), c.State().Nodes
 	storage := slices.DeleteFunc(Others(c), func(id ids.Node) bool { return nodes[id].Witness })
-	answers, failed = CallAll[A](ctx, c, limit, storage, method, struct{}{})
+	answers, failed = CallAll(ctx, c, limit, storage, method, struct{}{})
 	for id := range failed {
 		if IsDead(opinions, id) {
 			failed[id] = fmt.Errorf("%s %w", nodes[id].Name, ErrOffline)
@@ -113,15 +111,15 @@ func Propose(ctx context.Context, c Cluster, cmd catalog.Command, still func() b
 	}
 }
 
-// Handler returns the handler for a call from another node. The handler calls the function ready, which waits until
-// this node has started and returns one of its components. Then it calls the given method on that component.
-func Handler[P, Q, A any](ready func(context.Context) (P, error),
-	method func(P, context.Context, Q) (A, error)) cluster.Handler {
-	return cluster.Handle(func(ctx context.Context, _ ids.Node, q Q) (a A, err error) {
+// Bind returns the Binding for a call from another node. Its handler calls the function ready, which waits until this
+// node has started and returns one of its components. Then it calls the function handle with that component.
+func Bind[P, Q, A any](method cluster.Method[Q, A], ready func(context.Context) (P, error),
+	handle func(P, context.Context, Q) (A, error)) cluster.Binding {
+	return method.Bind(func(ctx context.Context, _ ids.Node, q Q) (a A, err error) {
 		part, err := ready(ctx)
 		if err != nil {
 			return a, err
 		}
-		return method(part, ctx, q)
+		return handle(part, ctx, q)
 	})
 }

@@ -68,7 +68,7 @@ func TestAsk(t *testing.T) {
 			!errors.Is(failed[ids.Node{4}], ErrOffline) || failed[ids.Node{4}].Error() != "d does not answer" {
 			t.Error(failed)
 		}
-		responses, failed = CallAll[byte](t.Context(), f, time.Second, Others(f), "x", nil)
+		responses, failed = CallAll[any, byte](t.Context(), f, time.Second, Others(f), "x", nil)
 		if len(responses) != 2 || len(failed) != 2 {
 			t.Error(responses, failed)
 		}

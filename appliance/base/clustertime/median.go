@@ -13,6 +13,9 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
+// ClockMethod asks a node for the time of its clock.
+const ClockMethod cluster.Method[struct{}, time.Time] = "clock"
+
 // medianClock returns the time on which the nodes agree. It guards against a wrong clock on the leader. A clock that is
 // ahead does more harm than one that is behind, because the time stamps of files never go backwards by themselves.
 //
@@ -59,7 +62,7 @@ func newMedianClock(c *cluster.Cluster, log *slog.Logger) *medianClock {
 		heard: make(chan struct{}), begun: map[ids.Node]time.Time{},
 		nodes: func() []ids.Node { return calls.Others(c) },
 		others: func(ctx context.Context) (map[ids.Node]time.Time, map[ids.Node]error) {
-			return calls.CallAll[time.Time](ctx, c, clockWithin, calls.Others(c), "clock", struct{}{})
+			return calls.CallAll(ctx, c, clockWithin, calls.Others(c), ClockMethod, struct{}{})
 		}}
 }
 

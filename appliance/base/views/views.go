@@ -23,8 +23,10 @@ const (
 
 // These are the names of the methods that nodes call on each other.
 const (
-	NewestIndexMethod = "index" // asks the leader for the index of the newest state; Views.Index answers it
-	AwaitIndexMethod  = "views" // is answered when the node's views have reached an index; Views.AwaitIndex answers it
+	// NewestIndexMethod asks the leader for the index of the newest state. Views.Index answers it.
+	NewestIndexMethod cluster.Method[struct{}, uint64] = "index"
+	// AwaitIndexMethod is answered when the node's views have reached an index. Views.AwaitIndex answers it.
+	AwaitIndexMethod cluster.Method[uint64, struct{}] = "views"
 )
 
 // Cluster is the part of *cluster.Cluster that this package needs.
@@ -101,7 +103,9 @@ func (v *Views) CatchUp(ctx context.Context) {
 	if !v.cfg.Cluster.IsLeader() {
 		asking, cancel := context.WithTimeout(ctx, leaderIndexTimeout)
 		defer cancel()
-		if err := v.cfg.Cluster.CallLeader(asking, NewestIndexMethod, struct{}{}, &newest); err != nil {
+		var err error
+		newest, err = NewestIndexMethod.CallLeader(asking, v.cfg.Cluster, struct{}{})
+		if err != nil {
 			v.cfg.Log.Debug("no leader says how far the catalog is", "err", err)
 		}
 	}
@@ -142,7 +146,7 @@ func (v *Views) reachLeaderIndex(ctx context.Context) bool {
 	if v.cfg.Cluster.IsLeader() {
 		newest, err = v.Index(ctx)
 	} else {
-		err = v.cfg.Cluster.CallLeader(ctx, NewestIndexMethod, struct{}{}, &newest)
+		newest, err = NewestIndexMethod.CallLeader(ctx, v.cfg.Cluster, struct{}{})
 	}
 	return err == nil && v.cfg.Cluster.AwaitObserved(ctx, newest) == nil
 }

@@ -7,12 +7,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 // HeartbeatMethod is the name of the call between nodes that Manager.HandleHeartbeat handles.
-const HeartbeatMethod = "home"
+const HeartbeatMethod cluster.Method[Heartbeat, Report] = "home"
 
 // heartbeatInterval is how long a node delays its response to a heartbeat (long polling). So a call is nearly always in
 // progress, and the leader notices at once if the node's process exits.

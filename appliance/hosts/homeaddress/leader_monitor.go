@@ -112,7 +112,8 @@ func (w *leaderMonitor) sendHeartbeat(to ids.Node, keep bool) (r Report, err err
 		return k.HandleHeartbeat(ctx, to, b), nil
 	}
 	b.Clients = k.clients.updateFor(to)
-	if err := k.cfg.Call(ctx, to, HeartbeatMethod, b, &r); err != nil {
+	r, err = HeartbeatMethod.Call(ctx, k.cfg.Call, to, b)
+	if err != nil {
 		return Report{}, err
 	}
 	k.clients.applyUpdate(to, r.Clients)

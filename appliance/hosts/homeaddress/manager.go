@@ -14,6 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/hosts/locality"
 	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
@@ -53,7 +54,7 @@ type Config struct {
 	Cluster Cluster
 	// Call makes an RPC to another node. If the last direct call to that node has failed, it also tries by way of a
 	// third node.
-	Call      func(ctx context.Context, to ids.Node, method string, in, out any) error
+	Call      cluster.CallerFunc
 	Spread    func() // makes the other nodes learn at once what is committed
 	Targets   Targets
 	Events    interface{ Add(event.Event) }

@@ -10,9 +10,13 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/target"
 )
+
+// RoundTripsMethod asks a node for the round-trip times to its hosts.
+const RoundTripsMethod cluster.Method[struct{}, []RoundTrip] = "trips"
 
 // RoundTrip is the shortest round trip between a node and a host, on one of the host's sessions.
 type RoundTrip struct {
@@ -116,7 +120,7 @@ func (m *Mover) observeHosts(ctx context.Context, w *hostObserver) {
 	if st.MayWrite(catalog.LeaderAffinitySince) != nil {
 		return
 	}
-	configured, _ := calls.CallStorageNodes[[]RoundTrip](ctx, m.Cluster, time.Second, "trips")
+	configured, _ := calls.CallStorageNodes(ctx, m.Cluster, time.Second, RoundTripsMethod)
 	configured[m.Cluster.Self()] = m.OwnRoundTrips()
 	trips := make(map[string][]RoundTrip, len(configured))
 	for id, all := range configured {

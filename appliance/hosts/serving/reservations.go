@@ -16,6 +16,9 @@ import (
 	"github.com/pmsapp/pmsapp/target/scsi"
 )
 
+// ReserveMethod has the serving node execute a host's SCSI command.
+const ReserveMethod cluster.Method[scsi.ForwardedCommand, ForwardResult] = "reserve"
+
 // ReservationManager connects the SCSI persistent reservation commands of the LUs with the catalog, and with the node
 // that serves the volume. Its methods are safe for concurrent use.
 type ReservationManager struct {
@@ -86,10 +89,10 @@ func (r *ReservationManager) Forward(q scsi.ForwardedCommand, done func(scsi.Res
 func (r *ReservationManager) sendToServer(ctx context.Context, q scsi.ForwardedCommand) (a ForwardResult, sent bool,
 	err error) {
 	if to := otherServer(r.cluster.State(), r.cluster.Self(), q.Volume); !to.IsZero() {
-		err = r.cluster.Call(ctx, to, "reserve", q, &a)
+		a, err = ReserveMethod.Call(ctx, r.cluster, to, q)
 		return a, !isRefused(err), err
 	}
-	err = r.cluster.CallLeader(ctx, "reserve", q, &a)
+	a, err = ReserveMethod.CallLeader(ctx, r.cluster, q)
 	if errors.Is(err, cluster.ErrNotLeader) && q.DescribesUnit() {
 		// This node has become the leader since the command was forwarded.
 		a, err = r.HandleForwarded(ctx, r.cluster.Self(), q)

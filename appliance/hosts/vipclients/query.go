@@ -8,9 +8,13 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/panicguard"
 )
+
+// LastHeldMethod asks a node when the virtual address was last held.
+const LastHeldMethod cluster.Method[struct{}, LastHeld] = "address"
 
 // A node that has just started has had no report from the node with the virtual address, and the next report may take
 // seconds. If the new node had to lead meanwhile, it would mistake its predecessor, whose kernel still has the address,
@@ -75,8 +79,9 @@ func (c *Tracker) queryPeersOnce(ctx context.Context, cl calls.Cluster) bool {
 			continue
 		}
 		work.Go(func() {
-			var x LastHeld // a node of an older release does not know the method
-			if err := cl.Call(ctx, id, "address", struct{}{}, &x); err == nil && x.Known {
+			// A node of an older release does not know the method.
+			x, err := LastHeldMethod.Call(ctx, cl, id, struct{}{})
+			if err == nil && x.Known {
 				c.merge(x)
 				isKnown.Store(true)
 			}

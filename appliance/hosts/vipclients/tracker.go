@@ -13,8 +13,12 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
+
+// ReportMethod tells a node which clients are connected to the virtual address.
+const ReportMethod cluster.Method[[]vip.Connection, struct{}] = "clients"
 
 // These are the intervals of the node that has the virtual address, and reports its clients to the other nodes.
 const (
@@ -97,7 +101,7 @@ func reportToAll(ctx context.Context, cl calls.Cluster, known map[ids.Node]sentR
 			to = append(to, id)
 		}
 	}
-	_, failed := calls.CallAll[struct{}](ctx, cl, callTimeout, to, "clients", all)
+	_, failed := calls.CallAll(ctx, cl, callTimeout, to, ReportMethod, all)
 	for _, id := range to {
 		known[id] = sentReport{acknowledged: true, all: all, next: now.Add(resendInterval)}
 	}

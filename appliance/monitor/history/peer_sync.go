@@ -7,16 +7,18 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 // These are the names of the RPC calls between nodes. A node of an older release does not know them, and counts as not
 // responding.
 const (
-	AskSample = "history-sample" // handled by Recorder.Sample
-	AskFrames = "history-frames" // handled by Recorder.Frames
-	AskPoints = "history-points" // handled by Recorder.Points
+	AskSample cluster.Method[map[ids.Node]uint64, Sample] = "history-sample" // handled by Recorder.Sample
+	AskFrames cluster.Method[[]byte, [][]byte]            = "history-frames" // handled by Recorder.Frames
+	AskPoints cluster.Method[Query, api.History]          = "history-points" // handled by Recorder.Points
 )
 
 // otherStorageNodes returns the other storage nodes, always in the same order.
@@ -68,7 +70,7 @@ func (k *Recorder) Sample(_ context.Context, seen map[ids.Node]uint64) (Sample, 
 // mergeSamples fetches the samples of the other storage nodes, and merges them with this node's sample s into a frame.
 // It returns no frame if the leader does not respond, because the frame would wrongly show that hosts were idle.
 func (k *Recorder) mergeSamples(ctx context.Context, s sample) (f frame, ok bool) {
-	reported, _ := calls.CallAll[Sample](ctx, k.Cluster, requestTimeout, k.otherStorageNodes(), AskSample,
+	reported, _ := calls.CallAll(ctx, k.Cluster, requestTimeout, k.otherStorageNodes(), AskSample,
 		k.lastSerials)
 	f = frame{cluster: k.Cluster.ID(), ring: hour, entry: entry{Step: s.step, Weight: followerWeight}, samples: 1}
 	k.lastSerials = make(map[ids.Node]uint64, len(reported))
@@ -101,7 +103,7 @@ func (k *Recorder) fetchMissingFrames(ctx context.Context, round int) (frames []
 		return nil
 	}
 	node := others[round%len(others)]
-	reported, _ := calls.CallAll[[][]byte](ctx, k.Cluster, 2*requestTimeout, []ids.Node{node}, AskFrames, have)
+	reported, _ := calls.CallAll(ctx, k.Cluster, 2*requestTimeout, []ids.Node{node}, AskFrames, have)
 	for _, b := range reported[node] {
 		if f, err := parseFrame(b); err == nil {
 			frames = append(frames, f)

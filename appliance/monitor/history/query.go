@@ -101,7 +101,7 @@ func (k *Recorder) respond(ctx context.Context, q Query) (api.History, error) {
 	}
 	h, err := k.Points(ctx, q)
 	if err != nil || k.failing.Load() {
-		reported, _ := calls.CallAll[api.History](ctx, k.Cluster, 2*requestTimeout, k.otherStorageNodes(), AskPoints, q)
+		reported, _ := calls.CallAll(ctx, k.Cluster, 2*requestTimeout, k.otherStorageNodes(), AskPoints, q)
 		for _, theirs := range reported {
 			if err != nil || len(theirs.Points) >= len(h.Points) {
 				h, err = theirs, nil

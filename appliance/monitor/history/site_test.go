@@ -143,11 +143,11 @@ func (n *node) Call(ctx context.Context, to ids.Node, method string, in, out any
 			continue
 		}
 		switch method {
-		case AskSample:
+		case string(AskSample):
 			return byJSON(ctx, l.Sample, in, out)
-		case AskFrames:
+		case string(AskFrames):
 			return byJSON(ctx, l.Frames, in, out)
-		case AskPoints:
+		case string(AskPoints):
 			return byJSON(ctx, l.Points, in, out)
 		}
 	}

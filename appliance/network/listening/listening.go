@@ -9,13 +9,14 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 // ReportMethod is the name of the call between nodes that returns a node's Report.
-const ReportMethod = "listening"
+const ReportMethod cluster.Method[struct{}, Report] = "listening"
 
 const (
 	queryTimeout = time.Second     // for the answers of the nodes
@@ -47,7 +48,7 @@ func New(cfg Config) *Switch { return &Switch{cfg} }
 
 // reports returns the reports of the storage nodes that answer.
 func (s *Switch) reports(ctx context.Context) map[ids.Node]Report {
-	all, _ := calls.CallStorageNodes[Report](ctx, s.cfg.Cluster, queryTimeout, ReportMethod)
+	all, _ := calls.CallStorageNodes(ctx, s.cfg.Cluster, queryTimeout, ReportMethod)
 	all[s.cfg.Cluster.Self()] = s.cfg.OwnReport()
 	return all
 }

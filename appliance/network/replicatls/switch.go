@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -19,7 +20,7 @@ import (
 )
 
 // ReportMethod is the name of the call between nodes that Switch.OwnReport answers.
-const ReportMethod = "encryption"
+const ReportMethod cluster.Method[struct{}, Report] = "encryption"
 
 const (
 	// pollInterval is the interval at which the catalog is checked.
@@ -74,7 +75,7 @@ func (s *Switch) OwnReport() Report {
 
 // reports returns the reports of the storage nodes that answer.
 func (s *Switch) reports(ctx context.Context) map[ids.Node]Report {
-	all, _ := calls.CallStorageNodes[Report](ctx, s.cfg.Cluster, queryTimeout, ReportMethod)
+	all, _ := calls.CallStorageNodes(ctx, s.cfg.Cluster, queryTimeout, ReportMethod)
 	all[s.cfg.Cluster.Self()] = s.OwnReport()
 	return all
 }

@@ -91,11 +91,13 @@ func (c *Caller) callByAllRoutes(ctx context.Context, to ids.Node, method string
 	try(to, method, json.RawMessage(body))
 	for by := range nodes {
 		if by != self && by != to {
-			try(by, forwardMethod, envelope{Node: to, Method: method, Body: body})
+			try(by, string(forwardMethod), envelope{Node: to, Method: method, Body: body})
 		}
 	}
 	for range ways {
 		switch a := <-answers; {
+		case a.err == nil && out == nil:
+			return a.isDirect, nil
 		case a.err == nil:
 			return a.isDirect, json.Unmarshal(a.body, out)
 		case a.isDirect && errors.Is(a.err, syscall.ECONNREFUSED):

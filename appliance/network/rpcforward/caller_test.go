@@ -159,7 +159,7 @@ func TestOlderNodes(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
 		w := newNetwork(t)
 		c := NewCaller(member{w, w.nodes[0]})
-		delete(w.handlers[w.nodes[2]], forwardMethod)
+		delete(w.handlers[w.nodes[2]], string(forwardMethod))
 		w.setCut(0, 1, true)
 		w.call(t, c, "who", context.DeadlineExceeded, limit, 1)
 		w.call(t, c, "who", nil, 2*hop, 4)

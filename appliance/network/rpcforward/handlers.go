@@ -14,8 +14,10 @@ import (
 // The methods of a forwarded call. Nodes of an older release answer both with an error, so no call is forwarded through
 // them.
 const (
-	forwardMethod   = "pass-on"   // from the caller to the node in between
-	forwardedMethod = "passed-on" // from there to the node that is called
+	// forwardMethod goes from the caller to the node in between.
+	forwardMethod cluster.Method[envelope, json.RawMessage] = "pass-on"
+	// forwardedMethod goes from there to the node that is called.
+	forwardedMethod cluster.Method[envelope, json.RawMessage] = "passed-on"
 )
 
 // forwardTimeout is how long the node in between waits for an answer.
@@ -34,24 +36,35 @@ type envelope struct {
 // node can make calls.
 func Handlers(started func(context.Context) (Cluster, error),
 	methods map[string]cluster.Handler) map[string]cluster.Handler {
-	all := maps.Clone(methods)
-	all[forwardMethod] = cluster.Handle(func(ctx context.Context, from ids.Node, e envelope) (out json.RawMessage,
-		err error) {
+	forward := func(ctx context.Context, from ids.Node, e envelope) (json.RawMessage, error) {
 		ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
 		defer cancel()
+
 		c, err := started(ctx)
 		if err != nil {
 			return nil, err
 		}
-		err = c.CallIdempotent(ctx, e.Node, forwardedMethod, envelope{Node: from, Method: e.Method, Body: e.Body}, &out)
-		return out, err
-	})
-	all[forwardedMethod] = cluster.Handle(func(ctx context.Context, _ ids.Node, e envelope) (any, error) {
+
+		passedOn := envelope{Node: from, Method: e.Method, Body: e.Body}
+		return forwardedMethod.Call(ctx, cluster.CallerFunc(c.CallIdempotent), e.Node, passedOn)
+	}
+
+	answer := func(ctx context.Context, _ ids.Node, e envelope) (json.RawMessage, error) {
 		handle := methods[e.Method]
 		if handle == nil {
 			return nil, fmt.Errorf("%w: %q cannot be called by way of another node", cluster.ErrCall, e.Method)
 		}
-		return handle(ctx, e.Node, e.Body)
-	})
+
+		out, err := handle(ctx, e.Node, e.Body)
+		if err != nil {
+			return nil, err
+		}
+
+		return json.Marshal(out)
+	}
+
+	all := cluster.HandlersOf(forwardMethod.Bind(forward), forwardedMethod.Bind(answer))
+	maps.Copy(all, methods)
+
 	return all
 }

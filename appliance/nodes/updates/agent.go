@@ -11,6 +11,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/cluster"
 )
 
 // Job is one of the fixed jobs that root does for the node.
@@ -53,7 +54,7 @@ type Order struct {
 }
 
 // OrderMethod is the method of the call between nodes that carries an Order.
-const OrderMethod = "update-order"
+const OrderMethod cluster.Method[Order, struct{}] = "update-order"
 
 // errRecordChanged is returned for an order that was derived from a former record.
 var errRecordChanged = errors.New("the node's step in the update has changed meanwhile")

@@ -45,7 +45,7 @@ func (m *Manager) convert(ctx context.Context) (err error) {
 	case next.restart == c.Self():
 		_, err = m.handleConvert(ctx, nothing{})
 	case !next.restart.IsZero():
-		_, failed := calls.CallAll[nothing](ctx, c, time.Minute, []ids.Node{next.restart}, callConvert, nothing{})
+		_, failed := calls.CallAll(ctx, c, time.Minute, []ids.Node{next.restart}, callConvert, nothing{})
 		err = failed[next.restart]
 	}
 	return err

@@ -83,7 +83,7 @@ func TestAbsentNode(t *testing.T) {
 		if err := w.call(api.EncryptDisks{}); !errors.Is(err, api.ErrConflict) {
 			t.Error(err)
 		}
-		if err := w.Nodes[4].Call(t.Context(), w.Nodes[0].Self(), callGetKeys, catalog.Node{}, nil); err == nil {
+		if _, err := callGetKeys.Call(t.Context(), w.Nodes[4], w.Nodes[0].Self(), catalog.Node{}); err == nil {
 			t.Error("a removed node gets the keys")
 		}
 		w.Nodes[1].Revive()

@@ -294,7 +294,7 @@ func (p *keySync) reportToLeader(ctx context.Context) (err error) {
 	case p.cfg.Cluster.IsLeader():
 		_, err = p.handleReport(ctx, set)
 	default:
-		err = p.cfg.Cluster.CallLeader(ctx, callReport, set, nil)
+		_, err = callReport.CallLeader(ctx, p.cfg.Cluster, set)
 	}
 	return err
 }

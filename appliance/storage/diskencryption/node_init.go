@@ -68,7 +68,7 @@ func (n *NewNode) Fetch(ctx context.Context, self catalog.Node) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute) // wait out an election: the join token cannot be reused
 	defer cancel()
 	for more := true; more; more = await.Sleep(ctx, time.Second) {
-		for n.grant = range cluster.QueryPeers[keyGrant](ctx, n.Dir, callGetKeys, self) {
+		for n.grant = range cluster.QueryPeers(ctx, n.Dir, callGetKeys, self) {
 			return nil
 		}
 	}

@@ -17,12 +17,18 @@ import (
 
 // These are the calls between nodes. They always use TLS, and only nodes of the cluster may make them.
 const (
-	callGetKeys     = "disk-keys"    // returns the recovery keys, and a policy for the node in the request
-	callGiveKeys    = "disk-take"    // checks the machine, and gives it keys
-	callReport      = "disk-report"  // has the leader commit a node's catalog.NodeEncryption
-	callCheck       = "disk-check"   // tests the key servers and headers now
-	callConvert     = "disk-convert" // restarts the node to encrypt or re-encrypt its state
-	callIsOwnServer = "disk-server"  // reports whether the URL of a key server leads to the node's machine
+	// callGetKeys returns the recovery keys, and a policy for the node in the request.
+	callGetKeys cluster.Method[catalog.Node, keyGrant] = "disk-keys"
+	// callGiveKeys checks the machine, and gives it keys.
+	callGiveKeys cluster.Method[[]recoverykey.Key, string] = "disk-take"
+	// callReport has the leader commit a node's catalog.NodeEncryption.
+	callReport cluster.Method[catalog.SetNodeEncryption, nothing] = "disk-report"
+	// callCheck tests the key servers and headers now.
+	callCheck cluster.Method[nothing, nothing] = "disk-check"
+	// callConvert restarts the node to encrypt or re-encrypt its state.
+	callConvert cluster.Method[nothing, nothing] = "disk-convert"
+	// callIsOwnServer reports whether the URL of a key server leads to the node's machine.
+	callIsOwnServer cluster.Method[string, bool] = "disk-server"
 )
 
 // callTimeout is how long a node may take to respond.
@@ -39,8 +45,8 @@ type nothing = struct{}
 // Handlers returns the handlers for the calls of other nodes. The function ready waits until this node has finished
 // starting, and returns its Manager.
 func Handlers(ready func(context.Context) (*Manager, error)) map[string]cluster.Handler {
-	return map[string]cluster.Handler{
-		callGetKeys: cluster.Handle(func(ctx context.Context, from ids.Node, to catalog.Node) (keyGrant, error) {
+	return cluster.HandlersOf(
+		callGetKeys.Bind(func(ctx context.Context, from ids.Node, to catalog.Node) (keyGrant, error) {
 			m, err := ready(ctx)
 			if err != nil {
 				return keyGrant{}, err
@@ -52,12 +58,12 @@ func Handlers(ready func(context.Context) (*Manager, error)) map[string]cluster.
 			}
 			return m.handleGetKeys(ctx, to)
 		}),
-		callGiveKeys:    calls.Handler(ready, (*Manager).handleGiveKeys),
-		callReport:      calls.Handler(ready, (*Manager).handleReport),
-		callCheck:       calls.Handler(ready, (*Manager).handleCheck),
-		callConvert:     calls.Handler(ready, (*Manager).handleConvert),
-		callIsOwnServer: calls.Handler(ready, (*Manager).handleIsOwnServer),
-	}
+		calls.Bind(callGiveKeys, ready, (*Manager).handleGiveKeys),
+		calls.Bind(callReport, ready, (*Manager).handleReport),
+		calls.Bind(callCheck, ready, (*Manager).handleCheck),
+		calls.Bind(callConvert, ready, (*Manager).handleConvert),
+		calls.Bind(callIsOwnServer, ready, (*Manager).handleIsOwnServer),
+	)
 }
 
 func (m *Manager) handleGetKeys(_ context.Context, to catalog.Node) (keyGrant, error) {
@@ -99,7 +105,7 @@ func (m *Manager) handleReport(ctx context.Context, l catalog.SetNodeEncryption)
 
 // callAll sends an RPC to some nodes, and returns their responses and errors. If this node is among them, it calls the
 // handler in the parameter here directly.
-func callAll[Q, A any](ctx context.Context, c Cluster, to []catalog.Node, method string, q Q,
+func callAll[Q, A any](ctx context.Context, c Cluster, to []catalog.Node, method cluster.Method[Q, A], q Q,
 	here func(context.Context, Q) (A, error)) (map[ids.Node]A, map[ids.Node]error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -114,7 +120,7 @@ func callAll[Q, A any](ctx context.Context, c Cluster, to []catalog.Node, method
 			others = append(others, n.ID)
 		}
 	}
-	responses, failed := calls.CallAll[A](ctx, c, callTimeout, others, method, q)
+	responses, failed := calls.CallAll(ctx, c, callTimeout, others, method, q)
 	if work.Wait(); err != nil {
 		failed[c.Self()] = err
 	} else if len(others) < len(to) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/panicguard"
@@ -28,7 +29,7 @@ type Config struct {
 }
 
 // RPCMethod is the name of the RPC that returns a node's disks (Lister.Fresh).
-const RPCMethod = "disks"
+const RPCMethod cluster.Method[struct{}, []api.NodeDisk] = "disks"
 
 const (
 	// surveyMaxAge is how old a survey may be before Cached begins another one.
@@ -122,7 +123,7 @@ func (l *Lister) Disks(ctx context.Context) (api.Disks, error) {
 	var work panicguard.Group
 	work.Go(func() { own = l.Fresh(ctx) })
 	alive := slices.DeleteFunc(slices.Clone(others), func(id ids.Node) bool { return calls.IsDead(opinions, id) })
-	responses, _ := calls.CallAll[[]api.NodeDisk](ctx, c, callTimeout, alive, RPCMethod, struct{}{})
+	responses, _ := calls.CallAll(ctx, c, callTimeout, alive, RPCMethod, struct{}{})
 	work.Wait()
 	out := api.Disks{Disks: append([]api.NodeDisk{}, own...), Silent: []string{}}
 	if own == nil {

@@ -15,13 +15,14 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/hosts/singlepath"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
 // ReportMethod is the RPC that returns a node's Report. Nodes before release 0.5.0 do not know it.
-const ReportMethod = "host-paths"
+const ReportMethod cluster.Method[struct{}, Report] = "host-paths"
 
 // redirectWindow is how far a redirection and the session that it led to may be apart, by the clocks of two nodes.
 const redirectWindow = 10 * time.Second

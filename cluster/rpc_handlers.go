@@ -1,0 +1,60 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// These are the calls between nodes that this package makes and answers itself.
+const (
+	diskProbeMethod      Method[struct{}, struct{}]                 = "disk"
+	evidenceMethod       Method[ids.Node, evidence]                 = "evidence"
+	exclusionMethod      Method[exclusionNotice, exclusionResponse] = "went-on"
+	holderMethod         Method[identityQuery, identityHolder]      = "holder"
+	joinMethod           Method[joinRequest, joinResponse]          = "join"
+	keysMethod           Method[keyDelivery, []byte]                = "keys"
+	membershipMethod     Method[membershipQuery, membershipQuery]   = "membership"
+	registerMethod       Method[registerRequest, registerResponse]  = "enter"
+	renewMethod          Method[renewRequest, joinResponse]         = "rejoin"
+	returnVoteMethod     Method[catalog.ReturnVote, struct{}]       = "return-vote"
+	termMethod           Method[struct{}, uint64]                   = "term"
+	webCertificateMethod Method[webSignRequest, []byte]             = "web-certificate"
+)
+
+// handler returns the handler of a method, or nil if the method is unknown.
+func (c *Cluster) handler(method string) Handler {
+	own := []Binding{
+		// These two get the request's JSON, to forward it with the keys that only a newer leader knows.
+		{string(joinMethod), c.handleJoin},
+		{string(renewMethod), c.handleRenew},
+
+		evidenceMethod.Bind(c.handleEvidence),
+		exclusionMethod.Bind(c.handleExclusionNotice),
+		holderMethod.Bind(c.handleHolder),
+		keysMethod.Bind(c.handleKeys),
+		membershipMethod.Bind(c.handleMembership),
+		probePortsMethod.Bind(c.handleProbePorts),
+		registerMethod.Bind(c.handleRegister),
+		returnVoteMethod.Bind(c.handleReturnVote),
+		termMethod.Bind(c.handleTerm),
+		webCertificateMethod.Bind(c.handleWebCertificate),
+	}
+	for _, b := range own {
+		if b.method == method {
+			return b.handler
+		}
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	return c.handlers[method]
+}
+
+// forwardToLeader sends the leader a request in the JSON in which it has arrived.
+func (m Method[Q, A]) forwardToLeader(ctx context.Context, c *Cluster, request json.RawMessage) (A, error) {
+	return Method[json.RawMessage, A](m).CallLeader(ctx, c, request)
+}

@@ -110,10 +110,8 @@ func (s *snapshotData) Data(ctx context.Context, off, end int64, fn func(off, le
 // ReadAt reads as a host does, so it works only while the volume is served. It waits for the answer even if the
 // context ends, because the device uses the buffer until then.
 func (s *snapshotData) ReadAt(_ context.Context, b []byte, off int64) error {
-	done := make(chan error, 1)
-	s.d.Submit(&block.Request{Op: block.Read, Off: off, Len: int64(len(b)), Data: b,
-		Done: func(r *block.Request) { done <- r.Err }})
-	return lookup.ExplainSnapshotError(s.v, s.x, <-done)
+	err := block.Do(s.d, &block.Request{Op: block.Read, Off: off, Len: int64(len(b)), Data: b})
+	return lookup.ExplainSnapshotError(s.v, s.x, err)
 }
 
 // openDiskOrFile opens a snapshot for reading or, if path is not empty, that file in the snapshot of a share.

@@ -162,25 +162,18 @@ const (
 func countAllocated(ctx context.Context, dev block.Device) (sum int64, err error) {
 	window, size := int64(dataWindow), dev.Geometry().Size
 	for off := int64(0); off < size; {
-		done := make(chan *block.Request, 1)
 		n := min(window, size-off)
-		dev.Submit(&block.Request{Op: block.Map, Off: off, Len: n, Grain: dataGrain,
-			Done: func(r *block.Request) { done <- r }})
-		select {
-		case <-ctx.Done():
-			return 0, context.Cause(ctx)
-		case r := <-done:
-			if r.Err != nil {
-				return 0, r.Err
-			}
-			for _, x := range r.Extents {
-				sum += x.Len
-			}
-			if off += n; len(r.Extents) < 1024 {
-				window = min(2*window, 1<<40)
-			} else {
-				window = dataWindow
-			}
+		extents, err := block.MapExtents(ctx, dev, block.Request{Off: off, Len: n, Grain: dataGrain})
+		if err != nil {
+			return 0, err
+		}
+
+		sum += block.TotalLen(extents)
+		off += n
+		if len(extents) < 1024 {
+			window = min(2*window, 1<<40)
+		} else {
+			window = dataWindow
 		}
 	}
 	return sum, nil

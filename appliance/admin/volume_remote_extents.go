@@ -74,13 +74,5 @@ func (b *Backend) handleExtents(ctx context.Context, q extentsRequest) ([]block.
 	if m == nil {
 		return nil, luns.ErrNotServer
 	}
-	done := make(chan *block.Request, 1)
-	m.Submit(&block.Request{Op: block.Map, Off: q.Off, Len: q.Len, Grain: q.Grain, Most: q.Most,
-		Done: func(r *block.Request) { done <- r }})
-	select {
-	case r := <-done:
-		return r.Extents, r.Err
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
-	}
+	return block.MapExtents(ctx, m, block.Request{Off: q.Off, Len: q.Len, Grain: q.Grain, Most: q.Most})
 }

@@ -2,24 +2,20 @@
 package sparse
 
 import (
-	"bytes"
 	"encoding/binary"
 	"hash/crc32"
 	"iter"
+
+	"github.com/pmsapp/pmsapp/internal/block"
 )
 
 // Block is the unit in which zeros count as a hole, in bytes. Only the last block of an image may be shorter.
 const Block = 4096
 
-// IsZero tells whether all bytes are zeros.
-func IsZero(b []byte) bool {
-	return len(b) == 0 || b[0] == 0 && bytes.Equal(b[1:], b[:len(b)-1])
-}
-
 // Runs yields the longest runs of blocks in b that are not zeros, each with its offset in the image. b lies at the
 // offset off, which is a multiple of Block.
 func Runs(off int64, b []byte) iter.Seq2[int64, []byte] {
-	isHole := func(at int) bool { return IsZero(b[at:min(at+Block, len(b))]) }
+	isHole := func(at int) bool { return block.IsZero(b[at:min(at+Block, len(b))]) }
 
 	return func(yield func(int64, []byte) bool) {
 		for start := 0; start < len(b); start += Block {
@@ -49,13 +45,13 @@ func (c Checksum) With(off int64, b []byte) Checksum {
 	head := make([]byte, 8)
 
 	for at := 0; at < len(b); at += Block {
-		block := b[at:min(at+Block, len(b))]
-		if IsZero(block) {
+		part := b[at:min(at+Block, len(b))]
+		if block.IsZero(part) {
 			continue
 		}
 
 		binary.BigEndian.PutUint64(head, uint64(off)+uint64(at))
-		sum = crc32.Update(crc32.Update(sum, table, head), table, block)
+		sum = crc32.Update(crc32.Update(sum, table, head), table, part)
 	}
 
 	return Checksum(sum)

@@ -1,7 +1,6 @@
 package csi
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +10,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
+
+	"github.com/pmsapp/pmsapp/internal/block"
 )
 
 // The node service formats new volumes. Formatting a disk that has data would destroy that data. blkid alone is not a
@@ -145,7 +146,7 @@ func isBlank(d io.ReadSeeker) (bool, error) {
 	for i := range int64(samples) {
 		pieces = append(pieces, piece{size / samples * i / sector * sector, 64 << 10})
 	}
-	zeros, buf := make([]byte, 64<<10), make([]byte, 64<<10)
+	buf := make([]byte, 64<<10)
 	for _, p := range pieces {
 		if _, err := d.Seek(p.at, io.SeekStart); err != nil {
 			return false, fmt.Errorf("reading a volume: %w", err)
@@ -155,7 +156,7 @@ func isBlank(d io.ReadSeeker) (bool, error) {
 			if _, err := io.ReadFull(d, part); err != nil {
 				return false, fmt.Errorf("reading a volume: %w", err)
 			}
-			if !bytes.Equal(part, zeros[:len(part)]) {
+			if !block.IsZero(part) {
 				return false, nil
 			}
 		}

@@ -231,7 +231,7 @@ func (c *Core) mergeZerosFirst(k *chunkCopy, src int, sources slotMask) {
 			continue
 		}
 		for i := range c.slots {
-			if sources.has(i) && allZero(k.bufs[i][at:end]) {
+			if sources.has(i) && block.IsZero(k.bufs[i][at:end]) {
 				clear(want[at:end])
 				break
 			}
@@ -257,8 +257,8 @@ func (c *Core) writeDiffering(k *chunkCopy, i int, want, have []byte, known bool
 		if !differs(at) {
 			continue
 		}
-		from, zero := at, allZero(want[at:min(at+step, len(want))])
-		for at+step < len(want) && differs(at+step) && allZero(want[at+step:min(at+2*step, len(want))]) == zero &&
+		from, zero := at, block.IsZero(want[at:min(at+step, len(want))])
+		for at+step < len(want) && differs(at+step) && block.IsZero(want[at+step:min(at+2*step, len(want))]) == zero &&
 			(k.kind != reconciling || !k.reg.inUndoChunks || (k.off+int64(at+step))%undoChunkSize != 0) {
 			at += step
 		}
@@ -321,17 +321,3 @@ func (c *Core) reconcileWritten(k *chunkCopy) {
 		c.copyDone(k, nil)
 	}
 }
-
-// allZero tells whether b has only zeros.
-func allZero(b []byte) bool {
-	const n = len(zeros)
-	for len(b) > n {
-		if !bytes.Equal(b[:n], zeros[:]) {
-			return false
-		}
-		b = b[n:]
-	}
-	return bytes.Equal(b, zeros[:len(b)])
-}
-
-var zeros [4096]byte // never written

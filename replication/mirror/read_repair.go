@@ -187,7 +187,7 @@ func (c *Core) repairAnswered(k *call, o outcome) {
 		c.unlistReadable(m.at, m.blockLen(c))
 		m.step = storing
 		kind := peer.Write
-		if allZero(m.buf[:m.blockLen(c)]) {
+		if block.IsZero(m.buf[:m.blockLen(c)]) {
 			kind = peer.Zero
 		}
 		c.sendRepairCall(m, m.slot, kind)

@@ -92,8 +92,8 @@ func TestDiscardLeavesOutOnAllMembersWhatOneCannotAfford(t *testing.T) {
 	} {
 		vtime.Test(t, func(t *testing.T) {
 			b := newDiscardBench(t)
-			b.objects(1, block.DiscardUnshared, peer.Extent(first))
-			b.objects(2, block.DiscardAll, peer.Extent(second))
+			b.objects(1, block.DiscardUnshared, first)
+			b.objects(2, block.DiscardAll, second)
 
 			r := b.discard(level, 0, discardSize)
 			if !errors.Is(r.Err, want.err) || !slices.Equal(r.Extents, want.kept) {

@@ -3,6 +3,7 @@ package mirror
 import (
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
@@ -59,7 +60,7 @@ type resync struct {
 	nextWindow *window // the window after it; nil until its extents are asked for
 	active     []*chunkCopy
 
-	singleBlocks []blockRange     // blocks of chunks that no member could read as a whole; copied one by one
+	singleBlocks []block.Extent   // blocks of chunks that no member could read as a whole; copied one by one
 	unreadable   unreadableBlocks // blocks that could not be copied, because no member can read them
 	copied       int64            // bytes written to the joiner
 	began        time.Duration

@@ -211,7 +211,7 @@ func (c *Core) pumpDropMissed(rs *resync) {
 		safe = min(safe, k.off)
 	}
 	for _, p := range rs.singleBlocks {
-		safe = min(safe, p.off)
+		safe = min(safe, p.Off)
 	}
 	var list []peer.Extent
 	n, last := 0, uint32(safe/region)

@@ -197,7 +197,7 @@ func (c *Core) resyncRead(k *chunkCopy) {
 		clear(have)
 	}
 	// If space was reserved for a chunk that is all zeros, write the zeros: that frees the space again.
-	if k.kind == sealing || k.reserved && allZero(want) {
+	if k.kind == sealing || k.reserved && block.IsZero(want) {
 		known = false
 	}
 	if known && bytes.Equal(have, want) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -15,9 +16,6 @@ var ErrUnreadable = errors.New("mirror: no member can read some blocks")
 
 // errNoneReads aborts a resync at once, without copying the rest, when it needs a block that no member can read.
 var errNoneReads = fmt.Errorf("%w: %w", ErrUnreadable, peer.ErrMedium)
-
-// blockRange is one block of a chunk that no member could read as a whole. Such a chunk is copied block by block.
-type blockRange struct{ off, len int64 }
 
 // unreadableBlocks lists the blocks that a resync could not copy because no member can read them. It is also the error
 // with which that resync ends. The joiner must not become a member after such a resync: it may have stale data in these
@@ -48,7 +46,7 @@ func (c *Core) resyncChunkUnreadable(k *chunkCopy) {
 	case k.len > step:
 		for at := k.off; at < k.off+k.len; {
 			n := min(step-at%step, k.off+k.len-at)
-			rs.singleBlocks = append(rs.singleBlocks, blockRange{at, n})
+			rs.singleBlocks = append(rs.singleBlocks, block.Extent{Off: at, Len: n})
 			at += n
 		}
 	default:
@@ -69,7 +67,7 @@ func (c *Core) resyncChunkUnreadable(k *chunkCopy) {
 func (c *Core) copyNextBlock(rs *resync) {
 	p := rs.singleBlocks[0]
 	rs.singleBlocks = rs.singleBlocks[1:]
-	c.copyChunk(rs, resyncing, p.off, p.len)
+	c.copyChunk(rs, resyncing, p.Off, p.Len)
 }
 
 // reconcileChunkUnreadable is called when every member has failed to read a chunk of a dirty region. The region is

@@ -334,7 +334,7 @@ func (w *world) execute(k *wCall) {
 				delete(n.bad, (c.Off+at)/wBlock)
 				continue
 			}
-			if n.full && allZero(to) {
+			if n.full && block.IsZero(to) {
 				c.Err = peer.ErrNoSpace
 				continue
 			}
@@ -375,7 +375,7 @@ func (w *world) execute(k *wCall) {
 			break
 		}
 		for at := c.Off; at < c.Off+c.Len; at += wBlock {
-			if n.bad[at/wBlock] || !allZero(n.bytes[at:min(at+wBlock, c.Off+c.Len)]) || w.chance(5) {
+			if n.bad[at/wBlock] || !block.IsZero(n.bytes[at:min(at+wBlock, c.Off+c.Len)]) || w.chance(5) {
 				c.Extents = append(c.Extents, peer.Extent{Off: at, Len: min(wBlock, c.Off+c.Len-at)})
 			}
 		}

@@ -83,7 +83,7 @@ type RegionSeq struct {
 }
 
 // Extent is a range of bytes.
-type Extent struct{ Off, Len int64 }
+type Extent = block.Extent
 
 // Spec describes a replica. It is kept in the replica's superblock.
 type Spec struct {

@@ -8,7 +8,7 @@ import (
 )
 
 // Extent is a range of a file, in bytes.
-type Extent struct{ Off, Len int64 }
+type Extent = block.Extent
 
 // File is an open file. All methods except Close may be called concurrently.
 type File struct {
@@ -262,10 +262,10 @@ func (f *File) Extents(off, end int64, limit int) (out []Extent, err error) {
 	for unit := f.n.next(off/u, last, true); off < end && unit < last; unit = f.n.next(unit, last, true) {
 		from := max(off, unit*u)
 		if len(out) == limit-1 {
-			return append(out, Extent{from, end - from}), nil
+			return append(out, Extent{Off: from, Len: end - from}), nil
 		}
 		unit = f.n.next(unit, last, false)
-		out = append(out, Extent{from, min(end, unit*u) - from})
+		out = append(out, Extent{Off: from, Len: min(end, unit*u) - from})
 	}
 	return out, nil
 }

@@ -13,7 +13,8 @@ func TestPinRange(t *testing.T) {
 	f := created(t, fs, "/f", 2*testUnit)
 	want := bytes.Repeat([]byte{1}, testUnit/2)
 	ok(t, f.WriteAt(want, testUnit/2))
-	for _, x := range []Extent{{testUnit, testUnit}, {0, 2 * testUnit}, {2 * testUnit, testUnit}} {
+	for _, x := range []Extent{{Off: testUnit, Len: testUnit}, {Len: 2 * testUnit},
+		{Off: 2 * testUnit, Len: testUnit}} {
 		if _, has := f.PinRange(x.Off, x.Len); has {
 			t.Errorf("%v has a place", x)
 		}

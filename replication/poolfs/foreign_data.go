@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/replication/poolfs/gpt"
 )
 
@@ -84,7 +85,7 @@ func ForeignIn(b []byte) string {
 		switch _, st := readSector(s); {
 		case st != sectorCorrupt:
 		case off == 0 && isVacantBootSector(s) && systemIn(s) == "":
-		case off == blockSize-sectorSize && isZero(s[:sectorSize-4]): // the CRC of a superblock
+		case off == blockSize-sectorSize && block.IsZero(s[:sectorSize-4]): // the CRC of a superblock
 		case off < gpt.Span && gpt.IsVacant(s):
 		case off < gpt.Span && gpt.IsMBR(b):
 			return cmp.Or(systemIn(b), "a partition")
@@ -97,6 +98,6 @@ func ForeignIn(b []byte) string {
 
 func isVacantBootSector(s []byte) bool {
 	const bootCode = 440
-	return gpt.IsVacantMBR(s) && (gpt.IsMBR(s) || isZero(s[:bootCode]) || bytes.HasPrefix(s, []byte(magic)) ||
+	return gpt.IsVacantMBR(s) && (gpt.IsMBR(s) || block.IsZero(s[:bootCode]) || bytes.HasPrefix(s, []byte(magic)) ||
 		bytes.HasPrefix(s, []byte(partitionMarker)))
 }

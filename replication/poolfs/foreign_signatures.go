@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/pmsapp/pmsapp/internal/disksignature"
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/replication/poolfs/gpt"
 )
 
@@ -18,7 +19,7 @@ func signature(b []byte) string {
 		return system
 	case gpt.IsMBR(b): // checked late: FAT and NTFS have the boot signature, too
 		return "a partition table"
-	case !isZero(b):
+	case !block.IsZero(b):
 		return unknownData
 	}
 	return ""
@@ -37,4 +38,3 @@ func systemIn(b []byte) string {
 func hasTextAt(b []byte, at int, text string) bool {
 	return at < len(b) && bytes.HasPrefix(b[at:], []byte(text))
 }
-func isZero(b []byte) bool { return bytes.Count(b, []byte{0}) == len(b) }

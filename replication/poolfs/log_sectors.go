@@ -3,6 +3,8 @@ package poolfs
 import (
 	"encoding/binary"
 	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/block"
 )
 
 // The log is written in sectors of 512 bytes. Each has its own checksum. A crash during a write leaves whole sectors,
@@ -78,7 +80,7 @@ const (
 // readSector decodes a sector.
 func readSector(b []byte) (s sector, st sectorState) {
 	if string(b[:8]) != sectorMagic {
-		if !isZero(b) {
+		if !block.IsZero(b) {
 			return s, sectorCorrupt
 		}
 		return s, sectorBlank

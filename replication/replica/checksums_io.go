@@ -71,7 +71,7 @@ func (r *replica) readChecksums(c *peer.Call) error {
 	for at := 0; at < len(b); at += sumBlock {
 		c.Checksums = append(c.Checksums, crc32.Checksum(b[at:min(at+sumBlock, len(b))], record.Castagnoli()))
 	}
-	if record.AllZero(b) { // Earlier releases have left such units, and hosts may write zeros as data.
+	if block.IsZero(b) { // Earlier releases have left such units, and hosts may write zeros as data.
 		r.freeEmptyEnds(c.Off, c.Len)
 	}
 	return nil

@@ -7,7 +7,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/replication/peer"
-	"github.com/pmsapp/pmsapp/replication/replica/record"
 )
 
 // This file implements copy-on-write for clones: writes that cannot simply overwrite bytes, because some of these are
@@ -189,7 +188,7 @@ func (p widenedPart) appendSparse(list []widenedPart) []widenedPart {
 	}
 
 	end := p.off + p.n
-	isZero := func(at int64) bool { return record.AllZero(p.slice(at, min(end, at+peer.CloneChunk)).data) }
+	isZero := func(at int64) bool { return block.IsZero(p.slice(at, min(end, at+peer.CloneChunk)).data) }
 	for at := p.off; at < end; {
 		to, zeros := min(end, at+peer.CloneChunk), isZero(at)
 		for to < end && isZero(to) == zeros {

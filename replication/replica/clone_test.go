@@ -10,9 +10,9 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
-	"github.com/pmsapp/pmsapp/replication/replica/record"
 )
 
 // clone makes the replica of a clone that begins as a snapshot point of p's replica.
@@ -90,12 +90,12 @@ func TestClone(t *testing.T) {
 		}
 		at := int64(0)
 		for _, x := range c.ranged(peer.Extents, 0, c.spec.Size).Extents {
-			if x.Off < at || !onlyZeros(model[at:x.Off]) {
+			if x.Off < at || !block.IsZero(model[at:x.Off]) {
 				t.Fatalf("a hole has data before %d", x.Off)
 			}
 			at = x.Off + x.Len
 		}
-		if !onlyZeros(model[at:]) {
+		if !block.IsZero(model[at:]) {
 			t.Fatal("the last hole has data")
 		}
 	}
@@ -203,7 +203,7 @@ func TestGrowClone(t *testing.T) {
 	grow(c, large)
 	for range 2 {
 		c.good(0, old)
-		if b, err := c.read(int64(len(old)), 1<<20); err != nil || !record.AllZero(b) {
+		if b, err := c.read(int64(len(old)), 1<<20); err != nil || !block.IsZero(b) {
 			t.Fatal("there is something behind the end of the source:", err)
 		}
 		c.again()
@@ -308,7 +308,7 @@ func TestUnmapOfClone(t *testing.T) {
 	}
 	for range 2 {
 		c.good(0, old)
-		if b, err := c.read(1<<20, 1<<20); err != nil || !record.AllZero(b) {
+		if b, err := c.read(1<<20, 1<<20); err != nil || !block.IsZero(b) {
 			t.Fatal("bytes that nobody has written:", err)
 		}
 		c.again()

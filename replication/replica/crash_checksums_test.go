@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica/intent"
-	"github.com/pmsapp/pmsapp/replication/replica/record"
 )
 
 // raw lets the function change alter the bytes of one block in the file of a replica's data, without any checks. It
@@ -69,7 +69,7 @@ func (m *machine) damage(v *volume, index int) error {
 		return nil // the block is a hole
 	}
 	r := m.node.pools[0].find(v.spec.Volume)
-	if record.AllZero(was) || r.brokenErr() != nil || r.sums.IsDisabled() ||
+	if block.IsZero(was) || r.brokenErr() != nil || r.sums.IsDisabled() ||
 		r.allocation != nil && !r.allocation.holdsRange(int64(index)*sumBlock, sumBlock) { // nobody reads it
 		return nil
 	}
@@ -104,7 +104,7 @@ func (m *machine) damage(v *volume, index int) error {
 	found := false
 	for _, x := range m.call(peer.Command{Kind: peer.Extents, Volume: v.spec.Volume, Len: v.spec.Size}).Extents {
 		found = found || x.Off <= int64(index)*sumBlock && x.Off+x.Len >= int64(index+1)*sumBlock ||
-			!record.AllZero(bad)
+			!block.IsZero(bad)
 	}
 	if !found && !m.d.dead() {
 		return fmt.Errorf("block %d was lost, and passes for a hole", index)

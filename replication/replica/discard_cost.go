@@ -25,7 +25,7 @@ func (r *replica) readDiscardCost(c *peer.Call) error {
 
 	out := newExtentList(c.Off+c.Len, 0, 0)
 	for _, x := range kept {
-		out.add(peer.Extent(x))
+		out.add(x)
 	}
 
 	c.Extents = out.list

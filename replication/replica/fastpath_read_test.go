@@ -16,7 +16,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica/checksum"
-	"github.com/pmsapp/pmsapp/replication/replica/record"
 )
 
 // hostReads returns a host's reads of 4 KiB at these offsets.
@@ -294,7 +293,7 @@ func TestFastReadOnDevice(t *testing.T) {
 	k.has(t, 0, all)
 	k.has(t, 1, all)
 	<-k.answers[2]
-	if c := k.calls[2]; c.Err != nil || !record.AllZero(c.Data) {
+	if c := k.calls[2]; c.Err != nil || !block.IsZero(c.Data) {
 		t.Error("a hole has bytes:", c.Err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica/intent"
@@ -259,7 +260,7 @@ func TestMissed(t *testing.T) {
 	h.node.Close()
 	old := bytes.Clone(raw[:len(raw)-8192])
 	for at := 0; at < len(old); at += record.SlotSector {
-		if !record.AllZero(old[at : at+record.SlotSector]) {
+		if !block.IsZero(old[at : at+record.SlotSector]) {
 			old[at+11] = 1
 		}
 	}

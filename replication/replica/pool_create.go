@@ -6,8 +6,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/replication/replica/record"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
 )
 
@@ -93,7 +93,7 @@ func isLeftover(d vfs.Disk, path, name string) (bool, error) {
 		} else if n > 0 {
 			return false, nil // createPool never makes the file with another size
 		}
-		if !record.AllZero(b) {
+		if !block.IsZero(b) {
 			return lost()
 		}
 		return true, nil

@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
-	"github.com/pmsapp/pmsapp/replication/replica/record"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
 	"github.com/pmsapp/pmsapp/replication/undo"
 )
@@ -172,7 +172,7 @@ func TestMoveResumesReshapedFiles(t *testing.T) {
 	noErr(t, k.do(peer.Command{Kind: peer.Grow, Volume: v, Spec: k.parent}))
 	noErr(t, errors.Join(k.writeIn(crasherWindows), k.crashAndStart(), k.finish()))
 	b, err := vfs.ReadBlockAt(k.d, filepath.Join(k.node.pools[1].find(v).dir, name))
-	if err != nil || !record.AllZero(b) {
+	if err != nil || !block.IsZero(b) {
 		t.Errorf("the copy has the former file (%v)", err)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica/checksum"
-	"github.com/pmsapp/pmsapp/replication/replica/record"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
 	"github.com/pmsapp/pmsapp/replication/undo"
 )
@@ -250,10 +249,10 @@ func (f *stagedFile) copyPart(x peer.Extent, first *fileDigest) error {
 		first.add(b, off)
 	}
 	if first != nil && f.name == fileData {
-		for len(b) >= blockSize && record.AllZero(b[:blockSize]) {
+		for len(b) >= blockSize && block.IsZero(b[:blockSize]) {
 			b, off = b[blockSize:], off+blockSize
 		}
-		for len(b) >= blockSize && len(b)%blockSize == 0 && record.AllZero(b[len(b)-blockSize:]) {
+		for len(b) >= blockSize && len(b)%blockSize == 0 && block.IsZero(b[len(b)-blockSize:]) {
 			b = b[:len(b)-blockSize]
 		}
 	}

@@ -21,7 +21,7 @@ type fileDigest struct{ sum atomic.Uint64 }
 func (d *fileDigest) add(b []byte, off int64) {
 	var sum uint64
 	for at := 0; at < len(b); at += blockSize {
-		if one := b[at:min(at+blockSize, len(b))]; !record.AllZero(one) {
+		if one := b[at:min(at+blockSize, len(b))]; !block.IsZero(one) {
 			// The multiplication makes each summand depend on the offset, so that blocks which have changed places are
 			// noticed.
 			x := (uint64(crc32.Checksum(one, record.Castagnoli()))<<32 | 1 ^ uint64(off+int64(at))) * 0x9e3779b97f4a7c15

@@ -34,9 +34,6 @@ func scramble(b []byte, rnd *rand.Rand) {
 	}
 }
 
-// onlyZeros is record.AllZero for many MiB. The race detector would check each word that record.AllZero reads.
-func onlyZeros(b []byte) bool { return bytes.Count(b, []byte{0}) == len(b) }
-
 // host is a machine whose node can be restarted.
 type host struct {
 	t       *testing.T
@@ -147,12 +144,12 @@ func TestReadsWhatWasWritten(t *testing.T) {
 		at := int64(0)
 		for _, x := range must(t, s, peer.Command{Kind: peer.Extents, Volume: spec.Volume, Off: 0,
 			Len: spec.Size}).Extents {
-			if x.Off < at || !onlyZeros(model[at:x.Off]) {
+			if x.Off < at || !block.IsZero(model[at:x.Off]) {
 				t.Fatalf("a hole has data before %d", x.Off)
 			}
 			at = x.Off + x.Len
 		}
-		if at > spec.Size || !onlyZeros(model[at:]) {
+		if at > spec.Size || !block.IsZero(model[at:]) {
 			t.Fatal("the last hole has data")
 		}
 	}

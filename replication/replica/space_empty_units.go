@@ -1,8 +1,8 @@
 package replica
 
 import (
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/replication/peer"
-	"github.com/pmsapp/pmsapp/replication/replica/record"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
 )
 
@@ -39,7 +39,7 @@ func (r *replica) freeEmptyUnit(off int64) {
 
 // freeEmptyBlock punches a block whose last sectors with data were just zeroed. The caller has locked it (LockEdges).
 func (r *replica) freeEmptyBlock(e *partialBlock) {
-	if record.AllZero(e.bytes) {
+	if block.IsZero(e.bytes) {
 		_ = r.data.Zero(e.index*sumBlock, int64(len(e.bytes)))
 	}
 }

@@ -188,11 +188,7 @@ func extents(a peer.Response, err error, off, n int64) ([]block.Extent, error) {
 	if errors.Is(err, block.ErrMedium) {
 		return []block.Extent{{Off: off, Len: n}}, nil
 	}
-	list := make([]block.Extent, len(a.Extents))
-	for i, x := range a.Extents {
-		list[i] = block.Extent(x)
-	}
-	return list, err
+	return a.Extents, err
 }
 
 // ErrNowhere is returned if all nodes have answered that they do not have the complete snapshot. It is a

@@ -100,7 +100,7 @@ func (d *Device) walkWithin(ctx context.Context, hold time.Duration, c peer.Comm
 		a, err := d.queryWithin(ctx, hold, c)
 		if err == nil && c.Kind == peer.SnapshotDiff && c.BasePoint.IsZero() {
 			// The response depends on the current volume, so it counts only if this node still leads (invariant 11).
-			_, err = await(d.cfg.Live, &block.Request{Op: block.Read})
+			err = block.Do(d.cfg.Live, &block.Request{Op: block.Read})
 		}
 		// ErrNowhere means here that no node has both snapshot points.
 		if exact && err != nil && !errors.Is(err, ErrNowhere) {

@@ -64,7 +64,8 @@ func (d *Device) eachDifference(ctx context.Context, live block.Device, fn func(
 	}
 	for off := size; off < end; {
 		n := min(lastWindow, end-off)
-		r, err := await(live, &block.Request{Op: block.Map, Off: off, Len: n, Grain: 1 << 20})
+		r := &block.Request{Op: block.Map, Off: off, Len: n, Grain: 1 << 20}
+		err := block.Do(live, r)
 		if err != nil {
 			return err
 		}
@@ -92,7 +93,7 @@ func (d *Device) Rollback(ctx context.Context, live block.Device, o RollbackOpti
 // awaitEarlierWrites is a barrier. Writes that hosts sent before they logged out may still be under way, and members
 // may differ where a write has failed. A Map request for the whole volume is answered only when both are settled.
 func awaitEarlierWrites(live block.Device) error {
-	_, err := await(live, &block.Request{Op: block.Map, Len: live.Geometry().Size, Grain: 1 << 20, Most: 1})
+	err := block.Do(live, &block.Request{Op: block.Map, Len: live.Geometry().Size, Grain: 1 << 20, Most: 1})
 	return err
 }
 
@@ -172,7 +173,7 @@ func (d *Device) writeBack(ctx context.Context, live block.Device, o RollbackOpt
 }
 
 func flush(live block.Device) error {
-	_, err := await(live, &block.Request{Op: block.Flush, Len: live.Geometry().Size})
+	err := block.Do(live, &block.Request{Op: block.Flush, Len: live.Geometry().Size})
 	return err
 }
 
@@ -202,7 +203,7 @@ func (d *Device) rollBackReadable(ctx context.Context, live block.Device, x bloc
 // time.
 func (d *Device) rollBackExtent(ctx context.Context, live block.Device, x block.Extent, readers chan struct{}) error {
 	if x.Off >= d.cfg.Geometry.Size {
-		_, err := await(live, &block.Request{Op: block.Zero, Off: x.Off, Len: x.Len})
+		err := block.Do(live, &block.Request{Op: block.Zero, Off: x.Off, Len: x.Len})
 		return err
 	}
 	was := block.Get(int(x.Len))
@@ -213,7 +214,7 @@ func (d *Device) rollBackExtent(ctx context.Context, live block.Device, x block.
 	if err != nil {
 		return err
 	}
-	return awaitAll(live, list)
+	return block.Do(live, list...)
 }
 
 // compare reads a range of the snapshot into the buffer `was`, and compares it with the live volume. It returns the
@@ -231,7 +232,7 @@ func (d *Device) compare(ctx context.Context, live block.Device, off int64, was 
 	}
 	is := block.Get(len(was))
 	defer block.Put(is)
-	_, err := await(live, &block.Request{Op: block.Read, Off: off, Len: int64(len(is)), Data: is})
+	err := block.Do(live, &block.Request{Op: block.Read, Off: off, Len: int64(len(is)), Data: is})
 	if errors.Is(err, block.ErrMedium) { // the volume itself cannot read all of it, so everything is written
 		return []*block.Request{{Op: block.Write, Off: off, Len: int64(len(was)), Data: was}}, nil
 	} else if err != nil {
@@ -245,7 +246,7 @@ func (d *Device) compare(ctx context.Context, live block.Device, off int64, was 
 			if bytes.Equal(was[at:end], is[at:end]) {
 				break
 			}
-			if blank := isZero(was[at:end]); at == from {
+			if blank := block.IsZero(was[at:end]); at == from {
 				zeros = blank
 			} else if blank != zeros {
 				break
@@ -263,36 +264,4 @@ func (d *Device) compare(ctx context.Context, live block.Device, off int64, was 
 		list = append(list, r)
 	}
 	return list, nil
-}
-
-func isZero(b []byte) bool {
-	for _, c := range b {
-		if c != 0 {
-			return false
-		}
-	}
-	return true
-}
-
-// await submits a request to a device, and waits for its end.
-func await(dev block.Device, r *block.Request) (*block.Request, error) {
-	return r, awaitAll(dev, []*block.Request{r})
-}
-
-// awaitAll submits requests to a device, and waits for the end of all. It returns the error of the first request in
-// the list that has failed.
-func awaitAll(dev block.Device, list []*block.Request) error {
-	var all sync.WaitGroup
-	all.Add(len(list))
-	for _, r := range list {
-		r.Done = func(*block.Request) { all.Done() }
-		dev.Submit(r)
-	}
-	all.Wait()
-	for _, r := range list {
-		if r.Err != nil {
-			return r.Err
-		}
-	}
-	return nil
 }

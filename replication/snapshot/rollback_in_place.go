@@ -107,8 +107,8 @@ func (r *inPlaceRollback) classify(ctx context.Context, differing []block.Extent
 	off, last := differing[0].Off, differing[len(differing)-1]
 	end := last.Off + last.Len
 
-	allocated, err := await(r.live, &block.Request{Op: block.Map, Off: off, Len: end - off, Grain: undoChunk})
-	if err != nil {
+	allocated := &block.Request{Op: block.Map, Off: off, Len: end - off, Grain: undoChunk}
+	if err := block.Do(r.live, allocated); err != nil {
 		return nil, nil, err
 	}
 
@@ -188,7 +188,7 @@ func (r *inPlaceRollback) writeBatch(ctx context.Context) error {
 			bytes, holes = bytes+holes[0].Len, holes[1:]
 		}
 
-		if err := errors.Join(context.Cause(ctx), awaitAll(r.live, requests)); err != nil {
+		if err := errors.Join(context.Cause(ctx), block.Do(r.live, requests...)); err != nil {
 			return err
 		}
 

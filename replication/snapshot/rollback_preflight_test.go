@@ -40,8 +40,8 @@ func TestAcceptedLossSkipsOnlyUnreadableBlocks(t *testing.T) {
 	newer := bytes.Repeat([]byte{7}, 2*blockSize)
 	copy(data[badBlock*blockSize:], newer[:blockSize])
 
-	err := awaitAll(live, []*block.Request{{Op: block.Write, Len: size, Data: data},
-		{Op: block.Write, Off: badBlock * blockSize, Len: int64(len(newer)), Data: newer}})
+	err := block.Do(live, &block.Request{Op: block.Write, Len: size, Data: data},
+		&block.Request{Op: block.Write, Off: badBlock * blockSize, Len: int64(len(newer)), Data: newer})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,7 +18,7 @@ func TestRollbackOfLarger(t *testing.T) {
 	live := blocktest.NewMemory(3*size, 512)
 	write := func(b []byte, off int64) {
 		t.Helper()
-		if _, err := await(live, &block.Request{Op: block.Write, Off: off, Len: int64(len(b)), Data: b}); err != nil {
+		if err := block.Do(live, &block.Request{Op: block.Write, Off: off, Len: int64(len(b)), Data: b}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -37,7 +37,7 @@ func TestRollbackOfLarger(t *testing.T) {
 	if err != nil || done.Load() < apart-int64(len(other)) || apart < size/2+int64(2*len(other)) {
 		t.Errorf("%d of %d bytes are done: %v", done.Load(), apart, err)
 	}
-	if !bytes.Equal(live.Bytes(0, size), data) || !isZero(live.Bytes(size, 2*size)) {
+	if !bytes.Equal(live.Bytes(0, size), data) || !block.IsZero(live.Bytes(size, 2*size)) {
 		t.Error("it is not what it was, with zeros behind")
 	}
 	write(other, 32<<10*5)

@@ -246,7 +246,7 @@ func (k *copyOperation) chunkOffset() int64 {
 func (k *copyOperation) write() {
 	r, g := &k.req, &k.ranges[0]
 	r.Op, r.Off = block.Write, g.dst+k.chunkOffset()
-	if isZero(r.Data) {
+	if block.IsZero(r.Data) {
 		r.Op, r.Data = block.Zero, nil
 	}
 	if err := k.writes.submit(g.to, r, g.hasLostDevice); err != nil {

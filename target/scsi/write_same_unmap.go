@@ -35,7 +35,7 @@ func (c *command) writeSame() (sense, bool) {
 	if len(t.DataOut) < need || t.ExpOut != int64(need) {
 		return invalidField(), true // The initiator assumes another block size than the unit has.
 	}
-	if need == 0 || isZero(t.DataOut[:bs]) {
+	if need == 0 || block.IsZero(t.DataOut[:bs]) {
 		c.submit(block.Zero, c.lba, c.n, nil, false)
 		return sense{}, false
 	}
@@ -67,20 +67,6 @@ func (c *command) submitMore() {
 		more[i].FUA = more[i].FUA || durable
 		dev.Submit(&more[i])
 	}
-}
-
-func isZero(b []byte) bool {
-	for ; len(b) >= 8; b = b[8:] {
-		if binary.NativeEndian.Uint64(b) != 0 {
-			return false
-		}
-	}
-	for _, v := range b {
-		if v != 0 {
-			return false
-		}
-	}
-	return true
 }
 
 // unmap carries out UNMAP (SBC-3 5.28). It checks all descriptors before it unmaps anything.

@@ -24,20 +24,13 @@ const (
 	mapGrain = 64 << 10
 )
 
-// submit runs requests in parallel, and waits for all of them.
-func submit(device block.Device, all ...*block.Request) (err error) {
-	done := make(chan error, len(all))
+// submit runs requests in parallel as those of a restore, and waits for all of them.
+func submit(device block.Device, all ...*block.Request) error {
 	for _, r := range all {
 		r.Owner = imagecopy.RestoreOwner{}
-		r.Done = func(r *block.Request) { done <- r.Err }
-		device.Submit(r)
 	}
 
-	for range all {
-		err = cmp.Or(err, <-done)
-	}
-
-	return err
+	return block.Do(device, all...)
 }
 
 // requestsFor splits a range into reads or writes, with aligned buffers that the caller passes to release.

@@ -1,7 +1,6 @@
 package guestfiles
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -12,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pmsapp/pmsapp/internal/block"
 )
 
 // holeSize is the unit in which zeros become holes.
@@ -82,15 +83,15 @@ func createByRename(dir *os.Root, name string, fill func(*os.File) error) error 
 
 // fill writes the content, the permissions and the time of a file.
 func (w *targetWriter) fill(f *os.File, e Entry, r io.Reader) error {
-	block := make([]byte, min(e.Size, holeSize))
+	buffer := make([]byte, min(e.Size, holeSize))
 	for at := int64(0); at < e.Size; at += holeSize {
-		b := block[:min(e.Size-at, holeSize)]
+		b := buffer[:min(e.Size-at, holeSize)]
 		if _, err := io.ReadFull(r, b); errors.Is(err, io.EOF) {
 			return io.ErrUnexpectedEOF
 		} else if err != nil {
 			return err
 		}
-		if bytes.Count(b, []byte{0}) < len(b) {
+		if !block.IsZero(b) {
 			if err := w.space.take(len(b)); err != nil {
 				return err
 			}

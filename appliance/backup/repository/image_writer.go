@@ -1,7 +1,6 @@
 package repository
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -208,7 +207,7 @@ func (b *imageBuilder) putChunks(ctx context.Context, start int64, run partList)
 		return fmt.Errorf("reading the snapshot: %w", err)
 	}
 	for i, p := range run {
-		if chunk := all[p.Start-first.Start:][:p.Length]; !isZeros(chunk) {
+		if chunk := all[p.Start-first.Start:][:p.Length]; !block.IsZero(chunk) {
 			yieldProcessor()
 			if run[i].Object, err = b.s.put(ctx, "", chunk); err != nil {
 				return err
@@ -222,8 +221,6 @@ func (b *imageBuilder) putChunks(ctx context.Context, start int64, run partList)
 // yieldProcessor calls sched_yield(2). Without it, a thread that serves a guest would often have to wait for the
 // scheduler's next tick to get this CPU, however low the priority of this process is.
 func yieldProcessor() { _, _, _ = syscall.RawSyscall(syscall.SYS_SCHED_YIELD, 0, 0, 0) }
-
-func isZeros(b []byte) bool { return len(b) == 0 || b[0] == 0 && bytes.Equal(b[1:], b[:len(b)-1]) }
 
 // read fills p, with zeros where no replica can read the snapshot (invariant 33).
 func (b *imageBuilder) read(ctx context.Context, p []byte, off int64) error {

@@ -257,7 +257,7 @@ func restores(t *testing.T, r *Repository, id string, want *model) {
 		got, bytesOf := make([]byte, x.Len), make([]byte, x.Len)
 		noError(t, m.ReadAt(t.Context(), got, x.Off))
 		noError(t, want.ReadAt(t.Context(), bytesOf, x.Off))
-		if !bytes.Equal(got, bytesOf) || isZeros(got[:min(x.Len, chunkSize(x.Off))]) {
+		if !bytes.Equal(got, bytesOf) || block.IsZero(got[:min(x.Len, chunkSize(x.Off))]) {
 			t.Fatalf("%+v differs from the snapshot, or begins with a piece of zeros", x)
 		}
 		maps.DeleteFunc(missing, func(i int64, _ uint64) bool { return i*grain >= x.Off && i*grain < x.Off+x.Len })

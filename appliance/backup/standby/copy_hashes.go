@@ -17,17 +17,8 @@ import (
 // hashReaders is how many pieces of one volume are read and hashed at a time.
 const hashReaders = 4
 
-// call submits a request, and waits for its end.
-func call(dev block.Device, r *block.Request) error {
-	done := make(chan struct{})
-	r.Done = func(*block.Request) { close(done) }
-	dev.Submit(r)
-	<-done
-	return r.Err
-}
-
 func (c *copier) readAt(_ context.Context, b []byte, off int64) error {
-	return call(c.dev, &block.Request{Op: block.Read, Off: off, Len: int64(len(b)), Data: b})
+	return block.Do(c.dev, &block.Request{Op: block.Read, Off: off, Len: int64(len(b)), Data: b})
 }
 
 // receivePieces hashes the next pieces of the volume, and gets those that differ. A new volume has no data, so its
@@ -36,7 +27,7 @@ func (c *copier) receivePieces(ctx context.Context) error {
 	size := c.v.Standby.Copy.Of.Size
 	q := api.ChangesRequest{Offset: c.Offset / pieceSize * pieceSize, End: size}
 	data := &block.Request{Op: block.Map, Off: q.Offset, Len: size - q.Offset, Grain: pieceSize, Most: maxHashes}
-	if err := call(c.dev, data); err != nil {
+	if err := block.Do(c.dev, data); err != nil {
 		return err
 	}
 	type piece struct {
@@ -61,7 +52,7 @@ func (c *copier) receivePieces(ctx context.Context) error {
 		}
 		if errors.Is(err, block.ErrMedium) {
 			p.hash, err = make([]byte, sha256.Size), nil // no data has this hash, so the primary sends the piece
-		} else if err == nil && !isZeros(b) {
+		} else if err == nil && !block.IsZero(b) {
 			sum := sha256.Sum256(b)
 			p.hash = sum[:]
 		}

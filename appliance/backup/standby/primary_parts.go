@@ -1,7 +1,6 @@
 package standby
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -184,7 +183,7 @@ func (p *queuedPart) read(ctx context.Context, d Snapshot, n Node) error {
 
 // appendBytes appends a frame for each run of data or of zeros.
 func (p *queuedPart) appendBytes(off int64, b []byte) {
-	unitIsZeros := func(at int) bool { return isZeros(b[at:min(at+zeroUnit, len(b))]) }
+	unitIsZeros := func(at int) bool { return block.IsZero(b[at:min(at+zeroUnit, len(b))]) }
 	for len(b) > 0 {
 		n, zeros := 0, unitIsZeros(0)
 		for n < len(b) && unitIsZeros(n) == zeros {
@@ -198,5 +197,3 @@ func (p *queuedPart) appendBytes(off int64, b []byte) {
 		off, b = off+int64(n), b[n:]
 	}
 }
-
-func isZeros(b []byte) bool { return b[0] == 0 && bytes.Equal(b[1:], b[:len(b)-1]) }

@@ -48,7 +48,7 @@ func (c content) write(b []byte, off, n int64) {
 		if clear(chunk[off-at:][:n]); b != nil {
 			b = b[copy(chunk[off-at:][:n], b):]
 		}
-		if c[at] = chunk; isZeros(chunk[:]) {
+		if c[at] = chunk; block.IsZero(chunk[:]) {
 			delete(c, at)
 		}
 	}
@@ -229,9 +229,9 @@ func (p simSnapshot) Rollback(_ context.Context, live block.Device, _ snapshot.R
 	for _, off := range was.differences(p.s.disks[p.x.Volume].live) {
 		r := &block.Request{Op: block.Write, Off: off, Len: chunkSize, Data: make([]byte, chunkSize)}
 		was.read(r.Data, off)
-		if err := call(live, r); err != nil {
+		if err := block.Do(live, r); err != nil {
 			return err
 		}
 	}
-	return call(live, &block.Request{Op: block.Flush})
+	return block.Do(live, &block.Request{Op: block.Flush})
 }

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/internal/diskprobe"
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/seed"
-	"github.com/pmsapp/pmsapp/internal/sparse"
 )
 
 // snapshot sends its content in parts of random numbers of sectors, and leaves out those that are zeros.
@@ -41,7 +41,7 @@ func (s *snapshot) ReadSnapshot(_ context.Context, _, _ string, off, length int6
 		}
 
 		part := s.content[off:min(off+512*(1+s.random.Int64N(20)), end)]
-		if !sparse.IsZero(part) {
+		if !block.IsZero(part) {
 			if err := fn(off, part); err != nil {
 				return off, err
 			}

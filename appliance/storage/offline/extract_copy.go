@@ -1,7 +1,6 @@
 package offline
 
 import (
-	"bytes"
 	"context"
 	"iter"
 	"os"
@@ -9,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -111,14 +111,12 @@ func (x *extraction) readBadBlock(b []byte, off int64) (reason string) {
 	return "unreadable, and replaced by zeros"
 }
 
-func isZero(block []byte) bool { return block[0] == 0 && bytes.Equal(block[1:], block[:len(block)-1]) }
-
 // writeSparse writes to a new part of a file, and leaves holes for blocks of zeros.
 func writeSparse(to *os.File, b []byte, off int64) error {
 	from := 0
 	for at := 0; at < len(b); at += blockSize {
 		end := min(at+blockSize, len(b))
-		if !isZero(b[at:end]) {
+		if !block.IsZero(b[at:end]) {
 			continue
 		}
 

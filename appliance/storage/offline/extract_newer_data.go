@@ -1,6 +1,9 @@
 package offline
 
-import "github.com/pmsapp/pmsapp/internal/filetree"
+import (
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/filetree"
+)
 
 // hasDataBeyondTree reports whether files have got extents that the saved tree lacks. Space that belongs to no file
 // reads as zeros, unless it is freed and still waits to be zeroed.
@@ -41,7 +44,7 @@ func (w *fileWriter) hasNewData(from, to int64) bool {
 			}
 
 			w.unverified = nil
-			if w.content.ReadAt(b, off) == nil && !isZero(b) {
+			if w.content.ReadAt(b, off) == nil && !block.IsZero(b) {
 				return true
 			}
 			off += int64(len(b))

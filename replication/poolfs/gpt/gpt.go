@@ -9,6 +9,8 @@ import (
 	"hash/crc32"
 	"math"
 	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/block"
 )
 
 const (
@@ -124,11 +126,11 @@ func IsVacantMBR(b []byte) bool {
 // IsVacant reports whether 512 bytes are a part of a table that gives no space to anybody else: a header, perhaps with
 // its signature erased, or entries that are empty or ours. It needs no other sector, so it also judges a torn table.
 func IsVacant(b []byte) bool {
-	if string(b[8:16]) == revision && (string(b[:8]) == signature || isZero(b[:8])) {
+	if string(b[8:16]) == revision && (string(b[:8]) == signature || block.IsZero(b[:8])) {
 		return true
 	}
 	for e := range slices.Chunk(b, entrySize) {
-		if !isZero(e) && !isOurs(e) {
+		if !block.IsZero(e) && !isOurs(e) {
 			return false
 		}
 	}
@@ -175,5 +177,3 @@ func isOurs(e []byte) bool {
 	return (first == Start/512 || first == Start/4096) &&
 		(string(e[:16]) == kind || string(e[56:56+len(name)]) == name)
 }
-
-func isZero(b []byte) bool { return bytes.Count(b, []byte{0}) == len(b) }

@@ -87,7 +87,7 @@ func decodeLeaf(b []byte, v ids.Volume, index int64, l *leaf) (blank bool, err e
 		l[i] = Unknown
 	}
 	switch {
-	case record.AllZero(b):
+	case block.IsZero(b):
 		return true, nil
 	case string(b[:8]) != magicLeaf:
 		return false, fmt.Errorf("%w: no %q", vfs.ErrCorrupt, magicLeaf[:7])

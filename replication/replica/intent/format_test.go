@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica/record"
@@ -55,7 +56,7 @@ func TestFormatsOfBitmaps(t *testing.T) {
 			136: recordtest.ID(5),
 			152: recordtest.ID(6), 168: "01010101", 176: "000000000000000a",
 			184: "000000000000000b", 192: "000000000000000c"})
-	if !record.AllZero(others.Encode()[512:]) {
+	if !block.IsZero(others.Encode()[512:]) {
 		t.Fatal("the record of the others is longer than a sector")
 	}
 	if RegionsPerBlock != 424 || record.SlotAt(3, 4) != 3*8192 || record.SlotAt(3, 5) != 3*8192+4096 ||

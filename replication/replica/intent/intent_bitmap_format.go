@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica/record"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
@@ -54,7 +55,7 @@ func encodeBitmapBlock(b []byte, index uint32, m bitmapBlock) {
 
 // decodeBitmapSlot decodes one of the two slots of a block of the write-intent bitmap.
 func decodeBitmapSlot(index uint32, b []byte) (h record.SlotHead, m bitmapBlock, err error) {
-	if record.AllZero(b) {
+	if block.IsZero(b) {
 		return h, m, nil
 	}
 	m.seqs = make([]peer.Seq, RegionsPerBlock)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica/record"
@@ -120,7 +121,7 @@ func decodeOthers(b []byte) (o OthersRecord, err error) {
 // o is an empty record with a new birth id.
 func ReadOthers(slots [2][]byte) (o OthersRecord, lost bool, err error) {
 	for i, b := range slots {
-		if record.AllZero(b[:record.SlotSector]) {
+		if block.IsZero(b[:record.SlotSector]) {
 			continue
 		}
 		s, err := decodeOthers(b)

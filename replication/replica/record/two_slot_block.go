@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
 )
 
@@ -68,13 +69,13 @@ type SlotHead struct {
 // says that no earlier sector of the slot has a higher write number. A valid slot contains sectors of one write,
 // perhaps mixed with sectors of the slot's previous write. For anything else the error is ErrCorrupt.
 func (k SectorKind) Read(index uint32, b []byte, take func(n int, newest bool, s []byte)) (h SlotHead, err error) {
-	if AllZero(b) {
+	if block.IsZero(b) {
 		return h, nil
 	}
 	var counts [SlotSectors]uint64 // the number of the write to which each sector belongs; 0: it was never written
 	for n := range counts {
 		s := b[n*SlotSector : (n+1)*SlotSector]
-		if AllZero(s) {
+		if block.IsZero(s) {
 			continue
 		}
 		if err := k.check(s, index, uint32(n)); err != nil {
@@ -151,17 +152,4 @@ func LastDurable(slots [2]SlotHead) (at int, next uint64, err error) {
 			b.Count)
 	}
 	return newer, a.Count + 1, nil
-}
-
-// AllZero reports whether b has only zeros.
-func AllZero(b []byte) bool {
-	for len(b) >= 8 && binary.NativeEndian.Uint64(b) == 0 {
-		b = b[8:]
-	}
-	for _, x := range b {
-		if x != 0 {
-			return false
-		}
-	}
-	return true
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
 )
 
@@ -72,7 +73,7 @@ func (s *TwoSlotRecord) Load(decode func([]byte) (uint64, error)) error {
 		if err := s.F.ReadAt(b, i*vfs.BlockSize); err != nil {
 			return err
 		}
-		if AllZero(b) {
+		if block.IsZero(b) {
 			continue
 		}
 		count, err := decode(b)
@@ -104,7 +105,7 @@ func (s *TwoSlotRecord) Load(decode func([]byte) (uint64, error)) error {
 // or cannot be read. In that case a corrupt block beside a blank one cannot be a torn first write.
 func (s *TwoSlotRecord) secondSlot() bool {
 	b := make([]byte, vfs.BlockSize)
-	return s.F.ReadAt(b, 0) != nil || !AllZero(b)
+	return s.F.ReadAt(b, 0) != nil || !block.IsZero(b)
 }
 
 // Write stores b as the record; the counter in b must be s.Count+1. After an error the block being written may have any

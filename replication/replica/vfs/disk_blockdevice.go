@@ -174,10 +174,5 @@ func (f blockFile) Lock() error                { return nil } // the whole devic
 func (f blockFile) Close() error               { return f.f.Close() }
 
 func (f blockFile) Extents(off, end int64) ([]peer.Extent, error) {
-	list, err := f.f.Extents(off, end, MaxExtents)
-	out := make([]peer.Extent, len(list))
-	for i, x := range list {
-		out[i] = peer.Extent(x)
-	}
-	return out, err
+	return f.f.Extents(off, end, MaxExtents)
 }

@@ -216,16 +216,12 @@ func (c *copier) flush() error {
 }
 
 // submit runs requests in parallel, and waits for all of them.
-func (c *copier) submit(all ...*block.Request) (err error) {
-	done := make(chan error, len(all))
+func (c *copier) submit(all ...*block.Request) error {
 	for _, r := range all {
-		r.Owner, r.Done = RestoreOwner{}, func(r *block.Request) { done <- r.Err }
-		c.To.Submit(r)
+		r.Owner = RestoreOwner{}
 	}
-	for range all {
-		err = cmp.Or(err, <-done)
-	}
-	if err != nil {
+
+	if err := block.Do(c.To, all...); err != nil {
 		return fmt.Errorf("%w: %w", ErrWrite, err)
 	}
 	return nil

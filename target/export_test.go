@@ -1,6 +1,7 @@
 package target
 
 import (
+	"context"
 	"net"
 	"time"
 )
@@ -73,4 +74,24 @@ func (s *Server) TakePlaces() {
 			x.control <- struct{}{}
 		}
 	}
+}
+
+// DropSessions ends the sessions for which match returns true, with the given cause. It waits until invariant 4 (dead
+// writes stay dead) holds for all their tasks. If ctx is done first, it returns the cause of ctx. A nexus must not call
+// it, because it would wait for itself; it uses Task.Drop or Login.Drop instead.
+func (s *Server) DropSessions(ctx context.Context, match func(SessionInfo) bool, cause error) error {
+	s.mu.Lock()
+	all := s.matchingSessions(func(se *session) bool { return se.opened.Load() && match(se.info()) })
+	s.mu.Unlock()
+	for _, se := range all {
+		se.drop(cause)
+	}
+	for _, se := range all {
+		select {
+		case <-se.gone:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	return nil
 }

@@ -352,23 +352,3 @@ func (s *Server) Sessions() []SessionInfo {
 	}
 	return infos
 }
-
-// DropSessions ends the sessions for which match returns true, with the given cause. It waits until invariant 4 (dead
-// writes stay dead) holds for all their tasks. If ctx is done first, it returns the cause of ctx. A nexus must not call
-// it, because it would wait for itself; it uses Task.Drop or Login.Drop instead.
-func (s *Server) DropSessions(ctx context.Context, match func(SessionInfo) bool, cause error) error {
-	s.mu.Lock()
-	all := s.matchingSessions(func(se *session) bool { return se.opened.Load() && match(se.info()) })
-	s.mu.Unlock()
-	for _, se := range all {
-		se.drop(cause)
-	}
-	for _, se := range all {
-		select {
-		case <-se.gone:
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
-	return nil
-}

@@ -217,13 +217,6 @@ func (lu *LU) setWriteProtect(on bool, by *unitAttentions) {
 // Serving tells whether the LU has a device.
 func (lu *LU) Serving() bool { return lu.state.Load().dev != nil }
 
-// InquiryChanged tells hosts that the INQUIRY data has changed.
-func (lu *LU) InquiryChanged() {
-	lu.mu.Lock()
-	defer lu.mu.Unlock()
-	lu.raiseAttention(nil, uint16(gotgt.ASC_INQUIRY_DATA_HAS_CHANGED))
-}
-
 // gotgtLU returns gotgt's description of the LU.
 func (lu *LU) gotgtLU(st *luState) *api.SCSILu {
 	g := &api.SCSILu{

@@ -294,3 +294,19 @@ func (m *fakeMirror) fence() {
 	m.fail(func(*block.Request) error { return block.ErrEnded })
 	m.release(block.ErrEnded)
 }
+
+// StandbyAll calls Standby for every volume.
+func (r *Registry) StandbyAll() {
+	r.mu.Lock()
+	served := map[ids.Volume]struct{}{}
+	for v := range r.devices {
+		served[v] = struct{}{}
+	}
+	for v := range r.holdDevices {
+		served[v] = struct{}{}
+	}
+	r.mu.Unlock()
+	for v := range served {
+		r.Standby(v)
+	}
+}

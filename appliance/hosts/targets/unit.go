@@ -177,22 +177,6 @@ func (r *Registry) standBy(v ids.Volume, goOn func(*view) bool) {
 	}
 }
 
-// StandbyAll calls Standby for every volume.
-func (r *Registry) StandbyAll() {
-	r.mu.Lock()
-	served := map[ids.Volume]struct{}{}
-	for v := range r.devices {
-		served[v] = struct{}{}
-	}
-	for v := range r.holdDevices {
-		served[v] = struct{}{}
-	}
-	r.mu.Unlock()
-	for v := range served {
-		r.Standby(v)
-	}
-}
-
 // isExported reports whether a volume has a target of its own. A target of that name is not enough: it may belong to a
 // volume whose name differs only in case. The caller holds mu.
 func (r *Registry) isExported(u *unit) bool {

@@ -3,8 +3,8 @@ package poolfs
 import (
 	"bytes"
 
-	"github.com/pmsapp/pmsapp/internal/disksignature"
 	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/disksignature"
 	"github.com/pmsapp/pmsapp/replication/poolfs/gpt"
 )
 

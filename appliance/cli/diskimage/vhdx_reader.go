@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/diskprobe"
-	"github.com/pmsapp/pmsapp/internal/sparse"
 )
 
 // These numbers are from the specification of VHDX.
@@ -96,7 +96,7 @@ func checkVHDXLog(f *file) error {
 	switch {
 	case newest == nil:
 		return badImage("%s is damaged: it has no valid header", f)
-	case !sparse.IsZero(newest[logGUID:][:16]):
+	case !block.IsZero(newest[logGUID:][:16]):
 		return badImage("%s was not closed cleanly: run Mount-VHD and Dismount-VHD on it, and copy it again", f)
 	}
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/cli/diskimage"
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/sparse"
 )
 
@@ -159,7 +160,7 @@ func (d *Download) survey(ctx context.Context, changed ranges) (s survey, err er
 	err = d.readBack(ctx, Comparing, func(off int64, piece []byte) {
 		for block := range slices.Chunk(piece, sparse.Block) {
 			isChanged := changed.contain(off)
-			if isChanged && !sparse.IsZero(block) {
+			if isChanged && !block.IsZero(block) {
 				s.changedData = s.changedData.with(off, off+int64(len(block)))
 			}
 

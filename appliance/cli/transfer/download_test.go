@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/pmsapp/pmsapp/internal/diskprobe"
 	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/diskprobe"
 	"github.com/pmsapp/pmsapp/internal/seed"
 )
 

@@ -47,7 +47,7 @@ func (b RecordTokenUse) apply(s *State, _ Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (b RenewAPIToken) apply(s *State, _ Command) (Result, error) {
+func (b RenewAPIToken) apply(s *State, c Command) (Result, error) {
 	i := slices.IndexFunc(s.APITokens, func(a APIToken) bool { return a.Name == b.Name && a.User == "" })
 	if i < 0 {
 		return Result{}, ErrNoAPIToken
@@ -55,6 +55,7 @@ func (b RenewAPIToken) apply(s *State, _ Command) (Result, error) {
 
 	s.APITokens = slices.Clone(s.APITokens)
 	s.APITokens[i].Expires = b.Expires
+	s.APITokens[i].Countdown = s.prolonged(Countdown{}, c.Time, b.Expires)
 
 	return Result{}, nil
 }

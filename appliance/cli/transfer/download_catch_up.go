@@ -158,21 +158,21 @@ type survey struct {
 
 func (d *Download) survey(ctx context.Context, changed ranges) (s survey, err error) {
 	err = d.readBack(ctx, Comparing, func(off int64, piece []byte) {
-		for block := range slices.Chunk(piece, sparse.Block) {
+		for content := range slices.Chunk(piece, sparse.Block) {
 			isChanged := changed.contain(off)
-			if isChanged && !block.IsZero(block) {
-				s.changedData = s.changedData.with(off, off+int64(len(block)))
+			if isChanged && !block.IsZero(content) {
+				s.changedData = s.changedData.with(off, off+int64(len(content)))
 			}
 
 			switch {
 			case off >= d.Partial.State.Offset:
 			case isChanged:
-				s.all, s.changed = s.all.With(off, block), s.changed.With(off, block)
+				s.all, s.changed = s.all.With(off, content), s.changed.With(off, content)
 			default:
-				s.all, s.unchanged = s.all.With(off, block), s.unchanged.With(off, block)
+				s.all, s.unchanged = s.all.With(off, content), s.unchanged.With(off, content)
 			}
 
-			off += int64(len(block))
+			off += int64(len(content))
 		}
 	})
 

@@ -148,7 +148,8 @@ func (c *Cluster) handleJoinProbe(ctx context.Context, _ ids.Node, request joinP
 	st := c.State()
 	digest := sha256.Sum256(request.Secret)
 	isValid := func(t catalog.JoinToken) bool {
-		return bytes.Equal(t.Digest, digest[:]) && t.Used.IsZero() && time.Now().Before(t.Expires)
+		return bytes.Equal(t.Digest, digest[:]) && t.Used.IsZero() && !t.Countdown.Over &&
+			time.Now().Before(t.Expires)
 	}
 
 	if !slices.ContainsFunc(st.JoinTokens, isValid) {

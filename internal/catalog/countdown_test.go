@@ -105,6 +105,32 @@ func TestWhatAClockDatedTooLateEndsAfterItsDuration(t *testing.T) {
 	expectEnded(true)
 }
 
+func TestRenewedTokenOutlastsItsFirstDuration(t *testing.T) {
+	m := newMachine(t)
+	m.three()
+	m.do(FinishUpgrade{To: Version})
+	m.do(IssueAPIToken{Access: APIToken{Name: "plugin", Role: "admin", Digest: make([]byte, sha256.Size), Made: m.at,
+		Expires: m.at.Add(time.Hour)}})
+
+	// The second renewal comes after the token has ended, and the third lifts its limit.
+	for _, validity := range []time.Duration{24 * time.Hour, 48 * time.Hour, 0} {
+		renewal := RenewAPIToken{Name: "plugin"}
+		if validity > 0 {
+			renewal.Expires = m.at.Add(validity)
+		}
+
+		m.do(renewal)
+		m.runFor(time.Second)
+		m.runFor(2 * time.Hour)
+
+		if m.s.APITokens[0].IsExpired(m.at) {
+			t.Errorf("expected a token that was renewed for %v to be valid after two hours", validity)
+		}
+
+		m.runFor(72 * time.Hour)
+	}
+}
+
 // A countdown that updateCountdowns does not visit would never end.
 func TestEachCountdownOfTheStateIsAdvanced(t *testing.T) {
 	want := []string{"APIToken", "Invitation", "JoinToken", "MaintenanceWindow", "Snapshot"}

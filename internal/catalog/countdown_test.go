@@ -116,6 +116,7 @@ func TestRenewedTokenOutlastsItsFirstDuration(t *testing.T) {
 	for _, validity := range []time.Duration{24 * time.Hour, 48 * time.Hour, 0} {
 		renewal := RenewAPIToken{Name: "plugin"}
 		if validity > 0 {
+			renewal.From = m.at
 			renewal.Expires = m.at.Add(validity)
 		}
 

@@ -33,6 +33,7 @@ type (
 	// never expires.
 	RenewAPIToken struct {
 		Name    string    `json:"Name"`
+		From    time.Time `json:"From,omitzero"` // the cluster's time, from which Expires was counted
 		Expires time.Time `json:"Expires,omitzero"`
 	}
 )
@@ -47,7 +48,7 @@ func (b RecordTokenUse) apply(s *State, _ Command) (Result, error) {
 	return Result{}, nil
 }
 
-func (b RenewAPIToken) apply(s *State, c Command) (Result, error) {
+func (b RenewAPIToken) apply(s *State, _ Command) (Result, error) {
 	i := slices.IndexFunc(s.APITokens, func(a APIToken) bool { return a.Name == b.Name && a.User == "" })
 	if i < 0 {
 		return Result{}, ErrNoAPIToken
@@ -55,7 +56,7 @@ func (b RenewAPIToken) apply(s *State, c Command) (Result, error) {
 
 	s.APITokens = slices.Clone(s.APITokens)
 	s.APITokens[i].Expires = b.Expires
-	s.APITokens[i].Countdown = s.prolonged(Countdown{}, c.Time, b.Expires)
+	s.APITokens[i].Countdown = s.prolonged(Countdown{}, b.From, b.Expires)
 
 	return Result{}, nil
 }

@@ -127,7 +127,8 @@ func (m *Manager) renewal(st *catalog.State, name string, seconds int64) (catalo
 
 	if seconds > 0 {
 		now, _ := m.Time.Now()
-		command.Expires = now.UTC().Truncate(time.Second).Add(time.Duration(seconds) * time.Second)
+		command.From = now.UTC().Truncate(time.Second)
+		command.Expires = command.From.Add(time.Duration(seconds) * time.Second)
 	}
 
 	return command, requests.MayWrite(st, catalog.TokenUseSince, "renewing a token")

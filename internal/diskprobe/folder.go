@@ -37,6 +37,10 @@ func newFolder(s Source, format Format) *folder {
 	f := &folder{dir: s.Dir, source: source, members: []*member{source}, byName: map[string]*member{s.Name: source}}
 	names := []string{s.Name}
 
+	if s.Link != "" {
+		f.byName[s.Link] = source
+	}
+
 	for _, file := range s.Neighbours {
 		if f.byName[file.Name] != nil {
 			continue
@@ -45,6 +49,10 @@ func newFolder(s Source, format Format) *folder {
 		m := &member{File: file, format: formatByHead(file)}
 		m.Header = readAnyHeader(file, m.format)
 		f.members, f.byName[file.Name], names = append(f.members, m), m, append(names, file.Name)
+	}
+
+	if s.Link != "" { // It comes last, so that it does not hide a file of the same name.
+		names = append(names, s.Link)
 	}
 
 	f.names = NewNames(names)

@@ -11,6 +11,9 @@ type Source struct {
 	File
 	Dir        string // the folder, as paths in advice are to begin; empty: they are relative
 	Neighbours []File // the other files of the folder, and those in its SnapshotsFolder
+	// Link is the symbolic link by which the admin has named the file, relative to the folder, or "". Snapshots may
+	// refer to the file by that name.
+	Link string
 	// IsFolderHidden says that there may be neighbours which nobody has looked for, as in a browser.
 	IsFolderHidden bool
 	IsDevice       bool

@@ -68,7 +68,7 @@ func (c *chain) load(path string, options Options) error {
 		return err
 	}
 
-	err = c.inspect(f, options)
+	err = c.inspect(f, path, options)
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -37,8 +38,9 @@ func (c *chain) explain(err error) error {
 	return err
 }
 
-// inspect begins the inspection, with the image itself and the files beside it.
-func (c *chain) inspect(f *file, options Options) (err error) {
+// inspect begins the inspection, with the image itself and the files beside it. The admin has called the image
+// named.
+func (c *chain) inspect(f *file, named string, options Options) (err error) {
 	source := diskprobe.Source{File: f.probe(), Dir: c.home, IsDevice: f.isDevice, Format: options.Format,
 		Force: options.Force}
 
@@ -47,6 +49,7 @@ func (c *chain) inspect(f *file, options Options) (err error) {
 		source.DeviceSector, _ = unix.IoctlGetInt(int(f.Fd()), unix.BLKSSZGET) // Otherwise the partitions tell.
 	} else {
 		source.Neighbours, unreadable = listNeighbours(c.home)
+		unreadable = c.addLink(&source, named, unreadable)
 	}
 
 	c.inspection, err = diskprobe.Inspect(source)
@@ -56,6 +59,35 @@ func (c *chain) inspect(f *file, options Options) (err error) {
 	}
 
 	return nil
+}
+
+// addLink adds the symbolic link by which the admin has named the image, if there is one, and the files beside that.
+// libvirt puts snapshots there, and not beside the link's target. It returns all files that this user may not read.
+func (c *chain) addLink(source *diskprobe.Source, named string, unreadable []string) []string {
+	dir, name := filepath.Split(named)
+
+	dir, resolveErr := resolve(dir + ".")
+	relative, relErr := filepath.Rel(c.home, dir)
+	link := path.Join(relative, name)
+	if resolveErr != nil || relErr != nil || link == source.Name {
+		return unreadable
+	}
+
+	source.Link = link
+
+	if dir != c.home {
+		files, others := listNeighbours(dir)
+		for _, file := range files {
+			file.Name = path.Join(relative, file.Name)
+			source.Neighbours = append(source.Neighbours, file)
+		}
+
+		for _, other := range others {
+			unreadable = append(unreadable, path.Join(relative, other))
+		}
+	}
+
+	return slices.DeleteFunc(unreadable, func(other string) bool { return other == link })
 }
 
 // listNeighbours returns the files of a guest's folder, and the names of those that this user may not read. It follows

@@ -147,6 +147,21 @@ func TestBaseOfSnapshotIsImportedOnlyOnRequest(t *testing.T) {
 	}
 }
 
+func TestSnapshotBesideALinkToTheImageIsNoticed(t *testing.T) {
+	for _, target := range []string{"data/web.img", "data/moved.img", "images/moved.img"} {
+		root := t.TempDir()
+		link := filepath.Join(root, "images", "web.img")
+		snapshot := writeFile(t, filepath.Join(root, "images", "web.snap1"), qcow2With(link, ""))
+
+		err := os.Symlink(writeFile(t, filepath.Join(root, target), "data"), link)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		wantRefusal(t, load(link, Options{}), filepath.Base(snapshot))
+	}
+}
+
 func TestOnlyNewestStateOfVMwareDiskIsImported(t *testing.T) {
 	dir := t.TempDir()
 	snapshotOf := func(parent string) string {

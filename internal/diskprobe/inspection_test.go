@@ -153,6 +153,16 @@ func TestCaveatsNameWhatAGuestWillMiss(t *testing.T) {
 	}
 }
 
+func TestCaveatsNameTheFilesThatMayHideASnapshot(t *testing.T) {
+	in, err := Inspect(Source{File: fileOf("web.img", diskWith(map[int]string{0: "XFSB"}))})
+	in.Unreadable = []string{"web.snap1"}
+
+	got := in.Caveats(SectorSize)
+	if err != nil || len(got) != 1 || !strings.Contains(got[0], "web.snap1") {
+		t.Errorf("got the caveats %q and %v, want one that names web.snap1", got, err)
+	}
+}
+
 func FuzzInspect(f *testing.F) {
 	const descriptor = "# Disk DescriptorFile\nencoding=\"GBK\"\nparentFileNameHint=\"a\"\nRW 1 FLAT \"a\" 0\n"
 

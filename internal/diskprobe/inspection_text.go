@@ -89,6 +89,11 @@ func (in *Inspection) Caveats(block int) (caveats []string) {
 		caveats = append(caveats, o.Fact)
 	}
 
+	if len(in.Unreadable) > 0 {
+		caveats = append(caveats, "a newer snapshot would not be noticed in "+humanize.Names(in.Unreadable)+
+			", which could not be read")
+	}
+
 	for i, parent := range in.Chain[1:] {
 		if parent.Reference != "" && parent.Size < in.Chain[i].Size && parent.Format != VMDK {
 			caveats = append(caveats, fmt.Sprintf("the parent %q was found by its name alone and is smaller than its "+

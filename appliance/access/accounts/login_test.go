@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"maps"
 	"net/http"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -72,10 +73,24 @@ func TestCallsWithPasswords(t *testing.T) {
 	})
 }
 
-// callsWithPasswords returns the calls whose body has the key "password", by the API's own description.
+// callsWithPasswords returns the calls whose body has the key "password". A site describes only the calls about
+// accounts, so this reads the golden OpenAPI document, which a test of package api keeps complete.
 func (s *site) callsWithPasswords() (all []string) {
-	var described struct {
-		Paths map[string]map[string]struct {
+	golden, err := os.ReadFile("../../api/testdata/openapi.txt")
+	if err != nil {
+		s.t.Fatal(err)
+	}
+
+	hasPassword := map[string]bool{} // by the name of a schema
+	schemaOf := map[string]string{}  // by the pattern of a call
+	for line := range strings.Lines(string(golden)) {
+		words := strings.SplitN(line, " ", 4) // three keys, and the JSON to which they lead
+		if words[0] != "paths" && !strings.HasPrefix(line, "components schemas ") {
+			continue
+		}
+
+		var described struct {
+			Properties  map[string]any
 			RequestBody struct {
 				Content map[string]struct {
 					Schema struct {
@@ -84,21 +99,24 @@ func (s *site) callsWithPasswords() (all []string) {
 				}
 			}
 		}
-		Components struct {
-			Schemas map[string]struct{ Properties map[string]any }
+		if err := json.Unmarshal([]byte(words[3]), &described); err != nil {
+			s.t.Fatal(err)
+		}
+
+		if words[0] == "paths" {
+			pattern := strings.ToUpper(words[2]) + " " + words[1]
+			schemaOf[pattern] = path.Base(described.RequestBody.Content["application/json"].Schema.Ref)
+		} else {
+			hasPassword[words[2]] = described.Properties["password"] != nil
 		}
 	}
-	if err := json.Unmarshal([]byte(s.must("GET /v1/openapi.json", adminToken, nil).text), &described); err != nil {
-		s.t.Fatal(err)
-	}
-	for url, methods := range described.Paths {
-		for method, call := range methods {
-			schema := path.Base(call.RequestBody.Content["application/json"].Schema.Ref)
-			if described.Components.Schemas[schema].Properties["password"] != nil {
-				all = append(all, strings.ToUpper(method)+" "+url)
-			}
+
+	for pattern, schema := range schemaOf {
+		if hasPassword[schema] {
+			all = append(all, pattern)
 		}
 	}
+
 	slices.Sort(all)
 	return all
 }

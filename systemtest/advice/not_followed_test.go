@@ -90,6 +90,7 @@ func notFollowed() map[warning.Kind]string {
 		"data-unreadable":     "TestUnreadableDataWarns in systemtest/daemons",
 		"disk-failing":        "TestADiskThatKeepsNeedingRepairsIsFailing in systemtest/daemons",
 		"credential-expiring": "TestATokenInUseWarnsOfItsExpiry in systemtest/daemons",
+		"share-clock":         "TestWrongClockLeavesNothingBehind in systemtest/admin",
 		"split-brain":         "TestSplitBrainOfBusySurvivorIsRescued in systemtest/admin",
 		"leftover-replica":    "TestLeftoverReplicaIsListedAndDeleted in systemtest/admin",
 		"repository-writer":   "TestSiteLoss in systemtest/backups",

@@ -24,20 +24,15 @@ func (b *Backend) Volumes(ctx context.Context, p api.Page) ([]api.Volume, error)
 	return out, nil
 }
 
-// Volume describes the volume with the given name or id.
-func (b *Backend) Volume(ctx context.Context, name string) (api.Volume, error) {
+// Volume describes the volume with the given name or id. It leaves out the warnings, for which it might have to wait
+// for all nodes, because changes and the audit log call it, too.
+func (b *Backend) Volume(_ context.Context, name string) (api.Volume, error) {
 	v, err := b.VolumeNamed(name)
 	if err != nil {
 		return api.Volume{}, err
 	}
 
-	out, err := b.showVolumeByID(v.ID)
-	if err != nil {
-		return api.Volume{}, err
-	}
-
-	out.Alerts = b.recentAlerts(ctx)[out.ID]
-	return out, nil
+	return b.showVolumeByID(v.ID)
 }
 
 // handleListVolumes lists the volumes, with their sessions if the query asks for these.
@@ -50,13 +45,20 @@ func (b *Backend) handleListVolumes(ctx context.Context, query api.VolumesQuery)
 	return all, err
 }
 
-// handleGetVolume describes a volume, with its sessions if the query asks for these.
+// handleGetVolume describes a volume with its warnings, and with its sessions if the query asks for these.
 func (b *Backend) handleGetVolume(ctx context.Context, in api.Input[api.SessionsQuery, api.None]) (api.Volume, error) {
+	describe := b.Volume
 	if in.Query.Sessions {
-		return b.volumeWithSessions(ctx, in.Name)
+		describe = b.volumeWithSessions
 	}
 
-	return b.Volume(ctx, in.Name)
+	v, err := describe(ctx, in.Name)
+	if err != nil {
+		return api.Volume{}, err
+	}
+
+	v.Alerts = b.recentAlerts(ctx)[v.ID]
+	return v, nil
 }
 
 // volumeWithSessions is like Volume, but also asks all nodes for the sessions that can access the volume.

@@ -76,9 +76,19 @@ func (f *folder) snapshotsByName() (found []*member) {
 		disk = disk[:len(disk)-len("-flat")]
 	}
 
+	// If the source is a snapshot itself, another one with a known parent may be a branch that the guest has left.
+	own := snapshotName.FindStringSubmatch(f.source.Name)
+	isSnapshot := own != nil && len(f.source.owners) == 0 && f.source.namedBy == ""
+
 	older := f.source.ancestors()
 	for _, m := range f.members {
 		match := snapshotName.FindStringSubmatch(m.Name)
+
+		isAfterGap := isSnapshot && match != nil && m.parent == nil && m.Parent.Written != ""
+		if isAfterGap && strings.EqualFold(match[1], own[1]) && !slices.Contains(older, m) {
+			found = append(found, m)
+		}
+
 		if match != nil && strings.EqualFold(match[1], disk) && len(m.owners) == 0 && !slices.Contains(older, m) {
 			found = append(found, m)
 		}

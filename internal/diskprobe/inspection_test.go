@@ -163,6 +163,23 @@ func TestCaveatsNameTheFilesThatMayHideASnapshot(t *testing.T) {
 	}
 }
 
+func TestSnapshotBeforeAGapInItsChainIsRefused(t *testing.T) {
+	snapshot := func(name, parent string) File {
+		return fileOf(name+".vmdk", "# Disk DescriptorFile\nversion=1\nparentFileNameHint=\""+parent+
+			".vmdk\"\nRW 2048 VMFSSPARSE \""+name+"-delta.vmdk\"\n")
+	}
+	base := fileOf("vm.vmdk", "# Disk DescriptorFile\nversion=1\nRW 2048 VMFS \"vm-flat.vmdk\"\n")
+
+	for parent, want := range map[string]bool{"vm-000002": true, "vm": false} {
+		kinds := kindsOf(Source{File: snapshot("vm-000001", "vm"),
+			Neighbours: []File{base, snapshot("vm-000003", parent)}})
+
+		if slices.Contains(kinds, NewerSnapshot) != want {
+			t.Errorf("beside a child of %s: got the objections %q, want a newer snapshot: %t", parent, kinds, want)
+		}
+	}
+}
+
 func FuzzInspect(f *testing.F) {
 	const descriptor = "# Disk DescriptorFile\nencoding=\"GBK\"\nparentFileNameHint=\"a\"\nRW 1 FLAT \"a\" 0\n"
 

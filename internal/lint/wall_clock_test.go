@@ -29,7 +29,7 @@ var wallClockReaders = map[string]string{
 		storage.note storage.UsageAndGrowth`,
 	"a countdown ends it, too": `
 		cluster.announceIdentityCommands nodes.NewToken standby.ClaimInvitation maintenance.markOverdue
-		cli.isLiveRestartLock`,
+		cli.isLiveRestartLock cluster.handleJoinProbe`,
 	"the catalog has the last word on locks, and does not go by this time": `
 		controller.PoolAlmostFull standby.heldVolumes storage.Candidates admin.rollBackDiscarding admin.mayDelete
 		admin.MayPurgeVolume`,
@@ -38,7 +38,7 @@ var wallClockReaders = map[string]string{
 		standby.fetchCut leaderaffinity.whereToLead leaderaffinity.moveToVerdict storage.superviseScrubs`,
 	"it only decides what people are shown": `
 		backup.summarizeRepository standby.preparePromotion nodes.KeysWaitFor pools.updateRepairs storage.SpaceNow
-		storage.RecentSpace admin.gatherFacts admin.showVolume admin.warnings`,
+		storage.RecentSpace admin.gatherFacts admin.showVolume admin.warnings admin.acknowledgeRepairs`,
 	"it makes a change of keys wait for a machine that joins, and an admin can end that machine's token": `
 		cluster.distributeKeys`,
 }

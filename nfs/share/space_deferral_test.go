@@ -34,7 +34,7 @@ func newDegradedShare(t *testing.T) *degradedShare {
 	return s
 }
 
-// failOver opens the share anew. The former leader has committed the operations last, and zeroed nothing since.
+// failOver opens the share again. The former leader has committed the operations last, and zeroed nothing since.
 func (s *degradedShare) failOver(last ...filetree.Op) {
 	s.Close(nil)
 	s.must(s.volume.Propose(s.t.Context(), filetree.Batch{Ops: last}))

@@ -12,7 +12,7 @@ import (
 
 // This file finds the long runs of zeros that a client has split into several writes (DESIGN.md, "Zeros").
 
-// maxZeroHints bounds zeroHints. Beyond it all are forgotten, so each short run has to begin anew.
+// maxZeroHints bounds zeroHints. Beyond it all are forgotten, so each short run has to begin again.
 const maxZeroHints = 4096
 
 // zeroHints remembers where clients have lately written zeros. A hint may be out of date, so it only says where to

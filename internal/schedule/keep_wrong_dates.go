@@ -38,7 +38,7 @@ func (c Calendar) Retain(k Keep, times []time.Time, every time.Duration, trust T
 		return why
 	}
 
-	corrected, isSuspect := CorrectDates(times)
+	corrected, isSuspect := CorrectDates(times, every)
 	var positions []int
 	var dates []time.Time
 	for i, date := range corrected {
@@ -59,10 +59,10 @@ func (c Calendar) Retain(k Keep, times []time.Time, every time.Duration, trust T
 	return why
 }
 
-// CorrectDates finds the dates that a clock gave while it was wrong for a short time: they span at most TrustAfter, and
-// are out of order. They are replaced by the date that follows them. Until two dates follow, they are only suspect,
-// because the first of these might be the wrong one.
-func CorrectDates(times []time.Time) (corrected []time.Time, isSuspect []bool) {
+// CorrectDates finds the dates that a clock gave while it was wrong for a short time: they are close together, and
+// out of order. They are replaced by the date that follows them. Until two dates follow, they are only suspect, because
+// the first of these might be the wrong one. The parameter every is the usual distance of the dates.
+func CorrectDates(times []time.Time, every time.Duration) (corrected []time.Time, isSuspect []bool) {
 	corrected = slices.Clone(times)
 	isSuspect = make([]bool, len(times))
 
@@ -71,7 +71,7 @@ func CorrectDates(times []time.Time) (corrected []time.Time, isSuspect []bool) {
 			continue
 		}
 
-		first, end := wrongDatesAround(corrected, i)
+		first, end := wrongDatesAround(corrected, i, every)
 		isConfirmed := end+1 < len(times) && !isStepBack(times[end], times[end+1])
 		for j := first; j < end; j++ {
 			if isConfirmed {
@@ -89,14 +89,14 @@ func isStepBack(from, to time.Time) bool { return from.Sub(to) > JumpThreshold }
 
 // wrongDatesAround explains the step back between the positions i-1 and i. Either the dates before it were ahead, or
 // those after it were behind. The range is empty if neither lasted for only a short time.
-func wrongDatesAround(dates []time.Time, i int) (first, end int) {
+func wrongDatesAround(dates []time.Time, i int, every time.Duration) (first, end int) {
 	first = i - 1
-	for first > 0 && dates[first-1].After(dates[i]) && areClose(dates[first-1], dates[i-1]) {
+	for first > 0 && dates[first-1].After(dates[i]) && areClose(dates[first-1], dates[i-1], every) {
 		first--
 	}
 
 	end = i + 1
-	for end < len(dates) && dates[end].Before(dates[i-1]) && areClose(dates[i], dates[end]) {
+	for end < len(dates) && dates[end].Before(dates[i-1]) && areClose(dates[i], dates[end], every) {
 		end++
 	}
 
@@ -114,7 +114,9 @@ func wrongDatesAround(dates []time.Time, i int) (first, end int) {
 	return i, i
 }
 
-func areClose(a, b time.Time) bool { return a.Sub(b).Abs() <= TrustAfter }
+// areClose tells whether two snapshots may have been made within TrustAfter. A snapshot has the date at which it was
+// due, which may be almost a whole interval before it was made.
+func areClose(a, b time.Time, every time.Duration) bool { return a.Sub(b).Abs() <= every+TrustAfter }
 
 // withoutRecentJumps cuts off the newest dates if they follow a step that may have been a jump of the clock.
 func withoutRecentJumps(dates []time.Time, every time.Duration) []time.Time {
@@ -124,7 +126,7 @@ func withoutRecentJumps(dates []time.Time, every time.Duration) []time.Time {
 
 	for range maxUnprovenJumps {
 		i := len(dates) - 1
-		for i > 0 && isUsualStep(i) && areClose(dates[i-1], dates[len(dates)-1]) {
+		for i > 0 && isUsualStep(i) && areClose(dates[i-1], dates[len(dates)-1], every) {
 			i--
 		}
 		if i <= 0 || isUsualStep(i) {

@@ -84,7 +84,7 @@ func expiredByRules(x catalog.Schedule, all []Backup, trust schedule.Trust) []Ba
 		return nil
 	}
 	all = slices.Clone(all)
-	corrected, _ := schedule.CorrectDates(datesOf(all))
+	corrected, _ := schedule.CorrectDates(datesOf(all), x.Times.Interval())
 	for i := range all {
 		all[i].Time = corrected[i]
 	}

@@ -8,6 +8,7 @@
 //	lunverify      checks that hosts see the same LUs at all portals
 //	hostscript     writes the scripts that set hosts up for a LUN or a share
 //	shareadmin     changes the export rules, the owner and the locks of shares
+//	corruption     records what no replica can read, and how many repairs each pool needs
 //	filerestore    restores the files of a share from a snapshot or a backup
 //	uploads        writes the data that clients send into new volumes and files
 //	recovery       forces, adopts and withdraws volumes after replicas or the catalog were lost

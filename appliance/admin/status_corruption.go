@@ -1,9 +1,9 @@
 package admin
 
 import (
+	"github.com/pmsapp/pmsapp/appliance/admin/corruption"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health"
-	"github.com/pmsapp/pmsapp/appliance/storage/corruption"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"

@@ -9,8 +9,8 @@ type UnreadableData struct {
 	Ranges []Range `json:"ranges,omitempty"`
 	// Approximate says that there were too many ranges. Neighbours were joined, with the readable bytes between them.
 	Approximate bool `json:"approximate,omitempty"`
-	// Files lists up to 1,000 files of a share that lie in the ranges, and MoreFiles counts the others. They appear some
-	// seconds after the ranges.
+	// Files lists up to 1,000 files of a share that lie in the ranges, and MoreFiles counts the others. They appear
+	// some seconds after the ranges.
 	Files     []UnreadableFile `json:"files,omitempty"`
 	MoreFiles int              `json:"more_files,omitempty"`
 }

@@ -51,7 +51,8 @@ func lastingStates() []troubled {
 		{"credentials that expire", func(s *site) {
 			s.ClusterTime = s.Now
 			s.Credentials = []Credential{
-				{Kind: warning.Token, Name: "proxmox", Expires: s.Now.AddDate(0, 0, 13), Lifetime: 365 * 24 * time.Hour},
+				{Kind: warning.Token, Name: "proxmox", Expires: s.Now.AddDate(0, 0, 13),
+					Lifetime: 365 * 24 * time.Hour},
 				{Kind: warning.Token, Name: "ci", Expires: s.Now.Add(-time.Hour), Lifetime: 24 * time.Hour},
 				{Kind: warning.RepositoryCA, Name: "offsite", Expires: s.Now.AddDate(0, 0, 1)},
 				{Kind: warning.ReceiverCA, Name: "ops", Expires: s.Now.AddDate(0, 0, 2)},

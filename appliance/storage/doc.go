@@ -13,7 +13,7 @@
 //   - Draining, removing and replacing pools and nodes (package replace), and what the nodes do for that
 //     (replace_adapter.go, replace_new_pool.go).
 //   - Whether the replicas are equal (scrub*.go), and how much bandwidth scrubs and resyncs may use
-//     (resync_throttle.go). What no replica can read, and how many repairs each pool needs (package corruption).
+//     (resync_throttle.go).
 //   - Whether the disks are encrypted, and who unlocks them (package diskencryption, and package luks on each machine).
 //   - How a disk is read without a cluster (package offline).
 //

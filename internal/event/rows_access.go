@@ -45,7 +45,8 @@ func accessRows() []Row {
 		Kind: PasswordRefused, Level: Warning,
 		WhyNoWarning: "The attempts were refused, and their throttling ends by itself.",
 		Means:        "Many wrong passwords came from an address, or many wrong passwords or codes for a user.",
-		Advice:       "Find out whose address it is. Further attempts wait for up to 15 minutes, and codes for an hour.",
+		Advice: "Find out whose address it is. Further attempts wait for up to 15 minutes, " +
+			"and codes for an hour.",
 		Text: func(a Args) string {
 			if a.Case == WrongCodes {
 				return fmt.Sprintf("many wrong codes were tried for the user %s with the right password, the last one "+

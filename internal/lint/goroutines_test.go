@@ -15,7 +15,7 @@ import (
 var uncontained = map[string]string{
 	"it is the loop itself": `base/runner.go base/memcluster/node.go:Run`,
 	"it serves hosts, so a node in which it panics has to end": `hosts/shares/ hosts/targets/ mirror_open.go
-		hosts/serving/ leader.go`,
+		hosts/serving/ leader.go base/clustertime/time.go:Start`,
 	"it holds addresses that must move to another node if it stops": `hosts/vip/ hosts/homeaddress/`,
 	"it carries or watches the traffic between nodes": `network/rpcforward/ network/resume/
 		network/routes/ network/linkwatch/`,

@@ -141,7 +141,7 @@ func TestWriteToFullShareDoesNotWaitForTheNextSweep(t *testing.T) {
 	})
 }
 
-func TestFreedSpaceWaitsOnlyIfItIsLittleAndThePoolsHaveRoom(t *testing.T) {
+func TestFreedSpaceWaitsOnlyIfItIsLittleAndThePoolsHaveFreeSpace(t *testing.T) {
 	for name, c := range map[string]struct {
 		size, writable int64
 		waits          bool

@@ -246,7 +246,8 @@ func (d *Device) compare(ctx context.Context, live block.Device, off int64, was 
 			if bytes.Equal(was[at:end], is[at:end]) {
 				break
 			}
-			if blank := block.IsZero(was[at:end]); at == from {
+			blank := block.IsZero(was[at:end])
+			if at == from {
 				zeros = blank
 			} else if blank != zeros {
 				break

@@ -6,11 +6,11 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/access/users"
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
 )
 
 // TokenLookupMethod asks the leader whom the token with a digest belongs to.
-const TokenLookupMethod cluster.Method[[]byte, TokenLookup] = "access"
+const TokenLookupMethod calls.Method[[]byte, TokenLookup] = "access"
 
 // tokenCheckTimeout is how long the check of an access token may take.
 const tokenCheckTimeout = 2 * time.Second

@@ -99,7 +99,9 @@ func (m *Manager) recordUses(ctx context.Context) error {
 	defer cancel()
 
 	for digest, at := range uses {
-		_, err := m.Cluster.Propose(ctx, catalog.Command{Body: catalog.RecordTokenUse{Digest: []byte(digest), Time: at}})
+		use := catalog.RecordTokenUse{Digest: []byte(digest), Time: at}
+
+		_, err := m.Cluster.Propose(ctx, catalog.Command{Body: use})
 		if err != nil {
 			return fmt.Errorf("recording the use of a token: %w", err)
 		}

@@ -48,7 +48,8 @@ func (c content) write(b []byte, off, n int64) {
 		if clear(chunk[off-at:][:n]); b != nil {
 			b = b[copy(chunk[off-at:][:n], b):]
 		}
-		if c[at] = chunk; block.IsZero(chunk[:]) {
+		c[at] = chunk
+		if block.IsZero(chunk[:]) {
 			delete(c, at)
 		}
 	}

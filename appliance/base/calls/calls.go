@@ -26,6 +26,9 @@ type Cluster interface {
 	Propose(ctx context.Context, c catalog.Command) (catalog.Result, error)
 }
 
+// Method declares a call between nodes, for the subjects that may not import package cluster.
+type Method[Q, A any] = cluster.Method[Q, A]
+
 // Others returns all other nodes in the catalog, witnesses included.
 func Others(c Cluster) (all []ids.Node) {
 	for id := range c.State().Nodes {

@@ -94,9 +94,9 @@ func lossText(s Subject, a Loss) string {
 		return fmt.Sprintf("the last scrub of %s found data that no replica can read; run pmsapp volume scrub %s to "+
 			"see what is still lost", s, s.Name)
 	case LossInSnapshots:
-		return fmt.Sprintf("no replica can read %s of snapshot %s of %s, %s%s; delete %s, %s", size, a.Snapshots[others],
-			s, a.describePlaces(), describeAffected(a.Snapshots[:others]), textIf(others > 0, "these snapshots", "it"),
-			accept)
+		return fmt.Sprintf("no replica can read %s of snapshot %s of %s, %s%s; delete %s, %s", size,
+			a.Snapshots[others], s, a.describePlaces(), describeAffected(a.Snapshots[:others]),
+			textIf(others > 0, "these snapshots", "it"), accept)
 	}
 
 	return fmt.Sprintf("no replica can read %s of %s, %s%s; restore that data from a backup or overwrite it, %s", size,
@@ -193,8 +193,8 @@ var SnapshotDiffers = Of[Mismatch]{
 			"pmsapp snapshot delete", s.Name, a.Snapshot)
 	},
 	text: func(s Subject, a Mismatch) string {
-		return fmt.Sprintf("%s of snapshot %s of %s differ between its replicas, and nobody knows which is right; test "+
-			"the nodes' memory, and run pmsapp snapshot delete %s %s", humanize.ExactSize(a.Bytes), a.Snapshot, s,
+		return fmt.Sprintf("%s of snapshot %s of %s differ between its replicas, and nobody knows which is right; "+
+			"test the nodes' memory, and run pmsapp snapshot delete %s %s", humanize.ExactSize(a.Bytes), a.Snapshot, s,
 			s.Name, a.Snapshot)
 	},
 	effect:   stopsNone + "A rollback to this snapshot, or a clone of it, may get wrong data.",

@@ -67,8 +67,8 @@ var CredentialExpiring = Of[Expiry]{
 			Effect: "Whoever has the token can use it for a year from now.",
 			Path:   "/v1/access/" + url.PathEscape(a.Name), Body: Body{"valid": renewalDays * 24 * 60 * 60}}
 	},
-	effect: "Running guests go on. After the expiry, what depends on it fails: a plugin that starts guests, a script, " +
-		"backups or notifications.",
+	effect: "Running guests go on. After the expiry, what depends on it fails: a plugin that starts guests, " +
+		"a script, backups or notifications.",
 	resolved: "a token or a certificate that was expiring is renewed, or no longer in use",
 	affects: func(_ Subject, a Expiry) []Subject {
 		switch a.Kind {

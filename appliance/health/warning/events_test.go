@@ -7,9 +7,9 @@ import (
 	"github.com/pmsapp/pmsapp/internal/event"
 )
 
-// TestEachSeriousEventNamesItsWarningOrSaysWhyItHasNone: receivers hear of an event once, so a state that lasts needs a
+// TestEachSeriousEventNamesItsWarningOrGivesAReason: receivers hear of an event once, so a state that lasts needs a
 // warning.
-func TestEachSeriousEventNamesItsWarningOrSaysWhyItHasNone(t *testing.T) {
+func TestEachSeriousEventNamesItsWarningOrGivesAReason(t *testing.T) {
 	for _, section := range event.Table() {
 		for _, r := range section.Rows {
 			if r.Level != event.Info && (len(r.Warnings) > 0) == (r.WhyNoWarning != "") {

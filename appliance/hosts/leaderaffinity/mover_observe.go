@@ -10,13 +10,12 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
-	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/target"
 )
 
 // RoundTripsMethod asks a node for the round-trip times to its hosts.
-const RoundTripsMethod cluster.Method[struct{}, []RoundTrip] = "trips"
+const RoundTripsMethod calls.Method[struct{}, []RoundTrip] = "trips"
 
 // RoundTrip is the shortest round trip between a node and a host, on one of the host's sessions.
 type RoundTrip struct {

@@ -9,16 +9,15 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
-	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 // These are the names of the RPC calls between nodes. A node of an older release does not know them, and counts as not
 // responding.
 const (
-	AskSample cluster.Method[map[ids.Node]uint64, Sample] = "history-sample" // handled by Recorder.Sample
-	AskFrames cluster.Method[[]byte, [][]byte]            = "history-frames" // handled by Recorder.Frames
-	AskPoints cluster.Method[Query, api.History]          = "history-points" // handled by Recorder.Points
+	AskSample calls.Method[map[ids.Node]uint64, Sample] = "history-sample" // handled by Recorder.Sample
+	AskFrames calls.Method[[]byte, [][]byte]            = "history-frames" // handled by Recorder.Frames
+	AskPoints calls.Method[Query, api.History]          = "history-points" // handled by Recorder.Points
 )
 
 // otherStorageNodes returns the other storage nodes, always in the same order.

@@ -46,8 +46,8 @@ func collectUnreadable(gauge gauges, v api.Volume) {
 func collectRepairs(out chan<- prometheus.Metric, gauge gauges, nodes []api.Node) {
 	for _, n := range nodes {
 		for _, p := range n.Pools {
-			out <- prometheus.MustNewConstMetric(poolRepaired, prometheus.CounterValue, float64(p.RepairedBytes), n.Name,
-				p.Path)
+			out <- prometheus.MustNewConstMetric(poolRepaired, prometheus.CounterValue, float64(p.RepairedBytes),
+				n.Name, p.Path)
 			gauge(poolFailing, boolValue(p.Failing), n.Name, p.Path)
 		}
 	}

@@ -28,7 +28,9 @@ func TestWrongDateTakesNoOtherSnapshotsPlace(t *testing.T) {
 		"the first date after the future":  {[]int{2, 3, 900, 4}, Trusted, nil},
 		"the second date after the future": {[]int{3, 900, 4, 5}, Trusted, []int{900}},
 		"the second date after the past":   {[]int{2, 3, -900, 4, 5}, Trusted, []int{2, -900}},
-		"a clock that stays behind":        {[]int{1, 2, 3, -900, -899}, Trusted, []int{1, 2}},
+		"a start just before a due time":   {[]int{1, 2, 3, 900, 901}, Unproven, nil},
+		"the past, across a due time":      {[]int{1, 2, 3, -900, -899}, Trusted, nil},
+		"a clock that stays behind":        {[]int{1, 2, 3, -900, -899, -898}, Trusted, []int{1, 2, 3}},
 	} {
 		var times []time.Time
 		for _, d := range c.days {

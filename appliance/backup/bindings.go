@@ -12,7 +12,8 @@ func (c *Calls) Bindings() []api.Binding {
 		api.GetBackupsEndpoint.Bind(c.ListBackups),
 		api.GetBackupEndpoint.Bind(
 			func(ctx context.Context, in api.Input[api.BackupQuery, api.None]) (api.Backup, error) {
-				return c.Backup(ctx, api.BackupName{in.Query.Repository, in.Name, in.Path("backup")})
+				return c.Backup(ctx,
+					api.BackupName{Repository: in.Query.Repository, Volume: in.Name, Backup: in.Path("backup")})
 			}),
 
 		api.DeleteGoneBackupsEndpoint.Bind(c.DeleteGoneBackups),
@@ -33,7 +34,7 @@ func (c *Calls) Bindings() []api.Binding {
 		api.CreateBackupEndpoint.Bind(c.CreateBackup),
 		api.DeleteBackupEndpoint.Bind(func(ctx context.Context, in api.Input[api.BackupQuery, api.None]) error {
 			return c.DeleteBackup(ctx, in.Request,
-				api.BackupName{in.Query.Repository, in.Name, in.Path("backup")})
+				api.BackupName{Repository: in.Query.Repository, Volume: in.Name, Backup: in.Path("backup")})
 		}),
 
 		api.GetRepositoriesEndpoint.Bind(c.Repositories),

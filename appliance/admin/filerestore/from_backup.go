@@ -36,8 +36,9 @@ func (b *Backend) Bindings() []api.Binding {
 		api.GetBackupFilesEndpoint.Bind(
 			func(ctx context.Context, in api.Input[api.BackupFilesQuery, api.None]) (api.Directory, error) {
 				q := in.Query
-				return b.BackupFiles(ctx, api.BackupName{q.Repository, in.Name, in.Path("backup")},
-					api.DirectoryQuery{q.Path, q.After, q.Limit})
+				name := api.BackupName{Repository: q.Repository, Volume: in.Name, Backup: in.Path("backup")}
+
+				return b.BackupFiles(ctx, name, api.DirectoryQuery{Path: q.Path, After: q.After, Limit: q.Limit})
 			}),
 		api.GetSnapshotFilesEndpoint.Bind(
 			func(ctx context.Context, in api.Input[api.DirectoryQuery, api.None]) (api.Directory, error) {

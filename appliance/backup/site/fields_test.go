@@ -77,7 +77,6 @@ const state = `
 	Corruption: Accepted Differing IsApproximate Unreadable
 	Volume: Corruption
 	Snapshot: Corruption
-	Extent: Len Off
 	PoolRepairs: Bytes Episodes
 	RepairEpisode: Began Bytes Ranges
 	APIToken: LastUsed

@@ -397,7 +397,5 @@ func (l *requestList) remove(q *request) {
 
 // addExtents adds the ranges in which a member has data to the client's answer.
 func (q *request) addExtents(extents []peer.Extent) {
-	for _, x := range extents {
-		q.r.Extents = append(q.r.Extents, block.Extent{Off: x.Off, Len: x.Len})
-	}
+	q.r.Extents = append(q.r.Extents, extents...)
 }

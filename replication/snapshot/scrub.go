@@ -213,9 +213,7 @@ func (q *scrubber) savedRanges(ctx context.Context, i int, x *ScrubTarget, off, 
 		k := len(a.Extents)
 		full = full || k >= maxRangesPerResponse ||
 			k > 0 && a.Extents[k-1].Len > firstWindow && a.Extents[k-1].Off+a.Extents[k-1].Len == off+n
-		for _, e := range a.Extents {
-			list = append(list, e)
-		}
+		list = append(list, a.Extents...)
 	}
 	slices.SortFunc(list, func(a, b block.Extent) int { return int(min(max(a.Off-b.Off, -1), 1)) })
 	out := list[:0]

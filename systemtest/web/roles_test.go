@@ -72,8 +72,11 @@ func (b *browser) roles() {
 	}
 	as("otto", "operator")
 	visit("nodes", "Nodes")
-	if got := b.list(`[...document.querySelectorAll('main :is(button, .button, .fold > summary, a[download])')]
-		.map(e => e.textContent)`); len(got) != 1 || got[0] != "Transfer leadership…" {
-		b.t.Errorf("an operator sees in Nodes and pools: %q", got)
+
+	// A warning of a node links to its manual steps, which each role may read.
+	got := b.list(`[...document.querySelectorAll('main :is(button, .button, .fold > summary, a[download])')]
+		.map(e => e.textContent).filter(text => text !== 'What to do…')`)
+	if len(got) != 1 || got[0] != "Transfer leadership…" {
+		b.t.Errorf("expected an operator to see only the transfer in Nodes and pools, got %q", got)
 	}
 }

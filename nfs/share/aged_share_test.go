@@ -85,6 +85,8 @@ func TestImageFitsIntoSingleBlocks(t *testing.T) {
 
 			// All the space comes back, and long writes can use it.
 			s.w.delay.Store(0)
+			<-time.After(spaceWait) // The slow disk completes what it has begun.
+
 			filler := s.store("filler", c.freedBlocks*filetree.Block)
 			if !bytes.Equal(read(t, s.Share, filler, 0, nfs3.MaxIO), nonZero(nfs3.MaxIO)) {
 				t.Errorf("%s: the new file has other bytes, want those that were written", name)

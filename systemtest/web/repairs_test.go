@@ -197,6 +197,7 @@ func (o office) deadDisk(fresh string) {
 	o.press("As a command")
 	o.sees("pmsapp pool replace node2 " + dead + " " + fresh)
 	o.look("dead disk")
+	o.types("Disk or directory", fresh) // The click has taken the focus from the field.
 	o.do("pressing Enter", chromedp.KeyEvent("\r"))
 	const copying = "Copy the data, and remove the old pool"
 	o.until("the focus on the next step", `document.activeElement.textContent === %q`, copying)

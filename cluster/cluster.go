@@ -88,7 +88,8 @@ type Observer interface {
 	// refused.
 	Copied(addr string)
 	// Failed is called on a fatal error, after which this node has to exit. err is ErrRemoved, ErrReplaced, ErrCopied,
-	// ErrPoolCopied, ErrSplitBrain, ErrSuperseded, ErrRejoins, ErrDiskHangs, ErrTermNotSaved or ErrLogPositionLost.
+	// ErrPoolCopied, ErrSplitBrain, ErrSuperseded, ErrRejoins, ErrDiskHangs, ErrTermNotSaved, ErrLogNotSaved or
+	// ErrLogPositionLost.
 	Failed(err error)
 }
 

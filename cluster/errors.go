@@ -43,6 +43,8 @@ var (
 	ErrDiskHangs = errors.New("the catalog's disk hangs")
 	// ErrTermNotSaved is returned when the disk with the catalog has refused to store a new term of Raft.
 	ErrTermNotSaved = errors.New("this node cannot vote, because the disk of its state directory takes no writes")
+	// ErrLogNotSaved is returned when the disk with the catalog has refused entries that this leader has sent already.
+	ErrLogNotSaved = errors.New("this node cannot lead, because the disk of its state directory takes no writes")
 	// ErrLogPositionLost is returned when the Raft log on disk lacks the entry that Raft, in memory, takes for its last
 	// one. Only a restart of the process helps.
 	ErrLogPositionLost = errors.New("this node has lost its place in the catalog's log, and has to start again")

@@ -74,6 +74,8 @@ func (v *voter) start(first ...raft.Server) {
 		return shouldRetryAppend(r, id, addr, term)
 	}
 	v.trans = newTransport(v.w.join(v.name, v.id), 500*time.Millisecond, log, hopes)
+	v.trans.awaitDurable = v.store.awaitDurable
+	v.store.node = voterLeadership{v, started, &r}
 	rc := raft.DefaultConfig()
 	rc.LocalID = v.server().ID
 	rc.HeartbeatTimeout, rc.ElectionTimeout, rc.LeaderLeaseTimeout = 500*time.Millisecond, 500*time.Millisecond,
@@ -101,6 +103,20 @@ func (v *voter) start(first ...raft.Server) {
 	ctx, v.cancel = context.WithCancel(context.Background())
 	v.work.Go(func() { compactLogLoop(ctx, r, v.fsm, v.store, slog.New(slog.DiscardHandler)) })
 }
+
+// voterLeadership lets a voter with a journal append in parallel.
+type voterLeadership struct {
+	v       *voter
+	started <-chan struct{}
+	raft    **raft.Raft // set before started is closed
+}
+
+func (l voterLeadership) mayAppendInParallel() bool {
+	<-l.started
+	return leadsAnotherVoter(*l.raft, l.v.id.String())
+}
+
+func (l voterLeadership) stop(err error) { l.v.t.Errorf("want no failed write: %v", err) }
 
 func (v *voter) runs() bool { return v.raft != nil }
 

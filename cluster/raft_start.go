@@ -47,6 +47,8 @@ func (a advertisedAddr) String() string { return string(a) }
 func (c *Cluster) startRaft() error {
 	log := hclog.New(&hclog.LoggerOptions{Name: "raft", Output: raftLog{c.log}, Level: hclog.Warn, DisableTime: true})
 	c.transport = newTransport(streamLayer{c.stable, c}, c.requestTimeout(), log, c.waitAndShouldRetry)
+	c.transport.awaitDurable = c.store.awaitDurable
+	c.store.node = c
 	rc := raft.DefaultConfig()
 	rc.LocalID = raft.ServerID(c.id.Node.String())
 	rc.HeartbeatTimeout, rc.ElectionTimeout, rc.LeaderLeaseTimeout = c.cfg.HeartbeatTimeout, c.cfg.ElectionTimeout,
@@ -59,7 +61,7 @@ func (c *Cluster) startRaft() error {
 	rc.CommitTimeout = 100 * time.Millisecond
 	disableRaftSnapshots(rc)
 	rc.NotifyCh, rc.Logger, rc.NoLegacyTelemetry = c.notify, log, true
-	terms := &termStore{StableStore: c.store, fail: func(err error) { c.cfg.Observer.Failed(err); c.cancel() }}
+	terms := &termStore{StableStore: c.store, fail: c.stop}
 	c.fsm.saveCommitIndex = c.saveCommitIndex
 	r, err := raft.NewRaft(rc, c.fsm, c.store, terms, newRaftSnapshots(c.store, c.fsm), c.transport)
 	terms.isRunning.Store(true)

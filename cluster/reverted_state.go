@@ -120,10 +120,14 @@ func (c *Cluster) findRevertEvidence(ctx context.Context, peers []string) (why s
 	switch {
 	case known.Term > term:
 		return fmt.Sprintf("another node saw it in term %d, and the catalog has %d", known.Term, term), nil
-	case known.Index > last && known.Within >= term:
-		return fmt.Sprintf("another node saw it acknowledge index %d, and its log ends at %d", known.Index, last), nil
+	case known.Index <= last || known.Within < term:
+		return "", nil
+	case known.durableIndex() > last:
+		return fmt.Sprintf("another node saw it acknowledge index %d, and its log ends at %d", known.durableIndex(),
+			last), nil
 	}
-	return "", nil
+
+	return c.recoverSentEntries(ctx, peers, sentEntriesQuery{Term: term, After: last})
 }
 
 // verifyAndRestore reads the snapshot and the whole log, to find corruption. It restores f from the snapshot and
@@ -211,16 +215,24 @@ type evidence struct {
 	Term   uint64 `json:"Term"`
 	Index  uint64 `json:"Index"`
 	Within uint64 `json:"Within"`
+	// Unconfirmed is how many entries up to Index the other node has sent as the leader without reporting them
+	// committed. They may never have reached its disk.
+	Unconfirmed uint64 `json:"Unconfirmed,omitempty"`
 }
+
+// durableIndex returns the highest index that the other node is known to have had on its disk.
+func (e evidence) durableIndex() uint64 { return e.Index - min(e.Unconfirmed, e.Index) }
 
 func (e evidence) merge(o evidence) evidence {
 	e.Term = max(e.Term, o.Term)
 	switch {
 	case o.Index == 0 || o.Within < e.Within:
 	case o.Within > e.Within:
-		e.Index, e.Within = o.Index, o.Within
+		e.Index, e.Within, e.Unconfirmed = o.Index, o.Within, o.Unconfirmed
 	default:
+		durable := max(e.durableIndex(), o.durableIndex())
 		e.Index = max(e.Index, o.Index)
+		e.Unconfirmed = e.Index - durable
 	}
 	return e
 }
@@ -228,30 +240,48 @@ func (e evidence) merge(o evidence) evidence {
 // queryEvidence asks the nodes at addrs which Raft terms and log indexes they have heard from this node's identity. It
 // returns the highest values.
 func (c *Cluster) queryEvidence(ctx context.Context, addrs []string) (most evidence) {
+	for _, e := range askPeers(ctx, c, addrs, evidenceMethod, c.id.Node) {
+		most = most.merge(e)
+	}
+
+	return most
+}
+
+// askPeers sends a request to all nodes at addrs before this node listens, and returns the answers that arrive within
+// evidenceTimeout. Invariant 9 asks only for the evidence of nodes that can be reached.
+func askPeers[Q, A any](ctx context.Context, c *Cluster, addrs []string, method Method[Q, A], request Q) (answers []A) {
 	ctx, cancel := context.WithTimeout(ctx, evidenceTimeout)
 	defer cancel()
-	var mu sync.Mutex
-	var all sync.WaitGroup
+
+	var mu sync.Mutex // guards answers
+	var calls sync.WaitGroup
+
 	for _, addr := range addrs {
 		if addr == c.cfg.Advertise {
 			continue
 		}
-		all.Go(func() {
+
+		calls.Go(func() {
 			conn, err := c.id.dial(ctx, addr, ids.Node{}, streamCall)
-			if err != nil {
-				return // invariant 9 asks only for the evidence of nodes that can be reached
-			}
-			e, err := evidenceMethod.callOn(ctx, conn, c.id.Node)
 			if err != nil {
 				return
 			}
+
+			answer, err := method.callOn(ctx, conn, request)
+			if err != nil {
+				return
+			}
+
 			mu.Lock()
-			most = most.merge(e)
-			mu.Unlock()
+			defer mu.Unlock()
+
+			answers = append(answers, answer)
 		})
 	}
-	all.Wait()
-	return most
+
+	calls.Wait()
+
+	return answers
 }
 
 func (c *Cluster) handleEvidence(_ context.Context, _ ids.Node, n ids.Node) (evidence, error) {

@@ -116,13 +116,13 @@ func TestEvidence(t *testing.T) {
 
 func TestEvidenceOfAnEarlierTerm(t *testing.T) {
 	e := evidence{}.merge(evidence{Term: 3, Index: 100, Within: 3})
-	if e = e.merge(evidence{Term: 4}); e != (evidence{4, 100, 3}) {
+	if e = e.merge(evidence{Term: 4}); e != (evidence{4, 100, 3, 0}) {
 		t.Error("a vote has no index:", e)
 	}
-	if e = e.merge(evidence{Term: 5, Index: 90, Within: 5}); e != (evidence{5, 90, 5}) {
+	if e = e.merge(evidence{Term: 5, Index: 90, Within: 5}); e != (evidence{5, 90, 5, 0}) {
 		t.Error("what was cut off since is no evidence:", e)
 	}
-	if e = e.merge(evidence{Term: 3, Index: 120, Within: 3}); e != (evidence{5, 90, 5}) {
+	if e = e.merge(evidence{Term: 3, Index: 120, Within: 3}); e != (evidence{5, 90, 5, 0}) {
 		t.Error("nor is a late message:", e)
 	}
 }
@@ -132,8 +132,9 @@ func TestEvidenceOfAnEarlierTerm(t *testing.T) {
 func TestVoteIsNoEvidenceOfAnIndex(t *testing.T) {
 	w := &watchedTransport{peerHistory: newPeerHistory()}
 	w.recordRequest(&raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte("a")}, Term: 7, LastLogIndex: 100})
-	w.recordRequest(&raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ID: []byte("b")}, Term: 7, PrevLogEntry: 90})
-	if a, b := w.evidenceOf("a"), w.evidenceOf("b"); a != (evidence{Term: 7}) || b != (evidence{7, 90, 7}) {
+	w.recordRequest(&raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ID: []byte("b")}, Term: 7, PrevLogEntry: 90,
+		LeaderCommitIndex: 88})
+	if a, b := w.evidenceOf("a"), w.evidenceOf("b"); a != (evidence{Term: 7}) || b != (evidence{7, 90, 7, 2}) {
 		t.Errorf("%+v, %+v", a, b)
 	}
 }

@@ -20,6 +20,7 @@ const (
 	registerMethod       Method[registerRequest, registerResponse]  = "enter"
 	renewMethod          Method[renewRequest, joinResponse]         = "rejoin"
 	returnVoteMethod     Method[catalog.ReturnVote, struct{}]       = "return-vote"
+	sentEntriesMethod    Method[sentEntriesQuery, sentEntries]      = "sent-entries"
 	termMethod           Method[struct{}, uint64]                   = "term"
 	webCertificateMethod Method[webSignRequest, []byte]             = "web-certificate"
 )
@@ -39,6 +40,7 @@ func (c *Cluster) handler(method string) Handler {
 		probePortsMethod.Bind(c.handleProbePorts),
 		registerMethod.Bind(c.handleRegister),
 		returnVoteMethod.Bind(c.handleReturnVote),
+		sentEntriesMethod.Bind(c.handleSentEntries),
 		termMethod.Bind(c.handleTerm),
 		webCertificateMethod.Bind(c.handleWebCertificate),
 	}

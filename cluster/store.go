@@ -22,6 +22,10 @@ type store struct {
 	// mappedReads is how many bytes of the log were read since the pages of the file were last unmapped.
 	mappedReads atomic.Int64
 
+	// node is set before Raft starts. Without it, every append is durable when it returns.
+	node         leadership
+	lastParallel atomic.Pointer[parallelAppend] // nil before the first one
+
 	// The mutex log is held while the bbolt file or the journal is written. That serializes the writes: if one of them
 	// is missing on disk, all later ones are missing, too. The mutex also guards the fields below.
 	log     chanMutex
@@ -31,6 +35,9 @@ type store struct {
 	// The field unsure is true after the transaction of a snapshot has failed. It is then unknown whether bbolt refers
 	// to the old or the new snapshot file, so the next snapshot is written to a third file.
 	unsure bool
+	// The field unsaved is the error of a failed parallel append. Raft has seen entries that the disk lacks, so the
+	// store takes no further writes.
+	unsaved error
 
 	mu     sync.Mutex  // guards the fields below
 	newest journalTail // entries that are only in the journal; changed only with the mutex log held
@@ -191,6 +198,10 @@ func (s *store) update(f func(tx *bbolt.Tx) error) error {
 
 // transact runs a durable bbolt transaction, and increments the write count. The caller holds the mutex s.log.
 func (s *store) transact(f func(tx *bbolt.Tx) error) error {
+	if s.unsaved != nil {
+		return s.unsaved
+	}
+
 	defer s.trackPendingIO()()
 	n := s.writeCount() + 1
 	err := s.db.Update(func(tx *bbolt.Tx) error {

@@ -32,7 +32,7 @@ const (
 // journal is the journal's file, open for appending records. A run is a series of records in one half of the file,
 // which ends when its entries are checkpointed into bbolt. The log in bbolt stores the id of the current run (keySeal).
 type journal struct {
-	f               *os.File
+	f               journalFile
 	grain           int // writes must have a multiple of this many bytes
 	journalPosition     // where the next record goes
 	// The field other is the next run, in the other half of the file; other.n is 0 if no next run is prepared. The
@@ -42,6 +42,13 @@ type journal struct {
 	// The field unsure is true after the write of a record, or a bbolt transaction, has failed. Nothing is appended
 	// until a later transaction has succeeded, so that it is certain to which run bbolt refers.
 	unsure bool
+}
+
+// journalFile is the open file. A write is durable when it returns.
+type journalFile interface {
+	io.WriterAt
+	io.Closer
+	Fd() uintptr
 }
 
 // journalPosition says where the next record of a run goes. A run is the series of journal records between two

@@ -295,31 +295,44 @@ func (s *store) decode(i uint64, v []byte, l *raft.Log) error {
 	return nil
 }
 
-// StoreLog implements raft.LogStore. It appends one entry durably.
+// StoreLog implements raft.LogStore. It appends one entry.
 func (s *store) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. It makes all entries durable with one flush.
+// StoreLogs implements raft.LogStore. It makes all entries durable with one flush. On the leader it may return before
+// that flush has ended (store_parallel_append.go).
 func (s *store) StoreLogs(logs []*raft.Log) error {
 	all := make([]encodedEntry, len(logs))
 	for i, l := range logs {
 		s.noteSealed(l)
 		all[i] = encodedEntry{l.Index, encodeLog(l)}
 	}
+
 	s.log.Lock()
+
+	isForJournal := s.journal != nil && !s.journal.unsure && s.continuesJournal(all) && s.journal.fits(all)
+	if isForJournal && all[0].index == s.end+1 && s.isParallelAppend(logs) {
+		s.beginParallelAppend(all)
+		return nil
+	}
+
 	defer s.log.Unlock()
+
 	err := s.checkNoGap(all)
 	if err != nil {
 		return err
 	}
-	if s.journal != nil && !s.journal.unsure && s.continuesJournal(all) && s.journal.fits(all) {
+
+	if isForJournal {
 		err = s.appendToJournal(all)
 	} else {
 		err = s.checkpointJournal(func(b *bbolt.Bucket) error { return putEntries(b, all) })
 	}
+
 	if err == nil && len(all) > 0 {
 		// Raft has already removed any entries after these.
 		s.end = all[len(all)-1].index
 	}
+
 	return err
 }
 
@@ -380,18 +393,40 @@ func (s *store) continuesJournal(all []encodedEntry) bool {
 
 // appendToJournal writes entries to the journal and adds them to s.newest.
 func (s *store) appendToJournal(all []encodedEntry) error {
+	if err := s.writeToJournal(all); err != nil {
+		return err
+	}
+
+	s.extendTail(all)
+
+	return nil
+}
+
+// writeToJournal makes entries durable in the journal. The caller holds the mutex s.log.
+func (s *store) writeToJournal(all []encodedEntry) error {
 	defer s.trackPendingIO()()
+
 	n := s.writeCount() + 1
 	if err := s.journal.append(all, n); err != nil {
 		return err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.written = n
+
+	return nil
+}
+
+// extendTail adds entries to s.newest, where Raft can read them. The caller holds the mutex s.log.
+func (s *store) extendTail(all []encodedEntry) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
 	for _, e := range all {
 		s.appendToTail(e)
 	}
-	return nil
 }
 
 // DeleteRange implements raft.LogStore. It checkpoints the journal, and removes the entries lo to hi, inclusive.

@@ -15,25 +15,31 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// watchedTransport is Raft's transport with two additions.
+// watchedTransport is Raft's transport with three additions.
 //
 // First, it dials a node by its identity and address, not by the address alone. A machine that has lost its disk comes
 // back at the same address under a new identity. A candidate must not count its vote as that of the old identity,
 // because a node with an empty log votes for any candidate.
 //
 // Second, it records the terms and log indexes that other identities have sent, as evidence for invariant 9. A node
-// that sends or answers a vote request or an append has already persisted its term, and the entries up to the index in
-// the message.
+// that sends or answers a request has persisted its term. A follower has also persisted the entries that it
+// acknowledges, and a leader those up to its commit index.
+//
+// Third, it passes a follower's acknowledgement on to Raft only when this node has the entries on its own disk
+// (store_parallel_append.go).
 type watchedTransport struct {
 	*raft.NetworkTransport
 	timeout time.Duration
 	paces   *linkPacers
 	// shouldRetry tells whether to repeat an append; see transport_retry.go.
 	shouldRetry func(id raft.ServerID, addr raft.ServerAddress, term uint64) bool
-	rpcs        chan raft.RPC
-	over        chan struct{}
-	once        sync.Once
-	work        sync.WaitGroup
+	// awaitDurable returns when this node's log is on its disk up to an index.
+	awaitDurable func(index uint64) error
+
+	rpcs chan raft.RPC
+	over chan struct{}
+	once sync.Once
+	work sync.WaitGroup
 
 	steppedDown atomic.Bool // see stepdown.go
 	// These are for whilePaused (force_quorum.go). When listen receives a channel from pause, it passes no incoming
@@ -51,7 +57,8 @@ func newTransport(l raft.StreamLayer, timeout time.Duration, log hclog.Logger,
 	p := newLinkPacers()
 	w := &watchedTransport{NetworkTransport: raft.NewNetworkTransportWithLogger(pacedLayer{l, p}, maxIdleConns, timeout,
 		log), timeout: timeout, paces: p, shouldRetry: hopes, rpcs: make(chan raft.RPC), over: make(chan struct{}),
-		pause: make(chan chan struct{}), peerHistory: newPeerHistory()}
+		pause: make(chan chan struct{}), peerHistory: newPeerHistory(),
+		awaitDurable: func(uint64) error { return nil }}
 	w.work.Go(w.listen)
 	return w
 }
@@ -104,7 +111,8 @@ func (t *watchedTransport) recordRequest(request any) {
 		if n := len(r.Entries); n > 0 {
 			last = r.Entries[n-1].Index
 		}
-		t.record(raft.ServerID(r.ID), r.Term, last)
+		unconfirmed := last - min(last, r.LeaderCommitIndex)
+		t.merge(raft.ServerID(r.ID), evidence{Term: r.Term, Index: last, Within: r.Term, Unconfirmed: unconfirmed})
 	case *raft.RequestVoteRequest:
 		// A candidate's last index is not recorded as evidence. If two candidates stand in one term, the winner may
 		// lack entries of the loser, and may legitimately truncate them from the loser's log.
@@ -159,10 +167,21 @@ func (t *watchedTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddre
 		}
 		return err
 	}, func() bool { return t.shouldRetry(id, addr, args.Term) })
-	if err == nil {
-		t.record(id, resp.Term, acknowledged(args, resp))
+	if err != nil {
+		return err
 	}
-	return err
+
+	return t.acceptResponse(id, args, resp)
+}
+
+// acceptResponse records what the response to an append shows of a follower. It returns when Raft may count the
+// acknowledgement, or with an error if Raft must not.
+func (t *watchedTransport) acceptResponse(id raft.ServerID, args *raft.AppendEntriesRequest,
+	resp *raft.AppendEntriesResponse) error {
+	index := acknowledged(args, resp)
+	t.record(id, resp.Term, index)
+
+	return t.awaitDurable(index)
 }
 
 // heartbeatSlack helps to tell a slow link from an offline node after a request has timed out. The node counts as alive

@@ -33,13 +33,18 @@ const maxSeen = 1024
 
 // record records that an identity has the given term and index on its disk.
 func (t *peerHistory) record(id raft.ServerID, term, index uint64) {
+	t.merge(id, evidence{Term: term, Index: index, Within: term})
+}
+
+// merge adds what a message has shown of an identity.
+func (t *peerHistory) merge(id raft.ServerID, heard evidence) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	e, known := t.seen[id]
 	if id == "" || !known && len(t.seen) >= maxSeen {
 		return
 	}
-	t.seen[id] = e.merge(evidence{Term: term, Index: index, Within: term})
+	t.seen[id] = e.merge(heard)
 	t.last[id] = time.Now()
 }
 

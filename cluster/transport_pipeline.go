@@ -33,8 +33,9 @@ func (w *watchedPipeline) run() {
 			return
 		case f := <-in:
 			w.t.updatePacer(w.id, f.Request().Entries, f.Start(), f.Error())
-			if f.Error() == nil {
-				w.t.record(w.id, f.Response().Term, acknowledged(f.Request(), f.Response()))
+			if f.Error() == nil && w.t.acceptResponse(w.id, f.Request(), f.Response()) != nil {
+				w.Close()
+				return
 			}
 			select {
 			case w.out <- f:

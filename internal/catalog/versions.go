@@ -6,7 +6,7 @@ package catalog
 
 // Version is the newest catalog version that this program supports. A new format gets this version. If a program with
 // this version may be in use already, raise the version first.
-const Version = 23
+const Version = 24
 
 // BaseVersion is the version of the commands and of all other formats that a cluster writes until an admin finishes an
 // upgrade.
@@ -326,4 +326,10 @@ const (
 	OverridesSince = 23
 	// From returnedSnapshotsSince on, the accepted loss of a whole snapshot ends when a replica has it again.
 	returnedSnapshotsSince = 23
+)
+
+// Version 24.
+const (
+	// From ParallelAppendsSince on, the leader sends entries of Raft's log before they are on its own disk.
+	ParallelAppendsSince = 24
 )

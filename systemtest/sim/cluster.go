@@ -32,11 +32,12 @@ type Cluster struct {
 	volIDs []ids.Volume
 	vols   []catalog.Volume // the volumes as they will be created
 
-	log          []entry             // the committed log
-	committed    *stateMachine       // the state of the catalog after all committed entries
-	leaderOfTerm map[uint64]ids.Node // the leader of each term
-	planted      PlantedFault        // the fault that is planted in this run, if any
-	partialScans bool                // see Options
+	log             []entry             // the committed log
+	committed       *stateMachine       // the state of the catalog after all committed entries
+	leaderOfTerm    map[uint64]ids.Node // the leader of each term
+	planted         PlantedFault        // the fault that is planted in this run, if any
+	partialScans    bool                // see Options
+	parallelAppends bool                // see Options
 	// revertedMembers has the in-sync replicas whose pool was reverted, and when that happened.
 	revertedMembers    map[replicaKey]time.Duration
 	stats              map[string]int            // how often each kind of event happened

@@ -26,6 +26,8 @@ type node struct {
 	former      ids.Node          // the identity that the machine gave up last
 	reverting   bool              // its catalog disk was reverted, and the node has not started since
 	earlierDisk *catalogDiskState // an earlier state of the catalog disk
+	// revertedCommit is the index up to which this node had committed, if it was reverted to just before that.
+	revertedCommit uint64
 	// hasRejoined is true if the node was removed and has joined again. It may have replicas that the catalog does not
 	// know any more.
 	hasRejoined  bool

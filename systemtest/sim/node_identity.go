@@ -27,6 +27,7 @@ func (n *node) saveDiskState() {
 func (n *node) checkCatalogReverted() {
 	id, proc := n.id(), n.proc
 	answers := map[int]peerProgress{}
+	var sent []entry // the most entries that a peer has returned
 	done := false
 	decide := func() {
 		if done {
@@ -37,6 +38,10 @@ func (n *node) checkCatalogReverted() {
 		for _, k := range answers {
 			bad = bad || k.provesRevert(n.disk)
 		}
+		if !bad && n.recoverSentEntries(sent) {
+			n.reverting = false
+		}
+		n.revertedCommit = 0
 		switch {
 		case bad && n.disk.conf() != nil && !n.reverting:
 			n.c.fail("invariant 9: node %d gives up its identity, and its catalog is whole", n.host)
@@ -68,9 +73,12 @@ func (n *node) checkCatalogReverted() {
 				if o.raft == nil {
 					return
 				}
-				k := o.raft.known[id]
+				k, entries := o.raft.known[id], o.raft.sentEntries(n.disk)
 				n.c.net.Datagram(o.host, n.host, proc, func() {
 					answers[o.host] = k
+					if len(entries) > len(sent) {
+						sent = entries
+					}
 					if len(answers) == len(n.c.nodes)-1 {
 						decide()
 					}

@@ -118,7 +118,7 @@ func PlantedFaults() []PlantedFault {
 		BreakCloneZeros, BreakCloneMissingSource, BreakCloneSourceReleased, BreakCloneLeftover,
 		BreakReconcileSource, BreakUnrescued, BreakCatchUp, BreakFalseAlarm, BreakDiverged, BreakOlder,
 		BreakRejoinBitmaps,
-	}, slices.Concat(serverFaults(), followingFaults(), digestFaults(), idleFaults())...)
+	}, slices.Concat(serverFaults(), followingFaults(), digestFaults(), idleFaults(), parallelAppendFaults())...)
 }
 
 func (c *Cluster) isPlanted(b PlantedFault) bool { return c.planted == b }

@@ -62,7 +62,7 @@ func TestBites(t *testing.T) {
 			var found uint64
 			var why error
 			kind := Options{Break: b, Spread: b.needsSpreadRun(), Following: b.needsFollowingRun(),
-				Forcing: b.needsForcingRun(), Idle: b.needsIdleRun()}
+				Forcing: b.needsForcingRun(), Idle: b.needsIdleRun(), ParallelAppends: b.needsParallelAppends()}
 			look := func(seed uint64) bool {
 				r := Run(kind.with(seed))
 				mu.Lock()

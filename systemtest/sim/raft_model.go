@@ -12,10 +12,10 @@ import (
 )
 
 // This file models Raft: logs, terms, votes and configurations as in the paper, with messages that are lost, late or
-// duplicated, and with durable writes that take no time. The model has everything that the product can notice of
-// hashicorp/raft: a former leader that does not know yet that it was deposed, proposals of unknown outcome that are
-// committed later or never, applied indexes that lag, and transfers of the leadership. Tests in package cluster show
-// that the real implementation behaves like this.
+// duplicated, and with durable writes that take no time, except for those in raft_parallel_appends.go. The model has
+// everything that the product can notice of hashicorp/raft: a former leader that does not know yet that it was deposed,
+// proposals of unknown outcome that are committed later or never, applied indexes that lag, and transfers of the
+// leadership. Tests in package cluster show that the real implementation behaves like this.
 
 const (
 	raftHeartbeat = 60 * time.Millisecond
@@ -44,10 +44,21 @@ type raftDisk struct {
 	log   []entry  // log[0] has index 1
 	// written is the number of durable transactions.
 	written uint64
+	// unwritten is how many entries at the end of log are only in memory, because a parallel append is under way.
+	unwritten int
 }
 
-// wrote counts a durable transaction.
-func (d *raftDisk) wrote() { d.written++ }
+// wrote counts a durable transaction. It has waited for the parallel append before it.
+func (d *raftDisk) wrote() {
+	d.written++
+	d.unwritten = 0
+}
+
+// dropUnwritten removes the entries that are only in memory.
+func (d *raftDisk) dropUnwritten() {
+	d.log = slices.Clip(d.log[:len(d.log)-d.unwritten])
+	d.unwritten = 0
+}
 
 // peerProgress records what a node has heard from another identity, as in package cluster. term is the highest term
 // that the identity has named. within is the newest term in which it has named an index, and index is the highest index
@@ -60,9 +71,11 @@ func (k peerProgress) provesRevert(d *raftDisk) bool {
 	return k.term > d.term || k.index > li && k.within >= d.term
 }
 
+// clone returns a copy of what is on the disk.
 func (d *raftDisk) clone() *raftDisk {
 	c := *d
 	c.log = slices.Clone(d.log)
+	c.dropUnwritten()
 	return &c
 }
 
@@ -129,9 +142,11 @@ type raft struct {
 	transfer ids.Node // the node that the leadership is being transferred to
 	election *simworld.Timer
 	beat     *simworld.Timer
+	write    *simworld.Timer // ends a parallel append
 	applying bool
 	closed   bool
 	known    map[ids.Node]peerProgress // what this node has heard from others: the evidence for invariant 9
+	leaderOf map[uint64]ids.Node       // by term, the node whose entries this one has received
 
 	slowUntil time.Duration // a follower applies no entry before this time on its clock
 }
@@ -147,6 +162,7 @@ const (
 func newRaft(c *Cluster, host int, proc *simworld.Proc, d *raftDisk, user raftUser) *raft {
 	r := &raft{c: c, host: host, proc: proc, d: d, user: user, heard: -raftElection, known: map[ids.Node]peerProgress{}}
 	r.pending = map[uint64]func(any, error){}
+	r.leaderOf = map[uint64]ids.Node{}
 	r.armElectionTimer()
 	return r
 }
@@ -307,7 +323,11 @@ func (r *raft) countVotes() {
 
 func (r *raft) append(e entry) uint64 {
 	r.d.log = append(r.d.log, e)
-	r.d.wrote()
+	if r.appendsInParallel(e) {
+		r.writeInBackground()
+	} else {
+		r.d.wrote()
+	}
 	i := uint64(len(r.d.log))
 	if e.conf != nil {
 		for _, p := range e.conf {
@@ -356,7 +376,7 @@ func (r *raft) onAppend(to, from ids.Node, host int, term, prev, prevTerm uint64
 	if r.d.id != to {
 		return
 	}
-	r.recordProgress(from, term, prev+uint64(len(more)))
+	r.recordSent(from, term, prev+uint64(len(more)), commit)
 	reply := func(ok bool, match uint64) {
 		myTerm, me := r.d.term, r.d.id
 		r.send(host, func(l *raft) { l.onAppended(from, me, myTerm, term, ok, match) })
@@ -433,7 +453,7 @@ func (r *raft) advanceCommit() {
 	if r.role != leader {
 		return
 	}
-	for i := uint64(len(r.d.log)); i > r.commit && r.d.log[i-1].term == r.d.term; i-- {
+	for i := r.committable(); i > r.commit && r.d.log[i-1].term == r.d.term; i-- {
 		if r.quorum(func(id ids.Node) bool { return id == r.d.id || r.match[id] >= i }) {
 			r.setCommit(i)
 			return
@@ -564,6 +584,7 @@ func (r *raft) handOver(to ids.Node) bool {
 
 func (r *raft) close() {
 	r.closed = true
+	r.d.dropUnwritten()
 	r.election.Stop()
 	r.beat.Stop()
 }

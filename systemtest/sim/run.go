@@ -27,6 +27,8 @@ type Options struct {
 	Forcing bool
 	// Idle makes it an idle run, in which the hosts pause while the nodes stop one after the other (DESIGN.md).
 	Idle bool
+	// ParallelAppends makes leaders send commands while they write them (DESIGN.md).
+	ParallelAppends bool
 	// PartialScans makes the controller work as it does with many volumes, and put off its full scans for long.
 	PartialScans bool
 	Lines        int          // how many lines of the trace are kept
@@ -50,6 +52,7 @@ func Run(o Options) Result {
 	w.Trace.Live = o.Live
 	w.Limit = 400_000
 	c := &Cluster{w: w, seed: o.Seed, planted: o.Break, partialScans: o.PartialScans,
+		parallelAppends: o.ParallelAppends,
 		leaderOfTerm:    map[uint64]ids.Node{},
 		revertedMembers: map[replicaKey]time.Duration{},
 		stats:           map[string]int{}, deleted: map[int]bool{}, losses: map[int]uint64{},

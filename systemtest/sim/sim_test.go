@@ -27,6 +27,7 @@ var (
 	forcingFlag = flag.Bool("forcing", false, "TestReplay, TestFixedSeeds, TestFreshSeeds: forcing runs")
 	idleFlag    = flag.Bool("idle", false, "TestReplay, TestFixedSeeds, TestFreshSeeds: idle runs")
 	partialFlag = flag.Bool("partial", false, "TestReplay, TestFixedSeeds, TestFreshSeeds: partial scans")
+	appendsFlag = flag.Bool("appends", false, "TestReplay, TestFixedSeeds, TestFreshSeeds: parallel appends")
 	foreverFlag = flag.Bool("forever", false, "TestForever: go on until a seed fails, or somebody stops it")
 )
 
@@ -44,6 +45,9 @@ func replayCommand(o Options) string {
 	}
 	if o.Idle {
 		s += " -idle"
+	}
+	if o.ParallelAppends {
+		s += " -appends"
 	}
 	if o.PartialScans {
 		s += " -partial"
@@ -127,7 +131,7 @@ func (o Options) with(seed uint64) Options {
 // optionsFromFlags returns the kind of runs that the flags ask for.
 func optionsFromFlags() Options {
 	return Options{Spread: *spreadFlag, Following: *followFlag, Forcing: *forcingFlag, Idle: *idleFlag,
-		PartialScans: *partialFlag}
+		PartialScans: *partialFlag, ParallelAppends: *appendsFlag}
 }
 
 func TestFixedSeeds(t *testing.T) { runSeeds(t, *fromFlag, *seedsFlag, optionsFromFlags()) }
@@ -183,6 +187,18 @@ func TestPartialScanSeeds(t *testing.T) {
 	runSeeds(t, 1, 4, Options{PartialScans: true, Spread: true})
 }
 
+// TestParallelAppendSeeds runs fixed seeds with parallel appends. Each of their faults must strike in some of them.
+func TestParallelAppendSeeds(t *testing.T) {
+	stats := runSeeds(t, 1, 24, Options{ParallelAppends: true})
+	for _, k := range []string{statAppendsCut, statAppendsFailed, statCommitsReverted, statSentRecovered} {
+		if stats[k] == 0 && !t.Failed() {
+			t.Errorf("expected some %s, got none", k)
+		}
+	}
+
+	runSeeds(t, 1, 4, Options{ParallelAppends: true, Spread: true})
+}
+
 // TestFreshSeeds runs other seeds for each commit.
 func TestFreshSeeds(t *testing.T) {
 	first := seed.Rand(t).Uint64N(1<<40) + 1<<20
@@ -203,6 +219,7 @@ func TestForever(t *testing.T) {
 		runSeeds(t, first, 250, Options{Forcing: true})
 		runSeeds(t, first, 250, Options{Idle: true})
 		runSeeds(t, first, 250, Options{PartialScans: true})
+		runSeeds(t, first, 250, Options{ParallelAppends: true})
 	}
 }
 
@@ -218,7 +235,8 @@ func TestReplay(t *testing.T) {
 		}
 	}
 	r := Run(Options{Seed: *seedFlag, Break: b, Spread: *spreadFlag, Following: *followFlag, Forcing: *forcingFlag,
-		Idle: *idleFlag, PartialScans: *partialFlag, Live: func(s string) { fmt.Println(s) }})
+		Idle: *idleFlag, PartialScans: *partialFlag, ParallelAppends: *appendsFlag,
+		Live: func(s string) { fmt.Println(s) }})
 	t.Logf("%d events, %d answers, %v", r.Events, r.Ops, r.Stats)
 	if r.Err != nil {
 		t.Errorf("seed %d: %v", *seedFlag, r.Err)

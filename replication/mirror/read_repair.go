@@ -22,7 +22,10 @@ type readRepair struct {
 	buf    []byte
 	tried  slotMask // members that cannot read the present block
 	absent bool     // a member that may have the present block could not be asked
-	notice *Notice  // covers the last blocks, which had the same outcome; reported when the outcome changes
+	// marksBadMember says that the read of the present block from the bad member gives it a corruption mark.
+	marksBadMember bool
+
+	notice *Notice // covers the last blocks, which had the same outcome; reported when the outcome changes
 
 	isVerification bool // no read has failed, so blocks that are known to be unreadable are not reported again
 }
@@ -137,6 +140,9 @@ func (c *Core) probeBadMember(m *readRepair) {
 		return
 	}
 	m.step, m.tried, m.absent = probing, bit(m.slot), false
+
+	// A corruption mark costs flushes, so a member gets none while another one is likely to repair it.
+	m.marksBadMember = m.isVerification || c.members.isSingle()
 	c.sendRepairCall(m, m.slot, peer.Read)
 }
 
@@ -152,8 +158,7 @@ func (c *Core) sendRepairCall(m *readRepair, i int, kind peer.Kind) {
 		return
 	}
 
-	// A corruption mark costs two flushes, so a member gets none while another one is likely to repair it.
-	k.Repair = m.step == fetching || m.isVerification || c.members.isSingle()
+	k.Repair = m.step == fetching || m.marksBadMember
 }
 
 // repairAnswered takes a member's answer to a read or write of the repair, and does the next step.
@@ -212,6 +217,11 @@ func (c *Core) fetchGoodBlock(m *readRepair) {
 	from := c.healthySlots(c.members &^ m.tried)
 	if from != 0 {
 		c.sendRepairCall(m, lowestSlot(from), peer.Read)
+		return
+	}
+	if !m.marksBadMember { // After a crash, its bytes would be the only ones that seem valid.
+		m.step, m.marksBadMember = probing, true
+		c.sendRepairCall(m, m.slot, peer.Read)
 		return
 	}
 	if !m.absent && c.members&^m.tried == 0 {

@@ -247,6 +247,7 @@ func (c *Core) scrubAnswered(p *call, o outcome) {
 		k.bad = true
 	default:
 		k.sums[i] = p.Checksums
+		c.verifyListed(k.off, k.len) // Only a repair removes a corruption mark.
 		c.unlistReadable(k.off, k.len)
 	}
 	if k.inFlight > 0 {

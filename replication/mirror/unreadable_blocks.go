@@ -54,7 +54,7 @@ func (c *Core) resyncChunkUnreadable(k *chunkCopy) {
 			rs.unreadable.first, rs.unreadable.regions = k.off, map[uint32]bool{}
 		}
 		rs.unreadable.n += k.len
-		c.listUnreadable(k.off, k.len)
+		c.listAndMark(k.off, k.len)
 		first, last := c.regionRange(k.off, k.len)
 		for r := first; r <= last; r++ {
 			rs.unreadable.regions[r] = true
@@ -85,7 +85,7 @@ func (c *Core) reconcileChunkUnreadable(k *chunkCopy) {
 	}
 	e.unreadable = append(e.unreadable, k.off)
 	c.unreadable++
-	c.listUnreadable(k.off, k.len)
+	c.listAndMark(k.off, k.len)
 	c.copyDone(k, nil)
 }
 

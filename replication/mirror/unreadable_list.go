@@ -67,6 +67,16 @@ func (c *Core) listUnreadable(off, n int64) {
 	c.corruption = c.corruption.WithUnreadable(ranges, catalog.MaxCorruptRanges)
 }
 
+// listAndMark lists blocks that no repair has read, and has one give them their corruption marks.
+func (c *Core) listAndMark(off, n int64) {
+	wasListed := c.isListed(off, n)
+	c.listUnreadable(off, n)
+
+	if !wasListed {
+		c.verifyListed(off, n)
+	}
+}
+
 // unlistReadable takes the whole blocks within n bytes at off from the list. They were written, or read from a disk. A
 // block of which only a part was written stays corrupt.
 func (c *Core) unlistReadable(off, n int64) {

@@ -16,8 +16,9 @@ type rottenSite struct {
 	*fakeCluster
 	t       *testing.T
 	mirror  *Mirror
-	bad     [][]block.Extent // of each member; fakeCluster.mu guards it
-	notices chan Notice      // those with the code Unreadable
+	bad     [][]block.Extent  // of each member; fakeCluster.mu guards it
+	marked  [2][]block.Extent // what a repair has failed to read on each member; fakeCluster.mu guards it
+	notices chan Notice       // those with the code Unreadable
 }
 
 var rotten = block.Extent{Off: 1<<20 + 8192, Len: 64 << 10}
@@ -53,6 +54,10 @@ func (s *rottenSite) answer(member int, k *peer.Call) bool {
 	case k.Kind == peer.Write || k.Kind == peer.Zero:
 		s.bad[member] = block.Subtract(s.bad[member], []block.Extent{at})
 	case (k.Kind == peer.Read || k.Kind == peer.Checksums) && block.Overlaps(s.bad[member], at):
+		if k.Repair {
+			s.marked[member] = block.Union(append(s.marked[member], at))
+		}
+
 		k.Err = peer.ErrMedium
 		return true
 	}
@@ -100,6 +105,29 @@ func TestAFailedReadListsExactlyTheBadBlocks(t *testing.T) {
 
 		s.expect("after the read", rotten)
 	})
+}
+
+func TestABlockThatIsListedHasItsMarkOnEveryMember(t *testing.T) {
+	first := block.Extent{Off: rotten.Off, Len: 4096}
+
+	for name, find := range map[string]func(*rottenSite){
+		"a read of one block": func(s *rottenSite) { do(s.mirror, block.Read, first.Off, make([]byte, first.Len)) },
+		"a scrub":             func(s *rottenSite) { s.scrub() },
+		"Verify":              func(s *rottenSite) { s.mirror.Verify([]block.Extent{first}) },
+	} {
+		withRottenSite(t, false, func(s *rottenSite) {
+			find(s)
+			time.Sleep(time.Second)
+
+			s.set(1, func(*fakeNode) {
+				for member, marked := range s.marked {
+					if !block.Overlaps(marked, first) {
+						s.t.Errorf("after %s, member %d has marks at %v, want one at %v", name, member, marked, first)
+					}
+				}
+			})
+		})
+	}
 }
 
 func TestOnlyWholeBlocksLeaveTheListWhenTheyAreWritten(t *testing.T) {

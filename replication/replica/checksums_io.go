@@ -29,6 +29,7 @@ func (r *replica) openSums(spec peer.Spec, m *intent.Bitmap) error {
 		off := int64(x.Region) * spec.Region
 		s.SetUnknown(off, min(off+spec.Region, spec.Size))
 	}
+	s.FlushData = r.flush.Do
 	r.sums = s
 	return nil
 }
@@ -116,11 +117,11 @@ type partialBlock struct {
 // write writes data to a range, or zeros if data is nil, and updates the checksums. The regions already have
 // write-intent bits. So if this process dies between the data and the checksums, the next process treats the checksums
 // of these regions as unknown.
-func (r *replica) write(off, n int64, data []byte) error {
+func (r *replica) write(off, n int64, data []byte, isRepair bool) error {
 	s := r.sums
 	if s.IsWholeBlocks(off, n) {
 		if err := r.store(off, n, data); err != nil {
-			s.Fill(off/sumBlock, (n+sumBlock-1)/sumBlock, checksum.Unknown)
+			r.forgetChecksums(off/sumBlock, (n+sumBlock-1)/sumBlock, isRepair)
 			return err
 		}
 		r.noteChecksums(off, n, data)
@@ -150,9 +151,9 @@ func (r *replica) write(off, n int64, data []byte) error {
 	switch {
 	case first >= end:
 	case err != nil:
-		s.Fill(first, end-first, checksum.Unknown)
+		r.forgetChecksums(first, end-first, isRepair)
 	case data == nil:
-		s.Fill(first, end-first, 0)
+		s.PutZeros(first, end-first)
 	default:
 		s.Put(first, data[first*sumBlock-off:min(end*sumBlock-off, n)])
 	}
@@ -161,16 +162,24 @@ func (r *replica) write(off, n int64, data []byte) error {
 		case err == nil:
 			r.sumEdge(e, off, n, data)
 		case !e.bad:
-			s.Fill(e.index, 1, checksum.Unknown)
+			s.Forget(e.index, 1)
 		}
 	}
 	return err
 }
 
+// forgetChecksums is called after a write to n blocks has failed, which leaves their bytes unknown. The blocks of a
+// repair were bad, so they keep the checksums that show it.
+func (r *replica) forgetChecksums(first, n int64, isRepair bool) {
+	if !isRepair {
+		r.sums.Forget(first, n)
+	}
+}
+
 // noteChecksums updates the checksums of whole blocks to which data was written, or zeros if data is nil.
 func (r *replica) noteChecksums(off, n int64, data []byte) {
 	if data == nil {
-		r.sums.Fill(off/sumBlock, (n+sumBlock-1)/sumBlock, 0)
+		r.sums.PutZeros(off/sumBlock, (n+sumBlock-1)/sumBlock)
 	} else {
 		r.sums.Put(off/sumBlock, data)
 	}

@@ -91,7 +91,7 @@ func (r *replica) copyChunksOf(w *batchedWrite) (err error) {
 // writeVisibleParts writes the parts of a widened write that lie in the clone's own data.
 func (r *replica) writeVisibleParts(w *widenedWrite) error {
 	for _, p := range w.visible {
-		if err := r.write(p.off, p.n, p.data); err != nil {
+		if err := r.write(p.off, p.n, p.data, false); err != nil {
 			return diskError("writing", err)
 		}
 	}

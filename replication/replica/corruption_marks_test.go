@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/pmsapp/pmsapp/replication/peer"
@@ -116,6 +117,65 @@ func TestRewriteRemovesTheMarkDurablyBeforeItsResponse(t *testing.T) {
 			copy(want, c.Data)
 			p.again()
 			p.good(markedOffset, want)
+		})
+	}
+}
+
+func TestRewriteFlushesItsBytesBeforeItRemovesTheMark(t *testing.T) {
+	p, _ := withMarkedBlock(t)
+	sums := p.node.pools[0].find(p.spec.Volume).sums
+	marked, _ := os.ReadFile(p.path(checksum.FileName))
+
+	var atFlush []byte
+	flush := sums.FlushData
+	sums.FlushData = func() error {
+		atFlush, _ = os.ReadFile(p.path(checksum.FileName))
+		return flush()
+	}
+
+	p.write(markedOffset, random(sumBlock))
+
+	if len(marked) == 0 || !bytes.Equal(atFlush, marked) {
+		t.Error("want a flush of the data while the checksum file still has the mark")
+	}
+}
+
+// fullFile is a file of data in a pool without space.
+type fullFile struct{ vfs.File }
+
+func (fullFile) WriteAt([]byte, int64) error { return syscall.ENOSPC }
+func (fullFile) Zero(int64, int64) error     { return syscall.ENOSPC }
+
+func TestFailedWriteLeavesABlockThatIsKnownToBeCorruptUnreadable(t *testing.T) {
+	for name, c := range map[string]peer.Command{
+		"write":               {Kind: peer.Write, Len: sumBlock, Data: random(sumBlock)},
+		"write with an edge":  {Kind: peer.Write, Len: sumBlock + 512, Data: random(sumBlock + 512)},
+		"write of a part":     {Kind: peer.Write, Len: 512, Data: random(512)},
+		"zeros":               {Kind: peer.Zero, Len: sumBlock},
+		"repair":              {Kind: peer.Write, Len: sumBlock, Data: random(sumBlock), Repair: true},
+		"repair to all zeros": {Kind: peer.Zero, Len: sumBlock, Repair: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newProved(t)
+			p.write(0, random(256<<10))
+			p.damage(fileData, markedOffset+100, 1, 1)
+
+			if !c.Repair { // A member that another one can repair gets no mark.
+				_ = p.readForRepair(markedOffset)
+			}
+
+			r := p.node.pools[0].find(p.spec.Volume)
+			working := r.data
+			r.data = fullFile{working}
+
+			p.seq++
+			c.Volume, c.Off, c.Seq = p.spec.Volume, markedOffset, p.seq
+			if do(t, p.s, c).Err == nil {
+				t.Fatal("want the write to fail")
+			}
+
+			r.data = working
+			p.bad(markedOffset, sumBlock)
 		})
 	}
 }

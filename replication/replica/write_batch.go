@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/replication/peer"
-	"github.com/pmsapp/pmsapp/replication/replica/checksum"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
 	"github.com/pmsapp/pmsapp/replication/undo"
 )
@@ -254,9 +253,9 @@ func (r *replica) writeData(x *writeBatch) {
 		case w.chunks != nil:
 			w.err = r.writeVisibleParts(w.chunks)
 		case w.c.Kind == peer.Write:
-			w.err = diskError("writing", r.write(w.c.Off, w.c.Len, w.c.Data))
+			w.err = diskError("writing", r.write(w.c.Off, w.c.Len, w.c.Data, w.c.Repair))
 		case w.c.Kind == peer.Zero:
-			w.err = diskError("writing", r.write(w.c.Off, w.c.Len, nil))
+			w.err = diskError("writing", r.write(w.c.Off, w.c.Len, nil, w.c.Repair))
 			if w.err == nil {
 				r.freeEmptyEnds(w.c.Off, w.c.Len)
 			}
@@ -269,7 +268,7 @@ func (r *replica) writeData(x *writeBatch) {
 func (r *replica) wroteBlocks(c *peer.Call, err error) error {
 	r.cache.EndWrite(r.number, c.Off, c.Len)
 	if err != nil {
-		r.sums.Fill(c.Off/sumBlock, c.Len/sumBlock, checksum.Unknown)
+		r.forgetChecksums(c.Off/sumBlock, c.Len/sumBlock, c.Repair)
 	} else {
 		r.sums.PutWritten(c)
 	}

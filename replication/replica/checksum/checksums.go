@@ -25,6 +25,9 @@ type Table struct {
 	zeros  uint32     // the CRC of a block of zeros
 	tail   uint32     // the CRC of zeros for the last block, which may be shorter
 
+	// FlushData makes the replica's bytes durable. It is called before a written block loses its corruption mark.
+	FlushData func() error
+
 	locks [64]sync.Mutex // each guards the leaves of every 64th page of the file, and their entries in unknown
 	// unknown says which checksums are unknown. Those that the file stores for these blocks may be out of date, and are
 	// only a hint.
@@ -50,6 +53,7 @@ func New(f vfs.File, spec peer.Spec) *Table {
 		unknown: newUnknownChunks(leavesOf(spec.Size)), owner: rand.Uint64() | 1<<63}
 	s.tail = zeroSum((spec.Size-1)%BlockSize + 1)
 	s.group.Flush = s.flush
+	s.FlushData = func() error { return nil }
 	s.disabled.Store(f == nil)
 	return s
 }
@@ -106,7 +110,7 @@ func (s *Table) store(i int64, l *leaf, void uint8) (isStored bool) {
 	b := sectors.Get().(*[leafSize]byte)
 	defer sectors.Put(b)
 	encodeLeaf(b[:], s.volume, i, l)
-	s.dirty.Store(true)
+	defer s.dirty.Store(true) // A flush that begins before the write has ended must not clear it.
 	err := s.File.WriteAt(b[:], leafAt(i))
 	if err != nil && !errors.Is(err, poolfs.ErrNotReady) {
 		// The kernel has to read the rest of a page before it can write a part of it, and that read may fail. So try
@@ -152,7 +156,7 @@ func (s *Table) Put(first int64, data []byte) {
 	var l leaf
 	for len(data) > 0 {
 		i, from, to, rest := s.nextLeafSums(&l, first, data)
-		s.updateLeaf(i, from, to, &l, false)
+		s.updateLeaf(i, from, to, &l, written)
 		first, data = first+int64(to-from), rest
 	}
 }
@@ -172,14 +176,19 @@ func (s *Table) PutWritten(c *peer.Call) {
 		for k, crc := range sums[:n] {
 			l.sums[from+k] = crc ^ s.zeros
 		}
-		s.updateLeaf(first/leafSums, from, from+n, &l, false)
+		s.updateLeaf(first/leafSums, from, from+n, &l, written)
 		first, sums = first+int64(n), sums[n:]
 	}
 }
 
-// Fill sets the checksums of n consecutive blocks, beginning at block index first, to the same value: 0 (a block of
-// zeros) or Unknown.
-func (s *Table) Fill(first, n int64, sum uint32) {
+// PutZeros stores the checksums of n consecutive blocks of zeros, beginning at block index first.
+func (s *Table) PutZeros(first, n int64) { s.fill(first, n, 0, written) }
+
+// Forget makes the checksums of n consecutive blocks unknown after a failed write. A block with a corruption mark may
+// still have its corrupt bytes, so it keeps its checksum.
+func (s *Table) Forget(first, n int64) { s.fill(first, n, Unknown, failed) }
+
+func (s *Table) fill(first, n int64, sum uint32, why updateCause) {
 	var l leaf
 	for i := range l.sums {
 		l.sums[i] = sum
@@ -187,42 +196,78 @@ func (s *Table) Fill(first, n int64, sum uint32) {
 	for n > 0 {
 		from := first % leafSums
 		k := min(n, leafSums-from)
-		s.updateLeaf(first/leafSums, int(from), int(from+k), &l, false)
+		s.updateLeaf(first/leafSums, int(from), int(from+k), &l, why)
 		first, n = first+k, n-k
 	}
 }
 
-// updateLeaf copies the checksums next.sums[from:to] into leaf number i, and writes the leaf if it has changed. If the
-// parameter learn is set, it only replaces checksums that are unknown. A leaf that was never written stays unwritten if
-// it would only get the checksums of all-zero blocks. A written block loses its corruption mark, unless next has that,
-// too. That loss is durable when updateLeaf returns.
-func (s *Table) updateLeaf(i int64, from, to int, next *leaf, learn bool) {
-	if s.changeLeaf(i, from, to, next, learn) {
-		_ = s.Sync() // A failure disables the file.
+// updateCause says why blocks get new checksums.
+type updateCause uint8
+
+const (
+	written updateCause = iota // The blocks lose their corruption marks, unless the new leaf has them, too.
+	flushed                    // the same, and their bytes are durable
+	learnt                     // They were read, so only unknown checksums are replaced.
+	failed                     // A write to them has failed, so those with a corruption mark stay as they are.
+)
+
+// replaces tells whether block k of a leaf gets a new checksum.
+func (why updateCause) replaces(l *leaf, k int) bool {
+	switch why {
+	case learnt:
+		return l.sums[k] == Unknown
+	case failed:
+		return !l.corrupt.has(k)
 	}
+
+	return true
 }
 
-// changeLeaf is updateLeaf without its flush. It reports whether it has removed a corruption mark.
-func (s *Table) changeLeaf(i int64, from, to int, next *leaf, learn bool) (hasUnmarked bool) {
+// updateLeaf copies the checksums next.sums[from:to] into leaf number i, and writes the leaf if it has changed. A leaf
+// that was never written stays unwritten if it would only get the checksums of all-zero blocks. A corruption mark is
+// removed only after the new bytes are durable, and its removal is durable when updateLeaf returns.
+func (s *Table) updateLeaf(i int64, from, to int, next *leaf, why updateCause) {
+	if !s.changeLeaf(i, from, to, next, why) {
+		return
+	}
+
+	// A failed flush makes the replica fail the write.
+	if s.FlushData() != nil {
+		s.changeLeaf(i, from, to, next, failed)
+		return
+	}
+
+	s.changeLeaf(i, from, to, next, flushed)
+	_ = s.Sync() // A failure disables the file.
+}
+
+// changeLeaf is updateLeaf without its flushes. It changes nothing if it reports that the data has to be flushed first.
+func (s *Table) changeLeaf(i int64, from, to int, next *leaf, why updateCause) (needsFlush bool) {
 	m := s.LeafLock(i)
 	m.Lock()
 	defer m.Unlock()
+
 	s.recent.Load().drop(s, i)
+
 	var l leaf
 	blank, _ := s.load(i, &l)
 	known := s.unknown.of(i) & chunksOf(from, to)
 	l.setUnknown(known)
 	void := s.unknown.of(i) &^ known
+
 	changed := known != 0
 	for k := from; k < to; k++ {
-		if l.sums[k] != next.sums[k] && (!learn || l.sums[k] == Unknown) {
+		if l.sums[k] != next.sums[k] && why.replaces(&l, k) {
 			l.sums[k] = next.sums[k]
 			changed = true
 		}
 	}
 
-	hasUnmarked = !learn && l.corrupt.removeAllBut(next.corrupt, from, to)
+	hasUnmarked := (why == written || why == flushed) && l.corrupt.removeAllBut(next.corrupt, from, to)
+
 	switch {
+	case hasUnmarked && why == written:
+		return true
 	case blank && l.isEmpty():
 		s.unknown.set(i, 0) // a leaf that was never written has only unknown checksums anyway
 	case hasUnmarked:
@@ -231,7 +276,7 @@ func (s *Table) changeLeaf(i int64, from, to int, next *leaf, learn bool) (hasUn
 		s.store(i, &l, void)
 	}
 
-	return hasUnmarked
+	return false
 }
 
 // isEmpty reports whether a leaf has only checksums of zeros, and unknown ones.
@@ -276,7 +321,7 @@ func (s *Table) Check(first int64, data []byte, strict bool) (at int64, bad int)
 			}
 		}
 		if learn && (bad == 0 || !strict) { // otherwise the file would lose a checksum that is useful as a hint
-			s.updateLeaf(i, from, to, &has, true)
+			s.updateLeaf(i, from, to, &has, learnt)
 		}
 		first, data = first+int64(to-from), rest
 	}

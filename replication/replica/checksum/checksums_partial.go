@@ -61,5 +61,5 @@ func (s *Table) Poison(index int64, b []byte) {
 	k := index % leafSums
 	l.sums[k] = s.blockSum(index, b) ^ poisonMask
 	l.corrupt.add(int(k)) // It keeps a mark that it has.
-	s.updateLeaf(index/leafSums, int(k), int(k)+1, &l, false)
+	s.updateLeaf(index/leafSums, int(k), int(k)+1, &l, written)
 }

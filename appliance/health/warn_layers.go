@@ -14,7 +14,7 @@ import (
 
 // layerWarnings applies the rules of this file.
 func layerWarnings(f Facts) []warning.Warning {
-	return f.applyRules(layersFilling, layersFaulty, layersOfSilentNodes)
+	return f.applyRules(layersFilling, layersFaulty, layersWithoutReport)
 }
 
 // layersFilling warns of layers that are low on space, by the same thresholds as for pools.
@@ -50,7 +50,8 @@ func layersFaulty(f Facts) (out []warning.Warning) {
 			switch {
 			case layer.IsFaulty():
 				out = append(out, warning.LayerDegraded.About(f.subjectOf(p), layer))
-			case layer.IsUnwatched() && isDevice(p.Path): // A directory may be a trial, which runs no service.
+			case layer.IsUnwatched() && (isDevice(p.Path) || len(f.earlierLayerWarnings(p)) > 0):
+				// A directory may be a trial, which runs no service. But only a report can end an earlier warning.
 				out = append(out, warning.LayerUnwatched.About(f.subjectOf(p), layer))
 			}
 		}
@@ -59,19 +60,32 @@ func layersFaulty(f Facts) (out []warning.Warning) {
 	return out
 }
 
-// layersOfSilentNodes keeps the previous warnings while the state of a pool is not known.
-func layersOfSilentNodes(f Facts) (out []warning.Warning) {
-	kinds := []warning.Kind{warning.LayerFull.Kind, warning.LayerLow.Kind, warning.LayerDegraded.Kind}
-
+// layersWithoutReport keeps the previous warnings while the state of a pool, or of a layer below it, is not known.
+func layersWithoutReport(f Facts) (out []warning.Warning) {
 	for _, p := range f.Pools() {
-		for _, kind := range kinds {
-			if was, notified := f.notifiedLevel(kind, p); notified && p.State == PoolUnknown {
-				out = append(out, was)
-			}
+		if p.State == PoolUnknown || p.hasOnlyUnwatchedLayers() {
+			out = append(out, f.earlierLayerWarnings(p)...)
 		}
 	}
 
 	return out
+}
+
+func (f Facts) earlierLayerWarnings(p Pool) (out []warning.Warning) {
+	for _, kind := range []warning.Kind{warning.LayerFull.Kind, warning.LayerLow.Kind, warning.LayerDegraded.Kind} {
+		if was, notified := f.notifiedLevel(kind, p); notified {
+			out = append(out, was)
+		}
+	}
+
+	return out
+}
+
+// hasOnlyUnwatchedLayers tells whether the pool is on layers of which nothing current is known.
+func (p Pool) hasOnlyUnwatchedLayers() bool {
+	isWatched := func(layer warning.Layer) bool { return !layer.IsUnwatched() }
+
+	return len(p.Layers) > 0 && !slices.ContainsFunc(p.Layers, isWatched)
 }
 
 // hasFullLayer tells whether a layer holds or refuses the pool's writes, so that a good disk seems to fail.

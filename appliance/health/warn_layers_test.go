@@ -1,13 +1,16 @@
 package health
 
 import (
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health/capacity"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // thinPool returns a thin pool of which some percent are free.
@@ -111,4 +114,26 @@ func TestAvailableSpaceIsWhatTheLayerLeavesToThePool(t *testing.T) {
 	if got := s.Space().Capacity(capacity.Volumes{Replicas: 2}).Free; got > free || got < free*99/100 {
 		t.Errorf("%d bytes are available, want %d less the checksums", got, free)
 	}
+}
+
+func TestFullLayerStaysCriticalWhenItsReportsStop(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		s := newSite()
+		s.t, s.Now = t, time.Now()
+		s.volume("vm1", InSync, InSync)
+
+		box := newMailbox(t, s)
+		box.after(func(s *site) { s.putOn(1, thinPool(1)) })
+		box.after(func(s *site) {
+			s.pool(1).Layers = []warning.Layer{{Kind: api.LayerThinPool, Name: "pve/data", State: api.LayerUnknown}}
+		})
+
+		box.mu.Lock()
+		defer box.mu.Unlock()
+
+		isFull := func(a catalog.Alarm) bool { return a.Kind == string(warning.LayerFull.Kind) }
+		if !slices.ContainsFunc(s.State.Alarms, isFull) {
+			t.Errorf("the alarms are %v, want layer-full until a report ends it", s.State.Alarms)
+		}
+	})
 }

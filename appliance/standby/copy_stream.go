@@ -137,7 +137,7 @@ func (c *copier) write(ctx context.Context, f frame) error {
 			return badStream("more than %d MiB of unreadable ranges at once", maxUnreadable>>20)
 		}
 		// The range is committed first. The stream that follows a crash might not include it, and leave the zeros.
-		if more := withRange(c.Unreadable, catalog.ByteRange{Off: f.off, Len: f.len}); !slices.Equal(more,
+		if more := withRange(c.Unreadable, block.Extent{Off: f.off, Len: f.len}); !slices.Equal(more,
 			c.Unreadable) {
 			c.Unreadable = more
 			if err := c.checkpoint(ctx, f.off, true); err != nil {
@@ -154,9 +154,9 @@ func (c *copier) write(ctx context.Context, f frame) error {
 
 // withRange returns sorted ranges that cover a list and one more. If there would be too many, the last one covers all
 // further ones.
-func withRange(list []catalog.ByteRange, r catalog.ByteRange) (out []catalog.ByteRange) {
+func withRange(list []block.Extent, r block.Extent) (out []block.Extent) {
 	all := append(slices.Clone(list), r)
-	slices.SortFunc(all, func(a, b catalog.ByteRange) int { return cmp.Compare(a.Off, b.Off) })
+	slices.SortFunc(all, func(a, b block.Extent) int { return cmp.Compare(a.Off, b.Off) })
 	for _, r := range all {
 		if last := len(out) - 1; last >= 0 && (r.Off <= out[last].Off+out[last].Len ||
 			len(out) == catalog.MaxUnreadableRanges) {

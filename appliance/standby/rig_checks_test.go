@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -92,7 +93,7 @@ func (w *world) checkNewPoint(s *simSite, point catalog.RecoveryPoint) {
 		cuts[p.Name] = x.Origin.Cut
 		want := w.other(s).frozen[x.Origin.ID]
 		for _, off := range want.differences(s.frozen[x.ID]) {
-			if !slices.ContainsFunc(x.Origin.Unreadable, func(r catalog.ByteRange) bool {
+			if !slices.ContainsFunc(x.Origin.Unreadable, func(r block.Extent) bool {
 				return r.Off < off+chunkSize && off < r.Off+r.Len && !point.Whole
 			}) && w.forgeStream == nil {
 				w.fail("invariants 1, 2 and 9: %s differs from its cut at %d of %s", point.Name, off, p.Name)

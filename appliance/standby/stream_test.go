@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
@@ -48,12 +49,12 @@ func TestStreamFormat(t *testing.T) {
 
 // TestUnreadableRangesAreBounded: the list stays short, and covers every range that was added.
 func TestUnreadableRangesAreBounded(t *testing.T) {
-	var list []catalog.ByteRange
+	var list []block.Extent
 	for i := range int64(100) {
-		list = withRange(list, catalog.ByteRange{Off: i * 37 % 100 * 8192, Len: 4096})
+		list = withRange(list, block.Extent{Off: i * 37 % 100 * 8192, Len: 4096})
 	}
 	for off := int64(0); off < 100*8192; off += 8192 {
-		if len(list) > catalog.MaxUnreadableRanges || !slices.ContainsFunc(list, func(r catalog.ByteRange) bool {
+		if len(list) > catalog.MaxUnreadableRanges || !slices.ContainsFunc(list, func(r block.Extent) bool {
 			return r.Off <= off && off+4096 <= r.Off+r.Len
 		}) {
 			t.Fatalf("%d is not in %v", off, list)

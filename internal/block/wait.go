@@ -9,10 +9,20 @@ import (
 // the error of the first request in the list that has failed. Do takes no context, because the device uses the
 // requests' buffers until they have ended.
 func Do(device Device, requests ...*Request) error {
+	return DoEach(device, requests, func(*Request) {})
+}
+
+// DoEach is like Do, and calls ended for each request as the device calls Request.Done.
+func DoEach(device Device, requests []*Request, ended func(*Request)) error {
 	var pending sync.WaitGroup
 	pending.Add(len(requests))
+
+	done := func(r *Request) {
+		ended(r)
+		pending.Done()
+	}
 	for _, r := range requests {
-		r.Done = func(*Request) { pending.Done() }
+		r.Done = done
 		device.Submit(r)
 	}
 	pending.Wait()

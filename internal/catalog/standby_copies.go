@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -37,11 +38,11 @@ type StandbyCopy struct {
 	Stage CopyStage      `json:"Stage"`
 	Base  ids.ID         `json:"Base,omitzero"`
 	// Reset is this site's snapshot with the content of Base. While Offset is 0, the volume is rolled back to it first.
-	Reset    ids.ID      `json:"Reset,omitzero"`
-	Again    []ByteRange `json:"Again,omitempty"` // unreadable in Base, so they are asked for again
-	Offset   int64       `json:"Offset,omitempty"`
-	Received int64       `json:"Received,omitempty"` // bytes of data, for the progress
-	Why      string      `json:"Why,omitempty"`      // why it has failed
+	Reset    ids.ID         `json:"Reset,omitzero"`
+	Again    []block.Extent `json:"Again,omitempty"` // unreadable in Base, so they are asked for again
+	Offset   int64          `json:"Offset,omitempty"`
+	Received int64          `json:"Received,omitempty"` // bytes of data, for the progress
+	Why      string         `json:"Why,omitempty"`      // why it has failed
 }
 
 // CopyStage says how far a StandbyCopy is.
@@ -67,13 +68,7 @@ type SourceSnapshot struct {
 	Size    int64              `json:"Size"`    // as hosts see it
 	Files   *TreeImageLocation `json:"Files,omitempty"`
 	// Unreadable has the ranges that the primary could not read. The copy has zeros in their place.
-	Unreadable []ByteRange `json:"Unreadable,omitempty"`
-}
-
-// ByteRange is a range of a volume.
-type ByteRange struct {
-	Off int64 `json:"Off"`
-	Len int64 `json:"Len"`
+	Unreadable []block.Extent `json:"Unreadable,omitempty"`
 }
 
 type (
@@ -92,15 +87,15 @@ type (
 
 // CopyProgress is the state of a copy after a flush.
 type CopyProgress struct {
-	Volume     ids.Volume  `json:"Volume"`
-	Lineage    ids.Lineage `json:"Lineage"` // of the standby volume, when the copy began
-	Snapshot   ids.ID      `json:"Snapshot"`
-	Stage      CopyStage   `json:"Stage"` // CopyKept: Offset is that of the monthly comparison
-	Offset     int64       `json:"Offset"`
-	Received   int64       `json:"Received,omitempty"`
-	Unreadable []ByteRange `json:"Unreadable,omitempty"`
-	NoBase     bool        `json:"NoBase,omitempty"` // the base has turned out to be useless
-	Why        string      `json:"Why,omitempty"`
+	Volume     ids.Volume     `json:"Volume"`
+	Lineage    ids.Lineage    `json:"Lineage"` // of the standby volume, when the copy began
+	Snapshot   ids.ID         `json:"Snapshot"`
+	Stage      CopyStage      `json:"Stage"` // CopyKept: Offset is that of the monthly comparison
+	Offset     int64          `json:"Offset"`
+	Received   int64          `json:"Received,omitempty"`
+	Unreadable []block.Extent `json:"Unreadable,omitempty"`
+	NoBase     bool           `json:"NoBase,omitempty"` // the base has turned out to be useless
+	Why        string         `json:"Why,omitempty"`
 }
 
 // StandbyName returns the name of a standby volume in the catalog, which no plugin and no schedule takes for its own.

@@ -424,7 +424,7 @@ func (r *restoreRun) copyData(ctx context.Context, old, made nfs.File) error {
 		}
 		for at := 0; at < len(part); {
 			from := at
-			for at < len(part) && !isZero(part[at:min(at+holeSize, len(part))]) {
+			for at < len(part) && !block.IsZero(part[at:min(at+holeSize, len(part))]) {
 				at = min(at+holeSize, len(part))
 			}
 			if at == from {
@@ -501,15 +501,6 @@ func (r *restoreRun) read(ctx context.Context, from Source, f nfs.Ref, off uint6
 		err = errShort
 	}
 	return err
-}
-
-func isZero(b []byte) bool {
-	for _, c := range b {
-		if c != 0 {
-			return false
-		}
-	}
-	return true
 }
 
 // countAllocated and countFreed track how much additional space the restore uses so far. The peak is Report.Needs. The

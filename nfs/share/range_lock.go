@@ -8,17 +8,14 @@ import (
 // fileRangeLock orders the changes of one file. Changes whose ranges overlap are made one after the other, in the order
 // of their arrival.
 type fileRangeLock struct {
-	mu    sync.Mutex     // guards what follows
-	cond  *sync.Cond     // uses mu; made when a change has to wait for the first time
-	queue []*lockedRange // changes in progress and waiting ones, in the order of their arrival
+	mu    sync.Mutex   // guards what follows
+	cond  *sync.Cond   // uses mu; made when a change has to wait for the first time
+	queue []*fileRange // changes in progress and waiting ones, in the order of their arrival
 }
 
-// lockedRange is the byte range [lo, hi) of one change.
-type lockedRange struct{ lo, hi int64 }
-
 // enter waits until the range [lo, hi) may be changed. The caller must release the range with the method leave.
-func (g *fileRangeLock) enter(lo, hi int64) *lockedRange {
-	p := &lockedRange{lo, hi}
+func (g *fileRangeLock) enter(lo, hi int64) *fileRange {
+	p := &fileRange{lo, hi}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.queue = append(g.queue, p)
@@ -32,7 +29,7 @@ func (g *fileRangeLock) enter(lo, hi int64) *lockedRange {
 }
 
 // isUnblocked tells whether no earlier range in the queue overlaps p.
-func (g *fileRangeLock) isUnblocked(p *lockedRange) bool {
+func (g *fileRangeLock) isUnblocked(p *fileRange) bool {
 	for _, q := range g.queue {
 		if q == p {
 			return true
@@ -44,7 +41,7 @@ func (g *fileRangeLock) isUnblocked(p *lockedRange) bool {
 	return false
 }
 
-func (g *fileRangeLock) leave(p *lockedRange) {
+func (g *fileRangeLock) leave(p *fileRange) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for i, q := range g.queue {

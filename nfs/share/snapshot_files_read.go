@@ -2,7 +2,6 @@ package share
 
 import (
 	"context"
-	"sync"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/filetree"
@@ -50,21 +49,13 @@ func (p *SnapshotFiles) submitAndWait(ctx context.Context, reads []*block.Reques
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	var all sync.WaitGroup
-	all.Add(len(reads))
-	for _, r := range reads {
-		r.Done = func(*block.Request) { all.Done() }
-		p.cfg.Device.Submit(r)
+
+	err := SnapshotError(block.Do(p.cfg.Device, reads...))
+	if isStatus(err) {
+		return p.afterConfirm(ctx, err)
 	}
-	all.Wait()
-	for _, r := range reads {
-		if err := SnapshotError(r.Err); isStatus(err) {
-			return p.afterConfirm(ctx, err)
-		} else if err != nil {
-			return err
-		}
-	}
-	return nil
+
+	return err
 }
 
 // Lock implements nfs.Locker. Programs such as SQLite lock a file before they read it. Since nobody can write to a file

@@ -103,10 +103,7 @@ func (r *imageReader) readChunk(off int64) (imageChunk, error) {
 func readDevice(dev block.Device, b []byte, off int64) error {
 	buf := block.Get(len(b))
 	defer block.Put(buf)
-	done := make(chan error, 1)
-	dev.Submit(&block.Request{Op: block.Read, Off: off, Len: int64(len(b)), Data: buf,
-		Done: func(r *block.Request) { done <- r.Err }})
-	if err := <-done; err != nil {
+	if err := block.Do(dev, &block.Request{Op: block.Read, Off: off, Len: int64(len(b)), Data: buf}); err != nil {
 		return err
 	}
 	copy(b, buf)

@@ -126,7 +126,7 @@ func (z *zeroer) discard(spans []filetree.Span, level block.Discard) (zeroed []f
 		requests = append(requests, &block.Request{Op: block.Zero, Off: x.Vol, Len: x.Len, FUA: true, Discard: level})
 	}
 
-	s.submitAll(requests, func(r *block.Request) {
+	_ = block.DoEach(s.cfg.Device, requests, func(r *block.Request) {
 		if r.Err == nil && len(r.Extents) == 0 {
 			s.zeroProgress.Add(1)
 		}

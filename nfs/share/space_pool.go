@@ -227,27 +227,8 @@ func (s *Share) submitAndWait(reqs []*block.Request) error {
 	if err := s.ctx.Err(); err != nil {
 		return context.Cause(s.ctx)
 	}
-	s.submitAll(reqs, func(*block.Request) {})
-	for _, r := range reqs {
-		if r.Err != nil {
-			return s.clientError(r.Err)
-		}
+	if err := block.Do(s.cfg.Device, reqs...); err != nil {
+		return s.clientError(err)
 	}
 	return nil
-}
-
-// submitAll submits requests at once, and waits for all. It calls ended for each, as block.Request.Done is called.
-func (s *Share) submitAll(reqs []*block.Request, ended func(*block.Request)) {
-	var all sync.WaitGroup
-	all.Add(len(reqs))
-
-	done := func(r *block.Request) {
-		ended(r)
-		all.Done()
-	}
-	for _, r := range reqs {
-		r.Done = done
-		s.cfg.Device.Submit(r)
-	}
-	all.Wait()
 }

@@ -1,11 +1,11 @@
 package share
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"slices"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 )
@@ -20,19 +20,16 @@ const minZeroRun = 64 << 10
 // fileRange is the range [lo, hi) of a file.
 type fileRange struct{ lo, hi int64 }
 
-// isAllZeros compares each byte with the next one, which is fast and stops at the first that differs.
-func isAllZeros(p []byte) bool { return len(p) > 0 && p[0] == 0 && bytes.Equal(p[1:], p[:len(p)-1]) }
-
 // zeroRuns returns the ranges of a write that may become holes: all of it, or its long runs of whole blocks of zeros.
 func zeroRuns(off int64, p []byte) (runs []fileRange) {
 	end := off + int64(len(p))
-	if isAllZeros(p) {
+	if len(p) > 0 && block.IsZero(p) {
 		return []fileRange{{off, end}}
 	}
 
 	for lo := roundUp(off); lo+minZeroRun <= end; {
 		hi := lo
-		for hi+filetree.Block <= end && isAllZeros(p[hi-off:][:filetree.Block]) {
+		for hi+filetree.Block <= end && block.IsZero(p[hi-off:][:filetree.Block]) {
 			hi += filetree.Block
 		}
 

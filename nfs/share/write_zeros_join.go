@@ -96,7 +96,7 @@ func dataRange(off int64, p []byte) fileRange {
 
 	for lo < hi {
 		next := min(roundUp(lo+1), hi)
-		if !isAllZeros(p[lo-off : next-off]) {
+		if !block.IsZero(p[lo-off : next-off]) {
 			break
 		}
 		lo = next
@@ -104,7 +104,7 @@ func dataRange(off int64, p []byte) fileRange {
 
 	for lo < hi {
 		previous := max((hi-1)&^(filetree.Block-1), lo)
-		if !isAllZeros(p[previous-off : hi-off]) {
+		if !block.IsZero(p[previous-off : hi-off]) {
 			break
 		}
 		hi = previous
@@ -167,7 +167,7 @@ func (s *Share) findStoredZeros(f *fileState, blocks fileRange) (zeros []fileRan
 
 	for i, x := range spans {
 		for at := int64(0); at < x.Len; at += filetree.Block {
-			if isAllZeros(reads[i].Data[at:][:filetree.Block]) {
+			if block.IsZero(reads[i].Data[at:][:filetree.Block]) {
 				zeros = append(zeros, fileRange{x.File + at, x.File + at + filetree.Block})
 			}
 		}

@@ -3,7 +3,6 @@ package controller
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -135,15 +134,9 @@ func (r *Controller) command(e Command) {
 			ctx, cancel = context.WithTimeout(r.ctx, r.cfg.CallTimeout)
 		}
 		defer cancel()
-		done := make(chan struct{})
-		call := &peer.Call{Command: e.C, Done: func(*peer.Call) { close(done) }}
-		s.Submit(call)
-		select {
-		case <-done:
-			r.step(CommandDone{ID: e.ID, Err: call.Err, Answer: call.Response, Now: time.Now()})
-		case <-ctx.Done():
-			r.step(CommandDone{ID: e.ID, Err: fmt.Errorf("%w: %w", peer.ErrLost, context.Cause(ctx))})
-		}
+
+		answer := peer.DoUntil(ctx, s, e.C)
+		r.step(CommandDone{ID: e.ID, Err: answer.Err, Answer: answer, Now: time.Now()})
 	})
 }
 

@@ -51,8 +51,5 @@ func sendAndWait(ctx context.Context, sessions *epochSessions, p catalog.Place, 
 		return err
 	}
 
-	done := make(chan error, 1)
-	session.Submit(&peer.Call{Command: c, Done: func(call *peer.Call) { done <- call.Err }})
-
-	return <-done
+	return peer.Do(session, c).Err
 }

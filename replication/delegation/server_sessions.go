@@ -148,14 +148,7 @@ func (l serviceSessions) Session(ctx context.Context, n ids.Node) (peer.Session,
 
 // confirm asks the node of a session whether it accepts commands of the service.
 func (l serviceSessions) confirm(ctx context.Context, s peer.Session) error {
-	answered := make(chan struct{})
-	c := &peer.Call{Command: peer.Command{Kind: peer.ConfirmEpoch, Volume: l.id.Volume, Generation: l.id.Generation},
-		Done: func(*peer.Call) { close(answered) }}
-	s.Submit(c)
-	select {
-	case <-answered:
-		return c.Err
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	c := peer.Command{Kind: peer.ConfirmEpoch, Volume: l.id.Volume, Generation: l.id.Generation}
+
+	return peer.DoUntil(ctx, s, c).Err
 }

@@ -111,9 +111,5 @@ func queryNode(ctx context.Context, all Sessions, n ids.Node, c peer.Command) pe
 	if err != nil {
 		return peer.Response{Err: err}
 	}
-	done := make(chan struct{})
-	call := &peer.Call{Command: c, Done: func(*peer.Call) { close(done) }}
-	s.Submit(call)
-	<-done
-	return call.Response
+	return peer.Do(s, c)
 }

@@ -235,7 +235,7 @@ func sumChunks(list []entry, b []byte, bad []bool) {
 			at := i*blocksPerChunk + k
 			part := b[at*blockSize:][:blockSize]
 			e.sums[k] = sumOf(part)
-			if !isZero(part) {
+			if !block.IsZero(part) {
 				e.slot = 0
 			}
 			if bad != nil && bad[at] {

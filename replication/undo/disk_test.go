@@ -10,6 +10,7 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/sim"
 )
 
@@ -309,7 +310,7 @@ func (f *memFile) WriteAt(b []byte, off int64) error {
 	return f.do(off, int64(len(b)), true, func() {
 		f.f.Write(off, b)
 		f.d.cost.written += int64(len(b))
-		if f.name != "live" && isZero(b) {
+		if f.name != "live" && block.IsZero(b) {
 			f.d.zeroed += int64(len(b))
 		}
 		if f.d.written[f.f] == nil {

@@ -1,7 +1,6 @@
 package undo
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
@@ -194,7 +193,7 @@ func scanLog(f File, h header, pointOnly bool) (s scanResult, err error) {
 		}
 		for i := range g.sectors() {
 			raw := b[i*sectorSize:][:sectorSize]
-			if isZero(raw) {
+			if block.IsZero(raw) {
 				continue
 			}
 			number := step*g.sectors() + i
@@ -233,7 +232,7 @@ func scanLog(f File, h header, pointOnly bool) (s scanResult, err error) {
 		s.entriesLost = true
 	}
 	if pointOnly && unread && !s.entriesLost && f.ReadAt(b[:blockSize], g.stepOffset(0)) == nil &&
-		isZero(b[:sectorSize]) {
+		block.IsZero(b[:sectorSize]) {
 		return s, nil // the first run begins in the first sector, which is blank: the log is empty
 	}
 	s.entriesLost = s.entriesLost || unread
@@ -257,18 +256,6 @@ func readAll(f File, b []byte, off int64) (all bool) {
 		}
 	}
 	return all
-}
-
-// isZero reports whether all bytes are zeros.
-func isZero(b []byte) bool {
-	for len(b) > 0 {
-		n := min(len(b), blockSize)
-		if !bytes.Equal(b[:n], zeros()[:n]) {
-			return false
-		}
-		b = b[n:]
-	}
-	return true
 }
 
 // firstPositions returns the position of the first entry of each chunk. Later entries of the same chunk do not count.

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/vtime"
 )
@@ -146,7 +147,7 @@ func TestDuplicatesAgain(t *testing.T) {
 	}
 	b.must(b.l.withCursor(x, func(c *cursor) error {
 		for e, ok := c.peek(); ok; e, ok = c.peek() {
-			if !isZero(b.d.names[nameOf(x.number)].Read(int64(e.slot)*Chunk, Chunk)) {
+			if !block.IsZero(b.d.names[nameOf(x.number)].Read(int64(e.slot)*Chunk, Chunk)) {
 				t.Error("it is kept twice:", e.chunk)
 			}
 			c.skip()

@@ -259,7 +259,7 @@ func isUnfinishedFile(f File, size int64) bool {
 				}
 			}
 		}
-		if !isZero(part) {
+		if !block.IsZero(part) {
 			return false
 		}
 	}

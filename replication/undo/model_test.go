@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/sim"
 )
@@ -419,7 +420,7 @@ func (m *machine) damage() {
 		for at := int64(0); at < f.Size(); at += sectorSize {
 			if b := f.Read(at, sectorSize); string(b[:3]) == "PMS" {
 				ours = append(ours, place{f, at})
-			} else if !isZero(b) {
+			} else if !block.IsZero(b) {
 				all = append(all, place{f, at})
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -24,7 +25,7 @@ func (b bench) discard(chunks ...int64) { b.put(0, chunks...) }
 func (b bench) estimate(target ids.ID, keptIndexes ...uint64) RollbackEstimate {
 	b.Helper()
 	unit := max(b.d.unit, Chunk)
-	hasData := func(off int64) (bool, error) { return !isZero(b.d.live.Read(off/unit*unit, unit)), nil }
+	hasData := func(off int64) (bool, error) { return !block.IsZero(b.d.live.Read(off/unit*unit, unit)), nil }
 
 	plan := RollbackPlan{Target: target, HasData: hasData}
 	for _, point := range b.l.Points() {

@@ -313,7 +313,7 @@ func (l *Logs) appendChunks(a *incomingCopy, b []byte, off int64) error {
 		if end := min(at+Chunk, len(b)); !bad && !isBeyond && has != nil && bytes.Equal(b[at:end], has[at:end]) {
 			continue
 		}
-		if bad || !isZero(part) {
+		if bad || !block.IsZero(part) {
 			e.slot = uint32(a.end / Chunk)
 			a.end += Chunk
 			n += Chunk

@@ -3,6 +3,8 @@ package undo
 import (
 	"cmp"
 	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/block"
 )
 
 // openLog is the open file of a log, as a Snapshot uses it.
@@ -134,7 +136,7 @@ func (o *openLog) entry(x *log, at entryPosition) (entry, error) {
 func (o *openLog) sector(at int64) ([]byte, error) {
 	from := at / blockSize * blockSize
 	raw := o.block[at-from:][:sectorSize]
-	if o.at == from && !isZero(raw) {
+	if o.at == from && !block.IsZero(raw) {
 		return raw, nil
 	}
 	o.at = 0

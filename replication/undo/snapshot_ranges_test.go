@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -17,7 +18,7 @@ func (v memLive) data(off, end int64) (list []Range, err error) {
 		return nil, err
 	}
 	for at := int64(0); at < int64(len(b)); at += blockSize {
-		if n := min(blockSize, int64(len(b))-at); !isZero(b[at : at+n]) {
+		if n := min(blockSize, int64(len(b))-at); !block.IsZero(b[at : at+n]) {
 			list = append(list, Range{off + at, n})
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/sim"
 )
@@ -27,7 +28,7 @@ func (b bench) free(id ids.ID, want int64) {
 func (b bench) usedSpace() (n int) {
 	for _, f := range b.d.names {
 		for at := int64(0); at < f.Size(); at += Chunk {
-			if !isZero(f.Read(at, Chunk)) {
+			if !block.IsZero(f.Read(at, Chunk)) {
 				n += Chunk
 			}
 		}

@@ -252,8 +252,7 @@ func (h *BHS) SetStages(csg, nsg Stage, transit, cont bool) {
 	}
 }
 
-// VersionMax and VersionMin are of a Login Request; a Login Response has VersionActive in the place of VersionMin.
-func (h *BHS) VersionMax() byte { return h[2] }
+// VersionMin is of a Login Request; a Login Response has VersionActive in its place.
 func (h *BHS) VersionMin() byte { return h[3] }
 
 // ISID is the initiator's part of a session's identity.
@@ -274,23 +273,12 @@ func (h *BHS) SetCID(v uint16) { binary.BigEndian.PutUint16(h[20:], v) }
 func (h *BHS) LoginStatus() LoginStatus     { return LoginStatus(binary.BigEndian.Uint16(h[36:])) }
 func (h *BHS) SetLoginStatus(s LoginStatus) { binary.BigEndian.PutUint16(h[36:], uint16(s)) }
 
-// Time2Wait and Time2Retain of a Logout Response, in seconds.
-func (h *BHS) Time2Wait() uint16       { return binary.BigEndian.Uint16(h[40:]) }
-func (h *BHS) Time2Retain() uint16     { return binary.BigEndian.Uint16(h[42:]) }
+// SetTimes sets Time2Wait and Time2Retain of a Logout Response, in seconds.
 func (h *BHS) SetTimes(wait, r uint16) { h.put(40, uint32(wait)<<16|uint32(r)) }
 
 // Async Message: the event, the vendor's code and the three parameters.
 
 func (h *BHS) AsyncEvent() byte              { return h[36] }
-func (h *BHS) AsyncVendorCode() byte         { return h[37] }
 func (h *BHS) AsyncParam(n int) uint16       { return binary.BigEndian.Uint16(h[36+2*n:]) } // n is 1 to 3
 func (h *BHS) SetAsyncEvent(e, vcode byte)   { h[36], h[37] = e, vcode }
 func (h *BHS) SetAsyncParam(n int, v uint16) { binary.BigEndian.PutUint16(h[36+2*n:], v) }
-
-// SNACK: BegRun and RunLength.
-
-func (h *BHS) BegRun() uint32    { return h.u32(40) }
-func (h *BHS) RunLength() uint32 { return h.u32(44) }
-
-// BidiResidual is the bidirectional read residual count of a SCSI Response.
-func (h *BHS) BidiResidual() uint32 { return h.u32(40) }

@@ -18,7 +18,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
-	"github.com/pmsapp/pmsapp/internal/exclusive"
 	"github.com/pmsapp/pmsapp/replication/initiator"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
@@ -269,7 +268,7 @@ func TestReadOnly(t *testing.T) {
 	bin := filepath.Join(dir, "pmsapp")
 	b, err := os.ReadFile(program.Build(t))
 	if err == nil {
-		err = exclusive.WriteProgram(bin, b, 0o755)
+		err = program.Write(bin, b, 0o755)
 	}
 	if err == nil {
 		err = os.Chmod(dir, 0o755)

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/pmsapp/pmsapp/internal/exclusive"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
 // waiting is a call that needs the cluster, with its deadline in seconds in a task, and outside of tasks.
@@ -163,7 +163,7 @@ func TestClusterOff(t *testing.T) {
 	// The alarm also ends a command that hangs.
 	h.put("sys/class/iscsi_session/session1/targetname", "iqn.2026-11.app.pmsapp:pms-vm-100-disk-0\n")
 	h.drop("bin/iscsiadm")
-	if err := exclusive.WriteProgram(filepath.Join(h.root, "bin/iscsiadm"), []byte("#!/bin/sh\nexec sleep 30\n"),
+	if err := program.Write(filepath.Join(h.root, "bin/iscsiadm"), []byte("#!/bin/sh\nexec sleep 30\n"),
 		0o755); err != nil {
 		t.Fatal(err)
 	}

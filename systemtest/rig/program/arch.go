@@ -4,8 +4,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
-
-	"github.com/pmsapp/pmsapp/internal/exclusive"
 )
 
 // BuildARM builds the program as it is shipped for armhf or arm64. On other machines an emulator has to run it. If
@@ -54,7 +52,7 @@ func runnable(t testing.TB, bin, arch string) string {
 func Script(t testing.TB, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "pmsapp")
-	if err := exclusive.WriteProgram(path, []byte("#!/bin/sh\n"+text+"\n"), 0o700); err != nil {
+	if err := Write(path, []byte("#!/bin/sh\n"+text+"\n"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	return path

@@ -63,6 +63,13 @@ const (
 	TaskPromotion   = "promotion"    // makes this site the primary
 )
 
+// TaskKinds returns all kinds of tasks that this version knows.
+func TaskKinds() []string {
+	return []string{TaskResync, TaskMove, TaskScrub, TaskRestore, TaskFlatten, TaskSnapshotCopy, TaskBackup,
+		TaskBackupRestore, TaskBackupCheck, TaskBackupDelete, TaskBackupClean, TaskBackupLocks, TaskDrain, TaskReplace,
+		TaskMaintenance, TaskRekey, TaskEncryption, TaskDiskEncryption, TaskStandbyCopy, TaskPromotion, TaskUpdate}
+}
+
 // The states of tasks.
 const (
 	TaskRunning = "running"

@@ -67,10 +67,10 @@ func (s jobView) maintenanceTasks(r catalog.Repository) (out []task.Task) {
 		return w.Stage == catalog.StageSaved && hasJob(r, w)
 	})
 	if r.Check == nil && !isJobChecked { // Otherwise the check already appears as part of a job.
-		add(task.BackupCheck, "regular check of ", false, catalog.JobCheck)
+		add(api.TaskBackupCheck, "regular check of ", false, catalog.JobCheck)
 	}
-	add(task.BackupDelete, "deletion of backups in ", len(r.Deletions) > 0, catalog.JobDelete, catalog.JobPrune)
-	add(task.BackupLocks, "extension of the locks in ", false, catalog.JobLocks)
+	add(api.TaskBackupDelete, "deletion of backups in ", len(r.Deletions) > 0, catalog.JobDelete, catalog.JobPrune)
+	add(api.TaskBackupLocks, "extension of the locks in ", false, catalog.JobLocks)
 	return out
 }
 

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -29,20 +30,20 @@ func TestTasks(t *testing.T) {
 		title  string
 		queued bool // it is listed before it runs
 	}{
-		{catalog.JobBackup, inRun(wanted), task.Backup, "backup of vm1 to usb", true},
-		{catalog.JobCheck, inRun(saved), task.Backup, "backup of vm1 to usb", true},
-		{catalog.JobRun, inRun(), task.Backup, "backup to usb", true},
-		{catalog.JobBackup, catalog.Repository{Wanted: []catalog.WantedBackup{wanted}}, task.Backup,
+		{catalog.JobBackup, inRun(wanted), api.TaskBackup, "backup of vm1 to usb", true},
+		{catalog.JobCheck, inRun(saved), api.TaskBackup, "backup of vm1 to usb", true},
+		{catalog.JobRun, inRun(), api.TaskBackup, "backup to usb", true},
+		{catalog.JobBackup, catalog.Repository{Wanted: []catalog.WantedBackup{wanted}}, api.TaskBackup,
 			"repeated backup of vm1 to usb", true},
-		{catalog.JobCheck, catalog.Repository{Check: &catalog.WantedCheck{Index: 7}}, task.BackupCheck, "check of usb",
+		{catalog.JobCheck, catalog.Repository{Check: &catalog.WantedCheck{Index: 7}}, api.TaskBackupCheck, "check of usb",
 			true},
-		{catalog.JobCheck, catalog.Repository{}, task.BackupCheck, "regular check of usb", false},
-		{catalog.JobPrune, catalog.Repository{}, task.BackupDelete, "deletion of backups in usb", false},
-		{catalog.JobDelete, catalog.Repository{Deletions: []catalog.BackupID{wanted.BackupID}}, task.BackupDelete,
+		{catalog.JobCheck, catalog.Repository{}, api.TaskBackupCheck, "regular check of usb", false},
+		{catalog.JobPrune, catalog.Repository{}, api.TaskBackupDelete, "deletion of backups in usb", false},
+		{catalog.JobDelete, catalog.Repository{Deletions: []catalog.BackupID{wanted.BackupID}}, api.TaskBackupDelete,
 			"deletion of backups in usb", true},
-		{catalog.JobClean, catalog.Repository{}, task.BackupClean, "garbage collection of usb", false},
-		{catalog.JobLocks, catalog.Repository{}, task.BackupLocks, "extension of the locks in usb", false},
-		{catalog.JobRestore, catalog.Repository{}, task.BackupRestore, "restore of vm1 from usb", true},
+		{catalog.JobClean, catalog.Repository{}, api.TaskBackupClean, "garbage collection of usb", false},
+		{catalog.JobLocks, catalog.Repository{}, api.TaskBackupLocks, "extension of the locks in usb", false},
+		{catalog.JobRestore, catalog.Repository{}, api.TaskBackupRestore, "restore of vm1 from usb", true},
 	} {
 		away := catalog.JobFailure{Job: c.runs, Cause: catalog.CauseNotThere, Text: "unplugged", Count: 1,
 			Last: time.Unix(1, 0)}

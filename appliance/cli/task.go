@@ -43,9 +43,9 @@ func listTasks(e *env, c *api.Client) (all []api.Task, missing []string, err err
 	if errors.Is(err, api.ErrNotFound) {
 		all, known, err = withBackupJobs(e, c, all)
 	}
-	for _, k := range task.Kinds() {
-		if !slices.Contains(known, string(k)) {
-			missing = append(missing, string(k))
+	for _, k := range api.TaskKinds() {
+		if !slices.Contains(known, k) {
+			missing = append(missing, k)
 		}
 	}
 	return all, missing, err

@@ -7,13 +7,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pmsapp/pmsapp/appliance/base/task"
+	"github.com/pmsapp/pmsapp/appliance/api"
 )
 
 // TestTaskList: the command shows the leader's list. It adds the backups of an older leader, each once, and says what
 // that one does not list.
 func TestTaskList(t *testing.T) {
-	kinds, _ := json.Marshal(task.Kinds())
+	kinds, _ := json.Marshal(api.TaskKinds())
 	const (
 		scrub  = `{"id":"scrub.1","kind":"scrub","volume":"vm1","state":"running","done":1048576,"total":4194304}`
 		backup = `{"id":"backup.7","kind":"backup","title":"backup of vm2 to usb","job":"7","state":"waiting",` +

@@ -70,9 +70,6 @@ func (l TaskList) Tasks(context.Context) ([]api.Task, error) {
 }
 
 // TaskKinds returns the names of all kinds of tasks.
-func (TaskList) TaskKinds(context.Context) (all []string, _ error) {
-	for _, k := range task.Kinds() {
-		all = append(all, string(k))
-	}
-	return all, nil
+func (TaskList) TaskKinds(context.Context) ([]string, error) {
+	return api.TaskKinds(), nil
 }

@@ -24,7 +24,7 @@ func TestAllTasks(t *testing.T) {
 		Now: []health.Replica{{Place: node2, State: health.Unreachable}}}
 	list := TaskList{State: s.State, Volumes: func(*catalog.State) []Volume { return []Volume{deleted, clone} },
 		Sources: []task.Source{func(*catalog.State) []task.Task {
-			return []task.Task{{Kind: task.Rekey, Title: "change of keys", State: task.Running}}
+			return []task.Task{{Kind: api.TaskRekey, Title: "change of keys", State: task.Running}}
 		}}}
 	all, _ := list.AllTasks(t.Context())
 	var got []string

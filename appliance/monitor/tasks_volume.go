@@ -29,7 +29,7 @@ func (v Volume) allTasks(st *catalog.State) []task.Task {
 	}
 	out := append(v.basicTasks(st), v.snapshotCopies(st)...)
 	if v.Flatten && v.Shown.Flatten == nil && !v.Foreign {
-		t := v.task(task.Flatten, "flatten."+v.ID.String())
+		t := v.task(api.TaskFlatten, "flatten."+v.ID.String())
 		t.State, t.Why = task.Waiting, "other work on the volume comes first"
 		out = append(out, paused(st, t))
 	}
@@ -66,11 +66,11 @@ func (v Volume) resyncs(st *catalog.State) (out []task.Task) {
 		if catalog.HasNode(v.InSync, r.Node) || v.Leaves(r.Node) {
 			continue
 		}
-		t := v.task(task.Resync, "resync."+v.ID.String()+"."+r.Node.String())
+		t := v.task(api.TaskResync, "resync."+v.ID.String()+"."+r.Node.String())
 		t.Node, t.Progress = st.NodeName(r.Node), task.Progress{Done: r.Done, Total: r.Total, Seconds: r.Seconds}
 		for _, l := range v.Leaving {
 			if l.For == r.Node {
-				t.Kind, t.From = task.Move, st.NodeName(l.Node)
+				t.Kind, t.From = api.TaskMove, st.NodeName(l.Node)
 				t.Title = "move of " + v.Name + " from " + t.From
 			}
 		}
@@ -93,7 +93,7 @@ func (v Volume) resyncs(st *catalog.State) (out []task.Task) {
 func (v Volume) poolMoves() (out []task.Task) {
 	for _, r := range v.Shown.Replicas {
 		if m := r.Move; m != nil {
-			t := v.task(task.Move, "pool-move."+v.ID.String()+"."+r.Node)
+			t := v.task(api.TaskMove, "pool-move."+v.ID.String()+"."+r.Node)
 			t.Title += " to pool " + m.To + " of " + r.Node
 			t.Node, t.Pool, t.State, t.Why, t.Done, t.Total = r.Node, m.To, task.State(m.State), m.Why, m.Done, m.Total
 			out = append(out, t)
@@ -105,7 +105,7 @@ func (v Volume) poolMoves() (out []task.Task) {
 // scrubAndFlattenTasks returns the tasks that go through the whole volume on all replicas: its scrub and its flatten.
 func (v Volume) scrubAndFlattenTasks() (out []task.Task) {
 	if s := v.Shown.Scrub; s != nil && (s.Running || s.Interrupted) {
-		t := v.task(task.Scrub, "scrub."+v.ID.String())
+		t := v.task(api.TaskScrub, "scrub."+v.ID.String())
 		t.Done, t.Total, t.Request = s.Done, s.Total, s.Request
 		if s.Interrupted {
 			t.State, t.Why = task.Waiting, "it was interrupted, and resumes in its turn"
@@ -113,7 +113,7 @@ func (v Volume) scrubAndFlattenTasks() (out []task.Task) {
 		out = append(out, t)
 	}
 	if f := v.Shown.Flatten; f != nil {
-		t := v.task(task.Flatten, "flatten."+v.ID.String())
+		t := v.task(api.TaskFlatten, "flatten."+v.ID.String())
 		if t.Done, t.Total = f.Done, f.Total; f.Error != "" {
 			t.State, t.Why = task.Failed, f.Error
 		}
@@ -125,7 +125,7 @@ func (v Volume) scrubAndFlattenTasks() (out []task.Task) {
 // snapshotCopies returns a task for each in-sync replica that lacks snapshots.
 func (v Volume) snapshotCopies(st *catalog.State) (out []task.Task) {
 	for _, m := range v.Missed {
-		t := v.task(task.SnapshotCopy, "snapshot-copy."+v.ID.String()+"."+m.Node.String())
+		t := v.task(api.TaskSnapshotCopy, "snapshot-copy."+v.ID.String()+"."+m.Node.String())
 		t.Node = st.NodeName(m.Node)
 		t.Title, t.Why = "copy of snapshots of "+v.Name+" to "+t.Node, fmt.Sprintf("it lacks %d of them", m.Snapshots)
 		switch {
@@ -145,7 +145,7 @@ func (v Volume) snapshotCopies(st *catalog.State) (out []task.Task) {
 
 // rollbackTask returns the task that rolls a volume back to a snapshot.
 func (v Volume) rollbackTask(st *catalog.State) task.Task {
-	t, r := v.task(task.Restore, "restore."+v.ID.String()), v.RollbackProgress
+	t, r := v.task(api.TaskRestore, "restore."+v.ID.String()), v.RollbackProgress
 	t.Why = "to snapshot " + v.Rollback.To.String()
 	t.Progress = task.Progress{Done: r.Done, Total: r.Total, Seconds: r.Seconds}
 	if x, err := st.SnapshotOf(v.ID, v.Rollback.To.String()); err == nil {

@@ -1,6 +1,7 @@
 package nodes
 
 import (
+	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
@@ -11,7 +12,7 @@ func Tasks(st *catalog.State) []task.Task {
 	if st.Keys.Change == nil {
 		return nil
 	}
-	t := task.Task{ID: "rekey", Kind: task.Rekey, Title: "change of the nodes' keys", State: task.Running}
+	t := task.Task{ID: "rekey", Kind: api.TaskRekey, Title: "change of the nodes' keys", State: task.Running}
 	if lack := KeysWaitFor(st); len(lack) > 0 {
 		t.Why = "it waits for " + humanize.Names(lack)
 	}

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/memcluster"
-	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
@@ -16,7 +16,7 @@ func TestKeyTask(t *testing.T) {
 		t.Errorf("before the change: %+v", all)
 	}
 	c.Do(catalog.ChangeKeys{})
-	if all := Tasks(c.State()); len(all) != 1 || all[0].Kind != task.Rekey || !strings.Contains(all[0].Why, "node2") {
+	if all := Tasks(c.State()); len(all) != 1 || all[0].Kind != api.TaskRekey || !strings.Contains(all[0].Why, "node2") {
 		t.Errorf("%+v", all)
 	}
 }

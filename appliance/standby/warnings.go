@@ -69,7 +69,7 @@ func (m *Manager) Tasks(st *catalog.State) (all []task.Task) {
 		state = task.Waiting
 	}
 	if g := st.Pairing.Promotion; g != nil {
-		all = append(all, task.Task{ID: string(task.Promotion), Kind: task.Promotion, Title: "promotion of this site",
+		all = append(all, task.Task{ID: api.TaskPromotion, Kind: api.TaskPromotion, Title: "promotion of this site",
 			State: state, Why: o.trouble})
 	}
 	members, cuts := slices.Concat(groupsOf(st)...), map[ids.ID]bool{}
@@ -92,7 +92,7 @@ func (m *Manager) Tasks(st *catalog.State) (all []task.Task) {
 			}
 		}
 	}
-	t := task.Task{ID: string(task.StandbyCopy), Kind: task.StandbyCopy, State: state, Why: o.trouble,
+	t := task.Task{ID: api.TaskStandbyCopy, Kind: api.TaskStandbyCopy, State: state, Why: o.trouble,
 		Title: "copy from site " + st.Pairing.Primary.Peer.Name}
 	if total > 0 {
 		t.Title, t.Progress = "first "+t.Title, task.Estimate(done, total, o.received, time.Since(o.since))

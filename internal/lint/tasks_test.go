@@ -2,6 +2,7 @@ package lint
 
 import (
 	"go/ast"
+	"go/token"
 	"maps"
 	"os"
 	"path"
@@ -45,7 +46,7 @@ var longWork = map[string]string{
 }
 
 // TestLongWorkIsListed: work that has a progress of its own, or that is a job in a repository, is in the one list of
-// tasks. Each kind of task is in task.Kinds and in the manual.
+// tasks. Each kind of task is in api.TaskKinds and in the manual.
 func TestLongWorkIsListed(t *testing.T) {
 	found, kinds, listed := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	words := map[string]string{} // the values of the constants of package api
@@ -61,21 +62,28 @@ func TestLongWorkIsListed(t *testing.T) {
 				first := n.Names[0].Name
 				if of, ok := n.Type.(*ast.Ident); ok && pkg+"."+of.Name == "catalog.JobKind" {
 					found[pkg+"."+first] = true
-				} else if ok && pkg+"."+of.Name == "task.Kind" {
-					kinds[first] = true
 				} else if path.Dir(name) == "appliance/api" && len(n.Values) > 0 {
 					if text, ok := n.Values[0].(*ast.BasicLit); ok {
 						words[first] = strings.Trim(text.Value, `"`)
 					}
 				}
+			case *ast.GenDecl:
+				if name == "appliance/api/tasks.go" && n.Tok == token.CONST {
+					for _, spec := range n.Specs {
+						kinds[strings.TrimPrefix(spec.(*ast.ValueSpec).Names[0].Name, "Task")] = true
+					}
+				}
 			case *ast.FuncDecl:
-				if pkg+"."+n.Name.Name == "task.Kinds" {
+				if pkg+"."+n.Name.Name == "api.TaskKinds" {
 					addNames(listed, n.Body)
 				}
 			}
 			return true
 		})
 	})
+	for _, state := range []string{"Running", "Waiting", "Failed"} {
+		delete(kinds, state)
+	}
 	for _, name := range slices.Sorted(maps.Keys(found)) {
 		if shown := longWork[name]; !kinds[shown] && !strings.HasPrefix(shown, "no task: ") {
 			t.Errorf("%s is long work. Give it a task (\"A long job\" in appliance/admin/DESIGN.md), and name its "+
@@ -92,8 +100,8 @@ func TestLongWorkIsListed(t *testing.T) {
 		t.Fatal(err)
 	}
 	for kind := range kinds {
-		if !listed[kind] {
-			t.Errorf("task.Kinds lacks %s", kind)
+		if !listed["Task"+kind] {
+			t.Errorf("api.TaskKinds lacks Task%s", kind)
 		}
 		if !strings.Contains(string(manual), "\n| `"+words["Task"+kind]+"` |") {
 			t.Errorf("docs/METRICS.md has no row for api.Task%s", kind)

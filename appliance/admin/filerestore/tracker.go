@@ -174,7 +174,7 @@ func (r *restoreTracker) tasks(v ids.Volume) []task.Task {
 	}
 	p := x.progress()
 	done := min(p.Files.Copied, p.Bytes)
-	return []task.Task{{ID: "restore." + v.String(), Kind: task.Restore, Title: "restore of files in " + p.Volume,
+	return []task.Task{{ID: "restore." + v.String(), Kind: api.TaskRestore, Title: "restore of files in " + p.Volume,
 		Volume: p.Volume, State: task.Running, Why: x.describeSource(), Request: x.request,
 		Progress: task.Estimate(done, p.Bytes, done, time.Since(x.begun))}}
 }

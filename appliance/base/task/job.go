@@ -15,16 +15,16 @@ func OfJob(j api.BackupJob) Task {
 	}
 	switch j.Kind {
 	case api.JobBackup:
-		t.Kind, t.Title = Backup, "backup to "+j.Repository
+		t.Kind, t.Title = api.TaskBackup, "backup to "+j.Repository
 		if len(j.Volumes) > 0 { // At its end, a run only writes its record.
 			t.Title = "backup of " + humanize.Names(j.Volumes) + " to " + j.Repository
 		}
 	case api.JobRestore:
-		t.Kind, t.Title = BackupRestore, "restore of "+humanize.Names(j.Volumes)+" from "+j.Repository
+		t.Kind, t.Title = api.TaskBackupRestore, "restore of "+humanize.Names(j.Volumes)+" from "+j.Repository
 	case api.JobCheck:
-		t.Kind = BackupCheck
+		t.Kind = api.TaskBackupCheck
 	case api.JobClean:
-		t.Kind, t.Title = BackupClean, "garbage collection of "+j.Repository
+		t.Kind, t.Title = api.TaskBackupClean, "garbage collection of "+j.Repository
 	}
 	t.ID = string(t.Kind) + "." + j.ID
 	return t

@@ -14,6 +14,9 @@ import (
 // for no other node and no disk. It is called on the leader, and must be safe for concurrent use.
 type Source func(st *catalog.State) []Task
 
+// Kind is the type of a long-running task, such as api.TaskResync. Package api lists them.
+type Kind string
+
 // Task is a long-running operation that has not finished. api.Task describes the fields.
 type Task struct {
 	ID    string // unique among the tasks of all sources, and the same under every leader

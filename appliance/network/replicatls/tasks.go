@@ -1,6 +1,7 @@
 package replicatls
 
 import (
+	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
@@ -8,7 +9,7 @@ import (
 // Tasks returns one running task while the sessions between nodes are being replaced, after a change of the encryption
 // or of the keys. Otherwise it returns nil. It is a task.Source.
 func Tasks(st *catalog.State) []task.Task {
-	t := task.Task{ID: "encryption", Kind: task.Encryption, State: task.Running}
+	t := task.Task{ID: "encryption", Kind: api.TaskEncryption, State: task.Running}
 	switch {
 	case st.ReplicaTLS.Outdated == 0:
 		return nil

@@ -1,6 +1,7 @@
 package maintenance
 
 import (
+	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
@@ -11,7 +12,7 @@ func Tasks(st *catalog.State) []task.Task {
 	if !ok {
 		return nil
 	}
-	t := task.Task{ID: "maintenance." + n.ID.String(), Kind: task.Maintenance, Title: "maintenance of " + n.Name,
+	t := task.Task{ID: "maintenance." + n.ID.String(), Kind: api.TaskMaintenance, Title: "maintenance of " + n.Name,
 		State: task.Running, Node: n.Name, Why: "pmsapp status shows whether " + n.Name + " may be shut down"}
 	if st.Window.Overdue {
 		t.State, t.Why = task.Waiting, "it lasts longer than expected; pmsapp node maintenance "+n.Name+" --end ends it"

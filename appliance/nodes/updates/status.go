@@ -59,6 +59,6 @@ func (s *Service) Tasks(*catalog.State) []task.Task {
 	}
 
 	next := plan(f, s.cfg.Status.ShowMaintenance(f))
-	return []task.Task{{ID: "update", Kind: task.Update, Title: "update of the appliances", State: task.Running,
+	return []task.Task{{ID: "update", Kind: api.TaskUpdate, Title: "update of the appliances", State: task.Running,
 		Node: next.node.Name, Why: next.progress}}
 }

@@ -91,7 +91,7 @@ func (m *Manager) Tasks(st *catalog.State) []task.Task {
 	if !st.DiskEncryption.IsOn() {
 		return nil
 	}
-	t := task.Task{ID: "disk-encryption", Kind: task.DiskEncryption, Title: "encryption of the disks",
+	t := task.Task{ID: "disk-encryption", Kind: api.TaskDiskEncryption, Title: "encryption of the disks",
 		State: task.Running, Node: st.Nodes[st.DiskEncryption.ConvertingNode].Name}
 	heldUp, hasUnencrypted := m.latestStep.Load().heldUp, hasUnencryptedPool(st)
 	if !hasUnencrypted && (t.Node == "" || st.ExposedSecrets().ClusterKeys) && len(st.UnencryptedNodes()) == 0 {

@@ -119,7 +119,7 @@ func TestLeaderNeverPurges(t *testing.T) {
 // TestTasks: what the leader finishes is listed as a replacement until it is done. Any other drain is listed while
 // replicas are left.
 func TestTasks(t *testing.T) {
-	for finish, kind := range map[bool]task.Kind{true: task.Replace, false: task.Drain} {
+	for finish, kind := range map[bool]task.Kind{true: api.TaskReplace, false: api.TaskDrain} {
 		eachJob(t, func(t *testing.T, j job) {
 			w, _ := j.begin(t, 0, finish)
 			w.isPaused = true

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
@@ -40,11 +41,11 @@ func (m *Manager) Tasks(st *catalog.State) (all []task.Task) {
 			continue
 		}
 		last := m.refreshStatus(st, r)
-		t := task.Task{ID: "empty." + r.Node.String() + "." + r.Pool.String(), Kind: task.Drain, State: task.Running,
+		t := task.Task{ID: "empty." + r.Node.String() + "." + r.Pool.String(), Kind: api.TaskDrain, State: task.Running,
 			Title: taskTitle(st, r, isOrdered), Node: s.node.Name, Pool: r.Path, Why: strings.Join(last.why, "; "),
 			Progress: task.Progress{Done: last.most - last.left, Total: last.most, Seconds: -1}}
 		if isOrdered {
-			t.Kind = task.Replace
+			t.Kind = api.TaskReplace
 		}
 		if last.isRefused {
 			t.State = task.Failed

@@ -41,8 +41,9 @@ const (
 func (n *node) connectStandby() {
 	n.standby = standby.New(standby.Config{Requests: n.requests, Node: standbyNode{n}, Caller: api.CallerOf, Log: n.log,
 		Event: n.events.Add, CheckInitiator: targets.CheckInitiator, ExportLUN: targets.DefaultLUN,
-		Date:  n.clusterTime.Date,
-		Trust: func() schedule.Trust { return n.clusterTime.Read().Trust() },
+		Ledger: n.ledger,
+		Date:   n.clusterTime.Date,
+		Trust:  func() schedule.Trust { return n.clusterTime.Read().Trust() },
 		Dial: func(addresses []string, token string) (standby.Line, error) {
 			return api.NewSiteClient(addresses, token)
 		}})

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/volumes/ledger"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -210,24 +211,25 @@ func TestScatteredWritesStopAtTheReserveOfAWholeDisk(t *testing.T) {
 }
 
 func TestRollbacksThatFitOnlyOneAtATimeTakeTurns(t *testing.T) {
-	var budget spaceBudget
+	budget := spaceBudget{ledger: ledger.New(nil, nil, nil)}
 	member := snapshot.MemberSpace{Node: ids.NewNode()}
+	v := catalog.Volume{InSync: []catalog.Place{{Node: member.Node, Pool: ids.NewPool()}}}
 	member.Size, member.Free, member.Needs, member.Growth = 1000, 150, 70, 60
 	members := []snapshot.MemberSpace{member}
 
-	release, _, err := budget.setAsideFor(members, 0)
+	release, _, err := budget.setAsideFor(v, members, 0)
 	if err != nil {
 		t.Fatalf("the first rollback gets %v, want it to fit", err)
 	}
-	if _, _, err := budget.setAsideFor(members, 0); !errors.Is(err, errSpaceBorrowed) {
+	if _, _, err := budget.setAsideFor(v, members, 0); !errors.Is(err, errSpaceBorrowed) {
 		t.Errorf("the second rollback gets %v, want it to wait for the first", err)
 	}
 
 	release()
-	if _, _, err := budget.setAsideFor(members, 10); !errors.Is(err, block.ErrNoSpace) {
+	if _, _, err := budget.setAsideFor(v, members, 10); !errors.Is(err, block.ErrNoSpace) {
 		t.Errorf("a rollback into the reserve gets %v, want a refusal", err)
 	}
-	if _, _, err := budget.setAsideFor(members, 0); err != nil {
+	if _, _, err := budget.setAsideFor(v, members, 0); err != nil {
 		t.Errorf("a rollback after the first one gets %v, want it to fit", err)
 	}
 }
@@ -237,7 +239,9 @@ func TestCopyWaitsForTheSpaceThatARollbackHasSetAside(t *testing.T) {
 		member := snapshot.MemberSpace{Node: w.home.place.Node}
 		member.Size, member.Free, member.Needs = poolSize, poolSize, poolSize/100*90
 
-		release, _, err := w.home.leader.m.space.setAsideFor([]snapshot.MemberSpace{member}, 0)
+		v := catalog.Volume{InSync: []catalog.Place{w.home.place}}
+
+		release, _, err := w.home.leader.m.space.setAsideFor(v, []snapshot.MemberSpace{member}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}

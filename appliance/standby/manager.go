@@ -101,6 +101,7 @@ type Line interface {
 type Config struct {
 	Requests requests.Proposer
 	Node     Node
+	Ledger   Ledger
 	Dial     func(addresses []string, token string) (Line, error)
 	Caller   func(context.Context) api.Caller // api.CallerOf
 	// CheckInitiator returns an iSCSI name in its normal form, and ExportLUN is the number of a volume at its own
@@ -152,7 +153,8 @@ const (
 // New makes a Manager. The node has to run its Loops.
 func New(cfg Config) *Manager {
 	one := func() chan struct{} { return make(chan struct{}, 1) }
-	return &Manager{cfg: cfg, workers: copyWorkers, quickBytes: quickRollback, changing: one(), cutting: one(),
+	return &Manager{cfg: cfg, space: spaceBudget{ledger: cfg.Ledger},
+		workers: copyWorkers, quickBytes: quickRollback, changing: one(), cutting: one(),
 		loading: one(), wake: one(), streams: make(chan struct{}, maxStreams), peerCommits: rate.NewLimiter(1, 30)}
 }
 

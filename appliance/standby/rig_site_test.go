@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/base/site"
+	"github.com/pmsapp/pmsapp/appliance/volumes/ledger"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -113,7 +114,7 @@ func (s *simSite) elect() {
 	s.serve()
 	l := &simLeader{simSite: s}
 	l.m = New(Config{Requests: requests.Proposer{Cluster: l, Settle: func(context.Context) {}}, Node: l,
-		Date: s.clock.date, Trust: s.clock.trust,
+		Ledger: ledger.New(nil, nil, nil), Date: s.clock.date, Trust: s.clock.trust,
 		Log: slog.New(slog.DiscardHandler), Event: func(e event.Event) { s.events = append(s.events, e) },
 		CheckInitiator: func(name string) (string, error) { return name, nil }, ExportLUN: 1,
 		Caller: func(ctx context.Context) api.Caller { c, _ := ctx.Value(callerKey{}).(api.Caller); return c },
@@ -347,7 +348,7 @@ func (l *simLeader) Pools(context.Context) []Pool {
 		return l.otherPools
 	}
 
-	p := Pool{Place: l.place, Size: poolSize, Free: l.free}
+	p := Pool{Place: l.place, Size: poolSize, Free: l.free, Claimed: l.m.cfg.Ledger.Borrowed(l.place.Pool)}
 	if points := l.st.Pairing.Points; l.w.planted == pruneForSpace && p.spare(reservePercent) <= 0 && len(points) > 0 {
 		l.do(catalog.DeletePoints{Points: []ids.ID{points[0].ID}})
 	}

@@ -20,7 +20,7 @@ func (m *Manager) rollBackForPromotion(ctx context.Context, x catalog.Snapshot, 
 
 	// A member that cannot tell does not keep it from trying.
 	members, _ := m.cfg.Node.EstimateRollback(ctx, x, nil, false)
-	release, _, err := m.space.setAsideFor(members, 0)
+	release, _, err := m.space.setAsideFor(m.state().Volumes[x.Volume], members, 0)
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func (c *copier) reset(ctx context.Context, x catalog.Snapshot) error {
 
 	st := m.state()
 	reserve := reserveOf(st)
-	release, node, err := m.space.setAsideFor(members, reserve)
+	release, node, err := m.space.setAsideFor(st.Volumes[c.v.ID], members, reserve)
 	if errors.Is(err, errSpaceBorrowed) {
 		return err
 	}

@@ -22,12 +22,19 @@ const (
 // errSpaceBorrowed is returned for work that may fit once the rollbacks that are under way have ended.
 var errSpaceBorrowed = errors.New("it waits for the space that the rollback of another volume may need")
 
-// spaceBudget hands the free space of the pools out to the copies and the rollbacks that run at the same time. It is
+// Ledger knows which space is promised to work under way (package ledger).
+type Ledger interface {
+	Borrow(v catalog.Volume, needs map[ids.Node]int64, check func(borrowed map[ids.Node]int64) error) (func(), error)
+	Borrowed(ids.Pool) int64
+}
+
+// spaceBudget lets the copies that run at the same time take free space without asking the pools for each write. It is
 // safe for concurrent use.
 type spaceBudget struct {
-	mu       sync.Mutex              // guards the fields below
-	left     map[catalog.Place]int64 // how many bytes may be taken before the pools are asked again
-	setAside map[ids.Node]int64      // for the rollbacks that are under way
+	ledger Ledger
+
+	mu   sync.Mutex              // guards the field below
+	left map[catalog.Place]int64 // how many bytes may be taken before the pools are asked again
 }
 
 // tryTake takes bytes from the allowance of some pools, and reports whether each had enough.
@@ -65,11 +72,11 @@ func (b *spaceBudget) renew(pools []Pool, reserve int, places []catalog.Place, b
 		}
 
 		// Only a part is allowed, because the writes that other copies have in flight do not show yet.
-		spare := pool.spare(reserve) - b.setAside[place.Node] - bytes
+		spare := pool.spare(reserve) - bytes
 		b.left[place] = min(spare/copyWorkers/2, maxAllowance)
 
 		switch {
-		case spare < 0 && b.setAside[place.Node] > 0:
+		case spare < 0 && b.ledger.Borrowed(place.Pool) > 0:
 			return place, errSpaceBorrowed
 		case spare < 0:
 			return place, block.ErrNoSpace
@@ -89,38 +96,35 @@ func (b *spaceBudget) forgetAllowances() {
 
 // setAsideFor keeps the space of a rollback in place from all other work, until release is called. A rollback that does
 // not free space has to leave the reserve. The error is block.ErrNoSpace or errSpaceBorrowed.
-func (b *spaceBudget) setAsideFor(members []snapshot.MemberSpace, reserve int) (release func(), full ids.Node,
-	_ error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-
+func (b *spaceBudget) setAsideFor(v catalog.Volume, members []snapshot.MemberSpace, reserve int) (release func(),
+	full ids.Node, err error) {
+	needs := map[ids.Node]int64{}
 	for _, member := range members {
-		if !fitsAbove(member, reserve) {
-			return nil, member.Node, block.ErrNoSpace
-		}
-
-		member.Free -= b.setAside[member.Node]
-		if member.Needs > 0 && !fitsAbove(member, reserve) {
-			return nil, member.Node, errSpaceBorrowed
-		}
+		needs[member.Node] = member.Needs
 	}
 
-	if b.setAside == nil {
-		b.setAside = map[ids.Node]int64{}
-	}
-	for _, member := range members {
-		b.setAside[member.Node] += member.Needs
-	}
-	clear(b.left)
-
-	return func() {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-
+	release, err = b.ledger.Borrow(v, needs, func(borrowed map[ids.Node]int64) error {
 		for _, member := range members {
-			b.setAside[member.Node] -= member.Needs
+			full = member.Node
+			if !fitsAbove(member, reserve) {
+				return block.ErrNoSpace
+			}
+
+			member.Free -= borrowed[member.Node]
+			if member.Needs > 0 && !fitsAbove(member, reserve) {
+				return errSpaceBorrowed
+			}
 		}
-	}, ids.Node{}, nil
+
+		return nil
+	})
+	if err != nil {
+		return nil, full, err
+	}
+
+	b.forgetAllowances()
+
+	return release, ids.Node{}, nil
 }
 
 func fitsAbove(member snapshot.MemberSpace, reserve int) bool {

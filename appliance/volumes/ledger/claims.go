@@ -107,15 +107,17 @@ func (r *reservation) precedes(work Work, own *reservation) bool {
 }
 
 // claimsBefore returns what the work that goes before a job will still take in each pool. own is nil for a job that is
-// being admitted, or that makes no reservation.
-func claimsBefore(c capacity.Cluster, all map[job]*reservation, asking job, own *reservation) capacity.Claims {
+// being admitted, or that makes no reservation. The caller holds the lock.
+func (l *Ledger) claimsBefore(c capacity.Cluster, asking job, own *reservation) capacity.Claims {
 	claims := capacity.Claims{}
 
 	if asking.work != Resync { // The controller orders resyncs among themselves.
 		claims = c.ResyncClaims()
 	}
 
-	for other, r := range all {
+	l.addLoans(claims)
+
+	for other, r := range l.reservations {
 		if other == asking || !r.precedes(asking.work, own) {
 			continue
 		}

@@ -44,12 +44,14 @@ type Ledger struct {
 
 	mu           sync.Mutex // guards the fields below, and is never held during I/O
 	reservations map[job]*reservation
+	loans        map[*loan]bool
 	admitted     uint64
 }
 
 // New makes a ledger without reservations.
 func New(c Catalog, storage Storage, estimator Estimator) *Ledger {
-	return &Ledger{catalog: c, storage: storage, estimator: estimator, reservations: map[job]*reservation{}}
+	return &Ledger{catalog: c, storage: storage, estimator: estimator, reservations: map[job]*reservation{},
+		loans: map[*loan]bool{}}
 }
 
 // Admit reserves space for a demand, unless check returns an error. check sees the claims that go before the demand,
@@ -63,7 +65,7 @@ func (l *Ledger) Admit(ctx context.Context, d Demand, check func(capacity.Cluste
 
 	l.refresh(&space)
 
-	space.Claims = claimsBefore(space, l.reservations, job{d.Work, d.Volume.ID}, nil)
+	space.Claims = l.claimsBefore(space, job{d.Work, d.Volume.ID}, nil)
 	if err := check(space); err != nil {
 		return nil, err
 	}
@@ -88,7 +90,7 @@ func (l *Ledger) SpaceSeenBy(ctx context.Context, work Work, v ids.Volume) capac
 	defer l.mu.Unlock()
 
 	l.refresh(&space)
-	space.Claims = claimsBefore(space, l.reservations, asking, l.reservations[asking])
+	space.Claims = l.claimsBefore(space, asking, l.reservations[asking])
 
 	return space
 }
@@ -115,13 +117,16 @@ func (l *Ledger) Available(ctx context.Context, id ids.Volume) int64 {
 
 // RollbackClaims returns the claims that go before a resync. It asks no node unless a rollback is under way.
 func (l *Ledger) RollbackClaims(ctx context.Context) capacity.Claims {
+	isUnderWay := l.hasLoans()
 	for _, v := range l.catalog.State().Volumes {
-		if v.Rollback != nil {
-			return l.SpaceSeenBy(ctx, Resync, ids.Volume{}).Claims
-		}
+		isUnderWay = isUnderWay || v.Rollback != nil
 	}
 
-	return nil
+	if !isUnderWay {
+		return nil
+	}
+
+	return l.SpaceSeenBy(ctx, Resync, ids.Volume{}).Claims
 }
 
 // YieldingFlattens returns the clones whose flatten has to pause, because it would take space that a resync or a
@@ -134,7 +139,7 @@ func (l *Ledger) YieldingFlattens(ctx context.Context) map[ids.Volume]bool {
 
 	l.refresh(&space)
 
-	urgent := claimsBefore(space, l.reservations, job{work: Rollback}, nil)
+	urgent := l.claimsBefore(space, job{work: Rollback}, nil)
 	yielding := map[ids.Volume]bool{}
 
 	for j, r := range l.reservations {
@@ -142,7 +147,7 @@ func (l *Ledger) YieldingFlattens(ctx context.Context) map[ids.Volume]bool {
 			continue
 		}
 
-		space.Claims = claimsBefore(space, l.reservations, j, r)
+		space.Claims = l.claimsBefore(space, j, r)
 		bytes, _ := r.remaining(space)
 
 		for _, p := range space.Pools {

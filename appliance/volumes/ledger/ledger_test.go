@@ -124,3 +124,25 @@ func TestResyncThatCannotFinishClaimsNothing(t *testing.T) {
 	r.free = poolSize/20 + jobBytes - 1
 	r.expectClaimed(0, "in a pool that is too small")
 }
+
+func TestNoWorkGetsTheSpaceThatAStandbyHasBorrowed(t *testing.T) {
+	for work, name := range workNames {
+		r := newRig(t)
+
+		needs := map[ids.Node]int64{contested.Node: jobBytes}
+		release, err := r.Borrow(newVolume(1), needs, func(map[ids.Node]int64) error { return nil })
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if r.begin(work, 2) {
+			t.Errorf("a %s has got borrowed space, want it refused", name)
+		}
+
+		release()
+
+		if !r.begin(work, 2) {
+			t.Errorf("a %s is refused after the rollback, want it admitted", name)
+		}
+	}
+}

@@ -235,8 +235,9 @@ bench-ceph: build
 	@.ci/deps "ceph ceph-mon ceph-osd monmaptool rbd qemu-img gcc" "ceph-mon ceph-osd ceph-common qemu-utils qemu-block-extra gcc libc6-dev"
 	$(GO) run ./systemtest/bench/ceph $(if $(FLUSH),-flush $(FLUSH))
 
-# A share beside Debian's nfs-ganesha, in turn.
-bench-nfs: build
+# A share beside the kernel's nfsd with Linux' client on consumer disks (root), and beside Debian's nfs-ganesha, in turn.
+bench-nfs: deps build
+	$(GO) test -tags figures ./systemtest/guest -count 1 -run '^TestFileWork$$' -timeout 30m -v
 	@.ci/deps "ganesha.nfsd rpcbind" "nfs-ganesha nfs-ganesha-vfs rpcbind"
 	$(GO) run ./systemtest/bench/nfs
 

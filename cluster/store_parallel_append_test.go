@@ -101,8 +101,8 @@ func (m *machine) hasInLog(text string) bool {
 	return false
 }
 
-// restartWith stops a machine, puts an earlier state of its files back, and starts it again.
-func (m *machine) restartWith(earlier disk) {
+// restartFrom stops a machine, puts an earlier state of its files back, and starts it again.
+func (m *machine) restartFrom(earlier disk) {
 	m.t.Helper()
 	m.stop()
 
@@ -276,7 +276,7 @@ func TestPowerCutDuringAParallelAppendIsNoRevert(t *testing.T) {
 
 		atPowerCut := readDisk(t, lead.dir)
 		held.release(syscall.EIO)
-		lead.restartWith(atPowerCut)
+		lead.restartFrom(atPowerCut)
 
 		if lead.c.Self() != identity {
 			t.Error("the node has a new identity after a power cut, want its own")
@@ -299,7 +299,7 @@ func TestLeaderThatIsRevertedToJustBeforeACommitTakesTheEntryBack(t *testing.T) 
 		}
 
 		lead.c.StepDown(true) // It tells nobody of the commit.
-		lead.restartWith(earlier)
+		lead.restartFrom(earlier)
 
 		if lead.c.Self() != identity || !lead.hasInLog("acknowledged") {
 			t.Fatal("want the node to start under its identity, with the committed entry")
@@ -333,7 +333,7 @@ func TestLeaderThatLostMoreThanOneWriteGetsANewIdentity(t *testing.T) {
 
 				write(t, lead)
 				lead.c.StepDown(true)
-				lead.restartWith(earlier)
+				lead.restartFrom(earlier)
 
 				if lead.c.Self() == identity {
 					t.Error("the node votes with a reverted catalog, want a new identity")

@@ -60,7 +60,8 @@ func TestDeposedSenderEnds(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			vtime.Test(t, func(t *testing.T) {
 				p := &answering{answer: c.last, done: make(chan raft.AppendFuture, 1), over: make(chan struct{})}
-				w := newPipeline(&watchedTransport{peerHistory: newPeerHistory(), paces: newLinkPacers()}, "peer", p)
+				w := newPipeline(&watchedTransport{peerHistory: newPeerHistory(), paces: newLinkPacers(),
+					awaitDurable: func(uint64) error { return nil }}, "peer", p)
 				go func() { <-w.Consumer() }() // Raft's reader takes one answer and ends
 				ended := make(chan error, 1)
 				go func() {

@@ -43,6 +43,12 @@ func newCluster(t *testing.T, virtual bool) *cluster {
 // newClusterWithPools is newCluster. If it gets two pools, the third node is a witness.
 func newClusterWithPools(t *testing.T, virtual bool, pools ...string) *cluster {
 	t.Helper()
+	return newChangedCluster(t, virtual, pools, func(int, *config.Config) {})
+}
+
+// newChangedCluster is newClusterWithPools, with further changes of each node's configuration.
+func newChangedCluster(t *testing.T, virtual bool, pools []string, change func(int, *config.Config)) *cluster {
+	t.Helper()
 	const nodes = 3
 	for i := range nodes {
 		card := lan.Card{Machine: lan.Machine(i), Name: "eth0", Address: nodeAddress(i) + "/24"}
@@ -64,6 +70,7 @@ func newClusterWithPools(t *testing.T, virtual bool, pools ...string) *cluster {
 			} else {
 				c.Address.Portal = ip + ":3260"
 			}
+			change(i, c)
 		}})
 	return &cluster{Site: c, t: t}
 }

@@ -74,6 +74,7 @@ var manual = map[string]string{
 	"systemtest/guest TestEncryptedStart":      "it only measures (-encryption)",
 	"systemtest/guest TestConversion":          "it boots guests for five minutes (-encryption)",
 	"systemtest/guest TestConversionInTrouble": "it boots guests for five minutes (-encryption)",
+	"systemtest/guest TestFileWork":            "it only measures (make bench-nfs)",
 	"systemtest/guest TestJoinedPoolSpeed":     "it only measures (-joined-rounds)",
 	"systemtest/guest TestPeers":               "it only measures (make bench-guest)",
 	"systemtest/guest TestReconnect":           "it only measures",

@@ -116,7 +116,7 @@ func (c *Cluster) findRevertEvidence(ctx context.Context, peers []string) (why s
 	if err != nil && !errors.Is(err, errNotFound) {
 		return "", err
 	}
-	known := c.queryEvidence(ctx, peers)
+	known, byPeer := c.queryEvidence(ctx, peers)
 	switch {
 	case known.Term > term:
 		return fmt.Sprintf("another node saw it in term %d, and the catalog has %d", known.Term, term), nil
@@ -127,7 +127,7 @@ func (c *Cluster) findRevertEvidence(ctx context.Context, peers []string) (why s
 			last), nil
 	}
 
-	return c.recoverSentEntries(ctx, peers, sentEntriesQuery{Term: term, After: last})
+	return c.recoverSentEntries(ctx, byPeer, sentEntriesQuery{Term: term, After: last})
 }
 
 // verifyAndRestore reads the snapshot and the whole log, to find corruption. It restores f from the snapshot and
@@ -238,20 +238,23 @@ func (e evidence) merge(o evidence) evidence {
 }
 
 // queryEvidence asks the nodes at addrs which Raft terms and log indexes they have heard from this node's identity. It
-// returns the highest values.
-func (c *Cluster) queryEvidence(ctx context.Context, addrs []string) (most evidence) {
-	for _, e := range askPeers(ctx, c, addrs, evidenceMethod, c.id.Node) {
+// returns the highest values, and the answer from each address. Invariant 9 asks only for the evidence of nodes that
+// can be reached.
+func (c *Cluster) queryEvidence(ctx context.Context, addrs []string) (most evidence, byPeer map[string]evidence) {
+	ctx, cancel := context.WithTimeout(ctx, evidenceTimeout)
+	defer cancel()
+
+	byPeer = askPeers(ctx, c, addrs, evidenceMethod, c.id.Node)
+	for _, e := range byPeer {
 		most = most.merge(e)
 	}
 
-	return most
+	return most, byPeer
 }
 
-// askPeers sends a request to all nodes at addrs before this node listens, and returns the answers that arrive within
-// evidenceTimeout. Invariant 9 asks only for the evidence of nodes that can be reached.
-func askPeers[Q, A any](ctx context.Context, c *Cluster, addrs []string, method Method[Q, A], request Q) (answers []A) {
-	ctx, cancel := context.WithTimeout(ctx, evidenceTimeout)
-	defer cancel()
+// askPeers sends a request to all nodes at addrs before this node listens. It returns their answers by address.
+func askPeers[Q, A any](ctx context.Context, c *Cluster, addrs []string, method Method[Q, A], request Q) map[string]A {
+	answers := map[string]A{}
 
 	var mu sync.Mutex // guards answers
 	var calls sync.WaitGroup
@@ -275,7 +278,7 @@ func askPeers[Q, A any](ctx context.Context, c *Cluster, addrs []string, method 
 			mu.Lock()
 			defer mu.Unlock()
 
-			answers = append(answers, answer)
+			answers[addr] = answer
 		})
 	}
 

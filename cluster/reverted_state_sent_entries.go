@@ -2,7 +2,9 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -12,6 +14,9 @@ import (
 // A former leader may lack the last entries that it has sent. Its peers cannot tell whether a power cut has ended a
 // parallel append, or the disk was reverted to just before a commit. So the node takes these entries back before it
 // votes. See DESIGN.md, "Parallel appends".
+
+// sentEntriesTimeout is long enough for the entries of one write over the slow link to a witness.
+const sentEntriesTimeout = 30 * time.Second
 
 // sentEntriesQuery asks a peer for the entries that the caller has sent it as the leader of a term.
 type sentEntriesQuery struct {
@@ -28,10 +33,22 @@ type sentEntries struct {
 
 // recoverSentEntries appends the entries that the peers have from this node's leadership, and that its log lacks. If a
 // power cut cannot have lost so many, it returns that as evidence of a revert.
-func (c *Cluster) recoverSentEntries(ctx context.Context, peers []string, q sentEntriesQuery) (why string, _ error) {
-	var longest [][]byte
+func (c *Cluster) recoverSentEntries(ctx context.Context, byPeer map[string]evidence, q sentEntriesQuery) (why string,
+	_ error) {
+	ctx, cancel := context.WithTimeout(ctx, sentEntriesTimeout)
+	defer cancel()
 
-	for _, answer := range askPeers(ctx, c, peers, sentEntriesMethod, q) {
+	var recipients []string
+	for addr, seen := range byPeer {
+		if seen.Within == q.Term && seen.Index > q.After {
+			recipients = append(recipients, addr)
+		}
+	}
+
+	answers := askPeers(ctx, c, recipients, sentEntriesMethod, q)
+
+	var longest [][]byte
+	for _, answer := range answers {
 		if answer.ExceedsOneWrite {
 			return fmt.Sprintf("it has sent much more as the leader than its log has, which ends at %d", q.After), nil
 		}
@@ -41,23 +58,36 @@ func (c *Cluster) recoverSentEntries(ctx context.Context, peers []string, q sent
 		}
 	}
 
-	if len(longest) == 0 {
-		return "", nil
-	}
-
-	logs := make([]*raft.Log, len(longest))
-	for i, encoded := range longest {
-		logs[i] = new(raft.Log)
-
-		if err := decodeLog(q.After+1+uint64(i), encoded, logs[i]); err != nil {
-			// The error is not wrapped, because ErrCorrupt would count against this node's own catalog.
-			return "", fmt.Errorf("%w: a peer has returned an entry that cannot be read: %v", ErrCall, err)
+	for _, addr := range recipients {
+		_, hasAnswered := answers[addr]
+		if !hasAnswered && byPeer[addr].Index > q.After+uint64(len(longest)) {
+			return "", fmt.Errorf("%w: the node at %s has entries of the catalog's log that this node lacks, and has "+
+				"not returned them; start this node again", ErrCall, addr)
 		}
 	}
 
-	c.log.Info("this node had sent entries that were not on its disk yet, and has taken them back", "entries", len(logs))
+	return "", c.appendSentEntries(longest, q.After)
+}
 
-	return "", c.store.StoreLogs(logs)
+// appendSentEntries appends encoded entries to a log that ends at an index.
+func (c *Cluster) appendSentEntries(entries [][]byte, last uint64) error {
+	if len(entries) == 0 {
+		return nil
+	}
+
+	logs := make([]*raft.Log, len(entries))
+	for i, encoded := range entries {
+		logs[i] = new(raft.Log)
+
+		if err := decodeLog(last+1+uint64(i), encoded, logs[i]); err != nil {
+			// The error is not wrapped, because ErrCorrupt would count against this node's own catalog.
+			return fmt.Errorf("%w: a peer has returned an entry that cannot be read: %v", ErrCall, err)
+		}
+	}
+
+	c.log.Info("this node takes back entries that it has sent and its disk lacks", "entries", len(logs))
+
+	return c.store.StoreLogs(logs)
 }
 
 func (c *Cluster) handleSentEntries(_ context.Context, from ids.Node, q sentEntriesQuery) (sentEntries, error) {
@@ -70,9 +100,15 @@ func (c *Cluster) handleSentEntries(_ context.Context, from ids.Node, q sentEntr
 	size := 0
 
 	for index := q.After + 1; index <= seen.Index; index++ {
-		// An entry that is missing was never stored here, or a later leader has replaced or committed it.
 		var entry raft.Log
-		if c.store.GetLog(index, &entry) != nil || entry.Term != q.Term {
+
+		err := c.store.GetLog(index, &entry)
+		if err != nil && !errors.Is(err, raft.ErrLogNotFound) {
+			return sentEntries{}, fmt.Errorf("%w: reading entry %d: %v", ErrCall, index, err)
+		}
+
+		// An entry that is missing was never stored here, or a later leader has replaced or committed it.
+		if err != nil || entry.Term != q.Term {
 			break
 		}
 

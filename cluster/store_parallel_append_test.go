@@ -158,7 +158,7 @@ func TestAcknowledgementOutsideAPipelineWaitsForTheLeader(t *testing.T) {
 		lead.holdJournal()
 		lead.beginProposal("in parallel")
 		followers[0].start()
-		eventually(t, "the returning follower has the entry", func() bool { return followers[0].hasInLog("in parallel") })
+		eventually(t, "it has the entry", func() bool { return followers[0].hasInLog("in parallel") })
 		time.Sleep(100 * time.Millisecond) // virtual time
 
 		if now := lead.c.raft.CommitIndex(); now != committed {
@@ -310,6 +310,21 @@ func TestLeaderThatIsRevertedToJustBeforeACommitTakesTheEntryBack(t *testing.T) 
 
 		if next := leads(t, []*machine{lead, followers[0]}); !next.hasInLog("acknowledged") {
 			t.Error("want the next leader to have the committed entry")
+		}
+	})
+}
+
+func TestNodeDoesNotStartWithoutTheEntriesThatAPeerHasReported(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		lead, followers := s.formSettled(t, 2)
+		query := sentEntriesQuery{Term: lead.c.raft.CurrentTerm(), After: lead.c.raft.LastIndex()}
+		reported := evidence{Term: query.Term, Within: query.Term, Index: query.After + 1, Unconfirmed: 1}
+
+		followers[0].stop()
+
+		_, err := lead.c.recoverSentEntries(t.Context(), map[string]evidence{followers[0].addr: reported}, query)
+		if !errors.Is(err, ErrCall) {
+			t.Errorf("the recovery has ended with %v, want ErrCall", err)
 		}
 	})
 }

@@ -33,7 +33,9 @@ func (w *watchedPipeline) run() {
 			return
 		case f := <-in:
 			w.t.updatePacer(w.id, f.Request().Entries, f.Start(), f.Error())
-			if f.Error() == nil && w.t.acceptResponse(w.id, f.Request(), f.Response()) != nil {
+			if f.Error() != nil {
+				f.Response().Success = false // Raft looks only at this, even if the response was decoded in part.
+			} else if w.t.acceptResponse(w.id, f.Request(), f.Response()) != nil {
 				w.Close()
 				return
 			}

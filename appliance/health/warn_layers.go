@@ -63,8 +63,12 @@ func layersFaulty(f Facts) (out []warning.Warning) {
 // layersWithoutReport keeps the previous warnings while the state of a pool, or of a layer below it, is not known.
 func layersWithoutReport(f Facts) (out []warning.Warning) {
 	for _, p := range f.Pools() {
-		if p.State == PoolUnknown || p.hasOnlyUnwatchedLayers() {
-			out = append(out, f.earlierLayerWarnings(p)...)
+		for _, was := range f.earlierLayerWarnings(p) {
+			isUnwatched := func(layer warning.Layer) bool { return layer.IsUnwatched() && layer.Title() == was.Part }
+
+			if p.State == PoolUnknown || slices.ContainsFunc(p.Layers, isUnwatched) {
+				out = append(out, was)
+			}
 		}
 	}
 
@@ -79,13 +83,6 @@ func (f Facts) earlierLayerWarnings(p Pool) (out []warning.Warning) {
 	}
 
 	return out
-}
-
-// hasOnlyUnwatchedLayers tells whether the pool is on layers of which nothing current is known.
-func (p Pool) hasOnlyUnwatchedLayers() bool {
-	isWatched := func(layer warning.Layer) bool { return !layer.IsUnwatched() }
-
-	return len(p.Layers) > 0 && !slices.ContainsFunc(p.Layers, isWatched)
 }
 
 // hasFullLayer tells whether a layer holds or refuses the pool's writes, so that a good disk seems to fail.

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -132,7 +133,7 @@ func TestFullLayerStaysCriticalWhenItsReportsStop(t *testing.T) {
 		defer box.mu.Unlock()
 
 		isFull := func(a catalog.Alarm) bool { return a.Kind == string(warning.LayerFull.Kind) }
-		if !slices.ContainsFunc(s.State.Alarms, isFull) {
+		if !slices.ContainsFunc(slices.Collect(maps.Values(s.State.Alarms)), isFull) {
 			t.Errorf("the alarms are %v, want layer-full until a report ends it", s.State.Alarms)
 		}
 	})

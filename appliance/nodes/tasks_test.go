@@ -16,7 +16,8 @@ func TestKeyTask(t *testing.T) {
 		t.Errorf("before the change: %+v", all)
 	}
 	c.Do(catalog.ChangeKeys{})
-	if all := Tasks(c.State()); len(all) != 1 || all[0].Kind != api.TaskRekey || !strings.Contains(all[0].Why, "node2") {
+	all := Tasks(c.State())
+	if len(all) != 1 || all[0].Kind != api.TaskRekey || !strings.Contains(all[0].Why, "node2") {
 		t.Errorf("%+v", all)
 	}
 }

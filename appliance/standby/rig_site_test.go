@@ -348,7 +348,7 @@ func (l *simLeader) Pools(context.Context) []Pool {
 		return l.otherPools
 	}
 
-	p := Pool{Place: l.place, Size: poolSize, Free: l.free, Claimed: l.m.cfg.Ledger.Borrowed(l.place.Pool)}
+	p := Pool{Place: l.place, Size: poolSize, Free: l.free}
 	if points := l.st.Pairing.Points; l.w.planted == pruneForSpace && p.spare(reservePercent) <= 0 && len(points) > 0 {
 		l.do(catalog.DeletePoints{Points: []ids.ID{points[0].ID}})
 	}

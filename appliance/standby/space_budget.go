@@ -72,11 +72,12 @@ func (b *spaceBudget) renew(pools []Pool, reserve int, places []catalog.Place, b
 		}
 
 		// Only a part is allowed, because the writes that other copies have in flight do not show yet.
-		spare := pool.spare(reserve) - bytes
+		borrowed := b.ledger.Borrowed(place.Pool)
+		spare := pool.spare(reserve) - borrowed - bytes
 		b.left[place] = min(spare/copyWorkers/2, maxAllowance)
 
 		switch {
-		case spare < 0 && b.ledger.Borrowed(place.Pool) > 0:
+		case spare < 0 && borrowed > 0:
 			return place, errSpaceBorrowed
 		case spare < 0:
 			return place, block.ErrNoSpace

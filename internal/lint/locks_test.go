@@ -46,6 +46,7 @@ var lockless = map[string]string{
 		appliance/network/resume:Conn.tcp cluster:store.newest.all cluster:store.newest.first
 		internal/iscsitls:bufferedSocket.send internal/iscsitls:bufferedSocket.tryOnce internal/iscsitls:bufferedSocket.trySend
 		internal/iscsitls:bufferedSocket.unsent`,
+	"the goroutine of a parallel append has taken the mutex over": `cluster:store.end cluster:store.journal`,
 	"replica.use is held for it, also by another goroutine, or the replica is being opened": `
 		replication/replica:replica.closeFiles replication/replica:replica.closeSums
 		replication/replica:replica.data replication/replica:replica.incarnation replication/replica:replica.open

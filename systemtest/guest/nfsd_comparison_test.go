@@ -50,7 +50,9 @@ type fileServer struct {
 // TestFileWork measures how long Linux' NFS client takes for ordinary work on a share with two replicas, and on the
 // kernel's nfsd with one copy. All disks emulate consumer SSDs. CI does not run it; `make bench-nfs` does.
 func TestFileWork(t *testing.T) {
-	img, isOutside := apart(t, func(t *testing.T) image { return imageWith(t, packages+",nfs-kernel-server,qemu-utils") })
+	img, isOutside := apart(t, func(t *testing.T) image {
+		return imageWith(t, packages+",nfs-kernel-server,qemu-utils")
+	})
 	if isOutside {
 		return
 	}
@@ -81,8 +83,8 @@ func TestFileWork(t *testing.T) {
 
 	for round := range *fileRounds {
 		for _, s := range servers {
-			client.run(time.Minute, "mkdir %[1]s/%[2]d; qemu-img create -q -f qcow2 %[1]s/%[2]d/disk.qcow2 32G", s.mount,
-				round)
+			client.run(time.Minute, "mkdir %[1]s/%[2]d; qemu-img create -q -f qcow2 %[1]s/%[2]d/disk.qcow2 32G",
+				s.mount, round)
 		}
 
 		for work := range fileWork {

@@ -155,7 +155,6 @@ const state = `
 	CutVolume: ID Name Share Logical Used Group Snapshot Why Common
 	CommonSnapshot: Snapshot Origin Lineage
 	SourceSnapshot: ID Cut Time Lineage Size Files Unreadable
-	Extent: Off Len
 	RecoveryPoint: ID Name Time Made Whole Cut Pinned Site Volumes
 	PointVolume: Volume Name Snapshot
 	Promotion: ID Stage Point Switched NoExports Addresses Token

@@ -115,7 +115,9 @@ func (l *Ledger) claimsBefore(c capacity.Cluster, asking job, own *reservation) 
 		claims = c.ResyncClaims()
 	}
 
-	l.addLoans(claims)
+	if asking.work != Standby { // It asks for the loans each time that it takes space.
+		l.addLoans(claims)
+	}
 
 	for other, r := range l.reservations {
 		if other == asking || !r.precedes(asking.work, own) {

@@ -118,6 +118,9 @@ func (r *rig) hasSpace(work Work, number byte) bool {
 		return checkFits(space) == nil
 	case Flatten:
 		return !r.YieldingFlattens(ctx)[id]
+	case Standby:
+		space := r.SpaceSeenBy(ctx, work, id)
+		return space.Unclaimed(space.Pools[0])-r.Borrowed(contested.Pool) >= jobBytes
 	case Import:
 		return r.Available(ctx, id) >= jobBytes
 	}

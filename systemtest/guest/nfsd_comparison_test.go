@@ -70,8 +70,10 @@ func TestFileWork(t *testing.T) {
 
 	client.answers()
 	client.mount()
-	client.run(time.Minute, "mkdir /mnt/nfsd; mount -t nfs -o vers=3 %s:/srv /mnt/nfsd", nfsd.address)
 	client.makeSourceTree()
+
+	// The guest with nfsd grants no locks. So there the client keeps them to itself, which saves some calls.
+	client.run(time.Minute, "mkdir /mnt/nfsd; mount -t nfs -o vers=3,nolock %s:/srv /mnt/nfsd", nfsd.address)
 
 	for _, disks := range []benchload.ConsumerDisks{pools, states, nfsdDisk} {
 		c.Must(disks.SlowDown(*flushTime))

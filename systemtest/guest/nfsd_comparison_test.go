@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/config"
 	benchload "github.com/pmsapp/pmsapp/systemtest/bench/load"
 	"github.com/pmsapp/pmsapp/systemtest/bench/measure"
+	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 )
 
 var (
@@ -59,14 +61,14 @@ func TestFileWork(t *testing.T) {
 
 	newBridge(t)
 	pools, states, nfsdDisk := newConsumerDisks(t, 2), newConsumerDisks(t, 3), newConsumerDisks(t, 1)
-	client, nfsd := startMachine(t, img, 1), startMachine(t, img, 2, nfsdDisk.Devices()...)
+	client, nfsd := startMachine(t, img, 1), startMachine(t, img, 2)
 
 	c := newClusterOnDisks(t, pools, states)
 	c.newShare(16 << 30)
 	leader := c.Index(c.AwaitHealthy().Leader)
 
 	nfsd.answers()
-	nfsd.exportDisk()
+	nfsd.exportDisk(nfsd.attachHostDisk(nfsdDisk[0].Device()))
 
 	client.answers()
 	client.mount()
@@ -130,17 +132,34 @@ func newClusterOnDisks(t *testing.T, pools, states benchload.ConsumerDisks) *clu
 	})
 }
 
-// exportDisk puts ext4 on the guest's disk, and exports it as /srv. nfsd then makes each change durable, too.
-func (m *machine) exportDisk() {
+// attachHostDisk gives the guest a block device by iSCSI, and returns its name there. The guest's own disks would not
+// pass flushes on.
+func (m *machine) attachHostDisk(device string) string {
+	const address, target = "10.77.0.1", "iqn.2026-11.example:nfsd"
+
+	child.Start(m.t, exec.Command("tgtd", "--foreground", "--iscsi", "portal="+address+":3260"))
+
+	sh(m.t, `for try in $(seq 100); do tgtadm --mode system --op show && break; sleep 0.1; done
+tgtadm --lld iscsi --mode target --op new --tid 1 --targetname %s
+tgtadm --lld iscsi --mode logicalunit --op new --tid 1 --lun 1 --backing-store %s
+tgtadm --lld iscsi --mode target --op bind --tid 1 --initiator-address %s`, target, device, m.address)
+
+	m.run(time.Minute, "modprobe -a iscsi_tcp sd_mod; iscsid")
+
+	return m.attach(address, target)
+}
+
+// exportDisk puts ext4 on a disk of the guest, and exports it as /srv. nfsd then makes each change durable, too.
+func (m *machine) exportDisk(device string) {
 	m.run(3*time.Minute, `set -e
-mkfs.ext4 -q -E lazy_itable_init=0,lazy_journal_init=0,nodiscard -N 65536 -J size=128 /dev/ubdb 16G
-mount /dev/ubdb /srv
+mkfs.ext4 -q -E lazy_itable_init=0,lazy_journal_init=0,nodiscard -N 65536 -J size=128 %[1]s 16G
+mount %[1]s /srv
 modprobe nfsd
 mount -t nfsd nfsd /proc/fs/nfsd
 rpcbind
-exportfs -o rw,sync,no_root_squash,no_subtree_check %s:/srv
+exportfs -o rw,sync,no_root_squash,no_subtree_check %[2]s:/srv
 rpc.nfsd --no-nfs-version 4 8
-rpc.mountd`, network)
+rpc.mountd`, device, network)
 }
 
 // makeSourceTree puts a tree of small files into the guest's memory, with a git repository and as an archive.
@@ -182,7 +201,13 @@ func (s *fileServer) measure(client *machine, work, round int) {
 	client.run(5*time.Minute, "cd %s/%d && %s", s.mount, round, fileWork[work].command)
 
 	s.seconds[work] = append(s.seconds[work], time.Since(began).Seconds())
-	s.flushes[work] = append(s.flushes[work], float64(s.countFlushes(client.t)-before)/float64(fileWork[work].items))
+
+	flushes := s.countFlushes(client.t) - before
+	if flushes == 0 {
+		client.t.Fatalf("%s in %s has flushed no disk, want each change durable", fileWork[work].name, s.mount)
+	}
+
+	s.flushes[work] = append(s.flushes[work], float64(flushes)/float64(fileWork[work].items))
 }
 
 func (s *fileServer) countFlushes(t *testing.T) (sum int) {

@@ -74,7 +74,7 @@ func TestDrain(t *testing.T) {
 	}
 	name := c.Nodes[victim].Name
 	c.Must(c.Kill(victim))
-	c.AwaitStatus("its replicas to be made anew", func(s api.Status) bool {
+	c.AwaitStatus("its replicas to be rebuilt", func(s api.Status) bool {
 		return synced(s) && !slices.ContainsFunc(s.Volumes, func(v api.Volume) bool {
 			return holds(v, name) || holds(v, "node1")
 		})

@@ -198,7 +198,7 @@ func newFileServer(mount string, disks benchload.ConsumerDisks) *fileServer {
 // measure has the client do one work in the directory of a round.
 func (s *fileServer) measure(client *machine, work, round int) {
 	before, began := s.countFlushes(client.t), time.Now()
-	client.run(5*time.Minute, "cd %s/%d && %s", s.mount, round, fileWork[work].command)
+	client.run(time.Minute, "cd %s/%d && %s", s.mount, round, fileWork[work].command)
 
 	s.seconds[work] = append(s.seconds[work], time.Since(began).Seconds())
 

@@ -163,6 +163,7 @@ apt-get update && apt-get install -y --no-install-recommends -o Dpkg::Options::=
 			t.Error("something is forbidden that it needs:", log)
 		}
 	})
+	t.Run("demo", func(t *testing.T) { m.In(t).Run("pmsapp demo --once") })
 	t.Run("back", func(t *testing.T) {
 		m := machine{m.In(t)}
 		// The old program cannot tell the package's script whether all replicas are in sync, so the script does not

@@ -96,6 +96,7 @@ func (m *machine) powerOn(img image, n int, disks ...string) {
 	cmd := guest.Command()
 	cmd.Stdout, cmd.Stderr = console, console
 	process := child.Start(t, cmd)
+	go uml.KeepTimerRunning(cmd.Process, process.Done())
 	m.ended, m.mayEnd, m.cutPower = process.Done(), process.ExpectExit, process.Kill
 	t.Cleanup(func() {
 		if t.Failed() && m.ended == process.Done() {

@@ -91,6 +91,7 @@ ip link set worker master switch up`, disk)
 	cmd := guest.Command()
 	cmd.Env = append(cmd.Env, "TMPDIR=/run") // The guest's memory is a file, for which /dev/shm may be too small.
 	p.start(t, "console", cmd)
+	go uml.KeepTimerRunning(cmd.Process, t.Context().Done())
 	p.showOnFailure(t, "containerd")
 	p.showOnFailure(t, "kubelet")
 

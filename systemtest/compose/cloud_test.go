@@ -16,8 +16,11 @@ import (
 	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
 )
 
-// cloudNetwork moves the third machine behind a router with NAT, which leaves it no route to the storage nodes.
+// cloudNetwork moves the third machine behind a router with NAT, which leaves it no route to the storage nodes. The
+// switch may have had the MAC address of that port, which the others then have to forget.
 const cloudNetwork = `ip link set port3 nomaster
+ip -n node1 neigh flush all
+ip -n node2 neigh flush all
 ip addr add 192.0.2.1/24 dev port3
 ip -n node3 addr flush dev eth0
 ip -n node3 addr add 192.0.2.2/24 dev eth0

@@ -260,8 +260,8 @@ md5sum * >/tmp/sums`, mount, files*300)
 	c.expectOfferToDiscard("snapshot restore files monday --delete")
 
 	m.run(time.Minute, "umount /mnt")
-	c.follow("share unexport files", "files", "files --yes")
-	t.Log(c.follow("snapshot rollback files monday --discard-current", "monday", "monday --yes"))
+	c.follow("share unexport office", "office", "files --yes")
+	t.Log(c.follow("snapshot rollback office monday --discard-current", "office monday", "files monday --yes"))
 	c.run(export)
 
 	m.run(5*time.Minute, `set -e

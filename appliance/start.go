@@ -117,6 +117,7 @@ func (n *node) openReplicas(context.Context) (err error) {
 		MayRecordGrains:   func() bool { return n.pools.MayRecordGrains() },
 		MayWriteCopies:    func() bool { return n.pools.MayWriteCopies() },
 		MayMarkCorruption: func() bool { return n.pools.MayMarkCorruption() },
+		MayScrambleLogs:   func() bool { return n.pools.MayScrambleLogs() },
 		Writes:            func() catalog.WriteCount { return n.cluster.WriteCount() }})
 	if err != nil {
 		return err

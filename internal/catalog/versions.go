@@ -6,7 +6,7 @@ package catalog
 
 // Version is the newest catalog version that this program supports. A new format gets this version. If a program with
 // this version may be in use already, raise the version first.
-const Version = 24
+const Version = 25
 
 // BaseVersion is the version of the commands and of all other formats that a cluster writes until an admin finishes an
 // upgrade.
@@ -332,4 +332,10 @@ const (
 const (
 	// From ParallelAppendsSince on, the leader sends entries of Raft's log before they are on its own disk.
 	ParallelAppendsSince = 24
+)
+
+// Version 25.
+const (
+	// From ScrambledLogsSince on, undo logs may be scrambled.
+	ScrambledLogsSince = 25
 )

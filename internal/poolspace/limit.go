@@ -10,10 +10,13 @@ type Limit struct {
 	Expires   time.Time // from then on it limits nothing, so that a stale figure blocks no write
 }
 
+// IsInForce reports whether the limit was set, and has not expired.
+func (l Limit) IsInForce(now time.Time) bool { return now.Before(l.Expires) }
+
 // Apply turns the nominal size and free space of a pool into those that are really there. What others have taken from
 // the layer counts as used, like other files beside a pool in a directory.
 func (l Limit) Apply(size, free int64, now time.Time) (realSize, realFree int64) {
-	if size <= 0 || !now.Before(l.Expires) {
+	if size <= 0 || !l.IsInForce(now) {
 		return size, free
 	}
 

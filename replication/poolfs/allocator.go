@@ -17,8 +17,9 @@ const (
 // through. It does no I/O.
 //
 // The device has no record of them: such a unit may hold anything. Before a file gets a unit, the unit is durably
-// zeroed or overwritten (NewUnit). A freed unit is zeroed only after two things: the journal has durably recorded that
-// it is free, and all reads and writes have ended that may have looked it up in its former file.
+// zeroed or overwritten (NewUnit), unless the file asks for it as it is (AllocateUnzeroed). A freed unit is used again
+// only after two things: the journal has durably recorded that it is free, and all reads and writes have ended that may
+// have looked it up in its former file.
 type allocator struct {
 	freed       []*page      // released by a file; the journal has not recorded that yet
 	running     []*page      // released by a file; the journal write in progress records that

@@ -2,6 +2,7 @@ package poolfs
 
 import (
 	"errors"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -59,4 +60,20 @@ func TestLimitAllowsOverwritesAndReuseAndExpires(t *testing.T) {
 	limit.Expires = time.Now()
 	fs.SetLimit(limit)
 	ok(t, data.WriteAt(unit, 0))
+}
+
+func TestThinDeviceGivesNoUnitWithoutZeros(t *testing.T) {
+	for want, limit := range map[int]poolspace.Limit{0: limitOfUnits(2 * nearLimit), 1: {}} {
+		_, fs := made(t, testSize, true)
+		fs.SetLimit(limit)
+		data := created(t, fs, "/data", testSize)
+
+		ok(t, data.AllocateUnzeroed(testUnit/2, 3*testUnit))
+		got, err := data.Extents(0, testSize, 9)
+		ok(t, err)
+
+		if wholeUnits := []Extent{{Off: testUnit, Len: 2 * testUnit}}; !slices.Equal(got, wholeUnits[:want]) {
+			t.Errorf("with the limit %+v the file has %v, want %v", limit, got, wholeUnits[:want])
+		}
+	}
 }

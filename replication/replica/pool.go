@@ -58,6 +58,7 @@ type pool struct {
 	log               *slog.Logger // Config.Log
 	mayRecordGrains   func() bool  // Config.MayRecordGrains
 	mayMarkCorruption func() bool  // Config.MayMarkCorruption
+	mayScrambleLogs   func() bool  // Config.MayScrambleLogs
 
 	moving             atomic.Pointer[poolMove] // the last move to or from this pool; nil: there is none
 	pausedCopiesExpire time.Time                // when pausedCopies are freed; set before the pool is used
@@ -171,6 +172,7 @@ func openPoolOn(cfg Config, path string, mayFormat bool, accept func(ids.Pool) e
 	}
 	p.copies.mayWrite = cfg.MayWriteCopies
 	p.mayMarkCorruption = cfg.MayMarkCorruption
+	p.mayScrambleLogs = cfg.MayScrambleLogs
 	p.prober = newWriteProber(cfg.Log.With("pool", path), p.queue, p.probe)
 	if err := p.open(cluster, accept, cfg.progress); err != nil {
 		p.dropOutdatedMoves() // or close would write their records again

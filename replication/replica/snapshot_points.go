@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -41,7 +40,7 @@ func (r *replica) openLogs() error {
 	d := batchUndoDisk{undoDisk{r.disk, r.dir}, r}
 	l, err := undo.Open(d, undo.Options{Live: liveBytes{r}, Wake: r.snapshots.maintainer.wake, Last: r.snapshots.last,
 		HasAmpleSpace: r.hasAmpleSpace, TableCache: r.tableCache, MayCheckpoint: r.mayRecordGrains,
-		HasSpaceFor: r.hasSpaceFor, BorrowSpace: r.borrowSpace})
+		HasSpaceFor: r.hasSpaceFor, BorrowSpace: r.borrowSpace, MayScramble: r.mayScrambleLogs})
 	if err != nil {
 		return fmt.Errorf("the old bytes that are kept for snapshots: %w", err)
 	}
@@ -53,6 +52,12 @@ func (r *replica) openLogs() error {
 		r.snapshots.maintainer.wake()
 	}
 	return nil
+}
+
+func (r *replica) mayScrambleLogs() bool {
+	p := r.snapshots.maintainer.pool
+
+	return p != nil && p.mayScrambleLogs != nil && p.mayScrambleLogs()
 }
 
 // tableCache returns the cache for the tables of undo logs, which the replicas of a pool share.
@@ -373,79 +378,4 @@ func (v liveBytes) ReadAt(b []byte, off int64) error {
 		return nil
 	}
 	return v.r.read(b, off, false)
-}
-
-// undoDisk implements undo.Disk: it stores the files of the undo logs in the replica's directory.
-type undoDisk struct {
-	d   vfs.Disk
-	dir string
-}
-
-func (d undoDisk) path(name string) string              { return filepath.Join(d.dir, name) }
-func (d undoDisk) List() ([]string, error)              { return d.d.List(d.dir) }
-func (d undoDisk) Create(name string, size int64) error { return d.d.Create(d.path(name), size, false) }
-func (d undoDisk) Extend(name string, size int64) error { return d.d.Extend(d.path(name), size) }
-func (d undoDisk) Remove(name string) error             { return d.d.RemoveAll(d.path(name)) }
-func (d undoDisk) Sync() error                          { return d.d.SyncDir(d.dir) }
-
-// AllocatedBytes implements undo.Sizer: it returns the disk space that a file takes, without its holes.
-func (d undoDisk) AllocatedBytes(name string) (int64, error) { return d.d.AllocatedBytes(d.path(name)) }
-
-// Rename implements undo.Reuser: it renames a file within the replica's directory.
-func (d undoDisk) Rename(from, to string) error { return d.d.Rename(d.path(from), d.path(to)) }
-
-// Written implements undo.Reuser: it returns the ranges of a file that have data, up to vfs.MaxExtents-1 of them.
-func (d undoDisk) Written(name string) (list []undo.Range, err error) {
-	f, err := d.d.Open(d.path(name), blockSize)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	size, err := f.Size()
-	if err != nil {
-		return nil, err
-	}
-	has, err := f.Extents(0, size)
-	for _, x := range has[:min(len(has), vfs.MaxExtents-1)] { // The last extent of a full list may include holes.
-		list = append(list, undo.Range(x))
-	}
-	return list, err
-}
-
-func (d undoDisk) Open(name string) (undo.File, error) {
-	f, err := d.d.Open(d.path(name), blockSize)
-	if err != nil {
-		return nil, err
-	}
-	return undoFile{f}, nil
-}
-
-type undoFile struct{ f vfs.File }
-
-func (f undoFile) ReadAt(b []byte, off int64) error  { return f.f.ReadAt(b, off) }
-func (f undoFile) WriteAt(b []byte, off int64) error { return f.f.WriteAt(b, off) }
-func (f undoFile) Zero(off, n int64) error           { return f.f.Zero(off, n) }
-func (f undoFile) Flush() error                      { return f.f.Flush() }
-func (f undoFile) Size() (int64, error)              { return f.f.Size() }
-func (f undoFile) Close() error                      { return f.f.Close() }
-
-// Reserve implements undo.Reserver: it preallocates a range. It returns false in a pool on a block device, and if the
-// file system cannot preallocate.
-func (f undoFile) Reserve(off, n int64) (bool, error) { return vfs.Preallocate(f.f, off, n) }
-
-// TakeSlop implements undo.SlopFile: only a pool on a block device has slop space.
-func (f undoFile) TakeSlop(off, n int64) error {
-	if in := vfs.UnitsOf(f.f); in != nil {
-		return in.TakeSlop(off, n)
-	}
-
-	return nil
-}
-
-// Unit implements undo.UnitFile: only a pool on a block device has units.
-func (f undoFile) Unit() int64 {
-	if in := vfs.UnitsOf(f.f); in != nil {
-		return in.Unit()
-	}
-	return 0
 }

@@ -49,6 +49,9 @@ type Config struct {
 	// MayMarkCorruption reports whether checksum files may have corruption marks, which older programs would not remove
 	// durably. If it is nil, they may not.
 	MayMarkCorruption func() bool
+	// MayScrambleLogs reports whether new undo logs may be scrambled, which older programs cannot read. It must not
+	// block. If it is nil, they may not.
+	MayScrambleLogs func() bool
 	// Pace is the rate limit of pool moves: it waits until the given number of bytes may be copied from one pool to
 	// another. If it is nil, there is no limit.
 	Pace func(ctx context.Context, bytes int64) error

@@ -69,13 +69,26 @@ type mergingMachine struct {
 }
 
 func newMergingMachine(t *testing.T, seed uint64) *mergingMachine {
-	const size = 6 * crashRegion
-	m := &mergingMachine{machine: newMachine(seed), volume: ids.Volume{1}, content: random(size)}
+	m := newUsedMachine(t, seed, formerBytes(4<<20))
+	m.content = random(usedVolumeSize)
+
+	for i, data := range [][]byte{m.content, filled(crashRegion, 1), filled(usedVolumeSize, 2)} {
+		m.points[i] = m.writeSnapshot(t, data)
+	}
+
+	return m
+}
+
+const usedVolumeSize = 6 * crashRegion
+
+// newUsedMachine returns a machine whose volume is still empty, and whose free units have the former bytes.
+func newUsedMachine(t *testing.T, seed uint64, former []byte) *mergingMachine {
+	m := &mergingMachine{machine: newMachine(seed), volume: ids.Volume{1}}
 	m.onDevice()
 	m.d.writesZeros = true
 
 	device := m.d.root.names["pool"].data
-	device.Write(1<<20, formerBytes(4<<20))
+	device.Write(1<<20, former)
 	device.Flush().Done()
 	noErr(t, m.start())
 
@@ -83,18 +96,9 @@ func newMergingMachine(t *testing.T, seed uint64) *mergingMachine {
 	m.layout, err = poolfs.Probe(newMemDevice(&memFile{d: m.d, n: m.d.root.names["pool"], grain: 1}))
 	noErr(t, err)
 
-	run := func(c peer.Command) { noErr(t, m.call(c).Err) }
-	run(peer.Command{Kind: peer.Create, Spec: peer.Spec{Volume: m.volume, Lineage: ids.Lineage{1}, Pool: m.pool,
-		Size: size, Region: crashRegion}})
-
-	for i, data := range [][]byte{m.content, filled(crashRegion, 1), filled(size, 2)} {
-		m.points[i] = ids.ID(m.rnd.ID())
-		point := peer.SnapshotPoint{ID: m.points[i]}
-
-		run(write(m.volume, 0, data, 1))
-		run(peer.Command{Kind: peer.BeginSnapshot, Volume: m.volume, Point: point})
-		run(peer.Command{Kind: peer.PersistSnapshot, Volume: m.volume, Point: point})
-	}
+	spec := peer.Spec{Volume: m.volume, Lineage: ids.Lineage{1}, Pool: m.pool, Size: usedVolumeSize,
+		Region: crashRegion}
+	noErr(t, m.call(peer.Command{Kind: peer.Create, Spec: spec}).Err)
 
 	return m
 }

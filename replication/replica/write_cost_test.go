@@ -108,9 +108,13 @@ func (x *consumerSite) OpenDevicePool(path string, mayFormat bool, accept func(v
 
 // create makes a replica with a unit in each of its regions.
 func (x *consumerSite) create(source peer.CloneSource) ids.Volume {
+	return x.createOfSize(source, 2*burstWrites*poolUnit)
+}
+
+func (x *consumerSite) createOfSize(source peer.CloneSource, size int64) ids.Volume {
 	v := ids.NewVolume()
 	must(x.t, x.s, peer.Command{Kind: peer.Create, Spec: peer.Spec{Volume: v, Lineage: ids.Lineage{1}, Pool: x.pool.id,
-		Size: 2 * burstWrites * poolUnit, Region: poolUnit, Source: source}})
+		Size: size, Region: poolUnit, Source: source}})
 	if !x.pool.find(v).batched.Load() {
 		x.t.Skip("no direct I/O on this file system")
 	}

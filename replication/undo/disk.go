@@ -82,6 +82,24 @@ type UnitWriter interface {
 	WriteUnits(b []byte, off int64) error
 }
 
+// writeUnits calls WriteAt if the file is no UnitWriter, or has no units.
+func writeUnits(f File, b []byte, off int64) error {
+	if w, ok := f.(UnitWriter); ok && unitOf(f) > 0 {
+		return w.WriteUnits(b, off)
+	}
+
+	return f.WriteAt(b, off)
+}
+
+// UnzeroedFile may be implemented by a UnitFile that can take units without zeroing them.
+type UnzeroedFile interface {
+	// WritesZeros reports whether zeroing a unit costs as much as writing it.
+	WritesZeros() bool
+	// AllocateUnzeroed fills some or all of the holes in a range of whole units. They may then read as anything, such
+	// as the data of another volume.
+	AllocateUnzeroed(off, n int64) error
+}
+
 // SlopFile may be implemented by a File whose disk keeps some space back for work that frees space.
 type SlopFile interface {
 	// TakeSlop allocates a range of the file, from that space if there is no other.

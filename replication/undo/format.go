@@ -21,7 +21,9 @@ const (
 	entrySize      = 8 + 4*blocksPerChunk // the size of an encoded entry, in bytes
 	perSector      = 18                   // how many entries a sector has at most
 	perLeaf        = 168                  // how many entries a block of the table has at most
-	version        = 1
+
+	plainVersion     = 1
+	scrambledVersion = 2 // of a header with a key
 
 	magicHead   = "PMSUNDO\n"
 	magicSector = "PMSOLDE\n"
@@ -101,22 +103,23 @@ type startPoint struct {
 func castagnoli() *crc32.Table { return crc32.MakeTable(crc32.Castagnoli) }
 
 // seal writes the magic and the version at the beginning of a structure, and the checksum at its end.
-func seal(b []byte, magic string) {
+func seal(b []byte, magic string, version uint32) {
 	copy(b, magic)
 	binary.BigEndian.PutUint32(b[8:], version)
 	binary.BigEndian.PutUint32(b[len(b)-4:], crc32.Checksum(b[:len(b)-4], castagnoli()))
 }
 
-// check returns an error if a structure is corrupt, or has another version.
-func check(b []byte, magic string) error {
+// check returns an error if a structure is corrupt, or its version is not between 1 and newest.
+func check(b []byte, magic string, newest uint32) error {
+	version := binary.BigEndian.Uint32(b[8:])
+
 	switch {
 	case string(b[:8]) != magic:
 		return fmt.Errorf("%w: no %q", ErrCorrupt, magic[:7])
 	case crc32.Checksum(b[:len(b)-4], castagnoli()) != binary.BigEndian.Uint32(b[len(b)-4:]):
 		return fmt.Errorf("%w: the checksum of %q differs", ErrCorrupt, magic[:7])
-	case binary.BigEndian.Uint32(b[8:]) != version:
-		return fmt.Errorf("%w: %q has version %d, and this program knows %d", ErrVersion, magic[:7],
-			binary.BigEndian.Uint32(b[8:]), version)
+	case version == 0 || version > newest:
+		return fmt.Errorf("%w: %q has version %d, and this program knows %d", ErrVersion, magic[:7], version, newest)
 	}
 	return nil
 }
@@ -154,11 +157,11 @@ func (s *sector) encode(b []byte) {
 		s.list[i].encode(b[sectorAt+entrySize*i:])
 	}
 	binary.BigEndian.PutUint32(b[504:], uint32(s.file))
-	seal(b, magicSector)
+	seal(b, magicSector, plainVersion)
 }
 
 func decodeSector(b []byte, file uint64, number uint32) (s sector, err error) {
-	if err := check(b, magicSector); err != nil {
+	if err := check(b, magicSector, plainVersion); err != nil {
 		return s, err
 	}
 	s = sector{number: binary.BigEndian.Uint32(b[12:]), run: binary.BigEndian.Uint32(b[48:]),
@@ -189,11 +192,11 @@ func encodeLeaf(b []byte, from ids.ID, number uint32, list []entry) {
 	for i := range list {
 		list[i].encode(b[leafAt+entrySize*i:])
 	}
-	seal(b, magicLeaf)
+	seal(b, magicLeaf, plainVersion)
 }
 
 func decodeLeaf(b []byte, from ids.ID, number uint32) ([]entry, error) {
-	if err := check(b, magicLeaf); err != nil {
+	if err := check(b, magicLeaf, plainVersion); err != nil {
 		return nil, err
 	}
 	n := binary.BigEndian.Uint32(b[32:])

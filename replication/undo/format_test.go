@@ -93,7 +93,7 @@ func FuzzLog(f *testing.F) {
 		copy(raw[tableAt:][:blockSize], table)
 		resum := func(at, n int, magic string) { // the checksums are right, so that a fuzzer gets past them
 			copy(raw[at:], magic)
-			binary.BigEndian.PutUint32(raw[at+8:], version)
+			binary.BigEndian.PutUint32(raw[at+8:], plainVersion)
 			binary.BigEndian.PutUint32(raw[at+n-4:], sumOf(raw[at:at+n-4]))
 		}
 		resum(0, blockSize, magicHead)

@@ -15,6 +15,7 @@ type header struct {
 	count uint64   // the number of headers that were written to this file, from 1
 	file  uint64   // the file's number
 	geo   geometry // how the file is divided
+	key   ids.ID   // scrambles the rest of the file; zero: it is not scrambled
 
 	// hasTable says that the log is complete and has a table. Then point, to and table are set here. Before that, the
 	// sectors of entries have this information. An unfinished copy sets them along with its checkpoint.
@@ -77,12 +78,19 @@ func (h *header) encode() []byte {
 	binary.BigEndian.PutUint64(b[152:], uint64(h.checkpoint.next))
 	binary.BigEndian.PutUint64(b[160:], h.checkpoint.file)
 	binary.BigEndian.PutUint64(b[168:], uint64(h.checkpoint.end))
-	seal(b, magicHead)
+	copy(b[176:], h.key[:])
+
+	if h.key.IsZero() {
+		seal(b, magicHead, plainVersion)
+	} else {
+		seal(b, magicHead, scrambledVersion)
+	}
+
 	return b
 }
 
 func decodeHeader(b []byte) (h header, err error) {
-	if err := check(b, magicHead); err != nil {
+	if err := check(b, magicHead, scrambledVersion); err != nil {
 		return h, err
 	}
 	h = header{count: binary.BigEndian.Uint64(b[16:]), hasTable: b[32] == 1, entriesLost: b[33] == 1,
@@ -93,6 +101,9 @@ func decodeHeader(b []byte) (h header, err error) {
 		size: int64(binary.BigEndian.Uint64(b[88:]))}
 	copy(h.to[:], b[72:])
 	copy(h.lineage[:], b[120:])
+	if binary.BigEndian.Uint32(b[8:]) == scrambledVersion {
+		copy(h.key[:], b[176:])
+	}
 	h.table = table{at: int64(binary.BigEndian.Uint64(b[96:])), leaves: binary.BigEndian.Uint32(b[104:]),
 		entries: binary.BigEndian.Uint32(b[108:]), end: int64(binary.BigEndian.Uint64(b[112:]))}
 	h.checkpoint = checkpoint{next: int64(binary.BigEndian.Uint64(b[152:])), file: binary.BigEndian.Uint64(b[160:]),

@@ -49,11 +49,7 @@ func (b *mergeBuffer) writeUpTo(end int64) error {
 		return nil
 	}
 
-	write := b.f.WriteAt
-	if f, ok := b.f.(UnitWriter); ok && b.unit > 0 {
-		write = f.WriteUnits
-	}
-	if err := write(b.pending[:n], b.off); err != nil {
+	if err := writeUnits(b.f, b.pending[:n], b.off); err != nil {
 		return err
 	}
 

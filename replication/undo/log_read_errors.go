@@ -255,7 +255,7 @@ func (l *Logs) withFileToRead(x *log, what string, fn func(f *logFile) error) er
 // withFileToChange calls fn with the open file of a log. The parameter what describes the operation, and is the prefix
 // of its errors.
 func (l *Logs) withFileToChange(x *log, what string, fn func(f *logFile) error) error {
-	f, err := l.openFile(x.number)
+	f, err := l.openFile(x)
 	if err == nil {
 		err = errors.Join(fn(&logFile{File: f, l: l, number: x.number}), f.Close())
 	}
@@ -268,12 +268,16 @@ func (l *Logs) withFileToChange(x *log, what string, fn func(f *logFile) error) 
 // openFile opens the file of a log, for a caller that changes it or bases a decision on its content. The error is
 // ErrUnreadable if the disk fails to open the file but may succeed later. It is ErrCorrupt if that has lasted so long
 // that the file counts as corrupt.
-func (l *Logs) openFile(number uint64) (File, error) {
-	f, err := l.disk.Open(nameOf(number))
-	if isFileError(err) || errors.Is(err, fs.ErrNotExist) && l.hasFileNumber(number) {
-		err = l.openError(number, err)
+func (l *Logs) openFile(x *log) (File, error) {
+	f, err := l.disk.Open(nameOf(x.number))
+	if isFileError(err) || errors.Is(err, fs.ErrNotExist) && l.hasFileNumber(x.number) {
+		err = l.openError(x.number, err)
 	}
-	return f, err
+	if err != nil {
+		return nil, err
+	}
+
+	return withKey(f, l.headerOf(x).key), nil
 }
 
 // openError returns ErrUnreadable for a file that cannot be opened, or ErrCorrupt if that has lasted too long. In two

@@ -19,7 +19,8 @@ type Options struct {
 	// that could not be read then are not read again by Open, and the time for which they have failed continues to
 	// count.
 	Last *Logs
-	// NewID makes the ids for logs that continue another one in a new file. If it is nil, ids.New is used.
+	// NewID makes the ids for logs that continue another one in a new file, and the keys of scrambled logs. If it is
+	// nil, ids.New is used.
 	NewID func() ids.ID
 	// HasAmpleSpace reports whether the pool has so much free space that the files of removed logs may be reused, and
 	// the file for the next log may grow. It may be nil.
@@ -28,6 +29,8 @@ type Options struct {
 	TableCache func() *TableCache
 	// MayCheckpoint reports whether headers may record how far a copy or a merge has come. If it is nil, they may not.
 	MayCheckpoint func() bool
+	// MayScramble reports whether new logs may be scrambled. If it is nil, they may not.
+	MayScramble func() bool
 	// HasSpaceFor reports whether background work may take so many more bytes of the pool. If it is nil, it may.
 	HasSpaceFor func(bytes int64) bool
 	// BorrowSpace returns how many of the wanted bytes a merge may take until it calls giveBack. If it is nil, a merge

@@ -97,6 +97,9 @@ func newLogs(d Disk, opt Options) *Logs {
 	if opt.MayCheckpoint == nil {
 		opt.MayCheckpoint = func() bool { return false }
 	}
+	if opt.MayScramble == nil {
+		opt.MayScramble = func() bool { return false }
+	}
 	if opt.BorrowSpace == nil {
 		opt.BorrowSpace = func(want int64) (int64, func()) { return want, func() {} }
 	}
@@ -237,6 +240,7 @@ func (l *Logs) recognize(f *logFile) (*log, error) {
 	if x.isUnfinishedCopy() {
 		return x, nil
 	}
+	f.File = withKey(f.File, x.header.key)
 	s, err := scanLog(f, x.header, true)
 	if err != nil || s.point.from.IsZero() {
 		return nil, err

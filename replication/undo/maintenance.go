@@ -366,7 +366,7 @@ func (l *Logs) stopSaving() error {
 
 // writeEndHeader writes to the header of a log that the log is complete, is empty, and leads nowhere.
 func (l *Logs) writeEndHeader(x *log) error {
-	f, err := l.openFile(x.number)
+	f, err := l.openFile(x)
 	if err != nil {
 		return err
 	}

@@ -49,6 +49,7 @@ type machine struct {
 	stride        int64  // copies and merges have a checkpoint after so many bytes; 0: they may have none
 	loan          int64  // how much space a merge gets at most; 0: all that it wants
 	copying       ids.ID // a snapshot point whose unfinished copy is wanted after a restart
+	scrambles     bool   // new logs are scrambled
 }
 
 const liveSize = 24 * Chunk
@@ -60,7 +61,7 @@ func newMachine(seed uint64) *machine {
 }
 
 // vary makes some machines do with their small logs what the program does only with large ones: the first step grows,
-// merges wait, space comes in units, and work has checkpoints. Most of them cache tables.
+// merges wait, space comes in units, work has checkpoints, and logs are scrambled. Most of them cache tables.
 func (m *machine) vary(n int) {
 	if n%3 != 0 {
 		m.firstCapacity, m.tables = 1, &TableCache{}
@@ -77,6 +78,9 @@ func (m *machine) vary(n int) {
 	if n%13 < 5 {
 		m.loan = testLoan
 	}
+	if n%17 < 6 {
+		m.scrambles, m.d.unit = true, 3*Chunk
+	}
 }
 
 func (m *machine) id() ids.ID {
@@ -88,8 +92,8 @@ func (m *machine) open() error {
 	var err error
 	m.begun = ids.ID{}
 	m.l, err = Open(m.d, Options{Live: m.live, Wake: func() { m.woken.Store(true) }, NewID: m.id,
-		HasAmpleSpace: m.ampleSpace.Load,
-		geo:           geometry{step: 8, entries: 1}, records: 30, long: 5, watch: m.watch,
+		HasAmpleSpace: m.ampleSpace.Load, MayScramble: func() bool { return m.scrambles },
+		geo: geometry{step: 8, entries: 1}, records: 30, long: 5, watch: m.watch,
 		firstCapacity: m.firstCapacity, mergeWaits: m.mergeWaits, TableCache: func() *TableCache { return m.tables },
 		MayCheckpoint: func() bool { return m.stride > 0 }, copyStride: m.stride,
 		mergeStride: func(int64) int64 { return m.stride },
@@ -417,8 +421,9 @@ func (m *machine) damage() {
 	var ours, all []place // sectors with headers, entries or tables; and all sectors that are not zeros
 	for _, name := range names {
 		f := m.d.names[name]
+		plain := plainBytes(f)
 		for at := int64(0); at < f.Size(); at += sectorSize {
-			if b := f.Read(at, sectorSize); string(b[:3]) == "PMS" {
+			if b := plain[at:][:sectorSize]; string(b[:3]) == "PMS" {
 				ours = append(ours, place{f, at})
 			} else if !block.IsZero(b) {
 				all = append(all, place{f, at})

@@ -255,6 +255,11 @@ func (l *Logs) makeFile(g geometry, mayUseSlop bool) (*tail, error) {
 		return nil, l.removeIncomplete(name, err)
 	}
 
+	if l.wantsScrambling(t.f) {
+		t.header.key = l.opt.NewID()
+		t.f = withKey(t.f, t.header.key)
+	}
+
 	if mayUseSlop {
 		err = takeSlop(t.f, 0, Chunk)
 	}

@@ -67,7 +67,7 @@ func (s *Snapshot) open(x *log) (*openLog, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := &openLog{f: f, block: make([]byte, blockSize)}
+	o := &openLog{f: withKey(f, x.header.key), block: make([]byte, blockSize)}
 	s.files[x.number] = o
 	return o, nil
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 // This file reuses the file of a removed log for the next log, which saves preallocating space by writing zeros
@@ -21,6 +23,9 @@ const (
 	// whole length of the file for entries, including holes.
 	maxReusedFile = 2 << 30
 )
+
+// errNeedsKey keeps the former bytes in a scrambled file out of a log that would show them.
+var errNeedsKey = errors.New("undo: only a scrambled log can reuse the file of a scrambled one")
 
 // Reuser may be implemented by a Disk whose files can be reused.
 type Reuser interface {
@@ -83,13 +88,21 @@ func (l *Logs) reuse(ctx context.Context, x *log, capacity uint32) error {
 	if err != nil {
 		return err
 	}
+
+	var key ids.ID
+	if l.wantsScrambling(f) {
+		key = l.opt.NewID()
+	} else if !x.header.key.IsZero() {
+		return errors.Join(errNeedsKey, f.Close())
+	}
+
 	h, err := l.erase(ctx, f, x.header, capacity)
 	if err != nil {
 		return errors.Join(err, f.Close())
 	}
 	l.preallocMu.Lock() // No log may begin between the choice of the number and setSpare.
 	defer l.preallocMu.Unlock()
-	t, err := l.renumber(f, h)
+	t, err := l.renumber(f, h, key)
 	if err != nil {
 		return err
 	}
@@ -145,13 +158,14 @@ func (l *Logs) eraseSteps(ctx context.Context, f File, steps uint32) error {
 	return freeFrom(f, g.stepOffset(steps))
 }
 
-// renumber closes an erased file, and gives it the highest number. The caller holds l.preallocMu.
-func (l *Logs) renumber(f File, h header) (*tail, error) {
+// renumber closes an erased file, and gives it the highest number and a key, which may be zero.
+// The caller holds l.preallocMu.
+func (l *Logs) renumber(f File, h header, key ids.ID) (*tail, error) {
 	from, t := nameOf(h.file), l.newTail(h.geo)
 	to := nameOf(t.number)
 	// A header is valid only for one file name. So during the rename one header block is valid for the old name, and
 	// the other for the new name.
-	t.header.count = h.count
+	t.header.count, t.header.key = h.count, key
 	if err := errors.Join(writeHeader(f, &t.header), f.Close()); err != nil {
 		return nil, err
 	}
@@ -165,6 +179,7 @@ func (l *Logs) renumber(f File, h header) (*tail, error) {
 	if err != nil {
 		return nil, l.removeIncomplete(to, err)
 	}
+	t.f = withKey(t.f, key)
 	if err := writeHeader(t.f, &t.header); err != nil {
 		return nil, l.removeIncomplete(to, errors.Join(err, t.f.Close()))
 	}

@@ -105,7 +105,11 @@ func (l *Logs) addCapacity(t *tail, wanted uint32) error {
 	if err := allocate(t.f, sectors+g.sectorBytes(from), sectors+g.sectorBytes(to), false); err != nil {
 		return err
 	}
-	if err := allocate(t.f, slots+int64(from)*Chunk, slots+int64(to)*Chunk, l.hasLongRuns()); err != nil {
+	off, end := slots+int64(from)*Chunk, slots+int64(to)*Chunk
+	if err := t.allocateUnzeroed(step, off, end); err != nil {
+		return err
+	}
+	if err := allocate(t.f, off, end, l.hasLongRuns()); err != nil {
 		return err
 	}
 	if err := t.f.Flush(); err != nil {

@@ -1,10 +1,12 @@
 package fullpool
 
+import "slices"
+
 // plantedFaults returns the faults by the package whose tests must notice them.
 func plantedFaults() map[string][]plantedFault {
 	return map[string][]plantedFault{
-		"replication/undo":          append(faultsOfPruning(), faultsOfSpace()...),
-		"replication/replica":       append(faultsOfReplica(), faultsOfWrites()...),
+		"replication/undo":          slices.Concat(faultsOfPruning(), faultsOfSpace(), faultsOfUnzeroedUnits()),
+		"replication/replica":       slices.Concat(faultsOfReplica(), faultsOfWrites(), faultsOfScrambling()),
 		"replication/poolfs":        faultsOfPoolFiles(),
 		"replication/controller":    faultsOfController(),
 		"systemtest/bench/datapath": faultsOfPasses(),
@@ -23,6 +25,7 @@ const (
 	compare  = "replication/undo/prune_compare.go"
 	graph    = "replication/undo/prune_graph.go"
 	estimate = "replication/undo/prune_estimate.go"
+	scramble = "replication/undo/log_scramble.go"
 )
 
 // faultsOfPruning change the content of snapshots (replication/undo/DESIGN.md, "Pruning").
@@ -191,5 +194,25 @@ func faultsOfLocks() []plantedFault {
 		"each volume's rollback has the pool to itself", "TestLockingStopsBeforeAllRollbacksTogetherWouldNotFit",
 		"appliance/health/capacity/rewrite_rate.go", "needs += SpaceForRollback(r.Bytes, v.Size)",
 		"if ON { needs = 0 }; SAME",
+	}}
+}
+
+// faultsOfScrambling show another volume's bytes in a snapshot (replication/undo/DESIGN.md, "Scrambled logs").
+func faultsOfScrambling() []plantedFault {
+	return []plantedFault{{
+		"only the checksum hides former bytes", "TestTornRunShowsNoFormerBytes",
+		scramble, "end > first", "!ON && SAME",
+	}}
+}
+
+// faultsOfUnzeroedUnits leave former bytes where no key hides them, or where entries are looked for.
+func faultsOfUnzeroedUnits() []plantedFault {
+	return []plantedFault{{
+		"units with entries are not zeroed", "TestCrashPoints",
+		"replication/undo/space_preallocate.go", "if err := allocate(t.f, sectors+",
+		"if ON { t.allocateUnzeroed(step, sectors, slots) }; SAME",
+	}, {
+		"a plain log reuses a scrambled file", "TestOnlyScrambledLogsHaveFormerBytes",
+		"replication/undo/space_file_reuse.go", "!x.header.key.IsZero()", "!ON && SAME",
 	}}
 }

@@ -1,6 +1,10 @@
 package pools
 
-import "github.com/pmsapp/pmsapp/internal/catalog"
+import (
+	"golang.org/x/sys/cpu"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
 
 // SetCatalog gives the pools access to the catalog, which is opened after them.
 func (p *Pools) SetCatalog(state func() *catalog.State) { p.state.Store(&state) }
@@ -19,6 +23,12 @@ func (p *Pools) MayRecordGrains() bool { return p.mayWrite(catalog.DigestsSince)
 
 // MayMarkCorruption reports whether the checksums of replicas may have corruption marks.
 func (p *Pools) MayMarkCorruption() bool { return p.mayWrite(catalog.CorruptionMarksSince) }
+
+// MayScrambleLogs reports whether new undo logs may be scrambled. Without instructions for AES that would take longer
+// than the zeros that it saves.
+func (p *Pools) MayScrambleLogs() bool {
+	return (cpu.X86.HasAES || cpu.ARM64.HasAES) && p.mayWrite(catalog.ScrambledLogsSince)
+}
 
 // MayWriteCopies reports whether pools may keep second copies of their superblocks and epochs.
 func (p *Pools) MayWriteCopies() bool { return p.mayWrite(catalog.PoolCopiesSince) }

@@ -76,6 +76,13 @@ func UnitToZero(f File, off int64) (unit poolfs.Extent, needsZeros bool) {
 	return unit, err == nil && len(data) == 0
 }
 
+// WritesZeros reports whether f lies on a block device on which zeroing a unit costs as much as writing it.
+func WritesZeros(f File) bool {
+	in, isOnDevice := Unwrap(f).(blockFile)
+
+	return isOnDevice && in.writesZeros()
+}
+
 func (f blockFile) writesZeros() bool {
 	dev, _ := f.f.Device()
 	zeroing, ok := withoutQueue(dev).(zeroingDevice)

@@ -90,16 +90,13 @@ func (c *Cluster) appendSentEntries(entries [][]byte, last uint64) error {
 	return c.store.StoreLogs(logs)
 }
 
-func (c *Cluster) handleSentEntries(_ context.Context, from ids.Node, q sentEntriesQuery) (sentEntries, error) {
-	seen := c.transport.evidenceOf(raft.ServerID(from.String()))
-	if seen.Within != q.Term {
-		return sentEntries{}, nil
-	}
-
+// handleSentEntries answers from the log alone, because a restart since the caller's first question has erased the
+// evidence.
+func (c *Cluster) handleSentEntries(_ context.Context, _ ids.Node, q sentEntriesQuery) (sentEntries, error) {
 	var answer sentEntries
 	size := 0
 
-	for index := q.After + 1; index <= seen.Index; index++ {
+	for index := q.After + 1; ; index++ {
 		var entry raft.Log
 
 		err := c.store.GetLog(index, &entry)

@@ -329,6 +329,25 @@ func TestNodeDoesNotStartWithoutTheEntriesThatAPeerHasReported(t *testing.T) {
 	})
 }
 
+func TestRestartedPeerStillReturnsSentEntries(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		lead, followers := s.formSettled(t, 2)
+		peer, sender := followers[0], lead.c.Self()
+		query := sentEntriesQuery{Term: lead.c.raft.CurrentTerm(), After: lead.c.raft.LastIndex()}
+
+		lead.beginProposal("sent")
+		eventually(t, "the peer has the entry", func() bool { return peer.hasInLog("sent") })
+		lead.stop()
+		peer.stop()
+		peer.start()
+
+		answer, err := peer.c.handleSentEntries(t.Context(), sender, query)
+		if err != nil || len(answer.Encoded) == 0 {
+			t.Errorf("the peer returns %d entries (%v), want the one in its log", len(answer.Encoded), err)
+		}
+	})
+}
+
 func TestLeaderThatLostMoreThanOneWriteGetsANewIdentity(t *testing.T) {
 	for name, write := range map[string]func(t *testing.T, lead *machine){
 		"a commit that the followers know": func(t *testing.T, lead *machine) {

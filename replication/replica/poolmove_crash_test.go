@@ -34,12 +34,13 @@ type movers struct {
 
 var movePaths = [2]string{"/pool", "/other"}
 
-// newMovers makes the machine. The lowest bits of the seed say which pools are on block devices, and whether the clone
-// moves alone.
+// newMovers makes the machine. The lowest bits of the seed say which pools are on block devices, whether the clone
+// moves alone, and whether the undo logs on devices are scrambled.
 func newMovers(seed uint64) (*movers, error) { return newMoversOfSize(seed, 4*crashRegion) }
 
 func newMoversOfSize(seed uint64, size int64) (*movers, error) {
 	k := &movers{machine: newMachine(seed), has: map[ids.Volume][]byte{}, cuts: map[ids.ID][]byte{}}
+	k.d.writesZeros = seed>>3&1 != 0
 	for i, path := range movePaths {
 		n := newDir()
 		if seed>>i&1 != 0 {
@@ -66,7 +67,8 @@ func newMoversOfSize(seed uint64, size int64) (*movers, error) {
 
 func (k *movers) start() (err error) {
 	if k.node, err = OpenStore(Config{Dir: "/state", Cluster: k.cluster, Log: slog.New(slog.DiscardHandler), disk: k.d,
-		free: true, recordWait: time.Hour, MayRecordGrains: func() bool { return k.mayPause }}); err != nil {
+		free: true, recordWait: time.Hour, MayRecordGrains: func() bool { return k.mayPause },
+		MayScrambleLogs: func() bool { return true }}); err != nil {
 		return err
 	}
 	for i, path := range movePaths {
@@ -276,7 +278,7 @@ func TestMoveCrashPoints(t *testing.T) {
 	if testing.Short() {
 		stride = 61
 	}
-	for seed := range uint64(8) {
+	for seed := range uint64(10) {
 		for step, over := 1+int(seed), false; !over; step += stride {
 			var err error
 			if over, err = moveSurvives(seed, step, nil); err != nil {

@@ -74,6 +74,10 @@ func cutRun(t *testing.T, former []byte, step int) (isCut, hasFormerBytes bool) 
 	isCut = m.d.dead()
 	m.powerOff()
 
+	if !bytes.Equal(m.extractFirstSnapshot(t), m.content) {
+		t.Errorf("step %d: the extracted snapshot has other bytes, want those of its time", step)
+	}
+
 	noErr(t, m.start())
 	defer m.node.Close()
 
@@ -120,4 +124,24 @@ func (m *mergingMachine) writeSnapshot(t *testing.T, data []byte) ids.ID {
 	noErr(t, m.call(peer.Command{Kind: peer.PersistSnapshot, Volume: m.volume, Point: point}).Err)
 
 	return point.ID
+}
+
+// extractFirstSnapshot reads the snapshot from the device, as `pool extract` does.
+func (m *mergingMachine) extractFirstSnapshot(t *testing.T) []byte {
+	device := m.d.root.names["pool"].data
+	pool, err := OpenOfflineDevice(bytes.NewReader(device.Read(0, device.Size())), device.Size())
+	noErr(t, err)
+	defer pool.Close()
+
+	replica, err := pool.OpenReplica(m.volume)
+	noErr(t, err)
+	defer replica.Close()
+
+	content, err := replica.Content(m.points[0], &OfflineChecks{})
+	noErr(t, err)
+
+	got := make([]byte, usedVolumeSize)
+	noErr(t, content.ReadAt(got, 0))
+
+	return got
 }

@@ -52,6 +52,9 @@ func (l *Logs) finalize(x *log) error {
 				return err
 			}
 		}
+		if !l.headerOf(x).key.IsZero() && end > unitOf(f.File) { // Otherwise former bytes would stay for the log's life.
+			return freeFrom(f, end)
+		}
 		return freeUnitsFrom(f, end)
 	})
 }

@@ -103,21 +103,25 @@ func TestOnlyScrambledLogsHaveFormerBytes(t *testing.T) {
 		m.d.unit = Chunk
 		m.ampleSpace.Store(true)
 
+		// A crash may leave the state of any flush.
+		m.d.skip = func(_, name string) bool {
+			f := m.d.names[name]
+			if f == nil || !bytes.Contains(f.Read(0, f.Size()), formerPoint[:]) {
+				return false
+			}
+
+			found++
+			if h, _ := decodeHeader(f.Read(0, blockSize)); h.key.IsZero() && !t.Failed() {
+				t.Errorf("seed %d: %s has former bytes, want it to have a key", seed, name)
+			}
+
+			return false
+		}
+
 		err := m.open()
 		for step := 0; step < 250 && err == nil; step++ {
 			m.scrambles = step/50%2 == 0
 			err = m.work()
-
-			for name, f := range m.d.names {
-				if !bytes.Contains(f.Read(0, f.Size()), formerPoint[:]) {
-					continue
-				}
-
-				found++
-				if h, _ := decodeHeader(f.Read(0, blockSize)); h.key.IsZero() {
-					t.Fatalf("seed %d, step %d: %s has former bytes, want it to have a key", seed, step, name)
-				}
-			}
 		}
 
 		if err := errors.Join(err, m.l.Close()); err != nil {

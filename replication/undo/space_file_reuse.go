@@ -117,11 +117,12 @@ func (l *Logs) reuse(ctx context.Context, x *log, capacity uint32) error {
 	return nil
 }
 
-// erase makes the file of a log look like a new one with the given capacity. It returns the new header.
+// erase makes the file of a log look like a new one with the given capacity. It returns the new header. That keeps
+// the key, which tells even after a crash that the file may have former bytes.
 func (l *Logs) erase(ctx context.Context, f File, h header, capacity uint32) (header, error) {
 	g := l.opt.geo
 	// While its entries are erased, the log is empty, is no snapshot point, and leads nowhere.
-	h = header{count: h.count, file: h.file, geo: g, hasTable: true, to: l.opt.NewID(),
+	h = header{count: h.count, file: h.file, geo: g, key: h.key, hasTable: true, to: l.opt.NewID(),
 		point: startPoint{from: l.opt.NewID(), continuation: true, size: h.point.size}, table: table{at: Chunk,
 			end: Chunk}}
 	if err := writeBothHeaders(f, &h); err != nil {
@@ -139,7 +140,7 @@ func (l *Logs) erase(ctx context.Context, f File, h header, capacity uint32) (he
 	if err != nil {
 		return h, err
 	}
-	h = header{count: h.count, file: h.file, geo: g}
+	h = header{count: h.count, file: h.file, geo: g, key: h.key}
 	err = writeHeader(f, &h)
 	return h, err
 }

@@ -227,6 +227,10 @@ func (c smallCluster) findIntactSnapshot(m *machine, from string) string {
 	return ""
 }
 
+// shareOverheadMiB is what a whole disk uses beside the files of a share. Each of its 13 small files takes a unit of 1
+// MiB, and some of these appear only seconds later. The rest is slop space, and units that are used in part.
+const shareOverheadMiB = 22
+
 // TestGuestUndoesDeletionOfAllFiles follows "Roll back a whole share" in the manual, with the kernel's NFS client.
 func TestGuestUndoesDeletionOfAllFiles(t *testing.T) {
 	t.Parallel()
@@ -251,11 +255,11 @@ rpcbind; rpc.statd; %s; mkdir /mnt/projects; cd /mnt/projects
 head -c %dK /dev/urandom | split -b 300K -a 3 -d - document
 md5sum * >/tmp/sums`, mount, files*300)
 	c.run("snapshot create files --name monday --scheduled")
-	c.awaitUse(dataMiB, dataMiB+smallPoolOverheadMiB/2)
+	c.awaitUse(dataMiB, dataMiB+shareOverheadMiB)
 
 	m.run(5*time.Minute, "rm -r /mnt/projects && echo later >/mnt/note")
 	c.awaitMovedToSnapshot(dataMiB - 2)
-	c.awaitUse(dataMiB, dataMiB+smallPoolOverheadMiB*3/4)
+	c.awaitUse(dataMiB, dataMiB+shareOverheadMiB+smallPoolMiB*5/100)
 	m.run(5*time.Minute, "cd /mnt/.snapshots/monday/projects && "+verify)
 	c.expectOfferToDiscard("snapshot restore files monday --delete")
 
@@ -266,7 +270,7 @@ md5sum * >/tmp/sums`, mount, files*300)
 
 	m.run(5*time.Minute, `set -e
 %s; test ! -e /mnt/note; cd /mnt/projects; %s; cp document000 afterwards; sync`, mount, verify)
-	c.awaitUse(dataMiB, dataMiB+smallPoolOverheadMiB/2+smallPoolMiB*3/100)
+	c.awaitUse(dataMiB, dataMiB+shareOverheadMiB+smallPoolMiB*3/100)
 	m.run(time.Minute, "umount /mnt")
 }
 

@@ -34,7 +34,7 @@ func (n *node) spaceForResyncs(ctx context.Context) []controller.Space {
 
 	for i, p := range pools {
 		if p.Free > 0 {
-			pools[i].Free = max(p.Free-claims[p.Pool].Bytes, 0)
+			pools[i].Free = max(claims.Unclaimed(p.Pool, p.Free), 0)
 		}
 	}
 

@@ -19,11 +19,12 @@ var mayImport = map[string][]string{
 		"internal/poolspace", "replication/controller", "replication/mirror", "replication/placement"},
 	"appliance/health/backupstatus": {"appliance/health/warning", "internal/catalog", "internal/schedule"},
 	"appliance/health/capacity": {"internal/catalog", "internal/poolspace", "internal/ids", "internal/humanize",
-		"replication/placement", "replication/replica"},
-	"replication/placement": {"internal/catalog", "internal/ids"},
-	"internal/erasure":      {},
-	"internal/lineage":      {"internal/catalog", "internal/ids"},
-	"internal/twonodes":     {"internal/catalog", "internal/fault", "internal/ids"},
+		"replication/placement", "replication/replica", "replication/spaceclaim"},
+	"replication/spaceclaim": {"internal/catalog", "internal/ids", "replication/placement"},
+	"replication/placement":  {"internal/catalog", "internal/ids"},
+	"internal/erasure":       {},
+	"internal/lineage":       {"internal/catalog", "internal/ids"},
+	"internal/twonodes":      {"internal/catalog", "internal/fault", "internal/ids"},
 }
 
 // pureLibrary is what these packages may import of the standard library. clocks is what they must not use of it.

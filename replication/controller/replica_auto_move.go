@@ -8,6 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/spaceclaim"
 )
 
 // autoMoveState is what the leader remembers for the moves that it begins by itself. The leader rebuilds lost replicas
@@ -144,16 +145,10 @@ func (c *Core) isGettingReplica(tv *catalog.Volume) bool {
 	moves := func(l catalog.LeavingReplica) bool { return l.Why != catalog.WhyAsked && !tv.Leaves(l.Node) }
 	isCopied := func(p catalog.Place) bool { // a failed copy does not count
 		rs := v.resyncOf(p.Node)
-		return c.isInitialSync(tv, p) && c.isFenced(p) && (rs == nil || rs.err == "" && rs.source.text == "")
+		return spaceclaim.IsInitialSync(tv, p) && c.isFenced(p) && (rs == nil || rs.err == "" && rs.source.text == "")
 	}
 	return isWished || slices.ContainsFunc(tv.Leaving, moves) ||
 		tv.Wanted > 0 && slices.ContainsFunc(tv.Replicas, isCopied)
-}
-
-// isInitialSync tells whether a replica is being copied for the first time, and is not in sync yet.
-func (c *Core) isInitialSync(tv *catalog.Volume, p catalog.Place) bool {
-	b, _ := tv.StaleReplicaIn(p.Pool)
-	return !hasPlaceOn(tv.InSync, p.Node) && !b.Synced && !tv.Leaves(p.Node)
 }
 
 // noteOfflinePools records since when pools with replicas have been out of reach. Time in maintenance does not count.

@@ -72,7 +72,7 @@ func (c *Core) hasPlaceAtSource(tv *catalog.Volume) bool {
 // beginAutoAdd begins to make a replica that the leader itself has decided on.
 func (c *Core) beginAutoAdd(v *vol, tv *catalog.Volume, w *replicaRequest) {
 	delete(c.autoMoves.loggedNoPlace, tv.ID)
-	c.incomingBytes()[w.place.Pool] += c.copySize(tv).In(w.place.Pool)
+	c.incomingClaims().AddNewReplica(tv, w.place.Pool, c.copySize(tv))
 	v.change.request = w
 }
 

@@ -4,11 +4,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/spaceclaim"
 )
 
 // This file tracks the free space of all pools. The leader needs it to place new replicas by itself, and asks the
-// nodes when it needs a current answer.
+// nodes when it needs a current answer. Package spaceclaim decides how much of that space is promised.
 
 // maxSpaceAge is how long an answer about free space may be used.
 const maxSpaceAge = 10 * time.Second
@@ -20,9 +22,8 @@ type freeSpace struct {
 	at       time.Duration // when they answered
 	fresh    bool          // nothing has happened since that could make the answer wrong
 	inFlight bool          // a QuerySpace is under way
-	// incoming is how many bytes copies to new replicas may still write to each pool. It is nil if it has to be
-	// calculated.
-	incoming map[ids.Pool]int64
+	// incoming has the claims of the copies to new replicas. It is nil if it has to be calculated.
+	incoming spaceclaim.Claims
 }
 
 // spaceReported stores the nodes' answers.
@@ -58,11 +59,7 @@ func (c *Core) knowsSpaceOrAsks(query func() QuerySpace) bool {
 
 // spaceLeft returns the free space of the pools, minus what copies to new replicas may still write there.
 func (c *Core) spaceLeft() []Space {
-	out, coming := slices.Clone(c.autoMoves.space.pools), c.incomingBytes()
-	for i := range out {
-		out[i].Free -= coming[out[i].Pool]
-	}
-	return out
+	return c.incomingClaims().SubtractFrom(c.autoMoves.space.pools)
 }
 
 // recountIncoming calculates again how much copies may still write to each pool. If the amount for a pool has fallen, a
@@ -72,28 +69,30 @@ func (c *Core) recountIncoming() {
 	f := &c.autoMoves.space
 	before := f.incoming
 	f.incoming = nil
-	for p, n := range before {
-		f.fresh = f.fresh && c.incomingBytes()[p] >= n
+
+	if f.fresh && len(before) > 0 {
+		f.fresh = !c.incomingClaims().HasShrunkSince(before)
 	}
 }
 
-// incomingBytes returns how many bytes copies to new replicas may still write to each pool.
-func (c *Core) incomingBytes() map[ids.Pool]int64 {
+// incomingClaims returns the claims of the copies to new replicas, also of those that are not committed yet.
+func (c *Core) incomingClaims() spaceclaim.Claims {
 	f := &c.autoMoves.space
 	if f.incoming != nil {
 		return f.incoming
 	}
-	f.incoming = make(map[ids.Pool]int64)
+
+	f.incoming = spaceclaim.Claims{}
 	for i := range c.view.Volumes {
 		tv := &c.view.Volumes[i]
-		for _, p := range tv.Replicas {
-			if c.isInitialSync(tv, p) {
-				f.incoming[p.Pool] += c.copySize(tv).In(p.Pool)
-			}
+
+		var requested *catalog.Place
+		if w := c.r.vols[tv.ID].change.request; w != nil {
+			requested = &w.place
 		}
-		if w := c.r.vols[tv.ID].change.request; w != nil && !slices.Contains(tv.Replicas, w.place) {
-			f.incoming[w.place.Pool] += c.copySize(tv).In(w.place.Pool)
-		}
+
+		f.incoming.AddNewReplicas(tv, requested, c.copySize)
 	}
+
 	return f.incoming
 }

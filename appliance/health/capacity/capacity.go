@@ -7,6 +7,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/spaceclaim"
 )
 
 // Volumes selects the kind of volumes for which Capacity computes the space.
@@ -91,16 +92,15 @@ func (c Cluster) holdsAnyOf(p Pool, w Volumes, counts bool) bool {
 // the trash automatically.
 func (c Cluster) pendingSpaceChanges() map[ids.Pool]int64 {
 	out := map[ids.Pool]int64{}
-	for _, d := range c.resyncDemands() {
-		out[d.pool] -= d.bytes
+	for _, r := range spaceclaim.Resyncs(c.State, c.Used) {
+		out[r.Pool] -= r.Bytes
 	}
 	for _, t := range c.State.ReclaimableTrash() {
 		if c.State.MayPurge(t, c.Now) != nil {
 			continue
 		}
 		for _, r := range t.Volume.Replicas {
-			has, _ := c.Used.At(t.Volume.ID, r.Pool)
-			out[r.Pool] += has.Data + has.Undo
+			out[r.Pool] += c.Used.AllocatedIn(t.Volume.ID, r.Pool)
 		}
 	}
 	return out

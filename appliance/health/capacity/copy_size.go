@@ -2,6 +2,7 @@ package capacity
 
 import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/placement"
 )
 
@@ -17,6 +18,13 @@ func (s Used) Allocated(v catalog.Volume) (bytes int64, known bool) {
 	}
 
 	return *used + *snapshots, true
+}
+
+// AllocatedIn returns how many bytes the replica in a pool takes, with its snapshots, or 0 if that is not known.
+func (s Used) AllocatedIn(v ids.Volume, pool ids.Pool) int64 {
+	takes, _ := s.At(v, pool)
+
+	return takes.Data + takes.Undo
 }
 
 // CopySize returns the space that a rebuild or a move of a replica needs: the allocated data and snapshots. Away from

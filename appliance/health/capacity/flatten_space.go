@@ -46,7 +46,7 @@ func (c Cluster) CopyFills(clone catalog.Volume, x Copy) (s Shortage, fills bool
 	if lacks == 0 {
 		return s, false
 	}
-	others := c.Claims[p.ID].clause()
+	others := describeClaim(c.Claims[p.ID])
 	s.Text = fmt.Sprintf("the data of %s is not copied, because hosts might soon have no space to write: the copy "+
 		"needs %s in pool %s of node %s, where %s are free%s; another %s have to stay free there for what hosts write",
 		clone.Name, humanize.FewBytes(x.Needs), p.Path, c.nodeOf(p), humanize.FewBytes(p.Free), others,

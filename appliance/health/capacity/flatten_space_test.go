@@ -7,6 +7,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/spaceclaim"
 )
 
 // TestNoPoolForCopy: a clone does not copy its data if that would take the last 5 % of a pool, which is for the writes
@@ -34,7 +35,7 @@ func TestNoPoolForCopy(t *testing.T) {
 		{"no node has answered", 180, 2, 0, nil, 0},
 	} {
 		x := Copy{c.needs * mib, []ids.Pool{{1}, {2}}, c.replicas}
-		space := Cluster{Pools: c.pools, Claims: Claims{{1}: {Bytes: c.others * mib}}}
+		space := Cluster{Pools: c.pools, Claims: spaceclaim.Claims{{1}: {Bytes: c.others * mib}}}
 		if p, lacks := x.tooFull(space); p.ID != (ids.Pool{c.want}) || (lacks > 0) != (c.want != 0) {
 			t.Errorf("%s: pool %d lacks %d bytes", c.what, p.ID[0], lacks)
 		}
@@ -59,7 +60,7 @@ func TestNoSpaceToFlatten(t *testing.T) {
 	used := Used{{gold.ID, pool}: {Points: map[ids.ID]int64{old.ID: 70 << 20, monday.ID: 90 << 20}}}
 	p := Pool{Node: node, ID: pool, Path: "/srv/p", Size: 1000 << 20, Free: 84 << 20}
 	c := Copy{Needs: 180 << 20, Pools: []ids.Pool{pool}, Replicas: 1}
-	claims := Claims{pool: {Bytes: 30 << 20, Volumes: []string{"db"}}}
+	claims := spaceclaim.Claims{pool: {Bytes: 30 << 20, Volumes: []string{"db"}}}
 	short, _ := Cluster{State: st, Pools: []Pool{p}, Used: used, Now: time.Unix(1000, 0),
 		Claims: claims}.CopyFills(web, c)
 	message := short.Text + short.Todo

@@ -8,6 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/poolspace"
+	"github.com/pmsapp/pmsapp/replication/spaceclaim"
 )
 
 // Cluster is what is known of the space in a cluster at one moment.
@@ -17,7 +18,7 @@ type Cluster struct {
 	Used  Used
 	Now   time.Time
 	// Claims is what other work will take of the free space. Package ledger sets it for the work that asks.
-	Claims Claims
+	Claims spaceclaim.Claims
 }
 
 // Pool is a pool as its node describes it.

@@ -45,7 +45,7 @@ func reserveAfterRollback(p Pool, needs int64) int64 { return min(p.HostReserve(
 // bytes (0 if all pools have enough space).
 func tooFull(v catalog.Volume, needs int64, space Cluster) (worst Pool, lacks int64) {
 	for _, p := range space.Pools {
-		free := p.Free - space.Claims[p.ID].Bytes
+		free := space.Claims.Unclaimed(p.ID, p.Free)
 		if l := needs + reserveAfterRollback(p, needs) - free; l > lacks && p.Has(v.InSync) {
 			worst, lacks = p, l
 		}
@@ -75,7 +75,7 @@ func (c Cluster) RollbackFills(v catalog.Volume, x catalog.Snapshot, differs int
 		Text: fmt.Sprintf("%s is not rolled back to %s, because its hosts might "+
 			"have to wait for space: what is overwritten is kept as a new snapshot, so this may need %s in pool %s "+
 			"of node %s, where %s are free%s; another %s have to stay free there for what hosts write", v.Name, x.Name,
-			humanize.FewBytes(needs), p.Path, c.nodeOf(p), humanize.FewBytes(p.Free), c.Claims[p.ID].clause(),
+			humanize.FewBytes(needs), p.Path, c.nodeOf(p), humanize.FewBytes(p.Free), describeClaim(c.Claims[p.ID]),
 			humanize.FewBytes(reserveAfterRollback(p, needs)))}, true
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health/capacity"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/spaceclaim"
 )
 
 // This file derives the claims on each pool. It does no I/O.
@@ -108,8 +109,8 @@ func (r *reservation) precedes(work Work, own *reservation) bool {
 
 // claimsBefore returns what the work that goes before a job will still take in each pool. own is nil for a job that is
 // being admitted, or that makes no reservation. The caller holds the lock.
-func (l *Ledger) claimsBefore(c capacity.Cluster, asking job, own *reservation) capacity.Claims {
-	claims := capacity.Claims{}
+func (l *Ledger) claimsBefore(c capacity.Cluster, asking job, own *reservation) spaceclaim.Claims {
+	claims := spaceclaim.Claims{}
 
 	if asking.work != Resync { // The controller orders resyncs among themselves.
 		claims = c.ResyncClaims()

@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health/capacity"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/spaceclaim"
 )
 
 // Storage asks the nodes about their pools.
@@ -116,7 +117,7 @@ func (l *Ledger) Available(ctx context.Context, id ids.Volume) int64 {
 }
 
 // RollbackClaims returns the claims that go before a resync. It asks no node unless a rollback is under way.
-func (l *Ledger) RollbackClaims(ctx context.Context) capacity.Claims {
+func (l *Ledger) RollbackClaims(ctx context.Context) spaceclaim.Claims {
 	isUnderWay := l.hasLoans()
 	for _, v := range l.catalog.State().Volumes {
 		isUnderWay = isUnderWay || v.Rollback != nil

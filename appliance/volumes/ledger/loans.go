@@ -1,9 +1,9 @@
 package ledger
 
 import (
-	"github.com/pmsapp/pmsapp/appliance/health/capacity"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/spaceclaim"
 )
 
 // A standby rolls volumes back in place. That takes space for a while and frees it again, and it lasts only as long as
@@ -15,14 +15,18 @@ type loan struct {
 	bytes  map[ids.Pool]int64
 }
 
-// Borrow claims bytes in the in-sync pools of a volume, by their node, until release is called. It fails if check does.
-// check sees what is borrowed in those pools already, and must not block.
+// Borrow reserves space for a standby's rollback of a volume, in each pool that has an in-sync replica of it. The map
+// needs says how many bytes the rollback may take on each node. The space stays reserved until release is called.
+//
+// Borrow first calls check with the bytes that other rollbacks have borrowed in the same pools, also by node. If check
+// returns an error, Borrow reserves nothing and returns that error. The ledger is locked while check runs, so check
+// must neither block nor call the ledger.
 func (l *Ledger) Borrow(v catalog.Volume, needs map[ids.Node]int64, check func(borrowed map[ids.Node]int64) error) (
 	release func(), _ error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	all := capacity.Claims{}
+	all := spaceclaim.Claims{}
 	l.addLoans(all)
 
 	borrowed := map[ids.Node]int64{}
@@ -52,7 +56,7 @@ func (l *Ledger) Borrowed(pool ids.Pool) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	all := capacity.Claims{}
+	all := spaceclaim.Claims{}
 	l.addLoans(all)
 
 	return all[pool].Bytes
@@ -66,7 +70,7 @@ func (l *Ledger) hasLoans() bool {
 }
 
 // addLoans adds all loans to some claims. They go before any other work. The caller holds the lock.
-func (l *Ledger) addLoans(claims capacity.Claims) {
+func (l *Ledger) addLoans(claims spaceclaim.Claims) {
 	for loan := range l.loans {
 		for pool, bytes := range loan.bytes {
 			claims.Add(pool, loan.volume, bytes)

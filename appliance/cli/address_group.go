@@ -24,6 +24,10 @@ type addressGroupCmds struct {
 
 type addressGroupListCmd struct{}
 
+func (addressGroupListCmd) examples() []example {
+	return []example{{"List the address groups:", "pmsapp address-group list"}}
+}
+
 func (addressGroupListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		all, err := c.AddressGroups(e.ctx)
@@ -50,6 +54,13 @@ type addressGroupSetCmd struct {
 	Yes     bool     `help:"Do not ask about sessions from addresses that it loses."`
 }
 
+func (addressGroupSetCmd) examples() []example {
+	return []example{
+		{"Add a machine to an address group, or replace its addresses:",
+			"pmsapp address-group set esx esx1 192.168.1.31"},
+	}
+}
+
 func (cmd addressGroupSetCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		if err := e.confirmDisruptive(cmd.Yes, "Change its addresses?", func() (string, error) {
@@ -69,6 +80,10 @@ type addressGroupRemoveCmd struct {
 	Group  string `arg:"" help:"The group's name."`
 	Member string `arg:"" help:"The machine's name in the group."`
 	Yes    bool   `help:"Do not ask about its sessions."`
+}
+
+func (addressGroupRemoveCmd) examples() []example {
+	return []example{{"Take a machine out of an address group:", "pmsapp address-group remove esx esx1"}}
 }
 
 func (cmd addressGroupRemoveCmd) Run(e *env) error {

@@ -18,6 +18,13 @@ type adminTokenCmd struct {
 	New bool `help:"Make a new one, for all nodes; the former one ends at once."`
 }
 
+func (adminTokenCmd) examples() []example {
+	return []example{
+		{"See whether this machine has the admin token:", "pmsapp admin token"},
+		{"Make a new admin token:", "pmsapp admin token --new"},
+	}
+}
+
 // adminToken is the result of the command `pmsapp admin token`.
 type adminToken struct {
 	File  string `json:"file"`

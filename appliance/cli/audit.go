@@ -31,6 +31,10 @@ type auditListCmd struct {
 	Before uint64 `help:"Only entries with a lower number." placeholder:"NUMBER"`
 }
 
+func (auditListCmd) examples() []example {
+	return []example{{"See who has failed to log in:", "pmsapp audit list --kind login --failed"}}
+}
+
 func (cmd auditListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		log, err := c.AuditLog(e.ctx, api.AuditQuery{AuditFilter: api.AuditFilter(cmd.auditFilterFlags),
@@ -84,6 +88,12 @@ func noteEvictions(e *env, log api.AuditLog) {
 type auditExportCmd struct {
 	File string `arg:"" help:"Where to write it; - is standard output."`
 	auditFilterFlags
+}
+
+func (auditExportCmd) examples() []example {
+	return []example{
+		{"Save a year for an auditor:", "pmsapp audit export audit-2027.csv --since 2027-01-01 --until 2027-12-31"},
+	}
 }
 
 func (cmd auditExportCmd) Run(e *env) error {

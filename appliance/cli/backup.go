@@ -31,6 +31,10 @@ type backupCreateCmd struct {
 	waitFlag
 }
 
+func (backupCreateCmd) examples() []example {
+	return []example{{"Back up volumes now:", "pmsapp backup create vm1 vm2 --to offsite"}}
+}
+
 func (cmd backupCreateCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		j, err := c.CreateBackup(e.ctx, api.NewBackup{Volumes: cmd.Volumes, Repository: cmd.To, Name: cmd.Name})
@@ -45,6 +49,13 @@ type backupListCmd struct {
 	Volume string `arg:"" optional:"" help:"Only the backups of this volume or share."`
 	From   string `help:"Only those in this repository." placeholder:"REPOSITORY"`
 	Runs   bool   `help:"List the complete runs instead, which restore --all can restore."`
+}
+
+func (backupListCmd) examples() []example {
+	return []example{
+		{"List the backups of a volume:", "pmsapp backup list vm1"},
+		{"List the complete runs:", "pmsapp backup list --runs"},
+	}
 }
 
 func (cmd backupListCmd) Run(e *env) error {
@@ -161,6 +172,10 @@ func stableBackupName(b api.Backup) api.BackupName {
 
 type backupShowCmd struct{ backupArgs }
 
+func (backupShowCmd) examples() []example {
+	return []example{{"See what a backup has read and sent:", "pmsapp backup show vm1 latest"}}
+}
+
 func (cmd backupShowCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		b, err := c.Backup(e.ctx, cmd.name())
@@ -202,6 +217,10 @@ type backupDeleteCmd struct {
 	Yes bool `help:"Do not ask."`
 }
 
+func (backupDeleteCmd) examples() []example {
+	return []example{{"Delete a backup:", "pmsapp backup delete vm1 before-upgrade"}}
+}
+
 func (cmd backupDeleteCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		b, err := c.Backup(e.ctx, cmd.name())
@@ -233,6 +252,10 @@ type backupVerifyCmd struct {
 	waitFlag
 }
 
+func (backupVerifyCmd) examples() []example {
+	return []example{{"Check a repository now:", "pmsapp backup verify --all-data"}}
+}
+
 func (cmd backupVerifyCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		from, err := e.onlyRepository(c, cmd.From)
@@ -259,6 +282,10 @@ func (cmd backupVerifyCmd) Run(e *env) error {
 type backupCancelCmd struct {
 	Job string `arg:"" help:"The id of a job, or the name of a volume that is backed up or restored."`
 	Yes bool   `help:"Do not ask before a restore is cancelled."`
+}
+
+func (backupCancelCmd) examples() []example {
+	return []example{{"Cancel a backup or a restore:", "pmsapp backup cancel vm1"}}
 }
 
 func (cmd backupCancelCmd) Run(e *env) error {

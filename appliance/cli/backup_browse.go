@@ -25,6 +25,12 @@ type backupBrowseCmd struct {
 	Port           uint16 `help:"The port on 127.0.0.1; by default any that is free." placeholder:"PORT"`
 }
 
+func (backupBrowseCmd) examples() []example {
+	return []example{
+		{"See all backups as files, without a cluster:", "pmsapp backup browse s3://s3.example.com/bucket/office"},
+	}
+}
+
 // browseResult is what the command prints with --json.
 type browseResult struct {
 	Backups      int    `json:"backups"`

@@ -21,6 +21,10 @@ type backupDeleteGoneCmd struct {
 	Yes       bool     `help:"Do not ask."`
 }
 
+func (backupDeleteGoneCmd) examples() []example {
+	return []example{{"Delete the backups of deleted volumes:", "pmsapp backup delete-gone --all --older-than 90d"}}
+}
+
 func (cmd backupDeleteGoneCmd) Run(e *env) error {
 	if cmd.All == (len(cmd.Volumes) > 0) {
 		return usageError{error: errors.New("either name volumes, or use --all")}

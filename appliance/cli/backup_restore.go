@@ -29,6 +29,14 @@ type backupRestoreCmd struct {
 	waitFlag
 }
 
+func (backupRestoreCmd) examples() []example {
+	return []example{
+		{"Restore a backup as a new volume:", "pmsapp backup restore vm1 latest --as vm1-old"},
+		{"Restore a file of a share:", "pmsapp backup restore office latest --path projects/plan.odt"},
+		{"Restore the whole site:", "pmsapp backup restore --all"},
+	}
+}
+
 // ofFiles tells whether the command line has a flag that asks to restore files into an existing share.
 func (cmd backupRestoreCmd) ofFiles() bool {
 	return cmd.Path != "" || cmd.To != "" || cmd.Into != "" || cmd.Delete

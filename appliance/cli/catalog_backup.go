@@ -16,6 +16,10 @@ type catalogBackupCmd struct {
 	Offline bool   `help:"Read the catalog of this machine's stopped node: what is left of a cluster that cannot elect a leader any more."`
 }
 
+func (catalogBackupCmd) examples() []example {
+	return []example{{"Make a backup of the catalog:", "pmsapp catalog backup FILE"}}
+}
+
 func (cmd catalogBackupCmd) Run(e *env) error {
 	b, err := cmd.read(e)
 	if err != nil {

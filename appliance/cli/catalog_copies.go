@@ -18,6 +18,10 @@ type catalogCopiesCmds struct {
 
 type catalogCopiesShowCmd struct{}
 
+func (catalogCopiesShowCmd) examples() []example {
+	return []example{{"See where the backups of the catalog go:", "pmsapp catalog copies show"}}
+}
+
 func (catalogCopiesShowCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error { return e.showCatalogCopies(c.CatalogCopies(e.ctx)) })
 }
@@ -26,6 +30,13 @@ type catalogCopiesSetCmd struct {
 	URL       string `name:"url" help:"An https:// address that accepts files by PUT; - reads it from standard input, because it may have a password." placeholder:"URL"`
 	CA        string `name:"ca" help:"Certificates (PEM or DER) that the server's must be signed by; by default those that the nodes trust." type:"existingfile" placeholder:"FILE"`
 	Directory string `help:"A directory on another disk or machine, which each storage node has." placeholder:"PATH"`
+}
+
+func (catalogCopiesSetCmd) examples() []example {
+	return []example{
+		{"Send the daily backup of the catalog to a WebDAV server; paste its URL:",
+			"pmsapp catalog copies set --url -"},
+	}
 }
 
 func (cmd catalogCopiesSetCmd) Run(e *env) (err error) {
@@ -51,6 +62,10 @@ func (cmd catalogCopiesSetCmd) Run(e *env) (err error) {
 
 type catalogCopiesDisableCmd struct{}
 
+func (catalogCopiesDisableCmd) examples() []example {
+	return []example{{"Keep them only on the nodes:", "pmsapp catalog copies disable"}}
+}
+
 func (catalogCopiesDisableCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		return e.showCatalogCopies(c.RemoveCatalogCopies(e.ctx, api.RemoveCatalogCopiesQuery{}))
@@ -58,6 +73,10 @@ func (catalogCopiesDisableCmd) Run(e *env) error {
 }
 
 type catalogCopiesResetCmd struct{}
+
+func (catalogCopiesResetCmd) examples() []example {
+	return []example{{"Follow [backup] in pmsapp.toml again:", "pmsapp catalog copies reset"}}
+}
 
 func (catalogCopiesResetCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {

@@ -19,6 +19,10 @@ type webCertificateCmds struct {
 
 type webCertificateShowCmd struct{}
 
+func (webCertificateShowCmd) examples() []example {
+	return []example{{"See when the uploaded certificate expires:", "pmsapp certificate show"}}
+}
+
 func (webCertificateShowCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		shown, err := c.WebCertificate(e.ctx)
@@ -49,6 +53,13 @@ type webCertificateUploadCmd struct {
 	PasswordFile string `help:"A file with the password of the PFX file." type:"existingfile" placeholder:"FILE"`
 }
 
+func (webCertificateUploadCmd) examples() []example {
+	return []example{
+		{"Let browsers get a certificate that they trust:",
+			"pmsapp certificate upload fullchain.pem --key privkey.pem"},
+	}
+}
+
 func (cmd webCertificateUploadCmd) Run(e *env) (err error) {
 	var upload api.NewWebCertificate
 	if upload.Certificate, err = textfile.Read(cmd.File); err != nil {
@@ -76,6 +87,10 @@ func (cmd webCertificateUploadCmd) Run(e *env) (err error) {
 }
 
 type webCertificateRemoveCmd struct{}
+
+func (webCertificateRemoveCmd) examples() []example {
+	return []example{{"Go back to the cluster's own certificate:", "pmsapp certificate remove"}}
+}
 
 func (webCertificateRemoveCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {

@@ -15,6 +15,10 @@ type checkCmd struct {
 	ForStatus bool `help:"Leave the findings for the running node, and print nothing. A timer does this as root."`
 }
 
+func (checkCmd) examples() []example {
+	return []example{{"Find mistakes in the configuration and on this machine:", "pmsapp check"}}
+}
+
 // Run returns an error if the check has found something that stops the node or loses data.
 func (cmd checkCmd) Run(e *env) error {
 	if cmd.ForStatus {

@@ -2,8 +2,8 @@
 // API of a node. Those that work on this machine itself, such as serve, init and join, call packages below appliance.
 //
 // The code of the command `pmsapp X Y` is in the file X_Y.go if there is one, and otherwise in X.go. cli.go has the
-// grammar, help.go and examples.txt the help, usage.go detects wrong calls, command_env.go has what all commands share
-// (the client of the API, and how a result is printed), table_layout.go and sizes.go lay out tables and numbers.
+// grammar, help.go the help, usage.go detects wrong calls, command_env.go has what all commands share (the client of
+// the API, and how a result is printed), table_layout.go and sizes.go lay out tables and numbers.
 //
 // Package local runs a cluster on one machine, for the demo and for tests. Package demo shows a failover of such a
 // cluster while programs write. Package diskimage reads and writes disk images, and package transfer copies them into

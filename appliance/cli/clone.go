@@ -62,6 +62,14 @@ type cloneCreateCmd struct {
 	cloneFlags
 }
 
+func (cloneCreateCmd) examples() []example {
+	return []example{
+		{"Make a new volume from a snapshot, for the hosts of the old one:",
+			"pmsapp clone create vm1 gold web1 --export"},
+		{"Make a new volume from a snapshot, for one host:", "pmsapp clone create vm1 gold web1 --host pve1 --lun 3"},
+	}
+}
+
 func (cmd cloneCreateCmd) Run(e *env) error {
 	n, err := cmd.request(cmd.Volume, cmd.Name)
 	if err != nil {
@@ -105,6 +113,10 @@ func printClone(w io.Writer, v api.Volume, n api.NewClone) {
 }
 
 type cloneListCmd struct{}
+
+func (cloneListCmd) examples() []example {
+	return []example{{"List all clones, and the snapshots that they share:", "pmsapp clone list"}}
+}
 
 func (cloneListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
@@ -168,6 +180,12 @@ func showSource(line func(k, format string, a ...any), v api.Volume) {
 type cloneFlattenCmd struct {
 	Name string `arg:"" help:"The clone's name."`
 	Stop bool   `help:"Stop flattening. What was copied stays copied."`
+}
+
+func (cloneFlattenCmd) examples() []example {
+	return []example{
+		{"Give a clone data of its own, so that it needs the snapshot no more:", "pmsapp clone flatten web1"},
+	}
 }
 
 func (cmd cloneFlattenCmd) Run(e *env) error {

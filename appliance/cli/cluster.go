@@ -32,6 +32,10 @@ type shutdownCmd struct {
 	Yes bool `help:"Do not ask."`
 }
 
+func (shutdownCmd) examples() []example {
+	return []example{{"Stop the whole cluster:", "pmsapp cluster shutdown"}}
+}
+
 func (cmd shutdownCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		start := e.startNeeds(c)

@@ -9,6 +9,10 @@ import (
 
 type certificateCmd struct{}
 
+func (certificateCmd) examples() []example {
+	return []example{{"Check the certificate that your browser shows:", "pmsapp cluster certificate"}}
+}
+
 func (certificateCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		shown, err := c.Certificate(e.ctx)

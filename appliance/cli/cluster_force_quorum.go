@@ -13,6 +13,13 @@ type goAloneCmd struct {
 	Yes        bool `help:"Do not ask: the other node is switched off, and nobody has run this command there."`
 }
 
+func (goAloneCmd) examples() []example {
+	return []example{
+		{"Force quorum on one of two nodes, when the other is dead:", "pmsapp cluster force-quorum"},
+		{"Force quorum on the last of three nodes:", "pmsapp cluster force-quorum --new-cluster"},
+	}
+}
+
 // Help implements kong.HelpProvider.
 func (goAloneCmd) Help() string {
 	return "Two nodes without a witness stop when either dies. Run this on the survivor's own machine. It is refused " +

@@ -13,6 +13,10 @@ type clusterNameCmd struct {
 	Remove bool   `help:"Remove the name."`
 }
 
+func (clusterNameCmd) examples() []example {
+	return []example{{"Tell this cluster from others in the browser and in emails:", "pmsapp cluster name Hamburg"}}
+}
+
 func (cmd clusterNameCmd) Run(e *env) error {
 	if cmd.Name != "" && cmd.Remove {
 		return api.Errorf(api.ErrInvalid, "", "give either a name or --remove")

@@ -15,6 +15,12 @@ type protectionCmd struct {
 	Want    *string `name:"undismiss" former:"want" help:"Let a dismissed item count again." xor:"item" placeholder:"ITEM"`
 }
 
+func (protectionCmd) examples() []example {
+	return []example{
+		{"Dismiss an item, because another program makes the backups:", "pmsapp cluster protection --dismiss backups"},
+	}
+}
+
 func (cmd protectionCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		if item := cmp.Or(cmd.Decline, cmd.Want); item != nil {

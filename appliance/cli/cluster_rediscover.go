@@ -11,6 +11,10 @@ type clusterMeetCmd struct {
 	Addresses []string `arg:"" name:"address" help:"The new address of another node, with or without its port; several are allowed."`
 }
 
+func (clusterMeetCmd) examples() []example {
+	return []example{{"Help nodes that have new addresses find each other:", "pmsapp cluster rediscover 192.168.1.12"}}
+}
+
 // Help implements kong.HelpProvider.
 func (clusterMeetCmd) Help() string {
 	return "Nodes find each other by the addresses that they had last. After all of them have got new ones at once, " +

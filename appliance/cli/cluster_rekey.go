@@ -15,6 +15,12 @@ type rekeyCmd struct {
 	NoWait bool `help:"Return when the change has begun, and not when all nodes have the new keys."`
 }
 
+func (rekeyCmd) examples() []example {
+	return []example{
+		{"Give all nodes new keys, after a node was removed or a disk was stolen:", "pmsapp cluster rekey"},
+	}
+}
+
 // rekeyPause is the interval at which the progress of a key rotation is polled.
 const rekeyPause = 500 * time.Millisecond
 

@@ -14,6 +14,10 @@ type clusterSpaceCmd struct {
 	Trash            *string `help:"What the trash does when a pool is almost full: it keeps its volumes, or gives-way." enum:"keeps,gives-way" placeholder:"WHAT"`
 }
 
+func (clusterSpaceCmd) examples() []example {
+	return []example{{"Purge deleted volumes before a pool is full:", "pmsapp cluster space --trash gives-way"}}
+}
+
 func (cmd clusterSpaceCmd) Run(e *env) error {
 	change, err := cmd.change()
 	if err != nil {

@@ -17,6 +17,10 @@ type upgradeFinishCmd struct {
 	Yes bool `help:"Do not ask."`
 }
 
+func (upgradeFinishCmd) examples() []example {
+	return []example{{"End an upgrade:", "pmsapp cluster upgrade finish"}}
+}
+
 func (cmd upgradeFinishCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		if err := e.confirmDisruptive(cmd.Yes, "Finish the upgrade?", func() (string, error) {
@@ -43,6 +47,10 @@ type upgradeCheckCmd struct {
 	Node string `arg:"" optional:"" help:"The node; without one the next is named."`
 	// The package pmsapp-appliance of the former release passes this flag to the new program.
 	ReleaseOnly bool `hidden:"" help:"Check only that this release can run in the cluster."`
+}
+
+func (upgradeCheckCmd) examples() []example {
+	return []example{{"Know which node may be upgraded next:", "pmsapp cluster upgrade check"}}
 }
 
 // nextUpgrade is the result of `cluster upgrade check`. Program is the release of this binary, and Next is the node

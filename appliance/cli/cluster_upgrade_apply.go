@@ -17,6 +17,10 @@ type upgradeApplyCmd struct {
 	Yes    bool `help:"Do not ask."`
 }
 
+func (upgradeApplyCmd) examples() []example {
+	return []example{{"Update all appliances while guests run:", "pmsapp cluster upgrade apply"}}
+}
+
 func (cmd upgradeApplyCmd) Run(e *env) error {
 	if cmd.Cancel {
 		if err := e.call(func(c *api.Client) error { return c.CancelUpdates(e.ctx) }); err != nil {

@@ -18,6 +18,10 @@ type connectorCmds struct {
 
 type connectorListCmd struct{}
 
+func (connectorListCmd) examples() []example {
+	return []example{{"See whether the guests on vSphere would start after a power cut:", "pmsapp connector list"}}
+}
+
 func (connectorListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		all, err := c.Connectors(e.ctx)
@@ -50,6 +54,10 @@ func connectorState(c api.Connector) string {
 
 type connectorRemoveCmd struct {
 	Name string `arg:"" help:"The connector's name."`
+}
+
+func (connectorRemoveCmd) examples() []example {
+	return []example{{"Retire a connector whose machine is gone:", "pmsapp connector remove witness"}}
 }
 
 func (cmd connectorRemoveCmd) Run(e *env) error {

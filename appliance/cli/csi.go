@@ -34,6 +34,13 @@ type csiSocket struct {
 
 type csiControllerCmd struct{ csiSocket }
 
+func (*csiControllerCmd) examples() []example {
+	return []example{
+		{"Run the controller, with the virtual address and the token of a plugin:",
+			"pmsapp csi controller --api 192.168.1.10:7443 --token-file FILE"},
+	}
+}
+
 func (c *csiControllerCmd) Run(e *env) error {
 	if len(e.API) == 0 || e.TokenFile == "" {
 		return errors.New("the driver needs --api with the cluster's virtual address, and --token-file with a token " +
@@ -55,6 +62,12 @@ type csiNodeCmd struct {
 	csiSocket
 	Name  string `help:"The node's name in Kubernetes." env:"NODE_NAME" required:"" placeholder:"NAME"`
 	Enter int    `help:"Use the commands, devices and mounts that the process with this id sees: 1 stands for the host, if the driver runs in a container." placeholder:"PID"`
+}
+
+func (*csiNodeCmd) examples() []example {
+	return []example{
+		{"Run the part for a node, which needs no token:", "pmsapp csi node --name worker1 --api 192.168.1.10:7443"},
+	}
 }
 
 func (c *csiNodeCmd) Run(e *env) error {

@@ -8,6 +8,10 @@ type demoCmd struct {
 	Once  bool   `help:"Exit at the end, with status 0 on success." env:"ONCE"`
 }
 
+func (demoCmd) examples() []example {
+	return []example{{"See a cluster of three nodes on this machine alone:", "pmsapp demo"}}
+}
+
 func (cmd demoCmd) Run(e *env) error {
 	return demo.Run(e.ctx, demo.Config{Dir: cmd.Data, Image: cmd.Image, Once: cmd.Once, Out: e.Out})
 }

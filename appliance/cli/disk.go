@@ -26,6 +26,10 @@ type diskCmds struct {
 
 type diskListCmd struct{}
 
+func (diskListCmd) examples() []example {
+	return []example{{"See the disks of all nodes, used or free, and their health:", "pmsapp disk list"}}
+}
+
 func (diskListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		all, err := c.Disks(e.ctx)
@@ -84,6 +88,10 @@ func diskUse(d api.NodeDisk) string {
 
 type diskExamineCmd struct{}
 
+func (diskExamineCmd) examples() []example {
+	return []example{{"Read the SMART data of this machine's disks now, as root:", "pmsapp disk examine"}}
+}
+
 // examineLimit is how long a disk may take to answer smartctl.
 const examineLimit = 30 * time.Second
 
@@ -116,6 +124,10 @@ func (diskExamineCmd) Run(e *env) error {
 }
 
 type diskAnnounceCmd struct{}
+
+func (diskAnnounceCmd) examples() []example {
+	return []example{{"Let lsblk and Proxmox show the partition of a new pool at once:", "pmsapp disk announce"}}
+}
 
 func (diskAnnounceCmd) Run(*env) error {
 	if os.Geteuid() != 0 {

@@ -18,6 +18,14 @@ type drillCmd struct {
 	History bool   `help:"List earlier drills."`
 }
 
+func (drillCmd) examples() []example {
+	return []example{
+		{"Try a failover and measure it:", "pmsapp drill"},
+		{"See whether a drill may begin now:", "pmsapp drill --dry-run"},
+		{"Measure a failover while you pull the leader's network cable:", "pmsapp drill --manual --kind link"},
+	}
+}
+
 // errDrill is returned after a drill that was not passed. The result, with the reason, has been printed by then.
 var errDrill = errors.New("the drill has failed")
 

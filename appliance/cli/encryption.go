@@ -22,6 +22,10 @@ type encryptionStatusCmd struct {
 	Check bool `help:"First test the key servers and the headers of all disks, and fail if something is wrong."`
 }
 
+func (encryptionStatusCmd) examples() []example {
+	return []example{{"See what is encrypted, and who unlocks whom:", "pmsapp encryption status"}}
+}
+
 func (cmd encryptionStatusCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		x, err := c.Encryption(e.ctx)
@@ -39,6 +43,13 @@ func (cmd encryptionStatusCmd) Run(e *env) error {
 
 type encryptionTrafficCmd struct {
 	Set string `arg:"" enum:"on,off" help:"on or off. Use off only if the nodes have a cable of their own."`
+}
+
+func (encryptionTrafficCmd) examples() []example {
+	return []example{
+		{"Save processor time on a cable that only the nodes use:", "pmsapp encryption traffic off"},
+		{"Encrypt the traffic between replicas again:", "pmsapp encryption traffic on"},
+	}
 }
 
 func (cmd encryptionTrafficCmd) Run(e *env) error {

@@ -22,6 +22,14 @@ type encryptionOnCmd struct {
 	Detach  bool     `help:"With --replace: do not wait."`
 }
 
+func (encryptionOnCmd) examples() []example {
+	return []example{
+		{"Encrypt the disks of all nodes:", "pmsapp encryption on"},
+		{"Encrypt them, and move the pool of each node to a blank disk:",
+			"pmsapp encryption on --replace node1:/dev/sdb=/dev/sdc --replace node2:/dev/sdb=/dev/sdc"},
+	}
+}
+
 // aboutEncryption is printed before anything is encrypted.
 const aboutEncryption = `Encryption protects disks that are stolen or sent back, and one stolen machine.
 It does not protect a running node, nor two stolen machines without a key server.

@@ -16,6 +16,13 @@ type encryptionSheetCmd struct {
 	Interrupt bool `help:"With --new: restart each node even if volumes stop for that time, as with a single node."`
 }
 
+func (encryptionSheetCmd) examples() []example {
+	return []example{
+		{"Print the recovery sheet for the disks again:", "pmsapp encryption sheet"},
+		{"Change the key, because a stranger may have seen the sheet:", "pmsapp encryption sheet --new"},
+	}
+}
+
 func (cmd encryptionSheetCmd) Run(e *env) error {
 	if cmd.Sheet != "" && !cmd.New {
 		return usageError{error: errors.New("--sheet needs --new")}

@@ -22,6 +22,10 @@ type eventListCmd struct {
 	All   bool     `help:"Also the technical events, which only engineers need. With --json or --kind they are always there."`
 }
 
+func (eventListCmd) examples() []example {
+	return []example{{"See what happened:", "pmsapp event list"}}
+}
+
 func (cmd eventListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		events, err := cmd.list(e, c)

@@ -80,6 +80,13 @@ type filesGetCmd struct {
 	guestDisksFlag
 }
 
+func (filesGetCmd) examples() []example {
+	return []example{
+		{"Copy a file out of that image:",
+			"pmsapp files get --disk /root/backups/vm1/latest/vm1.img /home/anna/plan.odt --to /root"},
+	}
+}
+
 // fetchedPath is what `files get` prints for each path with --json.
 type fetchedPath struct {
 	Path string `json:"path"`

@@ -15,6 +15,13 @@ type filesListCmd struct {
 	guestDisksFlag
 }
 
+func (filesListCmd) examples() []example {
+	return []example{
+		{"Look into the image of a backup that pmsapp backup browse shows:",
+			"pmsapp files list --disk /root/backups/vm1/latest/vm1.img /home/anna"},
+	}
+}
+
 // listedPath is what `files list` prints for each path with --json.
 type listedPath struct {
 	Path    string             `json:"path"`

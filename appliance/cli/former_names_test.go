@@ -87,7 +87,7 @@ func formerNames() (names []string) {
 // messagesIn returns the parts of a source file that users may get to read.
 func messagesIn(repository fs.FS, path string) ([]string, error) {
 	isGo := filepath.Ext(path) == ".go" && !strings.HasSuffix(path, "_test.go")
-	if !isGo && !strings.Contains(path, "/page/") && filepath.Base(path) != "examples.txt" {
+	if !isGo && !strings.Contains(path, "/page/") {
 		return nil, nil
 	}
 

@@ -17,6 +17,10 @@ type heartbeatCmds struct {
 
 type heartbeatShowCmd struct{}
 
+func (heartbeatShowCmd) examples() []example {
+	return []example{{"See whether the calls arrive:", "pmsapp heartbeat show"}}
+}
+
 func (heartbeatShowCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		h, err := c.Heartbeat(e.ctx)
@@ -50,6 +54,13 @@ type heartbeatSetCmd struct {
 	CA  string `name:"ca" help:"Certificates (PEM or DER) that the server's must be signed by; by default those that this system trusts." type:"existingfile" placeholder:"FILE"`
 }
 
+func (heartbeatSetCmd) examples() []example {
+	return []example{
+		{"Get an alarm when the whole site is down; paste the URL of the monitoring service:",
+			"pmsapp heartbeat set -"},
+	}
+}
+
 func (cmd heartbeatSetCmd) Run(e *env) (err error) {
 	wanted := api.NewHeartbeat{URL: cmd.URL}
 	if cmd.URL == "-" {
@@ -78,6 +89,10 @@ func (cmd heartbeatSetCmd) Run(e *env) (err error) {
 }
 
 type heartbeatRemoveCmd struct{}
+
+func (heartbeatRemoveCmd) examples() []example {
+	return []example{{"End the calls:", "pmsapp heartbeat remove"}}
+}
 
 func (heartbeatRemoveCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {

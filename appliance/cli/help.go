@@ -1,10 +1,8 @@
 package cli
 
 import (
-	_ "embed"
 	"fmt"
 	"io"
-	"iter"
 	"strings"
 
 	"github.com/alecthomas/kong"
@@ -51,34 +49,37 @@ Run "pmsapp <command> --help" for the flags and examples of a command.
 Run "pmsapp --help-all" for all commands, and the flags that they share.
 `
 
-// exampleText has the examples of all commands. Each is a paragraph of two lines: its purpose, and the command.
-//
-//go:embed examples.txt
-var exampleText string
-
-// examples returns the purpose and the command line of each example.
-func examples() iter.Seq2[string, string] {
-	return func(yield func(string, string) bool) {
-		for paragraph := range strings.SplitSeq(strings.TrimSpace(exampleText), "\n\n") {
-			if purpose, line, _ := strings.Cut(paragraph, "\n"); !yield(purpose, line) {
-				return
-			}
-		}
-	}
+// example is a command line that the help shows, below a sentence that says what it is for.
+type example struct {
+	purpose string
+	line    string
 }
 
-// addExamples completes the help of each command with its aliases and its examples.
+// exampleProvider is a command with examples. TestExamples requires them of each command that is not hidden.
+type exampleProvider interface {
+	examples() []example
+}
+
+// examplesOf returns the examples that the type of a command declares.
+func examplesOf(command *kong.Node) []example {
+	provider, hasExamples := command.Target.Addr().Interface().(exampleProvider)
+	if !hasExamples {
+		return nil
+	}
+
+	return provider.examples()
+}
+
+// addExamples completes the help of each command with its aliases and its examples. If two commands share a type, each
+// shows only the examples that call it.
 func addExamples(app *kong.Application) {
 	addAliases(app.Node)
 
-	commands := app.Leaves(false)
-	for purpose, line := range examples() {
-		args, _, _ := resolveAliases(app.Node, strings.Fields(line)[1:])
-		resolved := app.Name + " " + strings.Join(args, " ") + " "
-
-		for _, command := range commands {
-			if strings.HasPrefix(resolved, command.FullPath()+" ") {
-				command.Detail += fmt.Sprintf("\n\n%s\n\n\t%s", purpose, line)
+	for _, command := range app.Leaves(false) {
+		for _, e := range examplesOf(command) {
+			_, called, _ := resolveAliases(app.Node, strings.Fields(e.line)[1:])
+			if called == command {
+				command.Detail += fmt.Sprintf("\n\n%s\n\n\t%s", e.purpose, e.line)
 			}
 		}
 	}

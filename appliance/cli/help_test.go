@@ -39,19 +39,35 @@ func commandOf(t *testing.T, line string) string {
 // TestExamples: each command has an example in its help, and the program accepts each example.
 func TestExamples(t *testing.T) {
 	t.Parallel()
-	shown := map[string]string{}
-	for _, line := range examples() {
-		shown[commandOf(t, line)] = line
-	}
+
 	app, err := Model()
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, command := range app.Leaves(true) {
-		if line := shown[command.FullPath()]; line == "" || !strings.Contains(command.Detail, line) {
-			t.Errorf("examples.txt has no example of %s", command.FullPath())
+
+	details := map[string]string{}
+	for _, command := range app.Leaves(false) {
+		details[command.FullPath()] = command.Detail
+	}
+
+	shown := map[string]string{}
+	for _, command := range app.Leaves(false) {
+		for _, e := range examplesOf(command) {
+			called := commandOf(t, e.line)
+			shown[called] = e.line
+
+			if !strings.Contains(details[called], e.line) {
+				t.Errorf("%s declares the example %q, want it in the help of %q", command.FullPath(), e.line, called)
+			}
 		}
 	}
+
+	for _, command := range app.Leaves(true) {
+		if shown[command.FullPath()] == "" {
+			t.Errorf("%s has no example, want one from the method examples of its type", command.FullPath())
+		}
+	}
+
 	if help := helpOf(t, "volume", "resize", "--help"); !strings.Contains(help, shown["pmsapp volume resize"]) {
 		t.Errorf("the help lacks the example:\n%s", help)
 	}

@@ -20,6 +20,10 @@ type homeAddressCmds struct {
 
 type homeAddressListCmd struct{}
 
+func (homeAddressListCmd) examples() []example {
+	return []example{{"See which node has each home address now:", "pmsapp home-address list"}}
+}
+
 func (homeAddressListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error { return e.showHomes(c.HomeAddresses(e.ctx)) })
 }
@@ -29,6 +33,13 @@ type homeAddressAddCmd struct {
 	Address  string `arg:"" optional:"" help:"A free address in the network of the virtual address."`
 	Proposed bool   `help:"Find a free address for each storage node that has none."`
 	Yes      bool   `help:"With --proposed: do not ask."`
+}
+
+func (homeAddressAddCmd) examples() []example {
+	return []example{
+		{"Give each storage node a home address:", "pmsapp home-address add --proposed"},
+		{"Give a node a home address of your choice:", "pmsapp home-address add node2 192.168.1.22"},
+	}
 }
 
 func (cmd homeAddressAddCmd) Run(e *env) error {
@@ -66,6 +77,10 @@ func describeProposal(n api.NewHomeAddresses) string {
 
 type homeAddressRemoveCmd struct {
 	Address string `arg:"" help:"The home address."`
+}
+
+func (homeAddressRemoveCmd) examples() []example {
+	return []example{{"Remove a home address that no host uses:", "pmsapp home-address remove 192.168.1.22"}}
 }
 
 func (cmd homeAddressRemoveCmd) Run(e *env) error {

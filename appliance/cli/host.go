@@ -23,6 +23,10 @@ type hostCmds struct {
 
 type hostListCmd struct{}
 
+func (hostListCmd) examples() []example {
+	return []example{{"List hosts and their sessions:", "pmsapp host list"}}
+}
+
 func (hostListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		hosts, err := c.Hosts(e.ctx)
@@ -166,6 +170,10 @@ type hostAddCmd struct {
 	addressFlag
 }
 
+func (hostAddCmd) examples() []example {
+	return []example{{"Add a host:", "pmsapp host add pve1 --iqn iqn.1993-08.org.debian:01:abc"}}
+}
+
 func (cmd hostAddCmd) Run(e *env) error {
 	h := api.NewHost{Name: cmd.Name, IQNs: cmd.IQN, CHAPUser: cmd.CHAPUser, MutualUser: cmd.MutualUser,
 		Paths: cmd.Paths, Addresses: cmd.Address}
@@ -198,6 +206,10 @@ func (cmd hostAddCmd) Run(e *env) error {
 
 type hostRemoveCmd struct {
 	Name string `arg:"" help:"The host's name."`
+}
+
+func (hostRemoveCmd) examples() []example {
+	return []example{{"Remove a host that has no LUN:", "pmsapp host remove pve1"}}
 }
 
 func (cmd hostRemoveCmd) Run(e *env) error {

@@ -16,6 +16,14 @@ type hostScriptCmd struct {
 	Snapshot string `help:"Connect to this exported snapshot, and not to the volume itself." placeholder:"NAME"`
 }
 
+func (hostScriptCmd) examples() []example {
+	return []example{
+		{"Print the script that sets an ESXi host up for a LUN or a share:", "pmsapp host script vm1 --for esxi"},
+		{"Print the script for one of the hosts that a volume is mapped to:",
+			"pmsapp host script vm1 --for hyper-v --host hv1"},
+	}
+}
+
 // Run prints only the script to standard output, so that it can be redirected to a file.
 func (cmd hostScriptCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {

@@ -15,6 +15,14 @@ type hostSetCmd struct {
 	Yes bool `help:"Do not ask, though the host is connected from other addresses."`
 }
 
+func (hostSetCmd) examples() []example {
+	return []example{
+		{"Set which node runs on a host's machine:", "pmsapp host set pve1 --local-node node1"},
+		{"Let a host with multipath use the portals of all nodes:", "pmsapp host set pve1 --paths nodes"},
+		{"Set from where a host may log in:", "pmsapp host set pve1 --address 192.168.1.21"},
+	}
+}
+
 func (cmd hostSetCmd) Run(e *env) error {
 	if cmd.Beside == "" && cmd.Paths == "" && cmd.Address == nil {
 		return usageError{error: errors.New("name what is to change: --address, --local-node or --paths")}

@@ -26,6 +26,13 @@ type initCmd struct {
 	Sheet   string   `help:"Encrypt with the key of the recovery sheet in this file. With --restore, name the newest sheet if the key was changed after the backup." type:"existingfile" placeholder:"FILE"`
 }
 
+func (initCmd) examples() []example {
+	return []example{
+		{"Begin a new cluster:", "pmsapp init"},
+		{"Restore the cluster from a backup of the catalog:", "pmsapp init --restore FILE"},
+	}
+}
+
 func (cmd initCmd) Run(e *env) error {
 	return setup.WithLinks(e.Config, cmd.Link, func(c config.Config) error { return cmd.begin(e, c) })
 }

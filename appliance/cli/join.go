@@ -22,6 +22,14 @@ type joinCmd struct {
 	Reinstalled bool `help:"This machine is the node of its name, and was reinstalled. It takes over that node's place, home address, cables, repositories and surviving pools."`
 }
 
+func (joinCmd) examples() []example {
+	return []example{
+		{"Make this machine a node, with a token of the cluster:", "pmsapp join -"},
+		{"Join after this host was reinstalled:", "pmsapp join - --reinstalled"},
+		{"Join with a direct cable:", "pmsapp join - --link 10.10.12.2"},
+	}
+}
+
 // token returns the join token from the argument, from the file, or from standard input.
 func (cmd joinCmd) token(e *env) (string, error) {
 	switch {

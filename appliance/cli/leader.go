@@ -15,6 +15,13 @@ type transferCmd struct {
 	Yes bool   `help:"Do not ask, even if hosts may lose their storage."`
 }
 
+func (transferCmd) examples() []example {
+	return []example{
+		{"Hand the leadership to another node:", "pmsapp leader transfer"},
+		{"Hand the leadership to a node:", "pmsapp hand-over node2"},
+	}
+}
+
 func (cmd transferCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		before, err := c.Status(e.ctx, false)

@@ -12,6 +12,13 @@ type leaderBesideCmd struct {
 	Set string `arg:"" optional:"" enum:",on,off" default:"" help:"on or off; by default the command only shows how it is."`
 }
 
+func (leaderBesideCmd) examples() []example {
+	return []example{
+		{"Let the leadership move to the node on the machine of the busiest host:", "pmsapp leader affinity on"},
+		{"See where hosts are, and why the leadership stays:", "pmsapp leader affinity"},
+	}
+}
+
 func (cmd leaderBesideCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		if cmd.Set == "" {

@@ -21,6 +21,10 @@ type lunCmds struct {
 
 type lunListCmd struct{}
 
+func (lunListCmd) examples() []example {
+	return []example{{"List LUNs:", "pmsapp lun list"}}
+}
+
 func (lunListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		s, err := c.Status(e.ctx, false)
@@ -64,6 +68,10 @@ type lunUnexportCmd struct {
 	Yes    bool   `help:"Do not ask about hosts that use it now."`
 }
 
+func (lunUnexportCmd) examples() []example {
+	return []example{{"Take a volume away from all hosts:", "pmsapp lun unexport vm1"}}
+}
+
 func (cmd lunUnexportCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		if err := e.confirmDisruptive(cmd.Yes, "End the export?", func() (string, error) {
@@ -89,6 +97,10 @@ type lunMapCmd struct {
 	LUN      *uint16 `name:"lun" help:"Its number for this host, 0 to 16383; by default one that no other volume has had there." placeholder:"N"`
 	ReadOnly bool    `name:"read-only" help:"This host may not write."`
 	Yes      bool    `help:"Do not ask, though the host writes to it now."`
+}
+
+func (lunMapCmd) examples() []example {
+	return []example{{"Give a volume to a host that was added (pmsapp host add):", "pmsapp lun map vm1 pve1"}}
 }
 
 func (cmd lunMapCmd) Run(e *env) error {
@@ -141,6 +153,10 @@ type lunUnmapCmd struct {
 	Volume string `arg:"" help:"The volume's name."`
 	Host   string `arg:"" help:"The host's name."`
 	Yes    bool   `help:"Do not ask, though the host uses it now."`
+}
+
+func (lunUnmapCmd) examples() []example {
+	return []example{{"Take a volume away from a host to which it is mapped:", "pmsapp lun unmap vm1 pve1"}}
 }
 
 func (cmd lunUnmapCmd) Run(e *env) error {

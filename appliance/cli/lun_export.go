@@ -28,6 +28,16 @@ type lunExportCmd struct {
 	Writable bool `xor:"writes" help:"With --change: let hosts write again."`
 }
 
+func (lunExportCmd) examples() []example {
+	return []example{
+		{"Give a volume to one host:", "pmsapp lun export vm1 --initiator iqn.1998-01.com.example:host1"},
+		{"Change which hosts may use a volume:", "pmsapp lun export vm1 --change --initiator IQN"},
+		{"Let one more host use a volume:", "pmsapp lun export vm1 --add-initiator IQN"},
+		{"Allow logins only from some addresses:", "pmsapp lun export vm1 --change --address 192.168.1.21"},
+		{"Forbid writes:", "pmsapp lun export vm1 --change --read-only"},
+	}
+}
+
 func (cmd lunExportCmd) Run(e *env, k *kong.Context) error {
 	l := api.NewLUN{Volume: cmd.Volume, Initiators: cmd.Initiator, CHAPUser: cmd.CHAPUser, Paths: cmd.Paths,
 		Change: cmd.Change, Addresses: cmd.Address}

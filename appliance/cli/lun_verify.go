@@ -10,6 +10,10 @@ import (
 
 type lunVerifyCmd struct{}
 
+func (lunVerifyCmd) examples() []example {
+	return []example{{"Check that all portals show the same LUNs:", "pmsapp lun verify"}}
+}
+
 func (lunVerifyCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		v, err := c.VerifyLUNs(e.ctx)

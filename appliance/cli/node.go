@@ -24,6 +24,10 @@ type nodeCmds struct {
 
 type nodeListCmd struct{}
 
+func (nodeListCmd) examples() []example {
+	return []example{{"List the nodes:", "pmsapp node list"}}
+}
+
 func (nodeListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		s, err := c.Status(e.ctx, false)
@@ -61,6 +65,10 @@ type nodeRemoveCmd struct {
 	Yes  bool   `help:"Do not ask whether what is left is enough."`
 }
 
+func (nodeRemoveCmd) examples() []example {
+	return []example{{"Remove a node for good:", "pmsapp node remove node2"}}
+}
+
 func (cmd nodeRemoveCmd) Run(e *env) error {
 	err := cmd.remove(e)
 	if err != nil && e.isRemovedHere(cmd.Node) { // This machine's own node is removed, so it cannot answer.
@@ -93,6 +101,10 @@ func (cmd nodeRemoveCmd) remove(e *env) error {
 type nodeDrainCmd struct {
 	Node   string `arg:"" help:"The node's name."`
 	Cancel bool   `help:"Cancel the drain: the remaining replicas stay."`
+}
+
+func (nodeDrainCmd) examples() []example {
+	return []example{{"Empty a node before you remove it:", "pmsapp node drain node2"}}
 }
 
 func (cmd nodeDrainCmd) Run(e *env) error {

@@ -17,6 +17,10 @@ type nodeCableCmds struct {
 
 type cableListCmd struct{}
 
+func (cableListCmd) examples() []example {
+	return []example{{"See which direct cables there are:", "pmsapp node cable list"}}
+}
+
 func (cableListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error { return e.showCables(c.Cables(e.ctx)) })
 }
@@ -25,11 +29,21 @@ type cableAddCmd struct {
 	Subnet string `arg:"" help:"The subnet of the cable, as in 10.10.12.0/24."`
 }
 
+func (cableAddCmd) examples() []example {
+	return []example{
+		{"Copy data over the cable whose ends have addresses in this subnet:", "pmsapp node cable add 10.10.12.0/24"},
+	}
+}
+
 func (cmd cableAddCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error { return e.showCables(c.SetCable(e.ctx, cmd.Subnet, true)) })
 }
 
 type cableRemoveCmd cableAddCmd
+
+func (cableRemoveCmd) examples() []example {
+	return []example{{"Stop using a cable before you take it away:", "pmsapp node cable remove 10.10.12.0/24"}}
+}
 
 func (cmd cableRemoveCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error { return e.showCables(c.SetCable(e.ctx, cmd.Subnet, false)) })

@@ -16,6 +16,13 @@ type nodeMaintenanceCmd struct {
 	For    time.Duration `help:"How long the command waits at most." default:"1h" placeholder:"1h"`
 }
 
+func (nodeMaintenanceCmd) examples() []example {
+	return []example{
+		{"Prepare a node for a restart while guests run:", "pmsapp node maintenance node1"},
+		{"Take the node back after the restart:", "pmsapp node maintenance node1 --end"},
+	}
+}
+
 const (
 	// maintenancePause is the time between two polls of the cluster.
 	maintenancePause = 200 * time.Millisecond

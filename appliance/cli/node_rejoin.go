@@ -12,6 +12,10 @@ type nodeRejoinCmd struct {
 	Yes  bool   `help:"Do not ask, although the node has writes that this cluster lacks."`
 }
 
+func (nodeRejoinCmd) examples() []example {
+	return []example{{"Take a node back after that, when it runs again:", "pmsapp node rejoin node2"}}
+}
+
 // Help implements kong.HelpProvider.
 func (nodeRejoinCmd) Help() string {
 	return "After cluster force-quorum --new-cluster or init --restore, the other nodes are superseded: they " +

@@ -17,6 +17,10 @@ type nodeReplaceCmd struct {
 	Yes    bool   `help:"Delete replicas for which no other node has space: their volumes have a copy less. Purge volumes in the trash whose last copy cannot be saved."`
 }
 
+func (nodeReplaceCmd) examples() []example {
+	return []example{{"Replace a node by a new one:", "pmsapp node replace node2 node4"}}
+}
+
 func (cmd nodeReplaceCmd) Run(e *env) error {
 	if cmd.Keep && cmd.Detach {
 		return usageError{error: errors.New("--detach has the leader remove the node; use --no-wait with --keep")}

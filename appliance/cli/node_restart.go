@@ -18,6 +18,12 @@ type nodeRestartCmd struct {
 	For time.Duration `help:"How long at most to wait until a restart is safe. The turns of other nodes do not count." default:"10m" placeholder:"10m"`
 }
 
+func (nodeRestartCmd) examples() []example {
+	return []example{
+		{"Start the new program after an upgrade. You may run this on all nodes at once:", "pmsapp node restart"},
+	}
+}
+
 func (cmd nodeRestartCmd) Run(e *env) error {
 	switch {
 	case len(e.API) > 0:

@@ -15,6 +15,10 @@ type nodeTokenCmd struct {
 	End     string `name:"revoke" former:"end" help:"Revoke the join token with this ID, instead of making one. A machine that has used it and is no node yet does not become one." placeholder:"ID"`
 }
 
+func (nodeTokenCmd) examples() []example {
+	return []example{{"Let one more machine join:", "pmsapp node token"}}
+}
+
 func (cmd nodeTokenCmd) Run(e *env) error {
 	if cmd.List && cmd.End != "" || cmd.Witness && (cmd.List || cmd.End != "") {
 		return usageError{error: errors.New("give only one of --witness, --list and --revoke ID")}

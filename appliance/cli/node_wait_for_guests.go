@@ -15,6 +15,12 @@ type nodeLingerCmd struct {
 	Quiet time.Duration `help:"For how long no guest has to use a disk that needs this node." default:"10s" placeholder:"10s"`
 }
 
+func (nodeLingerCmd) examples() []example {
+	return []example{
+		{"Wait until no Proxmox guest needs this node, before its machine shuts down:", "pmsapp node linger"},
+	}
+}
+
 // lingerRound is the timeout of one API call that asks whether guests still need this node.
 const lingerRound = 10 * time.Second
 

@@ -22,6 +22,10 @@ type notifyCmds struct {
 
 type notifyListCmd struct{}
 
+func (notifyListCmd) examples() []example {
+	return []example{{"See who gets messages, and why somebody gets none:", "pmsapp notify list"}}
+}
+
 func (notifyListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		all, err := c.Receivers(e.ctx)
@@ -70,6 +74,12 @@ type notifyAddCmd struct {
 	Least      string `name:"min-severity" former:"least" help:"The minimum severity that is sent: info, warning or critical." enum:"info,warning,critical" default:"warning"`
 	Weekly     bool   `help:"Also send a report each Monday, even if the cluster is healthy, so that you notice when the cluster is silent."`
 	Change     bool   `help:"Change a receiver that exists: it gets all these settings, and keeps the secrets that are not given."`
+}
+
+func (notifyAddCmd) examples() []example {
+	return []example{
+		{"Send email about warnings:", "pmsapp notify add ops smtps://mail.example.com --to ops@example.com"},
+	}
 }
 
 // formOf guesses the type of a receiver (mail, slack, ntfy or webhook) from its URL.
@@ -165,6 +175,10 @@ type notifyRemoveCmd struct {
 	Name string `arg:"" help:"The receiver's name."`
 }
 
+func (notifyRemoveCmd) examples() []example {
+	return []example{{"Stop sending messages to a receiver:", "pmsapp notify remove ops"}}
+}
+
 func (cmd notifyRemoveCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		if err := c.RemoveReceiver(e.ctx, cmd.Name); err != nil {
@@ -176,6 +190,10 @@ func (cmd notifyRemoveCmd) Run(e *env) error {
 
 type notifyTestCmd struct {
 	Name string `arg:"" help:"The receiver's name."`
+}
+
+func (notifyTestCmd) examples() []example {
+	return []example{{"Send a message now:", "pmsapp notify test ops"}}
 }
 
 func (cmd notifyTestCmd) Run(e *env) error {

@@ -27,6 +27,13 @@ type poolCmds struct {
 
 type poolListCmd struct{}
 
+func (poolListCmd) examples() []example {
+	return []example{
+		{"See how full the pools are, and when they will be full:", "pmsapp pool list"},
+		{"See the class of each pool, and how much is available in each class:", "pmsapp pool list"},
+	}
+}
+
 func (poolListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		s, err := e.lastKnownStatus(c)
@@ -103,6 +110,13 @@ type poolAddCmd struct {
 	Class string `help:"Its class: ssd, hdd or any other word. By default ssd or hdd, as detected." placeholder:"CLASS"`
 }
 
+func (poolAddCmd) examples() []example {
+	return []example{
+		{"Use a new directory or disk:", "pmsapp pool add /srv/pool2"},
+		{"Add a pool with a class:", "pmsapp pool add /srv/pool2 --class ssd"},
+	}
+}
+
 func (cmd poolAddCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		p, err := c.AddPool(e.ctx, api.NewPool{Node: cmd.Node, Path: cmd.Path, Class: cmd.Class})
@@ -129,6 +143,10 @@ type poolEvacuateCmd struct {
 	Node   string `arg:"" help:"The node's name."`
 	Path   string `arg:"" help:"The pool's path."`
 	Cancel bool   `help:"Cancel the drain: the remaining replicas stay."`
+}
+
+func (poolEvacuateCmd) examples() []example {
+	return []example{{"Move everything from a pool to other nodes:", "pmsapp pool evacuate node2 /srv/pool1"}}
 }
 
 func (cmd poolEvacuateCmd) Run(e *env) error {

@@ -15,6 +15,10 @@ type poolExtendCmd struct {
 	Yes   bool     `help:"Erase the disks without asking. Scripts need it."`
 }
 
+func (poolExtendCmd) examples() []example {
+	return []example{{"Add a disk to a joined pool:", "pmsapp pool extend node1 /dev/mapper/pmsapp_3f9a1c-joined sde"}}
+}
+
 func (cmd poolExtendCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		disks, err := e.confirmDisksToJoin(c, cmd.Node, cmd.Disks, cmd.Yes)

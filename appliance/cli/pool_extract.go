@@ -27,6 +27,15 @@ type poolExtractCmd struct {
 	FormerTree bool `help:"Use the share's file tree from before volume force, as for a rescued snapshot. All files are uncertain then." xor:"tree"`
 }
 
+func (poolExtractCmd) examples() []example {
+	return []example{
+		{"Get a volume back from that disk, as a raw image:",
+			"pmsapp pool extract /dev/sdb vm1 --to /mnt/rescue/vm1.img"},
+		{"Get one directory of a share's snapshot from an image by ddrescue:",
+			"pmsapp pool extract sdb.img files --mapfile sdb.map --snapshot monday --path vm1 --to /mnt/rescue/files"},
+	}
+}
+
 // Help implements kong.HelpProvider.
 func (poolExtractCmd) Help() string {
 	return "This needs no node and no configuration, changes nothing on the disk, and overwrites no file. A volume " +

@@ -25,6 +25,10 @@ type poolFormatCmd struct {
 	Yes  bool   `help:"With --wipe: do not ask about what it holds. Scripts need it if that may be the last copy of a volume."`
 }
 
+func (poolFormatCmd) examples() []example {
+	return []example{{"Erase a disk so that it can become a pool:", "pmsapp pool format /dev/disk/by-id/DISK --wipe"}}
+}
+
 func (cmd poolFormatCmd) Run(e *env) error {
 	if pool := blockdev.Under("/", cmd.Path).JoinedPool(); pool != "" {
 		return fmt.Errorf("%s is a part of the pool %s: remove that with pmsapp pool remove if pmsapp pool list "+

@@ -50,6 +50,10 @@ type poolInspectCmd struct {
 	offlineDiskArgs
 }
 
+func (poolInspectCmd) examples() []example {
+	return []example{{"See what a rescued data disk has:", "pmsapp pool inspect /dev/sdb"}}
+}
+
 // Help implements kong.HelpProvider.
 func (poolInspectCmd) Help() string {
 	return "This needs no node and no configuration, and changes nothing on the disk. Of two replicas of a volume, " +

@@ -20,6 +20,10 @@ type poolJoinCmd struct {
 	Yes   bool     `help:"Erase the disks without asking. Scripts need it."`
 }
 
+func (poolJoinCmd) examples() []example {
+	return []example{{"Make one pool of three disks:", "pmsapp pool join node1 sdb sdc sdd"}}
+}
+
 func (cmd poolJoinCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		disks, err := e.confirmDisksToJoin(c, cmd.Node, cmd.Disks, cmd.Yes)

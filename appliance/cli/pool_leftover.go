@@ -16,6 +16,10 @@ type poolLeftoverCmds struct {
 
 type poolLeftoverListCmd struct{}
 
+func (poolLeftoverListCmd) examples() []example {
+	return []example{{"See which replicas no volume uses, and how much space they take:", "pmsapp pool leftover list"}}
+}
+
 func (poolLeftoverListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		all, err := c.Leftovers(e.ctx)
@@ -46,6 +50,10 @@ type poolLeftoverDeleteCmd struct {
 	Node   string `required:"" help:"The node that has the replica."`
 	Pool   string `help:"The path or id of its pool, if the node has several such replicas."`
 	Yes    bool   `help:"Destroy its data, and do not ask. A script has to give it."`
+}
+
+func (poolLeftoverDeleteCmd) examples() []example {
+	return []example{{"Free the space of such a replica:", "pmsapp pool leftover delete vm1 --node node2 --yes"}}
 }
 
 func (cmd poolLeftoverDeleteCmd) Run(e *env) error {

@@ -17,6 +17,12 @@ type poolRemoveCmd struct {
 	Yes    bool   `help:"Delete replicas for which no other node has space: their volumes have a copy less. Purge volumes in the trash whose last copy cannot be saved."`
 }
 
+func (poolRemoveCmd) examples() []example {
+	return []example{
+		{"Remove a pool from the cluster, even if its disk is dead:", "pmsapp pool remove node2 /srv/pool1"},
+	}
+}
+
 func (cmd poolRemoveCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		what, begun := drainTarget{cmd.Node, cmd.Path}, false

@@ -14,6 +14,13 @@ type poolRepairCmd struct {
 	Yes  bool   `help:"Do not ask. Scripts need it."`
 }
 
+func (poolRepairCmd) examples() []example {
+	return []example{
+		{"Get a pool back after a partition or LVM was put on its disk by mistake:",
+			"pmsapp pool repair /dev/disk/by-id/DISK"},
+	}
+}
+
 func (cmd poolRepairCmd) Run(e *env) error {
 	if info, err := os.Stat(cmd.Path); err == nil && info.IsDir() {
 		return fmt.Errorf("%s is a directory: name the block device of a pool", cmd.Path)

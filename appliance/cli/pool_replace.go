@@ -17,6 +17,12 @@ type poolReplaceCmd struct {
 	Yes    bool    `help:"Purge volumes in the trash whose last copy cannot be saved."`
 }
 
+func (poolReplaceCmd) examples() []example {
+	return []example{
+		{"Replace a disk, whether it works or is dead:", "pmsapp pool replace node2 /srv/pool1 /srv/pool2"},
+	}
+}
+
 func (cmd poolReplaceCmd) Run(e *env) error {
 	w := api.ReplacePool{Pool: cmd.Old, Yes: cmd.Yes}
 	if cmd.New != nil {

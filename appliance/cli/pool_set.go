@@ -13,6 +13,10 @@ type poolSetCmd struct {
 	Class string `required:"" help:"Its class: ssd, hdd or any other word; auto: as the node's configuration or the disk says. Volumes that name another class move out of it." placeholder:"CLASS|auto"`
 }
 
+func (poolSetCmd) examples() []example {
+	return []example{{"Change the class of a pool:", "pmsapp pool set node2 /srv/pool2 --class archive"}}
+}
+
 func (cmd poolSetCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		p, err := c.SetPoolClass(e.ctx, cmd.Node, api.PoolClass{Pool: cmd.Path, Class: cmd.Class})

@@ -23,6 +23,10 @@ type repositoryCmds struct {
 
 type repositoryListCmd struct{}
 
+func (repositoryListCmd) examples() []example {
+	return []example{{"List the repositories:", "pmsapp repository list"}}
+}
+
 func (repositoryListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		all, err := c.Repositories(e.ctx)
@@ -56,6 +60,13 @@ func minute(t time.Time) string { return t.Local().Format("2006-01-02 15:04") }
 type repositoryShowCmd struct {
 	Name  string `arg:"" help:"The repository's name."`
 	Sheet bool   `help:"Print the recovery sheet, which has the passphrase."`
+}
+
+func (repositoryShowCmd) examples() []example {
+	return []example{
+		{"See the state and the size of a repository:", "pmsapp repository show offsite"},
+		{"Print the recovery sheet again:", "pmsapp repository show offsite --sheet"},
+	}
 }
 
 func (cmd repositoryShowCmd) Run(e *env) error {
@@ -162,6 +173,10 @@ type repositoryConfirmCmd struct {
 	PassphraseFile string `help:"The file whose first line is the passphrase; by default it is asked for, or read from standard input." type:"existingfile" placeholder:"FILE"`
 }
 
+func (repositoryConfirmCmd) examples() []example {
+	return []example{{"Prove that you have the recovery sheet:", "pmsapp repository confirm offsite"}}
+}
+
 func (cmd repositoryConfirmCmd) Run(e *env) error {
 	passphrase, err := readPassphrase(e, "the passphrase of the recovery sheet", cmd.PassphraseFile)
 	if err != nil {
@@ -181,6 +196,10 @@ func (cmd repositoryConfirmCmd) Run(e *env) error {
 type repositoryRemoveCmd struct {
 	Name string `arg:"" help:"The repository's name."`
 	Yes  bool   `help:"Do not ask, and remove it even if its recovery sheet was never confirmed."`
+}
+
+func (repositoryRemoveCmd) examples() []example {
+	return []example{{"Forget a repository:", "pmsapp repository remove offsite"}}
 }
 
 func (cmd repositoryRemoveCmd) Run(e *env) error {
@@ -211,6 +230,10 @@ func (cmd repositoryRemoveCmd) Run(e *env) error {
 type repositoryTakeOverCmd struct {
 	Name string `arg:"" help:"The repository's name."`
 	Yes  bool   `help:"Do not ask."`
+}
+
+func (repositoryTakeOverCmd) examples() []example {
+	return []example{{"Let this cluster write to a repository, and no other:", "pmsapp repository take-over offsite"}}
 }
 
 func (cmd repositoryTakeOverCmd) Run(e *env) error {

@@ -132,6 +132,13 @@ type repositoryAddCmd struct {
 	repositoryFlags
 }
 
+func (repositoryAddCmd) examples() []example {
+	return []example{
+		{"Create a repository, or add one that exists:",
+			"pmsapp repository add offsite s3://s3.example.com/bucket/office"},
+	}
+}
+
 // addTimeout is how long `repository add` retries while the cluster has no leader.
 const addTimeout = 2 * time.Minute
 

@@ -12,6 +12,10 @@ type repositorySetCmd struct {
 	repositoryFlags
 }
 
+func (repositorySetCmd) examples() []example {
+	return []example{{"Limit the speed of backups:", "pmsapp repository set offsite --limit 5M"}}
+}
+
 func (cmd repositorySetCmd) Run(e *env) error {
 	if cmd.Address == "" && cmd.repositoryFlags == (repositoryFlags{}) {
 		return usageError{error: errors.New("name what is to change, as with --limit 5M")}

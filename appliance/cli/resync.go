@@ -19,6 +19,10 @@ type resyncCmd struct {
 
 type resyncShowCmd struct{}
 
+func (resyncShowCmd) examples() []example {
+	return []example{{"See how fast resyncs and scrubs may be, and why:", "pmsapp resync show"}}
+}
+
 func (resyncShowCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		s, err := c.Throttle(e.ctx)
@@ -30,6 +34,10 @@ func (resyncShowCmd) Run(e *env) error {
 }
 
 type resyncPauseCmd struct{}
+
+func (resyncPauseCmd) examples() []example {
+	return []example{{"Pause all resyncs and scrubs:", "pmsapp resync pause"}}
+}
 
 func (resyncPauseCmd) Run(e *env) error {
 	yes := true
@@ -58,6 +66,10 @@ func degradedVolumes(s api.Status) (volumes []string) {
 
 type resyncResumeCmd struct{}
 
+func (resyncResumeCmd) examples() []example {
+	return []example{{"Let all resyncs and scrubs go on:", "pmsapp resync resume"}}
+}
+
 func (resyncResumeCmd) Run(e *env) error {
 	no := false
 	return e.setThrottle(api.SetThrottle{Paused: &no})
@@ -65,6 +77,12 @@ func (resyncResumeCmd) Run(e *env) error {
 
 type resyncLimitCmd struct {
 	MiB int64 `arg:"" name:"mib" help:"MiB in a second; 0: no limit."`
+}
+
+func (resyncLimitCmd) examples() []example {
+	return []example{
+		{"Limit the speed of all resyncs and scrubs together, in MiB per second:", "pmsapp resync limit 100"},
+	}
 }
 
 func (cmd resyncLimitCmd) Run(e *env) error {

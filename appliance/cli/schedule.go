@@ -80,6 +80,12 @@ type scheduleCreateCmd struct {
 	scheduleRules
 }
 
+func (scheduleCreateCmd) examples() []example {
+	return []example{
+		{"Have snapshots made regularly:", "pmsapp schedule create hourly --volumes 'vm-*' --every 1h --keep-last 24"},
+	}
+}
+
 // windowsFreezeNotice tells of a default of QEMU's guest agent.
 const windowsFreezeNotice = "Windows takes each freeze for a full backup, which breaks SQL Server's own differential " +
 	"backups. In such guests, set the agent's registry value VssOption to 5 (/usr/share/doc/pmsapp/SNAPSHOTS.md)."
@@ -117,6 +123,16 @@ type scheduleSetCmd struct {
 	Freeze   *bool    `help:"Freeze each guest of Proxmox for its snapshots, so that its file systems are clean." negatable:""`
 	Yes      bool     `help:"Do not ask about snapshots that the new rules delete."`
 	scheduleRules
+}
+
+func (scheduleSetCmd) examples() []example {
+	return []example{
+		{"Change a schedule:", "pmsapp schedule set hourly --keep-daily 14"},
+		{"Have a schedule make backups:", "pmsapp schedule set nightly --backup-to offsite"},
+		{"Have the guests of Proxmox frozen, so that their file systems are clean in the backups:",
+			"pmsapp schedule set nightly --freeze"},
+		{"Lock each new snapshot for a week, against ransomware:", "pmsapp schedule set hourly --lock-days 7"},
+	}
 }
 
 func (cmd scheduleSetCmd) Run(e *env) error {
@@ -185,6 +201,10 @@ type schedulePauseCmd struct {
 	Name string `arg:"" help:"The schedule's name."`
 }
 
+func (schedulePauseCmd) examples() []example {
+	return []example{{"Pause a schedule:", "pmsapp schedule pause hourly"}}
+}
+
 func (cmd schedulePauseCmd) Run(e *env) error {
 	return e.setSchedule(cmd.Name, api.SetSchedule{Paused: new(true)})
 }
@@ -193,11 +213,19 @@ type scheduleResumeCmd struct {
 	Name string `arg:"" help:"The schedule's name."`
 }
 
+func (scheduleResumeCmd) examples() []example {
+	return []example{{"Let a paused schedule go on:", "pmsapp schedule resume hourly"}}
+}
+
 func (cmd scheduleResumeCmd) Run(e *env) error {
 	return e.setSchedule(cmd.Name, api.SetSchedule{Paused: new(false)})
 }
 
 type scheduleListCmd struct{}
+
+func (scheduleListCmd) examples() []example {
+	return []example{{"See all schedules, and when the next snapshots are due:", "pmsapp schedule list"}}
+}
 
 func (scheduleListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
@@ -270,6 +298,10 @@ type scheduleShowCmd struct {
 	Name string `arg:"" help:"The schedule's name."`
 }
 
+func (scheduleShowCmd) examples() []example {
+	return []example{{"See a schedule, with its volumes:", "pmsapp schedule show hourly"}}
+}
+
 func (cmd scheduleShowCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		s, err := c.Schedule(e.ctx, cmd.Name)
@@ -336,6 +368,10 @@ type schedulePreviewCmd struct {
 	scheduleRules
 }
 
+func (schedulePreviewCmd) examples() []example {
+	return []example{{"See what a schedule keeps, or would keep:", "pmsapp schedule preview hourly --keep-daily 14"}}
+}
+
 func (cmd schedulePreviewCmd) Run(e *env) error {
 	rules := cmd.api()
 	if cmd.Name == "" {
@@ -376,6 +412,10 @@ type scheduleRunCmd struct {
 	Name string `arg:"" help:"The schedule's name."`
 }
 
+func (scheduleRunCmd) examples() []example {
+	return []example{{"Make the snapshots of a schedule now:", "pmsapp schedule run hourly"}}
+}
+
 func (cmd scheduleRunCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		made, err := c.RunSchedule(e.ctx, cmd.Name)
@@ -388,6 +428,10 @@ func (cmd scheduleRunCmd) Run(e *env) error {
 
 type scheduleDeleteCmd struct {
 	Name string `arg:"" help:"The schedule's name."`
+}
+
+func (scheduleDeleteCmd) examples() []example {
+	return []example{{"Delete a schedule:", "pmsapp schedule delete hourly"}}
 }
 
 func (cmd scheduleDeleteCmd) Run(e *env) error {

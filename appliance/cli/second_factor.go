@@ -20,6 +20,10 @@ type secondFactorCmds struct {
 
 type secondFactorListCmd struct{}
 
+func (secondFactorListCmd) examples() []example {
+	return []example{{"See who has a second factor:", "pmsapp second-factor list"}}
+}
+
 // secondFactors is the result of the command `pmsapp second-factor list`.
 type secondFactors struct {
 	Required bool       `json:"required"`
@@ -63,6 +67,10 @@ type secondFactorRequireCmd struct {
 	Yes   bool   `help:"Do not ask before users without a second factor are logged out."`
 }
 
+func (secondFactorRequireCmd) examples() []example {
+	return []example{{"Require a second factor of all users:", "pmsapp second-factor require on"}}
+}
+
 func (cmd secondFactorRequireCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		err := e.confirmDisruptive(cmd.Yes || cmd.State == "off", "Require it?", func() (string, error) {
@@ -95,6 +103,12 @@ type secondFactorRemoveCmd struct {
 	Own  bool   `help:"Remove your own, by your password and a code; no admin's token is needed."`
 	Yes  bool   `help:"Do not ask."`
 	loginFlags
+}
+
+func (secondFactorRemoveCmd) examples() []example {
+	return []example{
+		{"Let a user who has lost the app and the recovery codes in again:", "pmsapp second-factor remove anna"},
+	}
 }
 
 func (cmd secondFactorRemoveCmd) Run(e *env) error {

@@ -14,6 +14,10 @@ type secondFactorEnrolCmd struct {
 	loginFlags
 }
 
+func (secondFactorEnrolCmd) examples() []example {
+	return []example{{"Set up an authenticator app for your own user:", "pmsapp second-factor enrol anna"}}
+}
+
 // recoveryCodes is the result of the command `pmsapp second-factor enrol`. It omits the token of the new session.
 type recoveryCodes struct {
 	Codes []string `json:"recovery_codes"`

@@ -30,6 +30,10 @@ type shareCmd struct {
 
 type shareListCmd struct{}
 
+func (shareListCmd) examples() []example {
+	return []example{{"List shares:", "pmsapp share list"}}
+}
+
 func (shareListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		all, err := c.Shares(e.ctx)
@@ -54,6 +58,12 @@ func (shareListCmd) Run(e *env) error {
 
 type shareShowCmd struct {
 	Share string `arg:"" help:"The share's name."`
+}
+
+func (shareShowCmd) examples() []example {
+	return []example{
+		{"See the usage and the clients of a share, and the command that mounts it:", "pmsapp share show images"},
+	}
 }
 
 func (cmd shareShowCmd) Run(e *env) error {
@@ -126,6 +136,10 @@ type shareCreateCmd struct {
 	ownerFlags
 }
 
+func (shareCreateCmd) examples() []example {
+	return []example{{"Create a share:", "pmsapp share create images --size 200G"}}
+}
+
 func (cmd shareCreateCmd) Run(e *env) error {
 	n := api.NewVolume{Name: cmd.Name, Size: int64(cmd.Size), Replicas: cmd.Replicas, Nodes: cmd.Nodes,
 		Durability: cmd.Durability, Class: cmd.Class, OverSubscribe: cmd.OverSubscribe}
@@ -173,6 +187,10 @@ type shareResizeCmd struct {
 	OverSubscribe bool `help:"Provision more than volumes.over_subscription allows."`
 }
 
+func (shareResizeCmd) examples() []example {
+	return []example{{"Make a share larger:", "pmsapp share resize images +100G"}}
+}
+
 func (cmd shareResizeCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		s, err := c.Share(e.ctx, cmd.Share) // this call refuses a volume that is not a share
@@ -192,6 +210,10 @@ type shareDeleteCmd struct {
 	Share string `arg:"" help:"The share's name."`
 	Purge bool   `help:"Delete it permanently, without the trash."`
 	Yes   bool   `help:"Confirm --purge, and do not ask. A script has to give it."`
+}
+
+func (shareDeleteCmd) examples() []example {
+	return []example{{"Delete a share:", "pmsapp share delete images"}}
 }
 
 func (cmd shareDeleteCmd) Run(e *env) error {
@@ -229,6 +251,10 @@ type shareUnexportCmd struct {
 	Yes    bool     `help:"Do not ask about clients that may have mounted it."`
 }
 
+func (shareUnexportCmd) examples() []example {
+	return []example{{"Take a share away from clients:", "pmsapp share unexport images --client 192.168.1.0/24"}}
+}
+
 func (cmd shareUnexportCmd) Run(e *env) error {
 	clients, err := clientsOf(e.ctx, cmd.Client, net.DefaultResolver.LookupNetIP)
 	if err != nil {
@@ -258,5 +284,9 @@ func (cmd shareUnexportCmd) Run(e *env) error {
 }
 
 type shareDisableCmd struct{}
+
+func (shareDisableCmd) examples() []example {
+	return []example{{"Close the ports of NFS when no share has clients:", "pmsapp share disable"}}
+}
 
 func (shareDisableCmd) Run(e *env) error { return e.setNFS(api.SetNFS{On: new(false)}) }

@@ -22,6 +22,10 @@ type shareExportCmd struct {
 	Yes        bool `help:"Do not ask about clients that may do less than before, or more."`
 }
 
+func (shareExportCmd) examples() []example {
+	return []example{{"Let clients mount a share:", "pmsapp share export images --client 192.168.1.0/24 --squash none"}}
+}
+
 func (cmd shareExportCmd) Run(e *env) error {
 	clients, err := clientsOf(e.ctx, cmd.Client, net.DefaultResolver.LookupNetIP)
 	if err != nil {

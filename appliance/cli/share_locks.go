@@ -12,6 +12,10 @@ type shareLocksCmd struct {
 	Share string `arg:"" help:"The share's name."`
 }
 
+func (shareLocksCmd) examples() []example {
+	return []example{{"See who has locked which file:", "pmsapp share locks images"}}
+}
+
 func (cmd shareLocksCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		all, err := c.ShareLocks(e.ctx, cmd.Share)

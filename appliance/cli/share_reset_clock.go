@@ -12,6 +12,12 @@ type shareResetClockCmd struct {
 	Yes   bool   `help:"Do not ask at a terminal."`
 }
 
+func (shareResetClockCmd) examples() []example {
+	return []example{
+		{"Bring a share back to the present, after the clocks were ahead:", "pmsapp share reset-clock office"},
+	}
+}
+
 func (cmd shareResetClockCmd) Run(e *env) error {
 	err := e.confirmDisruptive(cmd.Yes, "Are the clocks of the nodes right?", func() (string, error) {
 		return "All files that are dated after the cluster's present time get that time.", nil

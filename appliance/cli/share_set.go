@@ -21,6 +21,13 @@ type shareSetCmd struct {
 	ownerFlags
 }
 
+func (shareSetCmd) examples() []example {
+	return []example{
+		{"Change who may write to the top folder of a share:", "pmsapp share set images --owner 1000:100 --mode 2775"},
+		{"Move a share to another class:", "pmsapp share set images --class ssd"},
+	}
+}
+
 func (cmd shareSetCmd) Run(e *env) error {
 	more := cmd.ownerFlags != ownerFlags{}
 	if !more && cmd.Class == "" {

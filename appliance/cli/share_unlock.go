@@ -17,6 +17,12 @@ type shareUnlockCmd struct {
 	Running bool `help:"Free the locks even if the host answers. Nothing there may use the locked files."`
 }
 
+func (shareUnlockCmd) examples() []example {
+	return []example{
+		{"Free the locks of a host that is gone for good:", "pmsapp share unlock images --client 192.168.1.21 --yes"},
+	}
+}
+
 func (cmd shareUnlockCmd) Run(e *env) error {
 	clients, err := list("--client", cmd.Client)
 	if err != nil {

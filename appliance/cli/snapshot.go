@@ -67,6 +67,13 @@ type snapshotCreateCmd struct {
 	labelFlags
 }
 
+func (snapshotCreateCmd) examples() []example {
+	return []example{
+		{"Keep the state of a volume:", "pmsapp snapshot create vm1 --name before-upgrade"},
+		{"Keep several volumes at the same instant:", "pmsapp snapshot create db log --expire 7d"},
+	}
+}
+
 func (cmd snapshotCreateCmd) Run(e *env) error {
 	n := api.NewSnapshot{Volumes: cmd.Volumes, Name: cmd.Name, Note: cmd.Note, Labels: cmd.Label,
 		Scheduled: cmd.Scheduled}
@@ -110,6 +117,10 @@ func (e *env) printNewSnapshots(made []api.Snapshot) error {
 type snapshotListCmd struct {
 	Volume string `arg:"" optional:"" help:"The volume's name; by default all."`
 	Prefix string `help:"Only snapshots whose names have this prefix." placeholder:"NAME"`
+}
+
+func (snapshotListCmd) examples() []example {
+	return []example{{"List snapshots:", "pmsapp snapshot list vm1"}}
 }
 
 func (cmd snapshotListCmd) Run(e *env) error {
@@ -177,6 +188,13 @@ type snapshotShowCmd struct {
 	Snapshot string `arg:"" help:"The snapshot's name."`
 }
 
+func (snapshotShowCmd) examples() []example {
+	return []example{
+		{"See which nodes have the whole snapshot, and how much space it takes:",
+			"pmsapp snapshot show vm1 before-upgrade"},
+	}
+}
+
 func (cmd snapshotShowCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		s, err := c.Snapshot(e.ctx, cmd.Volume, cmd.Snapshot)
@@ -240,6 +258,10 @@ type snapshotSetCmd struct {
 	Label     map[string]string `help:"A name and any text; repeat it for several: those are all that it has then." mapsep:"none" placeholder:"NAME=TEXT"`
 }
 
+func (snapshotSetCmd) examples() []example {
+	return []example{{"Keep a snapshot for 30 more days:", "pmsapp snapshot set vm1 before-upgrade --expire 30d"}}
+}
+
 func (cmd snapshotSetCmd) Run(e *env) error {
 	s := api.SetSnapshot{Name: cmd.Name, Seconds: cmd.Expire.seconds(), Note: cmd.Note, Labels: cmd.Label}
 	if cmd.LockUntil != nil {
@@ -291,6 +313,10 @@ type snapshotDeleteCmd struct {
 	Volume   string `arg:"" help:"The volume's name."`
 	Snapshot string `arg:"" help:"The snapshot's name."`
 	Yes      bool   `help:"Do not ask, though a person has made it."`
+}
+
+func (snapshotDeleteCmd) examples() []example {
+	return []example{{"Delete a snapshot:", "pmsapp snapshot delete vm1 before-upgrade"}}
 }
 
 func (cmd snapshotDeleteCmd) Run(e *env) error {

@@ -12,6 +12,10 @@ type snapshotDiffCmd struct {
 	With     string `arg:"" optional:"" help:"Another snapshot; by default the volume as it is now."`
 }
 
+func (snapshotDiffCmd) examples() []example {
+	return []example{{"See what changed between two snapshots:", "pmsapp snapshot diff vm1 monday tuesday"}}
+}
+
 func (cmd snapshotDiffCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		all, err := c.DiffSnapshots(e.ctx, cmd.Volume, cmd.Snapshot, cmd.With, 0)

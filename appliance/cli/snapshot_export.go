@@ -15,6 +15,10 @@ type snapshotExportCmd struct {
 	Address []string `sep:"none" help:"From where it may be read: an address, a network or @GROUP; repeat it for several. By default, and with any, from where those hosts may log in." placeholder:"ADDRESS"`
 }
 
+func (snapshotExportCmd) examples() []example {
+	return []example{{"Let a host read a snapshot:", "pmsapp snapshot export vm1 before-upgrade --host backup"}}
+}
+
 func (cmd snapshotExportCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		export := api.NewSnapshotLUN{Host: cmd.Host}

@@ -26,6 +26,10 @@ type snapshotReadCmd struct {
 	Length   *uint64 `help:"How many bytes, a multiple of 512; by default all to the end." placeholder:"BYTES"`
 }
 
+func (snapshotReadCmd) examples() []example {
+	return []example{{"Copy a snapshot to a file:", "pmsapp snapshot read vm1 before-upgrade > vm1.img"}}
+}
+
 func (cmd snapshotReadCmd) Run(e *env) error {
 	if widthOf(e.Out) > 0 {
 		return fmt.Errorf("a terminal cannot show the bytes of a snapshot: pmsapp snapshot read %s %s > FILE",

@@ -23,6 +23,13 @@ type snapshotRestoreCmd struct {
 	AcceptLoss     bool `help:"With --discard-current: go on although some blocks of the snapshot cannot be read."`
 }
 
+func (snapshotRestoreCmd) examples() []example {
+	return []example{
+		{"Roll back a volume to a snapshot:", "pmsapp snapshot rollback vm1 before-upgrade"},
+		{"Restore files of a share:", "pmsapp snapshot restore office monday --path projects/plan.odt"},
+	}
+}
+
 func (cmd snapshotRestoreCmd) Run(e *env) error {
 	g := api.RollbackRequest{DryRun: cmd.DryRun, Path: cmd.Path, To: cmd.To, Delete: cmd.Delete,
 		DiscardCurrent: cmd.DiscardCurrent, AcceptLoss: cmd.AcceptLoss}

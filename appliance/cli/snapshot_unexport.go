@@ -8,6 +8,10 @@ type snapshotUnexportCmd struct {
 	Yes      bool   `help:"Do not ask about hosts that may be reading it."`
 }
 
+func (snapshotUnexportCmd) examples() []example {
+	return []example{{"Take a snapshot away from hosts again:", "pmsapp snapshot unexport vm1 before-upgrade"}}
+}
+
 func (cmd snapshotUnexportCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		if err := e.confirmDisruptive(cmd.Yes, "End that?", func() (string, error) {

@@ -42,6 +42,10 @@ func (e *env) callStandby(f func(c *api.Client) error) error {
 
 type standbyShowCmd struct{}
 
+func (standbyShowCmd) examples() []example {
+	return []example{{"List the recovery points:", "pmsapp standby show"}}
+}
+
 func (standbyShowCmd) Run(e *env) error {
 	return e.callStandby(func(c *api.Client) error {
 		s, err := c.Standby(e.ctx)
@@ -212,6 +216,10 @@ type standbyConfirmCmd struct {
 	Yes bool `help:"Do not ask."`
 }
 
+func (standbyConfirmCmd) examples() []example {
+	return []example{{"Export the paired volumes again after a restore of the catalog:", "pmsapp standby confirm"}}
+}
+
 func (cmd standbyConfirmCmd) Run(e *env) error {
 	if err := e.confirmIrreversible(cmd.Yes, "if the other site serves the same volumes, guests will write at both, "+
 		"and one site's writes will be lost", "Is this site the only primary?", nil); err != nil {
@@ -230,6 +238,12 @@ type standbyDeleteCmd struct {
 	Yes   bool   `help:"Do not ask."`
 }
 
+func (standbyDeleteCmd) examples() []example {
+	return []example{
+		{"Delete a recovery point that no rule deletes:", "pmsapp standby delete before-failback-2026-12-21T08:00:00Z"},
+	}
+}
+
 func (cmd standbyDeleteCmd) Run(e *env) error {
 	if err := e.confirmIrreversible(cmd.Yes, "deleting a recovery point destroys the data that only it has",
 		"Delete "+cmd.Point+"?", nil); err != nil {
@@ -245,6 +259,10 @@ func (cmd standbyDeleteCmd) Run(e *env) error {
 
 type standbyRemoveCmd struct {
 	Yes bool `help:"Do not ask."`
+}
+
+func (standbyRemoveCmd) examples() []example {
+	return []example{{"End the pair:", "pmsapp standby remove"}}
 }
 
 func (cmd standbyRemoveCmd) Run(e *env) error {

@@ -15,6 +15,10 @@ type standbyDemoteCmd struct {
 	Yes    bool `help:"Do not ask."`
 }
 
+func (standbyDemoteCmd) examples() []example {
+	return []example{{"Begin a planned move at the primary, after its guests are shut down:", "pmsapp standby demote"}}
+}
+
 func (cmd standbyDemoteCmd) Run(e *env) error {
 	return e.callStandby(func(c *api.Client) error {
 		err := e.confirmDisruptive(cmd.Yes || cmd.Cancel, "Demote this site?", func() (string, error) {

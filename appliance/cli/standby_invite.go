@@ -17,6 +17,10 @@ type standbyInviteCmd struct {
 	askAtStartFlag
 }
 
+func (standbyInviteCmd) examples() []example {
+	return []example{{"Invite another site to become the standby of this one:", "pmsapp standby invite --every 15m"}}
+}
+
 func (cmd standbyInviteCmd) Run(e *env) error {
 	n := api.NewInvitation{Volumes: cmd.Volumes, Addresses: cmd.Address, Replace: cmd.Replace,
 		AskAtStart: cmd.AskAtStart}

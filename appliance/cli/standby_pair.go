@@ -49,6 +49,13 @@ type standbyPairCmd struct {
 	Yes    bool `help:"Do not ask. Volumes that the primary has, too, are overwritten."`
 }
 
+func (standbyPairCmd) examples() []example {
+	return []example{
+		{"Make this site the standby, and pull at most 2 MiB a second; paste the invitation:",
+			"pmsapp standby pair --limit 2M"},
+	}
+}
+
 func (cmd standbyPairCmd) Run(e *env) error {
 	lines, err := secretLines(e, "the invitation", "", 1)
 	if err != nil {

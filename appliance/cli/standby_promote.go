@@ -27,6 +27,15 @@ type standbyPromoteCmd struct {
 	Yes                bool     `help:"Do not ask."`
 }
 
+func (standbyPromoteCmd) examples() []example {
+	return []example{
+		{"Complete the planned move at the standby:", "pmsapp standby promote"},
+		{"Go on at the standby after the primary site was lost:", "pmsapp standby promote --force"},
+		{"Take a promoted site to an earlier recovery point:",
+			"pmsapp standby promote --force --rollback --point point-2026-12-20T08:00:00Z"},
+	}
+}
+
 func (cmd standbyPromoteCmd) Run(e *env) error {
 	p := api.PromoteSite{Force: cmd.Force, Point: cmd.Point, DropNewer: cmd.DropNewer, NoExports: cmd.NoExports,
 		Rollback:    cmd.Rollback,

@@ -17,6 +17,13 @@ type standbySetCmd struct {
 	Yes    bool `help:"Do not ask."`
 }
 
+func (standbySetCmd) examples() []example {
+	return []example{
+		{"Keep the points of more days:", "pmsapp standby set --keep-daily 30"},
+		{"Keep fewer points, and free their space at once:", "pmsapp standby set --keep-weekly 2 --prune"},
+	}
+}
+
 func (cmd standbySetCmd) Run(e *env) error {
 	return e.callStandby(func(c *api.Client) error {
 		change, err := cmd.settings(e, c)

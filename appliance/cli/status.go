@@ -15,6 +15,13 @@ type statusCmd struct {
 	alertFlags
 }
 
+func (statusCmd) examples() []example {
+	return []example{
+		{"See nodes, volumes and warnings:", "pmsapp status"},
+		{"Test the cluster's health in a script:", "pmsapp status --check"},
+	}
+}
+
 func (cmd statusCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		s, err := c.Status(e.ctx, cmd.Local)

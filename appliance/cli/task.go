@@ -19,6 +19,10 @@ type taskCmds struct {
 
 type taskListCmd struct{}
 
+func (taskListCmd) examples() []example {
+	return []example{{"See all long-running tasks: resyncs, backups, replacements:", "pmsapp task list"}}
+}
+
 func (taskListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		all, missing, err := listTasks(e, c)

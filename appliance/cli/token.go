@@ -19,6 +19,10 @@ type tokenCmds struct {
 
 type tokenListCmd struct{}
 
+func (tokenListCmd) examples() []example {
+	return []example{{"List the tokens:", "pmsapp token list"}}
+}
+
 func (tokenListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		all, err := c.Tokens(e.ctx)
@@ -53,6 +57,10 @@ type tokenAddCmd struct {
 	Host  []string `help:"For a plugin: a host to which it may map volumes; repeat it for several." placeholder:"HOST"`
 }
 
+func (tokenAddCmd) examples() []example {
+	return []example{{"Let a program in:", "pmsapp token add prometheus --role read-only --out FILE"}}
+}
+
 func (cmd tokenAddCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		t, err := c.AddToken(e.ctx, api.NewAccess{Name: cmd.Name, Role: cmd.Role, Prefix: cmd.Prefix,
@@ -73,6 +81,10 @@ func (cmd tokenAddCmd) Run(e *env) error {
 
 type tokenRemoveCmd struct {
 	Name string `arg:"" help:"The token's name."`
+}
+
+func (tokenRemoveCmd) examples() []example {
+	return []example{{"Revoke a token:", "pmsapp token remove prometheus"}}
 }
 
 func (cmd tokenRemoveCmd) Run(e *env) error {

@@ -23,6 +23,13 @@ type tokenSetCmd struct {
 	RemoveHost []string `help:"Take this host from its list; repeat it for several." placeholder:"HOST"`
 }
 
+func (tokenSetCmd) examples() []example {
+	return []example{
+		{"Limit the volumes of a plugin:", "pmsapp token set proxmox --quota 2T"},
+		{"Renew a token for a year:", "pmsapp token set proxmox --days 365"},
+	}
+}
+
 func (cmd tokenSetCmd) Run(e *env) error {
 	change := api.SetAccess{Quota: (*int64)(cmd.Quota)}
 	if cmd.NoQuota {

@@ -16,6 +16,10 @@ type traceCmd struct {
 	For    time.Duration `help:"How long to follow requests, in whole seconds from 1s to 1m." default:"5s"`
 }
 
+func (traceCmd) examples() []example {
+	return []example{{"Break down the latency of a slow volume:", "pmsapp trace vm1"}}
+}
+
 func (cmd traceCmd) Run(e *env) error {
 	if cmd.For < time.Second || cmd.For > time.Minute || cmd.For%time.Second != 0 {
 		return usageError{error: fmt.Errorf("--for has to be whole seconds from 1s to 1m, not %v", cmd.For)}

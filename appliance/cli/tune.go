@@ -23,6 +23,10 @@ type tuneCmd struct {
 
 type tuneShowCmd struct{}
 
+func (tuneShowCmd) examples() []example {
+	return []example{{"See the timeouts:", "pmsapp tune show"}}
+}
+
 func (tuneShowCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		t, err := c.Tunables(e.ctx)
@@ -42,6 +46,10 @@ type tuneSetCmd struct {
 	tunedHost
 	IfWas    []string `help:"Only if it is this now: a value, or NAME=VALUE where several are set." placeholder:"VALUE"`
 	Timeouts []string `arg:"" name:"name=value" help:"As in hosts.noop_interval=10s."`
+}
+
+func (tuneSetCmd) examples() []example {
+	return []example{{"Change a timeout:", "pmsapp tune set hosts.noop_interval=10s"}}
 }
 
 func (cmd tuneSetCmd) Run(e *env) error {
@@ -88,6 +96,10 @@ type tuneResetCmd struct {
 	Names []string `arg:"" optional:"" name:"name" help:"As in hosts.noop_interval."`
 }
 
+func (tuneResetCmd) examples() []example {
+	return []example{{"Let the timeouts in the configuration files count again:", "pmsapp tune reset --all"}}
+}
+
 func (cmd tuneResetCmd) Run(e *env) error {
 	if cmd.All == (len(cmd.Names) > 0) {
 		return fmt.Errorf("name timeouts, as in pmsapp tune reset hosts.noop_interval, or give --all")
@@ -101,6 +113,10 @@ func (cmd tuneResetCmd) Run(e *env) error {
 type tuneProfileCmd struct {
 	tunedHost
 	Name string `arg:"" optional:"" help:"esxi, proxmox, xcp-ng, hyper-v, linux-multipath or lan."`
+}
+
+func (tuneProfileCmd) examples() []example {
+	return []example{{"Fit the timeouts to your hosts:", "pmsapp tune profile proxmox"}}
 }
 
 func (cmd tuneProfileCmd) Run(e *env) error {

@@ -13,6 +13,10 @@ type tuneForecastCmd struct {
 	Profile string `help:"For hosts of this kind; by default the kind that was set last, or esxi." placeholder:"NAME"`
 }
 
+func (tuneForecastCmd) examples() []example {
+	return []example{{"See the longest I/O pause of a failover:", "pmsapp tune forecast"}}
+}
+
 func (cmd tuneForecastCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		f, err := c.Forecast(e.ctx, cmd.Profile)

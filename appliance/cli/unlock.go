@@ -21,6 +21,10 @@ type unlockCmd struct {
 	Service bool   `help:"Be the service pmsapp-unlock, whose socket is standard input." hidden:""`
 }
 
+func (unlockCmd) examples() []example {
+	return []example{{"Unlock a node that has started without the others:", "pmsapp unlock"}}
+}
+
 // Help implements kong.HelpProvider.
 func (unlockCmd) Help() string {
 	return "Nodes with encrypted disks unlock each other. Run this as root on the machine of a node that starts " +

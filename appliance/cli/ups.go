@@ -18,6 +18,10 @@ type upsCmds struct {
 
 type upsListCmd struct{}
 
+func (upsListCmd) examples() []example {
+	return []example{{"See which UPS each node follows:", "pmsapp ups list"}}
+}
+
 func (upsListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error { return e.showUPS(c.UPS(e.ctx)) })
 }
@@ -29,6 +33,13 @@ type upsSetCmd struct {
 	PasswordFile string         `help:"Read the password from this file." type:"existingfile" placeholder:"FILE"`
 	Feeds        string         `help:"What shuts down when the battery is low: cluster or node; by default as before, or cluster." placeholder:"WHAT"`
 	Wait         *time.Duration `help:"How long hosts may take to shut down after that; by default as before, or 1m." placeholder:"DURATION"`
+}
+
+func (upsSetCmd) examples() []example {
+	return []example{
+		{"Let all nodes follow a UPS:", "pmsapp ups set ups@10.0.0.5 --user pmsapp"},
+		{"Give the witness in another room its own UPS:", "pmsapp ups set small@10.0.0.6 --node witness --feeds node"},
+	}
 }
 
 func (cmd upsSetCmd) Run(e *env) error {
@@ -57,7 +68,15 @@ type upsRemovalFlags struct {
 
 type upsRemoveCmd struct{ upsRemovalFlags }
 
+func (upsRemoveCmd) examples() []example {
+	return []example{{"Let a node follow no UPS:", "pmsapp ups remove --node witness"}}
+}
+
 type upsResetCmd struct{ upsRemovalFlags }
+
+func (upsResetCmd) examples() []example {
+	return []example{{"Follow [ups] in pmsapp.toml again:", "pmsapp ups reset"}}
+}
 
 func (cmd upsRemoveCmd) Run(e *env) error { return cmd.remove(e, api.RemoveUPSQuery{Node: cmd.Node}) }
 

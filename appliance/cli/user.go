@@ -20,6 +20,10 @@ type userCmds struct {
 
 type userListCmd struct{}
 
+func (userListCmd) examples() []example {
+	return []example{{"List the users:", "pmsapp user list"}}
+}
+
 func (userListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		all, err := c.Users(e.ctx)
@@ -56,6 +60,10 @@ type userAddCmd struct {
 	PasswordFile string `help:"The file whose first line is the password, 12 characters at least; by default it is read from standard input, or asked for." type:"existingfile" placeholder:"FILE"`
 }
 
+func (userAddCmd) examples() []example {
+	return []example{{"Let a person log in to the web interface:", "pmsapp user add anna --role operator"}}
+}
+
 func (cmd userAddCmd) Run(e *env) error {
 	password, err := freshSecrets(e, "the new password", cmd.PasswordFile, 1)
 	if err != nil {
@@ -76,6 +84,13 @@ type userPasswordCmd struct {
 	Own          bool   `help:"Change one's own: the former password comes first, and no admin's token is needed."`
 	PasswordFile string `help:"The file whose first line is the new password (with --own the second; the first is the former one); by default it is read from standard input." type:"existingfile" placeholder:"FILE"`
 	codeFlag
+}
+
+func (userPasswordCmd) examples() []example {
+	return []example{
+		{"Give a person a new password:", "pmsapp user password anna"},
+		{"Change your own password:", "pmsapp user password anna --own"},
+	}
 }
 
 func (cmd userPasswordCmd) Run(e *env) error {

@@ -15,6 +15,10 @@ type userRemoveCmd struct {
 	Yes    bool   `help:"Do not ask whether the last admin is to go."`
 }
 
+func (userRemoveCmd) examples() []example {
+	return []example{{"Remove a user:", "pmsapp user remove anna"}}
+}
+
 func (cmd userRemoveCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		if err := cmd.askAboutLast(e, c); err != nil {

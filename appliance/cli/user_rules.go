@@ -12,6 +12,10 @@ type userRulesCmd struct {
 	LockDays      *int   `help:"For how many days operators and plugins may lock a snapshot." placeholder:"DAYS"`
 }
 
+func (userRulesCmd) examples() []example {
+	return []example{{"Choose who may purge volumes:", "pmsapp user rules --permanent-delete admins"}}
+}
+
 func (cmd userRulesCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		var rules api.Rules

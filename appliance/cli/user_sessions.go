@@ -12,6 +12,10 @@ type userSessionsCmd struct {
 	End  bool   `help:"End all of them: the user has to log in again everywhere."`
 }
 
+func (userSessionsCmd) examples() []example {
+	return []example{{"See where somebody is logged in:", "pmsapp user sessions anna"}}
+}
+
 func (cmd userSessionsCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		if cmd.End {

@@ -21,6 +21,10 @@ type virtualAddressCmds struct {
 
 type virtualAddressShowCmd struct{}
 
+func (virtualAddressShowCmd) examples() []example {
+	return []example{{"See which hosts still use the former address:", "pmsapp virtual-address show"}}
+}
+
 func (virtualAddressShowCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error { return e.showVirtualAddress(c.VirtualAddress(e.ctx)) })
 }
@@ -28,6 +32,10 @@ func (virtualAddressShowCmd) Run(e *env) error {
 type virtualAddressSetCmd struct {
 	Address   string            `arg:"" help:"A free IPv4 address in the hosts' network."`
 	Interface map[string]string `help:"The interface of a node; by default the one in the address's network. May be repeated." placeholder:"NODE=NAME"`
+}
+
+func (virtualAddressSetCmd) examples() []example {
+	return []example{{"Begin to change the virtual address:", "pmsapp virtual-address set 192.168.1.20"}}
 }
 
 func (cmd virtualAddressSetCmd) Run(e *env) error {
@@ -44,9 +52,21 @@ type dropAddressFlags struct {
 
 type virtualAddressFinishCmd struct{ dropAddressFlags }
 
+func (virtualAddressFinishCmd) examples() []example {
+	return []example{{"Drop the former address:", "pmsapp virtual-address finish"}}
+}
+
 type virtualAddressCancelCmd struct{ dropAddressFlags }
 
+func (virtualAddressCancelCmd) examples() []example {
+	return []example{{"Take back a mistyped address:", "pmsapp virtual-address cancel"}}
+}
+
 type virtualAddressResetCmd struct{ dropAddressFlags }
+
+func (virtualAddressResetCmd) examples() []example {
+	return []example{{"Follow [virtual] in pmsapp.toml again:", "pmsapp virtual-address reset"}}
+}
 
 func (cmd virtualAddressFinishCmd) Run(e *env) error {
 	return cmd.drop(e, (*api.Client).FinishVirtualAddress, func(v api.VirtualAddress) string {

@@ -37,6 +37,13 @@ type volumeListCmd struct {
 	Prefix string `help:"Only volumes whose names have this prefix." placeholder:"NAME"`
 }
 
+func (volumeListCmd) examples() []example {
+	return []example{
+		{"List the volumes, and how much space each one uses:", "pmsapp volume list"},
+		{"See what can be restored, and for how long:", "pmsapp volume list --trash"},
+	}
+}
+
 func (cmd volumeListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		if cmd.Trash {
@@ -127,6 +134,10 @@ func describeReplicas(v api.Volume) (s string) {
 
 type volumeShowCmd struct {
 	Volume string `arg:"" help:"The volume's name."`
+}
+
+func (volumeShowCmd) examples() []example {
+	return []example{{"See where the replicas of a volume are, and how far a resync is:", "pmsapp volume show vm1"}}
 }
 
 func (cmd volumeShowCmd) Run(e *env) error {

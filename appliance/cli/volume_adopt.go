@@ -19,6 +19,10 @@ type volumeAdoptCmd struct {
 	durabilityFlag
 }
 
+func (volumeAdoptCmd) examples() []example {
+	return []example{{"Import a volume that is newer than the backup:", "pmsapp volume adopt ID --name vm1"}}
+}
+
 // Validate points to the command that imports disk images. It runs before the check for missing flags.
 func (cmd volumeAdoptCmd) Validate() error {
 	if _, err := ids.Parse(cmd.ID); err == nil || !exists(cmd.ID) && diskprobe.FormatByName(cmd.ID) == "" {

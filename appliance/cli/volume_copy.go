@@ -8,6 +8,10 @@ type volumeCopyCmd struct {
 	cloneFlags
 }
 
+func (volumeCopyCmd) examples() []example {
+	return []example{{"Copy a volume as it is now:", "pmsapp volume copy vm1 vm2"}}
+}
+
 func (cmd volumeCopyCmd) Run(e *env) error {
 	n, err := cmd.request(cmd.Volume, cmd.Name)
 	if err != nil {

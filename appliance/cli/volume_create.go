@@ -29,6 +29,16 @@ type volumeCreateCmd struct {
 	Address   []string `sep:"none" help:"Export it at once, to hosts at this address, network or @GROUP only; repeat it for several." placeholder:"ADDRESS"`
 }
 
+func (volumeCreateCmd) examples() []example {
+	return []example{
+		{"Create a volume:", "pmsapp volume create vm1 --size 100G"},
+		{"Create a volume and give it to a host:", "pmsapp volume create vm1 --size 100G --host pve1"},
+		{"Create a volume from a disk image:", "pmsapp volume create vm1 --from vm1.vmdk"},
+		{"See what a disk image is, without importing it:", "pmsapp volume create vm1 --from vm1.vmdk --dry-run"},
+		{"Create a volume on hard disks:", "pmsapp volume create films --size 2T --class hdd"},
+	}
+}
+
 // Validate checks the flags that depend on --from.
 func (cmd volumeCreateCmd) Validate() error {
 	switch {

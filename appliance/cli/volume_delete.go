@@ -19,6 +19,10 @@ type volumeDeleteCmd struct {
 	Unexport bool `help:"End its exports, and the sessions of the hosts that use it, before that."`
 }
 
+func (volumeDeleteCmd) examples() []example {
+	return []example{{"Delete a volume:", "pmsapp volume delete vm1"}}
+}
+
 func (cmd volumeDeleteCmd) Run(e *env) error {
 	if cmd.Purge && !cmd.Yes && e.promptTerminal() == nil {
 		return errPurge(cmd.Volume)

@@ -27,6 +27,10 @@ type volumeDownloadCmd struct {
 	Snapshot string `help:"Download this snapshot, and not what the volume is now." placeholder:"NAME"`
 }
 
+func (volumeDownloadCmd) examples() []example {
+	return []example{{"Write a volume into a disk image:", "pmsapp volume download vm1 vm1.qcow2"}}
+}
+
 // downloaded is what `volume download` prints with --json.
 type downloaded struct {
 	File    string           `json:"file"`

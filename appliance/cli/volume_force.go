@@ -20,6 +20,14 @@ type volumeForceCmd struct {
 	KeepContent bool `help:"Give up the rollback or restore that a forced quorum has interrupted."`
 }
 
+func (volumeForceCmd) examples() []example {
+	return []example{
+		{"See the replicas of a volume that waits:", "pmsapp volume force vm1"},
+		{"Serve a volume from one replica, and lose the writes that it lacks:",
+			"pmsapp volume force vm1 --replica node2"},
+	}
+}
+
 func (cmd volumeForceCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		would, err := c.ForceVolume(e.ctx, cmd.Volume, api.Force{Replica: cmd.Replica, Pool: cmd.Pool,

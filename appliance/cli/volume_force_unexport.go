@@ -13,6 +13,12 @@ type volumeWithdrawCmd struct {
 	Yes    bool   `help:"Do not ask for the volume's name."`
 }
 
+func (volumeWithdrawCmd) examples() []example {
+	return []example{
+		{"Force the end of the exports of a volume that is unavailable:", "pmsapp volume force-unexport vm1"},
+	}
+}
+
 func (cmd volumeWithdrawCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		would, err := c.WithdrawVolume(e.ctx, cmd.Volume, api.Withdraw{})

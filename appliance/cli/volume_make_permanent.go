@@ -12,6 +12,10 @@ type volumeKeepCmd struct {
 	Volume string `arg:"" help:"The name of a scratch volume."`
 }
 
+func (volumeKeepCmd) examples() []example {
+	return []example{{"Let a scratch volume go to the trash when it is deleted:", "pmsapp volume make-permanent vm1"}}
+}
+
 func (cmd volumeKeepCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		v, err := c.KeepVolume(e.ctx, cmd.Volume)

@@ -17,6 +17,10 @@ type volumePurgeCmd struct {
 	Flatten bool `help:"For a volume whose disks are lost, and whose data clones share: they copy what is left of it."`
 }
 
+func (volumePurgeCmd) examples() []example {
+	return []example{{"Free the space of a deleted volume now:", "pmsapp volume purge vm1 --yes"}}
+}
+
 func (cmd volumePurgeCmd) Run(e *env) error {
 	if !cmd.Yes && e.promptTerminal() == nil {
 		return errPurge(cmd.Volume)

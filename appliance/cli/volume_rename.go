@@ -15,6 +15,10 @@ type volumeRenameCmd struct {
 	Yes    bool   `help:"Do not ask about schedules and plugins that choose the volume by its name."`
 }
 
+func (volumeRenameCmd) examples() []example {
+	return []example{{"Rename a volume:", "pmsapp volume rename vm1 web1"}}
+}
+
 func (cmd volumeRenameCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		asked := false

@@ -23,6 +23,10 @@ type replicaAddCmd struct {
 	OverSubscribe bool `help:"Provision more than volumes.over_subscription allows."`
 }
 
+func (replicaAddCmd) examples() []example {
+	return []example{{"Give a volume one more replica:", "pmsapp volume replica add vm1"}}
+}
+
 func (cmd replicaAddCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		r := api.NewReplica{Node: cmd.Node, Pool: cmd.Pool, OverSubscribe: cmd.OverSubscribe}
@@ -45,6 +49,14 @@ type replicaMoveCmd struct {
 	Cancel bool   `help:"End a move to another pool of the node: the replica stays where it is."`
 
 	OverSubscribe bool `help:"Provision more than volumes.over_subscription allows."`
+}
+
+func (replicaMoveCmd) examples() []example {
+	return []example{
+		{"Move a replica to another node:", "pmsapp volume replica move vm1 --from node2 --to node3"},
+		{"Move a replica to another pool of its node:",
+			"pmsapp volume replica move vm1 --from node2 --pool /srv/pool2"},
+	}
 }
 
 func (cmd replicaMoveCmd) Run(e *env) error {
@@ -111,6 +123,14 @@ type replicaRemoveCmd struct {
 	Node    string `required:"" xor:"which" help:"The node whose replica is to go." placeholder:"NODE"`
 	Missing bool   `required:"" xor:"which" help:"Lower the number of replicas to what the volume has now, so that it is no longer degraded."`
 	Yes     bool   `help:"Do not ask, though the volume has one copy afterwards."`
+}
+
+func (replicaRemoveCmd) examples() []example {
+	return []example{
+		{"Remove a replica from a volume:", "pmsapp volume replica remove vm1 --node node2"},
+		{"Accept that a volume has fewer replicas, after some were lost:",
+			"pmsapp volume replica remove vm1 --missing"},
+	}
 }
 
 func (cmd replicaRemoveCmd) Run(e *env) error {

@@ -14,6 +14,10 @@ type replicaRaiseCmd struct {
 	OverSubscribe bool `help:"Provision more than volumes.over_subscription allows."`
 }
 
+func (replicaRaiseCmd) examples() []example {
+	return []example{{"Give all volumes two replicas:", "pmsapp volume replica raise"}}
+}
+
 // raised is what `volume replica raise` prints with --json.
 type raised struct {
 	Volumes []string `json:"volumes"` // those that have got a replica

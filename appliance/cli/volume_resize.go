@@ -15,6 +15,10 @@ type volumeResizeCmd struct {
 	OverSubscribe bool `help:"Provision more than volumes.over_subscription allows."`
 }
 
+func (volumeResizeCmd) examples() []example {
+	return []example{{"Make a volume larger:", "pmsapp volume resize vm1 +10G"}}
+}
+
 func (cmd volumeResizeCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		size, err := cmd.Size.from(e, c, cmd.Volume)

@@ -14,6 +14,10 @@ type volumeRestoreCmd struct {
 	OverSubscribe bool `help:"Provision more than volumes.over_subscription allows."`
 }
 
+func (volumeRestoreCmd) examples() []example {
+	return []example{{"Restore a deleted volume:", "pmsapp volume restore vm1"}}
+}
+
 func (cmd volumeRestoreCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		v, err := c.RestoreVolume(e.ctx, cmd.Volume, api.Restore{As: cmd.As, OverSubscribe: cmd.OverSubscribe})

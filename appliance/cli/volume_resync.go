@@ -7,6 +7,10 @@ type volumeResyncCmd struct {
 	Node   string `empty:"" help:"The node whose replica is meant; by default all that are not in sync." placeholder:"NAME"`
 }
 
+func (volumeResyncCmd) examples() []example {
+	return []example{{"Try a failed resync again now:", "pmsapp volume resync vm1"}}
+}
+
 func (cmd volumeResyncCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		if err := c.Resync(e.ctx, cmd.Volume, api.Resync{Node: cmd.Node}); err != nil {

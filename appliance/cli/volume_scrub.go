@@ -15,6 +15,10 @@ type volumeScrubCmd struct {
 	Rate   int64  `help:"MiB of the volume in a second; by default scrub.rate of the leader's configuration." placeholder:"MIB"`
 }
 
+func (volumeScrubCmd) examples() []example {
+	return []example{{"Scrub a volume now:", "pmsapp volume scrub vm1"}}
+}
+
 func (cmd volumeScrubCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		s, err := c.Scrub(e.ctx, cmd.Volume, api.NewScrub{Stop: cmd.Stop, Rate: cmd.Rate})

@@ -28,6 +28,17 @@ type volumeSetCmd struct {
 	Yes bool `help:"With --durability memory: do not ask about hosts that use the volume."`
 }
 
+func (volumeSetCmd) examples() []example {
+	return []example{
+		{"Describe a volume by a note and labels:", `pmsapp volume set vm1 --note "web shop" --label owner=anna`},
+		{"Move a volume to faster or slower disks:", "pmsapp volume set vm1 --class ssd"},
+		{"Choose when writes to a volume are acknowledged:", "pmsapp volume set vm1 --durability memory"},
+		{"Choose the node that serves a volume:", "pmsapp volume set vm1 --server node2"},
+		{"Declare that only one host at a time uses a volume:", "pmsapp volume set vm1 --use exclusive"},
+		{"Let a volume lie in any pool:", "pmsapp volume set films --class any"},
+	}
+}
+
 // settings converts the command's flags into the volume settings to change.
 func (cmd volumeSetCmd) settings() api.VolumeSettings {
 	s := api.VolumeSettings{Note: cmd.Note, Labels: cmd.Label, Use: cmd.Use, Class: cmd.Class, Server: cmd.Server,

@@ -18,6 +18,13 @@ type warningAcknowledgeCmd struct {
 	Volume string `help:"End only the warning of this volume or share." placeholder:"NAME"`
 }
 
+func (warningAcknowledgeCmd) examples() []example {
+	return []example{
+		{"End the warning about an unusual rewrite, after you have checked the guest:",
+			"pmsapp warning acknowledge unusual-rewrite --volume vm1"},
+	}
+}
+
 func (cmd warningAcknowledgeCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		out, err := c.AcknowledgeWarning(e.ctx, cmd.Kind, api.Acknowledgement{Volume: cmd.Volume})

@@ -27,7 +27,7 @@ func (n *node) loops() []base.Loop {
 		n.singlePath.Loops(),
 		[]base.Loop{n.clusterTime.Loop()},
 		n.adoptionLoops(),
-		n.subjectLoops())
+		n.registry.Loops())
 	if n.encryption.Encrypted {
 		all = append(all, n.pools.MappingLoop())
 	}

@@ -326,7 +326,7 @@ func (n *node) openAdmin(context.Context) (err error) {
 	n.backupProcesses().Sweep()
 	n.connectSubjects()
 
-	n.api = api.NewServer(api.ServerConfig{Node: n.admin, Accounts: n.accounts, Bindings: n.bindings(),
+	n.api = api.NewServer(api.ServerConfig{Node: n.admin, Accounts: n.accounts, Bindings: n.registry.Bindings(),
 		AdminToken: n.adminDigest, Log: n.log})
 	n.api.ConfirmRefusals(n.cluster.VerifyLeader)
 	n.api.AuditTo(n.auditLog)

@@ -21,9 +21,9 @@ import (
 func (n *node) connectMonitor() {
 	n.monitor = monitor.New(monitor.Config{Name: n.cfg.Name, File: n.cfg, Started: time.Now(), Node: monitorNode{n},
 		Cluster: n.cluster, Requests: n.requests, Counts: &n.io, Recent: n.recentLog, Log: n.log,
-		Now: n.clusterTime.Date, Steady: n.clusterTime.Now})
+		Now: n.clusterTime.Date, Steady: n.clusterTime.Now, Witness: n.id.witness})
 
-	n.tasks = monitor.TaskList{State: n.cluster.State, Volumes: n.volumeTasks, Sources: n.taskSources()}
+	n.tasks = monitor.TaskList{State: n.cluster.State, Volumes: n.volumeTasks, Subjects: n.registry.Tasks}
 }
 
 func (n *node) connectorCalls() connectors.Calls {

@@ -1,7 +1,6 @@
 package appliance
 
 import (
-	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/access/accounts"
@@ -13,14 +12,12 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/admin/lunverify"
 	"github.com/pmsapp/pmsapp/appliance/admin/shareadmin"
 	"github.com/pmsapp/pmsapp/appliance/admin/uploads"
-	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup"
 	"github.com/pmsapp/pmsapp/appliance/backup/catalogbackup"
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
-	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/base/settings"
-	"github.com/pmsapp/pmsapp/appliance/base/task"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/hosts/homeaddress"
 	"github.com/pmsapp/pmsapp/appliance/hosts/leaderaffinity"
 	"github.com/pmsapp/pmsapp/appliance/hosts/virtualaddress"
@@ -47,6 +44,8 @@ import (
 
 // subjects has the parts that answer admins. Those that serve hosts are opened earlier, and are fields of node.
 type subjects struct {
+	registry subject.Registry
+
 	admin    *admin.Backend
 	finder   lookup.Finder
 	requests requests.Proposer
@@ -108,6 +107,8 @@ func (n *node) connectSubjects() {
 	n.connectVolumes()
 
 	n.admin.Parts = n.adminParts()
+
+	n.registerSubjects()
 }
 
 func (n *node) connectAccess() {
@@ -156,8 +157,9 @@ func (n *node) adminParts() admin.Parts {
 	}
 }
 
-// bindings returns the handlers of all REST calls of a node. Parts that only answer such calls are made here.
-func (n *node) bindings() []api.Binding {
+// registerSubjects collects the REST calls, loops and tasks of all subjects. Their order here is the order of their
+// tasks. Parts that only answer REST calls are made here.
+func (n *node) registerSubjects() {
 	certificate := webcert.Uploads{Name: n.cfg.Name, Configured: n.cfg.API, Requests: n.requests}
 	virtual := &virtualaddress.Calls{Manager: n.virtual, Requests: n.requests}
 	homes := homeaddress.Calls{Manager: n.homes, Requests: n.requests, LUNs: n.luns}
@@ -165,80 +167,43 @@ func (n *node) bindings() []api.Binding {
 	cables := listening.New(listening.Config{Cluster: n.cluster, Requests: n.requests, OwnReport: n.listeningReport,
 		Controller: n.controller})
 
-	return slices.Concat(
-		n.admin.Bindings(),
-		n.settings.Bindings(),
-		n.accounts.Bindings(),
-		n.auditLog.Bindings(),
-		certificate.Bindings(),
-		n.backup.Bindings(),
-		n.catalogCopies().Bindings(),
-		n.luns.Bindings(),
-		n.lunVerifier.Bindings(),
-		n.shareAdmin.Bindings(),
-		n.leaderMover.Bindings(),
-		virtual.Bindings(),
-		homes.Bindings(),
-		n.monitor.Bindings(),
-		n.tasks.Bindings(),
-		n.connectorCalls().Bindings(),
-		cables.Bindings(),
-		n.replicaTLS.Bindings(),
-		n.nodes.Bindings(),
-		n.maintenance.Bindings(),
-		n.updates.Bindings(),
-		ups.Bindings(),
-		n.schedules.Bindings(),
-		n.standby.Bindings(),
-		n.storage.Bindings(),
-		n.diskEncryption.Bindings(),
-		n.volumes.Bindings(),
-		n.recoveryCalls().Bindings(),
-		n.fileRestore.Bindings(),
-		n.uploads.Bindings(),
+	n.registry.Add(
+		n.admin,
+		n.settings,
+		n.accounts,
+		n.auditLog,
+		certificate,
+		n.backup,
+		n.jobs,
+		n.catalogCopies(),
+		n.luns,
+		n.lunVerifier,
+		n.shareAdmin,
+		n.leaderMover,
+		virtual,
+		homes,
+		n.monitor,
+		n.tasks,
+		n.connectorCalls(),
+		n.maintenance,
+		n.nodes,
+		n.updateAgent,
+		n.updates,
+		ups,
+		cables,
+		n.replicaTLS,
+		n.schedules,
+		n.diskEncryption,
+		n.storage,
+		n.standby,
+		n.volumes,
+		n.corruption,
+		n.recoveryCalls(),
+		n.fileRestore,
+		n.uploads,
 	)
-}
 
-// subjectLoops returns the background loops of the subjects.
-func (n *node) subjectLoops() []base.Loop {
-	leads := base.Leading(n.cluster)
-
-	all := slices.Concat(
-		n.admin.Loops(),
-		[]base.Loop{n.accounts.UsesLoop(leads)},
-		n.auditLog.Loops(),
-		[]base.Loop{n.backup.OtherDisksLoop(leads)},
-		n.jobs.Loops(),
-		[]base.Loop{n.luns.LockoutLoop()},
-		n.leaderMover.Loops(),
-		n.monitor.Loops(),
-		n.replicaTLS.Loops(),
-		n.maintenance.Loops(),
-		[]base.Loop{n.updateAgent.Loop(), n.updates.Loop()},
-		n.schedules.Loops(),
-		n.standby.Loops(),
-		n.storage.Loops(),
-		n.diskEncryption.Loops(),
-		n.volumes.Loops(),
-		n.corruption.Loops(),
-	)
 	if n.catalogBackups != nil {
-		all = append(all, n.catalogBackups.Loops()...)
-	}
-
-	return all
-}
-
-// taskSources lists the subjects that have long-running tasks, apart from those of volumes.
-func (n *node) taskSources() []task.Source {
-	return []task.Source{
-		n.backup.BackupTasks,
-		maintenance.Tasks,
-		nodes.Tasks,
-		n.updates.Tasks,
-		replicatls.Tasks,
-		n.diskEncryption.Tasks,
-		n.storage.DrainTasks,
-		n.standby.Tasks,
+		n.registry.Add(n.catalogBackups)
 	}
 }

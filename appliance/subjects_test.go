@@ -32,7 +32,7 @@ func TestEveryCallHasAHandler(t *testing.T) {
 	n.connectSubjects()
 	defer n.fileRestore.Close()
 
-	server := api.NewServer(api.ServerConfig{Node: idleNode{}, Bindings: n.bindings(), Log: log,
+	server := api.NewServer(api.ServerConfig{Node: idleNode{}, Bindings: n.registry.Bindings(), Log: log,
 		AdminToken: func() [sha256.Size]byte { return sha256.Sum256([]byte("admin")) }})
 	server.Metrics(http.NotFoundHandler())
 
@@ -55,7 +55,7 @@ func TestEveryCallHasAHandler(t *testing.T) {
 		words := strings.Fields(line)
 		method, path := words[0], words[1]
 		if words[3] == "role" && served.Paths[path][strings.ToLower(method)] == nil {
-			t.Errorf("%s %s has no handler, want its endpoint in the Bindings of a subject", method, path)
+			t.Errorf("%s %s has no handler, want its endpoint registered by a subject", method, path)
 		}
 	}
 }

@@ -127,9 +127,6 @@ type Backend struct {
 	virtualHeldAt atomic.Pointer[time.Time]
 }
 
-// Loops returns the background loops of this package.
-func (b *Backend) Loops() []base.Loop { return []base.Loop{b.virtualLoop()} }
-
 // Volume tells the audit log the name and the kind of a volume.
 func (b *Backend) Volume(ctx context.Context, name string) (api.Volume, error) {
 	return b.Volumes.Volume(ctx, name)

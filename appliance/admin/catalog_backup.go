@@ -6,11 +6,16 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup/catalogfile"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/base/views"
 )
 
 // backupWait is how long a follower waits for its copy of the catalog to catch up with the leader's.
 const backupWait = 20 * time.Second
+
+func (b *Backend) registerCatalogBackup(r *subject.Registry) {
+	r.AddCalls(api.GetCatalogEndpoint.Bind(b.BackupCatalog))
+}
 
 // BackupCatalog returns the encoded catalog for a backup. Any node can make the backup, as soon as it has applied
 // everything that was committed before the call.

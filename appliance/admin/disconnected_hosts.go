@@ -7,9 +7,20 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 )
 
 // This file has the handlers of the calls that take access away. Their answers name the hosts that were connected.
+
+func (b *Backend) registerDisconnectedHosts(r *subject.Registry) {
+	r.AddCalls(
+		api.UnmapLUNEndpoint.Bind(b.handleUnmap),
+		api.ExportLUNEndpoint.Bind(b.handleExport),
+		api.UnexportLUNEndpoint.Bind(b.handleUnexport),
+		api.ShutdownClusterEndpoint.Bind(b.handleShutdown),
+		api.DeleteVolumeEndpoint.Bind(b.handleDeleteVolume),
+	)
+}
 
 // handleExport exports a volume. If the call changes an existing export, the answer names the connected hosts that have
 // lost access.

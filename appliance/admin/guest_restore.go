@@ -4,10 +4,22 @@ import (
 	"context"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/standby"
 )
 
 // This file lets hypervisors restore guests from a recovery point of the standby as they do from a repository.
+
+func (b *Backend) registerGuestRestore(r *subject.Registry) {
+	r.AddCalls(
+		api.GetGuestRunEndpoint.Bind(b.GuestRun),
+		api.RestoreGuestDiskEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.None, api.RestoreGuestDisk]) error {
+				return b.RestoreGuestDisk(ctx, in.Request, in.Body)
+			}),
+		api.GetGuestPartEndpoint.Bind(b.GuestPart),
+	)
+}
 
 // GuestRun lists the guests in a run of a repository, or in a recovery point.
 func (b *Backend) GuestRun(ctx context.Context, q api.GuestRunQuery) (api.GuestRun, error) {

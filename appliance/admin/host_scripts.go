@@ -6,9 +6,19 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/admin/hostscript"
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/nodes/tune"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
+
+func (b *Backend) registerHostScripts(r *subject.Registry) {
+	r.AddCalls(
+		api.GetHostScriptsEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.HostScriptQuery, api.None]) ([]api.HostScript, error) {
+				return b.HostScripts(ctx, in.Name, in.Query)
+			}),
+	)
+}
 
 // HostScripts returns a script for each kind of host, for an exported or mapped volume, or for a share.
 func (b *Backend) HostScripts(_ context.Context, volume string, q api.HostScriptQuery) ([]api.HostScript, error) {

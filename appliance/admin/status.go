@@ -5,12 +5,22 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/admin/luns"
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/appliance/monitor/notify"
 	"github.com/pmsapp/pmsapp/appliance/nodes/updates"
 	"github.com/pmsapp/pmsapp/appliance/storage/classes"
 	"github.com/pmsapp/pmsapp/appliance/volumes"
 )
+
+func (b *Backend) registerStatus(r *subject.Registry) {
+	r.AddCalls(
+		api.GetStatusEndpoint.Bind(
+			func(ctx context.Context, _ api.Input[api.StatusQuery, api.None]) (api.Status, error) {
+				return b.Status(ctx)
+			}),
+	)
+}
 
 // Status returns the status of the cluster as this node sees it. Some parts, such as the capacity of the classes, are
 // filled in only on the leader.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
 	"github.com/pmsapp/pmsapp/cluster"
@@ -17,6 +18,10 @@ import (
 
 // virtualMethod asks a node what it knows about the virtual address.
 const virtualMethod cluster.Method[struct{}, health.VirtualView] = "virtual"
+
+func (b *Backend) registerStatusVirtualAddress(r *subject.Registry) {
+	r.AddLoops(b.virtualLoop())
+}
 
 // virtualPortal returns the virtual address with its port, or "" if there is none.
 func (b *Backend) virtualPortal() string {

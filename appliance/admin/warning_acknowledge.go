@@ -5,11 +5,16 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
+
+func (b *Backend) registerWarningAcknowledge(r *subject.Registry) {
+	r.AddCalls(api.AcknowledgeWarningEndpoint.Bind(b.AcknowledgeWarning))
+}
 
 // AcknowledgeWarning ends the warnings of a kind. For an incident it records how much each volume's newest snapshot
 // holds now, so that the same writes do not raise the warning again.

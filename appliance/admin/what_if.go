@@ -8,11 +8,16 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/nodes"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
+
+func (b *Backend) registerWhatIf(r *subject.Registry) {
+	r.AddCalls(api.WhatIfEndpoint.Bind(b.WhatIf))
+}
 
 // WhatIf predicts the effect of an operation, such as removing a node or a replica, without performing it.
 func (b *Backend) WhatIf(ctx context.Context, w api.WhatIf) (api.Effect, error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -33,6 +34,17 @@ func (f Found) backupID() catalog.BackupID {
 
 // errIncompleteList is returned together with the backups that can still be listed.
 var errIncompleteList = errors.New("a part of the list of backups is corrupt, so some may be missing, also the newest")
+
+func (c *Calls) registerBackupFind(r *subject.Registry) {
+	r.AddCalls(
+		api.GetBackupsEndpoint.Bind(c.ListBackups),
+		api.GetBackupEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.BackupQuery, api.None]) (api.Backup, error) {
+				return c.Backup(ctx,
+					api.BackupName{Repository: in.Query.Repository, Volume: in.Name, Backup: in.Path("backup")})
+			}),
+	)
+}
 
 // listRepository returns the backups in a repository, the oldest first.
 func (c *Calls) listRepository(ctx context.Context, r catalog.Repository) ([]Found, error) {

@@ -5,9 +5,14 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
+
+func (c *Calls) registerBackupOfDeletedVolumes(r *subject.Registry) {
+	r.AddCalls(api.DeleteGoneBackupsEndpoint.Bind(c.DeleteGoneBackups))
+}
 
 // DeleteGoneBackups requests the deletion of the backups of volumes that no longer exist, and returns these backups.
 // With d.DryRun it only returns them.

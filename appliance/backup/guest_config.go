@@ -10,8 +10,22 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/base/site"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
+
+func (c *Calls) registerGuestConfig(r *subject.Registry) {
+	r.AddCalls(
+		api.GetGuestsEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.GuestsQuery, api.None]) ([]api.Guest, error) {
+				return c.Guests(ctx, in.Query.Prefix)
+			}),
+		api.SetGuestEndpoint.Bind(func(ctx context.Context, in api.Input[api.None, api.Guest]) error {
+			return c.SetGuest(ctx, in.Request, in.Body)
+		}),
+		api.ProveGuestEndpoint.Bind(c.ProveGuest),
+	)
+}
 
 // Guests returns the stored configurations of the guests that use the hypervisor's storage with this prefix.
 func (c *Calls) Guests(_ context.Context, prefix string) ([]api.Guest, error) {

@@ -10,11 +10,26 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
+
+func (c *Calls) registerJobCalls(r *subject.Registry) {
+	r.AddCalls(
+		api.GetBackupJobsEndpoint.Bind(c.BackupJobs),
+		api.GetBackupJobEndpoint.Bind(c.BackupJob),
+		api.CancelBackupJobEndpoint.Bind(c.CancelBackupJob),
+		api.VerifyBackupsEndpoint.Bind(c.VerifyBackups),
+		api.CreateBackupEndpoint.Bind(c.CreateBackup),
+		api.DeleteBackupEndpoint.Bind(func(ctx context.Context, in api.Input[api.BackupQuery, api.None]) error {
+			return c.DeleteBackup(ctx, in.Request,
+				api.BackupName{Repository: in.Query.Repository, Volume: in.Name, Backup: in.Path("backup")})
+		}),
+	)
+}
 
 // CreateBackup makes snapshots of the volumes in n, and returns the job that sends them to a repository.
 func (c *Calls) CreateBackup(ctx context.Context, request string, n api.NewBackup) (api.BackupJob, error) {

@@ -6,10 +6,15 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
+
+func (c *Calls) registerTasks(r *subject.Registry) {
+	r.AddTasks(c.BackupTasks)
+}
 
 // BackupTasks is the task.Source for all work with repositories.
 func (c *Calls) BackupTasks(st *catalog.State) []task.Task { return c.jobView(st).tasks() }

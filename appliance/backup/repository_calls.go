@@ -12,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/fault"
@@ -28,6 +29,26 @@ func defaultVerifyData(kind address.Kind) int {
 		return 5 // Providers charge for downloads.
 	}
 	return 100
+}
+
+func (c *Calls) registerRepositoryCalls(r *subject.Registry) {
+	r.AddCalls(
+		api.GetRepositoriesEndpoint.Bind(c.Repositories),
+		api.AddRepositoryEndpoint.Bind(c.AddRepository),
+		api.GetRepositoryEndpoint.Bind(c.Repository),
+		api.SetRepositoryEndpoint.Bind(c.SetRepository),
+		api.RemoveRepositoryEndpoint.Bind(c.RemoveRepository),
+		api.GetRecoverySheetEndpoint.Bind(c.RecoverySheet),
+		api.ConfirmSheetEndpoint.Bind(c.ConfirmSheet),
+		api.TakeOverRepositoryEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.None, api.None]) (api.Repository, error) {
+				return c.TakeOverRepository(ctx, in.Request, in.Name)
+			}),
+		api.GetSFTPServerEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.SFTPQuery, api.None]) (api.SFTPServer, error) {
+				return c.SFTPServer(ctx, in.Query.Address, in.Query.Node)
+			}),
+	)
 }
 
 // Repositories describes all repositories, sorted by name.

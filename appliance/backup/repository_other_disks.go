@@ -9,6 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
 	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/health/backupstatus"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -25,6 +26,10 @@ const (
 // otherDisks has the names of the repositories in whose place another disk is mounted; nil: this node has not looked.
 type otherDisks = atomic.Pointer[[]string]
 
+func (c *Calls) registerRepositoryOtherDisks(r *subject.Registry) {
+	r.AddLoops(c.otherDisksLoop())
+}
+
 // OnOtherDisks names the repositories in whose place another disk is mounted. Only the leader knows them.
 func (c *Calls) OnOtherDisks() []string {
 	if names := c.otherDisks.Load(); names != nil {
@@ -33,9 +38,9 @@ func (c *Calls) OnOtherDisks() []string {
 	return nil
 }
 
-// OtherDisksLoop returns the loop that keeps OnOtherDisks up to date. The parameter leads is its condition.
-func (c *Calls) OtherDisksLoop(leads func() bool) base.Loop {
-	return base.Loop{Name: "backup-disks", Every: otherDisksEvery, While: leads,
+// otherDisksLoop returns the loop that keeps OnOtherDisks up to date.
+func (c *Calls) otherDisksLoop() base.Loop {
+	return base.Loop{Name: "backup-disks", Every: otherDisksEvery, While: base.Leading(c.cfg.Cluster),
 		Step: func(ctx context.Context) error {
 			c.otherDisks.Store(new(findOtherDisks(c.state(), func(r catalog.Repository) bool {
 				return c.hasOtherDisk(ctx, r)

@@ -11,8 +11,17 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs/child"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
 	"github.com/pmsapp/pmsapp/appliance/base/site"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
+
+func (c *Calls) registerRestore(r *subject.Registry) {
+	r.AddCalls(
+		api.RestoreBackupEndpoint.Bind(c.RestoreBackup),
+		api.GetBackupRunsEndpoint.Bind(c.BackupRuns),
+		api.RestoreSiteEndpoint.Bind(c.RestoreSite),
+	)
+}
 
 // RestoreBackup starts to restore a volume from a backup. If the volume is being restored from this backup already,
 // that restore is retried. If its restore from another backup is stuck, the restore switches to this backup.

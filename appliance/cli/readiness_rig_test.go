@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"log/slog"
 	"net/http"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -16,6 +15,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/events"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/hosts/leaderaffinity"
@@ -162,10 +162,13 @@ func (z *frozen) server(token *string) http.Handler {
 			Controller: frozenController{z: z}, Requests: z.requests(), Log: quiet, Node: frozenNode{},
 			Status: frozenNode{z: z}, Hosts: frozenNode{}, Fail: func(string) error { return nil }})}
 	service := maintenance.New(maintenance.Config{Cluster: z, Requests: z.requests(), Status: frozenNode{z: z}})
-	own := []api.Binding{api.GetStatusEndpoint.Bind(b.status), api.WhatIfEndpoint.Bind(b.WhatIf)}
+
+	var registry subject.Registry
+	registry.AddCalls(api.GetStatusEndpoint.Bind(b.status), api.WhatIfEndpoint.Bind(b.WhatIf))
+	registry.Add(b.nodes, service)
 
 	return api.NewServer(api.ServerConfig{Node: b, Accounts: b, Log: quiet,
-		Bindings:   slices.Concat(own, b.nodes.Bindings(), service.Bindings()),
+		Bindings:   registry.Bindings(),
 		AdminToken: func() [sha256.Size]byte { return sha256.Sum256([]byte(*token)) }})
 }
 

@@ -7,9 +7,21 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/health/protection"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
+
+func (m *Manager) registerChecklist(r *subject.Registry) {
+	r.AddCalls(
+		api.DeclineProtectionEndpoint.Bind(func(ctx context.Context, request, item string) error {
+			return m.DeclineProtection(ctx, request, item, true)
+		}),
+		api.WantProtectionEndpoint.Bind(func(ctx context.Context, request, item string) error {
+			return m.DeclineProtection(ctx, request, item, false)
+		}),
+	)
+}
 
 // Protection returns the checklist of what protects the cluster's data, such as replicas, backups and notifications.
 // Only the leader knows whether messages reach the receivers.

@@ -8,8 +8,16 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
+
+func (m *Manager) registerClusterName(r *subject.Registry) {
+	r.AddCalls(
+		api.SetClusterNameEndpoint.Bind(m.SetClusterName),
+		api.RemoveClusterNameEndpoint.Bind(m.RemoveClusterName),
+	)
+}
 
 // SetClusterName validates the cluster's new name, and stores it in the catalog.
 func (m *Manager) SetClusterName(ctx context.Context, request string, n api.ClusterName) (api.ClusterName, error) {

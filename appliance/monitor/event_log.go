@@ -9,10 +9,15 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/events"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/monitor/notify"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 )
+
+func (m *Manager) registerEventLog(r *subject.Registry) {
+	r.AddCalls(api.GetEventsEndpoint.Bind(m.Events))
+}
 
 // Events returns the newest entries of the event log that follow the given log index, sorted from old to new.
 func (m *Manager) Events(_ context.Context, after uint64, limit int) ([]api.Event, error) {

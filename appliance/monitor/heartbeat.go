@@ -7,10 +7,21 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/appliance/monitor/notify"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
+
+func (m *Manager) registerHeartbeat(r *subject.Registry) {
+	r.AddCalls(
+		api.GetHeartbeatEndpoint.Bind(m.Heartbeat),
+		api.SetHeartbeatEndpoint.Bind(m.SetHeartbeat),
+		api.RemoveHeartbeatEndpoint.Bind(m.RemoveHeartbeat),
+	)
+
+	r.AddLoops(m.heartbeat.Loop())
+}
 
 // HeartbeatWarnings returns a warning if the calls of the heartbeat URL keep failing.
 func (m *Manager) HeartbeatWarnings() []warning.Warning { return m.heartbeat.Warnings() }

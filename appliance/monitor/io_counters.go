@@ -10,9 +10,14 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
+
+func (m *Manager) registerIOCounters(r *subject.Registry) {
+	r.AddCalls(api.GetIOEndpoint.Bind(m.IO))
+}
 
 // IO returns the read and write counters of each volume. Each node counts the I/O of the volumes that it serves. The
 // response sums the counters of all nodes, so that they do not reset when a volume moves to another node.

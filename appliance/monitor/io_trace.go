@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/monitor/tracing"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -27,6 +28,14 @@ type traceable interface {
 	StartTrace(t *iotrace.Trace, all bool) bool
 	StopTrace()
 	Ping()
+}
+
+func (m *Manager) registerIOTrace(r *subject.Registry) {
+	r.AddCalls(
+		api.GetTraceEndpoint.Bind(func(ctx context.Context, in api.Input[api.TraceQuery, api.None]) (api.Trace, error) {
+			return m.Trace(ctx, in.Name, in.Query.Seconds)
+		}),
+	)
 }
 
 // Trace traces the requests to a volume for some seconds, and reports where their time went. If another node serves the

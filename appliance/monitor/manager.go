@@ -3,11 +3,9 @@ package monitor
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/events"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/config"
@@ -47,6 +45,7 @@ type Node interface {
 type Config struct {
 	Name    string        // the name of this node
 	File    config.Config // its configuration
+	Witness bool
 	Started time.Time
 
 	Node     Node
@@ -72,19 +71,14 @@ type Manager struct {
 	counted   remoteCounters // the I/O counters of other nodes that serve volumes
 }
 
-// New returns the Manager of a node. The caller must also run the background loops that Manager.Loops returns.
+// New returns the Manager of a node. The caller must also run the background loops that Register adds.
 func New(c Config) *Manager {
 	m := &Manager{cfg: c}
 	m.history = history.New(history.Config{State: c.File.State, Cluster: c.Cluster, Read: c.Node.Readings,
 		Show: func(st *catalog.State, e catalog.Event) api.Event { return eventForAPI(st, e, c.Node.Names()) },
-		Now:  c.Now, Log: c.Log})
+		Now:  c.Now, Witness: c.Witness, Log: c.Log})
 	m.notifier = notify.New(notify.Config{Cluster: notifyCluster{c.Cluster, c.Node}, Sender: c.Name, Log: c.Log,
 		Now: c.Steady})
 	m.heartbeat = notify.NewHeartbeat(m.notifier.Cluster, c.Node.ServesHosts, c.Log)
 	return m
-}
-
-// Loops returns the background loops that record the history, send notifications and call the heartbeat URL.
-func (m *Manager) Loops() []base.Loop {
-	return slices.Concat(m.history.Loops(), m.notifier.Loops(), []base.Loop{m.heartbeat.Loop()})
 }

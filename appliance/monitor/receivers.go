@@ -12,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/appliance/monitor/notify"
@@ -40,6 +41,17 @@ func (p notifyCluster) Propose(ctx context.Context, c catalog.Body) error {
 func (p notifyCluster) Health(ctx context.Context) (notify.Health, error) {
 	h := p.node.Health(ctx)
 	return h, ctx.Err()
+}
+
+func (m *Manager) registerReceivers(r *subject.Registry) {
+	r.AddCalls(
+		api.GetReceiversEndpoint.Bind(m.Receivers),
+		api.AddReceiverEndpoint.Bind(m.AddReceiver),
+		api.RemoveReceiverEndpoint.Bind(m.RemoveReceiver),
+		api.TestReceiverEndpoint.Bind(m.TestReceiver),
+	)
+
+	r.AddLoops(m.notifier.Loops()...)
 }
 
 // ReceiverWarnings returns the warnings about receivers that cannot be reached.

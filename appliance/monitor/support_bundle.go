@@ -7,13 +7,19 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/monitor/support"
 	"github.com/pmsapp/pmsapp/internal/version"
 )
 
 // supportTimeout is how long a node may take to collect its part of a support bundle.
 const supportTimeout = 20 * time.Second
+
+func (m *Manager) registerSupportBundle(r *subject.Registry) {
+	r.AddCalls(api.GetSupportEndpoint.Bind(m.Support))
+}
 
 // Support collects the diagnostic files of all nodes, and returns the support bundle as a zip file. It works on any
 // node, not only on the leader.

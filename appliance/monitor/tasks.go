@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
@@ -14,8 +15,8 @@ type TaskList struct {
 	// Volumes returns what the leader knows of each volume, sorted by name. It includes deleted volumes that are kept
 	// for their clones (Hidden).
 	Volumes func(*catalog.State) []Volume
-	// Sources supply the tasks of the other subsystems.
-	Sources []task.Source
+	// Subjects supplies the tasks of the other subsystems. It may be nil.
+	Subjects task.Source
 }
 
 // list returns the basic tasks of volumes or, if `all` is set, the tasks of all subsystems.
@@ -38,18 +39,18 @@ func (l TaskList) AllTasks(context.Context) ([]api.Task, error) {
 	for _, v := range l.Volumes(st) {
 		add(v.allTasks(st))
 	}
-	for _, source := range l.Sources {
-		add(source(st))
+	if l.Subjects != nil {
+		add(l.Subjects(st))
 	}
 	return out, nil
 }
 
-// Bindings returns the handlers of the REST calls that the TaskList answers.
-func (l TaskList) Bindings() []api.Binding {
-	return []api.Binding{
+// Register implements subject.Subject.
+func (l TaskList) Register(r *subject.Registry) {
+	r.AddCalls(
 		api.GetTasksEndpoint.Bind(l.list),
 		api.GetTaskKindsEndpoint.Bind(l.TaskKinds),
-	}
+	)
 }
 
 // Tasks returns only the basic tasks of volumes (Volume.basicTasks). Existing programs rely on the set of task kinds

@@ -23,9 +23,9 @@ func TestAllTasks(t *testing.T) {
 	deleted := Volume{Volume: catalog.Volume{ID: ids.NewVolume(), Name: "gold", Hidden: &catalog.HiddenVolume{}},
 		Now: []health.Replica{{Place: node2, State: health.Unreachable}}}
 	list := TaskList{State: s.State, Volumes: func(*catalog.State) []Volume { return []Volume{deleted, clone} },
-		Sources: []task.Source{func(*catalog.State) []task.Task {
+		Subjects: func(*catalog.State) []task.Task {
 			return []task.Task{{Kind: api.TaskRekey, Title: "change of keys", State: task.Running}}
-		}}}
+		}}
 	all, _ := list.AllTasks(t.Context())
 	var got []string
 	for _, x := range all {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/nodes/drill"
 	"github.com/pmsapp/pmsapp/appliance/nodes/tune"
@@ -15,6 +16,17 @@ import (
 
 // failures maps each kind of drill to the matching kind of failure in a forecast (package tune).
 var failures = map[string]tune.Failure{drill.Process: tune.Process, drill.Hang: tune.Hang}
+
+func (m *Manager) registerDrill(r *subject.Registry) {
+	r.AddCalls(
+		api.PlanDrillEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.DrillQuery, api.None]) (api.DrillPlan, error) {
+				return m.PlanDrill(ctx, in.Query.Kind)
+			}),
+		api.BeginDrillEndpoint.Bind(m.Drill),
+		api.DrillDoneEndpoint.Bind(m.DrillDone),
+	)
+}
 
 // PlanDrill reports whether the leader may fail now for a failover test.
 func (m *Manager) PlanDrill(ctx context.Context, kind string) (api.DrillPlan, error) {

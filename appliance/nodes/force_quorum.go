@@ -5,8 +5,17 @@ import (
 	"context"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/nodes/forcequorum"
 )
+
+func (m *Manager) registerForceQuorum(r *subject.Registry) {
+	r.AddCalls(
+		api.GoAloneEndpoint.Bind(func(ctx context.Context, in api.Input[api.None, api.GoAlone]) (api.Alone, error) {
+			return m.GoAlone(ctx, in.Body)
+		}),
+	)
+}
 
 // GoAlone makes this node the only voter, and returns when it leads.
 func (m *Manager) GoAlone(ctx context.Context, g api.GoAlone) (api.Alone, error) {

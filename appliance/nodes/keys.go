@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -16,6 +17,19 @@ import (
 
 // joinTokenTTL is how long a join token can be used.
 const joinTokenTTL = time.Hour
+
+func (m *Manager) registerKeys(r *subject.Registry) {
+	r.AddCalls(
+		api.NewTokenEndpoint.Bind(m.NewToken),
+		api.GetJoinTokensEndpoint.Bind(m.JoinTokens),
+		api.EndJoinTokenEndpoint.Bind(m.EndJoinToken),
+		api.GetCertificateEndpoint.Bind(m.Certificate),
+		api.GetKeysEndpoint.Bind(m.Keys),
+		api.ChangeKeysEndpoint.Bind(func(ctx context.Context, in api.Input[api.None, api.None]) (api.Keys, error) {
+			return m.ChangeKeys(ctx, in.Request)
+		}),
+	)
+}
 
 // NewToken makes a token for a machine to join with. A call that is repeated, because its response was lost, returns
 // the same token.

@@ -7,11 +7,20 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
+
+func (m *Manager) registerLeaderTransfer(r *subject.Registry) {
+	r.AddCalls(
+		api.TransferEndpoint.Bind(func(ctx context.Context, in api.Input[api.None, api.Transfer]) error {
+			return m.Transfer(ctx, in.Request, in.Body)
+		}),
+	)
+}
 
 // Transfer hands the leadership over.
 func (m *Manager) Transfer(ctx context.Context, _ string, t api.Transfer) error {

@@ -6,7 +6,16 @@ import (
 	"net/netip"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 )
+
+func (m *Manager) registerRediscover(r *subject.Registry) {
+	r.AddCalls(
+		api.MeetEndpoint.Bind(func(ctx context.Context, in api.Input[api.None, api.Meeting]) error {
+			return m.Meet(ctx, in.Body)
+		}),
+	)
+}
 
 // Meet makes this node look for other nodes at addresses that are not in the catalog.
 func (m *Manager) Meet(ctx context.Context, where api.Meeting) error {

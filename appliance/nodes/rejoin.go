@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
@@ -15,6 +16,10 @@ import (
 
 // rejoinLimit is how long RejoinNode waits for a node to restart and enter the catalog.
 const rejoinLimit = time.Minute
+
+func (m *Manager) registerRejoin(r *subject.Registry) {
+	r.AddCalls(api.RejoinNodeEndpoint.Bind(m.RejoinNode))
+}
 
 // RejoinNode takes a superseded node back, and returns when it is a member. Its replicas are resynced afterwards. It
 // does nothing for a node that has rejoined, so it can be repeated.

@@ -8,11 +8,21 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
+
+func (m *Manager) registerRemove(r *subject.Registry) {
+	r.AddCalls(
+		api.MayRemoveNodeEndpoint.Bind(func(ctx context.Context, in api.Input[api.None, api.None]) error {
+			return m.MayRemoveNode(ctx, in.Name)
+		}),
+		api.RemoveNodeEndpoint.Bind(m.RemoveNode),
+	)
+}
 
 // RemoveNode takes a node out of the cluster.
 func (m *Manager) RemoveNode(ctx context.Context, request, name string) error {

@@ -8,9 +8,14 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/nodes/shutdowndelay"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
+
+func (m *Manager) registerShutdownDelay(r *subject.Registry) {
+	r.AddCalls(api.LingerEndpoint.Bind(m.Linger))
+}
 
 // Linger announces that this node is about to stop, so that other nodes do not rely on it. It returns how many guest
 // disks still depend on the node. shutdowndelay/DESIGN.md says why the node sets its leaving flag before it queries the

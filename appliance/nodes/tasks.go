@@ -2,10 +2,15 @@ package nodes
 
 import (
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
+
+func (m *Manager) registerTasks(r *subject.Registry) {
+	r.AddTasks(Tasks)
+}
 
 // Tasks is the task.Source for a change of the nodes' keys.
 func Tasks(st *catalog.State) []task.Task {

@@ -8,11 +8,19 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/nodes/tune"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 )
+
+func (m *Manager) registerTune(r *subject.Registry) {
+	r.AddCalls(
+		api.GetTunablesEndpoint.Bind(m.Tunables),
+		api.SetTunablesEndpoint.Bind(m.SetTunables),
+	)
+}
 
 // configuredTimeouts returns the timeouts in the configuration files of the storage nodes, by the nodes' names. Nodes
 // that do not answer, and nodes of an older release, are missing.

@@ -5,11 +5,21 @@ import (
 	"context"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/nodes/tune"
 )
 
 // defaultProfile is the host profile that applies until an admin sets another one.
 const defaultProfile = "esxi"
+
+func (m *Manager) registerTuneForecast(r *subject.Registry) {
+	r.AddCalls(
+		api.GetForecastEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.ForecastQuery, api.None]) (api.Forecast, error) {
+				return m.Forecast(ctx, in.Query.Profile)
+			}),
+	)
+}
 
 // site describes this cluster as package tune needs it for a forecast.
 func (m *Manager) site() tune.Site {

@@ -4,9 +4,20 @@ import (
 	"context"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 )
+
+func (m *Manager) registerUpgrade(r *subject.Registry) {
+	r.AddCalls(
+		api.GetUpgradeEndpoint.Bind(m.Upgrade),
+		api.FinishUpgradeEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.None, api.None]) (api.Upgrade, error) {
+				return m.FinishUpgrade(ctx, in.Request)
+			}),
+	)
+}
 
 // Upgrade says how far the upgrade is.
 func (m *Manager) Upgrade(context.Context) (api.Upgrade, error) {

@@ -6,12 +6,17 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/nodes/usage"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 // usageTimeout is how long Usage waits for another node.
 const usageTimeout = 3 * time.Second
+
+func (m *Manager) registerUsage(r *subject.Registry) {
+	r.AddCalls(api.GetNodeUsageEndpoint.Bind(m.Usage))
+}
 
 // Usage measures how busy the machine of a node is.
 func (m *Manager) Usage(ctx context.Context, name string) (api.NodeUsage, error) {

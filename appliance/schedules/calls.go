@@ -10,6 +10,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -19,9 +20,9 @@ import (
 // previewTimes is how many of a schedule's next times a preview shows.
 const previewTimes = 5
 
-// Bindings returns the handlers of the REST calls that the Manager answers.
-func (m *Manager) Bindings() []api.Binding {
-	return []api.Binding{
+// Register implements subject.Subject.
+func (m *Manager) Register(r *subject.Registry) {
+	r.AddCalls(
 		api.GetSchedulesEndpoint.Bind(m.Schedules),
 		api.CreateScheduleEndpoint.Bind(m.CreateSchedule),
 		api.GetScheduleEndpoint.Bind(m.Schedule),
@@ -35,13 +36,10 @@ func (m *Manager) Bindings() []api.Binding {
 			func(ctx context.Context, in api.Input[api.PreviewQuery, api.None]) (api.SchedulePreview, error) {
 				return m.PreviewSchedule(ctx, in.Query.Schedule, in.Query.ScheduleRules)
 			}),
+	)
 
-		api.GetDueFreezesEndpoint.Bind(
-			func(ctx context.Context, in api.Input[api.GuestsQuery, api.None]) ([]api.DueFreeze, error) {
-				return m.DueFreezes(ctx, in.Query.Prefix)
-			}),
-		api.FreezeGuestEndpoint.Bind(m.FreezeGuest),
-	}
+	m.registerFreezeCalls(r)
+	m.registerLoops(r)
 }
 
 // Schedules describes all schedules.

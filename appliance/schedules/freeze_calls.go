@@ -9,12 +9,23 @@ import (
 	"unicode"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
 // maxReason is the length of the longest reason for a failed freeze, in bytes.
 const maxReason = 300
+
+func (m *Manager) registerFreezeCalls(r *subject.Registry) {
+	r.AddCalls(
+		api.GetDueFreezesEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.GuestsQuery, api.None]) ([]api.DueFreeze, error) {
+				return m.DueFreezes(ctx, in.Query.Prefix)
+			}),
+		api.FreezeGuestEndpoint.Bind(m.FreezeGuest),
+	)
+}
 
 // DueFreezes lists the guests of a storage that runs of schedules are waiting for.
 func (m *Manager) DueFreezes(_ context.Context, prefix string) ([]api.DueFreeze, error) {

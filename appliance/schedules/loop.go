@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -22,6 +23,10 @@ const (
 	// pruneTimeout is how long the deletion of old snapshots may take.
 	pruneTimeout = 10 * time.Second
 )
+
+func (m *Manager) registerLoops(r *subject.Registry) {
+	r.AddLoops(m.Loops()...)
+}
 
 // Loops returns the loop that makes the snapshots that are due, and deletes those that need not be kept. It also runs
 // on nodes that do not lead. These only note which schedules are stalled.

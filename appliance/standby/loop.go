@@ -8,6 +8,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -32,6 +33,10 @@ type loopState struct {
 	reported *api.SiteReport
 	spent    map[ids.ID]time.Duration // how long each snapshot has been copied
 	refused  []string                 // notes about the access that the present promotion could not add
+}
+
+func (m *Manager) registerLoops(r *subject.Registry) {
+	r.AddLoops(m.Loops()...)
 }
 
 // Loops returns the loop that makes the runs, carries out promotions and watches a former primary, and that of the

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/humanize"
@@ -26,6 +27,10 @@ type pairing struct {
 	primary    catalog.PrimarySite
 	overwrites []catalog.Volume
 	trashed    []catalog.TrashedVolume // further ones, which are in the trash
+}
+
+func (m *Manager) registerPair(r *subject.Registry) {
+	r.AddCalls(api.PairStandbyEndpoint.Bind(m.PairStandby))
 }
 
 // PairStandby makes this site the standby of the site that has made an invitation. If it is interrupted, a repetition

@@ -8,12 +8,21 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 )
 
 // defaultInterval is the time between two runs, in seconds, if the invitation names none.
 const defaultInterval = 15 * 60
+
+func (m *Manager) registerPrimaryCalls(r *subject.Registry) {
+	r.AddCalls(
+		api.ClaimInvitationEndpoint.Bind(m.ClaimInvitation),
+		api.ReportToPrimaryEndpoint.Bind(m.ReportToPrimary),
+		api.InviteStandbyEndpoint.Bind(m.InviteStandby),
+	)
+}
 
 // InviteStandby makes the invitation with which another site becomes the standby.
 func (m *Manager) InviteStandby(ctx context.Context, request string, n api.NewInvitation) (api.Invitation, error) {

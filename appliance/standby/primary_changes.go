@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/panicguard"
 )
@@ -23,6 +24,10 @@ const (
 	// for a while, and the standby's older data is better than zeros.
 	maxUnreadable = 1 << 20
 )
+
+func (m *Manager) registerPrimaryChanges(r *subject.Registry) {
+	r.AddCalls(api.StandbyChangesEndpoint.Bind(m.SendChanges))
+}
 
 // SendChanges streams what the standby lacks of one of its snapshots.
 func (m *Manager) SendChanges(ctx context.Context, q api.ChangesRequest, w io.Writer) error {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -25,6 +26,10 @@ type cutAttempt struct {
 	at       time.Time
 	demotion ids.ID
 	leftOut  map[ids.Volume]string // why volumes got no snapshot
+}
+
+func (m *Manager) registerPrimaryCut(r *subject.Registry) {
+	r.AddCalls(api.CutForStandbyEndpoint.Bind(m.CutForStandby))
 }
 
 // admit returns an error unless the caller is the standby of this site.

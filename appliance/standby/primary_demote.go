@@ -7,9 +7,18 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
+
+func (m *Manager) registerPrimaryDemote(r *subject.Registry) {
+	r.AddCalls(
+		api.RemoveStandbyEndpoint.Bind(m.RemoveStandby),
+		api.DemoteSiteEndpoint.Bind(m.DemoteSite),
+		api.ConfirmPrimaryEndpoint.Bind(m.ConfirmPrimary),
+	)
+}
 
 // DemoteSite suspends the exports of the paired volumes for a planned move, or resumes them.
 func (m *Manager) DemoteSite(ctx context.Context, request string, d api.DemoteSite) (api.Demotion, error) {

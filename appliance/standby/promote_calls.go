@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -14,6 +15,10 @@ import (
 
 // askWait is how long the preview of a forced promotion waits for the primary, which is probably dead.
 const askWait = 3 * time.Second
+
+func (m *Manager) registerPromoteCalls(r *subject.Registry) {
+	r.AddCalls(api.PromoteSiteEndpoint.Bind(m.PromoteSite))
+}
 
 // PromoteSite only records the promotion, which the loop of any leader carries out.
 func (m *Manager) PromoteSite(ctx context.Context, request string, w api.PromoteSite) (api.PromotionPlan, error) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/schedule"
@@ -128,6 +129,13 @@ func pointNames(points []catalog.RecoveryPoint) (all []string) {
 	}
 
 	return all
+}
+
+func (m *Manager) registerRetention(r *subject.Registry) {
+	r.AddCalls(
+		api.SetStandbyEndpoint.Bind(m.SetStandby),
+		api.DeleteRecoveryPointEndpoint.Bind(m.DeleteRecoveryPoint),
+	)
 }
 
 // prune applies the retention after a new point.

@@ -8,8 +8,13 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
+
+func (m *Manager) registerStatus(r *subject.Registry) {
+	r.AddCalls(api.GetStandbyEndpoint.Bind(m.Standby))
+}
 
 // Standby returns the role of this site in a pair, and its recovery points.
 func (m *Manager) Standby(context.Context) (api.Standby, error) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -15,6 +16,10 @@ import (
 
 // minBehind is the least age of the newest whole recovery point at which both sites warn.
 const minBehind = 30 * time.Minute
+
+func (m *Manager) registerTasks(r *subject.Registry) {
+	r.AddTasks(m.Tasks)
+}
 
 // Warnings returns the warnings about the pair of sites.
 func (m *Manager) Warnings(st *catalog.State, now time.Time) (all []warning.Warning) {

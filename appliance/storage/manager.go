@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/events"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
@@ -148,7 +147,7 @@ type Manager struct {
 	measured recentVolumes
 }
 
-// New returns the Manager of a node. Its Loops have to be run as well.
+// New returns the Manager of a node. The loops that it registers have to be run as well.
 func New(c Config) *Manager {
 	m := &Manager{cfg: c, layers: &layers.Watcher{Root: "/"}}
 	c.EventLog.NameLayersBy(m.layerBehind)
@@ -161,10 +160,4 @@ func New(c Config) *Manager {
 		m.growth = growth.Open(c.File.State, c.Log)
 	}
 	return m
-}
-
-// Loops returns the work that watches the pools, moves replicas between them, and scrubs the volumes.
-func (m *Manager) Loops() []base.Loop {
-	return append([]base.Loop{m.thresholdLoop(), m.growthLoop(), m.spaceLoop(), m.classesLoop(), m.rebalanceLoop(),
-		m.scrubLoop(), m.layersLoop()}, m.replacer.Loops()...)
 }

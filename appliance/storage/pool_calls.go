@@ -11,6 +11,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/health/capacity"
 	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
 	"github.com/pmsapp/pmsapp/appliance/storage/classes"
@@ -20,6 +21,10 @@ import (
 	"github.com/pmsapp/pmsapp/internal/joinedpath"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
+
+func (m *Manager) registerPoolCalls(r *subject.Registry) {
+	r.AddCalls(api.AddPoolEndpoint.Bind(m.AddPool))
+}
 
 // AddPool makes a disk or directory of this node a pool, and waits until the catalog lists the pool.
 func (m *Manager) AddPool(ctx context.Context, _ string, p api.NewPool) (api.Pool, error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/storage/classes"
 	"github.com/pmsapp/pmsapp/appliance/storage/replace"
 	"github.com/pmsapp/pmsapp/cluster"
@@ -20,6 +21,15 @@ import (
 
 // This file has the API calls that set the classes of volumes and pools, and the loop that records the pools' classes
 // in the catalog. The rules are in package classes.
+
+func (m *Manager) registerPoolClasses(r *subject.Registry) {
+	r.AddCalls(
+		api.SetVolumeClassEndpoint.Bind(m.SetVolumeClass),
+		api.SetPoolClassEndpoint.Bind(m.SetPoolClass),
+	)
+
+	r.AddLoops(m.classesLoop())
+}
 
 // ClassFor parses the pool class that an API request names for a volume (the parameter word), and checks that enough
 // nodes have a pool of that class for the given number of replicas. The parameter on lists the nodes on which the

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
 	"github.com/pmsapp/pmsapp/appliance/storage/joined"
 	"github.com/pmsapp/pmsapp/internal/await"
@@ -23,6 +24,13 @@ const settleTimeout = 30 * time.Second
 
 // joinTimeout is how long the node waits for the jobs of one call.
 const joinTimeout = 10 * time.Minute
+
+func (m *Manager) registerPoolJoin(r *subject.Registry) {
+	r.AddCalls(
+		api.JoinDisksEndpoint.Bind(m.JoinDisks),
+		api.ExtendPoolEndpoint.Bind(m.ExtendPool),
+	)
+}
 
 // JoinDisks makes one pool of several disks of this node.
 func (m *Manager) JoinDisks(ctx context.Context, request string, w api.JoinDisks) (api.Pool, error) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/health/capacity"
 	"github.com/pmsapp/pmsapp/appliance/storage/rebalance"
 	"github.com/pmsapp/pmsapp/appliance/storage/replace"
@@ -17,6 +18,10 @@ import (
 	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/placement"
 )
+
+func (m *Manager) registerPoolMoves(r *subject.Registry) {
+	r.AddLoops(m.rebalanceLoop())
+}
 
 // MoveToPool starts moving a volume's replica to another pool of the same node. If the request names the pool that the
 // replica is in now, a pending move is cancelled instead.

@@ -55,7 +55,7 @@ func (m *Manager) closeOwnPool(ctx context.Context, pool ids.Pool) (closePoolRes
 }
 
 // DrainTasks returns a task for each drain with replicas left to move, and for each removal or replacement that the
-// leader drives by itself. It is a task.Source.
+// leader drives by itself.
 func (m *Manager) DrainTasks(st *catalog.State) []task.Task { return m.replacer.Tasks(st) }
 
 // HeldUp returns, for each pool or node that is being removed, the obstacles that the latest step has met. The result

@@ -4,8 +4,16 @@ import (
 	"context"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
+
+func (m *Manager) registerResyncThrottle(r *subject.Registry) {
+	r.AddCalls(
+		api.GetThrottleEndpoint.Bind(m.Throttle),
+		api.SetThrottleEndpoint.Bind(m.SetThrottle),
+	)
+}
 
 // Throttle returns the bandwidth settings for resyncs and scrubs, the current rate, and the guests' p99 latency.
 func (m *Manager) Throttle(context.Context) (api.Throttle, error) {

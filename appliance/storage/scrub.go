@@ -7,6 +7,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -15,6 +16,11 @@ import (
 
 // scrubPollInterval is how often the leader checks whether a scrub has ended or is due.
 const scrubPollInterval = 2 * time.Second
+
+func (m *Manager) registerScrub(r *subject.Registry) {
+	r.AddCalls(api.ScrubEndpoint.Bind(m.Scrub))
+	r.AddLoops(m.scrubLoop())
+}
 
 // scrubLoop starts and resumes scrubs, and records the reports of those that have ended. The controller records their
 // progress.

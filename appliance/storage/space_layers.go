@@ -8,6 +8,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/poolspace"
@@ -47,6 +48,10 @@ func poolsBy(figures func(poolReport) api.Pool, reports map[ids.Node][]poolRepor
 	}
 
 	return all
+}
+
+func (m *Manager) registerSpaceLayers(r *subject.Registry) {
+	r.AddLoops(m.layersLoop())
 }
 
 // layersLoop keeps the pools of this node within the space of their layers.

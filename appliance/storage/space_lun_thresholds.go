@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/health/capacity"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
@@ -16,6 +17,10 @@ import (
 
 // thresholdPollInterval is how often the leader checks how full the pools are.
 const thresholdPollInterval = 5 * time.Second
+
+func (m *Manager) registerLUNThresholds(r *subject.Registry) {
+	r.AddLoops(m.thresholdLoop())
+}
 
 // thresholdLoop notifies hosts and the event log when a pool behind a LUN fills up. It also updates the space figures
 // that the LUNs report in their SCSI log pages.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/health/capacity"
 	"github.com/pmsapp/pmsapp/appliance/storage/classes"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -16,6 +17,15 @@ import (
 
 // This file applies the limits of thin provisioning: how much space the pools may provision to volumes, and how much of
 // that is left.
+
+func (m *Manager) registerSpaceProvisioning(r *subject.Registry) {
+	r.AddCalls(
+		api.GetCapacityEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.CapacityQuery, api.None]) (api.Capacity, error) {
+				return m.Capacity(ctx, int(min(in.Query.Replicas, 1<<10)), in.Query.Class)
+			}),
+	)
+}
 
 // ProvisioningNow queries the nodes, and returns how much space each pool has provisioned and may provision. If the
 // parameter back names a deleted volume, that volume counts as if it were restored from the trash.

@@ -5,8 +5,16 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
+
+func (m *Manager) registerSpaceSettings(r *subject.Registry) {
+	r.AddCalls(
+		api.GetSpaceEndpoint.Bind(m.SpaceSettings),
+		api.SetSpaceEndpoint.Bind(m.SetSpace),
+	)
+}
 
 // OverSubscription returns how many times its size a pool may provision. 0 means that there is no limit.
 func (m *Manager) OverSubscription() float64 {

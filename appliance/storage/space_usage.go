@@ -8,6 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/health/capacity"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -36,6 +37,11 @@ func reportedPools(reported map[ids.Node][]api.Pool) (out []capacity.Pool) {
 // workingPools returns the pools that work, of all nodes that answered.
 func workingPools(reported map[ids.Node][]api.Pool) []capacity.Pool {
 	return slices.DeleteFunc(reportedPools(reported), func(p capacity.Pool) bool { return p.Failed })
+}
+
+func (m *Manager) registerSpaceUsage(r *subject.Registry) {
+	r.AddLoops(m.growthLoop())
+	r.AddLoops(m.spaceLoop())
 }
 
 // SpaceNow queries the nodes for the size and free space of their working pools, and returns these together with the

@@ -11,7 +11,6 @@ package volumes
 import (
 	"log/slog"
 
-	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/clustertime"
 	"github.com/pmsapp/pmsapp/appliance/base/events"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
@@ -50,9 +49,4 @@ type Config struct {
 // use.
 type Backend struct {
 	Config
-}
-
-// Loops returns the background loops that empty the trash and flatten clones.
-func (b *Backend) Loops() []base.Loop {
-	return []base.Loop{b.trashLoop(), b.flattenLoop()}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/settings"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -21,6 +22,10 @@ import (
 // cloneSnapshotSeconds is the lifetime, in seconds, of the temporary snapshot from which a clone is made. Normally the
 // snapshot is deleted as soon as the clone exists. If this node dies first, the deletion is left to a later leader.
 const cloneSnapshotSeconds = 3600
+
+func (b *Backend) registerClone(r *subject.Registry) {
+	r.AddCalls(api.CreateCloneEndpoint.Bind(b.CreateClone))
+}
 
 // CreateClone creates a clone, with its settings and exports. It is idempotent: all ids are derived from the request
 // id, so a retried call resumes with what the first attempt has created.

@@ -7,11 +7,17 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/volumes/ledger"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
+
+func (b *Backend) registerCloneFlatten(r *subject.Registry) {
+	r.AddCalls(api.FlattenVolumeEndpoint.Bind(b.FlattenVolume))
+	r.AddLoops(b.flattenLoop())
+}
 
 // FlattenVolume starts or stops the flatten of a clone. The catalog records the request, so that the next leader
 // continues the flatten.

@@ -12,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/volumes/corruption"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/cluster"
@@ -23,6 +24,35 @@ import (
 
 // snapshotSpaceMethod asks a node how many bytes the deletion of a snapshot would free.
 const snapshotSpaceMethod cluster.Method[snapshotSpaceRequest, int64] = "snapshot-space"
+
+func (b *Backend) registerSnapshot(r *subject.Registry) {
+	r.AddCalls(
+		api.CreateSnapshotsEndpoint.Bind(b.CreateSnapshots),
+		api.GetSnapshotEndpoint.Bind(func(ctx context.Context, in api.Input[api.None, api.None]) (api.Snapshot, error) {
+			return b.Snapshot(ctx, in.Name, in.Path("snapshot"))
+		}),
+		api.SetSnapshotEndpoint.Bind(b.SetSnapshot),
+		api.DeleteSnapshotEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.None, api.None]) (api.DeletedSnapshot, error) {
+				readers, err := b.DeleteSnapshot(ctx, in.Request, in.Name, in.Path("snapshot"))
+				return api.DeletedSnapshot{Done: true, Readers: readers}, err
+			}),
+		api.GetSnapshotsEndpoint.Bind(func(ctx context.Context, page api.Page) ([]api.Snapshot, error) {
+			all, err := b.Snapshots(ctx, "")
+			name := func(s api.Snapshot) string { return s.Name }
+			key := func(s api.Snapshot) string { return s.Volume + "/" + s.Name }
+
+			return api.PageOf(page, all, name, key), err
+		}),
+		api.GetSnapshotsOfEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.Page, api.None]) ([]api.Snapshot, error) {
+				all, err := b.Snapshots(ctx, in.Name)
+				name := func(s api.Snapshot) string { return s.Name }
+
+				return api.PageOf(in.Query, all, name, name), err
+			}),
+	)
+}
 
 // CreateSnapshots takes snapshots of the named volumes at the same instant. The id of the snapshots' group is derived
 // from the request id. So a repeated call returns the snapshots that the first one made or, if that is still in

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/block"
@@ -19,6 +20,19 @@ const maxRanges = 50_000
 
 // errDiffFull stops the comparison in DiffSnapshots when the response has reached maxRanges.
 var errDiffFull = errors.New("there are more")
+
+func (b *Backend) registerSnapshotRead(r *subject.Registry) {
+	r.AddCalls(
+		api.DiffSnapshotsEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.DiffQuery, api.None]) (api.Difference, error) {
+				return b.DiffSnapshots(ctx, in.Name, in.Path("snapshot"), in.Query.With,
+					int64(min(in.Query.From, 1<<62)))
+			}),
+		api.GetSnapshotExtentsEndpoint.Bind(b.openDiskOrFile),
+		api.GetSnapshotPartEndpoint.Bind(b.openDiskOrFile),
+		api.SnapshotDataEndpoint.Bind(b.openDiskOrFile),
+	)
+}
 
 // DiffSnapshots lists the byte ranges in which a snapshot differs from a second snapshot or, if none is named, from the
 // live volume.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/health/capacity"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/internal/await"
@@ -14,6 +15,10 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
+
+func (b *Backend) registerSnapshotRollback(r *subject.Registry) {
+	r.AddCalls(api.RestoreSnapshotEndpoint.Bind(b.RestoreSnapshot))
+}
 
 // RestoreSnapshot starts the rollback of a volume to a snapshot (invariant 26 in ARCHITECTURE.md). It makes sure that
 // no host is logged in to the volume, and takes a safety snapshot of the present state. Then the catalog records the

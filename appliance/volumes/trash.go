@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/clustertime"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
@@ -23,6 +24,21 @@ import (
 
 // This file deletes volumes, and restores them. A deleted volume stays in the trash for a while, in case it was
 // deleted by mistake.
+
+func (b *Backend) registerTrash(r *subject.Registry) {
+	r.AddCalls(
+		api.DeleteShareEndpoint.Bind(func(ctx context.Context, in api.Input[api.DeleteShareQuery, api.None]) error {
+			return b.DeleteShare(ctx, in.Request, in.Name, in.Query.Purge)
+		}),
+		api.GetTrashEndpoint.Bind(b.Trash),
+		api.RestoreVolumeEndpoint.Bind(b.RestoreVolume),
+		api.PurgeVolumeEndpoint.Bind(func(ctx context.Context, in api.Input[api.PurgeQuery, api.None]) error {
+			return b.PurgeVolume(ctx, in.Request, in.Name, in.Query.Flatten)
+		}),
+	)
+
+	r.AddLoops(b.trashLoop())
+}
 
 // DeleteVolume moves a volume that is not exported to the trash or, if the parameter purge is set, deletes it for good.
 func (b *Backend) DeleteVolume(ctx context.Context, request, name string, purge bool) error {

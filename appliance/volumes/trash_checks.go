@@ -3,7 +3,22 @@ package volumes
 import (
 	"context"
 	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 )
+
+func (b *Backend) registerTrashChecks(r *subject.Registry) {
+	r.AddCalls(
+		api.MayDeleteVolumeEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.DeleteVolumeQuery, api.None]) error {
+				return b.MayDeleteVolume(ctx, in.Name, in.Query.Purge, in.Query.Unexport)
+			}),
+		api.MayPurgeVolumeEndpoint.Bind(func(ctx context.Context, in api.Input[api.None, api.None]) error {
+			return b.MayPurgeVolume(ctx, in.Name)
+		}),
+	)
+}
 
 // MayDeleteVolume checks whether a volume could be deleted now, and changes nothing. If the parameter unexport is set,
 // the volume's exports are no obstacle.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/settings"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -33,6 +34,15 @@ func regionSizeFor(size int64) int64 {
 		r *= 2
 	}
 	return r
+}
+
+func (b *Backend) registerVolumeCreate(r *subject.Registry) {
+	r.AddCalls(
+		api.ResyncEndpoint.Bind(b.Resync),
+		api.KeepVolumeEndpoint.Bind(func(ctx context.Context, in api.Input[api.None, api.None]) (api.Volume, error) {
+			return b.KeepVolume(ctx, in.Request, in.Name)
+		}),
+	)
 }
 
 // CreateUnexported creates a volume, or a share. Its ids are derived from the request, so a repeated call creates

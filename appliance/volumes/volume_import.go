@@ -4,10 +4,18 @@ import (
 	"context"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
 // This file begins and finishes the import of a disk image. Package uploads has the steps between.
+
+func (b *Backend) registerVolumeImport(r *subject.Registry) {
+	r.AddCalls(
+		api.BeginImportEndpoint.Bind(b.BeginImport),
+		api.FinishImportEndpoint.Bind(b.FinishImport),
+	)
+}
 
 // BeginImport checks the exports, too, so that a mistake in them is found before the copy.
 func (b *Backend) BeginImport(ctx context.Context, request string, n api.NewImport) (api.Volume, error) {

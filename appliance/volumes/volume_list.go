@@ -4,10 +4,18 @@ import (
 	"context"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
+
+func (b *Backend) registerVolumeList(r *subject.Registry) {
+	r.AddCalls(
+		api.GetVolumesEndpoint.Bind(b.handleListVolumes),
+		api.GetVolumeEndpoint.Bind(b.handleGetVolume),
+	)
+}
 
 // Volumes returns a page of the list of all volumes, sorted by name. It builds descriptions only for the requested
 // page, because with thousands of volumes the descriptions are most of the cost.

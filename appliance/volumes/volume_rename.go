@@ -5,12 +5,23 @@ import (
 	"fmt"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/appliance/volumes/rename"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
+
+func (b *Backend) registerVolumeRename(r *subject.Registry) {
+	r.AddCalls(
+		api.RenameVolumeEndpoint.Bind(b.RenameVolume),
+		api.GetRenameEffectsEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.RenameQuery, api.None]) ([]api.RenameEffect, error) {
+				return b.RenameEffects(ctx, in.Name, in.Query.To)
+			}),
+	)
+}
 
 // RenameVolume renames a volume. What hosts recognise it by (its NAA identifier and serial number) stays. If the volume
 // has an iSCSI target of its own, the target is renamed too, so no host may be logged in to that target. Hosts to which

@@ -11,6 +11,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -18,6 +19,19 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
+
+func (b *Backend) registerVolumeReplicas(r *subject.Registry) {
+	r.AddCalls(
+		api.ForgoReplicasEndpoint.Bind(func(ctx context.Context, in api.Input[api.None, api.None]) (api.Volume, error) {
+			return b.ForgoReplicas(ctx, in.Request, in.Name)
+		}),
+		api.AddReplicaEndpoint.Bind(b.AddReplica),
+		api.RemoveReplicaEndpoint.Bind(func(ctx context.Context, in api.Input[api.None, api.None]) error {
+			return b.RemoveReplica(ctx, in.Request, in.Path("name"), in.Path("node"))
+		}),
+		api.ResizeVolumeEndpoint.Bind(b.ResizeVolume),
+	)
+}
 
 // AddReplica adds a replica to a volume, or moves a replica to another node or pool.
 func (b *Backend) AddReplica(ctx context.Context, request, name string, w api.NewReplica) (api.Volume, error) {

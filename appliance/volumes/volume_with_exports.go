@@ -9,6 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/base/settings"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/volumes/reexport"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/filetree"
@@ -19,6 +20,13 @@ import (
 // One call creates a volume with everything that its hosts need, and another one deletes it with its exports. Each of
 // the two API calls commits several catalog commands, whose request ids are derived from the id of the call. So a call
 // that is retried after an interruption finds the steps that are already done, and resumes after them.
+
+func (b *Backend) registerVolumeWithExports(r *subject.Registry) {
+	r.AddCalls(
+		api.CreateVolumeEndpoint.Bind(b.CreateVolume),
+		api.CreateShareEndpoint.Bind(b.CreateShare),
+	)
+}
 
 // CreateVolume checks the settings and the exports before it makes the volume, so that an invalid request creates
 // nothing.

@@ -8,6 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/access/users"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 )
@@ -22,6 +23,10 @@ type passwordCall struct {
 	unenrols bool
 	// change validates what the call does to the account, and returns it as a command. It is nil for a mere login.
 	change func(st *catalog.State, u catalog.User) (catalog.Body, error)
+}
+
+func (m *Manager) registerLoginPassword(r *subject.Registry) {
+	r.AddCalls(api.LoginEndpoint.Bind(m.Login))
 }
 
 // Login checks a user's password and code, and returns the token of a new session.

@@ -20,6 +20,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/clustertime"
 	"github.com/pmsapp/pmsapp/appliance/base/events"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -94,7 +95,11 @@ func (s *site) failOver() {
 	m := New(Config{Cluster: s, Requests: requests.Proposer{Cluster: s, Settle: func(context.Context) {}},
 		Time: clustertime.New(time.Now), EventLog: events.New(nil, s.State, log), Log: log,
 		Await: func(context.Context, uint64) {}})
-	s.server = api.NewServer(api.ServerConfig{Node: leader{}, Accounts: m, Bindings: m.Bindings(), Log: log,
+
+	var registry subject.Registry
+	registry.Add(m)
+
+	s.server = api.NewServer(api.ServerConfig{Node: leader{}, Accounts: m, Bindings: registry.Bindings(), Log: log,
 		AdminToken: func() [sha256.Size]byte { return sha256.Sum256([]byte(adminToken)) }})
 	s.server.AuditTo(s)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
@@ -32,6 +33,10 @@ func checkPluginLimits(st *catalog.State, prefix string, quota int64, hosts, had
 		}
 	}
 	return requests.MayWrite(st, catalog.SpaceSince, "a quota or a host of a token")
+}
+
+func (m *Manager) registerPluginLimits(r *subject.Registry) {
+	r.AddCalls(api.SetTokenEndpoint.Bind(m.SetToken))
 }
 
 // SetToken renews a token, or changes the quota of a plugin's token or the hosts that it may manage.

@@ -6,8 +6,16 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
+
+func (m *Manager) registerRules(r *subject.Registry) {
+	r.AddCalls(
+		api.GetRulesEndpoint.Bind(m.Rules),
+		api.SetRulesEndpoint.Bind(m.SetRules),
+	)
+}
 
 // Rules returns the permission rules: who may delete data for good, and for how many days operators may lock a
 // snapshot.

@@ -7,12 +7,24 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/access/users"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
 // mayUseSecondFactor returns an error while a node of a release without second factors can become the leader.
 func mayUseSecondFactor(st *catalog.State) error {
 	return requests.MayWrite(st, catalog.SecondFactorSince, "a second factor")
+}
+
+func (m *Manager) registerSecondFactor(r *subject.Registry) {
+	r.AddCalls(
+		api.GetSecondFactorEndpoint.Bind(m.SecondFactor),
+		api.RequireSecondFactorEndpoint.Bind(m.RequireSecondFactor),
+		api.NewTOTPKeyEndpoint.Bind(m.NewTOTPKey),
+		api.EnrolEndpoint.Bind(m.Enrol),
+		api.UnenrolEndpoint.Bind(m.Unenrol),
+		api.RemoveSecondFactorEndpoint.Bind(m.RemoveSecondFactor),
+	)
 }
 
 // SecondFactor reports whether a second factor is required, and whether the caller has one.

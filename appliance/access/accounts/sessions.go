@@ -9,12 +9,32 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/access/users"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
 )
 
 // userPrefix is the beginning of a caller's name if the caller is a user, as in package users.
 const userPrefix = "user "
+
+func (m *Manager) registerSessions(r *subject.Registry) {
+	r.AddCalls(
+		api.LogoutEndpoint.Bind(m.Logout),
+		api.ChangePasswordEndpoint.Bind(m.ChangePassword),
+		api.GetOwnSessionsEndpoint.Bind(
+			func(ctx context.Context, _ api.Input[api.None, api.None]) ([]api.UserSession, error) {
+				return m.UserSessions(ctx, "")
+			}),
+		api.EndOwnSessionsEndpoint.Bind(func(ctx context.Context, in api.Input[api.EndSessionsQuery, api.None]) error {
+			return m.EndSessions(ctx, in.Request, "", in.Query.Others)
+		}),
+		api.EndSessionEndpoint.Bind(m.EndSession),
+		api.GetUserSessionsEndpoint.Bind(m.UserSessions),
+		api.EndUserSessionsEndpoint.Bind(func(ctx context.Context, in api.Input[api.None, api.None]) error {
+			return m.EndSessions(ctx, in.Request, in.Name, false)
+		}),
+	)
+}
 
 // ChangePassword gives a user who knows the former password a new password and a new session. All other sessions of the
 // user end. The old password authenticates the caller, so the call needs no session. It can therefore be retried even

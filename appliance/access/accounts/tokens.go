@@ -10,9 +10,18 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
+
+func (m *Manager) registerTokens(r *subject.Registry) {
+	r.AddCalls(
+		api.GetTokensEndpoint.Bind(m.Tokens),
+		api.AddTokenEndpoint.Bind(m.AddToken),
+		api.RemoveTokenEndpoint.Bind(m.RemoveToken),
+	)
+}
 
 // Tokens lists the API tokens, sorted by name, without the login sessions of users.
 func (m *Manager) Tokens(context.Context) ([]api.Access, error) {

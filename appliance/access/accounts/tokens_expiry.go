@@ -12,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
@@ -56,6 +57,10 @@ func (u *tokenUses) prune(forget func(digest string, at time.Time) bool) map[str
 
 func canExpire(a catalog.APIToken) bool { return a.User == "" && !a.Expires.IsZero() }
 
+func (m *Manager) registerTokensExpiry(r *subject.Registry) {
+	r.AddLoops(m.usesLoop())
+}
+
 // unrecordedUses returns the uses that are far enough from those in the catalog to matter, and forgets the others.
 func (m *Manager) unrecordedUses(st *catalog.State) map[string]time.Time {
 	return m.uses.prune(func(digest string, at time.Time) bool {
@@ -81,9 +86,11 @@ func (m *Manager) TokensInUse(st *catalog.State, now time.Time) (all []catalog.A
 	return all
 }
 
-// UsesLoop returns the loop that records the uses of tokens. Until the upgrade is finished they stay in memory, and a
+// usesLoop returns the loop that records the uses of tokens. Until the upgrade is finished they stay in memory, and a
 // new leader learns of each at the token's next use.
-func (m *Manager) UsesLoop(leads func() bool) base.Loop {
+func (m *Manager) usesLoop() base.Loop {
+	leads := base.Leading(m.Requests.Cluster)
+
 	return base.Loop{Name: "token-uses", Every: time.Second, While: leads, Step: m.recordUses,
 		End: func() { m.uses.prune(func(string, time.Time) bool { return true }) }}
 }

@@ -12,12 +12,25 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/events"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 )
 
 // sessionLifetime is how long a session lasts after the login.
 const sessionLifetime = 12 * time.Hour
+
+func (m *Manager) registerUsers(r *subject.Registry) {
+	r.AddCalls(
+		api.GetUsersEndpoint.Bind(m.Users),
+		api.AddUserEndpoint.Bind(m.AddUser),
+		api.SetPasswordEndpoint.Bind(m.SetPassword),
+		api.RemoveUserEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.RemoveUserQuery, api.None]) (api.RemovedUser, error) {
+				return m.RemoveUser(ctx, in.Request, in.Name, in.Query.Tokens)
+			}),
+	)
+}
 
 // Here returns the name of this node.
 func (m *Manager) Here() string { return m.Name }

@@ -10,7 +10,12 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 )
+
+func (l *Log) registerCSV(r *subject.Registry) {
+	r.AddCalls(api.GetAuditCSVEndpoint.Bind(l.AuditCSV))
+}
 
 // AuditCSV validates the filter, and returns a function that writes the matching entries, the newest first. The file
 // follows RFC 4180, and begins with a byte order mark, without which Excel does not read it as UTF-8.

@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/repeats"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
@@ -63,6 +64,10 @@ func Open(cfg Config) *Log {
 // commitWait is how long a call waits until its entry is committed, before the entry is saved on this node instead. It
 // is shorter than the time for which a stopping node still answers.
 const commitWait = 200 * time.Millisecond
+
+func (l *Log) registerLoops(r *subject.Registry) {
+	r.AddLoops(l.Loops()...)
+}
 
 // Audit implements api.Auditor.
 func (l *Log) Audit(ctx context.Context, a api.Attempt) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
@@ -16,6 +17,10 @@ const (
 	usualLimit = 100
 	maxLimit   = 10_000
 )
+
+func (l *Log) registerRead(r *subject.Registry) {
+	r.AddCalls(api.GetAuditLogEndpoint.Bind(l.AuditLog))
+}
 
 // AuditLog lists the newest changes and logins, with user and address.
 func (l *Log) AuditLog(ctx context.Context, q api.AuditQuery) (api.AuditLog, error) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -27,13 +28,13 @@ type Uploads struct {
 	Requests   requests.Proposer
 }
 
-// Bindings returns the handlers of the REST calls that the Uploads answers.
-func (u Uploads) Bindings() []api.Binding {
-	return []api.Binding{
+// Register implements subject.Subject.
+func (u Uploads) Register(r *subject.Registry) {
+	r.AddCalls(
 		api.GetWebCertificateEndpoint.Bind(u.WebCertificate),
 		api.SetWebCertificateEndpoint.Bind(u.SetWebCertificate),
 		api.RemoveWebCertificateEndpoint.Bind(u.RemoveWebCertificate),
-	}
+	)
 }
 
 // WebCertificate returns the certificate that was uploaded for the web interface.

@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs/child"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/hosts/shares"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
@@ -29,9 +30,9 @@ func (b *Backend) shareBackup(ctx context.Context, n api.BackupName) (backup.Fou
 	return f, err
 }
 
-// Bindings returns the handlers of the REST calls that the Backend answers.
-func (b *Backend) Bindings() []api.Binding {
-	return []api.Binding{
+// Register implements subject.Subject.
+func (b *Backend) Register(r *subject.Registry) {
+	r.AddCalls(
 		api.RestoreBackupFilesEndpoint.Bind(b.RestoreBackupFiles),
 		api.GetBackupFilesEndpoint.Bind(
 			func(ctx context.Context, in api.Input[api.BackupFilesQuery, api.None]) (api.Directory, error) {
@@ -40,11 +41,9 @@ func (b *Backend) Bindings() []api.Binding {
 
 				return b.BackupFiles(ctx, name, api.DirectoryQuery{Path: q.Path, After: q.After, Limit: q.Limit})
 			}),
-		api.GetSnapshotFilesEndpoint.Bind(
-			func(ctx context.Context, in api.Input[api.DirectoryQuery, api.None]) (api.Directory, error) {
-				return b.SnapshotFiles(ctx, in.Name, in.Path("snapshot"), in.Query)
-			}),
-	}
+	)
+
+	b.registerSnapshotBrowse(r)
 }
 
 // BackupFiles lists a directory in the backup of a share. If this node serves that share, it compares the entries with

@@ -5,9 +5,19 @@ import (
 	"errors"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/hosts/shares"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 )
+
+func (b *Backend) registerSnapshotBrowse(r *subject.Registry) {
+	r.AddCalls(
+		api.GetSnapshotFilesEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.DirectoryQuery, api.None]) (api.Directory, error) {
+				return b.SnapshotFiles(ctx, in.Name, in.Path("snapshot"), in.Query)
+			}),
+	)
+}
 
 // SnapshotFiles lists a directory in a snapshot of a share, and compares the entries with the live files.
 func (b *Backend) SnapshotFiles(ctx context.Context, share, name string, q api.DirectoryQuery) (api.Directory, error) {

@@ -9,10 +9,24 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/hosts/ports"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
+
+func (b *Backend) registerAddressGroups(r *subject.Registry) {
+	r.AddCalls(
+		api.GetAddressGroupsEndpoint.Bind(b.AddressGroups),
+		api.GetAddressGroupEndpoint.Bind(b.AddressGroup),
+		api.SetGroupMemberEndpoint.Bind(b.SetGroupMember),
+		api.RemoveGroupMemberEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.None, api.None]) (api.AddressGroup, error) {
+				return b.RemoveGroupMember(ctx, in.Request, in.Name, in.Path("member"))
+			}),
+		api.SetHostAddressesEndpoint.Bind(b.SetHostAddresses),
+	)
+}
 
 // AddressGroups lists all address groups with their members, sorted by name.
 func (b *Backend) AddressGroups(context.Context) ([]api.AddressGroup, error) {

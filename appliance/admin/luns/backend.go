@@ -33,5 +33,5 @@ type Backend struct {
 	lockouts    *lockouts   // the hosts that this node locks out while a remote leader revokes their access
 }
 
-// New makes a Backend. The caller must also run the background loop that the method LockoutLoop returns.
+// New makes a Backend. The caller must also run the background loop that the method Register adds.
 func New(c Config) *Backend { return &Backend{Config: c, lockouts: newLockouts()} }

@@ -10,12 +10,23 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/settings"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
+
+func (b *Backend) registerHost(r *subject.Registry) {
+	r.AddCalls(
+		api.GetHostsEndpoint.Bind(b.Hosts),
+		api.AddHostEndpoint.Bind(b.AddHost),
+		api.RemoveHostEndpoint.Bind(b.RemoveHost),
+		api.GetMapsEndpoint.Bind(b.Maps),
+		api.MapLUNEndpoint.Bind(b.MapLUN),
+	)
+}
 
 // AddHost adds a host to the catalog, with its initiator names, CHAP credentials and source addresses.
 func (b *Backend) AddHost(ctx context.Context, request string, w api.NewHost) (api.Host, error) {

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/await"
@@ -33,6 +34,10 @@ type lockoutRequest struct {
 type readmitRequest struct {
 	ID    ids.ID `json:"ID"`
 	Index uint64 `json:"Index"`
+}
+
+func (b *Backend) registerRevokeRemote(r *subject.Registry) {
+	r.AddLoops(b.lockoutLoop())
 }
 
 // HandleLockout ends the I/O of the hosts that the leader names, and keeps them out of this node until they are
@@ -63,9 +68,9 @@ func (b *Backend) HandleReadmit(ctx context.Context, o readmitRequest) (none str
 	return none, nil
 }
 
-// LockoutLoop readmits the hosts that a remote leader had asked to lock out, as soon as its request is obsolete:
+// lockoutLoop readmits the hosts that a remote leader had asked to lock out, as soon as its request is obsolete:
 // another leader has taken over, or another node serves the volume. It does nothing while nobody is kept out.
-func (b *Backend) LockoutLoop() base.Loop {
+func (b *Backend) lockoutLoop() base.Loop {
 	return base.Loop{Name: "kept-out-hosts", Wake: b.lockouts.wake, Step: func(ctx context.Context) error {
 		b.lockouts.watch(ctx, func(o lockoutRequest) bool {
 			return lookup.ServiceOf(b.Cluster.State(), o.Hosts.Volume) != o.Service
@@ -81,7 +86,7 @@ type lockouts struct {
 	all   []activeLockout
 	ended []ids.ID // the newest lockouts that have ended, because their requests may arrive late
 
-	wake chan struct{} // wakes LockoutLoop; buffers one signal
+	wake chan struct{} // wakes lockoutLoop; buffers one signal
 }
 
 type activeLockout struct {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/await"
@@ -21,6 +22,10 @@ import (
 
 // SessionsMethod asks a node for the sessions that hosts have with it.
 const SessionsMethod cluster.Method[struct{}, []api.Session] = "sessions"
+
+func (b *Backend) registerSessions(r *subject.Registry) {
+	r.AddCalls(api.GetSessionsEndpoint.Bind(b.Sessions))
+}
 
 func (b *Backend) OwnSessions() []api.Session {
 	all := []api.Session{}

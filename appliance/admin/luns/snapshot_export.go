@@ -7,10 +7,20 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/hosts/exports"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
+
+func (b *Backend) registerSnapshotExport(r *subject.Registry) {
+	r.AddCalls(
+		api.ExportSnapshotEndpoint.Bind(b.ExportSnapshot),
+		api.UnexportSnapshotEndpoint.Bind(func(ctx context.Context, in api.Input[api.None, api.None]) error {
+			return b.UnexportSnapshot(ctx, in.Request, in.Name, in.Path("snapshot"))
+		}),
+	)
+}
 
 // ExportSnapshot gives a snapshot an iSCSI target of its own. The catalog accepts the change only from the leader that
 // serves the volume (invariant 17 in docs/dev/ARCHITECTURE.md).

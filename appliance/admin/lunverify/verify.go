@@ -13,6 +13,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/base/views"
 	"github.com/pmsapp/pmsapp/appliance/hosts/exports"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
@@ -47,11 +48,9 @@ func (b *Backend) OwnIdentities(context.Context) ([]scsi.Identity, error) {
 // verifyTimeout is how long a verification may take.
 const verifyTimeout = 20 * time.Second
 
-// Bindings returns the handlers of the REST calls that the Backend answers.
-func (b *Backend) Bindings() []api.Binding {
-	return []api.Binding{
-		api.VerifyLUNsEndpoint.Bind(b.VerifyLUNs),
-	}
+// Register implements subject.Subject.
+func (b *Backend) Register(r *subject.Registry) {
+	r.AddCalls(api.VerifyLUNsEndpoint.Bind(b.VerifyLUNs))
 }
 
 // VerifyLUNs checks that each LU identifies itself in the same way at all portals, and that no two LUs have the same

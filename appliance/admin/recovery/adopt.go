@@ -6,12 +6,17 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/settings"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
+
+func (b *Backend) registerAdopt(r *subject.Registry) {
+	r.AddCalls(api.AdoptVolumeEndpoint.Bind(b.AdoptVolume))
+}
 
 // AdoptVolume adds a volume to a restored catalog, if the volume was created after the catalog's backup. The volume's
 // replicas say how large it is and where they are.

@@ -9,12 +9,17 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/storage/replace"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
+
+func (b *Backend) registerForce(r *subject.Registry) {
+	r.AddCalls(api.ForceVolumeEndpoint.Bind(b.ForceVolume))
+}
 
 // ForceVolume makes a volume continue with the replica that the admin names, although that replica may lack writes.
 // Unless the call confirms the volume's name, it changes nothing, and only describes what it would do.

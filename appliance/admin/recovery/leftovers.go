@@ -6,10 +6,20 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
+
+func (b *Backend) registerLeftovers(r *subject.Registry) {
+	r.AddCalls(
+		api.GetLeftoversEndpoint.Bind(b.Leftovers),
+		api.DeleteLeftoverEndpoint.Bind(func(ctx context.Context, in api.Input[api.None, api.None]) error {
+			return b.DeleteLeftover(ctx, in.Path("id"), in.Path("volume"))
+		}),
+	)
+}
 
 // Leftovers lists the replicas that no volume uses, sorted by volume and node.
 func (b *Backend) Leftovers(ctx context.Context) ([]api.Leftover, error) {

@@ -8,9 +8,14 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/admin/luns"
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
+
+func (b *Backend) registerWithdraw(r *subject.Registry) {
+	r.AddCalls(api.WithdrawVolumeEndpoint.Bind(b.WithdrawVolume))
+}
 
 // WithdrawVolume ends the exports of a volume that cannot be served. Unless the call confirms the volume's name, it
 // changes nothing, and only describes what it would do.

@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/events"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/hosts/shares"
 	"github.com/pmsapp/pmsapp/appliance/volumes"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
@@ -42,6 +43,13 @@ type Status interface {
 // openTimeout is how long CreateShare waits until the new share is open. It waits because the admin usually exports the
 // share next, which needs an open share.
 const openTimeout = 5 * time.Second
+
+func (b *Backend) registerBackend(r *subject.Registry) {
+	r.AddCalls(
+		api.GetSharesEndpoint.Bind(b.Shares),
+		api.GetShareEndpoint.Bind(b.Share),
+	)
+}
 
 func (b *Backend) AwaitShareOpen(ctx context.Context, name string) {
 	await.Within(ctx, openTimeout, func() bool { // after a timeout, the response shows the share as not open

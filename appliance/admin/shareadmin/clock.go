@@ -8,6 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/clustertime"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/appliance/hosts/shares"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -47,6 +48,10 @@ func checkResetDate(now time.Time) error {
 
 	return api.Errorf(api.ErrConflict, "set the clocks of the nodes, best by NTP",
 		"the cluster's date is %s, so its clocks are behind", now.UTC().Format(time.DateOnly))
+}
+
+func (b *Backend) registerClock(r *subject.Registry) {
+	r.AddCalls(api.ResetShareClockEndpoint.Bind(b.ResetShareClock))
 }
 
 // ResetShareClock sets the clock of a share that is not exported back to the cluster's time.

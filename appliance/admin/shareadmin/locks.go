@@ -10,11 +10,19 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/rangelock"
 	"github.com/pmsapp/pmsapp/nfs/share"
 )
+
+func (b *Backend) registerLocks(r *subject.Registry) {
+	r.AddCalls(
+		api.GetShareLocksEndpoint.Bind(b.ShareLocks),
+		api.UnlockShareEndpoint.Bind(b.UnlockShare),
+	)
+}
 
 // ShareLocks lists the file locks that NFS clients hold in a share.
 func (b *Backend) ShareLocks(ctx context.Context, name string) ([]api.ShareLock, error) {

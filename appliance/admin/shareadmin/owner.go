@@ -7,10 +7,15 @@ import (
 	"fmt"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/nfs"
 )
+
+func (b *Backend) registerOwner(r *subject.Registry) {
+	r.AddCalls(api.SetShareOwnerEndpoint.Bind(b.SetShareOwner))
+}
 
 // SetShareOwner changes the top folder as a client's chown and chmod would. The share recognises a repeated call by its
 // checksum, as it does for clients.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/hosts/shares"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -48,6 +49,18 @@ func rulesFor(clients []string, r api.ShareRule) (all []catalog.ShareRule, err e
 		return nil, api.Errorf(api.ErrInvalid.In("clients"), "", "clients: none is named")
 	}
 	return all, nil
+}
+
+func (b *Backend) registerRules(r *subject.Registry) {
+	r.AddCalls(
+		api.ExportShareEndpoint.Bind(b.addRules),
+		api.EndShareRulesEndpoint.Bind(func(ctx context.Context, in api.Input[api.None, api.EndShareRules]) error {
+			return b.UnexportShareTo(ctx, in.Request, in.Name, in.Body.Clients)
+		}),
+		api.UnexportShareEndpoint.Bind(func(ctx context.Context, in api.Input[api.ClientQuery, api.None]) error {
+			return b.UnexportShare(ctx, in.Request, in.Name, in.Query.Client)
+		}),
+	)
 }
 
 // addRules adds or replaces a share's export rules for the one client or the several clients that a request names.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/diskprobe"
 )
 
@@ -17,6 +18,10 @@ const (
 	// maxFileName is the length of the longest name of a file on Windows, in bytes of UTF-8.
 	maxFileName = 3 * 255
 )
+
+func (b *Backend) registerInspection(r *subject.Registry) {
+	r.AddCalls(api.InspectImageEndpoint.Bind(InspectImage))
+}
 
 // InspectImage runs the rules of an import on the parts of files that a client has sent. If the rules have read
 // anything else, their result is dropped, and the answer asks for these ranges.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/hosts/shares"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -20,6 +21,15 @@ import (
 type share struct {
 	restore.Files
 	volume catalog.Volume
+}
+
+func (b *Backend) registerShare(r *subject.Registry) {
+	r.AddCalls(
+		api.GetShareFilesEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.DirectoryQuery, api.None]) (api.Directory, error) {
+				return b.ShareFiles(ctx, in.Name, in.Query)
+			}),
+	)
 }
 
 func (b *Backend) openShare(ctx context.Context, name string) (share, error) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/nfs"
 )
@@ -19,6 +20,16 @@ func callerOf(request string, arguments ...string) nfs.Caller {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q", request, arguments))
 
 	return nfs.Caller{XID: binary.BigEndian.Uint32(sum[:]), Sum: binary.BigEndian.Uint64(sum[4:])}
+}
+
+func (b *Backend) registerShareChanges(r *subject.Registry) {
+	r.AddCalls(
+		api.CreateFolderEndpoint.Bind(b.CreateFolder),
+		api.RenameFileEndpoint.Bind(b.RenameFile),
+		api.DeleteFileEndpoint.Bind(func(ctx context.Context, in api.Input[api.DeleteFileQuery, api.None]) error {
+			return b.DeleteFile(ctx, in.Request, in.Name, in.Query)
+		}),
+	)
 }
 
 // CreateFolder creates a directory with the owner, the group and the mode of its parent, so that the same clients can

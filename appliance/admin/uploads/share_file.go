@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/nfs"
 )
@@ -23,6 +24,21 @@ const (
 	temporaryMode = 0o600
 	finalMode     = 0o644
 )
+
+func (b *Backend) registerShareFile(r *subject.Registry) {
+	r.AddCalls(
+		api.BeginUploadEndpoint.Bind(b.BeginUpload),
+		api.WriteUploadEndpoint.Bind(func(ctx context.Context, in api.Input[api.UploadQuery, api.RawBody]) error {
+			return b.WriteUpload(ctx, in.Name, in.Query.Upload, in.Query.Offset, in.Body)
+		}),
+		api.FinishUploadEndpoint.Bind(func(ctx context.Context, in api.Input[api.None, api.FinishUpload]) error {
+			return b.FinishUpload(ctx, in.Name, in.Body)
+		}),
+		api.CancelUploadEndpoint.Bind(func(ctx context.Context, in api.Input[api.CancelUploadQuery, api.None]) error {
+			return b.CancelUpload(ctx, in.Name, in.Query.Temporary)
+		}),
+	)
+}
 
 // BeginUpload makes a temporary file in a share, for the upload of a new file. The file gets the owner and the group of
 // its directory.

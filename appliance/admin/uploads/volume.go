@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -20,6 +21,20 @@ func ImportOf(v catalog.Volume) *api.Import {
 
 	return &api.Import{Source: g.Import.Source, Active: g.Import.Active,
 		ImportPosition: api.ImportPosition{Offset: g.Offset, Checksum: g.Import.Checksum}}
+}
+
+func (b *Backend) registerVolume(r *subject.Registry) {
+	r.AddCalls(
+		api.OpenImportEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.None, api.OpenImport]) (api.ImportWriter, error) {
+				return b.OpenImport(ctx, in.Name, in.Body)
+			}),
+		api.WriteImportEndpoint.Bind(b.WriteImport),
+		api.CheckpointImportEndpoint.Bind(
+			func(ctx context.Context, in api.Input[api.None, api.ImportCheckpoint]) error {
+				return b.CheckpointImport(ctx, in.Name, in.Body)
+			}),
+	)
 }
 
 // OpenImport makes the caller the only writer of an import, and erases what follows the last checkpoint. The writer's

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/panicguard"
@@ -105,6 +106,11 @@ func (k *Manager) Newest() (time.Time, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.newest, k.fault
+}
+
+// Register implements subject.Subject.
+func (k *Manager) Register(r *subject.Registry) {
+	r.AddLoops(k.Loops()...)
 }
 
 // Loops returns the loops that make a backup whenever one is due, or there are new places for it.

@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
@@ -39,16 +40,16 @@ type Calls struct {
 	Requests requests.Proposer
 }
 
-// Bindings returns the handlers of the REST calls that the Calls answers.
-func (c Calls) Bindings() []api.Binding {
-	return []api.Binding{
+// Register implements subject.Subject.
+func (c Calls) Register(r *subject.Registry) {
+	r.AddCalls(
 		api.GetCatalogCopiesEndpoint.Bind(c.Show),
 		api.SetCatalogCopiesEndpoint.Bind(c.Set),
 		api.RemoveCatalogCopiesEndpoint.Bind(
 			func(ctx context.Context, in api.Input[api.RemoveCatalogCopiesQuery, api.None]) (api.CatalogCopies, error) {
 				return c.Remove(ctx, in.Request, in.Query)
 			}),
-	}
+	)
 }
 
 // HandleReport answers ReportMethod.

@@ -16,6 +16,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backup/plan"
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/clustertime"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -115,6 +116,11 @@ func (j *Jobs) Wake() {
 	case j.wake <- struct{}{}:
 	default:
 	}
+}
+
+// Register implements subject.Subject.
+func (j *Jobs) Register(r *subject.Registry) {
+	r.AddLoops(j.Loops()...)
 }
 
 // Loops returns the loop that begins the work that is due while this node leads, and ends the work that is not wanted

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -59,9 +60,9 @@ func (c *Calls) setVolume(ctx context.Context, request, name string, values Valu
 	return c.Node.VolumeChanged(ctx, v.ID, values)
 }
 
-// Bindings returns the handlers of the REST calls that the Calls answers.
-func (c *Calls) Bindings() []api.Binding {
-	return []api.Binding{
+// Register implements subject.Subject.
+func (c *Calls) Register(r *subject.Registry) {
+	r.AddCalls(
 		api.SetLabelsEndpoint.Bind(c.SetLabels),
 		api.SetDurabilityEndpoint.Bind(c.SetDurability),
 		api.SetVolumeEndpoint.Bind(c.SetVolume),
@@ -71,7 +72,7 @@ func (c *Calls) Bindings() []api.Binding {
 		api.SetServerEndpoint.Bind(c.SetServer),
 		api.SetPathsEndpoint.Bind(c.SetPaths),
 		api.SetUseEndpoint.Bind(c.SetUse),
-	}
+	)
 }
 
 // SetVolume changes all settings of a volume that the request names.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -31,14 +32,14 @@ type LUNs interface {
 	Sessions(context.Context) (api.Sessions, error)
 }
 
-// Bindings returns the handlers of the REST calls that the Calls answers.
-func (c Calls) Bindings() []api.Binding {
-	return []api.Binding{
+// Register implements subject.Subject.
+func (c Calls) Register(r *subject.Registry) {
+	r.AddCalls(
 		api.GetHomesEndpoint.Bind(c.HomeAddresses),
 		api.ProposeHomesEndpoint.Bind(c.ProposeHomeAddresses),
 		api.AddHomesEndpoint.Bind(c.AddHomeAddresses),
 		api.RemoveHomeEndpoint.Bind(c.RemoveHomeAddress),
-	}
+	)
 }
 
 // HomeAddresses lists the home addresses, each with its current holder and any fault, and the storage nodes that lack a

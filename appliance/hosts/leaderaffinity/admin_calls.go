@@ -7,16 +7,19 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/base/settings"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-// Bindings returns the handlers of the REST calls that the Mover answers.
-func (m *Mover) Bindings() []api.Binding {
-	return []api.Binding{
+// Register implements subject.Subject.
+func (m *Mover) Register(r *subject.Registry) {
+	r.AddCalls(
 		api.GetBesideEndpoint.Bind(m.Beside),
 		api.SetBesideEndpoint.Bind(m.SetBeside),
 		api.PlaceHostEndpoint.Bind(m.PlaceHost),
-	}
+	)
+
+	m.registerLoops(r)
 }
 
 // Beside returns the status of leader affinity: whether the leadership would move now and why, and, for each host, its

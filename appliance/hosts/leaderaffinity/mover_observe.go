@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/target"
@@ -96,6 +97,10 @@ func hostNames(st *catalog.State) func(initiator string) string {
 		name, _ := targets.CheckInitiator(initiator)
 		return cmp.Or(names[name], name, initiator)
 	}
+}
+
+func (m *Mover) registerLoops(r *subject.Registry) {
+	r.AddLoops(m.Loops()...)
 }
 
 // OwnRoundTrips returns the round trips between this node and its hosts. The leader collects them by the RPC "trips".

@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -50,15 +51,12 @@ type Calls struct {
 	changing sync.Mutex // held from the checks of a change until it is in effect
 }
 
-// Bindings returns the handlers of the REST calls that the Calls answers.
-func (c *Calls) Bindings() []api.Binding {
-	return []api.Binding{
-		api.GetVirtualAddressEndpoint.Bind(c.Show),
-		api.SetVirtualAddressEndpoint.Bind(c.Set),
-		api.FinishVirtualAddressEndpoint.Bind(c.Finish),
-		api.CancelVirtualAddressEndpoint.Bind(c.Cancel),
-		api.ResetVirtualAddressEndpoint.Bind(c.Reset),
-	}
+// Register implements subject.Subject.
+func (c *Calls) Register(r *subject.Registry) {
+	r.AddCalls(api.GetVirtualAddressEndpoint.Bind(c.Show))
+
+	c.registerCallsDrop(r)
+	c.registerCallsSet(r)
 }
 
 func (c *Calls) state() *catalog.State { return c.Requests.Cluster.State() }

@@ -7,10 +7,19 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
+
+func (c *Calls) registerCallsDrop(r *subject.Registry) {
+	r.AddCalls(
+		api.FinishVirtualAddressEndpoint.Bind(c.Finish),
+		api.CancelVirtualAddressEndpoint.Bind(c.Cancel),
+		api.ResetVirtualAddressEndpoint.Bind(c.Reset),
+	)
+}
 
 // Finish ends a change by dropping the former address.
 func (c *Calls) Finish(ctx context.Context, request string, drop api.DropVirtualAddress) (api.VirtualAddress, error) {

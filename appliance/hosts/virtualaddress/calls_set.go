@@ -9,10 +9,15 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
+
+func (c *Calls) registerCallsSet(r *subject.Registry) {
+	r.AddCalls(api.SetVirtualAddressEndpoint.Bind(c.Set))
+}
 
 // Set makes an address the virtual one, and keeps the previous one as the former address.
 func (c *Calls) Set(ctx context.Context, request string, set api.SetVirtualAddress) (api.VirtualAddress, error) {

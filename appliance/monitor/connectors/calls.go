@@ -11,6 +11,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -47,14 +48,14 @@ type Status interface {
 	ServedVolumes() map[ids.Volume]bool
 }
 
-// Bindings returns the handlers of the REST calls that the Calls answers.
-func (c Calls) Bindings() []api.Binding {
-	return []api.Binding{
+// Register implements subject.Subject.
+func (c Calls) Register(r *subject.Registry) {
+	r.AddCalls(
 		api.GetConnectorsEndpoint.Bind(c.Connectors),
 		api.AddConnectorEndpoint.Bind(c.AddConnector),
 		api.RemoveConnectorEndpoint.Bind(c.RemoveConnector),
 		api.ReportConnectorEndpoint.Bind(c.ReportConnector),
-	}
+	)
 }
 
 // Connectors lists the connectors, by name.

@@ -7,8 +7,17 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
+
+func (k *Recorder) registerBusiestVolumes(r *subject.Registry) {
+	r.AddCalls(
+		api.GetLoadEndpoint.Bind(func(ctx context.Context, in api.Input[api.LoadQuery, api.None]) (api.Load, error) {
+			return k.Load(ctx, in.Query.Range)
+		}),
+	)
+}
 
 // Load returns the I/O rates of the volumes that had I/O in a time range, the busiest volume first. The parameter over
 // names the range, such as "hour". It reads only the history files of this node, which is the leader if the cluster has

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -21,12 +22,9 @@ type Query struct {
 	Pool   ids.Pool   `json:"pool,omitzero"`
 }
 
-// Bindings returns the handlers of the REST calls that the Recorder answers.
-func (k *Recorder) Bindings() []api.Binding {
-	return []api.Binding{
-		api.GetLoadEndpoint.Bind(func(ctx context.Context, in api.Input[api.LoadQuery, api.None]) (api.Load, error) {
-			return k.Load(ctx, in.Query.Range)
-		}),
+// Register implements subject.Subject.
+func (k *Recorder) Register(r *subject.Registry) {
+	r.AddCalls(
 		api.GetHistoryEndpoint.Bind(
 			func(ctx context.Context, in api.Input[api.HistoryQuery, api.None]) (api.History, error) {
 				return k.History(ctx, in.Query.Range)
@@ -39,7 +37,10 @@ func (k *Recorder) Bindings() []api.Binding {
 			func(ctx context.Context, in api.Input[api.HistoryQuery, api.None]) (api.History, error) {
 				return k.PoolHistory(ctx, in.Name, in.Query.Range)
 			}),
-	}
+	)
+
+	k.registerBusiestVolumes(r)
+	k.registerLoops(r)
 }
 
 // History returns the I/O and space history of the whole cluster. The parameter over names the time range, such as
@@ -147,7 +148,7 @@ func (k *Recorder) Points(ctx context.Context, q Query) (api.History, error) {
 // readStore runs the given function with this node's history store, on behalf of an API call. It returns an API error
 // on a witness, or if the store stays busy for requestTimeout.
 func (k *Recorder) readStore(ctx context.Context, read func(*store)) error {
-	if k.Cluster.Witness() {
+	if k.Witness {
 		return api.Errorf(api.ErrNoLeader, "pmsapp status shows which nodes are offline",
 			"no storage node answers, and a witness has no history")
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -20,13 +21,13 @@ import (
 type Cluster interface {
 	calls.Cluster
 	ID() ids.Cluster
-	Witness() bool
 	ServingLeader() ids.Node // the leader; zero if this node knows none
 }
 
 // Config has the dependencies of a Recorder.
 type Config struct {
 	State   string // the state directory
+	Witness bool   // this node is a witness
 	Cluster Cluster
 	Read    func() Readings  // must not wait for a disk
 	Now     func() time.Time // the cluster time
@@ -72,9 +73,13 @@ type sample struct {
 	figures table
 }
 
+func (k *Recorder) registerLoops(r *subject.Registry) {
+	r.AddLoops(k.Loops()...)
+}
+
 // Loops returns the loop that measures, and the loop that records. A witness keeps no history, and so writes nothing.
 func (k *Recorder) Loops() []base.Loop {
-	if k.Cluster.Witness() {
+	if k.Witness {
 		return nil
 	}
 	samples := make(chan sample, 1)

@@ -98,7 +98,7 @@ func (s *site) lead(n *node) {
 
 func (n *node) start() {
 	l := &life{}
-	l.Recorder = New(Config{State: n.dir, Cluster: n, Log: slog.New(slog.DiscardHandler),
+	l.Recorder = New(Config{State: n.dir, Witness: n.witness, Cluster: n, Log: slog.New(slog.DiscardHandler),
 		Now: func() time.Time { return time.Now().Add(time.Duration(n.ahead.Load())) },
 		Show: func(_ *catalog.State, e catalog.Event) api.Event {
 			return api.Event{Index: e.Index, Time: e.Time, Kind: e.Kind, Level: e.Text}
@@ -126,7 +126,6 @@ func (n *node) stop() {
 
 func (n *node) ID() ids.Cluster       { return n.site.id }
 func (n *node) Self() ids.Node        { return n.id }
-func (n *node) Witness() bool         { return n.witness }
 func (n *node) State() *catalog.State { return n.site.state.Load() }
 
 func (n *node) ServingLeader() ids.Node {

@@ -8,10 +8,18 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
+
+func (s *Switch) registerCables(r *subject.Registry) {
+	r.AddCalls(
+		api.GetCablesEndpoint.Bind(s.Cables),
+		api.SetCableEndpoint.Bind(s.SetCable),
+	)
+}
 
 // Cables lists the direct cables, sorted by subnet: those that an admin has added, and all other subnets in which at
 // least two nodes have a cable or a spare address.

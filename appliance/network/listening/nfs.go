@@ -8,8 +8,16 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
+
+func (s *Switch) registerNFS(r *subject.Registry) {
+	r.AddCalls(
+		api.GetNFSEndpoint.Bind(s.NFSService),
+		api.SetNFSEndpoint.Bind(s.SetNFS),
+	)
+}
 
 // NFSService returns the NFS port in the catalog and, for each storage node, where it listens for NFS or why it does
 // not.

@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -90,12 +91,16 @@ func (s *Switch) reports(ctx context.Context) map[ids.Node]Report {
 	return all
 }
 
-// Bindings returns the handlers of the REST calls that the Switch answers.
-func (s *Switch) Bindings() []api.Binding {
-	return []api.Binding{
+// Register implements subject.Subject.
+func (s *Switch) Register(r *subject.Registry) {
+	r.AddCalls(
 		api.GetEncryptionEndpoint.Bind(s.Encryption),
 		api.SetEncryptionEndpoint.Bind(s.SetEncryption),
-	}
+	)
+
+	r.AddLoops(s.Loops()...)
+
+	s.registerTasks(r)
 }
 
 // Encryption returns whether replica traffic is encrypted, how many encrypted and unencrypted sessions each storage

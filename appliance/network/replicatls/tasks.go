@@ -2,9 +2,14 @@ package replicatls
 
 import (
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
+
+func (s *Switch) registerTasks(r *subject.Registry) {
+	r.AddTasks(Tasks)
+}
 
 // Tasks returns one running task while the sessions between nodes are being replaced, after a change of the encryption
 // or of the keys. Otherwise it returns nil. It is a task.Source.

@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
@@ -47,12 +48,16 @@ type Service struct{ cfg Config }
 // New returns the Service of a node. Its Loops have to be run as well.
 func New(cfg Config) *Service { return &Service{cfg} }
 
-// Bindings returns the handlers of the REST calls that the Service answers.
-func (k *Service) Bindings() []api.Binding {
-	return []api.Binding{
+// Register implements subject.Subject.
+func (k *Service) Register(r *subject.Registry) {
+	r.AddCalls(
 		api.BeginMaintenanceEndpoint.Bind(k.BeginMaintenance),
 		api.EndMaintenanceEndpoint.Bind(k.EndMaintenance),
-	}
+	)
+
+	r.AddLoops(k.Loops()...)
+
+	k.registerTasks(r)
 }
 
 // BeginMaintenance puts the named node into maintenance mode. It refuses if health.Readiness finds that the cluster

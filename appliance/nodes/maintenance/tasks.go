@@ -2,9 +2,14 @@ package maintenance
 
 import (
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
+
+func (k *Service) registerTasks(r *subject.Registry) {
+	r.AddTasks(Tasks)
+}
 
 // Tasks is a task.Source. It returns one task if a node is in maintenance, and otherwise nil.
 func Tasks(st *catalog.State) []task.Task {

@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/nodes/ups"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -66,16 +67,16 @@ type Calls struct {
 	Requests requests.Proposer
 }
 
-// Bindings returns the handlers of the REST calls that the Calls answers.
-func (c Calls) Bindings() []api.Binding {
-	return []api.Binding{
+// Register implements subject.Subject.
+func (c Calls) Register(r *subject.Registry) {
+	r.AddCalls(
 		api.GetUPSEndpoint.Bind(c.List),
 		api.SetUPSEndpoint.Bind(c.Set),
 		api.RemoveUPSEndpoint.Bind(
 			func(ctx context.Context, in api.Input[api.RemoveUPSQuery, api.None]) ([]api.NodeUPS, error) {
 				return c.Remove(ctx, in.Request, in.Query)
 			}),
-	}
+	)
 }
 
 // List returns the UPS of each node.

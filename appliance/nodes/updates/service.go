@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
@@ -56,14 +57,18 @@ type Service struct {
 // New returns the Service of a node. Its Loop has to be run as well.
 func New(cfg Config) *Service { return &Service{cfg: cfg} }
 
-// Bindings returns the handlers of the REST calls that the Service answers.
-func (s *Service) Bindings() []api.Binding {
-	return []api.Binding{
+// Register implements subject.Subject.
+func (s *Service) Register(r *subject.Registry) {
+	r.AddCalls(
 		api.ApplyUpdatesEndpoint.Bind(s.ApplyUpdates),
 		api.CancelUpdatesEndpoint.Bind(func(ctx context.Context, _ api.Input[api.None, api.None]) error {
 			return s.CancelUpdates(ctx)
 		}),
-	}
+	)
+
+	r.AddLoops(s.Loop())
+
+	s.registerTasks(r)
 }
 
 // ApplyUpdates begins to update all appliances, one after the other.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -49,6 +50,10 @@ func isDue(f health.Facts, n health.Node) bool {
 		return o.ID != n.ID && o.Machine.Updates.HasInstallFault()
 	})
 	return !failsElsewhere && len(clusterObstacles(f)) == 0
+}
+
+func (s *Service) registerTasks(r *subject.Registry) {
+	r.AddTasks(s.Tasks)
 }
 
 // Tasks is a task.Source. It returns one task while a rolling update is under way.

@@ -9,18 +9,22 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
 )
 
-// Bindings returns the handlers of the REST calls that the Manager answers.
-func (m *Manager) Bindings() []api.Binding {
-	return []api.Binding{
+// Register implements subject.Subject.
+func (m *Manager) Register(r *subject.Registry) {
+	r.AddCalls(
 		api.ClusterSheetEndpoint.Bind(m.ClusterSheet),
 		api.EncryptDisksEndpoint.Bind(m.EncryptDisks),
 		api.CheckLocksEndpoint.Bind(m.CheckLocks),
-	}
+	)
+
+	m.registerLoops(r)
+	m.registerTasks(r)
 }
 
 // ClusterSheet returns the recovery sheet with the cluster's present key or, with a.New, with a new key. A new key is

@@ -21,6 +21,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/events"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
@@ -129,6 +130,10 @@ func New(cfg Config) *Manager {
 	m.latestStep.Store(new(conversionStep))
 	m.ownServer.Store(new(string))
 	return m
+}
+
+func (m *Manager) registerLoops(r *subject.Registry) {
+	r.AddLoops(m.Loops()...)
 }
 
 // Loops returns the loops, which do nothing in a cluster without encryption.

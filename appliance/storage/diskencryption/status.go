@@ -7,11 +7,16 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
+
+func (m *Manager) registerTasks(r *subject.Registry) {
+	r.AddTasks(m.Tasks)
+}
 
 // Status describes the disk encryption of the cluster and of each node. It returns nil for a cluster without
 // encryption.

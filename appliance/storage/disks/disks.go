@@ -12,6 +12,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -108,11 +109,9 @@ func (l *Lister) survey() (err error) {
 	return err
 }
 
-// Bindings returns the handlers of the REST calls that the Lister answers.
-func (l *Lister) Bindings() []api.Binding {
-	return []api.Binding{
-		api.GetDisksEndpoint.Bind(l.Disks),
-	}
+// Register implements subject.Subject.
+func (l *Lister) Register(r *subject.Registry) {
+	r.AddCalls(api.GetDisksEndpoint.Bind(l.Disks))
 }
 
 // Disks returns the disks of all nodes, and names the nodes that have not answered.

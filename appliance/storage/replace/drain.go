@@ -8,8 +8,14 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
+
+func (m *Manager) registerDrain(r *subject.Registry) {
+	r.AddCalls(api.DrainEndpoint.Bind(m.Drain))
+	r.AddLoops(m.Loops()...)
+}
 
 // Drain marks a node or one of its pools as drained, so that the controller moves its replicas away. With w.Cancel it
 // ends the drain.

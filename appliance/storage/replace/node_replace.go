@@ -8,10 +8,15 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
+
+func (m *Manager) registerNodeReplace(r *subject.Registry) {
+	r.AddCalls(api.ReplaceNodeEndpoint.Bind(m.ReplaceNode))
+}
 
 // ReplaceNode takes the next step to move a node's replicas to the node w.By. With w.Remove, it removes the old node
 // once that is empty.

@@ -8,10 +8,15 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
+
+func (m *Manager) registerPoolRemove(r *subject.Registry) {
+	r.AddCalls(api.RemovePoolEndpoint.Bind(m.RemovePool))
+}
 
 // RemovePool takes the next step to empty a pool, and removes the pool once it is empty. The client repeats the call
 // until the result is Done.

@@ -7,12 +7,17 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/health/capacity"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
+
+func (m *Manager) registerPoolReplace(r *subject.Registry) {
+	r.AddCalls(api.ReplacePoolEndpoint.Bind(m.ReplacePool))
+}
 
 // ReplacePool takes the next step to replace a pool by the disk or directory w.By or, without it, by the existing
 // pools. The client repeats the call until the result is Done.

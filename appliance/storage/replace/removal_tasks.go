@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
@@ -29,6 +30,10 @@ func orderedRemovals(st *catalog.State) []catalog.Removal {
 		all = append(all, catalog.Removal{Node: x.Node, Pool: x.Pool})
 	}
 	return all
+}
+
+func (m *Manager) registerTasks(r *subject.Registry) {
+	r.AddTasks(m.Tasks)
 }
 
 // Tasks returns a task for each recorded removal, and for each drain that has replicas left to move. It is a

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -71,6 +72,11 @@ func New(c Config) *Tracker {
 	t.reset()
 
 	return t
+}
+
+// Register implements subject.Subject.
+func (t *Tracker) Register(r *subject.Registry) {
+	r.AddLoops(t.Loops()...)
 }
 
 // Loops returns the leader's work. The checks have a loop of their own, because they may wait for slow disks.

@@ -1,0 +1,12 @@
+package luns
+
+import "github.com/pmsapp/pmsapp/appliance/base/subject"
+
+// Register implements subject.Subject.
+func (b *Backend) Register(r *subject.Registry) {
+	b.registerAddressGroups(r)
+	b.registerHost(r)
+	b.registerRevokeRemote(r)
+	b.registerSessions(r)
+	b.registerSnapshotExport(r)
+}

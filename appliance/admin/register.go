@@ -1,0 +1,15 @@
+package admin
+
+import "github.com/pmsapp/pmsapp/appliance/base/subject"
+
+// Register implements subject.Subject.
+func (b *Backend) Register(r *subject.Registry) {
+	b.registerCatalogBackup(r)
+	b.registerDisconnectedHosts(r)
+	b.registerGuestRestore(r)
+	b.registerHostScripts(r)
+	b.registerStatus(r)
+	b.registerStatusVirtualAddress(r)
+	b.registerWarningAcknowledge(r)
+	b.registerWhatIf(r)
+}

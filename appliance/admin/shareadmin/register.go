@@ -1,0 +1,12 @@
+package shareadmin
+
+import "github.com/pmsapp/pmsapp/appliance/base/subject"
+
+// Register implements subject.Subject.
+func (b *Backend) Register(r *subject.Registry) {
+	b.registerBackend(r)
+	b.registerClock(r)
+	b.registerLocks(r)
+	b.registerOwner(r)
+	b.registerRules(r)
+}

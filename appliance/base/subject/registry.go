@@ -1,0 +1,57 @@
+// Package subject collects what the subjects add to a node: REST calls, background loops and sources of tasks.
+//
+// Each source file of a subject registers what it implements, in one method. The subject's Register calls these
+// methods, and the node knows only the list of subjects.
+package subject
+
+import (
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/appliance/base/task"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// Subject is a feature area of a node, or a part of one.
+type Subject interface {
+	// Register adds the subject's calls, loops and tasks. It starts nothing.
+	Register(r *Registry)
+}
+
+// Registry has what subjects have registered, in that order. The zero value is empty. Once it is filled, it may be read
+// concurrently.
+type Registry struct {
+	bindings []api.Binding
+	loops    []base.Loop
+	sources  []task.Source
+}
+
+// Add registers some subjects.
+func (r *Registry) Add(subjects ...Subject) {
+	for _, s := range subjects {
+		s.Register(r)
+	}
+}
+
+// AddCalls adds handlers of REST calls.
+func (r *Registry) AddCalls(bindings ...api.Binding) { r.bindings = append(r.bindings, bindings...) }
+
+// AddLoops adds background loops.
+func (r *Registry) AddLoops(loops ...base.Loop) { r.loops = append(r.loops, loops...) }
+
+// AddTasks adds a source to the list of tasks.
+func (r *Registry) AddTasks(source task.Source) { r.sources = append(r.sources, source) }
+
+// Bindings returns the handlers of all REST calls.
+func (r *Registry) Bindings() []api.Binding { return r.bindings }
+
+// Loops returns all background loops.
+func (r *Registry) Loops() []base.Loop { return r.loops }
+
+// Tasks returns the present tasks of all sources. It is itself a task.Source.
+func (r *Registry) Tasks(st *catalog.State) (all []task.Task) {
+	for _, source := range r.sources {
+		all = append(all, source(st)...)
+	}
+
+	return all
+}

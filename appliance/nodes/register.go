@@ -1,0 +1,21 @@
+package nodes
+
+import "github.com/pmsapp/pmsapp/appliance/base/subject"
+
+// Register implements subject.Subject.
+func (m *Manager) Register(r *subject.Registry) {
+	m.registerAdminToken(r)
+	m.registerDrill(r)
+	m.registerForceQuorum(r)
+	m.registerKeys(r)
+	m.registerLeaderTransfer(r)
+	m.registerRediscover(r)
+	m.registerRejoin(r)
+	m.registerRemove(r)
+	m.registerShutdownDelay(r)
+	m.registerTasks(r)
+	m.registerTune(r)
+	m.registerTuneForecast(r)
+	m.registerUpgrade(r)
+	m.registerUsage(r)
+}

@@ -79,7 +79,7 @@ func (h header) read() (headerImage, error) { return readDirect(h.path, h.at, im
 func (h header) resembles(copy string) bool {
 	have, err := readDirect(h.path, h.at+sampleAt, imageSize-sampleAt)
 	want, _ := readDirect(copy, sampleAt, imageSize-sampleAt)
-	return err == nil && bytes.Equal(have, want) && len(bytes.Trim(have, "\x00")) > 0
+	return err == nil && bytes.Equal(have, want) && !block.IsZero(have)
 }
 
 // testKeysOnImage writes the header image b to a file in the workspace, and returns the file's path. The error is

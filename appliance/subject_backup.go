@@ -30,7 +30,7 @@ func (n *node) connectBackup() {
 
 	n.backup = backup.New(backup.Config{Cluster: n.cluster, Requests: n.requests, Jobs: n.jobs,
 		Node: backupNode{n, n.luns}, Checks: settingsNode{n}, Events: n.events, State: n.cfg.State,
-		Key: n.encryption.Key})
+		Disks: n.encryption})
 
 	n.catalogBackups = n.newCatalogBackups()
 }

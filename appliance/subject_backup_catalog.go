@@ -18,7 +18,7 @@ func (n *node) newCatalogBackups() *catalogbackup.Manager {
 		Copies:  func() catalog.BackupCopies { return catalogbackup.InEffect(n.cfg.Backup, n.cluster.State()) },
 		Owner:   n.cluster.ID().String()[:8] + "-" + n.cfg.Name,
 		Leads:   n.cluster.IsLeader,
-		Catalog: n.admin.BackupCatalog,
+		Catalog: n.admin,
 		NodeDirs: func() []string {
 			own := []string{n.cfg.State}
 			for _, p := range n.cluster.State().Nodes[n.cluster.Self()].Pools {

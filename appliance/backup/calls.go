@@ -67,8 +67,13 @@ type Config struct {
 	Checks   settings.Checks
 	Events   interface{ Add(event.Event) }
 	State    string // this node's state directory
+	Disks    Disks
+}
+
+// Disks is the encryption of this node's disks.
+type Disks interface {
 	// Key returns the recovery key. It is called only if disks are encrypted.
-	Key func(*catalog.State) (recoverykey.Key, error)
+	Key(*catalog.State) (recoverykey.Key, error)
 }
 
 // Calls answers the REST calls about repositories and backups. Its methods are safe for concurrent use.

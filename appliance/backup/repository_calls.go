@@ -212,7 +212,7 @@ func (c *Calls) settingsOf(request string, n api.NewRepository) (catalog.Reposit
 	if x.Secrets.Passphrase = typedPassphrase(n.Passphrase); n.Passphrase == "" {
 		seed := c.deriveSeed("passphrase", request)
 		if st := c.cfg.Cluster.State(); st.ProtectsNewSecrets() { // every node's catalog stores the passphrase
-			key, err := c.cfg.Key(st)
+			key, err := c.cfg.Disks.Key(st)
 			if err != nil {
 				return x, err
 			}

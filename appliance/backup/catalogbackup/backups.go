@@ -37,6 +37,12 @@ const (
 	retryDelay    = 2 * time.Second
 )
 
+// Catalog is the source of the backups.
+type Catalog interface {
+	// BackupCatalog returns a backup that contains everything that was committed before the call.
+	BackupCatalog(context.Context) ([]byte, error)
+}
+
 // Config is what a Manager needs.
 type Config struct {
 	// Dir is the directory for this node's own backups. It is created when the first one is made.
@@ -49,9 +55,8 @@ type Config struct {
 	NodeDirs func() []string
 	// Owner is a name for this cluster and this node, made of letters, digits and hyphens. Other nodes and clusters may
 	// use the same places. So the names of the files there end with Owner, and only such files are deleted.
-	Owner string
-	// Catalog returns a backup that contains everything that was committed before the call.
-	Catalog func(context.Context) ([]byte, error)
+	Owner   string
+	Catalog Catalog
 	// Disk returns the size and the free space of the disk that has Dir, in bytes. If it is nil, there is no limit for
 	// the backups' size.
 	Disk func() (size, free int64)
@@ -196,7 +201,7 @@ func (k *Manager) makeBackup(ctx context.Context, now time.Time) error {
 // is elected.
 func (k *Manager) fetchCatalog(ctx context.Context) ([]byte, error) {
 	for began := time.Now(); ; {
-		b, err := k.cfg.Catalog(ctx)
+		b, err := k.cfg.Catalog.BackupCatalog(ctx)
 		if err == nil || time.Since(began) >= leaderTimeout {
 			return b, err
 		}

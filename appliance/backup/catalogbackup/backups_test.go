@@ -22,7 +22,7 @@ import (
 
 func newTestManager(dir string, change func(*Config)) *Manager {
 	c := Config{Dir: dir, Owner: "c1-node1", Log: slog.New(slog.DiscardHandler), Leads: func() bool { return true },
-		Catalog: func(context.Context) ([]byte, error) { return []byte("catalog"), nil },
+		Catalog: catalogFunc(func(context.Context) ([]byte, error) { return []byte("catalog"), nil }),
 		Copies:  copiesAt("", ""),
 		Save:    func(file string, b []byte) error { return os.WriteFile(file, b, 0o600) }}
 	if change != nil {
@@ -99,12 +99,12 @@ func TestNoLeader(t *testing.T) {
 		var leads atomic.Bool
 		time.AfterFunc(10*time.Second, func() { leads.Store(true) })
 		k := newTestManager(dir, func(c *Config) {
-			c.Catalog = func(context.Context) ([]byte, error) {
+			c.Catalog = catalogFunc(func(context.Context) ([]byte, error) {
 				if !leads.Load() {
 					return nil, errors.New("no node leads")
 				}
 				return []byte("catalog"), nil
-			}
+			})
 		})
 		done := make(chan struct{})
 		go func() { looptest.Run(ctx, k.Loops()); close(done) }()
@@ -288,3 +288,8 @@ func TestSharedDirectory(t *testing.T) {
 		t.Errorf("the directory has %v: %v", all, err)
 	}
 }
+
+// catalogFunc implements Catalog by a function.
+type catalogFunc func(context.Context) ([]byte, error)
+
+func (f catalogFunc) BackupCatalog(ctx context.Context) ([]byte, error) { return f(ctx) }

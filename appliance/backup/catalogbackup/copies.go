@@ -75,7 +75,7 @@ type triedServer struct {
 
 // tryServer sends a backup to the server of c.
 func (k *Manager) tryServer(ctx context.Context, c catalog.BackupCopies) error {
-	b, err := k.cfg.Catalog(ctx)
+	b, err := k.cfg.Catalog.BackupCatalog(ctx)
 	if err != nil {
 		return err
 	}

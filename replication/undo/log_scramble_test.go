@@ -2,6 +2,7 @@ package undo
 
 import (
 	"bytes"
+	"context"
 	"crypto/aes"
 	"crypto/subtle"
 	"errors"
@@ -29,6 +30,10 @@ func (f *memFile) AllocateUnzeroed(off, n int64) error {
 		for at := off; at < off+n; at += f.d.unit {
 			if f.writtenBlocks(at, f.d.unit) == 0 {
 				put(f.f, at, bytes.Repeat(encoded, int(f.d.unit/sectorSize)))
+
+				for n := int64(0); n < f.d.unit; n += blockSize {
+					f.d.written[f.f][at+n] = true
+				}
 			}
 		}
 	})
@@ -94,42 +99,54 @@ func TestEarlierReleasesRefuseAHeaderWithAKey(t *testing.T) {
 	}
 }
 
-// The permission comes and goes, as it does when a replica moves between pools.
+// The permission comes and goes under a schedule that reuses files, as it does when a replica moves between pools.
 func TestOnlyScrambledLogsHaveFormerBytes(t *testing.T) {
+	m := newMachine(1)
+	m.d.unit = Chunk
+	m.ampleSpace.Store(true)
+
+	// This is called at each flush, because a crash may leave the state of any of them.
 	found := 0
-
-	for seed := range uint64(8) {
-		m := newMachine(seed)
-		m.d.unit = Chunk
-		m.ampleSpace.Store(true)
-
-		// A crash may leave the state of any flush.
-		m.d.skip = func(_, name string) bool {
-			f := m.d.names[name]
-			if f == nil || !bytes.Contains(f.Read(0, f.Size()), formerPoint[:]) {
-				return false
-			}
-
-			found++
-			if h, _ := decodeHeader(f.Read(0, blockSize)); h.key.IsZero() && !t.Failed() {
-				t.Errorf("seed %d: %s has former bytes, want it to have a key", seed, name)
-			}
-
+	m.d.skip = func(_, name string) bool {
+		f := m.d.names[name]
+		if f == nil || !bytes.Contains(f.Read(0, f.Size()), formerPoint[:]) {
 			return false
 		}
 
-		err := m.open()
-		for step := 0; step < 250 && err == nil; step++ {
-			m.scrambles = step/50%2 == 0
-			err = m.work()
+		found++
+		if h, _ := decodeHeader(f.Read(0, blockSize)); h.key.IsZero() && !t.Failed() {
+			t.Errorf("%s has former bytes, want it to have a key", name)
 		}
 
-		if err := errors.Join(err, m.l.Close()); err != nil {
-			t.Fatalf("seed %d: %v", seed, err)
-		}
+		return false
+	}
+
+	err := errors.Join(m.open(), m.live.WriteAt(bytes.Repeat([]byte{1}, liveSize), 0))
+	for hour := 0; hour < 12 && err == nil; hour++ {
+		m.scrambles = hour/3%2 == 0
+		err = m.replaceSnapshot()
+	}
+
+	if err := errors.Join(err, m.l.Close()); err != nil {
+		t.Fatal(err)
 	}
 
 	if found == 0 {
 		t.Error("no log had former bytes, want some")
 	}
+}
+
+// replaceSnapshot takes a snapshot, deletes the former one, and saves so many chunks that the table gets the last
+// slot of a step. That step can be reused, and has former bytes after the table.
+func (m *machine) replaceSnapshot() error {
+	former := m.all()
+	if err := errors.Join(m.cut(), m.commit(), m.l.Maintain(context.Background())); err != nil {
+		return err
+	}
+
+	for _, id := range former {
+		m.forget(id)
+	}
+
+	return errors.Join(m.l.Maintain(context.Background()), m.l.Save(Range{Len: 20 * Chunk}), m.checkAll())
 }

@@ -1,7 +1,7 @@
 // Package appliance runs a node: its start, its time as the leader, the hand-over, and its shutdown. Read run.go first,
-// from top to bottom, then the phases in start.go, and what the leader does in leader.go. loops.go lists the work in
-// the background. subjects.go connects the subjects with the node and with each other, and subject_*.go have the
-// adapters for that.
+// from top to bottom, then the phases in start.go, and what the leader does in leader.go. loops.go runs the work in
+// the background, which the subjects add to a subject.Registry. subjects.go connects the subjects with the node and
+// with each other, and subject_*.go have the adapters for that.
 //
 // The files with the prefixes start, leader, shutdown and sockets belong to these parts. mirror_open.go opens the
 // mirrors of volumes, replica_login.go opens sessions with replicas, and rpc_handlers.go handles the calls of other

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,16 +24,37 @@ type idleNode struct{ api.ServerNode }
 
 func (idleNode) CatchUp(context.Context) {}
 
-// TestEveryCallHasAHandler compares the calls that a node serves with the declared ones. A call that is bound twice
-// makes api.NewServer panic.
-func TestEveryCallHasAHandler(t *testing.T) {
+// connectedWitness returns a node whose subjects are connected, and which does not run.
+func connectedWitness(t *testing.T) *node {
 	log := slog.New(slog.DiscardHandler)
 	n := &node{log: log, cfg: config.Config{State: t.TempDir()}, id: identity{witness: true},
 		encryption: &diskencryption.Local{}, shares: &shares.Server{}, events: &events.Log{}}
 	n.connectSubjects()
-	defer n.fileRestore.Close()
+	t.Cleanup(func() { n.fileRestore.Close() })
 
-	server := api.NewServer(api.ServerConfig{Node: idleNode{}, Bindings: n.registry.Bindings(), Log: log,
+	return n
+}
+
+// Without its loop a subject would still answer its calls, and silently do nothing in the background.
+func TestNoSubjectLosesItsLoop(t *testing.T) {
+	var names []string
+	for _, loop := range connectedWitness(t).registry.Loops() {
+		names = append(names, loop.Name)
+	}
+	slices.Sort(names)
+
+	want, err := os.ReadFile("testdata/loops.txt")
+	if got := strings.Join(names, "\n") + "\n"; got != string(want) {
+		t.Errorf("want the loops of testdata/loops.txt (%v), but a witness has these:\n%s", err, got)
+	}
+}
+
+// TestEveryCallHasAHandler compares the calls that a node serves with the declared ones. A call that is bound twice
+// makes api.NewServer panic.
+func TestEveryCallHasAHandler(t *testing.T) {
+	n := connectedWitness(t)
+
+	server := api.NewServer(api.ServerConfig{Node: idleNode{}, Bindings: n.registry.Bindings(), Log: n.log,
 		AdminToken: func() [sha256.Size]byte { return sha256.Sum256([]byte("admin")) }})
 	server.Metrics(http.NotFoundHandler())
 

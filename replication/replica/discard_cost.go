@@ -113,13 +113,8 @@ func (r *replica) copiedByZero(x block.Extent, isShort bool) (copied []block.Ext
 }
 
 // rangesWithData returns the parts of a range that a Zero may change.
-func (r *replica) rangesWithData(x block.Extent) (data []undo.Range, err error) {
-	extents, err := r.extents(x.Off, x.End(), undo.Chunk, 0)
-	for _, e := range extents {
-		data = append(data, undo.Range(e))
-	}
-
-	return data, err
+func (r *replica) rangesWithData(x block.Extent) ([]block.Extent, error) {
+	return r.extents(x.Off, x.End(), undo.Chunk, 0)
 }
 
 // freedByZero returns the granules that a Zero of a range frees for certain: it covers them, and they are not in the

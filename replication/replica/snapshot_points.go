@@ -312,9 +312,7 @@ func (r *replica) snapshotRanges(l *undo.Logs, c *peer.Call) error {
 		} else {
 			list, err = r.snapshotExtents(s, c.Off, end, c.Grain, most)
 		}
-		for _, x := range list {
-			c.Extents = append(c.Extents, peer.Extent(x))
-		}
+		c.Extents = append(c.Extents, list...)
 		return err
 	})
 }
@@ -322,12 +320,7 @@ func (r *replica) snapshotRanges(l *undo.Logs, c *peer.Call) error {
 // snapshotExtents returns the parts of a snapshot point between off and end that had data.
 func (r *replica) snapshotExtents(s *undo.Snapshot, off, end, grain int64, most int) ([]undo.Range, error) {
 	return s.Extents(off, end, most, func() ([]undo.Range, error) {
-		has, err := r.extents(off, end, max(grain, undo.Chunk), int64(most))
-		live := make([]undo.Range, len(has))
-		for i, x := range has {
-			live[i] = undo.Range(x)
-		}
-		return live, err
+		return r.extents(off, end, max(grain, undo.Chunk), int64(most))
 	})
 }
 

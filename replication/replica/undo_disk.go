@@ -27,7 +27,7 @@ func (d undoDisk) AllocatedBytes(name string) (int64, error) { return d.d.Alloca
 func (d undoDisk) Rename(from, to string) error { return d.d.Rename(d.path(from), d.path(to)) }
 
 // Written implements undo.Reuser: it returns the ranges of a file that have data, up to vfs.MaxExtents-1 of them.
-func (d undoDisk) Written(name string) (list []undo.Range, err error) {
+func (d undoDisk) Written(name string) ([]undo.Range, error) {
 	f, err := d.d.Open(d.path(name), blockSize)
 	if err != nil {
 		return nil, err
@@ -38,10 +38,7 @@ func (d undoDisk) Written(name string) (list []undo.Range, err error) {
 		return nil, err
 	}
 	has, err := f.Extents(0, size)
-	for _, x := range has[:min(len(has), vfs.MaxExtents-1)] { // The last extent of a full list may include holes.
-		list = append(list, undo.Range(x))
-	}
-	return list, err
+	return has[:min(len(has), vfs.MaxExtents-1)], err // The last extent of a full list may include holes.
 }
 
 func (d undoDisk) Open(name string) (undo.File, error) {

@@ -119,7 +119,7 @@ func firstOverwrites(b *testing.B, d dirDisk, depth int) {
 		var list []Range
 		for _, off := range places {
 			if f == live && !l.IsSaved(off, blockSize) {
-				list = append(list, Range{off, blockSize})
+				list = append(list, Range{Off: off, Len: blockSize})
 			}
 		}
 		if err := l.Save(list...); err != nil { // as a batch of the replica does

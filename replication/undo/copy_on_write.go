@@ -10,7 +10,7 @@ import (
 )
 
 // Range is a range of the replica's bytes.
-type Range struct{ Off, Len int64 }
+type Range = block.Extent
 
 const (
 	maxClaimChunks = 512            // how many chunks a claim has at most; that is 8 MiB
@@ -56,7 +56,7 @@ func (l *Logs) Save(list ...Range) error {
 	for _, r := range list {
 		for off, end := r.Off, r.Off+r.Len; off < end; {
 			next := min(end, (off/Chunk+maxClaimChunks-chunks)*Chunk)
-			part, chunks = append(part, Range{off, next - off}), chunks+(next-1)/Chunk-off/Chunk+1
+			part, chunks = append(part, Range{Off: off, Len: next - off}), chunks+(next-1)/Chunk-off/Chunk+1
 			off = next
 			if chunks < maxClaimChunks {
 				continue

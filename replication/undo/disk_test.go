@@ -68,7 +68,7 @@ func (d *memDisk) dead() bool { return d.stop != 0 && d.steps >= d.stop }
 
 func (d *memDisk) skips(what, name string) bool { return d.skip != nil && d.skip(what, name) }
 
-func (r Range) meets(o Range) bool { return r.Off < o.Off+o.Len && o.Off < r.Off+r.Len }
+func meets(r, o Range) bool { return r.Off < o.Off+o.Len && o.Off < r.Off+r.Len }
 
 func (d *memDisk) refuses(what, name string) error {
 	if d.refuse == nil {
@@ -221,7 +221,7 @@ func (d *memDisk) Written(name string) (list []Range, err error) {
 		if n := len(list) - 1; n >= 0 && list[n].Off+list[n].Len == at {
 			list[n].Len += blockSize
 		} else {
-			list = append(list, Range{at, blockSize})
+			list = append(list, Range{Off: at, Len: blockSize})
 		}
 	}
 	return list, nil
@@ -288,7 +288,7 @@ func (f *memFile) ReadAt(b []byte, off int64) error {
 	f.d.mu.Lock()
 	r := f.d.sickAt
 	sick := f.d.sick == f.name && (r.Len == 0 || off < r.Off+r.Len && r.Off < off+int64(len(b)))
-	sick = sick || f.d.fails != nil && f.d.fails(f.name, Range{off, int64(len(b))})
+	sick = sick || f.d.fails != nil && f.d.fails(f.name, Range{Off: off, Len: int64(len(b))})
 	f.d.mu.Unlock()
 	if sick {
 		return syscall.EIO
@@ -301,7 +301,8 @@ func (f *memFile) ReadAt(b []byte, off int64) error {
 }
 
 func (f *memFile) WriteAt(b []byte, off int64) error {
-	if r := f.d.unwritableAt; f.d.unwritable == f.name && (r.Len == 0 || r.meets(Range{off, int64(len(b))})) {
+	r := f.d.unwritableAt
+	if f.d.unwritable == f.name && (r.Len == 0 || meets(r, Range{Off: off, Len: int64(len(b))})) {
 		return syscall.EIO
 	}
 	if !f.allocate(off, int64(len(b))) {

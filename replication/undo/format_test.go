@@ -116,7 +116,7 @@ func FuzzLog(f *testing.F) {
 			if err := s.ReadAt(b, 0); err != nil && !errors.Is(err, ErrMedium) {
 				t.Fatal(err)
 			}
-			all := func() ([]Range, error) { return []Range{{0, liveSize}}, nil }
+			all := func() ([]Range, error) { return []Range{{Off: 0, Len: liveSize}}, nil }
 			if _, err := s.Extents(0, int64(len(b)), 9, all); err != nil && !errors.Is(err, ErrMedium) {
 				t.Fatal(err)
 			}

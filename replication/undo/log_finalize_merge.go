@@ -52,7 +52,7 @@ func (l *Logs) finalize(x *log) error {
 				return err
 			}
 		}
-		if !l.headerOf(x).key.IsZero() && end > unitOf(f.File) { // Otherwise former bytes would stay for the log's life.
+		if !l.headerOf(x).key.IsZero() && end > unitOf(f.File) { // The last unit has former bytes.
 			return freeFrom(f, end)
 		}
 		return freeUnitsFrom(f, end)

@@ -108,7 +108,7 @@ func TestBadBlockAhead(t *testing.T) {
 		b.maintain()
 		name := nameOf(b.l.spare.number)
 		b.d.fails = func(of string, r Range) bool {
-			return of == name && r.meets(Range{Chunk + 2*blockSize, blockSize})
+			return of == name && meets(r, Range{Off: Chunk + 2*blockSize, Len: blockSize})
 		}
 		b.hurt = true
 		b.again()
@@ -130,7 +130,7 @@ func TestOneHeader(t *testing.T) {
 			b.snaps(3)
 			b.maintain()
 			name := nameOf(b.l.newest.number)
-			b.d.fails = func(of string, r Range) bool { return of == name && r.meets(Range{at, blockSize}) }
+			b.d.fails = func(of string, r Range) bool { return of == name && meets(r, Range{Off: at, Len: blockSize}) }
 			b.hurt = true
 			b.again()
 			b.hurt = false
@@ -182,8 +182,8 @@ func TestUnwritableHeader(t *testing.T) {
 				b := newBench(t)
 				all := b.snaps(5)
 				b.maintain()
-				b.d.unwritable, b.d.unwritableAt = nameOf(b.l.logs[all[which]].number), Range{at, blockSize}
-				b.d.fails = func(of string, r Range) bool { return of == b.d.unwritable && r.meets(b.d.unwritableAt) }
+				b.d.unwritable, b.d.unwritableAt = nameOf(b.l.logs[all[which]].number), Range{Off: at, Len: blockSize}
+				b.d.fails = func(of string, r Range) bool { return of == b.d.unwritable && meets(r, b.d.unwritableAt) }
 				b.hurt = true
 				b.again()
 				b.hurt = false

@@ -25,7 +25,7 @@ func newMerger(b bench) *merger {
 	m.again()
 	m.first = m.snap()
 	m.put(1, 0, 5, 10, 15, 20, 23)
-	m.must(m.l.Save(Range{Chunk, Chunk})) // the write does not follow, so a later log saves the same bytes
+	m.must(m.l.Save(Range{Off: Chunk, Len: Chunk})) // the write does not follow, so a later log saves the same bytes
 	m.second = m.snap()
 	for p := range int64(20) {
 		m.put(2, p+2)

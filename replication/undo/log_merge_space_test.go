@@ -103,7 +103,7 @@ func TestDeletingTheNewestSnapshotFreesItsDuplicates(t *testing.T) {
 	var newest ids.ID
 	for value := range uint64(2) {
 		newest = b.snap()
-		b.must(b.l.Save(Range{0, size}))
+		b.must(b.l.Save(Range{Off: 0, Len: size}))
 
 		data := make([]byte, size)
 		fill(data, value+1)

@@ -83,7 +83,7 @@ func TestWaitingMergeAndSpace(t *testing.T) {
 			b.d.full = false
 		} else {
 			b.forget(large)
-			b.d.unwritable, b.d.unwritableAt = nameOf(b.l.logs[small].number), Range{Chunk, liveSize}
+			b.d.unwritable, b.d.unwritableAt = nameOf(b.l.logs[small].number), Range{Off: Chunk, Len: liveSize}
 		}
 		b.maintain()
 		if n := b.l.logs[old].header.table.entries; n != 5 || len(b.l.logs) > 3 {

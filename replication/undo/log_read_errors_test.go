@@ -164,7 +164,7 @@ func TestTwoMoments(t *testing.T) {
 		all := b.snaps(4)
 		b.maintain()
 		x := b.l.logs[all[1]]
-		b.d.sickAt = Range{Chunk, x.header.table.at - Chunk} // the old bytes of the log
+		b.d.sickAt = Range{Off: Chunk, Len: x.header.table.at - Chunk} // the old bytes of the log
 		b.l.Drop(all[1])
 		delete(b.names, all[1])
 		for range 2 {
@@ -198,8 +198,8 @@ func TestMomentBesideBadBlock(t *testing.T) {
 		var bad, next Range
 		b.must(b.l.withCursor(x, func(c *cursor) error {
 			e, _ := c.peek()
-			bad = Range{int64(e.slot)*Chunk + blockSize, blockSize}
-			next = Range{bad.Off + 2*Chunk, blockSize}
+			bad = Range{Off: int64(e.slot)*Chunk + blockSize, Len: blockSize}
+			next = Range{Off: bad.Off + 2*Chunk, Len: blockSize}
 			return nil
 		}))
 		name := nameOf(x.number)
@@ -208,14 +208,14 @@ func TestMomentBesideBadBlock(t *testing.T) {
 			if of != name {
 				return false
 			}
-			if away && r.meets(next) { // each file fails once
+			if away && meets(r, next) { // each file fails once
 				was = 20
 			}
 			if was > 0 {
 				was--
 				return true
 			}
-			return r.meets(bad)
+			return meets(r, bad)
 		}
 		b.l.Drop(second)
 		delete(b.names, second)
@@ -255,7 +255,7 @@ func TestFailingDiskIsLeftAlone(t *testing.T) {
 		b.put(9, 1, 2, 3)
 		name, failed := nameOf(b.l.newest.number), 0
 		b.d.fails = func(of string, r Range) bool {
-			if of == name && r.meets(Range{Chunk, blockSize}) {
+			if of == name && meets(r, Range{Off: Chunk, Len: blockSize}) {
 				failed++
 				return true
 			}
@@ -433,9 +433,9 @@ func TestFailureIsFollowed(t *testing.T) {
 		b.snap()
 		b.maintain()
 		x, read := b.l.logs[id], 0
-		bad := Range{x.header.table.at + blockSize, blockSize}
+		bad := Range{Off: x.header.table.at + blockSize, Len: blockSize}
 		b.d.fails = func(name string, r Range) bool {
-			if name != nameOf(x.number) || !r.meets(bad) {
+			if name != nameOf(x.number) || !meets(r, bad) {
 				return false
 			}
 			read++
@@ -476,10 +476,10 @@ func (m *machine) sicken() {
 	m.hurt, m.sick = true, true
 	there := maps.Clone(m.d.names)
 	name := names[m.rnd.Intn(len(names))]
-	at := Range{int64(m.rnd.Intn(int(m.d.names[name].Size()/blockSize))) * blockSize, blockSize}
+	at := Range{Off: int64(m.rnd.Intn(int(m.d.names[name].Size()/blockSize))) * blockSize, Len: blockSize}
 	one, all, opens := m.rnd.Chance(0.4), m.rnd.Chance(0.4), m.rnd.Chance(0.5)
 	m.d.fails = func(of string, r Range) bool {
-		return there[of] != nil && there[of] == m.d.names[of] && (of == name || all && !one) && (!one || r.meets(at))
+		return there[of] != nil && there[of] == m.d.names[of] && (of == name || all && !one) && (!one || meets(r, at))
 	}
 	m.d.refuse = func(what, of string) error {
 		if what == "open" && !opens && m.d.fails(of, Range{}) {

@@ -133,7 +133,7 @@ func TestRecoverSavedBesideFailingDisk(t *testing.T) {
 			if n := len(l.unread); known && n != 1 {
 				t.Errorf("%d are left to Tend", n)
 			}
-			b.l.RecoverSaved(Range{0, 4 * Chunk})
+			b.l.RecoverSaved(Range{Off: 0, Len: 4 * Chunk})
 			if !b.l.IsSaved(0, 4*Chunk) {
 				t.Error("what was kept is not found; known:", known)
 			}

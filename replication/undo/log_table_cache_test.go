@@ -16,7 +16,7 @@ func newHistory(t *testing.T) *site {
 		s.snapshot()
 		var list []Range
 		for i := range int64(512) {
-			list = append(list, Range{(120*i + k) * Chunk, Chunk})
+			list = append(list, Range{Off: (120*i + k) * Chunk, Len: Chunk})
 		}
 		s.must(s.l.Save(list...))
 	}
@@ -69,12 +69,13 @@ func TestOldSnapshotCost(t *testing.T) {
 	for name, ranges := range map[string]func(*Snapshot) ([]Range, error){
 		"Diff": func(x *Snapshot) ([]Range, error) { return x.Diff(ids.ID{}, off, end, 10) },
 		"Extents": func(x *Snapshot) ([]Range, error) {
-			return x.Extents(off, end, 10, func() ([]Range, error) { return []Range{{off, end - off}}, nil })
+			return x.Extents(off, end, 10, func() ([]Range, error) { return []Range{{Off: off, Len: end - off}}, nil })
 		},
 	} {
 		var list []Range
 		n := s.costOfReader(func(x *Snapshot) (err error) { list, err = ranges(x); return err })
-		want := map[string]Range{"Diff": {off, Chunk}, "Extents": {off + Chunk, end - off - Chunk}}[name]
+		want := map[string]Range{"Diff": {Off: off, Len: Chunk},
+			"Extents": {Off: off + Chunk, Len: end - off - Chunk}}[name]
 		if n != blockSize || len(list) != 1 || list[0] != want {
 			t.Errorf("%s reads %d bytes, and returns %v", name, n, list)
 		}

@@ -49,7 +49,7 @@ func (b bench) put(v uint64, pieces ...int64) {
 		data := make([]byte, Chunk)
 		fill(data, v)
 		if !b.l.IsSaved(p*Chunk, Chunk) {
-			b.must(b.l.Save(Range{p * Chunk, Chunk}))
+			b.must(b.l.Save(Range{Off: p * Chunk, Len: Chunk}))
 		}
 		b.must(b.live.WriteAt(data, p*Chunk))
 	}
@@ -246,7 +246,7 @@ func TestMergeOfBadBlock(t *testing.T) {
 		x := b.l.logs[second]
 		b.must(b.l.withCursor(x, func(c *cursor) error {
 			e, _ := c.peek()
-			b.d.sick, b.d.sickAt = nameOf(x.number), Range{int64(e.slot)*Chunk + blockSize, blockSize}
+			b.d.sick, b.d.sickAt = nameOf(x.number), Range{Off: int64(e.slot)*Chunk + blockSize, Len: blockSize}
 			return nil
 		}))
 		b.l.Drop(second)
@@ -277,7 +277,7 @@ func TestFinalizeOfUnreadable(t *testing.T) {
 		b.put(1, 0, 1, 2, 3, 4, 5, 6, 7, 8, 9)
 		b.snap()
 		b.put(2, 0)
-		b.d.sick, b.d.sickAt = nameOf(b.l.logs[id].number), Range{b.l.opt.geo.stepOffset(1), blockSize}
+		b.d.sick, b.d.sickAt = nameOf(b.l.logs[id].number), Range{Off: b.l.opt.geo.stepOffset(1), Len: blockSize}
 		if err := b.l.Maintain(t.Context()); !errors.Is(err, ErrUnreadable) {
 			t.Error(err)
 		}
@@ -357,7 +357,7 @@ func TestFull(t *testing.T) {
 	var err error
 	n := int64(0)
 	for ; n < liveSize/Chunk && err == nil; n++ {
-		err = b.l.Save(Range{n * Chunk, Chunk})
+		err = b.l.Save(Range{Off: n * Chunk, Len: Chunk})
 	}
 	if !errors.Is(err, syscall.ENOSPC) || b.l.IsSaved((n-1)*Chunk, Chunk) {
 		t.Fatal(n, err)
@@ -461,7 +461,7 @@ func TestConcurrent(t *testing.T) {
 			own := int64(liveSize / 4 / blockSize)
 			for range 150 {
 				from := int64(w)*own + int64(rnd.Intn(int(own)))
-				r := Range{from * blockSize, int64(1+rnd.Intn(int(int64(w+1)*own-from))) * blockSize}
+				r := Range{Off: from * blockSize, Len: int64(1+rnd.Intn(int(int64(w+1)*own-from))) * blockSize}
 				data := make([]byte, r.Len)
 				fill(data, value.Add(1))
 				cutting.RLock()
@@ -521,7 +521,7 @@ func TestRepair(t *testing.T) {
 	b.must(b.live.WriteAt(right[:blockSize], 0))
 	var all sync.WaitGroup
 	all.Go(func() {
-		if err := b.l.Save(Range{0, 512}); err != nil {
+		if err := b.l.Save(Range{Off: 0, Len: 512}); err != nil {
 			t.Error(err)
 		}
 	})

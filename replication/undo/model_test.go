@@ -185,7 +185,8 @@ func (m *machine) write() error {
 	var list []Range
 	for range 1 + m.rnd.Intn(3) {
 		from := m.rnd.Intn(blocks)
-		list = append(list, Range{int64(from) * blockSize, int64(1+m.rnd.Intn(min(blocks-from, 20))) * blockSize})
+		count := 1 + m.rnd.Intn(min(blocks-from, 20))
+		list = append(list, Range{Off: int64(from) * blockSize, Len: int64(count) * blockSize})
 	}
 	keep := m.l.Save
 	if m.keep != nil {

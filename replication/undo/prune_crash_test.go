@@ -47,7 +47,7 @@ func (m *machine) rollBackInPart(target ids.ID, plant func(*machine, *PruneReque
 
 		request := m.pruneRequest(m.rnd.Chance(0.7))
 		if m.rnd.Chance(0.4) {
-			request.Range = Range{int64(m.rnd.Intn(chunks)) * Chunk, int64(m.rnd.Intn(chunks)) * Chunk}
+			request.Range = Range{Off: int64(m.rnd.Intn(chunks)) * Chunk, Len: int64(m.rnd.Intn(chunks)) * Chunk}
 		}
 
 		plant(m, &request)

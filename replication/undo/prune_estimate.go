@@ -138,7 +138,7 @@ func (l *Logs) estimate(ctx context.Context, g logGraph, plan RollbackPlan) (Rol
 		}
 	}
 
-	if err := g.eachChunk(ctx, Range{0, l.opt.Live.Size()}, e.addChunk); err != nil {
+	if err := g.eachChunk(ctx, Range{Off: 0, Len: l.opt.Live.Size()}, e.addChunk); err != nil {
 		return RollbackEstimate{}, err
 	}
 

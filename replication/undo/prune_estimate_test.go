@@ -125,7 +125,7 @@ func TestEstimateOfScatteredLog(t *testing.T) {
 
 		var list []Range
 		for i := range int64(chunks) {
-			list = append(list, Range{chunkAt(i) * Chunk, Chunk})
+			list = append(list, Range{Off: chunkAt(i) * Chunk, Len: Chunk})
 			if len(list) == 4 {
 				b.must(b.l.Save(list...))
 				list = nil
@@ -158,7 +158,7 @@ func TestEstimateCountsWhatALogFreesForItsTable(t *testing.T) {
 	put(b.d.live, 0, data)
 	target := b.labelledSnap(1)
 
-	b.must(b.l.Save(Range{0, overwritten * Chunk}))
+	b.must(b.l.Save(Range{Off: 0, Len: overwritten * Chunk}))
 	b.discard(overwritten)
 
 	if got := b.estimate(target, 1).Needs; got != 0 {

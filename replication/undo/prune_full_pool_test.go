@@ -90,7 +90,7 @@ func TestPruningWithoutFreeSpaceSurvivesPowerCuts(t *testing.T) {
 			b.expectEntries(0)
 		},
 		"a guest forges checksums": func(b bench, target ids.ID) {
-			b.must(b.l.Save(Range{0, Chunk}))
+			b.must(b.l.Save(Range{Off: 0, Len: Chunk}))
 			b.must(b.live.WriteAt(forgedChunk(77), 0))
 
 			want := make([]byte, Chunk)
@@ -98,7 +98,7 @@ func TestPruningWithoutFreeSpaceSurvivesPowerCuts(t *testing.T) {
 			b.expectChunk(target, 0, want)
 		},
 		"a host overwrites all": func(b bench, _ ids.ID) {
-			b.l.RecoverSaved(Range{0, liveSize}) // as in a full pool
+			b.l.RecoverSaved(Range{Off: 0, Len: liveSize}) // as in a full pool
 			b.put(3, 0, 1, 2, 3, 4, 5)
 			b.expectContent()
 			b.maintain()
@@ -154,7 +154,7 @@ func TestPruningWithoutFreeSpaceKeepsDataWithTheChecksumOfZeros(t *testing.T) {
 		b.beginRollback(target)
 
 		b.must(b.writeBack(target, 0))
-		b.must(b.l.Save(Range{Chunk, Chunk}))
+		b.must(b.l.Save(Range{Off: Chunk, Len: Chunk}))
 		b.must(b.live.WriteAt(data, Chunk))
 		b.must(b.live.Flush())
 		b.d.freeBlocks = new(0)

@@ -14,7 +14,7 @@ import (
 
 // pruneRequest returns a request for the whole replica.
 func (m *machine) pruneRequest(hasMoreRounds bool) PruneRequest {
-	return PruneRequest{Range: Range{0, m.live.Size()}, HasMoreRounds: hasMoreRounds, ReadLive: m.live.ReadAt,
+	return PruneRequest{Range: Range{Off: 0, Len: m.live.Size()}, HasMoreRounds: hasMoreRounds, ReadLive: m.live.ReadAt,
 		FlushLive: m.live.Flush}
 }
 
@@ -29,7 +29,7 @@ func (m *machine) prune(target ids.ID, request PruneRequest) error {
 
 // writeBack gives a chunk the content that it has in a snapshot. It does not flush.
 func (m *machine) writeBack(target ids.ID, chunk int64) error {
-	r := Range{chunk * Chunk, min(Chunk, m.live.Size()-chunk*Chunk)}
+	r := Range{Off: chunk * Chunk, Len: min(Chunk, m.live.Size()-chunk*Chunk)}
 	data := make([]byte, r.Len)
 
 	for at := int64(0); at < r.Len; at += sectorSize {
@@ -317,7 +317,7 @@ func TestDiffWithKeptBaseHasWhatTheRollbackChanged(t *testing.T) {
 	defer next.Close()
 
 	got, err := next.Diff(base, 0, liveSize, 10)
-	if want := []Range{{0, Chunk}}; err != nil || !slices.Equal(got, want) {
+	if want := []Range{{Off: 0, Len: Chunk}}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("expected the differences %v, got %v and %v", want, got, err)
 	}
 }
@@ -325,7 +325,7 @@ func TestDiffWithKeptBaseHasWhatTheRollbackChanged(t *testing.T) {
 func TestTornEntryKeepsItsDuplicate(t *testing.T) {
 	b := newBench(t)
 	target := b.snap()
-	b.must(b.l.Save(Range{0, Chunk}))
+	b.must(b.l.Save(Range{Off: 0, Len: Chunk}))
 	name, off := b.slotOf(target, 0)
 	put(b.d.names[name], off, make([]byte, blockSize))
 	b.again()
@@ -444,7 +444,7 @@ func TestRoundComparesOnlyItsRange(t *testing.T) {
 	b.writeAllBack(target)
 
 	read, request := 0, b.pruneRequest(true)
-	request.Range = Range{2 * Chunk, 2 * Chunk}
+	request.Range = Range{Off: 2 * Chunk, Len: 2 * Chunk}
 	request.ReadLive = func(data []byte, off int64) error {
 		read += len(data)
 		return b.live.ReadAt(data, off)

@@ -60,7 +60,7 @@ func (l *Logs) AheadRange(r Range) Range {
 		return Range{}
 	}
 	off := (last + 1) * Chunk
-	return Range{off, max(0, min(saveAheadChunks*Chunk, l.opt.Live.Size()-off))}
+	return Range{Off: off, Len: max(0, min(saveAheadChunks*Chunk, l.opt.Live.Size()-off))}
 }
 
 // SaveAhead does the copy-on-write for the ranges in list, as Save does. With the same flush it tries to save the range

@@ -31,12 +31,15 @@ func TestAhead(t *testing.T) {
 		next             func(i int64) Range
 		waits, mostExtra int
 	}{
-		{"a log", 400, func(i int64) Range { return Range{i * blockSize, blockSize} }, 8 + 6, saveAheadChunks},
-		{"up to the end", 12, func(i int64) Range { return Range{(all - 12 + i) * Chunk, Chunk} }, 8 + 1, 0},
-		{"a log, and then long steps", 19, func(i int64) Range { return Range{max(i, 16*i-120) * Chunk, Chunk} },
+		{"a log", 400, func(i int64) Range { return Range{Off: i * blockSize, Len: blockSize} },
+			8 + 6, saveAheadChunks},
+		{"up to the end", 12, func(i int64) Range { return Range{Off: (all - 12 + i) * Chunk, Len: Chunk} }, 8 + 1, 0},
+		{"a log, and then long steps", 19,
+			func(i int64) Range { return Range{Off: max(i, 16*i-120) * Chunk, Len: Chunk} },
 			19, saveAheadChunks},
-		{"long writes", 25, func(i int64) Range { return Range{i * saveAheadMaxWrite, saveAheadMaxWrite} }, 25, 0},
-		{"scattered", 60, func(int64) Range { return Range{int64(rnd.Intn(all)) * Chunk, blockSize} }, 60, 0},
+		{"long writes", 25, func(i int64) Range { return Range{Off: i * saveAheadMaxWrite, Len: saveAheadMaxWrite} },
+			25, 0},
+		{"scattered", 60, func(int64) Range { return Range{Off: int64(rnd.Intn(all)) * Chunk, Len: blockSize} }, 60, 0},
 	} {
 		b := newBench(t)
 		b.d.live.Grow(all * Chunk)
@@ -66,16 +69,19 @@ func TestAhead(t *testing.T) {
 // is made after the next snapshot point.
 func TestAheadFails(t *testing.T) {
 	for name, fault := range map[string]func(*memDisk){
-		"a block cannot be read": func(d *memDisk) { d.sick, d.sickAt = "live", Range{12 * Chunk, blockSize} },
-		"there is no space":      func(d *memDisk) { d.full = true },
+		"a block cannot be read": func(d *memDisk) {
+			d.sick, d.sickAt = "live", Range{Off: 12 * Chunk, Len: blockSize}
+		},
+		"there is no space": func(d *memDisk) { d.full = true },
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t)
 			id := b.snap()
-			b.keepForHost(Range{0, 8 * Chunk})
+			b.keepForHost(Range{Off: 0, Len: 8 * Chunk})
 			fault(b.d)
-			b.keepForHost(Range{8 * Chunk, blockSize})
-			if next := (Range{9 * Chunk, blockSize}); b.l.IsSaved(next.Off, next.Len) || b.l.AheadRange(next).Len > 0 {
+			b.keepForHost(Range{Off: 8 * Chunk, Len: blockSize})
+			next := Range{Off: 9 * Chunk, Len: blockSize}
+			if b.l.IsSaved(next.Off, next.Len) || b.l.AheadRange(next).Len > 0 {
 				t.Error("pieces were saved ahead, or will be")
 			}
 			b.d.sick, b.d.full = "", false
@@ -85,8 +91,9 @@ func TestAheadFails(t *testing.T) {
 			s.Close()
 
 			b.snap()
-			b.keepForHost(Range{0, 8 * Chunk})
-			if b.keepForHost(Range{8 * Chunk, blockSize}); !b.l.IsSaved(0, liveSize) {
+			b.keepForHost(Range{Off: 0, Len: 8 * Chunk})
+			b.keepForHost(Range{Off: 8 * Chunk, Len: blockSize})
+			if !b.l.IsSaved(0, liveSize) {
 				t.Error("nothing is saved ahead after the next cut")
 			}
 			b.must(b.checkAll())
@@ -99,7 +106,7 @@ func TestCrashPointsAhead(t *testing.T) {
 	for first := 1; first <= 80; first += 3 {
 		if err := survive(uint64(first)*19, first, func(m *machine) {
 			m.keep = func(list ...Range) error {
-				return m.l.SaveAhead(Range{int64(m.rnd.Intn(20)) * Chunk, 4 * Chunk}, list...)
+				return m.l.SaveAhead(Range{Off: int64(m.rnd.Intn(20)) * Chunk, Len: 4 * Chunk}, list...)
 			}
 		}); err != nil {
 			t.Fatal(err)

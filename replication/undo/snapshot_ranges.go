@@ -143,7 +143,7 @@ func (r *rangeList) add(from, to int64) {
 	if r.full {
 		to = r.end
 	}
-	r.list = append(r.list, Range{from, to - from})
+	r.list = append(r.list, Range{Off: from, Len: to - from})
 }
 
 // eachChanged calls fn for each chunk of [off, end) that is in any of the logs, in ascending order, until fn returns

@@ -19,7 +19,7 @@ func (v memLive) data(off, end int64) (list []Range, err error) {
 	}
 	for at := int64(0); at < int64(len(b)); at += blockSize {
 		if n := min(blockSize, int64(len(b))-at); !block.IsZero(b[at : at+n]) {
-			list = append(list, Range{off + at, n})
+			list = append(list, Range{Off: off + at, Len: n})
 		}
 	}
 	return list, nil
@@ -69,7 +69,7 @@ func (m *machine) checkRanges(s *Snapshot, want []uint64, from, to int) error {
 func TestRanges(t *testing.T) {
 	b := newBench(t)
 	zeros := func(p int64) {
-		b.must(b.l.Save(Range{p * Chunk, Chunk}))
+		b.must(b.l.Save(Range{Off: p * Chunk, Len: Chunk}))
 		b.must(b.live.WriteAt(make([]byte, Chunk), p*Chunk))
 	}
 
@@ -83,7 +83,7 @@ func TestRanges(t *testing.T) {
 	third := b.snap()
 	pieces := func(list ...int64) (out []Range) {
 		for i := 0; i < len(list); i += 2 {
-			out = append(out, Range{list[i] * Chunk, (list[i+1] - list[i]) * Chunk})
+			out = append(out, Range{Off: list[i] * Chunk, Len: (list[i+1] - list[i]) * Chunk})
 		}
 		return out
 	}
@@ -117,7 +117,7 @@ func TestRanges(t *testing.T) {
 				t.Errorf("%s: they differ at %v, not %v", what, got, c.want)
 			}
 			if got, err = s.Diff(c.other, Chunk+512, 2*Chunk, 1); err != nil ||
-				len(c.want) > 1 && !slices.Equal(got, []Range{{Chunk + 512, Chunk - 512}}) {
+				len(c.want) > 1 && !slices.Equal(got, []Range{{Off: Chunk + 512, Len: Chunk - 512}}) {
 				t.Errorf("%s: a part: %v, %v", what, got, err)
 			}
 			if _, err = s.Diff(ids.New(), 0, Chunk, 1); !errors.Is(err, ErrNoPoint) {
@@ -177,7 +177,7 @@ func TestBeyondTheSnapshot(t *testing.T) {
 		list, err := s.Extents(off, grown, 100, func() ([]Range, error) { return b.live.data(off, grown) })
 		var data []Range
 		if off < liveSize {
-			data = []Range{{off, liveSize - off}}
+			data = []Range{{Off: off, Len: liveSize - off}}
 		}
 		if err != nil || !slices.Equal(list, data) {
 			t.Errorf("from %d on there are data at %v: %v", off, list, err)

@@ -10,7 +10,7 @@ import (
 func TestReadOfSaved(t *testing.T) {
 	b := newBench(t)
 	id := b.snap()
-	b.must(b.l.Save(Range{2 * Chunk, 5 * Chunk}))
+	b.must(b.l.Save(Range{Off: 2 * Chunk, Len: 5 * Chunk}))
 	b.put(1, 2, 3, 4, 5, 6)
 	b.snap() // the log has a table from here on
 	b.maintain()

@@ -85,7 +85,7 @@ func TestRepairUnreadable(t *testing.T) {
 	id := b.snap()
 	live := b.l.opt.Live
 	b.l.opt.Live = badLive{live, 3*Chunk + blockSize}
-	b.must(b.l.Save(Range{3 * Chunk, Chunk}))
+	b.must(b.l.Save(Range{Off: 3 * Chunk, Len: Chunk}))
 	b.l.opt.Live = live
 	b.put(6, 3)
 	right := make([]byte, Chunk)
@@ -134,7 +134,7 @@ func TestRepairBesideMerge(t *testing.T) {
 	second := b.snap()
 	live := b.l.opt.Live
 	b.l.opt.Live = badLive{live, 3*Chunk + blockSize}
-	b.must(b.l.Save(Range{3 * Chunk, Chunk}))
+	b.must(b.l.Save(Range{Off: 3 * Chunk, Len: Chunk}))
 	b.l.opt.Live = live
 	b.put(6, 3)
 	b.snap()

@@ -21,7 +21,7 @@ func (b bench) overwrite(pieces int64) ids.ID {
 	id := b.snap()
 	b.value++
 	for p := int64(0); p < pieces; p += 4 {
-		b.must(b.l.Save(Range{p * Chunk, 4 * Chunk}))
+		b.must(b.l.Save(Range{Off: p * Chunk, Len: 4 * Chunk}))
 		b.put(b.value, p, p+1, p+2, p+3)
 	}
 	b.maintain()
@@ -151,9 +151,9 @@ func TestReuseFails(t *testing.T) {
 		return func(b bench, old string) { b.d.unwritable, b.d.unwritableAt = old, r }
 	}
 	for name, fault := range map[string]func(b bench, old string){
-		"the first head":        unwritable(Range{0, blockSize}),
-		"the second head":       unwritable(Range{blockSize, blockSize}),
-		"a slot of entries":     unwritable(Range{Chunk + testStep, Chunk}),
+		"the first head":        unwritable(Range{Off: 0, Len: blockSize}),
+		"the second head":       unwritable(Range{Off: blockSize, Len: blockSize}),
+		"a slot of entries":     unwritable(Range{Off: Chunk + testStep, Len: Chunk}),
 		"the rename":            refuse("rename", false),
 		"opening the new name":  refuse("open", true),
 		"a head under new name": func(b bench, _ string) { b.d.unwritable = nameOf(b.l.lastNumber + 1) },

@@ -40,7 +40,7 @@ func (s *site) snapshot() {
 // save does the copy-on-write of chunks in one run, and then the background work.
 func (s *site) save(first, count int64) {
 	s.Helper()
-	s.must(s.l.Save(Range{first * Chunk, count * Chunk}))
+	s.must(s.l.Save(Range{Off: first * Chunk, Len: count * Chunk}))
 	if s.woken.Swap(false) {
 		s.maintain()
 	}
@@ -137,7 +137,7 @@ func TestRunsStayInCapacity(t *testing.T) {
 		n := int64(1 + s.rnd.Intn(5))
 		s.must(s.l.ensureCapacity(s.l.tail, s.l.tail.capacityNeeded(uint32(n))))
 		before := s.allocated()
-		s.must(s.l.Save(Range{p * Chunk, n * Chunk}))
+		s.must(s.l.Save(Range{Off: p * Chunk, Len: n * Chunk}))
 		if p += n; s.allocated() != before {
 			t.Fatalf("the run before chunk %d has written into a hole", p)
 		}
@@ -176,7 +176,7 @@ func TestZerosAreSkipped(t *testing.T) {
 func TestSpareInFullPool(t *testing.T) {
 	s := newSite(t, 1<<30)
 	s.snapshot()
-	s.d.unwritable, s.d.unwritableAt = nameOf(s.l.spareNumber), Range{3 << 20, blockSize}
+	s.d.unwritable, s.d.unwritableAt = nameOf(s.l.spareNumber), Range{Off: 3 << 20, Len: blockSize}
 	before := s.allocated()
 	if err := s.l.growSpare(256); err == nil || s.allocated() > before+256*sectorSize {
 		t.Errorf("it has taken %d bytes: %v", s.allocated()-before, err)

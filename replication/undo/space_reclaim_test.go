@@ -104,7 +104,7 @@ func TestRecoverSaved(t *testing.T) {
 	b.d.full = true
 	var err error
 	for p := int64(4); err == nil; p++ {
-		err = b.l.Save(Range{p * Chunk, Chunk})
+		err = b.l.Save(Range{Off: p * Chunk, Len: Chunk})
 	}
 	if !errors.Is(err, syscall.ENOSPC) {
 		t.Fatal(err)
@@ -115,7 +115,7 @@ func TestRecoverSaved(t *testing.T) {
 		}
 	}
 	clear(b.d.reads)
-	b.l.RecoverSaved(Range{0, liveSize})
+	b.l.RecoverSaved(Range{Off: 0, Len: liveSize})
 	for name, n := range b.d.reads {
 		if n >= liveSize/Chunk {
 			t.Errorf("%s is read %d times, as if for each piece anew", name, n)
@@ -258,7 +258,7 @@ func TestRotateBesideRun(t *testing.T) {
 	b.put(2, 1)
 	delete(b.names, second)
 	b.l.Drop(second)
-	k, _, err := b.l.claimChunks([]Range{{2 * Chunk, Chunk}})
+	k, _, err := b.l.claimChunks([]Range{{Off: 2 * Chunk, Len: Chunk}})
 	b.must(err)
 	b.l.readOld(k)
 	batch := []*claim{k}
@@ -297,7 +297,7 @@ func TestSnapshotWithoutSpace(t *testing.T) {
 	}
 	b.l.Drop(void)
 	b.l.Maintain(context.Background()) // it fails, since there is no space to make a file in advance
-	b.l.RecoverSaved(Range{0, liveSize})
+	b.l.RecoverSaved(Range{Off: 0, Len: liveSize})
 	if !b.l.IsSaved(0, 3*Chunk) || b.l.IsSaved(3*Chunk, Chunk) {
 		t.Fatal("what was kept before is not known, or what was not")
 	}
@@ -401,7 +401,7 @@ func TestFreeBesideWriters(t *testing.T) {
 		writers.Go(func() {
 			rnd := sim.NewRand(uint64(w))
 			for range 150 {
-				r := Range{(w*8 + int64(rnd.Intn(8))) * Chunk, Chunk}
+				r := Range{Off: (w*8 + int64(rnd.Intn(8))) * Chunk, Len: Chunk}
 				data := make([]byte, Chunk)
 				fill(data, value.Add(1))
 				cutting.RLock()

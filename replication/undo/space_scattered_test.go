@@ -62,7 +62,7 @@ func TestScatteredWritesLeaveWholeUnitsToFree(t *testing.T) {
 		for value := range uint64(3) {
 			points = append(points, b.snap())
 			for i := range int64(chunks) {
-				b.must(b.l.Save(Range{i * 37 % chunks * Chunk, Chunk}))
+				b.must(b.l.Save(Range{Off: i * 37 % chunks * Chunk, Len: Chunk}))
 			}
 
 			fill(data, value+1)

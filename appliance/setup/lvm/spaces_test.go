@@ -56,7 +56,8 @@ func withFiles(t testing.TB, run func(program string, args []string) (string, er
 }
 
 func programs(program string, args []string) (string, error) {
-	disks := "pool\n\tmirror-0\t100G\n\t/dev/sda\t100G\t-\n"
+	// OpenZFS 2.3.2 prints all columns of a disk, although only the name is asked for.
+	disks := "pool\n\tmirror-0\t100G\n\t/dev/sda\t3.99G\t408K\t3.75G\t-\t-\t0%\t0.01%\t-\tONLINE\n"
 	if args[len(args)-1] == "lun" {
 		disks += "logs\t-\n\t/dev/sdb\t8G\t-\n"
 	}

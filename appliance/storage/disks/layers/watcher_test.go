@@ -135,6 +135,31 @@ func TestOnlyZvolWithoutReservationLeavesAMargin(t *testing.T) {
 	})
 }
 
+// OpenZFS 2.3.2 has printed these figures for a zvol of 1.5 GiB, while other datasets filled its zpool.
+func TestZvolFollowsTheReportsOfOpenZFS(t *testing.T) {
+	onMachine(t, func(m *machine) {
+		m.pool.Path = "/dev/zd0"
+		m.write(reportDir+"/zpools", "rpool\t4026531840\tONLINE\n")
+
+		for _, c := range []struct {
+			zvol, state string
+			freeMiB     int64
+		}{
+			{"1629282304\t1610612736\t1637875712", api.LayerOK, 800}, // Only its reservation is left.
+			{"209813504\t1610612736\t0", api.LayerOK, 185},           // Hosts could still write 188 MiB.
+			{"12029952\t1610612736\t0", api.LayerOK, 0},
+			{"0\t1610612736\t0", api.LayerFull, 0},
+		} {
+			m.write(reportDir+"/zvols", "rpool/pmsapp\t"+c.zvol+"\n")
+			m.update()
+
+			if layers, _, free := m.Describe(m.pool); free/mib != c.freeMiB || layers[0].State != c.state {
+				m.t.Errorf("got %d free MiB on %+v, want %+v", free/mib, layers, c)
+			}
+		}
+	})
+}
+
 func TestThinVolumeThatHasAllItsChunksIsNotLimited(t *testing.T) {
 	onMachine(t, func(m *machine) {
 		m.write("sys/block/dm-1/dm/name", "pve-pool")

@@ -35,19 +35,30 @@ func TestJoinedPoolSpeed(t *testing.T) {
 		timeWrites(t, url, "-s 1M -d 4 -c 64")
 	}
 
-	// This kernel has one thread for all its disks, so it flushes them one after the other. Disks without a volatile
-	// cache need no flush, and show what else joining costs.
-	for _, cache := range []string{"write back", "write through"} {
-		s.a.do("echo %s | tee /sys/block/ubd[b-f]/queue/write_cache", cache)
-		t.Log("with the cache mode", cache)
-		compareWrites(t, urls)
-		t.Log(s.a.do(`awk '/ubd[b-f] / { print $3 ":", $8, "writes,", $19, "flushes" }' /proc/diskstats`))
+	// The device mapper sends each flush to all members, and this kernel has one thread that flushes them in turn. A
+	// disk without a volatile cache gets no flush. The data is on ubdb and ubdc, so the second case shows what the
+	// flushes of idle members cost, and the third what else joining costs.
+	for _, c := range []struct{ name, disks, cache string }{
+		{"all disks have a cache", "ubd[b-f]", "write back"},
+		{"only the disks with data have a cache", "ubd[d-f]", "write through"},
+		{"no disk has a cache", "ubd[b-f]", "write through"},
+	} {
+		s.a.do("echo %s | tee /sys/block/%s/queue/write_cache", c.cache, c.disks)
+		t.Log(c.name)
+		compareWrites(t, s.a, urls)
 	}
 }
 
-// compareWrites logs the speed of the second LUN relative to the first, for each load.
-func compareWrites(t *testing.T, urls [2]string) {
+// printRequests prints the writes and flushes of each disk since /run/diskstats was saved. The kernel counts a request
+// to flush as a write, too.
+const printRequests = `awk '/ubd[b-f] / && NR == FNR { writes[$3] = $8; flushes[$3] = $19; next }
+/ubd[b-f] / { printf "%s %d/%d ", $3, $8 - writes[$3], $19 - flushes[$3] }' /run/diskstats /proc/diskstats`
+
+// compareWrites logs the speed of the second LUN relative to the first, and the requests to the disks, for each load.
+func compareWrites(t *testing.T, node *nodeMachine, urls [2]string) {
 	for _, load := range []string{"-s 4k -S 68k -d 1 -c 200", "-s 4k -S 68k -d 32 -c 900", "-s 256k -d 8 -c 128"} {
+		node.do("cat /proc/diskstats >/run/diskstats")
+
 		var ratios []float64
 		for round := range *joinedRounds {
 			var seconds [2]float64
@@ -62,6 +73,7 @@ func compareWrites(t *testing.T, urls [2]string) {
 		n := len(ratios)
 		t.Logf("%s: the joined pool has %.2f of the speed (quartiles %.2f and %.2f)", load, ratios[n/2], ratios[n/4],
 			ratios[n*3/4])
+		t.Log("writes/flushes:", node.do("%s", printRequests))
 	}
 }
 

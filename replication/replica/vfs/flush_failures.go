@@ -120,12 +120,30 @@ func (s DiskSet) Failures() (n uint64) {
 	return n
 }
 
-// run calls the function flush once, and registers it with the FlushTracker of each disk in the set.
+// run calls the function flush once, and registers it with the FlushTracker of each disk in the set. It ends the
+// flush on all disks before it waits on any. Otherwise each further disk would add a wait for flushes that began later.
 func (s DiskSet) run(flush func() error) error {
-	if len(s) == 0 {
-		return flush()
+	if len(s) == 1 {
+		return s[0].run(flush)
 	}
-	return s[0].run(func() error { return s[1:].run(flush) })
+
+	numbers := make([]uint64, len(s))
+	for i, disk := range s {
+		numbers[i] = disk.Begin()
+	}
+
+	err := flush()
+
+	var overlapping sync.WaitGroup
+	for i, disk := range s {
+		if last, waits := disk.End(numbers[i], err); waits {
+			overlapping.Add(1)
+			disk.After(last, overlapping.Done)
+		}
+	}
+	overlapping.Wait()
+
+	return err
 }
 
 // Flush runs a flush, and waits for concurrent flushes of the same disks. It also fails if any other flush of these

@@ -46,6 +46,27 @@ func TestFlushBeside(t *testing.T) {
 	}
 }
 
+func TestFlushOfSeveralDisksWaitsForNoLaterFlush(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		set := DiskSet{NewFlushTracker(), NewFlushTracker()}
+		earlier, later, ended := make(chan error), make(chan error), make(chan error, 1)
+		defer close(later)
+
+		go set.Flush(0, func() error { return <-earlier })
+		synctest.Wait()
+		go func() { ended <- set.Flush(0, func() error { return nil }) }()
+		synctest.Wait()
+		go set.Flush(0, func() error { return <-later })
+		synctest.Wait()
+
+		close(earlier)
+		synctest.Wait()
+		if len(ended) == 0 {
+			t.Error("expected the flush to return, but it waits for one that began after its end")
+		}
+	})
+}
+
 // TestFlushThrough: on a disk without a volatile cache, no flush waits for others. Failures are counted all the same.
 func TestFlushThrough(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {

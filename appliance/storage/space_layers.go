@@ -72,7 +72,8 @@ func (m *Manager) limitPools(context.Context) error {
 // disk does.
 func explainFailure(err error, layers []api.PoolLayer) string {
 	otherFault := ""
-	if !errors.Is(err, replica.ErrHangs) && !errors.Is(err, syscall.EIO) && !errors.Is(err, syscall.ENOSPC) {
+	if !errors.Is(err, replica.ErrHangs) && !errors.Is(err, syscall.EIO) && !errors.Is(err, syscall.ENOSPC) &&
+		!errors.Is(err, replica.ErrDeviceFull) {
 		otherFault = ": " + err.Error()
 	}
 

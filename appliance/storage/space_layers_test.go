@@ -77,6 +77,15 @@ func TestPoolThatHangsOnFullLayerNamesTheLayer(t *testing.T) {
 	}
 }
 
+// A zvol refuses writes at once, whereas a thin pool holds them.
+func TestPoolOnFullZpoolIsNotCalledAFailedDisk(t *testing.T) {
+	layers := []api.PoolLayer{{Kind: api.LayerZpool, Name: "rpool", State: api.LayerFull}}
+
+	if got, want := explainFailure(replica.ErrDeviceFull, layers), "the zpool rpool below it is full"; got != want {
+		t.Errorf("got the state %q, want %q", got, want)
+	}
+}
+
 func TestEventsOfPoolOnFullLayerAdviseNoNewDisk(t *testing.T) {
 	s := newSite(t, catalog.Version)
 	leader := s.on[0]

@@ -15,6 +15,7 @@ import (
 var (
 	// These are described in package vfs.
 	ErrNotEmpty    = vfs.ErrNotEmpty
+	ErrDeviceFull  = vfs.ErrDeviceFull
 	ErrCorrupt     = vfs.ErrCorrupt
 	ErrVersion     = vfs.ErrVersion
 	ErrInUse       = vfs.ErrInUse

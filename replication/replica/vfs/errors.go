@@ -37,15 +37,15 @@ func IsResourceShortage(err error) bool {
 // of other files.
 func IsFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
-// errDeviceFull is what ENOSPC means if it comes from the device of a pool.
-var errDeviceFull = errors.New("the device takes no more data: it has died, or the thin storage below it is full")
+// ErrDeviceFull is what ENOSPC means if it comes from the device of a pool.
+var ErrDeviceFull = errors.New("the device takes no more data: it has died, or the thin storage below it is full")
 
 // deviceError returns the error of a pool's device in a form that cannot be mistaken for a full pool. ENOSPC from the
 // device never means that the pool is full: the pool tracks its own free space, and writes only within the device's
 // size (DESIGN.md, "What an error of a disk means").
 func deviceError(err error) error {
 	if IsFull(err) || errors.Is(err, syscall.EFBIG) {
-		return errDeviceFull
+		return ErrDeviceFull
 	}
 	return err
 }

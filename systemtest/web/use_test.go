@@ -168,7 +168,9 @@ func TestUse(t *testing.T) {
 		chromedp.EvalAwaitPromise))
 	b.press("Add host")
 	b.sees("Your session has expired.")
-	b.keys(strings.Repeat(kb.Escape, 3)) // A browser lets the page refuse only the first.
+	b.until("watching for a close", `(document.addEventListener('close', () => window.hasClosed = true, true), true)`)
+	b.keys(strings.Repeat(kb.Escape, 3)) // A browser lets the page cancel only the first.
+	b.until("that no dialog was closed, even for a moment", `!window.hasClosed`)
 	as()
 	b.until("the question to go", `!document.querySelector('dialog.over')`)
 	b.press("Add host")

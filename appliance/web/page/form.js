@@ -244,10 +244,11 @@ export function box(title, ...content) {
 }
 
 /**
- * showUntilRemoved shows a dialog that Escape does not close. Browsers let a page refuse only one Escape in a row, so
- * the dialog also comes back.
+ * showUntilRemoved shows a dialog that Escape does not close. Browsers without closedby let a page refuse only one
+ * Escape in a row, so there the dialog comes back.
  */
 export function showUntilRemoved(dialog) {
+  dialog.setAttribute('closedby', 'none')
   dialog.oncancel = e => e.preventDefault()
   dialog.onclose = () => dialog.isConnected && dialog.showModal()
   document.body.append(dialog)

@@ -32,7 +32,8 @@ main() {
   mkdir -p "$directory"
   if [ -z "$(mounted_at /proc/mounts)" ]; then
     mount -t nfs -o "$OPTIONS" "$SOURCE" "$directory" ||
-      fail "$NAME was not mounted. 'pmsapp share show' lists the addresses that may mount it"
+      fail "$NAME was not mounted. 'pmsapp share show' lists the addresses that may mount it." \
+        "If this machine is a storage node, add nolock to OPTIONS in this script"
   fi
   mount_at_boot
   echo "$NAME is mounted at $directory."

@@ -531,6 +531,9 @@ func clusterStates() []troubled {
 		{"a failed installation", func(s *site) {
 			s.node(1).Machine.Updates = &Updates{InstallError: "E: dpkg has failed"}
 		}},
+		{"an unreadable source", func(s *site) {
+			s.node(1).Machine.Updates = &Updates{Checked: s.Now.AddDate(0, 0, -20), CheckError: "E: Failed to fetch"}
+		}},
 		{"an expiring source key", func(s *site) {
 			s.node(1).Machine.Updates = &Updates{OwnSource: true, KeyExpires: s.Now.AddDate(0, 0, 20)}
 		}},

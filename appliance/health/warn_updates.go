@@ -7,7 +7,7 @@ import (
 )
 
 func applianceFaults(f Facts) []warning.Warning {
-	return f.applyRules(updateFailed, installationsFailed, sourceKeysExpiring, bootLoadersOutdated)
+	return f.applyRules(updateFailed, installationsFailed, sourcesUnreadable, sourceKeysExpiring, bootLoadersOutdated)
 }
 
 // updateFailed warns of a rolling update that has stopped, until another one begins or an admin cancels it.
@@ -30,6 +30,23 @@ func installationsFailed(f Facts) (all []warning.Warning) {
 		if u := n.Machine.Updates; u.HasInstallFault() && f.UpdateFailure().Node != n.Name {
 			failure := warning.FailedUpdate{Reason: cmp.Or(u.InstallError, "dpkg was interrupted")}
 			all = append(all, warning.InstallationFailed.About(warning.Node(n.Name), failure))
+		}
+	}
+
+	return all
+}
+
+// sourcesUnreadable spares a machine that has never reached its sources, because some sites are offline on purpose. An
+// expired key has a warning of its own.
+func sourcesUnreadable(f Facts) (all []warning.Warning) {
+	for _, n := range f.Appliances() {
+		u := n.Machine.Updates
+		hasStopped := u.CheckError != "" && (u.DebianOnly || !u.Checked.IsZero())
+		isKeyAtFault := u.DebianOnly && !u.KeyExpires.IsZero() && !u.KeyExpires.After(f.Now)
+
+		if hasStopped && !isKeyAtFault && n.Machine.UncheckedFor() >= warning.SourceGracePeriod {
+			failure := warning.FailedUpdate{Reason: u.CheckError}
+			all = append(all, warning.SourceUnreadable.About(warning.Node(n.Name), failure))
 		}
 	}
 

@@ -21,7 +21,7 @@ func definitions() []definition {
 		VolumeClass, CloneChain, CloneSource, LeftoverReplica, ImportStalled,
 		VirtualAddress, HomeAddress, Clock, ShareClock, Power, CatalogBackup, CatalogFull,
 		Draining, Maintenance, ResyncThrottled, TargetName, Releases, Upgrade,
-		UpdateFailed, InstallationFailed, SourceKeyExpiring, BootLoaderOutdated,
+		UpdateFailed, InstallationFailed, SourceUnreadable, SourceKeyExpiring, BootLoaderOutdated,
 		ScheduleFails, ScheduleLimit, SchedulePaused, LocksStopped, SnapshotsLost,
 		BackupOverdue, RepositoryFails, OtherWriter, BackupFails, BackupFailedCheck,
 		BackupUnreadable,

@@ -5,11 +5,13 @@ import (
 	"time"
 )
 
-// FailedUpdate has the arguments of the warnings UpdateFailed and InstallationFailed.
+// FailedUpdate has the arguments of the warnings UpdateFailed, InstallationFailed and SourceUnreadable.
 type FailedUpdate struct {
 	Node   string `json:"node,omitempty"` // the node whose update has failed, if it is that of one node
 	Reason string `json:"reason"`         // such as the last lines of apt
 }
+
+func (a FailedUpdate) reasonLine() string { return strings.Join(strings.Fields(a.Reason), " ") }
 
 // UpdateFailed warns that a rolling update has stopped. Its subject is the cluster.
 var UpdateFailed = Of[FailedUpdate]{
@@ -21,7 +23,7 @@ var UpdateFailed = Of[FailedUpdate]{
 	},
 	text: func(_ Subject, a FailedUpdate) string {
 		return "the update of the appliances has stopped" + textIf(a.Node != "", " at "+a.Node, "") + " (" +
-			strings.Join(strings.Fields(a.Reason), " ") + "): remove the cause and repeat pmsapp cluster upgrade " +
+			a.reasonLine() + "): remove the cause and repeat pmsapp cluster upgrade " +
 			"apply, or add --cancel to give it up"
 	},
 	effect:   stopsNone + "Some appliances lack their updates.",
@@ -39,11 +41,33 @@ var InstallationFailed = Of[FailedUpdate]{
 			"pmsapp cluster upgrade apply")
 	},
 	text: func(s Subject, a FailedUpdate) string {
-		return "node " + s.Name + " could not install its updates (" + strings.Join(strings.Fields(a.Reason), " ") +
+		return "node " + s.Name + " could not install its updates (" + a.reasonLine() +
 			"): remove the cause, and run pmsapp cluster upgrade apply"
 	},
 	effect:   stopsNone + "The other appliances install no security updates meanwhile.",
 	resolved: "the failed installation on %s was repeated",
+	buttons:  func(Subject, FailedUpdate) []Button { return []Button{viewButton("Show the updates", "nodes")} },
+}
+
+// SourceGracePeriod is for how long an appliance may fail to read its apt sources without a warning.
+const SourceGracePeriod = 14 * 24 * time.Hour
+
+// SourceUnreadable warns that an appliance no longer gets the updates of an apt source. Its subject is the node.
+var SourceUnreadable = Of[FailedUpdate]{
+	Row: Row{Kind: "source-unreadable", Level: Warn, Delay: 15, View: "nodes", Topic: service,
+		Cases: []Case{{"An appliance could not read one of its apt sources for 14 days.",
+			"Repair its network or that source, or remove the source."}},
+		Note: "An appliance that has never reached a source has no such warning."},
+	brief: func(Subject, FailedUpdate) Brief {
+		return NewBrief("cannot check for updates", "Repair its network or its apt sources, and update the appliances.",
+			"pmsapp cluster upgrade apply")
+	},
+	text: func(s Subject, a FailedUpdate) string {
+		return "node " + s.Name + " could not read one of its apt sources for over 14 days (" + a.reasonLine() +
+			"): repair its network or that source, and run pmsapp cluster upgrade apply"
+	},
+	effect:   stopsNone + "The appliance gets no security fixes from that source.",
+	resolved: "%s can read its apt sources again",
 	buttons:  func(Subject, FailedUpdate) []Button { return []Button{viewButton("Show the updates", "nodes")} },
 }
 

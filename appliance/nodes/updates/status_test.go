@@ -88,7 +88,8 @@ func TestStatusNamesAppliancesWithoutOurSource(t *testing.T) {
 
 func (s *site) expectUpdateWarnings(when string, want ...warning.Kind) {
 	s.t.Helper()
-	kinds := []warning.Kind{warning.UpdateFailed.Kind, warning.InstallationFailed.Kind, warning.SourceKeyExpiring.Kind}
+	kinds := []warning.Kind{warning.UpdateFailed.Kind, warning.InstallationFailed.Kind, warning.SourceKeyExpiring.Kind,
+		warning.SourceUnreadable.Kind}
 
 	var got []warning.Kind
 	for _, w := range health.Warnings(s.facts()) {
@@ -134,6 +135,34 @@ func TestOnlyAKeyInUseWarnsBeforeItExpires(t *testing.T) {
 		"29 days are left":  {health.Updates{OwnSource: true, KeyExpires: soon}, warned},
 		"it has expired":    {health.Updates{DebianOnly: true, KeyExpires: s.now}, warned},
 		"no source uses it": {health.Updates{KeyExpires: soon}, nil},
+	} {
+		s.machine("b").packages = c.packages
+		s.tick()
+		s.expectUpdateWarnings(when, c.want...)
+	}
+}
+
+func TestSourceThatStaysUnreadableIsAWarning(t *testing.T) {
+	const failure = "E: Failed to fetch"
+
+	s := newSite(t)
+	recently := s.now.AddDate(0, 0, -13)
+	longAgo := s.now.AddDate(0, 0, -15)
+	warned := []warning.Kind{warning.SourceUnreadable.Kind}
+
+	for when, c := range map[string]struct {
+		packages health.Updates
+		want     []warning.Kind
+	}{
+		"after 13 days":         {health.Updates{Checked: recently, CheckError: failure}, nil},
+		"after 15 days":         {health.Updates{Checked: longAgo, CheckError: failure}, warned},
+		"it was switched off":   {health.Updates{Checked: longAgo}, nil},
+		"it was always offline": {health.Updates{FirstCheck: longAgo, CheckError: failure}, nil},
+		"only Debian was read":  {health.Updates{FirstCheck: longAgo, CheckError: failure, DebianOnly: true}, warned},
+		"the key has expired": {
+			health.Updates{Checked: longAgo, CheckError: failure, DebianOnly: true, KeyExpires: longAgo},
+			[]warning.Kind{warning.SourceKeyExpiring.Kind},
+		},
 	} {
 		s.machine("b").packages = c.packages
 		s.tick()

@@ -13,7 +13,12 @@ jobs:
   tests:
     uses: ./.github/workflows/tests.yml
     with:
-      all: true
+      target: test-all
+
+  image:
+    uses: ./.github/workflows/tests.yml
+    with:
+      target: image-test
 
   vulnerabilities:
     runs-on: ubuntu-24.04

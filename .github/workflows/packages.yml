@@ -2,7 +2,7 @@ name: Packages
 
 on:
   push:
-    tags: ["v*"]
+    tags: ["v[0-9]+.[0-9]+.[0-9]+"] # A pre-release has "~" in its file names, which GitHub would change.
 
 permissions:
   contents: write

@@ -6,21 +6,21 @@ on:
   pull_request:
   workflow_call:
     inputs:
-      all:
-        description: Run make test-all instead of the merge gate.
-        type: boolean
+      target:
+        description: The target of make that runs instead of the merge gate.
+        type: string
 
 permissions:
   contents: read
 
 concurrency:
-  group: tests-${{ github.workflow }}-${{ github.ref }}
+  group: tests-${{ github.workflow }}-${{ github.ref }}-${{ inputs.target }}
   cancel-in-progress: true
 
 jobs:
   tests:
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ inputs.all && 360 || 90 }}
+    timeout-minutes: ${{ inputs.target && 360 || 90 }}
     # The tests need Debian's packages, and root with network namespaces, loop devices and mounts.
     container:
       image: debian:12
@@ -42,19 +42,32 @@ jobs:
         with:
           init-shell: none
       - name: Run the merge gate
-        if: ${{ !inputs.all }}
+        if: ${{ !inputs.target }}
         env:
           BASE: ${{ github.event.pull_request.base.sha || (!github.event.created && !github.event.forced && github.event.before) || '' }}
         run: .ci/run
-      - name: Run all tests, with another seed each time
-        if: ${{ inputs.all }}
-        run: make test-all SEED="$GITHUB_RUN_ID"
-      - name: Boot the appliance's image
-        if: ${{ inputs.all }}
-        run: make image-test
+      - name: Restore the checkpoint of the previous attempt
+        if: ${{ inputs.target == 'test-all' }}
+        uses: actions/cache/restore@v5
+        with:
+          path: bin/results
+          key: test-all-${{ github.run_id }}-
+          restore-keys: test-all-${{ github.run_id }}-
+      - name: Run the target, with another seed in each run
+        if: ${{ inputs.target }}
+        timeout-minutes: 340 # GitHub ends the whole job after six hours, and would then save no checkpoint.
+        env:
+          TARGET: ${{ inputs.target }}
+        run: make "$TARGET" SEED="$GITHUB_RUN_ID"
+      - name: Save the checkpoint, from which "Re-run failed jobs" resumes
+        if: ${{ failure() && inputs.target == 'test-all' }}
+        uses: actions/cache/save@v5
+        with:
+          path: bin/results
+          key: test-all-${{ github.run_id }}-${{ github.run_attempt }}
       - name: Keep the logs of a failed run
         if: failure()
         uses: actions/upload-artifact@v7
         with:
-          name: results
+          name: results-${{ inputs.target || 'gate' }}-${{ github.run_attempt }}
           path: bin/results

@@ -107,9 +107,18 @@ var calm = system("standby", "web", "packages", "release", "whatif", "monitoring
 	"initiator", "nfsclients", "bench/site", "failover", "vsphere")
 
 // apart matches the system tests that are manual, or have a stage of their own.
-const apart = `^Test(Appliance.*|Bites|Reworded|Replay|Forever|Record|Soak.*|Stories|Guest.*|` +
-	`Encrypted(Life|Start)|Conversion.*|StandbyFigures|SingleFaults|OverloadCausesNoFailover|` +
-	`EachControlIsWithinReach)$`
+var apart = `^Test(Appliance.*|Bites|Reworded|Soak.*|Stories|Guest.*|SingleFaults|EachControlIsWithinReach)$|` +
+	patternOf(manualNames())
+
+// manualNames returns the names of the manual tests, without their packages.
+func manualNames() (names []string) {
+	for test := range manual {
+		_, name, _ := strings.Cut(test, " ")
+		names = append(names, name)
+	}
+
+	return names
+}
 
 // csiImage matches the tests of plugin/csi that download Kubernetes' modules, or build the driver's image.
 const csiImage = "^Test(Schemas|ImageIsReproducible)$"

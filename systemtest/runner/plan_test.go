@@ -40,6 +40,9 @@ func TestEachTestHasAStage(t *testing.T) {
 		if !exists[name] {
 			t.Errorf("%s is listed as manual, but does not exist", name)
 		}
+		if taken[name] {
+			t.Errorf("%s is listed as manual, so no stage should take it: test-all fails if it skips itself", name)
+		}
 	}
 }
 

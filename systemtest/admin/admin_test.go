@@ -76,6 +76,19 @@ func create(c *testsite.Site, args ...string) {
 	})
 }
 
+// serialTest makes testscript run a script at once. As a parallel test, each script would queue behind all other tests
+// of the package, while its cluster keeps running beside theirs.
+type serialTest struct{ *testing.T }
+
+func (serialTest) Parallel() {}
+
+// Verbose is false, so that a failure shows only the failed part of its script.
+func (serialTest) Verbose() bool { return false }
+
+func (t serialTest) Run(name string, script func(testscript.T)) {
+	t.T.Run(name, func(t *testing.T) { script(serialTest{t}) })
+}
+
 // TestScripts runs the scripts in testdata, one after the other, on a cluster of two storage nodes and a witness.
 func TestScripts(t *testing.T) {
 	t.Parallel()
@@ -84,12 +97,7 @@ func TestScripts(t *testing.T) {
 	}
 	bin := program.Build(t)
 	c := testsite.New(t, testsite.Options{Binary: bin, Nodes: 3, Witness: true, NFS: true})
-	// The scripts say that node1 leads. On a busy machine another node may have been elected by now.
-	if err := program.RetryOnConflict(t.Context(), func(ctx context.Context) error {
-		return c.Client().Transfer(ctx, "node1")
-	}); err != nil {
-		t.Fatal(err)
-	}
+
 	setup := func(e *testscript.Env) error {
 		e.Setenv("PATH", filepath.Dir(bin)+":"+os.Getenv("PATH"))
 		e.Setenv("PMSAPP_CONFIG", c.Nodes[0].File)
@@ -118,15 +126,22 @@ func TestScripts(t *testing.T) {
 		}
 		return nil
 	}
-	// testscript would run the scripts of one call in parallel, but these scripts share a cluster. The script
-	// snapshots is the last one, because it leaves a locked snapshot in the trash. The script volumes adds a small
-	// pool, which has no space for clones.
+
+	// The script snapshots is the last one, because it leaves a locked snapshot in the trash. The script volumes adds
+	// a small pool, which has no space for clones.
 	for _, name := range []string{"config", "check", "classes", "clones", "volumes", "tokens", "tune", "people",
 		"shares", "files", "trash", "hosts", "servers", "schedules", "snapshots"} {
-		t.Run(name, func(t *testing.T) {
-			testscript.Run(t, testscript.Params{Files: []string{"testdata/" + name + ".txtar"}, Setup: setup,
-				Cmds: map[string]func(*testscript.TestScript, bool, []string){"nfs": nfsCommand}})
-		})
+		// The scripts say that node1 leads. On a busy machine another node may have been elected by now.
+		c.Must(program.RetryOnConflict(t.Context(), func(ctx context.Context) error {
+			return c.Client().Transfer(ctx, "node1")
+		}))
+
+		testscript.RunT(serialTest{t}, testscript.Params{Files: []string{"testdata/" + name + ".txtar"}, Setup: setup,
+			Cmds: map[string]func(*testscript.TestScript, bool, []string){"nfs": nfsCommand}})
+		if t.Failed() {
+			return // The next scripts would fail at what this one has left behind.
+		}
 	}
+
 	c.AwaitStatus("no warning after all scripts", func(s api.Status) bool { return len(program.Alerts(s)) == 0 })
 }

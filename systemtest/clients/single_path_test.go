@@ -142,7 +142,9 @@ func TestSinglePath(t *testing.T) {
 
 	g = startGuest(t, at(c.Nodes[c.Index(first)].Config.Address.Portal))
 	g.goesOn("at the leader's own portal")
-	await("the leader to serve the volume", isWell(first))
+	await("the leader to serve the volume, and to warn that the guest has no failover path", func(s api.Status) bool {
+		return s.Volumes[0].ServedBy == first && s.Safety.Level == "warn" && slices.ContainsFunc(s.Alerts, isWarning)
+	})
 
 	logIn(first)
 	g.stop()

@@ -188,15 +188,17 @@ func TestFilesAreUncertainWhileTheCopyCannotBeSaved(t *testing.T) {
 	site.CutPower(agedsite.Node2)
 
 	if got, all := uncertainFiles(t, disk); all < 2 || len(got) != all {
-		t.Errorf("expected all %d files to be uncertain after a resync, got %v", all, got)
+		t.Errorf("expected all %d files to be uncertain after a resync, got %d", all, len(got))
 	}
 }
 
+// uncertainFiles extracts the share, and also counts its regular files. A symbolic link has no space that could be
+// reused, so it is never uncertain.
 func uncertainFiles(t *testing.T, disk string) (paths []string, files int) {
-	out, failure := pool(t, "extract", disk, agedsite.Share, "--json", "--to", t.TempDir())
+	dir := t.TempDir()
+	out, failure := pool(t, "extract", disk, agedsite.Share, "--json", "--to", dir)
 
 	var report struct {
-		Files    int               `json:"files"`
 		Findings []offline.Finding `json:"findings"`
 	}
 	if err := json.Unmarshal([]byte(out), &report); err != nil {
@@ -209,5 +211,13 @@ func uncertainFiles(t *testing.T, disk string) (paths []string, files int) {
 		}
 	}
 
-	return paths, report.Files
+	testsite.Must(t, filepath.WalkDir(dir, func(_ string, entry os.DirEntry, err error) error {
+		if err == nil && entry.Type().IsRegular() {
+			files++
+		}
+
+		return err
+	}))
+
+	return paths, files
 }

@@ -30,7 +30,7 @@ var core = []suite{
 	systemSuite("clients", "^TestLibiscsi$"),
 	systemSuite("guest", "^TestGuestMultipath$"),
 	systemSuite("backups", "^TestSiteLoss$"),
-	systemSuite("standby", "^TestWireGuard$"),
+	systemSuite("standby", "^Test(WireGuard|EachCallOfTheAPI.*)$"),
 	systemSuite("web", "^TestUse$"),
 	systemSuite("admin", "^Test(Scripts|SplitBrain.*|Rejoin.*|ForceQuorum)$"),
 	systemSuite("daemons", "^Test(BlackStart|DeposedLeader|FullPool|HungDisk|LoneNodeKnows.*)$"),

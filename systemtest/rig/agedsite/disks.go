@@ -28,7 +28,7 @@ const (
 // The same data fill the small disk to 85 %, and the large one to about 60 %.
 const (
 	smallDiskSize = 160 * MiB
-	largeDiskSize = 224 * MiB
+	largeDiskSize = 232 * MiB
 	stateDiskSize = 384 * MiB
 )
 

@@ -54,7 +54,7 @@ func TestAppliance(t *testing.T) {
 		t.Skip("needs root, for a network of its own")
 	}
 	for _, tool := range []string{"mmdebstrap", "qemu-system-x86_64", "qemu-io", "mcopy", "sfdisk", "grub-mkimage",
-		"gpg", "apt-ftparchive"} {
+		"gpg", "apt-ftparchive", "genisoimage"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skip(tool, "is not installed")
 		}

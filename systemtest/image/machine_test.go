@@ -36,7 +36,8 @@ const bootTime = 20 * time.Minute
 // firmware is a UEFI firmware with Secure Boot. It starts only what is signed with a key that Microsoft's keys trust.
 const firmware = "/usr/share/OVMF/OVMF_CODE_4M.ms.fd"
 
-// hardware describes a machine. The zero value has a BIOS and VirtIO devices.
+// hardware describes a machine. The zero value has a BIOS and VirtIO devices, and cloud-init's disk is a CD on SCSI, as
+// on Proxmox.
 type hardware struct {
 	isUEFI bool // it has UEFI with Secure Boot
 	isPC   bool // its disks are on AHCI, cloud-init's is on USB, and its network card is an e1000e
@@ -45,7 +46,7 @@ type hardware struct {
 // devices returns QEMU's arguments for the drives system, pool and seed, and for the network lan.
 func (h hardware) devices(hasSeed bool) []string {
 	all := []string{"virtio-blk-pci,drive=system,bootindex=1", "virtio-blk-pci,drive=pool,serial=pool1",
-		"virtio-net-pci,netdev=lan,romfile=", "virtio-blk-pci,drive=seed"}
+		"virtio-net-pci,netdev=lan,romfile=", "virtio-scsi-pci", "scsi-cd,drive=seed"}
 	if h.isPC {
 		all = []string{"ahci,id=sata", "ide-hd,bus=sata.0,drive=system,bootindex=1",
 			"ide-hd,bus=sata.1,drive=pool,serial=pool1", "e1000e,netdev=lan,romfile=", "qemu-xhci",
@@ -62,6 +63,37 @@ func (h hardware) devices(hasSeed bool) []string {
 	return args
 }
 
+// makeSeed returns the image of a USB stick or of a CD with cloud-init's files.
+func (h hardware) makeSeed(t *testing.T, settings map[string]string) string {
+	t.Helper()
+	dir := t.TempDir()
+	seed := filepath.Join(dir, "seed")
+
+	var files []string
+	for name, text := range settings {
+		file := filepath.Join(dir, name)
+		files = append(files, file)
+
+		err := os.WriteFile(file, []byte(text), 0o600)
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	if !h.isPC {
+		run(t, "genisoimage", append([]string{"-o", seed, "-V", "CIDATA", "-J", "-r"}, files...)...)
+		return seed
+	}
+
+	run(t, "truncate", "--size", "128M", seed)
+	run(t, "mformat", "-i", seed, "-F", "-v", "CIDATA", "::")
+	for _, file := range files {
+		run(t, "mcopy", "-i", seed, file, "::")
+	}
+
+	return seed
+}
+
 // start starts a machine with an empty disk from an image, which does not change. settings are the files that
 // cloud-init finds, by name; if there are none, it finds no data source.
 func start(t *testing.T, image string, settings map[string]string, h hardware) *machine {
@@ -73,24 +105,10 @@ func start(t *testing.T, image string, settings map[string]string, h hardware) *
 	if err != nil {
 		t.Fatal(err)
 	}
-	system, pool, seed := filepath.Join(dir, "system"), filepath.Join(dir, "pool"), filepath.Join(dir, "seed")
+	system, pool := filepath.Join(dir, "system"), filepath.Join(dir, "pool")
 	run(t, "qemu-img", "create", "-q", "-f", "qcow2", "-F", "qcow2", "-b", image, system)
-	for file, size := range map[string]int64{pool: 1 << 30, seed: 128 << 20} {
-		if err := os.WriteFile(file, nil, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.Truncate(file, size); err != nil {
-			t.Fatal(err)
-		}
-	}
-	run(t, "mformat", "-i", seed, "-F", "-v", "CIDATA", "::")
-	for name, text := range settings {
-		file := filepath.Join(dir, name)
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		run(t, "mcopy", "-i", seed, file, "::"+name)
-	}
+	run(t, "truncate", "--size", "1G", pool)
+
 	args := []string{"-accel", "tcg", "-m", "1024", "-nodefaults",
 		"-display", "none", "-device", "virtio-rng-pci",
 		"-serial", "file:" + m.console, "-qmp", "unix:" + m.monitor + ",server=on,wait=off",
@@ -106,7 +124,7 @@ func start(t *testing.T, image string, settings map[string]string, h hardware) *
 			"-drive", "if=pflash,unit=1,format=raw,file="+variables)
 	}
 	if settings != nil {
-		args = append(args, "-drive", "if=none,id=seed,format=raw,readonly=on,file="+seed)
+		args = append(args, "-drive", "if=none,id=seed,format=raw,readonly=on,file="+h.makeSeed(t, settings))
 	}
 	cmd := exec.Command("unshare", append([]string{"--net", "sh", "-c", `ip link set lo up && exec "$0" "$@"`,
 		"qemu-system-x86_64"}, args...)...)

@@ -83,7 +83,7 @@ func notFollowed() map[warning.Kind]string {
 		"update-failed":       "it needs appliances that update themselves with apt",
 
 		"installation-failed":  "TestAptKeepsWorkingForYears has the real apt for it",
-		"source-unreadable":    "TestAptKeepsWorkingForYears has the real apt for it",
+		"source-unreadable":    "it needs 14 days without an apt source",
 		"source-key-expiring":  "TestAptKeepsWorkingForYears has the real apt for it",
 		"boot-loader-outdated": "it needs a machine with Secure Boot",
 

@@ -143,7 +143,10 @@ func TestSinglePath(t *testing.T) {
 	g = startGuest(t, at(c.Nodes[c.Index(first)].Config.Address.Portal))
 	g.goesOn("at the leader's own portal")
 	await("the leader to serve the volume, and to warn that the guest has no failover path", func(s api.Status) bool {
-		return s.Volumes[0].ServedBy == first && s.Safety.Level == "warn" && slices.ContainsFunc(s.Alerts, isWarning)
+		losses := s.Safety.IfDies
+		losesGuest := len(losses) == 1 && losses[0].Node == first && len(losses[0].Hosts) == 1
+
+		return s.Volumes[0].ServedBy == first && s.Safety.Level == "warn" && losesGuest
 	})
 
 	logIn(first)

@@ -36,8 +36,8 @@ func installationsFailed(f Facts) (all []warning.Warning) {
 	return all
 }
 
-// sourcesUnreadable spares a machine that has never reached its sources, because some sites are offline on purpose. An
-// expired key has a warning of its own.
+// sourcesUnreadable warns of appliances that have long failed to read an apt source. It skips those that never reached
+// one, because some sites are offline on purpose. An expired key has a warning of its own.
 func sourcesUnreadable(f Facts) (all []warning.Warning) {
 	for _, n := range f.Appliances() {
 		u := n.Machine.Updates

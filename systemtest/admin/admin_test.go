@@ -127,8 +127,8 @@ func TestScripts(t *testing.T) {
 		return nil
 	}
 
-	// The script snapshots is the last one, because it leaves a locked snapshot in the trash. The script volumes adds
-	// a small pool, which has no space for clones.
+	// The order matters. snapshots.txtar runs last, because it leaves a locked snapshot in the trash. volumes.txtar
+	// runs after clones.txtar, because it adds a small pool that has no space for clones.
 	for _, name := range []string{"config", "check", "classes", "clones", "volumes", "tokens", "tune", "people",
 		"shares", "files", "trash", "hosts", "servers", "schedules", "snapshots"} {
 		// The scripts say that node1 leads. On a busy machine another node may have been elected by now.

@@ -192,8 +192,8 @@ func TestFilesAreUncertainWhileTheCopyCannotBeSaved(t *testing.T) {
 	}
 }
 
-// uncertainFiles extracts the share, and also counts its regular files. A symbolic link has no space that could be
-// reused, so it is never uncertain.
+// uncertainFiles extracts the share. It returns the paths that are reported as uncertain, and the number of regular
+// files. Symbolic links do not count, because they have no data blocks that another file could have reused.
 func uncertainFiles(t *testing.T, disk string) (paths []string, files int) {
 	dir := t.TempDir()
 	out, failure := pool(t, "extract", disk, agedsite.Share, "--json", "--to", dir)

@@ -49,7 +49,7 @@ var InstallationFailed = Of[FailedUpdate]{
 	buttons:  func(Subject, FailedUpdate) []Button { return []Button{viewButton("Show the updates", "nodes")} },
 }
 
-// SourceGracePeriod is for how long an appliance may fail to read its apt sources without a warning.
+// SourceGracePeriod is the time after which an unreadable apt source raises a warning.
 const SourceGracePeriod = 14 * 24 * time.Hour
 
 // SourceUnreadable warns that an appliance no longer gets the updates of an apt source. Its subject is the node.

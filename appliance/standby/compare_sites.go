@@ -55,6 +55,10 @@ func (m *Manager) compareSites(st *catalog.State, point catalog.RecoveryPoint, g
 	}
 	c.access.keepOwnChanges(st)
 
+	if sent, isSent := unpackBaseline(s.Baseline); isSent && c.access.add {
+		c.access.bases = append(c.access.bases, unusedHostsBaseline(c.access, sent))
+	}
+
 	return c, nil
 }
 
@@ -150,6 +154,32 @@ func presumedBaseline(g accessMerge) siteAccess {
 			return slices.ContainsFunc(g.there.Groups[name], m.Equal)
 		})
 	})
+
+	return base
+}
+
+// unusedHostsBaseline has the hosts that have no paired volume here, and that the other site has added by itself since
+// its promotion. It makes that site's CHAP and addresses count as revocations where this site's host has none.
+func unusedHostsBaseline(g accessMerge, sent siteAccess) siteAccess {
+	base, used := newSiteAccess(), g.here.usedPart(siteAccess{})
+
+	for name, there := range g.there.Hosts {
+		here := g.here.Hosts[name]
+		_, isUsed := used.Hosts[name]
+		if isUsed || !isSameMachine(here, there) || isSameMachine(here, sent.Hosts[name]) {
+			continue
+		}
+
+		presumed := catalog.Host{Name: name, IQNs: there.IQNs}
+		if here.CHAPUser != "" {
+			presumed.CHAPUser, presumed.MutualUser = there.CHAPUser, there.MutualUser
+		}
+		if !here.From.IsZero() {
+			presumed.From.Networks = g.there.allowed(there.From).Networks
+		}
+
+		base.Hosts[name] = presumed
+	}
 
 	return base
 }

@@ -237,6 +237,45 @@ func TestFailbackKeepsAccessThatTheOtherSiteNeverTook(t *testing.T) {
 	})
 }
 
+// A host without a paired volume does not travel, so the admin adds it at the other site, too.
+func TestFailbackProtectsAHostThatEachSiteHasAdded(t *testing.T) {
+	host := func(chapUser string, networks ...string) catalog.Host {
+		h := catalog.Host{Name: "pve", IQNs: []string{iqn("a")}, CHAPUser: chapUser}
+		h.From.Networks, _ = parseAll(networks, len(networks), netip.ParsePrefix)
+		if chapUser != "" {
+			h.CHAPSecret = []byte("a secret of " + chapUser)
+		}
+
+		return h
+	}
+
+	for _, c := range []struct {
+		name         string
+		office, home catalog.Host
+		want         string
+	}{
+		{"only the home has addresses", host(""), host("", "10.1.0.0/16"), "a, from 10.1.0.0/16"},
+		{"only the home has CHAP", host(""), host("home"), "a, CHAP as home"},
+		{"only the office has both", host("office", "10.0.0.1/32"), host(""), "a, from 10.0.0.1/32, CHAP as office"},
+		{"each has its own", host("office", "10.0.0.1/32"), host("home", "10.1.0.0/16"),
+			"a, from 10.0.0.1/32, CHAP as office"},
+	} {
+		simulate(t, func(t *testing.T, w *world) {
+			w.office.do(catalog.PutHost{Host: c.office})
+
+			w.failOverAndBack(api.PromoteSite{}, api.PromoteSite{}, func(s *simSite) {
+				s.do(catalog.PutHost{Host: c.home}, catalog.MapLUN{Epoch: s.st.Epoch, Volume: s.volume(diskA).ID,
+					Map: catalog.Mapping{Host: "pve", LUN: 3}})
+			})
+
+			got, want := w.office.admitted(), "A to pve: read-write; pve: "+c.want
+			if got != want {
+				t.Errorf("%s: the office admits %q, want %q", c.name, got, want)
+			}
+		})
+	}
+}
+
 func TestRevocationsSpareTheSitesOwnVolumes(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		w.office.setMember("a", "10.0.0.1")

@@ -57,6 +57,8 @@ func bothGoAlone(r *trial) {
 }
 
 func forceLastOfThree(r *trial) {
+	r.makeRoom() // Each replica of node1 is resynced, and the missed snapshot comes on top.
+
 	r.CutPower(node1, witness)
 	r.beginNewCluster(node2)
 	r.workOn()
@@ -99,8 +101,7 @@ func keepNewSide(r *trial) {
 
 // keepFormerSide lets node1 and the witness serve while the new cluster of node2 is off, and keeps their data.
 func keepFormerSide(r *trial) {
-	// Both histories need space, for which the fuller pool would otherwise give up scheduled snapshots.
-	r.Must(r.Discard(agedsite.ArchiveVolume, 32*agedsite.MiB, 8*agedsite.MiB))
+	r.makeRoom() // Both histories need space.
 
 	parted := r.CutPower(node1, witness)
 	r.beginNewCluster(node2)
@@ -188,6 +189,10 @@ func adoptNewerVolume(r *trial) {
 
 // startFirstStopped shuts the hosts down in turn while the guest is off, and starts only the one that stopped first.
 func startFirstStopped(r *trial) {
+	// The snapshots hold their tree images as freed space. If that exceeds a 32nd of the share, a new leader takes it
+	// for an interrupted deletion, and the share is not idle.
+	r.Run("share resize %s 256M", agedsite.Share)
+
 	r.StopGuest()
 	r.Verify() // It ends when the guest's last writes have.
 

@@ -78,6 +78,12 @@ func (r *trial) adminInBackground(format string, args ...any) {
 	})
 }
 
+// makeRoom is for procedures that would bring the fuller pool to its reserve, where it gives up scheduled snapshots.
+func (r *trial) makeRoom() {
+	r.T.Helper()
+	r.Must(r.Discard(agedsite.ArchiveVolume, 32*agedsite.MiB, 8*agedsite.MiB))
+}
+
 // missedBytes is how much writeOn changes at the beginning of the archive.
 const missedBytes = 3 * agedsite.MiB
 

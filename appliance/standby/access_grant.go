@@ -84,6 +84,12 @@ func (g accessMerge) grantExport(left *catalog.Export, before volumeAccess, ther
 		return nil
 	}
 
+	from, admitsSome := g.withoutRevokedMembers(there.From, merged)
+	if !admitsSome {
+		return nil
+	}
+
+	there.From = from
 	return &there
 }
 
@@ -93,19 +99,20 @@ func (g accessMerge) grantMaps(v, before, there volumeAccess, merged siteAccess)
 	for _, m := range there.Maps {
 		i := slices.IndexFunc(all, func(o catalog.Mapping) bool { return o.Host == m.Host })
 		h, exists := merged.Hosts[m.Host]
-		hasOtherInitiators := slices.ContainsFunc(h.IQNs, func(name string) bool {
-			return !slices.Contains(g.there.Hosts[m.Host].IQNs, name)
-		})
 
 		switch {
 		case i >= 0 && g.widen:
 			all[i].ReadOnly = m.ReadOnly
-		case i < 0 && exists && !hasOtherInitiators && g.mayMap(h, before):
+		case i < 0 && exists && !hasOtherInitiators(h, g.there.Hosts[m.Host]) && g.mayMap(h, before):
 			all = append(all, m)
 		}
 	}
 
 	return all
+}
+
+func hasOtherInitiators(h, there catalog.Host) bool {
+	return slices.ContainsFunc(h.IQNs, func(name string) bool { return !slices.Contains(there.IQNs, name) })
 }
 
 func (g accessMerge) hasCHAP(m catalog.Mapping) bool { return g.here.Hosts[m.Host].CHAPUser != "" }

@@ -24,6 +24,8 @@ type accessMerge struct {
 	settled map[ids.Volume]bool
 	add     bool // new hosts, groups, exports, mappings and rules are added
 	widen   bool // those that exist admit all that they admit at the other site
+
+	isFailback bool // the other site was promoted by force while this one was the primary
 }
 
 // result returns the access that this site has after the promotion.
@@ -142,6 +144,7 @@ func withMembers(group, more []catalog.GroupMember) []catalog.GroupMember {
 // promoted volumes.
 func (g accessMerge) mergeHosts(groups siteAccess) (merged map[string]catalog.Host, shutOut map[string]bool) {
 	merged, shutOut = maps.Clone(g.here.Hosts), map[string]bool{}
+	used := g.here.usedPart(siteAccess{})
 
 	for name, here := range g.here.Hosts {
 		h, admitsSome := g.revokeHost(here, groups)
@@ -150,6 +153,11 @@ func (g accessMerge) mergeHosts(groups siteAccess) (merged map[string]catalog.Ho
 		isShared := slices.ContainsFunc(g.bases, func(b siteAccess) bool { return isSameMachine(here, b.Hosts[name]) })
 		if g.add && g.widen && isShared && isThere && !g.fixedHosts[name] {
 			h, admitsSome = g.revokeHost(groups.widenHost(h, there, admitsSome), groups)
+		}
+
+		_, isUsed := used.Hosts[name]
+		if g.add && g.isFailback && admitsSome && !isUsed && !g.fixedHosts[name] && !hasOtherInitiators(h, there) {
+			h, admitsSome = g.protectHost(h, there, groups)
 		}
 
 		switch {
@@ -163,12 +171,49 @@ func (g accessMerge) mergeHosts(groups siteAccess) (merged map[string]catalog.Ho
 	}
 
 	for name, there := range g.there.Hosts {
-		if _, exists := merged[name]; !exists && g.add {
+		from, admitsSome := g.withoutRevokedMembers(there.From, groups)
+		if _, exists := merged[name]; !exists && g.add && admitsSome {
+			there.From = from
 			merged[name] = there
 		}
 	}
 
 	return merged, shutOut
+}
+
+// protectHost gives a host the other site's CHAP and addresses, where it has none of its own.
+func (g accessMerge) protectHost(h, there catalog.Host, groups siteAccess) (_ catalog.Host, admitsSome bool) {
+	if h.CHAPUser == "" {
+		h.CHAPUser, h.CHAPSecret = there.CHAPUser, there.CHAPSecret
+		h.MutualUser, h.MutualSecret = there.MutualUser, there.MutualSecret
+	}
+
+	if g.widen {
+		h.Paths = there.Paths
+	}
+
+	if !h.From.IsZero() || there.From.IsZero() {
+		return h, true
+	}
+
+	h.From, admitsSome = revocation{here: groups, there: g.there}.translate(there.From)
+	return h, admitsSome
+}
+
+// withoutRevokedMembers narrows the addresses of a new host or export. No baseline has that, but it may name a fixed
+// group, which keeps its revoked members.
+func (g accessMerge) withoutRevokedMembers(there catalog.SourceAddresses,
+	groups siteAccess) (from catalog.SourceAddresses, admitsSome bool) {
+	from = there
+
+	for _, r := range g.revocations(groups) {
+		from, admitsSome = r.addresses(from, there, there)
+		if !admitsSome {
+			return from, false
+		}
+	}
+
+	return from, true
 }
 
 // revokeHost applies the revocations of all baselines to a host.

@@ -259,3 +259,57 @@ func TestWideningUndoesNoRevocation(t *testing.T) {
 		}
 	}
 }
+
+func TestNewAccessDoesNotAdmitRevokedMembersOfAFixedGroup(t *testing.T) {
+	siteWith := func(addresses ...string) siteAccess {
+		networks, _ := parseAll(addresses, len(addresses), netip.ParsePrefix)
+
+		a := newSiteAccess()
+		a.Groups["hosts"] = []catalog.GroupMember{{Name: "member", Networks: networks}}
+		a.Volumes = map[ids.Volume]volumeAccess{{1}: {}, {2}: {}}
+
+		return a
+	}
+
+	from := catalog.SourceAddresses{Groups: []string{"hosts"}}
+	there := siteWith("10.0.0.1/32")
+	there.Hosts["pve"] = catalog.Host{Name: "pve", IQNs: []string{"a"}, From: from}
+	there.Volumes[ids.Volume{1}] = volumeAccess{Export: &catalog.Export{From: from}}
+	there.Volumes[ids.Volume{2}] = volumeAccess{Maps: []catalog.Mapping{{Host: "pve"}}}
+
+	for _, here := range []siteAccess{siteWith("10.0.0.1/32", "10.0.0.2/32"), siteWith("10.0.0.2/32")} {
+		for _, widen := range []bool{false, true} {
+			merged := accessMerge{here: here, there: there, bases: []siteAccess{here}, add: true, widen: widen,
+				fixedGroups: map[string]bool{"hosts": true}}.result()
+
+			for _, x := range allAttempts() {
+				got, want := merged.admits(x), there.admits(x) && here.allowed(from).Has(x.address)
+				if got != want {
+					t.Fatalf("widened %v: the merge admits %+v: %v, want %v", widen, x, got, want)
+				}
+			}
+		}
+	}
+}
+
+func TestOnlyAFailbackProtectsAHostAndOnlyAnUnusedOne(t *testing.T) {
+	mapped := volumeAccess{Maps: []catalog.Mapping{{Host: "pve"}}}
+	there := newSiteAccess()
+	there.Hosts["pve"] = catalog.Host{Name: "pve", IQNs: []string{"a"}, CHAPUser: "user"}
+	there.Volumes[ids.Volume{1}] = mapped
+
+	for name, change := range map[string]func(*accessMerge){
+		"another promotion":     func(g *accessMerge) { g.isFailback = false },
+		"with a paired volume":  func(g *accessMerge) { g.here.Volumes[ids.Volume{2}] = mapped },
+		"with an active volume": func(g *accessMerge) { g.fixedHosts = map[string]bool{"pve": true} },
+	} {
+		g := accessMerge{here: newSiteAccess(), there: there, add: true, isFailback: true}
+		g.here.Hosts["pve"] = catalog.Host{Name: "pve", IQNs: []string{"a"}}
+		g.here.Volumes[ids.Volume{1}] = volumeAccess{}
+		change(&g)
+
+		if !g.result().admits(attempt{volume: ids.Volume{1}, initiator: "a", address: netip.IPv6Loopback()}) {
+			t.Errorf("%s: the host cannot use its new volume, want it admitted without CHAP as before", name)
+		}
+	}
+}

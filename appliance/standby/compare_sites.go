@@ -41,7 +41,7 @@ func (m *Manager) compareSites(st *catalog.State, point catalog.RecoveryPoint, g
 
 	parser := accessParser{m: m, promotion: g.ID}
 	c.access = accessMerge{here: accessOf(st, slices.Collect(maps.Keys(c.names))), there: parser.parse(s),
-		add: !g.NoExports, widen: g.WidenAccess}
+		add: !g.NoExports, widen: g.WidenAccess, isFailback: st.Pairing.FailingBack}
 	c.site, c.invalid = s, parser.invalid
 
 	c.access.fixedHosts, c.access.fixedGroups = st.ActiveHosts()
@@ -54,10 +54,6 @@ func (m *Manager) compareSites(st *catalog.State, point catalog.RecoveryPoint, g
 		c.access.taken = bases[len(bases)-1]
 	}
 	c.access.keepOwnChanges(st)
-
-	if sent, isSent := unpackBaseline(s.Baseline); isSent && c.access.add {
-		c.access.bases = append(c.access.bases, unusedHostsBaseline(c.access, sent))
-	}
 
 	return c, nil
 }
@@ -154,32 +150,6 @@ func presumedBaseline(g accessMerge) siteAccess {
 			return slices.ContainsFunc(g.there.Groups[name], m.Equal)
 		})
 	})
-
-	return base
-}
-
-// unusedHostsBaseline has the hosts that have no paired volume here, and that the other site has added by itself since
-// its promotion. It makes that site's CHAP and addresses count as revocations where this site's host has none.
-func unusedHostsBaseline(g accessMerge, sent siteAccess) siteAccess {
-	base, used := newSiteAccess(), g.here.usedPart(siteAccess{})
-
-	for name, there := range g.there.Hosts {
-		here := g.here.Hosts[name]
-		_, isUsed := used.Hosts[name]
-		if isUsed || !isSameMachine(here, there) || isSameMachine(here, sent.Hosts[name]) {
-			continue
-		}
-
-		presumed := catalog.Host{Name: name, IQNs: there.IQNs}
-		if here.CHAPUser != "" {
-			presumed.CHAPUser, presumed.MutualUser = there.CHAPUser, there.MutualUser
-		}
-		if !here.From.IsZero() {
-			presumed.From.Networks = g.there.allowed(there.From).Networks
-		}
-
-		base.Hosts[name] = presumed
-	}
 
 	return base
 }

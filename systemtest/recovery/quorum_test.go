@@ -155,6 +155,8 @@ func restoreCatalog(r *trial) {
 func adoptNewerVolume(r *trial) {
 	const newer = "newer"
 
+	r.makeRoom() // If node2's replicas are recommended, each one of node1 is resynced.
+
 	backup := filepath.Join(r.T.TempDir(), "catalog")
 	r.Run("catalog backup %s", backup)
 	r.CreateVolume(newer, 8*agedsite.MiB)

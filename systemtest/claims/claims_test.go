@@ -110,7 +110,7 @@ func (s *site) trial(victim int) error {
 
 	after := s.awaitFailover(claim)
 
-	err := s.compare(claim, clients, after)
+	err := s.compare(claim, clients, before, after)
 	if err != nil && !claim.Everything {
 		hasElected := s.awaitFailover(claim).Epoch != after.Epoch
 		if hasElected || claim.Node != before.Leader && after.Epoch != before.Epoch {
@@ -156,12 +156,12 @@ func (s *site) awaitFailover(claim api.IfDies) api.Status {
 }
 
 // compare lets all clients write at once, and returns what differs from the claim.
-func (s *site) compare(claim api.IfDies, clients []*client, after api.Status) error {
+func (s *site) compare(claim api.IfDies, clients []*client, before, after api.Status) error {
 	var writers sync.WaitGroup
 
 	differences := make([]error, len(clients))
 	for i, c := range clients {
-		stops, limit := s.shouldStop(claim, c, after), local.Timeout
+		stops, limit := s.shouldStop(claim, c, after) && !outlivesQuorum(claim, c, before), local.Timeout
 		if stops {
 			limit = writeTimeout
 		}
@@ -185,6 +185,13 @@ func (s *site) compare(claim api.IfDies, clients []*client, after api.Status) er
 	writers.Wait()
 
 	return errors.Join(differences...)
+}
+
+// outlivesQuorum is the one exception from "everything stops": a node that serves a volume for the leader goes on while
+// it reaches all members. The status does not promise that, because nothing could reopen the volume.
+func outlivesQuorum(claim api.IfDies, c *client, before api.Status) bool {
+	return claim.Everything && claim.Node == before.Leader && c.volume.IsPinned &&
+		!slices.Contains(c.volume.Nodes, claim.Node)
 }
 
 // shouldStop tells whether the claim says that a client stops. "May lose" excuses only a client that was lucky: it has

@@ -155,7 +155,8 @@ func keepsTheKeyOfAMirror(m aptMachine) {
 		"--output", m.own+"/InRelease", m.own+"/Release")
 	m.run("cp /etc/apt/keyrings/test.asc " + ownKeyring)
 
-	m.serve("check", "check")
+	m.serve("check")
+	m.expect("echo check | "+updateScript+" serve 2>&1 | grep -Eo 'not signed|source stay|^ok$'", "source stay\nok")
 	m.expectOtherSources("used")
 }
 

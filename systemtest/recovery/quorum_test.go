@@ -57,7 +57,7 @@ func bothGoAlone(r *trial) {
 }
 
 func forceLastOfThree(r *trial) {
-	r.makeRoom() // Each replica of node1 is resynced, and the missed snapshot comes on top.
+	r.makeFreeSpace() // Each replica of node1 is resynced, and the missed snapshot comes on top.
 
 	r.CutPower(node1, witness)
 	r.beginNewCluster(node2)
@@ -101,7 +101,7 @@ func keepNewSide(r *trial) {
 
 // keepFormerSide lets node1 and the witness serve while the new cluster of node2 is off, and keeps their data.
 func keepFormerSide(r *trial) {
-	r.makeRoom() // Both histories need space.
+	r.makeFreeSpace() // Both histories need space.
 
 	parted := r.CutPower(node1, witness)
 	r.beginNewCluster(node2)
@@ -155,7 +155,7 @@ func restoreCatalog(r *trial) {
 func adoptNewerVolume(r *trial) {
 	const newer = "newer"
 
-	r.makeRoom() // If node2's replicas are recommended, each one of node1 is resynced.
+	r.makeFreeSpace() // If node2's replicas are recommended, each one of node1 is resynced.
 
 	backup := filepath.Join(r.T.TempDir(), "catalog")
 	r.Run("catalog backup %s", backup)

@@ -78,8 +78,8 @@ func (r *trial) adminInBackground(format string, args ...any) {
 	})
 }
 
-// makeRoom is for procedures that would bring the fuller pool to its reserve, where it gives up scheduled snapshots.
-func (r *trial) makeRoom() {
+// makeFreeSpace is for procedures that would bring the fuller pool to its reserve, and so cost scheduled snapshots.
+func (r *trial) makeFreeSpace() {
 	r.T.Helper()
 	r.Must(r.Discard(agedsite.ArchiveVolume, 32*agedsite.MiB, 8*agedsite.MiB))
 }

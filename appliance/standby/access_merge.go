@@ -181,7 +181,7 @@ func (g accessMerge) mergeHosts(groups siteAccess) (merged map[string]catalog.Ho
 	return merged, shutOut
 }
 
-// protectHost gives a host the other site's CHAP and addresses, where it has none of its own.
+// protectHost copies the other site's CHAP settings to a host that has none, and likewise its allowed addresses.
 func (g accessMerge) protectHost(h, there catalog.Host, groups siteAccess) (_ catalog.Host, admitsSome bool) {
 	if h.CHAPUser == "" {
 		h.CHAPUser, h.CHAPSecret = there.CHAPUser, there.CHAPSecret
@@ -200,8 +200,8 @@ func (g accessMerge) protectHost(h, there catalog.Host, groups siteAccess) (_ ca
 	return h, admitsSome
 }
 
-// withoutRevokedMembers narrows the addresses of a new host or export. No baseline has that, but it may name a fixed
-// group, which keeps its revoked members.
+// withoutRevokedMembers removes revoked addresses from the allowed addresses of a new host or export. These may name a
+// group that still has revoked members, because the merge must not change a group that active volumes use.
 func (g accessMerge) withoutRevokedMembers(there catalog.SourceAddresses,
 	groups siteAccess) (from catalog.SourceAddresses, admitsSome bool) {
 	from = there

@@ -187,8 +187,9 @@ func (s *site) compare(claim api.IfDies, clients []*client, before, after api.St
 	return errors.Join(differences...)
 }
 
-// outlivesQuorum is the one exception from "everything stops": a node that serves a volume for the leader goes on while
-// it reaches all members. The status does not promise that, because nothing could reopen the volume.
+// outlivesQuorum tells whether a client keeps working although the status says "everything stops". A follower that
+// serves a volume needs no quorum while it reaches all in-sync replicas. The status does not count on that, because the
+// volume could not be reopened without a leader.
 func outlivesQuorum(claim api.IfDies, c *client, before api.Status) bool {
 	return claim.Everything && claim.Node == before.Leader && c.volume.IsPinned &&
 		!slices.Contains(c.volume.Nodes, claim.Node)

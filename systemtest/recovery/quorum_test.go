@@ -191,8 +191,8 @@ func adoptNewerVolume(r *trial) {
 
 // startFirstStopped shuts the hosts down in turn while the guest is off, and starts only the one that stopped first.
 func startFirstStopped(r *trial) {
-	// The snapshots hold their tree images as freed space. If that exceeds a 32nd of the share, a new leader takes it
-	// for an interrupted deletion, and the share is not idle.
+	// The saved file trees of snapshots count as freed space of the share. If more than a 32nd of a share is freed
+	// space, a new leader begins to zero it, and the share is no longer idle. A larger share stays below that limit.
 	r.Run("share resize %s 256M", agedsite.Share)
 
 	r.StopGuest()

@@ -3,7 +3,7 @@ module github.com/pmsapp/pmsapp/internal/tools/kopia
 
 go 1.26.0
 
-toolchain go1.26.8
+toolchain go1.26.12
 
 tool github.com/kopia/kopia
 

@@ -5,7 +5,7 @@ module github.com/pmsapp/pmsapp/internal/tools/sidecars
 
 go 1.26.0
 
-toolchain go1.26.8
+toolchain go1.26.12
 
 tool (
 	github.com/kubernetes-csi/external-attacher/v4/cmd/csi-attacher

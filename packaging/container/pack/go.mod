@@ -2,7 +2,7 @@ module github.com/pmsapp/pmsapp/packaging/container/pack
 
 go 1.26.0
 
-toolchain go1.26.8
+toolchain go1.26.12
 
 require (
 	github.com/google/go-containerregistry v0.22.1

@@ -2,7 +2,7 @@ module github.com/pmsapp/pmsapp/plugin/csi/deploy/schemas
 
 go 1.26.0
 
-toolchain go1.26.8
+toolchain go1.26.12
 
 require (
 	github.com/kubernetes-csi/external-snapshotter/client/v8 v8.7.0

@@ -91,7 +91,8 @@ func TestEachPrivilegedReadIsAuditedUnlessItHasOnlyMetadata(t *testing.T) {
 }
 
 func TestPartsOfOneDownloadShareAnEntry(t *testing.T) {
-	for key, download := range map[string]row{"path": GetSnapshotPartEndpoint.row, "backup": GetGuestPartEndpoint.row} {
+	downloads := map[string]row{"path": *GetSnapshotPartEndpoint.row, "backup": *GetGuestPartEndpoint.row}
+	for key, download := range downloads {
 		vtime.Test(t, func(t *testing.T) {
 			answer := func(context.Context, *http.Request, string, []byte) (any, error) { return 1, nil }
 			c := call{download, action{do: answer}}
@@ -111,7 +112,7 @@ func TestPartsOfOneDownloadShareAnEntry(t *testing.T) {
 }
 
 func TestReadingSecretsIsAudited(t *testing.T) {
-	for _, secret := range []row{GetCatalogEndpoint.row, GetSupportEndpoint.row, GetRecoverySheetEndpoint.row} {
+	for _, secret := range []row{*GetCatalogEndpoint.row, *GetSupportEndpoint.row, *GetRecoverySheetEndpoint.row} {
 		s, got := auditedServer(t, getSelf.Bind(describeCaller).call(nil))
 		c := call{secret, s.file("text/plain", func(context.Context) ([]byte, error) { return []byte("{}"), nil })}
 		if secret.at == leader {

@@ -43,7 +43,7 @@ func requestFor(c call, token string) *http.Request {
 			body[key] = "SECRET"
 		}
 	}
-	if c.pattern == FreezeGuestEndpoint.pattern {
+	if c.pattern == FreezeGuestEndpoint.row.pattern {
 		body["step"] = FreezeFail // the other steps are routine
 	}
 	delete(body, "node") // so that this node answers

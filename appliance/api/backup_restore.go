@@ -164,7 +164,7 @@ func (c *Client) RestoreBackupFiles(ctx context.Context, volume, backup string, 
 	report func(WentBack)) (WentBack, error) {
 	request := NewRequest()
 	for {
-		out, err := RestoreBackupFilesEndpoint.sendAs(ctx, c, request, r, volume, backup)
+		out, err := sendAs(ctx, c, RestoreBackupFilesEndpoint, request, r, volume, backup)
 		if err != nil || out.Files == nil || out.Done || r.DryRun {
 			return out, err
 		}

@@ -273,7 +273,7 @@ func (c *Client) Transfer(ctx context.Context, to string) error {
 	if to != "" {
 		return errorOf(TransferEndpoint.send(ctx, c, Transfer{to}))
 	}
-	return errorOf(TransferEndpoint.sendOnce(ctx, c, Transfer{}))
+	return errorOf(sendOnce(ctx, c, TransferEndpoint, Transfer{}))
 }
 
 // ShutdownCluster closes all volumes and stops all nodes.

@@ -90,7 +90,7 @@ var ReportConnectorEndpoint = postTo[ConnectorReport, DatastoreStates](row{
 // isRoutineReport reports whether a program makes the call every few seconds. Such a call is not recorded in the event
 // log, where it would displace all other entries.
 func (c call) isRoutineReport() bool {
-	return c.pattern == ReportConnectorEndpoint.pattern || c.may == standbySite || c.isTransferStep()
+	return c.pattern == ReportConnectorEndpoint.row.pattern || c.may == standbySite || c.isTransferStep()
 }
 
 // HasToken reports whether the caller uses the API token with this name.

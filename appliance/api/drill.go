@@ -48,7 +48,7 @@ func (c *Client) PlanDrill(ctx context.Context, kind string) (DrillPlan, error) 
 // Drill makes the leader fail. The call is sent only once: if the answer is lost, the caller sees from the cluster's
 // state whether the leader has failed.
 func (c *Client) Drill(ctx context.Context, d Drill) (DrillPlan, error) {
-	return BeginDrillEndpoint.sendOnce(ctx, c, d)
+	return sendOnce(ctx, c, BeginDrillEndpoint, d)
 }
 
 // DrillDone records the result of a drill in the event log.

@@ -13,21 +13,30 @@ import (
 //
 // The functions in endpoint_kinds.go make endpoints. "Where a change goes" in appliance/admin/DESIGN.md has the steps
 // for a new call.
+//
+// The compiler generates each method several times for every endpoint, whether it is used or not. To keep builds
+// quick, the methods are few and short, row is not embedded, and what only some endpoints need is a function.
 type endpoint[H, Q, B, A any] struct {
-	row
+	row      *row
 	actionOf func(*Server, H) action
 	query    Q // the query parameters that Client sends
 }
 
 // Binding is an endpoint together with its handler. It is internal to the daemon.
 type Binding struct {
-	call func(*Server) call
+	row      *row
+	actionOf func(*Server) action
+}
+
+// call returns the entry of the binding in a server's table of calls.
+func (b Binding) call(s *Server) call {
+	return call{*b.row, b.actionOf(s)}
 }
 
 // Bind returns the Binding by which a Server passes the call to a handler. The server has authorized the caller before
 // it calls the handler. An error without a kind (package fault) is reported to the caller as ErrInternal.
 func (e endpoint[H, Q, B, A]) Bind(handler H) Binding {
-	return Binding{func(s *Server) call { return call{e.row, e.actionOf(s, handler)} }}
+	return Binding{e.row, func(s *Server) action { return e.actionOf(s, handler) }}
 }
 
 // None is the query type or body type of a call that has no query or no body. If a client sends a body anyway, it is
@@ -66,7 +75,7 @@ func adapt[H, Q, B, A any](r row, invoke func(context.Context, Input[Q, B], H) (
 		return a
 	}
 
-	return endpoint[H, Q, B, A]{row: r, actionOf: actionOf}
+	return endpoint[H, Q, B, A]{row: &r, actionOf: actionOf}
 }
 
 // decodeInput reads a request into the variables to which toQuery and toBody point.

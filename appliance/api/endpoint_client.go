@@ -20,35 +20,41 @@ func (e endpoint[H, Q, B, A]) with(query Q) endpoint[H, Q, B, A] {
 // ask sends the call without a body, and returns the decoded answer. The arguments in `path` replace the wildcards of
 // the URL path, in order.
 func (e endpoint[H, Q, B, A]) ask(ctx context.Context, c *Client, path ...string) (out A, err error) {
-	err = c.callAs(ctx, e.addressee(nil), NewRequest(), e.method(), e.url(path...), nil, &out)
+	err = e.row.send(ctx, c, NewRequest(), e.url(path...), nil, &out)
 	return out, err
 }
 
 // send sends the call with a body and a new request id, and returns the decoded answer.
 func (e endpoint[H, Q, B, A]) send(ctx context.Context, c *Client, body B, path ...string) (out A, err error) {
-	return e.sendAs(ctx, c, NewRequest(), body, path...)
+	err = e.row.send(ctx, c, NewRequest(), e.url(path...), body, &out)
+	return out, err
 }
 
 // sendAs sends the call with a body and the given request id, so that the caller can repeat the call with the same id.
-func (e endpoint[H, Q, B, A]) sendAs(ctx context.Context, c *Client, request string, body B,
+func sendAs[H, Q, B, A any](ctx context.Context, c *Client, e endpoint[H, Q, B, A], request string, body B,
 	path ...string) (out A, err error) {
-	err = c.callAs(ctx, e.addressee(body), request, e.method(), e.url(path...), body, &out)
+	err = e.row.send(ctx, c, request, e.url(path...), body, &out)
 	return out, err
 }
 
 // sendOnce sends the call to the first node that accepts a connection, and never repeats it.
-func (e endpoint[H, Q, B, A]) sendOnce(ctx context.Context, c *Client, body B) (out A, err error) {
+func sendOnce[H, Q, B, A any](ctx context.Context, c *Client, e endpoint[H, Q, B, A], body B) (out A, err error) {
 	b, err := json.Marshal(body)
 	if err != nil {
 		return out, err
 	}
 	for _, base := range c.watchdog.inOrder(c.bases) {
-		err = c.sendOnce(ctx, base, e.method(), e.url(), NewRequest(), b, &out)
+		err = c.sendOnce(ctx, base, e.row.method(), e.url(), NewRequest(), b, &out)
 		if !isUnsent(err) {
 			break
 		}
 	}
 	return out, err
+}
+
+// send sends the call to a path with its query, and decodes the answer into out.
+func (r *row) send(ctx context.Context, c *Client, request, path string, body, out any) error {
+	return c.callAs(ctx, r.addressee(body), request, r.method(), path, body, out)
 }
 
 // addressee returns oneNode if the call, with this body, changes the very node that receives it, so that retries must
@@ -84,7 +90,11 @@ func (r row) url(values ...string) string {
 
 // url returns the path of the call, with values in place of the wildcards, and with the query.
 func (e endpoint[H, Q, B, A]) url(values ...string) string {
-	path, q := e.row.url(values...), queryOf(reflect.ValueOf(e.query))
+	return e.row.urlWithQuery(reflect.ValueOf(e.query), values)
+}
+
+func (r *row) urlWithQuery(query reflect.Value, values []string) string {
+	path, q := r.url(values...), queryOf(query)
 	if len(q) == 0 {
 		return path
 	}

@@ -122,7 +122,7 @@ func actWith[B any](r row) endpoint[actWithHandler[B], None, B, done] {
 func download(r row, media string) endpoint[getHandler[[]byte], None, None, rawResponse] {
 	actionOf := func(s *Server, handler getHandler[[]byte]) action { return s.file(media, handler) }
 
-	return endpoint[getHandler[[]byte], None, None, rawResponse]{row: r, actionOf: actionOf}
+	return endpoint[getHandler[[]byte], None, None, rawResponse]{row: &r, actionOf: actionOf}
 }
 
 // stream declares a call whose answer is too long to keep in memory. The function `serve` reads the request and writes
@@ -135,5 +135,5 @@ func stream[Q, B, H any](r row, media string,
 		return action{query: typeOf[Q](), body: typeOf[B](), media: media, file: file}
 	}
 
-	return endpoint[H, Q, B, rawResponse]{row: r, actionOf: actionOf}
+	return endpoint[H, Q, B, rawResponse]{row: &r, actionOf: actionOf}
 }

@@ -63,7 +63,7 @@ var FreezeGuestEndpoint = actWith[FreezeStep](row{
 // work, which is not recorded either. With an event for each guest and run, the event log would hold nothing else.
 func (c call) isRoutine(body []byte) bool {
 	var s FreezeStep
-	return c.pattern == FreezeGuestEndpoint.pattern && json.Unmarshal(body, &s) == nil && s.Step != FreezeFail
+	return c.pattern == FreezeGuestEndpoint.row.pattern && json.Unmarshal(body, &s) == nil && s.Step != FreezeFail
 }
 
 // DueFreezes lists the guests of the storage with this prefix that schedules want frozen now.

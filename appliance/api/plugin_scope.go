@@ -48,12 +48,12 @@ func (c call) affectedHosts(r *http.Request, body []byte) (out Reach, err error)
 		out.Hosts = append(out.Hosts, host)
 	}
 	switch c.pattern {
-	case CreateCloneEndpoint.pattern:
+	case CreateCloneEndpoint.row.pattern:
 		var n NewClone
 		if err = decode(body, &n); n.SameHosts {
 			out.HostsOf = []string{n.Source}
 		}
-	case DeleteVolumeEndpoint.pattern:
+	case DeleteVolumeEndpoint.row.pattern:
 		if all, _ := yesOrNo(r.URL.Query().Get("unexport")); all {
 			out.HostsOf = []string{r.PathValue("name")}
 		}

@@ -119,7 +119,7 @@ func (c *Client) RestoreFiles(ctx context.Context, volume, snapshot string, g Go
 	error) {
 	request := NewRequest()
 	for {
-		out, err := RestoreSnapshotEndpoint.sendAs(ctx, c, request, g, volume, snapshot)
+		out, err := sendAs(ctx, c, RestoreSnapshotEndpoint, request, g, volume, snapshot)
 		if reason, _ := fault.Facts(err); reason == ReasonChecking {
 			report(WentBack{Volume: volume, Snapshot: snapshot})
 			continue

@@ -62,7 +62,7 @@ func callSite[H, B, A any](ctx context.Context, s *SiteClient, e endpoint[H, Non
 	err = s.inTurn(func(base string) error {
 		ctx, cancel := context.WithTimeout(ctx, maxWait+time.Minute)
 		defer cancel()
-		return s.c.sendOnce(ctx, base, e.method(), e.url(), NewRequest(), b, &answer)
+		return s.c.sendOnce(ctx, base, e.row.method(), e.url(), NewRequest(), b, &answer)
 	})
 	if err != nil {
 		return out, err

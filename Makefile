@@ -3,8 +3,8 @@
 GO        ?= go
 FUZZTIME  ?= 30s
 # Everything is compiled as it is shipped, so that the program, its checks and its tests share what is compiled. Only the race detector
-# needs something else.
-export GOFLAGS += -trimpath
+# needs something else. Releases have no tables for debuggers (DWARF), and without them the compiler is a tenth faster.
+export GOFLAGS += -trimpath -gcflags=all=-dwarf=false
 export CGO_ENABLED = 0
 # A plain `go test` leaves the system tests out (internal/optin).
 export PMSAPP_SYSTEM_TESTS = 1

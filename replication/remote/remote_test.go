@@ -306,9 +306,11 @@ func TestLargeAnswers(t *testing.T) {
 		!slices.Equal(c.Extents, n.extents) {
 		t.Error("extents differ", c.Err)
 	}
+	n.mu.Lock()
 	if c := n.got[len(n.got)-1]; c.Grain != 4<<20 || c.MaxExtents != 3 || c.Seq != 0 || c.Durable != 0 {
 		t.Errorf("the node got %+v", c)
 	}
+	n.mu.Unlock()
 	if c := call(s, peer.Command{Kind: peer.Checksums, Len: int64(len(n.sums)) * 4096}); c.Err != nil ||
 		!slices.Equal(c.Checksums, n.sums) {
 		t.Error("sums differ", c.Err)

@@ -154,7 +154,7 @@ var stages = []stage{
 	{name: "cheap", packages: system("cheaphardware"), run: "^TestSoakCheap$", flags: "-timeout 25m"},
 	{name: "stories", packages: system("stories"), run: "^TestStories$", flags: "-parallel 2 -timeout 60m"},
 	{name: "guest", packages: system("guest"), run: "^TestGuest",
-		flags: "-timeout 1h -parallel " + cmp.Or(os.Getenv("GUESTS"), "2")},
+		flags: "-timeout 2h -parallel " + cmp.Or(os.Getenv("GUESTS"), "2")},
 	{name: "sites", packages: system("appliances", "soak"), run: "^Test(Appliances|Soak(Disks|Memory|Raw))$",
 		flags: "-p 1 -timeout 25m"},
 	{name: "updates", packages: system("appliances"), run: "^TestAppliance(Updates|FromDebian12)$",

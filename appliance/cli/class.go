@@ -65,6 +65,8 @@ func showClass(line func(k, format string, a ...any), v api.Volume) {
 
 // showCapacities prints the usable free space in each class of pools.
 func showCapacities(w io.Writer, s api.Status) {
+	offline, unreported := unavailablePools(s)
+
 	for _, c := range s.Classes {
 		text := fmt.Sprintf("%s of %s available with %d replicas", humanize.Size(c.Free), humanize.Size(c.Size),
 			c.Replicas)
@@ -74,8 +76,10 @@ func showCapacities(w io.Writer, s api.Status) {
 		switch {
 		case c.Class != api.AnyClass && c.Nodes < c.Replicas:
 			text = "only one node has it"
-		case c.Size == 0 && unavailablePools(s) > 0:
+		case c.Size == 0 && offline > 0:
 			text = "the free space is not known while a pool is offline"
+		case c.Size == 0 && unreported > 0:
+			text = "the free space is not known until all nodes have reported their pools"
 		case c.Full:
 			text += fmt.Sprintf(", because a volume lies in a full pool; a new volume has space for %s",
 				humanize.Size(c.Largest))
@@ -84,4 +88,20 @@ func showCapacities(w io.Writer, s api.Status) {
 		}
 		fmt.Fprintf(w, "Class %s: %s.\n", c.Class, text)
 	}
+}
+
+// unavailablePools counts the pools that are offline, and those whose node is alive but has not reported them in time.
+func unavailablePools(s api.Status) (offline, unreported int) {
+	for _, n := range s.Nodes {
+		for _, p := range n.Pools {
+			switch {
+			case p.State == api.PoolUnknown && n.State == api.NodeAlive:
+				unreported++
+			case p.State != api.PoolOK:
+				offline++
+			}
+		}
+	}
+
+	return offline, unreported
 }

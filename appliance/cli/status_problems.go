@@ -54,15 +54,3 @@ func showProblems(w io.Writer, s api.Status) {
 		fmt.Fprintf(w, "Warnings: %d. pmsapp status --all shows them, with the details and other ways out.\n", n)
 	}
 }
-
-// unavailablePools counts the pools that do not work, or of which nothing is known.
-func unavailablePools(s api.Status) (count int) {
-	for _, n := range s.Nodes {
-		for _, p := range n.Pools {
-			if p.State != api.PoolOK {
-				count++
-			}
-		}
-	}
-	return count
-}

@@ -12,7 +12,7 @@ import { beginRun, forgetRun, haltRun, hasStopped, runOf } from './long_operatio
 import { diskName, disksOf, diskPicker } from './guide_add_disk.js'
 import { pickNode, joinTokenForm } from './guide_nodes.js'
 import { rejoinOffer } from './pool_join.js'
-import { poolFault } from './status_colors.js'
+import { hasFailed, poolFault } from './status_colors.js'
 import { asTitle, poolOf, poolTitle } from './pool_titles.js'
 
 /** @import { Guide, Member, Pool, Status, Values } from './guide.js' */
@@ -46,7 +46,7 @@ export const pickPool = (s, title, picked) => pickStep(title, picked, () => s.no
 /** @type {(s: Status, node?: string, pool?: string) => string} */
 function describeCopies(s, node, pool) {
   const all = volumesOn(s, node, pool), used = all.reduce((sum, v) => sum + (v.used ?? 0) + (v.snapshots ?? 0), 0)
-  const works = (/** @type {string} */ at) => s.nodes.some(n => n.name === node && n.state === 'alive' && n.pools.some(p => p.path === at && p.state === 'ok'))
+  const works = (/** @type {string} */ at) => s.nodes.some(n => n.name === node && n.state === 'alive' && n.pools.some(p => p.path === at && !hasFailed(p)))
   const lost = all.filter(v => v.replicas.every(r => r.node === node && !works(r.pool))).map(v => v.name)
   return !all.length ? 'No volume has a replica there.' : `${count(all.length, 'volume')} ${all.length === 1 ? 'gets' : 'get'} a new replica, with all snapshots: ` +
     `${shortList(all.map(v => v.name))}.${used ? ` That is about ${bytes(used)}.` : ''} ` +
@@ -107,7 +107,7 @@ export const replaceDisk = {
   title: 'Replace a disk', icon: 'disk', says: 'Replace a disk that is dead, failing or too small, and rebuild its replicas.',
   plan(s, { node, pool }) {
     const key = poolKey(node, pool), run = runOf(key), n = s.nodes.find(x => x.name === node)
-    const named = n?.pools.filter(p => p.path === pool) ?? [], old = named.find(p => p.state !== 'ok') ?? named.at(0)
+    const named = n?.pools.filter(p => p.path === pool) ?? [], old = named.find(hasFailed) ?? named.at(0)
     const disk = !old?.joined && disksOf(node).find(d => d.pools?.includes(pool ?? ''))
     const name = (run || old) && asTitle(poolOf(s, node, pool))
     return {
@@ -115,7 +115,7 @@ export const replaceDisk = {
       steps: [
         pickPool(s, 'Choose the old disk', name && `${name}${disk ? ` (${diskName(disk)})` : ''}`),
         { title: 'Put in the new disk, and pick it', done: run?.call.body.by,
-          says: old?.joined ? '' : old && old.state !== 'ok' ? 'The old disk does not work, so the data comes from the other nodes. If it has only come loose, plug it in: the node finds it by itself.'
+          says: old?.joined ? '' : old && hasFailed(old) ? 'The old disk does not work, so the data comes from the other nodes. If it has only come loose, plug it in: the node finds it by itself.'
             : 'Leave the old disk in until the end.',
           body: () => n && old && (n.state === 'alive' ? [rejoinOffer(n.name, old), replaceDiskForm(key, n, old)]
             : [note('bad', `${node} does not answer. Start it first.`), opens('Replace the node…', 'replace-node', { node })]) },

@@ -9,6 +9,7 @@ import { guideHref, saveChoicesWhenDone } from './guide_links.js'
 import { poolClassField } from './pool_classes.js'
 import { poolTitle } from './pool_titles.js'
 import { joinedRisk } from './setup_one_pool.js'
+import { hasFailed } from './status_colors.js'
 
 /** @import { Member, Pool, Values } from './guide.js' */
 /** @import { Disk } from './disk_info.js' */
@@ -62,7 +63,7 @@ export function rejoinOffer(node, pool) {
   if (!pool.joined) return ''
 
   const joinHref = guideHref('add-disk', { node })
-  if (pool.state === 'ok') {
+  if (!hasFailed(pool)) {
     return h('p', {}, 'This pool has several disks. Unless one new disk holds all its data, ', h('a', { href: joinHref }, 'join new disks'), ' first.')
   }
 

@@ -1,0 +1,51 @@
+package web
+
+import (
+	"fmt"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/pmsapp/pmsapp/appliance/web"
+)
+
+// An admin who reads that a disk does not work may pull it out, although it has the only replica.
+func TestDiskOfASlowNodeIsNotCalledFailed(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("starts a browser")
+	}
+
+	l := &leader{requests: map[string]string{}, responses: map[string]string{
+		"/v1/login": `{"name":"the admin token","role":"admin"}`, "/v1/events": "[]", "/v1/trash": "[]",
+		"/v1/status": oldStatus, "/v1/disks": `{"silent":[],"disks":[]}`}}
+	onlyOnN1 := strings.ReplaceAll(oldStatus, `"node":"n2"`, `"node":"n1"`)
+	report := func(state string, isJoined bool) {
+		fields := fmt.Sprintf(`"state":%q,"joined":%t`, state, isJoined)
+		l.setResponse("/v1/status", strings.Replace(onlyOnN1, `"state":"ok"`, fields, 1))
+	}
+
+	page, err := web.New(l)
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := httptest.NewTLSServer(page)
+	t.Cleanup(server.Close)
+	b := open(t)
+
+	report("absent", false)
+	b.do("opening the guide", chromedp.Navigate(server.URL+"/#/repairs/replace-disk?node=n1&pool=/srv/a"))
+	b.sees("The old disk does not work", "that data cannot be copied now")
+
+	report("unknown", false)
+	b.sees("Leave the old disk in until the end.", "Hosts can use the volumes meanwhile.")
+	b.look("disk of a slow node")
+
+	report("absent", true)
+	b.sees("Remove the pool…")
+
+	report("unknown", true)
+	b.sees("Unless one new disk holds all its data")
+}

@@ -46,11 +46,27 @@ export const pickPool = (s, title, picked) => pickStep(title, picked, () => s.no
 /** @type {(s: Status, node?: string, pool?: string) => string} */
 function describeCopies(s, node, pool) {
   const all = volumesOn(s, node, pool), used = all.reduce((sum, v) => sum + (v.used ?? 0) + (v.snapshots ?? 0), 0)
-  const works = (/** @type {string} */ at) => s.nodes.some(n => n.name === node && n.state === 'alive' && n.pools.some(p => p.path === at && !hasFailed(p)))
-  const lost = all.filter(v => v.replicas.every(r => r.node === node && !works(r.pool))).map(v => v.name)
   return !all.length ? 'No volume has a replica there.' : `${count(all.length, 'volume')} ${all.length === 1 ? 'gets' : 'get'} a new replica, with all snapshots: ` +
-    `${shortList(all.map(v => v.name))}.${used ? ` That is about ${bytes(used)}.` : ''} ` +
-    (lost.length ? `But no other node has a replica of ${shortList(lost)}, so that data cannot be copied now.` : 'Hosts can use the volumes meanwhile.')
+    `${shortList(all.map(v => v.name))}.${used ? ` That is about ${bytes(used)}.` : ''} ${describeAccess(s, node, pool)}`
+}
+
+/**
+ * describeAccess says whether the volumes on a node, or in one of its pools, can be read during the replacement.
+ * @type {(s: Status, node?: string, pool?: string) => string}
+ */
+function describeAccess(s, node, pool) {
+  const pools = s.nodes.find(n => n.name === node && n.state === 'alive')?.pools ?? []
+  const withoutSource = (/** @type {Pool[]} */ readable) => volumesOn(s, node, pool)
+    .filter(v => v.replicas.every(r => r.node === node && !readable.some(p => p.path === r.pool)))
+    .map(v => v.name)
+
+  const lost = withoutSource(pools.filter(p => !hasFailed(p)))
+  if (lost.length) return `But no other node has a replica of ${shortList(lost)}, so that data cannot be copied now.`
+
+  const uncertain = withoutSource(pools.filter(p => p.state === 'ok'))
+  if (uncertain.length) return `No other node has a replica of ${shortList(uncertain)}. It is not known now whether that data can be read.`
+
+  return 'Hosts can use the volumes meanwhile.'
 }
 
 /** maxListedCopies is how many of the running copies are listed. */

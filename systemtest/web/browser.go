@@ -80,7 +80,32 @@ func openCalm(t *testing.T) *browser {
 	if err != nil {
 		t.Fatal("starting the browser (Debian package chromium): ", err)
 	}
-	return &browser{t: t, ctx: ctx}
+
+	b := &browser{t: t, ctx: ctx}
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log("the window", b.frameState())
+		}
+	})
+
+	return b
+}
+
+// frameState says whether the window still draws. Chromium delivers some events only with a frame, such as the one that
+// tells of a closed dialog. So a stalled window looks like a fault of the page.
+func (b *browser) frameState() string {
+	ctx, cancel := context.WithTimeout(b.ctx, 5*time.Second)
+	defer cancel()
+
+	state, err := chromedp.Run(ctx, chromedp.Evaluate[string](`new Promise(done => {
+		requestAnimationFrame(() => done('draws frames'))
+		setTimeout(done, 3000, 'draws no frames, and is ' + document.visibilityState)
+	})`, chromedp.EvalAwaitPromise))
+	if err != nil {
+		return "does not answer: " + err.Error()
+	}
+
+	return state
 }
 
 // open does the same, and shortens the page's pause of 3 s between two requests for the status. The tests would spend

@@ -63,6 +63,7 @@ export function bulkAction(title, says, steps, { together, atOnce = 4, fields = 
   const rows = steps.map(step => ({ step, state: step.skip ? 'skipped' : step.check ? 'checking' : 'planned', text: step.skip || step.says || '' }))
   const place = h('div', { class: 'many' }), among = (/** @type {string[]} */ ...wanted) => rows.filter(r => wanted.includes(r.state))
   const open = () => rows.filter(r => r.state !== 'skipped' && r.state !== 'done')
+  const isShown = () => place.isConnected && !!place.closest('dialog[open]') // A closed dialog is removed a frame later.
   let timer = 0, round = 0
   const draw = () => {
     clearTimeout(timer)
@@ -76,7 +77,7 @@ export function bulkAction(title, says, steps, { together, atOnce = 4, fields = 
   }
   /** @type {(all: Row[], act: (r: Row, isNewest: () => boolean) => Promise<void>, toTheEnd?: boolean) => Promise<void>} */
   const each = async (all, act, toTheEnd = false) => {
-    const mine = ++round, isNewest = () => mine === round && (toTheEnd || place.isConnected)
+    const mine = ++round, isNewest = () => mine === round && (toTheEnd || isShown())
     await Promise.all(Array.from({ length: atOnce }, async () => {
       for (let r; isNewest() && (r = all.shift());) await act(r, isNewest)
     }))
@@ -90,14 +91,14 @@ export function bulkAction(title, says, steps, { together, atOnce = 4, fields = 
   const run = async (/** @type {any} */ values) => {
     for (const r of among('failed')) mark(r, 'planned', '')
     if (together) await check(values)
-    if (together && (among('refused').length || !place.isConnected)) return {}
+    if (together && (among('refused').length || !isShown())) return {}
     await each(open(), async r => {
       if (together && among('failed').length) return
       mark(r, 'running', '')
       await r.step.run?.(values, text => mark(r, 'running', text)).then(result => mark(r, 'done', typeof result === 'string' ? result : ''), e => mark(r, 'failed', errorText(e)))
     }, !!together)
     anew('')
-    if (!place.isConnected && among('failed').length) notice(title, [outcome(), place])
+    if (!isShown() && among('failed').length) notice(title, [outcome(), place])
     return {}
   }
   const end = () => {

@@ -236,7 +236,9 @@ function tell(input, text) {
 /** box opens a dialog with a title. */
 export function box(title, ...content) {
   const d = h('dialog', { 'aria-label': title }, h('h2', {}, title), content)
-  d.onclose = () => d.remove()
+  d.onclose = () => {
+    if (!d.open) d.remove() // The event comes late, so reopen may have been faster.
+  }
   d.onclick = e => { if (e.target.closest('a[href^="#/"]')) d.close() }
   document.body.append(d)
   d.showModal()
@@ -257,7 +259,7 @@ export function showUntilRemoved(dialog) {
 
 /** reopen shows a dialog again that was closed while its change was under way, so that the result is not lost. */
 export function reopen(dialog) {
-  if (!dialog || dialog.isConnected || !known.who) return
+  if (!dialog || dialog.open || !known.who) return
 
   document.body.append(dialog)
   dialog.showModal()

@@ -1,0 +1,76 @@
+package web
+
+import (
+	"fmt"
+	"net/http/httptest"
+	"slices"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/pmsapp/pmsapp/appliance/web"
+)
+
+// closingScript runs the statements in the place of %s. It returns the steps that have run, and the open dialogs.
+const closingScript = `(async () => {
+	const shared = name => import(new URL(name, document.querySelector('script[src$="/begin.js"]').src))
+	const {box, reopen} = await shared('form.js')
+	const {bulkAction} = await shared('bulk_action.js')
+	const closeEvent = new Promise(done => addEventListener('close', () => setTimeout(done), {capture: true}))
+	const ran = []
+
+	const close = () => document.querySelector('dialog').close()
+	const submit = (steps, options) => {
+		bulkAction('bulk', [], steps, {key: 'bulk', button: 'Start', atOnce: 1, ...options})
+		document.querySelector('dialog form').requestSubmit()
+	}
+
+	%s
+	await closeEvent
+
+	return [...ran, ...[...document.querySelectorAll('dialog:modal')].map(d => 'dialog ' + d.ariaLabel)]
+})()`
+
+// Chromium tells of a closed dialog only with the next frame, and answers can arrive before that.
+func TestDialogCountsAsClosedAtOnce(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("starts a browser")
+	}
+
+	page, err := web.New(&leader{requests: map[string]string{}, responses: map[string]string{
+		"/v1/login": `{"name":"the admin token","role":"admin"}`, "/v1/events": "[]", "/v1/status": oldStatus}})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	server := httptest.NewTLSServer(page)
+	t.Cleanup(server.Close)
+
+	b := open(t)
+	b.do("opening the page", chromedp.Navigate(server.URL))
+	b.sees("Log out")
+
+	for _, c := range []struct {
+		name, statements string
+		want             []string
+	}{
+		{"a result is shown", `
+			const dialog = box('result')
+			close()
+			reopen(dialog)`, []string{"dialog result"}},
+		{"no further step begins", `
+			submit([{name: 'a', run: async () => close()}, {name: 'b', run: async () => ran.push('b')}])`, nil},
+		{"steps that belong together do not begin", `
+			submit([{name: 'a', check: () => Promise.resolve().then(close), run: async () => ran.push('a')}],
+				{together: 'Some are done.'})`, nil},
+		{"a failed step is shown", `
+			submit([{name: 'a', run: () => Promise.reject(new Error()).finally(close)}])`, []string{"dialog bulk"}},
+	} {
+		if got := b.list(fmt.Sprintf(closingScript, c.statements)); !slices.Equal(got, c.want) {
+			t.Errorf("%s: expected %q, got %q", c.name, c.want, got)
+		}
+
+		b.escapes()
+	}
+}

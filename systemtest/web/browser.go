@@ -91,8 +91,8 @@ func openCalm(t *testing.T) *browser {
 	return b
 }
 
-// frameState says whether the window still draws. Chromium delivers some events only with a frame, such as the one that
-// tells of a closed dialog. So a stalled window looks like a fault of the page.
+// frameState says whether the window still draws frames. Chromium fires the close event of a dialog only with the next
+// frame, so a stalled window looks like a fault of the page.
 func (b *browser) frameState() string {
 	ctx, cancel := context.WithTimeout(b.ctx, 5*time.Second)
 	defer cancel()

@@ -11,7 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/web"
 )
 
-// closingScript runs the statements in the place of %s. It returns the steps that have run, and the open dialogs.
+// closingScript is the template for a test case. It returns the names of the steps that ran, and of the open dialogs.
 const closingScript = `(async () => {
 	const shared = name => import(new URL(name, document.querySelector('script[src$="/begin.js"]').src))
 	const {box, reopen} = await shared('form.js')
@@ -31,7 +31,7 @@ const closingScript = `(async () => {
 	return [...ran, ...[...document.querySelectorAll('dialog:modal')].map(d => 'dialog ' + d.ariaLabel)]
 })()`
 
-// Chromium tells of a closed dialog only with the next frame, and answers can arrive before that.
+// Chromium fires the close event of a dialog only with the next frame. A response of the API can arrive before that.
 func TestDialogCountsAsClosedAtOnce(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {

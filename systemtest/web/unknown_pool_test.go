@@ -18,25 +18,17 @@ func TestDiskOfASlowNodeIsNotCalledFailed(t *testing.T) {
 		t.Skip("starts a browser")
 	}
 
-	l := &leader{requests: map[string]string{}, responses: map[string]string{
-		"/v1/login": `{"name":"the admin token","role":"admin"}`, "/v1/events": "[]", "/v1/trash": "[]",
-		"/v1/status": oldStatus, "/v1/disks": `{"silent":[],"disks":[]}`}}
+	l, address := serveDiskGuide(t)
 	onlyOnN1 := strings.ReplaceAll(oldStatus, `"node":"n2"`, `"node":"n1"`)
 	report := func(state string, isJoined bool) {
 		fields := fmt.Sprintf(`"state":%q,"joined":%t`, state, isJoined)
 		l.setResponse("/v1/status", strings.Replace(onlyOnN1, `"state":"ok"`, fields, 1))
 	}
 
-	page, err := web.New(l)
-	if err != nil {
-		t.Fatal(err)
-	}
-	server := httptest.NewTLSServer(page)
-	t.Cleanup(server.Close)
 	b := open(t)
 
 	report("absent", false)
-	b.do("opening the guide", chromedp.Navigate(server.URL+"/#/repairs/replace-disk?node=n1&pool=/srv/a"))
+	b.do("opening the guide", chromedp.Navigate(address))
 	b.sees("The old disk does not work", "that data cannot be copied now")
 
 	report("unknown", false)
@@ -52,4 +44,22 @@ func TestDiskOfASlowNodeIsNotCalledFailed(t *testing.T) {
 
 	report("unknown", true)
 	b.sees("Unless one new disk holds all its data")
+}
+
+// serveDiskGuide returns a stand-in for the leader, and the address of the guide that replaces the disk of n1.
+func serveDiskGuide(t *testing.T) (*leader, string) {
+	t.Helper()
+
+	l := &leader{requests: map[string]string{}, responses: map[string]string{
+		"/v1/login": `{"name":"the admin token","role":"admin"}`, "/v1/events": "[]", "/v1/trash": "[]",
+		"/v1/status": oldStatus, "/v1/disks": `{"silent":[],"disks":[]}`}}
+
+	page, err := web.New(l)
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := httptest.NewTLSServer(page)
+	t.Cleanup(server.Close)
+
+	return l, server.URL + "/#/repairs/replace-disk?node=n1&pool=/srv/a"
 }

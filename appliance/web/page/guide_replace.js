@@ -15,7 +15,7 @@ import { rejoinOffer } from './pool_join.js'
 import { hasFailed, poolFault } from './status_colors.js'
 import { asTitle, poolOf, poolTitle } from './pool_titles.js'
 
-/** @import { Guide, Member, Pool, Status, Values } from './guide.js' */
+/** @import { Guide, Member, Pool, Replica, Status, Values } from './guide.js' */
 /** @import { Run } from './long_operations.js' */
 
 /** @type {(node?: string, pool?: string) => string} */
@@ -55,18 +55,28 @@ function describeCopies(s, node, pool) {
  * @type {(s: Status, node?: string, pool?: string) => string}
  */
 function describeAccess(s, node, pool) {
-  const pools = s.nodes.find(n => n.name === node && n.state === 'alive')?.pools ?? []
-  const withoutSource = (/** @type {Pool[]} */ readable) => volumesOn(s, node, pool)
-    .filter(v => v.replicas.every(r => r.node === node && !readable.some(p => p.path === r.pool)))
-    .map(v => v.name)
+  const lost = volumesOn(s, node, pool).filter(v => !v.replicas.some(r => mayBeReadable(s, r))).map(v => v.name)
+  if (lost.length) return `But no in-sync replica of ${shortList(lost)} is available, so that data cannot be copied now.`
 
-  const lost = withoutSource(pools.filter(p => !hasFailed(p)))
-  if (lost.length) return `But no other node has a replica of ${shortList(lost)}, so that data cannot be copied now.`
-
-  const uncertain = withoutSource(pools.filter(p => p.state === 'ok'))
-  if (uncertain.length) return `No other node has a replica of ${shortList(uncertain)}. It is not known now whether that data can be read.`
+  const uncertain = volumesOn(s, node, pool).filter(v => !v.replicas.some(r => isReadable(s, r))).map(v => v.name)
+  if (uncertain.length) return `No node reports an in-sync replica of ${shortList(uncertain)}. It is not known now whether that data can be read.`
 
   return 'Hosts can use the volumes meanwhile.'
+}
+
+/** @type {(s: Status, r: Replica) => boolean} */
+const isReadable = (s, r) => r.state === 'in sync' && onlinePools(s, r).some(p => p.state === 'ok')
+
+/** @type {(s: Status, r: Replica) => boolean} */
+const mayBeReadable = (s, r) => ['in sync', 'unreachable', 'not known'].includes(r.state) && onlinePools(s, r).some(p => !hasFailed(p))
+
+/**
+ * onlinePools returns the pools at the path of a replica, or none if its node is offline.
+ * @type {(s: Status, r: Replica) => Pool[]}
+ */
+function onlinePools(s, r) {
+  const node = s.nodes.find(n => n.name === r.node && n.state === 'alive')
+  return node?.pools.filter(p => p.path === r.pool) ?? []
 }
 
 /** maxListedCopies is how many of the running copies are listed. */

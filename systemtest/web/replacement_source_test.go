@@ -1,0 +1,70 @@
+package web
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+)
+
+// The failed disk may hold the newest data, so the guide must not say that another replica has it unless one does.
+func TestReplacementPromisesAccessOnlyWithAReadableReplica(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("starts a browser")
+	}
+
+	const (
+		promised  = "Hosts can use the volumes meanwhile."
+		uncertain = "It is not known now whether that data can be read."
+		lost      = "that data cannot be copied now"
+	)
+
+	l, address := serveDiskGuide(t)
+	b := open(t)
+	b.do("opening the guide", chromedp.Navigate(address))
+
+	for _, peer := range []struct{ node, pool, replica, expected string }{
+		{api.NodeDead, api.PoolUnknown, api.ReplicaInSync, lost},
+		{api.NodeAlive, api.PoolAbsent, api.ReplicaUnreachable, lost},
+		{api.NodeAlive, api.PoolOK, api.ReplicaStale, lost},
+		{api.NodeAlive, api.PoolOK, api.ReplicaQueued, lost},
+		{api.NodeAlive, api.PoolOK, api.ReplicaRunning, lost},
+		{api.NodeAlive, api.PoolOK, api.ReplicaResync, lost},
+		{api.NodeAlive, api.PoolOK, api.ReplicaFailed, lost},
+		{api.NodeAlive, api.PoolUnknown, api.ReplicaInSync, uncertain},
+		{api.NodeAlive, api.PoolOK, api.ReplicaUnreachable, uncertain},
+		{api.NodeAlive, api.PoolOK, api.ReplicaNotKnown, uncertain},
+	} {
+		l.setResponse("/v1/status", statusWithPeer(t, api.NodeAlive, api.PoolOK, api.ReplicaInSync))
+		b.sees(promised)
+
+		t.Logf("the peer: %+v", peer)
+		l.setResponse("/v1/status", statusWithPeer(t, peer.node, peer.pool, peer.replica))
+		b.sees(peer.expected)
+	}
+}
+
+// statusWithPeer returns a status in which the pool of n1 has failed, and n2 has the other replica.
+func statusWithPeer(t *testing.T, nodeState, poolState, replicaState string) string {
+	t.Helper()
+
+	var status api.Status
+	if err := json.Unmarshal([]byte(oldStatus), &status); err != nil {
+		t.Fatal(err)
+	}
+
+	status.Nodes[0].Pools[0].State = api.PoolAbsent
+	status.Nodes = append(status.Nodes, api.Node{ID: "2", Name: "n2", Role: api.RoleStorage, State: nodeState,
+		Pools: []api.Pool{{ID: "p2", Node: "n2", Path: "/srv/a", State: poolState}}})
+	status.Volumes[0].Replicas[1].State = replicaState
+
+	encoded, err := json.Marshal(status)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	return string(encoded)
+}

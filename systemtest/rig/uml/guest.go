@@ -12,6 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// rootOverlay is the file that takes a guest's writes to its root disk.
+const rootOverlay = "root.cow"
+
 // Guest describes a machine. Its first process is the file init in the shared directory.
 type Guest struct {
 	Image
@@ -28,7 +31,7 @@ type Guest struct {
 // Command returns the command that runs the guest. Its output is the guest's console.
 func (g Guest) Command() *exec.Cmd {
 	args := []string{g.Kernel, "mem=" + g.Memory, "umid=" + g.Name, "uml_dir=" + filepath.Join(g.Dir, "uml"),
-		"hostfs=" + g.Shared, "ubd0=" + filepath.Join(g.Dir, "root.cow") + "," + g.Root, "root=/dev/ubda", "rw",
+		"hostfs=" + g.Shared, "ubd0=" + filepath.Join(g.Dir, rootOverlay) + "," + g.Root, "root=/dev/ubda", "rw",
 		"init=/sbin/guest-boot", "con=null", "con0=null,fd:1", "quiet", "mitigations=off",
 		fmt.Sprintf("vec0:transport=tap,ifname=%s,depth=128,gro=1,mac=52:54:00:77:00:%02x", g.Tap, g.Number),
 		"guest.name=" + g.Name, "guest.addr=" + g.Address}

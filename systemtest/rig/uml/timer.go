@@ -3,8 +3,8 @@ package uml
 import (
 	"fmt"
 	"os"
-	"strconv"
-	"strings"
+	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 )
@@ -18,7 +18,7 @@ func KeepTimerRunning(kernel *os.Process, ended <-chan struct{}) {
 	tick := time.NewTicker(timerNudge)
 	defer tick.Stop()
 
-	hasHandler := false
+	hasTimer := false
 
 	for {
 		select {
@@ -27,20 +27,19 @@ func KeepTimerRunning(kernel *os.Process, ended <-chan struct{}) {
 		case <-tick.C:
 		}
 
-		// Until the kernel has its handler, the signal would end it.
-		hasHandler = hasHandler || catchesSignal(kernel.Pid, syscall.SIGALRM)
-		if hasHandler {
+		// The kernel panics if the signal comes before its timer is set up. It opens its disks after that.
+		hasTimer = hasTimer || hasOpenedRootDisk(kernel.Pid)
+		if hasTimer {
 			_ = kernel.Signal(syscall.SIGALRM) // It fails only if the guest has ended.
 		}
 	}
 }
 
-func catchesSignal(pid int, signal syscall.Signal) bool {
-	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+func hasOpenedRootDisk(pid int) bool {
+	descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
 
-	_, rest, _ := strings.Cut(string(status), "SigCgt:\t")
-	mask, _, _ := strings.Cut(rest, "\n")
-	caught, _ := strconv.ParseUint(mask, 16, 64)
-
-	return caught&(1<<(signal-1)) != 0
+	return slices.ContainsFunc(descriptors, func(descriptor string) bool {
+		file, _ := os.Readlink(descriptor)
+		return filepath.Base(file) == rootOverlay
+	})
 }

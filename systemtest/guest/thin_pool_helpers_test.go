@@ -57,8 +57,13 @@ func (s thinSite) writeNewData(firstMiB, endMiB int) (written int, output string
 		args = append(args, "-c", fmt.Sprintf("write -P 3 %dM 1M", at))
 	}
 
-	printed, _ := exec.CommandContext(s.t.Context(), "qemu-io", args...).CombinedOutput()
-	return strings.Count(string(printed), "wrote 1048576/"), string(printed)
+	// QEMU buffers its results, so in a shared pipe its notice of a unit attention could split one of their lines.
+	var results, notices strings.Builder
+	cmd := exec.CommandContext(s.t.Context(), "qemu-io", args...)
+	cmd.Stdout, cmd.Stderr = &results, &notices
+	_ = cmd.Run() // Some callers expect writes to fail.
+
+	return strings.Count(results.String(), "wrote 1048576/"), results.String() + notices.String()
 }
 
 func (s thinSite) countSnapshots() int {

@@ -156,7 +156,7 @@ func (s thinSite) enlargeThinPools() {
 
 	s.awaitPools("the new space", func(p api.Pool) bool { return p.Free > 200<<20 })
 	if written, output := s.writeNewData(0, 160); written != 160 {
-		s.t.Fatalf("%d MiB were written, want 160: %s", written, tail(output, 10))
+		s.t.Fatalf("%d MiB were written, want 160: %s", written, output)
 	}
 	s.awaitServed(2)
 }
@@ -169,7 +169,7 @@ func (s thinSite) fillBetweenTwoReports() {
 	s.b.fillThinPool(0)
 
 	if written, output := s.writeNewData(160, 208); written != 48 {
-		s.t.Fatalf("%d MiB were written, want 48: %s", written, tail(output, 10))
+		s.t.Fatalf("%d MiB were written, want 48: %s", written, output)
 	}
 
 	s.b.until("dmsetup status pve-data-tpool | grep error_if_no_space")

@@ -2,6 +2,7 @@ package web
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -20,11 +21,16 @@ func TestReplacementPromisesAccessOnlyWithAReadableReplica(t *testing.T) {
 		promised  = "Hosts can use the volumes meanwhile."
 		uncertain = "It is not known now whether that data can be read."
 		lost      = "that data cannot be copied now"
+		paused    = "Hosts cannot use vm1 now."
+		fromPeers = "the data comes from the other nodes"
+		keepDisk  = "Keep it, because it may hold the only current copy of vm1."
 	)
 
 	l, address := serveDiskGuide(t)
 	b := open(t)
 	b.do("opening the guide", chromedp.Navigate(address))
+
+	healthy := statusWithPeer(t, api.NodeAlive, api.PoolOK, api.ReplicaInSync)
 
 	for _, peer := range []struct{ node, pool, replica, expected string }{
 		{api.NodeDead, api.PoolUnknown, api.ReplicaInSync, lost},
@@ -34,16 +40,27 @@ func TestReplacementPromisesAccessOnlyWithAReadableReplica(t *testing.T) {
 		{api.NodeAlive, api.PoolOK, api.ReplicaRunning, lost},
 		{api.NodeAlive, api.PoolOK, api.ReplicaResync, lost},
 		{api.NodeAlive, api.PoolOK, api.ReplicaFailed, lost},
+		{api.NodeAlive, api.PoolOK, api.ReplicaUnreachable, lost},
 		{api.NodeAlive, api.PoolUnknown, api.ReplicaInSync, uncertain},
-		{api.NodeAlive, api.PoolOK, api.ReplicaUnreachable, uncertain},
+		{api.NodeAlive, api.PoolUnknown, api.ReplicaUnreachable, uncertain},
 		{api.NodeAlive, api.PoolOK, api.ReplicaNotKnown, uncertain},
 	} {
-		l.setResponse("/v1/status", statusWithPeer(t, api.NodeAlive, api.PoolOK, api.ReplicaInSync))
-		b.sees(promised)
+		l.setResponse("/v1/status", healthy)
+		b.sees(promised, fromPeers)
 
 		t.Logf("the peer: %+v", peer)
 		l.setResponse("/v1/status", statusWithPeer(t, peer.node, peer.pool, peer.replica))
-		b.sees(peer.expected)
+		b.sees(peer.expected, keepDisk)
+	}
+
+	// A replica that cannot be opened stays in the in-sync set, so only the volume's state shows the fault.
+	for _, service := range []string{`"served":false`, `"served":true,"holding":"no replica answers"`} {
+		l.setResponse("/v1/status", healthy)
+		b.sees(promised, fromPeers)
+
+		t.Logf("the volume: %s", service)
+		l.setResponse("/v1/status", strings.Replace(healthy, `"served":true`, service, 1))
+		b.sees(paused, keepDisk)
 	}
 }
 

@@ -15,7 +15,7 @@ import { rejoinOffer } from './pool_join.js'
 import { hasFailed, poolFault } from './status_colors.js'
 import { asTitle, poolOf, poolTitle } from './pool_titles.js'
 
-/** @import { Guide, Member, Pool, Replica, Status, Values } from './guide.js' */
+/** @import { Guide, Member, Pool, Replica, Status, Values, Volume } from './guide.js' */
 /** @import { Run } from './long_operations.js' */
 
 /** @type {(node?: string, pool?: string) => string} */
@@ -61,14 +61,40 @@ function describeAccess(s, node, pool) {
   const uncertain = volumesOn(s, node, pool).filter(v => !v.replicas.some(r => isReadable(s, r))).map(v => v.name)
   if (uncertain.length) return `No node reports an in-sync replica of ${shortList(uncertain)}. It is not known now whether that data can be read.`
 
+  const stopped = volumesOn(s, node, pool).filter(v => !isServing(v)).map(v => v.name)
+  if (stopped.length) return `Hosts cannot use ${shortList(stopped)} now.`
+
   return 'Hosts can use the volumes meanwhile.'
 }
+
+/**
+ * describeFailedDisk says whether other nodes are known to have the data of a pool that has failed.
+ * @type {(s: Status, node?: string, pool?: string) => string}
+ */
+function describeFailedDisk(s, node, pool) {
+  const advice = 'If it has only come loose, plug it in: the node finds it by itself.'
+
+  const atRisk = volumesOn(s, node, pool).filter(v => !isServing(v) || !v.replicas.some(r => isReadable(s, r))).map(v => v.name)
+  if (atRisk.length) return `The old disk does not work. Keep it, because it may hold the only current copy of ${shortList(atRisk)}. ${advice}`
+
+  return `The old disk does not work, so the data comes from the other nodes. ${advice}`
+}
+
+/** @type {(v: Volume) => boolean} */
+const isServing = v => v.served && !v.holding
 
 /** @type {(s: Status, r: Replica) => boolean} */
 const isReadable = (s, r) => r.state === 'in sync' && onlinePools(s, r).some(p => p.state === 'ok')
 
 /** @type {(s: Status, r: Replica) => boolean} */
-const mayBeReadable = (s, r) => ['in sync', 'unreachable', 'not known'].includes(r.state) && onlinePools(s, r).some(p => !hasFailed(p))
+function mayBeReadable(s, r) {
+  const pools = onlinePools(s, r)
+
+  // In a pool that works, only a stale replica is shown as unreachable.
+  if (r.state === 'unreachable') return pools.some(p => p.state === 'unknown')
+
+  return ['in sync', 'not known'].includes(r.state) && pools.some(p => !hasFailed(p))
+}
 
 /**
  * onlinePools returns the pools at the path of a replica, or none if its node is offline.
@@ -141,8 +167,7 @@ export const replaceDisk = {
       steps: [
         pickPool(s, 'Choose the old disk', name && `${name}${disk ? ` (${diskName(disk)})` : ''}`),
         { title: 'Put in the new disk, and pick it', done: run?.call.body.by,
-          says: old?.joined ? '' : old && hasFailed(old) ? 'The old disk does not work, so the data comes from the other nodes. If it has only come loose, plug it in: the node finds it by itself.'
-            : 'Leave the old disk in until the end.',
+          says: old?.joined ? '' : old && hasFailed(old) ? describeFailedDisk(s, node, pool) : 'Leave the old disk in until the end.',
           body: () => n && old && (n.state === 'alive' ? [rejoinOffer(n.name, old), replaceDiskForm(key, n, old)]
             : [note('bad', `${node} does not answer. Start it first.`), opens('Replace the node…', 'replace-node', { node })]) },
         { title: 'Copy the data, and remove the old pool', done: run?.progress.done, says: run || !old ? '' : describeCopies(s, node, pool), body: () => progress(s, key, run) }],

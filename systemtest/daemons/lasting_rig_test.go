@@ -180,6 +180,11 @@ func (s adminSite) dataFile(node int) string {
 func (s adminSite) rot(off int64, n int, nodes ...int) {
 	s.T.Helper()
 
+	// In a dirty region the damage would pass for a torn write, which is repaired without blaming the disk.
+	s.await("the end of the reconciliation", func(status api.Status) bool {
+		return status.Volumes[0].Served && status.Volumes[0].Dirty == 0
+	})
+
 	for _, node := range nodes {
 		f, err := os.OpenFile(s.dataFile(node), os.O_WRONLY, 0)
 		s.Must(err)

@@ -126,7 +126,7 @@ func (s thinSite) refuseNewData() {
 
 	written, output := s.writeNewData(0, 160)
 	if !strings.Contains(output, "No space left on device") || strings.Contains(output, "Input/output error") {
-		s.t.Fatalf("expected only errors for lack of space, got: %s", tail(output, 10))
+		s.t.Fatalf("expected only errors for lack of space, got: %s", output)
 	}
 
 	for _, m := range s.all {
@@ -222,7 +222,7 @@ mount /dev/pve/pmsapp-data /srv; mkdir /srv/pool`, "/dev/ubdb")
 
 	written, output := s.writeNewData(0, 100)
 	if written < 50 || !strings.Contains(output, "No space left") || strings.Contains(output, "Input/output error") {
-		s.t.Fatalf("%d MiB were written, want 50 and then only a lack of space: %s", written, tail(output, 10))
+		s.t.Fatalf("%d MiB were written, want 50 and then only a lack of space: %s", written, output)
 	}
 	if free := s.a.thinPoolFreeMiB(); free == 0 {
 		s.t.Errorf("the thin pool is full after %d MiB, want a margin left", written)

@@ -62,6 +62,11 @@ func TestReplacementPromisesAccessOnlyWithAReadableReplica(t *testing.T) {
 		l.setResponse("/v1/status", strings.Replace(healthy, `"served":true`, service, 1))
 		b.sees(paused, keepDisk)
 	}
+
+	// A follower reports no volume as served, even if the leader serves it.
+	asFollower := strings.NewReplacer(`"served":true`, `"served":false`, `"leader":"n1"`, `"leader":"n2"`)
+	l.setResponse("/v1/status", asFollower.Replace(healthy))
+	b.sees("it is not known whether hosts can use the volumes")
 }
 
 // statusWithPeer returns a status in which the pool of n1 has failed, and n2 has the other replica.

@@ -61,6 +61,8 @@ function describeAccess(s, node, pool) {
   const uncertain = volumesOn(s, node, pool).filter(v => !v.replicas.some(r => isReadable(s, r))).map(v => v.name)
   if (uncertain.length) return `No node reports an in-sync replica of ${shortList(uncertain)}. It is not known now whether that data can be read.`
 
+  if (s.answered_by !== s.leader) return 'No leader has answered, so it is not known whether hosts can use the volumes.'
+
   const stopped = volumesOn(s, node, pool).filter(v => !isServing(v)).map(v => v.name)
   if (stopped.length) return `Hosts cannot use ${shortList(stopped)} now.`
 

@@ -48,6 +48,12 @@ func settled(c *testsite.Site) api.Status {
 	})
 }
 
+// bothInSync tells whether the only volume is served with two in-sync replicas. The count alone is not enough: a node
+// that has just started answers from its old catalog, in which its own replica is still in sync.
+func bothInSync(s api.Status) bool {
+	return len(s.Volumes) == 1 && s.Volumes[0].Served && synced(s) == 2
+}
+
 func synced(s api.Status) (n int) {
 	for _, r := range s.Volumes[0].Replicas {
 		if r.State == "in sync" {
@@ -61,8 +67,13 @@ func pattern(n int, b byte) []byte { return bytes.Repeat([]byte{b}, n) }
 
 func check(t testing.TB, d *initiator.Disk, off int64, n int, b byte) {
 	t.Helper()
+
+	// A read of an unavailable volume waits without a limit.
+	ctx, cancel := context.WithTimeout(t.Context(), 5*local.Timeout)
+	defer cancel()
+
 	got := make([]byte, n)
-	if err := d.ReadAt(t.Context(), got, off); err != nil {
+	if err := d.ReadAt(ctx, got, off); err != nil {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(got, pattern(n, b)) {

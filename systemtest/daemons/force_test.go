@@ -201,9 +201,7 @@ func TestForceLostDisks(t *testing.T) {
 	c.Must(c.Kill(back))
 	disk(back, ".lost", "")
 	c.Must(c.Start(back))
-	c.AwaitStatus("the disk that came back to be in sync", func(s api.Status) bool {
-		return len(s.Volumes) == 1 && s.Volumes[0].Served && synced(s) == 2
-	})
+	c.AwaitStatus("the disk that came back to be in sync", bothInSync)
 	if err := c.Kill(stale); err != nil { // the other one is alone now
 		t.Fatal(err)
 	}

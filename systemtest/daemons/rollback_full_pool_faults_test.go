@@ -123,7 +123,7 @@ func TestAcceptedLossDoesNotWaitForDeadNode(t *testing.T) {
 	})
 
 	startNodes(s.Site, diskNode)
-	s.eventually("both replicas in sync", func(st api.Status) bool { return len(st.Volumes) == 1 && synced(st) == 2 })
+	s.eventually("both replicas in sync", bothInSync)
 	s.expectUse(0, diskNode, directoryNode)
 
 	killNodes(s.Site, directoryNode)

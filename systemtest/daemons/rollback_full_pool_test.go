@@ -209,11 +209,7 @@ func TestRollbackOfDeletedDataSurvivesFailover(t *testing.T) {
 	s.expectClean(0, 1-leader)
 
 	startNodes(s.Site, leader)
-	s.eventually("the replica to be in sync again", func(st api.Status) bool {
-		return len(st.Volumes) == 1 && !slices.ContainsFunc(st.Volumes[0].Replicas, func(r api.Replica) bool {
-			return r.State != api.ReplicaInSync
-		})
-	})
+	s.eventually("the replica to be in sync again", bothInSync)
 	s.expectUse(0, 0, 1)
 
 	killNodes(s.Site, 1-leader)

@@ -87,7 +87,7 @@ func TestLocksOverALeadersDeath(t *testing.T) {
 	is("the first lock", a, nlmLock, "a", false, nlmGranted)
 	is("the second waits", b, nlmLock, "b", true, nlmWait)
 	st, err := c.WaitStatus(ctx, "all to be well", local.Timeout, func(st api.Status) bool {
-		return st.Bound && synced(st) == 2
+		return st.Bound && bothInSync(st)
 	})
 	if err != nil {
 		t.Fatal(err)

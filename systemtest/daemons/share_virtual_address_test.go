@@ -45,7 +45,7 @@ func TestShareAtTheVirtualAddress(t *testing.T) {
 		t.Fatal(err)
 	}
 	st, err := c.WaitStatus(ctx, "all to be well", local.Timeout, func(st api.Status) bool {
-		return st.Bound && synced(st) == 2
+		return st.Bound && bothInSync(st)
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -261,9 +261,7 @@ spec: {storageClassName: pmsapp, accessModes: [ReadWriteOnce], %s}}
 func (s *site) killLeader(t *testing.T) (back func()) {
 	t.Helper()
 	status, err := s.storage.WaitStatus(t.Context(), "replicas in sync", waitLimit, func(st api.Status) bool {
-		return st.Leader != "" && !slices.ContainsFunc(st.Volumes, func(v api.Volume) bool {
-			return slices.ContainsFunc(v.Replicas, func(r api.Replica) bool { return r.State != "in sync" })
-		})
+		return st.Leader != "" && testsite.AllInSync(st)
 	})
 	testsite.Must(t, err)
 	i := s.storage.Index(status.Leader)

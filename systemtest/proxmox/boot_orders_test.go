@@ -84,7 +84,8 @@ func (s *twoHosts) placeHAGuests(of200, of201 int) {
 // goDown cuts the power of the machines. The disks are written after the first one, whose replicas are then stale.
 func (s *twoHosts) goDown(order []int) {
 	s.awaitStatus("all nodes, and all replicas in sync", func(now api.Status) bool {
-		return inSync(now) && !slices.ContainsFunc(now.Nodes, func(n api.Node) bool { return n.State != "alive" })
+		return testsite.AllInSync(now) &&
+			!slices.ContainsFunc(now.Nodes, func(n api.Node) bool { return n.State != "alive" })
 	})
 	s.Must(s.Kill(order[0]))
 

@@ -51,7 +51,7 @@ func TestLife(t *testing.T) {
 					alive++
 				}
 			}
-			return s.Leader != "" && s.Bound && alive == 3 && inSync(s)
+			return s.Leader != "" && s.Bound && alive == 3 && testsite.AllInSync(s)
 		})
 		down = c.Index(st.Leader)
 		c.Must(c.Kill(down))
@@ -227,17 +227,6 @@ func TestVersions(t *testing.T) {
 			t.Errorf("on a host with version %s, the plugin announces %s, not %s: %v", host, out, want, err)
 		}
 	}
-}
-
-func inSync(s api.Status) bool {
-	for _, v := range s.Volumes {
-		for _, r := range v.Replicas {
-			if r.State != "in sync" {
-				return false
-			}
-		}
-	}
-	return true
 }
 
 // TestStorage does what Proxmox and its admins do with the storage itself, including typical mistakes.

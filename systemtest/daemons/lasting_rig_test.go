@@ -180,7 +180,7 @@ func (s adminSite) dataFile(node int) string {
 func (s adminSite) rot(off int64, n int, nodes ...int) {
 	s.T.Helper()
 
-	// In a dirty region the damage would pass for a torn write, which is repaired without blaming the disk.
+	// The mirror treats a corrupt block in a dirty region as a torn write, and counts no disk error for it.
 	s.await("the end of the reconciliation", func(status api.Status) bool {
 		return status.Volumes[0].Served && status.Volumes[0].Dirty == 0
 	})

@@ -57,7 +57,7 @@ func (s thinSite) writeNewData(firstMiB, endMiB int) (written int, output string
 		args = append(args, "-c", fmt.Sprintf("write -P 3 %dM 1M", at))
 	}
 
-	// QEMU buffers its results, so in a shared pipe its notice of a unit attention could split one of their lines.
+	// qemu-io buffers stdout. If stderr shared the pipe, a message there could split a line that is counted.
 	var results, notices strings.Builder
 	cmd := exec.CommandContext(s.t.Context(), "qemu-io", args...)
 	cmd.Stdout, cmd.Stderr = &results, &notices

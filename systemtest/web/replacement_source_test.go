@@ -63,7 +63,7 @@ func TestReplacementPromisesAccessOnlyWithAReadableReplica(t *testing.T) {
 		b.sees(paused, keepDisk)
 	}
 
-	// A follower reports no volume as served, even if the leader serves it.
+	// A follower's own status shows every volume as not served, even while the leader serves it.
 	asFollower := strings.NewReplacer(`"served":true`, `"served":false`, `"leader":"n1"`, `"leader":"n2"`)
 	l.setResponse("/v1/status", asFollower.Replace(healthy))
 	b.sees("it is not known whether hosts can use the volumes")

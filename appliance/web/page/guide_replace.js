@@ -92,7 +92,7 @@ const isReadable = (s, r) => r.state === 'in sync' && onlinePools(s, r).some(p =
 function mayBeReadable(s, r) {
   const pools = onlinePools(s, r)
 
-  // In a pool that works, only a stale replica is shown as unreachable.
+  // If a replica is unreachable although its pool works, the replica is stale.
   if (r.state === 'unreachable') return pools.some(p => p.state === 'unknown')
 
   return ['in sync', 'not known'].includes(r.state) && pools.some(p => !hasFailed(p))

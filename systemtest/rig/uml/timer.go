@@ -27,7 +27,7 @@ func KeepTimerRunning(kernel *os.Process, ended <-chan struct{}) {
 		case <-tick.C:
 		}
 
-		// The kernel panics if the signal comes before its timer is set up. It opens its disks after that.
+		// SIGALRM crashes a kernel that has no timer yet. The kernel sets up its timer before it opens a disk.
 		hasTimer = hasTimer || hasOpenedRootDisk(kernel.Pid)
 		if hasTimer {
 			_ = kernel.Signal(syscall.SIGALRM) // It fails only if the guest has ended.

@@ -63,10 +63,35 @@ func TestReplacementPromisesAccessOnlyWithAReadableReplica(t *testing.T) {
 		b.sees(paused, keepDisk)
 	}
 
+	// These volumes are served and can be copied, but no host may use them.
+	for _, state := range []string{`"standby_of":"vm"`, `"demoted":true`, `"restoring":{}`, `"importing":{}`} {
+		l.setResponse("/v1/status", healthy)
+		b.sees(promised, fromPeers)
+
+		t.Logf("the volume: %s", state)
+		l.setResponse("/v1/status", strings.Replace(healthy, `"served":true`, `"served":true,`+state, 1))
+		b.sees(paused, fromPeers)
+	}
+
 	// A follower's own status shows every volume as not served, even while the leader serves it.
 	asFollower := strings.NewReplacer(`"served":true`, `"served":false`, `"leader":"n1"`, `"leader":"n2"`)
 	l.setResponse("/v1/status", asFollower.Replace(healthy))
 	b.sees("it is not known whether hosts can use the volumes")
+}
+
+func TestReplacementAdvisesKeepingJoinedDisksWithTheLastCopy(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("starts a browser")
+	}
+
+	l, address := serveDiskGuide(t)
+	status := statusWithPeer(t, api.NodeAlive, api.PoolOK, api.ReplicaStale)
+	l.setResponse("/v1/status", strings.Replace(status, `"id":"p1"`, `"id":"p1","joined":true`, 1))
+
+	b := open(t)
+	b.do("opening the guide", chromedp.Navigate(address))
+	b.sees("Keep all disks of the old pool, because they may hold the only current copy of vm1.")
 }
 
 // statusWithPeer returns a status in which the pool of n1 has failed, and n2 has the other replica.

@@ -14,6 +14,7 @@ import { pickNode, joinTokenForm } from './guide_nodes.js'
 import { rejoinOffer } from './pool_join.js'
 import { hasFailed, poolFault } from './status_colors.js'
 import { asTitle, poolOf, poolTitle } from './pool_titles.js'
+import { isActive } from './volume_owners.js'
 
 /** @import { Guide, Member, Pool, Replica, Status, Values, Volume } from './guide.js' */
 /** @import { Run } from './long_operations.js' */
@@ -63,20 +64,23 @@ function describeAccess(s, node, pool) {
 
   if (s.answered_by !== s.leader) return 'No leader has answered, so it is not known whether hosts can use the volumes.'
 
-  const stopped = volumesOn(s, node, pool).filter(v => !isServing(v)).map(v => v.name)
+  const stopped = volumesOn(s, node, pool).filter(v => !isUsable(v)).map(v => v.name)
   if (stopped.length) return `Hosts cannot use ${shortList(stopped)} now.`
 
   return 'Hosts can use the volumes meanwhile.'
 }
 
 /**
- * describeFailedDisk says whether other nodes are known to have the data of a pool that has failed.
- * @type {(s: Status, node?: string, pool?: string) => string}
+ * describeOldDisk says what to do with the disks of the pool that is replaced.
+ * @type {(s: Status, node?: string, old?: Pool) => string}
  */
-function describeFailedDisk(s, node, pool) {
-  const advice = 'If it has only come loose, plug it in: the node finds it by itself.'
+function describeOldDisk(s, node, old) {
+  if (!old || !hasFailed(old)) return old?.joined ? '' : 'Leave the old disk in until the end.'
 
-  const atRisk = volumesOn(s, node, pool).filter(v => !isServing(v) || !v.replicas.some(r => isReadable(s, r))).map(v => v.name)
+  const atRisk = volumesOn(s, node, old.path).filter(v => !isServing(v) || !v.replicas.some(r => isReadable(s, r))).map(v => v.name)
+  if (old.joined) return atRisk.length ? `Keep all disks of the old pool, because they may hold the only current copy of ${shortList(atRisk)}.` : ''
+
+  const advice = 'If it has only come loose, plug it in: the node finds it by itself.'
   if (atRisk.length) return `The old disk does not work. Keep it, because it may hold the only current copy of ${shortList(atRisk)}. ${advice}`
 
   return `The old disk does not work, so the data comes from the other nodes. ${advice}`
@@ -84,6 +88,9 @@ function describeFailedDisk(s, node, pool) {
 
 /** @type {(v: Volume) => boolean} */
 const isServing = v => v.served && !v.holding
+
+/** @type {(v: Volume) => boolean} */
+const isUsable = v => isServing(v) && isActive(v) && !v.restoring && !v.importing
 
 /** @type {(s: Status, r: Replica) => boolean} */
 const isReadable = (s, r) => r.state === 'in sync' && onlinePools(s, r).some(p => p.state === 'ok')
@@ -169,7 +176,7 @@ export const replaceDisk = {
       steps: [
         pickPool(s, 'Choose the old disk', name && `${name}${disk ? ` (${diskName(disk)})` : ''}`),
         { title: 'Put in the new disk, and pick it', done: run?.call.body.by,
-          says: old?.joined ? '' : old && hasFailed(old) ? describeFailedDisk(s, node, pool) : 'Leave the old disk in until the end.',
+          says: describeOldDisk(s, node, old),
           body: () => n && old && (n.state === 'alive' ? [rejoinOffer(n.name, old), replaceDiskForm(key, n, old)]
             : [note('bad', `${node} does not answer. Start it first.`), opens('Replace the node…', 'replace-node', { node })]) },
         { title: 'Copy the data, and remove the old pool', done: run?.progress.done, says: run || !old ? '' : describeCopies(s, node, pool), body: () => progress(s, key, run) }],

@@ -151,7 +151,7 @@ test-proxmox:
 # The CSI driver with Kubernetes, its sidecars and a kubelet in a guest, in a network of its own (root): docs/dev/TESTING.md.
 # It installs what it needs. LOGS=dir keeps the logs, and with ALL_PODS=1 kubelet also runs the controllers. Not a part of test-all.
 test-kubernetes:
-	@.ci/deps "ip mmdebstrap mke2fs" "iproute2 mmdebstrap e2fsprogs"
+	@.ci/deps "ip mmdebstrap mke2fs gcc" "iproute2 mmdebstrap e2fsprogs gcc libc6-dev"
 	@programs=$$(GO="$(GO)" .ci/kubernetes) && cd systemtest/kubernetes && \
 	  $(GO) test -vet=off -v -timeout 4h -kubernetes "$$programs" -logs "$(abspath $(LOGS))" $(if $(ALL_PODS),-all-pods)
 

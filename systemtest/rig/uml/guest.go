@@ -44,6 +44,7 @@ func (g Guest) Command() *exec.Cmd {
 
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Env = append(os.Environ(), "TMPDIR=/dev/shm") // the guest's memory is a file there
+	cmd.Env = append(cmd.Env, "LD_PRELOAD="+filepath.Join(filepath.Dir(g.Kernel), xstateLibrary))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 
 	return cmd

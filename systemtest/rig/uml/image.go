@@ -38,7 +38,7 @@ func FindImage(t *testing.T, packages string) Image {
 		t.Fatal(err)
 	}
 	cache = filepath.Join(cache, "pmsapp", "guest")
-	key := sha256.Sum256([]byte(packages + suite + boot))
+	key := sha256.Sum256([]byte(packages + suite + boot + xstateSource))
 	dir := filepath.Join(cache, fmt.Sprintf("%x", key[:8]))
 	img := Image{Kernel: filepath.Join(dir, "linux.uml"), Root: filepath.Join(dir, "root.img")}
 	if err := os.MkdirAll(cache, 0o755); err != nil {
@@ -56,9 +56,9 @@ func FindImage(t *testing.T, packages string) Image {
 		return img
 	}
 	removeOld(t, cache)
-	for _, tool := range []string{"mmdebstrap", "mke2fs"} {
+	for _, tool := range []string{"mmdebstrap", "mke2fs", "gcc"} {
 		if _, err := exec.LookPath(tool); err != nil {
-			t.Skip(tool, "is not installed (Debian packages mmdebstrap and e2fsprogs)")
+			t.Skip(tool, "is not installed (Debian packages mmdebstrap, e2fsprogs, gcc and libc6-dev)")
 		}
 	}
 	began := time.Now()
@@ -102,6 +102,10 @@ func makeImage(ctx context.Context, work, packages string) error {
 	if err := os.Mkdir(out, 0o755); err != nil {
 		return err
 	}
+	if err := compileXstate(ctx, work, out); err != nil {
+		return err
+	}
+
 	if err := command(ctx, "mmdebstrap", "--mode=root", "--variant=minbase", "--include="+packages,
 		`--aptopt=Acquire::Languages "none"`,
 		"--dpkgopt=force-unsafe-io", "--dpkgopt=path-exclude=/usr/share/man/*",

@@ -135,7 +135,7 @@ func (m *machine) answers() {
 	if err := local.Wait(m.t.Context(), m.name+" to answer", 5*local.Timeout, func(ctx context.Context) (bool, error) {
 		select {
 		case <-m.ended:
-			return false, fmt.Errorf("%s ended", m.name)
+			m.t.Fatalf("expected %s to answer, but its kernel has ended", m.name)
 		default:
 		}
 		_, err := m.try(ctx, "true", io.Discard)

@@ -81,8 +81,9 @@ vet: format
 	$(MORE_MEMORY) $(GO) vet ./...
 	$(GO) vet -tags figures ./systemtest/guest
 
+# `go tool` ignores the compiler's flags in GOFLAGS, so it would compile the standard library once more.
 lint:
-	$(MORE_MEMORY) $(GO) tool -modfile=internal/tools/go.mod staticcheck ./...
+	$(MORE_MEMORY) $(GO) run -modfile=internal/tools/go.mod honnef.co/go/tools/cmd/staticcheck ./...
 	.ci/lint-scripts
 	$(MORE_MEMORY) GO="$(GO)" .ci/api-diff --newest
 

@@ -4,9 +4,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -36,25 +34,7 @@ func excuses() []excused {
 // warning or an event. So these can be reworded. What reads the texts of older releases is in files that are named
 // legacy_* or older.
 func TestNoPatternsOnMessages(t *testing.T) {
-	sources := map[string]string{}
-	err := filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		name := strings.TrimPrefix(path, "../../")
-		if d.IsDir() && slices.Contains([]string{".git", "bin", "node_modules", "systemtest", "testdata"}, d.Name()) {
-			return filepath.SkipDir
-		}
-		if !slices.Contains([]string{".go", ".js", ".pm"}, filepath.Ext(name)) || strings.HasSuffix(name, "_test.go") {
-			return nil
-		}
-		b, err := os.ReadFile(path)
-		sources[name] = string(b)
-		return err
-	})
-	if err != nil || len(sources) < 500 {
-		t.Fatalf("%d files were found: %v", len(sources), err)
-	}
+	sources := productSources(t)
 	used := map[excused]bool{}
 	for _, at := range patternsIn(t, sources) {
 		line := strings.TrimSpace(strings.Split(sources[at.Filename], "\n")[at.Line-1])

@@ -74,6 +74,35 @@ var loadProduct = sync.OnceValues(func() ([]*packages.Package, error) {
 	return packages.Load(&packages.Config{Mode: packages.LoadSyntax}, patterns...)
 })
 
+// productSources returns the product's files in Go, JavaScript and Perl, without tests, by their paths from the root.
+func productSources(t *testing.T) map[string]string {
+	t.Helper()
+
+	sources := map[string]string{}
+	err := filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+
+		name := strings.TrimPrefix(path, "../../")
+		if d.IsDir() && slices.Contains([]string{".git", "bin", "node_modules", "systemtest", "testdata"}, d.Name()) {
+			return filepath.SkipDir
+		}
+		if !slices.Contains([]string{".go", ".js", ".pm"}, filepath.Ext(name)) || strings.HasSuffix(name, "_test.go") {
+			return nil
+		}
+
+		b, err := os.ReadFile(path)
+		sources[name] = string(b)
+		return err
+	})
+	if err != nil || len(sources) < 500 {
+		t.Fatalf("%d files were found, want at least 500: %v", len(sources), err)
+	}
+
+	return sources
+}
+
 // eachSource calls visit for each Go file and each Markdown page of the project, with its path from the root.
 func eachSource(t *testing.T, visit func(file, source string)) {
 	t.Helper()

@@ -99,7 +99,7 @@ func (a Copies) add(s Subject) *Remedy {
 	}
 	return &Remedy{Label: "Add a replica", Command: "pmsapp volume replica add " + s.Name, Body: body,
 		Path:   pathOf("volumes", s) + "/replicas",
-		Effect: "The data of the volume is copied to another node. Hosts can use the volume meanwhile."}
+		Effect: "The data of the volume is copied to another node. Guests need not be stopped."}
 }
 
 // Transfer has the arguments of the warning SnapshotCopies.
@@ -266,7 +266,7 @@ var CloneChain = Of[Chain]{
 	remedy: func(s Subject, _ Chain) *Remedy {
 		return &Remedy{Label: "Flatten", Command: "pmsapp clone flatten " + s.Name, Body: Body{},
 			Path: pathOf("volumes", s) + "/flatten", Effect: "The data that the clone shares is copied, and takes " +
-				"space in the pools then. Hosts can use the volume meanwhile."}
+				"space in the pools then. Guests need not be stopped."}
 	},
 	effect:   stopsNone + "The guest reads more slowly.",
 	resolved: "%s is no longer at the end of a long chain",

@@ -33,7 +33,7 @@ export function confirmDownload(volume, size, file, sectorSize) {
   const what = file ? `The file has ${bytes(size)}.` : `The raw image has ${bytes(size)}, with its empty parts. The command skips those, writes other formats, and can resume.`
   const sectors = sectorSize === 4096 ? ['Its sectors have 4096 bytes, which the image does not record. Give the guest a disk with that sector size.'] : []
 
-  sure(`Download ${file?.split('/').at(-1) ?? volume}`, [what, ...sectors, 'It is read from a new snapshot, which is deleted afterwards. Hosts keep running.'], {
+  sure(`Download ${file?.split('/').at(-1) ?? volume}`, [what, ...sectors, 'It is read from a new snapshot, which is deleted afterwards. Guests need not be stopped.'], {
     key: 'download', button: 'Download', danger: false, fields: [],
     send: () => ({ path: '/v1/snapshots', body: { volumes: [volume], name, expire_seconds: snapshotLife, scheduled: true } }),
     cli: () => file ? `cp ${shell(`/mnt/${volume}/${file}`)} .` : `pmsapp volume download ${shell(volume)} ${shell(`${volume}.raw`)}`,

@@ -10,6 +10,7 @@ import { whenLoaded, note, pickStep, shortList, waitingNote } from './guide.js'
 import { saveChoicesWhenDone, opens, saveChoices } from './guide_links.js'
 import { nodeBadge } from './guide_add_disk.js'
 import { homeStep } from './home_addresses.js'
+import { describeAccess, volumesOn } from './replica_access.js'
 
 /** @import { Guide, Member, Status, Step, Values } from './guide.js' */
 
@@ -68,12 +69,14 @@ export const removeNode = {
   title: 'Remove a node', icon: 'trash', says: 'Move the replicas of a node to the others, and take it out of the cluster.',
   plan(s, { node, removed }) {
     const n = s.nodes.find(x => x.name === node), name = (n || removed) && node
+    const access = describeAccess(s, volumesOn(s, node))
+
     return {
       title: name && `Remove ${name}`,
       steps: [
         pickNode(s, 'Choose the node', name),
-        { title: 'Evacuate its replicas', body: () => n && drainStepBody(s, n), says: 'They move to other nodes with enough free space. Hosts can use the volumes meanwhile.',
-          done: n && n.state !== 'alive' && n.replicas ? 'It is offline. Its replicas are rebuilt on other nodes with enough free space.' : !n?.replicas },
+        { title: 'Evacuate its replicas', body: () => n && drainStepBody(s, n), says: `They move to other nodes with enough free space. ${access}`,
+          done: n && n.state !== 'alive' && n.replicas ? `It is offline. Its replicas are rebuilt on other nodes with enough free space. ${access}` : !n?.replicas },
         { title: 'Remove it from the cluster', done: !n, body: () => n && removeStepBody(n),
           says: 'Do this only if the machine never comes back. Otherwise it has to join again, with empty pools.' }],
       end: [`${node} is removed. Its disk still holds valid cluster keys.`, h('p', {}, opens('Change the keys…', 'new-keys', {}, true))],

@@ -14,19 +14,13 @@ import { pickNode, joinTokenForm } from './guide_nodes.js'
 import { rejoinOffer } from './pool_join.js'
 import { hasFailed, poolFault } from './status_colors.js'
 import { asTitle, poolOf, poolTitle } from './pool_titles.js'
-import { isActive } from './volume_owners.js'
+import { describeAccess, volumesAtRisk, volumesOn } from './replica_access.js'
 
-/** @import { Guide, Member, Pool, Replica, Status, Values, Volume } from './guide.js' */
+/** @import { Guide, Member, Pool, Status, Values } from './guide.js' */
 /** @import { Run } from './long_operations.js' */
 
 /** @type {(node?: string, pool?: string) => string} */
 export const poolKey = (node, pool) => `pool ${node} ${pool}`
-
-/**
- * volumesOn returns the volumes that have a replica on a node, or in one of its pools.
- * @type {(s: Status, node?: string, pool?: string) => Status['volumes']}
- */
-export const volumesOn = (s, node, pool) => s.volumes.filter(v => v.replicas.some(r => r.node === node && (!pool || r.pool === pool)))
 
 /** @type {(node: any, pool: any) => any} */
 function poolBadge(n, p) {
@@ -48,26 +42,7 @@ export const pickPool = (s, title, picked) => pickStep(title, picked, () => s.no
 function describeCopies(s, node, pool) {
   const all = volumesOn(s, node, pool), used = all.reduce((sum, v) => sum + (v.used ?? 0) + (v.snapshots ?? 0), 0)
   return !all.length ? 'No volume has a replica there.' : `${count(all.length, 'volume')} ${all.length === 1 ? 'gets' : 'get'} a new replica, with all snapshots: ` +
-    `${shortList(all.map(v => v.name))}.${used ? ` That is about ${bytes(used)}.` : ''} ${describeAccess(s, node, pool)}`
-}
-
-/**
- * describeAccess says whether the volumes on a node, or in one of its pools, can be read during the replacement.
- * @type {(s: Status, node?: string, pool?: string) => string}
- */
-function describeAccess(s, node, pool) {
-  const lost = volumesOn(s, node, pool).filter(v => !v.replicas.some(r => mayBeReadable(s, r))).map(v => v.name)
-  if (lost.length) return `But no in-sync replica of ${shortList(lost)} is available, so that data cannot be copied now.`
-
-  const uncertain = volumesOn(s, node, pool).filter(v => !v.replicas.some(r => isReadable(s, r))).map(v => v.name)
-  if (uncertain.length) return `No node reports an in-sync replica of ${shortList(uncertain)}. It is not known now whether that data can be read.`
-
-  if (s.answered_by !== s.leader) return 'No leader has answered, so it is not known whether hosts can use the volumes.'
-
-  const stopped = volumesOn(s, node, pool).filter(v => !isUsable(v)).map(v => v.name)
-  if (stopped.length) return `Hosts cannot use ${shortList(stopped)} now.`
-
-  return 'Hosts can use the volumes meanwhile.'
+    `${shortList(all.map(v => v.name))}.${used ? ` That is about ${bytes(used)}.` : ''} ${describeAccess(s, all)}`
 }
 
 /**
@@ -77,41 +52,13 @@ function describeAccess(s, node, pool) {
 function describeOldDisk(s, node, old) {
   if (!old || !hasFailed(old)) return old?.joined ? '' : 'Leave the old disk in until the end.'
 
-  const atRisk = volumesOn(s, node, old.path).filter(v => !isServing(v) || !v.replicas.some(r => isReadable(s, r))).map(v => v.name)
+  const atRisk = volumesAtRisk(s, node, old.path).map(v => v.name)
   if (old.joined) return atRisk.length ? `Keep all disks of the old pool, because they may hold the only current copy of ${shortList(atRisk)}.` : ''
 
   const advice = 'If it has only come loose, plug it in: the node finds it by itself.'
   if (atRisk.length) return `The old disk does not work. Keep it, because it may hold the only current copy of ${shortList(atRisk)}. ${advice}`
 
   return `The old disk does not work, so the data comes from the other nodes. ${advice}`
-}
-
-/** @type {(v: Volume) => boolean} */
-const isServing = v => v.served && !v.holding
-
-/** @type {(v: Volume) => boolean} */
-const isUsable = v => isServing(v) && isActive(v) && !v.restoring && !v.importing
-
-/** @type {(s: Status, r: Replica) => boolean} */
-const isReadable = (s, r) => r.state === 'in sync' && onlinePools(s, r).some(p => p.state === 'ok')
-
-/** @type {(s: Status, r: Replica) => boolean} */
-function mayBeReadable(s, r) {
-  const pools = onlinePools(s, r)
-
-  // If a replica is unreachable although its pool works, the replica is stale.
-  if (r.state === 'unreachable') return pools.some(p => p.state === 'unknown')
-
-  return ['in sync', 'not known'].includes(r.state) && pools.some(p => !hasFailed(p))
-}
-
-/**
- * onlinePools returns the pools at the path of a replica, or none if its node is offline.
- * @type {(s: Status, r: Replica) => Pool[]}
- */
-function onlinePools(s, r) {
-  const node = s.nodes.find(n => n.name === r.node && n.state === 'alive')
-  return node?.pools.filter(p => p.path === r.pool) ?? []
 }
 
 /** maxListedCopies is how many of the running copies are listed. */

@@ -56,7 +56,7 @@ export const newClass = s => ({
  */
 export const changeClass = (v, s) => s && (v.class || namedClasses(s).length) ? dialogButton(`Class of ${v.name}`, () => form({
   key: `set-class-${v.id}`, button: 'Change class',
-  fields: [{ ...classField(s, v.class ?? 'any', 'any: it stays where it is'), hint: 'The data moves to pools of this class. Hosts can use it meanwhile.' }],
+  fields: [{ ...classField(s, v.class ?? 'any', 'any: it stays where it is'), hint: 'The data moves to pools of this class. Guests need not be stopped.' }],
   send: (/** @type {Values} */ f) => ({ path: path('volumes', v.name, 'class'), body: f }),
   cli: (/** @type {Values} */ f) => `pmsapp ${v.share ? 'share' : 'volume'} set ${shell(v.name)} --class ${shell(f.class)}`,
 }), { text: 'Change the class' }) : ''

@@ -13,6 +13,7 @@ import { health, model, unknowns, use } from './disk_info.js'
 import { opens } from './guide_links.js'
 import { isRunning } from './long_operations.js'
 import { poolKey } from './guide_replace.js'
+import { describeAccess, volumesOn } from './replica_access.js'
 import { changePoolClass } from './pool_classes.js'
 import { poolFault, withWarnings } from './status_colors.js'
 import { poolTitle } from './pool_titles.js'
@@ -67,7 +68,7 @@ export function poolActions(s, n, p) {
 
   return {
     toolbar: [remove(s, n, p), n.state === 'alive' && [opens('Replace…', 'replace-disk', choices), opens('Free up space…', 'make-room', choices)]],
-    menu: [evacuate(n, p), changePoolClass(n.name, p)],
+    menu: [evacuate(s, n, p), changePoolClass(n.name, p)],
   }
 }
 
@@ -96,11 +97,11 @@ function trashed(n, p) {
 
 /**
  * evacuate moves the replicas of a pool to other nodes, or stops that.
- * @type {(n: Node, p: Pool) => any}
+ * @type {(s: Status, n: Node, p: Pool) => any}
  */
-const evacuate = (n, p) => asks({ key: `empty-${p.id}`, danger: false, change: { path: path('nodes', n.name, 'drain'), body: { pool: p.path, cancel: !!p.draining } },
+const evacuate = (s, n, p) => asks({ key: `empty-${p.id}`, danger: false, change: { path: path('nodes', n.name, 'drain'), body: { pool: p.path, cancel: !!p.draining } },
   ...p.draining ? { text: 'Stop evacuation', title: `Stop the evacuation of ${poolTitle(p)} of ${n.name}`, says: 'Replicas that have not moved yet stay in this pool.' }
-    : { text: 'Evacuate', title: `Evacuate ${poolTitle(p)} of ${n.name}`, says: ['All replicas of this pool move to other nodes that have space. Hosts can use the volumes meanwhile.',
+    : { text: 'Evacuate', title: `Evacuate ${poolTitle(p)} of ${n.name}`, says: [`All replicas of this pool move to other nodes that have space. ${describeAccess(s, volumesOn(s, n.name, p.path))}`,
       'Do not take the disk out before this page shows the pool as empty, and you have removed the pool.',
       trashed(n, p) ? `Volumes in the trash move, too, if there is space: ${trashed(n, p)}.` : ''].filter(Boolean) },
   cli: `pmsapp pool evacuate ${shell(n.name)} ${shell(p.path)}${p.draining ? ' --cancel' : ''}` })

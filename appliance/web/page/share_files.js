@@ -173,7 +173,7 @@ function confirmRestore({ share, name, repository }, folders, entries, status) {
     },
   })
   bulkAction(`Restore ${entries.length > 1 ? count(entries.length, 'entry', 'entries') : entries[0].name}`,
-    ['Clients can use the share meanwhile. What is replaced is kept as a snapshot first, and newer files in a folder stay.'], entries.map(step),
+    ['Clients need not unmount the share. What is replaced is kept as a snapshot first, and newer files in a folder stay.'], entries.map(step),
     { key: 'files-back', button: 'Restore', danger: false, atOnce: 1, fields: [
       ...repository ? [{ name: 'into', label: 'Share', type: 'select', value: share, options: shares }] : [],
       { name: 'where', label: 'Restore', type: 'select', value: entries.every(e => e.now === 'gone') ? 'place' : 'beside',

@@ -58,7 +58,7 @@ function keep(v, s) {
 }
 
 /** files restores files of a snapshot to a share. What they replace is kept as another snapshot. */
-const files = (v, s) => sure(`Restore files of ${s.name}`, [...whose(v), 'What is replaced is kept as another snapshot first. Clients can use the share meanwhile, but programs that have a replaced file open get errors. So shut down guests whose disk images come back. The page Events shows the progress.'], {
+const files = (v, s) => sure(`Restore files of ${s.name}`, [...whose(v), 'What is replaced is kept as another snapshot first. Clients need not unmount the share, but programs that have a replaced file open get errors. So shut down guests whose disk images come back. The page Events shows the progress.'], {
   key: `files-${s.id}`, button: 'Restore', fields: [
     { name: 'path', label: 'File or directory', optional: true, hint: 'Such as projects/plan.odt. Without a name everything is restored.' },
     { name: 'to', label: 'Restore to', optional: true, hint: 'A new name, such as projects/plan-of-monday.odt. Without one, the files return to their original locations.' },

@@ -91,7 +91,7 @@ const snapshotButton = v => dialogButton(`Snapshot of ${v.name}`,
 
 /** @param {Volume} v */
 const scrubButton = v => asks({ text: 'Scrub', key: `scrub-${v.id}`, title: `Scrub ${nameOf(v)}`, danger: false,
-  says: 'All data is read from every replica and compared. Corrupt data is repaired from a good replica. Hosts can use the volume meanwhile. The progress is on the page Events.',
+  says: 'All data is read from every replica and compared. Corrupt data is repaired from a good replica. Guests need not be stopped. The progress is on the page Events.',
   change: { path: path('volumes', v.name, 'scrub'), body: {} }, cli: `pmsapp volume scrub ${shell(v.name)}` })
 
 /** @param {Volume | Share} v */

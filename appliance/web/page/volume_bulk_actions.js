@@ -77,7 +77,7 @@ export function confirmBackup(all, status, of = selectionName(all)) {
 
 /** @param {Volume[]} all */
 const confirmScrub = all => bulkAction(`Scrub ${selectionName(all)}`,
-  ['All data is read from every replica and compared. Corrupt data is repaired from a good replica. Hosts can use the volumes meanwhile. The progress is on the page Events.'],
+  ['All data is read from every replica and compared. Corrupt data is repaired from a good replica. Guests need not be stopped. The progress is on the page Events.'],
   all.map(v => ({ name: nameOf(v), run: () => change('POST', path('volumes', v.name, 'scrub'), {}).then(() => 'The scrub was started.'),
     cli: () => `pmsapp volume scrub ${shell(v.name)}` })), { key: 'scrub-many', button: 'Scrub', danger: false })
 

@@ -62,7 +62,7 @@ const cancelMoveButton = (v, r) => asks({ text: 'Cancel the move', key: `replica
 
 /** @type {(v: Volume, r: Replica) => any} */
 const removeButton = (v, r) => asks({ text: 'Remove', key: `replica-remove-${v.id}-${r.node}`, title: `Remove the replica on ${r.node}`,
-  says: `${v.name} then has two replicas. Hosts can use it meanwhile.`,
+  says: `${v.name} then has two replicas. Guests need not be stopped.`,
   change: { method: 'DELETE', path: path('volumes', v.name, 'replicas', r.node) }, cli: `pmsapp volume replica remove ${shell(v.name)} --node ${shell(r.node)}` })
 
 /** @type {(v: Volume, r: Replica) => any} */
@@ -107,7 +107,7 @@ export function raiseReplicasButton(s) {
 
   // One volume follows the other, so that each is placed by the space that the former ones have left.
   return press('Raise replicas…', () => bulkAction(`Give all volumes and shares ${to} replicas`,
-    ['The new replicas are filled in the background. Hosts can use the volumes meanwhile.'], steps(),
+    ['The new replicas are filled in the background. Guests need not be stopped.'], steps(),
     { key: 'raise-replicas', button: 'Add replicas', danger: false, atOnce: 1,
       fields: [{ name: 'over', label: 'Provision more than the pools have (over-subscription)', type: 'check' }] }))
 }

@@ -20,7 +20,7 @@ export const resizeButton = v => dialogButton(`Resize ${v.name}`, () => resizeFo
 function resizeForm(v) {
   const overLimit = overSubscription(v)
   const check = (/** @type {string} */ x) => rules.size(x) || (parseSize(x) <= v.size ? `The size is ${bytes(v.size)} now, and can only become larger.` : '')
-  const hint = v.share ? 'Clients see the new size by themselves.' : 'Hosts can use the volume meanwhile. Rescan the disk there afterwards.'
+  const hint = v.share ? 'Clients see the new size by themselves.' : 'Guests need not be stopped. Rescan the disk on the hosts afterwards.'
 
   return form({
     key: `size-${v.id}`, button: 'Resize', more: overLimit.more,

@@ -116,5 +116,5 @@ const server = (v, s) => [v.served_by || v.served && s.leader || 'no node',
 const origin = v => v.source && [`${v.source.snapshot} of ${v.source.volume}${v.source.deleted ? ' (deleted)' : ''} `,
   v.flatten ? bar(`Flatten ${v.name}`, v.flatten.done, v.flatten.total) : isActive(v) && asks({
     text: 'Flatten', key: `flatten-${v.id}`, title: `Flatten ${v.name}`, danger: false,
-    says: `The data that ${v.name} shares with this snapshot is copied, and takes space in the pools then. Hosts can use the volume meanwhile. The progress is on the page Events.`,
+    says: `The data that ${v.name} shares with this snapshot is copied, and takes space in the pools then. Guests need not be stopped. The progress is on the page Events.`,
     change: { path: path('volumes', v.name, 'flatten'), body: {} }, cli: `pmsapp clone flatten ${shell(v.name)}` })]

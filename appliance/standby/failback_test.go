@@ -276,6 +276,24 @@ func TestFailbackProtectsAHostThatEachSiteHasAdded(t *testing.T) {
 	}
 }
 
+func TestFailbackMapsNothingToAnotherMachineOfTheSameName(t *testing.T) {
+	for _, promotion := range []api.PromoteSite{{}, {WidenAccess: true}} {
+		simulate(t, func(t *testing.T, w *world) {
+			w.office.do(catalog.PutHost{Host: catalog.Host{Name: "pve", IQNs: []string{iqn("a")}}})
+
+			w.failOverAndBack(api.PromoteSite{}, promotion, func(s *simSite) {
+				s.do(catalog.PutHost{Host: catalog.Host{Name: "pve", IQNs: []string{iqn("b")}}},
+					catalog.MapLUN{Epoch: s.st.Epoch, Volume: s.volume(diskA).ID,
+						Map: catalog.Mapping{Host: "pve", LUN: 3}})
+			})
+
+			if got := w.office.admitted(); got != "" {
+				t.Errorf("widened %v: the office admits %q, want nobody", promotion.WidenAccess, got)
+			}
+		})
+	}
+}
+
 func TestRevocationsSpareTheSitesOwnVolumes(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		w.office.setMember("a", "10.0.0.1")

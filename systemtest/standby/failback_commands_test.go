@@ -118,6 +118,12 @@ func TestEachCallOfTheAPIIsCarriedByAFailbackOrExcused(t *testing.T) {
 // agedInRandomCommands are the volumes of the aged site that random commands change: a template, and a linked clone.
 var agedInRandomCommands = []string{agedsite.TemplateVolume, agedsite.CloneVolume}
 
+// randomHosts are the hosts that random commands add and change.
+var randomHosts = []string{"pve1", "pve2"}
+
+// randomGroup is the address group that they change.
+const randomGroup = "hosts"
+
 // fillIn replaces the words in capitals. There are few of each kind, so that commands often meet the same object.
 func fillIn(r *rand.Rand, command string) string {
 	networks := []string{"10.0.0.0/8", "10.1.0.0/16", "10.1.0.7", "192.0.2.0/24"}
@@ -125,9 +131,9 @@ func fillIn(r *rand.Rand, command string) string {
 		append([]string{"VOLUME", "vm1", "vm2", "vm3", "vm4", "vm5"}, agedInRandomCommands...),
 		{"SHARE", "files", "images"},
 		{"SNAPSHOT", "monday", agedsite.GoldSnapshot},
-		{"HOST", "pve1", "pve2"},
+		append([]string{"HOST"}, randomHosts...),
 		{"IQN", testIQN(1), testIQN(2), testIQN(3)},
-		append([]string{"SOURCE", "@hosts", "any"}, networks...),
+		append([]string{"SOURCE", "@" + randomGroup, "any"}, networks...),
 		append([]string{"NETWORK"}, networks...),
 	}
 

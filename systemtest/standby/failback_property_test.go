@@ -41,6 +41,7 @@ func TestFailbackGivesTheSiteBackAsItIs(t *testing.T) {
 		home.runRandomCommands(r, 25)
 		served = home.describe()
 
+		office.removeConflictingAccess(home.site)
 		office.copyFrom(home.site)
 		home.insist("", "standby demote --yes")
 		office.run("standby promote --yes --widen-access %s", office.addressFlag())

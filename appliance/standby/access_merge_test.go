@@ -187,7 +187,9 @@ func TestWideningCopiesAddressesIfOnlyTheOtherSiteHasChanged(t *testing.T) {
 
 	for round := range 2000 {
 		here, there := randomAccess(r), randomAccess(r)
-		g := accessMerge{here: here, there: there, bases: []siteAccess{here}, add: true, widen: true}
+		g := accessMerge{here: here, there: there, bases: []siteAccess{here}, add: true, widen: true,
+			fixedGroups: map[string]bool{}}
+		g.reserveEmptyGroups()
 
 		for batch := range 2 {
 			merged := g.result()
@@ -288,6 +290,30 @@ func TestNewAccessDoesNotAdmitRevokedMembersOfAFixedGroup(t *testing.T) {
 					t.Fatalf("widened %v: the merge admits %+v: %v, want %v", widen, x, got, want)
 				}
 			}
+		}
+	}
+}
+
+func TestWideningFillsNoEmptyGroupThatIsTheSitesOwn(t *testing.T) {
+	here, there := newSiteAccess(), newSiteAccess()
+	here.Hosts["pve"] = catalog.Host{Name: "pve", From: catalog.SourceAddresses{Groups: []string{"hosts"}}}
+	there.Groups["hosts"] = []catalog.GroupMember{
+		{Name: "member", Networks: []netip.Prefix{netip.MustParsePrefix("10.0.0.1/32")}}}
+
+	for _, c := range []struct {
+		name     string
+		base     siteAccess
+		isActive bool
+	}{
+		{"the other site never took it over", newSiteAccess(), false},
+		{"an active volume uses it", here, true},
+	} {
+		g := accessMerge{here: here, there: there, bases: []siteAccess{c.base}, add: true, widen: true,
+			fixedGroups: map[string]bool{"hosts": c.isActive}}
+		g.reserveEmptyGroups()
+
+		if members := g.result().Groups["hosts"]; len(members) > 0 {
+			t.Errorf("%s: the group has %v, want it to stay empty", c.name, members)
 		}
 	}
 }

@@ -48,8 +48,8 @@ func (m *Manager) compareSites(st *catalog.State, point catalog.RecoveryPoint, g
 	if st.MayWrite(catalog.FailbackSince) != nil {
 		c.access.fixAllHosts()
 	}
-	c.access.reserveEmptyGroups()
 	c.access.bases = baselines(st, s, c.access)
+	c.access.reserveEmptyGroups()
 	if bases := c.access.bases; st.Pairing.FailingBack && len(s.Baseline) > 0 && len(bases) > 0 {
 		c.access.taken = bases[len(bases)-1]
 	}
@@ -70,23 +70,35 @@ func (g *accessMerge) fixAllHosts() {
 	}
 }
 
-// reserveEmptyGroups keeps the other site from filling a group that has no members, but that this site names.
+// reserveEmptyGroups keeps the other site from filling a group that has no members, but that this site names. Widening
+// may fill one that a baseline names, because the sites share that group.
 func (g *accessMerge) reserveEmptyGroups() {
-	var named []string
-	for _, h := range g.here.Hosts {
-		named = append(named, h.From.Groups...)
-	}
-	for _, v := range g.here.Volumes {
-		if v.Export != nil {
-			named = append(named, v.Export.From.Groups...)
+	var shared []string
+	if g.widen {
+		for _, base := range g.bases {
+			shared = append(shared, base.namedGroups()...)
 		}
 	}
 
-	for _, name := range named {
-		if g.here.Groups[name] == nil {
+	for _, name := range g.here.namedGroups() {
+		if g.here.Groups[name] == nil && !slices.Contains(shared, name) {
 			g.fixedGroups[name] = true
 		}
 	}
+}
+
+// namedGroups returns the address groups that hosts and exports name, whether they have members or not.
+func (a siteAccess) namedGroups() (names []string) {
+	for _, h := range a.Hosts {
+		names = append(names, h.From.Groups...)
+	}
+	for _, v := range a.Volumes {
+		if v.Export != nil {
+			names = append(names, v.Export.From.Groups...)
+		}
+	}
+
+	return names
 }
 
 // baselines returns all that the other site is known to have admitted earlier, by this site's ids of the volumes.

@@ -135,6 +135,20 @@ func accessChanges() []accessChange {
 		s.setMember("b", "10.0.0.2")
 		s.export(fromGroup, "a")
 	}
+	addMember := func(s *simSite) { s.setMember("c", "10.0.0.3") }
+	emptyingGroup := func(use func(*simSite)) func(*simSite) {
+		return func(s *simSite) {
+			s.setMember("a", "10.0.0.1")
+			use(s)
+			s.setMember("a")
+		}
+	}
+	mapFromGroup := func(s *simSite) {
+		host := catalog.Host{Name: "pve", IQNs: []string{iqn("a")}}
+		host.From.Groups = []string{"hosts"}
+		s.do(catalog.PutHost{Host: host}, catalog.MapLUN{Epoch: s.st.Epoch, Volume: s.volume(diskA).ID,
+			Map: catalog.Mapping{Host: "pve", LUN: 3}})
+	}
 
 	return []accessChange{
 		{"a replaced initiator", exportTo(nil, "old"), exportTo(nil, "new"), "", "A: new"},
@@ -152,6 +166,10 @@ func accessChanges() []accessChange {
 			s.setMember("b")
 			s.setMember("c", "10.0.0.3")
 		}, "A: a, from @hosts; hosts: 10.0.0.1/32", "A: a, from @hosts; hosts: 10.0.0.1/32 10.0.0.3/32"},
+		{"an export's empty group gets a member", emptyingGroup(exportTo(fromGroup, "a")), addMember,
+			"A: a, from @hosts", "A: a, from @hosts; hosts: 10.0.0.3/32"},
+		{"a host's empty group gets a member", emptyingGroup(mapFromGroup), addMember,
+			"A to pve: read-write; pve: a, from @hosts", "A to pve: read-write; hosts: 10.0.0.3/32; pve: a, from @hosts"},
 		{"a host loses an initiator", mapTo(false, "a", "b"), mapTo(true, "a"), "A to pve: read-only; pve: a", ""},
 		{"a host is replaced", mapTo(false, "old"), mapTo(false, "new"), "", "A to pve: read-write; pve: new"},
 		{"a mapping replaces an export with CHAP", exportTo(withCHAP, "a"), func(s *simSite) {

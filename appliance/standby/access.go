@@ -100,6 +100,20 @@ func (a siteAccess) names(v volumeAccess, initiator string) bool {
 	})
 }
 
+// namedGroups returns the address groups that hosts and exports name, whether they have members or not.
+func (a siteAccess) namedGroups() (names []string) {
+	for _, h := range a.Hosts {
+		names = append(names, h.From.Groups...)
+	}
+	for _, v := range a.Volumes {
+		if v.Export != nil {
+			names = append(names, v.Export.From.Groups...)
+		}
+	}
+
+	return names
+}
+
 // usedPart returns the access with only the hosts and groups that its volumes use, or that the other site names.
 func (a siteAccess) usedPart(named siteAccess) siteAccess {
 	used := newSiteAccess()

@@ -20,6 +20,8 @@ type accessMerge struct {
 	taken siteAccess
 	// fixedHosts and fixedGroups must not change, because this site's other volumes use them.
 	fixedHosts, fixedGroups map[string]bool
+	// sharedGroups are the same groups at both sites, even if they had no members at a promotion.
+	sharedGroups []string
 	// settled has the volumes of an earlier promotion. What they lack here, an admin may have removed since.
 	settled map[ids.Volume]bool
 	add     bool // new hosts, groups, exports, mappings and rules are added
@@ -86,9 +88,18 @@ func (g accessMerge) mergeGroups() map[string][]catalog.GroupMember {
 		}
 	}
 
+	named := g.here.namedGroups()
 	for name, members := range g.there.Groups {
-		if g.add && g.here.Groups[name] == nil && !g.fixedGroups[name] {
+		if !g.add || g.fixedGroups[name] {
+			continue
+		}
+
+		// Members of a group that this site names widen its access, even if the group is empty here.
+		switch {
+		case g.here.Groups[name] == nil && !slices.Contains(named, name):
 			merged.Groups[name] = members
+		case g.widen && slices.Contains(g.sharedGroups, name):
+			merged.Groups[name] = withMembers(merged.Groups[name], members)
 		}
 	}
 

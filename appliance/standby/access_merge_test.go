@@ -115,7 +115,7 @@ func TestRevocationsNeverAdmitMore(t *testing.T) {
 		withTrue := g.result()
 
 		g.add, g.bases, g.taken = true, []siteAccess{randomAccess(r), forged}, forged
-		g.reserveEmptyGroups()
+		g.sharedGroups = []string{"hosts"}
 		withAdded := g.result()
 
 		for _, x := range attempts {
@@ -188,8 +188,7 @@ func TestWideningCopiesAddressesIfOnlyTheOtherSiteHasChanged(t *testing.T) {
 	for round := range 2000 {
 		here, there := randomAccess(r), randomAccess(r)
 		g := accessMerge{here: here, there: there, bases: []siteAccess{here}, add: true, widen: true,
-			fixedGroups: map[string]bool{}}
-		g.reserveEmptyGroups()
+			sharedGroups: here.namedGroups()}
 
 		for batch := range 2 {
 			merged := g.result()
@@ -231,7 +230,8 @@ func TestWideningAdmitsNoAddressThatBothSitesRefuse(t *testing.T) {
 	for round := range 2000 {
 		here, there := randomSitesWithoutNewGroup(r)
 		g := accessMerge{here: here, there: there, bases: []siteAccess{randomAccess(r), randomAccess(r)},
-			fixedGroups: map[string]bool{"hosts": r.IntN(2) == 0}, add: true, widen: true}
+			fixedGroups: map[string]bool{"hosts": r.IntN(2) == 0}, sharedGroups: []string{"hosts"}, add: true,
+			widen: true}
 
 		for i, list := range addressLists(g.result()) {
 			ours, theirs := here.allowed(addressLists(here)[i]), there.allowed(addressLists(there)[i])
@@ -251,7 +251,8 @@ func TestWideningUndoesNoRevocation(t *testing.T) {
 	for round := range 2000 {
 		here, there := randomSitesWithoutNewGroup(r)
 		g := accessMerge{here: here, there: there, bases: []siteAccess{here}, add: true, widen: true,
-			fixedHosts: map[string]bool{"pve": r.IntN(2) == 0}, fixedGroups: map[string]bool{"hosts": r.IntN(2) == 0}}
+			fixedHosts: map[string]bool{"pve": r.IntN(2) == 0}, fixedGroups: map[string]bool{"hosts": r.IntN(2) == 0},
+			sharedGroups: []string{"hosts"}}
 		merged := g.result()
 
 		for _, x := range attempts {
@@ -294,26 +295,23 @@ func TestNewAccessDoesNotAdmitRevokedMembersOfAFixedGroup(t *testing.T) {
 	}
 }
 
-func TestWideningFillsNoEmptyGroupThatIsTheSitesOwn(t *testing.T) {
+func TestWideningFillsNoEmptyGroupThatIsFixedOrNotShared(t *testing.T) {
 	here, there := newSiteAccess(), newSiteAccess()
 	here.Hosts["pve"] = catalog.Host{Name: "pve", From: catalog.SourceAddresses{Groups: []string{"hosts"}}}
 	there.Groups["hosts"] = []catalog.GroupMember{
 		{Name: "member", Networks: []netip.Prefix{netip.MustParsePrefix("10.0.0.1/32")}}}
 
-	for _, c := range []struct {
-		name     string
-		base     siteAccess
-		isActive bool
-	}{
-		{"the other site never took it over", newSiteAccess(), false},
-		{"an active volume uses it", here, true},
+	for name, change := range map[string]func(*accessMerge){
+		"no baseline names it":     func(g *accessMerge) { g.sharedGroups = nil },
+		"an active volume uses it": func(g *accessMerge) { g.fixedGroups["hosts"] = true },
+		"no host may change":       (*accessMerge).fixAllHosts,
 	} {
-		g := accessMerge{here: here, there: there, bases: []siteAccess{c.base}, add: true, widen: true,
-			fixedGroups: map[string]bool{"hosts": c.isActive}}
-		g.reserveEmptyGroups()
+		g := accessMerge{here: here, there: there, sharedGroups: []string{"hosts"}, add: true, widen: true,
+			fixedHosts: map[string]bool{}, fixedGroups: map[string]bool{}}
+		change(&g)
 
 		if members := g.result().Groups["hosts"]; len(members) > 0 {
-			t.Errorf("%s: the group has %v, want it to stay empty", c.name, members)
+			t.Errorf("%s: the group has %v, want it to stay empty", name, members)
 		}
 	}
 }

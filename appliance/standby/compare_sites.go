@@ -49,7 +49,7 @@ func (m *Manager) compareSites(st *catalog.State, point catalog.RecoveryPoint, g
 		c.access.fixAllHosts()
 	}
 	c.access.bases = baselines(st, s, c.access)
-	c.access.reserveEmptyGroups()
+	c.access.sharedGroups = sharedGroups(st, s)
 	if bases := c.access.bases; st.Pairing.FailingBack && len(s.Baseline) > 0 && len(bases) > 0 {
 		c.access.taken = bases[len(bases)-1]
 	}
@@ -65,37 +65,19 @@ func (g *accessMerge) fixAllHosts() {
 	for name := range g.here.Hosts {
 		g.fixedHosts[name] = true
 	}
-	for name := range g.here.Groups {
+	for _, name := range slices.AppendSeq(g.here.namedGroups(), maps.Keys(g.here.Groups)) {
 		g.fixedGroups[name] = true
 	}
 }
 
-// reserveEmptyGroups keeps the other site from filling a group that has no members, but that this site names. Widening
-// may fill one that a baseline names, because the sites share that group.
-func (g *accessMerge) reserveEmptyGroups() {
-	var shared []string
-	if g.widen {
-		for _, base := range g.bases {
-			shared = append(shared, base.namedGroups()...)
-		}
+// sharedGroups returns the address groups that the stored or the sent baseline names. A presumed baseline does not
+// count, because it is made of this site's own access.
+func sharedGroups(st *catalog.State, s site.Site) (names []string) {
+	if atLastPromotion, isKnown := unpackBaseline(st.Pairing.Baseline.Peer); isKnown {
+		names = atLastPromotion.namedGroups()
 	}
-
-	for _, name := range g.here.namedGroups() {
-		if g.here.Groups[name] == nil && !slices.Contains(shared, name) {
-			g.fixedGroups[name] = true
-		}
-	}
-}
-
-// namedGroups returns the address groups that hosts and exports name, whether they have members or not.
-func (a siteAccess) namedGroups() (names []string) {
-	for _, h := range a.Hosts {
-		names = append(names, h.From.Groups...)
-	}
-	for _, v := range a.Volumes {
-		if v.Export != nil {
-			names = append(names, v.Export.From.Groups...)
-		}
+	if sent, isSent := unpackBaseline(s.Baseline); isSent {
+		names = append(names, sent.namedGroups()...)
 	}
 
 	return names

@@ -136,18 +136,14 @@ func accessChanges() []accessChange {
 		s.export(fromGroup, "a")
 	}
 	addMember := func(s *simSite) { s.setMember("c", "10.0.0.3") }
-	emptyingGroup := func(use func(*simSite)) func(*simSite) {
-		return func(s *simSite) {
-			s.setMember("a", "10.0.0.1")
-			use(s)
-			s.setMember("a")
-		}
-	}
-	mapFromGroup := func(s *simSite) {
+	mapToEmptyGroup := func(s *simSite) {
 		host := catalog.Host{Name: "pve", IQNs: []string{iqn("a")}}
 		host.From.Groups = []string{"hosts"}
+
+		s.setMember("a", "10.0.0.1")
 		s.do(catalog.PutHost{Host: host}, catalog.MapLUN{Epoch: s.st.Epoch, Volume: s.volume(diskA).ID,
 			Map: catalog.Mapping{Host: "pve", LUN: 3}})
+		s.setMember("a")
 	}
 
 	return []accessChange{
@@ -166,10 +162,11 @@ func accessChanges() []accessChange {
 			s.setMember("b")
 			s.setMember("c", "10.0.0.3")
 		}, "A: a, from @hosts; hosts: 10.0.0.1/32", "A: a, from @hosts; hosts: 10.0.0.1/32 10.0.0.3/32"},
-		{"an export's empty group gets a member", emptyingGroup(exportTo(fromGroup, "a")), addMember,
+		{"an export's empty group gets a member", (*simSite).exportToEmptyGroup, addMember,
 			"A: a, from @hosts", "A: a, from @hosts; hosts: 10.0.0.3/32"},
-		{"a host's empty group gets a member", emptyingGroup(mapFromGroup), addMember,
-			"A to pve: read-write; pve: a, from @hosts", "A to pve: read-write; hosts: 10.0.0.3/32; pve: a, from @hosts"},
+		{"a host's empty group gets a member", mapToEmptyGroup, addMember,
+			"A to pve: read-write; pve: a, from @hosts",
+			"A to pve: read-write; hosts: 10.0.0.3/32; pve: a, from @hosts"},
 		{"a host loses an initiator", mapTo(false, "a", "b"), mapTo(true, "a"), "A to pve: read-only; pve: a", ""},
 		{"a host is replaced", mapTo(false, "old"), mapTo(false, "new"), "", "A to pve: read-write; pve: new"},
 		{"a mapping replaces an export with CHAP", exportTo(withCHAP, "a"), func(s *simSite) {
@@ -312,6 +309,22 @@ func TestFailbackMapsNothingToAnotherMachineOfTheSameName(t *testing.T) {
 	}
 }
 
+// The plugins give each site a group of the same name.
+func TestWideningFillsNoEmptyGroupThatTheOtherSiteNeverTook(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.office.exportToEmptyGroup()
+
+		w.failOverAndBack(api.PromoteSite{NoExports: true}, api.PromoteSite{WidenAccess: true}, func(s *simSite) {
+			s.setMember("pve1", "192.168.0.1")
+			s.export(fromGroup, "home")
+		})
+
+		if members := w.office.st.AddressGroups["hosts"]; len(members) > 0 {
+			t.Errorf("the office's group has %v, want it to stay empty", members)
+		}
+	})
+}
+
 func TestRevocationsSpareTheSitesOwnVolumes(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		w.office.setMember("a", "10.0.0.1")
@@ -331,6 +344,42 @@ func TestRevocationsSpareTheSitesOwnVolumes(t *testing.T) {
 			t.Errorf("the group of the office's own volume has %v, want both members", members)
 		}
 	})
+}
+
+func TestPreviewShowsTheMembersThatWideningAddsToASharedGroup(t *testing.T) {
+	for own, want := range map[string]string{"": "10.0.0.3/32", "10.0.0.2": "10.0.0.2/32 10.0.0.3/32"} {
+		simulate(t, func(t *testing.T, w *world) {
+			w.office.exportToEmptyGroup()
+			w.catchUp(w.office, w.home)
+			w.promote(w.home, api.PromoteSite{Force: true})
+
+			if own != "" {
+				w.office.setMember("b", own)
+			}
+			w.home.setMember("c", "10.0.0.3")
+			w.pair(w.home, w.office)
+			w.catchUp(w.home, w.office)
+
+			plan, err := w.office.tryPromote(api.PromoteSite{DryRun: true})
+			if err != nil || len(plan.Differences) != 1 || plan.Differences[0].Widened != want {
+				t.Errorf("the preview has %+v and the error %v, want the group widened to %s", plan.Differences, err,
+					want)
+			}
+
+			w.demote(w.home, false)
+			w.promote(w.office, api.PromoteSite{WidenAccess: true})
+			if got := w.office.admitted(); got != "A: a, from @hosts; hosts: "+want {
+				t.Errorf("the office admits %q, want the members of the preview: %s", got, want)
+			}
+		})
+	}
+}
+
+// exportToEmptyGroup exports a disk to an address group, and then removes the only member.
+func (s *simSite) exportToEmptyGroup() {
+	s.setMember("b", "10.0.0.1")
+	s.export(fromGroup, "a")
+	s.setMember("b")
 }
 
 func TestPreviewShowsEachDifferenceAndNotesNameWhatRemains(t *testing.T) {

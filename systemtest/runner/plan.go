@@ -51,9 +51,11 @@ var plans = map[string]plan{
 		last:      []string{"race-units", "race-soak"},
 		selective: true,
 	},
+	// After the unit tests come the stages of which the gate runs nothing or little. They are the most likely to fail,
+	// and each fix makes the whole run begin again.
 	"test-all": {
-		stages: []string{"units", "system", "calm", "sites", "guest", "csi-image", "single-faults", "cheap", "stories",
-			"recovery", "full-pool", "claims", "updates", "compose", "reach", "bites-real", "reworded"},
+		stages: []string{"units", "reach", "updates", "compose", "bites-real", "reworded", "recovery", "full-pool",
+			"claims", "stories", "cheap", "single-faults", "csi-image", "guest", "sites", "calm", "system"},
 		beside: []string{"vet", "lint", "simulation", "race-build", "link", "compatibility", "bites-simulated"},
 		last:   []string{"race-units", "race-soak"},
 		whole:  true,

@@ -28,7 +28,8 @@ const (
 
 // checks says which ranges of a volume and its snapshots need not be read again.
 type checks struct {
-	wanted []block.Extent // suspects that some snapshot is still to be checked for
+	// wanted is what is looked for everywhere: suspects and listed ranges. They stay until all snapshots were checked.
+	wanted []block.Extent
 	// known has, for each snapshot, the ranges about which its list is right. The zero id stands for the volume.
 	known map[ids.ID][]block.Extent
 
@@ -44,7 +45,6 @@ type round struct {
 	st     *catalog.State
 	volume catalog.Volume
 	listed map[ids.ID][]block.Extent // the unreadable ranges, with the same keys as known
-	shared []block.Extent            // what is looked for everywhere
 
 	mirror controller.Mirror
 	age    time.Duration // of the mirror
@@ -90,14 +90,13 @@ func (t *Tracker) beginRound(id ids.Volume, w *watch) *round {
 	}
 
 	r.forgetOutdated(w.suspects, w.confirmed)
-	r.wanted = block.FirstBytes(block.Union(slices.Concat(r.wanted, w.suspects)), maxSuspectBytes)
+	r.wanted = slices.Concat(r.wanted, w.suspects, block.FirstBytes(t.ofSourceLocked(st, v), maxSharedBytes))
 	w.suspects, w.confirmed = nil, nil
 
-	r.shared = slices.Concat(r.wanted, block.FirstBytes(t.ofSourceLocked(st, v), maxSharedBytes))
 	for _, ranges := range r.listed {
-		r.shared = append(r.shared, block.FirstBytes(ranges, maxSharedBytes)...)
+		r.wanted = append(r.wanted, block.FirstBytes(ranges, maxSharedBytes)...)
 	}
-	r.shared = block.FirstBytes(block.Union(r.shared), maxSuspectBytes)
+	r.wanted = block.FirstBytes(block.Union(r.wanted), maxSuspectBytes)
 
 	return r
 }
@@ -127,8 +126,8 @@ func (r *round) forgetOutdated(suspects []block.Extent, confirmed map[ids.ID][]b
 // verifyVolume lets the mirror read what may be unreadable in the volume, too. The mirror lists it by itself.
 func (r *round) verifyVolume() {
 	listed, known := r.listed[ids.ID{}], r.known[ids.ID{}]
-	ranges := block.Subtract(block.Subtract(r.shared, known), listed)
-	r.known[ids.ID{}] = r.shared
+	ranges := block.Subtract(block.Subtract(r.wanted, known), listed)
+	r.known[ids.ID{}] = r.wanted
 
 	if r.reverified != r.mirror && r.age >= reverifyDelay {
 		r.reverified = r.mirror

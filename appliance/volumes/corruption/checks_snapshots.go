@@ -48,7 +48,7 @@ func (t *Tracker) checkSnapshot(ctx context.Context, r *round, i int) error {
 	all := r.st.Snapshots[r.volume.ID]
 	x := &all[i]
 
-	doubtful := block.Union(slices.Concat(r.shared, r.listed[x.ID]))
+	doubtful := block.Union(slices.Concat(r.wanted, r.listed[x.ID]))
 	doubtful = block.Intersect(block.Subtract(doubtful, r.known[x.ID]), []block.Extent{{Len: x.Size}})
 	doubtful = block.FirstBytes(doubtful, maxSuspectBytes)
 	if len(doubtful) == 0 || len(x.CompleteIn) == 0 {

@@ -22,7 +22,7 @@ type watch struct {
 	mirror   controller.Mirror // the mirror whose status was read last
 	openedAt time.Time         // when that mirror was first seen
 
-	suspects []block.Extent // ranges that have failed somewhere since the last check
+	suspects []block.Extent // ranges that have failed somewhere, or have left the volume's list, since the last check
 	// scrubLost has, for each snapshot, the ranges that the present scrub has found. When it ends they move to
 	// confirmed, and the next check reads all other listed ranges again.
 	scrubLost, confirmed map[ids.ID][]block.Extent
@@ -147,9 +147,11 @@ func (t *Tracker) copyFromMirror(id ids.Volume, m controller.Mirror, status mirr
 	was := t.ofVolumeLocked(t.cfg.Cluster.State().Volumes[id])
 	now, before := list.OrNone().Unreadable, was.OrNone().Unreadable
 
+	// What has left the list may remain in a snapshot that was not checked yet. A new mirror may also lack a range
+	// because it began with an earlier list of the catalog.
+	w.addSuspects(block.FirstBytes(block.Subtract(before, now), maxSharedBytes))
+
 	if w.mirror != m {
-		// The new mirror began with an earlier list of the catalog. What it lacks has to be found again.
-		w.addSuspects(block.FirstBytes(block.Subtract(before, now), maxSharedBytes))
 		w.mirror, w.openedAt = m, time.Now()
 	}
 

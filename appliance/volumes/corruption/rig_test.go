@@ -53,8 +53,9 @@ type fakeSnapshot struct {
 	block.Device
 	s     *site
 	bad   []block.Extent
-	err   error // of each read
 	reads int
+
+	err, diffErr error // of each read, and of each comparison
 }
 
 func (x *fakeSnapshot) Close() {}
@@ -66,6 +67,10 @@ func (x *fakeSnapshot) ReadAvailable(_ context.Context, b []byte, off int64) ([]
 }
 
 func (x *fakeSnapshot) Diff(_ context.Context, base ids.ID, _, _ int64, fn func(block.Extent) error) error {
+	if x.diffErr != nil {
+		return x.diffErr
+	}
+
 	other := x.s.snapshots[base].bad
 	for _, changed := range block.Union(slices.Concat(block.Subtract(x.bad, other), block.Subtract(other, x.bad))) {
 		if err := fn(changed); err != nil {
@@ -112,6 +117,20 @@ func (s *site) settle() {
 		_ = s.tracker.checkAll(s.t.Context())
 		time.Sleep(time.Second)
 	}
+}
+
+// collect runs one step of the loop that records findings, and no check.
+func (s *site) collect() {
+	if err := s.tracker.collectAndRecord(s.t.Context()); err != nil {
+		s.t.Fatalf("got %v, want the findings to be recorded", err)
+	}
+}
+
+// recordWithoutChecks records the bad blocks of the volume, but does not look for them in its snapshots.
+func (s *site) recordWithoutChecks() {
+	s.mirror.Verify(s.bad)
+	s.report(controller.Finding{Kind: controller.VolumeReadFailed})
+	s.collect()
 }
 
 func (s *site) report(f controller.Finding) {

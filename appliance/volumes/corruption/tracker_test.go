@@ -83,6 +83,64 @@ func TestSnapshotsThatShareABadBlockAreFoundWithOneRead(t *testing.T) {
 	})
 }
 
+// A range may leave the only list that has it before the snapshots that share its blocks were checked.
+func TestSnapshotsAreCheckedForARangeThatHasLeftItsList(t *testing.T) {
+	cases := map[string]func(s *site){
+		"rewritten before the first check of a new leader": func(s *site) {
+			s.snapshot("a")
+			s.recordWithoutChecks()
+
+			s.lead(s.Nodes[1])
+			s.collect()
+			s.rewrite()
+		},
+		"rewritten while the check of a new leader fails": func(s *site) {
+			x := s.snapshots[s.snapshot("a")]
+			s.recordWithoutChecks()
+
+			x.err = block.ErrHeld
+			s.lead(s.Nodes[1])
+			s.settle()
+			s.rewrite()
+			x.err = nil
+		},
+		"rewritten just after the snapshot was taken": func(s *site) {
+			s.hostReads()
+			s.snapshot("a")
+			s.rewrite()
+		},
+		"deleted with another snapshot while the check of a new leader fails": func(s *site) {
+			x := s.snapshots[s.snapshot("a")]
+			other := s.snapshot("b")
+			s.bad = nil
+			s.report(controller.Finding{Kind: controller.SnapshotRangeLost, Snapshot: other, Range: x.bad[0]})
+			s.collect()
+
+			x.err, x.diffErr = block.ErrHeld, block.ErrHeld
+			s.lead(s.Nodes[1])
+			s.settle()
+			s.Do(catalog.DropSnapshot{Epoch: s.State().Epoch, Volume: s.volume.ID, Snapshot: other})
+			x.err, x.diffErr = nil, nil
+		},
+	}
+
+	for name, leaveList := range cases {
+		t.Run(name, func(t *testing.T) {
+			withSite(t, func(s *site) {
+				s.bad = blocks(5, 16)
+				leaveList(s)
+
+				time.Sleep(lastRetry)
+				s.settle()
+				s.expect("after the checks", nil, "a")
+				if got := s.known().Snapshots[0].Unreadable; !slices.Equal(got, blocks(5, 16)) {
+					s.t.Errorf("the snapshot lists %v, want %v", got, blocks(5, 16))
+				}
+			})
+		})
+	}
+}
+
 func TestAFailedBackupRevealsTheVolumesBadBlockAfterItsSnapshotIsGone(t *testing.T) {
 	withSite(t, func(s *site) {
 		s.bad = blocks(70, 2)

@@ -31,6 +31,7 @@ type FindingKind uint8
 const (
 	RangeRepaired      FindingKind = iota + 1 // Range was repaired on Node, in the volume or in Snapshot
 	VolumeReadFailed                          // the status of the volume's mirror may list other unreadable ranges
+	VolumeRangeLost                           // no member of the volume's mirror could read any of Range
 	SnapshotReadFailed                        // no reachable replica could read all of Range in Snapshot
 	SnapshotRangeLost                         // a scrub has found that no replica can read any of Range in Snapshot
 	SnapshotsScrubbed                         // a scrub has read all snapshots, and found Differing
@@ -80,7 +81,9 @@ func (q *findingQueue) addNotice(v ids.Volume, n mirror.Notice) {
 	case mirror.Repaired:
 		q.add(Finding{Kind: RangeRepaired, Volume: v, Node: n.Node, Range: block.Extent{Off: n.Off, Len: n.Len},
 			Scrub: n.ScrubBegan})
-	case mirror.MediumError, mirror.Unreadable:
+	case mirror.MediumError:
 		q.add(Finding{Kind: VolumeReadFailed, Volume: v})
+	case mirror.Unreadable:
+		q.add(Finding{Kind: VolumeRangeLost, Volume: v, Range: block.Extent{Off: n.Off, Len: n.Len}})
 	}
 }

@@ -22,14 +22,18 @@ const (
 	// A new mirror verifies the first reverifiedBytes of its list after reverifyDelay, when hosts have recovered.
 	reverifiedBytes = 256 << 10
 	reverifyDelay   = 10 * time.Second
+	// A suspect is looked for during suspectLifetime, which is longer than a snapshot takes to reach the catalog.
+	suspectLifetime = 5 * time.Minute
 	// After a check has failed, the next one waits for firstRetry, and then twice as long each time, up to lastRetry.
 	firstRetry, lastRetry = 5 * time.Second, time.Hour
 )
 
 // checks says which ranges of a volume and its snapshots need not be read again.
 type checks struct {
-	// wanted is what is looked for everywhere: suspects and listed ranges. They stay until all snapshots were checked.
-	wanted []block.Extent
+	// wanted is what is looked for everywhere: suspects and listed ranges. They stay until all snapshots were checked,
+	// and at least until wantedUntil.
+	wanted      []block.Extent
+	wantedUntil time.Time
 	// known has, for each snapshot, the ranges about which its list is right. The zero id stands for the volume.
 	known map[ids.ID][]block.Extent
 
@@ -82,23 +86,51 @@ func (t *Tracker) beginRound(id ids.Volume, w *watch) *round {
 	}
 
 	r := &round{checks: &w.checks, st: st, volume: v, mirror: w.mirror, age: time.Since(w.openedAt),
-		listed: map[ids.ID][]block.Extent{{}: t.ofVolumeLocked(v).OrNone().Unreadable}}
-	for i := range st.Snapshots[id] {
-		if x := &st.Snapshots[id][i]; len(x.CompleteIn) > 0 {
-			r.listed[x.ID] = t.ofSnapshotLocked(st, x).Unreadable
+		listed: t.listsLocked(st, v)}
+
+	r.forgetOutdated(w.suspects, w.confirmed)
+	r.want(w.suspects, t.sharedRangesLocked(st, v, r.listed))
+	w.suspects, w.confirmed = nil, nil
+
+	return r
+}
+
+// listsLocked returns the unreadable ranges of a volume and of the snapshots that have a copy, as in round.listed.
+func (t *Tracker) listsLocked(st *catalog.State, v catalog.Volume) map[ids.ID][]block.Extent {
+	lists := map[ids.ID][]block.Extent{{}: t.ofVolumeLocked(v).OrNone().Unreadable}
+	for i := range st.Snapshots[v.ID] {
+		if x := &st.Snapshots[v.ID][i]; len(x.CompleteIn) > 0 {
+			lists[x.ID] = t.ofSnapshotLocked(st, x).Unreadable
 		}
 	}
 
-	r.forgetOutdated(w.suspects, w.confirmed)
-	r.wanted = slices.Concat(r.wanted, w.suspects, block.FirstBytes(t.ofSourceLocked(st, v), maxSharedBytes))
-	w.suspects, w.confirmed = nil, nil
+	return lists
+}
 
-	for _, ranges := range r.listed {
-		r.wanted = append(r.wanted, block.FirstBytes(ranges, maxSharedBytes)...)
+// sharedRangesLocked returns the beginning of each list, and of the list of the snapshot that a clone began as.
+func (t *Tracker) sharedRangesLocked(st *catalog.State, v catalog.Volume,
+	lists map[ids.ID][]block.Extent) []block.Extent {
+	shared := block.FirstBytes(t.ofSourceLocked(st, v), maxSharedBytes)
+	for _, ranges := range lists {
+		shared = append(shared, block.FirstBytes(ranges, maxSharedBytes)...)
 	}
-	r.wanted = block.FirstBytes(block.Union(r.wanted), maxSuspectBytes)
 
-	return r
+	return block.Union(shared)
+}
+
+// want adds to what is looked for. If that is too much, new suspects go first, and what earlier rounds have left last.
+func (c *checks) want(suspects, listed []block.Extent) {
+	if len(suspects) > 0 {
+		c.wantedUntil = time.Now().Add(suspectLifetime)
+	}
+
+	var wanted []block.Extent
+	for _, ranges := range [][]block.Extent{suspects, listed, c.wanted} {
+		more := block.FirstBytes(block.Subtract(ranges, wanted), maxSuspectBytes-block.TotalLen(wanted))
+		wanted = block.Union(slices.Concat(wanted, more))
+	}
+
+	c.wanted = wanted
 }
 
 // forgetOutdated updates what is known. Suspects have to be read wherever they are not listed yet. If a scrub of the

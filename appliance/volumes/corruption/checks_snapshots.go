@@ -38,7 +38,10 @@ func (t *Tracker) checkSnapshots(ctx context.Context, r *round) error {
 		return failure
 	}
 
-	r.wanted, r.retryAfter = nil, 0
+	r.retryAfter = 0
+	if time.Now().After(r.wantedUntil) {
+		r.wanted = nil
+	}
 
 	return nil
 }

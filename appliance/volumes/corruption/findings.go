@@ -55,12 +55,15 @@ func (t *Tracker) absorb(findings []controller.Finding) {
 	defer t.mu.Unlock()
 
 	st, lost := t.cfg.Cluster.State(), map[owner][]block.Extent{}
+	lostInVolumes := map[ids.Volume][]block.Extent{}
 	for _, f := range findings {
 		switch f.Kind {
 		case controller.RangeRepaired:
 			t.countRepairLocked(st, f)
 		case controller.VolumeReadFailed:
 			t.watchLocked(f.Volume)
+		case controller.VolumeRangeLost:
+			lostInVolumes[f.Volume] = append(lostInVolumes[f.Volume], f.Range)
 		case controller.SnapshotReadFailed:
 			t.watchLocked(f.Volume).addSuspects([]block.Extent{wholeBlocks(f.Range)})
 		case controller.SnapshotRangeLost:
@@ -73,6 +76,12 @@ func (t *Tracker) absorb(findings []controller.Finding) {
 	}
 
 	t.listLostLocked(st, lost)
+
+	// A guest may overwrite a range so soon that no copy of the mirror's list ever has it.
+	for id, ranges := range lostInVolumes {
+		listed := t.ofVolumeLocked(st.Volumes[id]).OrNone().Unreadable
+		t.watchLocked(id).addSuspects(block.FirstBytes(block.Subtract(block.Union(ranges), listed), maxSharedBytes))
+	}
 }
 
 // wholeBlocks widens a range to the blocks that have checksums. A host may read less than one.
@@ -186,12 +195,21 @@ func (t *Tracker) updateWatched(st *catalog.State) (all []ids.Volume) {
 	return all
 }
 
-func (t *Tracker) watchLocked(v ids.Volume) *watch {
-	if t.watched[v] == nil {
-		t.watched[v] = &watch{scrubLost: map[ids.ID][]block.Extent{}}
+// watchLocked returns the watch of a volume. A new one suspects all that is listed, because a former leader may not
+// have checked it everywhere, and the list may be gone before the first check.
+func (t *Tracker) watchLocked(id ids.Volume) *watch {
+	if w := t.watched[id]; w != nil {
+		return w
 	}
 
-	return t.watched[v]
+	st := t.cfg.Cluster.State()
+	v := st.Volumes[id]
+
+	w := &watch{scrubLost: map[ids.ID][]block.Extent{}}
+	w.addSuspects(t.sharedRangesLocked(st, v, t.listsLocked(st, v)))
+	t.watched[id] = w
+
+	return w
 }
 
 func (t *Tracker) hasCorruptSourceLocked(st *catalog.State, v catalog.Volume) bool {

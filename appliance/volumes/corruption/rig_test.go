@@ -133,6 +133,17 @@ func (s *site) recordWithoutChecks() {
 	s.collect()
 }
 
+// recordInSnapshot records the bad blocks for one snapshot only, as its scrub does. The volume has them no more.
+func (s *site) recordInSnapshot(id ids.ID) {
+	s.report(controller.Finding{Kind: controller.SnapshotRangeLost, Snapshot: id, Range: s.bad[0]})
+	s.bad = nil
+	s.collect()
+}
+
+func (s *site) drop(snapshot ids.ID) {
+	s.Do(catalog.DropSnapshot{Epoch: s.State().Epoch, Volume: s.volume.ID, Snapshot: snapshot})
+}
+
 func (s *site) report(f controller.Finding) {
 	f.Volume, f.Time = s.volume.ID, time.Now()
 	s.findings = append(s.findings, f)

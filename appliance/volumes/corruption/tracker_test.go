@@ -109,17 +109,34 @@ func TestSnapshotsAreCheckedForARangeThatHasLeftItsList(t *testing.T) {
 			s.snapshot("a")
 			s.rewrite()
 		},
+		"rewritten before the mirror's list was copied": func(s *site) {
+			s.snapshot("a")
+			s.report(controller.Finding{Kind: controller.VolumeRangeLost, Range: s.bad[0]})
+			s.rewrite()
+		},
+		"rewritten before the snapshot was in the catalog": func(s *site) {
+			s.hostReads()
+			s.rewrite()
+			s.snapshots[s.snapshot("a")].bad = blocks(5, 16)
+		},
+		"deleted with another snapshot before the first check of a new leader": func(s *site) {
+			s.snapshot("a")
+			other := s.snapshot("b")
+			s.recordInSnapshot(other)
+
+			s.lead(s.Nodes[1])
+			s.collect()
+			s.drop(other)
+		},
 		"deleted with another snapshot while the check of a new leader fails": func(s *site) {
 			x := s.snapshots[s.snapshot("a")]
 			other := s.snapshot("b")
-			s.bad = nil
-			s.report(controller.Finding{Kind: controller.SnapshotRangeLost, Snapshot: other, Range: x.bad[0]})
-			s.collect()
+			s.recordInSnapshot(other)
 
 			x.err, x.diffErr = block.ErrHeld, block.ErrHeld
 			s.lead(s.Nodes[1])
 			s.settle()
-			s.Do(catalog.DropSnapshot{Epoch: s.State().Epoch, Volume: s.volume.ID, Snapshot: other})
+			s.drop(other)
 			x.err, x.diffErr = nil, nil
 		},
 	}
@@ -139,6 +156,38 @@ func TestSnapshotsAreCheckedForARangeThatHasLeftItsList(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestASnapshotThatKeepsFailingDoesNotHideNewSuspects(t *testing.T) {
+	withSite(t, func(s *site) {
+		x := s.snapshots[s.snapshot("a")]
+		x.err = block.ErrHeld
+		s.report(controller.Finding{Kind: controller.SnapshotReadFailed, Range: block.Extent{Len: maxSuspectBytes}})
+		s.settle()
+
+		s.bad = blocks(maxSuspectBytes/4096+5, 1)
+		s.report(controller.Finding{Kind: controller.SnapshotReadFailed, Range: s.bad[0]})
+		s.settle()
+		s.expect("after the second failed read", s.bad)
+	})
+}
+
+func TestAHostThatRetriesABadBlockCausesNoReadsOfSnapshots(t *testing.T) {
+	withSite(t, func(s *site) {
+		x := s.snapshots[s.snapshot("a")]
+		s.bad = blocks(5, 1)
+		s.hostReads()
+
+		before := x.reads
+		for range 200 {
+			s.report(controller.Finding{Kind: controller.VolumeRangeLost, Range: s.bad[0]})
+			s.settle()
+		}
+
+		if x.reads != before {
+			s.t.Errorf("the snapshot was read %d more times, want no more reads", x.reads-before)
+		}
+	})
 }
 
 func TestAFailedBackupRevealsTheVolumesBadBlockAfterItsSnapshotIsGone(t *testing.T) {

@@ -77,6 +77,23 @@ func TestUnreadableDataWarns(t *testing.T) {
 	s.awaitMetric(`pmsapp_volume_unreadable_bytes{volume="v"} 4096`)
 }
 
+// TestABadBlockThatIsRewrittenAtOnceIsFoundInSnapshots: md, ZFS and btrfs in a guest rewrite what they cannot read.
+func TestABadBlockThatIsRewrittenAtOnceIsFoundInSnapshots(t *testing.T) {
+	t.Parallel()
+
+	s := newAdminSite(t)
+	d := s.writtenVolume()
+	s.run("pmsapp snapshot create v --name monday")
+	s.rot(1<<20, 64<<10, 0, 1)
+
+	if d.ReadAt(t.Context(), make([]byte, 64<<10), 1<<20) == nil {
+		t.Fatal("the host has read corrupt data, want a medium error")
+	}
+
+	testsite.Must(t, d.WriteAt(t.Context(), pattern(64<<10, 8), 1<<20))
+	s.awaitWarning("data-unreadable", "64 KiB of snapshot monday of volume v")
+}
+
 // TestAReadOfASnapshotRevealsUnreadableData: backups and downloads read snapshots, and never the volume itself.
 func TestAReadOfASnapshotRevealsUnreadableData(t *testing.T) {
 	t.Parallel()

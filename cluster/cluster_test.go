@@ -23,11 +23,10 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// Some goroutines of memberlist end only a moment after its Shutdown. The runtime closes the file of a
-	// treeStore in a finalizer, which may wait for a busy disk.
-	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction("github.com/hashicorp/go-metrics.(*InmemSink).rollup"),
-		goleak.IgnoreTopFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"),
-		goleak.IgnoreAnyFunction("runtime.runFinalizers"))
+	// Some goroutines of memberlist end only a moment after its Shutdown.
+	goleak.VerifyTestMain(finalizingTests{m},
+		goleak.IgnoreTopFunction("github.com/hashicorp/go-metrics.(*InmemSink).rollup"),
+		goleak.IgnoreTopFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
 }
 
 // machine is a host on which a node can run.

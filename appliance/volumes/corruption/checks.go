@@ -22,7 +22,7 @@ const (
 	// A new mirror verifies the first reverifiedBytes of its list after reverifyDelay, when hosts have recovered.
 	reverifiedBytes = 256 << 10
 	reverifyDelay   = 10 * time.Second
-	// A suspect is looked for during suspectLifetime, which is longer than a snapshot takes to reach the catalog.
+	// suspectLifetime is how long checks look for a suspect. A new snapshot reaches the catalog within that time.
 	suspectLifetime = 5 * time.Minute
 	// After a check has failed, the next one waits for firstRetry, and then twice as long each time, up to lastRetry.
 	firstRetry, lastRetry = 5 * time.Second, time.Hour

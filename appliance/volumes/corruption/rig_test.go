@@ -133,7 +133,7 @@ func (s *site) recordWithoutChecks() {
 	s.collect()
 }
 
-// recordInSnapshot records the bad blocks for one snapshot only, as its scrub does. The volume has them no more.
+// recordInSnapshot records the bad blocks for one snapshot only, as its scrub does. The volume becomes readable.
 func (s *site) recordInSnapshot(id ids.ID) {
 	s.report(controller.Finding{Kind: controller.SnapshotRangeLost, Snapshot: id, Range: s.bad[0]})
 	s.bad = nil

@@ -55,5 +55,5 @@ var CompareCatalogsEndpoint = declare[None, None, CatalogComparison](row{
 
 // CompareCatalogs compares the catalogs of the nodes now. A difference is no error.
 func (c *Client) CompareCatalogs(ctx context.Context) (CatalogComparison, error) {
-	return CompareCatalogsEndpoint.ask(ctx, c)
+	return ask(ctx, c, CompareCatalogsEndpoint)
 }

@@ -3,6 +3,7 @@ package catalog
 // This file is the table of catalog versions. A catalog version numbers the formats of the commands and of the state,
 // and everything else on which nodes must agree (DESIGN.md). Each feature has a constant here, under the version that
 // has added it, and code asks State.MayWrite with that constant. The number of a released feature never changes.
+// The comment of each version names the first release that supports it, and says what it has brought.
 
 // Version is the newest catalog version that this program supports. A new format gets this version. If a program with
 // this version may be in use already, raise the version first.
@@ -12,29 +13,30 @@ const Version = 25
 // upgrade.
 const BaseVersion = 3
 
-// firstVersion has the commands that every program knows.
+// Version 1 (release 0.1.0) has the commands that every program knows: nodes, pools, volumes, hosts and exports.
 const firstVersion = 1
 
-// Version 2.
+// Version 2 (release 0.1.0) makes the changes of file trees smaller.
 const (
 	// binarySince adds the binary form of changes of file trees.
 	binarySince = 2
 )
 
-// Version 3.
+// Version 3 (release 0.1.0) lets a catalog be restored from a backup, and a volume that cannot be served be taken away
+// from its hosts.
 const (
 	// restoredSince is the version of the commands that every node of a restored catalog must know. An older program
 	// would trust the in-sync sets in it.
 	restoredSince = 3
-	// withdrawSince adds Withdraw.
+	// withdrawSince adds Withdraw, which ends the exports and reservations of a volume that the leader cannot serve.
 	withdrawSince = 3
 )
 
-// Version 4.
+// Version 4 (release 0.2.0) brings upgrades that an admin finishes, and a catalog that is stored as a journal.
 const (
-	// AdminSince adds SetAdmin.
+	// AdminSince adds SetAdmin, which replaces the cluster's admin token.
 	AdminSince = 4
-	// finishSince adds FinishUpgrade.
+	// finishSince adds FinishUpgrade, by which an admin allows the formats of a newer version.
 	finishSince = 4
 	// From JournalSince on, nodes use the journal and incremental snapshots. Older programs would report the catalog of
 	// such a node as corrupt.
@@ -42,53 +44,53 @@ const (
 	// From NamesSince on, Apply refuses a name that is equal to another one except for case (DESIGN.md). It also adds
 	// RenameVolume.
 	NamesSince = 4
-	// ruleSince adds the newer fields of a ShareRule.
+	// ruleSince adds the rules of a share that demand a privileged port, or let the node look up a user's groups.
 	ruleSince = 4
 	// From wantedSince on, the catalog records how many replicas each volume is to have.
 	wantedSince = 4
 )
 
-// Version 5.
+// Version 5 (release 0.2.0) brings snapshots, users and notifications.
 const (
-	// LabelsSince adds the labels of volumes.
+	// LabelsSince adds labels, the keys and values that admins and programs attach to volumes.
 	LabelsSince = 5
-	// NotifySince adds receivers and alarms.
+	// NotifySince adds the receivers of mails and webhooks, and the alarms of which they are told.
 	NotifySince = 5
 	// From RequestDigestsSince on, request ids have a digest of the call. An older leader recognizes a repeated call by
 	// its key alone, so a recorded key without a digest matches any call with that key.
 	RequestDigestsSince = 5
-	// SnapshotsSince adds snapshots.
+	// SnapshotsSince adds snapshots of block volumes.
 	SnapshotsSince = 5
-	// TunablesSince adds SetTunables.
+	// TunablesSince adds SetTunables, which changes the timeouts of the whole cluster.
 	TunablesSince = 5
 	// UsersSince adds users and their tokens.
 	UsersSince = 5
 )
 
-// Version 6.
+// Version 6 (release 0.2.0) protects snapshots and nodes against an intruder with an admin's token.
 const (
 	// endLocksSince adds EndLocks. Before the upgrade to that version is finished, a lock's date is compared with the
 	// time in each command, which is the wall clock of the proposing leader.
 	endLocksSince = 6
 	// From eventCategoriesSince on, the event log limits the number of events separately for each eventCategory.
 	eventCategoriesSince = 6
-	// KeysSince adds Keys.
+	// KeysSince adds Keys, the public keys with which nodes prove that they belong to the cluster.
 	KeysSince = 6
 	// From LongLinksSince on, the catalog allows symbolic links of more than filetree.OldTarget bytes.
 	LongLinksSince = 6
 	// From makersSince on, the catalog records who made a token.
 	makersSince = 6
-	// reachSince adds Receiver.Reached.
+	// reachSince adds Receiver.Reached, the time at which a message last arrived.
 	reachSince = 6
-	// RulesSince adds SetRules.
+	// RulesSince adds SetRules, which limits who may purge the trash, and for how long a snapshot may be locked.
 	RulesSince = 6
 )
 
-// Version 7.
+// Version 7 (release 0.2.0) brings clones, schedules, and snapshots of shares.
 const (
-	// ClonesSince adds clones.
+	// ClonesSince adds clones: writable volumes that begin with the contents of a snapshot.
 	ClonesSince = 7
-	// LeaderAffinitySince adds leader affinity.
+	// LeaderAffinitySince lets an admin say which nodes should lead.
 	LeaderAffinitySince = 7
 	// longNamesSince adds names of volumes with _ and ., and names of volumes and snapshots with more than 63
 	// characters. Programs for hypervisors and containers use such names.
@@ -104,19 +106,19 @@ const (
 	ShareSnapshotsSince = 7
 )
 
-// Version 8.
+// Version 8 (release 0.2.0) lets other nodes than the leader serve volumes.
 const (
 	// ServersSince adds delegating a volume to another node than the leader.
 	ServersSince = 8
 )
 
-// Version 9.
+// Version 9 (release 0.3.0) saves writes that only one replica has.
 const (
 	// From AheadSince on, the catalog can detect and rescue a replica that is ahead of the members.
 	AheadSince = 9
 )
 
-// Version 10.
+// Version 10 (release 0.3.0) brings access by address, limits on space, and reports.
 const (
 	// AddressesSince adds source addresses, address groups, and exports that are read-only.
 	AddressesSince = 10
@@ -124,7 +126,7 @@ const (
 	ContactReportsSince = 10
 	// From EventArgsSince on, events have arguments.
 	EventArgsSince = 10
-	// PaddingSince adds the padding of volumes.
+	// PaddingSince adds Volume.Padding, the bytes at the end of a volume that hosts do not see.
 	PaddingSince = 10
 	// From SeveritySince on, an alarm has a severity.
 	SeveritySince = 10
@@ -135,9 +137,10 @@ const (
 	WeeklySince = 10
 )
 
-// Version 11.
+// Version 11 (release 0.3.0) brings the maintenance of nodes, and pools that have classes and can grow.
 const (
-	// BatchSince adds Batch, ActivateTrashed and ForgetPool.
+	// BatchSince adds Batch, which applies several commands atomically, and the commands ActivateTrashed and
+	// ForgetPool.
 	BatchSince = 11
 	// ClassesSince adds the classes of pools and of volumes.
 	ClassesSince = 11
@@ -153,19 +156,19 @@ const (
 	ReplicaTLSSince = 11
 )
 
-// Version 12.
+// Version 12 (release 0.3.0) brings backups of volumes.
 const (
 	// BackupsSince adds repositories and backups (DESIGN.md, "Backups").
 	BackupsSince = 12
 )
 
-// Version 13.
+// Version 13 (release 0.3.0) lets a volume be served where its hosts are.
 const (
 	// FollowingSince adds leases, relays, home addresses, and volumes that follow their hosts (docs/adr/following.md).
 	FollowingSince = 13
 )
 
-// Version 14.
+// Version 14 (release 0.3.0) brings the upkeep of repositories, and a way around a broken link between two nodes.
 const (
 	// From anyBatchSince on, a Batch may have commands that are newer than BatchSince.
 	anyBatchSince = 14
@@ -178,7 +181,7 @@ const (
 	RemovalsSince = 14
 )
 
-// Version 15.
+// Version 15 (release 0.3.0) brings encrypted disks, backups of guests, and several repositories for a schedule.
 const (
 	// From DeclinedSince on, an admin can dismiss items of the protection checklist.
 	DeclinedSince = 15
@@ -187,7 +190,8 @@ const (
 	DestinationsSince = 15
 	// DiskEncryptionSince adds the encryption of disks.
 	DiskEncryptionSince = 15
-	// GuestsSince adds Volume.Guest and Volume.RestoredFrom.
+	// GuestsSince adds the configuration of the guest that a volume belongs to (Volume.Guest), and the backup from
+	// which a volume was restored (Volume.RestoredFrom).
 	GuestsSince = 15
 	// From homeWithoutPoolsSince on, a node without pools keeps its home address when it rejoins under a new identity.
 	homeWithoutPoolsSince = 15
@@ -198,17 +202,18 @@ const (
 	PoolPartitionSince = 15
 )
 
-// Version 16.
+// Version 16 (release 0.3.0) lets a cluster in use be encrypted.
 const (
 	// SparesSince adds spare disks for the encryption.
 	SparesSince = 16
 )
 
-// Version 17.
+// Version 17 (release 0.3.0) guards against confusing one replica, cluster, LUN or host with another.
 const (
 	// From DivergedSince on, the catalog records the data for detecting a diverged replica.
 	DivergedSince = 17
-	// IdentitiesSince adds LUNHistory, TargetHistory and OpenTarget.
+	// IdentitiesSince adds the record of former LUN mappings and targets (LUNHistory, TargetHistory and OpenTarget), so
+	// that a host does not take a new volume for an old one.
 	IdentitiesSince = 17
 	// From LineageKeysSince on, nodes can be notified that they are superseded, and backups of the catalog have the
 	// keys for that (internal/lineage/DESIGN.md).
@@ -216,7 +221,8 @@ const (
 	// From RelocationsSince on, the catalog can record a misplaced replica in the pool where it was found
 	// (RelocateReplica).
 	RelocationsSince = 17
-	// RenewalSince adds DiskEncryption.ExposedSecrets, and Stale, Leaked, Exposed and From of NodeEncryption.
+	// RenewalSince adds the record of which secrets of the disk encryption a former recovery key reveals
+	// (DiskEncryption.ExposedSecrets, and Stale, Leaked, Exposed and From of NodeEncryption).
 	RenewalSince = 17
 	// From RepairedPoolsSince on, nodes record which pools were repaired.
 	RepairedPoolsSince = 17
@@ -225,7 +231,7 @@ const (
 	SecondHostGuardSince = 17
 )
 
-// Version 18.
+// Version 18 (release 0.3.0) lets a cluster be watched from outside.
 const (
 	// ClusterNameSince adds a name for the cluster.
 	ClusterNameSince = 18
@@ -233,37 +239,37 @@ const (
 	HeartbeatSince = 18
 )
 
-// Version 19.
+// Version 19 (release 0.3.0) brings the audit log and second factors, and works with hypervisors.
 const (
 	// AuditLogSince adds an audit log apart from the event log.
 	AuditLogSince = 19
-	// ConnectorsSince adds connectors.
+	// ConnectorsSince adds the reports of connectors, the programs that start a hypervisor's guests after a power cut.
 	ConnectorsSince = 19
 	// From ExtendedNAASince on, new volumes have an NAA designator of type 6. A node of an earlier version would report
 	// another designator for such a volume than the other nodes do.
 	ExtendedNAASince = 19
 	// From FreezesSince on, a schedule can freeze guests.
 	FreezesSince = 19
-	// SecondFactorSince adds second factors.
+	// SecondFactorSince adds a second factor to the login of users.
 	SecondFactorSince = 19
 	// From userNamesSince on, the names of users may contain dots, underscores and @.
 	userNamesSince = 19
-	// WebCertificateSince adds an uploaded certificate.
+	// WebCertificateSince lets an admin upload the certificate of the API and the web interface.
 	WebCertificateSince = 19
 )
 
-// Version 20.
+// Version 20 (release 0.3.0) brings the standby site, and resyncs that copy less.
 const (
 	// From CursorsSince on, the catalog records how far long work has come, and when scrubs are overdue.
 	CursorsSince = 20
 	// From DigestsSince on, nodes compare replicas by digests, and record which blocks of a region an absent replica
 	// has missed.
 	DigestsSince = 20
-	// StandbySince adds a standby site.
+	// StandbySince adds a standby: another site that keeps copies of this one's volumes, and can take its place.
 	StandbySince = 20
 )
 
-// Version 21.
+// Version 21 (release 0.4.0) brings the failback from a standby, imports, rolling updates, and clones of shares.
 const (
 	// From CommitIndexSince on, a node stores how far its log is committed.
 	CommitIndexSince = 21
@@ -271,22 +277,23 @@ const (
 	DiscardSince = 21
 	// From DiscardsSince on, nodes tell what a discard would cost (peer.Command.Discard).
 	DiscardsSince = 21
-	// EligibilitySince adds eligible replicas.
+	// EligibilitySince records that no host has read or written without a replica that has left the in-sync set, so
+	// that it may be readmitted.
 	EligibilitySince = 21
 	// From FailbackSince on, a promotion carries the changes and removals of the other site to this one.
 	FailbackSince = 21
 	// From ImportsSince on, a client can fill a new volume from a disk image.
 	ImportsSince = 21
-	// IncidentsSince adds incidents.
+	// IncidentsSince adds Incident, which keeps what has happened to a volume until an admin has acknowledged it.
 	IncidentsSince = 21
 	// From ManySubdirsSince on, a directory may have any number of subdirectories.
 	ManySubdirsSince = 21
 	// From PoolMetadataSince on, pools have a copy of the metadata of their volumes. Earlier releases would not keep it
 	// up to date.
 	PoolMetadataSince = 21
-	// PunchHolesSince adds filetree.PunchHoles.
+	// PunchHolesSince adds filetree.PunchHoles, which frees the blocks of a file that a client fills with zeros.
 	PunchHolesSince = 21
-	// ReadSnapshotsSince adds State.ReadSnapshots.
+	// ReadSnapshotsSince adds State.ReadSnapshots, the snapshots that were being read while a pool was almost full.
 	ReadSnapshotsSince = 21
 	// From RejoinSince on, a replica of a former lineage keeps its data when it returns, and a forced quorum records
 	// the catalog that it continues (Ancestor).
@@ -300,7 +307,7 @@ const (
 	ShareClonesSince = 21
 )
 
-// Version 22.
+// Version 22 (release 0.5.0) keeps track of corruption, and makes locks independent of wrong clocks.
 const (
 	// CountdownsSince adds Countdown, by which locks of schedules, tokens and others end in running time.
 	CountdownsSince = 22
@@ -310,32 +317,33 @@ const (
 	ImageIndexSince = 22
 	// From PoolCopiesSince on, pools keep second copies of their superblocks and epochs.
 	PoolCopiesSince = 22
-	// ReplyExpirySince adds filetree.ExpireReplies.
+	// ReplyExpirySince adds filetree.ExpireReplies, which drops the old replies that a share keeps for repeated NFS
+	// calls.
 	ReplyExpirySince = 22
-	// ShareClockSince adds ResetShareClock.
+	// ShareClockSince adds ResetShareClock, which sets a share's clock back after it has run ahead.
 	ShareClockSince = 22
 	// TokenUseSince adds APIToken.LastUsed, and the renewal of tokens.
 	TokenUseSince = 22
 )
 
-// Version 23.
+// Version 23 (release 0.5.0) marks corrupt blocks in replicas, and lets the catalog override configuration files.
 const (
 	// From CorruptionMarksSince on, the checksums of replicas may have corruption marks.
 	CorruptionMarksSince = 23
-	// OverridesSince adds Overrides.
+	// OverridesSince adds Overrides, the values that admins set in place of sections of the nodes' configuration files.
 	OverridesSince = 23
 	// From returnedSnapshotsSince on, the accepted loss of a whole snapshot ends when a replica has it again.
 	returnedSnapshotsSince = 23
 )
 
-// Version 24.
+// Version 24 (release 0.5.0) commits commands sooner.
 const (
 	// From ParallelAppendsSince on, the leader sends entries of Raft's log before they are on its own disk.
 	ParallelAppendsSince = 24
 )
 
-// Version 25.
+// Version 25 (release 0.5.0) makes the first write after a snapshot cheaper.
 const (
-	// From ScrambledLogsSince on, undo logs may be scrambled.
+	// From ScrambledLogsSince on, undo logs may be scrambled, so that their space need not be zeroed before it is used.
 	ScrambledLogsSince = 25
 )

@@ -110,17 +110,12 @@ func (n *node) openReplicas(context.Context) (err error) {
 	}
 	n.shutdown.onClose("the loops for small requests", n.ioLoops.Close)
 	n.replicas, err = replica.OpenStore(replica.Config{Dir: n.cfg.State, Cluster: n.id.cluster, Log: n.log,
-		Loops:             n.ioLoops,
-		Cache:             memlimit.Percent(n.cfg.ReadCache),
-		Pace:              func(ctx context.Context, bytes int64) error { return n.throttle.Wait(ctx, bytes) },
-		VerifyRate:        func() int64 { return n.Tunables().Scrub.Rate << 20 },
-		MayGrow:           func() bool { return n.pools.MayGrow() },
-		MayPartition:      func() bool { return n.pools.MayPartition() },
-		MayRecordGrains:   func() bool { return n.pools.MayRecordGrains() },
-		MayWriteCopies:    func() bool { return n.pools.MayWriteCopies() },
-		MayMarkCorruption: func() bool { return n.pools.MayMarkCorruption() },
-		MayScrambleLogs:   func() bool { return n.pools.MayScrambleLogs() },
-		Writes:            func() catalog.WriteCount { return n.cluster.WriteCount() }})
+		Loops:      n.ioLoops,
+		Cache:      memlimit.Percent(n.cfg.ReadCache),
+		Pace:       func(ctx context.Context, bytes int64) error { return n.throttle.Wait(ctx, bytes) },
+		VerifyRate: func() int64 { return n.Tunables().Scrub.Rate << 20 },
+		MayWrite:   func(version int) bool { return n.pools.MayWrite(version) },
+		Writes:     func() catalog.WriteCount { return n.cluster.WriteCount() }})
 	if err != nil {
 		return err
 	}

@@ -69,9 +69,14 @@ type Config struct {
 	// leads only if no other storage node can. It may be nil.
 	HasOddCatalog func(*catalog.State, ids.Node) bool
 
-	// joinWait is used by tests instead of the constant JoinWait; 0 means the constant.
+	testSeams
+}
+
+// testSeams has the parts of a Config that only tests set. The program uses their zero values.
+type testSeams struct {
+	// joinWait overrides the constant JoinWait.
 	joinWait time.Duration
-	// listenPacket is used by tests instead of a UDP socket at Listen.
+	// listenPacket is used instead of a UDP socket at Listen.
 	listenPacket func(address string) (net.PacketConn, error)
 }
 

@@ -79,9 +79,8 @@ func (m *machine) open() error {
 	listed := m.listed
 	c, err := Open(m.t.Context(), Config{Dir: m.dir, Listen: m.addr, Advertise: m.addr, Observer: m, Log: log,
 		ConfiguredPools: func() []catalog.Pool { return listed },
-		Dial:            m.delayed(m.site.dial), Accept: m.site.listen, listenPacket: m.site.listenPacket,
+		Dial:            m.delayed(m.site.dial), Accept: m.site.listen,
 		Evidence:         m.written,
-		joinWait:         2 * time.Second,
 		HeartbeatTimeout: 300 * time.Millisecond, ElectionTimeout: 300 * time.Millisecond, LeaseTimeout: 200 *
 			time.Millisecond,
 		DescribeNode: func() catalog.Node {
@@ -90,9 +89,11 @@ func (m *machine) open() error {
 				n.Pools = []catalog.Pool{{ID: m.pool, Path: "/" + m.name}}
 			}
 			return n
-		}}, map[string]Handler{"echo": Handle(func(_ context.Context, from ids.Node, s string) (string, error) {
-		return from.String() + " " + s, nil
-	})})
+		},
+		testSeams: testSeams{listenPacket: m.site.listenPacket, joinWait: 2 * time.Second}},
+		map[string]Handler{"echo": Handle(func(_ context.Context, from ids.Node, s string) (string, error) {
+			return from.String() + " " + s, nil
+		})})
 	m.c = c
 	return err
 }

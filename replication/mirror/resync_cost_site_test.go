@@ -130,7 +130,7 @@ func (s *site) start(i int) {
 	n := s.nodes[i]
 	n.isKilled.Store(false)
 	store, err := replica.OpenStore(replica.Config{Dir: n.dir, Cluster: s.cluster, Log: slog.New(slog.DiscardHandler),
-		MayRecordGrains: func() bool { return !n.isKilled.Load() }})
+		MayWrite: func(version int) bool { return version == catalog.DigestsSince && !n.isKilled.Load() }})
 	s.ok(err)
 	n.place.Pool, err = store.AddPool(n.pool, true)
 	s.ok(err)

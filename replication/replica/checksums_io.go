@@ -57,7 +57,7 @@ func (r *replica) readForRepair(b []byte, off int64) error {
 	err := r.read(b, off, checksum.Inspect)
 
 	isConclusive := err == nil || errors.Is(err, checksum.ErrMismatch)
-	if !isConclusive || !r.mayMarkCorruption() || !r.sums.IsWholeBlocks(off, int64(len(b))) {
+	if !isConclusive || !r.formats().mayMarkCorruption() || !r.sums.IsWholeBlocks(off, int64(len(b))) {
 		return err
 	}
 
@@ -69,12 +69,6 @@ func (r *replica) readForRepair(b []byte, off int64) error {
 	}
 
 	return err
-}
-
-func (r *replica) mayMarkCorruption() bool {
-	p := r.snapshots.maintainer.pool
-
-	return p != nil && p.mayMarkCorruption != nil && p.mayMarkCorruption()
 }
 
 // readChecksums answers peer.Checksums: it reads a range, checks it against its checksums, and returns only the

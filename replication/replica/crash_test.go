@@ -162,9 +162,14 @@ func (m *machine) start() error {
 	defer m.awaitMaintenance()
 
 	var err error
-	if m.node, err = OpenStore(Config{Dir: "/state", Cluster: m.cluster, Log: slog.New(slog.DiscardHandler), disk: m.d,
-		loopFor: func(uint64) vfs.Loop { return m.d.order },
-		free:    true, recordWait: time.Hour, MayRecordGrains: func() bool { return m.grains }}); err != nil {
+	if m.node, err = OpenStore(Config{Dir: "/state", Cluster: m.cluster, Log: slog.New(slog.DiscardHandler),
+		MayWrite: allowGrainsIf(&m.grains),
+		testSeams: testSeams{
+			disk:       m.d,
+			loopFor:    func(uint64) vfs.Loop { return m.d.order },
+			free:       true,
+			recordWait: time.Hour,
+		}}); err != nil {
 		return err
 	}
 	id, err := m.node.AddPool("/pool", true)

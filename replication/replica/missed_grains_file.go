@@ -32,7 +32,7 @@ func (r *replica) storeMissedGrains(list []peer.RegionSeq) (changes []stampChang
 	}
 	slices.Sort(sectors)
 	sectors = slices.Compact(sectors)
-	mayStore, wrote := r.mayRecordGrains(), false
+	mayStore, wrote := r.formats().mayRecordGrains(), false
 	for _, e := range r.others.Others {
 		if !e.Absent {
 			continue
@@ -53,12 +53,6 @@ func (r *replica) storeMissedGrains(list []peer.RegionSeq) (changes []stampChang
 		}
 	}
 	return changes
-}
-
-// mayRecordGrains reports whether the replica may write the formats of Config.MayRecordGrains.
-func (r *replica) mayRecordGrains() bool {
-	p := r.snapshots.maintainer.pool
-	return p != nil && p.mayRecordGrains != nil && p.mayRecordGrains()
 }
 
 // updateGrainRecord brings the record of a sector up to date, without a flush, and returns the stamp that the sector is

@@ -27,7 +27,7 @@ func (n *Store) recordStops(p *pool) {
 // it. After an error the next process finds the replica as after a crash.
 func (r *replica) recordStop() error {
 	defer r.lockExclusive()()
-	if r.gone || r.foreign != nil || r.brokenErr() != nil || !r.mayRecordGrains() {
+	if r.gone || r.foreign != nil || r.brokenErr() != nil || !r.formats().mayRecordGrains() {
 		return nil
 	}
 	r.mu.Lock()

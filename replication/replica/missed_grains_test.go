@@ -43,7 +43,7 @@ func (v *survivor) restart(meanwhile func()) {
 	}
 	var err error
 	if v.node, err = OpenStore(Config{Dir: v.dir, Cluster: v.cluster, Log: slog.New(slog.DiscardHandler),
-		MayRecordGrains: func() bool { return v.upgraded }}); err != nil {
+		MayWrite: allowGrainsIf(&v.upgraded)}); err != nil {
 		v.t.Fatal(err)
 	}
 	if _, err := v.node.AddPool(v.pools[0], false); err != nil {

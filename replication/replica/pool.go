@@ -56,10 +56,8 @@ type pool struct {
 	prober      *writeProber // finds out whether the disk takes writes
 	watch       *deviceWatch // looks after a block device; nil for a directory
 
-	log               *slog.Logger // Config.Log
-	mayRecordGrains   func() bool  // Config.MayRecordGrains
-	mayMarkCorruption func() bool  // Config.MayMarkCorruption
-	mayScrambleLogs   func() bool  // Config.MayScrambleLogs
+	log     *slog.Logger   // Config.Log
+	formats allowedFormats // Config.MayWrite
 
 	moving             atomic.Pointer[poolMove] // the last move to or from this pool; nil: there is none
 	pausedCopiesExpire time.Time                // when pausedCopies are freed; set before the pool is used
@@ -163,7 +161,7 @@ func openPoolOn(cfg Config, path string, mayFormat bool, accept func(ids.Pool) e
 		queue: vfs.QueueOf(d), window: vfs.WindowOf(d), freer: newSpaceFreer(d), replicas: map[ids.Volume]*replica{},
 		releaseDisk: func() error { return nil }}
 	p.metadata.pool = p
-	p.freer.inline, p.mayRecordGrains = cfg.free, cfg.MayRecordGrains
+	p.freer.inline, p.formats = cfg.free, cfg.MayWrite
 	p.freer.log = cfg.Log // Undo logs may report to it while the pool is still being opened.
 	p.log, p.pausedCopiesExpire = cfg.Log, time.Now().Add(pausedMoveLife)
 	p.freer.everyMinute = func() {
@@ -172,9 +170,6 @@ func openPoolOn(cfg Config, path string, mayFormat bool, accept func(ids.Pool) e
 		p.refreshCopies()
 	}
 	p.verifier.rate, p.verifier.woken = cfg.VerifyRate, make(chan struct{}, 1)
-	p.copies.mayWrite = cfg.MayWriteCopies
-	p.mayMarkCorruption = cfg.MayMarkCorruption
-	p.mayScrambleLogs = cfg.MayScrambleLogs
 	p.prober = newWriteProber(cfg.Log.With("pool", path), p.queue, p.probe)
 	if err := p.open(cluster, accept, cfg.progress); err != nil {
 		p.dropOutdatedMoves() // or close would write their records again

@@ -28,8 +28,6 @@ const (
 
 // poolCopies serializes the work on the copies of one pool.
 type poolCopies struct {
-	mayWrite func() bool // Config.MayWriteCopies
-
 	mu     sync.Mutex // guards the fields below; held during I/O
 	epochs []byte     // the newest block that is durable in the file of the epochs; nil if there is none
 	count  uint64     // the number of its write
@@ -187,7 +185,7 @@ func (c *poolCopies) noteEpochs(block []byte, count uint64) {
 // refreshCopies makes each copy equal to its original. A failure costs only redundancy, and the next call tries again.
 func (p *pool) refreshCopies() {
 	c := &p.copies
-	if c.mayWrite == nil || !c.mayWrite() {
+	if !p.formats.mayWriteCopies() {
 		return
 	}
 

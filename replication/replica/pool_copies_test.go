@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/poolfs"
@@ -29,8 +30,9 @@ func newCopiedPool(t *testing.T, path string) *copiedPool {
 
 // use opens the pool, passes it to a function, and closes it.
 func (c *copiedPool) use(f func(*Store, *pool)) error {
-	store, err := OpenStore(Config{Dir: c.state, Cluster: c.cluster, free: true, Log: slog.New(slog.DiscardHandler),
-		MayWriteCopies: func() bool { return c.mayWrite }})
+	store, err := OpenStore(Config{Dir: c.state, Cluster: c.cluster, Log: slog.New(slog.DiscardHandler),
+		MayWrite:  func(version int) bool { return c.mayWrite && version == catalog.PoolCopiesSince },
+		testSeams: testSeams{free: true}})
 	noErr(c.t, err)
 	defer store.Close()
 

@@ -60,7 +60,7 @@ func (p *pool) startWatching(cfg Config) {
 	if d.FS.HadRot() {
 		p.watch.log.Warn("a sector of a pool's log was damaged; nothing is lost, but the disk may be failing")
 	}
-	if cfg.free || cfg.MayGrow == nil {
+	if cfg.free || cfg.MayWrite == nil {
 		return
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -132,11 +132,11 @@ func (w *deviceWatch) run(ctx context.Context) {
 }
 
 func (w *deviceWatch) shouldPartition() bool {
-	return w.disk.FS.CanPartition() && w.cfg.MayPartition != nil && w.cfg.MayPartition()
+	return w.disk.FS.CanPartition() && allowedFormats(w.cfg.MayWrite).mayPartition()
 }
 
 func (w *deviceWatch) shouldGrow() bool {
-	return w.disk.FS.CanGrow() && w.cfg.MayGrow != nil && w.cfg.MayGrow()
+	return w.disk.FS.CanGrow() && allowedFormats(w.cfg.MayWrite).mayGrow()
 }
 
 // step repairs the pool's device if necessary. Then it writes the partition table, grows the pool or rewrites its log,

@@ -80,7 +80,8 @@ func TestFullFileSystem(t *testing.T) {
 			if on := vfs.DisksOf(pool); len(on) != 1 || !strings.HasPrefix(on[0], "loop") {
 				t.Errorf("it is on the disks %q", on)
 			}
-			cfg := Config{Dir: state, Cluster: ids.Cluster{1}, Log: slog.New(slog.DiscardHandler), free: true}
+			cfg := Config{Dir: state, Cluster: ids.Cluster{1}, Log: slog.New(slog.DiscardHandler),
+				testSeams: testSeams{free: true}}
 			open := func() (*Store, ids.Pool) {
 				n, err := OpenStore(cfg)
 				noErr(t, err)
@@ -177,7 +178,7 @@ func TestCopyingFileSystem(t *testing.T) {
 			pool, state := c.pool(t), t.TempDir()
 			open := func(kind func(string) int64) (*Store, error) {
 				n, err := OpenStore(Config{Dir: state, Cluster: ids.Cluster{1}, Log: slog.New(slog.DiscardHandler),
-					disk: vfs.OSDisk{FSType: kind}})
+					testSeams: testSeams{disk: vfs.OSDisk{FSType: kind}}})
 				noErr(t, err)
 				t.Cleanup(n.Close)
 				_, err = n.AddPool(pool, true)
@@ -219,7 +220,7 @@ func TestLocationWarning(t *testing.T) {
 		unix.EXT4_SUPER_MAGIC: onRoot}
 	for kind, want := range words {
 		n, err := OpenStore(Config{Dir: t.TempDir(), Cluster: ids.Cluster{1}, Log: slog.New(slog.DiscardHandler),
-			disk: vfs.OSDisk{FSType: func(string) int64 { return kind }}})
+			testSeams: testSeams{disk: vfs.OSDisk{FSType: func(string) int64 { return kind }}}})
 		noErr(t, err)
 		if _, err := n.AddPool(t.TempDir(), true); err != nil {
 			t.Error(err)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/replication/poolfs"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs/vfstest"
@@ -49,8 +50,7 @@ func hostDisks(t *testing.T, size int64, do func(*hostDisk)) {
 
 func (d *hostDisk) watch() *deviceWatch {
 	t := d.store.poolList()[0].watch
-	t.cfg.MayGrow = func() bool { return d.upgraded }
-	t.cfg.MayPartition = t.cfg.MayGrow
+	t.cfg.MayWrite = func(version int) bool { return d.upgraded && version <= catalog.PoolPartitionSince }
 	return t
 }
 

@@ -101,7 +101,7 @@ func newOnHardDisk(t *testing.T) *onHardDisk {
 	noErr(t, d.Mkdir("/state"))
 	var err error
 	x.store, err = OpenStore(Config{Dir: "/state", Cluster: ids.NewCluster(), Log: slog.New(slog.DiscardHandler),
-		disk: d})
+		testSeams: testSeams{disk: d}})
 	noErr(t, err)
 	pool, err := x.store.AddPool("/pool", true)
 	noErr(t, err)

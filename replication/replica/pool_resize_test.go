@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs/vfstest"
 )
@@ -23,7 +24,14 @@ func TestDeviceGrows(t *testing.T) {
 		var asked, mayFormat atomic.Bool
 		state := t.TempDir()
 		n, err := OpenStore(Config{Dir: state, Cluster: ids.Cluster{1}, Log: slog.New(slog.DiscardHandler),
-			MayGrow: func() bool { defer asked.Store(true); return mayFormat.Load() }})
+			MayWrite: func(version int) bool {
+				if version != catalog.PoolGrowthSince {
+					return false
+				}
+
+				defer asked.Store(true)
+				return mayFormat.Load()
+			}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -59,7 +67,7 @@ func TestDeviceShrinks(t *testing.T) {
 	vfstest.Images(t, 64<<20, func(t *testing.T, path string) {
 		t.Parallel()
 		n, err := OpenStore(Config{Dir: t.TempDir(), Cluster: ids.Cluster{1}, Log: slog.New(slog.DiscardHandler),
-			MayGrow: func() bool { return true }})
+			MayWrite: allowOnly(catalog.PoolGrowthSince)})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -79,7 +79,7 @@ func TestPoolIsProbed(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
 		d := &sick{Disk: vfs.OSDisk{}}
 		n, err := OpenStore(Config{Dir: dirs[0], Cluster: ids.NewCluster(), Log: slog.New(slog.DiscardHandler),
-			disk: d})
+			testSeams: testSeams{disk: d}})
 		noErr(t, err)
 		defer n.Close()
 		_, err = n.AddPool(dirs[1], true)
@@ -177,8 +177,8 @@ func TestProbeOfFullPool(t *testing.T) {
 	d := newMemDisk(1)
 	noErr(t, d.Mkdir("/pool"))
 	noErr(t, d.Mkdir("/state"))
-	n, err := OpenStore(Config{Dir: "/state", Cluster: ids.Cluster{1}, Log: slog.New(slog.DiscardHandler), disk: d,
-		free: true})
+	n, err := OpenStore(Config{Dir: "/state", Cluster: ids.Cluster{1}, Log: slog.New(slog.DiscardHandler),
+		testSeams: testSeams{disk: d, free: true}})
 	noErr(t, err)
 	defer n.Close()
 	_, err = n.AddPool("/pool", true)
@@ -212,7 +212,8 @@ func (d *fullDisk) SyncDir(path string) error { return errors.Join(d.sync, d.Dis
 // TestFullStateDisk: the catalog's disk becomes full, and later has space again. The node notices both.
 func TestFullStateDisk(t *testing.T) {
 	dir := fileSystem(t, 96<<20, "mkfs.ext4", "-q")
-	n, err := OpenStore(Config{Dir: dir, Cluster: ids.Cluster{1}, Log: slog.New(slog.DiscardHandler), free: true})
+	n, err := OpenStore(Config{Dir: dir, Cluster: ids.Cluster{1}, Log: slog.New(slog.DiscardHandler),
+		testSeams: testSeams{free: true}})
 	noErr(t, err)
 	defer n.Close()
 	noErr(t, n.probeStateDisk())

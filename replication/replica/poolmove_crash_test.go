@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/sim"
 	"github.com/pmsapp/pmsapp/replication/peer"
@@ -66,9 +67,11 @@ func newMoversOfSize(seed uint64, size int64) (*movers, error) {
 }
 
 func (k *movers) start() (err error) {
-	if k.node, err = OpenStore(Config{Dir: "/state", Cluster: k.cluster, Log: slog.New(slog.DiscardHandler), disk: k.d,
-		free: true, recordWait: time.Hour, MayRecordGrains: func() bool { return k.mayPause },
-		MayScrambleLogs: func() bool { return true }}); err != nil {
+	if k.node, err = OpenStore(Config{Dir: "/state", Cluster: k.cluster, Log: slog.New(slog.DiscardHandler),
+		MayWrite: func(version int) bool {
+			return version == catalog.ScrambledLogsSince || version == catalog.DigestsSince && k.mayPause
+		},
+		testSeams: testSeams{disk: k.d, free: true, recordWait: time.Hour}}); err != nil {
 		return err
 	}
 	for i, path := range movePaths {

@@ -53,7 +53,7 @@ func keptCopyName(v ids.Volume, number uint64, ext string) string {
 func newCopyNumber() uint64 { return rand.Uint64() >> 2 }
 
 // mayKeepMoves reports whether the upgrade is finished, so that moves may store their progress.
-func (p *pool) mayKeepMoves() bool { return p.mayRecordGrains != nil && p.mayRecordGrains() }
+func (p *pool) mayKeepMoves() bool { return p.formats.mayRecordGrains() }
 
 // pauseMove pauses the move out of a pool whose sessions have ended, and waits for that. The move record follows when
 // the pool is closed.

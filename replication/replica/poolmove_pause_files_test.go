@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
@@ -67,8 +68,9 @@ func TestMoveResumesOnFiles(t *testing.T) {
 // startOnFiles opens a store whose two pools and state are in dirs.
 func (k *movers) startOnFiles(t *testing.T, dirs []string, pace func(context.Context, int64) error) {
 	var err error
-	if k.node, err = OpenStore(Config{Dir: dirs[2], Cluster: k.cluster, Log: slog.New(slog.DiscardHandler),
-		recordWait: time.Hour, Pace: pace, MayRecordGrains: func() bool { return true }}); err != nil {
+	if k.node, err = OpenStore(Config{Dir: dirs[2], Cluster: k.cluster, Log: slog.New(slog.DiscardHandler), Pace: pace,
+		MayWrite:  allowOnly(catalog.DigestsSince),
+		testSeams: testSeams{recordWait: time.Hour}}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(k.node.Close)

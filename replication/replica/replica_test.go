@@ -60,8 +60,9 @@ func newHost(t *testing.T, pools int) *host {
 
 func (h *host) start() {
 	h.t.Helper()
-	n, err := OpenStore(Config{Dir: h.dir, Cluster: h.cluster, Writes: h.written, Cache: h.cache, disk: h.disk,
-		Log: slog.New(slog.DiscardHandler), MayMarkCorruption: func() bool { return true }})
+	n, err := OpenStore(Config{Dir: h.dir, Cluster: h.cluster, Writes: h.written, Cache: h.cache,
+		Log: slog.New(slog.DiscardHandler), MayWrite: allowOnly(catalog.CorruptionMarksSince),
+		testSeams: testSeams{disk: h.disk}})
 	if err != nil {
 		h.t.Fatal(err)
 	}

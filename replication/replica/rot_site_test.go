@@ -149,10 +149,11 @@ func (s *rotSite) snapshot(i int, v ids.Volume, point ids.ID) {
 func (s *rotSite) boot(i int) {
 	s.t.Helper()
 
-	n, always := s.nodes[i], func() bool { return true }
+	n := s.nodes[i]
 	store, err := OpenStore(Config{Dir: "/state", Cluster: ids.Cluster{1}, Log: slog.New(slog.DiscardHandler),
-		disk: n.disk, free: true, MayRecordGrains: always, MayMarkCorruption: always,
-		VerifyRate: func() int64 { return rotRate }})
+		MayWrite:   allowOnly(catalog.DigestsSince, catalog.CorruptionMarksSince),
+		VerifyRate: func() int64 { return rotRate },
+		testSeams:  testSeams{disk: n.disk, free: true}})
 	noErr(s.t, err)
 
 	for k, path := range movePaths {

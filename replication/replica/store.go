@@ -33,25 +33,9 @@ type Config struct {
 	Writes func() catalog.WriteCount
 	// Cache is the capacity of the read cache, in bytes.
 	Cache int64
-	// MayGrow reports whether a pool may grow with its block device, after which older programs cannot open it. It must
-	// not block. If it is nil, open pools do not monitor their devices (deviceWatch).
-	MayGrow func() bool
-	// MayPartition reports whether a pool on a whole disk may write its partition table. It must not block. If it is
-	// nil, no open pool adds a partition table.
-	MayPartition func() bool
-	// MayRecordGrains reports whether replicas may store which blocks of a region were written or missed. Older
-	// programs do not keep such records up to date. It must not block. If it is nil, no replica stores them. It also
-	// allows Close to pause a pool move, whose copies older programs would never free, and checkpoints in undo logs.
-	MayRecordGrains func() bool
-	// MayWriteCopies reports whether pools may keep second copies of their superblocks and epochs, which older programs
-	// do not keep up to date. It must not block. If it is nil, no pool writes them.
-	MayWriteCopies func() bool
-	// MayMarkCorruption reports whether checksum files may have corruption marks, which older programs would not remove
-	// durably. If it is nil, they may not.
-	MayMarkCorruption func() bool
-	// MayScrambleLogs reports whether new undo logs may be scrambled, which older programs cannot read. It must not
-	// block. If it is nil, they may not.
-	MayScrambleLogs func() bool
+	// MayWrite reports whether the formats of a catalog version may be written (formats.go). It must not block. If it
+	// is nil, none of them is written, and open pools do not monitor their devices (deviceWatch).
+	MayWrite func(version int) bool
 	// Pace is the rate limit of pool moves: it waits until the given number of bytes may be copied from one pool to
 	// another. If it is nil, there is no limit.
 	Pace func(ctx context.Context, bytes int64) error
@@ -63,6 +47,11 @@ type Config struct {
 
 	progress Progress // of the pool that is being opened with this Config
 
+	testSeams
+}
+
+// testSeams has the parts of a Config that only tests set. The program uses their zero values.
+type testSeams struct {
 	disk    vfs.Disk                  // nil: the operating system's files
 	loopFor func(key uint64) vfs.Loop // nil: it chooses one of Loops
 	// free switches off probes, and has commands free space and copy for moves, instead of goroutines. It does not

@@ -14,7 +14,9 @@ func TestCopyOnWriteNeedsFewZerosOnceTheUpgradeIsFinished(t *testing.T) {
 
 	for _, isFinished := range []bool{false, true} {
 		x := newConsumerSite(t)
-		x.pool.mayScrambleLogs = func() bool { return isFinished }
+		if isFinished {
+			allowScrambling(t, x.pool)
+		}
 		v := x.createOfSize(peer.CloneSource{}, 1<<30) // The steps of a small volume's log have no whole units.
 
 		fill := func(value byte) {
@@ -65,7 +67,7 @@ func formerPool(t *testing.T) []byte {
 // steps.
 func cutRun(t *testing.T, former []byte, step int) (isCut, hasFormerBytes bool) {
 	m := newUsedMachine(t, uint64(step), former)
-	m.node.pools[0].mayScrambleLogs = func() bool { return true }
+	allowScrambling(t, m.node.pools[0])
 	m.content = forgedBytes(usedVolumeSize)
 	m.points[0] = m.writeSnapshot(t, m.content)
 

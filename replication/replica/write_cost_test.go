@@ -67,8 +67,8 @@ func newConsumerSite(t *testing.T) *consumerSite {
 
 	x := &consumerSite{Disk: vfs.NewOSDisk(dir), t: t}
 	var err error
-	x.store, err = OpenStore(Config{Dir: dir, Cluster: ids.NewCluster(), Log: slog.New(slog.DiscardHandler), disk: x,
-		free: true, recordWait: time.Hour})
+	x.store, err = OpenStore(Config{Dir: dir, Cluster: ids.NewCluster(), Log: slog.New(slog.DiscardHandler),
+		testSeams: testSeams{disk: x, free: true, recordWait: time.Hour}})
 	noErr(t, err)
 	t.Cleanup(x.store.Close)
 

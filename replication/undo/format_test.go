@@ -103,7 +103,8 @@ func FuzzLog(f *testing.F) {
 		x := sim.NewFile(int64(len(raw)))
 		put(x, 0, raw)
 		d.change(nameOf(1), x)
-		l, err := Open(d, Options{Live: d.replica(), geo: geometry{step: 8, entries: 1}, records: 30})
+		l, err := Open(d, Options{Live: d.replica(),
+			testSeams: testSeams{geo: geometry{step: 8, entries: 1}, records: 30}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -49,7 +49,8 @@ func newLargestBench(t *testing.T) *largestBench {
 
 func (b *largestBench) open() {
 	var err error
-	b.l, err = Open(b.d, Options{Live: b.replica, Wake: func() {}, NewID: b.id, geo: geometry{step: 8, entries: 1}})
+	b.l, err = Open(b.d, Options{Live: b.replica, Wake: func() {}, NewID: b.id,
+		testSeams: testSeams{geo: geometry{step: 8, entries: 1}}})
 	b.must(err)
 }
 

@@ -39,7 +39,11 @@ type Options struct {
 	// gets all.
 	BorrowSpace func(want int64) (granted int64, giveBack func())
 
-	// The fields below are set by tests only. The program uses their zero values.
+	testSeams
+}
+
+// testSeams has the parts of Options that only tests set. The program uses their zero values.
+type testSeams struct {
 	geo     geometry // the geometry of new logs
 	records uint32   // how many entries a log may have before it is continued in another file
 	// maxScanned: how many entries are looked at in one call of Extents or Diff: see maxScannedEntries.

@@ -80,7 +80,8 @@ func newNodeWithDevice(t testing.TB, size int64) *node {
 func (n *node) start() {
 	var err error
 	n.store, err = replica.OpenStore(replica.Config{Dir: n.dir, Cluster: n.state.Cluster,
-		Log: slog.New(slog.DiscardHandler), MayRecordGrains: func() bool { return true }})
+		Log:      slog.New(slog.DiscardHandler),
+		MayWrite: func(version int) bool { return version == catalog.DigestsSince }})
 	check(n.t, err)
 	n.t.Cleanup(n.store.Close)
 

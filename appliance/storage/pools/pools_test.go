@@ -238,16 +238,18 @@ func TestHad(t *testing.T) {
 	}
 }
 
-// TestMayGrow: pools do not grow before the catalog says that the upgrade is finished.
-func TestMayGrow(t *testing.T) {
-	p := (&disks{}).pools(t.TempDir())
-	if p.MayGrow() {
-		t.Error("they grow before the catalog is open")
-	}
+func TestPoolsWriteAFormatOnlyAfterItsUpgradeIsFinished(t *testing.T) {
 	const since = catalog.PoolGrowthSince
+
+	p := (&disks{}).pools(t.TempDir())
+	if p.MayWrite(since) {
+		t.Error("the format is allowed before the catalog is open, want it forbidden")
+	}
+
 	for version, want := range map[int]bool{0: false, since - 1: false, since: true} {
-		if p.SetCatalog(func() *catalog.State { return &catalog.State{Upgraded: version} }); p.MayGrow() != want {
-			t.Errorf("version %d: %v", version, !want)
+		p.SetCatalog(func() *catalog.State { return &catalog.State{Upgraded: version} })
+		if got := p.MayWrite(since); got != want {
+			t.Errorf("at version %d the format is allowed: %v, want %v", version, got, want)
 		}
 	}
 }

@@ -1,0 +1,52 @@
+package replica
+
+import (
+	"golang.org/x/sys/cpu"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+// This file has the formats that pools and replicas write only after the cluster's upgrade is finished. Until then a
+// node may go back to an older program. A new format needs a function here, and no new field in Config.
+
+// hasAES says that the processor has instructions for AES.
+var hasAES = cpu.X86.HasAES || cpu.ARM64.HasAES
+
+// allowedFormats is Config.MayWrite. nil allows no format.
+type allowedFormats func(version int) bool
+
+func (f allowedFormats) mayWrite(version int) bool { return f != nil && f(version) }
+
+// mayGrow reports whether a pool may grow with its block device, after which older programs cannot open it.
+func (f allowedFormats) mayGrow() bool { return f.mayWrite(catalog.PoolGrowthSince) }
+
+// mayPartition reports whether a pool on a whole disk may write its partition table.
+func (f allowedFormats) mayPartition() bool { return f.mayWrite(catalog.PoolPartitionSince) }
+
+// mayRecordGrains reports whether replicas may store which blocks of a region were written or missed. Older programs
+// do not keep such records up to date. It also allows Close to pause a pool move, whose copies older programs would
+// never free, and checkpoints in undo logs.
+func (f allowedFormats) mayRecordGrains() bool { return f.mayWrite(catalog.DigestsSince) }
+
+// mayWriteCopies reports whether pools may keep second copies of their superblocks and epochs, which older programs do
+// not keep up to date.
+func (f allowedFormats) mayWriteCopies() bool { return f.mayWrite(catalog.PoolCopiesSince) }
+
+// mayMarkCorruption reports whether checksum files may have corruption marks, which older programs would not remove
+// durably.
+func (f allowedFormats) mayMarkCorruption() bool { return f.mayWrite(catalog.CorruptionMarksSince) }
+
+// mayScrambleLogs reports whether new undo logs may be scrambled, which older programs cannot read. Without
+// instructions for AES that would take longer than the zeros that it saves.
+func (f allowedFormats) mayScrambleLogs() bool {
+	return hasAES && f.mayWrite(catalog.ScrambledLogsSince)
+}
+
+// formats returns what the replica may write. A replica that belongs to no pool may write none of these formats.
+func (r *replica) formats() allowedFormats {
+	if p := r.snapshots.maintainer.pool; p != nil {
+		return p.formats
+	}
+
+	return nil
+}

@@ -3,10 +3,8 @@ package appliance
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"log/slog"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"slices"
 	"strings"
@@ -58,16 +56,6 @@ func TestEveryCallHasAHandler(t *testing.T) {
 		AdminToken: func() [sha256.Size]byte { return sha256.Sum256([]byte("admin")) }})
 	server.Metrics(http.NotFoundHandler())
 
-	request := httptest.NewRequest(http.MethodGet, "/v1/openapi.json", nil)
-	request.Header.Set("Authorization", "Bearer admin")
-	response := httptest.NewRecorder()
-	server.ServeHTTP(response, request)
-
-	var served struct{ Paths map[string]map[string]any }
-	if err := json.Unmarshal(response.Body.Bytes(), &served); err != nil {
-		t.Fatal(err)
-	}
-
 	declared, err := os.ReadFile("api/testdata/calls.txt") // A test of that package keeps it complete.
 	if err != nil {
 		t.Fatal(err)
@@ -76,7 +64,7 @@ func TestEveryCallHasAHandler(t *testing.T) {
 	for line := range strings.Lines(string(declared)) {
 		words := strings.Fields(line)
 		method, path := words[0], words[1]
-		if words[3] == "role" && served.Paths[path][strings.ToLower(method)] == nil {
+		if words[3] == "role" && !server.Serves(method+" "+path) {
 			t.Errorf("%s %s has no handler, want its endpoint registered by a subject", method, path)
 		}
 	}

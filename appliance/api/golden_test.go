@@ -76,8 +76,8 @@ export const operatorReads = `+list(func(may role, reads bool) bool { return rea
 export const readOnlyChanges = `+list(func(may role, reads bool) bool { return !reads && may <= reader }))
 }
 
-// TestOpenAPIMatchesGoldenFile compares the whole document, in one line for each operation and each schema.
-func TestOpenAPIMatchesGoldenFile(t *testing.T) {
+// TestEmbeddedOpenAPIIsCurrent generates the document, in one line for each operation and each schema.
+func TestEmbeddedOpenAPIIsCurrent(t *testing.T) {
 	encoded, err := newWorld(t).a.server.openAPI()
 	if err != nil {
 		t.Fatal(err)
@@ -91,7 +91,7 @@ func TestOpenAPIMatchesGoldenFile(t *testing.T) {
 
 	var text strings.Builder
 	writeMembers(&text, "", document, 3)
-	checkGoldenFile(t, "testdata/openapi.txt", text.String())
+	checkGoldenFile(t, "openapi.txt", text.String())
 }
 
 // writeMembers writes a line for each value that is nested in depth JSON objects, with the keys that lead to it.

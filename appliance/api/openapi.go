@@ -1,135 +1,51 @@
 package api
 
 import (
+	"context"
+	_ "embed"
 	"encoding/json"
-	"fmt"
-	"net/http"
-	"reflect"
 	"regexp"
 	"strings"
 
-	"github.com/danielgtaylor/huma/v2"
-
 	"github.com/pmsapp/pmsapp/internal/version"
 )
-
-// schemas is the prefix of the references to type schemas in an OpenAPI document.
-const schemas = "#/components/schemas/"
 
 var getOpenAPI = download(row{
 	pattern: "GET /v1/openapi.json", at: anywhere, may: reader, names: "*",
 	does: "describes this interface as OpenAPI 3.1 has it",
 }, "application/json")
 
-// openAPI describes the table of calls as an OpenAPI 3.1 document (https://spec.openapis.org/oas/v3.1.1). It takes the
-// schemas from the Go types of the calls, and the descriptions from the comments of those types.
-func (s *Server) openAPI() ([]byte, error) {
-	types := huma.NewMapRegistry(schemas, huma.DefaultSchemaNamer)
-	docs, err := comments()
-	if err != nil {
-		return nil, err
+// openAPILines is the OpenAPI document without the program's version. Each line has a JSON value, after the keys that
+// lead to it. So a call or a type is one line, and branches seldom conflict in the file. TestEmbeddedOpenAPIIsCurrent
+// generates it from the declarations of the calls and from the comments of their types.
+//
+//go:embed openapi.txt
+var openAPILines string
+
+// openAPIDocument returns the OpenAPI document as JSON.
+func openAPIDocument(context.Context) ([]byte, error) {
+	document := map[string]any{"info": map[string]any{"version": version.Short()}}
+
+	for line := range strings.Lines(openAPILines) {
+		start := valueStart.FindStringIndex(line)[0]
+		setMember(document, strings.Fields(line[:start]), json.RawMessage(line[start:]))
 	}
-	doc := &huma.OpenAPI{OpenAPI: "3.1.0", Paths: map[string]*huma.PathItem{},
-		Info: &huma.Info{Title: "pmsApp", Version: version.Short(), Description: "Any node answers any call. A call " +
-			"that changes something carries an Idempotency-Key, and takes effect once, however often it is repeated " +
-			"with the same key. Repeat it with the same key if the answer was lost, or if the error was no-leader."},
-		Components: &huma.Components{Schemas: types, SecuritySchemes: map[string]*huma.SecurityScheme{
-			"token": {Type: "http", Scheme: "bearer"}}},
-		Security: []map[string][]string{{"token": {}}}}
-	taken := map[string]bool{} // names of the schemas of bodies that clients send
-	for _, c := range s.calls {
-		if c.body != nil {
-			taken[strings.TrimPrefix(types.Schema(c.body, true, "").Ref, schemas)] = true
-		}
-		doc.AddOperation(c.operation(types, docs))
-	}
-	for name, schema := range types.Map() {
-		if !taken[name] {
-			schema.AdditionalProperties = nil // a newer node may answer with more keys
-		}
-		for _, p := range schema.Properties {
-			if p.Type == "" && p.Ref == "" { // a json.RawMessage: the arguments of a kind, or the body of a remedy
-				p.Type = huma.TypeObject
-			}
-		}
-		docs.describe(schema, types.TypeFromRef(schemas+name))
-	}
-	return json.Marshal(doc)
+
+	return json.Marshal(document)
 }
 
-var (
-	inPath = regexp.MustCompile(`\{(\w+)\}`)
-	noWord = regexp.MustCompile(`\W+`)
-)
+// valueStart finds the blank before the value of a line. Keys have no blanks, and begin with a letter or a slash.
+var valueStart = regexp.MustCompile(` [{\["]`)
 
-// operation builds the OpenAPI operation for one call, with its parameters, request body and responses.
-func (c call) operation(types huma.Registry, docs sourceComments) *huma.Operation {
-	method, path, _ := strings.Cut(c.pattern, " ")
-	_, id, versioned := strings.Cut(path, "/v1/")
-	if !versioned {
-		id = path
-	}
-	id = strings.Trim(noWord.ReplaceAllString(id, "-"), "-")
-	subject, _, _ := strings.Cut(id, "-")
-	o := &huma.Operation{Method: method, Path: path, OperationID: strings.ToLower(method) + "-" + id, Summary: c.does,
-		Tags: []string{subject}, Extensions: map[string]any{"x-role": c.may.String()}}
-	for _, key := range inPath.FindAllStringSubmatch(path, -1) {
-		o.Parameters = append(o.Parameters, &huma.Param{Name: key[1], In: "path", Required: true,
-			Schema: &huma.Schema{Type: huma.TypeString}})
-	}
-	if c.query != nil {
-		for f := range fieldsOf(c.query) {
-			schema := huma.SchemaFromField(types, f, "")
-			schema.Nullable = false
-			o.Parameters = append(o.Parameters, &huma.Param{Name: f.Tag.Get("query"), In: "query",
-				Description: docs.of(c.query, f), Schema: schema})
+// setMember puts a value into nested objects, and creates those that are missing.
+func setMember(object map[string]any, keys []string, value any) {
+	last := len(keys) - 1
+	for _, key := range keys[:last] {
+		if object[key] == nil {
+			object[key] = map[string]any{}
 		}
+		object = object[key].(map[string]any)
 	}
-	if method != http.MethodGet {
-		o.Parameters = append(o.Parameters, &huma.Param{Name: "Idempotency-Key", In: "header", Required: true,
-			Description: "random characters; the same when the call is repeated",
-			Schema:      &huma.Schema{Type: huma.TypeString, MinLength: new(16), MaxLength: new(64)}})
-	}
-	if c.body != nil {
-		o.RequestBody = &huma.RequestBody{Required: true, Content: jsonOf(types.Schema(c.body, true, ""))}
-	}
-	if c.takesBytes {
-		o.RequestBody = &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{
-			"application/octet-stream": {Schema: &huma.Schema{Type: huma.TypeString}}}}
-	}
-	answer := map[string]*huma.MediaType{c.media: {Schema: &huma.Schema{Type: huma.TypeString}}}
-	if c.answer != nil {
-		answer = jsonOf(types.Schema(c.answer, true, ""))
-	}
-	o.Responses = map[string]*huma.Response{
-		"200": {Description: "the call was carried out", Content: answer},
-		"default": {Description: "the call failed, or its outcome is not known",
-			Content: jsonOf(types.Schema(reflect.TypeFor[envelope](), true, ""))}}
-	return o
-}
 
-func jsonOf(schema *huma.Schema) map[string]*huma.MediaType {
-	return map[string]*huma.MediaType{"application/json": {Schema: schema}}
-}
-
-// describe sets the descriptions of a type's schema and of its properties to the comments in the source.
-func (s sourceComments) describe(schema *huma.Schema, t reflect.Type) {
-	schema.Description = s[t.Name()]
-	for f := range fieldsOf(t) {
-		key, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		if property := schema.Properties[key]; property != nil {
-			property.Description = s.of(t, f)
-			if f.Type.Kind() == reflect.Uint32 { // an int32 is too small for a uint32
-				property.Format = "int64"
-			}
-		}
-	}
-}
-
-// The method `of` returns the source comment of the field f, which belongs to t or to a struct that t embeds.
-func (s sourceComments) of(t reflect.Type, f reflect.StructField) string {
-	for _, i := range f.Index[:len(f.Index)-1] {
-		t = t.Field(i).Type
-	}
-	return s[fmt.Sprintf("%s.%s", t.Name(), f.Name)]
+	object[keys[last]] = value
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"encoding/json"
 	"net/http"
 	"os"
@@ -26,9 +27,8 @@ func (f *fake) reports(t *testing.T, path string) (r Reply, ok bool) {
 // actual answers match it.
 func TestOpenAPI(t *testing.T) {
 	w := newWorld(t)
-	c := w.client(t, w.as.URL)
-	var b rawResponse
-	if err := c.call(t.Context(), http.MethodGet, "/v1/openapi.json", nil, &b); err != nil {
+	b, err := w.a.server.openAPI()
+	if err != nil {
 		t.Fatal(err)
 	}
 	doc, err := openapi3.NewLoader().LoadFromData(b)
@@ -81,6 +81,27 @@ func TestOpenAPI(t *testing.T) {
 		if (err == nil) != want {
 			t.Errorf("%s: %v", body, err)
 		}
+	}
+}
+
+func TestServedOpenAPIIsTheGeneratedOneWithTheVersion(t *testing.T) {
+	if os.Getenv("UPDATE") != "" {
+		return // This test program has embedded the document from before the update.
+	}
+
+	w := newWorld(t)
+	generated, err := w.a.server.openAPI()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var served rawResponse
+	if err := w.client(t, w.as.URL).call(t.Context(), http.MethodGet, "/v1/openapi.json", nil, &served); err != nil {
+		t.Fatal(err)
+	}
+
+	if !bytes.Equal(served, generated) {
+		t.Errorf("the served document has %d bytes, want exactly the %d generated ones", len(served), len(generated))
 	}
 }
 

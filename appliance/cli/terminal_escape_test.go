@@ -112,7 +112,7 @@ func (s *strangers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // start starts the server, and returns the flags that make commands use it.
 func (s *strangers) start() []string {
 	s.t.Helper()
-	document, err := os.ReadFile("../api/testdata/openapi.txt") // A test of that package keeps it complete.
+	document, err := os.ReadFile("../api/openapi.txt") // A test of that package keeps it complete.
 	if err != nil {
 		s.t.Fatal(err)
 	}

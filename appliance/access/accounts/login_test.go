@@ -74,10 +74,10 @@ func TestCallsWithPasswords(t *testing.T) {
 	})
 }
 
-// callsWithPasswords returns the calls whose body has the key "password". A site describes only the calls about
-// accounts, so this reads the golden OpenAPI document, which a test of package api keeps complete.
+// callsWithPasswords returns the calls whose body has the key "password". It reads the OpenAPI document, which a
+// test of package api keeps complete.
 func (s *site) callsWithPasswords() (all []string) {
-	golden, err := os.ReadFile("../../api/testdata/openapi.txt")
+	golden, err := os.ReadFile("../../api/openapi.txt")
 	if err != nil {
 		s.t.Fatal(err)
 	}

@@ -1,41 +1,32 @@
 package api
 
 import (
-	"embed"
 	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"iter"
-	"reflect"
+	"path/filepath"
 	"strings"
 )
-
-// source is the source code of this package. The OpenAPI document describes types and fields by their comments there,
-// so that each description is written only once.
-//
-//go:embed *.go
-var source embed.FS
 
 // sourceComments maps "Type" to the comment of a type in this package, and "Type.Field" to the comment of its field.
 type sourceComments map[string]string
 
-// comments parses the embedded source code of this package, and returns the comments of all types and their fields.
+// comments returns the comments of all types of this package, and of their fields. The OpenAPI document takes its
+// descriptions from them, so that each is written only once.
 func comments() (sourceComments, error) {
-	files, err := source.ReadDir(".")
+	files, err := filepath.Glob("*.go")
 	if err != nil {
 		return nil, err
 	}
+
 	docs := sourceComments{}
 	for _, file := range files {
-		if strings.HasSuffix(file.Name(), "_test.go") {
+		if strings.HasSuffix(file, "_test.go") {
 			continue
 		}
-		text, err := source.ReadFile(file.Name())
-		if err != nil {
-			return nil, err
-		}
-		f, err := parser.ParseFile(token.NewFileSet(), file.Name(), text, parser.ParseComments)
+
+		f, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.ParseComments)
 		if err != nil {
 			return nil, fmt.Errorf("reading the comments of the interface: %w", err)
 		}
@@ -72,19 +63,4 @@ func oneLine(groups ...*ast.CommentGroup) string {
 		words = append(words, strings.Fields(g.Text())...)
 	}
 	return strings.Join(words, " ")
-}
-
-// fieldsOf returns the exported fields of a struct type. An embedded struct is replaced by its fields. For any other
-// type there are none.
-func fieldsOf(t reflect.Type) iter.Seq[reflect.StructField] {
-	return func(yield func(reflect.StructField) bool) {
-		if t.Kind() != reflect.Struct {
-			return
-		}
-		for _, f := range reflect.VisibleFields(t) {
-			if f.IsExported() && !f.Anonymous && !yield(f) {
-				return
-			}
-		}
-	}
 }

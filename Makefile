@@ -21,7 +21,7 @@ TOOLS := iscsi-test-cu tgtd upsd qemu-img qemu-io qemu-nbd ip tc mkfs.ext4 mount
 # The compiler and the linters take less time if they may use more memory.
 MORE_MEMORY := GOGC=400
 
-.PHONY: build install package appliance release compose deps-compose demo test gate gate-plan costs test-all stage test-packages test-long test-proxmox test-kubernetes image-test check format vet lint link compatibility vulncheck simulation race race-build race-units race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers faults standstills overload migrations soak sim reservations bench bench-site bench-extract bench-database bench-consumer bench-full-pool bench-ceph bench-nfs bench-backup bench-net bench-standby bench-import bench-guest scale deps
+.PHONY: build install package appliance release compose deps-compose demo test test-changed gate gate-plan costs test-all stage test-packages test-long test-proxmox test-kubernetes image-test check format vet lint link compatibility vulncheck simulation race race-build race-units race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers faults standstills overload migrations soak sim reservations bench bench-site bench-extract bench-database bench-consumer bench-full-pool bench-ceph bench-nfs bench-backup bench-net bench-standby bench-import bench-guest scale deps
 
 # The connector for vSphere is left to `make package`, because govmomi takes long to compile.
 build:
@@ -110,6 +110,10 @@ RUN = GO="$(GO)" $(GO) run ./systemtest/runner
 # This needs nothing but Go: no root, and no other program.
 test:
 	@$(RUN) $@
+
+# The quick unit tests of the packages with uncommitted changes, or with changes since the commit BASE.
+test-changed:
+	@$(RUN) -base $(or $(BASE),HEAD) $@
 
 # The merge gate (root): the linters, a fixed core, and tests for the paths that have changed since the commit BASE, or since the newest
 # release. With AFTER=test it continues the last `make test`: it does not repeat what has run there, and reports on both.

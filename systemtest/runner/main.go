@@ -32,7 +32,7 @@ func main() {
 	var o options
 	flag.StringVar(&r.only, "package", "", "test only the package in this directory")
 	flag.StringVar(&o.after, "after", "", "continue the last run of this plan")
-	flag.StringVar(&o.base, "base", release.Newest, "the gate adds tests for the changes since this commit")
+	flag.StringVar(&o.base, "base", release.Newest, "choose tests for the changes since this commit")
 	flag.BoolVar(&o.dryRun, "dry-run", false, "only print which tests the gate would add")
 	flag.BoolVar(&o.updateCosts, "update-costs", false, "only write the times of the last run into "+costsFile)
 	flag.Parse()
@@ -62,6 +62,16 @@ func start(r *run, name string, o options) error {
 
 	if o.updateCosts {
 		return updateCosts(r, name, costs)
+	}
+
+	if p.onlyChanged {
+		changed, err := changedFiles(r.top, o.base)
+		if err != nil {
+			return err
+		}
+
+		r.packages = changedPackages(r.packages, changed)
+		printLeftToGate(r.out, p, r.packages, o.base)
 	}
 
 	if p.selective {

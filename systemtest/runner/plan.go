@@ -37,12 +37,17 @@ type plan struct {
 	whole  bool     // it is a failure if a test has run in no stage, unless it is manual; an interrupted run resumes
 	// selective plans run only the core of their stages, and what the changed paths add to it (gate.go).
 	selective bool
+	// onlyChanged plans test only the packages that have changed files, and not their importers (changed.go).
+	onlyChanged bool
 }
 
 func (p plan) allStages() []string { return slices.Concat(p.stages, p.beside, p.last) }
 
 var plans = map[string]plan{
 	"test": {stages: []string{"format", "short", "repositories", "seeds", "failover"}},
+
+	"test-changed": {stages: []string{"format", "short", "repositories"}, onlyChanged: true},
+
 	// The gate lacks the stages that check the tests themselves, or compile further variants of the program.
 	"gate": {
 		stages: []string{"units", "system", "calm", "sites", "guest", "csi-image", "single-faults", "cheap",

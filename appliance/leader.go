@@ -206,7 +206,7 @@ func (l *leadership) Serving(v catalog.Volume, dev block.Device) {
 	}
 	_, isRemote := dev.(*remoteMirror)
 	switch {
-	case !l.leading: // Follows was called meanwhile, and a call of Standby will follow
+	case !l.leading: // Follows was called meanwhile, and a call of NotServing will follow
 	case isRemote:
 		l.delegated[v.ID] = true
 		// I/O is held here until the catalog sends the hosts to the other node
@@ -222,9 +222,9 @@ func (l *leadership) Serving(v catalog.Volume, dev block.Device) {
 	l.wakeLoop()
 }
 
-// Standby implements controller.Observer. It is called when a volume is no longer served. If this node still leads, it
-// pauses the hosts' I/O to the volume. Otherwise it stops offering the volume.
-func (l *leadership) Standby(v ids.Volume, _ string) {
+// NotServing implements controller.Observer. It is called when a volume is no longer served. If this node still leads,
+// it pauses the hosts' I/O to the volume. Otherwise it stops offering the volume.
+func (l *leadership) NotServing(v ids.Volume, _ string) {
 	l.mu.Lock()
 	if isRemote, is := l.mirrors[v].(*remoteMirror); is {
 		l.node.io.Of(v).ClosedBefore(isRemote.Silence())
@@ -243,7 +243,7 @@ func (l *leadership) Standby(v ids.Volume, _ string) {
 	if l.node.cluster.State().Volumes[v].Share {
 		l.node.shares.Drop(targets.ErrNotServed)
 	}
-	l.node.shares.Standby(v)
+	l.node.shares.StopServing(v)
 	l.wakeLoop()
 }
 

@@ -23,7 +23,7 @@ func (l *leadership) serveByKind(v catalog.Volume, dev block.Device) {
 		l.openShareUnlessRollingBack(v, dev)
 		return
 	case was:
-		l.node.shares.Standby(v.ID)
+		l.node.shares.StopServing(v.ID)
 	}
 	l.serveUnlessRollingBack(v, dev)
 }
@@ -33,7 +33,7 @@ func (l *leadership) serveByKind(v catalog.Volume, dev block.Device) {
 func (l *leadership) openShareUnlessRollingBack(v catalog.Volume, dev block.Device) {
 	l.rollingBack[v.ID] = l.node.cluster.State().Volumes[v.ID].Rollback != nil
 	if l.rollingBack[v.ID] {
-		l.node.shares.Standby(v.ID)
+		l.node.shares.StopServing(v.ID)
 		return
 	}
 

@@ -18,10 +18,10 @@ func (c *Core) placesOf(tv *catalog.Volume) []catalog.Place {
 		return tv.Replicas
 	}
 	out := slices.Clone(tv.Replicas)
-	for _, n := range c.r.order {
+	for _, n := range c.current.order {
 		for _, id := range n.listed {
 			p := catalog.Place{Node: n.id, Pool: id}
-			if c.r.hasReplica(p, tv.ID) && !slices.Contains(out, p) {
+			if c.current.hasReplica(p, tv.ID) && !slices.Contains(out, p) {
 				out = append(out, p)
 			}
 		}
@@ -35,7 +35,7 @@ func (c *Core) assessRestoredReplica(tv *catalog.Volume, p catalog.Place) (verdi
 	if !c.isFenced(p) {
 		return unfenced, peer.FencedReplica{}, "its node or pool cannot be reached"
 	}
-	rep, isFound := c.r.replicaAt(p, tv.ID)
+	rep, isFound := c.current.replicaAt(p, tv.ID)
 	switch {
 	case !isFound:
 		return foreign, rep, "there is no replica in its pool"
@@ -52,7 +52,7 @@ func (c *Core) assessRestoredReplica(tv *catalog.Volume, p catalog.Place) (verdi
 // commands for both.
 func (c *Core) isSilent(tv *catalog.Volume, p catalog.Place) bool {
 	kind, _, _ := c.assessRestoredReplica(tv, p)
-	r := c.r.vols[tv.ID].recordOf(p)
+	r := c.current.vols[tv.ID].recordOf(p)
 	return kind == good && (r == nil || !r.hasAnswered())
 }
 
@@ -80,7 +80,7 @@ func (c *Core) restoredCandidate(tv *catalog.Volume, p catalog.Place) ForceCandi
 		k.Seq, k.Size, k.Active = rep.Seq, rep.Spec.Size, rep.Active
 	}
 	k.OtherLineage = !rep.Spec.Lineage.IsZero() && !tv.Owns(p.Pool, rep.Spec.Lineage)
-	s := c.r.vols[tv.ID].recordVerdictOf(p)
+	s := c.current.vols[tv.ID].recordVerdictOf(p)
 	k.DisputedBy, k.Lacks, k.InSyncWith, k.Missing = s.disputedBy, s.lacks, s.inSyncWith, s.missing
 	k.Rollback = c.rollbackOutcome(tv, p.Pool)
 
@@ -139,7 +139,7 @@ func (c *Core) forceRestored(tv *catalog.Volume, ev ForceVolume) error {
 				node)
 		}
 	}
-	f := catalog.ForceVolume{Epoch: c.r.epoch, Volume: tv.ID, Version: tv.Version, Place: at[0],
+	f := catalog.ForceVolume{Epoch: c.current.epoch, Volume: tv.ID, Version: tv.Version, Place: at[0],
 		From: found.Spec.Lineage, Lineage: ev.Lineage,
 		NextIntentSeq: c.nextSeqAtForce(k, found),
 		Incomplete:    ev.Incomplete, Short: found.Spec.Size < tv.Size, Others: others,

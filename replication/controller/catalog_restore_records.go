@@ -50,7 +50,7 @@ func (c *Core) queryRecords(tv *catalog.Volume, v *vol) {
 		}
 		among := 0
 		for _, q := range all {
-			if q.Node == p.Node && c.r.hasReplica(q, tv.ID) {
+			if q.Node == p.Node && c.current.hasReplica(q, tv.ID) {
 				among++
 			}
 		}
@@ -59,7 +59,7 @@ func (c *Core) queryRecords(tv *catalog.Volume, v *vol) {
 			r = &replicaRecord{place: p}
 			v.records = append(v.records, r)
 		}
-		if at := c.r.nodes[p.Node].attempt; r.attempt != at || r.among != among {
+		if at := c.current.nodes[p.Node].attempt; r.attempt != at || r.among != among {
 			r.attempt, r.among, r.until = at, among, c.now+recordTimeout
 			r.query = c.send(p, peer.Command{Kind: peer.ReadIntents, Volume: v.id}, r.storeAnswer)
 		}

@@ -66,7 +66,7 @@ func (c *Core) cloneVolume(ev CloneVolume) {
 		if v.Share { // The dry run must not load the file tree, which can take seconds.
 			v.Source = nil
 		}
-		err = c.view.DryRun(catalog.CreateVolume{Epoch: c.r.epoch, Volume: v, Limits: ev.Limits}, ev.Now)
+		err = c.view.DryRun(catalog.CreateVolume{Epoch: c.current.epoch, Volume: v, Limits: ev.Limits}, ev.Now)
 	}
 	if err != nil {
 		c.emit(Reply{Request: ev.Request, Err: err})
@@ -148,7 +148,7 @@ func (c *Core) isUnusedClone(rep peer.FencedReplica) bool {
 
 // isDeletingReplicaOf tells whether some node is deleting a replica of a volume.
 func (c *Core) isDeletingReplicaOf(v ids.Volume) bool {
-	for _, cmd := range c.r.commands {
+	for _, cmd := range c.current.commands {
 		if cmd.kind == peer.Delete && cmd.volume == v {
 			return true
 		}
@@ -176,20 +176,20 @@ func cloneSourceIDs(v *catalog.View) (read map[ids.ID]bool) {
 
 // hasClones tells whether clones read snapshots of a volume, or are about to.
 func (c *Core) hasClones(v ids.Volume) bool {
-	return c.view.HasClones(v) || slices.ContainsFunc(c.r.creating, func(m *volumeCreation) bool {
+	return c.view.HasClones(v) || slices.ContainsFunc(c.current.creating, func(m *volumeCreation) bool {
 		return m.volume.Source != nil && m.volume.Source.Volume == v
 	})
 }
 
 // isBeingDeleted tells whether an admin's deletion of a volume is under way.
 func (c *Core) isBeingDeleted(v ids.Volume) bool {
-	return slices.ContainsFunc(c.r.deleting, func(d *volumeDeletion) bool { return d.v.id == v })
+	return slices.ContainsFunc(c.current.deleting, func(d *volumeDeletion) bool { return d.v.id == v })
 }
 
 // volumeHidden is called when the catalog has hidden a volume instead of deleting it, because clones read its
 // snapshots. The volume is served as before, so that its replicas are still resynced and scrubbed.
 func (c *Core) volumeHidden(d *volumeDeletion) {
-	c.r.deleting = slices.DeleteFunc(c.r.deleting, func(x *volumeDeletion) bool { return x == d })
+	c.current.deleting = slices.DeleteFunc(c.current.deleting, func(x *volumeDeletion) bool { return x == d })
 	c.logEvent(event.VolumeDeleted, d.v.id, ids.Node{}, event.Args{Case: event.ForClones, Volume: d.name})
 	c.emit(Reply{Request: d.request})
 	switch {
@@ -204,13 +204,14 @@ func (c *Core) volumeHidden(d *volumeDeletion) {
 // purgeHidden finally deletes a purged volume that was kept for its clones, once the last clone is gone. Nobody uses
 // the volume, so there is no I/O to finish.
 func (c *Core) purgeHidden(v *vol, tv *catalog.Volume) {
-	if v.stage == proposed || v.stage == opening || c.hasClones(tv.ID) || !v.clone.next.due(c.now, c.r.clones.dueBy) {
+	if v.stage == proposed || v.stage == opening || c.hasClones(tv.ID) || !v.clone.next.due(c.now,
+		c.current.clones.dueBy) {
 		return
 	}
 	name := tv.Name
-	c.proposeAttempt(&v.clone.next, catalog.DeleteVolume{Epoch: c.r.epoch, Volume: tv.ID, Version: tv.Version},
+	c.proposeAttempt(&v.clone.next, catalog.DeleteVolume{Epoch: c.current.epoch, Volume: tv.ID, Version: tv.Version},
 		func(d Decided) {
-			if c.r.clones.dueNow(); c.byID[v.id] == nil {
+			if c.current.clones.dueNow(); c.byID[v.id] == nil {
 				c.logEvent(event.VolumePurged, v.id, ids.Node{}, event.Args{Case: event.ForClones, Volume: name})
 			}
 		})

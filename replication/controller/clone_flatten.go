@@ -84,18 +84,18 @@ func (c *Core) flattenVolume(ev FlattenVolume) {
 	case tv == nil || tv.Hidden != nil && !c.view.HasClones(tv.ID):
 		reply.Err = ErrUnknownVolume
 	case tv.Source == nil:
-	case c.r.vols[tv.ID].stage != open:
-		reply.Err = c.r.vols[tv.ID].notServed()
+	case c.current.vols[tv.ID].stage != open:
+		reply.Err = c.current.vols[tv.ID].notServed()
 	case ev.Stop:
 		delete(c.autoMoves.flatten, tv.ID)
-		if c.r.vols[tv.ID].clone.running {
-			c.emit(Flatten{Volume: tv.ID, Epoch: c.r.epoch, Stop: true})
+		if c.current.vols[tv.ID].clone.running {
+			c.emit(Flatten{Volume: tv.ID, Epoch: c.current.epoch, Stop: true})
 		}
 	default:
 		c.autoMoves.flatten[tv.ID] = true
-		k := &c.r.vols[tv.ID].clone
+		k := &c.current.vols[tv.ID].clone
 		k.next.pause, k.spaceWait = backoff{}, spaceWait{}
-		c.r.clones.dueNow()
+		c.current.clones.dueNow()
 	}
 	c.emit(reply)
 }
@@ -103,19 +103,19 @@ func (c *Core) flattenVolume(ev FlattenVolume) {
 // driveClones does the next step for all clones that are to be flattened, or that do not need their source any more. It
 // also deletes volumes that were only kept for their clones.
 func (c *Core) driveClones() {
-	r := c.r
-	if c.isHandingOver() || !c.view.Supports(catalog.FeatureClones) || !r.clones.begin(c.common) {
+	cur := c.current
+	if c.isHandingOver() || !c.view.Supports(catalog.FeatureClones) || !cur.clones.begin(c.common) {
 		return
 	}
 	running := 0
-	for _, v := range r.list {
+	for _, v := range cur.list {
 		if v.clone.running {
 			running++
 		}
 	}
 	for i := range c.view.Volumes {
 		tv := &c.view.Volumes[i]
-		v := r.vols[tv.ID]
+		v := cur.vols[tv.ID]
 		switch {
 		case tv.Hidden != nil && tv.Hidden.Purged && !c.hasClones(tv.ID):
 			c.purgeHidden(v, tv)
@@ -123,7 +123,7 @@ func (c *Core) driveClones() {
 			running++
 		}
 	}
-	c.wakeAt(r.clones.at)
+	c.wakeAt(cur.clones.at)
 }
 
 // linkedReplicas lists the replicas of a volume that read a source. isSure is false if there may be others, because a
@@ -131,7 +131,7 @@ func (c *Core) driveClones() {
 func (c *Core) linkedReplicas(tv *catalog.Volume) (out []catalog.Place, isSure bool) {
 	isSure = true
 	for _, p := range tv.Replicas {
-		rep, isFound := c.r.replicaAt(p, tv.ID)
+		rep, isFound := c.current.replicaAt(p, tv.ID)
 		if !rep.Spec.Source.IsZero() {
 			out = append(out, p)
 		}
@@ -157,7 +157,7 @@ func (c *Core) driveClone(v *vol, tv *catalog.Volume, mayBegin bool) (begun bool
 	switch {
 	case k.running || k.detachesInFlight > 0 || k.next.busy:
 	case len(linked) == 0 || k.isEnding(tv):
-		if (isSure && !v.isResyncing() || k.isEnding(tv)) && k.next.due(c.now, c.r.clones.dueBy) {
+		if (isSure && !v.isResyncing() || k.isEnding(tv)) && k.next.due(c.now, c.current.clones.dueBy) {
 			c.endSource(v, tv)
 		}
 	case len(members) == 0: // only out-of-sync replicas still read the source: they are flattened once in sync
@@ -168,9 +168,9 @@ func (c *Core) driveClone(v *vol, tv *catalog.Volume, mayBegin bool) (begun bool
 			c.sendDetachSource(v, p)
 		}
 	case !c.autoMoves.flatten[tv.ID] && !c.hasUnknownSource(tv, linked):
-	case mayBegin && k.next.due(c.now, c.r.clones.dueBy) && c.hasSpaceAgain(&k.spaceWait, c.r.clones.dueBy):
+	case mayBegin && k.next.due(c.now, c.current.clones.dueBy) && c.hasSpaceAgain(&k.spaceWait, c.current.clones.dueBy):
 		k.running, k.err = true, ""
-		c.emit(Flatten{Volume: v.id, Epoch: c.r.epoch})
+		c.emit(Flatten{Volume: v.id, Epoch: c.current.epoch})
 		return true
 	}
 	return false
@@ -182,7 +182,7 @@ func (c *Core) driveClone(v *vol, tv *catalog.Volume, mayBegin bool) (begun bool
 // catalog has recorded which snapshots the parent's replicas keep.
 func (c *Core) hasUnknownSource(tv *catalog.Volume, linked []catalog.Place) bool {
 	return slices.ContainsFunc(linked, func(p catalog.Place) bool {
-		rep, _ := c.r.replicaAt(p, tv.ID)
+		rep, _ := c.current.replicaAt(p, tv.ID)
 		src := rep.Spec.Source
 		parent := c.byID[src.Volume]
 		_, isListed := snapshotIn(c.view, src.Volume, src.Point)
@@ -193,7 +193,7 @@ func (c *Core) hasUnknownSource(tv *catalog.Volume, linked []catalog.Place) bool
 			return !c.snapshots.isAligned(parent.ID, q)
 		})
 		if !isKnown {
-			c.r.clones.dueBy(c.now + resyncMax)
+			c.current.clones.dueBy(c.now + resyncMax)
 		}
 		return isKnown
 	})
@@ -206,10 +206,10 @@ func (c *Core) sendDetachSource(v *vol, p catalog.Place) {
 	v.clone.detachesInFlight++
 	c.send(p, peer.Command{Kind: peer.DetachSource, Volume: v.id}, func(ev CommandDone) {
 		v.clone.detachesInFlight--
-		c.r.clones.dueNow()
+		c.current.clones.dueNow()
 		tv := c.byID[v.id]
 		isMember := tv != nil && slices.Contains(tv.InSync, p) && v.resyncOf(p.Node) == nil
-		if rep, isFound := c.r.replicaAt(p, v.id); ev.Err == nil && isFound && isMember {
+		if rep, isFound := c.current.replicaAt(p, v.id); ev.Err == nil && isFound && isMember {
 			rep.Spec.Source = peer.CloneSource{}
 			c.fencedPool(p).put(rep)
 		}
@@ -241,24 +241,25 @@ func (c *Core) flattenEnded(ev FlattenEnded) {
 	default:
 		k.next.pause.increase(c.now, resyncMin, maxCopyBackoff)
 	}
-	c.r.clones.dueNow()
+	c.current.clones.dueNow()
 }
 
 // endSource makes the catalog record that no replica of a clone reads its source any more.
 func (c *Core) endSource(v *vol, tv *catalog.Volume) {
 	k, was := &v.clone, c.cloneOriginArgs(tv)
 	k.ending = tv.Version
-	c.proposeAttempt(&k.next, catalog.EndSource{Epoch: c.r.epoch, Volume: v.id, Version: tv.Version}, func(d Decided) {
-		if resultOf(d.Err) != unknown { // otherwise it is proposed again, until the outcome is known
-			k.ending = 0
-		}
-		c.r.clones.dueNow()
-		c.r.resync.dueNow()
-		if d.Err == nil {
-			delete(c.autoMoves.flatten, v.id)
-			c.logEvent(event.VolumeFlattened, v.id, ids.Node{}, was)
-		}
-	})
+	c.proposeAttempt(&k.next, catalog.EndSource{Epoch: c.current.epoch, Volume: v.id, Version: tv.Version},
+		func(d Decided) {
+			if resultOf(d.Err) != unknown { // otherwise it is proposed again, until the outcome is known
+				k.ending = 0
+			}
+			c.current.clones.dueNow()
+			c.current.resync.dueNow()
+			if d.Err == nil {
+				delete(c.autoMoves.flatten, v.id)
+				c.logEvent(event.VolumeFlattened, v.id, ids.Node{}, was)
+			}
+		})
 }
 
 // scrubWhole tells the mirror of a clone on which nodes a scrub also has to read the data that the clone shares with

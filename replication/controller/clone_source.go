@@ -78,7 +78,7 @@ func (c *Core) sourcePools(tv *catalog.Volume) []ids.Pool {
 // result is false while the parent is being rolled back: no snapshots are transferred during a rollback, and a rollback
 // can stall for as long as a pool is full.
 func (c *Core) isGettingSource(parent *catalog.Volume, x *catalog.Snapshot, p catalog.Place) bool {
-	v, s := c.r.vols[parent.ID], c.snapshots
+	v, s := c.current.vols[parent.ID], c.snapshots
 	has := intactPools(x, s.corruptPools(parent))
 	if v.stage != open || parent.Rollback != nil || !slices.Contains(parent.Replicas, p) || parent.Leaves(p.Node) ||
 		slices.Contains(has, p.Pool) || !s.hasSource(parent.Replicas, has, p) {
@@ -124,7 +124,7 @@ func (c *Core) awaitsSource(tv *catalog.Volume, rs *resync, p catalog.Place) boo
 	}
 	until := w.since + c.snapshots.lostAfter()
 	if c.now < until {
-		c.r.resync.dueBy(until)
+		c.current.resync.dueBy(until)
 		return true
 	}
 	w.text = ""
@@ -148,7 +148,7 @@ func (c *Core) hasLostSource(tv *catalog.Volume, rs *resync, p catalog.Place) bo
 // source snapshot is about to reach a pool that would be a better place.
 func (c *Core) awaitsPlace(tv *catalog.Volume) bool {
 	parent, x := c.sourceFor(tv)
-	if parent == nil || c.r.vols[parent.ID].stage != open {
+	if parent == nil || c.current.vols[parent.ID].stage != open {
 		return false
 	}
 	if slices.ContainsFunc(parent.Replicas, func(p catalog.Place) bool {
@@ -169,6 +169,6 @@ func (c *Core) awaitsPlace(tv *catalog.Volume) bool {
 
 // readsSource tells whether the replica at p reads the source of a clone, according to the newest answers of its node.
 func (c *Core) readsSource(tv *catalog.Volume, p catalog.Place) bool {
-	rep, _ := c.r.replicaAt(p, tv.ID)
+	rep, _ := c.current.replicaAt(p, tv.ID)
 	return !rep.Spec.Source.IsZero()
 }

@@ -123,7 +123,7 @@ func (r *Controller) lead(isFirst bool) {
 	r.ViewChanged() // a call during that step may have been ignored
 }
 
-// Follow says that this node is not Raft's leader any more. It returns at once. Observer.Standby is called later for
+// Follow says that this node is not Raft's leader any more. It returns at once. Observer.NotServing is called later for
 // each volume that was served.
 func (r *Controller) Follow() { r.step(Following{}) }
 

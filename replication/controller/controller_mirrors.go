@@ -118,7 +118,7 @@ func (r *Controller) watchMirror(id ids.Volume, h *mirrorHandle, m Mirror) {
 	}
 	err := m.Err()
 	r.forgetMirror(id, h, err)
-	r.notifications.add(true, func() { r.d.Observer.Standby(id, errText(err)) })
+	r.notifications.add(true, func() { r.d.Observer.NotServing(id, errText(err)) })
 	r.stepLocked(MirrorEnded{Volume: id, Epoch: h.epoch, Err: err})
 	r.mu.Unlock()
 	m.Close(err)
@@ -155,7 +155,7 @@ func (r *Controller) closeMirror(e CloseMirror) {
 	if h.m == nil {
 		return // openMirror closes the mirror as soon as it is open
 	}
-	r.notifications.add(true, func() { r.d.Observer.Standby(e.Volume, e.Cause) })
+	r.notifications.add(true, func() { r.d.Observer.NotServing(e.Volume, e.Cause) })
 	r.wg.Go(func() {
 		h.m.Close(cause)
 		r.step(MirrorClosed{Volume: e.Volume, Epoch: h.epoch})

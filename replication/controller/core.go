@@ -22,8 +22,8 @@ type Core struct {
 
 	leading      bool
 	highestEpoch peer.Epoch // the highest epoch that this node has heard of, from wherever
-	// r is the state of the present epoch. It is nil unless a take-over is under way or done.
-	r               *epochState
+	// current is the state of the present epoch. It is nil unless a take-over is under way or done.
+	current         *epochState
 	takeOverBackoff backoff // the pause before the next take-over
 	takeOverTries   int     // the number of take-overs since the last long-lived epoch
 	witness         witnessState
@@ -120,21 +120,21 @@ func (c *Core) drive() {
 		return
 	}
 	c.driveTakeOver()
-	if c.r == nil || !c.r.applied {
+	if c.current == nil || !c.current.applied {
 		return
 	}
 	c.driveEnded()
-	if c.r != nil {
+	if c.current != nil {
 		c.driveAdmin()
 	}
-	if c.r != nil {
+	if c.current != nil {
 		c.driveNodes()
 		c.driveVolumes()
 	}
-	if c.r != nil {
+	if c.current != nil {
 		c.driveGenerations()
 	}
-	if c.r == nil { // one of these steps has ended the epoch, for example because a volume is tried again
+	if c.current == nil { // one of these steps has ended the epoch, for example because a volume is tried again
 		c.driveTakeOver()
 		return
 	}
@@ -161,10 +161,10 @@ func (c *Core) setView(v *catalog.View) {
 	c.cloneSources = cloneSourceIDs(v)
 	c.highestEpoch = max(c.highestEpoch, v.Epoch)
 	switch {
-	case c.r == nil:
-	case !c.r.applied:
+	case c.current == nil:
+	case !c.current.applied:
 		c.checkApplied()
-	case v.Epoch != c.r.epoch:
+	case v.Epoch != c.current.epoch:
 		c.endEpoch("another epoch is current")
 	case c.adoptReplicaChanges(was):
 	default:
@@ -178,7 +178,7 @@ func (c *Core) adoptView() {
 	if c.snapshots.epoch == 0 {
 		c.inheritReads()
 	}
-	c.snapshots.epoch = c.r.epoch
+	c.snapshots.epoch = c.current.epoch
 	c.adoptNodes()
 	if why := c.adoptVolumes(); why != "" {
 		c.endEpoch(why)

@@ -63,7 +63,7 @@ type epochState struct {
 }
 
 // hasTakenOver tells whether this node has taken over. Before that it decides nothing.
-func (c *Core) hasTakenOver() bool { return c.r != nil && c.r.applied }
+func (c *Core) hasTakenOver() bool { return c.current != nil && c.current.applied }
 
 // backoff is an exponential back-off: wait is the last pause, and next is when the next attempt may begin.
 type backoff struct{ wait, next time.Duration }

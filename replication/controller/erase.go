@@ -49,7 +49,7 @@ func (c *Core) erasureFacts(e replicaErasure) erasure.Facts {
 		AwaitsForce:         tv.Foreign,
 		IsInUse:             slices.Contains(tv.InSync, p) || isToStay,
 		IsUnreported:        !c.isFenced(p),
-		IsEmpty:             !c.r.hasReplica(p, tv.ID) || c.isUnwritten(e),
+		IsEmpty:             !c.current.hasReplica(p, tv.ID) || c.isUnwritten(e),
 		IsReadableElsewhere: c.hasReadableMember(tv) || c.hasMovedCopy(tv, p),
 		HasUnrescuedWrites:  c.snapshots.needsRescue(tv, p),
 		HasLostSnapshots:    c.hasLostSnapshots(tv, p),

@@ -118,8 +118,8 @@ func (f *fakes) Serving(v catalog.Volume, dev block.Device) {
 	f.mu.Unlock()
 }
 
-func (f *fakes) Standby(v ids.Volume, cause string) { f.note("standby " + name(v)) }
-func (f *fakes) Event(e LogEvent)                   {}
+func (f *fakes) NotServing(v ids.Volume, cause string) { f.note("standby " + name(v)) }
+func (f *fakes) Event(e LogEvent)                      {}
 
 func (f *fakes) saw(s string) bool {
 	f.mu.Lock()

@@ -65,8 +65,8 @@ func (n *node) isWorking(v ids.Volume) bool {
 		func(p ids.Pool) bool { return n.pools[p].Progressing }))
 }
 
-func (c *Core) fencedPool(p catalog.Place) *pool { return c.r.fencedPool(p) }
+func (c *Core) fencedPool(p catalog.Place) *pool { return c.current.fencedPool(p) }
 
 func (c *Core) assessReplica(v *catalog.Volume, p catalog.Place) (verdict, peer.FencedReplica, string) {
-	return c.r.assessReplica(v, p)
+	return c.current.assessReplica(v, p)
 }

@@ -82,7 +82,7 @@ type pool struct {
 
 // adoptNodes updates the list of nodes from the catalog.
 func (c *Core) adoptNodes() {
-	r := c.r
+	cur := c.current
 	there := make(map[ids.Node]bool, len(c.view.Nodes))
 	for i := range c.view.Nodes {
 		x := &c.view.Nodes[i]
@@ -90,20 +90,20 @@ func (c *Core) adoptNodes() {
 			continue
 		}
 		there[x.ID] = true
-		n := r.nodes[x.ID]
+		n := cur.nodes[x.ID]
 		if n == nil {
 			n = &node{id: x.ID, since: c.now, fenced: make(map[ids.Pool]bool), secondCopies: &secondCopies{}}
-			r.nodes[x.ID] = n
-			r.order = append(r.order, n)
+			cur.nodes[x.ID] = n
+			cur.order = append(cur.order, n)
 		}
 		if len(n.expect) != len(x.Pools) {
 			n.pollNext, n.poll = true, backoff{} // the node has a new pool, so it is asked at once
 		}
 		n.expect = x.Pools
 	}
-	sortNodes(r.order)
-	kept := r.order[:0]
-	for _, n := range r.order {
+	sortNodes(cur.order)
+	kept := cur.order[:0]
+	for _, n := range cur.order {
 		if there[n.id] {
 			kept = append(kept, n)
 			continue
@@ -111,18 +111,18 @@ func (c *Core) adoptNodes() {
 		if n.attempt != 0 {
 			c.emit(CloseSession{Attempt: n.attempt, Node: n.id})
 		}
-		delete(r.nodes, n.id)
+		delete(cur.nodes, n.id)
 	}
-	r.order = kept
+	cur.order = kept
 }
 
 // driveNodes opens the sessions that are due. It also asks nodes again if some of their pools are not fenced yet.
 func (c *Core) driveNodes() {
-	for _, n := range c.r.order {
+	for _, n := range c.current.order {
 		switch {
 		case n.attempt == 0 && c.now >= n.retry.next:
 			n.attempt = c.nextID()
-			c.emit(OpenSession{Attempt: n.attempt, Node: n.id, Epoch: c.r.epoch})
+			c.emit(OpenSession{Attempt: n.attempt, Node: n.id, Epoch: c.current.epoch})
 		case n.attempt == 0:
 			c.wakeAt(n.retry.next)
 		case n.up && !n.polling:
@@ -135,7 +135,7 @@ func (c *Core) driveNodes() {
 // commands of a former leader. It is the longer Config.PollAbsent if the only reason to poll is a missing pool.
 func (c *Core) drivePoll(n *node) {
 	lo, hi := never, c.cfg.RetryMax
-	if n.pollNext || n.lastAnswered < c.r.restored {
+	if n.pollNext || n.lastAnswered < c.current.restored {
 		lo = c.cfg.PollBusy
 	}
 	for _, id := range n.listed {
@@ -162,8 +162,8 @@ func (c *Core) drivePoll(n *node) {
 // nodeOf returns the node to which a session, or an attempt to open one, belongs. It returns nil if the attempt was
 // given up.
 func (c *Core) nodeOf(attempt uint64) *node {
-	if c.r != nil {
-		for _, n := range c.r.order {
+	if c.current != nil {
+		for _, n := range c.current.order {
 			if n.attempt == attempt {
 				return n
 			}
@@ -186,7 +186,7 @@ func (c *Core) sessionOpened(ev SessionOpened) {
 	n.working = make(map[ids.Volume]bool)
 	n.secondCopies = &secondCopies{superseded: make(map[replicaKey]bool), deleting: retryTask{longest: resyncMax}}
 	if c.mergeFenceAnswer(n, ev.Fenced) {
-		c.logEvent(event.NodeFenced, ids.Volume{}, n.id, event.Args{Epoch: uint64(c.r.epoch)})
+		c.logEvent(event.NodeFenced, ids.Volume{}, n.id, event.Args{Epoch: uint64(c.current.epoch)})
 		c.handleLeftovers(n)
 		c.snapshots.refreshNode(n.id)
 	}
@@ -223,15 +223,15 @@ func (c *Core) polled(ev Polled) {
 // removes nothing, because an answer to a Poll may be older than a replica that was created in the meantime. It returns
 // false if the answer has ended the epoch.
 func (c *Core) mergeFenceAnswer(n *node, f peer.FenceReport) bool {
-	r := c.r
+	cur := c.current
 	for i := range f.Pools {
 		p := &f.Pools[i]
 		switch {
-		case p.Previous > r.epoch:
+		case p.Previous > cur.epoch:
 			// The pool was offline when this leader took over, and another leader has fenced it since.
 			c.refusedBy(n.id, p.Previous)
 			return false
-		case p.Reverted, n.fenced[p.Pool] && !p.Busy && !n.fencedNow(p.Pool) && p.Previous != r.epoch:
+		case p.Reverted, n.fenced[p.Pool] && !p.Busy && !n.fencedNow(p.Pool) && p.Previous != cur.epoch:
 			c.distrustPool(n.id, p.Pool)
 			return false
 		}
@@ -272,10 +272,10 @@ func (n *node) fencedNow(id ids.Pool) bool {
 // that is no proof that it has the writes of the epoch.
 func (c *Core) distrustPool(n ids.Node, p ids.Pool) {
 	const most = 64
-	es := append(c.distrusted[p], c.r.epoch)
+	es := append(c.distrusted[p], c.current.epoch)
 	c.distrusted[p] = es[max(0, len(es)-most):]
 	c.logEvent(event.MemberStale, ids.Volume{}, n, event.Args{Case: event.Reverted, Pool: p.String(),
-		Epoch: uint64(c.r.epoch)})
+		Epoch: uint64(c.current.epoch)})
 	c.endEpoch("a pool was reverted")
 }
 
@@ -337,8 +337,8 @@ func (c *Core) takeOverIfOutbid(n *node, err error) bool {
 
 // nodeAlive is called when gossip sees a node again. The session with it is then opened at once.
 func (c *Core) nodeAlive(id ids.Node) {
-	if c.r != nil {
-		if n := c.r.nodes[id]; n != nil && n.attempt == 0 {
+	if c.current != nil {
+		if n := c.current.nodes[id]; n != nil && n.attempt == 0 {
 			n.retry = backoff{}
 		}
 	}

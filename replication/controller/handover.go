@@ -64,8 +64,8 @@ type yieldState struct {
 // storeReport stores the report of a node.
 func (c *Core) storeReport(ev Reported) {
 	c.reports[ev.Node] = timedReport{Report: ev.Report, at: c.now}
-	if c.r != nil {
-		c.r.reachDue = true
+	if c.current != nil {
+		c.current.reachDue = true
 	}
 }
 
@@ -148,15 +148,17 @@ func (c *Core) bestSuccessor(among []ids.Node, since time.Duration, least int) (
 // isHandingOver tells whether the leadership is about to go to another node. It is false while a node is still being
 // chosen.
 func (c *Core) isHandingOver() bool {
-	return c.r.handOver != nil && c.r.handOver.step != handOverChoosing
+	return c.current.handOver != nil && c.current.handOver.step != handOverChoosing
 }
 
 // isCreatingOrDeleting tells whether volumes are being created or deleted. A hand-over would interrupt that.
-func (c *Core) isCreatingOrDeleting() bool { return len(c.r.creating) > 0 || len(c.r.deleting) > 0 }
+func (c *Core) isCreatingOrDeleting() bool {
+	return len(c.current.creating) > 0 || len(c.current.deleting) > 0
+}
 
 // isReached tells whether there is a session with a node.
 func (c *Core) isReached(id ids.Node) bool {
-	n := c.r.nodes[id]
+	n := c.current.nodes[id]
 	return n != nil && n.up
 }
 
@@ -170,7 +172,7 @@ func (c *Core) beginHandOver(ev HandOver) {
 	switch {
 	case !c.hasTakenOver():
 		reply.Err = ErrNotLeading
-	case c.r.handOver != nil:
+	case c.current.handOver != nil:
 		reply.Err = ErrBusy
 	case !ev.To.IsZero() && !slices.Contains(c.otherStorageNodes(), ev.To):
 		reply.Err = fmt.Errorf("%w: %s is not another storage node", ErrInvalid, ev.To)
@@ -185,7 +187,7 @@ func (c *Core) beginHandOver(ev HandOver) {
 
 // beginChoosing begins a hand-over for which a node is still to be chosen.
 func (c *Core) beginChoosing(h *handOverState) {
-	c.r.handOver = h
+	c.current.handOver = h
 	c.queryCandidates(h)
 }
 
@@ -230,7 +232,7 @@ func (c *Core) chooseSuccessor(h *handOverState) {
 		if found {
 			err = ErrBusy
 		}
-		c.r.handOver = nil // no mirror was told to stop, so everything goes on
+		c.current.handOver = nil // no mirror was told to stop, so everything goes on
 		c.emit(Reply{Request: h.request, Err: err})
 	case isComplete && c.now >= h.backoff.next:
 		c.queryCandidates(h)
@@ -248,7 +250,7 @@ func (c *Core) drainAll(h *handOverState) {
 	if h.to != c.self {
 		c.logEvent(event.HandingOver, ids.Volume{}, h.to, event.Args{})
 	}
-	for _, v := range c.r.list {
+	for _, v := range c.current.list {
 		switch {
 		case v.stage == opening:
 			h.waiting++
@@ -297,7 +299,7 @@ func (c *Core) transferLeadership(h *handOverState) {
 // abortHandOver fails a hand-over whose drain has begun. It also ends the epoch, because drained mirrors do not resume
 // I/O; this node then takes over again.
 func (c *Core) abortHandOver(h *handOverState, err error) {
-	c.r.handOver = nil
+	c.current.handOver = nil
 	if h.request != 0 {
 		c.emit(Reply{Request: h.request, Err: err})
 	}
@@ -306,8 +308,8 @@ func (c *Core) abortHandOver(h *handOverState, err error) {
 
 // transferFailed is called when this node still leads although it tried to give the leadership away.
 func (c *Core) transferFailed(ev TransferFailed) {
-	if c.r != nil && c.r.handOver != nil && c.r.handOver.step == handOverTransferring {
-		c.abortHandOver(c.r.handOver, fmt.Errorf("transfer the leadership: %w", ev.Err))
+	if c.current != nil && c.current.handOver != nil && c.current.handOver.step == handOverTransferring {
+		c.abortHandOver(c.current.handOver, fmt.Errorf("transfer the leadership: %w", ev.Err))
 		return
 	}
 	if w := &c.witness; w.step == witnessHandsOver {
@@ -319,27 +321,27 @@ func (c *Core) transferFailed(ev TransferFailed) {
 // The volumes of both nodes are counted by the same rule: a member counts only if there is a connection to its node. So
 // two nodes that see the same connections get the same count, and the leadership does not flap between them.
 func (c *Core) driveYield() {
-	r, y := c.r, &c.yield
-	if r.handOver != nil {
+	cur, y := c.current, &c.yield
+	if cur.handOver != nil {
 		return
 	}
-	if settled := r.began + c.cfg.Grace; c.now < settled {
+	if settled := cur.began + c.cfg.Grace; c.now < settled {
 		c.wakeAt(settled)
 		return
 	}
 	due := y.since + c.cfg.YieldAfter
-	if !r.reachDue && (!y.lacksMembers || c.now < max(due, y.queryBackoff.next)) {
+	if !cur.reachDue && (!y.lacksMembers || c.now < max(due, y.queryBackoff.next)) {
 		if y.lacksMembers {
 			c.wakeAt(max(due, y.queryBackoff.next))
 		}
 		return
 	}
-	r.reachDue = false
+	cur.reachDue = false
 	mine := c.countServable(c.isReached)
 	all := c.countServable(func(ids.Node) bool { return true })
 	if mine == all {
 		*y = yieldState{handOverBackoff: y.handOverBackoff}
-		if c.now >= r.began+c.cfg.YieldMax {
+		if c.now >= cur.began+c.cfg.YieldMax {
 			y.handOverBackoff = backoff{}
 		}
 		return
@@ -362,7 +364,7 @@ func (c *Core) driveYield() {
 	if ok && c.now >= y.handOverBackoff.next && !c.isCreatingOrDeleting() {
 		y.handOverBackoff.increase(c.now, c.cfg.YieldMin, c.cfg.YieldMax)
 		c.logEvent(event.Yielding, ids.Volume{}, to, event.Args{Count: int64(mine)})
-		r.handOver = &handOverState{to: to}
-		c.drainAll(r.handOver)
+		cur.handOver = &handOverState{to: to}
+		c.drainAll(cur.handOver)
 	}
 }

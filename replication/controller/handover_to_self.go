@@ -17,18 +17,18 @@ func (ev HandOverToSelf) apply(c *Core) {
 	switch {
 	case !c.hasTakenOver():
 		c.emit(Reply{Request: ev.Request, Err: ErrNotLeading})
-	case c.r.handOver != nil || c.isCreatingOrDeleting():
+	case c.current.handOver != nil || c.isCreatingOrDeleting():
 		c.emit(Reply{Request: ev.Request, Err: ErrBusy})
 	default:
-		c.r.handOver = &handOverState{request: ev.Request, to: c.self}
-		c.drainAll(c.r.handOver)
+		c.current.handOver = &handOverState{request: ev.Request, to: c.self}
+		c.drainAll(c.current.handOver)
 	}
 }
 
 // finishHandOverToSelf ends the epoch when its mirrors have finished their I/O. Nothing has failed, so the next one
 // begins without a pause.
 func (c *Core) finishHandOverToSelf(h *handOverState) {
-	c.r.handOver = nil
+	c.current.handOver = nil
 	c.endEpoch("the sessions between nodes are replaced")
 	c.takeOverBackoff, c.takeOverTries = backoff{}, 0
 	c.emit(Reply{Request: h.request})

@@ -83,9 +83,9 @@ type Observer interface {
 	// Serving says that dev answers the I/O of v from now on, so the logical units of v have to use it. It is called
 	// again when the size or the durability of v has changed. If dev comes from Deps.OpenAt, another node serves v.
 	Serving(v catalog.Volume, dev block.Device)
-	// Standby says that the mirror of v is closed. Commands of hosts that have ended with block.ErrEnded must not be
+	// NotServing says that the mirror of v is closed. Commands of hosts that have ended with block.ErrEnded must not be
 	// passed on to the next mirror (invariant 8).
-	Standby(v ids.Volume, cause string)
+	NotServing(v ids.Volume, cause string)
 	// Event writes an entry to the event log.
 	Event(e LogEvent)
 }

@@ -21,7 +21,8 @@ func (c *Core) updateMirrorEligibility(v *vol) {
 // findReadmission returns an eligible replica that is fenced and intact, if the volume has one.
 func (c *Core) findReadmission(tv *catalog.Volume) (catalog.Readmission, bool) {
 	for _, p := range tv.Replicas {
-		if !tv.MayReadmit(p) || !c.r.knowsGeneration(p.Node, tv.ID) || c.isRemoving(p.Node) || c.isSwitching(tv.ID) {
+		if !tv.MayReadmit(p) || !c.current.knowsGeneration(p.Node,
+			tv.ID) || c.isRemoving(p.Node) || c.isSwitching(tv.ID) {
 			continue
 		}
 
@@ -56,7 +57,7 @@ func (c *Core) planReadmission(v *vol, j *memberVerdicts, p *volumePlan) bool {
 	for i, m := range j.tv.InSync {
 		at := c.removableAt(v.id, m.Node)
 		if j.verdicts[i] == unfenced && c.now < at {
-			c.r.judge.dueBy(at)
+			c.current.judge.dueBy(at)
 			return true
 		}
 	}
@@ -70,12 +71,12 @@ func (c *Core) planReadmission(v *vol, j *memberVerdicts, p *volumePlan) bool {
 // readmitReplicas proposes the planned readmissions. An unknown outcome blocks nothing: the catalog applies either the
 // readmission or a RecordServed of the same in-sync set, and skips the other.
 func (c *Core) readmitReplicas(p *volumePlan) {
-	if len(p.readmit) == 0 || !c.r.readmission.due(c.now, c.r.judge.dueBy) {
+	if len(p.readmit) == 0 || !c.current.readmission.due(c.now, c.current.judge.dueBy) {
 		return
 	}
 
-	cmd := catalog.ReadmitReplicas{Epoch: c.r.epoch, Volumes: p.readmit[:min(len(p.readmit), c.cfg.Batch)]}
-	c.proposeAttempt(&c.r.readmission, cmd, func(d Decided) {
+	cmd := catalog.ReadmitReplicas{Epoch: c.current.epoch, Volumes: p.readmit[:min(len(p.readmit), c.cfg.Batch)]}
+	c.proposeAttempt(&c.current.readmission, cmd, func(d Decided) {
 		for _, w := range cmd.Volumes {
 			if d.Err == nil && !slices.Contains(d.Outcome.Left, w.Volume) {
 				c.logEvent(event.MemberAdded, w.Volume, w.Place.Node, event.Args{})

@@ -20,7 +20,7 @@ type unfencedRemoval struct {
 // hasUndecidedRemoval tells whether a RemoveUnfenced that is not decided yet may remove a member of a volume. Until it
 // is decided, the volume is not served.
 func (c *Core) hasUndecidedRemoval(v *catalog.Volume) bool {
-	return slices.ContainsFunc(v.InSync, func(m catalog.Place) bool { return c.r.removal.pools[m.Pool] })
+	return slices.ContainsFunc(v.InSync, func(m catalog.Place) bool { return c.current.removal.pools[m.Pool] })
 }
 
 // removeUnfenced removes the members that were not fenced in time from the sets of all volumes, by a single command
@@ -28,9 +28,9 @@ func (c *Core) hasUndecidedRemoval(v *catalog.Volume) bool {
 // that an open mirror uses, because only the mirror may change the in-sync set of its volume. The members of other
 // volumes in such a pool are removed one by one.
 func (c *Core) removeUnfenced(p *volumePlan) {
-	m := &c.r.removal
+	m := &c.current.removal
 	hasUndecided := len(m.pools) > 0 || len(c.maybeRemoved) > 0
-	if len(p.overdue) == 0 && !hasUndecided || !m.commit.due(c.now, c.r.judge.dueBy) {
+	if len(p.overdue) == 0 && !hasUndecided || !m.commit.due(c.now, c.current.judge.dueBy) {
 		return
 	}
 	remove, order := make(map[ids.Pool]bool), []ids.Pool(nil)
@@ -53,8 +53,8 @@ func (c *Core) removeUnfenced(p *volumePlan) {
 	}
 	// If the outcome of an earlier RemoveUnfenced or RemoveNode is unknown, the command is proposed even if it removes
 	// nothing. Raft decides proposals in order, so once the new one is decided, the earlier one is decided, too.
-	cmd := catalog.RemoveUnfenced{Epoch: c.r.epoch, Remove: order, Reason: "not fenced"}
-	for _, n := range c.r.order {
+	cmd := catalog.RemoveUnfenced{Epoch: c.current.epoch, Remove: order, Reason: "not fenced"}
+	for _, n := range c.current.order {
 		for _, id := range n.listed {
 			if n.up && !n.pools[id].Busy && !p.spared[id] && !remove[id] {
 				cmd.Fenced = append(cmd.Fenced, id)
@@ -83,7 +83,7 @@ func allSpared(helpers []catalog.Place, spared map[ids.Pool]bool) bool {
 func (c *Core) removalDecided(named int, ev Decided) {
 	what := resultOf(ev.Err)
 	if what != unknown {
-		clear(c.r.removal.pools)
+		clear(c.current.removal.pools)
 		c.settleNodeRemovals(ev.ID)
 	}
 	if what == applied && named > 0 {
@@ -95,17 +95,17 @@ func (c *Core) removalDecided(named int, ev Decided) {
 // removeMembers proposes to remove single members from their in-sync sets. The state machine rejects such a command if
 // the set has changed since it was judged, or if the member is the last one.
 func (c *Core) removeMembers(p *volumePlan) {
-	r := c.r
+	cur := c.current
 	for _, e := range p.expel {
-		if r.expels >= c.cfg.Removals {
+		if cur.expels >= c.cfg.Removals {
 			return // when one of them is decided, the volumes are judged again
 		}
 		if e.v.expel.busy {
 			continue // two members of the volume have to leave, but only one at a time
 		}
-		r.expels++
-		c.proposeAttempt(&e.v.expel, e.command(r.epoch), func(d Decided) {
-			r.expels--
+		cur.expels++
+		c.proposeAttempt(&e.v.expel, e.command(cur.epoch), func(d Decided) {
+			cur.expels--
 			c.memberRemovalDecided(e.v, e.memberRemoval, resultOf(d.Err))
 		})
 	}

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// maxQueuedEvents bounds the number of events that wait for a slow observer. Calls of Serving and Standby are never
+// maxQueuedEvents bounds the number of events that wait for a slow observer. Calls of Serving and NotServing are never
 // dropped; their number is bounded by that of the mirrors.
 const maxQueuedEvents = 4096
 
@@ -31,7 +31,7 @@ func (n *observerQueue) add(must bool, f func()) {
 }
 
 // run calls the queued functions until ctx ends, and then those that are left, so that the observer learns of the
-// last Standby.
+// last NotServing.
 func (n *observerQueue) run(ctx context.Context) {
 	for {
 		select {

@@ -62,7 +62,7 @@ type poolMoves struct {
 
 // drivePoolMoves does the next step of all moves between pools. Each node has one move at a time.
 func (c *Core) drivePoolMoves() {
-	p := &c.r.poolMoves
+	p := &c.current.poolMoves
 	if len(c.view.PoolMoves)+len(p.active) == 0 || !p.begin(c.common) {
 		return
 	}
@@ -121,7 +121,7 @@ func (c *Core) stopPoolCopy(m *poolMove) {
 
 // drivePoolCopy tells the node to copy the replicas to the new pool, and polls its progress.
 func (c *Core) drivePoolCopy(m *poolMove) {
-	p := &c.r.poolMoves
+	p := &c.current.poolMoves
 	if !m.next.due(c.now, p.dueBy) {
 		return
 	}
@@ -184,14 +184,15 @@ func (c *Core) notePoolMoveFailure(m *poolMove, ev CommandDone) {
 // failPoolMove has the catalog record why a move has failed.
 func (c *Core) failPoolMove(m *poolMove) {
 	c.stopPoolCopy(m)
-	c.proposeAttempt(&m.next, catalog.EndPoolMove{Epoch: c.r.epoch, Since: m.Since, Failed: m.failed}, func(d Decided) {
-		if c.r.poolMoves.dueNow(); d.Err == nil {
-			a := c.moveArgs(m, "")
-			a.Why = m.failed
-			c.logEvent(event.PoolMoveFailed, m.Volume, m.node, a)
-			m.next.pause.next = c.now + c.cfg.RetryMax // the view shows it by then
-		}
-	})
+	c.proposeAttempt(&m.next, catalog.EndPoolMove{Epoch: c.current.epoch, Since: m.Since, Failed: m.failed},
+		func(d Decided) {
+			if c.current.poolMoves.dueNow(); d.Err == nil {
+				a := c.moveArgs(m, "")
+				a.Why = m.failed
+				c.logEvent(event.PoolMoveFailed, m.Volume, m.node, a)
+				m.next.pause.next = c.now + c.cfg.RetryMax // the view shows it by then
+			}
+		})
 }
 
 // moveArgs returns the arguments of an event about a move.
@@ -224,7 +225,7 @@ type PoolMoveStatus struct {
 
 // poolMoveStatus returns the progress of the moves that are copying the volume v at present, or of all if v is zero.
 func (c *Core) poolMoveStatus(v ids.Volume) (out []PoolMoveStatus) {
-	for _, m := range c.r.poolMoves.active {
+	for _, m := range c.current.poolMoves.active {
 		if v.IsZero() || slices.Contains(m.volumes, v) {
 			out = append(out, PoolMoveStatus{Since: m.Since, Done: m.state.Done, Total: m.state.Total, Waits: m.waits,
 				Seconds: m.secondsLeft(c.now)})

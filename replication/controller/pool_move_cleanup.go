@@ -28,11 +28,11 @@ func (c *Core) isSecondCopy(tv *catalog.Volume, q catalog.Place) bool {
 		return false
 	}
 	p := placeOf(tv, q.Node)
-	second, isFound := c.r.replicaAt(q, tv.ID)
+	second, isFound := c.current.replicaAt(q, tv.ID)
 	if p == q || p.Pool.IsZero() || !isFound || slices.Contains(tv.Retired, q) || c.isMisplaced(tv, p) {
 		return false
 	}
-	return second.Foreign || tv.Owns(p.Pool, second.Spec.Lineage) || c.r.sameLineage(p, tv.ID, second)
+	return second.Foreign || tv.Owns(p.Pool, second.Spec.Lineage) || c.current.sameLineage(p, tv.ID, second)
 }
 
 // sameLineage tells whether the replica of a volume at a place has the lineage of another replica.
@@ -60,8 +60,8 @@ func (c *Core) secondCopiesIn(q catalog.Place) (out []*catalog.Volume) {
 // on that node is corrupt, the second copy may be the last intact data. It is then kept until the volume is served by
 // other members.
 func (c *Core) isSecondCopyUnneeded(tv *catalog.Volume, n ids.Node) bool {
-	rep, isFound := c.r.replicaAt(placeOf(tv, n), tv.ID)
-	v := c.r.vols[tv.ID]
+	rep, isFound := c.current.replicaAt(placeOf(tv, n), tv.ID)
+	v := c.current.vols[tv.ID]
 	return isFound && (!rep.Foreign || !hasPlaceOn(tv.InSync, n) && (v == nil || v.stage == open))
 }
 
@@ -72,7 +72,7 @@ func (c *Core) awaitsSupersede(tv *catalog.Volume) bool {
 		return false
 	}
 	for _, p := range tv.InSync {
-		n := c.r.nodes[p.Node]
+		n := c.current.nodes[p.Node]
 		if n == nil || n.secondCopies.superseding.pause != (backoff{}) {
 			continue
 		}
@@ -89,7 +89,7 @@ func (c *Core) awaitsSupersede(tv *catalog.Volume) bool {
 // dropSecondCopies removes the surplus copies that moves between pools have left behind. It first tells each node to
 // ignore them, and then deletes them, one at a time per node.
 func (c *Core) dropSecondCopies() {
-	for _, n := range c.r.order {
+	for _, n := range c.current.order {
 		for _, id := range n.listed {
 			q := catalog.Place{Node: n.id, Pool: id}
 			all := c.secondCopiesIn(q)
@@ -110,7 +110,7 @@ func (c *Core) supersede(n *node, q catalog.Place, all []*catalog.Volume) {
 		}
 	}
 	s := n.secondCopies
-	if len(m.Volumes) == 0 || !s.superseding.due(c.now, c.r.poolMoves.dueBy) {
+	if len(m.Volumes) == 0 || !s.superseding.due(c.now, c.current.poolMoves.dueBy) {
 		return
 	}
 	c.sendAttempt(&s.superseding, q, peer.Command{Kind: peer.Supersede, Move: m}, func(ev CommandDone) {
@@ -127,7 +127,7 @@ func (c *Core) supersede(n *node, q catalog.Place, all []*catalog.Volume) {
 func (c *Core) deleteSecondCopy(n *node, q catalog.Place, all []*catalog.Volume) {
 	s := n.secondCopies
 	isDue := func(tv *catalog.Volume) bool {
-		v := c.r.vols[tv.ID]
+		v := c.current.vols[tv.ID]
 		return (v == nil || v.stage != closing) && (s.superseded[replicaKey{tv.ID, q}] ||
 			s.superseding.pause != backoff{})
 	}
@@ -137,7 +137,7 @@ func (c *Core) deleteSecondCopy(n *node, q catalog.Place, all []*catalog.Volume)
 		})
 	}
 	i := slices.IndexFunc(all, func(tv *catalog.Volume) bool { return isDue(tv) && !isRead(tv) })
-	if i < 0 || !s.deleting.due(c.now, c.r.poolMoves.dueBy) {
+	if i < 0 || !s.deleting.due(c.now, c.current.poolMoves.dueBy) {
 		return
 	}
 	key := replicaKey{all[i].ID, q}
@@ -145,16 +145,16 @@ func (c *Core) deleteSecondCopy(n *node, q catalog.Place, all []*catalog.Volume)
 		if ev.Err == nil {
 			delete(s.superseded, key)
 		}
-		c.r.poolMoves.dueNow()
+		c.current.poolMoves.dueNow()
 	})
 }
 
 // endPoolMoves removes a move from the catalog once it is finished and has left no second copy.
 func (c *Core) endPoolMoves() {
-	p := &c.r.poolMoves
+	p := &c.current.poolMoves
 	i := slices.IndexFunc(c.view.PoolMoves, c.isPoolMoveOver)
 	if i >= 0 && p.ending.due(c.now, p.dueBy) {
-		c.proposeAttempt(&p.ending, catalog.EndPoolMove{Epoch: c.r.epoch, Since: c.view.PoolMoves[i].Since},
+		c.proposeAttempt(&p.ending, catalog.EndPoolMove{Epoch: c.current.epoch, Since: c.view.PoolMoves[i].Since},
 			func(Decided) { p.dueNow() })
 	}
 }
@@ -162,10 +162,10 @@ func (c *Core) endPoolMoves() {
 // isPoolMoveOver tells whether the catalog's entry for a move between pools can be deleted: the move is finished or
 // cancelled, and has left no second copy in either pool. The result is also true if one of the pools was removed.
 func (c *Core) isPoolMoveOver(w catalog.PoolMove) bool {
-	if slices.ContainsFunc(c.r.poolMoves.active, func(m *poolMove) bool { return m.Since == w.Since }) {
+	if slices.ContainsFunc(c.current.poolMoves.active, func(m *poolMove) bool { return m.Since == w.Since }) {
 		return false
 	}
-	n := c.r.nodes[c.nodeWith(w.From)]
+	n := c.current.nodes[c.nodeWith(w.From)]
 	if n == nil || c.nodeWith(w.To) != n.id { // a pool was removed
 		return true
 	}

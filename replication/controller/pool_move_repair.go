@@ -20,7 +20,7 @@ const (
 
 // requestScrubs has the served volumes of a move scrubbed, after a disk has failed to read or to write.
 func (c *Core) requestScrubs(m *poolMove, now time.Time) {
-	c.r.poolMoves.pausedUntil = c.now + diskErrorPause
+	c.current.poolMoves.pausedUntil = c.now + diskErrorPause
 	if !c.view.Supports(catalog.FeatureCursors) {
 		return
 	}
@@ -29,7 +29,7 @@ func (c *Core) requestScrubs(m *poolMove, now time.Time) {
 	for _, id := range m.volumes {
 		if request, isServed := c.scrubRequestOf(id); isServed && request == "" {
 			// If it is lost, the next failure asks again.
-			c.propose(catalog.BeginScrub{Epoch: c.r.epoch, Volume: id, Cursor: cursor}, func(Decided) {})
+			c.propose(catalog.BeginScrub{Epoch: c.current.epoch, Volume: id, Cursor: cursor}, func(Decided) {})
 		}
 	}
 }
@@ -40,7 +40,7 @@ func (c *Core) awaitsRepair(m *poolMove) bool {
 		return false
 	}
 
-	return c.now < c.r.poolMoves.pausedUntil || slices.ContainsFunc(c.volumesOfMove(m), func(id ids.Volume) bool {
+	return c.now < c.current.poolMoves.pausedUntil || slices.ContainsFunc(c.volumesOfMove(m), func(id ids.Volume) bool {
 		request, isServed := c.scrubRequestOf(id)
 		return isServed && request == moveScrub
 	})
@@ -48,7 +48,7 @@ func (c *Core) awaitsRepair(m *poolMove) bool {
 
 // scrubRequestOf returns who has asked for the unfinished scrub of a volume. Only a served volume can be scrubbed.
 func (c *Core) scrubRequestOf(id ids.Volume) (request string, isServed bool) {
-	v, tv := c.r.vols[id], c.byID[id]
+	v, tv := c.current.vols[id], c.byID[id]
 	if v == nil || tv == nil || !v.hasMirror() {
 		return "", false
 	}

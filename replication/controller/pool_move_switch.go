@@ -21,7 +21,7 @@ const (
 // isSwitching tells whether it is being decided which of two copies on a node is the replica of a volume. Meanwhile the
 // volume is not served, and neither copy is deleted.
 func (c *Core) isSwitching(v ids.Volume) bool {
-	return slices.ContainsFunc(c.r.poolMoves.active, func(m *poolMove) bool {
+	return slices.ContainsFunc(c.current.poolMoves.active, func(m *poolMove) bool {
 		return m.stage != moveCopies && slices.Contains(m.volumes, v)
 	})
 }
@@ -29,7 +29,7 @@ func (c *Core) isSwitching(v ids.Volume) bool {
 // beginSwitch begins to switch the volumes of a move to their copies in the new pool, by draining their mirrors. If a
 // volume cannot switch now, nothing is drained, and m.waits says why.
 func (c *Core) beginSwitch(m *poolMove) {
-	if !c.canRunPoolMove(m) || !slices.Equal(m.volumes, c.volumesOfMove(m)) || c.r.handOver != nil {
+	if !c.canRunPoolMove(m) || !slices.Equal(m.volumes, c.volumesOfMove(m)) || c.current.handOver != nil {
 		return
 	}
 	for _, tv := range c.view.MovingWith(m.PoolMove) {
@@ -40,7 +40,7 @@ func (c *Core) beginSwitch(m *poolMove) {
 	}
 	m.stage, m.until = moveCloses, c.now+closeWait
 	for _, id := range m.volumes {
-		if v := c.r.vols[id]; v != nil {
+		if v := c.current.vols[id]; v != nil {
 			v.stage, v.state, v.reason = draining, Draining, "a replica moves to another pool"
 			v.isMoving = true
 			c.emit(DrainMirror{Volume: id})
@@ -50,16 +50,16 @@ func (c *Core) beginSwitch(m *poolMove) {
 
 // switchObstacle returns why a volume cannot switch to the copy of its replica now, or "".
 func (c *Core) switchObstacle(m *poolMove, tv *catalog.Volume) string {
-	v := c.r.vols[tv.ID]
+	v := c.current.vols[tv.ID]
 	if v == nil { // it is in the trash, so no mirror has shown that the replica is what the catalog says
 		if kind, _, why := c.assessReplica(tv, m.from()); kind != good && hasPlaceOn(tv.InSync, m.node) {
 			return "is in the trash, and has to be restored or purged, because " + why
 		}
 	}
 	switch {
-	case slices.Contains(tv.Retired, m.to()) || c.r.hasReplica(m.to(), tv.ID):
+	case slices.Contains(tv.Retired, m.to()) || c.current.hasReplica(m.to(), tv.ID):
 		return "has a former replica in the new pool, which is deleted first"
-	case c.isSwitching(tv.ID) || c.hasReplicaCommand(tv.ID) || c.r.nodes[m.node].secondCopies.superseding.busy:
+	case c.isSwitching(tv.ID) || c.hasReplicaCommand(tv.ID) || c.current.nodes[m.node].secondCopies.superseding.busy:
 		return "is being changed"
 	case v == nil:
 		return ""
@@ -97,10 +97,10 @@ func (c *Core) driveSwitch(m *poolMove) {
 	case m.stage != moveCommits:
 	case m.applied:
 		c.endSwitchIfApplied(m)
-	case m.next.due(c.now, c.r.poolMoves.dueBy):
-		b := catalog.SwitchPool{Epoch: c.r.epoch, Node: m.node, From: m.From, To: m.To, Volumes: m.volumes}
+	case m.next.due(c.now, c.current.poolMoves.dueBy):
+		b := catalog.SwitchPool{Epoch: c.current.epoch, Node: m.node, From: m.From, To: m.To, Volumes: m.volumes}
 		c.proposeAttempt(&m.next, b, func(d Decided) {
-			c.r.poolMoves.dueNow()
+			c.current.poolMoves.dueNow()
 			if m.applied = d.Err == nil; resultOf(d.Err) == rejected {
 				c.endSwitch(m, false)
 			}
@@ -113,7 +113,7 @@ func (c *Core) driveSwitch(m *poolMove) {
 // or deletes one of them is in flight.
 func (c *Core) sealWhenClosed(m *poolMove) {
 	isUsed := func(id ids.Volume) bool {
-		v := c.r.vols[id]
+		v := c.current.vols[id]
 		return v != nil && (v.stage != closing || !v.isClosed) || c.snapshots.isUsing(id) || c.hasReplicaCommand(id)
 	}
 	switch {
@@ -121,26 +121,27 @@ func (c *Core) sealWhenClosed(m *poolMove) {
 		c.endSwitch(m, false)
 		return
 	case slices.ContainsFunc(m.volumes, isUsed):
-		c.r.poolMoves.dueBy(c.now + reopenBatchWait)
+		c.current.poolMoves.dueBy(c.now + reopenBatchWait)
 		return
 	}
 	m.stage = moveSeals
 	for _, id := range m.volumes {
-		if v := c.r.vols[id]; v != nil && v.server != c.self { // fence the server: its mirror may still be running
+		// The server is fenced, because its mirror may still be running.
+		if v := c.current.vols[id]; v != nil && v.server != c.self {
 			c.raiseGeneration(id, true, v.lost)
 		}
 	}
-	n := c.r.nodes[m.node]
+	n := c.current.nodes[m.node]
 	session := n.attempt
 	c.send(m.from(), m.command(peer.SealMove), func(ev CommandDone) {
-		c.r.poolMoves.dueNow()
+		c.current.poolMoves.dueNow()
 		c.notePoolMoveFailure(m, ev)
 		if ev.Err != nil || n.attempt != session || !c.canRunPoolMove(m) {
 			c.endSwitch(m, false)
 			return
 		}
 		for _, id := range m.volumes {
-			rep, _ := c.r.replicaAt(m.from(), id)
+			rep, _ := c.current.replicaAt(m.from(), id)
 			rep.Spec.Volume, rep.Spec.Pool = id, m.To
 			c.fencedPool(m.to()).put(rep)
 		}
@@ -169,12 +170,12 @@ func (c *Core) endSwitchIfApplied(m *poolMove) {
 // endSwitch ends an attempt to switch to the new pool, successful or not. The volumes of the move may then be reopened,
 // with their replicas in the pool that the catalog lists.
 func (c *Core) endSwitch(m *poolMove, isSwitched bool) {
-	if n := c.r.nodes[m.node]; n != nil && m.stage != moveCloses {
+	if n := c.current.nodes[m.node]; n != nil && m.stage != moveCloses {
 		n.sealed = c.nextID()
 		n.pollNext, n.poll = true, backoff{}
 	}
 	for _, id := range m.volumes {
-		if v := c.r.vols[id]; v != nil && v.stage == closing {
+		if v := c.current.vols[id]; v != nil && v.stage == closing {
 			v.until = c.now + reopenWait
 		}
 	}

@@ -29,7 +29,7 @@ func (c *Core) memberSlow(ev MemberSlow) {
 	if c.volumeOfMirror(ev.Volume, ev.Epoch) == nil {
 		return
 	}
-	n, tv := c.r.nodes[ev.Node], c.byID[ev.Volume]
+	n, tv := c.current.nodes[ev.Node], c.byID[ev.Volume]
 	if n == nil || tv == nil {
 		return
 	}

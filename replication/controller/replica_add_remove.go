@@ -70,8 +70,8 @@ func (c *Core) addReplica(ev AddReplica) {
 		c.emit(Reply{Request: ev.Request, Err: err})
 		return
 	}
-	c.r.vols[ev.Volume].change.request = w
-	c.r.places.dueNow()
+	c.current.vols[ev.Volume].change.request = w
+	c.current.places.dueNow()
 }
 
 // checkAddReplica validates an admin's request to add a replica, and chooses the node and pool for it. If the request
@@ -120,7 +120,7 @@ func (c *Core) changeableVolume(id ids.Volume) (*catalog.Volume, error) {
 	case tv == nil:
 		return nil, ErrUnknownVolume
 	}
-	switch v := c.r.vols[id]; {
+	switch v := c.current.vols[id]; {
 	case v.isSuspended():
 		return nil, v.notServed()
 	case c.isHandingOver() || v.stage > open || v.change.request != nil || v.resize != nil:
@@ -149,8 +149,8 @@ func (c *Core) removeReplica(ev RemoveReplica) {
 		err = c.snapshots.mayRemove(tv, ev.Node, ev.Why, removalPlanned)
 	default:
 		c.snapshots.discardDiverged(tv, ev.Node)
-		c.r.vols[ev.Volume].change.request = &replicaRequest{request: ev.Request, node: ev.Node, why: ev.Why}
-		c.r.places.dueNow()
+		c.current.vols[ev.Volume].change.request = &replicaRequest{request: ev.Request, node: ev.Node, why: ev.Why}
+		c.current.places.dueNow()
 		return
 	}
 	c.emit(Reply{Request: ev.Request, Err: err})
@@ -158,11 +158,11 @@ func (c *Core) removeReplica(ev RemoveReplica) {
 
 // driveReplicas does the next step for all replicas that are added or removed, and for volumes that are made larger.
 func (c *Core) driveReplicas() {
-	r := c.r
+	cur := c.current
 	if c.isHandingOver() {
 		return
 	}
-	volumes, isFull := r.places.beginAny(c.common)
+	volumes, isFull := cur.places.beginAny(c.common)
 	if volumes == nil {
 		return
 	}
@@ -171,7 +171,7 @@ func (c *Core) driveReplicas() {
 		for _, p := range tv.Retired {
 			c.cleanPlace(tv, p)
 		}
-		v := r.vols[tv.ID]
+		v := cur.vols[tv.ID]
 		c.recallAllDiverged(v, tv)
 		c.deleteDuplicates(tv, v)
 		c.updateMirrorSize(v, tv)
@@ -186,14 +186,14 @@ func (c *Core) driveReplicas() {
 			c.driveReplicaChange(v, tv)
 		}
 	}
-	c.wakeAt(r.places.at)
+	c.wakeAt(cur.places.at)
 }
 
 // driveReplicaChange starts the next change to the replicas of a volume. In order of priority, it fixes a misplaced
 // replica, proposes the pending request to add or remove a replica, or removes a replica that is listed as leaving.
 func (c *Core) driveReplicaChange(v *vol, tv *catalog.Volume) {
 	ch := &v.change
-	if !ch.next.due(c.now, c.r.places.dueBy) || c.fixMisplaced(v, tv) {
+	if !ch.next.due(c.now, c.current.places.dueBy) || c.fixMisplaced(v, tv) {
 		return
 	}
 	if ch.request != nil {
@@ -221,8 +221,9 @@ func (c *Core) proposeRequest(v *vol, tv *catalog.Volume) {
 			c.endRequest(v, nil)
 			return
 		}
-		c.proposeChange(v, w, catalog.RetireReplica{Epoch: c.r.epoch, Volume: v.id, Version: tv.Version, Node: w.node,
-			Why: w.why})
+		c.proposeChange(v, w,
+			catalog.RetireReplica{Epoch: c.current.epoch, Volume: v.id, Version: tv.Version, Node: w.node,
+				Why: w.why})
 	case slices.Contains(tv.Replicas, w.place):
 		c.endRequest(v, nil)
 	case c.fencedPool(w.place) == nil:
@@ -233,7 +234,8 @@ func (c *Core) proposeRequest(v *vol, tv *catalog.Volume) {
 	default:
 		if !c.clearPlace(v, tv) {
 			c.proposeChange(v, w, catalog.AddReplica{
-				Epoch: c.r.epoch, Volume: v.id, Version: tv.Version, Place: w.place, Instead: w.instead, Why: w.why,
+				Epoch: c.current.epoch, Volume: v.id, Version: tv.Version, Place: w.place, Instead: w.instead,
+				Why:    w.why,
 				Limits: w.limits})
 		}
 	}
@@ -244,7 +246,7 @@ func (c *Core) proposeRequest(v *vol, tv *catalog.Volume) {
 // is no such replica.
 func (c *Core) clearPlace(v *vol, tv *catalog.Volume) (begun bool) {
 	w := v.change.request
-	n := c.r.nodes[w.place.Node]
+	n := c.current.nodes[w.place.Node]
 	for _, id := range n.listed {
 		rep, there := n.pools[id].replicas[v.id]
 		if !there || n.pools[id].Busy {
@@ -257,7 +259,7 @@ func (c *Core) clearPlace(v *vol, tv *catalog.Volume) (begun bool) {
 		}
 		at := catalog.Place{Node: n.id, Pool: id}
 		if c.isDeleting(at, v.id) {
-			c.r.places.dueBy(c.now + retireEvery)
+			c.current.places.dueBy(c.now + retireEvery)
 		} else {
 			c.eraseAttempt(&v.change.next, surplusAt(at, v.id), func(ev CommandDone) {
 				c.placeCleared(v, w, ev.Err)
@@ -274,14 +276,14 @@ func (c *Core) placeCleared(v *vol, w *replicaRequest, err error) {
 		c.endRequest(v, fmt.Errorf("delete what is left of an old replica on node %s: %w", c.nodeName(w.place.Node),
 			err))
 	}
-	c.r.places.dueNow()
+	c.current.places.dueNow()
 }
 
 // endRequest ends a request, with or without success, and answers the admin if there is one.
 func (c *Core) endRequest(v *vol, err error) {
 	w := v.change.request
 	v.change.request = nil
-	c.r.places.dueFor(c.common, v.id)
+	c.current.places.dueFor(c.common, v.id)
 	if w.request == 0 && err != nil { // the leader will try it again later
 		v.change.next.pause.increase(c.now, resyncMin, resyncMax)
 	}
@@ -369,7 +371,7 @@ func (c *Core) driveReplicaRemoval(v *vol, tv *catalog.Volume, l catalog.Leaving
 		return false
 	}
 	if hasPlaceOn(tv.InSync, l.Node) && c.snapshots.isReceiving(tv, l.For) { // its replacement is not whole yet
-		c.r.places.dueBy(c.now + retireEvery)
+		c.current.places.dueBy(c.now + retireEvery)
 		return false
 	}
 	if hasPlaceOn(tv.InSync, l.Node) { // only the mirror may remove a member (invariant 2)
@@ -381,7 +383,7 @@ func (c *Core) driveReplicaRemoval(v *vol, tv *catalog.Volume, l catalog.Leaving
 			}
 			c.emit(RetireMember{Volume: v.id, Node: l.Node, Set: set})
 		}
-		c.r.places.dueBy(ch.retired + retireEvery)
+		c.current.places.dueBy(ch.retired + retireEvery)
 		return false
 	}
 	if slices.Contains(v.uses, l.Node) {
@@ -389,12 +391,13 @@ func (c *Core) driveReplicaRemoval(v *vol, tv *catalog.Volume, l catalog.Leaving
 	}
 	if rs := v.resyncOf(l.Node); rs != nil && rs.running {
 		c.emit(StopResync{Volume: v.id, Node: l.Node})
-		c.r.places.dueBy(c.now + retireEvery)
+		c.current.places.dueBy(c.now + retireEvery)
 		return false
 	}
 	c.noteExamined(tv, placeOf(tv, l.Node))
 	ch.loses = c.snapshots.lostSnapshotArgs(tv, l.Node)
-	c.proposeChange(v, nil, catalog.DropReplica{Epoch: c.r.epoch, Volume: v.id, Version: tv.Version, Node: l.Node})
+	c.proposeChange(v, nil,
+		catalog.DropReplica{Epoch: c.current.epoch, Volume: v.id, Version: tv.Version, Node: l.Node})
 	return true
 }
 
@@ -415,12 +418,12 @@ func (c *Core) cleanPlace(tv *catalog.Volume, p catalog.Place) {
 		return
 	}
 	key := replicaKey{tv.ID, p}
-	k := c.r.cleaning[key]
+	k := c.current.cleaning[key]
 	if k == nil {
 		k = &retryTask{longest: resyncMax}
-		c.r.cleaning[key] = k
+		c.current.cleaning[key] = k
 	}
-	if !k.due(c.now, c.r.places.dueBy) || c.isDeleting(p, tv.ID) || c.isCrowdedOut(tv, p) {
+	if !k.due(c.now, c.current.places.dueBy) || c.isDeleting(p, tv.ID) || c.isCrowdedOut(tv, p) {
 		return
 	}
 	if c.snapshots.needsRescue(tv, p) {
@@ -437,24 +440,24 @@ func (c *Core) cleanPlace(tv *catalog.Volume, p catalog.Place) {
 		}
 
 		c.eraseAttempt(k, surplusAt(p, tv.ID), func(ev CommandDone) {
-			if v := c.r.vols[tv.ID]; v != nil && ev.Err == nil {
+			if v := c.current.vols[tv.ID]; v != nil && ev.Err == nil {
 				v.change.failedDelete = failureStreak{}
 			} else if v != nil && tv.MissingReplicas() > 0 {
 				c.noteSyncFailure(&v.change.failedDelete, tv, p.Node, c.now, ev.Err)
 			}
-			c.r.places.dueFor(c.common, tv.ID)
-			if v := c.r.vols[tv.ID]; v != nil && v.stage == open {
-				c.r.judge.dueSoon(c.common)
+			c.current.places.dueFor(c.common, tv.ID)
+			if v := c.current.vols[tv.ID]; v != nil && v.stage == open {
+				c.current.judge.dueSoon(c.common)
 			} else {
-				c.r.judge.dueNow()
+				c.current.judge.dueNow()
 			}
 		})
 		return
 	}
 	name := tv.Name
-	c.proposeAttempt(k, catalog.ForgetReplica{Epoch: c.r.epoch, Volume: tv.ID, Place: p}, func(d Decided) {
+	c.proposeAttempt(k, catalog.ForgetReplica{Epoch: c.current.epoch, Volume: tv.ID, Place: p}, func(d Decided) {
 		if d.Err == nil {
-			delete(c.r.cleaning, key)
+			delete(c.current.cleaning, key)
 			delete(c.snapshots.absences, key)
 			c.logEvent(event.ReplicaDeleted, tv.ID, p.Node, event.Args{Volume: name})
 		}

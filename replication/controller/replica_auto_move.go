@@ -69,7 +69,7 @@ func (c *Core) planMoves(volumes iter.Seq[*catalog.Volume], isFull bool) {
 	for _, isAlone := range []bool{true, false} {
 		for tv := range volumes {
 			if (len(tv.InSync) == 1) == isAlone && c.planMove(tv, under < c.cfg.Replacements) {
-				c.r.gettingReplica[tv.ID] = true
+				c.current.gettingReplica[tv.ID] = true
 				under++
 			}
 		}
@@ -83,8 +83,9 @@ func (c *Core) planMoves(volumes iter.Seq[*catalog.Volume], isFull bool) {
 // planMove does the work of planMoves for one volume. It returns true if it has begun to make or move a replica, which
 // it does only if the parameter mayBegin is true.
 func (c *Core) planMove(tv *catalog.Volume, mayBegin bool) (begun bool) {
-	v := c.r.vols[tv.ID]
-	if v.stage != open || v.change.request != nil || v.resize != nil || !v.change.next.due(c.now, c.r.places.dueBy) {
+	v := c.current.vols[tv.ID]
+	if v.stage != open || v.change.request != nil || v.resize != nil || !v.change.next.due(c.now,
+		c.current.places.dueBy) {
 		return false
 	}
 	if len(tv.Leaving) > 0 {
@@ -96,7 +97,7 @@ func (c *Core) planMove(tv *catalog.Volume, mayBegin bool) (begun bool) {
 		return true
 	}
 	if (!mayBegin || c.autoMoves.space.inFlight) && c.mayNeedPlace(tv) {
-		c.r.places.wait(ids.Node{}, tv.ID)
+		c.current.places.wait(ids.Node{}, tv.ID)
 	}
 	return false
 }
@@ -124,12 +125,12 @@ func (c *Core) anyNeedsPlace(volumes iter.Seq[*catalog.Volume]) bool {
 func (c *Core) movesUnderWay(volumes iter.Seq[*catalog.Volume]) (n int) {
 	for tv := range volumes {
 		if c.isGettingReplica(tv) {
-			c.r.gettingReplica[tv.ID] = true
+			c.current.gettingReplica[tv.ID] = true
 		}
 	}
-	for id := range c.r.gettingReplica {
+	for id := range c.current.gettingReplica {
 		if tv := c.byID[id]; tv == nil || !c.isGettingReplica(tv) {
-			delete(c.r.gettingReplica, id)
+			delete(c.current.gettingReplica, id)
 		} else if n++; n == c.cfg.Replacements {
 			break
 		}
@@ -139,7 +140,7 @@ func (c *Core) movesUnderWay(volumes iter.Seq[*catalog.Volume]) (n int) {
 
 // isGettingReplica tells whether a volume counts against Config.Replacements.
 func (c *Core) isGettingReplica(tv *catalog.Volume) bool {
-	v := c.r.vols[tv.ID]
+	v := c.current.vols[tv.ID]
 	w := v.change.request
 	isWished := w != nil && w.request == 0 && !w.place.Pool.IsZero()
 	moves := func(l catalog.LeavingReplica) bool { return l.Why != catalog.WhyAsked && !tv.Leaves(l.Node) }
@@ -184,7 +185,7 @@ func (c *Core) isPoolLost(p catalog.Place) bool {
 		return false
 	}
 	if due := since + c.cfg.ReplaceAfter; c.now < due {
-		c.r.places.dueBy(due)
+		c.current.places.dueBy(due)
 		return false
 	}
 	return true
@@ -289,8 +290,8 @@ func (c *Core) logNodeDrained() {
 // handOverIfDraining begins to hand the leadership over if this node is being drained or is in maintenance mode, and
 // some other storage node is neither.
 func (c *Core) handOverIfDraining() {
-	r := c.r
-	if !c.shouldNotLead(c.self) || r.handOver != nil || c.isCreatingOrDeleting() {
+	cur := c.current
+	if !c.shouldNotLead(c.self) || cur.handOver != nil || c.isCreatingOrDeleting() {
 		return
 	}
 	among := c.successors()
@@ -298,7 +299,7 @@ func (c *Core) handOverIfDraining() {
 		return
 	}
 	if h := &c.autoMoves.handOverBackoff; c.now < h.next {
-		c.r.places.dueBy(h.next)
+		c.current.places.dueBy(h.next)
 		return
 	}
 	c.autoMoves.handOverBackoff.increase(c.now, c.cfg.YieldMin, c.cfg.YieldMax)

@@ -21,7 +21,7 @@ type pendingCommand struct {
 // send sends a peer command to the node of a replica. The callback end gets the answer, unless the epoch ends first.
 func (c *Core) send(p catalog.Place, pc peer.Command, end func(CommandDone)) (id uint64) {
 	id = c.nextID()
-	c.r.commands[id] = pendingCommand{kind: pc.Kind, place: p, volume: pc.Volume, end: end}
+	c.current.commands[id] = pendingCommand{kind: pc.Kind, place: p, volume: pc.Volume, end: end}
 	c.emit(Command{ID: id, Node: p.Node, C: pc})
 	return id
 }
@@ -33,14 +33,14 @@ func (c *Core) deleteReplica(p catalog.Place, v ids.Volume) {
 
 // commandDone takes the answer to a command. Answers to commands of former epochs are ignored.
 func (c *Core) commandDone(ev CommandDone) {
-	if c.r == nil {
+	if c.current == nil {
 		return
 	}
-	cmd, ok := c.r.commands[ev.ID]
+	cmd, ok := c.current.commands[ev.ID]
 	if !ok {
 		return
 	}
-	delete(c.r.commands, ev.ID)
+	delete(c.current.commands, ev.ID)
 	if cmd.kind == peer.Delete && ev.Err == nil {
 		c.noteReplicaDeleted(cmd.place, cmd.volume)
 	}
@@ -52,7 +52,7 @@ func (c *Core) commandDone(ev CommandDone) {
 // noteReplicaDeleted removes a deleted replica from the leader's record of its pool. If a Poll is in flight, it also
 // remembers the deletion, so that an outdated answer does not add the replica again.
 func (c *Core) noteReplicaDeleted(at catalog.Place, v ids.Volume) {
-	if n := c.r.nodes[at.Node]; n != nil && n.pools[at.Pool] != nil {
+	if n := c.current.nodes[at.Node]; n != nil && n.pools[at.Pool] != nil {
 		p := n.pools[at.Pool]
 		delete(p.replicas, v)
 		if n.polling {
@@ -66,7 +66,7 @@ func (c *Core) noteReplicaDeleted(at catalog.Place, v ids.Volume) {
 // regions. If its volume was purged meanwhile, the replica is deleted.
 func (c *Core) noteReplicaCreated(p catalog.Place, s peer.Spec) peer.FencedReplica {
 	rep := peer.FencedReplica{Spec: s}
-	if n := c.r.nodes[p.Node]; n != nil && n.pools[p.Pool] != nil {
+	if n := c.current.nodes[p.Node]; n != nil && n.pools[p.Pool] != nil {
 		n.pools[p.Pool].put(rep)
 	}
 	if slices.Contains(c.view.Deleted, s.Volume) {
@@ -119,5 +119,5 @@ func (c *Core) eachLeftover(n *node, f func(p catalog.Place, v ids.Volume, delet
 
 // isCreating tells whether a volume is being created.
 func (c *Core) isCreating(v ids.Volume) bool {
-	return slices.ContainsFunc(c.r.creating, func(m *volumeCreation) bool { return m.volume.ID == v })
+	return slices.ContainsFunc(c.current.creating, func(m *volumeCreation) bool { return m.volume.ID == v })
 }

@@ -19,13 +19,13 @@ import (
 // replicas of the volume on the same node, of two kinds: those that the catalog lists as former replicas (Retired), and
 // those of another lineage, which were not found when the volume was forced.
 func (c *Core) duplicatesAfterRestore(tv *catalog.Volume, p catalog.Place) (out []catalog.Place) {
-	n := c.r.nodes[p.Node]
+	n := c.current.nodes[p.Node]
 	if n == nil {
 		return nil
 	}
 	for _, id := range n.listed {
 		q := catalog.Place{Node: p.Node, Pool: id}
-		rep, isFound := c.r.replicaAt(q, tv.ID)
+		rep, isFound := c.current.replicaAt(q, tv.ID)
 		if isFound && !slices.Contains(tv.Replicas, q) &&
 			(slices.Contains(tv.Retired, q) || !tv.Owns(id, rep.Spec.Lineage)) {
 			out = append(out, q)
@@ -38,14 +38,15 @@ func (c *Core) duplicatesAfterRestore(tv *catalog.Volume, p catalog.Place) (out 
 // Such a replica was given up, and later its disk came back. If the replica at p is not in sync, the result is empty
 // until the volume is served, since an admin may still need the data in such a replica.
 func (c *Core) unlistedDuplicates(tv *catalog.Volume, p catalog.Place) (out []catalog.Place) {
-	v := c.r.vols[tv.ID]
-	if !hasPlaceOn(tv.InSync, p.Node) && (v == nil || v.stage != open) || !c.r.hasReplica(p, tv.ID) ||
+	v := c.current.vols[tv.ID]
+	if !hasPlaceOn(tv.InSync, p.Node) && (v == nil || v.stage != open) || !c.current.hasReplica(p, tv.ID) ||
 		c.isMisplaced(tv, p) {
 		return nil
 	}
-	for _, id := range c.r.nodes[p.Node].listed {
+	for _, id := range c.current.nodes[p.Node].listed {
 		q := catalog.Place{Node: p.Node, Pool: id}
-		if q != p && c.r.hasReplica(q, tv.ID) && !slices.Contains(tv.Replicas, q) && !slices.Contains(tv.Retired, q) {
+		if q != p && c.current.hasReplica(q, tv.ID) && !slices.Contains(tv.Replicas, q) && !slices.Contains(tv.Retired,
+			q) {
 			out = append(out, q)
 		}
 	}
@@ -57,9 +58,9 @@ func (c *Core) unlistedDuplicates(tv *catalog.Volume, p catalog.Place) (out []ca
 // old pool is then reverted. A duplicate of the volume's present lineage is always included, because it was made under
 // this catalog, not before a restore.
 func (c *Core) olderDuplicates(tv *catalog.Volume, p catalog.Place) []catalog.Place {
-	listed, _ := c.r.replicaAt(p, tv.ID)
+	listed, _ := c.current.replicaAt(p, tv.ID)
 	return slices.DeleteFunc(c.unlistedDuplicates(tv, p), func(q catalog.Place) bool {
-		rep, _ := c.r.replicaAt(q, tv.ID)
+		rep, _ := c.current.replicaAt(q, tv.ID)
 		lineage := rep.Spec.Lineage
 		isEarlier := tv.Owns(p.Pool, lineage) && lineage == listed.Spec.Lineage && rep.Seq <= listed.Seq
 		return tv.Foreign || lineage != tv.Lineage && !isEarlier
@@ -87,7 +88,7 @@ func (c *Core) setBlockedStatus(tv *catalog.Volume, v *vol, p *volumePlan) {
 	}
 	state := TakingOver
 	hasFailed := func(q catalog.Place) bool {
-		t := c.r.cleaning[replicaKey{tv.ID, q}]
+		t := c.current.cleaning[replicaKey{tv.ID, q}]
 		return t != nil && t.pause != (backoff{})
 	}
 	if v.duplicatesBackoff != (backoff{}) || slices.ContainsFunc(tv.Retired, hasFailed) {
@@ -128,7 +129,7 @@ func (c *Core) deleteDuplicates(tv *catalog.Volume, v *vol) {
 			continue
 		}
 		if c.now < v.duplicatesBackoff.next {
-			c.r.places.dueBy(v.duplicatesBackoff.next)
+			c.current.places.dueBy(v.duplicatesBackoff.next)
 			return
 		}
 		which := event.GivenUp
@@ -143,8 +144,8 @@ func (c *Core) deleteDuplicates(tv *catalog.Volume, v *vol) {
 
 // duplicateDeleted is called when the deletion of a duplicate has succeeded or failed.
 func (c *Core) duplicateDeleted(v *vol, q catalog.Place, which event.Case, err error) {
-	c.r.judge.dueNow()
-	c.r.places.dueNow()
+	c.current.judge.dueNow()
+	c.current.places.dueNow()
 	if err != nil {
 		v.duplicatesBackoff.increase(c.now, c.cfg.RetryMin, resyncMax)
 		return

@@ -53,7 +53,7 @@ func (c *Core) KeptReplicas() (all []KeptReplica, err error) {
 		return nil, ErrNotLeading
 	}
 
-	for _, n := range c.r.order {
+	for _, n := range c.current.order {
 		isLeftover := map[replicaKey]bool{}
 		c.eachLeftover(n, func(p catalog.Place, v ids.Volume, deleted bool) { isLeftover[replicaKey{v, p}] = !deleted })
 
@@ -92,9 +92,10 @@ func (c *Core) deleteLeftover(ev DeleteLeftover) {
 		return
 	}
 
-	c.r.erasing = append(c.r.erasing, ev.Request)
+	c.current.erasing = append(c.current.erasing, ev.Request)
 	c.erase(replicaErasure{volume: ev.Volume, place: ev.Place, reason: erasure.Confirmed}, func(d CommandDone) {
-		c.r.erasing = slices.DeleteFunc(c.r.erasing, func(request uint64) bool { return request == ev.Request })
+		c.current.erasing = slices.DeleteFunc(c.current.erasing,
+			func(request uint64) bool { return request == ev.Request })
 		if d.Err == nil {
 			c.logEvent(event.ReplicaDeleted, ev.Volume, ev.Place.Node, event.Args{})
 		}
@@ -117,7 +118,7 @@ func (c *Core) checkDeleteLeftover(ev DeleteLeftover) error {
 	}
 
 	// The catalog may be about to list a replica in this place, which a late Delete would hit.
-	v, cleaning := c.r.vols[ev.Volume], c.r.cleaning[replicaKey{ev.Volume, ev.Place}]
+	v, cleaning := c.current.vols[ev.Volume], c.current.cleaning[replicaKey{ev.Volume, ev.Place}]
 	if c.isDeleting(ev.Place, ev.Volume) || (v != nil && v.change.next.busy) || (cleaning != nil && cleaning.busy) {
 		return ErrBusy
 	}

@@ -49,7 +49,7 @@ func isBetter(tv *catalog.Volume, a, b peer.FencedReplica) bool {
 
 // isMisplaced tells whether the replica that the catalog lists at p is in another pool.
 func (c *Core) isMisplaced(tv *catalog.Volume, p catalog.Place) bool {
-	_, ok := c.r.findMisplaced(tv, p)
+	_, ok := c.current.findMisplaced(tv, p)
 	return ok
 }
 
@@ -63,7 +63,7 @@ func (c *Core) mayBeMisplaced(tv *catalog.Volume, p catalog.Place) bool {
 // asRelocated returns a copy of the volume's catalog entry in which the misplaced replica listed at p is in the pool
 // where it was found, and that actual place. If the replica is not misplaced, it returns tv and p.
 func (c *Core) asRelocated(tv *catalog.Volume, p catalog.Place) (*catalog.Volume, catalog.Place) {
-	at, ok := c.r.findMisplaced(tv, p)
+	at, ok := c.current.findMisplaced(tv, p)
 	if !ok {
 		return tv, p
 	}
@@ -91,7 +91,7 @@ func (c *Core) isDispensable(tv *catalog.Volume, p catalog.Place) bool {
 	damage := s.corruptPools(tv)
 	isOnlyHere := func(x catalog.Snapshot) bool { return !s.isElsewhere(tv, &x, p.Pool, damage, removalDue) }
 	found, at := c.asRelocated(tv, p)
-	rep, _ := c.r.replicaAt(at, tv.ID)
+	rep, _ := c.current.replicaAt(at, tv.ID)
 	hasWrites := c.isMisplacedAhead(tv, p) || (!rep.Foreign && found.Diverged(historyOf(at, rep)))
 	return c.view.Base == 0 && slices.ContainsFunc(tv.InSync, c.isFenced) && !hasWrites &&
 		!slices.ContainsFunc(c.view.Snapshots[tv.ID], isOnlyHere)
@@ -99,7 +99,7 @@ func (c *Core) isDispensable(tv *catalog.Volume, p catalog.Place) bool {
 
 // keepsMisplaced tells whether the replica listed at p is misplaced, and must not be replaced by a new one.
 func (c *Core) keepsMisplaced(tv *catalog.Volume, p catalog.Place) bool {
-	at, ok := c.r.findMisplaced(tv, p)
+	at, ok := c.current.findMisplaced(tv, p)
 	return ok && !hasPlaceOn(tv.InSync, p.Node) && (c.mayRelocate(at) || !c.isDispensable(tv, p))
 }
 
@@ -108,7 +108,7 @@ func (c *Core) keepsMisplaced(tv *catalog.Volume, p catalog.Place) bool {
 // resync records the obstacle.
 func (c *Core) isStuckMisplaced(tv *catalog.Volume, p catalog.Place) bool {
 	since, isAway := c.autoMoves.offlineSince[p.Pool]
-	at, _ := c.r.findMisplaced(tv, p)
+	at, _ := c.current.findMisplaced(tv, p)
 	return isAway && !c.isFenced(p) && c.now >= since+lastingObstacle && c.keepsMisplaced(tv, p) && !c.mayRelocate(at)
 }
 
@@ -122,13 +122,13 @@ func (c *Core) describeMisplaced(at catalog.Place) string {
 func (c *Core) fixMisplaced(v *vol, tv *catalog.Volume) bool {
 	c.noteRelocation(v, tv)
 	for _, p := range tv.Replicas {
-		at, ok := c.r.findMisplaced(tv, p)
+		at, ok := c.current.findMisplaced(tv, p)
 		rs := v.resyncOf(p.Node)
 		if !ok || hasPlaceOn(tv.InSync, p.Node) || rs != nil && rs.running || !c.isFenced(p) && !c.countsAsLost(p) {
 			continue
 		}
 		if until := c.otherPoolsDue(at); !c.isFenced(p) && c.now < until {
-			c.r.places.dueBy(until)
+			c.current.places.dueBy(until)
 			continue
 		}
 		if c.snapshots.isUnrescued(tv, at) {
@@ -153,7 +153,8 @@ func (c *Core) fixMisplaced(v *vol, tv *catalog.Volume) bool {
 
 // relocate proposes that the catalog lists the replica at the place where it was found.
 func (c *Core) relocate(v *vol, tv *catalog.Volume, p, at catalog.Place) {
-	b := catalog.RelocateReplica{Epoch: c.r.epoch, Volume: tv.ID, Version: tv.Version, Listed: p.Pool, Found: at.Pool,
+	b := catalog.RelocateReplica{Epoch: c.current.epoch, Volume: tv.ID, Version: tv.Version, Listed: p.Pool,
+		Found: at.Pool,
 		Ahead: c.isMisplacedAhead(tv, p), Repeat: c.isFenced(p), Lost: !c.isFenced(p)}
 	v.change.relocation = &b
 	c.proposeChange(v, nil, b)
@@ -185,7 +186,7 @@ func (c *Core) deleteMisplaced(v *vol, p, at catalog.Place) {
 // awaitsPlacement tells whether a resync has to wait because its replica is misplaced, or may turn out to be: it has
 // vanished from its pool, and the node has another pool that is not fenced yet.
 func (c *Core) awaitsPlacement(tv *catalog.Volume, rs *resync, p catalog.Place) bool {
-	if at, ok := c.r.findMisplaced(tv, p); ok && !c.snapshots.isUnrescued(tv, at) {
+	if at, ok := c.current.findMisplaced(tv, p); ok && !c.snapshots.isUnrescued(tv, at) {
 		cause := CauseDisk // it is to be deleted, so a long wait means that the deletion fails
 		switch {
 		case c.mayRelocate(at):
@@ -199,17 +200,18 @@ func (c *Core) awaitsPlacement(tv *catalog.Volume, rs *resync, p catalog.Place) 
 	q, isAwaited := c.awaitedPool(tv, p)
 	if isAwaited { // no cause: the wait ends by itself, and an absent pool has its own warning
 		rs.block("", "its replica has vanished, and it waits for pool "+c.view.PoolPath(q.Pool)+", which may have it")
-		c.r.resync.dueBy(c.otherPoolsDue(p))
+		c.current.resync.dueBy(c.otherPoolsDue(p))
 	}
 	return isAwaited
 }
 
 // awaitedPool returns a pool that is absent or busy, and may have the replica that has vanished from the fenced pool p.
 func (c *Core) awaitedPool(tv *catalog.Volume, p catalog.Place) (q catalog.Place, isAwaited bool) {
-	if b, _ := tv.StaleReplicaIn(p.Pool); !b.Complete() || c.r.hasReplica(p, tv.ID) || c.now >= c.otherPoolsDue(p) {
+	if b, _ := tv.StaleReplicaIn(p.Pool); !b.Complete() || c.current.hasReplica(p,
+		tv.ID) || c.now >= c.otherPoolsDue(p) {
 		return q, false
 	}
-	for _, q := range c.r.nodes[p.Node].places() {
+	for _, q := range c.current.nodes[p.Node].places() {
 		if !c.isFenced(q) {
 			return q, true
 		}

@@ -25,7 +25,7 @@ func (c *Core) noteMissing(volumes iter.Seq[*catalog.Volume], isFull bool) {
 	for tv := range volumes {
 		if _, known := missing[tv.ID]; !known && tv.MissingReplicas() > 0 {
 			missing[tv.ID] = c.now
-		} else if known && tv.MissingReplicas() == 0 && c.r.vols[tv.ID].change.request == nil {
+		} else if known && tv.MissingReplicas() == 0 && c.current.vols[tv.ID].change.request == nil {
 			delete(missing, tv.ID)
 		}
 	}
@@ -42,7 +42,7 @@ func (c *Core) addMissing(v *vol, tv *catalog.Volume) bool {
 	}
 	if due := c.autoMoves.missing[tv.ID] + min(missingPause, c.cfg.ReplaceAfter); c.now < due &&
 		!c.hasPlaceAtSource(tv) {
-		c.r.places.dueBy(due)
+		c.current.places.dueBy(due)
 		return false
 	}
 	place, known := c.placeToMove(tv, ids.Node{})
@@ -135,5 +135,5 @@ func (c *Core) logNoPlace(tv *catalog.Volume, n ids.Node, what event.Args) {
 	if next <= c.now {
 		next = c.now + maxSpaceAge
 	}
-	c.r.places.dueBy(next)
+	c.current.places.dueBy(next)
 }

@@ -47,8 +47,8 @@ func (e *PlaceError) countOverProvisioned() int {
 // of the volume. The parameter space has the free space of the pools. If it is nil, free space is ignored. The
 // parameter instead names the node whose replica is to be replaced by the new one, or is zero.
 func (c *Core) placementOptions(tv *catalog.Volume, instead ids.Node, space []Space) []placing.Option {
-	nodes := make([]placing.Node, len(c.r.order))
-	for i, n := range c.r.order {
+	nodes := make([]placing.Node, len(c.current.order))
+	for i, n := range c.current.order {
 		nodes[i] = c.placementNode(tv, n, instead)
 	}
 	return placing.Options(tv, nodes, space)
@@ -95,7 +95,7 @@ func (s Status) PlacementNodes(members []catalog.Node, v catalog.Volume, from id
 // beingCleaned tells whether a former replica on a node is still to be deleted.
 func (c *Core) beingCleaned(tv *catalog.Volume, id ids.Node) bool {
 	site := placing.Node{ID: id}
-	if n := c.r.nodes[id]; n != nil {
+	if n := c.current.nodes[id]; n != nil {
 		site = c.placementNode(tv, n, ids.Node{})
 	}
 	return site.HasRemains(tv)
@@ -134,7 +134,7 @@ func (c *Core) placesForNew(ev *CreateVolume) ([]catalog.Place, error) {
 // it cannot take the replica. Unlike placementOptions, it accepts a node in maintenance mode if the request names that
 // node and replaces no replica: the admin may have replaced the node's disk.
 func (c *Core) optionsToAdd(tv *catalog.Volume, ev *AddReplica) []placing.Option {
-	n := c.r.nodes[ev.Node]
+	n := c.current.nodes[ev.Node]
 	if n == nil || !ev.Instead.IsZero() || !c.nodeView(n.id).Maintenance {
 		return c.placementOptions(tv, ev.Instead, ev.Space)
 	}
@@ -156,7 +156,7 @@ func (c *Core) placeToAdd(tv *catalog.Volume, ev *AddReplica) (catalog.Place, er
 		return places[0], nil
 	}
 	e := &PlaceError{Needed: 1, Refused: refused}
-	n := c.r.nodes[ev.Node]
+	n := c.current.nodes[ev.Node]
 	switch {
 	case e.countOverProvisioned() > 0:
 		e.text = ErrOverProvisioned
@@ -222,7 +222,7 @@ func (c *Core) placeToMove(tv *catalog.Volume, instead ids.Node) (place catalog.
 // hasSpaceOnSameNode tells whether the replica at p could be rebuilt in another pool of the same node. The result known
 // is false while the nodes are being asked for their free space.
 func (c *Core) hasSpaceOnSameNode(tv *catalog.Volume, p catalog.Place) (has, known bool) {
-	n := c.r.nodes[p.Node]
+	n := c.current.nodes[p.Node]
 	if tv.Wanted == 0 || n == nil {
 		return false, true
 	}

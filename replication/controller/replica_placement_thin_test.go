@@ -39,10 +39,10 @@ func TestEachRebuildNeedsAllocatedSizeAndReserve(t *testing.T) {
 	rebuilds := map[string]func(*Core, *catalog.Volume) bool{
 		"a missing replica": func(c *Core, v *catalog.Volume) bool {
 			c.autoMoves.missing[v.ID] = c.now - missingPause
-			return c.addMissing(c.r.vols[v.ID], v)
+			return c.addMissing(c.current.vols[v.ID], v)
 		},
 		"a move to another node": func(c *Core, v *catalog.Volume) bool {
-			return c.beginReplicaMove(c.r.vols[v.ID], v)
+			return c.beginReplicaMove(c.current.vols[v.ID], v)
 		},
 		"another pool of the same node": func(c *Core, v *catalog.Volume) bool {
 			has, _ := c.hasSpaceOnSameNode(v, place("a.1"))
@@ -65,7 +65,7 @@ func TestEachRebuildNeedsAllocatedSizeAndReserve(t *testing.T) {
 func TestRunningRebuildReservesItsAllocatedSize(t *testing.T) {
 	c, v := leaderOfThinVolume(t)
 	c.spaceReported(SpaceReported{Space: spareSpace(5000, 0), Sizes: CopySizes{v.ID: {Full: 4000}}})
-	c.beginReplicaMove(c.r.vols[v.ID], v)
+	c.beginReplicaMove(c.current.vols[v.ID], v)
 
 	for _, when := range []string{"at once", "after a recount"} {
 		if got := c.spaceLeft()[1].Free; got != 1000 {

@@ -63,9 +63,9 @@ func (c *Core) noteExamined(tv *catalog.Volume, p catalog.Place) {
 
 // recallReplica has the catalog list a removed replica again, and looks at the volume's replicas again afterwards.
 func (c *Core) recallReplica(k *retryTask, tv *catalog.Volume, p catalog.Place) {
-	command := catalog.RecallReplica{Epoch: c.r.epoch, Volume: tv.ID, Version: tv.Version, Place: p}
+	command := catalog.RecallReplica{Epoch: c.current.epoch, Volume: tv.ID, Version: tv.Version, Place: p}
 	c.proposeAttempt(k, command, func(Decided) {
 		c.snapshots.refreshVolume(tv.ID)
-		c.r.places.dueNow()
+		c.current.places.dueNow()
 	})
 }

@@ -92,7 +92,7 @@ func TestLostReplicaBesideTheOnlyMemberIsReportedUntilItIsGivenUp(t *testing.T) 
 		s.step(DeleteLeftover{Request: 1, Volume: volumeID("v"), Place: place("b.1")})
 		s.runAll("work; wait 2s; work")
 
-		if s.c.r.vols[volumeID("v")].stage == idle {
+		if s.c.current.vols[volumeID("v")].stage == idle {
 			t.Errorf("%s: expected the volume to be opened without b.1, got:\n%s", name, &s.out)
 		}
 	}

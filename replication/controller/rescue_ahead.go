@@ -161,7 +161,7 @@ func (c *Core) awaitsRescue(tv *catalog.Volume, rs *resync, p catalog.Place) boo
 	}
 	rs.block(CauseRescue,
 		"it has writes that the other replicas have lost, and is not changed before a snapshot keeps them")
-	c.r.resync.dueBy(c.now + resyncMin)
+	c.current.resync.dueBy(c.now + resyncMin)
 	return true
 }
 

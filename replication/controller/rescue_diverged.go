@@ -157,7 +157,7 @@ func (c *Core) awaitsDiverged(tv *catalog.Volume, rs *resync, p catalog.Place) b
 		}
 	}
 	rs.block(CauseRescue, "")
-	c.r.resync.dueBy(c.now + resyncMin)
+	c.current.resync.dueBy(c.now + resyncMin)
 	return true
 }
 

@@ -36,7 +36,7 @@ func (c *Core) unrescuedOn(tv *catalog.Volume, n *node) (out []catalog.Place) {
 // unrescuedOnSameNode returns the places of the unrescued replicas that the node of the replica at p has in other
 // pools.
 func (c *Core) unrescuedOnSameNode(tv *catalog.Volume, p catalog.Place) []catalog.Place {
-	return c.unrescuedOn(tv, c.r.nodes[p.Node])
+	return c.unrescuedOn(tv, c.current.nodes[p.Node])
 }
 
 // recallAllDiverged tries to add each diverged, unrescued replica of a volume back to Volume.Replicas, so that its
@@ -45,7 +45,7 @@ func (c *Core) recallAllDiverged(v *vol, tv *catalog.Volume) {
 	if !mayHaveUnrescued(tv) {
 		return
 	}
-	for _, n := range c.r.order {
+	for _, n := range c.current.order {
 		for _, q := range c.unrescuedOn(tv, n) {
 			c.recallDiverged(v, tv, q)
 		}
@@ -63,8 +63,8 @@ func (c *Core) recallDiverged(v *vol, tv *catalog.Volume, q catalog.Place) {
 	case !listed.Pool.IsZero() && !c.isListedDispensable(tv, listed), !c.view.Supports(catalog.FeatureDiverged):
 		c.reportSecondReplica(tv, q)
 	case v.stage != open || rs != nil && rs.running || c.isDeleting(q, tv.ID):
-	case v.change.next.due(c.now, c.r.places.dueBy):
-		b := catalog.RecallReplica{Epoch: c.r.epoch, Volume: tv.ID, Version: tv.Version, Place: q, Diverged: true}
+	case v.change.next.due(c.now, c.current.places.dueBy):
+		b := catalog.RecallReplica{Epoch: c.current.epoch, Volume: tv.ID, Version: tv.Version, Place: q, Diverged: true}
 		c.proposeAttempt(&v.change.next, b, func(Decided) {
 			s.refreshVolume(tv.ID)
 			c.recheckAll()
@@ -109,7 +109,7 @@ func isPassedOver(tv *catalog.Volume, q catalog.Place) bool {
 // isListedDispensable tells whether nothing is lost if the listed replica at p is deleted.
 func (c *Core) isListedDispensable(tv *catalog.Volume, p catalog.Place) bool {
 	only, _ := c.snapshots.snapshotsOnlyAt(tv, p, removalOfLost)
-	isEmpty := c.isFenced(p) && !c.r.hasReplica(p, tv.ID)
+	isEmpty := c.isFenced(p) && !c.current.hasReplica(p, tv.ID)
 	return !hasPlaceOn(tv.InSync, p.Node) && (isEmpty || len(only) == 0 && !c.snapshots.needsRescue(tv, p))
 }
 

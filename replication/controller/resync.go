@@ -46,17 +46,17 @@ const (
 // driveResyncs starts the resyncs that are due. At most one runs per destination node, one per volume, and
 // Config.Resyncs in total. Volumes with the fewest in-sync replicas go first (bySafety).
 func (c *Core) driveResyncs() {
-	r := c.r
+	cur := c.current
 	if c.isHandingOver() {
 		return
 	}
-	volumes, _ := r.resync.beginAny(c.common)
+	volumes, _ := cur.resync.beginAny(c.common)
 	if volumes == nil {
 		return
 	}
 	var queue []*catalog.Volume
 	for tv := range volumes {
-		v := r.vols[tv.ID]
+		v := cur.vols[tv.ID]
 		if v.resize != nil {
 			continue // no replica may join with the old size
 		}
@@ -70,14 +70,14 @@ func (c *Core) driveResyncs() {
 	}
 	slices.SortStableFunc(queue, bySafety)
 	for _, tv := range queue {
-		v := r.vols[tv.ID]
+		v := cur.vols[tv.ID]
 		for _, p := range tv.Replicas {
 			if !hasPlaceOn(tv.InSync, p.Node) && !c.isLeaving(tv, p.Node) && c.startResync(v, tv, p) {
 				break
 			}
 		}
 	}
-	c.wakeAt(r.resync.at)
+	c.wakeAt(cur.resync.at)
 }
 
 // bySafety orders volumes for resyncs. Volumes with the fewest replicas in sync come first, since the next failure
@@ -90,15 +90,15 @@ func bySafety(a, b *catalog.Volume) int {
 // startResync begins to bring a replica back into the in-sync set, if that is possible now. If it is not, resyncs are
 // looked at again when the obstacle is gone.
 func (c *Core) startResync(v *vol, tv *catalog.Volume, p catalog.Place) bool {
-	r := c.r
-	n := r.nodes[p.Node]
+	cur := c.current
+	n := cur.nodes[p.Node]
 	if n == nil || c.fencedPool(p) == nil || c.isRemoving(p.Node) {
 		return false
 	}
-	if !r.knowsGeneration(p.Node, tv.ID) {
+	if !cur.knowsGeneration(p.Node, tv.ID) {
 		return false // a former server could still write to the replica
 	}
-	if r.removal.pools[p.Pool] {
+	if cur.removal.pools[p.Pool] {
 		// A RemoveUnfenced that is not decided could remove the replica again, and the mirror would not know.
 		return false
 	}
@@ -124,24 +124,24 @@ func (c *Core) startResync(v *vol, tv *catalog.Volume, p catalog.Place) bool {
 	isRecreated := (isUnusable && !rep.Spec.Volume.IsZero() && !rep.Foreign) || rs.source.isLost
 	if isRecreated && !c.mayReset(tv, rs, p) {
 		if rs.source.isLost {
-			r.resync.dueBy(c.now + resyncMax)
+			cur.resync.dueBy(c.now + resyncMax)
 		}
 		return false
 	}
 	if until := n.probation(p.Pool, c.now); until > 0 {
 		rs.block(CauseSlow, "its disk was far slower than the others': it is on probation")
-		r.resync.dueBy(until)
+		cur.resync.dueBy(until)
 		return false
 	}
 	if c.now < rs.retry.next {
-		r.resync.dueBy(max(rs.retry.next, c.now+c.scanDelay())) // the retries of many volumes share one scan
+		cur.resync.dueBy(max(rs.retry.next, c.now+c.scanDelay())) // the retries of many volumes share one scan
 		return false
 	}
 	if rs.deficit.bytes > 0 {
 		rs.block(CauseFull, "")
 	}
-	if !n.resync.IsZero() || r.resyncs >= c.cfg.Resyncs {
-		r.resync.wait(p.Node, v.id)
+	if !n.resync.IsZero() || cur.resyncs >= c.cfg.Resyncs {
+		cur.resync.wait(p.Node, v.id)
 		return false
 	}
 	if !c.resyncMayFit(rs, p) {
@@ -149,7 +149,7 @@ func (c *Core) startResync(v *vol, tv *catalog.Volume, p catalog.Place) bool {
 	}
 	rs.running, rs.err, n.resync = true, "", v.id
 	rs.began, rs.obstacle = c.now, obstacle{}
-	r.resyncs++
+	cur.resyncs++
 	c.snapshots.forgetNextSeq(tv, p)
 	switch b, _ := tv.StaleReplicaIn(p.Pool); {
 	case rejoins: // no earlier attempt has changed its data
@@ -167,10 +167,10 @@ func (c *Core) startResync(v *vol, tv *catalog.Volume, p catalog.Place) bool {
 // resyncEnded is called when a mirror has brought a replica back into the in-sync set, or has failed to.
 func (c *Core) resyncEnded(ev ResyncEnded) {
 	c.setClock(ev.Now)
-	if c.r == nil || c.r.epoch != ev.Epoch || c.r.vols[ev.Volume] == nil {
+	if c.current == nil || c.current.epoch != ev.Epoch || c.current.vols[ev.Volume] == nil {
 		return
 	}
-	v := c.r.vols[ev.Volume]
+	v := c.current.vols[ev.Volume]
 	if rs := v.resyncOf(ev.Node); rs != nil && rs.running {
 		if ev.Err == nil {
 			c.logEvent(event.ResyncDone, v.id, rs.node, event.Args{Bytes: ev.Status.Copied, Total: ev.Status.Total,
@@ -186,21 +186,21 @@ func (c *Core) resyncEnded(ev ResyncEnded) {
 
 // endResync ends an attempt to bring a replica back. After an error, the next attempt follows after a pause.
 func (c *Core) endResync(v *vol, rs *resync, err error) {
-	r := c.r
+	cur := c.current
 	if !rs.running {
 		return
 	}
 	rs.running, rs.recreating = false, false
-	r.resyncs--
-	r.resync.dueFor(c.common, v.id)
-	r.places.dueFor(c.common, v.id)
-	r.clones.dueSoon(c.common)
+	cur.resyncs--
+	cur.resync.dueFor(c.common, v.id)
+	cur.places.dueFor(c.common, v.id)
+	cur.clones.dueSoon(c.common)
 	c.snapshots.missing.dueFor(c.common, v.id)
 	isFull := errors.Is(err, peer.ErrNoSpace) && !errors.Is(err, peer.ErrFileTooLarge) // free space would help
 	if isFull {
 		rs.fullFailures++
 	}
-	n := r.nodes[rs.node]
+	n := cur.nodes[rs.node]
 	if n != nil && n.resync == v.id {
 		n.resync = ids.Volume{}
 	}
@@ -244,16 +244,16 @@ func (c *Core) restartResync(ev RestartResync) {
 		reply.Err = ErrNotLeading
 	case tv == nil || !hasPlaceOn(tv.Replicas, ev.Node):
 		reply.Err = ErrUnknownVolume
-	case c.r.vols[ev.Volume].stage != open:
+	case c.current.vols[ev.Volume].stage != open:
 		reply.Err = ErrNotServed
 	default:
-		if rs := c.r.vols[ev.Volume].resyncOf(ev.Node); rs != nil {
+		if rs := c.current.vols[ev.Volume].resyncOf(ev.Node); rs != nil {
 			rs.retry, rs.deficit = backoff{}, spaceDeficit{}
-			if n := c.r.nodes[ev.Node]; n != nil {
+			if n := c.current.nodes[ev.Node]; n != nil {
 				clear(n.slow)
 			}
 		}
-		c.r.resync.dueNow()
+		c.current.resync.dueNow()
 	}
 	c.emit(reply)
 }

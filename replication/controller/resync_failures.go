@@ -84,7 +84,7 @@ func (c *Core) timeObstacle(rs *resync, before obstacle) {
 		o.since = c.now
 	}
 	if due := o.since + lastingObstacle; o.cause != "" && c.now < due {
-		c.r.resync.dueBy(due) // a Tick must advance Core's clock, or Status would not see the expiry
+		c.current.resync.dueBy(due) // a Tick must advance Core's clock, or Status would not see the expiry
 	}
 }
 
@@ -102,8 +102,8 @@ func (c *Core) causeOf(tv *catalog.Volume, n ids.Node, err error) Cause {
 		return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
 	}
 	p := placeOf(tv, n)
-	hasAnother := func(q catalog.Place) bool { return q != p && c.r.hasReplica(q, tv.ID) }
-	switch node := c.r.nodes[n]; {
+	hasAnother := func(q catalog.Place) bool { return q != p && c.current.hasReplica(q, tv.ID) }
+	switch node := c.current.nodes[n]; {
 	case is(peer.ErrFileTooLarge):
 		return CauseTooLarge
 	case is(peer.ErrNoSpace, block.ErrNoSpace):
@@ -137,7 +137,7 @@ func (c *Core) syncProblems(v *vol, tv *catalog.Volume) (out []SyncProblem) {
 		rs := v.resyncOf(p.Node)
 		switch {
 		case c.isStuckMisplaced(tv, p) && !c.isLeaving(tv, p.Node):
-			at, _ := c.r.findMisplaced(tv, p)
+			at, _ := c.current.findMisplaced(tv, p)
 			out = append(out, SyncProblem{p.Node, CauseMisplaced, c.describeMisplaced(at)})
 		case rs == nil || hasPlaceOn(tv.InSync, p.Node) || !c.isFenced(p) || c.isLeaving(tv, p.Node):
 		case rs.obstacle.cause != "" && c.now >= rs.obstacle.since+lastingObstacle:

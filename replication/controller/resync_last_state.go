@@ -149,7 +149,7 @@ func (c *Core) giveUpLastState(id ids.Volume, p catalog.Place) {
 	if !c.snapshots.hasLastState(id, p) {
 		return
 	}
-	v := c.r.vols[id]
+	v := c.current.vols[id]
 	rs := v.resyncOf(p.Node)
 	if rs == nil {
 		rs = &resync{node: p.Node}

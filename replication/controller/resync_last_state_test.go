@@ -56,7 +56,7 @@ func TestMoveBetweenPoolsWaitsForResyncUnlessThatFails(t *testing.T) {
 
 	isWaiting := func(name string) bool {
 		id := volumeID(name)
-		return s.c.awaitsPartialResync(s.c.r.vols[id], s.c.byID[id], place("b.1"))
+		return s.c.awaitsPartialResync(s.c.current.vols[id], s.c.byID[id], place("b.1"))
 	}
 	if !isWaiting("w") {
 		t.Errorf("expected a wait for the queued resync of w, got:\n%s", &s.out)

@@ -55,7 +55,7 @@ func (c *Core) resyncMayFit(rs *resync, p catalog.Place) bool {
 		return true
 	}
 	if c.now < l.until {
-		c.r.resync.dueBy(min(l.until, c.now+maxSpaceAge))
+		c.current.resync.dueBy(min(l.until, c.now+maxSpaceAge))
 		if !c.knowsSpace() {
 			return false // when the free space is known, resyncs are looked at again
 		}

@@ -20,7 +20,8 @@ import (
 // proposeCopy makes the catalog record that data is being copied to a replica. From then on its content may be
 // inconsistent, with blocks from different moments (DESIGN.md, "Force").
 func (c *Core) proposeCopy(v *vol, rs *resync, p catalog.Place) {
-	begin := catalog.BeginCopy{Epoch: c.r.epoch, Volume: v.id, Pool: p.Pool, Rejoins: c.canRejoin(c.byID[v.id], p)}
+	begin := catalog.BeginCopy{Epoch: c.current.epoch, Volume: v.id, Pool: p.Pool,
+		Rejoins: c.canRejoin(c.byID[v.id], p)}
 	c.propose(begin, func(d Decided) {
 		c.afterResyncStep(v, rs, p, d.Err, func(tv *catalog.Volume) { c.prepareCopy(v, tv, rs, p) })
 	})
@@ -45,8 +46,8 @@ func (c *Core) mayContinueResync(v *vol, rs *resync, p catalog.Place) bool {
 	tv := c.byID[v.id]
 	return rs.running && v.stage == open && tv != nil && v.resize == nil && slices.Contains(tv.Replicas, p) &&
 		!hasPlaceOn(tv.InSync, p.Node) && !c.isLeaving(tv, p.Node) && c.fencedPool(p) != nil &&
-		c.r.knowsGeneration(p.Node, v.id) &&
-		!c.r.removal.pools[p.Pool]
+		c.current.knowsGeneration(p.Node, v.id) &&
+		!c.current.removal.pools[p.Pool]
 }
 
 // prepareCopy makes a replica ready for the copy. If the volume has grown while the replica was offline, the replica is
@@ -92,7 +93,7 @@ func (c *Core) recreateReplica(v *vol, tv *catalog.Volume, rs *resync, p catalog
 	}
 	rs.recreating, rs.loses = true, c.snapshots.lostSnapshotArgs(tv, p.Node)
 	has = slices.DeleteFunc(has, func(x ids.ID) bool { return c.snapshots.isCorrupt(v.id, p, x) })
-	c.propose(catalog.SetCompleteSnapshots{Epoch: c.r.epoch, Volume: v.id, Pool: p.Pool}, func(d Decided) {
+	c.propose(catalog.SetCompleteSnapshots{Epoch: c.current.epoch, Volume: v.id, Pool: p.Pool}, func(d Decided) {
 		c.afterResyncStep(v, rs, p, d.Err, func(tv *catalog.Volume) {
 			if c.snapshots.wouldLose(tv, p, has) { // another replica that had them was removed just before
 				c.endResync(v, rs, ErrOnlyCopy)

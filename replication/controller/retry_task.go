@@ -74,7 +74,7 @@ func resultOf(err error) proposalResult {
 // proposal is rejected because the catalog has a newer epoch, this leader's epoch ends.
 func (c *Core) propose(b catalog.Body, end func(Decided)) {
 	id := c.nextID()
-	c.r.proposals[id] = func(d Decided) {
+	c.current.proposals[id] = func(d Decided) {
 		c.recheckAfter(b)
 		end(d)
 	}

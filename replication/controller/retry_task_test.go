@@ -12,7 +12,7 @@ import (
 // TestTask: one attempt at a time, growing pauses after failures, and none after a success.
 func TestTask(t *testing.T) {
 	c := NewCore(Config{RetryMin: time.Second, RetryMax: 3 * time.Second}, nodeID("a"))
-	c.r = &epochState{proposals: make(map[uint64]func(Decided))}
+	c.current = &epochState{proposals: make(map[uint64]func(Decided))}
 	var x retryTask
 	for i, step := range []struct {
 		err   error

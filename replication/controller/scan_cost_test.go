@@ -34,7 +34,7 @@ func visitsOfStories(t *testing.T, volumes int) map[string]int {
 		visits[name] = w.core.visits - before
 		for _, v := range w.st.Volumes {
 			list := w.st.Snapshots[v.ID]
-			if w.core.r.vols[v.ID].stage != open || len(v.InSync) != members || len(list) != snapshots ||
+			if w.core.current.vols[v.ID].stage != open || len(v.InSync) != members || len(list) != snapshots ||
 				snapshots > 0 && len(list[snapshots-1].CompleteIn) < members {
 				t.Fatalf("after %s: %+v with the snapshots %+v", name, v, list)
 			}
@@ -48,7 +48,7 @@ func visitsOfStories(t *testing.T, volumes int) map[string]int {
 	story("a snapshot of all", 2, 1, func() { w.snapshotAll("first") })
 	story("a node leaves", 1, 1, func() {
 		w.isDown = true
-		w.step(SessionLost{Attempt: w.core.r.nodes[b.Node].attempt, Err: peer.ErrLost})
+		w.step(SessionLost{Attempt: w.core.current.nodes[b.Node].attempt, Err: peer.ErrLost})
 		for _, v := range w.st.VolumesByName() {
 			w.later(func() { w.changeMember(v.ID, b.Node, false) })
 		}

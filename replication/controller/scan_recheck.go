@@ -11,13 +11,13 @@ import (
 
 // recheckAll makes Core look at all volumes again: their members, resyncs, places and snapshots.
 func (c *Core) recheckAll() {
-	if r := c.r; r != nil {
-		r.judge.dueNow()
-		r.resync.dueNow()
-		r.places.dueNow()
-		r.clones.dueNow()
-		r.poolMoves.dueNow()
-		r.reachDue = true
+	if cur := c.current; cur != nil {
+		cur.judge.dueNow()
+		cur.resync.dueNow()
+		cur.places.dueNow()
+		cur.clones.dueNow()
+		cur.poolMoves.dueNow()
+		cur.reachDue = true
 		c.snapshots.missing.dueNow()
 	}
 }
@@ -25,34 +25,34 @@ func (c *Core) recheckAll() {
 // recheckVolumes is recheckAll after a change that concerns only the replicas or snapshots of some volumes. Core looks
 // at these at once, and at all others soon.
 func (c *Core) recheckVolumes(changed ...ids.Volume) {
-	r := c.r
+	cur := c.current
 	if c.scanDelay() == 0 {
 		c.recheckAll()
 		return
 	}
-	for _, p := range []*scanSchedule{&r.judge, &r.resync, &r.places, &r.clones, &c.snapshots.missing} {
+	for _, p := range []*scanSchedule{&cur.judge, &cur.resync, &cur.places, &cur.clones, &c.snapshots.missing} {
 		p.dueSoon(c.common)
 	}
-	r.poolMoves.dueNow() // it visits only the volumes that move
-	r.reachDue = r.reachDue || c.yield.lacksMembers
+	cur.poolMoves.dueNow() // it visits only the volumes that move
+	cur.reachDue = cur.reachDue || c.yield.lacksMembers
 	for _, id := range changed {
-		r.resync.dueFor(c.common, id)
-		r.places.dueFor(c.common, id)
+		cur.resync.dueFor(c.common, id)
+		cur.places.dueFor(c.common, id)
 		c.snapshots.missing.dueFor(c.common, id)
 		tv := c.byID[id]
 		if tv == nil {
 			continue
 		}
-		r.reachDue = r.reachDue || !slices.ContainsFunc(tv.InSync, func(p catalog.Place) bool {
+		cur.reachDue = cur.reachDue || !slices.ContainsFunc(tv.InSync, func(p catalog.Place) bool {
 			return c.isReached(p.Node)
 		})
 		// Hosts wait for a volume without a mirror, and only a full scan can judge it.
 		switch {
-		case r.vols[id].stage == open:
-		case r.expels > 1: // the removals of many members share one scan
-			r.judge.dueBy(c.now + reopenBatchWait)
+		case cur.vols[id].stage == open:
+		case cur.expels > 1: // the removals of many members share one scan
+			cur.judge.dueBy(c.now + reopenBatchWait)
 		default:
-			r.judge.dueNow()
+			cur.judge.dueNow()
 		}
 	}
 }
@@ -91,12 +91,12 @@ func (c *Core) adoptReplicaChanges(was *catalog.View) bool {
 	}
 	changed, isComplete := c.view.ReplicaChanges(was)
 	if !isComplete || slices.ContainsFunc(changed, func(id ids.Volume) bool {
-		return c.r.vols[id].hasMemberOnNewNode(c.byID[id])
+		return c.current.vols[id].hasMemberOnNewNode(c.byID[id])
 	}) {
 		return false
 	}
 	for _, id := range changed {
-		c.r.vols[id].addPlaces(c.byID[id].Replicas)
+		c.current.vols[id].addPlaces(c.byID[id].Replicas)
 		c.snapshots.volumeChanged(was, id)
 	}
 	c.recheckVolumes(changed...)

@@ -63,10 +63,10 @@ func (e QueryHosts) carryOut(r *Controller) {
 }
 
 func (ev HostsReported) apply(c *Core) {
-	if !c.hasTakenOver() || c.r.vols[ev.Volume] == nil {
+	if !c.hasTakenOver() || c.current.vols[ev.Volume] == nil {
 		return
 	}
-	v := c.r.vols[ev.Volume]
+	v := c.current.vols[ev.Volume]
 	if v.hosts.state != askingHosts || v.hosts.node != ev.Node {
 		return
 	}
@@ -76,7 +76,7 @@ func (ev HostsReported) apply(c *Core) {
 		v.hosts.who = strings.Join(ev.Without, ", ")
 		v.recall.extendStay(c.now)
 	}
-	c.r.judge.dueNow()
+	c.current.judge.dueNow()
 }
 
 // hostsCanFollow tells whether an open volume may move to the node in the parameter to: all hosts that use the volume
@@ -93,7 +93,7 @@ func (c *Core) hostsCanFollow(v *vol, to ids.Node) bool {
 		c.emit(QueryHosts{Volume: v.id, Node: to})
 	case absentHosts:
 		v.notPreferred = fmt.Sprintf("%s uses it, and has no session with that node", h.who)
-		c.r.judge.dueBy(h.until)
+		c.current.judge.dueBy(h.until)
 	}
 	return h.allConnectedTo(to) && !c.staysAtLeader(v)
 }

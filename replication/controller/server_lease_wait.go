@@ -27,9 +27,9 @@ func (c *Core) awaitsLease(tv *catalog.Volume, v *vol) bool {
 		c.now >= v.leasesOver {
 		return false
 	}
-	if n := c.r.nodes[tv.ServedOn]; n != nil && n.up && c.r.knowsGeneration(n.id, tv.ID) {
+	if n := c.current.nodes[tv.ServedOn]; n != nil && n.up && c.current.knowsGeneration(n.id, tv.ID) {
 		return false
 	}
-	c.r.judge.dueBy(v.leasesOver)
+	c.current.judge.dueBy(v.leasesOver)
 	return true
 }

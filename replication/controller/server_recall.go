@@ -33,7 +33,7 @@ func (ev Recall) apply(c *Core) {
 	if !c.hasTakenOver() {
 		return
 	}
-	v := c.r.vols[ev.Volume]
+	v := c.current.vols[ev.Volume]
 	if v == nil || v.recall.isDue || v.stage == open && v.server == c.self {
 		return
 	}
@@ -42,7 +42,7 @@ func (ev Recall) apply(c *Core) {
 	}
 	v.recall.isDue = true
 	v.recall.stay.increase(c.now, stayMin, stayMax)
-	c.r.judge.dueNow()
+	c.current.judge.dueNow()
 }
 
 // extendStay restarts the time for which a recalled volume stays with the leader. It is called whenever a host is found
@@ -55,6 +55,6 @@ func (c *Core) staysAtLeader(v *vol) bool {
 		return false
 	}
 	v.notPreferred = "a host that has only one path may be about to log in"
-	c.r.judge.dueBy(min(v.recall.stay.next, c.now+hostsWait))
+	c.current.judge.dueBy(min(v.recall.stay.next, c.now+hostsWait))
 	return true
 }

@@ -42,14 +42,14 @@ func (r *Controller) EvacuateServer(ctx context.Context, n ids.Node) error {
 }
 
 func (c *Core) evacuateServer(ev EvacuateServer) {
-	if !c.hasTakenOver() || c.r.nodes[ev.Node] == nil {
+	if !c.hasTakenOver() || c.current.nodes[ev.Node] == nil {
 		c.emit(Reply{Request: ev.Request, Err: ErrNotLeading})
 		return
 	}
-	n := c.r.nodes[ev.Node]
+	n := c.current.nodes[ev.Node]
 	n.leaving = append(n.leaving, ev.Request)
 	n.serveBackoff.next = max(n.serveBackoff.next, c.now+leaveWait)
-	c.r.judge.dueNow()
+	c.current.judge.dueNow()
 }
 
 // serverFor returns the node that is to serve a volume. If that is not the preferred server, the result why gives the
@@ -57,7 +57,7 @@ func (c *Core) evacuateServer(ev EvacuateServer) {
 func (c *Core) serverFor(tv *catalog.Volume, now ids.Node) (server ids.Node, why string) {
 	paths, isWished := c.view.DelegationPaths[tv.ID]
 	want := tv.PreferredServer()
-	n := c.r.nodes[want]
+	n := c.current.nodes[want]
 	isMember := func(p catalog.Place) bool { return p.Node == want && c.fencedPool(p) != nil }
 	switch {
 	case want.IsZero() || want == c.self:
@@ -68,14 +68,14 @@ func (c *Core) serverFor(tv *catalog.Volume, now ids.Node) (server ids.Node, why
 		return c.self, "only the leader can serve it at present"
 	case paths != catalog.PathsNodes && (paths != "" || c.hasVirtualAddress()):
 		return c.self, "some host reaches it at one address only"
-	case c.r.vols[tv.ID].recall.isDue:
+	case c.current.vols[tv.ID].recall.isDue:
 		return c.self, "some host has no session with that node"
 	case n == nil:
 		return c.self, "that node is not in the cluster any more"
 	case c.nodeView(want).Maintenance:
 		return c.self, "that node is in maintenance"
 	case c.now < n.serveBackoff.next:
-		c.r.judge.dueBy(n.serveBackoff.next)
+		c.current.judge.dueBy(n.serveBackoff.next)
 		return c.self, "that node is shutting down, or has recently failed to serve it"
 	case !catalog.HasNode(tv.Replicas, want):
 		return c.self, "that node has no replica of it"
@@ -101,10 +101,10 @@ func (c *Core) chooseServer(tv *catalog.Volume, v *vol) (isKnown bool) {
 	if v.chosen != c.self && v.chosen != v.former && !isFollowing && !v.hosts.allConnectedTo(v.chosen) {
 		v.chosen, v.notPreferred = c.self, "its hosts have to be connected there first"
 		if c.hasVirtualAddress() {
-			v.recall.stay.next = max(v.recall.stay.next, c.r.began+stayMin)
+			v.recall.stay.next = max(v.recall.stay.next, c.current.began+stayMin)
 		}
 	}
-	if _, isGiven := c.r.generations[tv.ID]; v.chosen != c.self && !isGiven {
+	if _, isGiven := c.current.generations[tv.ID]; v.chosen != c.self && !isGiven {
 		c.raiseGeneration(tv.ID, false, ids.Node{})
 		return false
 	}
@@ -121,7 +121,7 @@ func (c *Core) moveServer(tv *catalog.Volume, v *vol, moving int) (begun bool) {
 		return false
 	}
 	if c.isTooBusyToMove(v) {
-		c.r.deferredMoves = append(c.r.deferredMoves, v)
+		c.current.deferredMoves = append(c.current.deferredMoves, v)
 		return false
 	}
 	if !slices.ContainsFunc(tv.InSync, c.isFenced) { // the leader could not reopen it on another node
@@ -147,9 +147,9 @@ func (c *Core) isTooBusyToMove(v *vol) bool {
 // Without it the move could stall: Core.drive finishes most of the work that keeps a volume busy after it has called
 // driveVolumes, and no further event may come to call driveVolumes again.
 func (c *Core) resumeServerMoves() {
-	if slices.ContainsFunc(c.r.deferredMoves, func(v *vol) bool { return !c.isTooBusyToMove(v) }) {
-		c.r.deferredMoves = nil
-		c.r.judge.dueBy(c.now)
+	if slices.ContainsFunc(c.current.deferredMoves, func(v *vol) bool { return !c.isTooBusyToMove(v) }) {
+		c.current.deferredMoves = nil
+		c.current.judge.dueBy(c.now)
 		c.wakeAt(c.now)
 	}
 }
@@ -161,20 +161,20 @@ func (c *Core) drainedForMove(v *vol) { c.reopenVolume(v, v.reason) }
 // driveServerMoves moves open volumes to the nodes that are to serve them, and answers the EvacuateServer requests of
 // nodes that serve none any more.
 func (c *Core) driveServerMoves() {
-	c.r.deferredMoves = nil
-	if !c.view.Supports(catalog.FeatureServers) || len(c.view.DelegationPaths) == 0 && len(c.r.generations) == 0 {
+	c.current.deferredMoves = nil
+	if !c.view.Supports(catalog.FeatureServers) || len(c.view.DelegationPaths) == 0 && len(c.current.generations) == 0 {
 		c.answerLeaving(nil)
 		return
 	}
 	moving, serving := 0, make(map[ids.Node]bool)
-	for _, v := range c.r.list {
+	for _, v := range c.current.list {
 		if v.isMoving || v.stage == closing || v.hosts.state == askingHosts {
 			moving++
 		}
 	}
 	for i := range c.view.Volumes {
 		tv := &c.view.Volumes[i]
-		v := c.r.vols[tv.ID]
+		v := c.current.vols[tv.ID]
 		wasAsking := v.hosts.state == askingHosts
 		if v.stage == open && (c.moveServer(tv, v, moving) || !wasAsking && v.hosts.state == askingHosts) {
 			moving++
@@ -190,7 +190,7 @@ func (c *Core) driveServerMoves() {
 }
 
 func (c *Core) answerLeaving(serving map[ids.Node]bool) {
-	for _, n := range c.r.order {
+	for _, n := range c.current.order {
 		if len(n.leaving) == 0 || serving[n.id] {
 			continue
 		}
@@ -217,7 +217,7 @@ func (c *Core) noteServer(tv *catalog.Volume, v *vol) {
 
 // serverFailed is called when a mirror on another node has ended by itself. The node gets no volumes for some time.
 func (c *Core) serverFailed(v *vol) {
-	n := c.r.nodes[v.server]
+	n := c.current.nodes[v.server]
 	if v.server == c.self || n == nil || c.now < n.serveBackoff.next {
 		return
 	}

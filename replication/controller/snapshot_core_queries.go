@@ -13,24 +13,24 @@ import (
 // This file has the methods by which snapshotManager queries the rest of Core's state, such as which pools are fenced
 // and which volumes are served. They are documented in the interface coreQueries.
 
-func (c *Core) isFenced(p catalog.Place) bool { return c.r != nil && c.fencedPool(p) != nil }
+func (c *Core) isFenced(p catalog.Place) bool { return c.current != nil && c.fencedPool(p) != nil }
 
 func (c *Core) replicaAt(p catalog.Place, id ids.Volume) (peer.FencedReplica, bool) {
-	return c.r.replicaAt(p, id)
+	return c.current.replicaAt(p, id)
 }
 
 func (c *Core) isServed(id ids.Volume) bool {
-	if c.r == nil {
+	if c.current == nil {
 		return false
 	}
-	v := c.r.vols[id]
+	v := c.current.vols[id]
 	return v != nil && v.stage == open
 }
 
-func (c *Core) isFirstServed(id ids.Volume) bool { return c.r.vols[id].prior == 0 }
+func (c *Core) isFirstServed(id ids.Volume) bool { return c.current.vols[id].prior == 0 }
 
 func (c *Core) maySnapshot(tv *catalog.Volume) (err error, isFinal bool) {
-	v := c.r.vols[tv.ID]
+	v := c.current.vols[tv.ID]
 	switch {
 	case v.isWaiting():
 		return fmt.Errorf("%s: %w: %s", tv.Name, ErrNotServed, v.reason), true
@@ -42,14 +42,14 @@ func (c *Core) maySnapshot(tv *catalog.Volume) (err error, isFinal bool) {
 	return nil, false
 }
 
-func (c *Core) isGrowing(id ids.Volume) bool   { return c.r.vols[id].resize != nil }
-func (c *Core) isResyncing(id ids.Volume) bool { return c.r.vols[id].isResyncing() }
+func (c *Core) isGrowing(id ids.Volume) bool   { return c.current.vols[id].resize != nil }
+func (c *Core) isResyncing(id ids.Volume) bool { return c.current.vols[id].isResyncing() }
 
-func (c *Core) resyncTo(id ids.Volume, n ids.Node) *resync { return c.r.vols[id].resyncOf(n) }
+func (c *Core) resyncTo(id ids.Volume, n ids.Node) *resync { return c.current.vols[id].resyncOf(n) }
 
 func (c *Core) isFilledByCopies(p catalog.Place) bool {
 	return slices.ContainsFunc(c.snapshots.volumesIn(p), func(tv *catalog.Volume) bool {
-		v := c.r.vols[tv.ID]
+		v := c.current.vols[tv.ID]
 		if v == nil {
 			return false
 		}
@@ -60,8 +60,8 @@ func (c *Core) isFilledByCopies(p catalog.Place) bool {
 	})
 }
 
-func (c *Core) resyncsDue(v ids.Volume) { c.r.resync.dueFor(c.common, v) }
-func (c *Core) placesDue(v ids.Volume)  { c.r.places.dueFor(c.common, v) }
+func (c *Core) resyncsDue(v ids.Volume) { c.current.resync.dueFor(c.common, v) }
+func (c *Core) placesDue(v ids.Volume)  { c.current.places.dueFor(c.common, v) }
 
 func (c *Core) countsAsLost(p catalog.Place) bool {
 	since, isAway := c.autoMoves.offlineSince[p.Pool]
@@ -69,7 +69,7 @@ func (c *Core) countsAsLost(p catalog.Place) bool {
 		return false
 	}
 	if due := since + c.snapshots.lostAfter(); c.now < due {
-		c.r.places.dueBy(due)
+		c.current.places.dueBy(due)
 		return false
 	}
 	return true

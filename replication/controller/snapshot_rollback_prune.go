@@ -80,7 +80,7 @@ func (r *Controller) mayPrune(id ids.Volume, p catalog.Place) bool {
 	c := r.core
 	tv := c.byID[id]
 
-	if c.r == nil || tv == nil || !c.isServed(id) || tv.Rollback != nil || c.isBorrowing(tv) {
+	if c.current == nil || tv == nil || !c.isServed(id) || tv.Rollback != nil || c.isBorrowing(tv) {
 		return false
 	}
 

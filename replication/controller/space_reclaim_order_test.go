@@ -161,7 +161,7 @@ func TestRecoveryCostsNoSnapshotUntilWritesWait(t *testing.T) {
 
 	withResync := func(rs resync) func(*Core) {
 		rs.node = here.Node
-		return func(c *Core) { c.r.vols[x].resyncs = []*resync{&rs} }
+		return func(c *Core) { c.current.vols[x].resyncs = []*resync{&rs} }
 	}
 	withTransfer := func(to catalog.Place) func(*Core) {
 		return func(c *Core) {

@@ -31,10 +31,10 @@ func (c *Core) spaceReported(ev SpaceReported) {
 	f := &c.autoMoves.space
 	f.pools, f.at, f.fresh, f.inFlight = slices.Clone(ev.Space), c.now, true, false
 	f.sizes = ev.Sizes
-	if c.r != nil {
-		c.r.places.dueFor(c.common, ids.Volume{}) // for the volumes in its queue
-		c.r.resync.dueSoon(c.common)
-		c.r.clones.dueSoon(c.common)
+	if c.current != nil {
+		c.current.places.dueFor(c.common, ids.Volume{}) // for the volumes in its queue
+		c.current.resync.dueSoon(c.common)
+		c.current.clones.dueSoon(c.common)
 		c.snapshots.missing.dueSoon(c.common)
 	}
 }
@@ -87,7 +87,7 @@ func (c *Core) incomingClaims() spaceclaim.Claims {
 		tv := &c.view.Volumes[i]
 
 		var requested *catalog.Place
-		if w := c.r.vols[tv.ID].change.request; w != nil {
+		if w := c.current.vols[tv.ID].change.request; w != nil {
 			requested = &w.place
 		}
 

@@ -101,9 +101,9 @@ type LeftoverStatus struct {
 // Status returns what this leader knows at present.
 func (c *Core) Status() Status {
 	st := Status{Leading: c.leading, Classes: c.view.Classes, Unencrypted: c.view.UnencryptedPools}
-	r := c.r
-	if r != nil && r.applied {
-		st.Epoch = r.epoch
+	cur := c.current
+	if cur != nil && cur.applied {
+		st.Epoch = cur.epoch
 	}
 	st.Volumes = slices.Grow(st.Volumes, len(c.view.Volumes))
 	for i := range c.view.Volumes {
@@ -113,7 +113,7 @@ func (c *Core) Status() Status {
 		return st
 	}
 	st.PoolMoves, st.Nodes = c.poolMoveStatus(ids.Volume{}), c.nodeStatuses()
-	for _, n := range r.order {
+	for _, n := range cur.order {
 		c.eachLeftover(n, func(p catalog.Place, v ids.Volume, deleted bool) {
 			if deleted {
 				return
@@ -132,10 +132,10 @@ func (c *Core) volumeStatus(tv *catalog.Volume) VolumeStatus {
 	if c.leading {
 		vs.State, vs.Reason = TakingOver, "the take-over is not committed yet"
 	}
-	if c.r == nil || !c.r.applied || c.r.vols[tv.ID] == nil {
+	if c.current == nil || !c.current.applied || c.current.vols[tv.ID] == nil {
 		return vs
 	}
-	v := c.r.vols[tv.ID]
+	v := c.current.vols[tv.ID]
 	vs.State, vs.Reason = v.state, v.reason
 	vs.Server, vs.NotPreferred = v.server, v.notPreferred
 	if why := c.lostSource(v, tv); why != "" {
@@ -154,10 +154,10 @@ func (c *Core) volumeStatus(tv *catalog.Volume) VolumeStatus {
 
 // nodeStatuses returns Status.Nodes.
 func (c *Core) nodeStatuses() (out []NodeStatus) {
-	if c.r == nil || !c.r.applied {
+	if c.current == nil || !c.current.applied {
 		return nil
 	}
-	for _, n := range c.r.order {
+	for _, n := range c.current.order {
 		out = append(out, c.nodeStatus(n))
 	}
 	return out
@@ -171,8 +171,8 @@ func (c *Core) lostSource(v *vol, tv *catalog.Volume) string {
 		return ""
 	}
 	var j memberVerdicts
-	c.r.judgeMembers(tv, &j)
-	return "waits for " + c.r.describeUnfenced(&j)
+	c.current.judgeMembers(tv, &j)
+	return "waits for " + c.current.describeUnfenced(&j)
 }
 
 func (c *Core) resyncStatus(v *vol, p catalog.Place) ResyncStatus {

@@ -13,7 +13,7 @@ import (
 // driveTakeOver proposes a take-over, unless one is under way or done (invariant 6). With a take-over, this node
 // begins to lead under a new epoch.
 func (c *Core) driveTakeOver() {
-	if r := c.r; r != nil && (r.applied || r.takeOver != 0) {
+	if cur := c.current; cur != nil && (cur.applied || cur.takeOver != 0) {
 		return
 	}
 	if c.now < c.takeOverBackoff.next {
@@ -26,7 +26,7 @@ func (c *Core) driveTakeOver() {
 		c.takeOverBackoff.increase(c.now, c.cfg.RetryMin, c.cfg.RetryMax)
 	}
 	c.highestEpoch++
-	c.r = &epochState{
+	c.current = &epochState{
 		fence: fence{common: c.common, epoch: c.highestEpoch, nodes: make(map[ids.Node]*node), suspected: c.suspected,
 			distrusted: c.distrusted, generations: make(map[ids.Volume]generation)},
 		takeOver: c.nextID(), judge: scanSchedule{at: never}, resync: scanSchedule{at: never},
@@ -37,22 +37,22 @@ func (c *Core) driveTakeOver() {
 		proposals: make(map[uint64]func(Decided)), cleaning: make(map[replicaKey]*retryTask),
 		gettingReplica: make(map[ids.Volume]bool),
 	}
-	c.emit(Propose{ID: c.r.takeOver, P: catalog.TakeOver{Node: c.self, Epoch: c.r.epoch}})
+	c.emit(Propose{ID: c.current.takeOver, P: catalog.TakeOver{Node: c.self, Epoch: c.current.epoch}})
 }
 
 // checkApplied begins the epoch when the view shows its take-over. Then the take-over is
 // committed, and everything before it is applied here. The nodes are fenced next.
 func (c *Core) checkApplied() {
-	r := c.r
+	cur := c.current
 	switch {
-	case c.view.Epoch == r.epoch && c.view.Leader == c.self:
-		c.settleNodeRemovals(r.takeOver)
-		r.applied, r.began, r.takeOver = true, c.now, 0
+	case c.view.Epoch == cur.epoch && c.view.Leader == c.self:
+		c.settleNodeRemovals(cur.takeOver)
+		cur.applied, cur.began, cur.takeOver = true, c.now, 0
 		c.logEvent(event.TookOver, ids.Volume{}, c.self, event.Args{Count: int64(len(c.view.Volumes)),
-			Epoch: uint64(r.epoch)})
+			Epoch: uint64(cur.epoch)})
 		c.adoptView()
-	case c.view.Epoch >= r.epoch:
-		c.r = nil // another take-over has this epoch or a higher one
+	case c.view.Epoch >= cur.epoch:
+		c.current = nil // another take-over has this epoch or a higher one
 	}
 }
 
@@ -61,13 +61,13 @@ func (c *Core) checkApplied() {
 // take-over, with a higher epoch, is proposed after a pause. Even if both are applied, Raft applies the one with the
 // higher epoch last.
 func (c *Core) takeOverDecided(err error) {
-	c.r.takeOver = 0
+	c.current.takeOver = 0
 	if err == nil || errors.Is(err, catalog.ErrUnknown) {
 		c.takeOverBackoff.increase(c.now, c.cfg.RetryMin, c.cfg.RetryMax)
 		return
 	}
 	c.noteRejection(err)
-	c.r = nil
+	c.current = nil
 }
 
 // noteRejection remembers the catalog's epoch if a proposal was rejected. It returns whether the proposal was
@@ -84,25 +84,25 @@ func (c *Core) noteRejection(err error) bool {
 // endEpoch closes all mirrors and then all sessions, and answers the admins who wait. Nothing more is done under this
 // epoch. If this node still leads, driveTakeOver begins the next epoch.
 func (c *Core) endEpoch(why string) {
-	r := c.r
-	if r == nil {
+	cur := c.current
+	if cur == nil {
 		return
 	}
-	c.r = nil
-	if r.applied && c.now >= r.began+4*c.cfg.RetryMax {
+	c.current = nil
+	if cur.applied && c.now >= cur.began+4*c.cfg.RetryMax {
 		c.takeOverBackoff, c.takeOverTries = backoff{}, 0
 	}
-	for _, v := range r.list {
+	for _, v := range cur.list {
 		if v.hasMirror() {
 			c.emit(CloseMirror{Volume: v.id, Cause: why})
 		}
 	}
-	for _, n := range r.order {
+	for _, n := range cur.order {
 		if n.attempt != 0 {
 			c.emit(CloseSession{Attempt: n.attempt, Node: n.id})
 		}
 	}
-	c.failAdminRequests(r, why)
+	c.failAdminRequests(cur, why)
 }
 
 // refusedBy ends the epoch because a node, or one of its pools, has accepted a higher epoch. It records that epoch, so
@@ -116,15 +116,15 @@ func (c *Core) refusedBy(n ids.Node, accepted peer.Epoch) {
 // decided handles the outcome of a Raft proposal: it calls the callback that was passed to Core.propose. If the
 // proposal was made in a former epoch, nothing is called.
 func (c *Core) decided(ev Decided) {
-	r := c.r
-	if r == nil {
+	cur := c.current
+	if cur == nil {
 		c.noteRejection(ev.Err)
 		return
 	}
-	end := r.proposals[ev.ID]
-	delete(r.proposals, ev.ID)
+	end := cur.proposals[ev.ID]
+	delete(cur.proposals, ev.ID)
 	switch {
-	case ev.ID == r.takeOver && !r.applied:
+	case ev.ID == cur.takeOver && !cur.applied:
 		c.takeOverDecided(ev.Err)
 	case end == nil:
 	case c.noteRejection(ev.Err):

@@ -16,8 +16,8 @@ func (r *Controller) LeadFirst() { r.lead(true) }
 
 // removableAt returns when the member of a volume on a node may be removed, if it is still not fenced by then.
 func (c *Core) removableAt(v ids.Volume, id ids.Node) time.Duration {
-	at := c.r.fenceDeadline(v, id)
-	if n := c.r.nodes[id]; n != nil && len(n.fenced) == 0 {
+	at := c.current.fenceDeadline(v, id)
+	if n := c.current.nodes[id]; n != nil && len(n.fenced) == 0 {
 		return max(at, c.coldUntil)
 	}
 	return at

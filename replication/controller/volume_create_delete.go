@@ -70,7 +70,7 @@ func (c *Core) createVolume(ev CreateVolume) {
 func (c *Core) makeReplicas(m *volumeCreation, places []catalog.Place) {
 	v := &m.volume
 	v.Replicas, v.InSync, m.waiting = places, slices.Clone(places), len(places)
-	c.r.creating = append(c.r.creating, m)
+	c.current.creating = append(c.current.creating, m)
 	for _, p := range places {
 		c.send(p, peer.Command{Kind: peer.Create, Volume: v.ID, Spec: specOf(v, p)}, func(ev CommandDone) {
 			c.replicaCreateDone(m, p, ev.Err)
@@ -126,7 +126,7 @@ func (c *Core) replicaCreateDone(m *volumeCreation, p catalog.Place, err error) 
 
 // proposeCreation proposes the catalog command that adds the new volume, whose replicas exist by now.
 func (c *Core) proposeCreation(m *volumeCreation) {
-	create := catalog.CreateVolume{Epoch: c.r.epoch, Volume: m.volume, Limits: m.limits, Tree: m.tree}
+	create := catalog.CreateVolume{Epoch: c.current.epoch, Volume: m.volume, Limits: m.limits, Tree: m.tree}
 	c.proposeAttempt(&m.commit, create, func(ev Decided) { c.creationDecided(m, ev.Err) })
 }
 
@@ -141,14 +141,14 @@ func (c *Core) abortCreation(m *volumeCreation, err error) {
 
 // forgetCreation removes a creation from the list of those under way.
 func (c *Core) forgetCreation(m *volumeCreation) {
-	c.r.creating = slices.DeleteFunc(c.r.creating, func(x *volumeCreation) bool { return x == m })
+	c.current.creating = slices.DeleteFunc(c.current.creating, func(x *volumeCreation) bool { return x == m })
 }
 
 // creationDecided is called with the outcome of a proposal to create a volume. If the outcome is unknown, the replicas
 // stay, and the proposal is repeated. A rejection settles all earlier proposals too, because Raft decides in order. So
 // if the catalog does not list the volume then, it never will, and the replicas are deleted.
 func (c *Core) creationDecided(m *volumeCreation, err error) {
-	if !slices.Contains(c.r.creating, m) || c.replyIfCreated(m) {
+	if !slices.Contains(c.current.creating, m) || c.replyIfCreated(m) {
 		return
 	}
 	if what := resultOf(err); what != applied && what != unknown {
@@ -183,32 +183,33 @@ func (c *Core) deleteVolume(ev DeleteVolume) {
 	case tv == nil && (slices.Contains(c.view.Deleted, ev.Volume) || c.isInTrash(ev.Volume)): // a repeated request
 	case tv == nil:
 		reply.Err = ErrUnknownVolume
-	case c.r.vols[ev.Volume].isSuspended():
-		reply.Err = c.r.vols[ev.Volume].notServed()
+	case c.current.vols[ev.Volume].isSuspended():
+		reply.Err = c.current.vols[ev.Volume].notServed()
 	case tv.Hidden != nil: // a repeated request
-	case c.isHandingOver() || c.r.vols[ev.Volume].stage > open || c.isBeingDeleted(ev.Volume):
+	case c.isHandingOver() || c.current.vols[ev.Volume].stage > open || c.isBeingDeleted(ev.Volume):
 		reply.Err = ErrBusy
-	case c.r.vols[ev.Volume].isWaiting():
-		v := c.r.vols[ev.Volume]
+	case c.current.vols[ev.Volume].isWaiting():
+		v := c.current.vols[ev.Volume]
 		v.stage, v.state, v.reason = ended, Draining, "it is being deleted" // so that it is not served meanwhile
-		c.r.deleting = append(c.r.deleting, &volumeDeletion{request: ev.Request, v: v, name: tv.Name,
+		c.current.deleting = append(c.current.deleting, &volumeDeletion{request: ev.Request, v: v, name: tv.Name,
 			version: tv.Version,
 			keep:    ev.Keep, drained: true, unserved: true})
 		return
-	case c.r.vols[ev.Volume].stage < open:
-		reply.Err = c.r.vols[ev.Volume].notServed()
+	case c.current.vols[ev.Volume].stage < open:
+		reply.Err = c.current.vols[ev.Volume].notServed()
 	case c.refusesDeletion(tv, &ev) != nil: // do not interrupt the hosts' I/O for a deletion that would be refused
 		reply.Err = c.refusesDeletion(tv, &ev)
 	case c.view.HasClones(ev.Volume):
-		c.r.deleting = append(c.r.deleting, &volumeDeletion{request: ev.Request, v: c.r.vols[ev.Volume], name: tv.Name,
-			keep: ev.Keep, drained: true, hides: true})
+		c.current.deleting = append(c.current.deleting,
+			&volumeDeletion{request: ev.Request, v: c.current.vols[ev.Volume], name: tv.Name,
+				keep: ev.Keep, drained: true, hides: true})
 		return
 	case c.hasClones(ev.Volume): // its first clone is being made: whether to hide or delete it is open
 		reply.Err = fmt.Errorf("%w: a clone of %s is being made", ErrBusy, tv.Name)
 	default:
-		v := c.r.vols[ev.Volume]
+		v := c.current.vols[ev.Volume]
 		v.stage, v.state, v.reason = draining, Draining, "it is being deleted"
-		c.r.deleting = append(c.r.deleting, &volumeDeletion{
+		c.current.deleting = append(c.current.deleting, &volumeDeletion{
 			request: ev.Request, v: v, name: tv.Name, version: tv.Version, keep: ev.Keep,
 			until: c.now + c.cfg.DrainTimeout,
 		})
@@ -220,14 +221,14 @@ func (c *Core) deleteVolume(ev DeleteVolume) {
 
 // refusesDeletion returns the reason if the catalog would refuse the deletion now, or nil.
 func (c *Core) refusesDeletion(tv *catalog.Volume, ev *DeleteVolume) error {
-	return c.view.DryRun(catalog.DeleteVolume{Epoch: c.r.epoch, Volume: tv.ID, Version: tv.Version,
+	return c.view.DryRun(catalog.DeleteVolume{Epoch: c.current.epoch, Volume: tv.ID, Version: tv.Version,
 		Keep: int64(ev.Keep / time.Second)}, ev.Now)
 }
 
 // abortDeletion ends a deletion while the volume still exists, and answers the admin. If the volume's mirror was told
 // to drain, the volume is reopened, because a drained mirror cannot resume I/O.
 func (c *Core) abortDeletion(d *volumeDeletion, err error) {
-	c.r.deleting = slices.DeleteFunc(c.r.deleting, func(x *volumeDeletion) bool { return x == d })
+	c.current.deleting = slices.DeleteFunc(c.current.deleting, func(x *volumeDeletion) bool { return x == d })
 	c.emit(Reply{Request: d.request, Err: err})
 	if d.hides {
 		return // its mirror goes on
@@ -245,7 +246,7 @@ func (c *Core) proposeDeletion(d *volumeDeletion) {
 	if tv := c.byID[d.v.id]; d.hides && !d.isUnsure {
 		d.version = tv.Version // the mirror is open, so the set may have changed since the request
 	}
-	c.proposeAttempt(&d.commit, catalog.DeleteVolume{Epoch: c.r.epoch, Volume: d.v.id, Version: d.version,
+	c.proposeAttempt(&d.commit, catalog.DeleteVolume{Epoch: c.current.epoch, Volume: d.v.id, Version: d.version,
 		Keep: int64(d.keep / time.Second)}, func(ev Decided) { c.deletionDecided(d, ev) })
 }
 
@@ -253,7 +254,7 @@ func (c *Core) proposeDeletion(d *volumeDeletion) {
 // proposal has to be repeated because its outcome is unknown, or because a volume that is to be hidden has a new
 // version.
 func (c *Core) deletionDecided(d *volumeDeletion, ev Decided) {
-	if !slices.Contains(c.r.deleting, d) || c.replyIfDeleted(d) {
+	if !slices.Contains(c.current.deleting, d) || c.replyIfDeleted(d) {
 		return
 	}
 	switch what := resultOf(ev.Err); {
@@ -274,7 +275,7 @@ func (c *Core) deletionDecided(d *volumeDeletion, ev Decided) {
 func (c *Core) replyIfDeleted(d *volumeDeletion) bool {
 	switch tv := c.byID[d.v.id]; {
 	case tv == nil:
-		c.r.deleting = slices.DeleteFunc(c.r.deleting, func(x *volumeDeletion) bool { return x == d })
+		c.current.deleting = slices.DeleteFunc(c.current.deleting, func(x *volumeDeletion) bool { return x == d })
 		a := event.Args{Volume: d.name}
 		if c.isInTrash(d.v.id) {
 			a.Case = event.InTrash
@@ -291,19 +292,19 @@ func (c *Core) replyIfDeleted(d *volumeDeletion) bool {
 
 // driveAdmin advances each creation and deletion of a volume, and the hand-over of the leadership, if there is one.
 func (c *Core) driveAdmin() {
-	r := c.r
-	for _, m := range slices.Clone(r.creating) {
+	cur := c.current
+	for _, m := range slices.Clone(cur.creating) {
 		if m.waiting == 0 && !c.replyIfCreated(m) && m.commit.due(c.now, c.wakeAt) {
 			c.proposeCreation(m)
 		}
 	}
-	for _, d := range slices.Clone(r.deleting) {
-		if c.driveDeletion(d); c.r != r {
+	for _, d := range slices.Clone(cur.deleting) {
+		if c.driveDeletion(d); c.current != cur {
 			return
 		}
 	}
-	if r.handOver != nil {
-		c.driveHandOver(r.handOver)
+	if cur.handOver != nil {
+		c.driveHandOver(cur.handOver)
 	}
 }
 
@@ -327,7 +328,7 @@ func (c *Core) mirrorDrained(ev MirrorDrained) {
 	if v == nil || v.stage != draining {
 		return
 	}
-	for _, d := range c.r.deleting {
+	for _, d := range c.current.deleting {
 		if d.v != v {
 			continue
 		}
@@ -342,7 +343,7 @@ func (c *Core) mirrorDrained(ev MirrorDrained) {
 		return
 	}
 	if c.isHandingOver() {
-		c.drainedForHandOver(c.r.handOver, v, ev.Err)
+		c.drainedForHandOver(c.current.handOver, v, ev.Err)
 	}
 }
 
@@ -356,7 +357,7 @@ func (c *Core) failVolumeRequests(v *vol, err error) {
 	if v.resize != nil {
 		c.endResize(v, err)
 	}
-	c.r.deleting = slices.DeleteFunc(c.r.deleting, func(d *volumeDeletion) bool {
+	c.current.deleting = slices.DeleteFunc(c.current.deleting, func(d *volumeDeletion) bool {
 		if d.v != v || d.drained {
 			return false
 		}
@@ -367,25 +368,25 @@ func (c *Core) failVolumeRequests(v *vol, err error) {
 
 // failAdminRequests answers all admins who wait when an epoch ends. Their requests may have been carried out already,
 // or may be carried out later. The admins can repeat them.
-func (c *Core) failAdminRequests(r *epochState, why string) {
-	err := fmt.Errorf("%w under epoch %d: %s; the outcome is not known", ErrNotLeading, r.epoch, why)
-	for _, m := range r.creating {
+func (c *Core) failAdminRequests(cur *epochState, why string) {
+	err := fmt.Errorf("%w under epoch %d: %s; the outcome is not known", ErrNotLeading, cur.epoch, why)
+	for _, m := range cur.creating {
 		c.emit(Reply{Request: m.request, Err: err})
 	}
-	for _, d := range r.deleting {
+	for _, d := range cur.deleting {
 		c.emit(Reply{Request: d.request, Err: err})
 	}
-	for _, n := range r.order {
+	for _, n := range cur.order {
 		for _, id := range n.leaving {
 			c.emit(Reply{Request: id, Err: err})
 		}
 	}
-	c.endForcing(r, err)
-	for _, request := range r.erasing {
+	c.endForcing(cur, err)
+	for _, request := range cur.erasing {
 		c.emit(Reply{Request: request, Err: err})
 	}
 	c.endSnapshots(err)
-	for _, v := range r.list {
+	for _, v := range cur.list {
 		if w := v.change.request; w != nil && w.request != 0 {
 			c.emit(Reply{Request: w.request, Err: err})
 		}
@@ -393,7 +394,7 @@ func (c *Core) failAdminRequests(r *epochState, why string) {
 			c.emit(Reply{Request: v.resize.request, Err: err})
 		}
 	}
-	if h := r.handOver; h != nil && h.request != 0 {
+	if h := cur.handOver; h != nil && h.request != 0 {
 		if h.step == handOverTransferring && !c.leading {
 			err = nil
 		}

@@ -113,7 +113,7 @@ func (c *Core) ForceCandidates(id ids.Volume) ([]ForceCandidate, error) {
 		rep, why := c.checkAdoptable(tv, p, listed)
 		if pl := c.fencedPool(p); pl != nil {
 			k.Fenced, k.Seq, k.Size, k.Active = true, rep.Seq, rep.Spec.Size, rep.Active
-			k.Reverted = p != listed || last != 0 && last != c.r.epoch && !peer.ContainsEpoch(pl.Accepted, last)
+			k.Reverted = p != listed || last != 0 && last != c.current.epoch && !peer.ContainsEpoch(pl.Accepted, last)
 			if n := len(pl.Accepted); n > 0 {
 				k.Epoch = pl.Accepted[n-1].Hi
 			}
@@ -142,7 +142,7 @@ func (c *Core) mayForce(id ids.Volume) (*catalog.Volume, error) {
 	if tv == nil {
 		return nil, ErrUnknownVolume
 	}
-	switch v := c.r.vols[id]; {
+	switch v := c.current.vols[id]; {
 	case c.isForcing(id):
 		return tv, fmt.Errorf("%w: volume %s is being forced", ErrBusy, tv.Name)
 	case v.stage == ended:
@@ -168,11 +168,11 @@ const forceGrace = 5 * time.Second
 // isStillFencing tells whether the leader is still waiting to fence some node or pool after its take-over. Meanwhile
 // volume force of a restored volume is refused, because that node or pool may have a newer replica.
 func (c *Core) isStillFencing() bool {
-	return c.now < c.r.began+forceGrace && slices.ContainsFunc(c.r.order, func(n *node) bool {
+	return c.now < c.current.began+forceGrace && slices.ContainsFunc(c.current.order, func(n *node) bool {
 		whole := n.up && !slices.ContainsFunc(n.expect, func(p ids.Pool) bool {
 			return n.pools[p] == nil || n.pools[p].Busy
 		})
-		return !whole && c.now < c.r.fenceDeadline(ids.Volume{}, n.id)
+		return !whole && c.now < c.current.fenceDeadline(ids.Volume{}, n.id)
 	})
 }
 
@@ -188,7 +188,7 @@ func (c *Core) allMembersUnreachable(tv *catalog.Volume) bool {
 			}
 			continue
 		}
-		if c.now < c.r.fenceDeadline(tv.ID, p.Node) {
+		if c.now < c.current.fenceDeadline(tv.ID, p.Node) {
 			return false
 		}
 		away = true
@@ -257,8 +257,8 @@ func (c *Core) forceVolume(ev ForceVolume) {
 			reply(err)
 			return
 		}
-		c.closeToForce(c.r.vols[tv.ID])
-		f := catalog.ForceVolume{Epoch: c.r.epoch, Volume: tv.ID, Version: tv.Version, Place: p,
+		c.closeToForce(c.current.vols[tv.ID])
+		f := catalog.ForceVolume{Epoch: c.current.epoch, Volume: tv.ID, Version: tv.Version, Place: p,
 			From: rep.Spec.Lineage, Lineage: ev.Lineage, Incomplete: ev.Incomplete, Short: rep.Spec.Size < tv.Size,
 			NextIntentSeq: c.nextSeqAtForce(k, rep),
 			FormerLineage: !tv.Owns(p.Pool, rep.Spec.Lineage)}
@@ -274,7 +274,7 @@ func (c *Core) forceVolume(ev ForceVolume) {
 // proposeForce proposes to force the volume. If the command is applied, the epoch ends, and endForcing answers the
 // admin.
 func (c *Core) proposeForce(ev ForceVolume, f catalog.ForceVolume) {
-	c.r.forcing = append(c.r.forcing, pendingForce{ev.Request, ev.Volume, ev.Lineage})
+	c.current.forcing = append(c.current.forcing, pendingForce{ev.Request, ev.Volume, ev.Lineage})
 	propose := func() { c.propose(f, func(d Decided) { c.forceDecided(ev, d.Err) }) }
 
 	tv := c.byID[ev.Volume]
@@ -313,22 +313,22 @@ func (c *Core) closeToForce(v *vol) {
 
 // isForcing tells whether a command that forces a volume is proposed.
 func (c *Core) isForcing(id ids.Volume) bool {
-	return slices.ContainsFunc(c.r.forcing, func(f pendingForce) bool { return f.volume == id })
+	return slices.ContainsFunc(c.current.forcing, func(f pendingForce) bool { return f.volume == id })
 }
 
 // forceDecided is called with the outcome of the catalog command ForceVolume. It answers the admin if the command was
 // rejected, or if its outcome is unknown.
 func (c *Core) forceDecided(ev ForceVolume, err error) {
-	for i, f := range c.r.forcing {
+	for i, f := range c.current.forcing {
 		if f.request != ev.Request {
 			continue
 		}
-		c.r.forcing = append(c.r.forcing[:i:i], c.r.forcing[i+1:]...)
+		c.current.forcing = append(c.current.forcing[:i:i], c.current.forcing[i+1:]...)
 		if err == nil || errors.Is(err, catalog.ErrUnknown) {
 			err = fmt.Errorf("%w: the outcome is not known", catalog.ErrUnknown)
 		}
 		c.emit(Reply{Request: ev.Request, Err: err})
-		if v := c.r.vols[ev.Volume]; v != nil && v.stage == ended {
+		if v := c.current.vols[ev.Volume]; v != nil && v.stage == ended {
 			c.endEpoch("a volume was closed to be forced, and was not")
 		}
 		return
@@ -337,9 +337,9 @@ func (c *Core) forceDecided(ev ForceVolume, err error) {
 
 // endForcing is called when an epoch ends. It answers the admins who force volumes. A force that is applied always
 // ends the epoch, so that the volume is fenced and judged again.
-func (c *Core) endForcing(r *epochState, err error) {
+func (c *Core) endForcing(cur *epochState, err error) {
 	isLogged := make(map[ids.Lineage]bool) // a request may be in the list twice
-	for _, f := range r.forcing {
+	for _, f := range cur.forcing {
 		if tv := c.byID[f.volume]; tv != nil && tv.Lineage == f.lineage {
 			if !isLogged[f.lineage] {
 				isLogged[f.lineage] = true
@@ -363,7 +363,7 @@ func (c *Core) growAdopted(tv *catalog.Volume, v *vol, j *memberVerdicts) bool {
 	if i < 0 || j.reps[i].Spec.Size >= tv.Size {
 		return false
 	}
-	if v.adopt.due(c.now, c.r.judge.dueBy) {
+	if v.adopt.due(c.now, c.current.judge.dueBy) {
 		v.state, v.reason = TakingOver, "the replica that was adopted is made as large as the volume"
 		p := tv.InSync[i]
 		c.sendAttempt(&v.adopt, p, peer.Command{Kind: peer.Grow, Volume: v.id, Spec: grownSpec(tv, p, j.reps[i])},
@@ -383,5 +383,5 @@ func (c *Core) adoptedGrown(v *vol, p catalog.Place, err error) {
 	default:
 		c.noteSize(p, tv.ID, tv.Size)
 	}
-	c.r.judge.dueNow()
+	c.current.judge.dueNow()
 }

@@ -33,15 +33,15 @@ type confirmedGeneration struct {
 
 // raiseGeneration gives a volume its next generation. The nodes are told in the same step, by driveGenerations.
 func (c *Core) raiseGeneration(id ids.Volume, reopened bool, lost ids.Node) {
-	old := c.r.generations[id]
-	c.r.generations[id] = generation{number: old.number + 1, since: c.now, reopened: reopened || old.reopened,
+	old := c.current.generations[id]
+	c.current.generations[id] = generation{number: old.number + 1, since: c.now, reopened: reopened || old.reopened,
 		lost: lost}
 	c.recheckGenerations()
 }
 
 // recheckGenerations makes driveGenerations look at all nodes again.
 func (c *Core) recheckGenerations() {
-	for _, n := range c.r.order {
+	for _, n := range c.current.order {
 		n.mayLackGenerations = true
 	}
 }
@@ -63,8 +63,8 @@ func (f *fence) knowsGeneration(node ids.Node, id ids.Volume) bool {
 
 // driveGenerations tells the nodes the generations that they do not know yet.
 func (c *Core) driveGenerations() {
-	for _, n := range c.r.order {
-		if n.up && n.mayLackGenerations && len(c.r.generations) > 0 {
+	for _, n := range c.current.order {
+		if n.up && n.mayLackGenerations && len(c.current.generations) > 0 {
 			c.sendGenerations(n)
 		}
 	}
@@ -80,7 +80,7 @@ func (c *Core) sendGenerations(n *node) {
 	n.mayLackGenerations = false
 	for i := range c.view.Volumes {
 		id := c.view.Volumes[i].ID
-		t, isGiven := c.r.generations[id]
+		t, isGiven := c.current.generations[id]
 		if !isGiven || n.generations[id].number == t.number || n.sendingGenerations[id] {
 			continue
 		}
@@ -107,7 +107,7 @@ func (c *Core) sendGenerations(n *node) {
 					n.pollNext, n.poll = true, backoff{}
 				}
 				// The generation may have been raised again meanwhile.
-				n.mayLackGenerations = n.mayLackGenerations || c.r.generations[id].number != t.number
+				n.mayLackGenerations = n.mayLackGenerations || c.current.generations[id].number != t.number
 			})
 	}
 }
@@ -115,11 +115,11 @@ func (c *Core) sendGenerations(n *node) {
 // lacksGeneration tells whether a member's node is in reach and does not know the present generation of the volume yet,
 // or has not said since what state its replica is in.
 func (c *Core) lacksGeneration(tv *catalog.Volume) bool {
-	if _, isGiven := c.r.generations[tv.ID]; !isGiven {
+	if _, isGiven := c.current.generations[tv.ID]; !isGiven {
 		return false
 	}
 	for _, p := range tv.InSync {
-		if n := c.r.nodes[p.Node]; n != nil && n.up && !c.r.knowsGeneration(p.Node, tv.ID) {
+		if n := c.current.nodes[p.Node]; n != nil && n.up && !c.current.knowsGeneration(p.Node, tv.ID) {
 			return true
 		}
 	}

@@ -28,20 +28,20 @@ type vol struct {
 // to end if the fence's findings about a volume's replicas are out of date, because only a new take-over repeats the
 // fence.
 func (c *Core) adoptVolumes() (why string) {
-	r := c.r
+	cur := c.current
 	moved, again := false, false
 	for i := range c.view.Volumes {
 		tv := &c.view.Volumes[i]
-		v := r.vols[tv.ID]
+		v := cur.vols[tv.ID]
 		if v == nil {
 			v = &vol{serviceState: serviceState{id: tv.ID, state: TakingOver, lineage: tv.Lineage, losses: tv.Losses}}
-			r.vols[tv.ID] = v
-			r.list = append(r.list, v)
-			if _, wasServed := r.retired[tv.ID]; wasServed {
+			cur.vols[tv.ID] = v
+			cur.list = append(cur.list, v)
+			if _, wasServed := cur.retired[tv.ID]; wasServed {
 				again = again || !c.resumeFromTrash(v, tv)
 			}
 			// No node was told the generation while the volume was in the trash.
-			if _, isGiven := r.generations[tv.ID]; isGiven {
+			if _, isGiven := cur.generations[tv.ID]; isGiven {
 				c.recheckGenerations()
 			}
 		}
@@ -52,7 +52,7 @@ func (c *Core) adoptVolumes() (why string) {
 		moved = moved || v.stage != ended && v.hasMemberOnNewNode(tv)
 		v.addPlaces(tv.Replicas)
 	}
-	r.list = slices.DeleteFunc(r.list, func(v *vol) bool {
+	cur.list = slices.DeleteFunc(cur.list, func(v *vol) bool {
 		if c.byID[v.id] != nil {
 			return false
 		}
@@ -60,9 +60,9 @@ func (c *Core) adoptVolumes() (why string) {
 			c.emit(CloseMirror{Volume: v.id, Cause: "the volume is deleted"})
 		}
 		if v.hasMirror() || v.stage == closing {
-			r.retired[v.id] = retirementOf(v)
+			cur.retired[v.id] = retirementOf(v)
 		}
-		delete(r.vols, v.id)
+		delete(cur.vols, v.id)
 		v.stage = ended
 		c.failVolumeRequests(v, ErrUnknownVolume)
 		for _, rs := range v.resyncs {
@@ -116,15 +116,15 @@ type plannedRemoval struct {
 // bad or not fenced, and proposes RecordServed for the volumes that are ready (invariant 7). During a hand-over it does
 // nothing: the next leader will serve them.
 func (c *Core) driveVolumes() {
-	r := c.r
-	if c.isHandingOver() || !r.judge.begin(c.common) {
+	cur := c.current
+	if c.isHandingOver() || !cur.judge.begin(c.common) {
 		return
 	}
 	p := volumePlan{spared: make(map[ids.Pool]bool), waiting: make(map[ids.Pool]bool), inUse: make(map[ids.Pool]bool)}
 	var j memberVerdicts
 	for i := range c.view.Volumes {
 		tv := &c.view.Volumes[i]
-		v := r.vols[tv.ID]
+		v := cur.vols[tv.ID]
 		if v.stage == closing && !c.finishReopen(tv, v) {
 			c.endEpoch("the mirror of volume " + tv.Name + " does not end: " + v.reason)
 			return
@@ -157,7 +157,7 @@ func (c *Core) driveVolumes() {
 	c.readmitReplicas(&p)
 	c.proposeServed(&p)
 	c.logWaitingVolumes(p.toLog)
-	c.wakeAt(r.judge.at)
+	c.wakeAt(cur.judge.at)
 }
 
 // judgeVolume finds out what a volume without a mirror needs next, and adds that to the plan. To judge a volume means
@@ -170,13 +170,13 @@ func (c *Core) judgeVolume(tv *catalog.Volume, v *vol, j *memberVerdicts, p *vol
 		v.setStatus(p, NeedsForce, c.describeUnadopted(tv))
 		return
 	}
-	if tv.LastServed != c.r.epoch {
+	if tv.LastServed != c.current.epoch {
 		v.prior = tv.LastServed
 	}
 	if c.awaitsReplicaState(tv, v) {
 		v.setStatus(p, TakingOver, "its replicas are asked for their present state")
 		p.unread = p.unread || c.now >= v.restoredAt+readWait
-		c.r.judge.dueBy(v.restoredAt + readWait)
+		c.current.judge.dueBy(v.restoredAt + readWait)
 		for _, m := range tv.InSync {
 			p.spared[m.Pool] = true // it may be bad
 		}
@@ -187,7 +187,7 @@ func (c *Core) judgeVolume(tv *catalog.Volume, v *vol, j *memberVerdicts, p *vol
 			p.spared[m.Pool] = true // it may be bad
 		}
 	}
-	c.r.judgeMembers(tv, j)
+	c.current.judgeMembers(tv, j)
 	c.startLeaseWait(v, j)
 	if j.countBad()+j.count[restarted] > 0 && j.count[unfenced] > 0 {
 		for i, m := range tv.InSync {
@@ -200,13 +200,13 @@ func (c *Core) judgeVolume(tv *catalog.Volume, v *vol, j *memberVerdicts, p *vol
 	if c.planReadmission(v, j, p) {
 		return
 	}
-	next := v.nextStep(&c.r.fence, j)
+	next := v.nextStep(&c.current.fence, j)
 	if next.need == needsNothing && c.isHeldUp(tv, v, j, p) {
 		return
 	}
 	v.setStatus(p, next.state, next.reason)
 	if next.until > 0 {
-		c.r.judge.dueBy(next.until)
+		c.current.judge.dueBy(next.until)
 	}
 	switch next.need {
 	case needsNothing:
@@ -246,7 +246,7 @@ func (c *Core) isHeldUp(tv *catalog.Volume, v *vol, j *memberVerdicts, p *volume
 // planMemberRemoval adds the removal of one member to the plan, unless the pause after a failed attempt is still
 // running.
 func (c *Core) planMemberRemoval(v *vol, e memberRemoval, p *volumePlan) {
-	if v.expel.due(c.now, c.r.judge.dueBy) {
+	if v.expel.due(c.now, c.current.judge.dueBy) {
 		p.expel = append(p.expel, plannedRemoval{v: v, memberRemoval: e})
 	}
 }
@@ -264,7 +264,7 @@ func (c *Core) planUnfencedRemoval(v *vol, j *memberVerdicts, p *volumePlan) {
 			continue
 		}
 		if d := c.removableAt(j.tv.ID, m.Node); c.now < d {
-			c.r.judge.dueBy(d)
+			c.current.judge.dueBy(d)
 			continue
 		}
 		e := memberRemoval{version: j.tv.Version, member: m, why: "it did not answer the new leader",

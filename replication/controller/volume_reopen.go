@@ -29,7 +29,7 @@ func (c *Core) reopenVolume(v *vol, why string) {
 	c.awaitMirror(v, why)
 	if isClosed {
 		v.isClosed = true
-		c.r.judge.dueNow()
+		c.current.judge.dueNow()
 	}
 }
 
@@ -45,8 +45,8 @@ func (c *Core) awaitMirror(v *vol, why string) {
 		}
 		c.endResync(v, rs, mirror.ErrStopped)
 	}
-	c.r.clones.dueSoon(c.common)
-	c.r.judge.dueBy(v.until)
+	c.current.clones.dueSoon(c.common)
+	c.current.judge.dueBy(v.until)
 }
 
 // backOffReopen is called when a mirror has ended by itself. The first time, the volume is reopened at once. If its
@@ -67,11 +67,11 @@ const reopenBatchWait = 10 * time.Millisecond
 
 // batchReopens reopens the volumes whose mirrors have ended: at once, unless other mirrors are about to end.
 func (c *Core) batchReopens() {
-	if slices.ContainsFunc(c.r.list, func(v *vol) bool { return v.stage == closing && !v.isClosed }) {
-		c.r.judge.dueBy(c.now + reopenBatchWait)
+	if slices.ContainsFunc(c.current.list, func(v *vol) bool { return v.stage == closing && !v.isClosed }) {
+		c.current.judge.dueBy(c.now + reopenBatchWait)
 		return
 	}
-	c.r.judge.dueNow()
+	c.current.judge.dueNow()
 }
 
 // finishReopen waits until a volume's old mirror has closed and its pending commands have ended. Then it raises the
@@ -82,14 +82,14 @@ func (c *Core) finishReopen(tv *catalog.Volume, v *vol) bool {
 		return true
 	}
 	if !v.isClosed || c.snapshots.isUsing(v.id) || c.hasReplicaCommand(v.id) {
-		c.r.judge.dueBy(v.until)
+		c.current.judge.dueBy(v.until)
 		if v.isClosed { // what is under way ends soon, now that the mirror has ended
-			c.r.judge.dueBy(c.now + c.cfg.PollBusy)
+			c.current.judge.dueBy(c.now + c.cfg.PollBusy)
 		}
 		return c.now < v.until
 	}
 	if c.now < v.reopenBackoff.next {
-		c.r.judge.dueBy(v.reopenBackoff.next)
+		c.current.judge.dueBy(v.reopenBackoff.next)
 		return true
 	}
 	c.raiseGeneration(v.id, true, v.lost)
@@ -101,7 +101,7 @@ func (c *Core) finishReopen(tv *catalog.Volume, v *vol) bool {
 
 // hasReplicaCommand tells whether a node is executing a command that makes, enlarges or deletes a replica of a volume.
 func (c *Core) hasReplicaCommand(id ids.Volume) bool {
-	for _, cmd := range c.r.commands {
+	for _, cmd := range c.current.commands {
 		if cmd.volume == id && (cmd.kind.CreatesReplica() || cmd.kind == peer.Delete || cmd.kind == peer.Grow ||
 			cmd.kind == peer.DetachSource || cmd.kind == peer.SetLineage) {
 			return true

@@ -38,9 +38,9 @@ func (c *Core) resizeVolume(ev ResizeVolume) {
 	case ev.Size < tv.VisibleSize():
 		err = fmt.Errorf("%w: %s has %d bytes, and only becomes larger", ErrInvalid, tv.Name, tv.VisibleSize())
 	default:
-		c.r.vols[ev.Volume].resize = &pendingResize{request: ev.Request, visible: ev.Size, limits: ev.Limits,
+		c.current.vols[ev.Volume].resize = &pendingResize{request: ev.Request, visible: ev.Size, limits: ev.Limits,
 			until: c.now + c.cfg.DrainTimeout}
-		c.r.places.dueNow()
+		c.current.places.dueNow()
 		return
 	}
 	c.emit(Reply{Request: ev.Request, Err: err})
@@ -53,7 +53,7 @@ func (c *Core) driveResize(v *vol, tv *catalog.Volume) {
 	switch {
 	case tv.VisibleSize() >= g.visible: // no matter which proposal has done it
 		c.endResize(v, nil)
-	case g.waiting > 0 || !g.commit.due(c.now, c.r.places.dueBy):
+	case g.waiting > 0 || !g.commit.due(c.now, c.current.places.dueBy):
 	case v.isResyncing():
 		for _, rs := range v.resyncs {
 			if rs.running {
@@ -61,11 +61,11 @@ func (c *Core) driveResize(v *vol, tv *catalog.Volume) {
 			}
 		}
 		g.commit.pause.next = c.now + retireEvery
-		c.r.places.dueBy(g.commit.pause.next)
+		c.current.places.dueBy(g.commit.pause.next)
 	case g.version != tv.Version || g.err != nil:
 		c.growMembers(v, tv)
 	default:
-		p := catalog.ResizeVolume{Epoch: c.r.epoch, Volume: v.id, Version: tv.Version, Size: g.size,
+		p := catalog.ResizeVolume{Epoch: c.current.epoch, Volume: v.id, Version: tv.Version, Size: g.size,
 			Padding: g.size - g.visible, Limits: g.limits}
 		c.proposeAttempt(&g.commit, p, func(d Decided) {
 			if v.resize == g && resultOf(d.Err) == rejected {
@@ -88,7 +88,7 @@ func (c *Core) growMembers(v *vol, tv *catalog.Volume) {
 			return
 		}
 		g.commit.pause.next = min(c.now+c.cfg.RetryMax, g.until)
-		c.r.places.dueBy(g.commit.pause.next)
+		c.current.places.dueBy(g.commit.pause.next)
 		return
 	}
 	g.version, g.err, g.waiting = tv.Version, nil, len(tv.InSync)
@@ -119,7 +119,7 @@ func (c *Core) growDone(v *vol, g *pendingResize, round uint64, p catalog.Place,
 	if err != nil && g.err == nil {
 		g.err = fmt.Errorf("make the replica on node %s larger: %w", c.nodeName(p.Node), err)
 	}
-	c.r.places.dueNow()
+	c.current.places.dueNow()
 	if g.waiting > 0 || g.err == nil {
 		return
 	}
@@ -138,8 +138,8 @@ func (c *Core) endResize(v *vol, err error) {
 	if err == nil {
 		c.logEvent(event.VolumeGrown, v.id, ids.Node{}, event.Args{Bytes: g.visible})
 	}
-	c.r.places.dueNow()
-	c.r.resync.dueNow()
+	c.current.places.dueNow()
+	c.current.resync.dueNow()
 	c.emit(Reply{Request: g.request, Err: err})
 }
 

@@ -17,11 +17,11 @@ import (
 // proposeServed makes the catalog record that the volumes that are ready are served under this epoch (invariant 7).
 // After that their mirrors are opened.
 func (c *Core) proposeServed(p *volumePlan) {
-	if len(p.ready) == 0 || !c.r.served.due(c.now, c.r.judge.dueBy) {
+	if len(p.ready) == 0 || !c.current.served.due(c.now, c.current.judge.dueBy) {
 		return
 	}
 	vols := p.ready[:min(len(p.ready), c.cfg.Batch)]
-	cmd := catalog.RecordServed{Epoch: c.r.epoch}
+	cmd := catalog.RecordServed{Epoch: c.current.epoch}
 	for _, v := range vols {
 		v.stage = proposed
 		w := catalog.VolumeVersion{Volume: v.id, Version: v.judged.version, Lost: v.judged.lost,
@@ -31,7 +31,7 @@ func (c *Core) proposeServed(p *volumePlan) {
 		}
 		cmd.Volumes = append(cmd.Volumes, w)
 	}
-	c.proposeAttempt(&c.r.served, cmd, func(d Decided) { c.servedDecided(vols, d) })
+	c.proposeAttempt(&c.current.served, cmd, func(d Decided) { c.servedDecided(vols, d) })
 }
 
 // servedDecided is called with the outcome of a RecordServed. It opens the mirrors of the volumes for which the view
@@ -50,7 +50,7 @@ func (c *Core) servedDecided(vols []*vol, ev Decided) {
 			continue // the volume was deleted meanwhile
 		}
 		tv := c.byID[v.id]
-		isServed := ev.Err == nil && !left[v.id] && tv.Version == v.judged.version && tv.LastServed == c.r.epoch
+		isServed := ev.Err == nil && !left[v.id] && tv.Version == v.judged.version && tv.LastServed == c.current.epoch
 		if !isServed || c.isHandingOver() {
 			v.stage = idle
 			continue
@@ -68,27 +68,28 @@ func (c *Core) servedDecided(vols []*vol, ev Decided) {
 			c.logEvent(event.UnflushedLost, v.id, ids.Node{}, event.Args{})
 		}
 		c.noteServer(tv, v)
-		e := OpenMirror{Epoch: c.r.epoch, Volume: vol, Members: v.judged.members, Prior: v.prior,
+		e := OpenMirror{Epoch: c.current.epoch, Volume: vol, Members: v.judged.members, Prior: v.prior,
 			Digests: c.view.Supports(catalog.FeatureDigests), Rejoins: c.view.Supports(catalog.FeatureRejoins),
 			Eligibility: c.view.Supports(catalog.FeatureEligibility)}
 		if v.server != c.self {
-			e.Server, e.Generation = v.server, c.r.generations[v.id].number
+			e.Server, e.Generation = v.server, c.current.generations[v.id].number
 		}
 		c.emit(e)
 		n++
 	}
 	if n > 0 {
-		c.logEvent(event.VolumeServed, ids.Volume{}, c.self, event.Args{Count: int64(n), Epoch: uint64(c.r.epoch)})
+		c.logEvent(event.VolumeServed, ids.Volume{}, c.self,
+			event.Args{Count: int64(n), Epoch: uint64(c.current.epoch)})
 	}
 }
 
 // volumeOfMirror returns the volume that an event of a mirror is about. It returns nil if the mirror belongs to a
 // former epoch.
 func (c *Core) volumeOfMirror(id ids.Volume, e peer.Epoch) *vol {
-	if c.r == nil || c.r.epoch != e {
+	if c.current == nil || c.current.epoch != e {
 		return nil
 	}
-	if v := c.r.vols[id]; v != nil && v.hasMirror() {
+	if v := c.current.vols[id]; v != nil && v.hasMirror() {
 		return v
 	}
 	return nil
@@ -102,14 +103,14 @@ func (c *Core) mirrorOpened(ev MirrorOpened) {
 	}
 	v.stage, v.state, v.reason, v.openedAt = open, Serving, "", c.now
 	if len(c.view.DelegationPaths) > 0 {
-		c.r.judge.dueSoon(c.common) // it may already have to move
+		c.current.judge.dueSoon(c.common) // it may already have to move
 	}
-	c.r.resync.dueFor(c.common, v.id)
-	c.r.places.dueFor(c.common, v.id)
-	c.r.clones.dueSoon(c.common)
+	c.current.resync.dueFor(c.common, v.id)
+	c.current.places.dueFor(c.common, v.id)
+	c.current.clones.dueSoon(c.common)
 	c.snapshots.refreshVolume(v.id)
 	if c.isHandingOver() {
-		c.drainForHandOver(c.r.handOver, v)
+		c.drainForHandOver(c.current.handOver, v)
 	}
 }
 
@@ -124,7 +125,7 @@ func (c *Core) memberChanged(ev MemberChanged) {
 	if ev.Member {
 		v.uses = append(v.uses, ev.Node)
 	}
-	c.r.places.dueFor(c.common, v.id)
+	c.current.places.dueFor(c.common, v.id)
 }
 
 // mirrorHolds is called when a mirror pauses or resumes the hosts' I/O. It updates the volume's status, and logs an
@@ -156,7 +157,7 @@ func (c *Core) mirrorHolds(ev MirrorHolds) {
 func (c *Core) offlineMemberNames(id ids.Volume) string {
 	var names []string
 	for _, p := range c.byID[id].InSync {
-		if n := c.r.nodes[p.Node]; n == nil || !n.up {
+		if n := c.current.nodes[p.Node]; n == nil || !n.up {
 			names = append(names, "node "+c.nodeName(p.Node))
 		}
 	}
@@ -230,8 +231,8 @@ func (c *Core) countEnding(id ids.Volume) time.Duration {
 // retryAt schedules, for the time t, the reopening of a volume that was suspended because its mirror failed repeatedly.
 func (c *Core) retryAt(v *vol, t time.Duration) {
 	v.retry = t
-	if c.r.retryEndedAt == 0 || t < c.r.retryEndedAt {
-		c.r.retryEndedAt = t
+	if c.current.retryEndedAt == 0 || t < c.current.retryEndedAt {
+		c.current.retryEndedAt = t
 	}
 }
 
@@ -239,13 +240,13 @@ func (c *Core) retryAt(v *vol, t time.Duration) {
 // come.
 func (c *Core) driveEnded() {
 	const why = "a volume whose mirror ended again and again is tried once more"
-	r := c.r
-	if r.retryEndedAt == 0 {
+	cur := c.current
+	if cur.retryEndedAt == 0 {
 		return
 	}
-	if c.now >= r.retryEndedAt {
-		r.retryEndedAt = 0
-		for _, v := range r.list {
+	if c.now >= cur.retryEndedAt {
+		cur.retryEndedAt = 0
+		for _, v := range cur.list {
 			switch {
 			case v.retry == 0:
 			case c.now < v.retry:
@@ -259,8 +260,8 @@ func (c *Core) driveEnded() {
 			}
 		}
 	}
-	if r.retryEndedAt != 0 {
-		c.wakeAt(r.retryEndedAt)
+	if cur.retryEndedAt != 0 {
+		c.wakeAt(cur.retryEndedAt)
 	}
 }
 

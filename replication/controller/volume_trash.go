@@ -24,11 +24,11 @@ func (c *Core) isInTrash(v ids.Volume) bool {
 // reached.
 func (c *Core) sweepDeleted() {
 	k := len(c.view.Deleted)
-	if k == 0 || c.view.Deleted[k-1] == c.r.swept {
+	if k == 0 || c.view.Deleted[k-1] == c.current.swept {
 		return
 	}
-	c.r.swept = c.view.Deleted[k-1]
-	for _, n := range c.r.order {
+	c.current.swept = c.view.Deleted[k-1]
+	for _, n := range c.current.order {
 		c.eachLeftover(n, func(p catalog.Place, v ids.Volume, deleted bool) {
 			if deleted && !c.isDeleting(p, v) {
 				c.deleteReplica(p, v)
@@ -39,7 +39,7 @@ func (c *Core) sweepDeleted() {
 
 // isDeleting tells whether a replica is being deleted.
 func (c *Core) isDeleting(p catalog.Place, v ids.Volume) bool {
-	for _, cmd := range c.r.commands {
+	for _, cmd := range c.current.commands {
 		if cmd.kind == peer.Delete && cmd.place == p && cmd.volume == v {
 			return true
 		}
@@ -66,16 +66,16 @@ func retirementOf(v *vol) retirement {
 
 // mirrorClosed is called when a mirror has stopped completely, whether it was closed or had ended by itself.
 func (c *Core) mirrorClosed(ev MirrorClosed) {
-	if c.r == nil || c.r.epoch != ev.Epoch {
+	if c.current == nil || c.current.epoch != ev.Epoch {
 		return
 	}
-	if c.r.retired[ev.Volume] == retiredDrained {
-		c.r.retired[ev.Volume] = retiredClosed
+	if c.current.retired[ev.Volume] == retiredDrained {
+		c.current.retired[ev.Volume] = retiredClosed
 	}
-	if v := c.r.vols[ev.Volume]; v != nil && (v.stage == closing || v.stage == ended) {
+	if v := c.current.vols[ev.Volume]; v != nil && (v.stage == closing || v.stage == ended) {
 		v.isClosed = true
 		c.batchReopens()
-		c.r.poolMoves.dueNow()
+		c.current.poolMoves.dueNow()
 	}
 }
 
@@ -88,21 +88,21 @@ const readWait = 3 * time.Second
 // volume. resumeFromTrash returns false if something from before the deletion may still change a replica. Then the
 // epoch has to end (DESIGN.md, "Back from the trash").
 func (c *Core) resumeFromTrash(v *vol, tv *catalog.Volume) bool {
-	if c.r.retired[tv.ID] != retiredClosed || c.snapshots.isUsing(tv.ID) {
+	if c.current.retired[tv.ID] != retiredClosed || c.snapshots.isUsing(tv.ID) {
 		return false
 	}
-	for _, cmd := range c.r.commands {
+	for _, cmd := range c.current.commands {
 		if cmd.volume == tv.ID {
 			return false
 		}
 	}
-	delete(c.r.retired, tv.ID)
-	c.r.restored = c.nextID()
-	v.restored, v.restoredAt, v.prior = c.r.restored, c.now, tv.LastServed
-	if _, isGiven := c.r.generations[tv.ID]; isGiven {
+	delete(c.current.retired, tv.ID)
+	c.current.restored = c.nextID()
+	v.restored, v.restoredAt, v.prior = c.current.restored, c.now, tv.LastServed
+	if _, isGiven := c.current.generations[tv.ID]; isGiven {
 		c.raiseGeneration(tv.ID, true, ids.Node{}) // no node serves a volume twice under the same generation
 	}
-	for _, n := range c.r.order {
+	for _, n := range c.current.order {
 		n.poll = backoff{}
 	}
 	return true
@@ -112,7 +112,7 @@ func (c *Core) resumeFromTrash(v *vol, tv *catalog.Volume) bool {
 // replica is in now. Nodes without a session are not waited for here: they say it when they are fenced.
 func (c *Core) awaitsReplicaState(tv *catalog.Volume, v *vol) bool {
 	return slices.ContainsFunc(tv.InSync, func(p catalog.Place) bool {
-		n := c.r.nodes[p.Node]
+		n := c.current.nodes[p.Node]
 		return n != nil && n.up && n.lastAnswered < v.restored
 	})
 }

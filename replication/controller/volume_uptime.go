@@ -18,8 +18,8 @@ func (r *Controller) ServedSinceOutage(id ids.Volume) (time.Duration, bool) {
 // servedSinceOutage returns how long the volume's mirror has been open at the time in the parameter now, or 0 if it is
 // not open. The boolean is false if the volume is being served for the first time, and so has had no outage.
 func (c *Core) servedSinceOutage(id ids.Volume, now time.Duration) (time.Duration, bool) {
-	if !c.hasTakenOver() || c.r.vols[id] == nil || c.r.vols[id].stage != open {
+	if !c.hasTakenOver() || c.current.vols[id] == nil || c.current.vols[id].stage != open {
 		return 0, true
 	}
-	return now - c.r.vols[id].openedAt, !c.isFirstServed(id)
+	return now - c.current.vols[id].openedAt, !c.isFirstServed(id)
 }

@@ -26,8 +26,8 @@ type Observer interface {
 	// Rejoined says that hosts may use v again, as soon as this node's copy of the catalog has reached the Raft index
 	// in the parameter committed.
 	Rejoined(v ids.Volume, committed uint64)
-	// Standby says that this node has stopped serving v, and why; see controller.Observer.
-	Standby(v ids.Volume, cause string)
+	// NotServing says that this node has stopped serving v, and why; see controller.Observer.
+	NotServing(v ids.Volume, cause string)
 }
 
 // ServerConfig is what a Server needs.

@@ -80,7 +80,7 @@ func (v *service) run() {
 		v.s.step(func(c *ServerCore) { c.Opened(v.served, geometry) })
 		cause = v.serve(m)
 		v.setMirror(nil)
-		v.observe(func(o Observer) { o.Standby(v.params.Volume.ID, cause.Error()) })
+		v.observe(func(o Observer) { o.NotServing(v.params.Volume.ID, cause.Error()) })
 	}
 	v.end(cause)
 	v.s.step(func(c *ServerCore) { c.Withdrawn(v.served) })

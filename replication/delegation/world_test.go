@@ -280,7 +280,7 @@ func (h *hosts) Serving(v catalog.Volume, dev block.Device) {
 	h.notified, h.dev = append(h.notified, fmt.Sprintf("serving %s %d %v", v.Name, g.Size, g.Volatile)), dev
 }
 
-func (h *hosts) Standby(v ids.Volume, _ string) {
+func (h *hosts) NotServing(v ids.Volume, _ string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.notified = append(h.notified, fmt.Sprintf("standby v%d", v[0]))

@@ -82,9 +82,9 @@ func (g *Delegated) Rejoined(v ids.Volume, committed uint64) {
 	g.updateOffer(g.reservations.cluster.State(), g.open[v], false)
 }
 
-// Standby forgets a delegated volume whose mirror has closed, and pauses the I/O of its hosts. It implements
+// NotServing forgets a delegated volume whose mirror has closed, and pauses the I/O of its hosts. It implements
 // delegation.Observer.
-func (g *Delegated) Standby(v ids.Volume, _ string) {
+func (g *Delegated) NotServing(v ids.Volume, _ string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	old := g.open[v]
@@ -109,7 +109,7 @@ func (g *Delegated) CatalogChanged() {
 	g.epoch = st.Epoch
 	g.mu.Unlock()
 	if isNewer {
-		g.Server.EndEpochsBefore(peer.Epoch(st.Epoch)) // without mu, since it may call Standby
+		g.Server.EndEpochsBefore(peer.Epoch(st.Epoch)) // without mu, since it may call NotServing
 	}
 }
 

@@ -75,7 +75,7 @@ type Shares struct {
 	// The export rules that temporarily override the catalog's, while a change of the rules is being committed
 	// (Restrict).
 	closing map[ids.Volume][]nfs.Rule
-	// The shares that Standby has begun to close, which may still use their devices.
+	// The shares that StopServing has begun to close, which may still use their devices.
 	ending  map[ids.Volume]*servedShare
 	leading bool          // this node leads, so a share that is not served may be served soon
 	changed chan struct{} // closed and replaced whenever one of the fields above changes
@@ -210,9 +210,9 @@ func (s *Shares) set(x *servedShare, sh *share.Share) {
 	s.notifyChange()
 }
 
-// Standby closes a share that this node does not serve any more, and ends its pending snapshot. Calls in flight get no
-// answer.
-func (s *Shares) Standby(v ids.Volume) {
+// StopServing closes a share that this node does not serve any more, and ends its pending snapshot. Calls in flight get
+// no answer.
+func (s *Shares) StopServing(v ids.Volume) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if x := s.serving[v]; x != nil {

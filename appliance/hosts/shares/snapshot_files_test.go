@@ -182,7 +182,7 @@ func TestSnapshotCache(t *testing.T) {
 			t.Error("a deleted snapshot:", err)
 		}
 		p = open(f.snapshots[0].ID)
-		s.Standby(v)
+		s.StopServing(v)
 		synctest.Wait()
 		if _, err := p.Getattr(ctx, p.Root()); !errors.Is(err, block.ErrEnded) {
 			t.Error("a share that is not served:", err)

@@ -67,7 +67,7 @@ func (s *site) Report(context.Context, ids.Node) (controller.Report, error) {
 	return controller.Report{}, nil
 }
 func (s *site) Space(context.Context) []controller.Space { return s.space }
-func (s *site) Standby(v ids.Volume, _ string)           { s.files.Standby(v) }
+func (s *site) NotServing(v ids.Volume, _ string)        { s.files.StopServing(v) }
 func (s *site) Event(controller.LogEvent)                {}
 func (s *site) Serving(v catalog.Volume, dev block.Device) {
 	s.mu.Lock()

@@ -24,7 +24,8 @@
 // A subject is a subsystem with its own API calls, background loops and long-running tasks. These are the subjects:
 //
 //	access     users, roles, tokens, sessions, the audit log, and the certificate of the API
-//	backup     repositories, backups of volumes and of the catalog, and the restore of a site
+//	backup     repositories, backups of volumes, and the restore of a site
+//	catalogbackup  backups of the catalog alone
 //	hosts      what hosts connect to: targets, shares, SCSI reservations, and the floating addresses
 //	monitor    the list of tasks, I/O figures, events, mails, the history, and the support bundle
 //	network    the links between nodes

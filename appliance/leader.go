@@ -95,6 +95,19 @@ func (l *leadership) Leads() {
 	l.wakeLoop()
 }
 
+// beginTakeOver tells the controller that this node leads. Its take-over goes on in controller/takeover.go. After a
+// cold start of a site that has a standby, that is asked first whether it was promoted, or both sites would serve.
+func (l *leadership) beginTakeOver() {
+	switch n := l.node; {
+	case n.replicas.WasFenced():
+		n.controller.Lead()
+	case n.cluster.State().Pairing.AsksAtStart():
+		l.askStandbyThenLead()
+	default:
+		n.controller.LeadFirst()
+	}
+}
+
 // Follows implements cluster.Observer. It is called when this node stops being the leader, and closes the sessions of
 // hosts at once. Their outstanding commands are left to the next leader. Nodes to which this leader has delegated
 // volumes keep serving them until the next leader fences those nodes.

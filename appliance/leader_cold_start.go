@@ -15,18 +15,9 @@ type coldStart struct {
 	work   panicguard.Group
 }
 
-// beginTakeOver tells the controller that this node leads.
-func (l *leadership) beginTakeOver() {
+// askStandbyThenLead tells the controller that this node leads, once the standby has answered or its time is over.
+func (l *leadership) askStandbyThenLead() {
 	n, c := l.node, &l.coldStart
-
-	switch {
-	case n.replicas.WasFenced():
-		n.controller.Lead()
-		return
-	case !n.cluster.State().Pairing.AsksAtStart():
-		n.controller.LeadFirst()
-		return
-	}
 
 	c.mu.Lock()
 	defer c.mu.Unlock()

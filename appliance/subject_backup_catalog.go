@@ -3,8 +3,8 @@ package appliance
 import (
 	"path/filepath"
 
-	"github.com/pmsapp/pmsapp/appliance/backup/catalogbackup"
-	"github.com/pmsapp/pmsapp/appliance/backup/catalogfile"
+	"github.com/pmsapp/pmsapp/appliance/catalogbackup"
+	"github.com/pmsapp/pmsapp/appliance/catalogbackup/catalogfile"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 

@@ -9,13 +9,13 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/admin/filerestore"
 	"github.com/pmsapp/pmsapp/appliance/admin/luns"
 	"github.com/pmsapp/pmsapp/appliance/admin/recovery"
-	"github.com/pmsapp/pmsapp/appliance/admin/uploads"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/hosts/shares"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/appliance/standby"
 	"github.com/pmsapp/pmsapp/appliance/storage"
 	"github.com/pmsapp/pmsapp/appliance/storage/replace"
+	"github.com/pmsapp/pmsapp/appliance/uploads"
 	"github.com/pmsapp/pmsapp/appliance/volumes"
 	"github.com/pmsapp/pmsapp/appliance/volumes/corruption"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -46,7 +46,7 @@ func (n *node) connectVolumes() {
 		Log:        n.log,
 
 		Node:    n,
-		Status:  n.admin,
+		Admin:   n.admin,
 		Storage: volumeStorage{n.storage},
 		Access:  volumeAccess{},
 		Hosts:   volumeHosts{n},

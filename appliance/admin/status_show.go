@@ -3,13 +3,13 @@ package admin
 import (
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/admin/uploads"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup"
 	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/nodes/updates"
 	"github.com/pmsapp/pmsapp/appliance/storage"
+	"github.com/pmsapp/pmsapp/appliance/uploads"
 	"github.com/pmsapp/pmsapp/appliance/volumes"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/internal/catalog"

@@ -6,7 +6,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/access/webcert"
 	"github.com/pmsapp/pmsapp/appliance/admin/luns"
 	"github.com/pmsapp/pmsapp/appliance/admin/shareadmin"
-	"github.com/pmsapp/pmsapp/appliance/backup/catalogbackup"
+	"github.com/pmsapp/pmsapp/appliance/catalogbackup"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/appliance/nodes"

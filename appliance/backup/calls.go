@@ -8,13 +8,11 @@
 // a site, from the run that restore_choose_run.go chooses. guest_config.go stores the configurations of guests, and
 // guest_restore.go gives a hypervisor what it needs to restore them.
 //
-//	jobs           makes, checks and restores backups on the leader, by a child process
-//	plan           decides which job is next in a repository, who may write there, and which backups are deleted
-//	repository     keeps backups in a bucket, behind SFTP or in a directory; it alone imports kopia
-//	browse         shows the backups of a repository as files, by NFS, without a cluster
-//	guestfiles     lists and fetches the files inside the disks of a guest, by libguestfs
-//	catalogbackup  makes backups of the catalog alone, as the section [backup] of the configuration asks
-//	catalogfile    writes and reads the file with a backup of the catalog
+//	jobs        makes, checks and restores backups on the leader, by a child process
+//	plan        decides which job is next in a repository, who may write there, and which backups are deleted
+//	repository  keeps backups in a bucket, behind SFTP or in a directory; it alone imports kopia
+//	browse      shows the backups of a repository as files, by NFS, without a cluster
+//	guestfiles  lists and fetches the files inside the disks of a guest, by libguestfs
 package backup
 
 import (

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/backup/catalogfile"
+	"github.com/pmsapp/pmsapp/appliance/catalogbackup/catalogfile"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/setup/bootstrap"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/backup/catalogfile"
+	"github.com/pmsapp/pmsapp/appliance/catalogbackup/catalogfile"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/setup"
 	"github.com/pmsapp/pmsapp/appliance/setup/bootstrap"

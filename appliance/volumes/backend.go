@@ -33,14 +33,15 @@ type Config struct {
 	Time       *clustertime.Time
 	Log        *slog.Logger
 
-	Node    Node
-	Status  Status
-	Storage Storage
-	Access  Access
-	Hosts   Hosts
-	LUNs    LUNs
-	Shares  Shares
-	Files   Files
+	// Each comment names the package that is behind the interface.
+	Node    Node    // appliance
+	Admin   Status  // admin
+	Storage Storage // storage
+	Access  Access  // access/accounts
+	Hosts   Hosts   // hosts/homeaddress
+	LUNs    LUNs    // admin/luns
+	Shares  Shares  // admin/shareadmin
+	Files   Files   // admin/filerestore
 	Imports Imports
 	Standby Standby
 }

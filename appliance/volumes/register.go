@@ -22,7 +22,8 @@ func (b *Backend) Register(r *subject.Registry) {
 	b.registerVolumeList(r)
 	b.registerVolumeRename(r)
 	b.registerVolumeReplicas(r)
-	b.registerVolumeWithExports(r)
+	b.registerVolumeResync(r)
+	b.registerVolumeScratch(r)
 }
 
 // RPCHandlers returns the handlers for the calls of other nodes. The function ready waits until the node has started.

@@ -6,6 +6,26 @@ import (
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
+// Sizes of volumes, in bytes.
+const (
+	minVolume   = catalog.MinVolumeSize // without padding
+	maxVolume   = 64 << 40
+	smallRegion = 1 << 20
+	largeRegion = 4 << 20
+	hotRegions  = 32 << 10 // how many regions of a volume may be active at a time (mirror.Tunables)
+)
+
+// regionSizeFor returns the size of a new volume's regions. It picks the smallest size at which all regions of the
+// volume can be active (marked in the write-intent bitmap) at the same time. A random write then finds its region
+// already marked, and waits for only one flush. Larger regions would mean more data to reconcile after a failover.
+func regionSizeFor(size int64) int64 {
+	r := int64(smallRegion)
+	for r < largeRegion && size > hotRegions*r {
+		r *= 2
+	}
+	return r
+}
+
 // mayHaveSize returns an error if the volume v cannot have the size n, as hosts see it. Every error is api.ErrInvalid,
 // because the Proxmox plugin reacts to that error by asking for a rounded size. Releases without padding return the
 // same error.

@@ -34,7 +34,9 @@ var applianceLayers = [][]string{
 	{"setup"},
 	{""},
 	{"admin"},
-	{"access", "backup", "hosts", "monitor", "network", "nodes", "schedules", "standby", "storage", "volumes"},
+	{"uploads"},
+	{"access", "backup", "catalogbackup", "hosts", "monitor", "network", "nodes", "schedules", "standby", "storage",
+		"volumes"},
 	{"health", "base", "web"},
 	{"api", "config"},
 }

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/backup/catalogfile"
+	"github.com/pmsapp/pmsapp/appliance/catalogbackup/catalogfile"
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"

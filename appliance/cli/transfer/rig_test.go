@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/admin/uploads"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/cli/diskimage"
+	"github.com/pmsapp/pmsapp/appliance/uploads"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/block/blocktest"
 	"github.com/pmsapp/pmsapp/internal/catalog"

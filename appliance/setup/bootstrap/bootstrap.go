@@ -14,7 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/access/admintoken"
 	"github.com/pmsapp/pmsapp/appliance/access/webcert"
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/backup/catalogfile"
+	"github.com/pmsapp/pmsapp/appliance/catalogbackup/catalogfile"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/hosts/ownaddress"
 	"github.com/pmsapp/pmsapp/appliance/storage/diskencryption"

@@ -6,7 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/pmsapp/pmsapp/appliance/backup/catalogfile"
+	"github.com/pmsapp/pmsapp/appliance/catalogbackup/catalogfile"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/storage/diskencryption"
 	"github.com/pmsapp/pmsapp/cluster"

@@ -3,7 +3,7 @@ package check
 import (
 	"os"
 
-	"github.com/pmsapp/pmsapp/appliance/backup/catalogbackup"
+	"github.com/pmsapp/pmsapp/appliance/catalogbackup"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 )

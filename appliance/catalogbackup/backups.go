@@ -1,6 +1,8 @@
 // Package catalogbackup keeps the newest backups of the catalog on each storage node, and copies each new one to the
 // places that the admin has configured. A catalog backup contains no data of volumes, but is needed because only the
 // catalog records which replicas belong to which volume.
+//
+//	catalogfile  writes and reads the file with a backup of the catalog
 package catalogbackup
 
 import (

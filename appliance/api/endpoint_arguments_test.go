@@ -98,7 +98,7 @@ func invokeWithRecorder(t *testing.T, binding Binding, handlerType reflect.Type,
 	}
 
 	body := "{}"
-	if bodyType := binding.typeOf("Body"); bodyType != nil && bodyType.Kind() == reflect.Slice {
+	if binding.body.Kind() == reflect.Slice {
 		body = "[]"
 	}
 
@@ -108,17 +108,14 @@ func invokeWithRecorder(t *testing.T, binding Binding, handlerType reflect.Type,
 
 // describeArgument names the part of the input that a handler's argument is.
 func describeArgument(binding Binding, argument reflect.Value) string {
-	query, _ := binding.input.FieldByName("Query")
-	body, _ := binding.input.FieldByName("Body")
-
 	switch {
 	case argument.Kind() == reflect.String:
 		return argument.String()
-	case argument.Type() == query.Type && query.Type == body.Type:
+	case argument.Type() == binding.query && binding.query == binding.body:
 		return "the query or the body, which have the same type"
-	case argument.Type() == query.Type:
+	case argument.Type() == binding.query:
 		return "query"
-	case argument.Type() == body.Type:
+	case argument.Type() == binding.body:
 		return "body"
 	}
 

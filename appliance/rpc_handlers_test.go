@@ -16,8 +16,10 @@ func TestNodeAnswersTheCallsOfOtherReleases(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	n := &node{}
-	got, want := slices.Sorted(maps.Keys(n.rpcHandlers())), strings.Fields(string(recorded))
+	n := connectedWitness(t)
+	methods := slices.AppendSeq(slices.Collect(maps.Keys(n.rpcHandlers())), maps.Keys(n.subjectRPC))
+
+	got, want := slices.Sorted(slices.Values(methods)), strings.Fields(string(recorded))
 	if !slices.Equal(got, want) {
 		t.Errorf("a node answers the calls\n%q, want\n%q", got, want)
 	}

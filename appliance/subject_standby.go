@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/site"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/appliance/standby"
 	"github.com/pmsapp/pmsapp/appliance/volumes"
@@ -223,4 +224,13 @@ func (n standbyNode) Token(secret [32]byte) (string, error) {
 		return "", err
 	}
 	return api.AccessToken(ca, secret), nil
+}
+
+// Register implements subject.Subject.
+func (n standbyNode) Register(r *subject.Registry) {
+	r.AddRPC(
+		calls.BindReport(waitingClientsMethod, n.ownWaitingClients),
+		calls.BindReport(waitingHostsMethod, n.ownWaitingHosts),
+		calls.BindReport(wasFencedMethod, n.replicas.WasFenced),
+	)
 }

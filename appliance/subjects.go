@@ -37,6 +37,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/volumes/corruption"
 	"github.com/pmsapp/pmsapp/appliance/volumes/ledger"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
+	"github.com/pmsapp/pmsapp/cluster"
 )
 
 // This file is the one place in which the subjects are connected with the node and with each other. Each subject can
@@ -45,7 +46,8 @@ import (
 
 // subjects has the parts that answer admins. Those that serve hosts are opened earlier, and are fields of node.
 type subjects struct {
-	registry subject.Registry
+	registry   subject.Registry
+	subjectRPC map[string]cluster.Handler // the registry's handlers for the calls of other nodes
 
 	admin    *admin.Backend
 	finder   lookup.Finder
@@ -172,6 +174,7 @@ func (n *node) registerSubjects() {
 
 	n.registry.Add(
 		n.admin,
+		n.views,
 		n.settings,
 		n.accounts,
 		n.auditLog,
@@ -200,6 +203,7 @@ func (n *node) registerSubjects() {
 		n.diskEncryption,
 		n.storage,
 		n.standby,
+		standbyNode{n},
 		n.volumes,
 		n.corruption,
 		n.recoveryCalls(),
@@ -210,4 +214,6 @@ func (n *node) registerSubjects() {
 	if n.catalogBackups != nil {
 		n.registry.Add(n.catalogBackups)
 	}
+
+	n.subjectRPC = n.registry.RPCHandlers()
 }

@@ -68,6 +68,9 @@ type Config struct {
 	// HasOddCatalog tells whether a state records that a node's catalog differs from that of the others. Such a node
 	// leads only if no other storage node can. It may be nil.
 	HasOddCatalog func(*catalog.State, ids.Node) bool
+	// LateHandler returns the handler of a method that was not given to Open, or nil if the method is unknown. It may
+	// wait until the node has made its handlers. The field may be nil.
+	LateHandler func(ctx context.Context, method string) (Handler, error)
 
 	testSeams
 }

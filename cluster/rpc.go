@@ -147,7 +147,7 @@ func serveRequest(ctx context.Context, c net.Conn, in *bufio.Reader, from ids.No
 func respond(ctx context.Context, from ids.Node, m rpcMessage, find func(string) Handler) rpcMessage {
 	var out rpcMessage
 	if h := find(m.Method); h == nil {
-		out.Error = fmt.Sprintf("the call %.40q is not known here", m.Method)
+		out.Error = errUnknownMethod(m.Method).Error()
 	} else if v, err := h(ctx, from, m.Body); err != nil {
 		out.Error = err.Error()
 		out.Reason, out.Field = fault.Facts(err)
@@ -259,3 +259,7 @@ type remoteError struct {
 
 func (e *remoteError) Error() string { return e.text }
 func (e *remoteError) Unwrap() error { return e.is }
+
+func errUnknownMethod(method string) error {
+	return fmt.Errorf("the call %.40q is not known here", method)
+}

@@ -12,4 +12,5 @@ func (b *Backend) Register(r *subject.Registry) {
 	b.registerStatusVirtualAddress(r)
 	b.registerWarningAcknowledge(r)
 	b.registerWhatIf(r)
+	b.registerRPC(r)
 }

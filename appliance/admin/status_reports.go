@@ -8,10 +8,10 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/hosts/singlepath/hostpaths"
 	"github.com/pmsapp/pmsapp/appliance/nodes"
-	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/panicguard"
@@ -20,12 +20,11 @@ import (
 // This file has the reports that the leader gathers from the nodes for the status. A node of an older release does not
 // know a new method, and then counts as one that did not respond.
 
-// RPCHandlers returns the handlers for the calls of other nodes. The function ready waits until the node has started.
-func RPCHandlers(ready func(context.Context) (*Backend, error)) map[string]cluster.Handler {
-	return cluster.HandlersOf(
-		calls.BindReport(hostpaths.ReportMethod, ready, (*Backend).ownHostPaths),
-		calls.BindReport(nodes.HealthMethod, ready, (*Backend).OwnMachine),
-		calls.BindReport(virtualMethod, ready, (*Backend).ownVirtual),
+func (b *Backend) registerRPC(r *subject.Registry) {
+	r.AddRPC(
+		calls.BindReport(hostpaths.ReportMethod, b.ownHostPaths),
+		calls.BindReport(nodes.HealthMethod, b.OwnMachine),
+		calls.BindReport(virtualMethod, b.ownVirtual),
 	)
 }
 

@@ -50,6 +50,11 @@ func (c Calls) Register(r *subject.Registry) {
 				return c.Remove(ctx, in.Request, in.Query)
 			}),
 	)
+
+	r.AddRPC(
+		calls.Bind(ReportMethod, c.HandleReport),
+		calls.Bind(TryMethod, c.HandleTry),
+	)
 }
 
 // HandleReport answers ReportMethod.

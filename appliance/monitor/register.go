@@ -14,4 +14,5 @@ func (m *Manager) Register(r *subject.Registry) {
 	m.registerSupportBundle(r)
 
 	r.Add(m.history)
+	m.registerRPC(r)
 }

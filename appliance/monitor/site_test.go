@@ -38,7 +38,7 @@ func newSite(t *testing.T) *site {
 			Requests: member.Requests(), Counts: &metrics.Volumes{}, Recent: support.NewLog(1 << 10),
 			Log: slog.New(slog.DiscardHandler), Now: time.Now,
 			Steady: func() (time.Time, bool) { return time.Now(), true }})
-		member.Handle(RPCHandlers(func(context.Context) (*Manager, error) { return n.Manager, nil }))
+		member.HandleRPC(n.registerRPC)
 		s.on = append(s.on, n)
 	}
 	return s

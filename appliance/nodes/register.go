@@ -1,6 +1,10 @@
 package nodes
 
-import "github.com/pmsapp/pmsapp/appliance/base/subject"
+import (
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
+	"github.com/pmsapp/pmsapp/appliance/config"
+)
 
 // Register implements subject.Subject.
 func (m *Manager) Register(r *subject.Registry) {
@@ -18,4 +22,9 @@ func (m *Manager) Register(r *subject.Registry) {
 	m.registerTuneForecast(r)
 	m.registerUpgrade(r)
 	m.registerUsage(r)
+
+	r.AddRPC(
+		calls.BindWithoutArgs(PresenceMethod, m.LocalPresence),
+		calls.BindReport(TimeoutsMethod, func() config.Timeouts { return m.cfg.Node.Tunables().Timeouts }),
+	)
 }

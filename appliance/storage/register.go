@@ -17,4 +17,5 @@ func (m *Manager) Register(r *subject.Registry) {
 	m.registerSpaceUsage(r)
 
 	r.Add(m.disks, m.replacer)
+	m.registerRPC(r)
 }

@@ -38,7 +38,7 @@ func newSite(t *testing.T, version int) *site {
 		n := &node{disks: &fakeDisks{open: open}}
 		n.Manager = New(Config{Name: c.Name, Node: n.disks, Pools: n.disks, Admin: fakeAdmin{c: c, n: n},
 			Cluster: fakeCluster{c}, Requests: c.Requests(), EventLog: events.New(nil, c.State, log), Log: log})
-		c.Handle(Handlers(func(context.Context) (*Manager, error) { return n.Manager, nil }))
+		c.HandleRPC(n.registerRPC)
 		s.on = append(s.on, n)
 	}
 	return s

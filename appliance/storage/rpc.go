@@ -5,6 +5,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/storage/disks"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -23,23 +24,16 @@ const (
 	callSpaceOf   cluster.Method[[]ids.Volume, []replica.SpaceUsage] = "space-of"
 )
 
-// Handlers returns the handlers for the calls of other nodes' Managers. The function ready waits until this node has
-// finished starting, and returns its Manager.
-func Handlers(ready func(context.Context) (*Manager, error)) map[string]cluster.Handler {
-	return cluster.HandlersOf(
-		calls.Bind(callClosePool, ready, (*Manager).closeOwnPool),
-		calls.Bind(callLUNSpace, ready, (*Manager).handleLUNSpace),
-		calls.Bind(callNewPool, ready, (*Manager).handleNewPool),
-		calls.Bind(callPoolClass, ready, (*Manager).handleSetPoolClass),
-		calls.Bind(callPools, ready, func(m *Manager, _ context.Context, _ struct{}) ([]poolReport, error) {
-			return m.reportOwnPools(), nil
-		}),
-		calls.Bind(callSpace, ready, func(m *Manager, _ context.Context, _ struct{}) ([]replica.SpaceUsage, error) {
-			return m.ownSpace(), nil
-		}),
-		calls.Bind(callSpaceOf, ready, (*Manager).measureOwnReplicas),
-		calls.Bind(disks.RPCMethod, ready, func(m *Manager, ctx context.Context, _ struct{}) ([]api.NodeDisk,
-			error) {
+func (m *Manager) registerRPC(r *subject.Registry) {
+	r.AddRPC(
+		calls.Bind(callClosePool, m.closeOwnPool),
+		calls.Bind(callLUNSpace, m.handleLUNSpace),
+		calls.Bind(callNewPool, m.handleNewPool),
+		calls.Bind(callPoolClass, m.handleSetPoolClass),
+		calls.BindReport(callPools, m.reportOwnPools),
+		calls.BindReport(callSpace, m.ownSpace),
+		calls.Bind(callSpaceOf, m.measureOwnReplicas),
+		calls.BindWithoutArgs(disks.RPCMethod, func(ctx context.Context) ([]api.NodeDisk, error) {
 			return m.disks.Fresh(ctx), nil
 		}),
 	)

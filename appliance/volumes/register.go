@@ -5,7 +5,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/subject"
-	"github.com/pmsapp/pmsapp/cluster"
 )
 
 // Register implements subject.Subject.
@@ -24,15 +23,14 @@ func (b *Backend) Register(r *subject.Registry) {
 	b.registerVolumeReplicas(r)
 	b.registerVolumeResync(r)
 	b.registerVolumeScratch(r)
+	b.registerRPC(r)
 }
 
-// RPCHandlers returns the handlers for the calls of other nodes. The function ready waits until the node has started.
-func RPCHandlers(ready func(context.Context) (*Backend, error)) map[string]cluster.Handler {
-	return cluster.HandlersOf(
-		calls.Bind(extentsMethod, ready, (*Backend).handleExtents),
-		calls.Bind(snapshotSpaceMethod, ready,
-			func(b *Backend, _ context.Context, of snapshotSpaceRequest) (int64, error) {
-				return b.Replicas.FreedBy(of.Volume, of.Snapshot)
-			}),
+func (b *Backend) registerRPC(r *subject.Registry) {
+	r.AddRPC(
+		calls.Bind(extentsMethod, b.handleExtents),
+		calls.Bind(snapshotSpaceMethod, func(_ context.Context, of snapshotSpaceRequest) (int64, error) {
+			return b.Replicas.FreedBy(of.Volume, of.Snapshot)
+		}),
 	)
 }

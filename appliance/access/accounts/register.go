@@ -1,6 +1,9 @@
 package accounts
 
-import "github.com/pmsapp/pmsapp/appliance/base/subject"
+import (
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
+)
 
 // Register implements subject.Subject.
 func (m *Manager) Register(r *subject.Registry) {
@@ -12,4 +15,6 @@ func (m *Manager) Register(r *subject.Registry) {
 	m.registerTokens(r)
 	m.registerTokensExpiry(r)
 	m.registerUsers(r)
+
+	r.AddRPC(calls.Bind(TokenLookupMethod, m.HandleTokenLookup))
 }

@@ -48,11 +48,12 @@ func New(c Config) *Checker { return &Checker{Config: c, turn: make(chan struct{
 
 // Register implements subject.Subject.
 func (c *Checker) Register(r *subject.Registry) {
-	r.AddCalls(api.Bind(api.CompareCatalogsEndpoint, 
+	r.AddCalls(api.Bind(api.CompareCatalogsEndpoint,
 		func(ctx context.Context, _ api.Input[api.None, api.None]) (api.CatalogComparison, error) {
 			return c.Compare(ctx)
 		}))
 	r.AddLoops(c.loop())
+	c.registerRPC(r)
 }
 
 const (

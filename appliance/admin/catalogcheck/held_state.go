@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
-	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -39,15 +39,14 @@ type holding struct {
 	Index   uint64 `json:"Index"`
 }
 
-// RPCHandlers returns the handlers for the calls of the leader. The function ready waits until the node has started.
-func RPCHandlers(ready func(context.Context) (*Checker, error)) map[string]cluster.Handler {
-	return cluster.HandlersOf(
-		calls.Bind(holdMethod, ready, (*Checker).hold),
-		calls.Bind(summaryMethod, ready, (*Checker).summarize),
-		calls.Bind(groupsMethod, ready, (*Checker).digestGroups),
-		calls.Bind(filesMethod, ready, (*Checker).digestFiles),
-		calls.Bind(pathsMethod, ready, (*Checker).findPaths),
-		calls.Bind(releaseMethod, ready, (*Checker).release),
+func (c *Checker) registerRPC(r *subject.Registry) {
+	r.AddRPC(
+		calls.Bind(holdMethod, c.hold),
+		calls.Bind(summaryMethod, c.summarize),
+		calls.Bind(groupsMethod, c.digestGroups),
+		calls.Bind(filesMethod, c.digestFiles),
+		calls.Bind(pathsMethod, c.findPaths),
+		calls.Bind(releaseMethod, c.release),
 	)
 }
 

@@ -70,7 +70,7 @@ func newSite(t testing.TB, shape memcluster.Shape) *site {
 		n := &node{Node: m}
 		n.checker = New(Config{Cluster: n, Log: slog.New(slog.DiscardHandler),
 			Words: func(context.Context) notify.Words { return health.Facts{State: s.State()} }})
-		m.Handle(RPCHandlers(func(context.Context) (*Checker, error) { return n.checker, nil }))
+		m.HandleRPC(n.checker.registerRPC)
 		s.nodes = append(s.nodes, n)
 	}
 

@@ -1,6 +1,9 @@
 package luns
 
-import "github.com/pmsapp/pmsapp/appliance/base/subject"
+import (
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
+)
 
 // Register implements subject.Subject.
 func (b *Backend) Register(r *subject.Registry) {
@@ -9,4 +12,11 @@ func (b *Backend) Register(r *subject.Registry) {
 	b.registerRevokeRemote(r)
 	b.registerSessions(r)
 	b.registerSnapshotExport(r)
+
+	r.AddRPC(
+		calls.Bind(LockoutMethod, b.HandleLockout),
+		calls.Bind(ReadmitMethod, b.HandleReadmit),
+		calls.Bind(RecordOpenerMethod, b.HandleRecordOpener),
+		calls.BindReport(SessionsMethod, b.OwnSessions),
+	)
 }

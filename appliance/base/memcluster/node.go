@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/looptest"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -32,6 +33,13 @@ func (n *Node) Handle(questions map[string]cluster.Handler) {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
 	maps.Copy(n.handlers, questions)
+}
+
+// HandleRPC makes the node answer the calls that a subject registers.
+func (n *Node) HandleRPC(register func(*subject.Registry)) {
+	var r subject.Registry
+	register(&r)
+	n.Handle(r.RPCHandlers())
 }
 
 // Requests returns a requests.Proposer that commits the catalog commands of API calls through this node.

@@ -1,4 +1,5 @@
-// Package subject collects what the subjects add to a node: REST calls, background loops and sources of tasks.
+// Package subject collects what the subjects add to a node: REST calls, handlers for the calls of other nodes (RPC),
+// background loops and sources of tasks.
 //
 // Each source file of a subject registers what it implements, in one method. The subject's Register calls these
 // methods, and the node knows only the list of subjects.
@@ -8,6 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
@@ -21,6 +23,7 @@ type Subject interface {
 // concurrently.
 type Registry struct {
 	bindings []api.Binding
+	rpc      []cluster.Binding
 	loops    []base.Loop
 	sources  []task.Source
 }
@@ -35,6 +38,9 @@ func (r *Registry) Add(subjects ...Subject) {
 // AddCalls adds handlers of REST calls.
 func (r *Registry) AddCalls(bindings ...api.Binding) { r.bindings = append(r.bindings, bindings...) }
 
+// AddRPC adds handlers for the calls of other nodes. None is called before the node has started.
+func (r *Registry) AddRPC(bindings ...cluster.Binding) { r.rpc = append(r.rpc, bindings...) }
+
 // AddLoops adds background loops.
 func (r *Registry) AddLoops(loops ...base.Loop) { r.loops = append(r.loops, loops...) }
 
@@ -43,6 +49,9 @@ func (r *Registry) AddTasks(source task.Source) { r.sources = append(r.sources, 
 
 // Bindings returns the handlers of all REST calls.
 func (r *Registry) Bindings() []api.Binding { return r.bindings }
+
+// RPCHandlers returns the handlers for the calls of other nodes, by the name of the method.
+func (r *Registry) RPCHandlers() map[string]cluster.Handler { return cluster.HandlersOf(r.rpc...) }
 
 // Loops returns all background loops.
 func (r *Registry) Loops() []base.Loop { return r.loops }

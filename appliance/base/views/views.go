@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -68,6 +70,14 @@ type Views struct {
 // New returns the Views of a node.
 func New(cfg Config) *Views {
 	return &Views{cfg: cfg, peers: map[ids.Node]peerState{}, catchingUp: make(chan struct{}, 1)}
+}
+
+// Register implements subject.Subject.
+func (v *Views) Register(r *subject.Registry) {
+	r.AddRPC(
+		calls.Bind(AwaitIndexMethod, v.HandleAwaitIndex),
+		calls.BindWithoutArgs(NewestIndexMethod, v.Index),
+	)
 }
 
 // AwaitIndex waits until all views of this node reflect the catalog up to a Raft log index. If ctx ends first, it

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/cluster"
@@ -150,6 +151,8 @@ func (a *Agent) HandleOrder(_ context.Context, o Order) (struct{}, error) {
 // Register implements subject.Subject.
 func (a *Agent) Register(r *subject.Registry) {
 	r.AddLoops(a.Loop())
+
+	r.AddRPC(calls.Bind(OrderMethod, a.HandleOrder))
 }
 
 // Loop returns the loop that reads the state of the packages, and runs the job of the node's step.

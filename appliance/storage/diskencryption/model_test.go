@@ -73,7 +73,6 @@ func newWorldOf(t *testing.T, storage, version int) *world {
 			m.pool.ID = pools[0].ID
 		}
 		m.start(w.sheets)
-		n.Handle(Handlers(func(context.Context) (*Manager, error) { return m.manager, nil }))
 		w.machines = append(w.machines, m)
 	}
 	w.finish()
@@ -101,6 +100,7 @@ func (m *machine) start(keys []recoverykey.Key) {
 		TryServer:       func(context.Context, string, catalog.ServerKey) error { return nil },
 		Status:          otherSubjects{m: m},
 		Backup:          otherSubjects{m: m}})
+	m.HandleRPC(m.manager.registerRPC)
 }
 
 // otherSubjects has what these tests use of the other subjects.

@@ -18,5 +18,5 @@
 //	delegation      runs the mirror of a volume on another node than the leader
 //	controller      decides about all volumes on the leader: take-over, serving, hand-over
 //
-// See docs/dev/ARCHITECTURE.md for the invariants; comments here cite them by number.
+// See docs/dev/INVARIANTS.md for the invariants; comments here cite them by number.
 package replication

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Tunables are the timeouts that can be changed while a server runs (ARCHITECTURE.md, "Timeouts"). A change also
+// Tunables are the timeouts that can be changed while a server runs (INVARIANTS.md, "Timeouts"). A change also
 // applies to existing sessions.
 type Tunables struct {
 	LoginTimeout  time.Duration // how long a login may take

@@ -159,7 +159,7 @@ type Log struct {
 }
 
 // Timeouts contains the timeouts for held I/O, for iSCSI sessions with hosts and other nodes, and for Raft.
-// ARCHITECTURE.md explains them under "Timeouts".
+// INVARIANTS.md explains them under "Timeouts".
 type Timeouts struct {
 	// Hold is how long the I/O of an unavailable volume is held before connections are dropped: 10 s to 10 min. This
 	// affects the connections of NFS clients, and those of iSCSI hosts that abort their SCSI commands.

@@ -20,7 +20,7 @@ type ID [16]byte
 type (
 	// Cluster identifies a cluster. It is made by init and never changes.
 	Cluster ID
-	// Lineage identifies one history of a catalog or of a volume (ARCHITECTURE.md, "Words").
+	// Lineage identifies one history of a catalog or of a volume (docs/dev/WORDS.md).
 	Lineage ID
 	// Node identifies a node of the cluster, also in Raft. A machine that has lost its catalog gets a new id (invariant
 	// 9).

@@ -48,7 +48,7 @@ var (
 	exported   = regexp.MustCompile(`^[A-Z]`)
 )
 
-// TestRetiredWords: names and texts use the terms of the glossary (docs/GLOSSARY.md, and "Words" in ARCHITECTURE.md).
+// TestRetiredWords: names and texts use the terms of the glossary (docs/GLOSSARY.md, and docs/dev/WORDS.md).
 func TestRetiredWords(t *testing.T) {
 	const root = "../../"
 	promised := map[string]bool{} // The Go client keeps its exported names.

@@ -24,7 +24,7 @@ type Catalog interface {
 	// Tree returns the newest tree that this node has applied, or nil if the share was deleted.
 	Tree() *filetree.Tree
 	// Propose commits a batch and returns its results when Tree contains them. The catalog rejects the batch if the
-	// epoch has ended (ARCHITECTURE.md, invariants 2 and 17). After an error it is unknown whether the batch was
+	// epoch has ended (INVARIANTS.md, invariants 2 and 17). After an error it is unknown whether the batch was
 	// applied, and the share must end. ctx limits how long Propose waits.
 	Propose(ctx context.Context, b filetree.Batch) ([]filetree.Result, error)
 }

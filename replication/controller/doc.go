@@ -2,7 +2,7 @@
 // new epoch, and fences the nodes that hold replicas, so that they refuse every earlier leader. It removes from the
 // in-sync sets the replicas that it could not fence, and opens a mirror for each volume, which serves the hosts.
 // Later it brings absent replicas back, creates and deletes replicas, and hands the leadership over when another node
-// could serve more volumes. Invariants 6-8, 14, 15, 17 and 19 of docs/dev/ARCHITECTURE.md apply to it.
+// could serve more volumes. Invariants 6-8, 14, 15, 17 and 19 of docs/dev/INVARIANTS.md apply to it.
 //
 // Core makes the decisions. It has no clock, I/O, goroutine or randomness: Step is given the time and an Event, and
 // returns the Effects to carry out, in order. Controller is the thin shell around Core: it owns the goroutines, the

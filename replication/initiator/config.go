@@ -13,7 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 )
 
-// Timeouts are the timeouts of a path (ARCHITECTURE.md, "Timeouts"). 0 switches a timeout off; Login and Logout
+// Timeouts are the timeouts of a path (INVARIANTS.md, "Timeouts"). 0 switches a timeout off; Login and Logout
 // cannot be 0.
 type Timeouts struct {
 	Login        time.Duration // how long connecting and logging in may take together

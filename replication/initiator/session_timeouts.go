@@ -34,7 +34,7 @@ type pathAction struct {
 // make progress.
 const maxTimeouts = 40
 
-// checkTimeouts decides whether a path is dead or needs a probe, and when to check again (ARCHITECTURE.md, "Timeouts");
+// checkTimeouts decides whether a path is dead or needs a probe, and when to check again (INVARIANTS.md, "Timeouts");
 // it is a pure function. A path with commands under way is dead when nothing has arrived for the recovery timeout. Any
 // path on which nothing arrives is probed by a NOP-Out, and is dead when the probe has no response. So a target that
 // holds I/O for a long time is not given up: it answers probes. With a command timeout, a path is also dead when a

@@ -6,5 +6,5 @@
 // so the same calls in the same order always have the same effects. Only one goroutine at a time may call it. Mirror
 // is the shell around it, with a mutex, the sessions, the proposals and a timer. Mirror implements block.Device.
 //
-// DESIGN.md argues why the code is right. The comments name invariants by their numbers in docs/dev/ARCHITECTURE.md.
+// DESIGN.md argues why the code is right. The comments name invariants by their numbers in docs/dev/INVARIANTS.md.
 package mirror

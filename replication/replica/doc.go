@@ -5,5 +5,5 @@
 // leader's commands. A pool is a directory or a block device. It has a directory for each replica, with the data (a
 // sparse file), the write-intent bitmap, and the checksums of the blocks. docs/dev/FORMATS.md draws the bytes, and
 // DESIGN.md beside this file argues why the code is right. It has the map of the packages below this one. The
-// comments name invariants by their numbers in docs/dev/ARCHITECTURE.md.
+// comments name invariants by their numbers in docs/dev/INVARIANTS.md.
 package replica

@@ -7,7 +7,7 @@
 // (replication/undo/DESIGN.md). So if a node cannot read some bytes, another node can be asked for them, and no read
 // has to wait for a write. Even a leader that was deposed and has not noticed it reads the right bytes. But by then the
 // snapshot may have been deleted, or other hosts may be allowed to read it. So a response is given only after the
-// volume's mirror has confirmed that this node still leads (invariant 11 of docs/dev/ARCHITECTURE.md, no stale
+// volume's mirror has confirmed that this node still leads (invariant 11 of docs/dev/INVARIANTS.md, no stale
 // answers).
 //
 // A Device costs nothing while nobody reads it: it has no goroutine, session or file of its own.

@@ -2,7 +2,7 @@
 // decisions: the cores of the controller, of the mirror and of package delegation, and the catalog's state machine.
 // Everything around them is a model: Raft, networks, disks, portals and hosts. A seed determines the whole run.
 //
-// Faults strike at random, and the invariants of ARCHITECTURE.md are checked all the time. To show that the checks
+// Faults strike at random, and the invariants of INVARIANTS.md are checked all the time. To show that the checks
 // are good enough, TestBites plants a violation of each invariant. DESIGN.md describes the runs in which other nodes
 // than the leader serve volumes.
 package sim

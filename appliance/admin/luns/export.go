@@ -18,7 +18,7 @@ import (
 )
 
 // Export gives a volume an iSCSI target of its own, or changes that export. The catalog accepts the change only from
-// the leader that serves the volume (invariant 17 in docs/dev/ARCHITECTURE.md).
+// the leader that serves the volume (invariant 17 in docs/dev/INVARIANTS.md).
 func (b *Backend) Export(ctx context.Context, request string, w api.NewLUN) (api.LUN, error) {
 	end, err := b.lockExport(ctx, w.Volume)
 	if err != nil {
@@ -147,7 +147,7 @@ func onlyAdmitsMore(old, e catalog.Export) bool {
 }
 
 // Unexport ends the hosts' sessions, and the commands that came through them, before the export ends (invariant 17 in
-// docs/dev/ARCHITECTURE.md).
+// docs/dev/INVARIANTS.md).
 func (b *Backend) Unexport(ctx context.Context, request, name string) error {
 	end, err := b.lockExport(ctx, name)
 	if err != nil {

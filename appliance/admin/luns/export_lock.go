@@ -12,7 +12,7 @@ import (
 // the export between this read and the commit. Then a host could get a volume while another host still writes to it.
 //
 // A lock on one node is enough. A call names the epoch of the state that it has read, and the catalog refuses the
-// change of a former leader (invariant 17 in docs/dev/ARCHITECTURE.md).
+// change of a former leader (invariant 17 in docs/dev/INVARIANTS.md).
 type volumeLocks struct {
 	mu       sync.Mutex
 	released map[ids.Volume]chan struct{} // one for each locked volume; closed when it is unlocked

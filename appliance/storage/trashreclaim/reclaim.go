@@ -1,5 +1,5 @@
 // Package trashreclaim purges volumes in the trash when a pool needs their space, if an admin has allowed that
-// (invariant 28 of ARCHITECTURE.md). The controller asks it before it gives up any snapshot. docs/adr/space.md has the
+// (invariant 28 of INVARIANTS.md). The controller asks it before it gives up any snapshot. docs/adr/space.md has the
 // reasons.
 package trashreclaim
 

@@ -55,6 +55,8 @@ func (n *node) connectVolumes() {
 		Files:   n.fileRestore,
 		Imports: n.uploads,
 		Standby: volumeStandby{n.standby},
+
+		Schedules: n.schedules,
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/requests/reductions"
 	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -158,7 +159,8 @@ func (c Calls) Remove(ctx context.Context, request string, q api.RemoveCatalogCo
 }
 
 func (c Calls) commit(ctx context.Context, request string, copies *catalog.BackupCopies) (api.CatalogCopies, error) {
-	err := requests.MayWrite(c.Requests.Cluster.State(), catalog.OverridesSince, "changing the copies of the catalog")
+	before := c.Requests.Cluster.State()
+	err := requests.MayWrite(before, catalog.OverridesSince, "changing the copies of the catalog")
 	if err == nil && copies != nil {
 		err = c.try(ctx, *copies)
 	}
@@ -169,6 +171,11 @@ func (c Calls) commit(ctx context.Context, request string, copies *catalog.Backu
 
 	if err != nil {
 		return api.CatalogCopies{}, err
+	}
+
+	if before.Overrides.Backup == nil && copies != nil { // The catalog does not know the places in the file.
+		inFile := catalog.BackupCopies{Directory: c.File.Directory, URL: catalog.Secret(c.File.URL)}
+		c.Requests.Announce(ctx, reductions.OfCatalogCopies(inFile, *copies))
 	}
 
 	return c.Show(ctx)

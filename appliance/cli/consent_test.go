@@ -230,11 +230,11 @@ func TestCommandsAsk(t *testing.T) {
 		"a schedule's early end": {"snapshot set vm1 hourly --expire 1s", nil},
 		"a snapshot":             {"snapshot unexport vm1 s", []string{"pve1 can read snapshot s of vm1 now"}},
 		"the upgrade":            {"cluster upgrade finish", []string{"No node can be downgraded"}},
-		"a snapshot's lock":      {"snapshot create vm1 --lock-until 2190-01-01", []string{"not even an admin", "it?"}},
+		"a snapshot's lock":      {"snapshot create vm1 --lock-until 2190-01-01", []string{"cannot be lifted", "it?"}},
 		"a lock in a full pool": {"snapshot create vm1 --lock-until " + halfYear, []string{"Space is short: 89 MiB " +
 			"are free in pool /p of node b", "Lock it all the same?"}},
 		"a lock elsewhere":    {"snapshot create plain --lock-until " + halfYear, nil},
-		"a snapshot's longer": {"snapshot set vm1 s --lock-until 2190-01-01", []string{"not even an admin"}},
+		"a snapshot's longer": {"snapshot set vm1 s --lock-until 2190-01-01", []string{"cannot be lifted"}},
 	} {
 		if testing.Short() && !strings.HasPrefix(x.command, "lun ") { // The race detector needs a few commands only.
 			continue

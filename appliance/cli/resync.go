@@ -36,7 +36,7 @@ func (resyncShowCmd) Run(e *env) error {
 type resyncPauseCmd struct{}
 
 func (resyncPauseCmd) examples() []example {
-	return []example{{"Pause all resyncs and scrubs:", "pmsapp resync pause"}}
+	return []example{{"Pause all resyncs, scrubs, backups and copies to a standby:", "pmsapp resync pause"}}
 }
 
 func (resyncPauseCmd) Run(e *env) error {

@@ -96,7 +96,7 @@ func (r scheduleRules) printLockNotice(e *env) {
 		return
 	}
 
-	e.printProgress(fmt.Sprintf("Nobody can delete a new snapshot of this schedule for %s, not even an admin or a "+
+	e.printProgress(fmt.Sprintf("A new snapshot of this schedule cannot be deleted for %s, not even by a "+
 		"full pool. If locked snapshots fill a pool, the writes of all its guests fail until you add space, roll "+
 		"back, or the locks end.", plural(int(*r.LockDays), "day")))
 }

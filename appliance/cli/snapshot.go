@@ -61,7 +61,7 @@ type snapshotCreateCmd struct {
 	Volumes   []string `arg:"" name:"volume" help:"The volumes' names: all are kept as they are at one instant."`
 	Name      string   `help:"Letters, digits and _ - . :, at most 128; by default the time." placeholder:"NAME"`
 	Expire    *period  `help:"Delete it after that time, as in 7d or 12h." placeholder:"TIME"`
-	LockUntil *date    `help:"Nobody can delete it before that day, not even an admin." placeholder:"DATE"`
+	LockUntil *date    `help:"It cannot be deleted before that day, and the lock cannot be lifted." placeholder:"DATE"`
 	Scheduled bool     `help:"A schedule makes it, not a person: it is given up where a pool becomes full."`
 	Yes       bool     `help:"Confirm a lock of more than a year, and do not ask about one that may fill a pool."`
 	labelFlags
@@ -252,7 +252,7 @@ type snapshotSetCmd struct {
 	Snapshot  string            `arg:"" help:"The snapshot's name."`
 	Name      *string           `help:"Its name from then on." placeholder:"NAME"`
 	Expire    *period           `help:"Delete it after that time from now, as in 7d; 0: keep it." placeholder:"TIME"`
-	LockUntil *date             `help:"Nobody can delete it before that day. A lock is only ever made longer." placeholder:"DATE"`
+	LockUntil *date             `help:"It cannot be deleted before that day. A lock is only ever made longer." placeholder:"DATE"`
 	Yes       bool              `help:"Confirm a lock of more than a year, and do not ask about one that may fill a pool, or about --expire within an hour."`
 	Note      *string           `help:"Any text." placeholder:"TEXT"`
 	Label     map[string]string `help:"A name and any text; repeat it for several: those are all that it has then." mapsep:"none" placeholder:"NAME=TEXT"`

@@ -20,7 +20,7 @@ func (e *env) confirmLock(until *date, yes bool) error {
 	}
 	return e.confirmIrreversible(yes,
 		fmt.Sprintf("nobody will be able to delete this snapshot, or purge its volume, before %s "+
-			"(in %.1f years), not even an admin", until.Format(time.DateOnly),
+			"(in %.1f years), and the lock cannot be lifted", until.Format(time.DateOnly),
 			time.Until(until.Time).Hours()/24/365.25),
 		"Lock it?", nil)
 }

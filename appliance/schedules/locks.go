@@ -79,7 +79,7 @@ func (m *Manager) mayChangeLocks(ctx context.Context, st *catalog.State, was, x 
 			catalog.MaxAllSnapshots)
 	}
 
-	return nil
+	return m.mayLockBy(ctx, x)
 }
 
 // mayReduceLocks returns an error if the caller may not end or reduce the locking of a schedule. That needs the right

@@ -6,6 +6,7 @@ package schedules
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -66,6 +67,8 @@ type Manager struct {
 	Config
 	scheduler scheduler
 	rounds    rounds
+	admitted  admittedSnapshots
+	changing  sync.Mutex // held from the check of a schedule's change to its commit
 }
 
 // New makes a Manager. No snapshots are made until its Loops run.

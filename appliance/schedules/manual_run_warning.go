@@ -1,10 +1,15 @@
 package schedules
 
 import (
+	"context"
 	"slices"
+	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/base/requests/reductions"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/schedule"
 )
 
 // displacedBackups returns the backups that a manual run of a schedule would cause to be pruned, if there are any. The
@@ -12,21 +17,43 @@ import (
 // retention rules keep one backup per period, so a manual run only replaces the backup of the current period.
 func displacedBackups(st *catalog.State, x catalog.Schedule) (out []catalog.BackupReduction) {
 	for _, r := range x.Repositories() {
-		if x.Keep.Last > 0 && slices.ContainsFunc(st.VolumesByName(), func(v catalog.Volume) bool {
-			_, hasBackups := st.Repositories[r].Last[v.ID]
-			return hasBackups && x.Covers(v)
-		}) {
+		if x.Keep.Last > 0 && hasBackupsIn(st, x, r) {
 			out = append(out, catalog.BackupReduction{Case: event.Displaced, Repository: r, Schedule: x.Name})
 		}
 	}
 	return out
 }
 
+func hasBackupsIn(st *catalog.State, x catalog.Schedule, repository ids.ID) bool {
+	return slices.ContainsFunc(st.VolumesByName(), func(v catalog.Volume) bool {
+		_, hasBackups := st.Repositories[repository].Last[v.ID]
+		return hasBackups && x.Covers(v)
+	})
+}
+
+// replacedBackups returns a reduction if a manual run at a time replaces the backups of the schedule's previous run,
+// because no rule keeps both. That needs no further right.
+func replacedBackups(st *catalog.State, x catalog.Schedule, now time.Time) []reductions.Reduction {
+	calendar, err := x.Times.Calendar()
+	hasBackups := slices.ContainsFunc(x.Repositories(), func(r ids.ID) bool { return hasBackupsIn(st, x, r) })
+
+	if err != nil || !hasBackups || calendar.Keep(x.Keep, []time.Time{x.Done, now})[0] != schedule.None {
+		return nil
+	}
+
+	return []reductions.Reduction{{Of: event.OfBackups,
+		Text: "schedule " + x.Name + " was run by hand, which replaces the backups of its previous run"}}
+}
+
 // notifyDisplaced notifies the receivers of the backups that a manual run displaces. The catalog cannot do so, because
 // it cannot distinguish a manual run from a scheduled one.
-func (m *Manager) notifyDisplaced(st *catalog.State, losses []catalog.BackupReduction) {
+func (m *Manager) notifyDisplaced(ctx context.Context, st *catalog.State, x catalog.Schedule,
+	losses []catalog.BackupReduction) {
 	for _, l := range losses {
 		m.EventLog.Add(event.Event{Kind: event.BackupsReduced, Args: event.Args{Case: l.Case, From: l.Schedule,
 			Name: st.Repositories[l.Repository].Name}})
 	}
+
+	replaced := replacedBackups(st, x, m.Time.Date())
+	m.Requests.Announce(ctx, append(reductions.OfBackups(st, losses), replaced...))
 }

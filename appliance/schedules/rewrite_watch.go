@@ -67,20 +67,33 @@ func (m *Manager) checkBeforeLocking(ctx context.Context, x catalog.Schedule, wh
 		volumes = append(volumes, st.Volumes[id])
 	}
 
-	used := m.Space.Measure(ctx, volumes)
-	space := m.Space.NominalSpaceNow(ctx)
-	space.Used = used
-	space.Now = m.Time.Date()
-	if err := m.raise(ctx, unusualRewrites(space, volumes)); err != nil {
+	space, err := m.watchedSpace(ctx, volumes)
+	if err != nil {
 		return err
 	}
 
 	compare, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
 
-	space.State = m.Cluster.State()
 	differing := func(since catalog.Snapshot) (int64, error) { return m.differingBytes(compare, since) }
 	return m.raise(ctx, stoppedLocks(space, volumes, differing))
+}
+
+// watchedSpace returns the present figures of some volumes, once it has raised the incidents of their unusual rewrites.
+func (m *Manager) watchedSpace(ctx context.Context, volumes []catalog.Volume) (capacity.Cluster, error) {
+	used := m.Space.Measure(ctx, volumes)
+	space := m.Space.NominalSpaceNow(ctx)
+	space.Used = used
+	space.Now = m.Time.Date()
+
+	if space.State.MayWrite(catalog.IncidentsSince) != nil {
+		return space, nil
+	}
+
+	err := m.raise(ctx, unusualRewrites(space, volumes))
+	space.State = m.Cluster.State()
+
+	return space, err
 }
 
 // unusualRewrites returns a command for each of the volumes that is rewritten unusually fast, and has no such incident.
@@ -119,8 +132,7 @@ func unusualRewrites(space capacity.Cluster, volumes []catalog.Volume) (all []ca
 }
 
 // stoppedLocks returns a command for each of the volumes for which another lock would block the rollback to its oldest
-// locked snapshot. The function differing counts the bytes in which a volume differs from a snapshot. It is called only
-// if the sizes of the undo logs, which count a block once for each snapshot, do not prove that the rollbacks fit.
+// locked snapshot.
 func stoppedLocks(space capacity.Cluster, volumes []catalog.Volume,
 	differing func(catalog.Snapshot) (int64, error)) (all []catalog.RaiseIncident) {
 	hasStopped := space.State.VolumesWithoutNewLocks()
@@ -132,14 +144,7 @@ func stoppedLocks(space capacity.Cluster, volumes []catalog.Volume,
 		}
 	}
 
-	rewrites = space.BlockedByLocks(rewrites)
-	for i, rewrite := range rewrites {
-		if bytes, err := differing(rewrite.Since); err == nil {
-			rewrites[i].Bytes = min(rewrite.Bytes, bytes)
-		}
-	}
-
-	for _, rewrite := range space.BlockedByLocks(rewrites) {
+	for _, rewrite := range blockedRollbacks(space, rewrites, differing) {
 		locked := lockedSinceAcknowledgement(space, rewrite.Since.Volume)
 		b := incidentCommand(space.State, catalog.LocksStopped, rewrite)
 		b.Hold = []ids.ID{locked[0].ID, locked[len(locked)-1].ID}
@@ -149,16 +154,36 @@ func stoppedLocks(space capacity.Cluster, volumes []catalog.Volume,
 	return all
 }
 
-// lockedSinceAcknowledgement returns the snapshots of a volume that schedules have locked, the oldest first. It leaves
-// out those from before an acknowledgement, with which the admin has accepted the state of that time.
+// blockedRollbacks returns those rewrites that could not be undone if their result were locked. The function differing
+// counts the bytes in which a volume differs from a snapshot. It is called only if the sizes of the undo logs, which
+// count a block once for each snapshot, do not prove that the rollbacks fit.
+func blockedRollbacks(space capacity.Cluster, rewrites []capacity.Rewrite,
+	differing func(catalog.Snapshot) (int64, error)) []capacity.Rewrite {
+	rewrites = space.BlockedByLocks(rewrites)
+	for i, rewrite := range rewrites {
+		if bytes, err := differing(rewrite.Since); err == nil {
+			rewrites[i].Bytes = min(rewrite.Bytes, bytes)
+		}
+	}
+
+	return space.BlockedByLocks(rewrites)
+}
+
+// lockedSinceAcknowledgement returns the snapshots of a volume that schedules have locked, the oldest first.
 func lockedSinceAcknowledgement(space capacity.Cluster, v ids.Volume) []catalog.Snapshot {
+	return slices.DeleteFunc(sinceAcknowledgement(space, v, space.OrderedSnapshots(v)), func(x catalog.Snapshot) bool {
+		return !isOfLockingSchedule(space.State, x) || !x.IsLocked(space.Now)
+	})
+}
+
+// sinceAcknowledgement removes from a list the snapshots from before an acknowledgement, with which the admin has
+// accepted the state of that time.
+func sinceAcknowledgement(space capacity.Cluster, v ids.Volume, list []catalog.Snapshot) []catalog.Snapshot {
 	rewritten := space.State.IncidentAsOf(catalog.UnusualRewrite, v, space.Now)
 	stopped := space.State.IncidentAsOf(catalog.LocksStopped, v, space.Now)
 
-	return slices.DeleteFunc(space.OrderedSnapshots(v), func(x catalog.Snapshot) bool {
-		isAccepted := x.Time.Before(rewritten.Acknowledged) || x.Time.Before(stopped.Acknowledged)
-
-		return !isOfLockingSchedule(space.State, x) || !x.IsLocked(space.Now) || isAccepted
+	return slices.DeleteFunc(list, func(x catalog.Snapshot) bool {
+		return x.Time.Before(rewritten.Acknowledged) || x.Time.Before(stopped.Acknowledged)
 	})
 }
 

@@ -53,18 +53,13 @@ func limitExcesses(st *catalog.State) (out []limitExcess) {
 }
 
 // futureSnapshots counts the snapshots that a volume will have: those that the schedules keep, and all others that it
-// has now. A schedule makes a new snapshot before it deletes the oldest, so it needs room for one snapshot more than
-// its rules keep.
+// has now.
 func futureSnapshots(volume string, has []catalog.Snapshot, running []catalog.Schedule) limitExcess {
 	e := limitExcess{volume: volume}
 	var pruned []ids.ID
 	for _, x := range running {
 		if schedule.Matches(x.Volumes, volume) {
-			if x.BackupTo.IsZero() {
-				e.snapshots += x.Keep.Total() + lockedAtOnce(x) + 1
-			} else {
-				e.snapshots += 3 * len(x.Repositories()) // for the base, a running and a waiting backup
-			}
+			e.snapshots += snapshotsNeededBy(x)
 			e.schedules, pruned = append(e.schedules, x.Name), append(pruned, x.ID)
 		}
 	}
@@ -74,6 +69,16 @@ func futureSnapshots(volume string, has []catalog.Snapshot, running []catalog.Sc
 		}
 	}
 	return e
+}
+
+// snapshotsNeededBy returns how many snapshots of one volume a schedule needs. It makes a new snapshot before it
+// deletes the oldest, so that is one more than its rules keep.
+func snapshotsNeededBy(x catalog.Schedule) int {
+	if !x.BackupTo.IsZero() {
+		return 3 * len(x.Repositories()) // for the base, a running and a waiting backup
+	}
+
+	return x.Keep.Total() + lockedAtOnce(x) + 1
 }
 
 func (e limitExcess) warning() warning.Warning {

@@ -44,6 +44,8 @@ type Config struct {
 	Files   Files   // admin/filerestore
 	Imports Imports
 	Standby Standby
+
+	Schedules Schedules
 }
 
 // Backend answers the calls about volumes. All its state is in the catalog, and its methods are safe for concurrent

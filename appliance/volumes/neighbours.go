@@ -73,6 +73,14 @@ type Access interface {
 	MayLock(rules catalog.PermissionRules, who api.Caller, until, now time.Time) error
 }
 
+// Schedules keeps callers below the role admin from taking what schedules, backups and rollbacks need.
+type Schedules interface {
+	// MayLock returns an error if the caller may not lock snapshots. One without an ID is about to be taken.
+	MayLock(ctx context.Context, snapshots []catalog.Snapshot) error
+	// AdmitSnapshots returns an error if the caller may not keep another snapshot of each of the volumes.
+	AdmitSnapshots(ctx context.Context, volumes []ids.Volume) (release func(), err error)
+}
+
 // Hosts knows the floating addresses at which hosts reach volumes.
 type Hosts interface {
 	HasVirtualAddress() bool

@@ -60,4 +60,7 @@ const (
 	NotRescued       Case = "not-rescued"    // no snapshot can keep the writes of a diverged replica yet
 	TwoReplicas      Case = "two-replicas"   // no snapshot can keep lost writes, because their node has another replica
 	OfState          Case = "of-state"       // it is about the state directory of a node, and not a pool
+	OfBackups        Case = "of-backups"     // it is about backups, copies of the catalog, or recovery points
+	OfLocks          Case = "of-locks"       // it is about the locks of snapshots
+	OfAlerts         Case = "of-alerts"      // it is about notifications, or the heartbeat
 )

@@ -13,12 +13,13 @@ const (
 	BackupDiffered    Kind = "backup-differed"
 	BackupRestored    Kind = "backup-restored"
 	BackupsReduced    Kind = "backups-reduced"
+	ProtectionReduced Kind = "protection-reduced"
 	SheetRead         Kind = "sheet-read"
 	RepositoryChanged Kind = "repository-changed"
 )
 
 // backupRows returns the rows of the event table for the section "Backups and repositories". In these events, Args.Name
-// is the name of the repository.
+// is the name of the repository. In ProtectionReduced it is the name of the receiver that was changed, if any.
 func backupRows() []Row {
 	return []Row{{
 		Kind: BackupDone, Level: Info, IsFromCatalog: true,
@@ -107,6 +108,19 @@ func backupRows() []Row {
 		Guidance: func(Args) Guidance {
 			return Guidance{"", stopsNone + "They have fewer backups than before, or will have.", suspectIntruder,
 				showAuditLog}
+		},
+	}, {
+		Kind: ProtectionReduced, Level: Warning,
+		WhyNoWarning: reportsAdminAction,
+		Means:        "Says who has stopped or reduced backups, locking or notifications.",
+		Advice:       "If nobody meant to, suspect an intruder.",
+		Text: func(a Args) string {
+			what := map[Case]string{OfBackups: "backups", OfLocks: "locking", OfAlerts: "notifications"}[a.Case]
+
+			return fmt.Sprintf("%s has reduced %s", a.By, cmp.Or(what, "the protection")) + prefixed(": ", a.Why)
+		},
+		Guidance: func(Args) Guidance {
+			return Guidance{"", stopsNone + "Their data is less protected than before.", suspectIntruder, showAuditLog}
 		},
 	}, {
 		Kind: SheetRead, Level: Info,

@@ -27,7 +27,8 @@ var inSteps = map[string]string{
 		accounts.EndSessions accounts.Login accounts.RemoveUser admin.FlattenVolume nodes.RemoveNode
 		admin.RemoveReplica storage.SetPoolClass storage.SetVolumeClass schedules.RunSchedule`,
 	"what comes before the step that can be refused is only a record, or is undone": `admin.RestoreSnapshot
-		admin.RestoreSnapshotFiles admin.RestoreBackupFiles admin.RestoreVolume nodes.RejoinNode`,
+		admin.RestoreSnapshotFiles admin.RestoreBackupFiles admin.RestoreVolume nodes.RejoinNode
+		schedules.CreateSchedule schedules.SetSchedule`,
 }
 
 // TestRefusedCalls: a call that is refused has changed nothing. That needs no thought if the call has one step. All

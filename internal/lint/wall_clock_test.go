@@ -19,7 +19,7 @@ var wallClockReaders = map[string]string{
 		accounts.RecordNow auditlog.add auditlog.submitSummaries filerestore.recordRestore standby.saveVolumes
 		notify.SendTest monitor.TestReceiver nodes.SetTunables volumes.snapshotToClone volumes.TakeSnapshots
 		volumes.TakeSafetySnapshot outages.recordOutage schedules.takeSnapshots catalogbackup.tryServer
-		catalogcheck.record`,
+		catalogcheck.record requests.announcement requests.reductionsBy`,
 	"it dates the commands that bring no time of their own": `
 		cluster.Propose memcluster.apply`,
 	"it only measures a duration within the process, by the monotonic reading": `
@@ -27,7 +27,7 @@ var wallClockReaders = map[string]string{
 		standby.newRound standby.serveVolumes homeaddress.HandleHeartbeat homeaddress.placeAddress
 		homeaddress.commitWishes homeaddress.collectState notify.updateAlarms notify.step schedules.showSchedule
 		schedules.awaitFreezes schedules.freezeNow schedules.Loops schedules.runSchedules schedules.Warnings
-		storage.note storage.UsageAndGrowth`,
+		storage.note storage.UsageAndGrowth notify.ExpectChange`,
 	"a countdown ends it, too": `
 		cluster.announceIdentityCommands nodes.NewToken standby.ClaimInvitation maintenance.markOverdue
 		cli.isLiveRestartLock cluster.handleJoinProbe`,

@@ -1,5 +1,6 @@
 // Package requests turns the calls of admins into commands of the catalog. A command takes effect once, however often
-// its call is repeated, and it is proposed only if all nodes can read it.
+// its call is repeated, and it is proposed only if all nodes can read it. Package reductions finds out whether it
+// reduces backups, locking or notifications.
 package requests
 
 import (
@@ -91,7 +92,8 @@ func KeyReusedError() error {
 
 // Propose commits the catalog command of an admin's call, and retries until the outcome is known. The request id makes
 // the retries idempotent. After a success it waits for this node's views (package views), so that the next step of the
-// call sees the change. A command that reduces backups needs the right to delete for good.
+// call sees the change. A command that reduces backups needs the right to delete for good. Whatever reduces
+// protection is announced (announce.go).
 func (p Proposer) Propose(ctx context.Context, c catalog.Command) (err error) {
 	st := p.Cluster.State()
 	if err := MayLose(ctx, st, st.BackupReductions(c.Body)...); err != nil {
@@ -103,7 +105,7 @@ func (p Proposer) Propose(ctx context.Context, c catalog.Command) (err error) {
 	if c.Request, _, err = p.ID(ctx, c.Request); err != nil {
 		return err
 	}
-	if _, _, err = calls.Propose(ctx, p.Cluster, c, nil); err == nil {
+	if err = p.proposeAnnounced(ctx, api.Who(ctx), c); err == nil {
 		p.Settle(ctx)
 	}
 	return err

@@ -39,7 +39,7 @@ func (c Cluster) LockFills(volumes []catalog.Volume, until time.Time) (worst Poo
 		}
 		worst, text = p, fmt.Sprintf("Space is short: %s are free in pool %s of node %s, and a snapshot keeps what "+
 			"hosts overwrite in %s from now on, up to %s. When the pool is full, hosts cannot write. Until %s nobody "+
-			"can delete the snapshot to free some space, not even an admin.", humanize.FewBytes(p.Free), p.Path,
+			"can delete the snapshot to free some space.", humanize.FewBytes(p.Free), p.Path,
 			c.nodeOf(p),
 			humanize.Listed(there, "and"), humanize.FewBytes(keeps), until.Format("2006-01-02 15:04"))
 	}

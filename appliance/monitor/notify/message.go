@@ -92,7 +92,7 @@ func compose(st *catalog.State, r catalog.Receiver, sender string) Message {
 			break
 		}
 		i := item(st, e)
-		if i.Level < least {
+		if i.Level < least && !announcesChangeOf(e, r.Name) {
 			continue
 		}
 		kind := e.Kind + " " + e.Warning

@@ -38,6 +38,7 @@ type Config struct {
 // Notifier sends messages about events and warnings to people, while its node leads.
 type Notifier struct {
 	Config
+	last lastMessages
 
 	mu sync.Mutex // guards what follows
 	// contacts maps each receiver's name to the result of the latest messages to it. It is empty while another node
@@ -60,7 +61,7 @@ const (
 	unreachableAfter = 5 * minute
 )
 
-// Loops returns the loop that records when an alarm begins or ends, and the loop that sends messages.
+// Loops returns the loop that records when an alarm begins or ends, and the loops that send messages.
 func (n *Notifier) Loops() []base.Loop {
 	var (
 		alarms *alarmTracker
@@ -87,7 +88,7 @@ func (n *Notifier) Loops() []base.Loop {
 			defer n.mu.Unlock()
 			n.contacts = map[string]deliveryRecord{}
 		},
-	}}
+	}, n.lastMessageLoop()}
 }
 
 // isActive tells whether this node has to send messages now: Raft has elected it, and the releases of all nodes support

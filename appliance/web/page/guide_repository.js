@@ -46,7 +46,7 @@ function scheduleForm(to) {
 
 /** @type {Guide} */
 export const addRepository = {
-  title: 'Add a repository', icon: 'plus', says: 'Keep backups off-site, so that they survive a fire, a theft or ransomware.',
+  title: 'Add a repository', icon: 'plus', says: 'Keep backups off-site, so that they survive a fire, a theft or ransomware in a guest.',
   plan(s, chosen) {
     const r = repositoriesOf(s).find(x => x.name === chosen.repository), place = addRepositorySteps(s, chosen, { added: r })
     if (r?.read_only) {

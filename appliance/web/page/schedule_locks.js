@@ -14,7 +14,7 @@
 export const lockFields = x => [
   { name: 'lock_days', label: 'Lock for (days)', type: 'number', value: x?.lock_days ? String(x.lock_days) : '', optional: true,
     when: (/** @type {Values} */ f) => f.to.length === 0, check: (/** @type {string} */ s) => /^\d*$/.test(s) ? '' : 'Type a number.',
-    hint: 'Protects from ransomware: not even an admin can delete a locked snapshot.' },
+    hint: 'Protects from ransomware in guests, but not from a stolen admin password or root on a node\'s host.' },
   { name: 'aboutLocks', type: 'note', when: (/** @type {Values} */ f) => f.to.length === 0 && Number(f.lock_days) > 0,
     label: 'A full pool does not delete locked snapshots. If they fill it, the writes of all its guests fail until you add space, roll back, or the locks end.' }]
 

@@ -47,7 +47,7 @@ function keep(v, s) {
   sure(`Change ${s.name}`, `Kept now: ${kept(s)}.`, {
     key: `snapshot-set-${s.id}`, button: 'Save', danger: false, fields: [
       { name: 'expire', label: 'Keep', type: 'select', value: 'same', options: [['same', 'No change'], ['0', 'No expiry'], ...periods] },
-      { name: 'lock', label: 'Lock', type: 'select', value: 'same', options: [['same', 'No change'], ...periods], hint: 'Nobody can delete a locked snapshot, not even an admin.' },
+      { name: 'lock', label: 'Lock', type: 'select', value: 'same', options: [['same', 'No change'], ...periods], hint: 'A locked snapshot cannot be deleted, and a lock cannot be lifted.' },
       { name: 'note', label: 'Note', optional: true, value: s.note ?? '' }],
     effects: f => f.lock === 'same' ? [] : ['A lock cannot be made shorter. The snapshot takes its space until then, even if a pool runs full.'],
     send: f => ({ path: path('volumes', v.name, 'snapshots', s.name),

@@ -1,0 +1,55 @@
+package requests
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/event"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// oneNode applies commands to its catalog.
+type oneNode struct {
+	Cluster
+	state *catalog.State
+}
+
+func (n *oneNode) State() *catalog.State { return n.state }
+
+func (n *oneNode) Propose(_ context.Context, c catalog.Command) (result catalog.Result, err error) {
+	c.Time = time.Now()
+	entry, err := n.state.Encode(c)
+	if err == nil {
+		n.state, result, err = catalog.Apply(n.state, n.state.Index+1, entry)
+	}
+
+	return result, err
+}
+
+func TestReductionIsAnnouncedOnceWithItsCaller(t *testing.T) {
+	for version, wantedEntries := range map[int]uint64{catalog.Version: 1, catalog.BatchSince - 1: 2} {
+		node := &oneNode{state: catalog.Empty()}
+		node.state.Upgraded = version
+		node.state.Receivers = map[string]catalog.Receiver{"ops": {Name: "ops"}}
+		removal := catalog.Command{Request: ids.New().String(), Body: catalog.RemoveReceiver{Name: "ops"}}
+
+		for i := range 2 {
+			if err := (Proposer{Cluster: node}).proposeAnnounced(t.Context(), "user boss", removal); err != nil {
+				t.Fatal(err)
+			}
+
+			if i == 0 && node.state.Index != wantedEntries {
+				t.Errorf("expected %d entries of the log at version %d, got %d", wantedEntries, version,
+					node.state.Index)
+			}
+		}
+
+		got := node.state.Events
+		if len(got) != 1 || got[0].Kind != string(event.ProtectionReduced) || !strings.Contains(got[0].Text, "boss") {
+			t.Errorf("expected one event that names the caller at version %d, got %+v", version, got)
+		}
+	}
+}

@@ -82,7 +82,7 @@ func (l *leadership) wakeLoop() {
 // Leads implements cluster.Observer. It is called when this node becomes the leader, and tells the controller to begin
 // the take-over.
 func (l *leadership) Leads() {
-	if !l.awaitReady() {
+	if !l.awaitReady() || l.node.refusesCatalog() {
 		return
 	}
 	l.mu.Lock()
@@ -126,14 +126,14 @@ func (l *leadership) Follows() {
 	l.node.shares.Lead(false)
 	l.node.shares.Drop(targets.ErrNotServed)
 	l.node.homes.Wake()
-	l.node.jobs.Wake()
+	l.node.hooks.notifyChanged()
 	l.wakeLoop()
 }
 
 // Changed implements cluster.Observer. After a change of the catalog, it updates the iSCSI targets and notifies the
 // other parts of the node.
 func (l *leadership) Changed() {
-	if !l.awaitReady() {
+	if !l.awaitReady() || l.node.refusesCatalog() {
 		return
 	}
 	l.node.homes.Wake()
@@ -149,7 +149,7 @@ func (l *leadership) Changed() {
 	l.node.delegated.CatalogChanged()
 	l.node.timeouts.Apply()
 	l.node.controller.ViewChanged()
-	l.node.jobs.Wake()
+	l.node.hooks.notifyChanged()
 	if backups := l.node.catalogBackups; backups != nil {
 		backups.CatalogChanged()
 	}

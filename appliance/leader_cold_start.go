@@ -25,7 +25,7 @@ func (l *leadership) askStandbyThenLead() {
 	ctx, cancel := context.WithCancel(context.Background())
 	c.cancel = cancel
 	c.work.Go(func() {
-		if err := n.standby.AskAtStart(ctx); err != nil && ctx.Err() == nil {
+		if err := n.extensions.Standby.AskAtStart(ctx); err != nil && ctx.Err() == nil {
 			n.log.Error("the standby site was promoted, but the paired volumes cannot be held back", "err", err)
 		}
 

@@ -17,7 +17,10 @@ type refusalLimiter struct {
 
 // recordRefusedLogin records an event for a login that was refused.
 func (n *node) recordRefusedLogin(l target.Login, err error) {
-	n.noteSuspendedLogin(l)
+	for _, note := range n.hooks.LoginRefused {
+		note(l)
+	}
+
 	if targets.IsNodeTarget(l.Target) || !n.targets.Refused(l, err) {
 		return
 	}

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/backup/jobs/imagecopy"
 	"github.com/pmsapp/pmsapp/appliance/monitor/metrics"
 	"github.com/pmsapp/pmsapp/appliance/nodes/timeouts"
 	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/block/blockwriter"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/nfs/share"
@@ -88,7 +88,7 @@ func (c countingBudget) ObserveGuestIO(r *block.Request, took time.Duration) {
 // isInternalRequest tells whether a request comes from the cluster itself, and not from a host.
 func isInternalRequest(r *block.Request) bool {
 	switch r.Owner.(type) {
-	case imagecopy.RestoreOwner, share.SnapshotIO:
+	case blockwriter.Filling, share.SnapshotIO:
 		return true
 	}
 	isPutOff := r.Discard.IsDeferrable() && (r.Err != nil || len(r.Extents) > 0) // A share will try it again.

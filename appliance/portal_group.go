@@ -65,7 +65,7 @@ func (n *node) portalGroup(ctx context.Context) (uint16, error) {
 // and the node's own group (own) for any other address.
 func (n *node) portalGroupFunc(own uint16) func(netip.AddrPort) uint16 {
 	return func(portal netip.AddrPort) uint16 {
-		if slices.Contains(n.virtual.Portals(), portal) || (floatingAddresses{n}).IsHome(portal) {
+		if slices.Contains(n.virtual.Portals(), portal) || n.floatingAddresses().IsHome(portal) {
 			return targets.VirtualGroup
 		}
 		return own

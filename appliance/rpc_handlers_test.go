@@ -1,11 +1,13 @@
-package appliance
+package appliance_test
 
 import (
-	"maps"
 	"os"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance"
+	"github.com/pmsapp/pmsapp/appliance/extensions"
 )
 
 // TestNodeAnswersTheCallsOfOtherReleases compares the names of the calls between nodes with testdata/calls.txt. That
@@ -16,8 +18,7 @@ func TestNodeAnswersTheCallsOfOtherReleases(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	n := connectedWitness(t)
-	methods := slices.AppendSeq(slices.Collect(maps.Keys(n.rpcHandlers())), maps.Keys(n.subjectRPC))
+	_, methods := appliance.ConnectWitness(t, extensions.All)
 
 	got, want := slices.Sorted(slices.Values(methods)), strings.Fields(string(recorded))
 	if !slices.Equal(got, want) {

@@ -35,7 +35,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/nodes/power"
 	"github.com/pmsapp/pmsapp/appliance/nodes/systemd"
 	"github.com/pmsapp/pmsapp/appliance/nodes/timeouts"
-	"github.com/pmsapp/pmsapp/appliance/standby"
 	"github.com/pmsapp/pmsapp/appliance/storage/diskencryption"
 	"github.com/pmsapp/pmsapp/appliance/storage/pools"
 	"github.com/pmsapp/pmsapp/cluster"
@@ -106,17 +105,20 @@ type node struct {
 
 	certificate *webcert.Own
 
-	timeouts       *timeouts.Applier
-	refusals       refusalLimiter
-	waitingHosts   standby.WaitingHosts
-	waitingClients standby.WaitingHosts
-	listenState    guardedListenState
-	machineCheck   machineCheck
-	failed         chan error    // receives the error that stops the node; buffers one
-	stop           chan struct{} // closed when the cluster is shut down
-	stopOnce       sync.Once
-	shutdown       *shutdown
-	closeErr       error // the error from closing the cluster
+	// What it does beyond the core:
+	extend     func(Core) Extensions
+	extensions Extensions
+	hooks      Hooks
+
+	timeouts     *timeouts.Applier
+	refusals     refusalLimiter
+	listenState  guardedListenState
+	machineCheck machineCheck
+	failed       chan error    // receives the error that stops the node; buffers one
+	stop         chan struct{} // closed when the cluster is shut down
+	stopOnce     sync.Once
+	shutdown     *shutdown
+	closeErr     error // the error from closing the cluster
 
 	mu       sync.Mutex // guards the fields below
 	tunables config.Reloadable
@@ -128,6 +130,7 @@ type processState struct {
 	log        *slog.Logger
 	recentLog  *support.Log
 	check      Check
+	extend     func(Core) Extensions
 	reloads    <-chan config.Reloadable
 	encryption *diskencryption.Local
 }
@@ -152,7 +155,7 @@ func run(ctx context.Context, cfg config.Config, p processState) error {
 	}
 	n := &node{cfg: cfg, log: log, recentLog: p.recentLog, failed: make(chan error, 1), stop: make(chan struct{}),
 		tunables: cfg.Reloadable, machineCheck: machineCheck{check: p.check}, encryption: p.encryption,
-		shutdown: newShutdown(log), power: power.Monitor{File: cfg.UPS, Log: log}}
+		shutdown: newShutdown(log), power: power.Monitor{File: cfg.UPS, Log: log}, extend: p.extend}
 	done := make(chan error, 1)
 	began := time.Now()
 	go func() { done <- n.run(ctx, p.reloads) }() // ends with the process at the latest
@@ -200,7 +203,8 @@ func (n *node) run(ctx context.Context, reloads <-chan config.Reloadable) (err e
 		n.openTargets, // the iSCSI targets for hosts and other nodes, and the NFS server
 		n.closeIfSuperseded,
 		n.openLeader, // what this node does when it leads
-		n.openAdmin,  // last, since it uses everything above
+		n.openAdmin,  // the subjects and the extensions, which use everything above
+		n.checkExtensions,
 	} {
 		if err := phase(ctx); errors.Is(err, errStopped) {
 			return nil
@@ -221,7 +225,7 @@ func (n *node) run(ctx context.Context, reloads <-chan config.Reloadable) (err e
 
 	n.log.Info("stopping")
 	n.setLeaving()
-	n.jobs.Wake() // cancels the backup jobs, because an API request may be waiting for one
+	n.hooks.notifyChanged() // Extensions cancel their jobs, because an API request may be waiting for one.
 	stop, stopped := context.WithTimeout(context.Background(), 10*time.Second)
 	defer stopped()
 	// 1. Other nodes take over before this one stops serving. So hosts wait for milliseconds, and not until the others

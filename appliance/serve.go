@@ -32,8 +32,8 @@ const recentLogBytes = 2 << 20
 
 // Serve runs the node that a configuration file describes until ctx ends, and logs to out. On SIGHUP it reads the file
 // again. It calls the function check regularly, and the status shows the problems of the machine that this function
-// finds.
-func Serve(ctx context.Context, file string, out io.Writer, check Check) error {
+// finds. The function extend makes the node's extensions; the program passes extensions.All.
+func Serve(ctx context.Context, file string, out io.Writer, check Check, extend func(Core) Extensions) error {
 	cfg, err := config.Load(file)
 	if err != nil {
 		return err
@@ -73,7 +73,7 @@ func Serve(ctx context.Context, file string, out io.Writer, check Check) error {
 			}
 		}
 	}()
-	kept := processState{log, recent, check, reloads, diskencryption.NewLocal(cfg.State)}
+	kept := processState{log, recent, check, extend, reloads, diskencryption.NewLocal(cfg.State)}
 	for {
 		if err := run(ctx, cfg, kept); !errors.Is(err, errRestart) {
 			return addStartHint(owner.Explain(err, cfg.State), file)

@@ -173,7 +173,7 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 		ElectionTimeout:  t.Election, LeaseTimeout: t.Lease, Observer: n.lead, Log: n.log,
 		DiskWrote: n.replicas.StateDiskWrote, ConfiguredPools: n.pools.Listed,
 		Dial: router.DialCluster, Accept: router.Listen, Divert: router.Divert,
-		Packet: n.links.Watcher.Deliver, Backup: n.relayBackup,
+		Packet: n.links.Watcher.Deliver, Backup: n.serveBackupStream,
 		Replicas: n.reportReplicas, Encrypted: n.encryption.Encrypted,
 		HasOddCatalog: warning.HasOddCatalog, LateHandler: n.subjectHandler}, n.rpcHandlers())
 	if err != nil {
@@ -224,7 +224,8 @@ func (n *node) openTargets(ctx context.Context) error {
 	n.targets = targets.New(targets.Config{Group: group, Portals: portals, Certain: n.targetsAreCertain, Hold: hold,
 		Current: n.targetsAreCurrent, Peers: scsi.Peers{Forward: targets.RetryDescribes(n.reservations.Forward, hold),
 			Groups: n.reservations.Groups, Postpones: n.singlePath.Postpones},
-		Cluster: n.id.cluster, Verifier: lunverify.Verifier(n.cluster), Floating: floatingAddresses{n}, Log: n.log,
+		Cluster: n.id.cluster, Verifier: lunverify.Verifier(n.cluster), Log: n.log,
+		Floating:       n.floatingAddresses(),
 		Stale:          n.recordRefusedLogin,
 		Record:         n.recordOpener,
 		SessionStarted: func(b targets.SessionStart) { n.io.Of(b.Volume).Began(b.HasWaited, b.Lost) }})
@@ -235,7 +236,7 @@ func (n *node) openTargets(ctx context.Context) error {
 	n.shutdown.onClose("the comparison of clocks", stopClock)
 	n.shares, err = shares.NewServer(shares.ServerConfig{Sockets: n.sockets.nfs, Cluster: n.cluster, Events: n.events,
 		Now:  n.clusterTime.Date,
-		Hold: hold, OpenSnapshot: n.openSnapshot, Stale: n.noteStaleShare, Current: n.isCatalogCurrent, Log: n.log,
+		Hold: hold, OpenSnapshot: n.openSnapshot, Stale: n.noteStaleHandle, Current: n.isCatalogCurrent, Log: n.log,
 		Writable:      n.writableBytes,
 		GuestRequests: func() int64 { return n.throttle.GuestRequests() }})
 	if err != nil {
@@ -321,7 +322,6 @@ func (n *node) openAdmin(context.Context) (err error) {
 	n.views = views.New(views.Config{Cluster: n.cluster, Log: n.log,
 		Local: []func(context.Context) error{n.controller.AwaitObserver, n.targets.AwaitSizes}})
 
-	n.backupProcesses().Sweep()
 	n.connectSubjects()
 
 	n.api = api.NewServer(api.ServerConfig{Node: n.admin, Accounts: n.accounts, Bindings: n.registry.Bindings(),

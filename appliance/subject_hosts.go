@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/pmsapp/pmsapp/appliance/admin"
 	"github.com/pmsapp/pmsapp/appliance/admin/luns"
 	"github.com/pmsapp/pmsapp/appliance/admin/lunverify"
 	"github.com/pmsapp/pmsapp/appliance/admin/shareadmin"
@@ -11,6 +12,8 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/hosts/leaderaffinity"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
+	"github.com/pmsapp/pmsapp/appliance/monitor/metrics"
+	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/target"
@@ -30,7 +33,8 @@ func (n *node) connectHosts() {
 	n.shareAdmin = &shareadmin.Backend{Finder: n.finder, FileVirtual: virtual, Requests: n.requests, NFS: n.shares,
 		EventLog: n.events, Volumes: n.volumes, Status: n.admin}
 
-	n.leaderMover = leaderaffinity.NewMover(leaderaffinity.Config{Name: n.cfg.Name, Node: affinityNode{n},
+	affinity := affinityNode{target: n.target, io: &n.io, finder: n.finder, luns: n.luns, admin: n.admin}
+	n.leaderMover = leaderaffinity.NewMover(leaderaffinity.Config{Name: n.cfg.Name, Node: affinity,
 		Cluster: n.cluster, Settings: n.settings, Requests: n.requests, EventLog: n.events, Log: n.log})
 }
 
@@ -40,40 +44,47 @@ func (n *node) hasVirtualAddress() bool {
 
 // affinityNode implements leaderaffinity.Node. It tells package leaderaffinity which hosts use which volumes and how
 // much I/O they cause, and lets that package hand over the leadership.
-type affinityNode struct{ *node }
+type affinityNode struct {
+	target *target.Server
+	io     *metrics.Volumes
+	finder lookup.Finder
+	luns   *luns.Backend
+	admin  *admin.Backend
+}
 
-func (n affinityNode) Traffic() []target.Traffic {
-	return slices.DeleteFunc(n.target.Traffic(), func(t target.Traffic) bool {
+func (a affinityNode) Traffic() []target.Traffic {
+	return slices.DeleteFunc(a.target.Traffic(), func(t target.Traffic) bool {
 		return targets.IsNodeTarget(t.Login.Target)
 	})
 }
 
-func (n affinityNode) FilesDone(st *catalog.State) (done uint64) {
+func (a affinityNode) FilesDone(st *catalog.State) (done uint64) {
 	names := map[ids.Volume]string{}
 	for id, v := range st.Volumes {
 		if v.Share {
 			names[id] = v.Name
 		}
 	}
-	for _, v := range n.io.Table(names).Volumes {
+	for _, v := range a.io.Table(names).Volumes {
 		done += v.Read.Count() + v.Write.Count()
 	}
 	return done
 }
 
-func (n affinityNode) HostsUsing(st *catalog.State) map[string][]string {
-	sessions := luns.MergeSessions(st, map[ids.Node][]api.Session{n.cluster.Self(): n.luns.OwnSessions()}, nil).Sessions
+func (a affinityNode) HostsUsing(st *catalog.State) map[string][]string {
+	sessions := luns.MergeSessions(st, map[ids.Node][]api.Session{a.finder.Cluster.Self(): a.luns.OwnSessions()},
+		nil).Sessions
 	hosts := make(map[string][]string, len(st.Volumes))
 	for _, v := range st.VolumesByName() {
-		hosts[v.Name] = n.admin.ShowSettings(st, v).HostsUsing(sessions)
+		hosts[v.Name] = a.admin.ShowSettings(st, v).HostsUsing(sessions)
 	}
 	return hosts
 }
 
-func (n affinityNode) Facts(ctx context.Context) health.Facts { return n.admin.FreshFacts(ctx) }
+func (a affinityNode) Facts(ctx context.Context) health.Facts { return a.admin.FreshFacts(ctx) }
 
-func (n affinityNode) Named(name string) (catalog.Node, error) { return n.finder.NodeNamed(name) }
+func (a affinityNode) Named(name string) (catalog.Node, error) { return a.finder.NodeNamed(name) }
 
-func (n affinityNode) HandOver(ctx context.Context, to ids.Node) error {
-	return n.controller.HandOver(ctx, to)
+func (a affinityNode) HandOver(ctx context.Context, to ids.Node) error {
+	return a.finder.Controller.HandOver(ctx, to)
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/admin/catalogcheck"
 	"github.com/pmsapp/pmsapp/appliance/admin/recovery"
 	"github.com/pmsapp/pmsapp/appliance/base"
+	"github.com/pmsapp/pmsapp/appliance/hosts/leaderaffinity"
+	"github.com/pmsapp/pmsapp/appliance/hosts/virtualaddress"
 	"github.com/pmsapp/pmsapp/appliance/monitor/notify"
 	"github.com/pmsapp/pmsapp/appliance/network/replicatls"
 	"github.com/pmsapp/pmsapp/appliance/nodes"
@@ -17,9 +19,11 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/nodes/updates"
 	"github.com/pmsapp/pmsapp/appliance/storage/luks"
 	"github.com/pmsapp/pmsapp/appliance/storage/replace"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/version"
+	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
 // This file gives package nodes and its subpackages what they need of the node and of the other subjects.
@@ -56,8 +60,8 @@ func (n *node) connectNodes() {
 
 		Node:       n,
 		Status:     n.admin,
-		Hosts:      nodesHosts{n},
-		Storage:    nodesStorage{n},
+		Hosts:      nodesHosts{n.virtual, n.leaderMover},
+		Storage:    nodesStorage{n.cluster, n.controller},
 		Encryption: n.replicaTLS,
 		Fail:       drill.Fail,
 	})
@@ -75,17 +79,23 @@ func (n *node) sendUpdateOrder(ctx context.Context, to ids.Node, o updates.Order
 }
 
 // nodesHosts implements nodes.Hosts.
-type nodesHosts struct{ *node }
+type nodesHosts struct {
+	virtual     *virtualaddress.Manager
+	leaderMover *leaderaffinity.Mover
+}
 
-func (n nodesHosts) BindsVirtualAddress() bool { return n.virtual.Network().Interface != "" }
+func (a nodesHosts) BindsVirtualAddress() bool { return a.virtual.Network().Interface != "" }
 
-func (n nodesHosts) PinLeader(ctx context.Context) { n.leaderMover.KeepChosen(ctx) }
+func (a nodesHosts) PinLeader(ctx context.Context) { a.leaderMover.KeepChosen(ctx) }
 
 // nodesStorage implements nodes.Storage.
-type nodesStorage struct{ *node }
+type nodesStorage struct {
+	cluster    *cluster.Cluster
+	controller *controller.Controller
+}
 
-func (n nodesStorage) MayGiveUp(other catalog.Node) error {
-	strays := recovery.FindStrays(n.cluster.State(), n.controller.Status(), n.controller.ForceCandidates)
+func (a nodesStorage) MayGiveUp(other catalog.Node) error {
+	strays := recovery.FindStrays(a.cluster.State(), a.controller.Status(), a.controller.ForceCandidates)
 
 	return recovery.MayGiveUp(strays, other, ids.Pool{})
 }

@@ -10,29 +10,29 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/admin/luns"
 	"github.com/pmsapp/pmsapp/appliance/admin/recovery"
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/hosts/shares"
+	"github.com/pmsapp/pmsapp/appliance/hosts/homeaddress"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
-	"github.com/pmsapp/pmsapp/appliance/standby"
 	"github.com/pmsapp/pmsapp/appliance/storage"
 	"github.com/pmsapp/pmsapp/appliance/storage/replace"
-	"github.com/pmsapp/pmsapp/appliance/uploads"
 	"github.com/pmsapp/pmsapp/appliance/volumes"
 	"github.com/pmsapp/pmsapp/appliance/volumes/corruption"
+	"github.com/pmsapp/pmsapp/appliance/volumes/sharetree"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/nfs"
-	"github.com/pmsapp/pmsapp/nfs/restore"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
 // This file gives package volumes what it needs of the node and of the other subjects.
 
 func (n *node) connectVolumes() {
-	n.corruption = corruption.New(corruption.Config{Cluster: n.cluster, Replication: checkedVolumes{n}})
-	n.uploads = uploads.New(uploads.Config{State: n.cluster.State, Propose: n.requests.Propose,
-		Volumes: uploadTargets{n}, Shares: uploadTargets{n}})
+	n.corruption = corruption.New(corruption.Config{Cluster: n.cluster,
+		Replication: checkedVolumes{n.controller, n.Mirrors}})
+	n.trees = sharetree.New(sharetree.Config{Cluster: n.cluster, Log: n.log,
+		Open: func(ctx context.Context, x catalog.Snapshot) (sharetree.Snapshot, error) {
+			return volumes.OpenWhenServed(ctx, n.controller.OpenSnapshot, x)
+		}})
 	n.fileRestore = filerestore.New(filerestore.Config{Finder: n.finder, Requests: n.requests, NFS: n.shares,
-		Jobs: n.jobs, EventLog: n.events, Log: n.log, ShareAdmin: n.shareAdmin, Backup: n.backup, Volumes: n.volumes})
+		EventLog: n.events, Log: n.log, ShareAdmin: n.shareAdmin, Volumes: n.volumes})
 
 	n.volumes.Config = volumes.Config{
 		Finder:     n.finder,
@@ -40,6 +40,7 @@ func (n *node) connectVolumes() {
 		Settings:   n.settings,
 		Corruption: n.corruption,
 		Ledger:     n.ledger,
+		Trees:      n.trees,
 		Replicas:   n.replicas,
 		EventLog:   n.events,
 		Time:       n.clusterTime,
@@ -49,12 +50,10 @@ func (n *node) connectVolumes() {
 		Admin:   n.admin,
 		Storage: volumeStorage{n.storage},
 		Access:  volumeAccess{},
-		Hosts:   volumeHosts{n},
+		Hosts:   volumeHosts{n.homes, n.hasVirtualAddress},
 		LUNs:    volumeLUNs{n.luns},
 		Shares:  n.shareAdmin,
 		Files:   n.fileRestore,
-		Imports: n.uploads,
-		Standby: volumeStandby{n.standby},
 
 		Schedules: n.schedules,
 	}
@@ -65,40 +64,18 @@ func (n *node) recoveryCalls() *recovery.Backend {
 		ShareAdmin: n.shareAdmin, Volumes: n.volumes, Storage: n.storage}
 }
 
-// uploadTargets implements uploads.Volumes and uploads.Shares.
-type uploadTargets struct{ *node }
-
-func (n uploadTargets) VolumeNamed(name string) (catalog.Volume, error) {
-	return n.finder.VolumeNamed(name)
-}
-
-func (n uploadTargets) AdmitUpload(ctx context.Context, v catalog.Volume, bytes int64) error {
-	return n.volumes.AdmitUpload(ctx, v, bytes)
-}
-
-func (n uploadTargets) GuardReserve(v ids.Volume) func(context.Context, int64) error {
-	return n.jobs.GuardReserve(v)
-}
-
-func (n uploadTargets) Files(ctx context.Context, v ids.Volume) restore.Files {
-	n.finder.AwaitServed(ctx, v)
-
-	return n.ownShare(v)
-}
-
-func (n uploadTargets) IsLocked(v ids.Volume, f nfs.Ref) bool {
-	return shares.IsLocked(n.cluster.State(), v, f)
-}
-
-func (n uploadTargets) Now() time.Time { return n.shares.Now() }
-
 // checkedVolumes implements corruption.Replication.
-type checkedVolumes struct{ *node }
+type checkedVolumes struct {
+	controller *controller.Controller
+	mirrors    func() map[ids.Volume]controller.Mirror
+}
 
-func (n checkedVolumes) TakeFindings() []controller.Finding { return n.controller.TakeFindings() }
+func (a checkedVolumes) Mirrors() map[ids.Volume]controller.Mirror { return a.mirrors() }
 
-func (n checkedVolumes) OpenSnapshot(x catalog.Snapshot) (corruption.Snapshot, error) {
-	return n.controller.OpenSnapshotForCheck(x)
+func (a checkedVolumes) TakeFindings() []controller.Finding { return a.controller.TakeFindings() }
+
+func (a checkedVolumes) OpenSnapshot(x catalog.Snapshot) (corruption.Snapshot, error) {
+	return a.controller.OpenSnapshotForCheck(x)
 }
 
 // volumeStorage implements volumes.Storage.
@@ -122,11 +99,14 @@ func (volumeAccess) MayLock(rules catalog.PermissionRules, who api.Caller, until
 }
 
 // volumeHosts implements volumes.Hosts.
-type volumeHosts struct{ *node }
+type volumeHosts struct {
+	homes             *homeaddress.Manager
+	hasVirtualAddress func() bool
+}
 
-func (h volumeHosts) HasVirtualAddress() bool { return h.hasVirtualAddress() }
+func (a volumeHosts) HasVirtualAddress() bool { return a.hasVirtualAddress() }
 
-func (h volumeHosts) FollowWait(id ids.Volume) time.Duration { return h.homes.FollowWait(id) }
+func (a volumeHosts) FollowWait(id ids.Volume) time.Duration { return a.homes.FollowWait(id) }
 
 // volumeLUNs implements volumes.LUNs.
 type volumeLUNs struct{ *luns.Backend }
@@ -145,10 +125,3 @@ func (volumeLUNs) MayMap(st *catalog.State, v catalog.Volume, w api.NewMap) erro
 }
 
 func (volumeLUNs) TargetName(volume string) string { return targets.TargetName(volume) }
-
-// volumeStandby implements volumes.Standby.
-type volumeStandby struct{ *standby.Manager }
-
-func (volumeStandby) SnapshotAt(st *catalog.State, volume, point string) (catalog.Snapshot, error) {
-	return standby.SnapshotAt(st, volume, point)
-}

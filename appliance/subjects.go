@@ -12,8 +12,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/admin/luns"
 	"github.com/pmsapp/pmsapp/appliance/admin/lunverify"
 	"github.com/pmsapp/pmsapp/appliance/admin/shareadmin"
-	"github.com/pmsapp/pmsapp/appliance/backup"
-	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/appliance/base/subject"
@@ -29,20 +27,19 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/nodes/power"
 	"github.com/pmsapp/pmsapp/appliance/nodes/updates"
 	"github.com/pmsapp/pmsapp/appliance/schedules"
-	"github.com/pmsapp/pmsapp/appliance/standby"
 	"github.com/pmsapp/pmsapp/appliance/storage"
 	"github.com/pmsapp/pmsapp/appliance/storage/diskencryption"
-	"github.com/pmsapp/pmsapp/appliance/uploads"
 	"github.com/pmsapp/pmsapp/appliance/volumes"
 	"github.com/pmsapp/pmsapp/appliance/volumes/corruption"
 	"github.com/pmsapp/pmsapp/appliance/volumes/ledger"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
+	"github.com/pmsapp/pmsapp/appliance/volumes/sharetree"
 	"github.com/pmsapp/pmsapp/cluster"
 )
 
 // This file is the one place in which the subjects are connected with the node and with each other. Each subject can
 // use only what it is given here. What it needs of another one is an interface of its own, which the other one
-// implements, or else an adapter in subject_*.go.
+// implements, or else an adapter in subject_*.go. An adapter holds the parts that it uses, and never the node.
 
 // subjects has the parts that answer admins. Those that serve hosts are opened earlier, and are fields of node.
 type subjects struct {
@@ -57,8 +54,6 @@ type subjects struct {
 	accounts *accounts.Manager
 	auditLog *auditlog.Log
 
-	backup         *backup.Calls
-	jobs           *jobs.Jobs             // makes and restores backups
 	catalogBackups *catalogbackup.Manager // nil on a witness
 
 	luns        *luns.Backend
@@ -78,7 +73,6 @@ type subjects struct {
 	updates      *updates.Service
 
 	schedules *schedules.Manager
-	standby   *standby.Manager
 
 	storage        *storage.Manager
 	diskEncryption *diskencryption.Manager
@@ -87,32 +81,41 @@ type subjects struct {
 	ledger      *ledger.Ledger
 	corruption  *corruption.Tracker
 	fileRestore *filerestore.Backend
-	uploads     *uploads.Backend
+	trees       *sharetree.Stager
 }
 
-// connectSubjects makes the subjects, each after those that it is given. Nearly all of them need admin and volumes,
-// which need nearly all of them, so these two are configured last.
+// connectSubjects makes the subjects, each after those that it is given. Nearly all of them need admin, volumes and
+// settings, which need nearly all of them, so these three are configured last. The extensions come after them all.
 func (n *node) connectSubjects() {
 	n.admin = new(admin.Backend)
 	n.volumes = new(volumes.Backend)
 
 	n.finder = lookup.Finder{Cluster: n.cluster, Controller: n.controller}
 	n.requests = requests.Proposer{Cluster: n.cluster, Settle: n.views.Settle}
-	n.settings = &settings.Calls{Requests: n.requests, Node: settingsNode{n}}
+	n.settings = &settings.Calls{Requests: n.requests}
+	n.catalogBackups = n.newCatalogBackups()
 
 	n.connectAccess()
 	n.connectHosts()
 	n.connectStorage()
 	n.connectSchedules()
-	n.connectBackup()
 	n.connectNodes()
-	n.connectStandby()
 	n.connectMonitor()
 	n.connectVolumes()
 
+	n.settings.Node = n.newSettingsNode()
 	n.admin.Parts = n.adminParts()
 
+	n.extensions = n.extend(n.core())
+
+	// This is the order in which their tasks are listed.
+	n.register(n.extensions.Backups)
 	n.registerSubjects()
+	n.register(n.extensions.Standby)
+	n.register(n.extensions.Imports)
+
+	n.admin.Hooks = n.hooks.Status
+	n.subjectRPC = n.registry.RPCHandlers()
 }
 
 func (n *node) connectAccess() {
@@ -138,7 +141,6 @@ func (n *node) adminParts() admin.Parts {
 		Finder:     n.finder,
 
 		Accounts:        n.accounts,
-		Backup:          n.backup,
 		CatalogBackups:  n.catalogBackups,
 		CatalogCheck:    n.catalogCheck,
 		Corruption:      n.corruption,
@@ -152,7 +154,6 @@ func (n *node) adminParts() admin.Parts {
 		Power:           &n.power,
 		Schedules:       n.schedules,
 		Shares:          n.shareAdmin,
-		Standby:         n.standby,
 		Storage:         n.storage,
 		Targets:         n.targets,
 		Tasks:           n.tasks,
@@ -179,8 +180,6 @@ func (n *node) registerSubjects() {
 		n.accounts,
 		n.auditLog,
 		certificate,
-		n.backup,
-		n.jobs,
 		n.catalogCopies(),
 		n.luns,
 		n.lunVerifier,
@@ -202,18 +201,13 @@ func (n *node) registerSubjects() {
 		n.schedules,
 		n.diskEncryption,
 		n.storage,
-		n.standby,
-		standbyNode{n},
 		n.volumes,
 		n.corruption,
 		n.recoveryCalls(),
 		n.fileRestore,
-		n.uploads,
 	)
 
 	if n.catalogBackups != nil {
 		n.registry.Add(n.catalogBackups)
 	}
-
-	n.subjectRPC = n.registry.RPCHandlers()
 }

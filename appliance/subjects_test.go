@@ -1,4 +1,4 @@
-package appliance
+package appliance_test
 
 import (
 	"context"
@@ -10,11 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pmsapp/pmsapp/appliance"
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/events"
-	"github.com/pmsapp/pmsapp/appliance/config"
-	"github.com/pmsapp/pmsapp/appliance/hosts/shares"
-	"github.com/pmsapp/pmsapp/appliance/storage/diskencryption"
+	"github.com/pmsapp/pmsapp/appliance/extensions"
 )
 
 // idleNode is a node that can only describe its calls.
@@ -22,21 +20,12 @@ type idleNode struct{ api.ServerNode }
 
 func (idleNode) CatchUp(context.Context) {}
 
-// connectedWitness returns a node whose subjects are connected, and which does not run.
-func connectedWitness(t *testing.T) *node {
-	log := slog.New(slog.DiscardHandler)
-	n := &node{log: log, cfg: config.Config{State: t.TempDir()}, id: identity{witness: true},
-		encryption: &diskencryption.Local{}, shares: &shares.Server{}, events: &events.Log{}}
-	n.connectSubjects()
-	t.Cleanup(func() { n.fileRestore.Close() })
-
-	return n
-}
-
 // Without its loop a subject would still answer its calls, and silently do nothing in the background.
 func TestNoSubjectLosesItsLoop(t *testing.T) {
+	registry, _ := appliance.ConnectWitness(t, extensions.All)
+
 	var names []string
-	for _, loop := range connectedWitness(t).registry.Loops() {
+	for _, loop := range registry.Loops() {
 		names = append(names, loop.Name)
 	}
 	slices.Sort(names)
@@ -50,9 +39,10 @@ func TestNoSubjectLosesItsLoop(t *testing.T) {
 // TestEveryCallHasAHandler compares the calls that a node serves with the declared ones. A call that is bound twice
 // makes api.NewServer panic.
 func TestEveryCallHasAHandler(t *testing.T) {
-	n := connectedWitness(t)
+	registry, _ := appliance.ConnectWitness(t, extensions.All)
 
-	server := api.NewServer(api.ServerConfig{Node: idleNode{}, Bindings: n.registry.Bindings(), Log: n.log,
+	server := api.NewServer(api.ServerConfig{Node: idleNode{}, Bindings: registry.Bindings(),
+		Log:        slog.New(slog.DiscardHandler),
 		AdminToken: func() [sha256.Size]byte { return sha256.Sum256([]byte("admin")) }})
 	server.Metrics(http.NotFoundHandler())
 

@@ -6,7 +6,6 @@ import "github.com/pmsapp/pmsapp/appliance/base/subject"
 func (b *Backend) Register(r *subject.Registry) {
 	b.registerCatalogBackup(r)
 	b.registerDisconnectedHosts(r)
-	b.registerGuestRestore(r)
 	b.registerHostScripts(r)
 	b.registerStatus(r)
 	b.registerStatusVirtualAddress(r)

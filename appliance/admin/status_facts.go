@@ -51,8 +51,10 @@ func (b *Backend) Facts(ctx context.Context) health.Facts {
 		reported = b.reports.get(st, func() nodeReports { return b.queryNodes(ctx) })
 		work.Wait()
 		f.RemovalObstacles, f.DrainProgress = b.Storage.HeldUp(st), b.Storage.DrainProgress(st)
-		f.OnOtherDisks = b.Backup.OnOtherDisks()
 		f.HomeFaults = b.Homes.Faults()
+		for _, add := range b.Hooks.LeaderFacts {
+			add(&f)
+		}
 	} else {
 		reported = nodeReports{pools: map[ids.Node][]api.Pool{self: b.Storage.OwnPools()},
 			virtual: map[ids.Node]health.VirtualView{self: b.ownVirtual()},

@@ -4,12 +4,10 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/backup"
 	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/nodes/updates"
 	"github.com/pmsapp/pmsapp/appliance/storage"
-	"github.com/pmsapp/pmsapp/appliance/uploads"
 	"github.com/pmsapp/pmsapp/appliance/volumes"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -101,9 +99,9 @@ func (b *Backend) showVolume(st *catalog.State, v catalog.Volume, r controller.V
 	if all := st.SnapshotsOf(v.ID); len(all) > 0 {
 		out.SnapshotCount, out.LastSnapshot = len(all), all[len(all)-1].Time
 	}
-	out.Backups, out.Restoring = backup.LastBackups(st, v.ID), b.Backup.RestoreJobOf(st, v)
-	out.Importing = uploads.ImportOf(v)
-	out.Guest, out.RestoredFrom = backup.GuestOf(v), backup.RestoredFrom(v)
+	for _, fill := range b.Hooks.Volume {
+		fill(st, v, &out)
+	}
 	if out.Demoted = v.Demoted; v.Standby != nil {
 		out.StandbyOf = v.Standby.Name
 	}

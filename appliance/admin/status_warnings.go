@@ -34,7 +34,7 @@ func (b *Backend) warnings(f health.Facts) []warning.Warning {
 	f.Credentials = b.gatherCredentials(st, f.ClusterTime)
 	f.Reported = slices.Concat(b.Schedules.Warnings(st), schedules.OverLimit(st), schedules.Paused(st, b.Time.Date()),
 		schedules.FailingFreezes(st), b.Monitor.ReceiverWarnings(), b.Monitor.HeartbeatWarnings(),
-		b.Standby.Warnings(st, b.Time.Date()), schedules.RewriteWarnings(st), schedules.LossWarnings(st),
+		b.Hooks.warnings(st, b.Time.Date()), schedules.RewriteWarnings(st), schedules.LossWarnings(st),
 		shareadmin.ClockWarnings(st, b.Time.Date()))
 	return health.Warnings(f)
 }

@@ -9,7 +9,7 @@
 //	repeats       counts what happens again and again, for the event log and the audit log
 //	settings      has the table of the settings of volumes, hosts and the cluster
 //	site          describes a whole site in a file, and restores it from there, for backups and the standby
-//	subject       collects the REST calls, loops and tasks of the subjects
+//	subject       collects the REST calls, RPC handlers, loops and tasks of the subjects
 //	task          is the form in which a subject describes its long work
 //	memcluster    is a cluster in memory, for the tests of a subject's calls
 //	looptest      runs loops in tests

@@ -12,6 +12,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/extensions"
 	"github.com/pmsapp/pmsapp/appliance/setup/check"
 	"github.com/pmsapp/pmsapp/appliance/storage/luks"
 	"github.com/pmsapp/pmsapp/cluster"
@@ -37,7 +38,7 @@ const removalName = "removed"
 
 // runNode runs this machine's node until the command is interrupted, or the node cannot go on.
 func (e *env) runNode() error {
-	err := appliance.Serve(e.ctx, e.Config, e.Err, check.ForNode(e.Config))
+	err := appliance.Serve(e.ctx, e.Config, e.Err, check.ForNode(e.Config), extensions.All)
 	if errors.Is(err, cluster.ErrRemoved) || errors.Is(err, cluster.ErrReplaced) {
 		if c, wrong := config.Load(e.Config); wrong == nil {
 			err = errors.Join(err, recordRemoval(c.State, err, time.Now()))

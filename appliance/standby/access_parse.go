@@ -89,8 +89,8 @@ func parseAll[S ~[]From, From, To any](list S, most int, parse func(From) (To, e
 func parseMembers(g api.AddressGroup) ([]catalog.GroupMember, error) {
 	members, err := parseAll(g.Members, catalog.MaxGroupMembers, func(m api.GroupMember) (catalog.GroupMember, error) {
 		networks, err := parseAll(m.Addresses, catalog.MaxMemberNetworks, api.ParseClients)
-		return catalog.GroupMember{Name: plain(m.Name, catalog.MaxMemberNameBytes), Networks: networks,
-			Initiator: plain(m.Initiator, catalog.MaxMemberNameBytes)}, err
+		return catalog.GroupMember{Name: site.PlainText(m.Name, catalog.MaxMemberNameBytes), Networks: networks,
+			Initiator: site.PlainText(m.Initiator, catalog.MaxMemberNameBytes)}, err
 	})
 
 	return members, cmp.Or(catalog.CheckVolumeName(g.Name), err)
@@ -117,8 +117,9 @@ func (p *accessParser) parseHost(h api.NewHost) (catalog.Host, error) {
 	paths, pathsErr := settings.StoredPaths(h.Paths)
 
 	host := catalog.Host{Name: h.Name, IQNs: initiators, From: from, Paths: paths,
-		CHAPUser: plain(h.CHAPUser, 255), CHAPSecret: p.m.newSecret(p.promotion, h.CHAPUser, "host "+h.Name),
-		MutualUser: plain(h.MutualUser, 255), MutualSecret: p.m.newSecret(p.promotion, h.MutualUser, "mutual "+h.Name)}
+		CHAPUser: site.PlainText(h.CHAPUser, 255), CHAPSecret: p.m.newSecret(p.promotion, h.CHAPUser, "host "+h.Name),
+		MutualUser:   site.PlainText(h.MutualUser, 255),
+		MutualSecret: p.m.newSecret(p.promotion, h.MutualUser, "mutual "+h.Name)}
 
 	return host, cmp.Or(config.CheckName(h.Name), initiatorsErr, fromErr, pathsErr)
 }
@@ -146,7 +147,7 @@ func (p *accessParser) parseExport(v site.Volume) (*catalog.Export, error) {
 	paths, pathsErr := settings.StoredPaths(e.Paths)
 
 	export := &catalog.Export{Volume: v.ID, LUN: p.m.cfg.ExportLUN, Initiators: initiators, From: from, Paths: paths,
-		CHAPUser: plain(e.CHAPUser, 255), CHAPSecret: p.m.newSecret(p.promotion, e.CHAPUser, "volume "+v.Name),
+		CHAPUser: site.PlainText(e.CHAPUser, 255), CHAPSecret: p.m.newSecret(p.promotion, e.CHAPUser, "volume "+v.Name),
 		ReadOnly: e.ReadOnly != nil && *e.ReadOnly}
 
 	return export, cmp.Or(initiatorsErr, fromErr, pathsErr)

@@ -205,7 +205,7 @@ func (c *copier) copy(ctx context.Context) (err error) {
 		err = c.receivePieces(ctx)
 	}
 	if err == nil && c.v.Standby.Share {
-		_, err = c.m.readTree(ctx, c.readAt, was.Of.Files, was.Of.Size)
+		_, err = c.m.cfg.Trees.Read(ctx, c.readAt, was.Of.Files, was.Of.Size)
 	}
 	if err != nil {
 		return err

@@ -4,7 +4,7 @@
 //
 // The files primary_*.go answer the calls of the standby, and demote the primary. stream.go has the format in which
 // changes travel. pair.go makes a site the standby. The files run*.go ask for cuts, decide what is copied, and make and
-// prune recovery points, and copy*.go write one volume. promote*.go make the standby the primary, and share_tree.go
-// makes shares of plain volumes. guests.go shows recovery points as runs of backups. status.go and warnings.go report
-// all that, and waiting_hosts.go remembers who has tried to reach a suspended export.
+// prune recovery points, and copy*.go write one volume. promote*.go make the standby the primary. guests.go shows
+// recovery points as runs of backups. status.go and warnings.go report all that, and waiting_hosts.go remembers who has
+// tried to reach a suspended export.
 package standby

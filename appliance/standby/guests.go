@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -17,41 +18,10 @@ func IsRepository(st *catalog.State, name string) bool {
 	return name == api.StandbyRepository && err != nil
 }
 
-// isPromoted reports whether a promotion has succeeded, and the site has not become a standby since.
-func isPromoted(st *catalog.State) bool {
-	return st.Pairing.Outcome != nil && !st.Pairing.Outcome.Point.IsZero()
-}
-
-// pointOrDefault returns the named recovery point. Without a name that is the one that was promoted, or the newest.
-func pointOrDefault(st *catalog.State, name string) (catalog.RecoveryPoint, error) {
-	if name == "" && isPromoted(st) {
-		name = st.Pairing.Outcome.Point.String()
-	}
-	return st.Pairing.PointNamed(name)
-}
-
-// SnapshotAt returns the snapshot of a volume in a recovery point. The volume has its name at that point, or its
-// present name or id. The empty name of a point stands for the one that was promoted, or else the newest.
-func SnapshotAt(st *catalog.State, volume, point string) (catalog.Snapshot, error) {
-	p, err := pointOrDefault(st, point)
-	if err != nil {
-		return catalog.Snapshot{}, err
-	}
-	for _, w := range p.Volumes {
-		if slices.Contains([]string{w.Name, catalog.StandbyName(w.Volume), w.Volume.String()}, volume) {
-			if x, has := st.SnapshotByID(w.Volume, w.Snapshot); has {
-				return x, nil
-			}
-		}
-	}
-	return catalog.Snapshot{}, api.Errorf(api.ErrNotFound, "pmsapp standby show lists the points",
-		"recovery point %s has no volume %.130q", p.Name, volume)
-}
-
 // GuestRun returns the guests that a recovery point has for one storage of the hypervisor, as if it were a run of
 // backups. A promoted or cloned volume has the id of its "backup" in api.Volume.RestoredFrom.
 func GuestRun(st *catalog.State, q api.GuestRunQuery) (api.GuestRun, error) {
-	point, err := pointOrDefault(st, q.Run)
+	point, err := lookup.RecoveryPoint(st, q.Run)
 	if err != nil {
 		return api.GuestRun{}, err
 	}
@@ -63,7 +33,7 @@ func GuestRun(st *catalog.State, q api.GuestRunQuery) (api.GuestRun, error) {
 		return api.BackupRun{Name: x.Name, Time: x.Time, Volumes: len(x.Volumes)}
 	}
 	out := api.GuestRun{Repository: api.StandbyRepository, Run: asRun(point), Backups: map[string]api.Backup{},
-		Notes: map[string]string{}, Guests: []api.Guest{}, RecoveryPoint: true, Promoted: isPromoted(st)}
+		Notes: map[string]string{}, Guests: []api.Guest{}, RecoveryPoint: true, Promoted: lookup.IsPromoted(st)}
 	for _, g := range s.Guests {
 		if g.Prefix == q.Prefix {
 			out.Guests = append(out.Guests, g)

@@ -186,13 +186,5 @@ func (m *Manager) tidy(ctx context.Context) (err error) {
 			err = cmp.Or(err, m.cfg.Node.PurgeVolume(ctx, v.ID))
 		}
 	}
-	if st.Pairing.Tree != nil {
-		select {
-		case m.loading <- struct{}{}:
-			err = cmp.Or(err, m.propose(ctx, catalog.StageTree{}))
-			<-m.loading
-		default:
-		}
-	}
-	return err
+	return cmp.Or(err, m.cfg.Trees.DropAbandoned(ctx))
 }

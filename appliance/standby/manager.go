@@ -22,6 +22,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/base/site"
+	"github.com/pmsapp/pmsapp/appliance/volumes/sharetree"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
@@ -102,6 +103,7 @@ type Config struct {
 	Requests requests.Proposer
 	Node     Node
 	Ledger   Ledger
+	Trees    *sharetree.Stager
 	Dial     func(addresses []string, token string) (Line, error)
 	Caller   func(context.Context) api.Caller // api.CallerOf
 	// CheckInitiator returns an iSCSI name in its normal form, and ExportLUN is the number of a volume at its own
@@ -126,7 +128,6 @@ type Manager struct {
 	// These channels are semaphores.
 	changing chan struct{} // an admin's call changes the role of this site
 	cutting  chan struct{} // a cut is being made
-	loading  chan struct{} // a file tree is being loaded
 	streams  chan struct{} // changes are being sent
 
 	wake        chan struct{}
@@ -155,7 +156,7 @@ func New(cfg Config) *Manager {
 	one := func() chan struct{} { return make(chan struct{}, 1) }
 	return &Manager{cfg: cfg, space: spaceBudget{ledger: cfg.Ledger},
 		workers: copyWorkers, quickBytes: quickRollback, changing: one(), cutting: one(),
-		loading: one(), wake: one(), streams: make(chan struct{}, maxStreams), peerCommits: rate.NewLimiter(1, 30)}
+		wake: one(), streams: make(chan struct{}, maxStreams), peerCommits: rate.NewLimiter(1, 30)}
 }
 
 func (m *Manager) state() *catalog.State { return m.cfg.Requests.Cluster.State() }
@@ -235,23 +236,12 @@ func checkAddresses(all []string) error {
 	return nil
 }
 
-// plain returns at most n bytes of a text that the other site may have chosen, without control characters.
-func plain(text string, n int) string {
-	text = strings.Map(func(r rune) rune {
-		if !unicode.IsPrint(r) {
-			return ' '
-		}
-		return r
-	}, text[:min(len(text), 4*n)])
-	return strings.ToValidUTF8(text[:min(len(text), n)], "")
-}
-
 // explain returns the text of an error with its hint, for the status.
 func explain(err error) string {
 	if _, hint := fault.Of(err); hint != "" {
-		return plain(err.Error()+" ("+hint+")", 500)
+		return site.PlainText(err.Error()+" ("+hint+")", 500)
 	}
-	return plain(err.Error(), 500)
+	return site.PlainText(err.Error(), 500)
 }
 
 // errLine is returned if a call to the other site has failed, or its answer has broken off.
@@ -271,5 +261,5 @@ func lineError(err error) error {
 					"pair, has made a new invitation, or is another cluster")
 		}
 	}
-	return fault.Because(errLine, "the call to the other site has failed: %s", plain(text, 300))
+	return fault.Because(errLine, "the call to the other site has failed: %s", site.PlainText(text, 300))
 }

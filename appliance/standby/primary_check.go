@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/site"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -56,8 +57,8 @@ func (m *Manager) withChecks(f func(*peerChecks)) {
 func (m *Manager) recordCheck(id ids.ID, obstacles []api.SiteObstacle) {
 	check := takeoverCheck{at: time.Now(), id: id}
 	for _, o := range obstacles[:min(len(obstacles), maxObstacles)] {
-		check.obstacles = append(check.obstacles, api.SiteObstacle{Kind: plain(o.Kind, 40),
-			Text: plain(o.Text, maxObstacleText)})
+		check.obstacles = append(check.obstacles, api.SiteObstacle{Kind: site.PlainText(o.Kind, 40),
+			Text: site.PlainText(o.Text, maxObstacleText)})
 	}
 
 	m.withChecks(func(c *peerChecks) { c.newest = check })

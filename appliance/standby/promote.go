@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/site"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
@@ -77,7 +78,7 @@ func (m *Manager) askForSwitch(ctx context.Context, st *catalog.State, g catalog
 	case answer.Refused == "":
 		return badStream("no answer to the switch")
 	}
-	return m.giveUp(ctx, st, g, explain(fault.Because(catalog.ErrSwitch, "%s", plain(answer.Refused, maxWhy))))
+	return m.giveUp(ctx, st, g, explain(fault.Because(catalog.ErrSwitch, "%s", site.PlainText(answer.Refused, maxWhy))))
 }
 
 func (m *Manager) giveUp(ctx context.Context, st *catalog.State, g catalog.Promotion, why string) error {
@@ -99,7 +100,7 @@ func (m *Manager) restoreVolume(ctx context.Context, st *catalog.State, g catalo
 		err = m.rollBackForPromotion(ctx, x, dev)
 	}
 	if err == nil && v.Standby.Share {
-		err = m.MakeShare(ctx, v, x, g.ID)
+		err = m.cfg.Trees.MakeShare(ctx, v, x, g.ID)
 	}
 	return err
 }

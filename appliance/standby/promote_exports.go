@@ -65,7 +65,7 @@ func boundNotes(notes []string) []string {
 	}
 
 	for i := range notes {
-		notes[i] = plain(notes[i], catalog.MaxText)
+		notes[i] = site.PlainText(notes[i], catalog.MaxText)
 	}
 
 	return notes

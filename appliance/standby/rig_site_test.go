@@ -14,6 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/base/site"
 	"github.com/pmsapp/pmsapp/appliance/volumes/ledger"
+	"github.com/pmsapp/pmsapp/appliance/volumes/sharetree"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -113,8 +114,12 @@ func (s *simSite) elect() {
 	s.do(catalog.TakeOver{Node: s.place.Node, Epoch: s.st.Epoch + 1})
 	s.serve()
 	l := &simLeader{simSite: s}
+	trees := sharetree.New(sharetree.Config{Cluster: l, Log: slog.New(slog.DiscardHandler),
+		Open: func(ctx context.Context, x catalog.Snapshot) (sharetree.Snapshot, error) {
+			return l.OpenSnapshot(ctx, x)
+		}})
 	l.m = New(Config{Requests: requests.Proposer{Cluster: l, Settle: func(context.Context) {}}, Node: l,
-		Ledger: ledger.New(nil, nil, nil), Date: s.clock.date, Trust: s.clock.trust,
+		Ledger: ledger.New(nil, nil, nil), Date: s.clock.date, Trust: s.clock.trust, Trees: trees,
 		Log: slog.New(slog.DiscardHandler), Event: func(e event.Event) { s.events = append(s.events, e) },
 		CheckInitiator: func(name string) (string, error) { return name, nil }, ExportLUN: 1,
 		Caller: func(ctx context.Context) api.Caller { c, _ := ctx.Value(callerKey{}).(api.Caller); return c },

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/site"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -54,7 +55,7 @@ func neededSnapshots(st *catalog.State) []ids.ID {
 // treated like one that the primary has left out, so that the others go on.
 func checkedCut(st *catalog.State, a api.Cut, asked, now time.Time) (catalog.SaveCut, error) {
 	b := catalog.SaveCut{Site: a.Site, Cut: catalog.SiteCut{ID: a.ID, Asked: asked.UTC(), Demotion: a.Demotion,
-		Site: plain(a.SiteDigest, 64)}}
+		Site: site.PlainText(a.SiteDigest, 64)}}
 	if len(a.Volumes) > catalog.MaxVolumes {
 		return b, badStream("a cut of %d volumes, and a cluster has at most %d", len(a.Volumes), catalog.MaxVolumes)
 	}
@@ -77,7 +78,7 @@ func checkedCut(st *catalog.State, a api.Cut, asked, now time.Time) (catalog.Sav
 		if v.Snapshot.IsZero() {
 			w.Snapshot, w.Why = catalog.SourceSnapshot{}, "the primary has no snapshot of it"
 			if v.Why != "" {
-				w.Why += ": " + plain(v.Why, maxWhy)
+				w.Why += ": " + site.PlainText(v.Why, maxWhy)
 			}
 		} else if err := w.Check(); err != nil {
 			w.Snapshot, w.Why = catalog.SourceSnapshot{}, explain(err)

@@ -71,7 +71,7 @@ func unpackSite(packed []byte) (site.Site, error) {
 	}
 	s, err := site.Parse(text)
 	if err != nil {
-		return s, fault.Because(catalog.ErrBadCut, "the primary's %s", plain(err.Error(), maxWhy))
+		return s, fault.Because(catalog.ErrBadCut, "the primary's %s", site.PlainText(err.Error(), maxWhy))
 	}
 	return s, nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/pmsapp/pmsapp/appliance/base/site"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
@@ -131,7 +132,7 @@ func (r *frameReader) next() (frame, error) {
 	case frameNoBase:
 		return frame{}, errNoBase
 	case frameFailed:
-		return frame{}, fault.Because(errUnreadable, "%v: %s", errUnreadable, plain(string(f.payload), maxWhy))
+		return frame{}, fault.Because(errUnreadable, "%v: %s", errUnreadable, site.PlainText(string(f.payload), maxWhy))
 	case frameCompressed:
 		return f.decompressed()
 	}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/base/site"
 )
 
 const (
@@ -27,7 +29,9 @@ func (w *WaitingHosts) Note(host string, now time.Time) {
 	if w.last == nil {
 		w.last = map[string]time.Time{}
 	}
-	if w.last[plain(host, 300)] = now; len(w.last) > maxWaitingHosts {
+
+	w.last[site.PlainText(host, 300)] = now
+	if len(w.last) > maxWaitingHosts {
 		delete(w.last, slices.MinFunc(slices.Collect(maps.Keys(w.last)), func(a, b string) int {
 			return w.last[a].Compare(w.last[b])
 		}))

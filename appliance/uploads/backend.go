@@ -23,7 +23,17 @@ type Config struct {
 	State   func() *catalog.State
 	Propose func(context.Context, catalog.Command) error
 	Volumes Volumes
+	Creator Creator
 	Shares  Shares
+}
+
+// Creator makes the volumes into which images are imported. Package volumes implements it.
+type Creator interface {
+	// CreateWithSettings creates a volume that has the properties of base. One that is imported gets no exports yet.
+	CreateWithSettings(ctx context.Context, request string, w api.NewVolume, base catalog.Volume) (api.Volume, error)
+	// ServedVolumeNamed finds a volume, and waits briefly until it is served.
+	ServedVolumeNamed(ctx context.Context, name string) (catalog.Volume, error)
+	ExportImported(ctx context.Context, request string, id ids.Volume, w api.NewVolume) (api.Volume, error)
 }
 
 // Volumes gives access to the volumes that receive data, and to their space.

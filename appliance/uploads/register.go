@@ -9,4 +9,5 @@ func (b *Backend) Register(r *subject.Registry) {
 	b.registerShareChanges(r)
 	b.registerShareFile(r)
 	b.registerVolume(r)
+	b.registerVolumeCreate(r)
 }

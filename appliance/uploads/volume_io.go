@@ -5,7 +5,6 @@ import (
 	"context"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/backup/jobs/imagecopy"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/block/blockwriter"
 	"github.com/pmsapp/pmsapp/internal/sparse"
@@ -28,7 +27,7 @@ const (
 // writerFor returns a writer whose requests count as those of a restore. Each call of an import has its own, because
 // a checkpoint reads back what the earlier calls have written.
 func writerFor(device block.Device) *blockwriter.Writer {
-	return blockwriter.New(device, imagecopy.RestoreOwner{})
+	return blockwriter.New(device, blockwriter.Filling{})
 }
 
 // requestsFor splits a range into reads or writes, with aligned buffers that the caller passes to release.

@@ -4,6 +4,7 @@
 //	lookup      finds nodes, volumes and snapshots by name, and checks new names
 //	ledger      knows which free space is promised to work that is under way
 //	corruption  records what no replica can read, and how many repairs each pool needs
+//	sharetree   gives a clone or a rolled back share the file tree of a snapshot
 //	reexport    returns the commands that give a deleted volume its exports again
 //	rename      describes what a new name changes for a volume
 package volumes
@@ -18,6 +19,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/volumes/corruption"
 	"github.com/pmsapp/pmsapp/appliance/volumes/ledger"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
+	"github.com/pmsapp/pmsapp/appliance/volumes/sharetree"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
@@ -28,6 +30,7 @@ type Config struct {
 	Settings   *settings.Calls
 	Corruption *corruption.Tracker
 	Ledger     *ledger.Ledger
+	Trees      *sharetree.Stager
 	Replicas   *replica.Store
 	EventLog   *events.Log
 	Time       *clustertime.Time
@@ -42,10 +45,8 @@ type Config struct {
 	LUNs    LUNs    // admin/luns
 	Shares  Shares  // admin/shareadmin
 	Files   Files   // admin/filerestore
-	Imports Imports
-	Standby Standby
 
-	Schedules Schedules
+	Schedules Schedules // schedules
 }
 
 // Backend answers the calls about volumes. All its state is in the catalog, and its methods are safe for concurrent

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -20,14 +21,14 @@ func (b *Backend) fromRecoveryPoint(c *api.NewClone) (x catalog.Snapshot, err er
 	v, unknown := b.VolumeNamed(c.Source)
 	isStandbyOf := func(o catalog.Volume) bool { return o.Standby != nil && o.Standby.Name == c.Source }
 	if v.Standby == nil && unknown == nil && c.Snapshot != "" { // It may have been promoted from the named point.
-		if x, err := b.Standby.SnapshotAt(st, v.ID.String(), c.Snapshot); err == nil {
+		if x, err := lookup.SnapshotAtPoint(st, v.ID.String(), c.Snapshot); err == nil {
 			c.Snapshot = x.ID.String()
 		}
 	}
 	if v.Standby == nil && (unknown == nil || !slices.ContainsFunc(st.VolumesByName(), isStandbyOf)) {
 		return x, nil
 	}
-	if x, err = b.Standby.SnapshotAt(st, c.Source, c.Snapshot); err != nil && unknown == nil && c.Snapshot != "" {
+	if x, err = lookup.SnapshotAtPoint(st, c.Source, c.Snapshot); err != nil && unknown == nil && c.Snapshot != "" {
 		x, err = st.SnapshotOf(v.ID, c.Snapshot) // a snapshot from this site's time as the primary
 	}
 	if err != nil {
@@ -47,7 +48,7 @@ func (b *Backend) makeShareOfClone(ctx context.Context, id ids.Volume, x catalog
 	if v.Share {
 		return nil
 	}
-	if err := b.Standby.MakeShare(ctx, v, x, ids.ID{}); err != nil {
+	if err := b.Trees.MakeShare(ctx, v, x, ids.ID{}); err != nil {
 		return api.Errorf(api.ErrConflict, "delete it, and try again", "%s was created, but has no files: %v", v.Name,
 			err)
 	}

@@ -61,7 +61,7 @@ func (b *Backend) withTreeOf(ctx context.Context, v catalog.Volume, x catalog.Sn
 	}
 
 	isStaged := false
-	err := b.Standby.WithStagedTree(ctx, x, func(tree catalog.StagedTreeRef) error {
+	err := b.Trees.WithStagedTree(ctx, x, func(tree catalog.StagedTreeRef) error {
 		isStaged = true
 		return use(tree)
 	})

@@ -133,15 +133,3 @@ type Files interface {
 	RestoreSnapshotFiles(ctx context.Context, request string, v catalog.Volume, x catalog.Snapshot,
 		g api.RollbackRequest) (api.RollbackResult, error)
 }
-
-// Imports writes disk images into new volumes.
-type Imports interface {
-	CompleteImport(ctx context.Context, request, name string, w api.ImportWriter) error
-}
-
-// Standby knows the recovery points, and makes shares of the file trees in snapshots.
-type Standby interface {
-	SnapshotAt(st *catalog.State, volume, point string) (catalog.Snapshot, error)
-	MakeShare(ctx context.Context, v catalog.Volume, x catalog.Snapshot, promotion ids.ID) error
-	WithStagedTree(ctx context.Context, x catalog.Snapshot, use func(catalog.StagedTreeRef) error) error
-}

@@ -17,7 +17,6 @@ func (b *Backend) Register(r *subject.Registry) {
 	b.registerTrash(r)
 	b.registerTrashChecks(r)
 	b.registerVolumeCreate(r)
-	b.registerVolumeImport(r)
 	b.registerVolumeList(r)
 	b.registerVolumeRename(r)
 	b.registerVolumeReplicas(r)

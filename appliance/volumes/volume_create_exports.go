@@ -121,3 +121,13 @@ func (b *Backend) applyExports(ctx context.Context, request, id string, w api.Ne
 	}
 	return nil
 }
+
+// ExportImported gives a volume whose import is complete to the hosts that w names, and describes it.
+func (b *Backend) ExportImported(ctx context.Context, request string, id ids.Volume, w api.NewVolume) (api.Volume,
+	error) {
+	if err := b.applyExports(ctx, request, id.String(), w); err != nil {
+		return api.Volume{}, errCreatedButNotExported(w.Name, exportCommandsOf(w), err)
+	}
+
+	return b.Volume(ctx, id.String())
+}

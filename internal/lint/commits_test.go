@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,12 +17,13 @@ var inSteps = map[string]string{
 	"it checks its whole plan, and commits it by requests.Proposer.Commit (appliance/storage/replace/DESIGN.md)": `
 		replace.RemovePool replace.ReplaceNode replace.ReplacePool`,
 	"it checks all steps before the first one": `admin.CreateClone admin.CreateShare admin.CreateVolume
-		admin.DeleteShare admin.DeleteVolume admin.EndVolume admin.CreateCloneVolume admin.ExportSnapshot`,
+		admin.DeleteShare admin.DeleteVolume admin.EndVolume admin.CreateCloneVolume admin.ExportSnapshot
+		admin.CreateWithSettings`,
 	"it takes only one of its steps, or repeats one that was refused": `admin.Export admin.ExportShare
 		admin.ExportShareTo admin.RemoveGroupMember admin.SetGroupMember admin.SetHostAddresses admin.UnexportShare
 		admin.UnexportShareTo admin.RestoreGuestDisk admin.AcknowledgeWarning storage.MoveToPool storage.Scrub`,
 	"it checks the settings and the exports before it makes the volume; if a host is gone at the end, the error says " +
-		"that the volume is complete": "admin.BeginImport admin.FinishImport",
+		"that the volume is complete": "admin.BeginImport admin.FinishImport admin.ExportImported",
 	"only its first step can be refused; the others tidy up, or follow from it": `accounts.ChangePassword
 		accounts.Enrol accounts.Unenrol
 		accounts.EndSessions accounts.Login accounts.RemoveUser admin.FlattenVolume nodes.RemoveNode
@@ -60,7 +62,10 @@ func TestRefusedCalls(t *testing.T) {
 	}
 }
 
-// methodsOf returns the methods of a package's Backend, Manager or Mover, by their names.
+// callReceivers has the names of the types whose methods carry out calls.
+var callReceivers = []string{"Backend", "Manager", "Mover", "FromBackups", "guestRestore"}
+
+// methodsOf returns the methods of a package's callReceivers, by their names.
 func methodsOf(t *testing.T, dir string) map[string]*ast.FuncDecl {
 	all := map[string]*ast.FuncDecl{}
 	files, _ := filepath.Glob(dir + "/*.go")
@@ -70,7 +75,9 @@ func methodsOf(t *testing.T, dir string) map[string]*ast.FuncDecl {
 	if filepath.Base(dir) == "admin" { // its calls go on in the packages below it
 		below, _ := filepath.Glob(dir + "/*/*.go")
 		volumes, _ := filepath.Glob(dir + "/../volumes/*.go") // Their calls have steps in those packages.
-		files = slices.Concat(files, below, volumes)
+		uploads, _ := filepath.Glob(dir + "/../uploads/*.go")
+		extensions, _ := filepath.Glob(dir + "/../extensions/*.go")
+		files = slices.Concat(files, below, uploads, extensions, volumes)
 	}
 	for _, path := range files {
 		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
@@ -82,8 +89,7 @@ func methodsOf(t *testing.T, dir string) map[string]*ast.FuncDecl {
 			if !ok || f.Recv == nil || len(f.Recv.List[0].Names) == 0 || strings.HasSuffix(path, "_test.go") {
 				continue
 			}
-			if star, ok := f.Recv.List[0].Type.(*ast.StarExpr); ok &&
-				slices.Contains([]string{"Backend", "Manager", "Mover"}, lastName(star.X)) {
+			if slices.Contains(callReceivers, strings.TrimPrefix(types.ExprString(f.Recv.List[0].Type), "*")) {
 				all[f.Name.Name] = f
 			}
 		}
@@ -117,7 +123,7 @@ func steps(all map[string]*ast.FuncDecl, path []string) (n int) {
 		}
 		here, name, of := 0, method.Sel.Name, lastName(method.X)
 		isInAll := of == f.Recv.List[0].Names[0].Name ||
-			slices.Contains([]string{"Volumes", "LUNs", "Shares", "Files", "Imports"}, of)
+			slices.Contains([]string{"Volumes", "LUNs", "Shares", "Files", "Creator", "volumes"}, of)
 		switch {
 		case name == "Propose" || name == "Commit" || name == "RecordRestore" || of == "Controller" && changes(name):
 			here = 1

@@ -32,14 +32,17 @@ var layers = map[string][]string{
 var applianceLayers = [][]string{
 	{"cli"},
 	{"setup"},
+	{"extensions"},
+	extensionFolders,
 	{""},
 	{"admin"},
-	{"uploads"},
-	{"access", "backup", "catalogbackup", "hosts", "monitor", "network", "nodes", "schedules", "standby", "storage",
-		"volumes"},
+	{"access", "catalogbackup", "hosts", "monitor", "network", "nodes", "schedules", "storage", "volumes"},
 	{"health", "base", "web"},
 	{"api", "config"},
 }
+
+// extensionFolders has the features that use the core. The core is the package appliance, and all layers below it.
+var extensionFolders = []string{"backup", "standby", "uploads"}
 
 // layerOf returns the folder of appliance in which a package lies, and its layer, which is -1 for an unknown folder.
 func layerOf(path string) (folder string, layer int) {
@@ -83,7 +86,7 @@ func isWalledOff(from, to string) bool {
 
 // TestImports checks the direction of imports: cmd imports plugin and appliance, plugin imports appliance, appliance
 // imports its siblings, and those import internal. It also checks the layers of appliance, and keeps kopia in one
-// package. A test may import any folder of appliance.
+// package. So the core depends neither on an extension nor on kopia. A test may import any folder of appliance.
 func TestImports(t *testing.T) {
 	out, err := exec.Command("go", "list", "-json=ImportPath,Imports,TestImports,XTestImports",
 		"github.com/pmsapp/pmsapp/...").Output()
@@ -127,6 +130,12 @@ func TestLayersBite(t *testing.T) {
 		{"appliance/hosts/leaderaffinity", "appliance/nodes/drill"}:       true,
 		{"appliance/config", "appliance/nodes/ups"}:                       true,
 		{"appliance/storage", "appliance/admin"}:                          true,
+		{"appliance", "appliance/backup/jobs"}:                            true,
+		{"appliance", "appliance/extensions"}:                             true,
+		{"appliance/admin", "appliance/uploads"}:                          true,
+		{"appliance/volumes", "appliance/standby"}:                        true,
+		{"appliance/standby", "appliance/backup"}:                         true,
+		{"appliance/standby", "appliance/volumes/sharetree"}:              false,
 		{"appliance/admin", "appliance"}:                                  true,
 		{"appliance/unknown", "appliance/api"}:                            true,
 		{"appliance/hosts/leaderaffinity", "appliance/hosts/homeaddress"}: false,

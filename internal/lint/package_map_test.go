@@ -26,7 +26,7 @@ func TestMap(t *testing.T) {
 		}
 		return below
 	}
-	for _, folder := range check(root, 18) {
+	for _, folder := range check(root, 21) {
 		check(filepath.Join(root, folder), 13)
 	}
 	check("../../internal", 55)

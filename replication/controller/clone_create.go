@@ -211,7 +211,8 @@ func (c *Core) purgeHidden(v *vol, tv *catalog.Volume) {
 	name := tv.Name
 	c.proposeAttempt(&v.clone.next, catalog.DeleteVolume{Epoch: c.current.epoch, Volume: tv.ID, Version: tv.Version},
 		func(d Decided) {
-			if c.current.clones.dueNow(); c.byID[v.id] == nil {
+			c.current.clones.dueNow()
+			if c.byID[v.id] == nil {
 				c.logEvent(event.VolumePurged, v.id, ids.Node{}, event.Args{Case: event.ForClones, Volume: name})
 			}
 		})

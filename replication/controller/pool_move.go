@@ -186,7 +186,8 @@ func (c *Core) failPoolMove(m *poolMove) {
 	c.stopPoolCopy(m)
 	c.proposeAttempt(&m.next, catalog.EndPoolMove{Epoch: c.current.epoch, Since: m.Since, Failed: m.failed},
 		func(d Decided) {
-			if c.current.poolMoves.dueNow(); d.Err == nil {
+			c.current.poolMoves.dueNow()
+			if d.Err == nil {
 				a := c.moveArgs(m, "")
 				a.Why = m.failed
 				c.logEvent(event.PoolMoveFailed, m.Volume, m.node, a)

@@ -21,7 +21,8 @@ func TestUnencryptedPools(t *testing.T) {
 	}
 	byItself := func(how func(*Core, *vol, *catalog.Volume) bool) func(*Core, *catalog.Volume, []Space) catalog.Place {
 		return func(c *Core, v *catalog.Volume, _ []Space) catalog.Place {
-			if how(c, c.current.vols[v.ID], v); c.current.vols[v.ID].change.request == nil {
+			how(c, c.current.vols[v.ID], v)
+			if c.current.vols[v.ID].change.request == nil {
 				return catalog.Place{}
 			}
 			return c.current.vols[v.ID].change.request.place

@@ -299,7 +299,8 @@ func (c *Core) driveAdmin() {
 		}
 	}
 	for _, d := range slices.Clone(cur.deleting) {
-		if c.driveDeletion(d); c.current != cur {
+		c.driveDeletion(d)
+		if c.current != cur {
 			return
 		}
 	}

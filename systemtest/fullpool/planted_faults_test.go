@@ -37,7 +37,7 @@ func changesOf(faults []plantedFault) (changes []program.Change) {
 }
 
 // sameGeneration needs a daemon to be noticed.
-var sameGeneration = program.Change{File: filepath.Join(repository, "appliance/standby/share_tree.go"),
+var sameGeneration = program.Change{File: filepath.Join(repository, "appliance/volumes/sharetree/stager.go"),
 	Text: ".WithNewGeneration(binary.BigEndian.Uint32(tree.ID[:])).Save(counted)",
 	With: ".Save(counted); _ = binary.BigEndian"}
 

@@ -46,6 +46,7 @@ const changeBudget = 5 * time.Minute
 var areas = map[string][]string{
 	"appliance":                 {"admin", "daemons"},
 	"appliance/backup":          {"backups", "repository"},
+	"appliance/extensions":      {"extensions", "standby", "backups"},
 	"appliance/standby":         {"standby"},
 	"appliance/health":          {"whatif", "monitoring", "daemons"},
 	"appliance/hosts":           {"clients", "coexistence", "daemons", "locality", "overrides"},

@@ -111,7 +111,7 @@ var withGovmomi = []string{"plugin/vsphere/esxi", "plugin/vsphere/pmsapp-vsphere
 // calm are the system tests that mostly wait, or have at most one cluster or browser at a time, which leaves the
 // processors idle.
 var calm = system("standby", "web", "packages", "release", "whatif", "monitoring", "witness", "rig/container", "csi",
-	"initiator", "nfsclients", "bench/site", "failover", "vsphere")
+	"initiator", "nfsclients", "bench/site", "failover", "vsphere", "extensions")
 
 // apart matches the system tests that are manual, or have a stage of their own.
 var apart = `^Test(Appliance.*|Bites|Reworded|Soak.*|Stories|Guest.*|SingleFaults|EachControlIsWithinReach)$|` +

@@ -6,10 +6,9 @@ import (
 	"log/slog"
 
 	"github.com/pmsapp/pmsapp/appliance/admin/shareadmin"
-	"github.com/pmsapp/pmsapp/appliance/backup"
-	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
 	"github.com/pmsapp/pmsapp/appliance/base/events"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/appliance/hosts/shares"
 	"github.com/pmsapp/pmsapp/appliance/volumes"
@@ -22,12 +21,10 @@ type Config struct {
 	lookup.Finder
 	Requests requests.Proposer
 	NFS      *shares.Server
-	Jobs     *jobs.Jobs
 	EventLog *events.Log
 	Log      *slog.Logger
 
 	ShareAdmin *shareadmin.Backend
-	Backup     *backup.Calls
 	Volumes    *volumes.Backend
 }
 
@@ -39,6 +36,9 @@ type Backend struct {
 
 // New makes a Backend, which has to be closed.
 func New(c Config) *Backend { return &Backend{c, newRestoreTracker()} }
+
+// Register implements subject.Subject. The calls about backups are those of FromBackups.
+func (b *Backend) Register(r *subject.Registry) { b.registerSnapshotBrowse(r) }
 
 // Close cancels the restores that are in progress, and waits for them.
 func (b *Backend) Close() { b.restores.close() }

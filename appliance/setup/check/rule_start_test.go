@@ -13,6 +13,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/extensions"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/appliance/setup/bootstrap"
 	"github.com/pmsapp/pmsapp/cluster"
@@ -39,7 +40,7 @@ func starts(t *testing.T, file string) error {
 	ctx, stop := context.WithCancelCause(t.Context())
 	defer stop(nil)
 	err := appliance.Serve(ctx, file, untilOutcome(stop),
-		func(context.Context) warning.Findings { return warning.Findings{} })
+		func(context.Context) warning.Findings { return warning.Findings{} }, extensions.All)
 	if errors.Is(context.Cause(ctx), errRuns) {
 		return nil
 	}

@@ -18,6 +18,10 @@ const maxStarted = 32
 // ErrLostWrites is returned by a checkpoint if the volume may have lost writes since New.
 var ErrLostWrites = errors.New("the volume's nodes have lost writes that were in memory")
 
+// Filling is the Owner of the requests that fill a new volume from a backup or an image. It distinguishes them from the
+// I/O of guests.
+type Filling struct{}
+
 // Writer sends the requests of one copy to a device. After a request has failed, or writes were lost, each checkpoint
 // fails, so the copy has to resume from its last one with a new Writer.
 //

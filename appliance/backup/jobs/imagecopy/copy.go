@@ -60,9 +60,6 @@ const (
 // ErrWrite is wrapped by the errors of the volume, as opposed to those of the image.
 var ErrWrite = errors.New("the volume cannot be written")
 
-// RestoreOwner is the Owner of a copy's block requests. It distinguishes them from the I/O of guests.
-type RestoreOwner struct{}
-
 type copier struct {
 	Config
 	geometry block.Geometry // as it was at the beginning
@@ -82,7 +79,7 @@ type Lost struct {
 // set, the error is repository.ErrDamaged. Copy returns only when the volume has answered all requests.
 func Copy(ctx context.Context, cfg Config) (_ Lost, err error) {
 	c := &copier{Config: cfg, geometry: cfg.To.Geometry(), lost: Lost{Bytes: cfg.Zeros}}
-	c.writer = blockwriter.New(cfg.To, RestoreOwner{})
+	c.writer = blockwriter.New(cfg.To, blockwriter.Filling{})
 
 	size := c.From.Size()
 	if size > c.geometry.VisibleSize() || size%int64(c.geometry.Logical) != 0 {

@@ -1,61 +1,45 @@
-package appliance
+package extensions
 
 import (
 	"context"
-	"io"
 	"net/netip"
 
 	"github.com/pmsapp/pmsapp/appliance/admin/luns"
 	"github.com/pmsapp/pmsapp/appliance/admin/shareadmin"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup"
-	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
-	"github.com/pmsapp/pmsapp/appliance/base/site"
+	"github.com/pmsapp/pmsapp/appliance/hosts/virtualaddress"
+	"github.com/pmsapp/pmsapp/appliance/volumes"
 	"github.com/pmsapp/pmsapp/appliance/volumes/reexport"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// This file gives package backup what it needs of the node and of the other subjects.
-
-func (n *node) connectBackup() {
-	children := n.backupProcesses()
-	n.jobs = jobs.New(jobs.Config{Cluster: n.cluster, Mirror: n.OwnMirror, Share: n.ownShare, Space: n.ledger,
-		Pace: n.throttle.Wait, Spread: n.throttle.Spread, Time: n.clusterTime, Site: site.Encode, Log: n.log,
-		State:        n.cfg.State,
-		Leads:        func() bool { return n.cluster.IsLeader() && !n.isLeaving() && !n.lead.isClosing() },
-		OpenSnapshot: func(x catalog.Snapshot) (jobs.Snapshot, error) { return n.controller.OpenSnapshotForBackup(x) },
-		Start:        func() (io.ReadWriteCloser, error) { return children.Start() }})
-
-	n.backup = backup.New(backup.Config{Cluster: n.cluster, Requests: n.requests, Jobs: n.jobs,
-		Node: backupNode{n, n.luns}, Checks: settingsNode{n}, Events: n.events, State: n.cfg.State,
-		Disks: n.encryption})
-
-	n.catalogBackups = n.newCatalogBackups()
-}
-
 // backupNode implements backup.Node. It lets package backup take snapshots, and create the volumes into which backups
 // are restored.
 type backupNode struct {
-	*node
 	*luns.Backend // brings back the hosts, exports and mappings of a site
+
+	shareAdmin *shareadmin.Backend
+	volumes    *volumes.Backend
+	virtual    *virtualaddress.Manager
 }
 
-func (n backupNode) ExportShare(ctx context.Context, request, name string, r api.ShareRule) (api.Share, error) {
-	return n.shareAdmin.ExportShare(ctx, request, name, r)
+func (a backupNode) ExportShare(ctx context.Context, request, name string, r api.ShareRule) (api.Share, error) {
+	return a.shareAdmin.ExportShare(ctx, request, name, r)
 }
 
-func (n backupNode) SnapshotFor(ctx context.Context, request string, w api.NewSnapshot, to ids.ID) (ids.ID, error) {
-	_, err := n.volumes.TakeSnapshots(ctx, request, w, to)
-	return n.volumes.SnapshotGroup(request), err
+func (a backupNode) SnapshotFor(ctx context.Context, request string, w api.NewSnapshot, to ids.ID) (ids.ID, error) {
+	_, err := a.volumes.TakeSnapshots(ctx, request, w, to)
+	return a.volumes.SnapshotGroup(request), err
 }
 
-func (n backupNode) DeleteVolume(ctx context.Context, request, name string, purge bool) error {
-	return n.volumes.DeleteVolume(ctx, request, name, purge)
+func (a backupNode) DeleteVolume(ctx context.Context, request, name string, purge bool) error {
+	return a.volumes.DeleteVolume(ctx, request, name, purge)
 }
 
-func (n backupNode) VirtualPortals() []netip.AddrPort { return n.virtual.Portals() }
+func (a backupNode) VirtualPortals() []netip.AddrPort { return a.virtual.Portals() }
 
 func (backupNode) ExportCommands(v backup.NewVolume) []string {
 	shown := api.Volume{Name: v.Name}
@@ -74,10 +58,10 @@ func (backupNode) ExportCommands(v backup.NewVolume) []string {
 // CreateRestoring creates the volume into which a backup is restored. It may exceed the over-subscription limit of the
 // pools, since the old cluster may have done so. An invalid export is left out, so that the data is still restored. For
 // the same reason, all rules of a share are left out if one of them is invalid.
-func (n backupNode) CreateRestoring(ctx context.Context, request string, w backup.NewVolume) error {
+func (a backupNode) CreateRestoring(ctx context.Context, request string, w backup.NewVolume) error {
 	g := w.Restoring
 	if w.Export != nil {
-		if e, err := luns.ChangedExport(n.cluster.State(), w.ID, w.Export.LUN(w.Name)); err == nil {
+		if e, err := luns.ChangedExport(a.Cluster.State(), w.ID, w.Export.LUN(w.Name)); err == nil {
 			g.Export = &e
 		}
 	}
@@ -101,7 +85,7 @@ func (n backupNode) CreateRestoring(ctx context.Context, request string, w backu
 	if w.Share {
 		w.Logical = filetree.Block
 	}
-	_, err := n.volumes.CreateUnexported(ctx, request, api.NewVolume{Name: w.Name, Size: w.Size, Replicas: w.Replicas,
+	_, err := a.volumes.CreateUnexported(ctx, request, api.NewVolume{Name: w.Name, Size: w.Size, Replicas: w.Replicas,
 		Logical: w.Logical, OverSubscribe: true, Scratch: w.Scratch, Class: w.Class, Durability: w.Durability},
 		catalog.Volume{ID: w.ID, Share: w.Share, Restoring: &g, Note: w.Note, Labels: w.Labels})
 	return err

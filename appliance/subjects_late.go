@@ -10,8 +10,8 @@ import (
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
-// The parts that serve hosts are opened before the subjects exist. So they are given these methods, which look for the
-// subject at each call. None is called before the node has started.
+// Some parts are made before a subject that they need, above all those that serve hosts. So they are given these
+// methods, which look for the subject at each call. None is called before the node has started.
 
 func (n *node) reclaimTrash(ctx context.Context, p catalog.Place) bool {
 	return n.storage.ReclaimTrash(ctx, p)
@@ -49,4 +49,8 @@ func (n *node) surveyPaths(ctx context.Context) singlepath.Paths { return n.luns
 
 func (n *node) recordOpener(v ids.Volume, o targets.Opener, done func(error)) {
 	n.luns.RecordOpener(v, o, done)
+}
+
+func (n *node) removeNode(ctx context.Context, request, name string) error {
+	return n.nodes.RemoveNode(ctx, request, name)
 }

@@ -1,16 +1,17 @@
-package volumes
+package uploads
 
 import (
 	"context"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-// This file begins and finishes the import of a disk image. Package uploads has the steps between.
+// This file begins and finishes the import of a disk image. volume.go has the steps between.
 
-func (b *Backend) registerVolumeImport(r *subject.Registry) {
+func (b *Backend) registerVolumeCreate(r *subject.Registry) {
 	r.AddCalls(
 		api.Bind(api.BeginImportEndpoint, b.BeginImport),
 		api.Bind(api.FinishImportEndpoint, b.FinishImport),
@@ -19,7 +20,7 @@ func (b *Backend) registerVolumeImport(r *subject.Registry) {
 
 // BeginImport checks the exports, too, so that a mistake in them is found before the copy.
 func (b *Backend) BeginImport(ctx context.Context, request string, n api.NewImport) (api.Volume, error) {
-	if err := mayWrite(b.Cluster.State(), catalog.ImportsSince, "the import of a disk image"); err != nil {
+	if err := requests.MayWrite(b.cfg.State(), catalog.ImportsSince, "the import of a disk image"); err != nil {
 		return api.Volume{}, err
 	}
 
@@ -30,24 +31,21 @@ func (b *Backend) BeginImport(ctx context.Context, request string, n api.NewImpo
 
 	importing := &catalog.RestoreState{Import: &catalog.ImportState{Source: n.Source}}
 
-	return b.createWithSettings(ctx, request, n.NewVolume, catalog.Volume{Restoring: importing})
+	return b.cfg.Creator.CreateWithSettings(ctx, request, n.NewVolume, catalog.Volume{Restoring: importing})
 }
 
 // FinishImport lets hosts use a volume whose last checkpoint is at its end.
 func (b *Backend) FinishImport(ctx context.Context, request, name string, f api.FinishImport) (api.Volume, error) {
-	v, err := b.ServedVolumeNamed(ctx, name)
+	v, err := b.cfg.Creator.ServedVolumeNamed(ctx, name)
 	if err != nil {
 		return api.Volume{}, err
 	}
 
-	if err := b.Imports.CompleteImport(ctx, step(request, "import"), name, f.ImportWriter); err != nil {
+	if err := b.CompleteImport(ctx, requests.Step(request, "import"), name, f.ImportWriter); err != nil {
 		return api.Volume{}, err
 	}
 
 	w := api.NewVolume{Name: v.Name, Export: f.Export, Hosts: f.Hosts}
-	if err := b.applyExports(ctx, request, v.ID.String(), w); err != nil {
-		return api.Volume{}, errCreatedButNotExported(v.Name, exportCommandsOf(w), err)
-	}
 
-	return b.Volume(ctx, v.ID.String())
+	return b.cfg.Creator.ExportImported(ctx, request, v.ID, w)
 }

@@ -1,0 +1,127 @@
+// Package sharetree gives a share the file tree that one of its snapshots has. Clones and rollbacks of shares need
+// that, and so does the promotion of a standby. A tree can be larger than a catalog command, so it is first staged in
+// the catalog in parts, and one command then takes it over.
+package sharetree
+
+import (
+	"bytes"
+	"cmp"
+	"compress/flate"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"log/slog"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Snapshot is an open snapshot.
+type Snapshot interface {
+	ReadAt(ctx context.Context, b []byte, off int64) error
+	Close()
+}
+
+// Config is what a Stager needs of its node.
+type Config struct {
+	Cluster calls.Cluster
+	Open    func(context.Context, catalog.Snapshot) (Snapshot, error)
+	Log     *slog.Logger
+}
+
+// Stager stages file trees on the leader. The catalog holds one staged tree at a time, so a node must have only one
+// Stager. Its methods are safe for concurrent use.
+type Stager struct {
+	cfg     Config
+	staging chan struct{} // a semaphore, held from the first part of a tree until its command is committed
+}
+
+// New makes a Stager.
+func New(cfg Config) *Stager { return &Stager{cfg: cfg, staging: make(chan struct{}, 1)} }
+
+// propose commits a command that may be repeated.
+func (s *Stager) propose(ctx context.Context, b catalog.Body) error {
+	_, _, err := calls.Propose(ctx, s.cfg.Cluster, catalog.Command{Body: b}, nil)
+	return err
+}
+
+// countingWriter counts the bytes that it passes on.
+type countingWriter struct {
+	w *flate.Writer
+	n int64
+}
+
+func (c *countingWriter) Write(b []byte) (int, error) {
+	c.n += int64(len(b))
+	return c.w.Write(b)
+}
+
+// MakeShare makes a share of a plain volume that equals the snapshot x, with the file tree in that snapshot. The volume
+// is a new clone of x, or belongs to the promotion with the given id.
+func (s *Stager) MakeShare(ctx context.Context, v catalog.Volume, x catalog.Snapshot, promotion ids.ID) error {
+	return s.WithStagedTree(ctx, x, func(tree catalog.StagedTreeRef) error {
+		return s.propose(ctx, catalog.MakeShare{Epoch: s.cfg.Cluster.State().Epoch, Volume: v.ID, Lineage: v.Lineage,
+			Promotion: promotion, Tree: tree.ID, Size: tree.Size})
+	})
+}
+
+// WithStagedTree checks the file tree in a share's snapshot, and stages it in the catalog for the command that the
+// function use commits. It waits while another tree is staged.
+func (s *Stager) WithStagedTree(ctx context.Context, x catalog.Snapshot,
+	use func(catalog.StagedTreeRef) error) error {
+	select {
+	case s.staging <- struct{}{}:
+		defer func() { <-s.staging }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+
+	d, err := s.cfg.Open(ctx, x)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	t, err := s.Read(ctx, d.ReadAt, x.Files, x.VisibleSize())
+	if err != nil {
+		return err
+	}
+
+	// New files get a random generation, because their inode numbers may have been used since the snapshot.
+	tree := catalog.StagedTreeRef{ID: ids.New()}
+	var packed bytes.Buffer
+	w, _ := flate.NewWriter(&packed, flate.BestSpeed) // the level is valid
+	counted := &countingWriter{w: w}
+	err = t.AsOf(x.Files.Clock).WithNewGeneration(binary.BigEndian.Uint32(tree.ID[:])).Save(counted)
+	if err = cmp.Or(err, w.Close(), t.Err()); err != nil {
+		return err
+	}
+
+	tree.Size = counted.n
+	if packed.Len() > catalog.MaxStagedTree {
+		return fmt.Errorf("%w files in the share", catalog.ErrLimit)
+	}
+	for i, part := range slices.Collect(slices.Chunk(packed.Bytes(), catalog.MaxTreePart)) {
+		if err := s.propose(ctx, catalog.StageTree{ID: tree.ID, Part: i, Data: part}); err != nil {
+			return err
+		}
+	}
+
+	return use(tree)
+}
+
+// DropAbandoned removes a staged tree that nobody is going to use, such as that of a former leader.
+func (s *Stager) DropAbandoned(ctx context.Context) error {
+	if s.cfg.Cluster.State().Pairing.Tree == nil {
+		return nil
+	}
+
+	select {
+	case s.staging <- struct{}{}:
+		defer func() { <-s.staging }()
+		return s.propose(ctx, catalog.StageTree{})
+	default:
+		return nil
+	}
+}

@@ -74,10 +74,18 @@ func NodesLeaderFirst(ctx context.Context, c *local.Cluster) ([]string, error) {
 	return on, nil
 }
 
+// InitiatorName returns the name under which the session of a Disk with an index logs in.
+func InitiatorName(session int) string { return fmt.Sprint("iqn.2026-11.app.pmsapp:bench", session) }
+
+// Sibling returns another LUN in the sessions of d, which another goroutine may use. It is closed together with d.
+func (d *Disk) Sibling(lun int, size int64) *Disk {
+	return &Disk{LUN: lun, Size: size, sessions: d.sessions}
+}
+
 // Connect opens one more session. The parameters are the same for every disk.
 func (d *Disk) Connect(ctx context.Context) error {
 	session, err := initiator.Dial(ctx, initiator.Config{
-		Portal: d.Portal, Initiator: fmt.Sprintf("iqn.2026-11.app.pmsapp:bench%d", len(d.sessions)),
+		Portal: d.Portal, Initiator: InitiatorName(len(d.sessions)),
 		Target: d.Target, Timeouts: initiator.HostTimeouts(), Log: slog.New(slog.DiscardHandler), Dial: d.Dial})
 	if err != nil {
 		return err

@@ -36,7 +36,7 @@ func TestBenchnet(t *testing.T) {
 	}
 	var out bytes.Buffer
 	err := runIsolated(t.Context(), &out, &out, "-binary="+program.Build(t), "-rounds=1", "-time=1ms", "-size=1048576",
-		"-trips=3ms,10ms", "-rates=10", "-neighbour=2ms")
+		"-trips=3ms,10ms", "-rates=10", "-neighbour=2ms", "-neighbours=volume$|(session|relay|connection): reads$")
 	if errors.Is(err, syscall.EPERM) {
 		t.Skip("this machine does not allow namespaces: ", err)
 	}
@@ -55,8 +55,8 @@ func TestBenchnet(t *testing.T) {
 			t.Error("a round trip is too short:", m[0])
 		}
 	}
-	if !regexp.MustCompile(`(?m)^beside a copy +p99 of writes: \d`).MatchString(out.String()) {
-		t.Error("expected a row for small requests beside a copy, and found none")
+	if n := len(regexp.MustCompile(`(?m)^\w.*(volume|reads) +[\d.]+; \d`).FindAllString(out.String(), -1)); n != 4 {
+		t.Errorf("expected 4 rows for small requests beside a neighbour, and found %d", n)
 	}
 	cell := `\s+\d+ \S+`
 	for _, j := range jobs() {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"time"
@@ -42,6 +43,7 @@ const (
 	atHome          = len(places) - 1
 	delegatedVolume = "given"
 	guestVolume     = "guest"
+	nfsPort         = "2049"
 	// silenceTimeout is how long the nodes' connections may be silent. The cluster needs twice this time to start.
 	silenceTimeout = time.Second
 	maxTries       = 5 // of a run
@@ -86,6 +88,11 @@ exec ip netns exec "%s-$node" "${0%%/*}/program" "$@"
 			c.Address = config.Address{Cluster: a + ":7460", API: a + ":7443", Portal: a + ":3260"}
 			// Only hosts on the node's own machine use a floating address, so the switch need not know any.
 			c.Virtual.Portal, c.Virtual.Interface = "127.0.0.50:3260", "lo"
+			c.Address.NFS = net.JoinHostPort(a, nfsPort)
+			if *defaultTimeouts {
+				return
+			}
+
 			// Nobody fails here. So on a busy machine the leader stays, and the replicas stay in sync.
 			c.Timeouts.Cluster.Heartbeat, c.Timeouts.Cluster.Election = silenceTimeout, silenceTimeout
 			c.Timeouts.Cluster.Lease = silenceTimeout
@@ -155,18 +162,23 @@ func (v *version) addGuest(ctx context.Context) error {
 	return err
 }
 
+// isInSync reports whether all volumes are served, and have all their replicas in sync.
+func isInSync(st api.Status) bool {
+	whole := st.Leader != ""
+	for _, volume := range st.Volumes {
+		whole = whole && volume.Served
+		for _, r := range volume.Replicas {
+			whole = whole && r.State == "in sync"
+		}
+	}
+	return whole
+}
+
 // placeHosts finds out which node leads, and puts the hosts in their places: on the leader's machine, on that of the
 // other node with a replica, and on a machine of their own. It also has that other node serve the other volumes.
 func (v *version) placeHosts(ctx context.Context) error {
 	st, err := v.cluster.WaitStatus(ctx, "both replicas to be in sync", local.Timeout, func(st api.Status) bool {
-		whole := st.Leader != "" && len(st.Volumes) == 4
-		for _, volume := range st.Volumes {
-			whole = whole && volume.Served
-			for _, r := range volume.Replicas {
-				whole = whole && r.State == "in sync"
-			}
-		}
-		return whole
+		return len(st.Volumes) == 4 && isInSync(st)
 	})
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 type link struct {
 	Rate  float64       // in bits per second
 	Delay time.Duration // from any machine to any other one, besides the time that the bits take to pass a cable
+	Cut   [2]string     // the addresses of two machines between which the switch drops all packets
 }
 
 // cableState says until when the two directions of a machine's cable are occupied, as times since the switch was

@@ -23,7 +23,7 @@ var (
 	ours         = flag.String("binary", "bin/pmsapp", "the program")
 	otherVersion = flag.String("beside", "",
 		"another version of the program, in a cluster of its own, in turn with -binary")
-	rounds = flag.Int("rounds", 14, "how often each case is run at each place")
+	rounds = flag.Int("rounds", 14, "how often each case is run at each place; 0: only the neighbours are measured")
 	length = flag.Duration("time", 100*time.Millisecond, "of one run")
 	size   = flag.Int64("size", 256<<20, "of the LUNs, in bytes")
 	only   = flag.String("case", "", "only the cases whose names have this in them")
@@ -31,7 +31,9 @@ var (
 	rates  = flag.String("rates", "1,10", "of the cables, in Gbit/s; several are separated by commas")
 
 	neighbour = flag.Duration("neighbour", 40*time.Second,
-		"how long a large copy runs beside small requests, at the lowest rate; 0: not at all")
+		"how long a neighbour writes beside small requests, at the lowest rate (other rows: a quarter); 0: not at all")
+	onlyScenes      = flag.String("neighbours", "", "only the neighbours whose names match this regular expression")
+	defaultTimeouts = flag.Bool("default-timeouts", false, "do not lengthen the timeouts for a busy machine")
 )
 
 func main() {
@@ -100,6 +102,20 @@ func (p *plan) measure(ctx context.Context) error {
 			return err
 		}
 	}
+
+	if *rounds > 0 {
+		if err := p.measureCases(ctx, w); err != nil {
+			return err
+		}
+	}
+	if *neighbour == 0 {
+		return nil
+	}
+	return p.measureNeighbours(ctx, os.Stdout, w)
+}
+
+// measureCases measures all rounds in all networks, and prints the results.
+func (p *plan) measureCases(ctx context.Context, w *switchProcess) error {
 	p.pairs = make([][2]pair, len(p.networks))
 	runs := (*rounds + 1) * len(p.networks) * (len(p.jobs)*len(places) + 2) * len(p.versions)
 	fmt.Printf("%d runs, which take %v\n", runs, (time.Duration(runs) * *length).Round(time.Second))
@@ -117,15 +133,7 @@ func (p *plan) measure(ctx context.Context) error {
 		}
 	}
 	p.print(os.Stdout)
-	if *neighbour == 0 {
-		return nil
-	}
-
-	slowest := p.slowestNetwork()
-	if err := w.change(slowest.link); err != nil {
-		return err
-	}
-	return p.measureNeighbours(ctx, os.Stdout, slowest)
+	return nil
 }
 
 // turn measures every case once in a network: at each place, with each version. Round 0 only warms up.

@@ -8,53 +8,80 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"text/tabwriter"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/systemtest/bench/load"
 )
 
-// Two hosts are co-located with the leader. One copies a large file, which fills the link to the follower. The other
-// sends small requests to a volume of its own.
+// A neighbour's copy fills a queue, and small requests of another volume or file have to pass the same queue.
+// neighbour_scenes.go lists the queues.
 
 const quietVolume = "quiet"
 
 var (
-	largeCopy  = load.Case{Write: true, Bytes: 1 << 20, Depth: 32}
+	largeWrite = load.Case{Write: true, Bytes: 1 << 20, Depth: 32}
+	largeRead  = load.Case{Bytes: 1 << 20, Depth: 32}
 	smallWrite = load.Case{Write: true, Bytes: 4 << 10, Depth: 1, Random: true}
 	smallRead  = load.Case{Bytes: 4 << 10, Depth: 1, Random: true}
 )
 
-// besideCopy is what was measured beside a copy.
-type besideCopy struct {
-	copied, writes, reads load.Result
-	notInSync             int // replicas, at the end
+// disruptions are the events that load alone must not cause.
+var disruptions = []event.Kind{event.TookOver, event.MembersRemoved, event.HomeAway}
+
+// runner is a LUN, a file, or a bare connection.
+type runner interface {
+	Run(context.Context, load.Case, time.Duration) (load.Result, error)
 }
 
-// runBesideCopy lets the copy run for the given time. The other host writes in the first half, and reads in the second.
-func (v *version) runBesideCopy(ctx context.Context, length time.Duration) (r besideCopy, _ error) {
-	copier, quiet := v.disks[0], v.quiet
-	quiet.Portal, quiet.Dial = copier.Portal, copier.Dial
-	defer quiet.Close()
+// trial is a copy, and what is timed beside it. A runner that is nil is left out.
+type trial struct {
+	copy   func(context.Context, time.Duration) (bytesPerSecond float64, _ error)
+	quiet  runner
+	leased runner // its reads are covered by a lease
+	bare   runner // a TCP connection of its own, across the link that the copy fills
+}
 
-	var errs [3]error
-	var wg sync.WaitGroup
-	wg.Go(func() { r.copied, errs[0] = copier.Run(ctx, largeCopy, length) })
-	r.writes, errs[1] = quiet.Run(ctx, smallWrite, length/2)
-	r.reads, errs[2] = quiet.Run(ctx, smallRead, length/2)
-	wg.Wait()
-	if err := errors.Join(errs[:]...); err != nil {
-		return r, err
+// copyOn returns a copy that runs a case.
+func copyOn(r runner, c load.Case) func(context.Context, time.Duration) (float64, error) {
+	return func(ctx context.Context, length time.Duration) (float64, error) {
+		result, err := r.Run(ctx, c, length)
+		return result.Rate() * float64(c.Bytes), err
 	}
+}
 
-	st, err := v.cluster.Client().Status(ctx, false)
-	for _, volume := range st.Volumes {
-		for _, replica := range volume.Replicas {
-			if replica.State != "in sync" {
-				r.notInSync++
-			}
+// run returns the cells of the trial's row. The copy begins alone, and then the small requests take turns beside it.
+func (t trial) run(ctx context.Context, length time.Duration) (cells string, _ error) {
+	var rate float64
+	var copyErr, err error
+	var copying sync.WaitGroup
+	copying.Go(func() { rate, copyErr = t.copy(ctx, length) })
+	time.Sleep(length / 10)
+
+	for _, probe := range []struct {
+		runner
+		load.Case
+		percent time.Duration
+	}{{t.quiet, smallWrite, 30}, {t.quiet, smallRead, 30}, {t.leased, smallRead, 10}, {t.bare, smallWrite, 15}} {
+		cell := "-"
+		if probe.runner != nil && err == nil {
+			var r load.Result
+			r, err = probe.Run(ctx, probe.Case, length*probe.percent/100)
+			cell = percentiles(r)
 		}
+		cells += cell + "\t"
 	}
-	return r, err
+
+	copying.Wait()
+	return cells + fmt.Sprintf("%.1f", rate/1e6), errors.Join(copyErr, err)
+}
+
+func percentiles(r load.Result) string {
+	if len(r.Times) == 0 {
+		return "-"
+	}
+	return fmt.Sprintf("%.1f; %.1f", r.Times[len(r.Times)/2].Seconds()*1e3, r.Times[len(r.Times)*99/100].Seconds()*1e3)
 }
 
 // slowestNetwork returns the first network with the lowest rate.
@@ -62,27 +89,70 @@ func (p *plan) slowestNetwork() *network {
 	return slices.MinFunc(p.networks, func(a, b *network) int { return cmp.Compare(a.Rate, b.Rate) })
 }
 
-// measureNeighbours measures each version beside a copy in the network n, and prints the results. It has to come last,
-// because a version may lose replicas.
-func (p *plan) measureNeighbours(ctx context.Context, w io.Writer, n *network) error {
-	fmt.Fprintf(w, "\n4 KiB at depth 1 beside another volume's 1 MiB at depth 32, for %v with cables of %g Gbit/s\n",
-		*neighbour, n.Rate/1e9)
+// measureNeighbours measures each version in each scene, and prints the results. It has to come last, because a version
+// may lose replicas.
+func (p *plan) measureNeighbours(ctx context.Context, out io.Writer, w *switchProcess) error {
+	n := p.slowestNetwork()
 	for _, v := range p.versions {
-		r, err := v.runBesideCopy(ctx, *neighbour)
-		if err != nil {
-			return fmt.Errorf("beside a copy, with %s: %w", v.name, err)
-		}
+		fmt.Fprintf(out, "\n%s: median and p99 of 4 KiB at depth 1 in ms, beside 1 MiB at depth 32, at %g Gbit/s\n",
+			v.name, n.Rate/1e9)
+		table := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
+		fmt.Fprintln(table, "the neighbour\twrites\treads\twith a lease\tbare TCP\tits MB/s\tfailovers and removals")
 
-		name := "beside a copy"
-		if v.isOther {
-			name = "  the version of -beside"
+		s := &site{version: v, network: w, link: n.link}
+		err := s.prepare(ctx)
+		for _, scene := range scenes {
+			if err == nil && p.scenes.MatchString(scene.name) {
+				err = s.measure(ctx, table, scene)
+			}
 		}
-		fmt.Fprintf(w, "%-30s p99 of writes: %v; of reads: %v; the copy: %.0f MB/s; replicas not in sync: %d\n", name,
-			p99(r.writes), p99(r.reads), r.copied.Rate()*float64(largeCopy.Bytes)/1e6, r.notInSync)
+		if err := errors.Join(err, table.Flush()); err != nil {
+			return fmt.Errorf("beside a neighbour, with %s: %w", v.name, err)
+		}
 	}
 	return nil
 }
 
-func p99(r load.Result) time.Duration {
-	return r.Times[len(r.Times)*99/100].Round(100 * time.Microsecond)
+// measure prints the row of a scene.
+func (s *site) measure(ctx context.Context, table io.Writer, scene scene) (err error) {
+	defer func() {
+		if err = errors.Join(err, s.reset()); err != nil {
+			err = fmt.Errorf("%s: %w", scene.name, err)
+		}
+	}()
+
+	s.length = *neighbour
+	if !scene.isLong {
+		s.length /= 4
+	}
+	if err := s.findLeader(ctx); err != nil {
+		return err
+	}
+	t, err := scene.arrange(s, ctx)
+	if err != nil {
+		return err
+	}
+
+	if _, err := s.countDisruptions(ctx); err != nil {
+		return err
+	}
+	cells, err := t.run(ctx, s.length)
+	if err != nil {
+		return err
+	}
+	disrupted, err := s.countDisruptions(ctx)
+	fmt.Fprintf(table, "%s\t%s\t%d\n", scene.name, cells, disrupted)
+	return err
+}
+
+// countDisruptions returns the number of disruptions since its last call.
+func (s *site) countDisruptions(ctx context.Context) (n int, _ error) {
+	events, err := s.cluster.Client().Events(ctx, s.lastEvent, 2000)
+	for _, e := range events {
+		s.lastEvent = max(s.lastEvent, e.Index)
+		if slices.Contains(disruptions, event.Kind(e.Kind)) {
+			n++
+		}
+	}
+	return n, err
 }

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -44,7 +45,8 @@ type plan struct {
 	networks []*network
 	versions []*version
 	results  map[point]*sample
-	pairs    [][2]pair // by network and version
+	pairs    [][2]pair      // by network and version
+	scenes   *regexp.Regexp // matches the names of those that are measured
 }
 
 // point says what a sample is of: indices of the plan's networks, jobs and versions, and of places.
@@ -69,12 +71,17 @@ func newPlan() (*plan, error) {
 		return nil, fmt.Errorf("%q is not an option; -help lists them", flag.Arg(0))
 	case len(p.jobs) == 0:
 		return nil, fmt.Errorf("-case %s: no case has a name with this in it", *only)
-	case *rounds < 1 || *length <= 0:
-		return nil, errors.New("-rounds and -time must be above 0")
+	case *rounds < 0 || *length <= 0:
+		return nil, errors.New("-rounds must be at least 0, and -time above 0")
 	case *neighbour != 0 && *neighbour < time.Millisecond:
 		return nil, errors.New("-neighbour must be 0, or at least 1ms")
 	case *size < 1<<20 || *size%(1<<20) != 0:
 		return nil, errors.New("-size must be a multiple of 1 MiB")
+	}
+	var err error
+	p.scenes, err = regexp.Compile(*onlyScenes)
+	if err != nil || !slices.ContainsFunc(scenes, func(s scene) bool { return p.scenes.MatchString(s.name) }) {
+		return nil, fmt.Errorf("-neighbours %s: it is no regular expression that matches a row's name", *onlyScenes)
 	}
 	for _, program := range []string{*ours, *otherVersion} {
 		if _, err := os.Stat(program); program != "" && err != nil {

@@ -1,12 +1,14 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
 	"os"
 	"runtime"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -31,6 +33,7 @@ type port struct {
 	address netip.Addr
 	card    int      // the file descriptor of the machine's network card
 	queue   []packet // that will arrive there, in this order
+	isCut   bool     // link.Cut has its address
 }
 
 // switchState is the state of the switch. One thread does everything.
@@ -104,7 +107,16 @@ func (x *switchState) change() (on bool, err error) {
 	if n <= 0 || err != nil {
 		return false, err
 	}
-	return true, json.Unmarshal(line[:n], &x.link)
+
+	for message := range bytes.Lines(line[:n]) {
+		if err := json.Unmarshal(message, &x.link); err != nil {
+			return false, err
+		}
+	}
+	for _, p := range x.ports {
+		p.isCut = slices.Contains(x.Cut[:], p.address.String())
+	}
+	return true, nil
 }
 
 // deliver hands over all packets that are due, and returns when the next one is.
@@ -140,7 +152,7 @@ func (x *switchState) take(from *port) error {
 			return err
 		}
 		to := x.receiver(data[:n])
-		if to == nil || len(to.queue) == maxPackets {
+		if to == nil || len(to.queue) == maxPackets || from.isCut && to.isCut {
 			continue
 		}
 		x.free = x.free[:len(x.free)-1]

@@ -114,6 +114,11 @@ func (x *trial) prepare(s *site, node int, c *config.Config) {
 
 func (x *trial) run(*site) {
 	x.populate()
+	x.undergoFault()
+}
+
+// undergoFault strikes, checks the promises, and repairs.
+func (x *trial) undergoFault() {
 	x.T.Logf("%s: the fault begins at %s", x.title, time.Now().Format(time.StampMilli))
 	repair := x.kind.strike(x)
 	x.awaitWarning()

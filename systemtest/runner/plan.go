@@ -60,7 +60,8 @@ var plans = map[string]plan{
 	// and each fix makes the whole run begin again.
 	"test-all": {
 		stages: []string{"units", "reach", "updates", "compose", "bites-real", "reworded", "recovery", "full-pool",
-			"claims", "stories", "cheap", "single-faults", "csi-image", "guest", "sites", "calm", "system"},
+			"claims", "stories", "cheap", "single-faults", "full-link", "csi-image", "guest", "sites", "calm",
+			"system"},
 		beside: []string{"vet", "lint", "simulation", "race-build", "link", "compatibility", "bites-simulated"},
 		last:   []string{"race-units", "race-soak"},
 		whole:  true,
@@ -114,8 +115,8 @@ var calm = system("standby", "web", "packages", "release", "whatif", "monitoring
 	"initiator", "nfsclients", "bench/site", "failover", "vsphere", "extensions")
 
 // apart matches the system tests that are manual, or have a stage of their own.
-var apart = `^Test(Appliance.*|Bites|Reworded|Soak.*|Stories|Guest.*|SingleFaults|EachControlIsWithinReach)$|` +
-	patternOf(manualNames())
+var apart = `^Test(Appliance.*|Bites|Reworded|Soak.*|Stories|Guest.*|SingleFaults|FaultsOnAFullLink)$|` +
+	"^TestEachControlIsWithinReach$|" + patternOf(manualNames())
 
 // manualNames returns the names of the manual tests, without their packages.
 func manualNames() (names []string) {
@@ -155,6 +156,7 @@ var stages = []stage{
 		skip: apart, flags: "-p 1 -parallel 3 -timeout 1h"},
 	{name: "calm", packages: calm, skip: apart, flags: "-p 2 -parallel 2 -timeout 25m"},
 	{name: "single-faults", packages: system("locality"), run: "^TestSingleFaults$", flags: "-parallel 3 -timeout 2h"},
+	{name: "full-link", packages: system("locality"), run: "^TestFaultsOnAFullLink$", flags: "-parallel 1 -timeout 2h"},
 	{name: "recovery", packages: system("recovery"), flags: "-parallel 2 -timeout 2h"},
 	{name: "full-pool", packages: system("fullpool"), skip: apart, flags: "-parallel 2 -timeout 25m"},
 	{name: "claims", packages: system("claims", "advice"), flags: "-p 1 -parallel 4 -timeout 1h"},

@@ -36,7 +36,7 @@
 //	iocount     latency histograms
 //	ioloop      the event loop that carries a short request from its socket to the disk and back
 //	iotrace     the times at which a sample of requests reaches each stage
-//	sendbuffer  a short queue in the socket while volumes share a full link
+//	sendbuffer  the order of responses, and a short queue in the socket, while volumes share a full link
 //	sparse      the data in a disk image, and a checksum that ignores its holes
 //
 // Other people's disks:

@@ -43,6 +43,7 @@ func (c *call) read(ctx context.Context) error {
 	c.out.Uint32(uint32(r.N))
 	c.out.Bool(r.EOF)
 	c.out.Data(p[:r.N])
+	c.out.BelongsTo(a.File)
 	return nil
 }
 

@@ -122,7 +122,7 @@ func (s *session) acceptTask(t *Task, unasked bool) error {
 	case t.lacksData():
 		return errDataGone
 	case t.backlogData != nil: // It came before its turn, or was postponed. advanceTask gives it memory.
-	case len(s.awaitingMemory) == 0 && s.tryTakeMemory(t, false):
+	case s.isNextForMemory(t) && s.tryTakeMemory(t, false):
 		t.allocateDataOut()
 	case unasked && !s.bufferUnsolicited(t, w.Out):
 		return ErrBacklogFull
@@ -130,14 +130,27 @@ func (s *session) acceptTask(t *Task, unasked bool) error {
 	return nil
 }
 
+// isLarge reports whether a task takes its memory from the half of the budget for large commands.
+func (s *session) isLarge(t *Task) bool { return s.memoryNeed(t) > int64(s.srv.cfg.FirstBurst) }
+
+func (s *session) memoryNeed(t *Task) int64 {
+	return min(t.Accepted.Out+t.Accepted.In, s.srv.cfg.MaxData)
+}
+
+// isNextForMemory reports whether a new task need not queue behind those that wait for memory. A small one passes large
+// ones, because it takes nothing that they wait for. Called with mu.
+func (s *session) isNextForMemory(t *Task) bool {
+	return len(s.awaitingMemory) == 0 ||
+		!s.isLarge(t) && !slices.ContainsFunc(s.awaitingMemory, func(u *Task) bool { return !s.isLarge(u) })
+}
+
 // tryTakeMemory takes the memory that a task needs from the budget, and returns false if the task has to wait.
 // On success the bytes that the task held while it waited are no longer charged to the backlog, and the caller
 // allocates the task's buffer. An urgent task (see urgentTaskIndex) may overdraw the budget. Called with mu.
 func (s *session) tryTakeMemory(t *Task, isUrgent bool) bool {
 	b := s.srv.budget
-	need := min(t.Accepted.Out+t.Accepted.In, s.srv.cfg.MaxData)
-	switch {
-	case need > int64(s.srv.cfg.FirstBurst):
+	switch need := s.memoryNeed(t); {
+	case s.isLarge(t):
 		if !b.takeLarge(s, s.largeBytes, need, isUrgent) {
 			return false
 		}
@@ -210,7 +223,7 @@ func (s *session) advanceTask(t *Task) {
 		return
 	}
 	if !t.hasMemory {
-		if len(s.awaitingMemory) > 0 || !s.tryTakeMemory(t, false) {
+		if !s.isNextForMemory(t) || !s.tryTakeMemory(t, false) {
 			s.waitForMemory(t)
 			s.mu.Unlock()
 			return

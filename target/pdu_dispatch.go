@@ -3,7 +3,6 @@ package target
 import (
 	"fmt"
 
-	"github.com/pmsapp/pmsapp/internal/ioloop"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 )
 
@@ -29,7 +28,7 @@ func (s *session) receiveLoop() error {
 			return err
 		}
 		s.receivedPDUs.Add(1)
-		s.runner.Note(h.Opcode() == iscsi.OpSCSICommand && h.EDTL() <= ioloop.MaxSmall)
+		s.runner.Note(s.staysOnLoop(h))
 		s.acknowledge(h.ExpStatSN())
 		if err := s.dispatch(h); err != nil {
 			return err

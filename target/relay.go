@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/iscsi"
+	"github.com/pmsapp/pmsapp/internal/sendbuffer"
 )
 
 // A relay copies the bytes of an initiator's connection to another node and back, and executes nothing. "Relays" in
@@ -157,7 +158,7 @@ func (r *relay) run(l *pendingLogin) {
 	_, writeErr := r.host.Write(r.answer)
 	var readErr error
 	if writeErr == nil {
-		readErr, writeErr = copyStream(r.host, r.other)
+		readErr, writeErr = copyStream(sendbuffer.NewForwarder(r.host, r.other), r.other)
 	}
 	if c, ok := r.host.(interface{ SetLinger(int) error }); ok && readErr != io.EOF {
 		c.SetLinger(0) // a reset makes the initiator log in again at once

@@ -58,7 +58,9 @@ func (o *sender) setBatchDeadline(batch []sendItem) {
 	bytes := 0
 	for i := range batch {
 		if t := batch[i].task; t != nil {
-			bytes += len(t.DataIn)
+			bytes += len(t.DataIn) - t.sentIn
+		} else if t := batch[i].reading; t != nil {
+			bytes += int(batch[i].count) - t.sentIn
 		}
 	}
 	o.s.deadline.extend(o.s.conn, time.Duration(bytes)*time.Second/minReceiveRate, o.s.tunables().stallTimeout())

@@ -19,7 +19,9 @@ const (
 	minLoneCommands = 16
 	// maxFastPathBytes bounds the bytes of Data-In in one batch of responses on the fast path. The writer goroutine
 	// sends larger batches.
-	maxFastPathBytes = 512 << 10
+	maxFastPathBytes = 2 << 20
+	// maxFastRead is the longest read of a host that stays on the I/O loop, which has read and verified it already.
+	maxFastRead = 256 << 10
 )
 
 // countLoneCommand counts how many SCSI commands in a row have arrived at queue depth 1. A command arrives at queue
@@ -40,10 +42,11 @@ func (o *sender) sendNow() {
 	isFree := o.mu.TryLock()
 	s.mu.Lock()
 	s.sendScheduled = false
-	sends := isFree && o.raw != nil && !o.ended && len(o.remainder) == 0 && fitFastPath(s.queue)
+	sends := isFree && o.raw != nil && !o.ended && len(o.remainder) == 0 && s.fitsFastPath()
 	if sends {
 		o.batch = o.takeQueue(o.batch)
-	} else if len(s.queue) > 0 {
+	}
+	if len(s.queue) > 0 || s.sendOrder.Len() > 0 {
 		s.wakeWriter()
 	}
 	s.mu.Unlock()
@@ -59,11 +62,39 @@ func (o *sender) sendNow() {
 	}
 }
 
-// fitFastPath reports whether the queue has items, and sendNow may send all of them.
-func fitFastPath(queue []sendItem) bool {
-	bytes := 0
+// staysOnLoop reports whether the reader may handle a PDU on an I/O loop.
+func (s *session) staysOnLoop(h *iscsi.BHS) bool {
+	switch {
+	case h.Opcode() != iscsi.OpSCSICommand:
+		return false
+	case h.EDTL() <= ioloop.MaxSmall:
+		return true
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !h.Has(iscsi.FlagWrite) && h.EDTL() <= uint32(s.maxFastDataIn())
+}
+
+// maxFastDataIn returns the longest Data-In of a response on the fast path. Long reads take it only if they cost the
+// loop a single copy, which rules out TLS and the streams between nodes, and if the socket is likely to take them.
+// Called with mu.
+func (s *session) maxFastDataIn() int {
+	if s.isPlainSocket && !s.sendOrder.IsLimited() {
+		return maxFastRead
+	}
+	return ioloop.MaxSmall
+}
+
+// fitsFastPath reports whether the queue has items, and sendNow may send all of them. Called with mu.
+func (s *session) fitsFastPath() bool {
+	if s.sendOrder.Len() > 0 {
+		return false
+	}
+
+	queue, longest, bytes := s.queue, s.maxFastDataIn(), 0
 	for i := range queue {
-		if queue[i].kind != itemTask || len(queue[i].task.DataIn) > ioloop.MaxSmall {
+		if queue[i].kind != itemTask || len(queue[i].task.DataIn) > longest {
 			return false
 		}
 		bytes += len(queue[i].task.DataIn)

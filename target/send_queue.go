@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"sync"
 	"syscall"
-	"time"
 
 	"github.com/pmsapp/pmsapp/internal/iotrace"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
@@ -17,6 +16,7 @@ const (
 	itemR2T                              // an R2T
 	itemWindow                           // a NOP-In that only tells the initiator the new MaxCmdSN
 	itemResponse                         // any other PDU
+	itemDataIn                           // the data of a long read up to the offset count; its itemTask follows later
 )
 
 // sendItem is something to be sent. An item for an R2T has copies of the task's fields, because the task may be stopped
@@ -27,6 +27,7 @@ type sendItem struct {
 	last       bool // the writer ends after it
 	quiet      bool // for itemResponse: it does not advance the StatSN
 	task       *Task
+	reading    *Task // for itemDataIn, which does not own it
 	lun        LUN
 	itt, sn    uint32
 	off, count uint32
@@ -43,9 +44,6 @@ func (s *session) enqueue(it sendItem) {
 		return
 	}
 	s.queue = append(s.queue, it)
-	if s.trusted {
-		s.sendOrder.note(&it, time.Duration(s.srv.clock.Load()))
-	}
 	if !s.sendScheduled {
 		s.wakeWriter()
 	}
@@ -98,7 +96,7 @@ type sender struct {
 	sense    [2 + maxSense]byte
 }
 
-// run is the writer goroutine. It sends all queued items with one flush, and repeats that until the queue is empty.
+// run is the writer goroutine. It sends a batch of items with one flush, and repeats that until the queue is empty.
 func (o *sender) run() {
 	s := o.s
 	var batch []sendItem
@@ -109,10 +107,11 @@ func (o *sender) run() {
 			o.sendAsyncDrop()
 			return
 		}
-		if s.hasRunnable.Swap(false) {
-			s.runWaitingTasks()
-		}
 		for {
+			if s.hasRunnable.Swap(false) { // before each batch, because on a full link the queue is never empty
+				s.runWaitingTasks()
+			}
+
 			var last bool
 			var err error
 			o.mu.Lock()
@@ -143,7 +142,7 @@ func (o *sender) run() {
 	}
 }
 
-// takeQueue takes all items from the queue, except long responses to another node that have to wait (responseOrder).
+// takeQueue takes all items from the queue, except those that have to wait for a later batch (send_order.go).
 // Their commands count as answered from now on: they leave session.tasks and the window. The parameter old is a slice
 // that is emptied and reused as the new queue. Called with session.mu.
 func (o *sender) takeQueue(old []sendItem) []sendItem {
@@ -151,11 +150,8 @@ func (o *sender) takeQueue(old []sendItem) []sendItem {
 	if s.sendsAsyncDrop { // The session is being dropped: no command is answered any more.
 		return old[:0]
 	}
-	batch := s.queue
+	batch := s.sendOrder.Next(s.queue)
 	s.queue = old[:0]
-	if s.trusted {
-		batch, s.queue = s.sendOrder.split(batch, s.queue, time.Duration(s.srv.clock.Load()))
-	}
 	for i := range batch {
 		t := batch[i].task
 		if t == nil {
@@ -194,6 +190,8 @@ func (o *sender) encodeItem(it *sendItem) error {
 			o.s.awaitAck(o.statSN, f)
 		}
 		return o.encodeTaskResponse(it.task)
+	case itemDataIn:
+		return o.encodeDataIn(it.reading, int(it.count), false)
 	case itemR2T:
 		return o.encodeR2T(it)
 	case itemWindow:
@@ -250,46 +248,54 @@ func (o *sender) encodeR2T(it *sendItem) error {
 	return o.encodePDU(h, nil, false)
 }
 
-// encodeTaskResponse encodes the data and the status of a task.
-func (o *sender) encodeTaskResponse(t *Task) error {
-	data := t.DataIn
-	if int64(len(data)) > t.ExpIn {
-		data = data[:t.ExpIn]
-	}
-	flags, residual := residuals(t)
-	h := &o.head
-	sn, off := uint32(0), 0
-	for off < len(data) {
-		n := min(len(data)-off, o.s.params.MaxSend, o.s.params.MaxBurst-off%o.s.params.MaxBurst)
+// encodeDataIn encodes the data of a task that was not sent yet, up to an offset. The last PDU ends a sequence, so that
+// no other response comes within one. withStatus says that it also has the status.
+func (o *sender) encodeDataIn(t *Task, to int, withStatus bool) error {
+	h, p := &o.head, &o.s.params
+	for t.sentIn < to {
+		off := t.sentIn
+		end := off + min(to-off, p.MaxSend, p.MaxBurst-off%p.MaxBurst)
 		h.Init(iscsi.OpDataIn, 0)
 		copy(h[8:16], t.LUN[:])
 		h.SetITT(t.Tag)
 		h.SetTTT(iscsi.NoTag)
-		h.SetDataSN(sn)
+		h.SetDataSN(t.dataInSN)
 		h.SetOffset(uint32(off))
 		h.SetExpCmdSN(o.exp)
 		h.SetMaxCmdSN(o.max)
-		end := off + n
-		var f byte
-		if end == len(data) || end%o.s.params.MaxBurst == 0 {
-			f = iscsi.FlagFinal
-		}
-		if end == len(data) && t.Status == statusGood && !t.Write {
+		t.dataInSN, t.sentIn = t.dataInSN+1, end
+
+		if end == to && withStatus {
+			flags, residual := residuals(t)
 			h.SetFlags(iscsi.FlagFinal | iscsi.FlagStatus | flags)
 			h.SetStatus(t.Status)
 			h.SetResidual(residual)
-			return o.encodePDU(h, data[off:end], true)
+			return o.encodePDU(h, t.DataIn[off:end], true)
 		}
-		h.SetFlags(f)
-		if err := o.w.Write(h, nil, data[off:end]); err != nil {
+		if end == to || end%p.MaxBurst == 0 {
+			h.SetFlags(iscsi.FlagFinal)
+		}
+		if err := o.w.Write(h, nil, t.DataIn[off:end]); err != nil {
 			return err
 		}
-		sn, off = sn+1, end
 	}
+	return nil
+}
+
+// encodeTaskResponse encodes the rest of the data, and the status of a task.
+func (o *sender) encodeTaskResponse(t *Task) error {
+	length := len(t.dataToSend())
+	withStatus := length > 0 && t.Status == statusGood && !t.Write
+	if err := o.encodeDataIn(t, length, withStatus); err != nil || withStatus {
+		return err
+	}
+
+	flags, residual := residuals(t)
+	h := &o.head
 	h.Init(iscsi.OpSCSIResponse, iscsi.FlagFinal|flags)
 	h.SetITT(t.Tag)
 	h.SetStatus(t.Status)
-	h.SetDataSN(sn)
+	h.SetDataSN(t.dataInSN)
 	h.SetResidual(residual)
 	if len(t.Sense) == 0 {
 		return o.encodePDU(h, nil, true)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/ioloop"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
+	"github.com/pmsapp/pmsapp/internal/sendbuffer"
 )
 
 const (
@@ -41,6 +42,8 @@ type session struct {
 	params  iscsi.Params
 	nexus   Nexus // nil in a discovery session
 	trusted bool  // OpenResult.Trusted
+	// isPlainSocket says that conn sends bytes as they are: it is no iscsi.BatchConn.
+	isPlainSocket bool
 
 	reader *iscsi.Reader
 	done   func(*Task) // the method finishTask, which is Task.Done
@@ -58,24 +61,24 @@ type session struct {
 	handling        *Task            // the task that the reader is working on; only the reader may free it
 	// awaitingMemory has the accepted tasks that wait for memory, oldest first. Their unsolicited data has arrived.
 	awaitingMemory []*Task
-	blocked        []*Task       // tasks with all their data that wait for something else (mustWait); oldest first
-	postponed      []*Task       // tasks that wait for their unit (task_postpone.go)
-	pings          pingState     // the pings for which tasks wait
-	order          uint64        // taskState.order of the newest task
-	ordered        int           // ORDERED tasks that have not ended
-	largeBytes     int64         // bytes taken from the budget for large commands
-	immediate      int           // immediate commands in flight
-	queue          []sendItem    // answers to be sent
-	sendOrder      responseOrder // which of them go first
-	free           []*Task       // unused tasks, kept for the next commands
-	sentMax        uint32        // the last MaxCmdSN that was sent
-	statSN         uint32        // the StatSN that follows the responses taken from queue so far
-	loneCommands   int           // consecutive commands that arrived at queue depth 1
-	sendScheduled  bool          // some goroutine will look at queue (sender.sendNow), so the writer need not be woken
-	closed         bool          // no answers are queued any more
-	cause          error         // why the session ends; set only once
-	running        bool          // the writer was started
-	sendsAsyncDrop bool          // the initiator is sent an async drop message before the connection is closed
+	blocked        []*Task                    // tasks with all their data that wait for something else (mustWait); oldest first
+	postponed      []*Task                    // tasks that wait for their unit (task_postpone.go)
+	pings          pingState                  // the pings for which tasks wait
+	order          uint64                     // taskState.order of the newest task
+	ordered        int                        // ORDERED tasks that have not ended
+	largeBytes     int64                      // bytes taken from the budget for large commands
+	immediate      int                        // immediate commands in flight
+	queue          []sendItem                 // answers to be sent
+	sendOrder      sendbuffer.Queue[sendItem] // those that were taken from queue, and wait for their turn
+	free           []*Task                    // unused tasks, kept for the next commands
+	sentMax        uint32                     // the last MaxCmdSN that was sent
+	statSN         uint32                     // the StatSN that follows the responses taken from queue so far
+	loneCommands   int                        // consecutive commands that arrived at queue depth 1
+	sendScheduled  bool                       // some goroutine will look at queue (sender.sendNow), so the writer need not be woken
+	closed         bool                       // no answers are queued any more
+	cause          error                      // why the session ends; set only once
+	running        bool                       // the writer was started
+	sendsAsyncDrop bool                       // the initiator is sent an async drop message before the connection is closed
 
 	wake        chan struct{} // capacity 1: wakes the writer
 	control     chan struct{} // capacity maxControl: one entry for each slot that queued responses take (queueResponse)
@@ -290,7 +293,7 @@ func (s *session) finishTask(t *Task) {
 	s.wakeSuccessors(t)
 	// At queue depth 1 this goroutine sends the response itself, because waking the writer would take longer.
 	alone := !s.sendScheduled && s.loneCommands >= minLoneCommands && len(s.tasks) == 1 && len(s.queue) == 0
-	s.sendScheduled = s.sendScheduled || alone || len(t.DataIn) <= ioloop.MaxSmall && s.runner.Later(s.sendStep)
+	s.sendScheduled = s.sendScheduled || alone || len(t.DataIn) <= s.maxFastDataIn() && s.runner.Later(s.sendStep)
 	s.enqueue(sendItem{kind: itemTask, task: t})
 	s.mu.Unlock()
 	if alone {
@@ -328,10 +331,23 @@ func (s *session) close(cause error) {
 
 // dropQueue frees the responses that were not sent. Called with mu.
 func (s *session) dropQueue() []sendItem {
-	for _, it := range s.queue {
-		if it.task != nil && it.kind == itemTask {
-			s.recycleTask(it.task)
+	for t := range s.queuedTasks {
+		s.recycleTask(t)
+	}
+	s.sendOrder.Clear()
+	return nil
+}
+
+// queuedTasks iterates over the tasks whose responses wait to be sent. Called with mu.
+func (s *session) queuedTasks(yield func(*Task) bool) {
+	for i := range s.queue {
+		if t := s.queue[i].task; t != nil && !yield(t) {
+			return
 		}
 	}
-	return nil
+	for it := range s.sendOrder.All() {
+		if it.task != nil && !yield(it.task) {
+			return
+		}
+	}
 }

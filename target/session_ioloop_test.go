@@ -65,6 +65,28 @@ func twoOnLoop(t *testing.T, loops *ioloop.Group) (s *target.Server, a, b *clien
 	return s, a, b, waits
 }
 
+// TestReadsOf256KiBStayOnTheLoop: longer reads, and long writes, would hold up the loop's other sessions.
+func TestReadsOf256KiBStayOnTheLoop(t *testing.T) {
+	s, c, _, _ := twoOnLoop(t, looptest.Unwatched(t))
+
+	for name, leave := range map[string]func(){
+		"a longer read": func() { c.read(256<<10 + 512) },
+		"a long write":  func() { c.write(make([]byte, ioloop.MaxSmall+512)) },
+	} {
+		eventually(t, "reads of 256 KiB bring the reader to the loop", func() bool {
+			for range 20 {
+				c.read(256 << 10)
+			}
+			return s.OnLoops() == 2
+		})
+
+		leave()
+		if n := s.OnLoops(); n != 1 {
+			t.Errorf("after %s %d readers are on the loop, expected only the other one", name, n)
+		}
+	}
+}
+
 // TestLoopWaitsForNobody has all causes for which a reader waits in normal operation. None holds another session.
 func TestLoopWaitsForNobody(t *testing.T) {
 	request := func(op iscsi.Opcode, flags byte) *iscsi.BHS {

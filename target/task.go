@@ -91,6 +91,8 @@ type Task struct {
 	// Moved and ExpOut or ExpIn is reported as the residual. A command that returns data may leave Moved 0; len(DataIn)
 	// is then used instead.
 	Moved int64
+	// Flow tells apart the volumes of a nexus whose commands all have the same LUN. They share the link equally.
+	Flow uint64
 	// Status is the SCSI status (SAM-5 5.3).
 	Status byte
 	// Sense is the sense data that is sent with the status, if it is not empty. SenseBuf is memory that Sense may

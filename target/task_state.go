@@ -50,6 +50,10 @@ type taskState struct {
 	dataSN        uint32 // the DataSN of the next Data-Out PDU
 	seqLeft       int64  // bytes that are still missing for the oldest outstanding R2T
 
+	// These two belong to whoever sends the response.
+	sentIn   int    // bytes of DataIn that were encoded
+	dataInSN uint32 // the DataSN of the next Data-In PDU
+
 	receivedAtCheck int64     // the value of received when the watchdog last saw it change
 	lastProgress    time.Time // the time of that change
 }
@@ -78,7 +82,7 @@ func (t *Task) begin(s *session, h *iscsi.BHS, cdb []byte, bidi uint32) {
 // clearResult clears what the nexus has set, and what was set for one execution.
 func (t *Task) clearResult() {
 	t.Accepted, t.Moved, t.Status, t.Sense, t.Drop, t.Retry = TaskNeeds{}, 0, 0, nil, nil, false
-	t.Stop, t.Interrupt, t.Delivered, t.Arrival = nil, nil, nil, 0
+	t.Stop, t.Interrupt, t.Delivered, t.Arrival, t.Flow = nil, nil, nil, 0, 0
 }
 
 // missingBytes returns how many of the bytes that the nexus wants have not arrived yet.

@@ -72,6 +72,9 @@ func (c *Conn) Peer() *x509.Certificate {
 	return nil
 }
 
+// NetConn returns the connection below TLS.
+func (c *Conn) NetConn() net.Conn { return c.Conn }
+
 // ReadBy attaches r to the underlying socket, if that can be read on an event loop (ioloop.Source).
 func (c *Conn) ReadBy(r *ioloop.Reader) {
 	if socket, ok := c.Conn.(ioloop.Source); ok {

@@ -1,6 +1,7 @@
-// Package sendbuffer keeps the queue in a socket short while that helps. Nothing overtakes the bytes that a socket has
-// taken. So a sender that lets small messages go first has to keep these bytes few, if several users share a link that
-// is the limit. At other times that would only cost processor time.
+// Package sendbuffer lets the users of one connection share its link. Nothing overtakes the bytes that a socket has
+// taken. So a sender that lets small messages go first has to keep these bytes few (Limit), if several users share a
+// link that is the limit. At other times that would only cost processor time. A server orders its responses by a Queue,
+// and a proxy writes through a Forwarder.
 package sendbuffer
 
 import (
@@ -34,6 +35,8 @@ type Buffer interface {
 	Backlog() (unsent int, rate uint64)
 	// LimitUnsent makes writes wait while this many bytes are unsent. 0 removes the limit.
 	LimitUnsent(bytes int)
+	// LimitUnread makes the other end wait while this many bytes are unread. 0 removes the limit.
+	LimitUnread(bytes int)
 }
 
 // Limit decides when the buffer of a connection is limited. Its times count from any fixed moment. The zero value never
@@ -47,16 +50,21 @@ type Limit struct {
 }
 
 // For returns the Limit of a connection.
-func For(c net.Conn) Limit {
+func For(c net.Conn) Limit { return Limit{buffer: bufferOf(c)} }
+
+// bufferOf returns the Buffer of a connection, or nil if it has none.
+func bufferOf(c net.Conn) Buffer {
 	switch c := c.(type) {
 	case Buffer:
-		return Limit{buffer: c}
+		return c
+	case interface{ NetConn() net.Conn }: // TLS
+		return bufferOf(c.NetConn())
 	case syscall.Conn:
 		if raw, err := c.SyscallConn(); err == nil {
-			return Limit{buffer: socketBuffer{raw}}
+			return socketBuffer{raw}
 		}
 	}
-	return Limit{}
+	return nil
 }
 
 // NoteShared notes that a message has met much data of another user.
@@ -116,5 +124,16 @@ func (b socketBuffer) Backlog() (unsent int, rate uint64) {
 func (b socketBuffer) LimitUnsent(bytes int) {
 	_ = b.raw.Control(func(fd uintptr) {
 		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bytes)
+	})
+}
+
+// LimitUnread fixes the size of the receive buffer, or lets the kernel choose it again.
+func (b socketBuffer) LimitUnread(bytes int) {
+	option := unix.SO_RCVBUF
+	if bytes == 0 {
+		option = unix.SO_BUF_LOCK
+	}
+	_ = b.raw.Control(func(fd uintptr) {
+		_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, option, bytes/2) // the kernel doubles a size
 	})
 }

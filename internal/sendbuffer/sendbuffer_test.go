@@ -24,6 +24,8 @@ func (b *countingBuffer) LimitUnsent(bytes int) {
 	b.limit = bytes
 }
 
+func (b *countingBuffer) LimitUnread(int) { b.calls++ }
+
 // sendFor sends a batch in each millisecond of a second.
 func sendFor(l *Limit, from time.Duration) {
 	for now := from; now < from+time.Second; now += time.Millisecond {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"log/slog"
 	"net/netip"
 	"time"
@@ -53,6 +54,7 @@ func (c *Call) RetainArgs() { c.isRetained = true }
 type Reply struct {
 	xdr.Encoder
 	data    []byte // set by Data
+	flow    uint64 // set by BelongsTo
 	out     *conn  // nil for datagrams
 	reserve int64  // bytes of outgoing memory that Reserve has taken
 }
@@ -77,6 +79,9 @@ func (r *Reply) Data(p []byte) {
 	r.Uint32(uint32(len(p)))
 	r.data = p
 }
+
+// BelongsTo names the file whose data the reply has. The files of a connection get equal shares of its link.
+func (r *Reply) BelongsTo(file []byte) { r.flow = uint64(crc32.ChecksumIEEE(file)) }
 
 func (r *Reply) free() {
 	block.Put(r.data)

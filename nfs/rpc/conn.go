@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/sendbuffer"
 	"github.com/pmsapp/pmsapp/internal/sunrpc"
 )
 
@@ -50,6 +51,8 @@ type conn struct {
 	mu      sync.Mutex
 	queue   []*queuedReply // replies to be sent
 	sending bool           // a goroutine is sending
+
+	order sendbuffer.Queue[*queuedReply] // the replies that wait for their turn; it belongs to whoever is sending
 }
 
 // job is a call that was read and is to be served. The field held is how many bytes it has taken from the memory budget
@@ -69,6 +72,7 @@ type queuedReply struct {
 
 // run serves the connection until it ends, and returns why.
 func (c *conn) run() error {
+	c.order = sendbuffer.NewQueue(c.net, describeReply, nil) // a record cannot be interrupted
 	err := c.read()
 	close(c.jobs)
 	if errors.Is(err, errDraining) {

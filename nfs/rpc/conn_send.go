@@ -9,13 +9,10 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ioloop"
+	"github.com/pmsapp/pmsapp/internal/sendbuffer"
 	"github.com/pmsapp/pmsapp/internal/sunrpc"
 	"github.com/pmsapp/pmsapp/internal/xdr"
 )
-
-// maxSendBatch bounds how many bytes are sent with one system call. A client must receive each such batch within
-// Limits.Stall.
-const maxSendBatch = 2 << 20
 
 // batchThreshold is the number of calls in progress on a connection above which the sender yields once, so that more
 // replies can be sent with the same system call.
@@ -39,23 +36,28 @@ func (c *conn) send(a *queuedReply) {
 		runtime.Gosched()
 		c.mu.Lock()
 	}
-	for len(c.queue) > 0 {
-		n, size := 0, 0
-		for n < len(c.queue) && (n == 0 || size < maxSendBatch) {
-			size += len(c.queue[n].r.B) + len(c.queue[n].r.data)
-			n++
-		}
-		now := c.queue[:n:n]
-		c.queue = c.queue[n:]
+	for len(c.queue) > 0 || c.order.Len() > 0 {
+		completed := c.queue
+		c.queue = nil
 		c.mu.Unlock()
-		c.write(now)
+		c.write(c.order.Next(completed))
 		c.mu.Lock()
 	}
-	c.queue, c.sending = nil, false
+	c.sending = false
 	c.mu.Unlock()
 }
 
-// write sends replies. If that fails, it closes the connection.
+// describeReply lets all replies be reordered, as RPC allows. A long directory listing counts as data.
+func describeReply(a **queuedReply) sendbuffer.Response {
+	r := &(*a).r
+	if len(r.B) > callCost {
+		return sendbuffer.Response{Bytes: len(r.B) + len(r.data)}
+	}
+	return sendbuffer.Response{Flow: r.flow, Bytes: len(r.data)}
+}
+
+// write sends a batch of replies, which the client must receive within Limits.Stall. If that fails, it closes the
+// connection.
 func (c *conn) write(all []*queuedReply) {
 	var pad [3]byte
 	bufs := make(net.Buffers, 0, 3*len(all))

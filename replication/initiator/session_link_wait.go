@@ -104,7 +104,7 @@ func (l *linkTimer) end(c *Command, now time.Duration) {
 	if t.echoed != 0 {
 		afterEcho := now - t.echoed
 		atTarget = max(afterEcho-(l.receiving-t.receiving), 0)
-		if len(c.DataIn) <= ioloop.MaxSmall { // later responses may overtake a long one that is ready
+		if len(c.DataIn) == 0 { // later responses may overtake data that is ready
 			atTarget = max(atTarget, min(afterEcho, l.newest-t.ended))
 		}
 	}

@@ -34,6 +34,12 @@ func assignFlow(cmd *initiator.Command, q *request) {
 		flow = flowQueries
 	}
 
-	volume := binary.LittleEndian.Uint64(q.volume[:8]) ^ binary.LittleEndian.Uint64(q.volume[8:])
-	cmd.Flow, cmd.Background = (volume*numFlows+flow)|1<<63, flow == flowCopies // a Flow of 0 would mean none
+	cmd.Flow, cmd.Background = (q.volumeKey()*numFlows+flow)|1<<63, flow == flowCopies // a Flow of 0 would mean none
+}
+
+// Flow returns a number for the volume of a task that has ended. The responses of all volumes share the link, too.
+func (t *Task) Flow() uint64 { return t.req.volumeKey() }
+
+func (q *request) volumeKey() uint64 {
+	return binary.LittleEndian.Uint64(q.volume[:8]) ^ binary.LittleEndian.Uint64(q.volume[8:])
 }

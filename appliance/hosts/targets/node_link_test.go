@@ -113,13 +113,21 @@ func (l *acceptOnce) Accept() (c net.Conn, err error) {
 	return l.Listener.Accept()
 }
 
-// inOrder makes a target send all responses in order, as it does to hosts, and as release 0.5.0 does to nodes.
+// inOrder makes a target send all responses in order, as release 0.5.0 does.
 type inOrder struct{ target.Provider }
 
 func (p inOrder) Open(l target.Login) (target.OpenResult, error) {
 	r, err := p.Provider.Open(l)
-	r.Trusted = false
+	r.Nexus, r.Trusted = fencingNexus{r.Nexus}, false
 	return r, err
+}
+
+// fencingNexus gives each task an attribute that keeps its response in its place, and has no other effect.
+type fencingNexus struct{ target.Nexus }
+
+func (x fencingNexus) Execute(t *target.Task) {
+	t.Attr = target.ACA
+	x.Nexus.Execute(t)
 }
 
 // withEachRelease runs a test as onSlowLink does, with a node of this release and with an older one.
@@ -157,14 +165,16 @@ func runOnSlowLink(t *testing.T, isOlder bool, test func(*slowLink)) {
 		cluster, id, key, log := ids.Cluster{1}, ids.Node{2}, []byte("the key"), slog.New(slog.DiscardHandler)
 		server := remote.NewServer(remote.ServerConfig{Cluster: cluster, Node: l.node, Log: log})
 		cfg := target.Config{Provider: targets.Provider{Peers: targets.NewNodeTarget(id, key, server)}, Log: log}
+		var accepted net.Conn = l.back
 		if isOlder {
+			accepted = struct{ net.Conn }{l.back} // its buffer is never limited
 			cfg.Provider, cfg.Memory = inOrder{cfg.Provider}, 4<<30 // nodes never wait for memory
 		}
 		srv, err := target.New(cfg)
 		if err != nil {
 			t.Fatal(err)
 		}
-		l.background.Go(func() { srv.Serve(&acceptOnce{listener, l.back}) })
+		l.background.Go(func() { srv.Serve(&acceptOnce{listener, accepted}) })
 
 		l.Session, err = remote.NewDialer(remote.DialerConfig{Cluster: cluster, Self: ids.Node{1}, Key: key, Log: log,
 			Portal: func(ids.Node) (string, error) { return address, nil },

@@ -64,6 +64,7 @@ func (x *leaderNexus) Execute(t *target.Task) {
 func completeTask(r *remote.Task) {
 	t := r.Owner.(*target.Task)
 	t.Status, t.Sense, t.DataIn, t.Moved = r.Status, r.Sense, r.DataIn, int64(r.Moved)
+	t.Flow = r.Flow()
 	t.Done(t)
 }
 

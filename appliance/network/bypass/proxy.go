@@ -12,6 +12,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/ioloop"
 	"github.com/pmsapp/pmsapp/internal/panicguard"
+	"github.com/pmsapp/pmsapp/internal/sendbuffer"
 )
 
 const (
@@ -85,6 +86,7 @@ func (x ProxiedConn) Run(ctx context.Context) {
 // the bytes which that end has already sent are still delivered.
 func (x ProxiedConn) copy(to, from *ioloop.Socket) {
 	buf, w := make([]byte, bufferSize), newSendWindow(to, from)
+	out := sendbuffer.NewForwarder(to, nil)
 	for {
 		n, err := from.Read(buf)
 		if errors.Is(err, io.EOF) {
@@ -94,7 +96,7 @@ func (x ProxiedConn) copy(to, from *ioloop.Socket) {
 			x.reset()
 			return
 		}
-		if _, err := to.Write(buf[:n]); err != nil {
+		if _, err := out.Write(buf[:n]); err != nil {
 			return
 		}
 		if w.wrote(n) {

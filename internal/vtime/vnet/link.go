@@ -40,6 +40,13 @@ func (l *Link) SetBuffer(size int) { l.change(func() { l.size = size }) }
 // LimitUnsent reduces the send buffer, as TCP_NOTSENT_LOWAT does. 0 removes the limit.
 func (l *Link) LimitUnsent(bytes int) { l.change(func() { l.limit = bytes }) }
 
+// LimitUnread reduces the receive buffer of a stream of this package, as SO_RCVBUF does. 0 removes the limit.
+func (l *Link) LimitUnread(bytes int) {
+	if e, ok := l.Conn.(*end); ok {
+		e.change(func() { e.limit = bytes })
+	}
+}
+
 // Backlog returns how many bytes wait in the send buffer, and the rate.
 func (l *Link) Backlog() (unsent int, rate uint64) {
 	l.changed.L.Lock()

@@ -2,6 +2,7 @@ package vnet
 
 import (
 	"bytes"
+	"cmp"
 	"io"
 	"net"
 	"net/netip"
@@ -17,6 +18,7 @@ type end struct {
 
 	changed         *sync.Cond   // is shared by both ends; its lock guards the fields below
 	unread          bytes.Buffer // what the peer has written
+	limit           int          // a lower size of the receive buffer; 0: none
 	closed          bool
 	readBy, writeBy deadline
 }
@@ -75,7 +77,7 @@ func (e *end) Write(b []byte) (int, error) {
 			return 0, err
 		case e.peer.closed:
 			return len(b), nil
-		case e.peer.unread.Len() < buffer:
+		case e.peer.unread.Len() < cmp.Or(e.peer.limit, buffer):
 			e.changed.Broadcast()
 			return e.peer.unread.Write(b)
 		}

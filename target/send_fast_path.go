@@ -68,6 +68,9 @@ func (s *session) staysOnLoop(h *iscsi.BHS) bool {
 	case h.Opcode() != iscsi.OpSCSICommand:
 		return false
 	case h.EDTL() <= ioloop.MaxSmall:
+		if now := s.srv.clock.Load(); s.srv.lastShort.Load() != now { // all processors share this cache line
+			s.srv.lastShort.Store(now)
+		}
 		return true
 	}
 
@@ -78,9 +81,10 @@ func (s *session) staysOnLoop(h *iscsi.BHS) bool {
 
 // maxFastDataIn returns the longest Data-In of a response on the fast path. Long reads take it only if they cost the
 // loop a single copy, which rules out TLS and the streams between nodes, and if the socket is likely to take them.
-// Called with mu.
+// They also keep off the loop while short commands arrive, which would have to wait for that copy. Called with mu.
 func (s *session) maxFastDataIn() int {
-	if s.isPlainSocket && !s.sendOrder.IsLimited() {
+	isQuiet := s.srv.clock.Load()-s.srv.lastShort.Load() > int64(watchdogTick)*3/2 // a whole tick has passed
+	if isQuiet && s.isPlainSocket && !s.sendOrder.IsLimited() {
 		return maxFastRead
 	}
 	return ioloop.MaxSmall

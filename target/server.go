@@ -39,7 +39,9 @@ type Server struct {
 	tuned  atomic.Pointer[tunablesSnapshot]
 	budget *memoryBudget
 	clock  atomic.Int64 // nanoseconds from begin to the watchdog's last tick: a cheap clock
-	begin  time.Time    // when the server was made
+	// lastShort is the clock at the latest SCSI command of up to ioloop.MaxSmall bytes, in any session.
+	lastShort atomic.Int64
+	begin     time.Time // when the server was made
 
 	mu        sync.Mutex
 	listeners map[net.Listener]struct{}

@@ -65,11 +65,18 @@ func twoOnLoop(t *testing.T, loops *ioloop.Group) (s *target.Server, a, b *clien
 	return s, a, b, waits
 }
 
-// TestReadsOf256KiBStayOnTheLoop: longer reads, and long writes, would hold up the loop's other sessions.
+// TestReadsOf256KiBStayOnTheLoop: but not beside short commands, which would have to wait for them.
 func TestReadsOf256KiBStayOnTheLoop(t *testing.T) {
-	s, c, _, _ := twoOnLoop(t, looptest.Unwatched(t))
+	s, c, other, _ := twoOnLoop(t, looptest.Unwatched(t))
 
 	for name, leave := range map[string]func(){
+		"a short command of another session": func() {
+			eventually(t, "a read leaves the loop", func() bool {
+				oneByOne(other, 1)
+				c.read(256 << 10)
+				return s.OnLoops() == 1
+			})
+		},
 		"a longer read": func() { c.read(256<<10 + 512) },
 		"a long write":  func() { c.write(make([]byte, ioloop.MaxSmall+512)) },
 	} {

@@ -81,7 +81,8 @@ func (c *client) completionOrder() (tags []uint32) {
 			pdus[tag]++
 		}
 
-		if open = 0; !a.Final() {
+		open = 0
+		if !a.Final() {
 			open = tag
 		}
 		if a.Opcode() != iscsi.OpDataIn || a.Has(iscsi.FlagStatus) {

@@ -61,24 +61,25 @@ type session struct {
 	handling        *Task            // the task that the reader is working on; only the reader may free it
 	// awaitingMemory has the accepted tasks that wait for memory, oldest first. Their unsolicited data has arrived.
 	awaitingMemory []*Task
-	blocked        []*Task                    // tasks with all their data that wait for something else (mustWait); oldest first
-	postponed      []*Task                    // tasks that wait for their unit (task_postpone.go)
-	pings          pingState                  // the pings for which tasks wait
-	order          uint64                     // taskState.order of the newest task
-	ordered        int                        // ORDERED tasks that have not ended
-	largeBytes     int64                      // bytes taken from the budget for large commands
-	immediate      int                        // immediate commands in flight
-	queue          []sendItem                 // answers to be sent
-	sendOrder      sendbuffer.Queue[sendItem] // those that were taken from queue, and wait for their turn
-	free           []*Task                    // unused tasks, kept for the next commands
-	sentMax        uint32                     // the last MaxCmdSN that was sent
-	statSN         uint32                     // the StatSN that follows the responses taken from queue so far
-	loneCommands   int                        // consecutive commands that arrived at queue depth 1
-	sendScheduled  bool                       // some goroutine will look at queue (sender.sendNow), so the writer need not be woken
-	closed         bool                       // no answers are queued any more
-	cause          error                      // why the session ends; set only once
-	running        bool                       // the writer was started
-	sendsAsyncDrop bool                       // the initiator is sent an async drop message before the connection is closed
+	blocked        []*Task    // tasks with all their data that wait for something else (mustWait); oldest first
+	postponed      []*Task    // tasks that wait for their unit (task_postpone.go)
+	pings          pingState  // the pings for which tasks wait
+	order          uint64     // taskState.order of the newest task
+	ordered        int        // ORDERED tasks that have not ended
+	largeBytes     int64      // bytes taken from the budget for large commands
+	immediate      int        // immediate commands in flight
+	queue          []sendItem // answers to be sent
+	free           []*Task    // unused tasks, kept for the next commands
+	sentMax        uint32     // the last MaxCmdSN that was sent
+	statSN         uint32     // the StatSN that follows the responses taken from queue so far
+	loneCommands   int        // consecutive commands that arrived at queue depth 1
+	sendScheduled  bool       // some goroutine will look at queue (sender.sendNow), so the writer need not be woken
+	closed         bool       // no answers are queued any more
+	cause          error      // why the session ends; set only once
+	running        bool       // the writer was started
+	sendsAsyncDrop bool       // the initiator is sent an async drop message before the connection is closed
+	// sendOrder has the responses that were taken from queue, and wait for their turn.
+	sendOrder sendbuffer.Queue[sendItem]
 
 	wake        chan struct{} // capacity 1: wakes the writer
 	control     chan struct{} // capacity maxControl: one entry for each slot that queued responses take (queueResponse)

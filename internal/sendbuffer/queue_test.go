@@ -80,7 +80,8 @@ func checkDeparture(t *testing.T, waiting map[int]message, m message) {
 		}
 	}
 
-	if waiting[m.number] = m; m.end == 0 {
+	waiting[m.number] = m
+	if m.end == 0 {
 		delete(waiting, m.number)
 	}
 }

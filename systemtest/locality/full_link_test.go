@@ -94,7 +94,8 @@ func (x *trial) startCopy(host int, url string) {
 			cmd := exec.CommandContext(ctx, "ip", "netns", "exec", lan.Machine(host), "qemu-img", "bench", "-f", "raw",
 				"-t", "none", "-w", "--pattern", "7", "-s", "1M", "-d", "32", "-c", "100000000", url)
 			cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-			if out, err := cmd.CombinedOutput(); ctx.Err() == nil {
+			out, err := cmd.CombinedOutput()
+			if ctx.Err() == nil {
 				x.T.Logf("%s: the copy has ended: %v: %s", x.title, err, out)
 				<-time.After(time.Second)
 			}

@@ -167,7 +167,7 @@ func runOnSlowLink(t *testing.T, isOlder bool, test func(*slowLink)) {
 		cfg := target.Config{Provider: targets.Provider{Peers: targets.NewNodeTarget(id, key, server)}, Log: log}
 		var accepted net.Conn = l.back
 		if isOlder {
-			accepted = struct{ net.Conn }{l.back} // its buffer is never limited
+			accepted = struct{ net.Conn }{l.back}                   // its buffer is never limited
 			cfg.Provider, cfg.Memory = inOrder{cfg.Provider}, 4<<30 // nodes never wait for memory
 		}
 		srv, err := target.New(cfg)

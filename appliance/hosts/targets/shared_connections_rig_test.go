@@ -97,7 +97,8 @@ func (c *cables) logIn(conn net.Conn) readFunc {
 		s.Submit(cmd)
 		<-done
 
-		if block.Put(cmd.DataIn); cmd.Err != nil || cmd.Received != size {
+		block.Put(cmd.DataIn)
+		if cmd.Err != nil || cmd.Received != size {
 			c.Errorf("a read has got %d bytes (%v), expected %d", cmd.Received, cmd.Err, size)
 			time.Sleep(time.Second)
 		}
@@ -191,7 +192,8 @@ func inMount(t *testing.T, test func(readFunc)) {
 		go srv.Serve(l)
 		defer srv.Shutdown(context.Background())
 
-		client := sunrpc.NewClient(sunrpc.ClientConfig{Dial: func(context.Context) (net.Conn, error) { return near, nil }})
+		dial := func(context.Context) (net.Conn, error) { return near, nil }
+		client := sunrpc.NewClient(sunrpc.ClientConfig{Dial: dial})
 		defer client.Close()
 		test(func(file byte, size int) {
 			args := func(e *xdr.Encoder) { e.Uint32(uint32(size)) }

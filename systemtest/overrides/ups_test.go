@@ -25,8 +25,8 @@ func (s site) startNUT() {
 		"ups.conf":   "[ups]\ndriver = dummy-ups\nport = ups.seq\n",
 		"ups.seq":    "ups.status: OL\nTIMER 1\n",
 		"upsd.conf":  "LISTEN " + hostAddress + "\n",
-		"upsd.users": "[pmsapp]\npassword = \"correct horse\"\nupsmon secondary\n",
-		"right":      "correct horse\n",
+		"upsd.users": "[pmsapp]\npassword = \"correct horse \\#1\"\nupsmon slave\n",
+		"right":      "correct horse #1\n",
 		"wrong":      "wrong horse\n",
 	} {
 		s.Must(os.WriteFile(filepath.Join(nutFiles, name), []byte(text), 0o600))

@@ -153,12 +153,12 @@ func (s *Session) Close() {
 }
 
 // quote writes a word in the form that the server reads (RFC 9271, 4.2): in quotes if it has other characters than
-// letters and digits.
+// letters and digits. A "#" needs a backslash even there, or the server does not answer the line.
 func quote(word string) string {
 	if word != "" && !strings.ContainsFunc(word, func(r rune) bool {
 		return (r < '0' || r > '9') && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && r != '-' && r != '_'
 	}) {
 		return word
 	}
-	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", "").Replace(word) + `"`
+	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "#", `\#`, "\n", "").Replace(word) + `"`
 }

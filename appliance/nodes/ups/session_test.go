@@ -86,7 +86,7 @@ func (s *server) serve(c net.Conn) {
 		case word == "PASSWORD":
 			password = rest
 			fmt.Fprintln(c, "OK")
-		case word == "LOGIN" && user == "node" && password == `"a \"secret\""` && rest == "ups":
+		case word == "LOGIN" && user == "node" && password == `"a \"secret\" \#1"` && rest == "ups":
 			in = true
 			s.logins.Add(1)
 			fmt.Fprintln(c, "OK")
@@ -134,7 +134,7 @@ func eventually(t *testing.T, what string, is func() bool) {
 func TestWatch(t *testing.T) {
 	s := newServer(t)
 	s.answer.Store("VAR ups ups.status \"OL\"\n")
-	session := NewSession(s.name(t), Login{User: "node", PasswordFile: secret(t, "a \"secret\"\n")})
+	session := NewSession(s.name(t), Login{User: "node", PasswordFile: secret(t, "a \"secret\" #1\n")})
 	ctx, cancel := context.WithCancel(t.Context())
 	news, ended := make(chan Change, 10), make(chan struct{})
 	go func() {
@@ -167,7 +167,7 @@ func TestWatch(t *testing.T) {
 
 // TestSavedPassword: the password is taken in all forms in which people save a file.
 func TestSavedPassword(t *testing.T) {
-	for form, saved := range savedtest.Files("a \"secret\"\n") {
+	for form, saved := range savedtest.Files("a \"secret\" #1\n") {
 		s := newServer(t)
 		s.answer.Store("VAR ups ups.status \"OL\"\n")
 		session := NewSession(s.name(t), Login{User: "node", PasswordFile: secret(t, saved)})

@@ -1,5 +1,6 @@
 # This turns the witness of compose.yaml into a storage node. Name its disks below, and save this file beside that one
-# as compose.override.yaml, before the set-up.
+# as compose.override.yaml, before the set-up. It is for Docker only: Podman remembers a device by its numbers, which
+# may belong to another disk after a reboot.
 services:
   pmsapp:
     user: "0:0"
@@ -17,7 +18,9 @@ services:
       # The container does not start while one of them is missing. After a disk has died or was plugged in again,
       # correct its line, keep the other numbers, and type: docker compose up -d --force-recreate
       - /dev/disk/by-id/DISK:/dev/pool1
-    # A thin volume or a zvol needs the reports of the space below it. Copy pmsapp-layers.service to /etc/systemd/system
+      # A name with a colon, like that of a USB disk, needs this form, which Compose knows since late 2024:
+      # - {source: "/dev/disk/by-id/usb-NAME-0:0", target: /dev/pool2, permissions: rw}
+    # A thin volume or a zvol needs the reports of the layer below it. Copy pmsapp-layers.service to /etc/systemd/system
     # of the host, type there "systemctl enable --now pmsapp-layers", and uncomment these lines.
     # volumes:
     #   - /run/pmsapp-layers:/run/pmsapp-layers:ro

@@ -9,10 +9,8 @@ services:
     network_mode: host
     restart: always
     stop_grace_period: 30s
-    init: true
     read_only: true
     cap_drop: [ALL]
-    security_opt: [no-new-privileges]
     tmpfs: ["/tmp:mode=1777"]
     logging:
       driver: json-file

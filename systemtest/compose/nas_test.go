@@ -160,11 +160,10 @@ func (n nas) join(plan setup.Plan) {
 	n.callSetup("-d @plan.json")
 }
 
-// processStatus returns a field of /proc/PID/status for the node, which is the child of the container's first process.
+// processStatus returns a field of /proc/PID/status for the node, which is the container's first process.
 func (n nas) processStatus(field string) string {
 	n.t.Helper()
 
-	return n.run(`init=$(docker container inspect --format '{{.State.Pid}}' pmsapp)
-set -- $(cat /proc/$init/task/$init/children)
-awk '$1 == "` + field + `:" { print $2 }' /proc/$1/status`)
+	return n.run(`node=$(docker container inspect --format '{{.State.Pid}}' pmsapp)
+awk '$1 == "` + field + `:" { print $2 }' /proc/$node/status`)
 }

@@ -210,6 +210,7 @@ func decodePool(at catalog.Place, reported api.Pool) health.Pool {
 		State: health.PoolOK, Since: reported.Since, Warning: reported.Warning, Snapshots: reported.Snapshots,
 		Growth: reported.Growth,
 		Flush:  reported.Flush, DaysLeft: reported.DaysLeft, Class: reported.Class, Detected: reported.Detected}
+	p.Findings = reported.AllFindings()
 	if reported.State != api.PoolOK {
 		p.State, p.Error = health.PoolFailed, reported.State
 	}

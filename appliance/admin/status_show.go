@@ -58,7 +58,8 @@ func showNode(f health.Facts, n health.Node) api.Node {
 			Flush:    p.Flush,
 			DaysLeft: p.DaysLeft, Class: p.Class, ClassNamed: f.State.Classes[p.ID].Named, Detected: p.Detected,
 			RepairedBytes: p.Repairs.Bytes, Failing: health.KeepsNeedingRepairs(p.Repairs, f.Now),
-			Joined: joinedpath.Is(p.Path), Title: f.DiskTitle(n.Name, p.Path)}.WithLayers(showLayers(p)))
+			Joined: joinedpath.Is(p.Path), Title: f.DiskTitle(n.Name, p.Path)}.WithLayers(showLayers(p)).
+			WithFindings(p.Findings))
 	}
 	return out
 }

@@ -134,6 +134,9 @@ type Pool struct {
 	// Layers has the thin pools, zpools and md arrays below the pool. Size and Free leave out the space that they lack.
 	// It is absent if there are none.
 	Layers *[]PoolLayer `json:"layers,omitempty"`
+	// Findings has the settings of the node's machine that endanger the pool, or keep it closed. It is absent if there
+	// are none.
+	Findings *[]PoolFinding `json:"findings,omitempty"`
 	// Title is what the headline calls the pool, such as "disk sdb". It is for people, and only the status has it.
 	Title string `json:"title,omitempty"`
 	// Alerts has the warnings that concern the pool, the most serious first. Answers to changes may lack it.

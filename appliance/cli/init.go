@@ -60,6 +60,8 @@ func (cmd initCmd) begin(e *env, c config.Config) error {
 	if err != nil {
 		return err
 	}
+	e.arrangeLocalPools(c.Pools)
+
 	return e.show(made, func(w io.Writer) {
 		if len(keys) > 0 {
 			fmt.Fprintln(w, "Until a second node has joined, each start of this machine needs the recovery sheet.")

@@ -79,6 +79,9 @@ func (cmd joinCmd) Run(e *env) error {
 	}
 
 	made.Blocked = blocked
+	if !cmd.Witness {
+		e.arrangeLocalPools(c.Pools)
+	}
 
 	return e.show(made, func(w io.Writer) {
 		fmt.Fprintf(w, "%s is a node of cluster %s.\n", c.Name, made.Cluster)

@@ -128,6 +128,8 @@ func (cmd poolAddCmd) Run(e *env) error {
 }
 
 func (e *env) showNewPool(p api.Pool) error {
+	defer e.noteFindings(p.Path, p.AllFindings())
+
 	return e.show(p, func(w io.Writer) {
 		fmt.Fprintf(w, "%s on %s is a pool now (%s free).\n", p.Path, p.Node, humanize.Size(p.Free))
 		if p.Class != "" {

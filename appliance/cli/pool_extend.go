@@ -31,6 +31,8 @@ func (cmd poolExtendCmd) Run(e *env) error {
 			return err
 		}
 
+		defer e.noteFindings(p.Path, p.AllFindings())
+
 		return e.show(p, func(w io.Writer) {
 			fmt.Fprintf(w, "%s on %s has %s now (%s free).\n", p.Path, p.Node, humanize.Size(p.Size),
 				humanize.Size(p.Free))

@@ -9,6 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
+	"github.com/pmsapp/pmsapp/appliance/storage/joined"
 	"github.com/pmsapp/pmsapp/appliance/storage/luks"
 	"github.com/pmsapp/pmsapp/appliance/storage/pools"
 	"github.com/pmsapp/pmsapp/cluster"
@@ -61,6 +62,8 @@ func (cmd poolFormatCmd) Run(e *env) error {
 		}
 		return err
 	}
+	defer e.noteLocalFindings(cmd.Path, joined.Activation().Inspect)
+
 	return e.show(struct {
 		Path string `json:"path"`
 	}{cmd.Path}, func(w io.Writer) {

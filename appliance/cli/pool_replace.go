@@ -41,6 +41,9 @@ func (cmd poolReplaceCmd) Run(e *env) error {
 		if err != nil {
 			return err
 		}
+		if w.By != "" {
+			defer e.noteFindingsOfPool(c, cmd.Node, w.By)
+		}
 		return e.show(out, func(text io.Writer) {
 			printDrain(text, cmd.Old+" on "+cmd.Node, out)
 			switch {

@@ -23,7 +23,7 @@ func (f Facts) reassurance(safety Safety, p *warning.Problem) string {
 	case safety == Stopped, len(f.Volumes) == 0:
 	case p.Cause.Kind == warning.NodeOffline.Kind:
 		return "Guests on other hosts keep running."
-	case p.Cause.Kind == warning.PoolFailed.Kind:
+	case p.Cause.Kind == warning.PoolFailed.Kind, p.Cause.Kind == warning.PoolInactive.Kind:
 		return "Guests keep running."
 	}
 	return ""

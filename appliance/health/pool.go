@@ -3,6 +3,7 @@ package health
 import (
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -47,6 +48,8 @@ type Pool struct {
 	Flush float64
 
 	Layers []warning.Layer // what lies below the pool; Size and Free leave out the space that these lack
+
+	Findings []api.PoolFinding // the settings of its machine that endanger it, or keep it closed
 
 	Repairs catalog.PoolRepairs // of corrupt data, from other replicas
 

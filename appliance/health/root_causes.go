@@ -59,11 +59,14 @@ func (f dependencies) CausesOfTransfer(volume string, t warning.Transfer) (all [
 }
 
 // faultsAt returns the ids of the two warnings that would explain why a replica is unreachable: its node is offline, or
-// its pool has failed or lies on a full layer.
+// its pool has failed, is not active, or lies on a full layer.
 func (f Facts) faultsAt(at catalog.Place) []warning.ID {
 	p, n := f.On(at)
 	if p.hasFullLayer() {
 		return []warning.ID{nodeOfflineID(n.Name), warning.LayerFull.ID(f.subjectOf(p))}
+	}
+	if p.isInactive() {
+		return []warning.ID{nodeOfflineID(n.Name), warning.PoolInactive.ID(f.subjectOf(p))}
 	}
 
 	return []warning.ID{nodeOfflineID(n.Name), warning.PoolFailed.ID(f.subjectOf(p))}

@@ -8,7 +8,7 @@ import (
 
 // machineWarnings applies the rules of this file.
 func machineWarnings(f Facts) []warning.Warning {
-	return f.applyRules(machineFindings, certificateExpiring)
+	return f.applyRules(machineFindings, statesIgnoringFlushes, certificateExpiring)
 }
 
 // machineFindings turns the results of each node's machine check (`pmsapp check`) into warnings.

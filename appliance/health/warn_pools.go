@@ -13,7 +13,8 @@ type threshold struct{ begins, ends int64 }
 
 // poolWarnings applies the rules of this file.
 func poolWarnings(f Facts) []warning.Warning {
-	return f.applyRules(withoutPool, poolsFailed, poolsFull, poolsFilling, poolsLow, poolsMisplaced, layerWarnings)
+	return f.applyRules(withoutPool, poolsFailed, poolsFull, poolsFilling, poolsLow, poolsMisplaced, layerWarnings,
+		poolsWithFindings)
 }
 
 // at returns the value to compare with. That is t.ends if a notification has already reported the threshold as reached
@@ -65,7 +66,7 @@ func withoutPool(f Facts) (out []warning.Warning) {
 
 func poolsFailed(f Facts) (out []warning.Warning) {
 	for _, p := range f.Pools() {
-		if !p.Works() && !p.hasFullLayer() {
+		if !p.Works() && !p.hasFullLayer() && !p.isInactive() {
 			n, _ := f.Node(p.Node)
 			out = append(out, warning.PoolFailed.About(f.subjectOf(p), warning.DiskFault{Error: p.Error, Since: p.Since,
 				Removable: len(n.Pools) > 1 && !f.State.PoolHasReplicas(p.ID)}))

@@ -331,6 +331,8 @@ func poolStates() []troubled {
 		{"overwritten disks", func(s *site) { s.pool(0).Repaired, s.pool(1).Overwritten = true, "a partition" }},
 		{"thin pools that fill", func(s *site) { s.putOn(0, thinPool(0)); s.putOn(1, thinPool(10)) }},
 		{"a degraded array and an unwatched thin pool", (*site).breakLayers},
+		{"an inactive pool", (*site).deactivatePool},
+		{"settings that endanger pools and a state", (*site).endangerPools},
 		{"a pool in memory", func(s *site) { s.pool(0).Warning = "it is in memory" }},
 		{"a drain with room", func(s *site) { s.node(0).Draining = true; s.volume("vm1", InSync) }},
 		{"a drain without room", func(s *site) {

@@ -91,7 +91,7 @@ func TestOnProxmox(t *testing.T) {
 	d.refuse = nil
 	call("POST", "/v1/setup/start", Start{made.Cluster}, &made)
 	if _, err := replica.Inspect(filepath.Join(d.root, path)); err != nil || !b.node() ||
-		fmt.Sprint(d.made) != "[--yes --name pmsapp --size 8589934592b pve]" {
+		fmt.Sprint(d.made) != "[--yes --addtag pmsapp --name pmsapp --size 8589934592b pve]" {
 		t.Errorf("made %q, which has: %v", d.made, err)
 	}
 	if c, err := config.Load(b.file); err != nil || c.ReadCache != 1 || fmt.Sprint(c.Pools) != "["+path+"]" {

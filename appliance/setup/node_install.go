@@ -351,6 +351,9 @@ func (s *server) finish(ctx context.Context) error {
 	if err := s.ready.makeDevices(ctx, s.host); err != nil {
 		return err
 	}
+	for _, path := range cfg.Pools {
+		s.host.Activation().Arrange(ctx, path) // If that fails, the node warns.
+	}
 	if s.staged.made.Pending == nil {
 		err = cluster.AdoptStateDir(dir, cfg.State)
 	} else if err = os.MkdirAll(filepath.Join(dir, stagingDir), 0o700); err == nil { // startIfPending looks for this

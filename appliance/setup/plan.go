@@ -201,7 +201,8 @@ func checkPlan(ctx context.Context, p Plan, file config.Config, host lvm.Machine
 	if len(found) > 0 {
 		return c, found, nil
 	}
-	_, found = newDevices(p.Create, c.Pools, m.Spaces)
+	create, found := newDevices(p.Create, c.Pools, m.Spaces)
+	found = append(found, p.checkComesBack(ctx, c.Pools, create, host)...)
 	seen := c
 	seen.Address.API = "127.0.0.1:0" // this server uses the port
 	seen.Pools = []string{}
@@ -238,6 +239,9 @@ func checkPlan(ctx context.Context, p Plan, file config.Config, host lvm.Machine
 		return c, nil, err
 	}
 	for _, f := range more {
+		if f.About == check.AboutBoot { // checkComesBack has it, and knows whether it is proven
+			continue
+		}
 		none := f.About == "pools" && len(seen.Pools) == 0 && len(c.Pools) > 0 ||
 			f.About == "virtual.portal" && c.Virtual.Portal == "" && p.Join != "" && p.Virtual == nil
 		if none || p.Witness && (f.About == "pools" || f.About == "virtual.portal" || f.About == "memory") {

@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/health/capacity"
+	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
 	"github.com/pmsapp/pmsapp/appliance/storage/disks"
 	"github.com/pmsapp/pmsapp/appliance/storage/disks/layers"
 	"github.com/pmsapp/pmsapp/appliance/storage/growth"
@@ -89,6 +90,7 @@ type Pools interface {
 	Inspect(path string, isOwn func(ids.Pool) bool) (replica.PathInfo, error)
 	Open() []replica.PoolInfo
 	Missing() []replica.PoolInfo
+	DiskOf(ids.Pool) blockdev.Identity
 	Limit(ids.Pool, poolspace.Limit)
 	Paths() []string
 	Unused() []pools.Unused
@@ -128,6 +130,7 @@ type Manager struct {
 	cfg            Config
 	disks          *disks.Lister
 	layers         *layers.Watcher
+	exams          poolExams
 	replacer       *replace.Manager
 	trashReclaimer trashreclaim.Reclaimer // purges deleted volumes when a pool needs their space
 	// scrubMu: held while scrubs are started or stopped, so that a stopped one is not resumed.

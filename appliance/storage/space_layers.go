@@ -51,7 +51,7 @@ func poolsBy(figures func(poolReport) api.Pool, reports map[ids.Node][]poolRepor
 }
 
 func (m *Manager) registerSpaceLayers(r *subject.Registry) {
-	r.AddLoops(m.layersLoop())
+	r.AddLoops(m.layersLoop(), m.findingsLoop())
 }
 
 // layersLoop keeps the pools of this node within the space of their layers.

@@ -1661,6 +1661,7 @@ export interface Pool {
   detected_class?: string
   draining?: boolean
   failing?: boolean
+  findings?: PoolFinding[]
   flush_seconds?: number
   free: number
   growth_per_day?: number
@@ -1686,6 +1687,14 @@ export interface Pool {
 export interface PoolClass {
   class: string
   pool: string
+}
+
+export interface PoolFinding {
+  cause: string
+  command?: string
+  kind: string
+  says: string
+  todo?: string
 }
 
 export interface PoolLayer {

@@ -84,7 +84,7 @@ var LayerDegraded = Of[Layer]{
 				"mdadm "+humanize.Word("/dev/"+a.Name)+" --add NEW"))
 		}
 		if a.IsFailedThinPool() {
-			steps = append(steps, repairThinPoolStep(a))
+			steps = append(steps, repairThinPoolSteps(a)...)
 		}
 
 		return steps
@@ -163,7 +163,7 @@ func layerSpaceSteps(s Subject, a Layer) []Step {
 		steps = append(steps, step("If the volume group has no free space, first add a disk to it with vgextend."))
 	}
 	if a.Kind == api.LayerThinPool && a.MetadataFree == 0 {
-		steps = append(steps, repairThinPoolStep(a))
+		steps = append(steps, repairThinPoolSteps(a)...)
 	}
 	if a.Kind == api.LayerZpool && !a.Reserved {
 		steps = append(steps, step("Then reserve the zvol's space, so that others cannot take it again:",
@@ -173,9 +173,13 @@ func layerSpaceSteps(s Subject, a Layer) []Step {
 	return steps
 }
 
-func repairThinPoolStep(a Layer) Step {
-	return step("If the thin pool stays read-only after its metadata was full, deactivate it, and repair it:",
-		"lvconvert --repair "+humanize.Word(a.Name))
+func repairThinPoolSteps(a Layer) []Step {
+	return []Step{
+		step("If the thin pool stays read-only after its metadata was full, deactivate it, and repair it:",
+			"lvconvert --repair "+humanize.Word(a.Name)),
+		step("A repair can drop blocks without an error. So activate its volumes again, and then scrub each volume "+
+			"that has a replica in the pool:", "pmsapp volume scrub VOLUME"),
+	}
 }
 
 func degradedLayerBrief(s Subject, a Layer) Brief {

@@ -3,6 +3,8 @@ package warning
 import (
 	"cmp"
 	"fmt"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
 )
 
 // This file defines the warnings for what `pmsapp check` finds on the machine of a running node.
@@ -19,6 +21,9 @@ type Finding struct {
 type Findings struct {
 	Firewall []Finding `json:"firewall,omitempty"`
 	Machine  []Finding `json:"machine,omitempty"`
+
+	// StateFlushes has the layers below the state directory that ignore flushes.
+	StateFlushes []api.PoolFinding `json:"state_flushes,omitempty"`
 }
 
 func findingText(s Subject, a Finding) string {

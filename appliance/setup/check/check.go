@@ -78,6 +78,7 @@ type Facts struct {
 	Status   *api.Status // the status of the cluster; nil: it did not answer
 	Host     []Finding   // the findings in the files of the machine
 	Firewall []Finding
+	Settings []Finding // the settings of the machine that endanger the pools or the state
 
 	// These say that an admin has set the virtual address or the catalog's copies, so that the file's are not used.
 	IsVirtualOverridden, IsBackupOverridden bool
@@ -146,6 +147,11 @@ func (f Facts) duplicatesAlert(a api.Alert) bool {
 	for _, row := range []warning.Of[warning.Finding]{warning.Firewall, warning.Machine} {
 		if node, _, ok := row.In(a); ok {
 			return node.Name == f.Config.Name
+		}
+	}
+	for _, row := range []warning.Of[warning.PoolFindings]{warning.PoolNotAtBoot, warning.FlushesIgnored} {
+		if about, _, ok := row.In(a); ok {
+			return cmp.Or(about.Node, about.Name) == f.Config.Name
 		}
 	}
 	if pool, _, ok := warning.PoolPlace.In(a); ok {

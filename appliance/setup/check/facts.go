@@ -57,6 +57,7 @@ func Run(ctx context.Context, file string, ask func(context.Context) (api.Status
 		f.Rpcbind = rpcbindFault(ctx, c)
 	}
 	f.Pools = poolsOf(c, f.Runs)
+	f.Settings = settingsBelow(ctx, c.State, f.Pools)
 	f.Start = startOf(f)
 	cached := catalogcache.Read(c.State)
 	f.IsVirtualOverridden, f.IsBackupOverridden = cached.Virtual.IsSet(), cached.IsBackupOverridden

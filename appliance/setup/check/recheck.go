@@ -18,6 +18,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
+	"github.com/pmsapp/pmsapp/appliance/storage/disks/layers"
 	"github.com/pmsapp/pmsapp/appliance/storage/pools"
 	"github.com/pmsapp/pmsapp/internal/exclusive"
 	"github.com/pmsapp/pmsapp/internal/ownfile"
@@ -108,7 +109,11 @@ func recheck(ctx context.Context, file string) warning.Findings {
 	for _, path := range slices.Sorted(maps.Values(known)) {
 		f.Pools = append(f.Pools, poolAt(path))
 	}
-	return applyRepeatedRules(f)
+
+	findings := applyRepeatedRules(f)
+	findings.StateFlushes = layers.IgnoredFlushes("/", c.State)
+
+	return findings
 }
 
 // applyRepeatedRules applies the rules that a running node repeats periodically, and returns their findings in the form

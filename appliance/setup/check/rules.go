@@ -26,6 +26,8 @@ func rules() []rule {
 		{judge: Facts.checkStateDir, status: warning.StateDisk.Kind},
 		{judge: Facts.checkForeignDisks, status: repeated},
 		{judge: Facts.checkPools, status: warning.PoolFailed.Kind},
+		{judge: Facts.checkActivation, status: warning.PoolNotAtBoot.Kind},
+		{judge: Facts.checkFlushes, status: warning.FlushesIgnored.Kind},
 		{judge: Facts.checkFlushLatency, silent: "it advises on the choice of a disk"},
 		{judge: Facts.checkMemory, silent: "it advises on the size of the machine"},
 		{judge: Facts.checkClock, status: warning.Clock.Kind},

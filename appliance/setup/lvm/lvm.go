@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/storage/activation"
 	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
 )
 
@@ -112,9 +114,25 @@ func unprovisioned(thinPool row, volumes []row) int64 {
 	return int64(left)
 }
 
-// lvcreate returns the command that makes a logical volume. LVM activates it whenever the machine starts.
+// Activation returns the machine for package activation.
+func (m Machine) Activation() activation.Machine { return activation.Machine{Root: m.Root, Run: m.Run} }
+
+// InspectNew returns why the next boot would not activate the device that Make makes in a space.
+func (m Machine) InspectNew(ctx context.Context, s Space) []api.PoolFinding {
+	if s.Kind == ZFS {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, findTimeout)
+	defer cancel()
+
+	return m.Activation().InspectNew(ctx, activation.Volume{Group: path.Base(path.Dir(s.Path)), Name: path.Base(s.Path),
+		Tags: []string{activation.Tag}})
+}
+
+// lvcreate returns the command that makes a logical volume. The appliance activates only those with our tag.
 func lvcreate(s Space, size int64) []string {
-	command := []string{"lvcreate", "--yes", "--name", path.Base(s.Path)}
+	command := []string{"lvcreate", "--yes", "--addtag", activation.Tag, "--name", path.Base(s.Path)}
 	if s.Kind == ThinPool {
 		return append(command, "--virtualsize", fmt.Sprint(size, "b"), "--thin", s.Name)
 	}

@@ -118,8 +118,8 @@ func TestSuggestionKeepsAThinPoolFromBeingOverprovisioned(t *testing.T) {
 
 func TestMake(t *testing.T) {
 	for kind, want := range map[Kind]string{
-		VolumeGroup: "lvcreate [--yes --name x --size 2147483648b a]",
-		ThinPool:    "lvcreate [--yes --name x --virtualsize 2147483648b --thin a]",
+		VolumeGroup: "lvcreate [--yes --addtag pmsapp --name x --size 2147483648b a]",
+		ThinPool:    "lvcreate [--yes --addtag pmsapp --name x --virtualsize 2147483648b --thin a]",
 		ZFS:         "zfs [create -V 2147483648 -o volblocksize=16k -o sync=standard a/pmsapp]",
 	} {
 		got := ""

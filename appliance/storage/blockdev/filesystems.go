@@ -11,19 +11,9 @@ import (
 
 // mountOf returns the source and the type of the file system that has a path.
 func mountOf(root, path string) (source, kind string) {
-	mounts, _ := os.ReadFile(filepath.Join(root, "proc/self/mounts"))
-	at := ""
-	for line := range strings.Lines(string(mounts)) {
-		f := strings.Fields(strings.TrimSpace(line))
-		if len(f) < 3 {
-			continue
-		}
-		dir := strings.TrimSuffix(strings.ReplaceAll(f[1], `\040`, " "), "/") + "/"
-		if strings.HasPrefix(path+"/", dir) && len(dir) >= len(at) {
-			source, kind, at = strings.ReplaceAll(f[0], `\040`, " "), f[2], dir
-		}
-	}
-	return source, kind
+	mount := ReadMounts(root, MountTable).Of(path)
+
+	return mount.Source, mount.Type
 }
 
 // mountedFrom returns the device from which the file system of a path is mounted. A btrfs is returned as a single

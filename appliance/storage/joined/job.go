@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/pmsapp/pmsapp/appliance/storage/activation"
 	"github.com/pmsapp/pmsapp/internal/container"
 	"github.com/pmsapp/pmsapp/internal/exclusive"
 	"github.com/pmsapp/pmsapp/internal/joinedpath"
@@ -26,6 +27,9 @@ type Request struct {
 	// about to erase them.
 	DryRun      bool     `json:"dry_run"`
 	AssumeBlank []string `json:"assume_blank"`
+
+	// Activation asks the service a question in place of all this.
+	Activation *activation.Query `json:"activation,omitempty"`
 }
 
 // Machine carries out requests in a process that runs as root.

@@ -60,6 +60,12 @@ func (m Machine) plan(ctx context.Context, r Request) (*plan, error) {
 		}
 	}
 
+	if !r.Extend {
+		if err := m.checkComesBack(ctx, p.group.name, named); err != nil {
+			return nil, err
+		}
+	}
+
 	return p, checkAlike(m.Root, slices.Concat(p.group.disks, p.newDisks))
 }
 

@@ -1,0 +1,114 @@
+package activation
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
+)
+
+// mdadmFiles returns the places of mdadm.conf. The first that exists counts, with the files in its directory NAME.d.
+func mdadmFiles() []string { return []string{"/etc/mdadm/mdadm.conf", "/etc/mdadm.conf"} }
+
+// array is an md array, active or not.
+type array struct {
+	title    string
+	uuid     string // as mdadm writes it
+	metadata string // such as "1.2"
+	members  []blockdev.Device
+}
+
+func (m Machine) obstaclesOfArrays(devices []blockdev.Device) (all []obstacle) {
+	for _, device := range devices {
+		metadata := device.ArrayMetadata()
+		uuid := arrayUUID(device.Identity(), metadata)
+
+		// An array in a container of IMSM or DDF has no UUID in /sys.
+		if uuid != "" && (metadata == "0.90" || strings.HasPrefix(metadata, "1.")) {
+			all = append(all, m.obstaclesOfArray(array{"the array " + device.Name(), uuid, metadata, device.Parts()})...)
+		}
+	}
+
+	return all
+}
+
+// arrayUUID converts an array's UUID from the kernel's form to that of mdadm. It returns "" for other identities.
+func arrayUUID(identity blockdev.Identity, metadata string) string {
+	const wordSize, words = 4, 4
+
+	uuid, err := hex.DecodeString(withoutHyphens(string(identity)))
+	if err != nil || len(uuid) != words*wordSize || strings.Count(string(identity), "-") != 4 {
+		return ""
+	}
+
+	var parts []string
+	for word := range slices.Chunk(uuid, wordSize) {
+		if metadata == "0.90" { // It has numbers in the processor's byte order.
+			slices.Reverse(word)
+		}
+		parts = append(parts, hex.EncodeToString(word))
+	}
+
+	return strings.Join(parts, ":")
+}
+
+// obstaclesOfArray follows the steps of `mdadm --incremental`, which udev runs for each member.
+func (m Machine) obstaclesOfArray(a array) (all []obstacle) {
+	config, ok := m.readMdadmConfig()
+	if !ok || m.isRunByAdmin("mdadm", "--assemble", "-A", "-As") {
+		return nil
+	}
+
+	for _, member := range a.members {
+		if !config.permits(member.Aliases()) {
+			all = append(all, obstacle{cause: causeArrayMember,
+				summary: "the DEVICE lines of " + config.file + " lack " + member.Name(),
+				todo:    "add it", command: config.appendCommand("DEVICE " + member.Path())})
+		}
+	}
+
+	lines, hasUnclearLine := config.linesOf(a.uuid)
+	switch {
+	case len(lines) > 1:
+		all = append(all, obstacle{cause: causeArrayTwice,
+			summary: "mdadm refuses " + a.title + ", which it lists twice",
+			todo:    "keep only one line with UUID=" + a.uuid + " in " + config.file})
+	case len(lines) == 1 && slices.Contains(lines[0], "<ignore>"):
+		all = append(all, obstacle{cause: causeArrayIgnored, summary: "mdadm is told to ignore " + a.title,
+			todo: "delete <ignore> from the line with UUID=" + a.uuid + " in " + config.file})
+	case len(lines) == 0 && !hasUnclearLine && config.forbidsUnlisted(a.metadata):
+		all = append(all, m.unlistedArray(config, a))
+	}
+
+	return all
+}
+
+func (m Machine) unlistedArray(config mdadmConfig, a array) obstacle {
+	line := "ARRAY UUID=" + a.uuid
+	o := obstacle{cause: causeArrayUnlisted, summary: config.file + " allows only listed arrays, and lacks " + a.title,
+		todo: "list it", command: config.appendCommand(line)}
+
+	if m.isAppliance() {
+		o.cause = causeApplianceArray
+		o.remove = func(context.Context) error { return appendLine(filepath.Join(m.Root, config.file), line) }
+	}
+
+	return o
+}
+
+// appendLine begins with a line break, in case the file does not end with one.
+func appendLine(path, line string) error {
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		return err
+	}
+
+	_, err = file.WriteString("\n" + line + "\n")
+
+	return errors.Join(err, file.Sync(), file.Close())
+}

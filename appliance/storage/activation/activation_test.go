@@ -211,7 +211,7 @@ func TestWhatWasMadeByHandIsFoundUntilTheBootMakesIt(t *testing.T) {
 	}{
 		causeLoop:       {"/dev/x", files{"loop/backing_file": "/f"}, files{adminsUnit: "ExecStart=losetup -f /f"}},
 		causeMapping:    {"/dev/x", files{"dm/name": "own"}, files{"etc/rc.local": "/sbin/dmsetup create own table"}},
-		causeArrayBuilt: {"/dev/x", files{"md/metadata_version": "none"}, files{adminsUnit: "ExecStart=-mdadm --build"}},
+		causeArrayBuilt: {"/dev/x", files{"md/metadata_version": "none"}, files{adminsUnit: "ExecStart=-mdadm -B"}},
 		causeCrypttab:   {"/dev/x", files{"dm/name": "own", "dm/uuid": "CRYPT-LUKS2-1"}, files{crypttab: "own /d"}},
 		causeFstab:      {"/srv/pool", nil, files{blockdev.Fstab: "UUID=1 /srv/ xfs nofail 0 0\n"}},
 	} {

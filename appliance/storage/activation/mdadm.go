@@ -30,7 +30,8 @@ func (m Machine) obstaclesOfArrays(devices []blockdev.Device) (all []obstacle) {
 
 		// An array in a container of IMSM or DDF has no UUID in /sys.
 		if uuid != "" && (metadata == "0.90" || strings.HasPrefix(metadata, "1.")) {
-			all = append(all, m.obstaclesOfArray(array{"the array " + device.Name(), uuid, metadata, device.Parts()})...)
+			active := array{"the array " + device.Name(), uuid, metadata, device.Parts()}
+			all = append(all, m.obstaclesOfArray(active)...)
 		}
 	}
 

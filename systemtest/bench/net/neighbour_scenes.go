@@ -111,6 +111,9 @@ func (s *site) mappedLUNs(ctx context.Context, host *machine, portal string, c l
 	copied := s.open(s.mapped[0], host, portal)
 	err := copied.Connect(ctx)
 	quiet := copied.Sibling(s.mapped[1].LUN, s.mapped[1].Size)
+	for r := (load.Result{}); err == nil && r.Count == 0; { // the first commands report unit attentions
+		r, err = quiet.Run(ctx, smallRead, time.Millisecond)
+	}
 	return trial{copy: copyOn(copied, c), quiet: quiet, bare: s.acrossLink(host, c)}, err
 }
 

@@ -3,7 +3,6 @@ package health
 import (
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -49,7 +48,7 @@ type Pool struct {
 
 	Layers []warning.Layer // what lies below the pool; Size and Free leave out the space that these lack
 
-	Findings []api.PoolFinding // the settings of its machine that endanger it, or keep it closed
+	Findings []warning.PoolFinding // the settings of its machine that endanger it, or keep it closed
 
 	Repairs catalog.PoolRepairs // of corrupt data, from other replicas
 

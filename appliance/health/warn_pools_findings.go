@@ -1,7 +1,6 @@
 package health
 
 import (
-	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 )
 
@@ -15,9 +14,9 @@ func poolsWithFindings(f Facts) (out []warning.Warning) {
 			}
 		}
 
-		warn(warning.PoolInactive, api.FindingInactive)
-		warn(warning.PoolNotAtBoot, api.FindingNotAtBoot)
-		warn(warning.FlushesIgnored, api.FindingIgnoresFlushes)
+		warn(warning.PoolInactive, warning.FindingInactive)
+		warn(warning.PoolNotAtBoot, warning.FindingNotAtBoot)
+		warn(warning.FlushesIgnored, warning.FindingIgnoresFlushes)
 	}
 
 	return out
@@ -34,7 +33,7 @@ func statesIgnoringFlushes(f Facts) (out []warning.Warning) {
 	return out
 }
 
-func (p Pool) findingsOf(kind string) (all []api.PoolFinding) {
+func (p Pool) findingsOf(kind string) (all []warning.PoolFinding) {
 	for _, finding := range p.Findings {
 		if finding.Kind == kind {
 			all = append(all, finding)
@@ -45,4 +44,4 @@ func (p Pool) findingsOf(kind string) (all []api.PoolFinding) {
 }
 
 // isInactive tells whether a pool is closed only because its device is not activated.
-func (p Pool) isInactive() bool { return p.findingsOf(api.FindingInactive) != nil }
+func (p Pool) isInactive() bool { return p.findingsOf(warning.FindingInactive) != nil }

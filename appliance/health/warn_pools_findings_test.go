@@ -43,10 +43,10 @@ func TestInactivePoolGetsNoAdviceThatGivesItUp(t *testing.T) {
 		}
 
 		for _, problem := range judged.Problems {
-			said := fmt.Sprint(problem.Text, problem.Todo(), problem.Cause.Text)
+			shown := fmt.Sprint(problem.Text, problem.Todo(), problem.Cause.Text)
 			for _, wrong := range []string{"has failed", "pool remove", "pool replace", "pool join"} {
-				if strings.Contains(said, wrong) {
-					t.Errorf("the status says %q, want nothing like %q", said, wrong)
+				if strings.Contains(shown, wrong) {
+					t.Errorf("the status says %q, want nothing like %q", shown, wrong)
 				}
 			}
 		}

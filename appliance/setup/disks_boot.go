@@ -7,7 +7,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/setup/check"
 	"github.com/pmsapp/pmsapp/appliance/setup/lvm"
-	"github.com/pmsapp/pmsapp/appliance/storage/activation"
+	"github.com/pmsapp/pmsapp/appliance/storage/disks/activation"
 )
 
 // checkComesBack finds the pools that the next boot would not bring back. It refuses only those for which that is

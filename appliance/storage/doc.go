@@ -9,8 +9,8 @@
 //     package trashreclaim). A thin pool or zpool below a pool may have less space (space_layers.go, disks/layers).
 //   - How much they may provision to volumes (space_provisioning.go), and the settings for that (space_settings.go).
 //   - How several disks become one pool (pool_join.go, package joined).
-//   - Whether the next boot brings a pool back, and whether its layers pass flushes on (pool_findings.go, package
-//     activation).
+//   - Whether the next boot brings a pool back, and whether its layers pass flushes on (pool_findings.go,
+//     disks/activation).
 //   - Which pool has a replica: fast and slow pools (pool_classes.go, package classes), and moves between the pools of
 //     a node (pool_moves.go), which the leader also begins by itself (package rebalance).
 //   - Draining, removing and replacing pools and nodes (package replace), and what the nodes do for that

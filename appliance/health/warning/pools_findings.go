@@ -10,6 +10,16 @@ import (
 
 // This file defines the warnings about the settings of a machine that endanger a pool, or keep it closed.
 
+// PoolFinding is a setting of a machine that endangers a pool, or keeps it closed.
+type PoolFinding = api.PoolFinding
+
+// These are the kinds of such findings.
+const (
+	FindingNotAtBoot      = api.FindingNotAtBoot
+	FindingInactive       = api.FindingInactive
+	FindingIgnoresFlushes = api.FindingIgnoresFlushes
+)
+
 // PoolFindings has the arguments of these warnings. All findings are of one kind, and there is at least one.
 type PoolFindings struct {
 	Findings []api.PoolFinding `json:"findings"`

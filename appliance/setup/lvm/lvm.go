@@ -11,8 +11,8 @@ import (
 	"strconv"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/storage/activation"
 	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
+	"github.com/pmsapp/pmsapp/appliance/storage/disks/activation"
 )
 
 // row is a line of a report of LVM, by the names of its columns.

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/storage/activation"
 	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
+	"github.com/pmsapp/pmsapp/appliance/storage/disks/activation"
 	"github.com/pmsapp/pmsapp/internal/joinedpath"
 )
 

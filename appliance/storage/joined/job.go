@@ -9,7 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/pmsapp/pmsapp/appliance/storage/activation"
+	"github.com/pmsapp/pmsapp/appliance/storage/disks/activation"
 	"github.com/pmsapp/pmsapp/internal/container"
 	"github.com/pmsapp/pmsapp/internal/exclusive"
 	"github.com/pmsapp/pmsapp/internal/joinedpath"

@@ -76,7 +76,7 @@ func journalPath(dir string) string  { return filepath.Join(dir, "journal") }
 
 // loadIdentity reads the identity. It returns ErrNoCluster if the directory has none, and ErrCorrupt if it is corrupt.
 func loadIdentity(dir string) (*identity, error) {
-	b, err := os.ReadFile(identityPath(dir))
+	b, err := ownfile.ReadFile(identityPath(dir))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("%s: %w: run pmsapp init here, or pmsapp join with a token of the cluster", dir,
 			ErrNoCluster)

@@ -32,7 +32,7 @@ func supersededPath(dir string) string { return filepath.Join(dir, "superseded")
 // wrongly stop the present identity if it became unreadable later.
 func loadSupersession(dir string, node ids.Node) *Supersession {
 	var s Supersession
-	b, err := os.ReadFile(supersededPath(dir))
+	b, err := ownfile.ReadFile(supersededPath(dir))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil

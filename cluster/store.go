@@ -11,6 +11,8 @@ import (
 
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
+
+	"github.com/pmsapp/pmsapp/internal/ownfile"
 )
 
 // store has Raft's log, its stable store and its snapshots in one bbolt file, and the journal (docs/dev/FORMATS.md).
@@ -119,7 +121,7 @@ func readStore(path string) (*store, error) {
 	if err := checkBolt(path); err != nil {
 		return nil, fmt.Errorf("%s: %w: %w", path, ErrCorrupt, err)
 	}
-	db, err := openBolt(path, &bbolt.Options{Timeout: lockWait, ReadOnly: true})
+	db, err := openBolt(path, &bbolt.Options{Timeout: lockWait, ReadOnly: true, OpenFile: ownfile.OpenFile})
 	switch {
 	case errors.Is(err, bolterrors.ErrTimeout):
 		return nil, fmt.Errorf("%s: %w", path, ErrInUse)

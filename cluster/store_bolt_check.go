@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"hash/fnv"
 	"io"
-	"os"
 
 	"github.com/pmsapp/pmsapp/internal/exclusive"
+	"github.com/pmsapp/pmsapp/internal/ownfile"
 )
 
 // bbolt mmaps its file and trusts the content. If the file was truncated, or another program has overwritten a page,
@@ -38,7 +38,7 @@ type boltMeta struct {
 // sound file, and for one that bbolt itself refuses with an error. It changes nothing. It does not check a file that
 // another process has open, because bbolt reports that.
 func checkBolt(path string) error {
-	file, err := os.Open(path)
+	file, err := ownfile.Open(path)
 	if err != nil {
 		return nil // bbolt reports this error when it opens the file
 	}

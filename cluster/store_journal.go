@@ -190,7 +190,7 @@ func lastWrite(b []byte) uint64 {
 
 // makeJournal makes the file with zeros, which contain no record. It replaces the file of an earlier catalog.
 func makeJournal(path string) error {
-	f, err := os.OpenFile(path+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	f, err := ownfile.CreateAnew(path + ".new")
 	if err != nil {
 		return fmt.Errorf("making the journal: %w", err)
 	}
@@ -212,7 +212,7 @@ func openJournal(path string, write bool) (*journal, []byte, error) {
 		mode = os.O_RDWR | syscall.O_DSYNC
 	}
 	j := &journal{grain: sector}
-	f, err := os.OpenFile(path, mode|syscall.O_DIRECT, 0)
+	f, err := ownfile.OpenFile(path, mode|syscall.O_DIRECT, 0)
 	if err == nil {
 		if j.grain = directIOAlignment(f); j.grain == 0 {
 			f.Close()
@@ -222,7 +222,7 @@ func openJournal(path string, write bool) (*journal, []byte, error) {
 		// Direct I/O is not possible, so the page cache is used. The cache may hold data whose write-back has failed.
 		// So the cache is dropped, and the file is read from the disk.
 		j.grain = sector
-		if f, err = os.OpenFile(path, mode, 0); err == nil {
+		if f, err = ownfile.OpenFile(path, mode, 0); err == nil {
 			err = errors.Join(f.Sync(), unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED))
 		}
 	}

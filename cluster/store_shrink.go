@@ -20,6 +20,7 @@ const worthShrinking = 8 << 20
 func boltOptions() *bbolt.Options {
 	o := *bbolt.DefaultOptions
 	o.Timeout, o.NoFreelistSync, o.FreelistType = lockWait, true, bbolt.FreelistMapType
+	o.OpenFile = ownfile.OpenFile
 	return &o
 }
 

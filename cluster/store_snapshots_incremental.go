@@ -81,7 +81,7 @@ func (s *store) newTrees(f *os.File, at treesLocation, loaded *atomic.Int64) *tr
 // catalog.ErrNewer, or the disk's error.
 func (s *store) openTrees(at treesLocation, loaded *atomic.Int64) (*treeStore, *catalog.State, error) {
 	path := treesPath(s.dir(), at.File)
-	f, err := os.Open(path)
+	f, err := ownfile.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil, fmt.Errorf("the snapshot: %w: %w", ErrCorrupt, err)
 	}
@@ -207,7 +207,7 @@ func (s *store) saveTrees(st *catalog.State, loaded *atomic.Int64) (*pendingSnap
 		next := *d.was
 		d.next = &next
 		var f *os.File
-		if f, err = os.OpenFile(treesPath(s.dir(), next.at.File), os.O_WRONLY, 0); err == nil {
+		if f, err = ownfile.OpenFile(treesPath(s.dir(), next.at.File), os.O_WRONLY, 0); err == nil {
 			// After a failed write the file is truncated to its former end, to free the space: the disk may be full.
 			if err = d.write(d.beginWriting(f), st); err != nil {
 				err = errors.Join(err, f.Truncate(d.was.at.End))
@@ -226,7 +226,7 @@ func (s *store) saveTrees(st *catalog.State, loaded *atomic.Int64) (*pendingSnap
 func (d *pendingSnapshot) writeNewFile(s *store, loaded *atomic.Int64, watched func() func(),
 	state func(*filetree.Writer) (*catalog.State, error)) error {
 	at := treesLocation{File: newRun(0).run}
-	f, err := os.OpenFile(treesPath(s.dir(), at.File), os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
+	f, err := ownfile.OpenFile(treesPath(s.dir(), at.File), os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
 	if err != nil {
 		return err
 	}

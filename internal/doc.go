@@ -54,7 +54,7 @@
 //	httplimit    an HTTPS server that bounds its connections, streams and memory
 //	joinedpath   the paths of pools that span several disks
 //	owner        finds files that belong to another user
-//	ownfile      replaces a file atomically and durably
+//	ownfile      replaces a file atomically, and opens the daemon's files safely for root
 //	panicguard   keeps a panic within its call or loop
 //	realpath     where a directory really is, behind links and bind mounts
 //	recoverykey  the secret that opens all disks of an encrypted cluster

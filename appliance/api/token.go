@@ -59,13 +59,18 @@ func caOf(token string) ([sha256.Size]byte, error) {
 func ReadToken(path string) (string, error) {
 	text, err := textfile.ReadText(path)
 	if errors.Is(err, os.ErrNotExist) {
-		return "", fmt.Errorf("there is no admin token %s (it is on the node where pmsapp init or pmsapp admin token "+
-			"--new made it last: copy it here, or name its file with --token-file)", path)
+		return "", NoTokenError(path)
 	}
 	if err != nil {
 		return "", fmt.Errorf("reading the admin token: %w (name its file with --token-file)", err)
 	}
 	return textfile.Token(text), nil
+}
+
+// NoTokenError returns the error for a file with a token that does not exist.
+func NoTokenError(path string) error {
+	return fmt.Errorf("there is no admin token %s (it is on the node where pmsapp init or pmsapp admin token "+
+		"--new made it last: copy it here, or name its file with --token-file)", path)
 }
 
 var errPinned = errors.New("the node's certificate is not signed by the CA of the cluster that this admin token is for")

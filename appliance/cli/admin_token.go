@@ -92,7 +92,7 @@ func (e *env) isAdmin(c config.Config, file string) (bool, error) {
 	if !exists(file) {
 		return false, nil
 	}
-	token, err := api.ReadToken(file)
+	token, err := admintoken.Read(file)
 	if err != nil {
 		return false, err
 	}

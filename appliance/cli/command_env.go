@@ -39,7 +39,7 @@ const makeNode = "pmsapp setup makes it one, in the web interface; pmsapp init b
 // client makes an API client. It takes the addresses and the token from the flags. Whatever the flags do not set comes
 // from the configuration file of this machine's node.
 func (e *env) client() (*api.Client, error) {
-	addrs, tokenFile := e.API, e.TokenFile
+	addrs, tokenFile, read := e.API, e.TokenFile, api.ReadToken
 	if len(addrs) == 0 || tokenFile == "" {
 		c, err := config.Load(e.Config)
 		if errors.Is(err, os.ErrNotExist) {
@@ -60,7 +60,7 @@ func (e *env) client() (*api.Client, error) {
 			addrs = []string{dialAddress(ownaddress.ListeningAPI(e.ctx, c))}
 		}
 		if tokenFile == "" {
-			tokenFile = filepath.Join(c.State, admintoken.FileName)
+			tokenFile, read = filepath.Join(c.State, admintoken.FileName), admintoken.Read
 			if own := filepath.Join(c.State, admintoken.NodeFileName); len(e.API) == 0 && exists(own) {
 				tokenFile = own // the node's own token works even if the cluster's admin token is lost
 			}
@@ -75,7 +75,7 @@ func (e *env) client() (*api.Client, error) {
 			}
 		}
 	}
-	token, err := api.ReadToken(tokenFile)
+	token, err := read(tokenFile)
 	if err != nil {
 		return nil, err
 	}

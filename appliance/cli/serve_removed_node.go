@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -68,7 +67,7 @@ func recordRemoval(state string, why error, now time.Time) error {
 // removalOf reads the record in a state directory which says that the node was removed from its cluster. The result
 // removed is false if there is no such record, or if the record is for an earlier identity of the node.
 func removalOf(state string) (r removal, removed bool) {
-	b, err := os.ReadFile(filepath.Join(state, removalName))
+	b, err := ownfile.ReadFile(filepath.Join(state, removalName))
 	if err != nil || json.Unmarshal(b, &r) != nil {
 		return removal{}, false
 	}
@@ -89,7 +88,7 @@ func (e *env) isRemovedHere(node string) bool {
 // identityDigest returns the digest of the file "identity" in a node's state directory, or "" if the file cannot be
 // read.
 func identityDigest(state string) string {
-	b, err := os.ReadFile(filepath.Join(state, "identity"))
+	b, err := ownfile.ReadFile(filepath.Join(state, "identity"))
 	if err != nil {
 		return ""
 	}

@@ -115,7 +115,7 @@ func (s *server) prepare(ctx context.Context, p Plan, c config.Config) (Made, er
 		}
 	}
 	if file := s.staged.made.TokenFile; file != "" {
-		token, err := os.ReadFile(file)
+		token, err := ownfile.ReadFile(file)
 		if err != nil {
 			return Made{}, fmt.Errorf("reading the admin token: %w", err)
 		}

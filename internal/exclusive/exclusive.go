@@ -108,9 +108,12 @@ func lock(f *os.File, how int) (*Claim, error) {
 // opened is not locked.
 func Locked(path string) bool {
 	f, err := os.Open(path)
-	if err != nil {
-		return false
-	}
+
+	return err == nil && LockedFile(f)
+}
+
+// LockedFile is Locked for an open file, which it closes.
+func LockedFile(f *os.File) bool {
 	c, err := LockShared(f)
 	if err != nil {
 		f.Close()

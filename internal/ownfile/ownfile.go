@@ -1,5 +1,5 @@
 // Package ownfile replaces files atomically and durably: after a crash a file has either its old or its new content.
-// Only the owner may read what it writes.
+// Only the owner may read what it writes. It also opens the daemon's files in a way that is safe for root.
 package ownfile
 
 import (
@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"syscall"
 )
 
 // Replace replaces a file in a directory that others may share. It follows no symbolic link in that directory, and
@@ -42,7 +43,7 @@ func Prepare(file string, b []byte) (next string, err error) {
 // is always FILE.new, so the next call overwrites what a crash has left, and no old secrets pile up.
 func ReplaceInOwnDir(file string, b []byte) error {
 	tmp := file + ".new"
-	f, err := os.OpenFile(tmp, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	f, err := CreateAnew(tmp)
 	if err == nil {
 		err = writeAndClose(f, b)
 	}
@@ -66,7 +67,7 @@ func writeAndClose(f *os.File, b []byte) error {
 
 // SyncDir fsyncs a directory, which makes its entries durable.
 func SyncDir(dir string) error {
-	d, err := os.Open(dir)
+	d, err := os.OpenFile(dir, os.O_RDONLY|syscall.O_DIRECTORY, 0)
 	if err != nil {
 		return err
 	}

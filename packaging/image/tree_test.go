@@ -96,7 +96,7 @@ func TestNotices(t *testing.T) {
 			files: map[string]string{"var/lib/dpkg/status": "Package: pmsapp\nStatus: install ok half-configured\n"},
 			want:  []string{"upgrade of this machine was interrupted", "dpkg --configure -a"}},
 		"one of two twins": {address: address, files: map[string]string{"var/lib/pmsapp/copied": twin + "}"},
-			want: []string{"! node1 runs at 192.0.2.8:7460 with the same identity.", `type "new"`}},
+			want: []string{"! Another machine runs with the same identity", `type "new"`}},
 		"a copied disk": {address: address, files: map[string]string{"var/lib/pmsapp/copied": twin + `,"Pool":"p1"}`},
 			want: []string{"Take the copied disk out"}},
 	} {

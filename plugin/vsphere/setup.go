@@ -27,6 +27,7 @@ type clusterFlags struct {
 
 // adminClient returns a client with an admin's rights, and its addresses.
 func (f clusterFlags) adminClient(ctx context.Context) (*api.Client, []string, error) {
+	read := api.ReadToken
 	if len(f.API) == 0 {
 		node, err := config.Load(f.NodeConfig)
 		if err != nil {
@@ -34,9 +35,9 @@ func (f clusterFlags) adminClient(ctx context.Context) (*api.Client, []string, e
 				err)
 		}
 		f.API = []string{ownaddress.ListeningAPI(ctx, node)}
-		f.TokenFile = filepath.Join(node.State, admintoken.NodeFileName)
+		f.TokenFile, read = filepath.Join(node.State, admintoken.NodeFileName), admintoken.Read
 	}
-	token, err := api.ReadToken(f.TokenFile)
+	token, err := read(f.TokenFile)
 	if err != nil {
 		return nil, nil, err
 	}

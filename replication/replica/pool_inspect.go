@@ -12,6 +12,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/exclusive"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/ownfile"
 	"github.com/pmsapp/pmsapp/replication/poolfs"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
 )
@@ -97,7 +98,7 @@ func inspectDir(path string) (f PathInfo, err error) {
 	copies := d.CheckOverwritesInPlace(path)
 
 	super, err := chooseSuper(false, func(name string) ([]byte, error) {
-		b, err := os.ReadFile(filepath.Join(path, name))
+		b, err := ownfile.ReadFile(filepath.Join(path, name))
 		return b[:min(len(b), blockSize)], err
 	})
 	if !errors.Is(err, os.ErrNotExist) {

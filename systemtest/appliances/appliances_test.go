@@ -190,7 +190,7 @@ func (s *site) copied(t *testing.T, h *host) {
 	m.shows("Another machine has this one's address, "+s.node1.address, `type "address"`)
 	h.waitForProgress(t)
 	m.types("address", network+"21/24", "")
-	m.shows("node1 runs at "+s.node1.address+":7460 with the same identity", `type "new"`)
+	m.shows("Another machine runs with the same identity", `type "new"`)
 	m.Expect("it serves nothing", "ss --no-header --listening --tcp sport = :3260 or sport = :7460", "")
 	h.waitForProgress(t)
 	original.waitHealthy()

@@ -3,12 +3,16 @@ package admintoken
 
 import (
 	"crypto/sha256"
+	"errors"
+	"fmt"
 	"log/slog"
+	"os"
 	"path/filepath"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/ownfile"
+	"github.com/pmsapp/pmsapp/internal/textfile"
 )
 
 // FileName is the file with the cluster's admin token. It is in the state directory of the node on which pmsapp init
@@ -19,6 +23,23 @@ const FileName = "admin.token"
 // at this node only, and is replaced at each start. It lets anyone who may read the node's keys run commands on this
 // machine, also when the cluster's admin token is lost.
 const NodeFileName = "node.token"
+
+// Read returns the token in a file of the state directory. Unlike api.ReadToken it is safe for root.
+func Read(file string) (string, error) {
+	b, err := ownfile.ReadFile(file)
+	if errors.Is(err, os.ErrNotExist) {
+		return "", api.NoTokenError(file)
+	} else if err != nil {
+		return "", fmt.Errorf("reading the admin token: %w (name its file with --token-file)", err)
+	}
+
+	text, err := textfile.Decode(b)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", file, err)
+	}
+
+	return textfile.Token(text), nil
+}
 
 // NewNodeToken makes the node's own admin token, and returns its digest. If that fails, commands on this machine need
 // the cluster's admin token.

@@ -75,7 +75,7 @@ func Open(dir string, of ids.Cluster, log *slog.Logger) *Cache {
 		log.Error("the file with the cluster's nodes is corrupt; a leader will send the list again", "path", m.path)
 		return m
 	}
-	b, err := os.ReadFile(m.path)
+	b, err := ownfile.ReadFile(m.path)
 	if errors.Is(err, os.ErrNotExist) {
 		return m
 	}

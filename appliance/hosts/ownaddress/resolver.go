@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -59,7 +58,7 @@ func (r cachingResolver) LookupNetIP(ctx context.Context, network, host string) 
 // readNames reads the file of a cachingResolver. A corrupt file is ignored, and is written again at the next start.
 func readNames(file string) cachedNames {
 	known := cachedNames{}
-	if b, err := os.ReadFile(file); err != nil || json.Unmarshal(b, &known) != nil || known == nil {
+	if b, err := ownfile.ReadFile(file); err != nil || json.Unmarshal(b, &known) != nil || known == nil {
 		return cachedNames{}
 	}
 	return known

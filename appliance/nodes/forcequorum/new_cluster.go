@@ -39,7 +39,7 @@ type newClusterOrder struct {
 // no order.
 func readOrder(dir string) (o newClusterOrder, err error) {
 	path := filepath.Join(dir, orderFile)
-	b, err := os.ReadFile(path)
+	b, err := ownfile.ReadFile(path)
 	if err != nil {
 		return o, err
 	}

@@ -28,6 +28,7 @@ import (
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/exclusive"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/ownfile"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
@@ -93,7 +94,11 @@ func poolAt(path string) Pool {
 
 // isNodeRunning reports whether a running node has the state directory open. A node holds a lock on catalog.db as long
 // as it runs.
-func isNodeRunning(state string) bool { return exclusive.Locked(filepath.Join(state, "catalog.db")) }
+func isNodeRunning(state string) bool {
+	f, err := ownfile.Open(filepath.Join(state, "catalog.db"))
+
+	return err == nil && exclusive.LockedFile(f)
+}
 
 // probeSockets opens each socket for a moment. If one is in use, it finds out by which program.
 func probeSockets(all []Socket, state string) []Socket {

@@ -18,6 +18,7 @@ import (
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/exclusive"
 	"github.com/pmsapp/pmsapp/internal/humanize"
+	"github.com/pmsapp/pmsapp/internal/ownfile"
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
 )
 
@@ -229,7 +230,7 @@ func copyStateWithKeys(dir, from string, keys []recoverykey.Key) error {
 
 func (m *Machine) markLocked() error {
 	return inDir(m.state, func(dir *os.Root) error {
-		plain, absent := openOwned(dir, identityName, os.O_WRONLY)
+		plain, absent := ownfile.OpenIn(dir, identityName, os.O_WRONLY, 0)
 		if absent == nil {
 			defer plain.Close()
 		}

@@ -10,6 +10,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pmsapp/pmsapp/internal/ownfile"
 )
 
 // This file copies and erases directories. They may belong to the daemon's unprivileged user, so all access goes
@@ -65,7 +67,7 @@ func copyState(from, to *os.Root) error {
 }
 
 func copyFile(from, to *os.Root, name string) error {
-	in, err := openOwned(from, name, os.O_RDONLY)
+	in, err := ownfile.OpenIn(from, name, os.O_RDONLY, 0)
 	if err != nil {
 		return err
 	}
@@ -85,7 +87,7 @@ func eraseAll(dir *os.Root, stays func(name string) bool) error {
 		if !info.Mode().IsRegular() || stays(name) {
 			return nil
 		}
-		if f, err := openOwned(dir, name, os.O_WRONLY); err == nil {
+		if f, err := ownfile.OpenIn(dir, name, os.O_WRONLY, 0); err == nil {
 			overwrite(f, 1)
 			f.Close()
 		}

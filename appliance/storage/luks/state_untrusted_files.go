@@ -9,37 +9,13 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"github.com/pmsapp/pmsapp/internal/ownfile"
 )
 
 // This file reads and writes single files in the state directory. The directory belongs to the daemon's unprivileged
 // user, who can replace any file at any time. To avoid TOCTOU races, root opens each name only once, and then checks
 // the open file.
-
-// openOwned opens a regular file without following a link. It refuses a hard link to a file of somebody else.
-func openOwned(dir *os.Root, name string, flags int) (*os.File, error) {
-	parent, err := dir.OpenFile(filepath.Dir(name), os.O_RDONLY|syscall.O_DIRECTORY, 0)
-	if err != nil {
-		return nil, err
-	}
-	defer parent.Close()
-	path := filepath.Join(dir.Name(), name)
-	fd, err := syscall.Openat(int(parent.Fd()), filepath.Base(name),
-		flags|syscall.O_NOFOLLOW|syscall.O_NONBLOCK|syscall.O_CLOEXEC, 0)
-	if err != nil {
-		return nil, &os.PathError{Op: "open", Path: path, Err: err}
-	}
-	f := os.NewFile(uintptr(fd), path)
-	var own, above syscall.Stat_t
-	err = cmp.Or(syscall.Fstat(fd, &own), syscall.Fstat(int(parent.Fd()), &above))
-	if err == nil && (own.Mode&syscall.S_IFMT != syscall.S_IFREG || own.Nlink > 1 && own.Uid != above.Uid) {
-		err = fmt.Errorf("%s is a link, or no regular file: move it out of the state directory", path)
-	}
-	if err != nil {
-		f.Close()
-		return nil, err
-	}
-	return f, nil
-}
 
 // inDir calls a function with an os.Root, so that no path can escape from the directory.
 func inDir(path string, use func(dir *os.Root) error) error {
@@ -51,11 +27,10 @@ func inDir(path string, use func(dir *os.Root) error) error {
 	return use(dir)
 }
 
-// readOwned reads a small file from the directory at path, with the checks of openOwned against symbolic and hard
-// links.
+// readOwned reads a small file from the directory at path, with the checks of ownfile.OpenIn.
 func readOwned(path, name string) (b []byte, err error) {
 	err = inDir(path, func(dir *os.Root) error {
-		f, err := openOwned(dir, name, os.O_RDONLY)
+		f, err := ownfile.OpenIn(dir, name, os.O_RDONLY, 0)
 		if err != nil {
 			return err
 		}

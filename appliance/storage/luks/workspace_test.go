@@ -37,7 +37,7 @@ var makers = map[string]string{
 
 // TestMakers: a process of root can be killed at any time. So for all that it makes, somebody has decided what ends it.
 func TestMakers(t *testing.T) {
-	makes := regexp.MustCompile(`^(Mkdir.*|makeDir|Create.*|O_CREATE?|WriteFile|Symlink|Link|Mk(nod|fifo).*|ownfile|` +
+	makes := regexp.MustCompile(`^(Mkdir.*|makeDir|Create.*|O_CREATE?|WriteFile|Symlink|Link|Mk(nod|fifo).*|Prepare|Replace(InOwnDir)?|` +
 		`luksOpen|[mM]ount|attach|LOOP_.*|"--find"|"dmsetup")$`)
 	found := map[string]bool{}
 	files, _ := filepath.Glob("*.go")

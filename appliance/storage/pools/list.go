@@ -145,7 +145,7 @@ func readList(dir string) (l poolList, err error) {
 
 // readJSON reads a file into v. It is no error if there is no such file.
 func readJSON(file string, v any) error {
-	b, err := os.ReadFile(file)
+	b, err := ownfile.ReadFile(file)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
 		return nil

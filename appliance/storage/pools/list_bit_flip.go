@@ -3,7 +3,6 @@ package pools
 import (
 	"encoding/json"
 	"math/bits"
-	"os"
 	"path/filepath"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -16,7 +15,7 @@ import (
 // namesFromPlaces returns the content of listFile according to placesFile, if just one bit of that differs.
 func namesFromPlaces(dir string) (names map[string]ids.Pool, ok bool) {
 	var places poolList
-	stored, err := os.ReadFile(filepath.Join(dir, listFile))
+	stored, err := ownfile.ReadFile(filepath.Join(dir, listFile))
 	if err != nil || readJSON(filepath.Join(dir, placesFile), &places) != nil {
 		return nil, false
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/exclusive"
+	"github.com/pmsapp/pmsapp/internal/ownfile"
 	"github.com/pmsapp/pmsapp/internal/poolspace"
 	"github.com/pmsapp/pmsapp/replication/diskqueue"
 	"github.com/pmsapp/pmsapp/replication/peer"
@@ -83,7 +84,7 @@ func (d OSDisk) Open(path string, grain int) (File, error) {
 		return nil, err
 	}
 	since := d.on.Failures()
-	f, err := os.OpenFile(path, os.O_RDWR|unix.O_DIRECT, 0)
+	f, err := ownfile.OpenFile(path, os.O_RDWR|unix.O_DIRECT, 0)
 	if err == nil {
 		var st unix.Statx_t
 		if serr := unix.Statx(int(f.Fd()), "", unix.AT_EMPTY_PATH, unix.STATX_DIOALIGN, &st); serr == nil &&
@@ -94,7 +95,7 @@ func (d OSDisk) Open(path string, grain int) (File, error) {
 		}
 		f.Close()
 	}
-	if f, err = os.OpenFile(path, os.O_RDWR, 0); err != nil {
+	if f, err = ownfile.OpenFile(path, os.O_RDWR, 0); err != nil {
 		return nil, err
 	}
 	o := &osFile{f: f, on: d.on, since: since, queue: d.queue}
@@ -119,7 +120,7 @@ func (d OSDisk) Create(path string, size int64, reserve bool) error {
 	since := d.on.Failures()
 	var f *os.File
 	err := retryFalseFull(statfsAt(filepath.Dir(path)), func() (err error) {
-		f, err = os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+		f, err = ownfile.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 		return err
 	})
 	if err != nil {
@@ -152,7 +153,7 @@ func (d OSDisk) Extend(path string, size int64) error {
 		return err
 	}
 	since := d.on.Failures()
-	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	f, err := ownfile.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"syscall"
 
 	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/ownfile"
 	"github.com/pmsapp/pmsapp/replication/poolfs"
 )
 
@@ -46,7 +47,7 @@ func OpenRegular(path string) (*os.File, error) {
 		return nil, fmt.Errorf("%s is not a regular file: %w", path, syscall.EINVAL)
 	}
 
-	return os.Open(path)
+	return ownfile.Open(path)
 }
 
 func (d readOnlyDisk) List(path string) ([]string, error)        { return d.from.List(path) }

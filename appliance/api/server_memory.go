@@ -17,6 +17,9 @@ const (
 	jsonExpansion = 32
 	// streamBuffers estimates the memory of a call whose answer is not JSON.
 	streamBuffers = 1 << 20
+	// largeAnswer is what a call counts that builds a whole file in memory. So one address gets one such file at a time,
+	// and a node builds three at most, while ordinary calls still fit beside them.
+	largeAnswer = 30 << 20
 )
 
 // bodyLimit returns the largest JSON body of the call, in bytes.
@@ -32,6 +35,10 @@ func (c call) bodyLimit() int64 {
 func (c call) memoryFor(length int64) int64 {
 	if c.takesBytes {
 		return min(max(length, 0), MaxUpload)
+	}
+
+	if c.hasLargeAnswer {
+		return largeAnswer
 	}
 
 	if length < 0 || length > maxBody {

@@ -29,11 +29,14 @@ type budget struct {
 	total    int64
 	bySource map[netip.Addr]int64
 	waiting  []*reservation // in the order of their arrival
+	granted  map[*reservation]struct{}
 }
 
 // reservation is the memory of one call.
 type reservation struct {
 	budget  *budget
+	conn    *conn
+	answer  *answerWriter
 	source  netip.Addr
 	size    int64
 	granted chan struct{}
@@ -54,8 +57,8 @@ func Reserve(ctx context.Context, bytes int64) (_ context.Context, release func(
 	s := c.listener.server
 	s.admission.authenticate(c)
 
-	r := &reservation{budget: &s.budget, source: c.source, size: min(callOverhead+bytes, maxReserved/2),
-		granted: make(chan struct{})}
+	r := &reservation{budget: &s.budget, conn: c, answer: ctx.Value(answerKey{}).(*answerWriter), source: c.source,
+		size: min(callOverhead+bytes, maxReserved/2), granted: make(chan struct{})}
 	if err := s.budget.acquire(ctx, r); err != nil {
 		return nil, nil, err
 	}
@@ -79,10 +82,16 @@ func (b *budget) acquire(ctx context.Context, r *reservation) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, maxReserveWait, ErrBusy)
 	defer cancel()
 
-	select {
-	case <-r.granted:
-		return nil
-	case <-ctx.Done():
+	for ctx.Err() == nil {
+		select {
+		case <-r.granted:
+			return nil
+		case <-ctx.Done():
+		case <-time.After(stallCheckPause):
+			for _, c := range b.stalledRivals(r) {
+				c.Close() // Its handlers fail to write, and release their memory.
+			}
+		}
 	}
 
 	b.mu.Lock()
@@ -108,6 +117,10 @@ func (b *budget) resize(r *reservation, size int64) {
 
 	b.charge(r.source, size-r.size)
 	r.size = size
+	if size == 0 {
+		delete(b.granted, r)
+	}
+
 	b.grantWaiting()
 }
 
@@ -123,6 +136,7 @@ func (b *budget) grantWaiting() {
 		}
 
 		b.charge(r.source, r.size)
+		b.granted[r] = struct{}{}
 		close(r.granted)
 
 		return true
@@ -132,7 +146,7 @@ func (b *budget) grantWaiting() {
 // charge adds to the memory of a source. The caller holds b.mu.
 func (b *budget) charge(source netip.Addr, bytes int64) {
 	if b.bySource == nil {
-		b.bySource = map[netip.Addr]int64{}
+		b.bySource, b.granted = map[netip.Addr]int64{}, map[*reservation]struct{}{}
 	}
 
 	b.total += bytes

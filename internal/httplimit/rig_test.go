@@ -25,7 +25,8 @@ import (
 const address = "127.0.0.1:7443"
 
 // site is a Server in virtual time. Its handler takes these parameters of the query: with "reserve" the caller is
-// authenticated, "answer" is the size of the answer, and "seconds" is how long the call takes.
+// authenticated, "answer" is the size that the answer counts, "send" is how many bytes it really has, and "seconds" is
+// how long the call takes.
 type site struct {
 	*testing.T
 	server  *Server
@@ -96,6 +97,10 @@ func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 	s.calls.Add(1)
 	defer s.calls.Add(-1)
+
+	if r.URL.Query().Has("send") {
+		w.Write(make([]byte, number("send")))
+	}
 
 	select {
 	case <-time.After(time.Duration(number("seconds")) * time.Second):

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -23,9 +24,10 @@ const (
 type Server struct {
 	http.Server
 
-	log       *slog.Logger
-	admission admission
-	budget    budget
+	log         *slog.Logger
+	admission   admission
+	budget      budget
+	wrapHandler sync.Once
 }
 
 // NewServer returns a Server without a handler.
@@ -49,6 +51,8 @@ func NewServer(config *tls.Config, log *slog.Logger) *Server {
 
 // ServeTLS is http.Server.ServeTLS within the limits.
 func (s *Server) ServeTLS(l net.Listener, certFile, keyFile string) error {
+	s.wrapHandler.Do(func() { s.Handler = watchingAnswers(s.Handler) })
+
 	limited := s.listen(l)
 	defer limited.Close()
 

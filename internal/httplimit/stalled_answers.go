@@ -1,0 +1,83 @@
+package httplimit
+
+import (
+	"context"
+	"net/http"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// An answer is stalled if its client has not taken answerPiece bytes within stallGrace. That is shorter than
+	// maxReserveWait, so a call that waits behind stalled answers gets their memory.
+	answerPiece = 32 << 10
+	stallGrace  = 10 * time.Second
+	// stallCheckPause is how often a waiting call looks for stalled answers.
+	stallCheckPause = time.Second
+)
+
+// answerWriter notes since when a write has been waiting for the client. With HTTP/2 that may be the flow control of
+// one stream, which the connection does not notice.
+type answerWriter struct {
+	http.ResponseWriter
+	writingSince atomic.Pointer[time.Time] // nil: no write is under way
+}
+
+// answerKey is the context key of a request's *answerWriter.
+type answerKey struct{}
+
+func watchingAnswers(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		answer := &answerWriter{ResponseWriter: w}
+		next.ServeHTTP(answer, r.WithContext(context.WithValue(r.Context(), answerKey{}, answer)))
+	})
+}
+
+// Unwrap is for http.ResponseController.
+func (w *answerWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+func (w *answerWriter) Write(b []byte) (written int, err error) {
+	defer w.writingSince.Store(nil)
+
+	for {
+		w.writingSince.Store(new(time.Now()))
+
+		n, err := w.ResponseWriter.Write(b[written:min(written+answerPiece, len(b))])
+		if written += n; err != nil || written == len(b) {
+			return written, err
+		}
+	}
+}
+
+// FlushError is for http.ResponseController.
+func (w *answerWriter) FlushError() error {
+	w.writingSince.Store(new(time.Now()))
+	defer w.writingSince.Store(nil)
+
+	return http.NewResponseController(w.ResponseWriter).Flush()
+}
+
+func (w *answerWriter) isStalled() bool {
+	since := w.writingSince.Load()
+
+	return since != nil && time.Since(*since) >= stallGrace
+}
+
+// stalledRivals returns the connections whose stalled answers keep a reservation waiting.
+func (b *budget) stalledRivals(waiting *reservation) (stalled []*conn) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	if _, isGranted := b.granted[waiting]; isGranted {
+		return nil
+	}
+
+	isSourceFull := b.bySource[waiting.source]+waiting.size > maxReserved/2
+	for r := range b.granted {
+		if r.answer.isStalled() && (r.source == waiting.source || !isSourceFull) {
+			stalled = append(stalled, r.conn)
+		}
+	}
+
+	return stalled
+}

@@ -1,0 +1,69 @@
+package httplimit
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"testing"
+	"time"
+)
+
+// answerSize is more than the buffers of a connection and the window of an HTTP/2 stream hold.
+const answerSize = 8 << 20
+
+// beginLargeAnswer makes a call that takes the whole budget of its source, and reads nothing of the answer.
+func (s *site) beginLargeAnswer(source byte, isHTTP2 bool) *http.Response {
+	query := fmt.Sprintf("/?reserve=%d&send=%d", maxReserved/2, answerSize)
+
+	answer, err := s.client(source, isHTTP2).Post("https://"+address+query, "", nil)
+	s.must(err)
+
+	return answer
+}
+
+func TestStalledAnswerYieldsItsMemory(t *testing.T) {
+	for _, isHTTP2 := range []bool{false, true} {
+		onSite(t, func(s *site) {
+			stalled := s.beginLargeAnswer(flooder, isHTTP2)
+			defer stalled.Body.Close()
+
+			s.expectAnswer(flooder, "reserve", stallGrace+stallCheckPause)
+
+			if n, err := io.Copy(io.Discard, stalled.Body); err == nil {
+				t.Errorf("expected the answer by %s to be cut off, got all %d bytes", stalled.Proto, n)
+			}
+		})
+	}
+}
+
+func TestPausedAnswerGoesOnIfNobodyNeedsItsMemory(t *testing.T) {
+	onSite(t, func(s *site) {
+		paused := s.beginLargeAnswer(admin, false)
+		defer paused.Body.Close()
+
+		// This call waits for the budget of its own source, to which the paused answer makes no difference.
+		s.start(flooder, 1, fmt.Sprintf("reserve=%d&seconds=15", maxReserved/2))
+		s.expectAnswer(flooder, "reserve", maxReserveWait)
+		time.Sleep(time.Hour)
+
+		if n, err := io.Copy(io.Discard, paused.Body); n != answerSize {
+			t.Errorf("expected %d bytes, got %d and %v", answerSize, n, err)
+		}
+	})
+}
+
+func TestSlowAnswerIsNotStalled(t *testing.T) {
+	onSite(t, func(s *site) {
+		slow := s.beginLargeAnswer(admin, true)
+		defer slow.Body.Close()
+
+		s.start(admin, 1, "reserve")
+
+		for read := 0; read < answerSize; read += 4 * answerPiece {
+			if _, err := io.CopyN(io.Discard, slow.Body, 4*answerPiece); err != nil {
+				t.Fatalf("expected %d bytes, got %d and %v", answerSize, read, err)
+			}
+			time.Sleep(stallGrace / 2)
+		}
+	})
+}

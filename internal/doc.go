@@ -56,6 +56,7 @@
 //	owner        finds files that belong to another user
 //	ownfile      replaces a file atomically, and opens the daemon's files safely for root
 //	panicguard   keeps a panic within its call or loop
+//	private      URLs and names of files that messages must not show
 //	realpath     where a directory really is, behind links and bind mounts
 //	recoverykey  the secret that opens all disks of an encrypted cluster
 //	version      the version of the program

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/pmsapp/pmsapp/internal/nfs3"
+	"github.com/pmsapp/pmsapp/internal/private"
 	"github.com/pmsapp/pmsapp/internal/sunrpc"
 	"github.com/pmsapp/pmsapp/internal/xdr"
 	"github.com/pmsapp/pmsapp/nfs/rpc"
@@ -105,7 +106,7 @@ func (c *call) resolveMountPath(ctx context.Context, path string) (Ref, error) {
 	if err := c.applyExportRule(ctx, e); err != nil {
 		if c.rule.Secure {
 			c.srv.log.Info("mount denied: the export takes calls from ports below 1024 only", "client",
-				c.rpc.Client.String(), "path", path)
+				c.rpc.Client.String(), private.LogAttr(path))
 		}
 		return Ref{}, err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/private"
 )
 
 // loggedKeys returns the keys of request bodies that the audit log may show. None of them ever has a secret as its
@@ -33,6 +34,25 @@ type Deed struct {
 // auditEntry returns the audit entry for an API call. If the call identifies a volume by its id, the function in the
 // parameter name translates the id into the volume's name. The preferred templates are tried first.
 func (c call) auditEntry(r *http.Request, body []byte, name func(id string) string, preferred ...string) Deed {
+	return c.describeCall(r, body, name, preferred, nil)
+}
+
+// eventEntry is auditEntry for the event log, which all roles and the receivers read. It has no names of files.
+func (c call) eventEntry(r *http.Request, body []byte, name func(id string) string, preferred ...string) Deed {
+	return c.describeCall(r, body, name, preferred, c.fileNameKeys())
+}
+
+// describeCall describes a call without the values of the hidden keys.
+func (c call) describeCall(r *http.Request, body []byte, name func(id string) string, preferred,
+	hidden []string) Deed {
+	hide := func(fields map[string]any) {
+		for _, key := range hidden {
+			if fields[key] != nil && fields[key] != "" {
+				fields[key] = private.Hidden
+			}
+		}
+	}
+
 	var fields map[string]any
 	if c.body == nil || json.Unmarshal(body, &fields) != nil || fields == nil { // treat it as an empty body
 		fields = map[string]any{}
@@ -42,12 +62,14 @@ func (c call) auditEntry(r *http.Request, body []byte, name func(id string) stri
 		fields[strings.ToLower(key)] = value
 	}
 	c.useDecodedValues(fields, body)
+	hide(fields)
 	text += describeKeys(fields, loggedKeys()) + describeDestinations(fields) + c.describeGrants(fields)
 	if c.query != nil {
 		for f := range fieldsOf(c.query) {
 			fields[f.Tag.Get("query")] = r.URL.Query().Get(f.Tag.Get("query"))
 		}
 	}
+	hide(fields)
 	value := func(key string) string {
 		v := r.PathValue(key)
 		if inBody, ok := strings.CutPrefix(key, "."); ok {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/private"
 )
 
 // Error is the answer to a call that failed. Its text is written for people, says what to do, and may change with
@@ -22,6 +23,8 @@ type Error struct {
 	Reason string `json:"reason,omitempty"`
 	// Field is the JSON name of the request's field that is wrong. It is absent if no single field is to blame.
 	Field string `json:"field,omitempty"`
+
+	revealed string // Message with the names of files; empty: it names none
 }
 
 // Facts returns e.Reason and e.Field. The function fault.Facts uses this method to find them when another error wraps
@@ -105,6 +108,10 @@ func Errorf(kind *Error, hint, format string, a ...any) *Error {
 	// follows it.
 	text := strings.ReplaceAll(fmt.Sprintf(format, a...), fault.ErrRejected.Error()+": ", "")
 	e := &Error{Status: kind.Status, Code: kind.Code, Message: text, Hint: hint, Reason: kind.Reason, Field: kind.Field}
+	if revealed := private.Sprintf(format, a...); revealed != fmt.Sprintf(format, a...) {
+		e.revealed = revealed
+	}
+
 	for _, argument := range a {
 		if err, ok := argument.(error); ok {
 			reason, field := fault.Facts(err)

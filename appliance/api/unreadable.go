@@ -17,7 +17,7 @@ type UnreadableData struct {
 
 // UnreadableFile is a file of a share of which no replica can read some parts.
 type UnreadableFile struct {
-	Path   string  `json:"path"`   // from the root of the share
+	Path   string  `json:"path" private:"file"`   // from the root of the share
 	Ranges []Range `json:"ranges"` // by their offsets in the file
 }
 

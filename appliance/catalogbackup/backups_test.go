@@ -3,6 +3,7 @@ package catalogbackup
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/base/looptest"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/private"
 	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
@@ -252,12 +254,30 @@ func TestRedirected(t *testing.T) {
 		}
 	}))
 	defer s.Close()
-	u, err := url.Parse(s.URL + "/dir/")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := upload(t.Context(), u, "", "x", []byte("catalog")); err == nil || !strings.Contains(err.Error(), "302") {
+	err := upload(t.Context(), private.URL(s.URL+"/dir/"), "", "x", []byte("catalog"))
+	if err == nil || !strings.Contains(err.Error(), "302") {
 		t.Error(err)
+	}
+}
+
+func TestFailedUploadShowsNoSecretOfTheAddress(t *testing.T) {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.WriteHeader(http.StatusInsufficientStorage)
+		fmt.Fprintf(w, "no room in %s for %s", strings.ToUpper(r.URL.Path), r.Header.Get("Authorization"))
+	}))
+	dir := private.URL(strings.Replace(s.URL, "//", "//anna:hunter22@", 1) + "/dav/Kx7secret/")
+
+	refused := upload(t.Context(), dir, "", "x", nil)
+	s.Close()
+	unsent := upload(t.Context(), dir, "", "x", nil)
+
+	for got, want := range map[error]string{
+		refused: s.URL + "/... did not accept the backup: 507 Insufficient Storage: no room in .../X for Basic ...",
+		unsent:  "the backup was not sent to " + s.URL + "/...: connection refused",
+	} {
+		if fmt.Sprint(got) != want {
+			t.Errorf("expected %q, got %q", want, got)
+		}
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/private"
 )
 
 const (
@@ -65,21 +66,13 @@ func (c Calls) HandleReport(context.Context, struct{}) (api.NodeCatalogCopies, e
 	}
 
 	newest, err := c.Manager.Newest()
-	report := api.NodeCatalogCopies{Directory: c.File.Directory, Server: publicPart(c.File.URL), Newest: newest}
+	report := api.NodeCatalogCopies{Directory: c.File.Directory, Server: private.URL(c.File.URL).Server(),
+		Newest: newest}
 	if err != nil && !c.Manager.haveCopiesChanged() {
 		report.Fault = fault.ShortMessage(err)
 	}
 
 	return report, nil
-}
-
-func publicPart(address string) string {
-	to, err := config.ParseBackupURL(address)
-	if err != nil {
-		return ""
-	}
-
-	return to.Scheme + "://" + to.Host
 }
 
 // HandleTry answers TryMethod.
@@ -109,10 +102,10 @@ func (c Calls) Show(ctx context.Context) (api.CatalogCopies, error) {
 		}
 
 		if set != nil {
-			report.Directory, report.Server = set.Directory, publicPart(string(set.URL))
+			report.Directory, report.Server = set.Directory, private.URL(set.URL).Server()
 		}
 
-		report.Node = n.Name
+		report.Node, report.Fault = n.Name, private.HideLegacy(report.Fault)
 		out.Nodes = append(out.Nodes, report)
 	}
 

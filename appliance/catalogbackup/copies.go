@@ -16,6 +16,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/container"
 	"github.com/pmsapp/pmsapp/internal/panicguard"
+	"github.com/pmsapp/pmsapp/internal/private"
 )
 
 // directoryTimeout is how long a directory may take to answer when it is tried.
@@ -62,7 +63,7 @@ func (k *Manager) useCopies(c catalog.BackupCopies, last time.Time) {
 func always() bool { return true }
 
 func (k *Manager) send(ctx context.Context, c catalog.BackupCopies, at time.Time, b []byte) error {
-	return upload(ctx, ServerOf(c), c.CA, nameOf(at, k.cfg.Owner), b)
+	return upload(ctx, private.URL(c.URL), c.CA, nameOf(at, k.cfg.Owner), b)
 }
 
 func (k *Manager) haveCopiesChanged() bool { return k.cfg.Copies() != *k.copies.Load() }

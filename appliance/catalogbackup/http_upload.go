@@ -2,19 +2,28 @@ package catalogbackup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/private"
 )
 
 // uploadTimeout is how long it may take to send one backup.
 const uploadTimeout = 5 * time.Minute
+
+// maxReply is the length in bytes from which a server's refusal is not quoted.
+const maxReply = 64 << 10
 
 // uploadClient returns a client that trusts the certificates in ca (PEM), or those of the system if that is empty. It
 // does not follow redirects: most of them turn a PUT into a GET, which succeeds but stores nothing.
@@ -31,35 +40,57 @@ func uploadClient(ca string) *http.Client {
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 }
 
-// upload sends a backup by HTTP PUT. The user name and the password in the address are sent by basic authentication,
-// and never appear in an error.
-func upload(ctx context.Context, dir *url.URL, ca, name string, b []byte) error {
+// upload sends a backup by HTTP PUT. The user name and the password in the address are sent by basic authentication.
+// All roles read its errors, so these have no secret part of the address, even if the server repeats it.
+func upload(ctx context.Context, dir private.URL, ca, name string, b []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, uploadTimeout)
 	defer cancel()
-	to := dir.JoinPath(name)
-	place := *to
-	place.User = nil
-	r, err := http.NewRequestWithContext(ctx, http.MethodPut, to.String(), bytes.NewReader(b))
+
+	r, err := http.NewRequestWithContext(ctx, http.MethodPut, string(dir), bytes.NewReader(b))
 	if err != nil {
-		return fmt.Errorf("the backup was not sent to %s", place.String())
+		return fmt.Errorf("the backup was not sent to %s", dir)
 	}
+	r.URL.Path = cmp.Or(r.URL.Path, "/")
+	r.URL = r.URL.JoinPath(name)
 	r.Header.Set("Content-Type", "application/octet-stream")
+
+	hide := func(text string) string {
+		return private.Hide(text, append(dir.Secrets(), basicCredentials(r.URL.User))...)
+	}
+
 	answer, err := uploadClient(ca).Do(r)
+	if where, ok := errors.AsType[*url.Error](err); ok {
+		err = where.Err
+	}
 	if err != nil {
-		var where *url.Error
-		if errors.As(err, &where) {
-			err = where.Err
-		}
-		return fmt.Errorf("the backup was not sent to %s: %w", place.String(), err)
+		return fmt.Errorf("the backup was not sent to %s: %s", dir, hide(fault.ShortMessage(err)))
 	}
 	defer answer.Body.Close()
-	if answer.StatusCode/100 == 3 {
-		return fmt.Errorf("%s did not accept the backup: %s: name the address to which it redirects", place.String(),
-			answer.Status)
+
+	status := fmt.Sprintf("%d %s", answer.StatusCode, http.StatusText(answer.StatusCode))
+	switch answer.StatusCode / 100 {
+	case 2:
+		return nil
+	case 3:
+		return fmt.Errorf("%s did not accept the backup: %s: name the address to which it redirects", dir, status)
 	}
-	text, _ := io.ReadAll(io.LimitReader(answer.Body, 200))
-	if answer.StatusCode/100 != 2 {
-		return fmt.Errorf("%s did not accept the backup: %s %q", place.String(), answer.Status, text)
+
+	// The text is shortened last, because a secret that is cut in two would not be found.
+	text, _ := io.ReadAll(io.LimitReader(answer.Body, maxReply))
+	if reason := strings.Join(strings.Fields(hide(string(text))), " "); reason != "" && len(text) < maxReply {
+		status += fmt.Sprintf(": %.200s", reason)
 	}
-	return nil
+
+	return fmt.Errorf("%s did not accept the backup: %s", dir, status)
+}
+
+// basicCredentials returns a user and a password as a request carries them, or "" if there is no user.
+func basicCredentials(user *url.Userinfo) string {
+	if user == nil {
+		return ""
+	}
+
+	password, _ := user.Password()
+
+	return base64.StdEncoding.EncodeToString([]byte(user.Username() + ":" + password))
 }

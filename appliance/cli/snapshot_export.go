@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
 type snapshotExportCmd struct {
@@ -35,7 +36,7 @@ func (cmd snapshotExportCmd) Run(e *env) error {
 			for _, p := range portalsToUse(out.HostPortals, out.Portals) {
 				fmt.Fprintf(w, "  %s\n", api.ISCSIURL(p, out.Target, out.Number))
 			}
-			e.mentionScript(w, out.Volume+" --snapshot "+out.Snapshot)
+			e.mentionScript(w, out.Volume+" "+humanize.Option("--snapshot", out.Snapshot))
 		})
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
 // snapshotReadCmds are the subcommands of `pmsapp snapshot` that use the data of a snapshot.
@@ -32,8 +33,8 @@ func (snapshotReadCmd) examples() []example {
 
 func (cmd snapshotReadCmd) Run(e *env) error {
 	if widthOf(e.Out) > 0 {
-		return fmt.Errorf("a terminal cannot show the bytes of a snapshot: pmsapp snapshot read %s %s > FILE",
-			cmd.Volume, cmd.Snapshot)
+		return fmt.Errorf("a terminal cannot show the bytes of a snapshot: pmsapp snapshot read %s > FILE",
+			humanize.Arguments("", cmd.Volume, cmd.Snapshot))
 	}
 	return e.call(func(c *api.Client) error {
 		from, length := int64(min(cmd.Offset, 1<<62)), int64(-1)

@@ -168,7 +168,7 @@ func (f Facts) briefOf(w warning.Warning) warning.Brief {
 	case warning.Volumes:
 		if name := backupstatus.PausedScheduleFor(f.State, a.First); w.Kind == warning.Unprotected.Kind && name != "" {
 			return warning.NewBrief("is paused, so some volumes get no backups", "Resume it.", "pmsapp schedule resume",
-				name).WithSubject("schedule " + name).WithGuide("schedules/" + name)
+				humanize.Arguments("", name)).WithSubject("schedule " + name).WithGuide("schedules/" + name)
 		}
 	case warning.Rewrite:
 		if w.Kind == warning.UnusualRewrite.Kind && f.volumeNamed(w.Subject.Name).Name == "" {

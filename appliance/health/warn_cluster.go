@@ -8,6 +8,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/private"
 )
 
 // This file has the rules for warnings about the catalog, the keys and upgrades.
@@ -36,7 +37,7 @@ func catalogsDiffering(f Facts) (out []warning.Warning) {
 func backupsAtRisk(f Facts) (out []warning.Warning) {
 	for _, n := range f.nodesThatReported() {
 		m := n.Machine
-		b := warning.Backup{Error: m.BackupError, Inside: m.BackupsIn}
+		b := warning.Backup{Error: private.HideLegacy(m.BackupError), Inside: m.BackupsIn}
 		if age := m.Clock.Sub(m.Backup); !m.Backup.IsZero() && age > maxBackupAge {
 			b.DaysOld = int(age.Hours() / 24)
 		}

@@ -1,6 +1,8 @@
 package health
 
 import (
+	"slices"
+
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -53,7 +55,22 @@ func corruptionWarnings(f Facts) []warning.Warning {
 }
 
 // dataUnreadable returns one warning for a volume and its snapshots, because they usually share the bad blocks.
-func dataUnreadable(f Facts) (out []warning.Warning) {
+// It names no files, because all roles and the receivers read warnings.
+func dataUnreadable(f Facts) []warning.Warning { return f.lossWarnings(0) }
+
+// WithFileNames returns a copy of the warnings for a caller who may see the names of files. It must not be stored.
+func (f Facts) WithFileNames(all []warning.Warning) []warning.Warning {
+	all = slices.Clone(all)
+	for _, named := range f.lossWarnings(maxNamed) {
+		if i := slices.IndexFunc(all, func(w warning.Warning) bool { return w.ID == named.ID }); i >= 0 {
+			all[i].Text, all[i].Args = named.Text, named.Args
+		}
+	}
+
+	return all
+}
+
+func (f Facts) lossWarnings(maxFiles int) (out []warning.Warning) {
 	for _, v := range f.Volumes {
 		c := v.Corruption
 		if !c.HasUnacceptedLoss() {
@@ -67,9 +84,9 @@ func dataUnreadable(f Facts) (out []warning.Warning) {
 		case c.UnlocatedBytes > 0:
 			loss = warning.Loss{Where: warning.LossUnlocated, Bytes: c.UnlocatedBytes}
 		case len(c.Live.Unaccepted()) > 0:
-			loss = c.Live.describeLoss(warning.LossInVolume)
+			loss = c.Live.describeLoss(warning.LossInVolume, maxFiles)
 		default:
-			loss = snapshots[len(snapshots)-1].describeLoss(warning.LossInSnapshots)
+			loss = snapshots[len(snapshots)-1].describeLoss(warning.LossInSnapshots, maxFiles)
 		}
 
 		loss.IsShare = f.State.Volumes[v.ID].Share
@@ -87,7 +104,7 @@ func dataUnreadable(f Facts) (out []warning.Warning) {
 const maxNamed = 3
 
 // describeLoss leaves out the ranges whose loss is accepted.
-func (c Corruption) describeLoss(where warning.LossPlace) warning.Loss {
+func (c Corruption) describeLoss(where warning.LossPlace, maxFiles int) warning.Loss {
 	ranges := c.Unaccepted()
 	named := ranges[:min(len(ranges), maxNamed)]
 	loss := warning.Loss{Where: where, Bytes: block.TotalLen(ranges), IsApproximate: c.IsApproximate,
@@ -96,7 +113,7 @@ func (c Corruption) describeLoss(where warning.LossPlace) warning.Loss {
 		loss.Ranges = append(loss.Ranges, warning.ByteRange{Offset: x.Off, Length: x.Len})
 	}
 
-	for _, file := range c.Files[:min(len(c.Files), maxNamed)] {
+	for _, file := range c.Files[:min(len(c.Files), maxFiles)] {
 		loss.Files = append(loss.Files, file.Path)
 	}
 	loss.MoreFiles = len(c.Files) + c.MoreFiles - len(loss.Files)

@@ -7,19 +7,13 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-// TestReceiverSecrets: the secret part of a receiver's address is not shown, and is removed from logs. A password does
+// TestReceiverSecrets: the secret part of a receiver's address is removed from logs. A password does
 // not go to another server when the settings change.
 func TestReceiverSecrets(t *testing.T) {
 	slack := catalog.Receiver{Form: "slack", URL: "https://hooks.slack.com/services/T0/B0/xyz"}
 	mail := catalog.Receiver{Form: "mail", URL: "smtps://mail.example.com:465", Secret: []byte("the password")}
-	if got := redactedURL(slack); got != "https://hooks.slack.com/..." {
-		t.Error(got)
-	}
-	if got := redactedURL(mail); got != mail.URL {
-		t.Error(got)
-	}
 	secrets := receiverSecrets(&catalog.State{Receivers: map[string]catalog.Receiver{"a": slack, "b": mail}})
-	for _, want := range []string{"the password", "hooks.slack.com/services/T0/B0/xyz"} {
+	for _, want := range []string{"the password", "/services/T0/B0/xyz"} {
 		if !slices.Contains(secrets, want) {
 			t.Errorf("%q is not in %q", want, secrets)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/schedule"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -224,8 +225,8 @@ func whyNone(x catalog.Schedule, skipped []skippedVolume) string {
 		if !x.BackupTo.IsZero() {
 			which = "no volume that needs a backup"
 		}
-		return fmt.Sprintf("%s is named %s; pmsapp schedule set %s --volumes changes that, and schedule pause stops it",
-			which, strings.Join(x.Volumes, " or "), x.Name)
+		return fmt.Sprintf("%s is named %s; pmsapp schedule set %s changes that, and schedule pause stops it",
+			which, strings.Join(x.Volumes, " or "), humanize.Arguments("--volumes PATTERN", x.Name))
 	}
 	return fmt.Sprintf("none of its volumes can have one now; %s: %s", skipped[0].volume, skipped[0].why)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/schedule"
 )
@@ -66,7 +67,7 @@ func (k *scheduler) overdue(x catalog.Schedule) (since time.Time, why string) {
 		}
 	}
 	if _, err := x.Times.Calendar(); err != nil {
-		why = err.Error() + "; pmsapp schedule set " + x.Name + " changes its times"
+		why = err.Error() + "; pmsapp schedule set " + humanize.Arguments("", x.Name) + " changes its times"
 	} else if k.clockJumped {
 		why = "the time of the nodes keeps jumping; correct their clocks"
 	}

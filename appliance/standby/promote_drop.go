@@ -6,6 +6,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -152,8 +153,8 @@ func (plan dropPlan) describe(preview *api.PromotionPlan, dropsNewer bool) {
 		case v.isKept:
 			d.Result = "suspended, and kept by that pinned point"
 		case dropsNewer:
-			d.Result = "deleted for good, unless it is cloned first: pmsapp clone create " + v.name + " " + v.point +
-				" NAME"
+			d.Result = "deleted for good, unless it is cloned first: pmsapp clone create " +
+				humanize.Arguments("", v.name, v.point, "NAME")
 		default:
 			d.Result = "suspended, but deleted for good if the newer points are dropped"
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -131,8 +132,8 @@ func formerCopyHint(st *catalog.State, name string) string {
 	for _, point := range slices.Backward(st.Pairing.Points) {
 		for _, w := range point.Volumes {
 			if _, isPromotable := st.Promotable(w); isPromotable && w.Name == name {
-				return "; a former volume of that name is still here: pmsapp clone create " + name + " " + point.Name +
-					" NAME"
+				return "; a former volume of that name is still here: pmsapp clone create " +
+					humanize.Arguments("", name, point.Name, "NAME")
 			}
 		}
 	}

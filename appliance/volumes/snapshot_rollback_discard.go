@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/replication/snapshot"
 )
 
@@ -100,7 +101,8 @@ func checkDiscard(st *catalog.State, x catalog.Snapshot, discarded []catalog.Sna
 		}
 
 		if newer.Export != nil {
-			return api.Errorf(api.ErrConflict, "end its export first: pmsapp snapshot unexport "+v.Name+" "+newer.Name,
+			return api.Errorf(api.ErrConflict,
+				"end its export first: pmsapp snapshot unexport "+humanize.Arguments("", v.Name, newer.Name),
 				"the newer snapshot %s of %s would be deleted, but it is exported", newer.Name, v.Name)
 		}
 	}

@@ -40,8 +40,7 @@ type Args struct {
 	Snapshots []string `json:"snapshots,omitempty"`
 	Damaged   []string `json:"damaged,omitempty"` // snapshots that are corrupt
 	Read      []string `json:"read,omitempty"`    // those of Snapshots that clones read
-	Files     []string `json:"files,omitempty"`
-	Ends      []string `json:"ends,omitempty"` // the addresses of a link, at the nodes From and To
+	Ends      []string `json:"ends,omitempty"`    // the addresses of a link, at the nodes From and To
 	Exports   []Export `json:"exports,omitempty"`
 
 	Count      int64     `json:"count,omitempty"`
@@ -125,7 +124,7 @@ const MaxEncoded = 4096
 // lists and the reasons. If that is not enough, it keeps only Case, Volume and Node.
 func (a Args) Encode() string {
 	short := a
-	short.Snapshots, short.Damaged, short.Read, short.Files, short.Why, short.Error = nil, nil, nil, nil, "", ""
+	short.Snapshots, short.Damaged, short.Read, short.Why, short.Error = nil, nil, nil, "", ""
 	for _, some := range []Args{a, short, {Case: a.Case, Volume: a.Volume, Node: a.Node}} {
 		if b, err := json.Marshal(some); err == nil && len(b) <= MaxEncoded {
 			return string(b)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
 // The kinds of this section. Their rows say what they mean.
@@ -178,7 +180,7 @@ func hostRows() []Row {
 			if a.Case == BySnapshots {
 				how := "nobody can delete them yet"
 				if a.Snapshot != "" {
-					how = "pmsapp snapshot delete " + a.Volume + " " + a.Snapshot
+					how = "pmsapp snapshot delete " + humanize.Arguments("", a.Volume, a.Snapshot)
 				}
 				return fmt.Sprintf("the pool of node %s is full; pmsapp status shows what has filled it. These "+
 					"snapshots are not deleted for space: %s (%s)", a.Node, a.spaceHolders(), how)

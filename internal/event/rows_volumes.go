@@ -189,12 +189,12 @@ func volumeRows() []Row {
 	}, {
 		Kind: FilesRestored, Level: Info,
 		Means:  "Files of a snapshot were restored in a share.",
-		Advice: "Look at the files that it names: they stayed.",
+		Advice: "If files have stayed, the restore's result names them.",
 		Text: func(a Args) string {
 			return fmt.Sprintf("the restore of %s %s in share %s brought back %s", filesFrom(a), a.Snapshot, a.Volume,
 				count(a.Count, "file")) + when(a.Deleted > 0, ", and deleted "+count(a.Deleted, "file")+
 				" that the "+filesFrom(a)+" does not have") + when(a.Others > 0, "; clients were using "+
-				count(a.Others, "file")+", which did not change: "+strings.Join(a.Files, ", "))
+				count(a.Others, "file")+", which did not change")
 		},
 	}, {
 		Kind: RestoreFailed, Level: Info,

@@ -74,7 +74,7 @@ func examples() (full, least Args) {
 		"hosts"
 	full.IsShare, full.IsLeader, full.IsRead, full.IsAlone = true, true, true, true
 	full.Nodes, full.Snapshots, full.Read = []string{"pm1", "pm2"}, []string{"a", "b"}, []string{"b"}
-	full.Damaged, full.Files, full.Exports = []string{"c"}, []string{"/f"}, []Export{{"lun map", "h --lun 1"}}
+	full.Damaged, full.Exports = []string{"c"}, []Export{{"lun map", "h --lun 1"}}
 	full.Count, full.Others, full.Wanted, full.Deleted, full.Percent, full.Index = 2, 3, 4, 5, 85, 99
 	full.Total, full.Repaired, full.Unreadable, full.Differing = 2<<20, 10, 20, 30
 	full.NFSSeconds, full.Why, full.Error = new(1.4), "WHY", "ERROR"

@@ -3,6 +3,7 @@ package humanize
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"unicode"
 )
@@ -48,4 +49,24 @@ func Word(text string) string {
 		return text
 	}
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}
+
+// Option returns an option of a command with its value, which may begin with a dash.
+func Option(name, value string) string {
+	if strings.HasPrefix(value, "-") {
+		return name + "=" + value
+	}
+
+	return name + " " + value
+}
+
+// Arguments returns the operands of a command, followed by its options, which may be empty. If an operand would be
+// taken for an option, as the name of a snapshot or a schedule may, the options come first and end with "--".
+func Arguments(options string, operands ...string) string {
+	words := strings.Join(operands, " ")
+	if slices.ContainsFunc(operands, func(operand string) bool { return strings.HasPrefix(operand, "-") }) {
+		return strings.TrimSpace(options + " -- " + words)
+	}
+
+	return strings.TrimSpace(words + " " + strings.TrimSpace(options))
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
+	"github.com/pmsapp/pmsapp/internal/private"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
@@ -203,7 +204,7 @@ func (r *restoreRun) begin(ctx context.Context) error {
 	}
 	switch {
 	case hasStatus(err, nfs3.ErrNoEnt), hasStatus(err, nfs3.ErrNotDir):
-		return fmt.Errorf("%w: %s", ErrNoFile, r.Path)
+		return private.Because(ErrNoFile, "%v: %s", ErrNoFile, private.Path(r.Path))
 	case err != nil:
 		return err
 	}
@@ -236,7 +237,7 @@ func (r *restoreRun) restoreToNewPath(ctx context.Context, old nfs.File) error {
 		return err
 	}
 	if now != nil {
-		return fmt.Errorf("%w: %s", ErrExists, p.path)
+		return private.Because(ErrExists, "%v: %s", ErrExists, private.Path(p.path))
 	}
 	at := p
 	at.name = fmt.Sprintf(".pmsapp-restored-%x-%x", old.Ref.Ino, old.Ref.Gen)
@@ -248,7 +249,7 @@ func (r *restoreRun) restoreToNewPath(ctx context.Context, old nfs.File) error {
 	}
 	_, err = r.Live.Rename(ctx, r.caller(), at.nfsName(nil), p.nfsName(&nfs.Ref{}))
 	if errors.Is(err, nfs.ErrMoved) {
-		return fmt.Errorf("%w: %s", ErrExists, p.path)
+		return private.Because(ErrExists, "%v: %s", ErrExists, private.Path(p.path))
 	}
 	return err
 }
@@ -267,7 +268,7 @@ func (r *restoreRun) ensureParents(ctx context.Context, to string, above []nfs.F
 		case err != nil:
 			return p, err
 		case now != nil && now.Attr.Type != nfs3.Directory:
-			return p, fmt.Errorf("%s is no directory: %w", at.path, nfs3.ErrNotDir)
+			return p, private.Because(nfs3.ErrNotDir, "%s is no directory: %v", private.Path(at.path), nfs3.ErrNotDir)
 		case now != nil:
 			p = destination{dir: &now.Ref, path: at.path}
 			continue

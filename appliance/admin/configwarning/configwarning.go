@@ -58,8 +58,8 @@ func scheduleWarnings(st *catalog.State) (out []api.ConfigWarning) {
 		if !x.Paused && !slices.Contains(x.Volumes, "*") && !matchesAny(st, x.Volumes) {
 			out = append(out, newWarning(api.ScheduleWithoutVolumes, x.Name,
 				"schedule %s makes no snapshots, because no "+
-					"volume is named %s: pmsapp schedule set %s --volumes PATTERN changes that", x.Name,
-				strings.Join(x.Volumes, " or "), x.Name))
+					"volume is named %s: pmsapp schedule set %s changes that", x.Name,
+				strings.Join(x.Volumes, " or "), humanize.Arguments("--volumes PATTERN", x.Name)))
 		}
 	}
 	return out

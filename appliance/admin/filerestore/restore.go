@@ -18,6 +18,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/internal/panicguard"
+	"github.com/pmsapp/pmsapp/internal/private"
 	"github.com/pmsapp/pmsapp/nfs"
 	"github.com/pmsapp/pmsapp/nfs/restore"
 	"github.com/pmsapp/pmsapp/nfs/share"
@@ -78,7 +79,7 @@ func (b *Backend) dryRestore(ctx context.Context, out api.RollbackResult, o rest
 		return api.RollbackResult{}, refused
 	}
 	if refused != nil {
-		out.Refused = refused.Error()
+		out.Refused = private.Reveal(refused)
 	}
 	out.Bytes, out.Files = plan.Bytes, restoredFiles(plan)
 	return out, nil
@@ -211,12 +212,12 @@ func fileCount(n int64) string {
 }
 
 // formatNames lists the first files of a report, and counts the others.
-func formatNames(n restore.Names) string {
+func formatNames(n restore.Names) private.Path {
 	text := strings.Join(n.First, ", ")
 	if more := n.Count - int64(len(n.First)); more > 0 {
 		text += fmt.Sprintf(" and %d more", more)
 	}
-	return text
+	return private.Path(text)
 }
 
 // beginRestore checks that files can be restored, takes the safety snapshot of the share, and starts the restore in the
@@ -345,7 +346,7 @@ func (b *Backend) recordRestore(ctx context.Context, r *restoreJob, v catalog.Vo
 // restoredEvent says in the event log what a restore has changed in a share.
 func restoredEvent(v catalog.Volume, x catalog.Snapshot, n *api.RestoredFiles) event.Event {
 	return event.Event{Kind: event.FilesRestored, Volume: v.ID, Args: event.Args{Volume: v.Name, Snapshot: x.Name,
-		Count: n.Restored + n.Attributes, Deleted: n.Deleted, Others: n.Stayed, Files: n.Names}}
+		Count: n.Restored + n.Attributes, Deleted: n.Deleted, Others: n.Stayed}}
 }
 
 // restoredFiles converts a report for the API.

@@ -55,13 +55,13 @@ func TestParsePaths(t *testing.T) {
 	}
 }
 
-// TestRestoredText: the event says how many files a restore has changed, and which ones it left as they were.
+// TestRestoredText: the event says how many files a restore has changed, and how many it left as they were.
 func TestRestoredText(t *testing.T) {
 	v, x := catalog.Volume{Name: "files"}, catalog.Snapshot{Name: "monday"}
 	for want, n := range map[string]api.RestoredFiles{
 		"the restore of snapshot monday in share files brought back 1 file": {Restored: 1},
 		"the restore of snapshot monday in share files brought back 3 files, and deleted 1 file that the snapshot " +
-			"does not have; clients were using 1 file, which did not change: /a": {Restored: 2, Attributes: 1,
+			"does not have; clients were using 1 file, which did not change": {Restored: 2, Attributes: 1,
 			Deleted: 1, Stayed: 1, Names: []string{"/a"}},
 	} {
 		if got := restoredEvent(v, x, &n).Text(); got != want {

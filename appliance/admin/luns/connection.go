@@ -119,10 +119,11 @@ func volumeAccess(st *catalog.State, v catalog.Volume, host, common string) (acc
 
 func snapshotAccess(st *catalog.State, v catalog.Volume, x catalog.Snapshot, host string) (access, error) {
 	if x.Export == nil || host != "" && host != x.Export.Host {
-		hint := fmt.Sprintf("pmsapp snapshot export %s %s", v.Name, x.Name)
+		options := ""
 		if host != "" {
-			hint += " --host " + host
+			options = "--host " + host
 		}
+		hint := "pmsapp snapshot export " + humanize.Arguments(options, v.Name, x.Name)
 		return access{}, api.Errorf(api.ErrConflict, hint+" first", "the host may not read snapshot %s of %s", x.Name,
 			v.Name)
 	}

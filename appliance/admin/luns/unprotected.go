@@ -66,7 +66,7 @@ func protectCommand(st *catalog.State, v catalog.Volume) (command, arguments str
 			user, host = st.Hosts[x.Export.Host].CHAPUser, " --host "+x.Export.Host
 		}
 		if isOpen(user, st.SnapshotSources(x)) {
-			return "pmsapp snapshot export ", v.Name + " " + x.Name + host + where
+			return "pmsapp snapshot export ", humanize.Arguments(host+where, v.Name, x.Name)
 		}
 	}
 	for _, r := range st.Shares[v.ID].Rules {

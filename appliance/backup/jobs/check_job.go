@@ -12,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backup/plan"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/private"
 )
 
 // check checks backups, and records which of them have passed (invariant 37).
@@ -46,7 +47,7 @@ func (w *worker) check(ctx context.Context, c plan.Check) error {
 		}
 		b := l.manifests[d.Backup]
 		w.cfg.Log.Error("a backup is corrupt", "repository", r.Name, "manifest", d.Backup, "volume", b.VolumeName,
-			"backup", b.Name, "ranges", len(d.Ranges), "files", d.Files)
+			"backup", b.Name, "ranges", len(d.Ranges), private.LogAttr(d.Files...))
 	}
 	// A backup that cannot be compared must not hold up the others. It stays unchecked, and is tried again.
 	var postponed error

@@ -3,8 +3,6 @@ package jobs
 import (
 	"context"
 	"errors"
-	"fmt"
-	"strings"
 	"sync/atomic"
 
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs/child"
@@ -14,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
+	"github.com/pmsapp/pmsapp/internal/private"
 	"github.com/pmsapp/pmsapp/nfs"
 	"github.com/pmsapp/pmsapp/nfs/restore"
 )
@@ -137,21 +136,15 @@ func (j *Jobs) restoreShare(ctx context.Context, t *task, about catalog.RestoreJ
 		return 0, explainShareError(err)
 	case failed.Count > 0 && v.Restoring.Incomplete: // only directories and symbolic links cannot be replaced by zeros
 		j.cfg.Log.Warn("a restored share lacks what cannot be read of its backup", "share", v.Name,
-			"count", failed.Count, "first", failed.First)
+			"count", failed.Count, private.LogAttr(failed.First...))
 		return max(v.Restoring.Zeros+files.Lost(), 1), nil
 	case failed.Count > 0:
-		return 0, fault.Because(errBackupDamaged, "the backup cannot be read in %s", pathsOf(failed))
+		j.cfg.Log.Warn("files of a backup cannot be read", "share", v.Name, "count", failed.Count,
+			private.LogAttr(failed.First...))
+		return 0, fault.Because(errBackupDamaged, "the backup cannot be read in %d of its files, which the leader's "+
+			"log names", failed.Count)
 	}
 	return v.Restoring.Zeros + files.Lost(), nil
-}
-
-// pathsOf lists the first paths of a report, and counts the others.
-func pathsOf(n restore.Names) string {
-	text := fmt.Sprintf("%.100q", n.First)
-	if text = strings.Trim(text, "[]"); n.Count > int64(len(n.First)) {
-		text += fmt.Sprintf(" and %d more", n.Count-int64(len(n.First)))
-	}
-	return text
 }
 
 // explainShareError adds an explanation to an error of the share. Errors of the repository are returned unchanged.

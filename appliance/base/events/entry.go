@@ -43,7 +43,9 @@ func truncate(text string, most int) string {
 
 // Decode returns the event that an entry of the log stands for. If an older release has written the entry, most
 // arguments are missing.
-func Decode(entry catalog.Event) event.Event {
+func Decode(entry catalog.Event) event.Event { return decodeStored(withoutPrivateValues(entry)) }
+
+func decodeStored(entry catalog.Event) event.Event {
 	e := event.Event{Kind: event.Kind(entry.Kind), Volume: entry.Volume, Node: entry.Node}
 	if entry.Args == "" {
 		e.Args = legacyArgs(entry)
@@ -66,7 +68,7 @@ func Text(entry catalog.Event) string {
 	if entry.Args != "" && event.RowOf(event.Kind(entry.Kind)).IsFromCatalog {
 		return Decode(entry).Text()
 	}
-	return entry.Text
+	return withoutPrivateValues(entry).Text
 }
 
 // VolumeName returns the name of a volume, or "" if it is not known. The catalog forgets a volume that is deleted for

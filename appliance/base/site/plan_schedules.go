@@ -31,11 +31,12 @@ func (p *planner) planSchedule(x Schedule) {
 	n.SetRepositories(p.repositoriesOf(x)...)
 	if n.Freeze = x.Freeze && p.st.MayWrite(catalog.FreezesSince) == nil; x.Freeze && !n.Freeze {
 		p.note("%s", printable("A schedule froze guests. When the upgrade is finished, run: pmsapp schedule set "+
-			humanize.Word(truncateName(n.Name))+" --freeze"))
+			humanize.Arguments("--freeze", humanize.Word(truncateName(n.Name)))))
 	}
 	if n.LockDays != x.LockDays {
 		p.note("%s", printable(fmt.Sprintf("A schedule locked its snapshots. When the upgrade is finished, run: "+
-			"pmsapp schedule set %s --lock-days %d", humanize.Word(truncateName(n.Name)), x.LockDays)))
+			"pmsapp schedule set %s",
+			humanize.Arguments(fmt.Sprint("--lock-days ", x.LockDays), humanize.Word(truncateName(n.Name))))))
 	}
 	_, exists := p.st.Schedules[x.ID]
 	switch _, err := p.st.ScheduleNamed(n.Name); {
@@ -70,9 +71,9 @@ func (p *planner) repositoriesOf(x Schedule) (found []ids.ID) {
 	}
 	if len(further) > 0 && len(found) > 0 && len(lacking) > 0 {
 		text := fmt.Sprintf("Schedule %s also made backups to %s. Add and take over each repository, and run: "+
-			"pmsapp schedule set %s --backup-to %s", truncateName(x.Name), humanize.Names(lacking),
-			humanize.Word(truncateName(x.Name)),
-			humanize.Word(strings.Join(all, ",")))
+			"pmsapp schedule set %s", truncateName(x.Name), humanize.Names(lacking),
+			humanize.Arguments("--backup-to "+humanize.Word(strings.Join(all, ",")),
+				humanize.Word(truncateName(x.Name))))
 		p.note("%s", printable(text))
 	}
 	return found

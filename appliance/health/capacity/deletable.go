@@ -2,7 +2,6 @@ package capacity
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -113,7 +112,7 @@ func oldSnapshots(st *catalog.State, pool ids.Pool, used Used, now time.Time) (f
 			volumes[x.Volume] = olderSnapshots{exist: true, stays: true, size: size, unknown: !known}
 			continue
 		}
-		d := deletable{command: fmt.Sprintf("pmsapp snapshot delete %s %s", v.Name, x.Name), bytes: size,
+		d := deletable{command: "pmsapp snapshot delete " + humanize.Arguments("", v.Name, x.Name), bytes: size,
 			volume: v.ID, isUpperBound: older.stays, needsOlderDeleted: older.exist}
 		if older.stays && !older.unknown {
 			d.bytes = min(size, older.size)

@@ -166,7 +166,6 @@ func (c Cluster) endRollbackAdvice(v catalog.Volume) string {
 	if err != nil {
 		return ""
 	}
-	return fmt.Sprintf("pmsapp snapshot rollback %s %s cancels the rollback, and returns %s to its earlier state",
-		v.Name, x.Name,
-		v.Name)
+	return fmt.Sprintf("pmsapp snapshot rollback %s cancels the rollback, and returns %s to its earlier state",
+		humanize.Arguments("", v.Name, x.Name), v.Name)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
 // Facts is what the checklist is made from.
@@ -160,14 +161,14 @@ func (f Facts) checkSnapshots() gap {
 		return paused(all[0].Name)
 	case len(left) > 0:
 		return gap{"No schedule keeps snapshots of " + listSome(left) + ".", "change-schedule", running[0].Name,
-			"pmsapp schedule set " + running[0].Name + " --volumes '*'"}
+			"pmsapp schedule set " + humanize.Arguments("--volumes '*'", running[0].Name)}
 	}
 	return gap{}
 }
 
 func paused(schedule string) gap {
 	return gap{"The schedule " + schedule + " is paused.", "change-schedule", schedule,
-		"pmsapp schedule resume " + schedule}
+		"pmsapp schedule resume " + humanize.Arguments("", schedule)}
 }
 
 // checkBackups reports no gap if every volume is backed up to a repository from which it could be restored. Otherwise
@@ -241,13 +242,13 @@ func (f Facts) checkRepository(r api.Repository) (gap, int) {
 	case len(f.Backups.Unprotected) > 0:
 		return gap{"No schedule backs up " + listSome(f.Backups.Unprotected) + ".", "change-schedule",
 			r.Schedules[running],
-			"pmsapp schedule set " + r.Schedules[running] + " --volumes '*'"}, 3
+			"pmsapp schedule set " + humanize.Arguments("--volumes '*'", r.Schedules[running])}, 3
 	case r.Trouble != "":
 		return gap{"The backups to " + r.Name + " fail.", "mend-repository", r.Name,
 			"pmsapp repository show " + r.Name}, 2
 	case r.LastRun.IsZero():
 		return gap{"The first backup is not complete yet.", "run-schedule", r.Schedules[running],
-			"pmsapp schedule run " + r.Schedules[running]}, 1
+			"pmsapp schedule run " + humanize.Arguments("", r.Schedules[running])}, 1
 	}
 	return gap{}, 0
 }

@@ -124,7 +124,7 @@ func lossSteps(s Subject, a Loss) []Step {
 // showCommand returns the command that lists all ranges and files.
 func (a Loss) showCommand(s Subject) string {
 	if a.Where == LossInSnapshots {
-		return "pmsapp snapshot show " + s.Name + " " + a.Snapshots[len(a.Snapshots)-1]
+		return "pmsapp snapshot show " + humanize.Arguments("", s.Name, a.Snapshots[len(a.Snapshots)-1])
 	}
 
 	return "pmsapp volume show " + s.Name
@@ -190,12 +190,12 @@ var SnapshotDiffers = Of[Mismatch]{
 	part: func(a Mismatch) string { return a.Snapshot },
 	brief: func(s Subject, a Mismatch) Brief {
 		return NewBrief("has a snapshot whose replicas differ", "Delete that snapshot, and test the nodes' memory.",
-			"pmsapp snapshot delete", s.Name, a.Snapshot)
+			"pmsapp snapshot delete", humanize.Arguments("", s.Name, a.Snapshot))
 	},
 	text: func(s Subject, a Mismatch) string {
 		return fmt.Sprintf("%s of snapshot %s of %s differ between its replicas, and nobody knows which is right; "+
-			"test the nodes' memory, and run pmsapp snapshot delete %s %s", humanize.ExactSize(a.Bytes), a.Snapshot, s,
-			s.Name, a.Snapshot)
+			"test the nodes' memory, and run pmsapp snapshot delete %s", humanize.ExactSize(a.Bytes), a.Snapshot, s,
+			humanize.Arguments("", s.Name, a.Snapshot))
 	},
 	effect:   stopsNone + "A rollback to this snapshot, or a clone of it, may get wrong data.",
 	resolved: "%s no longer has that snapshot with differing replicas",

@@ -128,12 +128,13 @@ func (a Rewrite) describeHolds() string {
 
 // describeRollback returns the command that rolls the volume back, and what it gives up.
 func (a Rewrite) describeRollback(s Subject) string {
-	command := "pmsapp snapshot rollback " + s.Name + " " + a.Snapshot
+	const command = "pmsapp snapshot rollback "
 	if a.NeedsDiscard {
-		return command + " --discard-current, because a pool has no space to keep the present state"
+		return command + humanize.Arguments("--discard-current", s.Name, a.Snapshot) +
+			", because a pool has no space to keep the present state"
 	}
 
-	return command
+	return command + humanize.Arguments("", s.Name, a.Snapshot)
 }
 
 func acknowledgeCommand[K ~string](kind K, s Subject) string {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
 // This file defines the warnings about schedules for snapshots.
@@ -34,8 +35,8 @@ type MissedSnapshot struct {
 func (a MissedSnapshot) Trouble(s Subject) string {
 	switch {
 	case a.Cause == ScheduleZone:
-		return fmt.Sprintf("its time zone %.64q is not known, so it follows UTC: pmsapp schedule set %s --zone ZONE",
-			a.Reason, a.Schedule)
+		return fmt.Sprintf("its time zone %.64q is not known, so it follows UTC: pmsapp schedule set %s",
+			a.Reason, humanize.Arguments("--zone ZONE", a.Schedule))
 	case a.Cause == SchedulePruning:
 		return "its old snapshots could not be deleted, which is tried again after the next one: " + a.Reason
 	case s.Type == OfVolume:
@@ -60,11 +61,11 @@ var ScheduleFails = Of[MissedSnapshot]{
 		switch a.Cause {
 		case ScheduleZone:
 			return NewBrief("has an unknown time zone, and follows UTC", "Name another one.", "pmsapp schedule set",
-				a.Schedule, "--zone ZONE")
+				humanize.Arguments("--zone ZONE", a.Schedule))
 		case SchedulePruning:
 			summary = "could not delete its old snapshots"
 		}
-		return NewBrief(summary, "Look up the reason.", "pmsapp schedule show", a.Schedule)
+		return NewBrief(summary, "Look up the reason.", "pmsapp schedule show", humanize.Arguments("", a.Schedule))
 	},
 	text:     func(s Subject, a MissedSnapshot) string { return "schedule " + a.Schedule + ": " + a.Trouble(s) },
 	effect:   stopsNone + "They get no new snapshots to roll back to, and no backups of these.",
@@ -121,14 +122,16 @@ var SchedulePaused = Of[Pause]{
 	Row: Row{Kind: "schedule-paused", Level: Info, Delay: 15, View: "schedules", Topic: inProgress, Cases: []Case{
 		{"A schedule is paused, and has missed a snapshot for a day.", "`pmsapp schedule resume NAME`"}}},
 	brief: func(s Subject, _ Pause) Brief {
-		return NewBrief("is paused, and makes no snapshots", "Resume it.", "pmsapp schedule resume", s.Name)
+		return NewBrief("is paused, and makes no snapshots", "Resume it.", "pmsapp schedule resume",
+			humanize.Arguments("", s.Name))
 	},
 	text: func(s Subject, a Pause) string {
 		return fmt.Sprintf("%s is paused, and has made no snapshots since %s: pmsapp schedule resume %s", s,
-			minute(a.Last), s.Name)
+			minute(a.Last), humanize.Arguments("", s.Name))
 	},
 	remedy: func(s Subject, _ Pause) *Remedy {
-		return &Remedy{Label: "Resume", Command: "pmsapp schedule resume " + s.Name, Path: pathOf("schedules", s),
+		return &Remedy{Label: "Resume", Command: "pmsapp schedule resume " + humanize.Arguments("", s.Name),
+			Path: pathOf("schedules", s),
 			Body: Body{"paused": false}, Effect: "Snapshots are made and deleted again."}
 	},
 	effect:   stopsNone + "They get no snapshots or backups from it.",

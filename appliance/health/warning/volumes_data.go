@@ -63,7 +63,8 @@ var LostWrites = Of[Rescued]{
 	part: func(a Rescued) string { return a.Snapshot },
 	brief: func(s Subject, a Rescued) Brief {
 		return NewBrief("went on without some writes, which a snapshot has",
-			"Get back what you need from that snapshot, and delete it.", "pmsapp snapshot show", s.Name, a.Snapshot)
+			"Get back what you need from that snapshot, and delete it.", "pmsapp snapshot show",
+			humanize.Arguments("", s.Name, a.Snapshot))
 	},
 	text: func(s Subject, a Rescued) string {
 		return fmt.Sprintf("%s went on without acknowledged writes, which its snapshot %s has: get back what you "+

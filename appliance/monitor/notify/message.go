@@ -11,6 +11,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/base/events"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/private"
 )
 
 // Message is what is sent to a receiver at one time: a single event, or all events since the previous message.
@@ -165,7 +166,7 @@ func digest(st *catalog.State, kind string, at time.Time, text string) string {
 
 func lasting(st *catalog.State) (all []string) {
 	for _, a := range st.Alarms {
-		all = append(all, a.Text)
+		all = append(all, private.HideLegacy(a.Text))
 	}
 	slices.Sort(all)
 	return firstFew(all)

@@ -15,13 +15,13 @@ import (
 	"net/http/httptrace"
 	"net/url"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/private"
 )
 
 // keyPrefix is the beginning of a webhook's key as https://www.standardwebhooks.com defines it. The rest of such a key
@@ -207,10 +207,6 @@ func isRefusal(err error, statuses ...int) bool {
 	return errors.As(err, &r) && slices.Contains(statuses, r.status)
 }
 
-// minSecret is the minimum length, in bytes, at which a path segment or query value of a URL is redacted as a secret. A
-// shorter part is usually an ordinary word, and too short to be a credential.
-const minSecret = 6
-
 // redactSecrets returns a server's answer with the receiver's secrets replaced by dots, whether they are in upper or
 // lower case. This is needed because many servers echo an unknown request path in their error, and everybody who may
 // see the cluster's status sees that error.
@@ -219,25 +215,8 @@ func redactSecrets(r catalog.Receiver, reply string) string {
 	if r.User != "" {
 		secrets = append(secrets, base64.StdEncoding.EncodeToString([]byte(r.User+":"+string(r.Secret))))
 	}
-	if u, err := url.Parse(r.URL); err == nil {
-		secrets = append(secrets, strings.TrimSuffix(u.EscapedPath(), "/"), strings.TrimSuffix(u.Path, "/"), u.RawQuery)
-		parts := strings.FieldsFunc(u.Path+"&"+u.RawQuery, func(c rune) bool { return strings.ContainsRune("/&=", c) })
-		for _, values := range u.Query() {
-			parts = append(parts, values...)
-		}
-		secrets = append(secrets, slices.DeleteFunc(parts, func(p string) bool { return len(p) < minSecret })...)
-	}
-	for _, secret := range secrets {
-		if secret == "" {
-			continue
-		}
-		if folded, err := regexp.Compile("(?i)" + regexp.QuoteMeta(secret)); err == nil {
-			reply = folded.ReplaceAllLiteralString(reply, "...")
-		} else { // the secret is not valid UTF-8
-			reply = strings.ReplaceAll(reply, secret, "...")
-		}
-	}
-	return reply
+
+	return private.Hide(reply, append(secrets, private.URL(r.URL).Secrets()...)...)
 }
 
 // post sends a request to a receiver. Its errors name only the host, because the rest of the address may be a secret.

@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/private"
 )
 
 // Part is one file in a node's folder of the support bundle.
@@ -41,7 +43,7 @@ type Source struct {
 func Node(s Source) []Part {
 	parts := []Part{{"machine.txt", describeMachine(s)}, {"goroutines.txt", goroutines()}}
 	if s.Log != nil {
-		parts = append(parts, Part{"log.txt", s.Log.Bytes()})
+		parts = append(parts, Part{"log.txt", private.HideInLog(s.Log.Bytes())})
 	}
 	for name, text := range s.Text {
 		parts = append(parts, Part{name, []byte(text)})

@@ -6,6 +6,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
 // SnapshotNamed finds a snapshot and its volume by their names or ids.
@@ -60,6 +61,7 @@ func CheckHasFiles(v catalog.Volume, x catalog.Snapshot) error {
 		return nil
 	}
 
-	return api.Errorf(api.ErrConflict, "pmsapp snapshot delete "+v.Name+" "+x.Name+" frees its space",
+	return api.Errorf(api.ErrConflict,
+		"pmsapp snapshot delete "+humanize.Arguments("", v.Name, x.Name)+" frees its space",
 		"snapshot %s of %s was found on a replica, and nobody knows its files", x.Name, v.Name)
 }

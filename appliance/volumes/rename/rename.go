@@ -18,6 +18,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/schedule"
 )
 
@@ -60,8 +61,8 @@ func scheduleEffects(st *catalog.State, from, to string) (out []api.RenameEffect
 			patterns := append(slices.DeleteFunc(slices.Clone(x.Volumes), func(p string) bool { return p == from }), to)
 			out = append(out, newEffect(api.LeavesSchedule, x.Name,
 				"Schedule %s will make no snapshots of %s. To keep "+
-					"the volume in the schedule, run: pmsapp schedule set %s --volumes '%s'", x.Name, to, x.Name,
-				strings.Join(patterns, ",")))
+					"the volume in the schedule, run: pmsapp schedule set %s", x.Name, to,
+				humanize.Arguments("--volumes '"+strings.Join(patterns, ",")+"'", x.Name)))
 		case has && !had:
 			out = append(out, newEffect(api.EntersSchedule, x.Name, "Schedule %s will make snapshots of %s, too.",
 				x.Name, to))

@@ -19,11 +19,21 @@ function fill(e, props, children) {
     if (value === undefined || value === null || value === false) continue
     if (key.startsWith('on')) e[key] = value
     else if (key === 'style') e.style.cssText = value // the page's policy forbids setting it as an attribute
-    else e.setAttribute(key, value === true && !key.startsWith('aria-') ? '' : String(value))
+    else e.setAttribute(key, value === true && !key.startsWith('aria-') ? '' : attributeText(key, value))
   }
   add(e, children)
   return e
 }
+
+/** controls are the characters that a browser would obey instead of showing them, such as right-to-left marks. */
+export const controls = /(?![\t\n\r])[\p{Bidi_Control}\p{Cc}\p{Zl}\p{Zp}]/gu
+
+/** visible writes these characters as escapes, as the command line does. Guests and clients choose many of our texts. */
+export const visible = (/** @type {unknown} */ text) => String(text).replace(controls, c => `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`)
+
+/** attributeText leaves the attributes that are not for people as they are: the value of a field, or a link. */
+const attributeText = (/** @type {string} */ key, /** @type {unknown} */ value) =>
+  ['title', 'aria-label', 'placeholder', 'label', 'data-head'].includes(key) ? visible(value) : String(value)
 
 /** drawn does the same as h, for an element of a drawing (SVG). */
 export function drawn(tag, props, ...children) {
@@ -34,7 +44,7 @@ export function drawn(tag, props, ...children) {
 function add(e, children) {
   for (const c of children.flat(Infinity)) {
     if (c === undefined || c === null || c === false || c === '') continue
-    e.append(c instanceof Node ? c : String(c))
+    e.append(c instanceof Node ? c : e.nodeName === 'TEXTAREA' ? String(c) : visible(c))
   }
 }
 

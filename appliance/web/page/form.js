@@ -2,7 +2,7 @@
 import { h } from './dom.js'
 import { Refused, change, id, once } from './api.js'
 import { unknownField } from './legacy_errors.js'
-import { sizeAsRead } from './format.js'
+import { runnable, sizeAsRead } from './format.js'
 import { known, refresh } from './store.js'
 import { callOf } from './roles.js'
 import { capital, press, sentence, trouble } from './parts.js'
@@ -49,7 +49,7 @@ export function form(f) {
     const values = read()
     for (const x of fields) rows[x.name].hidden = !shows(x, values)
     for (const x of fields) if (x.type === 'size') inputs[x.name].asRead.textContent = sizeAsRead(values[x.name])
-    command.textContent = cli(values)
+    command.textContent = runnable(cli(values))
   }
   for (const x of fields) {
     inputs[x.name] = control(x, `${key}-${x.name}`)

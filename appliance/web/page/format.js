@@ -1,5 +1,7 @@
 // How sizes, times and lists are written, and how sizes are read.
 
+import { controls, visible } from './dom.js'
+
 const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB']
 
 /**
@@ -84,7 +86,22 @@ export const count = (n, one, many = one + 's') => `${n > 999 ? digits(n) : n} $
 export const and = list => list.length < 2 ? list.join('') : `${list.slice(0, -1).join(', ')} and ${list.at(-1)}`
 
 /** shell quotes a word for a command line, if it needs quotes. */
-export const shell = s => /^[\w@%+=:,./-]+$/.test(s) ? s : `'${String(s).replaceAll("'", `'\\''`)}'`
+export const shell = s => /^(?!-)[\w@%+=:,./-]+$/.test(s) ? s
+  : `'${String(s).replaceAll("'", `'\\''`).replace(controls, c => `'$'${visible(c)}''`)}'`
+
+/**
+ * runnable returns commands in which no value is taken for an option. Our commands have their options last, and
+ * `shell` has quoted each value that begins with a dash.
+ * @type {(commands?: string) => string}
+ */
+export const runnable = (commands = '') => commands.replace(/\bpmsapp(?: (?:'[^']*'|\\.|[^\s'\\&;|>#])+)+/g, command => {
+  const words = [...command.match(/(?:'[^']*'|\\.|[^\s'\\])+/g) ?? []]
+  const firstOption = words.findIndex(word => word.startsWith('-'))
+  const options = firstOption < 0 ? [] : [words.splice(firstOption).reduce((all, word) => all + (word.startsWith("'-") ? '=' : ' ') + word)]
+  const dashed = words.findIndex(word => word.startsWith("'-"))
+
+  return (dashed < 0 ? [...words, ...options] : [...words.slice(0, dashed), ...options, '--', ...words.slice(dashed)]).join(' ')
+})
 
 /** freeName returns the name, and appends a number if the name is taken. */
 export function freeName(name, taken) {

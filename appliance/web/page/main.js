@@ -1,5 +1,5 @@
 // The frame of the page: the login, the menu, and the view that the address names.
-import { h, show } from './dom.js'
+import { h, show, visible } from './dom.js'
 import { expect, known, leave, start, stop } from './store.js'
 import { ahead, session, status } from './prefetch.js'
 import { pages, productAndCluster, sentence } from './parts.js'
@@ -54,7 +54,7 @@ function draw() {
   if (isLoaded('search.js')) refreshSearch()
   // The name of the cluster comes first, because a narrow tab shows only the beginning.
   const cluster = known.answers.get('/v1/status')?.cluster_name
-  document.title = [cluster, names[0] || view[1], 'pmsApp'].filter(Boolean).join(' – ')
+  document.title = visible([cluster, names[0] || view[1], 'pmsApp'].filter(Boolean).join(' – '))
 }
 
 /** reveal scrolls the menu, which is wider than a phone, so that the chosen entry is visible. */

@@ -1,7 +1,7 @@
 // @ts-check
 // The links from the web interface to the manual. A section is named as "PAGE" or "PAGE#anchor", and TestManualLinks
 // checks that each one exists.
-import { h } from './dom.js'
+import { h, visible } from './dom.js'
 
 /** sectionsByView has the section for each view, by the view's address. */
 export const sectionsByView = new Map(Object.entries({
@@ -110,5 +110,5 @@ export function withLinks(message = '') {
       file ? manualLink(file, file) : manualLink(title ? `${page}#${anchorOf(title)}` : page, `${page} in the manual`))
     end = match.index + whole.length
   }
-  return parts.length ? h('span', {}, parts, message.slice(end)) : message
+  return parts.length ? h('span', {}, parts, message.slice(end)) : visible(message)
 }

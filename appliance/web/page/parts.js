@@ -3,7 +3,7 @@ import { h } from './dom.js'
 import { Refused } from './api.js'
 import { found, known, redraw } from './store.js'
 import { dailyWork, may } from './roles.js'
-import { bytes, digits } from './format.js'
+import { bytes, digits, runnable } from './format.js'
 import { withLinks } from './manual_links.js'
 
 /** badge shows a state in a few words. kind is good, busy, bad or quiet. */
@@ -71,7 +71,8 @@ export const nodeLink = name => h('a', { href: nodeHref(name) }, name)
 export const poolLink = (n, p, text = p.path) => h('a', { class: 'pool', href: nodeHref(poolName(n, p)) }, text)
 
 /** line shows a command, with a button that copies it. */
-export function line(text) {
+export function line(commands) {
+  const text = runnable(commands)
   return h('div', { class: 'line' }, h('code', {}, text), copyButton(text, `Copy: ${text}`, b => b.previousSibling))
 }
 

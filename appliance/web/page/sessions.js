@@ -1,5 +1,5 @@
 // Which hosts are connected now, and the question before some of them lose a disk.
-import { h } from './dom.js'
+import { h, visible } from './dom.js'
 import { get, path } from './api.js'
 import { want } from './store.js'
 import { ago, and, time } from './format.js'
@@ -18,7 +18,7 @@ const sessionsOf = v => `${path('volumes', v.name)}?sessions=1`
 function ask(v) {
   const said = h('span', { role: 'status' }, 'Checking which hosts are connected …')
   const answer = get(v ? sessionsOf(v) : '/v1/sessions').catch(() => ({})).then(a => {
-    said.textContent = [connections(a), away(a)].filter(Boolean).join(' ')
+    said.textContent = visible([connections(a), away(a)].filter(Boolean).join(' '))
     return a
   })
   return { said, answer }

@@ -16,7 +16,10 @@ import (
 
 // notFileNames lists the fields that look as if they named a file of a share, by what they name instead.
 var notFileNames = map[string]string{
-	"x": ``,
+	"the paths of a host to its LUNs": "NewHost.Paths NewExport.Paths NewLUN.Paths Host.Paths LUN.Paths SetPaths.Paths " +
+		"HostLoss.Path",
+	"a place on a node":           "NewPool.Path Pool.Path NodeDisk.Path NodeCatalogCopies.Directory SetCatalogCopies.Directory",
+	"a name that pmsApp makes up": "Remedy.Path HostScript.File Share.Path Snapshot.Files",
 }
 
 // TestEachFileNameIsMarked goes through the requests that reach the event log, and the answers that viewers get.

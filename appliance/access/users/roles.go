@@ -59,7 +59,7 @@ func Find(st *catalog.State, digest []byte, now time.Time) (Principal, bool) {
 		if subtle.ConstantTimeCompare(a.Digest, digest) != 1 {
 			continue
 		}
-		if a.IsExpired(now) {
+		if a.IsExpired(now) || isSessionFromTheFuture(a, now) {
 			return Principal{}, false
 		}
 		if a.User == "" {
@@ -72,4 +72,11 @@ func Find(st *catalog.State, digest []byte, now time.Time) (Principal, bool) {
 		return Principal{Name: "the standby site", Role: Standby}, true
 	}
 	return Principal{}, false
+}
+
+// isSessionFromTheFuture tells whether a session began under a clock that was ahead by more than a session lasts. Its
+// date would not end it, and its countdown stands still while the cluster is off. Unlike a program, its user can simply
+// log in again.
+func isSessionFromTheFuture(a catalog.APIToken, now time.Time) bool {
+	return a.User != "" && !a.Expires.IsZero() && a.Made.Sub(now) > a.Lifetime()
 }

@@ -28,11 +28,11 @@ func TestStoredCommandsShowNoFileNames(t *testing.T) {
 	} {
 		e := event.Event{Kind: event.Command, Args: event.Args{By: "user anna",
 			Did: strings.ReplaceAll(did, "§", name), Call: strings.ReplaceAll(call, "§", name)}}
-		want := "user anna " + strings.ReplaceAll(did, "§", "(hidden)")
+		want := "anna " + strings.ReplaceAll(did, "§", "(hidden)")
 
 		for _, entry := range []catalog.Event{catalog.EntryOf(e, true), {Kind: string(e.Kind), Text: legacyText(e)}} {
 			got := fmt.Sprint(Text(entry), Decode(entry))
-			if strings.Contains(got, "secret") || !strings.HasPrefix(got, want) {
+			if strings.Contains(got, "secret") || !strings.Contains(got, want) {
 				t.Errorf("expected %q without the name, got %q", want, got)
 			}
 		}

@@ -190,7 +190,7 @@ func lastWrite(b []byte) uint64 {
 
 // makeJournal makes the file with zeros, which contain no record. It replaces the file of an earlier catalog.
 func makeJournal(path string) error {
-	f, err := ownfile.CreateAnew(path + ".new")
+	f, err := ownfile.CreateEmpty(path + ".new")
 	if err != nil {
 		return fmt.Errorf("making the journal: %w", err)
 	}

@@ -89,7 +89,8 @@ func (c call) fileNameKeys() (keys []string) {
 		}
 
 		for f := range fieldsOf(t) {
-			if key, _, _ := strings.Cut(f.Tag.Get(tag), ","); isFileName(f) {
+			if isFileName(f) {
+				key, _, _ := strings.Cut(f.Tag.Get(tag), ",")
 				keys = append(keys, key)
 			}
 		}

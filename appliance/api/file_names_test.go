@@ -16,10 +16,9 @@ import (
 
 // notFileNames lists the fields that look as if they named a file of a share, by what they name instead.
 var notFileNames = map[string]string{
-	"the paths of a host to its LUNs": "NewHost.Paths NewExport.Paths NewLUN.Paths Host.Paths LUN.Paths SetPaths.Paths " +
-		"HostLoss.Path",
-	"a place on a node":           "NewPool.Path Pool.Path NodeDisk.Path NodeCatalogCopies.Directory SetCatalogCopies.Directory",
-	"a name that pmsApp makes up": "Remedy.Path HostScript.File Share.Path Snapshot.Files",
+	"a host's paths": "NewHost.Paths NewExport.Paths NewLUN.Paths Host.Paths LUN.Paths SetPaths.Paths HostLoss.Path",
+	"a node's disk":  "NewPool.Path Pool.Path NodeDisk.Path NodeCatalogCopies.Directory SetCatalogCopies.Directory",
+	"our own names":  "Remedy.Path HostScript.File Share.Path Snapshot.Files",
 }
 
 // TestEachFileNameIsMarked goes through the requests that reach the event log, and the answers that viewers get.
@@ -78,7 +77,8 @@ func TestOnlyTheAuditLogGetsFileNames(t *testing.T) {
 			}
 			body := fmt.Appendf(nil, `{%q:"secret","size":1}`, strings.ToUpper(key))
 
-			if got := fmt.Sprint(c.eventEntry(r, body, strings.Clone, c.auditOfShare...)); strings.Contains(got, "secret") {
+			got := fmt.Sprint(c.eventEntry(r, body, strings.Clone, c.auditOfShare...))
+			if strings.Contains(got, "secret") {
 				t.Errorf("%s: expected an event without %s, got %s", c.pattern, key, got)
 			}
 			if strings.Contains(fmt.Sprint(c.auditEntry(r, body, strings.Clone)), "secret") {

@@ -17,8 +17,8 @@ const (
 	jsonExpansion = 32
 	// streamBuffers estimates the memory of a call whose answer is not JSON.
 	streamBuffers = 1 << 20
-	// largeAnswer is what a call counts that builds a whole file in memory. So one address gets one such file at a time,
-	// and a node builds three at most, while ordinary calls still fit beside them.
+	// largeAnswer is what a call counts that builds a whole file in memory. So one address gets one such file at a
+	// time, and a node builds three at most, while ordinary calls still fit beside them.
 	largeAnswer = 30 << 20
 )
 

@@ -43,7 +43,8 @@ func (w *answerWriter) Write(b []byte) (written int, err error) {
 		w.writingSince.Store(new(time.Now()))
 
 		n, err := w.ResponseWriter.Write(b[written:min(written+answerPiece, len(b))])
-		if written += n; err != nil || written == len(b) {
+		written += n
+		if err != nil || written == len(b) {
 			return written, err
 		}
 	}

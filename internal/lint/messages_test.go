@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -20,7 +21,7 @@ func excuses() []excused {
 		{"appliance/api/server.go", `"json: `, "encoding/json has no type for an unknown field"},
 		{"appliance/config/load.go", "", "it shortens the messages of the TOML library, and decides nothing"},
 		{"appliance/api/hints/hints.go", "", "hints have a grammar, by which their words are fitted to the reader"},
-		{"appliance/monitor/notify/send_http.go", "ReplaceAll", "it removes secrets, whatever the words are"},
+		{"internal/private/url.go", "ReplaceAll", "it removes secrets, whatever the words are"},
 		{"appliance/web/page/events.js", "const names", "it avoids showing a name twice, whatever the words are"},
 		{"appliance/web/page/events.js", "e.text.split", "it joins lines that read alike, whatever the words are"},
 		{"appliance/web/page/manual_links.js", "(citation)", "it shows paths as links, whatever the words are"},

@@ -48,8 +48,8 @@ func ReadFile(path string) ([]byte, error) {
 	return io.ReadAll(f)
 }
 
-// CreateAnew makes an empty file for writing. It removes what has that name, and so never writes through a link.
-func CreateAnew(path string) (*os.File, error) {
+// CreateEmpty makes an empty file for writing. It removes what has that name, and so never writes through a link.
+func CreateEmpty(path string) (*os.File, error) {
 	const flag = os.O_WRONLY | os.O_CREATE | os.O_EXCL
 
 	f, err := OpenFile(path, flag, 0o600)

@@ -43,7 +43,7 @@ func Prepare(file string, b []byte) (next string, err error) {
 // is always FILE.new, so the next call overwrites what a crash has left, and no old secrets pile up.
 func ReplaceInOwnDir(file string, b []byte) error {
 	tmp := file + ".new"
-	f, err := CreateAnew(tmp)
+	f, err := CreateEmpty(tmp)
 	if err == nil {
 		err = writeAndClose(f, b)
 	}

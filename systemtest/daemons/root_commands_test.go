@@ -1,14 +1,12 @@
 package daemons
 
 import (
-	"context"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -42,11 +40,7 @@ func TestRootFollowsNoLinkOfTheDaemon(t *testing.T) {
 		wasOpened()
 
 		for _, command := range commands {
-			// Nothing answers at the node's address, and the commands would wait for that after they have read the files.
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			out, _ := s.At(testsite.OnNode(0)).Command(ctx, "pmsapp "+command).CombinedOutput()
-			cancel()
-
+			out, _ := s.At(testsite.OnNode(0)).Try("pmsapp " + command) // Most of them fail, as they should.
 			if wasOpened() {
 				t.Errorf("expected %s to refuse the link %s, but it has followed it: %s", command, file, out)
 			}

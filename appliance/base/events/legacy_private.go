@@ -17,8 +17,8 @@ var (
 		`(?:volumes/[^/]+/snapshots|backups/[^/]+)/[^/]+/restore)`)
 	// pathsInCall matches the paths in such a call, and the keys that may follow them.
 	pathsInCall = regexp.MustCompile(`(?s)(, (?:path|to) ).*?((?:, size \S+)?(?:, delete \w+)?(?:, repository \S+)?)$`)
-	// pathsInDeed has the forms of its Args.Did. The paths lie between the two groups.
-	pathsInDeed = []*regexp.Regexp{
+	// pathsInAction has the forms of its Args.Did. The paths lie between the two groups.
+	pathsInAction = []*regexp.Regexp{
 		regexp.MustCompile(`(?s)^(uploaded ).*( \([^()]*\) to the share \S+)$`),
 		regexp.MustCompile(`(?s)^(created the folder |renamed |deleted the unfinished upload |deleted |` +
 			`began to upload ).*( (?:in|to) the share \S+)$`),
@@ -42,14 +42,16 @@ func withoutPrivateValues(entry catalog.Event) catalog.Event {
 			return entry
 		}
 
-		a.Did, a.Call = hidePathsInDeed(a.Did), pathsInCall.ReplaceAllString(a.Call, "${1}"+private.Hidden+"$2")
+		a.Did, a.Call = hidePathsInAction(a.Did), pathsInCall.ReplaceAllString(a.Call, "${1}"+private.Hidden+"$2")
 		entry.Text = e.Text() + countedEvents(*a)
 		if entry.Args == "" {
 			entry.Text = legacyText(e)
 		}
 	} else {
 		entry.Text = private.HideLegacy(entry.Text)
-		a.Why, a.Error, a.Summary = private.HideLegacy(a.Why), private.HideLegacy(a.Error), private.HideLegacy(a.Summary)
+		for _, text := range []*string{&a.Why, &a.Error, &a.Summary} {
+			*text = private.HideLegacy(*text)
+		}
 	}
 
 	if entry.Args != "" {
@@ -59,8 +61,8 @@ func withoutPrivateValues(entry catalog.Event) catalog.Event {
 	return entry
 }
 
-func hidePathsInDeed(did string) string {
-	for _, form := range pathsInDeed {
+func hidePathsInAction(did string) string {
+	for _, form := range pathsInAction {
 		if m := form.FindStringSubmatch(did); m != nil {
 			return m[1] + private.Hidden + m[2]
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/event"
 )
 
-// The deeds and calls are all that 0.5.0 stored for the calls that name files.
+// The actions and calls are all that 0.5.0 stored for the calls that name files.
 func TestStoredCommandsShowNoFileNames(t *testing.T) {
 	const name = "staff/secret in the share x, size 1 (secret)"
 	const snapshot = "POST /v1/volumes/s/snapshots/a/restore"

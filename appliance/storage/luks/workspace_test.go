@@ -37,8 +37,8 @@ var makers = map[string]string{
 
 // TestMakers: a process of root can be killed at any time. So for all that it makes, somebody has decided what ends it.
 func TestMakers(t *testing.T) {
-	makes := regexp.MustCompile(`^(Mkdir.*|makeDir|Create.*|O_CREATE?|WriteFile|Symlink|Link|Mk(nod|fifo).*|Prepare|Replace(InOwnDir)?|` +
-		`luksOpen|[mM]ount|attach|LOOP_.*|"--find"|"dmsetup")$`)
+	makes := regexp.MustCompile(`^(Mkdir.*|makeDir|Create.*|O_CREATE?|WriteFile|Symlink|Link|Mk(nod|fifo).*|` +
+		`Prepare|Replace(InOwnDir)?|luksOpen|[mM]ount|attach|LOOP_.*|"--find"|"dmsetup")$`)
 	found := map[string]bool{}
 	files, _ := filepath.Glob("*.go")
 	for _, name := range slices.DeleteFunc(files, func(s string) bool { return strings.HasSuffix(s, "_test.go") }) {

@@ -28,8 +28,9 @@ function fill(e, props, children) {
 /** controls are the characters that a browser would obey instead of showing them, such as right-to-left marks. */
 export const controls = /(?![\t\n\r])[\p{Bidi_Control}\p{Cc}\p{Zl}\p{Zp}]/gu
 
-/** visible writes these characters as escapes, as the command line does. Guests and clients choose many of our texts. */
-export const visible = (/** @type {unknown} */ text) => String(text).replace(controls, c => `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`)
+/** visible writes these characters as escapes, as the command line does. Strangers choose many of our texts. */
+export const visible = (/** @type {unknown} */ text) =>
+  String(text).replace(controls, c => `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`)
 
 /** attributeText leaves the attributes that are not for people as they are: the value of a field, or a link. */
 const attributeText = (/** @type {string} */ key, /** @type {unknown} */ value) =>

@@ -97,10 +97,12 @@ export const shell = s => /^(?!-)[\w@%+=:,./-]+$/.test(s) ? s
 export const runnable = (commands = '') => commands.replace(/\bpmsapp(?: (?:'[^']*'|\\.|[^\s'\\&;|>#])+)+/g, command => {
   const words = [...command.match(/(?:'[^']*'|\\.|[^\s'\\])+/g) ?? []]
   const firstOption = words.findIndex(word => word.startsWith('-'))
-  const options = firstOption < 0 ? [] : [words.splice(firstOption).reduce((all, word) => all + (word.startsWith("'-") ? '=' : ' ') + word)]
+  const options = firstOption < 0 ? []
+    : [words.splice(firstOption).reduce((all, word) => all + (word.startsWith("'-") ? '=' : ' ') + word)]
   const dashed = words.findIndex(word => word.startsWith("'-"))
 
-  return (dashed < 0 ? [...words, ...options] : [...words.slice(0, dashed), ...options, '--', ...words.slice(dashed)]).join(' ')
+  if (dashed < 0) return [...words, ...options].join(' ')
+  return [...words.slice(0, dashed), ...options, '--', ...words.slice(dashed)].join(' ')
 })
 
 /** freeName returns the name, and appends a number if the name is taken. */

@@ -32,7 +32,7 @@ func TestViewerAndBundleGetNoFileNames(t *testing.T) {
 	})
 
 	var made struct{ Token string }
-	s.Must(json.Unmarshal([]byte(s.Run("pmsapp token add viewer --role read-only --json")), &made))
+	s.Must(json.Unmarshal([]byte(s.Run("token add viewer --role read-only --json")), &made))
 	viewer, err := api.NewClient([]string{s.Nodes[0].Config.Address.API}, made.Token)
 	s.Must(err)
 	defer viewer.Close()

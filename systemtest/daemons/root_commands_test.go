@@ -40,7 +40,11 @@ func TestRootFollowsNoLinkOfTheDaemon(t *testing.T) {
 		wasOpened()
 
 		for _, command := range commands {
-			out, _ := s.At(testsite.OnNode(0)).Try("pmsapp " + command) // Most of them fail, as they should.
+			out, _ := s.At(testsite.OnNode(0)).Try(command) // Most of them fail, as they should.
+			if strings.Contains(out, "--help") {
+				t.Fatalf("expected %s to run, got %s", command, out)
+			}
+
 			if wasOpened() {
 				t.Errorf("expected %s to refuse the link %s, but it has followed it: %s", command, file, out)
 			}

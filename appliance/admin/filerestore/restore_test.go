@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/internal/panicguard"
+	"github.com/pmsapp/pmsapp/internal/private"
 	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 	"github.com/pmsapp/pmsapp/nfs/restore"
@@ -33,7 +34,7 @@ func TestRestoreRefused(t *testing.T) {
 		if err == nil {
 			err = checkShareSpace(catalog.Volume{Name: "data"}, plan, nfs.Statfs{Free: 1 << 20, FilesAvail: 10})
 		}
-		if (err == nil) != (want == "") || err != nil && (!strings.Contains(err.Error(), want) ||
+		if (err == nil) != (want == "") || err != nil && (!strings.Contains(private.Reveal(err), want) ||
 			!errors.Is(err, api.ErrConflict)) {
 			t.Errorf("%v, not %s", err, want)
 		}

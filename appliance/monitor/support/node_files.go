@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"regexp"
 	"runtime"
 	"runtime/pprof"
 	"slices"
@@ -43,7 +44,7 @@ type Source struct {
 func Node(s Source) []Part {
 	parts := []Part{{"machine.txt", describeMachine(s)}, {"goroutines.txt", goroutines()}}
 	if s.Log != nil {
-		parts = append(parts, Part{"log.txt", private.HideInLog(s.Log.Bytes())})
+		parts = append(parts, Part{"log.txt", withoutAuditDetails(private.HideInLog(s.Log.Bytes()))})
 	}
 	for name, text := range s.Text {
 		parts = append(parts, Part{name, []byte(text)})
@@ -65,6 +66,19 @@ func Node(s Source) []Part {
 	}
 	slices.SortFunc(parts, func(a, b Part) int { return strings.Compare(a.Name, b.Name) })
 	return parts
+}
+
+// The node's log repeats the audit log, whose entries name files. These patterns fit both formats of the log.
+var (
+	auditLine    = regexp.MustCompile(`(?m)^.*(?: msg=audit |"msg":"audit").*$`)
+	auditDetails = regexp.MustCompile(`((?: action=| call=|"action":|"call":))"(?:\\.|[^"\\])*"`)
+)
+
+// withoutAuditDetails hides what the audit entries in a log are about. The events beside them say that without names.
+func withoutAuditDetails(log []byte) []byte {
+	return auditLine.ReplaceAllFunc(log, func(line []byte) []byte {
+		return auditDetails.ReplaceAll(line, []byte(`$1"`+private.Hidden+`"`))
+	})
 }
 
 // redactor returns a function that replaces secrets, as they are and in the forms in which logs and JSON write them.

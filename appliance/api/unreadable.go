@@ -17,8 +17,8 @@ type UnreadableData struct {
 
 // UnreadableFile is a file of a share of which no replica can read some parts.
 type UnreadableFile struct {
-	Path   string  `json:"path" private:"file"`   // from the root of the share
-	Ranges []Range `json:"ranges"` // by their offsets in the file
+	Path   string  `json:"path" private:"file"` // from the root of the share
+	Ranges []Range `json:"ranges"`              // by their offsets in the file
 }
 
 // UnreadableSnapshot is a snapshot of which no replica can read some parts. Snapshot.UnreadableData has the details.

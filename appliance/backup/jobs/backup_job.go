@@ -63,7 +63,7 @@ func (w *worker) writeBackup(ctx context.Context, want catalog.WantedBackup, l *
 	if r.Last[want.Volume].Snapshot.IsZero() || want.Redo == catalog.RedoCompare {
 		src.spread = w.cfg.Spread
 	}
-	job := repository.ImageJob{TimeSlice: w.cfg.TimeSlice, Backup: w.describeBackup(want, src.Snapshot, l)}
+	job := repository.ImageJob{TimeSlice: w.cfg.timeSlice, Backup: w.describeBackup(want, src.Snapshot, l)}
 	base, ok := plan.BaseOf(st, r, want, l.Listing)
 	if ok {
 		job.Base = base.ID

@@ -68,10 +68,16 @@ type Config struct {
 	Time  *clustertime.Time // the time on which the nodes agree
 	// Site returns site.json of a run.
 	Site func(*catalog.State) []byte
-	// TimeSlice is how long a backup works before it saves a checkpoint, and CommitInterval how long a restore works
+	Log  *slog.Logger
+
+	testSeams
+}
+
+// testSeams has the parts of a Config that only tests set. The program uses their zero values.
+type testSeams struct {
+	// timeSlice is how long a backup works before it saves a checkpoint, and commitInterval how long a restore works
 	// before it records its offset. 0 selects the defaults.
-	TimeSlice, CommitInterval time.Duration
-	Log                       *slog.Logger
+	timeSlice, commitInterval time.Duration
 }
 
 // Space is the ledger of the pools' space.
@@ -105,7 +111,7 @@ type Jobs struct {
 
 // New makes the Jobs of a node. Their Loops must be run.
 func New(cfg Config) *Jobs {
-	cfg.TimeSlice, cfg.CommitInterval = cmp.Or(cfg.TimeSlice, plan.TimeSlice), cmp.Or(cfg.CommitInterval, time.Minute)
+	cfg.timeSlice, cfg.commitInterval = cmp.Or(cfg.timeSlice, plan.TimeSlice), cmp.Or(cfg.commitInterval, time.Minute)
 	return &Jobs{cfg: cfg, wake: make(chan struct{}, 1), querySlots: make(chan struct{}, maxQueries),
 		tasks: map[taskKey]*task{}, unrecordedUsage: map[ids.ID]catalog.RepositoryUsed{}}
 }

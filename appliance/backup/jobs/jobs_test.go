@@ -67,7 +67,7 @@ func (w *world) faultOnce() *atomic.Int64 {
 // TestEveryStep: wherever a child dies or the leader changes, only complete backups are listed, and the work gets done.
 func TestEveryStep(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, nil, func(c *Config) { c.CommitInterval = time.Nanosecond })
+	w := newWorld(t, nil, func(c *Config) { c.commitInterval = time.Nanosecond })
 	first := w.want()
 	w.settle()
 	faults := w.faultOnce()
@@ -115,7 +115,7 @@ func TestCheckpoints(t *testing.T) {
 	t.Parallel()
 	var reads, readsWhenSaved atomic.Int64
 	w := newWorld(t, nil, func(c *Config) {
-		c.TimeSlice = time.Nanosecond
+		c.timeSlice = time.Nanosecond
 		c.OpenSnapshot = func(catalog.Snapshot) (Snapshot, error) { return sparse{reads: &reads}, nil }
 	})
 	w.volume = w.create("large", 2<<30, nil)

@@ -13,7 +13,7 @@ import (
 func TestCancelledCheckpoint(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, nil, func(c *Config) {
-		c.TimeSlice = time.Nanosecond
+		c.timeSlice = time.Nanosecond
 		c.OpenSnapshot = func(catalog.Snapshot) (Snapshot, error) { return sparse{reads: new(atomic.Int64)}, nil }
 	})
 	w.volume = w.create("large", 2<<30, nil)

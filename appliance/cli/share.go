@@ -126,7 +126,7 @@ type shareCreateCmd struct {
 	Name     string   `arg:"" help:"The share's name: letters, digits, and - _ . between them."`
 	Size     size     `required:"" help:"Its size, as in 200G." placeholder:"SIZE"`
 	Replicas int      `help:"How many copies, each on a node of its own: 1 to 3. By default 2, or as many as there are --nodes." placeholder:"N"`
-	Nodes    []string `empty:"" help:"The nodes that get them; by default those with the most free space." placeholder:"NODE"`
+	Nodes    []string `empty:"" help:"The nodes that get them; by default those with the most unprovisioned space." placeholder:"NODE"`
 
 	OverSubscribe bool `help:"Provision more than volumes.over_subscription allows."`
 	classFlag

@@ -347,7 +347,7 @@ func (s *script) request(cmd string, a []string) {
 	case "spaced": // spaced 2097152 [1000]: every pool has that many bytes free, and that reserve
 		var space []Space
 		for _, x := range s.space() {
-			space = append(space, Space{Node: x.Node, Pool: x.Pool, Free: int64(num(0))})
+			space = append(space, Space{Node: x.Node, Pool: x.Pool, Free: int64(num(0)), Written: x.Written})
 			if len(a) > 1 {
 				space[len(space)-1].Reserved = int64(num(1))
 			}

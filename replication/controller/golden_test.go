@@ -14,6 +14,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	placing "github.com/pmsapp/pmsapp/replication/placement"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden scripts")
@@ -140,9 +141,13 @@ func (s *script) opening(n string) OpenSession {
 }
 
 func (s *script) space() (out []Space) {
+	written := placing.Promises{} // The volumes count as full, so that the free space decides.
+	for i := range s.w.view.Volumes {
+		written.Add(&s.w.view.Volumes[i])
+	}
 	for i, n := range s.w.order {
 		for k, p := range s.w.nodes[n].pools {
-			out = append(out, Space{Node: n, Pool: p.id, Free: int64(100 - 10*k - i)})
+			out = append(out, Space{Node: n, Pool: p.id, Free: int64(100 - 10*k - i), Written: written[p.id]})
 		}
 	}
 	return out

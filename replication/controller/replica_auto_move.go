@@ -18,6 +18,7 @@ type autoMoveState struct {
 	offlineSince    map[ids.Pool]time.Duration   // since when a pool with replicas has been out of reach
 	missing         map[ids.Volume]time.Duration // since when a volume has had fewer replicas than it should have
 	space           freeSpace
+	promises        committedPromises
 	handOverBackoff backoff             // the pause between hand-overs while this node is being drained
 	flatten         map[ids.Volume]bool // clones that somebody has asked to flatten
 

@@ -51,7 +51,7 @@ func (c *Core) placementOptions(tv *catalog.Volume, instead ids.Node, space []Sp
 	for i, n := range c.current.order {
 		nodes[i] = c.placementNode(tv, n, instead)
 	}
-	return placing.Options(tv, nodes, space)
+	return placing.Options(tv, nodes, c.withPromises(space))
 }
 
 // placementNode returns what this leader knows of a node as a place for a replica of the volume. The parameter instead
@@ -142,7 +142,7 @@ func (c *Core) optionsToAdd(tv *catalog.Volume, ev *AddReplica) []placing.Option
 	for i, p := range site.Pools {
 		site.Pools[i].Draining = c.isGivenUp(catalog.Place{Node: n.id, Pool: p.ID})
 	}
-	return placing.Options(tv, []placing.Node{site}, ev.Space)
+	return placing.Options(tv, []placing.Node{site}, c.withPromises(ev.Space))
 }
 
 // placeToAdd chooses the place for a replica that an admin asks for. If the request names a node or a pool, that is

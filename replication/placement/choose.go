@@ -12,7 +12,11 @@ import (
 type PoolSpace struct {
 	Node ids.Node
 	Pool ids.Pool
+	Size int64 // bytes; 0: not known
 	Free int64 // bytes
+	// Promised is the sum of the sizes of the pool's volumes (see Promises), and Written how much of that they have
+	// filled already.
+	Promised, Written int64
 	// Reserved is how many bytes of the pool are reserved for hosts' writes, and must not be used by resyncs (invariant
 	// 28).
 	Reserved int64
@@ -42,13 +46,17 @@ func trueFirst(a, b bool) int {
 	return 1
 }
 
-// sortBest sorts pools so that the best one for a new replica comes first.
+// sortBest sorts pools so that the best one for a new replica comes first. A new thin volume takes no space, so
+// pools that are otherwise alike are ranked by the space that remains when their volumes are full. But guests may never
+// claim what was promised, so a pool that lacks space today comes after one that only may lack it later.
 func sortBest(options []Option) {
 	tier, exposed := classRank(options), encryptionRank(options)
 	slices.SortStableFunc(options, func(a, b Option) int {
 		return cmp.Or(trueFirst(a.IsSource, b.IsSource), trueFirst(a.Free > 0, b.Free > 0),
 			cmp.Compare(exposed(a), exposed(b)), cmp.Compare(tier(a), tier(b)),
-			trueFirst(!a.Discouraged, !b.Discouraged), trueFirst(a.Preferred, b.Preferred), cmp.Compare(b.Free, a.Free))
+			trueFirst(!a.Discouraged, !b.Discouraged), trueFirst(a.Preferred, b.Preferred),
+			trueFirst(a.HasHeadroom, b.HasHeadroom), trueFirst(!a.isLow(), !b.isLow()),
+			cmp.Compare(b.remaining(), a.remaining()))
 	})
 }
 

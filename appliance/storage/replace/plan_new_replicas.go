@@ -110,6 +110,10 @@ func planCopies(st *catalog.State, g decommission, to scope, wanted []catalog.Vo
 		if i := slices.IndexFunc(freeSpace, func(s placement.PoolSpace) bool { return s.Pool == pool }); i >= 0 {
 			need, _ := g.used.Allocated(v)
 			freeSpace[i].Free, isCopying = freeSpace[i].Free-need, true
+			if !v.HasReplicaIn(pool) { // The copy is only planned, so the catalog has not promised it.
+				freeSpace[i].Promised += v.Size
+				freeSpace[i].Written += min(need, v.Size)
+			}
 		}
 	}
 	isWanted := map[ids.Volume]bool{}

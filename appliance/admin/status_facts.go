@@ -30,6 +30,7 @@ func (b *Backend) Facts(ctx context.Context) health.Facts {
 	f := health.Facts{Now: time.Now(), State: st, Controller: b.Controller.Status(), Self: self, Leading: b.Leading(),
 		PeerAddresses: b.Cluster.KnownPeerAddresses(), Virtual: b.virtualPortal(), Used: b.Storage.UsedSpace(),
 		Partitions: partitionedPairs(NodeNamesIn(st, b.Node.CachedNodes), b.Node.Links())}
+	f.OverSubscription = b.Storage.OverSubscription()
 	if s, is := b.Cluster.Superseded(); is {
 		f.Superseded = &health.Supersession{Name: b.Name, By: s.By, Diverged: s.Diverged}
 	}

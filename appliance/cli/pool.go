@@ -10,19 +10,20 @@ import (
 
 // poolCmds are the commands about pools.
 type poolCmds struct {
-	List     poolListCmd      `cmd:"" help:"List the pools."`
-	Add      poolAddCmd       `cmd:"" help:"Make an empty directory or a blank device a pool."`
-	Join     poolJoinCmd      `cmd:"" help:"Join several disks into one pool, for volumes that are larger than a disk."`
-	Extend   poolExtendCmd    `cmd:"" help:"Add disks to a joined pool, while guests run."`
-	Set      poolSetCmd       `cmd:"" help:"Change the class of a pool."`
-	Format   poolFormatCmd    `cmd:"" help:"Prepare a block device of this machine for a pool."`
-	Repair   poolRepairCmd    `cmd:"" help:"Erase what another program has written onto the disk of a pool of this machine."`
-	Leftover poolLeftoverCmds `cmd:"" help:"List and delete replicas that no volume uses."`
-	Evacuate poolEvacuateCmd  `cmd:"" help:"Move all replicas in a pool to other nodes."`
-	Replace  poolReplaceCmd   `cmd:"" help:"Replace a pool by a new disk, whether the old one works or is dead."`
-	Remove   poolRemoveCmd    `cmd:"" help:"Empty a pool, and remove it from its node."`
-	Inspect  poolInspectCmd   `cmd:"" help:"List the volumes, snapshots and shares on the disk of a pool, without a cluster."`
-	Extract  poolExtractCmd   `cmd:"" help:"Copy a volume, a snapshot or the files of a share from the disk of a pool, without a cluster."`
+	List      poolListCmd      `cmd:"" help:"List the pools."`
+	Add       poolAddCmd       `cmd:"" help:"Make an empty directory or a blank device a pool."`
+	Join      poolJoinCmd      `cmd:"" help:"Join several disks into one pool, for volumes that are larger than a disk."`
+	Extend    poolExtendCmd    `cmd:"" help:"Add disks to a joined pool, while guests run."`
+	Set       poolSetCmd       `cmd:"" help:"Change the class of a pool."`
+	Format    poolFormatCmd    `cmd:"" help:"Prepare a block device of this machine for a pool."`
+	Repair    poolRepairCmd    `cmd:"" help:"Erase what another program has written onto the disk of a pool of this machine."`
+	Leftover  poolLeftoverCmds `cmd:"" help:"List and delete replicas that no volume uses."`
+	Rebalance poolRebalanceCmd `cmd:"" help:"Move replicas from pools that are filling up to pools and nodes that have space."`
+	Evacuate  poolEvacuateCmd  `cmd:"" help:"Move all replicas in a pool to other nodes."`
+	Replace   poolReplaceCmd   `cmd:"" help:"Replace a pool by a new disk, whether the old one works or is dead."`
+	Remove    poolRemoveCmd    `cmd:"" help:"Empty a pool, and remove it from its node."`
+	Inspect   poolInspectCmd   `cmd:"" help:"List the volumes, snapshots and shares on the disk of a pool, without a cluster."`
+	Extract   poolExtractCmd   `cmd:"" help:"Copy a volume, a snapshot or the files of a share from the disk of a pool, without a cluster."`
 }
 
 type poolListCmd struct{}

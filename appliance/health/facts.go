@@ -83,6 +83,8 @@ type Facts struct {
 	DrainProgress map[catalog.Place]int
 	// Used has the space that each replica uses in its pool. Only the leader knows that.
 	Used capacity.Used
+	// OverSubscription is how many times its size a pool may provision; 0: there is no limit.
+	OverSubscription float64
 	// Grown is the recent growth of each volume's space usage. The leader fills it while a pool is almost full.
 	Grown map[ids.Volume]capacity.Bytes
 }

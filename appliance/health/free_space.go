@@ -14,7 +14,8 @@ import (
 
 // Space converts the facts to the input of package capacity: the catalog, the working pools and the space usage.
 func (f Facts) Space() capacity.Cluster {
-	c := capacity.Cluster{State: f.State, Used: f.Used, Now: f.Now}
+	c := capacity.Cluster{State: f.State, Used: f.Used, Now: f.Now, Controller: f.Controller,
+		OverSubscription: f.OverSubscription}
 	for _, p := range f.Pools() {
 		if p.State == PoolOK {
 			c.Pools = append(c.Pools, p.space())
@@ -24,8 +25,15 @@ func (f Facts) Space() capacity.Cluster {
 }
 
 func (p Pool) space() capacity.Pool {
-	return capacity.Pool{Node: p.Node, ID: p.ID, Path: p.Path, Size: p.Size, Free: p.Free, Class: p.Class,
-		IsLimited: slices.ContainsFunc(p.Layers, func(l warning.Layer) bool { return l.Limits })}
+	space := capacity.Pool{Node: p.Node, ID: p.ID, Path: p.Path, Size: p.Size, Free: p.Free, Class: p.Class,
+		BadLocation: p.Warning != "", Rotates: p.Detected == catalog.HDD}
+	if i := slices.IndexFunc(p.Layers, func(l warning.Layer) bool { return l.Limits }); i >= 0 {
+		l := p.Layers[i]
+		space.IsLimited = true
+		space.Layer = capacity.Layer{Name: l.Name, Title: l.Title(), IsZpool: l.Zvol != "",
+			LacksMetadata: l.MetadataFillsFirst}
+	}
+	return space
 }
 
 func (p Pool) isFull() bool       { return p.State == PoolOK && p.space().IsFull() }
@@ -75,22 +83,4 @@ func (f Facts) NodesWithSpace(v Volume) (names []string) {
 		}
 	}
 	return names
-}
-
-// moveWithinNode returns the largest volume in a full pool that fits into another pool of the same node, and that other
-// pool.
-func (f Facts) moveWithinNode(full Pool) (move catalog.Volume, next Pool) {
-	members, space := []catalog.Node{f.State.Nodes[full.Node]}, f.FreeSpace()
-	var largest int64
-	for _, v := range f.volumesOn(full.Node, full.ID) {
-		record := f.State.Volumes[v.ID]
-		node := f.Controller.PlacementNodes(members, record, full.ID)[0]
-		allocated, _ := f.Used.Allocated(record)
-		to, found := placement.ChooseOnSameNode(&record, node, full.ID, space, f.Used.CopySize(f.State, record))
-		if found && allocated > largest {
-			move, largest = record, allocated
-			next, _ = f.On(to)
-		}
-	}
-	return move, next
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/health/capacity"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/joinedpath"
@@ -95,6 +96,4 @@ func (f Facts) formerDiskName(s warning.Subject) string {
 	return d.name
 }
 
-func isDevice(pool string) bool {
-	return strings.HasPrefix(pool, "/dev/") && !strings.HasPrefix(pool, "/dev/shm/")
-}
+func isDevice(pool string) bool { return capacity.IsDevice(pool) }

@@ -10,7 +10,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/poolspace"
 )
 
 // This file finds out what has filled a pool, and chooses the action by which an admin can free enough space.
@@ -27,24 +26,35 @@ func (f Facts) describeFull(g *problemGroup, problem *warning.Problem) (b warnin
 	if waiting := slices.DeleteFunc(slices.Clone(pools), isRelieved); len(waiting) > 0 {
 		pools = waiting
 	}
-	// Free space is compared in units of 4 MiB, so that the advice does not flap between mirrored pools that are about
-	// equally full.
-	p := slices.MinFunc(pools, func(a, b Pool) int { return cmp.Compare(a.Free>>22, b.Free>>22) })
-	problem.Cause = g.causes[slices.IndexFunc(g.causes, func(w warning.Warning) bool {
-		return w.Subject == f.subjectOf(p)
-	})]
+	causeOf := func(p Pool) warning.Warning {
+		return g.causes[slices.IndexFunc(g.causes, func(w warning.Warning) bool { return w.Subject == f.subjectOf(p) })]
+	}
+	// Moves come first, because they cost nothing, and the disks that other pools need may depend on them. Free space
+	// is compared in units of 4 MiB, so that the advice does not flap between mirrored pools that are about equally
+	// full.
+	p := slices.MinFunc(pools, func(a, b Pool) int {
+		return cmp.Or(min(reliefOf(causeOf(b)).Moves, 1)-min(reliefOf(causeOf(a)).Moves, 1),
+			cmp.Compare(a.Free>>22, b.Free>>22))
+	})
+	problem.Cause = causeOf(p)
+	relief := reliefOf(problem.Cause)
 	level, isOnlyLow := problem.Cause.Args.(warning.FillLevel)
 	if more = f.describeRebalance(p); more != "" {
 		b = warning.Brief{Do: keepRunning, SelfHealing: true}
 	} else {
-		b, more = f.freeSpaceStep(p, isOnlyLow), f.describeFiller(p)
+		b, more = f.freeSpaceStep(p, relief, isOnlyLow), f.describeFiller(p)
 	}
+	size := capacity.Relief{Bytes: relief.DiskSize}.Size()
 	isElsewhere := func(o Pool) bool { return o.Node != p.Node }
-	if b.Guide == "add-disk" && f.outgrown(p).Volume == "" && slices.ContainsFunc(pools, isElsewhere) {
-		b.Do = "Add a disk to each node that lacks space, first to " + f.NodeName(p.Node) + "."
+	if b.Guide == "add-disk" && relief.Volume == "" && slices.ContainsFunc(pools, isElsewhere) {
+		b.Do = "Add a disk to each node that lacks space, first one of at least " + size + " to " +
+			f.NodeName(p.Node) + "."
 	}
 	if b.Guide == "add-disk" && slices.ContainsFunc(pools, f.holdsAttackedVolume) {
-		b.Do = "If the attack is real, a rollback frees space. If not, add a disk to " + f.NodeName(p.Node) + "."
+		b.Do = firstFitting("If the attack is real, a rollback frees space. If not: "+relief.Do, b.Do)
+	}
+	if b.Command == relief.Command && relief.Moves > 0 && len(pools) > 1 {
+		b.Do, _ = f.Space().PlannedMoves().Step()
 	}
 	state := "almost full"
 	if isOnlyLow && len(pools) == 1 {
@@ -77,7 +87,21 @@ func (f Facts) describeRebalance(p Pool) string {
 			return "Data is moving to another disk."
 		}
 	}
+	if f.isMovingToOtherNode(p) && !f.State.Resync.Paused && f.Space().MovesUnderWayRelieve(p.space()) {
+		return "Data is moving to another node."
+	}
 	return ""
+}
+
+// isMovingToOtherNode tells whether a replica is on its way from a pool to another node, and its copy has not failed.
+func (f Facts) isMovingToOtherNode(p Pool) bool {
+	return slices.ContainsFunc(f.volumesOn(p.Node, p.ID), func(v Volume) bool {
+		record := f.State.Volumes[v.ID]
+		leaving, isLeaving := record.LeaveOf(p.Node)
+		successor, hasSuccessor := v.replicaOn(leaving.For)
+
+		return isLeaving && hasSuccessor && successor.State != ResyncFailed && successor.State != Unreachable
+	})
 }
 
 // describeFiller says what has filled a pool. It names a guest only if the guest uses at least as much space as the
@@ -103,7 +127,8 @@ func (f Facts) describeFiller(p Pool) string {
 			fastest = u
 		}
 	}
-	reserve, others, trash := p.space().HostReserve(), f.otherFiles(p), f.Space().FreedByPurge(p.space())
+	reserve := p.space().HostReserve()
+	others, trash := f.Space().OtherFiles(p.space()), f.Space().FreedByPurge(p.space())
 	switch g := fastest.grown; {
 	case others > 0:
 		return "Other files on that disk take " + humanize.Bytes(others) + "."
@@ -119,17 +144,6 @@ func (f Facts) describeFiller(p Pool) string {
 		return largest.name + " takes the most: " + humanize.Bytes(largest.uses) + "."
 	}
 	return ""
-}
-
-// otherFiles returns how many bytes of a pool's file system are used by files that are not pmsApp's. It returns 0
-// unless these files use more than half of the file system.
-func (f Facts) otherFiles(p Pool) int64 {
-	ours, known := f.Space().UsedByReplicas(p.space())
-	if others := p.Size - p.Free - ours; known && others > p.Size/2 && !isDevice(p.Path) &&
-		len(f.Controller.Leftovers) == 0 {
-		return others
-	}
-	return 0
 }
 
 // volumesGrownIn returns the volumes in pool p of each guest whose space usage there has grown a lot lately: by at
@@ -151,11 +165,9 @@ func (f Facts) volumesGrownIn(p Pool) (all []ids.Volume) {
 // snapshot of a guest whose space usage has just grown, or that may be under attack: the snapshot may contain the only
 // data that ransomware has left intact. If the pool is low on space but not yet almost full (isOnlyLow), it proposes no
 // deletion at all, because there is still time to add a disk.
-func (f Facts) freeSpaceStep(p Pool, isOnlyLow bool) warning.Brief {
-	node := f.NodeName(p.Node)
-	if f.State.Resync.Paused && slices.ContainsFunc(f.State.PoolMoves, func(m catalog.PoolMove) bool {
-		return m.From == p.ID && m.IsWanted()
-	}) {
+func (f Facts) freeSpaceStep(p Pool, relief warning.Relief, isOnlyLow bool) warning.Brief {
+	isMovingOut := func(m catalog.PoolMove) bool { return m.From == p.ID && m.IsWanted() }
+	if f.State.Resync.Paused && (slices.ContainsFunc(f.State.PoolMoves, isMovingOut) || f.isMovingToOtherNode(p)) {
 		return warning.Brief{Do: "Resume the resyncs, so that data can move to another disk.",
 			Command: "pmsapp resync resume", Guide: "tasks"}
 	}
@@ -163,23 +175,9 @@ func (f Facts) freeSpaceStep(p Pool, isOnlyLow bool) warning.Brief {
 	if do, command := f.Space().BestDeletion(p.space(), spared); do != "" && !isOnlyLow {
 		return warning.Brief{Do: do, Command: command}
 	}
-	if f.otherFiles(p) > 0 {
+	if f.Space().OtherFiles(p.space()) > 0 {
 		return warning.Brief{Do: "Delete files in that file system that are not pmsApp's, or move them away.",
 			Command: "df -h " + humanize.Word(p.Path)}
 	}
-	v, next := f.moveWithinNode(p)
-	t, known := f.Used.At(v.ID, p.ID)
-	// If the pool is only low on space (not almost full), a move is useless when it would make the target pool low on
-	// space in turn.
-	isVain := isOnlyLow && poolspace.IsLow(next.Size, next.Free-t.Data-t.Undo, true)
-	outgrown := f.outgrown(p)
-	if v.Name == outgrown.Volume && next.Free <= p.Size { // It would fill that pool, too.
-		isVain = true
-	}
-	if v.Name != "" && !isVain && (!known || t.Data+t.Undo >= p.space().Shortfall()) {
-		return warning.NewBrief("", "Move "+f.subjectName(warning.Volume(v.Name))+" to "+
-			f.subjectName(f.subjectOf(next))+".",
-			"pmsapp volume replica move", v.Name, "--from", node, "--pool", humanize.Word(next.Path))
-	}
-	return warning.PoolFull.About(f.subjectOf(p), warning.FreeSpace{Outgrown: outgrown}).Brief
+	return relief.Brief("")
 }

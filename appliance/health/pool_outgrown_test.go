@@ -19,10 +19,10 @@ func TestAdviceForAFullPoolDependsOnWhetherItsVolumeFits(t *testing.T) {
 		want        string
 	}{
 		{realDisk, 50, nil, 2, "Add a disk"},
-		{realDisk, 180, nil, 2, "Add a larger disk"},
+		{realDisk, 180, nil, 2, "needs a larger pool. Add a disk of at least 2.5 TiB"},
 		{realDisk, 180, []int64{90}, 2, "Remove the empty and the full pool"},
 		{realDisk, 180, []int64{25, 25}, 2, "Remove the empty and the full pool"},
-		{realDisk, 180, []int64{25, 25}, 1, "Add a larger disk"},
+		{realDisk, 180, []int64{25, 25}, 1, "needs a larger pool. Add a disk of at least 2.5 TiB"},
 		{realDisk, 180, []int64{100, 100, 100}, 2, "Remove the empty pools"},
 		{joinedPool, 180, []int64{100, 100, 100}, 2, "pmsapp pool extend"},
 	} {

@@ -199,7 +199,7 @@ func (f Facts) briefOf(w warning.Warning) warning.Brief {
 // describe builds the text and the next step of a problem.
 func (f Facts) describe(g *problemGroup) warning.Problem {
 	p := warning.Problem{Cause: g.causes[0], Level: g.urgency.level()}
-	b, more := p.Cause.Brief, f.describeResyncETA(g)
+	b, more := f.withDiskForCopies(g, p.Cause.Brief), f.describeResyncETA(g)
 	switch a := p.Cause.Args.(type) {
 	case warning.Drain:
 		if b.SelfHealing && f.State.Resync.Paused {

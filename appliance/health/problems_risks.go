@@ -28,8 +28,9 @@ func (f Facts) risks() (all []warning.Warning) {
 			all = append(all, warning.NodeOffline.About(warning.Node(n.Name), absence))
 		}
 	}
+	advise := f.advisor()
 	for _, p := range f.lowPools() {
-		all = append(all, warning.PoolFull.About(f.subjectOf(p), warning.FreeSpace{Free: p.Free}))
+		all = append(all, warning.PoolFull.About(f.subjectOf(p), warning.FreeSpace{Free: p.Free, Relief: advise(p)}))
 	}
 	stopped, _, changing := f.describeUnavailable()
 	for _, v := range f.Volumes {

@@ -176,7 +176,8 @@ func TestReplaceFailingDisk(t *testing.T) {
 // TestReplaceDiskByClient: without a recorded removal, only the move shows that the replicas have a place.
 func TestReplaceDiskByClient(t *testing.T) {
 	walkRepair(t, []repairStep{
-		{func(s *site) { s.pool(1).Draining = true }, "cannot be emptied", "draining", "Add a disk or a node."},
+		{func(s *site) { s.pool(1).Draining = true }, "cannot be emptied", "draining",
+			"Add a disk of at least 150 GiB to b."},
 		{func(s *site) {
 			s.addEmptyPool(newPlace)
 			s.State.PoolMoves = []catalog.PoolMove{{Volume: s.Volumes[0].ID, From: oldPlace.Pool, To: newPlace.Pool}}
@@ -258,11 +259,12 @@ func TestMoveToOtherNode(t *testing.T) {
 func TestAddDiskToLowPool(t *testing.T) {
 	walkRepair(t, []repairStep{
 		{func(s *site) { s.pool(0).Free, s.pool(1).Free = 80<<30, 70<<30 },
-			"The disks are low on space. Add a disk to each node that lacks space, first to b", "pool-low pool-low",
-			"When the disk is full"},
-		{func(s *site) { s.pool(0).Free = 500 << 30 }, "Pool /p of b is 93 % full. Add a disk to b", "pool-low",
-			"Still open: Pool /p of b is 93 % full."},
-		{func(s *site) { s.addEmptyPool(newPlace) }, "Move guest 101 (web) to pool /new of b", "pool-low", ""},
+			"The disks are low on space. Add a disk to each node that lacks space, first one of at least 1.5 TiB to b",
+			"pool-low pool-low", "When the disk is full"},
+		{func(s *site) { s.pool(0).Free = 500 << 30 }, "Pool /p of b is 93 % full. Add a disk of at least 1.5 TiB to b",
+			"pool-low", "Still open: Pool /p of b is 93 % full."},
+		{func(s *site) { s.addEmptyPool(newPlace); s.takes(500, 0, 0) },
+			"Move vm1 to another disk of b: pmsapp pool rebalance", "pool-low", ""},
 		{func(s *site) {
 			s.State.PoolMoves = []catalog.PoolMove{{Volume: s.Volumes[0].ID, From: oldPlace.Pool, Since: 7}}
 			s.Controller.PoolMoves = []controller.PoolMoveStatus{{Since: 7, Seconds: 300}}

@@ -87,22 +87,6 @@ func TestNodesWithSpace(t *testing.T) {
 	}
 }
 
-// hostReserve is the part of a scene's pool that no move may use.
-const hostReserve = 1 << 40 / 20
-
-// TestMoveWithinNode: the volume that is to go to another pool of the same node is the largest one that fits there,
-// even if it has only one copy.
-func TestMoveWithinNode(t *testing.T) {
-	s := sceneOf("a b w").free("a b", 0).addPool("a", hostReserve+5<<30).addPool("a", hostReserve+4<<30)
-	for name, gib := range map[string]int64{"large": 6, "small": 1, "vm1": 2} {
-		s.volume(name, "a b").that(func(v *Volume) { v.Size = gib << 30 })
-	}
-	f := s.volume("alone", "a").that(func(v *Volume) { v.Size = 3 << 30 }).facts()
-	if v, to := f.moveWithinNode(f.Nodes[0].Pools[0]); v.Name != "alone" || to.Path != "/2" {
-		t.Errorf("%s is to go to %s", v.Name, to.Path)
-	}
-}
-
 // TestWaitsForSpace: if the rollback of a volume waits for space, the headline says how to free some.
 func TestWaitsForSpace(t *testing.T) {
 	f := sceneOf("a b w").volume("v", "a b").free("b", 0).that(func(v *Volume) {

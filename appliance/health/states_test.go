@@ -5,9 +5,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/health/capacity"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
+	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
 // scene builds the Facts of a test. Nodes are named by letters, and their pools are /1, /2 and so on.
@@ -164,6 +166,10 @@ func situations() []situation {
 			Name: "old",
 			Size: 20 << 30, Replicas: []catalog.Place{firstPool("b")}}}}
 	}
+	takesOnB := func(f *Facts) {
+		f.Used = capacity.UsedFrom(map[ids.Node][]replica.SpaceUsage{
+			nodeOf("b"): {{Volume: f.Volumes[0].ID, Pool: firstPool("b").Pool, Data: 600 << 30}}})
+	}
 	return []situation{
 		{"no leader", usual().are("b w", Dead).with(func(f *Facts) { f.Leader, f.Leading = ids.Node{}, false })},
 		{"no data", sceneOf("a b w")},
@@ -191,7 +197,8 @@ func situations() []situation {
 			node("b", func(n *Node) { n.Draining = true })},
 		{"a pool is full", usual().free("b", 0)},
 		{"a pool is full, with a deleted volume", usual().free("b", 0).with(trash)},
-		{"a pool is full, and the next one has room", usual().free("b", 0).addPool("b", hostReserve+5<<30)},
+		{"a pool is full, and another node has room", three().volume("x", "a b").free("b", 0).addPool("c", 1<<40).
+			with(takesOnB)},
 		{"all pools are full, and one has an only copy", usual().volume("y", "a").free("a b", 0)},
 		{"a pool without replicas is full", three().volume("x", "a b").free("c", 0)},
 		{"only what copies leave to hosts is free", usual().free("b", 1<<40/40)},

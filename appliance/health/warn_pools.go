@@ -85,6 +85,7 @@ func (f Facts) isAlmostFull(p Pool) bool {
 // poolsFull finds pools that are almost full. While the state of a pool is not known, for example because its node is
 // starting, the previous warning stays.
 func poolsFull(f Facts) (out []warning.Warning) {
+	advise := f.advisor()
 	for _, p := range f.Pools() {
 		switch was, notified := f.notifiedLevel(warning.PoolFull.Kind, p); {
 		case notified && p.State == PoolUnknown:
@@ -92,7 +93,7 @@ func poolsFull(f Facts) (out []warning.Warning) {
 		case f.isAlmostFull(p):
 			out = append(out, warning.PoolFull.About(f.subjectOf(p),
 				warning.FreeSpace{Free: p.Free, Urgent: p.Free < p.Size/criticallyFull.at(was.Severity > 1),
-					Outgrown: f.outgrown(p)}))
+					Relief: advise(p)}))
 		}
 	}
 	return out
@@ -101,6 +102,7 @@ func poolsFull(f Facts) (out []warning.Warning) {
 // poolsFilling warns of pools that will soon be full at their current fill rate. While there is no forecast, the
 // previous warning stays.
 func poolsFilling(f Facts) (out []warning.Warning) {
+	advise := f.advisor()
 	for _, p := range f.Pools() {
 		switch was, notified := f.notifiedLevel(warning.PoolFills.Kind, p); {
 		case !p.Works():
@@ -112,7 +114,7 @@ func poolsFilling(f Facts) (out []warning.Warning) {
 		case notified || !f.isAlmostFull(p): // an almost full pool has the warning PoolFull already
 			out = append(out, warning.PoolFills.About(f.subjectOf(p), warning.Forecast{Days: *p.DaysLeft,
 				Growth: *p.Growth, Free: p.Free, Urgent: *p.DaysLeft <= fullVerySoon.at(was.Severity > 1),
-				Outgrown: f.outgrown(p)}))
+				Relief: advise(p)}))
 		}
 	}
 	return out
@@ -121,6 +123,7 @@ func poolsFilling(f Facts) (out []warning.Warning) {
 // poolsLow finds pools that are low on space (docs/adr/low-pools.md). While the state of a pool is not known, the
 // previous warning stays.
 func poolsLow(f Facts) (out []warning.Warning) {
+	advise := f.advisor()
 	isMixed := len(mixedReleases(f)) > 0 // an older leader would report the warning as cleared
 	for _, p := range f.Pools() {
 		switch was, notified := f.notifiedLevel(warning.PoolLow.Kind, p); {
@@ -130,7 +133,7 @@ func poolsLow(f Facts) (out []warning.Warning) {
 		case notified || !isMixed && !f.isAlmostFull(p) && !p.isFilledByOthers():
 			out = append(out, warning.PoolLow.About(f.subjectOf(p),
 				warning.FillLevel{Percent: poolspace.PercentFull(p.Size, p.Free), Free: p.Free,
-					Outgrown: f.outgrown(p)}))
+					Relief: advise(p)}))
 		}
 	}
 	return out

@@ -135,6 +135,8 @@ type Manager struct {
 	trashReclaimer trashreclaim.Reclaimer // purges deleted volumes when a pool needs their space
 	// scrubMu: held while scrubs are started or stopped, so that a stopped one is not resumed.
 	scrubMu sync.Mutex
+	// rebalanceMu: held from the check of moves until they have begun, so that two calls do not get the same space.
+	rebalanceMu sync.Mutex
 
 	growth       *growth.History // how fast this node's pools fill; nil: the node has no state directory
 	volumeGrowth growthTracker

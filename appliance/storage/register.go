@@ -8,6 +8,7 @@ func (m *Manager) Register(r *subject.Registry) {
 	m.registerPoolClasses(r)
 	m.registerPoolJoin(r)
 	m.registerPoolMoves(r)
+	m.registerPoolRebalance(r)
 	m.registerResyncThrottle(r)
 	m.registerScrub(r)
 	m.registerSpaceLayers(r)

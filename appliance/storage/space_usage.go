@@ -23,12 +23,21 @@ import (
 func reportedPools(reported map[ids.Node][]api.Pool) (out []capacity.Pool) {
 	for node, pools := range reported {
 		for _, p := range pools {
-			if id, err := ids.Parse(p.ID); err == nil {
-				out = append(out, capacity.Pool{Node: node, ID: ids.Pool(id), Path: p.Path, Size: p.Size, Free: p.Free,
-					Failed: p.State != api.PoolOK, BadLocation: p.Warning != "", Class: p.Class,
-					Rotates:   p.Detected == catalog.HDD,
-					IsLimited: slices.ContainsFunc(p.AllLayers(), func(l api.PoolLayer) bool { return l.Limits })})
+			id, err := ids.Parse(p.ID)
+			if err != nil {
+				continue
 			}
+
+			pool := capacity.Pool{Node: node, ID: ids.Pool(id), Path: p.Path, Size: p.Size, Free: p.Free,
+				Failed: p.State != api.PoolOK, BadLocation: p.Warning != "", Class: p.Class,
+				Rotates: p.Detected == catalog.HDD}
+			if i := slices.IndexFunc(p.AllLayers(), func(l api.PoolLayer) bool { return l.Limits }); i >= 0 {
+				l := p.AllLayers()[i]
+				pool.IsLimited = true
+				pool.Layer = capacity.Layer{Name: l.Name, Title: l.Title(), IsZpool: l.Kind == api.LayerZpool,
+					LacksMetadata: l.MetadataFillsFirst}
+			}
+			out = append(out, pool)
 		}
 	}
 	return out
@@ -58,15 +67,16 @@ func (m *Manager) NominalSpaceNow(ctx context.Context) capacity.Cluster {
 
 func (m *Manager) spaceOf(reported map[ids.Node][]api.Pool) capacity.Cluster {
 	return capacity.Cluster{State: m.cfg.Cluster.State(), Pools: workingPools(reported), Used: m.UsedSpace(),
-		Now: time.Now()}
+		Now: time.Now(), OverSubscription: m.OverSubscription()}
 }
 
 // RecentSpace returns the size and free space of the working pools, and the cached space usage of the replicas. Unlike
 // SpaceNow, it reuses what the nodes reported for the latest status, and queries them (with a timeout) only if that
 // report is too old.
 func (m *Manager) RecentSpace(ctx context.Context, st *catalog.State) capacity.Cluster {
-	reported := m.cfg.Admin.RecentPools(ctx, st)
-	return capacity.Cluster{State: st, Pools: workingPools(reported), Used: m.UsedSpace(), Now: time.Now()}
+	c := m.spaceOf(m.cfg.Admin.RecentPools(ctx, st))
+	c.State = st
+	return c
 }
 
 // ownSpace returns the cached space usage of this node's replicas, or nil if that is not known yet.

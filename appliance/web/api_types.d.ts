@@ -1807,6 +1807,10 @@ export interface Readiness {
   refusals: Obstacle[]
 }
 
+export interface Rebalance {
+  moves: ReplicaMove[]
+}
+
 export interface Receiver {
   ca?: string
   client_id?: string
@@ -1923,6 +1927,16 @@ export interface Replica {
   snapshot_bytes_left?: number
   snapshots_missed?: number
   state: string
+}
+
+export interface ReplicaMove {
+  bytes?: number
+  from: string
+  from_pool: string
+  reason?: string
+  to: string
+  to_pool: string
+  volume: string
 }
 
 export interface Repository {

@@ -60,9 +60,6 @@ func (a Args) disk() string {
 	return a.pool(a.Pool) + " of " + a.Node
 }
 
-// addDisk is the command that adds a disk to the event's node.
-func (a Args) addDisk() string { return "pmsapp pool add PATH --node " + a.Node }
-
 // replaceDisk is the command that replaces the event's disk.
 func (a Args) replaceDisk() string {
 	return "pmsapp pool replace " + a.Node + " " + humanize.Word(cmp.Or(a.Pool, "OLD")) + " NEW"

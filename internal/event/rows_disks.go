@@ -152,8 +152,7 @@ func diskRows() []Row {
 		Guidance: func(a Args) Guidance {
 			return Guidance{fmt.Sprintf("%s is %d %% full", a.disk(), a.Percent),
 				"None so far. When the disk is full, guests can write nothing new.",
-				"Add a disk to " + a.Node + ", or delete volumes or snapshots that nobody needs. A volume that " +
-					"fills its disk alone needs a larger one.", a.addDisk()}
+				"From 85 % on, the status names the moves or the disk that it needs.", showStatus}
 		},
 	}, {
 		Kind: Scrubbed, Level: Info,

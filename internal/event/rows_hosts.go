@@ -185,14 +185,14 @@ func hostRows() []Row {
 				return fmt.Sprintf("the pool of node %s is full; pmsapp status shows what has filled it. These "+
 					"snapshots are not deleted for space: %s (%s)", a.Node, a.spaceHolders(), how)
 			}
-			return "a write found no space in the pool, and the host got an error. Nothing is lost; add a pool, or " +
-				"purge volumes or delete snapshots. A volume that fills its pool alone needs a larger one"
+			return "a write found no space in the pool, and the host got an error. Nothing is lost; pmsapp status " +
+				"says what gives the pool more space"
 		},
 		Guidance: func(a Args) Guidance {
 			if a.Case == BySnapshots {
 				return Guidance{a.disk() + " is full, and snapshots take much of it",
 					"Guests can write nothing new there.",
-					"Add a disk to " + a.Node + ", or delete snapshots that nobody needs.", a.addDisk()}
+					"Add or free some space as the status advises.", showStatus}
 			}
 
 			return Guidance{"a write of " + a.guest() + " has failed, because a disk was full",

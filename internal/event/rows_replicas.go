@@ -195,8 +195,8 @@ func replicaRows() []Row {
 			}
 
 			return Guidance{"no node has space for a new replica of " + a.guest(),
-				stopsNone + "The move or the rebuild of this replica waits.", "Add a disk or a node.",
-				"pmsapp pool add PATH --node NODE"}
+				stopsNone + "The move or the rebuild of this replica waits.",
+				"Add the disk or the node that the status names.", showStatus}
 		},
 		MayMerge: func(a Args) bool { return a.Case == NotMoved || a.Case == NotMade },
 	}, {

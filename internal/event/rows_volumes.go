@@ -141,8 +141,8 @@ func volumeRows() []Row {
 		},
 		Guidance: func(a Args) Guidance {
 			return Guidance{a.disk() + " was almost full, so the deleted volume " + a.Volume + " was purged early",
-				stopsNone + "That volume cannot be restored from the trash any more.", "Add a disk to " + a.Node + ".",
-				a.addDisk()}
+				stopsNone + "That volume cannot be restored from the trash any more.",
+				"Add or free some space as the status advises.", showStatus}
 		},
 	}, {
 		Kind: SnapshotReclaimed, Level: Warning,
@@ -160,7 +160,7 @@ func volumeRows() []Row {
 		Guidance: func(a Args) Guidance {
 			return Guidance{a.disk() + " was short of space, so a snapshot of " + a.guest() + " was deleted",
 				stopsNone + "This guest cannot be rolled back to that snapshot any more.",
-				"Add a disk to " + a.Node + ", or let the schedules keep fewer snapshots.", a.addDisk()}
+				"Add space as the status advises, or let the schedules keep fewer snapshots.", showStatus}
 		},
 	}, {
 		Kind: RollbackStarted, Level: Warning,

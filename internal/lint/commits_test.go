@@ -18,7 +18,8 @@ var inSteps = map[string]string{
 		replace.RemovePool replace.ReplaceNode replace.ReplacePool`,
 	"it checks all steps before the first one": `admin.CreateClone admin.CreateShare admin.CreateVolume
 		admin.DeleteShare admin.DeleteVolume admin.EndVolume admin.CreateCloneVolume admin.ExportSnapshot
-		admin.CreateWithSettings`,
+		admin.CreateWithSettings
+		storage.Rebalance`,
 	"it takes only one of its steps, or repeats one that was refused": `admin.Export admin.ExportShare
 		admin.ExportShareTo admin.RemoveGroupMember admin.SetGroupMember admin.SetHostAddresses admin.UnexportShare
 		admin.UnexportShareTo admin.RestoreGuestDisk admin.AcknowledgeWarning storage.MoveToPool storage.Scrub`,

@@ -13,6 +13,7 @@ import (
 // placement.EncryptionRule. Other code would let the data of an encrypted cluster go back to plain disks.
 func TestPoolsAreChosenByOneRule(t *testing.T) {
 	const controller, replace = "controller: TestUnencryptedPools", "replace: TestNoWayBack"
+	const capacity = "capacity: TestNoMoveIsAdvisedThatItsCommandRefuses"
 	want := map[string]string{
 		// also shares, and restores from backups
 		"replication/controller/volume_create_delete.go: CreateVolume":     controller,
@@ -29,8 +30,8 @@ func TestPoolsAreChosenByOneRule(t *testing.T) {
 		"appliance/storage/replace/plan_new_replicas.go: Choose":           replace,
 		"appliance/storage/replace/plan_new_replicas.go: ChooseOnSameNode": replace,
 		"appliance/storage/replace/plan_decommission.go: ChooseOnSameNode": replace,
-		"appliance/health/free_space.go: ChooseOnSameNode": "it only advises a move, which package " +
-			"storage checks",
+		"appliance/health/capacity/moves_plan.go: ChooseForCopy":           capacity,
+		"appliance/storage/pool_rebalance.go: MoveToPool":                  capacity,
 	}
 	found := map[string]string{}
 	eachProductFile(t, func(name string, file *ast.File) {

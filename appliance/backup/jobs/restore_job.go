@@ -18,7 +18,7 @@ var (
 	errVolume = fault.New(fault.Conflict, "the volume cannot be written",
 		"pmsapp status shows which nodes or disks are missing")
 	errPoolFull = fault.New(fault.Conflict, "a pool of the volume is full",
-		"free some space there, and the restore goes on by itself; or delete the volume")
+		"add space as pmsapp status advises, and the restore goes on by itself; or delete the volume")
 	errBackupDamaged = fault.Named(string(repository.ErrDamaged), fault.Conflict, "the backup is corrupt",
 		"repeat the restore with another backup, or with --incomplete to accept zeros there")
 )

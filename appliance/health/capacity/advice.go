@@ -18,16 +18,15 @@ const maxAdviceCommands = 3
 // Advice says in full sentences how an admin can free space in a pool now. It first proposes to purge deleted volumes,
 // which still use space although nobody uses them, and then to delete snapshots. Each group is sorted by the space
 // freed, the largest first. Snapshots of unknown size get a sentence of their own, because they may hold most of the
-// space.
-func (c Cluster) Advice(p Pool) string {
+// space. Unless these deletions surely meet the need, it also says how the pool gets more space (ReliefFor).
+func (c Cluster) Advice(p Pool, need Need) string {
 	st, used, now := c.State, c.Used, c.Now
 	trash := inTrash(st, p.ID, used, now)
 	free, mayFree := oldSnapshots(st, p.ID, used, now)
 	all := append(trash, free...)
 	text := lockedSnapshots(st, p.ID, used, now)
 	if len(all)+len(mayFree)+len(clonesHoldingSpace(st, p.ID)) == 0 {
-		text = append(text, fmt.Sprintf("Move replicas to a node with more space, or add one: pmsapp "+
-			"volume replica move NAME --from %s.", c.nodeOf(p)))
+		text = append(text, c.ReliefFor(p, need).sentence())
 		if some := purgeableVolumes(st, p.ID, now); len(some) > 0 {
 			text = append(text, fmt.Sprintf("Or purge what nobody needs of %s: pmsapp volume delete NAME "+
 				"--purge.", humanize.Names(some)))
@@ -57,6 +56,9 @@ func (c Cluster) Advice(p Pool) string {
 	}
 	if more := len(all) - len(shown) + len(mayFree) - len(maybe); more > 0 {
 		text = append(text, fmt.Sprintf("pmsapp volume list --trash and pmsapp snapshot list show %d more.", more))
+	}
+	if p.IsLimited || surelyFreed(shown) < need.Lacks {
+		text = append(text, "That may not be enough.", c.ReliefFor(p, need).sentence())
 	}
 	return strings.Join(text, " ")
 }

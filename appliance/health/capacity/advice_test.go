@@ -25,7 +25,7 @@ func TestAdvice(t *testing.T) {
 	p := Pool{ID: pool, Node: ids.Node{1}, Path: "/p"}
 	message := func(what string, used Used, words ...string) {
 		t.Helper()
-		got := Cluster{State: st, Used: used, Now: now}.Advice(p)
+		got := Cluster{State: st, Used: used, Now: now}.Advice(p, Need{})
 		for _, w := range words {
 			if !strings.Contains(got, w) {
 				t.Errorf("%s: %q does not say %q", what, got, w)
@@ -34,11 +34,11 @@ func TestAdvice(t *testing.T) {
 	}
 	never := func(what, word string) {
 		t.Helper()
-		if got := (Cluster{State: st, Used: nil, Now: now}).Advice(p); strings.Contains(got, word) {
+		if got := (Cluster{State: st, Used: nil, Now: now}).Advice(p, Need{}); strings.Contains(got, word) {
 			t.Errorf("%s: %q", what, got)
 		}
 	}
-	message("nothing can go", nil, "Move replicas to a node with more space, or add one", "--from a")
+	message("nothing can go", nil, "replace it by a disk of at least that size", "pool replace a /p NEW")
 	never("the only volume is to be deleted", "purge")
 
 	snapshot := func(id byte, name string, ago time.Duration, p ids.Pool) catalog.Snapshot {
@@ -52,7 +52,7 @@ func TestAdvice(t *testing.T) {
 	st.Volumes[idle.ID] = idle
 	message("all of it is locked", Used{{live.ID, pool}: {Points: map[ids.ID]int64{{1}: 3 << 30}}},
 		"Snapshot locked of live holds 3072 MiB, and is locked until 1970-01-01 01:16 UTC",
-		"Move replicas to a node with more space, or add one",
+		"replace it by a disk of at least that size",
 		"what nobody needs of idle: pmsapp volume delete NAME --purge")
 	delete(st.Volumes, idle.ID)
 	never("a volume with a locked snapshot is to be deleted", "purge")
@@ -124,9 +124,11 @@ func TestAdviceOfSnapshots(t *testing.T) {
 				"b (up to 50 MiB). Some may free nothing, because an older snapshot that has to stay needs what they " +
 				"hold."},
 		{"what stays has nothing in common with the others", []snapshot{{"a", 0}, {"b", 200}}, "a",
-			"Move replicas to a node with more space, or add one: pmsapp volume replica move NAME --from node1."},
+			"Enlarge the pool to 1.5 GiB, or replace it by a disk of at least that size: " +
+				"pmsapp pool replace node1 /p NEW."},
 	} {
 		st, v := catalog.Empty(), catalog.Volume{ID: ids.Volume{1}, Name: "vm1"}
+		st.Nodes[ids.Node{1}] = catalog.Node{Name: "node1"}
 		st.Snapshots = map[ids.Volume][]catalog.Snapshot{}
 		cuts := map[ids.ID]int64{}
 		for i, s := range c.snapshots {
@@ -142,7 +144,8 @@ func TestAdviceOfSnapshots(t *testing.T) {
 		}
 		st.Volumes[v.ID] = v
 		st.Nodes[ids.Node{}] = catalog.Node{Name: "node1"}
-		got := Cluster{State: st, Used: Used{{v.ID, pool}: {Points: cuts}}, Now: now}.Advice(Pool{ID: pool})
+		got := Cluster{State: st, Used: Used{{v.ID, pool}: {Points: cuts}}, Now: now}.Advice(
+			Pool{ID: pool, Node: ids.Node{1}, Path: "/p", Size: 1 << 30}, Need{})
 		if got != c.want {
 			t.Errorf("%s:\n%s\nwant\n%s", c.what, got, c.want)
 		}

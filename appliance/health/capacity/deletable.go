@@ -42,6 +42,16 @@ func totalFreed(all []deletable) string {
 	return sum.freedSpace()
 }
 
+// surelyFreed returns how many bytes the given deletions free together at least.
+func surelyFreed(all []deletable) (bytes int64) {
+	for _, d := range all {
+		if !d.isUpperBound && !d.needsOlderDeleted {
+			bytes += d.bytes
+		}
+	}
+	return bytes
+}
+
 func deleteCommands(all []deletable) string {
 	var out []string
 	for _, d := range all {

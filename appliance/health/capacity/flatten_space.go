@@ -51,6 +51,6 @@ func (c Cluster) CopyFills(clone catalog.Volume, x Copy) (s Shortage, fills bool
 		"needs %s in pool %s of node %s, where %s are free%s; another %s have to stay free there for what hosts write",
 		clone.Name, humanize.FewBytes(x.Needs), p.Path, c.nodeOf(p), humanize.FewBytes(p.Free), others,
 		humanize.FewBytes(p.HostReserve()))
-	s.Todo = c.withVolume(clone).Advice(p) // include the clone, so that the advice spares its source
+	s.Todo = c.withVolume(clone).Advice(p, Need{clone.ID, lacks}) // with the clone, the advice spares its source
 	return s, true
 }

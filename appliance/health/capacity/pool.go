@@ -3,11 +3,13 @@ package capacity
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/poolspace"
+	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/spaceclaim"
 )
 
@@ -19,6 +21,10 @@ type Cluster struct {
 	Now   time.Time
 	// Claims is what other work will take of the free space. Package ledger sets it for the work that asks.
 	Claims spaceclaim.Claims
+
+	// The fields below restrict the moves that are advised.
+	Controller       controller.Status
+	OverSubscription float64 // as Provisioning.Ratio
 }
 
 // Pool is a pool as its node describes it.
@@ -32,7 +38,29 @@ type Pool struct {
 	Class       string // the class that its node reports
 	Rotates     bool   // it lies on a rotating disk
 	IsLimited   bool   // Free is what a layer below it has left, less a margin
+
+	Layer Layer // the one that limits it, if IsLimited
 }
+
+// Layer is a thin pool or a zpool below a pool.
+type Layer struct {
+	Name          string // such as "pve/data"
+	Title         string // such as "thin pool pve/data"
+	IsZpool       bool
+	LacksMetadata bool // its metadata will be full before its data
+}
+
+// sharesLayerWith tells whether two pools take their space from the same layer.
+func (p Pool) sharesLayerWith(other Pool) bool {
+	return p.IsLimited && other.IsLimited && p.Node == other.Node && p.Layer.Title == other.Layer.Title
+}
+
+// IsDevice tells whether the path of a pool names a block device.
+func IsDevice(pool string) bool {
+	return strings.HasPrefix(pool, "/dev/") && !strings.HasPrefix(pool, "/dev/shm/")
+}
+
+func (p Pool) isDevice() bool { return IsDevice(p.Path) }
 
 // ClassIn returns the class of the pool: the one in the catalog, or else the one that its node reports.
 func (p Pool) ClassIn(st *catalog.State) string { return cmp.Or(st.ClassOf(p.ID), p.Class) }
@@ -46,6 +74,9 @@ func (p Pool) HostReserve() int64 { return poolspace.HostReserve(p.Size) }
 
 // Writable returns how many more bytes hosts can write to the pool.
 func (p Pool) Writable() int64 { return writableBytes(p.Free) }
+
+// StillWritable is like Writable, but also right for a pool that a layer limits.
+func (p Pool) StillWritable() int64 { return p.writableAfter(0) }
 
 // IsFull tells whether a pool has no space for anything new that hosts write.
 func (p Pool) IsFull() bool { return p.Size > 0 && p.Free < fullBelow }

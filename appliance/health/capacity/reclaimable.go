@@ -40,6 +40,17 @@ func (c Cluster) UsedByReplicas(p Pool) (bytes int64, known bool) {
 	return bytes, c.Used != nil
 }
 
+// OtherFiles returns how many bytes of a pool's file system are used by files that are not pmsApp's. It returns 0
+// unless these files use more than half of the file system.
+func (c Cluster) OtherFiles(p Pool) int64 {
+	ours, known := c.UsedByReplicas(p)
+	if others := p.Size - p.Free - ours; known && others > p.Size/2 && !p.isDevice() &&
+		len(c.Controller.Leftovers) == 0 {
+		return others
+	}
+	return 0
+}
+
 // BestDeletion proposes one deletion that is certain to end the lack of space in a pool. It returns a description and
 // the CLI command, or two empty strings if there is no such deletion. It never proposes to delete a snapshot of a
 // volume that the parameter spared lists.

@@ -71,7 +71,7 @@ func (c Cluster) RollbackFills(v catalog.Volume, x catalog.Snapshot, differs int
 		return s, false
 	}
 	v.Rollback = &catalog.Rollback{To: x.ID} // keeps the advice from proposing to delete x
-	return Shortage{Todo: c.withVolume(v).refusedRollbackAdvice(v, x, p),
+	return Shortage{Todo: c.withVolume(v).refusedRollbackAdvice(v, x, p, lacks),
 		Text: fmt.Sprintf("%s is not rolled back to %s, because its hosts might "+
 			"have to wait for space: what is overwritten is kept as a new snapshot, so this may need %s in pool %s "+
 			"of node %s, where %s are free%s; another %s have to stay free there for what hosts write", v.Name, x.Name,
@@ -81,18 +81,19 @@ func (c Cluster) RollbackFills(v catalog.Volume, x catalog.Snapshot, differs int
 
 // refusedRollbackAdvice says what to do if the pool p lacks the space for a rollback. It begins with the rollback that
 // needs no second copy of the data. During an attack it proposes no deletion, because any snapshot may still be needed.
-func (c Cluster) refusedRollbackAdvice(v catalog.Volume, x catalog.Snapshot, p Pool) string {
+func (c Cluster) refusedRollbackAdvice(v catalog.Volume, x catalog.Snapshot, p Pool, lacks int64) string {
+	need := Need{v.ID, lacks}
 	if c.State.MayWrite(catalog.DiscardSince) != nil || x.ID.IsZero() { // Files from a backup have no snapshot.
-		return c.Advice(p)
+		return c.Advice(p, need)
 	}
 
 	discard := fmt.Sprintf("Give up the present state and the newer snapshots, which needs hardly any space: pmsapp "+
 		"snapshot rollback %s %s --discard-current", v.Name, x.Name)
 	if len(c.State.OpenIncidents(catalog.UnusualRewrite)) > 0 {
-		return discard + ". Or keep them, and add a disk first: pmsapp pool add PATH --node " + c.nodeOf(p)
+		return discard + ". Or keep them, and add space first. " + c.ReliefFor(p, need).sentence()
 	}
 
-	return discard + ". Or keep them, and free space first. " + c.Advice(p)
+	return discard + ". Or keep them, and free space first. " + c.Advice(p, need)
 }
 
 // InPlaceShortage describes why a rollback that discards the present state does not fit: the pool of the replica on a
@@ -111,7 +112,7 @@ func (c Cluster) InPlaceShortage(v catalog.Volume, x catalog.Snapshot, node ids.
 	members := slices.DeleteFunc(slices.Clone(v.InSync), func(p catalog.Place) bool { return p.Node != node })
 	if p, isKnown := Fullest(members, c.Pools); isKnown {
 		v.Rollback = &catalog.Rollback{To: x.ID} // keeps the advice from proposing to delete x
-		s.Todo = c.withVolume(v).Advice(p)
+		s.Todo = c.withVolume(v).Advice(p, Need{v.ID, lacks})
 	}
 
 	return s
@@ -135,7 +136,7 @@ func (c Cluster) RollbackAdvice(v catalog.Volume) string {
 	}
 	text := fmt.Sprintf("%s is being rolled back to a snapshot, and continues when pool %s of node %s has space. %s",
 		v.Name, p.Path,
-		c.nodeOf(p), c.Advice(p))
+		c.nodeOf(p), c.Advice(p, Need{v.ID, p.workingFree() - p.Free}))
 	if end := c.endRollbackAdvice(v); end != "" {
 		text += " Or " + end + "."
 	}

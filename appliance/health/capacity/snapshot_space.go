@@ -19,7 +19,7 @@ func (c Cluster) SnapshotFills(v catalog.Volume) string {
 	}
 	return fmt.Sprintf("Space is short: %s are free in pool %s of node %s, and the snapshot keeps what hosts "+
 		"overwrite in %s from now on, up to %s. %s", humanize.FewBytes(p.Free), p.Path, c.nodeOf(p), v.Name,
-		humanize.FewBytes(keeps), c.Advice(p))
+		humanize.FewBytes(keeps), c.Advice(p, Need{v.ID, keeps + p.HostReserve() - p.Free}))
 }
 
 // LockFills checks whether locked snapshots of the given volumes could fill a pool. Nobody could then delete them to

@@ -127,7 +127,7 @@ func replaceCommand(s Subject) string {
 type FreeSpace struct {
 	Free   int64 `json:"free"`             // bytes
 	Urgent bool  `json:"urgent,omitempty"` // next to nothing is free
-	Outgrown
+	Relief
 }
 
 // PoolFull warns that a pool is full or almost full. Its subject is a pool.
@@ -137,44 +137,41 @@ var PoolFull = Of[FreeSpace]{
 		Note:  "The warning ends when 4 % are free.",
 		Worse: "Less than 0.5 % of the pool is free."},
 	severity: func(a FreeSpace) int { return severityIf(a.Urgent) },
-	brief: func(s Subject, a FreeSpace) Brief {
-		return a.addSpace("is almost full", s)
-	},
+	brief:    func(_ Subject, a FreeSpace) Brief { return a.Brief("is almost full") },
 	text: func(s Subject, a FreeSpace) string {
 		if a.Free < 1<<20 {
-			return s.String() + " is full" + a.adviceOr(s, "")
+			return s.String() + " is full" + a.advice()
 		}
-		return fmt.Sprintf("%s is almost full: %s are free", s, humanize.Bytes(a.Free)) + a.adviceOr(s, "")
+		return fmt.Sprintf("%s is almost full: %s are free", s, humanize.Bytes(a.Free)) + a.advice()
 	},
 	effect:   whenFull,
 	resolved: "%s is no longer almost full",
 	causes:   func(s Subject, _ FreeSpace, d Dependencies) []ID { return d.ShortagesBelow(s) },
-	buttons:  func(s Subject, _ FreeSpace) []Button { return freeSpaceButtons(s) },
+	buttons:  func(s Subject, a FreeSpace) []Button { return a.buttons(s) },
 }
 
 // FillLevel has the arguments of PoolLow.
 type FillLevel struct {
 	Percent int64 `json:"percent"` // how full the pool is
 	Free    int64 `json:"free"`    // bytes
-	Outgrown
+	Relief
 }
 
 // PoolLow warns that a pool is low on space, before it is almost full. Its subject is a pool.
 var PoolLow = Of[FillLevel]{
 	Row: Row{Kind: "pool-low", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
-		{"A pool is at least 85 % full.", "Add a pool, and replicas move there; or delete volumes or snapshots."}},
+		{"A pool is at least 85 % full.", "The warning names the moves or the disk that it needs."}},
 		Note: "The warning ends below 83 %."},
-	brief: func(s Subject, a FillLevel) Brief { return a.addSpace(fmt.Sprintf("is %d %% full", a.Percent), s) },
+	brief: func(_ Subject, a FillLevel) Brief { return a.Brief(fmt.Sprintf("is %d %% full", a.Percent)) },
 	text: func(s Subject, a FillLevel) string {
-		return fmt.Sprintf("%s is %d %% full: %s are free", s, a.Percent, humanize.Bytes(a.Free)) +
-			a.adviceOr(s, "; add a pool, or delete volumes or snapshots")
+		return fmt.Sprintf("%s is %d %% full: %s are free", s, a.Percent, humanize.Bytes(a.Free)) + a.advice()
 	},
 	effect:   noneSoFar + whenFull,
 	resolved: "%s has more free space again",
 	causes: func(s Subject, _ FillLevel, d Dependencies) []ID {
 		return append(d.ShortagesBelow(s), PoolFull.ID(s), Draining.ID(s), Draining.ID(Node(s.Node)), PoolFills.ID(s))
 	},
-	buttons: func(s Subject, _ FillLevel) []Button { return freeSpaceButtons(s) },
+	buttons: func(s Subject, a FillLevel) []Button { return a.buttons(s) },
 }
 
 // Forecast has the arguments of the warning PoolFills.
@@ -183,19 +180,19 @@ type Forecast struct {
 	Growth int64 `json:"growth_per_day"`   // bytes
 	Free   int64 `json:"free"`             // bytes
 	Urgent bool  `json:"urgent,omitempty"` // only a few days are left
-	Outgrown
+	Relief
 }
 
 // PoolFills warns that a pool will soon be full at its present growth. Its subject is a pool.
 var PoolFills = Of[Forecast]{
 	Row: Row{Kind: "pool-fills", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
-		{"A pool will be full within two weeks.", "Add a pool, and replicas move there; or delete volumes."}},
+		{"A pool will be full within two weeks.", "The warning names the moves or the disk that it needs."}},
 		Note: "The warning begins when 25 % are free, and ends at 30 % or 18 days. A single big copy does not " +
 			"count.",
 		Worse: "The pool will be full within three days."},
 	severity: func(a Forecast) int { return severityIf(a.Urgent) },
-	brief: func(s Subject, a Forecast) Brief {
-		return a.addSpace("will be full in about "+textIf(a.Days > 1, fmt.Sprint(a.Days, " days"), "a day"), s)
+	brief: func(_ Subject, a Forecast) Brief {
+		return a.Brief("will be full in about " + textIf(a.Days > 1, fmt.Sprint(a.Days, " days"), "a day"))
 	},
 	text: func(s Subject, a Forecast) string {
 		days := "a day"
@@ -203,13 +200,12 @@ var PoolFills = Of[Forecast]{
 			days = fmt.Sprintf("%d days", a.Days)
 		}
 		return fmt.Sprintf("%s will be full in about %s: it fills by %s a day, and has %s left", s, days,
-			humanize.GiB(a.Growth), humanize.GiB(a.Free)) +
-			a.adviceOr(s, "; add a pool, move volumes to another, or delete some")
+			humanize.GiB(a.Growth), humanize.GiB(a.Free)) + a.advice()
 	},
 	effect:   noneSoFar + whenFull,
 	resolved: "%s no longer fills up fast",
 	causes:   func(s Subject, _ Forecast, d Dependencies) []ID { return append(d.ShortagesBelow(s), PoolFull.ID(s)) },
-	buttons:  func(s Subject, _ Forecast) []Button { return freeSpaceButtons(s) },
+	buttons:  func(s Subject, a Forecast) []Button { return a.buttons(s) },
 }
 
 // PoolPlace warns that a pool is in a bad location, such as the system disk. Its subject is a pool.

@@ -47,6 +47,15 @@ export function diskPicker(node, name, others = []) {
 /** @param {Member} n */
 export const nodeBadge = n => badge(...absence(n) ?? ['good', n.leader ? 'leader' : 'online'])
 
+/**
+ * neededSize repeats the size that a warning about a pool of the node asks for.
+ * @type {(s: import('./guide.js').Status, node: string) => string}
+ */
+function neededSize(s, node) {
+  const size = Math.max(0, ...(s.alerts ?? []).filter(a => a.subject?.node === node).map(a => a.arguments?.disk_size ?? 0))
+  return size ? `To end the lack of space, it needs at least ${bytes(size)}. ` : ''
+}
+
 /** @type {Guide} */
 export const addDisk = {
   title: 'Add a disk', icon: 'plus', says: 'Add capacity to a node. The disk becomes a pool, without any downtime.',
@@ -58,7 +67,7 @@ export const addDisk = {
         pickStep('Choose the node', n?.name, () => s.nodes.filter(x => x.role === 'storage').map(x => ({ choices: { node: x.name }, title: x.name,
           state: nodeBadge(x), detail: count(x.pools.length, 'pool') })), 'There is no storage node.'),
         { title: 'Pick the disk', done: pool && `${asTitle(poolTitle(pool))}, ${bytes(pool.size)}`, body: () => n && [addDiskForm(n.name), joinOffer(n, disksOf(node))],
-          says: 'A disk that has data is refused. Replicas move to the new pool by themselves when another pool of its class fills up.' }],
+          says: `${neededSize(s, node)}A disk that has data is refused. Replicas move to the new pool by themselves when another pool of its class fills up.` }],
       end: [`${node} has the new pool.`, h('p', {}, 'A volume needs space on each node that has a replica of it, so the other nodes may need a disk, too.')],
     }
   },

@@ -12,6 +12,7 @@ import { factsOf, stepsOf, warningKeyOf } from './warning_manual_steps.js'
 import { cancelDrainButton } from './guide_nodes.js'
 import { hasStopped, isRunning, unfinished } from './long_operations.js'
 import { poolKey } from './guide_replace.js'
+import { rebalanceButton } from './pool_rebalance.js'
 import { takeOverButton } from './repository_forms.js'
 import { nameOf, volumeHref } from './volume_owners.js'
 import { confirmPrimaryButton } from './standby_settings.js'
@@ -48,6 +49,7 @@ export const actions = {
   'pool-progress': poolProgressLink,
   'free-space-for-snapshots': ({ name, args }, s) => opens('Free up space…', 'make-room', {
     node: args.to, pool: s.volumes.find(v => v.name === name)?.replicas.find(r => r.node === args.to)?.pool }),
+  'rebalance': () => rebalanceButton(),
   'rejoin': ({ name }) => rejoinButton(name),
   'fewer-replicas': ({ name, alert }) => !alert.likewise && fewerReplicasButton(name),
   'serve-by-leader': ({ name, alert }) => !alert.likewise && serveByLeaderButton(name),

@@ -1,0 +1,42 @@
+package api
+
+import "context"
+
+// Rebalance is the answer to GET /v1/rebalance, and the body of POST /v1/rebalance.
+type Rebalance struct {
+	Moves []ReplicaMove `json:"moves"` // empty: no pool needs a move, or none would help
+}
+
+// ReplicaMove is the move of a replica to another pool, of the same node or of another one.
+type ReplicaMove struct {
+	Volume   string `json:"volume"`    // name
+	From     string `json:"from"`      // the name of the node that has the replica
+	FromPool string `json:"from_pool"` // path
+	To       string `json:"to"`        // the name of the node that gets it
+	ToPool   string `json:"to_pool"`   // path
+	// Bytes is how much is copied, with the snapshots, and with the clones that move along. A request need not have it.
+	Bytes int64 `json:"bytes,omitempty"`
+	// Reason is "space": the pool is filling up. Later releases may add others. A request need not have it.
+	Reason string `json:"reason,omitempty"`
+}
+
+var PlanRebalanceEndpoint = get[Rebalance](row{
+	pattern: "GET /v1/rebalance", at: leader, may: reader, names: "-",
+	does: "lists the moves of replicas that would relieve the pools that are filling up",
+})
+
+var RebalanceEndpoint = post[Rebalance, Rebalance](row{
+	pattern: "POST /v1/rebalance", at: leader, may: operator, names: "-",
+	does:  "checks these moves of replicas together, and begins them",
+	audit: []string{"began to rebalance the pools"},
+})
+
+// PlanRebalance returns the moves that would relieve the pools that are filling up. It changes nothing.
+func (c *Client) PlanRebalance(ctx context.Context) (Rebalance, error) {
+	return ask(ctx, c, PlanRebalanceEndpoint)
+}
+
+// Rebalance begins the moves of a plan. It skips those that have begun already, and begins none if one does not fit.
+func (c *Client) Rebalance(ctx context.Context, plan Rebalance) (Rebalance, error) {
+	return send(ctx, c, RebalanceEndpoint, plan)
+}

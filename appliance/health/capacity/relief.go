@@ -1,0 +1,241 @@
+package capacity
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/joinedpath"
+	"github.com/pmsapp/pmsapp/internal/poolspace"
+)
+
+// This file decides how a pool gets more space without a deletion. All warnings and refusals about a pool's space take
+// their advice from it. relief_text.go has the sentences.
+
+// Way is a way to more space.
+type Way int
+
+// These are the ways, in the order in which they are preferred.
+const (
+	AwaitMoves   Way = iota + 1 // the moves that have begun are enough
+	MoveReplicas                // Relief.Moves
+	EnlargeLayer                // the thin pool or zpool below the pool needs Relief.Bytes more
+	ExtendPool                  // the joined pool needs a disk of Relief.Bytes
+	JoinEmpty                   // the node's empty pools are large enough together
+	JoinAll                     // they are with the full pool, whose replicas are then rebuilt
+	AddDisk                     // the node needs a disk of Relief.Bytes
+	ReplaceDisk                 // the pool needs the size Relief.Bytes
+)
+
+// Relief is what gives a pool more space.
+type Relief struct {
+	Way   Way
+	Pool  Pool
+	Bytes int64
+	Moves []Move // those out of the pool
+	Class string // that a new disk must have; empty: any
+
+	// Outgrown is the volume that fills the pool, and that can take more than the pool has. Its name is empty if there
+	// is none. Snapshots is how many bytes its snapshots take.
+	Outgrown  catalog.Volume
+	Snapshots int64
+
+	state *catalog.State
+}
+
+// Need is the space that an operation lacks in a pool.
+type Need struct {
+	Volume ids.Volume // that the operation writes to; it need not exist yet
+	Lacks  int64      // how many more bytes have to be free
+}
+
+// Advisor returns a function that finds the relief for a pool that is filling up. The moves are planned at most once.
+func (c Cluster) Advisor() func(Pool) Relief {
+	var underWay, plan *Projection
+
+	return func(p Pool) Relief {
+		if plan == nil {
+			underWay, plan = c.Project(), c.plan()
+		}
+
+		r := Relief{Pool: p, state: c.State}
+		r.Moves = slices.DeleteFunc(slices.Clone(plan.moves), func(m Move) bool { return m.From.Pool != p.ID })
+		r.Outgrown, r.Snapshots = c.outgrown(p)
+
+		switch {
+		case underWay.relieves(p):
+			r.Way, r.Moves = AwaitMoves, nil
+		case len(r.Moves) > 0:
+			r.Way = MoveReplicas
+		case p.IsLimited:
+			r.Way, r.Bytes = EnlargeLayer, withMargin(max(p.freeAt(comfortableFill)-p.Free, fullBelow))
+		default:
+			c.chooseDisks(&r, p.freeAt(comfortableFill)-p.Free)
+		}
+
+		return r
+	}
+}
+
+// PlannedMoves returns all moves of `pool rebalance` as a relief.
+func (c Cluster) PlannedMoves() Relief {
+	return Relief{Way: MoveReplicas, Moves: c.PlanMoves(), state: c.State}
+}
+
+// MovesUnderWayRelieve tells whether the moves that have begun will give a pool enough space.
+func (c Cluster) MovesUnderWayRelieve(p Pool) bool { return c.Project().relieves(p) }
+
+func (p *Projection) relieves(q Pool) bool {
+	later := p.pool(q.ID).Free
+
+	return later > q.Free && later >= q.workingFree() && (q.IsAlmostFull() || later >= q.freeAt(quietFill))
+}
+
+// ReliefFor finds the relief for an operation that lacks space in a pool.
+func (c Cluster) ReliefFor(p Pool, need Need) Relief {
+	r := Relief{Pool: p, Bytes: withMargin(max(need.Lacks, fullBelow)), state: c.State}
+	if p.IsLimited {
+		r.Way = EnlargeLayer
+		return r
+	}
+
+	// The pool need not be crowded, so `pool rebalance` might do nothing. Only a single move has a command.
+	plan, g := c.Project(), goal{maxFill: quietFill}
+	candidates := plan.candidates(p, g, need.Volume)
+	if m, isFound := plan.nextMove(&candidates, g, need.Lacks); isFound && m.Frees >= need.Lacks {
+		r.Way, r.Moves = MoveReplicas, []Move{m}
+		return r
+	}
+
+	if joinedpath.Is(p.Path) {
+		r.Way = ExtendPool
+		return r
+	}
+
+	// The disk replaces the pool, because nothing would move to a further one by itself.
+	r.Way, r.Bytes = ReplaceDisk, roundUp(p.Size+withMargin(max(need.Lacks, p.HostReserve())))
+
+	return r
+}
+
+// chooseDisks completes a relief for which a node needs more disks. The pool lacks so many free bytes.
+func (c Cluster) chooseDisks(r *Relief, lacks int64) {
+	p, used := r.Pool, r.Pool.Size-r.Pool.Free
+	leaving := c.familiesToLeave(p, lacks)
+
+	r.Way, r.Class = AddDisk, leaving.class
+	r.Bytes = c.diskFor(cmp.Or(leaving.bytes, used), leaving.promised)
+	if r.Outgrown.Name == "" {
+		return
+	}
+
+	whole := r.Outgrown.Size + r.Snapshots
+	if r.Snapshots > 0 { // They will also keep what the guest overwrites from now on.
+		whole += c.Used.AllocatedIn(r.Outgrown.ID, p.ID) - r.Snapshots
+	}
+
+	r.Bytes = max(r.Bytes, c.diskFor(used-c.OtherFiles(p), r.Outgrown.Size), roundUp(whole+whole/4))
+	r.Class = cmp.Or(r.Class, r.Outgrown.Class)
+
+	empty, count := c.emptySiblings(p)
+	isEnough := func(size int64) bool { return used <= size/100*quietFill }
+
+	switch {
+	case joinedpath.Is(p.Path):
+		r.Way, r.Bytes = ExtendPool, roundUp(max(r.Bytes-p.Size, p.Size/4))
+	case count > 1 && isEnough(empty): // The replicas move to the joined pool before their own disk can extend it.
+		r.Way, r.Bytes = JoinEmpty, 0
+	case count > 0 && isEnough(empty+p.Size) && p.isDevice() && c.hasOtherCopies(p):
+		r.Way, r.Bytes = JoinAll, 0
+	}
+}
+
+// load is what some volumes bring to a pool.
+type load struct {
+	bytes    int64  // with their snapshots
+	promised int64  // their sizes
+	class    string // that one of them demands
+}
+
+// familiesToLeave returns the load of the families that the leader would move to a new disk, to free some bytes: the
+// smallest one that is enough, or else the largest, and so on.
+func (c Cluster) familiesToLeave(p Pool, lacks int64) (sum load) {
+	var all []load
+	for _, family := range c.State.View().Families(p.ID) {
+		var l load
+		for _, v := range family {
+			l = load{l.bytes + c.Used.AllocatedIn(v.ID, p.ID), l.promised + v.Size, cmp.Or(l.class, v.Class)}
+		}
+		all = append(all, l)
+	}
+	slices.SortStableFunc(all, func(a, b load) int { return cmp.Compare(a.bytes, b.bytes) })
+
+	for len(all) > 0 && sum.bytes < lacks {
+		i := slices.IndexFunc(all, func(l load) bool { return sum.bytes+l.bytes >= lacks })
+		if i < 0 {
+			i = len(all) - 1
+		}
+
+		sum = load{sum.bytes + all[i].bytes, sum.promised + all[i].promised, cmp.Or(sum.class, all[i].class)}
+		all = slices.Delete(all, i, i+1)
+	}
+
+	if _, isKnown := c.UsedByReplicas(p); !isKnown || sum.bytes < lacks && p.isDevice() {
+		sum.bytes = 0 // The figures are missing or outdated.
+	}
+
+	return sum
+}
+
+// outgrown finds a volume that takes most of a pool's used space, and that would keep such a pool low on space when it
+// is full. The figures may be a minute old, and miss a fast writer. So the volume is taken to have all that the others
+// do not account for.
+func (c Cluster) outgrown(p Pool) (found catalog.Volume, snapshots int64) {
+	var own, all int64
+
+	for _, v := range c.State.VolumesByName() {
+		used, _ := c.Used.At(v.ID, p.ID)
+		if !p.Has(v.Replicas) || v.Hidden != nil {
+			continue
+		}
+
+		all += used.Data + used.Undo
+		if poolspace.IsLow(p.Size, max(p.Size-v.Size-used.Undo, 0), false) && used.Data+used.Undo >= own {
+			found, own, snapshots = v, used.Data+used.Undo, used.Undo
+		}
+	}
+
+	if measured, isKnown := c.UsedByReplicas(p); isKnown {
+		all = measured
+	}
+	if all-own+c.OtherFiles(p) > (p.Size-p.Free)/4 {
+		return catalog.Volume{}, 0
+	}
+
+	return found, snapshots
+}
+
+// emptySiblings returns the bytes and the number of the devices without replicas that have the node and the class of a
+// pool.
+func (c Cluster) emptySiblings(p Pool) (size int64, count int) {
+	for _, other := range c.Pools {
+		isAlike := other.Node == p.Node && other.ClassIn(c.State) == p.ClassIn(c.State)
+		isDisk := other.isDevice() && !joinedpath.Is(other.Path) && !other.IsLimited
+		if isAlike && isDisk && !c.State.PoolHasReplicas(other.ID) {
+			size += other.Size
+			count++
+		}
+	}
+
+	return size, count
+}
+
+// hasOtherCopies tells whether all that a pool has is also in sync on another node.
+func (c Cluster) hasOtherCopies(p Pool) bool {
+	isElsewhere := func(r catalog.Place) bool { return r.Pool != p.ID }
+
+	return !slices.ContainsFunc(slices.Concat(c.State.View().Families(p.ID)...), func(v *catalog.Volume) bool {
+		return !slices.ContainsFunc(v.InSync, isElsewhere)
+	})
+}

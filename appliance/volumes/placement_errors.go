@@ -28,11 +28,12 @@ func mayProvision(p capacity.Provisioning, places []catalog.Place, more int64) e
 		p.State.NodeName(q.Node), humanize.Bytes(q.Size), humanize.Bytes(p.Have[q.ID].All+more)), p.Ratio)
 }
 
+const raiseLimitHint = "or raise the limit: pmsapp cluster space --over-subscription TIMES; or use --over-subscribe, " +
+	"and watch how full the pools are"
+
 func overSubscribed(what string, ratio float64) *api.Error {
 	return api.Errorf(api.ErrConflict.For(api.ReasonOverSubscribed).In("size"),
-		"add a pool, or delete volumes (pmsapp pool list shows what is provisioned); "+
-			"or raise the limit: pmsapp cluster space --over-subscription TIMES; or use --over-subscribe, and watch "+
-			"how full the pools are",
+		"add a pool, or delete volumes (pmsapp pool list shows what is provisioned); "+raiseLimitHint,
 		"%s: no pool may provision more than %g times its size (volumes.over_subscription)", what, ratio)
 }
 
@@ -115,25 +116,40 @@ func (b *Backend) explainCreateError(ctx context.Context, req controller.CreateV
 	now.Pools = slices.DeleteFunc(now.Pools, func(p capacity.Pool) bool {
 		return !req.Volume.AllowsClass(p.ClassIn(now.State))
 	})
+	e = withLargerPool(now, req.Volume.Size, req.Replicas, e)
 	n := now.LargestNew(req.Replicas, req.On, maxVolume)
 	if n < minVolume {
-		return explained
+		return e
 	}
 	return withLargestSize(n, e)
 }
 
 // explainResizeError adds the largest possible size to an error which says that a resize would over-subscribe the pools
 // of a volume.
-func (b *Backend) explainResizeError(ctx context.Context, v catalog.Volume, explained error) error {
+func (b *Backend) explainResizeError(ctx context.Context, v catalog.Volume, size int64, explained error) error {
 	var e *api.Error
 	if !errors.As(explained, &e) {
 		return explained
 	}
-	n := b.Storage.ProvisioningNow(ctx, ids.Volume{}).LargestGrown(v, maxVolume)
+	now := b.Storage.ProvisioningNow(ctx, ids.Volume{})
+	e = withLargerPool(now, size, len(v.Replicas), e)
+	n := now.LargestGrown(v, maxVolume)
 	if n <= v.Size {
 		return api.Errorf(e, e.Hint, "%s; %s cannot become larger than it is", e.Message, v.Name)
 	}
 	return withLargestSize(n, e)
+}
+
+// withLargerPool corrects the hint of overSubscribed if a volume of this size is too large even for empty pools like
+// the present ones, so that neither another such pool nor a deletion would help.
+func withLargerPool(now capacity.Provisioning, size int64, replicas int, e *api.Error) *api.Error {
+	disk, isNeeded := now.LargerDiskFor(size, replicas)
+	if !isNeeded {
+		return e
+	}
+
+	return api.Errorf(e, "add "+disk+" for each replica, or join disks: pmsapp pool join NODE DISK DISK; "+
+		raiseLimitHint, "%s, and a replica lies in one pool", e.Message)
 }
 
 // withLargestSize adds to an error the largest size that a volume could have.

@@ -174,3 +174,14 @@ func TestRefusalsNameWhatGivesThePoolSpace(t *testing.T) {
 		}
 	}
 }
+
+func TestVolumeThatNoEmptyPoolCouldProvisionIsToldTheSizeOfADisk(t *testing.T) {
+	limits := Provisioning{Ratio: 2, Pools: twoFullNodes(3).Pools}
+
+	for size, want := range map[int64]bool{200 << 30: false, 240 << 30: true} {
+		disk, isNeeded := limits.LargerDiskFor(size, 2)
+		if isNeeded != want || want && disk != "a disk of at least 300 GiB" {
+			t.Errorf("%d GiB: expected %v, and 300 GiB if so, got %v and %q", size>>30, want, isNeeded, disk)
+		}
+	}
+}

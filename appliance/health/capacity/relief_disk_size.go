@@ -73,3 +73,16 @@ func (c Cluster) DiskForCopies(volumes []catalog.Volume, nodes []catalog.Node) (
 
 	return r, false
 }
+
+// LargerDiskFor describes the disk that holds a full volume of some size. The result isNeeded is false if enough nodes
+// have a pool that could provision the volume if it were empty.
+func (p Provisioning) LargerDiskFor(size int64, replicas int) (disk string, isNeeded bool) {
+	able := map[ids.Node]bool{}
+	for _, q := range p.Pools {
+		if p.Ratio <= 0 || p.limit(q) >= size {
+			able[q.Node] = true
+		}
+	}
+
+	return Relief{Bytes: max(roundUp(size+size/4), minDisk)}.Disk(), len(able) < replicas
+}

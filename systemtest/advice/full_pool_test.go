@@ -85,9 +85,7 @@ func TestVolumeThatOutgrewItsDisksWritesAfterTheAdvisedOnesAreAdded(t *testing.T
 				})
 			}
 
-			t.Log(s.run("pmsapp pool list"))
 			s.Must(s.write("erp", 'b', 120))
-			t.Log(s.run("pmsapp pool list"))
 		})
 	}
 }

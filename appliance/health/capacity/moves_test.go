@@ -175,7 +175,7 @@ func TestRefusalsNameWhatGivesThePoolSpace(t *testing.T) {
 	}
 }
 
-func TestVolumeThatNoEmptyPoolCouldProvisionIsToldTheSizeOfADisk(t *testing.T) {
+func TestVolumeThatNoEmptyPoolCouldProvisionGetsTheSizeOfADisk(t *testing.T) {
 	limits := Provisioning{Ratio: 2, Pools: twoFullNodes(3).Pools}
 
 	for size, want := range map[int64]bool{200 << 30: false, 240 << 30: true} {

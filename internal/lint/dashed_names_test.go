@@ -13,7 +13,7 @@ import (
 func TestCommandsWithNamesUseArguments(t *testing.T) {
 	const reach = 300 // bytes from a command to its arguments
 	command := regexp.MustCompile(`pmsapp (snapshot (delete|rollback|show|(un)?export|read|set|restore|diff)|` +
-		`schedule (set|resume|pause|run|show|delete))( %s| "\s*\+|",\s*[a-z]\w?\b|",\s*name)`)
+		`schedule (set|resume|pause|run|show|delete))( %s| "\s*\+\s*[a-z]|",\s*[a-z]\w?\b|",\s*name)`)
 	source := os.DirFS("../..")
 
 	for _, top := range []string{"appliance", "internal", "replication"} {

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
 )
 
@@ -23,6 +24,7 @@ func TestRootFollowsNoLinkOfTheDaemon(t *testing.T) {
 
 	s := testsite.New(t, testsite.Options{Nodes: 1})
 	node := s.Nodes[0]
+	s.CreateVolume(api.NewVolume{Name: "vm1", Size: 1 << 20, Replicas: 1})
 	s.Must(s.Kill(0))
 
 	state, pool := node.Config.State, node.Config.Pools[0]
@@ -68,7 +70,7 @@ func TestRootFollowsNoLinkOfTheDaemon(t *testing.T) {
 
 	for _, file := range files {
 		expectUnopened(file, "check", "catalog backup --offline "+filepath.Join(t.TempDir(), "backup"), "init",
-			"pool extract "+pool)
+			"pool extract "+pool+" vm1 --to "+filepath.Join(t.TempDir(), "image"))
 	}
 	expectUnopened(filepath.Join(state, "admin.token"), "admin token")
 

@@ -65,6 +65,41 @@ func TestVolumeThatTheBootActivatesHasNoFinding(t *testing.T) {
 	}
 }
 
+func TestDiskThatLVMWasNotShownIsNotCalledMissing(t *testing.T) {
+	for device, want := range map[string]string{"nbd0": "", "gone": causeMissingDisk} {
+		m := newMachine(t, settings{volume: row{"vg_missing_pv_count": "1"},
+			moreDisk: row{"pv_name": "[unknown]", "pv_uuid": "q-qq", "vg_uuid": "g-gg"}})
+		m.addDevice("nbd0", nil)
+		m.link(linkOfLabel+"q-qq", "../../"+device)
+
+		if got := causesOf(m.Inspect(t.Context(), volumePath)); got != want {
+			t.Errorf("with the group's second disk on %s the findings are %q, want %q", device, got, want)
+		}
+	}
+}
+
+func TestTwoJobsListAnArrayOnce(t *testing.T) {
+	m := newMachine(t, settings{files: files{"etc/pmsapp-appliance": "", mdadmConf: "AUTO -all"}})
+	array := []blockdev.Device{blockdev.Named(m.Root, "md0")}
+	first, second := m.obstaclesOfArrays(array), m.obstaclesOfArrays(array)
+
+	m.removeOwn(t.Context(), first)
+	m.removeOwn(t.Context(), second)
+
+	if got := m.Inspect(t.Context(), arrayPath); got != nil {
+		t.Errorf("got the findings %v, want none", got)
+	}
+}
+
+func TestMountOfAnAdminsContainerNeedsNoFstab(t *testing.T) {
+	const mounts = "overlay / overlay rw 0 0\n/dev/sdb /srv xfs rw 0 0\n"
+	m := newMachine(t, settings{files: files{blockdev.MountTable: mounts}})
+
+	if got := m.Inspect(t.Context(), "/srv/pool"); got != nil {
+		t.Errorf("got the findings %v, want none", got)
+	}
+}
+
 func TestOldLVMWithoutInitramfsNeedsTheKernelsNameInItsFilter(t *testing.T) {
 	for _, c := range []struct{ version, file, want string }{
 		{"2.03.16", "other", `put "a|^/dev/sda$|"`}, {"2.03.16", "run/initramfs/log", ""}, {"2.03.19", "other", ""},

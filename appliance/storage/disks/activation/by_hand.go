@@ -68,6 +68,9 @@ func (m Machine) isUnlockedAtBoot(name string) bool {
 func (m Machine) mountsMadeByHand(path string) []api.PoolFinding {
 	var all []obstacle
 	table := blockdev.ReadMounts(m.Root, blockdev.MountTable)
+	if table.Of("/").Type == "overlay" { // This is a container that an admin has built, and its host mounts for it.
+		return nil
+	}
 
 	for _, mount := range blockdev.MountsBelow(m.Root, path) {
 		comesBack := func(other blockdev.Mount) bool { return other.Source == mount.Source && m.isMountedAtBoot(other) }

@@ -31,6 +31,7 @@ type settings struct {
 	hostTags string
 	version  string
 	volume   row
+	moreDisk row // a second physical volume
 	files    files
 }
 
@@ -99,8 +100,8 @@ func (m *fakeMachine) deactivate(name string) {
 }
 
 func (m *fakeMachine) run(_ context.Context, program string, args ...string) ([]byte, error) {
-	report := func(kind string, r row) ([]byte, error) {
-		return json.Marshal(map[string]any{"report": []any{map[string][]row{kind: {r}}}})
+	report := func(kind string, rows ...row) ([]byte, error) {
+		return json.Marshal(map[string]any{"report": []any{map[string][]row{kind: rows}}})
 	}
 
 	switch program {
@@ -121,7 +122,7 @@ func (m *fakeMachine) run(_ context.Context, program string, args ...string) ([]
 	case "lvs", "vgs":
 		return report(program[:2], m.volume)
 	case "pvs":
-		return report("pv", row{"pv_name": "/dev/sda", "pv_uuid": "p-pp", "vg_uuid": "g-gg"})
+		return report("pv", row{"pv_name": "/dev/sda", "pv_uuid": "p-pp", "vg_uuid": "g-gg"}, m.moreDisk)
 	case "lvchange":
 		m.changes = append(m.changes, strings.Join(args[2:], " "))
 		m.volume["lv_tags"] = Tag

@@ -92,12 +92,11 @@ func (m Machine) hiddenDisks(c lvmConfig, v Volume) (all []obstacle) {
 
 // filteredOut returns the names of the devices that a filter hides, and the entries that would accept them.
 func filteredOut(c lvmConfig, key string, devices []blockdev.Device) (names, entries []string) {
-	// A blank disk gets a link like this when it becomes a physical volume.
-	const linkOfLabel = "/dev/disk/by-id/lvm-pv-uuid-0"
+	const futureLink = linkOfLabel + "0" // A blank disk gets one like it when it becomes a physical volume.
 
 	for _, device := range devices {
 		paths, best := device.Aliases(), device.Path()
-		isHidden := c.rejects(key, paths) && c.rejects(key, append(paths, linkOfLabel))
+		isHidden := c.rejects(key, paths) && c.rejects(key, append(paths, futureLink))
 		if c.missesLinks && device.MapperName() == "" {
 			isHidden, best = isHidden || c.rejects(key, paths[:1]), paths[0]
 		}
@@ -155,7 +154,7 @@ func (m Machine) forbiddenAutoactivation(c lvmConfig, v Volume) (all []obstacle)
 		}
 	}
 
-	add(v.groupLacksDisk, causeMissingDisk, "the volume group "+v.Group+" lacks a disk",
+	add(v.missingDisks > 0, causeMissingDisk, "the volume group "+v.Group+" lacks a disk",
 		"connect that disk, or else take it out of the group", "vgreduce --removemissing "+v.Group)
 
 	if c.excludes(keyAutoList, v) {

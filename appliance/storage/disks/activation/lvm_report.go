@@ -6,10 +6,14 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
 )
+
+// linkOfLabel begins the link that udev makes to each physical volume. Its UUID follows.
+const linkOfLabel = "/dev/disk/by-id/lvm-pv-uuid-"
 
 // Volume is a logical volume that exists, or is about to be made.
 type Volume struct {
@@ -18,10 +22,10 @@ type Volume struct {
 	// NewDisks are the disks of a group that does not exist yet. LVM adds them to its devices file by itself.
 	NewDisks []blockdev.Device
 
-	exists                                      bool
+	exists, lacksDisk                           bool
 	disks                                       []physicalVolume
 	isGroupManual, isManual, isSkipped          bool
-	groupLacksDisk, lacksDisk                   bool
+	missingDisks                                int // of its group
 	groupID, mapperUUID, path, pathOfDeviceNode string
 }
 
@@ -88,8 +92,12 @@ func (m Machine) volumesOn(ctx context.Context, devices []blockdev.Device, isWan
 		disk := physicalVolume{blockdev.Under(m.Root, r["pv_name"]), withoutHyphens(r["pv_uuid"])}
 
 		for i, v := range all {
-			if v.groupID == r["vg_uuid"] && strings.HasPrefix(r["pv_name"], "/dev/") && disk.device.Exists() {
+			switch {
+			case v.groupID != r["vg_uuid"]:
+			case strings.HasPrefix(r["pv_name"], "/dev/") && disk.device.Exists():
 				all[i].disks = append(v.disks, disk)
+			case m.isLeftUnread(r["pv_uuid"]):
+				all[i].missingDisks--
 			}
 		}
 	}
@@ -97,9 +105,18 @@ func (m Machine) volumesOn(ctx context.Context, devices []blockdev.Device, isWan
 	return all
 }
 
+// isLeftUnread reports whether udev has found a physical volume on a device that is not local, such as a LUN of a SAN.
+// LVM calls it missing only because it was not allowed to read that device.
+func (m Machine) isLeftUnread(id string) bool {
+	device := blockdev.Under(m.Root, linkOfLabel+id)
+
+	return device.Exists() && !device.Local()
+}
+
 func volumeOf(r row) Volume {
 	const healthColumn = 8 // of lv_attr
 	attributes := r["lv_attr"]
+	missingDisks, _ := strconv.Atoi(r["vg_missing_pv_count"])
 
 	return Volume{
 		Group: r["vg_name"], Name: r["lv_name"], Tags: splitTags(r["vg_tags"] + "," + r["lv_tags"]),
@@ -107,7 +124,7 @@ func volumeOf(r row) Volume {
 		isGroupManual:    r["vg_autoactivation"] == "0",
 		isManual:         r["lv_autoactivation"] == "0",
 		isSkipped:        r["lv_skip_activation"] == "1",
-		groupLacksDisk:   r["vg_missing_pv_count"] != "0",
+		missingDisks:     missingDisks,
 		lacksDisk:        len(attributes) > healthColumn && attributes[healthColumn] == 'p',
 		groupID:          r["vg_uuid"],
 		mapperUUID:       "LVM-" + withoutHyphens(r["vg_uuid"]+r["lv_uuid"]),
@@ -137,7 +154,7 @@ func (m Machine) activeVolumes(ctx context.Context, devices []blockdev.Device) [
 	}
 
 	all := m.volumesOn(ctx, below, isAmong)
-	if len(all) == 0 || slices.ContainsFunc(all, func(v Volume) bool { return v.groupLacksDisk }) {
+	if len(all) == 0 || slices.ContainsFunc(all, func(v Volume) bool { return v.missingDisks > 0 }) {
 		all = m.volumesOn(ctx, append(below, m.localDevicesWith("LVM2_member")...), isAmong)
 	}
 

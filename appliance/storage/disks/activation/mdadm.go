@@ -4,12 +4,16 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
+	"github.com/pmsapp/pmsapp/internal/await"
+	"github.com/pmsapp/pmsapp/internal/exclusive"
 )
 
 // mdadmFiles returns the places of mdadm.conf. The first that exists counts, with the files in its directory NAME.d.
@@ -96,20 +100,38 @@ func (m Machine) unlistedArray(config mdadmConfig, a array) obstacle {
 
 	if m.isAppliance() {
 		o.cause = causeApplianceArray
-		o.remove = func(context.Context) error { return appendLine(filepath.Join(m.Root, config.file), line) }
+		o.remove = func(ctx context.Context) error { return appendOnce(ctx, filepath.Join(m.Root, config.file), line) }
 	}
 
 	return o
 }
 
-// appendLine begins with a line break, in case the file does not end with one.
-func appendLine(path, line string) error {
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
+// appendOnce adds a line that a file lacks. Two jobs may do so at once, and mdadm refuses an array that it lists twice.
+func appendOnce(ctx context.Context, path, line string) error {
+	const lockTimeout = 10 * time.Second
+
+	file, err := os.OpenFile(path, os.O_RDWR|os.O_APPEND, 0)
 	if err != nil {
 		return err
 	}
 
-	_, err = file.WriteString("\n" + line + "\n")
+	var lock *exclusive.Claim
+	await.Within(ctx, lockTimeout, func() bool {
+		lock, err = exclusive.Lock(file)
 
-	return errors.Join(err, file.Sync(), file.Close())
+		return !errors.Is(err, exclusive.ErrHeld)
+	})
+	if lock == nil {
+		return errors.Join(err, file.Close())
+	}
+	defer lock.Close()
+
+	text, err := io.ReadAll(file)
+	if err != nil || slices.Contains(strings.Split(string(text), "\n"), line) {
+		return err
+	}
+
+	_, err = file.WriteString("\n" + line + "\n") // The file may not end with a line break.
+
+	return errors.Join(err, file.Sync())
 }

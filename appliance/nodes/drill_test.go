@@ -50,3 +50,14 @@ func TestPlanDrill(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestOnlyTheFirstProcessRefusesOnlyAHang(t *testing.T) {
+	for _, c := range []struct {
+		kind      string
+		pid, want int
+	}{{drill.Hang, 1, 1}, {drill.Hang, 7, 0}, {drill.HandOver, 1, 0}} {
+		if got := hangRefusals(c.kind, c.pid); len(got) != c.want {
+			t.Errorf("process %d refuses %s with %q, want %d reasons", c.pid, c.kind, got, c.want)
+		}
+	}
+}

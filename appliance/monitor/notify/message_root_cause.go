@@ -35,7 +35,7 @@ var warningsOfEvent = map[event.Kind][]warning.Kind{
 	event.PoolFilling:       {warning.PoolFull.Kind, warning.PoolLow.Kind},
 	event.SnapshotReclaimed: {warning.PoolFull.Kind},
 	event.TrashReclaimed:    {warning.PoolFull.Kind},
-	event.DiskError:         {warning.PoolFailed.Kind, warning.LayerFull.Kind},
+	event.DiskError:         {warning.PoolFailed.Kind, warning.PoolInactive.Kind, warning.LayerFull.Kind},
 	event.LinkMTUBlackHole:  {warning.MTUBlackHole.Kind},
 	event.ResyncFailed:      {warning.ReplicaMissing.Kind},
 }

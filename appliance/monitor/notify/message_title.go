@@ -16,8 +16,9 @@ const maxTitle = 200
 // when the title is chosen. Lost data comes first, then what has broken, and then what follows from that. All other
 // kinds come after these. An entry applies to both the warning and the event with that name.
 var titlePriority = slices.Concat(dataLosses, []string{
-	"power-ending", "pool-failed", "node-away", "state-disk", "link", "link-narrow", "disk-error", "pool-full",
-	"no-leader", "volume-waits", "outage", "host-path", "replica-missing", "snapshot-given-up", "trash-gave-way",
+	"power-ending", "pool-failed", "pool-inactive", "node-away", "state-disk", "link", "link-narrow", "disk-error",
+	"pool-full", "no-leader", "volume-waits", "outage", "host-path", "replica-missing", "snapshot-given-up",
+	"trash-gave-way",
 })
 
 // dataLosses lists the kinds that report lost or wrong data, the worst first.
@@ -34,7 +35,7 @@ func causes(kind string) []string {
 		return []string{"power-ending", "node-away", "state-disk", "link", "link-narrow"}
 	case "volume-waits", "replica-missing", "replica-lost", "replica-stuck", "resync-failed", "snapshot-copies",
 		"resync-stuck", "clone-source", "going-back", "schedule":
-		return []string{"pool-failed", "node-away", "pool-full", "link", "link-narrow", "disk-error"}
+		return []string{"pool-failed", "pool-inactive", "node-away", "pool-full", "link", "link-narrow", "disk-error"}
 	case "host-path", "volume-server", "virtual-address":
 		return []string{"node-away", "link", "link-narrow"}
 	case "snapshot-given-up", "trash-gave-way":

@@ -33,6 +33,7 @@ func TestTitle(t *testing.T) {
 		"+replica-missing +schedule +node-away":               "node-away (and 2 more)",
 		"+volume-waits +replica-missing +node-away":           "node-away; volume-waits (and 1 more)",
 		"+volume-waits +pool-failed":                          "pool-failed; volume-waits",
+		"+volume-waits +pool-inactive":                        "pool-inactive; volume-waits",
 		"+volume-waits -node-away":                            "volume-waits (and 1 more)",
 		"+volume-waits +pool-full":                            "pool-full (and 1 more)",
 		"+pool-full +node-away":                               "pool-full (and 1 more)",

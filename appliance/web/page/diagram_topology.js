@@ -104,6 +104,7 @@ export function hostsOf(status, sessions, load) {
  */
 function diskOf(node, pool, failing) {
   if (node.state !== 'alive' || pool.state === 'unknown') return { pool, kind: 'idle', text: 'not known' }
+  if (pool.findings?.some((/** @type {any} */ f) => f.kind === 'inactive')) return { pool, kind: 'bad', text: 'not active' }
   if (pool.state !== 'ok') return { pool, kind: 'bad', text: pool.state === 'absent' ? 'missing' : 'failed' }
   if (pool.free < pool.size / 50) return { pool, kind: 'bad', text: pool.free ? `only ${bytes(pool.free)} free` : 'full' }
   if (failing) return { pool, kind: 'busy', text: 'disk is failing' }

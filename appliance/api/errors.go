@@ -86,6 +86,7 @@ const (
 	ReasonChecksumMismatch = fault.ChecksumMismatch
 	ReasonCodeNeeded       = fault.CodeNeeded
 	ReasonEnrolmentNeeded  = fault.EnrolmentNeeded
+	ReasonLastCopy         = fault.LastCopy
 	ReasonNameTaken        = fault.NameTaken
 	ReasonNoPlace          = fault.NoPlace
 	ReasonNoSpace          = fault.NoSpace

@@ -12,10 +12,13 @@ var GetEventsEndpoint = adapt(row{
 	does: "lists the newest events after an index",
 }, eventsOf)
 
-var RemoveNodeEndpoint = act(row{
+var RemoveNodeEndpoint = declareAction[LossQuery, None](row{
 	pattern: "DELETE /v1/nodes/{name}", at: leader, may: admin, names: "-",
-	does:     "takes a node out of the cluster",
-	audit:    []string{"removed the node {name}"},
+	does: "takes a node out of the cluster",
+	audit: []string{
+		"removed the node {name}, and accepted the loss of {.accept_loss}",
+		"removed the node {name}",
+	},
 	commands: []string{"node remove"},
 })
 

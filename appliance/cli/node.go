@@ -63,6 +63,7 @@ func yes(b bool) string {
 type nodeRemoveCmd struct {
 	Node string `arg:"" help:"The node's name."`
 	Yes  bool   `help:"Do not ask whether what is left is enough."`
+	lossOption
 }
 
 func (nodeRemoveCmd) examples() []example {
@@ -78,20 +79,20 @@ func (cmd nodeRemoveCmd) Run(e *env) error {
 }
 
 func (cmd nodeRemoveCmd) remove(e *env) error {
-	return e.call(func(c *api.Client) error {
+	return cmd.accepting(e, cmd.Node, api.PlanQuery{}, func(c *api.Client) error {
 		left, unreported, err := e.whatIf(c, api.WhatIf{Command: api.IfNodeRemoved, Node: cmd.Node})
 		if err != nil {
 			return err
 		}
 		if err := e.confirmDisruptive(cmd.Yes, "Remove "+cmd.Node+" for good?", func() (string, error) {
-			if err := c.MayRemoveNode(e.ctx, cmd.Node); err != nil || !unreported {
+			if err := c.MayRemoveNodeAccepting(e.ctx, cmd.Node, cmd.ids()); err != nil || !unreported {
 				return left, err
 			}
 			return e.removalWarningFallback(c, cmd.Node)
 		}); err != nil {
 			return err
 		}
-		if err := c.RemoveNode(e.ctx, cmd.Node); err != nil {
+		if err := c.RemoveNodeAccepting(e.ctx, cmd.Node, cmd.ids()); err != nil {
 			return err
 		}
 		return e.done("%s", strings.TrimSpace(cmd.Node+" is no longer a node of the cluster.\n"+left))
@@ -116,6 +117,7 @@ func (cmd nodeDrainCmd) Run(e *env) error {
 		if cmd.Cancel {
 			return e.done("%s is not drained any more.", cmd.Node)
 		}
+		e.printLastCopies(out)
 		return e.done("%s is being drained%s; pmsapp status shows how many replicas are left.", cmd.Node, waitsFor(out))
 	})
 }

@@ -15,6 +15,7 @@ type nodeReplaceCmd struct {
 	NoWait bool   `help:"Begin, and do not wait until all replicas have moved. The same command ends it later."`
 	Detach bool   `help:"Begin, and let the leader finish it."`
 	Yes    bool   `help:"Delete replicas for which no other node has space: their volumes have a copy less. Purge volumes in the trash whose last copy cannot be saved."`
+	lossOption
 }
 
 func (nodeReplaceCmd) examples() []example {
@@ -25,8 +26,11 @@ func (cmd nodeReplaceCmd) Run(e *env) error {
 	if cmd.Keep && cmd.Detach {
 		return usageError{error: errors.New("--detach has the leader remove the node; use --no-wait with --keep")}
 	}
+	if cmd.Keep && cmd.AcceptLoss != "" {
+		return usageError{error: errors.New("--keep gives up no data, so leave out --accept-loss")}
+	}
 	what, finish := drainTarget{node: cmd.Old}, cmd.Detach || !cmd.NoWait && !cmd.Keep
-	return e.call(func(c *api.Client) error {
+	return cmd.accepting(e, cmd.Old, api.PlanQuery{}, func(c *api.Client) error {
 		if !cmd.Keep { // If this query fails, the next API call reports the error.
 			if after, _ := c.WhatIf(e.ctx, api.WhatIf{Command: api.IfNodeRemoved, Node: cmd.Old}); after.Locks != "" {
 				e.printNotice(escapeControls(after.Locks))
@@ -35,12 +39,12 @@ func (cmd nodeReplaceCmd) Run(e *env) error {
 		out, err := e.replace(c, what, cmd.NoWait || cmd.Detach, func() (api.Emptying, error) {
 			out, err := callWithFinish(finish, func(finish bool) (api.Emptying, error) {
 				return c.ReplaceNode(e.ctx, cmd.Old, api.ReplaceNode{By: cmd.New, Yes: cmd.Yes, Remove: !cmd.Keep,
-					Finish: finish})
+					Finish: finish, AcceptLoss: cmd.AcceptLoss})
 			})
 			if err != nil && !cmd.Keep && e.isRemovedHere(cmd.Old) { // the old node has stopped before it could answer
 				return api.Emptying{Done: true, Removed: true}, nil
 			}
-			if isUnknownField(err) { // the leader is too old to remove the node
+			if isUnknownField(err) && cmd.AcceptLoss == "" { // the leader is too old to remove the node
 				return c.ReplaceNode(e.ctx, cmd.Old, api.ReplaceNode{By: cmd.New, Yes: cmd.Yes})
 			}
 			return out, err

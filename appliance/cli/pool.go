@@ -161,6 +161,7 @@ func (cmd poolEvacuateCmd) Run(e *env) error {
 		if cmd.Cancel {
 			return e.done("%s on %s is not evacuated any more.", cmd.Path, cmd.Node)
 		}
+		e.printLastCopies(out)
 		return e.done("%s on %s is being evacuated%s; pmsapp status shows how many replicas are left.", cmd.Path,
 			cmd.Node, waitsFor(out))
 	})

@@ -15,6 +15,7 @@ type poolRemoveCmd struct {
 	NoWait bool   `help:"Begin, and do not wait until it is empty. The same command ends it later."`
 	Detach bool   `help:"Begin, and let the leader finish it."`
 	Yes    bool   `help:"Delete replicas for which no other node has space: their volumes have a copy less. Purge volumes in the trash whose last copy cannot be saved."`
+	lossOption
 }
 
 func (poolRemoveCmd) examples() []example {
@@ -24,11 +25,12 @@ func (poolRemoveCmd) examples() []example {
 }
 
 func (cmd poolRemoveCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
+	return cmd.accepting(e, cmd.Node, api.PlanQuery{Pool: cmd.Path}, func(c *api.Client) error {
 		what, begun := drainTarget{cmd.Node, cmd.Path}, false
 		out, err := e.drain(c, what, cmd.NoWait || cmd.Detach, func() (api.Emptying, error) {
 			out, err := callWithFinish(cmd.Detach || !cmd.NoWait, func(finish bool) (api.Emptying, error) {
-				return c.RemovePool(e.ctx, cmd.Node, api.RemovePool{Pool: cmd.Path, Yes: cmd.Yes, Finish: finish})
+				return c.RemovePool(e.ctx, cmd.Node, api.RemovePool{Pool: cmd.Path, Yes: cmd.Yes, Finish: finish,
+					AcceptLoss: cmd.AcceptLoss})
 			})
 			if begun && errors.Is(err, api.ErrNotFound) { // an earlier call removed it; its answer was lost
 				return api.Emptying{Done: true}, nil

@@ -15,6 +15,7 @@ type poolReplaceCmd struct {
 	NoWait bool    `help:"Begin, and do not wait until all copies are made. The same command ends it later."`
 	Detach bool    `help:"Begin, and let the leader finish it."`
 	Yes    bool    `help:"Purge volumes in the trash whose last copy cannot be saved."`
+	lossOption
 }
 
 func (poolReplaceCmd) examples() []example {
@@ -24,13 +25,13 @@ func (poolReplaceCmd) examples() []example {
 }
 
 func (cmd poolReplaceCmd) Run(e *env) error {
-	w := api.ReplacePool{Pool: cmd.Old, Yes: cmd.Yes}
+	w := api.ReplacePool{Pool: cmd.Old, Yes: cmd.Yes, AcceptLoss: cmd.AcceptLoss}
 	if cmd.New != nil {
 		if w.By = *cmd.New; w.By == "" {
 			return usageError{error: errors.New("the path of the new pool is empty")}
 		}
 	}
-	return e.call(func(c *api.Client) error {
+	return cmd.accepting(e, cmd.Node, api.PlanQuery{Pool: cmd.Old}, func(c *api.Client) error {
 		what := drainTarget{cmd.Node, cmd.Old}
 		out, err := e.replace(c, what, cmd.NoWait || cmd.Detach, func() (api.Emptying, error) {
 			return callWithFinish(cmd.Detach || !cmd.NoWait, func(finish bool) (api.Emptying, error) {
@@ -51,7 +52,7 @@ func (cmd poolReplaceCmd) Run(e *env) error {
 				what.printLeaderContinues(text)
 			case !out.Done:
 				fmt.Fprintf(text, "The replacement has begun. The same command goes on with it, and ends it.\n")
-			case len(out.Fewer) > 0:
+			case len(out.Fewer) > 0, cmd.AcceptLoss != "":
 				fmt.Fprintf(text, "%s on %s is replaced.\n", cmd.Old, cmd.Node)
 			default:
 				fmt.Fprintf(text, "%s on %s is replaced: all its copies are complete again, with their snapshots.\n",

@@ -130,7 +130,7 @@ func (r removal) todo(c config.Config, file string) string {
 	if len(c.Pools) > 0 {
 		pools = fmt.Sprintf("name new, empty directories or disks as pools in %s; ", file)
 		keep = ". Nobody uses the replicas in the old pools any more: erase them when pmsapp status on another node " +
-			"says that all data is safe"
+			"shows no warning"
 	}
 	return fmt.Sprintf("to use the machine again, %s; mv %s %s.old; %s%s, where TOKEN is what %s prints on another "+
 		"node%s", stop, c.State, c.State, pools, join, token, keep)

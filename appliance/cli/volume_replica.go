@@ -123,6 +123,7 @@ type replicaRemoveCmd struct {
 	Node    string `required:"" xor:"which" help:"The node whose replica is to go." placeholder:"NODE"`
 	Missing bool   `required:"" xor:"which" help:"Lower the number of replicas to what the volume has now, so that it is no longer degraded."`
 	Yes     bool   `help:"Do not ask, though the volume has one copy afterwards."`
+	lossOption
 }
 
 func (replicaRemoveCmd) examples() []example {
@@ -134,7 +135,7 @@ func (replicaRemoveCmd) examples() []example {
 }
 
 func (cmd replicaRemoveCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
+	return cmd.accepting(e, cmd.Node, api.PlanQuery{Volume: cmd.Volume}, func(c *api.Client) error {
 		if cmd.Missing {
 			return cmd.lowerReplicaCount(e, c)
 		}
@@ -143,7 +144,7 @@ func (cmd replicaRemoveCmd) Run(e *env) error {
 		}); err != nil {
 			return err
 		}
-		if err := c.RemoveReplica(e.ctx, cmd.Volume, cmd.Node); err != nil {
+		if err := c.RemoveReplicaAccepting(e.ctx, cmd.Volume, cmd.Node, cmd.ids()); err != nil {
 			return err
 		}
 		v, _ := findVolume(e, c, cmd.Volume) // the replica is removed already, so an error here does not matter

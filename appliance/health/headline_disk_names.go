@@ -18,6 +18,7 @@ import (
 // DiskName is the kernel's name for the disk of a pool, as its node has last reported it.
 type DiskName struct {
 	name    string
+	label   string // its model and serial number
 	pool    ids.Pool
 	since   time.Time // when the pool was first seen on this disk
 	started time.Time // when the node's process started; after a reboot another disk may have the name
@@ -33,7 +34,8 @@ func (f Facts) DiskNames() map[warning.Subject]DiskName {
 		s := f.subjectOf(p)
 		if name := f.reportedDiskName(s); name != "" && all[s].name != name {
 			n, _ := f.Node(p.Node)
-			all[s] = DiskName{name: name, pool: f.poolAt(s).ID, since: f.Now, started: n.Machine.Started}
+			all[s] = DiskName{name: name, label: labelOf(n, name), pool: f.poolAt(s).ID, since: f.Now,
+				started: n.Machine.Started}
 		}
 	}
 	return all
@@ -53,6 +55,31 @@ func (f Facts) DiskTitle(node, path string) string {
 		return "disk " + path[strings.LastIndex(path, "/")+1:]
 	}
 	return "pool " + path
+}
+
+// DiskLabel returns the model and the serial number of a pool's disk, by which an admin finds it in the machine. It is
+// empty if they are not known.
+func (f Facts) DiskLabel(node, path string) string {
+	s := warning.Pool(path, node)
+	n, _ := f.nodeNamed(node)
+	if name := f.reportedDiskName(s); name != "" {
+		return labelOf(n, name)
+	}
+
+	if f.formerDiskName(s) != "" {
+		return f.FormerDiskNames[s].label
+	}
+
+	return ""
+}
+
+func labelOf(n Node, disk string) string {
+	d := n.Machine.Disks[slices.IndexFunc(n.Machine.Disks, func(d Disk) bool { return d.Name == disk })]
+	if d.Serial == "" {
+		return d.Model
+	}
+
+	return strings.TrimPrefix(d.Model+", serial number "+d.Serial, ", ")
 }
 
 // DiskTitleAt is like DiskTitle, for something that has happened at an earlier time. A directory may have been on

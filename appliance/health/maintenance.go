@@ -45,6 +45,8 @@ func (f Facts) isExpected(w warning.Warning) bool {
 	case warning.Copies:
 		i := slices.IndexFunc(f.Volumes, func(v Volume) bool { return v.Name == s.Name })
 		return a.Cause == warning.CopyBehind && i >= 0 && f.lacksOnly(f.Volumes[i], n)
+	case warning.OnlyThere:
+		return s.Node == n.Name && n.State != Alive
 	case warning.Transfer:
 		return a.To == n.Name && a.Error == "" && !a.WaitsForSpace
 	}

@@ -170,6 +170,11 @@ func (f Facts) briefOf(w warning.Warning) warning.Brief {
 			return warning.NewBrief("is paused, so some volumes get no backups", "Resume it.", "pmsapp schedule resume",
 				humanize.Arguments("", name)).WithSubject("schedule " + name).WithGuide("schedules/" + name)
 		}
+	case warning.Loss:
+		if a.MayBeOn == "" && f.hasKeptReplica(w.Subject.Name) {
+			return warning.NewBrief(w.Brief.Summary, "A replaced replica may have that data. Extract it from there.",
+				"pmsapp pool leftover list")
+		}
 	case warning.Rewrite:
 		if w.Kind == warning.UnusualRewrite.Kind && f.volumeNamed(w.Subject.Name).Name == "" {
 			return warning.NewBrief("was overwritten as by ransomware, and is in the trash",
@@ -209,7 +214,7 @@ func (f Facts) describe(g *problemGroup) warning.Problem {
 	case warning.FreeSpace, warning.FillLevel:
 		b, more = f.describeFull(g, &p)
 	case warning.DiskFault, warning.Absence:
-		b = f.briefDuringReplacement(g, b)
+		b = g.briefWithLastCopies(f.briefDuringReplacement(g, b))
 	case warning.Copies:
 		if len(g.causes) > 1 && a.Cause == warning.CopyAlone {
 			b.Do, b.Command = "If their data matters, give each a second one.", "pmsapp volume replica raise"

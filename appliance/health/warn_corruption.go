@@ -7,6 +7,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/filetree"
+	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 // This file has the rules for warnings about data that no repair can bring back.
@@ -71,10 +72,16 @@ func (f Facts) WithFileNames(all []warning.Warning) []warning.Warning {
 }
 
 func (f Facts) lossWarnings(maxFiles int) (out []warning.Warning) {
+	var missingDisks map[ids.Volume]string
+
 	for _, v := range f.Volumes {
 		c := v.Corruption
 		if !c.HasUnacceptedLoss() {
 			continue
+		}
+
+		if missingDisks == nil {
+			missingDisks = f.missingDisksWithLostBlocks()
 		}
 
 		snapshots := c.snapshotsWithLoss()
@@ -89,7 +96,7 @@ func (f Facts) lossWarnings(maxFiles int) (out []warning.Warning) {
 			loss = snapshots[len(snapshots)-1].describeLoss(warning.LossInSnapshots, maxFiles)
 		}
 
-		loss.IsShare = f.State.Volumes[v.ID].Share
+		loss.IsShare, loss.MayBeOn = f.State.Volumes[v.ID].Share, missingDisks[v.ID]
 		for _, x := range snapshots {
 			loss.Snapshots = append(loss.Snapshots, x.Name)
 		}

@@ -44,6 +44,7 @@ type Cluster interface {
 type Controller interface {
 	Status() controller.Status
 	HandOver(ctx context.Context, to ids.Node) error
+	AcceptLoss(v ids.Volume, p catalog.Place)
 	RemoveNode(n ids.Node, remove func() (decided bool, err error)) error
 }
 

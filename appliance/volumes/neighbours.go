@@ -6,6 +6,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/health/capacity"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -30,6 +31,7 @@ type Status interface {
 	ShowDeletedReplica(st *catalog.State, v catalog.Volume, at catalog.Place) api.Replica
 	// RecentAlerts returns the warnings by the id of their subject.
 	RecentAlerts(ctx context.Context) map[string][]api.AlertSummary
+	Facts(ctx context.Context) health.Facts
 	BrokenPools(ctx context.Context) map[ids.Pool]bool
 }
 

@@ -483,6 +483,7 @@ export interface Drain {
 export interface Drained {
   done: boolean
   waits?: string[]
+  warning?: string
 }
 
 export interface Drill {
@@ -605,6 +606,19 @@ export interface Error {
   hint?: string
   message: string
   reason?: string
+}
+
+export interface EvacuationPlan {
+  accept_loss?: string[]
+  access?: string
+  after_loss?: string
+  disk?: string
+  evacuation: string
+  last_copies: LastCopy[]
+  old_disk?: string
+  replacement: string
+  stays?: StayingVolume[]
+  warning?: string
 }
 
 export interface Event {
@@ -1037,6 +1051,17 @@ export interface LastBackup {
   name: string
   repository: string
   time: string
+}
+
+export interface LastCopy {
+  bytes?: number
+  id: string
+  kind: string
+  pool: string
+  reachable: boolean
+  snapshots?: string[]
+  text: string
+  volume: string
 }
 
 export interface Leftover {
@@ -1871,6 +1896,7 @@ export interface Remedy {
 }
 
 export interface RemovePool {
+  accept_loss?: string
   finish?: boolean
   pool: string
   yes?: boolean
@@ -1900,6 +1926,7 @@ export interface RenameFile {
 }
 
 export interface ReplaceNode {
+  accept_loss?: string
   by: string
   finish?: boolean
   remove?: boolean
@@ -1907,6 +1934,7 @@ export interface ReplaceNode {
 }
 
 export interface ReplacePool {
+  accept_loss?: string
   by?: string
   finish?: boolean
   pool: string
@@ -2631,6 +2659,11 @@ export interface Status {
   virtual_unknown?: boolean
   volumes: Volume[]
   warnings: string[]
+}
+
+export interface StayingVolume {
+  id: string
+  name: string
 }
 
 export interface Subject {

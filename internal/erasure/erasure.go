@@ -2,7 +2,8 @@
 //
 // Only the catalog knows locks and retention, only the leader knows what the replicas have, and only a node knows what
 // its clones read. So each of them collects its own facts, and asks Check. "Erasing" in
-// replication/controller/DESIGN.md lists the callers.
+// replication/controller/DESIGN.md lists the callers. Package lastcopy, below this one, says what would be lost with a
+// whole disk, pool or node.
 package erasure
 
 // Reason says why a caller wants to erase something.
@@ -39,6 +40,7 @@ type Facts struct {
 	// These say that the other replicas do not make a replica needless.
 	HasUnrescuedWrites bool
 	HasLostSnapshots   bool
+	MayHaveLostBlocks  bool // the other replicas cannot read some ranges
 	CanResync          bool
 }
 
@@ -57,6 +59,7 @@ const (
 	NotReclaimable       Objection = "a full pool may not delete it"
 	UnrescuedWrites      Objection = "no snapshot keeps its writes yet"
 	LostSnapshots        Objection = "no other replica has some of its snapshots"
+	LostBlocks           Objection = "it may have data that the other replicas cannot read"
 	Resyncable           Objection = "it can be resynced"
 	NotReadableElsewhere Objection = "no in-sync replica can be read"
 )
@@ -86,6 +89,8 @@ func Check(reason Reason, f Facts) Objection {
 		return UnrescuedWrites
 	case f.HasLostSnapshots:
 		return LostSnapshots
+	case f.MayHaveLostBlocks:
+		return LostBlocks
 	case reason == Unusable && f.CanResync:
 		return Resyncable
 	case !f.IsReadableElsewhere:

@@ -10,7 +10,7 @@ var accessPromise = regexp.MustCompile(`(?i)\b(hosts|clients|guests) can use [\w
 
 // TestAccessIsPromisedInOnePlace keeps that promise out of fixed texts, which are also shown for a volume that is down.
 func TestAccessIsPromisedInOnePlace(t *testing.T) {
-	const owner = "appliance/web/page/replica_access.js"
+	const owner = "appliance/storage/replace/evacuation_preview.go"
 
 	sources := productSources(t)
 	if !accessPromise.MatchString(sources[owner]) {
@@ -20,7 +20,7 @@ func TestAccessIsPromisedInOnePlace(t *testing.T) {
 	delete(sources, owner)
 	for file, source := range sources {
 		for _, promise := range accessPromise.FindAllString(source, -1) {
-			t.Errorf("%s says %q in every state; call describeAccess, or say what the action itself does", file,
+			t.Errorf("%s says %q in every state; show the plan of the leader, or say what the action itself does", file,
 				promise)
 		}
 	}

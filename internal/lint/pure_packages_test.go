@@ -17,7 +17,7 @@ var mayImport = map[string][]string{
 		"internal/catalog", "internal/whatif", "internal/ids", "internal/lineage", "internal/humanize",
 		"internal/block", "internal/filetree", "internal/schedule", "internal/joinedpath",
 		"internal/poolspace", "internal/private", "replication/controller", "replication/mirror",
-		"replication/placement"},
+		"replication/placement", "internal/erasure/lastcopy"},
 	"appliance/health/backupstatus": {"appliance/health/warning", "internal/catalog", "internal/schedule"},
 	"appliance/health/capacity": {"internal/catalog", "internal/poolspace", "internal/ids", "internal/humanize",
 		"internal/fault", "internal/joinedpath", "replication/controller", "replication/placement",

@@ -53,6 +53,7 @@ func (c *Core) erasureFacts(e replicaErasure) erasure.Facts {
 		IsReadableElsewhere: c.hasReadableMember(tv) || c.hasMovedCopy(tv, p),
 		HasUnrescuedWrites:  c.snapshots.needsRescue(tv, p),
 		HasLostSnapshots:    c.hasLostSnapshots(tv, p),
+		MayHaveLostBlocks:   c.mayHaveLostBlocks(tv, p),
 		CanResync:           c.canRejoin(tv, p),
 	}
 }

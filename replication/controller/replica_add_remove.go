@@ -377,6 +377,7 @@ func (c *Core) driveReplicaRemoval(v *vol, tv *catalog.Volume, l catalog.Leaving
 	if hasPlaceOn(tv.InSync, l.Node) { // only the mirror may remove a member (invariant 2)
 		if ch.retires != l.Node || c.now >= ch.retired+retireEvery {
 			ch.retires, ch.retired = l.Node, c.now
+			c.noteLeavingBlocks(tv, placeOf(tv, l.Node))
 			set := make([]ids.Node, len(tv.InSync))
 			for i, p := range tv.InSync {
 				set[i] = p.Node
@@ -395,6 +396,7 @@ func (c *Core) driveReplicaRemoval(v *vol, tv *catalog.Volume, l catalog.Leaving
 		return false
 	}
 	c.noteExamined(tv, placeOf(tv, l.Node))
+	c.noteLeavingBlocks(tv, placeOf(tv, l.Node))
 	ch.loses = c.snapshots.lostSnapshotArgs(tv, l.Node)
 	c.proposeChange(v, nil,
 		catalog.DropReplica{Epoch: c.current.epoch, Volume: v.id, Version: tv.Version, Node: l.Node})

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"iter"
+	"maps"
 	"slices"
 	"time"
 
@@ -21,6 +22,7 @@ type autoMoveState struct {
 	promises        committedPromises
 	handOverBackoff backoff             // the pause between hand-overs while this node is being drained
 	flatten         map[ids.Volume]bool // clones that somebody has asked to flatten
+	lossAccepted    map[replicaKey]bool // absent replicas that an admin has given up
 
 	// What admins were told already, so that they are not told again.
 	loggedNoPlace  map[ids.Volume]bool // there was no space for a replica of the volume on any other node
@@ -31,7 +33,7 @@ type autoMoveState struct {
 func newAutoMoveState() autoMoveState {
 	return autoMoveState{offlineSince: make(map[ids.Pool]time.Duration), loggedNoPlace: make(map[ids.Volume]bool),
 		missing: make(map[ids.Volume]time.Duration), replicasLeft: make(map[ids.Node]int),
-		flatten: make(map[ids.Volume]bool)}
+		flatten: make(map[ids.Volume]bool), lossAccepted: make(map[replicaKey]bool)}
 }
 
 // nodeView returns a node as the catalog lists it, or the zero value if it is not listed.
@@ -177,6 +179,9 @@ func (c *Core) noteOfflinePools() {
 			delete(c.autoMoves.offlineSince, p)
 		}
 	}
+	maps.DeleteFunc(c.autoMoves.lossAccepted, func(k replicaKey, _ bool) bool {
+		return !there[k.place.Pool] || c.isFenced(k.place)
+	})
 }
 
 // isPoolLost tells whether a pool has been out of reach for so long that its replicas are to be recreated elsewhere.

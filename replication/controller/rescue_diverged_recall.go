@@ -64,6 +64,10 @@ func (c *Core) recallDiverged(v *vol, tv *catalog.Volume, q catalog.Place) {
 		c.reportSecondReplica(tv, q)
 	case v.stage != open || rs != nil && rs.running || c.isDeleting(q, tv.ID):
 	case v.change.next.due(c.now, c.current.places.dueBy):
+		if _, isStale := tv.StaleReplicaIn(listed.Pool); isStale {
+			c.noteLeavingBlocks(tv, listed) // the recall retires it
+		}
+
 		b := catalog.RecallReplica{Epoch: c.current.epoch, Volume: tv.ID, Version: tv.Version, Place: q, Diverged: true}
 		c.proposeAttempt(&v.change.next, b, func(Decided) {
 			s.refreshVolume(tv.ID)

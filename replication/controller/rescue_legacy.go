@@ -14,6 +14,8 @@ type absence struct {
 	isReported bool   // the event that names the snapshot was written
 	isGivenUp  bool   // the replica is ahead, and admins were told that no snapshot is kept
 	isExamined bool   // it was in reach when it was removed, so its snapshots were checked
+
+	hasNoBetterBlocks bool // it leaves, and cannot have what the members cannot read
 }
 
 // noteAbsences is called when a volume begins to be served with the members in the parameter set. For each out-of-sync

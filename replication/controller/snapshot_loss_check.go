@@ -121,15 +121,15 @@ func (s *snapshotManager) isCorrupt(v ids.Volume, p catalog.Place, x ids.ID) boo
 // is ErrOnlyCopy, with the names of the snapshots that would be lost. The parameter why is the reason that the catalog
 // will record, such as catalog.WhyAsked.
 //
-// If the replica is out of reach, it may not be removed until it counts as lost. After that its snapshots are lost in
-// any case. Corrupt snapshots cannot be sent to another replica, so no removal waits for them. But an admin who asks
-// for the removal of the replica, or of its node, gets an errCorruptSnapshots, and can first save what can still be
-// read.
+// If the replica is out of reach, it may not be removed until it counts as lost. That is no consent: admins' calls
+// ask package lastcopy first. Corrupt snapshots cannot be sent to another replica, so no removal waits for them. But an
+// admin who asks for the removal of the replica, or of its node, gets an errCorruptSnapshots, and can first save what
+// can still be read.
 func (s *snapshotManager) mayRemove(tv *catalog.Volume, n ids.Node, why string, on removalKind) error {
 	p := placeOf(tv, n)
 	isAway := !s.core.isFenced(p)
 	names, _ := s.snapshotsOnlyAt(tv, p, on)
-	if len(names) > 0 && !(isAway && (why == catalog.WhyLost || s.core.countsAsLost(p))) {
+	if len(names) > 0 && !(isAway && (why == catalog.WhyLost || s.isGivenUp(tv, p))) {
 		err := s.withSnapshotNames(ErrOnlyCopy, tv, n, names)
 		if isAway && s.epoch != 0 {
 			err = fmt.Errorf("%w; the node is out of reach, and its replica counts as lost after %v", err,
@@ -140,10 +140,15 @@ func (s *snapshotManager) mayRemove(tv *catalog.Volume, n ids.Node, why string, 
 	if on != removalOfNode && !(on == removalPlanned && why == catalog.WhyAsked) {
 		return nil
 	}
-	if _, damaged := s.snapshotsOnlyAt(tv, p, removalOfLost); len(damaged) > 0 && !s.core.countsAsLost(p) {
+	if _, damaged := s.snapshotsOnlyAt(tv, p, removalOfLost); len(damaged) > 0 && !s.isGivenUp(tv, p) {
 		return s.withSnapshotNames(errCorruptSnapshots, tv, n, damaged)
 	}
 	return nil
+}
+
+// isGivenUp tells whether no removal waits for the replica at p to come back.
+func (s *snapshotManager) isGivenUp(tv *catalog.Volume, p catalog.Place) bool {
+	return s.core.countsAsLost(p) || s.core.isLossAccepted(tv.ID, p)
 }
 
 // withSnapshotNames adds to an error the names of the snapshots that it is about.
@@ -176,7 +181,7 @@ func (s *snapshotManager) mayRemoveNode(n ids.Node) error {
 	for i := range s.view.Trashed { // replicas of these volumes are neither asked nor sent snapshots
 		tv := &s.view.Trashed[i]
 		p := placeOf(tv, n)
-		if names, _ := s.snapshotsOnlyAt(tv, p, removalOfLost); len(names) > 0 && !s.core.countsAsLost(p) {
+		if names, _ := s.snapshotsOnlyAt(tv, p, removalOfLost); len(names) > 0 && !s.isGivenUp(tv, p) {
 			return s.withSnapshotNames(errOnlyCopyInTrash, tv, n, names)
 		}
 	}

@@ -22,6 +22,8 @@ func (c *cluster) countsAsLost(p catalog.Place) bool { return c.lost[p.Node] }
 func (c *cluster) isRemoving(ids.Node) bool          { return false }
 func (c *cluster) isServed(ids.Volume) bool          { return true }
 
+func (c *cluster) isLossAccepted(ids.Volume, catalog.Place) bool { return false }
+
 // TestMayRemove: volume v has replicas on the nodes a and b. The replica on a may be removed if b has the snapshot.
 // How certain that must be depends on the occasion.
 func TestMayRemove(t *testing.T) {

@@ -59,6 +59,8 @@ type coreQueries interface {
 	mayBeMisplaced(*catalog.Volume, catalog.Place) bool
 	// countsAsLost tells whether a replica has been out of reach for so long that it is given up with its snapshots.
 	countsAsLost(catalog.Place) bool
+	// isLossAccepted tells whether an admin has given up an absent replica with its snapshots.
+	isLossAccepted(ids.Volume, catalog.Place) bool
 	// isRemoving tells whether a node is being removed from the cluster.
 	isRemoving(ids.Node) bool
 	// isHandingOver tells whether the leadership is about to go to another node.

@@ -67,6 +67,9 @@ type VolumeStatus struct {
 	// Flatten is the progress of the clone's flatten; nil: no flatten is running or requested.
 	Flatten    *mirror.FlattenStatus
 	FlattenErr string // why the last flatten has failed; empty: it has not, or another one has begun
+
+	CorruptSnapshots map[ids.ID][]ids.Pool // by snapshot, the pools that cannot send it to another replica
+	Kept             []catalog.Place       // the retired replicas that stay, because they may have a last copy
 }
 
 // ResyncStatus is the progress of a replica that is being brought back into the in-sync set.
@@ -143,6 +146,7 @@ func (c *Core) volumeStatus(tv *catalog.Volume) VolumeStatus {
 	}
 	vs.Missed, vs.SyncProblems = c.snapshots.missedStatus(tv), c.syncProblems(v, tv)
 	vs.PoolMoves = c.poolMoveStatus(tv.ID)
+	vs.CorruptSnapshots, vs.Kept = c.snapshots.corruptPools(tv), c.keptReplicas(tv)
 	vs.Flatten, vs.FlattenErr = c.flattenStatus(v, tv)
 	for _, p := range tv.Replicas {
 		if !hasPlaceOn(tv.InSync, p.Node) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"sync"
 	"testing"
 	"time"
@@ -56,17 +57,25 @@ func (r *trial) admin(format string, args ...any) {
 	r.step("pmsapp " + fmt.Sprintf(format, args...))
 }
 
+// consentOption matches the option that a command proposes when it refuses to give up unreadable blocks.
+var consentOption = regexp.MustCompile(`--accept-loss [\w.-]+:blocks:[\w.:,-]*\w`)
+
 // adminInBackground types a command that waits for work which the leader finishes by itself. A second fault may make
 // the command fail, so the caller waits for its effect.
 func (r *trial) adminInBackground(format string, args ...any) {
 	line := fmt.Sprintf(format, args...)
-	cmd := r.Command(r.Ctx, r.Console, line)
+	console := r.Console
 
 	var running sync.WaitGroup
 	r.T.Cleanup(running.Wait)
 
 	running.Go(func() {
-		out, err := cmd.CombinedOutput()
+		out, err := r.Command(r.Ctx, console, line).CombinedOutput()
+
+		// The old disk may have the blocks that turn out to be unreadable, but the admin knows that it is dead.
+		for err != nil && r.fault == unreadableBlock && consentOption.Match(out) {
+			out, err = r.Command(r.Ctx, console, line+" "+string(consentOption.Find(out))).CombinedOutput()
+		}
 
 		switch {
 		case err == nil || r.Ctx.Err() != nil:

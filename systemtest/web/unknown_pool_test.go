@@ -27,19 +27,8 @@ func TestDiskOfASlowNodeIsNotCalledFailed(t *testing.T) {
 
 	b := open(t)
 
-	report("absent", false)
-	b.do("opening the guide", chromedp.Navigate(address))
-	b.sees("The old disk does not work", "that data cannot be copied now")
-
-	report("unknown", false)
-	b.sees("Leave the old disk in until the end.", "It is not known now whether that data can be read.")
-	b.until("the absence of a promise", `!document.body.innerText.includes('Hosts can use the volumes')`)
-	b.look("disk of a slow node")
-
-	report("ok", false)
-	b.sees("Hosts can use the volumes meanwhile.")
-
 	report("absent", true)
+	b.do("opening the guide", chromedp.Navigate(address))
 	b.sees("Remove the pool…")
 
 	report("unknown", true)

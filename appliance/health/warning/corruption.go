@@ -38,6 +38,8 @@ type Loss struct {
 	Files         []string    `json:"files,omitempty"`
 	MoreFiles     int         `json:"more_files,omitempty"`
 	Snapshots     []string    `json:"snapshots,omitempty"` // all that have unreadable ranges, the oldest first
+	// MayBeOn names a missing disk that may have the ranges intact, as in "disk sdb of node1".
+	MayBeOn string `json:"may_be_on,omitempty"`
 }
 
 // dataUnreadable is the kind of DataUnreadable, whose functions cannot refer to their own row.
@@ -72,6 +74,11 @@ var DataUnreadable = Of[Loss]{
 }
 
 func lossBrief(s Subject, a Loss) Brief {
+	if a.MayBeOn != "" {
+		return NewBrief("has data that no working replica can read",
+			"Bring the missing disk back: it may have that data.", "pmsapp status --all")
+	}
+
 	switch a.Where {
 	case LossUnlocated:
 		return NewBrief("had unreadable data in its last scrub", "Scrub it again, to find out what is still lost.",
@@ -87,6 +94,7 @@ func lossBrief(s Subject, a Loss) Brief {
 
 func lossText(s Subject, a Loss) string {
 	accept := "or accept the loss with " + acknowledgeCommand(dataUnreadable, s)
+	first := textIf(a.MayBeOn != "", "bring "+a.MayBeOn+" back, which may have that data; otherwise ", "")
 	size := textIf(a.IsApproximate, "up to ", "") + humanize.ExactSize(a.Bytes)
 
 	switch others := len(a.Snapshots) - 1; a.Where {
@@ -94,13 +102,13 @@ func lossText(s Subject, a Loss) string {
 		return fmt.Sprintf("the last scrub of %s found data that no replica can read; run pmsapp volume scrub %s to "+
 			"see what is still lost", s, s.Name)
 	case LossInSnapshots:
-		return fmt.Sprintf("no replica can read %s of snapshot %s of %s, %s%s; delete %s, %s", size,
-			a.Snapshots[others], s, a.describePlaces(), describeAffected(a.Snapshots[:others]),
+		return fmt.Sprintf("no replica can read %s of snapshot %s of %s, %s%s; %sdelete %s, %s", size,
+			a.Snapshots[others], s, a.describePlaces(), describeAffected(a.Snapshots[:others]), first,
 			textIf(others > 0, "these snapshots", "it"), accept)
 	}
 
-	return fmt.Sprintf("no replica can read %s of %s, %s%s; restore that data from a backup or overwrite it, %s", size,
-		s, a.describePlaces(), describeAffected(a.Snapshots), accept)
+	return fmt.Sprintf("no replica can read %s of %s, %s%s; %srestore that data from a backup or overwrite it, %s",
+		size, s, a.describePlaces(), describeAffected(a.Snapshots), first, accept)
 }
 
 func lossSteps(s Subject, a Loss) []Step {
@@ -109,6 +117,9 @@ func lossSteps(s Subject, a Loss) []Step {
 	}
 
 	all := []Step{step("See which ranges"+textIf(a.IsShare, " and files", "")+" are lost:", a.showCommand(s))}
+	if a.MayBeOn != "" {
+		all = append(all, step("Bring "+a.MayBeOn+" back, if you can. It may have that data."))
+	}
 	if a.Where == LossInVolume {
 		all = append(all,
 			step("If a disk was away and is back, have the ranges read again:", "pmsapp volume scrub "+s.Name),

@@ -9,4 +9,6 @@
 // All that has to last is in the catalog, so the leader may change between two steps.
 // The decisions are pure (plan_*.go, progress.go), and Manager carries them out (manager.go, drain.go, pool_*.go,
 // node_replace.go). DESIGN.md says why a call that is refused has changed nothing.
+//
+// last_copies.go asks for consent before a last copy is given up, and evacuation_preview.go has the guides' plan.
 package replace

@@ -59,6 +59,7 @@ type Node interface {
 type Controller interface {
 	Status() controller.Status
 	MayRetire(v ids.Volume, n ids.Node) error
+	AcceptLoss(v ids.Volume, p catalog.Place)
 	AddReplica(ctx context.Context, req controller.AddReplica) error
 }
 
@@ -86,17 +87,24 @@ func New(c Config) *Manager { return &Manager{c: c} }
 // drop replicas and to purge deleted volumes. The catalog state is read before the controller is asked about replicas.
 // A plan's commands are based on that state, so the catalog rejects them if a volume has changed in the meantime.
 func (m *Manager) gatherFacts(ctx context.Context, s scope, yes bool) (*catalog.State, health.Facts, decommission) {
+	now, g := m.observe(ctx, s)
+	g.dropNow = yes
+	g.purge = yes && !g.isOffline // a node that is off may come back with the copy
+	g.used = m.measure(ctx, now.State, g)
+	return now.State, now, g
+}
+
+// observe is the part of gatherFacts that needs no consent, and measures no replica.
+func (m *Manager) observe(ctx context.Context, s scope) (health.Facts, decommission) {
 	space := m.c.Node.Space(ctx)
 	now := m.c.Node.Gather(ctx)
 	n, _ := now.Node(s.node.ID)
 	g := decommission{scope: s, space: space, used: now.Used, controllerStatus: now.Controller,
-		broken: now.BrokenPools(), isOffline: n.State == health.Dead, dropNow: yes,
+		broken: now.BrokenPools(), isOffline: n.State == health.Dead,
 		autoReplaces: m.c.Node.MakesReplicas(),
 		mayRetire:    func(v ids.Volume) error { return m.c.Controller.MayRetire(v, s.node.ID) }}
-	g.purge = yes && !g.isOffline // a node that is off may come back with the copy
 	g.followMoves(now.State)
-	g.used = m.measure(ctx, now.State, g)
-	return now.State, now, g
+	return now, g
 }
 
 // measure returns the space usage of the volumes that are degraded, or have a replica in the node or pool that is

@@ -57,6 +57,8 @@ type decommission struct {
 	dropNow          bool               // an admin lets good replicas be dropped before they are replaced
 	purge            bool               // an admin has allowed to purge deleted volumes whose last copy cannot be saved
 	autoReplaces     bool               // the controller makes missing replicas by itself (timeouts.replace_after)
+	// losses is set only for a step that ends in the removal of the node or the pool.
+	losses losses
 	// isLastCall means that the client might not call again. Steps that need the admin's consent are then taken now,
 	// and not postponed to a later call.
 	isLastCall bool

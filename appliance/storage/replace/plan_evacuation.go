@@ -128,7 +128,8 @@ func (e evacuation) toAPI(now health.Facts, g decommission) api.Emptying {
 		func(v catalog.Volume) bool { return !g.hasSpaceInSiblingPool(now.State, v) })
 	return api.Emptying{Left: e.left + e.dying, Waits: e.waits, Stays: volumeNames(e.stays),
 		Fewer: volumeNames(slices.Concat(e.fewer, e.drops)), OtherPool: volumeNames(again),
-		Unreadable: now.OnlyCopies(g.node.ID, g.pool), Purged: e.trash.purged(), Obstacles: e.obstacles}
+		Unreadable: now.OnlyCopies(g.node.ID, g.pool), Purged: e.trash.purged(),
+		Obstacles: slices.Concat(e.obstacles, g.losses.keptObstacles())}
 }
 
 // mayLeave checks that every replica on a node, or in one pool of it, can move to another node. It returns an error if

@@ -46,7 +46,7 @@ func newPoolReplacement(st *catalog.State, g decommission, path string, recorded
 		}
 	}
 	if s.pool.IsZero() {
-		s.scope = scope{}
+		s.scope, s.losses = scope{}, losses{}
 	}
 	s.hasBegun = recorded && (s.isGone() || s.isDrained(st) || s.isOffline)
 	if s.to.node.Draining || !s.to.pool.IsZero() && s.to.isDrained(st) {

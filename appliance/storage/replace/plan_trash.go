@@ -50,12 +50,12 @@ func planTrash(st *catalog.State, g decommission) (p trashPlan) {
 			p.awake = append(p.awake, v)
 		case moves && isUpgraded:
 			p.wakes = append(p.wakes, t)
-		case g.isRedundant(st, v) && isAwake:
+		case g.mayDoWithout(st, v) && isAwake:
 			if p.awake = append(p.awake, v); g.mayRetire(v.ID) == nil {
 				p.drops = append(p.drops, v)
 			}
-		case g.isRedundant(st, v):
-		case g.purge:
+		case g.mayDoWithout(st, v):
+		case g.purge, g.losses.isGivenUp(st, v.ID):
 			p.purges = append(p.purges, t)
 		default:
 			p.refusal = cmp.Or(p.refusal, lastTrashCopyError(st, v))
@@ -76,6 +76,17 @@ func (g decommission) movesTrash(st *catalog.State, v catalog.Volume) bool {
 		return false
 	}
 	return g.takesTrash && g.goesToSuccessor(v) || len(g.candidateNodes(st, v).Eligible) > 0
+}
+
+// mayDoWithout reports whether a deleted volume stays in the trash without its replica in the scope: nothing is lost
+// with that replica, or only what an admin has given up.
+func (g decommission) mayDoWithout(st *catalog.State, v catalog.Volume) bool {
+	return g.isRedundant(st, v) || g.losses.isGivenUp(st, v.ID) && g.hasOtherMember(v)
+}
+
+func (g decommission) hasOtherMember(v catalog.Volume) bool {
+	all, _ := g.countOtherReplicas(v)
+	return all > 0
 }
 
 // isRedundant reports whether a deleted volume can lose its replica in the scope without losing data: it has another

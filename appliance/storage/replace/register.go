@@ -8,5 +8,6 @@ func (m *Manager) Register(r *subject.Registry) {
 	m.registerNodeReplace(r)
 	m.registerPoolRemove(r)
 	m.registerPoolReplace(r)
+	m.registerPreview(r)
 	m.registerTasks(r)
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // This file lets the leader finish a removal after the admin's client has disconnected. It uses the same functions as
-// the calls, but never gives the admin's consent (Yes).
+// the calls, but never says Yes. It gives up only those last copies whose loss a call has accepted.
 
 // clientGracePeriod is how long after a client's last API call the leader waits before it advances the removal by
 // itself. Some results are returned only once, such as that the node's configuration still names the pool, so a client
@@ -89,7 +89,10 @@ func (m *Manager) removalStep(ctx context.Context, n catalog.Node, r catalog.Rem
 	case old.pool.IsZero(): // another leader has removed it, and has died before it could end the removal
 		out.Done = true
 	default:
-		out, err = m.removePool(ctx, request, old, false)
+		out, err = m.removePool(ctx, request, old, api.RemovePool{})
+	}
+	if lacksConsent(err) {
+		m.rebuildMeanwhile(ctx, r, old)
 	}
 	return out, r, err
 }

@@ -106,7 +106,7 @@ func TestLeaderNeverPurges(t *testing.T) {
 			st = w.State()
 			tasks, why := w.manager().Tasks(st), w.manager().HeldUp(st)
 			if _, isKept := st.InTrash(id); !isKept || !w.hasOld() || len(why) != 1 || len(tasks) != 1 ||
-				tasks[0].State != task.Failed || !strings.Contains(tasks[0].Why, "only, which is in the trash") {
+				tasks[0].State != task.Failed || !strings.Contains(tasks[0].Why, "--accept-loss only:trash:") {
 				t.Fatalf("%s: it is kept: %v; %+v", name, isKept, tasks)
 			}
 			if out, err := call(t.Context(), w.manager()); err != nil || !slices.Equal(out.Purged, []string{"only"}) {

@@ -31,6 +31,7 @@ type world struct {
 	old      catalog.Place // the pool of node3
 
 	isPaused     bool // the controller copies nothing
+	rebuildsLost bool // the controller also replaces the replicas of a dead pool that is drained
 	dead, closed map[ids.Pool]bool
 	disks        map[string]string // the paths that lead to the disk of another path
 	former       string            // the path of a disk with an unencrypted pool that the cluster has given up
@@ -142,9 +143,10 @@ func (w *world) nextFor(st *catalog.State, v catalog.Volume) catalog.Body {
 				Reason: "leaves"}
 		case isFree:
 			return catalog.DropReplica{Epoch: st.Epoch, Volume: v.ID, Version: v.Version, Node: p.Node}
-		case !leaves && !isInSync:
+		case !leaves && !isInSync && !(w.rebuildsLost && w.dead[p.Pool]):
 			return catalog.AddMember{Epoch: st.Epoch, Volume: v.ID, Version: v.Version, Node: p.Node}
-		case !leaves && !w.dead[p.Pool] && len(st.PoolMoves) == 0 && (n.Draining || scope{n, p.Pool}.isDrained(st)):
+		case !leaves && (w.rebuildsLost || !w.dead[p.Pool]) && len(st.PoolMoves) == 0 &&
+			(n.Draining || scope{n, p.Pool}.isDrained(st)):
 			to := st.Nodes[w.Nodes[0].Self()]
 			return catalog.AddReplica{Epoch: st.Epoch, Volume: v.ID, Version: v.Version, Instead: p.Node,
 				Place: catalog.Place{Node: to.ID, Pool: to.Pools[0].ID}, Why: catalog.WhyDrain}
@@ -173,6 +175,7 @@ func (s standIn) Measure(context.Context, []catalog.Volume) capacity.Used { retu
 func (standIn) MakesReplicas() bool                                       { return false }
 func (standIn) MayGiveUp(catalog.Node, ids.Pool) (bool, error)            { return true, nil }
 func (standIn) MayRetire(ids.Volume, ids.Node) error                      { return nil }
+func (standIn) AcceptLoss(ids.Volume, catalog.Place)                      {}
 
 func (s standIn) Gather(context.Context) health.Facts {
 	f := health.Facts{Now: time.Now(), State: s.n.State(), Controller: s.Status(), Self: s.n.Self(), Leading: true,
@@ -204,8 +207,11 @@ func (s standIn) Status() controller.Status {
 		out.Nodes = append(out.Nodes, status)
 	}
 	for _, v := range st.AllVolumes() {
-		out.Volumes = append(out.Volumes, controller.VolumeStatus{Volume: v.ID, State: controller.Serving,
-			InSync: v.InSync})
+		status := controller.VolumeStatus{Volume: v.ID, State: controller.Serving, InSync: v.InSync}
+		if v.Corruption != nil {
+			status.Kept = v.Retired
+		}
+		out.Volumes = append(out.Volumes, status)
 	}
 	if s.w.editStatus != nil {
 		s.w.editStatus(&out)

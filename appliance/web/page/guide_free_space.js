@@ -11,9 +11,8 @@ import { meter } from './widgets.js'
 import { manualSteps } from './guide.js'
 import { opens } from './guide_links.js'
 import { pickPool } from './guide_replace.js'
-import { volumesOn } from './replica_access.js'
 import { ownerKnows, systemOf, volumeHref } from './volume_owners.js'
-import { asTitle, poolOf } from './pool_titles.js'
+import { asTitle, poolOf, volumesOn } from './pool_titles.js'
 
 /** @import { Guide, Pool, Status, Volume } from './guide.js' */
 

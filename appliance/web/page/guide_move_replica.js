@@ -10,13 +10,13 @@ import { overSubscription } from './room.js'
 import { progressBar, note, pickStep, waitingNote } from './guide.js'
 import { saveChoicesWhenDone, opens } from './guide_links.js'
 import { asTitle, poolOf } from './pool_titles.js'
-import { describeAccess } from './replica_access.js'
+import { lastCopiesNote, planOf, sentences } from './evacuation_plan.js'
 
 /** @import { Guide, Replica, Status, Values, Volume } from './guide.js' */
 
 /** @type {Guide} */
 export const moveReplica = {
-  title: 'Move a volume', icon: 'volumes', says: 'Move a replica to another node or disk. Guests need not be stopped.',
+  title: 'Move a volume', icon: 'volumes', says: 'Move a replica to another node or disk.',
   plan(s, { volume, from, to, pool }) {
     const v = s.volumes.find(x => x.name === volume), old = v?.replicas.find(r => r.node === from)
     const arrived = v?.replicas.find(r => r.node === to && r.pool === pool)
@@ -29,7 +29,7 @@ export const moveReplica = {
         pickStep('Choose the replica', (old || isMoving) && `The one on ${from}`, () => (v?.replicas ?? []).map(r => ({ choices: { from: r.node }, title: r.node,
           detail: r.pool, state: badge(r.state === 'in sync' ? 'good' : 'busy', r.leaves || r.state) })), 'The volume has no replica.'),
         { title: 'Choose the destination', done: isMoving && asTitle(poolOf(s, to, pool)), body: () => v && old && destinationForm(s, v, old),
-          says: v && describeCopy(s, v) },
+          says: v && old && !isMoving && describeCopy(v, old) },
         { title: 'Copy the data', done: isDone, body: () => v && old && moveProgress(v, old, arrived),
           says: 'The old replica is removed when the new one is in sync. The move continues if you close this page.' }],
       end: [`The replica is in ${poolOf(s, to, pool)}.`, v && h('p', {}, h('a', { href: volumeHref(v) }, `Show ${v.name}`))],
@@ -37,10 +37,11 @@ export const moveReplica = {
   },
 }
 
-/** @type {(s: Status, v: Volume) => string} */
-function describeCopy(s, v) {
+/** @type {(v: Volume, old: Replica) => any} */
+function describeCopy(v, old) {
+  const plan = planOf(old.node, { volume: v.id })
   const amount = v.used === undefined ? 'The data is' : `About ${bytes(v.used + (v.snapshots ?? 0))} are`
-  return `${amount} copied, with the snapshots. ${describeAccess(s, [v])}`
+  return [lastCopiesNote(plan), sentences(`${amount} copied.`, plan.access)]
 }
 
 /** @type {(s: Status, v: Volume, old: Replica) => any} */

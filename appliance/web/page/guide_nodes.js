@@ -1,18 +1,20 @@
 // @ts-check
 // The guides that add a node, remove one, and hand the leadership over.
 import { h } from './dom.js'
-import { path } from './api.js'
+import { change, path } from './api.js'
 import { want } from './store.js'
 import { count, shell, time } from './format.js'
-import { line, sentence, table } from './parts.js'
+import { line, press, sentence, table } from './parts.js'
 import { asks, form, typed } from './form.js'
 import { whenLoaded, note, pickStep, shortList, waitingNote } from './guide.js'
 import { saveChoicesWhenDone, opens, saveChoices } from './guide_links.js'
 import { nodeBadge } from './guide_add_disk.js'
 import { homeStep } from './home_addresses.js'
-import { describeAccess, volumesOn } from './replica_access.js'
+import { bulkAction } from './bulk_action.js'
+import { consentTo, lastCopiesNote, planOf, sentences } from './evacuation_plan.js'
 
 /** @import { Guide, Member, Status, Step, Values } from './guide.js' */
+/** @import { Plan } from './evacuation_plan.js' */
 
 /**
  * pickNode is the step in which users choose a node.
@@ -66,20 +68,20 @@ export const addNode = {
 
 /** @type {Guide} */
 export const removeNode = {
-  title: 'Remove a node', icon: 'trash', says: 'Move the replicas of a node to the others, and take it out of the cluster.',
+  title: 'Remove a node', icon: 'trash', says: 'Take a node out of the cluster.',
   plan(s, { node, removed }) {
     const n = s.nodes.find(x => x.name === node), name = (n || removed) && node
-    const access = describeAccess(s, volumesOn(s, node))
+    const plan = n && n.role !== 'witness' ? planOf(n.name) : {}, isOffline = !!n && n.state !== 'alive'
+    const says = [lastCopiesNote(plan), sentences(plan.evacuation, !plan.stays && plan.access || '')]
 
     return {
       title: name && `Remove ${name}`,
       steps: [
         pickNode(s, 'Choose the node', name),
-        { title: 'Evacuate its replicas', body: () => n && drainStepBody(s, n), says: `They move to other nodes with enough free space. ${access}`,
-          done: n && n.state !== 'alive' && n.replicas ? `It is offline. Its replicas are rebuilt on other nodes with enough free space. ${access}` : !n?.replicas },
-        { title: 'Remove it from the cluster', done: !n, body: () => n && removeStepBody(n),
-          says: 'Do this only if the machine never comes back. Otherwise it has to join again, with empty pools.' }],
-      end: [`${node} is removed. Its disk still holds valid cluster keys.`, h('p', {}, opens('Change the keys…', 'new-keys', {}, true))],
+        ...isOffline || !n && removed ? [] : [{ title: 'Evacuate its replicas', says, done: !n?.replicas, body: () => n && drainStepBody(s, n, plan) }],
+        { title: 'Remove it from the cluster', done: !n, body: () => n && removeStepBody(n, plan),
+          says: [...isOffline || !n?.replicas ? says : [], 'Do this only if the machine never comes back. Otherwise it has to join again, with empty pools.'] }],
+      end: [`${node} is removed. Keep its disks until the overview shows no warning. They still hold valid cluster keys.`, h('p', {}, opens('Change the keys…', 'new-keys', {}, true))],
     }
   },
 }
@@ -89,8 +91,25 @@ export const cancelDrainButton = n => asks({ text: 'Keep the node', key: `undrai
   says: 'Replicas that have not moved yet stay, and the node gets new ones again.',
   change: { path: path('nodes', n.name, 'drain'), body: { cancel: true } }, cli: `pmsapp node drain ${shell(n.name)} --cancel` })
 
-/** @type {(s: Status, n: Member) => any} */
-function drainStepBody(s, n) {
+/**
+ * offersWithoutSpace has what can be done with replicas that no other node can take.
+ * @type {(n: Member, stays: NonNullable<Plan['stays']>) => any}
+ */
+function offersWithoutSpace(n, stays) {
+  const steps = stays.map(v => ({ name: v.name, run: () => change('DELETE', path('volumes', v.id, 'replicas', n.name)),
+    cli: () => `pmsapp volume replica remove ${shell(v.id)} --node ${shell(n.name)}` }))
+  const remove = () => bulkAction(`Remove ${count(steps.length, 'replica')} from ${n.name}`, ['Each of these volumes then has one copy fewer.'], steps,
+    { key: `strip-${n.id}`, button: 'Remove replicas' })
+
+  return [h('p', {}, 'Let a new machine take its place, or go on with one copy fewer.'),
+    h('p', { class: 'row' }, opens('Replace the node…', 'replace-node', { node: n.name }, true),
+      press(`Remove ${count(steps.length, 'replica')}…`, remove, true, 'DELETE /v1/volumes/{name}/replicas/{node}'))]
+}
+
+/** @type {(s: Status, n: Member, plan: Plan) => any} */
+function drainStepBody(s, n, plan) {
+  if (!n.draining && plan.stays) return offersWithoutSpace(n, plan.stays)
+  if (!n.draining && !plan.last_copies && !plan.refused) return h('p', {}, 'Loading …')
   if (!n.draining) {
     return form({ key: `drain-${n.id}`, button: `Move ${count(n.replicas, 'replica')}`, fields: [],
       send: () => ({ path: path('nodes', n.name, 'drain'), body: {} }), cli: () => `pmsapp node drain ${shell(n.name)}` })
@@ -100,14 +119,19 @@ function drainStepBody(s, n) {
     h('p', { class: 'row' }, stuck && opens('Add a node…', 'add-node'), cancelDrainButton(n))]
 }
 
-/** @param {Member} n */
-function removeStepBody(n) {
-  const effect = want(`/v1/what-if?${new URLSearchParams({ command: 'node-remove', node: n.name })}`), refused = want(path('nodes', n.name, 'removal'))?.refused
+/** @type {(n: Member, plan: Plan) => any} */
+function removeStepBody(n, plan) {
+  const consent = consentTo(plan)
+  const effect = want(`/v1/what-if?${new URLSearchParams({ command: 'node-remove', node: n.name })}`), refused = want(path('nodes', n.name, 'removal') + consent.query)?.refused
   const isKnown = refused && refused.status !== 404 // an older leader does not know the question
   return [isKnown ? note('bad', sentence(refused.message), ' ', sentence(refused.hint)) : effect?.text && note('busy', effect.text),
-    h('div', { 'data-key': 'removing' }, form({ key: `remove-node-${n.id}`, button: `Remove ${n.name}`, danger: true, fields: [typed(n.name)],
-      send: () => ({ method: 'DELETE', path: path('nodes', n.name) }), cli: () => `pmsapp node remove ${shell(n.name)}`,
-      done: saveChoicesWhenDone(() => ({ removed: '1' })) })), n.draining && h('p', {}, cancelDrainButton(n))]
+    plan.stays && h('p', {}, opens('Replace the node instead…', 'replace-node', { node: n.name })),
+    consent.keyed(form({ key: `remove-node-${n.id}`, button: `Remove ${n.name}`, danger: true, fields: [...consent.fields, typed(n.name)],
+      send: () => ({ method: 'DELETE', path: path('nodes', n.name) + consent.query }), cli: (/** @type {Values} */ f) => `pmsapp node remove ${shell(n.name)}${consent.flag(f)}`,
+      done: saveChoicesWhenDone(() => {
+        consent.tell()
+        return { removed: '1' }
+      }) })), n.draining && h('p', {}, cancelDrainButton(n))]
 }
 
 /** @type {Guide} */

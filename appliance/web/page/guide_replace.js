@@ -9,14 +9,15 @@ import { form, typed } from './form.js'
 import { progressBar, note, pickStep, shortList, waitingNote } from './guide.js'
 import { guideHref, saveChoicesWhenDone, opens, saveChoices } from './guide_links.js'
 import { beginRun, forgetRun, haltRun, hasStopped, runOf } from './long_operations.js'
-import { diskName, disksOf, diskPicker } from './guide_add_disk.js'
+import { diskPicker } from './guide_add_disk.js'
 import { pickNode, joinTokenForm } from './guide_nodes.js'
 import { rejoinOffer } from './pool_join.js'
 import { hasFailed, poolFault } from './status_colors.js'
-import { asTitle, poolOf, poolTitle } from './pool_titles.js'
-import { describeAccess, volumesAtRisk, volumesOn } from './replica_access.js'
+import { asTitle, poolOf, poolTitle, volumesOn } from './pool_titles.js'
+import { consentTo, lastCopiesNote, planOf, sentences } from './evacuation_plan.js'
 
 /** @import { Guide, Member, Pool, Status, Values } from './guide.js' */
+/** @import { Plan } from './evacuation_plan.js' */
 /** @import { Run } from './long_operations.js' */
 
 /** @type {(node?: string, pool?: string) => string} */
@@ -37,29 +38,6 @@ export const pickPool = (s, title, picked) => pickStep(title, picked, () => s.no
   state: poolBadge(n, p),
   detail: `${poolTitle(p).endsWith(p.path) ? '' : `${p.path}, `}${p.size > 0 ? `${bytes(p.free)} free of ${bytes(p.size)}, ` : ''}${count(volumesOn(s, n.name, p.path).length, 'volume')}`,
 }))), 'No node has a pool.')
-
-/** @type {(s: Status, node?: string, pool?: string) => string} */
-function describeCopies(s, node, pool) {
-  const all = volumesOn(s, node, pool), used = all.reduce((sum, v) => sum + (v.used ?? 0) + (v.snapshots ?? 0), 0)
-  return !all.length ? 'No volume has a replica there.' : `${count(all.length, 'volume')} ${all.length === 1 ? 'gets' : 'get'} a new replica, with all snapshots: ` +
-    `${shortList(all.map(v => v.name))}.${used ? ` That is about ${bytes(used)}.` : ''} ${describeAccess(s, all)}`
-}
-
-/**
- * describeOldDisk says what to do with the disks of the pool that is replaced.
- * @type {(s: Status, node?: string, old?: Pool) => string}
- */
-function describeOldDisk(s, node, old) {
-  if (!old || !hasFailed(old)) return old?.joined ? '' : 'Leave the old disk in until the end.'
-
-  const atRisk = volumesAtRisk(s, node, old.path).map(v => v.name)
-  if (old.joined) return atRisk.length ? `Keep all disks of the old pool, because they may hold the only current copy of ${shortList(atRisk)}.` : ''
-
-  const advice = 'If it has only come loose, plug it in: the node finds it by itself.'
-  if (atRisk.length) return `The old disk does not work. Keep it, because it may hold the only current copy of ${shortList(atRisk)}. ${advice}`
-
-  return `The old disk does not work, so the data comes from the other nodes. ${advice}`
-}
 
 /** maxListedCopies is how many of the running copies are listed. */
 const maxListedCopies = 8
@@ -116,38 +94,38 @@ export const replaceDisk = {
   plan(s, { node, pool }) {
     const key = poolKey(node, pool), run = runOf(key), n = s.nodes.find(x => x.name === node)
     const named = n?.pools.filter(p => p.path === pool) ?? [], old = named.find(hasFailed) ?? named.at(0)
-    const disk = !old?.joined && disksOf(node).find(d => d.pools?.includes(pool ?? ''))
+    const plan = n && old ? planOf(n.name, { pool: old.id }) : {}
     const name = (run || old) && asTitle(poolOf(s, node, pool))
     return {
       title: name && `Replace a disk of ${node}`, // the first step names it
       steps: [
-        pickPool(s, 'Choose the old disk', name && `${name}${disk ? ` (${diskName(disk)})` : ''}`),
+        pickPool(s, 'Choose the old disk', name && `${name}${plan.disk ? ` (${plan.disk})` : ''}`),
         { title: 'Put in the new disk, and pick it', done: run?.call.body.by,
-          says: describeOldDisk(s, node, old),
-          body: () => n && old && (n.state === 'alive' ? [rejoinOffer(n.name, old), replaceDiskForm(key, n, old)]
+          says: [lastCopiesNote(plan), plan.old_disk],
+          body: () => n && old && (n.state === 'alive' ? [rejoinOffer(n.name, old, plan), replaceDiskForm(key, n, old, plan)]
             : [note('bad', `${node} does not answer. Start it first.`), opens('Replace the node…', 'replace-node', { node })]) },
-        { title: 'Copy the data, and remove the old pool', done: run?.progress.done, says: run || !old ? '' : describeCopies(s, node, pool), body: () => progress(s, key, run) }],
-      end: ['The disk is replaced. You can take the old one out.',
+        { title: 'Copy the data, and remove the old pool', done: run?.progress.done, says: run ? '' : sentences(plan.replacement, plan.access), body: () => progress(s, key, run) }],
+      end: ['The disk is replaced. You can take the old one out.', run?.afterLoss,
         run?.progress.fewer && `There was not enough free space for a new replica of ${shortList(run.progress.fewer)}.`,
         run?.progress.configured && `Take ${pool} out of "pools" in the configuration file of ${node}.`],
     }
   },
 }
 
-/** @type {(key: string, n: Member, old: Pool) => any} */
-function replaceDiskForm(key, n, old) {
+/** @type {(key: string, n: Member, old: Pool, plan: Plan) => any} */
+function replaceDiskForm(key, n, old, plan) {
   const disk = diskPicker(n.name, 'by', n.pools.filter(p => p.id !== old.id && p.state === 'ok' && !p.draining))
-  const more = finishOption()
+  const consent = consentTo(plan), more = { ...finishOption(), ...consent.body }
   // A reinstalled host may have a new pool at the path of the lost one. Then only their ids tell them apart.
   const twin = n.pools.find(p => p.id !== old.id && p.path === old.path), pool = twin ? old.id : old.path
   const by = (/** @type {Values} */ f) => twin && disk.path(f) === twin.path ? twin.id : disk.path(f)
   const call = (/** @type {Values} */ f) => ({ path: path('nodes', n.name, 'replace-pool'), body: { pool, by: by(f), ...more } })
-  const what = { title: `Replace ${poolTitle(old)} of ${n.name}`, address: guideHref('replace-disk', { node: n.name, pool: old.path }) }
-  return form({
-    key: `replace-pool-${old.id}`, button: 'Replace', fields: disk.fields, send: call,
-    cli: (/** @type {Values} */ f) => `pmsapp pool replace ${shell(n.name)} ${shell(pool)} ${shell(by(f) || 'NEW')}`,
+  const what = { title: `Replace ${poolTitle(old)} of ${n.name}`, address: guideHref('replace-disk', { node: n.name, pool: old.path }), afterLoss: plan.after_loss }
+  return consent.keyed(form({
+    key: `replace-pool-${old.id}`, button: 'Replace', danger: !!consent.ids, fields: [...disk.fields, ...consent.fields], send: call,
+    cli: (/** @type {Values} */ f) => `pmsapp pool replace ${shell(n.name)} ${shell(pool)} ${shell(by(f) || 'NEW')}${consent.flag(f)}`,
     done: saveChoicesWhenDone((answer, f) => beginRun(key, { ...what, call: call(f) }, answer)),
-  })
+  }))
 }
 
 /**
@@ -175,33 +153,34 @@ export const replaceNode = {
           h('p', {}, opens('Change the keys…', 'new-keys'))] }
     }
     const others = old ? successors(s, old) : [], witness = old?.role === 'witness'
+    const plan = old && !witness && !run ? planOf(old.name) : {}
     return {
       title: name && `Replace ${name}`,
       steps: [
         pickNode(s, 'Choose the old node', name),
         { title: 'Let the new machine join', done: !!run || shortList(others.map(n => n.name)),
-          says: [`Install pmsApp there, and give it another name${witness ? '' : ' and a disk'}.`,
+          says: [lastCopiesNote(plan), `Install pmsApp there, and give it another name${witness ? '' : ' and a disk'}.`,
             name && `If you have reinstalled ${name}, keep its name and address instead. Its set-up asks whether it is ${name}, and then it takes its old place, without the steps below.`],
           body: () => [joinTokenForm(witness), waitingNote('Waiting for the machine to join …')] },
-        { title: 'Start the replacement', done: run && `${run.call.body.by} takes its place.`, body: () => old && replaceNodeForm(key, old, others),
-          says: [old && describeCopies(s, node), `In the end ${name ?? 'the old node'} is removed from the cluster permanently.`,
+        { title: 'Start the replacement', done: run && `${run.call.body.by} takes its place.`, body: () => old && replaceNodeForm(key, old, others, plan),
+          says: [others.length > 0 && lastCopiesNote(plan), sentences(plan.replacement, plan.access), `In the end ${name ?? 'the old node'} is removed from the cluster permanently.`,
             old && want(`/v1/what-if?${new URLSearchParams({ command: 'node-remove', node: old.name })}`)?.locks] },
         { title: 'Copy the data, and remove the old node', done: run?.progress.done, body: () => progress(s, key, run) }],
-      end: [`${node} is replaced. Its disk still holds valid cluster keys.`, h('p', {}, opens('Change the keys…', 'new-keys', {}, true))],
+      end: [`${node} is replaced. Its disk still holds valid cluster keys.`, run?.afterLoss, h('p', {}, opens('Change the keys…', 'new-keys', {}, true))],
     }
   },
 }
 
-/** @type {(key: string, old: Member, others: Member[]) => any} */
-function replaceNodeForm(key, old, others) {
-  const more = finishOption()
+/** @type {(key: string, old: Member, others: Member[], plan: Plan) => any} */
+function replaceNodeForm(key, old, others, plan) {
+  const consent = consentTo(plan), more = { ...finishOption(), ...consent.body }
   const call = (/** @type {Values} */ f) => ({ path: path('nodes', old.name, 'replace'), body: { by: f.by, remove: true, ...more } })
-  const what = { title: `Replace ${old.name}`, address: guideHref('replace-node', { node: old.name }) }
-  return form({
+  const what = { title: `Replace ${old.name}`, address: guideHref('replace-node', { node: old.name }), afterLoss: plan.after_loss }
+  return consent.keyed(form({
     key: `replace-node-${old.id}`, button: `Replace ${old.name}`, danger: true, send: call,
     fields: [{ name: 'by', label: 'New node', type: 'radios', value: others.length === 1 ? others[0].name : '',
-      options: others.map(n => [n.name, n.name, n.role === 'witness' ? '' : `${count(n.pools.length, 'pool')}, ${count(n.replicas, 'replica')}`]) }, typed(old.name)],
-    cli: (/** @type {Values} */ f) => `pmsapp node replace ${shell(old.name)} ${shell(f.by || 'NEW')}`,
+      options: others.map(n => [n.name, n.name, n.role === 'witness' ? '' : `${count(n.pools.length, 'pool')}, ${count(n.replicas, 'replica')}`]) }, ...consent.fields, typed(old.name)],
+    cli: (/** @type {Values} */ f) => `pmsapp node replace ${shell(old.name)} ${shell(f.by || 'NEW')}${consent.flag(f)}`,
     done: saveChoicesWhenDone((answer, f) => beginRun(key, { ...what, call: call(f) }, answer)),
-  })
+  }))
 }

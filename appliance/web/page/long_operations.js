@@ -14,6 +14,7 @@ import { currentChoices, hrefWithChoices, saveChoices } from './guide_links.js'
  * @property {string} id
  * @property {string} title
  * @property {string} address  of its guide
+ * @property {string} [afterLoss]  what to do at the end, if the call accepts a loss
  * @property {string} user  who has begun it
  * @property {{path: string, body: any}} call
  * @property {{done: boolean} & any} progress  the newest response
@@ -77,7 +78,7 @@ export const isRunning = key => unfinished().includes(runs[key])
 
 /**
  * beginRun records that the first call of a run was accepted. It returns the choices that name the run.
- * @type {(key: string, what: {title: string, address: string, call: Run['call']}, progress: any) => {run: string}}
+ * @type {(key: string, what: {title: string, address: string, call: Run['call'], afterLoss?: string}, progress: any) => {run: string}}
  */
 export function beginRun(key, what, progress) {
   const r = runs[key] = { ...what, id: id().slice(0, 8), user: user() ?? '', progress: withDoneFlag(progress), asked: Date.now(), most: progress.bytes_left ?? 0, refusals: 0 }

@@ -1,6 +1,7 @@
 // @ts-check
 // The dialogs that join disks into one pool, extend such a pool, and give it up when one of its disks is dead.
 import { h } from './dom.js'
+import { consentTo, planBlock } from './evacuation_plan.js'
 import { path } from './api.js'
 import { bytes, shell } from './format.js'
 import { press } from './parts.js'
@@ -57,9 +58,9 @@ function openJoinDialog(node, disks, pool) {
 
 /**
  * rejoinOffer says how a joined pool is replaced. A failed one can be removed, so that its good disks are joined again.
- * @type {(node: string, pool: Pool) => any}
+ * @type {(node: string, pool: Pool, plan: import('./evacuation_plan.js').Plan) => any}
  */
-export function rejoinOffer(node, pool) {
+export function rejoinOffer(node, pool, plan) {
   if (!pool.joined) return ''
 
   const joinHref = guideHref('add-disk', { node })
@@ -67,12 +68,15 @@ export function rejoinOffer(node, pool) {
     return h('p', {}, 'This pool has several disks. Unless one new disk holds all its data, ', h('a', { href: joinHref }, 'join new disks'), ' first.')
   }
 
-  const says = 'Its replicas are given up, and rebuilt from the other nodes. This is refused if it has the last copy of a volume or a snapshot.'
+  const consent = consentTo(plan), says = ['Its replicas are given up.', planBlock(plan, x => [x.evacuation])]
   const remove = () => sure(`Remove ${poolTitle(pool)} from ${node}`, says, {
-    key: `rejoin-${pool.id}`, button: 'Remove', fields: [],
-    send: () => ({ path: path('nodes', node, 'remove-pool'), body: { pool: pool.path, finish: true } }),
-    cli: () => `pmsapp pool remove ${shell(node)} ${shell(pool.path)}`,
-    done: () => { location.hash = joinHref },
+    key: `rejoin-${pool.id}`, button: 'Remove', fields: consent.fields,
+    send: () => ({ path: path('nodes', node, 'remove-pool'), body: { pool: pool.path, finish: true, ...consent.body } }),
+    cli: (/** @type {any} */ f) => `pmsapp pool remove ${shell(node)} ${shell(pool.path)}${consent.flag(f)}`,
+    done: () => {
+      location.hash = joinHref
+      consent.tell()
+    },
   })
 
   return h('p', {}, 'This pool has several disks. To keep the good ones, remove it, and then join them with a new one. ',

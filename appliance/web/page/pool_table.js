@@ -4,16 +4,16 @@ import { h } from './dom.js'
 import { get, path } from './api.js'
 import { want } from './store.js'
 import { and, bytes, count, shell } from './format.js'
-import { badge, bar, poolLink, table } from './parts.js'
+import { badge, bar, poolLink, press, table } from './parts.js'
 import { may } from './roles.js'
-import { asks } from './form.js'
+import { asks, sure } from './form.js'
 import { rowActions } from './menu.js'
 import { card } from './widgets.js'
 import { health, model, unknowns, use } from './disk_info.js'
 import { opens } from './guide_links.js'
 import { isRunning } from './long_operations.js'
 import { poolKey } from './guide_replace.js'
-import { describeAccess, volumesOn } from './replica_access.js'
+import { fetchPlan, planBlock } from './evacuation_plan.js'
 import { changePoolClass } from './pool_classes.js'
 import { poolFault, withWarnings } from './status_colors.js'
 import { poolTitle } from './pool_titles.js'
@@ -68,7 +68,7 @@ export function poolActions(s, n, p) {
 
   return {
     toolbar: [remove(s, n, p), n.state === 'alive' && [opens('Replace…', 'replace-disk', choices), opens('Free up space…', 'make-room', choices)]],
-    menu: [evacuate(s, n, p), changePoolClass(n.name, p)],
+    menu: [p.draining ? stopEvacuation(n, p) : evacuate(n, p), changePoolClass(n.name, p)],
   }
 }
 
@@ -96,15 +96,25 @@ function trashed(n, p) {
 }
 
 /**
- * evacuate moves the replicas of a pool to other nodes, or stops that.
- * @type {(s: Status, n: Node, p: Pool) => any}
+ * evacuate moves the replicas of a pool to other nodes.
+ * @type {(n: Node, p: Pool) => any}
  */
-const evacuate = (s, n, p) => asks({ key: `empty-${p.id}`, danger: false, change: { path: path('nodes', n.name, 'drain'), body: { pool: p.path, cancel: !!p.draining } },
-  ...p.draining ? { text: 'Stop evacuation', title: `Stop the evacuation of ${poolTitle(p)} of ${n.name}`, says: 'Replicas that have not moved yet stay in this pool.' }
-    : { text: 'Evacuate', title: `Evacuate ${poolTitle(p)} of ${n.name}`, says: [`All replicas of this pool move to other nodes that have space. ${describeAccess(s, volumesOn(s, n.name, p.path))}`,
-      'Do not take the disk out before this page shows the pool as empty, and you have removed the pool.',
-      trashed(n, p) ? `Volumes in the trash move, too, if there is space: ${trashed(n, p)}.` : ''].filter(Boolean) },
-  cli: `pmsapp pool evacuate ${shell(n.name)} ${shell(p.path)}${p.draining ? ' --cancel' : ''}` })
+function evacuate(n, p) {
+  const trash = trashed(n, p)
+  const ask = async () => sure(`Evacuate ${poolTitle(p)} of ${n.name}`, [
+    planBlock(await fetchPlan(n.name, { pool: p.id }), plan => [plan.evacuation, plan.stays ? '' : plan.access]),
+    'Do not take the disk out before this page shows the pool as empty, and you have removed the pool.',
+    trash && `Volumes in the trash move, too, if there is space: ${trash}.`].filter(Boolean), {
+    key: `empty-${p.id}`, button: 'Evacuate', danger: false, fields: [],
+    send: () => ({ path: path('nodes', n.name, 'drain'), body: { pool: p.path, cancel: false } }), cli: () => `pmsapp pool evacuate ${shell(n.name)} ${shell(p.path)}` })
+
+  return press('Evacuate…', ask, false, 'POST /v1/nodes/{name}/drain')
+}
+
+/** @type {(n: Node, p: Pool) => any} */
+const stopEvacuation = (n, p) => asks({ text: 'Stop evacuation', key: `empty-${p.id}`, danger: false,
+  title: `Stop the evacuation of ${poolTitle(p)} of ${n.name}`, says: 'Replicas that have not moved yet stay in this pool.',
+  change: { path: path('nodes', n.name, 'drain'), body: { pool: p.path, cancel: true } }, cli: `pmsapp pool evacuate ${shell(n.name)} ${shell(p.path)} --cancel` })
 
 /**
  * unknown counts the replicas that are in a pool, and not in the catalog: it was restored from an older backup.

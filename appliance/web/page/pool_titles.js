@@ -18,3 +18,9 @@ export const poolOf = (s, node, path = '') => `${poolTitle(s.nodes.find(n => n.n
  * @param {string} name
  */
 export const asTitle = name => name[0].toUpperCase() + name.slice(1)
+
+/**
+ * volumesOn returns the volumes that have a replica in a pool.
+ * @type {(s: import('./guide.js').Status, node: string, pool: string) => import('./guide.js').Volume[]}
+ */
+export const volumesOn = (s, node, pool) => s.volumes.filter(v => v.replicas.some(r => r.node === node && r.pool === pool))

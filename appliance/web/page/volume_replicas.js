@@ -4,11 +4,12 @@ import { h } from './dom.js'
 import { change, path } from './api.js'
 import { shell, span } from './format.js'
 import { badge, bar, nodeLink, poolLink, press, table } from './parts.js'
-import { asks, form } from './form.js'
+import { asks, form, sure } from './form.js'
 import { dialogButton } from './dialog.js'
 import { rowActions } from './menu.js'
 import { card } from './widgets.js'
 import { bulkAction } from './bulk_action.js'
+import { consentTo, fetchPlan, lastCopiesNote } from './evacuation_plan.js'
 import { opens } from './guide_links.js'
 import { absence } from './status_colors.js'
 import { isAvailable } from './volume_columns.js'
@@ -61,9 +62,14 @@ const cancelMoveButton = (v, r) => asks({ text: 'Cancel the move', key: `replica
   cli: `pmsapp volume replica move ${shell(v.name)} --from ${shell(r.node)} --cancel` })
 
 /** @type {(v: Volume, r: Replica) => any} */
-const removeButton = (v, r) => asks({ text: 'Remove', key: `replica-remove-${v.id}-${r.node}`, title: `Remove the replica on ${r.node}`,
-  says: `${v.name} then has two replicas. Guests need not be stopped.`,
-  change: { method: 'DELETE', path: path('volumes', v.name, 'replicas', r.node) }, cli: `pmsapp volume replica remove ${shell(v.name)} --node ${shell(r.node)}` })
+const removeButton = (v, r) => press('Remove…', async () => {
+  const plan = await fetchPlan(r.node, { volume: v.id }), consent = consentTo(plan)
+
+  sure(`Remove the replica on ${r.node}`, [`${v.name} then has two replicas.`, lastCopiesNote(plan) && h('div', {}, lastCopiesNote(plan))].filter(Boolean), {
+    key: `replica-remove-${v.id}-${r.node}`, button: 'Remove', fields: consent.fields, done: consent.tell,
+    send: () => ({ method: 'DELETE', path: path('volumes', v.name, 'replicas', r.node) + consent.query }),
+    cli: (/** @type {Values} */ f) => `pmsapp volume replica remove ${shell(v.name)} --node ${shell(r.node)}${consent.flag(f)}` })
+}, false, 'DELETE /v1/volumes/{name}/replicas/{node}')
 
 /** @type {(v: Volume, r: Replica) => any} */
 const retryButton = (v, r) => asks({ text: 'Retry', key: `resync-${v.id}`, title: `Retry the resync of ${v.name} to ${r.node}`, danger: false,

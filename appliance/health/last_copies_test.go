@@ -1,0 +1,63 @@
+package health
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/controller"
+)
+
+func (s *site) snapshotOnlyOnB() {
+	v := s.volume("vm1", InSync, Unreachable)
+	s.State.Snapshots[v.ID] = []catalog.Snapshot{{ID: ids.ID{1}, Volume: v.ID, Name: "monday",
+		CompleteIn: []ids.Pool{s.pool(1).ID}}}
+}
+
+// loseBlock makes a block of a volume unreadable, after its replica on b has left the in-sync set.
+func (s *site) loseBlock(v *Volume) catalog.Volume {
+	listed := s.State.Volumes[v.ID]
+	listed.Corruption = &catalog.Corruption{Unreadable: []block.Extent{{Len: 4096}}}
+	v.Corruption.Live.Corruption, s.State.Volumes[v.ID] = *listed.Corruption, listed
+
+	return listed
+}
+
+func lastCopyStates() []troubled {
+	return []troubled{
+		{"a missing disk with a last snapshot", func(s *site) {
+			s.snapshotOnlyOnB()
+			s.pool(1).State = PoolAbsent
+		}},
+		{"an offline node with a last snapshot", func(s *site) {
+			s.snapshotOnlyOnB()
+			s.node(1).State, s.node(1).Machine = Dead, nil
+		}},
+		{"a missing disk with a lost block", func(s *site) {
+			s.loseBlock(s.volume("vm1", InSync, Unreachable))
+			s.pool(1).State = PoolAbsent
+		}},
+		{"a replaced replica with a lost block", func(s *site) {
+			v := s.loseBlock(s.volume("vm1", InSync))
+			v.Retired = []catalog.Place{{Node: s.node(1).ID, Pool: s.pool(1).ID}}
+			s.State.Volumes[v.ID] = v
+			s.Controller.Epoch, s.Controller.Volumes = 1, []controller.VolumeStatus{{Volume: v.ID, Kept: v.Retired}}
+		}},
+	}
+}
+
+func TestFirstAdviceIsToBringALastCopyBack(t *testing.T) {
+	expected := []string{"Bring this disk back before you replace it", "Start it again", "Bring the missing disk back",
+		"A replaced replica may have that data"}
+
+	for i, advice := range expected {
+		s, state := newSite(), lastCopyStates()[i]
+		state.change(s)
+
+		if first := s.judged(t, state.name).Problems[0]; !strings.HasPrefix(first.Do, advice) {
+			t.Errorf("%s: expected the advice %q, got %q", state.name, advice, first.Do)
+		}
+	}
+}

@@ -1,0 +1,58 @@
+package warning
+
+import "github.com/pmsapp/pmsapp/internal/humanize"
+
+// OnlyThere has the arguments of the warning LastCopy.
+type OnlyThere struct {
+	What    string   `json:"what"` // for people, as in "the snapshot monday of erp"
+	Volumes []string `json:"volumes"`
+	IsAway  bool     `json:"away,omitempty"` // the pool cannot be read; otherwise it has a replica that was replaced
+}
+
+const extractCommand = "pmsapp pool extract DISK VOLUME --to FILE"
+
+// LastCopy warns that data which the cluster cannot use now has its only good copy in a pool. Its subject is a pool.
+var LastCopy = Of[OnlyThere]{
+	Row: Row{Kind: "last-copy", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
+		{"A missing disk, or a replaced replica, has the only good copy of some data.",
+			"[Bring it back, or accept the loss](RECOVERY.md#a-disk-has-the-only-copy)."}}},
+	brief: func(_ Subject, a OnlyThere) Brief {
+		if a.IsAway {
+			return NewBrief("may have the only good copy of some data", "Bring it back, and do not erase it.",
+				"pmsapp status --all")
+		}
+
+		return NewBrief("keeps a replaced replica that may have the only good copy of some data",
+			"Extract that data, and then delete the replica.", "pmsapp pool leftover list")
+	},
+	text: func(s Subject, a OnlyThere) string {
+		text := s.String() + " may have the only good copy of " + a.What
+		if a.IsAway {
+			return text + "; bring it back before you replace or remove it"
+		}
+
+		return text + ", in a replica that was replaced; save that with pmsapp pool extract, and then run pmsapp " +
+			"pool leftover delete " + humanize.Word(a.Volumes[0]) + " --node " + s.Node
+	},
+	effect:   stopsNone + "That data is lost if the disk is erased or thrown away.",
+	resolved: "the warning about the last copies in %s has ended",
+	causes: func(s Subject, _ OnlyThere, _ Dependencies) []ID {
+		return []ID{NodeOffline.ID(Node(s.Node)), PoolFailed.ID(s), PoolInactive.ID(s)}
+	},
+	affects: func(_ Subject, a OnlyThere) []Subject { return volumesNamed(a.Volumes) },
+	steps: func(s Subject, a OnlyThere) []Step {
+		if a.IsAway {
+			return []Step{
+				step("Start " + s.Node + ", and plug the disk of " + s.Name + " in, or mount it."),
+				step("If the node cannot use the disk, read the data from it on any machine:", extractCommand),
+				step("If the disk is dead, replace it. You are then asked to accept the loss."),
+			}
+		}
+
+		return []Step{
+			step("Begin the maintenance of "+s.Node+", stop pmsApp there, and read the data:", extractCommand),
+			step("Start pmsApp again, and delete the replica:",
+				"pmsapp pool leftover delete "+humanize.Word(a.Volumes[0])+" --node "+s.Node),
+		}
+	},
+}

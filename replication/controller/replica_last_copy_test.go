@@ -1,0 +1,74 @@
+package controller
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/peer"
+)
+
+func lostBlock() *catalog.Corruption {
+	return &catalog.Corruption{Unreadable: []block.Extent{{Len: 4096}}}
+}
+
+func newLastCopyScript(t *testing.T, commands string) *script {
+	s := &script{t: t, w: newWorld(), live: map[ids.Node]uint64{}, cuts: map[ids.Volume]StepSnapshotPoint{}}
+	s.runAll(commands)
+	s.kept.of = map[ids.Pool][]peer.SnapshotPoint{}
+
+	return s
+}
+
+func TestLostReplicaIsKeptUntilTheLossOfBlocksIsAccepted(t *testing.T) {
+	for _, isAccepted := range []bool{false, true} {
+		s := newLastCopyScript(t, "node a a.1; node b b.1; volume v a.1; finished; copy v b.1 Lv 1048576")
+
+		tv := &s.w.view.Volumes[0]
+		tv.Retired, tv.Corruption = []catalog.Place{place("b.1")}, lostBlock()
+		if isAccepted {
+			tv.Corruption.Accepted = tv.Corruption.Unreadable
+		}
+
+		s.runAll(leadAndServe + "; work; wait 2s; work")
+
+		kept, _ := s.c.KeptReplicas()
+		isKept := s.w.pool(place("b.1")).replica(tv.ID) != nil
+		isListed := slices.Equal(kept, []KeptReplica{{tv.ID, place("b.1"), true}}) &&
+			slices.Equal(s.c.Status().Volumes[0].Kept, []catalog.Place{place("b.1")})
+		if isKept == isAccepted || isListed == isAccepted {
+			t.Errorf("accepted: %t; expected the replica to be kept and listed only otherwise, got %t, %t:\n%s",
+				isAccepted, isKept, isListed, &s.out)
+		}
+	}
+}
+
+func TestRemovedMemberIsErasedDespiteLostBlocks(t *testing.T) {
+	s := newLastCopyScript(t, "node a a.1; node b b.1; volume v a.1 b.1; finished")
+	s.w.view.Volumes[0].Corruption = lostBlock()
+
+	s.runAll(leadAndServe + "; work; retire v b; work; shrunk v b; work; wait 2s; work")
+
+	if s.w.pool(place("b.1")).replica(volumeID("v")) != nil {
+		t.Errorf("expected the replica to be erased, because reads have tried it, got:\n%s", &s.out)
+	}
+}
+
+func TestAcceptedLossEndsTheWaitForAnAbsentReplica(t *testing.T) {
+	s := newLastCopyScript(t, "node a a.1; node b b.1; volume v a.1 b.1; finished; has monday v person b.1")
+	s.runAll(leadAndServe + "; lose b; shrunk v b; retire v b")
+
+	if strings.Contains(s.out.String(), "RetireReplica") {
+		t.Fatalf("expected the replica to stay without consent, got:\n%s", &s.out)
+	}
+
+	LossAccepted{volumeID("v"), place("b.1")}.apply(s.c)
+	s.runAll("retire v b; commit")
+
+	if !strings.Contains(s.out.String(), "propose DropReplica") {
+		t.Errorf("expected the replica to be dropped at once, got:\n%s", &s.out)
+	}
+}

@@ -34,6 +34,8 @@ type Config struct {
 	// Refused, if not nil, is called for each connection that was refused because too many connections are open. It
 	// must not block.
 	Refused func(rpc.Refusal)
+	// BeforeClose, if not nil, is called for each connection that ends, before it is closed. It must not block.
+	BeforeClose func(net.Conn)
 	// Stale, if not nil, is called for each call with a handle of a share that is not exported. It must not block.
 	Stale func(share ids.Volume, client netip.Addr)
 	// Groups returns the groups of a user that this machine knows. It is nil if they cannot be looked up. It may take
@@ -108,6 +110,7 @@ func New(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
+	s.rpc.BeforeClose(cfg.BeforeClose)
 	return s, nil
 }
 

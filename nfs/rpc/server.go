@@ -31,6 +31,8 @@ type Server struct {
 	callsRead  atomic.Uint64 // how many calls were read (Call.Number)
 	probing    sync.Mutex    // held by IsClientAlive
 
+	beforeClose func(net.Conn) // may be nil
+
 	mu        sync.Mutex // guards the fields below
 	listeners map[net.Listener]struct{}
 	packets   map[net.PacketConn]struct{}
@@ -145,7 +147,7 @@ func (s *Server) start(nc net.Conn) {
 			c.slots <- struct{}{} // isKnown removes these entries when the client is known.
 		}
 	}
-	c.ctx, c.end = context.WithCancelCause(s.ctx)
+	c.ctx, c.end = s.newConnContext(nc)
 	s.conns[c] = struct{}{}
 	if c.siblings = s.perClient[from.Addr()]; c.siblings == nil {
 		c.siblings = &client{}

@@ -108,6 +108,7 @@ type Server struct {
 	parts    ServerConfig
 	frontEnd atomic.Pointer[frontEnd]
 	local    sync.Map // a *localAddresses for each virtual address
+	resets   vip.DelayedResets
 }
 
 // NewServer returns a Server. Clients can connect after Run was called.
@@ -157,7 +158,7 @@ func (s *Server) newFrontEnd(sockets *Sockets) (d *frontEnd, err error) {
 		at.Portmap = port(all[1])
 	}
 	d.nfs, err = nfs.New(nfs.Config{Exports: s.Shares, Key: c.Secret("file handles of shares"), Ports: at,
-		Stale: s.parts.Stale, Current: s.parts.Current,
+		Stale: s.parts.Stale, Current: s.parts.Current, BeforeClose: s.beforeClose,
 		LocalAddrs: s.ownAddresses, Log: log, Groups: groups.New(log).Of, Refused: refusalReporter(func(e event.Event) {
 			e.Node = c.Self()
 			s.parts.Events.Add(e)

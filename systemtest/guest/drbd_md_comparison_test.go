@@ -146,14 +146,6 @@ func (m *machine) attach(address, target string) string {
 	return m.diskOf(target)
 }
 
-// diskOf waits for the only disk of a target with which the guest has a session, and returns the device.
-func (m *machine) diskOf(target string) string {
-	find := fmt.Sprintf(`s=$(dirname $(grep -lx %s /sys/class/iscsi_session/session*/targetname)) &&
-d=$(ls $s/device/target*/*/block) && test -b /dev/$d && echo /dev/$d`, target)
-	m.wait("the disk of "+target, time.Minute, find)
-	return strings.TrimSpace(m.run(time.Minute, "%s", find))
-}
-
 // iops runs fio on a device, and returns the number of commands per second.
 func (m *machine) iops(device, options string) float64 {
 	out := m.run(5*time.Minute, `fio --name=bench --filename=%s --size=%dm --ioengine=libaio --direct=1 --sync=1 \

@@ -9,7 +9,7 @@ import (
 
 // packages are the guests' Debian packages besides the minimal system.
 const packages = "netbase,udev,kmod,iproute2,procps,open-iscsi,multipath-tools,nfs-common,rpcbind,e2fsprogs," +
-	"xfsprogs,fio,rsync,stress-ng,git,user-mode-linux"
+	"xfsprogs,fio,rsync,stress-ng,git,sanlock,user-mode-linux"
 
 // image has what a guest is started from.
 type image struct {

@@ -318,6 +318,14 @@ func (m *machine) wait(what string, limit time.Duration, text string) {
 	}
 }
 
+// diskOf waits for the only disk of a target with which the guest has a session, and returns the device.
+func (m *machine) diskOf(target string) string {
+	find := fmt.Sprintf(`s=$(dirname $(grep -lx %s /sys/class/iscsi_session/session*/targetname)) &&
+d=$(ls $s/device/target*/*/block) && test -b /dev/$d && echo /dev/$d`, target)
+	m.wait("the disk of "+target, time.Minute, find)
+	return strings.TrimSpace(m.run(time.Minute, "%s", find))
+}
+
 // settleTime is how long it can take until a load notices the death of a leader.
 const settleTime = 5 * time.Second
 

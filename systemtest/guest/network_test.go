@@ -7,6 +7,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/systemtest/rig/lan"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
 )
 
@@ -49,6 +50,13 @@ func newClusterWithPools(t *testing.T, virtual bool, pools ...string) *cluster {
 // newChangedCluster is newClusterWithPools, with further changes of each node's configuration.
 func newChangedCluster(t *testing.T, virtual bool, pools []string, change func(int, *config.Config)) *cluster {
 	t.Helper()
+	return newClusterOf(t, program.Build(t), virtual, pools, change)
+}
+
+// newClusterOf is newChangedCluster, with a program of the caller's choice.
+func newClusterOf(t *testing.T, binary string, virtual bool, pools []string,
+	change func(int, *config.Config)) *cluster {
+	t.Helper()
 	const nodes = 3
 	for i := range nodes {
 		card := lan.Card{Machine: lan.Machine(i), Name: "eth0", Address: nodeAddress(i) + "/24"}
@@ -58,7 +66,7 @@ func newChangedCluster(t *testing.T, virtual bool, pools []string, change func(i
 
 	// The namespaces have the names that package lan expects, but other addresses.
 	c := testsite.New(t, testsite.Options{Nodes: nodes, Witness: len(pools) == 2, Network: &lan.Network{},
-		Pool: testsite.Pools(pools...), Timeout: 2 * time.Minute,
+		Binary: binary, Pool: testsite.Pools(pools...), Timeout: 2 * time.Minute,
 		Change: func(i int, c *config.Config) {
 			ip := nodeAddress(i)
 			c.Address = config.Address{Cluster: ip + ":7460", API: ip + ":7443", Portal: "0.0.0.0:3260",

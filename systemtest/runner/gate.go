@@ -28,7 +28,7 @@ var core = []suite{
 	systemSuite("fullpool", "^TestPlantedFaultsFit"),
 	systemSuite("release", "^TestNewestRelease"),
 	systemSuite("clients", "^TestLibiscsi$"),
-	systemSuite("guest", "^TestGuestMultipath$"),
+	systemSuite("guest", "^TestGuest(Multipath|TwoHosts)$"),
 	systemSuite("backups", "^TestSiteLoss$"),
 	systemSuite("standby", "^Test(WireGuard|EachCallOfTheAPI.*)$"),
 	systemSuite("web", "^TestUse$"),

@@ -6,6 +6,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/appliance/hosts/reservations"
 	"github.com/pmsapp/pmsapp/appliance/nodes/updates"
 	"github.com/pmsapp/pmsapp/appliance/storage"
 	"github.com/pmsapp/pmsapp/appliance/volumes"
@@ -122,6 +123,7 @@ func (b *Backend) showVolume(st *catalog.State, v catalog.Volume, r controller.V
 	for _, m := range st.Maps[v.ID] {
 		out.Maps = append(out.Maps, b.LUNs.ShowMap(st, v.ID, m))
 	}
+	out.Reservation = reservations.Show(st, v.ID)
 	return out
 }
 

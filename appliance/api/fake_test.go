@@ -256,8 +256,7 @@ func (f *fake) Hosts(context.Context) ([]Host, error) { return []Host{}, nil }
 func (f *fake) AddHost(_ context.Context, _ string, h NewHost) (Host, error) {
 	return Host{Name: h.Name}, nil
 }
-func (f *fake) RemoveHost(context.Context, string, string) error { return nil }
-func (f *fake) Maps(context.Context) ([]Map, error)              { return []Map{}, nil }
+func (f *fake) Maps(context.Context) ([]Map, error) { return []Map{}, nil }
 func (f *fake) MapLUN(_ context.Context, _ string, m NewMap) (Map, error) {
 	return Map{Volume: m.Volume}, nil
 }

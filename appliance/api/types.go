@@ -205,6 +205,8 @@ type Volume struct {
 	Gone []Place `json:"gone,omitempty"`
 	LUN  *LUN    `json:"lun,omitempty"`
 	Maps []Map   `json:"maps,omitempty"` // the volume's LUN mappings to hosts
+	// Reservation is absent unless a host has reserved the volume, or has registered a key for that.
+	Reservation *Reservation `json:"reservation,omitempty"`
 	// Sessions are the iSCSI sessions through which hosts can use the volume now. They are present only if the call
 	// asks for them (sessions=1).
 	Sessions []Session `json:"sessions,omitzero"`
@@ -330,6 +332,9 @@ type LUN struct {
 	// CutOff is in the answer to a change of the export. It names the hosts that were using the volume, and may not use
 	// it any more.
 	CutOff []string `json:"cut_off,omitempty"`
+	// StillReserved is in the same answer. It says that an initiator which the export does not admit holds the volume's
+	// SCSI reservation.
+	StillReserved bool `json:"still_reserved,omitempty"`
 }
 
 // Event is an entry of the event log.

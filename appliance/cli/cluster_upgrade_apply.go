@@ -49,6 +49,8 @@ func (cmd upgradeApplyCmd) Run(e *env) error {
 }
 
 func (cmd upgradeApplyCmd) begin(e *env, c *api.Client) error {
+	e.cautionAboutPaths(c, api.WhatIf{Command: api.IfRestart})
+
 	err := e.confirmDisruptive(cmd.Yes, "Update all appliances?", func() (string, error) {
 		s, err := c.Status(e.ctx, false)
 		if err != nil || s.Updates == nil || s.Updates.Running {

@@ -35,10 +35,11 @@ func (cmd drillCmd) Run(e *env) error {
 		// The leader that the drill makes fail may be this machine's node. A node creates a new API token when it
 		// restarts, so the client must be able to reread the token.
 		c.RenewBy(e.client)
-		switch {
-		case cmd.History:
+		if cmd.History {
 			return e.listDrills(c)
-		case cmd.Plan:
+		}
+		e.cautionAboutPaths(c, api.WhatIf{Command: api.IfDrillHandOver}) // A failure needs the same paths.
+		if cmd.Plan {
 			p, err := c.PlanDrill(e.ctx, cmd.Kind)
 			if err != nil {
 				return err

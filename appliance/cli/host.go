@@ -214,9 +214,10 @@ func (hostRemoveCmd) examples() []example {
 
 func (cmd hostRemoveCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
-		if err := c.RemoveHost(e.ctx, cmd.Name); err != nil {
+		out, err := c.EndHost(e.ctx, cmd.Name)
+		if err != nil {
 			return err
 		}
-		return e.done("%s is no host any more.", cmd.Name)
+		return e.reportDisconnected(out, "%s is no host any more.", cmd.Name)
 	})
 }

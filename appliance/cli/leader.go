@@ -32,6 +32,8 @@ func (cmd transferCmd) Run(e *env) error {
 			if err := cmd.consent(e, c, before); err != nil {
 				return err
 			}
+		} else {
+			e.cautionAboutPaths(c, api.WhatIf{Command: api.IfTransfer, Node: cmd.To})
 		}
 		unsure := c.Transfer(e.ctx, cmd.To)
 		if unsure != nil && (cmd.To != "" || !errors.Is(unsure, api.ErrNoLeader)) {
@@ -60,11 +62,8 @@ func (cmd transferCmd) consent(e *env, c *api.Client, s api.Status) error {
 		if o.Kind == api.ObstacleAddressLost {
 			lost = append(lost, o.Cause)
 		}
-
-		if o.Kind == api.ObstaclePathLost {
-			fmt.Fprintln(e.Err, "Warning: "+o.Text+".")
-		}
 	}
+	e.warnOfLostPaths(r)
 	if len(lost) == 0 {
 		return err
 	}

@@ -132,6 +132,9 @@ func printExport(w io.Writer, out api.LUN, effect string) {
 	if len(out.CutOff) > 0 {
 		fmt.Fprintf(w, "%s was in use, and is gone for: %s.\n", out.Volume, strings.Join(out.CutOff, ", "))
 	}
+	if out.StillReserved {
+		fmt.Fprintln(w, api.StillReservedText([]string{out.Volume}))
+	}
 	switch {
 	case effect != "":
 		fmt.Fprintln(w, effect)

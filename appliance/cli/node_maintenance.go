@@ -49,7 +49,10 @@ func (cmd nodeMaintenanceCmd) Run(e *env) error {
 // begin begins the maintenance, and waits until the node may be shut down.
 func (cmd nodeMaintenanceCmd) begin(ctx context.Context, e *env) error {
 	expect := api.NewMaintenance{ExpectSeconds: new(int64(cmd.Expect / time.Second))}
-	if err := e.call(func(c *api.Client) error { return c.BeginMaintenance(e.ctx, cmd.Node, expect) }); err != nil {
+	if err := e.call(func(c *api.Client) error {
+		e.cautionAboutPaths(c, api.WhatIf{Command: api.IfMaintenance, Node: cmd.Node})
+		return c.BeginMaintenance(e.ctx, cmd.Node, expect)
+	}); err != nil {
 		return err
 	}
 	s, err := awaitStatus(ctx, e, func(_ *api.Client, s api.Status) string {

@@ -231,6 +231,7 @@ func showVolume(w io.Writer, v api.Volume) {
 	default:
 		showExports(w, v)
 	}
+	showReservation(line, v.Reservation)
 }
 
 // showExports prints at which targets hosts find a volume.

@@ -30,6 +30,10 @@ type HostPath struct {
 	Server  ids.Node // the node that serves the volume
 	Kind    PathKind
 	Nodes   []ids.Node
+	// Refusing has the nodes at which the volume's SCSI reservation would refuse the host, which it admits now.
+	Refusing []ids.Node
+	// IsReservedForOnePath says that registering a key at those nodes would not help.
+	IsReservedForOnePath bool
 }
 
 // PathLoss says that a host loses a volume with a node, even if another node serves the volume then.
@@ -37,6 +41,7 @@ type PathLoss struct {
 	HostPath
 	Node      string   // the node on which the path depends
 	Unreached []string // the possible next servers that the host would not reach
+	Refused   []string // those at which the reservation would refuse it
 	IsCertain bool     // false: it depends on the election, or on portals that the host has not used yet
 }
 
@@ -66,8 +71,10 @@ func (f Facts) pathLossesAmong(successors []Node) (all []PathLoss) {
 		}
 
 		hasLostRedirector := p.Kind == PathRedirect && !slices.ContainsFunc(p.Nodes, f.mayRun)
-		if !slices.Contains(p.Nodes, needed) && !hasLostRedirector {
-			continue // The host is redirected by another node, or has no path even now (Facts.WithoutPath).
+		mayFindNoNode := slices.Contains(p.Nodes, needed) || hasLostRedirector // Otherwise another node redirects it.
+
+		if !mayFindNoNode && p.Kind != PathRedirect {
+			continue // The host has no path even now (Facts.WithoutPath).
 		}
 
 		if needed != f.Leader { // The leader takes over the volumes and the home address of a follower.
@@ -76,13 +83,16 @@ func (f Facts) pathLossesAmong(successors []Node) (all []PathLoss) {
 
 		loss := PathLoss{HostPath: p, Node: f.NodeName(needed)}
 		for _, n := range next {
-			if !p.reaches(leader, n) {
+			switch {
+			case slices.Contains(p.Refusing, n.ID):
+				loss.Refused = append(loss.Refused, n.Name)
+			case mayFindNoNode && !p.reaches(leader, n):
 				loss.Unreached = append(loss.Unreached, n.Name)
 			}
 		}
 
-		if len(loss.Unreached) > 0 {
-			loss.IsCertain = len(loss.Unreached) == len(next) && p.Kind != PathRedirect
+		if lost := len(loss.Unreached) + len(loss.Refused); lost > 0 {
+			loss.IsCertain = lost == len(next) && (p.Kind != PathRedirect || len(loss.Unreached) == 0)
 			all = append(all, loss)
 		}
 	}

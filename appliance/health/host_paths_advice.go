@@ -59,6 +59,10 @@ func (f Facts) describeLosses(losses []PathLoss, when string) string {
 
 // pathRemedy says what the admin must do, so that the host can follow its volume.
 func (f Facts) pathRemedy(l PathLoss) string {
+	if len(l.Refused) > 0 {
+		return f.reservationRemedy(l)
+	}
+
 	const setVirtual = "Run pmsapp virtual-address set ADDRESS, and let "
 
 	virtual, _ := netip.ParseAddrPort(f.Virtual)
@@ -81,6 +85,21 @@ func (f Facts) pathRemedy(l PathLoss) string {
 	return multipath + " Without multipath, let it use the virtual address " + f.Virtual + "."
 }
 
+// reservationRemedy is pathRemedy for a host that a reservation would refuse.
+func (f Facts) reservationRemedy(l PathLoss) string {
+	if !l.IsReservedForOnePath && l.Kind != PathRedirect {
+		return fmt.Sprintf("The SCSI reservation of %s refuses %s at %s. Let it register its key on every path.",
+			l.Volume, l.Host, humanize.Listed(l.Refused, "and"))
+	}
+
+	cause := fmt.Sprintf("The SCSI reservation of %s admits %s on one path only. ", l.Volume, l.Host)
+	if f.Virtual == "" {
+		return cause + "It needs a virtual address: pmsapp virtual-address set ADDRESS."
+	}
+
+	return cause + "Let it use the virtual address " + f.Virtual + "."
+}
+
 // pathRisks returns a risk for each volume that a host would lose with a node, although the volume goes on.
 func (f Facts) pathRisks() (all []warning.Warning) {
 	losses := atOwnAddresses(f.PathLosses())
@@ -98,7 +117,7 @@ func (f Facts) pathRisks() (all []warning.Warning) {
 
 		who, summary := "a host", "lacks a failover path"
 		args := warning.HostsWithoutPath{Hosts: []string{l.Host}, Server: l.Node, Leads: true, Virtual: f.Virtual,
-			AfterFailover: true}
+			AfterFailover: true, Refused: len(l.Refused) > 0}
 		if l.Kind == PathMount {
 			who, summary, args.MountedAt = "a share", "is mounted at a node's own address", l.Node
 		}

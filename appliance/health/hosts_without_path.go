@@ -13,6 +13,8 @@ type HostsWithoutPath struct {
 	Leads  bool // the server is the leader
 	// MountedAt names the node that the hosts call in vain, if the volume is a share.
 	MountedAt string
+	// IsRefused says that the hosts have sessions with the server, which the volume's SCSI reservation does not admit.
+	IsRefused bool
 }
 
 // Todo says what an admin must do so that the hosts can reach the volume. The parameter virtual is the cluster's

@@ -36,7 +36,7 @@ func volumesWaiting(f Facts) (out []warning.Warning) {
 
 func (s HostsWithoutPath) args(virtual string) warning.HostsWithoutPath {
 	return warning.HostsWithoutPath{Hosts: s.Hosts, Server: s.Server.Name, Portal: s.Server.Portal, Leads: s.Leads,
-		Virtual: virtual, MountedAt: s.MountedAt}
+		Virtual: virtual, MountedAt: s.MountedAt, Refused: s.IsRefused}
 }
 
 func hostsWithoutPath(f Facts) (out []warning.Warning) {

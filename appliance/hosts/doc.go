@@ -11,6 +11,7 @@
 //	locality        decides from the addresses of its sessions which node is to serve a volume
 //	singlepath      moves a volume back to the leader when a host has no path to its server; its package
 //	                hostpaths works out by which paths hosts really reach their volumes
+//	reservations    tells admins who has reserved a volume, and which paths of hosts that refuses
 //	leaderaffinity  moves the leadership to the node that is co-located with the busiest host
 //	serving         connects open mirrors with the targets, and keeps SCSI reservations in the catalog
 //	ownaddress      chooses the addresses that a node advertises, and notices when they change

@@ -11,6 +11,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/appliance/hosts/reservations"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/await"
@@ -35,6 +36,9 @@ func (b *Backend) AwaitChosenServer(ctx context.Context, id ids.Volume) (api.Vol
 			out, err := b.VolumeByID(id)
 			out.Hint = fmt.Sprintf("%s serves %s as soon as %s %s a session there, too: log in at %s. That needs "+
 				"multipath.", to.Name, v.Name, humanize.Names(lost), humanize.Plural(lost, "has", "have"), to.Portal)
+			if r := out.Reservation; r != nil && r.Type != "" {
+				out.Hint += " The volume's SCSI reservation must admit that session, so register the host's key on it."
+			}
 			return out, err
 		}
 	}
@@ -64,7 +68,8 @@ func CheckServerChoice(st *catalog.State, v catalog.Volume, n catalog.Node, virt
 }
 
 // HostsWithoutSession returns the hosts that would lose a volume if the node n served it: they use it now, and have no
-// session with n. The controller does not move the volume to n while there are such hosts.
+// session with n that counts under its reservation. The controller does not move the volume to n while there are such
+// hosts.
 func (b *Backend) HostsWithoutSession(ctx context.Context, v ids.Volume, n ids.Node) (hosts []string) {
 	shown, err := b.VolumeByID(v)
 	if err != nil { // it was deleted
@@ -72,6 +77,7 @@ func (b *Backend) HostsWithoutSession(ctx context.Context, v ids.Volume, n ids.N
 	}
 	st := b.Cluster.State()
 	now := b.LUNs.ClusterSessions(ctx, st, time.Second)
+	now.Sessions = reservations.Counting(st, v, shown.SessionsIn(now.Sessions))
 	if st.IsRelayed(v) { // these hosts reach the volume's next serving node at the same address
 		now.Sessions = slices.DeleteFunc(now.Sessions, func(s api.Session) bool { return s.Moving })
 	}

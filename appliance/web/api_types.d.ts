@@ -576,6 +576,7 @@ export interface EndShareRules {
 export interface Ended {
   cut_off?: string[]
   done: boolean
+  still_reserved?: string[]
 }
 
 export interface Enrolled {
@@ -1041,6 +1042,7 @@ export interface LUN {
   paths: string
   portals: string[]
   read_only?: boolean
+  still_reserved?: boolean
   target: string
   volume: string
 }
@@ -1873,6 +1875,13 @@ export interface RecoverySheet {
   passphrase: string
 }
 
+export interface Registration {
+  host?: string
+  initiator: string
+  key: string
+  paths: string[]
+}
+
 export interface Rejoin {
   dry_run?: boolean
   overwrite?: boolean
@@ -2000,6 +2009,12 @@ export interface RepositoryUsage {
   month_received_bytes: number
   month_sent_bytes: number
   stored_bytes?: number
+}
+
+export interface Reservation {
+  holders?: string[]
+  registered?: Registration[]
+  type?: string
 }
 
 export interface Restore {
@@ -2183,6 +2198,7 @@ export interface Session {
   immediate_data: boolean
   initial_r2t: boolean
   initiator: string
+  isid?: string
   machine?: string
   max_burst: number
   moving?: boolean
@@ -2381,6 +2397,7 @@ export interface Share {
   remark?: string
   replicas: Replica[]
   replicas_wanted?: number
+  reservation?: Reservation
   restored?: boolean
   restored_from?: string
   restoring?: BackupJob
@@ -2946,6 +2963,7 @@ export interface Volume {
   remark?: string
   replicas: Replica[]
   replicas_wanted?: number
+  reservation?: Reservation
   restored?: boolean
   restored_from?: string
   restoring?: BackupJob

@@ -98,6 +98,9 @@ func (s *State) Holds(n Nexus) bool {
 	return s.Type.all() && s.Key(n) != 0 || s.Type != 0 && !s.Type.all() && s.Holder == n
 }
 
+// AdmitsRegistrants tells whether each registered nexus has the access of the holder.
+func (s *State) AdmitsRegistrants() bool { return s.Type.shared() }
+
 // Blank tells whether there are no registrations, reservations and notices.
 func (s *State) Blank() bool {
 	return s.Type == 0 && len(s.Registered) == 0 && s.Exclusive.IsZero() && len(s.Notices) == 0

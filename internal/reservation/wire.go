@@ -14,6 +14,18 @@ func PortName(initiator string, isid iscsi.ISID) string {
 	return fmt.Sprintf("%s,i,0x%s", strings.ToLower(initiator), hex.EncodeToString(isid[:]))
 }
 
+// Split returns the two parts of the name of the initiator port: the iSCSI name, and the ISID in hexadecimal digits.
+func (n Nexus) Split() (initiator, isid string) {
+	const separator = ",i,0x"
+
+	i := strings.LastIndex(n.Initiator, separator)
+	if i < 0 {
+		return n.Initiator, ""
+	}
+
+	return n.Initiator[:i], n.Initiator[i+len(separator):]
+}
+
 // MaxParameters bounds the parameter list of PERSISTENT RESERVE OUT, in bytes.
 const MaxParameters = 8 << 10
 

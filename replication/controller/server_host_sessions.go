@@ -92,7 +92,7 @@ func (c *Core) hostsCanFollow(v *vol, to ids.Node) bool {
 		h.state = askingHosts
 		c.emit(QueryHosts{Volume: v.id, Node: to})
 	case absentHosts:
-		v.notPreferred = fmt.Sprintf("%s uses it, and has no session with that node", h.who)
+		v.notPreferred = fmt.Sprintf("%s uses it, and has no usable session with that node", h.who)
 		c.current.judge.dueBy(h.until)
 	}
 	return h.allConnectedTo(to) && !c.staysAtLeader(v)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/internal/nfsclient"
 	"github.com/pmsapp/pmsapp/replication/initiator"
@@ -22,6 +23,7 @@ type client struct {
 	host    string   // the name by which the cluster should know it
 	nodes   []string // the nodes whose own addresses it was given
 	write   func(context.Context) error
+	paths   []commander // its sessions, of which the first one writes
 	closers []func()
 }
 
@@ -54,7 +56,7 @@ func (s *site) connect(ctx context.Context, v volumeShape, server string) (*clie
 		return c, s.mount(ctx, c)
 	}
 
-	return c, s.logIn(ctx, c)
+	return c, s.logIn(ctx, c, server)
 }
 
 func (s *site) portalsOf(c *client) (portals []string) {
@@ -69,7 +71,7 @@ func (s *site) portalsOf(c *client) (portals []string) {
 	return portals
 }
 
-func (s *site) logIn(ctx context.Context, c *client) error {
+func (s *site) logIn(ctx context.Context, c *client, server string) error {
 	s.logins++
 	iqn := fmt.Sprint(iqnPrefix, "host", s.logins)
 
@@ -79,33 +81,52 @@ func (s *site) logIn(ctx context.Context, c *client) error {
 	}
 
 	at, portals, log := s.luns[c.volume.Name], s.portalsOf(c), slog.New(slog.DiscardHandler)
+	login := initiator.Config{Initiator: iqn, Target: at.target, Log: log}
 
-	disk, err := initiator.OpenDisk(ctx,
-		initiator.DiskConfig{Portals: portals, Initiator: iqn, Target: at.target, LUN: at.number, Log: log})
+	if c.volume.Reserves != noReservation {
+		login.Portal = s.Nodes[s.Index(server)].Config.Address.Portal
+		if err := clearReservations(ctx, login, at.number); err != nil {
+			return err
+		}
+
+		// After a failover the Disk replaces a standby session. It has that session's key only with the same ISID.
+		login.ISID = iscsi.ISID{0x80, 5: byte(s.logins)}
+	}
+
+	disk, err := initiator.OpenDisk(ctx, initiator.DiskConfig{Portals: portals, Initiator: iqn, ISID: login.ISID,
+		Target: at.target, LUN: at.number, Log: log})
 	if err != nil {
 		return err
 	}
 
-	c.closers = append(c.closers, disk.Close)
+	c.closers, c.paths = append(c.closers, disk.Close), []commander{commanderOfDisk(disk)}
 	c.write = func(ctx context.Context) error { return disk.WriteAt(ctx, []byte{4095: 1}, 0) }
 
 	// A Disk logs in at a portal only when it needs to, whereas multipath software keeps all its paths logged in.
-	for _, portal := range portals[1:] {
-		err := local.Wait(ctx, "a session at "+portal, local.Timeout, func(ctx context.Context) (bool, error) {
-			standby, err := initiator.Dial(ctx,
-				initiator.Config{Portal: portal, Initiator: iqn, Target: at.target, Log: log})
-			if err == nil {
-				c.closers = append(c.closers, standby.Close)
-			}
-
-			return err == nil, err
-		})
+	for _, login.Portal = range portals[1:] {
+		standby, err := dial(ctx, login)
 		if err != nil {
 			return err
 		}
+
+		c.closers, c.paths = append(c.closers, standby.Close), append(c.paths, commanderOfSession(standby, at.number))
+	}
+
+	if err := c.reserve(ctx, c.volume.Reserves); err != nil {
+		return err
 	}
 
 	return c.write(ctx)
+}
+
+// dial repeats a login until it succeeds.
+func dial(ctx context.Context, login initiator.Config) (session *initiator.Session, err error) {
+	err = local.Wait(ctx, "a session at "+login.Portal, local.Timeout, func(ctx context.Context) (bool, error) {
+		session, err = initiator.Dial(ctx, login)
+		return err == nil, err
+	})
+
+	return session, err
 }
 
 func (s *site) mount(ctx context.Context, c *client) error {

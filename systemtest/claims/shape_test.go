@@ -31,6 +31,7 @@ type volumeShape struct {
 	Access   access
 	IsMapped bool // it is mapped to a host, and not exported
 	IsPinned bool // the node of its first replica serves it, even if that does not lead
+	Reserves reserving
 }
 
 // shape describes a site. The witness is its last node.
@@ -99,6 +100,7 @@ func generateShape(seed uint64, number int) shape {
 	}
 
 	s.Victims = r.Perm(s.nodes())
+	s.addReservations(r, hasGoodPaths)
 
 	return s
 }

@@ -27,13 +27,19 @@ func (b *Backend) Survey(ctx context.Context) singlepath.Paths {
 }
 
 // HostsWithoutPath returns the volumes that some connected hosts cannot use, because these hosts have no session with
-// the serving node. The result is sorted by the volume's name.
+// the serving node, or else none that the volume's reservation admits. The result is sorted by the volume's name.
 func HostsWithoutPath(st *catalog.State, p singlepath.Paths) (all []health.HostsWithoutPath) {
 	for _, v := range st.VolumesByName() {
 		server := st.ServerOf(v)
-		if hosts := p.HostsWithoutSession(v.ID, server); len(hosts) > 0 {
-			all = append(all, health.HostsWithoutPath{Volume: v.Name, Server: st.Nodes[server], Hosts: hosts,
-				Leads: server == st.Leader})
+		lost := health.HostsWithoutPath{Volume: v.Name, Server: st.Nodes[server], Leads: server == st.Leader,
+			Hosts: p.HostsWithoutSession(v.ID, server)}
+
+		if len(lost.Hosts) == 0 {
+			lost.Hosts, lost.IsRefused = p.StrandedHosts(v.ID), true
+		}
+
+		if len(lost.Hosts) > 0 {
+			all = append(all, lost)
 		}
 	}
 	return all

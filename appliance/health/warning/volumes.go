@@ -75,7 +75,12 @@ type HostsWithoutPath struct {
 	MountedAt string `json:"mounted_at,omitempty"`
 	// AfterFailover says that the hosts work now, and lack a path only to the next server. That raises no alarm.
 	AfterFailover bool `json:"after_failover,omitempty"`
+	// Refused says that the volume's SCSI reservation admits the hosts only on paths to other nodes.
+	Refused bool `json:"refused,omitempty"`
 }
+
+// admitPath is the advice for hosts that are Refused.
+const admitPath = "register its key on every path, and take the reservation over if it admits only one path"
 
 // mountAddress says where a client should mount a share.
 func (a HostsWithoutPath) mountAddress() string {
@@ -89,6 +94,8 @@ func (a HostsWithoutPath) mountAddress() string {
 // Todo says what an admin must do so that the hosts can reach the volume.
 func (a HostsWithoutPath) Todo(volume string) string {
 	switch {
+	case a.Refused:
+		return "a host has to " + admitPath
 	case !a.Leads:
 		return fmt.Sprintf("a host with multipath has to log in at %s, too; for a host with one path, such as QEMU, "+
 			"type pmsapp volume set %s --server leader", a.Portal, volume)
@@ -102,7 +109,8 @@ func (a HostsWithoutPath) Todo(volume string) string {
 // HostPath warns that a connected host has no path to a volume. Its subject is a volume.
 var HostPath = Of[HostsWithoutPath]{
 	Row: Row{Kind: "host-path", Level: Critical, Delay: 1, View: "volumes", Topic: service, Cases: []Case{
-		{"A connected host has no session or mount at its volume's server.", "The warning says where to connect."}},
+		{"A connected host has no session or mount at its volume's server.", "The warning says where to connect."},
+		{"A SCSI reservation admits a host only on its paths to other nodes.", "Register its key on every path."}},
 		Worse: "Another host cannot use the volume."},
 	severity: func(a HostsWithoutPath) int { return len(a.Hosts) },
 	brief: func(s Subject, a HostsWithoutPath) Brief {
@@ -111,6 +119,9 @@ var HostPath = Of[HostsWithoutPath]{
 			return NewBrief("is mounted at "+a.MountedAt+", which does not lead",
 				"Mount it at "+a.mountAddress()+". Until then, let "+a.MountedAt+" lead.", "pmsapp leader transfer",
 				a.MountedAt)
+		}
+		if a.Refused {
+			return NewBrief("has a SCSI reservation that refuses a host's path", "Let the host "+admitPath+".")
 		}
 		if !a.Leads {
 			return NewBrief(summary, "Let the leader serve it.", "pmsapp volume set", s.Name, "--server leader")
@@ -122,17 +133,24 @@ var HostPath = Of[HostsWithoutPath]{
 			return fmt.Sprintf("%s cannot use %s at an address of %s, because only the leader %s serves shares: "+
 				"mount it at %s", humanize.Names(a.Hosts), s, a.MountedAt, a.Server, a.mountAddress())
 		}
+		if a.Refused {
+			return fmt.Sprintf("the SCSI reservation of %s admits %s only on paths to other nodes than its server: %s",
+				s, humanize.Names(a.Hosts), a.Todo(s.Name))
+		}
 		return fmt.Sprintf("%s %s connected, but cannot use %s without a session with %s, which serves it: %s",
 			humanize.Names(a.Hosts), humanize.Plural(a.Hosts, "is", "are"), s, a.Server, a.Todo(s.Name))
 	},
 	effect:   "Guests on that host cannot use their disks.",
 	resolved: "no connected host lacks a path to %s",
 	buttons: func(_ Subject, a HostsWithoutPath) []Button {
-		return []Button{actionButton("serve-by-leader").onlyIf(!a.Leads), volumeButton()}
+		return []Button{actionButton("serve-by-leader").onlyIf(!a.Leads && !a.Refused), volumeButton()}
 	},
 	steps: func(_ Subject, a HostsWithoutPath) []Step {
 		if a.MountedAt != "" {
 			return []Step{step("Unmount the share on that host, and mount it at " + a.mountAddress() + ".")}
+		}
+		if a.Refused {
+			return []Step{step("Let the host " + admitPath + ". The volume's page shows where it is registered.")}
 		}
 		return []Step{
 			step("A host with multipath has to log in at " + textIf(a.Leads, "every node", a.Portal+", too") + "."),

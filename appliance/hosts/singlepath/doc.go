@@ -12,8 +12,8 @@
 //     use. It costs the host one exchange between the nodes, once in a few seconds.
 //   - A host without one has a second to log in there. After that the volume is recalled to the leader, and the
 //     postponed commands are carried out. The host has seen only a delay.
-//   - A volume is not recalled if another host has a session with the server and none with the leader. That would
-//     turn one host's delay into errors of a host that is working.
+//   - A volume is not recalled if another host has a session with the server and none with the leader that the
+//     volume's reservation admits. That would turn one host's delay into errors of a host that is working.
 //
 // The controller moves the volume, and keeps it at the leader for as long as a host has no session with the preferred
 // node ("Other nodes that serve volumes" in replication/controller/DESIGN.md). Nothing here concerns the safety of

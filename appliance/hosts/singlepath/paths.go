@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/hosts/reservations"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -22,10 +23,7 @@ type Paths struct {
 }
 
 // Session is a session, with the node that has reported it.
-type Session struct {
-	*api.Session
-	At ids.Node
-}
+type Session = reservations.Session
 
 // Use has the sessions by which one host is connected to one volume.
 type Use struct {
@@ -68,7 +66,7 @@ func PathsOf(st *catalog.State, sessions map[ids.Node][]api.Session) Paths {
 				if p.sessions[v] == nil {
 					p.sessions[v] = map[string][]Session{}
 				}
-				p.sessions[v][host] = append(p.sessions[v][host], Session{&sessions[i], node})
+				p.sessions[v][host] = append(p.sessions[v][host], Session{Session: &sessions[i], At: node})
 			}
 		}
 	}
@@ -97,6 +95,22 @@ func (p Paths) HostsWithoutSession(v ids.Volume, n ids.Node) []string {
 func (p Paths) hasSession(v ids.Volume, host string, n ids.Node) bool {
 	return slices.ContainsFunc(p.sessions[v][host], func(s Session) bool { return s.At == n })
 }
+
+// Access says by which paths the reservation of a volume admits a host.
+func (p Paths) Access(v ids.Volume, host string) reservations.Access {
+	return reservations.AccessOf(p.st, v, serverOf(p.st, v), host, p.sessions[v][host])
+}
+
+// StrandedHosts returns the sorted names of the hosts that a volume's reservation admits only at other nodes than its
+// server.
+func (p Paths) StrandedHosts(v ids.Volume) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.sessions[v])), func(host string) bool {
+		return !p.Access(v, host).IsStranded(p.st.ServerOf(p.st.Volumes[v]))
+	})
+}
+
+// HasResponded tells whether a node has reported its sessions.
+func (p Paths) HasResponded(n ids.Node) bool { return p.responded[n] }
 
 // LacksSession tells whether the node n has reported its sessions, and none of them connects the host to the volume.
 func (p Paths) LacksSession(v ids.Volume, host string, n ids.Node) bool {
@@ -133,11 +147,14 @@ func (p Paths) situation(self ids.Node, v ids.Volume, initiator string) situatio
 		return unknown
 	case p.hasSession(v, host, server):
 		return connected
-	case slices.ContainsFunc(p.HostsWithoutSession(v, self), func(other string) bool {
-		return p.hasSession(v, other,
-			server)
-	}):
-		return contested
 	}
+
+	for other := range p.sessions[v] {
+		canFollow := !p.LacksSession(v, other, self) && !p.Access(v, other).RefusesAt(self)
+		if p.hasSession(v, other, server) && !canFollow {
+			return contested
+		}
+	}
+
 	return withoutPath
 }

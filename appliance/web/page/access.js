@@ -13,6 +13,7 @@ import { card } from './widgets.js'
 import { cutsOff, logins } from './sessions.js'
 import { knownHosts } from './volume_columns.js'
 import { dialogButton } from './dialog.js'
+import { stillReserved } from './reservations.js'
 
 /** lower makes names comparable, because hosts write them in small letters or capitals. */
 const lower = list => list.map(s => s.toLowerCase())
@@ -107,7 +108,8 @@ const change = v => cutsOff(v, `Change access to ${v.name}`,
 
 const loss = 'Hosts that use it lose this disk at once, and their guests get I/O errors. The data stays.'
 
-const unmap = (v, m) => cutsOff(v, `Remove ${v.name} from ${m.host}`, `If ${m.host} uses it, it loses this disk at once, and its guests get I/O errors. The data stays.`, {
+const unmap = (v, m) => cutsOff(v, `Remove ${v.name} from ${m.host}`, `If ${m.host} uses it, it loses this disk at once, and its guests get I/O errors. The data stays.` +
+  stillReserved(m.host, v.maps.length > 1 ? [v] : []), { // The last map takes the reservation with it.
   key: `unmap-${v.id}-${m.host}`, button: 'Remove', fields: [],
   send: () => ({ method: 'DELETE', path: path('maps', v.name, m.host) }), cli: () => `pmsapp lun unmap ${shell(v.name)} ${shell(m.host)}`,
 })

@@ -9,6 +9,7 @@ import { asks, form, sure } from './form.js'
 import * as rules from './rules.js'
 import { chapFields, has } from './access.js'
 import { addressField, addressFlags, addressesOf, groups, hostAddresses } from './source_addresses.js'
+import { stillReserved } from './reservations.js'
 import { others } from './sessions.js'
 import { hostPaths, paths } from './host_paths.js'
 import { proxmox, servesProxmox } from './proxmox.js'
@@ -36,7 +37,7 @@ const hostTable = (list, volumes, s) => h('section', { 'data-key': 'hosts' },
   table('Hosts', ['Name', 'Initiators', 'Addresses', 'Volumes', 'Connected', ''], list.map(x => ({ key: x.name, cells: [x.name, x.iqns.join(', '), x.addresses?.join(', ') ?? 'any', uses(x, volumes),
     x.sessions.length ? `${count(x.sessions.length, 'session')}, newest ${ago(x.sessions.map(y => y.since).sort().at(-1))}` : 'no',
     rowActions(x.name, volumes.some(v => !can(x, v)) && press('Add a volume…', () => give(x, volumes)), press('Addresses…', () => hostAddresses(x)), hostPaths(x),
-      !x.luns.length && remove(x))] })),
+      !x.luns.length && remove(x, volumes))] })),
   servesProxmox(s) ? 'Proxmox is connected. Its hosts need no entry here.' : 'Add a host to give it volumes by its name. Proxmox and Kubernetes need no entry here.'))
 
 const adding = {
@@ -86,6 +87,6 @@ function give(host, volumes) {
   })
 }
 
-const remove = x => asks({ text: 'Remove', key: `host-remove-${x.name}`, title: `Remove ${x.name}`,
-  says: 'The host is removed from this list. Volumes that are exported to its initiators stay exported to them.',
+const remove = (x, volumes) => asks({ text: 'Remove', key: `host-remove-${x.name}`, title: `Remove ${x.name}`,
+  says: 'The host is removed from this list. Volumes that are exported to its initiators stay exported to them.' + stillReserved(x.name, volumes),
   change: { method: 'DELETE', path: path('hosts', x.name) }, cli: `pmsapp host remove ${shell(x.name)}` })

@@ -82,7 +82,7 @@ func (t *Tracker) Paths(s Survey) []health.HostPath {
 			connected[key] = path.Nodes
 		}
 
-		all = append(all, path)
+		all = append(all, s.withRefusals(use, path))
 	}
 
 	t.connected = connected
@@ -130,7 +130,13 @@ func (s Survey) sessionPath(use singlepath.Use, redirected map[login]redirection
 	v := s.State.Volumes[use.Volume]
 	path := health.HostPath{Host: use.Host, Volume: v.Name, Server: s.State.ServerOf(v), Kind: health.PathSessions}
 
+	access := s.Sessions.Access(use.Volume, use.Host)
+
 	for _, session := range use.Sessions {
+		if session.Moving && !access.Counts(session) {
+			continue
+		}
+
 		if session.Moving {
 			path.Kind, path.Nodes = health.PathFloating, []ids.Node{session.At}
 			if relay, isRelayed := s.State.NodeLike(session.Relay); session.Relay != "" && isRelayed {
@@ -159,6 +165,34 @@ func (s Survey) sessionPath(use singlepath.Use, redirected map[login]redirection
 
 		return s.Sessions.LacksSession(use.Volume, use.Host, n) || lackedBefore && !hasSession
 	})
+
+	return path
+}
+
+// withRefusals adds to a path the nodes at which the volume's reservation would refuse the host.
+func (s Survey) withRefusals(use singlepath.Use, path health.HostPath) health.HostPath {
+	if path.Kind == health.PathFloating { // The nexus is the same at each node.
+		return path
+	}
+
+	access := s.Sessions.Access(use.Volume, use.Host)
+
+	for n := range s.State.Nodes {
+		isRefused := false
+
+		switch {
+		case path.Kind == health.PathSessions && !slices.Contains(path.Nodes, n): // A session is missing first of all.
+		case path.Kind == health.PathSessions && !s.Sessions.HasResponded(n):
+			isRefused = access.RefusesAnyAt(n)
+		default:
+			isRefused = access.RefusesAt(n)
+		}
+
+		if isRefused {
+			path.Refusing = append(path.Refusing, n)
+			path.IsReservedForOnePath = access.AdmitsOnePath()
+		}
+	}
 
 	return path
 }

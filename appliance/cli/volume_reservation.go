@@ -20,6 +20,7 @@ func showReservation(line func(key, format string, a ...any), r *api.Reservation
 	}
 
 	for _, x := range r.Registered {
-		line("registered", "%s with the key %s, at: %s", cmp.Or(x.Host, x.Initiator), x.Key, strings.Join(x.Paths, ", "))
+		host := cmp.Or(x.Host, x.Initiator)
+		line("registered", "%s with the key %s, at: %s", host, x.Key, strings.Join(x.Paths, ", "))
 	}
 }

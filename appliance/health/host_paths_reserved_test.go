@@ -28,7 +28,7 @@ func TestPathThatAReservationRefusesDoesNotCount(t *testing.T) {
 		"a key is missing": {
 			mirrored("a b w").path(PathSessions, "a b", "a").refusing("b", false), lost, "at b. Let it register"},
 		"at one of two successors": {
-			mirrored("a b c").path(PathSessions, "a b c", "a").refusing("c", false), mayBeLost, "at c. Let it register"},
+			mirrored("a b c").path(PathSessions, "a b c", "a").refusing("c", false), mayBeLost, "at c. Let it"},
 		"only the holder is admitted": {
 			mirrored("a b w").virtual().path(PathSessions, "a b", "a").refusing("b", true), lost, "use the virtual"},
 		"redirected": {

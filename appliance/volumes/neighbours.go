@@ -114,6 +114,7 @@ type Exports interface {
 // Sessions lists the sessions of hosts, and keeps hosts out while a volume changes.
 type Sessions interface {
 	ClusterSessions(ctx context.Context, st *catalog.State, limit time.Duration) api.Sessions
+	CountingSessions(st *catalog.State, v ids.Volume, sessions []api.Session) []api.Session
 	AddSessions(ctx context.Context, volumes []api.Volume)
 	LockOutIdleHosts(ctx context.Context, v catalog.Volume, s lookup.Service) (undo func(), err error)
 	CloseTargetForRename(ctx context.Context, st *catalog.State, v catalog.Volume, to string) (undo func(), err error)

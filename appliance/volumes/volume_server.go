@@ -11,7 +11,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health"
-	"github.com/pmsapp/pmsapp/appliance/hosts/reservations"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/await"
@@ -77,7 +76,7 @@ func (b *Backend) HostsWithoutSession(ctx context.Context, v ids.Volume, n ids.N
 	}
 	st := b.Cluster.State()
 	now := b.LUNs.ClusterSessions(ctx, st, time.Second)
-	now.Sessions = reservations.Counting(st, v, shown.SessionsIn(now.Sessions))
+	now.Sessions = b.LUNs.CountingSessions(st, v, shown.SessionsIn(now.Sessions))
 	if st.IsRelayed(v) { // these hosts reach the volume's next serving node at the same address
 		now.Sessions = slices.DeleteFunc(now.Sessions, func(s api.Session) bool { return s.Moving })
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/hosts/reservations"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
+	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 // This file tells an admin who changes the access to a volume that its SCSI reservation stays as it is.
@@ -30,6 +31,11 @@ func (b *Backend) ExcludesHolder(lun api.LUN) bool {
 	return slices.ContainsFunc(reservations.Holders(b.Cluster.State(), v.ID), func(holder string) bool {
 		return !slices.ContainsFunc(lun.Initiators, func(name string) bool { return strings.EqualFold(name, holder) })
 	})
+}
+
+// CountingSessions returns those sessions of a volume that count as paths under its reservation.
+func (b *Backend) CountingSessions(st *catalog.State, v ids.Volume, sessions []api.Session) []api.Session {
+	return reservations.Counting(st, v, sessions)
 }
 
 // reservationHint says, for a new map, that the volume is reserved. It is empty if it is not.

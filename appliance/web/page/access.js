@@ -3,7 +3,7 @@ import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
 import { and, shell } from './format.js'
-import { press } from './parts.js'
+import { press, table } from './parts.js'
 import { form } from './form.js'
 import * as rules from './rules.js'
 import { setUpButton } from './host_script.js'
@@ -13,7 +13,6 @@ import { card } from './widgets.js'
 import { cutsOff, logins } from './sessions.js'
 import { knownHosts } from './volume_columns.js'
 import { dialogButton } from './dialog.js'
-import { stillReserved } from './reservations.js'
 
 /** lower makes names comparable, because hosts write them in small letters or capitals. */
 const lower = list => list.map(s => s.toLowerCase())
@@ -138,4 +137,17 @@ export function access(v) {
     v.lun && h('p', { class: 'where' }, 'Exported to ', and(v.lun.initiators) || (v.lun.addresses ? 'every host' : 'every host in the network'), from(v.lun.addresses),
       v.lun.read_only ? ', read-only.' : '.', v.lun.chap_user && ` CHAP user: ${v.lun.chap_user}.`),
     logins(v))
+}
+
+/** reservation is the card on the page of a volume. There is none unless hosts use SCSI reservations. */
+export const reservation = ({ reservation: r }) => r && card('SCSI reservation', { icon: 'hosts', key: 'reservation' },
+  h('p', {}, r.type ? `Held by ${and(r.holders ?? [])} (${r.type}). Only hosts can release, preempt or clear it.` : 'No host holds a reservation.'),
+  r.registered && table('Registered keys', ['Registered host', 'Key', 'Paths'], r.registered.map(x => ({
+    key: `${x.initiator} ${x.key}`, cells: [x.host ?? x.initiator, x.key, x.paths.join(', ')] })), ''))
+
+/** stillReserved ends the text of a dialog that takes volumes from a host. It is empty unless the host is a holder. */
+export function stillReserved(host, volumes) {
+  const held = volumes.filter(v => v.reservation?.holders?.includes(host)).map(v => v.name)
+
+  return held.length ? ` ${host} keeps the SCSI reservation of ${and(held)}, so other hosts may be unable to write until one of them preempts or clears it.` : ''
 }

@@ -115,7 +115,7 @@ func (l *locksets) atUse(f *ssa.Function, in ssa.Instruction) mutexes {
 	}
 	params := original(callee).Params
 	params = params[max(0, len(params)-len(call.Common().Args)):] // A method value has its receiver already.
-	for i, param := range params { // The callee may take a lock before it calls f.
+	for i, param := range params {                                // The callee may take a lock before it calls f.
 		if refs := *param.Referrers(); funcOf(call.Common().Args[i]) == f && len(refs) > 0 {
 			held = held.with(l.before[refs[len(refs)-1]].takes)
 		}

@@ -20,6 +20,9 @@ const (
 	slowest = otherRotating
 )
 
+// IsSlow tells whether a pool ranks as a hard disk.
+func (s PoolSpace) IsSlow() bool { return s.speed() >= hdd }
+
 func (s PoolSpace) speed() speed {
 	switch {
 	case s.Class == "nvme":

@@ -27,6 +27,8 @@ type Move struct {
 
 	promises int64 // the sizes of the volumes that move
 	written  int64 // how much of that they have filled
+
+	slowsDown bool // it leads from a fast disk to a slow one
 }
 
 // IsWithinNode tells whether the replica stays on its node.
@@ -116,6 +118,15 @@ func (p *Projection) pool(id ids.Pool) (q Pool) {
 	}
 
 	return q
+}
+
+// slowsDown tells whether a move between two pools leads from a fast disk to a slow one.
+func (p *Projection) slowsDown(from, to Pool) bool {
+	isSlow := func(q Pool) bool {
+		return placement.PoolSpace{Class: q.ClassIn(p.c.State), Rotates: q.Rotates}.IsSlow()
+	}
+
+	return isSlow(to) && !isSlow(from)
 }
 
 // take uses bytes of a pool, or frees them if they are negative. What it uses is also gone from the pools that share

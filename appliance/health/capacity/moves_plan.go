@@ -37,6 +37,8 @@ type goal struct {
 	free      func(Pool) int64 // the bytes that should be free
 	maxFill   int64            // of the new pools
 	isPartial bool             // moves that fall short are worth making
+
+	maySlowDown bool // a replica may move from a fast disk to a slow one, for which each write then waits
 }
 
 // freeAt returns how many bytes of a pool are free at a fill level.
@@ -73,26 +75,31 @@ func (p *Projection) planForSpace() {
 	for _, g := range []goal{
 		{free: Pool.workingFree, maxFill: quietFill},
 		{free: Pool.workingFree, maxFill: emergencyFill},
+		{free: Pool.workingFree, maxFill: quietFill, maySlowDown: true},
+		{free: Pool.workingFree, maxFill: emergencyFill, maySlowDown: true},
 		{free: quiet, maxFill: quietFill},
 		{free: comfortable, maxFill: crowdedFill - 1, isPartial: true},
 	} {
-		for _, q := range crowded {
-			if !g.isPartial || p.pool(q.ID).Free >= quiet(q) {
-				p.relieve(q, g)
-			}
+		short := slices.DeleteFunc(slices.Clone(crowded), func(q Pool) bool {
+			free := p.pool(q.ID).Free
+			return free >= g.free(q) || g.isPartial && free < quiet(q)
+		})
+
+		for i, q := range short { // They share the moves that the plan has left.
+			p.relieve(q, g, len(p.moves)+(MaxMoves-len(p.moves))/(len(short)-i))
 		}
 	}
 }
 
-// relieve adds moves out of a pool until it reaches a goal, or the plan is full.
-func (p *Projection) relieve(from Pool, g goal) {
+// relieve adds moves out of a pool until it reaches a goal, or the plan has `limit` moves.
+func (p *Projection) relieve(from Pool, g goal, limit int) {
 	lacks := func() int64 { return g.free(from) - p.pool(from.ID).Free }
-	if lacks() <= 0 || len(p.moves) == MaxMoves {
+	if lacks() <= 0 || len(p.moves) == limit {
 		return
 	}
 
 	before, left := len(p.moves), p.candidates(from, g, ids.Volume{})
-	for lacks() > 0 && len(p.moves) < MaxMoves {
+	for lacks() > 0 && len(p.moves) < limit {
 		m, isFound := p.nextMove(&left, g, lacks())
 		if !isFound {
 			break
@@ -101,7 +108,7 @@ func (p *Projection) relieve(from Pool, g goal) {
 		p.add(m)
 	}
 
-	if lacks() > 0 && !g.isPartial && len(p.moves) < MaxMoves {
+	if lacks() > 0 && !g.isPartial && len(p.moves) < limit {
 		p.undo(before)
 	}
 }
@@ -193,6 +200,10 @@ func (p *Projection) spaceIn(to, from Pool, g goal) int64 {
 		return 0
 	}
 
+	if !g.maySlowDown && p.slowsDown(from, to) {
+		return 0
+	}
+
 	maxFill := g.maxFill
 	if from.IsCrowded() {
 		maxFill = min(maxFill, poolspace.PercentFull(from.Size, from.Free)-minGain)
@@ -204,17 +215,17 @@ func (p *Projection) spaceIn(to, from Pool, g goal) int64 {
 // bestTarget completes a candidate with the pool that package placement likes best, of those that pass the check.
 func (p *Projection) bestTarget(c Move, g goal) (Move, bool) {
 	v := p.volumes[c.Volume]
-	possible := map[ids.Pool]Move{}
+	from, possible := p.c.Pools[p.index(c.From.Pool)], map[ids.Pool]Move{}
 
 	var options []placement.Option
 	for _, to := range p.c.Pools {
-		space := p.spaceIn(p.pool(to.ID), p.c.Pools[p.index(c.From.Pool)], g)
+		space := p.spaceIn(p.pool(to.ID), from, g)
 		if (to.Node == c.From.Node) != c.IsWithinNode() || c.Frees > space {
 			continue
 		}
 
 		m, err := p.check(Move{Volume: v.ID, From: c.From, To: catalog.Place{Node: to.Node, Pool: to.ID},
-			Reason: ReasonSpace})
+			Reason: ReasonSpace, slowsDown: p.slowsDown(from, to)})
 		if err == nil && m.Takes <= space {
 			possible[to.ID] = m
 			options = append(options, p.option(v, m))

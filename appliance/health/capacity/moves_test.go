@@ -103,6 +103,43 @@ func TestScarceSpaceRelievesBothFullNodes(t *testing.T) {
 	}
 }
 
+func TestFullPoolsShareTheMovesOfAPlan(t *testing.T) {
+	c := twoFullNodes(5)
+	like := c.State.Volumes[ids.Volume{1}]
+	clear(c.State.Volumes)
+
+	for i := range 4096 {
+		like.ID, like.Name, like.Size = ids.Volume{9, byte(i), byte(i >> 8)}, fmt.Sprint("vm", i), 25<<20
+		c.State.Volumes[like.ID] = like
+		for _, at := range like.Replicas {
+			c.Used[replicaIn{like.ID, at.Pool}] = replica.SpaceUsage{Data: like.Size}
+		}
+	}
+
+	advise := c.Advisor()
+	for _, p := range c.Pools[:2] {
+		if r := advise(p); r.Way != MoveReplicas || len(r.Moves) != MaxMoves/2 {
+			t.Errorf("expected half of the moves for %s, got the way %d and %d", c.nodeOf(p), r.Way, len(r.Moves))
+		}
+	}
+}
+
+func TestReplicasMoveToHardDisksOnlyIfGuestsWouldStop(t *testing.T) {
+	c := twoFullNodes(4)
+	for i, class := range []string{catalog.SSD, catalog.SSD, catalog.HDD, catalog.HDD} {
+		c.Pools[i].Class = class
+	}
+
+	if do, _ := c.PlannedMoves().Step(); len(c.PlanMoves()) != 2 || !strings.Contains(do, "slower") {
+		t.Errorf("expected one move out of each full pool, and a word about the speed, got %q", do)
+	}
+
+	c.Pools[0].Free, c.Pools[1].Free = 14<<30, 14<<30
+	if moves := c.PlanMoves(); len(moves) > 0 {
+		t.Errorf("expected no moves while guests can write, got %+v", moves)
+	}
+}
+
 func TestMovesUnderWayAreNotAdvisedAgain(t *testing.T) {
 	c := twoFullNodes(5)
 	for _, m := range c.PlanMoves() {
@@ -183,5 +220,10 @@ func TestVolumeThatNoEmptyPoolCouldProvisionGetsTheSizeOfADisk(t *testing.T) {
 		if isNeeded != want || want && disk != "a disk of at least 300 GiB" {
 			t.Errorf("%d GiB: expected %v, and 300 GiB if so, got %v and %q", size>>30, want, isNeeded, disk)
 		}
+	}
+
+	limits.Ratio = 0.5
+	if disk, _ := limits.LargerDiskFor(60<<30, 2); disk != "a disk of at least 140 GiB" {
+		t.Errorf("expected a disk that may provision 60 GiB with a ratio of 0.5, got %q", disk)
 	}
 }

@@ -3,6 +3,7 @@ package capacity
 import (
 	"slices"
 
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -26,18 +27,25 @@ func (c Cluster) FreedByPurge(p Pool) (bytes int64) {
 // result known is false if the usage of one of their replicas in p was not measured. It iterates over the catalog,
 // because c.Used may still contain volumes that were purged.
 func (c Cluster) UsedByReplicas(p Pool) (bytes int64, known bool) {
-	volumes := c.State.AllVolumes()
-	for _, t := range c.State.Trash {
-		volumes = append(volumes, t.Volume)
-	}
-	for _, v := range volumes {
-		t, known := c.Used.At(v.ID, p.ID)
-		if !known && p.Has(v.Replicas) {
-			return 0, false
-		}
+	known = c.Used != nil
+	count := func(v catalog.Volume) {
+		t, isMeasured := c.Used.At(v.ID, p.ID)
+		known = known && (isMeasured || !p.Has(v.Replicas))
 		bytes += t.Data + t.Undo
 	}
-	return bytes, c.Used != nil
+
+	for _, v := range c.State.Volumes { // Each status calls this often, so nothing is sorted.
+		count(v)
+	}
+	for _, t := range c.State.Trash {
+		count(t.Volume)
+	}
+
+	if !known {
+		return 0, false
+	}
+
+	return bytes, true
 }
 
 // OtherFiles returns how many bytes of a pool's file system are used by files that are not pmsApp's. It returns 0

@@ -101,7 +101,7 @@ func (c Cluster) ReliefFor(p Pool, need Need) Relief {
 	}
 
 	// The pool need not be crowded, so `pool rebalance` might do nothing. Only a single move has a command.
-	plan, g := c.Project(), goal{maxFill: quietFill}
+	plan, g := c.Project(), goal{maxFill: quietFill, maySlowDown: true}
 	candidates := plan.candidates(p, g, need.Volume)
 	if m, isFound := plan.nextMove(&candidates, g, need.Lacks); isFound && m.Frees >= need.Lacks {
 		r.Way, r.Moves = MoveReplicas, []Move{m}
@@ -131,7 +131,7 @@ func (c Cluster) chooseDisks(r *Relief, lacks int64) {
 	}
 
 	whole := r.Outgrown.Size + r.Snapshots
-	if r.Snapshots > 0 { // They will also keep what the guest overwrites from now on.
+	if r.Snapshots > 0 { // After the move they save overwritten data again (replication/undo, continuation logs).
 		whole += c.Used.AllocatedIn(r.Outgrown.ID, p.ID) - r.Snapshots
 	}
 
@@ -194,14 +194,16 @@ func (c Cluster) familiesToLeave(p Pool, lacks int64) (sum load) {
 func (c Cluster) outgrown(p Pool) (found catalog.Volume, snapshots int64) {
 	var own, all int64
 
-	for _, v := range c.State.VolumesByName() {
-		used, _ := c.Used.At(v.ID, p.ID)
+	for _, v := range c.State.Volumes {
 		if !p.Has(v.Replicas) || v.Hidden != nil {
 			continue
 		}
 
+		used, _ := c.Used.At(v.ID, p.ID)
 		all += used.Data + used.Undo
-		if poolspace.IsLow(p.Size, max(p.Size-v.Size-used.Undo, 0), false) && used.Data+used.Undo >= own {
+
+		isLargest := cmp.Or(cmp.Compare(used.Data+used.Undo, own), cmp.Compare(v.Name, found.Name)) > 0
+		if isLargest && poolspace.IsLow(p.Size, max(p.Size-v.Size-used.Undo, 0), false) {
 			found, own, snapshots = v, used.Data+used.Undo, used.Undo
 		}
 	}

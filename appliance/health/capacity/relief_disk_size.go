@@ -84,5 +84,7 @@ func (p Provisioning) LargerDiskFor(size int64, replicas int) (disk string, isNe
 		}
 	}
 
-	return Relief{Bytes: max(roundUp(size+size/4), minDisk)}.Disk(), len(able) < replicas
+	bytes := max(roundUp(size+size/4), Cluster{OverSubscription: p.Ratio}.diskFor(0, size))
+
+	return Relief{Bytes: bytes}.Disk(), len(able) < replicas
 }

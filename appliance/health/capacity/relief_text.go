@@ -103,26 +103,37 @@ func (r Relief) describeMoves() string {
 		}
 	}
 
+	end := "."
+	if slices.ContainsFunc(r.Moves, func(m Move) bool { return m.slowsDown }) {
+		end = ", although that is slower."
+	}
+
 	counted := fmt.Sprint(len(volumes), " ", humanize.Plural(volumes, "replica", "replicas"))
 	for _, what := range []string{humanize.Listed(volumes, "and"), counted} {
-		if text := "Move " + what + " to " + humanize.Listed(targets, "and") + "."; len(text) <= maxMovesText {
+		if text := "Move " + what + " to " + humanize.Listed(targets, "and") + end; len(text) <= maxMovesText {
 			return text
 		}
 	}
 
-	return "Move " + counted + " to disks that have space."
+	return "Move " + counted + " to disks that have space" + end
+}
+
+// StepForNeed is like Step, for a result of ReliefFor.
+func (r Relief) StepForNeed() (do, command string) {
+	do, command = r.Step()
+	if r.Way == MoveReplicas {
+		m, st := r.Moves[0], r.state
+		command = fmt.Sprintf("pmsapp volume replica move %s --from %s --to %s --pool %s", st.Volumes[m.Volume].Name,
+			st.NodeName(m.From.Node), st.NodeName(m.To.Node), humanize.Word(st.View().PoolPath(m.To.Pool)))
+	}
+
+	return do, command
 }
 
 // sentence returns a result of ReliefFor with its command, for the hint of a refusal.
 func (r Relief) sentence() string {
-	do, command := r.Step()
-
-	switch r.Way {
-	case MoveReplicas:
-		m, st := r.Moves[0], r.state
-		command = fmt.Sprintf("pmsapp volume replica move %s --from %s --to %s --pool %s", st.Volumes[m.Volume].Name,
-			st.NodeName(m.From.Node), st.NodeName(m.To.Node), humanize.Word(st.View().PoolPath(m.To.Pool)))
-	case EnlargeLayer:
+	do, command := r.StepForNeed()
+	if r.Way == EnlargeLayer {
 		do = "The pool has only what its layer has left now, even if that can grow by itself. " + do
 	}
 

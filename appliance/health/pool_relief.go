@@ -6,6 +6,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health/capacity"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
 // This file puts the advice of package capacity into the warnings about space.
@@ -81,6 +82,54 @@ func (f Facts) withDiskForCopies(g *problemGroup, b warning.Brief) warning.Brief
 	}
 
 	return b
+}
+
+// withSpaceForCopies changes the Brief of copies that wait for space, so that it says what the pool of the first one
+// needs. A further pool would not do, because nothing moves there before the pool is crowded.
+func (f Facts) withSpaceForCopies(g *problemGroup, b warning.Brief) warning.Brief {
+	first, pool := f.copyWithoutSpace(g.causes[0])
+	if pool.State != PoolOK || pool.ID.IsZero() {
+		return b
+	}
+
+	lacks := pool.space().HostReserve() - pool.Free
+	for _, w := range g.causes {
+		if v, to := f.copyWithoutSpace(w); to.ID == pool.ID {
+			whole, isKnown := f.Used.Allocated(v)
+			if !isKnown {
+				return b
+			}
+
+			lacks += max(whole, f.Used.CopySize(f.State, v).In(pool.ID)) - f.Used.AllocatedIn(v.ID, pool.ID)
+		}
+	}
+
+	if lacks > 0 {
+		b.Do, b.Command = f.Space().ReliefFor(pool.space(), capacity.Need{Volume: first.ID, Lacks: lacks}).StepForNeed()
+	}
+
+	return b
+}
+
+// copyWithoutSpace returns the volume whose resync or snapshots wait for space according to a warning, and the pool
+// that lacks it. The pool is zero if the warning has another cause.
+func (f Facts) copyWithoutSpace(w warning.Warning) (v catalog.Volume, pool Pool) {
+	node := ""
+	if a, isTransfer := w.Args.(warning.Transfer); isTransfer && a.WaitsForSpace {
+		node = a.To
+	}
+	if a, isResync := w.Args.(warning.StuckResync); isResync && a.Cause == string(controller.CauseFull) {
+		node = w.Subject.Node
+	}
+
+	v = f.State.Volumes[f.volumeNamed(w.Subject.Name).ID]
+	for _, r := range v.Replicas {
+		if f.NodeName(r.Node) == node {
+			pool, _ = f.On(r)
+		}
+	}
+
+	return v, pool
 }
 
 // volumesWithoutPlace names the volumes for whose new replicas a warning finds no space.

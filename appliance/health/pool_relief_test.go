@@ -10,11 +10,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pmsapp/pmsapp/appliance/health/capacity"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/appliance/storage/rebalance"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/poolspace"
+	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
 var fullSites = flag.Uint64("full-sites", 100, "how many generated sites follow the advice for a full pool")
@@ -77,6 +79,27 @@ func TestRebalancingTwiceNeverMovesAReplicaBack(t *testing.T) {
 			if err := s.rebalance(); err != nil {
 				t.Fatalf("site %d: %v", seed, err)
 			}
+		}
+	}
+}
+
+func TestCopyThatWaitsForSpaceIsToldTheSizeOfThePool(t *testing.T) {
+	s := &modelSite{storageNodes: 2, hasWitness: true}
+	on := []*modelDisk{s.addDisk(ids.Node{1}, 400*gib, catalog.SSD), s.addDisk(ids.Node{2}, 100*gib, catalog.SSD)}
+	s.volumes = []*modelVolume{{id: ids.Volume{1}, name: "vm", size: 60 * gib, data: 60 * gib, on: on}}
+
+	f := s.facts()
+	f.Used = capacity.UsedFrom(map[ids.Node][]replica.SpaceUsage{{}: {
+		{Volume: ids.Volume{1}, Pool: on[0].Pool, Data: 60 * gib, Undo: 90 * gib, Points: map[ids.ID]int64{}},
+		{Volume: ids.Volume{1}, Pool: on[1].Pool, Data: 60 * gib}}})
+
+	for _, w := range []warning.Warning{
+		warning.SnapshotCopies.About(warning.Volume("vm"), warning.Transfer{To: "node2", WaitsForSpace: true}),
+		warning.ResyncStuck.About(warning.Replica("vm", "node2"), warning.StuckResync{Cause: "full"}),
+	} {
+		p := f.Judge([]warning.Warning{w}).Problems[0]
+		if p.Command != "pmsapp pool replace node2 /dev/disk2 NEW" || !strings.Contains(p.Do, "to 190 GiB") {
+			t.Errorf("%s: expected a pool of 190 GiB for node2, got %q", w.Kind, p.Todo())
 		}
 	}
 }

@@ -213,6 +213,8 @@ func (f Facts) describe(g *problemGroup) warning.Problem {
 		}
 	case warning.FreeSpace, warning.FillLevel:
 		b, more = f.describeFull(g, &p)
+	case warning.Transfer, warning.StuckResync:
+		b = f.withSpaceForCopies(g, b)
 	case warning.DiskFault, warning.Absence:
 		b = g.briefWithLastCopies(f.briefDuringReplacement(g, b))
 	case warning.Copies:

@@ -109,8 +109,8 @@ var (
 	errPointLost = fault.New(fault.Conflict, "the recovery point cannot be read",
 		"choose another one: pmsapp standby promote --force --point NAME")
 	errNoSpace = fault.New(fault.Conflict, "a pool is full",
-		"add a pool, or delete the newer points: pmsapp standby promote --force --point NAME --drop-newer; a pinned "+
-			"one of this site's own data goes only by pmsapp standby delete")
+		"add space as pmsapp status advises, or delete the newer points: pmsapp standby promote --force --point "+
+			"NAME --drop-newer; a pinned one of this site's own data goes only by pmsapp standby delete")
 )
 
 func isLost(err error) bool {

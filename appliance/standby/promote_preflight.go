@@ -35,7 +35,7 @@ var (
 		"the recovery point is still being checked, and nothing has changed yet",
 		"repeat the call within a minute, or the check begins again")
 	errStaysFull = fault.New(fault.Conflict, "a pool is too full for the rollback",
-		"add a pool, or delete newer points that are pinned, or clones of newer points; "+withoutDropping)
+		"enlarge the pool, or delete newer points that are pinned, or clones of newer points; "+withoutDropping)
 	errPointUnreadable = fault.New(fault.Conflict, "a replica cannot read the recovery point",
 		"choose another point, or let pmsapp volume scrub repair it from another replica; "+withoutDropping)
 	errNotExamined = fault.New(fault.Conflict, "a volume could not be examined",

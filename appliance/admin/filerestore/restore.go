@@ -380,7 +380,8 @@ func explainFilesError(v catalog.Volume, x catalog.Snapshot, err error) error {
 			"start the missing nodes (pmsapp status names them), and repeat the command: it "+
 				"goes on with the rest", "no node that has snapshot %s of %s can be reached", x.Name, v.Name)
 	case errors.Is(err, nfs3.ErrNoSpace):
-		return api.Errorf(api.ErrConflict, "free some space, and repeat the command: it goes on with the rest",
+		return api.Errorf(api.ErrConflict,
+			"free some space as pmsapp status advises, and repeat the command: it goes on with the rest",
 			"%s, or a pool, is full", v.Name)
 	}
 	return lookup.ExplainSnapshotError(v, x, err)

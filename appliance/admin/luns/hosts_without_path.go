@@ -35,7 +35,7 @@ func HostsWithoutPath(st *catalog.State, p singlepath.Paths) (all []health.Hosts
 			Hosts: p.HostsWithoutSession(v.ID, server)}
 
 		if len(lost.Hosts) == 0 {
-			lost.Hosts, lost.IsRefused = p.StrandedHosts(v.ID), true
+			lost.Hosts, lost.IsRefused = p.HostsAdmittedElsewhere(v.ID), true
 		}
 
 		if len(lost.Hosts) > 0 {

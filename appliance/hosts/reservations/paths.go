@@ -100,9 +100,9 @@ func (a Access) RefusesAnyAt(n ids.Node) bool {
 	})
 }
 
-// IsStranded tells whether the host has sessions at the server, and is admitted only at the portals of other nodes. It
-// is not fenced then, because fencing removes a key from all paths.
-func (a Access) IsStranded(server ids.Node) bool {
+// IsAdmittedOnlyElsewhere tells whether the host has sessions at the server, and is admitted only at the portals of
+// other nodes. It is not fenced then, because fencing removes a key from all paths.
+func (a Access) IsAdmittedOnlyElsewhere(server ids.Node) bool {
 	isAtServer := func(s Session) bool { return s.At == server }
 	if a.reserved.Allows(reservation.Nexus{}, a.class) || len(a.present) > 0 ||
 		!slices.ContainsFunc(a.sessions, isAtServer) {

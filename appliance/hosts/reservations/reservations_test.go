@@ -64,7 +64,8 @@ func sessionsOf(paths string) (all []Session) {
 	for path := range strings.FieldsSeq(paths) {
 		s := Session{Session: &api.Session{Node: path[1:2]}, At: ids.Node{path[1]}}
 
-		if s.Initiator, s.ISID = nexusOf(path).Split(); path[2] == '0' {
+		s.Initiator, s.ISID = nexusOf(path).Split()
+		if path[2] == '0' {
 			s.ISID = ""
 		}
 
@@ -80,7 +81,7 @@ func sessionsOf(paths string) (all []Session) {
 
 func TestPathCountsUnlessOnlyThePresentOneIsAdmitted(t *testing.T) {
 	const shared, single = reservation.WriteExclusiveRegistrants, reservation.WriteExclusive
-	const follows, refused, stranded = "follows", "refused", "stranded"
+	const follows, refused, elsewhere = "follows", "refused", "admitted elsewhere"
 
 	readOnly := func(st *catalog.State) *catalog.State {
 		st.Maps = map[ids.Volume][]catalog.Mapping{volume: {{Host: "kvm", ReadOnly: true}}}
@@ -113,15 +114,15 @@ func TestPathCountsUnlessOnlyThePresentOneIsAdmitted(t *testing.T) {
 		"a reader that needs a key": {
 			readOnly(reservedBy(reservation.ExclusiveAccessRegistrants, "ha1")), "ha1 hb2", refused},
 
-		"only the former server has the key": {reservedBy(shared, "hb2"), "ha1", stranded},
-		"the holder is the standby path":     {reservedBy(single, "hb2 ha1"), "ha1 hb2", stranded},
+		"only the former server has the key": {reservedBy(shared, "hb2"), "ha1", elsewhere},
+		"the holder is the standby path":     {reservedBy(single, "hb2 ha1"), "ha1 hb2", elsewhere},
 	} {
 		access, got := AccessOf(c.st, volume, nodeA, "kvm", sessionsOf(c.sessions)), follows
 
 		if access.RefusesAt(nodeB) {
 			got = refused
-		} else if access.IsStranded(nodeA) {
-			got = stranded
+		} else if access.IsAdmittedOnlyElsewhere(nodeA) {
+			got = elsewhere
 		}
 
 		if got != c.want {

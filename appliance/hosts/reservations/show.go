@@ -70,7 +70,8 @@ func Holders(st *catalog.State, v ids.Volume) (initiators []string) {
 	}
 
 	for _, r := range reserved.Registered {
-		if initiator, _ := r.Split(); reserved.Holds(r.Nexus) {
+		if reserved.Holds(r.Nexus) {
+			initiator, _ := r.Split()
 			initiators = append(initiators, initiator)
 		}
 	}

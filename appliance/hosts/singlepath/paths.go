@@ -101,11 +101,11 @@ func (p Paths) Access(v ids.Volume, host string) reservations.Access {
 	return reservations.AccessOf(p.st, v, serverOf(p.st, v), host, p.sessions[v][host])
 }
 
-// StrandedHosts returns the sorted names of the hosts that a volume's reservation admits only at other nodes than its
-// server.
-func (p Paths) StrandedHosts(v ids.Volume) []string {
+// HostsAdmittedElsewhere returns the sorted names of the hosts that a volume's reservation admits only at other nodes
+// than its server.
+func (p Paths) HostsAdmittedElsewhere(v ids.Volume) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.sessions[v])), func(host string) bool {
-		return !p.Access(v, host).IsStranded(p.st.ServerOf(p.st.Volumes[v]))
+		return !p.Access(v, host).IsAdmittedOnlyElsewhere(p.st.ServerOf(p.st.Volumes[v]))
 	})
 }
 

@@ -4,7 +4,6 @@ import (
 	"iter"
 	"net"
 	"slices"
-	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ioloop"
 )
@@ -37,8 +36,7 @@ func (r Response) isLong() bool { return r.Bytes > ioloop.MaxSmall }
 type Queue[T any] struct {
 	describe func(*T) Response
 	cut      func(whole *T, end int) T
-	limit    Limit
-	began    time.Time
+	limit    meteredLimit
 	previous Response // the latest one
 
 	waiting     int    // the number of responses in the lists below
@@ -62,7 +60,7 @@ type entry[T any] struct {
 // piece of it that follows the previous piece and ends at an offset; the response itself then stands for the rest.
 // Otherwise cut is nil.
 func NewQueue[T any](c net.Conn, describe func(*T) Response, cut func(whole *T, end int) T) Queue[T] {
-	return Queue[T]{describe: describe, cut: cut, limit: For(c), began: time.Now()}
+	return Queue[T]{describe: describe, cut: cut, limit: meter(c)}
 }
 
 // Len returns how many responses wait for a later batch.
@@ -102,17 +100,17 @@ func (q *Queue[T]) Next(completed []T) (batch []T) {
 
 // observe adjusts the limit, and returns how many bytes of data some responses have.
 func (q *Queue[T]) observe(completed []T) (bytes int) {
-	now := time.Since(q.began)
+	isShared := false
 	for i := range completed {
 		r := q.describe(&completed[i])
 		if r.isLong() != q.previous.isLong() || r.Flow != q.previous.Flow && r.Bytes+q.previous.Bytes > 0 {
-			q.limit.NoteShared(now)
+			isShared = true
 		}
 		q.previous = r
 		bytes += r.Bytes
 	}
 
-	q.limit.Adjust(now)
+	q.limit.note(bytes, isShared, q.waiting > 0)
 	return bytes
 }
 

@@ -21,12 +21,16 @@ const (
 	sharedFor = time.Minute
 	// sampleEvery is how often the buffer is looked at while the link is shared.
 	sampleEvery = 20 * time.Millisecond
+	// minBacklog is how many unsent bytes show that the sender waits for the link.
+	minBacklog = PieceLen / 2
 	// fastRate is the rate in bytes per second above which even a full socket delays nobody for long.
 	fastRate = 400_000_000
 	// The link is the limit while Limit.slowness is at least slowSamples. It never exceeds maxSlowness.
 	slowSamples, maxSlowness = 4, 8
 	// longBatch is how many bytes a sender writes at a time without the limit. More would save no system call.
 	longBatch = 1 << 20
+	// maxShortTrip is the longest round trip at which a limited receive buffer still carries more than 2 Gbit/s.
+	maxShortTrip = 500 * time.Microsecond
 )
 
 // Buffer is where the bytes of a connection wait for the link. A connection that is no socket may implement it.
@@ -35,7 +39,8 @@ type Buffer interface {
 	Backlog() (unsent int, rate uint64)
 	// LimitUnsent makes writes wait while this many bytes are unsent. 0 removes the limit.
 	LimitUnsent(bytes int)
-	// LimitUnread makes the other end wait while this many bytes are unread. 0 removes the limit.
+	// LimitUnread makes the other end wait while this many bytes are unread, unless that would leave the link idle.
+	// 0 removes the limit.
 	LimitUnread(bytes int)
 }
 
@@ -46,6 +51,7 @@ type Limit struct {
 	isOn        bool
 	sharedUntil time.Duration // until when the link counts as shared
 	sampleAt    time.Duration // when to look at the buffer again
+	backlogAt   time.Duration // when it last had a backlog on a slow link
 	slowness    int           // rises with each backlog on a slow link, and falls with each on a fast one
 }
 
@@ -80,9 +86,9 @@ func (l *Limit) Adjust(now time.Duration) {
 	l.sampleAt = now + sampleEvery
 
 	switch unsent, rate := l.buffer.Backlog(); {
-	case unsent < PieceLen/2:
+	case unsent < minBacklog:
 	case rate < fastRate:
-		l.slowness = min(l.slowness+1, maxSlowness)
+		l.slowness, l.backlogAt = min(l.slowness+1, maxSlowness), now
 	default:
 		l.slowness = max(l.slowness-1, 0)
 	}
@@ -127,13 +133,20 @@ func (b socketBuffer) LimitUnsent(bytes int) {
 	})
 }
 
-// LimitUnread fixes the size of the receive buffer, or lets the kernel choose it again.
+// LimitUnread fixes the size of the receive buffer, or lets the kernel choose it again. That size also limits the bytes
+// in flight, so a link with a long round trip is left alone.
 func (b socketBuffer) LimitUnread(bytes int) {
-	option := unix.SO_RCVBUF
-	if bytes == 0 {
-		option = unix.SO_BUF_LOCK
-	}
 	_ = b.raw.Control(func(fd uintptr) {
-		_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, option, bytes/2) // the kernel doubles a size
+		if bytes == 0 {
+			_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_BUF_LOCK, 0)
+		} else if isNear(int(fd)) {
+			_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUF, bytes/2) // the kernel doubles a size
+		}
 	})
+}
+
+// isNear reports whether a socket's shortest round trip is at most maxShortTrip.
+func isNear(fd int) bool {
+	info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+	return err == nil && time.Duration(info.Min_rtt)*time.Microsecond <= maxShortTrip
 }

@@ -10,8 +10,9 @@ import (
 
 // countingBuffer has a fixed backlog, and counts the calls, each of which would be a system call.
 type countingBuffer struct {
-	unsent, limit, calls int
-	rate                 uint64
+	net.Conn
+	unsent, limit, unread, calls int
+	rate                         uint64
 }
 
 func (b *countingBuffer) Backlog() (int, uint64) {
@@ -24,7 +25,12 @@ func (b *countingBuffer) LimitUnsent(bytes int) {
 	b.limit = bytes
 }
 
-func (b *countingBuffer) LimitUnread(int) { b.calls++ }
+func (b *countingBuffer) LimitUnread(bytes int) {
+	b.calls++
+	b.unread = bytes
+}
+
+func (b *countingBuffer) Write(p []byte) (int, error) { return len(p), nil }
 
 // sendFor sends a batch in each millisecond of a second.
 func sendFor(l *Limit, from time.Duration) {
@@ -76,26 +82,49 @@ func TestLimitFollowsANewSocketAndEndsWithTheSharing(t *testing.T) {
 	}
 }
 
-func TestSocketTakesTheLimit(t *testing.T) {
+// loopbackBuffer returns the buffer of a connected socket.
+func loopbackBuffer(t *testing.T) socketBuffer {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer listener.Close()
+	t.Cleanup(func() { listener.Close() })
+
 	c, err := net.Dial("tcp", listener.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer c.Close()
+	t.Cleanup(func() { c.Close() })
+	return bufferOf(c).(socketBuffer)
+}
 
-	b := For(c).buffer.(socketBuffer)
+func (b socketBuffer) option(level, name int) (value int, err error) {
+	_ = b.raw.Control(func(fd uintptr) { value, err = unix.GetsockoptInt(int(fd), level, name) }) // value stays 0
+	return value, err
+}
+
+func TestSocketTakesTheLimit(t *testing.T) {
+	b := loopbackBuffer(t)
 	b.LimitUnsent(MaxUnsent)
 
-	var got int
-	_ = b.raw.Control(func(fd uintptr) { // if it fails, got stays 0
-		got, err = unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT)
-	})
-	if got != MaxUnsent {
+	if got, err := b.option(unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT); got != MaxUnsent {
 		t.Errorf("TCP_NOTSENT_LOWAT is %d (%v), expected %d", got, err, MaxUnsent)
+	}
+}
+
+func TestNearSocketLimitsAndReleasesItsReceiveBuffer(t *testing.T) {
+	b, near := loopbackBuffer(t), false
+	_ = b.raw.Control(func(fd uintptr) { near = isNear(int(fd)) }) // a busy machine may have delayed the handshake
+
+	for _, bytes := range []int{MaxUnsent, 0} {
+		b.LimitUnread(bytes)
+		locks, err := b.option(unix.SOL_SOCKET, unix.SO_BUF_LOCK)
+		if err != nil {
+			t.Skip("needs Linux 5.14: ", err)
+		}
+
+		if want := near && bytes > 0; (locks != 0) != want {
+			t.Errorf("with a limit of %d bytes SO_BUF_LOCK is %d, expected a fixed size: %v", bytes, locks, want)
+		}
 	}
 }

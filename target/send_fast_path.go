@@ -17,9 +17,9 @@ const (
 	// minLoneCommands is how many commands in a row must have arrived at queue depth 1 (countLoneCommand) before the
 	// completing goroutine sends responses itself.
 	minLoneCommands = 16
-	// maxFastPathBytes bounds the bytes of Data-In in one batch of responses on the fast path. The writer goroutine
-	// sends larger batches.
-	maxFastPathBytes = 2 << 20
+	// maxFastBatch bounds the Data-In of one batch on the fast path, as a multiple of session.maxFastDataIn. So a loop
+	// that has short commands, or has to encrypt, spends its time on at most 512 KiB. The writer sends larger batches.
+	maxFastBatch = 8
 	// maxFastRead is the longest read of a host that stays on the I/O loop, which has read and verified it already.
 	maxFastRead = 256 << 10
 )
@@ -72,11 +72,13 @@ func (s *session) staysOnLoop(h *iscsi.BHS) bool {
 			s.srv.lastShort.Store(now)
 		}
 		return true
+	case h.Has(iscsi.FlagWrite) || h.EDTL() > maxFastRead:
+		return false
 	}
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return !h.Has(iscsi.FlagWrite) && h.EDTL() <= uint32(s.maxFastDataIn())
+	return h.EDTL() <= uint32(s.maxFastDataIn())
 }
 
 // maxFastDataIn returns the longest Data-In of a response on the fast path. Long reads take it only if they cost the
@@ -103,7 +105,7 @@ func (s *session) fitsFastPath() bool {
 		}
 		bytes += len(queue[i].task.DataIn)
 	}
-	return len(queue) > 0 && bytes <= maxFastPathBytes
+	return len(queue) > 0 && bytes <= maxFastBatch*longest
 }
 
 // trySendBatch sends as much of o.batch as the connection accepts without blocking. If it cannot send everything, it

@@ -108,7 +108,8 @@ func (o *sender) run() {
 			return
 		}
 		for {
-			if s.hasRunnable.Swap(false) { // before each batch, because on a full link the queue is never empty
+			// This comes before each batch, because on a full link the queue is never empty.
+			if s.hasRunnable.Load() && s.hasRunnable.Swap(false) {
 				s.runWaitingTasks()
 			}
 

@@ -11,13 +11,18 @@ import (
 	"github.com/pmsapp/pmsapp/systemtest/rig/lunserver"
 )
 
-// qemuURL returns the URL of the LUN to test. It skips the test if QEMU's tools are missing.
-func qemuURL(t *testing.T) string {
+// requireQemu skips the test if QEMU's tools are missing.
+func requireQemu(t *testing.T) {
 	for _, p := range []string{"qemu-img", "qemu-io"} {
 		if _, err := exec.LookPath(p); err != nil {
 			t.Skip("needs ", p, " (Debian packages qemu-utils, qemu-block-extra)")
 		}
 	}
+}
+
+// qemuURL returns the URL of the LUN to test. It skips the test if QEMU's tools are missing.
+func qemuURL(t *testing.T) string {
+	requireQemu(t)
 	if url := os.Getenv("ISCSI_URL"); url != "" {
 		return url
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/storage/diskencryption"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/owner"
+	"github.com/pmsapp/pmsapp/internal/ownfile"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
@@ -38,6 +39,7 @@ func Serve(ctx context.Context, file string, out io.Writer, check Check, extend 
 	if err != nil {
 		return err
 	}
+	ownfile.ServeFrom(cfg.State)
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(max(minProcs, runtime.GOMAXPROCS(0)))
 	}

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"syscall"
 )
 
@@ -17,21 +16,36 @@ import (
 // ErrUntrusted is returned for a name by which the owner of a directory could make root use another file.
 var ErrUntrusted = errors.New("this is a link, or no regular file, in a directory of another user: move it away")
 
+// errLeadsOut is returned for a link to a directory that the owner of the link's directory could not use itself.
+var errLeadsOut = errors.New("a link on this path lies in a directory of another user, and leads out of it: " +
+	"name the real path instead")
+
 // OpenFile is os.OpenFile for a regular file in the state directory or in a pool. If root calls it for a path that
-// leads through a directory of another user, it is OpenIn for that directory.
+// leads through a directory of another user, it is OpenIn for that directory. But a link on the way may also lead to
+// another directory of that user, or to one of the daemon's.
 func OpenFile(path string, flag int, perm fs.FileMode) (*os.File, error) {
-	top, name, found := splitAtForeignDir(path)
+	top, found := firstForeignDir(path)
 	if !found {
 		return os.OpenFile(path, flag, perm)
 	}
 
-	dir, err := os.OpenRoot(top)
+	parent, err := os.OpenFile(filepath.Dir(path), os.O_RDONLY|syscall.O_DIRECTORY, 0)
+	if err != nil {
+		return nil, &fs.PathError{Op: "open", Path: path, Err: errors.Unwrap(err)}
+	}
+	defer parent.Close()
+
+	if top.mayLinkTo(parent) {
+		return openAt(parent, path, flag, perm)
+	}
+
+	dir, err := os.OpenRoot(top.path)
 	if err != nil {
 		return nil, err
 	}
 	defer dir.Close()
 
-	return OpenIn(dir, name, flag, perm)
+	return OpenIn(dir, top.rest, flag, perm)
 }
 
 // Open is OpenFile for reading.
@@ -71,12 +85,19 @@ func OpenIn(dir *os.Root, name string, flag int, perm fs.FileMode) (*os.File, er
 	path := filepath.Join(dir.Name(), name)
 
 	parent, err := dir.OpenFile(filepath.Dir(name), os.O_RDONLY|syscall.O_DIRECTORY, 0)
-	if err != nil {
-		return nil, &fs.PathError{Op: "open", Path: path, Err: cmp.Or(errors.Unwrap(err), err)}
+	if errno, ok := errors.AsType[syscall.Errno](err); ok {
+		return nil, &fs.PathError{Op: "open", Path: path, Err: errno}
+	} else if err != nil { // Package os does not export its error for a path that leaves a Root.
+		return nil, &fs.PathError{Op: "open", Path: path, Err: errLeadsOut}
 	}
 	defer parent.Close()
 
-	fd, err := openRegular(int(parent.Fd()), filepath.Base(name), flag, perm)
+	return openAt(parent, path, flag, perm)
+}
+
+// openAt opens the last name of a path, whose directory is open already.
+func openAt(parent *os.File, path string, flag int, perm fs.FileMode) (*os.File, error) {
+	fd, err := openRegular(int(parent.Fd()), filepath.Base(path), flag, perm)
 	if err != nil {
 		return nil, &fs.PathError{Op: "open", Path: path, Err: err}
 	}
@@ -105,34 +126,4 @@ func openRegular(dir int, name string, flag int, perm fs.FileMode) (int, error) 
 	}
 
 	return fd, nil
-}
-
-// splitAtForeignDir splits a path behind its first directory that belongs to another user than root. It finds none
-// unless this process runs as root.
-func splitAtForeignDir(path string) (dir, rest string, found bool) {
-	path, err := filepath.Abs(path)
-	if err != nil || os.Geteuid() != 0 {
-		return "", "", false
-	}
-
-	for rest = path[1:]; strings.Contains(rest, "/"); {
-		var next string
-		next, rest, _ = strings.Cut(rest, "/")
-		dir += "/" + next
-
-		var st syscall.Stat_t
-		if syscall.Stat(dir, &st) == nil && st.Uid != 0 && st.Uid != unmappedUID() {
-			return dir, rest, true
-		}
-	}
-
-	return "", "", false
-}
-
-// unmappedUID returns the owner of the root directory. In a user namespace that is how the host's root appears.
-func unmappedUID() uint32 {
-	var st syscall.Stat_t
-	_ = syscall.Stat("/", &st) // It counts as root's then.
-
-	return st.Uid
 }

@@ -46,6 +46,60 @@ func TestRootOpensOnlyPlainFilesOfAnotherUser(t *testing.T) {
 	}
 }
 
+// linkedPool makes a pool with the file "pool", and returns the path of a link to it. The parameters are the owners of
+// the directory with the link, and of the pool.
+func linkedPool(t *testing.T, linkOwner, poolOwner int) string {
+	above, pool := t.TempDir(), t.TempDir()
+	if os.Chown(above, linkOwner, 0) != nil {
+		t.Skip("needs root")
+	}
+
+	link := filepath.Join(above, "link")
+	must(t, os.Chown(pool, poolOwner, 0), os.WriteFile(filepath.Join(pool, "pool"), nil, 0o600), os.Symlink(pool, link))
+
+	return link
+}
+
+func TestRootFollowsAnAdminsLinkToTheDaemonsDirectory(t *testing.T) {
+	const nobody = 65534
+	defer func(name string) { daemonUser = name }(daemonUser)
+	daemonUser = "nobody"
+
+	for _, poolOwner := range []int{4711, nobody} {
+		link := linkedPool(t, 4711, poolOwner)
+		must(t, ReplaceInOwnDir(link+"/pool", []byte("new")), os.Symlink("pool", link+"/planted"))
+
+		if got, err := ReadFile(link + "/pool"); string(got) != "new" {
+			t.Errorf("expected the file in a pool of user %d, got %q and %v", poolOwner, got, err)
+		}
+		if _, err := ReadFile(link + "/absent/file"); !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("expected os.ErrNotExist, got %v", err)
+		}
+		if _, err := ReadFile(link + "/planted"); !errors.Is(err, ErrUntrusted) {
+			t.Errorf("expected ErrUntrusted for a link in the pool, got %v", err)
+		}
+	}
+
+	for _, stranger := range []int{0, 4712} {
+		if _, err := ReadFile(linkedPool(t, 4711, stranger) + "/pool"); !errors.Is(err, errLeadsOut) {
+			t.Errorf("expected a refusal of a directory of user %d, got %v", stranger, err)
+		}
+	}
+}
+
+func TestDaemonOfRootFollowsAllLinks(t *testing.T) {
+	link := linkedPool(t, 4711, 0)
+	defer isRootsNode.Store(false)
+
+	for state, want := range map[string]error{t.TempDir(): nil, filepath.Dir(link): errLeadsOut} {
+		ServeFrom(state)
+
+		if _, err := ReadFile(link + "/pool"); !errors.Is(err, want) {
+			t.Errorf("with the state in %s: expected %v, got %v", state, want, err)
+		}
+	}
+}
+
 func TestReplacingWritesThroughNoLink(t *testing.T) {
 	for _, link := range []func(target, name string) error{os.Symlink, os.Link} {
 		dir := t.TempDir()

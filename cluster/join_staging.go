@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/ownfile"
 )
@@ -23,21 +25,30 @@ func AdoptStateDir(from, to string) error {
 	if err := CheckVacant(to); err != nil {
 		return err
 	}
-	files, err := os.ReadDir(from)
+
+	// Root moves these files, and the daemon's user could replace their directory by a link.
+	staged, err := os.OpenFile(from, os.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW, 0)
 	if err != nil {
 		return fmt.Errorf("moving the prepared state into its place: %w", err)
 	}
+	defer staged.Close()
+
+	move := func(name string) error {
+		return unix.Renameat(int(staged.Fd()), name, unix.AT_FDCWD, filepath.Join(to, name))
+	}
+
+	files, err := staged.ReadDir(-1)
 	identity := filepath.Base(identityPath(from))
 	for _, f := range files {
 		if f.Name() != identity {
-			err = errors.Join(err, os.Rename(filepath.Join(from, f.Name()), filepath.Join(to, f.Name())))
+			err = errors.Join(err, move(f.Name()))
 		}
 	}
 	if err == nil {
 		err = ownfile.SyncDir(to)
 	}
 	if err == nil {
-		err = os.Rename(identityPath(from), identityPath(to))
+		err = move(identity)
 	}
 	if err == nil {
 		err = ownfile.SyncDir(to)

@@ -77,3 +77,18 @@ func TestAdoptFirst(t *testing.T) {
 		eventually(t, "it leads", func() bool { return m.c.IsLeader() && m.c.ID() == made.Cluster })
 	})
 }
+
+func TestAdoptingMovesNothingThroughALink(t *testing.T) {
+	state, elsewhere := t.TempDir(), t.TempDir()
+	file, staged := filepath.Join(elsewhere, "file"), filepath.Join(state, "setup")
+	if err := errors.Join(os.WriteFile(file, nil, 0o600), os.Symlink(elsewhere, staged)); err != nil {
+		t.Fatal(err)
+	}
+
+	if err := AdoptStateDir(staged, state); err == nil {
+		t.Error("expected a refusal of the link, got none")
+	}
+	if _, err := os.Stat(file); err != nil {
+		t.Errorf("expected the file behind the link to stay, got %v", err)
+	}
+}

@@ -10,7 +10,7 @@ import (
 // removers has all functions that delete a file or move one over another, by the reason why it is a file of ours.
 var removers = map[string]string{
 	"it is in the node's state directory, under a name that only the node uses": `admintoken.removeIfReplaced
-		cluster.AdoptStateDir ownfile.ReplaceInOwnDir cluster.cancel cluster.commit cluster.dropTrees cluster.makeJournal
+		ownfile.ReplaceInOwnDir cluster.cancel cluster.commit cluster.dropTrees cluster.makeJournal
 		cluster.setCatalogAside cluster.shrink cluster.sweepTrees cluster.CheckVacant local.LoseState
 		cluster.loadSupersession auditlog.write
 		cluster.CompleteRejoin cluster.moveCatalog cluster.writeCatalog forcequorum.ForceNewCluster forcequorum.Loops

@@ -128,10 +128,7 @@ func (b *budget) resize(r *reservation, size int64) {
 // b.mu.
 func (b *budget) grantWaiting() {
 	b.waiting = slices.DeleteFunc(b.waiting, func(r *reservation) bool {
-		own := b.bySource[r.source]
-
-		fits := b.total+r.size <= maxReserved && own+r.size <= maxReserved/2
-		if !fits && (own > 0 || r.size > smallCall) {
+		if !r.fits(b.total, b.bySource[r.source]) {
 			return false
 		}
 
@@ -141,6 +138,11 @@ func (b *budget) grantWaiting() {
 
 		return true
 	})
+}
+
+// fits tells whether r may be granted while all calls hold total bytes, and those of its source hold own.
+func (r *reservation) fits(total, own int64) bool {
+	return total+r.size <= maxReserved && own+r.size <= maxReserved/2 || own == 0 && r.size <= smallCall
 }
 
 // charge adds to the memory of a source. The caller holds b.mu.

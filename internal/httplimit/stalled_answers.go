@@ -1,8 +1,11 @@
 package httplimit
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"net/http"
+	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -64,8 +67,9 @@ func (w *answerWriter) isStalled() bool {
 	return since != nil && time.Since(*since) >= stallGrace
 }
 
-// stalledRivals returns the connections whose stalled answers keep a reservation waiting.
-func (b *budget) stalledRivals(waiting *reservation) (stalled []*conn) {
+// stalledRivals returns the connections that have to be closed for a waiting reservation to fit. It spares small
+// stalled answers before large ones, and all of them if their memory would not be enough.
+func (b *budget) stalledRivals(waiting *reservation) (rivals []*conn) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
@@ -73,12 +77,35 @@ func (b *budget) stalledRivals(waiting *reservation) (stalled []*conn) {
 		return nil
 	}
 
-	isSourceFull := b.bySource[waiting.source]+waiting.size > maxReserved/2
-	for r := range b.granted {
-		if r.answer.isStalled() && (r.source == waiting.source || !isSourceFull) {
-			stalled = append(stalled, r.conn)
+	stalled := slices.DeleteFunc(slices.Collect(maps.Keys(b.granted)), func(r *reservation) bool {
+		return !r.answer.isStalled()
+	})
+	slices.SortFunc(stalled, func(x, y *reservation) int { return cmp.Compare(x.size, y.size) })
+
+	// Suppose that all of them were gone. Then spare each one beside which the call still fits.
+	total, own := b.total, b.bySource[waiting.source]
+	ownPart := func(r *reservation) int64 {
+		if r.source != waiting.source {
+			return 0
+		}
+
+		return r.size
+	}
+
+	for _, r := range stalled {
+		total, own = total-r.size, own-ownPart(r)
+	}
+	if !waiting.fits(total, own) {
+		return nil
+	}
+
+	for _, r := range stalled {
+		if waiting.fits(total+r.size, own+ownPart(r)) {
+			total, own = total+r.size, own+ownPart(r)
+		} else {
+			rivals = append(rivals, r.conn)
 		}
 	}
 
-	return stalled
+	return rivals
 }

@@ -52,6 +52,34 @@ func TestPausedAnswerGoesOnIfNobodyNeedsItsMemory(t *testing.T) {
 	})
 }
 
+func TestPausedDownloadGoesOnIfItsMemoryWouldNotHelp(t *testing.T) {
+	for _, rival := range []string{"seconds=15", fmt.Sprint("send=", answerSize)} {
+		onSite(t, func(s *site) {
+			call := func(query string) *http.Response {
+				answer, err := s.client(admin, false).Post("https://"+address+"/?"+query, "", nil)
+				s.must(err)
+
+				return answer
+			}
+
+			paused := call(fmt.Sprintf("reserve=%d&send=%d", 1<<20, answerSize))
+			defer paused.Body.Close()
+
+			// One source gets only one of these at a time. The first is slow to be built, or is stalled itself.
+			large := fmt.Sprint("reserve=", 30<<20)
+			first := make(chan *http.Response, 1)
+			s.work.Go(func() { first <- call(large + "&" + rival) })
+			time.Sleep(time.Second)
+			call(large).Body.Close()
+			(<-first).Body.Close()
+
+			if n, err := io.Copy(io.Discard, paused.Body); n != answerSize {
+				t.Errorf("beside %s: expected %d bytes, got %d and %v", rival, answerSize, n, err)
+			}
+		})
+	}
+}
+
 func TestSlowAnswerIsNotStalled(t *testing.T) {
 	onSite(t, func(s *site) {
 		slow := s.beginLargeAnswer(admin, true)

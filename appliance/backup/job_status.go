@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health/backupstatus"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/private"
 )
 
 // jobView describes jobs for the API. Which jobs exist, and how they have ended, is in the catalog, so every leader
@@ -98,7 +99,7 @@ func (s jobView) withProgress(j api.BackupJob, isIts func(jobs.Activity) bool,
 	}
 	for _, f := range failures {
 		if f.Count > 0 && !f.Last.IsZero() { // Last is zero if a person has asked for another attempt since.
-			j.Why, j.Retrying = f.Text, true
+			j.Why, j.Retrying = private.HideLegacy(f.Text), true
 		}
 	}
 	return j
@@ -177,6 +178,6 @@ func (s jobView) restoreJob(v catalog.Volume) api.BackupJob {
 			return a.Kind == catalog.JobRestore && a.Volume == v.ID
 		}, g.Failure)
 	}
-	j.State, j.Why = api.JobFailed, g.Failure.Text
+	j.State, j.Why = api.JobFailed, private.HideLegacy(g.Failure.Text)
 	return j
 }

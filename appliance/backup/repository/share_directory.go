@@ -193,7 +193,7 @@ func directoryOf(all []*snapshot.DirEntry, notes map[string]entryExtras) (direct
 	slices.SortFunc(d, func(a, b *entry) int { return strings.Compare(a.name, b.name) })
 	for i := 1; i < len(d); i++ {
 		if d[i-1].name == d[i].name {
-			return nil, ErrDamaged.withDetail(fmt.Sprintf("a directory has the name %.80q twice", d[i].name))
+			return nil, ErrDamaged.withDetail("a directory has one name twice")
 		}
 	}
 	return d, nil

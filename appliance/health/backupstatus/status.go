@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/private"
 )
 
 // OtherWriter describes, for a message, the other writer that was detected in repository r: for example another
@@ -55,7 +56,7 @@ func OlderCorrupt(r catalog.Repository) (n int) {
 }
 
 func jobFailureOf(r catalog.Repository, f catalog.JobFailure) warning.JobFailure {
-	return warning.JobFailure{Repository: r.Name, Job: f.Job, Cause: f.Cause, Error: f.Text,
+	return warning.JobFailure{Repository: r.Name, Job: f.Job, Cause: f.Cause, Error: private.HideLegacy(f.Text),
 		Missing: MissingDirectory(r)}
 }
 

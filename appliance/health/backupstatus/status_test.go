@@ -20,3 +20,12 @@ func TestMaintenance(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreThatFailedBeforeTheUpgradeNamesNoFiles(t *testing.T) {
+	stored := catalog.JobFailure{Job: catalog.JobRestore, Text: `the backup cannot be read in "/ledger" and 3 more`}
+
+	const want = "the backup cannot be read in (hidden)"
+	if got := jobFailureOf(catalog.Repository{}, stored).Error; got != want {
+		t.Errorf("expected %q, got %q", want, got)
+	}
+}

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"slices"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/access/webcert"
 	"github.com/pmsapp/pmsapp/appliance/admin/luns"
@@ -35,6 +36,6 @@ func (b *Backend) warnings(f health.Facts) []warning.Warning {
 	f.Reported = slices.Concat(b.Schedules.Warnings(st), schedules.OverLimit(st), schedules.Paused(st, b.Time.Date()),
 		schedules.FailingFreezes(st), b.Monitor.ReceiverWarnings(), b.Monitor.HeartbeatWarnings(),
 		b.Hooks.warnings(st, b.Time.Date()), schedules.RewriteWarnings(st), schedules.LossWarnings(st),
-		shareadmin.ClockWarnings(st, b.Time.Date()))
+		shareadmin.ClockWarnings(st, b.Time.Date()), reductionWarnings(st, time.Now()))
 	return health.Warnings(f)
 }

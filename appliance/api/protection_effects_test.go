@@ -1,7 +1,6 @@
 package api
 
 import (
-	"net/http"
 	"os"
 	"regexp"
 	"strings"
@@ -30,7 +29,7 @@ func TestEachCallListsItsEffectOnProtection(t *testing.T) {
 	}
 
 	for _, c := range tableOf(t) {
-		if c.method() != http.MethodGet && !isListed[c.pattern] {
+		if !isListed[c.pattern] {
 			t.Errorf("expected a line for %s in %s: can it reduce backups, locking or notifications?", c.pattern,
 				protectionEffectsFile)
 		}

@@ -38,6 +38,10 @@ func (cmd warningAcknowledgeCmd) Run(e *env) error {
 				names = append(names, "pool "+p.Pool+" of "+p.Node)
 			}
 
+			if out.Reductions > 0 {
+				names = append(names, plural(out.Reductions, "reduction"))
+			}
+
 			if len(names) == 0 {
 				fmt.Fprintf(w, "No such warning %s is waiting for an acknowledgement.\n", cmd.Kind)
 				return

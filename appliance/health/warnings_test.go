@@ -53,6 +53,9 @@ func allStates() []troubled {
 			warning.LocksStopped.About(warning.Volume("vm1"), rewrite),
 			warning.SnapshotsLost.About(warning.Volume("vm1"), warning.SnapshotLoss{Count: 4, Since: rewrite.Since,
 				Snapshot: "thursday"})}
+	}}, troubled{"reductions", func(s *site) {
+		s.Reported = []warning.Warning{warning.ProtectionReduced.About(warning.Cluster(), warning.Reductions{Count: 2,
+			Since: s.Now, Text: "user boss has reduced notifications: receiver ops was removed"})}
 	}}, troubled{"connectors", func(s *site) {
 		faults := []catalog.ConnectorFault{{Host: "esx1", Cause: api.HostPassword},
 			{Host: "esx2", Cause: api.HostPrivilege, Detail: "Host.Config.Storage"},

@@ -68,6 +68,7 @@ type Manager struct {
 	scheduler scheduler
 	rounds    rounds
 	admitted  admittedSnapshots
+	arriving  admittedVolumes
 	changing  sync.Mutex // held from the check of a schedule's change to its commit
 }
 

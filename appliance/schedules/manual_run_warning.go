@@ -41,7 +41,7 @@ func replacedBackups(st *catalog.State, x catalog.Schedule, now time.Time) []red
 		return nil
 	}
 
-	return []reductions.Reduction{{Of: event.OfBackups,
+	return []reductions.Reduction{{Of: event.OfBackups, IsRoutine: true,
 		Text: "schedule " + x.Name + " was run by hand, which replaces the backups of its previous run"}}
 }
 

@@ -30,6 +30,11 @@ func (d snapshotDemand) fits(limit int) bool {
 	return d.other+max(d.scheduled+limit/100, limit/10) <= limit
 }
 
+// exceeds tells whether the schedules need more after a change, and that no longer fits a limit.
+func exceeds(was, is snapshotDemand, limit int) bool {
+	return is.scheduled > was.scheduled && (is.scheduled > limit || !is.fits(limit))
+}
+
 // demandOf returns the demand of each volume, and of all. The parameter more counts snapshots that are under way.
 func demandOf(st *catalog.State, more map[ids.Volume]int) (each map[ids.Volume]snapshotDemand, all snapshotDemand) {
 	each = map[ids.Volume]snapshotDemand{}
@@ -188,9 +193,6 @@ func checkScheduleReserve(who api.Caller, st *catalog.State, x catalog.Schedule)
 
 	before, allBefore := demandOf(st, nil)
 	after, all := demandOf(&changed, nil)
-	exceeds := func(was, is snapshotDemand, limit int) bool {
-		return is.scheduled > was.scheduled && (is.scheduled > limit || !is.fits(limit))
-	}
 
 	isExceeded := func(id ids.Volume) bool { return exceeds(before[id], after[id], catalog.MaxSnapshots) }
 	if exceeds(allBefore, all, catalog.MaxAllSnapshots) || slices.ContainsFunc(coveredBy(st, x), isExceeded) {

@@ -81,6 +81,8 @@ type Schedules interface {
 	MayLock(ctx context.Context, snapshots []catalog.Snapshot) error
 	// AdmitSnapshots returns an error if the caller may not keep another snapshot of each of the volumes.
 	AdmitSnapshots(ctx context.Context, volumes []ids.Volume) (release func(), err error)
+	// AdmitVolume returns an error if the caller may not bring a volume, as it will be, into the schedules.
+	AdmitVolume(ctx context.Context, v catalog.Volume) (release func(), err error)
 }
 
 // Hosts knows the floating addresses at which hosts reach volumes.

@@ -14,6 +14,7 @@ export interface Access {
 
 export interface Acknowledged {
   pools?: Place[]
+  reductions?: number
   volumes: string[]
 }
 

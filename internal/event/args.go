@@ -35,6 +35,7 @@ type Args struct {
 	IsRead    bool `json:"clones_read,omitempty"` // clones read the volume
 	IsProgram bool `json:"program,omitempty"`     // a program has made the call, with its token
 	IsAlone   bool `json:"only_node,omitempty"`   // a UPS feeds only this node, and not the whole cluster
+	IsRoutine bool `json:"routine,omitempty"`     // the reduction is a side effect of everyday work
 
 	Nodes     []string `json:"nodes,omitempty"`
 	Snapshots []string `json:"snapshots,omitempty"`

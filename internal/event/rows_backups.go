@@ -14,6 +14,7 @@ const (
 	BackupRestored    Kind = "backup-restored"
 	BackupsReduced    Kind = "backups-reduced"
 	ProtectionReduced Kind = "protection-reduced"
+	ReductionsSeen    Kind = "reductions-acknowledged"
 	SheetRead         Kind = "sheet-read"
 	RepositoryChanged Kind = "repository-changed"
 )
@@ -111,9 +112,9 @@ func backupRows() []Row {
 		},
 	}, {
 		Kind: ProtectionReduced, Level: Warning,
-		WhyNoWarning: reportsAdminAction,
-		Means:        "Says who has stopped or reduced backups, locking or notifications.",
-		Advice:       "If nobody meant to, suspect an intruder.",
+		Warnings: []string{"protection-reduced"},
+		Means:    "Says who has stopped or reduced backups, locking or notifications.",
+		Advice:   "If nobody meant to, suspect an intruder.",
 		Text: func(a Args) string {
 			what := map[Case]string{OfBackups: "backups", OfLocks: "locking", OfAlerts: "notifications"}[a.Case]
 
@@ -122,6 +123,10 @@ func backupRows() []Row {
 		Guidance: func(Args) Guidance {
 			return Guidance{"", stopsNone + "Their data is less protected than before.", suspectIntruder, showAuditLog}
 		},
+	}, {
+		Kind: ReductionsSeen, Level: Info,
+		Means: "An admin has acknowledged the warning `protection-reduced`.",
+		Text:  func(a Args) string { return a.By + " has acknowledged the reductions of protection" },
 	}, {
 		Kind: SheetRead, Level: Info,
 		Means: "Somebody has read a recovery sheet, which has the passphrase.",

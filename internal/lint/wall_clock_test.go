@@ -39,7 +39,8 @@ var wallClockReaders = map[string]string{
 		leaderaffinity.whereToLead leaderaffinity.moveToVerdict storage.superviseScrubs`,
 	"it only decides what people are shown": `
 		backup.summarizeRepository standby.preparePromotion nodes.KeysWaitFor pools.updateRepairs storage.spaceOf
-		storage.RecentSpace admin.Facts admin.showVolume admin.acknowledgeRepairs`,
+		admin.Facts admin.showVolume admin.acknowledgeRepairs
+		admin.warnings admin.acknowledgeReductions`,
 	"it makes a change of keys wait for a machine that joins, and an admin can end that machine's token": `
 		cluster.distributeKeys`,
 }

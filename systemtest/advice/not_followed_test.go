@@ -109,6 +109,7 @@ func notFollowed() map[warning.Kind]string {
 		"catalog-differs":     "TestTheCatalogOfTheOthersIsKept in systemtest/admin",
 		"leftover-replica":    "TestLeftoverReplicaIsListedAndDeleted in systemtest/admin",
 		"repository-writer":   "TestSiteLoss in systemtest/backups",
+		"protection-reduced":  "TestReductionsAreAnnounced in systemtest/backups",
 		"upgrade":             "TestLast in systemtest/release",
 	}
 }

@@ -75,6 +75,7 @@ func TestReductionsAreAnnounced(t *testing.T) {
 	}
 
 	x.reduceNotifications()
+	x.acknowledge()
 	x.reduceLocks()
 	x.reducePendingBackups()
 	x.reduceBackups()
@@ -130,6 +131,17 @@ func (x trials) reduceNotifications() {
 	x.Run("heartbeat set " + web.URL + "/beat")
 	x.announces("POST /v1/heartbeat", "another address", "heartbeat set "+web.URL+"/other")
 	x.announces("DELETE /v1/heartbeat", "was removed", "heartbeat remove")
+}
+
+// acknowledge ends the warning that the reductions so far have left in the status.
+func (x trials) acknowledge() {
+	isWarned := func(st api.Status) bool {
+		return slices.ContainsFunc(st.Alerts, func(a api.Alert) bool { return a.Kind == "protection-reduced" })
+	}
+
+	x.awaitWithLeader("the warning", isWarned)
+	x.Run("warning acknowledge protection-reduced")
+	x.awaitWithLeader("the end of the warning", func(st api.Status) bool { return !isWarned(st) })
 }
 
 func (x trials) reduceLocks() {

@@ -52,7 +52,7 @@ func (c *change) comparePendingBackups(was, is catalog.Repository) {
 		_, stays := is.WantedOf(w.Snapshot)
 
 		if isScheduled && !stays && w.Stage != catalog.StageSaved && w.Redo != catalog.RedoCompare {
-			loss := catalog.BackupReduction{Case: event.GivenUp, Repository: was.ID, Schedule: x.Name}
+			loss := catalog.BackupReduction{Case: event.GivenUp, Repository: was.ID, Schedule: x.Name, Incidental: true}
 			c.found = append(c.found, OfBackups(c.before, []catalog.BackupReduction{loss})...)
 		}
 	}

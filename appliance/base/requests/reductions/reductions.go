@@ -18,6 +18,9 @@ type Reduction struct {
 	Of       event.Case // event.OfBackups, event.OfLocks or event.OfAlerts
 	Text     string     // for people; it has no secret
 	Receiver string     // the receiver that is removed or changed, if any
+	// IsRoutine marks a side effect of everyday work, which changes no setting. Receivers hear of it, but it leaves no
+	// warning in the status.
+	IsRoutine bool
 }
 
 // change is the effect of one command.
@@ -56,10 +59,15 @@ func OfBackups(st *catalog.State, losses []catalog.BackupReduction) (all []Reduc
 	for _, l := range losses {
 		e := event.Event{Kind: event.BackupsReduced, Args: event.Args{Case: l.Case, From: l.Schedule,
 			Count: int64(l.Count), Name: st.Repositories[l.Repository].Name, Volume: volumeName(st, l.Volume)}}
-		all = append(all, Reduction{Of: event.OfBackups, Text: e.Text()})
+		all = append(all, Reduction{Of: event.OfBackups, Text: e.Text(), IsRoutine: isRoutine(l)})
 	}
 
 	return all
+}
+
+// isRoutine tells whether a loss comes from a run by hand, or from giving up a snapshot whose backup is pending.
+func isRoutine(l catalog.BackupReduction) bool {
+	return l.Case == event.Displaced || l.Case == event.GivenUp && l.Incidental
 }
 
 func volumeName(st *catalog.State, id ids.Volume) string {
@@ -80,7 +88,7 @@ func Events(who string, all []Reduction) (events []event.Event) {
 	texts := map[Reduction][]string{}
 
 	for _, r := range all {
-		subject := Reduction{Of: r.Of, Receiver: r.Receiver}
+		subject := Reduction{Of: r.Of, Receiver: r.Receiver, IsRoutine: r.IsRoutine}
 		if texts[subject] == nil {
 			subjects = append(subjects, subject)
 		}
@@ -96,7 +104,7 @@ func Events(who string, all []Reduction) (events []event.Event) {
 		}
 
 		events = append(events, event.Event{Kind: event.ProtectionReduced, Args: event.Args{Case: subject.Of, By: who,
-			Name: subject.Receiver, Why: strings.Join(named, "; ")}})
+			Name: subject.Receiver, Why: strings.Join(named, "; "), IsRoutine: subject.IsRoutine}})
 	}
 
 	return events

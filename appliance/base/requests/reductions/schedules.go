@@ -97,9 +97,10 @@ func (c *change) compareHolds() {
 				continue
 			}
 
-			is, err := c.after.SnapshotOf(was.Volume, was.ID.String())
-			c.add(err == nil && !is.Held, event.OfLocks, "snapshot %s of %s is no longer held", was.Name,
-				volumeName(c.before, was.Volume))
+			if is, err := c.after.SnapshotOf(was.Volume, was.ID.String()); err == nil && !is.Held {
+				text := "snapshot " + was.Name + " of " + volumeName(c.before, was.Volume) + " is no longer held"
+				c.found = append(c.found, Reduction{Of: event.OfLocks, Text: text, IsRoutine: true})
+			}
 		}
 	}
 }

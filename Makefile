@@ -21,7 +21,7 @@ TOOLS := iscsi-test-cu tgtd upsd qemu-img qemu-io qemu-nbd ip tc mkfs.ext4 mount
 # The compiler and the linters take less time if they may use more memory.
 MORE_MEMORY := GOGC=400
 
-.PHONY: build install package appliance release compose deps-compose demo test test-changed gate gate-plan costs test-all stage test-packages test-long test-proxmox test-kubernetes image-test check format vet lint link compatibility vulncheck simulation race race-build race-units race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers faults standstills overload migrations soak sim reservations bench bench-site bench-extract bench-database bench-consumer bench-full-pool bench-ceph bench-nfs bench-backup bench-net bench-standby bench-import bench-guest scale deps
+.PHONY: build install deb package appliance release compose deps-compose demo test test-changed gate gate-plan costs test-all stage test-packages test-long test-proxmox test-kubernetes image-test check format vet lint link compatibility vulncheck simulation race race-build race-units race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers faults standstills overload migrations soak sim reservations bench bench-site bench-extract bench-database bench-consumer bench-full-pool bench-ceph bench-nfs bench-backup bench-net bench-standby bench-import bench-guest scale deps
 
 # The connector for vSphere is left to `make package`, because govmomi takes long to compile.
 build:
@@ -38,6 +38,10 @@ install: build
 	sed -i 's|/usr/local/bin/pmsapp|$(PREFIX)/bin/pmsapp|' $(addprefix $(DESTDIR)/etc/systemd/system/,$(UNITS))
 	install -D -m 644 -t $(DESTDIR)/usr/share/doc/pmsapp docs/*.md docs/pmsapp.example.toml SECURITY.md
 	test -e $(DESTDIR)/etc/pmsapp/pmsapp.toml || install -D -m 600 docs/pmsapp.example.toml $(DESTDIR)/etc/pmsapp/pmsapp.toml
+
+# The Debian package for machines like this one, and the plugin for Proxmox, in bin/deb.
+deb:
+	@$(MORE_MEMORY) GO="$(GO)" NODE_ONLY=1 OUT=bin/deb packaging/debian/make
 
 # Debian packages in bin/apt, which is an apt repository; KEY=name of a gpg key signs it. They are for machines like this one, unless
 # ARCHS="amd64 arm64 armhf" names others. The container images of the node and of the CSI driver go to bin/container and bin/kubernetes,
@@ -154,7 +158,8 @@ test-proxmox:
 	@STRICT=1 $(RUN) $@
 
 # The CSI driver with Kubernetes, its sidecars and a kubelet in a guest, in a network of its own (root): docs/dev/TESTING.md.
-# It installs what it needs. LOGS=dir keeps the logs, and with ALL_PODS=1 kubelet also runs the controllers. Not a part of test-all.
+# It installs what it needs. LOGS=dir keeps the logs, and ALL_PODS= runs the controllers outside the guest. Not a part of test-all.
+ALL_PODS ?= 1
 test-kubernetes:
 	@.ci/deps "ip mmdebstrap mke2fs gcc" "iproute2 mmdebstrap e2fsprogs gcc libc6-dev"
 	@programs=$$(GO="$(GO)" .ci/kubernetes) && cd systemtest/kubernetes && \

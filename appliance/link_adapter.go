@@ -8,6 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/network/links"
 	"github.com/pmsapp/pmsapp/appliance/network/linkwatch"
+	"github.com/pmsapp/pmsapp/cluster"
 )
 
 // newLinkWatch connects package linkwatch with the node.
@@ -23,7 +24,7 @@ func (n *node) newLinkWatch() *linkwatch.Watch {
 		Evacuate: func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, evacuateTimeout)
 			defer cancel()
-			_, err := leavingMethod.CallLeader(ctx, n.cluster, struct{}{})
+			_, err := cluster.CallLeader(ctx, n.cluster, leavingMethod, struct{}{})
 			return err
 		},
 		Changed: func(was, is links.View) {

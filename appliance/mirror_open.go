@@ -7,6 +7,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/monitor/metrics"
 	"github.com/pmsapp/pmsapp/appliance/nodes/timeouts"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/block/blockwriter"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -151,7 +152,7 @@ func (m *remoteMirror) Submit(r *block.Request) {
 
 // callServer sends a batch of tasks to a node to which this leader has delegated volumes.
 func (n *node) callServer(ctx context.Context, to ids.Node, o delegation.TaskBatch, out *delegation.TaskAck) error {
-	ack, err := serveMethod.Call(ctx, n.forwarder, to, o)
+	ack, err := cluster.Call(ctx, n.forwarder, to, serveMethod, o)
 	*out = ack
 
 	return err
@@ -166,7 +167,7 @@ func (n *node) handleServe(ctx context.Context, from ids.Node, o delegation.Task
 // callOpener sends reports about delegated volumes to the leader that has delegated them to this node.
 func (n *node) callOpener(ctx context.Context, leader ids.Node, x delegation.ReportBatch,
 	out *delegation.ReportAck) error {
-	ack, err := servedMethod.Call(ctx, n.forwarder, leader, x)
+	ack, err := cluster.Call(ctx, n.forwarder, leader, servedMethod, x)
 	*out = ack
 
 	return err

@@ -23,7 +23,7 @@ func (n *node) catchUpWithLeader(ctx context.Context) error {
 		return nil
 	}
 
-	index, err := readIndexMethod.CallLeader(ctx, n.cluster, struct{}{})
+	index, err := cluster.CallLeader(ctx, n.cluster, readIndexMethod, struct{}{})
 	if err != nil {
 		return err
 	}

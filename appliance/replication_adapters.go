@@ -96,7 +96,7 @@ func (r controllerCluster) Report(ctx context.Context, n ids.Node) (controller.R
 		return r.ownReport(), nil
 	}
 
-	report, err := reportMethod.Call(ctx, r.c, n, struct{}{})
+	report, err := cluster.Call(ctx, r.c, n, reportMethod, struct{}{})
 	report.Electable = report.Electable && !warning.HasOddCatalog(r.c.State(), n)
 
 	return report, err

@@ -39,7 +39,7 @@ func (n *node) evacuateVolumes(ctx context.Context, cause error) {
 	n.shutdown.waitingFor("the leader to take back the volumes that this node serves")
 	ctx, cancel := context.WithTimeout(ctx, evacuateTimeout)
 	defer cancel()
-	if _, err := leavingMethod.CallLeader(ctx, n.cluster, struct{}{}); err != nil {
+	if _, err := cluster.CallLeader(ctx, n.cluster, leavingMethod, struct{}{}); err != nil {
 		n.log.Info("the leader has not taken back the volumes that this node serves", "err", err)
 		serving.Drain(context.Background(), n.log, n.localMirrors())
 	}

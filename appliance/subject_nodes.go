@@ -72,7 +72,7 @@ func (n *node) sendUpdateOrder(ctx context.Context, to ids.Node, o updates.Order
 	if to == n.cluster.Self() {
 		_, err = n.updateAgent.HandleOrder(ctx, o)
 	} else {
-		_, err = updates.OrderMethod.Call(ctx, n.cluster, to, o)
+		_, err = cluster.Call(ctx, n.cluster, to, updates.OrderMethod, o)
 	}
 
 	return err

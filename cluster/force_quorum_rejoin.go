@@ -59,7 +59,7 @@ func (c *Cluster) reunite() bool {
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, exclusionNoticeTimeout)
 	defer cancel()
-	answer, err := exclusionMethod.Call(ctx, c, votes.Excluded, exclusionNotice{votes.ForcedQuorums})
+	answer, err := Call(ctx, c, votes.Excluded, exclusionMethod, exclusionNotice{votes.ForcedQuorums})
 	switch {
 	case isPermanent(err): // the other node has forced the quorum, too, and has removed this one
 		c.markSplitBrain()

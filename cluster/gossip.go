@@ -26,9 +26,19 @@ const (
 	Dead    Liveness = "dead" // it does not answer, or gossip has never seen it
 )
 
+// memberList is a *memberlist.Memberlist. With that type in a field, each package that imports this one would compile
+// the library's generic B-tree again.
+type memberList interface {
+	Join(addresses []string) (int, error)
+	Members() []*memberlist.Node
+	NumMembers() int
+	Leave(timeout time.Duration) error
+	Shutdown() error
+}
+
 // gossip finds out which nodes are alive.
 type gossip struct {
-	list *memberlist.Memberlist
+	list memberList
 	seen *liveAddresses
 	ring *memberlist.Keyring
 	wire *gossipTransport

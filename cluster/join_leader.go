@@ -51,7 +51,7 @@ func (c *Cluster) JoinToken(request string) (text string, digest []byte) {
 // on to the leader.
 func (c *Cluster) handleJoin(ctx context.Context, _ ids.Node, body json.RawMessage) (any, error) {
 	if !c.IsLeader() {
-		return joinMethod.forwardToLeader(ctx, c, body)
+		return forwardToLeader(ctx, c, joinMethod, body)
 	}
 	var req joinRequest
 	if err := json.Unmarshal(body, &req); err != nil || req.Node.IsZero() {

@@ -56,7 +56,7 @@ func (c *Cluster) isRunning(ctx context.Context, node ids.Node) bool {
 	var all sync.WaitGroup
 	for _, n := range c.presentNodes() {
 		all.Go(func() {
-			h, err := holderMethod.Call(ctx, c, n.ID, identityQuery{Node: node})
+			h, err := Call(ctx, c, n.ID, holderMethod, identityQuery{Node: node})
 			if err == nil && h.Address != "" {
 				found.Store(true)
 				cancel()

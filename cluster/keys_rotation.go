@@ -138,7 +138,7 @@ func (c *Cluster) sendKeys(ctx context.Context, n catalog.Node, next nextKeys) e
 		}
 		ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 		defer cancel()
-		key, err = keysMethod.Call(ctx, c, n.ID, keyDelivery{next.Since, its})
+		key, err = Call(ctx, c, n.ID, keysMethod, keyDelivery{next.Since, its})
 	}
 	if err != nil {
 		return err

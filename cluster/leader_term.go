@@ -49,7 +49,7 @@ func (c *Cluster) hasNoLaterTerm(ctx context.Context, node ids.Node, term uint64
 		return c.raft.CurrentTerm() <= term
 	}
 
-	theirs, err := termMethod.Call(ctx, c, node, struct{}{})
+	theirs, err := Call(ctx, c, node, termMethod, struct{}{})
 
 	return err == nil && theirs <= term
 }

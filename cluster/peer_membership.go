@@ -184,7 +184,7 @@ func (c *Cluster) queryMembership(ctx context.Context, q membershipQuery) (membe
 		asked++
 		all.Go(func() {
 			var s text
-			s.membershipQuery, s.err = membershipMethod.Call(ctx, c, id, q)
+			s.membershipQuery, s.err = Call(ctx, c, id, membershipMethod, q)
 			answers <- s
 		})
 	}
@@ -203,7 +203,7 @@ func (c *Cluster) queryMembership(ctx context.Context, q membershipQuery) (membe
 // query to the leader.
 func (c *Cluster) handleMembership(ctx context.Context, _ ids.Node, q membershipQuery) (membershipQuery, error) {
 	if !c.IsLeader() {
-		return membershipMethod.CallLeader(ctx, c, q)
+		return CallLeader(ctx, c, membershipMethod, q)
 	}
 	if !c.VerifyLeader(ctx) {
 		return q, ErrNoLeader

@@ -79,7 +79,7 @@ func (c *Cluster) reconcileVotes() error {
 	case twonodes.MustReturnVote(st, servers, c.Self(), leads):
 		back := catalog.ReturnVote{Since: st.Votes.Since}
 		if !leads {
-			_, err := returnVoteMethod.CallLeader(ctx, c, back)
+			_, err := CallLeader(ctx, c, returnVoteMethod, back)
 			return err
 		}
 		_, err := c.handleReturnVote(ctx, c.Self(), back)

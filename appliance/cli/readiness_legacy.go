@@ -110,7 +110,8 @@ func firstAbsent(s api.Status) string {
 func lostAddress(s api.Status) (why []string) {
 	for _, a := range s.Alerts {
 		// AddressOutside is ignored, because a node takes the address even if it is outside the node's subnets.
-		if _, fault, ok := warning.VirtualAddress.In(a); ok && s.Bound && fault.Cause != warning.AddressOutside {
+		_, fault, ok := warning.Decode(warning.VirtualAddress, a)
+		if ok && s.Bound && fault.Cause != warning.AddressOutside {
 			why = append(why, a.Text)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/appliance/health/capacity"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -44,7 +45,7 @@ func (n replaceAdapter) ClosePool(ctx context.Context, id ids.Node, pool ids.Poo
 	if id == n.m.cfg.Cluster.Self() {
 		did, err = n.m.closeOwnPool(ctx, pool)
 	} else {
-		did, err = callClosePool.Call(ctx, n.m.cfg.Cluster, id, pool)
+		did, err = cluster.Call(ctx, n.m.cfg.Cluster, id, callClosePool, pool)
 	}
 	return did.Configured, err
 }

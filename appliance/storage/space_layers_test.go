@@ -61,7 +61,7 @@ func TestFullLayerCountsForEverythingButDeletions(t *testing.T) {
 	}
 
 	olderCall := cluster.Method[struct{}, []api.Pool](callPools)
-	pools, err := olderCall.Call(ctx, leader.cfg.Cluster, at.Node, struct{}{})
+	pools, err := cluster.Call(ctx, leader.cfg.Cluster, at.Node, olderCall, struct{}{})
 	if err != nil || pools[0].Free != 90*gib {
 		t.Errorf("an older leader gets %+v, %v; want the nominal 90 GiB", pools, err)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/health/capacity"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -78,7 +79,7 @@ func (m *Manager) checkThresholds(ctx context.Context, f *capacity.Thresholds) {
 	m.notifyHostsOfSpace(own)
 	for server, list := range others {
 		cctx, cancel := context.WithTimeout(ctx, time.Second)
-		if _, err := callLUNSpace.Call(cctx, m.cfg.Cluster, server, list); err != nil {
+		if _, err := cluster.Call(cctx, m.cfg.Cluster, server, callLUNSpace, list); err != nil {
 			m.cfg.Log.Debug("a node could not be sent how full the pools are", "node", st.Nodes[server].Name,
 				"err", err)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/health/capacity"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -28,7 +29,7 @@ func (m *Manager) MeasureSnapshots(ctx context.Context, at catalog.Place,
 	if at.Node == m.cfg.Cluster.Self() {
 		replicas, err = m.measureOwnReplicas(ctx, volumes)
 	} else {
-		replicas, err = callSpaceOf.Call(ctx, m.cfg.Cluster, at.Node, volumes)
+		replicas, err = cluster.Call(ctx, m.cfg.Cluster, at.Node, callSpaceOf, volumes)
 	}
 
 	pool, isKnown := m.measurePool(ctx, at)

@@ -32,7 +32,7 @@ func (b *Backend) extentDevice(ctx context.Context, v ids.Volume) (block.Device,
 	}
 	return remoteExtentDevice{m, b.Log, func(q extentsRequest) ([]block.Extent, error) {
 		q.Volume = v
-		return extentsMethod.Call(ctx, b.Cluster, server, q)
+		return cluster.Call(ctx, b.Cluster, server, extentsMethod, q)
 	}}, nil
 }
 

@@ -156,7 +156,7 @@ func TestReplacing(t *testing.T) {
 func checkHasSpace(t *testing.T, s api.Status) {
 	t.Helper()
 	for _, a := range s.Alerts {
-		if _, d, is := warning.Draining.In(a); is && len(d.NoSpace) > 0 {
+		if _, d, is := warning.Decode(warning.Draining, a); is && len(d.NoSpace) > 0 {
 			t.Errorf("a false warning: %s", a.Text)
 		}
 	}

@@ -41,7 +41,7 @@ func (s *site) awaitFullPool(advises string) (command string, relief warning.Rel
 	s.await("the advice "+advises, func(status api.Status) bool {
 		var cause api.Alert
 		cause, command = step{kind: warning.PoolFull.Kind, advises: advises}.adviceIn(status)
-		_, args, _ := warning.PoolFull.In(cause)
+		_, args, _ := warning.Decode(warning.PoolFull, cause)
 		relief = args.Relief
 
 		return command != ""

@@ -7,6 +7,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/access/users"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/cluster"
 )
 
 // TokenLookupMethod asks the leader whom the token with a digest belongs to.
@@ -73,7 +74,7 @@ func (m *Manager) Access(ctx context.Context, digest []byte) (api.Caller, error)
 	if m.Cluster.IsLeader() {
 		f, err = m.HandleTokenLookup(ctx, digest)
 	} else {
-		f, err = TokenLookupMethod.CallLeader(ctx, m.Cluster, digest)
+		f, err = cluster.CallLeader(ctx, m.Cluster, TokenLookupMethod, digest)
 	}
 	alone := err != nil
 	if alone && !known {

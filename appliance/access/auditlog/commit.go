@@ -13,7 +13,7 @@ const CommitMethod cluster.Method[[]catalog.AuditSubmission, struct{}] = "audit-
 // commit returns nil when the leader has dealt with the entries. It may be repeated, at any leader.
 func (l *Log) commit(ctx context.Context, batch []catalog.AuditSubmission) error {
 	if !l.cfg.Cluster.IsLeader() {
-		_, err := CommitMethod.CallLeader(ctx, l.cfg.Cluster, batch)
+		_, err := cluster.CallLeader(ctx, l.cfg.Cluster, CommitMethod, batch)
 		return err
 	}
 	_, err := l.HandleCommit(ctx, batch)

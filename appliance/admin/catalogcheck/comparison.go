@@ -7,6 +7,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/panicguard"
@@ -110,7 +111,7 @@ func askAll[A any](ctx context.Context, c *comparison, nodes []catalog.Node, lim
 			return local(ctx, q)
 		}
 
-		return method.Call(ctx, c.Cluster, n, q)
+		return cluster.Call(ctx, c.Cluster, n, method, q)
 	}
 
 	var (

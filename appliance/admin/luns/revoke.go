@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -107,7 +108,7 @@ func (b *Backend) lockOut(ctx context.Context, name string, p hostSet, s lookup.
 		return nil
 	})
 	o := lockoutRequest{ID: ids.New(), Hosts: p, Service: s}
-	if _, err := LockoutMethod.Call(ctx, b.Cluster, s.Node, o); err != nil {
+	if _, err := cluster.Call(ctx, b.Cluster, s.Node, LockoutMethod, o); err != nil {
 		b.readmitRemotely(ctx, o) // the node may have locked the hosts out despite the error
 		return nil, api.Errorf(api.ErrConflict, again, "%s serves %s, and could not end the I/O of its hosts: %v",
 			b.Cluster.State().NodeName(s.Node), name, err)
@@ -144,7 +145,7 @@ func (b *Backend) readmitRemotely(ctx context.Context, o lockoutRequest) {
 		return b.Cluster.IsLeader() && lookup.ServiceOf(b.Cluster.State(), o.Hosts.Volume) == o.Service
 	}
 	retryWhileServed(ctx, b.Log, serves, func(ctx context.Context) error {
-		_, err := ReadmitMethod.Call(ctx, b.Cluster, o.Service.Node, over)
+		_, err := cluster.Call(ctx, b.Cluster, o.Service.Node, ReadmitMethod, over)
 		if err != nil {
 			b.Log.Debug("a node could not be asked to let hosts in again", "node", o.Service.Node.String(), "err", err)
 		}

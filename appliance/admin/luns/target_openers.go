@@ -35,7 +35,7 @@ func (b *Backend) RecordOpener(disk ids.Volume, o targets.Opener, done func(erro
 			if b.Cluster.IsLeader() {
 				_, err = b.HandleRecordOpener(ctx, open)
 			} else {
-				_, err = RecordOpenerMethod.CallLeader(ctx, b.Cluster, open)
+				_, err = cluster.CallLeader(ctx, b.Cluster, RecordOpenerMethod, open)
 			}
 			return err == nil
 		})

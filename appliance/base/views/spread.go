@@ -71,7 +71,7 @@ func (v *Views) respondsInTime(ctx context.Context, n ids.Node, index uint64) (i
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
-	if _, err := AwaitIndexMethod.Call(ctx, v.cfg.Cluster, n, index); err != nil {
+	if _, err := cluster.Call(ctx, v.cfg.Cluster, n, AwaitIndexMethod, index); err != nil {
 		v.cfg.Log.Debug("a node has not said that it follows the catalog", "node", n.String(), "err", err)
 		return time.Since(began) < waitTimeout/2 // a failed dial may time out before waitTimeout
 	}

@@ -119,7 +119,7 @@ func (v *Views) CatchUp(ctx context.Context) {
 		asking, cancel := context.WithTimeout(ctx, leaderIndexTimeout)
 		defer cancel()
 		var err error
-		newest, err = NewestIndexMethod.CallLeader(asking, v.cfg.Cluster, struct{}{})
+		newest, err = cluster.CallLeader(asking, v.cfg.Cluster, NewestIndexMethod, struct{}{})
 		if err != nil {
 			v.cfg.Log.Debug("no leader says how far the catalog is", "err", err)
 		}
@@ -161,7 +161,7 @@ func (v *Views) reachLeaderIndex(ctx context.Context) bool {
 	if v.cfg.Cluster.IsLeader() {
 		newest, err = v.Index(ctx)
 	} else {
-		newest, err = NewestIndexMethod.CallLeader(ctx, v.cfg.Cluster, struct{}{})
+		newest, err = cluster.CallLeader(ctx, v.cfg.Cluster, NewestIndexMethod, struct{}{})
 	}
 	return err == nil && v.cfg.Cluster.AwaitObserved(ctx, newest) == nil
 }

@@ -57,10 +57,9 @@ func (p *Problem) ForAPI(alerts []Warning) api.Problem {
 	return out
 }
 
-// In decodes the subject and the arguments of an alert, if the alert is of this row's kind. An alert from an older
-// release has only a text, so for such an alert this method returns only what legacy_alarms.go can parse from that
-// text.
-func (r Of[A]) In(a api.Alert) (s Subject, args A, ok bool) {
+// Decode returns the subject and the arguments of an alert, if the alert is of the given kind. An alert from an older
+// release has only a text, so for such an alert it returns only what legacy_alarms.go can parse from that text.
+func Decode[A any](r Of[A], a api.Alert) (s Subject, args A, ok bool) {
 	if Kind(a.Kind) != r.Kind {
 		return s, args, false
 	}

@@ -59,7 +59,7 @@ func (d Directory) OnOtherDisk() Brief {
 }
 
 // BackupOverdue warns that scheduled backups are late. Its subject is a repository.
-var BackupOverdue = Of[LateBackups]{
+var BackupOverdue = declare(declaration[LateBackups]{
 	Row: Row{Kind: "backup-overdue", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
 		{"Backups are late by one interval; on a removable disk, by 8 days.", "`pmsapp repository show NAME`"}},
 		Worse: "They are late by another week."},
@@ -82,7 +82,7 @@ var BackupOverdue = Of[LateBackups]{
 	buttons: func(s Subject, _ LateBackups) []Button {
 		return []Button{repositoryButton(s.Name), backUpButton("", s.Name)}
 	},
-}
+})
 
 // JobFailure has the arguments of the warnings about jobs that fail.
 type JobFailure struct {
@@ -124,7 +124,7 @@ func (a JobFailure) cause() (summary, do string) {
 }
 
 // RepositoryFails warns that the jobs in a repository fail. Its subject is a repository.
-var RepositoryFails = Of[JobFailure]{
+var RepositoryFails = declare(declaration[JobFailure]{
 	Row: Row{Kind: "repository", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
 		{"Jobs in a repository fail. They are tried again.", ""},
 		{"The node of a repository was removed.", "`pmsapp repository set NAME --node NODE`"}}},
@@ -171,10 +171,10 @@ var RepositoryFails = Of[JobFailure]{
 
 		return []Step{readLogStep("the node that runs its jobs")}
 	},
-}
+})
 
 // BackupFails warns that the latest backup of a volume has failed. Its subject is a volume that a schedule backs up.
-var BackupFails = Of[JobFailure]{
+var BackupFails = declare(declaration[JobFailure]{
 	Row: Row{Kind: "backup-fails", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
 		{"The latest backup of a volume was given up.", "Fix what the text says, and `pmsapp backup create`."}}},
 	part: func(a JobFailure) string { return a.Repository },
@@ -191,10 +191,10 @@ var BackupFails = Of[JobFailure]{
 	buttons: func(s Subject, a JobFailure) []Button {
 		return []Button{backUpButton(s.Name, a.Repository), repositoryButton(a.Repository)}
 	},
-}
+})
 
 // RestoreFails warns that a restore from a backup fails. Its subject is a volume that is being restored from a backup.
-var RestoreFails = Of[JobFailure]{
+var RestoreFails = declare(declaration[JobFailure]{
 	Row: Row{Kind: "backup-restore", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
 		{"A restore from a backup fails. It is tried again.", ""},
 		{"The backup is corrupt, so the restore stops.", "Delete the volume; restore with `--incomplete`."}}},
@@ -211,7 +211,7 @@ var RestoreFails = Of[JobFailure]{
 	buttons: func(_ Subject, a JobFailure) []Button {
 		return []Button{volumeButton(), repositoryButton(a.Repository)}
 	},
-}
+})
 
 // Corruption has the arguments of the warnings BackupFailedCheck and BackupUnreadable.
 type Corruption struct {
@@ -226,7 +226,7 @@ func (a Corruption) backUp(s Subject) *Remedy {
 }
 
 // BackupFailedCheck warns that the last backup of a volume has failed a check. Its subject is a volume.
-var BackupFailedCheck = Of[Corruption]{
+var BackupFailedCheck = declare(declaration[Corruption]{
 	Row: Row{Kind: "backup-check", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
 		{"The last backup of a volume has failed a check.", "Check the disks; `pmsapp backup create`."}}},
 	part:   func(a Corruption) string { return a.Repository },
@@ -243,10 +243,10 @@ var BackupFailedCheck = Of[Corruption]{
 	buttons: func(s Subject, a Corruption) []Button {
 		return []Button{backUpButton(s.Name, a.Repository), repositoryButton(a.Repository)}
 	},
-}
+})
 
 // BackupUnreadable warns that a backup has zeros where no replica could be read. Its subject is a volume.
-var BackupUnreadable = Of[Corruption]{
+var BackupUnreadable = declare(declaration[Corruption]{
 	Row: Row{Kind: "backup-damaged", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
 		{"A backup has zeros where no replica could read.", "`pmsapp volume scrub`; rewrite what is lost."}}},
 	part: func(a Corruption) string { return a.Repository },
@@ -269,7 +269,7 @@ var BackupUnreadable = Of[Corruption]{
 				"next backup is complete again."),
 		}
 	},
-}
+})
 
 // OlderCorruption has the arguments of the warning OlderBackupsCorrupt.
 type OlderCorruption struct {
@@ -277,7 +277,7 @@ type OlderCorruption struct {
 }
 
 // OlderBackupsCorrupt warns that older backups have failed a check. Its subject is a repository.
-var OlderBackupsCorrupt = Of[OlderCorruption]{
+var OlderBackupsCorrupt = declare(declaration[OlderCorruption]{
 	Row: Row{Kind: "backup-older", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
 		{"Older backups have failed a check.", "Check the disks; delete what `pmsapp backup list` marks."}}},
 	brief: func(Subject, OlderCorruption) Brief {
@@ -291,14 +291,14 @@ var OlderBackupsCorrupt = Of[OlderCorruption]{
 	effect:   stopsNone + "These older backups cannot be restored completely.",
 	resolved: "%s has no corrupt older backups any more",
 	buttons:  func(s Subject, _ OlderCorruption) []Button { return []Button{repositoryButton(s.Name)} },
-}
+})
 
 // scheduleBackups is the command that gives all volumes daily backups.
 const scheduleBackups = "pmsapp schedule create NAME --volumes '*' --every 1d --keep-daily 14 --backup-to REPOSITORY"
 
 // Unprotected warns that some volumes are not in any backup schedule. Its subject is the cluster. It appears only if
 // the cluster has a writable repository.
-var Unprotected = Of[Volumes]{
+var Unprotected = declare(declaration[Volumes]{
 	Row: Row{Kind: "backup-missing", Level: Info, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
 		{"No schedule backs some volumes up.", "Add them to one, or give them the label `backup=none`."}}},
 	brief: func(_ Subject, a Volumes) Brief {
@@ -314,4 +314,4 @@ var Unprotected = Of[Volumes]{
 	buttons: func(Subject, Volumes) []Button {
 		return []Button{guideButton("Add a schedule…", "schedule-backups", nil)}
 	},
-}
+})

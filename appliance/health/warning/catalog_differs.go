@@ -9,7 +9,7 @@ import (
 
 // CatalogDiffers warns that a node's catalog is not the same as that of the others. Its subject is that node. Its alarm
 // is the only record of the difference, and only a comparison ends it (appliance/admin/catalogcheck).
-var CatalogDiffers = Of[None]{
+var CatalogDiffers = declare(declaration[None]{
 	Row: Row{Kind: "catalog-differs", Level: Critical, Delay: 1, View: "nodes", Topic: service, Cases: []Case{
 		{"A node has other settings or files than the rest.", "[Choose a catalog](RECOVERY.md#the-catalogs-differ)."}}},
 	brief: func(Subject, None) Brief {
@@ -29,7 +29,7 @@ var CatalogDiffers = Of[None]{
 			step("Keep one of the catalogs, as \"The catalogs differ\" in the manual says."),
 		}
 	},
-}
+})
 
 // HasOddCatalog tells whether a state records that the catalog of a node differs from that of the others.
 func HasOddCatalog(st *catalog.State, n ids.Node) bool {

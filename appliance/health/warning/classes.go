@@ -11,7 +11,7 @@ type ClassLack struct {
 }
 
 // VolumeClass warns that too few nodes have space for a volume in its class of pools. Its subject is a volume.
-var VolumeClass = Of[ClassLack]{
+var VolumeClass = declare(declaration[ClassLack]{
 	Row: Row{Kind: "volume-class", Level: Warn, Delay: 5, View: "volumes", Topic: disks, Cases: []Case{
 		{"Too few nodes have space for a volume in its class.", "Add a pool of the class, or name another."}},
 		Worse: "The volume lacks a replica because of that."},
@@ -39,4 +39,4 @@ var VolumeClass = Of[ClassLack]{
 	buttons: func(Subject, ClassLack) []Button {
 		return []Button{addDiskButton(""), remedyButton(), volumeButton()}
 	},
-}
+})

@@ -22,7 +22,7 @@ type Backup struct {
 
 // CatalogBackup warns that the backups of the catalog fail, or are unsafe. Its subject is a node, except for the
 // warning that the backups are sent without encryption, whose subject is the cluster.
-var CatalogBackup = Of[Backup]{
+var CatalogBackup = declare(declaration[Backup]{
 	Row: Row{Kind: "catalog-backup", Level: Warn, Delay: 5, Topic: disks, Cases: []Case{
 		{"Backups of the catalog fail, or use `http://`.",
 			"Run `pmsapp catalog copies set`, or free some space in `state`."},
@@ -76,7 +76,7 @@ var CatalogBackup = Of[Backup]{
 				"pmsapp catalog copies show"),
 		}
 	},
-}
+})
 
 // CatalogUsage has the arguments of the warning CatalogFull.
 type CatalogUsage struct {
@@ -84,7 +84,7 @@ type CatalogUsage struct {
 }
 
 // CatalogFull warns that the files of shares are filling the catalog. Its subject is the cluster.
-var CatalogFull = Of[CatalogUsage]{
+var CatalogFull = declare(declaration[CatalogUsage]{
 	Row: Row{Kind: "catalog-full", Level: Warn, Delay: 5, View: "shares", Topic: disks, Cases: []Case{
 		{"The files of all shares fill the catalog.", "Move some files to another cluster, or into archives."}},
 		Worse: "The files take 90 % of the catalog, and again at 100 %."},
@@ -107,7 +107,7 @@ var CatalogFull = Of[CatalogUsage]{
 			step("Delete old snapshots of these shares."),
 		}
 	},
-}
+})
 
 // KeyState has the arguments of the warning Keys. If Exposed is empty, the keys are being changed.
 type KeyState struct {
@@ -117,7 +117,7 @@ type KeyState struct {
 }
 
 // Keys warns that a removed node still has valid keys, or that the keys are being changed. Its subject is the cluster.
-var Keys = Of[KeyState]{
+var Keys = declare(declaration[KeyState]{
 	Row: Row{Kind: "keys", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
 		{"The disk of a removed node still has valid keys.", "Erase the disk, and run `pmsapp cluster rekey`."}},
 		Note:  "If the change of keys waits for a node, start or remove that node.",
@@ -167,7 +167,7 @@ var Keys = Of[KeyState]{
 		isDue := len(a.Exposed) > 0 && len(a.WaitsFor) == 0
 		return []Button{guideButton(textIf(isDue, "Change the keys…", "Show the progress"), "new-keys", nil)}
 	},
-}
+})
 
 // NodesBy groups the names of nodes by a value in which they differ, such as their release.
 type NodesBy map[string][]string
@@ -188,7 +188,7 @@ type InstalledReleases struct {
 }
 
 // Releases reports that the nodes run different releases. Its subject is the cluster.
-var Releases = Of[InstalledReleases]{
+var Releases = declare(declaration[InstalledReleases]{
 	Row: Row{Kind: "releases", Level: Info, Delay: 15, View: "nodes", Topic: inProgress, Cases: []Case{
 		{"The nodes run different releases of pmsApp.", "Install the newest release on all nodes."}}},
 	brief: func(Subject, InstalledReleases) Brief {
@@ -203,7 +203,7 @@ var Releases = Of[InstalledReleases]{
 	buttons: func(Subject, InstalledReleases) []Button {
 		return []Button{guideButton("Upgrade the other nodes…", "upgrade", nil)}
 	},
-}
+})
 
 // Upgraded has the arguments of the warning Upgrade.
 type Upgraded struct {
@@ -211,7 +211,7 @@ type Upgraded struct {
 }
 
 // Upgrade reports that an upgrade is ready to be finished. Its subject is the cluster.
-var Upgrade = Of[Upgraded]{
+var Upgrade = declare(declaration[Upgraded]{
 	Row: Row{Kind: "upgrade", Level: Info, Delay: 15, View: "nodes", Topic: inProgress, Cases: []Case{
 		{"All nodes have the new release.", "When you are sure that it stays, run `pmsapp cluster upgrade finish`."}}},
 	brief: func(Subject, Upgraded) Brief {
@@ -232,7 +232,7 @@ var Upgrade = Of[Upgraded]{
 	buttons: func(Subject, Upgraded) []Button {
 		return []Button{guideButton("Finish the upgrade…", "upgrade", nil)}
 	},
-}
+})
 
 // DeliveryFailure has the arguments of the warning ReceiverFails and HeartbeatFails.
 type DeliveryFailure struct {
@@ -241,7 +241,7 @@ type DeliveryFailure struct {
 }
 
 // ReceiverFails warns that notifications cannot be delivered. Its subject is a receiver.
-var ReceiverFails = Of[DeliveryFailure]{
+var ReceiverFails = declare(declaration[DeliveryFailure]{
 	Row: Row{Kind: "receiver", Level: Warn, Delay: 5, View: "settings", Topic: inProgress, Cases: []Case{
 		{"A receiver of email or chat messages cannot be reached.", "`pmsapp notify test R`"}},
 		Note: "The warning stays until a message arrives."},
@@ -263,4 +263,4 @@ var ReceiverFails = Of[DeliveryFailure]{
 	buttons: func(Subject, DeliveryFailure) []Button {
 		return []Button{remedyButton(), viewButton("Show the receivers", "settings")}
 	},
-}
+})

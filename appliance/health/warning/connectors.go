@@ -34,7 +34,7 @@ func startsNothing(s Subject, a ConnectorHost) string {
 }
 
 // ConnectorLogin warns that a host refuses the connector's password, or that its account lacks a privilege.
-var ConnectorLogin = Of[ConnectorHost]{
+var ConnectorLogin = declare(declaration[ConnectorHost]{
 	Row: Row{Kind: "connector-login", Level: Warn, Delay: 15, Topic: service, Cases: []Case{
 		{"A vSphere host refuses the connector's password.", "`" + connectorSetup + "` on the connector's machine"},
 		{"The connector's account lacks a privilege.", "Add it to [the account's role](VSPHERE.md#the-account)."}}},
@@ -64,10 +64,10 @@ var ConnectorLogin = Of[ConnectorHost]{
 		return []Step{step("On the machine of the connector "+s.Name+", type this, and then the password for "+
 			a.Host+":", "sudo pmsapp-vsphere setup")}
 	},
-}
+})
 
 // ConnectorCertificate warns that a host has another certificate than the pinned one.
-var ConnectorCertificate = Of[ConnectorHost]{
+var ConnectorCertificate = declare(declaration[ConnectorHost]{
 	Row: Row{Kind: "connector-certificate", Level: Warn, Delay: 15, Topic: service, Cases: []Case{
 		{"A vSphere host has another certificate.", "`" + connectorSetup + "` on the connector's machine"}}},
 	part: hostPart,
@@ -89,10 +89,10 @@ var ConnectorCertificate = Of[ConnectorHost]{
 				"sudo pmsapp-vsphere setup"),
 		}
 	},
-}
+})
 
 // ConnectorLicence warns that the licence of a host does not let programs start guests.
-var ConnectorLicence = Of[ConnectorHost]{
+var ConnectorLicence = declare(declaration[ConnectorHost]{
 	Row: Row{Kind: "connector-licence", Level: Warn, Delay: 15, Topic: service, Cases: []Case{
 		{"The licence of a vSphere host forbids the connector's calls.", "Give the host a paid licence."}}},
 	part: hostPart,
@@ -114,10 +114,10 @@ var ConnectorLicence = Of[ConnectorHost]{
 				"sudo pmsapp-vsphere setup HOST..."),
 		}
 	},
-}
+})
 
 // ConnectorUnreachable warns that a host has not answered the connector for a while.
-var ConnectorUnreachable = Of[ConnectorHost]{
+var ConnectorUnreachable = declare(declaration[ConnectorHost]{
 	Row: Row{Kind: "connector-host", Level: Warn, Delay: 15, Topic: service, Cases: []Case{
 		{"A vSphere host has not answered the connector for 15 minutes.", "`" + connectorTry + "` says why."}}},
 	part: hostPart,
@@ -140,10 +140,10 @@ var ConnectorUnreachable = Of[ConnectorHost]{
 			step("If it is gone for good, name only the other hosts there:", "sudo pmsapp-vsphere setup HOST..."),
 		}
 	},
-}
+})
 
 // ConnectorSilent warns that the reports of a connector have stopped.
-var ConnectorSilent = Of[ConnectorSilence]{
+var ConnectorSilent = declare(declaration[ConnectorSilence]{
 	Row: Row{Kind: "connector-silent", Level: Warn, Delay: 15, Topic: service, Cases: []Case{
 		{"A connector for vSphere has not reported for 15 minutes.", "Start it, or `pmsapp connector remove NAME`."}}},
 	brief: func(Subject, ConnectorSilence) Brief {
@@ -163,4 +163,4 @@ var ConnectorSilent = Of[ConnectorSilence]{
 			step("If you no longer need the connector, retire it:", "pmsapp connector remove "+humanize.Word(s.Name)),
 		}
 	},
-}
+})

@@ -46,7 +46,7 @@ type Loss struct {
 const dataUnreadable Kind = "data-unreadable"
 
 // DataUnreadable warns that no replica can read some ranges of a volume or its snapshots. Its subject is a volume.
-var DataUnreadable = Of[Loss]{
+var DataUnreadable = declare(declaration[Loss]{
 	Row: Row{Kind: dataUnreadable, Level: Critical, Delay: 1, View: "volumes", Topic: service,
 		Cases: []Case{{"No replica can read some ranges of a volume or snapshot.",
 			"[Restore them, or accept the loss](RECOVERY.md#data-is-corrupt)."}},
@@ -71,7 +71,7 @@ var DataUnreadable = Of[Loss]{
 	affects:  func(s Subject, a Loss) []Subject { return snapshotsOf(s.Name, a.Snapshots) },
 	buttons:  func(Subject, Loss) []Button { return []Button{volumeButton(), remedyButton()} },
 	steps:    lossSteps,
-}
+})
 
 func lossBrief(s Subject, a Loss) Brief {
 	if a.MayBeOn != "" {
@@ -195,7 +195,7 @@ type Mismatch struct {
 
 // SnapshotDiffers warns that the replicas of a snapshot have different data. A scrub cannot know which is right, so it
 // changes none. Its subject is a volume.
-var SnapshotDiffers = Of[Mismatch]{
+var SnapshotDiffers = declare(declaration[Mismatch]{
 	Row: Row{Kind: "snapshot-differs", Level: Warn, Delay: 1, View: "volumes", Topic: service,
 		Cases: []Case{{"The replicas of a snapshot differ.", "Delete it, and test the nodes' memory."}}},
 	part: func(a Mismatch) string { return a.Snapshot },
@@ -212,4 +212,4 @@ var SnapshotDiffers = Of[Mismatch]{
 	resolved: "%s no longer has that snapshot with differing replicas",
 	affects:  func(s Subject, a Mismatch) []Subject { return []Subject{Snapshot(s.Name, a.Snapshot)} },
 	buttons:  func(Subject, Mismatch) []Button { return []Button{volumeButton()} },
-}
+})

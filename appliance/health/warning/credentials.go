@@ -36,7 +36,7 @@ type Expiry struct {
 const renewalDays = 365
 
 // CredentialExpiring warns that a token or a trusted certificate is in use, and expires. Its subject is the cluster.
-var CredentialExpiring = Of[Expiry]{
+var CredentialExpiring = declare(declaration[Expiry]{
 	Row: Row{Kind: "credential-expiring", Level: Warn, Delay: 5, Topic: service,
 		Cases: []Case{{"A token that is in use, or a certificate given with `--ca`, expires within 14 days.",
 			"The warning has the command."}},
@@ -90,7 +90,7 @@ var CredentialExpiring = Of[Expiry]{
 		return []Step{step("Get the certificate that signs the server's new one, and give it to the cluster"+
 			a.otherOptions()+":", a.renewCommand())}
 	},
-}
+})
 
 func (a Expiry) title() string {
 	switch a.Kind {

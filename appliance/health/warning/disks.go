@@ -12,7 +12,7 @@ import (
 // This file defines the warnings about disks.
 
 // PoolUnused warns that a configured pool cannot be used. Its subject is a path in the configuration of a node.
-var PoolUnused = Of[Report]{
+var PoolUnused = declare(declaration[Report]{
 	Row: Row{Kind: "pool-unused", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
 		{"A path in `pools` is missing, not empty, or a copy.", "Fix it or remove it; restart the node."}}},
 	brief: func(Subject, Report) Brief {
@@ -31,7 +31,7 @@ var PoolUnused = Of[Report]{
 			restartStep(s.Node),
 		}
 	},
-}
+})
 
 // Disk says which disk a warning is about.
 type Disk struct {
@@ -98,7 +98,7 @@ type DiskFailure struct {
 }
 
 // DiskFailing warns that a disk is failing. Its subject is a node.
-var DiskFailing = Of[DiskFailure]{
+var DiskFailing = declare(declaration[DiskFailure]{
 	Row: Row{Kind: "disk-failing", Level: Warn, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
 		{"A disk [reports errors, or keeps needing repairs](METRICS.md#when-a-disk-counts-as-failing).",
 			"`pmsapp pool replace NODE OLD NEW`"}}},
@@ -122,7 +122,7 @@ var DiskFailing = Of[DiskFailure]{
 	},
 	affects: func(_ Subject, a DiskFailure) []Subject { return a.subjects() },
 	buttons: func(_ Subject, a DiskFailure) []Button { return a.replaceButtons() },
-}
+})
 
 // Wear has the arguments of the warning DiskWorn.
 type Wear struct {
@@ -131,7 +131,7 @@ type Wear struct {
 }
 
 // DiskWorn warns that an SSD is near the end of its rated life. Its subject is a node.
-var DiskWorn = Of[Wear]{
+var DiskWorn = declare(declaration[Wear]{
 	Row: Row{Kind: "disk-worn", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
 		{"An SSD has used 90 % of its rated life.", "`pmsapp pool replace NODE OLD NEW`"}},
 		Worse: "The SSD has used all of its rated life."},
@@ -147,7 +147,7 @@ var DiskWorn = Of[Wear]{
 	resolved: "the warning about a worn disk of %s has ended",
 	affects:  func(_ Subject, a Wear) []Subject { return a.subjects() },
 	buttons:  func(_ Subject, a Wear) []Button { return a.replaceButtons() },
-}
+})
 
 // WornPair has the arguments of the warning DisksWear.
 type WornPair struct {
@@ -156,7 +156,7 @@ type WornPair struct {
 }
 
 // DisksWear warns that two mirrored SSDs may wear out at the same time. Its subject is two nodes.
-var DisksWear = Of[WornPair]{
+var DisksWear = declare(declaration[WornPair]{
 	Row: Row{Kind: "disks-wear-together", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
 		{"Two mirrored SSDs are equally worn, by 70 % or more.", "Replace one of them early."}}},
 	part: func(a WornPair) string { return a.First.Key() + " " + a.Second.Key() },
@@ -174,7 +174,7 @@ var DisksWear = Of[WornPair]{
 	buttons: func(_ Subject, a WornPair) []Button {
 		return append(a.First.replaceButtons(), a.Second.replaceButtons()...)
 	},
-}
+})
 
 // subjects returns the node and the pools of the disk.
 func (d Disk) subjects() []Subject {

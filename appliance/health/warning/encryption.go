@@ -66,7 +66,7 @@ func (a LockFault) describe(node string) (what, todo string) {
 }
 
 // Unlocking warns that encrypted disks may stay locked at the next start. Its subject is a node.
-var Unlocking = Of[LockFault]{
+var Unlocking = declare(declaration[LockFault]{
 	Row: Row{Kind: "unlocking", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
 		{"An encrypted node or pool may stay locked at the next start.", "Run `pmsapp encryption status --check`."}}},
 	brief: func(s Subject, a LockFault) Brief {
@@ -83,4 +83,4 @@ var Unlocking = Of[LockFault]{
 			step("Then have all nodes test their keys:", "pmsapp encryption status --check"),
 		}
 	},
-}
+})

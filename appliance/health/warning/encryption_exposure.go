@@ -59,7 +59,7 @@ func (a Exposure) Text() string {
 }
 
 // Encryption warns that the disk encryption leaves some data or secrets exposed. Its subject is the cluster.
-var Encryption = Of[Exposure]{
+var Encryption = declare(declaration[Exposure]{
 	Row: Row{Kind: "encryption", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
 		{"A former recovery sheet still opens some data.", "Replace what the warning names."},
 		{"The key server is on a node's machine.", "Name another machine, and change the sheet."}}},
@@ -95,4 +95,4 @@ var Encryption = Of[Exposure]{
 
 		return []Step{step("Keep all nodes running, and see what the leader waits for:", "pmsapp encryption status")}
 	},
-}
+})

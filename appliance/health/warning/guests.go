@@ -26,7 +26,7 @@ func (g Guest) describe() string {
 }
 
 // GuestPartlyBackedUp warns that some disks of a guest are not backed up. Its subject is a volume.
-var GuestPartlyBackedUp = Of[Guest]{
+var GuestPartlyBackedUp = declare(declaration[Guest]{
 	Row: Row{Kind: "guest-partly-backed-up", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
 		{"Only some disks of a guest are backed up.", "Back up the others, or give them `backup=0`."}}},
 	brief: func(_ Subject, a Guest) Brief {
@@ -47,10 +47,10 @@ var GuestPartlyBackedUp = Of[Guest]{
 			step("If a disk needs no backup, give it the option backup=0 in Proxmox."),
 		}
 	},
-}
+})
 
 // GuestNotStarting warns that a guest has failed the boot test of its backup. Its subject is a volume.
-var GuestNotStarting = Of[Guest]{
+var GuestNotStarting = declare(declaration[Guest]{
 	Row: Row{Kind: "guest-proof-failed", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
 		{"The copy of a guest has not started from its backup.", "`pmsapp-guests prove NUMBER`"}}},
 	brief: func(_ Subject, a Guest) Brief {
@@ -67,4 +67,4 @@ var GuestNotStarting = Of[Guest]{
 		return []Step{step("Try it again on the host of the guest, and watch the console of the copy in Proxmox:",
 			"pmsapp-guests prove "+humanize.Word(a.ID))}
 	},
-}
+})

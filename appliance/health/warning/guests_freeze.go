@@ -3,7 +3,7 @@ package warning
 import "fmt"
 
 // GuestNotFreezing warns that schedules have failed to freeze a guest several times in a row. Its subject is a volume.
-var GuestNotFreezing = Of[Guest]{
+var GuestNotFreezing = declare(declaration[Guest]{
 	Row: Row{Kind: "guest-freeze-fails", Level: Warn, Delay: 5, View: "schedules", Topic: backups, Cases: []Case{
 		{"A guest could not be frozen in three runs in a row, so its snapshots are only crash-consistent.",
 			"On its host, `journalctl -u pmsapp-proxmox-freeze` says why."}}},
@@ -25,4 +25,4 @@ var GuestNotFreezing = Of[Guest]{
 				` is not to be frozen, switch freezing off in its option "QEMU Guest Agent" in Proxmox.`),
 		}
 	},
-}
+})

@@ -80,7 +80,7 @@ func (a MissingGuests) describe() string {
 
 // GuestsMissing warns that new backup runs cannot restore some guests. There is one such warning for each reason, and
 // its subject is the cluster.
-var GuestsMissing = Of[MissingGuests]{
+var GuestsMissing = declare(declaration[MissingGuests]{
 	Row: Row{Kind: "guest-backup-missing", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
 		{"New backups [lack a guest](PLUGIN.md#guests-that-are-missing).", "Do what the text says."}},
 		Worse: "More guests are missing for the same reason."},
@@ -125,4 +125,4 @@ var GuestsMissing = Of[MissingGuests]{
 			step("If no guest uses the disk any more, delete it, or give it the label backup=none."),
 		}
 	},
-}
+})

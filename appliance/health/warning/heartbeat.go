@@ -3,7 +3,7 @@ package warning
 import "fmt"
 
 // HeartbeatFails warns that the calls of the heartbeat URL fail. Its subject is the cluster.
-var HeartbeatFails = Of[DeliveryFailure]{
+var HeartbeatFails = declare(declaration[DeliveryFailure]{
 	Row: Row{Kind: "heartbeat", Level: Warn, Delay: 5, View: "settings", Topic: inProgress, Cases: []Case{
 		{"The calls of the heartbeat URL have failed for 5 minutes.", "`pmsapp heartbeat show`"}},
 		Note: "The warning stays until a call succeeds, or the URL is removed."},
@@ -20,4 +20,4 @@ var HeartbeatFails = Of[DeliveryFailure]{
 	buttons: func(Subject, DeliveryFailure) []Button {
 		return []Button{viewButton("Show the heartbeat", "settings")}
 	},
-}
+})

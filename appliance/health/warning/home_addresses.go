@@ -10,7 +10,7 @@ type HomeFault struct {
 }
 
 // HomeAddress warns that a home address cannot be used. Its subject is the node that is to have a home address.
-var HomeAddress = Of[HomeFault]{
+var HomeAddress = declare(declaration[HomeFault]{
 	Row: Row{Kind: "home-address", Level: Warn, Delay: 1, View: "nodes", Topic: network, Cases: []Case{
 		{"A node cannot take a home address, or another host has it.", "Replace the home address."}}},
 	part: func(a HomeFault) string { return a.Address },
@@ -31,4 +31,4 @@ var HomeAddress = Of[HomeFault]{
 			step(`Or remove the home address under "Nodes and pools", and add another one.`),
 		}
 	},
-}
+})

@@ -12,7 +12,7 @@ type StalledImport struct {
 }
 
 // ImportStalled warns of the volume that an abandoned import has left. Its subject is that volume.
-var ImportStalled = Of[StalledImport]{
+var ImportStalled = declare(declaration[StalledImport]{
 	Row: Row{Kind: "import-stalled", Level: Warn, Delay: 15, View: "volumes", Topic: disks, Cases: []Case{
 		{"The import of a disk image has made no progress for an hour.",
 			"Repeat the command or the upload, or run `pmsapp volume delete NAME`."}}},
@@ -28,4 +28,4 @@ var ImportStalled = Of[StalledImport]{
 	effect:   stopsNone + "The volume takes space, and no guest can use it.",
 	resolved: "the import of %s goes on, or has ended",
 	buttons:  func(Subject, StalledImport) []Button { return []Button{volumeButton()} },
-}
+})

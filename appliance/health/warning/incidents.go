@@ -23,7 +23,7 @@ type Rewrite struct {
 }
 
 // UnusualRewrite warns that a volume may be under attack by ransomware. Its subject is a volume.
-var UnusualRewrite = Of[Rewrite]{
+var UnusualRewrite = declare(declaration[Rewrite]{
 	Row: Row{Kind: Kind(catalog.UnusualRewrite), Level: Critical, Delay: 1, View: "volumes", Topic: disks,
 		Cases: []Case{{"A volume is overwritten far faster than usual, as by ransomware.",
 			"[Check its guest](SNAPSHOTS.md#after-an-attack)."}},
@@ -50,10 +50,10 @@ var UnusualRewrite = Of[Rewrite]{
 		return []Button{guideButton("Check and recover…", "ransomware", choices{"volume": s.Name}), volumeButton(),
 			remedyButton()}
 	},
-}
+})
 
 // LocksStopped warns that schedules do not lock the new snapshots of a volume. Its subject is a volume.
-var LocksStopped = Of[Rewrite]{
+var LocksStopped = declare(declaration[Rewrite]{
 	Row: Row{Kind: Kind(catalog.LocksStopped), Level: Warn, Delay: 1, View: "volumes", Topic: disks,
 		Cases: []Case{{"A schedule has stopped locking, so that a rollback still fits.",
 			"[Check the guest](SNAPSHOTS.md#after-an-attack), and add space."}},
@@ -77,7 +77,7 @@ var LocksStopped = Of[Rewrite]{
 		return snapshotsOf(s.Name, append([]string{a.Snapshot}, a.Held...))
 	},
 	buttons: func(Subject, Rewrite) []Button { return []Button{volumeButton(), remedyButton()} },
-}
+})
 
 // SnapshotLoss has the arguments of SnapshotsLost.
 type SnapshotLoss struct {
@@ -87,7 +87,7 @@ type SnapshotLoss struct {
 }
 
 // SnapshotsLost warns that a volume has lost snapshots to a full pool. Its subject is a volume.
-var SnapshotsLost = Of[SnapshotLoss]{
+var SnapshotsLost = declare(declaration[SnapshotLoss]{
 	Row: Row{Kind: Kind(catalog.SnapshotsLost), Level: Warn, Delay: 1, View: "volumes", Topic: disks,
 		Cases: []Case{{"A full pool has [deleted snapshots](STORAGE.md#snapshots-in-a-full-pool).",
 			"Find out what has filled it. Add space, or keep fewer snapshots."}},
@@ -111,7 +111,7 @@ var SnapshotsLost = Of[SnapshotLoss]{
 	buttons: func(Subject, SnapshotLoss) []Button {
 		return []Button{volumeButton(), addDiskButton(""), remedyButton()}
 	},
-}
+})
 
 const endsHolds = "Do this only if the files are intact, or after the rollback. Held snapshots are released, and " +
 	"schedules with locks lock new ones again."

@@ -12,7 +12,7 @@ type OnlyThere struct {
 const extractCommand = "pmsapp pool extract DISK VOLUME --to FILE"
 
 // LastCopy warns that data which the cluster cannot use now has its only good copy in a pool. Its subject is a pool.
-var LastCopy = Of[OnlyThere]{
+var LastCopy = declare(declaration[OnlyThere]{
 	Row: Row{Kind: "last-copy", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
 		{"A missing disk, or a replaced replica, has the only good copy of some data.",
 			"[Bring it back, or accept the loss](RECOVERY.md#a-disk-has-the-only-copy)."}}},
@@ -55,4 +55,4 @@ var LastCopy = Of[OnlyThere]{
 				"pmsapp pool leftover delete "+humanize.Word(a.Volumes[0])+" --node "+s.Node),
 		}
 	},
-}
+})

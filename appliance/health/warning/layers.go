@@ -40,7 +40,7 @@ func (l Layer) IsFailedThinPool() bool {
 func (l Layer) IsUnwatched() bool { return l.State == api.LayerUnknown }
 
 // LayerFull warns that the thin pool or zpool below a pool is full or almost full.
-var LayerFull = Of[Layer]{
+var LayerFull = declare(declaration[Layer]{
 	Row: Row{Kind: "layer-full", Level: Critical, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
 		{"Less than 2 % of the thin pool or zpool below a pool is free.", "Free space there, or enlarge it."}}},
 	part:     Layer.Title,
@@ -49,10 +49,10 @@ var LayerFull = Of[Layer]{
 	effect:   whenLayerFull,
 	resolved: "the layer below %s is no longer reported as almost full",
 	steps:    layerSpaceSteps,
-}
+})
 
 // LayerLow warns that the thin pool or zpool below a pool is low on space, before it is almost full.
-var LayerLow = Of[Layer]{
+var LayerLow = declare(declaration[Layer]{
 	Row: Row{Kind: "layer-low", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
 		{"That layer, or its metadata, is at least 85 % full.", "Free space there, or enlarge it."}}},
 	part:     Layer.Title,
@@ -64,10 +64,10 @@ var LayerLow = Of[Layer]{
 		return []ID{{Kind: LayerFull.Kind, Subject: s, Part: a.Title()}}
 	},
 	steps: layerSpaceSteps,
-}
+})
 
 // LayerDegraded warns that a layer below a pool lacks a disk, or has failed.
-var LayerDegraded = Of[Layer]{
+var LayerDegraded = declare(declaration[Layer]{
 	Row: Row{Kind: "layer-degraded", Level: Warn, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
 		{"An md array or another layer below a pool lacks a disk, or fails.", "Repair it."}},
 		Worse: "It takes no writes."},
@@ -89,10 +89,10 @@ var LayerDegraded = Of[Layer]{
 
 		return steps
 	},
-}
+})
 
 // LayerUnwatched warns that a node does not know how full the thin pool or zpool below a pool is.
-var LayerUnwatched = Of[Layer]{
+var LayerUnwatched = declare(declaration[Layer]{
 	Row: Row{Kind: "layer-unwatched", Level: Info, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
 		{"The space below a pool is not known.", "`" + restartLayersCommand + "`"}}},
 	part:     Layer.Title,
@@ -106,7 +106,7 @@ var LayerUnwatched = Of[Layer]{
 			step("If an admin has turned the service off, allow it again first:", "systemctl unmask pmsapp-layers"),
 			step("For a container, install that service on its host, as compose.storage.yaml describes.")}
 	},
-}
+})
 
 const (
 	whenLayerFull        = "When the layer below the pool is full, guests can write nothing new."

@@ -131,7 +131,7 @@ func severityOfOlder(a catalog.Alarm, present int) int {
 	case ReplicaMissing.Kind:
 		if m := inSync.FindStringSubmatch(a.Text); m != nil {
 			n, _ := strconv.Atoi(m[1])
-			return ReplicaMissing.severity(Copies{InSync: n})
+			return severityOfMissing(Copies{InSync: n})
 		}
 	}
 	return present

@@ -38,7 +38,7 @@ func findingText(s Subject, a Finding) string {
 }
 
 // Firewall warns that the firewall blocks a port that pmsApp needs. Its subject is a node.
-var Firewall = Of[Finding]{
+var Firewall = declare(declaration[Finding]{
 	Row: Row{Kind: "firewall", Level: Warn, Delay: 1, View: "nodes", Topic: network, Cases: []Case{
 		{"The firewall of Proxmox blocks a port of a node.", "The warning has the command."}}},
 	brief: func(s Subject, a Finding) Brief {
@@ -49,10 +49,10 @@ var Firewall = Of[Finding]{
 	effect:   "Guests may lose their storage when this node has to take over.",
 	resolved: "the firewall of %s no longer blocks that port",
 	steps:    findingSteps,
-}
+})
 
 // Machine warns that a machine has a risky setting. Its subject is a node.
-var Machine = Of[Finding]{
+var Machine = declare(declaration[Finding]{
 	Row: Row{Kind: "machine", Level: Warn, Delay: 15, View: "nodes", Topic: service, Cases: []Case{
 		{"A setting of a node's machine endangers the node or guests.", "Run `pmsapp check` there."}}},
 	brief: func(Subject, Finding) Brief {
@@ -64,7 +64,7 @@ var Machine = Of[Finding]{
 	effect:   noneSoFar + "The setting may harm guests at a restart, or under load.",
 	resolved: "a risky setting of %s is corrected",
 	steps:    findingSteps,
-}
+})
 
 func findingSteps(s Subject, a Finding) []Step {
 	node := cmp.Or(s.Name, "any node")

@@ -12,7 +12,7 @@ type Overdue struct {
 }
 
 // Maintenance warns that a maintenance lasts longer than expected. Its subject is a node.
-var Maintenance = Of[Overdue]{
+var Maintenance = declare(declaration[Overdue]{
 	Row: Row{Kind: "maintenance", Level: Warn, Delay: 1, View: "nodes", Topic: inProgress, Cases: []Case{
 		{"The maintenance of a node lasts longer than expected.", "[End it](NODES.md#maintenance-restart-a-host)."}}},
 	brief: func(s Subject, _ Overdue) Brief {
@@ -34,4 +34,4 @@ var Maintenance = Of[Overdue]{
 	buttons: func(s Subject, _ Overdue) []Button {
 		return []Button{guideButton("End the maintenance…", "maintenance", choices{"node": s.Name})}
 	},
-}
+})

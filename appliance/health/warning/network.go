@@ -26,7 +26,7 @@ type LossyLink struct {
 
 // MTUBlackHole warns that large packets are lost between nodes. Its subject is the node whose port drops the packets.
 // If that node is not known, the subject is the link.
-var MTUBlackHole = Of[Packets]{
+var MTUBlackHole = declare(declaration[Packets]{
 	Row: Row{Kind: "link", Level: Warn, Delay: 1, Topic: service, Cases: []Case{
 		{"A link between nodes drops large packets.", "[Correct the MTU](RECOVERY.md#large-packets-are-lost)."}}},
 	part: func(a Packets) string { return a.Network },
@@ -71,7 +71,7 @@ var MTUBlackHole = Of[Packets]{
 		return append(steps, step("Try the size on "+a.Ways[0].From+", with the address of "+a.Ways[0].To+":",
 			fmt.Sprintf("ping -M do -s %d ADDRESS", a.Lost-headerBytes)))
 	},
-}
+})
 
 // LinkEnds has the arguments of the warning DownLink. Its fields are those of api.DownLink.
 type LinkEnds struct {
@@ -86,7 +86,7 @@ type LinkEnds struct {
 }
 
 // DownLink warns that a link between two nodes is down. Its subject is a link.
-var DownLink = Of[LinkEnds]{
+var DownLink = declare(declaration[LinkEnds]{
 	Row: Row{Kind: "link-down", Level: Warn, Delay: 1, Topic: network, Cases: []Case{
 		{"One of the links between two nodes is down.",
 			"[Check the cable](RECOVERY.md#a-link-is-down)."},
@@ -134,7 +134,7 @@ var DownLink = Of[LinkEnds]{
 				"by default 7460).", "ping "+humanize.Word(hostOf(a.ToAddress))),
 		}
 	},
-}
+})
 
 // AddressCause says what is wrong with the virtual address.
 type AddressCause string
@@ -157,7 +157,7 @@ type AddressFault struct {
 
 // VirtualAddress warns that the virtual address is not held, or cannot follow the leader. Its subject is the node that
 // has the fault, or the cluster if the fault is not that of a single node.
-var VirtualAddress = Of[AddressFault]{
+var VirtualAddress = declare(declaration[AddressFault]{
 	Row: Row{Kind: "virtual-address", Level: Warn, Delay: 1, Topic: network, Cases: []Case{
 		{"No node has the virtual address.", "`pmsapp hand-over`"},
 		{"It is the machine's own, a network's or a broadcast address.", "Set a free one."},
@@ -225,7 +225,7 @@ var VirtualAddress = Of[AddressFault]{
 				"pmsapp virtual-address set ADDRESS"),
 		}
 	},
-}
+})
 
 // NFSCause says why clients may not find the shares.
 type NFSCause string
@@ -247,7 +247,7 @@ type NFSGap struct {
 }
 
 // SharesAddress warns that NFS clients may not reach the shares on every node. Its subject is the cluster.
-var SharesAddress = Of[NFSGap]{
+var SharesAddress = declare(declaration[NFSGap]{
 	Row: Row{Kind: "shares-address", Level: Warn, Delay: 5, View: "shares", Topic: service, Cases: []Case{
 		{"Shares are out of reach on some nodes.", "Run `pmsapp share enable`."},
 		{"Locks of shares work only on some nodes.", "Give all nodes port 111, or none."}},
@@ -305,7 +305,7 @@ var SharesAddress = Of[NFSGap]{
 
 		return []Step{step("Switch NFS on, on the page Shares or by this command:", "pmsapp share enable")}
 	},
-}
+})
 
 // hostOf returns an address without its port.
 func hostOf(address string) string {

@@ -16,7 +16,7 @@ type Voters struct {
 }
 
 // TwoVoters warns that only two nodes vote, so that neither may fail. Its subject is the cluster.
-var TwoVoters = Of[Voters]{
+var TwoVoters = declare(declaration[Voters]{
 	Row: Row{Kind: "two-voters", Level: Warn, Delay: 15, View: "nodes", Topic: service, Cases: []Case{
 		{"Only two nodes vote, so service stops if either fails.", "Add a witness, or a second storage node."}}},
 	brief: func(_ Subject, a Voters) Brief {
@@ -42,7 +42,7 @@ var TwoVoters = Of[Voters]{
 
 		return []Button{guideButton("Add a witness…", "add-node", choices{"witness": "1"})}
 	},
-}
+})
 
 // Election has the arguments of the warning NoLeader.
 type Election struct {
@@ -64,7 +64,7 @@ type Unfit struct {
 }
 
 // NoLeader warns that the cluster has no leader. Its subject is the cluster.
-var NoLeader = Of[Election]{
+var NoLeader = declare(declaration[Election]{
 	Row: Row{Kind: "no-leader", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
 		{"There is no quorum, and so no leader.", "Bring nodes back; look at `address.cluster` between them."}}},
 	brief: func(_ Subject, a Election) Brief {
@@ -131,7 +131,7 @@ var NoLeader = Of[Election]{
 			readLogStep("this node"),
 		}
 	},
-}
+})
 
 // Absence has the arguments of the warning NodeOffline.
 type Absence struct {
@@ -149,7 +149,7 @@ type Absence struct {
 }
 
 // NodeOffline warns that a node is offline. Its subject is a node.
-var NodeOffline = Of[Absence]{
+var NodeOffline = declare(declaration[Absence]{
 	Row: Row{Kind: "node-away", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
 		{"A node is offline.", "See [A node is dead](RECOVERY.md#a-node-is-dead)"},
 		{"A node runs, but cannot be reached.", "[Open its ports](REQUIREMENTS.md#ports-and-firewall)"}},
@@ -247,4 +247,4 @@ var NodeOffline = Of[Absence]{
 			readLogStep(s.Name),
 		}
 	},
-}
+})

@@ -29,7 +29,7 @@ type StateDirectory struct {
 }
 
 // StateDisk warns that a state directory is full, failing or gone. Its subject is a node.
-var StateDisk = Of[StateDirectory]{
+var StateDisk = declare(declaration[StateDirectory]{
 	Row: Row{Kind: "state-disk", Level: Critical, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
 		{"The state directory of a node is full, or almost.", "Free some space in that file system."},
 		{"A running node has lost its state directory.", "Put the files back before the node is stopped."},
@@ -90,7 +90,7 @@ var StateDisk = Of[StateDirectory]{
 		return []Step{step("See what fills the file system on "+s.Name+", and delete something. Leave the files of "+
 			"pmsApp alone.", "df -h "+humanize.Word(a.Path))}
 	},
-}
+})
 
 // ClockOffset has the arguments of the warning Clock.
 type ClockOffset struct {
@@ -99,7 +99,7 @@ type ClockOffset struct {
 }
 
 // Clock warns that the clock of a node is off. Its subject is a node.
-var Clock = Of[ClockOffset]{
+var Clock = declare(declaration[ClockOffset]{
 	Row: Row{Kind: "clock", Level: Warn, Delay: 5, Topic: network, Cases: []Case{
 		{"The clock of a node is more than 10 s off.", "Use NTP."}},
 		Worse: "The clock is more than ten minutes off."},
@@ -126,7 +126,7 @@ var Clock = Of[ClockOffset]{
 			step("Check that it reaches a time server:", "timedatectl status"),
 		}
 	},
-}
+})
 
 // Report has the arguments of the warnings whose text comes from the node that has found the fault.
 type Report struct {
@@ -151,7 +151,7 @@ type UPSFault struct {
 }
 
 // Power warns that a UPS is on battery, or has a fault. Its subject is a node.
-var Power = Of[UPSFault]{
+var Power = declare(declaration[UPSFault]{
 	Row: Row{Kind: "power", Level: Warn, Delay: 1, Topic: network, Cases: []Case{
 		{"A UPS is on battery, low or silent, or would not wait for nodes.", "See [A UPS](POWER.md#a-ups)."}},
 		Worse: "The UPS goes on battery, or its battery becomes low."},
@@ -194,7 +194,7 @@ var Power = Of[UPSFault]{
 			readLogStep(s.Name),
 		}
 	},
-}
+})
 
 // Loops has the arguments of the warning LoopFails.
 type Loops struct {
@@ -202,7 +202,7 @@ type Loops struct {
 }
 
 // LoopFails warns that a background loop has panicked. Its subject is a node.
-var LoopFails = Of[Loops]{
+var LoopFails = declare(declaration[Loops]{
 	Row: Row{Kind: "loop-fails", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
 		{"Background work has hit a bug within the last hour.",
 			"Report it, with the support bundle (`pmsapp support`)."}}},
@@ -221,4 +221,4 @@ var LoopFails = Of[Loops]{
 			readLogStep(s.Name),
 		}
 	},
-}
+})

@@ -12,7 +12,7 @@ import (
 // This file defines the warnings about pools.
 
 // NoPool warns that a storage node has no pool. Its subject is a node.
-var NoPool = Of[None]{
+var NoPool = declare(declaration[None]{
 	Row: Row{Kind: "no-pool", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
 		{"A storage node has no pool.", "`pmsapp pool add PATH --node N`"}}},
 	brief: func(s Subject, _ None) Brief {
@@ -33,7 +33,7 @@ var NoPool = Of[None]{
 		return d.ReplacementsOn(s.Name)
 	},
 	buttons: func(s Subject, _ None) []Button { return []Button{addDiskButton(s.Name)} },
-}
+})
 
 // DiskFault has the arguments of the warning PoolFailed.
 type DiskFault struct {
@@ -44,7 +44,7 @@ type DiskFault struct {
 }
 
 // PoolFailed warns that the disk of a pool is missing, or has failed. Its subject is a pool.
-var PoolFailed = Of[DiskFault]{
+var PoolFailed = declare(declaration[DiskFault]{
 	Row: Row{Kind: "pool-failed", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
 		{"The disk of a pool is not there.", "Mount it, or plug it in; the node finds it by itself."},
 		{"The disk of a pool fails, hangs or is corrupt.", "See `dmesg`; if it is dead, `pmsapp pool replace`."}},
@@ -102,7 +102,7 @@ var PoolFailed = Of[DiskFault]{
 		return append(steps, step("The pool has no replicas, so you can also do without it:",
 			"pmsapp pool remove "+s.Node+" "+humanize.Word(s.Name)))
 	},
-}
+})
 
 // deadDiskAdvice returns the part of the advice that says which command to run if the pool's disk is dead.
 func (a DiskFault) deadDiskAdvice(s Subject) string {
@@ -131,7 +131,7 @@ type FreeSpace struct {
 }
 
 // PoolFull warns that a pool is full or almost full. Its subject is a pool.
-var PoolFull = Of[FreeSpace]{
+var PoolFull = declare(declaration[FreeSpace]{
 	Row: Row{Kind: "pool-full", Level: Critical, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
 		{"Less than 2 % of a pool is free.", "[Free some space](RECOVERY.md#a-pool-is-full)"}},
 		Note:  "The warning ends when 4 % are free.",
@@ -148,7 +148,7 @@ var PoolFull = Of[FreeSpace]{
 	resolved: "%s is no longer almost full",
 	causes:   func(s Subject, _ FreeSpace, d Dependencies) []ID { return d.ShortagesBelow(s) },
 	buttons:  func(s Subject, a FreeSpace) []Button { return a.buttons(s) },
-}
+})
 
 // FillLevel has the arguments of PoolLow.
 type FillLevel struct {
@@ -158,7 +158,7 @@ type FillLevel struct {
 }
 
 // PoolLow warns that a pool is low on space, before it is almost full. Its subject is a pool.
-var PoolLow = Of[FillLevel]{
+var PoolLow = declare(declaration[FillLevel]{
 	Row: Row{Kind: "pool-low", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
 		{"A pool is at least 85 % full.", "The warning names the moves or the disk that it needs."}},
 		Note: "The warning ends below 83 %."},
@@ -172,7 +172,7 @@ var PoolLow = Of[FillLevel]{
 		return append(d.ShortagesBelow(s), PoolFull.ID(s), Draining.ID(s), Draining.ID(Node(s.Node)), PoolFills.ID(s))
 	},
 	buttons: func(s Subject, a FillLevel) []Button { return a.buttons(s) },
-}
+})
 
 // Forecast has the arguments of the warning PoolFills.
 type Forecast struct {
@@ -184,7 +184,7 @@ type Forecast struct {
 }
 
 // PoolFills warns that a pool will soon be full at its present growth. Its subject is a pool.
-var PoolFills = Of[Forecast]{
+var PoolFills = declare(declaration[Forecast]{
 	Row: Row{Kind: "pool-fills", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
 		{"A pool will be full within two weeks.", "The warning names the moves or the disk that it needs."}},
 		Note: "The warning begins when 25 % are free, and ends at 30 % or 18 days. A single big copy does not " +
@@ -206,10 +206,10 @@ var PoolFills = Of[Forecast]{
 	resolved: "%s no longer fills up fast",
 	causes:   func(s Subject, _ Forecast, d Dependencies) []ID { return append(d.ShortagesBelow(s), PoolFull.ID(s)) },
 	buttons:  func(s Subject, a Forecast) []Button { return a.buttons(s) },
-}
+})
 
 // PoolPlace warns that a pool is in a bad location, such as the system disk. Its subject is a pool.
-var PoolPlace = Of[Report]{
+var PoolPlace = declare(declaration[Report]{
 	Row: Row{Kind: "pool-place", Level: Info, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
 		{"A pool is in a bad place, such as memory or the system's disk.", "Move it to a disk of its own."}},
 		Note: "A container's layer and btrfs count, too. New replicas go there last."},
@@ -224,7 +224,7 @@ var PoolPlace = Of[Report]{
 		return []Button{guideButton("Move it to another disk…", "replace-disk",
 			choices{"node": s.Node, "pool": s.Name})}
 	},
-}
+})
 
 // Drain has the arguments of the warning Draining.
 type Drain struct {
@@ -242,7 +242,7 @@ type Drain struct {
 }
 
 // Draining reports that replicas are being moved off a node or a pool. Its subject is a node or a pool.
-var Draining = Of[Drain]{
+var Draining = declare(declaration[Drain]{
 	Row: Row{Kind: "draining", Level: Info, Delay: 15, View: "nodes", Topic: inProgress, Cases: []Case{
 		{"Replicas are being moved off a node or a pool.", "Wait, or end the move with `--cancel`."}},
 		Note:  "If nothing moves, look for the event `replica-stuck`.",
@@ -303,7 +303,7 @@ var Draining = Of[Drain]{
 		return []Button{guideButton(label, "remove-node", choices{"node": s.Name}), actionButton("cancel-drain"),
 			addSpace}
 	},
-}
+})
 
 // verb says what is being done to the node or the pool.
 func (a Drain) verb() string {

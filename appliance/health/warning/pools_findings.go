@@ -26,7 +26,7 @@ type PoolFindings struct {
 }
 
 // PoolNotAtBoot warns that the next boot will not bring back a pool that works now. Its subject is a pool.
-var PoolNotAtBoot = Of[PoolFindings]{
+var PoolNotAtBoot = declare(declaration[PoolFindings]{
 	Row: Row{Kind: "pool-not-at-boot", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
 		{"The next boot will not activate or mount a pool's device.", "The warning names the setting."}}},
 	brief:    func(s Subject, a PoolFindings) Brief { return a.brief(s, "will be missing after a reboot") },
@@ -34,11 +34,11 @@ var PoolNotAtBoot = Of[PoolFindings]{
 	effect:   noneSoFar + "If all nodes have this setting, guests stay off after a power cut.",
 	resolved: "%s is no longer reported as missing after a reboot",
 	steps:    poolFindingsSteps,
-}
+})
 
 // PoolInactive warns that the disks of a pool are there, but that its device is not activated. It takes the place of
 // PoolFailed, whose advice would give up an intact pool. Its subject is a pool.
-var PoolInactive = Of[PoolFindings]{
+var PoolInactive = declare(declaration[PoolFindings]{
 	Row: Row{Kind: "pool-inactive", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
 		{"A pool's logical volume, array or zpool is not active.", "The warning has the command."}}},
 	brief:    func(s Subject, a PoolFindings) Brief { return a.brief(s, "is not active") },
@@ -46,11 +46,11 @@ var PoolInactive = Of[PoolFindings]{
 	effect:   stopsNone + "The data in this pool has one replica less until the pool is active.",
 	resolved: "%s is no longer reported as inactive",
 	steps:    poolFindingsSteps,
-}
+})
 
 // FlushesIgnored warns that a layer answers flushes before the data is durable. Its subject is a pool, or the node
 // whose state directory lies on that layer.
-var FlushesIgnored = Of[PoolFindings]{
+var FlushesIgnored = declare(declaration[PoolFindings]{
 	Row: Row{Kind: "flushes-ignored", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
 		{"A layer below a pool or `state` ignores flushes.", "The warning names the setting."}}},
 	brief:    func(s Subject, a PoolFindings) Brief { return a.brief(s, "has a setting that ignores flushes") },
@@ -58,7 +58,7 @@ var FlushesIgnored = Of[PoolFindings]{
 	effect:   noneSoFar + "A power cut can lose writes that guests were told are safe.",
 	resolved: "%s is no longer reported to ignore flushes",
 	steps:    poolFindingsSteps,
-}
+})
 
 func (a PoolFindings) brief(s Subject, summary string) Brief {
 	var commands []string

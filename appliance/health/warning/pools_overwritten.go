@@ -3,7 +3,7 @@ package warning
 import "github.com/pmsapp/pmsapp/internal/humanize"
 
 // PoolRepaired warns that a pool was repaired after another program overwrote a part of it. Its subject is a pool.
-var PoolRepaired = Of[None]{
+var PoolRepaired = declare(declaration[None]{
 	Row: Row{Kind: "pool-repaired", Level: Warn, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
 		{"The node has repaired what a tool overwrote on a pool's disk.", "Scrub its volumes."}}},
 	brief: func(Subject, None) Brief {
@@ -23,7 +23,7 @@ var PoolRepaired = Of[None]{
 			step("Check each volume that has a replica there. Then this warning ends.", "pmsapp volume scrub VOLUME"),
 		}
 	},
-}
+})
 
 // ForeignWrites has the arguments of the warning PoolOverwritten.
 type ForeignWrites struct {
@@ -31,7 +31,7 @@ type ForeignWrites struct {
 }
 
 // PoolOverwritten warns that another program has data on the disk of a pool. Its subject is a pool.
-var PoolOverwritten = Of[ForeignWrites]{
+var PoolOverwritten = declare(declaration[ForeignWrites]{
 	Row: Row{Kind: "pool-overwritten", Level: Warn, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
 		{"Another program has data on a pool's disk.", "If nobody needs them, `pmsapp pool repair`."}}},
 	brief: func(s Subject, _ ForeignWrites) Brief {
@@ -51,4 +51,4 @@ var PoolOverwritten = Of[ForeignWrites]{
 				"pmsapp pool repair "+humanize.Word(s.Name)),
 		}
 	},
-}
+})

@@ -19,7 +19,7 @@ const (
 
 // ProtectionReduced warns that somebody has stopped or reduced backups, locking or notifications. It reaches an admin
 // who has no receiver, or no longer has one. Its subject is the cluster.
-var ProtectionReduced = Of[Reductions]{
+var ProtectionReduced = declare(declaration[Reductions]{
 	Row: Row{Kind: "protection-reduced", Level: Warn, Delay: 15, View: "settings", Topic: inProgress,
 		Cases: []Case{{"Somebody has reduced backups, locking or notifications.",
 			"If nobody meant to, suspect an intruder."}},
@@ -41,4 +41,4 @@ var ProtectionReduced = Of[Reductions]{
 	},
 	effect:   stopsNone + "Their data is less protected than before.",
 	resolved: "the reductions of protection are acknowledged, or a week old",
-}
+})

@@ -28,11 +28,11 @@ type Copies struct {
 }
 
 // ReplicaMissing warns that a volume is degraded. Its subject is a volume.
-var ReplicaMissing = Of[Copies]{
+var ReplicaMissing = declare(declaration[Copies]{
 	Row: Row{Kind: "replica-missing", Level: Warn, Delay: 5, View: "volumes", Topic: service, Cases: []Case{
 		{"A volume is degraded: it has fewer replicas in sync than it should.", "`pmsapp volume show V` shows why."}},
 		Worse: "The volume loses another replica."},
-	severity: func(a Copies) int { return max(catalog.MaxReplicas-a.InSync, 1) },
+	severity: severityOfMissing,
 	brief: func(s Subject, a Copies) Brief {
 		switch {
 		case a.Cause == CopyAlone:
@@ -89,7 +89,7 @@ var ReplicaMissing = Of[Copies]{
 		return []Button{remedyButton(), addDiskButton(""), guideButton("Add a node…", "add-node", nil),
 			actionButton("fewer-replicas"), volumeButton()}
 	},
-}
+})
 
 // add returns the remedy that gives a volume another replica.
 func (a Copies) add(s Subject) *Remedy {
@@ -111,7 +111,7 @@ type Transfer struct {
 
 // SnapshotCopies warns that some snapshots are not on all replicas. Its subject is a volume. Its delay before a
 // notification is long, because it takes a while to copy snapshots to a node.
-var SnapshotCopies = Of[Transfer]{
+var SnapshotCopies = declare(declaration[Transfer]{
 	Row: Row{Kind: "snapshot-copies", Level: Warn, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
 		{"Snapshots have fewer copies than their volume.", "Free space, if the warning asks for it."}},
 		Worse: "A pool has no space for the missing copies."},
@@ -146,7 +146,7 @@ var SnapshotCopies = Of[Transfer]{
 	buttons: func(_ Subject, a Transfer) []Button {
 		return []Button{actionButton("free-space-for-snapshots").onlyIf(a.WaitsForSpace), volumeButton()}
 	},
-}
+})
 
 // Leftover has the arguments of the warning LeftoverReplica.
 type Leftover struct {
@@ -155,7 +155,7 @@ type Leftover struct {
 }
 
 // LeftoverReplica warns that a node has a replica that no volume uses. Its subject is a replica.
-var LeftoverReplica = Of[Leftover]{
+var LeftoverReplica = declare(declaration[Leftover]{
 	Row: Row{Kind: "leftover-replica", Level: Info, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
 		{"A node has a replica that no volume uses.",
 			"`pmsapp pool leftover list` shows its size, and `pmsapp pool leftover delete` deletes it."}},
@@ -198,7 +198,7 @@ var LeftoverReplica = Of[Leftover]{
 			step("To get the space back, replace the pool of " + s.Node + "."),
 		}
 	},
-}
+})
 
 // ResyncLimit has the arguments of the warning ResyncThrottled. Either Paused or Limit is set, but not both.
 type ResyncLimit struct {
@@ -207,7 +207,7 @@ type ResyncLimit struct {
 }
 
 // ResyncThrottled warns that resyncs are paused, or that their bandwidth is limited. Its subject is the cluster.
-var ResyncThrottled = Of[ResyncLimit]{
+var ResyncThrottled = declare(declaration[ResyncLimit]{
 	Row: Row{Kind: "resync-held", Level: Info, Delay: 15, View: "tasks", Topic: inProgress, Cases: []Case{
 		{"Resyncs are paused or limited.", "`pmsapp resync resume`, `pmsapp resync limit 0`"}}},
 	part: func(a ResyncLimit) string {
@@ -244,7 +244,7 @@ var ResyncThrottled = Of[ResyncLimit]{
 	buttons: func(Subject, ResyncLimit) []Button {
 		return []Button{remedyButton(), viewButton("Show the tasks", "tasks")}
 	},
-}
+})
 
 // Chain has the arguments of the warning CloneChain.
 type Chain struct {
@@ -252,7 +252,7 @@ type Chain struct {
 }
 
 // CloneChain warns that a long chain of clones slows down reads. Its subject is a volume.
-var CloneChain = Of[Chain]{
+var CloneChain = declare(declaration[Chain]{
 	Row: Row{Kind: "clone-chain", Level: Info, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
 		{"A volume is the last of five or more clones, and none is being flattened.", "`pmsapp clone flatten V`"}}},
 	brief: func(s Subject, _ Chain) Brief {
@@ -271,4 +271,7 @@ var CloneChain = Of[Chain]{
 	effect:   stopsNone + "The guest reads more slowly.",
 	resolved: "%s is no longer at the end of a long chain",
 	buttons:  func(Subject, Chain) []Button { return []Button{remedyButton(), volumeButton()} },
-}
+})
+
+// severityOfMissing rises with each replica that is not in sync.
+func severityOfMissing(a Copies) int { return max(catalog.MaxReplicas-a.InSync, 1) }

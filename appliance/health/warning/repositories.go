@@ -12,7 +12,7 @@ type Lock struct {
 }
 
 // LockShort warns that the object locks of backups end sooner than configured. Its subject is a repository.
-var LockShort = Of[Lock]{
+var LockShort = declare(declaration[Lock]{
 	Row: Row{Kind: "repository-lock", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
 		{"The locks of backups end sooner than is configured.", "Let the key set retention."}}},
 	brief: func(s Subject, a Lock) Brief {
@@ -31,10 +31,10 @@ var LockShort = Of[Lock]{
 		return []Step{step("Allow the access key to read and set the retention of objects (s3:GetObjectRetention " +
 			"and s3:PutObjectRetention).")}
 	},
-}
+})
 
 // SheetUnconfirmed warns that nobody has confirmed the recovery sheet. Its subject is a repository.
-var SheetUnconfirmed = Of[None]{
+var SheetUnconfirmed = declare(declaration[None]{
 	Row: Row{Kind: "repository-sheet", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
 		{"Nobody has confirmed the recovery sheet.", "Print it, and `pmsapp repository confirm NAME`."}}},
 	brief: func(s Subject, _ None) Brief {
@@ -50,7 +50,7 @@ var SheetUnconfirmed = Of[None]{
 	buttons: func(s Subject, _ None) []Button {
 		return []Button{guideButton("Print and confirm the sheet…", "sheet", choices{"repository": s.Name})}
 	},
-}
+})
 
 // Writer has the arguments of the warning OtherWriter.
 type Writer struct {
@@ -58,7 +58,7 @@ type Writer struct {
 }
 
 // OtherWriter warns that another cluster has written to a repository. Its subject is a repository.
-var OtherWriter = Of[Writer]{
+var OtherWriter = declare(declaration[Writer]{
 	Row: Row{Kind: "repository-writer", Level: Warn, Delay: 1, View: "backups", Topic: backups, Cases: []Case{
 		{"Somebody else has written there.", "Find out who; `pmsapp repository take-over`."}}},
 	brief: func(s Subject, _ Writer) Brief {
@@ -74,7 +74,7 @@ var OtherWriter = Of[Writer]{
 	buttons: func(s Subject, _ Writer) []Button {
 		return []Button{repositoryButton(s.Name), actionButton("take-over")}
 	},
-}
+})
 
 // GarbageCollection has the arguments of the warning GCOverdue.
 type GarbageCollection struct {
@@ -82,7 +82,7 @@ type GarbageCollection struct {
 }
 
 // GCOverdue warns that a repository has had no garbage collection for weeks. Its subject is a repository.
-var GCOverdue = Of[GarbageCollection]{
+var GCOverdue = declare(declaration[GarbageCollection]{
 	Row: Row{Kind: "repository-cleaning", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
 		{"A repository has had no garbage collection for 14 days, and only grows.", "`pmsapp repository show NAME`"}}},
 	brief: func(s Subject, _ GarbageCollection) Brief {
@@ -97,7 +97,7 @@ var GCOverdue = Of[GarbageCollection]{
 	resolved: "the garbage collection of %s is no longer overdue",
 	causes:   func(s Subject, _ GarbageCollection, d Dependencies) []ID { return d.FaultsOfRepository(s.Name) },
 	buttons:  func(s Subject, _ GarbageCollection) []Button { return []Button{repositoryButton(s.Name)} },
-}
+})
 
 // Versions has the arguments of the warning VersionsKept.
 type Versions struct {
@@ -106,7 +106,7 @@ type Versions struct {
 }
 
 // VersionsKept warns that a bucket keeps deleted backups as old versions. Its subject is a repository.
-var VersionsKept = Of[Versions]{
+var VersionsKept = declare(declaration[Versions]{
 	Row: Row{Kind: "repository-versions", Level: Info, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
 		{"A bucket keeps deleted backups as old versions.", "Give it a lifecycle rule."}}},
 	brief: func(Subject, Versions) Brief {
@@ -119,4 +119,4 @@ var VersionsKept = Of[Versions]{
 	effect:   "None. The bucket may cost more.",
 	resolved: "%s no longer keeps deleted backups",
 	buttons:  func(s Subject, _ Versions) []Button { return []Button{repositoryButton(s.Name)} },
-}
+})

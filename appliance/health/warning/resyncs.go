@@ -63,7 +63,7 @@ func (a StuckResync) advice(s Subject) stuckAdvice {
 }
 
 // ResyncStuck warns that a resync keeps failing. Its subject is a replica.
-var ResyncStuck = Of[StuckResync]{
+var ResyncStuck = declare(declaration[StuckResync]{
 	Row: Row{Kind: "resync-stuck", Level: Warn, Delay: 5, View: "volumes", Topic: service, Cases: []Case{
 		{"A resync, or the creation of a replica, keeps failing.", "The warning says why, and what to do."}}},
 	brief: func(s Subject, a StuckResync) Brief {
@@ -88,4 +88,4 @@ var ResyncStuck = Of[StuckResync]{
 			step("To repeat it at once:", "pmsapp volume resync "+humanize.Word(s.Name)),
 		}
 	},
-}
+})

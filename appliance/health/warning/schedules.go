@@ -47,7 +47,7 @@ func (a MissedSnapshot) Trouble(s Subject) string {
 
 // ScheduleFails warns that a schedule does not work. Its subject is a schedule that makes no snapshots, or a volume
 // that a schedule has left out.
-var ScheduleFails = Of[MissedSnapshot]{
+var ScheduleFails = declare(declaration[MissedSnapshot]{
 	Row: Row{Kind: "schedule", Level: Warn, Delay: 5, View: "schedules", Topic: service, Cases: []Case{
 		{"A schedule makes no snapshots, or not of all volumes.", "`pmsapp schedule show NAME`."},
 		{"A schedule has an unknown time zone, or deletes nothing.", "`pmsapp schedule show NAME`."}},
@@ -74,7 +74,7 @@ var ScheduleFails = Of[MissedSnapshot]{
 		return []ID{VolumeWaits.ID(s), NoLeader.ID(Cluster())}
 	},
 	buttons: func(_ Subject, a MissedSnapshot) []Button { return []Button{scheduleButton(a.Schedule)} },
-}
+})
 
 // TooManySnapshots has the arguments of the warning ScheduleLimit.
 type TooManySnapshots struct {
@@ -84,7 +84,7 @@ type TooManySnapshots struct {
 
 // ScheduleLimit warns that schedules will keep more snapshots than the maximum number allowed. Its subject is a volume,
 // or the cluster if all volumes together will have too many snapshots.
-var ScheduleLimit = Of[TooManySnapshots]{
+var ScheduleLimit = declare(declaration[TooManySnapshots]{
 	Row: Row{Kind: "schedule-limit", Level: Warn, Delay: 5, View: "schedules", Topic: inProgress, Cases: []Case{
 		{"Schedules will keep more snapshots than are allowed.", "Keep fewer: `pmsapp schedule set`."}}},
 	brief: func(Subject, TooManySnapshots) Brief {
@@ -110,7 +110,7 @@ var ScheduleLimit = Of[TooManySnapshots]{
 
 		return all
 	},
-}
+})
 
 // Pause has the arguments of the warning SchedulePaused.
 type Pause struct {
@@ -118,7 +118,7 @@ type Pause struct {
 }
 
 // SchedulePaused warns that a schedule is paused. Its subject is a schedule.
-var SchedulePaused = Of[Pause]{
+var SchedulePaused = declare(declaration[Pause]{
 	Row: Row{Kind: "schedule-paused", Level: Info, Delay: 15, View: "schedules", Topic: inProgress, Cases: []Case{
 		{"A schedule is paused, and has missed a snapshot for a day.", "`pmsapp schedule resume NAME`"}}},
 	brief: func(s Subject, _ Pause) Brief {
@@ -137,4 +137,4 @@ var SchedulePaused = Of[Pause]{
 	effect:   stopsNone + "They get no snapshots or backups from it.",
 	resolved: "%s is no longer paused",
 	buttons:  func(s Subject, _ Pause) []Button { return []Button{remedyButton(), scheduleButton(s.Name)} },
-}
+})

@@ -13,7 +13,7 @@ type LateScrubs struct {
 
 // ScrubOverdue warns that the scrubs of some volumes have been due for weeks. Its subject is the cluster, so that any
 // number of volumes causes one warning.
-var ScrubOverdue = Of[LateScrubs]{
+var ScrubOverdue = declare(declaration[LateScrubs]{
 	Row: Row{Kind: "scrub-overdue", Level: Warn, Delay: 15, View: "tasks", Topic: disks, Cases: []Case{
 		{"The scrub of some volumes has been due for 14 days, or for `scrub.interval` if that is longer.",
 			"See [how long scrubs take](SIZING.md#scrubs)."}}},
@@ -49,4 +49,4 @@ var ScrubOverdue = Of[LateScrubs]{
 				"type there:", "systemctl reload pmsapp"),
 		}
 	},
-}
+})

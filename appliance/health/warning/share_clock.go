@@ -11,7 +11,7 @@ type ShareDate struct {
 }
 
 // ShareClock warns that a share dates its files in the future. Its subject is the share's volume.
-var ShareClock = Of[ShareDate]{
+var ShareClock = declare(declaration[ShareDate]{
 	Row: Row{Kind: "share-clock", Level: Warn, Delay: 5, Topic: network, Cases: []Case{
 		{"A share dates its files in the future.", "`pmsapp share reset-clock NAME`"}}},
 	brief: func(s Subject, _ ShareDate) Brief {
@@ -33,4 +33,4 @@ var ShareClock = Of[ShareDate]{
 			step("Reset its clock, and then export it again:", "pmsapp share reset-clock "+s.Name),
 		}
 	},
-}
+})

@@ -14,7 +14,7 @@ type RecoveryLag struct {
 }
 
 // StandbyBehind warns that the standby site has no recent recovery point. Its subject is the cluster.
-var StandbyBehind = Of[RecoveryLag]{
+var StandbyBehind = declare(declaration[RecoveryLag]{
 	Row: Row{Kind: "standby-behind", Level: Warn, Delay: 5, Topic: backups, Cases: []Case{
 		{"The newest whole recovery point is older than three intervals, and than 30 minutes.",
 			"`pmsapp standby show` at the standby"},
@@ -39,7 +39,7 @@ var StandbyBehind = Of[RecoveryLag]{
 				"reserve."),
 		}
 	},
-}
+})
 
 // FailoverObstacles has the arguments of the warning FailoverBlocked.
 type FailoverObstacles struct {
@@ -47,7 +47,7 @@ type FailoverObstacles struct {
 }
 
 // FailoverBlocked warns that the standby site could not be promoted now. Its subject is the cluster.
-var FailoverBlocked = Of[FailoverObstacles]{
+var FailoverBlocked = declare(declaration[FailoverObstacles]{
 	Row: Row{Kind: "failover-blocked", Level: Warn, Delay: 5, Topic: backups, Cases: []Case{
 		{"The standby could not be promoted: a name is taken, a copy is unavailable, or hosts wait for an export.",
 			"`pmsapp standby show`"}}},
@@ -61,7 +61,7 @@ var FailoverBlocked = Of[FailoverObstacles]{
 	effect:   stopsNone + "If the primary site is lost, they cannot start at the standby at once.",
 	resolved: "nothing is known to block a failover any more",
 	buttons:  func(Subject, FailoverObstacles) []Button { return []Button{standbyButton()} },
-}
+})
 
 // OtherPrimary has the arguments of the warning TwoPrimaries.
 type OtherPrimary struct {
@@ -70,7 +70,7 @@ type OtherPrimary struct {
 }
 
 // TwoPrimaries warns that hosts can write to the paired volumes at both sites. Its subject is the cluster.
-var TwoPrimaries = Of[OtherPrimary]{
+var TwoPrimaries = declare(declaration[OtherPrimary]{
 	Row: Row{Kind: "two-primaries", Level: Critical, Delay: 1, Topic: service, Cases: []Case{
 		{"The standby was promoted by force, and the former primary still serves.",
 			"Stop the guests at one site, and pair it as the standby of the other."}},
@@ -99,7 +99,7 @@ var TwoPrimaries = Of[OtherPrimary]{
 				"written.", "pmsapp standby pair"),
 		}
 	},
-}
+})
 
 // Suspension has the arguments of the warning SiteSuspended.
 type Suspension struct {
@@ -108,7 +108,7 @@ type Suspension struct {
 }
 
 // SiteSuspended warns that no host can use the paired volumes at this site. Its subject is the cluster.
-var SiteSuspended = Of[Suspension]{
+var SiteSuspended = declare(declaration[Suspension]{
 	Row: Row{Kind: "site-suspended", Level: Warn, Delay: 15, Topic: inProgress, Cases: []Case{
 		{"This site is demoted.", "`pmsapp standby promote` at the standby, or `pmsapp standby demote --cancel`"},
 		{"The catalog was restored or the quorum was forced, so the other site may be the primary by now.",
@@ -167,4 +167,4 @@ var SiteSuspended = Of[Suspension]{
 
 		return []Step{step("Read what the promotion waits for:", "pmsapp standby show")}
 	},
-}
+})

@@ -43,7 +43,7 @@ func (a FormerCluster) reason(s Subject) string {
 }
 
 // Superseded warns that a node of the former cluster still runs. Its subject is a node.
-var Superseded = Of[FormerCluster]{
+var Superseded = declare(declaration[FormerCluster]{
 	Row: Row{Kind: "superseded", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
 		{"A node of the former cluster runs, and serves nothing.", "[Let it rejoin](RECOVERY.md#a-superseded-node)."}}},
 	brief: func(s Subject, a FormerCluster) Brief { return a.rejoin(s, "is superseded", "Let it rejoin.") },
@@ -62,11 +62,11 @@ var Superseded = Of[FormerCluster]{
 	effect:   stopsNone + "That node serves nothing, and its replicas get no writes.",
 	resolved: "%s no longer runs the former cluster",
 	steps:    func(s Subject, a FormerCluster) []Step { return []Step{rejoinStep(s, a)} },
-}
+})
 
 // SplitBrain warns that a node of the former cluster has diverged, or may still serve (split brain). Its subject is a
 // node.
-var SplitBrain = Of[FormerCluster]{
+var SplitBrain = declare(declaration[FormerCluster]{
 	Row: Row{Kind: "split-brain", Level: Critical, Delay: 1, View: "nodes", Topic: service, Cases: []Case{
 		{"A superseded node has writes that the cluster lacks.", "[Choose a side](RECOVERY.md#a-split-brain)."},
 		{"A node of the former cluster runs, and cannot be notified.", "[Stop it](RECOVERY.md#a-superseded-node)."}},
@@ -114,7 +114,7 @@ var SplitBrain = Of[FormerCluster]{
 				"on "+s.Name+":", "pmsapp cluster force-quorum --new-cluster"),
 		}
 	},
-}
+})
 
 func rejoinStep(s Subject, a FormerCluster) Step {
 	where := textIf(a.Here, " in the web interface of "+cmp.Or(a.By, "the newer cluster")+", or type there", "")

@@ -14,7 +14,7 @@ type FailedUpdate struct {
 func (a FailedUpdate) reasonLine() string { return strings.Join(strings.Fields(a.Reason), " ") }
 
 // UpdateFailed warns that a rolling update has stopped. Its subject is the cluster.
-var UpdateFailed = Of[FailedUpdate]{
+var UpdateFailed = declare(declaration[FailedUpdate]{
 	Row: Row{Kind: "update-failed", Level: Warn, Delay: 1, View: "nodes", Topic: inProgress, Cases: []Case{
 		{"The update of the appliances has stopped.", "[Remove the cause](UPGRADE.md#if-an-update-fails)."}}},
 	brief: func(Subject, FailedUpdate) Brief {
@@ -30,10 +30,10 @@ var UpdateFailed = Of[FailedUpdate]{
 	resolved: "the failed update was repeated or given up",
 	affects:  func(_ Subject, a FailedUpdate) []Subject { return []Subject{Node(a.Node)} },
 	buttons:  func(Subject, FailedUpdate) []Button { return []Button{viewButton("Show the updates", "nodes")} },
-}
+})
 
 // InstallationFailed warns that apt has failed on an appliance, usually unattended. Its subject is the node.
-var InstallationFailed = Of[FailedUpdate]{
+var InstallationFailed = declare(declaration[FailedUpdate]{
 	Row: Row{Kind: "installation-failed", Level: Warn, Delay: 15, View: "nodes", Topic: service, Cases: []Case{
 		{"An appliance could not install its updates.", "[Remove the cause](UPGRADE.md#if-an-update-fails)."}}},
 	brief: func(Subject, FailedUpdate) Brief {
@@ -47,13 +47,13 @@ var InstallationFailed = Of[FailedUpdate]{
 	effect:   stopsNone + "The other appliances install no security updates meanwhile.",
 	resolved: "the failed installation on %s was repeated",
 	buttons:  func(Subject, FailedUpdate) []Button { return []Button{viewButton("Show the updates", "nodes")} },
-}
+})
 
 // SourceGracePeriod is the time after which an unreadable apt source raises a warning.
 const SourceGracePeriod = 14 * 24 * time.Hour
 
 // SourceUnreadable warns that an appliance no longer gets the updates of an apt source. Its subject is the node.
-var SourceUnreadable = Of[FailedUpdate]{
+var SourceUnreadable = declare(declaration[FailedUpdate]{
 	Row: Row{Kind: "source-unreadable", Level: Warn, Delay: 15, View: "nodes", Topic: service,
 		Cases: []Case{{"An appliance could not read one of its apt sources for 14 days.",
 			"Repair its network or that source, or remove the source."}},
@@ -69,7 +69,7 @@ var SourceUnreadable = Of[FailedUpdate]{
 	effect:   stopsNone + "The appliance gets no security fixes from that source.",
 	resolved: "%s can read its apt sources again",
 	buttons:  func(Subject, FailedUpdate) []Button { return []Button{viewButton("Show the updates", "nodes")} },
-}
+})
 
 // SourceKeyNotice is how long before the end of an apt source's key its warning begins. A new key needs a release.
 const SourceKeyNotice = 30 * 24 * time.Hour
@@ -77,7 +77,7 @@ const SourceKeyNotice = 30 * 24 * time.Hour
 const setSourceCommand = "sudo appliance source URL pmsapp.asc"
 
 // SourceKeyExpiring warns that an appliance has got no successor of its source's key. Its subject is the node.
-var SourceKeyExpiring = Of[Expiry]{
+var SourceKeyExpiring = declare(declaration[Expiry]{
 	Row: Row{Kind: "source-key-expiring", Level: Warn, Delay: 15, Topic: service,
 		Cases: []Case{{"The key of an appliance's source for pmsApp expires within 30 days.",
 			"Extend it if it is yours, or [give it the new one](APPLIANCE.md#a-source-for-pmsapps-packages)."}},
@@ -96,10 +96,10 @@ var SourceKeyExpiring = Of[Expiry]{
 	steps: func(s Subject, _ Expiry) []Step {
 		return []Step{step("Copy the source's new pmsapp.asc to "+s.Name+", and type there:", setSourceCommand)}
 	},
-}
+})
 
 // BootLoaderOutdated warns that Secure Boot may come to refuse an appliance's boot loader. Its subject is the node.
-var BootLoaderOutdated = Of[None]{
+var BootLoaderOutdated = declare(declaration[None]{
 	Row: Row{Kind: "boot-loader-outdated", Level: Warn, Delay: 15, Topic: service,
 		Cases: []Case{{"Debian has replaced an appliance's boot loader, so Secure Boot may come to refuse it.",
 			"[Reinstall it](RECOVERY.md#a-host-was-reinstalled) from a new image, or switch Secure Boot off."}},
@@ -122,4 +122,4 @@ var BootLoaderOutdated = Of[None]{
 			step("End the maintenance."),
 		}
 	},
-}
+})

@@ -28,7 +28,7 @@ type Wait struct {
 }
 
 // VolumeWaits warns that the I/O of a volume is blocked, or soon will be. Its subject is a volume.
-var VolumeWaits = Of[Wait]{
+var VolumeWaits = declare(declaration[Wait]{
 	Row: Row{Kind: "volume-waits", Level: Critical, Delay: 1, View: "volumes", Topic: service, Cases: []Case{
 		{"A volume is unavailable, or soon will be.", "Bring back the node or pool that the warning names."}},
 		Note:  "If it never comes back, see [RECOVERY](RECOVERY.md#both-storage-nodes-were-down).",
@@ -62,7 +62,7 @@ var VolumeWaits = Of[Wait]{
 			step("Force an older replica only if that node or disk is lost permanently."),
 		}
 	},
-}
+})
 
 // HostsWithoutPath has the arguments of the warning HostPath.
 type HostsWithoutPath struct {
@@ -107,7 +107,7 @@ func (a HostsWithoutPath) Todo(volume string) string {
 }
 
 // HostPath warns that a connected host has no path to a volume. Its subject is a volume.
-var HostPath = Of[HostsWithoutPath]{
+var HostPath = declare(declaration[HostsWithoutPath]{
 	Row: Row{Kind: "host-path", Level: Critical, Delay: 1, View: "volumes", Topic: service, Cases: []Case{
 		{"A connected host has no session or mount at its volume's server.", "The warning says where to connect."},
 		{"A SCSI reservation admits a host only on its paths to other nodes.", "Register its key on every path."}},
@@ -159,7 +159,7 @@ var HostPath = Of[HostsWithoutPath]{
 				"For a host with one path, such as QEMU, let the leader serve the volume.")),
 		}
 	},
-}
+})
 
 // ServerCause says why the node that an admin has chosen cannot serve a volume.
 type ServerCause string
@@ -219,7 +219,7 @@ func (a Obstacle) Todo(volume string) string {
 }
 
 // VolumeServer warns that the node that an admin has chosen cannot serve a volume. Its subject is a volume.
-var VolumeServer = Of[Obstacle]{
+var VolumeServer = declare(declaration[Obstacle]{
 	Row: Row{Kind: "volume-server", Level: Info, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
 		{"The leader serves a volume, and not the node that you have chosen.", "The warning has the command."}}},
 	brief: func(s Subject, _ Obstacle) Brief {
@@ -238,7 +238,7 @@ var VolumeServer = Of[Obstacle]{
 	effect:   stopsNone + "Their I/O may take a longer way.",
 	resolved: "%s is served as was chosen",
 	buttons:  func(Subject, Obstacle) []Button { return []Button{remedyButton(), volumeButton()} },
-}
+})
 
 // Source has the arguments of the warning CloneSource. If neither Reason nor Offline is set, all disks of the volume
 // have failed.
@@ -250,7 +250,7 @@ type Source struct {
 }
 
 // CloneSource warns that a deleted volume that clones need is unavailable. Its subject is a deleted volume.
-var CloneSource = Of[Source]{
+var CloneSource = declare(declaration[Source]{
 	Row: Row{Kind: "clone-source", Level: Warn, Delay: 5, View: "volumes", Topic: service, Cases: []Case{
 		{"A deleted volume that clones need is unavailable.", "Bring its disks back."}},
 		Note: "The clones work, but get no new replicas. If the disks are lost, run `pmsapp volume purge ID " +
@@ -284,7 +284,7 @@ var CloneSource = Of[Source]{
 			step("Only if they never come back, let the clones copy what can still be read."),
 		}
 	},
-}
+})
 
 // TargetNameClash has the arguments of the warning TargetName.
 type TargetNameClash struct {
@@ -292,7 +292,7 @@ type TargetNameClash struct {
 }
 
 // TargetName warns that two volumes would have the same iSCSI target name. Its subject is a volume.
-var TargetName = Of[TargetNameClash]{
+var TargetName = declare(declaration[TargetNameClash]{
 	Row: Row{Kind: "target-name", Level: Warn, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
 		{"Two volumes' names differ only in case.", "Rename one: `pmsapp volume rename V NEW`"}},
 		Note: "Until then hosts reach only one of them."},
@@ -311,4 +311,4 @@ var TargetName = Of[TargetNameClash]{
 	effect:   "Guests cannot use the hidden volume.",
 	resolved: "%s is no longer hidden from hosts",
 	buttons:  func(Subject, TargetNameClash) []Button { return []Button{remedyButton(), volumeButton()} },
-}
+})

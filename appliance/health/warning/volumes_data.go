@@ -15,7 +15,7 @@ type WriteConflict struct {
 }
 
 // SeveralWriters warns that several Windows hosts have mounted a volume without reservations. Its subject is a volume.
-var SeveralWriters = Of[WriteConflict]{
+var SeveralWriters = declare(declaration[WriteConflict]{
 	Row: Row{Kind: "several-writers", Level: Critical, Delay: 1, View: "volumes", Topic: service, Cases: []Case{
 		{"Several Windows hosts have mounted a volume without reservations.",
 			"Disconnect all but one, or [form a failover cluster](HYPERV.md#shared-storage)."}},
@@ -47,7 +47,7 @@ var SeveralWriters = Of[WriteConflict]{
 				"volume:", "pmsapp volume set "+humanize.Word(s.Name)+" --use shared"),
 		}
 	},
-}
+})
 
 // Rescued has the arguments of the warning LostWrites.
 type Rescued struct {
@@ -55,7 +55,7 @@ type Rescued struct {
 }
 
 // LostWrites warns that a volume has lost acknowledged writes, which a snapshot has rescued. Its subject is a volume.
-var LostWrites = Of[Rescued]{
+var LostWrites = declare(declaration[Rescued]{
 	Row: Row{Kind: "lost-writes", Level: Warn, Delay: 5, View: "volumes", Topic: service, Cases: []Case{
 		{"A volume went on without some writes, which a snapshot has.",
 			"[Choose one of the two](RECOVERY.md#a-disk-went-back-in-time)."}},
@@ -81,7 +81,7 @@ var LostWrites = Of[Rescued]{
 			step("Then delete or rename that snapshot."),
 		}
 	},
-}
+})
 
 // Unsquashed has the arguments of the warning RootNotSquashed.
 type Unsquashed struct {
@@ -89,7 +89,7 @@ type Unsquashed struct {
 }
 
 // RootNotSquashed warns that a rule of a share squashes root to user 0. Its subject is the volume of a share.
-var RootNotSquashed = Of[Unsquashed]{
+var RootNotSquashed = declare(declaration[Unsquashed]{
 	Row: Row{Kind: "share-squash", Level: Info, Delay: 15, View: "shares", Topic: service, Cases: []Case{
 		{"A rule of a share squashes root to user 0, which is root.",
 			"Export it with another anonymous user, or with `--squash none`."}}},
@@ -104,4 +104,4 @@ var RootNotSquashed = Of[Unsquashed]{
 	effect:   stopsNone + "Root on a client can read and change all files of the share.",
 	resolved: "%s no longer gives the rights of root by mistake",
 	buttons:  func(Subject, Unsquashed) []Button { return []Button{volumeButton()} },
-}
+})

@@ -44,10 +44,10 @@ func TestMerge(t *testing.T) {
 func TestIn(t *testing.T) {
 	fault := AddressFault{Cause: AddressRefused, Address: "192.0.2.9:3260", Error: "another host has it"}
 	a := VirtualAddress.About(Node("n1"), fault).Alert()
-	if s, got, ok := VirtualAddress.In(a); !ok || s != Node("n1") || got.Cause != fault.Cause {
+	if s, got, ok := Decode(VirtualAddress, a); !ok || s != Node("n1") || got.Cause != fault.Cause {
 		t.Errorf("%+v, %+v", s, got)
 	}
-	if _, _, ok := PoolFull.In(a); ok {
+	if _, _, ok := Decode(PoolFull, a); ok {
 		t.Error("the alert is taken for one of another kind")
 	}
 	for text, want := range map[string]struct {
@@ -58,13 +58,13 @@ func TestIn(t *testing.T) {
 		"node n2, virtual address x: it is outside the networks of its interface eth0": {Node("n2"), AddressOutside},
 		"virtual address 192.0.2.9:3260: no node has it, so hosts are cut off":         {Cluster(), ""},
 	} {
-		s, got, _ := VirtualAddress.In(api.Alert{Kind: "virtual-address", Text: text})
+		s, got, _ := Decode(VirtualAddress, api.Alert{Kind: "virtual-address", Text: text})
 		if s != want.Subject || got.Cause != want.AddressCause {
 			t.Errorf("%s: %+v, %+v", text, s, got)
 		}
 	}
 	older := api.Alert{Kind: "pool-place", Text: "pool /mnt/disk 1 of node n1: it is in memory"}
-	if s, _, _ := PoolPlace.In(older); s != Pool("/mnt/disk 1", "n1") {
+	if s, _, _ := Decode(PoolPlace, older); s != Pool("/mnt/disk 1", "n1") {
 		t.Errorf("%+v", s)
 	}
 }

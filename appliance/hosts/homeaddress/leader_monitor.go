@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/hosts/locality"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -112,7 +113,7 @@ func (w *leaderMonitor) sendHeartbeat(to ids.Node, keep bool) (r Report, err err
 		return k.HandleHeartbeat(ctx, to, b), nil
 	}
 	b.Clients = k.clients.updateFor(to)
-	r, err = HeartbeatMethod.Call(ctx, k.cfg.Call, to, b)
+	r, err = cluster.Call(ctx, k.cfg.Call, to, HeartbeatMethod, b)
 	if err != nil {
 		return Report{}, err
 	}

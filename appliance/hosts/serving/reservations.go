@@ -89,10 +89,10 @@ func (r *ReservationManager) Forward(q scsi.ForwardedCommand, done func(scsi.Res
 func (r *ReservationManager) sendToServer(ctx context.Context, q scsi.ForwardedCommand) (a ForwardResult, sent bool,
 	err error) {
 	if to := otherServer(r.cluster.State(), r.cluster.Self(), q.Volume); !to.IsZero() {
-		a, err = ReserveMethod.Call(ctx, r.cluster, to, q)
+		a, err = cluster.Call(ctx, r.cluster, to, ReserveMethod, q)
 		return a, !isRefused(err), err
 	}
-	a, err = ReserveMethod.CallLeader(ctx, r.cluster, q)
+	a, err = cluster.CallLeader(ctx, r.cluster, ReserveMethod, q)
 	if errors.Is(err, cluster.ErrNotLeader) && q.DescribesUnit() {
 		// This node has become the leader since the command was forwarded.
 		a, err = r.HandleForwarded(ctx, r.cluster.Self(), q)

@@ -44,7 +44,7 @@ func (k *canaries) canLogIn(ctx context.Context, portal string) bool {
 // none.
 func lostPath(was, is hostPaths) string {
 	hasNoPath := func(a api.Alert) bool {
-		_, _, ok := warning.HostPath.In(a)
+		_, _, ok := warning.Decode(warning.HostPath, a)
 		return ok
 	}
 	switch {

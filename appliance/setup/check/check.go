@@ -145,19 +145,19 @@ func (f Facts) checkCluster() (out []Finding) {
 // by another rule. Such an alert is left out, so that the fault is not reported twice.
 func (f Facts) duplicatesAlert(a api.Alert) bool {
 	for _, row := range []warning.Of[warning.Finding]{warning.Firewall, warning.Machine} {
-		if node, _, ok := row.In(a); ok {
+		if node, _, ok := warning.Decode(row, a); ok {
 			return node.Name == f.Config.Name
 		}
 	}
 	for _, row := range []warning.Of[warning.PoolFindings]{warning.PoolNotAtBoot, warning.FlushesIgnored} {
-		if about, _, ok := row.In(a); ok {
+		if about, _, ok := warning.Decode(row, a); ok {
 			return cmp.Or(about.Node, about.Name) == f.Config.Name
 		}
 	}
-	if pool, _, ok := warning.PoolPlace.In(a); ok {
+	if pool, _, ok := warning.Decode(warning.PoolPlace, a); ok {
 		return pool.Node == f.Config.Name
 	}
-	pool, _, ok := warning.PoolFull.In(a)
+	pool, _, ok := warning.Decode(warning.PoolFull, a)
 	return ok && pool.Node == f.Config.Name
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
 	"github.com/pmsapp/pmsapp/internal/vtime"
@@ -83,7 +84,7 @@ func TestAbsentNode(t *testing.T) {
 		if err := w.call(api.EncryptDisks{}); !errors.Is(err, api.ErrConflict) {
 			t.Error(err)
 		}
-		if _, err := callGetKeys.Call(t.Context(), w.Nodes[4], w.Nodes[0].Self(), catalog.Node{}); err == nil {
+		if _, err := cluster.Call(t.Context(), w.Nodes[4], w.Nodes[0].Self(), callGetKeys, catalog.Node{}); err == nil {
 			t.Error("a removed node gets the keys")
 		}
 		w.Nodes[1].Revive()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/appliance/storage/luks"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/panicguard"
@@ -294,7 +295,7 @@ func (p *keySync) reportToLeader(ctx context.Context) (err error) {
 	case p.cfg.Cluster.IsLeader():
 		_, err = p.handleReport(ctx, set)
 	default:
-		_, err = callReport.CallLeader(ctx, p.cfg.Cluster, set)
+		_, err = cluster.CallLeader(ctx, p.cfg.Cluster, callReport, set)
 	}
 	return err
 }

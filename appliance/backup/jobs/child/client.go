@@ -54,7 +54,7 @@ func Attach(ctx context.Context, conn io.ReadWriteCloser, hooks Hooks) *Child {
 	c.life, c.kill = context.WithCancelCause(ctx)
 	h := wire.Handlers{}
 	c.snapshots.addHandlers(h)
-	callConfirm.Handle(h, func(ctx context.Context, _ none) (none, error) {
+	wire.Handle(h, callConfirm, func(ctx context.Context, _ none) (none, error) {
 		if hooks.Confirm == nil {
 			return none{}, repository.ErrReadOnly
 		}
@@ -109,7 +109,7 @@ func (c *Child) watch(progress func(repository.Progress)) {
 }
 
 func (c *Child) heartbeat() (heartbeat, error) {
-	p, err := callHeartbeat.Call(c.end, none{})
+	p, err := wire.Call(c.end, callHeartbeat, none{})
 	if err == nil && c.onTraffic != nil {
 		c.onTraffic(p.Traffic)
 	}
@@ -140,7 +140,7 @@ func (c *Child) beginCall() func(*error) {
 // call calls a method of the child.
 func call[In, Out any](c *Child, m wire.Method[In, Out], in In) (_ Out, err error) {
 	defer c.beginCall()(&err)
-	return m.Call(c.end, in)
+	return wire.Call(c.end, m, in)
 }
 
 // callNoResult calls a method of the child that returns only an error.

@@ -48,7 +48,7 @@ func TestHangs(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			vtime.Test(t, func(t *testing.T) {
 				began, h := time.Now(), wire.Handlers{}
-				callHeartbeat.Handle(h, func(ctx context.Context, _ none) (heartbeat, error) {
+				wire.Handle(h, callHeartbeat, func(ctx context.Context, _ none) (heartbeat, error) {
 					if c.pulse == nil {
 						return forever(ctx, none{})
 					}
@@ -63,9 +63,9 @@ func TestHangs(t *testing.T) {
 					return nil
 				}
 				var end *wire.Endpoint
-				callCollectGarbage.Handle(h, func(ctx context.Context, _ bool) (none, error) {
+				wire.Handle(h, callCollectGarbage, func(ctx context.Context, _ bool) (none, error) {
 					if c.asks {
-						return callConfirm.Call(end, none{})
+						return wire.Call(end, callConfirm, none{})
 					}
 					return none{}, work(ctx)
 				})
@@ -119,7 +119,7 @@ func (stripes) Diff(_ context.Context, _ ids.ID, off, _ int64, fn func(block.Ext
 // TestBytes: reads and lists that need several calls arrive whole, and so does a medium error.
 func TestBytes(t *testing.T) {
 	h := wire.Handlers{}
-	callHeartbeat.Handle(h, forever)
+	wire.Handle(h, callHeartbeat, forever)
 	c, end := attach(t, h, Hooks{})
 	src := stripes{bad: 3 * maxRead}
 	of, withdraw := c.snapshots.register(src)

@@ -64,7 +64,7 @@ const maxEntries = 1024
 // handleFiles adds the child's side of the calls for files.
 func (s *server) handleFiles(h wire.Handlers) {
 	var open atomic.Pointer[repository.Files]
-	callOpenFiles.Handle(h, repositoryHandler(s, func(r openRepository, ctx context.Context,
+	wire.Handle(h, callOpenFiles, repositoryHandler(s, func(r openRepository, ctx context.Context,
 		q openFilesRequest) (openFilesResponse, error) {
 		f, err := r.NewReader(ctx).Files(ctx, q.Backup) // the reader ends with the connection
 		if err != nil {
@@ -76,7 +76,7 @@ func (s *server) handleFiles(h wire.Handlers) {
 	}))
 	for m, fn := range map[wire.Method[fileRequest, fileResponse]]fileHandler{callPeek: peek, callPeekName: peekName,
 		callReaddir: readdir, callReadlink: readlink, callNextData: nextData, callReadFile: readFile} {
-		m.HandleFetch(h, func(ctx context.Context, q fileRequest) (a fileResponse, bulk []byte, err error) {
+		wire.HandleFetch(h, m, func(ctx context.Context, q fileRequest) (a fileResponse, bulk []byte, err error) {
 			f := open.Load()
 			if f == nil {
 				return a, nil, errNotOpen
@@ -157,7 +157,7 @@ func (c *Child) OpenFiles(backup string, incomplete bool) (*Files, error) {
 func (f *Files) call(m wire.Method[fileRequest, fileResponse], q fileRequest, b []byte) (a fileResponse, n int,
 	err error) {
 	defer f.c.beginCall()(&err)
-	switch a, n, err = m.Fetch(f.c.end, q, b); {
+	switch a, n, err = wire.Fetch(f.c.end, m, q, b); {
 	case errors.Is(err, repository.ErrDamaged):
 		err = fmt.Errorf("%w (%w)", err, nfs3.ErrIO)
 	case err == nil && a.Status != 0:

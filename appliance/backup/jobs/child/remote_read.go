@@ -64,8 +64,8 @@ func (o *sourceTable) find(s span) (Bytes, error) {
 }
 
 func (o *sourceTable) addHandlers(h wire.Handlers) {
-	callRead.HandleFetch(h, o.read)
-	callRanges.Handle(h, o.ranges)
+	wire.HandleFetch(h, callRead, o.read)
+	wire.Handle(h, callRanges, o.ranges)
 }
 
 func (o *sourceTable) read(ctx context.Context, s span) (r readResult, b []byte, err error) {
@@ -131,7 +131,7 @@ func (o remoteSource) ReadAt(ctx context.Context, b []byte, off int64) error {
 			return err
 		}
 		want := min(len(b), maxRead)
-		r, n, err := callRead.Fetch(o.end, span{o.of, off, off + int64(want)}, b[:want])
+		r, n, err := wire.Fetch(o.end, callRead, span{o.of, off, off + int64(want)}, b[:want])
 		switch {
 		case err != nil:
 			return err
@@ -167,7 +167,7 @@ func (o remoteSource) walk(ctx context.Context, q rangesRequest, fn func(block.E
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		p, err := callRanges.Call(o.end, q)
+		p, err := wire.Call(o.end, callRanges, q)
 		if err != nil {
 			return err
 		}

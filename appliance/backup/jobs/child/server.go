@@ -73,59 +73,59 @@ func (s *server) handlers() wire.Handlers {
 	h := wire.Handlers{}
 	s.images.addHandlers(h)
 	s.handleFiles(h)
-	callWriteShare.Handle(h, repositoryHandler(s, s.writeShare))
-	callCompareShare.Handle(h, repositoryHandler(s, s.compareShare))
-	callHeartbeat.Handle(h, s.heartbeat)
-	callLowerPriority.Handle(h, func(context.Context, none) (none, error) {
+	wire.Handle(h, callWriteShare, repositoryHandler(s, s.writeShare))
+	wire.Handle(h, callCompareShare, repositoryHandler(s, s.compareShare))
+	wire.Handle(h, callHeartbeat, s.heartbeat)
+	wire.Handle(h, callLowerPriority, func(context.Context, none) (none, error) {
 		process.LowerPriority()
 		return none{},
 			nil
 	})
-	callHostKey.Handle(h, repository.HostKey)
-	callCreate.Handle(h, s.openHandler(repository.Create))
-	callOpen.Handle(h, s.openHandler(repository.Open))
-	callRefresh.Handle(h, handlerNoResult(s, func(r openRepository, ctx context.Context,
+	wire.Handle(h, callHostKey, repository.HostKey)
+	wire.Handle(h, callCreate, s.openHandler(repository.Create))
+	wire.Handle(h, callOpen, s.openHandler(repository.Open))
+	wire.Handle(h, callRefresh, handlerNoResult(s, func(r openRepository, ctx context.Context,
 		_ none) error {
 		return r.Refresh(ctx)
 	}))
-	callList.Handle(h, handlerNoArgument(s, openRepository.List))
-	callIsListIncomplete.Handle(h, handlerNoArgument(s, func(r openRepository, _ context.Context) (bool,
+	wire.Handle(h, callList, handlerNoArgument(s, openRepository.List))
+	wire.Handle(h, callIsListIncomplete, handlerNoArgument(s, func(r openRepository, _ context.Context) (bool,
 		error) {
 		return r.IsListIncomplete(), nil
 	}))
-	callMountOf.Handle(h, func(_ context.Context, dir string) (address.Mount, error) {
+	wire.Handle(h, callMountOf, func(_ context.Context, dir string) (address.Mount, error) {
 		return address.MountOf(cmp.Or(dir, s.cache)), nil
 	})
-	callLocate.Handle(h, func(_ context.Context, dir string) (realpath.Location, error) {
+	wire.Handle(h, callLocate, func(_ context.Context, dir string) (realpath.Location, error) {
 		return realpath.Of(cmp.Or(dir, filepath.Dir(s.cache))), nil
 	})
-	callHasLocks.Handle(h, handlerNoArgument(s, openRepository.HasLocks))
-	callVersions.Handle(h, handlerNoArgument(s, func(r openRepository, _ context.Context) (bool,
+	wire.Handle(h, callHasLocks, handlerNoArgument(s, openRepository.HasLocks))
+	wire.Handle(h, callVersions, handlerNoArgument(s, func(r openRepository, _ context.Context) (bool,
 		error) {
 		return r.KeepsVersions(), nil
 	}))
-	callCheckpoints.Handle(h, handlerNoArgument(s, openRepository.Checkpoints))
-	callDelete.Handle(h, handlerNoResult(s, func(r openRepository, ctx context.Context, ids []string) error {
+	wire.Handle(h, callCheckpoints, handlerNoArgument(s, openRepository.Checkpoints))
+	wire.Handle(h, callDelete, handlerNoResult(s, func(r openRepository, ctx context.Context, ids []string) error {
 		return r.Delete(ctx, ids...)
 	}))
-	callWriteImage.Handle(h, repositoryHandler(s, s.writeImage))
-	callUnchanged.Handle(h, repositoryHandler(s, openRepository.SaveUnchanged))
-	callWriteSmall.Handle(h, repositoryHandler(s, s.writeSmall))
-	callCompare.Handle(h, repositoryHandler(s, s.compare))
-	callOpenImage.Handle(h, repositoryHandler(s, s.openImage))
-	callSaveRun.Handle(h, repositoryHandler(s, func(r openRepository, ctx context.Context, n newRun) (repository.Run,
-		error) {
+	wire.Handle(h, callWriteImage, repositoryHandler(s, s.writeImage))
+	wire.Handle(h, callUnchanged, repositoryHandler(s, openRepository.SaveUnchanged))
+	wire.Handle(h, callWriteSmall, repositoryHandler(s, s.writeSmall))
+	wire.Handle(h, callCompare, repositoryHandler(s, s.compare))
+	wire.Handle(h, callOpenImage, repositoryHandler(s, s.openImage))
+	wire.Handle(h, callSaveRun, repositoryHandler(s, func(r openRepository, ctx context.Context,
+		n newRun) (repository.Run, error) {
 		return r.SaveRun(ctx, n.Run, n.Files)
 	}))
-	callRuns.Handle(h, handlerNoArgument(s, openRepository.Runs))
-	callReadRun.Handle(h, repositoryHandler(s, openRepository.ReadRun))
-	callTokens.Handle(h, handlerNoArgument(s, openRepository.Tokens))
-	callSaveToken.Handle(h, handlerNoResult(s, openRepository.SaveToken))
-	callCheck.Handle(h, repositoryHandler(s, s.check))
-	callRepair.Handle(h, handlerNoResult(s, openRepository.Repair))
-	callCollectGarbage.Handle(h, handlerNoResult(s, openRepository.CollectGarbage))
-	callUnexpired.Handle(h, handlerNoArgument(s, openRepository.Unexpired))
-	callExtendLocks.Handle(h, handlerNoArgument(s, openRepository.ExtendLocks))
+	wire.Handle(h, callRuns, handlerNoArgument(s, openRepository.Runs))
+	wire.Handle(h, callReadRun, repositoryHandler(s, openRepository.ReadRun))
+	wire.Handle(h, callTokens, handlerNoArgument(s, openRepository.Tokens))
+	wire.Handle(h, callSaveToken, handlerNoResult(s, openRepository.SaveToken))
+	wire.Handle(h, callCheck, repositoryHandler(s, s.check))
+	wire.Handle(h, callRepair, handlerNoResult(s, openRepository.Repair))
+	wire.Handle(h, callCollectGarbage, handlerNoResult(s, openRepository.CollectGarbage))
+	wire.Handle(h, callUnexpired, handlerNoArgument(s, openRepository.Unexpired))
+	wire.Handle(h, callExtendLocks, handlerNoArgument(s, openRepository.ExtendLocks))
 	return h
 }
 
@@ -176,7 +176,7 @@ func (s *server) openHandler(open func(context.Context, repository.Config, repos
 }
 
 func (s *server) confirm(context.Context) error {
-	_, err := callConfirm.Call(s.end, none{})
+	_, err := wire.Call(s.end, callConfirm, none{})
 	return err
 }
 

@@ -91,14 +91,14 @@ func (e *Endpoint) Wait() { e.work.Wait() }
 type Method[In, Out any] string
 
 // Call calls the method at the other end.
-func (m Method[In, Out]) Call(e *Endpoint, in In) (Out, error) {
-	out, _, err := m.Fetch(e, in, nil)
+func Call[In, Out any](e *Endpoint, m Method[In, Out], in In) (Out, error) {
+	out, _, err := Fetch(e, m, in, nil)
 	return out, err
 }
 
 // Fetch calls a method whose response is followed by raw bytes (the bulk). It reads these bytes into b, and returns
 // their number.
-func (m Method[In, Out]) Fetch(e *Endpoint, in In, b []byte) (out Out, n int, err error) {
+func Fetch[In, Out any](e *Endpoint, m Method[In, Out], in In, b []byte) (out Out, n int, err error) {
 	q := Request{Method: string(m)}
 	if q.In, err = json.Marshal(in); err != nil {
 		return out, 0, fmt.Errorf("encoding the call %s: %w", m, err)
@@ -118,8 +118,8 @@ func (m Method[In, Out]) Fetch(e *Endpoint, in In, b []byte) (out Out, n int, er
 }
 
 // Handle registers fn in h as the handler of the method.
-func (m Method[In, Out]) Handle(h Handlers, fn func(context.Context, In) (Out, error)) {
-	m.HandleFetch(h, func(ctx context.Context, in In) (Out, []byte, error) {
+func Handle[In, Out any](h Handlers, m Method[In, Out], fn func(context.Context, In) (Out, error)) {
+	HandleFetch(h, m, func(ctx context.Context, in In) (Out, []byte, error) {
 		out, err := fn(ctx, in)
 		return out, nil, err
 	})
@@ -127,7 +127,7 @@ func (m Method[In, Out]) Handle(h Handlers, fn func(context.Context, In) (Out, e
 
 // HandleFetch registers fn as the handler of a method whose response is followed by raw bytes (the bulk). fn allocates
 // the buffer for these bytes with block.Get, and this package returns it to the buffer pool.
-func (m Method[In, Out]) HandleFetch(h Handlers, fn func(context.Context, In) (Out, []byte, error)) {
+func HandleFetch[In, Out any](h Handlers, m Method[In, Out], fn func(context.Context, In) (Out, []byte, error)) {
 	h[string(m)] = func(ctx context.Context, raw json.RawMessage) (any, []byte, error) {
 		var in In
 		if err := json.Unmarshal(raw, &in); err != nil {

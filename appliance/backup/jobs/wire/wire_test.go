@@ -29,15 +29,15 @@ const (
 func connect(t *testing.T) (caller, callee *Endpoint) {
 	a, b := net.Pipe()
 	ours, theirs := Handlers{}, Handlers{}
-	echo.Handle(ours, func(_ context.Context, s string) (string, error) { return s + s, nil })
-	back.Handle(theirs, func(_ context.Context, s string) (string, error) { return echo.Call(callee, s) })
-	fill.HandleFetch(theirs, func(_ context.Context, n int) (None, []byte, error) {
+	Handle(ours, echo, func(_ context.Context, s string) (string, error) { return s + s, nil })
+	Handle(theirs, back, func(_ context.Context, s string) (string, error) { return Call(callee, echo, s) })
+	HandleFetch(theirs, fill, func(_ context.Context, n int) (None, []byte, error) {
 		return None{}, append(block.Get(n)[:0], bytes.Repeat([]byte{byte(n)}, n)...), nil
 	})
-	fails.Handle(theirs, func(context.Context, None) (None, error) {
+	Handle(theirs, fails, func(context.Context, None) (None, error) {
 		return None{}, fault.In("size", fmt.Errorf("writing: %w", errFull))
 	})
-	waits.Handle(theirs, func(ctx context.Context, _ None) (None, error) { <-ctx.Done(); return None{}, nil })
+	Handle(theirs, waits, func(ctx context.Context, _ None) (None, error) { <-ctx.Done(); return None{}, nil })
 	caller, callee = Open(a, ours), Open(b, theirs)
 	t.Cleanup(func() { caller.Close(); caller.Wait(); callee.Wait() })
 	return caller, callee
@@ -50,11 +50,11 @@ func TestCalls(t *testing.T) {
 	for i := range 50 {
 		work.Go(func() {
 			size, b := i*1001, make([]byte, 1<<16)
-			_, n, err := fill.Fetch(e, size, b)
+			_, n, err := Fetch(e, fill, size, b)
 			if err != nil || !bytes.Equal(b[:n], bytes.Repeat([]byte{byte(size)}, size)) {
 				t.Errorf("%d bytes instead of %d: %v", n, size, err)
 			}
-			if got, err := back.Call(e, "a"); got != "aa" {
+			if got, err := Call(e, back, "a"); got != "aa" {
 				t.Errorf("%q, %v", got, err)
 			}
 		})
@@ -65,10 +65,10 @@ func TestCalls(t *testing.T) {
 // TestErrors: an error keeps all that programs and people need, and the connection goes on.
 func TestErrors(t *testing.T) {
 	e, _ := connect(t)
-	if _, err := echo.Call(e, ""); err == nil || errors.Is(err, ErrClosed) {
+	if _, err := Call(e, echo, ""); err == nil || errors.Is(err, ErrClosed) {
 		t.Errorf("a method that is not known: %v", err)
 	}
-	_, err := fails.Call(e, None{})
+	_, err := Call(e, fails, None{})
 	kind, hint := fault.Of(err)
 	_, field := fault.Facts(err)
 	if !errors.Is(err, errFull) || errors.Is(err, io.EOF) || kind != fault.Conflict || hint != "make room" ||
@@ -82,9 +82,9 @@ func TestEnd(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
 		e, other := connect(t)
 		waited := make(chan error)
-		go func() { _, err := waits.Call(e, None{}); waited <- err }()
+		go func() { _, err := Call(e, waits, None{}); waited <- err }()
 		synctest.Wait()
-		_, _, err := fill.Fetch(e, 10, make([]byte, 9))
+		_, _, err := Fetch(e, fill, 10, make([]byte, 9))
 		if cut := <-waited; !errors.Is(err, ErrClosed) || !errors.Is(cut, ErrClosed) {
 			t.Errorf("%v, %v", err, cut)
 		}
@@ -103,7 +103,7 @@ func FuzzFrames(f *testing.F) {
 			io.ReadCloser
 			io.Writer
 		}{io.NopCloser(bytes.NewReader(b)), io.Discard}, Handlers{})
-		_, _, _ = fill.Fetch(e, 1, make([]byte, 1))
+		_, _, _ = Fetch(e, fill, 1, make([]byte, 1))
 		e.Wait()
 	})
 }

@@ -80,7 +80,7 @@ func (c *Tracker) queryPeersOnce(ctx context.Context, cl calls.Cluster) bool {
 		}
 		work.Go(func() {
 			// A node of an older release does not know the method.
-			x, err := LastHeldMethod.Call(ctx, cl, id, struct{}{})
+			x, err := cluster.Call(ctx, cl, id, LastHeldMethod, struct{}{})
 			if err == nil && x.Known {
 				c.merge(x)
 				isKnown.Store(true)

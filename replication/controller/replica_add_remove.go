@@ -417,6 +417,7 @@ func (c *Core) mayHaveUnlistedSnapshots(tv *catalog.Volume, p catalog.Place) boo
 func (c *Core) cleanPlace(tv *catalog.Volume, p catalog.Place) {
 	pl := c.fencedPool(p)
 	if pl == nil {
+		c.forgetSuperseded(tv.ID, p)
 		return
 	}
 	key := replicaKey{tv.ID, p}
@@ -434,6 +435,10 @@ func (c *Core) cleanPlace(tv *catalog.Volume, p catalog.Place) {
 	}
 	if c.hasLostSnapshots(tv, p) && c.isServed(tv.ID) {
 		c.recallReplica(k, tv, p)
+		return
+	}
+	if c.blocksListedReplica(tv, p) {
+		c.supersedeKept(k, tv, p)
 		return
 	}
 	if _, there := pl.replicas[tv.ID]; there {
@@ -456,6 +461,7 @@ func (c *Core) cleanPlace(tv *catalog.Volume, p catalog.Place) {
 		})
 		return
 	}
+	c.forgetSuperseded(tv.ID, p)
 	name := tv.Name
 	c.proposeAttempt(k, catalog.ForgetReplica{Epoch: c.current.epoch, Volume: tv.ID, Place: p}, func(d Decided) {
 		if d.Err == nil {

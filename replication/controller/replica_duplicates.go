@@ -26,8 +26,11 @@ func (c *Core) duplicatesAfterRestore(tv *catalog.Volume, p catalog.Place) (out 
 	for _, id := range n.listed {
 		q := catalog.Place{Node: p.Node, Pool: id}
 		rep, isFound := c.current.replicaAt(q, tv.ID)
-		if isFound && !slices.Contains(tv.Replicas, q) &&
-			(slices.Contains(tv.Retired, q) || !tv.Owns(id, rep.Spec.Lineage)) {
+		isRetired := slices.Contains(tv.Retired, q)
+		if isRetired && c.isSuperseded(tv.ID, q) {
+			continue
+		}
+		if isFound && !slices.Contains(tv.Replicas, q) && (isRetired || !tv.Owns(id, rep.Spec.Lineage)) {
 			out = append(out, q)
 		}
 	}

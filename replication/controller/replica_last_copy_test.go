@@ -46,6 +46,23 @@ func TestLostReplicaIsKeptUntilTheLossOfBlocksIsAccepted(t *testing.T) {
 	}
 }
 
+func TestKeptReplicaDoesNotStopTheOnlyMemberOnItsNode(t *testing.T) {
+	for _, base := range []uint64{0, 1} {
+		s := newLastCopyScript(t, "node a a.1 a.2; node b b.1; volume v a.1; finished; copy v a.2 Lv 1048576")
+
+		tv := &s.w.view.Volumes[0]
+		tv.Retired, tv.Corruption = []catalog.Place{place("a.2")}, lostBlock()
+		s.w.view.Base = base // After a restore of the catalog, duplicates have rules of their own.
+
+		s.runAll("core a; lead; commit; open a b; work; opened v; wait 2s; work")
+
+		isKept := s.w.pool(place("a.2")).replica(tv.ID) != nil
+		if !isKept || !s.c.isSuperseded(tv.ID, place("a.2")) || s.c.current.vols[tv.ID].stage != open {
+			t.Errorf("expected the old replica to be kept and superseded, and the volume to open, got:\n%s", &s.out)
+		}
+	}
+}
+
 func TestRemovedMemberIsErasedDespiteLostBlocks(t *testing.T) {
 	s := newLastCopyScript(t, "node a a.1; node b b.1; volume v a.1 b.1; finished")
 	s.w.view.Volumes[0].Corruption = lostBlock()

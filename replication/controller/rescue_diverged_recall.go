@@ -114,7 +114,8 @@ func isPassedOver(tv *catalog.Volume, q catalog.Place) bool {
 func (c *Core) isListedDispensable(tv *catalog.Volume, p catalog.Place) bool {
 	only, _ := c.snapshots.snapshotsOnlyAt(tv, p, removalOfLost)
 	isEmpty := c.isFenced(p) && !c.current.hasReplica(p, tv.ID)
-	return !hasPlaceOn(tv.InSync, p.Node) && (isEmpty || len(only) == 0 && !c.snapshots.needsRescue(tv, p))
+	isNeeded := len(only) > 0 || c.snapshots.needsRescue(tv, p) || c.wouldBeKept(tv, p)
+	return !hasPlaceOn(tv.InSync, p.Node) && (isEmpty || !isNeeded)
 }
 
 // describeSecondReplica returns a message for admins: the unrescued replica at q is unusable because its node has

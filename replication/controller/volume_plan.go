@@ -229,6 +229,8 @@ func (c *Core) isHeldUp(tv *catalog.Volume, v *vol, j *memberVerdicts, p *volume
 		v.setStatus(p, TakingOver, "the removal of a member is not decided")
 	case c.isSwitching(tv.ID) || c.awaitsSupersede(tv):
 		v.setStatus(p, TakingOver, "a replica moves to another pool")
+	case c.awaitsSupersedeOfKept(tv):
+		v.setStatus(p, TakingOver, "a node is told which of its two replicas to use")
 	case c.isBlockedByDuplicates(tv):
 		c.setBlockedStatus(tv, v, p)
 	case isBlocked:

@@ -17,6 +17,8 @@ type replicaCuts struct {
 	full   ids.Pool           // this pool has no space for a snapshot point
 	// erased is called before a replica is reset or deleted.
 	erased func(catalog.Place)
+
+	superseded ids.Pool // the node ignores the replica in this pool
 }
 
 // work executes the command "work [FULL]" of golden scripts: everything that the leader asks for succeeds, until it
@@ -95,6 +97,11 @@ func (s *script) execute(e Command) (a peer.Response) {
 		}
 		return a
 	}
+	if e.C.Kind == peer.Supersede {
+		k.superseded = e.C.Move.From
+		return a
+	}
+	has = slices.DeleteFunc(has, func(p *mpool) bool { return p.id == k.superseded })
 	if len(has) != 1 {
 		return peer.Response{Err: peer.ErrNoReplica}
 	}

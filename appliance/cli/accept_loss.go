@@ -40,3 +40,11 @@ func (e *env) printLastCopies(d api.Drained) {
 		e.printNotice(escapeControls(d.Warning))
 	}
 }
+
+// printUnmovable prints what only the replica of a volume on a node has, if a move cannot copy all of it.
+func (e *env) printUnmovable(c *api.Client, node, volume string) {
+	plan, _ := c.EvacuationPlan(e.ctx, node, api.PlanQuery{Volume: volume}) // An older leader has no answer.
+	if len(plan.AcceptLoss) > 0 {
+		e.printNotice(escapeControls(plan.Warning))
+	}
+}

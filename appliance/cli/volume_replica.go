@@ -64,9 +64,14 @@ func (cmd replicaMoveCmd) Run(e *env) error {
 		if cmd.Cancel {
 			return cmd.cancel(e, c)
 		}
-		return e.printChangedVolume(c.AddReplica(e.ctx, cmd.Volume, api.NewReplica{Node: cmd.To, Pool: cmd.Pool,
-			Instead:       cmd.From,
-			OverSubscribe: cmd.OverSubscribe}))
+
+		v, err := c.AddReplica(e.ctx, cmd.Volume, api.NewReplica{Node: cmd.To, Pool: cmd.Pool, Instead: cmd.From,
+			OverSubscribe: cmd.OverSubscribe})
+		if err == nil {
+			e.printUnmovable(c, cmd.From, cmd.Volume)
+		}
+
+		return e.printChangedVolume(v, err)
 	})
 }
 

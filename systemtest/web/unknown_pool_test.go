@@ -33,6 +33,10 @@ func TestDiskOfASlowNodeIsNotCalledFailed(t *testing.T) {
 
 	report("unknown", true)
 	b.sees("Unless one new disk holds all its data")
+
+	inactive := `"state":"absent","joined":true,"findings":[{"kind":"inactive"}]`
+	l.setResponse("/v1/status", strings.Replace(onlyOnN1, `"state":"ok"`, inactive, 1))
+	b.until("no offer for an inactive pool", `!document.body.innerText.includes(%q)`, "This pool has several disks")
 }
 
 // serveDiskGuide returns a stand-in for the leader, and the address of the guide that replaces the disk of n1.

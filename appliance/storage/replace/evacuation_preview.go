@@ -108,6 +108,14 @@ func (l losses) describe() string {
 func (p preview) describeOldDisk() string {
 	const plugIn = " If it has only come loose, plug it in: the node finds it by itself."
 
+	pool, _ := p.now.On(catalog.Place{Node: p.node.ID, Pool: p.pool})
+	for _, finding := range pool.Findings {
+		if finding.Kind == api.FindingInactive && !p.isOffline {
+			return "This pool has not failed, so it needs no new disk: " + finding.Summary + ". The warning " +
+				"pool-inactive says how to activate it."
+		}
+	}
+
 	hasFailed, isJoined := p.broken[p.pool] && !p.isOffline, joinedpath.Is(pathOf(p.scope))
 
 	switch {

@@ -2,6 +2,7 @@
 // What the diagram of the cluster shows: its hosts, nodes and links, each with a state and a description as text.
 import { and, bytes, count, span } from './format.js'
 import { poolTitle } from './pool_titles.js'
+import { isInactive } from './status_colors.js'
 
 /**
  * @typedef {'good' | 'busy' | 'bad' | 'idle'} Kind
@@ -104,7 +105,7 @@ export function hostsOf(status, sessions, load) {
  */
 function diskOf(node, pool, failing) {
   if (node.state !== 'alive' || pool.state === 'unknown') return { pool, kind: 'idle', text: 'not known' }
-  if (pool.findings?.some((/** @type {any} */ f) => f.kind === 'inactive')) return { pool, kind: 'bad', text: 'not active' }
+  if (isInactive(pool)) return { pool, kind: 'bad', text: 'not active' }
   if (pool.state !== 'ok') return { pool, kind: 'bad', text: pool.state === 'absent' ? 'missing' : 'failed' }
   if (pool.free < pool.size / 50) return { pool, kind: 'bad', text: pool.free ? `only ${bytes(pool.free)} free` : 'full' }
   if (failing) return { pool, kind: 'busy', text: 'disk is failing' }

@@ -10,7 +10,7 @@ import { guideHref, saveChoicesWhenDone } from './guide_links.js'
 import { poolClassField } from './pool_classes.js'
 import { poolTitle } from './pool_titles.js'
 import { joinedRisk } from './setup_one_pool.js'
-import { hasFailed } from './status_colors.js'
+import { hasFailed, isInactive } from './status_colors.js'
 
 /** @import { Member, Pool, Values } from './guide.js' */
 /** @import { Disk } from './disk_info.js' */
@@ -61,7 +61,7 @@ function openJoinDialog(node, disks, pool) {
  * @type {(node: string, pool: Pool, plan: import('./evacuation_plan.js').Plan) => any}
  */
 export function rejoinOffer(node, pool, plan) {
-  if (!pool.joined) return ''
+  if (!pool.joined || isInactive(pool)) return ''
 
   const joinHref = guideHref('add-disk', { node })
   if (!hasFailed(pool)) {

@@ -43,16 +43,22 @@ export function toneOf(s) {
 export const absence = n => !n || n.state === 'alive' ? undefined : n.maintenance ? ['busy', 'maintenance'] : ['bad', 'offline']
 
 /**
- * hasFailed tells whether a pool's node has reported a fault. A pool whose node answers late may well work.
- * @type {(pool: {state: string}) => boolean}
+ * isInactive tells whether the disks of a pool are there, and only its device is not activated.
+ * @type {(pool: {findings?: {kind: string}[]}) => boolean}
  */
-export const hasFailed = pool => pool.state !== 'ok' && pool.state !== 'unknown'
+export const isInactive = pool => !!pool.findings?.some(f => f.kind === 'inactive')
+
+/**
+ * hasFailed tells whether a pool's node has reported a fault. A pool whose node answers late may well work.
+ * @type {(pool: {state: string, findings?: {kind: string}[]}) => boolean}
+ */
+export const hasFailed = pool => pool.state !== 'ok' && pool.state !== 'unknown' && !isInactive(pool)
 
 /**
  * poolFault returns the arguments of badge for a pool that is not known to work.
  * @type {(node: any, pool: any) => [string, string] | undefined}
  */
-export const poolFault = (n, p) => absence(n) ?? (p.state === 'ok' ? undefined : hasFailed(p) ? ['bad', p.state] : ['quiet', 'not known'])
+export const poolFault = (n, p) => absence(n) ?? (p.state === 'ok' ? undefined : hasFailed(p) ? ['bad', p.state] : isInactive(p) ? ['bad', 'not active'] : ['quiet', 'not known'])
 
 /**
  * repositoryFault returns the arguments of badge for a repository whose backups cannot be relied on at present.

@@ -16,7 +16,7 @@ func TestEveryWayOutOfServiceAsksForConsent(t *testing.T) {
 	const replace = "appliance/storage/replace/"
 
 	checks := map[string]struct{ file, call string }{
-		"appliance/nodes/remove.go":            {"appliance/nodes/remove.go", "m.checkConsent("},
+		"appliance/nodes/remove.go":            {"appliance/nodes/remove.go", "lastcopy.CheckConsent("},
 		"appliance/volumes/volume_replicas.go": {"appliance/volumes/volume_replicas.go", "b.checkConsent("},
 		replace + "pool_remove.go":             {replace + "pool_remove.go", "m.checkClosing("},
 		replace + "plan_evacuation.go":         {replace + "pool_replace.go", "m.checkConsent("},

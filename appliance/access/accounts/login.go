@@ -7,7 +7,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/access/users"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
-	"github.com/pmsapp/pmsapp/cluster"
 )
 
 // TokenLookupMethod asks the leader whom the token with a digest belongs to.
@@ -74,7 +73,7 @@ func (m *Manager) Access(ctx context.Context, digest []byte) (api.Caller, error)
 	if m.Cluster.IsLeader() {
 		f, err = m.HandleTokenLookup(ctx, digest)
 	} else {
-		f, err = cluster.CallLeader(ctx, m.Cluster, TokenLookupMethod, digest)
+		f, err = calls.CallLeader(ctx, m.Cluster, TokenLookupMethod, digest)
 	}
 	alone := err != nil
 	if alone && !known {

@@ -218,8 +218,11 @@ func TestAdmin(t *testing.T) {
 		defer r.Close(nil)
 		req := CreateVolume{Replicas: 2, Volume: catalog.Volume{
 			ID: volumeID("v3"), Lineage: lineageID("L"), Name: "v3", Size: mib, Region: mib, Logical: 512},
-			Space: []Space{{Node: nodeID("a"), Pool: poolID("a.1"), Free: 5}, {Node: nodeID("b"), Pool: poolID("b.1"),
-				Free: 7}, {Node: nodeID("c"), Pool: poolID("c.1"), Free: 6}}}
+			Space: []Space{
+				{Node: nodeID("a"), Pool: poolID("a.1"), Free: 500 * mib},
+				{Node: nodeID("b"), Pool: poolID("b.1"), Free: 700 * mib},
+				{Node: nodeID("c"), Pool: poolID("c.1"), Free: 600 * mib},
+			}}
 		if _, err := r.CreateVolume(t.Context(), req); !errors.Is(err, ErrNotLeading) {
 			t.Fatal(err)
 		}

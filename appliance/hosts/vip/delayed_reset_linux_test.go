@@ -43,6 +43,30 @@ func TestDelayedResetReachesTheClientAfterTheAddressIsGone(t *testing.T) {
 	}
 }
 
+func TestAddressThatReturnsBeforeTheResetFindsNoKeptSocket(t *testing.T) {
+	if os.Getenv(inside) == "" {
+		inNewNamespace(t)
+		return
+	}
+
+	m := newMachine(t, "tcp4")
+	m.hold()
+
+	client, server := m.connect(machineAddress, guarded)
+	new(DelayedResets).Keep(server)
+	server.Close()
+	m.Release()
+	m.hold()
+
+	if left := m.states(); len(left) > 0 {
+		t.Errorf("expected no socket at the address, got the states %v", left)
+	}
+
+	if got, err := io.ReadAll(client); len(got) > 0 || !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("expected only a reset, got %q and %v", got, err)
+	}
+}
+
 func TestConnectionThatItsClientHasClosedGetsNoDelayedReset(t *testing.T) {
 	if os.Getenv(inside) == "" {
 		inNewNamespace(t)

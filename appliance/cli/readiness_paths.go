@@ -15,6 +15,10 @@ const pathQueryTimeout = 5 * time.Second
 // cautionAboutPaths is called before a planned move. It warns of the hosts that could not follow their volumes. The
 // move may be a way out of trouble, so it does not depend on an answer.
 func (e *env) cautionAboutPaths(c *api.Client, move api.WhatIf) {
+	if e.JSON { // Scripts parse standard error if the command fails.
+		return
+	}
+
 	ctx, cancel := context.WithTimeout(e.ctx, pathQueryTimeout)
 	defer cancel()
 
@@ -27,7 +31,7 @@ func (e *env) cautionAboutPaths(c *api.Client, move api.WhatIf) {
 func (e *env) warnOfLostPaths(r api.Readiness) {
 	for _, o := range r.Cautions {
 		if o.Kind == api.ObstaclePathLost {
-			fmt.Fprintln(e.Err, strings.TrimSpace("Warning: "+o.Text+". "+o.Todo))
+			fmt.Fprintln(e.Err, escapeControls(strings.TrimSpace("Warning: "+o.Text+". "+o.Todo)))
 		}
 	}
 }

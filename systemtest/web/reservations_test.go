@@ -55,3 +55,22 @@ func TestVolumePageNamesTheHolderOfAReservation(t *testing.T) {
 	b.chooses("kvm1", "Remove…")
 	b.sees("Remove kvm1", "kvm1 keeps the SCSI reservation of data")
 }
+
+func TestPlannedMovesWarnOfAHostThatCannotFollow(t *testing.T) {
+	t.Parallel()
+
+	o := newOfficeAt(t, testsite.Options{Nodes: 3, Witness: true}, 2, 0)
+	leader := o.AwaitHealthy().Leader
+
+	// The host of this volume is logged in only at the leader's own portal.
+	o.CreateVolume(api.NewVolume{Name: "data", Size: 1 << 20, Replicas: 2,
+		Export: &api.NewExport{Initiators: []string{testsite.HostIQN}}})
+	o.Login("data", initiator.DiskConfig{Portals: []string{o.Nodes[o.Index(leader)].Config.Address.Portal}})
+	warning := "loses data when " + leader + " stops serving"
+
+	o.guide("Transfer leadership")
+	o.sees(warning)
+
+	o.goesTo("#/repairs/maintenance?node=" + leader)
+	o.sees("Begin the maintenance of "+leader, warning)
+}

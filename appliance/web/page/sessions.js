@@ -85,3 +85,14 @@ export function others(volumes) {
   return [silence(now), strange.length ? h('section', {}, h('h2', {}, 'Other connected initiators'),
     h('p', {}, 'They belong to no host of this list. Volumes are exported to them by their names.'), sessions(strange, 'Initiator and volume')) : '']
 }
+
+/**
+ * lostPaths warns of the hosts that could not follow their volumes in a planned move. move is a query of what-if. The
+ * leader asks all nodes for the answer, so it is requested seldom.
+ */
+export function lostPaths(move) {
+  const cautions = want(`/v1/what-if?${new URLSearchParams(move)}`, 10_000)?.readiness?.cautions ?? []
+
+  return h('div', { 'data-key': 'lost-paths' }, cautions.filter(o => o.kind === 'path-lost')
+    .map(o => h('p', { class: 'note busy', role: 'status' }, `${o.text}. ${o.todo ?? ''}`)))
+}

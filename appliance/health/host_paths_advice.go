@@ -85,9 +85,14 @@ func (f Facts) pathRemedy(l PathLoss) string {
 	return multipath + " Without multipath, let it use the virtual address " + f.Virtual + "."
 }
 
+// lacksKey tells whether a reservation refuses the host on a path on which it could register its key.
+func (l PathLoss) lacksKey() bool {
+	return len(l.Refused) > 0 && !l.IsReservedForOnePath && l.Kind != PathRedirect
+}
+
 // reservationRemedy is pathRemedy for a host that a reservation would refuse.
 func (f Facts) reservationRemedy(l PathLoss) string {
-	if !l.IsReservedForOnePath && l.Kind != PathRedirect {
+	if l.lacksKey() {
 		return fmt.Sprintf("The SCSI reservation of %s refuses %s at %s. Let it register its key on every path.",
 			l.Volume, l.Host, humanize.Listed(l.Refused, "and"))
 	}
@@ -132,16 +137,27 @@ func (f Facts) pathRisks() (all []warning.Warning) {
 
 // pathObstacles returns an obstacle if hosts depend on the own address of the node n.
 func (f Facts) pathObstacles(n Node, successors []Node) []Obstacle {
-	losses := slices.DeleteFunc(atOwnAddresses(f.pathLossesAmong(successors)), func(l PathLoss) bool {
-		return l.Node != n.Name
-	})
+	return f.lossObstacles(PathLost, n, f.pathLossesAmong(successors))
+}
+
+// MissingKeys returns an obstacle if a host's writes would fail without the node n, only because a path lacks its key.
+// Unlike other lost paths that is no limit of the site's design, so restarts that nobody watches wait for it.
+func (f Facts) MissingKeys(n Node) []Obstacle {
+	return f.lossObstacles(KeyMissing, n, slices.DeleteFunc(f.PathLosses(), func(l PathLoss) bool {
+		return !l.lacksKey()
+	}))
+}
+
+// lossObstacles returns an obstacle if some of the losses depend on the own address of the node n.
+func (f Facts) lossObstacles(kind ObstacleKind, n Node, losses []PathLoss) []Obstacle {
+	losses = slices.DeleteFunc(atOwnAddresses(losses), func(l PathLoss) bool { return l.Node != n.Name })
 	if len(losses) == 0 {
 		return nil
 	}
 
 	who, _ := f.whoLoses(losses)
 
-	return []Obstacle{{Kind: PathLost, Node: n.Name, Text: who + " when " + n.Name + " stops serving",
+	return []Obstacle{{Kind: kind, Node: n.Name, Text: who + " when " + n.Name + " stops serving",
 		Volumes: distinctNames(losses, func(l PathLoss) string { return l.Volume }), Todo: f.pathRemedy(losses[0])}}
 }
 

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/health/unattended"
 )
 
 // refusing lets the volume's reservation refuse the newest path at some nodes.
@@ -57,6 +59,26 @@ func TestEachPlannedMoveMindsARefusedPath(t *testing.T) {
 
 		if !slices.ContainsFunc(obstacles, func(o Obstacle) bool { return o.Kind == PathLost }) {
 			t.Errorf("purpose %d: expected the obstacle %s, got %+v", purpose, PathLost, obstacles)
+		}
+	}
+}
+
+func TestUnattendedRestartWaitsOnlyForAKeyThatCanBeRegistered(t *testing.T) {
+	delays := func(o Obstacle) bool { return unattended.Waits(string(o.Kind), unattended.Redundancy{}) }
+
+	for name, c := range map[string]struct {
+		site  *scene
+		node  string
+		waits bool
+	}{
+		"a key is missing":     {mirrored("a b w").path(PathSessions, "a b", "a").refusing("b", false), "a", true},
+		"another node":         {mirrored("a b w").path(PathSessions, "a b", "a").refusing("b", false), "b", false},
+		"one path is admitted": {mirrored("a b w").path(PathSessions, "a b", "a").refusing("b", true), "a", false},
+		"a session is missing": {mirrored("a b w").path(PathSessions, "a", "a"), "a", false},
+	} {
+		cautions := Readiness(c.site.facts(), nodeOf(c.node), Restart).Cautions
+		if slices.ContainsFunc(cautions, delays) != c.waits {
+			t.Errorf("%s: expected the restart to wait: %t, got %+v", name, c.waits, cautions)
 		}
 	}
 }

@@ -65,6 +65,7 @@ const (
 	AddressLost     ObstacleKind = "address-lost"     // hosts would not find their storage at a successor
 	AddressUnknown  ObstacleKind = "address-unknown"  // a successor has not reported its virtual address
 	PathLost        ObstacleKind = "path-lost"        // a connected host has no path to a successor
+	KeyMissing      ObstacleKind = "key-missing"      // a host has not registered its SCSI key on such a path
 	LongWork        ObstacleKind = "long-work"        // a task is under way, or the tasks are not known
 	StaysLocked     ObstacleKind = "stays-locked"     // encrypted disks may not open when a machine starts
 )
@@ -104,6 +105,7 @@ var weights = map[ObstacleKind][purposes]obstacleWeight{
 	AddressLost:     {refuse, warn, refuse, refuse, warn, refuse, refuse},
 	AddressUnknown:  {ignore, ignore, ignore, ignore, ignore, refuse, ignore},
 	PathLost:        {warn, warn, warn, warn, warn, warn, refuse},
+	KeyMissing:      {ignore, warn, ignore, ignore, ignore, ignore, ignore},
 	StaysLocked:     {warn, warn, refuse, ignore, ignore, ignore, ignore},
 	LongWork:        {ignore, ignore, ignore, ignore, ignore, ignore, refuse},
 }
@@ -167,6 +169,7 @@ func (f Facts) obstacles(node ids.Node, p Purpose) []Obstacle {
 		all = append(all, f.stopsWithout(n, p == Maintain)...)
 		all = append(all, f.LockRisks(n)...)
 		all = append(all, f.pathObstacles(n, f.nextLeaders())...)
+		all = append(all, f.MissingKeys(n)...)
 		if n.ID == leader.ID {
 			all = append(all, f.successorObstacles(leader, f.successors(p == HandOver || p == TryHandOver))...)
 		}

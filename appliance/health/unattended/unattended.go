@@ -18,6 +18,7 @@ var Rules = map[string]func(Redundancy) bool{
 	"address-lost":    always,
 	"odd-successor":   always,
 	"odd-leader":      always,
+	"key-missing":     always,
 	"no-majority":     func(r Redundancy) bool { return r.Voters > 2 && r.OtherStorage > 0 },
 	"no-successor":    func(r Redundancy) bool { return r.OtherStorage > 0 },
 	"only-copy":       func(r Redundancy) bool { return r.Replicas > 1 },

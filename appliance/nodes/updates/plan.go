@@ -215,7 +215,7 @@ func (u rollingUpdate) rank(n health.Node) int {
 func turnObstacles(f health.Facts, n health.Node) []health.Obstacle {
 	refusals := health.Readiness(f, n.ID, health.Maintain).Refusals
 
-	return slices.Concat(clusterObstacles(f), refusals, unlockObstacles(f, n))
+	return slices.Concat(clusterObstacles(f), refusals, unlockObstacles(f, n), f.MissingKeys(n))
 }
 
 // unlockObstacles returns what would keep a node's own encrypted disks locked after a reboot. health.Readiness only

@@ -215,6 +215,21 @@ func TestNodeThatWouldStayLockedIsNotRestarted(t *testing.T) {
 	}
 }
 
+func TestServerIsNotRestartedWhileTheNextPathLacksAKey(t *testing.T) {
+	s := newSite(t)
+	s.apply()
+
+	a, b := s.machine("a").id(), s.machine("b").id()
+	s.hostPaths = []health.HostPath{{Host: "kvm", Volume: "vm1", Server: a, Kind: health.PathSessions,
+		Nodes: []ids.Node{a, b}, Refusing: []ids.Node{b}}}
+	s.settle()
+
+	s.expectJobs("install w", "restart w", "install b", "restart b")
+	if u := s.status(); !strings.Contains(fmt.Sprint(u.Failure), "kvm loses vm1") {
+		t.Errorf("the update should have failed because kvm would lose its volume, but is %+v", u)
+	}
+}
+
 func TestMaintenanceOfAnAdminIsLeftAlone(t *testing.T) {
 	s := newSite(t)
 	s.apply()

@@ -29,6 +29,8 @@ type site struct {
 
 	jobs         []string // the installations that have ended and the restarts, as in "install w"
 	losesAnswers bool     // orders take effect, but the leader gets an error
+
+	hostPaths []health.HostPath
 }
 
 // machine is a simulated machine with a node.
@@ -174,6 +176,7 @@ func (s *site) EndMaintenance(_ context.Context, _, name string) error {
 // facts returns what the leader knows. There is one volume, with a replica on each storage node.
 func (s *site) facts() health.Facts {
 	f := health.Facts{Now: s.now, State: s.state, Leader: s.state.Leader, Leading: s.leader != nil, Votes: 3}
+	f.HostPaths = s.hostPaths
 	stored := catalog.Volume{ID: ids.Volume{1}, Name: "vm1", LastServed: 1}
 	volume := health.Volume{ID: stored.ID, Name: stored.Name, State: controller.Serving}
 

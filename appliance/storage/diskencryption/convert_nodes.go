@@ -3,6 +3,7 @@ package diskencryption
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -102,6 +103,9 @@ func nextNodeToConvert(f health.Facts) conversionStep {
 	}
 	if next.Machine == nil || len(st.UnboundNodes()) > 0 {
 		return conversionStep{}
+	}
+	if why := f.MissingKeys(next); len(why) > 0 {
+		return conversionStep{heldUp: why[0].Text + ". " + strings.TrimSuffix(why[0].Todo, "."), needsAdmin: true}
 	}
 	why := health.Readiness(f, next.ID, health.Maintain).Refusals
 	lost := slices.IndexFunc(why, func(o health.Obstacle) bool { return o.Kind == health.AddressLost })

@@ -83,7 +83,7 @@ func TestRebalancingTwiceNeverMovesAReplicaBack(t *testing.T) {
 	}
 }
 
-func TestCopyThatWaitsForSpaceIsToldTheSizeOfThePool(t *testing.T) {
+func TestAdviceForACopyThatWaitsForSpaceHasTheSizeOfThePool(t *testing.T) {
 	s := &modelSite{storageNodes: 2, hasWitness: true}
 	on := []*modelDisk{s.addDisk(ids.Node{1}, 400*gib, catalog.SSD), s.addDisk(ids.Node{2}, 100*gib, catalog.SSD)}
 	s.volumes = []*modelVolume{{id: ids.Volume{1}, name: "vm", size: 60 * gib, data: 60 * gib, on: on}}

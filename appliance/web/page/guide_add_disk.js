@@ -49,7 +49,7 @@ export const nodeBadge = n => badge(...absence(n) ?? ['good', n.leader ? 'leader
 
 /**
  * neededSize repeats the size that a warning about a pool of the node asks for.
- * @type {(s: import('./guide.js').Status, node: string) => string}
+ * @type {(s: import('./guide.js').Status, node?: string) => string}
  */
 function neededSize(s, node) {
   const size = Math.max(0, ...(s.alerts ?? []).filter(a => a.subject?.node === node).map(a => a.arguments?.disk_size ?? 0))

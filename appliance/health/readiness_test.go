@@ -32,8 +32,10 @@ func TestEachObstacleIsWeighed(t *testing.T) {
 		if c, ok := n.(*ast.ValueSpec); ok && c.Type != nil && c.Type.(*ast.Ident).Name == "ObstacleKind" {
 			found++
 			kind := strings.Trim(c.Values[0].(*ast.BasicLit).Value, `"`)
-			if row := weights[ObstacleKind(kind)]; !slices.Contains(row[:], refuse) {
-				t.Errorf("%s refuses nothing", kind)
+			row, hasWeights := weights[ObstacleKind(kind)]
+			delaysRestarts := row[Restart] == warn && unattended.Rules[kind] != nil
+			if !hasWeights || !slices.Contains(row[:], refuse) && !delaysRestarts {
+				t.Errorf("%s stops nothing, want it to refuse a purpose or to delay unattended restarts", kind)
 			}
 			if !strings.Contains(string(manual), "`"+kind+"`") {
 				t.Errorf("REST.md lacks %s", kind)

@@ -139,7 +139,10 @@ export function access(v) {
     logins(v))
 }
 
-/** reservation is the card on the page of a volume. There is none unless hosts use SCSI reservations. */
+/**
+ * reservation is the card on the page of a volume. There is none unless hosts use SCSI reservations.
+ * @param {import('../api_types.js').Volume} volume
+ */
 export const reservation = ({ reservation: r }) => r && card('SCSI reservation', { icon: 'hosts', key: 'reservation' },
   h('p', {}, r.type ? `Held by ${and(r.holders ?? [])} (${r.type}). Only hosts can release, preempt or clear it.` : 'No host holds a reservation.'),
   r.registered && table('Registered keys', ['Registered host', 'Key', 'Paths'], r.registered.map(x => ({

@@ -104,6 +104,7 @@ func (n *node) connectSubjects() {
 	n.connectVolumes()
 
 	n.settings.Node = n.newSettingsNode()
+	n.settings.Schedules = n.schedules
 	n.admin.Parts = n.adminParts()
 
 	n.extensions = n.extend(n.core())

@@ -22,8 +22,8 @@ type admittedVolumes struct {
 }
 
 // AdmitVolume returns an error if the caller is no admin, and the schedules would take from the reserve for a volume
-// that is created, renamed or restored. The parameter v is the volume as it will be. Otherwise the caller must call
-// release when it has committed the change, or has failed.
+// that is created, renamed or restored, or begins to need backups. The parameter v is the volume as it will be.
+// Otherwise the caller must call release when it has committed the change, or has failed.
 func (m *Manager) AdmitVolume(ctx context.Context, v catalog.Volume) (release func(), err error) {
 	return m.arriving.admit(api.CallerOf(ctx), m.Cluster.State, v)
 }
@@ -38,14 +38,22 @@ func (a *admittedVolumes) admit(who api.Caller, state func() *catalog.State, v c
 	defer a.mu.Unlock()
 
 	st := withVolumes(state(), a.underWay...)
-	_, before := demandOf(st, nil)
-	_, after := demandOf(withVolumes(st, &v), nil)
+	eachBefore, before := demandOf(st, nil)
+	eachAfter, after := demandOf(withVolumes(st, &v), nil)
 
 	// Schedules that exceed the limit already have their warning, and a refusal would not make them fit.
 	if before.scheduled <= catalog.MaxAllSnapshots && exceeds(before, after, catalog.MaxAllSnapshots) {
 		return nil, api.Errorf(api.ErrConflict, "delete snapshots, let the schedules keep fewer (pmsapp schedule "+
 			"set), or let an admin do it", "%s may not add %s to the volumes of the schedules: their snapshots would "+
 			"no longer fit the cluster's limit of %d", who.Name, v.Name, catalog.MaxAllSnapshots)
+	}
+
+	// Otherwise a caller could take a volume's snapshots first, and bring it into a schedule afterwards.
+	own := eachAfter[v.ID]
+	if own.other > 0 && own.scheduled > eachBefore[v.ID].scheduled && !own.fits(catalog.MaxSnapshots) {
+		return nil, api.Errorf(api.ErrConflict, "delete some of its snapshots first, or let an admin do it",
+			"%s may not add %s to the volumes of the schedules: too few of its %d snapshots would be left for them",
+			who.Name, v.Name, catalog.MaxSnapshots)
 	}
 
 	a.underWay = append(a.underWay, &v)

@@ -43,3 +43,19 @@ func TestVolumesOfLimitedRoleLeaveSchedulesTheirSnapshots(t *testing.T) {
 		t.Errorf("expected no refusal if the schedules exceed the limit already, got %v", err)
 	}
 }
+
+func TestVolumeThatIsFullOfSnapshotsStaysOutOfSchedules(t *testing.T) {
+	st, x := hourlyWithLocks(1)
+	v := catalog.Volume{ID: ids.NewVolume(), Name: "db"}
+	st = withVolumes(st, &v)
+	v.Name = "vm-db"
+
+	for snapshots, want := range map[int]error{1: nil, catalog.MaxSnapshots - snapshotsNeededBy(x): api.ErrConflict} {
+		st.Snapshots[v.ID] = make([]catalog.Snapshot, snapshots)
+
+		_, err := new(admittedVolumes).admit(plugin, func() *catalog.State { return st }, v)
+		if !errors.Is(err, want) {
+			t.Errorf("with %d snapshots: expected %v, got %v", snapshots, want, err)
+		}
+	}
+}

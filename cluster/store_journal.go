@@ -196,10 +196,10 @@ func makeJournal(path string) error {
 	}
 	_, err = f.Write(make([]byte, journalSize))
 	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
-		err = os.Rename(path+".new", path)
+		err = ownfile.Commit(path)
 	}
 	if err != nil {
-		return fmt.Errorf("making the journal: %w", errors.Join(err, os.Remove(path+".new")))
+		return fmt.Errorf("making the journal: %w", errors.Join(err, ownfile.Remove(path+".new")))
 	}
 	return ownfile.SyncDir(filepath.Dir(path))
 }

@@ -42,7 +42,8 @@ func shrink(db *bbolt.DB) (*bbolt.DB, error) {
 	path := db.Path()
 	to := path + ".new"
 	// An interrupted attempt may have left a copy behind.
-	if err := os.Remove(to); err != nil && !errors.Is(err, os.ErrNotExist) {
+	err := ownfile.Remove(to)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return db, fmt.Errorf("making the catalog's file smaller: %w", err)
 	}
 	opt := boltOptions()
@@ -55,10 +56,11 @@ func shrink(db *bbolt.DB) (*bbolt.DB, error) {
 		err = small.Sync()
 	}
 	if err == nil {
-		err = os.Rename(to, path)
+		err = ownfile.Commit(path)
 	}
 	if err != nil {
-		return db, fmt.Errorf("making the catalog's file smaller: %w", errors.Join(err, small.Close(), os.Remove(to)))
+		err = errors.Join(err, small.Close(), ownfile.Remove(to))
+		return db, fmt.Errorf("making the catalog's file smaller: %w", err)
 	}
 	small.NoSync = false
 	err = ownfile.SyncDir(filepath.Dir(path))

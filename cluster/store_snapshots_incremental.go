@@ -265,7 +265,7 @@ func (d *pendingSnapshot) cancel(s *store) error {
 	if d.next == nil || d.was != nil && d.was.at.File == d.next.at.File {
 		return nil
 	}
-	return os.Remove(treesPath(s.dir(), d.next.at.File))
+	return ownfile.Remove(treesPath(s.dir(), d.next.at.File))
 }
 
 // commit runs the transaction f, which makes the pending snapshot the newest one.
@@ -288,7 +288,7 @@ func (s *store) commit(d *pendingSnapshot, f func(tx *bbolt.Tx) error) error {
 	s.trees, s.unsure = d.next, false
 	d.w.Done()
 	if d.was != nil && d.was.at.File != d.next.at.File {
-		_ = os.Remove(treesPath(s.dir(), d.was.at.File)) // if this fails, the next start removes the file
+		_ = ownfile.Remove(treesPath(s.dir(), d.was.at.File)) // if this fails, the next start removes the file
 	}
 	return nil
 }
@@ -297,7 +297,7 @@ func (s *store) commit(d *pendingSnapshot, f func(tx *bbolt.Tx) error) error {
 // holds the mutex s.log.
 func (s *store) dropTrees() {
 	if s.trees != nil {
-		_ = os.Remove(treesPath(s.dir(), s.trees.at.File)) // if this fails, the next start removes the file
+		_ = ownfile.Remove(treesPath(s.dir(), s.trees.at.File)) // if this fails, the next start removes the file
 		s.trees = nil
 	}
 }
@@ -308,7 +308,7 @@ func (s *store) sweepTrees() error {
 	names, err := filepath.Glob(filepath.Join(s.dir(), treesPrefix+strings.Repeat("[0-9a-f]", 16)))
 	for _, n := range names {
 		if s.trees == nil || n != treesPath(s.dir(), s.trees.at.File) {
-			err = errors.Join(err, os.Remove(n))
+			err = errors.Join(err, ownfile.Remove(n))
 		}
 	}
 	return err

@@ -375,7 +375,8 @@ func checkStagedIdentity(dir string) error {
 		return fmt.Errorf("what was prepared cannot be used any more, set the machine up once more: %w", err)
 	}
 	try := filepath.Join(dir, "try")
-	if err := errors.Join(ownfile.ReplaceInOwnDir(try, nil), os.Remove(try)); err != nil {
+	err := errors.Join(ownfile.ReplaceInOwnDir(try, nil), ownfile.Remove(try))
+	if err != nil {
 		return fmt.Errorf("the state directory cannot be written; fix that, and start the node again: %w", err)
 	}
 	return nil

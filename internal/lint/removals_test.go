@@ -10,7 +10,7 @@ import (
 // removers has all functions that delete a file or move one over another, by the reason why it is a file of ours.
 var removers = map[string]string{
 	"it is in the node's state directory, under a name that only the node uses": `admintoken.removeIfReplaced
-		ownfile.ReplaceInOwnDir cluster.cancel cluster.commit cluster.dropTrees cluster.makeJournal
+		cluster.cancel cluster.commit cluster.dropTrees cluster.makeJournal
 		cluster.setCatalogAside cluster.shrink cluster.sweepTrees cluster.CheckVacant local.LoseState
 		cluster.loadSupersession auditlog.write
 		cluster.CompleteRejoin cluster.moveCatalog cluster.writeCatalog forcequorum.ForceNewCluster forcequorum.Loops
@@ -63,12 +63,12 @@ func TestRemovals(t *testing.T) {
 	}
 }
 
-// removes tells whether a function uses os.Remove, os.RemoveAll or os.Rename.
+// removes tells whether a function uses os.Remove, os.RemoveAll, os.Rename, ownfile.Remove or ownfile.Commit.
 func removes(f *ast.FuncDecl) bool {
-	functions := []string{"Remove", "RemoveAll", "Rename"}
+	functions := []string{"Remove", "RemoveAll", "Rename", "Commit"}
 	for n := range ast.Preorder(f) {
 		if s, ok := n.(*ast.SelectorExpr); ok && slices.Contains(functions, s.Sel.Name) {
-			if from, ok := s.X.(*ast.Ident); ok && from.Name == "os" {
+			if from, ok := s.X.(*ast.Ident); ok && (from.Name == "os" || from.Name == "ownfile") {
 				return true
 			}
 		}

@@ -24,28 +24,57 @@ var errLeadsOut = errors.New("a link on this path lies in a directory of another
 // leads through a directory of another user, it is OpenIn for that directory. But a link on the way may also lead to
 // another directory of that user, or to one of the daemon's.
 func OpenFile(path string, flag int, perm fs.FileMode) (*os.File, error) {
-	top, found := firstForeignDir(path)
+	_, found := firstForeignDir(path)
 	if !found {
 		return os.OpenFile(path, flag, perm)
 	}
 
-	parent, err := os.OpenFile(filepath.Dir(path), os.O_RDONLY|syscall.O_DIRECTORY, 0)
+	parent, err := openParent(path)
 	if err != nil {
-		return nil, &fs.PathError{Op: "open", Path: path, Err: errors.Unwrap(err)}
+		return nil, &fs.PathError{Op: "open", Path: path, Err: err}
 	}
 	defer parent.Close()
 
-	if top.mayLinkTo(parent) {
-		return openAt(parent, path, flag, perm)
+	return openAt(parent, path, flag, perm)
+}
+
+// openParent opens the directory of a file, by the rules of OpenFile. Its errors have no path.
+func openParent(path string) (*os.File, error) {
+	top, found := firstForeignDir(path)
+
+	parent, err := os.OpenFile(filepath.Dir(path), os.O_RDONLY|syscall.O_DIRECTORY, 0)
+	if err != nil {
+		return nil, errors.Unwrap(err)
 	}
+
+	if !found || top.mayLinkTo(parent) {
+		return parent, nil
+	}
+
+	parent.Close()
 
 	dir, err := os.OpenRoot(top.path)
 	if err != nil {
-		return nil, err
+		return nil, errors.Unwrap(err)
 	}
 	defer dir.Close()
 
-	return OpenIn(dir, top.rest, flag, perm)
+	return openParentIn(dir, top.rest)
+}
+
+// openParentIn opens the directory of a file below dir. Its errors have no path.
+func openParentIn(dir *os.Root, name string) (*os.File, error) {
+	parent, err := dir.OpenFile(filepath.Dir(name), os.O_RDONLY|syscall.O_DIRECTORY, 0)
+	if err == nil {
+		return parent, nil
+	}
+
+	errno, isErrno := errors.AsType[syscall.Errno](err)
+	if !isErrno { // Package os does not export its error for a path that leaves a Root.
+		return nil, errLeadsOut
+	}
+
+	return nil, errno
 }
 
 // Open is OpenFile for reading.
@@ -71,8 +100,9 @@ func CreateEmpty(path string) (*os.File, error) {
 		return f, err
 	}
 
-	if err := syscall.Unlink(path); err != nil {
-		return nil, &fs.PathError{Op: "remove", Path: path, Err: err}
+	err = Remove(path)
+	if err != nil {
+		return nil, err
 	}
 
 	return OpenFile(path, flag, 0o600)
@@ -84,11 +114,9 @@ func CreateEmpty(path string) (*os.File, error) {
 func OpenIn(dir *os.Root, name string, flag int, perm fs.FileMode) (*os.File, error) {
 	path := filepath.Join(dir.Name(), name)
 
-	parent, err := dir.OpenFile(filepath.Dir(name), os.O_RDONLY|syscall.O_DIRECTORY, 0)
-	if errno, ok := errors.AsType[syscall.Errno](err); ok {
-		return nil, &fs.PathError{Op: "open", Path: path, Err: errno}
-	} else if err != nil { // Package os does not export its error for a path that leaves a Root.
-		return nil, &fs.PathError{Op: "open", Path: path, Err: errLeadsOut}
+	parent, err := openParentIn(dir, name)
+	if err != nil {
+		return nil, &fs.PathError{Op: "open", Path: path, Err: err}
 	}
 	defer parent.Close()
 

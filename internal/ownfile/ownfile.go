@@ -42,13 +42,12 @@ func Prepare(file string, b []byte) (next string, err error) {
 // ReplaceInOwnDir replaces a file in a directory that only pmsApp uses, such as the state directory. The temporary file
 // is always FILE.new, so the next call overwrites what a crash has left, and no old secrets pile up.
 func ReplaceInOwnDir(file string, b []byte) error {
-	tmp := file + ".new"
-	f, err := CreateEmpty(tmp)
+	f, err := CreateEmpty(file + ".new")
 	if err == nil {
 		err = writeAndClose(f, b)
 	}
 	if err == nil {
-		err = os.Rename(tmp, file)
+		err = Commit(file)
 	}
 	if err == nil {
 		err = SyncDir(filepath.Dir(file))

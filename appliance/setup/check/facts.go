@@ -167,7 +167,13 @@ func poolsOf(c config.Config, runs bool) (out []Pool) {
 	for _, path := range paths {
 		p := poolAt(path)
 		p.Known, p.Former = byName[path], slices.Contains(spent, path)
-		if p.PathInfo, p.Err = luks.Inspect(path); p.Err == nil && !p.Device {
+		if !slices.Contains(c.Pools, path) { // Only the daemon names it.
+			p.Err = ownfile.CheckPoolPath(path)
+		}
+		if p.Err == nil {
+			p.PathInfo, p.Err = luks.Inspect(path)
+		}
+		if p.Err == nil && !p.Device {
 			p.Err = unix.Access(path, unix.W_OK|unix.X_OK)
 		}
 		if p.Pool.IsZero() && !p.Cluster.IsZero() { // it is encrypted, and only the node can look into it

@@ -25,7 +25,9 @@ func TestLabelAgainstBackupsStaysIfTheSchedulesAreFull(t *testing.T) {
 	r := newRig(t, 0)
 	r.calls.Schedules = fullSchedules{}
 
-	set := func(values Values) error { return r.calls.Set(t.Context(), ids.New().String(), r.owner(OfVolume), values) }
+	set := func(values Values) error {
+		return r.calls.Set(t.Context(), ids.New().String(), r.owner(OfVolume), values)
+	}
 
 	for _, values := range []Values{{"labels": `{"a":"b"}`}, {"labels": `{"backup":"none"}`}, {"note": "a note"}} {
 		err := set(values)

@@ -69,7 +69,7 @@ func (m Machine) inspect(ctx context.Context, path string, arrange bool) (all []
 		all = m.ask(ctx, query)
 	}
 
-	return slices.Concat(all, m.devicesMadeByHand(devices), m.mountsMadeByHand(path))
+	return slices.Concat(all, m.devicesMadeByHand(devices), m.mountsMadeByHand(path), m.zpoolsLeftOut(devices))
 }
 
 func (m Machine) ask(ctx context.Context, q Query) []api.PoolFinding {
@@ -122,7 +122,7 @@ func (m Machine) Stamp(path string) string {
 	}
 
 	for _, file := range slices.Concat(lvmFiles(), mdadmFiles(), []string{"/etc/lvm/backup", "/etc/lvm/devices",
-		blockdev.Fstab, crypttab, unitDir}) {
+		blockdev.Fstab, crypttab, unitDir, zpoolCache, zpoolImports}) {
 		if info, err := os.Stat(filepath.Join(m.Root, file)); err == nil {
 			fmt.Fprint(&stamp, file, info.ModTime().UnixNano(), info.Size())
 		}

@@ -37,12 +37,14 @@ const (
 	causeCrypttab   = "crypttab"
 	causeFstab      = "fstab"
 	causeArrayBuilt = "md-no-superblock"
+	causeZpoolCache = "zpool-cache"
 )
 
 // IsProven tells whether a setting of the machine shows that the finding is true. The others rest on the lack of a
 // setting, and a script may make up for that.
 func IsProven(f api.PoolFinding) bool {
-	byHand := []string{causeRAMDisk, causeLoop, causeMapping, causeCrypttab, causeFstab, causeArrayBuilt}
+	byHand := []string{causeRAMDisk, causeLoop, causeMapping, causeCrypttab, causeFstab, causeArrayBuilt,
+		causeZpoolCache}
 
 	return !slices.Contains(byHand, f.Cause)
 }

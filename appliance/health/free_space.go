@@ -74,8 +74,13 @@ func (f Facts) drainedFrom(v catalog.Volume) (from ids.Pool) {
 // NodesWithSpace names the nodes that may get a new replica of a volume. A node that has just started may not have
 // reported its free space yet, and is included.
 func (f Facts) NodesWithSpace(v Volume) (names []string) {
-	takers := f.PlacementCandidates(f.State.Volumes[v.ID])
+	listed := f.State.Volumes[v.ID]
+	takers, blocked := f.PlacementCandidates(listed), f.nodesBlockedByKeptReplica(listed)
 	for _, n := range f.Nodes {
+		if slices.Contains(blocked, n.Name) {
+			continue
+		}
+
 		starts := slices.ContainsFunc(n.Pools, func(p Pool) bool { return p.State == PoolUnknown })
 		if n.State == Alive && (slices.Contains(takers.Eligible, n.ID) || starts && slices.Contains(takers.Unavailable,
 			n.ID)) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/erasure/lastcopy"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -144,6 +145,39 @@ func (f Facts) hasKeptReplica(volume string) bool {
 	return slices.ContainsFunc(f.Controller.Volumes, func(v controller.VolumeStatus) bool {
 		return v.Volume == id && len(v.Kept) > 0
 	})
+}
+
+// nodesBlockedByKeptReplica returns the nodes that get no new replica of a volume until an admin decides, because they
+// keep a replaced one for its blocks. A replica that is out of reach is no obstacle (placement.Node.HasRemains).
+func (f Facts) nodesBlockedByKeptReplica(v catalog.Volume) (names []string) {
+	isKept := func(c lastcopy.Copy) bool { return c.IsRetired && !c.IsAway && c.Kind == lastcopy.Blocks }
+
+	for _, p := range v.Retired {
+		if catalog.HasNode(v.Replicas, p.Node) || f.State.Nodes[p.Node].Draining || !f.hasKeptReplica(v.Name) {
+			continue
+		}
+
+		if slices.ContainsFunc(f.LastCopies(lastcopy.Scope{Node: p.Node, Pool: p.Pool, Volume: v.ID}), isKept) {
+			names = append(names, f.NodeName(p.Node))
+		}
+	}
+
+	return names
+}
+
+// keptReplicaInTheWay returns the node whose kept replica must go before a degraded volume can be rebuilt, or "".
+func (f Facts) keptReplicaInTheWay(w warning.Warning) string {
+	a, _ := w.Args.(warning.Copies)
+	if a.Cause != warning.CopyMissing || a.SpaceOn != "" {
+		return ""
+	}
+
+	nodes := f.nodesBlockedByKeptReplica(f.State.Volumes[f.volumeNamed(w.Subject.Name).ID])
+	if len(nodes) == 0 {
+		return ""
+	}
+
+	return nodes[0]
 }
 
 // briefWithLastCopies puts bringing a disk or a node back before all other advice, if it has a last copy.

@@ -61,3 +61,28 @@ func TestFirstAdviceIsToBringALastCopyBack(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusReportsThatAKeptReplicaHoldsUpTheRebuild(t *testing.T) {
+	s := newSite()
+	lastCopyStates()[3].change(s)
+
+	v := s.State.Volumes[s.Volumes[0].ID]
+	v.Wanted, s.Volumes[0].Wanted = 2, 2
+	s.State.Volumes[v.ID] = v
+
+	nodes := s.facts().NodesWithSpace(s.Volumes[0])
+	if len(nodes) > 0 {
+		t.Errorf("expected no node for a new replica, got %v", nodes)
+	}
+
+	var got []string
+	for _, p := range s.judged(t, "a kept replica in the way").Problems {
+		if strings.Contains(p.Text, "degraded until") && p.Command == "pmsapp pool leftover delete vm1 --node b" {
+			return
+		}
+
+		got = append(got, p.Text+" "+p.Todo())
+	}
+
+	t.Errorf("expected a problem that names the kept replica and its deletion, got %q", got)
+}

@@ -49,6 +49,10 @@ func reliefOf(w warning.Warning) warning.Relief {
 func (f Facts) withDiskForCopies(g *problemGroup, b warning.Brief) warning.Brief {
 	var volumes []catalog.Volume
 	for _, w := range g.causes {
+		if f.keptReplicaInTheWay(w) != "" { // A further disk of that node would not get the replica either.
+			continue
+		}
+
 		for _, name := range volumesWithoutPlace(w) {
 			if v, isListed := f.State.Volumes[f.volumeNamed(name).ID]; isListed {
 				volumes = append(volumes, v)

@@ -191,6 +191,12 @@ func (f Facts) briefOf(w warning.Warning) warning.Brief {
 			return warning.NewBrief("does not answer", "Check that it runs, and check its network and disks.",
 				"pmsapp volume show", v.Name).WithSubject("node " + silent.Name)
 		}
+		node := f.keptReplicaInTheWay(w)
+		if node != "" {
+			return warning.NewBrief("is degraded until its replaced replica on "+node+" is deleted",
+				"Extract the data that only this replica has. Only then delete it.", "pmsapp pool leftover delete",
+				v.Name, "--node", node)
+		}
 		for _, n := range f.Nodes {
 			if _, has := v.replicaOn(n.ID); n.Draining && !has && a.Cause == warning.CopyMissing && a.SpaceOn == "" {
 				return warning.NewBrief("is degraded, because "+n.Name+" is drained",

@@ -166,7 +166,7 @@ func (m *Manager) runPreflight(ctx context.Context, p preparedPromotion) (*api.R
 	})
 
 	volumes := m.estimateVolumes(ctx, p)
-	if estimate, err := sumEstimates(volumes, m.cfg.Node.Pools(ctx)); err != nil {
+	if estimate, err := sumEstimates(p.st, volumes, m.cfg.Node.Pools(ctx)); err != nil {
 		return estimate, err
 	}
 
@@ -175,7 +175,7 @@ func (m *Manager) runPreflight(ctx context.Context, p preparedPromotion) (*api.R
 		return nil, err
 	}
 
-	return sumEstimates(volumes, m.cfg.Node.Pools(ctx)) // The free space may have changed meanwhile.
+	return sumEstimates(p.st, volumes, m.cfg.Node.Pools(ctx)) // The free space may have changed meanwhile.
 }
 
 // verifyVolume reads what the rollback of a volume will read. In a rollback in place, each replica reads its own copy.
@@ -194,7 +194,7 @@ func (m *Manager) verifyVolume(ctx context.Context, p preparedPromotion, v volum
 
 	for _, member := range members {
 		if member.Lacks() > 0 { // Then nothing was read.
-			return errTooFull(member.Lacks())
+			return errTooFull(p.st.NodeName(member.Node), member.Lacks())
 		}
 	}
 
@@ -233,7 +233,7 @@ func explainPreflight(volume string, err error) error {
 }
 
 // errTooFull refuses to delete recovery points for a rollback that would not fit even then.
-func errTooFull(lacks int64) error {
-	return fault.Because(errStaysFull, "the rollback needs %s more than a pool has free, even without the newer "+
-		"recovery points; nothing was deleted", humanize.Size(lacks))
+func errTooFull(node string, lacks int64) error {
+	return fault.Because(errStaysFull, "the rollback needs %s more than a pool of %s has free, even without the "+
+		"newer recovery points; nothing was deleted", humanize.Size(lacks), node)
 }

@@ -180,15 +180,18 @@ func checkConflicts(plan restore.Report) error {
 
 // checkShareSpace returns an error if a share has too little space for the files that are to be restored.
 func checkShareSpace(v catalog.Volume, plan restore.Report, space nfs.Statfs) error {
-	const hint = "delete files, or make the share larger: pmsapp share resize"
 	if needs := uint64(plan.Needs); needs > space.Free {
+		const mib = 1 << 20
+		hint := fmt.Sprintf("delete files, or make the share larger: pmsapp share resize %s +%dM", v.Name,
+			(needs-space.Free+mib-1)/mib)
+
 		return api.Errorf(api.ErrConflict, hint, "the restored files need %s, and %s has %s free",
 			humanize.FewBytes(plan.Needs),
 			v.Name, humanize.FewBytes(int64(space.Free)))
 	}
-	if uint64(plan.Files) > space.FilesAvail {
-		return api.Errorf(api.ErrConflict, hint, "%s would be restored, and %s has space for %d more",
-			fileCount(plan.Files), v.Name, space.FilesAvail)
+	if uint64(plan.Files) > space.FilesAvail { // The limit on the number of files does not grow with the share.
+		return api.Errorf(api.ErrConflict, "delete files, or restore fewer",
+			"%s would be restored, and %s has space for %d more", fileCount(plan.Files), v.Name, space.FilesAvail)
 	}
 	return nil
 }

@@ -28,7 +28,9 @@ func TestRestoreRefused(t *testing.T) {
 		"directories now: /d (have them removed: --delete": {
 			InTheWay: restore.Names{Count: 1, First: []string{"/d"}}},
 		"need 2 MiB, and data has 1 MiB free (delete files, or make the share larger": {Needs: 2 << 20},
-		"11 files would be restored, and data has space for 10 more":                  {Files: 11},
+		"pmsapp share resize data +2M":                               {Needs: 2<<20 + 1},
+		"for 10 more (delete files, or restore fewer":                {Files: 12},
+		"11 files would be restored, and data has space for 10 more": {Files: 11},
 	} {
 		err := checkConflicts(plan)
 		if err == nil {

@@ -51,6 +51,7 @@ type decommission struct {
 
 	space            []controller.Space // the free space of pools that answer and work
 	used             capacity.Used      // what replicas take; it may be empty
+	overSubscription float64            // as in health.Facts
 	controllerStatus controller.Status  // what the controller knows of the nodes
 	broken           map[ids.Pool]bool  // pools that do not work or whose nodes are dead; a slow answer is no reason
 	isOffline        bool               // the node is dead; its replicas are of use again when it comes back

@@ -154,7 +154,7 @@ func mayLeave(st *catalog.State, g decommission) (waits []string, err error) {
 				m.Name, v.Name)
 		case len(takers.Unavailable) == 0:
 			return nil, api.Errorf(api.ErrConflict,
-				"add a pool there, or delete and purge what is not needed; pmsapp pool list shows the free space",
+				g.addDiskElsewhereHint(st, v)+"; or delete and purge what is not needed",
 				"%s cannot be emptied: no other node has %s free for its replica of %s", m.Name,
 				g.describeCopySize(st, v), v.Name)
 		default:

@@ -260,6 +260,8 @@ func TestMayLeave(t *testing.T) {
 		{"it has nothing", nil, 3, nil, nil, ""},
 		{"no room", nil, 1, []controller.Space{free(2, 1<<40), free(3, 1<<29)}, nil,
 			"no other node has 1.0 GiB free for its replica of v"},
+		{"the hint has the size and the node", nil, 1, []controller.Space{free(2, 1<<40), free(3, 1<<29)}, nil,
+			"give c a disk of at least 1.5 GiB: pmsapp pool add PATH --node c"},
 		{"the one that might take it is away", nil, 1, []controller.Space{free(2, 1<<40)}, []string{"c"}, ""},
 		{"all have a replica", func(st *catalog.State) {
 			delete(st.Nodes, node(3))

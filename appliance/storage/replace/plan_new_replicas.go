@@ -159,10 +159,10 @@ func planCopies(st *catalog.State, g decommission, to scope, wanted []catalog.Vo
 }
 
 // obstacles returns a message that names the volumes for which no pool of the destination has space, or nil.
-func (c copyPlan) obstacles(to scope) []string {
+func (c copyPlan) obstacles(st *catalog.State, g decommission, to scope) []string {
 	if len(c.noSpace) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("no pool of %s that works has space for %s", to.node.Name,
-		humanize.Names(volumeNames(c.noSpace)))}
+	return []string{fmt.Sprintf("no pool of %s that works has space for %s (%s)", to.node.Name,
+		humanize.Names(volumeNames(c.noSpace)), g.addDiskHint(st, to.node.Name, c.noSpace))}
 }

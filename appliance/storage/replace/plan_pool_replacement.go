@@ -21,8 +21,6 @@ type poolReplacement struct {
 	spare *catalog.SpareDisk // the spare disk, if the pool is replaced to encrypt it; else nil
 }
 
-const largerDiskHint = "name a larger disk, or delete what is not needed"
-
 // newPoolReplacement works out what has to be done to replace the pool of g by the one at path. g has no pool if the
 // old one is no longer in the catalog. The parameter recorded says that an earlier API call to replace this pool has
 // been accepted.
@@ -128,7 +126,7 @@ func (s poolReplacement) mayEmpty(st *catalog.State) error {
 		return err
 	}
 	if s.withinNode {
-		return s.checkCanTake(s.to, s.mustFit(st), largerDiskHint)
+		return s.checkCanTake(s.to, s.mustFit(st), s.largerDiskHint(st))
 	}
 	for _, v := range s.liveVolumes(st) {
 		if good, _ := s.countOtherReplicas(v); good == 0 && !s.hasWorkingReplica(v) {
@@ -138,7 +136,8 @@ func (s poolReplacement) mayEmpty(st *catalog.State) error {
 			return UnencryptedTargetError(v)
 		}
 	}
-	hint := "name a new disk: pmsapp pool replace " + s.node.Name + " " + humanize.Word(pathOf(s.scope)) + " NEW"
+	hint := "name a new disk of at least " + s.diskFor(st, s.mustFit(st)).Size() + ": pmsapp pool replace " +
+		s.node.Name + " " + humanize.Word(pathOf(s.scope)) + " NEW"
 	if stuck := volumeNames(slices.Concat(plan.stays, plan.fewer)); len(stuck) > 0 {
 		return api.Errorf(api.ErrConflict, hint, "no other node has space for the replicas of %s",
 			humanize.Names(stuck))

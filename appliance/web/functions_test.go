@@ -40,6 +40,10 @@ func TestEachTaskOfTheManualHasAControlOrAReason(t *testing.T) {
 	runScript(t, "testdata/tasks.mjs", "../../docs", "testdata/tasks.txt")
 }
 
+func TestEachTaskOfTheManualNamesItsControlBeforeItsCommand(t *testing.T) {
+	runScript(t, "testdata/task_controls.mjs", "../../docs", "testdata/tasks.txt")
+}
+
 // runScript runs Node.js in a copy of the page's files. paths names the script, and the files that it gets.
 func runScript(t *testing.T, paths ...string) {
 	t.Helper()

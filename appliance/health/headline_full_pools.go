@@ -51,7 +51,9 @@ func (f Facts) describeFull(g *problemGroup, problem *warning.Problem) (b warnin
 			f.NodeName(p.Node) + "."
 	}
 	if b.Guide == "add-disk" && slices.ContainsFunc(pools, f.holdsAttackedVolume) {
-		b.Do = firstFitting("If the attack is real, a rollback frees space. If not: "+relief.Do, b.Do)
+		const rollback = "If the attack is real, a rollback frees space."
+		b.Do = firstFitting(rollback+" If not: "+relief.Do,
+			rollback+" If not, add a disk of at least "+size+" to "+f.NodeName(p.Node)+".", rollback)
 	}
 	if b.Command == relief.Command && relief.Moves > 0 && len(pools) > 1 {
 		b.Do, _ = f.Space().PlannedMoves().Step()

@@ -174,7 +174,9 @@ func (x trials) reducePendingBackups() {
 	x.announces("POST /v1/volumes/{name}/snapshots/{snapshot}/restore", "were cancelled",
 		"snapshot rollback mail first --discard-current --yes")
 
-	pending := ask[[]api.Snapshot](x.site, "schedule run nightly")[0]
+	made, err := x.Client().RunSchedule(x.Ctx, "nightly")
+	x.Must(err)
+	pending := made[0]
 	x.announces("DELETE /v1/volumes/{name}/snapshots/{snapshot}", "were cancelled",
 		"snapshot delete "+pending.Volume+" "+pending.Name)
 

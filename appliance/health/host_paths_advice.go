@@ -85,7 +85,7 @@ func (f Facts) pathRemedy(l PathLoss) string {
 	return multipath + " Without multipath, let it use the virtual address " + f.Virtual + "."
 }
 
-// lacksKey tells whether a reservation refuses the host on a path on which it could register its key.
+// lacksKey tells whether a path refuses the host's writes only because the host has not registered its key there.
 func (l PathLoss) lacksKey() bool {
 	return len(l.Refused) > 0 && !l.IsReservedForOnePath && l.Kind != PathRedirect
 }

@@ -37,7 +37,7 @@ func (c *Core) isLossAccepted(v ids.Volume, p catalog.Place) bool {
 	return c.autoMoves.lossAccepted[replicaKey{v, p}] && !c.isFenced(p)
 }
 
-// mayHaveLostBlocks tells whether the retired replica at p may have intact what no member can read.
+// mayHaveLostBlocks tells whether the retired replica at p may have good copies of blocks that no member can read.
 func (c *Core) mayHaveLostBlocks(tv *catalog.Volume, p catalog.Place) bool {
 	if !slices.Contains(tv.Retired, p) || isPassedOver(tv, p) {
 		return false

@@ -31,7 +31,7 @@ func (c Config) validateClasses() error {
 		if class := c.PoolClasses[p]; !catalog.IsClass(class) {
 			return invalidKey("pool_classes",
 				"%q cannot be the name of a class: name ssd, hdd, or a word of at most %d "+
-					"lower-case letters, digits, - and _", class, catalog.MaxClass)
+					"lower-case letters (a to z), digits, - and _", class, catalog.MaxClass)
 		}
 	}
 	return nil

@@ -73,7 +73,8 @@ func CheckName(s string) error {
 		ok = ok && (r == '-' || r >= '0' && r <= '9' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z')
 	}
 	if !ok {
-		return fmt.Errorf("%q is not 1 to 63 letters, digits and hyphens that neither begin nor end with a hyphen", s)
+		return fmt.Errorf("%q is not 1 to 63 letters (A to Z), digits and hyphens that neither begin nor end "+
+			"with a hyphen", s)
 	}
 	return nil
 }

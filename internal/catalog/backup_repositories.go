@@ -162,8 +162,8 @@ func (s *State) RepositoriesByName() []Repository {
 func (x *RepositorySettings) Validate() error {
 	switch {
 	case CheckSnapshotName(x.Name) != nil || len(x.Name) > maxScheduleName:
-		return invalidIn("name", "a repository's name has 1 to %d letters, digits, and _ - . : but it is %.64q",
-			maxScheduleName, x.Name)
+		return invalidIn("name", "a repository's name has 1 to %d letters (A to Z), digits, and _ - . : "+
+			"but it is %.64q", maxScheduleName, x.Name)
 	case x.Address == "" || len(x.Address) > MaxText:
 		return invalidIn("address", "a repository's address has 1 to %d bytes", MaxText)
 	case x.Secrets.Passphrase == "" || len(x.Secrets.Passphrase) > MaxText:

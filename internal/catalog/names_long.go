@@ -17,7 +17,7 @@ func CheckVolumeName(name string) error {
 	for i, c := range []byte(name) {
 		letter := c >= '0' && c <= '9' || c >= 'A' && c <= 'Z' || c >= 'a' && c <= 'z'
 		if !letter && (i == 0 || c != '_' && (c != '-' && c != '.' || i == len(name)-1)) {
-			return invalid("%.130q cannot name a volume: a name has letters, digits, and - _ . "+
+			return invalid("%.130q cannot name a volume: a name has letters (A to Z), digits, and - _ . "+
 				"of which none is the first, and only _ can be the last", name)
 		}
 	}

@@ -259,7 +259,7 @@ func CheckSnapshotName(name string) error {
 	for _, c := range name {
 		if (c < '0' || c > '9') && (c < 'A' || c > 'Z') && (c < 'a' || c > 'z') &&
 			c != '_' && c != '-' && c != '.' && c != ':' {
-			return invalid("a snapshot's name has letters, digits, and _ - . : but not %q", c)
+			return invalid("a snapshot's name has letters (A to Z), digits, and _ - . : but not %q", c)
 		}
 	}
 	return nil

@@ -115,7 +115,7 @@ func (s *State) SchedulesByName() []Schedule {
 // may have different time zone databases, and Apply must be deterministic.
 func (x *Schedule) Check() error {
 	if err := CheckSnapshotName(x.Name); err != nil || len(x.Name) > maxScheduleName {
-		return invalidIn("name", "a schedule's name has 1 to %d letters, digits, and _ - . : but it is %.64q",
+		return invalidIn("name", "a schedule's name has 1 to %d letters (A to Z), digits, and _ - . : but it is %.64q",
 			maxScheduleName,
 			x.Name)
 	}

@@ -27,7 +27,7 @@ type fieldTexts = map[string]string
 // tries returns invalid input for every form of the page with text fields, by the beginning of the form's key. The
 // entry "free" marks a field that accepts every input. server is a valid address for a mail receiver.
 func tries(server string) map[string][]try {
-	long, letters := strings.Repeat("x", 1<<14), "Only letters, digits and - _ . are allowed"
+	long, letters := strings.Repeat("x", 1<<14), "Only letters (A to Z), digits and - _ . are allowed"
 	const password = "At least 12 characters"
 	const noAddress = "neither an address nor a network"
 	return map[string][]try{
@@ -69,10 +69,10 @@ func tries(server string) map[string][]try {
 		"restore": {{fieldTexts{"as": markup}, fieldTexts{"as": letters}}, {fieldTexts{"as": "used"},
 			fieldTexts{"as": "used"}}},
 		"snapshot-set": {{fieldTexts{"note": long}, fieldTexts{"note": "note"}}},
-		"snapshot-new": {{fieldTexts{"name": markup}, fieldTexts{"name": "Only letters, digits and _"}},
+		"snapshot-new": {{fieldTexts{"name": markup}, fieldTexts{"name": "Only letters (A to Z), digits and _"}},
 			{fieldTexts{"name": "x", "note": long}, fieldTexts{"note": "note"}}},
 		"schedule": {{fieldTexts{"name": markup, "volumes": ""},
-			fieldTexts{"name": "Only letters, digits and _", "volumes": "Type at least one"}},
+			fieldTexts{"name": "Only letters (A to Z), digits and _", "volumes": "Type at least one"}},
 			{fieldTexts{"name": "nightly", "volumes": markup}, fieldTexts{"volumes": "img"}},
 			{fieldTexts{"volumes": "used", "zone": markup}, fieldTexts{"zone": "img"}},
 			{fieldTexts{"zone": "UTC", "keep_last": "1000"}, fieldTexts{"keep_last": "keep-last is from 0 to"}},

@@ -63,7 +63,7 @@ func TestPage(t *testing.T) {
 	b.types("Name", "<b>x</b>")
 	b.types("Size", "100")
 	b.press("Create volume")
-	b.sees("Only letters, digits", "Type a number with a unit")
+	b.sees("Only letters (A to Z), digits", "Type a number with a unit")
 	b.look("form")
 	b.types("Name", "datastore1")
 	b.types("Size", "64M")

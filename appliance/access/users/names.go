@@ -17,6 +17,6 @@ func CheckName(name string) error {
 	if nameForm.MatchString(name) {
 		return nil
 	}
-	return fault.Because(errName, "name: %.80q is not 1 to 63 letters, digits and . _ - @ with a letter or a digit "+
-		"at each end", name)
+	return fault.Because(errName, "name: %.80q is not 1 to 63 letters (A to Z), digits and . _ - @ "+
+		"with a letter or a digit at each end", name)
 }

@@ -40,7 +40,7 @@ func CheckRole(role, prefix string) error {
 		return fault.Because(errPrefix, "only the role %s is good for names with a prefix alone", Plugin)
 	case len(prefix) > 40 || strings.Trim(prefix,
 		"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.") != "":
-		return fault.Because(errPrefix, "a prefix has at most 40 letters, digits, and - _ .")
+		return fault.Because(errPrefix, "a prefix has at most 40 letters (A to Z), digits, and - _ .")
 	}
 	return nil
 }

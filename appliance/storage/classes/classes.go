@@ -38,7 +38,7 @@ func Parse(word, none string) (string, error) {
 	}
 	if !catalog.IsClass(word) {
 		return "", api.Errorf(api.ErrInvalid.In("class"), fmt.Sprintf("name ssd, hdd, %s, or a word of at most %d "+
-			"lower-case letters, digits, - and _", none, catalog.MaxClass),
+			"lower-case letters (a to z), digits, - and _", none, catalog.MaxClass),
 			"class: %.40q cannot be the name of a class", word)
 	}
 	return word, nil

@@ -104,7 +104,7 @@ function backupForm(r, volume) {
       { name: 'volumes', label: 'Volumes', type: 'lines', value: volume, when: (/** @type {Values} */ f) => f.which === 'some', hint: 'Names of volumes and shares, one on each line',
         check: (/** @type {string[]} */ names) => names.length ? '' : 'Type at least one name.' },
       { name: 'name', label: 'Name of the backup', optional: true, hint: 'If it is empty, the backup is named by the time.',
-        check: (/** @type {string} */ x) => /^[\w.:-]{0,63}$/.test(x) ? '' : 'Only letters, digits and _ - . : are allowed, at most 63.' }],
+        check: (/** @type {string} */ x) => /^[\w.:-]{0,63}$/.test(x) ? '' : 'Only letters (A to Z), digits and _ - . : are allowed, at most 63.' }],
     send: (/** @type {Values} */ f) => ({ path: '/v1/backups', body: { volumes: volumes(f), repository: r.name, name: f.name || undefined } }),
     cli: (/** @type {Values} */ f) => `pmsapp backup create ${volumes(f).map(shell).join(' ') || 'VOLUME'} --to ${shell(r.name)}${f.name ? ` --name ${shell(f.name)}` : ''}`,
   })

@@ -74,7 +74,7 @@ export function classOf(v) {
 /** poolClassField is the field in which users type the class of a pool. */
 export const poolClassField = { name: 'class', label: 'Class', optional: true,
   hint: 'ssd, hdd or any other word. If it is empty, the class is detected, but virtual disks often report themselves as hard disks.',
-  check: (/** @type {string} */ x) => /^([a-z0-9][a-z0-9_-]{0,31})?$/.test(x) ? '' : 'Type at most 32 lower-case letters, digits, - and _.' }
+  check: (/** @type {string} */ x) => /^([a-z0-9][a-z0-9_-]{0,31})?$/.test(x) ? '' : 'Type at most 32 lower-case letters (a to z), digits, - and _.' }
 
 /**
  * changePoolClass is the button that gives a pool another class.

@@ -13,7 +13,7 @@ const longest = 40
  * @param {string} s
  */
 export const storageName = s => /^[a-z][\w.-]*[a-z0-9]$/i.test(s) ? ''
-  : `Proxmox does not allow "${s}". A name has letters, digits and - _ . It begins with a letter, and ends with a letter or a digit.`
+  : `Proxmox does not allow "${s}". A name has letters (A to Z), digits and - _ . It begins with a letter, and ends with a letter or a digit.`
 
 /**
  * digest returns eight hexadecimal digits that stand for a text.

@@ -131,7 +131,7 @@ function addRepositoryForm(s, kind, exists) {
     key: `repository-${kind}`, button: exists ? 'Open repository' : 'Create repository',
     fields: [
       { name: 'name', label: 'Name', value: kind === 's3' ? freeName('offsite', repositoriesOf(s).map(r => r.name)) : '', hint: 'Schedules and commands know the repository by this name.',
-        check: (/** @type {string} */ x) => /^[a-z0-9][a-z0-9-]*$/i.test(x) ? '' : 'Only letters, digits and hyphens are allowed.' },
+        check: (/** @type {string} */ x) => /^[a-z0-9][a-z0-9-]*$/i.test(x) ? '' : 'Only letters (A to Z), digits and hyphens are allowed.' },
       known ? { name: 'same', label: 'The fingerprints are the same', type: 'check', check: (/** @type {boolean} */ is) => is ? '' : 'Compare them first.' } : addressField(kind),
       ...accessFields(s, kind),
       { name: 'passphrase', label: 'Passphrase', ...secretField, optional: !exists, when: () => isFound, hint: 'It is on the recovery sheet of that repository.' },

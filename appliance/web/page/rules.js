@@ -7,7 +7,7 @@ import { isAmbiguousSize, parseSize } from './format.js'
  * path.
  */
 export const volumeName = s => /^[a-z0-9]([\w.-]{0,126}\w)?$/i.test(s) ? ''
-  : 'Only letters, digits and - _ . are allowed, at most 128. The first one has to be a letter or a digit, the last one not - or .'
+  : 'Only letters (A to Z), digits and - _ . are allowed, at most 128. The first one has to be a letter or a digit, the last one not - or .'
 
 /** @type {(s: string) => string} */
 export const separator = s => isAmbiguousSize(s)

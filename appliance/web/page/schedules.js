@@ -110,7 +110,7 @@ function rules(x, proposed, done = made => { location.hash = href(made) }) {
   const e = form({
     key: x ? `schedule-${x.name}` : 'schedule', button: x ? 'Save' : 'Create schedule',
     fields: [...x ? [] : [{ name: 'name', label: 'Name', value: now.name, hint: 'Such as hourly. The names of its snapshots begin with it.',
-      check: s => /^[\w.:-]{1,40}$/.test(s) ? '' : 'Only letters, digits and _ - . : are allowed, at most 40.' }],
+      check: s => /^[\w.:-]{1,40}$/.test(s) ? '' : 'Only letters (A to Z), digits and _ - . : are allowed, at most 40.' }],
     { name: 'volumes', label: 'Volumes', type: 'lines', value: now.volumes?.join('\n') ?? '*', check: list => list.length ? '' : 'Type at least one name.',
       hint: 'Names of volumes and shares, one on each line. * stands for any text: vm-* is all whose names begin with vm-, also later ones. Their snapshots are of the same point in time.' },
     { name: 'every', sentAs: 'every_seconds', label: 'Schedule', type: 'select', value: String(now.every_seconds), options },

@@ -122,7 +122,7 @@ export function plan(m, ready) {
 
   const f = h('form', { novalidate: true, autocomplete: 'off' }, h('h1', {}, 'Set up this machine'),
     h('section', {}, h('h2', {}, 'Cluster'), h('fieldset', {}, h('legend', { class: 'unseen' }, 'Cluster'), first, further), joining,
-      field('name', 'Node name', name, 'Letters, digits and hyphens. Each node of a cluster needs a unique name. A reinstalled machine keeps its old one.'), again),
+      field('name', 'Node name', name, 'Letters (A to Z), digits and hyphens. Each node of a cluster needs a unique name. A reinstalled machine keeps its old one.'), again),
     storage, third, said, h('div', { class: 'end' }, submit, h('details', { class: 'cli' }, h('summary', {}, 'As a REST call'), call)))
   let told = false // whether the word "witness" before the token has set the tick, and not the user
   token.addEventListener('input', () => {

@@ -16,7 +16,7 @@ export function snapshotting(all) {
   return {
     key: `snapshot-new-${all.length > 1 ? 'many' : all[0].id}`, button: 'Create snapshot', fields: [
       { name: 'name', label: 'Name', optional: true, hint: 'Such as before-upgrade. Without a name the snapshot is named after the time.',
-        check: (/** @type {string} */ s) => /^[\w.:-]{0,128}$/.test(s) ? '' : 'Only letters, digits and _ - . : are allowed, at most 128.' },
+        check: (/** @type {string} */ s) => /^[\w.:-]{0,128}$/.test(s) ? '' : 'Only letters (A to Z), digits and _ - . : are allowed, at most 128.' },
       { name: 'expire', label: 'Keep', type: 'select', value: '0', options: [['0', 'Until it is deleted'], ...periods] },
       { name: 'note', label: 'Note', optional: true }],
     send: (/** @type {Values} */ f) => ({ path: '/v1/snapshots', body: { volumes: all.map(v => v.name), name: f.name, expire_seconds: f.expire * 86400, note: f.note, labels } }),

@@ -40,13 +40,21 @@ func showHeadline(h health.Headline) api.Safety {
 		Claim: string(h.Claim), IfDies: showIfDies(h.Deaths, h.Losses)}
 }
 
+// showRoomOutlook adds to the headline what stops if a room fails.
+func showRoomOutlook(outlook health.RoomOutlook, out *api.Safety) {
+	out.RoomsText = outlook.Text
+	for _, impact := range outlook.Impacts {
+		out.IfRoomFails = append(out.IfRoomFails, api.IfRoomFails(impact))
+	}
+}
+
 // showNode describes a node as the API has it.
 func showNode(f health.Facts, n health.Node) api.Node {
 	c := f.State.Nodes[n.ID] // empty if the node is known only from the catalog cache
 	out := api.Node{ID: n.ID.String(), Name: n.Name, Role: nodeRoles[n.Role], State: nodeStates[n.State],
 		Voter: n.Votes, Leader: n.ID == f.Leader, Address: c.Address, Portal: c.Portal, NFS: n.NFS, API: c.API,
 		Version: n.Release, Pools: []api.Pool{}, Drained: n.Draining, Fault: n.Fault()}
-	out.Links = c.Links
+	out.Links, out.Room = c.Links, c.Room
 	out.Left, _ = volumes.CountReplicas(f.State, c)
 	out.Maintenance = f.State.InMaintenance(n.ID)
 	out.Updates = updates.ShowNode(f, n)

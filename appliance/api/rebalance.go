@@ -4,7 +4,7 @@ import "context"
 
 // Rebalance is the answer to GET /v1/rebalance, and the body of POST /v1/rebalance.
 type Rebalance struct {
-	Moves []ReplicaMove `json:"moves"` // empty: no pool needs a move, or none would help
+	Moves []ReplicaMove `json:"moves"` // empty: no move is needed, or none would help
 }
 
 // ReplicaMove is the move of a replica to another pool, of the same node or of another one.
@@ -16,13 +16,17 @@ type ReplicaMove struct {
 	ToPool   string `json:"to_pool"`   // path
 	// Bytes is how much is copied, with the snapshots, and with the clones that move along. A request need not have it.
 	Bytes int64 `json:"bytes,omitempty"`
-	// Reason is "space": the pool is filling up. Later releases may add others. A request need not have it.
+	// Reason is "space" if the pool is filling up, or "room" if the replica shares its room with another one. Later
+	// releases may add others. A request need not have it.
 	Reason string `json:"reason,omitempty"`
+	// JoinsRooms says that the volume is in fewer rooms afterwards. Such a move is planned only if guests would stop
+	// otherwise. A request need not have it.
+	JoinsRooms bool `json:"joins_rooms,omitempty"`
 }
 
 var PlanRebalanceEndpoint = get[Rebalance](row{
 	pattern: "GET /v1/rebalance", at: leader, may: reader, names: "-",
-	does: "lists the moves of replicas that would relieve the pools that are filling up",
+	does: "lists the moves of replicas that would relieve pools that are filling up, or spread volumes over rooms",
 })
 
 var RebalanceEndpoint = post[Rebalance, Rebalance](row{
@@ -31,7 +35,8 @@ var RebalanceEndpoint = post[Rebalance, Rebalance](row{
 	audit: []string{"began to rebalance the pools"},
 })
 
-// PlanRebalance returns the moves that would relieve the pools that are filling up. It changes nothing.
+// PlanRebalance returns the moves that would relieve the pools that are filling up, or spread volumes over rooms. It
+// changes nothing.
 func (c *Client) PlanRebalance(ctx context.Context) (Rebalance, error) {
 	return ask(ctx, c, PlanRebalanceEndpoint)
 }

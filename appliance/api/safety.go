@@ -17,6 +17,11 @@ type Safety struct {
 	Claim string `json:"claim,omitempty"`
 	// IfDies lists the nodes whose death would stop something that works now. It is absent if any one node may die.
 	IfDies []IfDies `json:"if_dies,omitempty"`
+	// IfRoomFails has an entry for each room with a living node, even if its failure would stop nothing. RoomsText says
+	// the same in sentences. Both are absent if no node has a room, or if the answer is not the leader's. They do not
+	// change Level.
+	IfRoomFails []IfRoomFails `json:"if_room_fails,omitempty"`
+	RoomsText   string        `json:"rooms_text,omitempty"`
 }
 
 // IfDies says what stops if a node dies now.

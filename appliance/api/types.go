@@ -66,6 +66,8 @@ type Node struct {
 	Pools   []Pool   `json:"pools"`
 	Drained bool     `json:"draining,omitempty"` // its replicas are being moved to other nodes
 	Left    int      `json:"replicas"`           // how many replicas it has
+	// Room is its failure domain. A node without one counts as being alone in its room.
+	Room string `json:"room,omitempty"`
 	// Maintenance says that the node is in maintenance. Status.Maintenance tells more.
 	Maintenance bool `json:"maintenance,omitempty"`
 	// Fault says why the cluster cannot rely on the node although it is alive: its state directory is full, fails, or

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -10,6 +11,7 @@ import (
 // nodeCmds are the commands about nodes.
 type nodeCmds struct {
 	List    nodeListCmd    `cmd:"" help:"List the nodes."`
+	Set     nodeSetCmd     `cmd:"" help:"Set the room of a node, so that the replicas of a volume stay in different rooms."`
 	Drain   nodeDrainCmd   `cmd:"" help:"Move all replicas of a node elsewhere."`
 	Replace nodeReplaceCmd `cmd:"" help:"Replace a node by another one, whether it runs or is dead."`
 	Remove  nodeRemoveCmd  `cmd:"" help:"Remove a node from the cluster permanently."`
@@ -40,7 +42,13 @@ func (nodeListCmd) Run(e *env) error {
 }
 
 func nodeTable(w io.Writer, nodes []api.Node) {
-	row(w, "NODE", "ROLE", "STATE", "VOTES", "LEADS", "INTER-NODE", "PORTAL", "API", "VERSION")
+	header := []string{"NODE", "ROLE", "STATE", "VOTES", "LEADS", "INTER-NODE", "PORTAL", "API", "VERSION"}
+	showsRooms := slices.ContainsFunc(nodes, func(n api.Node) bool { return n.Room != "" })
+	if showsRooms {
+		header = append(header, "ROOM")
+	}
+
+	row(w, header...)
 	for _, n := range nodes {
 		state := n.State
 		if n.Drained {
@@ -49,7 +57,13 @@ func nodeTable(w io.Writer, nodes []api.Node) {
 		if n.Maintenance {
 			state += ", maintenance"
 		}
-		row(w, n.Name, n.Role, state, yes(n.Voter), yes(n.Leader), n.Address, n.Portal, n.API, n.Version)
+
+		cells := []string{n.Name, n.Role, state, yes(n.Voter), yes(n.Leader), n.Address, n.Portal, n.API, n.Version}
+		if showsRooms {
+			cells = append(cells, n.Room)
+		}
+
+		row(w, cells...)
 	}
 }
 

@@ -18,6 +18,9 @@ func showWarnings(w io.Writer, s api.Status) {
 	if text != "" {
 		fmt.Fprintln(w, strings.TrimSpace(text+" "+s.Safety.Todo))
 	}
+	if s.Safety.RoomsText != "" {
+		fmt.Fprintln(w, s.Safety.RoomsText)
+	}
 	if s.Maintenance != nil {
 		fmt.Fprintln(w, s.Maintenance.Text)
 	}
@@ -46,6 +49,9 @@ func showProblems(w io.Writer, s api.Status) {
 			fmt.Fprintf(w, "    %s\n", p.Command)
 		}
 		fmt.Fprintln(w, effect)
+	}
+	if s.Safety.RoomsText != "" {
+		fmt.Fprintln(w, s.Safety.RoomsText)
 	}
 	if s.Maintenance != nil {
 		fmt.Fprintln(w, s.Maintenance.Text)

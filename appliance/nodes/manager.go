@@ -3,6 +3,7 @@ package nodes
 import (
 	"context"
 	"log/slog"
+	"sync"
 
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
@@ -121,6 +122,7 @@ type Encryption interface {
 type Manager struct {
 	cfg     Config
 	leaving shutdowndelay.LeavingFlag // whether this node is about to stop
+	roomMu  sync.Mutex                // held from reading the spelling of a room until the command is applied
 }
 
 // New returns the Manager of a node.

@@ -16,6 +16,7 @@ func (m *Manager) Register(r *subject.Registry) {
 	m.registerRediscover(r)
 	m.registerRejoin(r)
 	m.registerRemove(r)
+	m.registerRoom(r)
 	m.registerShutdownDelay(r)
 	m.registerTasks(r)
 	m.registerTune(r)

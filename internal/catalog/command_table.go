@@ -25,6 +25,7 @@ var commandTable = map[string][]commandType{
 		commandOf[SetVirtualAddress]("set-virtual-address", OverridesSince),
 		commandOf[SetUPS]("set-ups", OverridesSince),
 		commandOf[SetBackupCopies]("set-backup-copies", OverridesSince),
+		commandOf[SetRoom]("set-room", RoomsSince),
 		commandOf[SetMaintenance]("set-maintenance", MaintenanceSince),
 		commandOf[MarkOverdue]("mark-overdue", MaintenanceSince),
 		commandOf[TakeVote]("take-vote", MaintenanceSince),

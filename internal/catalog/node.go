@@ -124,8 +124,9 @@ func (s *State) putNode(n Node, former ids.Node) error {
 	if !had && len(s.Nodes) >= MaxNodes {
 		return fmt.Errorf("%w nodes: at most %d are allowed", ErrLimit, MaxNodes)
 	}
-	n.Group = old.Group
+	n.Group, n.Room = old.Group, old.Room
 	if !had {
+		n.Room = s.inheritedRoom(before, former)
 		n.Group = s.inheritedPortalGroup(before, former)
 		if n.Group == 0 {
 			n.Group = s.freePortalGroup()

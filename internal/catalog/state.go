@@ -157,6 +157,8 @@ type Node struct {
 	Release  string `json:"Release"` // the release of the node's program, for people to read
 	Pools    []Pool `json:"Pools"`
 	Draining bool   `json:"Draining,omitempty"` // the node's replicas are being moved to other nodes
+	// Room is its failure domain, which only SetRoom changes. Empty: it shares one with no other node.
+	Room string `json:"Room,omitempty"`
 }
 
 // Pool is a directory of a node, in which replicas are stored.

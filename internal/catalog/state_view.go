@@ -47,6 +47,8 @@ type View struct {
 	Classes map[ids.Pool]PoolClass
 	// UnencryptedPools has the pools that are still to be encrypted (State.UnencryptedPools).
 	UnencryptedPools []ids.Pool
+	// Rooms is State.Rooms.
+	Rooms Rooms
 
 	state *State // the state that the view shows; nil in views that tests make themselves
 }
@@ -95,6 +97,7 @@ func (s *State) View() *View {
 		PoolMoves:        s.PoolMoves,
 		Classes:          s.Classes,
 		UnencryptedPools: s.UnencryptedPools(),
+		Rooms:            s.Rooms(),
 		state:            s,
 	}
 

@@ -7,7 +7,7 @@ package catalog
 
 // Version is the newest catalog version that this program supports. A new format gets this version. If a program with
 // this version may be in use already, raise the version first.
-const Version = 25
+const Version = 26
 
 // BaseVersion is the version of the commands and of all other formats that a cluster writes until an admin finishes an
 // upgrade.
@@ -346,4 +346,10 @@ const (
 const (
 	// From ScrambledLogsSince on, undo logs may be scrambled, so that their space need not be zeroed before it is used.
 	ScrambledLogsSince = 25
+)
+
+// Version 26 (release 0.6.0) keeps the replicas of a volume in different rooms.
+const (
+	// RoomsSince adds SetRoom and Node.Room, the failure domain of a node.
+	RoomsSince = 26
 )

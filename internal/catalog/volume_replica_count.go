@@ -3,6 +3,7 @@ package catalog
 import (
 	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -24,6 +25,14 @@ func (b SetWanted) apply(s *State, _ Command) (Result, error) {
 
 // StayingReplicas returns how many replicas of the volume are not leaving, whether they are in sync or not.
 func (v *Volume) StayingReplicas() int { return len(v.Replicas) - len(v.Leaving) }
+
+// StayingPlaces returns the places of these replicas.
+func (v *Volume) StayingPlaces() []Place {
+	return slices.DeleteFunc(slices.Clone(v.Replicas), func(p Place) bool {
+		_, isLeaving := v.LeaveOf(p.Node)
+		return isLeaving
+	})
+}
 
 // MissingReplicas returns how many replicas still have to be added to the volume.
 func (v *Volume) MissingReplicas() int { return max(v.Wanted-v.StayingReplicas(), 0) }

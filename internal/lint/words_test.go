@@ -33,10 +33,14 @@ var vagueInNames = map[string]string{
 	"goback goingback wentback":     "rollback",
 	"keeper keepers":                "store, recorder, or manager",
 	"leap":                          "skip",
-	"room rooms roomy":              "free space",
 	"sight":                         "status, or view",
 	"tell tells told say says said": "print, report, notify, or message",
 	"tend":                          "maintain",
+
+	// A room is the failure domain of a node. These names use the word in its other sense.
+	"roomy roomfor roomleft roomneeded roombytes hasroom haveroom noroom enoughroom": "free space",
+	"makeroom makesroom maderoom needroom needsroom findroom freeroom moreroom":      "free space",
+	"leaveroom leavesroom lacksroom littleroom forroom":                              "free space",
 }
 
 var (
@@ -97,7 +101,8 @@ func TestRetiredWords(t *testing.T) {
 
 func TestRetiredWordsBite(t *testing.T) {
 	for name, want := range map[string]string{"tellAll": "tell", "isGoingBack": "goingback", "RPCKeeper": "keeper",
-		"mirror/mend_test.go": "mend", "extend": "", "recommended": "", "rollBack": "", "backgroundWork": ""} {
+		"mirror/mend_test.go": "mend", "extend": "", "recommended": "", "rollBack": "", "backgroundWork": "",
+		"hasRoom": "hasroom", "roomFor": "roomfor", "makeRoom": "makeroom", "SharesRoom": "", "headroom": ""} {
 		if got, _ := retiredInName(name); got != want {
 			t.Errorf("the name %s has the retired word %q, want %q", name, got, want)
 		}

@@ -27,6 +27,8 @@ type Node struct {
 	Alive  bool
 	Votes  bool // it has a vote in elections
 	Serves bool // it can become the leader and serve volumes; a witness never can (invariant 19)
+	// Room is its failure domain. Empty: it shares one with no other node.
+	Room string
 }
 
 // Volume is a volume with its replicas.

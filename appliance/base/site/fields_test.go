@@ -36,6 +36,7 @@ var named = map[string]string{
 	"Snapshots": `State: Snapshots
 		Snapshot: Name LockedUntil Until Export Note Labels`,
 	"trash":               `State: Trash`,
+	"rooms":               `Node: Room`,
 	"configuration files": `Node: Name Witness Address API Portal PeerPortal Links NFS Portmap`,
 }
 

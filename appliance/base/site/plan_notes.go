@@ -100,8 +100,8 @@ func Notes(steps []api.SiteStep, r api.Repository) []string {
 	notes := []string{"Users, tokens and receivers of messages are not restored: create them again, also the tokens " +
 		"of plugins, with their old prefixes.",
 		"Of the hypervisors' own settings, a run has only the configurations of Proxmox guests with disks in pmsApp.",
-		"Snapshots, the trash and the configuration files of the nodes are not in a backup. Those files have the " +
-			"virtual address, direct cables, the UPS, and how often volumes are scrubbed."}
+		"Snapshots, the trash, and the rooms and configuration files of the nodes are not in a backup. Those files " +
+			"have the virtual address, direct cables, the UPS, and how often volumes are scrubbed."}
 	if has("map") {
 		notes = append(notes, "The target of mapped LUNs is named after the cluster: let those hosts discover the "+
 			"targets again. They find the old LUN numbers and serial numbers.")

@@ -10,6 +10,7 @@ import { knownHomes } from './home_addresses.js'
 import { ownWarnings } from './subject_warnings.js'
 import { absence } from './status_colors.js'
 import { nodeActions, nodeRole, nodeState, updates } from './nodes.js'
+import { changeRoom } from './node_room.js'
 import { interfaces, usageFigures } from './node_usage.js'
 import { pool, volumesTab } from './pool.js'
 import { poolTable } from './pool_table.js'
@@ -40,15 +41,15 @@ export function node(name) {
     notes: [s.maintenance?.node === name && note('busy', s.maintenance.text), ownWarnings([n, ...n.pools].flatMap(x => x.alerts ?? []), s)],
     figures: usageFigures(n),
     tabs: [
-      { name: 'Summary', show: () => [poolTable(s, [n]), h('div', { class: 'cards wide' }, details(n), links(s, n)), updates(s, [n])] },
+      { name: 'Summary', show: () => [poolTable(s, [n]), h('div', { class: 'cards wide' }, details(s, n), links(s, n)), updates(s, [n])] },
       { name: 'Network', show: () => [interfaces(n), addresses(n)] },
       stores && volumesTab(s, r => r.node === name)],
   })
 }
 
-/** @param {Node} n */
-const details = n => card('Details', { icon: 'info', class: 'facts' }, facts([
-  ['Role', nodeRole(n)], ['Address', n.address], ['Version', n.version],
+/** @type {(s: Status, n: Node) => any} */
+const details = (s, n) => card('Details', { icon: 'info', class: 'facts', actions: s.nodes.length > 1 && changeRoom(s, n) }, facts([
+  ['Role', nodeRole(n)], ['Room', n.room], ['Address', n.address], ['Version', n.version],
   ['Updates', !n.updates && !absence(n) && 'by the package manager of its machine'], ['Fault', n.fault]]))
 
 /** @param {Node} n */

@@ -53,11 +53,12 @@ export function nodes() {
 /** @param {Status} s */
 function nodeTable(s) {
   const own = knownHomes()
-  const rows = s.nodes.map(n => ({ key: n.id, cells: [nodeLink(n.name), nodeState(n), nodeRole(n), [n.address, ...n.links ?? []].join(', '),
+  const roomColumn = (/** @type {string | undefined} */ cell) => s.nodes.some(n => n.room) ? [cell] : []
+  const rows = s.nodes.map(n => ({ key: n.id, cells: [nodeLink(n.name), nodeState(n), nodeRole(n), ...roomColumn(n.room), [n.address, ...n.links ?? []].join(', '),
     own?.addresses?.find(a => a.node === n.name)?.address, n.version, n.replicas, may('POST /v1/nodes/{name}/maintenance') && rowActions(n.name, Object.values(nodeActions(s, n)))] }))
 
   return card('Nodes', { key: 'nodes', icon: 'nodes', actions: own && addHomes(own) },
-    table('Nodes', ['Name', 'State', 'Role', 'Address', 'Home address', 'Version', 'Replicas', ''], rows, 'There are no nodes.'))
+    table('Nodes', ['Name', 'State', 'Role', ...roomColumn('Room'), 'Address', 'Home address', 'Version', 'Replicas', ''], rows, 'There are no nodes.'))
 }
 
 const downloads = () => card('Downloads', { icon: 'download' },

@@ -38,7 +38,8 @@ function verdict(s) {
   const v = s.safety ?? { level: 'busy', text: 'This node does not know yet whether the data is safe.' }, p = firstProblem(s), [tone, sign] = toneOf(s)
   return h('section', { class: `verdict ${tone}`, role: 'status' }, icon(sign),
     h('div', {}, h('h1', {}, (p ?? v).text), !p ? v.todo && h('p', {}, withLinks(v.todo))
-      : [h('div', { class: 'next' }, h('b', {}, withLinks(p.todo)), nextStep(p, s)), h('p', {}, v.effect)]))
+      : [h('div', { class: 'next' }, h('b', {}, withLinks(p.todo)), nextStep(p, s)), h('p', {}, v.effect)],
+      v.rooms_text && h('p', {}, v.rooms_text)))
 }
 
 /** recoveryPointCard is loaded only at a site that is one of a pair. */

@@ -156,7 +156,7 @@ func (s *State) exportShare(b ExportShare) error {
 	case s.Trees[e.Volume] == nil:
 		return fmt.Errorf("%s: %w", s.Volumes[e.Volume].Name, ErrNoShare)
 	case len(e.Rules) == 0 || len(e.Rules) > MaxRules:
-		return invalid("an export cannot have %d rules", len(e.Rules))
+		return invalid("a share has 1 to %d rules, not %d", MaxRules, len(e.Rules))
 	}
 	for i, r := range e.Rules {
 		switch {

@@ -57,7 +57,8 @@ func (s *State) takeSnapshot(c Command, b TakeSnapshot) error {
 		all += len(list)
 	}
 	if all > MaxAllSnapshots {
-		return fmt.Errorf("%w snapshots: at most %d are allowed for all volumes together", ErrLimit, MaxAllSnapshots)
+		return fmt.Errorf("%w snapshots: at most %d are allowed for all volumes together, so delete some", ErrLimit,
+			MaxAllSnapshots)
 	}
 	x := Snapshot{Group: b.Group, Name: b.Name, Time: b.Time, Lineage: s.Lineage, Index: s.Index, By: b.By,
 		LockedUntil: b.LockedUntil, Note: b.Note, Labels: b.Labels, Due: b.Due, BackupTo: s.backupTarget(b)}

@@ -149,7 +149,7 @@ func (s *State) putSchedule(b PutSchedule) error {
 	case old.Changed != b.Seen:
 		return ErrScheduleChanged
 	case !had && len(s.Schedules) >= MaxSchedules:
-		return fmt.Errorf("schedules, %d are allowed: %w", MaxSchedules, ErrLimit)
+		return fmt.Errorf("%w schedules: at most %d are allowed", ErrLimit, MaxSchedules)
 	case x.ID.IsZero() || !had && x.Done.IsZero():
 		return invalid("schedule %s has no id, or no beginning", x.Name)
 	}

@@ -119,7 +119,8 @@ func (s *State) createVolume(c Command, b CreateVolume) error {
 // checkNewVolume returns an error if the volume v cannot be added.
 func (s *State) checkNewVolume(v Volume) error {
 	if len(s.Volumes)+len(s.Trash) >= MaxVolumes {
-		return fmt.Errorf("%w volumes: at most %d are allowed", ErrLimit, MaxVolumes)
+		return fmt.Errorf("%w volumes: at most %d are allowed, including shares and the trash, so purge some", ErrLimit,
+			MaxVolumes)
 	}
 	switch {
 	case v.ID.IsZero() || v.Lineage.IsZero() || v.Name == "" || len(v.Name) > MaxName:
@@ -191,8 +192,10 @@ func (s *State) setExport(b SetExport) error {
 	switch {
 	case s.Volumes[e.Volume].Share:
 		return fmt.Errorf("%s: %w", s.Volumes[e.Volume].Name, ErrIsShare)
-	case e.LUN > 16383 || len(e.Initiators) > MaxInitiator:
-		return invalid("LUN %d for %d initiators", e.LUN, len(e.Initiators))
+	case e.LUN > MaxLUN:
+		return invalid("a LUN has a number from 0 to %d, not %d", MaxLUN, e.LUN)
+	case len(e.Initiators) > MaxInitiator:
+		return invalid("an export has at most %d initiators, not %d", MaxInitiator, len(e.Initiators))
 	case (e.CHAPUser == "") != (len(e.CHAPSecret) == 0) || len(e.CHAPUser) > 255 || len(e.CHAPSecret) > 255:
 		return invalid("CHAP needs a name and a secret")
 	}

@@ -256,6 +256,14 @@ func (backupVerifyCmd) examples() []example {
 	return []example{{"Check a repository now:", "pmsapp backup verify --all-data"}}
 }
 
+// Help implements kong.HelpProvider.
+func (backupVerifyCmd) Help() string {
+	return "If a volume's newest backup fails a check, it is made again. That also repairs the older backups " +
+		"that share its chunks. pmsapp backup browse and kopia do not know which backups have failed a check, " +
+		"and a new cluster knows it only after this command. If the repository's index is corrupt, add a new " +
+		"repository. You can still restore the old backups by their names."
+}
+
 func (cmd backupVerifyCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		from, err := e.onlyRepository(c, cmd.From)

@@ -39,6 +39,14 @@ type browseResult struct {
 	URL          string `json:"url"`
 }
 
+// Help implements kong.HelpProvider.
+func (backupBrowseCmd) Help() string {
+	return "The program kopia can read a repository, too. But it separates hard links, leaves out special files, " +
+		"and changes names that are not UTF-8. Files named %pmsapp.json describe the originals. kopia reads a " +
+		"copy of a bucket only if kopia repository sync-to has made that copy, whereas pmsApp also reads a copy " +
+		"by rclone."
+}
+
 func (cmd backupBrowseCmd) Run(e *env) error {
 	cfg, err := cmd.config(e)
 	if err != nil {

@@ -65,6 +65,17 @@ func (cmd backupRestoreCmd) usageFault() string {
 	return ""
 }
 
+// Help implements kong.HelpProvider.
+func (backupRestoreCmd) Help() string {
+	return "--all brings back volumes, shares, address groups, hosts, exports and maps, and schedules in a " +
+		"paused state. It also brings back the cluster's settings, unless you have changed them in the new " +
+		"cluster. Clones become full volumes. After --no-wait, repeat the command to set the serving nodes.\n\n" +
+		"--all does not bring back snapshots, users, tokens, receivers, repositories or the nodes' configuration " +
+		"files. Nor does it bring back encryption, virtual and home addresses, the UPS, the catalog's copies, " +
+		"classes of pools, connectors, the heartbeat, the cluster's name and certificate, or the rules for " +
+		"second factors and purging."
+}
+
 func (cmd backupRestoreCmd) Run(e *env) error {
 	if text := cmd.usageFault(); text != "" {
 		return usageError{error: errors.New(text)}

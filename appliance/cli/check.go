@@ -19,6 +19,16 @@ func (checkCmd) examples() []example {
 	return []example{{"Find mistakes in the configuration and on this machine:", "pmsapp check"}}
 }
 
+// Help implements kong.HelpProvider.
+func (checkCmd) Help() string {
+	return "The command checks that the next boot will activate each pool. A zpool is checked only if the " +
+		"machine uses a zpool.cache that is not empty. It is never checked on TrueNAS, and on Proxmox only if " +
+		"root runs the check. The appliance activates only logical volumes with the tag pmsapp, and the arrays " +
+		"in mdadm.conf. For new pools, it sets that tag or adds that line itself.\n\n" +
+		"The command warns of a pool whose flushes take 10 ms or more, which is too slow for system disks and " +
+		"databases. Before a node's first start, it measures only pools in directories."
+}
+
 // Run returns an error if the check has found something that stops the node or loses data.
 func (cmd checkCmd) Run(e *env) error {
 	if cmd.ForStatus {

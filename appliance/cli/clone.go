@@ -70,6 +70,16 @@ func (cloneCreateCmd) examples() []example {
 	}
 }
 
+// Help implements kong.HelpProvider.
+func (cloneCreateCmd) Help() string {
+	return "A clone begins on the nodes that have its snapshot. If these are too few, it gets its other replicas " +
+		"afterwards. When a chain of clones of clones reaches a length of five, the newest clone's source is " +
+		"flattened in the background. A ninth clone in the chain waits until that is done.\n\n" +
+		"A rebuilt replica of a clone becomes a full copy if its snapshot has not arrived on that node within " +
+		"the time replace_after. Rebuilding a replica of the clones' source needs space for both the old and the " +
+		"new replica."
+}
+
 func (cmd cloneCreateCmd) Run(e *env) error {
 	n, err := cmd.request(cmd.Volume, cmd.Name)
 	if err != nil {

@@ -36,6 +36,13 @@ func (shutdownCmd) examples() []example {
 	return []example{{"Stop the whole cluster:", "pmsapp cluster shutdown"}}
 }
 
+// Help implements kong.HelpProvider.
+func (shutdownCmd) Help() string {
+	return "After this command the nodes stay down, unless their UPS was on battery in the last 45 s. Nodes that " +
+		"have stopped because of their UPS start again under systemd when mains power returns. They also start " +
+		"after 5 minutes if NUT fails to switch the UPS off, and after 30 minutes if NUT does not answer."
+}
+
 func (cmd shutdownCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		start := e.startNeeds(c)

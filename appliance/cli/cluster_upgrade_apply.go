@@ -21,6 +21,14 @@ func (upgradeApplyCmd) examples() []example {
 	return []example{{"Update all appliances while guests run:", "pmsapp cluster upgrade apply"}}
 }
 
+// Help implements kong.HelpProvider.
+func (upgradeApplyCmd) Help() string {
+	return "Packages come only from each machine's own apt sources, and all of these must be signed. While a " +
+		"source other than Debian's cannot be read, only Debian is updated. A node whose encrypted disks would " +
+		"stay locked after a reboot is not updated. The update stops when no step has ended for an hour. An " +
+		"installation that hangs is ended after 90 minutes."
+}
+
 func (cmd upgradeApplyCmd) Run(e *env) error {
 	if cmd.Cancel {
 		if err := e.call(func(c *api.Client) error { return c.CancelUpdates(e.ctx) }); err != nil {

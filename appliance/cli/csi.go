@@ -41,6 +41,12 @@ func (*csiControllerCmd) examples() []example {
 	}
 }
 
+// Help implements kong.HelpProvider.
+func (*csiControllerCmd) Help() string {
+	return "If you restore a claim from its own snapshot again and again, every fourth restore copies the data, " +
+		"which needs space."
+}
+
 func (c *csiControllerCmd) Run(e *env) error {
 	if len(e.API) == 0 || e.TokenFile == "" {
 		return errors.New("the driver needs --api with the cluster's virtual address, and --token-file with a token " +
@@ -68,6 +74,12 @@ func (*csiNodeCmd) examples() []example {
 	return []example{
 		{"Run the part for a node, which needs no token:", "pmsapp csi node --name worker1 --api 192.168.1.10:7443"},
 	}
+}
+
+// Help implements kong.HelpProvider.
+func (*csiNodeCmd) Help() string {
+	return "If a node's address changes, the driver allows the new address within two minutes. Until then, " +
+		"shares can give errors on that node."
 }
 
 func (c *csiNodeCmd) Run(e *env) error {

@@ -30,6 +30,16 @@ func (diskListCmd) examples() []example {
 	return []example{{"See the disks of all nodes, used or free, and their health:", "pmsapp disk list"}}
 }
 
+// Help implements kong.HelpProvider.
+func (diskListCmd) Help() string {
+	return "A disk counts as failing if its SMART status, an attribute or a self-test says so. It also does " +
+		"after an unreadable sector, 100 reallocated sectors, or 10 uncorrected errors. A failed self-test " +
+		"counts until the disk passes a long one (smartctl --test=long DISK). pmsApp finds the disks behind " +
+		"partitions, LVM, RAID, encryption and ZFS. With or without SMART, a disk is also failing if its pool " +
+		"needed repairs on three occasions, or in 32 separate ranges, within 180 days. All repairs of one scrub " +
+		"count as one occasion."
+}
+
 func (diskListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		all, err := c.Disks(e.ctx)

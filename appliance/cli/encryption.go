@@ -26,6 +26,17 @@ func (encryptionStatusCmd) examples() []example {
 	return []example{{"See what is encrypted, and who unlocks whom:", "pmsapp encryption status"}}
 }
 
+// Help implements kong.HelpProvider.
+func (encryptionStatusCmd) Help() string {
+	return "A replica in an encrypted pool never moves back to an unencrypted pool. A new replica goes to an " +
+		"unencrypted pool only if you name that pool or its class, if it belongs to a clone of a volume in that " +
+		"pool, or if no encrypted pool has space.\n\n" +
+		"A node restores an erased LUKS header from a copy on its system disk. A pool is lost if the header and " +
+		"that copy are both destroyed. It is also lost if more than its first 5 MiB are overwritten, for example " +
+		"by Proxmox' \"Wipe Disk\". Nodes test their headers and key servers every hour, and before a " +
+		"maintenance."
+}
+
 func (cmd encryptionStatusCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		x, err := c.Encryption(e.ctx)

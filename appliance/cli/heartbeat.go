@@ -61,6 +61,13 @@ func (heartbeatSetCmd) examples() []example {
 	}
 }
 
+// Help implements kong.HelpProvider.
+func (heartbeatSetCmd) Help() string {
+	return "Any URL works that answers GET with the status 2xx, but a redirect does not. The URL is a secret, so " +
+		"pmsApp shows only its host. A restored cluster does not get the URL back. Otherwise the calls of a " +
+		"cluster that was restored as a test could hide a failure of the real one."
+}
+
 func (cmd heartbeatSetCmd) Run(e *env) (err error) {
 	wanted := api.NewHeartbeat{URL: cmd.URL}
 	if cmd.URL == "-" {

@@ -42,6 +42,12 @@ func (cmd joinCmd) token(e *env) (string, error) {
 	return textfile.Token(cmd.Token), nil
 }
 
+// Help implements kong.HelpProvider.
+func (joinCmd) Help() string {
+	return "A new node first receives the catalog, which can take ten minutes with a million files in shares. " +
+		"Leave it running, because a restart begins the transfer again."
+}
+
 func (cmd joinCmd) Run(e *env) error {
 	token, err := cmd.token(e)
 	if err != nil {

@@ -35,6 +35,15 @@ func (cableAddCmd) examples() []example {
 	}
 }
 
+// Help implements kong.HelpProvider.
+func (cableAddCmd) Help() string {
+	return "In a routed mesh, as with Thunderbolt or Proxmox' fabrics, each host has one /32 address. Name a " +
+		"subnet that contains all these addresses. A node starts even if its cable is absent.\n\n" +
+		"When a link fails, the replicas stay in sync only if peers.noop_timeout and peers.recovery_timeout are " +
+		"at least 2 s. The traffic returns to the link when it has worked for 5 s. After repeated failures, that " +
+		"delay grows to as much as 5 minutes."
+}
+
 func (cmd cableAddCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error { return e.showCables(c.SetCable(e.ctx, cmd.Subnet, true)) })
 }

@@ -24,6 +24,13 @@ func (nodeLingerCmd) examples() []example {
 // lingerRound is the timeout of one API call that asks whether guests still need this node.
 const lingerRound = 10 * time.Second
 
+// Help implements kong.HelpProvider.
+func (nodeLingerCmd) Help() string {
+	return "A machine's shutdown runs this command, but systemctl stop pmsapp does not. The wait ends early if " +
+		"no guest has stopped for 4 minutes. The node then stops even if the cluster loses its quorum by that, " +
+		"as when the witness is off. In that case the other host's guests wait until this node is back."
+}
+
 func (cmd nodeLingerCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		c.Refused = time.Millisecond // give up at once on a refused connection: the node has already stopped

@@ -98,6 +98,25 @@ func formOf(address string) string {
 	return "webhook"
 }
 
+// Help implements kong.HelpProvider.
+func (notifyAddCmd) Help() string {
+	return "A receiver gets at most one message a minute, and one in 15 minutes about a recurring problem. A new " +
+		"or critical problem does not wait that long. A receiver that was unreachable later gets the messages " +
+		"that it has missed, including one weekly report. In messages, a missing disk keeps its name, such as " +
+		"sdb, until its node restarts or another node becomes the leader.\n\n" +
+		"The wording of messages can change. So a webhook should rely on the keys kind, warning, level, node and " +
+		"volume of each entry in \"items\". The weekly report is an item of the kind \"weekly\", with its " +
+		"figures in \"sections\". The key that signs a webhook's messages is shown only once. Write a key of " +
+		"your own as whsec_KEY, in base64.\n\n" +
+		"Microsoft 365 works without OAuth if your site has a fixed public address and can use port 25. Create " +
+		"an Exchange connector from \"Your organization's email server\", and enter that address in it. Then " +
+		"send without a login to smtp://YOUR-MX-HOST:25.\n\n" +
+		"For OAuth at Google, create a client of the type \"Desktop app\". Set it to \"In production\", or its " +
+		"tokens expire after 7 days. Save a refresh token for the scope https://mail.google.com/ in a file. Then " +
+		"add smtps://smtp.gmail.com with --user, --client-id, --refresh-token-file and --token-url " +
+		"https://oauth2.googleapis.com/token."
+}
+
 func (cmd notifyAddCmd) Run(e *env) error {
 	r := api.NewReceiver{Name: cmd.Name, Form: cmd.Form, URL: cmd.URL, To: cmd.To, From: cmd.From, User: cmd.User,
 		TokenURL: cmd.TokenURL, ClientID: cmd.ClientID, Least: cmd.Least, Weekly: cmd.Weekly, Change: cmd.Change}

@@ -35,6 +35,14 @@ func (poolListCmd) examples() []example {
 	}
 }
 
+// Help implements kong.HelpProvider.
+func (poolListCmd) Help() string {
+	return "A pool in an LVM thin pool or a zpool shows only as much free space as that layer has left. LVM's " +
+		"automatic extension does not count until it has happened. Shortly before the layer is full, guests get " +
+		"the error for lack of space, and no snapshot is deleted. systemctl mask --now pmsapp-layers switches " +
+		"this limit and its warning off, and pmsapp status then notes that."
+}
+
 func (poolListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		s, err := e.lastKnownStatus(c)

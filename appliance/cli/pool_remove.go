@@ -24,6 +24,17 @@ func (poolRemoveCmd) examples() []example {
 	}
 }
 
+// Help implements kong.HelpProvider.
+func (poolRemoveCmd) Help() string {
+	return "A replica stays in the old pool until another pool has space for it. It is deleted instead if you " +
+		"give --yes, if its volume has three replicas, or if its volume is in the trash. Deleting the last copy " +
+		"of a volume in the trash needs --yes. The command fails if something holds it up for three minutes. " +
+		"Clones stay thin, and volumes in the trash move, too. A removed pool stays removed even if the " +
+		"configuration file names it.\n\n" +
+		"pmsapp pool replace follows the same rules, and its new pool inherits a class that you had set on the " +
+		"old one."
+}
+
 func (cmd poolRemoveCmd) Run(e *env) error {
 	return cmd.accepting(e, cmd.Node, api.PlanQuery{Pool: cmd.Path}, func(c *api.Client) error {
 		what, begun := drainTarget{cmd.Node, cmd.Path}, false

@@ -21,6 +21,18 @@ func (poolRepairCmd) examples() []example {
 	}
 }
 
+// Help implements kong.HelpProvider.
+func (poolRepairCmd) Help() string {
+	return "While the node runs, pvcreate, mkfs, wipefs and Proxmox' \"Wipe Disk\" refuse the disk. The node " +
+		"repairs an empty partition table (\"Initialize Disk\") and zeros in the first MiB by itself, and warns. " +
+		"If there is a new partition, LVM or other data in the first MiB, the pool opens only after this command " +
+		"has erased that.\n\n" +
+		"While the node is stopped, a new file system destroys the pool. So does \"Wipe Disk\", unless the pool " +
+		"has a partition, and began with at least 32 GiB.\n\n" +
+		"A pool from a release before 0.3.0 has no partition. A new partition table can overwrite its last 20 " +
+		"KiB, so scrub its volumes after the repair."
+}
+
 func (cmd poolRepairCmd) Run(e *env) error {
 	if info, err := os.Stat(cmd.Path); err == nil && info.IsDir() {
 		return fmt.Errorf("%s is a directory: name the block device of a pool", cmd.Path)

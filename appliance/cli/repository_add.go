@@ -142,6 +142,16 @@ func (repositoryAddCmd) examples() []example {
 // addTimeout is how long `repository add` retries while the cluster has no leader.
 const addTimeout = 2 * time.Minute
 
+// Help implements kong.HelpProvider.
+func (repositoryAddCmd) Help() string {
+	return "With --removable, pmsapp status also warns if one disk stays unplugged for too long: for five weeks " +
+		"if two disks take turns, for ten weeks if three do, and so on. While a disk is unplugged, its backups " +
+		"are not checked, and the pools keep the snapshot of its last backup.\n\n" +
+		"Object locks last 7 days longer than --lock-days. A new cluster that adds an existing repository uses " +
+		"the default of 30 days, and not the former period. That cluster locks nothing if its access key is not " +
+		"allowed to read locks."
+}
+
 func (cmd repositoryAddCmd) Run(e *env) error {
 	n, kind, err := cmd.request(e)
 	if err != nil {

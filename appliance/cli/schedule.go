@@ -101,6 +101,15 @@ func (r scheduleRules) printLockNotice(e *env) {
 		"back, or the locks end.", plural(int(*r.LockDays), "day")))
 }
 
+// Help implements kong.HelpProvider.
+func (scheduleCreateCmd) Help() string {
+	return "Weekly snapshots are made on Monday. Each day has one daily snapshot, also when summer time begins " +
+		"or ends. Schedules follow the time on which most nodes agree, and use pmsApp's own table of time zones. " +
+		"After an outage, a schedule catches up with a single snapshot. For an hour after a jump of the clocks, " +
+		"it deletes nothing. If the snapshot of all volumes at one instant keeps timing out for 10 minutes, each " +
+		"volume gets its snapshot separately."
+}
+
 func (cmd scheduleCreateCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		only, several := backupTo(cmd.BackupTo)
@@ -133,6 +142,17 @@ func (scheduleSetCmd) examples() []example {
 			"pmsapp schedule set nightly --freeze"},
 		{"Lock each new snapshot for a week, against ransomware:", "pmsapp schedule set hourly --lock-days 7"},
 	}
+}
+
+// Help implements kong.HelpProvider.
+func (scheduleSetCmd) Help() string {
+	return "With --freeze, a run waits for its freezes for at most 8 minutes, or half of the schedule's " +
+		"interval. Meanwhile its snapshots have names like nightly-pending-3f0c9a12. If no run uses such a " +
+		"snapshot, it is deleted after 30 minutes.\n\n" +
+		"With --lock-days, the lock of a volume's last snapshot is prolonged if the volume has not changed. A " +
+		"schedule that makes backups cannot lock snapshots. A schedule's lock counts only the time in which the " +
+		"cluster runs. So an outage prolongs the lock, a wrong clock cannot shorten it, and its end date is an " +
+		"estimate."
 }
 
 func (cmd scheduleSetCmd) Run(e *env) error {

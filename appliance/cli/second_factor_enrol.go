@@ -23,6 +23,12 @@ type recoveryCodes struct {
 	Codes []string `json:"recovery_codes"`
 }
 
+// Help implements kong.HelpProvider.
+func (secondFactorEnrolCmd) Help() string {
+	return "After five wrong codes of an authenticator app, the wait doubles each time, up to an hour. Codes are " +
+		"counted for each user, from all addresses together. A recovery code or a new password ends the wait."
+}
+
 func (cmd secondFactorEnrolCmd) Run(e *env) error {
 	password, err := secretLines(e, "the password", cmd.PasswordFile, 1)
 	if err != nil {

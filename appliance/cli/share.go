@@ -140,6 +140,12 @@ func (shareCreateCmd) examples() []example {
 	return []example{{"Create a share:", "pmsapp share create images --size 200G"}}
 }
 
+// Help implements kong.HelpProvider.
+func (shareCreateCmd) Help() string {
+	return "If you replace a share by another of the same name, clients get \"Stale file handle\" until they " +
+		"mount it again."
+}
+
 func (cmd shareCreateCmd) Run(e *env) error {
 	n := api.NewVolume{Name: cmd.Name, Size: int64(cmd.Size), Replicas: cmd.Replicas, Nodes: cmd.Nodes,
 		Durability: cmd.Durability, Class: cmd.Class, OverSubscribe: cmd.OverSubscribe}

@@ -26,6 +26,14 @@ func (shareExportCmd) examples() []example {
 	return []example{{"Let clients mount a share:", "pmsapp share export images --client 192.168.1.0/24 --squash none"}}
 }
 
+// Help implements kong.HelpProvider.
+func (shareExportCmd) Help() string {
+	return "A host's name in a rule is resolved only once, so a host with a new address needs a new rule. If a " +
+		"host is also a node, the rule needs the host's own address in the network of the virtual address.\n\n" +
+		"With --manage-gids, the nodes look up each user's groups themselves, and cache them for 5 minutes. The " +
+		"nodes then need the same numeric user and group IDs as the clients."
+}
+
 func (cmd shareExportCmd) Run(e *env) error {
 	clients, err := clientsOf(e.ctx, cmd.Client, net.DefaultResolver.LookupNetIP)
 	if err != nil {

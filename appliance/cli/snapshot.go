@@ -74,6 +74,16 @@ func (snapshotCreateCmd) examples() []example {
 	}
 }
 
+// Help implements kong.HelpProvider.
+func (snapshotCreateCmd) Help() string {
+	return "A pool with less than 5 % free deletes the snapshots of schedules, and those made with --scheduled. " +
+		"It begins with the volume whose snapshots take the most space. The newest snapshots, and those of other " +
+		"volumes, stay if together they take less than 5 % of the pool. Writes then fail instead.\n\n" +
+		"A snapshot also stays while it is being exported, cloned or backed up. It stays for 15 minutes after it " +
+		"was read, or after the preview of a rollback to it with --discard-current. A snapshot that was made for " +
+		"a running backup is deleted only when writes are waiting for space."
+}
+
 func (cmd snapshotCreateCmd) Run(e *env) error {
 	n := api.NewSnapshot{Volumes: cmd.Volumes, Name: cmd.Name, Note: cmd.Note, Labels: cmd.Label,
 		Scheduled: cmd.Scheduled}
@@ -317,6 +327,17 @@ type snapshotDeleteCmd struct {
 
 func (snapshotDeleteCmd) examples() []example {
 	return []example{{"Delete a snapshot:", "pmsapp snapshot delete vm1 before-upgrade"}}
+}
+
+// Help implements kong.HelpProvider.
+func (snapshotDeleteCmd) Help() string {
+	return "Up to 1 GiB of deleted snapshots stays allocated for reuse. It becomes free when no snapshot has " +
+		"been made for two hours, or when the pool is 75 % full. In a pool on a whole disk, deleting a snapshot " +
+		"other than the oldest might free little until some other space is free.\n\n" +
+		"When a guest deletes data that a snapshot holds, the data is moved to that snapshot. While guests are " +
+		"busy, a share moves only a few MiB each second. Moving needs a little space, so it stops shortly before " +
+		"a pool is 95 % full. Deleted files of a share then keep their space until you free some other space. " +
+		"Discards of partial chunks, or of data that a clone shares, stop when the pool is 90 % full."
 }
 
 func (cmd snapshotDeleteCmd) Run(e *env) error {

@@ -24,6 +24,13 @@ func (standbySetCmd) examples() []example {
 	}
 }
 
+// Help implements kong.HelpProvider.
+func (standbySetCmd) Help() string {
+	return "The last point before a volume was deleted or forced is pinned, and so is the last point before a " +
+		"failback or a rollback. In a planned move, and in the first copy of a failback, the copying goes on " +
+		"until only 6 % of a pool is free."
+}
+
 func (cmd standbySetCmd) Run(e *env) error {
 	return e.callStandby(func(c *api.Client) error {
 		change, err := cmd.settings(e, c)

@@ -22,6 +22,13 @@ func (statusCmd) examples() []example {
 	}
 }
 
+// Help implements kong.HelpProvider.
+func (statusCmd) Help() string {
+	return "The command names hosts whose only session or NFS mount is at a node's own address, because a " +
+		"failover does not help them. It sees only the sessions that exist now, and the mounts that were used " +
+		"since the leader started. A mount that ended without umount can be listed for up to a day."
+}
+
 func (cmd statusCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		s, err := c.Status(e.ctx, cmd.Local)

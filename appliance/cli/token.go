@@ -61,6 +61,12 @@ func (tokenAddCmd) examples() []example {
 	return []example{{"Let a program in:", "pmsapp token add prometheus --role read-only --out FILE"}}
 }
 
+// Help implements kong.HelpProvider.
+func (tokenAddCmd) Help() string {
+	return "pmsapp status warns 14 days before a token expires, if it was used in the last five weeks. For a " +
+		"token with a short lifetime, both of these periods are shorter."
+}
+
 func (cmd tokenAddCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		t, err := c.AddToken(e.ctx, api.NewAccess{Name: cmd.Name, Role: cmd.Role, Prefix: cmd.Prefix,

@@ -20,6 +20,22 @@ func (traceCmd) examples() []example {
 	return []example{{"Break down the latency of a slow volume:", "pmsapp trace vm1"}}
 }
 
+// Help implements kong.HelpProvider.
+func (traceCmd) Help() string {
+	return "The column WAITED FOR shows each step's part of the time of all requests. BY THE SLOWEST 1 % shows " +
+		"the same for only the slowest requests. For a share, only the I/O on its volume is timed. A volume can " +
+		"have only one trace at a time. These are the steps, and what makes them slow:\n\n" +
+		"\"data from the host\": The host's network is slow, or very many writes are waiting.\n\n" +
+		"\"checks, reservations\": Hosts take disks from each other.\n\n" +
+		"\"earlier requests\": Several requests need the same blocks.\n\n" +
+		"\"volume could not go on\": A replica is unreachable, or a snapshot or failover is under way.\n\n" +
+		"\"disk of NODE\": The serving node's disk is slow.\n\n" +
+		"\"network, disk of NODE\": The network or that disk is slow, or the link is full. The summary says " +
+		"which.\n\n" +
+		"\"confirmation by NODE\": The network between the nodes is slow.\n\n" +
+		"\"answer to the host\": The host reads its answers slowly."
+}
+
 func (cmd traceCmd) Run(e *env) error {
 	if cmd.For < time.Second || cmd.For > time.Minute || cmd.For%time.Second != 0 {
 		return usageError{error: fmt.Errorf("--for has to be whole seconds from 1s to 1m, not %v", cmd.For)}

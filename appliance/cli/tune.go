@@ -119,6 +119,13 @@ func (tuneProfileCmd) examples() []example {
 	return []example{{"Fit the timeouts to your hosts:", "pmsapp tune profile proxmox"}}
 }
 
+// Help implements kong.HelpProvider.
+func (tuneProfileCmd) Help() string {
+	return "With the profile lan, a node counts as failed when it has been silent for 1.5 s, so a stall of that " +
+		"length causes a failover. The profile cannot shorten elections, the probes of links, or the 3 s that " +
+		"QEMU waits between two attempts to reconnect."
+}
+
 func (cmd tuneProfileCmd) Run(e *env) error {
 	if cmd.Name != "" {
 		return e.setTunables(api.SetTunables{Host: cmd.Host, Profile: cmd.Name})

@@ -29,7 +29,10 @@ func (unlockCmd) examples() []example {
 func (unlockCmd) Help() string {
 	return "Nodes with encrypted disks unlock each other. Run this as root on the machine of a node that starts " +
 		"without the others. The node then goes on by itself. On a node that is unlocked, --sheet adds the key " +
-		"of another sheet, for a pool that needs it."
+		"of another sheet, for a pool that needs it.\n\n" +
+		"A node might ask for a certain key ID, for example after its system disk was restored. Then use the " +
+		"sheet with that ID, or let the node join again with pmsapp join --reinstalled. The appliance's console " +
+		"has an American keyboard layout, but also understands a key that is typed on a European keyboard."
 }
 
 func (cmd unlockCmd) Run(e *env) error {

@@ -38,6 +38,13 @@ func (virtualAddressSetCmd) examples() []example {
 	return []example{{"Begin to change the virtual address:", "pmsapp virtual-address set 192.168.1.20"}}
 }
 
+// Help implements kong.HelpProvider.
+func (virtualAddressSetCmd) Help() string {
+	return "If the new address is in another network, give the nodes addresses there, and allow the hosts' new " +
+		"addresses in the exports. Move hosts from the home addresses to the virtual address first (on Proxmox " +
+		"with pvesm set --portal), and remove the home addresses."
+}
+
 func (cmd virtualAddressSetCmd) Run(e *env) error {
 	wanted := api.SetVirtualAddress{Address: cmd.Address, Interfaces: cmd.Interface}
 

@@ -52,6 +52,19 @@ func (cmd volumeCreateCmd) Validate() error {
 	return nil
 }
 
+// Help implements kong.HelpProvider.
+func (volumeCreateCmd) Help() string {
+	return "With --from, the command first shows the image's parent files, size, sector size and partitions. The " +
+		"new volume is thin. If the image refers to other files by the paths of another machine, they are looked " +
+		"for in the image's own folder. --format raw copies a file as it is.\n\n" +
+		"Some files are refused. If a disk has a newer snapshot beside it, or the file is only a part of a disk, " +
+		"import the file that the message names. Unpack an OVA, another archive or a compressed file. Instead of " +
+		"a configuration, a log or saved memory, import the guest's disk. If the hypervisor has encrypted the " +
+		"disk, decrypt it there. If a file contradicts its descriptor or its child, copy it again. Merge a " +
+		"checkpoint of Hyper-V or VirtualBox in that hypervisor. --force overrides these refusals, if the image " +
+		"can be read at all."
+}
+
 func (cmd volumeCreateCmd) Run(e *env) error {
 	n := api.NewVolume{Name: cmd.Name, Replicas: cmd.Replicas, Nodes: cmd.Nodes,
 		Durability: cmd.Durability, Scratch: cmd.Scratch, Class: cmd.Class,

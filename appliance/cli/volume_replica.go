@@ -59,6 +59,13 @@ func (replicaMoveCmd) examples() []example {
 	}
 }
 
+// Help implements kong.HelpProvider.
+func (replicaMoveCmd) Help() string {
+	return "Between its own pools, a node moves one replica at a time, with its snapshots and related clones. " +
+		"Related clones of another class stay in the old pool, so the data that they share is then stored in " +
+		"both pools."
+}
+
 func (cmd replicaMoveCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		if cmd.Cancel {
@@ -137,6 +144,13 @@ func (replicaRemoveCmd) examples() []example {
 		{"Accept that a volume has fewer replicas, after some were lost:",
 			"pmsapp volume replica remove vm1 --missing"},
 	}
+}
+
+// Help implements kong.HelpProvider.
+func (replicaRemoveCmd) Help() string {
+	return "A replica with the only copy of a snapshot cannot be removed until the snapshot is copied to another " +
+		"replica. If part of the snapshot is unreadable, save the rest with pmsapp snapshot read, and delete the " +
+		"snapshot. Moving the replica or draining its node gives up such a partly unreadable snapshot."
 }
 
 func (cmd replicaRemoveCmd) Run(e *env) error {

@@ -470,13 +470,20 @@ func TestUnit(t *testing.T) {
 	}
 }
 
-// TestManual: docs/REST.md has each call of the set-up, and each key of its bodies and answers.
+// TestManual: the documents have each call of the set-up, and each key of its bodies and answers.
 func TestManual(t *testing.T) {
-	b, err := os.ReadFile("../../docs/REST.md")
-	if err != nil {
-		t.Fatal(err)
+	manual := ""
+
+	for _, page := range []string{"REST.md", "dev/CLIENTS.md"} {
+		text, err := os.ReadFile("../../docs/" + page)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		_, section, _ := strings.Cut(string(text), "\n## Set-up\n")
+		manual += section
 	}
-	_, manual, _ := strings.Cut(string(b), "\n## Set-up\n")
+
 	want := []string{"`GET /v1/setup`", "`POST /v1/setup`", "`POST /v1/setup/start`", "`POST /v1/setup/check`"}
 	for _, v := range []any{Plan{}, Start{}, Machine{}, Address{}, Place{}, Made{}, check.Finding{}} {
 		for i := range reflect.TypeOf(v).NumField() {

@@ -18,7 +18,7 @@ type poolCmds struct {
 	Format    poolFormatCmd    `cmd:"" help:"Prepare a block device of this machine for a pool."`
 	Repair    poolRepairCmd    `cmd:"" help:"Erase what another program has written onto the disk of a pool of this machine."`
 	Leftover  poolLeftoverCmds `cmd:"" help:"List and delete replicas that no volume uses."`
-	Rebalance poolRebalanceCmd `cmd:"" help:"Move replicas from pools that are filling up to pools and nodes that have space."`
+	Rebalance poolRebalanceCmd `cmd:"" help:"Move replicas from pools that are filling up to pools and nodes that have space, and spread the replicas of each volume over rooms."`
 	Evacuate  poolEvacuateCmd  `cmd:"" help:"Move all replicas in a pool to other nodes."`
 	Replace   poolReplaceCmd   `cmd:"" help:"Replace a pool by a new disk, whether the old one works or is dead."`
 	Remove    poolRemoveCmd    `cmd:"" help:"Empty a pool, and remove it from its node."`

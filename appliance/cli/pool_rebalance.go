@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -16,7 +17,8 @@ type poolRebalanceCmd struct {
 
 func (poolRebalanceCmd) examples() []example {
 	return []example{
-		{"See which replicas would leave the pools that are 75 % full:", "pmsapp pool rebalance --dry-run"},
+		{"See which replicas would leave the pools that are 75 % full, or a shared room:",
+			"pmsapp pool rebalance --dry-run"},
 		{"Move them, while guests run:", "pmsapp pool rebalance"},
 	}
 }
@@ -68,8 +70,27 @@ func (e *env) showMoves(plan api.Rebalance, conclusion string) error {
 }
 
 func printMoves(w io.Writer, plan api.Rebalance) {
-	row(w, "VOLUME", "DATA", "FROM", "TO")
-	for _, m := range plan.Moves {
-		row(w, m.Volume, humanize.Bytes(m.Bytes), m.From+" "+m.FromPool, m.To+" "+m.ToPool)
+	header := []string{"VOLUME", "DATA", "FROM", "TO"}
+	showsReasons := slices.ContainsFunc(plan.Moves, func(m api.ReplicaMove) bool { return describeReason(m) != "space" })
+	if showsReasons {
+		header = append(header, "REASON")
 	}
+
+	row(w, header...)
+	for _, m := range plan.Moves {
+		cells := []string{m.Volume, humanize.Bytes(m.Bytes), m.From + " " + m.FromPool, m.To + " " + m.ToPool}
+		if showsReasons {
+			cells = append(cells, describeReason(m))
+		}
+
+		row(w, cells...)
+	}
+}
+
+func describeReason(m api.ReplicaMove) string {
+	if m.JoinsRooms {
+		return m.Reason + ", although replicas then share a room"
+	}
+
+	return m.Reason
 }

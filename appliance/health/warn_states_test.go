@@ -18,8 +18,9 @@ import (
 // witness w. Node a leads, and nothing is wrong.
 type site struct {
 	Facts
-	portmap string     // the node that has a portmapper
-	t       *testing.T // of the walk through a repair, if there is one
+	rooms   map[string]string // by the names of the nodes
+	portmap string            // the node that has a portmapper
+	t       *testing.T        // of the walk through a repair, if there is one
 }
 
 func newSite() *site {
@@ -118,7 +119,7 @@ func (s *site) shares(nfs ...string) {
 func (s *site) facts() Facts {
 	for _, n := range s.Nodes {
 		c := catalog.Node{ID: n.ID, Name: n.Name, Witness: n.Role == Witness, NFS: n.NFS, Version: catalog.Version,
-			Draining: n.Draining, API: fmt.Sprintf("192.0.2.%d:7443", n.ID[0])}
+			Draining: n.Draining, API: fmt.Sprintf("192.0.2.%d:7443", n.ID[0]), Room: s.rooms[n.Name]}
 		if n.Name == s.portmap {
 			c.Portmap = "192.0.2.1:111"
 		}
@@ -145,7 +146,7 @@ func (c troubled) facts() Facts {
 // troubledStates returns states in which each rule finds each variant of its warning.
 func troubledStates() []troubled {
 	return slices.Concat(nodeStates(), networkStates(), poolStates(), volumeStates(), clusterStates(),
-		lastingStates(), lastCopyStates())
+		lastingStates(), lastCopyStates(), roomStates())
 }
 
 func nodeStates() []troubled {

@@ -22,7 +22,7 @@ func Warnings(f Facts) []warning.Warning {
 		poolWarnings, poolsOverwritten, draining, replicaWarnings, classesLacking, volumeWarnings,
 		volumeDataWarnings, scrubsOverdue, importsStalled, clusterWarnings, maintenanceOverdue, applianceFaults,
 		volumesBackedUp, formerNodes, connectorFaults, corruptionWarnings, poolsNeedingRepairs, credentialsExpiring,
-		lastCopiesAtStake,
+		lastCopiesAtStake, roomsShared, roomsUnset,
 	))
 
 	all = slices.DeleteFunc(all, f.isExpected)

@@ -24,8 +24,8 @@ func TestSpellingsOfAWordAreOneRoom(t *testing.T) {
 }
 
 func TestRoomIsOneWord(t *testing.T) {
-	for _, word := range []string{"", " ", "a b", "a ", "a\n", "a\u00a0b", "a\u200b", "-a", "<b>", "a,b", "a\x1b", "\xff",
-		strings.Repeat("a", 33)} {
+	for _, word := range []string{"", " ", "a b", "a ", "a\n", "a\u00a0b", "a\u200b", "-a", "<b>", "a,b", "a\x1b",
+		"\xff", strings.Repeat("a", 33)} {
 		if got, err := parseRoom(word, ids.Node{1}, nil); !errors.Is(err, api.ErrInvalid) {
 			t.Errorf("%q: expected a refusal, got %q and %v", word, got, err)
 		}

@@ -149,7 +149,9 @@ func (r *round) create(ctx context.Context, st *catalog.State, w catalog.CutVolu
 	}
 
 	v.Source = nil // A full copy is better than none.
-	return r.m.cfg.Node.CreateVolume(ctx, v, w.Snapshot.Size, nodesFor(pools, reserve, boundedBytes(w.Used)))
+	on := nodesFor(pools, r.m.state().Rooms(), reserve, boundedBytes(w.Used))
+
+	return r.m.cfg.Node.CreateVolume(ctx, v, w.Snapshot.Size, on)
 }
 
 var errOwnVolume = fault.New(fault.Conflict, "the primary has a volume with the id of one of this site's own",

@@ -9,6 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/placement"
 )
 
 // This file says how much space runs may take (DESIGN.md, "Space").
@@ -87,14 +88,21 @@ func spareSpace(pools []Pool, reserve int) int64 {
 
 // nodesFor returns the nodes for the replicas of a new volume with so many bytes, or nil if any will do. The leader's
 // placement does not know the reserve, and may prefer a large pool that is down to it.
-func nodesFor(pools []Pool, reserve int, bytes int64) (chosen []ids.Node) {
+func nodesFor(pools []Pool, rooms catalog.Rooms, reserve int, bytes int64) (chosen []ids.Node) {
 	nodes := nodesBySpace(pools, reserve)
 	if len(nodes) <= Replicas || nodes[len(nodes)-1].spare > newVolumeCost+bytes {
 		return nil
 	}
 
-	for _, n := range nodes[:Replicas] {
-		chosen = append(chosen, n.node)
+	var options []placement.Option
+	for _, n := range nodes {
+		options = append(options, placement.Option{PoolSpace: placement.PoolSpace{Node: n.node, Free: n.spare},
+			Room: rooms[n.node], Takes: newVolumeCost + bytes})
+	}
+
+	places, _ := placement.Choose(options, Replicas, 0)
+	for _, p := range places {
+		chosen = append(chosen, p.Node)
 	}
 
 	return chosen

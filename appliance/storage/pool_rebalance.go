@@ -31,6 +31,10 @@ func (m *Manager) registerPoolRebalance(r *subject.Registry) {
 // PlanRebalance returns the moves that the status advises.
 func (m *Manager) PlanRebalance(ctx context.Context) (api.Rebalance, error) {
 	c := m.SpaceNow(ctx)
+	if volumes := c.VolumesInSharedRooms(); len(volumes) > 0 { // Some may be too new to have been measured.
+		c.Used = m.Measure(ctx, volumes)
+	}
+
 	c.Used, _ = m.UsageAndGrowth(ctx, c)
 	c.Controller = m.cfg.Controller.Status()
 
@@ -156,7 +160,8 @@ func showMoves(st *catalog.State, moves []capacity.Move) api.Rebalance {
 	for _, m := range moves {
 		out.Moves = append(out.Moves, api.ReplicaMove{Volume: st.Volumes[m.Volume].Name, Bytes: m.Takes,
 			From: st.NodeName(m.From.Node), FromPool: poolPath(st, m.From.Node, m.From.Pool),
-			To: st.NodeName(m.To.Node), ToPool: poolPath(st, m.To.Node, m.To.Pool), Reason: m.Reason})
+			To: st.NodeName(m.To.Node), ToPool: poolPath(st, m.To.Node, m.To.Pool), Reason: m.Reason,
+			JoinsRooms: m.RoomsGained < 0})
 	}
 
 	return out

@@ -32,6 +32,8 @@ func TestPoolsAreChosenByOneRule(t *testing.T) {
 		"appliance/storage/replace/plan_decommission.go: ChooseOnSameNode": replace,
 		"appliance/health/capacity/moves_plan.go: ChooseForCopy":           capacity,
 		"appliance/storage/pool_rebalance.go: MoveToPool":                  capacity,
+		// It chooses only nodes, and the controller their pools.
+		"appliance/standby/run_space.go: Choose": controller,
 	}
 	found := map[string]string{}
 	eachProductFile(t, func(name string, file *ast.File) {

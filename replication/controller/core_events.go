@@ -212,6 +212,8 @@ type (
 		Replicas int
 		Space    []Space
 		Limits   []catalog.ProvisionLimit // as for CreateVolume
+		// Size is what the replica will take, if that is known. A pool of another room is preferred only if it fits.
+		Size CopySize
 	}
 	// RemoveReplica removes the replica on Node from the volume. The Reply comes when the catalog has recorded the
 	// removal; it may be carried out later.

@@ -213,7 +213,7 @@ func (c *Core) beginReplicaMove(v *vol, tv *catalog.Volume) bool {
 			continue
 		}
 		place, known := c.placeToMove(tv, p.Node)
-		if known && place.Pool.IsZero() {
+		if known && (place.Pool.IsZero() || why == catalog.WhyLost && c.isBetterOnSameNode(tv, p, place)) {
 			leave := c.moveWithinNode
 			if why == catalog.WhyLost {
 				leave = c.replaceOnSameNode

@@ -77,10 +77,10 @@ func (c *Core) beginAutoAdd(v *vol, tv *catalog.Volume, w *replicaRequest) {
 }
 
 // replaceOnSameNode rebuilds a lost replica in another pool of the same node. It is the fallback if no other node has
-// space for the replica. A node can have only one replica of a volume, so the old replica is removed from the catalog
-// first, and then addMissing makes the new one. The delay missingPause is counted from when the pool went offline, so
-// addMissing does not wait again. The result wished says that the removal was requested. The result known is false
-// while the nodes are being asked for their free space.
+// space for the replica, or only one in the room of another replica. A node can have only one replica of a volume, so
+// the old replica is removed from the catalog first, and then addMissing makes the new one. The delay missingPause is
+// counted from when the pool went offline, so addMissing does not wait again. The result wished says that the removal
+// was requested. The result known is false while the nodes are being asked for their free space.
 func (c *Core) replaceOnSameNode(v *vol, tv *catalog.Volume, p catalog.Place) (wished, known bool) {
 	if has, known := c.hasSpaceOnSameNode(tv, p); !has {
 		return false, known

@@ -16,6 +16,9 @@ import (
 // Space is the free space of a pool.
 type Space = placing.PoolSpace
 
+// CopySize is the space that a new replica needs.
+type CopySize = placing.CopySize
+
 // CopySizes has the space that a new replica of each volume needs.
 type CopySizes = map[ids.Volume]placing.CopySize
 
@@ -59,7 +62,7 @@ func (c *Core) placementOptions(tv *catalog.Volume, instead ids.Node, space []Sp
 func (c *Core) placementNode(tv *catalog.Volume, n *node, instead ids.Node) placing.Node {
 	out := placing.Node{ID: n.id, Up: n.up, Reported: n.listed, HasForeign: c.hasForeign(tv, n),
 		Encryption: placing.EncryptionRule{Unencrypted: c.view.UnencryptedPools, From: placing.MovingFrom(tv, instead,
-			c.isFenced)}}
+			c.isFenced)}, Rooms: placing.RoomRule{Rooms: c.view.Rooms, Instead: instead}}
 	sources := c.sourcePools(tv)
 	for _, id := range n.expect {
 		p := catalog.Place{Node: n.id, Pool: id}
@@ -151,6 +154,10 @@ func (c *Core) placeToAdd(tv *catalog.Volume, ev *AddReplica) (catalog.Place, er
 	options := slices.DeleteFunc(c.optionsToAdd(tv, ev), func(s placing.Option) bool {
 		return !ev.Node.IsZero() && s.Node != ev.Node || !ev.Pool.IsZero() && s.Pool != ev.Pool
 	})
+	for i, o := range options {
+		options[i].Takes = ev.Size.In(o.Pool)
+	}
+
 	places, refused := placing.Choose(options, 1, 1)
 	if len(places) > 0 {
 		return places[0], nil
@@ -237,6 +244,21 @@ func (c *Core) hasSpaceOnSameNode(tv *catalog.Volume, p catalog.Place) (has, kno
 		return false, false
 	}
 	return fits(c.spaceLeft(), c.copySize(tv)), true
+}
+
+// isBetterOnSameNode tells whether the lost replica at p should be rebuilt in another pool of its node, because the
+// best place on another node is in the room of another replica.
+func (c *Core) isBetterOnSameNode(tv *catalog.Volume, p, elsewhere catalog.Place) bool {
+	rule := placing.RoomRule{Rooms: c.view.Rooms, Instead: p.Node}
+	if !rule.Shares(tv, elsewhere.Node) || rule.Shares(tv, p.Node) {
+		return false
+	}
+
+	rest := *tv
+	rest.Replicas = slices.DeleteFunc(slices.Clone(tv.Replicas), func(q catalog.Place) bool { return q == p })
+	places, _ := placing.ChooseForCopy(c.placementOptions(&rest, p.Node, c.spaceLeft()), c.copySize(tv))
+
+	return len(places) > 0 && places[0].Node == p.Node
 }
 
 // knowsSpaceFor is like knowsSpace, but also needs the size of a volume that is to get a replica.

@@ -31,7 +31,7 @@ type PoolSpace struct {
 	Class   string
 	Rotates bool
 	// Preferred says that the caller wants a replica on the pool's node. In the ranking of pools this counts more than
-	// free space, but less than the pool's class.
+	// free space, but less than the pool's class and room.
 	Preferred bool
 }
 
@@ -50,11 +50,17 @@ func trueFirst(a, b bool) int {
 // pools that are otherwise alike are ranked by the space that remains when their volumes are full. But guests may never
 // claim what was promised, so a pool that lacks space today comes after one that only may lack it later.
 func sortBest(options []Option) {
-	tier, exposed := classRank(options), encryptionRank(options)
+	tier, exposed, room := classRank(options), encryptionRank(options), roomRank(options)
+
+	// A clone goes to its source, to save space, unless that would keep it out of another room.
+	canSpread := slices.ContainsFunc(options, func(o Option) bool { return room(o) == 0 })
+	followsSource := func(o Option) bool { return o.IsSource && !(o.SharesRoom && canSpread) }
+
 	slices.SortStableFunc(options, func(a, b Option) int {
-		return cmp.Or(trueFirst(a.IsSource, b.IsSource), trueFirst(a.Free > 0, b.Free > 0),
+		return cmp.Or(trueFirst(followsSource(a), followsSource(b)), trueFirst(a.Free > 0, b.Free > 0),
 			cmp.Compare(exposed(a), exposed(b)), cmp.Compare(tier(a), tier(b)),
-			trueFirst(!a.Discouraged, !b.Discouraged), trueFirst(a.Preferred, b.Preferred),
+			trueFirst(!a.Discouraged, !b.Discouraged), cmp.Compare(room(a), room(b)),
+			trueFirst(a.IsSource, b.IsSource), trueFirst(a.Preferred, b.Preferred),
 			trueFirst(a.HasHeadroom, b.HasHeadroom), trueFirst(!a.isLow(), !b.isLow()),
 			cmp.Compare(b.remaining(), a.remaining()))
 	})
@@ -90,11 +96,18 @@ func choose(options []Option, replicas int, need func(PoolSpace) int64) (places 
 		}
 		refused = append(refused, r)
 	}
-	sortBest(fit)
-	for _, s := range fit {
-		if len(places) < replicas && !catalog.HasNode(places, s.Node) {
-			places = append(places, catalog.Place{Node: s.Node, Pool: s.Pool})
+
+	for len(places) < replicas { // Each choice changes the rank of the pools in its room.
+		sortBest(fit)
+
+		i := slices.IndexFunc(fit, func(s Option) bool { return !catalog.HasNode(places, s.Node) })
+		if i < 0 {
+			break
 		}
+
+		places = append(places, catalog.Place{Node: fit[i].Node, Pool: fit[i].Pool})
+		occupyRoom(fit, fit[i].Room)
 	}
+
 	return places, refused
 }

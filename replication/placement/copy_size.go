@@ -36,6 +36,7 @@ func ChooseForCopy(options []Option, size CopySize) (places []catalog.Place, ref
 	options = slices.Clone(options)
 	for i, o := range options {
 		options[i].HasHeadroom = o.HasHeadroom || o.Free-o.Reserved >= headroomFactor*size.In(o.Pool)
+		options[i].Takes = size.In(o.Pool)
 	}
 
 	return choose(options, 1, size.Needs)

@@ -43,6 +43,7 @@ type Node struct {
 	// HasForeign says that the node has a foreign replica of the volume: one of another lineage.
 	HasForeign bool
 	Encryption EncryptionRule
+	Rooms      RoomRule
 }
 
 // Pool is a pool of a Node.
@@ -66,6 +67,11 @@ type Option struct {
 	// HasHeadroom says that the whole volume fits into the pool without using the reserve for hosts. ChooseForCopy also
 	// accepts less.
 	HasHeadroom bool
+
+	Room       string // of its node; empty: it has none
+	SharesRoom bool   // a replica of the volume that stays is in that room
+	// Takes is how many bytes the new replica may get at once, as far as that is known. Only roomRank reads it.
+	Takes int64
 }
 
 // Options lists the pools of all nodes, each with its obstacle to a new replica of the volume, if any. The parameter
@@ -141,6 +147,11 @@ func (n Node) options(v *catalog.Volume, space []PoolSpace, used []string) (out 
 		o.Class = cmp.Or(p.Class, o.Class)
 		o.IsSameClass, o.HasHeadroom = slices.Contains(used, o.Class), o.Free-o.Reserved >= v.Size
 		o.IsUnencrypted = slices.Contains(n.Encryption.Unencrypted, p.ID)
+		o.Room, o.SharesRoom = n.Rooms.Rooms[n.ID], n.Rooms.Shares(v, n.ID)
+		if v.Restoring != nil {
+			o.Takes = v.Size
+		}
+
 		switch {
 		case !v.AllowsClass(o.Class):
 			o.Obstacle = PoolOtherClass

@@ -34,7 +34,7 @@ type step struct {
 type placeholders map[string]string
 
 func stories() []story {
-	return slices.Concat(clusterStories(), spaceStories(), backupStories())
+	return slices.Concat(clusterStories(), spaceStories(), backupStories(), roomStories())
 }
 
 func TestFollowingTheAdviceEndsTheWarning(t *testing.T) {

@@ -24,6 +24,8 @@ type Move struct {
 	Reason   string // such as ReasonSpace
 	Takes    int64  // bytes in the new pool
 	Frees    int64  // bytes in the old pool
+	// RoomsGained is by how many rooms the volume is spread wider afterwards: 1, 0 or -1.
+	RoomsGained int
 
 	promises int64 // the sizes of the volumes that move
 	written  int64 // how much of that they have filled

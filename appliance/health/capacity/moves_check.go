@@ -76,9 +76,22 @@ func (p *Projection) measure(m Move) (_ Move, why string) {
 		m.written += used.Data
 	}
 
-	m.Takes = m.Frees
-	if v := moving[0]; !m.IsWithinNode() && v.Source != nil { // Away from its source, a clone gets all of its data.
-		m.Takes = max(m.Frees, p.c.Used.CopySize(p.c.State, *v).In(m.To.Pool)+m.Frees-m.written)
+	m.Takes, m.RoomsGained = m.Frees, p.roomsGained(m)
+	if m.IsWithinNode() {
+		return m, ""
+	}
+
+	if v := moving[0]; v.Source != nil { // Away from its source, a clone gets all of its data.
+		size := p.c.Used.CopySize(p.c.State, *v)
+		if m.RoomsGained > 0 && p.getsSource(v, m.To) {
+			size.SourcePools = []ids.Pool{m.To.Pool}
+		}
+
+		m.Takes = max(m.Frees, size.In(m.To.Pool)+m.Frees-m.written)
+	}
+
+	if p.parents[replicaIn{m.Volume, m.From.Pool}] { // Its clones keep its data in the old pool.
+		m.Frees = 0
 	}
 
 	return m, ""
@@ -101,13 +114,13 @@ func (p *Projection) sourceObstacle(m Move) string {
 		return "the upgrade of the cluster is not finished"
 	case m.IsWithinNode():
 		return ""
-	case p.unserved[v.ID] || v.CheckActive() != nil || v.Restoring != nil || v.Rollback != nil:
+	case p.unserved[v.ID] || v.IsSuspended() && m.RoomsGained <= 0 || v.Restoring != nil || v.Rollback != nil:
 		return "it is not served, or is being restored or rolled back"
 	case !slices.Contains(v.InSync, m.From):
 		return "its replica is not in sync"
 	case len(v.Replicas)+len(p.arriving[v.ID]) >= catalog.MaxPlaces:
 		return "another one of its replicas has to finish its move first"
-	case p.parents[replicaIn{v.ID, m.From.Pool}]:
+	case p.parents[replicaIn{v.ID, m.From.Pool}] && m.RoomsGained <= 0:
 		return "its clones would keep its data in the old pool"
 	}
 
@@ -178,6 +191,7 @@ func (p *Projection) option(v *catalog.Volume, m Move) placement.Option {
 	for _, o := range placement.Options(&subject, []placement.Node{node}, p.space) {
 		if o.Pool == m.To.Pool {
 			o.IsSameClass = o.Class == p.pool(m.From.Pool).ClassIn(st)
+			o.SharesRoom = !m.IsWithinNode() && p.view.Rooms.Shares(m.To.Node, p.placesBeside(m))
 
 			return o
 		}

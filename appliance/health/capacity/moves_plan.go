@@ -12,8 +12,11 @@ import (
 
 // This file plans the moves of `pool rebalance`. DESIGN.md argues why they help, and why they cannot loop.
 
-// ReasonSpace is the reason of a move out of a pool that is filling up.
-const ReasonSpace = "space"
+// These are the values of Move.Reason.
+const (
+	ReasonSpace = "space" // the pool is filling up
+	ReasonRoom  = "room"  // the replica is in one room with another one
+)
 
 // These are fill levels, in percent.
 const (
@@ -39,6 +42,18 @@ type goal struct {
 	isPartial bool             // moves that fall short are worth making
 
 	maySlowDown bool // a replica may move from a fast disk to a slow one, for which each write then waits
+
+	// minRoomsGained is the least Move.RoomsGained. It is -1 if replicas may come together in one room, and 1 if the
+	// moves are made to spread them.
+	minRoomsGained int
+}
+
+func (g goal) reason() string {
+	if g.minRoomsGained > 0 {
+		return ReasonRoom
+	}
+
+	return ReasonSpace
 }
 
 // freeAt returns how many bytes of a pool are free at a fill level.
@@ -55,6 +70,14 @@ func (p Pool) IsCrowded() bool { return p.Size > 0 && p.Free >= 0 && p.Free <= p
 func (c Cluster) PlanMoves() []Move { return c.plan().moves }
 
 func (c Cluster) plan() *Projection {
+	p := c.spacePlan()
+	p.planForRooms()
+
+	return p
+}
+
+// spacePlan returns the first step of the plan, which is all that the advice for a full pool can count on.
+func (c Cluster) spacePlan() *Projection {
 	p := c.Project()
 	p.planForSpace()
 
@@ -77,9 +100,14 @@ func (p *Projection) planForSpace() {
 		{free: Pool.workingFree, maxFill: emergencyFill},
 		{free: Pool.workingFree, maxFill: quietFill, maySlowDown: true},
 		{free: Pool.workingFree, maxFill: emergencyFill, maySlowDown: true},
+		{free: Pool.workingFree, maxFill: emergencyFill, maySlowDown: true, minRoomsGained: -1},
 		{free: quiet, maxFill: quietFill},
 		{free: comfortable, maxFill: crowdedFill - 1, isPartial: true},
 	} {
+		if g.minRoomsGained < 0 && p.view.Rooms == nil {
+			continue
+		}
+
 		short := slices.DeleteFunc(slices.Clone(crowded), func(q Pool) bool {
 			free := p.pool(q.ID).Free
 			return free >= g.free(q) || g.isPartial && free < quiet(q)
@@ -98,15 +126,25 @@ func (p *Projection) relieve(from Pool, g goal, limit int) {
 		return
 	}
 
-	before, left := len(p.moves), p.candidates(from, g, ids.Volume{})
-	for lacks() > 0 && len(p.moves) < limit {
-		m, isFound := p.nextMove(&left, g, lacks())
-		if !isFound {
-			break
-		}
+	addMoves := func(g goal) {
+		left := p.candidates(from, g, ids.Volume{})
+		for lacks() > 0 && len(p.moves) < limit {
+			m, isFound := p.nextMove(&left, g, lacks())
+			if !isFound {
+				return
+			}
 
-		p.add(m)
+			p.add(m)
+		}
 	}
+
+	before := len(p.moves)
+	if apart := g; g.minRoomsGained < 0 { // As few replicas as possible come together in one room.
+		apart.minRoomsGained = 0
+		addMoves(apart)
+	}
+
+	addMoves(g)
 
 	if lacks() > 0 && !g.isPartial && len(p.moves) < limit {
 		p.undo(before)
@@ -205,7 +243,7 @@ func (p *Projection) spaceIn(to, from Pool, g goal) int64 {
 	}
 
 	maxFill := g.maxFill
-	if from.IsCrowded() {
+	if from.IsCrowded() && g.reason() == ReasonSpace {
 		maxFill = min(maxFill, poolspace.PercentFull(from.Size, from.Free)-minGain)
 	}
 
@@ -224,11 +262,17 @@ func (p *Projection) bestTarget(c Move, g goal) (Move, bool) {
 			continue
 		}
 
-		m, err := p.check(Move{Volume: v.ID, From: c.From, To: catalog.Place{Node: to.Node, Pool: to.ID},
-			Reason: ReasonSpace, slowsDown: p.slowsDown(from, to)})
+		m := Move{Volume: v.ID, From: c.From, To: catalog.Place{Node: to.Node, Pool: to.ID}, Reason: g.reason(),
+			slowsDown: p.slowsDown(from, to)}
+		if p.roomsGained(m) < g.minRoomsGained || m.Reason == ReasonRoom && to.IsCrowded() {
+			continue
+		}
+
+		m, err := p.check(m)
 		if err == nil && m.Takes <= space {
-			possible[to.ID] = m
-			options = append(options, p.option(v, m))
+			option := p.option(v, m)
+			option.IsSource = m.Reason == ReasonRoom && p.getsSource(v, m.To)
+			possible[to.ID], options = m, append(options, option)
 		}
 	}
 

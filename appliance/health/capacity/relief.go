@@ -56,7 +56,7 @@ func (c Cluster) Advisor() func(Pool) Relief {
 
 	return func(p Pool) Relief {
 		if plan == nil {
-			underWay, plan = c.Project(), c.plan()
+			underWay, plan = c.Project(), c.spacePlan()
 		}
 
 		r := Relief{Pool: p, state: c.State}
@@ -78,9 +78,9 @@ func (c Cluster) Advisor() func(Pool) Relief {
 	}
 }
 
-// PlannedMoves returns all moves of `pool rebalance` as a relief.
+// PlannedMoves returns all moves for space of `pool rebalance` as a relief.
 func (c Cluster) PlannedMoves() Relief {
-	return Relief{Way: MoveReplicas, Moves: c.PlanMoves(), state: c.State}
+	return Relief{Way: MoveReplicas, Moves: c.spacePlan().moves, state: c.State}
 }
 
 // MovesUnderWayRelieve tells whether the moves that have begun will give a pool enough space.

@@ -107,6 +107,9 @@ func (r Relief) describeMoves() string {
 	if slices.ContainsFunc(r.Moves, func(m Move) bool { return m.slowsDown }) {
 		end = ", although that is slower."
 	}
+	if slices.ContainsFunc(r.Moves, func(m Move) bool { return m.RoomsGained < 0 }) {
+		end = ", although replicas then share a room."
+	}
 
 	counted := fmt.Sprint(len(volumes), " ", humanize.Plural(volumes, "replica", "replicas"))
 	for _, what := range []string{humanize.Listed(volumes, "and"), counted} {

@@ -44,6 +44,13 @@ function describeCopy(v, old) {
   return [lastCopiesNote(plan), sentences(`${amount} copied.`, plan.access)]
 }
 
+/** @type {(s: Status, node: string) => string} */
+function roomSuffix(s, node) {
+  const room = s.nodes.find(n => n.name === node)?.room
+
+  return room ? `, room ${room}` : ''
+}
+
 /** @type {(s: Status, v: Volume, old: Replica) => any} */
 function destinationForm(s, v, old) {
   const places = s.nodes.filter(n => n.state === 'alive' && !n.draining && (n.name === old.node || !v.replicas.some(r => r.node === n.name)))
@@ -56,7 +63,7 @@ function destinationForm(s, v, old) {
   return form({
     key: `move-${v.id}-${old.node}`, button: 'Move replica', more: overLimit.offer,
     fields: [{ name: 'place', label: 'Destination', type: 'radios', options: places.map(p => [JSON.stringify([p.node, p.path]), `${p.path} on ${p.node}`,
-      `${bytes(p.free)} free of ${bytes(p.size)}${p.class ? `, class ${p.class}` : ''}`]) }, overLimit.field],
+      `${bytes(p.free)} free of ${bytes(p.size)}${p.class ? `, class ${p.class}` : ''}${roomSuffix(s, p.node)}`]) }, overLimit.field],
     send: (/** @type {Values} */ f) => ({ path: path('volumes', v.name, 'replicas'), body: { instead: old.node, node: place(f)[0], pool: place(f)[1], ...overLimit.body(f) } }),
     cli: (/** @type {Values} */ f) => `pmsapp volume replica move ${shell(v.name)} --from ${shell(old.node)} --to ${shell(place(f)[0])} --pool ${shell(place(f)[1])}${overLimit.flag(f)}`,
     done: saveChoicesWhenDone((_, f) => ({ to: place(f)[0], pool: place(f)[1] })),

@@ -89,13 +89,27 @@ export function singleReplicaNote(v, s) {
     spareNodes(v, s).length ? addReplicaButton(v, s) : 'A second replica needs another node with a pool.')
 }
 
+/** @param {Status} s */
+const usesRooms = s => s.nodes.some(n => n.room)
+
+/**
+ * nodeOptions offers the nodes for a further replica. With rooms, the first option leaves the choice to the cluster.
+ * @type {(v: Volume, s: Status) => string[][]}
+ */
+function nodeOptions(v, s) {
+  const spare = s.nodes.filter(n => spareNodes(v, s).includes(n.name))
+  const named = spare.map(n => [n.name, n.room ? `${n.name}, room ${n.room}` : n.name])
+
+  return usesRooms(s) ? [['', 'automatic: in another room if possible'], ...named] : named
+}
+
 /** @type {(v: Volume, s: Status) => any} */
 export const addReplicaButton = (v, s) => spareNodes(v, s).length > 0 && v.replicas.length < maxReplicas &&
   dialogButton(`Add a replica to ${nameOf(v)}`, () => form({
     key: `replica-${v.id}`, button: 'Add replica',
-    fields: [{ name: 'node', label: 'Node', type: 'select', options: spareNodes(v, s).map(name => [name, name]) }],
-    send: (/** @type {NewReplica} */ f) => ({ path: path('volumes', v.name, 'replicas'), body: f }),
-    cli: (/** @type {NewReplica} */ f) => `pmsapp volume replica add ${shell(v.name)} --node ${shell(f.node)}`,
+    fields: [{ name: 'node', label: 'Node', type: 'select', optional: usesRooms(s), options: nodeOptions(v, s) }],
+    send: (/** @type {NewReplica} */ f) => ({ path: path('volumes', v.name, 'replicas'), body: f.node ? f : { replicas: stayingCount(v) + 1 } }),
+    cli: (/** @type {NewReplica} */ f) => `pmsapp volume replica add ${shell(v.name)}${f.node ? ` --node ${shell(f.node)}` : ''}`,
   }), { text: 'Add a replica' })
 
 /**

@@ -11,7 +11,7 @@ import (
 
 // sharedRoom puts a and b, which have the volume vm1, into one room. It makes w a storage node in another.
 func (s *site) sharedRoom() *Volume {
-	s.rooms = map[string]string{"a": "office", "b": "office", "w": "cellar"}
+	copy(s.rooms[:], []string{"office", "office", "cellar"})
 
 	third := s.node(2)
 	third.Role, third.NFS, third.Virtual, third.Pools = Storage, s.node(0).NFS, &VirtualView{}, []Pool{*s.pool(0)}
@@ -35,7 +35,7 @@ func roomStates() []troubled {
 				c.Leaving = []catalog.LeavingReplica{{Node: s.node(1).ID, For: s.node(2).ID, Why: catalog.WhyAsked}}
 			})
 		}},
-		{"a storage node without a room", func(s *site) { s.rooms = map[string]string{"a": "office"} }},
+		{"a storage node without a room", func(s *site) { s.rooms[0] = "office" }},
 	}
 }
 
@@ -48,7 +48,7 @@ func TestStatusSaysWhatStopsIfARoomFails(t *testing.T) {
 			"If room y fails, no volume stops.": {"x", "y", "x"},
 	} {
 		s := newSite()
-		s.rooms = map[string]string{"a": rooms[0], "b": rooms[1], "w": rooms[2]}
+		copy(s.rooms[:], rooms[:])
 		s.volume("vm1", InSync, InSync)
 
 		if got := s.facts().RoomOutlook().Text; got != want {

@@ -18,9 +18,9 @@ import (
 // witness w. Node a leads, and nothing is wrong.
 type site struct {
 	Facts
-	rooms   map[string]string // by the names of the nodes
-	portmap string            // the node that has a portmapper
-	t       *testing.T        // of the walk through a repair, if there is one
+	rooms   [catalog.MaxNodes]string // of the nodes, in their order
+	portmap string                   // the node that has a portmapper
+	t       *testing.T               // of the walk through a repair, if there is one
 }
 
 func newSite() *site {
@@ -117,9 +117,9 @@ func (s *site) shares(nfs ...string) {
 
 // facts enters the nodes in the catalog, and returns the facts.
 func (s *site) facts() Facts {
-	for _, n := range s.Nodes {
+	for i, n := range s.Nodes {
 		c := catalog.Node{ID: n.ID, Name: n.Name, Witness: n.Role == Witness, NFS: n.NFS, Version: catalog.Version,
-			Draining: n.Draining, API: fmt.Sprintf("192.0.2.%d:7443", n.ID[0]), Room: s.rooms[n.Name]}
+			Draining: n.Draining, API: fmt.Sprintf("192.0.2.%d:7443", n.ID[0]), Room: s.rooms[i]}
 		if n.Name == s.portmap {
 			c.Portmap = "192.0.2.1:111"
 		}

@@ -924,6 +924,13 @@ export interface IfDies {
   volumes?: string[]
 }
 
+export interface IfRoomFails {
+  everything?: boolean
+  room: string
+  volumes?: string[]
+  votes_left: number
+}
+
 export interface Import {
   active: string
   checksum: number
@@ -1498,6 +1505,7 @@ export interface Node {
   portal: string
   replicas: number
   role: string
+  room?: string
   state: string
   updates?: NodeUpdates
   version: string
@@ -1560,6 +1568,10 @@ export interface NodeNFS {
   address?: string
   fault?: string
   name: string
+}
+
+export interface NodeRoom {
+  room: string
 }
 
 export interface NodeUPS {
@@ -1971,6 +1983,7 @@ export interface ReplicaMove {
   bytes?: number
   from: string
   from_pool: string
+  joins_rooms?: boolean
   reason?: string
   to: string
   to_pool: string
@@ -2108,7 +2121,9 @@ export interface Safety {
   claim?: string
   effect?: string
   if_dies?: IfDies[]
+  if_room_fails?: IfRoomFails[]
   level: string
+  rooms_text?: string
   text: string
   todo?: string
 }

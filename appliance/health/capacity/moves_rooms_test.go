@@ -97,7 +97,7 @@ func TestVolumeIsSpreadOnlyIfAnotherRoomCanTakeIt(t *testing.T) {
 		"a standby volume": {"aab", change(func(v *catalog.Volume) {
 			v.Standby = &catalog.StandbyVolume{}
 		}), "vm1:2>3"},
-		"the second serves":          {"aab", change(func(v *catalog.Volume) { v.ServedOn = ids.Node{2} }), "vm1:1>3"},
+		"the second serves":          {"aab", change(func(v *catalog.Volume) { v.Server = ids.Node{2} }), "vm1:1>3"},
 		"no rooms":                   {"   ", func(*Cluster) {}, ""},
 		"one room":                   {"aaa", func(*Cluster) {}, ""},
 		"the other is down":          {"aab", func(c *Cluster) { c.Pools = c.Pools[:2] }, ""},
@@ -166,7 +166,8 @@ func TestMovesForSpaceJoinRoomsOnlyIfGuestsWouldStop(t *testing.T) {
 			t.Errorf("%s: expected the moves %q, got %q", name, test.want, got)
 		}
 
-		if do, _ := c.PlannedMoves().Step(); strings.Contains(do, "share a room") != (name == "guests would stop") {
+		do, _ := c.Advisor()(c.Pools[2]).Step()
+		if strings.Contains(do, "share a room") != (name == "guests would stop") {
 			t.Errorf("%s: expected a word about the room only if replicas come together, got %q", name, do)
 		}
 	}

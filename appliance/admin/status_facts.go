@@ -127,7 +127,7 @@ func (b *Backend) gatherNodes(st *catalog.State, r controller.Status, voters map
 	reported nodeReports) (all []health.Node) {
 	opinions := b.Cluster.Liveness()
 	node := func(c catalog.Node) health.Node {
-		n := health.Node{ID: c.ID, Name: c.Name, State: health.Dead, Votes: voters[c.ID]}
+		n := health.Node{ID: c.ID, Name: c.Name, State: health.Dead, Votes: voters[c.ID], Room: c.Room}
 		switch opinion := opinions[c.ID]; {
 		case st.IsFormer(c.ID):
 			n.State = health.NotJoined

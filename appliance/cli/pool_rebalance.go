@@ -71,7 +71,8 @@ func (e *env) showMoves(plan api.Rebalance, conclusion string) error {
 
 func printMoves(w io.Writer, plan api.Rebalance) {
 	header := []string{"VOLUME", "DATA", "FROM", "TO"}
-	showsReasons := slices.ContainsFunc(plan.Moves, func(m api.ReplicaMove) bool { return describeReason(m) != "space" })
+	isNotable := func(m api.ReplicaMove) bool { return describeReason(m) != "space" }
+	showsReasons := slices.ContainsFunc(plan.Moves, isNotable)
 	if showsReasons {
 		header = append(header, "REASON")
 	}

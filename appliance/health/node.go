@@ -39,6 +39,7 @@ type Node struct {
 	Draining bool   // its replicas are being moved to other nodes
 	NFS      string // the address at which it serves shares; empty: it serves none
 	Release  string // the version of pmsApp that it runs
+	Room     string // its failure domain; empty: it has none
 	Pools    []Pool
 
 	// UnreachableAt is the address of a node that runs and calls the leader, but accepts no connection from it.

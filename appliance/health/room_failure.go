@@ -14,9 +14,6 @@ type RoomOutlook struct {
 	Text    string
 }
 
-// roomOf returns the room of a node, or "" if it has none.
-func (f Facts) roomOf(n Node) string { return f.State.Nodes[n.ID].Room }
-
 // RoomOutlook says what stops if a room fails. Only the leader knows which replicas are good.
 func (f Facts) RoomOutlook() RoomOutlook {
 	if !f.Leading || f.State.Rooms() == nil {
@@ -65,7 +62,8 @@ func furtherIf(someHaveStopped bool) string {
 func (f Facts) stoppedByRoom(impact whatif.RoomImpact, votes int) string {
 	switch {
 	case impact.Everything && impact.VotesLeft <= votes/2:
-		return fmt.Sprintf("everything stops: the votes that are left, %d of %d, are no quorum", impact.VotesLeft, votes)
+		return fmt.Sprintf("everything stops: the votes that are left, %d of %d, are no quorum",
+			impact.VotesLeft, votes)
 	case impact.Everything:
 		return "everything stops: no node that is left can lead"
 	case len(impact.Volumes) > 0:
@@ -79,7 +77,7 @@ func (f Facts) stoppedByRoom(impact whatif.RoomImpact, votes int) string {
 // nodesOutsideRooms names the nodes that have no room.
 func (f Facts) nodesOutsideRooms() (names []string) {
 	for _, n := range f.Nodes {
-		if f.roomOf(n) == "" {
+		if n.Room == "" {
 			names = append(names, n.Name)
 		}
 	}

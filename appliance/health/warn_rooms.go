@@ -48,7 +48,7 @@ func roomsUnset(f Facts) (out []warning.Warning) {
 	}
 
 	for _, n := range f.Nodes {
-		if n.Role == Storage && !n.Draining && f.roomOf(n) == "" {
+		if n.Role == Storage && !n.Draining && n.Room == "" {
 			out = append(out, warning.RoomUnset.About(warning.Node(n.Name), warning.None{}))
 		}
 	}

@@ -9,9 +9,15 @@ import (
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
+func (s *site) setRooms(rooms ...string) {
+	for i, room := range rooms {
+		s.node(i).Room = room
+	}
+}
+
 // sharedRoom puts a and b, which have the volume vm1, into one room. It makes w a storage node in another.
 func (s *site) sharedRoom() *Volume {
-	copy(s.rooms[:], []string{"office", "office", "cellar"})
+	s.setRooms("office", "office", "cellar")
 
 	third := s.node(2)
 	third.Role, third.NFS, third.Virtual, third.Pools = Storage, s.node(0).NFS, &VirtualView{}, []Pool{*s.pool(0)}
@@ -35,11 +41,11 @@ func roomStates() []troubled {
 				c.Leaving = []catalog.LeavingReplica{{Node: s.node(1).ID, For: s.node(2).ID, Why: catalog.WhyAsked}}
 			})
 		}},
-		{"a storage node without a room", func(s *site) { s.rooms[0] = "office" }},
+		{"a storage node without a room", func(s *site) { s.setRooms("office") }},
 	}
 }
 
-func TestStatusSaysWhatStopsIfARoomFails(t *testing.T) {
+func TestStatusReportsWhatStopsIfARoomFails(t *testing.T) {
 	for want, rooms := range map[string][3]string{
 		"": {},
 		"If room x or y fails, no volume stops. This assumes that w is elsewhere.": {"x", "y", ""},
@@ -48,7 +54,7 @@ func TestStatusSaysWhatStopsIfARoomFails(t *testing.T) {
 			"If room y fails, no volume stops.": {"x", "y", "x"},
 	} {
 		s := newSite()
-		copy(s.rooms[:], rooms[:])
+		s.setRooms(rooms[:]...)
 		s.volume("vm1", InSync, InSync)
 
 		if got := s.facts().RoomOutlook().Text; got != want {

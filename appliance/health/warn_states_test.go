@@ -18,9 +18,8 @@ import (
 // witness w. Node a leads, and nothing is wrong.
 type site struct {
 	Facts
-	rooms   [catalog.MaxNodes]string // of the nodes, in their order
-	portmap string                   // the node that has a portmapper
-	t       *testing.T               // of the walk through a repair, if there is one
+	portmap string     // the node that has a portmapper
+	t       *testing.T // of the walk through a repair, if there is one
 }
 
 func newSite() *site {
@@ -117,9 +116,9 @@ func (s *site) shares(nfs ...string) {
 
 // facts enters the nodes in the catalog, and returns the facts.
 func (s *site) facts() Facts {
-	for i, n := range s.Nodes {
+	for _, n := range s.Nodes {
 		c := catalog.Node{ID: n.ID, Name: n.Name, Witness: n.Role == Witness, NFS: n.NFS, Version: catalog.Version,
-			Draining: n.Draining, API: fmt.Sprintf("192.0.2.%d:7443", n.ID[0]), Room: s.rooms[i]}
+			Draining: n.Draining, API: fmt.Sprintf("192.0.2.%d:7443", n.ID[0]), Room: n.Room}
 		if n.Name == s.portmap {
 			c.Portmap = "192.0.2.1:111"
 		}

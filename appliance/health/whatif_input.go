@@ -28,7 +28,7 @@ func (f Facts) WhatIfCluster() whatif.Cluster {
 func (f Facts) currentWhatIfCluster() (c whatif.Cluster) {
 	for _, n := range f.Nodes {
 		c.Nodes = append(c.Nodes, whatif.Node{Name: n.Name, Alive: n.State == Alive, Votes: n.Votes,
-			Serves: n.Role == Storage, Room: f.roomOf(n)})
+			Serves: n.Role == Storage, Room: n.Room})
 	}
 	for _, v := range f.Volumes {
 		x := whatif.Volume{Name: v.Name}

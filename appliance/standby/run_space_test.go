@@ -11,7 +11,8 @@ import (
 func TestStandbyVolumesGoToDifferentRoomsIfTheyFit(t *testing.T) {
 	var pools []Pool
 	for i, free := range []int64{90, 80, 40, 5} { // The last one is down to its reserve.
-		pools = append(pools, Pool{Place: catalog.Place{Node: ids.Node{byte(i + 1)}}, Size: 100 << 30, Free: free << 30})
+		place := catalog.Place{Node: ids.Node{byte(i + 1)}}
+		pools = append(pools, Pool{Place: place, Size: 100 << 30, Free: free << 30})
 	}
 
 	rooms := catalog.Rooms{{1}: "a", {2}: "a", {3}: "b", {4}: "b"}

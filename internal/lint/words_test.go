@@ -38,9 +38,9 @@ var vagueInNames = map[string]string{
 	"tend":                          "maintain",
 
 	// A room is the failure domain of a node. These names use the word in its other sense.
-	"roomy roomfor roomleft roomneeded roombytes hasroom haveroom noroom enoughroom": "free space",
-	"makeroom makesroom maderoom needroom needsroom findroom freeroom moreroom":      "free space",
-	"leaveroom leavesroom lacksroom littleroom forroom":                              "free space",
+	"roomy roomfor roomleft roomneeded hasroom haveroom noroom enoughroom":      "free space",
+	"makeroom makesroom maderoom needroom needsroom findroom freeroom moreroom": "free space",
+	"leaveroom leavesroom lacksroom littleroom forroom":                         "free space",
 }
 
 var (

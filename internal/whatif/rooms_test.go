@@ -8,7 +8,8 @@ import (
 
 // twoRooms returns the nodes a1 and a2 in room a, b1 and b2 in room b, and a witness. One volume is on these nodes.
 func twoRooms(witnessRoom string, nodes ...string) Cluster {
-	c := Cluster{Nodes: []Node{{Name: "w", Alive: true, Votes: true, Room: witnessRoom}}, Volumes: []Volume{{Name: "v"}}}
+	c := Cluster{Nodes: []Node{{Name: "w", Alive: true, Votes: true, Room: witnessRoom}},
+		Volumes: []Volume{{Name: "v"}}}
 	for _, name := range []string{"b1", "b2", "a1", "a2"} {
 		c.Nodes = append(c.Nodes, Node{Name: name, Alive: true, Votes: true, Serves: true, Room: name[:1]})
 	}

@@ -23,19 +23,19 @@ func TestRoomsRankAfterEncryptionAndClassAndBeforeSpace(t *testing.T) {
 		change func(o []Option)
 		want   string
 	}{
-		"two rooms":                {func([]Option) {}, "13"},
-		"three replicas":           {func([]Option) {}, "132"},
-		"beside a guest":           {func(o []Option) { o[3].Preferred = true }, "41"},
-		"two nodes without a room": {func(o []Option) { o[0].Room, o[1].Room = "", "" }, "12"},
-		"a node without a room":    {func(o []Option) { o[1].Room = "" }, "12"},
-		"the other is offline":     {func(o []Option) { o[2].Obstacle, o[3].Obstacle = PoolOffline, PoolOffline }, "12"},
-		"the other is slower":      {func(o []Option) { o[2].Class, o[3].Class = catalog.HDD, catalog.HDD }, "12"},
-		"the other is unencrypted": {func(o []Option) { o[2].IsUnencrypted, o[3].IsUnencrypted = true, true }, "12"},
-		"the other is full":        {func(o []Option) { o[2].Reserved, o[3].Reserved = 98, 98 }, "12"},
-		"the data does not fit":    {func(o []Option) { o[2].Takes, o[3].Takes = 98, 98 }, "12"},
-		"only the size is too big": {func(o []Option) { o[2].HasHeadroom, o[3].HasHeadroom = false, false }, "13"},
-		"a source in each room":    {func(o []Option) { o[1].IsSource, o[3].IsSource = true, true }, "24"},
-		"all sources in one room":  {func(o []Option) { o[0].IsSource, o[1].IsSource = true, true }, "13"},
+		"two rooms":               {func([]Option) {}, "13"},
+		"three replicas":          {func([]Option) {}, "132"},
+		"beside a guest":          {func(o []Option) { o[3].Preferred = true }, "41"},
+		"two without a room":      {func(o []Option) { o[0].Room, o[1].Room = "", "" }, "12"},
+		"a node without a room":   {func(o []Option) { o[1].Room = "" }, "12"},
+		"the other is offline":    {func(o []Option) { o[2].Obstacle, o[3].Obstacle = PoolOffline, PoolOffline }, "12"},
+		"the other is slower":     {func(o []Option) { o[2].Class, o[3].Class = catalog.HDD, catalog.HDD }, "12"},
+		"the other is plain":      {func(o []Option) { o[2].IsUnencrypted, o[3].IsUnencrypted = true, true }, "12"},
+		"the other is full":       {func(o []Option) { o[2].Reserved, o[3].Reserved = 98, 98 }, "12"},
+		"the data does not fit":   {func(o []Option) { o[2].Takes, o[3].Takes = 98, 98 }, "12"},
+		"only thin data fits":     {func(o []Option) { o[2].HasHeadroom, o[3].HasHeadroom = false, false }, "13"},
+		"a source in each room":   {func(o []Option) { o[1].IsSource, o[3].IsSource = true, true }, "24"},
+		"all sources in one room": {func(o []Option) { o[0].IsSource, o[1].IsSource = true, true }, "13"},
 	} {
 		options := twoRooms()
 		test.change(options)

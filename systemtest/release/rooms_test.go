@@ -7,7 +7,7 @@ import (
 	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
 )
 
-func TestRoomsWaitUntilNoNodeCanGoBack(t *testing.T) {
+func TestRoomsWaitUntilTheUpgradeIsFinished(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts daemons")
 	}

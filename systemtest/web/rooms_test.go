@@ -23,7 +23,8 @@ func TestRoomsAreSetOnTheNodesPagesAndAButtonSpreadsVolumes(t *testing.T) {
 		o.submit()
 	}
 	picture := func(name, shown string) {
-		if o.sees(shown); os.Getenv("PICTURES") != "" {
+		o.sees(shown)
+		if os.Getenv("PICTURES") != "" {
 			o.turn(name, func(string) { o.sees(shown) })
 		}
 	}

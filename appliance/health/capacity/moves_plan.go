@@ -139,7 +139,8 @@ func (p *Projection) relieve(from Pool, g goal, limit int) {
 	}
 
 	before := len(p.moves)
-	if apart := g; g.minRoomsGained < 0 { // As few replicas as possible come together in one room.
+	if g.minRoomsGained < 0 { // As few replicas as possible come together in one room.
+		apart := g
 		apart.minRoomsGained = 0
 		addMoves(apart)
 	}

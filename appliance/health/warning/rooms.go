@@ -51,8 +51,8 @@ var RoomUnset = declare(declaration[None]{
 		return NewBrief("is not assigned to a room", "Set its room.", "pmsapp node set", s.Name, "--room WORD")
 	},
 	text: func(s Subject, _ None) string {
-		return fmt.Sprintf("%s is not assigned to a room, so it counts as being in none of the others: pmsapp node set "+
-			"%s --room WORD", s, s.Name)
+		return fmt.Sprintf("%s is not assigned to a room, so it counts as being in none of the others: "+
+			"pmsapp node set %s --room WORD", s, s.Name)
 	},
 	effect:   noneSoFar + "If it stands beside another node, all replicas of a volume may be in one room.",
 	resolved: "%s no longer needs its room to be set",

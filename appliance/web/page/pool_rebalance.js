@@ -1,5 +1,5 @@
 // @ts-check
-// The button that moves replicas out of the pools that are filling up, and out of shared rooms. The leader plans the moves.
+// The button that moves replicas out of full pools and shared rooms. The leader plans the moves.
 import { h } from './dom.js'
 import { get } from './api.js'
 import { bytes } from './format.js'

@@ -40,7 +40,13 @@ Encryption cannot be switched off again.
 `
 
 // Help implements kong.HelpProvider.
-func (encryptionOnCmd) Help() string { return aboutEncryption }
+func (encryptionOnCmd) Help() string {
+	return aboutEncryption + "\n\n" +
+		"If you name a key server for a cluster that is already encrypted, also change the recovery sheet, because " +
+		"older backups of system disks reveal the sheet's key. A key server still unlocks nodes that you have " +
+		"removed. To stop that, rotate the server's keys, and repeat this command. Delete the old keys when " +
+		"pmsapp task list shows that the change has ended."
+}
 
 func (cmd encryptionOnCmd) Run(e *env) error {
 	spares, err := readSpares(cmd.Replace)

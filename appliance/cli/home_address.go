@@ -42,6 +42,13 @@ func (homeAddressAddCmd) examples() []example {
 	}
 }
 
+// Help implements kong.HelpProvider.
+func (homeAddressAddCmd) Help() string {
+	return "A node that is cut off from the hosts' network keeps its home address if the last login at that " +
+		"address came from its own machine. The guests on that machine then keep running, but other hosts that " +
+		"use this address wait."
+}
+
 func (cmd homeAddressAddCmd) Run(e *env) error {
 	if cmd.Proposed && cmd.Node != "" || !cmd.Proposed && cmd.Address == "" {
 		return usageError{error: errors.New("name a node and its address, or use --proposed")}

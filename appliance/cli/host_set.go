@@ -23,6 +23,12 @@ func (hostSetCmd) examples() []example {
 	}
 }
 
+// Help implements kong.HelpProvider.
+func (hostSetCmd) Help() string {
+	return "With --paths nodes, a node that has been cut off from all others for 5 s reports its port as " +
+		"standby, so that multipath stops using it. It does not do so if it has a volume's only in-sync replica."
+}
+
 func (cmd hostSetCmd) Run(e *env) error {
 	if cmd.Beside == "" && cmd.Paths == "" && cmd.Address == nil {
 		return usageError{error: errors.New("name what is to change: --address, --local-node or --paths")}

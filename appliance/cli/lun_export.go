@@ -38,6 +38,12 @@ func (lunExportCmd) examples() []example {
 	}
 }
 
+// Help implements kong.HelpProvider.
+func (lunExportCmd) Help() string {
+	return "After three wrong CHAP passwords, the host must wait up to a minute between attempts. This delay " +
+		"ends with a successful login, with a change of the password, or after ten minutes."
+}
+
 func (cmd lunExportCmd) Run(e *env, k *kong.Context) error {
 	l := api.NewLUN{Volume: cmd.Volume, Initiators: cmd.Initiator, CHAPUser: cmd.CHAPUser, Paths: cmd.Paths,
 		Change: cmd.Change, Addresses: cmd.Address}

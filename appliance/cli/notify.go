@@ -198,6 +198,13 @@ func (notifyRemoveCmd) examples() []example {
 	return []example{{"Stop sending messages to a receiver:", "pmsapp notify remove ops"}}
 }
 
+// Help implements kong.HelpProvider.
+func (notifyRemoveCmd) Help() string {
+	return "When you remove or change a receiver, it gets the warning protection-reduced as a last message. " +
+		"Sending that message is retried for an hour. pmsapp resync pause raises the same warning. That warning " +
+		"does not make pmsapp status --check fail."
+}
+
 func (cmd notifyRemoveCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		if err := c.RemoveReceiver(e.ctx, cmd.Name); err != nil {

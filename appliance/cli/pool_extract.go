@@ -36,17 +36,21 @@ func (poolExtractCmd) examples() []example {
 	}
 }
 
-// Help implements kong.HelpProvider.
-func (poolExtractCmd) Help() string {
-	return "This needs no node and no configuration, changes nothing on the disk, and overwrites no file. A volume " +
-		"becomes a sparse raw image. The command verifies checksums, and goes on past bad blocks. It names what " +
-		"is damaged or uncertain, and then ends with the status 1."
-}
-
 // extractReport is what `pool extract` prints with --json.
 type extractReport struct {
 	offline.Result
 	Findings []offline.Finding `json:"findings"`
+}
+
+// Help implements kong.HelpProvider.
+func (poolExtractCmd) Help() string {
+	return "This needs no node and no configuration, changes nothing on the disk, and overwrites no file. A " +
+		"volume becomes a sparse raw image. The command verifies checksums, and goes on past bad blocks. It " +
+		"names what is damaged or uncertain, and then ends with the status 1.\n\n" +
+		"Data that is marked \"damaged\" is corrupt, or was replaced by zeros. \"uncertain\" data might belong " +
+		"to another file, or to another time. \"unverified\" data has no checksum yet, which is normal after a " +
+		"power cut. Files keep their hard links, times and modes, but not their setuid and setgid bits. They " +
+		"keep their owners if you run the command as root."
 }
 
 func (cmd poolExtractCmd) Run(e *env) error {

@@ -16,6 +16,14 @@ func (repositorySetCmd) examples() []example {
 	return []example{{"Limit the speed of backups:", "pmsapp repository set offsite --limit 5M"}}
 }
 
+// Help implements kong.HelpProvider.
+func (repositorySetCmd) Help() string {
+	return "To use an HTTP proxy, run systemctl edit pmsapp on each storage node, add " +
+		"Environment=HTTPS_PROXY=http://HOST:PORT under [Service], and restart the service. An s3+http:// " +
+		"address uses HTTP_PROXY. Repositories at private addresses and SFTP bypass the proxy. Webhooks and the " +
+		"catalog's backups use the proxy, unless NO_PROXY names their servers."
+}
+
 func (cmd repositorySetCmd) Run(e *env) error {
 	if cmd.Address == "" && cmd.repositoryFlags == (repositoryFlags{}) {
 		return usageError{error: errors.New("name what is to change, as with --limit 5M")}

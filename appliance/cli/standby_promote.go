@@ -53,7 +53,10 @@ func (standbyPromoteCmd) Help() string {
 		"A volume that the other site has deleted goes to the trash, and does not expire there. After a " +
 		"failover, such a volume stays suspended. A host or an address group that this site's own volumes use is " +
 		"not changed. These volumes join the pair only if pmsapp standby invite --volumes names them, or with a " +
-		"new standby."
+		"new standby.\n\n" +
+		"In a failback, the promotion is refused for two minutes after a host has tried to use a suspended " +
+		"export, because a guest that still hangs there would write old data. NFS clients do not delay the " +
+		"promotion, because their mounts become stale."
 }
 
 func (cmd standbyPromoteCmd) Run(e *env) error {

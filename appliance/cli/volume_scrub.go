@@ -19,6 +19,13 @@ func (volumeScrubCmd) examples() []example {
 	return []example{{"Scrub a volume now:", "pmsapp volume scrub vm1"}}
 }
 
+// Help implements kong.HelpProvider.
+func (volumeScrubCmd) Help() string {
+	return "After a power cut, corruption near the blocks that were written last is repaired when a second " +
+		"replica returns. It is not repaired if a guest has read those blocks in the meantime, if the first node " +
+		"has restarted again, or if an outdated third replica has returned first."
+}
+
 func (cmd volumeScrubCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		s, err := c.Scrub(e.ctx, cmd.Volume, api.NewScrub{Stop: cmd.Stop, Rate: cmd.Rate})

@@ -3,7 +3,6 @@ package csi
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"slices"
 
@@ -41,15 +40,7 @@ func (c *Controller) publishShare(ctx context.Context, v api.Volume, n NodeID) (
 			"no node of the cluster serves shares: /usr/share/doc/pmsapp/SHARES.md says how to turn them on")
 	}
 	at := s.Servers[0]
-	options := "vers=3"
-	if !at.Portmap { // then the client cannot ask for the ports, nor find the service for locks
-		options += fmt.Sprintf(",proto=tcp,port=%d,mountproto=tcp,mountport=%d,nolock", at.Port, at.Port)
-	}
-	host := at.Host
-	if net.ParseIP(host).To4() == nil && net.ParseIP(host) != nil {
-		host = "[" + host + "]"
-	}
-	return map[string]string{exportKey: host + ":" + s.Path, optionsKey: options}, nil
+	return map[string]string{exportKey: at.MountSource(s.Path), optionsKey: at.MountOptions()}, nil
 }
 
 // mayMount reports whether a share has the rule that publishShare makes for a node.

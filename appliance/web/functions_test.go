@@ -18,6 +18,10 @@ func TestFunctions(t *testing.T) {
 // TestLists tests what decides the lines of a list, and what joins the disks of a guest.
 func TestLists(t *testing.T) { runScript(t, "testdata/lists.mjs") }
 
+func TestEachChangeShowsAtOnce(t *testing.T) {
+	runScript(t, "testdata/changes.mjs", "testdata/controls.txt")
+}
+
 func TestRansomwareGuideLeadsToAnIntactSnapshotAndEndsAllHolds(t *testing.T) {
 	runScript(t, "testdata/ransomware.mjs")
 }

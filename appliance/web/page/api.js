@@ -35,8 +35,33 @@ export function id() {
   return [...b].map(x => x.toString(16).padStart(2, '0')).join('')
 }
 
-/** once makes a call, and does not repeat it. A Blob is sent as it is, and any other body as JSON. */
+/** changes counts the changes that are under way, and those that have ended. The store sets onEnd. */
+export const changes = { underWay: 0, ended: 0, onEnd: () => {} }
+
+/** announceChange tells the store that its answers may be out of date. */
+export function announceChange() {
+  changes.ended++
+  changes.onEnd()
+}
+
+/**
+ * once makes a call, and does not repeat it. It announces each change, even one that has failed: a part of it may have
+ * been made, or only its answer may be lost. The pieces of an upload do not count, because another call ends it.
+ */
 export async function once(method, path, body, key) {
+  if (method === 'GET' || body instanceof Blob) return unannounced(method, path, body, key)
+
+  changes.underWay++
+  try {
+    return await unannounced(method, path, body, key)
+  } finally {
+    changes.underWay--
+    announceChange()
+  }
+}
+
+/** unannounced makes a call of which the store does not learn. A Blob is sent as it is, and any other body as JSON. */
+export async function unannounced(method, path, body, key) {
   const headers = {}
   if (method !== 'GET') headers['Idempotency-Key'] = key
   const isRaw = body instanceof Blob

@@ -3,7 +3,6 @@
 import { h, show } from './dom.js'
 import { digits } from './format.js'
 import { Refused } from './api.js'
-import { anew } from './store.js'
 import { badge, capital } from './parts.js'
 import { notice, sure } from './form.js'
 import { withLinks } from './manual_links.js'
@@ -97,7 +96,6 @@ export function bulkAction(title, says, steps, { together, atOnce = 4, fields = 
       mark(r, 'running', '')
       await r.step.run?.(values, text => mark(r, 'running', text)).then(result => mark(r, 'done', typeof result === 'string' ? result : ''), e => mark(r, 'failed', errorText(e)))
     }, !!together)
-    anew('')
     if (!isShown() && among('failed').length) notice(title, [outcome(), place])
     return {}
   }

@@ -96,7 +96,6 @@ export function form(f) {
       const more = (answer || f.once) && f.left?.(answer)
       if (more) {
         said.replaceChildren(h('p', {}, more))
-        refresh()
         return
       }
       said.replaceChildren(h('p', { class: 'done' }, 'Done.'))

@@ -3,7 +3,7 @@
 // list of steps, and it is called again with each new status. The first step that is not done is the current one. So a
 // guide has no state that a reload or a failover could lose, and it notices what happens elsewhere.
 import { h } from './dom.js'
-import { id, once } from './api.js'
+import { id, unannounced } from './api.js'
 import { redraw } from './store.js'
 import { may, roleFor } from './roles.js'
 import { bytes } from './format.js'
@@ -152,7 +152,7 @@ export function previewed(path, body, facts) {
   const key = path + JSON.stringify(body), p = previews.get(key) ?? { answer: null }
   if (p.facts !== facts || p.until < performance.now()) {
     previews.set(key, Object.assign(p, { facts, until: Infinity }))
-    once('POST', path, body, id()).catch(refused => ({ refused })).then(answer => {
+    unannounced('POST', path, body, id()).catch(refused => ({ refused })).then(answer => {
       if (p.facts !== facts) return
       Object.assign(p, { answer, until: answer.refused ? performance.now() + retryMillis : Infinity })
       redraw()

@@ -3,7 +3,7 @@
 // done at each call, and the client repeats the call until the response says that all is done. The page does that in
 // every view. It keeps the call in the storage of the tab, so it goes on after a reload, and no link can start an
 // operation. Such a call has no secret. If the response has `finishes`, the leader goes on when the tab is closed.
-import { Refused, id, once } from './api.js'
+import { Refused, announceChange, id, unannounced } from './api.js'
 import { known, redraw } from './store.js'
 import { currentChoices, hrefWithChoices, saveChoices } from './guide_links.js'
 
@@ -147,11 +147,15 @@ function scheduleRound() {
   }, repeatMillis)
 }
 
-/** @param {Run} r */
+/**
+ * repeatCall announces only the end of a run. Otherwise a repository would be asked for its lists every few seconds.
+ * @param {Run} r
+ */
 async function repeatCall(r) {
   try {
-    r.progress = withDoneFlag(await once('POST', r.call.path, r.call.body, id()))
+    r.progress = withDoneFlag(await unannounced('POST', r.call.path, r.call.body, id()))
     Object.assign(r, { asked: Date.now(), most: Math.max(r.most, r.progress.bytes_left ?? 0), refusals: 0, refusal: undefined })
+    if (r.progress.done) announceChange()
   } catch (e) {
     if (!(e instanceof Refused) || e.status === 503 || e.status === 401) return // a failover, or the user logs in again
     Object.assign(r, { refusals: r.refusals + 1, refusal: { message: e.message, hint: e.hint } })

@@ -1,5 +1,9 @@
 // What the page knows. It requests this again every few seconds while the page is visible.
-import { change, get, Refused } from './api.js'
+//
+// A change shows at once. api.js announces the end of each, and the nodes answer later calls with its effects (package
+// views). So three kinds of answers can be older than a change. Those of the present view are requested again, those of
+// other views are forgotten, and one that is still under way never replaces the answer to a later request.
+import { change, changes, get, Refused } from './api.js'
 
 const every = 3000 // ms
 /** afterError is after how many ms an answer that changes seldom is requested again, if the call has failed. */
@@ -28,6 +32,11 @@ let timer = 0
 let round = 0
 /** replaced is when the session was last replaced by another one. A call from before may have had the former cookie. */
 let replaced = 0
+/** requests counts the requests. answered has, by path, the number of the newest one that was answered. */
+let requests = 0
+const answered = new Map()
+/** afterChange is the timer of the round that follows a change. */
+let afterChange = 0
 
 /**
  * want returns the answer to a call, and has it requested again regularly while this view is shown. It returns null
@@ -41,7 +50,7 @@ export function want(path, rest = 0) {
     if (rest) rests.set(path, { rest, until: early?.answer ? performance.now() + rest : 0 })
     else rests.delete(path) // another view may have been content with an older answer
     if (early?.answer) known.answers.set(path, early.answer)
-    else ask(path, round, early?.coming).then(soon)
+    else ask(path, early?.coming).then(soon)
   }
   return known.answers.get(path) ?? null
 }
@@ -56,9 +65,27 @@ export function expect(path, coming) {
   expected.set(path, early)
 }
 
-/** anew has the answers whose paths begin with a text requested again in the next round, although they change seldom. */
+/**
+ * anew has the answers whose paths begin with a text requested again in the next round, although they change seldom.
+ * Those that are good for ever stay.
+ */
 export function anew(prefix) {
-  for (const [path, seldom] of rests) if (path.startsWith(prefix)) seldom.until = 0
+  for (const [path, seldom] of rests) {
+    const isFinal = seldom.rest === Infinity && known.answers.has(path)
+    if (path.startsWith(prefix) && !isFinal) seldom.until = 0
+  }
+}
+
+changes.onEnd = () => {
+  anew('')
+  expected.clear()
+  for (const path of known.answers.keys()) if (!wanted.has(path)) known.answers.delete(path)
+
+  // Changes that follow each other, as in a bulk action, get one round at their end.
+  clearTimeout(afterChange)
+  afterChange = setTimeout(() => {
+    if (known.who && !changes.underWay) refresh()
+  })
 }
 
 /** leave forgets which answers the view needed, and what the user searched for in it. */
@@ -84,18 +111,31 @@ function soon() {
 /** passing tells whether an error may be over soon: this node did not answer, or the cluster is electing a leader. */
 const passing = e => !(e instanceof Refused) || e.status === 503
 
+/**
+ * accept tells whether the answer to a request counts, and if so, notes it as the newest. An answer from before a change
+ * counts only to update what the view shows already: otherwise a long series of changes would freeze the view.
+ */
+function accept(path, request) {
+  if (request.round !== round || request.number < answered.get(path)) return false
+  if (request.changes !== changes.ended && !known.answers.has(path)) return false
+
+  answered.set(path, request.number)
+  return true
+}
+
 /** ask requests an answer, unless one is coming already, and keeps it or the error. */
-async function ask(path, of, coming) {
+async function ask(path, coming) {
+  const request = { round, number: ++requests, changes: changes.ended }
   const seldom = rests.get(path), began = performance.now()
   if (seldom) seldom.until = Infinity // it is not requested again meanwhile, unless anew sets this to 0
   try {
     const answer = await (coming?.then(early => early ?? get(path)) ?? get(path))
-    if (of !== round) return
+    if (!accept(path, request)) return
     known.answers.set(path, answer)
     if (seldom?.until) seldom.until = performance.now() + seldom.rest
     if (path === '/v1/status') heard(answer)
   } catch (e) {
-    if (of !== round) return
+    if (!accept(path, request)) return
     const had = known.answers.get(path)
     if (seldom?.until) seldom.until = performance.now() + Math.min(seldom.rest, afterError)
     if (e instanceof Refused && e.status === 401) {
@@ -122,7 +162,7 @@ const slow = 2000
 
 /** askInRound asks as a part of a round. A slow answer does not hold the status up, and is shown when it comes. */
 function askInRound(path) {
-  const asked = ask(path, round)
+  const asked = ask(path)
   return !rests.has(path) ? asked : new Promise(done => {
     const late = setTimeout(() => done(void asked.then(redraw)), slow)
     asked.then(() => done(clearTimeout(late)))
@@ -132,6 +172,7 @@ function askInRound(path) {
 /** refresh requests everything that the view shows, now. */
 export async function refresh() {
   clearTimeout(timer)
+  clearTimeout(afterChange)
   await Promise.all([...wanted].filter(path => !(rests.get(path)?.until > performance.now())).map(askInRound))
   try {
     changed()

@@ -66,7 +66,7 @@ func (b *browser) roles() {
 		for _, tab := range b.list(`[...new Set([location, ...document.querySelectorAll('.tabs a')].map(a => a.hash))]`) {
 			b.goesTo(tab)
 			for _, c := range b.controls(`:is(button, .button[href^="#/repairs/"], form, a[download], .error):not(
-				:is(.history, .ranges, .trace, .line, .list thead) *)`) {
+				:is(.history, .ranges, .trace, .line, .copyable, .list thead) *)`) {
 				if !slices.Contains(slices.Concat(all, harmless), c.Text) && c.Text != "What to do…" {
 					all = append(all, c.Text)
 				}
@@ -78,7 +78,7 @@ func (b *browser) roles() {
 
 	as("rita", "read-only")
 	for _, view := range []string{"", "volumes", "shares", "volumes/datastore1", "schedules", "backups", "hosts",
-		"nodes", "nodes/node1", "repairs", "tasks", "settings"} {
+		"nodes", "nodes/node1", "repairs", "tasks", "settings", "start"} {
 		if got := offered(view, "Change password…", "Set up a second factor…", "Set up a host…"); len(got) > 0 {
 			b.t.Errorf("expected no change for a read-only user in #/%s, got %q", view, got)
 		}

@@ -151,7 +151,8 @@ func TestSetUp(t *testing.T) {
 	b.press("Set up this node")
 	b.goesOn("first is ready")
 	b.opens(n, "I have saved the token: start the node")
-	b.sees("First steps", "Protection: 1 of 6", "A schedule makes snapshots of all volumes.")
+	b.sees("Welcome to pmsApp", "4 steps are left", "Set the virtual address…", "Restore from a backup…",
+		"Protection: 1 of 6", "A schedule makes snapshots of all volumes.")
 	b.look("first steps")
 	b.press("Create a volume…")
 	b.until("typing what the first volume is", `(() => {
@@ -216,6 +217,8 @@ func TestSetUp(t *testing.T) {
 	b.types("User", "anna")
 	b.types("Password or token", "correct horse battery")
 	b.press("Log in")
+	b.sees("Welcome to pmsApp", "The cluster has 2 nodes.")
+	b.look("first steps after a join")
 	b.press("Nodes and pools")
 	b.sees("first", "third", "witness")
 }

@@ -147,7 +147,9 @@ func (o office) searchesEachKind() {
 		{"104", "erp", "Proxmox guest 104."}, {"files", "files", "NFS share"}, {"node2", "node2", "Storage node"},
 		{"resize vm1", "Resize…", "Resize vm1"}, {"rename", "Rename…", "New name"},
 		{"snapshot erp", "Snapshot all disks…", "Snapshot of guest 104"},
-		{"replace disk", "Replace a disk", "Choose the"}} {
+		{"replace disk", "Replace a disk", "Choose the"}, {"disk failed", "Replace a disk", "Choose the"},
+		{"a drive has died", "Replace a disk", "Choose the"}, {"node failed", "Replace a node", "Choose the"},
+		{"pool is full", "Free up space in a pool", "Choose the"}} {
 		o.searches(c[0], c[1])
 		o.keys(kb.Enter)
 		o.sees(c[2])

@@ -5,6 +5,7 @@ import { badge, nodeHref, poolName } from './parts.js'
 import { may } from './roles.js'
 import { controlsIn } from './menu.js'
 import { guideHref, callOfGuide } from './guide_links.js'
+import { guideKeywords } from './guide_keywords.js'
 import { guides } from './maintenance_view.js'
 import { guestActions } from './guest.js'
 import { nodeActions, nodeState } from './nodes.js'
@@ -123,7 +124,7 @@ const volumeActionsNamed = (all, words) => all.filter(x => x.isUnowned).slice(0,
 
 /** @type {() => Entry[]} */
 const guideEntries = () => [...guides].filter(([name]) => name !== 'warning' && may(callOfGuide(name))).map(([name, guide]) =>
-  ({ title: guide.title, detail: 'Guide', keywords: guide.says, sign: guide.icon, open: goTo(guideHref(name)) }))
+  ({ title: guide.title, detail: 'Guide', keywords: `${guide.says} ${guideKeywords[name] ?? ''}`, sign: guide.icon, open: goTo(guideHref(name)) }))
 
 /** @type {() => Entry[]} */
 const pageActions = () => places.flatMap(({ name, href, buttons = {} }) =>

@@ -43,5 +43,5 @@ export const places = [
     buttons: { 'Change the settings for space': 'POST /v1/space' } },
   { name: 'Failover', href: '#/settings?tab=failover', keywords: 'timeouts drill test tune',
     buttons: { 'Apply a profile for your hosts': 'POST /v1/tunables', 'Change one timeout': 'POST /v1/tunables' } },
-  { name: 'First steps', href: '#/start' },
+  { name: 'First steps', href: '#/start', keywords: 'welcome getting started' },
 ]

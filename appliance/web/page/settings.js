@@ -16,24 +16,20 @@ import { rights } from './operator_rights.js'
 import { space } from './space_settings.js'
 import { account, tokens, users } from './users.js'
 import { page } from './page_layout.js'
-import { firstSteps } from './start.js'
 import { dialogButton } from './dialog.js'
 
 const profiles = [['esxi', 'ESXi'], ['proxmox', 'Proxmox'], ['xcp-ng', 'XCP-ng'], ['hyper-v', 'Hyper-V'],
   ['linux-multipath', 'Linux with multipath'], ['lan', 'Others, in a quiet network of their own']]
 
-/** settings shows the tab that the address names. The first steps have an address of their own. */
-export const settings = chosen => page({
-  title: 'Settings', href: '#/settings', chosen,
+/** settings shows the tab that the address names. */
+export const settings = () => page({
+  title: 'Settings', href: '#/settings', toolbar: [h('a', { class: 'button', href: '#/start' }, 'First steps')],
   tabs: [
     { name: 'General', show: () => [receivers(), heartbeat(), clusterName(), webCertificate()] },
     { name: 'Users', show: () => [account(), may('GET /v1/users') && [users(), tokens(), rights()]] },
     { name: 'Space', show: space },
-    { name: 'Failover', show: () => [forecast(), drill(!presumed()), timeouts()] },
-    (may('GET /v1/users') || chosen) && { name: 'First steps', href: '#/start', show: firstSteps }],
+    { name: 'Failover', show: () => [forecast(), drill(!presumed()), timeouts()] }],
 })
-
-export const start = () => settings('First steps')
 
 const failures = { process: 'The process crashes', power: 'The machine loses power', hang: 'The machine hangs', link: 'The network fails' }
 

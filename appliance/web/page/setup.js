@@ -41,7 +41,7 @@ function claim(why = '') {
 async function begin() {
   try {
     const machine = await get('/v1/setup')
-    say(plan(machine, made => ready(made, machine)))
+    say(plan(machine, (made, isReinstalled) => ready(made, machine, isReinstalled)))
   } catch (e) {
     if (e.status === 401) claim()
     else say(trouble(e), h('button', { onclick: begin }, 'Try again'))
@@ -52,7 +52,7 @@ async function begin() {
  * ready shows the end of the set-up. The first node of a new cluster starts only when the user has saved its admin
  * token. If the page is closed before that, or the answer never arrives, the user sets the machine up once more.
  */
-function ready(made, machine) {
+function ready(made, machine, isReinstalled) {
   const said = h('div', { 'aria-live': 'polite' })
   const go = h('button', { class: 'main' }, made.token ? 'I have saved the token: start the node' : 'Open the web interface of the node')
   go.onclick = async () => {
@@ -67,7 +67,7 @@ function ready(made, machine) {
     }
     said.replaceChildren(h('p', {}, 'The node is starting …'))
     await answers(made)
-    location.hash = made.token ? '#/start' : ''
+    location.hash = isReinstalled ? '' : '#/start' // after a reinstallation, the overview says what is left to repair
     location.reload()
   }
   say(h('section', {}, h('h1', {}, made.token ? `${made.name} is ready` : `${made.name} has joined the cluster`),

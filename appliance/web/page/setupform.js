@@ -48,7 +48,10 @@ const choice = (type, name, id, checked, label, ...more) => h('div', { class: 'c
 const addresses = (m, chosen) => h('select', {}, m.addresses.map(a => h('option', { value: a.address, selected: a.address === chosen },
   a.interface ? `${a.address} (${a.interface})` : a.address)))
 
-/** plan is the form for the machine m, as GET /v1/setup describes it. ready(made) is called after the set-up. */
+/**
+ * plan is the form for the machine m, as GET /v1/setup describes it. ready(made, isReinstalled) is called after the
+ * set-up.
+ */
 export function plan(m, ready) {
   const name = text(m.name), token = h('textarea', { rows: 3, spellcheck: 'false' }), virtual = text(m.virtual, { inputmode: 'decimal' })
   const cluster = addresses(m, m.cluster), portal = addresses(m, m.portal), directory = text('')
@@ -150,7 +153,7 @@ export function plan(m, ready) {
         return confirmSheet(f, await post('/v1/setup/sheet', wants), async typed => ready(await post('/v1/setup', { ...wants, accept, hold: true, encrypt: typed })))
       }
       said.replaceChildren(h('p', {}, 'Setting up the node …'))
-      ready(await post('/v1/setup', { ...wants, accept, hold: !joins.checked }))
+      ready(await post('/v1/setup', { ...wants, accept, hold: !joins.checked }), wants.reinstalled)
     } catch (err) {
       const field = { join: token, name, reinstalled }[err.field]
       if (err.reason === 'name-taken') {

@@ -20,9 +20,9 @@ export const views = [
   ['events', 'Events', later('tasks.js', 'events')],
   ['tasks', 'Events', later('tasks.js', 'tasks')],
   ['settings', 'Settings', later('settings.js', 'settings')],
-  ['start', 'First steps', later('settings.js', 'start')],
+  ['start', 'First steps', later('start.js', 'welcome')],
 ]
 
 /** under maps each view that is not in the menu to the menu item that is marked for it. */
 export const under = new Map([['snapshots', 'protection'], ['schedules', 'protection'],
-  ['standby', 'protection'], ['tasks', 'events'], ['start', 'settings']])
+  ['standby', 'protection'], ['tasks', 'events'], ['start', '']])

@@ -41,9 +41,16 @@ const nextSteps = v => [h('p', {}, 'Both addresses work until you finish the cha
     h('a', { href: Object.assign(new URL(location.href), { hostname: v.address }).href }, v.address), '.'),
   h('li', {}, 'Finish the change.'))]
 
+/** setAddressButton is empty until the form can offer the nodes. */
+export function setAddressButton() {
+  const v = want('/v1/virtual-address')
+
+  return v && !v.refused && press('Set the virtual address…', () => openAddressForm(v), false, 'POST /v1/virtual-address')
+}
+
 /** @param {VirtualAddress} v */
 const changeButtons = v => [
-  press('Set the virtual address…', () => openAddressForm(v), false, 'POST /v1/virtual-address'),
+  setAddressButton(),
   v.source === 'cluster' && dropButton('Use the configuration files', { path: '/v1/virtual-address/reset', cli: 'pmsapp virtual-address reset' },
     `The files must name ${v.address}, or no address. If they name none, the cluster drops it.`)]
 

@@ -7,6 +7,7 @@ func (b *Backend) Register(r *subject.Registry) {
 	b.registerCatalogBackup(r)
 	b.registerDisconnectedHosts(r)
 	b.registerHostScripts(r)
+	b.registerConnections(r)
 	b.registerStatus(r)
 	b.registerStatusVirtualAddress(r)
 	b.registerWarningAcknowledge(r)

@@ -300,6 +300,11 @@ export interface ConfirmSheet {
   passphrase: string
 }
 
+export interface Connections {
+  luns: LUNConnection[]
+  mounts: MountAddress[]
+}
+
 export interface Connector {
   faults?: ConnectorFault[]
   guests: number
@@ -1055,6 +1060,17 @@ export interface LUN {
   volume: string
 }
 
+export interface LUNConnection {
+  advice?: string
+  chap_user?: string
+  home_portals?: Portal[]
+  hosts?: string[]
+  lun: number
+  mutual_user?: string
+  portals: Portal[]
+  target: string
+}
+
 export interface LastBackup {
   checked: boolean
   damaged?: boolean
@@ -1147,6 +1163,14 @@ export interface Map {
 
 export interface Meeting {
   addresses: string[]
+}
+
+export interface MountAddress {
+  node?: string
+  options: string
+  path: string
+  server: string
+  source: string
 }
 
 export interface NFSService {
@@ -1758,6 +1782,11 @@ export interface PoolMove {
   to: string
   total: number
   why?: string
+}
+
+export interface Portal {
+  address: string
+  node?: string
 }
 
 export interface Possible {

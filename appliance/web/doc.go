@@ -9,7 +9,7 @@
 //	prefetch.js          sends the API requests of the first view meanwhile
 //	main.js              the login, the menu, and the view that the URL names
 //	views.js             lists the views; view_loader.js loads the first one, and the others afterwards
-//	store.js             caches API responses, and polls them every few seconds
+//	store.js             caches API responses, and requests them again every few seconds and after each change
 //	dom.js               creates elements, and updates only those parts of the DOM that differ
 //	api.js               sends API requests, and retries a change during a failover
 //	parts.js             tables, badges and errors; format.js formats sizes and times
@@ -24,6 +24,8 @@
 //	roles.js             who is logged in, and what that role may do, by the generated call_roles.js
 //	legacy_errors.js     parses the errors of leaders with an older release
 //	access.js            which hosts may use a volume; sessions.js shows which ones are connected
+//	connections.js       the portals, target and LUN of a volume, and the mount address of a share
+//	start.js             the welcome after the set-up, with the first steps
 //	catalog_compare.js   compares the catalogs of the nodes
 //	history.js           I/O and space over time; charts.js draws a chart, and chart_axes.js scales it
 //	diagram*.js          the diagram of the cluster on the overview

@@ -1,8 +1,10 @@
 package shareadmin
 
 import (
+	"net"
 	"net/netip"
 	"slices"
+	"strconv"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health"
@@ -34,6 +36,42 @@ func shareServers(nodes []catalog.Node, virtual string) []api.ShareServer {
 			all = append(all, s)
 		}
 	}
+	return all
+}
+
+// sharePath returns the path that clients mount.
+func sharePath(v catalog.Volume) string { return "/" + v.Name }
+
+// MountAddresses says how clients mount a share. The list is empty while no client may.
+func (b *Backend) MountAddresses(st *catalog.State, v catalog.Volume) []api.MountAddress {
+	if len(st.Shares[v.ID].Rules) == 0 {
+		return []api.MountAddress{}
+	}
+
+	leader := st.Nodes[b.Cluster.Self()].Name
+
+	return mountAddresses(st.NodesByName(), st.VirtualPortal(b.FileVirtual), leader, sharePath(v))
+}
+
+// mountAddresses has an entry for each of shareServers. That of the leader comes first, because only it serves shares.
+func mountAddresses(nodes []catalog.Node, virtual, leader, path string) []api.MountAddress {
+	all := []api.MountAddress{}
+
+	for _, s := range shareServers(nodes, virtual) {
+		m := api.MountAddress{Source: s.MountSource(path), Server: s.Host, Path: path, Options: s.MountOptions()}
+
+		at := net.JoinHostPort(s.Host, strconv.Itoa(int(s.Port)))
+		if i := slices.IndexFunc(nodes, func(n catalog.Node) bool { return n.NFS == at }); i >= 0 {
+			m.Node = nodes[i].Name
+		}
+
+		if m.Node == leader {
+			all = slices.Insert(all, 0, m)
+		} else {
+			all = append(all, m)
+		}
+	}
+
 	return all
 }
 

@@ -84,3 +84,30 @@ func TestNewShareWithoutServers(t *testing.T) {
 		t.Errorf("b does not serve it: %q", got)
 	}
 }
+
+func TestMountAddressesBeginWithOneThatServes(t *testing.T) {
+	nodes := []catalog.Node{{Name: "a", NFS: "192.0.2.1:2049"}, {Name: "b", NFS: "[2001:db8::2]:2049"}}
+
+	for virtual, want := range map[string][]string{
+		"":                {"b [2001:db8::2]:/office", "a 192.0.2.1:/office"},
+		"192.0.2.10:3260": {" 192.0.2.10:/office"},
+	} {
+		var got []string
+		for _, m := range mountAddresses(nodes, virtual, "b", "/office") {
+			got = append(got, m.Node+" "+m.Source)
+		}
+
+		if !slices.Equal(got, want) {
+			t.Errorf("with the virtual address %q: got %q, want %q", virtual, got, want)
+		}
+	}
+}
+
+func TestMountOptionsNameTheAddressFamilyOfTheServer(t *testing.T) {
+	const want = "vers=3,proto=tcp6,port=2049,mountproto=tcp6,mountport=2049,nolock"
+
+	got := api.ShareServer{Host: "2001:db8::9", Port: 2049}.MountOptions()
+	if got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

@@ -6,12 +6,14 @@ import { and, shell } from './format.js'
 import { press, table } from './parts.js'
 import { form } from './form.js'
 import * as rules from './rules.js'
+import { connections } from './connections.js'
 import { setUpButton } from './host_script.js'
 import { addressField, addressFlags, addressesOf, from } from './source_addresses.js'
 import { guarded } from './owner_guard.js'
 import { card } from './widgets.js'
 import { cutsOff, logins } from './sessions.js'
 import { knownHosts } from './volume_columns.js'
+import { systemOf } from './volume_owners.js'
 import { dialogButton } from './dialog.js'
 
 /** lower makes names comparable, because hosts write them in small letters or capitals. */
@@ -133,6 +135,8 @@ export function access(v) {
 
   const actions = [!v.belongs_to && setUpButton({ volume: v.name, hosts: maps.map(m => m.host) }), v.lun && free && press('Stop exporting…', () => end(v))]
   return card('Access', { ...about, actions },
+    v.belongs_to && h('p', { class: 'hint' }, `${systemOf(v.belongs_to)} connects its hosts to this volume by itself.`),
+    connections(v.name),
     maps.map(m => h('p', { 'data-key': m.host }, `Host ${m.host}, as LUN ${m.lun}${m.read_only ? ', read-only' : ''}. `, free && press('Remove…', () => unmap(v, m)))),
     v.lun && h('p', { class: 'where' }, 'Exported to ', and(v.lun.initiators) || (v.lun.addresses ? 'every host' : 'every host in the network'), from(v.lun.addresses),
       v.lun.read_only ? ', read-only.' : '.', v.lun.chap_user && ` CHAP user: ${v.lun.chap_user}.`),

@@ -76,10 +76,13 @@ export function line(commands) {
   return h('div', { class: 'line' }, h('code', {}, text), copyButton(text, `Copy: ${text}`, b => b.previousSibling))
 }
 
-/** copyButton copies a text. If the browser forbids that, it selects the element that shownIn(button) returns. */
+/**
+ * copyButton copies a text. If the browser denies the clipboard API, it selects the element that shownIn(button)
+ * returns, and copies the selection. If that fails too, the user can copy what is selected.
+ */
 export function copyButton(text, label, shownIn) {
   return h('button', {
-    type: 'button', class: 'small', 'aria-label': label,
+    type: 'button', class: 'small', 'aria-label': label, 'data-keep': `${label} ${text}`, // a redraw keeps "Copied"
     onclick: async e => {
       const b = e.currentTarget
       try {
@@ -87,7 +90,7 @@ export function copyButton(text, label, shownIn) {
         b.textContent = 'Copied'
       } catch {
         getSelection().selectAllChildren(shownIn(b))
-        b.textContent = 'Selected'
+        b.textContent = document.execCommand('copy') ? 'Copied' : 'Selected'
       }
       setTimeout(() => { b.textContent = 'Copy' }, 1500)
     },

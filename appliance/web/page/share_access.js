@@ -9,6 +9,7 @@ import { asks, form } from './form.js'
 import { dialogButton } from './dialog.js'
 import * as rules from './rules.js'
 import { card } from './widgets.js'
+import { connections } from './connections.js'
 import { setUpButton } from './host_script.js'
 import { guarded } from './owner_guard.js'
 
@@ -43,6 +44,7 @@ export const allowButton = s => dialogButton(`Allow clients to mount ${s.name}`,
 
 /** @param {Share} s */
 export const clients = s => card('Access', { icon: 'hosts', key: 'access', actions: s.rules.length > 0 && s.servers.length > 0 && setUpButton({ volume: s.name }) },
+  s.rules.length > 0 && connections(s.name),
   table('Clients', ['Client', 'Permission', 'Root user', ''], s.rules.map(r => ({ key: r.client, cells: [
     r.client, r.read_only ? 'read' : 'read and write', r.squash === 'none' ? 'stays root' : 'squashed', !guarded(s) && revoke(s, r)] })),
   'No client can mount this share yet.'))

@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
 import { count } from './format.js'
-import { trouble } from './parts.js'
+import { sentence, trouble } from './parts.js'
 import { may } from './roles.js'
 import { heading } from './widgets.js'
 import { page } from './page_layout.js'
@@ -38,7 +38,7 @@ export function share(name, kind = '', ...rest) {
 
   return page({
     ...frame,
-    notes: [frame.notes, isActive(s) && (s.servers.length ? s.warnings?.map(text => h('p', { class: 'note bad' }, text)) : nfsOn(status))],
+    notes: [frame.notes, isActive(s) && (s.servers.length ? s.warnings?.map(text => h('p', { class: 'note bad' }, sentence(text))) : nfsOn(status))],
     chosen: folder ? 'Files' : undefined,
     tabs: [{ name: 'Summary', show: () => summary(s, status) }, hasFiles && { name: 'Files', href: liveFilesHref(s.name), show: () => folder }, ...volumeTabs(s)],
   })

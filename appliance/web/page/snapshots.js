@@ -7,6 +7,7 @@ import { press, trouble } from './parts.js'
 import { may } from './roles.js'
 import { sure, typed } from './form.js'
 import { nothing } from './widgets.js'
+import { snapshotConnections } from './connections.js'
 import { scriptChooser } from './host_script.js'
 import { addressField, addressFlags, addressesOf } from './source_addresses.js'
 import { cloneName } from './proxmox_names.js'
@@ -108,6 +109,7 @@ const read = (v, s) => sure(`Export ${s.name}`, 'The hosts of the volume get the
 
 /** reading shows how hosts connect to an exported snapshot, and can stop the export. */
 const reading = (v, s, lun, title = `${s.name} is exported`, says = 'To use it, connect a host as below. Log the hosts out before you stop the export.') => sure(title, [says,
+  snapshotConnections(v.name, s.name),
   isGuest(v.belongs_to) ? 'To read it in Proxmox, use "Clone…" instead, and attach the clone to a guest.' : scriptChooser({ volume: v.name, snapshot: s.name })], {
   key: `snapshot-unexport-${s.id}`, button: 'Stop export', fields: [],
   send: () => ({ method: 'DELETE', path: path('volumes', v.name, 'snapshots', s.name, 'export') }),

@@ -17,7 +17,7 @@ type LUNConnection struct {
 	Target  string   `json:"target"`
 	LUN     uint16   `json:"lun"`
 	Portals []Portal `json:"portals"` // those that discovery reports to these hosts
-	// HomePortals has the home addresses. A host may use that of its own machine's node in place of the virtual address.
+	// HomePortals has the home addresses. A host may use the one on its own machine in place of the virtual address.
 	HomePortals []Portal `json:"home_portals,omitempty"`
 	// Advice says at which of the portals a host logs in. It is absent if there is only one.
 	Advice     string `json:"advice,omitempty"`

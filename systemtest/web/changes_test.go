@@ -24,7 +24,7 @@ func TestChangesShowWithoutPolling(t *testing.T) {
 	o.closes("Create")
 	o.sees("scans")
 
-	o.chooses("scans", "Rename…")
+	o.press("Rename…")
 	o.types("New name", "letters")
 	o.closes("Rename")
 	o.sees("letters")

@@ -6,7 +6,6 @@ import { and, shell } from './format.js'
 import { press, table } from './parts.js'
 import { form } from './form.js'
 import * as rules from './rules.js'
-import { connections } from './connections.js'
 import { setUpButton } from './host_script.js'
 import { addressField, addressFlags, addressesOf, from } from './source_addresses.js'
 import { guarded } from './owner_guard.js'
@@ -128,8 +127,11 @@ export function exportButton(v) {
   return !v.maps?.length && dialogButton(`Export ${v.name}`, () => form(exporting(v)), { text: 'Export' })
 }
 
-/** access is the section about hosts on the page of a volume. */
-export function access(v) {
+/**
+ * access is the section about hosts on the page of a volume. The page passes the function `connections` in, so that the
+ * list of volumes, which needs this module, does not wait for that one.
+ */
+export function access(v, connections) {
   const maps = v.maps ?? [], free = !guarded(v), about = { icon: 'hosts', key: 'access' }
   if (!v.lun && !maps.length) return card('Access', about, h('p', { class: 'empty' }, 'No host can use this volume yet.'))
 

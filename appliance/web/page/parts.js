@@ -1,5 +1,5 @@
 // The parts that views are made of: tables, badges, lines to copy, errors. Forms and questions are in form.js.
-import { h } from './dom.js'
+import { h, visible } from './dom.js'
 import { Refused } from './api.js'
 import { found, known, redraw } from './store.js'
 import { dailyWork, may } from './roles.js'
@@ -92,7 +92,8 @@ export function copyButton(text, label, shownIn) {
         getSelection().selectAllChildren(shownIn(b))
         b.textContent = document.execCommand('copy') ? 'Copied' : 'Selected'
       }
-      setTimeout(() => { b.textContent = 'Copy' }, 1500)
+      b.ariaLabel = null // so that screen readers say the result, too
+      setTimeout(() => Object.assign(b, { textContent: 'Copy', ariaLabel: visible(label) }), 1500)
     },
   }, 'Copy')
 }

@@ -10,6 +10,7 @@ import { card, facts, heading } from './widgets.js'
 import { page } from './page_layout.js'
 import { scratch } from './space_settings.js'
 import { access, reservation } from './access.js'
+import { connections } from './connections.js'
 import { snapshots } from './snapshots.js'
 import { volumeHistory } from './history.js'
 import { trace } from './trace.js'
@@ -45,7 +46,7 @@ export function volume(name, scope) {
   if (v.share) return void location.replace(volumeHref(v))
 
   const { importing } = v
-  const summary = () => [importing ? importProgress(v, importing) : isActive(v) && access(v), reservation(v), placement(v, s)]
+  const summary = () => [importing ? importProgress(v, importing) : isActive(v) && access(v, connections), reservation(v), placement(v, s)]
 
   return page({ ...volumeFrame(v, s), tabs: [{ name: 'Summary', show: summary }, ...importing ? [] : volumeTabs(v)] })
 }

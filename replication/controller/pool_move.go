@@ -33,6 +33,7 @@ type poolMove struct {
 	node    ids.Node
 	began   time.Duration
 	stage   moveStage
+	family  ids.Volume     // a volume of the family that is copied
 	volumes []ids.Volume   // the volumes that move together; from moveCloses on they do not change
 	next    retryTask      // the next command or proposal
 	state   peer.MoveState // what the node has said last
@@ -41,6 +42,8 @@ type poolMove struct {
 	until   time.Duration  // moveCloses: when the attempt is given up
 	backoff backoff        // the pause after an attempt that was given up
 	applied bool           // moveCommits: the catalog has applied SwitchPool
+
+	yieldsAt time.Duration // from when on another family may go first; 0: the move is still copying
 }
 
 func (m *poolMove) from() catalog.Place { return catalog.Place{Node: m.node, Pool: m.From} }
@@ -58,6 +61,9 @@ type poolMoves struct {
 	ending retryTask   // the proposal of EndPoolMove
 
 	pausedUntil time.Duration // no move begins to copy before, because one has met a disk error
+
+	setbacks  map[ids.Volume]uint64 // by poolMove.family, a number that orders the latest failures and yields
+	announced map[ids.Node]uint64   // by node, PoolMove.Since of the move whose beginning was logged last
 }
 
 // drivePoolMoves does the next step of all moves between pools. Each node has one move at a time.
@@ -67,12 +73,9 @@ func (c *Core) drivePoolMoves() {
 		return
 	}
 	p.active = slices.DeleteFunc(p.active, c.dropPoolMove)
-	for _, w := range c.view.PoolMoves {
-		n := c.nodeWith(w.From)
-		isBusy := slices.ContainsFunc(p.active, func(m *poolMove) bool { return m.node == n })
-		if m := (&poolMove{PoolMove: w, node: n, began: c.now}); !isBusy && c.canRunPoolMove(m) {
-			p.active = append(p.active, m)
-			c.logEvent(event.PoolMove, w.Volume, n, c.moveArgs(m, ""))
+	for _, n := range c.current.order {
+		if !slices.ContainsFunc(p.active, func(m *poolMove) bool { return m.node == n.id }) {
+			c.beginPoolMove(n.id)
 		}
 	}
 	for _, m := range p.active {
@@ -84,6 +87,25 @@ func (c *Core) drivePoolMoves() {
 	c.dropSecondCopies()
 	c.endPoolMoves()
 	c.wakeAt(p.at)
+}
+
+// beginPoolMove lets a node that has no move under way begin with its next family, if it has one.
+func (c *Core) beginPoolMove(n ids.Node) {
+	p, m := &c.current.poolMoves, c.nextPoolMove(n)
+	if m == nil {
+		return
+	}
+
+	p.active = append(p.active, m)
+	if p.announced == nil {
+		p.announced = map[ids.Node]uint64{}
+	}
+
+	// The move of a whole pool is logged once, and not for each family.
+	if !m.Volume.IsZero() || p.announced[n] != m.Since {
+		p.announced[n] = m.Since
+		c.logEvent(event.PoolMove, m.Volume, n, c.moveArgs(m, ""))
+	}
 }
 
 // nodeWith returns the node that has a pool, or zero.
@@ -100,12 +122,12 @@ func (c *Core) nodeWith(pool ids.Pool) ids.Node {
 func (c *Core) canRunPoolMove(m *poolMove) bool {
 	isWanted := func(w catalog.PoolMove) bool { return w.Since == m.Since && w.IsWanted() }
 	return slices.ContainsFunc(c.view.PoolMoves, isWanted) && c.isFenced(m.from()) && c.isFenced(m.to()) &&
-		len(c.view.MovingWith(m.PoolMove)) > 0
+		len(c.movingFamily(m)) > 0
 }
 
 // dropPoolMove decides whether the leader abandons a move. If so, the node is told to free what it has copied.
 func (c *Core) dropPoolMove(m *poolMove) bool {
-	if m.stage != moveCopies || m.next.busy || c.canRunPoolMove(m) {
+	if m.stage != moveCopies || m.next.busy || c.canRunPoolMove(m) && !c.yieldsToAnotherFamily(m) {
 		return false
 	}
 	c.stopPoolCopy(m)
@@ -134,9 +156,13 @@ func (c *Core) drivePoolCopy(m *poolMove) {
 	}
 	if c.awaitsRepair(m) {
 		m.waits = "a disk has failed to read or to write, so a scrub first repairs what it can"
+		m.noteWaiting(c.now)
 		m.next.pause.next = c.now + movePollInterval
 		p.dueBy(m.next.pause.next)
 		return
+	}
+	if m.volumes == nil {
+		m.yieldsAt = 0 // It has only waited for a repair so far.
 	}
 	m.volumes = c.volumesOfMove(m)
 	c.sendAttempt(&m.next, m.from(), m.command(peer.BeginMove), func(ev CommandDone) {
@@ -151,6 +177,9 @@ func (c *Core) drivePoolCopy(m *poolMove) {
 				return
 			}
 			m.state, m.waits, m.next.pause.next = ev.Answer.MoveState, "", c.now+movePollInterval
+			if m.state.Ready {
+				m.noteWaiting(c.now)
+			}
 			if m.state.Ready && c.now >= m.backoff.next {
 				c.beginSwitch(m)
 			}
@@ -160,7 +189,7 @@ func (c *Core) drivePoolCopy(m *poolMove) {
 
 // volumesOfMove returns the volumes that a move copies next.
 func (c *Core) volumesOfMove(m *poolMove) (out []ids.Volume) {
-	for _, tv := range c.view.MovingWith(m.PoolMove) {
+	for _, tv := range c.movingFamily(m) {
 		out = append(out, tv.ID)
 	}
 	return out
@@ -183,6 +212,7 @@ func (c *Core) notePoolMoveFailure(m *poolMove, ev CommandDone) {
 
 // failPoolMove has the catalog record why a move has failed.
 func (c *Core) failPoolMove(m *poolMove) {
+	c.noteSetback(m)
 	c.stopPoolCopy(m)
 	c.proposeAttempt(&m.next, catalog.EndPoolMove{Epoch: c.current.epoch, Since: m.Since, Failed: m.failed},
 		func(d Decided) {
@@ -222,6 +252,8 @@ type PoolMoveStatus struct {
 	Done, Total int64   // bytes of the volumes that move together at present
 	Seconds     float64 // how long the copy will still take; 0: not known
 	Waits       string  // what the copy or the switch waits for
+
+	Volumes []ids.Volume // those that move together at present
 }
 
 // poolMoveStatus returns the progress of the moves that are copying the volume v at present, or of all if v is zero.
@@ -229,7 +261,7 @@ func (c *Core) poolMoveStatus(v ids.Volume) (out []PoolMoveStatus) {
 	for _, m := range c.current.poolMoves.active {
 		if v.IsZero() || slices.Contains(m.volumes, v) {
 			out = append(out, PoolMoveStatus{Since: m.Since, Done: m.state.Done, Total: m.state.Total, Waits: m.waits,
-				Seconds: m.secondsLeft(c.now)})
+				Seconds: m.secondsLeft(c.now), Volumes: m.volumes})
 		}
 	}
 	return out

@@ -40,10 +40,14 @@ func (c *Core) awaitsRepair(m *poolMove) bool {
 		return false
 	}
 
-	return c.now < c.current.poolMoves.pausedUntil || slices.ContainsFunc(c.volumesOfMove(m), func(id ids.Volume) bool {
-		request, isServed := c.scrubRequestOf(id)
-		return isServed && request == moveScrub
-	})
+	return c.now < c.current.poolMoves.pausedUntil || slices.ContainsFunc(c.volumesOfMove(m), c.isBeingRepaired)
+}
+
+// isBeingRepaired tells whether the scrub that a failed move has asked for is unfinished.
+func (c *Core) isBeingRepaired(id ids.Volume) bool {
+	request, isServed := c.scrubRequestOf(id)
+
+	return isServed && request == moveScrub
 }
 
 // scrubRequestOf returns who has asked for the unfinished scrub of a volume. Only a served volume can be scrubbed.

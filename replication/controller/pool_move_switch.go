@@ -32,7 +32,7 @@ func (c *Core) beginSwitch(m *poolMove) {
 	if !c.canRunPoolMove(m) || !slices.Equal(m.volumes, c.volumesOfMove(m)) || c.current.handOver != nil {
 		return
 	}
-	for _, tv := range c.view.MovingWith(m.PoolMove) {
+	for _, tv := range c.movingFamily(m) {
 		if why := c.switchObstacle(m, tv); why != "" {
 			m.waits = "volume " + tv.Name + " " + why
 			return

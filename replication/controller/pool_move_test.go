@@ -32,8 +32,9 @@ type moveWorld struct {
 	copies     map[replicaKey]int
 	superseded map[replicaKey]bool
 	copying    bool
-	damaged    ids.Pool // the replicas in this pool are reported as corrupt
-	badSector  bool     // each copy fails with a disk error
+	damaged    ids.Pool   // the replicas in this pool are reported as corrupt
+	badSector  bool       // each copy fails with a disk error
+	tooLarge   ids.Volume // each copy of this volume fails for lack of space
 
 	open    map[ids.Volume]bool // the volumes with a mirror
 	written map[ids.Volume]int
@@ -176,6 +177,9 @@ func (w *moveWorld) execute(c peer.Command) error {
 		}
 		if w.badSector {
 			return peer.ErrMedium
+		}
+		if slices.Contains(c.Move.Volumes, w.tooLarge) {
+			return peer.ErrNoSpace
 		}
 		if c.Kind == peer.SealMove {
 			return w.seal(c.Move)
@@ -391,5 +395,66 @@ func TestMoveFromBadSectorWaitsForScrubAndThenEnds(t *testing.T) {
 	w.run(3000, hasMoved)
 	if !hasMoved() {
 		t.Errorf("expected the replica to move after the scrub, got the moves %+v", w.st.PoolMoves)
+	}
+}
+
+func TestFamilyThatCannotMoveHoldsUpNoOther(t *testing.T) {
+	from, to := poolID("a.1"), poolID("a.2")
+	rollBack := func(w *moveWorld, id ids.Volume) {
+		v, next := w.st.Volumes[id], *w.st
+		v.Rollback, next.Volumes = &catalog.Rollback{To: ids.ID{7}}, maps.Clone(w.st.Volumes)
+		next.Volumes[id], w.st = v, &next
+		w.apply(catalog.CancelPoolMove{From: to}) // Any command gives the view a new index.
+		w.step(ViewChanged{View: w.st.View()})
+	}
+	troubles := map[string]func(w *moveWorld, stuck ids.Volume, begin func()){
+		"it cannot switch": func(w *moveWorld, stuck ids.Volume, begin func()) {
+			rollBack(w, stuck)
+			begin()
+		},
+		"it is blocked during its copy": func(w *moveWorld, stuck ids.Volume, begin func()) {
+			begin()
+			rollBack(w, stuck)
+		},
+		"it does not fit": func(w *moveWorld, stuck ids.Volume, begin func()) {
+			w.tooLarge = stuck
+			begin()
+		},
+	}
+
+	for trouble, cause := range troubles {
+		for _, isWholePool := range []bool{true, false} {
+			w := newMoveWorld(1)
+			w.faults = false
+			w.run(3000, func() bool { return len(w.open) == len(w.st.Volumes) && len(w.todo) == 0 })
+
+			stuck, other := volumeID("parent"), volumeID("other")
+			if w.st.View().Families(from)[0][0].ID == other {
+				stuck, other = other, stuck
+			}
+
+			request := func() { // A replacement repeats the moves that have failed.
+				for _, v := range []ids.Volume{stuck, other} {
+					move := catalog.MoveToPool{Volume: v, From: from, To: to, Why: catalog.WhyDrain}
+					if isWholePool {
+						move.Volume = ids.Volume{}
+					}
+					w.apply(move)
+				}
+				w.step(ViewChanged{View: w.st.View()})
+			}
+			hasMoved := func() bool { return w.st.Volumes[other].InSync[0].Pool == to }
+
+			cause(w, stuck, request)
+			for range 5 {
+				w.run(2000, hasMoved)
+				request()
+			}
+
+			if !hasMoved() || w.broken != nil || w.st.Volumes[stuck].InSync[0].Pool != from {
+				t.Errorf("%s, whole pool: %t: expected only the other family to move, got %v and the moves %+v",
+					trouble, isWholePool, w.broken, w.core.Status().PoolMoves)
+			}
+		}
 	}
 }

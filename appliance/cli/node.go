@@ -93,7 +93,7 @@ func (cmd nodeRemoveCmd) Run(e *env) error {
 }
 
 func (cmd nodeRemoveCmd) remove(e *env) error {
-	return cmd.accepting(e, cmd.Node, api.PlanQuery{}, func(c *api.Client) error {
+	return cmd.accepting(e, cmd.Node, api.PlanQuery{}, func(c *api.Client, _ bool) error {
 		left, unreported, err := e.whatIf(c, api.WhatIf{Command: api.IfNodeRemoved, Node: cmd.Node})
 		if err != nil {
 			return err

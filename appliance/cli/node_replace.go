@@ -30,7 +30,7 @@ func (cmd nodeReplaceCmd) Run(e *env) error {
 		return usageError{error: errors.New("--keep gives up no data, so leave out --accept-loss")}
 	}
 	what, finish := drainTarget{node: cmd.Old}, cmd.Detach || !cmd.NoWait && !cmd.Keep
-	return cmd.accepting(e, cmd.Old, api.PlanQuery{}, func(c *api.Client) error {
+	return cmd.accepting(e, cmd.Old, api.PlanQuery{}, func(c *api.Client, _ bool) error {
 		if !cmd.Keep { // If this query fails, the next API call reports the error.
 			if after, _ := c.WhatIf(e.ctx, api.WhatIf{Command: api.IfNodeRemoved, Node: cmd.Old}); after.Locks != "" {
 				e.printNotice(escapeControls(after.Locks))

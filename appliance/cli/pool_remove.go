@@ -36,7 +36,7 @@ func (poolRemoveCmd) Help() string {
 }
 
 func (cmd poolRemoveCmd) Run(e *env) error {
-	return cmd.accepting(e, cmd.Node, api.PlanQuery{Pool: cmd.Path}, func(c *api.Client) error {
+	return cmd.accepting(e, cmd.Node, api.PlanQuery{Pool: cmd.Path}, func(c *api.Client, _ bool) error {
 		what, begun := drainTarget{cmd.Node, cmd.Path}, false
 		out, err := e.drain(c, what, cmd.NoWait || cmd.Detach, func() (api.Emptying, error) {
 			out, err := callWithFinish(cmd.Detach || !cmd.NoWait, func(finish bool) (api.Emptying, error) {

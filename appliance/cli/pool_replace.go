@@ -31,7 +31,7 @@ func (cmd poolReplaceCmd) Run(e *env) error {
 			return usageError{error: errors.New("the path of the new pool is empty")}
 		}
 	}
-	return cmd.accepting(e, cmd.Node, api.PlanQuery{Pool: cmd.Old}, func(c *api.Client) error {
+	return cmd.accepting(e, cmd.Node, api.PlanQuery{Pool: cmd.Old}, func(c *api.Client, isChecked bool) error {
 		what := drainTarget{cmd.Node, cmd.Old}
 		out, err := e.replace(c, what, cmd.NoWait || cmd.Detach, func() (api.Emptying, error) {
 			return callWithFinish(cmd.Detach || !cmd.NoWait, func(finish bool) (api.Emptying, error) {
@@ -52,7 +52,7 @@ func (cmd poolReplaceCmd) Run(e *env) error {
 				what.printLeaderContinues(text)
 			case !out.Done:
 				fmt.Fprintf(text, "The replacement has begun. The same command goes on with it, and ends it.\n")
-			case len(out.Fewer) > 0, cmd.AcceptLoss != "":
+			case len(out.Fewer) > 0, cmd.AcceptLoss != "", !isChecked:
 				fmt.Fprintf(text, "%s on %s is replaced.\n", cmd.Old, cmd.Node)
 			default:
 				fmt.Fprintf(text, "%s on %s is replaced: all its copies are complete again, with their snapshots.\n",

@@ -154,10 +154,11 @@ func (replicaRemoveCmd) Help() string {
 }
 
 func (cmd replicaRemoveCmd) Run(e *env) error {
-	return cmd.accepting(e, cmd.Node, api.PlanQuery{Volume: cmd.Volume}, func(c *api.Client) error {
-		if cmd.Missing {
-			return cmd.lowerReplicaCount(e, c)
-		}
+	if cmd.Missing {
+		return e.call(func(c *api.Client) error { return cmd.lowerReplicaCount(e, c) })
+	}
+
+	return cmd.accepting(e, cmd.Node, api.PlanQuery{Volume: cmd.Volume}, func(c *api.Client, _ bool) error {
 		if err := e.confirmDisruptive(cmd.Yes, "Remove it?", func() (string, error) {
 			return e.withoutReplica(c, cmd.Volume, cmd.Node)
 		}); err != nil {

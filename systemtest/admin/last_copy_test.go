@@ -1,10 +1,7 @@
 package admin
 
 import (
-	"bytes"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"testing"
@@ -64,28 +61,7 @@ func (s site) loseBlock(dir string, block []byte) {
 	isWarned := func(st api.Status) bool { return testsite.HasAlert(st, "last-copy") }
 	s.AwaitStatus("no warning last-copy", func(st api.Status) bool { return !isWarned(st) })
 
-	s.Must(filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
-			return err
-		}
-
-		data, err := os.ReadFile(path)
-		at := bytes.Index(data, block)
-		if err != nil || at < 0 {
-			return err
-		}
-
-		file, err := os.OpenFile(path, os.O_WRONLY|os.O_SYNC, 0)
-		if err != nil {
-			return err
-		}
-		defer file.Close()
-
-		_, err = file.WriteAt([]byte{^block[0]}, int64(at))
-
-		return err
-	}))
-
+	s.CorruptBlock(dir, block)
 	s.Insist("volume scrub v")
 	s.AwaitStatus("the warning last-copy", isWarned)
 }

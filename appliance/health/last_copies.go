@@ -68,11 +68,12 @@ func (f Facts) PlaceTitle(s lastcopy.Scope) string {
 	return node
 }
 
-// lastCopiesAtStake warns of the pools that are missing, or keep a replaced replica, and have a last copy. Other
-// warnings cover the newest data of a volume.
+// lastCopiesAtStake warns of the last copies in pools that are missing, in replaced replicas, and in replicas that
+// cannot get in sync. Other warnings cover the newest data of a volume.
 func lastCopiesAtStake(f Facts) (out []warning.Warning) {
 	for _, x := range f.poolsWithLastCopies() {
 		a := warning.OnlyThere{What: lastcopy.List(x.copies), IsAway: x.copies[0].IsAway}
+		a.IsListed = !a.IsAway && !x.copies[0].IsRetired
 		for _, c := range x.copies {
 			a.Volumes = append(a.Volumes, c.Name)
 		}
@@ -94,10 +95,14 @@ func (f Facts) poolsWithLastCopies() (all []poolWithLastCopies) {
 		return nil
 	}
 
-	suspects := f.BrokenPools()
+	suspects, awaitsRewrite := f.BrokenPools(), map[lastcopy.Scope]bool{}
 	for _, v := range f.Controller.Volumes {
 		for _, p := range v.Kept {
 			suspects[p.Pool] = true
+		}
+
+		for _, p := range f.replicasAwaitingRewrite(v) {
+			suspects[p.Pool], awaitsRewrite[lastcopy.Scope{Node: p.Node, Pool: p.Pool, Volume: v.Volume}] = true, true
 		}
 	}
 
@@ -114,7 +119,9 @@ func (f Facts) poolsWithLastCopies() (all []poolWithLastCopies) {
 		// The leader copies the snapshots of a retired replica that is back, so only its blocks need an admin.
 		copies := slices.DeleteFunc(lastcopy.Find(facts, lastcopy.Scope{Node: p.Node, Pool: p.ID}),
 			func(c lastcopy.Copy) bool {
-				return !c.NeedsConsent() || !c.IsAway && (!c.IsRetired || c.Kind != lastcopy.Blocks)
+				isUnused := c.IsRetired || awaitsRewrite[lastcopy.Scope{Node: p.Node, Pool: p.ID, Volume: c.Volume}]
+
+				return !c.NeedsConsent() || !c.IsAway && (!isUnused || c.Kind != lastcopy.Blocks)
 			})
 		if len(copies) > 0 {
 			all = append(all, poolWithLastCopies{p, copies})
@@ -122,6 +129,28 @@ func (f Facts) poolsWithLastCopies() (all []poolWithLastCopies) {
 	}
 
 	return all
+}
+
+// replicasAwaitingRewrite returns the replicas that cannot get in sync, because no member can read some blocks.
+func (f Facts) replicasAwaitingRewrite(v controller.VolumeStatus) (places []catalog.Place) {
+	for _, problem := range v.SyncProblems {
+		for _, p := range f.State.Volumes[v.Volume].Replicas {
+			if problem.Cause == controller.CauseUnreadable && problem.Node == p.Node {
+				places = append(places, p)
+			}
+		}
+	}
+
+	return places
+}
+
+// hasOlderCopyOfLostBlocks tells whether a replica that cannot get in sync may have the unreadable ranges of a volume.
+func (f Facts) hasOlderCopyOfLostBlocks(volume string) bool {
+	isIt := func(c lastcopy.Copy) bool { return c.Name == volume && !c.IsAway && !c.IsRetired }
+
+	return slices.ContainsFunc(f.poolsWithLastCopies(), func(x poolWithLastCopies) bool {
+		return slices.ContainsFunc(x.copies, isIt)
+	})
 }
 
 // missingDisksWithLostBlocks names, for each volume, a missing disk that may have its unreadable ranges.
@@ -148,12 +177,19 @@ func (f Facts) hasKeptReplica(volume string) bool {
 }
 
 // nodesBlockedByKeptReplica returns the nodes that get no new replica of a volume until an admin decides, because they
-// keep a replaced one for its blocks. A replica that is out of reach is no obstacle (placement.Node.HasRemains).
+// keep a replaced one for its blocks, which cannot become the new one. A replica that is out of reach is no obstacle
+// (placement.Node.HasRemains).
 func (f Facts) nodesBlockedByKeptReplica(v catalog.Volume) (names []string) {
 	isKept := func(c lastcopy.Copy) bool { return c.IsRetired && !c.IsAway && c.Kind == lastcopy.Blocks }
 
 	for _, p := range v.Retired {
 		if catalog.HasNode(v.Replicas, p.Node) || f.State.Nodes[p.Node].Draining || !f.hasKeptReplica(v.Name) {
+			continue
+		}
+
+		pool, _ := f.On(p)
+		takesReplica := !pool.Draining && v.AllowsClass(pool.space().ClassIn(f.State))
+		if takesReplica && slices.Contains(f.Controller.ReusableReplicas(v), p) {
 			continue
 		}
 

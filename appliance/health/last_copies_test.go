@@ -45,12 +45,19 @@ func lastCopyStates() []troubled {
 			s.State.Volumes[v.ID] = v
 			s.Controller.Epoch, s.Controller.Volumes = 1, []controller.VolumeStatus{{Volume: v.ID, Kept: v.Retired}}
 		}},
+		{"a reinstated replica with a lost block", func(s *site) {
+			v := s.loseBlock(s.volume("vm1", InSync, Stale))
+			stuck := controller.SyncProblem{Node: s.node(1).ID, Cause: controller.CauseUnreadable, Err: "no replica " +
+				"can read 4096 bytes"}
+			status := controller.VolumeStatus{Volume: v.ID, SyncProblems: []controller.SyncProblem{stuck}}
+			s.Controller.Epoch, s.Controller.Volumes = 1, []controller.VolumeStatus{status}
+		}},
 	}
 }
 
 func TestFirstAdviceIsToBringALastCopyBack(t *testing.T) {
 	expected := []string{"Bring this disk back before you replace it", "Start it again", "Bring the missing disk back",
-		"A replaced replica may have that data"}
+		"A replaced replica may have that data", "A replica that is out of sync may have that data"}
 
 	for i, advice := range expected {
 		s, state := newSite(), lastCopyStates()[i]
@@ -62,7 +69,19 @@ func TestFirstAdviceIsToBringALastCopyBack(t *testing.T) {
 	}
 }
 
-func TestStatusReportsThatAKeptReplicaHoldsUpTheRebuild(t *testing.T) {
+func TestReusableReplicaDoesNotHoldUpTheRebuild(t *testing.T) {
+	s := newSite()
+	lastCopyStates()[3].change(s)
+	s.Controller.Volumes[0].Reusable = s.Controller.Volumes[0].Kept
+	s.pool(1).Free = 0
+
+	nodes := s.facts().NodesWithSpace(s.Volumes[0])
+	if len(nodes) != 1 || nodes[0] != "b" {
+		t.Errorf("expected that b gets the new replica, got %v", nodes)
+	}
+}
+
+func TestStatusReportsThatAnUnusableKeptReplicaHoldsUpTheRebuild(t *testing.T) {
 	s := newSite()
 	lastCopyStates()[3].change(s)
 

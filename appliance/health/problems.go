@@ -175,6 +175,10 @@ func (f Facts) briefOf(w warning.Warning) warning.Brief {
 			return warning.NewBrief(w.Brief.Summary, "A replaced replica may have that data. Extract it from there.",
 				"pmsapp pool leftover list")
 		}
+		if a.MayBeOn == "" && f.hasOlderCopyOfLostBlocks(w.Subject.Name) {
+			return warning.NewBrief(w.Brief.Summary, "A replica that is out of sync may have that data. Extract it.",
+				"pmsapp status --all")
+		}
 	case warning.Rewrite:
 		if w.Kind == warning.UnusualRewrite.Kind && f.volumeNamed(w.Subject.Name).Name == "" {
 			return warning.NewBrief("was overwritten as by ransomware, and is in the trash",

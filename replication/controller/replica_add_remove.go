@@ -232,12 +232,20 @@ func (c *Core) proposeRequest(v *vol, tv *catalog.Volume) {
 		c.endRequest(v, fmt.Errorf("%w: the pool of node %s is being emptied now", ErrNoPlace,
 			c.nodeName(w.place.Node)))
 	default:
-		if !c.clearPlace(v, tv) {
-			c.proposeChange(v, w, catalog.AddReplica{
-				Epoch: c.current.epoch, Volume: v.id, Version: tv.Version, Place: w.place, Instead: w.instead,
-				Why:    w.why,
-				Limits: w.limits})
-		}
+		c.proposeAddition(v, tv)
+	}
+}
+
+// proposeAddition proposes the replica that a request asks for, once its node has no other one of the volume.
+func (c *Core) proposeAddition(v *vol, tv *catalog.Volume) {
+	w := v.change.request
+	add := catalog.AddReplica{Epoch: c.current.epoch, Volume: v.id, Version: tv.Version, Place: w.place,
+		Instead: w.instead, Why: w.why, Limits: w.limits}
+
+	if c.mayReinstate(tv, w.place) {
+		c.proposeChange(v, w, c.reinstatement(tv, add))
+	} else if !c.clearPlace(v, tv) {
+		c.proposeChange(v, w, add)
 	}
 }
 
@@ -310,6 +318,9 @@ func (c *Core) changeDecided(v *vol, w *replicaRequest, p catalog.Body, err erro
 	what := resultOf(err)
 	if what == applied {
 		c.logReplicaChange(v, p)
+	}
+	if _, isReinstatement := p.(catalog.Batch); isReinstatement {
+		c.snapshots.refreshVolume(v.id)
 	}
 	if w == nil || v.change.request != w {
 		return

@@ -8,6 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/mirror"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -87,5 +88,68 @@ func TestAcceptedLossEndsTheWaitForAnAbsentReplica(t *testing.T) {
 
 	if !strings.Contains(s.out.String(), "propose DropReplica") {
 		t.Errorf("expected the replica to be dropped at once, got:\n%s", &s.out)
+	}
+}
+
+// keptOnB has a volume that lacks a replica, while the only other node keeps one for a lost block.
+func keptOnB(t *testing.T) *script {
+	s := newLastCopyScript(t, "node a a.1; node b b.1 b.2; volume v a.1; finished; copy v b.1 Lv 1048576")
+	s.w.view.Features |= catalog.FeatureRejoins | catalog.FeatureAhead
+
+	tv := &s.w.view.Volumes[0]
+	tv.Retired, tv.Corruption = []catalog.Place{place("b.1")}, lostBlock()
+	s.runAll(leadAndServe + "; work")
+
+	return s
+}
+
+func addReplicaOnB(s *script) {
+	space := []Space{{Node: nodeID("b"), Pool: poolID("b.1")}, {Node: nodeID("b"), Pool: poolID("b.2"), Free: 1 << 40}}
+	s.step(AddReplica{Request: 1, Volume: volumeID("v"), Node: nodeID("b"), Space: space})
+}
+
+func TestKeptReplicaIsReinstatedAndComparedInFull(t *testing.T) {
+	s := keptOnB(t)
+	kept := s.w.pool(place("b.1")).replica(volumeID("v"))
+
+	addReplicaOnB(s)
+	s.runAll("work; wait 2s; work")
+
+	tv := &s.w.view.Volumes[0]
+	stale, _ := tv.StaleReplicaIn(poolID("b.1"))
+	if !slices.Contains(tv.Replicas, place("b.1")) || !stale.Ahead || !stale.Rejoins || stale.Complete() {
+		t.Fatalf("expected the kept replica to be listed for a full comparison, got %+v:\n%s", stale, &s.out)
+	}
+
+	rs := s.c.current.vols[tv.ID].resyncOf(nodeID("b"))
+	isErased := strings.Contains(s.out.String(), "reset") || s.w.pool(place("b.1")).replica(tv.ID) != kept
+	if rs == nil || !rs.running || isErased {
+		t.Fatalf("expected it to be resynced in place, got:\n%s", &s.out)
+	}
+
+	s.step(ResyncEnded{Volume: tv.ID, Node: nodeID("b"), Epoch: s.c.current.epoch, Err: mirror.ErrUnreadable,
+		Status: mirror.ResyncStatus{Done: tv.Size, Total: tv.Size}})
+
+	effects := s.c.Step(s.now+resyncMax, Tick{})
+	isPartial := func(e Effect) bool {
+		start, isStart := e.(StartResync)
+
+		return isStart && !start.Ahead
+	}
+	if !slices.ContainsFunc(effects, isPartial) {
+		t.Errorf("expected the next attempt to look only at what was left out, got %+v", effects)
+	}
+}
+
+func TestReinstatedReplicaIsNotResyncedWhileItIsBeingDeleted(t *testing.T) {
+	s := keptOnB(t)
+	s.c.current.commands[s.c.nextID()] = pendingCommand{kind: peer.Delete, place: place("b.1"), volume: volumeID("v")}
+
+	addReplicaOnB(s)
+	s.runAll("work; wait 2s; work")
+
+	tv := &s.w.view.Volumes[0]
+	if !slices.Contains(tv.Replicas, place("b.1")) || s.c.current.vols[tv.ID].isResyncing() {
+		t.Errorf("expected the replica to be listed, and its resync to wait for the deletion, got:\n%s", &s.out)
 	}
 }

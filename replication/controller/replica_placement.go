@@ -63,6 +63,7 @@ func (c *Core) placementNode(tv *catalog.Volume, n *node, instead ids.Node) plac
 	out := placing.Node{ID: n.id, Up: n.up, Reported: n.listed, HasForeign: c.hasForeign(tv, n),
 		Encryption: placing.EncryptionRule{Unencrypted: c.view.UnencryptedPools, From: placing.MovingFrom(tv, instead,
 			c.isFenced)}, Rooms: placing.RoomRule{Rooms: c.view.Rooms, Instead: instead}}
+	out.Reusable = poolOn(c.reusableReplicas(tv), n.id)
 	sources := c.sourcePools(tv)
 	for _, id := range n.expect {
 		p := catalog.Place{Node: n.id, Pool: id}
@@ -79,6 +80,7 @@ func (c *Core) placementNode(tv *catalog.Volume, n *node, instead ids.Node) plac
 // offline, because the leader can use every working pool within moments, and the caller learns from the nodes
 // themselves which pools work.
 func (s Status) PlacementNodes(members []catalog.Node, v catalog.Volume, from ids.Pool) (out []placing.Node) {
+	reusable := s.ReusableReplicas(v)
 	for _, m := range members {
 		n := placing.Node{ID: m.ID, HasForeign: slices.ContainsFunc(s.Leftovers, func(l LeftoverStatus) bool {
 			return l.Node == m.ID && l.Volume == v.ID && l.Whole && l.Spec.Lineage != v.Lineage
@@ -86,6 +88,7 @@ func (s Status) PlacementNodes(members []catalog.Node, v catalog.Volume, from id
 		if i := slices.IndexFunc(s.Nodes, func(x NodeStatus) bool { return x.Node == m.ID }); i >= 0 {
 			n.Up, n.Reported = s.Nodes[i].Reachable, slices.Concat(s.Nodes[i].Fenced, s.Nodes[i].Busy)
 		}
+		n.Reusable = poolOn(reusable, m.ID)
 		for _, p := range m.Pools {
 			n.Pools = append(n.Pools, placing.Pool{ID: p.ID, Draining: m.Draining || p.Draining,
 				Class: s.Classes[p.ID].Class})

@@ -21,6 +21,7 @@ type resync struct {
 	running      bool         // an attempt is under way
 	recreating   bool         // the replica is being recreated, so its snapshots do not count any more
 	loses        event.Args   // for the event log: the snapshots that are lost by recreating it
+	isCompared   bool         // an attempt has compared all of it, and has left out only unreadable blocks
 	fullFailures int          // how many attempts have failed because the pool was full
 	deficit      spaceDeficit // how much space the last attempt lacked; zero: unknown
 	retry        backoff      // the pause between attempts
@@ -97,6 +98,10 @@ func (c *Core) startResync(v *vol, tv *catalog.Volume, p catalog.Place) bool {
 	}
 	if !cur.knowsGeneration(p.Node, tv.ID) {
 		return false // a former server could still write to the replica
+	}
+	if c.isDeleting(p, tv.ID) { // It was given up just before it was reinstated.
+		cur.resync.dueBy(c.now + resyncMin)
+		return false
 	}
 	if cur.removal.pools[p.Pool] {
 		// A RemoveUnfenced that is not decided could remove the replica again, and the mirror would not know.
@@ -175,6 +180,9 @@ func (c *Core) resyncEnded(ev ResyncEnded) {
 		if ev.Err == nil {
 			c.logEvent(event.ResyncDone, v.id, rs.node, event.Args{Bytes: ev.Status.Copied, Total: ev.Status.Total,
 				Seconds: ev.Status.Seconds, Expected: ev.Status.Expected})
+		}
+		if errors.Is(ev.Err, mirror.ErrUnreadable) && ev.Status.Total > 0 && ev.Status.Done >= ev.Status.Total {
+			rs.isCompared = true
 		}
 		c.endResync(v, rs, ev.Err)
 	}

@@ -142,8 +142,9 @@ func (c *Core) copyMissed(v *vol, tv *catalog.Volume, rs *resync, p catalog.Plac
 	c.logEvent(event.ResyncStarted, v.id, p.Node, event.Args{})
 	rep.Durable = knownDurable(tv, &rep)
 	behind, _ := tv.StaleReplicaIn(p.Pool)
+	isAhead := c.snapshots.isRescued(tv, p) && !rs.isCompared
 	c.emit(StartResync{Volume: v.id, Member: Member{Place: p, Replica: rep}, Accepted: c.provenEpochs(p),
-		Ahead: c.snapshots.isRescued(tv, p), Rejoins: behind.Rejoins, Digests: c.view.Supports(catalog.FeatureDigests)})
+		Ahead: isAhead, Rejoins: behind.Rejoins, Digests: c.view.Supports(catalog.FeatureDigests)})
 }
 
 // provenEpochs returns the epochs that the pool of a replica has recorded, from which the mirror decides whether a

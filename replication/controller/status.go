@@ -70,6 +70,7 @@ type VolumeStatus struct {
 
 	CorruptSnapshots map[ids.ID][]ids.Pool // by snapshot, the pools that cannot send it to another replica
 	Kept             []catalog.Place       // the retired replicas that stay, because they may have a last copy
+	Reusable         []catalog.Place       // those of Kept that can become the new replicas of their nodes
 }
 
 // ResyncStatus is the progress of a replica that is being brought back into the in-sync set.
@@ -147,6 +148,7 @@ func (c *Core) volumeStatus(tv *catalog.Volume) VolumeStatus {
 	vs.Missed, vs.SyncProblems = c.snapshots.missedStatus(tv), c.syncProblems(v, tv)
 	vs.PoolMoves = c.poolMoveStatus(tv.ID)
 	vs.CorruptSnapshots, vs.Kept = c.snapshots.corruptPools(tv), c.keptReplicas(tv)
+	vs.Reusable = c.reusableReplicas(tv)
 	vs.Flatten, vs.FlattenErr = c.flattenStatus(v, tv)
 	for _, p := range tv.Replicas {
 		if !hasPlaceOn(tv.InSync, p.Node) {

@@ -17,6 +17,8 @@ func (w *world) apply(p catalog.Body) (catalog.Result, error) {
 		return catalog.Result{}, w.delete(p.Epoch, p.Volume, p.Version)
 	case catalog.RemoveIdleUnfenced:
 		return w.apply(p.Removal)
+	case catalog.Batch:
+		return w.applyBatch(p)
 	}
 	v := w.change()
 	out := catalog.Result{Index: v.Index}
@@ -293,4 +295,18 @@ func find(v *catalog.View, id ids.Volume) *catalog.Volume {
 		}
 	}
 	return nil
+}
+
+// applyBatch applies all commands, or none.
+func (w *world) applyBatch(batch catalog.Batch) (out catalog.Result, err error) {
+	before := w.view
+	for _, command := range batch {
+		out, err = w.apply(command)
+		if err != nil {
+			w.view = before
+			break
+		}
+	}
+
+	return out, err
 }

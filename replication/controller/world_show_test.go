@@ -120,6 +120,12 @@ func show(e Effect) string {
 
 func showProposal(p catalog.Body) string {
 	switch p := p.(type) {
+	case catalog.Batch:
+		var parts []string
+		for _, command := range p {
+			parts = append(parts, showProposal(command))
+		}
+		return strings.Join(parts, " + ")
 	case catalog.TakeOver:
 		return fmt.Sprintf("TakeOver %s epoch %d", name(p.Node), p.Epoch)
 	case catalog.RemoveIdleUnfenced:

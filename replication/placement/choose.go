@@ -86,7 +86,7 @@ func choose(options []Option, replicas int, need func(PoolSpace) int64) (places 
 		r := Refusal{Place: catalog.Place{Node: s.Node, Pool: s.Pool}, Why: s.Obstacle}
 		switch {
 		case s.Obstacle != "":
-		case s.Free < need(s.PoolSpace):
+		case s.Free < need(s.PoolSpace) && !s.HasData:
 			r.Why, r.Free, r.Need = PoolTooFull, s.Free, need(s.PoolSpace)
 		case s.Overprovisioned:
 			r.Why = PoolOverprovisioned

@@ -44,6 +44,9 @@ type Node struct {
 	HasForeign bool
 	Encryption EncryptionRule
 	Rooms      RoomRule
+	// Reusable is the pool with a former replica that is kept, and that can become the node's new one. Then no other
+	// pool of the node can get one. It is zero if there is no such replica.
+	Reusable ids.Pool
 }
 
 // Pool is a pool of a Node.
@@ -72,6 +75,9 @@ type Option struct {
 	SharesRoom bool   // a replica of the volume that stays is in that room
 	// Takes is how many bytes the new replica may get at once, as far as that is known. Only roomRank reads it.
 	Takes int64
+	// HasData says that the pool is Node.Reusable. Its free space does not matter: only the resync finds out how much
+	// the replica lacks, and then waits for that space.
+	HasData bool
 }
 
 // Options lists the pools of all nodes, each with its obstacle to a new replica of the volume, if any. The parameter
@@ -119,7 +125,7 @@ func (n Node) obstacle(v *catalog.Volume) Obstacle {
 // offline does not count, since the disk may be lost for good.
 func (n Node) HasRemains(v *catalog.Volume) bool {
 	return slices.ContainsFunc(v.Retired, func(p catalog.Place) bool {
-		return p.Node == n.ID && (!n.Up || slices.Contains(n.Reported, p.Pool))
+		return p.Node == n.ID && p.Pool != n.Reusable && (!n.Up || slices.Contains(n.Reported, p.Pool))
 	})
 }
 
@@ -146,6 +152,7 @@ func (n Node) options(v *catalog.Volume, space []PoolSpace, used []string) (out 
 		}
 		o.Class = cmp.Or(p.Class, o.Class)
 		o.IsSameClass, o.HasHeadroom = slices.Contains(used, o.Class), o.Free-o.Reserved >= v.Size
+		o.HasData = !n.Reusable.IsZero() && p.ID == n.Reusable
 		o.IsUnencrypted = slices.Contains(n.Encryption.Unencrypted, p.ID)
 		o.Room, o.SharesRoom = n.Rooms.Rooms[n.ID], n.Rooms.Shares(v, n.ID)
 		if v.Restoring != nil {
@@ -161,7 +168,8 @@ func (n Node) options(v *catalog.Volume, space []PoolSpace, used []string) (out 
 			o.Obstacle = PoolUnencrypted
 		case p.Offline || i < 0 && space != nil:
 			o.Obstacle = PoolOffline
-		case slices.Contains(v.Retired, catalog.Place{Node: n.ID, Pool: p.ID}):
+		case o.HasData:
+		case !n.Reusable.IsZero(), slices.Contains(v.Retired, catalog.Place{Node: n.ID, Pool: p.ID}):
 			o.Obstacle = NodeHasRemains
 		}
 		out = append(out, o)

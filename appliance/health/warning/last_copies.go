@@ -7,6 +7,8 @@ type OnlyThere struct {
 	What    string   `json:"what"` // for people, as in "the snapshot monday of erp"
 	Volumes []string `json:"volumes"`
 	IsAway  bool     `json:"away,omitempty"` // the pool cannot be read; otherwise it has a replica that was replaced
+	// IsListed says that the replica was not replaced, but cannot get in sync while the data is unreadable.
+	IsListed bool `json:"listed,omitempty"`
 }
 
 const extractCommand = "pmsapp pool extract DISK VOLUME --to FILE"
@@ -14,12 +16,17 @@ const extractCommand = "pmsapp pool extract DISK VOLUME --to FILE"
 // LastCopy warns that data which the cluster cannot use now has its only good copy in a pool. Its subject is a pool.
 var LastCopy = declare(declaration[OnlyThere]{
 	Row: Row{Kind: "last-copy", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
-		{"A missing disk, or a replaced replica, has the only good copy of some data.",
+		{"A missing disk, or a replica that is not in use, has the only good copy of some data.",
 			"[Bring it back, or accept the loss](RECOVERY.md#a-disk-has-the-only-copy)."}}},
 	brief: func(_ Subject, a OnlyThere) Brief {
 		if a.IsAway {
 			return NewBrief("may have the only good copy of some data", "Bring it back, and do not erase it.",
 				"pmsapp status --all")
+		}
+
+		if a.IsListed {
+			return NewBrief("has an out-of-sync replica that may have the only good copy of some data",
+				"Extract that data, and write it to the volume again.", "pmsapp status --all")
 		}
 
 		return NewBrief("keeps a replaced replica that may have the only good copy of some data",
@@ -29,6 +36,11 @@ var LastCopy = declare(declaration[OnlyThere]{
 		text := s.String() + " may have the only good copy of " + a.What
 		if a.IsAway {
 			return text + "; bring it back before you replace or remove it"
+		}
+
+		if a.IsListed {
+			return text + ", in a replica that is out of sync; save that with pmsapp pool extract, and write it to " +
+				"the volume again"
 		}
 
 		return text + ", in a replica that was replaced; save that with pmsapp pool extract, and then run pmsapp " +
@@ -49,8 +61,14 @@ var LastCopy = declare(declaration[OnlyThere]{
 			}
 		}
 
+		extract := step("Begin the maintenance of "+s.Node+", stop pmsApp there, and read the data:", extractCommand)
+		if a.IsListed {
+			return []Step{extract,
+				step("Start pmsApp again, and let a host write that data. The replica then gets in sync.")}
+		}
+
 		return []Step{
-			step("Begin the maintenance of "+s.Node+", stop pmsApp there, and read the data:", extractCommand),
+			extract,
 			step("Start pmsApp again, and delete the replica:",
 				"pmsapp pool leftover delete "+humanize.Word(a.Volumes[0])+" --node "+s.Node),
 		}

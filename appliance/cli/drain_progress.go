@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -64,6 +65,7 @@ func (e *env) drain(c *api.Client, what drainTarget, once bool, call func() (api
 	var out api.Emptying
 	pace := waiter{pause: emptyPause}
 	err := pace.until(e.ctx, func() (_ bool, _ string, err error) {
+		earlierHint := out.SpaceHint
 		out, err = call()
 		if err == nil {
 			finishes = out.Finishes
@@ -71,6 +73,9 @@ func (e *env) drain(c *api.Client, what drainTarget, once bool, call func() (api
 		fewer, again = union(fewer, out.Fewer), union(again, out.OtherPool)
 		purged = union(purged, out.Purged)
 		out.Fewer, out.OtherPool, out.Purged = fewer, again, purged
+		if len(fewer) > 0 {
+			out.SpaceHint = cmp.Or(out.SpaceHint, earlierHint)
+		}
 		if err != nil && begun && e.ctx.Err() != nil {
 			return false, "", errStopped
 		}
@@ -199,5 +204,8 @@ func printDrain(w io.Writer, what string, out api.Emptying) {
 		}
 		fmt.Fprintf(w, "No other node has space for a replica of %s: %s from now on, and is made as soon as there is "+
 			"a place.\n", and(nowhere), missing)
+	}
+	if out.SpaceHint != "" {
+		fmt.Fprintf(w, "To make space, %s.\n", out.SpaceHint)
 	}
 }

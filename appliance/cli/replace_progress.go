@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -39,6 +40,9 @@ func (r *replacement) update(out api.Emptying, now time.Time) (lines []string) {
 	was := r.out
 	out.Fewer, out.OtherPool = union(was.Fewer, out.Fewer), union(was.OtherPool, out.OtherPool)
 	out.Purged, out.Configured = union(was.Purged, out.Purged), was.Configured || out.Configured
+	if len(out.Fewer) > 0 {
+		out.SpaceHint = cmp.Or(out.SpaceHint, was.SpaceHint)
+	}
 	if r.out = out; out.Done {
 		return nil
 	}

@@ -64,6 +64,10 @@ func (a importVolumes) GuardReserve(v ids.Volume) func(context.Context, int64) e
 	return ledger.GuardReserve(a.ledger.Available, v)
 }
 
+func (a importVolumes) SpaceHint(ctx context.Context, v ids.Volume, lacks int64) string {
+	return a.ledger.Hint(ctx, v, lacks)
+}
+
 // importShares implements uploads.Shares.
 type importShares struct {
 	finder   lookup.Finder

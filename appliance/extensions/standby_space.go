@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/pmsapp/pmsapp/appliance/health/capacity"
 	"github.com/pmsapp/pmsapp/appliance/standby"
 	"github.com/pmsapp/pmsapp/appliance/storage"
 	"github.com/pmsapp/pmsapp/appliance/volumes/ledger"
@@ -30,6 +31,10 @@ func (a standbySpace) Pools(ctx context.Context) (all []standby.Pool) {
 	}
 
 	return all
+}
+
+func (a standbySpace) SpaceHint(ctx context.Context, places []catalog.Place, lacks int64) string {
+	return a.ledger.SpaceSeenBy(ctx, ledger.Standby, ids.Volume{}).Hint(places, capacity.Need{Lacks: lacks})
 }
 
 func (a standbySpace) Used(v catalog.Volume) (int64, bool) {

@@ -49,6 +49,8 @@ type Node interface {
 	GrowVolume(ctx context.Context, v ids.Volume, size int64) error
 	PurgeVolume(ctx context.Context, v ids.Volume) error
 	Pools(ctx context.Context) []Pool
+	// SpaceHint says how the fullest of some pools gets so many more bytes.
+	SpaceHint(ctx context.Context, places []catalog.Place, lacks int64) string
 	// Used returns about how many bytes of data a volume has, or its size if that is not known yet.
 	Used(v catalog.Volume) (bytes int64, isKnown bool)
 	// SnapshotBytes returns about how many bytes were overwritten between a snapshot and the next; 0 if unknown.

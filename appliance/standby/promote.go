@@ -109,12 +109,20 @@ var (
 	errPointLost = fault.New(fault.Conflict, "the recovery point cannot be read",
 		"choose another one: pmsapp standby promote --force --point NAME")
 	errNoSpace = fault.New(fault.Conflict, "a pool is full",
-		"add space as pmsapp status advises, or delete the newer points: pmsapp standby promote --force --point "+
+		"add that space, or delete the newer points: pmsapp standby promote --force --point "+
 			"NAME --drop-newer; a pinned one of this site's own data goes only by pmsapp standby delete")
 )
 
 func isLost(err error) bool {
 	return errors.Is(err, snapshot.ErrLost) || errors.Is(err, block.ErrMedium) || errors.Is(err, catalog.ErrBadCut)
+}
+
+// errRollbackFull says that a pool has no space for a volume's rollback, and what gives it that space.
+func (m *Manager) errRollbackFull(ctx context.Context, job volumeJob) error {
+	places := job.st.Volumes[job.snapshot.Volume].InSync
+
+	return fault.Because(errNoSpace, "a pool is too full to roll %s back to this recovery point: %s", job.name,
+		m.cfg.Node.SpaceHint(ctx, places, job.bytes))
 }
 
 func explainRollback(volume string, err error) error {
@@ -123,8 +131,6 @@ func explainRollback(volume string, err error) error {
 		return nil
 	case isLost(err):
 		return fault.Because(errPointLost, "%s cannot be read at this recovery point: %v", volume, err)
-	case errors.Is(err, block.ErrNoSpace):
-		return fault.Because(errNoSpace, "a pool is too full to roll %s back to this recovery point", volume)
 	}
 	return fmt.Errorf("%s: %w", volume, err)
 }

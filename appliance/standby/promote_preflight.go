@@ -35,7 +35,7 @@ var (
 		"the recovery point is still being checked, and nothing has changed yet",
 		"repeat the call within a minute, or the check begins again")
 	errStaysFull = fault.New(fault.Conflict, "a pool is too full for the rollback",
-		"enlarge the pool, or delete newer points that are pinned, or clones of newer points; "+withoutDropping)
+		"add that space, or delete newer points that are pinned, or clones of newer points; "+withoutDropping)
 	errPointUnreadable = fault.New(fault.Conflict, "a replica cannot read the recovery point",
 		"choose another point, or let pmsapp volume scrub repair it from another replica; "+withoutDropping)
 	errNotExamined = fault.New(fault.Conflict, "a volume could not be examined",
@@ -166,7 +166,7 @@ func (m *Manager) runPreflight(ctx context.Context, p preparedPromotion) (*api.R
 	})
 
 	volumes := m.estimateVolumes(ctx, p)
-	if estimate, err := sumEstimates(p.st, volumes, m.cfg.Node.Pools(ctx)); err != nil {
+	if estimate, err := sumEstimates(p.st, volumes, m.cfg.Node.Pools(ctx), m.hinter(ctx)); err != nil {
 		return estimate, err
 	}
 
@@ -175,7 +175,8 @@ func (m *Manager) runPreflight(ctx context.Context, p preparedPromotion) (*api.R
 		return nil, err
 	}
 
-	return sumEstimates(p.st, volumes, m.cfg.Node.Pools(ctx)) // The free space may have changed meanwhile.
+	// The free space may have changed meanwhile.
+	return sumEstimates(p.st, volumes, m.cfg.Node.Pools(ctx), m.hinter(ctx))
 }
 
 // verifyVolume reads what the rollback of a volume will read. In a rollback in place, each replica reads its own copy.
@@ -194,7 +195,10 @@ func (m *Manager) verifyVolume(ctx context.Context, p preparedPromotion, v volum
 
 	for _, member := range members {
 		if member.Lacks() > 0 { // Then nothing was read.
-			return errTooFull(p.st.NodeName(member.Node), member.Lacks())
+			onNode := func(place catalog.Place) bool { return place.Node == member.Node }
+			full, _ := find(p.st.Volumes[v.snapshot.Volume].InSync, onNode)
+
+			return errTooFull(p.st, full, member.Lacks(), m.hinter(ctx))
 		}
 	}
 
@@ -232,8 +236,18 @@ func explainPreflight(volume string, err error) error {
 	return fault.Because(errNotExamined, "nothing was deleted, because %s could not be examined: %v", volume, err)
 }
 
+// spaceHinter says how a pool gets so many more bytes.
+type spaceHinter func(full catalog.Place, lacks int64) string
+
+func (m *Manager) hinter(ctx context.Context) spaceHinter {
+	return func(full catalog.Place, lacks int64) string {
+		return m.cfg.Node.SpaceHint(ctx, []catalog.Place{full}, lacks)
+	}
+}
+
 // errTooFull refuses to delete recovery points for a rollback that would not fit even then.
-func errTooFull(node string, lacks int64) error {
+func errTooFull(st *catalog.State, full catalog.Place, lacks int64, spaceHint spaceHinter) error {
 	return fault.Because(errStaysFull, "the rollback needs %s more than a pool of %s has free, even without the "+
-		"newer recovery points; nothing was deleted", humanize.Size(lacks), node)
+		"newer recovery points; nothing was deleted; %s", humanize.Size(lacks), st.NodeName(full.Node),
+		spaceHint(full, lacks))
 }

@@ -67,7 +67,8 @@ func (m *Manager) previewRollbacks(ctx context.Context, p preparedPromotion) *ap
 	ctx, cancel := context.WithTimeout(ctx, estimateWait)
 	defer cancel()
 
-	estimate, _ := sumEstimates(p.st, m.estimateVolumes(ctx, p), pools) // The estimate itself shows what is wrong.
+	// The estimate itself shows what is wrong.
+	estimate, _ := sumEstimates(p.st, m.estimateVolumes(ctx, p), pools, m.hinter(ctx))
 	return estimate
 }
 
@@ -92,7 +93,8 @@ func (m *Manager) estimateVolumes(ctx context.Context, p preparedPromotion) (all
 var errPoolSilent = errors.New("one of its pools does not say how full it is")
 
 // sumEstimates compares the rollbacks with the free space. It returns an error unless they are known to fit.
-func sumEstimates(st *catalog.State, volumes []volumeEstimate, pools []Pool) (_ *api.RollbackEstimate, refusal error) {
+func sumEstimates(st *catalog.State, volumes []volumeEstimate, pools []Pool,
+	spaceHint spaceHinter) (_ *api.RollbackEstimate, refusal error) {
 	estimate, costs := &api.RollbackEstimate{}, map[catalog.Place]poolCost{}
 
 	for _, v := range volumes {
@@ -112,21 +114,21 @@ func sumEstimates(st *catalog.State, volumes []volumeEstimate, pools []Pool) (_ 
 
 	estimate.Seconds = float64(estimate.Bytes) / usualRollback
 
-	var fullest ids.Node
+	var fullest catalog.Place
 	for _, pool := range pools {
 		var space snapshot.MemberSpace
 		space.Size, space.Free, space.Growth = pool.Size, pool.Free, max(costs[pool.Place].growth, 0)
 		space.Needs = space.Growth + costs[pool.Place].workspace
 
 		if space.Lacks() > estimate.Lacks {
-			fullest = pool.Node
+			fullest = pool.Place
 		}
 
 		estimate.Needs, estimate.Lacks = max(estimate.Needs, space.Needs), max(estimate.Lacks, space.Lacks())
 	}
 
 	if refusal == nil && estimate.Lacks > 0 {
-		refusal = errTooFull(st.NodeName(fullest), estimate.Lacks)
+		refusal = errTooFull(st, fullest, estimate.Lacks, spaceHint)
 	}
 
 	return estimate, refusal

@@ -19,8 +19,11 @@ func TestRefusedPromotionNamesTheNodeThatLacksMost(t *testing.T) {
 		volume.byPool[place] = poolCost{growth: 10 << 30}
 	}
 
-	_, err := sumEstimates(st, []volumeEstimate{volume}, pools)
-	if err == nil || !strings.Contains(err.Error(), "a pool of node2") {
+	enlarge := func(full catalog.Place, _ int64) string { return "enlarge the pool of " + st.NodeName(full.Node) }
+
+	_, err := sumEstimates(st, []volumeEstimate{volume}, pools, enlarge)
+	if err == nil || !strings.Contains(err.Error(), "a pool of node2") ||
+		!strings.Contains(err.Error(), "enlarge the pool of node2") {
 		t.Errorf("got %v, want a refusal that names node2", err)
 	}
 }

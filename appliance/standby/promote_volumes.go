@@ -3,10 +3,12 @@ package standby
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 )
@@ -104,7 +106,13 @@ func (s *volumeServer) restoreIfQuick(ctx context.Context, job volumeJob) {
 
 func (s *volumeServer) restore(ctx context.Context, job volumeJob) {
 	err := s.m.restoreVolume(ctx, job.st, s.promotion, job.snapshot)
-	if s.fail(explainRollback(job.name, err), job) {
+	if errors.Is(err, block.ErrNoSpace) {
+		err = s.m.errRollbackFull(ctx, job)
+	} else {
+		err = explainRollback(job.name, err)
+	}
+
+	if s.fail(err, job) {
 		return
 	}
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -346,6 +347,10 @@ func (l *simLeader) PurgeVolume(ctx context.Context, v ids.Volume) error {
 	_, err := l.Propose(ctx, catalog.Command{Body: catalog.DeleteVolume{Epoch: l.st.Epoch, Volume: v,
 		Version: l.st.Volumes[v].Version}})
 	return err
+}
+
+func (*simLeader) SpaceHint(_ context.Context, places []catalog.Place, lacks int64) string {
+	return fmt.Sprintf("add %d bytes to one of %d pools", lacks, len(places))
 }
 
 func (l *simLeader) Pools(context.Context) []Pool {

@@ -57,7 +57,9 @@ func (c *copier) reset(ctx context.Context, x catalog.Snapshot) error {
 	}
 	if err != nil {
 		full, _ := find(c.v.InSync, func(p catalog.Place) bool { return p.Node == node })
-		return reserveError(st, describePool(st, full), reserve)
+		member, _ := find(members, func(x snapshot.MemberSpace) bool { return x.Node == node })
+
+		return m.reserveError(ctx, full, member.Needs, reserve)
 	}
 	defer release()
 

@@ -138,8 +138,13 @@ func (r *round) create(ctx context.Context, st *catalog.State, w catalog.CutVolu
 
 	pools, reserve := r.m.cfg.Node.Pools(ctx), reserveOf(st)
 	if spareSpace(pools, reserve) <= newVolumeCost {
+		var places []catalog.Place
+		for _, p := range pools {
+			places = append(places, p.Place)
+		}
+
 		return fault.Because(errReserve, "it is not copied, so that %d %% of the pools of a node stay free; %s",
-			reserve, adviceForSpace(st))
+			reserve, r.m.adviceForSpace(ctx, places, newVolumeCost))
 	}
 
 	v := catalog.Volume{ID: id, Name: catalog.StandbyName(id), Logical: w.Logical, Source: source,

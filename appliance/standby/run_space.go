@@ -142,8 +142,7 @@ func (d spaceDemand) shortage(pools []Pool, reserve int) (worst catalog.Place, l
 // checkSpace returns errReserve unless a demand leaves a reserve free.
 func (m *Manager) checkSpace(ctx context.Context, demand spaceDemand, reserve int) error {
 	if place, lacks := demand.shortage(m.cfg.Node.Pools(ctx), reserve); lacks > 0 {
-		st := m.state()
-		return reserveError(st, describePool(st, place), reserve)
+		return m.reserveError(ctx, place, lacks, reserve)
 	}
 
 	return nil
@@ -155,28 +154,29 @@ func describePool(st *catalog.State, place catalog.Place) string {
 }
 
 // reserveError names no free space, because the primary commits each new text of the standby's trouble.
-func reserveError(st *catalog.State, pool string, reserve int) error {
-	return fault.Because(errReserve, "runs have stopped, so that %d %% of %s stay free; %s", reserve, pool,
-		adviceForSpace(st))
+// The size in the advice is rounded.
+func (m *Manager) reserveError(ctx context.Context, full catalog.Place, lacks int64, reserve int) error {
+	return fault.Because(errReserve, "runs have stopped, so that %d %% of %s stay free; %s", reserve,
+		describePool(m.state(), full), m.adviceForSpace(ctx, []catalog.Place{full}, lacks))
 }
 
 // adviceForSpace says how an admin makes space for the runs.
-func adviceForSpace(st *catalog.State) string {
-	const larger = "grow that pool, or replace it by a larger one"
+func (m *Manager) adviceForSpace(ctx context.Context, places []catalog.Place, lacks int64) string {
+	st, larger := m.state(), m.cfg.Node.SpaceHint(ctx, places, lacks)
 
 	if st.Pairing.Promotion != nil {
-		return larger + ", or delete points; pmsapp standby demote --cancel at the primary lets that site serve again"
+		return larger + "; or delete points; pmsapp standby demote --cancel at the primary lets that site serve again"
 	}
 
 	newest, _ := st.Pairing.PointNamed("")
 	switch {
 	case newest.Pinned == catalog.PinnedBeforeFailback:
-		return larger + ", or give up the writes that the failover lost: pmsapp standby delete " + newest.Name
+		return larger + "; or give up the writes that the failover lost: pmsapp standby delete " + newest.Name
 	case isFailingBack(st):
-		return larger + ", or delete snapshots or points there"
+		return larger + "; or delete snapshots or points there"
 	}
 
-	return larger + ", or use pmsapp standby delete, pmsapp standby set --prune, or pmsapp standby set --reserve"
+	return larger + "; or use pmsapp standby delete, pmsapp standby set --prune, or pmsapp standby set --reserve"
 }
 
 // dropFormerBases deletes the snapshots that this site has made for its standby when it was the primary, except those

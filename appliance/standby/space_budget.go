@@ -146,7 +146,7 @@ func (c *copier) takeSpace(ctx context.Context, bytes int64) error {
 	reserve := reserveOf(st)
 	full, err := c.m.space.renew(c.m.cfg.Node.Pools(ctx), reserve, places, bytes)
 	if errors.Is(err, block.ErrNoSpace) {
-		return reserveError(st, describePool(st, full), reserve)
+		return c.m.reserveError(ctx, full, bytes, reserve)
 	}
 
 	return err

@@ -45,6 +45,8 @@ type Volumes interface {
 	AdmitUpload(ctx context.Context, v catalog.Volume, bytes int64) error
 	// GuardReserve returns a function that does the same for each write, and seldom asks the nodes.
 	GuardReserve(ids.Volume) func(ctx context.Context, bytes int64) error
+	// SpaceHint says how the pools of a volume get the space for so many more bytes.
+	SpaceHint(ctx context.Context, v ids.Volume, lacks int64) string
 }
 
 // Shares gives access to the shares that this node serves.
@@ -103,7 +105,8 @@ func (b *Backend) targetOf(id ids.Volume) *target {
 func explain(v catalog.Volume, err error) error {
 	switch {
 	case errors.Is(err, block.ErrNoSpace):
-		return errPoolFull(v)
+		return api.Errorf(api.ErrConflict.For(api.ReasonNoSpace), "repeat the command, which then names the size "+
+			"that is needed", "a pool of %s is full", v.Name)
 	case errors.Is(err, block.ErrEnded), errors.Is(err, block.ErrHeld), errors.Is(err, catalog.ErrNotServed),
 		errors.Is(err, blockwriter.ErrLostWrites):
 		return api.Errorf(api.ErrNoLeader.For(api.ReasonNotServed), "pmsapp status shows what it waits for",
@@ -113,7 +116,8 @@ func explain(v catalog.Volume, err error) error {
 	return err
 }
 
-func errPoolFull(v catalog.Volume) error {
-	return api.Errorf(api.ErrConflict.For(api.ReasonNoSpace), "free some space, as pmsapp status advises",
+// errPoolFull refuses a write for which the pools of a volume lack so many bytes.
+func (b *Backend) errPoolFull(ctx context.Context, v catalog.Volume, lacks int64) error {
+	return api.Errorf(api.ErrConflict.For(api.ReasonNoSpace), b.cfg.Volumes.SpaceHint(ctx, v.ID, lacks),
 		"a pool of %s has only the space left that is reserved for the writes of hosts and for other copies", v.Name)
 }

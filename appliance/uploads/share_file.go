@@ -142,7 +142,7 @@ func (b *Backend) WriteUpload(ctx context.Context, name string, u api.Upload, of
 	}
 
 	if t.takeSpace(ctx, int64(len(data))) != nil {
-		return errPoolFull(s.volume)
+		return b.errPoolFull(ctx, s.volume, int64(len(data)))
 	}
 
 	for piece := range slices.Chunk(data, nfs3.MaxIO) {

@@ -139,7 +139,7 @@ func (b *Backend) WriteImport(ctx context.Context, name string, w api.ImportWrit
 	}
 
 	if t.takeSpace(ctx, bytes) != nil {
-		return errPoolFull(v)
+		return b.errPoolFull(ctx, v, v.Size-v.Restoring.Offset)
 	}
 
 	return explain(v, write(device, parts))

@@ -178,6 +178,14 @@ func checkConflicts(plan restore.Report) error {
 	return nil
 }
 
+// errFull returns the error of a restore that has run out of space, although the share had enough at its start.
+func (b *Backend) errFull(ctx context.Context, v catalog.Volume, needs int64) error {
+	hint := "delete files, if the share is full; otherwise " + b.Volumes.Ledger.Hint(ctx, v.ID, needs) +
+		"; then repeat the command: it goes on with the rest"
+
+	return api.Errorf(api.ErrConflict, hint, "%s, or a pool, is full", v.Name)
+}
+
 // checkShareSpace returns an error if a share has too little space for the files that are to be restored.
 func checkShareSpace(v catalog.Volume, plan restore.Report, space nfs.Statfs) error {
 	if needs := uint64(plan.Needs); needs > space.Free {
@@ -286,7 +294,9 @@ func (b *Backend) prepareRestore(ctx context.Context, r *restoreJob, o restoreSo
 // endRestore records the outcome of a restore that was set up by prepareRestore.
 func (b *Backend) endRestore(ctx context.Context, r *restoreJob, o restoreSource, report restore.Report, err error) {
 	r.out.Files, r.out.Done = restoredFiles(report), err == nil
-	if err != nil {
+	if errors.Is(err, nfs3.ErrNoSpace) {
+		err = b.errFull(ctx, o.v, report.Needs)
+	} else if err != nil {
 		err = o.explain(err)
 	}
 	if err == nil && r.out.Before != "" && !hasChanged(report) {
@@ -382,10 +392,6 @@ func explainFilesError(v catalog.Volume, x catalog.Snapshot, err error) error {
 		return api.Errorf(api.ErrConflict,
 			"start the missing nodes (pmsapp status names them), and repeat the command: it "+
 				"goes on with the rest", "no node that has snapshot %s of %s can be reached", x.Name, v.Name)
-	case errors.Is(err, nfs3.ErrNoSpace):
-		return api.Errorf(api.ErrConflict,
-			"free some space as pmsapp status advises, and repeat the command: it goes on with the rest",
-			"%s, or a pool, is full", v.Name)
 	}
 	return lookup.ExplainSnapshotError(v, x, err)
 }

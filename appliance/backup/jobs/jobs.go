@@ -84,6 +84,8 @@ type testSeams struct {
 type Space interface {
 	// Available returns how many more bytes a background copy, such as a restore, may write to the pools of a volume.
 	Available(context.Context, ids.Volume) int64
+	// Hint says how the pools of a volume get the space for so many more bytes.
+	Hint(ctx context.Context, v ids.Volume, lacks int64) string
 }
 
 const (

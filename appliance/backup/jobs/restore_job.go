@@ -18,7 +18,7 @@ var (
 	errVolume = fault.New(fault.Conflict, "the volume cannot be written",
 		"pmsapp status shows which nodes or disks are missing")
 	errPoolFull = fault.New(fault.Conflict, "a pool of the volume is full",
-		"add space as pmsapp status advises, and the restore goes on by itself; or delete the volume")
+		"the restore goes on by itself when there is space; or delete the volume")
 	errBackupDamaged = fault.Named(string(repository.ErrDamaged), fault.Conflict, "the backup is corrupt",
 		"repeat the restore with another backup, or with --incomplete to accept zeros there")
 )
@@ -33,6 +33,9 @@ func (j *Jobs) restore(ctx context.Context, t *task) {
 	})
 	if j.recordUsage(ctx, t, 1); err == nil {
 		err = j.propose(ctx, catalog.RestoreDone{RestoreJob: about, Zeros: zeros})
+	}
+	if errors.Is(err, errPoolFull) {
+		err = j.withSpaceHint(ctx, *t.restores, err)
 	}
 	if err != nil {
 		j.recordFailure(ctx, t, err, func(cause catalog.FailureCause, text string) catalog.Body {

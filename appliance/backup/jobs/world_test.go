@@ -92,6 +92,10 @@ type spaceFunc func() int64
 
 func (f spaceFunc) Available(context.Context, ids.Volume) int64 { return f() }
 
+func (spaceFunc) Hint(_ context.Context, _ ids.Volume, lacks int64) string {
+	return fmt.Sprintf("add %d bytes", lacks)
+}
+
 func (w *world) run(change []func(*Config)) {
 	log := slog.New(slog.NewTextHandler(w.t.Output(), nil))
 	starter := process.Starter{Cache: w.t.TempDir(), Log: slog.New(slog.DiscardHandler)}

@@ -54,6 +54,8 @@ func (l *leader) VolumeNamed(string) (catalog.Volume, error) { return l.catalog(
 
 func (l *leader) OwnMirror(ids.Volume) block.Device { return l.device }
 
+func (*leader) SpaceHint(context.Context, ids.Volume, int64) string { return "" }
+
 func (*leader) GuardReserve(ids.Volume) func(context.Context, int64) error {
 	return func(context.Context, int64) error { return nil }
 }

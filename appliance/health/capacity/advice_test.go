@@ -151,3 +151,26 @@ func TestAdviceOfSnapshots(t *testing.T) {
 		}
 	}
 }
+
+func TestHintNamesTheFullestPoolAndASizeThatIsEnough(t *testing.T) {
+	const gib, lacks = 1 << 30, 30 << 30
+
+	st := catalog.Empty()
+	st.Nodes[ids.Node{1}], st.Nodes[ids.Node{2}] = catalog.Node{Name: "a"}, catalog.Node{Name: "b"}
+	places := []catalog.Place{{Node: ids.Node{1}, Pool: ids.Pool{1}}, {Node: ids.Node{2}, Pool: ids.Pool{2}}}
+	empty := Pool{Node: ids.Node{1}, ID: ids.Pool{1}, Path: "/empty", Size: 500 * gib, Free: 400 * gib}
+	full := Pool{Node: ids.Node{2}, ID: ids.Pool{2}, Path: "/full", Size: 100 * gib, Free: 5 * gib}
+	thin := full
+	thin.IsLimited, thin.Layer = true, Layer{Name: "vg/thin", Title: "thin pool vg/thin"}
+
+	for want, pools := range map[string][]Pool{
+		"pool /full of b needs more space. Enlarge the pool to 150 GiB": {empty, full},
+		"Enlarge the thin pool vg/thin on b by 45 GiB":                  {empty, thin},
+		"free 45 GiB in each of its pools":                              nil,
+	} {
+		got := Cluster{State: st, Pools: pools}.Hint(places, Need{Lacks: lacks})
+		if !strings.Contains(got, want) {
+			t.Errorf("expected the hint %q, got %q", want, got)
+		}
+	}
+}

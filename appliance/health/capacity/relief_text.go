@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
@@ -141,4 +142,18 @@ func (r Relief) sentence() string {
 	}
 
 	return strings.TrimSuffix(do, ".") + ": " + command + "."
+}
+
+// Hint says in a clause how an operation that has run out of space gets what it lacks, in the fullest of some pools.
+// The reserve for hosts is added if the pool has lost some of it.
+func (c Cluster) Hint(places []catalog.Place, need Need) string {
+	p, isKnown := Fullest(places, c.Pools)
+	if !isKnown {
+		return "free " + Relief{Bytes: withMargin(max(need.Lacks, fullBelow))}.Size() + " in each of its pools"
+	}
+
+	need.Lacks += max(-c.Unclaimed(p), 0)
+	todo := strings.TrimSuffix(c.ReliefFor(p, need).sentence(), ".")
+
+	return fmt.Sprintf("pool %s of %s needs more space. %s", p.Path, c.nodeOf(p), todo)
 }

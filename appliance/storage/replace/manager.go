@@ -101,7 +101,7 @@ func (m *Manager) observe(ctx context.Context, s scope) (health.Facts, decommiss
 	n, _ := now.Node(s.node.ID)
 	g := decommission{scope: s, space: space, used: now.Used, controllerStatus: now.Controller,
 		broken: now.BrokenPools(), isOffline: n.State == health.Dead,
-		autoReplaces: m.c.Node.MakesReplicas(), overSubscription: now.OverSubscription,
+		autoReplaces: m.c.Node.MakesReplicas(), overSubscription: now.OverSubscription, pools: now.Space().Pools,
 		mayRetire: func(v ids.Volume) error { return m.c.Controller.MayRetire(v, s.node.ID) }}
 	g.followMoves(now.State)
 	return now, g

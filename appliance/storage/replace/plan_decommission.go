@@ -50,6 +50,7 @@ type decommission struct {
 	takesTrash bool
 
 	space            []controller.Space // the free space of pools that answer and work
+	pools            []capacity.Pool    // the same pools, for advice
 	used             capacity.Used      // what replicas take; it may be empty
 	overSubscription float64            // as in health.Facts
 	controllerStatus controller.Status  // what the controller knows of the nodes
@@ -141,11 +142,11 @@ func (g decommission) lastReplicaError(st *catalog.State, v catalog.Volume) erro
 	case len(coming) > 0:
 		why.Hint = fmt.Sprintf("wait until the replica on %s is in sync", humanize.Listed(coming, "or")) + statusHint
 	case v.Hidden != nil:
-		why.Hint = fmt.Sprintf("add a node or a pool with %s free elsewhere, or flatten what needs it (%s), and then: "+
-			"pmsapp volume purge %s", g.describeCopySize(st, v), humanize.Names(cloneNamesOf(st, v.ID)), v.ID)
+		why.Hint = fmt.Sprintf("%s; or flatten what needs it (%s), and then: pmsapp volume purge %s",
+			g.addDiskElsewhereHint(st, v), humanize.Names(cloneNamesOf(st, v.ID)), v.ID)
 	default:
-		why.Hint = fmt.Sprintf("add a node or a pool with %s free elsewhere; if nobody needs the volume any more: "+
-			"pmsapp volume delete %s", g.describeCopySize(st, v), v.Name)
+		why.Hint = g.addDiskElsewhereHint(st, v) + "; if nobody needs the volume any more: pmsapp volume delete " +
+			v.Name
 	}
 	return why
 }

@@ -129,7 +129,22 @@ func (e evacuation) toAPI(now health.Facts, g decommission) api.Emptying {
 	return api.Emptying{Left: e.left + e.dying, Waits: e.waits, Stays: volumeNames(e.stays),
 		Fewer: volumeNames(slices.Concat(e.fewer, e.drops)), OtherPool: volumeNames(again),
 		Unreadable: now.OnlyCopies(g.node.ID, g.pool), Purged: e.trash.purged(),
-		Obstacles: slices.Concat(e.obstacles, g.losses.keptObstacles())}
+		Obstacles: slices.Concat(e.obstacles, g.losses.keptObstacles()), SpaceHint: e.spaceHint(now.State, g)}
+}
+
+// spaceHint advises the disk for the replicas that have nowhere to go. It is empty if there are none.
+func (e evacuation) spaceHint(st *catalog.State, g decommission) string {
+	if len(e.stays) > 0 {
+		return g.addDiskElsewhereHint(st, e.stays[0])
+	}
+
+	for _, v := range e.drops {
+		if !g.withinNode && !g.hasSpaceInSiblingPool(st, v) {
+			return g.addDiskElsewhereHint(st, v)
+		}
+	}
+
+	return ""
 }
 
 // mayLeave checks that every replica on a node, or in one pool of it, can move to another node. It returns an error if

@@ -127,7 +127,7 @@ func TestPlanEvacuation(t *testing.T) {
 			!slices.Equal(plan.waits, c.waits)) {
 			t.Errorf("%s: %+v", c.what, plan)
 		}
-		if out := plan.toAPI(health.Facts{}, g); (len(out.OtherPool) == 1) != c.again {
+		if out := plan.toAPI(health.Facts{State: st}, g); (len(out.OtherPool) == 1) != c.again {
 			t.Errorf("%s: %+v", c.what, out)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
 // This file replaces a pool that works. Its replicas move to the new pool within their node, and each old replica stays
@@ -72,7 +73,7 @@ func (s poolReplacement) addMoves(out *api.Emptying, st *catalog.State) (isNeede
 	for _, m := range moves {
 		for _, x := range s.controllerStatus.PoolMoves {
 			if x.Since == m.Since && x.Total > 0 {
-				done := float64(s.totalCopySize(movingVolumes(st, m))) * float64(x.Done) / float64(x.Total)
+				done := float64(s.totalCopySize(movingVolumes(st, x))) * float64(x.Done) / float64(x.Total)
 				out.BytesLeft = max(out.BytesLeft-int64(done), 0)
 			}
 			if x.Since == m.Since && x.Waits != "" {
@@ -80,7 +81,7 @@ func (s poolReplacement) addMoves(out *api.Emptying, st *catalog.State) (isNeede
 			}
 		}
 		if isNeeded = isNeeded || m.IsWanted(); m.Failed != "" {
-			out.Obstacles = append(out.Obstacles, "a move to the new pool has failed: "+m.Failed)
+			out.Obstacles = append(out.Obstacles, "a move to the new pool has failed: "+m.Failed+s.outgrownHint(st))
 		}
 	}
 	if s.broken[s.to.pool] {
@@ -90,9 +91,14 @@ func (s poolReplacement) addMoves(out *api.Emptying, st *catalog.State) (isNeede
 }
 
 // movingVolumes returns the volumes that a move copies at present.
-func movingVolumes(st *catalog.State, m catalog.PoolMove) (all []catalog.Volume) {
-	for _, v := range st.View().MovingWith(m) {
-		all = append(all, *v)
+func movingVolumes(st *catalog.State, m controller.PoolMoveStatus) (all []catalog.Volume) {
+	for _, id := range m.Volumes {
+		if t, isTrashed := st.Trash[id]; isTrashed {
+			all = append(all, t.Volume)
+		} else if v, isListed := st.Volumes[id]; isListed {
+			all = append(all, v)
+		}
 	}
+
 	return all
 }

@@ -72,6 +72,9 @@ func (g decommission) progressOf(st *catalog.State, v catalog.Volume, s controll
 		progress.addResync(g, v, s, p.Node)
 	case missed >= 0:
 		progress.addTransfer(s.Missed[missed])
+		if s.Missed[missed].WaitsForSpace {
+			progress.obstacle = "its pool has no space for the snapshots (" + g.largerPoolHint(st, v, p) + ")"
+		}
 	case isListed && isKnown && s.State == controller.Serving && progress.obstacle == "":
 		progress.obstacle = g.unreachableSnapshot(st, v, p)
 		progress.isComplete = progress.obstacle == ""
@@ -95,9 +98,6 @@ func (c *copyProgress) addResync(g decommission, v catalog.Volume, s controller.
 
 func (c *copyProgress) addTransfer(missed controller.MissedStatus) {
 	c.bytesLeft, c.obstacle = max(missed.Left, 0), cmp.Or(c.obstacle, missed.Err)
-	if missed.WaitsForSpace {
-		c.obstacle = "its pool has no space for the snapshots"
-	}
 }
 
 // unreachableSnapshot describes a snapshot that a replica lacks, and that a replica out of reach has. The controller

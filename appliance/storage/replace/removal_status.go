@@ -75,7 +75,7 @@ func describeObstacles(out api.Emptying, err error) (why []string) {
 		return []string{err.Error()}
 	}
 	if len(out.Stays) > 0 {
-		why = append(why, "no other node has space for "+humanize.Names(out.Stays))
+		why = append(why, "no other node has space for "+humanize.Names(out.Stays)+" ("+out.SpaceHint+")")
 	}
 	if len(out.Waits) > 0 {
 		why = append(why, "only "+humanize.Listed(out.Waits, "or")+" might have space, and is offline")

@@ -11,8 +11,7 @@ import (
 
 // diskFor returns the disk that holds new replicas of some volumes.
 func (g decommission) diskFor(st *catalog.State, volumes []catalog.Volume) capacity.Relief {
-	space := capacity.Cluster{State: st, Used: g.used, OverSubscription: g.overSubscription}
-	disk, _ := space.DiskForCopies(volumes, nil) // The caller knows the node.
+	disk, _ := g.capacity(st).DiskForCopies(volumes, nil) // The caller knows the node.
 
 	return disk
 }
@@ -47,4 +46,28 @@ func (g decommission) addDiskElsewhereHint(st *catalog.State, v catalog.Volume) 
 func (s poolReplacement) largerDiskHint(st *catalog.State) string {
 	return "name a disk of at least " + s.diskFor(st, s.mustFit(st)).Size() + " on " + s.node.Name +
 		", or delete what is not needed"
+}
+
+// largerPoolHint advises the space that the replica of a volume at p needs to become complete.
+func (g decommission) largerPoolHint(st *catalog.State, v catalog.Volume, p catalog.Place) string {
+	lacks := g.used.CopySize(st, v).In(p.Pool) - g.used.AllocatedIn(v.ID, p.Pool)
+
+	return g.capacity(st).Hint([]catalog.Place{p}, capacity.Need{Volume: v.ID, Lacks: max(lacks, 0)})
+}
+
+// outgrownHint advises more space, in parentheses, if what is left in the old pool no longer fits into the new one.
+// Otherwise it is empty.
+func (s poolReplacement) outgrownHint(st *catalog.State) string {
+	lacks := s.totalCopySize(s.mustFit(st)) - totalFree(s.usableSpace(s.to))
+	if lacks <= 0 || s.to.pool.IsZero() || s.broken[s.to.pool] {
+		return ""
+	}
+
+	to := catalog.Place{Node: s.to.node.ID, Pool: s.to.pool}
+
+	return " (" + s.capacity(st).Hint([]catalog.Place{to}, capacity.Need{Lacks: lacks}) + ")"
+}
+
+func (g decommission) capacity(st *catalog.State) capacity.Cluster {
+	return capacity.Cluster{State: st, Used: g.used, Pools: g.pools, OverSubscription: g.overSubscription}
 }

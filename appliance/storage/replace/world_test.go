@@ -108,7 +108,7 @@ func (w *world) control() {
 	st := w.State()
 	for _, m := range st.PoolMoves {
 		switched := catalog.SwitchPool{Epoch: st.Epoch, Node: w.old.Node, From: m.From, To: m.To}
-		for _, v := range movingVolumes(st, m) {
+		for _, v := range st.View().MovingWith(m) {
 			switched.Volumes = append(switched.Volumes, v.ID)
 		}
 		if m.IsWanted() && len(switched.Volumes) > 0 {

@@ -116,6 +116,13 @@ func (l *Ledger) Available(ctx context.Context, id ids.Volume) int64 {
 	return available
 }
 
+// Hint says how a volume whose pools have run out of space gets so many more bytes (capacity.Cluster.Hint).
+func (l *Ledger) Hint(ctx context.Context, id ids.Volume, lacks int64) string {
+	space := l.SpaceSeenBy(ctx, Restore, id)
+
+	return space.Hint(space.State.Volumes[id].InSync, capacity.Need{Volume: id, Lacks: lacks})
+}
+
 // RollbackClaims returns the claims that go before a resync. It asks no node unless a rollback is under way.
 func (l *Ledger) RollbackClaims(ctx context.Context) spaceclaim.Claims {
 	isUnderWay := l.hasLoans()

@@ -62,7 +62,7 @@ function progress(s, key, r) {
       left && `${bytes(left)} are left to copy.`].filter(Boolean).join(' ') || 'Taking the last steps …'),
     s.alerts?.some(x => x.kind === 'resync-held' && x.arguments?.paused) && note('busy', 'Nothing is copied while resyncs are paused. ', h('a', { href: '#/tasks' }, 'Resume them under Events')),
     runningCopies(),
-    [why, a.stays && `No other node has enough free space for ${shortList(a.stays)}. Add a disk or a node.`,
+    [why, a.stays && `No other node has enough free space for ${shortList(a.stays)}. To make space, ${a.space_hint ?? 'add a disk or a node'}.`,
       a.unreadable && `The last copy of ${shortList(a.unreadable)} is there, and cannot be read.`,
       ...(a.obstacles ?? []).map((/** @type {string} */ text) => `Waiting: ${text}.`)].filter(Boolean).map(text => note('busy', text)),
     h('p', { class: 'hint' }, a.finishes ? 'You can close this tab. The cluster finishes the replacement by itself, and shows it under Events.'

@@ -148,7 +148,7 @@ func TestLastReplicaHint(t *testing.T) {
 	}{
 		{[]catalog.Place{at(1), at(2)}, true, "start b first"},
 		{[]catalog.Place{at(1), at(2)}, false, "wait until the replica on b is in sync"},
-		{[]catalog.Place{at(1)}, false, "add a node or a pool"},
+		{[]catalog.Place{at(1)}, false, "give b a disk of at least 1.5 GiB"},
 	} {
 		v := catalog.Volume{ID: ids.Volume{1}, Name: "v", Size: 1 << 30, Replicas: c.replicas, InSync: c.replicas[:1]}
 		st.Volumes[v.ID] = v

@@ -256,6 +256,7 @@ func (n *node) openTargets(ctx context.Context) error {
 		GroupOf:            n.portalGroupFunc(group),
 		LocalInitiatorAddr: ports.StableSource, Refused: n.recordRefusedLogin,
 		IsAuthFailureFinal: n.targets.IsAuthFailureFinal,
+		IsPeerTarget:       targets.IsNodeTarget,
 		Tunables:           timeouts.ForTarget(n.cfg.Timeouts.Hosts),
 		TLS:                n.cluster.ReplicaServerTLS, Route: n.targets.Route, Loops: n.ioLoops})
 	if err != nil {

@@ -41,6 +41,9 @@ type Config struct {
 	// relayed to another node. Route is not called for a connection that another node has already relayed to this one.
 	// It must not block.
 	Route func(l Login) *Route
+	// IsPeerTarget, if not nil, reports whether only other nodes can authenticate at a target. Its sessions do not
+	// count towards Limits.Sessions, so that hosts cannot keep the leader from this node's replicas. It must not block.
+	IsPeerTarget func(name string) bool
 	// Loops are the I/O loops of the fast path. They serve a session while its SCSI commands are small, provided that
 	// its connection is an ioloop.Source. Loops may be nil.
 	Loops *ioloop.Group
@@ -51,7 +54,7 @@ type Config struct {
 // Limits bound the resources that initiators can consume on a Server. Fields that are 0 get the value of DefaultLimits.
 type Limits struct {
 	Connections int   // open connections, whether logged in or not
-	Sessions    int   // normal and discovery sessions
+	Sessions    int   // normal and discovery sessions, without those of other nodes
 	Queue       int   // commands of one session that may be in flight; MaxCmdSN tells the initiator
 	FirstBurst  int   // bytes of unsolicited data of one command
 	MaxBurst    int   // bytes of one R2T, or of one sequence of Data-In PDUs

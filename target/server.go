@@ -47,6 +47,8 @@ type Server struct {
 	listeners map[net.Listener]struct{}
 	conns     map[net.Conn]*acceptedConn // every accepted connection
 	sessions  map[*session]struct{}
+	// peerSessions has those of the sessions that belong to other nodes (Config.IsPeerTarget).
+	peerSessions map[*session]struct{}
 	// ports has the sessions by initiator port and target, to find the session that a login reinstates.
 	ports map[sessionKey]*session
 	// floatingSessions has the sessions with OpenResult.Floating, by target. Its slices are never changed in place.
@@ -83,6 +85,7 @@ func New(cfg Config) (*Server, error) {
 		listeners: map[net.Listener]struct{}{}, conns: map[net.Conn]*acceptedConn{}, sessions: map[*session]struct{}{},
 		ports: map[sessionKey]*session{}, tsihs: map[uint16]*session{}, refused: loggedRefusals{},
 		retryTimeouts:    map[netip.Addr]time.Time{},
+		peerSessions:     map[*session]struct{}{},
 		floatingSessions: map[string][]*session{}}
 	if err := s.Tune(cfg.Tunables, nil); err != nil {
 		return nil, err

@@ -73,7 +73,8 @@ func (l *pendingLogin) reinstate(old *session) error {
 
 // addSession makes a session and enters it into the tables. Called with mu.
 func (s *Server) addSession(l *pendingLogin, n iscsi.Names, p sessionKey) (*session, error) {
-	if len(s.sessions) >= s.cfg.Sessions {
+	isPeer := !n.Discovery && s.cfg.IsPeerTarget != nil && s.cfg.IsPeerTarget(n.Target)
+	if !isPeer && len(s.sessions)-len(s.peerSessions) >= s.cfg.Sessions {
 		return nil, limitRefusal("%d sessions", s.cfg.Sessions)
 	}
 	if n.Discovery { // Discovery needs no authentication, so it must not be able to use up all sessions.
@@ -98,6 +99,9 @@ func (s *Server) addSession(l *pendingLogin, n iscsi.Names, p sessionKey) (*sess
 	se.tsih = s.nextTSIH
 	s.tsihs[se.tsih] = se
 	s.sessions[se] = struct{}{}
+	if isPeer {
+		s.peerSessions[se] = struct{}{}
+	}
 	if !n.Discovery {
 		s.ports[p] = se
 	}
@@ -116,6 +120,7 @@ func limitRefusal(what string, most int) *Refusal {
 func (s *Server) removeSession(se *session) {
 	s.mu.Lock()
 	delete(s.sessions, se)
+	delete(s.peerSessions, se)
 	delete(s.tsihs, se.tsih)
 	if s.ports[se.port] == se {
 		delete(s.ports, se.port)

@@ -202,6 +202,7 @@ func (p *Pools) Add(path string) (ids.Pool, error) {
 	if !busy {
 		p.adding[path] = true
 	}
+	isFull := !named && len(p.list.Pools)+len(p.adding) > catalog.MaxPools
 	p.mu.Unlock()
 	if busy {
 		return ids.Pool{}, fmt.Errorf("pool %s is being opened: %w", path,
@@ -222,11 +223,23 @@ func (p *Pools) Add(path string) (ids.Pool, error) {
 		if id := p.openAt(at); !id.IsZero() {
 			return id, nil
 		}
+
+		// The catalog would refuse each further record of this node, with its addresses and its version.
+		if isFull && !p.hasListedPool(path) {
+			return ids.Pool{}, fmt.Errorf("a node has at most %d pools: remove one first", catalog.MaxPools)
+		}
 	}
 	if id, err = p.replicas.AddPoolWithProgress(path, !named, p.progress.of(path)); err != nil {
 		return ids.Pool{}, owner.Explain(err, path)
 	}
 	return id, p.registerOpen(id, probeResult{name: path, location: at}, true)
+}
+
+// hasListedPool reports whether a path leads to a pool that is on the list, perhaps under another path.
+func (p *Pools) hasListedPool(path string) bool {
+	found, err := p.machine.inspect(path, p.progress.of(path))
+
+	return err == nil && slices.ContainsFunc(p.Listed(), func(pool catalog.Pool) bool { return pool.ID == found.Pool })
 }
 
 // Loops returns the loop that looks every few seconds for absent and repaired pools. It calls the function changed

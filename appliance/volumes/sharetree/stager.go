@@ -15,6 +15,8 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/filetree"
+	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -90,25 +92,41 @@ func (s *Stager) WithStagedTree(ctx context.Context, x catalog.Snapshot,
 
 	// New files get a random generation, because their inode numbers may have been used since the snapshot.
 	tree := catalog.StagedTreeRef{ID: ids.New()}
-	var packed bytes.Buffer
-	w, _ := flate.NewWriter(&packed, flate.BestSpeed) // the level is valid
-	counted := &countingWriter{w: w}
-	err = t.AsOf(x.Files.Clock).WithNewGeneration(binary.BigEndian.Uint32(tree.ID[:])).Save(counted)
-	if err = cmp.Or(err, w.Close(), t.Err()); err != nil {
+	packed, size, err := Pack(t.AsOf(x.Files.Clock).WithNewGeneration(binary.BigEndian.Uint32(tree.ID[:])))
+	if err = cmp.Or(t.Err(), err); err != nil {
 		return err
 	}
 
-	tree.Size = counted.n
-	if packed.Len() > catalog.MaxStagedTree {
-		return fmt.Errorf("%w files in the share", catalog.ErrLimit)
-	}
-	for i, part := range slices.Collect(slices.Chunk(packed.Bytes(), catalog.MaxTreePart)) {
+	tree.Size = size
+	for i, part := range slices.Collect(slices.Chunk(packed, catalog.MaxTreePart)) {
 		if err := s.propose(ctx, catalog.StageTree{ID: tree.ID, Part: i, Data: part}); err != nil {
 			return err
 		}
 	}
 
 	return use(tree)
+}
+
+// Pack returns a file tree as the catalog stages it, and its size before the compression. If the catalog would not take
+// it, the error is catalog.ErrLimit.
+func Pack(t *filetree.Tree) (_ []byte, size int64, _ error) {
+	var packed bytes.Buffer
+
+	w, _ := flate.NewWriter(&packed, flate.BestSpeed) // the level is valid
+	counted := &countingWriter{w: w}
+
+	err := t.Save(counted)
+	if err = cmp.Or(err, w.Close()); err != nil {
+		return nil, 0, err
+	}
+
+	if packed.Len() > catalog.MaxStagedTree {
+		return nil, 0, fmt.Errorf("%w files in the share: the list of its %d files takes %s, and at most %s are "+
+			"allowed, so restore its files from a snapshot or a backup", catalog.ErrLimit, t.Files(),
+			humanize.Bytes(int64(packed.Len())), humanize.Bytes(catalog.MaxStagedTree))
+	}
+
+	return packed.Bytes(), counted.n, nil
 }
 
 // DropAbandoned removes a staged tree that nobody is going to use, such as that of a former leader.

@@ -123,12 +123,21 @@ func (s *site) runSteps() {
 	s.extractOffline()
 }
 
+// memoryLimit returns the limit that the manual advises for a node.
+func (s *site) memoryLimit(node int) int64 {
+	if node == witness {
+		return 256 * mib
+	}
+
+	return s.memory
+}
+
 func newSite(t *testing.T, size shape) *site {
 	s := &site{Site: testsite.Prepare(t), shape: size}
 	for i := range s.pools {
 		s.pools[i] = testsite.LoopDevice(t, s.disk)
 	}
-	s.Launch(testsite.Options{Binary: s.limitMemory(*binary), Nodes: 3, Witness: true, NFS: true,
+	s.Launch(testsite.Options{Binary: *binary, Nodes: 3, Witness: true, NFS: true, MemoryLimit: s.memoryLimit,
 		Pool: testsite.Pools(s.pools[0].Path, s.pools[1].Path), Timeout: stepTimeout,
 		Change: func(_ int, c *config.Config) {
 			c.Volumes.OverSubscription, c.Scrub.Interval = 0, 0

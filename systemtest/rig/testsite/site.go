@@ -41,6 +41,8 @@ type Options struct {
 	// Pool returns the path of a storage node's pool, also for a node that is added later. Without it, or if the path
 	// is empty, the pool is a directory in Dir.
 	Pool func(node int) string
+	// MemoryLimit returns how many bytes a node may use, together with its child processes. It may be nil.
+	MemoryLimit func(node int) int64
 	// Change modifies the configuration of a node after the other options have.
 	Change func(node int, c *config.Config)
 
@@ -111,6 +113,9 @@ func (s *Site) Launch(options Options) {
 	daemon := s.Binary
 	if options.Network != nil {
 		daemon = options.Network.Starter(s.T, s.Binary)
+	}
+	if options.MemoryLimit != nil {
+		daemon = s.limitMemory(daemon, options.Nodes, options.MemoryLimit)
 	}
 
 	s.Cluster = program.ClusterThatPanics(s.T, local.Config{Binary: daemon, Dir: options.Dir, Nodes: options.Nodes,

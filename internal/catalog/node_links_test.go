@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 )
@@ -22,4 +23,20 @@ func TestLinks(t *testing.T) {
 	for _, n.Links = range [][]string{{"192.0.2.1"}, slices.Repeat(n.Links, MaxLinks+1)} {
 		m.fails(ErrInvalid, PutNode{Node: n})
 	}
+}
+
+func TestNodeTakesMostLinks(t *testing.T) {
+	m := newMachine(t)
+	_, v := m.three()
+	m.do(FinishUpgrade{To: Version})
+
+	n := m.s.Nodes[v.Replicas[0].Node]
+	for i := range MaxLinks {
+		n.Links = append(n.Links, fmt.Sprintf("10.0.%d.1/24", i))
+	}
+
+	m.do(PutNode{Node: n})
+
+	n.Links = append(n.Links, "192.0.2.1/24")
+	m.fails(ErrInvalid, PutNode{Node: n})
 }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/pmsapp/pmsapp/internal/sunrpc"
 	"github.com/pmsapp/pmsapp/internal/vtime"
@@ -183,5 +184,49 @@ func TestBecomesKnown(t *testing.T) {
 		c.Close()
 		f.shutdown()
 		idle(t, f.srv)
+	})
+}
+
+func TestConnectionTakesMostCalls(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		most := DefaultLimits().Calls
+		f := start(t, Limits{})
+		f.held = make(chan struct{}, most+1)
+		c := f.dial()
+
+		go func() {
+			for xid := range uint32(most + 1) {
+				c.Write(record(xid, hold, nil))
+			}
+		}()
+		synctest.Wait()
+
+		if got := f.calls.Load(); got != int64(most) {
+			t.Errorf("expected %d calls in flight, got %d", most, got)
+		}
+
+		close(f.goOn)
+
+		replies := sunrpc.NewRecordReader(c, 8192)
+		for range most + 1 {
+			reply(t, replies)
+		}
+
+		c.Close()
+		f.shutdown()
+	})
+}
+
+func TestIdleConnectionIsClosedAtDefaultTime(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		f := start(t, Limits{})
+		began := time.Now()
+		gone(t, f.dial())
+
+		if got, want := time.Since(began), DefaultLimits().Idle; got != want {
+			t.Errorf("expected the connection to be closed after %v, got %v", want, got)
+		}
+
+		f.shutdown()
 	})
 }

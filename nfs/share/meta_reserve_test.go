@@ -99,3 +99,18 @@ func TestMetaReserve(t *testing.T) {
 }
 
 func errOf[T any](_ T, err error) error { return err }
+
+func TestOnlyShareWithManyFilesLosesHalfOfReserve(t *testing.T) {
+	for files, want := range map[int]bool{manyFiles: true, manyFiles + 1: false} {
+		vtime.Test(t, func(t *testing.T) {
+			var total atomic.Int64
+
+			s := openBesideOthers(t, files-1, &total) // The root counts, too.
+			total.Store(metaForManyFiles)
+
+			if got := s.hasMetaSpace([]filetree.Op{{Kind: filetree.Lock}}); got != want {
+				t.Errorf("expected the space for a lock among %d files to be %v, got %v", files, want, got)
+			}
+		})
+	}
+}

@@ -59,9 +59,9 @@ var plans = map[string]plan{
 	// After the unit tests come the stages of which the gate runs nothing or little. They are the most likely to fail,
 	// and each fix makes the whole run begin again.
 	"test-all": {
-		stages: []string{"units", "reach", "updates", "compose", "bites-real", "reworded", "recovery", "full-pool",
-			"claims", "stories", "cheap", "single-faults", "full-link", "csi-image", "guest", "sites", "calm",
-			"system"},
+		stages: []string{"units", "reach", "updates", "compose", "bites-real", "reworded", "limits", "recovery",
+			"full-pool", "claims", "stories", "cheap", "single-faults", "full-link", "csi-image", "guest", "sites",
+			"calm", "system"},
 		beside: []string{"vet", "lint", "simulation", "race-build", "link", "compatibility", "bites-simulated"},
 		last:   []string{"race-units", "race-soak"},
 		whole:  true,
@@ -152,7 +152,7 @@ var stages = []stage{
 	// of them starve each other, and leaders lose their quorum.
 	{name: "system", packages: system("..."),
 		except: slices.Concat(calm, system("sim/...", "runner", "recovery", "fullpool", "claims", "advice",
-			"compose")),
+			"compose", "limits")),
 		skip: apart, flags: "-p 1 -parallel 3 -timeout 1h"},
 	{name: "calm", packages: calm, skip: apart, flags: "-p 2 -parallel 2 -timeout 25m"},
 	{name: "single-faults", packages: system("locality"), run: "^TestSingleFaults$", flags: "-parallel 3 -timeout 2h"},
@@ -169,6 +169,7 @@ var stages = []stage{
 	{name: "updates", packages: system("appliances"), run: "^TestAppliance(Updates|FromDebian12)$",
 		flags: "-timeout 45m"},
 	{name: "compose", packages: system("compose"), flags: "-timeout 25m"},
+	{name: "limits", packages: system("limits"), flags: "-timeout 45m"},
 	{name: "reach", packages: system("web"), run: "^TestEachControlIsWithinReach$", flags: "-parallel 3 -timeout 1h"},
 	{name: "bites-real", packages: system("sim/treesim", "soak", "fullpool"), run: "^TestBites$",
 		flags: "-p 1 -timeout 30m"},

@@ -29,4 +29,4 @@ export const changeRoom = (s, n) => dialogButton(`Room of ${n.name}`, () => form
     ? { path: path('nodes', n.name, 'room'), body: { room: f.room } }
     : { method: 'DELETE', path: path('nodes', n.name, 'room') },
   cli: (/** @type {Values} */ f) => `pmsapp node set ${shell(n.name)} ${f.room ? `--room ${shell(f.room)}` : '--no-room'}`,
-}), { text: 'Set the room…', call: 'POST /v1/nodes/{name}/room' })
+}), { text: 'Set the room', call: 'POST /v1/nodes/{name}/room' })

@@ -65,6 +65,7 @@
 //
 //	fault     errors with a kind, a reason and a hint
 //	humanize  lists and sizes in words
+//	input     the parsers of durations, sizes, addresses, initiator names and URLs that people type
 //	textfile  reads files in the forms in which editors and shells save them
 //
 // For tests and the build only:

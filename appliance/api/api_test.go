@@ -170,7 +170,7 @@ func TestBadCalls(t *testing.T) {
 		"no request id":  {"POST", "/v1/volumes", "", `{}`, "Idempotency-Key", 400},
 		"not JSON":       {"POST", "/v1/volumes", NewRequest(), `{`, "not JSON", 400},
 		"unknown field":  {"POST", "/v1/volumes", NewRequest(), `{"nmae":"x"}`, "nmae", 400},
-		"wrong type":     {"POST", "/v1/volumes", NewRequest(), `{"size":"x"}`, "size must be", 400},
+		"wrong type":     {"POST", "/v1/volumes", NewRequest(), `{"size":true}`, "size must be", 400},
 		"too long":       {"POST", "/v1/volumes", NewRequest(), strings.Repeat(" ", maxBody+1), "too large", 400},
 		"no such call":   {"GET", "/v1/none", "", "", "there is no call", 404},
 		"wrong method":   {"PUT", "/v1/volumes", NewRequest(), "", "there is no call", 404},

@@ -5,7 +5,8 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"strings"
+
+	"github.com/pmsapp/pmsapp/internal/input"
 )
 
 // NewShareRule is the body of POST /v1/shares/NAME/rules. It adds one export rule for the address in the field Client,
@@ -40,60 +41,13 @@ func (c *Client) UnexportShareTo(ctx context.Context, name string, clients []str
 
 // ParseClients reads the clients that a rule is for: an address, a prefix (192.0.2.0/24), a network with its mask
 // (192.0.2.0/255.255.255.0), or the beginning of an IPv4 address with a star for each byte that follows (192.0.2.*).
-// Host bits beyond the prefix length are ignored. The error says what is wrong, but does not repeat s.
+// Host bits beyond the prefix length, and a port, are ignored. The error says what is wrong, but does not
+// repeat s.
 func ParseClients(s string) (netip.Prefix, error) {
-	if a, err := netip.ParseAddr(s); err == nil {
-		if a.Is4In6() {
-			return netip.Prefix{}, Errorf(ErrInvalid, "say "+a.Unmap().String(),
-				"this is an IPv4 address in the form of an IPv6 address")
-		}
-		return netip.PrefixFrom(a.WithZone(""), a.BitLen()), nil
+	p, err := input.Network(s)
+	if err != nil {
+		return p, Errorf(ErrInvalid, "", "%v", err)
 	}
-	if p, err := netip.ParsePrefix(s); err == nil && !p.Addr().Is4In6() {
-		return p.Masked(), nil
-	}
-	if p, ok := parseMask(s); ok {
-		return p, nil
-	}
-	if p, ok := parseStars(s); ok {
-		return p, nil
-	}
-	return netip.Prefix{}, Errorf(ErrInvalid, "", "it is neither an address nor a network, as in 192.0.2.0/24")
-}
 
-// parseMask reads a network with its mask, as in 192.0.2.0/255.255.255.0.
-func parseMask(s string) (p netip.Prefix, ok bool) {
-	net, mask, _ := strings.Cut(s, "/")
-	a, err := netip.ParseAddr(net)
-	m, merr := netip.ParseAddr(mask)
-	if err != nil || merr != nil || !a.Is4() || !m.Is4() {
-		return p, false
-	}
-	for bits := 0; bits <= 32; bits++ { // a valid mask is some ones, then only zeros
-		if netip.PrefixFrom(netip.AddrFrom4([4]byte{255, 255, 255, 255}), bits).Masked().Addr() == m {
-			return netip.PrefixFrom(a, bits).Masked(), true
-		}
-	}
-	return p, false
-}
-
-// parseStars reads an address with stars, as in 192.0.2.* and 192.0.*.*. At least the first byte must be a number, and
-// only stars may follow a star.
-func parseStars(s string) (p netip.Prefix, ok bool) {
-	parts := strings.Split(s, ".")
-	known := 0
-	for known < len(parts) && parts[known] != "*" {
-		known++
-	}
-	if len(parts) != 4 || known == 0 || known == 4 {
-		return p, false
-	}
-	for i := known; i < 4; i++ {
-		if parts[i] != "*" {
-			return p, false
-		}
-		parts[i] = "0"
-	}
-	a, err := netip.ParseAddr(strings.Join(parts, "."))
-	return netip.PrefixFrom(a, 8*known), err == nil
+	return p, nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/input"
 	"github.com/pmsapp/pmsapp/internal/private"
 )
 
@@ -31,6 +32,9 @@ const (
 	// serverTimeout is how long the first backup may take to reach a server, while the admin waits.
 	serverTimeout = 20 * time.Second
 )
+
+// ownFieldsHint is the advice for a password that may not have survived inside a URL.
+const ownFieldsHint = "leave the user and the password out of the URL, and give them separately (--user)"
 
 // errWitness is the answer of a witness, which keeps no backups.
 var errWitness = errors.New("a witness keeps no backups of the catalog")
@@ -123,18 +127,25 @@ func (c Calls) Set(ctx context.Context, request string, set api.SetCatalogCopies
 }
 
 func parseCopies(set api.SetCatalogCopies) (catalog.BackupCopies, error) {
-	copies := catalog.BackupCopies{Directory: set.Directory, URL: catalog.Secret(strings.TrimSpace(set.URL)),
-		CA: set.CA}
+	typed := strings.TrimSpace(set.URL)
+	address, loginErr := input.WithCredentials(typed, set.User, set.Password)
+	copies := catalog.BackupCopies{Directory: set.Directory, URL: catalog.Secret(address), CA: set.CA}
 
-	switch server := ServerOf(copies); {
+	switch server, err := config.ParseBackupURL(typed); {
+	case errors.Is(err, input.ErrPasswordInURL):
+		return copies, api.Errorf(api.ErrInvalid.In("url"), ownFieldsHint, "url: %v", input.ErrPasswordInURL)
+	case typed != "" && (err != nil || InsecureServer(server) != ""):
+		return copies, api.Errorf(api.ErrInvalid.In("url"), "write it as in https://backup.lan/pmsapp/",
+			"url: it needs https://, because the backups have the cluster's secrets, and it cannot have ? or #")
+	case typed == "" && loginErr != nil:
+		return copies, api.Errorf(api.ErrInvalid.In("url"), "", "url: a user and a password need a server")
+	case loginErr != nil:
+		return copies, api.Errorf(api.ErrInvalid.In("user"), "", "%v", loginErr)
 	case copies.Directory == "" && copies.URL == "":
 		return copies, api.Errorf(api.ErrInvalid.In("url"), "", "name a URL, a directory, or both")
 	case copies.Directory != "" && !filepath.IsAbs(copies.Directory):
 		return copies, api.Errorf(api.ErrInvalid.In("directory"), "",
 			"directory: %.100q is not an absolute path, as in /mnt/backup", copies.Directory)
-	case copies.URL != "" && (server == nil || InsecureServer(server) != ""):
-		return copies, api.Errorf(api.ErrInvalid.In("url"), "write it as in https://user:password@backup.lan/pmsapp/",
-			"url: it needs https://, because the backups have the cluster's secrets, and it cannot have ? or #")
 	case copies.CA != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(copies.CA)):
 		return copies, api.Errorf(api.ErrInvalid.In("ca"), "", "ca: it has no certificate in the format PEM")
 	}
@@ -187,7 +198,11 @@ func (c Calls) try(ctx context.Context, copies catalog.BackupCopies) error {
 	ctx, cancel := context.WithTimeout(ctx, serverTimeout)
 	defer cancel()
 
-	if err := c.Manager.tryServer(ctx, copies); err != nil {
+	switch err := c.Manager.tryServer(ctx, copies); {
+	case errors.Is(err, errLoginRefused):
+		return api.Errorf(api.ErrConflict.In("url"), "check them; a password with % is safe only outside the URL "+
+			"(--user)", "%v", err)
+	case err != nil:
 		return api.Errorf(api.ErrConflict.In("url"), "the server must accept files by PUT, as WebDAV does, and have "+
 			"a certificate that is trusted", "%v", err)
 	}

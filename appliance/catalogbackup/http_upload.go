@@ -10,12 +10,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/input"
 	"github.com/pmsapp/pmsapp/internal/private"
 )
 
@@ -24,6 +26,9 @@ const uploadTimeout = 5 * time.Minute
 
 // maxReply is the length in bytes from which a server's refusal is not quoted.
 const maxReply = 64 << 10
+
+// errLoginRefused is returned if the server answers that it needs another user or password.
+var errLoginRefused = errors.New("the user or the password is wrong or missing")
 
 // uploadClient returns a client that trusts the certificates in ca (PEM), or those of the system if that is empty. It
 // does not follow redirects: most of them turn a PUT into a GET, which succeeds but stores nothing.
@@ -62,6 +67,12 @@ func upload(ctx context.Context, dir private.URL, ca, name string, b []byte) err
 	if where, ok := errors.AsType[*url.Error](err); ok {
 		err = where.Err
 	}
+	network, isNetwork := errors.AsType[*net.OpError](err)
+	if isNetwork && network.Op == "dial" && input.MayCutPassword(string(dir)) {
+		// What was taken for the host and the port may be the user and the beginning of the password.
+		return errors.New("the backup was not sent, because the server cannot be reached. If the URL has a password " +
+			"with a /, " + ownFieldsHint)
+	}
 	if err != nil {
 		return fmt.Errorf("the backup was not sent to %s: %s", dir, hide(fault.ShortMessage(err)))
 	}
@@ -79,6 +90,10 @@ func upload(ctx context.Context, dir private.URL, ca, name string, b []byte) err
 	text, _ := io.ReadAll(io.LimitReader(answer.Body, maxReply))
 	if reason := strings.Join(strings.Fields(hide(string(text))), " "); reason != "" && len(text) < maxReply {
 		status += fmt.Sprintf(": %.200s", reason)
+	}
+
+	if answer.StatusCode == http.StatusUnauthorized {
+		return fmt.Errorf("%s did not accept the backup, because %w: %s", dir, errLoginRefused, status)
 	}
 
 	return fmt.Errorf("%s did not accept the backup: %s", dir, status)

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"errors"
 	"io"
 	"time"
 
@@ -27,27 +28,26 @@ func (catalogCopiesShowCmd) Run(e *env) error {
 }
 
 type catalogCopiesSetCmd struct {
-	URL       string `name:"url" help:"An https:// address that accepts files by PUT; - reads it from standard input, because it may have a password." placeholder:"URL"`
-	CA        string `name:"ca" help:"Certificates (PEM or DER) that the server's must be signed by; by default those that the nodes trust." type:"existingfile" placeholder:"FILE"`
-	Directory string `help:"A directory on another disk or machine, which each storage node has." placeholder:"PATH"`
+	URL          string `name:"url" help:"An https:// address that accepts files by PUT; - reads it from standard input." placeholder:"URL"`
+	User         string `help:"The user at that server. The password is asked for, or read from standard input." placeholder:"NAME"`
+	PasswordFile string `help:"Read the password from the first line of this file." type:"existingfile" placeholder:"FILE"`
+	CA           string `name:"ca" help:"Certificates (PEM or DER) that the server's must be signed by; by default those that the nodes trust." type:"existingfile" placeholder:"FILE"`
+	Directory    string `help:"A directory on another disk or machine, which each storage node has." placeholder:"PATH"`
 }
 
 func (catalogCopiesSetCmd) examples() []example {
 	return []example{
-		{"Send the daily backup of the catalog to a WebDAV server; paste its URL:",
-			"pmsapp catalog copies set --url -"},
+		{"Send the daily backup of the catalog to a WebDAV server, and type its password:",
+			"pmsapp catalog copies set --url https://nas.lan/pmsapp/ --user backup"},
 	}
 }
 
 func (cmd catalogCopiesSetCmd) Run(e *env) (err error) {
-	wanted := api.SetCatalogCopies{URL: cmd.URL, Directory: cmd.Directory}
-	if cmd.URL == "-" {
-		lines, err := secretLines(e, "the URL", "", 1)
-		if err != nil {
-			return err
-		}
+	wanted := api.SetCatalogCopies{User: cmd.User, Directory: cmd.Directory}
 
-		wanted.URL = lines[0]
+	wanted.URL, wanted.Password, err = cmd.secrets(e)
+	if err != nil {
+		return err
 	}
 
 	if cmd.CA != "" {
@@ -58,6 +58,47 @@ func (cmd catalogCopiesSetCmd) Run(e *env) (err error) {
 	}
 
 	return e.call(func(c *api.Client) error { return e.showCatalogCopies(c.SetCatalogCopies(e.ctx, wanted)) })
+}
+
+// secrets returns the URL and the password. If both come from a pipe, the URL is its first line.
+func (cmd catalogCopiesSetCmd) secrets(e *env) (address, password string, err error) {
+	address = cmd.URL
+	needsPassword := cmd.User != "" || cmd.PasswordFile != ""
+
+	file := cmd.PasswordFile
+	if file == "-" {
+		file = ""
+	}
+
+	switch {
+	case needsPassword && address == "":
+		return "", "", usageError{error: errors.New("--user and --password-file need --url")}
+	case needsPassword && address == "-" && file == "" && e.terminal() == nil:
+		lines, err := savedLines(e, "the URL and the password", "", 2)
+		if err != nil {
+			return "", "", err
+		}
+
+		return lines[0], lines[1], nil
+	case address == "-":
+		lines, err := secretLines(e, "the URL", "", 1)
+		if err != nil {
+			return "", "", err
+		}
+
+		address = lines[0]
+	}
+
+	if !needsPassword {
+		return address, "", nil
+	}
+
+	lines, err := secretLines(e, "the password", file, 1)
+	if err != nil {
+		return "", "", err
+	}
+
+	return address, lines[0], nil
 }
 
 type catalogCopiesDisableCmd struct{}

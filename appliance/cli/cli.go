@@ -178,7 +178,7 @@ func run(ctx context.Context, args []string, s Streams) (err error) {
 	}()
 	p, err := kong.New(&g, kong.Name("pmsapp"), kong.Description("Shared storage from the local disks of your hosts."),
 		kong.Writers(s.Out, s.Err), kong.Exit(func(code int) { panic(exited(code)) }),
-		kong.ConfigureHelp(helpLayout()), kong.Help(printHelp), onlyCommandOf(asFlag(args)))
+		kong.ConfigureHelp(helpLayout()), kong.Help(printHelp), valueParsers(), onlyCommandOf(asFlag(args)))
 	if err != nil {
 		return fmt.Errorf("building the command line: %w", err)
 	}

@@ -162,7 +162,7 @@ func digests(s api.Session) string {
 
 type hostAddCmd struct {
 	Name        string   `arg:"" help:"A name for the host: letters, digits and hyphens."`
-	IQN         []string `name:"iqn" required:"" help:"Its iSCSI name; repeat it for several." placeholder:"IQN"`
+	IQN         []string `name:"iqn" required:"" help:"Its iSCSI name; repeat it for several." type:"initiators" placeholder:"IQN"`
 	CHAPUser    string   `name:"chap-user" help:"The name that it must prove by CHAP." placeholder:"NAME"`
 	MutualUser  string   `name:"mutual-user" help:"The name that is proved to it by CHAP." placeholder:"NAME"`
 	Paths       string   `help:"By which portals it comes: virtual (the virtual address), nodes (each node's own, with multipath) or redirect (any node's own, without)." enum:"virtual,nodes,redirect" default:"virtual"`

@@ -15,14 +15,14 @@ import (
 
 type lunExportCmd struct {
 	Volume     string   `arg:"" help:"The volume's name."`
-	Initiator  []string `help:"The iSCSI name of a host that may log in; repeat it for several. Without one any may." placeholder:"IQN"`
+	Initiator  []string `help:"The iSCSI name of a host that may log in; repeat it for several. Without one any may." type:"initiators" placeholder:"IQN"`
 	CHAPUser   string   `name:"chap-user" help:"The name that hosts must prove by CHAP." placeholder:"NAME"`
 	SecretFile string   `name:"chap-secret-file" help:"The file of the CHAP secret, 12 to 255 characters (for Windows 12 to 16); by default it is read from standard input." type:"existingfile" placeholder:"FILE"`
 	Paths      string   `help:"By which portals hosts come: virtual (the virtual address), nodes (each node's own, with multipath) or redirect (any node's own, without)." enum:"virtual,nodes,redirect" default:"virtual"`
 	Change     bool     `help:"Replace the initiators, the CHAP and the paths of an export that exists; hosts' sessions end, and they log in again. With --paths, --address, --read-only or --writable alone the rest stays. The addresses and --read-only stay unless they are named."`
 	Yes        bool     `help:"Do not ask, though any host may log in, or hosts lose the volume by --change."`
 
-	AddInitiator []string `name:"add-initiator" help:"The iSCSI name of one more host that may log in to an export that exists; all others go on. Repeat it for several." placeholder:"IQN"`
+	AddInitiator []string `name:"add-initiator" help:"The iSCSI name of one more host that may log in to an export that exists; all others go on. Repeat it for several." type:"initiators" placeholder:"IQN"`
 	addressFlag
 	ReadOnly bool `xor:"writes" help:"Refuse the writes of all hosts."`
 	Writable bool `xor:"writes" help:"With --change: let hosts write again."`

@@ -23,22 +23,10 @@ type repositoryFlags struct {
 	Fingerprint   string `help:"For SFTP: the fingerprint of the server's key, as ssh-keygen -l prints it; add asks about it by default." placeholder:"SHA256:..."`
 	Node          string `help:"The node that reaches the place; a directory needs it." placeholder:"NAME"`
 	Removable     *bool  `help:"The place is often unplugged, as a USB disk is: a run is overdue only after 8 days." negatable:""`
-	LockDays      *int   `help:"For S3 with object lock: every state of the last N days can be restored, whatever an intruder does; by default 30, if the bucket can do that, or if an existing repository had locks." placeholder:"N"`
+	LockDays      *int   `help:"For S3 with object lock: every state of the last N days can be restored, whatever an intruder does; by default 30, if the bucket can do that, or if an existing repository had locks." type:"days" placeholder:"N"`
 	Limit         *speed `help:"Send at most so many bytes a second, as in 5M; 0: no limit." placeholder:"SIZE"`
 	DownloadLimit *speed `help:"Checks and garbage collection download at most so many bytes a second; 0: no limit." placeholder:"SIZE"`
 	VerifyData    *int   `help:"Read back so many percent of the data in a month; by default 100, but 5 for S3." placeholder:"PERCENT"`
-}
-
-// speed is a number of bytes a second, written as a size. 0 stands for no limit.
-type speed int64
-
-// UnmarshalText reads a speed, as in 5M or 5M/s.
-func (s *speed) UnmarshalText(b []byte) error {
-	if string(b) == "0" {
-		*s = 0
-		return nil
-	}
-	return (*size)(s).UnmarshalText([]byte(strings.TrimSuffix(string(b), "/s")))
 }
 
 // keys reads the files that the flags name. If needsKey is set, the key for S3 is read even without --key-file.

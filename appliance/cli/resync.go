@@ -76,7 +76,7 @@ func (resyncResumeCmd) Run(e *env) error {
 }
 
 type resyncLimitCmd struct {
-	MiB int64 `arg:"" name:"mib" help:"MiB in a second; 0: no limit."`
+	Limit mibSpeed `arg:"" name:"mib" help:"MiB in a second, or a speed with its unit, as in 1.5M or 500Mbit/s; 0: no limit."`
 }
 
 func (resyncLimitCmd) examples() []example {
@@ -86,11 +86,7 @@ func (resyncLimitCmd) examples() []example {
 }
 
 func (cmd resyncLimitCmd) Run(e *env) error {
-	if cmd.MiB < 0 || cmd.MiB > 1<<20 {
-		return fmt.Errorf("a limit of %d MiB per second is not possible: it has to be from 0 to %d", cmd.MiB, 1<<20)
-	}
-	limit := cmd.MiB << 20
-	return e.setThrottle(api.SetThrottle{Limit: &limit})
+	return e.setThrottle(api.SetThrottle{Limit: new(int64(cmd.Limit))})
 }
 
 func (e *env) setThrottle(s api.SetThrottle) error {

@@ -37,7 +37,7 @@ type scheduleRules struct {
 	KeepWeekly  *uint64 `help:"The same for weeks, which begin on Monday." placeholder:"N"`
 	KeepMonthly *uint64 `help:"The same for months." placeholder:"N"`
 	KeepYearly  *uint64 `help:"The same for years." placeholder:"N"`
-	LockDays    *uint64 `help:"Lock each new snapshot for so many days, against ransomware; 0: do not. Writes fail if locked snapshots fill a pool." placeholder:"DAYS"`
+	LockDays    *uint64 `help:"Lock each new snapshot for so many days, against ransomware; 0: do not. Writes fail if locked snapshots fill a pool." type:"days" placeholder:"DAYS"`
 }
 
 func (r scheduleRules) api() api.ScheduleRules {

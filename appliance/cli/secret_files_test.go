@@ -84,6 +84,7 @@ func TestGivenFiles(t *testing.T) {
 	secrets := savedtest.Files(secret + "\n")
 	keys := savedtest.Files("id\n" + secret + "\n")
 	const repository = "repository add r sftp://u@nas.example/b --fingerprint SHA256:x"
+	const copies = "catalog copies set --url https://nas.example/"
 	recovery := recoverykey.New()
 	sheets := savedtest.Files(strings.Join(diskencryption.Sheet(recovery, []string{"a"}, nil).Lines, "\n"))
 	given := map[string]struct {
@@ -110,8 +111,9 @@ func TestGivenFiles(t *testing.T) {
 		"encryption on sheet":                {"encryption on --sheet", string(recovery), sheets},
 		"notify add ca":                      {mail + " --ca", ca, cas},
 		"certificate upload password-file":   {"certificate upload secrets.go --password-file", secret, secrets},
-		"catalog copies set ca":              {"catalog copies set --url https://nas.example/ --ca", ca, cas},
+		"catalog copies set ca":              {copies + " --ca", ca, cas},
 		"ups set password-file":              {"ups set ups@nas.example --user a --password-file", secret, secrets},
+		"catalog copies set password-file":   {copies + " --user a --password-file", secret, secrets},
 		"heartbeat set ca":                   {"heartbeat set https://ping.example/x --ca", ca, cas},
 	}
 	for _, name := range fileFlags(t) {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/input"
 )
 
 // lookUp finds the addresses of a host, as net.Resolver.LookupNetIP does.
@@ -23,6 +24,11 @@ type namedClient struct{ typed, is string }
 // everybody, or end every export.
 func list(flag string, values []string) (all []string, err error) {
 	for _, v := range values {
+		portal, _ := input.ParseAddress(v)
+		if portal.Port != 0 { // iscsiadm ends a portal with a comma and a number
+			v = portal.IP.String()
+		}
+
 		for _, one := range strings.Split(v, ",") {
 			if one = strings.TrimSpace(one); one == "" {
 				return nil, fmt.Errorf("%s: %q has an empty value: was a variable not set?", flag, v)

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/internal/humanize"
+	"github.com/pmsapp/pmsapp/internal/input"
 )
 
 // snapshotCmds are the subcommands of `pmsapp snapshot` that make, show, change and delete snapshots.
@@ -27,7 +27,7 @@ type period time.Duration
 
 // UnmarshalText reads a period, which must be a whole number of seconds.
 func (p *period) UnmarshalText(b []byte) error {
-	d, err := config.ParseDuration(string(b))
+	d, err := input.Duration(string(b))
 	if err == nil && d%time.Second != 0 {
 		err = fmt.Errorf("%s is no whole number of seconds", b)
 	}

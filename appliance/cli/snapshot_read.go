@@ -23,8 +23,8 @@ type snapshotReadCmds struct {
 type snapshotReadCmd struct {
 	Volume   string  `arg:"" help:"The volume's name."`
 	Snapshot string  `arg:"" help:"The snapshot's name."`
-	Offset   uint64  `help:"Where to begin, in bytes: a multiple of 512." placeholder:"BYTES"`
-	Length   *uint64 `help:"How many bytes, a multiple of 512; by default all to the end." placeholder:"BYTES"`
+	Offset   uint64  `help:"Where to begin, in bytes: a multiple of 512." type:"bytes" placeholder:"BYTES"`
+	Length   *uint64 `help:"How many bytes, a multiple of 512; by default all to the end." type:"bytes" placeholder:"BYTES"`
 }
 
 func (snapshotReadCmd) examples() []example {

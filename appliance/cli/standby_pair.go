@@ -25,7 +25,7 @@ type standbyFlags struct {
 	KeepWeekly  *int     `help:"The same for weeks; at first 8." placeholder:"N"`
 	KeepMonthly *int     `help:"The same for months." placeholder:"N"`
 	KeepYearly  *int     `help:"The same for years." placeholder:"N"`
-	KeepDeleted *int     `help:"Keep the last point of a deleted volume for so many days; at first 0, which is for ever." placeholder:"DAYS"`
+	KeepDeleted *int     `help:"Keep the last point of a deleted volume for so many days; at first 0, which is for ever." type:"days" placeholder:"DAYS"`
 }
 
 // settings returns the changes that the flags ask for. A rule without a flag keeps its number.

@@ -50,7 +50,7 @@ func expiryOf(t api.Access) string {
 type tokenAddCmd struct {
 	Name string `arg:"" help:"What the token is for: letters, digits and hyphens."`
 	roleFlags
-	Days int    `help:"For how many days it is good; by default until it is removed." placeholder:"DAYS"`
+	Days int    `help:"For how many days it is good; by default until it is removed." type:"days" placeholder:"DAYS"`
 	Out  string `help:"The file that gets it, readable by its owner alone; by default it is printed." type:"path" placeholder:"FILE"`
 
 	Quota size     `help:"For a plugin: how large all volumes and shares with its prefix may be together, as in 2T." placeholder:"SIZE"`

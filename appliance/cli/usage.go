@@ -9,6 +9,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/pmsapp/pmsapp/internal/input"
 	"github.com/pmsapp/pmsapp/internal/textfile"
 )
 
@@ -159,7 +160,7 @@ func parse(p *kong.Kong, args []string) (*kong.Context, error) {
 	if err == nil {
 		err = checkTwice(k, args)
 	}
-	if errors.Is(err, errSize) { // the message about a wrong size is enough, so print no usage
+	if errors.Is(err, input.ErrSize) { // the message about a wrong size is enough, so print no usage
 		return nil, usageError{error: err}
 	}
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 type volumeAdoptCmd struct {
 	ID    string `arg:"" help:"The volume's id, as status shows it."`
 	Name  string `required:"" help:"Its name from now on."`
-	Block int    `help:"The logical block in bytes that it was created with: 512 or 4096." enum:"512,4096" default:"512"`
+	Block int    `help:"The logical block in bytes that it was created with: 512 or 4096." type:"bytes" enum:"512,4096" default:"512"`
 
 	durabilityFlag
 }

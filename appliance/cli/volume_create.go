@@ -16,7 +16,7 @@ type volumeCreateCmd struct {
 	Size     *size    `help:"Its size, as in 10G. It is required without --from." placeholder:"SIZE"`
 	Replicas int      `help:"How many copies, each on a node of its own: 1 to 3. By default 2, or as many as there are --nodes." placeholder:"N"`
 	Nodes    []string `empty:"" help:"The nodes that get them; by default those with the most unprovisioned space." placeholder:"NODE"`
-	Block    *int     `help:"The logical block in bytes; by default 512, or the sector size of the disk in --from. ESXi and XCP-ng need 512." enum:"512,4096" placeholder:"512|4096"`
+	Block    *int     `help:"The logical block in bytes; by default 512, or the sector size of the disk in --from. ESXi and XCP-ng need 512." type:"bytes" enum:"512,4096" placeholder:"512|4096"`
 
 	OverSubscribe bool `help:"Provision more than volumes.over_subscription allows."`
 	Scratch       bool `help:"When it is deleted, it does not go to the trash."`
@@ -24,7 +24,7 @@ type volumeCreateCmd struct {
 	classFlag
 	durabilityFlag
 	labelFlags
-	Initiator []string `help:"Export it to the host with this iSCSI name at once; repeat it for several." placeholder:"IQN"`
+	Initiator []string `help:"Export it to the host with this iSCSI name at once; repeat it for several." type:"initiators" placeholder:"IQN"`
 	Host      []string `help:"Make it a LUN of this host, a name of host list, at once; repeat it for several." placeholder:"HOST"`
 	Address   []string `sep:"none" help:"Export it at once, to hosts at this address, network or @GROUP only; repeat it for several." placeholder:"ADDRESS"`
 }

@@ -12,7 +12,7 @@ import (
 type volumeScrubCmd struct {
 	Volume string `arg:"" help:"The volume's name."`
 	Stop   bool   `help:"Stop the running scrub."`
-	Rate   int64  `help:"MiB of the volume in a second; by default scrub.rate of the leader's configuration." placeholder:"MIB"`
+	Rate   int64  `help:"MiB of the volume in a second; by default scrub.rate of the leader's configuration." type:"mib-per-second" placeholder:"MIB"`
 }
 
 func (volumeScrubCmd) examples() []example {

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -9,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/input"
 )
 
 // resolveTimeout is how long it may take to look up all host names of a file.
@@ -33,30 +36,51 @@ func (c *Config) addressSettings() []addressSetting {
 	}
 }
 
-// normalizeAddresses adds the default port to addresses without a port, and turns all ways to write "all addresses"
-// into 0.0.0.0.
-func (c *Config) normalizeAddresses() {
+// normalizeAddresses gives all addresses their canonical form: it adds the default port, drops the prefix of the
+// machine's network, and turns all ways to write "all addresses" into 0.0.0.0. hasPrefix says whether the file has the
+// key virtual.prefix.
+func (c *Config) normalizeAddresses(hasPrefix bool) error {
 	if len(c.PoolClasses) == 0 { // nil makes Config.Text omit the key, which the previous release does not know
 		c.PoolClasses = nil
 	}
+
+	virtual, _ := input.ParseAddress(c.Virtual.Portal) // Validate reports what is wrong
+	if !hasPrefix && virtual.Network.IsValid() && !virtual.Network.IsSingleIP() {
+		c.Virtual.Prefix = virtual.Network.Bits()
+	}
+
+	if err := virtual.CheckNetwork(netip.PrefixFrom(virtual.IP, c.Virtual.Prefix)); err != nil {
+		return invalidKey("virtual.portal", "%v, or correct virtual.prefix", err)
+	}
+
 	for _, p := range c.addressSettings() {
 		*p.value = withPort(strings.TrimSpace(*p.value), p.port)
 	}
+
+	for i, text := range c.Address.Links {
+		link, _ := input.ParseAddress(text)
+		if link.Network.IsValid() {
+			c.Address.Links[i] = link.Network.String()
+		}
+	}
+
+	return c.Virtual.normalizeFormer()
 }
 
 func withPort(s string, usual uint16) string {
 	if _, err := netip.ParseAddrPort(s); err == nil {
 		return s
 	}
-	port := strconv.Itoa(int(usual))
-	if a, err := netip.ParseAddr(strings.TrimSuffix(strings.TrimPrefix(s, "["), "]")); err == nil {
-		return net.JoinHostPort(a.String(), port)
+	a, err := input.ParseAddress(s)
+	if err == nil {
+		return netip.AddrPortFrom(a.IP, cmp.Or(a.Port, usual)).String()
 	}
+	port := strconv.Itoa(int(usual))
 	host, given, err := net.SplitHostPort(s)
 	switch {
 	case s == "":
 		return ""
-	case err != nil && !strings.Contains(s, ":") && !isNumber(s):
+	case err != nil && !strings.ContainsAny(s, ":/") && !isNumber(s):
 		host, given = s, port
 	case err != nil:
 		return s // Validate reports what is wrong
@@ -77,6 +101,10 @@ func isNumber(s string) bool {
 func checkHostPort(s string) error {
 	if _, err := netip.ParseAddrPort(s); err == nil {
 		return nil
+	}
+	_, err := input.ParseAddress(s)
+	if err != nil && strings.Contains(s, "/") && !strings.Contains(s, "//") { // it is meant as an address with a prefix
+		return err
 	}
 	host, port, err := net.SplitHostPort(s)
 	if err == nil {

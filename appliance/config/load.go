@@ -50,7 +50,7 @@ func Parse(text string) (Config, error) {
 	if _, err := toml.Decode(text, &file); err != nil {
 		return Config{}, tomlError(err, true)
 	}
-	changed, err := normalizeDurations(reflect.TypeFor[Config](), "", file)
+	changed, err := normalizeValues(reflect.TypeFor[Config](), "", file)
 	if err != nil {
 		return Config{}, err
 	}
@@ -69,7 +69,9 @@ func Parse(text string) (Config, error) {
 		key := unknown[0].String()
 		return Config{}, fmt.Errorf("%w %q%s", ErrUnknownKey, key, suggestKey(key))
 	}
-	c.normalizeAddresses()
+	if err := c.normalizeAddresses(meta.IsDefined("virtual", "prefix")); err != nil {
+		return Config{}, err
+	}
 	if len(c.Address.Links) == 0 {
 		c.Address.Links = nil // an empty list means the same as none
 	}

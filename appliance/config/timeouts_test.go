@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/input"
 )
 
 // TestTunable: each key exists in the file, for the field that it names, and the defaults are within the allowed
@@ -51,12 +53,12 @@ func TestFormatDuration(t *testing.T) {
 		100 * time.Millisecond: "100ms", 20 * time.Minute: "20m", 10 * time.Second: "10s",
 		time.Hour + time.Second: "1h0m1s"} {
 		got := FormatDuration(d)
-		back, err := ParseDuration(got)
+		back, err := input.Duration(got)
 		if got != want || err != nil || back != d {
 			t.Errorf("%v: %s, read as %v, %v", d, got, back, err)
 		}
 	}
-	if _, err := ParseDuration("30"); err == nil || !strings.Contains(err.Error(), `write "30s"`) {
+	if _, err := input.Duration("30"); err == nil || !strings.Contains(err.Error(), `write "30s"`) {
 		t.Error(err)
 	}
 }

@@ -3,6 +3,8 @@ package config
 import (
 	"net/netip"
 	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/input"
 )
 
 // Portals returns the addresses that follow the leader, each with the port for iSCSI: Portal, and then Former if that
@@ -21,6 +23,26 @@ func (v Virtual) Portals() []netip.AddrPort {
 // IsFloating reports whether an address moves with the leadership, and so is not this machine's own.
 func (v Virtual) IsFloating(a netip.Addr) bool {
 	return slices.ContainsFunc(v.Portals(), func(p netip.AddrPort) bool { return p.Addr() == a })
+}
+
+// normalizeFormer drops a port or a prefix from v.Former, which may have been copied from the key virtual.portal.
+func (v *Virtual) normalizeFormer() error {
+	former, err := input.ParseAddress(v.Former)
+	if err != nil {
+		return nil // validateFormer reports what is wrong
+	}
+
+	portal, err := netip.ParseAddrPort(v.Portal)
+	if err == nil {
+		err = former.CheckPort(portal.Port())
+		if err != nil {
+			return invalidKey("virtual.former", "%v", err)
+		}
+	}
+
+	v.Former = former.IP.String()
+
+	return nil
 }
 
 func (v Virtual) validateFormer() error {

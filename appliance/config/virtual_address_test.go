@@ -11,7 +11,8 @@ func TestFormerVirtual(t *testing.T) {
 		"portal = '192.0.2.2:3261'\nformer = '192.0.2.1'": "[192.0.2.2:3261 192.0.2.1:3261]",
 		"portal = '192.0.2.2'":                            "[192.0.2.2:3260]",
 		"portal = '192.0.2.2'\nformer = '192.0.2.2'":      "refused",
-		"portal = '192.0.2.2'\nformer = '192.0.2.1:3260'": "refused",
+		"portal = '192.0.2.2'\nformer = '192.0.2.1:3260'": "[192.0.2.2:3260 192.0.2.1:3260]",
+		"portal = '192.0.2.2'\nformer = '192.0.2.1:3261'": "refused",
 		"former = '192.0.2.1'":                            "refused",
 	} {
 		c, err := Parse("[virtual]\n" + text)

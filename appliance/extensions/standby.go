@@ -43,7 +43,7 @@ func newStandby(core appliance.Core, backups *backup.Calls) standbyExtension {
 	}
 
 	manager := standby.New(standby.Config{Requests: core.Requests, Node: node, Ledger: core.Ledger, Trees: core.Trees,
-		Caller: api.CallerOf, CheckInitiator: targets.CheckInitiator, ExportLUN: targets.DefaultLUN,
+		Caller: api.CallerOf, ExportLUN: targets.DefaultLUN,
 		Event: core.Events.Add, Log: core.Log,
 		Date:  core.Time.Date,
 		Trust: func() schedule.Trust { return core.Time.Read().Trust() },

@@ -1,6 +1,7 @@
 package nodes
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/nodes/tune"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/input"
 )
 
 // This file checks a change of the timeouts, and turns it into a catalog command.
@@ -142,7 +144,7 @@ func parseTunable(key, text, host string) (t config.Timeout, v time.Duration, er
 	if host != "" && !tune.PerHost(t.Key) {
 		return t, 0, api.Errorf(api.ErrInvalid.In("host"), "leave --host out", "%s holds for all hosts alike", t.Key)
 	}
-	if v, err = config.ParseDuration(text); err != nil {
+	if v, err = input.Duration(text); err != nil {
 		return t, 0, api.Errorf(api.ErrInvalid.In("set"), "", "%s: %v", t.Key, err)
 	}
 	if !t.Allows(v) {
@@ -183,7 +185,8 @@ func tunedHost(st *catalog.State, name string) (string, error) {
 			return h, nil
 		}
 	}
-	if iqn := strings.ToLower(name); tune.IsInitiator(iqn) && len(iqn) <= 223 {
+	parsed, _ := input.Initiator(name) // Timeouts may also be set for a name that no export would accept.
+	if iqn := cmp.Or(parsed, strings.ToLower(name)); tune.IsInitiator(iqn) && len(iqn) <= 223 {
 		return iqn, nil
 	}
 	return "", api.Errorf(api.ErrNotFound,

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/internal/input"
 )
 
 // withPrefixes completes the entries of links that lack a prefix length: an address of this machine gets the prefix
@@ -15,6 +16,12 @@ func withPrefixes(links []string, own []Address) (all []string) {
 		if i := slices.IndexFunc(own, func(a Address) bool { return a.Address == text }); i >= 0 {
 			text = own[i].prefix.String()
 		}
+
+		link, _ := input.ParseAddress(text) // Config.Validate reports what is wrong
+		if link.Network.IsValid() {
+			text = link.Network.String()
+		}
+
 		all = append(all, text)
 	}
 	return all

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -19,6 +20,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
 	"github.com/pmsapp/pmsapp/appliance/storage/pools"
 	"github.com/pmsapp/pmsapp/internal/container"
+	"github.com/pmsapp/pmsapp/internal/input"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
@@ -96,17 +98,17 @@ func (p Plan) config(file config.Config, own []Address) (c config.Config, wrong 
 		if a.chosen == "" || a.chosen == hostOf(*a.to) {
 			continue
 		}
-		chosen, err := netip.ParseAddr(a.chosen)
+		chosen, err := chosenAddress(a.chosen, *a.to)
 		if err != nil {
-			wrong = append(wrong, errorFinding(a.key, "choose one of this machine's", "%q is not an address", a.chosen))
+			wrong = append(wrong, errorFinding(a.key, "choose one of this machine's", "%v", err))
 			continue
 		}
-		if hostOf(*a.to) == "" && len(own) == 1 && own[0].Address == a.chosen && chosen.Is4() {
+		if hostOf(*a.to) == "" && len(own) == 1 && own[0].Address == chosen.String() && chosen.Is4() {
 			// The configuration file has the wildcard address, so keep it. It covers the chosen address, and stays
 			// valid if DHCP assigns another one.
 			continue
 		}
-		*a.to = withHost(*a.to, a.chosen)
+		*a.to = withHost(*a.to, chosen.String())
 	}
 	if p.Links != nil {
 		c.Address.Links = withPrefixes(p.Links, own)
@@ -159,16 +161,22 @@ func setVirtualAddress(c *config.Config, addr string, own []Address) []check.Fin
 		c.Virtual.Portal, c.Virtual.Prefix = "", config.Default().Virtual.Prefix
 		return nil
 	}
-	a, err := netip.ParseAddr(addr)
-	if err != nil || !a.Is4() {
-		return []check.Finding{errorFinding("virtual.portal", "write one such as 192.168.1.10", "%q is no IPv4 address",
-			addr)}
+	a, err := input.ParseIPv4(addr)
+	if err == nil {
+		err = checkPortOf(a, c.Address.Portal)
+	}
+	if err != nil {
+		return []check.Finding{errorFinding("virtual.portal", "", "%v", err)}
 	}
 	var networks []string
 	for _, o := range own {
-		if o.prefix.Contains(a) {
+		if o.prefix.Contains(a.IP) {
+			if err := a.CheckNetwork(o.prefix); err != nil {
+				return []check.Finding{errorFinding("virtual.portal", "", "%v", err)}
+			}
+
 			c.Virtual.Interface, c.Virtual.Prefix = o.Interface, o.prefix.Bits()
-			c.Virtual.Portal = withHost(c.Address.Portal, addr)
+			c.Virtual.Portal = withHost(c.Address.Portal, a.IP.String())
 			return nil
 		}
 		if o.prefix.Addr().Is4() && !slices.Contains(networks, o.Network) {
@@ -177,6 +185,24 @@ func setVirtualAddress(c *config.Config, addr string, own []Address) []check.Fin
 	}
 	return []check.Finding{errorFinding("virtual.portal", "choose a free address of one of them",
 		"%s is in none of this machine's networks (%s)", addr, strings.Join(networks, ", "))}
+}
+
+// chosenAddress reads the address that is to become the host part of place.
+func chosenAddress(text, place string) (netip.Addr, error) {
+	a, err := input.ParseAddress(text)
+	if err != nil {
+		return netip.Addr{}, err
+	}
+
+	return a.IP, checkPortOf(a, place)
+}
+
+// checkPortOf refuses an address whose port differs from that of place, which has the form "host:port".
+func checkPortOf(a input.Address, place string) error {
+	_, digits, _ := net.SplitHostPort(place)
+	port, _ := strconv.ParseUint(digits, 10, 16) // the configuration has been validated
+
+	return a.CheckPort(uint16(port))
 }
 
 // withHost replaces the host part of place, which has the form "host:port".

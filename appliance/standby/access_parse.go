@@ -14,6 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/input"
 )
 
 // accessParser reads the access in the other site's site.json. What is invalid there admits nobody.
@@ -112,7 +113,7 @@ func parseSources(addresses []string) (from catalog.SourceAddresses, err error) 
 }
 
 func (p *accessParser) parseHost(h api.NewHost) (catalog.Host, error) {
-	initiators, initiatorsErr := parseAll(h.IQNs, catalog.MaxHostIQNs, p.m.cfg.CheckInitiator)
+	initiators, initiatorsErr := parseAll(h.IQNs, catalog.MaxHostIQNs, input.Initiator)
 	from, fromErr := parseSources(h.Addresses)
 	paths, pathsErr := settings.StoredPaths(h.Paths)
 
@@ -142,7 +143,7 @@ func (p *accessParser) parseVolume(described site.Volume) (v volumeAccess, err e
 
 func (p *accessParser) parseExport(v site.Volume) (*catalog.Export, error) {
 	e := v.Export
-	initiators, initiatorsErr := parseAll(e.Initiators, catalog.MaxInitiator, p.m.cfg.CheckInitiator)
+	initiators, initiatorsErr := parseAll(e.Initiators, catalog.MaxInitiator, input.Initiator)
 	from, fromErr := parseSources(e.Addresses)
 	paths, pathsErr := settings.StoredPaths(e.Paths)
 

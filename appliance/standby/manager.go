@@ -8,13 +8,8 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"net"
-	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
-	"unicode"
 
 	"golang.org/x/time/rate"
 
@@ -28,6 +23,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/input"
 	"github.com/pmsapp/pmsapp/internal/schedule"
 	"github.com/pmsapp/pmsapp/replication/snapshot"
 )
@@ -108,10 +104,8 @@ type Config struct {
 	Trees    *sharetree.Stager
 	Dial     func(addresses []string, token string) (Line, error)
 	Caller   func(context.Context) api.Caller // api.CallerOf
-	// CheckInitiator returns an iSCSI name in its normal form, and ExportLUN is the number of a volume at its own
-	// target.
-	CheckInitiator func(string) (string, error)
-	ExportLUN      uint16
+	// ExportLUN is the number of a volume at its own target.
+	ExportLUN uint16
 	// Date returns the time by which Node.Snapshot dates cuts and recovery points, and Trust how far it can be trusted.
 	Date  func() time.Time
 	Trust func() schedule.Trust
@@ -216,26 +210,27 @@ func ownAddresses(st *catalog.State, named []string) ([]string, error) {
 			}
 		}
 	}
-	return named, checkAddresses(named)
+	return parseAddresses(named)
 }
 
-func checkAddresses(all []string) error {
-	isOdd := func(r rune) bool {
-		return r > unicode.MaxASCII || !unicode.IsPrint(r) || strings.ContainsRune(" ,/@?#\\", r)
+// parseAddresses returns the API addresses of a site, each as HOST:PORT.
+func parseAddresses(texts []string) ([]string, error) {
+	if len(texts) == 0 || len(texts) > catalog.MaxSiteAddresses {
+		return nil, api.Errorf(api.ErrInvalid.In("addresses"), "", "a site has 1 to %d addresses",
+			catalog.MaxSiteAddresses)
 	}
-	i := slices.IndexFunc(all, func(a string) bool {
-		host, port, err := net.SplitHostPort(a)
-		n, bad := strconv.ParseUint(port, 10, 16)
-		return err != nil || bad != nil || n == 0 || host == "" || len(host) > 253 || strings.ContainsFunc(a, isOdd)
-	})
-	switch {
-	case i >= 0:
-		return api.Errorf(api.ErrInvalid.In("addresses"), "", "%.80q is no address with a port, as in 192.0.2.1:7443",
-			all[i])
-	case len(all) == 0 || len(all) > catalog.MaxSiteAddresses:
-		return api.Errorf(api.ErrInvalid.In("addresses"), "", "a site has 1 to %d addresses", catalog.MaxSiteAddresses)
+
+	var all []string
+	for _, text := range texts {
+		address, err := input.HostPort(text)
+		if err != nil {
+			return nil, api.Errorf(api.ErrInvalid.In("addresses"), "", "%v", err)
+		}
+
+		all = append(all, address)
 	}
-	return nil
+
+	return all, nil
 }
 
 // explain returns the text of an error with its hint, for the status.

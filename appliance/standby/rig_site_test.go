@@ -122,9 +122,9 @@ func (s *simSite) elect() {
 	l.m = New(Config{Requests: requests.Proposer{Cluster: l, Settle: func(context.Context) {}}, Node: l,
 		Ledger: ledger.New(nil, nil, nil), Date: s.clock.date, Trust: s.clock.trust, Trees: trees,
 		Log: slog.New(slog.DiscardHandler), Event: func(e event.Event) { s.events = append(s.events, e) },
-		CheckInitiator: func(name string) (string, error) { return name, nil }, ExportLUN: 1,
-		Caller: func(ctx context.Context) api.Caller { c, _ := ctx.Value(callerKey{}).(api.Caller); return c },
-		Dial:   func(addresses []string, token string) (Line, error) { return s.w.dial(l, addresses, token) }})
+		ExportLUN: 1,
+		Caller:    func(ctx context.Context) api.Caller { c, _ := ctx.Value(callerKey{}).(api.Caller); return c },
+		Dial:      func(addresses []string, token string) (Line, error) { return s.w.dial(l, addresses, token) }})
 	l.m.workers, l.m.quickBytes, s.leader = 1, s.w.quickBytes, l
 }
 

@@ -2284,7 +2284,9 @@ export interface SetCable {
 export interface SetCatalogCopies {
   ca?: string
   directory?: string
+  password?: string
   url?: string
+  user?: string
 }
 
 export interface SetEncryption {

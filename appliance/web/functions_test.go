@@ -15,6 +15,10 @@ func TestFunctions(t *testing.T) {
 		"../api/testdata/roles.txt")
 }
 
+func TestFormsReadValuesAsTheNodesDo(t *testing.T) {
+	runScript(t, "testdata/values.mjs", "../../internal/input/testdata/examples.json")
+}
+
 // TestLists tests what decides the lines of a list, and what joins the disks of a guest.
 func TestLists(t *testing.T) { runScript(t, "testdata/lists.mjs") }
 

@@ -17,7 +17,7 @@ type excused struct{ file, line, why string }
 
 func excuses() []excused {
 	return []excused{
-		{"appliance/api/server.go", `"json: `, "encoding/json has no type for an unknown field"},
+		{"appliance/api/request_decode.go", `"json: `, "encoding/json has no type for an unknown field"},
 		{"appliance/config/load.go", "", "it shortens the messages of the TOML library, and decides nothing"},
 		{"appliance/api/hints/hints.go", "", "hints have a grammar, by which their words are fitted to the reader"},
 		{"internal/private/url.go", "ReplaceAll", "it removes secrets, whatever the words are"},

@@ -123,7 +123,9 @@ func (s *site) explainsWhy(own int) {
 		{"home-address add node1 10.79.0.60", "node1 has the home address"},
 		{"home-address add node1 10.80.0.60", "the network of the virtual address"},
 		{"home-address add node3 10.79.0.60", "is a witness"},
-		{"home-address add node1 10.79.0.60/24", "no IPv4 address"},
+		{"home-address add node1 10.79.0.60/24", "node1 has the home address"},
+		{"home-address add node1 10.79.0.60/16", "the network is 10.79.0.0/24"},
+		{"home-address add node1 10.79.0.60:3261", "leave the port out"},
 	} {
 		if out, _ := s.Try(x.command); !strings.Contains(strings.Join(strings.Fields(out), " "), x.want) {
 			s.T.Errorf("pmsapp %s does not say %q:\n%s", x.command, x.want, out)

@@ -207,7 +207,9 @@ func TestMistypedVirtualAddressLocksNobodyOut(t *testing.T) {
 		g.keepsSession(oldAddress, "the mistakes", func() {
 			for mistake, reason := range map[string]string{
 				"10.79.0.600":                          "no IPv4 address",
-				"10.79.0.60/24":                        "without a port or a prefix",
+				"10.79.0.60/16":                        "the network is 10.79.0.0/24",
+				"10.79.0.60:3261":                      "leave the port out",
+				"10.79.0.0/24":                         "it is a network",
 				"10.97.0.60":                           "10.79.0.0/24 on eth0",
 				"127.0.0.60":                           "no interface",
 				"10.79.0.255":                          "broadcast",

@@ -131,6 +131,8 @@ func tries(server string) map[string][]try {
 				fieldTexts{"password": "required", "wait_seconds": "Type a number"}},
 			{fieldTexts{}, fieldTexts{"user": "free"}}},
 		"catalog-copies": {{fieldTexts{"url": markup}, fieldTexts{"url": "https://"}},
+			{fieldTexts{"url": "https://nas.invalid/", "user": "anna"}, fieldTexts{"password": "required"}},
+			{fieldTexts{"user": "a:b", "password": "x"}, fieldTexts{"user": "cannot have a colon"}},
 			{fieldTexts{"url": "", "directory": markup}, fieldTexts{"directory": "not an absolute path"}},
 			{fieldTexts{"directory": "/none", "own_ca": "on", "ca": markup}, fieldTexts{"ca": "no certificate"}}},
 		"file-name": {{fieldTexts{"name": "a/b"}, fieldTexts{"name": "cannot have a slash"}}},

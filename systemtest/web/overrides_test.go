@@ -2,8 +2,11 @@ package web
 
 import (
 	"bufio"
+	"encoding/pem"
 	"fmt"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"path/filepath"
 	"testing"
@@ -22,13 +25,14 @@ func TestOrdinaryWorkNeedsNoSSH(t *testing.T) {
 	o.press("Nodes and pools")
 	o.setsUPS()
 	o.copiesCatalog()
+	o.sendsCatalogWithPassword()
 	o.changesVirtualAddress()
 }
 
 func (o office) changesVirtualAddress() {
 	old := netip.MustParseAddrPort(o.Virtual).Addr()
 	set := func(address netip.Addr) {
-		o.types("Address", address.String())
+		o.types("Address", netip.AddrPortFrom(address, netip.MustParseAddrPort(o.Virtual).Port()).String())
 		o.closes("Check and set")
 		o.sees("Former address", address.String())
 	}
@@ -98,8 +102,9 @@ func (o office) setsUPS() {
 	o.look("ups-form")
 
 	o.types("UPS", "ups@"+server.Addr().String())
+	o.types("Seconds for the hosts to shut down first", "2 min")
 	o.closes("Try and save")
-	o.sees("ups@"+server.Addr().String(), "the cluster shuts down after")
+	o.sees("ups@"+server.Addr().String(), "the cluster shuts down after 2 min")
 	o.keepsSecret("correct-horse")
 	o.look("ups")
 
@@ -125,4 +130,33 @@ func (o office) copiesCatalog() {
 	o.press("Stop copying…")
 	o.closes("Stop copying")
 	o.sees("nowhere")
+}
+
+func (o office) sendsCatalogWithPassword() {
+	const password = "Grüße #?/@:a%41b"
+
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, got, _ := r.BasicAuth()
+		if got != password {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+	}))
+	defer server.Close()
+
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+
+	o.press("Copy the backups…")
+	o.types("WebDAV server", server.URL)
+	o.types("User", "anna")
+	o.types("Password", "wrong")
+	o.clicks("asking for a CA", "document.querySelector('dialog[open] [name=own_ca]')")
+	o.fills("document.querySelector('dialog[open] [name=ca]')", string(certificate))
+	o.press("Try and save")
+	o.sees("the user or the password is wrong")
+	o.look("catalog-copies-form")
+
+	o.types("Password", password)
+	o.closes("Try and save")
+	o.sees(server.URL)
+	o.keepsSecret(password)
 }

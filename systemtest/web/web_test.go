@@ -70,7 +70,7 @@ func TestPage(t *testing.T) {
 	b.types("Access", "some")
 	b.press("Create volume")
 	b.sees("Name at least one host.") // an empty list must not mean that every host may connect
-	b.types("Initiators", "iqn.1998-01.com.vmware:esx1")
+	b.types("Initiators", "## Keep it, or iscsid fails.\nInitiatorName=iqn.1998-01.com.vmware:esx1\n")
 	b.press("Create volume")
 	b.sees("Exported to iqn.1998-01.com.vmware:esx1.", "2 in sync")
 	b.hostScripts(c)

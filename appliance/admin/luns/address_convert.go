@@ -9,6 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/input"
 )
 
 // This file converts source addresses between the forms of the API and of the catalog. Its functions have no side
@@ -59,11 +60,11 @@ func parseSources(st *catalog.State, asked api.Addresses, old catalog.SourceAddr
 // sorted, and has no duplicates.
 func parseNetworks(all []string) (out []netip.Prefix, err error) {
 	for _, s := range all {
-		n, err := api.ParseClients(s)
+		n, err := input.Network(s)
 		if err != nil {
 			return nil, api.Errorf(api.ErrInvalid.In("addresses"),
 				"write it as 192.0.2.7, 192.0.2.0/24 or 2001:db8::/64",
-				"addresses: %.100q is neither an address nor a network", s)
+				"addresses: %.100q: %v", s, err)
 		}
 		out = append(out, n)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/input"
 )
 
 // Export gives a volume an iSCSI target of its own, or changes that export. The catalog accepts the change only from
@@ -103,7 +104,7 @@ func parseExport(v ids.Volume, w api.NewLUN) (catalog.Export, error) {
 		return e, err
 	}
 	for _, s := range w.Initiators {
-		name, err := targets.CheckInitiator(s)
+		name, err := input.Initiator(s)
 		if err != nil {
 			return e, api.Errorf(api.ErrInvalid.In("initiators"), "", "initiators: %v", err)
 		}

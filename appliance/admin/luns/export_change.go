@@ -12,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/input"
 )
 
 // ChangedExport returns the export that a volume has after the call w. The export keeps its source addresses and its
@@ -29,8 +30,13 @@ func ChangedExport(st *catalog.State, v ids.Volume, w api.NewLUN) (e catalog.Exp
 			"add_initiators needs at least one name, and takes the place of initiators")
 	case !exported || len(old.Initiators) > 0:
 		w.Initiators = slices.Clone(old.Initiators)
-		for _, name := range w.AddInitiators {
-			if name = strings.ToLower(name); !slices.Contains(w.Initiators, name) {
+		for _, text := range w.AddInitiators {
+			name, err := input.Initiator(text)
+			if err != nil {
+				return e, api.Errorf(api.ErrInvalid.In("add_initiators"), "", "add_initiators: %v", err)
+			}
+
+			if !slices.Contains(w.Initiators, name) {
 				w.Initiators = append(w.Initiators, name)
 			}
 		}

@@ -5,9 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/url"
 	"os"
 	"strings"
+
+	"github.com/pmsapp/pmsapp/internal/input"
 )
 
 // disk is a raw disk: a file, a block device, or an export of an NBD or iSCSI server.
@@ -23,10 +24,12 @@ func parseDisk(address string) (disk, error) {
 	if !strings.Contains(address, "://") {
 		return disk{protocol: "file", path: address}, nil
 	}
-	if u, err := url.Parse(address); err == nil {
-		if u.User != nil { // The error does not repeat the address, because it may end up in a log.
-			return disk{}, errors.New("the address of a disk cannot have a user or a password")
-		}
+	u, err := input.URL(address)
+	if errors.Is(err, input.ErrPasswordInURL) || err == nil && u.User != nil {
+		// The error does not repeat the address, because it may end up in a log.
+		return disk{}, errors.New("the address of a disk cannot have a user or a password")
+	}
+	if err == nil {
 		export, socket := strings.TrimPrefix(u.Path, "/"), u.Query().Get("socket")
 		server := func(port string) string { return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port)) }
 		switch {

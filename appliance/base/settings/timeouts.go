@@ -9,6 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
+	"github.com/pmsapp/pmsapp/internal/input"
 )
 
 // All timeouts of the cluster form a single setting, and so do all timeouts for one host. Some timeouts must be longer
@@ -45,7 +46,7 @@ func setTimeouts(ctx context.Context, c Change) (catalog.Body, error) {
 	change := catalog.SetTunables{By: api.Who(ctx)}
 	for word := range strings.FieldsSeq(c.Value) {
 		key, text, _ := strings.Cut(word, "=")
-		value, err := config.ParseDuration(text)
+		value, err := input.Duration(text)
 		if err != nil || !slices.ContainsFunc(config.Tunable(), func(t config.Timeout) bool { return t.Key == key }) {
 			return nil, api.Errorf(api.ErrInvalid, "", "%.80q is no timeout that can be set here", word)
 		}

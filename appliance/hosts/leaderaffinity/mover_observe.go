@@ -10,8 +10,8 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/subject"
-	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/input"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -94,7 +94,7 @@ func hostNames(st *catalog.State) func(initiator string) string {
 		}
 	}
 	return func(initiator string) string {
-		name, _ := targets.CheckInitiator(initiator)
+		name, _ := input.Initiator(initiator)
 		return cmp.Or(names[name], name, initiator)
 	}
 }

@@ -1,8 +1,6 @@
 package targets
 
 import (
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -90,22 +88,4 @@ func CommonName(c ids.Cluster) string { return targetPrefix + "cluster:" + c.Str
 func IsNodeTarget(name string) bool {
 	_, err := remote.ParseTargetName(name)
 	return err == nil
-}
-
-// ErrInitiator is returned for a text that cannot be the iSCSI name of an initiator.
-var ErrInitiator = errors.New("not an iSCSI name")
-
-// CheckInitiator checks that s can be an iSCSI name (RFC 7143, 4.2.7), and returns it in lower case, the form in which
-// names are compared.
-func CheckInitiator(s string) (string, error) {
-	s = strings.ToLower(s)
-	ok := len(s) <= maxTarget && (strings.HasPrefix(s, "iqn.") || strings.HasPrefix(s, "eui.") ||
-		strings.HasPrefix(s, "naa."))
-	for _, r := range s {
-		ok = ok && (r == '-' || r == '.' || r == ':' || r >= '0' && r <= '9' || r >= 'a' && r <= 'z')
-	}
-	if !ok {
-		return "", fmt.Errorf("%q: %w, as in iqn.1998-01.com.example:host1", s, ErrInitiator)
-	}
-	return s, nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/input"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target"
@@ -271,11 +272,11 @@ func TestWaitingIsBounded(t *testing.T) {
 
 func TestNames(t *testing.T) {
 	for _, bad := range []string{"", "host", "iqn.x y", "iqn." + strings.Repeat("a", 220), "iqn.é"} {
-		if _, err := CheckInitiator(bad); !errors.Is(err, ErrInitiator) {
+		if _, err := input.Initiator(bad); !errors.Is(err, input.ErrInitiator) {
 			t.Errorf("%q: %v", bad, err)
 		}
 	}
-	if s, err := CheckInitiator("IQN.1998-01.com.Example:h1"); err != nil || s != "iqn.1998-01.com.example:h1" {
+	if s, err := input.Initiator("IQN.1998-01.com.Example:h1"); err != nil || s != "iqn.1998-01.com.example:h1" {
 		t.Error(s, err)
 	}
 }

@@ -8,13 +8,13 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"strings"
 	"time"
 	"unicode"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/input"
 )
 
 // callLimit is how long one call of the heartbeat URL may take. It is well below HeartbeatEvery, so a call that hangs
@@ -27,13 +27,13 @@ var errHeartbeat = fault.New(fault.Invalid, "the heartbeat", "")
 // CheckHeartbeat returns an error if no call could succeed with these settings. The error does not repeat the URL.
 func CheckHeartbeat(h catalog.Heartbeat) error {
 	invalid := func(field, why string) error { return fault.In(field, fault.Because(errHeartbeat, "%s", why)) }
-	switch u, err := url.Parse(string(h.URL)); {
+	switch u, err := input.URL(string(h.URL)); {
+	case errors.Is(err, input.ErrPasswordInURL) || err == nil && u.User != nil:
+		return invalid("url", "a heartbeat URL has no user and no password in it")
 	case strings.ContainsFunc(string(h.URL), unicode.IsSpace):
 		return invalid("url", "a heartbeat URL is one line without blanks: write a blank as %20")
 	case err != nil || u.Hostname() == "" || u.Scheme != "https" && u.Scheme != "http":
 		return invalid("url", "a heartbeat URL begins with https://HOST or http://HOST")
-	case u.User != nil:
-		return invalid("url", "a heartbeat URL has no user and no password in it")
 	case h.CA != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(h.CA)):
 		return invalid("ca", "the CA's file has no certificate (PEM: -----BEGIN CERTIFICATE-----)")
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/input"
 )
 
 // sendTimeout is how long one attempt to deliver a message may take.
@@ -74,14 +75,13 @@ func Check(r catalog.Receiver) error {
 	if !ok {
 		return invalidSetting("form", "%.40q is no form: %s", r.Form, strings.Join(Forms(), ", "))
 	}
-	u, err := url.Parse(r.URL)
+	u, err := input.URL(r.URL)
+	if errors.Is(err, input.ErrPasswordInURL) || err == nil && u.User != nil {
+		return invalidSetting("url", "an address has no user and no password in it: --user and --secret-file have them")
+	}
 	if err != nil || u.Hostname() == "" || !slices.Contains(f.schemes, u.Scheme) {
 		return invalidSetting("url", "the address of a receiver by %s begins with %s://HOST", r.Form,
-			strings.Join(f.schemes,
-				":// or "))
-	}
-	if u.User != nil {
-		return invalidSetting("url", "an address has no user and no password in it: --user and --secret-file have them")
+			strings.Join(f.schemes, ":// or "))
 	}
 	if _, err := ParseLevel(r.MinLevel); err != nil {
 		return invalidSetting("least", "%v", err)

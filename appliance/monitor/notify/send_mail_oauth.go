@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/input"
 )
 
 // Microsoft 365 and Google take no passwords from programs that send mail. Instead the admin registers an application
@@ -41,13 +42,16 @@ func checkOAuth(r catalog.Receiver) error {
 		}
 		return nil
 	}
-	u, err := url.Parse(r.TokenURL)
+	u, err := input.URL(r.TokenURL)
 	switch {
 	case r.Form != "mail":
 		return invalidSetting("token_url",
 			"access tokens are for mail servers alone, and %s takes its own token as the secret",
 			r.Form)
-	case err != nil || u.Scheme != "https" || u.Hostname() == "" || u.User != nil:
+	case errors.Is(err, input.ErrPasswordInURL) || err == nil && u.User != nil:
+		return invalidSetting("token_url", "the address that gives access tokens has no user and no password in it: "+
+			"--client-id and --secret-file have them")
+	case err != nil || u.Scheme != "https" || u.Hostname() == "":
 		return invalidSetting("token_url", "the address that gives access tokens is https://HOST/PATH, as in "+
 			"https://login.microsoftonline.com/TENANT"+microsoftPath)
 	case r.ClientID == "":

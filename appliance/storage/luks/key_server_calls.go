@@ -14,7 +14,6 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/netip"
-	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -23,6 +22,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/input"
 	"github.com/pmsapp/pmsapp/internal/panicguard"
 )
 
@@ -82,7 +82,11 @@ var hostForm = regexp.MustCompile(`^[\pL\pN._:\[\]-]+$`)
 
 // addressOf returns the host and the port in the URL of a key server.
 func addressOf(server string) (string, error) {
-	u, err := url.Parse(server)
+	if input.MayHavePassword(server) {
+		return "", errors.New("the address of a key server has no user and no password, as in http://192.168.1.5")
+	}
+
+	u, err := input.URL(server)
 	if err != nil || u.Hostname() == "" || server != "http://"+u.Host || !hostForm.MatchString(u.Host) {
 		return "", fmt.Errorf("%.100q is not the address of a key server, as in http://192.168.1.5", server)
 	}

@@ -2,7 +2,7 @@
 import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
-import { and, shell } from './format.js'
+import { and, initiatorsIn, shell } from './format.js'
 import { press, table } from './parts.js'
 import { form } from './form.js'
 import * as rules from './rules.js'
@@ -43,10 +43,10 @@ export function accessFields({ lun, mayNone }) {
     { name: 'access', label: 'Access', type: 'select', value: lun && !now.length ? 'all' : mayNone ? 'none' : 'some',
       options: [...mayNone ? [['none', 'No host yet']] : [], ['some', 'These hosts'], ['all', 'Every host in the network']] },
     ...hosts.length ? [{ name: 'hosts', label: 'Known hosts', type: 'ticks', when: some, value: whole.map(x => x.name), options: hosts.map(x => [x.name, x.name]) }] : [],
-    { name: 'initiators', label: hosts.length ? 'Other initiators' : 'Initiators', type: 'lines', when: some, optional: hosts.length > 0,
+    { name: 'initiators', label: hosts.length ? 'Other initiators' : 'Initiators', type: 'lines', read: initiatorsIn, when: some, optional: hosts.length > 0,
       value: now.filter(i => !whole.some(x => x.iqns.includes(i))).join('\n'),
       check: (list, v) => list.length || v.hosts?.length ? rules.initiators(list) : 'Name at least one host. To let everybody in, choose "Every host in the network".',
-      hint: 'Names such as iqn.1998-01.com.vmware:host1, one on each line. Proxmox and Linux have theirs in /etc/iscsi/initiatorname.iscsi, ESXi at the software adapter.' },
+      hint: 'Names such as iqn.1998-01.com.vmware:host1, one on each line. Proxmox and Linux have theirs in /etc/iscsi/initiatorname.iscsi, which you can paste whole. ESXi shows it at the software adapter.' },
     addressField(lun?.addresses, v => v.access !== 'none'),
     { name: 'open', type: 'note', label: 'Every machine in the network can then read and overwrite this volume.',
       when: v => v.access === 'all' && !v.chap_user && !v.addresses.length },

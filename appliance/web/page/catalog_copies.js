@@ -36,11 +36,20 @@ const actionsOf = copies => [
 const openCopiesForm = now => sure('Copy the backups', "The backups have the cluster's secrets, so choose a place that nobody else can read.", {
   key: 'catalog-copies', button: 'Try and save', danger: false,
   fields: [
-    { name: 'url', label: 'WebDAV server', ...secretField, optional: true,
-      hint: `Such as https://user:password@nas.lan/pmsapp/${now.server ? `. Type it again, or ${now.server} gets no more copies.` : ''}` },
+    { name: 'url', label: 'WebDAV server', optional: true,
+      hint: `Such as https://nas.lan/pmsapp/${now.server ? `. Type it again, or ${now.server} gets no more copies.` : ''}` },
+    { name: 'user', label: 'User', optional: true, when: (/** @type {Values} */ f) => f.url },
+    { name: 'password', label: 'Password', ...secretField, when: (/** @type {Values} */ f) => f.user },
     ...caFields(),
     { name: 'directory', label: 'Directory', value: now.directory, optional: true, hint: 'Another disk or a NAS that is mounted on each storage node.' }],
-  send: (/** @type {Values} */ f) => ({ path: '/v1/catalog/copies', body: { url: f.url || undefined, ca: f.ca, directory: f.directory || undefined } }),
-  cli: (/** @type {Values} */ f) => ['pmsapp catalog copies set', f.url && '--url -', f.ca && '--ca FILE',
+  send: (/** @type {Values} */ f) => {
+    const places = { ca: f.ca, directory: f.directory || undefined }
+    const login = `${encodeURIComponent(f.user)}:${encodeURIComponent(f.password)}@`
+
+    return { path: '/v1/catalog/copies', body: { ...places, url: f.url || undefined, user: f.user || undefined, password: f.password || undefined },
+      older: f.user && { ...places, url: f.url.replace('://', `://${login}`) } }
+  },
+  cli: (/** @type {Values} */ f) => ['pmsapp catalog copies set', f.url && `--url ${f.url.includes('@') ? '-' : shell(f.url)}`,
+    f.user && `--user ${shell(f.user)}`, f.ca && '--ca FILE',
     f.directory && `--directory ${shell(f.directory)}`].filter(Boolean).join(' '),
 })

@@ -2,7 +2,7 @@
 import { h } from './dom.js'
 import { Refused, change, id, once } from './api.js'
 import { unknownField } from './legacy_errors.js'
-import { runnable, sizeAsRead } from './format.js'
+import { runnable, sizeAsRead, wordsIn } from './format.js'
 import { known, refresh } from './store.js'
 import { callOf } from './roles.js'
 import { capital, press, sentence, trouble } from './parts.js'
@@ -14,6 +14,7 @@ import { withLinks } from './manual_links.js'
  * false is hidden, and its value is empty. A field of the type "note" is only a text. The options of "radios" may have a
  * hint as their third element. "text-lines" is a text of several lines, such as a certificate. A "size" is a
  * text below which the form shows how it was read. The value of a "file" is a File, and that of "files" a list.
+ * If a field has read(text), that makes its value from the typed text: see format.js.
  *
  * While the form is in a view, its choices follow the cluster: see follow.
  *
@@ -217,7 +218,8 @@ function value(x, input) {
   if (x.type === 'files') return [...input.files]
   if (x.type === 'ticks') return [...input.querySelectorAll('input')].filter(i => i.checked).map(i => i.value)
   if (x.type === 'radios') return input.querySelector(':checked')?.value ?? ''
-  if (x.type === 'lines') return input.value.split(/[\s,;]+/).filter(Boolean)
+  if (x.read) return x.read(input.value)
+  if (x.type === 'lines') return wordsIn(input.value)
   return x.type === 'password' ? input.value : input.value.trim()
 }
 

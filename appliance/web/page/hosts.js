@@ -2,7 +2,7 @@
 import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
-import { ago, count, shell } from './format.js'
+import { ago, count, initiatorsIn, shell } from './format.js'
 import { listing, press, table, trouble } from './parts.js'
 import { primary, withSign } from './widgets.js'
 import { asks, form, sure } from './form.js'
@@ -41,8 +41,8 @@ const hostTable = (list, volumes, s) => h('section', { 'data-key': 'hosts' },
 
 const adding = {
   key: 'add-host', button: 'Add host',
-  fields: [{ name: 'name', label: 'Name', hint: 'Such as esx1' }, { name: 'iqns', label: 'Initiators', type: 'lines', check: l => rules.needed(l) || rules.initiators(l),
-    hint: 'Names such as iqn.1998-01.com.vmware:host1, one on each line. Proxmox and Linux have theirs in /etc/iscsi/initiatorname.iscsi, ESXi at the software adapter.' },
+  fields: [{ name: 'name', label: 'Name', hint: 'Such as esx1' }, { name: 'iqns', label: 'Initiators', type: 'lines', read: initiatorsIn, check: l => rules.needed(l) || rules.initiators(l),
+    hint: 'Names such as iqn.1998-01.com.vmware:host1, one on each line. Proxmox and Linux have theirs in /etc/iscsi/initiatorname.iscsi, which you can paste whole. ESXi shows it at the software adapter.' },
   addressField(), ...chapFields('', () => true)],
   send: f => ({ path: '/v1/hosts', body: { name: f.name, iqns: f.iqns, ...addressesOf(f.addresses), ...f.chap_user ? { chap_user: f.chap_user, chap_secret: f.chap_secret } : {} } }),
   cli: f => `pmsapp host add ${shell(f.name || 'NAME')}${f.iqns.map(i => ` --iqn ${shell(i)}`).join('')}${addressFlags(f.addresses)}${f.chap_user ? ` --chap-user ${shell(f.chap_user)}` : ''}`,

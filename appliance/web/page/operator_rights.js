@@ -3,7 +3,7 @@
 import { h } from './dom.js'
 import { get, path } from './api.js'
 import { want } from './store.js'
-import { ago, count, shell } from './format.js'
+import { ago, count, inDays, shell } from './format.js'
 import { part, press } from './parts.js'
 import { form, sure } from './form.js'
 import { dialogButton } from './dialog.js'
@@ -18,7 +18,7 @@ export function rights() {
     dialogButton('Change what they may do', () => form({
       key: 'rights', button: 'Save', fields: [
         { name: 'delete_for_good', label: 'Who may delete permanently', type: 'select', value: now.delete_for_good, options: [['admins', 'Only admins'], ['operators', 'Operators and plugins, too']] },
-        { name: 'lock_days', label: 'Longest lock, in days', value: String(now.lock_days),
+        { name: 'lock_days', label: 'Longest lock, in days', value: String(now.lock_days), read: inDays,
           check: (/** @type {string} */ x) => /^\d+$/.test(x) && Number(x) >= 1 && Number(x) <= 36500 ? '' : 'Type a number from 1 to 36500.' }],
       send: (/** @type {Values} */ f) => ({ path: '/v1/rules', body: { ...f, lock_days: Number(f.lock_days) } }),
       cli: (/** @type {Values} */ f) => `pmsapp user rules --permanent-delete ${f.delete_for_good} --lock-days ${shell(f.lock_days || 'DAYS')}`,

@@ -4,7 +4,7 @@
 import { h } from './dom.js'
 import { path } from './api.js'
 import { redraw } from './store.js'
-import { flagSize, freeName, parseSize, shell } from './format.js'
+import { asSize, fieldSize, flagSize, freeName, inDays, parseSize, shell } from './format.js'
 import { separator } from './rules.js'
 import { line } from './parts.js'
 import { asks, form } from './form.js'
@@ -62,12 +62,12 @@ const accessFields = (s, kind, r) => kind === 's3' ? [
     : r ? [{ name: 'fingerprint', label: 'Fingerprint of the server', value: r.fingerprint }] : []
 
 /** @type {(name: string, label: string, value?: number) => object} */
-const speedField = (name, label, value) => ({ name, label, type: 'size', optional: true, value: value ? flagSize(value) : '', hint: 'Bytes per second, such as 5M',
+const speedField = (name, label, value) => ({ name, label, type: 'size', read: asSize, optional: true, value: value ? fieldSize(value) : '', hint: 'Bytes per second, such as 5M',
   check: (/** @type {string} */ x) => x && !(parseSize(x) > 0) ? separator(x) || 'Type a number with a unit, such as 5M.' : '' })
 
 /** @type {(kind: string, r?: Repository) => object[]} */
 const writingFields = (kind, r) => [
-  ...kind === 's3' ? [numberField('lock_days', 'Days of object lock', 36500, 'Nobody can destroy backups for this many days. By default 30, if the bucket has object lock.', r?.lock_days)] : [],
+  ...kind === 's3' ? [{ ...numberField('lock_days', 'Days of object lock', 36500, 'Nobody can destroy backups for this many days. By default 30, if the bucket has object lock.', r?.lock_days), read: inDays }] : [],
   speedField('limit', 'Speed limit', r?.limit),
   ...r ? [speedField('download_limit', 'Speed limit of checks and garbage collection', r.download_limit), numberField('verify_data', 'Percent of the data to verify each month', 100, 'A provider may charge for that.', r.verify_data)] : []]
 

@@ -1,5 +1,6 @@
 // @ts-check
 // The option of a schedule that locks its snapshots.
+import { inDays } from './format.js'
 
 /**
  * @typedef {{lock_days?: number}} Schedule
@@ -12,7 +13,7 @@
  * @param {Schedule} [x] the schedule that is changed
  */
 export const lockFields = x => [
-  { name: 'lock_days', label: 'Lock for (days)', type: 'number', value: x?.lock_days ? String(x.lock_days) : '', optional: true,
+  { name: 'lock_days', label: 'Lock for (days)', read: inDays, value: x?.lock_days ? String(x.lock_days) : '', optional: true,
     when: (/** @type {Values} */ f) => f.to.length === 0, check: (/** @type {string} */ s) => /^\d*$/.test(s) ? '' : 'Type a number.',
     hint: 'Protects from ransomware in guests, but not from a stolen admin password or root on a node\'s host.' },
   { name: 'aboutLocks', type: 'note', when: (/** @type {Values} */ f) => f.to.length === 0 && Number(f.lock_days) > 0,

@@ -2,7 +2,7 @@
 // @ts-check
 import { h } from './dom.js'
 import { badge } from './parts.js'
-import { bytes } from './format.js'
+import { bytes, parseSize } from './format.js'
 
 /**
  * @typedef {object} Space One of the spaces of GET /v1/setup.
@@ -27,17 +27,17 @@ const kinds = {
  * @param {Space} s
  * @param {number} i Its place in the list.
  * @param {(id: string, label: string, control: HTMLElement, hint: string) => HTMLElement} field Shows a control.
- * @returns {{shown: HTMLElement, tick: HTMLInputElement, path: string, size: () => number}} size is in bytes, and 0 if
- *   the user has not typed a whole number of GiB.
+ * @returns {{shown: HTMLElement, tick: HTMLInputElement, path: string, size: () => number}} size is in bytes,
+ *   rounded down to whole GiB, and 0 if the user has not typed a size. A number without a unit counts in GiB.
  */
 export function space(s, i, field) {
   const id = `space-${i}`, [what, know] = kinds[s.kind]
   const tick = h('input', { type: 'checkbox', id })
-  const size = h('input', { value: String(s.suggested / GiB), inputmode: 'numeric', autocomplete: 'off' })
+  const size = h('input', { value: String(s.suggested / GiB), autocomplete: 'off' })
   const under = h('div', { class: 'under', hidden: true },
     field(`${id}-size`, 'Size in GiB', size, `At most ${s.free / GiB}. It becomes ${s.path}. If you make that larger later, the pool grows with it; it cannot shrink.`))
   tick.onchange = () => { under.hidden = !tick.checked }
   const shown = h('div', {}, h('div', { class: 'choice' }, tick,
     h('label', { for: id }, `${what} `, h('b', {}, s.name), ' ', badge('good', `${bytes(s.free)} free`), h('span', { class: 'hint' }, know))), under)
-  return { shown, tick, path: s.path, size: () => /^\d{1,7}$/.test(size.value.trim()) ? Number(size.value) * GiB : 0 }
+  return { shown, tick, path: s.path, size: () => Math.floor(parseSize(size.value.replace(/^\s*\d{1,7}\s*$/, '$&G')) / GiB) * GiB || 0 }
 }

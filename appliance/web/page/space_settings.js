@@ -4,7 +4,7 @@
 import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
-import { and, bytes, flagSize, parseSize, shell } from './format.js'
+import { and, bytes, fieldSize, flagSize, parseSize, shell } from './format.js'
 import { part, press } from './parts.js'
 import { form, sure } from './form.js'
 import * as rules from './rules.js'
@@ -55,7 +55,7 @@ export const limits = t => !t.prefix ? '' : h('div', { class: 'hint' },
  */
 export const limit = t => !t.prefix ? '' : [press('Limits…', () => sure(`Limits of ${t.name}`, [], {
   key: `limits-${t.name}`, button: 'Save', danger: false, fields: [
-    { name: 'quota', label: 'Quota', type: 'size', optional: true, value: t.quota ? flagSize(t.quota) : '', check: (/** @type {string} */ q) => q && rules.size(q),
+    { name: 'quota', label: 'Quota', type: 'size', optional: true, value: t.quota ? fieldSize(t.quota) : '', check: (/** @type {string} */ q) => q && rules.size(q),
       hint: `How large all volumes and shares whose names begin with ${t.prefix} may be together, such as 2T.` },
     { name: 'hosts', label: 'Hosts', type: 'lines', optional: true, value: (t.hosts ?? []).join('\n'),
       hint: `The hosts to which it may map volumes, besides those whose names begin with ${t.prefix}, one on each line. Without any, it may use hosts that nobody else uses.` }],

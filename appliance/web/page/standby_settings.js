@@ -2,7 +2,7 @@
 // The settings of a pair of sites, the fields that its guides share with them, and the buttons that end a pair.
 import { h } from './dom.js'
 import { change } from './api.js'
-import { bytes, flagSize, parseSize, shell } from './format.js'
+import { asSize, bytes, fieldSize, flagSize, inDays, parseSize, shell } from './format.js'
 import { press } from './parts.js'
 import { may } from './roles.js'
 import { asks, form, sure } from './form.js'
@@ -16,7 +16,7 @@ import { dialogButton } from './dialog.js'
 
 /** @param {string[]} all */
 function checkAddresses(all) {
-  const bad = all.find(a => !/^\S+:\d+$/.test(a))
+  const bad = all.find(a => !/^\S+:\d+\/?$/.test(a))
   return bad === undefined ? '' : `"${bad}" is no address with a port, such as 10.77.0.1:7443.`
 }
 
@@ -49,7 +49,7 @@ const coldStartForm = p => form({
 })
 
 /** @param {number} [limit] */
-export const limitField = limit => ({ name: 'limit', label: 'Speed limit for each second', type: 'size', optional: true, value: limit ? flagSize(limit) : '',
+export const limitField = limit => ({ name: 'limit', label: 'Speed limit for each second', type: 'size', read: asSize, optional: true, value: limit ? fieldSize(limit) : '',
   hint: 'Such as 2M, which is about 17 Mbit/s. Without one, copies fill the line.',
   check: (/** @type {string} */ s) => rules.separator(s) || (s && !(parseSize(s) > 0) ? 'Type a number with a unit, such as 2M.' : '') })
 
@@ -78,7 +78,7 @@ const settingsForm = p => form({
     { name: 'reserve_percent', label: 'Percent of each pool to leave free', value: p.reserve_percent, check: checkNumber },
     ...keepRules.map(rule => ({ name: `keep_${rule}`, sentAs: `keep.${rule}`, label: rule === 'last' ? 'Keep the last points' : `Keep ${rule} points`, value: p.keep?.[rule] ?? 0,
       check: checkNumber })),
-    { name: 'keep_deleted_days', label: 'Keep a deleted volume for so many days', value: p.keep_deleted_days ?? 0, check: checkNumber, hint: '0 keeps it until you delete its point.' }],
+    { name: 'keep_deleted_days', label: 'Keep a deleted volume for so many days', value: p.keep_deleted_days ?? 0, read: inDays, check: checkNumber, hint: '0 keeps it until you delete its point.' }],
   effects: (/** @type {Values} */ f) => keepRules.some(rule => Number(f[`keep_${rule}`]) < (p.keep?.[rule] ?? 0))
     ? ['The points that these rules do not keep are deleted when the next one is made.'] : [],
   send: (/** @type {Values} */ f) => ({ path: '/v1/standby/settings',

@@ -1,7 +1,7 @@
 // The view of what is running, what has happened, and what people and programs have done.
 import { h } from './dom.js'
 import { redraw, want } from './store.js'
-import { ago, bytes, shell, span, time } from './format.js'
+import { ago, bytes, parseRate, shell, span, time } from './format.js'
 import { badge, bar, table, trouble } from './parts.js'
 import { asks, form } from './form.js'
 import { cancels } from './backup_jobs.js'
@@ -21,12 +21,18 @@ function pause(r) {
   r.limit > 0 ? [` The speed limit is ${bytes(r.limit)} per second. `, to({ limit: 0 }, 'Remove the limit', 'Resyncs still slow down when hosts need the disks.', 'limit 0')] : '', ' ', limitButton(r))
 }
 
+/**
+ * limitIn returns the bytes per second of a limit for resyncs, in which a number without a unit counts in MiB.
+ * @type {(typed: string) => number}
+ */
+const limitIn = typed => /^\d+$/.test(typed) ? Number(typed) * 2 ** 20 : parseRate(typed)
+
 const limitButton = r => dialogButton('Limit resyncs', () => form({
   key: 'resync-limit', button: 'Save',
   fields: [{ name: 'limit', label: 'MiB per second', value: String(Math.ceil(r.limit / 2 ** 20)),
-    check: x => /^\d+$/.test(x) && Number(x) <= 2 ** 20 ? '' : 'Type a number from 0 to 1048576.',
+    check: x => limitIn(x) <= 2 ** 40 ? '' : 'Type a number from 0 to 1048576, or a speed such as 500 Mbit/s.',
     hint: 'For all resyncs and scrubs together; 0 is no limit. With a limit, volumes stay degraded for longer.' }],
-  send: f => ({ path: '/v1/resync', body: { limit: f.limit * 2 ** 20 } }),
+  send: f => ({ path: '/v1/resync', body: { limit: limitIn(f.limit) } }),
   cli: f => `pmsapp resync limit ${shell(f.limit || 'MIB')}`,
 }))
 

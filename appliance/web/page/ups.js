@@ -2,7 +2,7 @@
 // The UPS of each node, and the form that sets it.
 import { h } from './dom.js'
 import { want } from './store.js'
-import { shell, span } from './format.js'
+import { inSeconds, shell, span } from './format.js'
 import { badge, part, press, table } from './parts.js'
 import { asks, sure } from './form.js'
 import { rowActions } from './menu.js'
@@ -48,8 +48,8 @@ const openUPSForm = (now, node) => sure(`Set the UPS of ${node ?? 'all nodes'}`,
     { name: 'password', label: 'Password', ...secretField, when: (/** @type {Values} */ f) => f.user },
     { name: 'feeds', label: 'When the battery is low', type: 'select', value: now?.feeds ?? 'cluster',
       options: [['cluster', 'Shut the whole cluster down'], ['node', 'Shut only the node down']] },
-    { name: 'wait_seconds', label: 'Seconds for the hosts to shut down first', value: String(now?.wait_seconds ?? 60),
-      check: (/** @type {string} */ seconds) => /^\d{1,4}$/.test(seconds) ? '' : 'Type a number from 0 to 1800.' }],
+    { name: 'wait_seconds', label: 'Seconds for the hosts to shut down first', value: String(now?.wait_seconds ?? 60), read: inSeconds,
+      check: (/** @type {string} */ seconds) => /^\d{1,4}$/.test(seconds) ? '' : 'Type a number from 0 to 1800, or a time such as 2 min.' }],
   send: (/** @type {Values} */ f) => ({ path: '/v1/ups', body: { ...f, node, wait_seconds: Number(f.wait_seconds) } }),
   cli: (/** @type {Values} */ f) => [`pmsapp ups set ${shell(f.name || 'UPS@HOST')}`, node && `--node ${shell(node)}`,
     f.user && `--user ${shell(f.user)}`, `--feeds ${f.feeds} --wait ${shell(`${f.wait_seconds}s`)}`].filter(Boolean).join(' '),

@@ -21,6 +21,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/input"
 )
 
 // Kind is the kind of backend that holds a repository.
@@ -86,7 +87,10 @@ func parse(s string) (Address, error) {
 		}
 		return Address{Kind: Directory, Path: path.Clean(s)}, nil
 	}
-	u, err := url.Parse(s)
+	u, err := input.URL(s)
+	if errors.Is(err, input.ErrPasswordInURL) {
+		return invalid("the address must not contain a password or a key")
+	}
 	if err != nil || !slices.Contains([]string{"s3", "s3+http", "sftp"}, u.Scheme) || u.Opaque != "" {
 		return Address{}, unknownFormError(s)
 	}

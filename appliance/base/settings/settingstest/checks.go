@@ -7,6 +7,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/input"
 )
 
 // Checks implements settings.Checks. Each node may serve each volume, and there are pools of each class.
@@ -38,7 +39,7 @@ func (Checks) MayTune(_ context.Context, s api.SetTunables) error {
 		return api.ErrNotFound
 	}
 	for _, t := range config.Tunable() {
-		if v, err := config.ParseDuration(s.Set[t.Key]); err == nil && !t.Allows(v) {
+		if v, err := input.Duration(s.Set[t.Key]); err == nil && !t.Allows(v) {
 			return api.ErrInvalid
 		}
 	}

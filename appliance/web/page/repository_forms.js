@@ -4,7 +4,7 @@
 import { h } from './dom.js'
 import { path } from './api.js'
 import { redraw } from './store.js'
-import { asSize, fieldSize, flagSize, freeName, inDays, parseSize, shell } from './format.js'
+import { asSize, fieldSize, freeName, inDays, parseSize, shell } from './format.js'
 import { separator } from './rules.js'
 import { line } from './parts.js'
 import { asks, form } from './form.js'

@@ -4,7 +4,7 @@
 import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
-import { and, bytes, fieldSize, flagSize, parseSize, shell } from './format.js'
+import { and, bytes, fieldSize, parseSize, shell } from './format.js'
 import { part, press } from './parts.js'
 import { form, sure } from './form.js'
 import * as rules from './rules.js'

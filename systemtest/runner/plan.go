@@ -60,8 +60,8 @@ var plans = map[string]plan{
 	// and each fix makes the whole run begin again.
 	"test-all": {
 		stages: []string{"units", "reach", "updates", "compose", "bites-real", "reworded", "limits", "recovery",
-			"full-pool", "claims", "stories", "cheap", "single-faults", "full-link", "csi-image", "guest", "sites",
-			"calm", "system"},
+			"full-pool", "claims", "growth", "stories", "cheap", "single-faults", "full-link", "csi-image", "guest",
+			"sites", "calm", "system"},
 		beside: []string{"vet", "lint", "simulation", "race-build", "link", "compatibility", "bites-simulated"},
 		last:   []string{"race-units", "race-soak"},
 		whole:  true,
@@ -152,14 +152,15 @@ var stages = []stage{
 	// of them starve each other, and leaders lose their quorum.
 	{name: "system", packages: system("..."),
 		except: slices.Concat(calm, system("sim/...", "runner", "recovery", "fullpool", "claims", "advice",
-			"compose", "limits")),
+			"compose", "limits", "growth")),
 		skip: apart, flags: "-p 1 -parallel 3 -timeout 1h"},
 	{name: "calm", packages: calm, skip: apart, flags: "-p 2 -parallel 2 -timeout 25m"},
 	{name: "single-faults", packages: system("locality"), run: "^TestSingleFaults$", flags: "-parallel 3 -timeout 2h"},
 	{name: "full-link", packages: system("locality"), run: "^TestFaultsOnAFullLink$", flags: "-parallel 1 -timeout 2h"},
 	{name: "recovery", packages: system("recovery"), flags: "-parallel 2 -timeout 2h"},
 	{name: "full-pool", packages: system("fullpool"), skip: apart, flags: "-parallel 2 -timeout 25m"},
-	{name: "claims", packages: system("claims", "advice"), flags: "-p 1 -parallel 4 -timeout 1h"},
+	{name: "claims", packages: system("claims", "advice"), flags: "-p 1 -parallel 4 -timeout 2h"},
+	{name: "growth", packages: system("growth"), flags: "-timeout 30m"},
 	{name: "cheap", packages: system("cheaphardware"), run: "^TestSoakCheap$", flags: "-timeout 25m"},
 	{name: "stories", packages: system("stories"), run: "^TestStories$", flags: "-parallel 2 -timeout 60m"},
 	{name: "guest", packages: system("guest"), run: "^TestGuest",

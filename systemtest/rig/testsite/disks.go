@@ -25,6 +25,25 @@ func Pools(paths ...string) func(node int) string {
 	}
 }
 
+// SparseFiles returns an Options.Pool that gives the first nodes regular files as their disks, with these sizes in
+// bytes. It needs no root.
+func SparseFiles(t testing.TB, sizes ...int64) func(node int) string {
+	t.Helper()
+
+	var paths []string
+
+	dir := t.TempDir()
+	for i, size := range sizes {
+		path := filepath.Join(dir, fmt.Sprint("disk", i+1))
+		Must(t, os.WriteFile(path, nil, 0o600))
+		Must(t, os.Truncate(path, size))
+
+		paths = append(paths, path)
+	}
+
+	return Pools(paths...)
+}
+
 // LoopDevice returns a blank block device of a size in bytes. Without root it skips the test.
 func LoopDevice(t testing.TB, size int64) *loop.Device {
 	t.Helper()

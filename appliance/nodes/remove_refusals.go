@@ -102,8 +102,8 @@ func drainProgressHint(st *catalog.State, f health.Facts, m catalog.Node) string
 	if len(left) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("wait, and let %s run: it is being drained, and %d %s left there; pmsapp node drain %s waits "+
-		"until it is empty", m.Name, len(left), humanize.Plural(left, "replica is", "replicas are"), m.Name)
+	return fmt.Sprintf("wait, and let %s run: it is being drained, and %d %s left there; pmsapp cluster wait "+
+		"waits for their moves", m.Name, len(left), humanize.Plural(left, "replica is", "replicas are"))
 }
 
 // removeRunningHint says how to remove a node that must keep running until its removal, because the quorum depends on

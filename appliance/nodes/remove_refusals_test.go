@@ -101,6 +101,7 @@ func TestNeeded(t *testing.T) {
 	for want, st := range map[string]*catalog.State{
 		"wait, and let n1 run: it is being drained, and 1 replica is left there": served(vol(n)),
 		"stop pmsapp there first": served(vol(o)),
+		"pmsapp cluster wait":     served(vol(n)),
 	} {
 		if got := removalHint(st, three, m); !strings.Contains(got, want) {
 			t.Errorf("draining: %q, not %q", got, want)

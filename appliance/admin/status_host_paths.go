@@ -55,8 +55,7 @@ func showIfDies(deaths []whatif.FailureImpact, losses []health.PathLoss) (all []
 			all = append(all, api.IfDies{Node: loss.Node})
 		}
 
-		all[i].Hosts = append(all[i].Hosts, api.HostLoss{Host: loss.Host, Volume: loss.Volume,
-			Path: string(loss.Kind), Certain: loss.IsCertain})
+		all[i].Hosts = append(all[i].Hosts, showHostLoss(loss))
 	}
 
 	slices.SortFunc(all, func(a, b api.IfDies) int { return strings.Compare(a.Node, b.Node) })

@@ -44,8 +44,18 @@ func showHeadline(h health.Headline) api.Safety {
 func showRoomOutlook(outlook health.RoomOutlook, out *api.Safety) {
 	out.RoomsText = outlook.Text
 	for _, impact := range outlook.Impacts {
-		out.IfRoomFails = append(out.IfRoomFails, api.IfRoomFails(impact))
+		room := api.IfRoomFails{Room: impact.Room, Everything: impact.Everything, Volumes: impact.Volumes,
+			VotesLeft: impact.VotesLeft}
+		for _, loss := range outlook.Losses[impact.Room] {
+			room.Hosts = append(room.Hosts, showHostLoss(loss))
+		}
+
+		out.IfRoomFails = append(out.IfRoomFails, room)
 	}
+}
+
+func showHostLoss(loss health.PathLoss) api.HostLoss {
+	return api.HostLoss{Host: loss.Host, Volume: loss.Volume, Path: string(loss.Kind), Certain: loss.IsCertain}
 }
 
 // showNode describes a node as the API has it.

@@ -17,6 +17,8 @@ type IfRoomFails struct {
 	Everything bool     `json:"everything,omitempty"`
 	Volumes    []string `json:"volumes,omitempty"`
 	VotesLeft  int      `json:"votes_left"` // the votes of the living nodes elsewhere
+	// Hosts lists who loses a volume that is still served, for want of a path to its next server.
+	Hosts []HostLoss `json:"hosts,omitempty"`
 }
 
 var SetRoomEndpoint = postTo[NodeRoom, NodeRoom](row{

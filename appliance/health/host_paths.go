@@ -48,9 +48,11 @@ type PathLoss struct {
 // PathLosses returns the paths that depend on a single node.
 func (f Facts) PathLosses() []PathLoss { return f.pathLossesAmong(f.nextLeaders()) }
 
-// nextLeaders returns the nodes of which one would lead if the leader died now.
-func (f Facts) nextLeaders() []Node {
-	cannotLead := func(n Node) bool { return n.State != Alive || !n.Votes || n.Faulty() }
+// nextLeaders returns the nodes of which one would lead if the leader died now, together with the given nodes.
+func (f Facts) nextLeaders(failed ...ids.Node) []Node {
+	cannotLead := func(n Node) bool {
+		return n.State != Alive || !n.Votes || n.Faulty() || slices.Contains(failed, n.ID)
+	}
 
 	// A node that is drained or in maintenance hands the leadership on, if it can.
 	if willing := slices.DeleteFunc(f.successors(true), cannotLead); len(willing) > 0 {
@@ -62,42 +64,73 @@ func (f Facts) nextLeaders() []Node {
 
 // pathLossesAmong is PathLosses for a given list of the leader's possible successors.
 func (f Facts) pathLossesAmong(successors []Node) (all []PathLoss) {
-	leader, _ := f.Node(f.Leader)
-
 	for _, p := range f.HostPaths {
-		needed, next := p.Server, successors
-		if p.Kind == PathFloating {
-			needed = p.Nodes[0]
-		}
-
-		hasLostRedirector := p.Kind == PathRedirect && !slices.ContainsFunc(p.Nodes, f.mayRun)
-		mayFindNoNode := slices.Contains(p.Nodes, needed) || hasLostRedirector // Otherwise another node redirects it.
-
-		if !mayFindNoNode && p.Kind != PathRedirect {
-			continue // The host has no path even now (Facts.WithoutPath).
-		}
-
-		if needed != f.Leader { // The leader takes over the volumes and the home address of a follower.
-			next = []Node{leader}
-		}
-
-		loss := PathLoss{HostPath: p, Node: f.NodeName(needed)}
-		for _, n := range next {
-			switch {
-			case slices.Contains(p.Refusing, n.ID):
-				loss.Refused = append(loss.Refused, n.Name)
-			case mayFindNoNode && !p.reaches(leader, n):
-				loss.Unreached = append(loss.Unreached, n.Name)
-			}
-		}
-
-		if lost := len(loss.Unreached) + len(loss.Refused); lost > 0 {
-			loss.IsCertain = lost == len(next) && (p.Kind != PathRedirect || len(loss.Unreached) == 0)
+		if loss, isLost := f.pathLoss(p, []ids.Node{p.dependsOn()}, successors); isLost {
 			all = append(all, loss)
 		}
 	}
 
 	return all
+}
+
+// pathLossesWith returns the paths that are lost if several nodes fail at once.
+func (f Facts) pathLossesWith(failed []ids.Node) (all []PathLoss) {
+	successors := f.nextLeaders(failed...)
+
+	for _, p := range f.HostPaths {
+		if loss, isLost := f.pathLoss(p, failed, successors); isLost {
+			all = append(all, loss)
+		}
+	}
+
+	return all
+}
+
+// dependsOn returns the node whose death makes the host look for another one.
+func (p HostPath) dependsOn() ids.Node {
+	if p.Kind == PathFloating {
+		return p.Nodes[0]
+	}
+
+	return p.Server
+}
+
+// pathLoss tells whether a path is lost with the failed nodes. If the leader is among them, a successor leads.
+func (f Facts) pathLoss(p HostPath, failed []ids.Node, successors []Node) (loss PathLoss, isLost bool) {
+	needed := p.dependsOn()
+	if !slices.Contains(failed, needed) {
+		return loss, false
+	}
+
+	survives := func(id ids.Node) bool { return f.mayRun(id) && !slices.Contains(failed, id) }
+	hasLostRedirector := p.Kind == PathRedirect && !slices.ContainsFunc(p.Nodes, survives)
+	mayFindNoNode := slices.Contains(p.Nodes, needed) || hasLostRedirector // Otherwise another node redirects it.
+
+	if !mayFindNoNode && p.Kind != PathRedirect {
+		return loss, false // The host has no path even now (Facts.WithoutPath).
+	}
+
+	leader, _ := f.Node(f.Leader)
+
+	next := successors
+	if !slices.Contains(failed, f.Leader) { // The leader takes over the volumes and the home address of a follower.
+		next = []Node{leader}
+	}
+
+	loss = PathLoss{HostPath: p, Node: f.NodeName(needed)}
+	for _, n := range next {
+		switch {
+		case slices.Contains(p.Refusing, n.ID):
+			loss.Refused = append(loss.Refused, n.Name)
+		case mayFindNoNode && !p.reaches(leader, n):
+			loss.Unreached = append(loss.Unreached, n.Name)
+		}
+	}
+
+	lost := len(loss.Unreached) + len(loss.Refused)
+	loss.IsCertain = lost == len(next) && (p.Kind != PathRedirect || len(loss.Unreached) == 0)
+
+	return loss, lost > 0
 }
 
 func (f Facts) mayRun(id ids.Node) bool {

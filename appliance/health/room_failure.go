@@ -2,15 +2,18 @@ package health
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/pmsapp/pmsapp/internal/humanize"
+	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/whatif"
 )
 
 // RoomOutlook says what stops if a room fails. It is zero if no node has a room, or if this node does not lead.
 type RoomOutlook struct {
 	Impacts []whatif.RoomImpact
+	Losses  map[string][]PathLoss // by room: the hosts that would lose further volumes, for want of a path
 	Text    string
 }
 
@@ -28,10 +31,14 @@ func (f Facts) RoomOutlook() RoomOutlook {
 
 	votes, _ := c.Votes()
 
+	losses := map[string][]PathLoss{}
+
 	var sentences, harmless []string
 	for _, impact := range impacts {
-		if stops := f.stoppedByRoom(impact, votes); stops != "" {
-			sentences = append(sentences, fmt.Sprintf("If room %s fails, %s.", impact.Room, stops))
+		losses[impact.Room] = f.lossesWithRoom(impact)
+
+		if effect := f.effectOfRoom(impact, votes, losses[impact.Room]); effect != "" {
+			sentences = append(sentences, fmt.Sprintf("If room %s fails, %s.", impact.Room, effect))
 		} else {
 			harmless = append(harmless, impact.Room)
 		}
@@ -47,7 +54,7 @@ func (f Facts) RoomOutlook() RoomOutlook {
 			humanize.Plural(outside, "is", "are")))
 	}
 
-	return RoomOutlook{Impacts: impacts, Text: strings.Join(sentences, " ")}
+	return RoomOutlook{Impacts: impacts, Losses: losses, Text: strings.Join(sentences, " ")}
 }
 
 func furtherIf(someHaveStopped bool) string {
@@ -56,6 +63,35 @@ func furtherIf(someHaveStopped bool) string {
 	}
 
 	return ""
+}
+
+// lossesWithRoom returns the paths that are lost with a room, although their volumes go on.
+func (f Facts) lossesWithRoom(impact whatif.RoomImpact) []PathLoss {
+	var failed []ids.Node
+	for _, n := range f.Nodes {
+		if n.Room == impact.Room {
+			failed = append(failed, n.ID)
+		}
+	}
+
+	return slices.DeleteFunc(f.pathLossesWith(failed), func(l PathLoss) bool {
+		return impact.Everything || slices.Contains(impact.Volumes, l.Volume)
+	})
+}
+
+// effectOfRoom returns a clause that says what stops and who loses a path, or "" if the failure of a room is harmless.
+func (f Facts) effectOfRoom(impact whatif.RoomImpact, votes int, losses []PathLoss) string {
+	stops := f.stoppedByRoom(impact, votes)
+	if len(losses) == 0 {
+		return stops
+	}
+
+	who, _ := f.whoLoses(losses)
+	if stops == "" {
+		return who
+	}
+
+	return stops + ", and " + who
 }
 
 // stoppedByRoom returns a clause that says what the failure of a room stops, or "" if it stops nothing.

@@ -931,6 +931,7 @@ export interface IfDies {
 
 export interface IfRoomFails {
   everything?: boolean
+  hosts?: HostLoss[]
   room: string
   volumes?: string[]
   votes_left: number

@@ -29,8 +29,8 @@ const (
 
 var errDisturbed = errors.New("the cluster has changed by itself, as it may on a busy machine")
 
-// TestClaimsOfGeneratedSites kills each node of a site in turn. Exactly those clients must stop that the status has
-// named beforehand.
+// TestClaimsOfGeneratedSites kills each node of a site in turn, and then each room. Exactly those clients must stop
+// that the status has named beforehand.
 func TestClaimsOfGeneratedSites(t *testing.T) {
 	t.Parallel()
 
@@ -46,24 +46,18 @@ func TestClaimsOfGeneratedSites(t *testing.T) {
 			t.Parallel()
 
 			s := buildSite(t, generateShape(from, number))
-			for _, victim := range s.Victims {
-				if nodeName(victim) != s.DeadNode {
-					s.checkDeathOf(victim)
-				}
+			for _, f := range s.failures() {
+				s.check(f)
 			}
 		})
 	}
 }
 
-func (s *site) checkDeathOf(victim int) {
+func (s *site) check(f failure) {
 	for attempt := 1; ; attempt++ {
-		for i, n := range s.Nodes {
-			if !n.Running() && n.Name != s.DeadNode {
-				s.restart(i)
-			}
-		}
+		s.restartVictims()
 
-		err := s.trial(victim)
+		err := s.trial(f)
 		if !errors.Is(err, errDisturbed) || attempt == maxAttempts {
 			s.Must(err)
 			return
@@ -73,8 +67,8 @@ func (s *site) checkDeathOf(victim int) {
 	}
 }
 
-// trial connects the clients, reads the claim, kills a node, and compares.
-func (s *site) trial(victim int) error {
+// trial connects the clients, reads the claim, kills nodes, and compares.
+func (s *site) trial(f failure) error {
 	ctx, cancel := context.WithTimeout(s.Ctx, local.Timeout)
 	defer cancel()
 
@@ -98,22 +92,21 @@ func (s *site) trial(victim int) error {
 		return err
 	}
 
-	claim := api.IfDies{Node: nodeName(victim)}
-	for _, d := range before.Safety.IfDies {
-		if d.Node == claim.Node {
-			claim = d
-		}
+	claim, err := f.claimIn(before.Safety)
+	if err != nil {
+		return err
 	}
 
-	s.T.Logf("%s leads, and claims %s: %q; now dies %+v", before.Leader, before.Safety.Claim, before.Safety.Text, claim)
-	s.Must(s.Kill(victim))
+	s.T.Logf("%s leads, and claims %s: %q %q; now fails %+v", before.Leader, before.Safety.Claim, before.Safety.Text,
+		before.Safety.RoomsText, claim)
+	s.kill(f.Nodes)
 
 	after := s.awaitFailover(claim)
 
-	err := s.compare(claim, clients, before, after)
+	err = s.compare(claim, clients, before, after)
 	if err != nil && !claim.Everything {
 		hasElected := s.awaitFailover(claim).Epoch != after.Epoch
-		if hasElected || claim.Node != before.Leader && after.Epoch != before.Epoch {
+		if hasElected || !f.kills(before.Leader) && after.Epoch != before.Epoch {
 			return errors.Join(errDisturbed, err)
 		}
 	}
@@ -139,7 +132,7 @@ func checkWording(s api.Safety) error {
 }
 
 // awaitFailover waits until the surviving nodes serve what they should, or have noticed that they have no quorum.
-func (s *site) awaitFailover(claim api.IfDies) api.Status {
+func (s *site) awaitFailover(claim claim) api.Status {
 	if len(s.runningStorage()) == 0 {
 		return api.Status{}
 	}
@@ -150,13 +143,13 @@ func (s *site) awaitFailover(claim api.IfDies) api.Status {
 
 	return s.AwaitStatus("the failover", func(status api.Status) bool {
 		return status.Leader == status.Answered && !slices.ContainsFunc(status.Volumes, func(v api.Volume) bool {
-			return !slices.Contains(claim.Volumes, v.Name) && (!v.Served || v.ServedBy == claim.Node)
+			return !slices.Contains(claim.Volumes, v.Name) && (!v.Served || claim.kills(v.ServedBy))
 		})
 	})
 }
 
 // compare lets all clients write at once, and returns what differs from the claim.
-func (s *site) compare(claim api.IfDies, clients []*client, before, after api.Status) error {
+func (s *site) compare(claim claim, clients []*client, before, after api.Status) error {
 	var writers sync.WaitGroup
 
 	differences := make([]error, len(clients))
@@ -190,14 +183,14 @@ func (s *site) compare(claim api.IfDies, clients []*client, before, after api.St
 // outlivesQuorum tells whether a client keeps working although the status says "everything stops". A follower that
 // serves a volume needs no quorum while it reaches all in-sync replicas. The status does not count on that, because the
 // volume could not be reopened without a leader.
-func outlivesQuorum(claim api.IfDies, c *client, before api.Status) bool {
-	return claim.Everything && claim.Node == before.Leader && c.volume.IsPinned &&
-		!slices.Contains(c.volume.Nodes, claim.Node)
+func outlivesQuorum(claim claim, c *client, before api.Status) bool {
+	return claim.Everything && c.volume.IsPinned && c.volume.Nodes[0] != before.Leader &&
+		!slices.ContainsFunc(c.volume.Nodes, claim.kills)
 }
 
 // shouldStop tells whether the claim says that a client stops. "May lose" excuses only a client that was lucky: it has
 // a path to the node that was elected, and none to another candidate.
-func (s *site) shouldStop(claim api.IfDies, c *client, after api.Status) bool {
+func (s *site) shouldStop(claim claim, c *client, after api.Status) bool {
 	if claim.Everything || slices.Contains(claim.Volumes, c.volume.Name) {
 		return true
 	}

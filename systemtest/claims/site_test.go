@@ -1,9 +1,11 @@
 package claims
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/config"
@@ -30,14 +32,25 @@ func buildSite(t *testing.T, form shape) *site {
 
 	s := &site{shape: form, luns: map[string]lun{}}
 	s.Site = testsite.New(t, testsite.Options{Nodes: form.nodes(), Witness: form.HasWitness, NFS: true,
+		Pool: testsite.SparseFiles(t, form.DiskSizes...),
 		Change: func(_ int, c *config.Config) {
+			// With the default timeouts, many nodes on few processors would keep electing leaders.
+			c.Timeouts.Cluster = config.ClusterTimeouts{Heartbeat: time.Second, Election: time.Second,
+				Lease: time.Second}
+
 			if !form.HasVirtual {
 				c.Virtual.Portal = ""
 			}
 		}})
 
-	for _, v := range form.Volumes {
-		if v.Access.isMount() {
+	for i, room := range form.Rooms {
+		if room != "" {
+			s.Insist("node set " + nodeName(i) + " --room " + room)
+		}
+	}
+
+	for i := range s.Volumes {
+		if v := &s.Volumes[i]; v.Access.isMount() {
 			s.createShare(v)
 		} else {
 			s.createLUN(v)
@@ -50,25 +63,68 @@ func buildSite(t *testing.T, form shape) *site {
 		s.Insist("resync pause")
 	}
 
-	if form.DeadNode != "" {
-		s.Must(s.Kill(s.Index(form.DeadNode)))
-	}
+	s.kill(form.DeadNodes)
 
 	return s
 }
 
-func (s *site) createShare(v volumeShape) {
+// request returns the request that creates the volume.
+func (v *volumeShape) request(size int64) api.NewVolume {
+	request := api.NewVolume{Name: v.Name, Size: size, Replicas: len(v.Nodes)}
+	if !v.IsPlaced {
+		request.Nodes = v.Nodes
+	}
+
+	return request
+}
+
+// learnPlaces notes the nodes that the cluster has chosen for a volume. They must be in as many rooms as possible.
+func (s *site) learnPlaces(v *volumeShape) {
+	if !v.IsPlaced {
+		return
+	}
+
+	status := s.AwaitStatus("the replicas of "+v.Name, func(status api.Status) bool {
+		return len(volumeIn(status, v.Name).Replicas) == len(v.Nodes)
+	})
+
+	for i, r := range volumeIn(status, v.Name).Replicas {
+		v.Nodes[i] = r.Node
+	}
+
+	s.T.Logf("%s was placed on %v", v.Name, v.Nodes)
+
+	if got, want := s.countRooms(v.Nodes), min(len(v.Nodes), s.countRooms(s.runningStorage())); got != want {
+		s.T.Errorf("expected the replicas of %s in %d rooms, got %d", v.Name, want, got)
+	}
+}
+
+// countRooms returns in how many rooms some nodes are. A node without one is alone in its room.
+func (s *site) countRooms(nodes []string) int {
+	rooms := map[string]bool{}
+	for _, node := range nodes {
+		if s.Rooms != nil {
+			node = cmp.Or(s.Rooms[s.Index(node)], node)
+		}
+
+		rooms[node] = true
+	}
+
+	return len(rooms)
+}
+
+func (s *site) createShare(v *volumeShape) {
 	s.Must(program.RetryOnConflict(s.Ctx, func(ctx context.Context) error {
-		_, err := s.Client().CreateShare(ctx,
-			api.NewVolume{Name: v.Name, Size: 64 << 20, Replicas: len(v.Nodes), Nodes: v.Nodes})
+		_, err := s.Client().CreateShare(ctx, v.request(64*mib))
 		return err
 	}))
+	s.learnPlaces(v)
 
 	_, err := s.Client().ExportShare(s.Ctx, v.Name, api.ShareRule{Client: "127.0.0.0/8", Squash: "none"})
 	s.Must(err)
 }
 
-func (s *site) createLUN(v volumeShape) {
+func (s *site) createLUN(v *volumeShape) {
 	ctx, paths := s.Ctx, "nodes"
 	if v.Access.isRedirect() {
 		paths = "redirect"
@@ -76,7 +132,8 @@ func (s *site) createLUN(v volumeShape) {
 		paths = "virtual"
 	}
 
-	s.CreateVolume(api.NewVolume{Name: v.Name, Size: 1 << 20, Replicas: len(v.Nodes), Nodes: v.Nodes})
+	s.CreateVolume(v.request(mib))
+	s.learnPlaces(v)
 
 	if v.IsMapped {
 		_, err := s.Client().AddHost(ctx, api.NewHost{Name: v.Name, IQNs: []string{iqnPrefix + v.Name}, Paths: paths})
@@ -140,10 +197,36 @@ func (s *site) isSettled(form volumeShape, v api.Volume) bool {
 		(s.StaysBehind || !slices.ContainsFunc(v.Replicas, isBehind))
 }
 
-// restart starts a node, and waits until it follows a leader. Gossip may not even have noticed that it was dead.
-func (s *site) restart(node int) {
-	s.Must(s.Start(node))
+// kill kills nodes at one instant, so that none of them can react to the death of another.
+func (s *site) kill(nodes []string) {
+	for _, name := range nodes {
+		s.Must(s.Pause(s.Index(name)))
+	}
 
+	for _, name := range nodes {
+		s.Must(s.Kill(s.Index(name)))
+	}
+}
+
+// restartVictims starts the nodes that a trial has killed. It starts all before it waits, because the quorum may need
+// them all.
+func (s *site) restartVictims() {
+	var victims []int
+
+	for i, n := range s.Nodes {
+		if !n.Running() && !s.isDead(n.Name) {
+			s.Must(s.Start(i))
+			victims = append(victims, i)
+		}
+	}
+
+	for _, i := range victims {
+		s.awaitReturn(i)
+	}
+}
+
+// awaitReturn waits until a node follows a leader. Gossip may not even have noticed that it was dead.
+func (s *site) awaitReturn(node int) {
 	own := s.ClientOf(node)
 	defer own.Close()
 

@@ -552,6 +552,7 @@ export interface Emptying {
   other_pool?: string[]
   purged?: string[]
   removed?: boolean
+  space_hint?: string
   stays?: string[]
   unreadable?: string[]
   waits?: string[]

@@ -389,7 +389,11 @@ func (c *Cluster) Call(ctx context.Context, to ids.Node, method string, in, out 
 }
 
 func (c *Cluster) dialForCall(ctx context.Context, to ids.Node) (net.Conn, error) {
-	n, ok := c.State().Nodes[to]
+	st := c.State()
+	n, ok := st.Nodes[to]
+	if st.Cluster.IsZero() { // a node that has started without a leader may have only Raft's configuration
+		n.Address, ok = c.Addresses()[to]
+	}
 	if !ok {
 		return nil, fmt.Errorf("node %s: %w", to, catalog.ErrNoNode)
 	}

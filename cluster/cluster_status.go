@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/twonodes"
 )
 
 // WriteCount returns the number of durable writes to this node's catalog so far.
@@ -113,6 +114,24 @@ func (c *Cluster) Liveness() map[ids.Node]Liveness { return c.gossip.liveness() 
 
 // LastIndex returns the index of the last entry in this node's log.
 func (c *Cluster) LastIndex() uint64 { return c.raft.LastIndex() }
+
+// LastLogPosition returns the term and the index of the last entry in this node's log, or zero if that cannot be read.
+func (c *Cluster) LastLogPosition() twonodes.LogPosition {
+	index := c.raft.LastIndex()
+
+	var last raft.Log
+	err := c.store.GetLog(index, &last)
+	if err == nil {
+		return twonodes.LogPosition{Term: last.Term, Index: last.Index}
+	}
+
+	snapshot, _, err := snapshotStore{c.store}.readMeta()
+	if err != nil || snapshot.Meta.Index != index {
+		return twonodes.LogPosition{}
+	}
+
+	return twonodes.LogPosition{Term: snapshot.Meta.Term, Index: index}
+}
 
 // Addresses returns the addresses of the nodes in this node's newest Raft configuration. Unlike State, that
 // configuration is available before a leader is elected.

@@ -15,6 +15,10 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
+// FullClusterHint says how a machine can join a cluster that has catalog.MaxNodes nodes.
+const FullClusterHint = "to replace a node, take it out first; if it runs and has replicas, begin with pmsapp node " +
+	"drain NODE; then type pmsapp node remove NODE"
+
 // JoinToken makes a join token for an API request. It also returns the digest that the catalog stores to recognize the
 // token. The same request gets the same token, so that a client can repeat a call whose response was lost.
 func (c *Cluster) JoinToken(request string) (text string, digest []byte) {
@@ -123,8 +127,8 @@ func (c *Cluster) mayJoin(ctx context.Context, req joinRequest) (former catalog.
 		former = n
 	}
 	if former.ID.IsZero() && len(st.Nodes) >= catalog.MaxNodes {
-		return former, fmt.Errorf("%w: the cluster has %d nodes already, and no more are allowed", ErrToken,
-			catalog.MaxNodes)
+		return former, fmt.Errorf("%w: the cluster has %d nodes already, and no more are allowed; %s", ErrToken,
+			catalog.MaxNodes, FullClusterHint)
 	}
 	return former, nil
 }

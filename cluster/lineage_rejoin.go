@@ -23,7 +23,8 @@ var (
 	ErrRejoins = errors.New("the node restarts to rejoin the cluster that has superseded it")
 	// ErrNoRejoin is returned when a former node cannot be reached, or has refused to rejoin.
 	ErrNoRejoin = fault.New(fault.Conflict, "the node cannot rejoin",
-		`start pmsApp there, at its former address; "A superseded node" in the manual has the other ways`)
+		`start pmsApp there, at its former address; "A superseded node" in the manual has the other ways; if it is `+
+			"gone for good, remove it: pmsapp node remove NODE")
 )
 
 // rejoinDir is the directory in which a superseded node gets its new identity.

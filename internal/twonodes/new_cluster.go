@@ -1,6 +1,7 @@
 package twonodes
 
 import (
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -18,13 +19,24 @@ import (
 var (
 	// ErrMoreThanTwo is returned by PlanForceQuorum when the cluster has three or more nodes.
 	ErrMoreThanTwo = fault.New(fault.Conflict, "the cluster has more than two nodes",
-		"start the nodes that are missing; if all others are gone for good, this one can form a new cluster: pmsapp "+
+		"start the nodes that are missing; if half of the nodes or more are gone for good, make sure that they are "+
+			"switched off; pmsapp status names the survivor that can then form a new cluster; there, type pmsapp "+
 			"cluster force-quorum --new-cluster")
 	// ErrNotLast is returned by PlanNewCluster when the cluster has fewer than three nodes.
 	ErrNotLast = fault.New(fault.Conflict, "the cluster has fewer than three nodes",
 		"one of two nodes goes on without a loss: pmsapp cluster force-quorum")
 	// ErrNoData is returned by PlanNewCluster on a witness, and on a node that its catalog does not have.
 	ErrNoData = fault.New(fault.Conflict, "this node has no data", "run the command on a storage node")
+	// ErrOthersAlive is returned by PlanNewCluster when any other node answers. It is an ErrOtherAlive.
+	ErrOthersAlive = errors.Join(fault.New(fault.Conflict, "another node answers",
+		"pmsapp status shows whether a node leads; if none does, start the missing nodes, or repair the network; to "+
+			"go on without them, make sure that they are switched off; then stop pmsApp on all other survivors, and "+
+			"on encrypted ones also pmsapp-tang.socket"), ErrOtherAlive)
+	// ErrVolumesLeft is returned by PlanNewCluster when some volumes would wait for an admin. It is an
+	// ErrMissingWrites.
+	ErrVolumesLeft = errors.Join(fault.New(fault.Conflict, "some volumes would wait",
+		"start the missing nodes, or serve the other volumes now, and force these when the nodes with their "+
+			"replicas have rejoined: --partial"), ErrMissingWrites)
 )
 
 // These reasons are found only by PlanNewCluster.
@@ -64,8 +76,7 @@ func PlanNewCluster(s Survivor) (NewClusterPlan, error) {
 			"only a storage node that has been in the cluster can form a new one")
 	case len(st.Nodes) < 3 && !s.Superseded:
 		return NewClusterPlan{}, fault.Because(ErrNotLast,
-			"only the last of three or more nodes forms a new cluster, and this "+
-				"node knows of %d", len(st.Nodes))
+			"only a survivor of three or more nodes forms a new cluster, and this node knows of %d", len(st.Nodes))
 	case p.Already:
 		for _, v := range st.VolumesByName() {
 			if v.Foreign {
@@ -74,7 +85,7 @@ func PlanNewCluster(s Survivor) (NewClusterPlan, error) {
 		}
 		return p, nil
 	case s.ReachableAt != "":
-		return NewClusterPlan{}, fault.Because(ErrOtherAlive, "the others are not all dead: something answers at %s",
+		return NewClusterPlan{}, fault.Because(ErrOthersAlive, "the others are not all dead: something answers at %s",
 			s.ReachableAt)
 	case st.MayWrite(catalog.KeysSince) != nil:
 		return NewClusterPlan{}, fault.Because(ErrUnfinished,
@@ -93,7 +104,7 @@ func PlanNewCluster(s Survivor) (NewClusterPlan, error) {
 		}
 	}
 	if len(p.Waiting) > 0 && !s.Partly {
-		return NewClusterPlan{}, fault.Because(ErrMissingWrites, "this node cannot go on with %s",
+		return NewClusterPlan{}, fault.Because(ErrVolumesLeft, "this node cannot go on with %s",
 			formatWaiting(p.Waiting))
 	}
 	return p, nil

@@ -81,7 +81,7 @@ func (c *Core) restoredCandidate(tv *catalog.Volume, p catalog.Place) ForceCandi
 	}
 	k.OtherLineage = !rep.Spec.Lineage.IsZero() && !tv.Owns(p.Pool, rep.Spec.Lineage)
 	s := c.current.vols[tv.ID].recordVerdictOf(p)
-	k.DisputedBy, k.Lacks, k.InSyncWith, k.Missing = s.disputedBy, s.lacks, s.inSyncWith, s.missing
+	k.DisputedBy, k.Lacks, k.InSyncWith, k.Missing, k.Absent = s.disputedBy, s.lacks, s.inSyncWith, s.missing, s.absent
 	k.Rollback = c.rollbackOutcome(tv, p.Pool)
 
 	// What a backup says about a resync may be long outdated. The survivor of a forced quorum has its own catalog, but
@@ -92,6 +92,15 @@ func (c *Core) restoredCandidate(tv *catalog.Volume, p catalog.Place) ForceCandi
 	}
 
 	return k
+}
+
+// restoredCandidates describes all replicas of a restored volume.
+func (c *Core) restoredCandidates(tv *catalog.Volume) (all []ForceCandidate) {
+	for _, p := range c.placesOf(tv) {
+		all = append(all, c.restoredCandidate(tv, p))
+	}
+
+	return all
 }
 
 // isQuorumForced is catalog.State.IsQuorumForced for the leader's view.

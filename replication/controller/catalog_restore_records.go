@@ -120,6 +120,7 @@ type recordVerdict struct {
 	// missing lists the replicas that this replica has recorded as in sync, but that were not found. Only their records
 	// could tell whether this replica was a member of their in-sync set, or an unfinished copy.
 	missing []catalog.Place
+	absent  []catalog.Place // replicas that this one has recorded as not in sync, whether or not they were found
 }
 
 // recordVerdictOf returns the conclusion about the replica at a place. It is empty if that replica has not answered.
@@ -142,8 +143,11 @@ func (s *serviceState) recordVerdictOf(p catalog.Place) (out recordVerdict) {
 		isFound := slices.ContainsFunc(s.records, func(r *replicaRecord) bool {
 			return r.birth == o.ID.Birth || !r.hasAnswered() && r.place.Pool == o.ID.Pool
 		})
-		if !o.Absent && !isFound {
-			out.missing = append(out.missing, catalog.Place{Node: o.ID.Node, Pool: o.ID.Pool})
+		at := catalog.Place{Node: o.ID.Node, Pool: o.ID.Pool}
+		if o.Absent {
+			out.absent = append(out.absent, at)
+		} else if !isFound {
+			out.missing = append(out.missing, at)
 		}
 	}
 	return out

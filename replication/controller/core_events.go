@@ -196,6 +196,8 @@ type (
 		Incomplete bool
 		// KeepContent gives up the rollback or restore that was under way when the quorum was forced.
 		KeepContent bool
+		// OnlyIfAgreed refuses the request with ErrUnusable unless AgreedReplica has no objection.
+		OnlyIfAgreed bool
 	}
 	// AddReplica adds a replica to a volume that is served here. If Instead is set, the replica on that node is
 	// removed when the new one is in sync. The Reply comes when the catalog lists the new replica. The data is copied

@@ -52,6 +52,7 @@ type ForceCandidate struct {
 	DisputedBy   []catalog.Place // replicas that have this one on record as not in sync
 	InSyncWith   []catalog.Place // replicas that were in sync with this one to the end
 	Missing      []catalog.Place // replicas that this one has on record as in sync, but that were not found
+	Absent       []catalog.Place // replicas that this one has on record as not in sync
 }
 
 // Complete tells whether the replica is consistent, which means that all its content is from a single moment: the
@@ -96,13 +97,10 @@ func (c *Core) ForceCandidates(id ids.Volume) ([]ForceCandidate, error) {
 	if tv == nil {
 		return nil, err
 	}
-	var out []ForceCandidate
 	if tv.Foreign {
-		for _, p := range c.placesOf(tv) {
-			out = append(out, c.restoredCandidate(tv, p))
-		}
-		return out, err
+		return c.restoredCandidates(tv), err
 	}
+	var out []ForceCandidate
 	for _, listed := range tv.Replicas {
 		k := c.listedCandidate(tv, listed)
 		tv, p := c.asRelocated(tv, listed)
@@ -235,6 +233,9 @@ func (c *Core) forceVolume(ev ForceVolume) {
 		return
 	case ev.Lineage.IsZero():
 		reply(fmt.Errorf("%w: a lineage is needed", ErrInvalid))
+		return
+	case ev.OnlyIfAgreed && !c.replicasAgree(tv):
+		reply(fmt.Errorf("%w: the replicas of %s do not all answer and agree", ErrUnusable, tv.Name))
 		return
 	case tv.Foreign:
 		if err := c.forceRestored(tv, ev); err != nil {

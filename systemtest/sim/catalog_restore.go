@@ -110,6 +110,8 @@ func (c *Cluster) adoptVolume(vol int, v *catalog.Volume, allowIncomplete bool) 
 		return
 	}
 	all, err := l.controller.core.ForceCandidates(v.ID)
+	// A backup may lack far more commands than a survivor's catalog, so it is a hard trial for `volume force --all`.
+	_, objection := controller.AgreedReplica(v, all, true)
 	all = slices.DeleteFunc(all, func(k controller.ForceCandidate) bool { return k.Why != "" })
 	if err != nil || len(all) == 0 {
 		return
@@ -128,7 +130,10 @@ func (c *Cluster) adoptVolume(vol int, v *catalog.Volume, allowIncomplete bool) 
 	all = slices.DeleteFunc(all, func(k controller.ForceCandidate) bool { return uncertain(k) > uncertain(least) })
 	k := all[c.w.Rand.Intn(len(all))]
 	lineage := ids.Lineage(c.w.Rand.ID())
-	c.catalogRestore.warned[lineage] = uncertain(k) > 0
+	c.catalogRestore.warned[lineage] = uncertain(k) > 0 && objection != ""
+	if objection == "" {
+		c.stats["adoptions of replicas that agree"]++
+	}
 	l.controller.adminRequest(func(err error) { c.trace(l.host, "adoption of volume %d: %v", vol, err) },
 		func(id uint64) controller.Event {
 			return controller.ForceVolume{Request: id, Volume: v.ID, Node: k.Place.Node, Pool: k.Place.Pool,

@@ -60,6 +60,9 @@ func (b *Backend) Facts(ctx context.Context) health.Facts {
 		reported = nodeReports{pools: map[ids.Node][]api.Pool{self: b.Storage.OwnPools()},
 			virtual: map[ids.Node]health.VirtualView{self: b.ownVirtual()},
 			health:  map[ids.Node]health.Machine{self: b.OwnMachine()}}
+		if b.lacksMajority() { // the survivors compare their logs
+			reported.health = b.queryMachines(ctx, time.Second)
+		}
 	}
 	f.Nodes = b.gatherNodes(st, f.Controller, voters, reported)
 	states, mirrors := volumes.StatusByVolume(f.Controller), b.Node.Mirrors()
@@ -229,6 +232,11 @@ func (b *Backend) gatherVolume(st *catalog.State, v catalog.Volume, r controller
 	}
 	if out.State == controller.NotLeading && b.Cluster.ServingLeader().IsZero() {
 		out.Reason = "there is no leader"
+	}
+	if v.Foreign && st.IsQuorumForced() && b.Leading() {
+		replicas, _ := b.Controller.ForceCandidates(v.ID) // without them, there is an objection
+		_, objection := controller.AgreedReplica(&v, replicas, true)
+		out.ReplicasAgree = objection == ""
 	}
 	if open != nil {
 		if out.Mirror = open.Status(); out.Mirror.Holding {

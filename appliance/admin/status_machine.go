@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -29,6 +30,9 @@ func (b *Backend) OwnMachine() health.Machine {
 	}
 	if err := b.Cluster.CheckStateDir(); err != nil {
 		out.Fault, out.Gone = err.Error(), true
+	}
+	if b.Cluster.Leader().IsZero() || b.halfOfVotersAreDead() { // Raft may take longer than gossip to notice that
+		out.Log = b.Cluster.LastLogPosition()
 	}
 	b.Storage.ReportDisks(&out)
 	out.Locks, out.HasKeyServer = b.DiskEncryption.Faults(), b.DiskEncryption.HasKeyServer()
@@ -57,8 +61,15 @@ func (b *Backend) OwnMachine() health.Machine {
 // queryMachines asks all nodes that do not count as dead for the health of their machines. Nodes that do not answer
 // within the time limit are not in the result.
 func (b *Backend) queryMachines(ctx context.Context, limit time.Duration) map[ids.Node]health.Machine {
+	others := calls.Others(b.Cluster)
+	if b.Cluster.State().Cluster.IsZero() { // no leader has sent the catalog since the start
+		others = slices.Collect(maps.Keys(b.Cluster.Voters()))
+	}
+
 	opinions := b.Cluster.Liveness()
-	there := slices.DeleteFunc(calls.Others(b.Cluster), func(id ids.Node) bool { return opinions[id] == cluster.Dead })
+	there := slices.DeleteFunc(others, func(id ids.Node) bool {
+		return id == b.Cluster.Self() || opinions[id] == cluster.Dead
+	})
 	all, _ := calls.CallAll(ctx, b.Cluster, limit, there, nodes.HealthMethod, struct{}{})
 	now := time.Now()
 	all[b.Cluster.Self()] = b.OwnMachine()
@@ -67,6 +78,35 @@ func (b *Backend) queryMachines(ctx context.Context, limit time.Duration) map[id
 		all[id] = h
 	}
 	return all
+}
+
+// lacksMajority tells whether no node leads, and none can be elected.
+func (b *Backend) lacksMajority() bool { return b.Cluster.Leader().IsZero() && b.halfOfVotersAreDead() }
+
+// halfOfVotersAreDead tells whether gossip counts half of the voters or more as dead.
+func (b *Backend) halfOfVotersAreDead() bool {
+	opinions, votes, dead := b.Cluster.Liveness(), 0, 0
+	for id, isVoter := range b.Cluster.Voters() {
+		if !isVoter {
+			continue
+		}
+
+		votes++
+		if id != b.Cluster.Self() && calls.IsDead(opinions, id) {
+			dead++
+		}
+	}
+
+	return dead > 0 && 2*dead >= votes
+}
+
+// Recovery returns the way on for nodes without a majority, or zero. It is cheap during an ordinary election.
+func (b *Backend) Recovery(ctx context.Context) warning.Recovery {
+	if !b.lacksMajority() {
+		return warning.Recovery{}
+	}
+
+	return b.Facts(ctx).Recovery()
 }
 
 // MayChange refuses changes while the leader's state directory is full. If the Raft log had no space for a change, this

@@ -13,7 +13,7 @@ import (
 // newClusterTimeout is how long `force-quorum --new-cluster` waits for the restart and for the volumes.
 const newClusterTimeout = 3 * time.Minute
 
-// forceNewCluster implements `force-quorum --new-cluster`: the last survivor of three or more forms a new cluster.
+// forceNewCluster implements `force-quorum --new-cluster`: a survivor of three or more forms a new cluster.
 func (cmd goAloneCmd) forceNewCluster(e *env) error {
 	var a api.Alone
 	var before api.Status
@@ -43,9 +43,20 @@ func (cmd goAloneCmd) forceNewCluster(e *env) error {
 		return err
 	}
 	return e.done("%s leads alone, and what is written now has only one copy. Start the guests, and have them check "+
-		"their file systems.%s\nThe other nodes are superseded: pmsapp status shows how each of them comes back.\n"+
+		"their file systems.%s\n%s\n"+
 		"Repositories of backups are only read until you take them over; pmsapp status names them.",
-		a.Node, waitForForce(a)+sheetNeeded(a))
+		a.Node, waitForForce(a)+sheetNeeded(a), stepsAfterNewCluster(a))
+}
+
+// stepsAfterNewCluster says how the other nodes and the waiting volumes come back.
+func stepsAfterNewCluster(a api.Alone) string {
+	text := "The other nodes are superseded. Start pmsApp on each that has survived, and let it rejoin: pmsapp node " +
+		"rejoin NODE\n"
+	if len(a.Waiting) > 0 {
+		text += "Then force the volumes that wait: pmsapp volume force --all\n"
+	}
+
+	return text + "In the end, remove each node that is gone for good: pmsapp node remove NODE"
 }
 
 func lostNames(a api.Alone) (names []string) {
@@ -68,16 +79,22 @@ func mayBeLost(a api.Alone) string {
 			text += fmt.Sprintf(" %s had been offline since %s.", n.Name, when(n.AwaySince))
 		}
 	}
+
+	majority := and(lostNames(a))
+	if votes := len(a.Others) + 1; votes > 4 {
+		majority = fmt.Sprintf("%d of the other nodes", votes/2+1)
+	}
+
 	return fmt.Sprintf("%s If %s have run together without %s, what was written and changed then is lost. %[3]s "+
-		"cannot know whether they have.", text, and(lostNames(a)), a.Node)
+		"cannot know whether they have.", text, majority, a.Node)
 }
 
-// newClusterChecklist returns the confirmation text for forming a new cluster on the last surviving node: what may be
+// newClusterChecklist returns the confirmation text for forming a new cluster on a surviving node: what may be
 // lost, and what the admin must check first.
 func newClusterChecklist(a api.Alone) string {
-	return fmt.Sprintf("this forces quorum, and forms a new cluster on %s. Start one of the others instead if you "+
-		"can, because that loses nothing.\n%s%s\nMake sure that %s are switched off, and not only cut off from "+
-		"%[1]s, that nobody has run this command there, and that all guests are stopped", a.Node, mayBeLost(a),
+	return fmt.Sprintf("this forces quorum, and forms a new cluster on %s. Start the missing nodes instead if you "+
+		"can, because that loses nothing.\n%s%s\nMake sure that %s are switched off or stopped, and not only cut off "+
+		"from %[1]s, that nobody has run this command there, and that all guests are stopped", a.Node, mayBeLost(a),
 		waitForForce(a)+sheetNeeded(a), and(lostNames(a)))
 }
 

@@ -8,15 +8,17 @@ import (
 )
 
 type goAloneCmd struct {
-	Partly     bool `name:"partial" former:"partly" help:"Force quorum even if this node lacks writes of some volumes. These wait for the other node."`
-	NewCluster bool `former:"anew" help:"As the last of three or more nodes, form a new cluster. What the others have written without this node is lost."`
-	Yes        bool `help:"Do not ask: the other node is switched off, and nobody has run this command there."`
+	Partly     bool `name:"partial" former:"partly" help:"Force quorum even if this node lacks writes of some volumes. These wait for the other node, or with --new-cluster for volume force."`
+	NewCluster bool `former:"anew" help:"As a survivor of three or more nodes, form a new cluster. What the others have written without this node is lost."`
+	Yes        bool `help:"Do not ask: the missing nodes are switched off, and nobody has run this command there."`
 }
 
 func (goAloneCmd) examples() []example {
 	return []example{
 		{"Force quorum on one of two nodes, when the other is dead:", "pmsapp cluster force-quorum"},
 		{"Force quorum on the last of three nodes:", "pmsapp cluster force-quorum --new-cluster"},
+		{"Force quorum in a larger cluster, when the other survivors are stopped:",
+			"pmsapp cluster force-quorum --new-cluster --partial"},
 	}
 }
 
@@ -24,8 +26,9 @@ func (goAloneCmd) examples() []example {
 func (goAloneCmd) Help() string {
 	return "Two nodes without a witness stop when either dies. Run this on the survivor's own machine. It is refused " +
 		"if the other node answers, or may have acknowledged writes that this one lacks. When the other node is " +
-		"started again, it gets what it has missed, and votes again. With --new-cluster, the last of three or more " +
-		"nodes goes on. The others are then superseded, and come back by pmsapp node rejoin."
+		"started again, it gets what it has missed, and votes again. With --new-cluster, one survivor of three " +
+		"or more nodes goes on. pmsapp status names the one with the newest catalog. Stop pmsApp on the other " +
+		"survivors first. All other nodes are then superseded, and come back by pmsapp node rejoin."
 }
 
 func (cmd goAloneCmd) Run(e *env) error {

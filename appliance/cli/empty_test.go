@@ -112,6 +112,7 @@ func TestOptionalArguments(t *testing.T) {
 		"pool replace new":           "the pools that the cluster has get the replicas of the one that is named",
 		"support file":               "it writes one new file",
 		"tune reset name":            "it needs --all then",
+		"volume force volume":        "it needs --all then",
 		"tune profile name":          "it only looks",
 	}
 	model, err := Model()

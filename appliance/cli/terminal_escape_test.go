@@ -169,9 +169,9 @@ func argsOf(command *kong.Node) []string {
 		}
 		return "x"
 	}
+	needArguments := []string{"backup restore", "backup delete-gone", "home-address add", "volume force"}
 	for _, p := range command.Positional {
-		if p.Required || slices.Contains([]string{"backup restore", "backup delete-gone", "home-address add"},
-			command.Path()) {
+		if p.Required || slices.Contains(needArguments, command.Path()) {
 			args = append(args, of(p))
 		}
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -10,7 +11,7 @@ import (
 )
 
 type volumeForceCmd struct {
-	Volume  string `arg:"" help:"The volume's name."`
+	Volume  string `arg:"" optional:"" help:"The volume's name."`
 	Replica string `help:"The node whose replica the volume goes on with; without it nothing is done, and they are listed." placeholder:"NODE"`
 	Pool    string `help:"The pool on that node, if it has several replicas." placeholder:"PATH"`
 	Yes     bool   `help:"Do not ask for the volume's name, and go on even if hosts are logged in."`
@@ -18,6 +19,9 @@ type volumeForceCmd struct {
 	Incomplete bool `help:"Accept a replica that was never in sync, is half resynced or is half rolled back: no copy of any one moment. After a restore of the catalog: one that another has on record as not in sync."`
 
 	KeepContent bool `help:"Give up the rollback or restore that a forced quorum has interrupted."`
+
+	All    bool `help:"After cluster force-quorum --new-cluster: force all volumes whose replicas all answer and agree, and list the others."`
+	DryRun bool `help:"With --all: list the volumes, and change nothing."`
 }
 
 func (volumeForceCmd) examples() []example {
@@ -25,6 +29,7 @@ func (volumeForceCmd) examples() []example {
 		{"See the replicas of a volume that waits:", "pmsapp volume force vm1"},
 		{"Serve a volume from one replica, and lose the writes that it lacks:",
 			"pmsapp volume force vm1 --replica node2"},
+		{"Serve the volumes of the survivors that have rejoined after a forced quorum:", "pmsapp volume force --all"},
 	}
 }
 
@@ -42,6 +47,15 @@ func (volumeForceCmd) Help() string {
 }
 
 func (cmd volumeForceCmd) Run(e *env) error {
+	switch {
+	case cmd.All:
+		return cmd.forceAll(e)
+	case cmd.Volume == "":
+		return usageError{error: errors.New("name a volume, or give --all")}
+	case cmd.DryRun:
+		return usageError{error: errors.New("--dry-run needs --all; for one volume, leave --replica out")}
+	}
+
 	return e.call(func(c *api.Client) error {
 		would, err := c.ForceVolume(e.ctx, cmd.Volume, api.Force{Replica: cmd.Replica, Pool: cmd.Pool,
 			Incomplete: cmd.Incomplete, KeepContent: cmd.KeepContent})

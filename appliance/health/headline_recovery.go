@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
+	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
 // This file finds out whether the cluster is already recovering from a problem, and how long that will take.
@@ -43,6 +44,36 @@ func (f Facts) briefDuringReplacement(g *problemGroup, b warning.Brief) warning.
 			b.Summary, b.SelfHealing = b.Summary+", and "+d.Progress(), true
 		}
 	}
+	return b
+}
+
+// briefOfNodes returns the Brief of a problem that several nodes have. The parameter single is the Brief that one node
+// would get. Its step is kept only if all the nodes are being replaced.
+func (g *problemGroup) briefOfNodes(single warning.Brief) warning.Brief {
+	var names []string
+	needsAdmin := g.urgency == urgencyStopped
+
+	for _, cause := range g.causes {
+		names = append(names, cause.Subject.Name)
+		needsAdmin = needsAdmin || !slices.ContainsFunc(g.members, func(w warning.Warning) bool {
+			drain, is := w.Args.(warning.Drain)
+			return is && drain.Finishes && w.Subject == cause.Subject
+		})
+	}
+	slices.Sort(names)
+
+	group := warning.GroupOf(g.causes[0])
+	b := group.Brief(names)
+	hasLastCopy := slices.ContainsFunc(g.members, isLastCopy)
+
+	switch {
+	case hasLastCopy && group == warning.OfflineNodes:
+		b.Do = "Start " + humanize.Listed(names, "and") + " again: they may have the only good copy of some data."
+	case !needsAdmin:
+		single.Who, single.Summary = b.Who, b.Summary
+		return single
+	}
+
 	return b
 }
 

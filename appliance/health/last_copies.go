@@ -218,7 +218,6 @@ func (f Facts) keptReplicaInTheWay(w warning.Warning) string {
 
 // briefWithLastCopies puts bringing a disk or a node back before all other advice, if it has a last copy.
 func (g *problemGroup) briefWithLastCopies(b warning.Brief) warning.Brief {
-	isLastCopy := func(w warning.Warning) bool { return w.Kind == warning.LastCopy.Kind }
 	if !slices.ContainsFunc(g.members, isLastCopy) || g.urgency == urgencyStopped {
 		return b
 	}
@@ -226,10 +225,12 @@ func (g *problemGroup) briefWithLastCopies(b warning.Brief) warning.Brief {
 	if g.causes[0].Kind == warning.PoolFailed.Kind {
 		b.Do = "Bring this disk back before you replace it: it may have the only good copy of some data."
 		b.Command, b.Guide, b.SelfHealing = "pmsapp status --all", "", false
-	} else if absence, _ := g.causes[0].Args.(warning.Absence); absence == (warning.Absence{}) {
+	} else if warning.GroupOf(g.causes[0]) == warning.OfflineNodes {
 		b.Do = "Start it again: it may have the only good copy of some data."
 		b.Command, b.Guide, b.SelfHealing = "systemctl start pmsapp", "", false
 	}
 
 	return b
 }
+
+func isLastCopy(w warning.Warning) bool { return w.Kind == warning.LastCopy.Kind }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/twonodes"
 )
 
 // NodeState says whether a node answers.
@@ -120,6 +121,8 @@ type Machine struct {
 	// BackupsIn is set if the node's backup.directory lies inside one of its pools or its state directory. It names
 	// that pool or directory.
 	BackupsIn string `json:"backups_in,omitempty"`
+	// Log is the end of the node's Raft log. It is reported only without a quorum, and not by release 0.5.0.
+	Log twonodes.LogPosition `json:"log,omitzero"`
 	// Backup is when the node made its newest backup of the catalog. BackupError is why the latest attempt failed. A
 	// witness makes no backups.
 	Backup        time.Time     `json:"Backup,omitzero"`

@@ -137,8 +137,13 @@ func (f Facts) problems(present []warning.Warning) (out []*warning.Problem) {
 
 // sameCause returns the key by which root causes are grouped into one problem. Warnings that report the same fault for
 // different volumes share a key. All full pools share a key, too, because pools that mirror each other fill at the same
-// time. So do all misplaced pools, because nodes are usually set up alike.
+// time. So do all misplaced pools, because nodes are usually set up alike, and all nodes that are missing in the same
+// way.
 func sameCause(w warning.Warning) warning.ID {
+	group := warning.GroupOf(w)
+	if group != "" {
+		return warning.ID{Kind: w.Kind, Part: string(group)}
+	}
 	if w.Kind == warning.PoolPlace.Kind || w.Kind == warning.PoolLow.Kind && w.Args != nil {
 		return warning.ID{Kind: w.Kind}
 	}
@@ -152,6 +157,11 @@ func sameCause(w warning.Warning) warning.ID {
 // allow more specific advice, for example because the replica of a degraded volume is already being resynced.
 func (f Facts) briefOf(w warning.Warning) warning.Brief {
 	switch a := w.Args.(type) {
+	case warning.Wait:
+		v := f.volumeNamed(w.Subject.Name)
+		if v.Restored && f.State.IsQuorumForced() && !w.Brief.SelfHealing {
+			return f.briefAfterForcedQuorum(v)
+		}
 	case warning.NFSGap:
 		if other := f.servesSharesInstead(); other != "" {
 			return warning.NewBrief("leads, and does not serve shares", "Let "+other+" lead.", "pmsapp leader transfer",
@@ -216,6 +226,8 @@ func (f Facts) describe(g *problemGroup) warning.Problem {
 	p := warning.Problem{Cause: g.causes[0], Level: g.urgency.level()}
 	b, more := f.withDiskForCopies(g, p.Cause.Brief), f.describeResyncETA(g)
 	switch a := p.Cause.Args.(type) {
+	case warning.Election:
+		p.Details = a.Recovery.Caveats()
 	case warning.Drain:
 		if b.SelfHealing && f.State.Resync.Paused {
 			b = warning.NewBrief(b.Summary, "Resume the resyncs, so that this can go on.",
@@ -239,6 +251,8 @@ func (f Facts) describe(g *problemGroup) warning.Problem {
 	}
 	switch others := len(g.causes) - 1; {
 	case others == 0:
+	case warning.GroupOf(p.Cause) != "":
+		b = g.briefOfNodes(b)
 	case p.Cause.Kind == warning.PoolPlace.Kind:
 		more = sameGoesFor(others, "pool")
 	case b.Who == "" && p.Cause.Subject.Type == warning.OfVolume:

@@ -63,7 +63,11 @@ func (s *site) judged(t *testing.T, state string) Headline {
 	for _, text := range texts {
 		n := utf8.RuneCountInString(text)
 		wasCut := n == MaxHeadline && []rune(text)[MaxHeadline/2-1] == '…'
-		if n > MaxHeadline || wasCut || strings.Contains(text, "pmsapp ") || strings.Contains(text, "/dev/") {
+		isStep := slices.ContainsFunc(h.Problems, func(p *warning.Problem) bool {
+			return p.Do == text && p.Cause.Kind == warning.NoLeader.Kind // it names several nodes, and is no headline
+		})
+		isTooLong := n > MaxHeadline && !isStep || wasCut
+		if isTooLong || strings.Contains(text, "pmsapp ") || strings.Contains(text, "/dev/") {
 			t.Errorf("%s: %q is too long, or has a command or the path of a device", state, text)
 		}
 	}
@@ -218,7 +222,8 @@ func TestFirstStep(t *testing.T) {
 		{"node", nodeB + " is offline", start, 1},
 		{"node clock", nodeB + " is offline", start, 2},
 		{"node paused", nodeB + " is offline", start, 2},
-		{"node witness leaderless", nodeB + " and pve-hamburg-rack2-w are offline", "", 1},
+		{"node witness leaderless", nodeB + " and pve-hamburg-rack2-w are offline",
+			"pmsapp cluster force-quorum --new-cluster", 1},
 		{"node maintenance", "is in maintenance", "pmsapp node maintenance " + nodeB + " --end", 1},
 		{"node other-disk", nodeA + " is missing", "dmesg -T", 2},
 		{"node other-full", nodeA + " is full", addA, 2},

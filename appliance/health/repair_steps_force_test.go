@@ -57,3 +57,19 @@ func TestWithdrawAndDelete(t *testing.T) {
 		{func(s *site) { s.node(1).State, s.pool(1).State = Alive, PoolOK }, "", "", "Node b is online again."},
 	})
 }
+
+func TestForceAllVolumes(t *testing.T) {
+	walkRepair(t, []repairStep{
+		{func(s *site) {
+			v := &s.Volumes[0]
+			s.State.Ancestors = []catalog.Ancestor{{}}
+			v.State, v.Restored, v.ReplicasAgree = controller.NeedsForce, true, true
+			v.Replicas[0].State, v.Replicas[1].State = NotKnown, NotKnown
+		}, "pmsapp volume force --all", "volume-waits", "since the quorum was forced"},
+		{func(s *site) {
+			v := &s.Volumes[0]
+			v.State, v.Restored, v.ReplicasAgree = controller.Serving, false, false
+			v.Replicas[0].State, v.Replicas[1].State = InSync, InSync
+		}, "", "", "can read and write again"},
+	})
+}

@@ -34,6 +34,7 @@ func walksByGuide() map[string]func(*testing.T) {
 		"go-alone":         TestRejoinAfterForcedQuorum,
 		"meet":             TestMeetAtNewAddresses,
 		"force":            TestForceOlderReplica,
+		"force-all":        TestForceAllVolumes,
 		"withdraw":         TestWithdrawAndDelete,
 		"add-repository":   TestNewBackupDisk,
 		"sheet":            TestNewBackupDisk,

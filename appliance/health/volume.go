@@ -19,6 +19,8 @@ type Volume struct {
 	Wanted   int      // how many replicas it is to have; 0: not known before the upgrade is finished
 	Server   ids.Node // the node that an admin wants to serve it; zero: the leader
 	Restored bool     // its record comes from a backup of the catalog, and it waits for volume force
+	// ReplicasAgree says that the volume is Restored, and `volume force --all` would force it.
+	ReplicasAgree bool
 
 	State       controller.State
 	Reason      string // why it is in that state

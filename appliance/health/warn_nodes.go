@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/poolspace"
 )
 
@@ -28,7 +29,7 @@ func noLeader(f Facts) []warning.Warning {
 		return nil
 	}
 	e := warning.Election{Voters: f.Votes, Lacking: f.Votes/2 + 1, PeerAddresses: f.PeerAddresses,
-		NoCatalog: f.State.Cluster.IsZero()}
+		NoCatalog: f.State.Cluster.IsZero(), Recovery: f.Recovery()}
 	for _, n := range f.Nodes {
 		if n.Votes && n.State == Dead {
 			e.Offline = append(e.Offline, n.Name)
@@ -54,7 +55,8 @@ func nodesOffline(f Facts) (out []warning.Warning) {
 				warning.Absence{NotJoined: n.State == NotJoined, CanRejoin: f.canNotifyFormer(n.ID),
 					QuorumForced: n.State == NotJoined && f.State.IsQuorumForced(),
 					WitnessSince: witnessSince(f, n), HasOnlyInSync: f.hasOnlyInSyncReplica(n.ID),
-					UnreachableAt: n.UnreachableAt}))
+					UnreachableAt: n.UnreachableAt, NoQuorum: f.Recovery().Procedure != "",
+					ClusterFull: len(f.Nodes) >= catalog.MaxNodes}))
 		}
 	}
 	return out

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/whatif"
@@ -73,6 +74,10 @@ func (f Facts) WithoutNode(id ids.Node) Effect {
 		votes += fmt.Sprintf(", of which %d can be reached", e.VotesAlive)
 	}
 	e.Text = fmt.Sprintf("Without %s, %s. %s", node, humanize.Listed(append(left, votes), "and"), f.risksWithout(id, e))
+	even := warning.DescribeEvenVotes(e.Votes)
+	if even != "" && e.VotesAlive == e.Votes {
+		e.Text += " " + even
+	}
 	if e.Locks = f.unlockRisksWithout(node); e.Locks != "" {
 		e.Text += " " + e.Locks
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/health"
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/appliance/nodes/forcequorum"
 	"github.com/pmsapp/pmsapp/appliance/nodes/shutdowndelay"
 	"github.com/pmsapp/pmsapp/cluster"
@@ -91,6 +92,8 @@ type Status interface {
 	Facts(context.Context) health.Facts
 	// FreshFacts queries the nodes again, and returns everything that health.Readiness needs.
 	FreshFacts(context.Context) health.Facts
+	// Recovery returns the way on for nodes without a majority, or zero.
+	Recovery(context.Context) warning.Recovery
 	// VolumesInUse asks the nodes for their sessions, and returns the volumes that a logged-in host can use.
 	VolumesInUse(context.Context, *catalog.State) map[ids.Volume]bool
 }

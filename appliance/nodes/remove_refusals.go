@@ -65,8 +65,8 @@ func removalHint(st *catalog.State, f health.Facts, m catalog.Node) string {
 	}
 	for _, v := range st.AllVolumes() {
 		if v.Foreign && slices.ContainsFunc(v.InSync, func(p catalog.Place) bool { return p.Node == m.ID }) {
-			return fmt.Sprintf("%s waits for volume force: have it go on with a replica elsewhere "+
-				"(pmsapp volume force %s), or give it up (%s)", v.Name, volumeArgument(v), discardCommands(v))
+			return stepsForAllVolumes(st) + fmt.Sprintf("%s waits for volume force: have it go on with a replica "+
+				"elsewhere (pmsapp volume force %s), or give it up (%s)", v.Name, volumeArgument(v), discardCommands(v))
 		}
 		if only(v) {
 			return fmt.Sprintf("it has the only copy of %s: start it and drain it (pmsapp node drain %s), or, if it "+
@@ -84,6 +84,15 @@ func removalHint(st *catalog.State, f health.Facts, m catalog.Node) string {
 		return removeRunningHint(st, m)
 	}
 	return "stop pmsapp there first: its replicas leave the in-sync sets"
+}
+
+// stepsForAllVolumes returns the clauses of a hint that come before any single volume is forced or given up, or "".
+func stepsForAllVolumes(st *catalog.State) string {
+	if !st.IsQuorumForced() {
+		return ""
+	}
+
+	return "first let all survivors rejoin: pmsapp node rejoin NODE; then type pmsapp volume force --all; "
 }
 
 // drainProgressHint says how many replicas are left on a node that is being drained. It returns "" if the node is not

@@ -64,6 +64,13 @@ export interface Adopt {
   name: string
 }
 
+export interface AgreedVolume {
+  id: string
+  replica: string
+  share?: boolean
+  volume: string
+}
+
 export interface Alert {
   arguments?: Record<string, any>
   guidance?: Guidance
@@ -689,6 +696,10 @@ export interface Force {
   replica?: string
 }
 
+export interface ForceAll {
+  confirm?: string[]
+}
+
 export interface ForceReplica {
   doubted_by?: string[]
   epoch: number
@@ -728,6 +739,13 @@ export interface Forced {
   unseen?: string[]
   volume: string
   why?: string
+}
+
+export interface ForcedAll {
+  absent?: string[]
+  agreed: AgreedVolume[]
+  done: boolean
+  left: LeftVolume[]
 }
 
 export interface Forecast {
@@ -1090,6 +1108,12 @@ export interface LastCopy {
   snapshots?: string[]
   text: string
   volume: string
+}
+
+export interface LeftVolume {
+  reason: string
+  volume: string
+  why: string
 }
 
 export interface Leftover {

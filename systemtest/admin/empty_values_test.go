@@ -17,7 +17,8 @@ const completeWithoutKeys = `/v1/leader/transfer /v1/tokens /v1/nodes/{name}/dra
 	/v1/schedules/{name} /v1/access/{name} /v1/space /v1/resync /v1/rules /v1/nodes/{name}/maintenance
 	/v1/repositories/{name} /v1/repositories/{name}/verify /v1/repositories/{name}/restore
 	/v1/backups/{volume}/{backup}/restore /v1/backups/{volume}/{backup}/restore-files /v1/nodes/{name}/rejoin
-	/v1/connectors/{name}/report /v1/standby/invite /v1/standby/settings /v1/virtual-address/reset`
+	/v1/connectors/{name}/report /v1/standby/invite /v1/standby/settings /v1/virtual-address/reset
+	/v1/cluster/force-volumes`
 
 // checkEmptyBodies sends an empty body, null and {} to all other calls that take a body. Each is refused. The cluster
 // has the host h1, and the volume.

@@ -36,7 +36,7 @@ var procedures = []procedure{
 	{"reinstall", "A host was reinstalled", reinstall, fullDirectory},
 	{"go-alone", "No quorum: one of two nodes is dead", goAlone, twoNodes},
 	{"both-alone", "No quorum: one of two nodes is dead", bothGoAlone, twoNodes},
-	{"last-of-three", "No quorum: two of three nodes are dead", forceLastOfThree, fullDisk},
+	{"last-of-three", "No quorum: half of the nodes or more are dead", forceLastOfThree, fullDisk},
 	{"join-by-hand", "A superseded node", joinByHand, fullDirectory},
 	{"keep-new-side", "A superseded node", keepNewSide, fullDirectory},
 	{"keep-former-side", "A superseded node", keepFormerSide, fullDisk},

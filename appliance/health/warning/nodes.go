@@ -44,6 +44,17 @@ var TwoVoters = declare(declaration[Voters]{
 	},
 })
 
+// DescribeEvenVotes says that four or six votes are no better than one vote fewer. It returns "" for other numbers;
+// two votes have a warning.
+func DescribeEvenVotes(votes int) string {
+	if votes != 4 && votes != 6 {
+		return ""
+	}
+
+	return fmt.Sprintf("%d votes survive no more failures than %d. With a witness as one more vote, one more node may "+
+		"fail.", votes, votes-1)
+}
+
 // Election has the arguments of the warning NoLeader.
 type Election struct {
 	Voters        int      `json:"voters"`
@@ -55,6 +66,8 @@ type Election struct {
 	// LastSurvivor is set if this is a storage node of a cluster with three or more nodes, and it reaches none of the
 	// others.
 	LastSurvivor bool `json:"last,omitempty"`
+	// Recovery says how the survivors go on if the missing nodes are gone for good.
+	Recovery Recovery `json:"recovery,omitzero"`
 }
 
 // Unfit is a storage node that cannot lead.
@@ -66,16 +79,21 @@ type Unfit struct {
 // NoLeader warns that the cluster has no leader. Its subject is the cluster.
 var NoLeader = declare(declaration[Election]{
 	Row: Row{Kind: "no-leader", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
-		{"There is no quorum, and so no leader.", "Bring nodes back; look at `address.cluster` between them."}}},
+		{"There is no quorum, and so no leader.", "Bring nodes back; look at `address.cluster` between them."}},
+		Note: "If they are gone for good, " +
+			"[force the quorum](RECOVERY.md#no-quorum-half-of-the-nodes-or-more-are-dead)."},
 	brief: func(_ Subject, a Election) Brief {
 		if a.Lacking == 0 || len(a.Offline) == 0 {
 			return NewBrief("have not elected a leader", "If this lasts, look for a firewall between them.",
 				"pmsapp check").WithSubject("the nodes")
 		}
-		return NewBrief(humanize.Plural(a.Offline, "is", "are")+" offline", humanize.Plural(a.Offline,
-			"Switch it on, or check its network and firewall.", "Switch them on, or check the network and firewalls.")+
+		b := NewBrief(humanize.Plural(a.Offline, "is", "are")+" offline", humanize.Plural(a.Offline,
+			"Switch it on, or check its network and firewall.",
+			"Switch "+humanize.Listed(a.Offline, "and")+" on, or check the network and firewalls.")+
 			" What was written is safe.").WithSubject(humanize.Plural(a.Offline, "node ", "nodes ") +
-			humanize.Names(a.Offline))
+			listNodes(a.Offline))
+
+		return a.Recovery.addTo(b)
 	},
 	text: func(_ Subject, a Election) string {
 		text := fmt.Sprintf("no quorum: %d of %d voting nodes are needed", a.Voters/2+1, a.Voters)
@@ -90,13 +108,8 @@ var NoLeader = declare(declaration[Election]{
 					strings.Join(a.PeerAddresses, ", "))
 			}
 		}
-		if a.Voters == 2 && len(a.Offline) == 1 {
-			text += fmt.Sprintf("; if %s is dead and cannot be started, run pmsapp cluster force-quorum here",
-				a.Offline[0])
-		}
-		if a.LastSurvivor {
-			text += "; if all of them are dead and cannot be started, run pmsapp cluster force-quorum " +
-				"--new-cluster here"
+		if a.Recovery.Procedure != "" {
+			text += "; " + a.Recovery.Advice()
 		}
 		for _, u := range a.Unfit {
 			text += fmt.Sprintf("; %s cannot lead: %s", u.Node, u.Error)
@@ -116,22 +129,32 @@ var NoLeader = declare(declaration[Election]{
 		return []ID{StateDisk.ID(Node(a.Unfit[0].Node))}
 	},
 	buttons: func(_ Subject, a Election) []Button {
-		mayForce := a.LastSurvivor || a.Voters == 2 && len(a.Offline) == 1
 		return []Button{
-			guideButton("Force quorum…", "go-alone", nil).onlyIf(mayForce),
+			guideButton("Force quorum…", "go-alone", nil).onlyIf(a.Recovery.mayForce()),
 			guideButton("Enter new addresses…", "meet", nil).onlyIf(len(a.PeerAddresses) > 0),
 		}
 	},
 	steps: func(_ Subject, a Election) []Step {
-		return []Step{
-			step(textIf(len(a.Offline) > 0, "Start "+strings.Join(a.Offline, " or ")+".",
-				"Wait for some seconds: the nodes may be electing a leader.")),
+		return append([]Step{
+			step(a.firstStep()),
 			step("Check the network between the nodes, and that no firewall blocks the cluster port " +
 				"(address.cluster, by default 7460)."),
 			readLogStep("this node"),
-		}
+		}, a.Recovery.steps()...)
 	},
 })
+
+// firstStep says which nodes would bring the quorum back.
+func (a Election) firstStep() string {
+	switch {
+	case len(a.Offline) == 0:
+		return "Wait for some seconds: the nodes may be electing a leader."
+	case a.Lacking > 1:
+		return fmt.Sprintf("Start at least %d of %s.", a.Lacking, humanize.Listed(a.Offline, "and"))
+	}
+
+	return "Start " + strings.Join(a.Offline, " or ") + "."
+}
 
 // Absence has the arguments of the warning NodeOffline.
 type Absence struct {
@@ -146,6 +169,10 @@ type Absence struct {
 	HasOnlyInSync bool `json:"has_only_in_sync,omitempty"`
 	// UnreachableAt is the node's address, if the node runs and calls the leader, which cannot connect to it.
 	UnreachableAt string `json:"unreachable_at,omitempty"`
+	// NoQuorum says that no majority is alive, so the node can be neither replaced nor removed.
+	NoQuorum bool `json:"no_quorum,omitempty"`
+	// ClusterFull says that no further node can join before one is removed.
+	ClusterFull bool `json:"cluster_full,omitempty"`
 }
 
 // NodeOffline warns that a node is offline. Its subject is a node.
@@ -178,7 +205,8 @@ var NodeOffline = declare(declaration[Absence]{
 			since := textIf(a.QuorumForced, "the quorum was forced", "the catalog was restored")
 			return s.String() + " has not joined since " + since + textIf(a.CanRejoin,
 				"; start it where it reaches this cluster, and run pmsapp node rejoin "+s.Name+
-					" (a machine that has lost its state directory needs pmsapp join)",
+					" (a machine that has lost its state directory needs pmsapp join); if it is gone for good, run "+
+					"pmsapp node remove "+s.Name,
 				"; it cannot be notified that it is superseded, so do not start pmsApp there before you have put its "+
 					"state directory aside")
 		}
@@ -191,9 +219,16 @@ var NodeOffline = declare(declaration[Absence]{
 				"fails; reinstall it (pmsapp join --witness --reinstalled), or run pmsapp node remove %s, so that "+
 				"either of the other two can force quorum without a loss", s, minute(a.WitnessSince), s.Name)
 		}
+		if a.NoQuorum {
+			return s.String() + " is offline; it can be replaced or removed only when the cluster has a quorum again"
+		}
 		if a.HasOnlyInSync {
 			return s.String() + " is offline, and has the only in-sync replica of some volumes, which return with " +
 				"it; if it never comes back, pmsapp volume force VOLUME goes on without the newest writes"
+		}
+		if a.ClusterFull {
+			return fmt.Sprintf("%s is offline; if it never comes back, run pmsapp node remove %s, which makes room "+
+				"for a new machine", s, s.Name)
 		}
 		return fmt.Sprintf("%s is offline; if it never comes back, let a new machine join, and run pmsapp node "+
 			"replace %s NEW", s, s.Name)
@@ -208,7 +243,11 @@ var NodeOffline = declare(declaration[Absence]{
 
 		return d.FaultsOfQuorum()
 	},
-	buttons: func(s Subject, _ Absence) []Button {
+	buttons: func(s Subject, a Absence) []Button {
+		if a.NoQuorum {
+			return nil
+		}
+
 		return []Button{replaceNodeButton(s.Name),
 			guideButton("Remove "+s.Name+"…", "remove-node", choices{"node": s.Name})}
 	},

@@ -166,6 +166,6 @@ func Hint(servers twonodes.Servers, self ids.Node, isWitness bool) string {
 	case servers.Partner(self).IsZero():
 		return ""
 	}
-	return "both nodes are needed, so start the other one; if it is dead and cannot be started, force quorum on this " +
-		"one: pmsapp cluster force-quorum"
+	return "both nodes are needed, so start the other one; if it is gone for good, make sure that it is switched " +
+		"off, and force quorum on this one: pmsapp cluster force-quorum"
 }

@@ -46,6 +46,7 @@ export const adminCalls = [
   'POST /v1/catalog/copies',
   'POST /v1/cluster/alone',
   'POST /v1/cluster/certificate',
+  'POST /v1/cluster/force-volumes',
   'POST /v1/cluster/keys',
   'POST /v1/cluster/linger',
   'POST /v1/cluster/meet',

@@ -1,7 +1,7 @@
 // @ts-check
 // The guides for a cluster without quorum: "Force quorum" with two nodes, and "Find nodes at new addresses".
 import { h } from './dom.js'
-import { newClusterPlan } from './guide_force_quorum_new_cluster.js'
+import { elsewherePlan, newClusterPlan, recoveryOf } from './guide_force_quorum_new_cluster.js'
 import { shell } from './format.js'
 import { form } from './form.js'
 import { whenLoaded, note, previewed, shortList, waitingNote, healthFingerprint } from './guide.js'
@@ -13,9 +13,11 @@ import * as rules from './rules.js'
 
 /** @type {Guide} */
 export const forceQuorum = {
-  title: 'Force quorum', icon: 'warning', says: 'Let the last running node serve the volumes without the other nodes.',
-  plan(s, { without, left }) {
-    if (s.nodes.length > 2 && !without) return newClusterPlan(s, { left })
+  title: 'Force quorum', icon: 'warning', says: 'Let the running nodes serve the volumes, if half of the nodes or more are gone for good.',
+  plan(s, chosen) {
+    const { without, left } = chosen, recovery = recoveryOf(s)
+    if (recovery && recovery.chosen !== s.answered_by && !left) return elsewherePlan(s, recovery)
+    if (s.nodes.length > 2 && !without) return newClusterPlan(s, chosen)
     const other = s.nodes.find(n => n.voter && n.name !== s.answered_by)?.name ?? without ?? 'the other node'
     if (s.leader && !without) return { steps: [], end: `${s.leader} is the leader, so the cluster has quorum.` }
     return {

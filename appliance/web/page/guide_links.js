@@ -30,6 +30,7 @@ const guidesByCall = Object.entries({
   'POST /v1/cluster/upgrade/finish': ['upgrade'],
   'POST /v1/cluster/keys': ['new-keys'],
   'POST /v1/cluster/alone': ['go-alone'],
+  'POST /v1/cluster/force-volumes': ['force-all'],
   'POST /v1/cluster/meet': ['meet'],
   'POST /v1/volumes/{name}/force': ['force'],
   'POST /v1/volumes/{name}/withdraw': ['withdraw'],

@@ -48,21 +48,36 @@ function unusedTokens() {
       says: 'No machine can join with it afterwards.', change: { method: 'DELETE', path: path('tokens', t.id) }, cli: `pmsapp node token --revoke ${shell(t.id)}` })] })), '')) : ''
 }
 
+/** maxNodes is the size of the largest cluster. */
+const maxNodes = 7
+
+/**
+ * isFull tells whether no new machine can join. A node of a former cluster still can, under its old name.
+ * @param {Status} s
+ */
+export const isFull = s => s.nodes.length >= maxNodes && !s.nodes.some(n => n.state === 'not joined')
+
+/** @param {number} votes */
+const evenVotesNote = votes => [4, 6].includes(votes) && `${votes} votes survive no more failures than ${votes - 1}. With a witness as one more vote, one more node may fail.`
+
+const clusterIsFull = () => [note('bad', `The cluster has ${maxNodes} nodes already, and no more are allowed. Take a node out first.`),
+  h('p', { class: 'row' }, opens('Replace a node…', 'replace-node', {}, true), opens('Remove a node…', 'remove-node'))]
+
 /** @type {Guide} */
 export const addNode = {
-  title: 'Add a node', icon: 'witness', says: 'Let a storage node join, or a witness: a small machine that has the third vote.',
+  title: 'Add a node', icon: 'witness', says: 'Let a storage node join, or a witness: a small machine that has a vote and no data.',
   plan(s, { witness, had }) {
     if (!had) saveChoices({ had: had = s.nodes.map(n => n.name).join() })
     const fresh = s.nodes.find(n => !had.split(',').includes(n.name)), votes = s.nodes.filter(n => n.voter).length
     return {
       steps: [
         { title: 'Let the machine join', done: fresh && `${fresh.name} has joined.`, says: 'Install pmsApp there. It needs a token of this cluster.',
-          body: () => [joinTokenForm(!!witness), waitingNote('Waiting for the machine to join …'), unusedTokens()] },
+          body: () => isFull(s) ? clusterIsFull() : [joinTokenForm(!!witness), waitingNote('Waiting for the machine to join …'), unusedTokens()] },
         { title: 'Wait until it runs', done: fresh?.state === 'alive', says: 'It gets the catalog from the leader.', body: () => waitingNote(`Waiting for ${fresh?.name} …`) },
         { title: 'Give it a disk', done: fresh?.role === 'witness' ? 'A witness needs none.' : !!fresh?.pools.length, says: 'A storage node needs a pool for its replicas.',
           body: () => opens('Add a disk…', 'add-disk', { node: fresh?.name }, true) },
         ...(fresh ? fresh.role === 'witness' : witness) ? [] : [homeStep(fresh?.name)]],
-      end: [`${fresh?.name} is a member of the cluster, which has ${count(votes, 'vote')} now.`, !s.volumes.length && h('a', { href: '#/start' }, 'Continue with the first steps')],
+      end: [`${fresh?.name} is a member of the cluster, which has ${count(votes, 'vote')} now.`, evenVotesNote(votes), !s.volumes.length && h('a', { href: '#/start' }, 'Continue with the first steps')],
     }
   },
 }

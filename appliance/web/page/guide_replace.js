@@ -7,10 +7,10 @@ import { bytes, count, shell, span } from './format.js'
 import { badge, sentence, table } from './parts.js'
 import { form, typed } from './form.js'
 import { progressBar, note, pickStep, shortList, waitingNote } from './guide.js'
-import { guideHref, saveChoicesWhenDone, opens, saveChoices } from './guide_links.js'
+import { currentChoices, guideHref, saveChoicesWhenDone, opens, saveChoices } from './guide_links.js'
 import { beginRun, forgetRun, haltRun, hasStopped, runOf } from './long_operations.js'
 import { diskPicker } from './guide_add_disk.js'
-import { pickNode, joinTokenForm } from './guide_nodes.js'
+import { addNode, isFull, joinTokenForm, pickNode, removeNode } from './guide_nodes.js'
 import { rejoinOffer } from './pool_join.js'
 import { hasFailed, poolFault } from './status_colors.js'
 import { asTitle, poolOf, poolTitle, volumesOn } from './pool_titles.js'
@@ -139,13 +139,45 @@ function successors(s, old) {
     !(held.length && held.every(v => v.replicas.some(r => r.node === n.name))))
 }
 
+/**
+ * orderStep asks how to go on in a cluster that has as many nodes as are allowed.
+ * @param {Member} old
+ */
+const orderStep = old => ({
+  ...pickStep('Make room for the new machine', false, () => [
+    { choices: { full: old.role }, title: `Remove ${old.name} first`, detail: 'Then the new machine joins.' },
+    { choices: { full: 'no' }, title: 'No room is needed', detail: `The new machine has joined already, or ${old.name} is only reinstalled.` }], ''),
+  says: `The cluster has as many nodes as are allowed, so ${old.name} has to leave before a new machine can join.` })
+
+/**
+ * removeFirstPlan replaces a node of a cluster that has no room for the new machine. `full` in the URL is the role of
+ * the old node.
+ * @type {(s: Status, chosen: import('./guide.js').Choices) => import('./guide.js').Plan}
+ */
+function removeFirstPlan(s, { node, was, full }) {
+  const nodes = s.nodes.filter(n => n.name !== node || was === `${node} ${n.id}`) // the new machine may have the old name
+  const isRemoved = !nodes.some(n => n.name === node)
+  const [pick, ...removal] = removeNode.plan({ ...s, nodes }, { node, removed: isRemoved ? '1' : '' }).steps
+  const had = currentChoices().had ?? s.nodes.filter(n => n.name !== node).map(n => n.name).join()
+  saveChoices({ had })
+
+  const joining = addNode.plan(isRemoved ? s : { ...s, nodes: nodes.filter(n => n.name !== node) }, { had, witness: full === 'witness' ? '1' : '' }).steps
+  return {
+    title: `Replace ${node}`,
+    steps: [pick, ...removal, ...joining],
+    end: [`${node} is replaced. Its disk still holds valid cluster keys.`, h('p', {}, opens('Change the keys…', 'new-keys', {}, true))],
+  }
+}
+
 /** @type {Guide} */
 export const replaceNode = {
   title: 'Replace a node', icon: 'nodes', says: 'Let a new machine take the place of one that is dead or old.',
-  plan(s, { node, was }) {
+  plan(s, { node, was, full }) {
     const key = `node ${node}`, run = runOf(key), old = s.nodes.find(n => n.name === node), name = (run || old) && node
     // A reinstalled machine joins under the old name, with a new id.
-    if (old && !was?.startsWith(`${node} `)) saveChoices({ was: was = `${node} ${old.id}` })
+    if (old && !was?.startsWith(`${node} `)) saveChoices({ was: was = `${node} ${old.id}`, full: full = isFull(s) && !run ? 'ask' : '' })
+    if (old && full === 'ask') return { title: `Replace ${node}`, steps: [pickNode(s, 'Choose the old node', node), orderStep(old)] }
+    if (full === 'storage' || full === 'witness') return removeFirstPlan(s, { node, was, full })
     if (old && !run && was !== `${node} ${old.id}`) {
       return { title: `Replace ${node}`, steps: [],
         end: [`${node} has joined again, and has taken its old place. Its replicas resync.`,

@@ -17,6 +17,7 @@ import { addNode, handOver, removeNode } from './guide_nodes.js'
 import { maintenance, rollingRestart } from './guide_maintenance.js'
 import { rekeyGuide, upgradeGuide } from './guide_rekey_upgrade.js'
 import { forceQuorum, findNodes } from './guide_force_quorum.js'
+import { forceAll } from './guide_force_all.js'
 import { forceReplica, forceUnexport } from './guide_force_replica.js'
 import { backUpGuide, verifyGuide } from './backup_jobs.js'
 import { addRepository, scheduleBackups, recoverySheetGuide } from './guide_repository.js'
@@ -43,7 +44,7 @@ const guidesBySubject = {
   'Nodes': { 'restart-all': rollingRestart, maintenance, 'add-node': addNode, 'replace-node': replaceNode, 'remove-node': removeNode, 'hand-over': handOver,
     upgrade: upgradeGuide, 'new-keys': rekeyGuide },
   'Backups': { ...backupGuides, ransomware: ransomwareGuide },
-  'When volumes are unavailable': { 'go-alone': forceQuorum, meet: findNodes, force: forceReplica, withdraw: forceUnexport },
+  'When volumes are unavailable': { 'go-alone': forceQuorum, meet: findNodes, 'force-all': forceAll, force: forceReplica, withdraw: forceUnexport },
 }
 
 /** @type {Map<string, Guide>} */

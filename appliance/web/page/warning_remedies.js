@@ -129,6 +129,13 @@ export function actionButtons(a, s) {
 export const remedy = (a, s) => [stepsOf(a).length > 0 && opens('What to do…', 'warning', warningKeyOf(a)), actionButtons(a, s)]
 
 /**
+ * rejoinButtons has the buttons of the warning about a superseded node.
+ * @type {(node: string, s: Status) => any[]}
+ */
+const rejoinButtons = (node, s) => (s.alerts ?? []).filter(a => ['superseded', 'split-brain'].includes(a.kind) && a.subject?.name === node)
+  .flatMap(a => actionButtons(a, s))
+
+/**
  * problemButtons returns the buttons for a problem, the one for its next step first. The guide "What to do" needs a
  * warning, so it is left out for a cause that has none.
  * @type {(p: Problem, s: Status) => any[]}
@@ -139,6 +146,8 @@ function problemButtons({ cause, alerts, guide, level, mending }, s) {
   if (guide === 'tasks') return [linkButton('Show the tasks', '#/tasks'), ...all]
   if (guide?.startsWith('schedules/')) return [linkButton('Show the schedule', `#/${guide}`)]
   if (guide === 'hand-over') return [opens('Transfer leadership…', 'hand-over'), ...all]
+  if (guide === 'force-all') return [opens('Force all volumes…', 'force-all'), ...all]
+  if (guide?.startsWith('rejoin/')) return [...rejoinButtons(guide.slice('rejoin/'.length), s), ...all]
   if (guide === 'add-disk') return all.reverse()
   if (cause.kind === 'node-away' && !alerts.length) return [] // it has been silent for seconds only
   return cause.kind === 'superseded' || cause.kind === 'pool-failed' && level !== 'critical' ? all.reverse() : all

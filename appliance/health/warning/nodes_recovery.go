@@ -1,0 +1,122 @@
+package warning
+
+import (
+	"strings"
+
+	"github.com/pmsapp/pmsapp/internal/humanize"
+	"github.com/pmsapp/pmsapp/internal/twonodes"
+)
+
+// Recovery is the way on for nodes without a majority. This file puts it into words, for the status and for refusals.
+type Recovery struct {
+	twonodes.Recovery
+	Encrypted bool `json:"encrypted,omitempty"` // the key server of a stopped node still answers
+}
+
+// mayForce tells whether a survivor can force the quorum.
+func (r Recovery) mayForce() bool { return r.Chosen != "" }
+
+// forceCommand returns what the admin types on the chosen node.
+func (r Recovery) forceCommand() string {
+	return "pmsapp cluster force-quorum" + textIf(r.Procedure == twonodes.FormNewCluster, " --new-cluster", "") +
+		textIf(r.Partial, " --partial", "")
+}
+
+// stopCommand returns what the admin types on the other survivors.
+func (r Recovery) stopCommand() string {
+	return "systemctl stop " + textIf(r.Encrypted, "pmsapp-tang.socket ", "") + "pmsapp"
+}
+
+// ifGone returns the condition of all further steps, and the first of them.
+func (r Recovery) ifGone() string {
+	return "if " + humanize.Listed(r.Missing, "and") + humanize.Plural(r.Missing,
+		" is gone for good, make sure that it is switched off",
+		" are gone for good, make sure that they are switched off")
+}
+
+// forceOnChosen returns the step on the chosen node, without its command.
+func (r Recovery) forceOnChosen() string {
+	isNewest := len(r.Others) > 0 && len(r.Unreported)+len(r.Newer) == 0
+
+	return "force quorum on " + r.Chosen + textIf(isNewest, ", which has the newest catalog", "")
+}
+
+// Advice returns the steps in the form of a hint, or "" if a majority is alive.
+func (r Recovery) Advice() string {
+	switch r.Procedure {
+	case "":
+		return ""
+	case twonodes.RestoreCatalog:
+		return r.ifGone() + `; no survivor can force quorum, so see "Most catalogs are lost" in the manual`
+	}
+
+	clauses := append([]string{r.ifGone()}, r.caveats()...)
+	if len(r.Others) > 0 {
+		clauses = append(clauses, "then stop pmsApp on "+humanize.Listed(r.Others, "and")+": "+r.stopCommand())
+	}
+
+	return strings.Join(append(clauses, "then "+r.forceOnChosen()+": "+r.forceCommand()), "; ")
+}
+
+// caveats returns what speaks against the chosen node, as clauses.
+func (r Recovery) caveats() (all []string) {
+	if len(r.Unreported) > 0 {
+		all = append(all, "the age of the catalog is not known for "+humanize.Listed(r.Unreported, "and")+
+			", so upgrade pmsApp there if it is older, and look at the status again")
+	}
+
+	if len(r.Newer) > 0 {
+		all = append(all, "the last changes will be lost, because the newer catalog of "+
+			humanize.Listed(r.Newer, "and")+" cannot begin a cluster")
+	}
+
+	return all
+}
+
+// Caveats returns what speaks against the chosen node, in full sentences, or "".
+func (r Recovery) Caveats() string {
+	var sentences []string
+	for _, clause := range r.caveats() {
+		sentences = append(sentences, "If you force quorum on "+r.Chosen+": "+clause+".")
+	}
+
+	return strings.Join(sentences, " ")
+}
+
+// addTo adds the way on to a Brief that advises to start the missing nodes.
+func (r Recovery) addTo(b Brief) Brief {
+	if r.Procedure == "" {
+		return b
+	}
+
+	b.Do += humanize.Plural(r.Missing, " If it is gone for good, make sure that it is off",
+		" If they are gone for good, make sure that they are off")
+
+	if !r.mayForce() {
+		b.Do += `, and see "Most catalogs are lost" in the manual.`
+		return b
+	}
+
+	if len(r.Others) > 0 {
+		b.Do += ", stop pmsApp on " + humanize.Listed(r.Others, "and")
+	}
+
+	b.Do += ", and force quorum on " + r.Chosen + "."
+	b.Command = r.forceCommand()
+
+	return b
+}
+
+// steps returns the way on as manual steps.
+func (r Recovery) steps() []Step {
+	if !r.mayForce() {
+		return nil
+	}
+
+	all := []Step{step(humanize.Capital(r.ifGone()) + ", and not only unreachable.")}
+	if len(r.Others) > 0 {
+		all = append(all, step("Stop pmsApp on "+humanize.Listed(r.Others, "and")+":", r.stopCommand()))
+	}
+
+	return append(all, step("Then "+r.forceOnChosen()+":", r.forceCommand()))
+}

@@ -1,0 +1,79 @@
+package web
+
+import (
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
+)
+
+func TestGuideLeadsTwoOfFourNodesToAllTheirVolumes(t *testing.T) {
+	t.Parallel()
+	o := newOfficeAt(t, testsite.Options{Nodes: 4}, 2, 0)
+	o.CreateVolume(api.NewVolume{Name: "second", Size: 8 << 20, Replicas: 1, Nodes: []string{"node2"},
+		Export: &api.NewExport{Initiators: []string{"iqn.2026-11.test:host"}}})
+	second := host(t, o.Cluster, "second")
+	o.Must(second.WriteAt(o.Ctx, guestData(), 0))
+	second.Close()
+	o.disk.Close()
+
+	// node1 leads, so no other survivor has a newer log.
+	o.Insist("leader transfer node1")
+	o.AwaitHealthy()
+	o.Must(o.Kill(2))
+	o.Must(o.Kill(3))
+	o.sees("Nodes node3 and node4 are offline.", "force quorum on node1")
+	o.look("two of four are dead")
+
+	o.press("Force quorum…")
+	o.isAt("Make sure that the missing nodes are off")
+	o.press("They are off")
+	o.sees("On node2, type:")
+	o.look("stopping the other survivor")
+	o.Must(o.Terminate(1, wait))
+
+	o.ticks("node3 and node4 are switched off")
+	o.ticks("All guests are stopped")
+	o.ticks("I accept that writes may be lost")
+	o.press("Force quorum")
+
+	o.isAt("Start the other survivors, and let them rejoin")
+	o.Must(o.Start(1))
+	o.press("Rejoin node2…")
+	o.press("Rejoin node2")
+
+	o.isAt("Force the volumes whose replicas agree")
+	o.ticks("node3 and node4 are switched off")
+	o.look("forcing all volumes")
+	o.press("Force 1 volume")
+	o.sees("node2 has rejoined.")
+	o.reads(host(t, o.Cluster, "second"))
+}
+
+func TestGuideReplacesANodeOfSeven(t *testing.T) {
+	t.Parallel()
+	o := newOfficeAt(t, testsite.Options{Nodes: 7}, 2, 0)
+	o.Insist("leader transfer node1")
+	o.Insist("node drain node7")
+	o.Must(o.Kill(6))
+	o.sees("Node node7 is offline")
+
+	o.guide("Add a node")
+	o.sees("The cluster has 7 nodes already")
+
+	o.guide("Replace a node")
+	o.picks("node7")
+	o.sees("node7 has to leave before a new machine can join")
+	o.look("replacing one of seven")
+	o.picks("Remove node7 first")
+	o.types("Type node7 to confirm", "node7")
+	o.press("Remove node7")
+
+	o.isAt("Let the machine join")
+	added, err := o.Add()
+	o.Must(err)
+	o.Must(o.Join(o.Ctx, added))
+	o.press("Continue without one")
+	o.sees("node7 is replaced.")
+	o.reads(o.disk)
+}

@@ -27,7 +27,7 @@ var statedLimits = []statedLimit{
 	{"replicas, and at most #", "appliance/volumes", "maxVolume", largestTest},
 	{"A volume has at most #. LUN", "appliance/volumes", "maxVolume", largestTest},
 	{"# volumes and shares", catalogDir, "MaxVolumes", "systemtest/limits:TestClusterWorksWithMostVolumes"},
-	{"It takes # hosts", catalogDir, "MaxHosts", settingsTest},
+	{"# hosts with", catalogDir, "MaxHosts", settingsTest},
 	{"# iSCSI names", catalogDir, "MaxHostIQNs", settingsTest},
 	{"# users", catalogDir, "MaxUsers", settingsTest},
 	{"# tokens", catalogDir, "MaxAPITokens", settingsTest},
@@ -43,13 +43,14 @@ var statedLimits = []statedLimit{
 
 	{"up to # pools", catalogDir, "MaxPools", "systemtest/limits:TestNodeWorksWithMostPools"},
 	{"# direct cables", catalogDir, "MaxLinks", "TestNodeTakesMostLinks"},
-	{"takes # iSCSI sessions", "target", "Sessions", "systemtest/limits:TestNodeWorksWithMostSessions"},
+	{"# iSCSI sessions", "target", "Sessions", "systemtest/limits:TestNodeWorksWithMostSessions"},
 	{"# discovery sessions", "target", "maxDiscoveries + 1", "TestTakesMostDiscoverySessions"},
-	{"# connections in all", "target", "Connections", "TestTakesMostConnections"},
+	{"sessions, and # connections", "target", "Connections", "TestTakesMostConnections"},
 	{"# commands in flight", "target", "Queue", "TestWindowHasMostCommands"},
 	{"in flight, of up to # each", "target/scsi", "maxTransfer", commandsTest},
 	{"slowed down when # of commands", "target", "Memory", commandsTest},
-	{"# persistent registrations", "internal/reservation", "MaxRegistrations", "TestLimits"},
+	{"or # of writes", "target", "Memory", commandsTest},
+	{"# registrations", "internal/reservation", "MaxRegistrations", "TestLimits"},
 
 	{"no valid token yet | #", httplimitDir, "maxAnonymous", "TestFloodFromManyAddressesOnlyDelaysOthers"},
 	{"Up to # wait", httplimitDir, "maxWaiting", "TestFloodFromOneAddressLeavesPlacesForOthers"},
@@ -64,22 +65,22 @@ var statedLimits = []statedLimit{
 
 	// These two are rounded down. A file with a name of 16 bytes takes 160 bytes, and under 48 if it is compressed.
 	{"hold about # files", "internal/filetree", "MetaForNames / 160 / 100_000 * 100_000", filesTest},
-	{"shares of about # files", catalogDir, "MaxStagedTree / 48 / 100_000 * 100_000", filesTest},
+	{"more than about # files", catalogDir, "MaxStagedTree / 48 / 100_000 * 100_000", filesTest},
 	{"The catalog has # for", "internal/filetree", "MetaForNames", "systemtest/limits:TestSharesWorkWithFullCatalog"},
 	{"A file has up to #", "internal/filetree", "MaxFile", "systemtest/limits:TestLargestFileWorksInLargestShare"},
 	{"# hard links", "internal/filetree", "MaxLinks", "systemtest/limits:TestFileTakesMostHardLinks"},
 	{"links and # locks", "internal/rangelock", "Max", "TestMax"},
 	{"Shares with more than # files", "nfs/share", "manyFiles", "TestOnlyShareWithManyFilesLosesHalfOfReserve"},
 	{"# NFS connections", "nfs/rpc", "Connections", nfsTest},
-	{"NFS connections, # from one address", "nfs/rpc", "PerClient", nfsTest},
+	{"# can come from one address", "nfs/rpc", "PerClient", nfsTest},
 	{"# calls in flight", "nfs/rpc", "Calls", "TestConnectionTakesMostCalls"},
 	{"any share get # connections", "nfs/rpc", "Unknown", nfsTest},
-	{"connections, and # from one address", "nfs/rpc", "PerUnknown", nfsTest},
-	{"Idle ones are closed after #", "nfs/rpc", "Idle", "TestIdleConnectionIsClosedAtDefaultTime"},
+	{"and # from one address", "nfs/rpc", "PerUnknown", nfsTest},
+	{"closed after #", "nfs/rpc", "Idle", "TestIdleConnectionIsClosedAtDefaultTime"},
 
-	{"A volume has at most # snapshots", catalogDir, "MaxSnapshots", snapshotsTest},
+	{"at most # snapshots", catalogDir, "MaxSnapshots", snapshotsTest},
 	{"count towards the #", catalogDir, "MaxSnapshots", snapshotsTest},
-	{"and the cluster #", catalogDir, "MaxAllSnapshots", "systemtest/limits:TestClusterWorksWithMostSnapshots"},
+	{"The cluster can have # snapshots", catalogDir, "MaxAllSnapshots", "systemtest/limits:TestClusterWorksWithMostSnapshots"},
 	{"# schedules", catalogDir, "MaxSchedules", settingsTest},
 	{"# snapshots can be exported", catalogDir, "MaxSnapshotExports", settingsTest},
 	{"# patterns", catalogDir, "MaxPatterns", settingsTest},
@@ -87,5 +88,5 @@ var statedLimits = []statedLimit{
 }
 
 // noLimits are the phrases whose numbers stand among the limits, but are none.
-var noLimits = []string{"NFS 3", "NFS 4", "gets 503", "takes 112 bytes", "32 bytes for each extent", "from 75 % on",
-	"tested at this size with 100,000 long links"}
+var noLimits = []string{"NFS 3", "NFS 4", "gets 503", "takes 112 bytes", "plus 32 bytes", "from 75 % on",
+	"with 100,000 long symbolic links", "tested with up to 1,000 volumes, and with up to 1,000 snapshots"}

@@ -80,7 +80,8 @@ var statedLimits = []statedLimit{
 
 	{"at most # snapshots", catalogDir, "MaxSnapshots", snapshotsTest},
 	{"count towards the #", catalogDir, "MaxSnapshots", snapshotsTest},
-	{"The cluster can have # snapshots", catalogDir, "MaxAllSnapshots", "systemtest/limits:TestClusterWorksWithMostSnapshots"},
+	{"The cluster can have # snapshots", catalogDir, "MaxAllSnapshots",
+		"systemtest/limits:TestClusterWorksWithMostSnapshots"},
 	{"# schedules", catalogDir, "MaxSchedules", settingsTest},
 	{"# snapshots can be exported", catalogDir, "MaxSnapshotExports", settingsTest},
 	{"# patterns", catalogDir, "MaxPatterns", settingsTest},

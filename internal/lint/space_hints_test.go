@@ -37,6 +37,7 @@ var sizedBy = map[string]string{
 // unsized has the declarations that report a shortage without advising a size, and the reason.
 var unsized = map[string]string{
 	"check.checkStateDir":         "it is about the state directory",
+	"cli.Help":                    "it is help",
 	"cli.describePairPlan":        "it shows figures, and refuses nothing",
 	"cli.examples":                "it is help",
 	"cli.lockFills":               "it says that an older leader reports nothing",

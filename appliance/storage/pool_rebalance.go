@@ -31,7 +31,7 @@ func (m *Manager) registerPoolRebalance(r *subject.Registry) {
 // PlanRebalance returns the moves that the status advises.
 func (m *Manager) PlanRebalance(ctx context.Context) (api.Rebalance, error) {
 	c := m.SpaceNow(ctx)
-	if volumes := c.VolumesInSharedRooms(); len(volumes) > 0 { // Some may be too new to have been measured.
+	if volumes := c.VolumesInSharedRooms(); len(volumes) > 0 { // The preview should have their present sizes.
 		c.Used = m.Measure(ctx, volumes)
 	}
 

@@ -37,6 +37,8 @@ func (f *growthTracker) forget() {
 // almost full pool are measured again, and those in a crowded pool whenever its fill level has changed by a percent.
 func (m *Manager) UsageAndGrowth(ctx context.Context, c capacity.Cluster) (capacity.Used,
 	map[ids.Volume]capacity.Bytes) {
+	c.Used = m.usageForRooms(ctx, c)
+
 	isShort := func(p capacity.Pool) bool { return p.Size > 0 && p.Shortfall() > 0 }
 	crowded := slices.DeleteFunc(slices.Clone(c.Pools), func(p capacity.Pool) bool {
 		return !p.IsCrowded() && !isShort(p)
@@ -67,6 +69,22 @@ func (m *Manager) UsageAndGrowth(ctx context.Context, c capacity.Cluster) (capac
 
 	f.growth.Record(time.Now(), m.cfg.Cluster.State(), used)
 	return used, f.growth.Grown(c.State, used)
+}
+
+// usageForRooms returns c.Used with the new replicas of volumes in shared rooms. Their nodes would report them only in
+// a minute, and no move is planned for a replica that was not measured.
+func (m *Manager) usageForRooms(ctx context.Context, c capacity.Cluster) capacity.Used {
+	unmeasured := slices.DeleteFunc(c.VolumesInSharedRooms(), func(v catalog.Volume) bool {
+		return !slices.ContainsFunc(c.Pools, func(p capacity.Pool) bool {
+			_, isKnown := c.Used.At(v.ID, p.ID)
+			return !isKnown && p.Has(v.InSync)
+		})
+	})
+	if len(unmeasured) == 0 {
+		return c.Used
+	}
+
+	return m.Measure(ctx, unmeasured)
 }
 
 // hasChanged tells whether the fill level of a pool differs by a percent from when its volumes were measured. The

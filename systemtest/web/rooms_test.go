@@ -8,7 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
 )
 
-func TestRoomsAreSetOnTheNodesPagesAndAButtonSpreadsVolumes(t *testing.T) {
+func TestButtonsSetRoomsAndSpreadVolumes(t *testing.T) {
 	t.Parallel()
 
 	pools := []string{smallDisk(t, 512), smallDisk(t, 512), smallDisk(t, 512)}
@@ -30,7 +30,7 @@ func TestRoomsAreSetOnTheNodesPagesAndAButtonSpreadsVolumes(t *testing.T) {
 	}
 
 	setRoom("node1", "two words")
-	picture("a wrong room", "is not one word")
+	o.sees("is not one word")
 	o.escapes()
 
 	for node, room := range map[string]string{"node1": "Büro", "node2": "Büro", "node3": "cellar"} {

@@ -62,6 +62,9 @@ func (c call) describeCall(r *http.Request, body []byte, name func(id string) st
 		fields[strings.ToLower(key)] = value
 	}
 	c.useDecodedValues(fields, body)
+	if c.pattern == SetCatalogCopiesEndpoint.pattern {
+		delete(fields, "user") // Some servers take a token in its place, as Nextcloud does for a shared folder.
+	}
 	hide(fields)
 	text += describeKeys(fields, loggedKeys()) + describeDestinations(fields) + c.describeGrants(fields)
 	if c.query != nil {

@@ -17,9 +17,9 @@ var (
 		"there, such as an umlaut, a blank, #, ?, / or %")
 )
 
-// credentialsForm matches a URL in which a person would see USER:PASSWORD@. Its groups are the scheme, the credentials
-// and the rest.
-var credentialsForm = regexp.MustCompile(`(?s)^([^/]*://)([^/?#]*:.*)@(.*)$`)
+// credentialsForm matches a URL in which a person would see USER:PASSWORD@, or USER%PASSWORD@ as QEMU writes it for
+// iSCSI. Its groups are the scheme, the credentials and the rest.
+var credentialsForm = regexp.MustCompile(`(?s)^([^/]*://)([^/?#]*[:%].*)@(.*)$`)
 
 // URL reads a URL (RFC 3986). In its user and its password, %41 stands for A.
 func URL(text string) (*url.URL, error) {

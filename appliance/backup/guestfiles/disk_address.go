@@ -19,15 +19,17 @@ type disk struct {
 	export   string // for iSCSI it is TARGET/LUN
 }
 
+// errDiskLogin does not repeat the address, because it may end up in a log.
+var errDiskLogin = errors.New("the address of a disk cannot have a user or a password")
+
 // parseDisk parses a path, or a URL in the form that QEMU takes.
 func parseDisk(address string) (disk, error) {
 	if !strings.Contains(address, "://") {
 		return disk{protocol: "file", path: address}, nil
 	}
 	u, err := input.URL(address)
-	if errors.Is(err, input.ErrPasswordInURL) || err == nil && u.User != nil {
-		// The error does not repeat the address, because it may end up in a log.
-		return disk{}, errors.New("the address of a disk cannot have a user or a password")
+	if err == nil && u.User != nil {
+		return disk{}, errDiskLogin
 	}
 	if err == nil {
 		export, socket := strings.TrimPrefix(u.Path, "/"), u.Query().Get("socket")
@@ -40,6 +42,9 @@ func parseDisk(address string) (disk, error) {
 		case u.Scheme == "iscsi" && u.Hostname() != "" && strings.Count(export, "/") == 1:
 			return disk{protocol: "iscsi", server: server("3260"), export: export}, nil
 		}
+	}
+	if input.MayHavePassword(address) {
+		return disk{}, errDiskLogin
 	}
 	return disk{}, fmt.Errorf("%q is not the address of a disk: give the path of a raw image, nbd://HOST/EXPORT, "+
 		"nbd+unix:///EXPORT?socket=PATH or iscsi://HOST/TARGET/LUN", address)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/private"
 )
 
 // This file checks the key server that an admin names.
@@ -26,7 +27,8 @@ func (m *Manager) keyServer(ctx context.Context, st *catalog.State, e api.Encryp
 		if responses[n.ID] || hasAddress(st, n, at) {
 			return catalog.KeyServer{}, api.Errorf(api.ErrInvalid.In("key_server"),
 				"run tang on a machine that is no node, no host of a node, and no guest on such a host",
-				"%.100s is on the machine of %s, so whoever steals that machine could unlock it", at, n.Name)
+				"%.100s is on the machine of %s, so whoever steals that machine could unlock it",
+				private.URL(at).Server(), n.Name)
 		}
 	}
 	key, err := m.cfg.FetchKey(ctx, at)

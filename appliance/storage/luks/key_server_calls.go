@@ -82,7 +82,7 @@ var hostForm = regexp.MustCompile(`^[\pL\pN._:\[\]-]+$`)
 
 // addressOf returns the host and the port in the URL of a key server.
 func addressOf(server string) (string, error) {
-	if input.MayHavePassword(server) {
+	if strings.Contains(server, "@") {
 		return "", errors.New("the address of a key server has no user and no password, as in http://192.168.1.5")
 	}
 

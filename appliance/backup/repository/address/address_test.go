@@ -71,3 +71,15 @@ func TestForeignForms(t *testing.T) {
 		}
 	}
 }
+
+func TestAddressWithAPasswordIsRefusedWithoutRepeatingIt(t *testing.T) {
+	for _, password := range []string{"horse", "horseü", "horse 1", "horse#1", "horse?1", "horse/1", "horse%s"} {
+		for _, scheme := range []string{"s3", "s3+http", "sftp"} {
+			_, err := Parse(scheme + "://anna:" + password + "@nas.lan/backups")
+			if err == nil || !strings.Contains(err.Error(), "a password") || strings.Contains(err.Error(), "horse") {
+				t.Errorf("%s with %q: got %v, want an error that names the cause, but not the password", scheme,
+					password, err)
+			}
+		}
+	}
+}

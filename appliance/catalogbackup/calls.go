@@ -123,7 +123,27 @@ func (c Calls) Set(ctx context.Context, request string, set api.SetCatalogCopies
 		return api.CatalogCopies{}, err
 	}
 
-	return c.commit(ctx, request, &copies)
+	out, err := c.commit(ctx, request, &copies)
+	if errors.Is(err, errLoginRefused) {
+		return out, api.Errorf(api.ErrConflict.In("url"), loginHint(set), "%v", err)
+	}
+
+	return out, err
+}
+
+// loginHint says what to do after a server has refused the login of a request.
+func loginHint(set api.SetCatalogCopies) string {
+	server, _ := config.ParseBackupURL(strings.TrimSpace(set.URL)) // parseCopies has checked it
+	_, hasPassword := server.User.Password()
+
+	switch {
+	case hasPassword && strings.Contains(set.URL, "%"):
+		return "check them; a password with % is safe only outside the URL (--user)"
+	case server.User == nil && set.User == "":
+		return "give a user and a password (--user)"
+	}
+
+	return "check them"
 }
 
 func parseCopies(set api.SetCatalogCopies) (catalog.BackupCopies, error) {
@@ -200,8 +220,7 @@ func (c Calls) try(ctx context.Context, copies catalog.BackupCopies) error {
 
 	switch err := c.Manager.tryServer(ctx, copies); {
 	case errors.Is(err, errLoginRefused):
-		return api.Errorf(api.ErrConflict.In("url"), "check them; a password with % is safe only outside the URL "+
-			"(--user)", "%v", err)
+		return err // Set adds the hint, which depends on how the login was given.
 	case err != nil:
 		return api.Errorf(api.ErrConflict.In("url"), "the server must accept files by PUT, as WebDAV does, and have "+
 			"a certificate that is trusted", "%v", err)

@@ -68,7 +68,7 @@ func upload(ctx context.Context, dir private.URL, ca, name string, b []byte) err
 		err = where.Err
 	}
 	network, isNetwork := errors.AsType[*net.OpError](err)
-	if isNetwork && network.Op == "dial" && input.MayCutPassword(string(dir)) {
+	if isNetwork && network.Op == "dial" && r.URL.User == nil && input.MayCutPassword(string(dir)) {
 		// What was taken for the host and the port may be the user and the beginning of the password.
 		return errors.New("the backup was not sent, because the server cannot be reached. If the URL has a password " +
 			"with a /, " + ownFieldsHint)

@@ -157,6 +157,20 @@ func (a Address) CheckNetwork(network netip.Prefix) error {
 		network.Masked())
 }
 
+// WithoutPrefix turns an address with a prefix length, such as 10.0.0.5/24, into the host part of a URL. Any other
+// text, such as a host name, is returned unchanged.
+func WithoutPrefix(text string) string {
+	a, err := machineAddress(text)
+	switch {
+	case err != nil || !a.Network.IsValid():
+		return text
+	case a.IP.Is6():
+		return "[" + a.IP.String() + "]"
+	}
+
+	return a.IP.String()
+}
+
 // HostPort reads an address or a host name with a port, also as the URL of a node's web interface. It returns the
 // form HOST:PORT.
 func HostPort(text string) (string, error) {

@@ -30,7 +30,7 @@ func FuzzMark(f *testing.F) {
 func TestParseHost(t *testing.T) {
 	pin := strings.Repeat("ab", 32)
 	for arg, valid := range map[string]bool{"ESX1": true, "192.0.2.1:8443": true, "[fd00::1]": true, "esx=" + pin: true,
-		"": false, ":443": false, "https://esx": false, "esx/sdk": false, "root@esx": false, "fd00::1": false,
+		"": false, ":443": false, "http://esx": false, "esx/sdk": false, "root@esx": false, "fd00::1": false,
 		"esx:port": false, "esx=": false, "esx=" + pin[:40]: false} {
 		if _, err := parseHost(arg); (err == nil) != valid {
 			t.Errorf("%q: %v", arg, err)
@@ -79,6 +79,16 @@ func TestCommandErrors(t *testing.T) {
 			Streams{strings.NewReader(""), &out, &out}, nil)
 		if status != want.status || !strings.Contains(out.String(), want.text) {
 			t.Errorf("%q: %d: %s", args, status, &out)
+		}
+	}
+}
+
+func TestHostIsReadAsBrowsersAndLinuxWriteIt(t *testing.T) {
+	for arg, want := range map[string]string{"https://esx1/ui/#/host": "esx1", "https://esx1:8443": "esx1:8443",
+		"192.0.2.21/24": "192.0.2.21", "fd00::21/64": "[fd00::21]"} {
+		got, err := parseHost(arg)
+		if err != nil || got.Address != want {
+			t.Errorf("%s: got %q and the error %v, want %q", arg, got.Address, err, want)
 		}
 	}
 }

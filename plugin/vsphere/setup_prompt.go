@@ -16,6 +16,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/input"
 	"github.com/pmsapp/pmsapp/internal/panicguard"
 )
 
@@ -24,9 +25,14 @@ func Fingerprint(digest [sha256.Size]byte) string {
 	return strings.ReplaceAll(fmt.Sprintf("% X", digest), " ", ":")
 }
 
-// parseHost reads HOST or HOST=FINGERPRINT.
+// parseHost reads HOST or HOST=FINGERPRINT. HOST may also be the URL of the host's web interface.
 func parseHost(arg string) (h HostConfig, err error) {
 	address, pin, isPinned := strings.Cut(arg, "=")
+	if rest, isURL := strings.CutPrefix(address, "https://"); isURL {
+		address, _, _ = strings.Cut(rest, "/")
+	}
+
+	address = input.WithoutPrefix(address)
 	if u, err := url.Parse("https://" + address); err != nil || u.Host != address || u.Hostname() == "" ||
 		strings.Count(address, ":") > 1 && address[0] != '[' {
 		return h, fmt.Errorf("%q is not the address of a host, such as 192.168.1.21, esx1:443 or [fd00::21]", address)

@@ -6,9 +6,13 @@ import (
 	"encoding/xml"
 	"errors"
 	"fmt"
-	"net/netip"
 	"strings"
+
+	"github.com/pmsapp/pmsapp/internal/input"
 )
+
+// dnsPort is the only port at which the appliance asks name servers.
+const dnsPort = 53
 
 // errNoProperties is returned for an environment without any value for our properties.
 var errNoProperties = errors.New("no properties")
@@ -103,32 +107,39 @@ func indentedJSON(v any) []byte {
 // address the card uses DHCP.
 func (p properties) networkConfig() (card map[string]any, wrong []string) {
 	card = map[string]any{}
-	prefix, err := netip.ParsePrefix(p.address)
-	if err != nil {
+	own, err := input.ParseAddress(p.address)
+	switch {
+	case p.address == "":
 		card["dhcp4"] = true
-		if p.address != "" {
-			return card, []string{fmt.Sprintf("address: %q needs the bits of its network, as in 192.168.1.11/24",
-				p.address)}
-		}
-	} else {
-		card["addresses"] = []string{prefix.String()}
+	case err != nil:
+		card["dhcp4"] = true
+		return card, []string{fmt.Sprintf("address: %v", err)}
+	case !own.Network.IsValid():
+		card["dhcp4"] = true
+		return card, []string{fmt.Sprintf("address: %q needs the bits of its network, as in 192.168.1.11/24",
+			p.address)}
+	default:
+		card["addresses"] = []string{own.Network.String()}
 	}
 	if p.gateway != "" {
-		gateway, err := netip.ParseAddr(p.gateway)
+		gateway, err := input.ParseAddress(p.gateway)
 		if err != nil {
-			wrong = append(wrong, fmt.Sprintf("gateway: %q is no address", p.gateway))
+			wrong = append(wrong, fmt.Sprintf("gateway: %v", err))
 		} else {
-			card["routes"] = []map[string]string{{"to": "0.0.0.0/0", "via": gateway.String()}}
+			card["routes"] = []map[string]string{{"to": "0.0.0.0/0", "via": gateway.IP.String()}}
 		}
 	}
 	var servers []string
 	for server := range strings.FieldsFuncSeq(p.dns, func(r rune) bool { return strings.ContainsRune(",; ", r) }) {
-		a, err := netip.ParseAddr(server)
+		a, err := input.ParseAddress(server)
+		if err == nil {
+			err = a.CheckPort(dnsPort)
+		}
 		if err != nil {
-			wrong = append(wrong, fmt.Sprintf("dns: %q is no address", server))
+			wrong = append(wrong, fmt.Sprintf("dns: %v", err))
 			continue
 		}
-		servers = append(servers, a.String())
+		servers = append(servers, a.IP.String())
 	}
 	if len(servers) > 0 {
 		card["nameservers"] = map[string]any{"addresses": servers}

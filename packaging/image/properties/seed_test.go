@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -120,5 +121,16 @@ func TestPublicKey(t *testing.T) {
 		if got, err := publicKey(given); got != want || (err != nil) != (want == "") {
 			t.Errorf("%s: %q, %v", given, got, err)
 		}
+	}
+}
+
+func TestAddressesAreReadAsOtherProgramsWriteThem(t *testing.T) {
+	typed := properties{address: "192.168.1.12/255.255.255.0", gateway: "192.168.1.1/24", dns: "192.168.1.2:53"}
+	plain := properties{address: "192.168.1.12/24", gateway: "192.168.1.1", dns: "192.168.1.2"}
+
+	got, wrong := typed.networkConfig()
+	want, _ := plain.networkConfig()
+	if len(wrong) > 0 || fmt.Sprint(got) != fmt.Sprint(want) {
+		t.Errorf("got %v and the errors %q, want %v", got, wrong, want)
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 // addressFlag is the flag of the commands that say from where hosts may log in.
 type addressFlag struct {
-	Address []string `sep:"none" help:"From where hosts may log in: an address, a network (192.0.2.0/24) or @GROUP; repeat it for several. any allows all." placeholder:"ADDRESS"`
+	Address []string `sep:"none" help:"From where hosts may log in: an address, a network (192.0.2.0/24) or @GROUP; repeat it for several. any allows all." type:"networks" placeholder:"ADDRESS"`
 }
 
 // addressGroupCmds are the commands about address groups.
@@ -50,7 +50,7 @@ func groupTable(w io.Writer, all ...api.AddressGroup) {
 type addressGroupSetCmd struct {
 	Group   string   `arg:"" help:"The group's name. A group begins with its first member."`
 	Member  string   `arg:"" help:"A name for the machine."`
-	Address []string `arg:"" help:"Its addresses or networks, in place of those that it has."`
+	Address []string `arg:"" help:"Its addresses or networks, in place of those that it has." type:"networks"`
 	Yes     bool     `help:"Do not ask about sessions from addresses that it loses."`
 }
 

@@ -26,7 +26,7 @@ import (
 // globals are the flags of every command.
 type globals struct {
 	Config    string   `help:"The node's configuration file." default:"/etc/pmsapp/pmsapp.toml" env:"PMSAPP_CONFIG" type:"path" placeholder:"FILE"`
-	API       []string `help:"API addresses of the cluster, tried in turn; by default that of the node of --config." env:"PMSAPP_API" placeholder:"HOST:PORT"`
+	API       []string `help:"API addresses of the cluster, tried in turn; by default that of the node of --config." env:"PMSAPP_API" type:"host-port" placeholder:"HOST:PORT,..."`
 	TokenFile string   `help:"The admin token; by default that of the node of --config." env:"PMSAPP_TOKEN_FILE" type:"path" placeholder:"FILE"`
 	JSON      bool     `help:"Print JSON."`
 

@@ -28,7 +28,7 @@ type cloneFlags struct {
 	labelFlags
 	Initiator []string `help:"Export it to the host with this iSCSI name at once; repeat it for several." type:"initiators" placeholder:"IQN"`
 	Host      []string `help:"Make it a LUN of this host, a name of host list, at once; repeat it for several." placeholder:"HOST"`
-	Address   []string `sep:"none" help:"Export it at once, to hosts at this address, network or @GROUP only; repeat it for several." placeholder:"ADDRESS"`
+	Address   []string `sep:"none" help:"Export it at once, to hosts at this address, network or @GROUP only; repeat it for several." type:"networks" placeholder:"ADDRESS"`
 	LUN       *uint16  `name:"lun" help:"Its number for the one --host, 0 to 16383; by default one that no other volume has had there." placeholder:"N"`
 	Export    bool     `help:"Let the hosts of the source volume use it, too, as one more LUN or share."`
 }

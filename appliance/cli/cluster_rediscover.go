@@ -8,7 +8,7 @@ import (
 )
 
 type clusterMeetCmd struct {
-	Addresses []string `arg:"" name:"address" help:"The new address of another node, with or without its port; several are allowed."`
+	Addresses []string `arg:"" name:"address" help:"The new address of another node, with or without its port; several are allowed." type:"ip-port"`
 }
 
 func (clusterMeetCmd) examples() []example {

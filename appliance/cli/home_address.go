@@ -83,7 +83,7 @@ func describeProposal(n api.NewHomeAddresses) string {
 }
 
 type homeAddressRemoveCmd struct {
-	Address string `arg:"" help:"The home address."`
+	Address string `arg:"" help:"The home address." type:"ip"`
 }
 
 func (homeAddressRemoveCmd) examples() []example {

@@ -26,7 +26,7 @@ func (cableListCmd) Run(e *env) error {
 }
 
 type cableAddCmd struct {
-	Subnet string `arg:"" help:"The subnet of the cable, as in 10.10.12.0/24."`
+	Subnet string `arg:"" help:"The subnet of the cable, as in 10.10.12.0/24." type:"network"`
 }
 
 func (cableAddCmd) examples() []example {

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/internal/input"
 )
 
 // lookUp finds the addresses of a host, as net.Resolver.LookupNetIP does.
@@ -24,13 +23,8 @@ type namedClient struct{ typed, is string }
 // everybody, or end every export.
 func list(flag string, values []string) (all []string, err error) {
 	for _, v := range values {
-		portal, _ := input.ParseAddress(v)
-		if portal.Port != 0 { // iscsiadm ends a portal with a comma and a number
-			v = portal.IP.String()
-		}
-
-		for _, one := range strings.Split(v, ",") {
-			if one = strings.TrimSpace(one); one == "" {
+		for _, one := range splitAddresses(v) {
+			if one == "" {
 				return nil, fmt.Errorf("%s: %q has an empty value: was a variable not set?", flag, v)
 			}
 			all = append(all, one)

@@ -28,6 +28,11 @@ func (cmd shareUnlockCmd) Run(e *env) error {
 	if err != nil {
 		return err
 	}
+
+	for i := range clients {
+		clients[i] = canonicalIP(clients[i])
+	}
+
 	return e.call(func(c *api.Client) error {
 		if !cmd.Yes {
 			return cmd.ask(e, c, clients)

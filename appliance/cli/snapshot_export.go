@@ -13,7 +13,7 @@ type snapshotExportCmd struct {
 	Snapshot string `arg:"" help:"The snapshot's name."`
 	Host     string `help:"Who may read it, a name of host list; by default the hosts that the volume itself is exported to." placeholder:"HOST"`
 
-	Address []string `sep:"none" help:"From where it may be read: an address, a network or @GROUP; repeat it for several. By default, and with any, from where those hosts may log in." placeholder:"ADDRESS"`
+	Address []string `sep:"none" help:"From where it may be read: an address, a network or @GROUP; repeat it for several. By default, and with any, from where those hosts may log in." type:"networks" placeholder:"ADDRESS"`
 }
 
 func (snapshotExportCmd) examples() []example {

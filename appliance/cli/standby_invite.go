@@ -12,7 +12,7 @@ import (
 type standbyInviteCmd struct {
 	Every   *period  `help:"How often the standby gets a recovery point: 1m to 1d; by default 15m." placeholder:"TIME"`
 	Volumes []string `help:"Names of volumes, or patterns as in vm-*; by default all that need a backup." placeholder:"PATTERN"`
-	Address []string `help:"Where the standby reaches the API of each storage node; by default at the nodes' own addresses." placeholder:"HOST:PORT"`
+	Address []string `help:"Where the standby reaches the API of each storage node; by default at the nodes' own addresses." type:"host-port" placeholder:"HOST:PORT,..."`
 	Replace bool     `help:"Take the access away from the present standby."`
 	askAtStartFlag
 }

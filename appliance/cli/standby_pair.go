@@ -17,7 +17,7 @@ type askAtStartFlag struct {
 // standbyFlags are the settings of a standby.
 type standbyFlags struct {
 	Limit       *speed   `help:"Pull at most so many bytes a second, as in 2M; 0: no limit." placeholder:"SIZE"`
-	Address     []string `help:"Where this site reaches the API of each storage node of the primary." placeholder:"HOST:PORT"`
+	Address     []string `help:"Where this site reaches the API of each storage node of the primary." type:"host-port" placeholder:"HOST:PORT,..."`
 	Reserve     *int     `help:"Stop the runs when only so many percent of a pool are free: 6 to 50; at first 15." placeholder:"PERCENT"`
 	KeepLast    *int     `help:"Keep the newest N recovery points; at first 4." placeholder:"N"`
 	KeepHourly  *int     `help:"Keep the newest point of each of N hours; at first 24." placeholder:"N"`

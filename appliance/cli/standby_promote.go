@@ -21,7 +21,7 @@ type standbyPromoteCmd struct {
 	NoExports          bool     `help:"Add none of the other site's hosts and exports."`
 	WidenAccess        bool     `help:"Let the exports that exist here admit all that they admit at the other site. --yes does not."`
 	IgnoreWaitingHosts bool     `help:"Promote although hosts still try to reach the suspended exports. Their guests must be off."`
-	Address            []string `help:"Where the other site will reach the API of each storage node; by default at the nodes' own addresses." placeholder:"HOST:PORT"`
+	Address            []string `help:"Where the other site will reach the API of each storage node; by default at the nodes' own addresses." type:"host-port" placeholder:"HOST:PORT,..."`
 	DryRun             bool     `help:"Only show what would be promoted, exported and lost."`
 	NoWait             bool     `help:"Return once the promotion is recorded."`
 	Yes                bool     `help:"Do not ask."`

@@ -39,7 +39,7 @@ func (tuneShowCmd) Run(e *env) error {
 
 // tunedHost is the flag of the commands that can change timeouts for a single host.
 type tunedHost struct {
-	Host string `help:"Towards this host or initiator alone." placeholder:"NAME"`
+	Host string `help:"Towards this host or initiator alone." type:"initiator" placeholder:"NAME"`
 }
 
 type tuneSetCmd struct {
@@ -61,7 +61,7 @@ func (cmd tuneSetCmd) Run(e *env) error {
 	if len(cmd.IfWas) == 1 && !strings.Contains(cmd.IfWas[0], "=") && len(s.Set) == 1 {
 		s.IfWas = map[string]string{}
 		for name := range s.Set {
-			s.IfWas[name] = cmd.IfWas[0]
+			s.IfWas[name] = canonicalDuration(cmd.IfWas[0])
 		}
 	} else if s.IfWas, err = assignments(cmd.IfWas); err != nil {
 		return fmt.Errorf("--if-was: %w", err)
@@ -85,7 +85,7 @@ func assignments(args []string) (map[string]string, error) {
 		if _, twice := all[name]; twice {
 			return nil, fmt.Errorf("%s has two values", name)
 		}
-		all[name] = value
+		all[name] = canonicalDuration(value)
 	}
 	return all, nil
 }

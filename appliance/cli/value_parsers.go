@@ -14,7 +14,8 @@ import (
 )
 
 // valueParsers leads flags and arguments through the parsers of package input. It applies to each time.Duration, and to
-// the fields with the struct tag type:"bytes", type:"days", type:"mib-per-second" or type:"initiators".
+// the fields with the struct tag type:"bytes", type:"days", type:"mib-per-second" or type:"initiators". Further
+// tags give a text its canonical form: see canonical_values.go.
 func valueParsers() kong.Option {
 	options := []kong.Option{
 		kong.TypeMapper(reflect.TypeFor[time.Duration](), textMapper(setDuration)),
@@ -22,6 +23,12 @@ func valueParsers() kong.Option {
 		kong.NamedMapper("days", countMapper(input.Days)),
 		kong.NamedMapper("mib-per-second", countMapper(input.MiBPerSecond)),
 		kong.NamedMapper("initiators", textMapper(appendInitiators)),
+		kong.NamedMapper("initiator", canonicalMapper(canonicalInitiator)),
+		kong.NamedMapper("ip", canonicalMapper(canonicalIP)),
+		kong.NamedMapper("ip-port", canonicalMapper(canonicalIPPort)),
+		kong.NamedMapper("host-port", canonicalMapper(canonicalHostPort)),
+		kong.NamedMapper("network", canonicalMapper(canonicalNetwork)),
+		kong.NamedMapper("networks", kong.MapperFunc(decodeNetworks)),
 	}
 
 	return kong.OptionFunc(func(k *kong.Kong) error {

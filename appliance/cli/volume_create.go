@@ -26,7 +26,7 @@ type volumeCreateCmd struct {
 	labelFlags
 	Initiator []string `help:"Export it to the host with this iSCSI name at once; repeat it for several." type:"initiators" placeholder:"IQN"`
 	Host      []string `help:"Make it a LUN of this host, a name of host list, at once; repeat it for several." placeholder:"HOST"`
-	Address   []string `sep:"none" help:"Export it at once, to hosts at this address, network or @GROUP only; repeat it for several." placeholder:"ADDRESS"`
+	Address   []string `sep:"none" help:"Export it at once, to hosts at this address, network or @GROUP only; repeat it for several." type:"networks" placeholder:"ADDRESS"`
 }
 
 func (volumeCreateCmd) examples() []example {

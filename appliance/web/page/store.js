@@ -112,12 +112,12 @@ function soon() {
 const passing = e => !(e instanceof Refused) || e.status === 503
 
 /**
- * accept tells whether the answer to a request counts, and if so, notes it as the newest. An answer from before a change
- * counts only to update what the view shows already: otherwise a long series of changes would freeze the view.
+ * accept tells whether the answer to a request counts, and if so, notes it as the newest. An answer from before a
+ * change counts only for the present view, which requests it again: otherwise a series of changes would freeze it.
  */
 function accept(path, request) {
   if (request.round !== round || request.number < answered.get(path)) return false
-  if (request.changes !== changes.ended && !known.answers.has(path)) return false
+  if (request.changes !== changes.ended && !wanted.has(path)) return false
 
   answered.set(path, request.number)
   return true

@@ -127,6 +127,19 @@ reply(overtaken, { version: -1 })
 await answerAll()
 assert.deepEqual(store.want('/v1/runs', Infinity), { version }, 'expected the answer from after the change')
 
+// A view that is opened during a series of changes shows its first answers, although a change overtakes each of them.
+const nextStep = api.once('DELETE', '/v1/volumes/vm2', undefined, 'key')
+store.want('/v1/opened')
+const [stepUnderWay, first] = requests.splice(0)
+await makeChange()
+reply(first, { version: -1 })
+await settle()
+assert.deepEqual(store.want('/v1/opened'), { version: -1 }, 'expected that the view does not wait for the last change')
+reply(stepUnderWay, {})
+await nextStep
+await answerAll()
+assert.deepEqual(store.want('/v1/opened'), { version }, 'expected the answer from after the last change')
+
 // The steps of a bulk action cause one round at their end.
 const bulk = (async () => {
   for (let step = 0; step < 5; step++) await api.change('DELETE', '/v1/volumes/vm1')

@@ -75,9 +75,11 @@ func TestHostsShareAConnectionOnlyIfAllItsFactsAreEqual(t *testing.T) {
 		"other-lun": {},
 		"multipath": {Paths: catalog.PathsNodes},
 		"chap":      {CHAPUser: "user", CHAPSecret: []byte(secret)},
+		"mutual": {CHAPUser: "user", CHAPSecret: []byte(secret), MutualUser: "target",
+			MutualSecret: []byte(secret + "2")},
 	}
 	st.Maps = map[ids.Volume][]catalog.Mapping{v.ID: {{Host: "plain", LUN: 1}, {Host: "other-lun", LUN: 2},
-		{Host: "multipath", LUN: 1}, {Host: "chap", LUN: 1}, {Host: "same", LUN: 1}}}
+		{Host: "multipath", LUN: 1}, {Host: "chap", LUN: 1}, {Host: "same", LUN: 1}, {Host: "mutual", LUN: 1}}}
 
 	all, err := New(Config{FileVirtual: "192.0.2.10:3260"}).mappedConnections(st, v, "iqn.common")
 	if err != nil {
@@ -89,13 +91,15 @@ func TestHostsShareAConnectionOnlyIfAllItsFactsAreEqual(t *testing.T) {
 		groups = append(groups, c.Hosts)
 	}
 
-	want := [][]string{{"plain", "same"}, {"other-lun"}, {"multipath"}, {"chap"}}
+	want := [][]string{{"plain", "same"}, {"other-lun"}, {"multipath"}, {"chap"}, {"mutual"}}
 	if diff := cmp.Diff(want, groups); diff != "" {
 		t.Errorf("the groups of hosts (-want +got):\n%s", diff)
 	}
 
+	const users = `"chap_user":"user","mutual_user":"target"`
+
 	text, err := json.Marshal(all)
-	if err != nil || !strings.Contains(string(text), `"chap_user":"user"`) || strings.Contains(string(text), secret) {
-		t.Errorf("got %s (%v), want the CHAP user without the secret", text, err)
+	if err != nil || !strings.Contains(string(text), users) || strings.Contains(string(text), secret) {
+		t.Errorf("got %s (%v), want the CHAP users without their secrets", text, err)
 	}
 }

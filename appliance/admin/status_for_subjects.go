@@ -85,7 +85,7 @@ func (b *Backend) ShowPools(ctx context.Context, id ids.Node) []api.Pool {
 
 // RecentPools returns what the nodes have lately reported of their pools.
 func (b *Backend) RecentPools(ctx context.Context, st *catalog.State) map[ids.Node][]api.Pool {
-	return b.reports.get(st, func() nodeReports { return b.queryNodes(ctx) }).pools
+	return b.reports.recent(st, func() nodeReports { return b.queryNodes(ctx) }).pools
 }
 
 // ShowMaintenance returns the progress of the present maintenance, or nil.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -47,8 +48,11 @@ func (b *Backend) queryNodes(ctx context.Context) (t nodeReports) {
 
 // reportCache keeps the reports of the nodes for a moment, because the status is asked for often.
 type reportCache struct {
+	generation atomic.Uint64 // counts the calls of invalidate
+
 	mu       sync.Mutex  // guards what follows
-	at       time.Time   // when the nodes answered
+	askedIn  uint64      // the generation in which the nodes were asked
+	at       time.Time   // when they answered
 	poolsKey string      // the pools that the catalog had at that time
 	last     nodeReports // the answers
 }
@@ -56,22 +60,33 @@ type reportCache struct {
 // reportMaxAge is how long the reports can be reused.
 const reportMaxAge = 2 * time.Second
 
+// get returns reports that were requested after the latest call of invalidate.
 func (r *reportCache) get(st *catalog.State, ask func() nodeReports) nodeReports {
+	return r.since(r.generation.Load(), st, ask)
+}
+
+// recent is like get, but ignores invalidate. It is for estimates within changes: otherwise each change of a series
+// would wait for a node that hangs.
+func (r *reportCache) recent(st *catalog.State, ask func() nodeReports) nodeReports {
+	return r.since(0, st, ask)
+}
+
+func (r *reportCache) since(generation uint64, st *catalog.State, ask func() nodeReports) nodeReports {
 	of := ""
 	for _, n := range st.NodesByName() {
 		of += fmt.Sprint(n.ID, n.Pools)
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.last.pools == nil || r.poolsKey != of || time.Since(r.at) > reportMaxAge {
+
+	if r.last.pools == nil || r.askedIn < generation || r.poolsKey != of || time.Since(r.at) > reportMaxAge {
+		r.askedIn = r.generation.Load()
 		r.last, r.at, r.poolsKey = ask(), time.Now(), of
 	}
+
 	return r.last
 }
 
-// invalidate makes the next call of get ask the nodes again.
-func (r *reportCache) invalidate() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.last = nodeReports{}
-}
+// invalidate makes the next call of get ask the nodes again. It does not wait for a query that is under way.
+func (r *reportCache) invalidate() { r.generation.Add(1) }

@@ -205,7 +205,7 @@ func (c *copier) copy(ctx context.Context) (err error) {
 		err = c.receivePieces(ctx)
 	}
 	if err == nil && c.v.Standby.Share {
-		_, err = c.m.cfg.Trees.Read(ctx, c.readAt, was.Of.Files, was.Of.Size)
+		err = c.checkTree(ctx, was.Of)
 	}
 	if err != nil {
 		return err

@@ -120,6 +120,7 @@ type Manager struct {
 	workers int // how many volumes are copied at a time
 	// quickBytes is how many bytes may differ in a volume that counts as unchanged.
 	quickBytes int64
+	treeLimits treeSize // how large one file tree may be when it is packed, and all of them in the catalog
 
 	// These channels are semaphores.
 	changing chan struct{} // an admin's call changes the role of this site
@@ -140,6 +141,7 @@ type Manager struct {
 	observed  observations
 	checks    peerChecks
 	preflight *preflight
+	treeSizes map[ids.Volume]treeSize // of the shares of the saved cut, by their standby volumes
 }
 
 const (
@@ -152,6 +154,7 @@ func New(cfg Config) *Manager {
 	one := func() chan struct{} { return make(chan struct{}, 1) }
 	return &Manager{cfg: cfg, space: spaceBudget{ledger: cfg.Ledger},
 		workers: copyWorkers, quickBytes: quickRollback, changing: one(), cutting: one(),
+		treeLimits: defaultTreeLimits, treeSizes: map[ids.Volume]treeSize{},
 		wake: one(), streams: make(chan struct{}, maxStreams), peerCommits: rate.NewLimiter(1, 30)}
 }
 

@@ -41,6 +41,11 @@ func (m *Manager) findObstacles(ctx context.Context, st *catalog.State, wanted a
 			humanize.Names(names))
 	}
 
+	// A primary of an earlier release warns only of the kinds that it knows.
+	for _, why := range m.oversizedShares(st) {
+		add(api.ObstacleUnavailable, "%s", why)
+	}
+
 	if hosts := m.cfg.Node.WaitingHosts(ctx); len(hosts) > 0 {
 		add(api.ObstacleWaitingHosts, "hosts still try to reach the standby's suspended exports: %s; stop their "+
 			"guests, log them out, and wait two minutes", humanize.Names(hosts))

@@ -10,6 +10,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"io"
 	"log/slog"
 	"slices"
 
@@ -51,7 +52,7 @@ func (s *Stager) propose(ctx context.Context, b catalog.Body) error {
 
 // countingWriter counts the bytes that it passes on.
 type countingWriter struct {
-	w *flate.Writer
+	w io.Writer
 	n int64
 }
 
@@ -112,11 +113,8 @@ func (s *Stager) WithStagedTree(ctx context.Context, x catalog.Snapshot,
 func Pack(t *filetree.Tree) (_ []byte, size int64, _ error) {
 	var packed bytes.Buffer
 
-	w, _ := flate.NewWriter(&packed, flate.BestSpeed) // the level is valid
-	counted := &countingWriter{w: w}
-
-	err := t.Save(counted)
-	if err = cmp.Or(err, w.Close()); err != nil {
+	size, err := compress(&packed, t)
+	if err != nil {
 		return nil, 0, err
 	}
 
@@ -126,7 +124,24 @@ func Pack(t *filetree.Tree) (_ []byte, size int64, _ error) {
 			humanize.Bytes(int64(packed.Len())), humanize.Bytes(catalog.MaxStagedTree))
 	}
 
-	return packed.Bytes(), counted.n, nil
+	return packed.Bytes(), size, nil
+}
+
+// PackedSize returns how many bytes Pack would make of a file tree, without keeping them in memory.
+func PackedSize(t *filetree.Tree) (int64, error) {
+	packed := &countingWriter{w: io.Discard}
+	_, err := compress(packed, t)
+
+	return packed.n, cmp.Or(t.Err(), err)
+}
+
+// compress writes a file tree as the catalog stages it, and returns its size before the compression.
+func compress(to io.Writer, t *filetree.Tree) (int64, error) {
+	w, _ := flate.NewWriter(to, flate.BestSpeed) // the level is valid
+	counted := &countingWriter{w: w}
+	err := cmp.Or(t.Save(counted), w.Close())
+
+	return counted.n, err
 }
 
 // DropAbandoned removes a staged tree that nobody is going to use, such as that of a former leader.

@@ -20,6 +20,8 @@ services:
       - /dev/disk/by-id/DISK:/dev/pool1
       # A name with a colon, like that of a USB disk, needs this form, which Compose knows since late 2024:
       # - {source: "/dev/disk/by-id/usb-NAME-0:0", target: /dev/pool2, permissions: rw}
+    # A node at all limits of SIZING.md needs this many open files. Docker's default is usually higher.
+    # ulimits: {nofile: 131072}
     # A thin volume or a zvol needs the reports of the layer below it. Copy pmsapp-layers.service to /etc/systemd/system
     # of the host, type there "systemctl enable --now pmsapp-layers", and uncomment these lines.
     # volumes:

@@ -137,8 +137,14 @@ func TestSharesWorkWithFullCatalog(t *testing.T) {
 		t.Errorf("expected the catalog to take 100,000 links, got %d", made.Load())
 	}
 
-	if _, err := files.create("more"); !errors.Is(err, nfs3.ErrNoSpace) {
-		t.Errorf("expected one more file to be refused for lack of space, got: %v", err)
+	// The recorded replies to calls expire at any time, and each of them leaves less space than such a link takes.
+	var err error
+	for i := 0; err == nil && i < filetree.MaxReplies; i++ {
+		_, err = files.Symlink(s.Ctx, files.root, fmt.Sprint("more", i), text)
+	}
+
+	if !errors.Is(err, nfs3.ErrNoSpace) {
+		t.Errorf("expected more links to be refused for lack of space, got: %v", err)
 	}
 
 	s.Must(files.write("image", gib, "a"))

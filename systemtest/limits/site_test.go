@@ -27,6 +27,9 @@ const (
 // waitLimit bounds each wait. Even on the busiest machine only a hang takes longer.
 const waitLimit = 5 * time.Minute
 
+// toLoadAllFiles is the memory that each node needs for the rollback of a share of 2 million files.
+const toLoadAllFiles = 2 * 600 * mib
+
 // usage has what the table "Memory" in docs/SIZING.md asks about.
 type usage struct {
 	volumes, snapshots, sessions, nfsConnections int64
@@ -37,9 +40,9 @@ type usage struct {
 func (u usage) ofStorageNode() int64 {
 	const program, api, backup, readCachePercent = 80 * mib, 96 * mib, 384 * mib, 10
 
-	sum := program + api + backup + (128*u.volumes+32*u.snapshots+50*u.sessions+10*u.nfsConnections)*kib
+	sum := program + api + backup + (192*u.volumes+32*u.snapshots+50*u.sessions+10*u.nfsConnections)*kib
 	if u.hasManyFiles {
-		sum += (160 + 288) * mib
+		sum += (160+288)*mib + toLoadAllFiles
 	}
 	if u.hasSlowDisks {
 		sum += 544 * mib
@@ -53,7 +56,7 @@ func (u usage) ofWitness() int64 {
 
 	sum := program + api + (16*u.volumes+2*u.snapshots)*kib
 	if u.hasManyFiles {
-		sum += (64 + 80) * mib
+		sum += (64+80)*mib + toLoadAllFiles
 	}
 
 	return max(sum, 256*mib)

@@ -20,6 +20,10 @@ import (
 // quantity matches a number of the manual, with its unit.
 const quantity = `\b(\d+(?:[,.]\d+)*)(?: (KiB|MiB|GiB|TiB|s|minutes|million)\b)?`
 
+// numberWord matches a number that is spelled out. The word "one" has too many other uses.
+const numberWord = `(?i:\b(?:two|three|four|five|six|seven|eight|nine|ten|eleven|twelve|dozen|\w+teen|` +
+	`(?:twen|thir|for|fif|six|seven|eigh|nine)ty|hundred|thousand)\b)`
+
 // units has the factors of these units. Those of times lead to a time.Duration.
 var units = map[string]float64{"": 1, "million": 1e6, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "TiB": 1 << 40,
 	"s": float64(time.Second), "minutes": float64(time.Minute)}
@@ -35,9 +39,20 @@ func TestUnlistedLimitIsFound(t *testing.T) {
 		"## Limits of a node\nA node has up to 64 pools and 12 fans.",
 		"## Limits\n| fans | 12 |",
 		"## Memory\nA node of 80 MiB has at most 12 fans.",
+		"## Features\nA node takes up to 12 fans.",
+		"## Features\nA node takes no more than 12 fans.",
+		"## Features\nA node cannot have more than 12 fans.",
+		"## Features\nThe fans are limited to 12.",
+		"## Features\nThe maximum is 12 fans.",
+		"## Features\nA node has a limit of 12 fans.",
+		"## Features\nA node has 1 to 12 fans.",
+		"## Features\nA node has at most twelve fans.",
+		"## Limits\nA node has twelve fans.",
+		"## Limits\n### Fans\nA node has 12 fans.",
+		"## Known limits\nA node has 12 fans.",
 	} {
-		if found := unlistedNumbers(limitsIn(page)); len(found) != 1 {
-			t.Errorf("expected one unlisted number in %q, got %q", page, found)
+		if found := unlistedNumbers(limitsIn(page)); len(found) == 0 {
+			t.Errorf("expected an unlisted number in %q, got none", page)
 		}
 	}
 }
@@ -64,6 +79,40 @@ func TestStatedLimitsEqualTheirConstants(t *testing.T) {
 				t.Errorf("the manual says %q, but %s in %s is %.0f", match[0], limit.value, limit.dir, want)
 			}
 		}
+	}
+}
+
+// A replica in a directory has up to five open files, and its newest log two more. Each older log has one while a
+// snapshot is read.
+func TestServiceMayOpenAllFilesAtTheLimits(t *testing.T) {
+	var needed int64
+
+	for dir, sum := range map[string]string{
+		catalogDir:   "7*MaxVolumes + MaxAllSnapshots",
+		httplimitDir: "maxAnonymous + maxWaiting + maxAuthenticated",
+		"target":     "Connections",
+		"nfs/rpc":    "Connections + Unknown",
+	} {
+		expression, err := parser.ParseExpr(sum)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		files, _ := constant.Int64Val(evaluate(t, dir, expression))
+		needed += files
+	}
+
+	unit, err := os.ReadFile("../../packaging/systemd/pmsapp.service")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	_, rest, _ := strings.Cut(string(unit), "\nLimitNOFILE=")
+	value, _, _ := strings.Cut(rest, "\n")
+
+	allowed, err := strconv.ParseInt(value, 10, 64)
+	if err != nil || allowed < needed {
+		t.Errorf("expected a LimitNOFILE of at least %d, got %q", needed, value)
 	}
 }
 
@@ -101,15 +150,19 @@ func limitsInManual(t *testing.T) (text string) {
 	return text
 }
 
-// limitsIn returns the sections of a page that are about limits, and what follows "at most" in the other sections. Each
-// part is one line.
+// limitsIn returns the sections of a page that are about limits, and the phrases of the other sections that bound a
+// number. Each part is one line.
 func limitsIn(page string) (text string) {
-	atMost := regexp.MustCompile(`(?i)at most ` + quantity + `[^.,;|]*`)
+	const bounds = `at most|up to|more than|limit(?:s|ed)? (?:is|of|to)|maximum(?: is| of)?|\b1 to`
 
-	for section := range strings.SplitSeq(page, "## ") {
+	bounded := regexp.MustCompile(`(?i)(?:` + bounds + `) (?:about )?(?:` + quantity + `|` + numberWord + `)[^.,;:|]*`)
+
+	for section := range strings.SplitSeq("\n"+page, "\n## ") {
+		title, _, _ := strings.Cut(section, "\n")
 		section = strings.Join(strings.Fields(section), " ")
-		if !strings.HasPrefix(section, "Limits") {
-			section = strings.Join(atMost.FindAllString(section, -1), "\n")
+
+		if !strings.Contains(strings.ToLower(title), "limits") || strings.HasPrefix(section, "# ") {
+			section = strings.Join(bounded.FindAllString(section, -1), "\n")
 		}
 
 		text += section + "\n"
@@ -132,7 +185,7 @@ func unlistedNumbers(text string) (found []string) {
 
 	const context = 30 // bytes
 
-	for _, at := range regexp.MustCompile(quantity).FindAllStringIndex(text, -1) {
+	for _, at := range regexp.MustCompile(quantity+"|"+numberWord).FindAllStringIndex(text, -1) {
 		if !slices.ContainsFunc(explained, func(span []int) bool { return span[0] <= at[0] && at[0] < span[1] }) {
 			found = append(found, text[max(at[0]-context, 0):min(at[1]+context, len(text))])
 		}

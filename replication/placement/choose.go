@@ -99,6 +99,10 @@ func choose(options []Option, replicas int, need func(PoolSpace) int64) (places 
 
 	for len(places) < replicas { // Each choice changes the rank of the pools in its room.
 		sortBest(fit)
+		// The resync of a kept replica may wait for space for ever, so any pool that holds a whole copy is better.
+		slices.SortStableFunc(fit, func(a, b Option) int {
+			return trueFirst(a.Free >= need(a.PoolSpace), b.Free >= need(b.PoolSpace))
+		})
 
 		i := slices.IndexFunc(fit, func(s Option) bool { return !catalog.HasNode(places, s.Node) })
 		if i < 0 {

@@ -24,6 +24,7 @@ func TestChoose(t *testing.T) {
 	}
 	doubtful := func(o *Option) { o.Discouraged = true }
 	tight := func(o *Option) { o.Overprovisioned = true }
+	kept := func(o *Option) { o.HasData = true }
 	for _, x := range []struct {
 		name     string
 		options  []Option
@@ -42,6 +43,8 @@ func TestChoose(t *testing.T) {
 		{name: "just enough", options: []Option{pool("a.1", 5)}, replicas: 1, need: 5, places: "a.1"},
 		{name: "too little", options: []Option{pool("a.1", 5)}, replicas: 1, need: 6,
 			refused: []Refusal{{Place: at("a.1"), Why: PoolTooFull, Free: 5, Need: 6}}},
+		{name: "a kept replica in a tight pool only as the last resort", replicas: 2, need: 6, places: "b.1 a.1",
+			options: []Option{with(pool("a.1", 5), kept), with(pool("b.1", 9), doubtful)}},
 		{name: "promised too much", options: []Option{with(pool("a.1", 5), tight), pool("a.2", 1)}, replicas: 1,
 			places: "a.2", refused: []Refusal{{Place: at("a.1"), Why: PoolOverprovisioned}}},
 		{name: "an obstacle counts before space", options: []Option{

@@ -75,8 +75,8 @@ type Option struct {
 	SharesRoom bool   // a replica of the volume that stays is in that room
 	// Takes is how many bytes the new replica may get at once, as far as that is known. Only roomRank reads it.
 	Takes int64
-	// HasData says that the pool is Node.Reusable. Its free space does not matter: only the resync finds out how much
-	// the replica lacks, and then waits for that space.
+	// HasData says that the pool is Node.Reusable. It is not refused for lack of space: only the resync finds out how
+	// much the replica lacks, and then waits for that space.
 	HasData bool
 }
 

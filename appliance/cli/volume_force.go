@@ -181,6 +181,8 @@ func describeForce(r api.ForceReplica, f api.Forced) string {
 		out = append(out, "in sync")
 	case r.FromBeforeForce:
 		out = append(out, "not in sync since the volume was last forced")
+	case r.Resyncing:
+		out = append(out, "not in sync")
 	case r.Left.IsZero():
 		out = append(out, "never in sync")
 	default:

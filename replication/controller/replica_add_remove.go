@@ -25,6 +25,10 @@ type replicaRequest struct {
 	instead ids.Node
 	limits  []catalog.ProvisionLimit
 
+	// Before a kept replica is reinstated, it is told to keep its last state.
+	hasLastState      bool // it has done so, or has no space for that
+	lastStateFailures int
+
 	// If the field place is zero, the field node names the node whose replica is to be removed. If the field stays is
 	// set, too, the removal cancels a move: the removed replica is the move's destination, and stays names the node
 	// whose replica it was meant to replace.
@@ -243,7 +247,7 @@ func (c *Core) proposeAddition(v *vol, tv *catalog.Volume) {
 		Instead: w.instead, Why: w.why, Limits: w.limits}
 
 	if c.mayReinstate(tv, w.place) {
-		c.proposeChange(v, w, c.reinstatement(tv, add))
+		c.reinstate(v, tv, add)
 	} else if !c.clearPlace(v, tv) {
 		c.proposeChange(v, w, add)
 	}

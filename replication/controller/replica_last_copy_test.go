@@ -153,3 +153,22 @@ func TestReinstatedReplicaIsNotResyncedWhileItIsBeingDeleted(t *testing.T) {
 		t.Errorf("expected the replica to be listed, and its resync to wait for the deletion, got:\n%s", &s.out)
 	}
 }
+
+func TestReinstatedReplicaKeepsItsLastStateIfItHasSpace(t *testing.T) {
+	for _, isFull := range []bool{false, true} {
+		s, p, work := keptOnB(t), place("b.1"), "work"
+		if isFull {
+			work = "work b.1"
+		}
+
+		addReplicaOnB(s)
+		s.runAll(work + "; wait 2s; " + work)
+
+		tv := &s.w.view.Volumes[0]
+		isLastState := func(x peer.SnapshotPoint) bool { return x.ID == lastState(tv, p) }
+		if !slices.Contains(tv.Replicas, p) || slices.ContainsFunc(s.kept.of[p.Pool], isLastState) == isFull {
+			t.Errorf("full: %t; expected the replica to be listed, with its last state only otherwise, got:\n%s",
+				isFull, &s.out)
+		}
+	}
+}

@@ -1,11 +1,13 @@
 package controller
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
 // A node cannot have a new replica beside one that is kept for its blocks. So the kept one is reinstated: it becomes
@@ -58,6 +60,31 @@ func poolOn(places []catalog.Place, n ids.Node) ids.Pool {
 	}
 
 	return places[i].Pool
+}
+
+// reinstate does the next step to make a kept replica the one that add asks for. First the replica keeps its last state
+// (invariant 24). Its resync would not see to that, because the catalog then already lists it as an unfinished copy.
+func (c *Core) reinstate(v *vol, tv *catalog.Volume, add catalog.AddReplica) {
+	w := v.change.request
+	if w.hasLastState || w.lastStateFailures >= maxFull {
+		c.proposeChange(v, w, c.reinstatement(tv, add))
+		return
+	}
+
+	// The id must be the one that follows from the catalog after it has forgotten when the replica left.
+	id := lastStateID(&catalog.Volume{Lineage: tv.Lineage}, add.Place)
+	isWanted := func() bool { return v.change.request == w }
+
+	v.change.next.busy = true
+	c.persistPoint(replicaKey{v.id, add.Place}, id, isWanted, func(err error) {
+		w.hasLastState = err == nil || errors.Is(err, peer.ErrNoSpace)
+		if !w.hasLastState && !errors.Is(err, peer.ErrLost) && !errors.Is(err, peer.ErrEpoch) {
+			w.lastStateFailures++
+		}
+
+		c.endAttempt(&v.change.next, err)
+		c.current.places.dueNow()
+	})
 }
 
 // reinstatement returns the command that makes a kept replica the one that add asks for.

@@ -106,3 +106,16 @@ func TestReinstatedReplicaKeepsTheBlockThatNoMemberCanRead(t *testing.T) {
 	s.settled("v")
 	s.AwaitStatus("the warning to end", func(st api.Status) bool { return !testsite.HasAlert(st, "last-copy") })
 }
+
+func TestReinstatedReplicaKeepsItsFormerStateForAForce(t *testing.T) {
+	s := newRetiredSite(t, false)
+
+	s.Must(os.Rename(s.loose+".loose", s.loose))
+	s.awaitInStatus("in a replica that is out of sync")
+	s.onNodes(s.Kill, 0)
+
+	s.insist(1, "volume force v --replica node2 --incomplete --yes", "was out of use for some time")
+
+	withoutLaterWrite := append(s.want, make([]byte, 4<<20)...)
+	s.expectSnapshot(1, "v", "found-", withoutLaterWrite)
+}

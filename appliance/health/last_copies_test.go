@@ -6,6 +6,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/erasure/lastcopy"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
@@ -65,6 +66,23 @@ func TestFirstAdviceIsToBringALastCopyBack(t *testing.T) {
 
 		if first := s.judged(t, state.name).Problems[0]; !strings.HasPrefix(first.Do, advice) {
 			t.Errorf("%s: expected the advice %q, got %q", state.name, advice, first.Do)
+		}
+	}
+}
+
+func TestRejoinedMemberMayHaveTheLostBlockOfASnapshotUntilItIsScrubbed(t *testing.T) {
+	for _, isDue := range []bool{false, true} {
+		s := newSite()
+		v := s.State.Volumes[s.volume("vm1", InSync, InSync).ID]
+		v.ScrubDue = isDue
+		s.State.Volumes[v.ID] = v
+		s.State.Snapshots[v.ID] = []catalog.Snapshot{{ID: ids.ID{1}, Volume: v.ID, Name: "monday",
+			CompleteIn: []ids.Pool{s.pool(0).ID, s.pool(1).ID},
+			Corruption: &catalog.Corruption{Unreadable: []block.Extent{{Len: 4096}}}}}
+
+		copies := s.facts().LastCopies(lastcopy.Scope{Node: s.node(1).ID})
+		if isNamed := len(copies) == 1 && copies[0].Kind == lastcopy.Blocks; isNamed != isDue {
+			t.Errorf("scrub due: %t; expected the block to be named only then, got %+v", isDue, copies)
 		}
 	}
 }

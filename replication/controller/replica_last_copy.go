@@ -60,10 +60,11 @@ func (c *Core) sharesUnreadableRanges(tv *catalog.Volume, p catalog.Place) bool 
 }
 
 // noteLeavingBlocks is called for a replica that is about to leave. It has no blocks that the members lack if it is a
-// working member itself, which each failed read has tried, or if it has never been in sync.
+// working member itself, which each failed read has tried, or if it has never been in sync. But a member may
+// have rejoined after those reads, until the scrub that follows a rejoin has ended.
 func (c *Core) noteLeavingBlocks(tv *catalog.Volume, p catalog.Place) {
 	stale, isStale := tv.StaleReplicaIn(p.Pool)
-	if isStale && (stale.Synced || stale.Rejoins) || !isStale && !c.isFenced(p) {
+	if isStale && (stale.Synced || stale.Rejoins) || !isStale && (!c.isFenced(p) || tv.ScrubDue) {
 		return
 	}
 

@@ -172,3 +172,14 @@ func TestReinstatedReplicaKeepsItsLastStateIfItHasSpace(t *testing.T) {
 		}
 	}
 }
+
+func TestRemovedMemberIsKeptIfNoScrubHasFollowedARejoin(t *testing.T) {
+	s := newLastCopyScript(t, "node a a.1; node b b.1; volume v a.1 b.1; finished")
+	s.w.view.Volumes[0].Corruption, s.w.view.Volumes[0].ScrubDue = lostBlock(), true
+
+	s.runAll(leadAndServe + "; work; retire v b; work; shrunk v b; work; wait 2s; work")
+
+	if !slices.Equal(s.c.Status().Volumes[0].Kept, []catalog.Place{place("b.1")}) {
+		t.Errorf("expected the replica to be kept, because no read may have tried it, got:\n%s", &s.out)
+	}
+}

@@ -138,7 +138,7 @@ func (r replica) lastCopies() (all []Copy) {
 		case !slices.Contains(x.CompleteIn, r.place.Pool):
 		case !r.isElsewhere(x):
 			only[kindOf(x)] = append(only[kindOf(x)], x)
-		case len(lost) > 0 && r.mayHaveUntriedBlocks():
+		case len(lost) > 0 && (r.mayHaveUntriedBlocks() || r.awaitsScrub()):
 			only[Blocks], unreadable = append(only[Blocks], x), block.Union(slices.Concat(unreadable, lost))
 		}
 	}
@@ -198,6 +198,11 @@ func (r replica) mayHaveUntriedBlocks() bool {
 	stale, isKnown := v.StaleReplicaIn(p.Pool)
 
 	return !r.isReleased() && (!isKnown || stale.Synced || stale.Rejoins)
+}
+
+// awaitsScrub tells whether the replica is a member that may have rejoined with snapshots which no scrub has read yet.
+func (r replica) awaitsScrub() bool {
+	return r.volume.ScrubDue && slices.Contains(r.volume.InSync, r.place)
 }
 
 // unreadableRanges returns the ranges of the live data that only this replica may have.

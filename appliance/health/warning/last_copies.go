@@ -26,7 +26,7 @@ var LastCopy = declare(declaration[OnlyThere]{
 
 		if a.IsListed {
 			return NewBrief("has an out-of-sync replica that may have the only good copy of some data",
-				"Extract that data, and write it to the volume again.", "pmsapp status --all")
+				"Extract that data, check its age, and write it back.", "pmsapp status --all")
 		}
 
 		return NewBrief("keeps a replaced replica that may have the only good copy of some data",
@@ -40,7 +40,7 @@ var LastCopy = declare(declaration[OnlyThere]{
 
 		if a.IsListed {
 			return text + ", in a replica that is out of sync; save that with pmsapp pool extract, and write it to " +
-				"the volume again"
+				"the volume again unless it is outdated"
 		}
 
 		return text + ", in a replica that was replaced; save that with pmsapp pool extract, and then run pmsapp " +
@@ -64,7 +64,8 @@ var LastCopy = declare(declaration[OnlyThere]{
 		extract := step("Begin the maintenance of "+s.Node+", stop pmsApp there, and read the data:", extractCommand)
 		if a.IsListed {
 			return []Step{extract,
-				step("Start pmsApp again, and let a host write that data. The replica then gets in sync.")}
+				step("Check that data, because it lacks what hosts wrote there while the replica was away."),
+				step("Start pmsApp again, and let a host write those blocks. The replica then gets in sync.")}
 		}
 
 		return []Step{

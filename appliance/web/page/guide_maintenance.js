@@ -55,7 +55,7 @@ function maintenanceSteps(s, node, ended) {
   const cli = `pmsapp node maintenance ${shell(node)}`
   return [
     { title: `Begin the maintenance of ${node}`, done: isOver || !!m,
-      says: ['Move the guests of its host to another host first. The other nodes then take over what it does, and hosts notice a pause of less than a second.',
+      says: ['Move the guests of its host to another host first.',
         s.nodes.filter(n => n.voter).length === 2 && 'Without a witness it also hands its vote over. Everything stops if the other node fails meanwhile.'],
       body: () => [lostPaths({ command: 'node-maintenance', node }), form({ key: `maintain-${node}`, button: 'Begin maintenance', fields: [], cli: () => cli,
         send: () => ({ path: path('nodes', node, 'maintenance'), body: {} }) })] },

@@ -60,6 +60,7 @@ type waitAnswer struct {
 type clusterWait struct {
 	copies pendingReplicas
 	moves  pendingMoves
+	drain  pendingDrain
 
 	cautions []api.Obstacle // from the last poll
 }
@@ -83,9 +84,10 @@ func (w *clusterWait) poll(ctx context.Context, c *api.Client) (waitsFor string,
 		joined = joinedMachines(ctx, c, s)
 	}
 	now := time.Now()
-	waitsFor = cmp.Or(refusal(r), w.moves.awaited(s, now), describeStarting(joined, now), w.copies.awaited(s, now))
+	waitsFor = cmp.Or(refusal(r), w.moves.awaited(s, now), describeStarting(joined, now), w.copies.awaited(s, now),
+		w.drain.awaited(s, r.Ready, now))
 	text = []string{"All nodes are online, and every replica is in sync."}
-	return waitsFor, slices.Concat(text, notStarted(joined), withoutCopies(s), restartStops(r)), nil
+	return waitsFor, slices.Concat(text, unfinishedDrain(s), notStarted(joined), withoutCopies(s), restartStops(r)), nil
 }
 
 // joinStartTimeout is how long `cluster wait` waits for a machine that has joined to start its node. The wait is

@@ -13,7 +13,7 @@ func TestUsed(t *testing.T) {
 	volumeTable(&b, []api.Volume{{Name: "v", Used: new(int64(3 << 30)), Reason: "why"}, {Name: "old"}})
 	trashTable(&b, []api.Trashed{{Name: "gone", ID: "1", Used: new(int64(2 << 30)), Snapshots: new(int64(1 << 30))},
 		{Name: "part", ID: "2", Used: new(int64(2 << 30))}, {Name: "unknown", ID: "3"}})
-	showVolume(&b, api.Volume{Name: "v", Used: new(int64(0)), Snapshots: new(int64(1 << 20))})
+	showVolume(&b, api.Volume{Name: "v", Used: new(int64(0)), Snapshots: new(int64(1 << 20))}, nil)
 	for _, line := range []string{"REPLICAS\tUSED\tWHY\n", "\t3 GiB\twhy\n", "old\t0 B\t-\t-\t-\t-\n",
 		"REPLICAS\tUSED\tID\n",
 		"\t3 GiB\t1\n", "\t2 GiB\t2\n", "\t-\t3\n",

@@ -160,11 +160,11 @@ func (cmd volumeShowCmd) Run(e *env) error {
 				v.Sessions = with.Sessions
 			}
 		}
-		return e.show(v, func(w io.Writer) { showVolume(w, v) })
+		return e.show(v, func(w io.Writer) { showVolume(w, v, roomsForRelays(e.ctx, c, v)) })
 	})
 }
 
-func showVolume(w io.Writer, v api.Volume) {
+func showVolume(w io.Writer, v api.Volume, rooms map[string]string) {
 	line := func(k, format string, a ...any) { fmt.Fprintf(w, "%s\t%s\n", k, fmt.Sprintf(format, a...)) }
 	line("name", "%s", v.Name)
 	line("id", "%s", v.ID)
@@ -191,7 +191,7 @@ func showVolume(w io.Writer, v api.Volume) {
 	if text := describeServer(v); text != "" {
 		line("served by", "%s", text)
 	}
-	showRelays(line, v)
+	showRelays(line, v, rooms)
 	switch v.Use {
 	case api.UseExclusive:
 		line("use", "exclusive: one host at a time")

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -48,7 +49,7 @@ func describeServer(v api.Volume) string {
 
 // showRelays prints the nodes that relay the connections of a volume's hosts to its serving node. For a relay without a
 // replica, it prints the command that moves a replica there, so that the node can serve the volume itself.
-func showRelays(line func(k, format string, a ...any), v api.Volume) {
+func showRelays(line func(k, format string, a ...any), v api.Volume, rooms map[string]string) {
 	if v.FollowWait > 0 {
 		line("follows", "again in %d min, because it has moved three times in ten minutes", (v.FollowWait+59)/60)
 	}
@@ -59,14 +60,57 @@ func showRelays(line func(k, format string, a ...any), v api.Volume) {
 		}
 	}
 	for _, node := range relays {
-		if slices.ContainsFunc(v.Replicas, func(r api.Replica) bool { return r.Node == node }) {
+		if hasReplicaOn(v, node) {
 			line("relayed by", "%s", node)
 		} else {
-			spare := max(0, slices.IndexFunc(v.Replicas, func(r api.Replica) bool { return r.Node != v.ServedBy }))
 			line("relayed by", "%s, which has no replica: pmsapp volume replica move %s --from %s --to %s", node,
-				v.Name, v.Replicas[spare].Node, node)
+				v.Name, replicaForRelay(v, rooms[node], rooms), node)
 		}
 	}
+}
+
+func hasReplicaOn(v api.Volume, node string) bool {
+	return slices.ContainsFunc(v.Replicas, func(r api.Replica) bool { return r.Node == node })
+}
+
+// replicaForRelay names the node whose replica should move to a relay in a room. A replica in that room comes first,
+// because any other move would put two replicas there. Among equals, the serving node keeps its replica.
+func replicaForRelay(v api.Volume, room string, rooms map[string]string) string {
+	rank := func(r api.Replica) (rank int) {
+		if room != "" && rooms[r.Node] != room {
+			rank = 2
+		}
+		if r.Node == v.ServedBy {
+			rank++
+		}
+
+		return rank
+	}
+
+	return slices.MinFunc(v.Replicas, func(a, b api.Replica) int { return rank(a) - rank(b) }).Node
+}
+
+// roomsForRelays returns the room of each node, if showRelays is going to advise a move and the status can be read.
+func roomsForRelays(ctx context.Context, c *api.Client, v api.Volume) map[string]string {
+	needsMove := false
+	for _, s := range v.Sessions {
+		needsMove = needsMove || s.Relay != "" && !hasReplicaOn(v, s.Relay)
+	}
+	if !needsMove {
+		return nil
+	}
+
+	status, err := c.Status(ctx, false)
+	if err != nil {
+		return nil
+	}
+
+	rooms := map[string]string{}
+	for _, n := range status.Nodes {
+		rooms[n.Name] = n.Room
+	}
+
+	return rooms
 }
 
 // hasServers tells whether a list of volumes needs the column SERVED BY. The column is needed if some volume is

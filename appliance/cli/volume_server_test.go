@@ -53,3 +53,14 @@ func TestServedBy(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestMoveToARelayKeepsTheRoomsApart(t *testing.T) {
+	v := api.Volume{ServedBy: "node1", Replicas: []api.Replica{{Node: "node1"}, {Node: "node3"}}}
+	rooms := map[string]string{"node1": "office", "node3": "cellar"}
+
+	for room, want := range map[string]string{"office": "node1", "cellar": "node3", "attic": "node3", "": "node3"} {
+		if got := replicaForRelay(v, room, rooms); got != want {
+			t.Errorf("a relay in room %q: expected the replica on %s to move, got that on %s", room, want, got)
+		}
+	}
+}

@@ -59,8 +59,8 @@ func TestLinesOfSettings(t *testing.T) {
 		v, err := settingstest.Request[api.Volume](settings.Values{row.Name: value})
 		var printed, shown, usual strings.Builder
 		printSettings(&printed, s, v)
-		showVolume(&shown, withServer(v))
-		showVolume(&usual, api.Volume{})
+		showVolume(&shown, withServer(v), nil)
+		showVolume(&usual, api.Volume{}, nil)
 		if err != nil || printed.Len() == 0 || shown.String() == usual.String() {
 			t.Errorf("%s (%v): volume set tells %q, and volume show\n%s", row.Name, err, printed.String(),
 				shown.String())

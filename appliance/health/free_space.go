@@ -89,3 +89,28 @@ func (f Facts) NodesWithSpace(v Volume) (names []string) {
 	}
 	return names
 }
+
+// bestForRebuild returns the node that a warning and its button name for a missing replica, out of those with space.
+// The leader obeys a named node, so with rooms this must be the one that the leader would choose.
+func (f Facts) bestForRebuild(v catalog.Volume, names []string) string {
+	rooms := f.State.Rooms()
+	if rooms == nil {
+		return names[0]
+	}
+
+	nodes := f.Controller.PlacementNodes(f.State.NodesByName(), v, ids.Pool{})
+	for i := range nodes {
+		nodes[i].Rooms.Rooms = rooms
+	}
+
+	options := slices.DeleteFunc(placement.Options(&v, nodes, f.FreeSpace()), func(o placement.Option) bool {
+		return !slices.Contains(names, f.State.NodeName(o.Node))
+	})
+
+	places, _ := placement.ChooseForCopy(options, f.Used.CopySize(f.State, v))
+	if len(places) == 0 { // These nodes have not reported their free space yet.
+		return names[0]
+	}
+
+	return f.State.NodeName(places[0].Node)
+}

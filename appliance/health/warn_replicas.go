@@ -50,7 +50,7 @@ func replicasMissing(f Facts) (out []warning.Warning) {
 		case v.Missing() > 0:
 			c.Cause = warning.CopyMissing
 			if nodes := f.NodesWithSpace(v); len(nodes) > 0 {
-				c.SpaceOn = nodes[0]
+				c.SpaceOn = f.bestForRebuild(f.State.Volumes[v.ID], nodes)
 			}
 		case c.InSync < c.Of || isFailing: // a move that goes well does not degrade a volume
 			c.Cause = warning.CopyBehind

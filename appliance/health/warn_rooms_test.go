@@ -1,6 +1,7 @@
 package health
 
 import (
+	"encoding/json"
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/health/capacity"
@@ -59,6 +60,28 @@ func TestStatusReportsWhatStopsIfARoomFails(t *testing.T) {
 
 		if got := s.facts().RoomOutlook().Text; got != want {
 			t.Errorf("rooms %q: expected %q, got %q", rooms, want, got)
+		}
+	}
+}
+
+func TestButtonAddsAMissingReplicaInAnotherRoom(t *testing.T) {
+	for want, rooms := range map[string][]string{"w": {"x", "x", "y"}, "b": {"x", "y", "x"}} {
+		s := newSite()
+		s.sharedRoom()
+		s.setRooms(rooms...)
+
+		v := s.volume("vm2", InSync)
+		v.Wanted = 2
+		s.record(v, func(c *catalog.Volume) { c.Wanted = 2 })
+
+		warnings := replicasMissing(s.facts())
+		if len(warnings) != 1 {
+			t.Fatalf("rooms %q: expected one warning, got %v", rooms, warnings)
+		}
+
+		body, err := json.Marshal(warnings[0].Alert().Remedy.Body)
+		if err != nil || string(body) != `{"node":"`+want+`"}` {
+			t.Errorf("rooms %q: expected a button that adds the replica on %s, got %s, %v", rooms, want, body, err)
 		}
 	}
 }

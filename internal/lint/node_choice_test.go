@@ -17,6 +17,7 @@ func TestNodesAreChosenWithRegardToRooms(t *testing.T) {
 		controller = "controller: TestEachChoiceOfAPlacePrefersAnotherRoom"
 		capacity   = "capacity: TestRepeatedPlansEndAndUndoNothing"
 		standby    = "standby: TestStandbyVolumesGoToDifferentRoomsIfTheyFit"
+		button     = "health: TestButtonAddsAMissingReplicaInAnotherRoom"
 		named      = "an admin has named the node"
 		demo       = "the demo has two storage nodes"
 	)
@@ -26,6 +27,7 @@ func TestNodesAreChosenWithRegardToRooms(t *testing.T) {
 		"replication/controller/replica_placement.go: ChooseForCopy": controller,
 		"replication/controller/clone_create.go: Choose":             controller,
 		"appliance/health/capacity/moves_plan.go: ChooseForCopy":     capacity,
+		"appliance/health/free_space.go: ChooseForCopy":              button,
 		"appliance/storage/pool_rebalance.go: AddReplica.Node":       capacity,
 		"appliance/standby/run_space.go: Choose":                     standby,
 		"appliance/extensions/standby_volumes.go: NewVolume.Nodes":   standby,

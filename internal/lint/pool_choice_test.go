@@ -32,8 +32,9 @@ func TestPoolsAreChosenByOneRule(t *testing.T) {
 		"appliance/storage/replace/plan_decommission.go: ChooseOnSameNode": replace,
 		"appliance/health/capacity/moves_plan.go: ChooseForCopy":           capacity,
 		"appliance/storage/pool_rebalance.go: MoveToPool":                  capacity,
-		// It chooses only nodes, and the controller their pools.
-		"appliance/standby/run_space.go: Choose": controller,
+		// These choose only nodes, and the controller their pools.
+		"appliance/health/free_space.go: ChooseForCopy": controller,
+		"appliance/standby/run_space.go: Choose":        controller,
 	}
 	found := map[string]string{}
 	eachProductFile(t, func(name string, file *ast.File) {

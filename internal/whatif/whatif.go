@@ -175,8 +175,13 @@ func (c Cluster) Stops(after Cluster) []string {
 
 // added returns the names that are in the first list but not in the second.
 func added(then, now []string) (out []string) {
+	isOld := make(map[string]bool, len(now))
+	for _, v := range now {
+		isOld[v] = true
+	}
+
 	for _, v := range then {
-		if !slices.Contains(now, v) {
+		if !isOld[v] {
 			out = append(out, v)
 		}
 	}

@@ -44,7 +44,8 @@ func (c Cluster) VolumesToSpread() (names []string) {
 func (p *Projection) planForRooms() {
 	var volumes []*catalog.Volume
 	for i := range p.view.Volumes {
-		if v := &p.view.Volumes[i]; p.view.Rooms.Count(v.Replicas) < len(v.Replicas) && p.isSettled(v) {
+		v := &p.view.Volumes[i]
+		if p.view.Rooms.Count(v.Replicas) < len(v.Replicas) && p.hasFurtherRoom(v) && p.isSettled(v) {
 			volumes = append(volumes, v)
 		}
 	}
@@ -66,6 +67,20 @@ func (p *Projection) planForRooms() {
 			}
 		}
 	}
+}
+
+// hasFurtherRoom tells whether a room without a replica of the volume has a pool of its class that is not crowded. With
+// three replicas in two rooms none ever has, and each status would try all moves of all volumes in vain.
+func (p *Projection) hasFurtherRoom(v *catalog.Volume) bool {
+	for i := range p.c.Pools {
+		to := &p.c.Pools[i]
+		isElsewhere := !catalog.HasNode(v.Replicas, to.Node) && !p.view.Rooms.Shares(to.Node, v.Replicas)
+		if isElsewhere && !to.IsCrowded() && v.AllowsClass(to.ClassIn(p.c.State)) {
+			return true
+		}
+	}
+
+	return false
 }
 
 // isSettled tells whether a volume has all its replicas in sync in working pools, and none of them moves. Only then

@@ -46,7 +46,7 @@ func (b *Backend) ForceAll(ctx context.Context, request string, f api.ForceAll) 
 		out.Agreed = b.awaitForced(ctx, request)
 	}
 
-	all := b.settledVerdicts(ctx)
+	all := b.settledVerdicts(ctx, func(catalog.Volume) bool { return true })
 	if !b.Cluster.IsLeader() {
 		return api.ForcedAll{}, api.Errorf(api.ErrNoLeader, "repeat the command", "the leader has changed")
 	}
@@ -64,13 +64,13 @@ func (b *Backend) ForceAll(ctx context.Context, request string, f api.ForceAll) 
 	return out, nil
 }
 
-// verdicts judges each volume that waits since the quorum was forced.
-func (b *Backend) verdicts() (all []verdict) {
+// verdicts judges each wanted volume that waits since the quorum was forced.
+func (b *Backend) verdicts(isWanted func(catalog.Volume) bool) (all []verdict) {
 	st := b.Cluster.State()
 	mayAnswerSoon := func(k controller.ForceCandidate) bool { return !k.Fenced && !st.IsFormer(k.Place.Node) }
 
 	for _, v := range st.AllVolumes() {
-		if !v.Foreign {
+		if !v.Foreign || !isWanted(v) {
 			continue
 		}
 
@@ -84,12 +84,12 @@ func (b *Backend) verdicts() (all []verdict) {
 }
 
 // settledVerdicts is like verdicts, but gives the leader time to reach the nodes and to query their replicas.
-func (b *Backend) settledVerdicts(ctx context.Context) (all []verdict) {
+func (b *Backend) settledVerdicts(ctx context.Context, isWanted func(catalog.Volume) bool) (all []verdict) {
 	ctx, cancel := context.WithTimeout(ctx, settleLimit)
 	defer cancel()
 
 	await.Every(ctx, retryPause, func() bool {
-		all = b.verdicts()
+		all = b.verdicts(isWanted)
 		return !slices.ContainsFunc(all, func(v verdict) bool { return v.isPending })
 	})
 
@@ -102,12 +102,15 @@ func (b *Backend) forceAgreed(ctx context.Context, request string, confirmed []s
 	ctx, cancel := context.WithTimeout(ctx, forceAllLimit)
 	defer cancel()
 
+	// Other volumes are not awaited, or one failed pool would delay each round by settleLimit.
+	isConfirmed := func(v catalog.Volume) bool { return slices.Contains(confirmed, v.ID.String()) }
+
 	await.Every(ctx, retryPause, func() bool {
 		var forces panicguard.Group
 		isFinished := true
 
-		for _, v := range b.settledVerdicts(ctx) {
-			if v.objection != "" || !slices.Contains(confirmed, v.volume.ID.String()) {
+		for _, v := range b.settledVerdicts(ctx, isConfirmed) {
+			if v.objection != "" {
 				continue
 			}
 
@@ -164,7 +167,7 @@ func leftVolume(st *catalog.State, v verdict) api.LeftVolume {
 	case controller.ReplicaSilent:
 		out.Why = describeSilence(st, v.replicas)
 	case controller.ReplicasDisagree:
-		out.Why = "its replicas were not all in sync, or know of a further one"
+		out.Why = describeDisagreement(st, v.replicas)
 	case controller.ReplicaEmpty:
 		out.Why = "its only replica was never written to"
 	case controller.CatalogDisagrees:
@@ -195,4 +198,42 @@ func describeSilence(st *catalog.State, replicas []controller.ForceCandidate) st
 
 	return humanize.Plural(nodes, "its replica on ", "its replicas on ") + humanize.Listed(nodes, "and") +
 		humanize.Plural(nodes, " does not answer", " do not answer")
+}
+
+// describeDisagreement says what the records of the replicas have against a force without a choice.
+func describeDisagreement(st *catalog.State, replicas []controller.ForceCandidate) string {
+	var missing, absent []catalog.Place
+	for _, k := range replicas {
+		if !k.Complete() || len(k.InSyncWith) != len(replicas)-1 {
+			return "its replicas were not all in sync"
+		}
+
+		missing, absent = append(missing, k.Missing...), append(absent, k.Absent...)
+	}
+
+	if len(missing) > 0 {
+		return "an in-sync replica on " + ownersOfPools(st, missing) + " is on record, but was not found"
+	}
+
+	return "a further replica on " + ownersOfPools(st, absent) + " is on record; that is harmless if it was moved, " +
+		"rebuilt elsewhere or removed, but otherwise it may be newer"
+}
+
+// ownersOfPools lists the nodes that have the pools of the places. The node in a replica's record is of no use, because
+// a node gets a new id when it rejoins.
+func ownersOfPools(st *catalog.State, places []catalog.Place) string {
+	var names []string
+	for _, p := range places {
+		name := "an unknown node"
+		for _, n := range st.Nodes {
+			if slices.ContainsFunc(n.Pools, func(x catalog.Pool) bool { return x.ID == p.Pool }) {
+				name = n.Name
+			}
+		}
+
+		names = append(names, name)
+	}
+	slices.Sort(names)
+
+	return humanize.Listed(slices.Compact(names), "and")
 }

@@ -62,10 +62,6 @@ func (cmd volumeForceCmd) forceAll(e *env) error {
 // forceAllChecklist returns the confirmation text.
 func forceAllChecklist(plan api.ForcedAll) string {
 	text := "this forces the volumes whose replicas agree"
-	if slices.ContainsFunc(plan.Agreed, func(v api.AgreedVolume) bool { return v.Share }) {
-		text += ". Shares have the files that the survivor's catalog lists"
-	}
-
 	if len(plan.Absent) > 0 {
 		text += ". Make sure that " + and(plan.Absent) + humanize.Plural(plan.Absent, " is", " are") + " off"
 	}
@@ -85,11 +81,16 @@ func describeForcedAll(f api.ForcedAll) string {
 	case f.Done:
 		text.WriteString("These volumes were forced. Start their guests, and have them check their file systems:\n")
 	default:
-		text.WriteString("The replicas of these volumes all answer and agree, so they have all writes:\n")
+		text.WriteString("The replicas of these volumes all answer and agree, so they have all flushed writes:\n")
 	}
 
 	for _, v := range f.Agreed {
 		fmt.Fprintf(&text, "  %s: the replica on %s\n", v.Volume, v.Replica)
+	}
+
+	if slices.ContainsFunc(f.Agreed, func(v api.AgreedVolume) bool { return v.Share }) {
+		text.WriteString("Shares have the files that the survivor's catalog lists. If that lacks the last changes, " +
+			"newer files are gone, and older ones may contain their data.\n")
 	}
 
 	if len(f.Left) == 0 {

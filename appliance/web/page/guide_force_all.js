@@ -21,7 +21,7 @@ function agreedForm({ agreed, absent = [] }) {
   const off = { name: 'off', type: 'check', label: `${shortList(absent)} ${absent.length === 1 ? 'is' : 'are'} switched off`,
     check: (/** @type {boolean} */ is) => is ? '' : 'Make sure of this first.' }
   return [table('Volumes whose replicas agree', ['Volume', 'Goes on with the replica on'], agreed.map(v => ({ key: v.id, cells: [v.volume, v.replica] })), ''),
-    agreed.some(v => v.share) && h('p', {}, 'Shares have the files that the catalog of the survivor lists.'),
+    agreed.some(v => v.share) && h('p', {}, 'Shares have the files that the catalog of the survivor lists. If that lacks the last changes, newer files are gone, and older ones may contain their data.'),
     form({ key: `force-all-${ids.join()}`, button: `Force ${count(ids.length, 'volume')}`, danger: true, fields: absent.length ? [off] : [],
       send: () => ({ path: '/v1/cluster/force-volumes', body: { confirm: ids } }), cli: () => 'pmsapp volume force --all',
       done: saveChoicesWhenDone(() => ({ forced: '1' })) })]
@@ -34,7 +34,7 @@ const leftTable = ({ left }) => left.length > 0 && table('Volumes that need your
 /** @type {(s: Status, chosen: Choices) => Step} */
 export const forceAllStep = (s, { forced }) => ({
   title: 'Force the volumes whose replicas agree', done: !!forced || s.volumes.every(v => v.served),
-  says: 'If all replicas of a volume answer and agree, they have all its writes.',
+  says: 'If all replicas of a volume answer and agree, they have all its flushed writes.',
   body: () => whenLoaded(previewed('/v1/cluster/force-volumes', {}, healthFingerprint(s)), plan => [agreedForm(plan), leftTable(plan)]),
 })
 

@@ -129,7 +129,8 @@ func (s *scene) expectWayOn(t *testing.T) {
 	}
 
 	isWitnessNewer := chosen != "" && chosen != survivors[len(survivors)-1]
-	if strings.Contains(h.Problems[0].Details, "last changes will be lost") != isWitnessNewer {
+	loss := "written or changed without " + chosen + " will be lost"
+	if strings.Contains(h.Problems[0].Details, loss) != isWitnessNewer {
 		t.Errorf("expected a word about a newer witness: %v; got %q", isWitnessNewer, h.Problems[0].Details)
 	}
 }

@@ -66,8 +66,8 @@ func (r Recovery) caveats() (all []string) {
 	}
 
 	if len(r.Newer) > 0 {
-		all = append(all, "the last changes will be lost, because the newer catalog of "+
-			humanize.Listed(r.Newer, "and")+" cannot begin a cluster")
+		all = append(all, "whatever was written or changed without "+r.Chosen+" will be lost, because the newer "+
+			"catalog of "+humanize.Listed(r.Newer, "and")+" cannot begin a cluster")
 	}
 
 	return all

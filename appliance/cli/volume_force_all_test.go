@@ -8,7 +8,7 @@ import (
 )
 
 // The list is all that an admin sees with --dry-run or --yes.
-func TestListOfForcedVolumesSaysWhatSharesMayLack(t *testing.T) {
+func TestListOfForcedVolumesReportsWhatSharesMayLack(t *testing.T) {
 	for _, isDone := range []bool{false, true} {
 		for _, isShare := range []bool{false, true} {
 			text := describeForcedAll(api.ForcedAll{Done: isDone,

@@ -9,7 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
-func TestPreviewSaysWhichRecordKeepsAVolumeWaiting(t *testing.T) {
+func TestPreviewReportsWhichRecordKeepsAVolumeWaiting(t *testing.T) {
 	place := func(n byte) []catalog.Place { return []catalog.Place{{Node: ids.Node{n}, Pool: ids.Pool{n}}} }
 
 	// node3 has rejoined, so its id is not the one in the records.

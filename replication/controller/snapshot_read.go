@@ -37,12 +37,14 @@ func (r *Controller) openProtected(x catalog.Snapshot, tracker *readTracker) (*r
 }
 
 // OpenSnapshotForCheck is OpenSnapshot for a reader that follows up findings. Its reads cause no findings, do not
-// protect the snapshot, and do not wait for a node that is offline.
+// protect the snapshot, and count a block as unreadable if only an absent replica may have it.
 func (r *Controller) OpenSnapshotForCheck(x catalog.Snapshot) (*reader.Device, error) {
 	cfg, err := r.snapshotConfig(x, func() []ids.Node { return r.snapshotReadNodes(x.Volume, x.ID, false) })
 	if err != nil {
 		return nil, err
 	}
+
+	cfg.SkipsAbsent = true
 
 	return reader.Open(cfg), nil
 }

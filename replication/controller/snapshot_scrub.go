@@ -183,6 +183,7 @@ func (r *Controller) newSnapshotScrub(view *catalog.View, v ids.Volume, h *mirro
 	p.EntriesLost = func(reader.ScrubTarget, ids.Node) { f.corrupt = true }
 	p.Undecided = func(x reader.ScrubTarget, at block.Extent) {
 		if len(f.deferred) < maxDeferredRanges {
+			r.findings.add(Finding{Kind: SnapshotReadFailed, Volume: v, Snapshot: x.Point, Range: at})
 			f.deferred = append(f.deferred, reader.Range{Point: x.Point, At: at})
 		}
 	}

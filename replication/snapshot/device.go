@@ -28,8 +28,11 @@ type Config struct {
 	Live block.Device
 	// Hold is how long a read waits until a node that has the bytes can be reached. After that it ends with
 	// block.ErrHeld.
-	Hold     time.Duration
-	Observer Observer // may be nil
+	Hold time.Duration
+	// SkipsAbsent makes a read end with block.ErrMedium if the nodes in reach cannot read the bytes, although an absent
+	// node may have them. It is for a reader that only reports bad blocks, and never for one that copies a snapshot.
+	SkipsAbsent bool
+	Observer    Observer // may be nil
 	// ReadFailed is called with the range of each read that no reachable node could serve, because of corrupt or
 	// unreadable blocks. It must not block, and may be nil.
 	ReadFailed func(block.Extent)

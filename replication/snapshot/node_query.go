@@ -66,7 +66,7 @@ func (d *Device) queryWithin(ctx context.Context, hold time.Duration, c peer.Com
 		switch {
 		case ctx.Err() != nil:
 			return peer.Response{}, context.Cause(ctx)
-		case !missing && medium:
+		case medium && (!missing || d.cfg.SkipsAbsent && c.Kind == peer.ReadSnapshot):
 			return peer.Response{}, block.ErrMedium
 		case !missing:
 			return peer.Response{}, ErrNowhere

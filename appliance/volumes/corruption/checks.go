@@ -19,7 +19,8 @@ const (
 	// maxSharedBytes is how much of one list is looked for elsewhere, and maxSuspectBytes how much in all.
 	maxSharedBytes  = 4 << 20
 	maxSuspectBytes = 16 << 20
-	// A new mirror verifies the first reverifiedBytes of its list after reverifyDelay, when hosts have recovered.
+	// A new mirror verifies the first reverifiedBytes of its list after reverifyDelay, when hosts have recovered. The
+	// same holds for the lists of snapshots when the members have changed.
 	reverifiedBytes = 256 << 10
 	reverifyDelay   = 10 * time.Second
 	// suspectLifetime is how long checks look for a suspect. A new snapshot reaches the catalog within that time.
@@ -37,10 +38,22 @@ type checks struct {
 	// known has, for each snapshot, the ranges about which its list is right. The zero id stands for the volume.
 	known map[ids.ID][]block.Extent
 
+	retries map[ids.ID]retry // the snapshots whose last check has failed
+
+	// reread has listed ranges of snapshots that are read again, reverifyDelay after membersChangedAt.
+	reread           []block.Extent
+	membersChangedAt time.Time
+
 	reverified controller.Mirror // the last mirror that has verified the beginning of its list
-	retryAt    time.Time
-	retryAfter time.Duration
-	lookUpAt   time.Time // no files are looked up before this time
+	lookUpAt   time.Time         // no files are looked up before this time
+}
+
+// retry says when the check of a snapshot is tried again.
+type retry struct {
+	at    time.Time
+	after time.Duration
+	// unrepaired has the ranges that have left the list, but that some replica still cannot read.
+	unrepaired []block.Extent
 }
 
 // round is one check of a volume and its snapshots.
@@ -89,6 +102,11 @@ func (t *Tracker) beginRound(id ids.Volume, w *watch) *round {
 		listed: t.listsLocked(st, v)}
 
 	r.forgetOutdated(w.suspects, w.confirmed)
+	r.followMembers(w.membersChangedAt)
+	if v.Source != nil && len(w.suspects) > 0 {
+		t.watchLocked(v.Source.Volume).addSuspects(w.suspects)
+	}
+
 	r.want(w.suspects, t.sharedRangesLocked(st, v, r.listed))
 	w.suspects, w.confirmed = nil, nil
 
@@ -153,6 +171,43 @@ func (r *round) forgetOutdated(suspects []block.Extent, confirmed map[ids.ID][]b
 	}
 
 	r.known = known
+}
+
+// followMembers lets the snapshots be checked again after a member has come or gone, because it may be the only one
+// that can read some ranges.
+func (r *round) followMembers(changedAt time.Time) {
+	if !changedAt.Equal(r.membersChangedAt) {
+		r.membersChangedAt = changedAt
+		r.planReread()
+
+		for id, next := range r.retries {
+			r.retries[id] = retry{unrepaired: next.unrepaired}
+		}
+	}
+
+	if len(r.reread) == 0 || time.Since(changedAt) < reverifyDelay {
+		return
+	}
+
+	for id, known := range r.known {
+		if !id.IsZero() {
+			r.known[id] = block.Subtract(known, r.reread)
+		}
+	}
+
+	r.reread = nil
+}
+
+// planReread chooses the beginning of each snapshot's list to be read again.
+func (r *round) planReread() {
+	var ranges []block.Extent
+	for id, listed := range r.listed {
+		if !id.IsZero() {
+			ranges = append(ranges, block.FirstBytes(listed, reverifiedBytes)...)
+		}
+	}
+
+	r.reread = block.FirstBytes(block.Union(ranges), maxSharedBytes)
 }
 
 // verifyVolume lets the mirror read what may be unreadable in the volume, too. The mirror lists it by itself.

@@ -10,50 +10,55 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/snapshot"
 )
 
 // readStep is how many bytes of a snapshot a check reads at a time.
 const readStep = 256 << 10
 
-// checkSnapshots brings the lists of a volume's snapshots up to date, the newest first.
+// checkSnapshots brings the lists of a volume's snapshots up to date, the newest first. Each backs off by itself, so
+// one that only an absent replica has does not delay the others.
 func (t *Tracker) checkSnapshots(ctx context.Context, r *round) error {
-	if time.Now().Before(r.retryAt) {
-		return nil
-	}
-
 	var failure error
-	all := r.st.Snapshots[r.volume.ID]
-	for i := len(all) - 1; i >= 0 && ctx.Err() == nil; i-- {
-		err := t.checkSnapshot(ctx, r, i)
-		if err != nil && failure == nil { // The older ones may be readable all the same.
-			failure = fmt.Errorf("checking snapshot %s of %s: %w", all[i].Name, r.volume.Name, err)
+	all, retries := r.st.Snapshots[r.volume.ID], map[ids.ID]retry{}
+	for i := len(all) - 1; i >= 0; i-- {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+
+		next := r.retries[all[i].ID]
+		if time.Now().Before(next.at) {
+			retries[all[i].ID] = next
+			continue
+		}
+
+		err := t.checkSnapshot(ctx, r, i, &next)
+		if err != nil {
+			next.after = min(max(2*next.after, firstRetry), lastRetry)
+			next.at = time.Now().Add(next.after)
+			retries[all[i].ID] = next
+			failure = cmp.Or(failure, fmt.Errorf("checking snapshot %s of %s: %w", all[i].Name, r.volume.Name, err))
 		}
 	}
 
-	if failure = cmp.Or(failure, ctx.Err()); failure != nil {
-		r.retryAfter = min(max(2*r.retryAfter, firstRetry), lastRetry)
-		r.retryAt = time.Now().Add(r.retryAfter)
-
-		return failure
-	}
-
-	r.retryAfter = 0
-	if time.Now().After(r.wantedUntil) {
+	r.retries = retries
+	if len(retries) == 0 && time.Now().After(r.wantedUntil) {
 		r.wanted = nil
 	}
 
-	return nil
+	return failure
 }
 
-// checkSnapshot checks the ranges of the i-th snapshot that are in doubt.
-func (t *Tracker) checkSnapshot(ctx context.Context, r *round, i int) error {
+// checkSnapshot checks the ranges of the i-th snapshot that are in doubt, and repairs those that leave its list. It
+// updates next.unrepaired.
+func (t *Tracker) checkSnapshot(ctx context.Context, r *round, i int, next *retry) error {
 	all := r.st.Snapshots[r.volume.ID]
 	x := &all[i]
 
-	doubtful := block.Union(slices.Concat(r.wanted, r.listed[x.ID]))
-	doubtful = block.Intersect(block.Subtract(doubtful, r.known[x.ID]), []block.Extent{{Len: x.Size}})
-	doubtful = block.FirstBytes(doubtful, maxSuspectBytes)
+	doubtful := block.Subtract(block.Union(slices.Concat(r.wanted, r.listed[x.ID])), r.known[x.ID])
+	doubtful = block.Intersect(doubtful, []block.Extent{{Len: x.Size}})
+	doubtful = block.Union(slices.Concat(block.FirstBytes(doubtful, maxSuspectBytes), next.unrepaired))
 	if len(doubtful) == 0 || len(x.CompleteIn) == 0 {
 		return nil
 	}
@@ -73,18 +78,35 @@ func (t *Tracker) checkSnapshot(ctx context.Context, r *round, i int) error {
 	}
 
 	readable := block.Subtract(doubtful, lost)
-	r.known[x.ID] = block.Union(slices.Concat(r.known[x.ID], doubtful))
-	r.listed[x.ID] = block.Union(slices.Concat(block.Subtract(r.listed[x.ID], readable), lost))
+	recovered := block.Intersect(readable, r.listed[x.ID])
 
+	next.unrepaired = block.Union(slices.Concat(block.Subtract(next.unrepaired, lost), recovered))
+	if len(next.unrepaired) > 0 {
+		err = d.Repair(ctx, next.unrepaired)
+	}
+	if err == nil {
+		next.unrepaired = nil
+	}
+
+	r.known[x.ID] = block.Subtract(block.Union(slices.Concat(r.known[x.ID], doubtful)), next.unrepaired)
+	r.listed[x.ID] = block.Union(slices.Concat(block.Subtract(r.listed[x.ID], readable), lost))
+	t.changeRanges(owner{x.Volume, x.ID}, lost, readable)
+
+	if len(recovered) > 0 { // The replica that had these ranges may have the following ones, too.
+		r.planReread()
+	}
+
+	return err
+}
+
+func (t *Tracker) changeRanges(o owner, lost, readable []block.Extent) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
 	st := t.cfg.Cluster.State() // The round's state may lack what was recorded meanwhile.
-	if now := findSnapshot(st, owner{x.Volume, x.ID}); now != nil {
-		t.changeRangesLocked(st, now, lost, readable)
+	if x := findSnapshot(st, o); x != nil {
+		t.changeRangesLocked(st, x, lost, readable)
 	}
-
-	return nil
 }
 
 // findLost returns the parts of some ranges that no replica can read. It reads only what no neighbour can answer.

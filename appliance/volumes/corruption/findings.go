@@ -22,6 +22,9 @@ type watch struct {
 	mirror   controller.Mirror // the mirror whose status was read last
 	openedAt time.Time         // when that mirror was first seen
 
+	members          []ids.Node // the members of that mirror that are in reach
+	membersChangedAt time.Time  // when they or the mirror were last seen to change
+
 	suspects []block.Extent // ranges that have failed somewhere, or have left the volume's list, since the last check
 	// scrubLost has, for each snapshot, the ranges that the present scrub has found. When it ends they move to
 	// confirmed, and the next check reads all other listed ranges again.
@@ -160,6 +163,11 @@ func (t *Tracker) copyFromMirror(id ids.Volume, m controller.Mirror, status mirr
 	// because it began with an earlier list of the catalog.
 	w.addSuspects(block.FirstBytes(block.Subtract(before, now), maxSharedBytes))
 
+	members := membersInReach(status)
+	if w.mirror != m || !slices.Equal(w.members, members) {
+		w.members, w.membersChangedAt = members, time.Now()
+	}
+
 	if w.mirror != m {
 		w.mirror, w.openedAt = m, time.Now()
 	}
@@ -170,6 +178,16 @@ func (t *Tracker) copyFromMirror(id ids.Volume, m controller.Mirror, status mirr
 		w.addSuspects(block.FirstBytes(block.Subtract(now, before), maxSharedBytes))
 		t.unrecorded[owner{volume: id}] = new(list.OrNone())
 	}
+}
+
+func membersInReach(status mirror.Status) (nodes []ids.Node) {
+	for _, m := range status.Members {
+		if m.Reached && !m.Failed {
+			nodes = append(nodes, m.Node)
+		}
+	}
+
+	return nodes
 }
 
 // updateWatched begins to watch the volumes that the catalog gives a reason for, forgets those that are gone, and

@@ -36,9 +36,13 @@ type fakeMirror struct {
 	controller.Mirror
 	s    *site
 	list *catalog.Corruption
+
+	members []mirror.MemberStatus
 }
 
-func (m *fakeMirror) Status() mirror.Status { return mirror.Status{Opened: true, Corruption: m.list} }
+func (m *fakeMirror) Status() mirror.Status {
+	return mirror.Status{Opened: true, Corruption: m.list, Members: m.members}
+}
 
 func (m *fakeMirror) Verify(ranges []block.Extent) {
 	ranges = block.Union(slices.Clone(ranges))
@@ -56,6 +60,17 @@ type fakeSnapshot struct {
 	reads int
 
 	err, diffErr error // of each read, and of each comparison
+
+	repaired  []block.Extent
+	repairErr error
+}
+
+func (x *fakeSnapshot) Repair(_ context.Context, ranges []block.Extent) error {
+	if x.repairErr == nil {
+		x.repaired = block.Union(slices.Concat(x.repaired, ranges))
+	}
+
+	return x.repairErr
 }
 
 func (x *fakeSnapshot) Close() {}

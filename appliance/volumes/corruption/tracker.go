@@ -27,6 +27,7 @@ type Snapshot interface {
 	block.Device
 	ReadAvailable(ctx context.Context, b []byte, off int64) (unreadable []block.Extent, err error)
 	Diff(ctx context.Context, base ids.ID, off, end int64, fn func(block.Extent) error) error
+	Repair(ctx context.Context, ranges []block.Extent) error
 	Close()
 }
 

@@ -1,8 +1,8 @@
 package jobs
 
 import (
-	"bytes"
 	"context"
+	"io"
 	"slices"
 	"time"
 
@@ -43,11 +43,10 @@ func (w *worker) writeRun(run repository.Run, l *listing) (int, error) {
 	if len(run.Of) == 0 {
 		return 0, nil
 	}
-	var file bytes.Buffer
-	if err := catalog.WriteBackup(&file, st.ForBackupRun()); err != nil {
-		return 0, err
-	}
-	_, err := w.child.SaveRun(run, repository.RunFiles{Catalog: file.Bytes(), Site: w.cfg.Site(st)})
+
+	writeCatalog := func(to io.Writer) error { return catalog.WriteBackup(to, st.ForBackupRun()) }
+	_, err := w.child.SaveRun(run, w.cfg.Site(st), writeCatalog)
+
 	return len(run.Of), err
 }
 

@@ -1,9 +1,11 @@
 package repository
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
+	"io"
 	"slices"
 
 	"github.com/kopia/kopia/repo/manifest"
@@ -20,6 +22,11 @@ const (
 // SaveRun completes a backup run by saving its record, and returns the run with ID set. An existing record of the same
 // run is replaced. The error is ErrNoBackup if the run lists a backup that is not in the repository.
 func (r *Repository) SaveRun(ctx context.Context, run Run, f RunFiles) (Run, error) {
+	return r.SaveRunFrom(ctx, run, bytes.NewReader(f.Catalog), f.Site)
+}
+
+// SaveRunFrom is SaveRun for a catalog that need not fit into memory.
+func (r *Repository) SaveRunFrom(ctx context.Context, run Run, catalog io.Reader, site []byte) (Run, error) {
 	err := r.inSession(ctx, func(ctx context.Context, s *session) error {
 		for _, id := range run.Backups {
 			if _, err := r.loadBackup(ctx, id); err != nil {
@@ -27,12 +34,12 @@ func (r *Repository) SaveRun(ctx context.Context, run Run, f RunFiles) (Run, err
 			}
 		}
 		var files []*snapshot.DirEntry
-		for name, b := range map[string][]byte{catalogFile: f.Catalog, siteFile: f.Site} {
-			id, err := s.put(ctx, "", b)
+		for name, from := range map[string]io.Reader{catalogFile: catalog, siteFile: bytes.NewReader(site)} {
+			id, size, err := s.putFrom(ctx, "", from)
 			if err != nil {
 				return err
 			}
-			files = append(files, &snapshot.DirEntry{Name: name, FileSize: int64(len(b)), ObjectID: id})
+			files = append(files, &snapshot.DirEntry{Name: name, FileSize: size, ObjectID: id})
 		}
 		root, err := s.putFolder(ctx, run.Time, files...)
 		if err != nil {
@@ -81,25 +88,39 @@ func (r *Repository) Runs(ctx context.Context) (all []Run, _ error) {
 }
 
 // ReadRun returns the files of a run.
-func (r *Repository) ReadRun(ctx context.Context, id string) (f RunFiles, _ error) {
-	run, err := r.loadManifest(ctx, id)
+func (r *Repository) ReadRun(ctx context.Context, id string) (f RunFiles, err error) {
+	f.Catalog, err = r.readRunFile(ctx, id, catalogFile)
 	if err != nil {
 		return f, err
 	}
-	if run.is != isRun {
-		return f, ErrNoBackup
-	}
-	files, err := r.readFolder(ctx, run.root.ObjectID)
-	for _, e := range files {
-		switch {
-		case err != nil:
-		case e.Name == catalogFile:
-			f.Catalog, err = r.readObject(ctx, e.ObjectID, maxRunFile)
-		case e.Name == siteFile:
-			f.Site, err = r.readObject(ctx, e.ObjectID, maxRunFile)
-		}
-	}
+
+	f.Site, err = r.ReadSite(ctx, id)
+
 	return f, err
+}
+
+// ReadSite returns RunFiles.Site of a run, and leaves its large catalog alone.
+func (r *Repository) ReadSite(ctx context.Context, id string) ([]byte, error) {
+	return r.readRunFile(ctx, id, siteFile)
+}
+
+// readRunFile returns one file of a run, or nothing if the run lacks it.
+func (r *Repository) readRunFile(ctx context.Context, id, name string) ([]byte, error) {
+	run, err := r.loadManifest(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	if run.is != isRun {
+		return nil, ErrNoBackup
+	}
+
+	files, err := r.readFolder(ctx, run.root.ObjectID)
+	i := slices.IndexFunc(files, func(e *snapshot.DirEntry) bool { return e.Name == name })
+	if err != nil || i < 0 {
+		return nil, err
+	}
+
+	return r.readObject(ctx, files[i].ObjectID, maxRunFile)
 }
 
 // readFolder returns the entries of one of kopia's directories, with the names that are stored.

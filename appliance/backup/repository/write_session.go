@@ -1,8 +1,10 @@
 package repository
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
+	"io"
 	"maps"
 	"slices"
 	"sync"
@@ -52,13 +54,24 @@ func (s *session) sent() int64 { return s.uploaded.Load() }
 // put stores an object. An object of up to maxChunk bytes is a single kopia content, and is not uploaded if the
 // repository has it.
 func (s *session) put(ctx context.Context, prefix content.IDPrefix, b []byte) (object.ID, error) {
+	id, _, err := s.putFrom(ctx, prefix, bytes.NewReader(b))
+	return id, err
+}
+
+// putFrom stores all bytes of a reader as one object, and also returns their number.
+func (s *session) putFrom(ctx context.Context, prefix content.IDPrefix, from io.Reader) (object.ID, int64, error) {
 	w := s.kopia.NewObjectWriter(ctx, object.WriterOptions{Prefix: prefix, Compressor: compressor,
 		MetadataCompressor: compressor, Splitter: "FIXED-4M"})
 	defer w.Close()
-	if _, err := w.Write(b); err != nil {
-		return object.EmptyID, err
+
+	size, err := io.Copy(w, from)
+	if err != nil {
+		return object.EmptyID, 0, err
 	}
-	return w.Result()
+
+	id, err := w.Result()
+
+	return id, size, err
 }
 
 // putList stores a list, and returns the id of the object that consists of its parts.

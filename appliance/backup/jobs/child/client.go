@@ -40,6 +40,7 @@ type Child struct {
 	life      context.Context // ends with the child; its cause is the error of all calls that are interrupted
 	kill      context.CancelCauseFunc
 	snapshots sourceTable
+	catalog   atomic.Pointer[io.PipeReader] // of the run that is being saved
 	onTraffic func(repository.Traffic)
 	work      panicguard.Group
 
@@ -54,6 +55,7 @@ func Attach(ctx context.Context, conn io.ReadWriteCloser, hooks Hooks) *Child {
 	c.life, c.kill = context.WithCancelCause(ctx)
 	h := wire.Handlers{}
 	c.snapshots.addHandlers(h)
+	wire.HandleFetch(h, callReadCatalog, c.readCatalog)
 	wire.Handle(h, callConfirm, func(ctx context.Context, _ none) (none, error) {
 		if hooks.Confirm == nil {
 			return none{}, repository.ErrReadOnly

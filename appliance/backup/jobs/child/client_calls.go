@@ -86,16 +86,8 @@ func (c *Child) Compare(backup string, src repository.Source) (Compared, error) 
 	return call(c, callCompare, compareRequest{backup, h})
 }
 
-// SaveRun completes a backup run, by saving the record that lists its backups.
-func (c *Child) SaveRun(r repository.Run, f repository.RunFiles) (repository.Run, error) {
-	return call(c, callSaveRun, newRun{r, f})
-}
-
 // Runs returns the complete runs, the oldest first.
 func (c *Child) Runs() ([]repository.Run, error) { return call(c, callRuns, none{}) }
-
-// ReadRun returns the files of a run.
-func (c *Child) ReadRun(id string) (repository.RunFiles, error) { return call(c, callReadRun, id) }
 
 // Tokens returns the writer tokens with the highest number.
 func (c *Child) Tokens() ([]repository.Token, error) { return call(c, callTokens, none{}) }

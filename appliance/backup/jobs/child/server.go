@@ -117,6 +117,8 @@ func (s *server) handlers() wire.Handlers {
 		n newRun) (repository.Run, error) {
 		return r.SaveRun(ctx, n.Run, n.Files)
 	}))
+	wire.Handle(h, callStreamRun, repositoryHandler(s, s.streamRun))
+	wire.Handle(h, callReadSite, repositoryHandler(s, openRepository.ReadSite))
 	wire.Handle(h, callRuns, handlerNoArgument(s, openRepository.Runs))
 	wire.Handle(h, callReadRun, repositoryHandler(s, openRepository.ReadRun))
 	wire.Handle(h, callTokens, handlerNoArgument(s, openRepository.Tokens))
@@ -187,7 +189,8 @@ func (s *server) heartbeat(context.Context, none) (heartbeat, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	p := heartbeat{Progress: s.progress, Signs: s.signsOfLife.Load(), CPUTime: process.CPUTime(), Traffic: s.traffic}
+	p := heartbeat{Progress: s.progress, Signs: s.signsOfLife.Load(), CPUTime: process.CPUTime(), Traffic: s.traffic,
+		StreamsRuns: true}
 	s.traffic = repository.Traffic{}
 	return p, nil
 }

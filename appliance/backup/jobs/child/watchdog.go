@@ -27,6 +27,8 @@ type heartbeat struct {
 	Signs    uint64              `json:"Signs"`   // grows while the child works with the repository's backend
 	CPUTime  time.Duration       `json:"Used"`    // processor time
 	Traffic  repository.Traffic  `json:"Traffic"` // since the last heartbeat
+
+	StreamsRuns bool `json:"StreamsRuns,omitempty"` // the child knows the calls of protocol_runs.go
 }
 
 // watchdog decides whether a child has stalled. It does no I/O, and reads no clock.

@@ -24,7 +24,7 @@ const (
 	kindRequest  = 'Q'
 	kindResponse = 'A'
 	headSize     = 17
-	maxJSON      = 256 << 20 // a run has a backup of the catalog
+	maxJSON      = 256 << 20 // older releases send the catalog of a run in one message
 )
 
 var errMalformed = errors.New("a message is malformed or too long")

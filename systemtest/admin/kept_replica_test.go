@@ -46,6 +46,9 @@ func newRetiredSite(t *testing.T, hasSnapshot bool) retiredSite {
 	s.Must(s.Start(1))
 	s.write("v", 4<<20, s.later())
 	s.loseBlock(decaying, s.want[:4096])
+	if hasSnapshot { // The id of the loss changes when the snapshot's block is listed, too.
+		s.awaitInStatus("of v or its snapshots that the other replicas cannot read")
+	}
 
 	const remove = "pool remove node2 --no-wait --yes"
 	refusal := s.Refuses("may have the only good copy", remove, s.loose)
@@ -69,7 +72,6 @@ func (s retiredSite) awaitInStatus(words string) {
 
 func TestKeptReplicaBecomesTheNewOne(t *testing.T) {
 	s := newRetiredSite(t, true)
-	s.awaitInStatus("of v or its snapshots that the other replicas cannot read")
 	s.write("v", 0, make([]byte, 4096)) // Now only the snapshot has the bad block.
 
 	s.Must(os.Rename(s.loose+".loose", s.loose))

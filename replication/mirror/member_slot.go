@@ -255,6 +255,16 @@ func (c *Core) NeedsReplica(node ids.Node) bool {
 	return i >= 0 && c.membersAndJoiner().has(i)
 }
 
+// poolOn returns the pool of a node's replica, or zero if that is not known.
+func (c *Core) poolOn(node ids.Node) ids.Pool {
+	i := c.slotOf(node)
+	if i < 0 {
+		return ids.Pool{}
+	}
+
+	return c.slots[i].record.id.Pool
+}
+
 // resend sends a node everything that it has missed while it was out of reach: writes and queries.
 func (c *Core) resend(i int) {
 	s := &c.slots[i]

@@ -3,8 +3,10 @@ package mirror
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -242,7 +244,7 @@ func (m *Mirror) awaitReplica(node ids.Node, s peer.Session) (peer.Seq, ids.ID, 
 	m.mu.Unlock()
 	for range busyPolls {
 		m.mu.Lock()
-		needed := m.core.NeedsReplica(node)
+		needed, pool := m.core.NeedsReplica(node), m.core.poolOn(node)
 		m.mu.Unlock()
 		if !needed {
 			return 0, ids.ID{}, nil
@@ -253,7 +255,7 @@ func (m *Mirror) awaitReplica(node ids.Node, s peer.Session) (peer.Seq, ids.ID, 
 				return 0, ids.ID{}, err
 			}
 		}
-		seq, inc, busy, err := m.findReplica(f)
+		seq, inc, busy, err := findReplica(f, &m.cfg.Params.Volume, pool)
 		if !busy && (err == nil || again) {
 			return seq, inc, err
 		}
@@ -270,11 +272,17 @@ func (m *Mirror) awaitReplica(node ids.Node, s peer.Session) (peer.Seq, ids.ID, 
 
 var errBusyPool = errors.New("mirror: the member's pool is not fenced")
 
-// findReplica looks for the volume's replica in f, a node's description of its pools. The result busy says that
+// findReplica looks for a volume's replica in f, a node's description of its pools. It looks in the pool expected
+// first, because the node may also have a retired replica, which lacks the newer writes. The result busy says that
 // commands of an earlier leader may still reach the disk of the replica, or of a pool in which the replica may be.
-func (m *Mirror) findReplica(f peer.FenceReport) (seq peer.Seq, inc ids.ID, busy bool, err error) {
-	v := &m.cfg.Params.Volume
-	for _, p := range f.Pools {
+func findReplica(f peer.FenceReport, v *catalog.Volume, expected ids.Pool) (seq peer.Seq, inc ids.ID, busy bool,
+	err error) {
+	pools := f.Pools
+	if i := slices.IndexFunc(pools, func(p peer.FencedPool) bool { return p.Pool == expected }); i > 0 {
+		pools = slices.Concat(pools[i:], pools[:i])
+	}
+
+	for _, p := range pools {
 		for _, r := range p.Replicas {
 			if r.Spec.Volume == v.ID && !r.Foreign && v.Owns(p.Pool, r.Spec.Lineage) {
 				return r.Seq, r.Incarnation, p.Busy, nil

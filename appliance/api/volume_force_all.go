@@ -12,7 +12,7 @@ type ForceAll struct {
 // ForcedAll lists the volumes that wait since the quorum was forced.
 type ForcedAll struct {
 	Done bool `json:"done"` // the volumes in the list Agreed were forced
-	// Agreed lists the volumes whose replicas all answer and agree, and so have every acknowledged write.
+	// Agreed lists the volumes whose replicas all answer and agree.
 	Agreed []AgreedVolume `json:"agreed"`
 	// Left lists the other volumes, for each of which an admin has to choose a replica.
 	Left []LeftVolume `json:"left"`

@@ -90,7 +90,7 @@ var statedLimits = []statedLimit{
 
 // noLimits are the phrases whose numbers stand among the limits, but are none.
 var noLimits = []string{"NFS 3", "NFS 4", "gets 503", "takes 112 bytes", "plus 32 bytes", "from 75 % on",
-	"with 100,000 long symbolic links", "tested with up to 1,000 volumes, and with up to 1,000 snapshots",
+	"with 100,000 long symbolic links",
 
 	// These are measurements, and amounts of memory or of repeated work.
 	"up to 4.2 s", "up to 32 MiB", "up to 544 MiB", "up to 96 MiB", "up to 384 MiB", "up to 64 MiB", "up to 2 minutes",

@@ -24,8 +24,9 @@ const (
 	tib = 1 << 40
 )
 
-// waitLimit bounds each wait. Even on the busiest machine only a hang takes longer.
-const waitLimit = 5 * time.Minute
+// waitLimit bounds each wait. The longest is that for the resync of all volumes, of which a busy machine does ten in a
+// second.
+const waitLimit = 20 * time.Minute
 
 // toLoadAllFiles is the memory that each node needs for the rollback of a share of 2 million files.
 const toLoadAllFiles = 2 * 600 * mib

@@ -51,6 +51,7 @@ var reported = map[string]struct {
 // unaffected has all other texts of the catalog, by the reason why a rename need not mention them.
 var unaffected = map[string]string{
 	"it is the name of a node, and everything else refers to nodes by id": "Node.Name",
+	"it is the name of a room, which refers to nothing else":              "Node.Room",
 	"it names a host, a group, a user or a receiver, which cannot be renamed": `APIToken.Hosts APIToken.User LeaderAffinity.Hosts
 		Host.Name SnapshotExport.Host SourceAddresses.Groups State.AddressGroups State.Hosts State.Receivers State.Users
 		Tunable.Host`,

@@ -89,7 +89,7 @@ func (n *Store) fencePools(ctx context.Context, s *Session) error {
 			for _, r := range p.all() {
 				fp.Replicas = append(fp.Replicas, r.describe())
 			}
-			s.admit(p.id, fp.Replicas)
+			s.admit(p, fp.Replicas)
 			s.generations.allow(p.id)
 		}
 		f.Pools = append(f.Pools, fp)

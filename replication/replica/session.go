@@ -77,11 +77,18 @@ func (s *Session) setReport(f peer.FenceReport) {
 
 // admit lets the session's commands use a pool, and records the incarnations of its replicas. If the session has
 // reported a replica before, it keeps the incarnation from that first report: the leader relies on it, and may never
-// see a later report.
-func (s *Session) admit(p ids.Pool, replicas []peer.FencedReplica) {
+// see a later report. Superseded replicas are left out, because no command goes to them.
+func (s *Session) admit(p *pool, replicas []peer.FencedReplica) {
+	isSuperseded := func(r peer.FencedReplica) bool {
+		found := p.find(r.Spec.Volume)
+		return found != nil && !found.isCurrent()
+	}
+	replicas = slices.DeleteFunc(slices.Clone(replicas), isSuperseded)
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.admitted[p] = true
+
+	s.admitted[p.id] = true
 	for i := range replicas {
 		if v := replicas[i].Spec.Volume; s.incarnations[v].IsZero() {
 			s.incarnations[v] = replicas[i].Incarnation

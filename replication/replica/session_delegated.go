@@ -250,7 +250,7 @@ func (s *Session) serverReport() peer.FenceReport {
 					fp.Replicas = append(fp.Replicas, d)
 				}
 			}
-			s.admit(p.id, fp.Replicas)
+			s.admit(p, fp.Replicas)
 		}
 		f.Pools = append(f.Pools, fp)
 	}

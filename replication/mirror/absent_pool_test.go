@@ -38,7 +38,7 @@ func (m *mounted) Session(ctx context.Context, id ids.Node) (peer.Session, error
 	if m.open[f] == nil {
 		x := &mountedSession{fakeSession: f, c: m}
 		if !m.absent[id] {
-			x.first.Pools = []peer.FencedPool{{Replicas: []peer.FencedReplica{
+			x.first.Pools = []peer.FencedPool{{Pool: ids.Pool(id), Replicas: []peer.FencedReplica{
 				{Spec: peer.Spec{Volume: m.vol.ID, Lineage: m.vol.Lineage}, Seq: f.n.seq}}}}
 		}
 		m.open[f] = x
@@ -52,7 +52,7 @@ func (s *mountedSession) Poll(context.Context) (peer.FenceReport, error) {
 	absent := s.c.absent[s.n.id]
 	s.c.mu.Unlock()
 	if absent {
-		return peer.FenceReport{Pools: []peer.FencedPool{{Busy: s.c.hangs}}}, nil
+		return peer.FenceReport{Pools: []peer.FencedPool{{Pool: ids.Pool(s.n.id), Busy: s.c.hangs}}}, nil
 	}
 	return s.fakeSession.FenceReport(), nil
 }

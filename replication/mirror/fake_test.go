@@ -169,7 +169,7 @@ func (s *fakeSession) die() {
 func (s *fakeSession) FenceReport() peer.FenceReport {
 	s.c.mu.Lock()
 	defer s.c.mu.Unlock()
-	return peer.FenceReport{Pools: []peer.FencedPool{{Replicas: []peer.FencedReplica{
+	return peer.FenceReport{Pools: []peer.FencedPool{{Pool: ids.Pool(s.n.id), Replicas: []peer.FencedReplica{
 		{Spec: peer.Spec{Volume: s.c.vol.ID, Lineage: s.c.vol.Lineage}, Seq: s.n.seq},
 	}}}}
 }

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -22,5 +23,17 @@ func TestMemberIsNotTakenForARetiredReplicaOfItsNode(t *testing.T) {
 		if seq != 9 || err != nil {
 			t.Errorf("expected the member's sequence number 9, got %d and the error %v", seq, err)
 		}
+	}
+
+	_, _, _, err := findReplica(peer.FenceReport{Pools: []peer.FencedPool{retired}}, v, member.Pool)
+	if !errors.Is(err, peer.ErrNoReplica) {
+		t.Errorf("expected no replica while the member's pool is missing, got: %v", err)
+	}
+
+	busy := peer.FencedPool{Pool: member.Pool, Busy: true}
+
+	_, _, isBusy, _ := findReplica(peer.FenceReport{Pools: []peer.FencedPool{retired, busy}}, v, member.Pool)
+	if !isBusy {
+		t.Error("expected to wait while the member's pool is busy")
 	}
 }

@@ -3,7 +3,6 @@ package mirror
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -272,17 +271,17 @@ func (m *Mirror) awaitReplica(node ids.Node, s peer.Session) (peer.Seq, ids.ID, 
 
 var errBusyPool = errors.New("mirror: the member's pool is not fenced")
 
-// findReplica looks for a volume's replica in f, a node's description of its pools. It looks in the pool expected
-// first, because the node may also have a retired replica, which lacks the newer writes. The result busy says that
-// commands of an earlier leader may still reach the disk of the replica, or of a pool in which the replica may be.
+// findReplica looks for a volume's replica in f, a node's description of its pools. Unless expected is zero, it
+// looks only in that pool, because another one may have a retired replica, which lacks the newer writes. The result
+// busy says that commands of an earlier leader may still reach the disk of the replica, or of a pool in which the
+// replica may be.
 func findReplica(f peer.FenceReport, v *catalog.Volume, expected ids.Pool) (seq peer.Seq, inc ids.ID, busy bool,
 	err error) {
-	pools := f.Pools
-	if i := slices.IndexFunc(pools, func(p peer.FencedPool) bool { return p.Pool == expected }); i > 0 {
-		pools = slices.Concat(pools[i:], pools[:i])
-	}
+	for _, p := range f.Pools {
+		if p.Pool != expected && !expected.IsZero() {
+			continue
+		}
 
-	for _, p := range pools {
 		for _, r := range p.Replicas {
 			if r.Spec.Volume == v.ID && !r.Foreign && v.Owns(p.Pool, r.Spec.Lineage) {
 				return r.Seq, r.Incarnation, p.Busy, nil

@@ -38,8 +38,13 @@ func (k Key) aead() cipher.AEAD {
 // Seal encrypts content. The note stays readable, and must be one line.
 func (k Key) Seal(note, content []byte) []byte {
 	head := fmt.Appendf(nil, "%s%s\n%s\n", sealedHead, k.ID(), note)
-	b := k.aead().Seal(bytes.Clone(head), nil, content, head)
+	aead := k.aead()
+
+	// The content may be a catalog of hundreds of MiB, so the result is allocated only once.
+	b := make([]byte, 0, len(head)+len(content)+aead.Overhead()+sha256.Size)
+	b = aead.Seal(append(b, head...), nil, content, head)
 	sum := sha256.Sum256(b)
+
 	return append(b, sum[:]...)
 }
 

@@ -63,11 +63,11 @@ func (b *browser) copies(connections int) (all []copiedFacts) {
 		values := copiedFacts{}
 
 		for row, label := range b.list(`[...` + connection + `.querySelectorAll('dt')].map(e => e.innerText)`) {
-			code := fmt.Sprintf(`%s.querySelectorAll('code')[%d]`, connection, row)
+			const code = `%s.querySelectorAll('code')[%d]`
 
 			b.until("an empty clipboard", `(window.copiedText = '', true)`)
-			b.clicks("copying "+label, code+`.nextSibling`)
-			b.until("a copy of "+label, `window.copiedText === `+code+`.innerText`)
+			b.clicks("copying "+label, code+`.nextSibling`, connection, row)
+			b.until("a copy of "+label, `window.copiedText === `+code+`.innerText`, connection, row)
 			values[label] = append(values[label], b.list(`[window.copiedText]`)...)
 		}
 

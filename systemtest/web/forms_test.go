@@ -103,6 +103,7 @@ func tries(server string) map[string][]try {
 		"join-disks": {{fieldTexts{"class": markup, "confirm": "another"},
 			fieldTexts{"class": "lower-case letters", "confirm": "Type "}}},
 		"set-pool-class": {{fieldTexts{"class": markup}, fieldTexts{"class": "lower-case letters"}}},
+		"set-room":       {{fieldTexts{"room": markup}, fieldTexts{"room": "is not one word"}}},
 		"replace-pool":   {{fieldTexts{"by": "srv"}, fieldTexts{"by": "Type the whole path"}}},
 		"rights":         {{fieldTexts{"lock_days": "ever"}, fieldTexts{"lock_days": "Type a number"}}},
 		"remove-node":    {{fieldTexts{"confirm": "another"}, fieldTexts{"confirm": "Type "}}},

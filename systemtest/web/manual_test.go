@@ -44,7 +44,7 @@ func TestManual(t *testing.T) {
 
 	b.do("opening the login", chromedp.Navigate(s.URL))
 	follow(".login .manual-links a", "Contents")
-	const markup = `<img src="x" id="markup">`
+	const markup = `<kbd id="markup">`
 	search(markup)
 	b.sees("Nothing was found for \"" + markup)
 	b.until("the query as text", `!document.getElementById('markup')`)

@@ -91,7 +91,7 @@ func TestProtection(t *testing.T) {
 
 	// The addresses of views that have left the menu still work.
 	for address, item := range map[string]string{"shares": "Shares", "snapshots": "Protection", "tasks": "Events",
-		"schedules": "Protection", "schedules/hourly": "Protection", "backups": "Backups", "start": "Settings"} {
+		"schedules": "Protection", "schedules/hourly": "Protection", "backups": "Backups", "start": "Overview"} {
 		o.until("opening "+address, `(document.title = '', location.hash = %q, true)`, "#/"+address)
 		o.until("the view of "+address, `!!document.title && !!document.querySelector('main h1') &&
 			document.querySelectorAll('#top nav a').length === 10 &&

@@ -68,6 +68,7 @@ func TestCallsWithPasswords(t *testing.T) {
 			newKey)
 		want = append(want, "POST /v1/cluster/certificate") // its password is that of the uploaded file
 		want = append(want, "POST /v1/ups")                 // its password is that of the UPS's server
+		want = append(want, "POST /v1/catalog/copies")      // its password is that of the WebDAV server
 		if slices.Sort(want); !slices.Equal(s.callsWithPasswords(), want) {
 			t.Errorf("these calls take a password: %q", s.callsWithPasswords())
 		}

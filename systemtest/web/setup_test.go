@@ -259,7 +259,7 @@ func (b *browser) wrongSetUp(data string) {
 	b.types("Directory instead of a disk (optional)", "srv")
 	b.press("Set up this node")
 	for field, text := range map[string]string{"name": `"node 1" is not 1 to 63 letters`,
-		"pools": `"srv" is no whole path`, "virtual": `"here" is no IPv4 address.`} {
+		"pools": `"srv" is no whole path`, "virtual": `"here" is no IPv4 address: write it as`} {
 		b.until("what is wrong with "+field, `document.getElementById(%q).textContent.includes(%q)`, field+"-wrong", text)
 	}
 	b.types("Node name", "first")

@@ -44,10 +44,10 @@ func TestManual(t *testing.T) {
 
 	b.do("opening the login", chromedp.Navigate(s.URL))
 	follow(".login .manual-links a", "Contents")
-	const markup = `<kbd id="markup">`
+	const markup = `<marquee>"qzxq"</marquee>` // The manual has none of these words.
 	search(markup)
 	b.sees("Nothing was found for \"" + markup)
-	b.until("the query as text", `!document.getElementById('markup')`)
+	b.until("the query as text", `!document.querySelector('marquee')`)
 	search("split brain")
 	b.sees("Search results", "A split brain")
 	b.look("manual-search")

@@ -236,7 +236,7 @@ func (o office) allGuides() {
 		`import('/maintenance_view.js').then(m => [...m.guides.keys()])`, chromedp.EvalAwaitPromise))
 	o.Must(err)
 	for _, name := range names {
-		o.until("opening "+name, `(location.hash.startsWith('#/repairs/' + %[1]q) || (location.hash = '#/repairs/' + %[1]q),
+		o.until("opening "+name, `(location.hash.split(/[?/]/)[2] === %[1]q || (location.hash = '#/repairs/' + %[1]q),
 			document.querySelector('.guide')?.dataset.key === 'guide ' + %[1]q && !/Loading/.test(document.body.innerText))`, name)
 		o.accessible("guide " + name)
 	}

@@ -38,8 +38,8 @@ func changesOf(faults []plantedFault) (changes []program.Change) {
 
 // sameGeneration needs a daemon to be noticed.
 var sameGeneration = program.Change{File: filepath.Join(repository, "appliance/volumes/sharetree/stager.go"),
-	Text: ".WithNewGeneration(binary.BigEndian.Uint32(tree.ID[:])).Save(counted)",
-	With: ".Save(counted); _ = binary.BigEndian"}
+	Text: ".WithNewGeneration(binary.BigEndian.Uint32(tree.ID[:])))",
+	With: "); _ = binary.BigEndian"}
 
 // TestPlantedFaultsFitTheSources builds nothing, so the merge gate can notice a change that would break TestBites.
 func TestPlantedFaultsFitTheSources(t *testing.T) {

@@ -142,10 +142,15 @@ func (s largeSite) forceQuorum(asked, missing string) string {
 	const wayOn = "make sure that they are switched off; "
 	for _, early := range []string{"cluster force-quorum --yes", command + " --yes"} {
 		for _, node := range []string{chosen, others[0]} {
-			out := s.on(node).Refuses(wayOn, early)
-			if !strings.Contains(out, "force quorum on "+chosen) {
-				s.T.Errorf("expected the refusal on %s to name %s, got %q", node, chosen, out)
-			}
+			// If a survivor answers late, the refusal only points to the status.
+			s.Retry("the refusal on "+node, func(context.Context) error {
+				out := s.on(node).Refuses(wayOn, early)
+				if !strings.Contains(out, "force quorum on "+chosen) {
+					return fmt.Errorf("expected it to name %s, got %q", chosen, out)
+				}
+
+				return nil
+			})
 		}
 	}
 

@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -111,10 +112,11 @@ func TestOneCommandRelievesTwoFullNodesOfFive(t *testing.T) {
 			s.writeUntilFull("vm0", 'a', int64(c.mebibytes))
 
 			command, _ := s.awaitFullPool("pmsapp pool rebalance")
-			plan, err := s.Client().PlanRebalance(s.Ctx)
-			s.Must(err)
+			t.Log(s.run("pmsapp status"))
 
-			t.Log(s.run("pmsapp status"), s.run(command))
+			// Another plan might choose other ones among the empty nodes.
+			var plan api.Rebalance
+			s.Must(json.Unmarshal([]byte(s.run(command+" --json")), &plan))
 
 			repeated, err := s.Client().Rebalance(s.Ctx, plan)
 			if err != nil || len(repeated.Moves) > 0 {

@@ -80,8 +80,9 @@ func decimal(digits string) (*big.Rat, bool) {
 // be meant as a thousands separator, which would make the size 1000 times too small. A comma in that position is always
 // refused.
 //
-// A point is usually accepted, because existing scripts pass fractions with it. It is refused only if a person probably
-// meant thousands: the number is round, as in 2.000 or 1.024, and the unit is neither a single letter nor terabytes.
+// A decimal point is usually accepted, because existing scripts pass fractions with it. It is refused only if a person
+// probably meant it to separate thousands: the number is round, as in 2.000 or 1.024, and the unit is neither a single
+// letter nor terabytes.
 func checkSeparator(text string) error {
 	m := groupedDigits.FindStringSubmatch(strings.TrimSpace(text))
 	if m == nil {

@@ -57,7 +57,7 @@ func TestPasswordOfTheCatalogsServerArrivesAsItWasTyped(t *testing.T) {
 	accepted.Store("aAb") // A URL keeps its meaning.
 	s.Run(set, strings.Replace(server.URL, "//", "//anna%40example.com:a%41b@", 1))
 
-	// With a slash in it, the beginning of the password is taken for the port of a host.
+	// If the password has a slash, a URL parser takes the part before it for a port.
 	closed := porttest.Reserve(t, "127.0.0.1")
 
 	shown := s.Refuses("password", set, "https://"+closed+"/horse@nas.invalid/")

@@ -99,7 +99,7 @@ func nodeAtPortal(st *catalog.State, address string) string {
 	return ""
 }
 
-// homePortals returns the home addresses of the nodes, which have the port of the virtual address.
+// homePortals returns each node's home address as a portal, with the same port as the virtual address.
 func homePortals(st *catalog.State, virtual string) (all []api.Portal) {
 	at, err := netip.ParseAddrPort(virtual)
 	if err != nil {

@@ -79,7 +79,7 @@ func (c *Child) ReadSite(run string) ([]byte, error) {
 	return files.Site, err
 }
 
-// readCatalog answers callReadCatalog. Only a catalog that was written completely has an end without an error.
+// readCatalog answers callReadCatalog. It reports the end only if the whole catalog was written.
 func (c *Child) readCatalog(_ context.Context, most uint) (none, []byte, error) {
 	from := c.catalog.Load()
 	if from == nil || most == 0 {

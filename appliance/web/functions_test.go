@@ -43,7 +43,8 @@ func TestAPICoverage(t *testing.T) {
 	runScript(t, "testdata/calls.mjs", "../api/testdata/roles.txt", "testdata/uncalled.txt", "testdata/controls.txt")
 }
 
-// TestEachTaskOfTheManualHasAControlOrAReason checks the sections of the manual's groups Operate and Protect.
+// TestEachTaskOfTheManualHasAControlOrAReason checks the sections of the manual's groups Operate and Protect,
+// and of the pages HOSTS, SHARES, MIGRATE, RESTORE and RECOVERY.
 func TestEachTaskOfTheManualHasAControlOrAReason(t *testing.T) {
 	runScript(t, "testdata/tasks.mjs", "../../docs", "testdata/tasks.txt")
 }

@@ -32,7 +32,7 @@ for (const text of faulty) {
 }
 
 const tasks = [...read(list).matchAll(/^([A-Z]+): (.*?) {2,}"(.+?)"/gm)]
-assert.ok(tasks.length > 50, `expected more than 50 tasks with a control, got ${tasks.length}`)
+assert.ok(tasks.length > 80, `expected more than 80 tasks with a control, got ${tasks.length}`)
 
 assert.deepEqual(tasks.flatMap(([, page, title, control]) => {
   const fault = faultOf(sectionOf(page, title), control)

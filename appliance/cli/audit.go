@@ -40,7 +40,8 @@ func (auditListCmd) Help() string {
 	return "The result of a failure is the error's code, such as \"token\" for a wrong password. The result " +
 		"\"unfinished\" means that it is unknown whether a change took effect, or that a login was waiting for " +
 		"its second factor. A failed login names a user only if that user exists. After four repeated logins or " +
-		"failures, further ones are counted in one entry every 1 to 15 minutes.\n\n" +
+		"failures, further ones are counted in one entry every 1 to 15 minutes. Repeated downloads can also " +
+		"share one entry.\n\n" +
 		"The log has six parts. They hold about 80,000 changes by users, 90,000 by the admin token, 390,000 by " +
 		"programs, 40,000 failed changes, 180,000 logins, and 80,000 failed logins. One program can therefore " +
 		"push out the changes of other programs. The list says when a part has dropped entries.\n\n" +

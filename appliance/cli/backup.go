@@ -35,6 +35,15 @@ func (backupCreateCmd) examples() []example {
 	return []example{{"Back up volumes now:", "pmsapp backup create vm1 vm2 --to offsite"}}
 }
 
+// Help implements kong.HelpProvider.
+func (backupCreateCmd) Help() string {
+	return "A volume's first backup slows to 32 MiB/s while guests are busy. Backups are quicker if the disk of " +
+		"each node's state directory has space for a cache: 80 MiB for each TiB of backups. That cache takes at " +
+		"most 512 MiB, and never uses space that the catalog needs.\n\n" +
+		"If the connection to the repository breaks, a backup waits for up to 5 minutes. After a longer break, " +
+		"it resumes from its last checkpoint."
+}
+
 func (cmd backupCreateCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		j, err := c.CreateBackup(e.ctx, api.NewBackup{Volumes: cmd.Volumes, Repository: cmd.To, Name: cmd.Name})
@@ -259,9 +268,12 @@ func (backupVerifyCmd) examples() []example {
 // Help implements kong.HelpProvider.
 func (backupVerifyCmd) Help() string {
 	return "If a volume's newest backup fails a check, it is made again. That also repairs the older backups " +
-		"that share its chunks. pmsapp backup browse and kopia do not know which backups have failed a check, " +
-		"and a new cluster knows it only after this command. If the repository's index is corrupt, add a new " +
-		"repository. You can still restore the old backups by their names."
+		"that share its chunks. If a backup has failed a check, its schedule's retention keeps another backup in " +
+		"its place. pmsapp backup browse and kopia do not know which backups have failed a check, and a new " +
+		"cluster knows it only after this command. If the repository's index is corrupt, add a new repository. " +
+		"You can still restore the old backups by their names.\n\n" +
+		"After an interruption, --all-data resumes at the unfinished slice of about 64 GiB, or at the first " +
+		"slice in which it found damage."
 }
 
 func (cmd backupVerifyCmd) Run(e *env) error {
@@ -294,6 +306,12 @@ type backupCancelCmd struct {
 
 func (backupCancelCmd) examples() []example {
 	return []example{{"Cancel a backup or a restore:", "pmsapp backup cancel vm1"}}
+}
+
+// Help implements kong.HelpProvider.
+func (backupCancelCmd) Help() string {
+	return "To give up pmsapp-guests restore --replace, end that command, and then cancel the restore of each " +
+		"new disk."
 }
 
 func (cmd backupCancelCmd) Run(e *env) error {

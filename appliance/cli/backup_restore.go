@@ -73,7 +73,12 @@ func (backupRestoreCmd) Help() string {
 		"--all does not bring back snapshots, users, tokens, receivers, repositories or the nodes' configuration " +
 		"files. Nor does it bring back encryption, virtual and home addresses, the UPS, the catalog's copies, " +
 		"classes of pools, connectors, the heartbeat, the cluster's name and certificate, or the rules for " +
-		"second factors and purging."
+		"second factors and purging.\n\n" +
+		"A restore waits while a pool has 5 % or less free space, and for up to 5 minutes if the connection to " +
+		"the repository breaks. After a longer break or another interruption, it resumes from its last " +
+		"checkpoint.\n\n" +
+		"If part of a share's file was unreadable on all replicas during the backup, a restore leaves that file " +
+		"out, unless you give --as NAME --incomplete."
 }
 
 func (cmd backupRestoreCmd) Run(e *env) error {

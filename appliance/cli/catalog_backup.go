@@ -20,6 +20,12 @@ func (catalogBackupCmd) examples() []example {
 	return []example{{"Make a backup of the catalog:", "pmsapp catalog backup FILE"}}
 }
 
+// Help implements kong.HelpProvider.
+func (catalogBackupCmd) Help() string {
+	return "If you restore the catalog from a backup, a share's snapshots that are newer than that backup appear " +
+		"empty in the folder .snapshots."
+}
+
 func (cmd catalogBackupCmd) Run(e *env) error {
 	b, err := cmd.read(e)
 	if err != nil {

@@ -60,6 +60,16 @@ func (webCertificateUploadCmd) examples() []example {
 	}
 }
 
+// Help implements kong.HelpProvider.
+func (webCertificateUploadCmd) Help() string {
+	return "The certificate needs an RSA key of at least 2048 bits, or an ECDSA key on P-256 or P-384. The " +
+		"private key must not be encrypted, except in a PFX file, whose password you give with --password-file. " +
+		"To see the uploaded certificate with openssl s_client, give that program the option -alpn http/1.1.\n\n" +
+		"Instead of uploading a PFX file, you can name it as api.certificate in a node's configuration file. " +
+		"Then set api.key to a file that contains the PFX password, or to the PFX file itself if it has no " +
+		"password."
+}
+
 func (cmd webCertificateUploadCmd) Run(e *env) (err error) {
 	var upload api.NewWebCertificate
 	if upload.Certificate, err = textfile.Read(cmd.File); err != nil {

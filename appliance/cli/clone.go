@@ -77,7 +77,10 @@ func (cloneCreateCmd) Help() string {
 		"flattened in the background. A ninth clone in the chain waits until that is done.\n\n" +
 		"A rebuilt replica of a clone becomes a full copy if its snapshot has not arrived on that node within " +
 		"the time replace_after. Rebuilding a replica of the clones' source needs space for both the old and the " +
-		"new replica."
+		"new replica.\n\n" +
+		"Twenty clones that have each changed 1 % of a template need 1.2 times its space if the changes are " +
+		"contiguous, and 4 times if they are scattered. Data that clones share becomes free only when the last " +
+		"of them is flattened or purged. Until then, pmsapp status reports that data as snapshot space."
 }
 
 func (cmd cloneCreateCmd) Run(e *env) error {
@@ -196,6 +199,13 @@ func (cloneFlattenCmd) examples() []example {
 	return []example{
 		{"Give a clone data of its own, so that it needs the snapshot no more:", "pmsapp clone flatten web1"},
 	}
+}
+
+// Help implements kong.HelpProvider.
+func (cloneFlattenCmd) Help() string {
+	return "After flattening the linked clones of a Proxmox template, remove the template's prefix, such as " +
+		"base-100-disk-0/, from the disk names in the clones' configurations. Otherwise qm disk rescan lists " +
+		"these disks twice."
 }
 
 func (cmd cloneFlattenCmd) Run(e *env) error {

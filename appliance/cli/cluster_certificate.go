@@ -13,6 +13,11 @@ func (certificateCmd) examples() []example {
 	return []example{{"Check the certificate that your browser shows:", "pmsapp cluster certificate"}}
 }
 
+// Help implements kong.HelpProvider.
+func (certificateCmd) Help() string {
+	return "A node's certificate changes only when the node's names or addresses change."
+}
+
 func (certificateCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		shown, err := c.Certificate(e.ctx)

@@ -17,6 +17,11 @@ func (clusterNameCmd) examples() []example {
 	return []example{{"Tell this cluster from others in the browser and in emails:", "pmsapp cluster name Hamburg"}}
 }
 
+// Help implements kong.HelpProvider.
+func (clusterNameCmd) Help() string {
+	return "Renaming the cluster changes no iSCSI name (IQN)."
+}
+
 func (cmd clusterNameCmd) Run(e *env) error {
 	if cmd.Name != "" && cmd.Remove {
 		return api.Errorf(api.ErrInvalid, "", "give either a name or --remove")

@@ -21,6 +21,13 @@ func (protectionCmd) examples() []example {
 	}
 }
 
+// Help implements kong.HelpProvider.
+func (protectionCmd) Help() string {
+	return "The checklist's item for backups is done when every volume is in a complete backup run, and you have " +
+		"confirmed the recovery sheet of that run's repository. The item for notifications is done when the last " +
+		"message was delivered."
+}
+
 func (cmd protectionCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		if item := cmp.Or(cmd.Decline, cmd.Want); item != nil {

@@ -24,6 +24,11 @@ func (rekeyCmd) examples() []example {
 // rekeyPause is the interval at which the progress of a key rotation is polled.
 const rekeyPause = 500 * time.Millisecond
 
+// Help implements kong.HelpProvider.
+func (rekeyCmd) Help() string {
+	return "After the change of keys, a machine that has only the former keys is refused, and has to join again."
+}
+
 func (cmd rekeyCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		k, err := c.ChangeKeys(e.ctx)

@@ -20,7 +20,8 @@ func (clusterSpaceCmd) examples() []example {
 
 // Help implements kong.HelpProvider.
 func (clusterSpaceCmd) Help() string {
-	return "With --trash gives-way, a pool with less than 5 % free purges the oldest deleted volumes before it " +
+	return "For over-subscription, a volume in the trash counts only with its used space.\n\n" +
+		"With --trash gives-way, a pool with less than 5 % free purges the oldest deleted volumes before it " +
 		"deletes any snapshot. Volumes that locked snapshots or clones need are kept. The risk of this setting " +
 		"is that anybody who can delete a volume and fill the pool can destroy that volume."
 }

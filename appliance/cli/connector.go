@@ -22,6 +22,13 @@ func (connectorListCmd) examples() []example {
 	return []example{{"See whether the guests on vSphere would start after a power cut:", "pmsapp connector list"}}
 }
 
+// Help implements kong.HelpProvider.
+func (connectorListCmd) Help() string {
+	return "A connector starts no machines of an unresponsive host, because they might still be running. Even " +
+		"with vSphere HA or several connectors, no guest starts twice, because a host must lock a guest's files " +
+		"to start it."
+}
+
 func (connectorListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		all, err := c.Connectors(e.ctx)

@@ -12,6 +12,12 @@ func (demoCmd) examples() []example {
 	return []example{{"See a cluster of three nodes on this machine alone:", "pmsapp demo"}}
 }
 
+// Help implements kong.HelpProvider.
+func (demoCmd) Help() string {
+	return "To open the demo's link from another machine, type ssh -L PORT:127.0.0.1:PORT MACHINE there. PORT is " +
+		"the port in the link, and MACHINE is the machine that runs the demo."
+}
+
 func (cmd demoCmd) Run(e *env) error {
 	return demo.Run(e.ctx, demo.Config{Dir: cmd.Data, Image: cmd.Image, Once: cmd.Once, Out: e.Out})
 }

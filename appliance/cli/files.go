@@ -102,7 +102,9 @@ func (filesGetCmd) Help() string {
 		"left. If it is interrupted, repeat it into another directory.\n\n" +
 		"Paths are those of the guest. For Windows, / is C:, and upper and lower case must match. pmsapp files " +
 		"list without a path shows the file systems, which you can name in paths such as sdb1:/data. To an " +
-		"iscsi:// disk, the command logs in as iqn.2008-11.org.linux-kvm, without CHAP."
+		"iscsi:// disk, the command logs in as iqn.2008-11.org.linux-kvm, without CHAP.\n\n" +
+		"The command needs guestfish. If you install that package without --no-install-recommends, apt might " +
+		"also install Debian's kernel."
 }
 
 func (cmd filesGetCmd) Run(e *env) error {

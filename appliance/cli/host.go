@@ -27,6 +27,11 @@ func (hostListCmd) examples() []example {
 	return []example{{"List hosts and their sessions:", "pmsapp host list"}}
 }
 
+// Help implements kong.HelpProvider.
+func (hostListCmd) Help() string {
+	return "The column WAIT FOR shows what each iSCSI session's commands are waiting for."
+}
+
 func (hostListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		hosts, err := c.Hosts(e.ctx)

@@ -33,6 +33,15 @@ func (initCmd) examples() []example {
 	}
 }
 
+// Help implements kong.HelpProvider.
+func (initCmd) Help() string {
+	return "To use --encrypt in a script, save the recovery sheet to a file, and repeat the command with --sheet " +
+		"FILE. On a node, put that file in /run, so that it is never written to a disk.\n\n" +
+		"After --restore, the snapshots that already exist do not expire, because somebody might have extended " +
+		"their expiry since the backup. Snapshots that are found in the pools are listed only while their volume " +
+		"is below its limit of 1,000 snapshots."
+}
+
 func (cmd initCmd) Run(e *env) error {
 	return setup.WithLinks(e.Config, cmd.Link, func(c config.Config) error { return cmd.begin(e, c) })
 }

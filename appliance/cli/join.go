@@ -44,8 +44,12 @@ func (cmd joinCmd) token(e *env) (string, error) {
 
 // Help implements kong.HelpProvider.
 func (joinCmd) Help() string {
-	return "A new node first receives the catalog, which can take ten minutes with a million files in shares. " +
-		"Leave it running, because a restart begins the transfer again."
+	return "The command tests the connections in both directions between this machine and the cluster's " +
+		"nodes.\n\n" +
+		"A new node first receives the catalog, which can take ten minutes with a million files in shares. Leave " +
+		"it running, because a restart or another interruption begins the transfer again.\n\n" +
+		"After --reinstalled, the node's replicas are compared with the other replicas, and only the differences " +
+		"are copied. The old installation can never join the cluster again."
 }
 
 func (cmd joinCmd) Run(e *env) error {

@@ -103,6 +103,12 @@ func (lunMapCmd) examples() []example {
 	return []example{{"Give a volume to a host that was added (pmsapp host add):", "pmsapp lun map vm1 pve1"}}
 }
 
+// Help implements kong.HelpProvider.
+func (lunMapCmd) Help() string {
+	return "In QEMU's iscsi:// URL, add 16384 to a LUN number above 255. ESXi offloads copies (XCOPY) only " +
+		"between mapped volumes."
+}
+
 func (cmd lunMapCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		if err := e.confirmDisruptive(cmd.Yes, "Change that?", func() (string, error) {

@@ -40,8 +40,12 @@ func (lunExportCmd) examples() []example {
 
 // Help implements kong.HelpProvider.
 func (lunExportCmd) Help() string {
-	return "After three wrong CHAP passwords, the host must wait up to a minute between attempts. This delay " +
-		"ends with a successful login, with a change of the password, or after ten minutes."
+	return "CHAP works with MD5, SHA-1, SHA-256 and SHA3-256. Linux in FIPS mode needs " +
+		"node.session.auth.chap_algs = SHA256. After three wrong CHAP passwords, the host must wait up to a " +
+		"minute between attempts. This delay ends with a successful login, with a change of the password, or " +
+		"after ten minutes.\n\n" +
+		"For a libvirt pool of type iscsi-direct, enter the target name by hand, because " +
+		"find-storage-pool-sources crashes libvirt 9.0."
 }
 
 func (cmd lunExportCmd) Run(e *env, k *kong.Context) error {

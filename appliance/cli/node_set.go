@@ -20,6 +20,12 @@ func (nodeSetCmd) examples() []example {
 	}
 }
 
+// Help implements kong.HelpProvider.
+func (nodeSetCmd) Help() string {
+	return "Rooms also apply to rebuilds, drains and volumes that plugins create. A node keeps its room when it " +
+		"rejoins, is reinstalled, or forces the quorum. Rooms are not restored from a backup repository."
+}
+
 func (cmd nodeSetCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		if cmd.Clear {

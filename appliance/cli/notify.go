@@ -26,6 +26,11 @@ func (notifyListCmd) examples() []example {
 	return []example{{"See who gets messages, and why somebody gets none:", "pmsapp notify list"}}
 }
 
+// Help implements kong.HelpProvider.
+func (notifyListCmd) Help() string {
+	return "The column REACHED shows when each receiver last got a message."
+}
+
 func (notifyListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		all, err := c.Receivers(e.ctx)
@@ -108,6 +113,9 @@ func (notifyAddCmd) Help() string {
 		"volume of each entry in \"items\". The weekly report is an item of the kind \"weekly\", with its " +
 		"figures in \"sections\". The key that signs a webhook's messages is shown only once. Write a key of " +
 		"your own as whsec_KEY, in base64.\n\n" +
+		"For Mattermost and Rocket.Chat, give - as the address, add --type slack, and paste the webhook's URL. " +
+		"For Matrix, give the https:// address of your homeserver, --type matrix, and the id of the room, as in " +
+		"--to '!room:example.com'.\n\n" +
 		"Microsoft 365 works without OAuth if your site has a fixed public address and can use port 25. Create " +
 		"an Exchange connector from \"Your organization's email server\", and enter that address in it. Then " +
 		"send without a login to smtp://YOUR-MX-HOST:25.\n\n" +

@@ -50,7 +50,11 @@ func (poolExtractCmd) Help() string {
 		"Data that is marked \"damaged\" is corrupt, or was replaced by zeros. \"uncertain\" data might belong " +
 		"to another file, or to another time. \"unverified\" data has no checksum yet, which is normal after a " +
 		"power cut. Files keep their hard links, times and modes, but not their setuid and setgid bits. They " +
-		"keep their owners if you run the command as root."
+		"keep their owners if you run the command as root.\n\n" +
+		"The names of volumes and files come from a copy of the catalog in the pool, which is normally 2 s " +
+		"behind. A pool from release 0.3.0 or earlier does not store the names of its volumes, or the " +
+		"directories of its shares. For such a pool, specify each volume by its id, and extract each share as an " +
+		"image."
 }
 
 func (cmd poolExtractCmd) Run(e *env) error {

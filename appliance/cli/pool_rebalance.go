@@ -23,6 +23,12 @@ func (poolRebalanceCmd) examples() []example {
 	}
 }
 
+// Help implements kong.HelpProvider.
+func (poolRebalanceCmd) Help() string {
+	return "Replicas move from SSDs to hard disks only if guests would otherwise stop. Moves that spread " +
+		"replicas over rooms keep the destination pools below 75 % full."
+}
+
 func (cmd poolRebalanceCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		plan, err := c.PlanRebalance(e.ctx)

@@ -17,6 +17,11 @@ func (poolSetCmd) examples() []example {
 	return []example{{"Change the class of a pool:", "pmsapp pool set node2 /srv/pool2 --class archive"}}
 }
 
+// Help implements kong.HelpProvider.
+func (poolSetCmd) Help() string {
+	return "A class name has up to 32 lower-case letters, digits, - and _."
+}
+
 func (cmd poolSetCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		p, err := c.SetPoolClass(e.ctx, cmd.Node, api.PoolClass{Pool: cmd.Path, Class: cmd.Class})

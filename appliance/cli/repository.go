@@ -69,6 +69,11 @@ func (repositoryShowCmd) examples() []example {
 	}
 }
 
+// Help implements kong.HelpProvider.
+func (repositoryShowCmd) Help() string {
+	return "The repository's provider might count more traffic than this command shows."
+}
+
 func (cmd repositoryShowCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		if !cmd.Sheet {

@@ -103,11 +103,16 @@ func (r scheduleRules) printLockNotice(e *env) {
 
 // Help implements kong.HelpProvider.
 func (scheduleCreateCmd) Help() string {
-	return "Weekly snapshots are made on Monday. Each day has one daily snapshot, also when summer time begins " +
-		"or ends. Schedules follow the time on which most nodes agree, and use pmsApp's own table of time zones. " +
+	return "The interval of --every can be 5 minutes to 31 days. Without --zone, the schedule uses the time zone " +
+		"of the machine where you type the command.\n\n" +
+		"Weekly snapshots are made on Monday. Each day has one daily snapshot, also when summer time begins or " +
+		"ends. Schedules follow the time on which most nodes agree, and use pmsApp's own table of time zones. " +
 		"After an outage, a schedule catches up with a single snapshot. For an hour after a jump of the clocks, " +
 		"it deletes nothing. If the snapshot of all volumes at one instant keeps timing out for 10 minutes, each " +
-		"volume gets its snapshot separately."
+		"volume gets its snapshot separately. A volume that is unavailable, too slow or full at the scheduled " +
+		"time gets its snapshot as soon as possible afterwards.\n\n" +
+		"If a full pool deletes the newest snapshot of a backup schedule, the next backup reads all data again, " +
+		"but still sends only what is new."
 }
 
 func (cmd scheduleCreateCmd) Run(e *env) error {
@@ -434,6 +439,14 @@ type scheduleRunCmd struct {
 
 func (scheduleRunCmd) examples() []example {
 	return []example{{"Make the snapshots of a schedule now:", "pmsapp schedule run hourly"}}
+}
+
+// Help implements kong.HelpProvider.
+func (scheduleRunCmd) Help() string {
+	return "If a new backup cannot be compared with its snapshot in three attempts, the backup run ends without " +
+		"that backup.\n\n" +
+		"While Proxmox' service pvestatd is stopped, backup runs might miss changes to a guest's configuration " +
+		"until that guest next starts."
 }
 
 func (cmd scheduleRunCmd) Run(e *env) error {

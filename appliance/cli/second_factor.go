@@ -71,6 +71,11 @@ func (secondFactorRequireCmd) examples() []example {
 	return []example{{"Require a second factor of all users:", "pmsapp second-factor require on"}}
 }
 
+// Help implements kong.HelpProvider.
+func (secondFactorRequireCmd) Help() string {
+	return "You must set up your own second factor before you can require one for all users."
+}
+
 func (cmd secondFactorRequireCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		err := e.confirmDisruptive(cmd.Yes || cmd.State == "off", "Require it?", func() (string, error) {

@@ -34,6 +34,12 @@ const (
 	noService = "none"
 )
 
+// Help implements kong.HelpProvider.
+func (setupCmd) Help() string {
+	return "To show the claim code on a machine's console without a login, run systemctl enable --now " +
+		"pmsapp-setup."
+}
+
 // Run makes this machine a node, and starts the node: as a service or, if there is none, in this process.
 func (cmd setupCmd) Run(e *env) error {
 	unit := cmd.Service

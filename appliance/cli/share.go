@@ -142,8 +142,11 @@ func (shareCreateCmd) examples() []example {
 
 // Help implements kong.HelpProvider.
 func (shareCreateCmd) Help() string {
-	return "If you replace a share by another of the same name, clients get \"Stale file handle\" until they " +
-		"mount it again."
+	return "A share's minimum size is 1 MiB. If a share's pools are short of space, df shows less than the " +
+		"share's real size. Preallocating a disk image reserves no space, because zeros take none. Backup " +
+		"programs and du leave out the hidden folder .snapshots.\n\n" +
+		"If you replace a share by another of the same name, clients get \"Stale file handle\" until they mount " +
+		"it again."
 }
 
 func (cmd shareCreateCmd) Run(e *env) error {

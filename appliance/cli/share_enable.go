@@ -17,6 +17,11 @@ func (shareEnableCmd) examples() []example {
 	return []example{{"Let clients mount shares:", "pmsapp share enable"}}
 }
 
+// Help implements kong.HelpProvider.
+func (shareEnableCmd) Help() string {
+	return "NFS is off by default, because many machines have an NFS server of their own."
+}
+
 func (cmd shareEnableCmd) Run(e *env) error {
 	return e.setNFS(api.SetNFS{On: new(true), Port: cmd.Port})
 }

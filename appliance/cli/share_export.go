@@ -31,7 +31,8 @@ func (shareExportCmd) Help() string {
 	return "A host's name in a rule is resolved only once, so a host with a new address needs a new rule. If a " +
 		"host is also a node, the rule needs the host's own address in the network of the virtual address.\n\n" +
 		"With --manage-gids, the nodes look up each user's groups themselves, and cache them for 5 minutes. The " +
-		"nodes then need the same numeric user and group IDs as the clients."
+		"nodes then need the same numeric user and group IDs as the clients.\n\n" +
+		"With --secure, QEMU's built-in NFS client must run as root."
 }
 
 func (cmd shareExportCmd) Run(e *env) error {

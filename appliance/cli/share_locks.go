@@ -16,6 +16,12 @@ func (shareLocksCmd) examples() []example {
 	return []example{{"See who has locked which file:", "pmsapp share locks images"}}
 }
 
+// Help implements kong.HelpProvider.
+func (shareLocksCmd) Help() string {
+	return "For a Mac's file locks, the nodes must reach its port 111 and its lockd service, by UDP and TCP. If " +
+		"they cannot, mount with the option locallocks. Other hosts then do not see the Mac's locks."
+}
+
 func (cmd shareLocksCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		all, err := c.ShareLocks(e.ctx, cmd.Share)

@@ -18,6 +18,14 @@ func (shareResetClockCmd) examples() []example {
 	}
 }
 
+// Help implements kong.HelpProvider.
+func (shareResetClockCmd) Help() string {
+	return "Files are dated in the future if most nodes' clocks are ahead, or if the only usable clock is ahead. " +
+		"A clock that shows a year before 2026 counts as never set, and is ignored. So a storage node has the " +
+		"only usable clock if the only other node is a witness whose clock was never set. After a node starts, " +
+		"its own clock is the only usable one until another node has answered."
+}
+
 func (cmd shareResetClockCmd) Run(e *env) error {
 	err := e.confirmDisruptive(cmd.Yes, "Are the clocks of the nodes right?", func() (string, error) {
 		return "All files that are dated after the cluster's present time get that time.", nil

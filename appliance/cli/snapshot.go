@@ -81,7 +81,9 @@ func (snapshotCreateCmd) Help() string {
 		"volumes, stay if together they take less than 5 % of the pool. Writes then fail instead.\n\n" +
 		"A snapshot also stays while it is being exported, cloned or backed up. It stays for 15 minutes after it " +
 		"was read, or after the preview of a rollback to it with --discard-current. A snapshot that was made for " +
-		"a running backup is deleted only when writes are waiting for space."
+		"a running backup is deleted only when writes are waiting for space.\n\n" +
+		"If the date of --lock-until passes during an outage or a clock jump, the lock lasts one more hour. " +
+		"Taking a snapshot of a share needs about 30 bytes of the share's free space for each file."
 }
 
 func (cmd snapshotCreateCmd) Run(e *env) error {
@@ -205,6 +207,13 @@ func (snapshotShowCmd) examples() []example {
 	}
 }
 
+// Help implements kong.HelpProvider.
+func (snapshotShowCmd) Help() string {
+	return "Despite a schedule's --freeze, a snapshot is merely crash-consistent if the guest's host is off, or " +
+		"if the snapshot takes more than 5 seconds. Snapshots that you take in Proxmox always count as " +
+		"crash-consistent."
+}
+
 func (cmd snapshotShowCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		s, err := c.Snapshot(e.ctx, cmd.Volume, cmd.Snapshot)
@@ -270,6 +279,11 @@ type snapshotSetCmd struct {
 
 func (snapshotSetCmd) examples() []example {
 	return []example{{"Keep a snapshot for 30 more days:", "pmsapp snapshot set vm1 before-upgrade --expire 30d"}}
+}
+
+// Help implements kong.HelpProvider.
+func (snapshotSetCmd) Help() string {
+	return "Time during which the cluster is down does not count towards a snapshot's expiry."
 }
 
 func (cmd snapshotSetCmd) Run(e *env) error {

@@ -31,6 +31,11 @@ func (snapshotReadCmd) examples() []example {
 	return []example{{"Copy a snapshot to a file:", "pmsapp snapshot read vm1 before-upgrade > vm1.img"}}
 }
 
+// Help implements kong.HelpProvider.
+func (snapshotReadCmd) Help() string {
+	return "The command can also read a share's rescued snapshot, which has only blocks and no list of files."
+}
+
 func (cmd snapshotReadCmd) Run(e *env) error {
 	if widthOf(e.Out) > 0 {
 		return fmt.Errorf("a terminal cannot show the bytes of a snapshot: pmsapp snapshot read %s > FILE",

@@ -32,7 +32,10 @@ func (snapshotRestoreCmd) examples() []example {
 
 // Help implements kong.HelpProvider.
 func (snapshotRestoreCmd) Help() string {
-	return "A rollback with --discard-current can still need more space or another disk in five cases. First, a " +
+	return "If other volumes fill the pool during a rollback, the rollback waits, and pmsapp status says what to " +
+		"delete. A Proxmox disk that was enlarged after the snapshot stays enlarged after a rollback. Proxmox " +
+		"shows that size once you run qm disk rescan.\n\n" +
+		"A rollback with --discard-current can still need more space or another disk in five cases. First, a " +
 		"newer snapshot that is locked or cloned keeps the data that was written before it. Second, if data was " +
 		"deleted and other volumes have filled the pool since, about 1 % of the deleted size has to be free. " +
 		"Third, if data in a pool on a whole disk was deleted in small pieces and in random order, the rollback " +

@@ -12,6 +12,11 @@ func (snapshotUnexportCmd) examples() []example {
 	return []example{{"Take a snapshot away from hosts again:", "pmsapp snapshot unexport vm1 before-upgrade"}}
 }
 
+// Help implements kong.HelpProvider.
+func (snapshotUnexportCmd) Help() string {
+	return "If Proxmox reports too many \"exported snapshots\", end an export with this command."
+}
+
 func (cmd snapshotUnexportCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		if err := e.confirmDisruptive(cmd.Yes, "End that?", func() (string, error) {

@@ -26,7 +26,9 @@ func (statusCmd) examples() []example {
 func (statusCmd) Help() string {
 	return "The command names hosts whose only session or NFS mount is at a node's own address, because a " +
 		"failover does not help them. It sees only the sessions that exist now, and the mounts that were used " +
-		"since the leader started. A mount that ended without umount can be listed for up to a day."
+		"since the leader started. A mount that ended without umount can be listed for up to a day.\n\n" +
+		"The warning guest-backup-missing has one of these reasons: overlay (an unfinished live restore), " +
+		"scratch, unscheduled, paused, no-config, stale-config or split (disks in different repositories)."
 }
 
 func (cmd statusCmd) Run(e *env) error {

@@ -64,7 +64,8 @@ func (tokenAddCmd) examples() []example {
 // Help implements kong.HelpProvider.
 func (tokenAddCmd) Help() string {
 	return "pmsapp status warns 14 days before a token expires, if it was used in the last five weeks. For a " +
-		"token with a short lifetime, both of these periods are shorter."
+		"token with a short lifetime, both of these periods are shorter. Tokens, like the logins of users, " +
+		"expire according to the clocks of a majority of the nodes."
 }
 
 func (cmd tokenAddCmd) Run(e *env) error {

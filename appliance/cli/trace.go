@@ -33,7 +33,10 @@ func (traceCmd) Help() string {
 		"\"network, disk of NODE\": The network or that disk is slow, or the link is full. The summary says " +
 		"which.\n\n" +
 		"\"confirmation by NODE\": The network between the nodes is slow.\n\n" +
-		"\"answer to the host\": The host reads its answers slowly."
+		"\"answer to the host\": The host reads its answers slowly.\n\n" +
+		"If a guest measures a much higher latency than the trace shows, the time is lost in the guest's host, " +
+		"or between that host and pmsApp. On a busy link between two nodes, volumes get equal parts of the " +
+		"bandwidth, and a resync gets a quarter. Small requests go ahead of large writes."
 }
 
 func (cmd traceCmd) Run(e *env) error {

@@ -42,6 +42,13 @@ func (upsSetCmd) examples() []example {
 	}
 }
 
+// Help implements kong.HelpProvider.
+func (upsSetCmd) Help() string {
+	return "If all nodes share one UPS, new nodes inherit that setting.\n\n" +
+		"In NUT's file upsd.users, write a # in the password as \\#. NUT 2.8 also accepts \"upsmon secondary\" " +
+		"there for \"upsmon slave\"."
+}
+
 func (cmd upsSetCmd) Run(e *env) error {
 	wanted := api.SetUPS{Node: cmd.Node, Name: cmd.Name, User: cmd.User, Feeds: cmd.Feeds}
 	if cmd.Wait != nil {

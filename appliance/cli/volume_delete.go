@@ -23,6 +23,11 @@ func (volumeDeleteCmd) examples() []example {
 	return []example{{"Delete a volume:", "pmsapp volume delete vm1"}}
 }
 
+// Help implements kong.HelpProvider.
+func (volumeDeleteCmd) Help() string {
+	return "A volume that was created with --scratch skips the trash, unless it has a locked snapshot."
+}
+
 func (cmd volumeDeleteCmd) Run(e *env) error {
 	if cmd.Purge && !cmd.Yes && e.promptTerminal() == nil {
 		return errPurge(cmd.Volume)

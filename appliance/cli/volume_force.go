@@ -43,7 +43,11 @@ func (volumeForceCmd) Help() string {
 		"the higher number after \"marks\".\n\n" +
 		"Restoring a pool's disk from a backup can put a replica back into a pool from which it had moved. The " +
 		"replica is then resynced and moved again. If the volume has no other good replica, that needs this " +
-		"command."
+		"command.\n\n" +
+		"After cluster force-quorum --new-cluster, volumes in the trash need pmsapp volume force when you " +
+		"restore them. The command also finishes a rollback or restore that the forced quorum has interrupted, " +
+		"and keeps the former content as the snapshot found-ID. Add --keep-content if the other nodes had " +
+		"already finished that work on the chosen replica."
 }
 
 func (cmd volumeForceCmd) Run(e *env) error {

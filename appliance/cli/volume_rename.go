@@ -19,6 +19,12 @@ func (volumeRenameCmd) examples() []example {
 	return []example{{"Rename a volume:", "pmsapp volume rename vm1 web1"}}
 }
 
+// Help implements kong.HelpProvider.
+func (volumeRenameCmd) Help() string {
+	return "If a backup schedule no longer matches the volume under its new name, the warning backups-reduced " +
+		"appears. Even so, renaming does not need the right to delete permanently."
+}
+
 func (cmd volumeRenameCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		asked := false

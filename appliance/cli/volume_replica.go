@@ -63,7 +63,8 @@ func (replicaMoveCmd) examples() []example {
 func (replicaMoveCmd) Help() string {
 	return "Between its own pools, a node moves one replica at a time, with its snapshots and related clones. " +
 		"Related clones of another class stay in the old pool, so the data that they share is then stored in " +
-		"both pools."
+		"both pools. A move between pools takes twice as long as copying the data once. An interrupted move " +
+		"starts over unless a leader resumes it within 30 minutes."
 }
 
 func (cmd replicaMoveCmd) Run(e *env) error {

@@ -21,9 +21,14 @@ func (volumeScrubCmd) examples() []example {
 
 // Help implements kong.HelpProvider.
 func (volumeScrubCmd) Help() string {
-	return "After a power cut, corruption near the blocks that were written last is repaired when a second " +
-		"replica returns. It is not repaired if a guest has read those blocks in the meantime, if the first node " +
-		"has restarted again, or if an outdated third replica has returned first."
+	return "A scrub reaches the default rate of 64 MiB/s only on disks that answer within 4 ms. An interrupted " +
+		"scrub resumes where it stopped, unless the volume has gained a new replica.\n\n" +
+		"After a power cut, corruption can go unnoticed in the blocks that were written last, and in the " +
+		"surrounding megabytes while the volume has only one running replica. Corruption in those megabytes is " +
+		"repaired when a second replica returns. It is not repaired if a guest has read those blocks in the " +
+		"meantime, if the first node has restarted again, or if an outdated third replica has returned first.\n\n" +
+		"If faulty RAM has caused the warning disk-failing, replace the RAM, and run pmsapp warning acknowledge " +
+		"disk-failing."
 }
 
 func (cmd volumeScrubCmd) Run(e *env) error {

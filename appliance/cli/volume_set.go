@@ -56,7 +56,9 @@ func (cmd volumeSetCmd) settings() api.VolumeSettings {
 func (volumeSetCmd) Help() string {
 	return "With --server auto, a volume follows the home address that its hosts use. After three such moves in " +
 		"ten minutes, it stays where it is for ten minutes. Mapped volumes, and exports with --paths redirect, " +
-		"do not follow their hosts. --server NODE pins a volume to that node.\n\n" +
+		"do not follow their hosts. If another volume does not follow its hosts, check pmsapp home-address list. " +
+		"--server NODE pins a volume to that node. A serving node that has failed takes its volume back once its " +
+		"replica is in sync and the node has been healthy for ten seconds.\n\n" +
 		"With --server NODE and multipath: if a host logs in only at the leader, the leader takes the volume " +
 		"back after a second, unless that would cut off another host. The volume returns when all hosts have had " +
 		"a session at the chosen node for ten seconds. That delay doubles if this happens again.\n\n" +
@@ -64,7 +66,8 @@ func (volumeSetCmd) Help() string {
 		"flushed the disk. On hosts other than Linux, a lost connection ends this safeguard. In a pool on a " +
 		"block device, a crash of pmsApp loses that replica's unflushed writes, as a power cut does. If the node " +
 		"of one replica restarts while another replica is offline, the volume waits for the offline one, unless " +
-		"the volume had no writes for 30 s. pmsapp volume force ends the wait, and loses what was not flushed.\n\n" +
+		"the volume had no writes for 30 s. pmsapp volume force ends the wait, and loses what was not " +
+		"flushed.\n\n" +
 		"With --use exclusive, pmsApp accepts writes from only one of several Windows hosts: the one that wrote " +
 		"first. After a failover, that can be a different host. This safeguard needs Windows' default iSCSI " +
 		"names, and does not work while an upgrade is unfinished. To move the disk to another host, disconnect " +

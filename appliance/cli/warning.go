@@ -28,10 +28,12 @@ func (warningAcknowledgeCmd) examples() []example {
 // Help implements kong.HelpProvider.
 func (warningAcknowledgeCmd) Help() string {
 	return "The warning unusual-rewrite appears if a fifth of a volume's data, and at least 16 MiB, is " +
-		"overwritten five times as fast as before. Discarded data counts as overwritten, and new data does not.\n\n" +
+		"overwritten five times as fast as before. Discarded data counts as overwritten, and new data does " +
+		"not.\n\n" +
 		"A slower attack could fill a pool with locked snapshots. So a schedule stops locking if the pool would " +
 		"otherwise lack the space to roll all the schedule's volumes back to their oldest locked snapshots. The " +
-		"warning locks-stopped reports this."
+		"warning locks-stopped reports this.\n\n" +
+		"After you acknowledge the warning data-unreadable, it returns if more data becomes unreadable."
 }
 
 func (cmd warningAcknowledgeCmd) Run(e *env) error {

@@ -236,14 +236,6 @@ func parseAddresses(texts []string) ([]string, error) {
 	return all, nil
 }
 
-// explain returns the text of an error with its hint, for the status.
-func explain(err error) string {
-	if _, hint := fault.Of(err); hint != "" {
-		return site.PlainText(err.Error()+" ("+hint+")", 500)
-	}
-	return site.PlainText(err.Error(), 500)
-}
-
 // errLine is returned if a call to the other site has failed, or its answer has broken off.
 var errLine = fault.New(fault.Conflict, "the call to the other site has failed",
 	"check the VPN, that port 7443 of each node there can be reached, and pmsapp standby show there")

@@ -23,8 +23,7 @@ const (
 	// pointTimeSlack is how much earlier than its snapshots a point may be dated by a standby whose clock is behind.
 	pointTimeSlack = time.Minute
 
-	maxObstacles    = 16
-	maxObstacleText = 400
+	maxObstacles = 16
 )
 
 // takeoverCheck is the newest check of the standby, as the leader of either site knows it.
@@ -58,7 +57,7 @@ func (m *Manager) recordCheck(id ids.ID, obstacles []api.SiteObstacle) {
 	check := takeoverCheck{at: time.Now(), id: id}
 	for _, o := range obstacles[:min(len(obstacles), maxObstacles)] {
 		check.obstacles = append(check.obstacles, api.SiteObstacle{Kind: site.PlainText(o.Kind, 40),
-			Text: site.PlainText(o.Text, maxObstacleText)})
+			Text: boundAdvice(o.Text)})
 	}
 
 	m.withChecks(func(c *peerChecks) { c.newest = check })

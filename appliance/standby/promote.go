@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/site"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
@@ -78,7 +77,7 @@ func (m *Manager) askForSwitch(ctx context.Context, st *catalog.State, g catalog
 	case answer.Refused == "":
 		return badStream("no answer to the switch")
 	}
-	return m.giveUp(ctx, st, g, explain(fault.Because(catalog.ErrSwitch, "%s", site.PlainText(answer.Refused, maxWhy))))
+	return m.giveUp(ctx, st, g, explain(fault.Because(catalog.ErrSwitch, "%s", answer.Refused)))
 }
 
 func (m *Manager) giveUp(ctx context.Context, st *catalog.State, g catalog.Promotion, why string) error {

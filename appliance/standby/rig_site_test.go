@@ -349,8 +349,15 @@ func (l *simLeader) PurgeVolume(ctx context.Context, v ids.Volume) error {
 	return err
 }
 
+// The advice for space is as long as that of a real node with an NVMe disk.
+const (
+	diskPath       = "/dev/disk/by-id/nvme-Samsung_SSD_990_PRO_with_Heatsink_4TB_S7DSNJ0X000000A_1"
+	replaceCommand = "pmsapp pool replace node1 " + diskPath + " /dev/disk/by-id/NEW"
+)
+
 func (*simLeader) SpaceHint(_ context.Context, places []catalog.Place, lacks int64) string {
-	return fmt.Sprintf("add %d bytes to one of %d pools", lacks, len(places))
+	return fmt.Sprintf("add %d bytes to one of %d pools; pool %s of node1 needs more space. Enlarge the pool to "+
+		"5 TiB, or replace it by a disk of at least that size: %s", lacks, len(places), diskPath, replaceCommand)
 }
 
 func (l *simLeader) Pools(context.Context) []Pool {

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/site"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
@@ -17,8 +16,7 @@ import (
 func (m *Manager) findObstacles(ctx context.Context, st *catalog.State, wanted api.WantedCheck) (
 	all []api.SiteObstacle) {
 	add := func(kind, format string, a ...any) {
-		all = append(all,
-			api.SiteObstacle{Kind: kind, Text: site.PlainText(fmt.Sprintf(format, a...), maxObstacleText)})
+		all = append(all, api.SiteObstacle{Kind: kind, Text: boundAdvice(fmt.Sprintf(format, a...))})
 	}
 	wanted.Volumes = wanted.Volumes[:min(len(wanted.Volumes), catalog.MaxVolumes)]
 

@@ -1,7 +1,9 @@
 package backups
 
 import (
+	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -76,6 +78,18 @@ func survivalTable(t *testing.T) (rows [][]string) {
 	return rows
 }
 
+// clusterRefuses expects a refusal for any reason but a mistake in the command line, which would prove nothing.
+func (o *office) clusterRefuses(line string, as ...string) {
+	o.T.Helper()
+
+	const refused = 1
+
+	out, err := o.Try(line, as...)
+	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != refused {
+		o.T.Errorf("expected pmsapp %s to end with the status %d, got %v:\n%s", line, refused, err, out)
+	}
+}
+
 // misuseGuest overwrites the disk, and the schedules and the standby go on with the result. All others begin with this.
 func (o *office) misuseGuest() {
 	o.vm.write(0, 4*mib)
@@ -96,12 +110,12 @@ func (o *office) misuseVolume(as []string) {
 	o.Insist("snapshot rollback vm1 spoiled", as...)
 	o.Refuses("only admins may", "snapshot rollback vm1 spoiled --discard-current --yes", as...)
 	o.Refuses("only admins may", "volume set vm1 --label backup=none", as...)
-	o.Refuses("", "snapshot delete vm1 "+o.snapshot, as...)
+	o.clusterRefuses("snapshot delete vm1 "+o.snapshot, as...)
 	o.Refuses("prolonged", "snapshot set vm1 "+o.snapshot+" --yes --lock-until "+
 		time.Now().AddDate(0, 0, 2).Format(time.DateOnly), as...)
-	o.Refuses("", "volume replica remove vm1 --yes --node "+o.Nodes[0].Name, as...)
-	o.Refuses("", "backup delete vm1 "+o.backup+" --from nas --yes", as...)
-	o.Refuses("", "standby remove --yes", as...)
+	o.clusterRefuses("volume replica remove vm1 --yes --node "+o.Nodes[0].Name, as...)
+	o.clusterRefuses("backup delete vm1 "+o.backup+" --from nas --yes", as...)
+	o.clusterRefuses("standby remove --yes", as...)
 
 	o.Insist("volume rename vm1 vm2 --yes", as...)
 	o.Refuses("only admins may", "volume delete vm2 --purge --yes", as...)
@@ -131,7 +145,7 @@ func (o *office) misuseOperator() {
 	o.Run("backup create vm1 --to nas", as...)
 	o.Run("schedule run daily", as...)
 	o.idle()
-	o.Refuses("", "backup delete-gone --all --from nas --yes --older-than 0d", as...)
+	o.Run("backup delete-gone --all --from nas --yes --older-than 0", as...) // A volume in the trash is not gone.
 	o.Run("resync pause", as...)
 
 	o.Run("resync resume")
@@ -161,7 +175,7 @@ func (o *office) destroyByCalls(as []string) {
 	o.Run("volume delete vm1 --unexport --yes", as...)
 	o.Run("volume create vm1 --size 4M --replicas 1", as...)
 	o.copyToStandby()
-	o.Refuses("", "standby delete "+o.point+" --yes", as...)
+	o.clusterRefuses("standby delete "+o.point+" --yes", as...)
 	o.home.Refuses("token", "standby delete "+o.point+" --yes", as...)
 	o.Insist("standby demote --yes --force", as...)
 	o.Run("standby remove --yes", as...)

@@ -105,6 +105,7 @@ func (r *Controller) pruneReplica(view *catalog.View, x catalog.Snapshot, p cata
 	isMember := slices.Contains(v.InSync, p)
 
 	if isMember && r.hasDeletedPoints(r.ctx, x.Volume, d) { // such as its last state, which needs the old bytes
+		r.log.Info("a replica is pruned when its deleted snapshots are gone", "volume", v.Name, "node", p.Node)
 		return false
 	}
 
@@ -112,7 +113,7 @@ func (r *Controller) pruneReplica(view *catalog.View, x catalog.Snapshot, p cata
 	lacksSnapshot := errors.Is(err, peer.ErrInvalid) && !slices.Contains(x.CompleteIn, p.Pool)
 
 	if !isMember || (err != nil && !lacksSnapshot) {
-		r.log.Debug("a replica has to be pruned again", "volume", v.Name, "error", err)
+		r.log.Info("a replica has to be pruned again", "volume", v.Name, "node", p.Node, "error", err)
 		return false
 	}
 

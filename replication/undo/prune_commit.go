@@ -23,7 +23,7 @@ func (p *Pruning) commit(ctx context.Context, isWhole bool) error {
 		}
 
 		err := p.l.withFileToRead(x.log, "pruning a log", func(f *logFile) error {
-			return p.l.pruneLog(ctx, x.log, f, pruned)
+			return p.l.pruneLog(ctx, x.log, f, pruned, isWhole)
 		})
 		if err != nil {
 			return err
@@ -58,8 +58,9 @@ func addTable(slots *chunkSet, t table) {
 	}
 }
 
-// pruneLog gives a log a table without some entries, and then frees the slots to which no entry refers.
-func (l *Logs) pruneLog(ctx context.Context, x *log, f *logFile, pruned prunedEntries) error {
+// pruneLog gives a log a table without some entries, and then frees their slots. With freesAll it frees all slots to
+// which no entry refers.
+func (l *Logs) pruneLog(ctx context.Context, x *log, f *logFile, pruned prunedEntries, freesAll bool) error {
 	if pruned.count == 0 {
 		return sweepLog(ctx, x, f, pruned)
 	}
@@ -88,6 +89,10 @@ func (l *Logs) pruneLog(ctx context.Context, x *log, f *logFile, pruned prunedEn
 
 	addTable(slots.used, smaller)
 	addTable(slots.released, old)
+
+	if freesAll {
+		slots.released = nil
+	}
 
 	return freeUnusedSlots(f, smaller.end, slots)
 }

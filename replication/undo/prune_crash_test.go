@@ -153,3 +153,44 @@ func TestInterruptedPruningLeaksNoSpace(t *testing.T) {
 		}
 	}
 }
+
+// A replica that has lost power during a rollback is resynced, and then pruned only once.
+func TestOnePruningFreesBothItsOwnSlotsAndThoseOfAnInterruptedOne(t *testing.T) {
+	const chunks, changed = 12, 5 // the entry of the changed chunk stays, between those of the two prunings
+
+	for steps, isDone := 1, false; !isDone; steps++ {
+		b := newWatchedBench(t, nil)
+		b.d.rnd = sim.NewRand(uint64(steps))
+		target := b.snap()
+		for chunk := range int64(chunks) {
+			b.put(1, chunk)
+		}
+
+		b.beginRollback(target)
+		for chunk := range int64(changed) {
+			b.must(b.writeBack(target, chunk))
+		}
+
+		b.must(b.live.Flush())
+		b.d.stop = b.d.steps + steps
+		isDone = b.prune(target, b.pruneRequest(true)) == nil
+
+		b.l.Close()
+		b.d.crash()
+		b.d.stop = 0
+		b.must(b.open())
+
+		for chunk := int64(changed + 1); chunk < chunks; chunk++ {
+			b.must(b.writeBack(target, chunk))
+		}
+
+		b.must(b.prune(target, b.pruneRequest(false)))
+		b.maintain()
+		b.expectEntries(1)
+
+		// Each file has its headers. The entry and its table have a slot each, and the newest log has a sector.
+		if used, most := b.usedSpace()/Chunk, len(b.d.names)+3; used > most {
+			t.Fatalf("after a crash at step %d: expected at most %d used slots, got %d", steps, most, used)
+		}
+	}
+}

@@ -45,6 +45,9 @@ func faultsOfPruning() []plantedFault {
 		"the oldest log is pruned first", "TestInterruptedPruningLeaksNoSpace",
 		commit, "x, pruned := &p.graph[i], p.pruned[i]", "i := i; if ON { i = len(p.graph) - 1 - i }; SAME",
 	}, {
+		"a whole pruning frees only its own slots", "TestOnePruningFreesBothItsOwnSlotsAndThoseOfAnInterruptedOne",
+		commit, "if freesAll", "SAME && !ON",
+	}, {
 		"the duplicate of a torn entry is pruned", "TestTornEntryKeepsItsDuplicate",
 		compare, "\tc.markSpareCopies()\n", "if !ON { SAME }\n",
 	}, {

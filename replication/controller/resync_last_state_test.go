@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -23,6 +24,43 @@ func keepsLastState(s *script) bool {
 	id := lastStateID(s.c.byID[volumeID("v")], place("b.1"))
 
 	return slices.ContainsFunc(s.kept.of[poolID("b.1")], func(x peer.SnapshotPoint) bool { return x.ID == id })
+}
+
+// The mirror and the catalog tell Core of the join independently, and the replica may answer between the two.
+func TestLastStateIsDroppedInEitherOrderOfTheEndOfTheResyncAndTheNewView(t *testing.T) {
+	for _, isViewFirst := range []bool{true, false} {
+		s := resyncUnderWay(t)
+		v, b, epoch := s.c.byID[volumeID("v")], nodeID("b"), s.w.view.Epoch
+
+		if _, err := s.w.apply(catalog.AddMember{Epoch: epoch, Volume: v.ID, Version: v.Version, Node: b}); err != nil {
+			t.Fatal(err)
+		}
+
+		if isViewFirst {
+			s.runAll("view; work")
+		}
+
+		s.step(MemberChanged{Volume: v.ID, Node: b, Epoch: epoch, Member: true})
+		s.step(ResyncEnded{Volume: v.ID, Node: b, Epoch: epoch})
+		s.runAll("work; view; work")
+
+		if points := s.kept.of[poolID("b.1")]; len(points) > 0 {
+			t.Errorf("the view comes first: %t; expected no points on b, got %v:\n%s", isViewFirst, points, &s.out)
+		}
+	}
+}
+
+func TestPointsOfARemovedReplicaAreForgotten(t *testing.T) {
+	s := resyncUnderWay(t)
+	s.runAll("synced v b; work; retire v b; work; shrunk v b; work; wait 2s; work")
+
+	if slices.Contains(s.c.byID[volumeID("v")].Replicas, place("b.1")) {
+		t.Fatalf("expected the replica on b to be removed, got:\n%s", &s.out)
+	}
+
+	if i := s.c.snapshots.inventories[replicaKey{volumeID("v"), place("b.1")}]; i != nil {
+		t.Errorf("expected no inventory that a new replica in that pool could inherit, got %+v", i)
+	}
 }
 
 func TestLastStateYieldsToHostsOnlyWhileMemberIsReadable(t *testing.T) {

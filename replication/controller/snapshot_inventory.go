@@ -149,6 +149,27 @@ func (s *snapshotManager) refreshPool(p catalog.Place) {
 	}
 }
 
+// refreshChangedReplicas invalidates what is known of the replicas that have joined the in-sync set, or have left the
+// volume, since the view was. One that joins may have listed its last state while Core still took that as needed. One
+// that leaves may be followed by an empty replica in the same pool.
+func (s *snapshotManager) refreshChangedReplicas(was *catalog.View, id ids.Volume) {
+	tv := s.byID[id]
+
+	before, _ := volumeIn(was, id)
+	if before.Lineage != tv.Lineage {
+		return // The points of a forced volume are read when it is served.
+	}
+
+	for _, p := range before.Replicas {
+		hasJoined := slices.Contains(tv.InSync, p) && !slices.Contains(before.InSync, p)
+		hasLeft := !slices.Contains(tv.Replicas, p)
+
+		if i := s.inventories[replicaKey{id, p}]; i != nil && (hasLeft || hasJoined && i.isKnown()) {
+			s.refreshReplica(i.replica)
+		}
+	}
+}
+
 // refreshReplica reads the snapshot points of one replica again.
 func (s *snapshotManager) refreshReplica(key replicaKey) *inventory {
 	i := s.inventories[key]

@@ -144,6 +144,8 @@ func (s *snapshotManager) volumeChanged(was *catalog.View, id ids.Volume) {
 		s.logLostSnapshots(was.Snapshots[id], s.view.Snapshots[id])
 		s.refreshVolume(id)
 	}
+
+	s.refreshChangedReplicas(was, id)
 }
 
 // endSnapshots is called when an epoch ends. It answers everybody who waits for a snapshot, and forgets what was known

@@ -1,11 +1,14 @@
 package web
 
 import (
+	"context"
 	"fmt"
 	"regexp"
 	"slices"
 	"time"
 
+	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 )
@@ -92,6 +95,26 @@ func (b *browser) chooses(subject, entry string) {
 func (b *browser) keys(keys string) {
 	b.t.Helper()
 	b.do(fmt.Sprintf("pressing the keys %q", keys), chromedp.KeyEvent(keys))
+}
+
+// pressesEnter presses Enter as a keyboard does. chromedp sends the character as an event of its own, which arrives
+// even if the page has cancelled the key, and so submits a form that the key has just opened.
+func (b *browser) pressesEnter() {
+	b.t.Helper()
+
+	const virtualKeyCode = 13
+
+	up := input.DispatchKeyEventParams{Type: input.DispatchKeyEventTypeKeyUp, Key: "Enter", Code: "Enter",
+		WindowsVirtualKeyCode: virtualKeyCode}
+	down := up
+	down.Type, down.Text = input.DispatchKeyEventTypeKeyDown, kb.Enter
+
+	for _, event := range []input.DispatchKeyEventParams{down, up} {
+		b.do("pressing Enter", chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
+			_, err := cdp.Call(ctx, t, input.DispatchKeyEvent, event)
+			return err
+		}))
+	}
 }
 
 // escapes closes a dialog or a menu.

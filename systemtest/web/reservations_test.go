@@ -52,6 +52,7 @@ func TestVolumePageNamesTheHolderOfAReservation(t *testing.T) {
 
 	s.Run("lun unmap data kvm1 --yes")
 	b.press("Hosts")
+	b.until("only one host with the volume", `document.body.innerText.match(/data \(LUN/g)?.length === 1`)
 	b.chooses("kvm1", "Remove…")
 	b.sees("Remove kvm1", "kvm1 keeps the SCSI reservation of data")
 }

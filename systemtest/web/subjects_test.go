@@ -74,9 +74,10 @@ func (o office) usesMenuByKeys() {
 	o.opensMenu("vm1")
 	o.until("no menu after a second click", `!document.querySelector('.menu')`)
 
-	o.keys(kb.Enter + kb.ArrowDown)
+	o.pressesEnter()
+	o.keys(kb.ArrowDown)
 	o.redrawn()
-	o.keys(kb.Enter)
+	o.pressesEnter()
 	o.sees("Resize vm1")
 	o.escapes()
 	o.until("the focus on the menu's button", `document.activeElement.ariaLabel === 'More actions for vm1'`)
@@ -151,9 +152,13 @@ func (o office) searchesEachKind() {
 		{"a drive has died", "Replace a disk", "Choose the"}, {"node failed", "Replace a node", "Choose the"},
 		{"pool is full", "Free up space in a pool", "Choose the"}} {
 		o.searches(c[0], c[1])
-		o.keys(kb.Enter)
+		o.pressesEnter()
 		o.sees(c[2])
 		o.escapes()
+	}
+
+	if n := o.volume("pms-vm-104-disk-0").SnapshotCount; n != 0 {
+		o.t.Errorf("expected Enter only to open the dialog for a snapshot, but the disk has %d snapshots", n)
 	}
 
 	o.clicks("pressing the search", `document.querySelector('.search-button')`)

@@ -182,7 +182,7 @@ func TestFailedWriteLeavesABlockThatIsKnownToBeCorruptUnreadable(t *testing.T) {
 
 func TestNothingIsMarkedBeforeTheUpgradeIsFinished(t *testing.T) {
 	p := newProved(t)
-	p.node.pools[0].formats = nil
+	p.isTooOld.Store(true)
 	p.write(0, random(256<<10))
 	p.damage(fileData, markedOffset+100, 1, 1)
 

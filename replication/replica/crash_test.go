@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -32,12 +33,12 @@ type machine struct {
 	fenced        peer.Epoch // the highest epoch that the node has accepted
 	vols          []*volume
 	seq           peer.Seq
-	failing       bool    // flushes fail now and then
-	failNow       bool    // a flush fails during the current command
-	device        bool    // the pool is on a block device
-	grains        bool    // the replicas store which blocks were written and missed
-	burstChance   float64 // how often the leader sends a burst of writes instead of any other work
-	diesAtAnswers bool    // now and then a life ends at the moment when a write of a burst is answered
+	failing       bool        // flushes fail now and then
+	failNow       bool        // a flush fails during the current command
+	device        bool        // the pool is on a block device
+	grains        atomic.Bool // the replicas store which blocks were written and missed
+	burstChance   float64     // how often the leader sends a burst of writes instead of any other work
+	diesAtAnswers bool        // now and then a life ends at the moment when a write of a burst is answered
 	// opened is called when the pools are open and no leader has a session yet. Tests plant bugs with it.
 	opened func(*Store)
 	// clones is set if the volumes are clones (clone_crash_test.go).

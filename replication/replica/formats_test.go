@@ -2,6 +2,7 @@ package replica
 
 import (
 	"slices"
+	"sync/atomic"
 	"testing"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -12,9 +13,9 @@ func allowOnly(versions ...int) allowedFormats {
 	return func(version int) bool { return slices.Contains(versions, version) }
 }
 
-// allowGrainsIf returns a Config.MayWrite that allows what mayRecordGrains asks for, while *isAllowed is true.
-func allowGrainsIf(isAllowed *bool) allowedFormats {
-	return func(version int) bool { return *isAllowed && version == catalog.DigestsSince }
+// allowGrainsIf returns a Config.MayWrite that allows what mayRecordGrains asks for, while isAllowed is true.
+func allowGrainsIf(isAllowed *atomic.Bool) allowedFormats {
+	return func(version int) bool { return isAllowed.Load() && version == catalog.DigestsSince }
 }
 
 // allowScrambling lets the pool scramble its undo logs, and skips the test on a processor where it would not.
@@ -23,6 +24,7 @@ func allowScrambling(t *testing.T, p *pool) {
 		t.Skip("logs are scrambled only by processors with instructions for AES")
 	}
 
+	p.recorder.Wait() // The fence reads the formats in the background.
 	p.formats = allowOnly(catalog.ScrambledLogsSince)
 }
 

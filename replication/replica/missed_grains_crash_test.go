@@ -143,7 +143,7 @@ func surviveAbsence(seed uint64, first int, plant func(*machine)) error {
 		plant(a.machine)
 	}
 	for life := range 8 {
-		a.grains = a.rnd.Chance(0.9)
+		a.grains.Store(a.rnd.Chance(0.9))
 		a.d.steps, a.d.stop = 0, 1+a.rnd.Intn(150)
 		if life == 0 {
 			a.d.stop = first

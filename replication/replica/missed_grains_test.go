@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"testing"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -18,7 +19,7 @@ type survivor struct {
 	*host
 	s        peer.Session
 	spec     peer.Spec
-	upgraded bool
+	upgraded atomic.Bool
 	epoch    peer.Epoch
 	seq      peer.Seq
 }
@@ -26,7 +27,8 @@ type survivor struct {
 const largeRegion, largeGrain = 4 << 20, 16 << 10
 
 func newSurvivor(t *testing.T) *survivor {
-	v := &survivor{host: newHost(t, 1), upgraded: true}
+	v := &survivor{host: newHost(t, 1)}
+	v.upgraded.Store(true)
 	v.restart(nil)
 	v.spec = peer.Spec{Volume: ids.NewVolume(), Lineage: ids.NewLineage(), Pool: v.ids[0], Size: 1 << 30,
 		Region: largeRegion}
@@ -143,10 +145,10 @@ func TestMissedGrainsFallBack(t *testing.T) {
 			v.restart(putBack)
 		},
 		"a program that stores no grains has written": func(v *survivor) {
-			v.upgraded = false
+			v.upgraded.Store(false)
 			v.write(1 << 20)
 			v.clearAll()
-			v.upgraded = true
+			v.upgraded.Store(true)
 			v.restart(nil)
 		},
 		"the process has crashed": func(v *survivor) {
@@ -226,7 +228,7 @@ func TestFromLastRun(t *testing.T) {
 // TestNoGrainsBeforeUpgrade: until the upgrade is finished, a replica writes no file that the former release lacks.
 func TestNoGrainsBeforeUpgrade(t *testing.T) {
 	v := newSurvivor(t)
-	v.upgraded = false
+	v.upgraded.Store(false)
 	v.write(0)
 	v.clearAll()
 	v.write(largeRegion)

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -21,17 +22,17 @@ type copiedPool struct {
 	t           *testing.T
 	state, path string
 	cluster     ids.Cluster
-	mayWrite    bool
+	isTooOld    atomic.Bool // the catalog does not allow copies yet
 }
 
 func newCopiedPool(t *testing.T, path string) *copiedPool {
-	return &copiedPool{t: t, state: t.TempDir(), path: path, cluster: ids.Cluster{1}, mayWrite: true}
+	return &copiedPool{t: t, state: t.TempDir(), path: path, cluster: ids.Cluster{1}}
 }
 
 // use opens the pool, passes it to a function, and closes it.
 func (c *copiedPool) use(f func(*Store, *pool)) error {
 	store, err := OpenStore(Config{Dir: c.state, Cluster: c.cluster, Log: slog.New(slog.DiscardHandler),
-		MayWrite:  func(version int) bool { return c.mayWrite && version == catalog.PoolCopiesSince },
+		MayWrite:  func(version int) bool { return !c.isTooOld.Load() && version == catalog.PoolCopiesSince },
 		testSeams: testSeams{free: true}})
 	noErr(c.t, err)
 	defer store.Close()
@@ -123,7 +124,7 @@ func TestOutdatedCopyNeverHidesThatAPoolHasMissedAnEpoch(t *testing.T) {
 	c := newCopiedPool(t, t.TempDir())
 	c.fence(3)
 
-	c.mayWrite = false
+	c.isTooOld.Store(true)
 	c.fence(4)
 	c.expectEpoch(4)
 
@@ -133,7 +134,7 @@ func TestOutdatedCopyNeverHidesThatAPoolHasMissedAnEpoch(t *testing.T) {
 
 func TestNoCopiesAreWrittenBeforeTheUpgradeIsFinished(t *testing.T) {
 	c := newCopiedPool(t, t.TempDir())
-	c.mayWrite = false
+	c.isTooOld.Store(true)
 	c.fence(3)
 
 	copies, err := filepath.Glob(filepath.Join(c.path, "*.copy"))

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,7 +22,7 @@ type hostDisk struct {
 	t           *testing.T
 	path, state string
 	store       *Store
-	upgraded    bool
+	upgraded    atomic.Bool
 }
 
 // hostDisks runs a test with a new pool in a file, and on disks with both sizes of sectors. The pool has one file.
@@ -50,7 +51,7 @@ func hostDisks(t *testing.T, size int64, do func(*hostDisk)) {
 
 func (d *hostDisk) watch() *deviceWatch {
 	t := d.store.poolList()[0].watch
-	t.cfg.MayWrite = func(version int) bool { return d.upgraded && version <= catalog.PoolPartitionSince }
+	t.cfg.MayWrite = func(version int) bool { return d.upgraded.Load() && version <= catalog.PoolPartitionSince }
 	return t
 }
 
@@ -127,7 +128,7 @@ func TestToolsBeforeUpgrade(t *testing.T) {
 // survives them, and even Proxmox' "Wipe Disk".
 func TestTools(t *testing.T) {
 	hostDisks(t, 32<<30, func(d *hostDisk) {
-		d.upgraded = true
+		d.upgraded.Store(true)
 		d.expectRepair("the upgrade", false)
 		if !vfs.IsWholeDisk(d.path) {
 			d.run("head -c 12 $D", "PMSDISK\n\x00\x00\x00\x01")
@@ -151,7 +152,7 @@ func TestPartitionOfOthers(t *testing.T) {
 	hostDisks(t, 200<<20, func(d *hostDisk) {
 		const partition = `printf 'label: gpt\nname=theirs\n' | sfdisk --force --no-reread --no-tell-kernel $D`
 		agree := func(string) error { return nil }
-		d.upgraded = true
+		d.upgraded.Store(true)
 		d.expectRepair("the upgrade", false)
 		d.run(partition)
 		if err := d.watch().step(); d.store.Pools()[0].Foreign != "a partition" {

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -45,6 +46,8 @@ type host struct {
 	written func() catalog.WriteCount
 	cache   int64
 	disk    vfs.Disk
+
+	isTooOld atomic.Bool // the catalog does not allow marks of corruption yet
 }
 
 func newHost(t *testing.T, pools int) *host {
@@ -58,10 +61,14 @@ func newHost(t *testing.T, pools int) *host {
 	return h
 }
 
+func (h *host) mayWrite(version int) bool {
+	return !h.isTooOld.Load() && version == catalog.CorruptionMarksSince
+}
+
 func (h *host) start() {
 	h.t.Helper()
 	n, err := OpenStore(Config{Dir: h.dir, Cluster: h.cluster, Writes: h.written, Cache: h.cache,
-		Log: slog.New(slog.DiscardHandler), MayWrite: allowOnly(catalog.CorruptionMarksSince),
+		Log: slog.New(slog.DiscardHandler), MayWrite: h.mayWrite,
 		testSeams: testSeams{disk: h.disk}})
 	if err != nil {
 		h.t.Fatal(err)

@@ -16,7 +16,7 @@ func TestSnapshotCopyResumes(t *testing.T) {
 	const part, stride = 4 << 20, 64 << 20
 	for upgraded, want := range map[bool]int64{false: 0, true: stride} {
 		v := newSurvivor(t)
-		v.upgraded = upgraded
+		v.upgraded.Store(upgraded)
 		missed, size := peer.SnapshotPoint{ID: ids.New()}, v.spec.Size
 		begin := func() int64 {
 			base := peer.SnapshotPoint{ID: ids.New()}

@@ -280,6 +280,10 @@ func (t *watchedTransport) InstallSnapshot(id raft.ServerID, addr raft.ServerAdd
 
 func (t *watchedTransport) AppendEntriesPipeline(id raft.ServerID, addr raft.ServerAddress) (raft.AppendPipeline,
 	error) {
+	if t.isCatchingUp(id) {
+		return nil, raft.ErrPipelineReplicationNotSupported
+	}
+
 	p, err := t.NetworkTransport.AppendEntriesPipeline(id, serverAddress(id, addr)+logConnSuffix)
 	if err != nil {
 		return nil, err

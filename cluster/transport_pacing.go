@@ -30,6 +30,8 @@ type linkPacer struct {
 	// The counter ended says how many requests have failed because an idle connection had ended; see
 	// transport_idle_conns.go.
 	ended atomic.Int64
+
+	catchUp catchUp
 }
 
 // entryBytes returns the size of an entry for the batch limit, including its overhead.

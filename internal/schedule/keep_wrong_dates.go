@@ -100,10 +100,17 @@ func wrongDatesAround(dates []time.Time, i int, every time.Duration) (first, end
 		end++
 	}
 
+	mayBeAhead := first > 0 && !dates[first-1].After(dates[i])
+	mayBeBehind := end < len(dates) && !dates[end].Before(dates[i-1])
+
+	// A time that a clock has shown too early comes again. If it has not, the guess "behind" is the safer one: a date
+	// from the past that passes as true displaces the true snapshot of its period, whereas one from the future does not.
+	isLikelyBehind := mayBeBehind && dates[end].Sub(dates[i-1]) >= every
+
 	switch {
-	case first > 0 && !dates[first-1].After(dates[i]):
+	case mayBeAhead && !isLikelyBehind:
 		return first, i
-	case end < len(dates) && !dates[end].Before(dates[i-1]):
+	case mayBeBehind:
 		return i, end
 	case first == 0:
 		return first, i

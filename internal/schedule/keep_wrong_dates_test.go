@@ -31,6 +31,8 @@ func TestWrongDateTakesNoOtherSnapshotsPlace(t *testing.T) {
 		"a start just before a due time":   {[]int{1, 2, 3, 900, 901}, Unproven, nil},
 		"the past, across a due time":      {[]int{1, 2, 3, -900, -899}, Trusted, nil},
 		"a clock that stays behind":        {[]int{1, 2, 3, -900, -899, -898}, Trusted, []int{1, 2, 3}},
+		"a wrong date in a gap":            {[]int{2, 4, 3, 6, 7}, Trusted, []int{2, 3}},
+		"a future date that comes again":   {[]int{2, 4, 3, 4}, Trusted, []int{4}},
 	} {
 		var times []time.Time
 		for _, d := range c.days {

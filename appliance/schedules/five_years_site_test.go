@@ -192,16 +192,29 @@ func (s *agingSite) snapshot(d dueSnapshot) {
 }
 
 func (s *agingSite) addPoint() {
+	// Once the rules have thinned out a long time of wrong dates, the rest passes as a short one, and goes next.
+	expiredAnyway := s.expiredPoints(schedule.Trusted)
 	s.points = append(s.points, catalog.RecoveryPoint{ID: ids.New(), Made: s.dates.Now(), Whole: true})
 
+	old := s.expiredPoints(s.dates.Trust())
+	for _, id := range old {
+		if !slices.Contains(expiredAnyway, id) {
+			s.deletions++
+		}
+	}
+	s.points = slices.DeleteFunc(s.points, func(x catalog.RecoveryPoint) bool { return slices.Contains(old, x.ID) })
+}
+
+func (s *agingSite) expiredPoints(trust schedule.Trust) (old []ids.ID) {
 	st := &catalog.State{}
 	st.Pairing.Points = s.points
 	st.Pairing.Primary = &catalog.PrimarySite{Every: int64(siteEvery.Seconds())}
-	for _, command := range standby.Pruning(st, s.dates.Trust()) {
-		old := command.(catalog.DeletePoints).Points
-		s.deletions += len(old)
-		s.points = slices.DeleteFunc(s.points, func(x catalog.RecoveryPoint) bool { return slices.Contains(old, x.ID) })
+
+	for _, command := range standby.Pruning(st, trust) {
+		old = append(old, command.(catalog.DeletePoints).Points...)
 	}
+
+	return old
 }
 
 func (s *agingSite) logIn() {

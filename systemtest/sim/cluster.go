@@ -63,6 +63,7 @@ type Cluster struct {
 	clones         cloneState
 	reverts        revertState
 	rescued        map[divergedState]bool // the diverged replicas whose rescue was committed
+	discards       map[replicaKey]discardStep
 
 	incarnations uint64         // the last incarnation that was given to a replica
 	losses       map[int]uint64 // by volume, the number of losses in the catalog

@@ -167,6 +167,7 @@ func (r *controllerShell) effect(e controller.Effect) {
 		r.checkReclaimedSnapshot(e)
 		n.c.checkFalseAlarm(e)
 		n.c.growForRescue(e)
+		n.c.noteFailedRescue(e)
 		n.c.trace(n.host, "controller: %s %s %s %s", e.Kind, n.c.volName(e.Volume), n.c.nameOf(e.Node), e.Text())
 	default:
 		n.c.fail("controller: an effect that the simulation does not know: %T", e)

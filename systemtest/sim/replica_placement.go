@@ -62,6 +62,7 @@ func (c *Cluster) changeReplicas() {
 		to = ids.Node{}
 	}
 	ev, what := func(id uint64) controller.Event {
+		c.noteRemovalRequest(vol, from)
 		return controller.RemoveReplica{Request: id, Volume: v.ID, Node: from, Why: catalog.WhyAsked}
 	}, "removal"
 	if kind < 2 {

@@ -69,6 +69,7 @@ func Run(o Options) Result {
 		latestMirror:     map[int]*mirrorShell{}}
 	c.reverts = revertState{unjudged: map[int]*revertedMember{}, ahead: map[replicaKey]*aheadReplica{}}
 	c.rescued = map[divergedState]bool{}
+	c.discards = map[replicaKey]discardStep{}
 	defer c.endSnapshotScrubs()
 	c.committed = c.newStateMachine()
 	c.plan = newPlan(c)

@@ -120,6 +120,9 @@ func (c *Cluster) noteDivergedRescue(vol int, v *catalog.Volume, p ids.Pool) {
 		return
 	}
 	c.rescued[divergedState{r.outOfSync.Birth, r.seq}] = true
+	if c.takeDiscard(replicaKey{p, vol}) {
+		return
+	}
 	if slices.ContainsFunc(c.nodes, func(n *node) bool {
 		return slices.ContainsFunc(n.pools, func(q *simPool) bool { return q.id == p && q.reverted })
 	}) {

@@ -222,6 +222,10 @@ const heartbeatSlack = time.Second
 // entries or a snapshot.
 func (t *watchedTransport) updatePacer(id raft.ServerID, logs []*raft.Log, began time.Time, err error) {
 	p, took := t.paces.to(id), time.Since(began)
+	if err != nil {
+		p.catchUp.restart()
+	}
+
 	switch {
 	case err == nil:
 		p.recordSuccess(logs, took, t.timeout)

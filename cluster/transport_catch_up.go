@@ -31,6 +31,9 @@ func (c *catchUp) continues(backlog uint64) bool {
 	return true
 }
 
+// restart is called when a request has failed. What piles up while a node is offline says nothing about its speed.
+func (c *catchUp) restart() { c.backlog.Store(0) }
+
 // isCatchingUp tells whether Raft should send to a node without a pipeline. Raft asks again after its next round.
 func (t *watchedTransport) isCatchingUp(id raft.ServerID) bool {
 	r := t.raft.Load()

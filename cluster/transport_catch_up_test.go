@@ -56,4 +56,9 @@ func TestPipelineIsRefusedOnlyWhileALargeBacklogShrinks(t *testing.T) {
 			t.Errorf("step %d, with a backlog of %d: refused %v, want %v", i, step.backlog, got, step.isRefused)
 		}
 	}
+
+	node.restart()
+	if !node.continues(5000) {
+		t.Error("a node that was offline again gets the pipeline for its longer backlog, want a refusal")
+	}
 }

@@ -170,7 +170,7 @@ func errObstacles(obstacles []api.SiteObstacle) error {
 	}
 
 	return api.Errorf(api.ErrConflict, "remove that first; --force demotes this site nevertheless",
-		"the standby cannot take over: %.1000s", joinObstacles(lasting))
+		"the standby cannot take over: %s", boundAdvice(joinObstacles(lasting)))
 }
 
 func joinObstacles(all []api.SiteObstacle) string {

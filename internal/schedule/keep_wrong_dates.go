@@ -104,7 +104,7 @@ func wrongDatesAround(dates []time.Time, i int, every time.Duration) (first, end
 	mayBeBehind := end < len(dates) && !dates[end].Before(dates[i-1])
 
 	// A time that a clock has shown too early comes again. If it has not, the guess "behind" is the safer one: a date
-	// from the past that passes as true displaces the true snapshot of its period, whereas one from the future does not.
+	// from the past that passes as true displaces the true snapshot of its period, and one from the future does not.
 	isLikelyBehind := mayBeBehind && dates[end].Sub(dates[i-1]) >= every
 
 	switch {

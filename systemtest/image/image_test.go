@@ -12,9 +12,9 @@ import (
 
 var made = flag.String("images", "", "a directory of images that packaging/image/make has made; empty: they are made")
 
-// memoryLimit is how much memory may be in use just after the start, without the page cache, in MiB. It is usually
-// about 245.
-const memoryLimit = 256
+// memoryLimit is how much memory may be in use just after the start, without the page cache, in MiB. It is the sum of
+// what the manual states for the operating system (APPLIANCE.md) and for the program (SIZING.md).
+const memoryLimit = 160 + 80
 
 // nodeWithLUN is the beginning of cloud-init's settings, to which further commands can be added. The log goes to the
 // serial port, which is all that the test can see of the machine.
@@ -41,9 +41,11 @@ func settings(pool, commands string) map[string]string {
 		"user-data": fmt.Sprintf(nodeWithLUN, pool) + commands}
 }
 
+// reportUnitsAndMemory waits for the end of cloud-init's process, which outlives its last stage for a moment.
 const reportUnitsAndMemory = `- |
   echo "test: failed units: $(systemctl --failed --plain --no-legend | wc -l)" $(systemctl --failed --plain --no-legend)
   systemd-run --no-block --property=After=cloud-final.service --property=Type=oneshot \
+    --property='ExecStartPre=/bin/sh -c "while systemctl --quiet is-active cloud-init-main; do sleep 1; done"' \
     awk '/^Mem/ { m[$1] = $2 } END { printf "test: %d MiB in use\n", (m["MemTotal:"] - m["MemAvailable:"]) / 1024 }' /proc/meminfo
 `
 
@@ -84,7 +86,7 @@ func bySettings(t *testing.T, image string) {
 	memory := m.waitForConsole(`test: (\d+) MiB in use`)
 	t.Log(memory, "MiB of memory in use")
 	if mib, err := strconv.Atoi(memory); err != nil || mib > memoryLimit {
-		t.Error("too much")
+		t.Errorf("%s MiB of memory are in use, want at most %d", memory, memoryLimit)
 	}
 	m.waitForConsole("test: failed units: (0)")
 

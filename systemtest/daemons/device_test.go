@@ -244,6 +244,22 @@ func shutDown(t *testing.T, dir string) {
 	}
 }
 
+// mountAgain brings a file system back after shutDown. The mount namespace of another test may still hold the dead one,
+// and `mount -o loop` would reuse that. So it takes a new loop device, which disappears with the last unmount.
+func mountAgain(t *testing.T, dir string) {
+	t.Helper()
+
+	const script = `set -e
+umount "$1"
+device=$(losetup --find --show "$1.image")
+trap 'losetup --detach "$device"' EXIT
+mount "$device" "$1"`
+
+	if out, err := exec.Command("sh", "-c", script, "sh", dir).CombinedOutput(); err != nil {
+		t.Fatalf("expected %s to be mounted again, got %v: %s", dir, err, out)
+	}
+}
+
 // TestDeviceVanishes: the device of a pool fails for good, first on a follower, then on the leader, and its node goes
 // on. Hosts see no error, and status says what happened to the pool. A node starts without a missing device, and uses
 // it again when it is back.
@@ -316,10 +332,7 @@ func vanishes(t *testing.T, leads bool) {
 		p := poolOf(s, "node3")
 		return s.Leader != "" && s.Volumes[0].Served && p.State != "" && p.State != "ok" && p.Size < 0
 	})
-	again := exec.Command("sh", "-c", "umount "+host+" && mount -o loop "+host+".image "+host)
-	if out, err := again.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	mountAgain(t, host)
 	devices[2].Attach()
 	settled(c)
 	close(stop)

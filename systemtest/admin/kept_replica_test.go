@@ -41,9 +41,7 @@ func newRetiredSite(t *testing.T, hasSnapshot bool) retiredSite {
 		s.Insist("snapshot create v --name monday")
 	}
 
-	s.Must(s.Terminate(1, local.Timeout))
-	s.Must(os.Rename(s.loose, s.loose+".loose"))
-	s.Must(s.Start(1))
+	s.restartWithoutDisk()
 	s.write("v", 4<<20, s.later())
 	s.loseBlock(decaying, s.want[:4096])
 	if hasSnapshot { // The id of the loss changes when the snapshot's block is listed, too.
@@ -57,6 +55,18 @@ func newRetiredSite(t *testing.T, hasSnapshot bool) retiredSite {
 	s.Insist("pool evacuate node2 --cancel", s.loose) // That ends the consent, too.
 
 	return s
+}
+
+// restartWithoutDisk restarts node2 with its disk loose. It waits until the node counts as alive again, because the
+// commands for a pool are refused while its node is offline.
+func (s retiredSite) restartWithoutDisk() {
+	s.T.Helper()
+
+	s.Must(s.Terminate(1, local.Timeout))
+	s.Must(os.Rename(s.loose, s.loose+".loose"))
+	s.Must(s.Start(1))
+
+	s.AwaitStatus("node2 to be alive again", testsite.AllVote)
 }
 
 // later returns what was written at 4 MiB while the disk was loose.

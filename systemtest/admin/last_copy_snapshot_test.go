@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
 )
 
@@ -28,9 +27,7 @@ func TestLooseDiskIsNamedForTheBadBlockOfASnapshot(t *testing.T) {
 				s.Insist("lun export c")
 			}
 
-			s.Must(s.Terminate(1, local.Timeout))
-			s.Must(os.Rename(s.loose, s.loose+".loose"))
-			s.Must(s.Start(1))
+			s.restartWithoutDisk()
 			s.write("v", 4<<20, s.later())
 
 			if foundIn == "volume" {

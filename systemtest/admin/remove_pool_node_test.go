@@ -69,7 +69,7 @@ func TestRemovePoolAndNode(t *testing.T) {
 	}
 	c.AwaitStatus("node3 to be there, without its pool", func(s api.Status) bool {
 		return slices.ContainsFunc(s.Nodes, func(n api.Node) bool {
-			return n.Name == "node3" && len(n.Pools) == 1 && n.Pools[0].State != "ok"
+			return n.Name == "node3" && n.State == api.NodeAlive && len(n.Pools) == 1 && n.Pools[0].State != "ok"
 		})
 	})
 	// The pool had the only copy of a volume. The command says what it waits for, and following its advice helps.

@@ -67,7 +67,9 @@ func TestReplacing(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.AwaitStatus("node2 to be there, without its pool", func(s api.Status) bool {
-		return slices.ContainsFunc(s.Warnings, func(w string) bool { return strings.Contains(w, "pool replace node2") })
+		advisesReplacement := func(w string) bool { return strings.Contains(w, "pool replace node2") }
+
+		return testsite.AllVote(s) && slices.ContainsFunc(s.Warnings, advisesReplacement)
 	})
 	settings := func() string {
 		s := c.AwaitStatus("a leader", func(s api.Status) bool { return s.Leader != "" })

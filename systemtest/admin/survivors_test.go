@@ -209,6 +209,9 @@ func TestTwoOfFourNodesGoOnByTheAdvice(t *testing.T) {
 	s.on("node2").Insist("snapshot create second --name unknown-to-node1")
 	s.overwrite("second")
 	s.onNodes(s.Kill, 2, 3)
+
+	// Until it steps down, node2 would send its catalog to node1.
+	s.AwaitStatus("the leader to step down", func(status api.Status) bool { return status.Leader == "" })
 	s.Must(s.Start(0))
 
 	s.awaitAdvice("node1", "force quorum on node2")

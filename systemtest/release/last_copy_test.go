@@ -53,6 +53,7 @@ func newMixedSite(t *testing.T, isLeaderNew bool) mixedSite {
 	s.write(4<<20, make([]byte, 4096)) // It is node1 that leads now.
 	s.Must(os.Rename(s.loose, s.loose+".loose"))
 	s.Must(s.Start(1))
+	s.AwaitStatus("node2 to be alive again", testsite.AllVote)
 
 	s.CorruptBlock(filepath.Join(s.Nodes[0].Config.Pools[0], "replicas", v.ID), block)
 	s.Insist("volume scrub v")

@@ -153,6 +153,7 @@ func (c *chaos) command(s *site) {
 	switch {
 	case e.C.Kind == peer.SetGeneration:
 		err = c.setTerm(n, isOpen && s.live[e.Node].Attempt == s.sentBy[e.ID], e.C)
+	case isOpen && isAboutPoints(e.C.Kind): // The model keeps no snapshot points.
 	case isOpen && (e.C.Kind == peer.Reset || e.C.Kind == peer.Create):
 		c.w.pool(p).put(e.C.Spec)
 		c.have[p][e.C.Volume] = 0

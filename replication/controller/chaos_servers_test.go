@@ -24,8 +24,7 @@ func TestChaosServers(t *testing.T) {
 }
 
 func runServers(c *chaos) {
-	c.w.view.Features |= catalog.FeatureServers
-	c.more = c.drain
+	c.delegates = true
 	c.steady = true
 	for range 3000 {
 		c.step()
@@ -126,10 +125,6 @@ func (c *chaos) setTerm(n *mnode, isOpen bool, k peer.Command) error {
 
 // serve does what concerns the nodes that serve volumes.
 func (c *chaos) serve(s *site) {
-	if !c.w.view.Supports(catalog.FeatureServers) {
-		s.ending = nil
-		return
-	}
 	if c.leader != nil && c.r.IntN(3) > 0 {
 		s = c.leader
 	}
@@ -146,7 +141,7 @@ func (c *chaos) serve(s *site) {
 		c.write(s)
 	case k < 85 && len(c.lost) > 0:
 		c.goOn(c.lost[c.r.IntN(len(c.lost))])
-	case k < 87 && !c.healed:
+	case k < 87 && !c.healed && c.delegates:
 		v := c.w.view.Volumes[c.r.IntN(len(c.w.view.Volumes))].ID
 		c.w.wish(v, []ids.Node{{}, nodeID("a"), nodeID("b"), nodeID("c")}[c.r.IntN(4)], catalog.PathsNodes)
 		if c.leader != nil {

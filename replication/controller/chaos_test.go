@@ -39,23 +39,24 @@ func TestChaos(t *testing.T) {
 }
 
 type chaos struct {
-	t      *testing.T
-	seed   uint64
-	r      *rand.Rand
-	w      *world
-	now    time.Duration
-	sites  []*site
-	leader *site
-	raft   []raftEntry        // entries of the leader that are not committed
-	data   map[ids.Volume]int // the newest write to each volume that was acknowledged
-	have   map[catalog.Place]map[ids.Volume]int
-	snaps  map[ids.Pool]snapshot
-	healed bool
-	calm   bool                     // no member misses a write that can be reached
-	steady bool                     // leaders and nodes last longer
-	more   func(*site, Effect) bool // carries out effects that only some tests expect
-	lost   []*mmirror               // mirrors of other nodes that the leader has closed, and that go on all the same
-	bite   string                   // the rule that the nodes break on purpose
+	delegates bool // admins have other nodes than the leader serve volumes
+	t         *testing.T
+	seed      uint64
+	r         *rand.Rand
+	w         *world
+	now       time.Duration
+	sites     []*site
+	leader    *site
+	raft      []raftEntry        // entries of the leader that are not committed
+	data      map[ids.Volume]int // the newest write to each volume that was acknowledged
+	have      map[catalog.Place]map[ids.Volume]int
+	snaps     map[ids.Pool]snapshot
+	healed    bool
+	calm      bool                     // no member misses a write that can be reached
+	steady    bool                     // leaders and nodes last longer
+	more      func(*site, Effect) bool // carries out effects that only some tests expect
+	lost      []*mmirror               // mirrors of other nodes that the leader has closed, and that go on all the same
+	bite      string                   // the rule that the nodes break on purpose
 }
 
 // site is one node with its Core, and with the effects that this Core has asked for.
@@ -181,7 +182,7 @@ func (c *chaos) take(s *site, e Effect) {
 		s.resyncs = append(s.resyncs, e)
 	case QueryReports, TransferLeadership, LogEvent:
 	default:
-		if c.more == nil || !c.more(s, e) {
+		if (c.more == nil || !c.more(s, e)) && !c.drain(s, e) {
 			c.fatalf("unexpected effect %s", show(e))
 		}
 	}

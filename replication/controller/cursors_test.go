@@ -65,7 +65,6 @@ func (s *cursorSite) View() *catalog.View {
 	view := s.pasts.View()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	view.Features |= catalog.FeatureCursors
 	for i := range view.Volumes {
 		if view.Volumes[i].ID == volumeID("v1") {
 			view.Volumes[i].Cursors = s.cursors

@@ -75,7 +75,7 @@ func (f *fakes) Propose(ctx context.Context, p catalog.Body) (catalog.Result, er
 	switch p.(type) {
 	case catalog.RecordServed:
 		f.props["served"]++
-	case catalog.RemoveUnfenced:
+	case catalog.RemoveUnfenced, catalog.RemoveIdleUnfenced:
 		f.props["remove"]++
 	case catalog.TakeOver:
 		f.props["takeover"]++

@@ -27,9 +27,9 @@ func (s *script) do(cmd string, a []string) {
 		s.w.addVolume(a[0], a[1:]...)
 	case "core":
 		s.c = NewCore(Default(), nodeID(a[0]))
-	case "served": // served v 5: v was last served under epoch 5, and its pools have accepted that
+	case "served": // served v 5: its first replica's node last served v, under epoch 5, which its pools have accepted
 		tv := find(s.w.view, volumeID(a[0]))
-		tv.LastServed = peer.Epoch(num(1))
+		tv.LastServed, tv.ServedOn = peer.Epoch(num(1)), tv.Replicas[0].Node
 		s.w.view.Epoch = max(s.w.view.Epoch, tv.LastServed)
 		for _, p := range tv.Replicas {
 			s.w.pool(p).accepted = peer.AddEpoch(s.w.pool(p).accepted, tv.LastServed)
@@ -73,6 +73,8 @@ func (s *script) do(cmd string, a []string) {
 		s.step(MirrorEnded{Volume: volumeID(a[0]), Epoch: s.w.view.Epoch, Err: mirror.ErrFlush})
 	case "foreign":
 		s.w.pool(place(a[1])).replica(volumeID(a[0])).Foreign = true
+	case "reshaped": // reshaped v a.1: the replica has regions of another size, so it cannot rejoin, and is recreated
+		s.w.pool(place(a[1])).replica(volumeID(a[0])).Spec.Region *= 2
 	case "stray":
 		p := place(a[1])
 		s.w.pool(p).put(peer.Spec{Volume: volumeID(a[0]), Pool: p.Pool})
@@ -129,9 +131,12 @@ func (s *script) do(cmd string, a []string) {
 					Epoch: tv.LastServed})
 			}
 		}
-	case "relocations": // the upgrade is finished that lets the catalog follow a replica to another pool
+	case "unfinished": // unfinished 8: the last upgrade that was finished is that to catalog version 8
 		s.w.view = s.w.change()
-		s.w.view.Features |= catalog.FeatureRelocations
+		s.w.view.Features = featuresOf(num(0))
+	case "finished": // the upgrade to the newest version is finished
+		s.w.view = s.w.change()
+		s.w.view.Features = featuresOf(catalog.Version)
 	case "based": // based 3: the catalog was restored, with that epoch, and its volumes were forced
 		s.w.view.Base = peer.Epoch(num(0))
 	case "plain": // plain a.1: the pool is still to be encrypted
@@ -140,11 +145,8 @@ func (s *script) do(cmd string, a []string) {
 		find(s.w.view, volumeID(a[0])).Source = cloneOf(a[0], a[1]).Source
 	case "copies":
 		s.copies = true
-	case "rescues": // the upgrade is finished that lets the catalog know replicas which are ahead
-		s.w.view.Features |= catalog.FeatureAhead
-		if len(a) > 0 {
-			s.w.view.Features |= catalog.FeatureDiverged
-		}
+	case "points":
+		s.points = true
 	default:
 		s.happen(cmd, a)
 	}
@@ -427,20 +429,20 @@ func (s *script) request(cmd string, a []string) {
 		if err != nil {
 			fmt.Fprintf(&s.out, "    %v\n", err)
 		}
-	case "snapshot", "unsnapshot", "cut", "uncut", "nocut", "latecut", "refusedcut", "cuts", "finished", "noted",
+	case "snapshot", "unsnapshot", "cut", "uncut", "nocut", "latecut", "refusedcut", "cuts", "noted",
 		"kept", "brought", "vague":
 		s.snapshots(cmd, a)
 	case "has", "full", "filling", "frees", "holds-cuts", "toolarge", "data", "runs",
 		"sized", "returns", "discards":
 		s.spaceCommands(cmd, a)
-	case "clones", "gold", "clone", "flatten", "flattened", "made", "refused", "filled", "erase", "unlisted":
+	case "gold", "clone", "flatten", "flattened", "made", "refused", "filled", "erase", "unlisted":
 		s.clones(cmd, a)
 	case "keep": // deleted volumes go to the trash from now on
 		s.w.keeps = true
 	case "restore", "purge":
 		s.w.untrash(volumeID(a[0]), cmd == "restore")
 		s.step(ViewChanged{View: s.w.view})
-	case "servers", "leases", "wish", "servedby", "later", "replaced", "avoid", "recall", "virtual":
+	case "wish", "servedby", "later", "replaced", "avoid", "recall", "virtual":
 		s.servers(cmd, a)
 	case "status":
 		s.status()

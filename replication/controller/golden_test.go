@@ -65,6 +65,8 @@ type script struct {
 	kept replicaCuts // what the command work has made the replicas keep
 	// copies says that a proposal of BeginCopy is printed, and committed only when the script says so.
 	copies bool
+	// points says that commands about snapshot points wait for the script. Otherwise the replicas answer them at once.
+	points bool
 }
 
 func runScript(t *testing.T, in string) string {
@@ -92,6 +94,10 @@ func (s *script) take(es []Effect) {
 				defer s.step(Decided{ID: p.ID, Outcome: out, Err: err, View: s.w.view})
 				continue
 			}
+		}
+		if cmd, ok := e.(Command); ok && !s.points && isAboutPoints(cmd.C.Kind) {
+			defer s.answerAtOnce(cmd)
+			continue
 		}
 		s.out.WriteString("    " + show(e) + "\n")
 		switch e := e.(type) {

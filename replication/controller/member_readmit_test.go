@@ -10,6 +10,7 @@ import (
 
 func TestOpenMirrorLearnsOfEligibilityWhenTheUpgradeIsFinished(t *testing.T) {
 	s, _ := mirroredVolume(t)
+	s.w.view.Features &^= catalog.FeatureEligibility
 	s.runAll(leadAndServe + "; work")
 
 	finished := *s.c.view
@@ -26,9 +27,9 @@ func TestOpenMirrorLearnsOfEligibilityWhenTheUpgradeIsFinished(t *testing.T) {
 func TestEligibilityAddsNoCommitToATakeOver(t *testing.T) {
 	countCommits := func(hasEligibility bool) (commits int) {
 		s := &script{t: t, w: newWorld(), live: map[ids.Node]uint64{}}
-		s.runAll("node a a.1; node b b.1; volume v a.1 b.1; volume w a.1 b.1; served v 5; served w 5; finished")
-		if hasEligibility {
-			s.w.view.Features |= catalog.FeatureEligibility
+		s.runAll("node a a.1; node b b.1; volume v a.1 b.1; volume w a.1 b.1; served v 5; served w 5")
+		if !hasEligibility {
+			s.w.view.Features &^= catalog.FeatureEligibility
 		}
 
 		s.runAll("core a; lead; commit; open a; fail b; wait 600ms")

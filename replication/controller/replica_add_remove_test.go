@@ -11,7 +11,7 @@ import (
 
 func TestMovedReplicaStaysUntilItsReplacementHasTheSnapshots(t *testing.T) {
 	s := &script{t: t, w: newWorld(), live: map[ids.Node]uint64{}, cuts: map[ids.Volume]StepSnapshotPoint{}}
-	s.runAll("node a a.1; node b b.1; node c c.1; volume v a.1 b.1; finished")
+	s.runAll("node a a.1; node b b.1; node c c.1; volume v a.1 b.1; points")
 
 	snapshot := catalog.Snapshot{ID: ids.ID{9}, Volume: volumeID("v"), Name: "monday", Size: mib,
 		CompleteIn: []ids.Pool{poolID("a.1"), poolID("b.1")}}

@@ -26,7 +26,7 @@ func newLastCopyScript(t *testing.T, commands string) *script {
 
 func TestLostReplicaIsKeptUntilTheLossOfBlocksIsAccepted(t *testing.T) {
 	for _, isAccepted := range []bool{false, true} {
-		s := newLastCopyScript(t, "node a a.1; node b b.1; volume v a.1; finished; copy v b.1 Lv 1048576")
+		s := newLastCopyScript(t, "node a a.1; node b b.1; volume v a.1; points; copy v b.1 Lv 1048576")
 
 		tv := &s.w.view.Volumes[0]
 		tv.Retired, tv.Corruption = []catalog.Place{place("b.1")}, lostBlock()
@@ -49,7 +49,7 @@ func TestLostReplicaIsKeptUntilTheLossOfBlocksIsAccepted(t *testing.T) {
 
 func TestKeptReplicaDoesNotStopTheOnlyMemberOnItsNode(t *testing.T) {
 	for _, base := range []uint64{0, 1} {
-		s := newLastCopyScript(t, "node a a.1 a.2; node b b.1; volume v a.1; finished; copy v a.2 Lv 1048576")
+		s := newLastCopyScript(t, "node a a.1 a.2; node b b.1; volume v a.1; points; copy v a.2 Lv 1048576")
 
 		tv := &s.w.view.Volumes[0]
 		tv.Retired, tv.Corruption = []catalog.Place{place("a.2")}, lostBlock()
@@ -65,7 +65,7 @@ func TestKeptReplicaDoesNotStopTheOnlyMemberOnItsNode(t *testing.T) {
 }
 
 func TestRemovedMemberIsErasedDespiteLostBlocks(t *testing.T) {
-	s := newLastCopyScript(t, "node a a.1; node b b.1; volume v a.1 b.1; finished")
+	s := newLastCopyScript(t, "node a a.1; node b b.1; volume v a.1 b.1; points")
 	s.w.view.Volumes[0].Corruption = lostBlock()
 
 	s.runAll(leadAndServe + "; work; retire v b; work; shrunk v b; work; wait 2s; work")
@@ -76,7 +76,7 @@ func TestRemovedMemberIsErasedDespiteLostBlocks(t *testing.T) {
 }
 
 func TestAcceptedLossEndsTheWaitForAnAbsentReplica(t *testing.T) {
-	s := newLastCopyScript(t, "node a a.1; node b b.1; volume v a.1 b.1; finished; has monday v person b.1")
+	s := newLastCopyScript(t, "node a a.1; node b b.1; volume v a.1 b.1; points; has monday v person b.1")
 	s.runAll(leadAndServe + "; lose b; shrunk v b; retire v b")
 
 	if strings.Contains(s.out.String(), "RetireReplica") {
@@ -93,8 +93,7 @@ func TestAcceptedLossEndsTheWaitForAnAbsentReplica(t *testing.T) {
 
 // keptOnB has a volume that lacks a replica, while the only other node keeps one for a lost block.
 func keptOnB(t *testing.T) *script {
-	s := newLastCopyScript(t, "node a a.1; node b b.1 b.2; volume v a.1; finished; copy v b.1 Lv 1048576")
-	s.w.view.Features |= catalog.FeatureRejoins | catalog.FeatureAhead
+	s := newLastCopyScript(t, "node a a.1; node b b.1 b.2; volume v a.1; points; copy v b.1 Lv 1048576")
 
 	tv := &s.w.view.Volumes[0]
 	tv.Retired, tv.Corruption = []catalog.Place{place("b.1")}, lostBlock()
@@ -174,7 +173,7 @@ func TestReinstatedReplicaKeepsItsLastStateIfItHasSpace(t *testing.T) {
 }
 
 func TestRemovedMemberIsKeptIfNoScrubHasFollowedARejoin(t *testing.T) {
-	s := newLastCopyScript(t, "node a a.1; node b b.1; volume v a.1 b.1; finished")
+	s := newLastCopyScript(t, "node a a.1; node b b.1; volume v a.1 b.1; points")
 	s.w.view.Volumes[0].Corruption, s.w.view.Volumes[0].ScrubDue = lostBlock(), true
 
 	s.runAll(leadAndServe + "; work; retire v b; work; shrunk v b; work; wait 2s; work")

@@ -8,12 +8,13 @@ import (
 // TestMisplacedWithAbsentPool: v has moved from b.1 to b.2, b was rolled back, and one of these pools is not there.
 func TestMisplacedWithAbsentPool(t *testing.T) {
 	const (
-		served = "node a a.1, node b b.1 b.2, volume v a.1 b.2, served v 5, outsync v b, found v b.1, finished, " +
-			"rescues, copies, replica v a.1 7 6, core a, lead, commit, open a, commit, opened v, cuts, "
-		ahead    = "relocations, view, missing v b.2, gold v b.2, view, replica v b.1 9 8, "
+		served = "node a a.1, node b b.1 b.2, volume v a.1 b.2, served v 5, outsync v b, found v b.1, points, " +
+			"copies, replica v a.1 7 6, core a, lead, commit, open a, commit, opened v, cuts, "
+		ahead    = "missing v b.2, gold v b.2, view, replica v b.1 9 8, "
 		oldAway  = ahead + "absent b.1, open b, "
-		newAway  = "relocations, view, replica v b.1 4 3, replica v b.2 9 8, absent b.2, "
+		newAway  = "replica v b.1 4 3, replica v b.2 9 8, absent b.2, "
 		kept     = "gold v b.2, view, absent b.2, open b, "
+		old      = "unfinished 16, "
 		copied   = "propose BeginCopy"
 		emptied  = "propose SetWhole epoch 6 v b.2"
 		moved    = "propose RelocateReplica"
@@ -37,13 +38,13 @@ func TestMisplacedWithAbsentPool(t *testing.T) {
 		{"the other pool is empty", oldAway + "wait 1m, missing v b.1, present b.1, polled, wait 2s",
 			[]string{copied, emptied}, nil},
 		{"the new pool is late", newAway + "wait 11m, spaced 0, open b, wait 9m", nil, []string{moved}},
-		{"the new pool returns", "rescues diverged, " + newAway + returns + "unsaid, wait 1s, open b",
+		{"the new pool returns", newAway + returns + "unsaid, wait 1s, open b",
 			[]string{moved, recalled}, []string{deleted}},
-		{"both are ahead", "rescues diverged, " + newAway + returns + "replica v b.1 20 19, wait 1s, open b",
+		{"both are ahead", newAway + returns + "replica v b.1 20 19, wait 1s, open b",
 			[]string{moved, "tell volume-stale"}, []string{recalled, deleted}},
-		{"the upgrade is not finished", kept + "wait 61s, polled, status", []string{trouble}, nil},
-		{"that does not last yet", kept + "wait 30s, polled, status", nil, []string{trouble}},
-		{"it is going to be relocated", "relocations, " + kept + "wait 61s, polled, status", nil, []string{trouble}},
+		{"the upgrade is not finished", old + kept + "wait 61s, polled, status", []string{trouble}, nil},
+		{"that does not last yet", old + kept + "wait 30s, polled, status", nil, []string{trouble}},
+		{"it is going to be relocated", kept + "wait 61s, polled, status", nil, []string{trouble}},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			out := runScript(t, strings.ReplaceAll(served+x.commands, ", ", "\n"))

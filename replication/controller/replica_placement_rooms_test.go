@@ -94,7 +94,6 @@ func TestEachChoiceOfAPlacePrefersAnotherRoom(t *testing.T) {
 			pools := []ids.Pool{poolID("a.1"), poolID("b.1"), poolID("d.1")}
 			source := catalog.Snapshot{ID: ids.ID{1}, CompleteIn: pools}
 			s.core.view.Snapshots = map[ids.Volume][]catalog.Snapshot{volumeID("v"): {source}}
-			s.core.view.Features |= catalog.FeatureClones
 
 			clone := catalog.Volume{Source: &catalog.CloneSource{Volume: volumeID("v"), Snapshot: source.ID}}
 			places, _ := s.core.placesForClone(&CloneVolume{Volume: clone, Replicas: 2, Space: s.space})

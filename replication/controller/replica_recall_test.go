@@ -13,7 +13,7 @@ import (
 // rebuiltOnSameNode returns a script in which the replica in b.1 was lost and rebuilt in b.2, and b.1 is back.
 func rebuiltOnSameNode(t *testing.T) (*script, *catalog.Volume) {
 	s := &script{t: t, w: newWorld(), live: map[ids.Node]uint64{}, cuts: map[ids.Volume]StepSnapshotPoint{}}
-	s.runAll("node a a.1; node b b.1 b.2; volume v a.1 b.2; finished; rescues diverged")
+	s.runAll("node a a.1; node b b.1 b.2; volume v a.1 b.2; points")
 	s.runAll("copy v b.1 Lv 1048576; replica v a.1 7 7; replica v b.2 7 7; replica v b.1 5 5")
 	s.kept.of = map[ids.Pool][]peer.SnapshotPoint{}
 

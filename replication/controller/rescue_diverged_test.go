@@ -52,8 +52,8 @@ func TestRescueInterrupted(t *testing.T) {
 				}
 			}
 			const lead = "core a; lead; commit; open a b c; commit; opened v"
-			run("node a a.1; node b b.1 b.2; node c c.1; volume v a.1 b.1; outsync v b; missing v b.1; finished;" +
-				"rescues diverged; copy v " + at + " Lv 1048576; replica v " + at + " 8 8")
+			run("node a a.1; node b b.1 b.2; node c c.1; volume v a.1 b.1; outsync v b; missing v b.1; points;" +
+				"copy v " + at + " Lv 1048576; replica v " + at + " 8 8; reshaped v " + at)
 			tv := &s.w.view.Volumes[0]
 			tv.Adopted = catalog.Adoption{Pool: poolID("a.1"), Lineage: tv.Lineage, Previous: tv.Lineage,
 				NextIntentSeq: 8}

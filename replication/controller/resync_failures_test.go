@@ -31,9 +31,9 @@ func TestSyncProblems(t *testing.T) {
 		CauseOther:       {served, errors.New("the pool is full, says only the text")},
 		CauseTwoReplicas: {"based 3, copy v b.1 former 1048576, " + served, peer.ErrNoReplica},
 		CauseSource:      {"cloned v parent, found v b.2, " + served, peer.ErrNoReplica},
-		CauseMisplaced:   {"finished, gold v b.2, missing v b.2, found v b.1, " + served, nil},
-		CauseRescue:      {"finished, rescues, replica v b.2 9 8, " + served, nil},
-		CauseSnapshots:   {"finished, gold v b.2, copy v b.2 former 1048576, " + foreign, nil},
+		CauseMisplaced:   {"unfinished 16, points, gold v b.2, missing v b.2, found v b.1, " + served, nil},
+		CauseRescue:      {"points, replica v b.2 9 8, " + served, nil},
+		CauseSnapshots:   {"points, gold v b.2, copy v b.2 former 1048576, reshaped v b.2, " + foreign, nil},
 	}
 	for _, cause := range Causes() {
 		t.Run(string(cause), func(t *testing.T) {

@@ -15,7 +15,6 @@ func TestSnapshotOfGrown(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
 		f := three()
 		f.w.view = f.w.change()
-		f.w.view.Features |= catalog.FeatureSnapshots
 		r := f.start(t, "a", nil)
 		defer r.Close(nil)
 		r.Lead()

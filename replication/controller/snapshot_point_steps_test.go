@@ -80,7 +80,6 @@ func TestSnapshotOfShare(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
 		f := three()
 		f.w.view = f.w.change()
-		f.w.view.Features |= catalog.FeatureSnapshots | catalog.FeatureShareSnapshots
 		find(f.w.view, volumeID("v1")).Share = true
 		files := &fakeFiles{fails: map[string]error{}}
 		r := f.start(t, "a", func(ctx context.Context, c mirror.Config) (Mirror, error) {
@@ -135,7 +134,6 @@ func TestPointEndsEarly(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
 		f := three()
 		f.w.view = f.w.change()
-		f.w.view.Features |= catalog.FeatureSnapshots | catalog.FeatureShareSnapshots
 		v, id := volumeID("v1"), ids.New()
 		find(f.w.view, v).Share = true
 		files := &fakeFiles{saving: make(chan struct{})}

@@ -27,7 +27,7 @@ type fullPool struct {
 // stands for a locked one.
 func newFullPool(t *testing.T, held ...[]int64) *fullPool {
 	p := &fullPool{script: &script{t: t, w: newWorld(), live: map[ids.Node]uint64{}}, bytes: map[ids.ID]int64{}}
-	p.run("node a a.1", "finished")
+	p.run("node a a.1", "points")
 
 	var volumes, answers []string
 	for i, list := range held {
@@ -67,10 +67,23 @@ func (p *fullPool) reclaim(shortage string) string {
 	return p.answerSearch()
 }
 
+// isRecordingReads tells whether the oldest proposal records which snapshots are being read.
+func (p *fullPool) isRecordingReads() bool {
+	if len(p.props) == 0 {
+		return false
+	}
+
+	_, isRecord := p.props[0].(Propose).P.(catalog.SetReadSnapshots)
+
+	return isRecord
+}
+
 // answerSearch plays the node until the search for space ends, and returns the same as reclaim.
 func (p *fullPool) answerSearch() string {
-	for isMeasured := false; len(p.props) == 0; {
+	for isMeasured := false; len(p.props) == 0 || p.isRecordingReads(); {
 		switch {
+		case p.isRecordingReads():
+			p.run("commit")
 		case len(p.cmds) > 0 && p.cmds[0].(Command).C.Kind == peer.SnapshotSpace:
 			p.run(fmt.Sprint("frees ", p.bytes[p.cmds[0].(Command).C.Point.ID]))
 		case len(p.cmds) > 0:
@@ -317,7 +330,6 @@ func TestWriteThatJoinsASearchGetsTheSpaceOfABackup(t *testing.T) {
 
 func TestNextLeaderSparesSnapshotThatWasBeingRead(t *testing.T) {
 	former, id := newFullPool(t, []int64{400}), snapshotID("v0")
-	former.c.view.Features |= catalog.FeatureReadSnapshots
 	former.step(SnapshotReadBegan{Snapshot: id})
 	former.run("filling a.1")
 

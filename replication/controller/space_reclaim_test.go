@@ -115,7 +115,7 @@ func (s *script) spaceCommands(cmd string, a []string) {
 // catalog was restored. The other snapshot points of the replica are recorded all the same. The additional one is added
 // to the catalog when the limit allows it.
 func TestManySnapshots(t *testing.T) {
-	in := "node a a.1\nvolume v a.1\nfinished\n"
+	in := "node a a.1\nvolume v a.1\npoints\n"
 	for i := range catalog.MaxSnapshots {
 		in += fmt.Sprintf("has s%d v person\n", i)
 	}
@@ -134,14 +134,14 @@ func TestManySnapshots(t *testing.T) {
 // TestManySnapshotsForeign: the additional snapshot is on a replica of another lineage. That replica is not recreated
 // before the catalog can list the snapshot.
 func TestManySnapshotsForeign(t *testing.T) {
-	in, points := "node a a.1\nnode b b.1\nvolume v a.1 b.1\nfinished\noutsync v b\n", "cuts"
+	in, points := "node a a.1\nnode b b.1\nvolume v a.1 b.1\npoints\noutsync v b\n", "cuts"
 	for i := range catalog.MaxSnapshots {
 		in += fmt.Sprintf("has s%d v person b.1\n", i)
 		points += fmt.Sprintf(" s%d@", i)
 	}
-	out := runScript(t, in+"core b\nlead\ncommit\nopen b\nfail a\nwait 600ms\nforce v b L2 incomplete\ncommit 2\n"+
-		"open b\ncommit\nopened v\n"+points+"\nopen a\ncuts found@7/\nwait 2s\nunsnapshot v\ncommit\n"+
-		"cuts found@7/\n")
+	out := runScript(t, in+"core b\nlead\ncommit\nopen b\nfail a\nwait 600ms\nreshaped v a.1\n"+
+		"force v b L2 incomplete\ncommit 2\nopen b\ncommit\nopened v\n"+points+"\nopen a\ncuts found@7/\nwait 2s\n"+
+		"unsnapshot v\ncommit\ncuts found@7/\n")
 	_, after, _ := strings.Cut(out, "\ncuts found")
 	if strings.Contains(out, "command reset") || strings.Count(after, "has 1 snapshot from before the catalog") != 1 ||
 		!strings.Contains(after, "propose FindSnapshot epoch 2 v in a.1\n") {
@@ -180,7 +180,7 @@ func TestUncoveredBytes(t *testing.T) {
 // snapshots are not asked. Each of the others is asked once, and not again a moment later.
 func TestReclaimWithManyVolumes(t *testing.T) {
 	const n = 300
-	in, opened, points := "node a a.1\nfinished\n", "opened", ""
+	in, opened, points := "node a a.1\npoints\n", "opened", ""
 	for i := range n {
 		in += fmt.Sprintf("volume v%d a.1\n", i)
 		if i%2 == 0 {

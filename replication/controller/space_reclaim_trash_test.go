@@ -26,7 +26,7 @@ func TestTrashFirst(t *testing.T) {
 		return s.out.String()
 	}
 	const asked = "controller.ReclaimTrash"
-	run("node a a.1", "volume v a.1", "finished", "has monday v schedule", "core a", "lead", "commit", "open a",
+	run("node a a.1", "volume v a.1", "points", "has monday v schedule", "core a", "lead", "commit", "open a",
 		"commit", "opened v", "cuts monday@")
 	if logged := run("full v a", "frees 0", "frees 0"); strings.Contains(logged, asked) || len(s.cmds) > 0 {
 		t.Fatal("by default:\n", logged)

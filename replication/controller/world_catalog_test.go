@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -17,6 +18,12 @@ func (w *world) apply(p catalog.Body) (catalog.Result, error) {
 		return catalog.Result{}, w.delete(p.Epoch, p.Volume, p.Version)
 	case catalog.RemoveIdleUnfenced:
 		return w.apply(p.Removal)
+	case catalog.RemoveIdleMember:
+		return w.apply(p.Removal)
+	case catalog.SetReadSnapshots:
+		w.view = w.change()
+		w.view.ReadSnapshots = p.Snapshots
+		return catalog.Result{Index: w.view.Index}, nil
 	case catalog.Batch:
 		return w.applyBatch(p)
 	}
@@ -134,7 +141,7 @@ func applyForce(v *catalog.View, p catalog.ForceVolume) error {
 		before := tv.Replicas
 		tv.Foreign, tv.Size, tv.Replicas, tv.Retired = false, max(tv.Size, p.Size), []catalog.Place{p.Place}, nil
 		for _, q := range p.Others {
-			if v.Supports(catalog.FeatureSnapshots) && q.Node != p.Place.Node { // the upgrade is finished
+			if v.Supports(catalog.FeatureSnapshots) && q.Node != p.Place.Node && !catalog.HasNode(before, q.Node) {
 				before = append(slices.Clip(before), q)
 				tv.Leaving = append(slices.Clip(tv.Leaving), catalog.LeavingReplica{Node: q.Node,
 					Why: catalog.WhyAsked})
@@ -179,7 +186,7 @@ func applyRemoveUnfenced(v *catalog.View, p catalog.RemoveUnfenced) (left []ids.
 func applyServed(v *catalog.View, p catalog.RecordServed) (left []ids.Volume) {
 	for _, vv := range p.Volumes {
 		if tv := find(v, vv.Volume); tv != nil && tv.Version == vv.Version {
-			tv.LastServed, tv.ServedBy, tv.ServedOn = p.Epoch, vv.Server, vv.Server
+			tv.LastServed, tv.ServedBy, tv.ServedOn = p.Epoch, vv.Server, cmp.Or(vv.Server, v.Leader)
 			if vv.Lost {
 				tv.Losses, tv.Volatile = tv.Losses+1, nil
 			}

@@ -24,10 +24,6 @@ import (
 //	unlisted v            the catalog does not list any snapshot of v any more
 func (s *script) clones(cmd string, a []string) {
 	switch cmd {
-	case "clones":
-		s.w.view = s.w.change()
-		s.w.view.Features |= catalog.FeatureSnapshots | catalog.FeatureClones
-		s.w.view.Lineage = lineageID("catalog")
 	case "gold":
 		v := s.w.change()
 		x := catalog.Snapshot{ID: ids.ID(volumeID("gold")), Volume: volumeID(a[0]), Name: "gold", Size: mib,

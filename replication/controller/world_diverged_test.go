@@ -38,9 +38,6 @@ func (s *script) work(a []string) {
 
 // workOnce does the next thing that the leader waits for. It returns false if there is none.
 func (s *script) workOnce() bool {
-	if s.kept.of == nil {
-		s.kept.of = map[ids.Pool][]peer.SnapshotPoint{}
-	}
 	tv := &s.w.view.Volumes[0]
 	order, isCutting := s.cuts[tv.ID]
 	switch at, isDue := s.c.Next(); {
@@ -76,7 +73,28 @@ func (s *script) workOnce() bool {
 	return true
 }
 
+// isAboutPoints tells whether a command lists or changes the snapshot points of a replica.
+func isAboutPoints(kind peer.Kind) bool {
+	return slices.Contains([]peer.Kind{peer.ListSnapshots, peer.BeginSnapshot, peer.PersistSnapshot,
+		peer.LabelSnapshot, peer.DropSnapshot}, kind)
+}
+
+// answerAtOnce carries out a command about snapshot points. Queries are not shown.
+func (s *script) answerAtOnce(e Command) {
+	if e.C.Kind != peer.ListSnapshots {
+		s.out.WriteString("    " + show(e) + " (done)\n")
+	}
+
+	answer := s.execute(e)
+	answer.Err = nil // The model lacks the replicas that the command "done" has made.
+	s.step(CommandDone{ID: e.ID, Answer: answer})
+}
+
 func (k *replicaCuts) add(p ids.Pool, id ids.ID) {
+	if k.of == nil {
+		k.of = map[ids.Pool][]peer.SnapshotPoint{}
+	}
+
 	k.of[p] = append(k.of[p], peer.SnapshotPoint{ID: id, Size: mib, Complete: true})
 }
 

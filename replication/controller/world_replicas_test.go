@@ -160,5 +160,5 @@ func showReplicas(p catalog.Body) string {
 	case catalog.ForgetReplica:
 		return fmt.Sprintf("ForgetReplica epoch %d %s %s", p.Epoch, name(p.Volume), name(p.Place.Pool))
 	}
-	return "?"
+	return fmt.Sprintf("%T", p)
 }

@@ -26,12 +26,6 @@ func (w *world) wish(id ids.Volume, n ids.Node, paths string) {
 // servers does the commands of scripts about nodes that serve volumes in the leader's place.
 func (s *script) servers(cmd string, a []string) {
 	switch cmd {
-	case "servers": // the upgrade is finished, so other nodes than the leader may serve volumes
-		s.w.view = s.w.change()
-		s.w.view.Features |= catalog.FeatureServers
-	case "leases": // the upgrade is finished that brings leases
-		s.w.view = s.w.change()
-		s.w.view.Features |= catalog.FeatureLeases
 	case "wish": // wish v b [virtual]: node b is to serve v; "wish v -": the leader is
 		id, paths := ids.Node{}, catalog.PathsNodes
 		if a[1] != "-" {
@@ -46,7 +40,8 @@ func (s *script) servers(cmd string, a []string) {
 		}
 	case "servedby": // servedby v b: before the script begins, node b has served v
 		s.w.view = s.w.change()
-		find(s.w.view, volumeID(a[0])).ServedBy = nodeID(a[1])
+		tv := find(s.w.view, volumeID(a[0]))
+		tv.ServedBy, tv.ServedOn = nodeID(a[1]), nodeID(a[1])
 	case "later": // the oldest command is answered after all others
 		s.cmds = append(s.cmds[1:], s.cmds[0])
 	case "replaced": // the mirror ends, because a member knows a higher generation

@@ -130,6 +130,8 @@ func showProposal(p catalog.Body) string {
 		return fmt.Sprintf("TakeOver %s epoch %d", name(p.Node), p.Epoch)
 	case catalog.RemoveIdleUnfenced:
 		return fmt.Sprintf("%s, %d stay eligible", showProposal(p.Removal), len(p.Volumes))
+	case catalog.RemoveIdleMember:
+		return showProposal(p.Removal) + ", stays eligible"
 	case catalog.RemoveUnfenced:
 		return fmt.Sprintf("RemoveUnfenced epoch %d fenced %s remove %s", p.Epoch, poolNames(p.Fenced),
 			poolNames(p.Remove))

@@ -97,10 +97,6 @@ func showSnapshots(p catalog.Body) (string, bool) {
 //	brought VOLUME medium    or no source could read it
 func (s *script) snapshots(cmd string, a []string) {
 	switch cmd {
-	case "finished":
-		s.w.view = s.w.change()
-		s.w.view.Features |= catalog.FeatureSnapshots
-		s.w.view.Lineage = lineageID("catalog")
 	case "snapshot":
 		s.req++
 		ev := Snapshot{Request: s.req, Now: time.Unix(0, 0).Add(s.now), Template: catalog.TakeSnapshot{Name: a[0],

@@ -12,12 +12,7 @@ import (
 // cause may also be an unfinished write.
 type bitFlips struct {
 	blocks map[int64]*bitFlip
-	// hinted counts the reads that failed only because of a hint. The same read then gets the bytes as they are.
-	hinted map[byteRange]int
 }
-
-// byteRange is a range of bytes.
-type byteRange struct{ off, n int64 }
 
 // bitFlip is a flipped bit.
 type bitFlip struct {
@@ -30,7 +25,7 @@ type bitFlip struct {
 }
 
 func newBitFlips() bitFlips {
-	return bitFlips{blocks: map[int64]*bitFlip{}, hinted: map[byteRange]int{}}
+	return bitFlips{blocks: map[int64]*bitFlip{}}
 }
 
 // flipBits flips bits in blocks of an in-sync replica on the node, if the volume has other members. Only one replica
@@ -129,7 +124,6 @@ func (r *simReplica) isFlipOnMedia(f *bitFlip) bool {
 func (n *node) demoteChecksumsToHints() {
 	for _, p := range n.pools {
 		for _, r := range p.replicas {
-			clear(r.flips.hinted)
 			for b, f := range r.flips.blocks {
 				if g := uint32(b * blockSize / r.spec.Region); r.intentBits[g] != 0 && !r.outOfSync.KnowsWritten(g) {
 					f.sumIsHint = true
@@ -156,18 +150,12 @@ func (r *simReplica) failsChecksum(c *Cluster, off, n int64, proved bool) bool {
 		}
 		void = append(void, b)
 	}
-	at := byteRange{off, n}
 	switch {
 	case proved && c.isPlanted(BreakHints):
 	case proved:
 		c.stats["reads that a hint refused"]++
-		if !c.plan.digests { // With digests the blocks are checked one by one next.
-			r.flips.hinted[at]++
-		}
 		return true
 	case c.isRotCovered:
-	case r.flips.hinted[at] > 0:
-		r.flips.hinted[at]--
 	default:
 		// The caller reads a sole member that was not compared with others, so nobody could notice the corruption. The
 		// simulation does not cover that case, and repairs the block.

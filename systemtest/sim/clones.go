@@ -142,7 +142,7 @@ func (c *Cluster) leftoverClone() string {
 	for vol := c.clones.first; c.clones.first > 0 && vol < len(c.vols); vol++ {
 		for _, n := range c.nodes {
 			for _, p := range n.pools {
-				if p.replicas[c.volIDs[vol]] != nil && !c.clones.begun[vol] && !p.reverted && !n.hasRejoined {
+				if p.replicas[c.volIDs[vol]] != nil && !c.clones.begun[vol] && p.revertedAt == 0 && !n.hasRejoined {
 					return fmt.Sprintf("%s holds a replica of clone %d, which was never created", c.hostName(n.host),
 						vol)
 				}

@@ -32,12 +32,12 @@ type Cluster struct {
 	volIDs []ids.Volume
 	vols   []catalog.Volume // the volumes as they will be created
 
-	log             []entry             // the committed log
-	committed       *stateMachine       // the state of the catalog after all committed entries
-	leaderOfTerm    map[uint64]ids.Node // the leader of each term
-	planted         PlantedFault        // the fault that is planted in this run, if any
-	partialScans    bool                // see Options
-	parallelAppends bool                // see Options
+	log          []entry             // the committed log
+	committed    *stateMachine       // the state of the catalog after all committed entries
+	leaderOfTerm map[uint64]ids.Node // the leader of each term
+	planted      PlantedFault        // the fault that is planted in this run, if any
+	partialScans bool                // see Options
+	slowAppends  bool                // see Options.ParallelAppends
 	// revertedMembers has the in-sync replicas whose pool was reverted, and when that happened.
 	revertedMembers    map[replicaKey]time.Duration
 	stats              map[string]int            // how often each kind of event happened
@@ -393,6 +393,9 @@ func (c *Cluster) checkRecordedPresent(o *op, v *catalog.Volume, by catalog.Plac
 				x, p := pool.replicas[c.volIDs[o.vol]], catalog.Place{Node: n.id(), Pool: pool.id}
 				if x == nil || x.outOfSync.Birth != e.ID.Birth || c.isRevertedMember(p.Pool, o.vol) ||
 					mayLackWrites(v, p, x) {
+					continue
+				}
+				if pool.revertedAt > o.order { // A server that was suspended acknowledges late.
 					continue
 				}
 				if lacks := c.missingWrite(o, x); lacks != "" {

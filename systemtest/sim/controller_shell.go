@@ -280,8 +280,7 @@ func (r *controllerShell) sortedMirrors() []*mirrorShell {
 func (r *controllerShell) openMirror(e controller.OpenMirror) {
 	p := mirror.Params{Volume: e.Volume, Epoch: e.Epoch, Prior: e.Prior, Self: r.n.id(), Physical: physicalBlock,
 		Tunables: r.n.c.tunables()}
-	p.Rejoins, p.Eligibility = e.Rejoins, e.Eligibility
-	p.Digests = r.n.c.plan.digests && r.n.c.plan.upgrade != upgradeLate // or else a resync tells the mirror
+	p.Digests, p.Rejoins, p.Eligibility = e.Digests, e.Rejoins, e.Eligibility
 	n := r.n
 	if host, ok := n.hostOf(e.Server); ok && !e.Server.IsZero() {
 		p.Self, p.Generation, n = e.Server, n.c.breakGeneration(e.Generation), n.c.nodes[host]
@@ -374,7 +373,6 @@ func (r *controllerShell) resync(e controller.StartResync) {
 		}
 	}
 	m.resynced[id] = end
-	e.Digests = r.n.c.plan.digests
 	r.n.c.breakAhead(&e)
 	if r.n.c.isPlanted(BreakRejoinBitmaps) && e.Rejoins {
 		e.Ahead, e.Member.Replica.Durable = false, 0

@@ -30,7 +30,7 @@ const (
 
 // makeSpreadRun changes a plan into that of a spread run.
 func (p *plan) makeSpreadRun() {
-	p.spread, p.servers, p.upgrade = true, true, upgradeDone
+	p.spread, p.servers = true, true
 	p.forces, p.restores, p.clones, p.rollbacks = false, false, false, false
 	p.faultDuration, p.thinkTime = 20*time.Second, max(p.thinkTime, 100*time.Millisecond)
 	if p.pausesServer = p.c.seed%8 == 7; p.pausesServer {
@@ -327,7 +327,7 @@ func (c *Cluster) checkOutOfSyncBitmapKept(r *simReplica, reported []peer.OtherR
 		if !e.All || !slices.ContainsFunc(r.outOfSync.Others(), hasMap) {
 			continue
 		}
-		if h, ok := c.nodes[0].hostOf(e.ID.Node); ok && !c.nodes[h].pools[0].reverted {
+		if h, ok := c.nodes[0].hostOf(e.ID.Node); ok && c.nodes[h].pools[0].revertedAt == 0 {
 			c.fail("invariant 15: the replica on %s gets a full copy, and its disk was never put back", c.hostName(h))
 		}
 	}

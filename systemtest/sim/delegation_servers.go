@@ -207,7 +207,7 @@ func (c *Cluster) startServers() {
 	}
 	var change func()
 	change = func() {
-		if c.leader() != nil && c.committed.view.Supports(catalog.FeatureServers) && !c.areFaultsPaused() {
+		if c.leader() != nil && !c.areFaultsPaused() {
 			var to ids.Node
 			if n := c.nodes[rand.Intn(len(c.nodes))]; !n.witness && rand.Chance(0.8) {
 				to = n.id()

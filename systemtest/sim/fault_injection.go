@@ -349,7 +349,7 @@ func (c *Cluster) revertPool(n *node) {
 	if isSpread {
 		c.stats[statRevertedPools]++
 	}
-	p.reverted = true
+	p.revertedAt = c.history.tick()
 	p.accepted, p.written, p.replicas = p.earlierState.accepted, p.earlierState.written, p.earlierState.replicas
 	p.earlierState = nil
 	for vol := range c.volIDs {

@@ -53,15 +53,6 @@ func (p *plan) makeFollowingRun() {
 	p.copies, p.pausesServer, p.faultDuration, p.thinkTime = p.copies[:1], false, 10*time.Second, 80*time.Millisecond
 }
 
-// version returns the version of the commands to which an admin finishes the upgrade. Only following, forcing and idle
-// runs have the newest, so that the seeds of all other runs still find the same planted faults.
-func (p *plan) version() int {
-	if p.following == notFollowing && !p.forcing && !p.idle && !p.rot {
-		return catalog.FollowingSince - 1
-	}
-	return catalog.Version
-}
-
 // isMultipath tells whether hosts keep a session with each node.
 func (p *plan) isMultipath() bool { return p.spread && p.following == notFollowing }
 

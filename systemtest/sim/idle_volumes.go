@@ -46,7 +46,7 @@ func (b PlantedFault) needsIdleRun() bool { return slices.Contains(idleFaults(),
 // always make the random choices that the fault needs.
 func (p *plan) makeIdleRun(planted PlantedFault) {
 	p.memory = p.memory || planted == BreakEligibleUnflushed
-	p.idle, p.upgrade, p.faultDuration, p.stretch = true, upgradeDone, 40*time.Second, 1
+	p.idle, p.faultDuration, p.stretch = true, 40*time.Second, 1
 	p.forces, p.restores, p.removes, p.revertsMembers = false, false, false, false
 	p.thinkTime = max(p.thinkTime, 100*time.Millisecond)
 }
@@ -322,21 +322,13 @@ func (c *Cluster) isVolatile(id ids.Volume) bool {
 	return len(c.committed.state.Volumes[id].Volatile) > 0
 }
 
-// breakEligibility may change what a controller knows about eligible replicas. A run with another planted fault has
-// none, so that the seeds in testdata/bites.txt keep their timing.
+// breakEligibility may hide from a controller which sequence number an eligible replica must still have.
 func (c *Cluster) breakEligibility(v *catalog.View) *catalog.View {
-	if c.planted == BreakNothing || !v.Supports(catalog.FeatureEligibility) {
+	if !c.isPlanted(BreakEligibleReverted) {
 		return v
 	}
 
 	w := *v
-	if !c.plan.idle {
-		w.Features &^= catalog.FeatureEligibility
-	}
-	if !c.isPlanted(BreakEligibleReverted) {
-		return &w
-	}
-
 	w.Volumes = slices.Clone(v.Volumes)
 	for i := range w.Volumes {
 		stale := slices.Clone(w.Volumes[i].StaleReplicas)

@@ -197,7 +197,7 @@ func (n *node) campaigns() (time.Duration, bool) {
 }
 
 func (n *node) propose(p catalog.Body, done func(catalog.Result, error)) {
-	p = n.c.breakRemoval(p)
+	p = n.c.breakDropForSpace(n.c.breakRemoval(p))
 	shown := p
 	if t, ok := p.(catalog.RevokeAccess); ok { // it has pointers, which differ in each run
 		shown = t.Change()

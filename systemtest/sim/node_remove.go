@@ -14,22 +14,9 @@ import (
 
 // startRemovals makes a machine fail and removes it from the cluster. Only some runs have this.
 func (c *Cluster) startRemovals() {
-	if c.plan.upgrade == upgradeLate {
-		c.after(time.Second, c.plan.faultDuration, c.finishUpgrade)
-	}
 	if c.plan.removes {
 		c.after(100*time.Millisecond, c.plan.faultDuration/2,
 			func() { c.removeNode(c.nodes[c.w.Rand.Intn(c.plan.storage)]) })
-	}
-}
-
-// finishUpgrade is an admin who finishes the upgrade.
-func (c *Cluster) finishUpgrade() {
-	if l := c.leader(); l != nil {
-		l.propose(catalog.FinishUpgrade{To: c.plan.version()}, func(catalog.Result, error) {})
-	}
-	if c.committed.state.Upgraded == 0 {
-		c.after(100*time.Millisecond, time.Second, c.finishUpgrade)
 	}
 }
 

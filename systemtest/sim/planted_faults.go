@@ -105,7 +105,7 @@ func PlantedFaults() []PlantedFault {
 		BreakFenceOpen, BreakFenceBusy, BreakVotes, BreakPoolsForget, BreakPoolsEpoch,
 		BreakFlush, BreakRestarted, BreakRecord, BreakNotified, BreakFlushed, BreakConfirm, BreakIntentBits, BreakClear,
 		BreakReconcile, BreakLost, BreakStale,
-		BreakCreate, BreakCopy, BreakJoin, BreakDigest, BreakZero, BreakSums, BreakReadCache, BreakHints, BreakFull,
+		BreakCreate, BreakCopy, BreakJoin, BreakDigest, BreakZero, BreakSums, BreakReadCache, BreakFull,
 		BreakServeFirst, BreakTrash, BreakForce, BreakCopying, BreakUnverified, BreakWitnessLeads,
 		BreakDeleteEarly, BreakGrow, BreakLeftBehind, BreakDeleteLate,
 		BreakMissed, BreakMissedStart, BreakMissedClear, BreakMissedLate, BreakRevertedPartialCopy,

@@ -32,14 +32,14 @@ func parallelAppendFaults() []PlantedFault {
 	return []PlantedFault{BreakEarlyCommit, BreakFailedAppend, BreakSentIsDurable, BreakSentForgotten}
 }
 
-// needsParallelAppends tells whether a planted fault shows only in runs with parallel appends.
+// needsParallelAppends tells whether a planted fault shows only in runs with slow parallel appends.
 func (b PlantedFault) needsParallelAppends() bool { return slices.Contains(parallelAppendFaults(), b) }
 
 // appendsInParallel tells whether the leader sends an entry before it has written it.
 func (r *raft) appendsInParallel(e entry) bool {
 	isOtherVoter := func(p raftPeer) bool { return p.voter && p.id != r.d.id }
 
-	return r.c.parallelAppends && e.cmd != nil && slices.ContainsFunc(r.d.conf(), isOtherVoter)
+	return e.cmd != nil && slices.ContainsFunc(r.d.conf(), isOtherVoter)
 }
 
 // committable returns the index up to which the leader counts acknowledgements.
@@ -58,14 +58,19 @@ func (r *raft) writeInBackground() {
 		return
 	}
 
+	longest := 3 * time.Millisecond
+	if r.c.slowAppends {
+		longest = 300 * time.Millisecond
+	}
+
 	r.write.Stop()
-	r.write = r.proc.After(r.c.w.Rand.Long(time.Millisecond, 300*time.Millisecond, 0.2), r.endWrite)
+	r.write = r.proc.After(r.c.w.Rand.Long(time.Millisecond, longest, 0.2), r.endWrite)
 }
 
 // endWrite ends a parallel append, unless a later write has waited for it.
 func (r *raft) endWrite() {
 	c, n := r.c, r.c.nodes[r.host]
-	mayStrike := r.d.unwritten > 0 && c.mayStrikeLeader(n)
+	mayStrike := c.slowAppends && r.d.unwritten > 0 && c.mayStrikeLeader(n)
 
 	switch {
 	case mayStrike && c.w.Rand.Chance(appendFaultChance):
@@ -143,7 +148,7 @@ func (r *raft) revertCommit(before *raftDisk) {
 func (r *raft) recordSent(from ids.Node, term, last, commit uint64) {
 	r.leaderOf[term] = from
 
-	if r.c.parallelAppends && !r.c.isPlanted(BreakSentIsDurable) {
+	if !r.c.isPlanted(BreakSentIsDurable) {
 		last = min(last, commit)
 	}
 
@@ -152,7 +157,7 @@ func (r *raft) recordSent(from ids.Node, term, last, commit uint64) {
 
 // sentEntries returns the entries of d's term that follow d's log, if d's node has led that term.
 func (r *raft) sentEntries(d *raftDisk) (entries []entry) {
-	if !r.c.parallelAppends || r.leaderOf[d.term] != d.id {
+	if r.leaderOf[d.term] != d.id {
 		return nil
 	}
 

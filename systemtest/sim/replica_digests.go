@@ -26,12 +26,6 @@ const (
 	statOrderlyStops = "processes that have left their written blocks to the next one"
 )
 
-// usesDigests tells whether the mirrors of a run compare by digests. A fifth of the runs stand for clusters whose
-// upgrade is not finished. So do the runs with other planted faults, so that their known seeds still find them.
-func usesDigests(o Options) bool {
-	return slices.Contains(digestFaults(), o.Break) || o.Break == BreakNothing && o.Seed/3%5 != 4
-}
-
 // digestsOf answers peer.Digests.
 func (c *Cluster) digestsOf(r *simReplica, cmd *peer.Command) []peer.Digest {
 	c.stats[statDigests]++
@@ -50,7 +44,7 @@ func (c *Cluster) digestsOf(r *simReplica, cmd *peer.Command) []peer.Digest {
 // in order, so its replicas keep what they know about the written blocks, unless a write was under way.
 func (n *node) forgetWrittenBlocks(power bool) {
 	n.stops++
-	isOrderly := n.c.plan.digests && !power && n.stops%2 == 0 &&
+	isOrderly := !power && n.stops%2 == 0 &&
 		!slices.ContainsFunc(n.pools, func(p *simPool) bool { return p.running > 0 })
 	if isOrderly {
 		n.c.stats[statOrderlyStops]++

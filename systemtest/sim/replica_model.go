@@ -24,7 +24,7 @@ type simPool struct {
 	// errorRate is the probability that an I/O fails.
 	errorRate    float64
 	earlierState *simPool // an earlier state of the pool
-	reverted     bool     // the pool was reverted, and may have replicas that were deleted since
+	revertedAt   int64    // when it was last reverted; it may have replicas that were deleted since
 }
 
 // catalogWriteCount is the number of writes to a node's catalog at the time when a pool recorded its epoch (invariant

@@ -85,6 +85,7 @@ func (c *Cluster) checkJoined(m *mirrorShell, id ids.Node) {
 		}
 		c.stats["regions compared after a join"] += int(regionsOf(mine.spec))
 	}
+	mine.isMixed = false
 	c.checkCaughtUp(m.vol, v, mine)
 	c.checkAbsent(m.vol, v, mine, id)
 }

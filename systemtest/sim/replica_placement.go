@@ -211,7 +211,7 @@ func (c *Cluster) leftoverReplica() string {
 			for _, p := range n.pools {
 				at := catalog.Place{Node: n.id(), Pool: p.id}
 				r := p.replicas[v.ID]
-				if r == nil || p.reverted || n.hasRejoined || slices.Contains(v.Replicas, at) {
+				if r == nil || p.revertedAt != 0 || n.hasRejoined || slices.Contains(v.Replicas, at) {
 					continue
 				}
 				// After a restore, a replica that no node had found when its volume was adopted is not deleted, but

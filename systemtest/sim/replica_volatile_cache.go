@@ -15,7 +15,9 @@ import (
 // volatileState describes what a replica may have only in memory. The dirty sectors themselves are in its file.
 type volatileState struct {
 	incarnation ids.ID // the replica's incarnation (invariant 10)
-	volatile    bool   // it has accepted writes that it did not have to flush
+	// isMixed says that a failed flush has lost some writes, so it is no state of the volume until it has joined.
+	isMixed  bool
+	volatile bool // it has accepted writes that it did not have to flush
 }
 
 // newIncarnation gives a replica a new incarnation. It is a counter and not random, so that other random numbers stay
@@ -92,6 +94,7 @@ func (n *node) loseUnflushed(r *simReplica) {
 		}
 	}
 	r.data.Flush().Failed(n.c.w.Rand)
+	r.isMixed = true
 	r.data.Reload(0, r.data.Size())
 	r.unmaskFlips()
 	r.dropVolatilePoints()

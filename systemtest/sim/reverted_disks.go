@@ -52,6 +52,7 @@ type revertedMember struct {
 type aheadReplica struct {
 	lineage   ids.Lineage
 	isRescued bool
+	era       *volumeForce // the history without its writes
 }
 
 // needsRevertRun tells whether a planted fault shows only if members are reverted within an epoch.
@@ -62,7 +63,7 @@ func (b PlantedFault) needsRevertRun() bool {
 // makeRevertRun makes a plan in which members are reverted within an epoch. It leaves out the other actions that lose
 // acknowledged writes or remove unreachable replicas.
 func (p *plan) makeRevertRun() {
-	p.revertsMembers, p.upgrade = true, upgradeDone
+	p.revertsMembers = true
 	p.memory, p.togglesDurability, p.forces, p.restores, p.rollbacks, p.removes = false, false, false, false, false,
 		false
 }
@@ -118,6 +119,25 @@ func (c *Cluster) noteRevert(p *simPool) {
 		})
 		c.reverts.unjudged[vol] = &revertedMember{pool: p.id, epoch: c.highestOpenedEpoch[vol], others: others}
 		c.stats[statRevertedInEpoch]++
+
+		if c.w.Rand.Chance(0.5) {
+			c.keepAway(others)
+		}
+	}
+}
+
+// keepAway cuts the nodes of some replicas off for longer than the others need to start and to elect a leader.
+func (c *Cluster) keepAway(replicas []catalog.Place) {
+	for _, n := range c.nodes {
+		if !catalog.HasNode(replicas, n.id()) {
+			continue
+		}
+
+		for _, other := range c.nodes {
+			if other != n {
+				c.partition(n.host, other.host, 6*time.Second)
+			}
+		}
 	}
 }
 
@@ -134,15 +154,30 @@ func (c *Cluster) noteAloneServed(vol int, v *catalog.Volume) {
 	r := c.replicaAt(v.InSync[0], vol)
 	r.undoFlips(r.flippedBlocksIn(0, v.Size)) // no member has these blocks any more
 	for _, p := range b.others {
-		c.reverts.ahead[replicaKey{p.Pool, vol}] = &aheadReplica{lineage: v.Lineage}
+		c.reverts.ahead[replicaKey{p.Pool, vol}] = &aheadReplica{lineage: v.Lineage, era: c.forces[vol]}
 	}
 	c.stats[statServedAlone]++
 	c.trace(0, "volume %d goes on from an earlier state", vol)
 }
 
+// noteAheadReadmitted takes the new era of a volume back if a replica that is ahead was readmitted. No host has used
+// the reverted member then, so no write is lost.
+func (c *Cluster) noteAheadReadmitted() {
+	for t, a := range c.reverts.ahead {
+		v := c.committedVolume(t.vol)
+		if v == nil || a.isRescued || a.era != c.forces[t.vol] || !isMemberPool(v, t.pool) {
+			continue
+		}
+
+		c.forces[t.vol] = a.era.before
+		maps.DeleteFunc(c.reverts.ahead, func(_ replicaKey, other *aheadReplica) bool { return other.era == a.era })
+	}
+}
+
 // noteRescues is called after each committed command. It checks that only replicas are rescued that are ahead, that a
 // snapshot has their content, and that an event reports it.
 func (c *Cluster) noteRescues() {
+	c.noteAheadReadmitted()
 	maps.DeleteFunc(c.reverts.ahead, func(t replicaKey, a *aheadReplica) bool {
 		v := c.committedVolume(t.vol)
 		if v == nil {
@@ -174,7 +209,7 @@ func (c *Cluster) noteRescues() {
 }
 
 // checkFalseAlarm checks that a leader does not report lost writes in a run in which no member is reverted within an
-// epoch. That covers the runs before the upgrade, in which the catalog does not record which replicas are ahead.
+// epoch.
 func (c *Cluster) checkFalseAlarm(e controller.LogEvent) {
 	isDiverged := e.Args.Case == event.Diverged || e.Args.Case == event.NotRescued
 

@@ -35,10 +35,18 @@ func TestRevertedMembers(t *testing.T) {
 
 // TestRevertedToStop runs seeds that end with a revert to an orderly stop, after a resync or after a reconnect.
 func TestRevertedToStop(t *testing.T) {
-	for _, seed := range []uint64{2, 3, 6, 7} {
+	reverts := 0
+
+	for seed := uint64(1); seed <= 8; seed++ {
 		r := Run(Options{Seed: seed, revertsToStop: true})
-		if r.Err != nil || r.Stats[statRevertedToStop] == 0 {
-			t.Errorf("seed %d: %d %s: %v", seed, r.Stats[statRevertedToStop], statRevertedToStop, r.Err)
+		if r.Err != nil {
+			t.Errorf("seed %d: %v", seed, r.Err)
 		}
+
+		reverts += r.Stats[statRevertedToStop]
+	}
+
+	if reverts < 3 {
+		t.Errorf("expected at least 3 %s, got %d", statRevertedToStop, reverts)
 	}
 }

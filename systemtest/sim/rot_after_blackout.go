@@ -12,7 +12,7 @@ const (
 )
 
 func rotFaults() []PlantedFault {
-	return []PlantedFault{BreakSuspects, BreakOlderVersion}
+	return []PlantedFault{BreakHints, BreakSuspects, BreakOlderVersion}
 }
 
 func (b PlantedFault) needsRotRun() bool { return slices.Contains(rotFaults(), b) }
@@ -27,7 +27,7 @@ const (
 
 // makeRotRun makes a run whose power cuts take unflushed checksums, and which ends with rotInBlackout.
 func (p *plan) makeRotRun() {
-	p.rot, p.digests, p.losesChecksums, p.upgrade = true, true, true, upgradeDone
+	p.rot, p.losesChecksums = true, true
 	p.forces, p.restores, p.revertsMembers = false, false, false
 	p.faultDuration, p.thinkTime, p.replace = 30*time.Second, max(p.thinkTime, 100*time.Millisecond), 0
 }

@@ -29,7 +29,7 @@ type Options struct {
 	Idle bool
 	// Rot makes it a rot run, in which blackouts take unflushed checksums, and blocks rot beside them (DESIGN.md).
 	Rot bool
-	// ParallelAppends makes leaders send commands while they write them (DESIGN.md).
+	// ParallelAppends makes a leader's writes of commands slow, and has faults strike during them (DESIGN.md).
 	ParallelAppends bool
 	// PartialScans makes the controller work as it does with many volumes, and put off its full scans for long.
 	PartialScans bool
@@ -50,11 +50,29 @@ type Result struct {
 
 // Run runs the simulation with one seed.
 func Run(o Options) Result {
+	c := newCluster(o)
+	defer c.endSnapshotScrubs()
+
+	err := c.runCatchingPanic()
+	res := Result{Err: err, Events: c.w.Events(), Stats: c.stats}
+	for _, x := range c.history.ops {
+		if x.ret != 0 {
+			res.Ops++
+		}
+	}
+	if err != nil {
+		res.Trace = c.w.Trace.String()
+	}
+	return res
+}
+
+// newCluster makes the cluster and the plan of a run.
+func newCluster(o Options) *Cluster {
 	w := simworld.NewWorld(o.Seed, max(o.Lines, 1))
 	w.Trace.Live = o.Live
 	w.Limit = 400_000
 	c := &Cluster{w: w, seed: o.Seed, planted: o.Break, partialScans: o.PartialScans,
-		parallelAppends: o.ParallelAppends,
+		slowAppends:     o.ParallelAppends,
 		leaderOfTerm:    map[uint64]ids.Node{},
 		revertedMembers: map[replicaKey]time.Duration{},
 		stats:           map[string]int{}, deleted: map[int]bool{}, losses: map[int]uint64{},
@@ -70,23 +88,21 @@ func Run(o Options) Result {
 	c.reverts = revertState{unjudged: map[int]*revertedMember{}, ahead: map[replicaKey]*aheadReplica{}}
 	c.rescued = map[divergedState]bool{}
 	c.discards = map[replicaKey]discardStep{}
-	defer c.endSnapshotScrubs()
 	c.committed = c.newStateMachine()
 	c.plan = newPlan(c)
 	c.plan.swaps = o.Seed%2 == 0 // this is not random, so that the runs of odd seeds stay the same
-	c.plan.digests = usesDigests(o)
 	c.plan.revertsToStop = o.revertsToStop || c.isPlanted(BreakLastRun)
 	c.plan.allDisksBad = o.Seed%8 == 5
 	c.plan.restores = o.Seed%16 == 9 && !c.plan.forces || c.isPlanted(BreakUnverified)
 	c.plan.memory = o.Seed%4 >= 2 && !c.plan.forces && !c.plan.restores
-	c.plan.upgrade = upgrade((o.Seed + 1) % 3)
-	c.plan.removes = c.plan.upgrade != upgradeNever && o.Seed%5 < 2 && !c.plan.restores
+	c.plan.version = firstVersion(o.Seed)
+	c.plan.removes = o.Seed%5 < 2 && !c.plan.restores
 	c.plan.togglesDurability = c.plan.memory && o.Seed%3 == 0
 	c.plan.rollbacks = o.Seed%7 < 3 || c.isPlanted(BreakRollbackServed) || c.isPlanted(BreakRollbackUnrecorded) ||
 		c.isPlanted(BreakRollbackIncomplete) || c.isPlanted(BreakSoleSnapshotHolder)
-	c.plan.clones = c.plan.upgrade == upgradeDone && c.plan.trashRetention > 0 && !c.plan.forces && !c.plan.restores &&
+	c.plan.clones = o.Seed%3 == 1 && c.plan.trashRetention > 0 && !c.plan.forces && !c.plan.restores &&
 		!c.plan.rollbacks
-	c.plan.servers = c.plan.upgrade != upgradeNever && o.Seed%11 < 5
+	c.plan.servers = o.Seed%11 < 5
 	if o.Seed%8 == 4 || c.planted.needsRevertRun() {
 		c.plan.makeRevertRun()
 	}
@@ -106,17 +122,8 @@ func Run(o Options) Result {
 		c.plan.makeRotRun()
 	}
 	c.plan.build()
-	err := c.runCatchingPanic()
-	res := Result{Err: err, Events: w.Events(), Stats: c.stats}
-	for _, x := range c.history.ops {
-		if x.ret != 0 {
-			res.Ops++
-		}
-	}
-	if err != nil {
-		res.Trace = w.Trace.String()
-	}
-	return res
+
+	return c
 }
 
 // runCatchingPanic turns a panic into an error, so that the caller can report the seed of such a run, too.
@@ -147,6 +154,7 @@ func (c *Cluster) run() error {
 	}
 	c.checkPeriodically()
 	c.startFaults()
+	c.startUpgrade()
 	c.startSnapshots()
 	c.startRollbacks()
 	c.startSchedule()

@@ -24,11 +24,11 @@ type plan struct {
 	tunables      mirror.Tunables
 	// hot has blocks near which most commands begin.
 	hot               []int
-	nextID            uint32 // the last id that was given to an op
-	trashRetention    int64  // how long deleted volumes stay in the trash, in seconds; 0 if they do not
-	forces            bool   // an admin forces volumes that wait
-	removes           bool   // a node is removed
-	upgrade           upgrade
+	nextID            uint32        // the last id that was given to an op
+	trashRetention    int64         // how long deleted volumes stay in the trash, in seconds; 0 if they do not
+	forces            bool          // an admin forces volumes that wait
+	removes           bool          // a node is removed
+	version           int           // the catalog version with which the cluster begins
 	restores          bool          // all catalogs are lost, and one node restores a backup
 	poolsMayFill      bool          // pools may be full, so writes may fail
 	mediaErrors       bool          // media errors may reach the hosts
@@ -42,7 +42,6 @@ type plan struct {
 	forcing           bool          // this is a forcing run (volume_force_diverged.go)
 	idle              bool          // this is an idle run (idle_volumes.go)
 	servers           bool          // an admin has other nodes than the leader serve volumes
-	digests           bool          // mirrors compare by digests (replica_digests.go)
 	rot               bool          // this is a rot run (rot_after_blackout.go)
 	losesChecksums    bool          // power cuts take unflushed checksums (checksum_hints.go)
 	revertsToStop     bool          // at the end a replica is reverted to an orderly stop (reverted_to_stop.go)
@@ -53,15 +52,6 @@ type plan struct {
 	replace           time.Duration // the setting replace_after
 	replacements      int           // how many replicas may be moved to other nodes at the same time
 }
-
-// upgrade selects when an admin finishes the upgrade to the newest version of the commands.
-type upgrade uint8
-
-const (
-	upgradeNever upgrade = iota
-	upgradeLate
-	upgradeDone // before the first volume is created
-)
 
 // faultRates has the probabilities of small faults that can happen at any time.
 type faultRates struct {
@@ -212,13 +202,11 @@ func (p *plan) build() {
 		}
 		first = append(first, entry{term: 1, cmd: cmd})
 	}
-	if p.upgrade == upgradeDone {
-		cmd, err := catalog.Encode(catalog.Command{Body: catalog.FinishUpgrade{To: p.version()}})
-		if err != nil {
-			c.fail("%v", err)
-		}
-		first = append(first, entry{term: 1, cmd: cmd})
+	finish, err := catalog.Encode(catalog.Command{Body: catalog.FinishUpgrade{To: p.version}})
+	if err != nil {
+		c.fail("%v", err)
 	}
+	first = append(first, entry{term: 1, cmd: finish})
 	first[0].conf = conf
 	for _, x := range c.nodes {
 		x.disk.term = 1

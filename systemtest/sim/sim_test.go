@@ -116,7 +116,7 @@ func runSeeds(t *testing.T, first, n uint64, kind Options) map[string]int {
 	for _, seed := range bad {
 		reportFailure(t, kind.with(seed))
 	}
-	for _, k := range []string{statRecordedPresent, statDigests, statMissedBlocks, statOrderlyStops} {
+	for _, k := range []string{statRecordedPresent, statDigests, statMissedBlocks, statOrderlyStops, statUpgraded} {
 		if len(bad) == 0 && n >= 50 && stats[k] == 0 {
 			t.Errorf("no %s", k)
 		}

@@ -41,16 +41,14 @@ func (c *Cluster) startSnapshots() {
 		if c.faultsEnded {
 			return
 		}
-		if c.committed.view.Supports(catalog.FeatureSnapshots) {
-			switch {
-			// This repeats a request, as a client does that got no answer.
-			case len(s.requests) > 0 && s.rand.Chance(0.2):
-				c.requestSnapshot(s.requests[s.rand.Intn(len(s.requests))])
-			case s.rand.Chance(0.2):
-				c.dropSnapshot()
-			default:
-				c.newSnapshot()
-			}
+		switch {
+		// This repeats a request, as a client does that got no answer.
+		case len(s.requests) > 0 && s.rand.Chance(0.2):
+			c.requestSnapshot(s.requests[s.rand.Intn(len(s.requests))])
+		case s.rand.Chance(0.2):
+			c.dropSnapshot()
+		default:
+			c.newSnapshot()
 		}
 		c.w.After(s.rand.Between(20*time.Millisecond, 2*time.Second), next)
 	}
@@ -232,12 +230,8 @@ func (c *Cluster) isOlder(y, o *op, b int) bool {
 }
 
 // snapshotMismatch returns a text about a difference between the snapshots in the catalog and those on the replicas. It
-// returns "" if there is none. If a restored catalog does not know yet that the upgrade was finished, it has no
-// snapshots, and nothing is compared.
+// returns "" if there is none.
 func (c *Cluster) snapshotMismatch() string {
-	if !c.committed.view.Supports(catalog.FeatureSnapshots) {
-		return ""
-	}
 	for vol, id := range c.volIDs {
 		v := c.committedVolume(vol)
 		if v == nil {

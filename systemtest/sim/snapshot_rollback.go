@@ -18,6 +18,9 @@ import (
 // what package appliance and the controller's shell do for a rollback, by the rules of replication/snapshot/DESIGN.md.
 // The catalog, the controller and the mirrors are the product's.
 
+// byteRange is a range of bytes.
+type byteRange struct{ off, n int64 }
+
 // rollbackState is what the simulation knows about rollbacks.
 type rollbackState struct {
 	rand    *simworld.Rand           // separate, so that the random numbers of runs without rollbacks stay the same

@@ -297,7 +297,7 @@ func (r *controllerShell) readFromSources(from []ids.Node, x catalog.Snapshot, p
 // has begun a snapshot point since it left, the content at that moment counts.
 func (c *Cluster) noteLastState(p ids.Pool, vol int, r *simReplica) {
 	t := replicaKey{p, vol}
-	if r == nil || !c.committed.view.Supports(catalog.FeatureSnapshots) || r.volatile || c.lastStateLost[t] {
+	if r == nil || r.volatile || r.isMixed || c.lastStateLost[t] {
 		return
 	}
 	if c.lastStates[t] != nil && c.lastStates[t].of == r {

@@ -37,7 +37,7 @@ func (c *Cluster) startSchedule() {
 		if c.faultsEnded {
 			return
 		}
-		if l := c.leader(); l != nil && c.committed.view.Supports(catalog.FeatureSnapshots) {
+		if l := c.leader(); l != nil {
 			w := snapshotRequest{group: c.reclaims.rand.ID(), requestedAt: c.history.tick()}
 			for vol := range c.volIDs {
 				if c.committedVolume(vol) != nil {
@@ -142,6 +142,18 @@ func (r *controllerShell) checkReclaimedSnapshot(e controller.LogEvent) {
 			c.fail("invariant 28: %s, and it was made by %s", e.Text(), by)
 		}
 	}
+}
+
+// breakDropForSpace may hide from the catalog that a snapshot is deleted for space, since it checks the creator, too.
+func (c *Cluster) breakDropForSpace(p catalog.Body) catalog.Body {
+	drop, isDrop := p.(catalog.DropSnapshot)
+	if !isDrop || !c.isPlanted(BreakReclaimManualSnapshot) {
+		return p
+	}
+
+	drop.ForSpace = false
+
+	return drop
 }
 
 // breakSnapshotCreators returns a view in which all snapshots seem to be made by a schedule.

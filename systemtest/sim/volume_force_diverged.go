@@ -40,7 +40,7 @@ func (b PlantedFault) needsForcingRun() bool {
 
 // makeForcingRun changes the plan into that of a forcing run. Every third one also loses all catalogs.
 func (p *plan) makeForcingRun() {
-	p.forcing, p.upgrade, p.restores = true, upgradeDone, p.c.seed%3 == 0
+	p.forcing, p.restores = true, p.c.seed%3 == 0
 	p.forces, p.copies[0], p.faultDuration, p.stretch = !p.restores, 2, 20*time.Second, 1
 	p.memory, p.togglesDurability, p.clones, p.revertsMembers = false, false, false, false
 	p.removes = p.removes && !p.restores
@@ -124,7 +124,7 @@ func (c *Cluster) noteDivergedRescue(vol int, v *catalog.Volume, p ids.Pool) {
 		return
 	}
 	if slices.ContainsFunc(c.nodes, func(n *node) bool {
-		return slices.ContainsFunc(n.pools, func(q *simPool) bool { return q.id == p && q.reverted })
+		return slices.ContainsFunc(n.pools, func(q *simPool) bool { return q.id == p && q.revertedAt != 0 })
 	}) {
 		return // the rescue may have been that of another state
 	}

@@ -204,3 +204,5 @@ func (c *Cluster) checkBlocks(r *simReplica, cmd *peer.Command) *peer.BlockCheck
 
 	return checks
 }
+
+func (c *Cluster) hasDurableSum(n *node, b int64) bool { return true }

@@ -363,7 +363,7 @@ func (c *Cluster) checkAcknowledged(o *op) {
 func (c *Cluster) missingWrite(o *op, r *simReplica) string {
 	for b := o.block; b < o.block+o.n; b++ {
 		got, err := readBlock(r.acknowledgedBytes(int64(b)*blockSize, blockSize), b)
-		want := o.id
+		want := o.value()
 		if o.kind == opZero {
 			want = 0
 		}
@@ -414,7 +414,7 @@ func (c *Cluster) checkRecordedPresent(o *op, v *catalog.Volume, by catalog.Plac
 func (c *Cluster) isLaterValue(o *op, block int, value uint32) bool {
 	for _, x := range c.history.ops {
 		if (x.epoch > o.epoch || x.epoch == o.epoch && x.order > o.order) && x.covers(o.vol, block) &&
-			((x.kind == opWrite || x.kind == opSwap) && x.id == value || x.kind == opZero && value == 0 ||
+			((x.kind == opWrite || x.kind == opSwap) && x.value() == value || x.kind == opZero && value == 0 ||
 				x.kind == opRollback && x.got[block] == value) {
 			return true
 		}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -37,7 +38,8 @@ func (k opKind) String() string {
 
 // op is a command of a client. Most times are numbers of events, so that no two of them are equal.
 type op struct {
-	id       uint32 // the value that a write leaves in each of its blocks; unique within a run
+	id       uint32 // unique within a run
+	former   uint32 // the value of an earlier write that this one writes again, or 0
 	client   int
 	kind     opKind
 	vol      int
@@ -63,6 +65,9 @@ type op struct {
 	unmapped    bool // its host had lost the volume when it was submitted
 	replaced    bool // the mirror had been replaced when it was submitted
 }
+
+// value returns what a write leaves in each of its blocks.
+func (o *op) value() uint32 { return cmp.Or(o.former, o.id) }
 
 // end returns the time by which the command has taken effect, if it ever does. It returns 0 if there is no such time.
 func (o *op) end() int64 {
@@ -153,10 +158,12 @@ func registerModel(block int, first uint32) porcupine.Model {
 				return []any{state, uint32(0)}
 			case o.kind == opZero:
 				return []any{uint32(0)}
+			case o.kind == opWrite && o.isOutcomeUnknown():
+				return []any{state, o.value()}
 			case o.kind == opSwap && !o.isOutcomeUnknown() && o.got[block-o.block] != state.(uint32):
 				return nil
 			}
-			return []any{o.id}
+			return []any{o.value()}
 		},
 		Equal: func(a, b any) bool { return a == b },
 	}
@@ -176,9 +183,9 @@ func deterministicModel(block int, first uint32) porcupine.Model {
 			case opRollback:
 				return true, o.got[block]
 			case opSwap:
-				return o.isOutcomeUnknown() || o.got[block-o.block] == state.(uint32), o.id
+				return o.isOutcomeUnknown() || o.got[block-o.block] == state.(uint32), o.value()
 			default:
-				return true, o.id
+				return true, o.value()
 			}
 		},
 	}
@@ -223,12 +230,14 @@ func volatileModel(block int, first uint32) porcupine.Model {
 				return []any{s, s.set(0)}
 			case o.kind == opZero:
 				return []any{s.set(0)}
+			case o.kind == opWrite && o.isOutcomeUnknown() && o.former != 0:
+				return []any{s, s.set(o.value())}
 			case o.kind == opSwap && !o.isOutcomeUnknown() && o.got[block-o.block] != s.value:
 				return nil
 			case o.fua && !o.isOutcomeUnknown():
-				return []any{volatileBlock{o.id, []uint32{o.id}}}
+				return []any{volatileBlock{o.value(), []uint32{o.value()}}}
 			}
-			return []any{s.set(o.id)}
+			return []any{s.set(o.value())}
 		},
 		Equal: func(a, b any) bool {
 			return a.(volatileBlock).value == b.(volatileBlock).value &&
@@ -267,14 +276,14 @@ func (h *history) checkBlock(vol int, s era, block int) error {
 			continue // a read without an answer tells nothing
 		case o.kind == opRollback && o.ret == 0:
 			continue // the volume has not been served since
-		case (o.kind == opWrite || o.kind == opSwap) && o.isOutcomeUnknown() && !seen[o.id]:
+		case (o.kind == opWrite || o.kind == opSwap) && o.isOutcomeUnknown() && !seen[o.value()]:
 			continue // it may never have happened, and nobody has read its value
 		}
 		ret := o.end()
 		if ret == 0 {
 			ret = h.clock + 1
 		}
-		unknown = unknown || o.kind == opZero && o.isOutcomeUnknown()
+		unknown = unknown || (o.kind == opZero || o.former != 0) && o.isOutcomeUnknown()
 		ops = append(ops, porcupine.Operation{ClientId: o.client, Input: o, Call: o.call, Return: max(ret, o.call)})
 	}
 	model := deterministicModel(block, s.begin(block))

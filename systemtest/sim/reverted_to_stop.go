@@ -73,13 +73,17 @@ func (c *Cluster) idleMemberNode() *node {
 }
 
 // issueWrite makes a client write one block of volume 0. It does not wait for the answer.
-func (c *Cluster) issueWrite(block int) error {
+func (c *Cluster) issueWrite(block int) error { return c.issue(&op{kind: opWrite, block: block, n: 1}) }
+
+// issue gives a command its id, and has the first client send it as soon as that is logged in.
+func (c *Cluster) issue(o *op) error {
 	cl := c.clients[0]
 	if err := c.runUntil("a client is logged in", 20*time.Second, func() bool { return cl.ready }); err != nil {
 		return err
 	}
 	c.plan.nextID++
-	cl.issue(&op{id: c.plan.nextID, kind: opWrite, block: block, n: 1})
+	o.id = c.plan.nextID
+	cl.issue(o)
 	return nil
 }
 

@@ -7,29 +7,72 @@ import (
 
 // These faults are planted in what replicas say about their suspect blocks.
 const (
-	BreakSuspects     PlantedFault = "16: a replica names no suspect block"
-	BreakOlderVersion PlantedFault = "14: any returning replica may correct a suspect block"
+	BreakSuspects       PlantedFault = "16: a replica names no suspect block"
+	BreakOlderVersion   PlantedFault = "14: any returning replica may correct a suspect block"
+	BreakServedSuspect  PlantedFault = "23: a suspect block keeps its hint although somebody has got its bytes"
+	BreakRepairByHint   PlantedFault = "23: a write that matches the hint of a suspect block skips the copy-on-write"
+	BreakChecksumLog    PlantedFault = "16: the checksum of a write is not durable when the write is"
+	BreakJoinerCorrects PlantedFault = "16: a returning replica never corrects the only member"
 )
 
 func rotFaults() []PlantedFault {
-	return []PlantedFault{BreakHints, BreakSuspects, BreakOlderVersion}
+	return []PlantedFault{BreakHints, BreakSuspects, BreakOlderVersion, BreakServedSuspect, BreakRepairByHint,
+		BreakChecksumLog, BreakJoinerCorrects}
 }
 
 func (b PlantedFault) needsRotRun() bool { return slices.Contains(rotFaults(), b) }
 
 // These statistics show that rot runs do what they are made for.
 const (
-	statCorrected       = "corrections of suspect blocks"
-	statClearRefused    = "regions that have stayed active for their suspect blocks"
-	statRotAndResync    = "blackouts with rot after which a member has served alone"
-	statRotAndReconcile = "blackouts with rot after which all members were back together"
+	statFormerWrites = "writes of former bytes"
+	statCorrected    = "corrections of suspect blocks"
+	statClearRefused = "regions that have stayed active for their suspect blocks"
 )
 
-// makeRotRun makes a run whose power cuts take unflushed checksums, and which ends with rotInBlackout.
+// makeRotRun makes a run whose power cuts take unflushed checksums, and which ends with those of power_cuts.go.
 func (p *plan) makeRotRun() {
 	p.rot, p.losesChecksums = true, true
 	p.forces, p.restores, p.revertsMembers = false, false, false
 	p.faultDuration, p.thinkTime, p.replace = 30*time.Second, max(p.thinkTime, 100*time.Millisecond), 0
+
+	// The power cuts leave out memory volumes, and most of them need two members.
+	if p.c.seed%4 != 3 {
+		p.copies[0] = 2
+	}
+	if p.c.seed%8 != 2 {
+		p.memory, p.togglesDurability = false, false
+	}
+}
+
+// repeatOrAlign makes a write cover one of a few blocks with a checksum, often with bytes that this block had before.
+// Other bytes never match an old checksum.
+func (p *plan) repeatOrAlign(o *op) *op {
+	r := p.c.w.Rand
+	whole := sumBlockWrite(int64(r.Intn(3)), 0)
+	o.block, o.n = whole.block, whole.n
+
+	if !r.Chance(0.5) {
+		return o
+	}
+
+	skip := r.Intn(3)
+	for _, earlier := range slices.Backward(p.c.history.ops) {
+		if earlier.kind != opWrite || earlier.ret == 0 || earlier.vol != o.vol || earlier.block != o.block ||
+			earlier.n != o.n {
+			continue
+		}
+
+		if skip == 0 {
+			o.former = earlier.value()
+			p.c.stats[statFormerWrites]++
+
+			break
+		}
+
+		skip--
+	}
+
+	return o
 }
 
 // startBlackouts plans the next blackout of a rot run.
@@ -65,66 +108,4 @@ func (c *Cluster) blackOutIfDue() {
 			c.startBlackouts()
 		})
 	})
-}
-
-// rotInBlackout is a last fault, when everything is in sync and quiet. A host writes, all nodes lose their power, and a
-// block near the write rots on one member. The nodes return together, or one member comes late. The last reads notice
-// if the rot has won.
-func (c *Cluster) rotInBlackout() error {
-	v := c.committedVolume(0)
-	if !c.plan.rot || v == nil || len(v.InSync) < 2 || v.Memory || len(v.Volatile) > 0 {
-		return nil
-	}
-
-	c.w.RunUntil(c.w.Now()+3*time.Second, c.never) // The members record each other as present.
-
-	// The first writes may only show the client that its session is dead.
-	cl := c.clients[0]
-	for before, tries := cl.done, 0; cl.done == before && tries < 5; tries++ {
-		if err := c.issueWrite(0); err != nil {
-			return err
-		}
-		if err := c.runUntil("a write is answered", 20*time.Second, cl.isIdle); err != nil {
-			return err
-		}
-	}
-
-	v = c.committedVolume(0)
-	rotten := c.replicaAt(v.InSync[c.w.Rand.Intn(len(v.InSync))], 0)
-	late := v.InSync[c.w.Rand.Intn(len(v.InSync))]
-
-	if rotten.intentBits[0] == 0 { // The bit has expired already.
-		return nil
-	}
-
-	c.isRotCovered = true
-	c.flipBit(rotten, int64(1+c.w.Rand.Intn(region/sumBlock-1))*sumBlock)
-
-	for _, n := range c.nodes {
-		n.stop(true)
-	}
-
-	if c.seed%2 == 0 {
-		c.stats[statRotAndReconcile]++
-	} else {
-		for _, n := range c.nodes {
-			if n.id() != late.Node {
-				n.start()
-			}
-		}
-
-		hasLeft := func() bool { return !isMemberPool(c.committedVolume(0), late.Pool) }
-		if c.w.RunUntil(c.w.Now()+20*time.Second, hasLeft) {
-			c.stats[statRotAndResync]++
-		}
-		c.w.RunUntil(c.w.Now()+time.Second, c.never)
-	}
-
-	for _, n := range c.nodes {
-		if !n.proc.Alive() {
-			n.start()
-		}
-	}
-
-	return c.runUntil("all is in sync after a blackout with rot", 120*time.Second, c.isSettled)
 }

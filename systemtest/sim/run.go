@@ -184,7 +184,7 @@ func (c *Cluster) run() error {
 	if err := c.revertToStop(); err != nil {
 		return err
 	}
-	if err := c.rotInBlackout(); err != nil {
+	if err := c.endWithPowerCuts(); err != nil {
 		return err
 	}
 	if err := c.shutDownInTurn(); err != nil {

@@ -162,6 +162,9 @@ func (p *plan) next(cl *client) *op {
 			return o
 		}
 	}
+	if p.rot && o.kind == opWrite && r.Chance(0.4) {
+		return p.repeatOrAlign(o)
+	}
 	o.block = p.hot[r.Intn(len(p.hot))] + r.Intn(3)
 	o.n = 1 + r.Intn(6)
 	if r.Chance(0.02) {

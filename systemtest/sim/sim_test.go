@@ -176,7 +176,8 @@ func TestIdleSeeds(t *testing.T) {
 // TestRotSeeds runs fixed seeds as rot runs. Everything that these runs are made for must happen in some of them.
 func TestRotSeeds(t *testing.T) {
 	stats := runSeeds(t, 1, 24, Options{Rot: true})
-	for _, k := range []string{statCorrected, statClearRefused, statRotAndResync, statRotAndReconcile} {
+	for _, k := range []string{statCorrected, statClearRefused, statRotInBlackout, statSpoiledWrites, statRotInTurn,
+		statServedAloneAtCut, statSnapshotOfUnfinished, statFormerBytesRestored, statFormerWrites} {
 		if stats[k] == 0 && !t.Failed() {
 			t.Errorf("expected some %s, got none", k)
 		}
@@ -234,6 +235,7 @@ func TestForever(t *testing.T) {
 		runSeeds(t, first, 250, Options{Following: true})
 		runSeeds(t, first, 250, Options{Forcing: true})
 		runSeeds(t, first, 250, Options{Idle: true})
+		runSeeds(t, first, 250, Options{Rot: true})
 		runSeeds(t, first, 250, Options{PartialScans: true})
 		runSeeds(t, first, 250, Options{ParallelAppends: true})
 	}

@@ -48,21 +48,27 @@ func (c *Cluster) startSnapshots() {
 		case s.rand.Chance(0.2):
 			c.dropSnapshot()
 		default:
-			c.newSnapshot()
+			c.snapshotSomeVolumes()
 		}
 		c.w.After(s.rand.Between(20*time.Millisecond, 2*time.Second), next)
 	}
 	next()
 }
 
-func (c *Cluster) newSnapshot() snapshotRequest {
-	s := &c.snapshots
-	w := snapshotRequest{group: s.rand.ID(), requestedAt: c.history.tick()}
+// snapshotSomeVolumes requests a snapshot of volume 0, and perhaps of others.
+func (c *Cluster) snapshotSomeVolumes() snapshotRequest {
+	var volumes []ids.Volume
 	for vol := range c.volIDs {
-		if c.committedVolume(vol) != nil && (vol == 0 || s.rand.Chance(0.8)) {
-			w.volumes = append(w.volumes, c.volIDs[vol])
+		if c.committedVolume(vol) != nil && (vol == 0 || c.snapshots.rand.Chance(0.8)) {
+			volumes = append(volumes, c.volIDs[vol])
 		}
 	}
+	return c.newSnapshot(volumes...)
+}
+
+func (c *Cluster) newSnapshot(volumes ...ids.Volume) snapshotRequest {
+	s := &c.snapshots
+	w := snapshotRequest{group: s.rand.ID(), requestedAt: c.history.tick(), volumes: volumes}
 	s.requests = append(s.requests, w)
 	c.requestSnapshot(w)
 	return w
@@ -209,7 +215,7 @@ func (c *Cluster) checkInstant(list []catalog.Snapshot) {
 			continue
 		}
 		for b := o.block; b < min(o.block+o.n, len(blocks)); b++ {
-			if y := blocks[b]; y != o && c.isOlder(y, o, b) {
+			if y := blocks[b]; (y == nil || y.id != o.value()) && c.isOlder(y, o, b) {
 				c.fail("invariant 20: snapshot %s has %v in block %d of volume %d, and not %v, answered before",
 					list[0].Name, y, b, o.vol, o)
 				return
@@ -218,14 +224,13 @@ func (c *Cluster) checkInstant(list []catalog.Snapshot) {
 	}
 }
 
-// isOlder tells whether the value of block b that y has written is older than o. If y is nil, the block has zeros,
-// which a later command may have written.
+// isOlder tells whether the value of block b that y has written first is older than o. If y is nil, the block has zeros.
+// A later command may have written zeros or that value again.
 func (c *Cluster) isOlder(y, o *op, b int) bool {
-	if y != nil {
-		return y.end() != 0 && y.end() < o.call
-	}
-	return o.kind != opZero && !slices.ContainsFunc(c.history.ops, func(z *op) bool {
-		return z.kind == opZero && z.covers(o.vol, b) && (z.end() == 0 || z.end() >= o.call)
+	return !slices.ContainsFunc(c.history.ops, func(z *op) bool {
+		hasWritten := y == nil && z.kind == opZero || y != nil && (z == y || z.former == y.id)
+
+		return hasWritten && z.covers(o.vol, b) && (z.end() == 0 || z.end() >= o.call)
 	})
 }
 

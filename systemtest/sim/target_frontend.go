@@ -168,7 +168,7 @@ func (s *hostSession) command(o *op) {
 	case opWrite:
 		r.Op, r.Data, r.MayRetain = block.Write, make([]byte, r.Len), true
 		for i := range o.n {
-			fillBlock(r.Data[i*blockSize:(i+1)*blockSize], o.block+i, o.id)
+			fillBlock(r.Data[i*blockSize:(i+1)*blockSize], o.block+i, o.value())
 		}
 	case opZero:
 		r.Op = block.Zero
@@ -193,7 +193,7 @@ func (cmd *hostCmd) modify(r *block.Request) error {
 		return errRefused
 	}
 	for i := range o.n {
-		fillBlock(r.Data[i*blockSize:(i+1)*blockSize], o.block+i, o.id)
+		fillBlock(r.Data[i*blockSize:(i+1)*blockSize], o.block+i, o.value())
 	}
 	return nil
 }

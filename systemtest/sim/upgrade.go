@@ -24,9 +24,9 @@ func firstVersion(seed uint64) int {
 	return former[seed/upgradeEvery%uint64(len(former))]
 }
 
-// startUpgrade has an admin finish the upgrade while the faults strike.
+// startUpgrade has an admin finish the upgrade while the faults strike. A rot run does so between its power cuts.
 func (c *Cluster) startUpgrade() {
-	if c.plan.version < catalog.Version {
+	if c.plan.version < catalog.Version && !c.plan.rot {
 		c.w.After(c.w.Rand.Between(time.Second, c.plan.faultDuration*3/4), c.finishUpgrade)
 	}
 }

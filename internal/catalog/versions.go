@@ -7,7 +7,7 @@ package catalog
 
 // Version is the newest catalog version that this program supports. A new format gets this version. If a program with
 // this version may be in use already, raise the version first.
-const Version = 26
+const Version = 27
 
 // BaseVersion is the version of the commands and of all other formats that a cluster writes until an admin finishes an
 // upgrade.
@@ -352,4 +352,10 @@ const (
 const (
 	// RoomsSince adds SetRoom and Node.Room, the failure domain of a node.
 	RoomsSince = 26
+)
+
+// Version 27 (release 0.7.0) makes the checksum of a write as durable as the write.
+const (
+	// From DurableChecksumsSince on, replicas keep a checksum log, and the checksums of blocks are hashes.
+	DurableChecksumsSince = 27
 )

@@ -42,6 +42,10 @@ func (f allowedFormats) mayScrambleLogs() bool {
 	return hasAES && f.mayWrite(catalog.ScrambledLogsSince)
 }
 
+// mayHashBlocks reports whether blocks may get hashes as their checksums, which older programs take for mismatches. It
+// also allows the checksum log, which they would not keep up to date.
+func (f allowedFormats) mayHashBlocks() bool { return f.mayWrite(catalog.DurableChecksumsSince) }
+
 // formats returns what the replica may write. A replica that belongs to no pool may write none of these formats.
 func (r *replica) formats() allowedFormats {
 	if p := r.snapshots.maintainer.pool; p != nil {

@@ -187,6 +187,8 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 	n.pools.SetCatalog(n.cluster.State)
 	n.recorder = events.NewRecorder(n.cluster)
 	n.events = events.New(n.recordEvents, n.cluster.State, n.log)
+	n.replicas.ReportUnverified(n.reportUnverified)
+	n.shutdown.onClose("", func() { n.replicas.ReportUnverified(nil) })
 	n.outages = n.newOutageWatch()
 	n.certificate, err = webcert.NewOwn(n.issueCertificate)
 	n.web = webcert.NewServer(n.certificate, n.cfg.API, n.uploadedCertificate, n.log)

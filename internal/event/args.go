@@ -43,6 +43,7 @@ type Args struct {
 	Read      []string `json:"read,omitempty"`    // those of Snapshots that clones read
 	Ends      []string `json:"ends,omitempty"`    // the addresses of a link, at the nodes From and To
 	Exports   []Export `json:"exports,omitempty"`
+	Ranges    []Range  `json:"ranges,omitempty"` // the first of those that are affected
 
 	Count      int64     `json:"count,omitempty"`
 	Others     int64     `json:"others,omitempty"` // how many were not affected, or are left
@@ -88,6 +89,12 @@ type Args struct {
 	// MoreVolumes names the volumes that had a similar event shortly before this one, and got no log entry of their own
 	// for it (Event.MayMerge).
 	MoreVolumes []string `json:"more_volumes,omitempty"`
+}
+
+// Range is a part of a volume.
+type Range struct {
+	Offset int64 `json:"offset"`
+	Bytes  int64 `json:"bytes"`
 }
 
 // Export describes one export that a volume had, as the parts of the CLI command that recreates it.

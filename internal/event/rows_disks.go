@@ -3,6 +3,7 @@ package event
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
@@ -98,20 +99,14 @@ func diskRows() []Row {
 				"crash, and have been repaired from another", a.Bytes, a.Offset)
 		},
 	}, {
-		Kind: DifferedAfterCrash, Level: Warning,
-		WhyNoWarning: "The replicas are equal again, and nothing can tell later whether the blocks were corrupt.",
-		Means: "After a crash, blocks did not match their checksums, and a returning replica had their former " +
-			"version. A host or a backup had read them already, so they have stayed as they were.",
+		Kind: DifferedAfterCrash, Level: Info,
+		Means: "After a crash, blocks did not match their checksums, and no replica in reach could vouch for their " +
+			"bytes. They are used as they are.",
 		Advice: "Usually they were being written at the crash, which does no harm. If the disk has corrupted them " +
-			"instead, the guest has read wrong data. So check the guest's file system.",
+			"instead, the guest gets wrong data. If in doubt, check the guest's file system.",
 		Text: func(a Args) string {
 			return fmt.Sprintf("%d bytes of this replica, the first at %d, did not match their checksums after a "+
-				"crash, and have stayed because they were read before another replica came back", a.Bytes, a.Offset)
-		},
-		Guidance: func(a Args) Guidance {
-			return Guidance{"some data of " + a.guest() + " could not be verified after a crash",
-				"Probably none: the data was most likely being written at the crash. It may also be corrupt.",
-				"Check the guest's file system. If it has errors, restore the affected files from a backup.", ""}
+				"crash, and are used as they are", a.Bytes, a.Offset) + prefixed(": ", listRanges(a.Ranges))
 		},
 	}, {
 		Kind: HeaderRestored, Level: Warning,
@@ -201,4 +196,14 @@ func scrubText(a Args) string {
 	}
 	return fmt.Sprintf("scrub %s: %d bytes were read in %.0f s; repaired %d, unreadable %d, differing %d", how, a.Bytes,
 		a.Seconds, a.Repaired, a.Unreadable, a.Differing)
+}
+
+// listRanges returns the first and the last offset of each range.
+func listRanges(ranges []Range) string {
+	var texts []string
+	for _, x := range ranges {
+		texts = append(texts, fmt.Sprintf("%d-%d", x.Offset, x.Offset+x.Bytes-1))
+	}
+
+	return strings.Join(texts, ", ")
 }

@@ -292,8 +292,6 @@ func (c *common) eventForNotice(n mirror.Notice) (kind event.Kind, a event.Args,
 		kind = event.ReplicaRepaired
 	case mirror.Corrected:
 		kind = event.RepairedAfterCrash
-	case mirror.SuspectKept:
-		kind = event.DifferedAfterCrash
 	case mirror.Unreadable:
 		kind = event.Unreadable
 	case mirror.ReplicasDiffer:

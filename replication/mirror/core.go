@@ -79,7 +79,6 @@ type Core struct {
 	demand            regionList     // dirty regions that a request waits for
 	backlog           regionList     // the other dirty regions
 	clearing          clearBatch     // the ClearIntents command that is under way
-	firstJoinerSeqs   joinerSeqs     // what the returning replicas had recorded before their first resync
 	refusedClears     refusedClears  // the ClearIntents commands that have to be repeated
 	expiry            intentExpiry   // decides how long a region keeps its write-intent bit after a write
 	seqPolicy         seqPolicy      // decides when a write to active regions gets a new sequence number

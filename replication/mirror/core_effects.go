@@ -108,8 +108,6 @@ const (
 	// Corrected says that Len bytes, the first at Off, differed from their checksums on Node after a crash, and were
 	// replaced by the intact version of another replica.
 	Corrected
-	// SuspectKept says that Len bytes, the first at Off, differed in that way, and have stayed because they were read.
-	SuspectKept
 )
 
 func (n NoticeCode) String() string {
@@ -122,7 +120,7 @@ func (n NoticeCode) String() string {
 		Repaired: "repaired", RepairFailed: "repair failed", Unreadable: "unreadable",
 		ReplicasDiffer: "replicas differ",
 		Scrubbed:       "scrubbed", MemberSlow: "member slow", MemberRestarted: "member restarted",
-		Corrected: "corrected", SuspectKept: "suspect kept",
+		Corrected: "corrected",
 	}
 	if n == 0 || int(n) >= len(names) {
 		return "unknown"

@@ -33,6 +33,7 @@ var update = flag.Bool("update", false, "write the present effects into the gold
 //	ok CALL... [data=N] [active=REGION@SEQ,...] [extents=OFF+LEN,...] [inc=N]
 //	   the answer to digests is that for bytes of the value data; with differ=OFF, the byte at that offset is another
 //	   the answer to checkblocks is the same; with suspect=OFF, that block has the checksum of bytes of stored=N
+//	   with hints=durable, the replica has kept a checksum log
 //	   the answer to readmap may also have [birth=N] [high=SEQ] [known=NODE@EPOCH/SEQ,... or NODE, if it is present]
 //	   with SEQ+ the entry has FromLastRun
 //	err CALL... lost|medium|full|epoch|noreplica
@@ -398,17 +399,18 @@ func (s *script) answer(name string, err error, args map[string]string) {
 }
 
 func (s *script) blockChecks(c *peer.Call, args map[string]string) *peer.BlockChecks {
-	sumOf := func(arg string) uint32 {
+	checkOf := func(arg string) peer.BlockCheck {
 		v, _ := strconv.Atoi(args[arg])
-		return checksumOf(slices.Repeat([]byte{byte(v)}, sumBlock))
+		return peer.CheckOf(slices.Repeat([]byte{byte(v)}, sumBlock))
 	}
 
-	intact := peer.BlockCheck{Sum: sumOf("data"), Stored: sumOf("data")}
-	checks := &peer.BlockChecks{Blocks: slices.Repeat([]peer.BlockCheck{intact}, int(c.Len/sumBlock))}
+	intact := checkOf("data")
+	checks := &peer.BlockChecks{Blocks: slices.Repeat([]peer.BlockCheck{intact}, int(c.Len/sumBlock)),
+		AreHintsDurable: args["hints"] == "durable"}
 
 	if at := args["suspect"]; at != "" {
 		b := &checks.Blocks[(s.bytes(at)-c.Off)/sumBlock]
-		b.State, b.Stored = peer.BlockSuspect, sumOf("stored")
+		b.State, b.Stored = peer.BlockSuspect, checkOf("stored").Hash
 	}
 
 	return checks

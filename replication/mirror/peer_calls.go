@@ -70,6 +70,7 @@ func (c *Core) send(i int, u callPurpose, kind peer.Kind) *call {
 	s := &c.slots[i]
 	k.slot, k.purpose, k.gen = uint8(i), u, s.gen
 	k.Kind, k.Volume, k.Generation = kind, c.p.Volume.ID, c.p.Generation
+	k.OfMemoryVolume = c.cache.memory && kind.ChangesData()
 	s.out++
 	c.calls++
 	c.emit(Effect{Kind: Send, Node: s.node, Call: &k.Call})

@@ -247,7 +247,6 @@ func (c *Core) joinerBitmapAnswered(k *call, o outcome) {
 	c.slots[rs.slot].inc = k.Incarnation
 	c.noteReplica(rs.slot, &k.Response)
 	rs.replica, rs.highest = c.slots[rs.slot].record.id, k.HighestSeq
-	c.noteJoinerSeq(rs.node, k.HighestSeq)
 	if k.HighestSeq != 0 {
 		rs.empty = false // its disk was put back since it was created or reset, so it may have data
 	}

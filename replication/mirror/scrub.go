@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"encoding/binary"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
@@ -83,13 +84,13 @@ type scrub struct {
 // scrubChunk is a chunk that a scrub reads on all members.
 type scrubChunk struct {
 	sc       *scrub
-	off, len int64        // bytes
-	span     rangeLock    // locks the range
-	from     scrubReaders // the members that are asked for their checksums
-	inFlight int          // how many members have not answered
-	lost     bool         // a member was lost: the chunk is read again later
-	bad      bool         // the bytes of some member did not match their checksums, or could not be read
-	sums     [maxSlots][]uint32
+	off, len int64                   // bytes
+	span     rangeLock               // locks the range
+	from     scrubReaders            // the members that are asked for their checksums
+	inFlight int                     // how many members have not answered
+	lost     bool                    // a member was lost: the chunk is read again later
+	bad      bool                    // the bytes of some member did not match their checksums, or could not be read
+	sums     [maxSlots][]peer.Digest // for each block
 }
 
 const (
@@ -211,13 +212,39 @@ func (c *Core) beginScrub(k *scrubChunk) {
 	for i := range c.slots {
 		if k.from.slots.has(i) {
 			k.inFlight++
-			p := c.send(i, forScrub, peer.Checksums)
-			p.scrub, p.Off, p.Len = k.sc, k.off, k.len
+			c.askForScrub(k, i)
 		}
 	}
 	if k.inFlight == 0 {
 		c.retryScrubChunk(k)
 	}
+}
+
+// askForScrub has the member in slot i read a chunk. Members are compared by digests, because equal CRCs do not prove
+// equal bytes. A lone member is not asked for digests, which would make it accept its suspect blocks.
+func (c *Core) askForScrub(k *scrubChunk, i int) {
+	kind := peer.Checksums
+	if c.p.Digests && !k.from.slots.isSingle() {
+		kind = peer.Digests
+	}
+
+	p := c.send(i, forScrub, kind)
+	p.scrub, p.Off, p.Len = k.sc, k.off, k.len
+	if kind == peer.Digests {
+		p.Grain, p.Background = sumBlock, true
+	}
+}
+
+// digestsOf returns what a member has answered for each block of a chunk.
+func digestsOf(p *call) []peer.Digest {
+	digests := p.Digests
+	for _, crc := range p.Checksums {
+		var d peer.Digest
+		binary.BigEndian.PutUint32(d[:], crc)
+		digests = append(digests, d)
+	}
+
+	return digests
 }
 
 // unparkScrub tries again to begin the scrub's chunk that waits for its region to be reconciled, if there is one.
@@ -246,7 +273,7 @@ func (c *Core) scrubAnswered(p *call, o outcome) {
 		c.queueRepair(i, k.off, k.len)
 		k.bad = true
 	default:
-		k.sums[i] = p.Checksums
+		k.sums[i] = digestsOf(p)
 		c.verifyListed(k.off, k.len) // Only a repair removes a corruption mark.
 		c.unlistReadable(k.off, k.len)
 	}
@@ -344,7 +371,7 @@ func (c *Core) compareSums(k *scrubChunk) {
 	}
 }
 
-// sumBlock is the length of the block, in bytes, for which peer.Checksums answers one checksum.
+// sumBlock is the length of the block, in bytes, for which a scrub compares one digest.
 const sumBlock = 4096
 
 // noteDifference is called if members differ in a block. It makes the region of the block dirty, so that it is

@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"errors"
-	"hash/crc32"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/replication/peer"
@@ -20,19 +19,24 @@ type blockChecks struct {
 	corrections []correction                // those that are left; the first one is under way
 	isCorrected bool                        // all replicas have answered, and no correction has failed
 	hasIntents  bool                        // only for resyncing: the corrections count as a write in the regions
+	proof       corruptionProof             // for the first correction, while that is unproved
 }
 
 // correction replaces consecutive suspect blocks of one replica by those of another.
 type correction struct {
 	from, to int   // slots
 	at, len  int64 // within the chunk
-	// isRepair says that the blocks get the bytes that their stored checksums describe. So the replica's snapshots
-	// should have these bytes, too, instead of the suspect ones.
-	isRepair bool
+	kind     correctionKind
 }
 
-// checksumOf returns the CRC-32C of a block, as in a peer.BlockCheck.
-func checksumOf(b []byte) uint32 { return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)) }
+// correctionKind says what becomes of the suspect bytes in the replica's snapshots.
+type correctionKind uint8
+
+const (
+	overwrite correctionKind = iota // Copy-on-write saves them.
+	repair                          // The snapshots get the new bytes, too.
+	unproved                        // It is a repair if a snapshot proves that the suspect bytes are corrupt.
+)
 
 // readsStrictly tells whether the reads of a copy from the replica in slot i must fail at a suspect block.
 func (c *Core) readsStrictly(k *chunkCopy, i int) bool {
@@ -49,13 +53,8 @@ func (c *Core) beginBlockChecks(k *chunkCopy) {
 	k.blockChecks = blockChecks{isChecked: true}
 
 	for i := range c.slots {
-		if !k.targets.has(i) {
-			continue
-		}
-
-		pc := c.sendForCorrection(k, i, peer.CheckBlocks, 0, k.len)
-		if c.rs != nil && k.targets.has(c.rs.slot) && i != c.rs.slot {
-			pc.Others = []peer.OtherReplica{{ID: c.rs.replica}}
+		if k.targets.has(i) {
+			c.sendForCorrection(k, i, peer.CheckBlocks, 0, k.len)
 		}
 	}
 }
@@ -68,7 +67,7 @@ func (c *Core) sendForCorrection(k *chunkCopy, i int, kind peer.Kind, at, n int6
 	return pc
 }
 
-// correctionAnswered takes a replica's answer to a CheckBlocks, or to the read or the write of a correction.
+// correctionAnswered takes a replica's answer to a CheckBlocks, or to a command of a correction.
 func (c *Core) correctionAnswered(pc *call, o outcome) {
 	k, i := pc.copy, int(pc.slot)
 	k.inFlight--
@@ -80,6 +79,8 @@ func (c *Core) correctionAnswered(pc *call, o outcome) {
 		k.checks[i] = pc.Checks
 	case pc.Kind == peer.CheckBlocks && errors.Is(pc.Err, peer.ErrMedium):
 		k.checkFailed = true
+	case pc.Kind != peer.CheckBlocks && o == succeeded:
+		k.proof.note(pc)
 	}
 
 	switch {
@@ -88,6 +89,10 @@ func (c *Core) correctionAnswered(pc *call, o outcome) {
 		c.repeatCopy(k)
 	case pc.Kind == peer.CheckBlocks:
 		c.beginCorrections(k)
+	case pc.Kind == peer.ListSnapshots:
+		c.compareInSnapshot(k)
+	case pc.Kind == peer.SnapshotDiff, pc.Kind == peer.ReadSnapshot:
+		c.concludeProof(k)
 	case pc.Kind == peer.Read:
 		c.writeCorrection(k, o)
 	default:
@@ -127,7 +132,6 @@ func (c *Core) beginCorrections(k *chunkCopy) {
 	if k.kind == resyncing && len(k.corrections) > 0 && !c.claimForCorrections(k) {
 		return
 	}
-	c.noteKeptBlocks(k)
 
 	k.isCorrected = true
 	for i := range c.slots {
@@ -183,8 +187,11 @@ func (c *Core) releaseCorrectionIntents(k *chunkCopy) {
 // nextCorrection reads the better version for the next correction. After the last one it begins the usual comparison.
 func (c *Core) nextCorrection(k *chunkCopy) {
 	if len(k.corrections) > 0 {
-		x := k.corrections[0]
-		c.sendForCorrection(k, x.from, peer.Read, x.at, x.len).Data = k.bufferOf(x.from)[x.at:][:x.len]
+		if x := k.corrections[0]; x.kind == unproved {
+			c.beginProof(k)
+		} else {
+			c.sendForCorrection(k, x.from, peer.Read, x.at, x.len).Data = k.bufferOf(x.from)[x.at:][:x.len]
+		}
 
 		return
 	}
@@ -216,7 +223,8 @@ func (c *Core) writeCorrection(k *chunkCopy, o outcome) {
 	}
 
 	pc := c.sendForCorrection(k, x.to, kind, x.at, x.len)
-	pc.Data, pc.Seq, pc.Durable, pc.Repair = data, k.seq, c.durable, x.isRepair
+	pc.Data, pc.Seq, pc.Durable = data, k.seq, c.durable
+	pc.Repair, pc.Strict = x.kind == repair, x.kind == repair
 	pc.KeepReserve = x.to == c.joiner
 }
 
@@ -224,7 +232,7 @@ func (c *Core) writeCorrection(k *chunkCopy, o outcome) {
 func (k *chunkCopy) isAsChecked(x correction, data []byte) bool {
 	for at := int64(0); at < x.len; at += peer.CheckedBlock {
 		b := data[at:min(at+peer.CheckedBlock, x.len)]
-		if checksumOf(b) != k.checks[x.from].Blocks[(x.at+at)/peer.CheckedBlock].Sum {
+		if peer.BlockHash(b) != k.checks[x.to].Blocks[(x.at+at)/peer.CheckedBlock].Hash {
 			return false
 		}
 	}

@@ -3,8 +3,6 @@ package mirror
 import (
 	"slices"
 	"time"
-
-	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
 // suspectNotices sums up what became of suspect blocks. Each write that a crash has interrupted may leave some, and an
@@ -32,23 +30,6 @@ func (c *Core) collectNotice(n Notice) {
 
 	s.list[i].Off = min(s.list[i].Off, n.Off)
 	s.list[i].Len += n.Len
-}
-
-// noteKeptBlocks collects the suspect blocks that stay on the member, and replace the joiner's, only
-// because somebody has read them.
-func (c *Core) noteKeptBlocks(k *chunkCopy) {
-	i := lowestSlot(k.targets & c.members)
-	if i < 0 || k.checks[i] == nil {
-		return
-	}
-
-	for b, check := range k.checks[i].Blocks {
-		if check.State == peer.BlockSuspectRead && c.joinerHasOldVersion(k, i, b) {
-			at := int64(b) * peer.CheckedBlock
-			c.collectNotice(Notice{Code: SuspectKept, Node: c.slots[i].node, Off: k.off + at,
-				Len: min(peer.CheckedBlock, k.len-at)})
-		}
-	}
 }
 
 // pumpSuspectNotices reports the collected notices when the copies have ended, or have gone on for long.

@@ -320,8 +320,7 @@ func (w *world) execute(k *wCall) {
 				return
 			}
 
-			sum := checksumOf(n.bytes[b*wBlock:][:wBlock])
-			c.Checks.Blocks = append(c.Checks.Blocks, peer.BlockCheck{Sum: sum, Stored: sum})
+			c.Checks.Blocks = append(c.Checks.Blocks, peer.CheckOf(n.bytes[b*wBlock:][:wBlock]))
 		}
 	case peer.Checksums:
 		for b := c.Off / wBlock; b*wBlock < c.Off+c.Len; b++ {

@@ -12,10 +12,8 @@ const (
 	// BlockCorrupt says that the bytes differ from a checksum that is current.
 	BlockCorrupt
 	// BlockSuspect says that the bytes differ from a checksum that may be out of date after a crash. So they were
-	// written shortly before the crash, or are corrupt. Nobody has written or read them since.
+	// written shortly before the crash, or are corrupt.
 	BlockSuspect
-	// BlockSuspectRead says the same, except that somebody has read the bytes, and may rely on them.
-	BlockSuspectRead
 
 	// NumBlockStates is the number of states.
 	NumBlockStates = iota
@@ -24,17 +22,28 @@ const (
 // BlockCheck describes one block of a replica.
 type BlockCheck struct {
 	State  BlockState
-	Sum    uint32 // the CRC-32C of its bytes
-	Stored uint32 // the CRC-32C that the replica has stored for it
+	CRC    uint32 // the BlockCRC of its bytes
+	Hash   uint32 // the BlockHash of its bytes
+	Stored uint32 // the checksum that the replica has stored for it
+}
+
+// CheckOf describes an intact block with the bytes b.
+func CheckOf(b []byte) BlockCheck {
+	hash := BlockHash(b)
+
+	return BlockCheck{CRC: BlockCRC(b), Hash: hash, Stored: hash}
 }
 
 // IsSuspect reports whether the block differs from a checksum that may be out of date.
-func (b BlockCheck) IsSuspect() bool { return b.State == BlockSuspect || b.State == BlockSuspectRead }
+func (b BlockCheck) IsSuspect() bool { return b.State == BlockSuspect }
+
+// Matches reports whether the block's bytes match a stored checksum.
+func (b BlockCheck) Matches(sum uint32) bool { return b.Hash == sum || b.CRC == sum }
 
 // BlockChecks is the response to CheckBlocks.
 type BlockChecks struct {
 	Blocks []BlockCheck
-	// InSyncSeq is not 0 if the replica that the command names has every acknowledged write of the suspect blocks,
-	// provided that it has recorded this sequence number or a higher one.
-	InSyncSeq Seq
+	// AreHintsDurable says that the replica kept a checksum log until its crash. So the stored checksum of a suspect
+	// block is that of its last acknowledged write or of a later one, and nobody has got the suspect bytes.
+	AreHintsDurable bool
 }

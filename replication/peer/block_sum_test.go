@@ -26,7 +26,7 @@ func TestChecksumsNeverChange(t *testing.T) {
 	}
 }
 
-func TestHashTellsApartBlocksThatEndWithTheirOwnCRC(t *testing.T) {
+func TestHashDistinguishesBlocksThatEndWithTheirOwnCRC(t *testing.T) {
 	var versions [2][]byte
 	for i := range versions {
 		b := bytes.Repeat([]byte{byte(i + 1)}, CheckedBlock-4)

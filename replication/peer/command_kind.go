@@ -219,9 +219,11 @@ const (
 	// EstimateRollback returns, in Response.RollbackSpace, the space of the pool. Unless Point.ID is zero, it adds what
 	// a rollback with prunings to that snapshot point would take. Its errors are those of ReadSnapshot.
 	EstimateRollback
+	// retiredKind is the CheckBlocks of release 0.6.0. It is refused, so that such a leader repairs no suspect block
+	// without copy-on-write.
+	retiredKind
 	// CheckBlocks reads Len bytes at Off, as Checksums does, and says in Response.Checks how each block relates to its
-	// stored checksum. A mismatch is no error. Others may name an absent replica by its Birth, for InSyncSeq. Nodes
-	// before release 0.6.0 answer with ErrInvalid.
+	// stored checksum. A mismatch is no error. Nodes of release 0.6.0 answer with ErrInvalid.
 	CheckBlocks
 )
 
@@ -296,7 +298,7 @@ var traits = [...]trait{
 func (k Kind) hasTrait(t trait) bool { return int(k) < len(traits) && traits[k]&t != 0 }
 
 // IsKnown reports whether k is one of the kinds above.
-func (k Kind) IsKnown() bool { return k > 0 && int(k) < len(traits) }
+func (k Kind) IsKnown() bool { return k > 0 && int(k) < len(traits) && k != retiredKind }
 
 // HasRange reports whether Off and Len name bytes of a replica.
 func (k Kind) HasRange() bool { return k.hasTrait(traitRange) }

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	blockChecksHeadLen = 8  // InSyncSeq
-	blockCheckLen      = 12 // the state, the checksum of the bytes, and the stored checksum
+	blockChecksHeadLen = 4  // AreHintsDurable
+	blockCheckLen      = 16 // the state, the two checksums of the bytes, and the stored checksum
 )
 
 // queryBlockChecks sends a CheckBlocks, and returns the response.
@@ -29,11 +29,16 @@ func (s *Session) queryBlockChecks(ctx context.Context, q request) (*peer.BlockC
 }
 
 func appendBlockChecks(b []byte, checks *peer.BlockChecks) []byte {
-	b = binary.BigEndian.AppendUint64(b, uint64(checks.InSyncSeq))
+	var areHintsDurable uint32
+	if checks.AreHintsDurable {
+		areHintsDurable = 1
+	}
+	b = binary.BigEndian.AppendUint32(b, areHintsDurable)
 
 	for _, check := range checks.Blocks {
 		b = binary.BigEndian.AppendUint32(b, uint32(check.State))
-		b = binary.BigEndian.AppendUint32(b, check.Sum)
+		b = binary.BigEndian.AppendUint32(b, check.CRC)
+		b = binary.BigEndian.AppendUint32(b, check.Hash)
 		b = binary.BigEndian.AppendUint32(b, check.Stored)
 	}
 
@@ -47,7 +52,12 @@ func decodeBlockChecks(b []byte, length int64) (*peer.BlockChecks, error) {
 		return nil, fmt.Errorf("the checks of %d blocks cannot have %d bytes: %w", blocks, len(b), errPayload)
 	}
 
-	checks := &peer.BlockChecks{InSyncSeq: peer.Seq(binary.BigEndian.Uint64(b))}
+	flags := binary.BigEndian.Uint32(b)
+	if flags > 1 {
+		return nil, fmt.Errorf("the checks have the unknown flags %#x: %w", flags, errPayload)
+	}
+
+	checks := &peer.BlockChecks{AreHintsDurable: flags == 1}
 
 	for b = b[blockChecksHeadLen:]; len(b) > 0; b = b[blockCheckLen:] {
 		state := binary.BigEndian.Uint32(b)
@@ -56,7 +66,8 @@ func decodeBlockChecks(b []byte, length int64) (*peer.BlockChecks, error) {
 		}
 
 		checks.Blocks = append(checks.Blocks, peer.BlockCheck{State: peer.BlockState(state),
-			Sum: binary.BigEndian.Uint32(b[4:]), Stored: binary.BigEndian.Uint32(b[8:])})
+			CRC: binary.BigEndian.Uint32(b[4:]), Hash: binary.BigEndian.Uint32(b[8:]),
+			Stored: binary.BigEndian.Uint32(b[12:])})
 	}
 
 	return checks, nil

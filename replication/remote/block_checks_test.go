@@ -12,10 +12,10 @@ import (
 
 // fakeBlockChecks returns the fake node's response to a CheckBlocks of n bytes.
 func fakeBlockChecks(n int64) *peer.BlockChecks {
-	checks := &peer.BlockChecks{InSyncSeq: 1<<40 + 7}
+	checks := &peer.BlockChecks{AreHintsDurable: true}
 	for b := range uint32((n + peer.CheckedBlock - 1) / peer.CheckedBlock) {
 		checks.Blocks = append(checks.Blocks,
-			peer.BlockCheck{State: peer.BlockState(b % peer.NumBlockStates), Sum: b + 1, Stored: ^b})
+			peer.BlockCheck{State: peer.BlockState(b % peer.NumBlockStates), CRC: b + 1, Hash: b + 2, Stored: ^b})
 	}
 
 	return checks
@@ -30,7 +30,7 @@ func TestBlockChecksCrossTheNetworkUnchanged(t *testing.T) {
 	t.Cleanup(func() { s.Close(); <-s.Done() })
 
 	sent := peer.Command{Kind: peer.CheckBlocks, Volume: ids.NewVolume(), Off: 1 << 40, Len: 256<<10 - 512,
-		Background: true, Others: []peer.OtherReplica{{ID: peer.ReplicaID{Birth: ids.New()}}}}
+		Background: true}
 	c := call(s, sent)
 	if c.Err != nil {
 		t.Fatalf("the command should succeed, but ends with: %v", c.Err)
@@ -44,7 +44,7 @@ func TestBlockChecksCrossTheNetworkUnchanged(t *testing.T) {
 	defer n.mu.Unlock()
 
 	got := n.got[len(n.got)-1]
-	if got.Off != sent.Off || got.Len != sent.Len || !got.Background || got.Others[0] != sent.Others[0] {
+	if got.Off != sent.Off || got.Len != sent.Len || !got.Background {
 		t.Errorf("the node should get %+v, but gets %+v", sent, got)
 	}
 }

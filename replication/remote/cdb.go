@@ -14,13 +14,14 @@ const (
 	longLen         = 88 // see action.hasLongCDB
 	cdbOpcode       = 0x7f
 	cdbVersion      = 1
-	flagStrict      = 0x01 // READ and DIGESTS; the flags are in byte 3
+	flagStrict      = 0x01 // READ, WRITE, ZERO and DIGESTS; the flags are in byte 3
 	flagVolatile    = 0x02 // WRITE and ZERO
 	flagRepair      = 0x04 // WRITE
 	flagKeepReserve = 0x08 // WRITE and ZERO
 	flagBackground  = 0x10 // READ, WRITE, ZERO and DIGESTS
 
-	flagRecordZeroed = 0x40 // EXTENTS and READ INTENTS
+	flagOfMemoryVolume = 0x20 // WRITE, ZERO and FLATTEN
+	flagRecordZeroed   = 0x40 // EXTENTS and READ INTENTS
 
 	// MaxTransfer is the largest number of bytes in one READ or WRITE.
 	MaxTransfer = 8 << 20
@@ -93,7 +94,7 @@ const (
 	actPrune            action = 0xf040
 	actEstimateRollback action = 0xf041
 
-	actCheckBlocks action = 0xf042
+	actCheckBlocks action = 0xf043
 
 	lastAction = actCheckBlocks
 )
@@ -132,6 +133,7 @@ type request struct {
 	strict      bool
 	volatile    bool
 	repair      bool
+	ofMemory    bool // peer.Command.OfMemoryVolume
 	zeroed      bool // peer.Command.RecordZeroed
 	keepReserve bool
 	background  bool
@@ -161,6 +163,9 @@ func (q *request) encode(b *[cdbLen]byte) {
 	}
 	if q.volatile {
 		b[3] |= flagVolatile
+	}
+	if q.ofMemory {
+		b[3] |= flagOfMemoryVolume
 	}
 	if q.zeroed {
 		b[3] |= flagRecordZeroed
@@ -196,10 +201,11 @@ func decodeCDB(b []byte) (q request, err error) {
 		length = longLen
 	}
 	if len(b) < length || int(b[7]) != length-8 ||
-		q.act < actFence || q.act > actStore && q.act < actRead || q.act > lastAction {
+		q.act < actFence || q.act > actStore && q.act < actRead || q.act > lastAction ||
+		q.act >= actRead && !q.act.kind().IsKnown() {
 		return q, errUnknown
 	}
-	q.zeroed = b[3]&flagRecordZeroed != 0
+	q.zeroed, q.ofMemory = b[3]&flagRecordZeroed != 0, b[3]&flagOfMemoryVolume != 0
 	q.strict, q.volatile, q.repair = b[3]&flagStrict != 0, b[3]&flagVolatile != 0, b[3]&flagRepair != 0
 	q.keepReserve, q.background = b[3]&flagKeepReserve != 0, b[3]&flagBackground != 0
 	q.discard = min(block.Discard(b[4]), block.DiscardAll)

@@ -27,9 +27,10 @@
 //	byte  0     7Fh
 //	      1     0 (control)
 //	      2     1 (version of this layout)
-//	      3     flags: 1 for Strict (Read, Digests); 2 for Volatile (Write, Zero); 4 for Repair (Read, Write);
+//	      3     flags: 1 for Strict (Read, Write, Zero, Digests); 2 for Volatile (Write, Zero);
+//	            4 for Repair (Read, Write, Zero);
 //	            8 for KeepReserve (Write, Zero, Flatten); 16 for Background (Read, Write, Zero, Digests)
-//	            64 for RecordZeroed (Extents, ReadIntents)
+//	            32 for OfMemoryVolume (Write, Zero, Flatten); 64 for RecordZeroed (Extents, ReadIntents)
 //	      4     Discard (Extents), or 0
 //	      5..6  0
 //	      7     56 (additional CDB length)
@@ -113,8 +114,9 @@
 //	F040h Prune               It uses the flag Strict
 //	F041h EstimateRollback    the token of a STORE in the place of Off, or 0; Data-In: Size, Free, Needs and Growth
 //	                          (8 each)
-//	F042h CheckBlocks         a birth as for ReadMissed; Data-In: a response with InSyncSeq (8), and for each block
-//	                          of 4096 bytes its state, its CRC and its stored CRC (4 each)
+//	F042h                     is refused
+//	F043h CheckBlocks         Data-In: a response with 1 for AreHintsDurable or 0, and for each block of 4096 bytes
+//	                          its state, its CRC, its hash and its stored checksum (4 each)
 //
 // The CDBs of SnapshotExtents, SnapshotDiff and BeginSnapshotCopy have 88 bytes. The additional ones are BasePoint (16)
 // and MaxExtents (8).

@@ -77,9 +77,7 @@ func (s *Server) Login(vendor []iscsi.Pair) (*Handler, []iscsi.Pair, error) {
 type Task struct {
 	CDB     []byte
 	DataOut []byte // lent to the handler until Done
-	// DataSums may have the sums of DataOut. It is lent like DataOut.
-	DataSums block.Sums
-	InLen    int // how many bytes of Data-In the initiator accepts
+	InLen   int    // how many bytes of Data-In the initiator accepts
 
 	Status byte   // SAM-5 5.3.1
 	Sense  []byte // valid until the Task is used again
@@ -280,7 +278,7 @@ func (h *Handler) submit(t *Task) {
 	c.Command = peer.Command{Kind: q.act.kind(), Volume: q.volume, Generation: q.generation, Off: q.off, Len: q.length,
 		Seq: peer.Seq(q.seq), Durable: peer.Seq(q.durable), Strict: q.strict, Volatile: q.volatile, Repair: q.repair,
 		KeepReserve: q.keepReserve, Background: q.background}
-	c.RecordZeroed, c.Discard = q.zeroed, q.discard
+	c.RecordZeroed, c.Discard, c.OfMemoryVolume = q.zeroed, q.discard, q.ofMemory
 	if q.act.hasPointID() {
 		c.Seq, c.Durable, c.Point.ID, c.BasePoint, c.MaxExtents = 0, 0, q.id(), q.basePoint, q.maxExtents
 	}
@@ -316,7 +314,7 @@ func (t *Task) decodePayload() (err error) {
 		if int64(len(t.DataOut)) != c.Len {
 			return errPayload
 		}
-		c.Data, c.DataSums = t.DataOut, t.DataSums.Range(0, c.Len)
+		c.Data = t.DataOut
 	case actRead, actReadSnapshot:
 		if int64(t.InLen) < c.Len {
 			return errPayload
@@ -340,7 +338,7 @@ func (t *Task) decodePayload() (err error) {
 		c.Seq, c.Durable = 0, 0
 	case actPatchSnapshotCopy:
 		c.Patch, err = decodePatch(t.DataOut, c.Len)
-	case actReadMissed, actReadMissedBlocks, actCheckBlocks:
+	case actReadMissed, actReadMissedBlocks:
 		c.Others = []peer.OtherReplica{{ID: peer.ReplicaID{Birth: t.req.id()}}}
 		c.Seq, c.Durable = 0, 0
 	case actAddMissed, actDropMissed:

@@ -32,7 +32,11 @@ func TestServer(t *testing.T) {
 			n.server)
 	}
 	v := ids.NewVolume()
-	for k := peer.Kind(1); k.IsKnown(); k++ {
+	for k := peer.Kind(1); k <= peer.CheckBlocks; k++ {
+		if !k.IsKnown() {
+			continue
+		}
+
 		c := peer.Command{Kind: k, Volume: v, Generation: 1<<31 + uint32(k)}
 		if k.HasData() {
 			c.Data, c.Len = make([]byte, 4096), 4096

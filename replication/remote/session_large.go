@@ -20,7 +20,7 @@ func (s *Session) submitLarge(act action, c *peer.Call) {
 	}
 	ctx := context.Background() // when the session ends, every exchange ends
 	q := requestOf(act, c)
-	if (act == actReadMissed || act == actReadMissedBlocks || act == actCheckBlocks) && len(c.Others) == 1 {
+	if (act == actReadMissed || act == actReadMissedBlocks) && len(c.Others) == 1 {
 		q.setID(c.Others[0].ID.Birth)
 	}
 	switch act {

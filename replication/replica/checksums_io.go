@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"maps"
+	"path/filepath"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/block"
@@ -24,8 +25,34 @@ func (r *replica) openSums(spec peer.Spec, m *intent.Bitmap) error {
 	}
 	r.addHints(s, spec, m)
 	s.FlushData = r.flush.Do
+	s.MayHash = func() bool { return r.formats().mayHashBlocks() }
+	s.ReportUnverified = func(blocks []peer.Extent) {
+		if p := r.snapshots.maintainer.pool; p != nil {
+			p.unverified.add(spec.Volume, blocks)
+		}
+	}
 	r.sums = s
 	return nil
+}
+
+// checksumLogHost returns what the checksum log needs of the replica.
+func (r *replica) checksumLogHost() checksum.LogHost {
+	return checksum.LogHost{
+		Data:   r.data,
+		Extend: func(size int64) error { return r.disk.Extend(filepath.Join(r.dir, fileData), size) },
+		Wants: func() bool {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+
+			return r.isWriteThrough && !r.volatile && r.formats().mayHashBlocks()
+		},
+		Forbids: func() bool {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+
+			return r.volatile
+		},
+	}
 }
 
 // readData reads a range of the replica's own bytes, and checks it against its checksums (invariant 16).
@@ -85,9 +112,7 @@ func (r *replica) readChecksums(c *peer.Call) error {
 	for at := 0; at < len(b); at += sumBlock {
 		c.Checksums = append(c.Checksums, crc32.Checksum(b[at:min(at+sumBlock, len(b))], record.Castagnoli()))
 	}
-	if block.IsZero(b) { // Earlier releases have left such units, and hosts may write zeros as data.
-		r.freeEmptyEnds(c.Off, c.Len)
-	}
+	r.freeIfEmpty(b, c.Off)
 	return nil
 }
 
@@ -125,7 +150,7 @@ func (r *replica) write(off, n int64, data []byte, isRepair bool) error {
 		defer block.Put(e.bytes)
 		if err := r.data.ReadAt(e.bytes, index*sumBlock); err != nil {
 			e.bad = true
-		} else if _, bad := s.Check(index, e.bytes, checksum.Serve); bad > 0 {
+		} else if s.Verify(index, e.bytes, checksum.Accept) != nil {
 			e.bad = true
 		}
 		edges = append(edges, e)
@@ -189,7 +214,7 @@ func (r *replica) store(off, n int64, data []byte) (err error) {
 func (r *replica) readDataCached(b []byte, off int64) error {
 	var t readcache.Ticket
 	r.cache.BeginRead(r.number, off, int64(len(b)), &t)
-	err := r.readData(b, off, checksum.Serve)
+	err := r.readData(b, off, checksum.Accept)
 	if err == nil {
 		r.cache.Fill(r.number, b, off, &t)
 	}

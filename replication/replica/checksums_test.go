@@ -452,7 +452,7 @@ func BenchmarkSums(b *testing.B) {
 		b.Run("read"+name, func(b *testing.B) {
 			for range b.N {
 				first := rand.Int64N(benchSize/int64(n)) * int64(n) / sumBlock
-				if _, bad := r.sums.Check(first, data, checksum.Serve); bad > 0 {
+				if r.sums.Verify(first, data, checksum.Accept) != nil {
 					b.Fatal("it differs")
 				}
 			}

@@ -67,7 +67,7 @@ func (r *replica) copyChunks(x *writeBatch) {
 }
 
 // copyChunksOf pads a write with bytes from the source, and writes those parts to the data file that nobody reads there
-// yet. Their checksums follow in the second phase.
+// yet. Their checksums have to be as durable as they are before the chunks are allocated.
 func (r *replica) copyChunksOf(w *batchedWrite) (err error) {
 	if w.c.Kind == peer.Flatten {
 		w.chunks, err = r.readUnallocated(r.nextFlattenRange(w))
@@ -85,6 +85,10 @@ func (r *replica) copyChunksOf(w *batchedWrite) (err error) {
 		}
 	}
 
+	for _, p := range w.chunks.hidden {
+		r.noteChecksums(p.off, p.n, p.data)
+	}
+
 	return nil
 }
 
@@ -99,7 +103,7 @@ func (r *replica) writeVisibleParts(w *widenedWrite) error {
 	return nil
 }
 
-// prepareAllocation stores the checksums of the chunks that a round has copied, and durably updates the bad-block list.
+// prepareAllocation durably updates the bad-block list for the chunks that a round has copied.
 // It returns the chunks whose bits are to be set. If the list is too full for a write, only that write fails.
 func (r *replica) prepareAllocation(x *writeBatch) (chunks []chunkRange, err error) {
 	for _, w := range x.round {
@@ -108,9 +112,6 @@ func (r *replica) prepareAllocation(x *writeBatch) (chunks []chunkRange, err err
 		}
 
 		off, end := w.chunks.off, w.chunks.end
-		for _, p := range w.chunks.hidden {
-			r.noteChecksums(p.off, p.n, p.data)
-		}
 		if w.c.Kind == peer.Zero {
 			r.freeEmptyEnds(off, end-off)
 		}

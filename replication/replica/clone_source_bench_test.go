@@ -87,7 +87,7 @@ func BenchmarkSource(b *testing.B) {
 			b.Run(fmt.Sprintf("logs=%d/index=%v", want, index), func(b *testing.B) {
 				var live, through []time.Duration
 				for b.Loop() {
-					serve := func(b []byte, off int64) error { return r.read(b, off, checksum.Serve) }
+					serve := func(b []byte, off int64) error { return r.read(b, off, checksum.Accept) }
 					live = append(live, read16(b, serve))
 					through = append(through, read16(b, source.ReadAt))
 				}

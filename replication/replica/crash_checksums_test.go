@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/pmsapp/pmsapp/internal/block"
@@ -58,8 +59,29 @@ func (m *machine) proved(v *volume) error {
 	return nil
 }
 
-// damageUnlessSuspect is damage for any block. A life begins by reading all blocks, so one that still has a hint is
-// suspect, and no checksum protects it.
+// checkDurableHints is called before anything was read in this life. If the replica claims that its hints are durable,
+// a block may be suspect only if a write to it has neither been acknowledged nor been read.
+func (m *machine) checkDurableHints(v *volume) error {
+	size := min(v.spec.Size, maxChecksumsRange)
+
+	a := m.call(peer.Command{Kind: peer.CheckBlocks, Volume: v.spec.Volume, Len: size})
+	if a.Err != nil || !a.Checks.AreHintsDurable {
+		return m.ended(a.Err)
+	}
+
+	for b, check := range a.Checks.Blocks {
+		sectors := v.maybe[b*8 : min(b*8+8, len(v.maybe))]
+		isUnfinished := slices.ContainsFunc(sectors, func(versions []uint64) bool { return versions != nil })
+
+		if check.IsSuspect() && !isUnfinished {
+			return fmt.Errorf("block %d should match its durable checksum, but is suspect", b)
+		}
+	}
+
+	return nil
+}
+
+// damageUnlessSuspect is damage for any block that has no hint, and so is protected by its checksum.
 func (m *machine) damageUnlessSuspect(v *volume, index int) error {
 	off := int64(index) * sumBlock
 	if m.node.pools[0].find(v.spec.Volume).sums.HasHints(off, off+sumBlock) {

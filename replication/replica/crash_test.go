@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/sim"
 	"github.com/pmsapp/pmsapp/replication/peer"
@@ -39,6 +41,8 @@ type machine struct {
 	grains        atomic.Bool // the replicas store which blocks were written and missed
 	burstChance   float64     // how often the leader sends a burst of writes instead of any other work
 	diesAtAnswers bool        // now and then a life ends at the moment when a write of a burst is answered
+	lives         int         // how many have begun
+	upgradesAt    int         // the life from which on blocks get hashes, and a checksum log
 	// opened is called when the pools are open and no leader has a session yet. Tests plant bugs with it.
 	opened func(*Store)
 	// clones is set if the volumes are clones (clone_crash_test.go).
@@ -114,6 +118,7 @@ const (
 
 func newMachine(seed uint64) *machine {
 	m := &machine{d: newMemDisk(seed), rnd: sim.NewRand(seed + 1), cluster: ids.Cluster{1}}
+	m.upgradesAt = []int{0, 0, 0, 3, math.MaxInt}[seed%5]
 	for _, p := range []string{"/state", "/pool"} {
 		m.d.root.change(map[string]*memNode{strings.Trim(p, "/"): newDir()})
 	}
@@ -158,13 +163,23 @@ func (m *machine) awaitMaintenance() {
 	}
 }
 
+func (m *machine) mayWrite(version int) bool {
+	if version == catalog.DurableChecksumsSince {
+		return m.lives >= m.upgradesAt
+	}
+
+	return allowGrainsIf(&m.grains)(version)
+}
+
 // start begins a life. Whatever a crash has left, it must be possible to open everything.
 func (m *machine) start() error {
 	defer m.awaitMaintenance()
 
+	m.lives++
+
 	var err error
 	if m.node, err = OpenStore(Config{Dir: "/state", Cluster: m.cluster, Log: slog.New(slog.DiscardHandler),
-		MayWrite: allowGrainsIf(&m.grains),
+		MayWrite: m.mayWrite,
 		testSeams: testSeams{
 			disk:       m.d,
 			loopFor:    func(uint64) vfs.Loop { return m.d.order },
@@ -231,6 +246,9 @@ func (m *machine) open() error {
 			continue
 		}
 		v.exists = yes
+		if err := m.checkDurableHints(v); err != nil {
+			return fmt.Errorf("volume %d: %w", i, err)
+		}
 		if err := m.proved(v); err != nil {
 			return fmt.Errorf("volume %d: %w", i, err)
 		}
@@ -408,7 +426,7 @@ func (m *machine) write(v *volume) error {
 		v.maybe[i] = append(v.maybe[i], value)
 	}
 	m.failNow = m.failing && m.rnd.Chance(0.1)
-	c.Volatile = m.rnd.Chance(0.3)
+	c.Volatile = m.rnd.Chance(m.volatileChance(v))
 	err := m.call(c).Err
 	m.failNow = false
 	m.repairSource()
@@ -423,6 +441,16 @@ func (m *machine) write(v *volume) error {
 	}
 	v.acknowledged(c, value)
 	return nil
+}
+
+// volatileChance returns how often a write is answered from memory. Such a write removes the checksum log, so the first
+// volume has few of them.
+func (m *machine) volatileChance(v *volume) float64 {
+	if v == m.vols[0] {
+		return 0.03
+	}
+
+	return 0.3
 }
 
 // acknowledged notes that a write has succeeded, which has given its sectors a value.

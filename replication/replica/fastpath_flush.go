@@ -6,6 +6,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/ioloop"
 	"github.com/pmsapp/pmsapp/replication/diskqueue"
+	"github.com/pmsapp/pmsapp/replication/replica/checksum"
 	"github.com/pmsapp/pmsapp/replication/replica/groupcommit"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
 )
@@ -22,13 +23,15 @@ func (k *fastCommand) leadFlush() {
 // failures as flushData, but does not block. Its fields need no lock, because the replica's groupcommit.Group runs one
 // flush at a time.
 type fastFlush struct {
-	r            *replica
-	step, notify func() // they are stored, like Done of the request, to avoid allocations
+	r                                *replica
+	step, notify, logDone, flushDone func() // they are stored, like Done of the request, to avoid allocations
 
 	leader  *fastCommand
 	covered groupcommit.AsyncList
 	file    vfs.AsyncFile
 	before  volatileCounts
+	log     vfs.IO // the write of the checksum log that precedes the flush
+	mark    checksum.LogMark
 	began   time.Time
 	number  uint64 // from vfs.FlushTracker.Begin
 	request ioloop.Request
@@ -36,7 +39,7 @@ type fastFlush struct {
 }
 
 func (f *fastFlush) init(r *replica) {
-	f.r, f.step, f.request.Done = r, f.start, f.onKernelDone
+	f.r, f.step, f.logDone, f.flushDone = r, f.start, f.onLogWritten, f.onKernelDone
 	succeeded := func() { f.finish(nil) }
 	f.notify = func() { f.leader.loop.Later(succeeded) }
 }
@@ -59,6 +62,44 @@ func (f *fastFlush) start() {
 		f.respond(err)
 		return
 	}
+
+	if f.log, isAsync = f.r.sums.BeginLogWrite(); isAsync && f.log.Data != nil && f.r.isMoving() {
+		f.r.sums.EndLogWrite(false)
+		isAsync = false
+	}
+
+	switch {
+	case !isAsync:
+		f.flushOffLoop()
+	case f.log.Data == nil:
+		f.startFlush()
+	default:
+		f.counted, f.request.Done = f.leader.job.p.queue.Begin(diskqueue.Write, 1), f.logDone
+		f.file.StartWrite(f.leader.loop, &f.request, f.log.Data, f.log.Off)
+	}
+}
+
+// onLogWritten is called when the kernel has completed the write of the checksum log.
+func (f *fastFlush) onLogWritten() {
+	endCounted(f.counted, &f.request)
+
+	n := int64(len(f.log.Data))
+	f.r.tracker.Load().wrote(fileData, f.log.Off, n) // A move may have begun meanwhile.
+	f.r.sums.EndLogWrite(f.request.Result == n)
+
+	if f.request.Result == n {
+		f.startFlush()
+	} else {
+		f.flushOffLoop()
+	}
+}
+
+func (f *fastFlush) flushOffLoop() {
+	f.leader.continueOffLoop(func() { f.respond(f.r.flushData()) })
+}
+
+func (f *fastFlush) startFlush() {
+	f.mark, f.request.Done = f.r.sums.MarkLog(), f.flushDone
 	f.number, f.counted = f.disks()[0].Begin(), f.leader.job.p.queue.Begin(diskqueue.Write, 1)
 	f.began = time.Now()
 	f.file.StartFlush(f.leader.loop, &f.request)
@@ -83,7 +124,7 @@ func (f *fastFlush) onKernelDone() {
 	}
 	switch last, waits := disk.End(f.number, err); {
 	case result == ioloop.Refused:
-		f.leader.continueOffLoop(func() { f.respond(f.r.flushData()) })
+		f.flushOffLoop()
 	case waits:
 		disk.After(last, f.notify)
 	default:
@@ -95,7 +136,7 @@ func (f *fastFlush) onKernelDone() {
 // the disk have ended.
 func (f *fastFlush) finish(err error) {
 	on, since := f.file.Disks()
-	f.respond(f.r.afterFlush(f.before, on.FlushOutcome(since, err)))
+	f.respond(f.r.afterFlush(f.before, f.mark, on.FlushOutcome(since, err)))
 }
 
 // respond lets the next flush begin, and answers the writes of this one.

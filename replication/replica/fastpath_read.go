@@ -103,7 +103,7 @@ func (k *fastCommand) isUnchanged() (ok bool) {
 func (k *fastCommand) endRead() {
 	c := k.job.c
 	switch {
-	case k.request.Result != c.Len || !k.from.sums.Matches(c.Off/sumBlock, c.Data, k.sums[:]):
+	case k.request.Result != c.Len || !k.from.sums.Matches(c.Data, k.sums[:]):
 		k.continueOffLoop(func() { k.respondRead(false) }) // The checksum file may have to be read and written.
 	case c.Len > ioloop.MaxSmall && k.ticket.IsCacheable:
 		k.continueOffLoop(func() { k.respondRead(true) })
@@ -138,8 +138,10 @@ func (k *fastCommand) verify(fits bool) (answered bool) {
 		err = k.at.Failure("read", result)
 	case result != c.Len:
 		return false
+	case !fits && k.logs != nil: // Only a worker keeps repairs away while it accepts a suspect block.
+		err = sums.Verify(c.Off/sumBlock, c.Data, checksum.Strict)
 	case !fits:
-		err = sums.Verify(c.Off/sumBlock, c.Data, checksum.Serve)
+		err = sums.Verify(c.Off/sumBlock, c.Data, checksum.Accept)
 	}
 	if err != nil && k.logs != nil {
 		return false

@@ -38,11 +38,14 @@ type heldKernel struct {
 
 type heldRequest struct {
 	aio.Event
-	call     int // the index of its call, or aFlush
+	call     int // the index of its call, aFlush or aLogWrite
 	hasEnded bool
 }
 
-const aFlush = -1
+const (
+	aFlush    = -1
+	aLogWrite = -2 // a write of the checksum log
+)
 
 func (k *heldKernel) Submit(list []*aio.Request) (int, syscall.Errno) {
 	if before := k.before; before != nil {
@@ -61,6 +64,9 @@ func (k *heldKernel) Submit(list []*aio.Request) (int, syscall.Errno) {
 	for n := len(k.taken) + taken; len(k.taken) < n; {
 		for _, e := range k.Kernel.Reap(1, make([]aio.Event, 1), time.Second) {
 			call := slices.IndexFunc(k.calls, func(c *peer.Call) bool { return list[0].Uses(c.Data) })
+			if call < 0 && !list[0].Uses(nil) {
+				call = aLogWrite
+			}
 			if k.taken = append(k.taken, &heldRequest{Event: e, call: call}); k.isOpen {
 				k.endLocked(n - 1)
 			}

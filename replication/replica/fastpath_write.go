@@ -13,7 +13,7 @@ import (
 // its change map.
 func (k *fastCommand) beginWrite() fastRoute {
 	c, r := k.job.c, k.job.r
-	if r.tracker.Load() != nil || r.changeMap.Load().isInUse() || !k.locate(r) {
+	if r.isMoving() || !k.locate(r) {
 		return byWorker
 	}
 	r.mu.Lock()
@@ -32,6 +32,9 @@ func (k *fastCommand) beginWrite() fastRoute {
 	k.at.Touch()
 	return byKernel
 }
+
+// isMoving reports whether writes to the replica's files have to be tracked for a move to another pool.
+func (r *replica) isMoving() bool { return r.tracker.Load() != nil || r.changeMap.Load().isInUse() }
 
 // endWrite is called when the kernel has completed a write. It continues on the I/O loop if the write has succeeded and
 // its checksums are in the page cache, and otherwise on a goroutine.
@@ -66,7 +69,10 @@ func (k *fastCommand) afterWrite(err error) {
 	k.at.Release()
 	k.at = vfs.Location{}
 	r.tracker.Load().wrote(fileData, c.Off, c.Len) // A move may have begun meanwhile.
-	if err = r.wroteBlocks(c, err); err != nil || c.Volatile {
+	if err = r.wroteBlocks(c, err); err != nil && r.sums.HasLog() {
+		_ = r.sync() // The log must not keep the former checksums. A failed write is not on the I/O loop.
+	}
+	if err != nil || c.Volatile {
 		k.respondWrite(err)
 	} else {
 		r.flush.JoinAsync(&k.flushWait)

@@ -50,28 +50,32 @@ type aloneOnDisk struct {
 func (f aloneOnDisk) Disks() (vfs.DiskSet, uint64) { return f.on, 0 }
 func (f aloneOnDisk) Flush() error                 { return f.on.Flush(0, f.AsyncFile.Flush) }
 
-// TestFastWrite: a write is answered after a flush that began when its bytes were there. Then the cache and the
-// checksums have the new bytes, and its write-intent bit can be removed.
+// TestFastWrite: a write is answered after a flush that began when its bytes and its record in the checksum log were
+// there. Then the cache and the checksums have the new bytes, and its write-intent bit can be removed.
 func TestFastWrite(t *testing.T) {
 	p, all, _, _ := flushable(t)
 	p.keptRead(0, 4096)
 	k := p.arrive(new(heldKernel), p.hostWrites(all, 0, 4096, 8192))
 	k.expect(t, 0, 1, 2)
 	k.end(0)
-	k.expect(t, 0, 1, 2, aFlush)
+	k.expect(t, 0, 1, 2, aLogWrite)
 	k.end(1)
 	k.end(2)
-	k.expect(t, 0, 1, 2, aFlush)
-	k.waits(t, 0)
+	k.expect(t, 0, 1, 2, aLogWrite)
 	k.end(3)
+	k.expect(t, 0, 1, 2, aLogWrite, aFlush)
+	k.waits(t, 0)
+	k.end(4)
 	k.has(t, 0, all)
-	k.expect(t, 0, 1, 2, aFlush, aFlush)
+	k.expect(t, 0, 1, 2, aLogWrite, aFlush, aLogWrite)
+	k.end(5)
+	k.expect(t, 0, 1, 2, aLogWrite, aFlush, aLogWrite, aFlush)
 	k.waits(t, 1)
 	k.waits(t, 2)
 	if p.clear(); p.active() == 0 {
 		t.Error("a region is clean while it is written")
 	}
-	k.end(4)
+	k.end(6)
 	k.allHave(t, all)
 	if b, _, err := p.keptRead(0, 4096); err != nil || b[0] != all[0] {
 		t.Error("the cache has the old bytes:", err)
@@ -87,11 +91,12 @@ func TestFastWrite(t *testing.T) {
 // TestWritesThatFallBack has all causes for which a write of whole blocks cannot take the fast path.
 func TestWritesThatFallBack(t *testing.T) {
 	for cause, prepare := range map[string]func(p withSnapshots, r *replica, c *peer.Command){
-		"no mark":     func(p withSnapshots, _ *replica, _ *peer.Command) { p.clear() },
-		"an old mark": func(_ withSnapshots, _ *replica, c *peer.Command) { c.Seq++ },
-		"a snapshot":  func(p withSnapshots, _ *replica, _ *peer.Command) { p.cut() },
-		"a repair":    func(_ withSnapshots, _ *replica, c *peer.Command) { c.Repair = true },
-		"a move":      func(_ withSnapshots, r *replica, _ *peer.Command) { r.tracker.Store(newChangeTracker()) },
+		"no mark":        func(p withSnapshots, _ *replica, _ *peer.Command) { p.clear() },
+		"an old mark":    func(_ withSnapshots, _ *replica, c *peer.Command) { c.Seq++ },
+		"a snapshot":     func(p withSnapshots, _ *replica, _ *peer.Command) { p.cut() },
+		"a repair":       func(_ withSnapshots, _ *replica, c *peer.Command) { c.Repair = true },
+		"a checksum log": func(_ withSnapshots, _ *replica, c *peer.Command) { c.Volatile = true },
+		"a move":         func(_ withSnapshots, r *replica, _ *peer.Command) { r.tracker.Store(newChangeTracker()) },
 		"a change map": func(_ withSnapshots, r *replica, _ *peer.Command) {
 			c, err := createChangeMap(r.disk, r.dir+"/"+fileChangeMap, 1, map[string]int64{fileData: r.spec.Size})
 			if err != nil {
@@ -170,11 +175,14 @@ func TestSnapshotWithinFastWrite(t *testing.T) {
 func TestFastWriteErrors(t *testing.T) {
 	p, all, _, disk := flushable(t)
 	list := p.hostWrites(all, 0, 4096, 8192, 12288, 16384)
-	k := p.arrive(&heldKernel{refuses: func(r *aio.Request) bool { return r.Uses(list[4].Data) || r.Uses(nil) }}, list)
+	isRefused := func(r *aio.Request) bool {
+		return !slices.ContainsFunc(list[:4], func(c peer.Command) bool { return r.Uses(c.Data) })
+	}
+	k := p.arrive(&heldKernel{refuses: isRefused}, list)
 	k.expect(t, 0, 1, 2, 3)
 	k.has(t, 4, all)
-	if disk.Begun() != 2 {
-		t.Errorf("%d flushes have begun, and one of them was refused", disk.Begun())
+	if disk.Begun() != 1 {
+		t.Errorf("one flush should follow the refused write of the checksum log, but %d have begun", disk.Begun())
 	}
 	for i, result := range []int64{-int64(syscall.EIO), -int64(syscall.EDQUOT), 512, -int64(syscall.ENOSPC)} {
 		k.taken[i].Result = result
@@ -189,6 +197,18 @@ func TestFastWriteErrors(t *testing.T) {
 	p.good(8192, all[8192:])
 }
 
+func TestFlushThatTheKernelRefusesIsRepeated(t *testing.T) {
+	p, all, _, disk := flushable(t)
+
+	k := p.arrive(&heldKernel{isOpen: true, refuses: func(r *aio.Request) bool { return r.Uses(nil) }},
+		p.hostWrites(all, 0))
+
+	k.allHave(t, all)
+	if disk.Begun() != 2 {
+		t.Errorf("a second flush should follow the refused one, but %d have begun", disk.Begun())
+	}
+}
+
 // TestFastFlushFails: if a flush fails, or another one of the disk fails beside it, no write is acknowledged that it
 // may have lost, and no further flush hides that (invariant 10).
 func TestFastFlushFails(t *testing.T) {
@@ -198,12 +218,14 @@ func TestFastFlushFails(t *testing.T) {
 		k := p.arrive(new(heldKernel), p.hostWrites(all, 0, 4096))
 		k.expect(t, 0, 1)
 		k.end(0)
-		k.expect(t, 0, 1, aFlush)
-		if k.end(1); isItsOwn {
-			k.taken[2].Result = -int64(syscall.EIO)
-		}
+		k.expect(t, 0, 1, aLogWrite)
 		k.end(2)
-		if k.expect(t, 0, 1, aFlush); !isItsOwn {
+		k.expect(t, 0, 1, aLogWrite, aFlush)
+		if k.end(1); isItsOwn {
+			k.taken[3].Result = -int64(syscall.EIO)
+		}
+		k.end(3)
+		if k.expect(t, 0, 1, aLogWrite, aFlush); !isItsOwn {
 			k.waits(t, 0)
 			disk.End(other, syscall.EIO)
 		}
@@ -245,9 +267,9 @@ func TestFastWriteBesideWorker(t *testing.T) {
 	k := p.arrive(new(heldKernel), p.hostWrites(all, 0, 4096))
 	k.expect(t, 0, 1)
 	k.end(0)
-	k.expect(t, 0, 1, aFlush)
+	k.expect(t, 0, 1, aLogWrite)
 	k.end(1)
-	k.expect(t, 0, 1, aFlush)
+	k.expect(t, 0, 1, aLogWrite)
 	synced := make(chan error)
 	go func() { synced <- r.sync() }()
 	await.Within(t.Context(), time.Minute, func() bool { return r.flush.Waiting() > 0 })
@@ -285,7 +307,9 @@ func TestFastWriteHangs(t *testing.T) {
 	k := p.arrive(new(heldKernel), p.hostWrites(all, 0))
 	k.expect(t, 0)
 	k.end(0)
-	k.expect(t, 0, aFlush)
+	k.expect(t, 0, aLogWrite)
+	k.end(1)
+	k.expect(t, 0, aLogWrite, aFlush)
 	if _, waits := p.s.(*Session).Stalled(); !waits || !p.open(11).FenceReport().Pools[0].Busy {
 		t.Error("nothing waits for the disk, or the pool is not busy")
 	}
@@ -297,6 +321,7 @@ func TestFastWriteHangs(t *testing.T) {
 // while it is under way hears of it.
 func TestFastWriteToMemory(t *testing.T) {
 	p, all, r, _ := flushable(t)
+	noErr(t, r.sums.RemoveLog())
 	list := p.hostWrites(all, 0)
 	list[0].Volatile = true
 	k := p.arrive(new(heldKernel), list)

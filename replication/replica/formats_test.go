@@ -35,6 +35,7 @@ func TestEachFormatWaitsForItsVersion(t *testing.T) {
 		20: allowedFormats.mayRecordGrains,
 		22: allowedFormats.mayWriteCopies,
 		23: allowedFormats.mayMarkCorruption,
+		27: allowedFormats.mayHashBlocks,
 	}
 	if hasAES {
 		formats[25] = allowedFormats.mayScrambleLogs

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"fmt"
-	"hash/crc32"
 	"maps"
 	"slices"
 
@@ -10,24 +9,14 @@ import (
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica/checksum"
 	"github.com/pmsapp/pmsapp/replication/replica/intent"
-	"github.com/pmsapp/pmsapp/replication/replica/record"
 )
 
 // This file keeps track of the checksums that are only hints, because the replica was not closed in order
 // (checksum/DESIGN.md, "Hints").
 
-// hintState is what a replica knows about its hints beyond checksum.Table. replica.mu guards it.
-type hintState struct {
-	regions map[uint32]hintedRegion // the regions that may still have hints
-	// inSync has the tags of the out-of-sync bitmaps that were begun since the replica was opened, for replicas that
-	// had all acknowledged writes then. Such a replica lacks no write of a block that still has its hint.
-	inSync []uint64
-}
-
 // hintedRegion is an active region with hints.
 type hintedRegion struct {
-	seq   peer.Seq // the number of its write-intent bit when the replica was opened
-	isDue bool     // it waits to be read
+	isDue bool // it waits to be read
 	// wasRefused says that a leader has asked to clear its bit while no replica was absent. A comparison follows.
 	wasRefused bool
 	isAgreed   bool // the leader has asked a second time, so all replicas agree on its bytes
@@ -39,7 +28,7 @@ func (r *replica) addHints(sums *checksum.Table, spec peer.Spec, found *intent.B
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	r.hints = hintState{regions: map[uint32]hintedRegion{}}
+	r.hints = map[uint32]hintedRegion{}
 
 	var run peer.Extent // Adjacent parts are added together, because whole leaves take less memory.
 	for _, x := range found.ActiveRegions() {
@@ -54,7 +43,7 @@ func (r *replica) addHints(sums *checksum.Table, spec peer.Spec, found *intent.B
 			}
 
 			run.Len += written.Len
-			r.hints.regions[x.Region] = hintedRegion{seq: x.Seq, isDue: true}
+			r.hints[x.Region] = hintedRegion{isDue: true}
 		}
 	}
 
@@ -92,7 +81,7 @@ func regionExtent(region uint32, spec peer.Spec) peer.Extent {
 // knownChecksums is what a process knows about the checksums of a replica beyond its files.
 type knownChecksums struct {
 	sums  *checksum.Table
-	hints hintState
+	hints map[uint32]hintedRegion
 }
 
 // knownChecksums returns what inheritChecksums needs. The caller holds the use lock exclusively.
@@ -100,7 +89,7 @@ func (r *replica) knownChecksums() knownChecksums {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	return knownChecksums{r.sums, hintState{maps.Clone(r.hints.regions), slices.Clone(r.hints.inSync)}}
+	return knownChecksums{r.sums, maps.Clone(r.hints)}
 }
 
 // inheritChecksums restores that knowledge after the replica was reopened without a failure, or gives it to its copy.
@@ -114,31 +103,10 @@ func (r *replica) inheritChecksums(known knownChecksums) {
 	defer r.mu.Unlock()
 
 	r.hints = known.hints
-	for region, hinted := range r.hints.regions { // The verifier may have been interrupted.
+	for region, hinted := range r.hints { // The verifier may have been interrupted.
 		hinted.isDue = true
-		r.hints.regions[region] = hinted
+		r.hints[region] = hinted
 	}
-}
-
-// noteLeavers notes which replicas have just left the in-sync set with all acknowledged writes. The parameters are the
-// record of the other replicas before and after a SetOthers.
-func (r *replica) noteLeavers(before, after []intent.OtherEntry) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-
-	var inSync []uint64
-	for _, e := range after {
-		wasPresent := slices.ContainsFunc(before, func(x intent.OtherEntry) bool {
-			return x.ID.Birth == e.ID.Birth && !x.Absent
-		})
-		hasLeftInSync := wasPresent && !e.All && e.FirstMissed != 0
-
-		if e.Absent && (hasLeftInSync || slices.Contains(r.hints.inSync, e.Tag)) {
-			inSync = append(inSync, e.Tag)
-		}
-	}
-
-	r.hints.inSync = inSync
 }
 
 // checkBlocks answers peer.CheckBlocks.
@@ -147,7 +115,7 @@ func (r *replica) checkBlocks(c *peer.Call) error {
 		return fmt.Errorf("a check of %d bytes at %d: %w", c.Len, c.Off, peer.ErrInvalid)
 	}
 
-	checks := &peer.BlockChecks{InSyncSeq: r.inSyncSeq(c)}
+	checks := &peer.BlockChecks{AreHintsDurable: r.sums.AreHintsDurable()}
 
 	b := block.Get(int(c.Len))
 	defer block.Put(b)
@@ -184,43 +152,41 @@ func (r *replica) checkSource(b []byte, off int64) (out []peer.BlockCheck) {
 	}
 
 	for part := range slices.Chunk(b, sumBlock) {
-		sum := crc32.Checksum(part, record.Castagnoli())
-		out = append(out, peer.BlockCheck{State: state, Sum: sum, Stored: sum})
+		check := peer.CheckOf(part)
+		check.State = state
+		out = append(out, check)
 	}
 
 	return out
 }
 
-// checkRepair refuses a repair of the only member that would take back a suspect block which somebody has read. The
-// mirror has asked about that, but its locks do not keep out the readers of snapshots.
-func (r *replica) checkRepair(c *peer.Call) error {
-	r.mu.Lock()
-	isOnlyMember := len(r.hints.inSync) > 0 && !slices.ContainsFunc(r.others.Others, isPresent)
-	r.mu.Unlock()
+// checkCorrection refuses a correction whose bytes do not match the stored checksums any more, because a reader has
+// accepted the suspect bytes. The mirror's locks do not keep out the readers of snapshots.
+func (r *replica) checkCorrection(c *peer.Call) error {
+	data := c.Data
+	if c.Kind == peer.Zero {
+		data = make([]byte, min(c.Len, maxChecksumsRange))
+	}
 
-	if isOnlyMember && r.sums.HasReadSuspects(c.Off, c.Off+c.Len) {
-		return fmt.Errorf("a suspect block was read meanwhile: %w", peer.ErrBusy)
+	if !r.sums.IsWholeBlocks(c.Off, c.Len) || int64(len(data)) != c.Len {
+		return fmt.Errorf("a correction of %d bytes at %d: %w", c.Len, c.Off, peer.ErrInvalid)
+	}
+
+	for _, check := range r.sums.Describe(c.Off/sumBlock, data) {
+		if check.State != peer.BlockIntact {
+			return fmt.Errorf("a suspect block was read meanwhile: %w", peer.ErrBusy)
+		}
 	}
 
 	return nil
 }
 
-func isPresent(e intent.OtherEntry) bool { return !e.Absent }
-
-// inSyncSeq returns peer.BlockChecks.InSyncSeq for a command.
-func (r *replica) inSyncSeq(c *peer.Call) (seq peer.Seq) {
+// hasOtherMember reports whether another replica is in the in-sync set, as far as this one has it on record.
+func (r *replica) hasOtherMember() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	e, err := r.missedEntry(c)
-	if err != nil || !slices.Contains(r.hints.inSync, e.Tag) {
-		return 0
-	}
-
-	first, last := r.regions(c)
-	for region := first; region <= last; region++ {
-		seq = max(seq, r.hints.regions[region].seq)
-	}
-
-	return seq
+	return slices.ContainsFunc(r.others.Others, isPresent)
 }
+
+func isPresent(e intent.OtherEntry) bool { return !e.Absent }

@@ -102,9 +102,9 @@ func (r *replica) dueRegions() []uint32 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	regions := slices.Sorted(maps.Keys(r.hints.regions))
+	regions := slices.Sorted(maps.Keys(r.hints))
 
-	return slices.DeleteFunc(regions, func(region uint32) bool { return !r.hints.regions[region].isDue })
+	return slices.DeleteFunc(regions, func(region uint32) bool { return !r.hints[region].isDue })
 }
 
 // takeDueRegion says that a region is being read now. It returns the region's bytes, and what becomes of its suspect
@@ -113,13 +113,13 @@ func (r *replica) takeDueRegion(region uint32) (peer.Extent, checksum.Purpose) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	hinted, isHinted := r.hints.regions[region]
+	hinted, isHinted := r.hints[region]
 	if !isHinted {
 		return peer.Extent{}, checksum.Inspect
 	}
 
 	hinted.isDue = false
-	r.hints.regions[region] = hinted
+	r.hints[region] = hinted
 
 	if hinted.isAgreed || len(r.others.Others) == 0 {
 		return regionExtent(region, r.spec), checksum.Accept
@@ -165,7 +165,7 @@ func (r *replica) verifyHints(off, end int64, why checksum.Purpose) {
 
 	switch {
 	case err == nil:
-		r.sums.CheckHints(off/sumBlock, b, why)
+		_ = r.sums.VerifyHints(off/sumBlock, b, why) // A failed flush breaks the replica.
 	case why == checksum.Accept: // Otherwise a bad sector would keep its region active for ever.
 		r.sums.ForgetHints(off, end)
 	}
@@ -184,7 +184,7 @@ func (r *replica) verifyBeforeClear(list []peer.RegionSeq) []peer.RegionSeq {
 		}
 
 		r.mu.Lock()
-		delete(r.hints.regions, x.Region)
+		delete(r.hints, x.Region)
 		r.mu.Unlock()
 
 		return false
@@ -195,11 +195,11 @@ func (r *replica) verifyBeforeClear(list []peer.RegionSeq) []peer.RegionSeq {
 // pool without a verifier reads it at once. The caller holds the use lock.
 func (r *replica) requestVerification(region uint32) {
 	r.mu.Lock()
-	hinted := r.hints.regions[region]
+	hinted := r.hints[region]
 	areAllPresent := !slices.ContainsFunc(r.others.Others, isAbsent)
 	hinted.isAgreed, hinted.wasRefused = areAllPresent && hinted.wasRefused, areAllPresent
 	hinted.isDue = hinted.isDue || hinted.isAgreed
-	r.hints.regions[region] = hinted
+	r.hints[region] = hinted
 	r.mu.Unlock()
 
 	if !hinted.isDue || r.wakeVerifier() {

@@ -3,7 +3,6 @@ package replica
 import (
 	"bytes"
 	"errors"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,39 +10,11 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
-	"github.com/pmsapp/pmsapp/replication/replica/checksum"
 	"github.com/pmsapp/pmsapp/replication/replica/readcache"
 )
 
-// TestWriteWithSums: a replica stores the sums that a write brings, in a batch and in a worker. So it later notices a
-// byte that has changed in memory after the sums were computed. A write that is not aligned does not use them.
-func TestWriteWithSums(t *testing.T) {
-	p := newProved(t)
-	for _, c := range []struct {
-		off, n int64
-		isUsed bool
-	}{{checksum.LeafSpan - sumBlock, 256 << 10, true}, {0, 2 * maxBatched, true}, {512, 256 << 10, false}} {
-		for _, isChanged := range []bool{false, true} {
-			data := random(int(c.n))
-			p.seq++
-			w := write(p.spec.Volume, c.off, data, p.seq)
-			w.DataSums = block.Sums(nil).Append(data)
-			last := c.n - sumBlock
-			if isChanged {
-				data[last] ^= 1
-			}
-			must(t, p.s, w)
-			if isChanged && c.isUsed {
-				p.bad(c.off+last, sumBlock)
-				data = data[:last]
-			}
-			p.good(c.off, data)
-		}
-	}
-}
-
 // TestTimeoutSessionExchanges: a read that allows it gets the buffer that the disk has filled. A read that fails or is
-// given up keeps its own buffer, which the disk never touches. The disk has a copy of the sums of a write.
+// given up keeps its own buffer, which the disk never touches.
 func TestTimeoutSessionExchanges(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
 		inner := newSlow()
@@ -57,17 +28,13 @@ func TestTimeoutSessionExchanges(t *testing.T) {
 			clear(reads[i].Data)
 			g.Submit(&reads[i])
 		}
-		sums := block.Sums{5}
 		g.Submit(&peer.Call{Command: peer.Command{Kind: peer.Write, Data: make([]byte, 4096), Len: 4096,
-			MayRetain: true, DataSums: sums}, Done: done})
+			MayRetain: true}, Done: done})
 		filled := inner.calls[0].Data
 		inner.answer(0, nil)
 		inner.answer(1, peer.ErrMedium)
 		for range cap(ended) {
 			<-ended
-		}
-		if sums[0] = 6; !slices.Equal(inner.calls[3].DataSums, block.Sums{5}) {
-			t.Error("a write that hangs shares the sums with its caller")
 		}
 		inner.answer(2, nil)
 		inner.answer(3, nil)

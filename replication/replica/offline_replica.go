@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
+	"github.com/pmsapp/pmsapp/replication/replica/checksum"
 	"github.com/pmsapp/pmsapp/replication/replica/intent"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
 	"github.com/pmsapp/pmsapp/replication/undo"
@@ -90,7 +91,7 @@ func (o *OfflineReplica) readSpec(v ids.Volume) (peer.Spec, error) {
 		return spec, err
 	}
 
-	size, err := r.data.Size()
+	size, err := checksum.SizeWithoutLog(r.data, v)
 	if err != nil || size < 512 || size > maxSize {
 		return spec, ErrCorrupt
 	}
@@ -113,7 +114,12 @@ func (o *OfflineReplica) openChecksums() error {
 		intents = intent.New(0)
 	}
 
-	return o.r.openSums(o.Spec, intents)
+	if err := o.r.openSums(o.Spec, intents); err != nil {
+		return err
+	}
+	o.r.sums.ReadLogOffline(o.r.data)
+
+	return nil
 }
 
 func (o *OfflineReplica) readIntents() (*intent.Bitmap, error) {

@@ -118,7 +118,6 @@ func (r *replica) setOthers(list []peer.OtherReplica) error {
 		}
 	}
 	r.mu.Unlock()
-	r.noteLeavers(was, with)
 	return r.writeOthers(with)
 }
 

@@ -56,8 +56,9 @@ type pool struct {
 	prober      *writeProber // finds out whether the disk takes writes
 	watch       *deviceWatch // looks after a block device; nil for a directory
 
-	log     *slog.Logger   // Config.Log
-	formats allowedFormats // Config.MayWrite
+	log        *slog.Logger       // Config.Log
+	formats    allowedFormats     // Config.MayWrite
+	unverified *unverifiedReports // those of the store
 
 	moving             atomic.Pointer[poolMove] // the last move to or from this pool; nil: there is none
 	pausedCopiesExpire time.Time                // when pausedCopies are freed; set before the pool is used
@@ -161,7 +162,7 @@ func openPoolOn(cfg Config, path string, mayFormat bool, accept func(ids.Pool) e
 		queue: vfs.QueueOf(d), window: vfs.WindowOf(d), freer: newSpaceFreer(d), replicas: map[ids.Volume]*replica{},
 		releaseDisk: func() error { return nil }}
 	p.metadata.pool = p
-	p.freer.inline, p.formats = cfg.free, cfg.MayWrite
+	p.freer.inline, p.formats, p.unverified = cfg.free, cfg.MayWrite, cfg.unverified
 	p.freer.log = cfg.Log // Undo logs may report to it while the pool is still being opened.
 	p.log, p.pausedCopiesExpire = cfg.Log, time.Now().Add(pausedMoveLife)
 	p.freer.everyMinute = func() {

@@ -265,7 +265,11 @@ func TestOwnWorkIsPaced(t *testing.T) {
 	}
 	all := []peer.Command{{Kind: peer.Write, KeepReserve: true}, {Kind: peer.Zero, KeepReserve: true},
 		{Kind: peer.Read, Background: true}, {Kind: peer.Write, Background: true}}
-	for k := peer.Read; k.IsKnown(); k++ {
+	for k := peer.Read; k <= peer.CheckBlocks; k++ {
+		if !k.IsKnown() {
+			continue
+		}
+
 		c := peer.Command{Kind: k}
 		if class, ok := want[k]; !ok || c.Class() != class {
 			t.Errorf("kind %d has the class %d: decide how it is paced", k, c.Class())

@@ -76,7 +76,7 @@ func (r *replica) executeOnce(c *peer.Call, s *Session) error {
 		if c.Repair {
 			return diskError("reading", r.readForRepair(c.Data, c.Off))
 		}
-		return diskError("reading", r.read(c.Data, c.Off, purposeOf(c, checksum.Serve)))
+		return diskError("reading", r.read(c.Data, c.Off, purposeOf(c, checksum.Accept)))
 	case peer.CheckBlocks:
 		return r.checkBlocks(c)
 	case peer.Checksums:
@@ -165,6 +165,7 @@ func (r *replica) beginWrite(c *peer.Call) {
 	first, last := r.regions(c)
 	r.intents.NoteWritten(c.Off, c.Len, r.spec.Region)
 	r.intents.Begin(first, last, c.Seq, c.Durable)
+	r.isWriteThrough = !c.OfMemoryVolume
 	if c.Volatile {
 		r.volatile = true
 		r.volatileTotal++

@@ -22,6 +22,7 @@ func (r *replica) readDigests(c *peer.Call) error {
 		return diskError("reading", err)
 	}
 	c.Digests = peer.DigestsOf(b, c.Grain)
+	r.freeIfEmpty(b, c.Off)
 	return nil
 }
 

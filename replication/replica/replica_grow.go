@@ -79,6 +79,10 @@ func (r *replica) replaceSuperblock(spec peer.Spec) error {
 // extendFiles prepares the files for the new size, durably. Nothing that it writes is used before the superblock has
 // the new size.
 func (r *replica) extendFiles(old, spec peer.Spec) error {
+	if err := r.sums.RemoveLog(); err != nil { // It lies where the new part has to read as zeros.
+		r.setBroken(err)
+		return err
+	}
 	if err := r.disk.Extend(filepath.Join(r.dir, fileData), spec.Size); err != nil {
 		return err
 	}

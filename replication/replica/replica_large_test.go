@@ -86,7 +86,7 @@ func (f readCountingFile) ReadAt(b []byte, off int64) error {
 // TestOpenThinReplica: opening and enlarging a large replica with few writes read little, and its checksums take next
 // to no memory. That holds for a clone, too, which has an allocation bitmap.
 func TestOpenThinReplica(t *testing.T) {
-	const size = 1 << 40
+	const size, logSize = 1 << 40, 4 << 20 // A replica with an active region reads its checksum log.
 	h := newHost(t, 1)
 	s, spec := h.open(1), h.spec(0)
 	spec.Size, spec.Region = size, 4<<20
@@ -110,7 +110,7 @@ func TestOpenThinReplica(t *testing.T) {
 		larger := spec
 		larger.Size += 1 << 30
 		noErr(t, r.extendFiles(spec, larger))
-		if read.Load() > 64<<10 || r.intents.Active != active {
+		if read.Load() > 64<<10+int64(active)*logSize || r.intents.Active != active {
 			t.Errorf("%d bytes were read, and %d regions are active", read.Load(), r.intents.Active)
 		}
 	}

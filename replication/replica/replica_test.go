@@ -62,7 +62,7 @@ func newHost(t *testing.T, pools int) *host {
 }
 
 func (h *host) mayWrite(version int) bool {
-	return !h.isTooOld.Load() && version == catalog.CorruptionMarksSince
+	return !h.isTooOld.Load() && (version == catalog.CorruptionMarksSince || version == catalog.DurableChecksumsSince)
 }
 
 func (h *host) start() {

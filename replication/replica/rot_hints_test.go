@@ -3,6 +3,7 @@ package replica
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -16,8 +17,8 @@ import (
 // nearby is a block in the region of the last write.
 const nearby = lastWrite + 512<<10
 
-// TestOlderVersionNeverWins has all the ways in which the member's block differs from its stored checksum, the
-// returning replica's block matches that checksum, and yet the member is right.
+// TestOlderVersionNeverWins has all the ways in which the member's block may differ from its stored checksum,
+// while the returning replica's block matches that checksum, and yet the member is right.
 func TestOlderVersionNeverWins(t *testing.T) {
 	newer := random(3 * sumBlock)[:sumBlock]
 
@@ -75,17 +76,56 @@ func TestOlderVersionNeverWins(t *testing.T) {
 			clear(s.want[:rotRegion])
 		}},
 		"a host has read the unfinished write": {run: func(s *rotSite) {
-			missWrite(s, 0)
-			s.blackout()
+			s.blackoutDuringWrite(0, nearby, newer)
 			s.takeOver(0)
 			s.wantRead(nearby, sumBlock)
 		}},
-		"a backup has read the unfinished write": {run: func(s *rotSite) {
-			missWrite(s, 0)
+		"a host has read it before a second crash": {run: func(s *rotSite) {
+			s.blackoutDuringWrite(0, nearby, newer)
+			s.takeOver(0)
+			s.wantRead(nearby, sumBlock)
 			s.blackout()
+			s.takeOver(0)
+		}},
+		"a backup has read the unfinished write": {run: func(s *rotSite) {
+			s.blackoutDuringWrite(0, nearby, newer)
 			s.takeOver(0)
 			s.snapshot(0, s.vol.ID, [16]byte{9})
 			s.wantInSnapshot(0, [16]byte{9}, nearby, s.want)
+		}},
+		"the member's checksum log is damaged": {run: func(s *rotSite) {
+			s.cutPower(1)
+			s.write(nearby, newer)
+			s.blackout()
+			for off := int64(rotSize); off < s.file(0, fileData).data.Size(); off += sumBlock {
+				s.rot(0, off)
+			}
+			s.takeOver(0)
+		}},
+		"the upgrade was finished after the crash": {run: func(s *rotSite) {
+			s.cutPower(1)
+			s.write(nearby, newer)
+			s.blackout()
+			s.isUpgrading.Store(false)
+			s.takeOver(0)
+			s.write(lastWrite, newer)
+			s.blackout()
+			s.takeOver(0)
+		}},
+		"the volume has got the durability memory": {run: func(s *rotSite) {
+			s.cutPower(1)
+			s.write(lastWrite, newer)
+			s.closeMirror()
+
+			seq := s.call(0, peer.Command{Kind: peer.ReadIntents}).Active[0].Seq
+			c := write(s.vol.ID, nearby, newer, seq)
+			c.Volatile, c.OfMemoryVolume = true, true
+			noErr(s.t, s.call(0, c).Err)
+
+			s.blackout()
+			s.put(0, nearby, newer) // The disk has written the data, and nothing else.
+			copy(s.want[nearby:], newer)
+			s.takeOver(0)
 		}},
 		"the replica's disk has lost the last write": {run: func(s *rotSite) {
 			missWrite(s, 1)
@@ -98,19 +138,25 @@ func TestOlderVersionNeverWins(t *testing.T) {
 			s.takeOver(0)
 		}},
 	} {
-		t.Run(name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
-				s := newRotSite(t, test.options)
-				s.write(lastWrite, random(sumBlock))
+		beforeAndAfterUpgrade(t, name, test.options, func(s *rotSite) {
+			s.write(lastWrite, random(sumBlock))
 
-				test.run(s)
-				s.resync(1, false)
+			test.run(s)
+			s.resync(1, false)
 
-				s.wantWhole()
-				if got := s.reported(mirror.Corrected); len(got) > 0 {
-					t.Errorf("no block should be corrected, but the notices are %+v", got)
-				}
-			})
+			s.wantWhole()
+			if got := s.reported(mirror.Corrected); len(got) > 0 {
+				s.t.Errorf("no block should be corrected, but the notices are %+v", got)
+			}
+		})
+	}
+}
+
+// beforeAndAfterUpgrade runs a test on a site without checksum logs, and on one with them.
+func beforeAndAfterUpgrade(t *testing.T, name string, o rotOptions, test func(*rotSite)) {
+	for _, o.isUpgrading = range []bool{true, false} {
+		t.Run(fmt.Sprintf("%s/upgrading=%v", name, o.isUpgrading), func(t *testing.T) {
+			vtime.Test(t, func(t *testing.T) { test(newRotSite(t, o)) })
 		})
 	}
 }
@@ -138,6 +184,17 @@ func (s *rotSite) wantNotice(code mirror.NoticeCode, off, n int64) {
 	}
 }
 
+func (s *rotSite) wantUnverified(want ...peer.Extent) {
+	s.t.Helper()
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if !slices.Equal(s.unverified, want) {
+		s.t.Errorf("the nodes should report %v as unverified, but report %v", want, s.unverified)
+	}
+}
+
 func TestBlocksThatAReturningReplicaCorrectsAreReportedOnce(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
 		s := crashedWithRot(t, lastWrite+sumBlock, nearby)
@@ -162,7 +219,7 @@ func TestSuspectBlockThatAHostHasReadIsReported(t *testing.T) {
 		s.resync(1, false)
 
 		s.wantWhole()
-		s.wantNotice(mirror.SuspectKept, nearby, sumBlock)
+		s.wantUnverified(peer.Extent{Off: nearby, Len: sumBlock})
 	})
 }
 

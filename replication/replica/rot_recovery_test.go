@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -57,6 +58,30 @@ func recoveries() []recovery {
 	atOnce := func(*rotSite, int) {}
 
 	return []recovery{
+		{name: "resync after the nodes have lost power in turn", run: func(s *rotSite, first, second int, rot func()) {
+			s.cutPower(second)
+			s.takeOver(first)
+			s.write(lastWrite, blockOfByte(1))
+			afterResync(atOnce)(s, first, second, rot)
+		}},
+		{name: "resync after a second crash", run: afterResync(func(s *rotSite, first int) {
+			s.write(lastWrite, blockOfByte(1))
+			s.blackout()
+			s.takeOver(first)
+		})},
+		{name: "resync after a snapshot of the lone member", run: afterResync(func(s *rotSite, first int) {
+			s.snapshot(first, s.vol.ID, ids.ID{9})
+		})},
+		{name: "reconciliation after a backup has begun", run: func(s *rotSite, first, second int, rot func()) {
+			s.blackout()
+			rot()
+			for i := range s.nodes {
+				s.boot(i)
+				s.call(i, peer.Command{Kind: peer.ReadSnapshot, Point: peer.SnapshotPoint{ID: beforeCrash},
+					Len: rotSize, Data: make([]byte, rotSize)})
+			}
+			s.takeOver(first, second)
+		}},
 		{name: "reconciliation", run: reconciliation},
 		{name: "reconciliation of a clone", options: rotOptions{isClone: true}, run: reconciliation},
 		{name: "reconciliation of three", options: rotOptions{nodes: 3},
@@ -139,6 +164,29 @@ func atNoTime() {}
 func TestRotMeetsEveryRecovery(t *testing.T) {
 	for _, r := range recoveries() {
 		eachRot(t, r.name, r.options, func(s *rotSite, first, rotten int, off int64) {
+			snapshot := slices.Clone(s.want)
+
+			s.write(lastWrite, random(sumBlock))
+			r.run(s, first, 1-first, func() { s.rot(rotten, off) })
+
+			s.scrub()
+			s.wantWhole()
+			s.wantSnapshot(beforeCrash, snapshot)
+		})
+	}
+}
+
+// TestRotMeetsRecoveriesWithoutChecksumLogs is the same before the upgrade is finished. A replica outside the in-sync
+// set corrects nothing then, so it leaves out rot on the only member.
+func TestRotMeetsRecoveriesWithoutChecksumLogs(t *testing.T) {
+	for _, r := range recoveries() {
+		r.options.isUpgrading = true
+
+		eachRot(t, r.name, r.options, func(s *rotSite, first, rotten int, off int64) {
+			if rotten == first && !strings.HasPrefix(r.name, "reconciliation") {
+				return
+			}
+
 			snapshot := slices.Clone(s.want)
 
 			s.write(lastWrite, random(sumBlock))

@@ -123,8 +123,9 @@ func (s *lateLoss) Submit(c *peer.Call) {
 func TestSnapshotDoesNotChangeAfterABackupHasReadIt(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
 		s := newRotSite(t, rotOptions{})
-		ackedOnlyOnFirst(s, 0) // Here it stands for an unfinished write.
+		s.write(lastWrite, blockOfByte(1))
 		s.blackout()
+		s.rot(0, nearby) // An unfinished write looks the same.
 		s.boot(0)
 
 		var seen []byte

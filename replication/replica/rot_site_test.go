@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -36,9 +37,12 @@ type rotSite struct {
 	want  []byte     // what hosts have written
 	ended chan error // gets the outcome of each resync
 
-	mu      sync.Mutex // guards the fields below, and the sessions of the nodes
-	vol     catalog.Volume
-	notices []mirror.Notice
+	isUpgrading atomic.Bool
+
+	mu         sync.Mutex // guards the fields below, and the sessions of the nodes
+	vol        catalog.Volume
+	notices    []mirror.Notice
+	unverified []peer.Extent // what the nodes have reported
 	// isPaused makes the mirror's attempts to reach a node wait, as for a connection that takes a moment.
 	isPaused bool
 }
@@ -60,6 +64,8 @@ type rotOptions struct {
 	nodes    int // 0 means 2
 	isClone  bool
 	isMemory bool
+	// isUpgrading says that the upgrade is not finished, so the replicas store CRCs, and keep no checksum log.
+	isUpgrading bool
 }
 
 // newRotSite returns a site whose volume is full of data and at rest, with a snapshot of that data.
@@ -67,6 +73,8 @@ func newRotSite(t *testing.T, o rotOptions) *rotSite {
 	s := &rotSite{t: t, epoch: 1, want: random(rotSize), ended: make(chan error, 1)}
 	s.vol = catalog.Volume{ID: ids.Volume{1}, Lineage: ids.Lineage{1}, Name: "v", Size: rotSize, Region: rotRegion,
 		Logical: 512, Version: 1, Memory: o.isMemory}
+
+	s.isUpgrading.Store(o.isUpgrading)
 
 	if o.nodes == 0 {
 		o.nodes = 2
@@ -143,6 +151,17 @@ func (s *rotSite) snapshot(i int, v ids.Volume, point ids.ID) {
 	for _, kind := range []peer.Kind{peer.BeginSnapshot, peer.PersistSnapshot} {
 		noErr(s.t, s.call(i, peer.Command{Kind: kind, Volume: v, Point: peer.SnapshotPoint{ID: point}}).Err)
 	}
+
+	label := peer.SnapshotPoint{ID: point, Lineage: s.vol.Lineage, Index: uint64(point[0])}
+	noErr(s.t, s.call(i, peer.Command{Kind: peer.LabelSnapshot, Volume: v, Point: label}).Err)
+}
+
+func (s *rotSite) mayWrite(version int) bool {
+	if version == catalog.DurableChecksumsSince {
+		return !s.isUpgrading.Load()
+	}
+
+	return version == catalog.DigestsSince || version == catalog.CorruptionMarksSince
 }
 
 // boot starts a node, and fences it under the present epoch.
@@ -151,10 +170,17 @@ func (s *rotSite) boot(i int) {
 
 	n := s.nodes[i]
 	store, err := OpenStore(Config{Dir: "/state", Cluster: ids.Cluster{1}, Log: slog.New(slog.DiscardHandler),
-		MayWrite:   allowOnly(catalog.DigestsSince, catalog.CorruptionMarksSince),
+		MayWrite:   s.mayWrite,
 		VerifyRate: func() int64 { return rotRate },
 		testSeams:  testSeams{disk: n.disk, free: true}})
 	noErr(s.t, err)
+
+	store.ReportUnverified(func(found UnverifiedBlocks) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+
+		s.unverified = append(s.unverified, found.Ranges...)
+	})
 
 	for k, path := range movePaths {
 		n.pools[k], err = store.AddPool(path, true)
@@ -264,11 +290,36 @@ func (s *rotSite) rot(i int, off int64) {
 	data, d := s.file(i, fileData).data, s.nodes[i].disk
 
 	d.mu.Lock()
+	sector := data.Read(off, 512)
+	d.mu.Unlock()
+
+	copy(sector, "rotrotrot")
+	s.put(i, off, sector)
+}
+
+// put changes the bytes on a node's disk, and nothing else.
+func (s *rotSite) put(i int, off int64, b []byte) {
+	data, d := s.file(i, fileData).data, s.nodes[i].disk
+
+	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	sector := data.Read(off, 512)
-	copy(sector, "rotrotrot")
-	data.CorruptMedia(off, sector, true)
+	data.CorruptMedia(off, b, true)
+}
+
+// blackoutDuringWrite cuts the power during a write, of which only the data has reached node i, and nothing the others.
+// The write's region has to be active.
+func (s *rotSite) blackoutDuringWrite(i int, off int64, data []byte) {
+	s.closeMirror()
+
+	for k := range s.nodes { // This saves the old bytes, as the write would have done first.
+		seq := s.call(k, peer.Command{Kind: peer.ReadIntents}).Active[0].Seq
+		noErr(s.t, s.call(k, write(s.vol.ID, off, slices.Clone(s.want[off:][:len(data)]), seq)).Err)
+	}
+
+	s.blackout()
+	s.put(i, off, data)
+	copy(s.want[off:], data)
 }
 
 // stored returns the bytes on a node's disk.

@@ -58,7 +58,6 @@ type timedCall struct {
 	began      time.Time       // when it was submitted
 	class      int             // the class of buf by its size; -1 if buf is not used again
 	buf        []byte          // the memory that call.Data is in, unless that is retained or may be exchanged
-	sums       block.Sums      // the memory of call.DataSums
 	prev, next *timedCall
 }
 
@@ -115,8 +114,7 @@ func (g *TimeoutSession) Submit(c *peer.Call) {
 			copy(k.call.Data, c.Data)
 		}
 	}
-	k.sums = append(k.sums[:0], c.DataSums...)
-	k.call.DataSums, k.outer, k.began = k.sums, c, time.Now()
+	k.call.DataSums, k.outer, k.began = nil, c, time.Now()
 	g.mu.Lock()
 	if cause := g.cause; cause != nil {
 		g.mu.Unlock()

@@ -38,7 +38,7 @@ func (r *replica) prune(l *undo.Logs, c *peer.Call, s *Session) error {
 		return pruning.Run(ctx, undo.PruneRequest{
 			Range:         undo.Range{Off: c.Off, Len: c.Len},
 			HasMoreRounds: !c.Strict,
-			ReadLive:      func(b []byte, off int64) error { return r.read(b, off, checksum.Serve) },
+			ReadLive:      func(b []byte, off int64) error { return r.read(b, off, checksum.Accept) },
 			FlushLive:     r.sync,
 		})
 	})

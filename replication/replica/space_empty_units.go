@@ -15,6 +15,14 @@ func (r *replica) freeEmptyEnds(off, n int64) {
 	r.freeEmptyUnit(off + n - 1)
 }
 
+// freeIfEmpty is given bytes that a scrub has read. Earlier releases have left units with only zeros, and hosts may
+// write zeros as data.
+func (r *replica) freeIfEmpty(b []byte, off int64) {
+	if block.IsZero(b) {
+		r.freeEmptyEnds(off, int64(len(b)))
+	}
+}
+
 // freeEmptyUnit frees the unit with the byte at off, if the pool is on a block device and the unit has only zeros. The
 // checksums spare the read of a unit that has data. They also keep a unit whose data was lost for its repair.
 func (r *replica) freeEmptyUnit(off int64) {

@@ -47,13 +47,27 @@ func (n *Store) spaceUsage(wanted func(ids.Volume) bool) (all []SpaceUsage) {
 			if err != nil {
 				continue
 			}
-			t.Data = data
+			t.Data = max(data-r.checksumLogBytes(), 0)
 			t.Points, t.Undo = r.undoUsage()
 			all = append(all, t)
 		}
 		all = p.addRetainedUsage(all)
 	}
 	return slices.DeleteFunc(all, func(t SpaceUsage) bool { return !wanted(t.Volume) })
+}
+
+// checksumLogBytes returns how much of the data file is no data. If the replica is being reopened, it does not wait.
+func (r *replica) checksumLogBytes() int64 {
+	if !r.use.TryRLock() {
+		return 0
+	}
+	defer r.use.RUnlock()
+
+	if r.sums == nil {
+		return 0
+	}
+
+	return r.sums.LogBytes()
 }
 
 // undoUsage returns how much space the undo logs take, for each snapshot point and in all. If the replica is being

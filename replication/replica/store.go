@@ -45,7 +45,8 @@ type Config struct {
 	// Loops are the I/O loops that execute fast-path reads and writes. If it is nil, there is no fast path.
 	Loops *ioloop.Group
 
-	progress Progress // of the pool that is being opened with this Config
+	progress   Progress // of the pool that is being opened with this Config
+	unverified *unverifiedReports
 
 	testSeams
 }
@@ -112,6 +113,7 @@ func OpenStore(cfg Config) (*Store, error) {
 	if cfg.Writes == nil {
 		cfg.Writes = func() catalog.WriteCount { return catalog.WriteCount{} }
 	}
+	cfg.unverified = &unverifiedReports{volumes: map[ids.Volume]UnverifiedBlocks{}}
 	n := &Store{cfg: cfg, fence: make(chan struct{}, 1),
 		leafCache: sync.OnceValue(func() *checksum.LeafCache { return new(checksum.LeafCache) })}
 	if cfg.loopFor == nil {

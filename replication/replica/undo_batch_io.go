@@ -73,7 +73,7 @@ func (v liveBytes) ReadMany(list []undo.Part) bool {
 	}
 	for k, x := range left {
 		if x.Err == nil {
-			x.Err = r.sums.Verify(x.Off/sumBlock, x.Data, v.why)
+			x.Err = r.sums.Verify(x.Off/sumBlock, x.Data, v.purpose())
 		}
 		list[at[k]].Err = x.Err
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/poolfs"
@@ -68,6 +69,7 @@ func newConsumerSite(t *testing.T) *consumerSite {
 	x := &consumerSite{Disk: vfs.NewOSDisk(dir), t: t}
 	var err error
 	x.store, err = OpenStore(Config{Dir: dir, Cluster: ids.NewCluster(), Log: slog.New(slog.DiscardHandler),
+		MayWrite:  allowOnly(catalog.DurableChecksumsSince),
 		testSeams: testSeams{disk: x, free: true, recordWait: time.Hour}})
 	noErr(t, err)
 	t.Cleanup(x.store.Close)
@@ -206,6 +208,10 @@ func TestBurstOnWholeDiskTakesAtMostTwoFlushes(t *testing.T) {
 	x.together(scattered(clone, 0, 1)...) // Its data and its checksums get their space.
 	x.clearIntents(clone, 1)
 	x.expect("flushes for a clone's first writes", x.together(scattered(clone, peer.CloneChunk, 2)...), 2)
+
+	x.snapshot(clone)
+	x.together(scattered(clone, 2*peer.CloneChunk, 2)...) // Its undo log gets its space.
+	x.expect("flushes for those after its snapshot", x.together(scattered(clone, 3*peer.CloneChunk, 2)...), 2)
 }
 
 func TestRunnerWaitsForTheRestOfABurst(t *testing.T) {
@@ -219,7 +225,7 @@ func TestRunnerWaitsForTheRestOfABurst(t *testing.T) {
 
 func TestWholeNewUnitsAreNotZeroedFirst(t *testing.T) {
 	x := newConsumerSite(t)
-	v := x.create(peer.CloneSource{})
+	v := x.createOfSize(peer.CloneSource{}, 512<<20) // Its checksum log needs no checkpoint meanwhile.
 	must(t, x.s, write(v, 0, filled(sumBlock, 1), 1)) // The checksums get their space.
 	before, content := x.zeroed.Load(), random(2*burstWrites*poolUnit)
 

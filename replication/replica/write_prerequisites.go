@@ -8,6 +8,7 @@ type prerequisites struct {
 	intentBits bool // the write-intent bits of its regions (invariant 12)
 	oldBytes   bool // the bytes that a snapshot needs (invariant 23)
 	chunks     bool // a clone's whole chunks, whose other bytes come from its source (invariant 30)
+	logRemoval bool // the removal of the checksum log, which would lack a volatile write (invariant 16)
 
 	// sequence says that its bits are durable, but not with its Seq. That has to be durable before the response
 	// (invariant 14).
@@ -29,6 +30,7 @@ func (r *replica) prerequisitesOf(c *peer.Call) (p prerequisites) {
 	// A Flatten changes no byte, and snapshots get the right bytes of a repair, too.
 	p.oldBytes = c.Kind != peer.Flatten && !c.Repair && !r.isOldSaved(c)
 	p.chunks = r.readsSource(c)
+	p.logRemoval = c.Volatile && r.sums.HasLog()
 
 	return p
 }
@@ -40,7 +42,7 @@ func (r *replica) readsSource(c *peer.Call) bool {
 
 func (p prerequisites) union(o prerequisites) prerequisites {
 	return prerequisites{p.intentBits || o.intentBits, p.oldBytes || o.oldBytes, p.chunks || o.chunks,
-		p.sequence || o.sequence}
+		p.logRemoval || o.logRemoval, p.sequence || o.sequence}
 }
 
 func (p prerequisites) needsFirstFlush() bool { return p.intentBits || p.oldBytes || p.chunks }

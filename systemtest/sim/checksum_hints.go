@@ -93,7 +93,8 @@ func (n *node) loseChecksums(power bool) {
 // checkBlock says how a block relates to its stored checksum.
 func (r *simReplica) checkBlock(b int64) peer.BlockCheck {
 	var check peer.BlockCheck
-	check.Sum, check.Stored = r.sumsOf(b)
+	check.Hash, check.Stored = r.sumsOf(b)
+	check.CRC = check.Hash
 
 	hint, isHint := r.hints.outdated[b]
 	if isHint {
@@ -105,11 +106,9 @@ func (r *simReplica) checkBlock(b int64) peer.BlockCheck {
 	})
 
 	switch {
-	case check.Sum == check.Stored:
+	case check.Hash == check.Stored:
 	case isKnownCorrupt:
 		check.State = peer.BlockCorrupt
-	case r.hints.read[b]:
-		check.State = peer.BlockSuspectRead
 	default:
 		check.State = peer.BlockSuspect
 	}
@@ -184,22 +183,13 @@ func (r *simReplica) noteLeavers(list []peer.OtherReplica) {
 // checkBlocks answers peer.CheckBlocks.
 func (c *Cluster) checkBlocks(r *simReplica, cmd *peer.Command) *peer.BlockChecks {
 	checks := new(peer.BlockChecks)
-	isInSync := len(cmd.Others) == 1 && (r.hints.inSync[cmd.Others[0].ID.Birth] || c.isPlanted(BreakOlderVersion))
 
 	for b, end := blocksIn(cmd.Off, cmd.Len); b < end; b++ {
 		check := r.checkBlock(b)
 		if c.isPlanted(BreakSuspects) {
-			check = peer.BlockCheck{Sum: check.Sum, Stored: check.Sum}
+			check = peer.BlockCheck{CRC: check.Hash, Hash: check.Hash, Stored: check.Hash}
 		}
 		checks.Blocks = append(checks.Blocks, check)
-
-		if isInSync {
-			checks.InSyncSeq = max(checks.InSyncSeq, r.hints.seqs[uint32(b*sumBlock/r.spec.Region)])
-		}
-	}
-
-	if isInSync && c.isPlanted(BreakOlderVersion) {
-		checks.InSyncSeq = 1
 	}
 
 	return checks

@@ -56,7 +56,6 @@ func (x *leaderNexus) Execute(t *target.Task) {
 		t.State = r
 	}
 	r.Owner, r.CDB, r.DataOut, r.InLen = t, t.CDB, t.DataOut, int(min(t.ExpIn, math.MaxInt32))
-	r.DataSums = t.DataSums
 	x.handler.Execute(r)
 }
 

@@ -22,11 +22,17 @@ type Table struct {
 	File   vfs.File   // the file; nil: there is none
 	volume ids.Volume // the volume whose checksums they are
 	size   int64      // the size of the replica, in bytes
-	zeros  uint32     // the CRC of a block of zeros
-	tail   uint32     // the CRC of zeros for the last block, which may be shorter
 
-	// FlushData makes the replica's bytes durable. It is called before a written block loses its corruption mark.
+	// FlushData makes the replica's bytes durable, and the log with them.
 	FlushData func() error
+	// MayHash reports whether new checksums are hashes. Otherwise they are CRCs.
+	MayHash func() bool
+	// ReportUnverified is told of suspect blocks whose bytes somebody gets.
+	ReportUnverified func([]peer.Extent)
+
+	log             checksumLog
+	areHintsDurable bool         // the log was intact when the hints arose; it is set before the table is used
+	accepting       atomic.Int32 // how many readers have accepted suspect blocks, and wait until that is durable
 
 	locks  [leafLocks]sync.Mutex // each guards the leaves of every 64th page of the file, and their states
 	states [leafLocks]leafStates
@@ -42,17 +48,19 @@ type Table struct {
 
 	holds [64]sync.RWMutex // locks for reads and writes of parts of blocks: see LockEdges
 
-	Offline *OfflineChecks // set only while a pool is read without a node
+	Offline        *OfflineChecks // set only while a pool is read without a node
+	offlineRecords leafRecords    // the log, which such a reader cannot replay into the file
 }
 
 const leafLocks = 64
 
 // New returns the checksums in an open file. If f is nil, all are unknown, and none are stored.
 func New(f vfs.File, spec peer.Spec) *Table {
-	s := &Table{File: f, volume: spec.Volume, size: spec.Size, zeros: zeroSum(BlockSize), owner: rand.Uint64() | 1<<63}
-	s.tail = zeroSum((spec.Size-1)%BlockSize + 1)
+	s := &Table{File: f, volume: spec.Volume, size: spec.Size, owner: rand.Uint64() | 1<<63}
 	s.group.Flush = s.flush
 	s.FlushData = func() error { return nil }
+	s.MayHash = func() bool { return false }
+	s.ReportUnverified = func([]peer.Extent) {}
 	s.disabled.Store(f == nil)
 	return s
 }
@@ -103,6 +111,7 @@ func (s *Table) store(i int64, l *leaf, state leafState) (isStored bool) {
 	}
 	b := sectors.Get().(*[leafSize]byte)
 	defer sectors.Put(b)
+	l.mayHaveHashes = l.mayHaveHashes || s.MayHash()
 	encodeLeaf(b[:], s.volume, i, l)
 	defer s.dirty.Store(true) // A flush that begins before the write has ended must not clear it.
 	err := s.File.WriteAt(b[:], leafAt(i))
@@ -126,60 +135,13 @@ func (s *Table) store(i int64, l *leaf, state leafState) (isStored bool) {
 	return err == nil
 }
 
-// blockSum returns the checksum of the block with this index, whose bytes are b.
-func (s *Table) blockSum(index int64, b []byte) uint32 { return sumOf(b, s.zerosOf(index)) }
-
-// zerosOf returns the CRC that the block with this index has if it is all zeros.
-func (s *Table) zerosOf(index int64) uint32 {
-	if index == (s.size-1)/BlockSize {
-		return s.tail
-	}
-
-	return s.zeros
-}
-
-// nextLeafSums computes the checksums of the first blocks of data, up to the end of their leaf, and stores them in
-// l.sums[from:to]. The parameter first is the block index at which data begins. The results are the leaf's number i,
-// the bounds from and to, and the bytes of data that belong to later leaves.
-func (s *Table) nextLeafSums(l *leaf, first int64, data []byte) (i int64, from, to int, rest []byte) {
-	i, from = first/leafSums, int(first%leafSums)
-	for to = from; to < leafSums && len(data) > 0; to++ {
-		n := min(BlockSize, len(data))
-		l.sums[to] = s.blockSum(first, data[:n])
-		data = data[n:]
-		first++
-	}
-	return i, from, to, data
-}
-
 // Put computes and stores the checksum of each block in data. The parameter first is the block index at which data
 // begins.
 func (s *Table) Put(first int64, data []byte) {
-	var l leaf
+	var has summedBlocks
 	for len(data) > 0 {
-		i, from, to, rest := s.nextLeafSums(&l, first, data)
-		s.updateLeaf(i, from, to, &l, written)
-		first, data = first+int64(to-from), rest
-	}
-}
-
-// PutWritten stores the checksums of a write of whole blocks. It computes them only if the command has not brought
-// them.
-func (s *Table) PutWritten(c *peer.Call) {
-	first, sums := c.Off/BlockSize, c.DataSums.Range(0, c.Len)
-	if sums == nil {
-		s.Put(first, c.Data)
-		return
-	}
-	var l leaf
-	for len(sums) > 0 {
-		from := int(first % leafSums)
-		n := min(len(sums), leafSums-from)
-		for k, crc := range sums[:n] {
-			l.sums[from+k] = crc ^ s.zeros
-		}
-		s.updateLeaf(first/leafSums, from, from+n, &l, written)
-		first, sums = first+int64(n), sums[n:]
+		first, data = s.sumNextLeaf(&has, first, data)
+		s.updateLeaf(has.leaf, has.from, has.to, &leaf{sums: has.sums}, written)
 	}
 }
 
@@ -259,11 +221,15 @@ func (s *Table) changeLeaf(i int64, from, to int, next *leaf, why updateCause) (
 		return true
 	case blank && l.isEmpty():
 		s.setState(i, state.ofBlankLeaf())
+
+		return false
 	case hasUnmarked:
 		s.storeWithoutMarks(i, &l, state)
 	case changed:
 		s.store(i, &l, state)
 	}
+
+	s.record(leafPart{i, from, to}, &l)
 
 	return false
 }
@@ -320,17 +286,26 @@ func (s *Table) storeIfOutdated(i int64) bool {
 // Sync makes all earlier writes to the checksum file durable. Concurrent callers share one flush.
 func (s *Table) Sync() error { return s.group.Do() }
 
+// flush is also the checkpoint of the log, unless the file lacks a leaf.
 func (s *Table) flush() error {
-	if !s.dirty.Swap(false) {
-		return nil
-	}
-	err := s.File.Flush()
-	if err != nil {
+	base := s.nextLogBlock()
+	isComplete := s.HasLog() && s.storeOutdatedLeaves()
+
+	if s.dirty.Swap(false) {
 		// After a failed flush the content of the file is unknown. So it is not used until it is reopened (invariant
 		// 10). The data does not depend on it.
-		s.disabled.Store(true)
+		if err := s.File.Flush(); err != nil {
+			s.disabled.Store(true)
+
+			return err
+		}
 	}
-	return err
+
+	if isComplete && !s.disabled.Load() {
+		s.checkpointLog(base)
+	}
+
+	return nil
 }
 
 // disableIfLost stops all use of the checksum file if err is poolfs.ErrLost. That error means that a flush on the

@@ -103,6 +103,8 @@ func checkSumsFile(f vfs.File, spec peer.Spec) error {
 
 // Close closes the file. It does not flush it.
 func (s *Table) Close() {
+	s.log.checkpoints.Wait()
+
 	if s.File != nil {
 		s.File.Close()
 	}

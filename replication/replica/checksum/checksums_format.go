@@ -12,7 +12,7 @@ import (
 )
 
 // The checksums are in a file beside the data (invariant 16). The file consists of leaves. A leaf is one sector of 512
-// bytes: it has the CRC-32C of each of 112 blocks of 4096 bytes, and a checksum of its own. FORMATS.md draws it.
+// bytes: it has the checksums of 112 blocks of 4096 bytes, and one of its own. FORMATS.md draws it.
 const (
 	magicSums = "PMSSUMS\n"
 	magicLeaf = "PMSCRCS\n"
@@ -26,6 +26,9 @@ const (
 	sumsHead   = vfs.BlockSize // the length of the file's first block, which has no leaves
 	pageLeaves = vfs.BlockSize / leafSize
 
+	// hashedLeafVersion is the version of a leaf that may have hashes. Older programs take its checksums for unknown.
+	hashedLeafVersion = 2
+
 	// Unknown means that nothing is known of the block. A block whose real checksum has this value is never
 	// checked.
 	Unknown = 0xFFFFFFFF
@@ -37,6 +40,8 @@ const (
 type leaf struct {
 	sums    [leafSums]uint32
 	corrupt blockSet // the blocks with a corruption mark (corruption_marks.go)
+
+	mayHaveHashes bool
 }
 
 func leavesOf(size int64) int64 { return (size + LeafSpan - 1) / LeafSpan }
@@ -47,14 +52,6 @@ func FileSize(size int64) int64 {
 }
 
 func leafAt(i int64) int64 { return sumsHead + i*leafSize }
-
-// sumOf returns the checksum that is stored for a block: its CRC XOR the parameter zeros, which is the CRC of an
-// all-zero block of the same length. So the result is 0 for a block of zeros. Only the last block of a replica may be
-// shorter than 4096 bytes.
-func sumOf(b []byte, zeros uint32) uint32 { return crc32.Checksum(b, record.Castagnoli()) ^ zeros }
-
-// zeroSum returns the CRC of n zeros; n is at most 4096.
-func zeroSum(n int64) uint32 { return crc32.Checksum(make([]byte, n), record.Castagnoli()) }
 
 // encodeSumsHead returns the first block of the file.
 func encodeSumsHead(v ids.Volume) []byte { return record.EncodeBlock(magicSums, v[:]) }
@@ -73,6 +70,9 @@ func encodeLeaf(b []byte, v ids.Volume, index int64, l *leaf) {
 	clear(b[:leafHead])
 	copy(b, magicLeaf)
 	binary.BigEndian.PutUint32(b[8:], record.Version)
+	if l.mayHaveHashes {
+		binary.BigEndian.PutUint32(b[8:], hashedLeafVersion)
+	}
 	binary.BigEndian.PutUint32(b[12:], uint32(index))
 	copy(b[16:], v[:])
 	copy(b[leafMarks:], l.corrupt[:])
@@ -85,7 +85,7 @@ func encodeLeaf(b []byte, v ids.Volume, index int64, l *leaf) {
 // decodeLeaf decodes a leaf. blank says that it was never written. In that case, and after an error, all its checksums
 // are unknown.
 func decodeLeaf(b []byte, v ids.Volume, index int64, l *leaf) (blank bool, err error) {
-	l.corrupt = blockSet{}
+	l.corrupt, l.mayHaveHashes = blockSet{}, false
 	for i := range l.sums {
 		l.sums[i] = Unknown
 	}
@@ -96,9 +96,9 @@ func decodeLeaf(b []byte, v ids.Volume, index int64, l *leaf) (blank bool, err e
 		return false, fmt.Errorf("%w: no %q", vfs.ErrCorrupt, magicLeaf[:7])
 	case crc32.Checksum(b[:leafSize-4], record.Castagnoli()) != binary.BigEndian.Uint32(b[leafSize-4:]):
 		return false, fmt.Errorf("%w: the checksum of %q differs", vfs.ErrCorrupt, magicLeaf[:7])
-	case binary.BigEndian.Uint32(b[8:]) != record.Version:
+	case binary.BigEndian.Uint32(b[8:]) != record.Version && binary.BigEndian.Uint32(b[8:]) != hashedLeafVersion:
 		return false, fmt.Errorf("%w: %q has version %d, and this program knows %d", vfs.ErrVersion, magicLeaf[:7],
-			binary.BigEndian.Uint32(b[8:]), record.Version)
+			binary.BigEndian.Uint32(b[8:]), hashedLeafVersion)
 	case binary.BigEndian.Uint32(b[12:]) != uint32(index) || ids.Volume(b[16:32]) != v:
 		return false, fmt.Errorf("%w: leaf %d of volume %s is at the place of leaf %d of volume %s", vfs.ErrCorrupt,
 			binary.BigEndian.Uint32(b[12:]), ids.Volume(b[16:32]), index, v)
@@ -107,5 +107,6 @@ func decodeLeaf(b []byte, v ids.Volume, index int64, l *leaf) (blank bool, err e
 		l.sums[i] = binary.BigEndian.Uint32(b[leafHead+4*i:])
 	}
 	copy(l.corrupt[:], b[leafMarks:])
+	l.mayHaveHashes = binary.BigEndian.Uint32(b[8:]) == hashedLeafVersion
 	return false, nil
 }

@@ -24,8 +24,7 @@ func TestFormatsOfChecksums(t *testing.T) {
 	recordtest.Compare(t, "leaf", b, 512, map[int]string{0: "504d53435243530a00000001" + "00000102",
 		16: recordtest.ID(7), 60: "01020304",
 		504: "0a0b0c0d"})
-	if leafAt(3) != 4096+1536 || FileSize(448<<10) != 8192 || FileSize(8*448<<10+512) != 12288 ||
-		zeroSum(4096) != 0x98f94189 {
+	if leafAt(3) != 4096+1536 || FileSize(448<<10) != 8192 || FileSize(8*448<<10+512) != 12288 {
 		t.Fatal("the places of the sums")
 	}
 }

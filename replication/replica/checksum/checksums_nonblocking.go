@@ -16,6 +16,9 @@ func (s *Table) Peek(first int64, out []uint32, recent *LeafCache) error {
 		}
 		first, out = first+int64(n), out[n:]
 	}
+	if s.accepting.Load() > 0 { // One of these checksums may not be durable yet.
+		return vfs.ErrNotCached
+	}
 	return nil
 }
 
@@ -47,12 +50,16 @@ func (s *Table) peekLeaf(first int64, out []uint32, recent *LeafCache) (int, err
 }
 
 // Matches reports whether each whole block in data has the checksum in want, which Peek has filled. An unknown checksum
-// counts as a mismatch. The parameter first is the block index at which data begins.
-func (s *Table) Matches(first int64, data []byte, want []uint32) bool {
+// counts as a mismatch.
+func (s *Table) Matches(data []byte, want []uint32) bool {
+	isHash := s.MayHash()
+
 	for i := range len(data) / BlockSize {
-		if want[i] == Unknown || want[i] != s.blockSum(first+int64(i), data[i*BlockSize:][:BlockSize]) {
+		b := data[i*BlockSize:][:BlockSize]
+		if want[i] == Unknown || want[i] != sumOf(b, isHash) && want[i] != sumOf(b, !isHash) {
 			return false
 		}
 	}
+
 	return true
 }

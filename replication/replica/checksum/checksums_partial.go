@@ -59,7 +59,7 @@ func (s *Table) LockEdges(lo, hi int64, alone bool) (release func()) {
 func (s *Table) Poison(index int64, b []byte) {
 	var l leaf
 	k := index % leafSums
-	l.sums[k] = s.blockSum(index, b) ^ poisonMask
+	l.sums[k] = sumOf(b, s.MayHash()) ^ poisonMask
 	l.corrupt.add(int(k)) // It keeps a mark that it has.
 	s.updateLeaf(index/leafSums, int(k), int(k)+1, &l, written)
 }

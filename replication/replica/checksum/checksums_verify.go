@@ -15,89 +15,139 @@ type Purpose uint8
 
 // These are the purposes of a read.
 const (
-	Serve   Purpose = iota // Somebody gets the bytes, and may rely on them. The block is noted as read.
+	Accept  Purpose = iota // Somebody may rely on the bytes. They durably get their checksum, and are reported.
 	Inspect                // Nobody relies on the bytes, so nothing changes.
 	Strict                 // A suspect block counts as a mismatch.
-	Accept                 // The block's bytes are right from now on, and get their checksum.
+	Copy                   // The bytes are reported, but the block keeps its hint, and can still be repaired.
 )
 
-// Verify is like Check, and returns an error for blocks that do not match.
-func (s *Table) Verify(first int64, b []byte, why Purpose) error {
+// Verify checks the blocks in data, which begin at block index first, against their stored checksums. An unknown
+// checksum is computed from its block, and a hint that matches its block is trusted from now on.
+func (s *Table) Verify(first int64, data []byte, why Purpose) error {
 	if s.Offline != nil {
-		return s.verifyReadOnly(first, b)
+		return s.verifyReadOnly(first, data)
 	}
 
-	if at, bad := s.Check(first, b, why); bad > 0 {
-		return fmt.Errorf("%w: %d of them, the first at %d", ErrMismatch, bad, at*BlockSize)
+	return s.verify(first, data, verification{why: why})
+}
+
+// VerifyHints is Verify for those blocks whose checksums are still hints. It needs no lock against writes: a write ends
+// the hint of its block, so an earlier read of that block has no effect.
+func (s *Table) VerifyHints(first int64, data []byte, why Purpose) error {
+	return s.verify(first, data, verification{why: why, onlyHints: true})
+}
+
+// verification is the state of one call of verify.
+type verification struct {
+	why       Purpose
+	onlyHints bool
+
+	mismatches    int
+	firstMismatch int64         // the index of a block
+	unverified    []peer.Extent // the suspect blocks that are accepted or copied
+	isAccepting   bool          // it is counted in Table.accepting
+}
+
+func (s *Table) verify(first int64, data []byte, v verification) error {
+	var has summedBlocks
+	for len(data) > 0 {
+		first, data = s.sumNextLeaf(&has, first, data)
+		s.checkLeaf(&has, &v)
 	}
+
+	if v.isAccepting {
+		defer s.accepting.Add(-1)
+	}
+	if len(v.unverified) > 0 {
+		s.ReportUnverified(v.unverified)
+	}
+
+	// A block may match only because another reader has accepted it a moment ago.
+	if v.why == Accept && s.accepting.Load() > 0 {
+		if err := s.commit(); err != nil {
+			return err
+		}
+	}
+
+	if v.mismatches > 0 {
+		return fmt.Errorf("%w: %d of them, the first at %d", ErrMismatch, v.mismatches, v.firstMismatch*BlockSize)
+	}
+
 	return nil
 }
 
-// Check verifies the blocks in data, which begin at block index first, against their stored checksums. It returns the
-// index of the first block that does not match, and the number of such blocks. An unknown checksum is computed from
-// its block, and a hint that matches its block is trusted from now on.
-func (s *Table) Check(first int64, data []byte, why Purpose) (at int64, bad int) {
-	var has leaf
-	for len(data) > 0 {
-		i, from, to, rest := s.nextLeafSums(&has, first, data)
-
-		mismatches := s.checkLeaf(leafPart{i, from, to}, &has, why, false)
-		for k := from; k < to && !mismatches.isEmpty(); k++ {
-			if !mismatches.has(k) {
-				continue
-			}
-
-			if bad == 0 {
-				at = i*leafSums + int64(k)
-			}
-			bad++
-		}
-
-		first, data = first+int64(to-from), rest
-	}
-
-	return at, bad
-}
-
-// checkLeaf compares some checksums of a leaf with those in has, and returns the blocks that do not match. With
-// onlyHints it leaves all blocks alone whose checksums are no hints.
-func (s *Table) checkLeaf(part leafPart, has *leaf, why Purpose, onlyHints bool) (mismatches blockSet) {
-	m := s.LeafLock(part.leaf)
+// checkLeaf compares some blocks with their leaf.
+func (s *Table) checkLeaf(has *summedBlocks, v *verification) {
+	m := s.LeafLock(has.leaf)
 	m.Lock()
 	defer m.Unlock()
 
 	var l leaf
-	state, blank := s.loadWithState(part.leaf, &l)
+	state, blank := s.loadWithState(has.leaf, &l)
 	hasChanged := false
 
-	for k := part.from; k < part.to; k++ {
-		isHint, isMatch := state.hints.has(k), l.sums[k] == has.sums[k]
+	var accepted blockSet
+	for k := has.from; k < has.to; k++ {
+		isHint, index := state.hints.has(k), has.leaf*leafSums+int64(k)
 
 		switch {
-		case !isHint && (isMatch || onlyHints):
-		case isMatch, l.sums[k] == Unknown, isHint && why == Accept:
-			// A hint that matches is written again, too: after a failed flush it may be only in the page cache.
+		case !isHint && (v.onlyHints || l.sums[k] == has.sums[k]):
+			continue
+		case l.sums[k] == Unknown:
 			l.sums[k] = has.sums[k]
-			state.dropHints(k, k+1)
-			hasChanged = true
-		case !isHint, why == Strict:
-			mismatches.add(k)
-		case why == Serve:
-			state.read.add(k)
+		case has.matches(k, l.sums[k]):
+			if !has.isHash && !isHint {
+				continue
+			}
+			if has.isHash { // This converts a CRC.
+				l.sums[k] = has.sums[k]
+			}
+		case !isHint, v.why == Strict:
+			if v.mismatches++; v.mismatches == 1 {
+				v.firstMismatch = index
+			}
+			continue
+		case v.why == Inspect:
+			continue
+		default:
+			v.unverified = append(v.unverified, peer.Extent{Off: index * BlockSize, Len: s.BytesOf(index)})
+			if v.why == Copy {
+				continue
+			}
+
+			l.sums[k] = has.sums[k]
+			accepted.add(k)
+		}
+
+		// A hint that matches is written again, too: after a failed flush it may be only in the page cache.
+		state.dropHints(k, k+1)
+		hasChanged = true
+	}
+
+	if hasChanged {
+		s.storeChecked(has.leaf, &l, state, blank)
+	}
+
+	if !accepted.isEmpty() && !v.isAccepting {
+		v.isAccepting = true
+		s.accepting.Add(1)
+	}
+	for k := has.from; k < has.to && !accepted.isEmpty(); k++ {
+		if accepted.has(k) {
+			s.record(leafPart{has.leaf, k, k + 1}, &l)
 		}
 	}
+}
 
-	switch {
-	case !hasChanged:
-		s.setState(part.leaf, state)
-	case blank && l.isEmpty():
-		s.setState(part.leaf, state.ofBlankLeaf())
-	default:
-		s.recent.Load().drop(s, part.leaf)
-		s.store(part.leaf, &l, state)
+// storeChecked stores a leaf that a read has changed. The caller holds the leaf's lock.
+func (s *Table) storeChecked(i int64, l *leaf, state leafState, wasBlank bool) {
+	if wasBlank && l.isEmpty() {
+		s.setState(i, state.ofBlankLeaf())
+		return
 	}
 
-	return mismatches
+	s.recent.Load().drop(s, i)
+	s.store(i, l, state)
 }
 
 // OfflineChecks says how reads deal with checksums. It may be changed between reads.
@@ -109,20 +159,26 @@ type OfflineChecks struct {
 // verifyReadOnly is like verify, but stores no checksum. One that may be out of date still vouches for a block that
 // matches it, as most do after a power cut.
 func (s *Table) verifyReadOnly(first int64, data []byte) error {
-	var has, stored leaf
+	var has summedBlocks
+	var stored leaf
+
 	for len(data) > 0 {
-		i, from, to, rest := s.nextLeafSums(&has, first, data)
-		_, lost := s.load(i, &stored)
+		first, data = s.sumNextLeaf(&has, first, data)
+
+		_, lost := s.load(has.leaf, &stored)
 		isLeafIntact := lost == nil && !s.disabled.Load()
 
-		trusted := stored
-		trusted.setUnknown(s.stateOf(i).untrusted())
+		untrusted := s.stateOf(has.leaf).untrusted()
+		stored.apply(s.offlineRecords[has.leaf], untrusted.without(stored.corrupt))
 
-		for k := from; k < to; k++ {
-			index := i*leafSums + int64(k)
+		trusted := stored
+		trusted.setUnknown(untrusted)
+
+		for k := has.from; k < has.to; k++ {
+			index := has.leaf*leafSums + int64(k)
 
 			switch {
-			case stored.sums[k] == has.sums[k] || s.Offline.AcceptCorrupt:
+			case has.matches(k, stored.sums[k]) || s.Offline.AcceptCorrupt:
 			case trusted.sums[k] != Unknown:
 				return fmt.Errorf("%w: the first at %d", ErrMismatch, index*BlockSize)
 			case stored.sums[k] == Unknown && has.sums[k] == 0 && isLeafIntact: // the block was never written
@@ -130,9 +186,6 @@ func (s *Table) verifyReadOnly(first int64, data []byte) error {
 				s.Offline.Unverified(peer.Extent{Off: index * BlockSize, Len: s.BytesOf(index)})
 			}
 		}
-
-		first += int64(to - from)
-		data = rest
 	}
 
 	return nil

@@ -7,13 +7,12 @@ package checksum
 // the marks of the others. The parameter first is the index of the first block. The caller makes sure that these blocks
 // are not being written.
 func (s *Table) UpdateMarks(first int64, data []byte) {
-	var has leaf
+	var has summedBlocks
 	hasChanged := false
 
 	for len(data) > 0 {
-		i, from, to, rest := s.nextLeafSums(&has, first, data)
-		hasChanged = s.updateMarksOfLeaf(i, from, to, &has) || hasChanged
-		first, data = first+int64(to-from), rest
+		first, data = s.sumNextLeaf(&has, first, data)
+		hasChanged = s.updateMarksOfLeaf(&has) || hasChanged
 	}
 
 	if hasChanged {
@@ -21,7 +20,9 @@ func (s *Table) UpdateMarks(first int64, data []byte) {
 	}
 }
 
-func (s *Table) updateMarksOfLeaf(i int64, from, to int, has *leaf) (hasChanged bool) {
+func (s *Table) updateMarksOfLeaf(has *summedBlocks) (hasChanged bool) {
+	i, from, to := has.leaf, has.from, has.to
+
 	m := s.LeafLock(i)
 	m.Lock()
 	defer m.Unlock()
@@ -33,7 +34,7 @@ func (s *Table) updateMarksOfLeaf(i int64, from, to int, has *leaf) (hasChanged 
 
 	var corrupt blockSet
 	for k := from; k < to; k++ {
-		if current.sums[k] != Unknown && current.sums[k] != has.sums[k] {
+		if current.sums[k] != Unknown && !has.matches(k, current.sums[k]) {
 			corrupt.add(k)
 			l.corrupt.add(k)
 		}

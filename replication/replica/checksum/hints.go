@@ -40,16 +40,6 @@ func (s *Table) AddHints(off, end int64) {
 
 // HasHints reports whether some checksum from off to end is still a hint.
 func (s *Table) HasHints(off, end int64) bool {
-	return s.hasAny(off, end, func(state leafState) blockSet { return state.hints })
-}
-
-// HasReadSuspects reports whether somebody has read a suspect block from off to end.
-func (s *Table) HasReadSuspects(off, end int64) bool {
-	return s.hasAny(off, end, func(state leafState) blockSet { return state.read })
-}
-
-// hasAny reports whether a block from off to end is in the set that choose takes from the state of its leaf.
-func (s *Table) hasAny(off, end int64, choose func(leafState) blockSet) bool {
 	if s.disabled.Load() {
 		return false
 	}
@@ -57,10 +47,10 @@ func (s *Table) hasAny(off, end int64, choose func(leafState) blockSet) bool {
 	for part := range leafParts(off, end) {
 		m := s.LeafLock(part.leaf)
 		m.Lock()
-		blocks := choose(s.stateOf(part.leaf))
+		hints := s.stateOf(part.leaf).hints
 		m.Unlock()
 
-		if blocks.without(blocksOf(part.from, part.to)) != blocks {
+		if hints.without(blocksOf(part.from, part.to)) != hints {
 			return true
 		}
 	}
@@ -68,61 +58,60 @@ func (s *Table) hasAny(off, end int64, choose func(leafState) blockSet) bool {
 	return false
 }
 
-// CheckHints is Check for those blocks whose checksums are still hints. It needs no lock against writes: a write ends
-// the hint of its block, so an earlier read of that block has no effect.
-func (s *Table) CheckHints(first int64, data []byte, why Purpose) {
-	var has leaf
-	for len(data) > 0 {
-		i, from, to, rest := s.nextLeafSums(&has, first, data)
-		s.checkLeaf(leafPart{i, from, to}, &has, why, true)
-
-		first, data = first+int64(to-from), rest
-	}
-}
+// AreHintsDurable returns peer.BlockChecks.AreHintsDurable.
+func (s *Table) AreHintsDurable() bool { return s.areHintsDurable }
 
 // ForgetHints makes the hints from off to end unknown checksums, because their blocks cannot be read.
 func (s *Table) ForgetHints(off, end int64) {
-	var unknown leaf
-	for k := range unknown.sums {
-		unknown.sums[k] = Unknown
+	for part := range leafParts(off, end) {
+		m := s.LeafLock(part.leaf)
+		m.Lock()
+
+		var l leaf
+		state, blank := s.loadWithState(part.leaf, &l)
+
+		kept := state.hints.without(blocksOf(part.from, part.to))
+		l.setUnknown(state.hints.without(kept))
+		state.hints = kept
+
+		s.storeChecked(part.leaf, &l, state, blank)
+		s.record(part, &l)
+		m.Unlock()
 	}
 
-	for part := range leafParts(off, end) {
-		s.checkLeaf(part, &unknown, Accept, true)
-	}
+	_ = s.commit() // A failed flush breaks the replica.
 }
 
 // Describe compares the blocks in data, which begin at block index first, with their stored checksums, and says of
 // each how it relates to them. It changes nothing.
 func (s *Table) Describe(first int64, data []byte) (out []peer.BlockCheck) {
-	var has, stored leaf
-	for len(data) > 0 {
-		i, from, to, rest := s.nextLeafSums(&has, first, data)
+	var stored leaf
 
-		m := s.LeafLock(i)
+	for part := range leafParts(first*BlockSize, first*BlockSize+int64(len(data))) {
+		m := s.LeafLock(part.leaf)
 		m.Lock()
-		state, _ := s.loadWithState(i, &stored)
+		state, _ := s.loadWithState(part.leaf, &stored)
 		m.Unlock()
 
-		for k := from; k < to; k++ {
-			zeros := s.zerosOf(i*leafSums + int64(k))
-			check := peer.BlockCheck{Sum: has.sums[k] ^ zeros, Stored: stored.sums[k] ^ zeros}
+		for k := part.from; k < part.to; k++ {
+			n := min(BlockSize, len(data))
+			check := peer.CheckOf(data[:n])
+			data = data[n:]
+
+			if stored.sums[k] != Unknown {
+				check.Stored = stored.sums[k]
+			}
 
 			switch {
-			case stored.sums[k] == has.sums[k], stored.sums[k] == Unknown:
-				check.Stored = check.Sum
-			case !state.hints.has(k):
-				check.State = peer.BlockCorrupt
-			case state.read.has(k):
-				check.State = peer.BlockSuspectRead
-			default:
+			case check.Matches(check.Stored):
+			case state.hints.has(k):
 				check.State = peer.BlockSuspect
+			default:
+				check.State = peer.BlockCorrupt
 			}
 
 			out = append(out, check)
 		}
-
-		first, data = first+int64(to-from), rest
 	}
 
 	return out
@@ -141,6 +130,7 @@ func (s *Table) Inherit(old *Table) bool {
 		s.states[k] = old.states[k].clone()
 		s.locks[k].Unlock()
 	}
+	s.areHintsDurable = old.areHintsDurable
 	s.dirty.Store(true)
 
 	return true

@@ -1,11 +1,13 @@
 package checksum
 
-import "maps"
+import (
+	"maps"
+	"slices"
+)
 
 // leafState is what only this process knows about a leaf. The zero value says that the file can be trusted.
 type leafState struct {
 	hints blockSet // the blocks whose checksums are hints; none of them was written since the replica was opened
-	read  blockSet // the suspect ones among them whose bytes somebody has got
 	// isOutdated says that the last write of the leaf has failed, so all its checksums are unknown.
 	isOutdated bool
 }
@@ -21,8 +23,6 @@ func (s leafState) untrusted() blockSet {
 
 // dropHints ends the hints of the blocks [from, to), and reports whether there were any.
 func (s *leafState) dropHints(from, to int) bool {
-	s.read.removeAllBut(blockSet{}, from, to)
-
 	return s.hints.removeAllBut(blockSet{}, from, to)
 }
 
@@ -92,4 +92,38 @@ func setSparse[V comparable](m *map[int64]V, key int64, value V) {
 	if len(*m) == 0 {
 		*m = nil // An empty map keeps the memory of its largest size.
 	}
+}
+
+// hasHints reports whether any checksum is still a hint.
+func (s *Table) hasHints() (has bool) {
+	for k := 0; k < len(s.states) && !has; k++ {
+		s.locks[k].Lock()
+
+		has = len(s.states[k].onlyHints) > 0
+		for _, state := range s.states[k].others {
+			has = has || !state.hints.isEmpty()
+		}
+
+		s.locks[k].Unlock()
+	}
+
+	return has
+}
+
+// storeOutdatedLeaves repeats all writes of leaves that have failed. It reports whether the file is up to date.
+func (s *Table) storeOutdatedLeaves() bool {
+	var outdated []int64
+	for k := range s.states {
+		s.locks[k].Lock()
+
+		for i, state := range s.states[k].others {
+			if state.isOutdated {
+				outdated = append(outdated, i)
+			}
+		}
+
+		s.locks[k].Unlock()
+	}
+
+	return !slices.ContainsFunc(outdated, func(i int64) bool { return !s.storeIfOutdated(i) })
 }

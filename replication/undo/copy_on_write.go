@@ -2,7 +2,6 @@ package undo
 
 import (
 	"cmp"
-	"hash/crc32"
 	"slices"
 	"sync"
 
@@ -225,8 +224,8 @@ func readParts(v Live, parts []Part) (bad [][]bool) {
 	return bad
 }
 
-// sumChunks sets the checksums of entries for adjacent chunks, whose bytes are b. The parameter bad says which blocks
-// could not be read (nil: none). These get a checksum that deliberately does not match.
+// sumChunks sets the CRCs of entries for adjacent chunks, whose bytes are b; tail.put adds the hashes. The parameter
+// bad says which blocks could not be read (nil: none). These get a checksum that deliberately does not match.
 func sumChunks(list []entry, b []byte, bad []bool) {
 	for i := range list {
 		e := &list[i]
@@ -234,7 +233,7 @@ func sumChunks(list []entry, b []byte, bad []bool) {
 		for k := range e.sums {
 			at := i*blocksPerChunk + k
 			part := b[at*blockSize:][:blockSize]
-			e.sums[k] = sumOf(part)
+			e.sums[k] = crcOf(part)
 			if !block.IsZero(part) {
 				e.slot = 0
 			}
@@ -249,8 +248,6 @@ func sumChunks(list []entry, b []byte, bad []bool) {
 // poisonMask is XORed into the checksum of a block that could not be read, so that reading the block from the log fails
 // its checksum.
 const poisonMask = 0x5bad5bad
-
-func sumOf(b []byte) uint32 { return crc32.Checksum(b, castagnoli()) }
 
 // readLive reads whole blocks of the replica, and returns which of them could not be read; nil means that all could.
 // Beyond the end of the replica it returns zeros.

@@ -24,6 +24,7 @@ const (
 
 	plainVersion     = 1
 	scrambledVersion = 2 // of a header with a key
+	hashedVersion    = 3 // of a header whose log may have hashes
 
 	magicHead   = "PMSUNDO\n"
 	magicSector = "PMSOLDE\n"
@@ -42,7 +43,7 @@ const slotZeros = 0xffffffff
 type entry struct {
 	chunk uint32                 // the chunk's number: its offset in the replica / Chunk
 	slot  uint32                 // the offset of the old bytes in the log's file / Chunk; or slotZeros
-	sums  [blocksPerChunk]uint32 // the CRC-32C of each block of the old bytes
+	sums  [blocksPerChunk]uint32 // the checksum of each block of the old bytes
 }
 
 // geometry says how the file of a log is divided. The first 16 KiB have the headers. The rest consists of steps:

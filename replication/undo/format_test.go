@@ -94,7 +94,7 @@ func FuzzLog(f *testing.F) {
 		resum := func(at, n int, magic string) { // the checksums are right, so that a fuzzer gets past them
 			copy(raw[at:], magic)
 			binary.BigEndian.PutUint32(raw[at+8:], plainVersion)
-			binary.BigEndian.PutUint32(raw[at+n-4:], sumOf(raw[at:at+n-4]))
+			binary.BigEndian.PutUint32(raw[at+n-4:], crcOf(raw[at:at+n-4]))
 		}
 		resum(0, blockSize, magicHead)
 		binary.BigEndian.PutUint32(raw[Chunk+504:], 1)

@@ -206,6 +206,7 @@ func (j *logMerge) run() error {
 	l.mu.Unlock()
 	if err := l.replaceHeader(first, f, func(h *header) {
 		h.table, h.tableCorrupt, h.checkpoint = w.t, false, j.pause
+		h.hasHashes = h.hasHashes || second.header.hasHashes
 		if !j.isPartial() {
 			h.to = second.to
 		}
@@ -251,7 +252,7 @@ func (j *logMerge) choose(x, y *entry) (*entry, error) {
 	if x != nil {
 		*x = j.l.withNewSums(j.first, *x)
 		var err error
-		if y != nil && x.sums == y.sums && int64(x.chunk)*Chunk >= mergedBelow(j.first, j.second) {
+		if y != nil && mayHaveSameBytes(x, y) && int64(x.chunk)*Chunk >= mergedBelow(j.first, j.second) {
 			j.work += Chunk
 			_, err = repairFromDuplicate(j.f, j.from, x, y, j.buf)
 		}
@@ -286,14 +287,14 @@ func (j *logMerge) copy(e *entry) error {
 // logs have saved the same bytes, and the second log's copy is intact. Such a pair exists if a process died before its
 // last run was durable. x is the entry of the first log, y that of the second, and buf has space for one chunk.
 func repairFromDuplicate(f, from *logFile, x, y *entry, buf []byte) (written bool, err error) {
-	if x.sums != y.sums || x.slot == slotZeros {
+	if !mayHaveSameBytes(x, y) || x.slot == slotZeros || y.slot == slotZeros {
 		return false, nil
 	}
 	if readAll(f, buf, int64(x.slot)*Chunk) && matchesChecksums(x, buf) {
 		return false, nil
 	}
 	readAll(from, buf, int64(y.slot)*Chunk)
-	if !matchesChecksums(y, buf) {
+	if !matchesChecksums(x, buf) || !matchesChecksums(y, buf) {
 		return false, from.unread // nil: neither log has the bytes
 	}
 	return true, f.WriteAt(buf, int64(x.slot)*Chunk)
@@ -302,17 +303,4 @@ func repairFromDuplicate(f, from *logFile, x, y *entry, buf []byte) (written boo
 // tableCursor returns a cursor that goes through the table of a log.
 func tableCursor(f *logFile, x *log) *cursor {
 	return &cursor{r: newTableReader(f, x.point.from, x.header.table), file: f}
-}
-
-// matchesChecksums reports whether b matches the checksums of an entry.
-func matchesChecksums(e *entry, b []byte) bool { return matchesSums(e.sums[:], b[:Chunk]) }
-
-// matchesSums reports whether each block of b matches the checksum with the same index.
-func matchesSums(sums []uint32, b []byte) bool {
-	for i := range len(b) / blockSize {
-		if sumOf(b[i*blockSize:][:blockSize]) != sums[i] {
-			return false
-		}
-	}
-	return true
 }

@@ -17,6 +17,9 @@ type header struct {
 	geo   geometry // how the file is divided
 	key   ids.ID   // scrambles the rest of the file; zero: it is not scrambled
 
+	// hasHashes says that new checksums include a hash, and that any others may. Older programs cannot check these.
+	hasHashes bool
+
 	// hasTable says that the log is complete and has a table. Then point, to and table are set here. Before that, the
 	// sectors of entries have this information. An unfinished copy sets them along with its checkpoint.
 	hasTable    bool
@@ -80,9 +83,12 @@ func (h *header) encode() []byte {
 	binary.BigEndian.PutUint64(b[168:], uint64(h.checkpoint.end))
 	copy(b[176:], h.key[:])
 
-	if h.key.IsZero() {
+	switch {
+	case h.hasHashes:
+		seal(b, magicHead, hashedVersion)
+	case h.key.IsZero():
 		seal(b, magicHead, plainVersion)
-	} else {
+	default:
 		seal(b, magicHead, scrambledVersion)
 	}
 
@@ -90,7 +96,7 @@ func (h *header) encode() []byte {
 }
 
 func decodeHeader(b []byte) (h header, err error) {
-	if err := check(b, magicHead, scrambledVersion); err != nil {
+	if err := check(b, magicHead, hashedVersion); err != nil {
 		return h, err
 	}
 	h = header{count: binary.BigEndian.Uint64(b[16:]), hasTable: b[32] == 1, entriesLost: b[33] == 1,
@@ -101,8 +107,8 @@ func decodeHeader(b []byte) (h header, err error) {
 		size: int64(binary.BigEndian.Uint64(b[88:]))}
 	copy(h.to[:], b[72:])
 	copy(h.lineage[:], b[120:])
-	if binary.BigEndian.Uint32(b[8:]) == scrambledVersion {
-		copy(h.key[:], b[176:])
+	if version := binary.BigEndian.Uint32(b[8:]); version >= scrambledVersion {
+		h.key, h.hasHashes = ids.ID(b[176:192]), version == hashedVersion
 	}
 	h.table = table{at: int64(binary.BigEndian.Uint64(b[96:])), leaves: binary.BigEndian.Uint32(b[104:]),
 		entries: binary.BigEndian.Uint32(b[108:]), end: int64(binary.BigEndian.Uint64(b[112:]))}

@@ -33,6 +33,8 @@ type Options struct {
 	MayCheckpoint func() bool
 	// MayScramble reports whether new logs may be scrambled. If it is nil, they may not.
 	MayScramble func() bool
+	// MayHash reports whether the checksums in new logs may include a hash. If it is nil, they may not.
+	MayHash func() bool
 	// HasSpaceFor reports whether background work may take so many more bytes of the pool. If it is nil, it may.
 	HasSpaceFor func(bytes int64) bool
 	// BorrowSpace returns how many of the wanted bytes a merge may take until it calls giveBack. If it is nil, a merge

@@ -100,6 +100,9 @@ func newLogs(d Disk, opt Options) *Logs {
 	if opt.MayScramble == nil {
 		opt.MayScramble = func() bool { return false }
 	}
+	if opt.MayHash == nil {
+		opt.MayHash = func() bool { return false }
+	}
 	if opt.BorrowSpace == nil {
 		opt.BorrowSpace = func(want int64) (int64, func()) { return want, func() {} }
 	}

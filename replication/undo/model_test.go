@@ -50,6 +50,7 @@ type machine struct {
 	loan          int64  // how much space a merge gets at most; 0: all that it wants
 	copying       ids.ID // a snapshot point whose unfinished copy is wanted after a restart
 	scrambles     bool   // new logs are scrambled
+	hashes        bool   // the checksums in new logs include a hash
 }
 
 const liveSize = 24 * Chunk
@@ -93,6 +94,7 @@ func (m *machine) open() error {
 	m.begun = ids.ID{}
 	m.l, err = Open(m.d, Options{Live: m.live, Wake: func() { m.woken.Store(true) }, NewID: m.id,
 		HasAmpleSpace: m.ampleSpace.Load, MayScramble: func() bool { return m.scrambles },
+		MayHash:       func() bool { return m.hashes },
 		TableCache:    func() *TableCache { return m.tables },
 		MayCheckpoint: func() bool { return m.stride > 0 },
 		BorrowSpace:   func(want int64) (int64, func()) { return min(want, cmp.Or(m.loan, want)), func() {} },
@@ -326,6 +328,7 @@ func (m *machine) work() error {
 // lives runs one life, for at most steps steps of the disk.
 func (m *machine) lives(steps int) error {
 	m.d.stop = m.d.steps + steps
+	m.hashes = steps%2 == 0 // so logs with both kinds of checksums follow each other
 	err := m.open()
 	for err == nil && !m.d.dead() {
 		err = m.work()

@@ -163,7 +163,7 @@ func hidesLossOfSlot(f *logFile, e entry) bool {
 	}
 
 	empty := zeros()[:blockSize]
-	sumOfZeros := sumOf(empty)
+	sumOfZeros := crcOf(empty)
 
 	for i, sum := range e.sums {
 		if sum != sumOfZeros {

@@ -95,7 +95,7 @@ func (c *comparison) markSpareCopies() {
 
 		for k := x.next; k != toLive; k = c.graph[k].next {
 			y := &c.graph[k]
-			if y.hasEntry && !y.isRead && y.entry.sums == x.entry.sums {
+			if y.hasEntry && !y.isRead && mayHaveSameBytes(&x.entry, &y.entry) {
 				y.isRead = c.files[i].oldBytes(&x.entry) == nil
 			}
 		}
@@ -124,7 +124,7 @@ func yieldsLiveBytes(e *entry, stored, live []byte) bool {
 
 	for i, sum := range e.sums {
 		own := stored[i*blockSize:][:blockSize]
-		if !bytes.Equal(own, live[i*blockSize:][:blockSize]) && sumOf(own) == sum {
+		if !bytes.Equal(own, live[i*blockSize:][:blockSize]) && matchesSum(sum, own) {
 			return false
 		}
 	}

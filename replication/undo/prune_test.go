@@ -279,10 +279,10 @@ func TestPruningComparesBytes(t *testing.T) {
 	// XORing the polynomial of CRC-32C into a block leaves its checksum as it is.
 	forged := make([]byte, Chunk)
 	fill(forged, 77)
-	sum := sumOf(forged[:blockSize])
+	sum := crcOf(forged[:blockSize])
 	copy(forged[100:], []byte{0xf1, 0x76, 0xec, 0x05, 0x01})
 
-	if got := sumOf(forged[:blockSize]); got != sum {
+	if got := crcOf(forged[:blockSize]); got != sum {
 		t.Fatalf("expected the checksum %x of the forged block, got %x", sum, got)
 	}
 

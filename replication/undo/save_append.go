@@ -143,6 +143,11 @@ func (t *tail) put(c startPoint, start uint32, list []entry, data []byte, at *[]
 			if t.chunk == g.chunks() {
 				break
 			}
+			if t.header.hasHashes {
+				for i := range e.sums {
+					e.sums[i] ^= hashOf(data[used*Chunk+i*blockSize:][:blockSize])
+				}
+			}
 			e.slot = slot + t.chunk
 			t.chunk++
 			used++
@@ -214,6 +219,8 @@ func (l *Logs) startNewestFile(x *log) (*tail, error) {
 		if err != nil {
 			return nil, err
 		}
+	} else if err := l.allowHashes(t); err != nil {
+		return nil, err
 	}
 	l.setSpare(nil)
 	l.mu.Lock()
@@ -240,7 +247,8 @@ func (l *Logs) newTail(g geometry) *tail {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lastNumber++
-	return &tail{number: l.lastNumber, header: header{geo: g, file: l.lastNumber}, block: make([]byte, blockSize)}
+	h := header{geo: g, file: l.lastNumber, hasHashes: l.opt.MayHash()}
+	return &tail{number: l.lastNumber, header: h, block: make([]byte, blockSize)}
 }
 
 // makeFile makes a file with space for a few chunks, durably. The caller holds l.preallocMu.

@@ -128,7 +128,8 @@ func (l *Logs) registerCopy(id, to ids.ID, size int64) (*incomingCopy, error) {
 	l.abandonCopy(id)
 	l.opt.Wake()
 	l.lastCopied = max(l.lastCopied, copiedBit) + 1
-	a := l.newCopy(startPoint{from: id, size: size}, t, header{geo: l.opt.geo, file: l.lastCopied})
+	h := header{geo: l.opt.geo, file: l.lastCopied, hasHashes: l.opt.MayHash()}
+	a := l.newCopy(startPoint{from: id, size: size}, t, h)
 	l.incoming[id] = a
 	return a, nil
 }
@@ -299,7 +300,7 @@ func (l *Logs) appendChunks(a *incomingCopy, b []byte, off int64) error {
 		e := entry{chunk: uint32((off + int64(at)) / Chunk), slot: slotZeros}
 		bad := false
 		for i := range e.sums {
-			e.sums[i] = sumOf(part[i*blockSize:][:blockSize])
+			e.sums[i] = a.header.sumOf(part[i*blockSize:][:blockSize])
 			if a.poisoned[int64(e.chunk)*blocksPerChunk+int64(i)] {
 				e.sums[i], bad = unreadableSum(), true
 			}

@@ -51,7 +51,7 @@ func (l *Logs) checkpointCopy(a *incomingCopy) error {
 	// The label is left out: leaders drop a point without one, but keep a point of another catalog.
 	l.mu.Lock()
 	h := header{count: a.header.count, file: a.header.file, geo: a.header.geo, point: a.point, to: a.to,
-		table: a.entries.t, checkpoint: checkpoint{next: a.next}}
+		table: a.entries.t, checkpoint: checkpoint{next: a.next}, hasHashes: a.header.hasHashes}
 	l.mu.Unlock()
 	h.table.end = a.end
 	if err := writeBothHeaders(a.f, &h); err != nil {
@@ -73,7 +73,7 @@ func (l *Logs) adoptCopy(h header) bool {
 		return false
 	}
 	a := l.newCopy(startPoint{from: id, size: size}, l.logs[h.to], header{count: h.count, file: h.file, geo: h.geo,
-		checkpoint: h.checkpoint})
+		checkpoint: h.checkpoint, hasHashes: h.hasHashes})
 	a.state, a.next, a.end, a.entries = copyPaused, next, h.table.end, tableWriter{from: id, t: h.table}
 	a.missing = a.requiredAhead()
 	if h.table.at != Chunk || a.end < a.dataOffset() || !a.tableFitsAfter(h.table.leaves) {

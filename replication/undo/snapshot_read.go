@@ -269,7 +269,7 @@ func (s *Snapshot) fillFromEntry(chain []log, e entry, b []byte, unread []bool, 
 	defer block.Put(own)
 	take := func(i int, from []byte) bool { // copies a block if it matches its checksum
 		x := from[i*blockSize:][:blockSize]
-		if sumOf(x) != e.sums[i] {
+		if !matchesSum(e.sums[i], x) {
 			return false
 		}
 		copy(b[i*blockSize:], x)

@@ -93,7 +93,7 @@ type snapshotRepair struct {
 }
 
 // unreadableSum returns the checksum that a block gets if copy-on-write could not read it: see sumChunks.
-func unreadableSum() uint32 { return sumOf(make([]byte, blockSize)) ^ poisonMask }
+func unreadableSum() uint32 { return crcOf(make([]byte, blockSize)) ^ poisonMask }
 
 // repairChunk repairs the old bytes of chunk p with b, which begins at the chunk's block number `first`. It does
 // nothing if no log has the chunk: the snapshot then reads the live bytes, which are repaired separately.
@@ -126,13 +126,12 @@ func (m *snapshotRepair) repairEntry(x *log, e entry, b []byte, first int) error
 		n := copy(right, b)
 		clear(right[n:])
 		b = b[n:]
-		sum := sumOf(right)
 		switch {
-		case sumOf(own[i*blockSize:][:blockSize]) == e.sums[i]:
+		case matchesSum(e.sums[i], own[i*blockSize:][:blockSize]):
 			continue
-		case sum == e.sums[i]:
+		case matchesSum(e.sums[i], right):
 		case e.sums[i] == unreadableSum() && x.header.hasTable:
-			sums[i] = sum
+			sums[i] = x.header.sumOf(right)
 		case e.sums[i] == unreadableSum():
 			m.why = errIncomplete
 			continue

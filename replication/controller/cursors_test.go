@@ -38,7 +38,7 @@ func (s *cursorSite) Open(ctx context.Context, n ids.Node, e peer.Epoch) (peer.S
 }
 
 func (x cursorSession) Submit(c *peer.Call) {
-	if c.Kind != peer.SnapshotChecksums {
+	if c.Kind != peer.SnapshotDigests {
 		x.Session.Submit(c)
 		return
 	}

@@ -36,7 +36,7 @@ func (w *worn) Open(ctx context.Context, n ids.Node, e peer.Epoch) (peer.Session
 }
 
 func (s wornSession) Submit(c *peer.Call) {
-	if !slices.Contains([]peer.Kind{peer.SnapshotDiff, peer.SnapshotChecksums, peer.ReadSnapshot, peer.RepairSnapshot},
+	if !slices.Contains([]peer.Kind{peer.SnapshotDiff, peer.SnapshotDigests, peer.ReadSnapshot, peer.RepairSnapshot},
 		c.Kind) {
 		s.Session.Submit(c)
 		return
@@ -50,8 +50,8 @@ func (s wornSession) Submit(c *peer.Call) {
 		s.w.repaired = true
 	case own && !s.w.repaired && c.Kind != peer.SnapshotDiff:
 		c.Err = peer.ErrMedium
-	case c.Kind == peer.SnapshotChecksums:
-		c.Checksums = []uint32{1}
+	case c.Kind == peer.SnapshotDigests:
+		c.Digests = []peer.Digest{{1}}
 	}
 	s.w.mu.Unlock()
 	c.Done(c)

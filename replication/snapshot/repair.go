@@ -36,8 +36,7 @@ func (d *Device) Repair(ctx context.Context, ranges []block.Extent) error {
 // checkReadable returns an error if a node that may have the snapshot cannot read a range, or does not answer.
 func (q *scrubber) checkReadable(ctx context.Context, x ScrubTarget, at block.Extent) error {
 	for _, n := range x.Nodes {
-		a := q.query(ctx, n, peer.Command{Kind: peer.SnapshotChecksums, Point: peer.SnapshotPoint{ID: x.Point},
-			Off: at.Off, Len: at.Len})
+		a := q.readDigests(ctx, n, x, at)
 		if a.Err != nil && !errors.Is(a.Err, peer.ErrInvalid) {
 			return fmt.Errorf("a replica is not repaired yet at offset %d: %w", at.Off, a.Err)
 		}

@@ -238,6 +238,13 @@ func (q *scrubber) query(ctx context.Context, n ids.Node, c peer.Command) peer.R
 	return a
 }
 
+// readDigests makes a node read a range of a snapshot. CRCs would not do for comparing the results, because they are
+// equal for all versions of a block that ends with its own CRC.
+func (q *scrubber) readDigests(ctx context.Context, n ids.Node, x ScrubTarget, at block.Extent) peer.Response {
+	return q.query(ctx, n, peer.Command{Kind: peer.SnapshotDigests, Point: peer.SnapshotPoint{ID: x.Point},
+		Off: at.Off, Len: at.Len})
+}
+
 // isUnreachable reports whether an error means that a node or its pool is unreachable. Such an error says nothing about
 // the old bytes.
 func isUnreachable(err error) bool {
@@ -248,17 +255,15 @@ func isUnreachable(err error) bool {
 // those of another node.
 func (q *scrubber) compare(ctx context.Context, i int, x ScrubTarget, at block.Extent) {
 	var good, bad []ids.Node
-	var sums []uint32
+	var digests []peer.Digest
 	differ, away := false, false
 	for _, n := range x.Nodes {
-		a := q.query(ctx, n, peer.Command{Kind: peer.SnapshotChecksums, Point: peer.SnapshotPoint{ID: x.Point},
-			Off: at.Off,
-			Len: at.Len})
+		a := q.readDigests(ctx, n, x, at)
 		switch {
 		case a.Err == nil && len(good) == 0:
-			good, sums = append(good, n), a.Checksums
+			good, digests = append(good, n), a.Digests
 		case a.Err == nil:
-			good, differ = append(good, n), differ || !slices.Equal(sums, a.Checksums)
+			good, differ = append(good, n), differ || !slices.Equal(digests, a.Digests)
 		case errors.Is(a.Err, peer.ErrMedium):
 			bad = append(bad, n)
 		default:
@@ -309,8 +314,7 @@ func (q *scrubber) repairOn(ctx context.Context, x ScrubTarget, at block.Extent,
 		a := q.query(ctx, n, c)
 		if a.Err == nil {
 			q.failedRepairs[n] = 0
-			a = q.query(ctx, n, peer.Command{Kind: peer.SnapshotChecksums, Point: peer.SnapshotPoint{ID: x.Point},
-				Off: at.Off, Len: at.Len})
+			a = q.readDigests(ctx, n, x, at)
 			return a.Err == nil // if the block has not changed since the snapshot, a scrub of the volume repairs it
 		}
 		if !errors.Is(a.Err, peer.ErrMedium) {
@@ -345,8 +349,7 @@ func (q *scrubber) reportLost(ctx context.Context, i int, x ScrubTarget, at bloc
 		}
 		some, read := false, false // a node that is unreachable counts as one that can read the block
 		for _, n := range y.Nodes {
-			a := q.query(ctx, n, peer.Command{Kind: peer.SnapshotChecksums, Point: peer.SnapshotPoint{ID: y.Point},
-				Off: at.Off, Len: at.Len})
+			a := q.readDigests(ctx, n, y, at)
 			some, read = some || errors.Is(a.Err, peer.ErrMedium), read || a.Err == nil || isUnreachable(a.Err)
 		}
 		if read || !some {

@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"hash/crc32"
 	"slices"
@@ -59,11 +60,9 @@ func (k *fakeReplica) Submit(c *peer.Call) {
 		c.Err = peer.ErrMedium
 	case c.Kind == peer.ReadSnapshot:
 		copy(c.Data, k.data[id][c.Off:])
-	case c.Kind == peer.SnapshotChecksums:
+	case c.Kind == peer.SnapshotDigests:
 		k.read += c.Len
-		for at := c.Off; at < c.Off+c.Len; at += blockSize {
-			c.Checksums = append(c.Checksums, crc32.ChecksumIEEE(k.data[id][at:min(at+blockSize, c.Off+c.Len)]))
-		}
+		c.Digests = peer.DigestsOf(k.data[id][c.Off:][:c.Len], peer.DigestBlock)
 	default:
 		c.Err = peer.ErrInvalid
 	}
@@ -162,6 +161,28 @@ func testProve(t *testing.T) {
 	}
 }
 
+func TestScrubReportsDifferentVersionsOfABlockWithItsOwnCRC(t *testing.T) {
+	id := ids.ID{1}
+
+	var all fakeReplicas
+	for version := range byte(2) {
+		data := make([]byte, blockSize)
+		data[0] = version
+		sum := crc32.Checksum(data[:blockSize-4], crc32.MakeTable(crc32.Castagnoli))
+		binary.LittleEndian.PutUint32(data[blockSize-4:], sum)
+
+		all = append(all, &fakeReplica{SessionBase: peertest.NewSessionBase(peer.FenceReport{}),
+			data: map[ids.ID][]byte{id: data}, kept: map[ids.ID][]peer.Extent{id: {{Len: blockSize}}}})
+	}
+
+	out, err := Scrub(t.Context(), ScrubOptions{Sessions: all,
+		Snapshots: []ScrubTarget{{id, blockSize, []ids.Node{{0}, {1}}}},
+		Wait:      func(context.Context, int64) error { return nil }, Mismatch: func(ScrubTarget, block.Extent) {}})
+	if err != nil || out.Mismatch != blockSize {
+		t.Errorf("got %+v and %v, want a mismatch of one block", out, err)
+	}
+}
+
 // muchSaved is a replica that has kept only 16 KiB. If it is asked about a large range, it returns everything.
 type muchSaved struct{ *fakeReplica }
 
@@ -170,7 +191,7 @@ func (k muchSaved) Session(context.Context, ids.Node) (peer.Session, error) { re
 func (k muchSaved) Submit(c *peer.Call) {
 	defer c.Done(c)
 	switch c.Response = (peer.Response{}); {
-	case c.Kind == peer.SnapshotChecksums:
+	case c.Kind == peer.SnapshotDigests:
 		k.read += c.Len
 	case c.Len > firstWindow:
 		c.Extents = []peer.Extent{{Off: c.Off, Len: c.Len}}

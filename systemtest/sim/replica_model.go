@@ -514,7 +514,7 @@ func (s *storeSession) command(m msgCommand) {
 		})
 	case peer.SnapshotSpace, peer.FreeSnapshot:
 		step(func() { end(st.n.c.pointSpaceCommand(pool, r, &c), nil) })
-	case peer.ReadSnapshot, peer.SnapshotChecksums, peer.RepairSnapshot, peer.SnapshotDiff, peer.BeginSnapshotCopy,
+	case peer.ReadSnapshot, peer.SnapshotDigests, peer.RepairSnapshot, peer.SnapshotDiff, peer.BeginSnapshotCopy,
 		peer.FillSnapshotCopy, peer.PoisonSnapshotCopy,
 		peer.EndSnapshotCopy:
 		step(func() { end(st.n.c.pointDataCommand(r, &c)) })

@@ -3,7 +3,6 @@ package sim
 import (
 	"bytes"
 	"context"
-	"hash/crc32"
 	"iter"
 	"maps"
 	"slices"
@@ -159,11 +158,8 @@ func (c *Cluster) oldBytesCommand(r *simReplica, x *simPoint, cmd *peer.Command)
 			return peer.Response{Err: peer.ErrMedium}, nil
 		}
 	}
-	if cmd.Kind == peer.SnapshotChecksums {
-		for b := range slices.Chunk(data, physicalBlock) {
-			a.Checksums = append(a.Checksums, crc32.ChecksumIEEE(b))
-		}
-		data = nil
+	if cmd.Kind == peer.SnapshotDigests {
+		a.Digests, data = peer.DigestsOf(data, peer.DigestBlock), nil
 	}
 	return a, data
 }

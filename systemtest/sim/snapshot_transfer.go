@@ -63,7 +63,7 @@ func (c *Cluster) pointDataCommand(r *simReplica, cmd *peer.Command) (a peer.Res
 	b := r.incoming[cmd.Point.ID]
 	invalid := func() (peer.Response, []byte) { return peer.Response{Err: peer.ErrInvalid}, nil }
 	switch cmd.Kind {
-	case peer.ReadSnapshot, peer.SnapshotChecksums, peer.RepairSnapshot:
+	case peer.ReadSnapshot, peer.SnapshotDigests, peer.RepairSnapshot:
 		if x == nil {
 			return invalid()
 		}

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
@@ -81,7 +82,7 @@ func TestFullFileSystem(t *testing.T) {
 				t.Errorf("it is on the disks %q", on)
 			}
 			cfg := Config{Dir: state, Cluster: ids.Cluster{1}, Log: slog.New(slog.DiscardHandler),
-				testSeams: testSeams{free: true}}
+				MayWrite: allowOnly(catalog.DurableChecksumsSince), testSeams: testSeams{free: true}}
 			open := func() (*Store, ids.Pool) {
 				n, err := OpenStore(cfg)
 				noErr(t, err)
@@ -148,6 +149,9 @@ func TestFullFileSystem(t *testing.T) {
 				if err != nil && !(c.old && errors.Is(err, peer.ErrNoSpace)) {
 					t.Fatalf("overwriting a block: %v", err)
 				}
+			}
+			if !c.old && !n.pools[0].find(spec.Volume).sums.HasLog() {
+				t.Error("the replica should keep its checksum log in a full pool")
 			}
 			n.Close() // the same holds after a restart
 			n, _ = open()

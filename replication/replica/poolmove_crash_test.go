@@ -69,7 +69,8 @@ func newMoversOfSize(seed uint64, size int64) (*movers, error) {
 func (k *movers) start() (err error) {
 	if k.node, err = OpenStore(Config{Dir: "/state", Cluster: k.cluster, Log: slog.New(slog.DiscardHandler),
 		MayWrite: func(version int) bool {
-			return version == catalog.ScrambledLogsSince || version == catalog.DigestsSince && k.mayPause
+			return version == catalog.ScrambledLogsSince || version == catalog.DurableChecksumsSince ||
+				version == catalog.DigestsSince && k.mayPause
 		},
 		testSeams: testSeams{disk: k.d, free: true, recordWait: time.Hour}}); err != nil {
 		return err

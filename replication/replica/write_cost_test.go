@@ -225,7 +225,7 @@ func TestRunnerWaitsForTheRestOfABurst(t *testing.T) {
 
 func TestWholeNewUnitsAreNotZeroedFirst(t *testing.T) {
 	x := newConsumerSite(t)
-	v := x.createOfSize(peer.CloneSource{}, 512<<20) // Its checksum log needs no checkpoint meanwhile.
+	v := x.createOfSize(peer.CloneSource{}, 512<<20)  // Its checksum log needs no checkpoint meanwhile.
 	must(t, x.s, write(v, 0, filled(sumBlock, 1), 1)) // The checksums get their space.
 	before, content := x.zeroed.Load(), random(2*burstWrites*poolUnit)
 

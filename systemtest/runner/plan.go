@@ -44,7 +44,7 @@ type plan struct {
 func (p plan) allStages() []string { return slices.Concat(p.stages, p.beside, p.last) }
 
 var plans = map[string]plan{
-	"test": {stages: []string{"format", "short", "repositories", "seeds", "failover"}},
+	"test": {stages: []string{"format", "short", "repositories", "seeds", "failover", "stored"}},
 
 	"test-changed": {stages: []string{"format", "short", "repositories"}, onlyChanged: true},
 
@@ -94,6 +94,7 @@ var manual = map[string]string{
 	"systemtest/sim TestReplay":                "it repeats a seed that has failed",
 	"systemtest/sim/treesim TestReplay":        "it repeats a seed that has failed",
 	"systemtest/standby TestStandbyFigures":    "it only measures (make bench-standby)",
+	"systemtest/stored TestWriteSite":          "it adds the site of a new release (-release)",
 
 	"systemtest/locality TestOverloadCausesNoFailover": "its verdict depends on the machine (make overload)",
 }
@@ -112,7 +113,7 @@ var withGovmomi = []string{"plugin/vsphere/esxi", "plugin/vsphere/pmsapp-vsphere
 // calm are the system tests that mostly wait, or have at most one cluster or browser at a time, which leaves the
 // processors idle.
 var calm = system("standby", "web", "packages", "release", "whatif", "monitoring", "witness", "rig/container", "csi",
-	"initiator", "nfsclients", "bench/site", "failover", "vsphere", "extensions")
+	"initiator", "nfsclients", "bench/site", "failover", "stored", "vsphere", "extensions")
 
 // apart matches the system tests that are manual, or have a stage of their own.
 var apart = `^Test(Appliance.*|Bites|Reworded|Soak.*|Stories|Guest.*|SingleFaults|FaultsOnAFullLink)$|` +
@@ -145,6 +146,7 @@ var stages = []stage{
 	{name: "seeds", packages: system("sim/..."), run: "^TestFixedSeeds$", flags: "-seeds 10", env: moreMemory,
 		sample: true},
 	{name: "failover", packages: system("failover")},
+	{name: "stored", packages: system("stored"), skip: apart, flags: "-parallel 4 -timeout 15m"},
 
 	{name: "units", packages: units, skip: csiImage, flags: "-timeout 15m"},
 	{name: "csi-image", packages: []string{"plugin/csi"}, run: csiImage, flags: "-timeout 15m"},

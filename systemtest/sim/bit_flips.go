@@ -22,6 +22,8 @@ type bitFlip struct {
 	// isMasked is true if the block was overwritten in memory only. Reads do not see the flipped bit then. But it is
 	// still on the media, and a power loss may bring it back.
 	isMasked bool
+	// isRepairable says that a durable checksum proves the corruption, so no snapshot may keep it.
+	isRepairable bool
 }
 
 func newBitFlips() bitFlips {

@@ -1,30 +1,40 @@
 package sim
 
 import (
-	"hash/crc32"
 	"maps"
 	"slices"
 
-	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
-// checksumHints models the checksums that a power cut takes from a replica. A block that was written shortly before
-// then differs from its stored checksum, just as a block with a flipped bit does.
+// checksumHints models the checksums of a replica, and what a crash takes from them. A block that was written shortly
+// before then differs from its stored checksum, just as a block with a flipped bit does. The blocks that no map names
+// have the durable checksum that their bytes would have without a flipped bit.
 type checksumHints struct {
 	unflushed map[int64]uint32 // for each block whose new checksum is not durable: the durable one
-	outdated  map[int64]uint32 // for each block whose checksum a power cut has taken: the hint
-	read      map[int64]bool   // the blocks with hints that somebody has read
-	seqs      map[uint32]peer.Seq
-	inSync    map[ids.ID]bool // by Birth: the replicas that have left with all acknowledged writes
+	outdated  map[int64]uint32 // for each block whose checksum a crash has taken: the hint
+	isCRC     map[int64]bool   // the blocks that were last written before the upgrade
+
+	hasLog          bool // a write's checksum is durable when the write is
+	areHintsDurable bool // it had a log when its last process ended
 }
 
 func newChecksumHints() checksumHints {
-	return checksumHints{unflushed: map[int64]uint32{}, outdated: map[int64]uint32{}, read: map[int64]bool{},
-		inSync: map[ids.ID]bool{}}
+	return checksumHints{unflushed: map[int64]uint32{}, outdated: map[int64]uint32{}, isCRC: map[int64]bool{}}
 }
 
-func blockSum(b []byte) uint32 { return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)) }
+// durable returns the checksums that a copy of the disk has.
+func (h *checksumHints) durable() checksumHints {
+	copied := newChecksumHints()
+	copied.hasLog, copied.areHintsDurable = h.hasLog, h.hasLog
+
+	maps.Copy(copied.isCRC, h.isCRC)
+	maps.Copy(copied.outdated, h.outdated)
+	maps.Copy(copied.outdated, h.unflushed)
+
+	return copied
+}
 
 // sumBlock is the length of a block in this file. It has one checksum, and several of the hosts' blocks.
 const sumBlock = peer.CheckedBlock
@@ -33,80 +43,109 @@ func blocksIn(off, n int64) (first, end int64) {
 	return off / sumBlock, (off + n + sumBlock - 1) / sumBlock
 }
 
-// sumsOf returns the checksum of a block, and the one that it would have if no bit had flipped.
-func (r *simReplica) sumsOf(b int64) (sum, unflipped uint32) {
-	off := b * sumBlock
-	n := min(sumBlock, r.spec.Size-off)
-	bytes := r.data.Read(off, n)
-
-	return blockSum(bytes), blockSum(r.unflipped(bytes, off, n))
+func (c *Cluster) hasDurableChecksums() bool {
+	return c.committed.state.Upgraded >= catalog.DurableChecksumsSince
 }
 
-// noteOverwrite is called before a command changes bytes.
-func (r *simReplica) noteOverwrite(c *Cluster, off, n int64) {
-	if !c.plan.losesChecksums {
-		return
+// keepsLog tells whether a replica's log does its work.
+func (c *Cluster) keepsLog(r *simReplica) bool {
+	return r.hints.hasLog && !c.isPlanted(BreakChecksumLog) && !c.isPlanted(BreakOlderVersion)
+}
+
+// bytesOf returns the bytes of a block.
+func (r *simReplica) bytesOf(b int64) []byte {
+	return r.data.Read(b*sumBlock, min(sumBlock, r.spec.Size-b*sumBlock))
+}
+
+// storedSum returns the checksum or the hint of a block.
+func (r *simReplica) storedSum(b int64) uint32 {
+	if hint, isHint := r.hints.outdated[b]; isHint {
+		return hint
 	}
 
+	bytes := r.bytesOf(b)
+	bytes = r.unflipped(bytes, b*sumBlock, int64(len(bytes)))
+
+	if r.hints.isCRC[b] {
+		return peer.BlockCRC(bytes)
+	}
+
+	return peer.BlockHash(bytes)
+}
+
+// noteOverwrite is called before a command changes bytes. A log must not begin beside hints from a time without one.
+func (c *Cluster) noteOverwrite(r *simReplica, cmd *peer.Command) {
 	h := &r.hints
-	for b, end := blocksIn(off, n); b < end; b++ {
-		h.endHint(b)
 
-		if _, has := h.unflushed[b]; !has {
-			_, h.unflushed[b] = r.sumsOf(b)
+	switch {
+	case cmd.OfMemoryVolume || cmd.Volatile:
+		h.hasLog = false
+	case !h.hasLog && c.hasDurableChecksums() && (len(h.outdated) == 0 || h.areHintsDurable):
+		h.hasLog = true
+		clear(h.unflushed)
+	}
+
+	for b, end := blocksIn(cmd.Off, cmd.Len); b < end; b++ {
+		if _, has := h.unflushed[b]; !has && c.plan.rot {
+			h.unflushed[b] = r.storedSum(b)
 		}
+
+		delete(h.outdated, b)
+		h.isCRC[b] = !c.hasDurableChecksums()
 	}
 }
 
-// endHint gives a block a current checksum. The hint stays on the disk until the next flush.
-func (h *checksumHints) endHint(b int64) {
-	if hint, has := h.outdated[b]; has {
-		h.unflushed[b] = hint
+// noteWriteFlushed is called when the flush of a write has ended, even if it has failed.
+func (c *Cluster) noteWriteFlushed(r *simReplica, cmd *peer.Command) {
+	for b, end := blocksIn(cmd.Off, cmd.Len); b < end && c.keepsLog(r); b++ {
+		delete(r.hints.unflushed, b)
 	}
-
-	delete(h.outdated, b)
-	delete(h.read, b)
 }
 
-// loseChecksums is called when the node's process ends. A power cut takes most unflushed checksums.
+// loseChecksums is called when the node's process ends, before its disks lose data. A flush has no order, so a block
+// keeps its former checksum or its new one, whatever becomes of its bytes.
 func (n *node) loseChecksums(power bool) {
+	c := n.c
+
 	for _, p := range n.pools {
-		for _, r := range p.replicas {
+		for _, v := range c.volIDs {
+			r := p.replicas[v]
+			if r == nil {
+				continue
+			}
+
 			h := &r.hints
+			h.areHintsDurable = c.keepsLog(r)
 
-			for b, sum := range h.unflushed {
-				if power && (b+int64(n.stops))%3 != 0 {
-					h.outdated[b] = sum
+			if !power && !h.areHintsDurable { // The page cache has the checksums, and nobody flushes them.
+				continue
+			}
+
+			for _, b := range slices.Sorted(maps.Keys(h.unflushed)) {
+				hint := h.unflushed[b]
+				if c.w.Rand.Chance(0.3) {
+					hint = r.storedSum(b)
 				}
-			}
-			if power {
-				clear(h.unflushed)
+
+				h.outdated[b] = hint
 			}
 
-			h.seqs = maps.Clone(r.intentBits)
-			clear(h.read)
-			clear(h.inSync)
+			clear(h.unflushed)
 		}
 	}
 }
 
 // checkBlock says how a block relates to its stored checksum.
 func (r *simReplica) checkBlock(b int64) peer.BlockCheck {
-	var check peer.BlockCheck
-	check.Hash, check.Stored = r.sumsOf(b)
-	check.CRC = check.Hash
-
-	hint, isHint := r.hints.outdated[b]
-	if isHint {
-		check.Stored = hint
-	}
+	check := peer.CheckOf(r.bytesOf(b))
+	check.Stored = r.storedSum(b)
 
 	isKnownCorrupt := slices.ContainsFunc(r.flippedBlocksIn(b*sumBlock, sumBlock), func(k int64) bool {
 		return !r.flips.blocks[k].isMasked && !r.flips.blocks[k].sumIsHint
 	})
 
 	switch {
-	case check.Hash == check.Stored:
+	case check.Matches(check.Stored):
 	case isKnownCorrupt:
 		check.State = peer.BlockCorrupt
 	default:
@@ -116,7 +155,7 @@ func (r *simReplica) checkBlock(b int64) peer.BlockCheck {
 	return check
 }
 
-// hasOutdatedSum tells whether some block of a range differs from a checksum that a power cut has left.
+// hasOutdatedSum tells whether some block of a range differs from a checksum that a crash has left.
 func (r *simReplica) hasOutdatedSum(off, n int64) bool {
 	for b, end := blocksIn(off, n); b < end && len(r.hints.outdated) > 0; b++ {
 		if _, isHint := r.hints.outdated[b]; isHint && r.checkBlock(b).IsSuspect() {
@@ -128,18 +167,27 @@ func (r *simReplica) hasOutdatedSum(off, n int64) bool {
 }
 
 // noteRead is called when somebody gets the bytes of a range.
-func (r *simReplica) noteRead(off, n int64) {
-	for b, end := blocksIn(off, n); b < end && len(r.hints.outdated) > 0; b++ {
-		if _, isHint := r.hints.outdated[b]; isHint {
-			r.hints.read[b] = true
-		}
+func (c *Cluster) noteRead(r *simReplica, off, n int64) {
+	if !c.isPlanted(BreakServedSuspect) {
+		c.acceptSuspects(r, off, n)
 	}
 }
 
-// acceptSuspects gives the blocks of a range the checksums of their bytes.
-func (r *simReplica) acceptSuspects(off, n int64) {
+// acceptSuspects durably gives the blocks of a range the checksums of their bytes. In the last power cuts of a rot run
+// that makes rot valid, too.
+func (c *Cluster) acceptSuspects(r *simReplica, off, n int64) {
 	for b, end := blocksIn(off, n); b < end && len(r.hints.outdated) > 0; b++ {
-		r.hints.endHint(b)
+		delete(r.hints.outdated, b)
+	}
+
+	if !c.isRotCovered {
+		return
+	}
+
+	for _, b := range r.flippedBlocksIn(off, n) {
+		if r.flips.blocks[b].sumIsHint {
+			delete(r.flips.blocks, b)
+		}
 	}
 }
 
@@ -155,7 +203,7 @@ func (r *simReplica) persistChecksums(c *Cluster, g uint32) bool {
 		return false
 	}
 
-	r.acceptSuspects(off, n)
+	c.acceptSuspects(r, off, n)
 	for b, end := blocksIn(off, n); b < end; b++ {
 		delete(r.hints.unflushed, b)
 	}
@@ -163,36 +211,41 @@ func (r *simReplica) persistChecksums(c *Cluster, g uint32) bool {
 	return true
 }
 
-// noteLeavers is called before a SetOthers takes effect.
-func (r *simReplica) noteLeavers(list []peer.OtherReplica) {
-	inSync := map[ids.ID]bool{}
-
-	for _, e := range list {
-		wasPresent := slices.ContainsFunc(r.outOfSync.Others(), func(x peer.OtherReplica) bool {
-			return x.ID.Birth == e.ID.Birth && !x.Absent
-		})
-
-		if e.Absent && !e.All && (wasPresent && e.FirstMissed != 0 || r.hints.inSync[e.ID.Birth]) {
-			inSync[e.ID.Birth] = true
-		}
-	}
-
-	r.hints.inSync = inSync
-}
-
 // checkBlocks answers peer.CheckBlocks.
 func (c *Cluster) checkBlocks(r *simReplica, cmd *peer.Command) *peer.BlockChecks {
-	checks := new(peer.BlockChecks)
+	checks := &peer.BlockChecks{AreHintsDurable: r.hints.areHintsDurable}
+
+	switch c.planted {
+	case BreakOlderVersion:
+		checks.AreHintsDurable = true
+	case BreakJoinerCorrects:
+		checks.AreHintsDurable = false
+	}
 
 	for b, end := blocksIn(cmd.Off, cmd.Len); b < end; b++ {
 		check := r.checkBlock(b)
 		if c.isPlanted(BreakSuspects) {
-			check = peer.BlockCheck{CRC: check.Hash, Hash: check.Hash, Stored: check.Hash}
+			check = peer.CheckOf(r.bytesOf(b))
 		}
+
 		checks.Blocks = append(checks.Blocks, check)
 	}
 
 	return checks
 }
 
-func (c *Cluster) hasDurableSum(n *node, b int64) bool { return true }
+// matchesStoredSums tells whether a write or a zeroing of whole blocks has the bytes that their checksums describe.
+func (r *simReplica) matchesStoredSums(cmd *peer.Command) bool {
+	data := cmd.Data
+	if cmd.Kind == peer.Zero {
+		data = make([]byte, cmd.Len)
+	}
+
+	for at := int64(0); at < cmd.Len; at += sumBlock {
+		if !peer.CheckOf(data[at:min(at+sumBlock, cmd.Len)]).Matches(r.storedSum((cmd.Off + at) / sumBlock)) {
+			return false
+		}
+	}
+
+	return true
+}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -75,6 +76,10 @@ func (c *Cluster) runPowerCut(cut powerCut) error {
 		return c.w.Failed()
 	}
 
+	if !c.allAreVoters(nil) { // The others would have no quorum without a member.
+		return c.w.Failed()
+	}
+
 	members := slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return !catalog.HasNode(v.InSync, n.id()) })
 	first := c.w.Rand.Intn(len(members))
 
@@ -85,12 +90,16 @@ func (c *Cluster) runPowerCut(cut powerCut) error {
 
 	c.startAllBut(nil)
 
-	err = c.runUntil("all is in sync after a power cut", 120*time.Second, c.isSettled)
-	if err != nil {
-		return err
+	for range 2 { // A mirror that has just been opened has not found its active regions yet.
+		c.w.RunUntil(c.w.Now()+time.Second, c.never)
+
+		err = c.runUntil("all is in sync after a power cut", 120*time.Second, c.isSettled)
+		if err != nil {
+			return err
+		}
 	}
 
-	return c.checkNoCorruption()
+	return cmp.Or(c.checkNoCorruption(), c.compareSnapshots())
 }
 
 // checkNoCorruption checks that each block of each member of volume 0 has bytes that a host has written there.
@@ -114,13 +123,25 @@ func (c *Cluster) checkNoCorruption() error {
 // rotInBlackout has a host write, all nodes lose their power, and a block near the write rot on one member.
 func (c *Cluster) rotInBlackout(members []*node) error {
 	_, err := c.writeSumBlock(0, 0)
-	if err != nil || !c.rot(members[0], c.nearbySumBlock()) {
+	if err != nil {
 		return err
+	}
+
+	// Without a durable checksum only an intact member helps, so it has to start in time.
+	b := c.nearbySumBlock()
+	isDurable := c.hasDurableSum(members[0], b)
+	_, isUnflushed := c.firstVolumeOn(members[1]).hints.unflushed[b]
+
+	if isUnflushed || !c.rot(members[0], b) {
+		return nil
 	}
 
 	c.stats[statRotInBlackout]++
 	c.cutAllPower()
-	c.perhapsStartWithoutOne(members)
+
+	if isDurable {
+		c.perhapsStartWithoutOne(members)
+	}
 
 	return nil
 }
@@ -185,17 +206,25 @@ func (c *Cluster) cutInTurnWithRot(members []*node) error {
 // nearbySumBlock returns a random block with a checksum in the first region, except the first block.
 func (c *Cluster) nearbySumBlock() int64 { return int64(1 + c.w.Rand.Intn(region/sumBlock-1)) }
 
-// rot flips a bit in a block of a node's replica, if its region is active and another member has the block.
+// rot flips a bit in a block of a node's replica, if its region is active.
 func (c *Cluster) rot(n *node, b int64) bool {
 	r := c.firstVolumeOn(n)
-	if r.intentBits[0] == 0 || len(r.flippedBlocksIn(b*sumBlock, sumBlock)) > 0 {
+	if r.intentBits[0] == 0 {
 		return false
 	}
 
 	c.trace(n.host, "pool: block %d of volume 0 rots", b*sumBlock/blockSize)
 	c.flipBit(r, b*sumBlock)
+	r.flips.blocks[b*sumBlock/blockSize].isRepairable = c.hasDurableSum(n, b)
 
 	return true
+}
+
+// hasDurableSum tells whether the product promises to repair a block of a node's replica from any other one.
+func (c *Cluster) hasDurableSum(n *node, b int64) bool {
+	h := &c.firstVolumeOn(n).hints
+
+	return h.hasLog && !h.isCRC[b]
 }
 
 // firstVolumeOn returns a node's replica of volume 0.

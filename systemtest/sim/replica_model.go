@@ -44,7 +44,7 @@ func (p *simPool) clone(vols []ids.Volume) *simPool {
 				seq:     r.seq,
 				durable: r.durable,
 				writing: map[uint32]int{}, flips: newBitFlips(),
-				hints:     newChecksumHints(),
+				hints:     r.hints.durable(),
 				outOfSync: r.outOfSync.Clone(),
 				points:    r.copyDurablePoints(),
 				allocated: maps.Clone(r.allocated),
@@ -305,7 +305,7 @@ func (s *storeSession) command(m msgCommand) {
 				end(peer.Response{Err: peer.ErrMedium}, nil)
 				return
 			}
-			r.noteRead(c.Off, c.Len)
+			st.n.c.noteRead(r, c.Off, c.Len)
 			b := slices.Clone(r.data.Read(c.Off, c.Len))
 			keep(b)
 			end(peer.Response{}, b)
@@ -328,7 +328,7 @@ func (s *storeSession) command(m msgCommand) {
 				end(peer.Response{Err: peer.ErrMedium}, nil)
 				return
 			}
-			r.acceptSuspects(c.Off, c.Len)
+			st.n.c.acceptSuspects(r, c.Off, c.Len)
 			end(peer.Response{Digests: st.n.c.digestsOf(r, &c)}, nil)
 		})
 	case peer.CheckBlocks:
@@ -340,97 +340,7 @@ func (s *storeSession) command(m msgCommand) {
 			end(peer.Response{Checks: st.n.c.checkBlocks(r, &c)}, nil)
 		})
 	case peer.Write, peer.Zero:
-		first, last := uint32(c.Off/r.spec.Region), uint32((c.Off+c.Len-1)/r.spec.Region)
-		clean := false
-		for g := first; g <= last; g++ {
-			r.writing[g]++
-			clean = clean || r.intentBits[g] < c.Seq
-		}
-		apply := func() {
-			if pool.full && st.n.c.w.Rand.Chance(0.7) {
-				for g := first; g <= last; g++ {
-					r.writing[g]--
-				}
-				if st.n.c.isPlanted(BreakFull) {
-					end(peer.Response{}, nil)
-				} else {
-					end(peer.Response{Err: peer.ErrNoSpace}, nil)
-				}
-				return
-			}
-			if clean || !st.n.c.isPlanted(BreakWrittenBlocks) {
-				r.outOfSync.NoteWrite(c.Off, c.Len, r.spec.Region)
-			}
-			changed := st.invalidateCache(r, &c)
-			st.n.c.noteRepaired(pool.id, r, &c)
-			r.noteOverwrite(st.n.c, c.Off, c.Len)
-			r.copyOnWrite(&c)
-			r.allocateChunks(c.Off, c.Len)
-			end := func(a peer.Response, data []byte) {
-				changed()
-				end(a, data)
-			}
-			if c.Kind == peer.Write {
-				r.data.Write(c.Off, c.Data)
-			} else if !st.n.c.isPlanted(BreakZero) || st.n.host != 0 {
-				r.data.Zero(c.Off, c.Len)
-			}
-			if c.Volatile {
-				r.volatile = true
-				r.noteWritten(c.Off, c.Len, true)
-				for g := first; g <= last; g++ {
-					r.writing[g]--
-				}
-				end(peer.Response{}, nil)
-				return
-			}
-			inc, earlier, fl := r.incarnation, slices.Clone(st.n.flushes), r.data.FlushRange(c.Off, c.Len)
-			st.n.flushes = append(st.n.flushes, fl)
-			var done func()
-			done = func() {
-				if r.volatile && st.n.hasEarlierFlush(r, earlier) {
-					step(done)
-					return
-				}
-				st.n.flushes = slices.DeleteFunc(st.n.flushes, func(x *simworld.Flush) bool { return x == fl })
-				if bad := st.n.c.w.Rand.Chance(pool.errorRate) || r.incarnation != inc; bad &&
-					st.n.c.isPlanted(BreakFlush) {
-					fl.Failed(st.n.c.w.Rand)
-					fl = r.data.FlushRange(c.Off, c.Len)
-				} else if bad {
-					fl.Failed(st.n.c.w.Rand)
-					r.data.Reload(c.Off, c.Len)
-					st.n.loseUnflushed(r)
-					for g := first; g <= last; g++ {
-						r.writing[g]--
-					}
-					end(peer.Response{Err: peer.ErrMedium}, nil)
-					return
-				}
-				fl.Done()
-				st.n.c.blackOutIfDue()
-				r.noteWritten(c.Off, c.Len, false)
-				for g := first; g <= last; g++ {
-					r.writing[g]--
-				}
-				end(peer.Response{}, nil)
-			}
-			step(done)
-		}
-		if !clean {
-			step(apply)
-			return
-		}
-		step(func() {
-			for g := first; g <= last; g++ {
-				r.intentBits[g] = max(r.intentBits[g], c.Seq)
-				if !st.n.c.isPlanted(BreakMissed) {
-					r.outOfSync.NoteIntent(g)
-				}
-			}
-			r.seq, r.durable = max(r.seq, c.Seq), max(r.durable, c.Durable)
-			step(apply)
-		})
+		(&replicaWrite{n: st.n, pool: pool, r: r, cmd: &c, step: step, end: end}).begin()
 	case peer.AllocatedExtents, peer.DetachSource:
 		step(func() { end(st.cloneCommand(pool, r, &c), nil) })
 	case peer.Flatten:
@@ -506,12 +416,7 @@ func (s *storeSession) command(m msgCommand) {
 		if c.Kind == peer.DropSnapshot && pool.full { // hosts' writes are more important than a replica's former state
 			delete(st.n.c.lastStates, replicaKey{pool.id, st.n.c.volIndex(c.Volume)})
 		}
-		step(func() {
-			if c.Kind == peer.BeginSnapshot { // The checker reads every snapshot at once.
-				r.noteRead(0, r.spec.Size)
-			}
-			end(st.n.c.pointCommand(r, &c), nil)
-		})
+		step(func() { end(st.n.c.pointCommand(r, &c), nil) })
 	case peer.SnapshotSpace, peer.FreeSnapshot:
 		step(func() { end(st.n.c.pointSpaceCommand(pool, r, &c), nil) })
 	case peer.ReadSnapshot, peer.SnapshotDigests, peer.RepairSnapshot, peer.SnapshotDiff, peer.BeginSnapshotCopy,

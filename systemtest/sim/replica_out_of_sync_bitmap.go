@@ -18,7 +18,6 @@ func (n *node) outOfSyncCommand(r *simReplica, c *peer.Command) (a peer.Response
 			active = nil
 		}
 		n.c.checkOutOfSyncBitmapKept(r, c.Others)
-		r.noteLeavers(c.Others)
 		a.Err = r.outOfSync.SetOthers(c.Others, active)
 	case peer.ReadMissed:
 		a.Extents, a.Err = r.outOfSync.ReadMissed(c, r.spec.Region, r.spec.Size, active)

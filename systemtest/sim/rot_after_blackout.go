@@ -3,12 +3,14 @@ package sim
 import (
 	"slices"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
 // These faults are planted in what replicas say about their suspect blocks.
 const (
 	BreakSuspects       PlantedFault = "16: a replica names no suspect block"
-	BreakOlderVersion   PlantedFault = "14: any returning replica may correct a suspect block"
+	BreakOlderVersion   PlantedFault = "14: a replica without a checksum log calls its hints durable"
 	BreakServedSuspect  PlantedFault = "23: a suspect block keeps its hint although somebody has got its bytes"
 	BreakRepairByHint   PlantedFault = "23: a write that matches the hint of a suspect block skips the copy-on-write"
 	BreakChecksumLog    PlantedFault = "16: the checksum of a write is not durable when the write is"
@@ -31,9 +33,13 @@ const (
 
 // makeRotRun makes a run whose power cuts take unflushed checksums, and which ends with those of power_cuts.go.
 func (p *plan) makeRotRun() {
-	p.rot, p.losesChecksums = true, true
+	p.rot = true
 	p.forces, p.restores, p.revertsMembers = false, false, false
 	p.faultDuration, p.thinkTime, p.replace = 30*time.Second, max(p.thinkTime, 100*time.Millisecond), 0
+
+	if p.c.isPlanted(BreakRepairByHint) { // With a checksum log no acknowledged write is suspect.
+		p.version = catalog.DurableChecksumsSince - 1
+	}
 
 	// The power cuts leave out memory volumes, and most of them need two members.
 	if p.c.seed%4 != 3 {

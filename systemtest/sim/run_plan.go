@@ -43,7 +43,6 @@ type plan struct {
 	idle              bool          // this is an idle run (idle_volumes.go)
 	servers           bool          // an admin has other nodes than the leader serve volumes
 	rot               bool          // this is a rot run (rot_after_blackout.go)
-	losesChecksums    bool          // power cuts take unflushed checksums (checksum_hints.go)
 	revertsToStop     bool          // at the end a replica is reverted to an orderly stop (reverted_to_stop.go)
 	spread            bool          // this is a spread run (DESIGN.md)
 	following         leaseMode     // whether this is a following run, and of which kind (host_locality.go)

@@ -177,7 +177,8 @@ func TestIdleSeeds(t *testing.T) {
 func TestRotSeeds(t *testing.T) {
 	stats := runSeeds(t, 1, 24, Options{Rot: true})
 	for _, k := range []string{statCorrected, statClearRefused, statRotInBlackout, statSpoiledWrites, statRotInTurn,
-		statServedAloneAtCut, statSnapshotOfUnfinished, statFormerBytesRestored, statFormerWrites} {
+		statServedAloneAtCut, statSnapshotOfUnfinished, statFormerBytesRestored, statFormerWrites, statUnreadSuspects,
+		statRepairsChecked} {
 		if stats[k] == 0 && !t.Failed() {
 			t.Errorf("expected some %s, got none", k)
 		}

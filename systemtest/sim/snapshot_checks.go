@@ -28,9 +28,12 @@ type snapshotRequest struct {
 
 // snapshotContent is a snapshot with the content that it had when the catalog got it.
 type snapshotContent struct {
-	vol  int
-	name string
-	data []byte
+	vol    int
+	name   string
+	data   []byte
+	record catalog.Snapshot
+	madeAt int64          // when the catalog got it
+	unread map[int64]bool // its suspect blocks that nobody has read (snapshot_reads.go)
 }
 
 // startSnapshots starts an admin who makes and deletes snapshots until the faults end.
@@ -114,7 +117,8 @@ func (c *Cluster) noteSnapshots(before map[ids.Volume][]catalog.Snapshot) {
 		}
 	}
 	for _, x := range fresh {
-		m := &snapshotContent{vol: c.volIndex(x.Volume), name: x.Name}
+		m := &snapshotContent{vol: c.volIndex(x.Volume), name: x.Name, record: x, madeAt: c.history.tick(),
+			unread: map[int64]bool{}}
 		for _, p := range x.CompleteIn {
 			data, err := c.snapshotAt(&x, p)
 			if err == nil && !c.replicaAt(catalog.Place{Pool: p}, m.vol).pointByID(x.ID).isDurable {
@@ -133,6 +137,7 @@ func (c *Cluster) noteSnapshots(before map[ids.Volume][]catalog.Snapshot) {
 			}
 		}
 		s.made[x.ID] = m
+		c.noteSuspectsOf(&x, m)
 		c.stats["snapshots"]++
 	}
 	if len(fresh) > 0 {
@@ -178,7 +183,7 @@ func (c *Cluster) sameSnapshot(a, b []byte) bool {
 // have every write that was answered before that one was sent. They also have all writes that were answered before the
 // snapshots were requested.
 func (c *Cluster) checkInstant(list []catalog.Snapshot) {
-	latest := int64(0)
+	latest, madeAt := int64(0), c.snapshots.made[list[0].ID].madeAt
 	for _, w := range c.snapshots.requests {
 		if w.group == list[0].Group {
 			latest = w.requestedAt
@@ -215,7 +220,7 @@ func (c *Cluster) checkInstant(list []catalog.Snapshot) {
 			continue
 		}
 		for b := o.block; b < min(o.block+o.n, len(blocks)); b++ {
-			if y := blocks[b]; (y == nil || y.id != o.value()) && c.isOlder(y, o, b) {
+			if y := blocks[b]; (y == nil || y.id != o.value()) && c.isOlder(y, o, b, madeAt) {
 				c.fail("invariant 20: snapshot %s has %v in block %d of volume %d, and not %v, answered before",
 					list[0].Name, y, b, o.vol, o)
 				return
@@ -225,12 +230,12 @@ func (c *Cluster) checkInstant(list []catalog.Snapshot) {
 }
 
 // isOlder tells whether the value of block b that y has written first is older than o. If y is nil, the block has zeros.
-// A later command may have written zeros or that value again.
-func (c *Cluster) isOlder(y, o *op, b int) bool {
+// A later command may have written zeros or that value again, before the snapshot was made.
+func (c *Cluster) isOlder(y, o *op, b int, madeAt int64) bool {
 	return !slices.ContainsFunc(c.history.ops, func(z *op) bool {
 		hasWritten := y == nil && z.kind == opZero || y != nil && (z == y || z.former == y.id)
 
-		return hasWritten && z.covers(o.vol, b) && (z.end() == 0 || z.end() >= o.call)
+		return hasWritten && z.call < madeAt && z.covers(o.vol, b) && (z.end() == 0 || z.end() >= o.call)
 	})
 }
 

@@ -51,11 +51,21 @@ func (r *simReplica) copyOnWrite(c *peer.Command) {
 				continue
 			}
 			if old == nil {
-				old = slices.Clone(r.unflipped(r.data.Read(b*blockSize, blockSize), b*blockSize, blockSize))
+				old = r.bytesToSave(b)
 			}
 			x.oldBlocks[b] = old
 		}
 	}
+}
+
+// bytesToSave returns a block for copy-on-write. It has a flipped bit only if a repair should have removed that.
+func (r *simReplica) bytesToSave(b int64) []byte {
+	bytes := r.data.Read(b*blockSize, blockSize)
+	if f := r.flips.blocks[b]; f == nil || !f.isRepairable {
+		bytes = r.unflipped(bytes, b*blockSize, blockSize)
+	}
+
+	return slices.Clone(bytes)
 }
 
 // contentAt returns the content of a replica at a snapshot point.

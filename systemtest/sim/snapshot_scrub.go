@@ -144,6 +144,7 @@ func (c *Cluster) oldBytesCommand(r *simReplica, x *simPoint, cmd *peer.Command)
 	if cmd.Kind == peer.RepairSnapshot {
 		return c.repairOld(r, x, cmd), nil
 	}
+	c.noteSnapshotRead(r, x, cmd.Off, cmd.Len)
 	data = slices.Clone(r.unflipped(r.data.Read(cmd.Off, cmd.Len), cmd.Off, cmd.Len))
 	clear(data[min(cmd.Len, max(0, x.Size-cmd.Off)):]) // Beyond its end a snapshot point is zeros.
 	for at := int64(0); at < cmd.Len; at += blockSize {

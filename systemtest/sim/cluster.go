@@ -160,7 +160,8 @@ func (c *Cluster) noteCommit(r *raft, index uint64) {
 				}
 			}
 			snapshots, holders := c.committed.view.Snapshots, c.snapshotHolders()
-			c.committed.apply(i+1, e.cmd)
+			out, err := c.committed.apply(i+1, e.cmd)
+			c.noteEligibility(e.cmd, out, err)
 			c.noteSnapshots(snapshots)
 			c.checkSoleHolderKept(holders, e.cmd)
 			c.noteRollbacks(e.cmd)

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -206,12 +207,13 @@ func (c *Cluster) pathChecked(m *mirrorShell, wasReplaced bool, err error) {
 	}
 }
 
-// noteEligibility is called when a proposal was applied.
-func (c *Cluster) noteEligibility(p catalog.Body, out catalog.Result) {
-	switch p := p.(type) {
-	case catalog.ReadmitReplicas:
-		c.stats[statReadmitted] += len(p.Volumes) - len(out.Left)
-	case catalog.EndEligibility:
+// noteEligibility is called with each committed command, since its proposer may never learn the outcome.
+func (c *Cluster) noteEligibility(cmd []byte, out catalog.Result, err error) {
+	switch {
+	case err != nil:
+	case bytes.Contains(cmd, []byte(`"readmit-replicas"`)) && len(out.Left) < bytes.Count(cmd, []byte(`"Place"`)):
+		c.stats[statReadmitted]++
+	case bytes.Contains(cmd, []byte(`"end-eligibility"`)):
 		c.stats[statEligibilityEnded]++
 	}
 }

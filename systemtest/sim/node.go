@@ -220,9 +220,6 @@ func (n *node) propose(p catalog.Body, done func(catalog.Result, error)) {
 		a := res.(applyResult)
 		n.c.trace(n.host, "%T: %+v %v", p, a.out, a.err)
 		n.breakRetired(p, a.err)
-		if a.err == nil {
-			n.c.noteEligibility(p, a.out)
-		}
 		if add, ok := p.(catalog.AddReplica); ok && a.err == nil && add.Why == "" {
 			n.c.stats["replicas that were missing"]++
 		}

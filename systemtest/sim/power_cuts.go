@@ -30,7 +30,7 @@ func (c *Cluster) powerCuts() []powerCut {
 	switch c.planted {
 	case BreakServedSuspect:
 		return []powerCut{(*Cluster).snapshotUnfinishedWrite}
-	case BreakRepairByHint:
+	case BreakRepairByHint, BreakOlderVersion:
 		return []powerCut{(*Cluster).restoreFormerBytes}
 	case BreakChecksumLog:
 		return []powerCut{(*Cluster).spoilLastWrites}
@@ -80,7 +80,8 @@ func (c *Cluster) runPowerCut(cut powerCut) error {
 		return c.w.Failed()
 	}
 
-	members := slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return !catalog.HasNode(v.InSync, n.id()) })
+	hasNoMember := func(n *node) bool { return !catalog.HasNode(v.InSync, n.id()) }
+	members := slices.DeleteFunc(slices.Clone(c.nodes), hasNoMember)
 	first := c.w.Rand.Intn(len(members))
 
 	err := cut(c, slices.Concat(members[first:], members[:first]))

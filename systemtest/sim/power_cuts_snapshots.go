@@ -95,8 +95,8 @@ func (c *Cluster) writeAndSettle(b int64) (uint32, error) {
 	return value, c.runUntil("the regions are clean", 120*time.Second, c.isSettled)
 }
 
-// snapshotAndExchange is called when all nodes are off. The first member serves alone and makes a snapshot. Then it goes
-// off, and the second one starts. The result tells whether that one was readmitted.
+// snapshotAndExchange is called when all nodes are off. The first member serves alone and makes a snapshot. Then it
+// goes off, and the second one starts. The result tells whether that one was readmitted.
 func (c *Cluster) snapshotAndExchange(first, second *node) (bool, error) {
 	c.startAllBut(second)
 

@@ -229,8 +229,8 @@ func (c *Cluster) checkInstant(list []catalog.Snapshot) {
 	}
 }
 
-// isOlder tells whether the value of block b that y has written first is older than o. If y is nil, the block has zeros.
-// A later command may have written zeros or that value again, before the snapshot was made.
+// isOlder tells whether the value of block b that y has written first is older than o. If y is nil, the block has
+// zeros. A later command may have written zeros or that value again, before the snapshot was made.
 func (c *Cluster) isOlder(y, o *op, b int, madeAt int64) bool {
 	return !slices.ContainsFunc(c.history.ops, func(z *op) bool {
 		hasWritten := y == nil && z.kind == opZero || y != nil && (z == y || z.former == y.id)

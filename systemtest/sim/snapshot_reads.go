@@ -49,15 +49,16 @@ func (c *Cluster) noteSuspectsOf(x *catalog.Snapshot, m *snapshotContent) {
 	c.stats[statUnreadSuspects] += len(m.unread)
 }
 
-// sharesSuspect tells whether a snapshot point reads some of a block from the volume, where it is suspect.
+// sharesSuspect tells whether a snapshot point reads a block from the volume, where it is suspect. The model's
+// copy-on-write saves sectors, whereas the product saves the whole block.
 func (r *simReplica) sharesSuspect(x *simPoint, b int64) bool {
-	for at := b * sumBlock; at < min((b+1)*sumBlock, x.Size); at += blockSize {
-		if x.oldBlocks[at/blockSize] == nil {
-			return r.hasOutdatedSum(b*sumBlock, sumBlock)
+	for at := b * sumBlock; at < (b+1)*sumBlock; at += blockSize {
+		if x.oldBlocks[at/blockSize] != nil {
+			return false
 		}
 	}
 
-	return false
+	return b*sumBlock < x.Size && r.hasOutdatedSum(b*sumBlock, sumBlock)
 }
 
 // noteSnapshotRead is called before somebody gets the bytes of a snapshot point. They are final from then on. Only a

@@ -11,8 +11,8 @@ const SumBlock = 4096
 // Sums has the CRC-32C of each SumBlock bytes of a buffer, from its beginning. It may cover only a part of the buffer,
 // or nothing.
 //
-// A node computes the sums of a long write once, when the data arrives. They yield both the iSCSI digests between the
-// nodes and the checksums that the replicas store (invariant 16).
+// A node computes the sums of a long write once, when the data arrives. They yield the iSCSI digests between the
+// nodes (invariant 16).
 type Sums []uint32
 
 // Append appends the sums of data, whose length must be a multiple of SumBlock.

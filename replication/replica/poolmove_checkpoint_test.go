@@ -325,7 +325,8 @@ func TestChangeMapDistrusted(t *testing.T) {
 	}
 }
 
-// TestChangeMapFlushes: a mark costs hosts one flush, and only once. After the move it costs nothing.
+// TestChangeMapFlushes: a mark costs hosts one flush, and only once. The write and the checksum log have a mark each.
+// After the move it costs nothing.
 func TestChangeMapFlushes(t *testing.T) {
 	k := newCrashers(t, 0)
 	defer k.crash()
@@ -343,7 +344,7 @@ func TestChangeMapFlushes(t *testing.T) {
 	k.moving = nil
 	noErr(t, errors.Join(k.about(peer.BeginMove, 0), k.writeIn(2), k.expectInNewPool(0)))
 	r := k.node.pools[0].find(k.parent.Volume)
-	if names, _ := k.d.List(r.dir); flushes != 1 || r.changeMap.Load().isInUse() ||
+	if names, _ := k.d.List(r.dir); flushes != 2 || r.changeMap.Load().isInUse() ||
 		slices.Contains(names, fileChangeMap) {
 		t.Errorf("%d flushes; the replica has %v", flushes, names)
 	}

@@ -45,7 +45,7 @@ func TestMoveReadsBack(t *testing.T) {
 		},
 		"it writes to another place": func(f vfs.File, b []byte,
 			off int64) error {
-			return f.WriteAt(b, off+blockSize)
+			return f.WriteAt(b[:len(b)-blockSize], off+blockSize)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

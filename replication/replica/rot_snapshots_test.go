@@ -94,6 +94,16 @@ func TestRepairNeverChangesASnapshot(t *testing.T) {
 
 			return night, content
 		},
+		"somebody has read an unfinished write in a rescue": func(s *rotSite, _ []byte) (ids.ID, []byte) {
+			s.blackoutDuringWrite(0, nearby, newer)
+			s.takeOver(1)
+			s.boot(0)
+			s.snapshot(0, s.vol.ID, night)
+			s.wantInSnapshot(0, night, nearby, s.want)
+			s.resync(0, true)
+
+			return night, s.want
+		},
 	} {
 		beforeAndAfterUpgrade(t, name, rotOptions{}, func(s *rotSite) {
 			s.write(lastWrite, random(sumBlock))

@@ -6,5 +6,5 @@ package release
 // First is the commit of the first release, 0.1.0.
 const First = "0e05fcd"
 
-// Newest is the commit of the newest release, 0.5.0. Its catalog has version 25.
-const Newest = "6a890dee2"
+// Newest is the commit of the newest release, 0.6.0. Its catalog has version 26.
+const Newest = "afe6a038b"

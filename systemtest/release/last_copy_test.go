@@ -29,7 +29,7 @@ func newMixedSite(t *testing.T, isLeaderNew bool) mixedSite {
 		t.Skip("starts daemons")
 	}
 
-	old, now := program.Release(t, Newest), program.Build(t)
+	old, now := program.Release(t, release050), program.Build(t)
 	s := mixedSite{Site: testsite.New(t, testsite.Options{Binary: old, Nodes: 3, Witness: true, LogsCommands: true})}
 	s.loose = s.Nodes[1].Config.Pools[0]
 

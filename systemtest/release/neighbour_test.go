@@ -12,6 +12,9 @@ import (
 	"github.com/pmsapp/pmsapp/systemtest/rig/turn"
 )
 
+// release050 is the commit of release 0.5.0, which knows neither rooms nor last copies. Its catalog has version 25.
+const release050 = "6a890dee2"
+
 // TestNewestReleaseUpgradesUnderLoad upgrades a cluster node by node. In each mixture, each storage node leads while
 // the other one serves a volume, and makes snapshots and clones. A node can go back until the upgrade is finished. A
 // guest under QEMU runs through all of it.
@@ -23,14 +26,14 @@ func TestNewestReleaseUpgradesUnderLoad(t *testing.T) {
 	upgradeWithGuest(t, Newest)
 }
 
-// TestNeighbour does the same from the last commits whose catalogs have the versions 21, 20, 19 and 8. The second is
-// release 0.3.0, whose nodes on arm64 have to skip 0.4.0.
+// TestNeighbour does the same from the last commits whose catalogs have the versions 25, 21, 20, 19 and 8. The third
+// is release 0.3.0, whose nodes on arm64 have to skip 0.4.0.
 func TestNeighbour(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts daemons")
 	}
 
-	for _, commit := range turn.Pick(t, []string{"8c7ed1bd0", "49c2e51c6", "6282bf14", "306bf150"}, 1) {
+	for _, commit := range turn.Pick(t, []string{release050, "8c7ed1bd0", "49c2e51c6", "6282bf14", "306bf150"}, 1) {
 		t.Run(commit, func(t *testing.T) { upgradeWithGuest(t, commit) })
 	}
 }

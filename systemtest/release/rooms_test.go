@@ -12,7 +12,7 @@ func TestRoomsWaitUntilTheUpgradeIsFinished(t *testing.T) {
 		t.Skip("starts daemons")
 	}
 
-	old, now := program.Release(t, Newest), program.Build(t)
+	old, now := program.Release(t, release050), program.Build(t)
 	m := &mixedCluster{testsite.New(t, testsite.Options{Binary: old, Nodes: 3, Witness: true})}
 	m.Binary = now
 

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/netip"
@@ -16,6 +17,21 @@ type NewShareRule struct {
 	Clients []string `json:"clients,omitempty"`
 }
 
+// Nobody is the default of ShareRule.AnonUID and ShareRule.AnonGID.
+const Nobody = 65534
+
+// preset lets the server tell an omitted ID from a 0.
+func (n *NewShareRule) preset() { n.AnonUID, n.AnonGID = Nobody, Nobody }
+
+// withDefaults replaces each 0 that is not meant. The client does that too, because it always sends both IDs.
+func (r ShareRule) withDefaults() ShareRule {
+	if !r.AnonRoot {
+		r.AnonUID, r.AnonGID = cmp.Or(r.AnonUID, Nobody), cmp.Or(r.AnonGID, Nobody)
+	}
+
+	return r
+}
+
 // EndShareRules is the body of POST /v1/shares/NAME/unexport. It names the clients whose rules are removed. If one of
 // them is refused, no rule is removed.
 type EndShareRules struct {
@@ -24,7 +40,7 @@ type EndShareRules struct {
 
 // ExportShareTo atomically sets the same rule for each of the clients. r.Client is not used.
 func (c *Client) ExportShareTo(ctx context.Context, name string, clients []string, r ShareRule) (out Share, err error) {
-	n := NewShareRule{ShareRule: r, Clients: clients}
+	n := NewShareRule{ShareRule: r.withDefaults(), Clients: clients}
 	if n.Client = ""; len(clients) == 1 { // a single client is sent in the form that nodes of every release know
 		n.Client, n.Clients = clients[0], nil
 	}

@@ -2,7 +2,9 @@ package api
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/netip"
 	"testing"
@@ -61,7 +63,7 @@ func TestShareClients(t *testing.T) {
 			t.Fatal(s, err)
 		}
 		for i, r := range s.Rules {
-			if r != (ShareRule{Client: clients[i], Squash: "none"}) {
+			if r != (ShareRule{Client: clients[i], Squash: "none", AnonUID: Nobody, AnonGID: Nobody}) {
 				t.Error(r)
 			}
 		}
@@ -72,5 +74,60 @@ func TestShareClients(t *testing.T) {
 	}
 	if err := c.UnexportShareTo(t.Context(), "s", []string{"192.0.2.1", "192.0.2.2"}); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestSquashedUsersBecomeRootOnlyWithAnonRoot(t *testing.T) {
+	w := newWorld(t)
+	c := w.client(t, w.bs.URL)
+
+	for fields, want := range map[string]string{
+		`"read_only":true`:               "65534:65534",
+		`"squash":"root"`:                "65534:65534",
+		`"squash":"all"`:                 "65534:65534",
+		`"squash":"all","anon_uid":1000`: "1000:65534",
+		`"squash":"all","anon_uid":null`: "65534:65534",
+
+		// The Go client of 0.6.0 sends 0 if a program names no ID.
+		`"anon_uid":0,"anon_gid":0`:                   "65534:65534",
+		`"squash":"none","anon_uid":0,"anon_gid":0`:   "65534:65534",
+		`"squash":"all","anon_uid":0,"anon_gid":0`:    "refused",
+		`"squash":"all","anon_uid":1000,"anon_gid":0`: "refused",
+
+		`"squash":"all","anon_root":true`:                           "65534:65534",
+		`"squash":"all","anon_root":true,"anon_uid":0`:              "0:65534",
+		`"squash":"all","anon_root":true,"anon_uid":0,"anon_gid":0`: "0:0",
+	} {
+		for _, clients := range []string{`"client":"192.0.2.1"`, `"clients":["192.0.2.1"]`} {
+			body := json.RawMessage("{" + clients + "," + fields + "}")
+
+			var share Share
+			err := c.call(t.Context(), http.MethodPost, "/v1/shares/s/rules", body, &share)
+
+			got := "refused"
+			if err == nil {
+				got = fmt.Sprintf("%d:%d", share.Rules[0].AnonUID, share.Rules[0].AnonGID)
+			} else if !errors.Is(err, ErrInvalid) {
+				t.Fatal(err)
+			}
+
+			if got != want {
+				t.Errorf("%s: expected %s, got %s", body, want, got)
+			}
+		}
+	}
+}
+
+func TestGoClientSquashesToNobodyByDefault(t *testing.T) {
+	w := newWorld(t)
+	c := w.client(t, w.bs.URL)
+
+	share, err := c.ExportShare(t.Context(), "s", ShareRule{Client: "192.0.2.1", Squash: "all"})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if r := share.Rules[0]; r.AnonUID != Nobody || r.AnonGID != Nobody {
+		t.Errorf("expected the user and the group 65534, got %+v", r)
 	}
 }

@@ -42,6 +42,8 @@ func (cmd shareExportCmd) Run(e *env) error {
 	}
 	rule := api.ShareRule{ReadOnly: cmd.ReadOnly, Squash: cmd.Squash, AnonUID: cmd.AnonUID, AnonGID: cmd.AnonGID,
 		Secure: cmd.Secure, ManageGIDs: cmd.ManageGIDs}
+	rule.AnonRoot = cmd.Squash != "none" && min(cmd.AnonUID, cmd.AnonGID) == 0
+
 	return e.call(func(c *api.Client) error {
 		before, err := c.Share(e.ctx, cmd.Share)
 		if err != nil {

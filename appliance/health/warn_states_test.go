@@ -477,7 +477,9 @@ func volumeStates() []troubled {
 			s.State.Shares = map[ids.Volume]catalog.ShareExport{s.volume("files", InSync, InSync).ID: {
 				Rules: []catalog.ShareRule{
 					{Clients: netip.MustParsePrefix("192.0.2.0/24"), Squash: catalog.SquashRoot},
-					{Clients: netip.MustParsePrefix("192.0.2.7/32"), Squash: catalog.SquashRoot, AnonUID: 65534},
+					{Clients: netip.MustParsePrefix("192.0.2.7/32"), Squash: catalog.SquashRoot, AnonUID: 65534,
+						AnonGID: 65534},
+					{Clients: netip.MustParsePrefix("192.0.2.9/32"), Squash: catalog.SquashNone},
 					{Clients: netip.MustParsePrefix("192.0.2.8/32"), Squash: catalog.SquashAll}}}}
 		}},
 	}

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
@@ -37,19 +38,40 @@ func lostWrites(f Facts) (out []warning.Warning) {
 	return out
 }
 
-// rootNotSquashed warns of share rules that squash root to the anonymous user 0, which is root again. It ignores rules
-// that squash all users to root, because some admins want that.
+// rootNotSquashed warns of share rules that squash users to root, unless an admin has confirmed them.
 func rootNotSquashed(f Facts) (out []warning.Warning) {
 	for _, v := range f.State.VolumesByName() {
-		var a warning.Unsquashed
-		for _, r := range f.State.Shares[v.ID].Rules {
-			if r.Squash == catalog.SquashRoot && r.AnonUID == 0 {
-				a.Clients = append(a.Clients, r.Clients.String())
-			}
+		rules, _ := f.State.UnconfirmedSquash(v)
+		if len(rules) == 0 {
+			continue
 		}
-		if len(a.Clients) > 0 {
-			out = append(out, warning.RootNotSquashed.About(warning.Volume(v.Name), a))
+
+		a := warning.Unsquashed{Correction: correctionOf(rules[0])}
+		for _, r := range rules {
+			a.Clients = append(a.Clients, r.Clients.String())
+		}
+
+		out = append(out, warning.RootNotSquashed.About(warning.Volume(v.Name), a))
+	}
+
+	return out
+}
+
+// correctionOf returns the flags of share export that repeat a rule, but with the default in place of each ID 0.
+func correctionOf(r catalog.ShareRule) string {
+	flags := "--client " + r.Clients.String()
+	add := func(isNeeded bool, flag string) {
+		if isNeeded {
+			flags += " " + flag
 		}
 	}
-	return out
+
+	add(r.ReadOnly, "--read-only")
+	add(r.Squash == catalog.SquashAll, "--squash all")
+	add(r.AnonUID != 0, fmt.Sprint("--anon-uid ", r.AnonUID))
+	add(r.AnonGID != 0, fmt.Sprint("--anon-gid ", r.AnonGID))
+	add(r.Secure, "--secure")
+	add(r.ManageGIDs, "--manage-gids")
+
+	return flags
 }

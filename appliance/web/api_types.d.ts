@@ -1458,6 +1458,7 @@ export interface NewScrub {
 
 export interface NewShareRule {
   anon_gid?: number
+  anon_root?: boolean
   anon_uid?: number
   client?: string
   clients?: string[]
@@ -2522,6 +2523,7 @@ export interface ShareOwner {
 
 export interface ShareRule {
   anon_gid?: number
+  anon_root?: boolean
   anon_uid?: number
   client?: string
   manage_gids?: boolean

@@ -8,7 +8,7 @@ import (
 )
 
 // SetLabels changes the note and the labels of a volume. A field that is nil leaves the note or the labels unchanged.
-// The cluster itself uses only the label backup=none.
+// The cluster itself uses only the labels backup=none and squash-to-root.
 type SetLabels struct {
 	Volume ids.Volume        `json:"Volume"`
 	Note   *string           `json:"Note,omitempty"`

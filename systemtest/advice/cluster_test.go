@@ -22,6 +22,16 @@ func clusterStories() []story {
 			{kind: "shares-address", advises: "pmsapp share enable", raise: exportWithoutNFS},
 			{kind: "volume-server", advises: "pmsapp volume set", raise: chooseServerWithoutReplica},
 		}},
+		{"a share squashes to root", newSiteOfOneNode, []step{
+			{kind: "share-squash", advises: "pmsapp share export files --client 192.0.2.0/24 --read-only --squash all",
+				raise: after("pmsapp share create files --size 16M --replicas 1",
+					"pmsapp share export files --client 192.0.2.0/24 --read-only --squash all --anon-uid 0")},
+			{kind: "share-squash", advises: "pmsapp warning acknowledge", isRemedy: true,
+				raise: after("pmsapp share export files --client 192.0.2.7 --anon-uid 0")},
+			// The confirmation does not cover a further rule.
+			{kind: "share-squash", advises: "pmsapp warning acknowledge", isRemedy: true,
+				raise: after("pmsapp share export files --client 192.0.2.8 --squash all --anon-gid 0")},
+		}},
 		{"pools", newSiteWithWitness, []step{
 			{kind: "volume-class", advises: "pmsapp pool add", raise: loseClass},
 			{kind: "draining", advises: "pmsapp pool remove", raise: evacuateFirstPool},

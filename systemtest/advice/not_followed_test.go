@@ -58,7 +58,6 @@ func notFollowed() map[warning.Kind]string {
 		"lost-writes":         "a person has to get data back from the snapshot that its command shows",
 		"backup-damaged":      "its command shows what is lost, which a person has to restore in the guest",
 		"backup-older":        "its command lists the backups, of which a person deletes the marked ones",
-		"share-squash":        "its command shows the rules, and a person has to choose a user for each",
 		"schedule-limit":      "its command lists the schedules, and a person has to choose what they keep",
 		"volume-waits":        onlyShows,
 		"resync-stuck":        onlyShows,

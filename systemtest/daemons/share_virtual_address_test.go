@@ -88,7 +88,7 @@ func TestNobodyListens(t *testing.T) {
 		nil {
 		t.Fatal(err)
 	}
-	s, err := c.Client().ExportShare(t.Context(), "s", api.ShareRule{Client: "127.0.0.0/8"})
+	s, err := c.Client().ExportShare(t.Context(), "s", api.ShareRule{Client: "127.0.0.0/8", Squash: "none"})
 	if err != nil || len(s.Servers) != 0 || len(s.Warnings) != 1 ||
 		!strings.Contains(s.Warnings[0], "no node listens for NFS") {
 		t.Fatalf("%+v, %v", s, err)

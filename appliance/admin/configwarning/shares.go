@@ -27,8 +27,8 @@ func OfShare(st *catalog.State, v catalog.Volume) []api.ConfigWarning {
 	return out
 }
 
-// squashWarnings finds export rules that squash users to uid 0, which happens if an API call omits anon_uid. Clients
-// can still use such a share, so only the function All reports these warnings, and OfShare does not.
+// squashWarnings finds export rules that squash users to uid 0. Clients can still use such a share, so only the
+// function All reports these warnings, and OfShare does not.
 func squashWarnings(share string, rules []catalog.ShareRule) (out []api.ConfigWarning) {
 	for _, r := range rules {
 		if (r.Squash == catalog.SquashRoot || r.Squash == catalog.SquashAll) && r.AnonUID == 0 {

@@ -85,23 +85,37 @@ var LostWrites = declare(declaration[Rescued]{
 
 // Unsquashed has the arguments of the warning RootNotSquashed.
 type Unsquashed struct {
-	Clients []string `json:"clients"` // the clients of the share rules that squash root to user 0
+	Clients    []string `json:"clients"`    // the clients of the share rules that squash to user or group 0
+	Correction string   `json:"correction"` // the flags of share export that correct the first of these rules
 }
 
-// RootNotSquashed warns that a rule of a share squashes root to user 0. Its subject is the volume of a share.
+const shareSquash = "share-squash"
+
+func (a Unsquashed) command(s Subject) string {
+	return "pmsapp share export " + s.Name + " " + a.Correction
+}
+
+// RootNotSquashed warns that a rule of a share squashes users to root. Its subject is the volume of a share.
 var RootNotSquashed = declare(declaration[Unsquashed]{
-	Row: Row{Kind: "share-squash", Level: Info, Delay: 15, View: "shares", Topic: service, Cases: []Case{
-		{"A rule of a share squashes root to user 0, which is root.",
-			"Export it with another anonymous user, or with `--squash none`."}}},
-	brief: func(s Subject, _ Unsquashed) Brief {
-		return NewBrief("gives clients the rights of root, although it should not", "Correct its rules.",
-			"pmsapp share show", s.Name)
+	Row: Row{Kind: shareSquash, Level: Warn, Delay: 15, View: "shares", Topic: service, Cases: []Case{
+		{"A rule of a share squashes to user or group 0, which is root.",
+			"Export it again, or `pmsapp warning acknowledge share-squash`."}}},
+	brief: func(s Subject, a Unsquashed) Brief {
+		return NewBrief("gives squashed users the rights of root",
+			"Correct its rule, or acknowledge the warning share-squash if you mean that.", a.command(s))
 	},
 	text: func(s Subject, a Unsquashed) string {
-		return fmt.Sprintf("%s squashes root to user 0, so root on %s can read and change all its files: export it "+
-			"with the anonymous user 65534, or without squashing if you want that", s, humanize.Names(a.Clients))
+		return fmt.Sprintf("%s squashes users of %s to user or group 0, so they have the rights of root: correct "+
+			"each rule as in %s, or confirm them with %s", s, humanize.Names(a.Clients), a.command(s),
+			acknowledgeCommand(shareSquash, s))
 	},
-	effect:   stopsNone + "Root on a client can read and change all files of the share.",
-	resolved: "%s no longer gives the rights of root by mistake",
+	remedy: func(s Subject, _ Unsquashed) *Remedy {
+		r := acknowledgeRemedy(shareSquash, s, "The warning ends, and squashed users keep the rights of root.")
+		r.Label = "Keep the rights of root"
+
+		return r
+	},
+	effect:   stopsNone + "Users of these clients can reach files that are not theirs.",
+	resolved: "the rules of %s that squash to root are corrected or confirmed",
 	buttons:  func(Subject, Unsquashed) []Button { return []Button{volumeButton()} },
 })

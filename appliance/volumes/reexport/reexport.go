@@ -49,9 +49,6 @@ func Exports(v api.Volume, rules []api.ShareRule) (all []event.Export) {
 	return all
 }
 
-// nobody is the default of --anon-uid and --anon-gid.
-const nobody = 65534
-
 // shareOptions returns the flags that give a share this rule. It leaves out flags whose values are the defaults.
 func shareOptions(r api.ShareRule) string {
 	options := "--client " + humanize.Word(r.Client)
@@ -61,7 +58,7 @@ func shareOptions(r api.ShareRule) string {
 	if r.Squash != "" && r.Squash != "root" {
 		options += " --squash " + humanize.Word(r.Squash)
 	}
-	if r.AnonUID != nobody || r.AnonGID != nobody {
+	if r.AnonUID != api.Nobody || r.AnonGID != api.Nobody {
 		options += fmt.Sprintf(" --anon-uid %d --anon-gid %d", r.AnonUID, r.AnonGID)
 	}
 	if r.Secure {

@@ -60,7 +60,7 @@ const revoke = (s, r) => asks({ text: 'Remove', key: `rule-end-${s.id}-${r.clien
  */
 const isForPeople = s => !!s.owner && (s.owner !== '0:0' || s.mode === everybody)
 
-/** nobody is the user and the group that root becomes. A rule that does not name them has 0, and root stays root. */
+/** nobody is the user and the group that root becomes. They are sent because a leader of 0.6.0 would take 0. */
 const nobody = 65534
 
 /** @type {(s: Share) => any} */

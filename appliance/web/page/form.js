@@ -268,9 +268,10 @@ export function reopen(dialog) {
 
 const paragraphs = says => [says].flat().map(x => x.nodeName === 'DIV' ? x : h('p', {}, x))
 
-/** notice shows something that users have to read. It stays until it is closed. */
+/** notice shows something that users have to read. It returns the dialog, which stays until it is closed. */
 export function notice(title, says) {
   const d = box(title, paragraphs(says), h('div', { class: 'end' }, h('button', { type: 'button', class: 'main', onclick: () => d.close() }, 'Close')))
+  return d
 }
 
 /**

@@ -17,6 +17,18 @@ import { manualLink, sectionOfView } from './manual_links.js'
 const top = document.getElementById('top'), main = document.getElementById('main')
 let shown = null // the address whose view is shown
 let shownTab
+/** owner is the identity of the first user of this page, or empty. Nobody else gets to use the page without a reload. */
+let owner = ''
+let isLeaving = false
+
+/** @type {(who: {name: string, role: string}) => string} */
+const identityOf = who => `${who.role} ${who.name}`
+
+// All tabs share the cookie, so a hidden tab would otherwise go on under the next user's session.
+const logins = new BroadcastChannel('logins')
+logins.onmessage = ({ data }) => {
+  if (owner && data !== owner) forgetUser()
+}
 
 const openSearch = later('search.js', 'openSearch'), refreshSearch = later('search.js', 'refreshSearch')
 const search = () => openSearch.load().then(openSearch)
@@ -74,32 +86,74 @@ function part(view, names) {
 }
 
 /**
- * again shows the login. If a view is shown already, the login is a dialog above it, so that what the user has typed
- * stays.
+ * again shows the login. If a view is shown already, it is put aside with its dialogs, so that the same user gets back
+ * what they have typed.
  */
 function again() {
-  if (document.querySelector('[data-key=login]')) return
+  if (isLeaving || document.querySelector('[data-key=login]')) return
+
+  document.title = 'pmsApp'
   if (shown === null) {
     top.replaceChildren()
     main.replaceChildren(login(began))
-    document.title = 'pmsApp'
     return
   }
-  const d = h('dialog', { 'aria-label': 'Log in again', class: 'over' }, login(who => {
-    d.remove()
+
+  const dialog = h('dialog', { 'aria-label': 'Log in again', class: 'over' }, login(who => {
+    logins.postMessage(identityOf(who))
+    if (identityOf(who) !== owner) return forgetUser()
+
+    dialog.remove()
+    bringBack()
     start(who, draw)
-  }, 'Your session has expired. Log in again to continue. What you have typed is still there.'))
-  showUntilRemoved(d)
+  }, 'Your session has expired. Log in again to continue. What you have typed is kept for you alone.'))
+  const bringBack = putAside(dialog)
+  showUntilRemoved(dialog)
 }
 
-/** out removes everything that the user has seen, and shows the login. */
-function out() {
+/**
+ * putAside takes everything but one element out of the document, also what a late answer adds. It returns the function
+ * that undoes this.
+ * @type {(kept: Element | null) => () => void}
+ */
+function putAside(kept) {
+  const aside = new DocumentFragment(), scrolled = scrollY
+  const move = () => aside.append(...[...document.body.children].filter(e => e !== kept && !e.matches('template')))
+  const observer = new MutationObserver(move)
+
+  move()
+  observer.observe(document.body, { childList: true })
+
+  return () => {
+    const dialogs = aside.querySelectorAll('dialog[open]')
+
+    observer.disconnect()
+    document.body.append(aside)
+    scrollTo(0, scrolled)
+
+    for (const dialog of dialogs) { // A dialog that leaves the document is no longer modal.
+      dialog.removeAttribute('open')
+      dialog.showModal()
+    }
+  }
+}
+
+/**
+ * forgetUser loads the page anew. Only that is sure to end all that the former user has left in any module: dialogs,
+ * forms, answers, and calls that are repeated.
+ * @param {string[]} [warning]  is shown first, until it is closed
+ */
+function forgetUser(warning) {
+  isLeaving = true
   stop()
-  known.who = null
-  shown = null
-  top.replaceChildren()
-  document.querySelectorAll('dialog').forEach(d => d.remove())
-  draw()
+  addEventListener('pagehide', () => sessionStorage.clear()) // Until then, a late answer could store something.
+  history.replaceState(null, '', location.pathname)
+  document.title = 'pmsApp'
+
+  const dialog = warning ? notice('Your session was not ended', [warning]) : null
+  putAside(dialog)
+  if (dialog) dialog.onclose = () => location.reload()
+  else location.reload()
 }
 
 /** head is the top of the page, with the menu. item is the volume, guide or other item that the view shows. */
@@ -135,8 +189,8 @@ async function logOut(e) {
   button.disabled = false
   if (!r) return notice('You are still logged in', 'This node did not answer. Try again in a moment. If others use this browser, close all its windows.')
   const why = r.ok ? null : (await r.json().catch(() => null))?.error
-  out()
-  if (why) notice('Your session was not ended', [[sentence(why.message), ' ', sentence(why.hint)]])
+  logins.postMessage('')
+  forgetUser(why ? [sentence(why.message), ' ', sentence(why.hint)] : undefined)
 }
 
 /**
@@ -155,6 +209,8 @@ function late() {
 
 /** began shows the page to a user who has just logged in. */
 function began(who) {
+  owner = identityOf(who)
+  logins.postMessage(owner)
   main.replaceChildren()
   start(who, draw)
 }
@@ -174,6 +230,7 @@ addEventListener('hashchange', () => {
 
 const who = await session
 if (who) {
+  owner = identityOf(who)
   ahead.forEach((answer, path) => expect(path, answer))
   await views.find(v => v[0] === address())?.[2].load() // so that the page is not drawn a first time without it
   main.replaceChildren()

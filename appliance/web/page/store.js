@@ -209,14 +209,11 @@ export async function replaceSession(body) {
   }
 }
 
-/** stop forgets everything, because the user has logged out. */
+/** stop ends the requests, because the user has left. */
 export function stop() {
   round++
   clearTimeout(timer)
-  known.answers.clear()
-  expected.clear()
-  rests.forEach(seldom => { seldom.until = 0 })
-  known.trouble = null
+  known.who = null
 }
 
 document.addEventListener('visibilitychange', () => {

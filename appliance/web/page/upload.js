@@ -3,6 +3,7 @@
 import { h } from './dom.js'
 import { Refused } from './api.js'
 import { showUntilRemoved } from './form.js'
+import { known } from './store.js'
 import { bytes } from './format.js'
 
 /** pieceSize is how many bytes of a file one call carries. */
@@ -52,7 +53,7 @@ export async function withProgress(file, run) {
     h('p', {}, h('span', { class: 'bar' }, meter, text)),
     h('p', {}, 'Keep this page open until the upload is complete.'),
     h('div', { class: 'end' }, h('button', { type: 'button', onclick: cancel }, 'Cancel')))
-  const askBeforeLeaving = (/** @type {Event} */ e) => e.preventDefault()
+  const askBeforeLeaving = (/** @type {Event} */ e) => known.who && e.preventDefault() // The next user is not asked.
 
   /** @type {Progress} */
   const progress = (done, doing = 'Sent') => {

@@ -44,7 +44,12 @@ func OnClusterSheet(st *catalog.State, key recoverykey.Key) []string {
 		"Repositories that are created while this sheet counts and no node is unencrypted",
 		"have the passphrase "+repository.NewPassphrase(key.RepositorySeed())+". It opens no disk.")
 	for _, r := range st.RepositoriesByName() {
-		lines = slices.Concat(lines, []string{"", ""}, recoverySheetOf(r).Lines)
+		sheet := recoverySheetOf(r).Lines
+		if r.Secrets.AreMissing() {
+			sheet = []string{"Keep the former sheet of the repository " + r.Name + ": its passphrase is missing."}
+		}
+
+		lines = slices.Concat(lines, []string{"", ""}, sheet)
 	}
 	return lines
 }

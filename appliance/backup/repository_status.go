@@ -30,6 +30,7 @@ func summarizeRepository(st *catalog.State, r catalog.Repository) api.Repository
 		AsOf: r.AsOf, Confirmed: r.Confirmed, Fingerprint: r.Fingerprint, Schedules: []string{},
 		LastRun: r.LastRun.Time, LastRunName: r.LastRun.Name, LastCleaned: r.Upkeep.Cleaned}
 	out.Deleting, out.Away, out.DownloadLimit = len(r.Deletions), backupstatus.IsDetached(r), r.DownloadLimit
+	out.NeedsPassphrase = r.Secrets.AreMissing()
 	if u := r.Usage.At(time.Now()); r.Usage != (catalog.RepositoryUsage{}) {
 		out.Usage = &api.RepositoryUsage{Stored: u.Stored, Sent: u.Sent, Received: u.Received}
 	}

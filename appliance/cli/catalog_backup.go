@@ -42,9 +42,9 @@ func (cmd catalogBackupCmd) Run(e *env) error {
 			return
 		}
 		fmt.Fprintf(w, "It has no data of volumes, but secrets: those of hosts for CHAP, the passwords and keys of "+
-			"the receivers of notifications, the key of an uploaded certificate, and the hashes of users' "+
-			"passwords. Keep it as safe as the admin token, "+
-			"and not on these machines alone.\n")
+			"the receivers of notifications, and the key of an uploaded certificate. Keep it as safe as the admin "+
+			"token, and not on these machines alone. It lacks the passphrases and keys of repositories, so keep "+
+			"their recovery sheets, too.\n")
 	})
 }
 

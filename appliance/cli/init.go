@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/catalogbackup/catalogfile"
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/appliance/setup"
 	"github.com/pmsapp/pmsapp/appliance/setup/bootstrap"
 	"github.com/pmsapp/pmsapp/appliance/storage/diskencryption"
@@ -149,6 +150,11 @@ func printAfterRestore(w io.Writer, made bootstrap.Made, config string) {
 	}
 	if made.Dropped.Backup != nil {
 		fmt.Fprintln(w, "The catalog's backups are now copied as pmsapp.toml says: see pmsapp catalog copies show.")
+	}
+	for _, r := range made.Repositories {
+		if r.Secrets.AreMissing() {
+			fmt.Fprintf(w, "Repository %s: %s\n", r.Name, warning.MissingSecrets(r).Describe())
+		}
 	}
 	fmt.Fprintf(w, "No volume is served until pmsapp volume force names the replica that it goes on with.\n")
 }

@@ -205,20 +205,28 @@ func (cmd repositoryAddCmd) request(e *env) (n api.NewRepository, _ address.Kind
 			"not " +
 			"both: give one of them in a file")}
 	}
-	if n.RepositoryKeys, err = cmd.keys(e, a.Kind == address.S3); err != nil || cmd.PassphraseFile == "" {
+	if n.RepositoryKeys, err = cmd.keys(e, a.Kind == address.S3); err != nil {
 		return n, a.Kind, err
 	}
-	file := cmd.PassphraseFile
-	if file == "-" {
+	n.Passphrase, err = passphraseIn(e, cmd.PassphraseFile)
+	return n, a.Kind, err
+}
+
+// passphraseIn reads the passphrase that --passphrase-file names. It returns "" only if that flag is absent.
+func passphraseIn(e *env, file string) (string, error) {
+	switch file {
+	case "":
+		return "", nil
+	case "-":
 		file = ""
 	}
-	if n.Passphrase, err = readPassphrase(e, "the passphrase", file); err != nil {
-		return n, "", err
+
+	passphrase, err := readPassphrase(e, "the passphrase", file)
+	if err == nil && passphrase == "" { // Without one, repository add would create a new repository.
+		return "", errors.New("the passphrase is needed, and its line is empty")
 	}
-	if n.Passphrase == "" { // Without a passphrase, the API call would create a new repository.
-		return n, "", errors.New("the passphrase is needed, and its line is empty")
-	}
-	return n, a.Kind, nil
+
+	return passphrase, err
 }
 
 // withHint converts an error of package fault into an api.ErrInvalid that includes the error's hint.

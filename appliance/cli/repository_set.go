@@ -9,6 +9,8 @@ import (
 type repositorySetCmd struct {
 	Name    string `arg:"" help:"The repository's name."`
 	Address string `help:"Where the same repository is now." placeholder:"ADDRESS"`
+
+	PassphraseFile string `help:"After a restore of the catalog: the recovery sheet, or a file whose first line is the passphrase; - asks for it, or reads standard input." type:"existingfile" placeholder:"FILE"`
 	repositoryFlags
 }
 
@@ -25,16 +27,20 @@ func (repositorySetCmd) Help() string {
 }
 
 func (cmd repositorySetCmd) Run(e *env) error {
-	if cmd.Address == "" && cmd.repositoryFlags == (repositoryFlags{}) {
+	if cmd.Address == "" && cmd.PassphraseFile == "" && cmd.repositoryFlags == (repositoryFlags{}) {
 		return usageError{error: errors.New("name what is to change, as with --limit 5M")}
 	}
 	keys, err := cmd.keys(e, false)
 	if err != nil {
 		return err
 	}
+	passphrase, err := passphraseIn(e, cmd.PassphraseFile)
+	if err != nil {
+		return err
+	}
 	return e.call(func(c *api.Client) error {
 		return e.printRepository(c.SetRepository(e.ctx, cmd.Name, api.SetRepository{Address: cmd.Address,
-			Node:           cmd.Node,
+			Node: cmd.Node, Passphrase: passphrase,
 			RepositoryKeys: keys, Removable: cmd.Removable, LockDays: cmd.LockDays, Limit: (*int64)(cmd.Limit),
 			DownloadLimit: (*int64)(cmd.DownloadLimit), VerifyData: cmd.VerifyData}))
 	})

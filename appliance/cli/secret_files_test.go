@@ -107,6 +107,7 @@ func TestGivenFiles(t *testing.T) {
 		"repository add ca":                  {repository + " --ca", ca, cas},
 		"repository set ca":                  {"repository set r --ca", ca, cas},
 		"repository add passphrase-file":     {repository + " --passphrase-file", secret, secrets},
+		"repository set passphrase-file":     {"repository set r --passphrase-file", secret, secrets},
 		"repository confirm passphrase-file": {"repository confirm r --passphrase-file", secret, secrets},
 		"encryption on sheet":                {"encryption on --sheet", string(recovery), sheets},
 		"notify add ca":                      {mail + " --ca", ca, cas},

@@ -58,6 +58,9 @@ func backupStates() []troubled {
 		backedUp("the disk is unplugged for a week", away(7, true)),
 		backedUp("the disk is unplugged for a month", away(30, true)),
 		backedUp("the node was removed", func(_ *site, r *repository, _ *last) { r.Node = "c" }),
+		backedUp("the restored catalog lacks the secrets", func(s *site, r *repository, _ *last) {
+			s.State.Base, r.Address = 1, "s3://s3.example.com/bucket"
+		}),
 		backedUp("a new repository", func(s *site, r *repository, _ *last) {
 			r.Confirmed, r.Added, r.LockDays, r.Upkeep = false, s.Now, 30, catalog.RepositoryUpkeep{}
 			s.volume("db", InSync, InSync)

@@ -40,6 +40,7 @@ export interface AddedRepository {
   lock_days?: number
   locked_until?: string
   name: string
+  needs_passphrase?: boolean
   node?: string
   public_key?: string
   read_only?: boolean
@@ -2063,6 +2064,7 @@ export interface Repository {
   lock_days?: number
   locked_until?: string
   name: string
+  needs_passphrase?: boolean
   node?: string
   public_key?: string
   read_only?: boolean
@@ -2343,6 +2345,7 @@ export interface SetRepository {
   limit?: number
   lock_days?: number
   node?: string
+  passphrase?: string
   private_key?: string
   removable?: boolean
   secret_key?: string

@@ -171,6 +171,26 @@ func (s *State) emitBackupReductions(before *State, b Body, now time.Time) {
 	}
 }
 
+// ForUnsealedBackup returns the copy of the state for a backup that anybody can read who gets the file. It lacks all
+// that leads to the backups of volumes: the secrets of the repositories, which an admin gives again after a restore,
+// and the password hashes and the URL for copies, which a restore drops anyway.
+func (s *State) ForUnsealedBackup() *State {
+	s = s.clone()
+
+	for _, r := range s.Repositories {
+		r.Secrets = Secrets{}
+		s.setRepository(r)
+	}
+
+	s.dropPasswords()
+
+	if copies := s.Overrides.Backup; copies != nil {
+		s.Overrides.Backup = &BackupCopies{Directory: copies.Directory}
+	}
+
+	return s
+}
+
 // ForBackupRun returns the copy of the state that is saved with a backup run. The copy contains no repositories:
 // whoever can read one repository must learn neither the secrets of the others, nor the key that can write to this one.
 // All backup schedules are paused in the copy.

@@ -46,6 +46,9 @@ type Secrets struct {
 	Key        Secret `json:"Key,omitempty"`   // S3: the secret key. SFTP: the cluster's private key, in PEM
 }
 
+// AreMissing tells whether the secrets were left out of the backup from which the catalog was restored.
+func (x Secrets) AreMissing() bool { return x.Passphrase == "" }
+
 // RepositorySettings has the settings that admins choose for a repository.
 type RepositorySettings struct {
 	Name    string  `json:"Name"`

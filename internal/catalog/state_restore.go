@@ -80,12 +80,7 @@ func restoredState(old *State, lineage ids.Lineage, admin []byte, now time.Time)
 	s.TargetHistory.Partial = s.Upgraded >= IdentitiesSince
 	s.APITokens = nil     // some tokens may have been revoked since the backup, and all of them name the former CA
 	s.SecondFactors = nil // since the backup, codes may have been used and phones lost
-	s.Users = maps.Clone(s.Users)
-	for name, u := range s.Users {
-		// The password may have been changed since the backup, so the user cannot log in until an admin sets a new one.
-		u.Password = ""
-		s.Users[name] = u
-	}
+	s.dropPasswords()     // they may have been changed since the backup
 	s.Outcomes = map[ids.Volume][]outcome.Record{}
 	s.Reservations = map[ids.Volume]reservation.State{}
 	for id, r := range old.Reservations {
@@ -124,6 +119,15 @@ func restoredState(old *State, lineage ids.Lineage, admin []byte, now time.Time)
 		s.Trees[id] = t.WithNewGeneration(crc32.Checksum(slices.Concat(id[:], lineage[:]), castagnoli()))
 	}
 	return s
+}
+
+// dropPasswords keeps all users from logging in, until an admin sets new passwords.
+func (s *State) dropPasswords() {
+	s.Users = maps.Clone(s.Users)
+	for name, u := range s.Users {
+		u.Password = ""
+		s.Users[name] = u
+	}
 }
 
 // asForeign converts a volume of a backup to its form in the restored catalog. None of its replicas leaves or is

@@ -45,6 +45,8 @@ func replay(c *testsite.Site, node int, bin string) *catalog.State {
 	st, err := catalog.DecodeSnapshot(content)
 	c.Must(err)
 
+	st = st.ForUnsealedBackup() // Releases up to 0.6.0 leave the secrets in.
+
 	// Only a backup has these keys, and releases put different versions of the nodes into it.
 	st.LineageKeys = nil
 	for id, n := range st.Nodes {

@@ -15,6 +15,10 @@ import (
 	"github.com/pmsapp/pmsapp/internal/panicguard"
 )
 
+// ErrNoSecrets is returned for a repository whose secrets nobody has given since the catalog was restored.
+var ErrNoSecrets = fault.New(fault.Conflict, "the restored catalog lacks the repository's passphrase and keys",
+	"pmsapp status names the command that gives them")
+
 // Location says where a repository is, and how it is opened.
 type Location struct {
 	Node   string // the name of the node on which the child runs; empty: it runs on this one

@@ -180,6 +180,9 @@ func (j *Jobs) reconcileTasks(ctx context.Context) {
 		})
 	}
 	for _, r := range st.Repositories {
+		if r.Secrets.AreMissing() {
+			continue // Its jobs wait, and are not given up.
+		}
 		if key := (taskKey{jobsTask, r.ID}); j.tasks[key] == nil && hasWork(st, r, clock) {
 			begin(key, newTask(st, r), j.runWorker)
 		}

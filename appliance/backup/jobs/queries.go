@@ -16,6 +16,10 @@ import (
 
 // withChild starts a child process on the node that p names, runs fn with it, and then kills it.
 func (j *Jobs) withChild(ctx context.Context, p Location, h child.Hooks, fn func(*child.Child) error) error {
+	if p.Config.ID != "" && p.secrets.AreMissing() { // A query without an ID may open no repository.
+		return ErrNoSecrets
+	}
+
 	ctx, cancel := context.WithCancelCause(ctx)
 	key := taskKey{queryTask, ids.New()}
 	j.mu.Lock()

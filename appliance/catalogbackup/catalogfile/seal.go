@@ -12,8 +12,13 @@ import (
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
 )
 
-// Encode returns a backup of a catalog, which is sealed if the cluster is encrypted.
+// Encode returns a backup of a catalog, which is sealed if the cluster is encrypted. Otherwise it lacks the secrets of
+// the repositories.
 func Encode(st *catalog.State, keyOf func(*catalog.State) (recoverykey.Key, error)) ([]byte, error) {
+	if !st.DiskEncryption.IsOn() {
+		st = st.ForUnsealedBackup()
+	}
+
 	var b bytes.Buffer
 	if err := catalog.WriteBackup(&b, st); err != nil || !st.DiskEncryption.IsOn() {
 		return b.Bytes(), err

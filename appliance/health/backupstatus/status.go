@@ -33,6 +33,10 @@ func OtherWriter(st *catalog.State, r catalog.Repository) string {
 // JobFailure returns why jobs in a repository fail, if they do. An unplugged removable disk is not a failure, and
 // neither is a node that is offline for maintenance.
 func JobFailure(st *catalog.State, r catalog.Repository) (warning.JobFailure, bool) {
+	if st.Base != 0 && r.Secrets.AreMissing() {
+		return warning.MissingSecrets(r), true
+	}
+
 	n, ok := st.RepositoryNode(r.RepositorySettings)
 	if r.Node != "" && (!ok || n.Witness) {
 		return warning.JobFailure{Repository: r.Name, NodeGone: r.Node}, true

@@ -92,10 +92,26 @@ type JobFailure struct {
 	Error      string               `json:"error,omitempty"`     // includes advice on what to do
 	NodeGone   string               `json:"node_gone,omitempty"` // the repository's node, if that was removed
 	Missing    *Directory           `json:"missing,omitempty"`   // the repository's directory, if the repository is not there
+	// Needs has the flags of repository set for the secrets that a restored catalog lacks.
+	Needs string `json:"needs,omitempty"`
+}
+
+// MissingSecrets describes a repository whose secrets were left out of the backup of the catalog.
+func MissingSecrets(r catalog.Repository) JobFailure {
+	a := JobFailure{Repository: r.Name, Needs: "--passphrase-file -"}
+	if strings.HasPrefix(r.Address, "s3") {
+		a.Needs += " --key-file FILE"
+	}
+
+	return a
 }
 
 // Describe says what has failed, why, and what to do.
 func (a JobFailure) Describe() string {
+	if a.Needs != "" {
+		return fmt.Sprintf("its jobs wait for the passphrase on its recovery sheet, which the restored catalog "+
+			"lacks: pmsapp repository set %s %s", a.Repository, a.Needs)
+	}
 	if a.NodeGone != "" {
 		return fmt.Sprintf("its jobs are to run on %s, which is no storage node of the cluster: pmsapp repository "+
 			"set %s --node NODE", a.NodeGone, a.Repository)
@@ -127,8 +143,13 @@ func (a JobFailure) cause() (summary, do string) {
 var RepositoryFails = declare(declaration[JobFailure]{
 	Row: Row{Kind: "repository", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
 		{"Jobs in a repository fail. They are tried again.", ""},
-		{"The node of a repository was removed.", "`pmsapp repository set NAME --node NODE`"}}},
+		{"The node of a repository was removed.", "`pmsapp repository set NAME --node NODE`"},
+		{"A restored catalog lacks its passphrase.", "`pmsapp repository set NAME --passphrase-file -`"}}},
 	brief: func(s Subject, a JobFailure) Brief {
+		if a.Needs != "" {
+			return NewBrief("needs its passphrase, because the catalog was restored",
+				"Give it the passphrase of its recovery sheet.", "pmsapp repository set", s.Name, a.Needs)
+		}
 		if a.NodeGone != "" {
 			return NewBrief("has no node, because its node was removed", "Choose another node for it.",
 				"pmsapp repository set", s.Name,
@@ -146,6 +167,9 @@ var RepositoryFails = declare(declaration[JobFailure]{
 	causes:   func(_ Subject, a JobFailure, d Dependencies) []ID { return d.FaultsOfRepository(a.Repository) },
 	buttons:  func(s Subject, _ JobFailure) []Button { return []Button{repositoryButton(s.Name)} },
 	steps: func(s Subject, a JobFailure) []Step {
+		if a.Needs != "" {
+			return []Step{step("Enter the passphrase of the recovery sheet in the settings of " + s.Name + ".")}
+		}
 		if a.NodeGone != "" {
 			return []Step{step("Plug the disk into another node, and name that node in the settings of " + s.Name +
 				".")}

@@ -36,6 +36,8 @@ type Made struct {
 	Absent []string          `json:"absent,omitempty"`
 	// Dropped has the overrides of the backup, of which the restored cluster keeps only the UPS.
 	Dropped catalog.Overrides `json:"-"`
+	// Repositories has those of the backup, which lack their secrets unless it was sealed.
+	Repositories []catalog.Repository `json:"-"`
 	// Blocked is for the result of ProbeJoin.
 	Blocked []cluster.BlockedPort `json:"blocked,omitempty"`
 	// Former is the node that this machine replaces, or zero. Kept lists the pools of that node which the machine still
@@ -102,7 +104,7 @@ func initWith(ctx context.Context, cfg config.Config, backup string, keys []reco
 	made := Made{Cluster: m.Cluster.String(), Node: m.Node.String(), TokenFile: token, Former: m.Former}
 	if old != nil {
 		b := catalogfile.Describe(old)
-		made.Backup, made.Dropped = &b, old.Overrides
+		made.Backup, made.Dropped, made.Repositories = &b, old.Overrides, old.RepositoriesByName()
 		for _, n := range old.NodesByName() {
 			if n.Name != cfg.Name {
 				made.Absent = append(made.Absent, n.Name)

@@ -53,7 +53,7 @@ const numberField = (name, label, most, hint, value) => ({ name, label, hint, op
 
 /** @type {(s: Status, kind: string, r?: Repository) => object[]} */
 const accessFields = (s, kind, r) => kind === 's3' ? [
-  { name: 'key_id', label: r ? 'New access key ID' : 'Access key ID', optional: !!r },
+  { name: 'key_id', label: r ? 'New access key ID' : 'Access key ID', optional: !!r && !r.needs_passphrase },
   { name: 'secret_key', label: 'Secret access key', ...secretField, when: (/** @type {Values} */ f) => !r || !!f.key_id },
   ...caFields()]
   : kind === 'directory' ? [
@@ -157,11 +157,13 @@ export function repositorySettingsForm(s, r) {
   // An older leader does not know this limit, so it is left out while there is none.
   const downloads = (/** @type {Values} */ f) => f.download_limit ? parseSize(f.download_limit) : r.download_limit && 0
   return form({
-    key: `set-repository-${r.name}`, button: 'Save', fields: [addressField(r.kind, r.address), ...accessFields(s, r.kind, r), ...writingFields(r.kind, r)],
+    key: `set-repository-${r.name}`, button: 'Save',
+    fields: [...r.needs_passphrase ? [{ name: 'passphrase', label: 'Passphrase', ...secretField, hint: 'It is on the recovery sheet of this repository.' }] : [],
+      addressField(r.kind, r.address), ...accessFields(s, r.kind, r), ...writingFields(r.kind, r)],
     send: (/** @type {Values} */ f) => ({ path: path('repositories', r.name), body: { ...bodyOf(changed(f)), download_limit: downloads(f) } }),
     cli: (/** @type {Values} */ f) => `pmsapp repository set ${shell(r.name)}${f.address === r.address ? '' : ` --address ${addressForCommand(r.kind, f.address)}`}${flagsOf(changed(f))}` +
       (downloads(f) === undefined ? '' : ` --download-limit ${shell(f.download_limit.replace(/\s/g, '') || '0')}`) +
-      `${r.limit && !f.limit ? ' --limit 0' : ''}${r.removable && f.removable === false ? ' --no-removable' : ''}`,
+      `${r.limit && !f.limit ? ' --limit 0' : ''}${r.removable && f.removable === false ? ' --no-removable' : ''}${r.needs_passphrase ? ' --passphrase-file -' : ''}`,
   })
 }
 

@@ -28,7 +28,8 @@ func (c *change) compareRepositories() {
 
 // compareSettings counts each change of the way to a repository, because nothing proves that the new one is as good.
 func (c *change) compareSettings(was, is catalog.RepositorySettings) {
-	hasOtherWay := was.Address != is.Address || was.Node != is.Node || was.Secrets != is.Secrets || was.CA != is.CA ||
+	hasOtherSecrets := was.Secrets != is.Secrets && !was.Secrets.AreMissing()
+	hasOtherWay := was.Address != is.Address || was.Node != is.Node || hasOtherSecrets || was.CA != is.CA ||
 		was.Fingerprint != is.Fingerprint
 
 	c.add(hasOtherWay, event.OfBackups, "repository %s has another address, node or key", was.Name)

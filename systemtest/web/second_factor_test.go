@@ -43,6 +43,7 @@ func (b *browser) secondFactor(password string) {
 	as := func(user string) {
 		b.press("Log out")
 		b.types("User", user)
+		b.until("opening the settings", `(location.hash = '#/settings?tab=users', true)`)
 		b.types("Password or token", password)
 		b.press("Log in")
 	}

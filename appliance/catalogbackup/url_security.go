@@ -6,8 +6,7 @@ import (
 )
 
 // InsecureServer returns the server in a backup URL if an eavesdropper could read the uploaded backups, or the password
-// in the URL. Otherwise it returns "". Backups contain CHAP secrets, the passwords and keys for notifications, and the
-// hashes of users' passwords.
+// in the URL. Otherwise it returns "". Backups contain CHAP secrets, and the passwords and keys for notifications.
 func InsecureServer(to *url.URL) string {
 	if to == nil || to.Scheme == "https" {
 		return ""

@@ -82,6 +82,9 @@ func TestCopiesOfTheCatalogLackTheSecretsAndARestoreAsksForThem(t *testing.T) {
 	}
 
 	s.Must(s.LoseState(0))
+	s.shows(s.At(testsite.OnNode(0)).Run("init --restore", offline), "pmsapp repository set disk --passphrase-file -")
+
+	s.Must(s.LoseState(0))
 	s.Must(s.Restore(s.Ctx, sent))
 	s.shows(s.Insist("status --all"), "pmsapp repository set disk --passphrase-file -",
 		"pmsapp repository set s3 --passphrase-file - --key-file FILE", "pmsapp repository set sftp")

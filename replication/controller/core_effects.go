@@ -92,6 +92,8 @@ type (
 		Ahead   bool
 		Rejoins bool // catalog.StaleReplica.Rejoins
 		Digests bool // catalog.FeatureDigests
+		// Unpruned says that the replica has missed a rollback in place, and has given up its last state.
+		Unpruned bool
 	}
 	// StopResync ends a resync. A ResyncEnded event follows, unless the mirror has already proposed to add the replica
 	// to the in-sync set.
@@ -188,5 +190,5 @@ type Member struct {
 func (e StartResync) Joiner() mirror.Joiner {
 	return mirror.Joiner{Place: e.Member.Place, Empty: e.Empty, Linked: !e.Member.Replica.Spec.Source.IsZero(),
 		Accepted: e.Accepted, Durable: e.Member.Replica.Durable, Ahead: e.Ahead, Rejoins: e.Rejoins,
-		Digests: e.Digests}
+		Digests: e.Digests, Unpruned: e.Unpruned}
 }

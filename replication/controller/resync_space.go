@@ -79,7 +79,8 @@ func (c *Core) resyncMayFit(rs *resync, p catalog.Place) bool {
 func (c *Core) reclaimForResync(v *vol, tv *catalog.Volume, rs *resync) {
 	p := placeOf(tv, rs.node)
 	i := slices.IndexFunc(tv.InSync, c.isFenced)
-	if i < 0 || c.snapshots.reclaimableBytes(p) == 0 { // an old node does not say what snapshots hold
+	// An old node does not say what snapshots hold. And a pruning gives back the space that a missed rollback takes.
+	if i < 0 || c.snapshots.reclaimableBytes(p) == 0 || c.snapshots.awaitsPruning(tv.ID, p) {
 		c.snapshots.beginReclaim(p, ids.Volume{}, scopeForResync(i >= 0))
 		return
 	}

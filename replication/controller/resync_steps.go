@@ -144,7 +144,8 @@ func (c *Core) copyMissed(v *vol, tv *catalog.Volume, rs *resync, p catalog.Plac
 	behind, _ := tv.StaleReplicaIn(p.Pool)
 	isAhead := c.snapshots.isRescued(tv, p) && !rs.isCompared
 	c.emit(StartResync{Volume: v.id, Member: Member{Place: p, Replica: rep}, Accepted: c.provenEpochs(p),
-		Ahead: isAhead, Rejoins: behind.Rejoins, Digests: c.view.Supports(catalog.FeatureDigests)})
+		Ahead: isAhead, Rejoins: behind.Rejoins, Digests: c.view.Supports(catalog.FeatureDigests),
+		Unpruned: rs.fullFailures >= maxFull && c.snapshots.awaitsPruning(tv.ID, p)})
 }
 
 // provenEpochs returns the epochs that the pool of a replica has recorded, from which the mirror decides whether a

@@ -93,8 +93,9 @@ func (r *Controller) mayPrune(id ids.Volume, p catalog.Place) bool {
 	return rs != nil && !rs.running && rs.fullFailures >= maxFull
 }
 
-// pruneReplica prunes one replica. It returns true if the catalog has recorded that nothing is left to do.
-func (r *Controller) pruneReplica(view *catalog.View, x catalog.Snapshot, p catalog.Place) (isDone bool) {
+// pruneReplica prunes one replica. It returns true if the catalog has recorded that nothing is left to do, or if the
+// replica's resync has got space for another round.
+func (r *Controller) pruneReplica(view *catalog.View, x catalog.Snapshot, p catalog.Place) (hasHelped bool) {
 	d, err := r.OpenSnapshot(x)
 	if err != nil {
 		return false
@@ -109,7 +110,11 @@ func (r *Controller) pruneReplica(view *catalog.View, x catalog.Snapshot, p cata
 		return false
 	}
 
-	err = d.Prune(r.ctx, p.Node)
+	hasFreed, err := d.Prune(r.ctx, p.Node)
+	if !isMember && hasFreed {
+		return r.RestartResync(r.ctx, v.ID, p.Node) == nil
+	}
+
 	lacksSnapshot := errors.Is(err, peer.ErrInvalid) && !slices.Contains(x.CompleteIn, p.Pool)
 
 	if !isMember || (err != nil && !lacksSnapshot) {

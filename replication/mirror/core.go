@@ -189,6 +189,9 @@ func New(p Params) (*Core, error) {
 	if !p.Volume.Memory { // A member that has lost unflushed writes is not in Volume.Volatile after its removal.
 		c.earlierEvidence.firstMissed = c.beginAbsence()
 	}
+	if len(p.Members) < len(p.Volume.Replicas) {
+		c.discards.deferUntil = maxCopyDeferral
+	}
 	c.eligibility.isActive = p.Volume.HasEligibleReplica()
 	c.openCache()
 	for i := range c.slots {

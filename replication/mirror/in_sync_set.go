@@ -261,6 +261,9 @@ func (c *Core) dropMember(i int) {
 	s := &c.slots[i]
 	c.report(Notice{Code: MemberRemoved, Node: s.node, Err: c.prop.why})
 	c.members &^= bit(i)
+	if !s.up {
+		c.discards.deferUntil = c.now + maxCopyDeferral
+	}
 	if c.prop.eligible {
 		c.noteEligibleReplica()
 	}

@@ -101,6 +101,14 @@ func (c *Core) reconcileWaits(e *region) bool {
 	return true
 }
 
+// postponeRefusal is called when the joiner has no space for a write. It returns true if the resync first copies the
+// rest, and fails only then (Joiner.Unpruned).
+func (rs *resync) postponeRefusal() bool {
+	rs.isRefused = rs.unpruned && rs.phase <= scanning
+
+	return rs.isRefused
+}
+
 // undoChunkSize is the unit, in bytes, in which a replica saves old bytes for snapshots (copy-on-write, see
 // replication/undo). If a replica may lack the space for this copy-on-write, the mirror splits its copies to the
 // replica into writes of this size, so that each succeeds or fails on its own.

@@ -16,6 +16,9 @@ const (
 	maxDiscardCopies = 4 << 20
 	// maxCopyingParts replaces maxParts for a discard that needs copies. A part takes space until it is done.
 	maxCopyingParts = 2
+	// maxCopyDeferral is how long a share's discards copy nothing while a replica is away. After that, the space that
+	// the deleted data holds on the members matters more.
+	maxCopyDeferral = 24 * time.Hour
 )
 
 // discardState is what a request knows if it is a discard.
@@ -35,6 +38,12 @@ type discardQueue struct {
 	copies     int64         // the sum of discardState.copies of the requests that have their turn
 	progressAt time.Duration // when one of them last finished a part
 	points     uint64        // how often writes were held for a snapshot point
+	deferUntil time.Duration // until then a replica is expected back, which cannot be asked what it can afford
+}
+
+// defersCopies tells whether a discard has to leave out all that needs copy-on-write. A share repeats it later.
+func (c *Core) defersCopies() bool {
+	return c.p.Volume.Share && (c.now < c.discards.deferUntil || c.healthySlots(c.members) != c.members)
 }
 
 func (q *request) isAskingCost() bool { return q.discard.asking != block.NoDiscard }
@@ -114,7 +123,7 @@ func (c *Core) endCostQuery(q *request) bool {
 	kept := block.TotalLen(d.kept)
 	c.restartTimeout(q)
 
-	if kept > 0 && d.asking < d.level {
+	if kept > 0 && d.asking < d.level && !c.defersCopies() {
 		d.copies = kept
 		c.askCost(q, d.level)
 		return true

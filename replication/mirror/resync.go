@@ -31,6 +31,8 @@ type resync struct {
 	empty      bool // the joiner was empty at the beginning: it has only what was written to it since then
 	linked     bool // the joiner reads the source of the clone wherever it has no bytes of its own
 	rejoins    bool // Joiner.Rejoins
+	unpruned   bool // Joiner.Unpruned
+	isRefused  bool // the joiner had no space for a write: the resync records no more checkpoints, and will fail
 	phase      resyncPhase
 	oldIntents []peer.RegionSeq // the regions that were active on the joiner when the resync began
 	oldRegions map[uint32]bool  // their numbers
@@ -83,6 +85,9 @@ type Joiner struct {
 	Rejoins bool `json:"Rejoins,omitempty"`
 	// Digests sets Params.Digests, because the upgrade may have been finished since the mirror was opened.
 	Digests bool `json:"Digests,omitempty"`
+	// Unpruned says that the replica has missed a rollback in place. What a resync restores there lets a pruning free
+	// space, so the resync goes on after a write has found none, and fails only at its end.
+	Unpruned bool `json:"Unpruned,omitempty"`
 }
 
 // StartResync begins to bring a replica into the in-sync set. The caller has made sure that there is a session with
@@ -116,7 +121,7 @@ func (c *Core) StartResync(j Joiner) error {
 	c.slots[i].linked = j.Linked
 	c.rs = &resync{node: node, slot: i, empty: j.Empty, linked: j.Linked, phase: readingIntents, began: c.now,
 		accepted: j.Accepted, relay: lowestSlot(c.members), durable: j.Durable, ahead: j.Ahead || j.Durable > c.durable,
-		lag: joinerLag{window: firstJoinBytes}, rejoins: j.Rejoins}
+		lag: joinerLag{window: firstJoinBytes}, rejoins: j.Rejoins, unpruned: j.Unpruned}
 	c.seq = max(c.seq, j.Durable)
 	if from := c.readableSlots(c.members); from != 0 {
 		c.rs.relay = lowestSlot(from)
@@ -192,6 +197,7 @@ func (c *Core) admitJoiner() {
 	rs, st := c.rs, c.resyncStatus()
 	s := &c.slots[rs.slot]
 	c.members |= bit(rs.slot)
+	c.discards.deferUntil = 0
 	s.bitmapRead, s.reachedAtSeq = true, c.seq
 	for _, e := range c.regions {
 		e.intentUneven = true

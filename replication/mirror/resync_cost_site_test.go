@@ -82,12 +82,17 @@ func (s countingSession) Submit(c *peer.Call) {
 }
 
 func newSite(t *testing.T) *site {
+	return newSiteWith(t, catalog.Volume{Size: 256 << 30}, t.TempDir(), t.TempDir())
+}
+
+// newSiteWith makes a site for a volume whose size and kind are set, on two pools.
+func newSiteWith(t *testing.T, v catalog.Volume, pools ...string) *site {
 	s := &site{t: t, cluster: ids.NewCluster(), random: rand.NewChaCha8([32]byte{1}), ended: make(chan error, 1)}
-	s.vol = catalog.Volume{ID: ids.NewVolume(), Lineage: ids.NewLineage(), Name: "v", Size: 256 << 30,
+	s.vol = catalog.Volume{ID: ids.NewVolume(), Lineage: ids.NewLineage(), Name: "v", Size: v.Size, Share: v.Share,
 		Region: siteRegion, Logical: 512, Version: 1}
 	s.epoch = 1
 	for i := range s.nodes {
-		s.nodes[i] = &siteNode{dir: t.TempDir(), pool: t.TempDir(), place: catalog.Place{Node: ids.Node{byte(i + 1)}},
+		s.nodes[i] = &siteNode{dir: t.TempDir(), pool: pools[i], place: catalog.Place{Node: ids.Node{byte(i + 1)}},
 			dropped: make(chan int, 1000)}
 		s.start(i)
 		s.provision(i, peer.Create)

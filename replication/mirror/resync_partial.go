@@ -201,7 +201,7 @@ const maxDrop = 4096
 // so if the joiner were lost, nothing would record that it has missed this write. No write-intent bit is cleared until
 // all members have answered the DropMissed.
 func (c *Core) pumpDropMissed(rs *resync) {
-	if rs.want == nil || c.dropping > 0 || c.now < rs.dropAt {
+	if rs.want == nil || rs.isRefused || c.dropping > 0 || c.now < rs.dropAt {
 		return
 	}
 	rs.dropAt = c.now + c.t.Progress

@@ -31,6 +31,10 @@ func (c *Core) scanVolume(rs *resync) {
 			if len(rs.active) > 0 {
 				return
 			}
+			if rs.isRefused {
+				c.abortResync(peer.ErrNoSpace)
+				return
+			}
 			if rs.unreadable.n > 0 {
 				c.abortResync(&rs.unreadable)
 				return
@@ -267,6 +271,10 @@ func (c *Core) resyncWritten(k *chunkCopy) {
 	}
 	if k.kind != sealing { // the seal is written although the joiner has these bytes
 		rs.copied += k.copied
+	}
+	// A replica records the sequence number of a write that it refuses for lack of space. The seal has no other purpose.
+	if k.full != 0 && (k.kind == sealing || rs.postponeRefusal()) {
+		k.full = 0
 	}
 	if bad := k.lost | k.writeFailed | k.full; bad != 0 {
 		err := peer.ErrLost

@@ -144,10 +144,10 @@ func (r *replica) granule() int64 {
 	return undo.Chunk
 }
 
-// rangesToSave returns the ranges whose old bytes a write has to save. A Zero does not change holes. Their entries take
-// little space, but a pool that is short of it may have none.
+// rangesToSave returns the ranges whose old bytes a write has to save. A Zero does not change holes, so it saves no
+// chunk for them. Otherwise a discard that has cost nothing on one replica would make a copy on another.
 func (r *replica) rangesToSave(c *peer.Call) []undo.Range {
-	if c.Kind == peer.Zero && r.isSpaceScarce() {
+	if c.Kind == peer.Zero {
 		data, err := r.rangesWithData(block.Extent{Off: c.Off, Len: c.Len})
 		if err == nil {
 			return data

@@ -45,6 +45,9 @@ func (n *Store) Open(ctx context.Context, e peer.Epoch) (peer.Session, error) {
 	}
 	s := newSession(n, e)
 	n.mu.Unlock()
+	for _, p := range n.poolList() {
+		p.resetFreeAtResync()
+	}
 	if err := n.fencePools(ctx, s); err != nil {
 		return nil, err
 	}

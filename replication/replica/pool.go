@@ -86,6 +86,7 @@ type pool struct {
 	clones   cloneSources            // what is known of the snapshot points that replicas in this pool read
 	// pausedCopies has the names of the copies that the last process has left for a move to resume.
 	pausedCopies []string
+	freeAtResync int64 // see noteFreeAtResync
 }
 
 // openPool opens a pool. If mayFormat is set, an empty directory or a blank device is made a pool. Before anything is

@@ -35,12 +35,20 @@ func (r *replica) prune(l *undo.Logs, c *peer.Call, s *Session) error {
 			return err
 		}
 
-		return pruning.Run(ctx, undo.PruneRequest{
+		_, freeBefore, _ := r.disk.Usage(r.dir)
+		err = pruning.Run(ctx, undo.PruneRequest{
 			Range:         undo.Range{Off: c.Off, Len: c.Len},
 			HasMoreRounds: !c.Strict,
 			ReadLive:      func(b []byte, off int64) error { return r.read(b, off, checksum.Serve) },
 			FlushLive:     r.sync,
 		})
+
+		// A resync has given back what it had borrowed, so its next round may borrow again.
+		if _, free, _ := r.disk.Usage(r.dir); free > freeBefore {
+			r.snapshots.maintainer.pool.resetFreeAtResync()
+		}
+
+		return err
 	})
 }
 

@@ -54,13 +54,44 @@ func (r *replica) isOutOfSpace() bool {
 	return err != nil || free < vfs.LowSpaceBytes
 }
 
-// checkReserve refuses a resync write (peer.Command.KeepReserve) if it would use the space that is reserved for hosts'
-// writes. A write that needs no new space is allowed, so a replica can be resynced even in a pool that is almost full.
+// checkReserve refuses a resync write or a Flatten (peer.Command.KeepReserve) if it would use the space that is left to
+// hosts' writes. A write that needs no new space is allowed, so a replica can be resynced even in a full pool.
 func (r *replica) checkReserve(c *peer.Call) error {
-	if r.almostFull() && r.needsSpace(c) {
+	size, free, err := r.disk.Usage(r.dir)
+	if err != nil {
+		return nil // A disk that fails is noticed at the write.
+	}
+
+	floor := poolspace.HostReserve(size)
+	if p := r.snapshots.maintainer.pool; p != nil && c.Kind != peer.Flatten {
+		floor = min(floor, p.noteFreeAtResync(free)/2)
+	}
+
+	// needsSpace comes first, because it also finds the old bytes that need not be saved again.
+	if poolspace.InHostReserve(size, free) && r.needsSpace(c) && free <= floor {
 		return errReserve()
 	}
+
 	return nil
+}
+
+// noteFreeAtResync returns the most free space that a resync has found in the pool since resetFreeAtResync. So
+// repeated attempts, and those of other volumes, do not each take half of what is left.
+func (p *pool) noteFreeAtResync(free int64) int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	p.freeAtResync = max(p.freeAtResync, free)
+
+	return p.freeAtResync
+}
+
+// resetFreeAtResync is called when a leader opens a session, and when a pruning has freed space.
+func (p *pool) resetFreeAtResync() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	p.freeAtResync = 0
 }
 
 // needsSpace reports whether a write may allocate space, for its data or for old bytes.

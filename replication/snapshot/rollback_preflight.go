@@ -189,8 +189,16 @@ func (d *Device) PointsOfMembers(ctx context.Context) (points []peer.SnapshotPoi
 }
 
 // Prune has the replica on a node free the space that a rollback to the snapshot has made needless. Hosts may write
-// meanwhile.
-func (d *Device) Prune(ctx context.Context, node ids.Node) error {
-	return d.queryNode(ctx, node, peer.Command{Kind: peer.Prune, Volume: d.cfg.Volume,
+// meanwhile. The result hasFreed says that the pool has more free space afterwards.
+func (d *Device) Prune(ctx context.Context, node ids.Node) (hasFreed bool, err error) {
+	measure := peer.Command{Kind: peer.EstimateRollback, Volume: d.cfg.Volume}
+	before := d.queryNode(ctx, node, measure)
+
+	err = d.queryNode(ctx, node, peer.Command{Kind: peer.Prune, Volume: d.cfg.Volume,
 		Point: peer.SnapshotPoint{ID: d.cfg.Point}, Len: d.cfg.Live.Geometry().Size, Strict: true}).Err
+	if err != nil {
+		return false, err
+	}
+
+	return before.Err == nil && d.queryNode(ctx, node, measure).RollbackSpace.Free > before.RollbackSpace.Free, nil
 }

@@ -22,13 +22,7 @@ func (s *site) degradeFullestPool() {
 		s.Run("leader transfer %s", s.Cluster.Nodes[node].Name)
 	}
 
-	s.CutPower(node)
-	s.WaitStatus("vm to be served by one replica", func(status api.Status) bool {
-		return slices.ContainsFunc(status.Volumes, func(v api.Volume) bool {
-			return v.Name == "vm" && v.Served && agedsite.IsDegraded(v)
-		})
-	})
-
+	s.powerOff(node, "vm")
 	s.Start(node)
 	s.waitWarning("pool-full", true)
 }

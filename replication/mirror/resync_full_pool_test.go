@@ -149,7 +149,8 @@ func (s *tightSite) catchUp(attempts int, isUnpruned bool) error {
 		s.beginCatchUp(isUnpruned)
 		err := <-s.ended
 
-		if attempts--; attempts == 0 || !errors.Is(err, peer.ErrNoSpace) {
+		attempts--
+		if attempts == 0 || !errors.Is(err, peer.ErrNoSpace) {
 			return err
 		}
 		if isUnpruned {

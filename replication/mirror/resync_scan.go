@@ -272,7 +272,7 @@ func (c *Core) resyncWritten(k *chunkCopy) {
 	if k.kind != sealing { // the seal is written although the joiner has these bytes
 		rs.copied += k.copied
 	}
-	// A replica records the sequence number of a write that it refuses for lack of space. The seal has no other purpose.
+	// The seal only records a sequence number, and a replica does that even if it has no space for the write.
 	if k.full != 0 && (k.kind == sealing || rs.postponeRefusal()) {
 		k.full = 0
 	}

@@ -72,7 +72,8 @@ func (x correction) isContinuedBy(next correction) bool {
 func (c *Core) betterVersion(k *chunkCopy, i, b int) (from int, kind correctionKind) {
 	suspect := k.checks[i].Blocks[b]
 
-	// The joiner's bytes may be old, so only a checksum that is as new as the last acknowledged write can vouch for them.
+	// The joiner's bytes may be old, so only a checksum that is as new as the last acknowledged write can vouch for
+	// them.
 	vouched := k.replicasWith(b, func(x peer.BlockCheck) bool {
 		return k.checks[i].AreHintsDurable && x.State != peer.BlockCorrupt && x.Hash == suspect.Stored
 	})

@@ -221,11 +221,13 @@ func TestFastFlushFails(t *testing.T) {
 		k.expect(t, 0, 1, aLogWrite)
 		k.end(2)
 		k.expect(t, 0, 1, aLogWrite, aFlush)
-		if k.end(1); isItsOwn {
+		k.end(1)
+		if isItsOwn {
 			k.taken[3].Result = -int64(syscall.EIO)
 		}
 		k.end(3)
-		if k.expect(t, 0, 1, aLogWrite, aFlush); !isItsOwn {
+		k.expect(t, 0, 1, aLogWrite, aFlush)
+		if !isItsOwn {
 			k.waits(t, 0)
 			disk.End(other, syscall.EIO)
 		}

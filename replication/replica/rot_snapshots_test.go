@@ -47,7 +47,7 @@ func TestRepairNeverChangesASnapshot(t *testing.T) {
 
 			return night, content
 		},
-		"a member has missed the start of a write of the former bytes": func(s *rotSite, former []byte) (ids.ID, []byte) {
+		"a write of the former bytes has reached one member": func(s *rotSite, former []byte) (ids.ID, []byte) {
 			s.write(nearby, newer)
 			s.blackout()
 			s.takeOver(0)

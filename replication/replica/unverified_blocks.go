@@ -61,7 +61,9 @@ func (u *unverifiedReports) add(v ids.Volume, blocks []peer.Extent) {
 	found.Volume = v
 
 	for _, x := range blocks {
-		isListed := slices.ContainsFunc(found.Ranges, func(y peer.Extent) bool { return y.Off <= x.Off && x.Off < y.End() })
+		isListed := slices.ContainsFunc(found.Ranges, func(y peer.Extent) bool {
+			return y.Off <= x.Off && x.Off < y.End()
+		})
 
 		switch last := len(found.Ranges) - 1; {
 		case isListed:

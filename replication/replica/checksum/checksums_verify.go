@@ -103,7 +103,8 @@ func (s *Table) checkLeaf(has *summedBlocks, v *verification) {
 				l.sums[k] = has.sums[k]
 			}
 		case !isHint, v.why == Strict:
-			if v.mismatches++; v.mismatches == 1 {
+			v.mismatches++
+			if v.mismatches == 1 {
 				v.firstMismatch = index
 			}
 			continue

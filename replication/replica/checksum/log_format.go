@@ -35,7 +35,7 @@ type logRecord struct {
 
 // logSector is the unit of the log that a crash cannot tear.
 type logSector struct {
-	number  uint64 // its place in the order of the records; a sector with more records replaces one with the same number
+	number  uint64 // its place in the log; of two sectors with one number, the one with more records counts
 	base    uint64 // the blocks with lower numbers are obsolete
 	records []logRecord
 }
@@ -82,7 +82,9 @@ func SizeWithoutLog(data vfs.File, v ids.Volume) (int64, error) {
 func encodeLogBlock(b []byte, v ids.Volume, number, base uint64, records []logRecord) {
 	for i := range uint64(sectorsPerBlock) {
 		n := min(len(records), sectorRecords)
-		encodeLogSector(b[i*logSectorSize:][:logSectorSize], v, logSector{number*sectorsPerBlock + i, base, records[:n]})
+		sector := logSector{number*sectorsPerBlock + i, base, records[:n]}
+
+		encodeLogSector(b[i*logSectorSize:][:logSectorSize], v, sector)
 		records = records[n:]
 	}
 }

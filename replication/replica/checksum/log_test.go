@@ -42,7 +42,8 @@ func (f *simFile) step(do func()) error {
 	f.power.mu.Lock()
 	defer f.power.mu.Unlock()
 
-	if f.power.steps--; f.power.steps < 0 {
+	f.power.steps--
+	if f.power.steps < 0 {
 		return errPowerCut
 	}
 	do()
@@ -307,7 +308,8 @@ func TestRoundOfScatteredWritesCostsOneFlushAndFewBytes(t *testing.T) {
 // TestFormatOfTheLog compares docs/dev/FORMATS.md with the code, byte by byte.
 func TestFormatOfTheLog(t *testing.T) {
 	b := make([]byte, logSectorSize)
-	encodeLogSector(b, ids.Volume{7}, logSector{number: 0x0102, base: 3, records: []logRecord{{0x0a0b, 4, 6, 0x0c0d0e0f}}})
+	encodeLogSector(b, ids.Volume{7},
+		logSector{number: 0x0102, base: 3, records: []logRecord{{0x0a0b, 4, 6, 0x0c0d0e0f}}})
 
 	recordtest.Compare(t, "a sector", b, 512, map[int]string{0: "504d53434c4f470a" + "00000001" + "00000001",
 		16: recordtest.ID(7), 32: "0000000000000102" + "0000000000000003", 48: "00000a0b" + "0406" + "0c0d0e0f"})

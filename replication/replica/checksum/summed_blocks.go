@@ -10,8 +10,8 @@ type summedBlocks struct {
 	isHash bool // which function has made sums
 }
 
-// sumNextLeaf fills b with the first blocks of data, up to the end of their leaf. The parameter first is the block index
-// at which data begins. The results are the same for the rest.
+// sumNextLeaf fills b with the first blocks of data, up to the end of their leaf. The parameter first is the block
+// index at which data begins. The results are the same for the rest.
 func (s *Table) sumNextLeaf(b *summedBlocks, first int64, data []byte) (next int64, rest []byte) {
 	from := int(first % leafSums)
 	n := min(len(data), (leafSums-from)*BlockSize)

@@ -40,6 +40,7 @@ export interface AddedRepository {
   lock_days?: number
   locked_until?: string
   name: string
+  needs_passphrase?: boolean
   node?: string
   public_key?: string
   read_only?: boolean
@@ -1458,6 +1459,7 @@ export interface NewScrub {
 
 export interface NewShareRule {
   anon_gid?: number
+  anon_root?: boolean
   anon_uid?: number
   client?: string
   clients?: string[]
@@ -2062,6 +2064,7 @@ export interface Repository {
   lock_days?: number
   locked_until?: string
   name: string
+  needs_passphrase?: boolean
   node?: string
   public_key?: string
   read_only?: boolean
@@ -2342,6 +2345,7 @@ export interface SetRepository {
   limit?: number
   lock_days?: number
   node?: string
+  passphrase?: string
   private_key?: string
   removable?: boolean
   secret_key?: string
@@ -2522,6 +2526,7 @@ export interface ShareOwner {
 
 export interface ShareRule {
   anon_gid?: number
+  anon_root?: boolean
   anon_uid?: number
   client?: string
   manage_gids?: boolean

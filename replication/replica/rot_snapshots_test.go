@@ -47,7 +47,7 @@ func TestRepairNeverChangesASnapshot(t *testing.T) {
 
 			return night, content
 		},
-		"a member has missed the start of a write of the former bytes": func(s *rotSite, former []byte) (ids.ID, []byte) {
+		"a write of the former bytes has reached one member": func(s *rotSite, former []byte) (ids.ID, []byte) {
 			s.write(nearby, newer)
 			s.blackout()
 			s.takeOver(0)
@@ -93,6 +93,16 @@ func TestRepairNeverChangesASnapshot(t *testing.T) {
 			s.resync(0, true)
 
 			return night, content
+		},
+		"somebody has read an unfinished write in a rescue": func(s *rotSite, _ []byte) (ids.ID, []byte) {
+			s.blackoutDuringWrite(0, nearby, newer)
+			s.takeOver(1)
+			s.boot(0)
+			s.snapshot(0, s.vol.ID, night)
+			s.wantInSnapshot(0, night, nearby, s.want)
+			s.resync(0, true)
+
+			return night, s.want
 		},
 	} {
 		beforeAndAfterUpgrade(t, name, rotOptions{}, func(s *rotSite) {

@@ -250,6 +250,8 @@ func (c *Core) joinerBitmapAnswered(k *call, o outcome) {
 		// New writes to the region must get a write-intent bit with a higher number.
 		c.seq = max(c.seq, r.Seq)
 	}
+	// New writes must raise the joiner's number, too, or a later revert of its disk would not show (invariant 15).
+	c.seq = max(c.seq, k.HighestSeq)
 	c.slots[rs.slot].inc = k.Incarnation
 	c.noteReplica(rs.slot, &k.Response)
 	rs.replica, rs.highest = c.slots[rs.slot].record.id, k.HighestSeq

@@ -144,7 +144,14 @@ func (l *node) proposeNode(n *node, id ids.Node) {
 	for _, p := range n.pools {
 		pools = append(pools, p.id)
 	}
-	l.propose(nodeCommand(id, n.former, l.c.hostName(n.host), n.witness, pools), func(catalog.Result, error) {})
+
+	// A node may have given up an identity that the catalog never got.
+	name, former := l.c.hostName(n.host), n.former
+	if listed := formerIdentity(l.stateMachine.state, name); !former.IsZero() && !listed.IsZero() {
+		former = listed
+	}
+
+	l.propose(nodeCommand(id, former, name, n.witness, pools), func(catalog.Result, error) {})
 }
 
 // maxVoterLag is how many entries a node may lack when it becomes a voter.

@@ -74,11 +74,11 @@ func (n *node) resetIfRemoved() bool {
 }
 
 // lacksReplicas tells whether a volume has too few replicas although a node could take another one. A node with a
-// leftover replica of another lineage is never chosen.
+// leftover replica of another lineage is never chosen, even if volume force has once adopted that replica.
 func (c *Cluster) lacksReplicas(vol int, v *catalog.Volume) bool {
 	return v.MissingReplicas() > 0 && c.plan.replace != 0 && slices.ContainsFunc(c.nodes[:c.plan.storage],
 		func(n *node) bool {
 			r := n.pools[0].replicas[c.volIDs[vol]]
-			return !catalog.HasNode(v.Replicas, n.id()) && (r == nil || v.Owns(n.pools[0].id, r.spec.Lineage))
+			return !catalog.HasNode(v.Replicas, n.id()) && (r == nil || r.spec.Lineage == v.Lineage)
 		})
 }

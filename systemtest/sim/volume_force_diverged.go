@@ -104,6 +104,9 @@ func (c *Cluster) lostWrite(vol int, r, a *simReplica) *op {
 		if o.vol != vol || o.ret == 0 || o.kind != opWrite && o.kind != opSwap {
 			continue
 		}
+		if o.call < c.rollbacks.abortedAt[vol] { // An admin has wanted to undo it, and a restored catalog may not know.
+			continue
+		}
 		for b := o.block; b < o.block+o.n; b++ {
 			if got := valueOf(a, b); got != o.id && valueOf(r, b) == o.id && !c.isLaterValue(o, b, got) {
 				return o

@@ -30,6 +30,7 @@ type fastCommand struct {
 	at        vfs.Location                   // where the bytes are
 	sums      [maxFastRead / sumBlock]uint32 // the checksums that peek has found
 	flushWait groupcommit.AsyncWaiter        // its place among the writes that wait for a flush
+	recorded  checksum.RecordedAhead         // where the checksum log has a write
 	fastRead
 }
 
@@ -106,6 +107,7 @@ func (k *fastCommand) start() {
 
 func (k *fastCommand) submit() {
 	if k.writes() {
+		k.recordAhead()
 		k.counted = k.job.p.queue.Begin(diskqueue.Write, 1)
 		k.at.File.StartWrite(k.loop, &k.request, k.job.c.Data, k.at.Off)
 	} else {

@@ -23,23 +23,25 @@ func (k *fastCommand) leadFlush() {
 // failures as flushData, but does not block. Its fields need no lock, because the replica's groupcommit.Group runs one
 // flush at a time.
 type fastFlush struct {
-	r                                *replica
-	step, notify, logDone, flushDone func() // they are stored, like Done of the request, to avoid allocations
+	r                   *replica
+	step, notify, retry func() // they are stored, like Done of the request, to avoid allocations
 
-	leader  *fastCommand
-	covered groupcommit.AsyncList
-	file    vfs.AsyncFile
-	before  volatileCounts
-	log     vfs.IO // the write of the checksum log that precedes the flush
-	mark    checksum.LogMark
-	began   time.Time
-	number  uint64 // from vfs.FlushTracker.Begin
-	request ioloop.Request
-	counted diskqueue.Request
+	leader    *fastCommand
+	covered   groupcommit.AsyncList
+	file      vfs.AsyncFile
+	before    volatileCounts
+	logEnd    checksum.LogPosition // how far the checksum log has to be written before the flush
+	logWrites int                  // for how many writes of the log it has waited
+	mark      checksum.LogMark
+	began     time.Time
+	number    uint64 // from vfs.FlushTracker.Begin
+	request   ioloop.Request
+	counted   diskqueue.Request
 }
 
 func (f *fastFlush) init(r *replica) {
-	f.r, f.step, f.logDone, f.flushDone = r, f.start, f.onLogWritten, f.onKernelDone
+	f.r, f.step, f.request.Done = r, f.start, f.onKernelDone
+	f.retry = f.awaitLog
 	succeeded := func() { f.finish(nil) }
 	f.notify = func() { f.leader.loop.Later(succeeded) }
 }
@@ -63,33 +65,20 @@ func (f *fastFlush) start() {
 		return
 	}
 
-	if f.log, isAsync = f.r.sums.BeginLogWrite(); isAsync && f.log.Data != nil && f.r.isMoving() {
-		f.r.sums.EndLogWrite(false)
-		isAsync = false
-	}
-
-	switch {
-	case !isAsync:
-		f.flushOffLoop()
-	case f.log.Data == nil:
-		f.startFlush()
-	default:
-		f.counted, f.request.Done = f.leader.job.p.queue.Begin(diskqueue.Write, 1), f.logDone
-		f.file.StartWrite(f.leader.loop, &f.request, f.log.Data, f.log.Off)
-	}
+	f.logEnd, f.logWrites = f.r.sums.LogEnd(), 0
+	f.awaitLog()
 }
 
-// onLogWritten is called when the kernel has completed the write of the checksum log.
-func (f *fastFlush) onLogWritten() {
-	endCounted(f.counted, &f.request)
-
-	n := int64(len(f.log.Data))
-	f.r.tracker.Load().wrote(fileData, f.log.Off, n) // A move may have begun meanwhile.
-	f.r.sums.EndLogWrite(f.request.Result == n)
-
-	if f.request.Result == n {
+// awaitLog starts the flush when the checksum log has the records of its writes. A write of the log that is under way
+// may lack some, so it may take two. What two have not done is left to a goroutine.
+func (f *fastFlush) awaitLog() {
+	switch {
+	case f.r.sums.IsLogWritten(f.logEnd):
 		f.startFlush()
-	} else {
+	case f.logWrites < 2:
+		f.logWrites++
+		f.r.fastLog.request(f.leader.loop, f.retry)
+	default:
 		f.flushOffLoop()
 	}
 }
@@ -99,7 +88,7 @@ func (f *fastFlush) flushOffLoop() {
 }
 
 func (f *fastFlush) startFlush() {
-	f.mark, f.request.Done = f.r.sums.MarkLog(), f.flushDone
+	f.mark = f.r.sums.MarkLog()
 	f.number, f.counted = f.disks()[0].Begin(), f.leader.job.p.queue.Begin(diskqueue.Write, 1)
 	f.began = time.Now()
 	f.file.StartFlush(f.leader.loop, &f.request)

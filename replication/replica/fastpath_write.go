@@ -4,6 +4,7 @@ import (
 	"syscall"
 
 	"github.com/pmsapp/pmsapp/internal/ioloop"
+	"github.com/pmsapp/pmsapp/replication/replica/checksum"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
 	"github.com/pmsapp/pmsapp/replication/undo"
 )
@@ -31,6 +32,17 @@ func (k *fastCommand) beginWrite() fastRoute {
 	r.cache.BeginWrite(r.number, c.Off, c.Len)
 	k.at.Touch()
 	return byKernel
+}
+
+// recordAhead has the checksum log written beside the data, so that the flush need not wait for it. Writes that arrive
+// together share that.
+func (k *fastCommand) recordAhead() {
+	c, r := k.job.c, k.job.r
+
+	k.recorded = r.sums.RecordAhead(c.Off/sumBlock, c.Data)
+	if k.recorded != (checksum.RecordedAhead{}) {
+		r.fastLog.request(k.loop, nil)
+	}
 }
 
 // isMoving reports whether writes to the replica's files have to be tracked for a move to another pool.
@@ -69,7 +81,7 @@ func (k *fastCommand) afterWrite(err error) {
 	k.at.Release()
 	k.at = vfs.Location{}
 	r.tracker.Load().wrote(fileData, c.Off, c.Len) // A move may have begun meanwhile.
-	if err = r.wroteBlocks(c, err); err != nil && r.sums.HasLog() {
+	if err = r.wroteBlocks(c, k.recorded, err); err != nil && r.sums.HasLog() {
 		_ = r.sync() // The log must not keep the former checksums. A failed write is not on the I/O loop.
 	}
 	if err != nil || c.Volatile {

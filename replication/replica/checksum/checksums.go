@@ -137,11 +137,17 @@ func (s *Table) store(i int64, l *leaf, state leafState) (isStored bool) {
 
 // Put computes and stores the checksum of each block in data. The parameter first is the block index at which data
 // begins.
-func (s *Table) Put(first int64, data []byte) {
+func (s *Table) Put(first int64, data []byte) { s.PutRecorded(first, data, RecordedAhead{}) }
+
+// PutRecorded is Put for a write that may have called RecordAhead.
+func (s *Table) PutRecorded(first int64, data []byte, at RecordedAhead) {
 	var has summedBlocks
 	for len(data) > 0 {
 		first, data = s.sumNextLeaf(&has, first, data)
-		s.updateLeaf(has.leaf, has.from, has.to, &leaf{sums: has.sums}, written)
+
+		if s.updateLeaf(has.leafPart, &leaf{sums: has.sums}, written) && (at.end == 0 || !s.log.confirm(at)) {
+			s.record(has.leafPart, &has.sums)
+		}
 	}
 }
 
@@ -160,7 +166,9 @@ func (s *Table) fill(first, n int64, sum uint32, why updateCause) {
 	for n > 0 {
 		from := first % leafSums
 		k := min(n, leafSums-from)
-		s.updateLeaf(first/leafSums, int(from), int(from+k), &l, why)
+		if part := (leafPart{first / leafSums, int(from), int(from + k)}); s.updateLeaf(part, &l, why) {
+			s.record(part, &l.sums)
+		}
 		first, n = first+k, n-k
 	}
 }
@@ -177,26 +185,32 @@ const (
 // replaces tells whether block k of a leaf gets a new checksum.
 func (why updateCause) replaces(l *leaf, k int) bool { return why != failed || !l.corrupt.has(k) }
 
-// updateLeaf copies the checksums next.sums[from:to] into leaf number i, and writes the leaf if it has changed. A leaf
-// that was never written stays unwritten if it would only get the checksums of all-zero blocks. A corruption mark is
-// removed only after the new bytes are durable, and its removal is durable when updateLeaf returns.
-func (s *Table) updateLeaf(i int64, from, to int, next *leaf, why updateCause) {
-	if !s.changeLeaf(i, from, to, next, why) {
-		return
+// updateLeaf copies the checksums of a part from next into its leaf, and writes the leaf if it has changed. A leaf that
+// was never written stays unwritten if it would only get the checksums of all-zero blocks, and the result is false
+// then. A corruption mark is removed only after the new bytes are durable, and its removal is durable when updateLeaf
+// returns.
+func (s *Table) updateLeaf(part leafPart, next *leaf, why updateCause) (needsRecord bool) {
+	needsRecord, needsFlush := s.changeLeaf(part, next, why)
+	if !needsFlush {
+		return needsRecord
 	}
 
 	// A failed flush makes the replica fail the write.
 	if s.FlushData() != nil {
-		s.changeLeaf(i, from, to, next, failed)
-		return
+		s.changeLeaf(part, next, failed)
+		return false
 	}
 
-	s.changeLeaf(i, from, to, next, flushed)
+	s.changeLeaf(part, next, flushed)
 	_ = s.Sync() // A failure disables the file.
+
+	return true
 }
 
 // changeLeaf is updateLeaf without its flushes. It changes nothing if it reports that the data has to be flushed first.
-func (s *Table) changeLeaf(i int64, from, to int, next *leaf, why updateCause) (needsFlush bool) {
+func (s *Table) changeLeaf(part leafPart, next *leaf, why updateCause) (needsRecord, needsFlush bool) {
+	i, from, to := part.leaf, part.from, part.to
+
 	m := s.LeafLock(i)
 	m.Lock()
 	defer m.Unlock()
@@ -218,20 +232,18 @@ func (s *Table) changeLeaf(i int64, from, to int, next *leaf, why updateCause) (
 
 	switch {
 	case hasUnmarked && why == written:
-		return true
+		return false, true
 	case blank && l.isEmpty():
 		s.setState(i, state.ofBlankLeaf())
 
-		return false
+		return false, false
 	case hasUnmarked:
 		s.storeWithoutMarks(i, &l, state)
 	case changed:
 		s.store(i, &l, state)
 	}
 
-	s.record(leafPart{i, from, to}, &l)
-
-	return false
+	return true, false
 }
 
 // isEmpty reports whether a leaf has only checksums of zeros, and unknown ones.
@@ -288,7 +300,7 @@ func (s *Table) Sync() error { return s.group.Do() }
 
 // flush is also the checkpoint of the log, unless the file lacks a leaf.
 func (s *Table) flush() error {
-	base := s.nextLogBlock()
+	base := s.beginCheckpoint()
 	isComplete := s.HasLog() && s.storeOutdatedLeaves()
 
 	if s.dirty.Swap(false) {

@@ -61,5 +61,8 @@ func (s *Table) Poison(index int64, b []byte) {
 	k := index % leafSums
 	l.sums[k] = sumOf(b, s.MayHash()) ^ poisonMask
 	l.corrupt.add(int(k)) // It keeps a mark that it has.
-	s.updateLeaf(index/leafSums, int(k), int(k)+1, &l, written)
+
+	if part := (leafPart{index / leafSums, int(k), int(k) + 1}); s.updateLeaf(part, &l, written) {
+		s.record(part, &l.sums)
+	}
 }

@@ -135,7 +135,7 @@ func (s *Table) checkLeaf(has *summedBlocks, v *verification) {
 	}
 	for k := has.from; k < has.to && !accepted.isEmpty(); k++ {
 		if accepted.has(k) {
-			s.record(leafPart{has.leaf, k, k + 1}, &l)
+			s.recordRead(leafPart{has.leaf, k, k + 1}, &l.sums)
 		}
 	}
 }

@@ -75,7 +75,7 @@ func (s *Table) ForgetHints(off, end int64) {
 		state.hints = kept
 
 		s.storeChecked(part.leaf, &l, state, blank)
-		s.record(part, &l)
+		s.recordRead(part, &l.sums)
 		m.Unlock()
 	}
 

@@ -1,6 +1,7 @@
 package checksum
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -18,8 +19,8 @@ type logState = int32
 
 const (
 	logAbsent logState = iota // There is durably no valid log, and nothing is recorded.
-	logUnread                 // There may be a log, so changes are recorded. It is read before it is written.
-	logKept                   // There is a log, or it is being made.
+	logUnread                 // There may be a log, so changes are recorded. It has yet to be read, or is being made.
+	logKept                   // There is a log.
 )
 
 // LogHost is what a log needs of its replica.
@@ -51,6 +52,8 @@ type checksumLog struct {
 	next       uint64      // the number of the block that is not full yet
 	base       uint64      // the checksum file durably has the records of all blocks below this number
 	pending    []logRecord // the records from block next on
+	needed     LogPosition // the end of the records whose changes are complete
+	aheadFrom  LogPosition // records that were made ahead of their writes count only from here on
 	written    int         // how many of them are in the slot tail
 	tail       int         // the slot with the newest version of block next, if written is not 0
 	free       []int       // the slots that may be overwritten, in the order of their use
@@ -86,9 +89,32 @@ func (s *Table) LogBytes() int64 {
 	return logSize(s.size)
 }
 
-// record notes that the blocks of a part have got the checksums in l. The caller holds the leaf's lock, and has stored
-// the leaf, so records are in the order of the changes, and no checkpoint passes one that the file lacks.
-func (s *Table) record(part leafPart, l *leaf) {
+// LogPosition counts the records of the log.
+type LogPosition uint64
+
+// position returns the place of a pending record. The caller holds mu.
+func (l *checksumLog) position(i int) LogPosition {
+	return LogPosition(l.next*blockRecords) + LogPosition(i)
+}
+
+// append adds the records for the blocks of a part, and returns the position behind them. The caller holds mu.
+func (l *checksumLog) append(part leafPart, sums *[leafSums]uint32) LogPosition {
+	for from := part.from; from < part.to; {
+		to := from + 1
+		for to < part.to && sums[to] == sums[from] {
+			to++
+		}
+
+		l.pending = append(l.pending, logRecord{uint32(part.leaf), uint8(from), uint8(to), sums[from]})
+		from = to
+	}
+
+	return l.position(len(l.pending))
+}
+
+// record notes that the blocks of a part have got new checksums. It is called after their leaf was stored, so that no
+// checkpoint passes a record which the file lacks.
+func (s *Table) record(part leafPart, sums *[leafSums]uint32) {
 	if !s.HasLog() {
 		return
 	}
@@ -96,20 +122,87 @@ func (s *Table) record(part leafPart, l *leaf) {
 	s.log.mu.Lock()
 	defer s.log.mu.Unlock()
 
-	for from := part.from; from < part.to; {
-		to := from + 1
-		for to < part.to && l.sums[to] == l.sums[from] {
-			to++
-		}
+	s.log.needed = s.log.append(part, sums)
+}
 
-		s.log.pending = append(s.log.pending, logRecord{uint32(part.leaf), uint8(from), uint8(to), l.sums[from]})
-		from = to
+// recordRead is record for a reader, which may have raced with a write. That write's record has to be the last one.
+func (s *Table) recordRead(part leafPart, sums *[leafSums]uint32) {
+	s.record(part, sums)
+
+	s.log.mu.Lock()
+	defer s.log.mu.Unlock()
+
+	s.log.aheadFrom = s.log.position(len(s.log.pending))
+}
+
+// RecordedAhead says where the records of a write are. The zero value says that there are none.
+type RecordedAhead struct{ from, end LogPosition }
+
+// RecordAhead records the checksums of a write of whole blocks that is about to begin, so that the log can be written
+// beside the data. The parameter first is the block index at which data begins. PutRecorded has to follow.
+func (s *Table) RecordAhead(first int64, data []byte) (at RecordedAhead) {
+	var has summedBlocks
+
+	for len(data) > 0 && s.log.state.Load() == logKept {
+		first, data = s.sumNextLeaf(&has, first, data)
+
+		s.log.mu.Lock()
+		at.from = cmp.Or(at.from, s.log.position(len(s.log.pending)))
+		at.end = s.log.append(has.leafPart, &has.sums)
+		s.log.mu.Unlock()
 	}
+
+	if len(data) > 0 {
+		return RecordedAhead{}
+	}
+
+	return at
+}
+
+// confirm is called when the leaves of a write were stored. It has the next flush wait for the write's records. It
+// returns false if these do not count, because a checkpoint or another record may have passed them.
+func (l *checksumLog) confirm(at RecordedAhead) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	if at.from < l.aheadFrom {
+		return false
+	}
+	l.needed = max(l.needed, at.end)
+
+	return true
+}
+
+// LogEnd returns how far the log has to be written for the changes that are complete.
+func (s *Table) LogEnd() LogPosition {
+	s.log.mu.Lock()
+	defer s.log.mu.Unlock()
+
+	return s.log.needed
+}
+
+// IsLogWritten reports whether a flush needs no call of WriteLog for the changes before a position.
+func (s *Table) IsLogWritten(end LogPosition) bool {
+	if !s.HasLog() {
+		return !s.isLogDue()
+	}
+	if s.mustRemoveLog() {
+		return false
+	}
+
+	s.log.mu.Lock()
+	defer s.log.mu.Unlock()
+
+	return s.log.state.Load() == logKept && end <= s.log.position(s.log.written)
 }
 
 // WriteLog writes the records so far, so that the next flush of the data file makes them durable. If it cannot, it
 // durably removes the log. An error means that this has failed, too.
 func (s *Table) WriteLog() error {
+	if s.IsLogWritten(s.LogEnd()) {
+		return nil
+	}
+
 	s.log.writing.Lock()
 	defer s.log.writing.Unlock()
 
@@ -140,32 +233,23 @@ func (s *Table) WriteLog() error {
 	return nil
 }
 
-// BeginLogWrite is WriteLog for a caller that must not block. It returns false if WriteLog has to be called instead.
-// Otherwise, if the result has data, the caller writes that to the data file, and then calls EndLogWrite.
+// BeginLogWrite is for a caller that must not block. If a single write brings the log up to date, it returns that. The
+// caller carries it out on the data file, and then calls EndLogWrite.
 func (s *Table) BeginLogWrite() (io vfs.IO, ok bool) {
 	if !s.log.writing.TryLock() {
 		return io, false
 	}
 
-	switch state := s.log.state.Load(); {
-	case state == logAbsent:
-		ok = !s.isLogDue()
-	case state == logKept && !s.mustRemoveLog() && s.planLogWrite():
-		ios := s.log.inFlight.ios
-		if len(ios) == 1 {
-			return ios[0], true
-		}
-
-		ok = len(ios) == 0
-		s.finishLogWrite(false)
+	if s.log.state.Load() == logKept && s.planLogWrite() && len(s.log.inFlight.ios) == 1 {
+		return s.log.inFlight.ios[0], true
 	}
 
-	s.log.writing.Unlock()
+	s.EndLogWrite(false)
 
-	return io, ok
+	return io, false
 }
 
-// EndLogWrite ends the write that BeginLogWrite has returned. After a failure WriteLog has to be called.
+// EndLogWrite ends the write that BeginLogWrite has returned.
 func (s *Table) EndLogWrite(isWritten bool) {
 	s.finishLogWrite(isWritten)
 	s.log.writing.Unlock()
@@ -264,10 +348,12 @@ func (s *Table) LogFlushed(mark LogMark) {
 	l.superseded = slices.Delete(l.superseded, 0, mark.superseded)
 }
 
-// nextLogBlock returns the number of the first block that may get more records.
-func (s *Table) nextLogBlock() uint64 {
+// beginCheckpoint returns the number of the first block that may get more records.
+func (s *Table) beginCheckpoint() uint64 {
 	s.log.mu.Lock()
 	defer s.log.mu.Unlock()
+
+	s.log.aheadFrom = max(s.log.aheadFrom, s.log.position(0))
 
 	return s.log.next
 }

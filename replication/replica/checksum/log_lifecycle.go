@@ -47,9 +47,10 @@ func (s *Table) makeLog() error {
 
 	// Recording begins before the flush, so each change is in the checksum file or gets a record.
 	l.mu.Lock()
-	l.state.Store(logKept)
+	l.state.Store(logUnread)
 	l.next += uint64(len(l.pending)/blockRecords) + 1
 	l.base, l.pending, l.written, l.full = l.next, nil, 0, nil
+	l.needed, l.aheadFrom = 0, l.position(0)
 	base := l.base
 
 	l.free = l.free[:0]
@@ -76,6 +77,7 @@ func (s *Table) makeLog() error {
 	if l.host.Extend(start+size) != nil || l.host.Data.WriteAt(b, start) != nil {
 		return s.removeLog()
 	}
+	l.state.Store(logKept)
 
 	return nil
 }
@@ -111,7 +113,6 @@ func (s *Table) removeLog() error {
 	defer l.mu.Unlock()
 
 	l.state.Store(logAbsent)
-	l.pending, l.written = nil, 0
 	if !l.host.Forbids() {
 		l.retryAt = time.Now().Add(logRetryDelay)
 	}

@@ -115,6 +115,7 @@ func (s *Table) resumeLog(base, next uint64, lastBlocks []uint64) {
 
 	l.state.Store(logKept)
 	l.base, l.next = base, next
+	l.needed = l.position(len(l.pending))
 
 	for slot, last := range lastBlocks {
 		if last < base {

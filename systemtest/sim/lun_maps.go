@@ -107,8 +107,11 @@ func (n *node) unmap(k *accessRevocation, isDelegated bool) {
 }
 
 // checkMapped is called when a mirror has carried out a command. The host must have had its map when it was submitted.
+// A replaced server whose clock has stopped knows of no unmapping, and may still read from its lease.
 func (c *Cluster) checkMapped(o *op) {
-	if o.unmapped {
+	isFromStoppedLease := c.plan.following == oneUser && o.kind == opRead && o.replaced
+
+	if o.unmapped && !isFromStoppedLease {
 		c.fail("invariant 17: %v is carried out, and came after its host had lost the volume", o)
 	}
 }

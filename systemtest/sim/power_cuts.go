@@ -234,7 +234,7 @@ func (c *Cluster) firstVolumeOn(n *node) *simReplica { return n.pools[0].replica
 // writeSumBlock has a host overwrite a whole block with a checksum, until that is acknowledged. It writes a new value,
 // or a former one if that is not 0, and returns it.
 func (c *Cluster) writeSumBlock(b int64, former uint32) (uint32, error) {
-	for range 10 { // The first writes may only show the client that its session is dead.
+	for range 50 { // The first writes may only show the client that its session is dead, or has the wrong node.
 		o := sumBlockWrite(b, former)
 
 		err := c.issue(o)

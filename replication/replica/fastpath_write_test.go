@@ -56,7 +56,7 @@ func TestFastWrite(t *testing.T) {
 	p, all, _, _ := flushable(t)
 	p.keptRead(0, 4096)
 	k := p.arrive(new(heldKernel), p.hostWrites(all, 0, 4096, 8192))
-	k.expect(t, 0, 1, 2)
+	k.expect(t, 0, 1, 2, aLogWrite)
 	k.end(0)
 	k.expect(t, 0, 1, 2, aLogWrite)
 	k.end(1)
@@ -67,15 +67,13 @@ func TestFastWrite(t *testing.T) {
 	k.waits(t, 0)
 	k.end(4)
 	k.has(t, 0, all)
-	k.expect(t, 0, 1, 2, aLogWrite, aFlush, aLogWrite)
-	k.end(5)
-	k.expect(t, 0, 1, 2, aLogWrite, aFlush, aLogWrite, aFlush)
+	k.expect(t, 0, 1, 2, aLogWrite, aFlush, aFlush)
 	k.waits(t, 1)
 	k.waits(t, 2)
 	if p.clear(); p.active() == 0 {
 		t.Error("a region is clean while it is written")
 	}
-	k.end(6)
+	k.end(5)
 	k.allHave(t, all)
 	if b, _, err := p.keptRead(0, 4096); err != nil || b[0] != all[0] {
 		t.Error("the cache has the old bytes:", err)
@@ -216,9 +214,8 @@ func TestFastFlushFails(t *testing.T) {
 		p, all, _, disk := flushable(t)
 		other := disk.Begin()
 		k := p.arrive(new(heldKernel), p.hostWrites(all, 0, 4096))
-		k.expect(t, 0, 1)
-		k.end(0)
 		k.expect(t, 0, 1, aLogWrite)
+		k.end(0)
 		k.end(2)
 		k.expect(t, 0, 1, aLogWrite, aFlush)
 		k.end(1)
@@ -249,8 +246,9 @@ func TestFastWriteWaitsForNobody(t *testing.T) {
 	for _, c := range []struct {
 		hold, release func()
 		requests      []int
-	}{{r.use.Lock, r.use.Unlock, nil}, {r.sums.LeafLock(0).Lock, r.sums.LeafLock(0).Unlock, []int{0}},
-		{startFlush, r.flush.StartNext, []int{0}}} {
+	}{{r.use.Lock, r.use.Unlock, nil},
+		{r.sums.LeafLock(0).Lock, r.sums.LeafLock(0).Unlock, []int{0, aLogWrite}},
+		{startFlush, r.flush.StartNext, []int{0, aLogWrite}}} {
 		c.hold()
 		k := p.arrive(&heldKernel{isOpen: true}, p.hostWrites(all, 0))
 		release := sync.OnceFunc(c.release)
@@ -267,9 +265,8 @@ func TestFastWriteWaitsForNobody(t *testing.T) {
 func TestFastWriteBesideWorker(t *testing.T) {
 	p, all, r, disk := flushable(t)
 	k := p.arrive(new(heldKernel), p.hostWrites(all, 0, 4096))
-	k.expect(t, 0, 1)
-	k.end(0)
 	k.expect(t, 0, 1, aLogWrite)
+	k.end(0)
 	k.end(1)
 	k.expect(t, 0, 1, aLogWrite)
 	synced := make(chan error)
@@ -307,9 +304,8 @@ func TestFastWriteHangs(t *testing.T) {
 	p, all, _, _ := flushable(t)
 	p.s = p.open(10)
 	k := p.arrive(new(heldKernel), p.hostWrites(all, 0))
-	k.expect(t, 0)
-	k.end(0)
 	k.expect(t, 0, aLogWrite)
+	k.end(0)
 	k.end(1)
 	k.expect(t, 0, aLogWrite, aFlush)
 	if _, waits := p.s.(*Session).Stalled(); !waits || !p.open(11).FenceReport().Pools[0].Busy {
@@ -341,7 +337,7 @@ func TestFastWriteOnDevice(t *testing.T) {
 	p, all := readable(t, newProvedOnDevice(t))
 	k := p.arrive(&heldKernel{isOpen: true}, p.hostWrites(all, 4096, 256<<10))
 	k.allHave(t, all)
-	k.expect(t, 0, 1)
+	k.expect(t, 0, 1, aLogWrite)
 	p.again()
 	p.good(0, all)
 }

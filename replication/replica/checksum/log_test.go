@@ -96,6 +96,7 @@ type logMachine struct {
 	size       int64
 	table      *Table
 
+	first    int64 // rounds write no block before this one
 	last     uint64
 	versions map[int64][]uint64 // for each block, its last acknowledged version and the later ones
 }
@@ -154,7 +155,7 @@ func (m *logMachine) round(n int) error {
 	written := map[int64]uint64{}
 
 	for range n {
-		index := int64(m.rnd.Intn(int(m.size / BlockSize)))
+		index := m.first + int64(m.rnd.Intn(int(m.size/BlockSize-m.first)))
 		m.last++
 		m.versions[index], written[index] = append(m.versions[index], m.last), m.last
 		m.table.Put(index, blockOf(m.last))
@@ -240,6 +241,44 @@ func TestPowerCutWithinTheLogsWriteLosesNoChecksum(t *testing.T) {
 
 		if err = errors.Join(err, m.boot(1<<30, true), m.check()); err != nil {
 			t.Fatalf("life %d: %v", life, err)
+		}
+	}
+}
+
+// TestRecordAheadOfItsWriteIsNotLost has what can happen between the record of a write and the storing of its leaf.
+func TestRecordAheadOfItsWriteIsNotLost(t *testing.T) {
+	for name, between := range map[string]func(m *logMachine) error{
+		"nothing":      func(*logMachine) error { return nil },
+		"other writes": func(m *logMachine) error { return m.round(600) },
+		"a checkpoint": func(m *logMachine) error { return errors.Join(m.round(600), m.table.Sync()) },
+		"a new log":    func(m *logMachine) error { return m.round(3500) },
+		"a reader's record": func(m *logMachine) error {
+			m.table.ForgetHints(0, BlockSize)
+
+			return nil
+		},
+	} {
+		for seed := range uint64(8) {
+			m := newLogMachine(seed, 8<<20)
+			m.first = 1
+			err := errors.Join(m.boot(1<<30, false), m.round(1))
+
+			m.table.Put(0, blockOf(1<<40))
+			err = errors.Join(err, m.flush(), m.table.Sync())
+			m.table.AddHints(0, BlockSize)
+
+			const version = 1<<40 + 1
+			at := m.table.RecordAhead(0, blockOf(version))
+			err = errors.Join(err, between(m))
+			m.table.PutRecorded(0, blockOf(version), at)
+
+			err = errors.Join(err, m.round(1))
+			m.versions[0] = []uint64{0, version}
+			m.cutPower()
+
+			if err = errors.Join(err, m.boot(1<<30, true), m.check()); err != nil || !m.table.AreHintsDurable() {
+				t.Fatalf("after %s, with seed %d, the log should have the write's checksum: %v", name, seed, err)
+			}
 		}
 	}
 }

@@ -19,7 +19,7 @@ func ImportOf(v catalog.Volume) *api.Import {
 		return nil
 	}
 
-	return &api.Import{Source: g.Import.Source, Active: g.Import.Active,
+	return &api.Import{Source: g.Import.Source, Active: g.Import.Active, Hash: sparse.Hash(g.Import.Hash).String(),
 		ImportPosition: api.ImportPosition{Offset: g.Offset, Checksum: g.Import.Checksum}}
 }
 
@@ -47,9 +47,7 @@ func (b *Backend) OpenImport(ctx context.Context, name string, o api.OpenImport)
 	}
 
 	if now := ImportOf(v); now != nil && now.Offset == o.Offset && now.Checksum != o.Checksum {
-		return api.ImportWriter{}, api.Errorf(api.ErrConflict.For(api.ReasonChecksumMismatch),
-			"to begin again, first run pmsapp volume delete "+v.Name,
-			"%s is an unfinished import of other data: the image is not %s, or has changed", v.Name, now.Source)
+		return api.ImportWriter{}, now.ErrOtherImage(v.Name)
 	}
 
 	t := b.targetOf(v.ID)
@@ -157,7 +155,7 @@ func (b *Backend) CheckpointImport(ctx context.Context, name string, c api.Impor
 	t.lock.RLock()
 	defer t.lock.RUnlock()
 
-	epoch := b.cfg.State().Epoch
+	state := b.cfg.State()
 	v, device, err := b.deviceFor(id, writer)
 	if err != nil {
 		return err
@@ -169,8 +167,18 @@ func (b *Backend) CheckpointImport(ctx context.Context, name string, c api.Impor
 			"offset: %s can have no checkpoint at %d", v.Name, c.Offset)
 	}
 
+	found, hash := sparse.Checksum(last.Checksum), sparse.Hash(v.Restoring.Import.Hash)
+	if last.Offset == 0 && state.Upgraded >= catalog.DurableChecksumsSince {
+		hash = sparse.EmptyHash
+	}
+
 	flushErr := writerFor(device).Checkpoint()
-	found, readErr := checksum(ctx, device, sparse.Checksum(last.Checksum), last.Offset, c.Offset)
+	readErr := readBack(ctx, device, last.Offset, c.Offset, func(off int64, data []byte) {
+		found = found.With(off, data)
+		if hash != 0 {
+			hash = hash.With(off, data)
+		}
+	})
 	if err := cmp.Or(flushErr, readErr); err != nil {
 		return explain(v, err)
 	}
@@ -180,8 +188,8 @@ func (b *Backend) CheckpointImport(ctx context.Context, name string, c api.Impor
 			"%s does not have the data of the image between the offsets %d and %d", v.Name, last.Offset, c.Offset)
 	}
 
-	checkpoint := catalog.CheckpointImport{Epoch: epoch, Volume: id, Writer: writer, Offset: c.Offset,
-		Checksum: c.Checksum}
+	checkpoint := catalog.CheckpointImport{Epoch: state.Epoch, Volume: id, Writer: writer, Offset: c.Offset,
+		Checksum: c.Checksum, Hash: uint64(hash)}
 
 	return explain(v, b.cfg.Propose(ctx, catalog.Command{Body: checkpoint}))
 }

@@ -102,8 +102,8 @@ func erase(ctx context.Context, device block.Device, off, end int64) (erased int
 	return erased, err
 }
 
-// checksum continues the checksum sum over a range.
-func checksum(ctx context.Context, device block.Device, sum sparse.Checksum, off, end int64) (sparse.Checksum, error) {
+// readBack calls fn for the data in a range, in ascending order.
+func readBack(ctx context.Context, device block.Device, off, end int64, fn func(off int64, data []byte)) error {
 	var batch []*block.Request
 	var batchBytes int64
 
@@ -112,7 +112,7 @@ func checksum(ctx context.Context, device block.Device, sum sparse.Checksum, off
 
 		err := cmp.Or(writerFor(device).Do(batch...), ctx.Err())
 		for _, r := range batch {
-			sum = sum.With(r.Off, r.Data)
+			fn(r.Off, r.Data)
 		}
 
 		batch, batchBytes = nil, 0
@@ -140,5 +140,5 @@ func checksum(ctx context.Context, device block.Device, sum sparse.Checksum, off
 		err = readBatch()
 	}
 
-	return sum, err
+	return err
 }

@@ -99,6 +99,10 @@ func minVersion(b Body, since int) int {
 		if b.ForSpace {
 			since = max(since, IncidentsSince)
 		}
+	case CheckpointImport:
+		if b.Hash != 0 {
+			since = max(since, DurableChecksumsSince)
+		}
 	case RecordScrub:
 		if len(b.Report.Pools) > 0 {
 			since = max(since, CursorsSince)

@@ -27,6 +27,7 @@ type ImportState struct {
 	// Writer identifies the only client that may write. It is zero until a client has opened the import.
 	Writer   ids.ID    `json:"Writer,omitzero"`
 	Checksum uint32    `json:"Checksum,omitempty"` // of the data before RestoreState.Offset (package sparse)
+	Hash     uint64    `json:"Hash,omitempty"`     // of the same data; 0 if a checkpoint was made without one
 	Active   time.Time `json:"Active,omitzero"`    // when the import last began, was opened, or made progress
 }
 
@@ -45,6 +46,7 @@ type (
 		Writer   ids.ID     `json:"Writer"`
 		Offset   int64      `json:"Offset"`
 		Checksum uint32     `json:"Checksum"`
+		Hash     uint64     `json:"Hash,omitempty"`
 	}
 	// FinishImport makes an ordinary volume of one whose last checkpoint is at its end.
 	FinishImport struct {
@@ -139,7 +141,7 @@ func (b CheckpointImport) apply(s *State, c Command) (Result, error) {
 	}
 
 	advanced := *v.Restoring.Import
-	advanced.Checksum, advanced.Active = b.Checksum, c.Time
+	advanced.Checksum, advanced.Hash, advanced.Active = b.Checksum, b.Hash, c.Time
 	v.changeRestoring(func(g *RestoreState) { g.Offset, g.Import = b.Offset, &advanced })
 	s.setVolume(v)
 

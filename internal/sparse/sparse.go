@@ -5,6 +5,9 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"iter"
+	"strconv"
+
+	"github.com/zeebo/xxh3"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 )
@@ -55,4 +58,31 @@ func (c Checksum) With(off int64, b []byte) Checksum {
 	}
 
 	return Checksum(sum)
+}
+
+// Hash covers the same blocks as Checksum. It also tells two versions of a block apart that ends with its own CRC, such
+// as the superblock of ext4. Each block's XXH3 has as its seed the hash so far, plus the block's offset.
+type Hash uint64
+
+// EmptyHash is the Hash of an image without data. The value 0 is left for a hash that is not known.
+const EmptyHash Hash = 1
+
+// With returns the hash after the bytes b, on the same terms as Checksum.With.
+func (h Hash) With(off int64, b []byte) Hash {
+	for at := 0; at < len(b); at += Block {
+		if part := b[at:min(at+Block, len(b))]; !block.IsZero(part) {
+			h = Hash(xxh3.HashSeed(part, uint64(h)+uint64(off)+uint64(at)))
+		}
+	}
+
+	return h
+}
+
+// String returns the hash in hexadecimal, or nothing if it is not known.
+func (h Hash) String() string {
+	if h == 0 {
+		return ""
+	}
+
+	return strconv.FormatUint(uint64(h), 16)
 }

@@ -85,19 +85,28 @@ func (t *Import) Run(ctx context.Context) (api.ImportWriter, error) {
 	return api.ImportWriter{}, err
 }
 
-// compareImportedPart computes the checksum of what an earlier command has imported, from this image. The cluster
-// compares it when the import is opened. Times and sizes of files would not show that a block device has changed.
+// compareImportedPart computes the hash and the checksum of what an earlier command has imported, from this image. The
+// cluster compares the checksum when the import is opened. Times and sizes of files would not show that a block device
+// has changed.
 func (t *Import) compareImportedPart(ctx context.Context) error {
-	var sum sparse.Checksum
+	imported := t.Volume.Importing
+	sum, hash := sparse.Checksum(0), sparse.EmptyHash
 
-	offset := t.Volume.Importing.Offset
-	err := t.readSource(ctx, Comparing, 0, offset, func(off int64, piece []byte) error {
-		sum = sum.With(off, piece)
+	err := t.readSource(ctx, Comparing, 0, imported.Offset, func(off int64, piece []byte) error {
+		sum, hash = sum.With(off, piece), hash.With(off, piece)
 		return nil
 	})
-	t.verified = api.ImportPosition{Offset: offset, Checksum: uint32(sum)}
+	if err != nil {
+		return err
+	}
 
-	return err
+	if imported.Hash != "" && imported.Hash != hash.String() {
+		return imported.ErrOtherImage(t.Volume.Name)
+	}
+
+	t.verified = api.ImportPosition{Offset: imported.Offset, Checksum: uint32(sum)}
+
+	return nil
 }
 
 // open becomes the writer of the import. If the pools lack space for the estimated data, it counts the data and tries

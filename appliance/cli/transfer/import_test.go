@@ -2,7 +2,9 @@ package transfer
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
+	"hash/crc32"
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -71,6 +73,25 @@ func TestResumeRefusesImageThatDiffersBeforeCheckpoint(t *testing.T) {
 	l.interrupt(source)
 
 	source[l.checkpoint()-1]++
+
+	_, err := l.command(source).Run(t.Context())
+	if !HasReason(err, api.ReasonChecksumMismatch) {
+		t.Errorf("got %v, want a checksum mismatch", err)
+	}
+}
+
+func TestResumeRefusesChangeOfBlockThatEndsWithItsCRC(t *testing.T) {
+	l, source := newLeader(t), newImage(t)
+	setSuperblock := func(mounts byte) {
+		superblock := source[1024:2048]
+		superblock[52] = mounts
+		crc := crc32.Checksum(superblock[:1020], crc32.MakeTable(crc32.Castagnoli))
+		binary.LittleEndian.PutUint32(superblock[1020:], crc)
+	}
+
+	setSuperblock(1)
+	l.interrupt(source)
+	setSuperblock(2)
 
 	_, err := l.command(source).Run(t.Context())
 	if !HasReason(err, api.ReasonChecksumMismatch) {

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/pmsapp/pmsapp/internal/block"
-	"github.com/pmsapp/pmsapp/internal/ioloop"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 )
 
@@ -178,7 +176,7 @@ func (s *session) waitForMemory(t *Task) {
 func (s *session) readDataSegment(t *Task, n int) error {
 	part := t.freeBuffer()
 	part = part[:min(n, len(part))]
-	if err := s.readAndSum(t, part); err != nil {
+	if err := s.reader.ReadData(part); err != nil {
 		return err
 	}
 	if err := s.reader.Skip(); err != nil {
@@ -189,20 +187,6 @@ func (s *session) readDataSegment(t *Task, n int) error {
 	t.solicited = max(t.solicited, t.received)
 	s.mu.Unlock()
 	return nil
-}
-
-// readAndSum reads the first bytes of the PDU's data segment into part, which is the next piece of the task's buffer.
-// For a long write it extends Task.DataSums if that is possible.
-func (s *session) readAndSum(t *Task, part []byte) error {
-	summed := len(t.DataSums)
-	if t.ExpOut <= ioloop.MaxSmall || int64(summed)*block.SumBlock != t.received ||
-		len(part) == 0 || len(part) != s.reader.Pending() || len(part)%block.SumBlock != 0 {
-		return s.reader.ReadData(part)
-	}
-	return s.reader.ReadDataWithCRC(part, func() uint32 {
-		t.DataSums = t.DataSums.Append(part)
-		return t.DataSums[summed:].Join()
-	})
 }
 
 // advanceTask takes the next step with the task that the reader is handling, after some of its data has arrived: it

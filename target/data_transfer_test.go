@@ -44,11 +44,8 @@ func TestTransfers(t *testing.T) {
 					t.Fatalf("write of %d: %s, status %d, residual %d", n, a.Opcode(), a.Status(), a.Residual())
 				}
 				x.mu.Lock()
-				taken, summed := x.written[i], x.summed
+				taken := x.written[i]
 				x.mu.Unlock()
-				if n == 1<<20 && (summed == n) == (name == "tiny") { // Tiny PDUs have no whole blocks.
-					t.Errorf("write of %d: %d bytes have sums", n, summed)
-				}
 				if !bytes.Equal(taken, want) {
 					t.Fatalf("write of %d: the nexus got something else", n)
 				}

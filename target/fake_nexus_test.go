@@ -41,7 +41,6 @@ type fakeNexus struct {
 
 	mu       sync.Mutex
 	written  [][]byte
-	summed   int // how many bytes of the last write had sums
 	executed []uint32
 	canceled []uint32
 	held     []*target.Task
@@ -85,10 +84,6 @@ func (x *fakeNexus) Execute(t *target.Task) {
 		}
 	case fakeWrite:
 		x.written = append(x.written, slices.Clone(t.DataOut))
-		sums := t.DataSums[:min(len(t.DataSums), len(t.DataOut)/block.SumBlock)]
-		if x.summed = len(sums) * block.SumBlock; !slices.Equal(sums, block.Sums(nil).Append(t.DataOut[:x.summed])) {
-			panic("the sums of a write do not fit its data")
-		}
 		t.Moved = int64(length(t.CDB))
 	}
 	hold := t.CDB[1]&fakeHold != 0

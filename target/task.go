@@ -3,7 +3,6 @@ package target
 import (
 	"encoding/binary"
 
-	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/iotrace"
 )
 
@@ -72,9 +71,6 @@ type Task struct {
 
 	// DataOut is what the initiator sent, in a buffer of block.Get. Its length is Accepted.Out, never more than ExpOut.
 	DataOut []byte
-	// DataSums has the sums of DataOut if that is long. They were computed when the data arrived, and agree with its
-	// digests. They cover less than DataOut if a PDU did not consist of whole blocks. They are valid until Done.
-	DataSums block.Sums
 
 	// Arrival identifies a batch of commands that have arrived together in one session: all commands with the same
 	// value were received before the first of them was accepted. 0 means unknown.

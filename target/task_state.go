@@ -64,7 +64,7 @@ func (t *Task) begin(s *session, h *iscsi.BHS, cdb []byte, bidi uint32) {
 	t.CDB, t.Tag = cdb, h.ITT()
 	t.Attr = Attribute(h.Flags() & iscsi.AttrMask)
 	t.Read, t.Write = h.Has(iscsi.FlagRead), h.Has(iscsi.FlagWrite)
-	t.ExpIn, t.ExpOut, t.DataSums = 0, 0, t.DataSums[:0]
+	t.ExpIn, t.ExpOut = 0, 0
 	switch {
 	case t.Read && t.Write:
 		t.ExpOut, t.ExpIn = int64(h.EDTL()), int64(bidi)

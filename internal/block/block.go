@@ -90,8 +90,6 @@ type Request struct {
 	// Data to Put, and replace it by another such buffer, which saves a copy. The submitter must look at Data again
 	// after Done, even if the Read has failed.
 	MayExchange bool
-	// DataSums may be set for a Write. It has the sums of Data, and spares the device their computation.
-	DataSums Sums
 	// Burst may be set for a Read whose SCSI command has arrived at this node in one batch with other commands. The
 	// reads of the batch can then share one confirmation of the epoch.
 	Burst Burst

@@ -145,20 +145,6 @@ func (r *Reader) ReadData(dst []byte) error {
 	return r.finish()
 }
 
-// ReadDataWithCRC is like ReadData for a whole data segment that is not empty. It is for a caller that computes
-// checksums of the data anyway. The function crc is called when dst is filled, and returns the CRC-32C of dst, with
-// which the digest is compared.
-func (r *Reader) ReadDataWithCRC(dst []byte, crc func() uint32) error {
-	if len(dst) == 0 || len(dst) != r.length || r.pending != r.length {
-		return ErrDataLength
-	}
-	if err := r.read(dst); err != nil {
-		return err
-	}
-	r.crc = crc()
-	return r.finish()
-}
-
 // read fills dst with the next bytes of the data segment.
 func (r *Reader) read(dst []byte) error {
 	n := copy(dst, r.buf[r.start:r.end])

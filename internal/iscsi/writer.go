@@ -82,15 +82,6 @@ func (w *Writer) Gather() { w.gathers = true }
 // at most SmallData bytes. Longer data must not be changed until Flush has returned. len(ahs) must be a multiple of
 // 4. If much was collected, Write calls Flush itself. After an error, all later calls return the same error.
 func (w *Writer) Write(h *BHS, ahs, data []byte) error {
-	var crc uint32
-	if w.dataDigest {
-		crc = crc32.Checksum(data, castagnoli)
-	}
-	return w.WriteWithCRC(h, ahs, data, crc)
-}
-
-// WriteWithCRC is like Write, for a caller that knows the CRC-32C of data already.
-func (w *Writer) WriteWithCRC(h *BHS, ahs, data []byte, crc uint32) error {
 	if w.err != nil {
 		return w.err
 	}
@@ -128,7 +119,7 @@ func (w *Writer) WriteWithCRC(h *BHS, ahs, data []byte, crc uint32) error {
 	from = w.used
 	w.used += copy(w.buf[w.used:], padding[:pad4(len(data))-len(data)])
 	if w.dataDigest {
-		w.putDigest(crc32.Update(crc, castagnoli, w.buf[from:w.used]))
+		w.putDigest(crc32.Update(crc32.Checksum(data, castagnoli), castagnoli, w.buf[from:w.used]))
 	}
 	return nil
 }

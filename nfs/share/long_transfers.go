@@ -11,9 +11,6 @@ import (
 // This file spares reads and writes the passes over their bytes that iSCSI does not make either (nfs/DESIGN.md, "Long
 // transfers").
 
-// longWrite is the length in bytes above which a write brings its checksums to the mirror.
-const longWrite = 64 << 10
-
 var _ nfs.ZeroCopyShare = (*Share)(nil)
 
 // WriteZeroCopy implements nfs.ZeroCopyShare.
@@ -36,10 +33,6 @@ type payload struct {
 func (p *payload) request(off int64, part []byte, isDurable bool) *block.Request {
 	r := &block.Request{Op: block.Write, Off: off, Len: int64(len(part)), Data: part, FUA: isDurable}
 	r.MayRetain = p.mayRetain && block.Aligned(part) // Otherwise direct I/O needs the copy.
-
-	if r.Len > longWrite && (r.Off|r.Len)%block.SumBlock == 0 {
-		r.DataSums = make(block.Sums, 0, r.Len/block.SumBlock).Append(part)
-	}
 
 	return r
 }

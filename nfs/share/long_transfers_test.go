@@ -3,7 +3,6 @@ package share
 import (
 	"bytes"
 	"math/rand/v2"
-	"slices"
 	"sync/atomic"
 	"testing"
 
@@ -13,22 +12,15 @@ import (
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
-// hangingDisk uses all the freedom that requests give it, and checks what they bring.
+// hangingDisk uses all the freedom that requests give it.
 type hangingDisk struct {
 	block.Device
 	t *testing.T
 
-	summed, retained, exchanged atomic.Int64 // bytes
+	retained, exchanged atomic.Int64 // bytes
 }
 
 func (d *hangingDisk) Submit(r *block.Request) {
-	if r.DataSums != nil {
-		d.summed.Add(r.Len)
-		if r.Off%block.SumBlock != 0 || !slices.Equal(r.DataSums, block.Sums{}.Append(r.Data)) {
-			d.t.Errorf("a write of %d bytes at %d has wrong checksums, want those of its blocks", r.Len, r.Off)
-		}
-	}
-
 	if r.MayRetain {
 		d.retained.Add(r.Len)
 		r.Retained = true
@@ -57,7 +49,7 @@ func newShareOnHangingDisk(t *testing.T) (*world, *Share, nfs.Ref, *hangingDisk)
 	return w, s, heldShare{Share: s, t: t, client: newClient(1)}.store("f", 0), disk
 }
 
-func TestLongTransfersAreSummedOnceAndNotCopied(t *testing.T) {
+func TestLongTransfersAreNotCopied(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
 		_, s, f, disk := newShareOnHangingDisk(t)
 		data := block.Get(nfs3.MaxIO)
@@ -70,9 +62,8 @@ func TestLongTransfersAreSummedOnceAndNotCopied(t *testing.T) {
 		}
 
 		_, isRetained, err := s.WriteZeroCopy(t.Context(), f, 0, data, nfs3.FileSync)
-		if err != nil || !isRetained || disk.summed.Load() != 2*nfs3.MaxIO {
-			t.Errorf("got %v, retained: %v, and checksums for %d bytes; want both writes summed, and one retained", err,
-				isRetained, disk.summed.Load())
+		if err != nil || !isRetained {
+			t.Errorf("got %v, retained: %v; want the write's memory to be retained", err, isRetained)
 		}
 
 		_, got, err := s.ReadZeroCopy(t.Context(), f, 0, block.Get(nfs3.MaxIO))

@@ -11,38 +11,28 @@ import (
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
-// exchanging has sessions that replace the buffer of each read that allows it, and check the sums of each write.
-type exchanging struct {
-	*fakeCluster
-	t *testing.T
-}
+// exchanging has sessions that replace the buffer of each read that allows it.
+type exchanging struct{ *fakeCluster }
 
-type exchangingSession struct {
-	peer.Session
-	t *testing.T
-}
+type exchangingSession struct{ peer.Session }
 
 func (x exchanging) Session(ctx context.Context, id ids.Node) (peer.Session, error) {
 	s, err := x.fakeCluster.Session(ctx, id)
-	return exchangingSession{s, x.t}, err
+	return exchangingSession{s}, err
 }
 
 func (s exchangingSession) Submit(k *peer.Call) {
 	if k.MayExchange {
 		k.Data = make([]byte, k.Len)
 	}
-	if k.Kind == peer.Write && k.DataSums.Join() != block.Sums(nil).Append(k.Data).Join() {
-		s.t.Errorf("the write at %d lacks its sums", k.Off)
-	}
 	s.Session.Submit(k)
 }
 
-// TestSumsAndExchange: each part of a write has its own sums. The client of a read gets the session's buffer, unless
-// the read has several parts or does not allow it.
-func TestSumsAndExchange(t *testing.T) {
+// The client keeps its own buffer if the read has several parts, or does not allow the exchange.
+func TestReadGetsBufferOfSession(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
 		c := newCluster(8<<20, 2, 2)
-		m := open(t, c, func(cfg *Config) { cfg.Sessions = exchanging{c, t} })
+		m := open(t, c, func(cfg *Config) { cfg.Sessions = exchanging{c} })
 		defer m.Close(nil)
 		run := func(r *block.Request) {
 			ended := make(chan struct{})
@@ -57,7 +47,7 @@ func TestSumsAndExchange(t *testing.T) {
 		for i := range data {
 			data[i] = byte(i % 251)
 		}
-		run(&block.Request{Op: block.Write, Off: off, Data: data, DataSums: block.Sums(nil).Append(data)})
+		run(&block.Request{Op: block.Write, Off: off, Data: data})
 		for _, x := range []struct {
 			n                int
 			may, isExchanged bool

@@ -114,7 +114,7 @@ func (g *TimeoutSession) Submit(c *peer.Call) {
 			copy(k.call.Data, c.Data)
 		}
 	}
-	k.call.DataSums, k.outer, k.began = nil, c, time.Now()
+	k.outer, k.began = c, time.Now()
 	g.mu.Lock()
 	if cause := g.cause; cause != nil {
 		g.mu.Unlock()

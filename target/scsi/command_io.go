@@ -260,11 +260,8 @@ func (c *command) submit(op block.Op, lba, n uint64, data []byte, fua bool) {
 	c.req.Op, c.req.Off, c.req.Len = op, int64(lba<<c.st.shift), int64(n<<c.st.shift)
 	c.req.Data, c.req.FUA, c.req.Err = data, fua || c.kind.modifiesBlocks() && c.isUnawareOfCache(), nil
 	c.req.MayRetain, c.req.Trace = c.kind == kWrite, c.task.Trace
-	switch c.kind {
-	case kRead:
+	if c.kind == kRead {
 		c.req.Burst, c.req.MayExchange = c.readBurst(), true
-	case kWrite:
-		c.req.DataSums = c.task.DataSums.Range(0, int64(len(data)))
 	}
 	c.req.Connection = c.connection()
 	c.st.dev.Submit(&c.req)
@@ -302,7 +299,7 @@ func (c *command) finish() {
 	}
 	c.moreRequests = c.moreRequests[:0]
 	c.req.Data, c.req.Trace, c.req.MayRetain, c.req.Burst = nil, nil, false, 0
-	c.req.Connection, c.req.DataSums = 0, nil
+	c.req.Connection = 0
 	if c.req.Retained {
 		retained := t.DataOut
 		t.DataOut, c.req.Retained = nil, false

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica/record"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
 )
@@ -17,7 +18,7 @@ const (
 	magicSums = "PMSSUMS\n"
 	magicLeaf = "PMSCRCS\n"
 
-	BlockSize  = block.SumBlock
+	BlockSize  = peer.CheckedBlock
 	leafSums   = 112
 	LeafSpan   = leafSums * BlockSize
 	leafSize   = 512

@@ -7,11 +7,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
 const (
-	cacheBlock   = block.SumBlock
+	cacheBlock   = peer.CheckedBlock
 	cacheGranule = 64 // how many blocks a granule has: they share a shard, and a count of the writes to them
 	// cacheGroupBlocks is how many neighbouring blocks share an entry of a shard's index. It divides cacheGranule. A
 	// single cached block takes a whole group of memory: 72 bytes, and an entry of a map.

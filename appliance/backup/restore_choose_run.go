@@ -72,9 +72,10 @@ const maxRunLookBack = 24*time.Hour - time.Minute
 
 // newestConsistentRun returns the newest run that restores all volumes of a consistency group (volumes that were backed
 // up together) from the same instant. The run must be recent and undamaged, and have all volumes of the newest run. If
-// there is no such run, the newest one is taken (docs/adr/backups.md). The parameter runs must not be empty, and is
-// sorted with the oldest first.
-func newestConsistentRun(runs []repository.Run, all []Found, isDamaged func(catalog.BackupID) bool) repository.Run {
+// there is no such run, it returns the newest one and false (docs/adr/backups.md). The parameter runs must not be
+// empty, and is sorted with the oldest first.
+func newestConsistentRun(runs []repository.Run, all []Found,
+	isDamaged func(catalog.BackupID) bool) (repository.Run, bool) {
 	listed := map[catalog.BackupID]Found{}
 	for _, f := range all {
 		listed[f.backupID()] = f
@@ -93,10 +94,10 @@ func newestConsistentRun(runs []repository.Run, all []Found, isDamaged func(cata
 		isWhole := !isDamaged(catalog.BackupID{Snapshot: run.Run}) &&
 			!slices.ContainsFunc(newest.Of, func(b repository.BackupOf) bool { return taken[b.Volume].IsZero() })
 		if (isWhole || run.ID == newest.ID) && !splitsConsistencyGroup(taken, all) {
-			return run
+			return run, true
 		}
 	}
-	return newest
+	return newest, false
 }
 
 // splitsConsistencyGroup reports whether two volumes that were backed up at the same instant would be restored from

@@ -19,7 +19,7 @@ func madeAt(volume byte, hour int) Found {
 }
 
 // TestNewestConsistentRun: each run is written as its hour and the volumes that it backs up. With ! its backups are
-// damaged.
+// damaged. With ? the chosen run is not consistent.
 func TestNewestConsistentRun(t *testing.T) {
 	for history, want := range map[string]string{
 		"0:ab 24:ab":          "24:ab",
@@ -27,9 +27,9 @@ func TestNewestConsistentRun(t *testing.T) {
 		"0:ab 1:c 12:a 13:a":  "1:c",
 		"0:ab 1:c 12:c":       "12:c",
 		"0:ab 11:a 12:b":      "12:b",
-		"0:ab 24:a":           "24:a", // One failed backup must not cost the others a night.
-		"0:ab 12:a 13:c":      "13:c",
-		"0:ab! 12:a":          "12:a",
+		"0:ab 24:a":           "24:a?", // One failed backup must not cost the others a night.
+		"0:ab 12:a 13:c":      "13:c?",
+		"0:ab! 12:a":          "12:a?",
 		"0:ab 1:ab 2:ab 23:b": "2:ab",
 	} {
 		var runs []repository.Run
@@ -49,7 +49,11 @@ func TestNewestConsistentRun(t *testing.T) {
 			}
 			runs = append(runs, run)
 		}
-		if got := newestConsistentRun(runs, all, func(catalog.BackupID) bool { return false }); got.ID != want {
+		got, isConsistent := newestConsistentRun(runs, all, func(catalog.BackupID) bool { return false })
+		if !isConsistent {
+			got.ID += "?"
+		}
+		if got.ID != want {
 			t.Errorf("%s: it takes %s, want %s", history, got.ID, want)
 		}
 	}

@@ -36,6 +36,9 @@ func (cmd backupRestoreCmd) restoreSite(e *env, c *api.Client) error {
 		for i := 0; i < len(out.Instants) && !e.JSON && sitePlan(out) != ""; i++ {
 			fmt.Fprintln(e.Err, "Warning:", escapeControls(out.Instants[i]))
 		}
+		if err := out.ErrUnlessChosen(); err != nil {
+			return err
+		}
 		if err := e.confirmDisruptive(cmd.Yes, "Restore it?", func() (string, error) {
 			return sitePlan(out),
 				nil

@@ -64,9 +64,6 @@ func showStandby(w io.Writer, s api.Standby) {
 		fmt.Fprintf(w, "Volumes: %s, every %s.\n", strings.Join(s.Volumes, " "), seconds(float64(s.EverySeconds)))
 	}
 	showOwnVolumes(w, s.OwnVolumes)
-	if s.AskAtStart != nil && *s.AskAtStart {
-		fmt.Fprintln(w, "As the primary, it asks the standby after each start of the whole site.")
-	}
 	if s.Role == api.SiteStandby {
 		limit := "no limit"
 		if s.Limit > 0 {

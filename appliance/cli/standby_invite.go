@@ -22,8 +22,7 @@ func (standbyInviteCmd) examples() []example {
 }
 
 func (cmd standbyInviteCmd) Run(e *env) error {
-	n := api.NewInvitation{Volumes: cmd.Volumes, Addresses: cmd.Address, Replace: cmd.Replace,
-		AskAtStart: cmd.AskAtStart}
+	n := api.NewInvitation{Volumes: cmd.Volumes, Addresses: cmd.Address, Replace: cmd.Replace}
 	if cmd.Every != nil {
 		if n.EverySeconds = int64(time.Duration(*cmd.Every).Seconds()); n.EverySeconds == 0 {
 			return errors.New("--every is from 1m to 1d")
@@ -41,14 +40,7 @@ func (cmd standbyInviteCmd) Run(e *env) error {
 			"Whoever has it can copy the volumes (%d now) from %s.\n", g.Expires.Local().Format(time.DateOnly),
 			len(g.Volumes), strings.Join(g.Addresses, ", "))
 		showOwnVolumes(e.Err, g.OwnVolumes)
-		if cmd.AskAtStart == nil && g.AskAtStart != nil && !*g.AskAtStart {
-			fmt.Fprintln(e.Err, askAtStartProposal)
-		}
 		_, err = fmt.Fprintln(e.Out, g.Token)
 		return err
 	})
 }
-
-const askAtStartProposal = `Recommended: run pmsapp standby set --ask-at-start here. If the standby takes over during a power cut,
-this site then does not serve the same volumes when it returns. The price is that a stolen standby can
-hold such a start up, until you run pmsapp standby confirm.`

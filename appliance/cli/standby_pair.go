@@ -9,9 +9,9 @@ import (
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
-// askAtStartFlag is the one setting that applies while a site is the primary.
+// askAtStartFlag asks for what a primary always does. The manual of 0.6.0 has it in its first example.
 type askAtStartFlag struct {
-	AskAtStart *bool `help:"As the primary, after a start of the whole site: serve no paired volume if the standby says within 5 s that it was promoted." negatable:""`
+	AskAtStart bool `help:"A primary always asks its standby after a cold start." hidden:""`
 }
 
 // standbyFlags are the settings of a standby.

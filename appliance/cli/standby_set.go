@@ -37,7 +37,6 @@ func (cmd standbySetCmd) Run(e *env) error {
 		if err != nil {
 			return err
 		}
-		change.AskAtStart = cmd.AskAtStart
 
 		if cmd.DryRun || cmd.Prune && !cmd.Yes {
 			change.Prune = api.PrunePreview

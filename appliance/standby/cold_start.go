@@ -40,7 +40,21 @@ func (m *Manager) AskAtStart(ctx context.Context) error {
 		return nil
 	}
 
+	if err := m.propose(ctx, catalog.SetStandby{AskAtStart: new(true)}); err != nil {
+		return err
+	}
+
 	return m.propose(ctx, catalog.HoldPairedVolumes{Epoch: st.Epoch})
+}
+
+// checkAskAtStart refuses a call that wants a primary to start without asking its standby.
+func checkAskAtStart(asks *bool) error {
+	if asks == nil || *asks {
+		return nil
+	}
+
+	return api.Errorf(api.ErrInvalid.In("ask_at_start"), "leave that setting out",
+		"a primary always asks its standby after a cold start, or each guest could run at both sites")
 }
 
 // announcePromotion calls all nodes of the former primary at once, and reports whether that site has answered.
@@ -65,13 +79,4 @@ func (m *Manager) announcePromotion(ctx context.Context, former catalog.PeerSite
 	})
 
 	return hasAnswered.Load()
-}
-
-// askAtStartOf returns the setting, or nil until the upgrade is finished.
-func askAtStartOf(st *catalog.State) *bool {
-	if st.MayWrite(catalog.FailbackSince) != nil {
-		return nil
-	}
-
-	return new(st.Pairing.AskAtStart)
 }

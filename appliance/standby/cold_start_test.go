@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -19,20 +20,18 @@ func TestColdStartWaitsOnlyForAStandbyThatWasPromoted(t *testing.T) {
 	}
 
 	for name, c := range map[string]struct {
-		isOff, isRunning, isLineDown bool
-		before                       func(*world)
-		isHeld                       bool
-		waits                        time.Duration
+		isRunning, isLineDown bool
+		before                func(*world)
+		isHeld                bool
+		waits                 time.Duration
 	}{
 		"a promoted standby that calls":      {before: promoteUnheard, isHeld: true, waits: time.Second},
 		"a promotion that is known already":  {before: promoteAndReport, isLineDown: true, isHeld: true},
 		"a standby that is not promoted":     {waits: time.Second},
 		"a broken line":                      {before: promoteUnheard, isLineDown: true, waits: answerWait},
-		"a site without the setting":         {before: promote, isOff: true},
 		"a site whose other node still runs": {before: promote, isRunning: true},
 	} {
 		simulate(t, func(t *testing.T, w *world) {
-			w.office.set(api.SetStandby{AskAtStart: new(!c.isOff)})
 			if c.before != nil {
 				c.before(w)
 			}
@@ -63,7 +62,6 @@ func TestAdminDecidesAfterAColdStart(t *testing.T) {
 		},
 	} {
 		simulate(t, func(t *testing.T, w *world) {
-			w.office.set(api.SetStandby{AskAtStart: new(true)})
 			w.promote(w.home, api.PromoteSite{Force: true})
 			w.tick()
 			if err := w.office.leader.m.AskAtStart(w.ctx); err != nil || w.office.show().Role != api.SiteUnconfirmed {
@@ -77,4 +75,16 @@ func TestAdminDecidesAfterAColdStart(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAskingAtStartCannotBeSwitchedOff(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		m, off := w.office.leader.m, new(false)
+
+		_, setErr := m.SetStandby(w.ctx, "set", api.SetStandby{AskAtStart: off})
+		_, inviteErr := m.InviteStandby(w.ctx, "invite", api.NewInvitation{Replace: true, AskAtStart: off})
+		if !errors.Is(setErr, api.ErrInvalid) || !errors.Is(inviteErr, api.ErrInvalid) {
+			t.Errorf("the settings give %v, and the invitation %v; want both to be refused", setErr, inviteErr)
+		}
+	})
 }

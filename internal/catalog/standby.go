@@ -30,7 +30,7 @@ type Pairing struct {
 	Demotion   ids.ID      `json:"Demotion,omitzero"`
 	// Unconfirmed says that the other site may be the primary by now, so the paired volumes are demoted.
 	Unconfirmed bool `json:"Unconfirmed,omitempty"`
-	// AskAtStart says that, as the primary, this site waits for a call of the standby after a cold start.
+	// AskAtStart is a precondition of HoldPairedVolumes. Stored logs have it as a choice of the admin.
 	AskAtStart bool `json:"AskAtStart,omitempty"`
 	// Switched is the switch that has made this site the standby. It is kept for a repetition of that call.
 	Switched *SiteSwitch `json:"Switched,omitempty"`

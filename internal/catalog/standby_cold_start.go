@@ -11,7 +11,7 @@ type HoldPairedVolumes struct {
 
 // AsksAtStart reports whether this site has to hear from its standby before it serves after a cold start.
 func (p *Pairing) AsksAtStart() bool {
-	return p.AskAtStart && p.Invitation.IsClaimed() && !p.Unconfirmed && p.Demotion.IsZero() && p.Promotion == nil
+	return p.Invitation.IsClaimed() && !p.Unconfirmed && p.Demotion.IsZero() && p.Promotion == nil
 }
 
 func (b HoldPairedVolumes) apply(s *State, _ Command) (Result, error) {
@@ -19,7 +19,7 @@ func (b HoldPairedVolumes) apply(s *State, _ Command) (Result, error) {
 	if err := s.checkEpoch(b.Epoch); err != nil || p.Unconfirmed {
 		return Result{}, err
 	}
-	if !p.AsksAtStart() || !p.Invitation.Report.Promoted {
+	if !p.AskAtStart || !p.AsksAtStart() || !p.Invitation.Report.Promoted {
 		return Result{}, fault.Because(ErrPairing, "the standby is not known to be promoted")
 	}
 

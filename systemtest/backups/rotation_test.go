@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"errors"
 	"slices"
 	"syscall"
 	"testing"
@@ -69,6 +70,10 @@ func TestRotation(t *testing.T) {
 	fresh := newSite(t, testsite.Options{Nodes: 1})
 	fresh.Run("repository add usb1 --removable", port, "--passphrase-file", s.file(paper.passphrase()))
 	fresh.shows(fresh.Run("backup restore --all --dry-run"), "Run noon has", "restore with --run nightly-")
+	fresh.Refuses("--together takes the earlier run", "backup restore --all --yes")
+	if _, err := fresh.Client().RestoreSite(t.Context(), "usb1", api.RestoreSite{}); !errors.Is(err, api.ErrConflict) {
+		t.Errorf("a restore through REST that names no run gives %v, want a refusal", err)
+	}
 	fresh.Refuses("takes no --run", "backup restore --all --together --run noon")
 	fresh.shows(fresh.Run("backup restore --all --together --yes"), "--run noon", "also made backups to nas and usb2")
 	fresh.same("db", fresh.content("db"), night)

@@ -17,7 +17,6 @@ func TestRansomwareAtTheAgedSite(t *testing.T) {
 
 	office, home := newAgedSite(t, "office", agedsite.Options{}), newAgedHome(t)
 	officeNodes := office.aged.Running()
-	office.run("standby set --ask-at-start")
 
 	clean, cleanContent := home.copyFrom(office.site), office.aged.Content(agedsite.GuestVolume)
 	testsite.Must(t, office.aged.Write(agedsite.GuestVolume, 0, mib))

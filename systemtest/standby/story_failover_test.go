@@ -37,6 +37,7 @@ func (s *story) failOver() (frozen *qemuDisk, atOffice content) {
 	s.home.startGuest(originals, &s.written, 'f').stop()
 
 	s.office.startAll()
+	s.office.startGuest(originals, &atOffice, 'h').stop() // A silent standby blocks no start.
 	s.line.repair()
 	s.home.killAll() // A new leader calls the former primary at once, which saves the test a minute.
 	s.home.startAll()

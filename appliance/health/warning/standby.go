@@ -113,7 +113,7 @@ var SiteSuspended = declare(declaration[Suspension]{
 		{"This site is demoted.", "`pmsapp standby promote` at the standby, or `pmsapp standby demote --cancel`"},
 		{"The catalog was restored or the quorum was forced, so the other site may be the primary by now.",
 			"`pmsapp standby confirm`, or pair this site as the standby"},
-		{"The standby was promoted, and this site has started with `--ask-at-start`.",
+		{"The standby was promoted, and this site has learnt that at its start.",
 			"Pair this site as the standby, or `pmsapp standby confirm`"},
 		{"The promotion of this site is not complete.", "`pmsapp standby show`"}}},
 	brief: func(_ Subject, a Suspension) Brief {

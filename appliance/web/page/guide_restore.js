@@ -123,6 +123,22 @@ const siteTable = (s, steps) => table('What is restored', ['Name', 'Kind', 'Size
     [job ? jobBar(job) : badge(...states[x.state] ?? ['quiet', x.state]), x.why && h('div', { class: 'hint' }, capital(x.why))]] }
 }), 'The run is empty.')
 
+/**
+ * runChoice asks which run to restore, if the newest one has related volumes from different points in time.
+ * @param {SiteRestore} site
+ */
+function runChoice(site) {
+  const earlier = site.together_run
+    ? { choices: { point: site.together_run }, title: 'One point in time', detail: `${site.together_run}, up to a day older` }
+    : { choices: { other: '1' }, title: 'An earlier run', detail: 'Choose it from the list.' }
+  const newest = { choices: { point: site.run.name }, title: 'The newest data', detail: `${site.run.name}, from several points in time` }
+
+  return [
+    note('bad', 'The newest run has volumes that were backed up together from different points in time. A database may then not fit its log.'),
+    pickStep('Run', false, () => [earlier, newest], '').body?.(),
+  ]
+}
+
 /** @type {(s: Status, key: string, repository: string, chosen: import('./guide.js').Choices) => any} */
 function siteRestorePreview(s, key, repository, { point, other }) {
   if (other) {
@@ -131,7 +147,7 @@ function siteRestorePreview(s, key, repository, { point, other }) {
   }
   const at = path('repositories', repository, 'restore'), storage = s.nodes.filter(n => n.pools.length).length
   return whenLoaded(previewed(at, { run: point, dry_run: true }, healthFingerprint(s)), (/** @type {SiteRestore} */ site) => {
-    if (site.together_run) return siteRestorePreview(s, key, repository, { point: site.together_run })
+    if (site.needs_choice) return runChoice(site)
     const call = (/** @type {Values} */ f) => ({ path: at, body: { run: site.run.name, ...f } })
     const what = { title: `Restore everything from ${repository}`, address: guideHref('restore-all', { repository }) }
     return [h('p', {}, h('b', {}, `The run is of ${time(site.run.time)}`), `, ${ago(site.run.time)}. `, h('a', { href: hrefWithChoices({ other: '1' }) }, 'Choose another run')),

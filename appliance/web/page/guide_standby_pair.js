@@ -2,7 +2,7 @@
 // The two guides that pair the sites: the primary makes an invitation, and the standby uses it.
 import { h } from './dom.js'
 import { change } from './api.js'
-import { known, redraw, want } from './store.js'
+import { known, redraw } from './store.js'
 import { bytes, count, shell, span, time } from './format.js'
 import { capital, copyButton, listing } from './parts.js'
 import { form, typed } from './form.js'
@@ -11,7 +11,7 @@ import { manualSteps, note, waitingNote } from './guide.js'
 import { saveChoicesWhenDone } from './guide_links.js'
 import { manualLink } from './manual_links.js'
 import { copyProgress, hasStandby, instant, pairOf, peerOf } from './standby_state.js'
-import { addressFlags, addressesField, askAtStartField, askAtStartFlag, askAtStartOf, limitField, limitFlag, limitOf, ownAddressesField } from './standby_settings.js'
+import { addressFlags, addressesField, limitField, limitFlag, limitOf, ownAddressesField } from './standby_settings.js'
 import * as rules from './rules.js'
 
 /** @import { Choices, Guide, Step, Values } from './guide.js' */
@@ -48,12 +48,11 @@ function inviteForm(p) {
       hint: 'A failover loses the writes of about this time.' },
     { name: 'volumes', label: 'Volumes', type: 'lines', value: p.volumes?.join('\n') ?? '*', check: rules.needed,
       hint: 'Names, or patterns such as vm-*. The pattern * stands for all volumes and shares that need a backup, also future ones.' },
-    ownAddressesField(), askAtStartField(p, !hasStandby(p) || !!p.ask_at_start),
+    ownAddressesField(),
     { name: 'replace', label: `Take the access away from ${peerOf(p)}, which keeps its recovery points`, type: 'check', when: () => p.role === 'primary' && !!p.every_seconds }],
-    send: (/** @type {Values} */ f) => ({ path: '/v1/standby/invite', body: { every_seconds: Number(f.every), volumes: f.volumes, addresses: f.addresses, replace: f.replace,
-      ask_at_start: askAtStartOf(p, f) } }),
+    send: (/** @type {Values} */ f) => ({ path: '/v1/standby/invite', body: { every_seconds: Number(f.every), volumes: f.volumes, addresses: f.addresses, replace: f.replace } }),
     cli: (/** @type {Values} */ f) => `pmsapp standby invite --every ${f.every / 60}m${f.volumes.map((/** @type {string} */ v) => ` --volumes ${shell(v)}`).join('')}` +
-      `${addressFlags(f)}${askAtStartFlag(p, f)}${f.replace ? ' --replace' : ''}`,
+      `${addressFlags(f)}${f.replace ? ' --replace' : ''}`,
     done: (/** @type {Invitation} */ invitation) => {
       saveStep(invitation, {})
       setSecrets({ invitation })
@@ -80,7 +79,7 @@ export function inviteSteps(p, { invited }, there) {
     { title: 'Make an invitation', done: !!invitation || isPaired,
       says: h('p', {}, 'The sites must reach each other at port 7443, through ', manualLink('STANDBY#a-vpn-with-wireguard', 'a VPN'), '.'),
       body: () => ['standby', 'promoting', 'demoted', 'unconfirmed'].includes(p.role) ? note('busy', 'Only a site that serves its volumes can invite a standby.')
-        : [p.role === 'invited' && note('busy', 'An invitation is waiting to be used. A new one replaces it.'), inviteForm({ ...p, ask_at_start: want('/v1/standby')?.ask_at_start })] },
+        : [p.role === 'invited' && note('busy', 'An invitation is waiting to be used. A new one replaces it.'), inviteForm(p)] },
     { title: 'Enter it at the other site', done: isPaired && `${peerOf(p)} is the standby.`, body: () => invitation && showInvitation(invitation),
       says: `In its web interface, open Protection, Standby site, "${there}".` },
     firstCopyStep(p, isPaired)]

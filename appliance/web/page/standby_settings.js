@@ -30,24 +30,6 @@ export const ownAddressesField = () => addressesField('Addresses of this site in
 /** @param {Values} f */
 export const addressFlags = f => (f.addresses ?? []).map((/** @type {string} */ a) => ` --address ${shell(a)}`).join('')
 
-/** @type {(p: Pair, value: boolean) => object} */
-export const askAtStartField = (p, value) => ({ name: 'ask_at_start', label: 'Ask the standby after a start of the whole site', type: 'check', value,
-  when: () => p.ask_at_start !== undefined,
-  hint: 'If it has taken over during a power cut, this site then waits for your decision. The price is that a stolen standby can hold such a start up.' })
-
-/** @type {(p: Pair, f: Values) => boolean | undefined} */
-export const askAtStartOf = (p, f) => p.ask_at_start === undefined ? undefined : !!f.ask_at_start
-
-/** @type {(p: Pair, f: Values) => string} */
-export const askAtStartFlag = (p, f) => p.ask_at_start === undefined ? '' : ` --${f.ask_at_start ? '' : 'no-'}ask-at-start`
-
-/** @param {Pair} p */
-const coldStartForm = p => form({
-  key: 'standby-cold-start', button: 'Save', fields: [askAtStartField(p, !!p.ask_at_start)],
-  send: (/** @type {Values} */ f) => ({ path: '/v1/standby/settings', body: { ask_at_start: askAtStartOf(p, f) } }),
-  cli: (/** @type {Values} */ f) => `pmsapp standby set${askAtStartFlag(p, f)}`,
-})
-
 /** @param {number} [limit] */
 export const limitField = limit => ({ name: 'limit', label: 'Speed limit for each second', type: 'size', read: asSize, optional: true, value: limit ? fieldSize(limit) : '',
   hint: 'Such as 2M, which is about 17 Mbit/s. Without one, copies fill the line.',
@@ -112,7 +94,6 @@ const removeButton = p => asks({ text: 'End the pair', key: 'standby-remove', ti
 export const pairSettings = p => may('POST /v1/standby/settings') && !!p.every_seconds && ['invited', 'primary', 'standby'].includes(p.role) &&
   card('Settings', { icon: 'settings', key: 'settings' },
     p.role === 'standby' && dialogButton('Speed limit, addresses and retention', () => settingsForm(p)),
-    p.role === 'primary' && p.ask_at_start !== undefined && dialogButton('After a power cut', () => coldStartForm(p)),
     h('p', {}, p.role === 'standby' && [press('Apply the retention now…', prunePoints), ' '], removeButton(p)))
 
 export const confirmPrimaryButton = () => asks({ text: 'Confirm this site', key: 'standby-confirm', title: 'Confirm that this site is the only primary',

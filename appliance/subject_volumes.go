@@ -120,6 +120,11 @@ func (volumeLUNs) ExportLike(e catalog.Export) *api.NewExport {
 		Paths: luns.PathsOf(e.Paths), Addresses: luns.AddressesOf(e.From), ReadOnly: &e.ReadOnly}
 }
 
+func (volumeLUNs) MayAddWriters(ctx context.Context, st *catalog.State, v catalog.Volume, e *catalog.Export,
+	hosts ...string) error {
+	return luns.MayAddWriters(ctx, st, v, e, hosts...)
+}
+
 func (volumeLUNs) MayMap(st *catalog.State, v catalog.Volume, w api.NewMap) error {
 	return luns.MayMap(st, v, w)
 }

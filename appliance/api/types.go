@@ -375,6 +375,8 @@ type NewVolume struct {
 	// Class is the class of the pools that are to store the volume. If it is absent or "any", the volume gets the
 	// fastest class that has enough space.
 	Class string `json:"class,omitempty" empty:"refused"`
+	// Use is "shared" or "exclusive". Several Windows hosts get a volume only if it is one of these.
+	Use string `json:"use,omitempty" empty:"refused"`
 	// Durability is "disk" (the default) or "memory".
 	Durability string            `json:"durability,omitempty"`
 	Note       string            `json:"note,omitempty"`   // any text

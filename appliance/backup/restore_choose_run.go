@@ -87,7 +87,7 @@ func newestConsistentRun(runs []repository.Run, all []Found,
 		}
 		taken := map[ids.Volume]time.Time{}
 		for _, b := range run.Of {
-			if f, ok := listed[catalog.BackupID(b)]; ok && !f.Shown.FailedCheck {
+			if f, ok := listed[catalog.BackupID(b)]; ok && (!f.Shown.FailedCheck || run.ID == newest.ID) {
 				taken[b.Volume] = f.Backup.Time
 			}
 		}

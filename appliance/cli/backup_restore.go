@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -99,7 +100,7 @@ func (cmd backupRestoreCmd) Run(e *env) error {
 		}
 		files := cmd.ofFiles()
 		if !files && b.Share && !b.Gone {
-			v, err := c.Volume(e.ctx, b.VolumeID)
+			v, err := c.Volume(e.ctx, cmp.Or(b.HeirID, b.VolumeID))
 			if err != nil {
 				return err
 			}

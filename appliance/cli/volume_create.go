@@ -23,6 +23,7 @@ type volumeCreateCmd struct {
 	imageFlags
 	classFlag
 	durabilityFlag
+	useFlag
 	labelFlags
 	Initiator []string `help:"Export it to the host with this iSCSI name at once; repeat it for several." type:"initiators" placeholder:"IQN"`
 	Host      []string `help:"Make it a LUN of this host, a name of host list, at once; repeat it for several." placeholder:"HOST"`
@@ -67,7 +68,7 @@ func (volumeCreateCmd) Help() string {
 
 func (cmd volumeCreateCmd) Run(e *env) error {
 	n := api.NewVolume{Name: cmd.Name, Replicas: cmd.Replicas, Nodes: cmd.Nodes,
-		Durability: cmd.Durability, Scratch: cmd.Scratch, Class: cmd.Class,
+		Durability: cmd.Durability, Scratch: cmd.Scratch, Class: cmd.Class, Use: cmd.Use,
 		OverSubscribe: cmd.OverSubscribe, Note: cmd.Note, Labels: cmd.Label, Hosts: cmd.Host}
 	if cmd.Block != nil {
 		n.Logical = *cmd.Block

@@ -16,7 +16,7 @@ type volumeSetCmd struct {
 
 	Server string `help:"The storage node that serves the volume. leader: whichever node leads. auto: the node whose home address its hosts use, or else the leader." placeholder:"NODE|leader|auto"`
 
-	Use string `enum:",shared,exclusive" default:"" placeholder:"shared|exclusive" help:"exclusive: each host has one connection, and no two hosts use the volume at the same time; reads are faster then. shared: several hosts may use it at once."`
+	useFlag
 
 	newClassFlag
 
@@ -68,10 +68,10 @@ func (volumeSetCmd) Help() string {
 		"of one replica restarts while another replica is offline, the volume waits for the offline one, unless " +
 		"the volume had no writes for 30 s. pmsapp volume force ends the wait, and loses what was not " +
 		"flushed.\n\n" +
-		"With --use exclusive, pmsApp accepts writes from only one of several Windows hosts: the one that wrote " +
-		"first. After a failover, that can be a different host. This safeguard needs Windows' default iSCSI " +
-		"names, and does not work while an upgrade is unfinished. To move the disk to another host, disconnect " +
-		"the first host, and then reconnect the other one."
+		"Unless a volume is shared, pmsApp accepts writes from only one of several Windows hosts: the one that " +
+		"wrote first. After a failover, that can be a different host. This safeguard needs Windows' default iSCSI " +
+		"names. Volumes that were restored, or made before 0.7.0, have it only with --use exclusive. To move the " +
+		"disk to another host, disconnect the first host, and then reconnect the other one."
 }
 
 func (cmd volumeSetCmd) Run(e *env) error {
@@ -179,4 +179,8 @@ func describeDurability(v api.Volume) string {
 		return "What was acknowledged before is being flushed."
 	}
 	return "Every acknowledged write is on stable media of all in-sync replicas."
+}
+
+type useFlag struct {
+	Use string `enum:",shared,exclusive" default:"" placeholder:"shared|exclusive" help:"exclusive: each host has one connection, and no two hosts use the volume at the same time; reads are faster then. shared: several hosts may use it at once."`
 }

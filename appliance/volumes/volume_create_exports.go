@@ -76,19 +76,23 @@ func (b *Backend) checkSettingsAndExports(ctx context.Context, v catalog.Volume,
 	if err := b.Settings.Check(ctx, settings.OwnerOf(st, v), values); err != nil {
 		return err
 	}
+	v.Use = catalog.UseMode(values["use"])
 	if w.Export != nil {
 		if len(w.Hosts) > 0 {
 			return api.Errorf(api.ErrInvalid, "name one of them", "a volume is exported by itself, or a LUN of hosts")
 		}
-		_, err := b.LUNs.ChangedExport(st, ids.Volume{}, w.Export.LUN(w.Name))
-		return err
+		e, err := b.LUNs.ChangedExport(st, ids.Volume{}, w.Export.LUN(w.Name))
+		if err != nil {
+			return err
+		}
+		return b.LUNs.MayAddWriters(ctx, st, v, &e)
 	}
 	for _, h := range w.Hosts {
 		if err := b.LUNs.MayMap(st, v, api.NewMap{Host: h}); err != nil {
 			return err
 		}
 	}
-	return nil
+	return b.LUNs.MayAddWriters(ctx, st, v, nil, w.Hosts...)
 }
 
 // applySettingsAndExports commits the settings of a new volume, and then exports it or maps it to its hosts.

@@ -960,6 +960,7 @@ export interface IfRoomFails {
 export interface Import {
   active: string
   checksum: number
+  hash?: string
   offset: number
   source: string
 }
@@ -1011,7 +1012,6 @@ export interface InterfaceUsage {
 
 export interface Invitation {
   addresses: string[]
-  ask_at_start?: boolean
   every_seconds: number
   expires: string
   own_volumes?: string[]
@@ -2591,6 +2591,7 @@ export interface SiteReport {
 }
 
 export interface SiteRestore {
+  needs_choice?: boolean
   notes: string[]
   other_instants?: string[]
   plain_disks?: string
@@ -2691,7 +2692,6 @@ export interface SpareStatus {
 
 export interface Standby {
   addresses?: string[]
-  ask_at_start?: boolean
   behind?: VolumeBehind[]
   every_seconds?: number
   failure?: string

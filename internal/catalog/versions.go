@@ -358,4 +358,6 @@ const (
 const (
 	// From DurableChecksumsSince on, replicas keep a checksum log, and the checksums of blocks are hashes.
 	DurableChecksumsSince = 27
+	// From mountGuardSince on, new volumes get Volume.GuardsMounts.
+	mountGuardSince = 27
 )

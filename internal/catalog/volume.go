@@ -102,6 +102,7 @@ func (s *State) createVolume(c Command, b CreateVolume) error {
 	}
 	v.Forced, v.Corruption = 0, nil
 	v.ServedOn, v.WithLeader, v.Follows, v.Use = ids.Node{}, false, ids.Node{}, UseUnknown
+	v.GuardsMounts = s.Upgraded >= mountGuardSince && !v.Share && !v.Restoring.IsFromBackup() && v.Standby == nil
 	if v.Source == nil { // a clone may have fewer replicas at first than it is to have
 		v.Wanted, v.Flatten = 0, false
 	}

@@ -35,7 +35,7 @@ func TestHypervisorCommands(t *testing.T) {
 func mapToTwoHosts(t *testing.T, c *testsite.Site, prefix, host string, volumes ...string) (all [][2]*member) {
 	t.Helper()
 	for _, v := range volumes {
-		c.CreateVolume(api.NewVolume{Name: v, Size: 64 << 20, Replicas: 2})
+		c.CreateVolume(api.NewVolume{Name: v, Size: 64 << 20, Replicas: 2, Use: api.UseShared})
 	}
 	all = make([][2]*member, len(volumes))
 	for h := range 2 {

@@ -56,6 +56,9 @@ func (b *Backend) Export(ctx context.Context, request string, w api.NewLUN) (api
 		return api.LUN{}, api.Errorf(api.ErrConflict, changeHint(v.Name, old, e),
 			"%s is exported already, to others or with other credentials", v.Name)
 	}
+	if err := MayAddWriters(ctx, seen, v, &e); err != nil {
+		return api.LUN{}, err
+	}
 	if err := b.setExport(ctx, request, seen, w, e); err != nil {
 		return api.LUN{}, err
 	}

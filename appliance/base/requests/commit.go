@@ -51,3 +51,14 @@ func Rehearsing(ctx context.Context) context.Context {
 }
 
 func isRehearsal(ctx context.Context) bool { return ctx.Value(rehearsalKey{}) != nil }
+
+type restoringKey struct{}
+
+// Restoring returns a context for calls that bring back what a site had. Checks of new access do not apply to them, so
+// that no host is locked out after a disaster.
+func Restoring(ctx context.Context) context.Context {
+	return context.WithValue(ctx, restoringKey{}, true)
+}
+
+// IsRestoring tells whether ctx comes from Restoring.
+func IsRestoring(ctx context.Context) bool { return ctx.Value(restoringKey{}) != nil }

@@ -158,7 +158,7 @@ func (p *planner) planHost(h api.NewHost) {
 }
 
 // chooseBackups maps the id of each volume to the backup from which it is restored. That is the backup that the run
-// lists, or else the newest backup that is not later than the run.
+// lists, or else the newest backup that is not later than the run, or else the one from which it was restored.
 func (p *planner) chooseBackups() map[string]*api.Backup {
 	all, named := map[string]*api.Backup{}, map[string]bool{}
 	for _, id := range p.Named {
@@ -170,6 +170,17 @@ func (p *planner) chooseBackups() map[string]*api.Backup {
 			all[b.VolumeID] = &b
 		}
 	}
+
+	byID := map[string]*api.Backup{}
+	for _, b := range p.Backups {
+		byID[b.ID] = &b
+	}
+	for _, v := range p.Site.Volumes {
+		if origin := byID[v.RestoredFrom.String()]; origin != nil && all[v.ID.String()] == nil {
+			all[v.ID.String()] = origin
+		}
+	}
+
 	return all
 }
 

@@ -71,7 +71,7 @@ func (c Cluster) Restore(ctx context.Context, request string, r Run, o Options) 
 			if s.do == nil || time.Now().After(end) {
 				continue
 			}
-			err := c.executeStep(ctx, requests.Step(request, s.key()), s.do)
+			err := c.executeStep(requests.Restoring(ctx), requests.Step(request, s.key()), s.do)
 			if kind, _ := fault.Of(err); ctx.Err() != nil || kind == fault.NoLeader || errors.Is(err, api.ErrNoLeader) {
 				return Outcome{}, errors.Join(err, ctx.Err())
 			}

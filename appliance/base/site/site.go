@@ -75,6 +75,8 @@ type Volume struct {
 	Export     *api.NewExport    `json:"export,omitempty"`
 	Maps       []api.NewMap      `json:"maps,omitempty"`
 	Rules      []api.ShareRule   `json:"share_rules,omitempty"`
+	// RestoredFrom is the id of the backup from which the volume came. That stands in until it has one of its own.
+	RestoredFrom ids.ID `json:"restored_from,omitzero"`
 	// Settings has the remaining settings, which have no field above. Those with default values are left out.
 	Settings settings.Values `json:"settings,omitempty"`
 }
@@ -171,7 +173,8 @@ func VolumeOf(st *catalog.State, id ids.Volume) (Volume, bool) {
 
 func volumeOf(st *catalog.State, v catalog.Volume) Volume {
 	out := Volume{ID: v.ID, Name: v.Name, Replicas: v.Wanted, Class: v.Class, Scratch: v.Scratch, Note: v.Note,
-		Labels: v.Labels, Settings: settings.Of(settings.Owner{State: st, Name: v.Name, Volume: v})}
+		RestoredFrom: v.RestoredFrom, Labels: v.Labels,
+		Settings: settings.Of(settings.Owner{State: st, Name: v.Name, Volume: v})}
 	maps.DeleteFunc(out.Settings, func(name, _ string) bool {
 		row, _ := settings.Named(name)
 		return row.Restore == settings.AtCreation

@@ -40,7 +40,11 @@ func Destinations(st *catalog.State, x catalog.Schedule, now time.Time) (out []D
 			i, out = len(out), append(out, Destination{Removable: r.Removable})
 		}
 		d := &out[i]
-		if d.Repositories = append(d.Repositories, r.Name); r.LastRun.Time.After(d.LastRun) {
+		d.Repositories = append(d.Repositories, r.Name)
+		// A run from before the schedule began is no success of the schedule.
+		hasRun := r.LastRun.Schedule == x.ID || !r.LastRun.Time.Before(x.Done) ||
+			slices.ContainsFunc(volumes, func(v catalog.Volume) bool { return r.Last[v.ID].Schedule == x.ID })
+		if hasRun && r.LastRun.Time.After(d.LastRun) {
 			d.LastRun = r.LastRun.Time
 		}
 		_, fails := JobFailure(st, r)

@@ -66,3 +66,15 @@ func afterNight(r catalog.Repository, v ids.Volume, now time.Time, isThere bool)
 	r.Last[v] = last
 	return r
 }
+
+func TestNewScheduleHasNoSuccessFromAnEarlierRun(t *testing.T) {
+	now := time.Date(2027, 1, 5, 12, 0, 0, 0, time.UTC)
+	nas := catalog.Repository{ID: ids.ID{1}}
+	nas.LastRun.Time = now.Add(-time.Hour)
+	st := &catalog.State{Repositories: map[ids.ID]catalog.Repository{nas.ID: nas}}
+
+	got := Destinations(st, catalog.Schedule{ID: ids.ID{2}, BackupTo: nas.ID, Done: now}, now)
+	if len(got) != 1 || !got[0].LastRun.IsZero() {
+		t.Errorf("got %+v, want one destination without a run", got)
+	}
+}

@@ -30,7 +30,7 @@ var SeveralWriters = declare(declaration[WriteConflict]{
 				"but one and check its file system, or form a failover cluster; a second host is refused only after "+
 				"pmsapp volume set %s --use exclusive", humanize.Names(a.Writers), s, s.Name)
 		}
-		return fmt.Sprintf("the writes of %s to %s are refused, because it is exclusive and another Windows host "+
+		return fmt.Sprintf("the writes of %s to %s are refused, because it is not shared and another Windows host "+
 			"has had it mounted meanwhile: take the disk offline there, and disconnect it; for a failover cluster, "+
 			"run pmsapp volume set %s --use shared", humanize.Names(a.Refused), s, s.Name)
 	},
@@ -43,7 +43,7 @@ var SeveralWriters = declare(declaration[WriteConflict]{
 			step("If more than one has written, check the file system with chkdsk."),
 			step("If the disk belongs to one host, have the writes of a second host refused:",
 				"pmsapp volume set "+humanize.Word(s.Name)+" --use exclusive"),
-			step("If the hosts are to share the disk, form a failover cluster. Its validation fails on an exclusive "+
+			step("If the hosts are to share the disk, form a failover cluster. Its validation needs a shared "+
 				"volume:", "pmsapp volume set "+humanize.Word(s.Name)+" --use shared"),
 		}
 	},

@@ -51,7 +51,10 @@ export const withBackupList = (answer, show) => whenLoaded(answer, list => [
 export function byVolume(all) {
   /** @type {Map<string, Backup[]>} */
   const groups = new Map()
-  for (const b of all) groups.get(b.volume_id)?.push(b) ?? groups.set(b.volume_id, [b])
+  for (const b of all) {
+    const owner = b.heir_id ?? b.volume_id
+    groups.get(owner)?.push(b) ?? groups.set(owner, [b])
+  }
   return [...groups.values()]
 }
 
@@ -59,7 +62,7 @@ export function byVolume(all) {
 export const timeAgo = t => h('time', { datetime: t, title: time(t) }, ago(t))
 
 /** @param {Backup} b */
-const backupFilesHref = b => `#/shares/${[b.volume, 'backup', b.repository, b.name].map(encodeURIComponent).join('/')}`
+const backupFilesHref = b => `#/shares/${[b.volume, 'backup', b.repository, b.id].map(encodeURIComponent).join('/')}`
 
 /** @param {Backup} b */
 export const backupFaultBadge = b => b.newer_release ? badge('busy', 'needs a newer pmsApp') : b.failed_check ? badge('bad', 'failed a check') : b.unreadable ? badge('bad', `${bytes(b.unreadable)} unreadable`) : ''

@@ -51,7 +51,7 @@ export const restoreGuide = {
     return {
       title: name && `Restore ${name}`,
       steps: [
-        from(pickStep('Choose the volume', name, () => byVolume(all).map(of => ({ choices: { volume: of[0].volume_id }, title: of[0].volume,
+        from(pickStep('Choose the volume', name, () => byVolume(all).map(of => ({ choices: { volume: of[0].heir_id ?? of[0].volume_id }, title: of[0].volume,
           state: of[0].volume_gone && badge('quiet', 'not in this cluster'), detail: `${bytes(of[0].size)}, ${count(of.length, 'backup')}` })), 'There are no backups.')),
         from(pickStep('Choose the backup', b ? `${b.name}, of ${time(b.time)}` : !!job, () => all.toSorted((x, y) => Date.parse(y.time) - Date.parse(x.time)).map(x => ({
           choices: { repository: x.repository, backup: x.id }, title: `${time(x.time)} in ${x.repository}`, state: backupFaultBadge(x), detail: `${x.name}, ${ago(x.time)}` })), 'It has no backup.')),

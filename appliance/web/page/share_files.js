@@ -15,8 +15,9 @@ import { downloadLink } from './download.js'
 import { isActive } from './volume_owners.js'
 
 /**
- * A Past is a restore point: a snapshot of a share or, with a repository, a backup.
- * @typedef {{share: string, name: string, repository?: string, time?: string}} Past
+ * A Past is a restore point: a snapshot of a share or, with a repository, a backup. A backup is addressed by
+ * its id, because two volumes of one name may have backups of one name.
+ * @typedef {{share: string, name: string, repository?: string, id?: string, time?: string}} Past
  * @typedef {import('../api_types.js').DirectoryEntry} Entry
  */
 
@@ -25,7 +26,7 @@ import { isActive } from './volume_owners.js'
  * @param {Past} p
  * @param {string[]} [folders]
  */
-export const filesHref = (p, folders = []) => `#/shares/${[p.share, ...p.repository ? ['backup', p.repository] : ['snapshot'], p.name, ...folders].map(encodeURIComponent).join('/')}`
+export const filesHref = (p, folders = []) => `#/shares/${[p.share, ...p.repository ? ['backup', p.repository] : ['snapshot'], p.id ?? p.name, ...folders].map(encodeURIComponent).join('/')}`
 
 /**
  * restorePointsOf lists the snapshots and the backups of a share, the newest first.
@@ -36,7 +37,7 @@ export const filesHref = (p, folders = []) => `#/shares/${[p.share, ...p.reposit
 function restorePointsOf(share, status) {
   const snapshots = [want(path('volumes', share, 'snapshots')) ?? []].flat().filter(s => s.files)
   const backups = status.backups && fetchBackups({ volume: share })?.backups || []
-  return [...snapshots, ...backups].map(x => ({ share, name: x.name, repository: x.repository, time: x.time })).sort((a, b) => Date.parse(b.time) - Date.parse(a.time))
+  return [...snapshots, ...backups].map(x => ({ share, name: x.name, repository: x.repository, id: x.repository && x.id, time: x.time })).sort((a, b) => Date.parse(b.time) - Date.parse(a.time))
 }
 
 /**
@@ -49,7 +50,7 @@ export function files(share, kind, ...rest) {
   const status = want('/v1/status'), repository = kind === 'backup' ? rest.shift() : undefined, [name = '', ...folders] = rest.filter(Boolean)
   if (!may('GET /v1/volumes/{name}/snapshots/{snapshot}/files')) return filesView(share)
   if (!status) return h('p', {}, 'Loading …')
-  const pasts = restorePointsOf(share, status), past = pasts.find(p => p.name === name && p.repository === repository) ?? { share, name, repository }
+  const pasts = restorePointsOf(share, status), past = pasts.find(p => [p.id, p.name].includes(name) && p.repository === repository) ?? { share, name, repository }
   const q = folderQuery(folders, repository ? { repository } : {})
   const answer = want(`${repository ? path('backups', share, name, 'files') : path('volumes', share, 'snapshots', name, 'files')}?${q}`, repository ? 300_000 : 15_000)
   const option = (/** @type {Past} */ p) => h('option', { value: filesHref(p, folders), selected: p === past, 'data-key': filesHref(p) },
@@ -142,11 +143,12 @@ const maxDryRuns = 20
  * @param {Entry[]} entries
  * @param {{volumes: {name: string, share?: boolean}[]}} status
  */
-function confirmRestore({ share, name, repository }, folders, entries, status) {
+function confirmRestore({ share, name, repository, id: backup = name }, folders, entries, status) {
   const shares = status.volumes.filter(v => v.share && isActive(v)).map(v => [v.name, v.name]), within = (/** @type {string} */ n) => `/${[...folders, n].join('/')}`
-  const call = repository ? path('backups', share, name, 'restore-files') : path('volumes', share, 'snapshots', name, 'restore')
+  const hasShare = shares.some(([x]) => x === share)
+  const call = repository ? path('backups', share, backup, 'restore-files') : path('volumes', share, 'snapshots', name, 'restore')
   /** @type {(e: Entry, f: any) => {path: string, to?: string}} */
-  const body = (e, f) => ({ path: within(e.name), to: f.where === 'beside' ? within(restoredCopyName(e, name)) : undefined, ...repository && { repository, into: f.into } })
+  const body = (e, f) => ({ path: within(e.name), to: f.where === 'beside' ? within(restoredCopyName(e, name)) : undefined, ...repository && { repository, into: f.into || undefined } })
   /** @type {(e: Entry) => import('./bulk_action.js').Step} */
   const step = e => ({
     name: e.name, skip: !!e.garbled && 'Its name is not UTF-8. Restore the folder that has it.',
@@ -175,7 +177,7 @@ function confirmRestore({ share, name, repository }, folders, entries, status) {
   bulkAction(`Restore ${entries.length > 1 ? count(entries.length, 'entry', 'entries') : entries[0].name}`,
     ['Clients need not unmount the share. What is replaced is kept as a snapshot first, and newer files in a folder stay.'], entries.map(step),
     { key: 'files-back', button: 'Restore', danger: false, atOnce: 1, fields: [
-      ...repository ? [{ name: 'into', label: 'Share', type: 'select', value: share, options: shares }] : [],
+      ...repository ? [{ name: 'into', label: 'Share', type: 'select', value: hasShare ? share : '', options: hasShare ? shares : [['', 'Choose a share'], ...shares] }] : [],
       { name: 'where', label: 'Restore', type: 'select', value: entries.every(e => e.now === 'gone') ? 'place' : 'beside',
         options: [['place', 'To the original location'], ['beside', 'Under a new name, next to the current one']] }] })
 }

@@ -13,6 +13,7 @@ import { nfsOn } from './nfs_enable.js'
 import { columns, filters, loadRange, textOf } from './volume_columns.js'
 import { ownerKey, volumeHref } from './volume_owners.js'
 import { together } from './volume_bulk_actions.js'
+import { trash } from './trash.js'
 import { menuColumn } from './volume_list.js'
 import { everybody, ownerFields, ownerFlags } from './share_access.js'
 import { overSubscription } from './room.js'
@@ -38,7 +39,8 @@ export function shares() {
     h('section', { 'data-key': 'shares' }, !all.length ? nothing('shares', 'There are no shares yet. A share is a directory that hosts mount by NFS.')
       : list(all, { caption: 'Shares', key: x => x.id, name: x => x.name, group: ownerKey, text: x => `${textOf(x)} ${clients.get(x.id)}`,
         columns: [...columns(s, x => [clients.get(x.id), x.class].filter(Boolean).join(' · ')), menuColumn(s)],
-        filters: filters(s), tools: loadRange(), actions: together(s) })))
+        filters: filters(s), tools: loadRange(), actions: together(s) })),
+    trash())
 }
 
 /** @type {(s: Status) => any} */

@@ -30,7 +30,7 @@ const isLocked = s => !!s.held || !!s.locked_until && Date.parse(s.locked_until)
 export function kept(s) {
   const lock = s.held ? 'held until the warning is acknowledged' : isLocked(s) ? `locked until ${new Date(s.locked_until ?? 0).toLocaleDateString()}` : ''
   return [s.export ? 'exported' : '', s.seconds_left < 0 ? '' : `for ${span(s.seconds_left)}`, lock].filter(Boolean).join(', ') ||
-    (s.schedule ? `by schedule ${s.schedule}` : s.by === 'recovery-point' ? 'with its recovery point' : 'until it is deleted')
+    (s.for_backup ? 'until the next backup' : s.schedule ? `by schedule ${s.schedule}` : s.by === 'recovery-point' ? 'with its recovery point' : 'until it is deleted')
 }
 
 /** protectingKinds are the warnings that name a snapshot because it is the way back, and not because it is faulty. */

@@ -2,7 +2,7 @@
 // What can be done to a volume or a share. Its page, its row in a list and the search offer the same.
 import { h } from './dom.js'
 import { icon } from './icons.js'
-import { path } from './api.js'
+import { get, path } from './api.js'
 import { want } from './store.js'
 import { and, bytes, shell } from './format.js'
 import { press } from './parts.js'
@@ -102,13 +102,15 @@ const deleteButton = v => press('Delete…', () => 'rules' in v && v.rules.lengt
  * confirmDelete asks before it deletes a volume with its exports, or a share.
  * @param {Volume} v
  */
-function confirmDelete(v) {
+async function confirmDelete(v) {
+  const space = await get('/v1/space').catch(() => null)
   const kind = v.share ? 'share' : 'volume'
   const isExported = !!v.lun || !!v.maps?.length
   const fate = v.scratch ? `This is a scratch ${kind}: it does not go to the trash, and you cannot restore it.`
     : v.restoring ? `Its restore is cancelled, and the ${kind} does not go to the trash. The backup stays.`
       : v.importing ? 'Its import is cancelled, and the volume does not go to the trash. The image stays.'
-        : `The ${kind} goes to the trash, from where you can restore it. There it still takes its space in the pools.`
+        : space?.has_no_trash ? `This is final: the cluster keeps no trash, so you cannot restore the ${kind}.`
+          : `The ${kind} goes to the trash, from where you can restore it. There it still takes its space in the pools.`
 
   sure(`Delete ${v.name}`, [...whose(v), `${bytes(v.size)} on ${and(v.replicas.map(r => r.node)) || 'no node'}.`,
     ...isExported ? [['Hosts that use it lose this disk at once, and their guests get I/O errors. ', connected(v)]] : [], fate], {

@@ -86,13 +86,14 @@ const confirmScrub = all => bulkAction(`Scrub ${selectionName(all)}`,
  * page, which says who loses it.
  * @param {Volume[]} all
  */
-export function confirmDelete(all) {
+export async function confirmDelete(all) {
+  const isFinal = (await get('/v1/space').catch(() => null))?.has_no_trash
   const skip = (/** @type {Volume} */ v) => v.belongs_to ? `It belongs to ${called(v.belongs_to)}. Delete it in ${systemOf(v.belongs_to)}.`
     : !!(v.lun || v.maps?.length) && `It is exported to ${allowed(v)}. Delete it on its own page.`
   const fate = (/** @type {Volume} */ v) => v.scratch ? 'It is a scratch volume, and cannot be restored.'
-    : v.restoring ? 'Its restore from a backup is cancelled.' : v.importing ? 'Its import is cancelled.' : 'It goes to the trash.'
-  bulkAction(`Delete ${selectionName(all)}`, ['You can restore volumes from the trash. There they still take their space in the pools.'], all.map(v => ({
+    : v.restoring ? 'Its restore from a backup is cancelled.' : v.importing ? 'Its import is cancelled.' : isFinal ? 'It cannot be restored.' : 'It goes to the trash.'
+  bulkAction(`Delete ${selectionName(all)}`, [isFinal ? 'This is final: the cluster keeps no trash.' : 'You can restore volumes from the trash. There they still take their space in the pools.'], all.map(v => ({
     name: v.name, skip: skip(v), says: fate(v), check: () => get(path('volumes', v.name, 'removal')).then(() => fate(v)),
-    run: () => change('DELETE', path('volumes', v.name)).then(() => v.scratch || v.restoring || v.importing ? '' : 'It is in the trash.'), cli: () => `pmsapp volume delete ${shell(v.name)}`,
+    run: () => change('DELETE', path('volumes', v.name)).then(() => isFinal || v.scratch || v.restoring || v.importing ? '' : 'It is in the trash.'), cli: () => `pmsapp volume delete ${shell(v.name)}`,
   })), { key: 'delete-many', button: 'Delete', fields: [typed(`delete ${all.filter(v => !skip(v)).length}`)] })
 }

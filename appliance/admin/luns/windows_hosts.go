@@ -1,0 +1,67 @@
+package luns
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/humanize"
+	"github.com/pmsapp/pmsapp/target/scsi"
+)
+
+// MayAddWriters refuses write access for further hosts or initiators if several Windows hosts would then have it, and
+// nobody has said how the volume is used (target/scsi/DESIGN.md, "Several writers"). The export e may be nil.
+func MayAddWriters(ctx context.Context, st *catalog.State, v catalog.Volume, e *catalog.Export, hosts ...string) error {
+	if v.Use != catalog.UseUnknown || requests.IsRestoring(ctx) {
+		return nil
+	}
+
+	var mapped []string
+	for _, m := range st.Maps[v.ID] {
+		if !m.ReadOnly {
+			mapped = append(mapped, m.Host)
+		}
+	}
+
+	old := st.Exports[v.ID]
+	before := windowsWriters(st, &old, mapped)
+	after := windowsWriters(st, e, slices.Concat(mapped, hosts))
+	if len(after) < 2 || !slices.ContainsFunc(after, func(name string) bool { return !slices.Contains(before, name) }) {
+		return nil
+	}
+
+	declare := "add --use shared"
+	if !v.ID.IsZero() {
+		declare = "first run pmsapp volume set " + v.Name + " --use shared"
+	}
+
+	return api.Errorf(api.ErrConflict.In("use"), "if they form a failover cluster, "+declare,
+		"the Windows hosts %s would corrupt %s if both mounted it", humanize.Names(after), v.Name)
+}
+
+// windowsWriters returns those of some hosts that run Windows, and the Windows initiators that may write by an export.
+func windowsWriters(st *catalog.State, e *catalog.Export, hosts []string) []string {
+	isWindows := func(initiator string) bool { return strings.HasPrefix(strings.ToLower(initiator), scsi.WindowsPrefix) }
+
+	var writers []string
+	for _, name := range hosts {
+		if slices.ContainsFunc(st.Hosts[name].IQNs, isWindows) {
+			writers = append(writers, name)
+		}
+	}
+
+	if e != nil && !e.ReadOnly {
+		for _, initiator := range e.Initiators {
+			if isWindows(initiator) {
+				writers = append(writers, initiator)
+			}
+		}
+	}
+
+	slices.Sort(writers)
+
+	return slices.Compact(writers)
+}

@@ -1,0 +1,46 @@
+package backups
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
+)
+
+func TestRestoredVolumeOwnsTheBackupsFromWhichItCame(t *testing.T) {
+	t.Parallel()
+	s, nas := newSite(t, testsite.Options{Nodes: 1}), tempMount(t, "64M")
+	paper := sheet(s.Run("repository add nas", nas))
+
+	vm := s.newDisk("vm1", 8*mib, mib)
+	monday := slices.Clone(vm.want)
+	s.Run("backup create vm1 --name monday")
+	vm.write(0, mib)
+	s.Run("backup create vm1 --name tuesday")
+
+	s.Run("backup restore vm1 monday --as copy")
+	if list := ask[api.BackupList](s, "backup list copy"); len(list.Backups) > 0 {
+		t.Errorf("the copy of an existing volume has the backups %+v, want none", list.Backups)
+	}
+	s.Run("volume delete copy --purge --yes")
+
+	vm.Close()
+	s.Run("volume delete vm1 --unexport --purge --yes")
+	s.Run("backup restore vm1 monday")
+	s.shows(s.Run("backup delete-gone --all --yes"), "no such backups")
+
+	list := ask[api.BackupList](s, "backup list "+ask[api.Volume](s, "volume show vm1").ID)
+	if len(list.Backups) != 2 || list.Backups[0].Gone {
+		t.Errorf("the restored volume has the backups %+v, want those of monday and tuesday", list.Backups)
+	}
+
+	s.newDisk("other", 8*mib, 4096)
+	s.Run("backup create other")
+	s.idle()
+
+	fresh := newSite(t, testsite.Options{Nodes: 1})
+	fresh.Run("repository add nas", nas, "--passphrase-file", s.file(paper.passphrase()))
+	fresh.Run("backup restore --all --yes")
+	fresh.same("vm1 at the new site", fresh.content("vm1"), monday)
+}

@@ -140,6 +140,7 @@ export interface Backup {
   consistency?: string
   copies?: number
   failed_check?: boolean
+  heir_id?: string
   id: string
   name: string
   newer_release?: boolean
@@ -1339,6 +1340,7 @@ export interface NewImport {
   scratch?: boolean
   size: number
   source: string
+  use?: string
 }
 
 export interface NewInspection {
@@ -1528,6 +1530,7 @@ export interface NewVolume {
   replicas: number
   scratch?: boolean
   size: number
+  use?: string
 }
 
 export interface NewWebCertificate {
@@ -2616,6 +2619,7 @@ export interface Snapshot {
   consistency?: string
   export?: SnapshotLUN
   files?: string
+  for_backup?: boolean
   group: string
   held?: boolean
   hint?: string
@@ -2672,6 +2676,7 @@ export interface SnapshotPlace {
 
 export interface Space {
   from: string
+  has_no_trash?: boolean
   over_subscription: number
   trash: string
 }

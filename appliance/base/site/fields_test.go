@@ -112,7 +112,7 @@ const state = `
 	RepositorySettings: Confirmed
 	RepositoryUsage: Month Received Sent Stored
 	Request: ID Result
-	ImportState: Active Checksum Source Writer
+	ImportState: Active Checksum Hash Source Writer
 	RestoreState: Backup Began Export Failure Import Incomplete Maps Name Offset Repository Share Switched Zeros
 	Result: InSync Index Left Tree Version
 	BackupRun: Closed Failure Good ID Lost Name Schedule Time

@@ -109,6 +109,7 @@ func TestEachCatalogCommandHasOneRow(t *testing.T) {
 // An admin knows a cluster's release, and a reader of old code needs to know since when a format can be on a disk.
 func TestEachCatalogVersionNamesItsRelease(t *testing.T) {
 	table, changelog := read(t, versionsFile), read(t, "CHANGELOG.md")
+	beforeChangelog := regexp.MustCompile(`^0\.[1-5]\.0$`)
 
 	for _, constant := range regexp.MustCompile(`(?m)^\t(\w+Since) = (\d+)$`).FindAllStringSubmatch(table, -1) {
 		name, version := constant[1], constant[2]
@@ -116,7 +117,7 @@ func TestEachCatalogVersionNamesItsRelease(t *testing.T) {
 		heading := regexp.MustCompile(`// Version ` + version + ` \(release ([\d.]+)\) \w`).FindStringSubmatch(table)
 		if heading == nil {
 			t.Errorf("%s has version %s, want a comment \"Version %[2]s (release X.Y.Z) brings ...\"", name, version)
-		} else if !strings.Contains(changelog, "\n## "+heading[1]) {
+		} else if !beforeChangelog.MatchString(heading[1]) && !strings.Contains(changelog, "\n## "+heading[1]) {
 			t.Errorf("version %s names the release %s, want one that CHANGELOG.md has", version, heading[1])
 		}
 	}

@@ -150,7 +150,7 @@ func resyncsThrottled(f Facts) (out []warning.Warning) {
 	return out
 }
 
-// LongChain is the length at which the leader begins to shorten a chain of clones (docs/adr/short-chains.md).
+// LongChain is the length at which the leader begins to shorten a chain of clones (docs/adr/clones.md).
 const LongChain = 5
 
 // ChainLeft returns the length of a volume's clone chain (State.ChainLength) as it will be after the running flattens

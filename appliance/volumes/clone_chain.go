@@ -15,7 +15,7 @@ import (
 
 // Clones of clones form a chain. Programs make such chains without knowing it, for example when they restore a
 // Kubernetes volume claim from its own snapshot again and again. This file keeps chains short:
-// docs/adr/short-chains.md.
+// docs/adr/clones.md.
 
 // chainWait is how long a request to clone a volume waits for a flatten, if the volume's chain already has the maximum
 // length. It is below the 15 s after which the CSI driver gives up a call.

@@ -1,7 +1,7 @@
 package poolspace
 
 // Freeing space may take space first. This file says how much, so that it never takes the pool into its reserve, where
-// snapshots would be reclaimed (docs/adr/freeing-space.md).
+// snapshots would be reclaimed (docs/adr/space.md).
 
 // discardMargin covers what discards take beyond their estimate: copies in flight, and preallocation in undo logs.
 const discardMargin = 64 << 20

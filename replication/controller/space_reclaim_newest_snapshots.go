@@ -8,7 +8,7 @@ import (
 )
 
 // The newest snapshot of a volume is deleted for space only if deleting all such snapshots in the pool would restore
-// the pool's reserve (docs/adr/last-snapshots.md).
+// the pool's reserve (docs/adr/space.md).
 
 // newestSnapshots is what a search has found out about the newest snapshots of the volumes in its pool.
 type newestSnapshots struct {

@@ -9,7 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
-// This file decides whose snapshots pay for space (docs/adr/freeing-space.md).
+// This file decides whose snapshots pay for space (docs/adr/space.md).
 
 // SnapshotUsage is what the snapshots in one pool take.
 type SnapshotUsage struct {

@@ -120,8 +120,8 @@ func poolsFilling(f Facts) (out []warning.Warning) {
 	return out
 }
 
-// poolsLow finds pools that are low on space (docs/adr/low-pools.md). While the state of a pool is not known, the
-// previous warning stays.
+// poolsLow finds pools that are low on space ("Low pools" in appliance/health/DESIGN.md). While the state of a pool is
+// not known, the previous warning stays.
 func poolsLow(f Facts) (out []warning.Warning) {
 	advise := f.advisor()
 	isMixed := len(mixedReleases(f)) > 0 // an older leader would report the warning as cleared

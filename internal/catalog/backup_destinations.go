@@ -7,7 +7,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// This file has the repositories to which a schedule sends its backups (docs/adr/destinations.md).
+// This file has the repositories to which a schedule sends its backups (docs/adr/backups.md).
 
 // Repositories returns the repositories of a schedule, in the order in which an admin has named them.
 func (x *Schedule) Repositories() []ids.ID {

@@ -7,8 +7,8 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// ResetShareClock sets the clock of a share back to the time To (docs/adr/wrong-clocks.md). The share must not be
-// exported, and its proposer has closed it. If the clock is not ahead of To, nothing changes.
+// ResetShareClock sets the clock of a share back to the time To (appliance/base/clustertime/DESIGN.md). The share must
+// not be exported, and its proposer has closed it. If the clock is not ahead of To, nothing changes.
 type ResetShareClock struct {
 	Epoch  uint64     `json:"Epoch"`
 	Volume ids.Volume `json:"Volume"`

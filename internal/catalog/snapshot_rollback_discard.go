@@ -9,7 +9,8 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// This file has the rollback that gives up the present state of a volume (docs/adr/rollback-in-place.md).
+// This file has the rollback that gives up the present state of a volume ("Rollback in place (26)" in
+// replication/snapshot/DESIGN.md).
 
 var (
 	// ErrTargetMissing is returned when a rollback is to discard the present state, but a member lacks its target.

@@ -23,8 +23,9 @@ var (
 		"log in again, and set one up")
 )
 
-// SecondFactor is what a user has to prove besides the password (docs/adr/second-factor.md). It is not a field of User,
-// because PutUser writes a whole User that its proposer has read earlier, and would make used codes valid again.
+// SecondFactor is what a user has to prove besides the password (appliance/access/users/DESIGN.md). It is not a field
+// of User, because PutUser writes a whole User that its proposer has read earlier, and would make used codes valid
+// again.
 type SecondFactor struct {
 	Key      Secret `json:"Key"`      // the TOTP key, in base32
 	LastStep uint64 `json:"LastStep"` // the time step of the newest code that was accepted (RFC 6238, section 5.2)

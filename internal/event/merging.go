@@ -1,8 +1,8 @@
 package event
 
 // MayMerge tells whether an event may share its log entry with similar events about other volumes
-// (docs/adr/events-of-many-volumes.md). These are the events that one cause, such as the restart of a node, raises for
-// all volumes. An event that tells of lost or corrupt data never may.
+// ("Waves" in appliance/base/events/DESIGN.md). These are the events that one cause, such as the restart of a node,
+// raises for all volumes. An event that tells of lost or corrupt data never may.
 func (e Event) MayMerge() bool {
 	a := e.Args
 	if e.Volume.IsZero() || len(a.Snapshots)+len(a.Damaged) > 0 || a.Repaired+a.Unreadable+a.Differing > 0 {

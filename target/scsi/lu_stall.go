@@ -69,7 +69,7 @@ func (lu *LU) mustPostpone(c *command) bool {
 	lu.mu.Lock()
 	defer lu.mu.Unlock()
 	s := lu.stall.Load()
-	if s == nil || s.probed == nil && c.kind == 0 { // docs/adr/describing-while-waiting.md
+	if s == nil || s.probed == nil && c.kind == 0 { // "Access states" in target/scsi/DESIGN.md
 		return false
 	}
 	lu.postponedNexuses[c.nexus] = struct{}{}

@@ -19,7 +19,8 @@ const (
 )
 
 // waves merges the events that one cause raises for many volumes, so that they do not push that cause out of the event
-// log (docs/adr/events-of-many-volumes.md). It reads no clock and takes no lock. The zero value is ready for use.
+// log ("Waves" in appliance/base/events/DESIGN.md). It reads no clock and takes no lock. The zero value is ready for
+// use.
 type waves struct {
 	all map[waveKey]*wave
 }

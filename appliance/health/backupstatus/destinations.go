@@ -9,7 +9,7 @@ import (
 )
 
 // This file decides when backups are overdue. The removable repositories of a schedule are disks that are plugged in by
-// rotation, so they are evaluated as one destination (docs/adr/destinations.md).
+// rotation, so they are evaluated as one destination (docs/adr/backups.md).
 
 const (
 	// removableGrace is how late a backup to a removable disk may be before it counts as overdue. It assumes that an

@@ -12,7 +12,7 @@ import (
 // command timeout expires, the host aborts them, resets the unit, and finally returns I/O errors to its guests. But
 // every such host waits longer for a target that is offline than for a command. So this node pretends to be offline for
 // such a host: it ends the session, and locks the host out until one of its volumes is served again
-// (docs/adr/hosts-wait.md).
+// ("What a host is told while it has to wait" in target/DESIGN.md).
 
 // maxLockouts is how many initiator ports one view locks out at most. Further ports are not locked out, and may log in
 // again at once.

@@ -2,7 +2,7 @@ package main
 
 import "time"
 
-// This file says what the merge gate runs. docs/adr/merge-gate.md has the reasons.
+// This file says what the merge gate runs. "The merge gate" in docs/dev/TESTING.md has the reasons.
 
 // A suite names tests by their stage, their directories and a pattern for their names. Empty fields match everything.
 type suite struct{ stage, dirs, run string }

@@ -12,8 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
-// These planted faults concern volumes that another node than the leader serves. Spread runs must find them. DESIGN.md
-// has the fault that each of them stands for.
+// These planted faults concern volumes that another node than the leader serves. Spread runs must find them.
 const (
 	BreakGeneration          PlantedFault = "8: a node takes commands of a server that was replaced"
 	BreakGenerationForgotten PlantedFault = "8: a node that has restarted takes commands of any server"

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"net"
 	"strings"
-
-	"github.com/pmsapp/pmsapp/internal/textfile"
 )
 
 // A join token is "pmsapp-join.SECRET.CA.ADDRESSES". SECRET is 16 random bytes, CA is the SHA-256 digest of the CA's
@@ -44,19 +42,18 @@ func parseJoinToken(s string) (t joinToken, err error) {
 	bad := func(why string) (joinToken, error) {
 		return joinToken{}, fmt.Errorf("%w: %s (pmsapp node token makes one)", ErrToken, why)
 	}
-	s = textfile.Token(s)
+	s = strings.TrimSpace(s)
 	parts := strings.Split(s, ".")
 	if parts[0] != joinPrefix {
-		return bad("this is not a join token")
+		return bad("this is not a join token, or it has quotes or other text before it")
 	}
 	if len(parts) != 4 || len(s) > 4096 {
-		// The text around a token is stripped, so an invalid character inside it looks like a truncated token.
 		return bad("it is not complete, or it is damaged")
 	}
 	var fields [3][]byte
 	for i, p := range parts[1:] {
 		if fields[i], err = base64.RawURLEncoding.DecodeString(p); err != nil {
-			return bad("it is damaged")
+			return bad("it is damaged: it has to be one line, without other text")
 		}
 	}
 	if len(fields[0]) != len(t.secret) || len(fields[1]) != len(t.ca) {

@@ -53,6 +53,7 @@
 //	gcstall      holds heartbeats back while the garbage collector is stalled
 //	httplimit    an HTTPS server that bounds its connections, streams and memory
 //	joinedpath   the paths of pools that span several disks
+//	mounttable   the kernel's table of mounts
 //	owner        finds files that belong to another user
 //	ownfile      replaces a file atomically, and opens the daemon's files safely for root
 //	panicguard   keeps a panic within its call or loop

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"unicode"
 
 	"github.com/pmsapp/pmsapp/internal/textfile"
 )
@@ -45,15 +44,19 @@ func newSecret() string {
 func caOf(token string) ([sha256.Size]byte, error) {
 	parts := strings.Split(token, ".")
 	if len(parts) != 3 || parts[0] != tokenPrefix && parts[0] != accessPrefix {
-		return [32]byte{}, Errorf(ErrToken, "use the file admin.token that pmsapp init "+
-			"wrote", "this is not an admin token")
+		return [32]byte{}, Errorf(ErrToken, "use the file admin.token that pmsapp init wrote",
+			"this is not an admin token, or it has quotes or other text around it")
 	}
 	b, err := base64.RawURLEncoding.DecodeString(parts[2])
-	if err != nil || len(b) != sha256.Size || strings.ContainsFunc(token, unicode.IsControl) {
-		return [32]byte{}, Errorf(ErrToken, "copy the file admin.token again", "the admin token is damaged")
+	if err != nil || len(b) != sha256.Size || strings.ContainsFunc(token, isOutsideToken) {
+		return [32]byte{}, Errorf(ErrToken, "copy the file admin.token again",
+			"the admin token is damaged: it has to be one line, without other text")
 	}
 	return [32]byte(b), nil
 }
+
+// isOutsideToken tells whether a character is one that wrapping or pasting has put into a token.
+func isOutsideToken(r rune) bool { return r <= ' ' || r > '~' }
 
 // ReadToken reads a token file.
 func ReadToken(path string) (string, error) {
@@ -64,7 +67,7 @@ func ReadToken(path string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("reading the admin token: %w (name its file with --token-file)", err)
 	}
-	return textfile.Token(text), nil
+	return strings.TrimSpace(text), nil
 }
 
 // NoTokenError returns the error for a file with a token that does not exist.

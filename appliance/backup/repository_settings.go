@@ -103,7 +103,8 @@ func withSSHKey(x *catalog.RepositorySettings, k api.RepositoryKeys, ownKey func
 	if k.PrivateKey != "" {
 		if _, err := repository.PublicKey(k.PrivateKey); err != nil {
 			return api.Errorf(api.ErrInvalid.In("private_key"), "give the private key, not the public one, and one "+
-				"without a passphrase", "the private key cannot be read")
+				"without a passphrase", "the private key cannot be read: it has to be PEM or in OpenSSH's format, "+
+				"with lines that are not indented")
 		}
 		x.Secrets.Key = catalog.Secret(k.PrivateKey)
 	}

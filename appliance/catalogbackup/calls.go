@@ -2,7 +2,6 @@ package catalogbackup
 
 import (
 	"context"
-	"crypto/x509"
 	"errors"
 	"path/filepath"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/input"
 	"github.com/pmsapp/pmsapp/internal/private"
+	"github.com/pmsapp/pmsapp/internal/textfile"
 )
 
 const (
@@ -166,9 +166,15 @@ func parseCopies(set api.SetCatalogCopies) (catalog.BackupCopies, error) {
 	case copies.Directory != "" && !filepath.IsAbs(copies.Directory):
 		return copies, api.Errorf(api.ErrInvalid.In("directory"), "",
 			"directory: %.100q is not an absolute path, as in /mnt/backup", copies.Directory)
-	case copies.CA != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(copies.CA)):
-		return copies, api.Errorf(api.ErrInvalid.In("ca"), "", "ca: it has no certificate in the format PEM")
+	case copies.CA == "":
+		return copies, nil
 	}
+
+	ca, err := textfile.CAs([]byte(copies.CA))
+	if err != nil {
+		return copies, api.Errorf(api.ErrInvalid.In("ca"), "", "ca: it %v", err)
+	}
+	copies.CA = string(ca)
 
 	return copies, nil
 }

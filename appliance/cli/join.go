@@ -4,12 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/setup"
 	"github.com/pmsapp/pmsapp/appliance/setup/bootstrap"
 	"github.com/pmsapp/pmsapp/cluster"
-	"github.com/pmsapp/pmsapp/internal/textfile"
 )
 
 type joinCmd struct {
@@ -39,7 +39,7 @@ func (cmd joinCmd) token(e *env) (string, error) {
 	case cmd.File != "" || cmd.Token == "-":
 		return readToken(e, "the join token", cmd.File)
 	}
-	return textfile.Token(cmd.Token), nil
+	return strings.TrimSpace(cmd.Token), nil
 }
 
 // Help implements kong.HelpProvider.

@@ -12,7 +12,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/humanize"
-	"github.com/pmsapp/pmsapp/internal/textfile"
 )
 
 // repositoryFlags are the flags that a repository is added and changed with.
@@ -33,15 +32,11 @@ type repositoryFlags struct {
 func (f repositoryFlags) keys(e *env, needsKey bool) (k api.RepositoryKeys, err error) {
 	k.Fingerprint = f.Fingerprint
 	if needsKey || f.KeyFile != "" {
-		both, err := readAccessKey(e, f.KeyFile)
+		key, err := readAccessKey(e, f.KeyFile)
 		if err != nil {
 			return k, err
 		}
-		if k.KeyID, k.SecretKey = both[0], both[1]; k.KeyID == "" || k.SecretKey == "" {
-			return k, errors.New("the access key has an empty line: its id belongs into the first, its secret into " +
-				"the " +
-				"second")
-		}
+		k.KeyID, k.SecretKey = key.ID, key.Secret
 	}
 	if f.SSHKeyFile != "" {
 		if k.PrivateKey, err = readPrivateKey(e, f.SSHKeyFile); err != nil {
@@ -52,26 +47,6 @@ func (f repositoryFlags) keys(e *env, needsKey bool) (k api.RepositoryKeys, err 
 		k.CA, err = readCA(f.CA)
 	}
 	return k, err
-}
-
-// readAccessKey returns the id and the secret of an access key. It also accepts the credentials file that a provider
-// hands out.
-func readAccessKey(e *env, file string) ([]string, error) {
-	const what = "the access key (first its id, then its secret)"
-	if e.terminal() != nil && file == "" {
-		return secretLines(e, what, file, 2)
-	}
-	text, from, err := savedText(e, what, file, 2)
-	if err != nil {
-		return nil, err
-	}
-	switch id, secret, err := textfile.AccessKey(text); {
-	case err != nil:
-		return nil, fmt.Errorf("%s %w", from, err)
-	case id != "":
-		return []string{id, secret}, nil
-	}
-	return firstLines(e, what, text, from, 2)
 }
 
 // readPassphrase returns the passphrase of a repository. A file may also be the whole recovery sheet.
@@ -93,23 +68,13 @@ func readPassphrase(e *env, what, file string) (string, error) {
 	return lines[0], nil
 }
 
-// readPrivateKey reads a key in PEM, and strips the invisible characters that an editor may have left at the ends of
-// its lines.
+// readPrivateKey returns the text of a key for SSH, which the leader parses.
 func readPrivateKey(e *env, file string) (string, error) {
 	text, _, err := savedText(e, "the private key", file, 0)
-	if err != nil {
-		return "", err
+	if text = strings.TrimSpace(text); err == nil && text == "" {
+		err = fmt.Errorf("the private key is needed, and %s is empty", file)
 	}
-	var lines []string
-	for line := range strings.Lines(text) {
-		if clean, _ := textfile.Line(line); clean != "" { // The ignored error just names the stripped characters.
-			lines = append(lines, clean)
-		}
-	}
-	if len(lines) == 0 {
-		return "", fmt.Errorf("the private key is needed, and %s is empty", file)
-	}
-	return strings.Join(lines, "\n"), nil
+	return text, err
 }
 
 type repositoryAddCmd struct {

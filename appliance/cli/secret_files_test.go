@@ -58,6 +58,9 @@ var otherFiles = map[string]string{
 	"certificate upload file":       "it is sent as it is, and package webcert tests its forms",
 	"certificate upload key":        "it is sent as it is, and package webcert tests its forms",
 	"init restore":                  "a backup is no text",
+	"volume import from":            "a disk image is no text",
+	"pool inspect mapfile":          "ddrescue writes it",
+	"pool extract mapfile":          "ddrescue writes it",
 	"admin token out":               "the command writes it",
 	"token add out":                 "the command writes it",
 	"catalog backup file":           "the command writes it",
@@ -77,7 +80,7 @@ func TestGivenFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	ca := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
-	cas := savedtest.Pasted(ca)
+	cas := savedtest.Files(ca)
 	cas["DER"] = string(der)
 	const secret, mail = "Sécret 12345678", "notify add ops smtp://mail.example --to a@example.com"
 	const host = "host add h --iqn iqn.2026-01.test:h --chap-user u"
@@ -91,7 +94,7 @@ func TestGivenFiles(t *testing.T) {
 		command, want string
 		forms         map[string]string
 	}{
-		"token-file":                         {"status --token-file", token, savedtest.Pasted(token + "\n")},
+		"token-file":                         {"status --token-file", token, savedtest.Files(token + "\n")},
 		"lun export chap-secret-file":        {"lun export v --chap-user u --chap-secret-file", secret, secrets},
 		"host add secrets-file":              {host + " --secrets-file", secret, secrets},
 		"user add password-file":             {"user add anna --role admin --password-file", secret, secrets},
@@ -123,18 +126,38 @@ func TestGivenFiles(t *testing.T) {
 		}
 	}
 	file := filepath.Join(t.TempDir(), "given")
+	run := func(command, saved string) (sent, said string) {
+		if err := os.WriteFile(file, []byte(saved), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		var out strings.Builder
+		Run(t.Context(), slices.Concat(flags, strings.Fields(command), []string{file}),
+			Streams{In: strings.NewReader(""), Out: &out, Err: &out})
+		return calls.take(), out.String()
+	}
+
 	for name, g := range given {
 		want, _ := json.Marshal(g.want)
 		for form, saved := range g.forms {
-			if err := os.WriteFile(file, []byte(saved), 0o600); err != nil {
-				t.Fatal(err)
+			if sent, said := run(g.command, saved); !strings.Contains(sent, string(want)) {
+				t.Errorf("%s, %s: the cluster has got %q, and the command says: %s", name, form, sent, said)
 			}
-			var out strings.Builder
-			Run(t.Context(), slices.Concat(flags, strings.Fields(g.command), []string{file}),
-				Streams{In: strings.NewReader(""), Out: &out, Err: &out})
-			if got := calls.take(); !strings.Contains(got, string(want)) {
-				t.Errorf("%s, %s: the cluster has got %q, and the command says: %s", name, form, got, out.String())
+		}
+
+		refused := map[string]string{"UTF-16 without a mark": g.forms["UTF-16"][2:]}
+		if g.want == secret && !strings.HasSuffix(name, "ssh-key-file") { // A key for SSH is ASCII.
+			refused["Windows-1252"] = strings.ReplaceAll(g.forms["plain"], "é", "\xe9")
+		}
+		for form, saved := range refused {
+			if sent, said := run(g.command, saved); sent != "" || !strings.Contains(said, "UTF-8") {
+				t.Errorf("%s, %s: sent %q and said %q, want no call, and the encodings", name, form, sent, said)
 			}
+		}
+	}
+
+	for form, saved := range savedtest.Mangled(token + "\n") {
+		if sent, said := run("status --token-file", saved); sent != "" || !strings.Contains(said, "text") {
+			t.Errorf("a token, %s: sent %q and said %q, want no call, and the cause", form, sent, said)
 		}
 	}
 }
@@ -148,7 +171,7 @@ func fileFlags(t *testing.T) (all []string) {
 	for _, command := range append(model.Leaves(false), model.Node) {
 		for _, v := range command.Values() {
 			isFile := v.Name == "file" || v.Tag.PlaceHolder == "FILE"
-			if v.Tag.Type == "existingfile" || v.Tag.Type == "path" && isFile {
+			if v.Tag.Type == "existingfile" || v.Tag.Type == "path" && isFile || v.Tag.PlaceHolder == "FILE" {
 				all = append(all, strings.TrimSpace(command.Path()+" "+v.Name))
 			}
 		}
@@ -162,7 +185,7 @@ func fileFlags(t *testing.T) (all []string) {
 // TestGivenJoinToken: a join token is taken in all its forms, from a file and from standard input.
 func TestGivenJoinToken(t *testing.T) {
 	token, file := "pmsapp-join."+strings.Repeat("aB3-_.", 25)+"x", filepath.Join(t.TempDir(), "token")
-	for form, saved := range savedtest.Pasted(token + "\n") {
+	for form, saved := range savedtest.Files(token + "\n") {
 		if err := os.WriteFile(file, []byte(saved), 0o600); err != nil {
 			t.Fatal(err)
 		}

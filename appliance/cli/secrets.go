@@ -3,13 +3,13 @@ package cli
 import (
 	"fmt"
 	"io"
-	"os"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/pmsapp/pmsapp/internal/textfile"
 )
 
-// maxSecrets is the maximum number of bytes that are read from a file with secrets or tokens.
+// maxSecrets is the maximum number of bytes that are read from standard input for secrets or tokens.
 const maxSecrets = 16 << 10
 
 // secretLines reads the first n lines of a file, or of standard input if file is empty. Blanks and invisible
@@ -48,6 +48,9 @@ func firstLines(e *env, what, text, from string, n int) ([]string, error) {
 		if len(lines) == n {
 			break
 		}
+		if !utf8.ValidString(line) { // JSON would replace the invalid bytes, and so change the secret.
+			return nil, fmt.Errorf("reading %s from %s: %w", what, from, textfile.ErrEncoding)
+		}
 		clean, err := textfile.Line(line)
 		if err != nil {
 			fmt.Fprintf(e.Err, "Note: line %d of %s, %s: %v; it is left out\n", len(lines)+1, from, what, err)
@@ -66,36 +69,34 @@ func firstLines(e *env, what, text, from string, n int) ([]string, error) {
 // savedText reads a file, or at least n lines of standard input if file is empty. The result from is the file's name or
 // "standard input", for use in messages.
 func savedText(e *env, what, file string, n int) (text, from string, err error) {
-	in, from := e.In, "standard input"
 	if file != "" {
-		f, err := os.Open(file)
-		if err != nil {
+		if text, err = textfile.ReadText(file); err != nil {
 			return "", "", fmt.Errorf("reading %s: %w", what, err)
 		}
-		defer f.Close()
-		in, from = f, file
+		return text, file, nil
 	}
-	if text, err = readText(in, file == "", n); err != nil {
-		return "", "", fmt.Errorf("reading %s from %s: %w", what, from, err)
+
+	if text, err = readLines(e.In, n); err != nil {
+		return "", "", fmt.Errorf("reading %s from standard input: %w", what, err)
 	}
-	return text, from, nil
+	return text, "standard input", nil
 }
 
 // readToken reads a pmsApp token from a file, from standard input, or at a hidden prompt. Unlike secretLines, it
-// accepts a token that was wrapped over several lines.
+// returns all lines, so that the first part of a wrapped token is not taken for the whole.
 func readToken(e *env, what, file string) (string, error) {
 	if t := e.terminal(); t != nil && file == "" {
 		typed, err := e.askSecrets(t, what, 1, false)
 		if err != nil {
 			return "", err
 		}
-		return textfile.Token(typed[0]), nil
+		return typed[0], nil
 	}
 	text, from, err := savedText(e, what, file, 1)
-	if err == nil && strings.TrimSpace(text) == "" {
+	if text = strings.TrimSpace(text); err == nil && text == "" {
 		err = fmt.Errorf("%s is needed, and %s is empty", what, from)
 	}
-	return textfile.Token(text), err
+	return text, err
 }
 
 // readCA returns the certificates of a file as PEM, the format that the REST API expects.
@@ -110,10 +111,9 @@ func readCA(file string) (string, error) {
 	return string(b), nil
 }
 
-// readText reads a file to its end. If the parameter typed is set, the input may come from a user, and has no EOF, so
-// readText returns as soon as it has n lines. Input that contains zero bytes is an exception: it is UTF-16 from a file,
-// and is read to its end.
-func readText(in io.Reader, typed bool, n int) (string, error) {
+// readLines returns as soon as it has n lines, because the input may come from a user, and have no EOF. Input that
+// contains zero bytes is an exception: it is UTF-16 from a file, and is read to its end.
+func readLines(in io.Reader, n int) (string, error) {
 	var b []byte
 	buf := make([]byte, 1024)
 	for {
@@ -126,7 +126,7 @@ func readText(in io.Reader, typed bool, n int) (string, error) {
 		if err != nil && err != io.EOF {
 			return "", err
 		}
-		if err == io.EOF || typed && strings.Count(string(b), "\n") >= n && !strings.Contains(string(b), "\x00") {
+		if err == io.EOF || strings.Count(string(b), "\n") >= n && !strings.Contains(string(b), "\x00") {
 			return textfile.Decode(b)
 		}
 	}

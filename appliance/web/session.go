@@ -7,10 +7,10 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/internal/textfile"
 )
 
 // Cookie is the name of the cookie that has the user's token. Because of the prefix __Host-, browsers accept it only
@@ -82,7 +82,7 @@ func (s *Server) logIn(w http.ResponseWriter, r *http.Request) {
 	}
 	var made api.Enrolled
 	if in.Token != "" {
-		made.Token = textfile.Token(in.Token)
+		made.Token = strings.TrimSpace(in.Token)
 	} else {
 		path, body := in.call()
 		response := s.callAPI(r, http.MethodPost, path, "", body)

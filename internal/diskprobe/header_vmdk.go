@@ -54,14 +54,7 @@ var (
 
 // decodeText returns a text of VMware, in which zeros may follow the last line.
 func decodeText(b []byte) string {
-	trimmed := bytes.TrimRight(b, "\x00")
-
-	text, err := textfile.Decode(b[:min(len(b), (len(trimmed)+1)/2*2)]) // A last zero may belong to UTF-16.
-	if err != nil {
-		return ""
-	}
-
-	text, _, _ = strings.Cut(text, "\x00")
+	text, _, _ := strings.Cut(textfile.ToUTF8(b), "\x00")
 
 	return strings.ReplaceAll(text, "\r", "\n")
 }

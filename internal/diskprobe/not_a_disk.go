@@ -167,7 +167,8 @@ func isText(f File) bool {
 		return false
 	}
 
-	_, endsReadable := asText(f.read(max(f.Size-sample, 0)/2*2, sample+1))
+	// The first bytes may be a byte order mark, without which the end cannot be decoded.
+	_, endsReadable := asText(slices.Concat(f.read(0, 4), f.read(max(f.Size-sample, 0)/2*2, sample+1)))
 	if !endsReadable {
 		return false
 	}

@@ -4,8 +4,9 @@ package realpath
 import (
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
+
+	"github.com/pmsapp/pmsapp/internal/mounttable"
 )
 
 // Location is the place of a directory on one machine. Nodes send it to each other. The zero value means no location.
@@ -21,8 +22,8 @@ func Of(dir string) Location {
 	if !filepath.IsAbs(dir) {
 		return Location{}
 	}
-	table, _ := os.ReadFile("/proc/self/mountinfo") // Without it, bind mounts are not resolved.
-	return locate(string(table), resolve(filepath.Clean(dir)))
+	table, _ := mounttable.Read(os.DirFS("/")) // Without it, bind mounts are not resolved.
+	return locate(table, resolve(filepath.Clean(dir)))
 }
 
 // resolve resolves the symbolic links in the longest existing prefix of a path, and appends the rest unchanged.
@@ -36,9 +37,9 @@ func resolve(dir string) string {
 	return filepath.Join(resolve(filepath.Dir(dir)), filepath.Base(dir))
 }
 
-func locate(table, dir string) Location {
-	m, ok := MountIn(table, dir)
-	if !ok || strings.HasPrefix(m.Type, "nfs") { // Mounts of different exports can have the same device and root.
+func locate(table mounttable.Table, dir string) Location {
+	m := table.Of(dir)
+	if m.Point == "" || strings.HasPrefix(m.Type, "nfs") { // Different exports can have the same device and root.
 		return Location{Path: dir}
 	}
 	return Location{dir, m.Device, filepath.Join(m.Root, strings.TrimPrefix(dir, m.Point))}
@@ -52,29 +53,4 @@ func (l Location) Contains(inner Location) bool {
 
 func isIn(path, dir string) bool {
 	return dir != "" && path != "" && strings.HasPrefix(path+"/", strings.TrimSuffix(dir, "/")+"/")
-}
-
-// Mount is a line of the table of mounts, which proc(5) describes:
-//
-//	ID PARENT DEVICE ROOT POINT OPTIONS [MORE...] - TYPE SOURCE OPTIONS
-type Mount struct {
-	Device, Root, Point   string
-	Type, Source, Options string
-}
-
-// MountIn finds the mount that contains dir, whose path must have no symbolic links. If two mounts have the same mount
-// point, it returns the later one.
-func MountIn(table, dir string) (found Mount, ok bool) {
-	plain := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace
-	for line := range strings.Lines(table) {
-		f := strings.Fields(line)
-		dash := slices.Index(f, "-")
-		if dash < 6 || len(f) < dash+4 {
-			continue
-		}
-		if point := plain(f[4]); len(point) >= len(found.Point) && isIn(dir, point) {
-			found, ok = Mount{f[2], plain(f[3]), point, f[dash+1], plain(f[dash+2]), f[dash+3]}, true
-		}
-	}
-	return found, ok
 }

@@ -4,6 +4,9 @@ import (
 	"errors"
 	"os"
 	"testing"
+	"testing/fstest"
+
+	"github.com/pmsapp/pmsapp/internal/mounttable"
 )
 
 func TestLinks(t *testing.T) {
@@ -26,7 +29,7 @@ func TestLinks(t *testing.T) {
 }
 
 func TestBindMounts(t *testing.T) {
-	const table = `22 1 8:1 / / rw - ext4 /dev/sda1 rw
+	const text = `22 1 8:1 / / rw - ext4 /dev/sda1 rw
 23 22 8:17 / /data rw - xfs /dev/sdb1 rw
 24 22 8:17 /pool/my\040copies /mnt/in rw - xfs /dev/sdb1 rw
 25 22 8:17 /copies /mnt/beside rw - xfs /dev/sdb1 rw
@@ -36,6 +39,11 @@ func TestBindMounts(t *testing.T) {
 29 23 8:49 / /data/pool/usb rw - ext4 /dev/sdd1 rw
 30 23 0:51 / /data/pool/nas rw - nfs4 nas:/backups rw
 `
+	table, err := mounttable.Read(fstest.MapFS{mounttable.File: {Data: []byte(text)}})
+	if err != nil {
+		t.Fatal(err)
+	}
+
 	for dir, want := range map[string]bool{"/mnt/in": true, "/mnt/in/a": true, "/mnt/all/pool/a": true,
 		"/data/pool/a": true, "/mnt/beside": false, "/mnt/all": false, "/mnt/other/a": false, "/pool/a": false,
 		"/data/pool/usb/a": false, "/data/pool/nas/a": false} {

@@ -1,59 +1,48 @@
-// Package textfile reads everything that people give us in a file, or paste in: configurations, secrets, tokens,
-// certificates and keys. It takes them in the forms in which editors, shells and mail programs leave them: with a byte
-// order mark, in UTF-16, with lines that end with CRLF, indented, quoted, or broken into lines.
+// Package textfile reads what people give us in a file: configurations, secrets, tokens, certificates and keys. A text
+// is UTF-8, or UTF-16 with a byte order mark, and its lines end with LF or CRLF. Each format has one reader, which is
+// a call of a library. A file that it cannot read is refused with the formats that we take, and never guessed at.
 package textfile
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"strings"
 	"unicode"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	xunicode "golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // Errors of this package.
 var (
-	// ErrEncoding is returned for a file that seems to be UTF-16 but is not valid.
-	ErrEncoding = errors.New("not a text in UTF-8 or UTF-16")
+	// ErrEncoding is returned for a file that is no text in an encoding that we take.
+	ErrEncoding = errors.New("not a text in UTF-8, or in UTF-16 with a byte order mark: save it again, as UTF-8")
 	// ErrSurrounded is returned for a line that begins or ends with blanks or invisible characters.
 	ErrSurrounded = errors.New("the text has something at an end that is not seen")
 )
 
-// Decode returns the text of a file in UTF-8, without a byte order mark, and with lines that end with LF. UTF-16 is
-// recognised by its byte order mark, or by the zero byte next to an ASCII character at the beginning. Everything else
-// is returned unchanged, even if it is not valid UTF-8, because a secret may contain arbitrary bytes.
-func Decode(b []byte) (string, error) {
-	text := string(bytes.TrimPrefix(b, []byte("\ufeff")))
-	if order := utf16Order(b); order != nil {
-		if len(b)%2 != 0 {
-			return "", fmt.Errorf("%w: UTF-16 of %d bytes, half a character: save it again, as UTF-8", ErrEncoding,
-				len(b))
-		}
-		units := make([]uint16, 0, len(b)/2)
-		for ; len(b) > 0; b = b[2:] {
-			units = append(units, order.Uint16(b))
-		}
-		text = strings.TrimPrefix(string(utf16.Decode(units)), "\ufeff")
-		if strings.ContainsRune(text, utf8.RuneError) || strings.ContainsRune(text, 0) {
-			return "", fmt.Errorf("%w: save it again, as UTF-8", ErrEncoding)
-		}
-	}
-	return strings.ReplaceAll(text, "\r\n", "\n"), nil
+// ToUTF8 returns the text of a file without its byte order mark, and with lines that end with LF. A file without that
+// mark keeps its other bytes, even if they are not valid UTF-8, because a secret may contain arbitrary bytes.
+func ToUTF8(b []byte) string {
+	// There is no error: invalid UTF-16 becomes U+FFFD.
+	text, _, _ := transform.Bytes(xunicode.BOMOverride(transform.Nop), b)
+
+	return strings.ReplaceAll(string(text), "\r\n", "\n")
 }
 
-// utf16Order returns the byte order if b is UTF-16, and otherwise nil.
-func utf16Order(b []byte) binary.ByteOrder {
-	switch {
-	case len(b) < 2:
-	case b[0] == 0xff && b[1] == 0xfe, b[0] != 0 && b[1] == 0:
-		return binary.LittleEndian
-	case b[0] == 0xfe && b[1] == 0xff, b[0] == 0 && b[1] != 0:
-		return binary.BigEndian
+// Decode is like ToUTF8, but returns ErrEncoding if the text has a zero, as UTF-16 without a byte order mark does, or
+// if the conversion has replaced a character.
+func Decode(b []byte) (string, error) {
+	text := ToUTF8(b)
+
+	hasReplacement := strings.Contains(text, "\ufffd") && !bytes.Contains(b, []byte("\ufffd"))
+	if hasReplacement || strings.Contains(text, "\x00") {
+		return "", ErrEncoding
 	}
-	return nil
+
+	return text, nil
 }
 
 // Line returns the single line of a text that Decode has returned, for instance a secret or a token, without its line

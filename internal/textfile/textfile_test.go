@@ -21,24 +21,23 @@ func TestDecode(t *testing.T) {
 	const want = "name = \"nœud 😀\"\n"
 	crlf := strings.ReplaceAll(want, "\n", "\r\n")
 	for name, b := range map[string][]byte{
-		"as it is":             []byte(want),
-		"CRLF":                 []byte(crlf),
-		"mark":                 []byte("\ufeff" + crlf),
-		"UTF-16LE":             wideBytes(binary.LittleEndian, "\ufeff"+crlf),
-		"UTF-16BE":             wideBytes(binary.BigEndian, "\ufeff"+crlf),
-		"UTF-16LE, no mark":    wideBytes(binary.LittleEndian, crlf),
-		"UTF-16BE without one": wideBytes(binary.BigEndian, want),
+		"as it is": []byte(want),
+		"CRLF":     []byte(crlf),
+		"mark":     []byte("\ufeff" + crlf),
+		"UTF-16LE": wideBytes(binary.LittleEndian, "\ufeff"+crlf),
+		"UTF-16BE": wideBytes(binary.BigEndian, "\ufeff"+crlf),
 	} {
 		if got, err := Decode(b); got != want || err != nil {
 			t.Errorf("%s: %q, %v", name, got, err)
 		}
 	}
-	for _, same := range []string{"", "a", "caf\xe9 au lait", "a\rb"} {
+	for _, same := range []string{"", "a", "caf\xe9 au lait", "a\rb", "\ufffd"} {
 		if got, err := Decode([]byte(same)); got != same || err != nil {
 			t.Errorf("%q: %q, %v", same, got, err)
 		}
 	}
-	for _, bad := range []string{"\xff\xfea", "\xff\xfe\x00\xd8", "\xff\xfe\x00\x00a\x00\x00\x00", "a\x00b"} {
+	for _, bad := range []string{"\xff\xfea", "\xff\xfe\x00\xd8", "\xff\xfe\x00\x00a\x00\x00\x00", "a\x00b",
+		string(wideBytes(binary.LittleEndian, crlf)), string(wideBytes(binary.BigEndian, want))} {
 		if got, err := Decode([]byte(bad)); !errors.Is(err, ErrEncoding) {
 			t.Errorf("%q: %q, %v", bad, got, err)
 		}

@@ -15,28 +15,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/textfile/savedtest"
 )
 
-var token = "pmsapp-join." + strings.Repeat("aB3-_", 9) + "." + strings.Repeat("-x9Z", 11) + ".MTkyLjAuMi4x"
-
-func TestToken(t *testing.T) {
-	forms := savedtest.Pasted(token + "\n")
-	forms["a command"] = "pmsapp join --witness " + token + " # on pm3\n"
-	forms["an option"] = "pvesm add pmsapp pms --pmsapp-token '" + token + "'"
-	forms["a broken command"] = "sudo pmsapp join \\\n  " + token[:40] + "\\\n" + token[40:] + "\n"
-	forms["quoted-printable"] = token[:75] + "=\r\n" + token[75:] + "\r\n"
-	forms["a field of one line"] = "> Take " + token[:30] + " > " + token[30:90] + " > " + token[90:] + " "
-	forms["a second line"] = token + "\npve2\n"
-	forms["a sentence"] = "The token is " + token + ".\nIt is valid for an hour.\n"
-	for name, saved := range forms {
-		text, err := textfile.Decode([]byte(saved))
-		if got := textfile.Token(text); got != token || err != nil {
-			t.Errorf("%s: %q, %v", name, got, err)
-		}
-	}
-	if got := textfile.Token(" pmsapp-setup.service\n"); got != "pmsapp-setup.service" {
-		t.Errorf("a text without a token has become %q", got)
-	}
-}
-
 // issue returns a certificate in DER, and its key.
 func issue(t testing.TB) ([]byte, ed25519.PrivateKey) {
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
@@ -60,8 +38,8 @@ func TestCertificatesAndKeys(t *testing.T) {
 	}
 	certificate := asPEM("CERTIFICATE", der)
 	both := asPEM("PRIVATE KEY", private) + certificate
-	forms := savedtest.Pasted(both)
-	forms["one line"] = strings.ReplaceAll(both, "\n", " ")
+	forms := savedtest.Files(both)
+	forms["with the attributes that openssl pkcs12 writes"] = "Bag Attributes\n    friendlyName: web\n" + both
 	for name, saved := range forms {
 		if got, err := textfile.CAs([]byte(saved)); string(got) != certificate || err != nil {
 			t.Errorf("%s: the certificates are %q, %v", name, got, err)
@@ -77,9 +55,25 @@ func TestCertificatesAndKeys(t *testing.T) {
 		}
 	}
 	for saved, want := range map[string]error{"": textfile.ErrNoCertificate, damaged + certificate: textfile.ErrCorrupt,
-		certificate[:100]: textfile.ErrNoCertificate, asPEM("PKCS7", der): textfile.ErrNoCertificate} {
+		certificate[:100]: textfile.ErrNoCertificate, asPEM("PKCS7", der): textfile.ErrNoCertificate,
+		certificate + strings.TrimSpace(certificate) + certificate: textfile.ErrCorrupt} {
 		if _, err := textfile.Certificates([]byte(saved)); !errors.Is(err, want) {
 			t.Errorf("%q: %v", saved, err)
+		}
+	}
+}
+
+func TestMangledPEMIsReadWholeOrRefusedWithTheFormats(t *testing.T) {
+	der, _ := issue(t)
+	certificate := asPEM("CERTIFICATE", der)
+
+	forms := savedtest.Mangled(certificate + certificate)
+	forms["the second one is indented"] = certificate + savedtest.Mangled(certificate)["indented"]
+
+	for name, saved := range forms {
+		got, err := textfile.CAs([]byte(saved))
+		if string(got) != certificate+certificate && (err == nil || !strings.Contains(err.Error(), "DER, or PEM")) {
+			t.Errorf("%s: got %q and the error %v, want both certificates, or the formats", name, got, err)
 		}
 	}
 }
@@ -94,18 +88,13 @@ func TestReadRefusesLargeFiles(t *testing.T) {
 	}
 }
 
-// FuzzGiven: a token that was found is found again as it is, and certificates in the strict form stay as they are.
+// FuzzGiven: certificates in the strict form stay as they are.
 func FuzzGiven(f *testing.F) {
 	der, _ := issue(f)
-	for _, text := range []string{token + "\n", asPEM("CERTIFICATE", der)} {
-		for _, saved := range savedtest.Pasted(text) {
-			f.Add(saved)
-		}
+	for _, saved := range savedtest.Files(asPEM("CERTIFICATE", der)) {
+		f.Add(saved)
 	}
 	f.Fuzz(func(t *testing.T, saved string) {
-		if found := textfile.Token(saved); len(found) > len(saved) || textfile.Token(found) != found {
-			t.Errorf("%q has the token %q, and that has %q", saved, found, textfile.Token(found))
-		}
 		_, _ = textfile.PrivateKey([]byte(saved))
 		if strict, err := textfile.CAs([]byte(saved)); err == nil {
 			if again, err := textfile.CAs(strict); string(again) != string(strict) {

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
+	"github.com/pmsapp/pmsapp/internal/mounttable"
 )
 
 // Node is the CSI node service, which attaches and mounts volumes for the containers of one Kubernetes node. It keeps
@@ -103,8 +104,8 @@ func (n *Node) stageShare(ctx context.Context, r *csi.NodeStageVolumeRequest) er
 		return err
 	}
 	if mounted {
-		if m.source != from {
-			return statusError(codes.AlreadyExists, "%s is mounted at %s, and not %s", m.source, at, from)
+		if m.Source != from {
+			return statusError(codes.AlreadyExists, "%s is mounted at %s, and not %s", m.Source, at, from)
 		}
 		return nil
 	}
@@ -143,8 +144,8 @@ func (n *Node) stageLUN(ctx context.Context, r *csi.NodeStageVolumeRequest) erro
 			return err
 		}
 		return n.mountLUN(ctx, device, at, kind, how.GetMountFlags())
-	case m.source != device:
-		return statusError(codes.AlreadyExists, "%s is mounted at %s, and not this volume's %s", m.source, at, device)
+	case m.Source != device:
+		return statusError(codes.AlreadyExists, "%s is mounted at %s, and not this volume's %s", m.Source, at, device)
 	}
 	return n.growFileSystem(ctx, m, device) // an earlier call may have been interrupted before this step
 }
@@ -171,7 +172,7 @@ func (n *Node) mountLUN(ctx context.Context, device, at, kind string, flags []st
 	if err := n.mount(ctx, at, arg...); err != nil || made {
 		return err
 	}
-	return n.growFileSystem(ctx, mount{path: at, kind: kind, source: device}, device)
+	return n.growFileSystem(ctx, mounttable.Mount{Point: at, Type: kind}, device)
 }
 
 // mount makes a directory, and mounts something there.
@@ -297,7 +298,7 @@ func (n *Node) NodeUnpublishVolume(ctx context.Context, r *csi.NodeUnpublishVolu
 
 // mountedVolume returns the mount at the volume path of a CSI request. The error is NotFound if nothing is mounted
 // there.
-func (n *Node) mountedVolume(volume, path string) (m mount, err error) {
+func (n *Node) mountedVolume(volume, path string) (m mounttable.Mount, err error) {
 	switch {
 	case volume == "":
 		return m, missingField("volume id")

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/mounttable"
 )
 
 // The node service formats new volumes. Formatting a disk that has data would destroy that data. blkid alone is not a
@@ -184,10 +185,10 @@ func (n *Node) checkFileSystem(ctx context.Context, device, kind string) error {
 }
 
 // growFileSystem enlarges a mounted file system to the size of its device. It does nothing if that is done already.
-func (n *Node) growFileSystem(ctx context.Context, m mount, device string) error {
+func (n *Node) growFileSystem(ctx context.Context, m mounttable.Mount, device string) error {
 	command := []string{"resize2fs", device}
-	if m.kind == "xfs" {
-		command = []string{"xfs_growfs", m.path}
+	if m.Type == "xfs" {
+		command = []string{"xfs_growfs", m.Point}
 	}
 	_, err := n.system.Run(ctx, command[0], command[1:]...)
 	return err

@@ -7,21 +7,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
+
+	"github.com/pmsapp/pmsapp/internal/mounttable"
 )
 
-// mount is a line of /proc/self/mountinfo.
-type mount struct {
-	root   string // which part of the file system is mounted; for a device that is bound to a file, the device
-	path   string // where
-	kind   string // the type of the file system
-	source string // such as /dev/sdb
-}
-
 // mountAt returns what is mounted at a path. If several things are, it returns the topmost.
-func (n *Node) mountAt(path string) (m mount, mounted bool, err error) {
-	text, err := os.ReadFile(n.system.Path("/proc/self/mountinfo"))
+func (n *Node) mountAt(path string) (m mounttable.Mount, mounted bool, err error) {
+	table, err := mounttable.Read(os.DirFS(n.system.Path("/")))
 	if err != nil {
 		return m, false, fmt.Errorf("reading what is mounted: %w", err)
 	}
@@ -31,32 +23,12 @@ func (n *Node) mountAt(path string) (m mount, mounted bool, err error) {
 	if dir, err := filepath.EvalSymlinks(filepath.Dir(path)); err == nil {
 		listed = filepath.Join(dir, filepath.Base(path))
 	}
-	for line := range strings.Lines(string(text)) {
-		before, after, _ := strings.Cut(line, " - ")
-		place, what := strings.Fields(before), strings.Fields(after)
-		if len(place) < 5 || len(what) < 2 || unescape(place[4]) != listed {
-			continue
+	for _, mount := range table {
+		if mount.Point == listed {
+			m, mounted = mount, true
 		}
-		m, mounted = mount{root: unescape(place[3]), path: path, kind: what[0], source: unescape(what[1])}, true
 	}
 	return m, mounted, nil
-}
-
-// unescape reads a path of mountinfo, in which blanks and some other characters are octal, as in \040.
-func unescape(s string) string {
-	var out strings.Builder
-	for len(s) > 0 {
-		if s[0] == '\\' && len(s) >= 4 {
-			if c, err := strconv.ParseUint(s[1:4], 8, 8); err == nil {
-				out.WriteByte(byte(c))
-				s = s[4:]
-				continue
-			}
-		}
-		out.WriteByte(s[0])
-		s = s[1:]
-	}
-	return out.String()
 }
 
 // unmount ends all mounts at a path.

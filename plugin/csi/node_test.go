@@ -84,8 +84,8 @@ func TestPodLife(t *testing.T) {
 		refused(t, publish(), codes.FailedPrecondition, "stage the volume first")
 		twice(stage)
 		twice(publish)
-		if m, _, err := n.mountAt(staging); !raw && strings.Contains(m.source, "/dev/mapper/") != multipath {
-			t.Errorf("%s is mounted, and multipathd takes disks: %t, %v", m.source, multipath, err)
+		if m, _, err := n.mountAt(staging); !raw && strings.Contains(m.Source, "/dev/mapper/") != multipath {
+			t.Errorf("%s is mounted, and multipathd takes disks: %t, %v", m.Source, multipath, err)
 		}
 		if made := slices.Contains(h.TakeCommands(), "mkfs.ext4"); made == raw {
 			t.Errorf("a file system was made: %t, for a raw device: %t", made, raw)
@@ -246,8 +246,8 @@ func TestLateMultipathd(t *testing.T) {
 			PublishContext: published(d)}); err != nil {
 			t.Fatalf("before %s: %v", before, err)
 		}
-		if m, _, err := n.mountAt(staging); !strings.HasSuffix(m.source, "/dev/mapper/mpatha") {
-			t.Errorf("before %s: %q is mounted: %v", before, m.source, err)
+		if m, _, err := n.mountAt(staging); !strings.HasSuffix(m.Source, "/dev/mapper/mpatha") {
+			t.Errorf("before %s: %q is mounted: %v", before, m.Source, err)
 		}
 	}
 }

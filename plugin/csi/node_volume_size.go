@@ -70,7 +70,7 @@ func (n *Node) NodeExpandVolume(ctx context.Context, r *csi.NodeExpandVolumeRequ
 	if err != nil {
 		return nil, err
 	}
-	device := m.source
+	device := m.Source
 	if raw {
 		device = r.GetVolumePath()
 	} else if err := n.growFileSystem(ctx, m, device); err != nil {

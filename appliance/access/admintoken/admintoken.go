@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/cluster"
@@ -38,7 +39,7 @@ func Read(file string) (string, error) {
 		return "", fmt.Errorf("%s: %w", file, err)
 	}
 
-	return textfile.Token(text), nil
+	return strings.TrimSpace(text), nil
 }
 
 // NewNodeToken makes the node's own admin token, and returns its digest. If that fails, commands on this machine need

@@ -38,16 +38,11 @@ func readFiles(a config.API) (s source, err error) {
 	if s.certificate, err = textfile.Read(a.Certificate); err != nil {
 		return s, err
 	}
-	if !isPFX(s.certificate) {
-		if s.key, err = textfile.Read(a.Key); err != nil {
-			return s, fmt.Errorf("the key: %w", err)
-		}
-	} else if a.Key != a.Certificate {
-		text, err := textfile.ReadText(a.Key)
-		if err != nil {
-			return s, fmt.Errorf("the password of %s: %w", a.Certificate, err)
-		}
-		s.password = strings.TrimRight(text, "\n")
+	if s.key, err = textfile.Read(a.Key); err != nil {
+		return s, fmt.Errorf("the key: %w", err)
+	}
+	if a.Key != a.Certificate { // The password is used only for a PFX file.
+		s.password = strings.TrimRight(textfile.ToUTF8(s.key), "\n")
 	}
 	return s, nil
 }

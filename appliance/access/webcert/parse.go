@@ -5,7 +5,6 @@ import (
 	"crypto"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/asn1"
 	"errors"
 	"fmt"
 
@@ -35,10 +34,10 @@ func (e keyError) Unwrap() error { return e.error }
 // parse reads the certificate and its key. It accepts PEM, DER and PFX. In a PEM file the certificates may be in any
 // order, and a byte order mark or the line endings of another operating system are tolerated.
 func (s source) parse() (tls.Certificate, error) {
-	if isPFX(s.certificate) {
-		return s.parsePFX()
-	}
 	all, err := textfile.Certificates(s.certificate)
+	if errors.Is(err, textfile.ErrNoCertificate) {
+		return s.parsePFX(err)
+	}
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("%s %w", s.certificateName, err)
 	}
@@ -90,25 +89,16 @@ func issuerOf(c *x509.Certificate, all []*x509.Certificate) *x509.Certificate {
 	return nil
 }
 
-// isPFX reports whether a file is in the PKCS #12 format (RFC 7292): a sequence that begins with the version number 3.
-func isPFX(b []byte) bool {
-	var outer asn1.RawValue
-	var version int
-	if _, err := asn1.Unmarshal(b, &outer); err != nil || outer.Tag != asn1.TagSequence {
-		return false
-	}
-	_, err := asn1.Unmarshal(outer.Bytes, &version)
-	return err == nil && version == 3
-}
-
-// parsePFX reads the certificate and the key from a PFX file.
-func (s source) parsePFX() (tls.Certificate, error) {
+// parsePFX reads the certificate and the key from a PFX file. If that fails, too, its error continues notPEM, so that
+// it names all formats.
+func (s source) parsePFX(notPEM error) (tls.Certificate, error) {
 	key, leaf, more, err := pkcs12.DecodeChain(s.certificate, s.password)
 	if errors.Is(err, pkcs12.ErrIncorrectPassword) {
 		return tls.Certificate{}, fmt.Errorf("the PFX password for %s %w", s.certificateName, errPassword)
 	}
 	if err != nil {
-		return tls.Certificate{}, fmt.Errorf("%s is a PFX file that cannot be read: %w", s.certificateName, err)
+		return tls.Certificate{}, fmt.Errorf("%s %w. Most PFX files (PKCS #12) work, too. To convert any other, run "+
+			"openssl pkcs12 -nodes -in FILE", s.certificateName, notPEM)
 	}
 	signer, ok := key.(crypto.Signer)
 	if !ok {

@@ -9,12 +9,14 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/asn1"
 	"encoding/pem"
 	"errors"
 	"log/slog"
 	"math/big"
 	"net"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -109,6 +111,41 @@ func TestUploads(t *testing.T) {
 		if e, ok := errors.AsType[*api.Error](err); !ok || !errors.Is(e, api.ErrInvalid) || e.Field != c.field ||
 			!strings.Contains(e.Error(), c.wantText) {
 			t.Errorf("%s, %s: %#v", c.field, c.wantText, err)
+		}
+	}
+}
+
+func TestUnreadableUploadIsRefusedWithAllFormats(t *testing.T) {
+	key := newKey(t)
+	good := uploadOf(t, key, unchanged)
+	_, pair, err := checkUpload(good, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	pfx, err := pkcs12.Modern.Encode(key, pair.Leaf, nil, "secret")
+	if err != nil {
+		t.Fatal(err)
+	}
+	bundle, err := asn1.Marshal(struct {
+		Type    asn1.ObjectIdentifier
+		Content []byte `asn1:"explicit"`
+	}{asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 7, 2}, pair.Leaf.Raw})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for name, file := range map[string][]byte{
+		"PKCS #7 as Windows labels it": pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: bundle}),
+		"PFX with an open length":      slices.Concat([]byte{0x30, 0x80}, pfx[4:], []byte{0, 0}),
+		"PKCS #7 in DER":               bundle,
+	} {
+		upload := api.NewWebCertificate{Certificate: file, PrivateKey: good.PrivateKey, Password: "secret"}
+		_, _, err := checkUpload(upload, time.Now())
+
+		for _, want := range []string{"DER, or PEM", "PKCS #7", "openssl pkcs7", "PFX", "openssl pkcs12"} {
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: got the error %v, want one with %q", name, err, want)
+			}
 		}
 	}
 }

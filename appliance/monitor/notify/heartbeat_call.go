@@ -2,7 +2,6 @@ package notify
 
 import (
 	"context"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,6 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/input"
+	"github.com/pmsapp/pmsapp/internal/textfile"
 )
 
 // callLimit is how long one call of the heartbeat URL may take. It is well below HeartbeatEvery, so a call that hangs
@@ -34,8 +34,9 @@ func CheckHeartbeat(h catalog.Heartbeat) error {
 		return invalid("url", "a heartbeat URL is one line without blanks: write a blank as %20")
 	case err != nil || u.Hostname() == "" || u.Scheme != "https" && u.Scheme != "http":
 		return invalid("url", "a heartbeat URL begins with https://HOST or http://HOST")
-	case h.CA != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(h.CA)):
-		return invalid("ca", "the CA's file has no certificate (PEM: -----BEGIN CERTIFICATE-----)")
+	}
+	if _, err := textfile.CAs([]byte(h.CA)); h.CA != "" && err != nil {
+		return invalid("ca", "the CA's file "+err.Error())
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/input"
+	"github.com/pmsapp/pmsapp/internal/textfile"
 )
 
 // sendTimeout is how long one attempt to deliver a message may take.
@@ -86,8 +87,8 @@ func Check(r catalog.Receiver) error {
 	if _, err := ParseLevel(r.MinLevel); err != nil {
 		return invalidSetting("least", "%v", err)
 	}
-	if len(r.CA) > 0 && !x509.NewCertPool().AppendCertsFromPEM(r.CA) {
-		return invalidSetting("ca", "the CA's file has no certificate (PEM: -----BEGIN CERTIFICATE-----)")
+	if _, err := textfile.CAs(r.CA); len(r.CA) > 0 && err != nil {
+		return invalidSetting("ca", "the CA's file %v", err)
 	}
 	for field, text := range map[string]string{"url": r.URL, "user": r.User, "secret": string(r.Secret),
 		"refresh_token": string(r.Refresh), "client_id": r.ClientID} {

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pmsapp/pmsapp/internal/mounttable"
 )
 
 // Percent returns a percentage of the memory that this process may use, in bytes. It returns 0 if the size of the
@@ -33,10 +35,10 @@ func limitByCgroups(root fs.FS, process string, all int64) int64 {
 		b, _ := fs.ReadFile(root, path.Join(elem...)[1:]) // a file that is absent sets no limit
 		return string(b)
 	}
-	mounts := read("/proc/self/mountinfo")
+	mounts, _ := mounttable.Read(root) // Without it, no limit is known.
 	for line := range strings.Lines(read("/proc", process, "cgroup")) {
 		f := strings.SplitN(strings.TrimSuffix(line, "\n"), ":", 3) // hierarchy, controllers, group
-		if len(f) != 3 || f[1] != "" && !hasMemoryController(f[1]) {
+		if len(f) != 3 || f[1] != "" && !slices.Contains(strings.Split(f[1], ","), "memory") {
 			continue
 		}
 		for _, dir := range cgroupDirs(mounts, f[2], f[1] == "") {
@@ -53,30 +55,22 @@ func limitByCgroups(root fs.FS, process string, all int64) int64 {
 	return all
 }
 
-func hasMemoryController(list string) bool {
-	return slices.Contains(strings.Split(list, ","), "memory")
-}
-
 // cgroupDirs returns the directories of a control group and of the groups above it, as far as they are mounted. A
-// container may have only a part of the hierarchy. mounts has the form of proc_pid_mountinfo(5).
-func cgroupDirs(mounts, group string, isVersion2 bool) (dirs []string) {
-	unescape := strings.NewReplacer(`\040`, " ", `\134`, `\`).Replace
-	for line := range strings.Lines(mounts) {
-		before, after, _ := strings.Cut(line, " - ")
-		mount, kind := strings.Fields(before), strings.Fields(after)
-		if len(mount) < 5 || len(kind) < 3 || isVersion2 && kind[0] != "cgroup2" ||
-			!isVersion2 && (kind[0] != "cgroup" || !hasMemoryController(kind[2])) {
+// container may have only a part of the hierarchy.
+func cgroupDirs(mounts mounttable.Table, group string, isVersion2 bool) (dirs []string) {
+	for _, mount := range mounts {
+		if isVersion2 && mount.Type != "cgroup2" ||
+			!isVersion2 && (mount.Type != "cgroup" || !slices.Contains(mount.Options, "memory")) {
 			continue
 		}
-		top, at := strings.TrimSuffix(unescape(mount[3]), "/"), unescape(mount[4])
-		below, isInside := strings.CutPrefix(group+"/", top+"/")
+		below, isInside := strings.CutPrefix(group+"/", strings.TrimSuffix(mount.Root, "/")+"/")
 		if !isInside || strings.HasPrefix(below, "../") {
 			continue
 		}
 		for below = path.Clean(below); below != "." && below != "/"; below = path.Dir(below) {
-			dirs = append(dirs, path.Join("/", at, below))
+			dirs = append(dirs, path.Join(mount.Point, below))
 		}
-		dirs = append(dirs, path.Join("/", at))
+		dirs = append(dirs, mount.Point)
 	}
 	return dirs
 }

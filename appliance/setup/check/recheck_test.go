@@ -78,9 +78,10 @@ func TestProxmoxSettings(t *testing.T) {
 	root := fstest.MapFS{
 		"etc/pve/datacenter.cfg": {Data: []byte("migration: network=192.0.2.11/24,type=secure\n" +
 			"replication: secure,network=10.0.0.0/8\n")},
-		"proc/self/mounts": {Data: []byte("pms:/iso /mnt/pve/iso nfs rw,local_lock=none,addr=192.0.2.10 0 0\n" +
-			"pms:/b /mnt/pve/b nfs rw,nolock,local_lock=all,addr=192.0.2.10 0 0\n" +
-			"nas:/c /mnt/pve/c nfs rw,local_lock=none,addr=192.0.2.100 0 0\n")}}
+		"proc/self/mountinfo": {Data: []byte("" +
+			"1 1 0:1 / /mnt/pve/iso rw - nfs pms:/iso rw,local_lock=none,addr=192.0.2.10\n" +
+			"1 1 0:1 / /mnt/pve/b rw - nfs pms:/b rw,nolock,local_lock=all,addr=192.0.2.10\n" +
+			"1 1 0:1 / /mnt/pve/c rw - nfs nas:/c rw,local_lock=none,addr=192.0.2.100\n")}}
 	exposed := []vip.Address{{Prefix: netip.MustParsePrefix("192.0.2.10/32"), Interface: "vmbr0"}}
 	if got := checkMigrationNetwork(root, exposed); len(got) != 1 || checkMigrationNetwork(root, nil) != nil ||
 		!strings.HasSuffix(got[0].Text, "vmbr0 has a floating address in the migration network 192.0.2.11/24") {

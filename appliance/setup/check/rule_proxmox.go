@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
 	"github.com/pmsapp/pmsapp/internal/humanize"
+	"github.com/pmsapp/pmsapp/internal/mounttable"
 )
 
 // migrationNetwork matches the settings of datacenter.cfg for which Proxmox needs exactly one address in a network.
@@ -39,22 +40,18 @@ func lockingMounts(root fs.FS, c config.Config) (out []Finding) {
 	if err != nil {
 		return nil
 	}
-	table, _ := fs.ReadFile(root, "proc/self/mounts")
-	for line := range strings.Lines(string(table)) {
-		f := strings.Fields(line)
-		if len(f) < 4 || f[2] != "nfs" {
-			continue
-		}
-		options := strings.Split(f[3], ",")
-		if !slices.Contains(options, "addr="+virtual.Addr().String()) || slices.Contains(options, "local_lock=all") {
+	table, _ := mounttable.Read(root)
+	for _, mount := range table {
+		isOurs := mount.Type == "nfs" && slices.Contains(mount.Options, "addr="+virtual.Addr().String())
+		if !isOurs || slices.Contains(mount.Options, "local_lock=all") {
 			continue // the kernel shows local_lock=all for nolock, too
 		}
 		x := newFinding(Warning, "host", "mount it with nolock",
 			"%s is mounted with locks, which do not work together "+
-				"with rpcbind, so QEMU cannot open its files", f[1])
-		if storage, ok := strings.CutPrefix(f[1], "/mnt/pve/"); ok {
+				"with rpcbind, so QEMU cannot open its files", mount.Point)
+		if storage, ok := strings.CutPrefix(mount.Point, "/mnt/pve/"); ok {
 			x = x.withCommand("pvesm set " + humanize.Word(storage) + " --options vers=3,nolock && umount " +
-				humanize.Word(f[1]))
+				humanize.Word(mount.Point))
 		}
 		out = append(out, x)
 	}

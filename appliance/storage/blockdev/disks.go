@@ -1,7 +1,6 @@
 package blockdev
 
 import (
-	"bufio"
 	"cmp"
 	"errors"
 	"fmt"
@@ -86,9 +85,14 @@ func (d Device) LocalUse() string {
 		return "it comes by the network, and other machines may use it"
 	}
 	var at, in []string
-	mounts := mountPoints(d.root)
+	mounts := Mounts(d.root)
 	for _, part := range append([]Device{d}, d.partitions()...) {
-		at = append(at, mounts[part.readAttribute("dev")]...)
+		number := part.readAttribute("dev")
+		for _, mount := range mounts {
+			if mount.Device == number && !slices.Contains(at, mount.Point) {
+				at = append(at, mount.Point)
+			}
+		}
 		held, _ := os.ReadDir(filepath.Join(part.dir, "holders"))
 		for _, h := range held {
 			in = append(in, h.Name())
@@ -137,20 +141,4 @@ func (d Device) udevProperties() map[string]string {
 		}
 	}
 	return found
-}
-
-// mountPoints returns the mount points of each device, by the device's number, as in "8:1".
-func mountPoints(root string) map[string][]string {
-	all := map[string][]string{}
-	f, err := os.Open(filepath.Join(root, "proc/self/mountinfo"))
-	if err != nil {
-		return all
-	}
-	defer f.Close()
-	for s := bufio.NewScanner(f); s.Scan(); { // proc(5): ID PARENT MAJOR:MINOR ROOT MOUNTPOINT ...
-		if c := strings.Fields(s.Text()); len(c) > 4 && !slices.Contains(all[c[2]], c[4]) {
-			all[c[2]] = append(all[c[2]], c[4])
-		}
-	}
-	return all
 }

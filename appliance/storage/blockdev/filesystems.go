@@ -11,7 +11,7 @@ import (
 
 // mountOf returns the source and the type of the file system that has a path.
 func mountOf(root, path string) (source, kind string) {
-	mount := ReadMounts(root, MountTable).Of(path)
+	mount := Mounts(root).Of(path)
 
 	return mount.Source, mount.Type
 }

@@ -25,8 +25,9 @@ func TestNeeded(t *testing.T) {
 	m.stack("dm-1", "LVM-b", "zd0")
 	m.write("srv/btrfs/pool/file", "")
 	m.write("home/link", "-> srv/btrfs/pool")
-	m.write("proc/self/mounts", "rpool/ROOT/pve-1 / zfs rw 0 0\n/dev/sda1 /srv/btrfs btrfs rw 0 0\n"+
-		"/dev/dm-1 /srv/xfs xfs rw 0 0\nnas:/export /srv/nfs nfs rw 0 0\n")
+	m.write("proc/self/mountinfo", "1 1 0:1 / / rw - zfs rpool/ROOT/pve-1 rw\n"+
+		"1 1 0:1 / /srv/btrfs rw - btrfs /dev/sda1 rw\n"+
+		"1 1 0:1 / /srv/xfs rw - xfs /dev/dm-1 rw\n1 1 0:1 / /srv/nfs rw - nfs nas:/export rw\n")
 	for path, want := range map[string]string{
 		"/dev/sdf1":       "sdf",
 		"/srv/btrfs/pool": "sda sdb",

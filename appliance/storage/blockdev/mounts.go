@@ -4,26 +4,23 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/pmsapp/pmsapp/internal/mounttable"
 )
 
-// These files have the form of fstab(5).
-const (
-	MountTable = "/proc/self/mounts"
-	Fstab      = "/etc/fstab"
-)
+// Fstab lists the file systems that the boot mounts (fstab(5)).
+const Fstab = "/etc/fstab"
 
-// Mount is a line of such a file.
-type Mount struct {
-	Source, Point, Type string
-	Options             []string
+// Mounts returns what is mounted. A table that cannot be read is empty.
+func Mounts(root string) mounttable.Table {
+	table, _ := mounttable.Read(os.DirFS(filepath.Join(root, "/")))
+
+	return table
 }
 
-// Mounts has the lines of such a file, in their order.
-type Mounts []Mount
-
-// ReadMounts reads MountTable or Fstab. A file that cannot be read has no lines.
-func ReadMounts(root, file string) (all Mounts) {
-	text, _ := os.ReadFile(filepath.Join(root, file))
+// ReadFstab returns the lines of Fstab. A file that cannot be read has no lines.
+func ReadFstab(root string) (all mounttable.Table) {
+	text, _ := os.ReadFile(filepath.Join(root, Fstab))
 	unescape := strings.NewReplacer(`\040`, " ").Replace
 
 	for line := range strings.Lines(string(text)) {
@@ -32,7 +29,8 @@ func ReadMounts(root, file string) (all Mounts) {
 			continue
 		}
 
-		mount := Mount{Source: unescape(fields[0]), Point: filepath.Clean(unescape(fields[1])), Type: fields[2]}
+		mount := mounttable.Mount{Source: unescape(fields[0]), Point: filepath.Clean(unescape(fields[1])),
+			Type: fields[2]}
 		if len(fields) > 3 {
 			mount.Options = strings.Split(fields[3], ",")
 		}
@@ -42,22 +40,10 @@ func ReadMounts(root, file string) (all Mounts) {
 	return all
 }
 
-// Of returns the mount that has a path without symbolic links, or the zero value.
-func (all Mounts) Of(path string) (found Mount) {
-	for _, mount := range all {
-		dir := strings.TrimSuffix(mount.Point, "/") + "/"
-		if strings.HasPrefix(path+"/", dir) && len(mount.Point) >= len(found.Point) {
-			found = mount
-		}
-	}
-
-	return found
-}
-
 // MountsBelow returns the file systems through which a write to a path goes: its own, unless it is a device, and those
 // of the files behind loop devices.
-func MountsBelow(root, path string) (all Mounts) {
-	table := ReadMounts(root, MountTable)
+func MountsBelow(root, path string) (all mounttable.Table) {
+	table := Mounts(root)
 
 	for _, file := range filesBelow(root, path) {
 		if mount := table.Of(resolveLinks(root, file)); mount.Point != "" {

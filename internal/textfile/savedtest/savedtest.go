@@ -15,19 +15,18 @@ func Files(text string) map[string]string {
 		little, big = append(little, byte(u), byte(u>>8)), append(big, byte(u>>8), byte(u))
 	}
 	return map[string]string{
-		"plain":                 text,
-		"no end of the line":    strings.TrimSuffix(text, "\n"),
-		"CRLF":                  crlf,
-		"a byte order mark":     "\ufeff" + crlf,
-		"UTF-16":                string(little),
-		"UTF-16, big-endian":    string(big),
-		"UTF-16 without a mark": string(little[2:]),
+		"plain":              text,
+		"no end of the line": strings.TrimSuffix(text, "\n"),
+		"CRLF":               crlf,
+		"a byte order mark":  "\ufeff" + crlf,
+		"UTF-16":             string(little),
+		"UTF-16, big-endian": string(big),
 	}
 }
 
-// Pasted returns the variants that Files returns, and also those that result from sending a token or PEM by mail or
-// chat: wrapped, quoted, indented, or surrounded by other text.
-func Pasted(text string) map[string]string {
+// Mangled returns a token or PEM as a mail or a chat may leave it, and in an encoding that we do not take. A reader
+// must refuse these forms, or read them as it reads the clean text.
+func Mangled(text string) map[string]string {
 	var broken []string
 	for line := range strings.Lines(text) {
 		for line = strings.TrimSuffix(line, "\n"); len(line) > 70; line = line[70:] {
@@ -35,11 +34,14 @@ func Pasted(text string) map[string]string {
 		}
 		broken = append(broken, line)
 	}
-	all := Files(text)
-	all["broken into lines"] = strings.Join(broken, "\r\n") + "\r\n"
-	all["quoted in a mail"] = "> " + strings.Join(broken, "\n> ") + "\n"
-	all["indented"] = "    " + strings.Join(broken, "\n\u00a0   ") + "\n"
-	all["in quotes"] = "“" + strings.Join(broken, "\n") + "”\n"
-	all["in a letter"] = "Hello Anna,\nhere it is:\n\n" + strings.Join(broken, "\n") + "\n\nRegards\nBen\n"
-	return all
+
+	return map[string]string{
+		"broken into lines":     strings.Join(broken, "\r\n") + "\r\n",
+		"one line":              strings.Join(broken, " "),
+		"quoted in a mail":      "> " + strings.Join(broken, "\n> ") + "\n",
+		"indented":              "    " + strings.Join(broken, "\n\u00a0   ") + "\n",
+		"in quotes":             "“" + strings.Join(broken, "\n") + "”\n",
+		"in a letter":           "Hello Anna,\nhere it is:\n\n" + strings.Join(broken, "\n") + "\n\nRegards\nBen\n",
+		"UTF-16 without a mark": Files(text)["UTF-16"][2:],
+	}
 }

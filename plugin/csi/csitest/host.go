@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/pmsapp/pmsapp/internal/mounttable"
 )
 
 // Disk is the LUN that the simulated host sees after a login to an iSCSI target.
@@ -291,7 +293,7 @@ func (h *Host) writeMountinfo() error {
 		fmt.Fprintf(&text, "%d 1 0:%d %s %s rw,relatime shared:1 - %s %s rw\n", i+30, i+30, m.root,
 			strings.ReplaceAll(m.path, " ", `\040`), m.kind, m.source)
 	}
-	return os.WriteFile(h.Path("/proc/self/mountinfo"), []byte(text.String()), 0o600)
+	return os.WriteFile(h.Path(mounttable.File), []byte(text.String()), 0o600)
 }
 
 // These are the signatures of the simulated file systems. That of ext4 is at the offset ext4At, and that of xfs at

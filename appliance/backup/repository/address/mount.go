@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/pmsapp/pmsapp/internal/realpath"
+	"github.com/pmsapp/pmsapp/internal/mounttable"
 )
 
 // Mount describes the mounted file system that contains a directory of this machine.
@@ -29,19 +29,19 @@ func MountOf(dir string) Mount {
 	if err != nil { // No repository can be there.
 		return Mount{}
 	}
-	table, _ := os.ReadFile("/proc/self/mountinfo") // without the table nothing is known to be mounted
-	return mountIn(string(table), resolved)
+	table, _ := mounttable.Read(os.DirFS("/")) // without the table nothing is known to be mounted
+	return mountIn(table, resolved)
 }
 
 // mountIn finds a directory in a table of mounts.
-func mountIn(table, dir string) Mount {
-	m, _ := realpath.MountIn(table, dir)
+func mountIn(table mounttable.Table, dir string) Mount {
+	m := table.Of(dir)
 	found := Mount{FileSystem: m.Device, Type: m.Type}
 	if m.Type == "zfs" { // Each dataset of a ZFS pool has a device of its own.
 		pool, _, _ := strings.Cut(m.Source, "/")
 		found.FileSystem = "zfs:" + pool
 	}
-	for option := range strings.SplitSeq(m.Options, ",") {
+	for _, option := range m.Options {
 		if text, ok := strings.CutPrefix(option, "addr="); ok && strings.HasPrefix(m.Type, "nfs") {
 			_, export, _ := strings.Cut(m.Source, ":/")
 			found.Export = "/" + export

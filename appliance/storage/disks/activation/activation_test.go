@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
+	"github.com/pmsapp/pmsapp/internal/mounttable"
 )
 
 const (
@@ -92,8 +93,8 @@ func TestTwoJobsListAnArrayOnce(t *testing.T) {
 }
 
 func TestMountOfAnAdminsContainerNeedsNoFstab(t *testing.T) {
-	const mounts = "overlay / overlay rw 0 0\n/dev/sdb /srv xfs rw 0 0\n"
-	m := newMachine(t, settings{files: files{blockdev.MountTable: mounts}})
+	const mounts = "1 1 0:1 / / rw - overlay overlay rw\n1 1 0:1 / /srv rw - xfs /dev/sdb rw\n"
+	m := newMachine(t, settings{files: files{mounttable.File: mounts}})
 
 	if got := m.Inspect(t.Context(), "/srv/pool"); got != nil {
 		t.Errorf("got the findings %v, want none", got)
@@ -217,7 +218,7 @@ func TestVolumeIsInactiveIfItsOwnArrayIsStopped(t *testing.T) {
 
 func TestInactiveVolumeBelowADirectoryIsAlsoMounted(t *testing.T) {
 	const want = "lvchange --activate y vg/pool && mount /srv"
-	m := newMachine(t, settings{files: files{"etc/fstab": "/dev/vg/pool /srv xfs nofail 0 0\n"}})
+	m := newMachine(t, settings{files: files{"etc/fstab": "1 1 0:1 / /srv rw - xfs /dev/vg/pool nofail\n"}})
 
 	if got := m.InspectMissing(t.Context(), "/srv/pool", ""); len(got) != 1 || got[0].Command != want {
 		t.Errorf("got the findings %v, want the command %q", got, want)
@@ -238,7 +239,8 @@ func TestZpoolIsInactiveUntilItIsImported(t *testing.T) {
 }
 
 func TestWhatWasMadeByHandIsFoundUntilTheBootMakesIt(t *testing.T) {
-	const mounts = "/dev/sda / ext4 rw 0 0\n/dev/sdb /srv xfs rw 0 0\n/dev/sdb /srv/pool xfs ro 0 0\n"
+	const mounts = "1 1 0:1 / / rw - ext4 /dev/sda rw\n1 1 0:1 / /srv rw - xfs /dev/sdb rw\n" +
+		"1 1 0:1 / /srv/pool rw - xfs /dev/sdb ro\n"
 
 	for cause, c := range map[string]struct {
 		path           string
@@ -250,7 +252,7 @@ func TestWhatWasMadeByHandIsFoundUntilTheBootMakesIt(t *testing.T) {
 		causeCrypttab:   {"/dev/x", files{"dm/name": "own", "dm/uuid": "CRYPT-LUKS2-1"}, files{crypttab: "own /d"}},
 		causeFstab:      {"/srv/pool", nil, files{blockdev.Fstab: "UUID=1 /srv/ xfs nofail 0 0\n"}},
 	} {
-		m := newMachine(t, settings{files: files{blockdev.MountTable: mounts,
+		m := newMachine(t, settings{files: files{mounttable.File: mounts,
 			blockdev.Fstab: "UUID=1 /srv xfs noauto\n"}})
 		m.addDevice("x", c.device)
 

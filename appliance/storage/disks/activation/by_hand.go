@@ -8,6 +8,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
+	"github.com/pmsapp/pmsapp/internal/mounttable"
 )
 
 // This file finds the devices and mounts that no boot makes by itself, and the admin's own units that do.
@@ -47,7 +48,7 @@ func (m Machine) devicesMadeByHand(devices []blockdev.Device) []api.PoolFinding 
 }
 
 func (m Machine) fstabHasSource(file string) bool {
-	return slices.ContainsFunc(blockdev.ReadMounts(m.Root, blockdev.Fstab), func(entry blockdev.Mount) bool {
+	return slices.ContainsFunc(blockdev.ReadFstab(m.Root), func(entry mounttable.Mount) bool {
 		return entry.Source == file
 	})
 }
@@ -67,13 +68,15 @@ func (m Machine) isUnlockedAtBoot(name string) bool {
 // mountsMadeByHand judges each file system by all its mount points, because the sandbox of a service adds some.
 func (m Machine) mountsMadeByHand(path string) []api.PoolFinding {
 	var all []obstacle
-	table := blockdev.ReadMounts(m.Root, blockdev.MountTable)
+	table := blockdev.Mounts(m.Root)
 	if table.Of("/").Type == "overlay" { // This is a container that an admin has built, and its host mounts for it.
 		return nil
 	}
 
 	for _, mount := range blockdev.MountsBelow(m.Root, path) {
-		comesBack := func(other blockdev.Mount) bool { return other.Source == mount.Source && m.isMountedAtBoot(other) }
+		comesBack := func(other mounttable.Mount) bool {
+			return other.Source == mount.Source && m.isMountedAtBoot(other)
+		}
 		isNodesOwn := strings.HasPrefix(mount.Source, "/dev/mapper/pmsapp_state")
 
 		if strings.HasPrefix(mount.Source, "/dev/") && !isNodesOwn && !slices.ContainsFunc(table, comesBack) {
@@ -85,8 +88,8 @@ func (m Machine) mountsMadeByHand(path string) []api.PoolFinding {
 	return findingsOf(all)
 }
 
-func (m Machine) isMountedAtBoot(mount blockdev.Mount) bool {
-	for _, entry := range blockdev.ReadMounts(m.Root, blockdev.Fstab) {
+func (m Machine) isMountedAtBoot(mount mounttable.Mount) bool {
+	for _, entry := range blockdev.ReadFstab(m.Root) {
 		point, _ := filepath.EvalSymlinks(filepath.Join(m.Root, entry.Point))
 		if entry.Point == mount.Point || point == filepath.Join(m.Root, mount.Point) {
 			return !slices.Contains(entry.Options, "noauto") || slices.Contains(entry.Options, "x-systemd.automount")

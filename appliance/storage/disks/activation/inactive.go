@@ -43,7 +43,7 @@ func (m Machine) InspectMissing(ctx context.Context, path string, identity block
 		return m.inactiveZpool(zvol)
 	}
 
-	entry := blockdev.ReadMounts(m.Root, blockdev.Fstab).Of(path)
+	entry := blockdev.ReadFstab(m.Root).Of(path)
 	if identity != "" || entry.Point == "/" || !strings.HasPrefix(entry.Source, "/dev/") || m.has(entry.Source) {
 		return nil
 	}

@@ -57,7 +57,7 @@ func (m Machine) cacheLacks(zpool string) bool {
 
 // isImportedOtherwise reports whether the initramfs, a unit or Proxmox' storage layer imports a zpool.
 func (m Machine) isImportedOtherwise(zpool string) bool {
-	root := blockdev.ReadMounts(m.Root, blockdev.MountTable).Of("/")
+	root := blockdev.Mounts(m.Root).Of("/")
 	if root.Type == "zfs" && strings.HasPrefix(root.Source+"/", zpool+"/") {
 		return true
 	}

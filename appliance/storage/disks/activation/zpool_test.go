@@ -3,7 +3,7 @@ package activation
 import (
 	"testing"
 
-	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
+	"github.com/pmsapp/pmsapp/internal/mounttable"
 )
 
 func TestZpoolIsReportedOnlyIfNothingImportsIt(t *testing.T) {
@@ -21,7 +21,7 @@ func TestZpoolIsReportedOnlyIfNothingImportsIt(t *testing.T) {
 		"a cache in XDR has it":       {files{zpoolCache: "\x01\x01\x00\x00\x00\x00\x00\x07my-tank\x00"}, ""},
 		"the cache is empty":          {files{zpoolCache: ""}, ""},
 		"the cache is no nvlist":      {files{zpoolCache: "text"}, ""},
-		"it has the root":             {files{blockdev.MountTable: "my-tank/ROOT/pve-1 / zfs rw 0 0\n"}, ""},
+		"it has the root":             {files{mounttable.File: "1 1 0:1 / / rw - zfs my-tank/ROOT/pve-1 rw\n"}, ""},
 		"it has a unit":               {files{zpoolImports + `/zfs-import@my\x2dtank.service`: ""}, ""},
 		"it is a storage of Proxmox":  {files{"etc/pve/storage.cfg": "zfspool: z\n\tpool my-tank/data\n"}, ""},
 		"the storages are unknown":    {files{"etc/pve/other": ""}, ""},

@@ -9,6 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
 	"github.com/pmsapp/pmsapp/internal/humanize"
+	"github.com/pmsapp/pmsapp/internal/mounttable"
 )
 
 // These are the causes of the findings of IgnoredFlushes.
@@ -62,7 +63,7 @@ func ignoresFlushes(cause, summary, todo, command string) api.PoolFinding {
 }
 
 // datasetsAmong returns the names of the zvols and of the file systems of ZFS.
-func datasetsAmong(devices []blockdev.Device, mounts blockdev.Mounts) (names []string) {
+func datasetsAmong(devices []blockdev.Device, mounts mounttable.Table) (names []string) {
 	for _, device := range devices {
 		if name := device.Zvol(); name != "" {
 			names = append(names, name)
@@ -111,7 +112,7 @@ func zfsWithoutCacheFlushes(root string) (all []api.PoolFinding) {
 	return all
 }
 
-func mountWithoutFlushes(mount blockdev.Mount, diskNeedsFlushes bool) (all []api.PoolFinding) {
+func mountWithoutFlushes(mount mounttable.Mount, diskNeedsFlushes bool) (all []api.PoolFinding) {
 	for _, option := range mount.Options {
 		summary := mount.Point + " is mounted with " + option + ", so it ignores flushes"
 

@@ -4,12 +4,12 @@ import "testing"
 
 func TestEachLayerThatIgnoresFlushesIsFound(t *testing.T) {
 	const (
-		mounts, syncs  = "proc/self/mounts", reportDir + "/sync"
+		mounts, syncs  = "proc/self/mountinfo", reportDir + "/sync"
 		kernelsCache   = "sys/block/sda/queue/write_cache"
 		disksCache     = "sys/block/sda/device/scsi_disk/0:0:0:0/cache_type"
 		parameters     = "sys/module/zfs/parameters/"
-		onZFS          = "rpool/root / zfs rw 0 0\n"
-		withoutBarrier = "/dev/sda /srv ext4 rw,nobarrier 0 0\n"
+		onZFS          = "1 1 0:1 / / rw - zfs rpool/root rw\n"
+		withoutBarrier = "1 1 0:1 / /srv rw - ext4 /dev/sda rw,nobarrier\n"
 	)
 	type files = map[string]string
 
@@ -23,7 +23,7 @@ func TestEachLayerThatIgnoresFlushesIsFound(t *testing.T) {
 		"a state on ZFS":    {"/var/lib/pmsapp", files{mounts: onZFS, syncs: "rpool/root\tdisabled\n"}, causeZFSSync},
 		"a disk beside ZFS": {"/dev/sda", files{mounts: onZFS, syncs: "rpool/root\tdisabled\n"}, ""},
 		"a file system on a zvol": {"/srv/pool",
-			files{mounts: "/dev/zd0 /srv xfs rw 0 0\n", syncs: "rpool/pmsapp\tdisabled\n"}, causeZFSSync},
+			files{mounts: "1 1 0:1 / /srv rw - xfs /dev/zd0 rw\n", syncs: "rpool/pmsapp\tdisabled\n"}, causeZFSSync},
 		"a loop device on ZFS": {"/dev/loop0", files{mounts: onZFS, syncs: "rpool/root\tdisabled\n", "dev/loop0": "",
 			"sys/block/loop0/loop/backing_file": "/image"}, causeZFSSync},
 		"zfs_nocacheflush": {"/dev/zd0", files{parameters + "zfs_nocacheflush": "1\n"}, causeZFSModule},
@@ -32,8 +32,9 @@ func TestEachLayerThatIgnoresFlushesIsFound(t *testing.T) {
 		"nobarrier":        {"/srv/pool", files{mounts: withoutBarrier}, causeMountOption},
 		"nobarrier without a cache": {"/srv/pool",
 			files{mounts: withoutBarrier, kernelsCache: "write through", disksCache: "write through"}, ""},
-		"a volatile overlay": {"/srv/pool", files{mounts: "overlay / overlay rw,volatile 0 0\n"}, causeMountOption},
-		"a hidden cache":     {"/dev/sda", files{kernelsCache: "write through"}, causeHiddenCache},
+		"a volatile overlay": {"/srv/pool",
+			files{mounts: "1 1 0:1 / / rw - overlay overlay rw,volatile\n"}, causeMountOption},
+		"a hidden cache": {"/dev/sda", files{kernelsCache: "write through"}, causeHiddenCache},
 	} {
 		onMachine(t, func(m *machine) {
 			sound := files{"dev/sda": "", kernelsCache: "write back", disksCache: "write back\n",

@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/internal/nfsclient"
+	"github.com/pmsapp/pmsapp/internal/nfsclient/nfstest"
 	"github.com/pmsapp/pmsapp/internal/sunrpc"
 	"github.com/pmsapp/pmsapp/internal/xdr"
 	"github.com/pmsapp/pmsapp/nfs"
@@ -195,7 +196,7 @@ func FuzzProcedures(f *testing.F) {
 			return
 		}
 		var status nfs3.Status
-		if err := nfsclient.ReadResult(uint32(proc), d); err != nil &&
+		if err := nfstest.ReadResult(uint32(proc), d); err != nil &&
 			(!errors.As(err, &status) || status == nfs3.ErrServerFault) {
 			t.Fatal(err)
 		}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
-	"github.com/pmsapp/pmsapp/internal/nfsclient"
+	"github.com/pmsapp/pmsapp/internal/nfsclient/nfstest"
 	"github.com/pmsapp/pmsapp/internal/sunrpc"
 	"github.com/pmsapp/pmsapp/internal/xdr"
 	"github.com/pmsapp/pmsapp/nfs"
@@ -53,8 +53,8 @@ func TestMountLists(t *testing.T) {
 	d.exports.Set(nfs.Export{Path: "/second", ID: ids.Volume{2}, Rules: []nfs.Rule{
 		{Clients: netip.MustParsePrefix("192.0.2.0/24")},
 		{Clients: netip.MustParsePrefix("192.0.2.1/32")}, {Clients: netip.MustParsePrefix("2001:db8::/32")}}})
-	all, err := d.c.Exports(ctx)
-	if diff := cmp.Diff(all, []nfsclient.Exported{
+	all, err := nfstest.Exports(ctx, d.c)
+	if diff := cmp.Diff(all, []nfstest.Exported{
 		{Path: "/second", Groups: []string{"192.0.2.0/24", "192.0.2.1", "2001:db8::/32"}},
 		{Path: "/vol", Groups: []string{"*"}}}); err != nil || diff != "" {
 		t.Error(err, diff)
@@ -65,20 +65,20 @@ func TestMountLists(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	mounts := func(want ...nfsclient.Mounted) {
+	mounts := func(want ...nfstest.Mounted) {
 		t.Helper()
-		all, err := d.c.Mounts(ctx)
+		all, err := nfstest.Mounts(ctx, d.c)
 		if diff := cmp.Diff(all, want); err != nil || diff != "" {
 			t.Error(err, diff)
 		}
 	}
-	mounts(nfsclient.Mounted{Client: "127.0.0.1", Path: "/vol"}, nfsclient.Mounted{
+	mounts(nfstest.Mounted{Client: "127.0.0.1", Path: "/vol"}, nfstest.Mounted{
 		Client: "127.0.0.1", Path: "/vol/sub"})
-	if err := d.c.Unmount(ctx, "/vol"); err != nil {
+	if err := nfstest.Unmount(ctx, d.c, "/vol"); err != nil {
 		t.Fatal(err)
 	}
-	mounts(nfsclient.Mounted{Client: "127.0.0.1", Path: "/vol/sub"})
-	if err := d.c.UnmountAll(ctx); err != nil {
+	mounts(nfstest.Mounted{Client: "127.0.0.1", Path: "/vol/sub"})
+	if err := nfstest.UnmountAll(ctx, d.c); err != nil {
 		t.Fatal(err)
 	}
 	mounts()
@@ -93,12 +93,12 @@ func TestPortmap(t *testing.T) {
 		{nfs3.MountProgram, 1, 17, port}, {nfs3.PortProgram, 2, 6, port}, {100021, 4, 6, port}, {100024, 1, 17, port},
 		{100227, 3, 6, 0}, {nfs3.Program, 3, 99, 0},
 	} {
-		if got, err := d.c.Port(ctx, c.prog, c.vers, c.prot); err != nil || got != c.want {
+		if got, err := nfstest.Port(ctx, d.c, c.prog, c.vers, c.prot); err != nil || got != c.want {
 			t.Errorf("%+v: %v %d", c, err, got)
 		}
 	}
-	all, err := d.c.Mappings(ctx)
-	if diff := cmp.Diff(all, []nfsclient.Mapping{{Prog: 100000, Vers: 4, Prot: 6, Port: port},
+	all, err := nfstest.Mappings(ctx, d.c)
+	if diff := cmp.Diff(all, []nfstest.Mapping{{Prog: 100000, Vers: 4, Prot: 6, Port: port},
 		{Prog: 100000, Vers: 3, Prot: 6, Port: port}, {Prog: 100000, Vers: 2, Prot: 6, Port: port},
 		{Prog: 100000, Vers: 4, Prot: 17, Port: port}, {Prog: 100000, Vers: 3, Prot: 17, Port: port},
 		{Prog: 100000, Vers: 2, Prot: 17, Port: port},
@@ -211,5 +211,5 @@ func TestRPCErrors(t *testing.T) {
 			sunrpc.GarbageArgs)
 	}
 	want(t, "no mapping", call(sunrpc.Header{Prog: nfs3.PortProgram, Vers: 2, Proc: 3, Cred: sys}), sunrpc.GarbageArgs)
-	want(t, "what follows", d.c.Null(ctx), nil)
+	want(t, "what follows", nfstest.Null(ctx, d.c), nil)
 }

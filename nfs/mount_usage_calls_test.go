@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"testing"
 
+	"github.com/pmsapp/pmsapp/internal/nfsclient/nfstest"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
@@ -19,7 +20,7 @@ func TestMountsInUseFollowTheCallsOfClients(t *testing.T) {
 
 	expect("after MNT", 1)
 
-	if err := d.c.Unmount(t.Context(), "/vol"); err != nil {
+	if err := nfstest.Unmount(t.Context(), d.c, "/vol"); err != nil {
 		t.Fatal(err)
 	}
 	expect("after UMNT", 0)

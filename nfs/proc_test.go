@@ -14,6 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/internal/nfsclient"
+	"github.com/pmsapp/pmsapp/internal/nfsclient/nfstest"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
@@ -189,7 +190,7 @@ func TestNoSpace(t *testing.T) {
 	if n != shareSize>>20+1 {
 		t.Error(n, "MiB written")
 	}
-	if st, err := d.c.Fsstat(ctx, d.root); err != nil || st.Free != 0 || st.Total != shareSize {
+	if st, err := nfstest.Fsstat(ctx, d.c, d.root); err != nil || st.Free != 0 || st.Total != shareSize {
 		t.Errorf("%v %+v", err, st)
 	}
 }
@@ -376,21 +377,21 @@ func TestRemoveRenameLink(t *testing.T) {
 
 func TestFilesystem(t *testing.T) {
 	d, ctx := open(t), t.Context()
-	if i, err := d.c.Fsinfo(ctx, d.root); err != nil || i.RtMax != 1<<20 || i.WtMax != 1<<20 || i.MaxFile != 16<<40 ||
+	if i, err := nfstest.Fsinfo(ctx, d.c, d.root); err != nil || i.RtMax != 1<<20 || i.WtMax != 1<<20 || i.MaxFile != 16<<40 ||
 		i.Attr == nil || i.Properties != 0x1b {
 		t.Errorf("%v %+v", err, i)
 	}
-	if p, err := d.c.Pathconf(ctx, d.root); err != nil || p.NameMax != 255 || !p.NoTrunc || p.CaseInsensitive ||
+	if p, err := nfstest.Pathconf(ctx, d.c, d.root); err != nil || p.NameMax != 255 || !p.NoTrunc || p.CaseInsensitive ||
 		p.Attr == nil {
 		t.Errorf("%v %+v", err, p)
 	}
-	if s, err := d.c.Fsstat(ctx, d.root); err != nil || s.Total != shareSize || s.Files == 0 || s.Attr == nil {
+	if s, err := nfstest.Fsstat(ctx, d.c, d.root); err != nil || s.Total != shareSize || s.Files == 0 || s.Attr == nil {
 		t.Errorf("%v %+v", err, s)
 	}
 	for name, call := range map[string]func(nfs3.Handle) error{
-		"FSINFO":   func(h nfs3.Handle) error { _, err := d.c.Fsinfo(ctx, h); return err },
-		"FSSTAT":   func(h nfs3.Handle) error { _, err := d.c.Fsstat(ctx, h); return err },
-		"PATHCONF": func(h nfs3.Handle) error { _, err := d.c.Pathconf(ctx, h); return err },
+		"FSINFO":   func(h nfs3.Handle) error { _, err := nfstest.Fsinfo(ctx, d.c, h); return err },
+		"FSSTAT":   func(h nfs3.Handle) error { _, err := nfstest.Fsstat(ctx, d.c, h); return err },
+		"PATHCONF": func(h nfs3.Handle) error { _, err := nfstest.Pathconf(ctx, d.c, h); return err },
 		"ACCESS":   func(h nfs3.Handle) error { _, _, err := d.c.Access(ctx, h, 63); return err },
 		"READ":     func(h nfs3.Handle) error { _, err := d.c.Read(ctx, h, 0, 9); return err },
 		"READDIR": func(h nfs3.Handle) error {

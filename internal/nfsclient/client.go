@@ -70,12 +70,6 @@ func Result(d *xdr.Decoder, read func(d *xdr.Decoder, ok bool)) error {
 	return nil
 }
 
-// Null calls the NULL procedure, which does nothing.
-func (c *Client) Null(ctx context.Context) error {
-	_, err := c.rpc.Call(ctx, nfs3.Program, nfs3.Version, nfs3.ProcNull, nil, nil)
-	return err
-}
-
 func (c *Client) Getattr(ctx context.Context, f nfs3.Handle) (a nfs3.Attr, err error) {
 	err = c.do(ctx, nfs3.ProcGetattr, &nfs3.FileArgs{File: f}, func(d *xdr.Decoder, ok bool) {
 		if ok {

@@ -86,16 +86,17 @@ type Listing struct {
 }
 
 func (c *Client) Readdir(ctx context.Context, a nfs3.ReaddirArgs) (r Listing, err error) {
-	err = c.do(ctx, nfs3.ProcReaddir, &a, func(d *xdr.Decoder, ok bool) { r = listing(d, ok, false) })
+	err = c.do(ctx, nfs3.ProcReaddir, &a, func(d *xdr.Decoder, ok bool) { r = ReadListing(d, ok, false) })
 	return r, err
 }
 
 func (c *Client) Readdirplus(ctx context.Context, a nfs3.ReaddirplusArgs) (r Listing, err error) {
-	err = c.do(ctx, nfs3.ProcReaddirplus, &a, func(d *xdr.Decoder, ok bool) { r = listing(d, ok, true) })
+	err = c.do(ctx, nfs3.ProcReaddirplus, &a, func(d *xdr.Decoder, ok bool) { r = ReadListing(d, ok, true) })
 	return r, err
 }
 
-func listing(d *xdr.Decoder, ok, plus bool) (r Listing) {
+// ReadListing reads the result of READDIR, or that of READDIRPLUS if plus is set.
+func ReadListing(d *xdr.Decoder, ok, plus bool) (r Listing) {
 	if r.Dir = nfs3.GetPostOp(d); !ok {
 		return r
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/internal/nfsclient"
+	"github.com/pmsapp/pmsapp/internal/nfsclient/nfstest"
 	"github.com/pmsapp/pmsapp/replication/initiator"
 )
 
@@ -138,7 +139,7 @@ func (s *site) mount(ctx context.Context, c *client) error {
 		ctx, cancel := context.WithTimeout(s.Ctx, 200*time.Millisecond)
 		defer cancel()
 
-		_ = nfs.Unmount(ctx, path) // Its node may be dead, as with umount -f.
+		_ = nfstest.Unmount(ctx, nfs, path) // Its node may be dead, as with umount -f.
 	})
 
 	root, _, err := nfs.Mount(ctx, path)

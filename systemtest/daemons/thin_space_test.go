@@ -7,7 +7,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
-	"github.com/pmsapp/pmsapp/internal/nfsclient"
+	"github.com/pmsapp/pmsapp/internal/nfsclient/nfstest"
 	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
 )
 
@@ -67,9 +67,9 @@ func TestShareReportsItsSpaceLikeDatastore(t *testing.T) {
 			return slices.ContainsFunc(s.Alerts, func(a api.Alert) bool { return a.Kind == kind })
 		})
 	}
-	awaitDF := func(what string, holds func(nfsclient.Fsstat) bool) {
+	awaitDF := func(what string, holds func(nfstest.FsstatResult) bool) {
 		awaitTrue(t, what, func() (bool, any) {
-			df, err := client.Fsstat(ctx, root)
+			df, err := nfstest.Fsstat(ctx, client, root)
 			return err == nil && holds(df), df
 		})
 	}
@@ -82,12 +82,12 @@ func TestShareReportsItsSpaceLikeDatastore(t *testing.T) {
 	_, err = c.Client().ResizeVolume(ctx, "s", api.NewSize{Size: 300 * mib})
 	c.Must(err)
 	fill(32, 64, 1) // The new space can be used at once.
-	awaitDF("df to promise no more than the pool has", func(df nfsclient.Fsstat) bool {
+	awaitDF("df to promise no more than the pool has", func(df nfstest.FsstatResult) bool {
 		return df.Total-df.Free == 64*mib && df.Avail > 100*mib && df.Avail < 128*mib
 	})
 
 	fill(4, 80, 0)
-	awaitDF("the zeros to return their space to the pool", func(df nfsclient.Fsstat) bool {
+	awaitDF("the zeros to return their space to the pool", func(df nfstest.FsstatResult) bool {
 		return df.Total-df.Free == 4*mib && df.Avail > 160*mib && df.Avail < 188*mib
 	})
 }

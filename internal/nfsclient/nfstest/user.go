@@ -1,5 +1,5 @@
 // Package nfstest has a simulated user of an NFS share, for tests with failovers. The user checks that the share
-// contains exactly what it has written.
+// contains exactly what it has written. The package also calls the procedures that only tests need.
 package nfstest
 
 import (

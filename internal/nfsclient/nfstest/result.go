@@ -1,9 +1,10 @@
-package nfsclient
+package nfstest
 
 import (
 	"fmt"
 
 	"github.com/pmsapp/pmsapp/internal/nfs3"
+	"github.com/pmsapp/pmsapp/internal/nfsclient"
 	"github.com/pmsapp/pmsapp/internal/xdr"
 )
 
@@ -14,7 +15,7 @@ func ReadResult(proc uint32, d *xdr.Decoder) error {
 	if !found {
 		return fmt.Errorf("%w: procedure %d has no known result", xdr.ErrSyntax, proc)
 	}
-	return Result(d, read)
+	return nfsclient.Result(d, read)
 }
 
 // results has, for each procedure, a function that reads the result behind the status.
@@ -46,10 +47,10 @@ var results = map[uint32]func(*xdr.Decoder, bool){
 		}
 	},
 	nfs3.ProcWrite:   wcc(1, 4+4+nfs3.VerifierSz),
-	nfs3.ProcCreate:  func(d *xdr.Decoder, ok bool) { ReadCreateResult(d, ok) },
-	nfs3.ProcMkdir:   func(d *xdr.Decoder, ok bool) { ReadCreateResult(d, ok) },
-	nfs3.ProcSymlink: func(d *xdr.Decoder, ok bool) { ReadCreateResult(d, ok) },
-	nfs3.ProcMknod:   func(d *xdr.Decoder, ok bool) { ReadCreateResult(d, ok) },
+	nfs3.ProcCreate:  func(d *xdr.Decoder, ok bool) { nfsclient.ReadCreateResult(d, ok) },
+	nfs3.ProcMkdir:   func(d *xdr.Decoder, ok bool) { nfsclient.ReadCreateResult(d, ok) },
+	nfs3.ProcSymlink: func(d *xdr.Decoder, ok bool) { nfsclient.ReadCreateResult(d, ok) },
+	nfs3.ProcMknod:   func(d *xdr.Decoder, ok bool) { nfsclient.ReadCreateResult(d, ok) },
 	nfs3.ProcRemove:  wcc(1, 0),
 	nfs3.ProcRmdir:   wcc(1, 0),
 	nfs3.ProcRename:  wcc(2, 0),
@@ -57,8 +58,8 @@ var results = map[uint32]func(*xdr.Decoder, bool){
 		nfs3.GetPostOp(d)
 		nfs3.GetWcc(d)
 	},
-	nfs3.ProcReaddir:     func(d *xdr.Decoder, ok bool) { listing(d, ok, false) },
-	nfs3.ProcReaddirplus: func(d *xdr.Decoder, ok bool) { listing(d, ok, true) },
+	nfs3.ProcReaddir:     func(d *xdr.Decoder, ok bool) { nfsclient.ReadListing(d, ok, false) },
+	nfs3.ProcReaddirplus: func(d *xdr.Decoder, ok bool) { nfsclient.ReadListing(d, ok, true) },
 	nfs3.ProcFsstat:      postOp(6*8 + 4),
 	nfs3.ProcFsinfo:      postOp(7*4 + 8 + 8 + 4),
 	nfs3.ProcPathconf:    postOp(2*4 + 4*4),

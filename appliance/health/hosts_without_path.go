@@ -16,7 +16,3 @@ type HostsWithoutPath struct {
 	// IsRefused says that the hosts have sessions with the server, which the volume's SCSI reservation does not admit.
 	IsRefused bool
 }
-
-// Todo says what an admin must do so that the hosts can reach the volume. The parameter virtual is the cluster's
-// virtual address, or empty if there is none.
-func (s HostsWithoutPath) Todo(virtual string) string { return s.args(virtual).Todo(s.Volume) }

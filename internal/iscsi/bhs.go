@@ -273,9 +273,6 @@ func (h *BHS) SetCID(v uint16) { binary.BigEndian.PutUint16(h[20:], v) }
 func (h *BHS) LoginStatus() LoginStatus     { return LoginStatus(binary.BigEndian.Uint16(h[36:])) }
 func (h *BHS) SetLoginStatus(s LoginStatus) { binary.BigEndian.PutUint16(h[36:], uint16(s)) }
 
-// SetTimes sets Time2Wait and Time2Retain of a Logout Response, in seconds.
-func (h *BHS) SetTimes(wait, r uint16) { h.put(40, uint32(wait)<<16|uint32(r)) }
-
 // Async Message: the event, the vendor's code and the three parameters.
 
 func (h *BHS) AsyncEvent() byte              { return h[36] }

@@ -49,9 +49,6 @@ type RecordReader struct {
 	first uint32 // the record mark that Begin has read
 }
 
-// Limit changes the largest size of records, beginning with the one after the next call of Begin.
-func (r *RecordReader) Limit(n int) { r.limit = n }
-
 // NewRecordReader returns a reader for records of at most limit bytes.
 func NewRecordReader(r io.Reader, limit int) *RecordReader {
 	return &RecordReader{r: bufio.NewReaderSize(r, 4096), limit: limit}

@@ -203,12 +203,6 @@ func (r *Repository) Checkpoints(ctx context.Context) ([]Backup, error) {
 	return r.backups(ctx, isCheckpoint)
 }
 
-// Backup returns a complete backup, or ErrNoBackup.
-func (r *Repository) Backup(ctx context.Context, id string) (Backup, error) {
-	b, err := r.loadBackup(ctx, id)
-	return b.Backup, err
-}
-
 // loadBackup loads the manifest of a complete backup. It does not accept the id of a checkpoint or a run.
 func (r *Repository) loadBackup(ctx context.Context, id string) (storedBackup, error) {
 	b, err := r.loadManifest(ctx, id)

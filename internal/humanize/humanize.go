@@ -13,10 +13,15 @@ const MostNamed = 3
 
 // Names lists the first MostNamed names, and counts the rest: "a, b, c and 2 more". The slice must not be empty.
 func Names(all []string) string {
-	if more := len(all) - MostNamed; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(all[:MostNamed], ", "), more)
+	return Abridged(all[:min(len(all), MostNamed)], len(all))
+}
+
+// Abridged lists the first names out of a total number, and counts the rest. The slice must not be empty.
+func Abridged(first []string, total int) string {
+	if more := total - len(first); more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(first, ", "), more)
 	}
-	return Listed(all, "and")
+	return Listed(first, "and")
 }
 
 // Listed joins all names into a list. The parameter last is the conjunction before the final name, such as "and". The

@@ -8,6 +8,8 @@ func TestWords(t *testing.T) {
 		{Names(all[:1]), "a"},
 		{Names(all[:3]), "a, b and c"},
 		{Names(all), "a, b, c and 2 more"},
+		{Abridged(all[:1], 9), "a and 8 more"},
+		{Abridged(all[:4], 4), "a, b, c and d"},
 		{Listed(all, "or"), "a, b, c, d or e"},
 		{Plural(all[:1], "is", "are"), "is"},
 		{Plural(all, "is", "are"), "are"},

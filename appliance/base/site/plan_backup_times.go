@@ -83,9 +83,6 @@ func (p *planner) describeInstants(chosen map[string]*api.Backup) (out []string)
 
 // abbreviateNames formats a list of volume names for a message. Of a long list it shows only the first few.
 func abbreviateNames(names []string) string {
-	const most = 5
-	if slices.Sort(names); len(names) > most+1 {
-		names = append(names[:most:most], fmt.Sprintf("%d more", len(names)-most))
-	}
+	slices.Sort(names)
 	return humanize.Names(names)
 }

@@ -37,6 +37,12 @@ func TestInstants(t *testing.T) {
 	}
 }
 
+func TestLongListOfVolumesCountsAllThatItOmits(t *testing.T) {
+	if got, want := abbreviateNames(strings.Fields("j i h g f e d c b a")), "a, b, c and 7 more"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 // TestGuestsOfSameRun: the guests are to come from the run that their disks have come from.
 func TestGuestsOfSameRun(t *testing.T) {
 	for run, want := range map[string]string{"": "--start", "noon": "--start --run noon"} {

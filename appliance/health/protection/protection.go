@@ -3,7 +3,6 @@
 package protection
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -341,9 +340,4 @@ func (f Facts) volumes(matches func(catalog.Volume) bool) (names []string) {
 }
 
 // listSome names the first of some volumes, and counts the others.
-func listSome(names []string) string {
-	if len(names) == 1 {
-		return names[0]
-	}
-	return fmt.Sprintf("%s and %d more", names[0], len(names)-1)
-}
+func listSome(names []string) string { return humanize.Abridged(names[:1], len(names)) }

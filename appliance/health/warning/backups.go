@@ -23,12 +23,7 @@ func VolumesOf(names []string) Volumes {
 	return Volumes{len(names), names[:min(len(names), maxNamedVolumes)]}
 }
 
-func (v Volumes) describe() string {
-	if v.Count > len(v.First) {
-		return fmt.Sprintf("%s and %d more", strings.Join(v.First, ", "), v.Count-len(v.First))
-	}
-	return humanize.Names(v.First)
-}
+func (v Volumes) describe() string { return humanize.Abridged(v.First, v.Count) }
 
 // LateBackups has the arguments of the warning BackupOverdue.
 type LateBackups struct {

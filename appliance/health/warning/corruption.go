@@ -148,14 +148,15 @@ func (a Loss) describePlaces() string {
 		names = append(names, strconv.Quote(shortenPath(path)))
 	}
 	if len(names) > 0 {
-		return "in " + humanize.Plural(names, "the file ", "the files ") + listWithMore(names, a.MoreFiles)
+		return "in " + humanize.Plural(names, "the file ", "the files ") +
+			humanize.Abridged(names, len(names)+a.MoreFiles)
 	}
 
 	for _, r := range a.Ranges {
 		names = append(names, fmt.Sprintf("%d to %d", r.Offset, r.Offset+r.Length-1))
 	}
 
-	return "at the bytes " + listWithMore(names, a.MoreRanges)
+	return "at the bytes " + humanize.Abridged(names, len(names)+a.MoreRanges)
 }
 
 func describeAffected(snapshots []string) string {
@@ -167,14 +168,6 @@ func describeAffected(snapshots []string) string {
 	}
 
 	return fmt.Sprintf("; %d snapshots are affected, too", len(snapshots))
-}
-
-func listWithMore(names []string, more int) string {
-	if more > 0 {
-		names = append(names, fmt.Sprintf("%d more", more))
-	}
-
-	return humanize.Listed(names, "and")
 }
 
 // shortenPath keeps the end of a long path, so that the advice still fits into the text of an alarm.

@@ -72,10 +72,7 @@ func (a MissingGuests) describe() string {
 	for _, g := range a.First {
 		names = append(names, g.describe())
 	}
-	if more := a.Count - len(names); more > 0 {
-		names = append(names, fmt.Sprintf("%d more", more))
-	}
-	return humanize.Names(names)
+	return humanize.Abridged(names, a.Count)
 }
 
 // GuestsMissing warns that new backup runs cannot restore some guests. There is one such warning for each reason, and

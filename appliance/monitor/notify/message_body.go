@@ -60,10 +60,8 @@ func (m *Message) urgency() Level {
 func (r Report) write(b *strings.Builder) {
 	fmt.Fprintf(b, "%s\n\nEffect on guests: %s\n", singleLine(r.Text), singleLine(r.Effect))
 	if names := r.Guests; len(names) > 0 {
-		if more := len(names) - maxGuests; more > 0 {
-			names = append(names[:maxGuests:maxGuests], fmt.Sprint(more, " more"))
-		}
-		fmt.Fprintf(b, "It concerns: %s\n", singleLine(humanize.Listed(names, "and")))
+		first := names[:min(len(names), maxGuests)]
+		fmt.Fprintf(b, "It concerns: %s\n", singleLine(humanize.Abridged(first, len(names))))
 	}
 	if r.path != "" {
 		fmt.Fprintf(b, "Path of the disk: %s\n", singleLine(r.path))

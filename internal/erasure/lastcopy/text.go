@@ -44,11 +44,7 @@ func List(all []Copy) string {
 		parts = append(parts, c.String())
 	}
 
-	if more := len(all) - len(parts); more > 0 {
-		parts = append(parts, fmt.Sprintf("%d more", more))
-	}
-
-	return humanize.Listed(parts, "and")
+	return humanize.Abridged(parts, len(all))
 }
 
 // Describe says what only a place has, in a clause that begins with the name of the place.

@@ -66,12 +66,12 @@ func removalHint(st *catalog.State, f health.Facts, m catalog.Node) string {
 	for _, v := range st.AllVolumes() {
 		if v.Foreign && slices.ContainsFunc(v.InSync, func(p catalog.Place) bool { return p.Node == m.ID }) {
 			return stepsForAllVolumes(st) + fmt.Sprintf("%s waits for volume force: have it go on with a replica "+
-				"elsewhere (pmsapp volume force %s), or give it up (%s)", v.Name, volumeArgument(v), discardCommands(v))
+				"elsewhere (pmsapp volume force %s), or give it up (%s)", v.Name, v.Argument(), discardCommands(v))
 		}
 		if only(v) {
 			return fmt.Sprintf("it has the only copy of %s: start it and drain it (pmsapp node drain %s), or, if it "+
 				"never comes back, go on with an older replica (pmsapp volume force %s) or give the data up (%s)",
-				v.Name, m.Name, volumeArgument(v), discardCommands(v))
+				v.Name, m.Name, v.Argument(), discardCommands(v))
 		}
 	}
 	for _, t := range st.Trash {
@@ -126,8 +126,8 @@ func removeRunningHint(st *catalog.State, m catalog.Node) string {
 				deleted += fmt.Sprintf(". %s is the id of volume %s, which is deleted and kept for its clones", v.ID,
 					v.Name)
 			}
-			volumes = append(volumes, volumeArgument(v))
-			steps = append(steps, fmt.Sprintf("pmsapp volume replica remove %s --node %s", volumeArgument(v), m.Name))
+			volumes = append(volumes, v.Argument())
+			steps = append(steps, fmt.Sprintf("pmsapp volume replica remove %s --node %s", v.Argument(), m.Name))
 		}
 	}
 	// All volumes are named, because no other list shows the deleted volumes that are kept only for their clones.
@@ -139,15 +139,6 @@ func removeRunningHint(st *catalog.State, m catalog.Node) string {
 	return fmt.Sprintf("do not stop %s: without its vote there would be no quorum, and all I/O would pause. While it "+
 		"runs, type %s. Or let another node join first: pmsapp node token%s", m.Name, strings.Join(steps, ", then "),
 		deleted)
-}
-
-// volumeArgument returns the name or id by which a command has to refer to a volume. A deleted volume that is kept for
-// its clones is found only by its id, because another volume may have its name.
-func volumeArgument(v catalog.Volume) string {
-	if v.Hidden != nil {
-		return v.ID.String()
-	}
-	return v.Name
 }
 
 // discardCommands returns the commands that give up the data of a volume that is not served.

@@ -82,3 +82,12 @@ func (s *State) deleteHidden(c Command, v Volume, b DeleteVolume) error {
 	}
 	return s.eraseVolume(v.asTrashed(), erasure.Unused, c.Time)
 }
+
+// Argument returns the name or id by which a command has to refer to a volume. A deleted volume that is kept for its
+// clones is found only by its id, because another volume may have its name.
+func (v Volume) Argument() string {
+	if v.Hidden != nil {
+		return v.ID.String()
+	}
+	return v.Name
+}

@@ -233,3 +233,13 @@ func (s *State) setMaps(v ids.Volume, all []Mapping) {
 	}
 	s.Maps[v] = all
 }
+
+// HostOf returns the name of the host that has an initiator, or "".
+func (s *State) HostOf(iqn string) string {
+	for _, h := range s.Hosts {
+		if slices.Contains(h.IQNs, iqn) {
+			return h.Name
+		}
+	}
+	return ""
+}

@@ -94,7 +94,7 @@ func (m *Manager) checkRecoveryCode(ctx context.Context, u catalog.User, f catal
 
 func (m *Manager) reportWrongCodes(ctx context.Context, user string) {
 	m.EventLog.Add(event.Event{Kind: event.PasswordRefused,
-		Args: event.Args{Case: event.WrongCodes, Name: user, Address: hostOf(api.CallerOf(ctx).From)}})
+		Args: event.Args{Case: event.WrongCodes, Name: user, Address: api.CallerOf(ctx).Address()}})
 }
 
 func errCodeWait(hint string, wait time.Duration) error {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net/netip"
 	"regexp"
 	"strconv"
 	"strings"
@@ -26,7 +25,7 @@ func entryOf(st *catalog.State, a api.Attempt, node string, at time.Time) catalo
 	} else if a.User != "" {
 		who = "an unknown user"
 	}
-	e := catalog.AuditEntry{Time: at.Unix(), Who: oneLine(who), From: hostOf(a.Caller.From), Node: node,
+	e := catalog.AuditEntry{Time: at.Unix(), Who: oneLine(who), From: a.Caller.Address(), Node: node,
 		Action: oneLine(withoutTokens(a.Action)), Call: oneLine(withoutTokens(a.Call))}
 	if a.Result != api.AuditOK {
 		e.Result = a.Result
@@ -51,15 +50,6 @@ func summaryOf(s repeats.Summary[catalog.AuditEntry]) catalog.AuditEntry {
 		e.Action = oneLine("made many different attempts, or from many addresses; the last time: " + e.Action)
 	}
 	return e
-}
-
-// hostOf returns the IP address in host:port, or "".
-func hostOf(address string) string {
-	at, err := netip.ParseAddrPort(address)
-	if err != nil {
-		return ""
-	}
-	return at.Addr().Unmap().WithZone("").String()
 }
 
 // oneLine escapes the characters that are not printable, so that a user's text can neither forge a line nor command a

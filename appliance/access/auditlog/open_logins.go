@@ -18,7 +18,7 @@ const (
 func (l *Log) trackLogin(a api.Attempt) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	login := openLogin{a.User, hostOf(a.Caller.From)}
+	login := openLogin{a.User, a.Caller.Address()}
 	_, isOpen := l.openLogins[login]
 	switch {
 	case a.BeganSession:

@@ -20,7 +20,7 @@ const (
 // AuditToken implements api.Auditor. The session of a user has its login in the log already, so its use is recorded
 // only if it comes from another address.
 func (l *Log) AuditToken(who api.Caller) {
-	from, action := hostOf(who.From), "was used from this address"
+	from, action := who.Address(), "was used from this address"
 	if !l.isNewUse(tokenUse{who.Name, string(who.Digest), from}) {
 		return
 	}

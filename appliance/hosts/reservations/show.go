@@ -35,7 +35,7 @@ func Show(st *catalog.State, v ids.Volume) *api.Reservation {
 	}
 
 	for _, initiator := range Holders(st, v) {
-		out.Holders = append(out.Holders, cmp.Or(hostOf(st, initiator), initiator))
+		out.Holders = append(out.Holders, cmp.Or(st.HostOf(initiator), initiator))
 	}
 	slices.Sort(out.Holders)
 	out.Holders = slices.Compact(out.Holders)
@@ -50,7 +50,7 @@ func Show(st *catalog.State, v ids.Volume) *api.Reservation {
 		if i < 0 {
 			i = len(out.Registered)
 			out.Registered = append(out.Registered,
-				api.Registration{Initiator: initiator, Host: hostOf(st, initiator), Key: key})
+				api.Registration{Initiator: initiator, Host: st.HostOf(initiator), Key: key})
 		}
 
 		paths := append(out.Registered[i].Paths, pathName(st, r.Port))
@@ -91,17 +91,6 @@ func HeldBy(st *catalog.State, initiators []string) (volumes []string) {
 	slices.Sort(volumes)
 
 	return volumes
-}
-
-// hostOf returns the name of the added host that has an initiator, or "".
-func hostOf(st *catalog.State, initiator string) string {
-	for _, h := range st.Hosts {
-		if slices.Contains(h.IQNs, initiator) {
-			return h.Name
-		}
-	}
-
-	return ""
 }
 
 // pathName returns an entry of api.Registration.Paths.

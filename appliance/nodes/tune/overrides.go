@@ -1,6 +1,7 @@
 package tune
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -44,7 +45,7 @@ func PerInitiator(all config.Timeouts, st *catalog.State) map[string]config.Host
 	}
 	for _, host := range Hosts(st.Tunables) {
 		if IsInitiator(host) {
-			add(host, hostOf(st, host))
+			add(host, cmp.Or(st.HostOf(host), host))
 		}
 		for _, iqn := range st.Hosts[host].IQNs {
 			add(iqn, host)
@@ -61,17 +62,6 @@ func Hosts(t catalog.Tunables) []string {
 	}
 	delete(names, "")
 	return slices.Sorted(maps.Keys(names))
-}
-
-// hostOf returns the name of the host that an initiator belongs to. If there is no such host, it returns iqn itself,
-// which matches no host's timeouts.
-func hostOf(st *catalog.State, iqn string) string {
-	for _, h := range st.Hosts {
-		if slices.Contains(h.IQNs, iqn) {
-			return h.Name
-		}
-	}
-	return iqn
 }
 
 // IsInitiator reports whether a name is that of an initiator (RFC 7143 4.2.7), not of a host.

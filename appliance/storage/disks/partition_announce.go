@@ -1,9 +1,7 @@
 package disks
 
 import (
-	"fmt"
 	"os"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -36,11 +34,5 @@ func Announce(d blockdev.Device) error {
 	if !gpt.HasOurs(head, end) {
 		return nil
 	}
-	part := unix.BlkpgPartition{Start: gpt.Start, Length: end - gpt.Start, Pno: 1}
-	arg := unix.BlkpgIoctlArg{Op: unix.BLKPG_ADD_PARTITION, Datalen: int32(unsafe.Sizeof(part)),
-		Data: (*byte)(unsafe.Pointer(&part))}
-	if _, _, e := unix.Syscall(unix.SYS_IOCTL, f.Fd(), unix.BLKPG, uintptr(unsafe.Pointer(&arg))); e != 0 {
-		return fmt.Errorf("telling the kernel of the partition on %s: %w", path, e)
-	}
-	return nil
+	return blockdev.SetPartition(f.Fd(), path, unix.BLKPG_ADD_PARTITION, gpt.Start, end)
 }

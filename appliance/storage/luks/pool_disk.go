@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -63,14 +62,12 @@ func (d claimedDisk) erase() error { return d.write(make([]byte, gpt.Start), 0) 
 func (d claimedDisk) announcePartition(end int64) (string, error) {
 	part, has := d.PartitionAt(gpt.Start)
 	if !has || part.Size() != end-gpt.Start {
-		p := unix.BlkpgPartition{Start: gpt.Start, Length: end - gpt.Start, Pno: 1}
-		arg := unix.BlkpgIoctlArg{Op: unix.BLKPG_ADD_PARTITION, Datalen: int32(unsafe.Sizeof(p)),
-			Data: (*byte)(unsafe.Pointer(&p))}
+		op := int32(unix.BLKPG_ADD_PARTITION)
 		if has {
-			arg.Op = unix.BLKPG_RESIZE_PARTITION
+			op = unix.BLKPG_RESIZE_PARTITION
 		}
-		if _, _, e := unix.Syscall(unix.SYS_IOCTL, d.claim.Fd(), unix.BLKPG, uintptr(unsafe.Pointer(&arg))); e != 0 {
-			return "", fmt.Errorf("telling the kernel of the partition on %s: %w", d.path, e)
+		if err := blockdev.SetPartition(d.claim.Fd(), d.path, op, gpt.Start, end); err != nil {
+			return "", err
 		}
 		part, _ = d.PartitionAt(gpt.Start)
 	}

@@ -115,7 +115,7 @@ func (g decommission) mayDropReplica(v catalog.Volume) error {
 		return nil // if no other replica is good, the controller refuses
 	}
 	return api.Errorf(api.ErrConflict, "start the nodes and fix the pools that are offline; pmsapp volume show "+
-		commandLineName(v)+" shows which",
+		v.Argument()+" shows which",
 		"only the replica of %s on %s can be reached now: hosts would wait without it", v.Name, g.node.Name)
 }
 
@@ -134,7 +134,7 @@ func (g decommission) lastReplicaError(st *catalog.State, v catalog.Volume) erro
 	}
 	why := api.Errorf(api.ErrConflict, "", "the last good replica of %s is there, and no other node has space for it",
 		v.Name)
-	statusHint := "; pmsapp volume show " + commandLineName(v) + " shows how far it is"
+	statusHint := "; pmsapp volume show " + v.Argument() + " shows how far it is"
 	switch {
 	case len(away) > 0:
 		why.Hint = fmt.Sprintf("start %s first, or fix its pool, and wait until the replica there is in sync",
@@ -159,7 +159,7 @@ func unreadableError(v catalog.Volume) error {
 		hint = fmt.Sprintf("give the data up (pmsapp volume purge %s --flatten)", v.ID)
 	}
 	if len(v.Replicas) > 1 {
-		hint = fmt.Sprintf("go on with an older copy (pmsapp volume force %s) or %s", commandLineName(v), hint)
+		hint = fmt.Sprintf("go on with an older copy (pmsapp volume force %s) or %s", v.Argument(), hint)
 	}
 	return api.Errorf(api.ErrConflict, "if the disk never works again, "+hint,
 		"the last good replica of %s is there, and nobody can read it now", v.Name)
@@ -187,15 +187,6 @@ func (g decommission) hasSpaceInSiblingPool(st *catalog.State, v catalog.Volume)
 func isLeavingAlready(v catalog.Volume, n ids.Node) bool {
 	_, leaves := v.LeaveOf(n)
 	return leaves
-}
-
-// commandLineName returns the name by which a command line has to refer to a volume. A deleted one is found only by its
-// id, because another volume may have its name.
-func commandLineName(v catalog.Volume) string {
-	if v.Hidden != nil {
-		return v.ID.String()
-	}
-	return v.Name
 }
 
 // cloneNamesOf returns the names of the clones that share data of a volume.

@@ -54,7 +54,7 @@ func planEvacuation(st *catalog.State, g decommission) (e evacuation, err error)
 // decide adds to the plan what happens to the replica of one volume.
 func (e *evacuation) decide(st *catalog.State, g decommission, v catalog.Volume) error {
 	if v.Foreign {
-		return api.Errorf(api.ErrConflict, "pmsapp volume force "+commandLineName(v)+" shows which replicas there are",
+		return api.Errorf(api.ErrConflict, "pmsapp volume force "+v.Argument()+" shows which replicas there are",
 			"%s waits for volume force", v.Name)
 	}
 	works := g.hasWorkingReplica(v)
@@ -164,7 +164,7 @@ func mayLeave(st *catalog.State, g decommission) (waits []string, err error) {
 		case takers.None():
 			return nil, api.Errorf(api.ErrConflict,
 				fmt.Sprintf("add a node, or give up the replica: pmsapp volume replica remove %s --node %s; "+
-					"for a restart or a repair nothing has to move: pmsapp hand-over", commandLineName(v), m.Name),
+					"for a restart or a repair nothing has to move: pmsapp hand-over", v.Argument(), m.Name),
 				"%s cannot be emptied: every other node that might take its replica of %s has one, or is being drained",
 				m.Name, v.Name)
 		case len(takers.Unavailable) == 0:

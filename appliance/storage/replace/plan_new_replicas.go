@@ -75,7 +75,7 @@ func (g decommission) checkCanTake(to scope, all []catalog.Volume, hint string) 
 				return UnencryptedTargetError(v)
 			}
 			if v.Class != "" {
-				hint += "; pmsapp volume set " + commandLineName(v) + " --class any lets it lie in any pool"
+				hint += "; pmsapp volume set " + v.Argument() + " --class any lets it lie in any pool"
 			}
 			return api.Errorf(api.ErrConflict, hint, "no pool of %s that works%s has %s free for the replica of %s",
 				to.node.Name, classSuffix(v), humanize.Bytes(need), v.Name)

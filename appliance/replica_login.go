@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
+	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
@@ -102,10 +103,8 @@ func (d keyedDialer) awaitEpoch(ctx context.Context, e peer.Epoch) error {
 	ctx, cancel := context.WithTimeout(ctx, rekeyRetryWindow)
 	defer cancel()
 	for d.state().Epoch < e {
-		select {
-		case <-ctx.Done():
+		if !await.Sleep(ctx, time.Millisecond) {
 			return errCatalogBehind
-		case <-time.After(time.Millisecond):
 		}
 	}
 	return nil
@@ -139,10 +138,8 @@ func (d keyedDialer) logIn(ctx context.Context, n ids.Node, open func(*remote.Di
 		if time.Since(begun) > rekeyRetryWindow {
 			return nil, last
 		}
-		select {
-		case <-ctx.Done():
+		if !await.Sleep(ctx, rekeyRetryPause) {
 			return nil, last
-		case <-time.After(rekeyRetryPause):
 		}
 	}
 }

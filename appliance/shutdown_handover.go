@@ -7,6 +7,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/hosts/serving"
 	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
@@ -98,10 +99,8 @@ func retryHandOver(ctx context.Context, hasSuccessor func() bool, handOver func(
 		if !isEarly || !hasSuccessor() {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !await.Sleep(ctx, pause) {
 			return err
-		case <-time.After(pause):
 		}
 	}
 }

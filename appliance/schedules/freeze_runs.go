@@ -8,6 +8,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -83,10 +84,8 @@ func (m *Manager) freezeNow(ctx context.Context, x catalog.Schedule, run ids.ID)
 			}
 			return r.freezes, notes, nil
 		}
-		select {
-		case <-ctx.Done():
+		if !await.Sleep(ctx, manualPollInterval) {
 			return nil, nil, ctx.Err()
-		case <-time.After(manualPollInterval):
 		}
 	}
 	return nil, nil, controller.ErrNotLeading

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/nfs"
 )
@@ -41,9 +42,7 @@ func retryCall[T any](ctx context.Context, open func(context.Context) (Files, er
 		if !hasStatus(err, nfs3.ErrJukebox) || time.Since(begun) >= retryTimeout {
 			return out, err
 		}
-		select {
-		case <-time.After(retryInterval):
-		case <-ctx.Done():
+		if !await.Sleep(ctx, retryInterval) {
 			return out, context.Cause(ctx)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/filetree"
 )
 
@@ -106,9 +107,7 @@ func (c *PendingSnapshot) savePass(ctx context.Context) (wrote int64, err error)
 func (c *PendingSnapshot) saveChangesLoop(ctx context.Context) {
 	defer close(c.idle)
 	for {
-		select {
-		case <-time.After(saveInterval):
-		case <-ctx.Done():
+		if !await.Sleep(ctx, saveInterval) {
 			return
 		}
 		// The pass uses the share's context and not ctx, because an interrupted pass would leave the image unusable.

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/kopia/kopia/repo/blob"
+
+	"github.com/pmsapp/pmsapp/internal/await"
 )
 
 // These are the keys of context values.
@@ -64,9 +66,7 @@ func (s *store) callNoResult(ctx context.Context, fn func(context.Context) error
 func sleepWithProgress(ctx context.Context, d time.Duration) error {
 	for ; d > 0; d -= time.Second {
 		noteProgress(ctx)
-		select {
-		case <-time.After(min(d, time.Second)):
-		case <-ctx.Done():
+		if !await.Sleep(ctx, min(d, time.Second)) {
 			return context.Cause(ctx)
 		}
 	}

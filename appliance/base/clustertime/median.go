@@ -10,6 +10,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -93,10 +94,7 @@ func (k *medianClock) run(ctx context.Context) {
 		case round < int(time.Minute/clockSoon) && (len(errs) > 0 || len(all) == 0):
 			pause = clockSoon
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		await.Sleep(ctx, pause)
 	}
 }
 

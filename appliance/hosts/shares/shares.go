@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -195,10 +196,7 @@ func (s *Shares) keepOpen(ctx context.Context, x *servedShare, v ids.Volume, epo
 		} else if ctx.Err() == nil {
 			s.cfg.Log.Warn("a share could not be opened yet", "volume", v.String(), "epoch", epoch, "err", err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(reopenDelay):
-		}
+		await.Sleep(ctx, reopenDelay)
 	}
 }
 

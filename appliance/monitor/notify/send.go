@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"maps"
 	"net/mail"
 	"net/url"
 	"slices"
@@ -53,13 +54,7 @@ func forms() map[string]deliveryMethod {
 
 // Forms returns the sorted names of all delivery methods, such as "mail" and "slack". They are the valid values of
 // Receiver.Form.
-func Forms() (all []string) {
-	for name := range forms() {
-		all = append(all, name)
-	}
-	slices.Sort(all)
-	return all
-}
+func Forms() []string { return slices.Sorted(maps.Keys(forms())) }
 
 // errReceiver is returned for settings of a receiver with which no message could be delivered.
 var errReceiver = fault.New(fault.Invalid, "the receiver", "")

@@ -17,6 +17,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/appliance/nodes/systemd"
 	"github.com/pmsapp/pmsapp/appliance/nodes/ups"
+	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -259,9 +260,7 @@ func (o powerShutdown) shutDown(ctx context.Context) error {
 		case err == nil:
 			return nil
 		}
-		select {
-		case <-time.After(leaderPause):
-		case <-ctx.Done():
+		if !await.Sleep(ctx, leaderPause) {
 			return err
 		}
 	}

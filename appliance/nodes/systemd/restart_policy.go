@@ -14,6 +14,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/pmsapp/pmsapp/internal/await"
 )
 
 // minLifetime is how long a process lives at least under a service manager, even if its start fails at once. Together
@@ -23,10 +25,7 @@ const minLifetime = 2 * time.Second
 
 // AwaitMinLifetime waits until minLifetime after began, unless ctx ends.
 func AwaitMinLifetime(ctx context.Context, began time.Time) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(time.Until(began.Add(minLifetime))):
-	}
+	await.Sleep(ctx, time.Until(began.Add(minLifetime)))
 }
 
 // IsManaged reports whether a service manager has started this process (systemd.exec(5), INVOCATION_ID).

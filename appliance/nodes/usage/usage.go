@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/procfs"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/await"
 )
 
 // interval is the time between the two readings of the kernel's counters.
@@ -37,9 +38,7 @@ func Measure(ctx context.Context, root string) (api.NodeUsage, error) {
 		return api.NodeUsage{}, fmt.Errorf("reading the kernel's counters: %w", err)
 	}
 
-	select {
-	case <-time.After(interval):
-	case <-ctx.Done():
+	if !await.Sleep(ctx, interval) {
 		return api.NodeUsage{}, ctx.Err()
 	}
 

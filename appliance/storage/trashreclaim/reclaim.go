@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -78,10 +79,7 @@ func (t *Reclaimer) Reclaim(ctx context.Context, c Cluster, p catalog.Place) boo
 	if !t.sparesSnapshots(ctx, c, p) {
 		return false
 	}
-	select {
-	case <-ctx.Done():
-	case <-time.After(retryDelay):
-	}
+	await.Sleep(ctx, retryDelay)
 	return true
 }
 

@@ -377,12 +377,12 @@ func TestRemoveRenameLink(t *testing.T) {
 
 func TestFilesystem(t *testing.T) {
 	d, ctx := open(t), t.Context()
-	if i, err := nfstest.Fsinfo(ctx, d.c, d.root); err != nil || i.RtMax != 1<<20 || i.WtMax != 1<<20 || i.MaxFile != 16<<40 ||
-		i.Attr == nil || i.Properties != 0x1b {
+	if i, err := nfstest.Fsinfo(ctx, d.c, d.root); err != nil || i.RtMax != 1<<20 || i.WtMax != 1<<20 ||
+		i.MaxFile != 16<<40 || i.Attr == nil || i.Properties != 0x1b {
 		t.Errorf("%v %+v", err, i)
 	}
-	if p, err := nfstest.Pathconf(ctx, d.c, d.root); err != nil || p.NameMax != 255 || !p.NoTrunc || p.CaseInsensitive ||
-		p.Attr == nil {
+	if p, err := nfstest.Pathconf(ctx, d.c, d.root); err != nil || p.NameMax != 255 || !p.NoTrunc ||
+		p.CaseInsensitive || p.Attr == nil {
 		t.Errorf("%v %+v", err, p)
 	}
 	if s, err := nfstest.Fsstat(ctx, d.c, d.root); err != nil || s.Total != shareSize || s.Files == 0 || s.Attr == nil {

@@ -59,6 +59,7 @@ var otherFiles = map[string]string{
 	"certificate upload key":        "it is sent as it is, and package webcert tests its forms",
 	"init restore":                  "a backup is no text",
 	"volume import from":            "a disk image is no text",
+	"volume create from":            "a disk image is no text",
 	"pool inspect mapfile":          "ddrescue writes it",
 	"pool extract mapfile":          "ddrescue writes it",
 	"admin token out":               "the command writes it",
@@ -149,8 +150,8 @@ func TestGivenFiles(t *testing.T) {
 			refused["Windows-1252"] = strings.ReplaceAll(g.forms["plain"], "é", "\xe9")
 		}
 		for form, saved := range refused {
-			if sent, said := run(g.command, saved); sent != "" || !strings.Contains(said, "UTF-8") {
-				t.Errorf("%s, %s: sent %q and said %q, want no call, and the encodings", name, form, sent, said)
+			if sent, said := run(g.command, saved); strings.Contains(sent, "{") || !strings.Contains(said, "UTF-8") {
+				t.Errorf("%s, %s: sent %q and said %q, want no body, and the encodings", name, form, sent, said)
 			}
 		}
 	}

@@ -18,7 +18,7 @@ type accessKey struct {
 }
 
 // bareKeyID matches a line that is neither the heading of a table, nor a setting, nor JSON. An id may be base64.
-var bareKeyID = regexp.MustCompile(`^[^\s=,;"'{}\[\]<>#]+=*$`)
+var bareKeyID = regexp.MustCompile(`^[^\s\pC=,;"'{}\[\]<>#]+=*$`)
 
 // readAccessKey reads a key for S3: two lines with its id and its secret, or one of the files that AWS gives. It
 // refuses any other text, because the server would answer a misread key as it answers a wrong one.
@@ -39,7 +39,7 @@ func readAccessKey(e *env, file string) (accessKey, error) {
 	}
 
 	keys := slices.Concat(keysInCSV(text), keysInJSON(text), keysInCredentials(text))
-	keys = slices.DeleteFunc(keys, func(k accessKey) bool { return k.ID == "" || k.Secret == "" })
+	keys = slices.DeleteFunc(keys, func(k accessKey) bool { return !bareKeyID.MatchString(k.ID) || k.Secret == "" })
 	switch keys = slices.Compact(keys); {
 	case len(keys) == 1:
 		return keys[0], nil
@@ -68,7 +68,10 @@ func keysInCSV(text string) (keys []accessKey) {
 		return nil
 	}
 
-	id, secret := slices.Index(rows[0], "Access key ID"), slices.Index(rows[0], "Secret access key")
+	column := func(name string) int {
+		return slices.IndexFunc(rows[0], func(heading string) bool { return strings.EqualFold(heading, name) })
+	}
+	id, secret := column("Access key ID"), column("Secret access key")
 	if id < 0 || secret < 0 {
 		return nil
 	}
@@ -94,7 +97,8 @@ func keysInJSON(text string) []accessKey {
 
 // keysInCredentials reads the profiles of ~/.aws/credentials.
 func keysInCredentials(text string) (keys []accessKey) {
-	file, err := ini.LoadSources(ini.LoadOptions{IgnoreInlineComment: true, IgnoreContinuation: true}, []byte(text))
+	options := ini.LoadOptions{SpaceBeforeInlineComment: true, IgnoreContinuation: true}
+	file, err := ini.LoadSources(options, []byte(text))
 	if err != nil {
 		return nil
 	}

@@ -40,10 +40,11 @@ func TestKeyFilesOfAWSGiveTheSameKeyAsTwoLines(t *testing.T) {
 		"$ID\n$SECRET\n",
 		"$ID \n\t$SECRET\n\n",
 		"Access key ID,Secret access key\n$ID,$SECRET\n",
+		"User Name,Access Key Id,Secret Access Key\nme,$ID,$SECRET\n",
 		"User name,Password,Access key ID,Secret access key,Console login link\nme,,$ID,$SECRET,https://a.example\n",
 		`{"AccessKey": {"UserName": "me",` + "\n" + `"AccessKeyId": "$ID", "SecretAccessKey": "$SECRET"}}`,
 		`{"AccessKey": {"AccessKeyId": "$ID", "SecretAccessKey": "made\/up+#secret="}}`,
-		"[default]\naws_access_key_id = $ID\naws_secret_access_key = $SECRET\nregion = r\n",
+		"[default]\naws_access_key_id = $ID # office\naws_secret_access_key = $SECRET\nregion = r\n",
 	} {
 		for form := range savedtest.Files("") {
 			if sent, said := add(text, form); !strings.Contains(sent, `"`+id+`"`) ||

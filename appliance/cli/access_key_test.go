@@ -13,7 +13,7 @@ import (
 
 // addWithKeyFile returns a function that runs `repository add` with a text as its key file, in which $ID and
 // $SECRET stand for the parts of a key.
-func addWithKeyFile(t *testing.T, id, secret string) func(text, form string) (sent, said string) {
+func addWithKeyFile(t *testing.T, id, secret string) func(text, form string) (sent, printed string) {
 	var calls recorder
 	flags, _ := serveAPI(t, &calls)
 	file := filepath.Join(t.TempDir(), "key")
@@ -47,9 +47,9 @@ func TestKeyFilesOfAWSGiveTheSameKeyAsTwoLines(t *testing.T) {
 		"[default]\naws_access_key_id = $ID # office\naws_secret_access_key = $SECRET\nregion = r\n",
 	} {
 		for form := range savedtest.Files("") {
-			if sent, said := add(text, form); !strings.Contains(sent, `"`+id+`"`) ||
+			if sent, printed := add(text, form); !strings.Contains(sent, `"`+id+`"`) ||
 				!strings.Contains(sent, `"`+secret+`"`) {
-				t.Errorf("%q, %s: sent %q and said %q, want the key to be sent", text, form, sent, said)
+				t.Errorf("%q, %s: sent %q and printed %q, want the key to be sent", text, form, sent, printed)
 			}
 		}
 	}
@@ -72,8 +72,8 @@ func TestOtherKeyFilesAreRefusedBeforeAnyCall(t *testing.T) {
 		"$ID $SECRET\n":                                              formats,
 		"Access key ID,Secret access key\n$ID,$SECRET\nc,d\n":        "several access keys",
 	} {
-		if sent, said := add(text, "CRLF"); sent != "" || !strings.Contains(said, want) {
-			t.Errorf("%q: sent %q and said %q, want no call, and %q", text, sent, said, want)
+		if sent, printed := add(text, "CRLF"); sent != "" || !strings.Contains(printed, want) {
+			t.Errorf("%q: sent %q and printed %q, want no call, and %q", text, sent, printed, want)
 		}
 	}
 }

@@ -100,6 +100,7 @@ func (repositoryAddCmd) Help() string {
 	return "A repository's directory cannot be inside a pool, the state directory or a pmsApp share. If a " +
 		"versioned bucket lacks a lifecycle rule, pmsapp status warns of that, provided that the access key is " +
 		"allowed to list versions. The provider Wasabi bills each object for at least 90 days.\n\n" +
+		"Instead of two lines, --key-file also takes the CSV file, the JSON or the credentials file of AWS.\n\n" +
 		"With --removable, pmsapp status also warns if one disk stays unplugged for too long: for five weeks if " +
 		"two disks take turns, for ten weeks if three do, and so on. While a disk is unplugged, its backups are " +
 		"not checked, and the pools keep the snapshot of its last backup.\n\n" +

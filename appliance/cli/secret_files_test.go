@@ -127,7 +127,7 @@ func TestGivenFiles(t *testing.T) {
 		}
 	}
 	file := filepath.Join(t.TempDir(), "given")
-	run := func(command, saved string) (sent, said string) {
+	run := func(command, saved string) (sent, printed string) {
 		if err := os.WriteFile(file, []byte(saved), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -140,8 +140,8 @@ func TestGivenFiles(t *testing.T) {
 	for name, g := range given {
 		want, _ := json.Marshal(g.want)
 		for form, saved := range g.forms {
-			if sent, said := run(g.command, saved); !strings.Contains(sent, string(want)) {
-				t.Errorf("%s, %s: the cluster has got %q, and the command says: %s", name, form, sent, said)
+			if sent, printed := run(g.command, saved); !strings.Contains(sent, string(want)) {
+				t.Errorf("%s, %s: the cluster has got %q, and the command says: %s", name, form, sent, printed)
 			}
 		}
 
@@ -150,15 +150,16 @@ func TestGivenFiles(t *testing.T) {
 			refused["Windows-1252"] = strings.ReplaceAll(g.forms["plain"], "é", "\xe9")
 		}
 		for form, saved := range refused {
-			if sent, said := run(g.command, saved); strings.Contains(sent, "{") || !strings.Contains(said, "UTF-8") {
-				t.Errorf("%s, %s: sent %q and said %q, want no body, and the encodings", name, form, sent, said)
+			sent, printed := run(g.command, saved)
+			if strings.Contains(sent, "{") || !strings.Contains(printed, "UTF-8") {
+				t.Errorf("%s, %s: sent %q and printed %q, want no body, and the encodings", name, form, sent, printed)
 			}
 		}
 	}
 
 	for form, saved := range savedtest.Mangled(token + "\n") {
-		if sent, said := run("status --token-file", saved); sent != "" || !strings.Contains(said, "text") {
-			t.Errorf("a token, %s: sent %q and said %q, want no call, and the cause", form, sent, said)
+		if sent, printed := run("status --token-file", saved); sent != "" || !strings.Contains(printed, "text") {
+			t.Errorf("a token, %s: sent %q and printed %q, want no call, and the cause", form, sent, printed)
 		}
 	}
 }

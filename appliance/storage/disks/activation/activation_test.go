@@ -218,7 +218,7 @@ func TestVolumeIsInactiveIfItsOwnArrayIsStopped(t *testing.T) {
 
 func TestInactiveVolumeBelowADirectoryIsAlsoMounted(t *testing.T) {
 	const want = "lvchange --activate y vg/pool && mount /srv"
-	m := newMachine(t, settings{files: files{"etc/fstab": "1 1 0:1 / /srv rw - xfs /dev/vg/pool nofail\n"}})
+	m := newMachine(t, settings{files: files{"etc/fstab": "/dev/vg/pool /srv xfs nofail 0 0\n"}})
 
 	if got := m.InspectMissing(t.Context(), "/srv/pool", ""); len(got) != 1 || got[0].Command != want {
 		t.Errorf("got the findings %v, want the command %q", got, want)

@@ -280,6 +280,3 @@ func TestNames(t *testing.T) {
 		t.Error(s, err)
 	}
 }
-
-// Ready reports whether this node serves every unit, or holds its I/O.
-func (r *Registry) Ready() bool { return r.ReadyExcept(func(ids.Volume) bool { return false }) }

@@ -191,6 +191,9 @@ func (r *Registry) isHere(v ids.Volume) bool {
 	return r.devices[v].Device != nil || w != nil && w.why != expected
 }
 
+// Ready reports whether this node serves every unit, or holds its I/O. Only then may it take the virtual address.
+func (r *Registry) Ready() bool { return r.ReadyExcept(func(ids.Volume) bool { return false }) }
+
 // ExecuteForwarded makes the unit of a volume execute a command that another node has forwarded; see
 // scsi.LU.ExecuteForwarded. The result served is false if this node does not serve the volume, and then nothing was
 // done.

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"maps"
 	"net/mail"
 	"net/url"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/input"
+	"github.com/pmsapp/pmsapp/internal/textfile"
 )
 
 // sendTimeout is how long one attempt to deliver a message may take.
@@ -52,13 +54,7 @@ func forms() map[string]deliveryMethod {
 
 // Forms returns the sorted names of all delivery methods, such as "mail" and "slack". They are the valid values of
 // Receiver.Form.
-func Forms() (all []string) {
-	for name := range forms() {
-		all = append(all, name)
-	}
-	slices.Sort(all)
-	return all
-}
+func Forms() []string { return slices.Sorted(maps.Keys(forms())) }
 
 // errReceiver is returned for settings of a receiver with which no message could be delivered.
 var errReceiver = fault.New(fault.Invalid, "the receiver", "")
@@ -86,8 +82,8 @@ func Check(r catalog.Receiver) error {
 	if _, err := ParseLevel(r.MinLevel); err != nil {
 		return invalidSetting("least", "%v", err)
 	}
-	if len(r.CA) > 0 && !x509.NewCertPool().AppendCertsFromPEM(r.CA) {
-		return invalidSetting("ca", "the CA's file has no certificate (PEM: -----BEGIN CERTIFICATE-----)")
+	if _, err := textfile.CAs(r.CA); len(r.CA) > 0 && err != nil {
+		return invalidSetting("ca", "the CA's file %v", err)
 	}
 	for field, text := range map[string]string{"url": r.URL, "user": r.User, "secret": string(r.Secret),
 		"refresh_token": string(r.Refresh), "client_id": r.ClientID} {

@@ -99,7 +99,7 @@ func TestResize(t *testing.T) {
 	c.Must(c.Start(1))
 	c.AwaitStatus("all to be in sync", synced)
 	data, err := os.Stat(find(t, filepath.Join(c.Nodes[1].Config.Pools[0], "replicas"), "data"))
-	if err != nil || data.Size() != 64<<20 {
+	if err != nil || data.Size()>>20 != 64 { // The checksum log lies behind the data.
 		t.Errorf("node2's replica: %v %v", data, err)
 	}
 	cancel()

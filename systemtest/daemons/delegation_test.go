@@ -255,6 +255,7 @@ func (l *ledger) checkStored(t testing.TB, v api.Volume) {
 	for _, r := range v.Replicas {
 		content, err := os.ReadFile(filepath.Join(r.Pool, "replicas", v.ID, "data"))
 		testsite.Must(t, err)
+		content = content[:v.Size] // The checksum logs behind the data differ.
 		l.checkAll(t, "the replica of "+v.Name+" on "+r.Node, content)
 		if first == nil {
 			first = content

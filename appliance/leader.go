@@ -30,6 +30,9 @@ type leadership struct {
 	ready   chan struct{} // closed when the node has started completely; the observer methods wait for that
 	stopped chan struct{} // closed when the node stops; ends the wait in awaitReady
 
+	atFloor    chan struct{} // closed when the catalog is at catalog.Floor, and the node is ready
+	reachFloor func()        // closes atFloor; may be called again
+
 	coldStart coldStart
 
 	// isLoopDue makes the method run do at its next tick what it does when it is woken. Changes of single replicas set
@@ -55,7 +58,9 @@ type leadership struct {
 }
 
 func newLeadership(n *node) *leadership {
-	return &leadership{node: n,
+	atFloor := make(chan struct{})
+
+	return &leadership{node: n, atFloor: atFloor, reachFloor: sync.OnceFunc(func() { close(atFloor) }),
 		wake: make(chan struct{}, 1), ready: make(chan struct{}), stopped: make(chan struct{}),
 		mirrors: map[ids.Volume]controller.Mirror{}, openSnapshots: map[ids.Volume]servedSnapshot{},
 		rollingBack: map[ids.Volume]bool{}, delegated: map[ids.Volume]bool{}, asShare: map[ids.Volume]bool{}}
@@ -69,6 +74,16 @@ func (l *leadership) awaitReady() bool {
 	case <-l.stopped:
 		return false
 	}
+}
+
+// hasReachedFloor tells whether the catalog is at the floor. If so, it lets the start of the node go on.
+func (l *leadership) hasReachedFloor() bool {
+	is := l.node.cluster.State().IsAtFloor()
+	if is {
+		l.reachFloor()
+	}
+
+	return is
 }
 
 // wakeLoop makes the loop in the method run check the state again now. It does not block.
@@ -133,7 +148,7 @@ func (l *leadership) Follows() {
 // Changed implements cluster.Observer. After a change of the catalog, it updates the iSCSI targets and notifies the
 // other parts of the node.
 func (l *leadership) Changed() {
-	if !l.awaitReady() || l.node.refusesCatalog() {
+	if !l.awaitReady() || l.node.refusesCatalog() || !l.hasReachedFloor() {
 		return
 	}
 	l.node.homes.Wake()

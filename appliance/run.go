@@ -214,6 +214,7 @@ func (n *node) run(ctx context.Context, reloads <-chan config.Reloadable) (err e
 	}
 	n.timeouts.Apply()  // applies the timeouts that admins have set for the cluster
 	close(n.lead.ready) // from now on the node acts on what the cluster reports
+	n.lead.hasReachedFloor()
 
 	var work sync.WaitGroup
 	loops, cancel := context.WithCancel(context.Background())
@@ -274,6 +275,16 @@ func (n *node) run(ctx context.Context, reloads <-chan config.Reloadable) (err e
 // in it must stop the node, so that another node takes over. All other background work belongs in loops.go.
 func (n *node) startServers(ctx context.Context, work *sync.WaitGroup) {
 	work.Go(func() { n.lead.run(ctx) })
+	work.Go(func() { n.failOnServeError("the API", n.web.ServeTLS(n.sockets.api, "", "")) })
+	work.Go(func() {
+		if n.awaitFloor(ctx) {
+			n.startServing(ctx, work)
+		}
+	})
+}
+
+// startServing starts the part of the background work that needs a catalog at the floor.
+func (n *node) startServing(ctx context.Context, work *sync.WaitGroup) {
 	work.Go(func() { n.homes.Run(ctx) })
 	work.Go(func() {
 		n.runner.Run(ctx, n.loops()...)
@@ -284,7 +295,6 @@ func (n *node) startServers(ctx context.Context, work *sync.WaitGroup) {
 	}
 	work.Go(func() { n.failOnServeError("the sessions of other nodes", n.target.Serve(n.sockets.routedSessions)) })
 	work.Go(func() { n.shares.Run(ctx, n.fail) })
-	work.Go(func() { n.failOnServeError("the API", n.web.ServeTLS(n.sockets.api, "", "")) })
 }
 
 // setLeaving notes that this node is stopping.

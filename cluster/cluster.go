@@ -87,7 +87,7 @@ type testSeams struct {
 // method runs.
 type Observer interface {
 	// Leads is called when this node has become the Raft leader and has applied all log entries that were committed
-	// before its election.
+	// before its election, and the catalog is at catalog.Floor.
 	Leads()
 	// Follows is called when this node is not the leader, or has ceased to be the leader.
 	Follows()
@@ -126,7 +126,7 @@ type Cluster struct {
 	ctx         context.Context
 	cancel      context.CancelFunc
 	work        sync.WaitGroup
-	leads       atomic.Bool // Observer.Leads was called, and Observer.Follows was not called since
+	leads       atomic.Bool // this storage node was elected, and has applied all that was committed before
 	probingDisk atomic.Bool // a write of ProbeDisk is pending, or has ended within diskProbeInterval
 	// idleStreams and runningCalls are those of CallIdempotent.
 	idleStreams  streamPool

@@ -45,14 +45,23 @@ func (c *Cluster) CA() (*x509.Certificate, error) {
 func (c *Cluster) State() *catalog.State { return c.fsm.state.Load() }
 
 // IsLeader tells whether this node leads and has applied everything that was committed before it became the leader.
-func (c *Cluster) IsLeader() bool {
+// It is false while the catalog is below catalog.Floor.
+func (c *Cluster) IsLeader() bool { return c.leadsRaft() && c.State().IsAtFloor() }
+
+// leadsRaft is IsLeader at any version of the catalog.
+func (c *Cluster) leadsRaft() bool {
 	return c.leads.Load() && c.raft.State() == raft.Leader && !c.isSuperseded()
 }
 
 // VerifyLeader tells whether this node leads, and has a quorum of the voters confirm that now. IsLeader alone is not
 // certain, because a process that was suspended may still believe that it leads.
 func (c *Cluster) VerifyLeader(ctx context.Context) bool {
-	if !c.IsLeader() {
+	return c.State().IsAtFloor() && c.verifyRaftLeader(ctx)
+}
+
+// verifyRaftLeader is VerifyLeader at any version of the catalog.
+func (c *Cluster) verifyRaftLeader(ctx context.Context) bool {
+	if !c.leadsRaft() {
 		return false
 	}
 	f := c.raft.VerifyLeader()

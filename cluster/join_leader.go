@@ -54,7 +54,7 @@ func (c *Cluster) JoinToken(request string) (text string, digest []byte) {
 // handleJoin answers a machine that wants to join with a token. The leader decides; any other node passes the request
 // on to the leader.
 func (c *Cluster) handleJoin(ctx context.Context, _ ids.Node, body json.RawMessage) (any, error) {
-	if !c.IsLeader() {
+	if !c.leadsRaft() {
 		return forwardToLeader(ctx, c, joinMethod, body)
 	}
 	var req joinRequest

@@ -37,7 +37,7 @@ func (c *Cluster) watchKeys() {
 		}
 		pause = 2 * time.Second
 		c.adoptKeys()
-		if !c.IsLeader() {
+		if !c.leadsRaft() {
 			continue
 		}
 		if err := c.recordKeys(c.ctx); err != nil {

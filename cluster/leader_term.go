@@ -8,8 +8,7 @@ import (
 
 // ConfirmTerm tells whether this node has led at some moment of the call, so that its state has everything that any
 // leader has acted on before. It asks the voters for their terms. VerifyLeader is cheaper, but Raft also counts answers
-// to heartbeats that were sent before the call, as before a suspension of this machine. Nodes answer from catalog
-// version 21 on.
+// to heartbeats that were sent before the call, as before a suspension of this machine.
 func (c *Cluster) ConfirmTerm(ctx context.Context) bool {
 	term := c.raft.CurrentTerm()
 	if !c.IsLeader() {

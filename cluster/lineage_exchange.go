@@ -140,7 +140,7 @@ func (c *Cluster) lineageMessageFor(name string) lineageMessage {
 		}
 	}
 	// Only the leader judges the reported replicas, because another node's catalog may be out of date.
-	if seen := c.lineage.contactWith(name); seen.report != nil && c.IsLeader() {
+	if seen := c.lineage.contactWith(name); seen.report != nil && c.leadsRaft() {
 		s.Verdict = &divergenceVerdict{lineage.Compare(c.State(), seen.report.Replicas).Names()}
 	}
 	return s

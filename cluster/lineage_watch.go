@@ -144,7 +144,7 @@ func (c *Cluster) watchLineage() {
 
 // noteLeader sets hadLeader to the present time if this node knows a leader that is a storage node.
 func (c *Cluster) noteLeader() {
-	if n, known := c.State().Nodes[c.Leader()]; known && !n.Witness && (n.ID != c.Self() || c.IsLeader()) {
+	if n, known := c.State().Nodes[c.Leader()]; known && !n.Witness && (n.ID != c.Self() || c.leadsRaft()) {
 		c.lineage.mu.Lock()
 		defer c.lineage.mu.Unlock()
 		c.lineage.hadLeader = time.Now()

@@ -66,7 +66,7 @@ func (c *Cluster) verifyReplication(ctx context.Context, n catalog.Node) error {
 	term, last := c.raft.CurrentTerm(), c.raft.LastIndex()
 	hasLog := func() bool { return c.transport.hasAcknowledged(raft.ServerID(n.ID.String()), term, last) }
 
-	await.True(ctx, func() bool { return hasLog() || !c.IsLeader() })
+	await.True(ctx, func() bool { return hasLog() || !c.leadsRaft() })
 	if !hasLog() {
 		return fmt.Errorf("%w: it has not acknowledged the log at %s", ErrCall, n.Address)
 	}

@@ -116,5 +116,5 @@ func (c *Cluster) tryConnection(ctx context.Context, node ids.Node, address stri
 
 // IsUnreachable reports whether a node runs and calls this leader, which cannot connect to the node's address.
 func (c *Cluster) IsUnreachable(node ids.Node) bool {
-	return c.IsLeader() && c.callbacks.isUnreachable(node)
+	return c.leadsRaft() && c.callbacks.isUnreachable(node)
 }

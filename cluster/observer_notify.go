@@ -13,15 +13,25 @@ import (
 )
 
 // watchLeadership tells the observer whether this node leads. It calls Leads only after a Raft barrier, when all log
-// entries that were committed before the election are applied.
+// entries that were committed before the election are applied, and the catalog is at the floor.
 func (c *Cluster) watchLeadership() {
 	leading := false
 	var term uint64 // the term in which this node leads, or led last
 	var retry <-chan time.Time
 	var passedOn oddTransfers
+	told := false // Leads was called, and Follows was not called since
 	follows := func() {
-		if c.leads.Swap(false) {
+		c.leads.Store(false)
+		if told {
+			told = false
 			c.cfg.Observer.Follows()
+		}
+	}
+	leads := func() {
+		if told = c.raiseToFloor(); told {
+			c.cfg.Observer.Leads()
+		} else {
+			retry = time.After(raisePause)
 		}
 	}
 	for {
@@ -42,10 +52,11 @@ func (c *Cluster) watchLeadership() {
 		case <-retry:
 		}
 		retry = nil
-		if !leading {
+		if !leading || told {
 			continue
 		}
 		if c.leads.Load() {
+			leads()
 			continue
 		}
 		if err := c.raft.Barrier(10 * time.Second).Error(); err != nil {
@@ -75,7 +86,7 @@ func (c *Cluster) watchLeadership() {
 			continue
 		}
 		c.leads.Store(true)
-		c.cfg.Observer.Leads()
+		leads()
 	}
 }
 

@@ -202,10 +202,10 @@ func (c *Cluster) queryMembership(ctx context.Context, q membershipQuery) (membe
 // handleMembership answers the query whether a peer belongs to the cluster. A node that does not lead forwards the
 // query to the leader.
 func (c *Cluster) handleMembership(ctx context.Context, _ ids.Node, q membershipQuery) (membershipQuery, error) {
-	if !c.IsLeader() {
+	if !c.leadsRaft() {
 		return CallLeader(ctx, c, membershipMethod, q)
 	}
-	if !c.VerifyLeader(ctx) {
+	if !c.verifyRaftLeader(ctx) {
 		return q, ErrNoLeader
 	}
 	q.Member = !c.wasRemoved(q.Node) && c.peerStatus(peer{q.Node, q.Key, q.CA}) == catalog.PeerMember

@@ -44,7 +44,7 @@ func (c *Cluster) mustNotServe() bool {
 // leader, but must not serve because it has lost its state directory.
 func (c *Cluster) ServingLeader() ids.Node {
 	l := c.Leader()
-	if l == c.Self() && !c.IsLeader() && c.mustNotServe() {
+	if l == c.Self() && !c.leadsRaft() && c.mustNotServe() {
 		return ids.Node{}
 	}
 	return l

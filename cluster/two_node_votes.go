@@ -59,7 +59,7 @@ func (c *Cluster) watchVotes() {
 		case <-c.revote:
 		case <-again:
 		}
-		if (c.IsLeader() || c.split.Load()) && !c.reunite() {
+		if (c.leadsRaft() || c.split.Load()) && !c.reunite() {
 			return
 		}
 		if err := c.reconcileVotes(); err != nil && c.ctx.Err() == nil {
@@ -74,7 +74,7 @@ func (c *Cluster) watchVotes() {
 func (c *Cluster) reconcileVotes() error {
 	ctx, cancel := context.WithTimeout(c.ctx, votesLimit)
 	defer cancel()
-	st, servers, leads := c.State(), c.Voters(), c.IsLeader()
+	st, servers, leads := c.State(), c.Voters(), c.leadsRaft()
 	switch other := twonodes.VoteToTake(st, servers, c.Self()); {
 	case twonodes.MustReturnVote(st, servers, c.Self(), leads):
 		back := catalog.ReturnVote{Since: st.Votes.Since}

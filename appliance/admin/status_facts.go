@@ -34,7 +34,7 @@ func (b *Backend) Facts(ctx context.Context) health.Facts {
 	if s, is := b.Cluster.Superseded(); is {
 		f.Superseded = &health.Supersession{Name: b.Name, By: s.By, Diverged: s.Diverged}
 	}
-	f.Former = b.Cluster.FormerNodes()
+	f.Former, f.FloorWait = b.Cluster.FormerNodes(), b.FloorWait()
 	if leader, known := st.Nodes[b.Cluster.ServingLeader()]; known {
 		f.Leader = leader.ID
 	}

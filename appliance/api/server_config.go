@@ -13,7 +13,10 @@ type ServerConfig struct {
 	Bindings []Binding // the calls that the server answers
 	// AdminToken returns the SHA-256 digest of the admin token that is valid now.
 	AdminToken func() [sha256.Size]byte
-	Log        *slog.Logger
+	// Waits returns an error while the node waits for an upgrade of its catalog. The server then forwards nothing, and
+	// answers only the calls that need no leader. It may be nil.
+	Waits func() error
+	Log   *slog.Logger
 }
 
 // ServerNode is what a Server needs from its node for all calls: to route them, to order them, and to report them.

@@ -29,6 +29,8 @@ type Facts struct {
 	// node. Former is for the opposite case: it lists the nodes of the older cluster that this one has replaced.
 	Superseded *Supersession
 	Former     []lineage.FormerNodeStatus
+	// FloorWait is set while the catalog is below catalog.Floor, so that this node serves nothing.
+	FloorWait *warning.FloorWait
 
 	Virtual string // the virtual address with its port; empty: there is none
 	Bound   bool   // this node leads, and has the virtual address

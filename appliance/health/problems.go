@@ -46,7 +46,7 @@ func (f Facts) urgencyOf(w warning.Warning) urgency {
 		if w.Kind == warning.UnusualRewrite.Kind && !f.Leader.IsZero() { // Nobody can roll back without a leader.
 			return urgencyAttack
 		}
-	case warning.Election:
+	case warning.Election, warning.FloorWait:
 		return urgencyStopped
 	case warning.HostsWithoutPath:
 		if a.AfterFailover {

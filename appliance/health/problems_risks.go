@@ -14,7 +14,7 @@ func (f Facts) risks() (all []warning.Warning) {
 		w.Brief = b
 		all = append(all, w)
 	}
-	if f.Leader.IsZero() {
+	if f.Leader.IsZero() || f.FloorWait != nil {
 		return nil
 	}
 	excused, isPlanned := f.nodeInMaintenance()

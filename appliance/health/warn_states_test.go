@@ -184,6 +184,8 @@ func nodeStates() []troubled {
 		{"a catalog that differs", func(s *site) { s.OddNodes = []string{s.node(1).Name} }},
 		{"this node is superseded", func(s *site) { s.isSuperseded() }},
 		{"this node is superseded, and has writes", func(s *site) { s.isSuperseded("vm1", "vm2") }},
+		{"the upgrade waits for a node", func(s *site) { s.FloorWait = &warning.FloorWait{Nodes: []string{"b"}} }},
+		{"the upgrade waits for a leader", func(s *site) { s.FloorWait = &warning.FloorWait{} }},
 		{"state directories", func(s *site) {
 			s.node(0).Machine.Free = 400 << 20
 			s.node(1).Machine.Fault, s.node(1).Machine.Since = "the disk fails: input/output error", s.Now

@@ -16,6 +16,9 @@ func Warnings(f Facts) []warning.Warning {
 	if f.Superseded != nil {
 		return singleWarning(f.Superseded.warning())
 	}
+	if f.FloorWait != nil && !f.Leader.IsZero() { // Without a leader, the advice for a lost quorum comes first.
+		return singleWarning(warning.UpgradeWaits.About(warning.Cluster(), *f.FloorWait))
+	}
 
 	all := slices.Concat(f.Reported, f.applyRules(
 		nodeWarnings, machineWarnings, networkWarnings, sharesFilling, diskWarnings, lockFaults, exposures,

@@ -42,9 +42,9 @@ func (v *Volume) TimesLost() uint64 { return v.Losses % lossStep }
 // `volume force`. No replica is moved or deleted, and no host holds a reservation or a lock. The list of volumes that
 // were deleted for good is emptied, so leftover replicas of these volumes are only reported, and not deleted. The nodes
 // become Former and have to join again. The parameter admin is the SHA-256 digest of the new admin token. The parameter
-// now is used for the event log and for the number of the history.
+// now is used for the event log and for the number of the history. A backup below Floor is raised to it.
 func RestoredState(old *State, lineage ids.Lineage, admin []byte, now time.Time) *State {
-	s := restoredState(old, lineage, admin, now)
+	s := restoredState(old.raisedToFloor(), lineage, admin, now)
 	s.forgetPendingWork()
 	s.restorePairing(false)
 	s.skipLUNs()

@@ -9,8 +9,8 @@ import (
 )
 
 // FinishUpgrade allows the cluster to use the commands and formats of the catalog version in the field To. It is
-// rejected as long as a node knows only an older version. It is proposed only when an admin asks for it, because
-// afterwards no node can return to an older program. If the command is repeated, it succeeds again.
+// rejected as long as a node knows only an older version. Beyond Floor it is proposed only when an admin asks for it,
+// because afterwards no node can return to an older program. If the command is repeated, it succeeds again.
 type FinishUpgrade struct {
 	To int `json:"To"`
 }
@@ -50,21 +50,26 @@ func (s *State) finishUpgrade(b FinishUpgrade) error {
 	if old := s.NodesOlderThan(b.To); len(old) > 0 {
 		return fmt.Errorf("%w, version %d: %s", ErrOldNode, b.To, strings.Join(old, ", "))
 	}
-	if s.Upgraded < SpaceSince && b.To >= SpaceSince {
+	s.migrate(b.To)
+	return nil
+}
+
+// migrate raises the state to a version, and fills in what that version expects of it.
+func (s *State) migrate(to int) {
+	if s.Upgraded < SpaceSince && to >= SpaceSince {
 		s.pinTokenHosts()
 	}
-	if s.Upgraded < IdentitiesSince && b.To >= IdentitiesSince {
+	if s.Upgraded < IdentitiesSince && to >= IdentitiesSince {
 		s.beginLUNHistory()
 		s.beginTargetHistory()
 	}
 	encrypted := s.EncryptsReplicaTraffic()
-	s.Upgraded = max(s.Upgraded, b.To)
+	s.Upgraded = max(s.Upgraded, to)
 	if !encrypted {
 		s.outdateSessions(BySwitch)
 	}
 	s.beginWanted()
 	s.beginTokenCountdowns()
-	return nil
 }
 
 // checkSupportsUpgraded returns an error if a node does not know the version that the cluster's upgrade was finished

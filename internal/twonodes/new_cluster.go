@@ -87,10 +87,10 @@ func PlanNewCluster(s Survivor) (NewClusterPlan, error) {
 	case s.ReachableAt != "":
 		return NewClusterPlan{}, fault.Because(ErrOthersAlive, "the others are not all dead: something answers at %s",
 			s.ReachableAt)
-	case st.MayWrite(catalog.KeysSince) != nil:
+	case !st.IsAtFloor(): // The dead nodes would keep the new cluster below the floor.
 		return NewClusterPlan{}, fault.Because(ErrUnfinished,
-			"a node can form a new cluster only if the upgrade of the "+
-				"cluster was finished before")
+			"the catalog is too old for this release to form a new cluster: restore it instead, as \"If a node is "+
+				"dead\" in /usr/share/doc/pmsapp/UPGRADE.md says")
 	}
 	// Hidden volumes are adopted, too, because new replicas of their clones read from them.
 	byName := func(a, b catalog.Volume) int { return strings.Compare(a.Name, b.Name) }

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -192,7 +191,7 @@ func TestCopyOfASuspended(t *testing.T) {
 }
 
 // TestMovedNode: a node that has a new address and can still be reached at its former one is not taken for a copy of
-// itself. This must also be so if an older node has passed its request on and has dropped the name of the process.
+// itself.
 func TestMovedNode(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
 		all := s.form(t, 2)
@@ -200,17 +199,13 @@ func TestMovedNode(t *testing.T) {
 		m := others(all, l)[0]
 		me := registerRequest{Node: m.c.ownRecord(), Run: m.c.run}
 		me.Node.Address = "127.0.0.9:1"
-		lost, old := me, me
-		lost.Run = ""
-		old.Run, old.Node.Version = "", catalog.BaseVersion
+		other := me
+		other.Run = "another process"
 		if err := l.c.checkNotDuplicate(t.Context(), me); err != nil {
 			t.Error("the node itself: ", err)
 		}
-		if err := l.c.checkNotDuplicate(t.Context(), lost); err == nil || isPermanent(err) {
-			t.Error("nobody can tell whether it is the node itself, so it has to ask again: ", err)
-		}
-		if err := l.c.checkNotDuplicate(t.Context(), old); !errors.Is(err, ErrCopied) {
-			t.Error("a copy with the program of the release before, which has no such word: ", err)
+		if err := l.c.checkNotDuplicate(t.Context(), other); !errors.Is(err, ErrCopied) {
+			t.Error("expected another process to be taken for a copy, got", err)
 		}
 	})
 }

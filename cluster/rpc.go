@@ -32,7 +32,7 @@ type rpcMessage struct {
 	Body json.RawMessage `json:"body,omitempty"`
 	// Attached is the length of the attachment that follows a request.
 	Attached uint32 `json:"attached,omitempty"`
-	// KeepAlive asks for further calls on this stream, and in a response grants them. Older programs do neither.
+	// KeepAlive asks for further calls on this stream, and in a response grants them.
 	KeepAlive bool `json:"keep_alive,omitempty"`
 	// Replaced says that the error is ErrReplaced. Code is then that of ErrRemoved, which is all that older programs
 	// know.
@@ -40,7 +40,6 @@ type rpcMessage struct {
 	// Pool is set together with the code of ErrPoolCopied, and names that pool.
 	Pool ids.Pool `json:"pool,omitzero"`
 	// Reason and Field are the error's machine-readable reason and the input field that it concerns (fault.Facts).
-	// Older programs send neither.
 	Reason string `json:"reason,omitempty"`
 	Field  string `json:"field,omitempty"`
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/version"
 )
 
@@ -64,18 +66,15 @@ type nextUpgrade struct {
 
 func (cmd upgradeCheckCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
+		u, err := upgradeOf(e.ctx, c)
+		if err = cmp.Or(err, checkRelease(u)); err != nil {
+			return err
+		}
 		s, err := c.Status(e.ctx, false)
 		if err != nil {
 			return err
 		}
-		u, err := c.Upgrade(e.ctx)
-		if errors.Is(err, api.ErrNotFound) { // the leader runs release 0.1.0, which lacks this call
-			u, err = api.Upgrade{Version: catalog.BaseVersion}, nil
-		}
-		if err != nil {
-			return err
-		}
-		next, err := upgradable(s, u, cmd.Node, program{version.Short(), catalog.BaseVersion, catalog.Version})
+		next, err := nextToUpgrade(s, cmd.Node, version.Short())
 		if err != nil {
 			return err
 		}
@@ -110,13 +109,42 @@ func (cmd upgradeCheckCmd) Run(e *env) error {
 	})
 }
 
-// program is a release of pmsapp, with the range of catalog format versions that it supports. The range decides which
-// other releases can be in the same cluster. The field base is the format version of the previous release, which this
-// release keeps writing until the upgrade is finished. The field newest is the highest format version that this release
-// can read. One release may add several versions.
-type program struct {
-	release      string
-	base, newest int
+// upgradeOf asks how far the upgrade is. For a leader of the first release, which lacks that call, the result is empty.
+func upgradeOf(ctx context.Context, c *api.Client) (api.Upgrade, error) {
+	u, err := c.Upgrade(ctx)
+	if errors.Is(err, api.ErrNotFound) {
+		return api.Upgrade{}, nil
+	}
+
+	return u, err
+}
+
+// checkRelease returns an error that names the next step, unless this program can replace that of a single node.
+func checkRelease(u api.Upgrade) error {
+	const allAtOnce = "stop pmsApp on all nodes, install this release on each, and start them: see \"From an older " +
+		"release\" in /usr/share/doc/pmsapp/UPGRADE.md"
+
+	old := slices.DeleteFunc(slices.Sorted(maps.Keys(u.Nodes)), func(name string) bool {
+		return u.Nodes[name] >= catalog.OldestProgram
+	})
+	if len(u.Nodes) == 0 {
+		old = []string{"the leader"}
+	}
+
+	switch {
+	case u.Version > catalog.Version:
+		return api.Errorf(api.ErrConflict, "install the release that the others have",
+			"%s is older than the release to which this cluster's upgrade was finished: it cannot read what was "+
+				"written since", version.Short())
+	case len(old) > 0:
+		return api.Errorf(api.ErrConflict, allAtOnce, "the release of %s is too old to run beside %s",
+			humanize.Names(old), version.Short())
+	case u.Version < catalog.Floor:
+		return api.Errorf(api.ErrConflict, "finish the former upgrade first: pmsapp cluster upgrade finish",
+			"the catalog is too old for %s", version.Short())
+	}
+
+	return nil
 }
 
 // mayRestart returns an error if a node must not be restarted now. Otherwise the result lists the cautions: risks of
@@ -130,37 +158,19 @@ func mayRestart(ctx context.Context, c *api.Client, s api.Status, node string) (
 	return r, err
 }
 
-// upgradable returns the node that should be upgraded to the release p: the given node or, if node is empty, the next
-// one in the upgrade order. It returns "" if all nodes already run p. If the installed releases do not allow the
-// upgrade, the error says why.
-func upgradable(s api.Status, u api.Upgrade, node string, p program) (string, error) {
-	if p.newest < u.Version {
-		return "", api.Errorf(api.ErrConflict, "install the release that the others have",
-			"%s is older than the release to "+
-				"which this cluster's upgrade was finished: it cannot read what was written since", p.release)
-	}
-	for _, name := range slices.Sorted(maps.Keys(u.Nodes)) {
-		if u.Nodes[name] < p.base {
-			return "", api.Errorf(api.ErrConflict, "install the release between on all nodes first",
-				"%s has a release that is "+
-					"too old to run together with %s: only neighbouring releases do", name, p.release)
-		}
-	}
-	if u.Version < p.base {
-		return "", api.Errorf(api.ErrConflict, "pmsapp cluster upgrade finish",
-			"the upgrade before is not finished: %s "+
-				"could not be taken back", p.release)
-	}
+// nextToUpgrade returns the node that should get a release: the given node or, if node is empty, the next one in the
+// upgrade order. It returns "" if all nodes run that release.
+func nextToUpgrade(s api.Status, node, release string) (string, error) {
 	next, found := "", node == ""
 	for _, n := range s.Nodes {
 		found = found || n.Name == node
 		// The leader comes last, so that the leadership moves only once.
-		if n.Version != p.release && (next == "" || !n.Leader) {
+		if n.Version != release && (next == "" || !n.Leader) {
 			next = n.Name
 		}
 	}
 	for _, n := range s.Nodes {
-		if n.Maintenance && n.Version != p.release { // it comes first: no other node should restart meanwhile
+		if n.Maintenance && n.Version != release { // it comes first: no other node should restart meanwhile
 			next = n.Name
 		}
 	}

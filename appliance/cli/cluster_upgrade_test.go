@@ -1,64 +1,58 @@
 package cli
 
 import (
-	"net/http"
 	"strings"
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-// TestUpgradable: which node is upgraded next, and which upgrades are refused.
-func TestUpgradable(t *testing.T) {
-	cluster := func(releases ...string) api.Status {
-		s := api.Status{Leader: "a"}
-		for i, r := range releases {
-			name := string(rune('a' + i))
-			s.Nodes = append(s.Nodes, api.Node{Name: name, State: "alive", Voter: true, Leader: i == 0, Version: r})
-		}
-		return s
-	}
-	older, _ := connect(t, func(*string) http.Handler { return &office{older: true} })
-	away := cluster("1", "1", "2")
-	away.Nodes[1].State = "dead"
-	for name, c := range map[string]struct {
-		s    api.Status
-		u    api.Upgrade
-		node string
-		base int    // the version of the catalog that the release before knows
-		want string // the next node, or a part of the error
-	}{
-		"followers first":   {cluster("1", "1", "1"), api.Upgrade{Version: 3}, "", 3, "c"},
-		"then the others":   {cluster("1", "1", "2"), api.Upgrade{Version: 3}, "", 3, "b"},
-		"the leader last":   {cluster("1", "2", "2"), api.Upgrade{Version: 3}, "", 3, "a"},
-		"all have it":       {cluster("2", "2", "2"), api.Upgrade{Version: 3}, "", 3, ""},
-		"one that is named": {cluster("1", "1", "1"), api.Upgrade{Version: 3}, "a", 3, "a"},
-		"another is away": {away, api.Upgrade{Version: 3}, "a", 3,
-			"a must not be restarted now: node b is dead"},
-		"it is away itself":            {away, api.Upgrade{Version: 3}, "b", 3, "b"},
-		"no such node":                 {cluster("1"), api.Upgrade{Version: 3}, "x", 3, `there is no node "x"`},
-		"back after the upgrade's end": {cluster("2", "2"), api.Upgrade{Version: 8}, "b", 3, "older than the release"},
-		"two releases at once": {cluster("1", "1"), api.Upgrade{Version: 3, Nodes: map[string]int{"a": 3, "b": 4}}, "",
-			4,
-			"a has a release that is too old"},
-		"from a release with no upgrade to finish": {cluster("1", "1"), api.Upgrade{Version: 3}, "", 3, "b"},
-		"while some nodes have the new one": {cluster("1", "2"), api.Upgrade{Version: 3,
-			Nodes: map[string]int{"a": 3, "b": 7}}, "", 3, "a"},
-		"the one before not finished": {
-			cluster("2", "2"), api.Upgrade{Version: 3, Nodes: map[string]int{"a": 4, "b": 4}}, "", 4,
-			"the upgrade before is not finished"},
+func TestFollowersAreUpgradedBeforeTheLeader(t *testing.T) {
+	for _, c := range []struct{ releases, node, want string }{
+		{"111", "", "c"},
+		{"112", "", "b"},
+		{"122", "", "a"},
+		{"222", "", ""},
+		{"111", "a", "a"},
+		{"1", "x", `there is no node "x" (pmsapp node list shows them)`},
 	} {
-		t.Run(name, func(t *testing.T) {
-			next, err := upgradable(c.s, c.u, c.node, program{"2", c.base, 7})
-			if err == nil && next != "" { // the leader is of an older release
-				_, err = mayRestart(t.Context(), older, c.s, next)
-			}
-			if err != nil {
-				next = err.Error()
-			}
-			if next != c.want && (err == nil || !strings.Contains(next, c.want)) {
-				t.Errorf("%q instead of %q", next, c.want)
-			}
-		})
+		var s api.Status
+		for i, release := range c.releases {
+			s.Nodes = append(s.Nodes, api.Node{Name: string(rune('a' + i)), Leader: i == 0, Version: string(release)})
+		}
+
+		got, err := nextToUpgrade(s, c.node, "2")
+		if err != nil {
+			got = err.Error()
+		}
+		if got != c.want {
+			t.Errorf("with the releases %s and the node %q: got %q, want %q", c.releases, c.node, got, c.want)
+		}
+	}
+}
+
+func TestRefusedReleaseNamesTheNextStep(t *testing.T) {
+	const floor, previous, newest = catalog.Floor, catalog.OldestProgram, catalog.Version
+	cluster := func(version, a, b int) api.Upgrade {
+		return api.Upgrade{Version: version, Nodes: map[string]int{"a": a, "b": b}}
+	}
+
+	for name, c := range map[string]struct {
+		upgrade api.Upgrade
+		want    string // a part of the error; empty: there is none
+	}{
+		"the previous release":        {cluster(previous, previous, previous), ""},
+		"a mixture at the floor":      {cluster(floor, previous, newest), ""},
+		"a catalog below the floor":   {cluster(floor-1, previous, previous), "pmsapp cluster upgrade finish"},
+		"a node of an older release":  {cluster(floor, previous, previous-1), "release of b is too old"},
+		"an older release everywhere": {cluster(floor-1, floor-1, floor-1), "stop pmsApp on all nodes"},
+		"the first release":           {api.Upgrade{}, "stop pmsApp on all nodes"},
+		"a later, finished upgrade":   {cluster(newest+1, newest+1, newest+1), "install the release that the others"},
+	} {
+		err := checkRelease(c.upgrade)
+		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: got the error %v, want %q", name, err, c.want)
+		}
 	}
 }

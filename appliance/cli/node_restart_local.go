@@ -10,6 +10,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health/unattended"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
 // localNode implements restartable for this machine's node, which it restarts with systemctl. Each API call uses a new
@@ -41,6 +42,13 @@ func (n *localNode) judge(ctx context.Context, c *api.Client) (lack string, err 
 	own, err := c.Status(ctx, true)
 	if err != nil {
 		return "", err
+	}
+	u, err := upgradeOf(ctx, c)
+	if err != nil {
+		return "", err
+	}
+	if err := checkRelease(u); err != nil && u.Nodes[own.Answered] != catalog.Version { // The program would change.
+		return err.Error(), nil
 	}
 	s, err := c.Status(ctx, false)
 	if err != nil {

@@ -189,3 +189,16 @@ func TestOwnTokenIsReadAgain(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestRestartIntoAReleaseThatDoesNotFitIsRefused(t *testing.T) {
+	lack, _ := new(localNode).judged(t, "node2", func(f *facts) {
+		for id, n := range f.State.Nodes {
+			n.Version = catalog.OldestProgram - 1
+			f.State.Nodes[id] = n
+		}
+	})
+
+	if want := "stop pmsApp on all nodes"; !strings.Contains(lack, want) {
+		t.Errorf("the restart waits for %q, want %q", lack, want)
+	}
+}

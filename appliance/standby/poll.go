@@ -15,7 +15,6 @@ const pollEvery = 2 * time.Second
 type pollState struct {
 	line         keptLine
 	hasAnnounced bool // the former primary has heard of the promotion
-	pollAt       time.Time
 }
 
 // poll asks the primary whether it wants a check, and makes one then, or when it is due for this site's own status.
@@ -29,26 +28,22 @@ func (m *Manager) poll(ctx context.Context) error {
 	}
 
 	if st.Pairing.Primary == nil || st.Pairing.Promotion != nil {
-		m.polls.pollAt = time.Time{}
+		m.withChecks(func(c *peerChecks) { c.isPrimaryTooOld = false })
 		return nil
 	}
 
 	if m.isCheckDue() {
 		m.check(ctx, st, api.WantedCheck{})
 	}
-	if time.Now().Before(m.polls.pollAt) {
-		return nil
-	}
 
 	peer := st.Pairing.Primary.Peer
 	answer, err := m.callOn(ctx, &m.polls.line, peer, api.SiteReport{Kind: api.ReportAsk})
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil // The runs report a broken line.
-	case !answer.TakesChecks: // It has an older release.
-		m.polls.pollAt = time.Now().Add(checkEvery)
-		return nil
-	case answer.Check == nil:
+	}
+
+	m.withChecks(func(c *peerChecks) { c.isPrimaryTooOld = !answer.TakesChecks && !answer.Switched })
+	if answer.Check == nil {
 		return nil
 	}
 
@@ -66,6 +61,19 @@ func (m *Manager) check(ctx context.Context, st *catalog.State, wanted api.Wante
 	return obstacles
 }
 
+// checkPrimaryRelease returns an error if the latest poll has shown a primary with a release before 0.4.0. Later
+// releases do not say which one they are.
+func (m *Manager) checkPrimaryRelease(st *catalog.State) (err error) {
+	m.withChecks(func(c *peerChecks) {
+		if c.isPrimaryTooOld && st.Pairing.Primary != nil {
+			err = api.Errorf(api.ErrConflict, "upgrade that site; the recovery points here can still be promoted",
+				"the release of the primary %s is too old for this standby", st.Pairing.Primary.Peer.Name)
+		}
+	})
+
+	return err
+}
+
 func (m *Manager) isCheckDue() (isDue bool) {
 	m.withChecks(func(c *peerChecks) { isDue = c.newest.isDue() })
 	return isDue
@@ -75,5 +83,5 @@ func (m *Manager) isCheckDue() (isDue bool) {
 func (m *Manager) forgetPolls() {
 	m.polls.line.close()
 	m.polls = pollState{}
-	m.withChecks(func(c *peerChecks) { c.newest = takeoverCheck{} })
+	m.withChecks(func(c *peerChecks) { c.newest, c.isPrimaryTooOld = takeoverCheck{}, false })
 }

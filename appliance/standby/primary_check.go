@@ -44,6 +44,8 @@ type peerChecks struct {
 	polledAt time.Time // when the standby has last called as a standby
 	newest   takeoverCheck
 	wanted   *api.WantedCheck // a demotion waits for it
+
+	isPrimaryTooOld bool // see checkPrimaryRelease
 }
 
 func (m *Manager) withChecks(f func(*peerChecks)) {

@@ -110,6 +110,6 @@ func notFollowed() map[warning.Kind]string {
 		"leftover-replica":    "TestLeftoverReplicaIsListedAndDeleted in systemtest/admin",
 		"repository-writer":   "TestSiteLoss in systemtest/backups",
 		"protection-reduced":  "TestReductionsAreAnnounced in systemtest/backups",
-		"upgrade":             "TestLast in systemtest/release",
+		"upgrade":             "TestStoredSitesOpenWhole in systemtest/stored",
 	}
 }

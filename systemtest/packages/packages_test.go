@@ -57,12 +57,12 @@ func build(t *testing.T, dir string) (version string) {
 	container.Run(t, top+"/packaging/debian/make", "amd64")
 	container.Run(t, "diff", "--recursive", "--exclude=*Release*", "--exclude=pmsapp.asc", dir, os.Getenv("OUT"))
 
-	container.Repack(t, all[0], "0.1.0", dir, func(old string) {
-		container.Run(t, "cp", program.Release(t, release.First), old+"/usr/bin/pmsapp")
+	container.Repack(t, all[0], "0.0.1", dir, func(old string) {
+		container.Run(t, "cp", program.Release(t, release.Newest), old+"/usr/bin/pmsapp")
 		// for the installation by hand
 		container.Run(t, "cp", old+"/usr/bin/pmsapp", top+"/packaging/systemd/pmsapp.service", dir)
-		// The configuration file of that release was a conffile. dpkg asks about it if both the admin and the package
-		// have changed it.
+		// The configuration file was a conffile in the first packages. dpkg asks about it if both the admin and the
+		// package have changed it.
 		container.Run(t, "sh", "-c", `mkdir -p "$1/etc/pmsapp" && mv "$1/usr/share/pmsapp/pmsapp.example.toml" "$1/etc/pmsapp/pmsapp.toml" &&
 sed -i '1i # The release before.' "$1/etc/pmsapp/pmsapp.toml" && echo /etc/pmsapp/pmsapp.toml >>"$1/DEBIAN/conffiles"`, "sh", old)
 	})
@@ -81,7 +81,7 @@ func TestPackage(t *testing.T) {
 		}
 		// The packages are built in the inner process, which cannot download modules.
 		container.Run(t, "go", "tool", "-modfile="+top+"/internal/tools/go.mod", "nfpm", "--version")
-		program.Release(t, release.First)
+		program.Release(t, release.Newest)
 		return container.Debian(t)
 	})
 	if !inside {
@@ -120,7 +120,7 @@ cat /etc/pmsapp/pmsapp.toml`)
 	m.Expect("root runs what was installed by hand", user, "root\n")
 
 	out := m.Run(`echo 'deb [signed-by=/packages/pmsapp.asc] file:/packages ./' >/etc/apt/sources.list
-apt-get update && apt-get install -y --no-install-recommends -o Dpkg::Options::=--force-confold pmsapp=0.1.0`)
+apt-get update && apt-get install -y --no-install-recommends -o Dpkg::Options::=--force-confold pmsapp=0.0.1`)
 	m.Expect("it goes on beside the package", user, "root\n")
 	reported := regexp.MustCompile(`(?m)^  (rm|systemctl) .*$`).FindAllString(out, -1) // the commands for the change
 	if len(reported) != 2 {
@@ -166,15 +166,11 @@ apt-get update && apt-get install -y --no-install-recommends -o Dpkg::Options::=
 	t.Run("demo", func(t *testing.T) { m.In(t).Run("pmsapp demo --once") })
 	t.Run("back", func(t *testing.T) {
 		m := machine{m.In(t)}
-		// The old program cannot tell the package's script whether all replicas are in sync, so the script does not
-		// restart the node.
 		was := m.Run("systemctl show -P MainPID pmsapp")
-		out := m.Run("apt-get install -y --allow-downgrades -o Dpkg::Options::=--force-confold pmsapp=0.1.0")
-		if !strings.Contains(out, "still runs its old program") ||
-			m.Run("systemctl show -P MainPID pmsapp") != was {
-			t.Error("a node was restarted, whatever else was missed: ", out)
+		out := m.Run("apt-get install -y --allow-downgrades -o Dpkg::Options::=--force-confold pmsapp=0.0.1")
+		if m.Run("systemctl show -P MainPID pmsapp") == was {
+			t.Error("expected a restart with the former program, got:", out)
 		}
-		m.Run("systemctl restart pmsapp")
 		m.disk("read -P 8 1M 1M")
 	})
 	t.Run("remove", func(t *testing.T) {

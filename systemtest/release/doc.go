@@ -1,10 +1,10 @@
-// Package release tests the program together with earlier releases. It opens the data that they have stored, nodes of
-// two versions work together under load, each node can go back to the old program until the upgrade is finished, and
-// the old command line works with new nodes.
+// Package release tests the program together with the newest release: nodes of both work together under load, each node
+// can go back until the upgrade is finished, and either command line works with either node. It also takes a cluster of
+// an older release across the catalog's floor. Package stored opens the data of all releases.
 package release
-
-// First is the commit of the first release, 0.1.0.
-const First = "0e05fcd"
 
 // Newest is the commit of the newest release, 0.6.0. Its catalog has version 26.
 const Newest = "afe6a038b"
+
+// BelowFloor is the commit of release 0.3.0, which does not know catalog.Floor. It is the first one with a standby.
+const BelowFloor = "49c2e51c6"

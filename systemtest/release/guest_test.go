@@ -12,8 +12,8 @@ import (
 	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
 )
 
-// guest is QEMU with a disk as the Proxmox plugin of the neighbour makes it: an export at the virtual address. It
-// writes and checks until the test ends.
+// guest is QEMU with a disk as the Proxmox plugin makes it: an export at the virtual address. It writes and checks
+// until the test ends.
 type guest struct {
 	*qemuguest.Guest
 	site *testsite.Site
@@ -34,8 +34,7 @@ func startGuest(c *testsite.Site) *guest {
 	return &guest{g, c}
 }
 
-// isRelayed gives the guest's disk to another node, which needs the finished upgrade. The guest goes on, and has lost
-// nothing since it started.
+// isRelayed gives the guest's disk to another node. The guest goes on, and has lost nothing since it started.
 func (g *guest) isRelayed(to string) {
 	c := g.site
 	c.T.Helper()

@@ -3,7 +3,6 @@ package release
 import (
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -17,27 +16,18 @@ func expectSameReplay(c *testsite.Site, node int, former, next string) {
 	c.T.Helper()
 
 	a, b := replay(c, node, former), replay(c, node, next)
-	if a == nil || b == nil {
-		return
-	}
-
 	if d := cmp.Diff(digestsOf(c, a), digestsOf(c, b)); d != "" {
 		c.T.Errorf("expected both programs to make the same catalog of one log (-former +next):\n%s", d)
 	}
 }
 
-// replay returns nil if the program is release 0.1.0, which saves no catalog once a node has been upgraded.
 func replay(c *testsite.Site, node int, bin string) *catalog.State {
 	file := filepath.Join(c.T.TempDir(), "catalog")
 
 	admin := c.At(testsite.OnNode(node))
 	admin.Binary = bin
 
-	out, err := admin.Try("catalog backup --offline", file)
-	if strings.Contains(out, "was of a newer program") {
-		return nil
-	}
-	c.Must(err)
+	admin.Run("catalog backup --offline", file)
 
 	content, err := os.ReadFile(file)
 	c.Must(err)

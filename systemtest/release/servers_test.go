@@ -39,7 +39,7 @@ func (b delegatedVolume) follower(t *testing.T) *local.Node {
 	return b.c.Nodes[0]
 }
 
-// volume returns the volume as the status shows it, which all releases can do.
+// volume returns the volume as the status shows it.
 func (b delegatedVolume) volume(st api.Status) api.Volume {
 	if i := slices.IndexFunc(st.Volumes, func(v api.Volume) bool { return v.Name == "beside" }); i >= 0 {
 		return st.Volumes[i]
@@ -59,20 +59,6 @@ func (b delegatedVolume) set(t *testing.T, bin string, to *local.Node) (out stri
 	return out, err
 }
 
-// isRefused checks that an admin cannot give the volume to another node yet. The new program says that the upgrade is
-// the reason, and a node of the old one that it does not know the call.
-func (b delegatedVolume) isRefused(t *testing.T, bin string) {
-	t.Helper()
-	out, err := b.set(t, bin, b.follower(t))
-	isHalf := slices.ContainsFunc(b.c.Nodes[:2], func(n *local.Node) bool { return n.Binary != bin })
-	if err == nil || !strings.Contains(out, "upgrade") && !(isHalf && strings.Contains(out, "there is no call")) {
-		t.Errorf("volume set --server before the upgrade is finished: %v: %s", err, out)
-	}
-	if v := b.volume(waitHealthy(b.c)); v.Server != "" {
-		t.Errorf("%s is to serve the volume, although that was refused", v.Server)
-	}
-}
-
 // moves gives the volume to the node that does not lead, and checks that the host goes on there.
 func (b delegatedVolume) moves(t *testing.T, bin string) {
 	t.Helper()
@@ -85,7 +71,7 @@ func (b delegatedVolume) moves(t *testing.T, bin string) {
 	}
 	t.Cleanup(func() { s.Close(); <-s.Done() })
 	if out, err := b.set(t, bin, to); err != nil {
-		t.Fatalf("volume set --server after the upgrade: %v: %s", err, out)
+		t.Fatalf("volume set --server: %v: %s", err, out)
 	}
 	if _, err := b.c.WaitStatus(t.Context(), to.Name+" to serve", 2*time.Minute, func(st api.Status) bool {
 		return b.volume(st).Served && b.volume(st).ServedBy == to.Name

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"flag"
 	"os/exec"
 	"strings"
 	"testing"
@@ -21,20 +20,6 @@ import (
 )
 
 const secret = "secret-of-a-host"
-
-// earlier is the last commit before other nodes than the leader could serve volumes. It was no release.
-const earlier = "37d5d36"
-
-var from = flag.String("from", First, "the commit whose clusters are upgraded: "+First+" or "+earlier)
-
-// backupWords returns what the old program says about a backup of the catalog when half of the cluster is upgraded,
-// and when the upgrade is finished. It is empty if the old program can read the backup.
-func backupWords() (half, finished string) {
-	if *from == earlier {
-		return "", "this is of a newer release"
-	}
-	return "node2 was of a newer program", "another version"
-}
 
 // waitHealthy waits until every node votes and every replica is in sync.
 func waitHealthy(c *testsite.Site) api.Status {
@@ -79,9 +64,8 @@ func command(bin string, c *testsite.Site, stdin string, args ...string) (string
 	return string(out), err
 }
 
-// script does what a user's script can do with release 0.1.0: it runs every command except those that end the cluster
-// or a node. A program keeps only backups that it could restore. unread is what it says about a backup that it cannot
-// read, or empty if it can read all.
+// script runs the everyday commands of a user's script. A program keeps only backups that it could restore. unread is
+// what it says about a backup that it cannot read, or empty if it can read all.
 func script(t *testing.T, bin string, c *testsite.Site, unread string) {
 	t.Helper()
 	for _, line := range []string{
@@ -107,11 +91,9 @@ func script(t *testing.T, bin string, c *testsite.Site, unread string) {
 			t.Errorf("%s %s: %v: %s", bin, line, err, out)
 		}
 	}
-	for _, line := range [][]string{{"hand-over"}, {"leader", "transfer"}} {
-		waitHealthy(c) // a standby must be in sync, or the leader cannot hand over
-		if out, err := command(bin, c, "", line...); err != nil {
-			t.Errorf("%s %s: %v: %s", bin, line, err, out)
-		}
+	waitHealthy(c) // a standby must be in sync, or the leader cannot hand over
+	if out, err := command(bin, c, "", "leader", "transfer"); err != nil {
+		t.Errorf("%s leader transfer: %v: %s", bin, err, out)
 	}
 	out, err := command(bin, c, "", "catalog", "backup", t.TempDir()+"/catalog")
 	if (err != nil) != (unread != "") || !strings.Contains(out, unread) {
@@ -181,13 +163,13 @@ func (s share) kept(t *testing.T, c *testsite.Site) {
 	}
 }
 
-// TestUpgrade upgrades a cluster of the last release to this program and half of it back, node by node and under load.
-// Another node than the leader serves a volume only when the upgrade is finished.
-func TestUpgrade(t *testing.T) {
+// TestCommandLinesWorkInEachMixture upgrades a cluster of the newest release to this program and half of it back, node
+// by node and under load. In between, both command lines fill the log, which both programs have to replay alike.
+func TestCommandLinesWorkInEachMixture(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts daemons")
 	}
-	old, now := program.Release(t, *from), program.Build(t)
+	old, now := program.Release(t, Newest), program.Build(t)
 	c := testsite.New(t, testsite.Options{Binary: old, Nodes: 3, Witness: true, NFS: true})
 	files := store(t, c)
 	l := startLoad(t, c, "load", iscsi.Credentials{Name: "host", Secret: []byte(secret)})
@@ -199,25 +181,24 @@ func TestUpgrade(t *testing.T) {
 		b.waitForProgress(t)
 	}
 	script(t, old, c, "") // Then both programs replay a log with all its commands.
+	if out, err := command(now, c, "", "cluster", "upgrade", "check"); err != nil {
+		t.Errorf("expected this program to fit into the cluster, got %v: %s", err, out)
+	}
 	run(1, now)
-	b.isRefused(t, now)
 	// There is one storage node of each release now, and a witness of the old one.
-	half, finished := backupWords()
-	script(t, old, c, half)
+	script(t, old, c, "")
 	script(t, now, c, "")
 	run(0, now)
 	files.kept(t, c)
 	if out, err := command(now, c, "", "cluster", "wait"); err != nil { // the package waits so before a restart
 		t.Errorf("under a new leader the witness of the old release is not counted: %v: %s", err, out)
 	}
-	b.isRefused(t, now)
 	run(0, old) // go back to the old program
 	files.kept(t, c)
 	run(0, now)
 	run(2, now)
 	script(t, old, c, "")
 	files.kept(t, c)
-	b.isRefused(t, now)
 
 	allUpgraded(c)
 	if _, err := c.Client().FinishUpgrade(t.Context()); err != nil {
@@ -227,7 +208,7 @@ func TestUpgrade(t *testing.T) {
 		t.Error(err)
 	}
 	b.moves(t, now)
-	script(t, old, c, finished)
+	script(t, old, c, "this is of a newer release")
 	waitHealthy(c)
 	l.waitForProgress(t)
 	if _, err := c.Client().RestoreVolume(t.Context(), "gone", api.Restore{}); err != nil {

@@ -1,9 +1,12 @@
 package standby
 
 import (
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/systemtest/release"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
@@ -45,4 +48,32 @@ func TestSitesOfNeighbouringReleasesPair(t *testing.T) {
 			home.checkLUN("cloned", 0, 8, 'a')
 		})
 	}
+}
+
+func TestUpgradedStandbyRefusesAnOldPrimaryAndPromotesItsOldPoints(t *testing.T) {
+	startsDaemons(t)
+	old := program.Release(t, release.BelowFloor)
+	office := newLocalSite(t, "office", old, testsite.Tmpfs(t, gib))
+	home := newLocalSite(t, "home", old, testsite.Tmpfs(t, gib))
+
+	office.run("cluster name office")
+	office.createLUN("vm", 8, 'a')
+	first := home.copyFrom(office)
+	office.fillLUN("vm", 0, 1, 'b')
+	home.copyFrom(office)
+
+	home.Must(home.Terminate(0, local.Timeout))
+	home.Binary, home.Nodes[0].Binary = *binary, *binary
+	home.Must(home.Start(0))
+
+	const refusal = "the release of the primary office is too old"
+	home.await(refusal, func(p api.Standby) bool { return strings.Contains(p.Trouble, refusal) })
+
+	office.killAll()
+	home.run("standby promote --force --yes")
+	home.checkLUN("vm", 0, 1, 'b')
+	home.checkLUN("vm", 1, 8, 'a')
+
+	home.run("clone create vm %s earlier --initiator %s", first.Name, testIQN(1))
+	home.checkLUN("earlier", 0, 8, 'a')
 }

@@ -29,7 +29,7 @@ func archives(t *testing.T) []string {
 
 func TestEachReleaseHasASmallSite(t *testing.T) {
 	paths := archives(t)
-	for _, commit := range []string{release.First, "37d5d36", "306bf150", "b589b9b2", "22e7b199", "49c2e51c6",
+	for _, commit := range []string{"0e05fcd", "37d5d36", "306bf150", "b589b9b2", "22e7b199", "49c2e51c6",
 		"8c7ed1bd0", "6a890dee2", "afe6a038b", release.Newest} {
 		found, err := filepath.Glob("testdata/v??-" + commit + "*" + archiveSuffix)
 		if err != nil || len(found) == 0 {
@@ -59,7 +59,7 @@ func TestStoredSitesOpenWhole(t *testing.T) {
 			t.Run("upgrade", func(t *testing.T) { open(t, binary, archive).upgrade() })
 			t.Run("restore", func(t *testing.T) {
 				s := open(t, binary, archive)
-				s.restoreCatalog()
+				s.restoreCatalog(catalogCopy)
 				s.restoreRepository()
 			})
 		})
@@ -103,14 +103,13 @@ func open(t *testing.T, binary, archive string) *site {
 func (s *site) upgrade() {
 	s.start(s.Nodes...)
 	s.awaitHealthy()
+	s.expectVersion(max(s.Version, catalog.Floor))
 	s.expectData("before the upgrade is finished")
 	s.expectBackups("before")
 	s.writeOverStoredData("before", 0)
 
 	s.run("cluster upgrade finish --yes")
-	if upgrade, err := s.client.Upgrade(s.t.Context()); err != nil || upgrade.Version != catalog.Version {
-		s.t.Fatalf("expected the catalog to have version %d, got %+v (%v)", catalog.Version, upgrade, err)
-	}
+	s.expectVersion(catalog.Version)
 
 	s.expectData("after the upgrade is finished")
 	s.expectBackups("after")
@@ -134,6 +133,14 @@ func (s *site) upgrade() {
 
 	s.expectNoRepairs()
 	s.expectStoredChecksumsToCount()
+}
+
+func (s *site) expectVersion(want int) {
+	s.t.Helper()
+
+	if upgrade, err := s.client.Upgrade(s.t.Context()); err != nil || upgrade.Version != want {
+		s.t.Fatalf("expected the catalog to have version %d, got %+v (%v)", want, upgrade, err)
+	}
 }
 
 // expectNoRepairs fails if a replica was taken for corrupt. Hosts do not notice that, since another one steps in.
@@ -166,13 +173,14 @@ func (s *site) expectStoredChecksumsToCount() {
 	}
 }
 
-// restoreCatalog begins a new cluster from the copy of the catalog and the pool of the first node.
-func (s *site) restoreCatalog() {
+// restoreCatalog begins a new cluster from a copy of the catalog and the pool of the first node.
+func (s *site) restoreCatalog(file string) {
 	node := s.Nodes[0]
 	s.empty(node, "state")
 
-	s.run("init --restore %s", catalogCopy)
+	s.run("init --restore %s", file)
 	s.start(node)
+	s.expectVersion(max(s.Version, catalog.Floor))
 
 	for _, volume := range slices.Concat(sorted(s.Volumes), sorted(s.Shares), []string{"idle"}) {
 		s.run("volume force %s --replica %s --yes", volume, node)

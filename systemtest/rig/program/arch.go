@@ -19,12 +19,6 @@ func BuildARM(t testing.TB, arch string) string {
 	return runnable(t, bin, arch)
 }
 
-// ReleaseARM64 is like Release, for arm64. Call BuildARM first, so that the build cache has the libraries.
-func ReleaseARM64(t testing.TB, commit string) string {
-	t.Helper()
-	return runnable(t, buildRelease(t, commit, "arm64"), "arm64")
-}
-
 // runnable returns bin if this machine can run it, and otherwise a script that runs it in an emulator.
 func runnable(t testing.TB, bin, arch string) string {
 	t.Helper()

@@ -13,12 +13,6 @@ import (
 // of all checkouts.
 func Release(t testing.TB, commit string) string {
 	t.Helper()
-	return buildRelease(t, commit, "")
-}
-
-// buildRelease builds a commit for Go's architecture arch. An empty one means that of this machine.
-func buildRelease(t testing.TB, commit, arch string) string {
-	t.Helper()
 	root, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
 	if err != nil {
 		t.Skip("this is no git checkout, so there is no release to compare with")
@@ -32,7 +26,7 @@ func buildRelease(t testing.TB, commit, arch string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return buildOnceAt(t, filepath.Join(cache, "pmsapp/releases", arch, "pmsapp-"+strings.TrimSpace(string(id))),
+	return buildOnceAt(t, filepath.Join(cache, "pmsapp/releases", "pmsapp-"+strings.TrimSpace(string(id))),
 		func(bin string) {
 			if _, err := os.Stat(bin); err == nil {
 				return
@@ -48,7 +42,7 @@ func buildRelease(t testing.TB, commit, arch string) string {
 				}
 			}
 			// With -trimpath the build cache is used, wherever dir is.
-			r := recipe{pkg: "./cmd/pmsapp", dir: dir, env: []string{"GOWORK=off", "GOARCH=" + arch},
+			r := recipe{pkg: "./cmd/pmsapp", dir: dir, env: []string{"GOWORK=off"},
 				flags: []string{"-trimpath"}, fastCompile: true}
 			if err := os.Rename(r.build(t, bin+".new"), bin); err != nil {
 				t.Fatal(err)

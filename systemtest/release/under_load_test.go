@@ -9,11 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
-	"github.com/pmsapp/pmsapp/systemtest/rig/turn"
 )
-
-// release050 is the commit of release 0.5.0, which knows neither rooms nor last copies. Its catalog has version 25.
-const release050 = "6a890dee2"
 
 // TestNewestReleaseUpgradesUnderLoad upgrades a cluster node by node. In each mixture, each storage node leads while
 // the other one serves a volume, and makes snapshots and clones. A node can go back until the upgrade is finished. A
@@ -23,23 +19,7 @@ func TestNewestReleaseUpgradesUnderLoad(t *testing.T) {
 		t.Skip("starts daemons")
 	}
 
-	upgradeWithGuest(t, Newest)
-}
-
-// TestNeighbour does the same from the last commits whose catalogs have the versions 25, 21, 20, 19 and 8. The third
-// is release 0.3.0, whose nodes on arm64 have to skip 0.4.0.
-func TestNeighbour(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts daemons")
-	}
-
-	for _, commit := range turn.Pick(t, []string{release050, "8c7ed1bd0", "49c2e51c6", "6282bf14", "306bf150"}, 1) {
-		t.Run(commit, func(t *testing.T) { upgradeWithGuest(t, commit) })
-	}
-}
-
-func upgradeWithGuest(t *testing.T, commit string) {
-	old, now := program.Release(t, commit), program.Build(t)
+	old, now := program.Release(t, Newest), program.Build(t)
 	c := testsite.New(t, testsite.Options{Binary: old, Nodes: 3, Witness: true, NFS: true})
 	files := store(t, c)
 	l := startLoad(t, c, "load", iscsi.Credentials{Name: "host", Secret: []byte(secret)})

@@ -30,8 +30,6 @@ func (n *node) floatingAddresses() floatingAddresses {
 	return floatingAddresses{cluster: n.cluster, links: n.links, isLeaving: n.isLeaving}
 }
 
-func (a floatingAddresses) Relays() bool { return a.cluster.State().SupportsRelays() }
-
 func (a floatingAddresses) IsLeaving() bool { return a.isLeaving() }
 
 func (a floatingAddresses) Leader() uint16 {

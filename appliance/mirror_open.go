@@ -66,7 +66,6 @@ func (n *node) openMirror(ctx context.Context, c mirror.Config) (*mirror.Mirror,
 	}
 
 	c.Budget = countingBudget{n.throttle, n.io.Of(id)}
-	c.KnowsDiscards = func() bool { return n.cluster.State().MayWrite(catalog.DiscardsSince) == nil }
 	return mirror.Open(ctx, c)
 }
 

@@ -40,9 +40,8 @@ type Export struct {
 // Snapshots gives access to the snapshots of a share. It is safe for concurrent use.
 type Snapshots interface {
 	// List returns the snapshots whose files can be read. It answers from memory, without confirming that this node
-	// still serves the share. The returned slice is immutable. The result ok is false as long as the share has no
-	// directory .snapshots.
-	List() (all []Snapshot, ok bool)
+	// still serves the share. The returned slice is immutable.
+	List() []Snapshot
 	// Open returns the files of a snapshot, which are read-only. The caller uses the Share only for the present NFS
 	// call. If there is no such snapshot, the status is nfs3.ErrStale. The caller still has to confirm that status
 	// (Share.Confirm).

@@ -28,11 +28,7 @@ func (c *call) enterVersion(ctx context.Context, m treeVersion) (err error) {
 		return unconfirmedStatus{nfs3.ErrStale}
 	}
 	if m.snapshot.IsZero() {
-		all, ok := c.export.Snapshots.List()
-		if !ok {
-			return unconfirmedStatus{nfs3.ErrStale}
-		}
-		c.share = snapshotDir{live: c.export.Share, all: all}
+		c.share = snapshotDir{live: c.export.Share, all: c.export.Snapshots.List()}
 		return nil
 	}
 	c.share, err = c.export.Snapshots.Open(ctx, m.snapshot)
@@ -78,9 +74,6 @@ func (c *call) parentDir(dir Ref) (File, error) {
 // share has a real file with that name.
 func (c *call) isSnapshotDir(at Name) (bool, error) {
 	if at.Name != snapshotsName || c.export.Snapshots == nil || at.Dir != c.share.Root() {
-		return false, nil
-	}
-	if _, ok := c.export.Snapshots.List(); !ok {
 		return false, nil
 	}
 	_, _, found, err := c.peekName(at)

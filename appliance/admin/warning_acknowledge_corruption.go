@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -36,10 +35,6 @@ func (b *Backend) acceptLoss(ctx context.Context, request, name string) (api.Ack
 		return out, nil
 	}
 
-	if err := requests.MayWrite(st, catalog.CorruptionSince, "accepting a loss"); err != nil {
-		return out, err
-	}
-
 	// The command covers only what the catalog has, and the admin may have seen more.
 	if err := b.Corruption.Record(ctx); err != nil {
 		return out, err
@@ -67,10 +62,6 @@ func (b *Backend) acknowledgeRepairs(ctx context.Context, request, volume string
 	}
 	if len(pools) == 0 {
 		return out, nil
-	}
-
-	if err := requests.MayWrite(st, catalog.CorruptionSince, "acknowledging repairs"); err != nil {
-		return out, err
 	}
 
 	return out, b.Corruption.AcknowledgeRepairs(pools, func(commands []catalog.Body) error {

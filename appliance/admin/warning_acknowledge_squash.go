@@ -5,7 +5,6 @@ import (
 	"maps"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
@@ -13,10 +12,6 @@ import (
 func (b *Backend) confirmSquash(ctx context.Context, request, name string) (api.Acknowledged, error) {
 	out := api.Acknowledged{Volumes: []string{}}
 	st := b.Cluster.State()
-
-	if err := requests.MayWrite(st, catalog.LabelsSince, "a confirmation"); err != nil {
-		return out, err
-	}
 
 	volumes := st.VolumesByName()
 	if name != "" {

@@ -83,9 +83,6 @@ func (c *Calls) GuestRun(ctx context.Context, q api.GuestRunQuery) (api.GuestRun
 // name gets the same id that a restore of the whole site would give it. So an admin can restore the guest and the site
 // in either order.
 func (c *Calls) RestoreGuestDisk(ctx context.Context, request string, w api.RestoreGuestDisk) error {
-	if err := checkGuestsSupported(c.state()); err != nil {
-		return err
-	}
 	run, whole, err := c.readGuests(ctx, api.GuestRunQuery{Prefix: w.Prefix, Repository: w.Repository, Run: w.Run})
 	if err != nil {
 		return err

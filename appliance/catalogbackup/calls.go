@@ -102,7 +102,7 @@ func (c Calls) Show(ctx context.Context) (api.CatalogCopies, error) {
 	for _, n := range nodes {
 		report, hasAnswered := reports[n.ID]
 		if !hasAnswered {
-			report.Fault = calls.WhySilent(n, catalog.OverridesSince)
+			report.Fault = calls.NoAnswer
 		}
 
 		if set != nil {
@@ -184,15 +184,13 @@ func (c Calls) Remove(ctx context.Context, request string, q api.RemoveCatalogCo
 
 func (c Calls) commit(ctx context.Context, request string, copies *catalog.BackupCopies) (api.CatalogCopies, error) {
 	before := c.Requests.Cluster.State()
-	err := requests.MayWrite(before, catalog.OverridesSince, "changing the copies of the catalog")
-	if err == nil && copies != nil {
-		err = c.try(ctx, *copies)
+	if copies != nil {
+		if err := c.try(ctx, *copies); err != nil {
+			return api.CatalogCopies{}, err
+		}
 	}
 
-	if err == nil {
-		err = c.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.SetBackupCopies{Backup: copies}})
-	}
-
+	err := c.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.SetBackupCopies{Backup: copies}})
 	if err != nil {
 		return api.CatalogCopies{}, err
 	}

@@ -89,13 +89,7 @@ func wantsSuspended(st *catalog.State, l target.Login) bool {
 
 // noteStaleShare remembers a client that has a file handle of a suspended share.
 func (a *standbyWaiting) noteStaleShare(share ids.Volume, client netip.Addr) {
-	st := a.cluster.State()
-
-	switch {
-	case !st.IsSuspended(share):
-	case st.MayWrite(catalog.FailbackSince) == nil:
+	if a.cluster.State().IsSuspended(share) {
 		a.clients.Note(client.String(), time.Now())
-	default: // A promotion cannot make its handles stale yet, so it has to wait as for a host.
-		a.hosts.Note("the NFS client "+client.String(), time.Now())
 	}
 }

@@ -32,7 +32,7 @@ func (f Facts) holdsAttackedVolume(p Pool) bool {
 // for. It returns other warnings unchanged.
 func (f Facts) withRollbackThatFits(w warning.Warning) warning.Warning {
 	args, isRewrite := w.Args.(warning.Rewrite)
-	if !isRewrite || w.Kind != warning.UnusualRewrite.Kind || f.State.MayWrite(catalog.DiscardSince) != nil {
+	if !isRewrite || w.Kind != warning.UnusualRewrite.Kind {
 		return w
 	}
 

@@ -16,16 +16,8 @@ func replicaWarnings(f Facts) []warning.Warning {
 	return f.applyRules(replicasMissing, resyncsStuck, snapshotsLacking, leftoverReplicas, resyncsThrottled, longChains)
 }
 
-// replicasMissing finds degraded volumes, which have fewer good replicas than they should have. Until a cluster upgrade
-// is finished, the wanted replica count is not known. During that time a volume with a single replica gets a warning if
-// a second node has a pool.
+// replicasMissing finds degraded volumes, which have fewer good replicas than they should have.
 func replicasMissing(f Facts) (out []warning.Warning) {
-	withPools := 0
-	for _, n := range f.Nodes {
-		if len(n.Pools) > 0 {
-			withPools++
-		}
-	}
 	for _, v := range f.Volumes {
 		c := warning.Copies{Of: len(v.Replicas) + v.Missing()}
 		isFailing := false
@@ -54,8 +46,6 @@ func replicasMissing(f Facts) (out []warning.Warning) {
 			}
 		case c.InSync < c.Of || isFailing: // a move that goes well does not degrade a volume
 			c.Cause = warning.CopyBehind
-		case v.Wanted == 0 && len(v.Replicas) == 1 && withPools > 1:
-			c.Cause = warning.CopyAlone
 		default:
 			continue
 		}

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/health/backupstatus"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
@@ -27,13 +26,6 @@ func withBackupTo(st *catalog.State, x *catalog.Schedule, only string, names ...
 		field, names = "backup_to", []string{only}
 	case names == nil:
 		return nil
-	}
-	since, what := catalog.BackupsSince, "a schedule that makes backups"
-	if len(names) > 1 {
-		since, what = catalog.DestinationsSince, "a schedule with several repositories"
-	}
-	if err := requests.MayWrite(st, since, what); err != nil {
-		return err
 	}
 	var all []ids.ID
 	for _, name := range names {

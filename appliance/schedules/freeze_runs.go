@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base"
-	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -17,17 +16,6 @@ import (
 
 // manualPollInterval is how often a run that a person waits for looks at its freezes.
 const manualPollInterval = 200 * time.Millisecond
-
-// withFreeze switches the freezing of guests on or off, unless the parameter on is nil.
-func withFreeze(st *catalog.State, x *catalog.Schedule, on *bool) error {
-	if on == nil {
-		return nil
-	}
-	if x.Freeze = *on; x.Freeze {
-		return requests.MayWrite(st, catalog.FreezesSince, "a schedule that freezes guests")
-	}
-	return nil
-}
 
 // awaitFreezes returns d with the snapshots of its frozen guests. The result isReady is false while the run has to wait
 // for hosts. The parameter now is the cluster time. A catch-up snapshot freezes no guest.

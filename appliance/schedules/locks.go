@@ -58,10 +58,6 @@ func (m *Manager) mayChangeLocks(ctx context.Context, st *catalog.State, was, x 
 		return nil
 	}
 
-	if err := requests.MayWrite(st, catalog.ScheduleLocksSince, "a schedule that locks its snapshots"); err != nil {
-		return err
-	}
-
 	now := m.Time.Date()
 	if err := m.Access.MayLock(st.Rules, api.CallerOf(ctx), now.AddDate(0, 0, x.LockDays), now); err != nil {
 		return err

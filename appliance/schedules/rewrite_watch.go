@@ -34,9 +34,6 @@ type Space interface {
 func (m *Manager) rewriteLoop() base.Loop {
 	step := func(ctx context.Context) error {
 		st := m.Cluster.State()
-		if st.MayWrite(catalog.IncidentsSince) != nil {
-			return nil
-		}
 
 		var suspects []catalog.Volume
 		for _, b := range unusualRewrites(capacity.Cluster{State: st, Used: m.Space.UsedSpace(), Now: m.Time.Date()},
@@ -85,10 +82,6 @@ func (m *Manager) watchedSpace(ctx context.Context, volumes []catalog.Volume) (c
 	space := m.Space.NominalSpaceNow(ctx)
 	space.Used = used
 	space.Now = m.Time.Date()
-
-	if space.State.MayWrite(catalog.IncidentsSince) != nil {
-		return space, nil
-	}
 
 	err := m.raise(ctx, unusualRewrites(space, volumes))
 	space.State = m.Cluster.State()

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/humanize"
@@ -191,7 +190,7 @@ func (k *scheduler) forgetAttempts() {
 func snapshotable(st *catalog.State, x catalog.Schedule, serving map[ids.Volume]controller.State) (can []ids.Volume,
 	skipped []skippedVolume, soon bool) {
 	for _, v := range st.VolumesByName() {
-		if requests.MaySnapshot(st, v) != nil || !x.Covers(v) {
+		if !x.Covers(v) {
 			continue
 		}
 		why := ""

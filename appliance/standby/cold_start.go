@@ -66,12 +66,3 @@ func (m *Manager) announcePromotion(ctx context.Context, former catalog.PeerSite
 
 	return hasAnswered.Load()
 }
-
-// askAtStartOf returns the setting, or nil until the upgrade is finished.
-func askAtStartOf(st *catalog.State) *bool {
-	if st.MayWrite(catalog.FailbackSince) != nil {
-		return nil
-	}
-
-	return new(st.Pairing.AskAtStart)
-}

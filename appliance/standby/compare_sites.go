@@ -45,9 +45,6 @@ func (m *Manager) compareSites(st *catalog.State, point catalog.RecoveryPoint, g
 	c.site, c.invalid = s, parser.invalid
 
 	c.access.fixedHosts, c.access.fixedGroups = st.ActiveHosts()
-	if st.MayWrite(catalog.FailbackSince) != nil {
-		c.access.fixAllHosts()
-	}
 	c.access.bases = baselines(st, s, c.access)
 	c.access.sharedGroups = sharedGroups(st, s)
 	if bases := c.access.bases; st.Pairing.FailingBack && len(s.Baseline) > 0 && len(bases) > 0 {
@@ -179,7 +176,7 @@ func (c comparison) differences(st *catalog.State, isPlanned bool) (all []api.Si
 
 	for _, v := range c.removed {
 		fate := fateSuspended
-		if isPlanned && st.MayWrite(catalog.FailbackSince) == nil {
+		if isPlanned {
 			fate = "in the trash"
 		}
 		all = append(all, api.SiteDifference{Kind: "volume", Name: v.Standby.OwnName, Here: v.Standby.OwnName,

@@ -94,11 +94,7 @@ func (m *Manager) discountChangedTemplates(ctx context.Context, st *catalog.Stat
 }
 
 // bytesToCopy estimates how many bytes the first copy of a volume brings to this site.
-func bytesToCopy(st *catalog.State, w api.CutVolume) int64 {
-	if st.MayWrite(catalog.FailbackSince) != nil {
-		return boundedBytes(w.Used)
-	}
-
+func bytesToCopy(w api.CutVolume) int64 {
 	return boundedBytes(boundedBytes(w.Used) - boundedBytes(w.Shared))
 }
 

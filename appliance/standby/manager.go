@@ -174,9 +174,6 @@ func (m *Manager) change(ctx context.Context, request string, commands ...catalo
 
 // beginChange waits for other calls that change the role of this site. The caller calls end.
 func (m *Manager) beginChange(ctx context.Context) (end func(), err error) {
-	if err := requests.MayWrite(m.state(), catalog.StandbySince, "a standby site"); err != nil {
-		return nil, err
-	}
 	return acquire(ctx, m.changing)
 }
 

@@ -54,7 +54,7 @@ func staysBelow(st *catalog.State, spans map[ids.Volume]pointSpan, i int) (below
 func remainderOf(st *catalog.State, i int) (_ catalog.RecoveryPoint, isTrimmed bool) {
 	point := st.Pairing.Points[i]
 	whole, _ := st.Pairing.NewestWhole()
-	if point.Trimmed || point.ID == whole.ID || st.MayWrite(catalog.FailbackSince) != nil {
+	if point.Trimmed || point.ID == whole.ID {
 		return point, false
 	}
 

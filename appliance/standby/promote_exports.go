@@ -75,7 +75,7 @@ func boundNotes(notes []string) []string {
 // stays suspended, because an intruder may have deleted it, and an earlier point may still be wanted.
 func (m *Manager) trashRemovedVolumes(ctx context.Context, st *catalog.State, g catalog.Promotion,
 	removed []catalog.Volume) (notes []string, _ error) {
-	if !g.Switched || st.MayWrite(catalog.FailbackSince) != nil {
+	if !g.Switched {
 		return nil, nil
 	}
 

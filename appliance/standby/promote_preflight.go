@@ -184,7 +184,7 @@ func (m *Manager) verifyVolume(ctx context.Context, p preparedPromotion, v volum
 	if v.bytes == 0 {
 		return nil
 	}
-	if !m.isInPlace(p.st, v.bytes) {
+	if !m.isInPlace(v.bytes) {
 		return explainPreflight(v.name, m.readDifferences(ctx, v.snapshot))
 	}
 

@@ -67,9 +67,6 @@ func (m *Manager) rehearseSuspension(ctx context.Context, st *catalog.State, vol
 		return st, nil, nil
 	}
 
-	if err := requests.MayWrite(st, catalog.FailbackSince, "the rollback of a promoted site"); err != nil {
-		return nil, nil, err
-	}
 	if err := st.CheckSiteRollback(); err != nil {
 		return nil, nil, err
 	}

@@ -151,7 +151,7 @@ func (m *Manager) estimateVolume(ctx context.Context, p preparedPromotion, v pen
 	for _, place := range places {
 		byPool[place] = poolCost{growth: growth}
 	}
-	if err != nil || len(p.suspend) > 0 || !m.isInPlace(st, bytes) {
+	if err != nil || len(p.suspend) > 0 || !m.isInPlace(bytes) {
 		return bytes, byPool, err
 	}
 

@@ -119,7 +119,7 @@ func (s *volumeServer) restore(ctx context.Context, job volumeJob) {
 	s.with(func() { s.ready = append(s.ready, job) })
 }
 
-// activateReady activates the volumes that are ready. Until the upgrade is finished, that has to wait for all.
+// activateReady activates the volumes that are ready.
 func (s *volumeServer) activateReady(ctx context.Context) {
 	release, err := acquire(ctx, s.activating)
 	if err != nil { // The attempt is over.
@@ -127,16 +127,8 @@ func (s *volumeServer) activateReady(ctx context.Context) {
 	}
 	defer release()
 
-	st := s.m.state()
-	mayBePartial := st.MayWrite(catalog.FailbackSince) == nil
-	left := len(pendingVolumes(st, s.point))
-
 	var batch []volumeJob
-	s.with(func() {
-		if mayBePartial || len(s.ready) == left {
-			batch, s.ready, s.activatedAt = s.ready, nil, time.Now()
-		}
-	})
+	s.with(func() { batch, s.ready, s.activatedAt = s.ready, nil, time.Now() })
 	if len(batch) == 0 {
 		return
 	}

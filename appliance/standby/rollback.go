@@ -68,9 +68,7 @@ func (c *copier) reset(ctx context.Context, x catalog.Snapshot) error {
 
 // isInPlace reports whether it pays for a rollback of so many bytes to free, along the way, the space of the snapshots
 // that were deleted.
-func (m *Manager) isInPlace(st *catalog.State, bytes int64) bool {
-	return st.MayWrite(catalog.DiscardSince) == nil && bytes > m.quickBytes
-}
+func (m *Manager) isInPlace(bytes int64) bool { return bytes > m.quickBytes }
 
 func (m *Manager) rollsBackInPlace(ctx context.Context, x catalog.Snapshot) bool {
 	bytes, err := m.differingBytes(ctx, x, m.quickBytes)
@@ -78,7 +76,7 @@ func (m *Manager) rollsBackInPlace(ctx context.Context, x catalog.Snapshot) bool
 		bytes = math.MaxInt64
 	}
 
-	return m.isInPlace(m.state(), bytes)
+	return m.isInPlace(bytes)
 }
 
 func (m *Manager) rollBack(ctx context.Context, x catalog.Snapshot, dev block.Device) error {

@@ -29,7 +29,7 @@ func (m *Manager) fetchCut(ctx context.Context, st *catalog.State, line Line) (d
 		m.loop.askAt = asked.Add(2 * retryPause)
 		return answer.Demotion, nil
 	}
-	b, err := checkedCut(st, answer, askedOn, m.cfg.Date())
+	b, err := checkedCut(answer, askedOn, m.cfg.Date())
 	if b.Epoch = st.Epoch; err == nil {
 		err = m.propose(ctx, b)
 	}
@@ -53,7 +53,7 @@ func neededSnapshots(st *catalog.State) []ids.ID {
 
 // checkedCut converts the primary's answer to the command that saves it. A volume with an invalid description is
 // treated like one that the primary has left out, so that the others go on.
-func checkedCut(st *catalog.State, a api.Cut, asked, now time.Time) (catalog.SaveCut, error) {
+func checkedCut(a api.Cut, asked, now time.Time) (catalog.SaveCut, error) {
 	b := catalog.SaveCut{Site: a.Site, Cut: catalog.SiteCut{ID: a.ID, Asked: asked.UTC(), Demotion: a.Demotion,
 		Site: site.PlainText(a.SiteDigest, 64)}}
 	if len(a.Volumes) > catalog.MaxVolumes {
@@ -69,12 +69,9 @@ func checkedCut(st *catalog.State, a api.Cut, asked, now time.Time) (catalog.Sav
 			return b, badStream("a volume with the impossible name %.130q", v.Name)
 		}
 		w := catalog.CutVolume{ID: v.ID, Name: v.Name, Share: v.Share, Logical: v.Logical, Group: v.Group,
-			Used: bytesToCopy(st, v), Common: (*catalog.CommonSnapshot)(v.Common),
+			Used: bytesToCopy(v), Template: v.Template, Common: (*catalog.CommonSnapshot)(v.Common),
 			Snapshot: catalog.SourceSnapshot{ID: v.Snapshot, Cut: a.ID, Time: cmp.Or(notAfter(a.Time, now), now.UTC()),
 				Lineage: v.Lineage, Size: v.Size, Files: treeLocation(v.Files)}}
-		if st.MayWrite(catalog.FailbackSince) == nil {
-			w.Template = v.Template
-		}
 		if v.Snapshot.IsZero() {
 			w.Snapshot, w.Why = catalog.SourceSnapshot{}, "the primary has no snapshot of it"
 			if v.Why != "" {

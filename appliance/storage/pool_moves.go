@@ -2,7 +2,6 @@ package storage
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -37,14 +36,10 @@ func (m *Manager) MoveToPool(ctx context.Context, request string, v catalog.Volu
 	if err != nil {
 		return err
 	}
-	st := m.cfg.Cluster.State()
 	i := slices.IndexFunc(v.Replicas, func(p catalog.Place) bool { return p.Node == n.ID })
 	if i < 0 {
 		return api.Errorf(api.ErrNotFound.In("instead"), "pmsapp volume show "+v.Name+" lists its replicas",
 			"%s has no replica of %s", n.Name, v.Name)
-	}
-	if err := st.MayWrite(catalog.PoolMovesSince); err != nil {
-		return fmt.Errorf("moving a replica to another pool of its node: %w", err)
 	}
 	move := catalog.PoolMove{Volume: v.ID, From: v.Replicas[i].Pool, To: to, Why: catalog.WhyAsked}
 	if move.From == to {

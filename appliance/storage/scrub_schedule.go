@@ -153,9 +153,6 @@ func (s *scrubSchedule) dueAt(f scrubFacts, v catalog.Volume) (at time.Time, isF
 // deadline counts from when a leader sees that the scrub is due, and not from the last scrub. So no scrub is overdue
 // just because scrubs were switched off, the cluster was shut down, or it ran a release without deadlines.
 func (s *scrubSchedule) deadlines(f scrubFacts) (out []catalog.SetScrubDeadline) {
-	if f.st.MayWrite(catalog.CursorsSince) != nil {
-		return nil
-	}
 	give := catalog.SetScrubDeadline{Epoch: f.st.Epoch, Deadline: f.now.Add(f.grace()).UTC()}
 	take := catalog.SetScrubDeadline{Epoch: f.st.Epoch}
 	for id, v := range f.st.Volumes {

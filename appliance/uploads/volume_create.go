@@ -20,10 +20,6 @@ func (b *Backend) registerVolumeCreate(r *subject.Registry) {
 
 // BeginImport checks the exports, too, so that a mistake in them is found before the copy.
 func (b *Backend) BeginImport(ctx context.Context, request string, n api.NewImport) (api.Volume, error) {
-	if err := requests.MayWrite(b.cfg.State(), catalog.ImportsSince, "the import of a disk image"); err != nil {
-		return api.Volume{}, err
-	}
-
 	if n.Source == "" || len(n.Source) > catalog.MaxImportSource {
 		return api.Volume{}, api.Errorf(api.ErrInvalid.In("source"), "",
 			"source: name the image with 1 to %d bytes", catalog.MaxImportSource)

@@ -15,12 +15,7 @@ import (
 // createShareClone is CreateClone for a share.
 func (b *Backend) createShareClone(ctx context.Context, request string, source catalog.Volume,
 	c api.NewClone) (ids.Volume, error) {
-	st := b.Cluster.State()
-	if err := mayWrite(st, catalog.ShareClonesSince, "a clone of a share"); err != nil {
-		return ids.Volume{}, err
-	}
-
-	rules := st.Shares[source.ID].Rules
+	rules := b.Cluster.State().Shares[source.ID].Rules
 	switch {
 	case c.Export != nil || len(c.Hosts) > 0 || c.LUN != nil:
 		return ids.Volume{}, api.Errorf(api.ErrInvalid, "export the clone with pmsapp share export",

@@ -18,7 +18,3 @@ func (b *Backend) applied(ctx context.Context, request string) (bool, error) {
 }
 
 func step(request, part string) string { return requests.Step(request, part) }
-
-func mayWrite(st *catalog.State, version int, what string) error {
-	return requests.MayWrite(st, version, what)
-}

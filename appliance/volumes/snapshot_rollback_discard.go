@@ -89,10 +89,6 @@ func (b *Backend) rollBackDiscarding(ctx context.Context, request string, v cata
 
 // checkDiscard returns the refusals that the catalog would give, so that they come before the long preflight.
 func checkDiscard(st *catalog.State, x catalog.Snapshot, discarded []catalog.Snapshot, g api.RollbackRequest) error {
-	if err := st.MayWrite(catalog.DiscardSince); err != nil {
-		return err
-	}
-
 	v := st.Volumes[x.Volume]
 	for _, newer := range discarded {
 		if g.MayDelete != nil && !slices.Contains(*g.MayDelete, newer.Name) {

@@ -55,21 +55,3 @@ func TestNoTwoCommandsHaveOneName(t *testing.T) {
 		}
 	}
 }
-
-func TestViewSupportsWhatTheStateMayWrite(t *testing.T) {
-	for upgraded := range Version + 1 {
-		for known := firstVersion; known <= Version; known++ {
-			s := Empty()
-			s.Upgraded = upgraded
-			s.setNode(Node{Version: known})
-			view := s.View()
-
-			for feature, since := range featureVersions {
-				if got, want := view.Supports(feature), s.MayWrite(since) == nil; got != want {
-					t.Errorf("upgraded to %d with a node of version %d: a feature of version %d: got %v, want %v",
-						upgraded, known, since, got, want)
-				}
-			}
-		}
-	}
-}

@@ -24,13 +24,7 @@ func TestShareSnapshot(t *testing.T) {
 	m.fails(ErrShareSnapshot, both)
 	both.Points[1].Files = files
 	m.fails(ErrUnfinished, both)
-	if m.s.View().Supports(FeatureShareSnapshots) {
-		t.Error("the view allows snapshots of shares")
-	}
 	m.do(FinishUpgrade{To: ShareSnapshotsSince})
-	if !m.s.View().Supports(FeatureShareSnapshots) {
-		t.Error("the view does not allow snapshots of shares")
-	}
 	for what, change := range map[string]func(*TreeImageLocation){
 		"no part":        func(a *TreeImageLocation) { a.Parts = nil },
 		"a gap":          func(a *TreeImageLocation) { a.Parts[1].File = 8192 },

@@ -28,8 +28,6 @@ type View struct {
 	// Lineage identifies the history of the catalog to which Index belongs.
 	Lineage   ids.Lineage
 	Snapshots map[ids.Volume][]Snapshot // by volume, as in State
-	// Features has what the catalog version allows (Supports).
-	Features Features
 	// DelegationPaths has an entry for each volume that is to be delegated (Volume.PreferredServer), which says through
 	// which portals its hosts connect (State.PathsOf).
 	DelegationPaths map[ids.Volume]string
@@ -89,7 +87,6 @@ func (s *State) View() *View {
 		Deleted:          s.Deleted,
 		Lineage:          s.Lineage,
 		Snapshots:        s.Snapshots,
-		Features:         s.features(),
 		DelegationPaths:  s.delegationPaths(),
 		Ancestors:        s.Ancestors,
 		ReadSnapshots:    s.ReadSnapshots,

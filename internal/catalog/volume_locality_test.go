@@ -39,8 +39,7 @@ func TestFollowingNeedsTheUpgrade(t *testing.T) {
 	}
 	m.do(RecordServed{1, []VolumeVersion{{Volume: v.ID, Version: 1}}})
 	m.do(SetExport{1, Export{Volume: v.ID, LUN: 1}})
-	if !m.s.Volumes[v.ID].ServedOn.IsZero() || m.s.IsRelayed(v.ID) || m.s.View().Supports(FeatureLeases) ||
-		m.s.PathsOf(v.ID) != "" {
+	if !m.s.Volumes[v.ID].ServedOn.IsZero() || m.s.IsRelayed(v.ID) || m.s.PathsOf(v.ID) != "" {
 		t.Errorf("the cluster behaves as after the upgrade: %+v", m.s.Volumes[v.ID])
 	}
 }

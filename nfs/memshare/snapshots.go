@@ -13,10 +13,9 @@ import (
 
 // Snapshots implements nfs.Snapshots. The files of each snapshot are a Share.
 type Snapshots struct {
-	mu   sync.Mutex
-	none bool
-	all  []nfs.Snapshot
-	of   map[ids.ID]*Share
+	mu  sync.Mutex
+	all []nfs.Snapshot
+	of  map[ids.ID]*Share
 }
 
 // Add adds a snapshot with the given files.
@@ -40,18 +39,11 @@ func (s *Snapshots) Delete(id ids.ID) {
 	s.all = slices.DeleteFunc(slices.Clone(s.all), func(x nfs.Snapshot) bool { return x.ID == id })
 }
 
-// Have sets whether the share has a directory .snapshots.
-func (s *Snapshots) Have(dir bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.none = !dir
-}
-
 // List implements nfs.Snapshots. It returns the snapshots in the order in which they were added.
-func (s *Snapshots) List() ([]nfs.Snapshot, bool) {
+func (s *Snapshots) List() []nfs.Snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.all, !s.none
+	return s.all
 }
 
 // Open implements nfs.Snapshots. It returns the Share that was passed to Add, or nfs3.ErrStale.

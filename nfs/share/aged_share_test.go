@@ -2,10 +2,8 @@ package share
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"testing"
 	"time"
 
@@ -94,34 +92,6 @@ func TestImageFitsIntoSingleBlocks(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestIndexWaitsForFinishedUpgrade(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
-		s := newFragmentedShare(t, 1024, 2*maxParts, false)
-		s.cfg.MayIndexImage = func() bool { return false }
-
-		if _, err := s.snapshot(); !errors.Is(err, errFragmented) {
-			t.Errorf("got %v, want the advice to finish the upgrade", err)
-		}
-
-		s.cfg.MayIndexImage = nil
-		s.must(s.snapshot())
-	})
-}
-
-func TestImageGetsNoFurtherPartBeforeTheUpgradeIsFinished(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
-		s := newHeldShare(t, 64<<20)
-		s.cfg.MayIndexImage = func() bool { return false }
-
-		space := treeSpace{s: s.Share, ctx: t.Context()}
-		space.add(slices.Repeat([]filetree.Span{{Len: filetree.Block}}, maxParts))
-
-		if err := space.reserve(space.size() + 1); !errors.Is(err, errFragmented) {
-			t.Errorf("got %v and %d parts, want at most %d, which need no index", err, len(space.parts), maxParts)
-		}
-	})
 }
 
 func TestFragmentedShareSearchesOnlyToSpareAFullPool(t *testing.T) {

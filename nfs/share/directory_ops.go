@@ -244,13 +244,9 @@ func (s *Share) Mkdir(ctx context.Context, c nfs.Caller, at nfs.Name, a nfs3.Set
 	return s.createFile(ctx, c, at, filetree.Op{Type: filetree.Directory, How: filetree.Guarded, Set: treeAttrs(a)})
 }
 
-// Symlink implements nfs.Share. It creates a symbolic link. A target of more than filetree.OldTarget bytes is refused
-// until every node supports it (Config.LongLinks).
+// Symlink implements nfs.Share. It creates a symbolic link.
 func (s *Share) Symlink(ctx context.Context, c nfs.Caller, at nfs.Name, text string, a nfs3.SetAttr) (nfs.CreateResult,
 	error) {
-	if len(text) > filetree.OldTarget && s.cfg.LongLinks != nil && !s.cfg.LongLinks() {
-		return nfs.CreateResult{}, nfs3.ErrNameTooLong
-	}
 	a.Size = nil
 	return s.createFile(ctx, c, at, filetree.Op{Type: filetree.Symlink, How: filetree.Guarded, Set: treeAttrs(a),
 		Name2: text})

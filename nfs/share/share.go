@@ -35,15 +35,7 @@ type Config struct {
 	Device  block.Device
 	Catalog Catalog
 	Now     func() time.Time
-	// LongLinks tells whether every node supports symbolic links of more than filetree.OldTarget bytes. nil means
-	// yes.
-	LongLinks func() bool
-	// MayPunchHoles tells whether every node supports filetree.PunchHoles. nil means yes.
-	MayPunchHoles func() bool
-	// MayIndexImage tells whether every node can read the index of a tree's image. nil means yes.
-	MayIndexImage func() bool
-	// MayExpireReplies tells whether the share is exported, and every node supports filetree.ExpireReplies. nil means
-	// yes.
+	// MayExpireReplies tells whether the share is exported, so that recorded replies may expire. nil means yes.
 	MayExpireReplies func() bool
 	// Writable returns how many more bytes the pools of a volume can take. It must not block. nil means any number.
 	Writable func(ids.Volume) int64

@@ -15,10 +15,6 @@ import (
 var ErrNoSpace = fault.New(fault.Conflict, "the share has too little free space for a snapshot",
 	"delete files, or make the share larger with pmsapp share resize")
 
-// errFragmented is returned if the image of the file tree needs an index, which some node may not know yet.
-var errFragmented = fault.New(fault.Conflict, "the free space of the share is in too many small pieces for a "+
-	"snapshot, until the upgrade is finished", "pmsapp cluster upgrade finish")
-
 // errTooManyChanges means that more has changed in the tree than the reserved space can hold. The next attempt may
 // succeed.
 var errTooManyChanges = errors.New("share: too many files were changed at the moment of the snapshot")
@@ -44,15 +40,6 @@ type treeSpace struct {
 }
 
 func (r *treeSpace) size() int64 { return r.parts.Size() }
-
-// partsLeft returns how many parts may be added in one step.
-func (r *treeSpace) partsLeft() int {
-	if r.s.cfg.MayIndexImage != nil && !r.s.cfg.MayIndexImage() {
-		return max(maxParts-len(r.parts), 0)
-	}
-
-	return maxCommitSpans
-}
 
 // partsToList returns what the catalog has to list for a finished image. If the image has too many parts for that, it
 // writes their index behind the image.
@@ -106,10 +93,6 @@ func (r *treeSpace) reserve(size int64) error {
 
 	wait := r.s.newSpaceWaiter()
 	for {
-		if r.partsLeft() == 0 {
-			return errFragmented
-		}
-
 		made, before := r.s.spaceFreed.wait(), r.size()
 		if err := r.reserveMore(size - before); err != nil || size <= r.size() {
 			return err
@@ -158,7 +141,7 @@ func (r *treeSpace) reserveMore(n int64) error {
 		return err
 	}
 	free, _, _ := t.Space()
-	spans := longestFreeSpans(t, max(n, min(treeSpaceStep, roundUp(free/16))), r.partsLeft())
+	spans := longestFreeSpans(t, max(n, min(treeSpaceStep, roundUp(free/16))), maxCommitSpans)
 	if len(spans) > 0 {
 		if _, err := s.commitOps(r.ctx, filetree.Op{Kind: filetree.Ahead, Spans: spans}); err != nil {
 			return err
@@ -168,7 +151,7 @@ func (r *treeSpace) reserveMore(n int64) error {
 		return nil
 	}
 
-	for n > 0 && r.partsLeft() > 0 {
+	for n > 0 {
 		x, ok := s.largeArea.take(n, 0)
 		if !ok {
 			x, ok = s.zeroed.take(n, 0)

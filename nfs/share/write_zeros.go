@@ -78,7 +78,7 @@ func (s *Share) punchHoles(ctx context.Context, f *fileState, zeros []fileRange)
 
 // spansToPunch returns the parts of a file's extents that may be freed instead of being overwritten with zeros.
 func (s *Share) spansToPunch(f *fileState, zeros []fileRange) (spans []filetree.Span) {
-	if len(zeros) == 0 || (s.cfg.MayPunchHoles != nil && !s.cfg.MayPunchHoles()) {
+	if len(zeros) == 0 {
 		return nil
 	}
 

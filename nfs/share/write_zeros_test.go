@@ -22,23 +22,20 @@ func TestZerosTakeNoSpace(t *testing.T) {
 	clear(mixed[4*kib : 252*kib])
 
 	for name, c := range map[string]struct {
-		off            int64
-		data           []byte
-		isOlderCluster bool
-		wantUsed       int64
+		off      int64
+		data     []byte
+		wantUsed int64
 	}{
-		"over all data":             {0, make([]byte, size), false, 0},
-		"not aligned":               {512, make([]byte, 64*kib), false, size - 60*kib},
-		"a small overwrite":         {0, make([]byte, 4*kib), false, size},
-		"a small append":            {size, make([]byte, 5000), false, size},
-		"across the end":            {size / 2, make([]byte, size), false, size / 2},
-		"between data":              {0, mixed, false, size - 248*kib},
-		"between appended data":     {size, mixed, false, size + 8*kib},
-		"before a finished upgrade": {0, make([]byte, 2*size), true, size},
+		"over all data":         {0, make([]byte, size), false, 0},
+		"not aligned":           {512, make([]byte, 64*kib), size - 60*kib},
+		"a small overwrite":     {0, make([]byte, 4*kib), size},
+		"a small append":        {size, make([]byte, 5000), size},
+		"across the end":        {size / 2, make([]byte, size), size / 2},
+		"between data":          {0, mixed, size - 248*kib},
+		"between appended data": {size, mixed, size + 8*kib},
 	} {
 		vtime.Test(t, func(t *testing.T) {
 			w, s, f, _ := fixture(t, 4<<20)
-			s.cfg.MayPunchHoles = func() bool { return !c.isOlderCluster }
 			before := write(t, s, f, 0, nonZero(size)).Wcc.After
 			after := write(t, s, f, c.off, c.data).Wcc.After
 			synctest.Wait()

@@ -150,7 +150,7 @@ func (c *Core) forceRestored(tv *catalog.Volume, ev ForceVolume) error {
 	}
 	f := catalog.ForceVolume{Epoch: c.current.epoch, Volume: tv.ID, Version: tv.Version, Place: at[0],
 		From: found.Spec.Lineage, Lineage: ev.Lineage,
-		NextIntentSeq: c.nextSeqAtForce(k, found),
+		NextIntentSeq: nextSeqAtForce(k, found),
 		Incomplete:    ev.Incomplete, Short: found.Spec.Size < tv.Size, Others: others,
 		KeepContent: ev.KeepContent && tv.IsBeingOverwritten()}
 	if found.Spec.Size > tv.Size { // the volume has grown since the backup

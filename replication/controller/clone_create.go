@@ -82,8 +82,6 @@ func (c *Core) placesForClone(ev *CloneVolume) ([]catalog.Place, error) {
 	switch {
 	case src == nil:
 		return nil, fmt.Errorf("%w: a clone needs a snapshot", ErrInvalid)
-	case !c.view.Supports(catalog.FeatureClones):
-		return nil, catalog.ErrUnfinished
 	// Wait while replicas from an earlier attempt at this clone, or the parent volume, are being deleted.
 	case c.isDeletingReplicaOf(ev.Volume.ID) || c.isBeingDeleted(src.Volume):
 		return nil, ErrBusy
@@ -141,9 +139,7 @@ func (c *Core) cloneOriginArgs(tv *catalog.Volume) event.Args {
 // loses nothing, since all its data is that of the snapshot. After a restore of the catalog the result is always false,
 // because the backup may not list a clone that does exist.
 func (c *Core) isUnusedClone(rep peer.FencedReplica) bool {
-	return c.view.Supports(catalog.FeatureClones) && c.view.Base == 0 && !rep.Foreign &&
-		!rep.Spec.Source.IsZero() && rep.Seq == 0 &&
-		rep.Active == 0
+	return c.view.Base == 0 && !rep.Foreign && !rep.Spec.Source.IsZero() && rep.Seq == 0 && rep.Active == 0
 }
 
 // isDeletingReplicaOf tells whether some node is deleting a replica of a volume.

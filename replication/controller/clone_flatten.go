@@ -104,7 +104,7 @@ func (c *Core) flattenVolume(ev FlattenVolume) {
 // also deletes volumes that were only kept for their clones.
 func (c *Core) driveClones() {
 	cur := c.current
-	if c.isHandingOver() || !c.view.Supports(catalog.FeatureClones) || !cur.clones.begin(c.common) {
+	if c.isHandingOver() || !cur.clones.begin(c.common) {
 		return
 	}
 	running := 0

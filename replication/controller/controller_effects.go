@@ -35,8 +35,6 @@ func (e RetireMember) carryOut(r *Controller) {
 	r.callMirror(e.Volume, func(m Mirror) { m.Retire(e.Node, e.Set) })
 }
 
-func (e AllowEligibility) carryOut(r *Controller) { r.callMirror(e.Volume, Mirror.AllowEligibility) }
-
 func (e Flatten) carryOut(r *Controller) { r.flatten(e) }
 
 func (e ScrubWhole) carryOut(r *Controller) {

@@ -48,7 +48,7 @@ func (r *Controller) openMirror(e OpenMirror) {
 	cfg := mirror.Config{
 		Params: mirror.Params{
 			Volume: e.Volume, Epoch: e.Epoch, Prior: e.Prior, Self: r.d.Self, Physical: r.d.Physical,
-			Tunables: r.d.Tunables, Digests: e.Digests, Rejoins: e.Rejoins, Eligibility: e.Eligibility,
+			Tunables: r.d.Tunables,
 		},
 		Sessions: &epochSessions{r: r, epoch: e.Epoch}, Catalog: r.mirrorProposer, Log: r.log, Budget: r.d.Budget,
 		Notify: func(n mirror.Notice) { r.handleNotice(id, h, n) },

@@ -64,10 +64,6 @@ type (
 		// Both are zero if that is this node.
 		Server     ids.Node
 		Generation uint32
-		Digests    bool // catalog.FeatureDigests
-		Rejoins    bool // catalog.FeatureRejoins
-
-		Eligibility bool // catalog.FeatureEligibility
 	}
 	// DrainMirror makes a mirror finish all I/O, clear the write-intent bits of all active regions (those that may
 	// differ between replicas), and hold new I/O. The end comes as a MirrorDrained event.
@@ -91,7 +87,6 @@ type (
 		// Ahead says that the replica has writes that the members have lost, so everything has to be compared.
 		Ahead   bool
 		Rejoins bool // catalog.StaleReplica.Rejoins
-		Digests bool // catalog.FeatureDigests
 		// Unpruned says that the replica has missed a rollback in place, and has given up its last state.
 		Unpruned bool
 	}
@@ -109,8 +104,6 @@ type (
 		Volume           catalog.Volume
 		Memory, Volatile bool
 	}
-	// AllowEligibility tells an open mirror that catalog.FeatureEligibility is supported now.
-	AllowEligibility struct{ Volume ids.Volume }
 	// RetireMember makes an open mirror remove Node from the in-sync set, provided that the set is still equal to
 	// Set.
 	RetireMember struct {
@@ -152,13 +145,10 @@ type (
 		Snapshot catalog.Snapshot
 		// Base is the base of the incremental transfer: only what differs from it is sent. It is a snapshot point that
 		// is complete on To and, if possible, also on a node in From.
-		Base ids.ID
-		From []ids.Node // nodes that have the snapshot complete and intact, the best first
-		To   ids.Node
-		// Older is the newest earlier snapshot that To has, or zero. It is used only if Digests (FeatureDigests)
-		// is set.
-		Older   ids.ID
-		Digests bool
+		Base  ids.ID
+		From  []ids.Node // nodes that have the snapshot complete and intact, the best first
+		To    ids.Node
+		Older ids.ID // the newest earlier snapshot that To has, or zero
 	}
 
 	// QuerySpace asks for the free space of all pools. The answer comes as a SpaceReported event.
@@ -190,5 +180,5 @@ type Member struct {
 func (e StartResync) Joiner() mirror.Joiner {
 	return mirror.Joiner{Place: e.Member.Place, Empty: e.Empty, Linked: !e.Member.Replica.Spec.Source.IsZero(),
 		Accepted: e.Accepted, Durable: e.Member.Replica.Durable, Ahead: e.Ahead, Rejoins: e.Rejoins,
-		Digests: e.Digests, Unpruned: e.Unpruned}
+		Unpruned: e.Unpruned}
 }

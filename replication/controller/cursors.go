@@ -70,13 +70,9 @@ func (r *Controller) drainSavingCursors(ctx context.Context, v ids.Volume, h *mi
 }
 
 // progressOf returns the command that records the progress of the work on a volume whose mirror is open. The result
-// isNew is false if the catalog has that progress already, or cannot store it.
+// isNew is false if the catalog has that progress already.
 func (r *Controller) progressOf(v ids.Volume, h *mirrorHandle) (b catalog.AdvanceCursors, isNew bool) {
-	view := r.d.Catalog.View()
-	if !view.Supports(catalog.FeatureCursors) {
-		return b, false
-	}
-	now, _ := volumeIn(view, v)
+	now, _ := volumeIn(r.d.Catalog.View(), v)
 	b = catalog.AdvanceCursors{Epoch: h.epoch, Volume: v}
 	if now.Cursors.Scrub != nil {
 		if s := h.m.Status().Scrub; s != nil {

@@ -305,7 +305,6 @@ func (m *fakeMirror) StepSnapshotPoint(mirror.PointRequest) {}
 func (m *fakeMirror) SpaceReclaimed(ids.Node, bool)         {}
 func (m *fakeMirror) StartScrub(mirror.ScrubRequest) error  { return nil }
 func (m *fakeMirror) StopScrub()                            {}
-func (m *fakeMirror) AllowEligibility()                     {}
 func (m *fakeMirror) Verify([]block.Extent)                 {}
 func (m *fakeMirror) ScrubWhole([]ids.Node)                 {}
 func (m *fakeMirror) StartFlatten() error                   { return nil }

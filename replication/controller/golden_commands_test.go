@@ -131,12 +131,6 @@ func (s *script) do(cmd string, a []string) {
 					Epoch: tv.LastServed})
 			}
 		}
-	case "unfinished": // unfinished 8: the last upgrade that was finished is that to catalog version 8
-		s.w.view = s.w.change()
-		s.w.view.Features = featuresOf(num(0))
-	case "finished": // the upgrade to the newest version is finished
-		s.w.view = s.w.change()
-		s.w.view.Features = featuresOf(catalog.Version)
 	case "based": // based 3: the catalog was restored, with that epoch, and its volumes were forced
 		s.w.view.Base = peer.Epoch(num(0))
 	case "plain": // plain a.1: the pool is still to be encrypted

@@ -104,7 +104,6 @@ type Mirror interface {
 	StopScrub()
 	ScrubWhole(nodes []ids.Node)
 	Verify(ranges []block.Extent)
-	AllowEligibility()
 	StartFlatten() error
 	StopFlatten()
 	Drain(ctx context.Context) error

@@ -10,14 +10,6 @@ import (
 // If no member of a volume can be used, an eligible replica takes their place (invariant 44; "Eligible replicas" in
 // DESIGN.md).
 
-// updateMirrorEligibility tells an open mirror that the upgrade to catalog.EligibilitySince was finished.
-func (c *Core) updateMirrorEligibility(v *vol) {
-	if v.stage == open && c.view.Supports(catalog.FeatureEligibility) && !v.eligibility {
-		v.eligibility = true
-		c.emit(AllowEligibility{v.id})
-	}
-}
-
 // findReadmission returns an eligible replica that is fenced and intact, if the volume has one.
 func (c *Core) findReadmission(tv *catalog.Volume) (catalog.Readmission, bool) {
 	for _, p := range tv.Replicas {

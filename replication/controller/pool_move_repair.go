@@ -21,9 +21,6 @@ const (
 // requestScrubs has the served volumes of a move scrubbed, after a disk has failed to read or to write.
 func (c *Core) requestScrubs(m *poolMove, now time.Time) {
 	c.current.poolMoves.pausedUntil = c.now + diskErrorPause
-	if !c.view.Supports(catalog.FeatureCursors) {
-		return
-	}
 
 	cursor := catalog.ScrubCursor{Report: catalog.ScrubReport{Began: now.UTC(), Request: moveScrub}}
 	for _, id := range m.volumes {

@@ -180,7 +180,6 @@ func (c *Core) driveReplicas() {
 		c.deleteDuplicates(tv, v)
 		c.updateMirrorSize(v, tv)
 		c.updateMirrorDurability(v, tv)
-		c.updateMirrorEligibility(v)
 		if v.stage == open && v.resize != nil {
 			c.driveResize(v, tv)
 			continue

@@ -73,7 +73,7 @@ func (c *Core) asRelocated(tv *catalog.Volume, p catalog.Place) (*catalog.Volume
 
 // mayRelocate tells whether the catalog can list a replica at a place where it was found.
 func (c *Core) mayRelocate(at catalog.Place) bool {
-	return c.view.Supports(catalog.FeatureRelocations) && slices.Contains(c.nodeView(at.Node).Pools, at.Pool)
+	return slices.Contains(c.nodeView(at.Node).Pools, at.Pool)
 }
 
 // isMisplacedAhead tells whether the misplaced replica that the catalog lists at p has writes that the members lack.

@@ -14,7 +14,7 @@ import (
 func (c *Core) hasLostSnapshots(tv *catalog.Volume, p catalog.Place) bool {
 	rep, isFound := c.replicaAt(p, tv.ID)
 	isBack := isFound && !rep.Foreign && slices.Contains(tv.Retired, p) && !isPassedOver(tv, p)
-	if !c.view.Supports(catalog.FeatureAhead) || !isBack || c.snapshots.absences[replicaKey{tv.ID, p}].isExamined {
+	if !isBack || c.snapshots.absences[replicaKey{tv.ID, p}].isExamined {
 		return false
 	}
 

@@ -15,7 +15,7 @@ import (
 
 // mayReinstate tells whether the retired replica at p is kept only for its blocks, and can be resynced in place.
 func (c *Core) mayReinstate(tv *catalog.Volume, p catalog.Place) bool {
-	if !c.view.Supports(catalog.FeatureRejoins) || hasPlaceOn(tv.Replicas, p.Node) || !c.mayHaveLostBlocks(tv, p) {
+	if hasPlaceOn(tv.Replicas, p.Node) || !c.mayHaveLostBlocks(tv, p) {
 		return false
 	}
 
@@ -105,6 +105,6 @@ func (c *Core) reinstatement(tv *catalog.Volume, add catalog.AddReplica) catalog
 		catalog.BeginCopy{Epoch: epoch, Volume: tv.ID, Pool: p.Pool, Rejoins: true},
 		// It may have been ahead, so its resync must compare all of it.
 		catalog.RescueReplica{Epoch: epoch, Volume: tv.ID, Pool: p.Pool,
-			Event: catalog.EntryOf(c.withNames(added), c.view.Supports(catalog.FeatureEventArgs))},
+			Event: catalog.EntryOf(c.withNames(added), true)},
 	}
 }

@@ -28,7 +28,7 @@ func (set judgedSet) nextSeq() (next uint64) {
 // NextIntentSeq of the absent replicas, so that a replica that is ahead can be recognized later. The result is 0 if the
 // catalog would not store the number.
 func (c *Core) nextSeq(tv *catalog.Volume, set judgedSet) uint64 {
-	if next := set.nextSeq(); c.view.Supports(catalog.FeatureAhead) && tv.AcceptsNextIntentSeq(next) {
+	if next := set.nextSeq(); tv.AcceptsNextIntentSeq(next) {
 		return next
 	}
 	return 0
@@ -66,11 +66,8 @@ func (s *snapshotManager) driveRescue(i *inventory, tv *catalog.Volume) {
 		s.rescueDiverged(i, tv)
 	case s.now < i.rescuePause.next:
 		s.rescueLater(i)
-	case !b.Complete() && s.view.Supports(catalog.FeatureAhead):
-		s.proposeForInventory(i, inventoryProposesFind, s.rescueCommand(tv, p, peer.SnapshotPoint{}))
 	case !b.Complete():
-		s.giveUpRescue(tv, p)
-		s.rescueLater(i)
+		s.proposeForInventory(i, inventoryProposesFind, s.rescueCommand(tv, p, peer.SnapshotPoint{}))
 	case catalog.AtSnapshotLimit(s.view.Snapshots[tv.ID]):
 		s.rescueFailed(i, fmt.Errorf("the volume has %d snapshots, and can have no more", catalog.MaxSnapshots))
 		s.rescueLater(i)
@@ -80,10 +77,8 @@ func (s *snapshotManager) driveRescue(i *inventory, tv *catalog.Volume) {
 			func(peer.Response) { s.settleRescued(i, point) })
 	case i.settled != point.ID:
 		s.settleRescued(i, point)
-	case s.view.Supports(catalog.FeatureAhead):
-		s.proposeForInventory(i, inventoryProposesFind, s.rescueCommand(tv, p, i.points[at]))
 	default:
-		s.listRescuedPoint(i, tv, i.points[at])
+		s.proposeForInventory(i, inventoryProposesFind, s.rescueCommand(tv, p, i.points[at]))
 	}
 }
 
@@ -133,8 +128,7 @@ func (s *snapshotManager) rescueCommand(tv *catalog.Volume, p catalog.Place,
 			r.Note = "what the replica on node " + s.nodeName(p.Node) + " had; the volume was forced to another one"
 		}
 	}
-	r.Event = catalog.EntryOf(s.lostWritesEvent(tv, p, event.Args{Snapshot: r.Name}),
-		s.view.Supports(catalog.FeatureEventArgs))
+	r.Event = catalog.EntryOf(s.lostWritesEvent(tv, p, event.Args{Snapshot: r.Name}), true)
 	return r
 }
 
@@ -155,10 +149,6 @@ func (c *Core) awaitsRescue(tv *catalog.Volume, rs *resync, p catalog.Place) boo
 	if !c.snapshots.needsRescue(tv, p) {
 		return false
 	}
-	if !c.view.Supports(catalog.FeatureSnapshots) {
-		c.snapshots.giveUpRescue(tv, p)
-		return false
-	}
 	rs.block(CauseRescue,
 		"it has writes that the other replicas have lost, and is not changed before a snapshot keeps them")
 	c.current.resync.dueBy(c.now + resyncMin)
@@ -174,9 +164,9 @@ func (c *Core) rescueLeaving(v *vol, tv *catalog.Volume, p catalog.Place) bool {
 	s := c.snapshots
 	b, _ := tv.StaleReplicaIn(p.Pool)
 	switch i := s.inventories[replicaKey{tv.ID, p}]; {
-	case c.view.Supports(catalog.FeatureSnapshots) && !s.isSilent(i) && (i == nil || !i.isDiscarded):
+	case !s.isSilent(i) && (i == nil || !i.isDiscarded):
 		return false
-	case !c.view.Supports(catalog.FeatureAhead) || b.Ahead: // a second Rescue would change nothing
+	case b.Ahead: // a second Rescue would change nothing
 		s.giveUpRescue(tv, p)
 		return false
 	}

@@ -22,12 +22,10 @@ import (
 var errLarger = errors.New("the replica is larger than the volume")
 
 // nextSeqAtForce returns the write-intent sequence number from which on the replica that volume force has chosen may
-// lack writes. Another replica that has reached this number may have diverged. The result is 0 if the catalog cannot
-// record the number. The parameter k describes the chosen replica, and rep is what its node has reported about it.
-func (c *Core) nextSeqAtForce(k ForceCandidate, rep peer.FencedReplica) uint64 {
+// lack writes. Another replica that has reached this number may have diverged. The parameter k describes the chosen
+// replica, and rep is what its node has reported about it.
+func nextSeqAtForce(k ForceCandidate, rep peer.FencedReplica) uint64 {
 	switch {
-	case !c.view.Supports(catalog.FeatureDiverged):
-		return 0
 	case k.mayLackOldWrites() || len(k.Missing) > 0 && !k.InSync: // an unfinished copy has new numbers all the same
 		return 1
 	case rep.Active == 0 || k.Restored: // the others' records show whether they have gone on without it

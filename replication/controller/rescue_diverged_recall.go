@@ -60,7 +60,7 @@ func (c *Core) recallDiverged(v *vol, tv *catalog.Volume, q catalog.Place) {
 	switch rs := v.resyncOf(q.Node); {
 	case isPassedOver(tv, q) && s.hasDiverged(tv, q):
 		s.giveUpRescue(tv, q)
-	case !listed.Pool.IsZero() && !c.isListedDispensable(tv, listed), !c.view.Supports(catalog.FeatureDiverged):
+	case !listed.Pool.IsZero() && !c.isListedDispensable(tv, listed):
 		c.reportSecondReplica(tv, q)
 	case v.stage != open || rs != nil && rs.running || c.isDeleting(q, tv.ID):
 	case v.change.next.due(c.now, c.current.places.dueBy):

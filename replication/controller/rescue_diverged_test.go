@@ -12,8 +12,6 @@ import (
 
 // TestNextSeqAtForce has each row of the table in "A replica that has diverged" of DESIGN.md.
 func TestNextSeqAtForce(t *testing.T) {
-	c := NewCore(Default(), nodeID("a"))
-	c.view = &catalog.View{Features: catalog.FeatureDiverged}
 	left := ForceCandidate{Behind: catalog.StaleReplica{Synced: true}}
 	survivor := ForceCandidate{Restored: true, InSync: true, Missing: []catalog.Place{place("b.1")}}
 	idle, busy := peer.FencedReplica{Seq: 7, Durable: 7}, peer.FencedReplica{Seq: 9, Durable: 7, Active: 1}
@@ -33,7 +31,7 @@ func TestNextSeqAtForce(t *testing.T) {
 		"doubted":                   {ForceCandidate{Restored: true, Lacks: true}, idle, 1},
 		"its source is not found":   {ForceCandidate{Restored: true, Missing: survivor.Missing}, idle, 1},
 	} {
-		if got := c.nextSeqAtForce(x.k, x.rep); got != x.want {
+		if got := nextSeqAtForce(x.k, x.rep); got != x.want {
 			t.Errorf("%s: %d, not %d", name, got, x.want)
 		}
 	}

@@ -3,7 +3,6 @@ package controller
 import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
-	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
 // absence is the in-memory substitute for the fields NextIntentSeq and Ahead of a replica's catalog.StaleReplica. The
@@ -11,7 +10,7 @@ import (
 // is known only to this leader (DESIGN.md, "A replica that is ahead").
 type absence struct {
 	nextSeq    uint64 // 0: a resync has begun, which brings the replica newer numbers
-	isReported bool   // the event that names the snapshot was written
+	isReported bool   // admins were told of a second replica that cannot be rescued
 	isGivenUp  bool   // the replica is ahead, and admins were told that no snapshot is kept
 	isExamined bool   // it was in reach when it was removed, so its snapshots were checked
 
@@ -62,22 +61,6 @@ func (s *snapshotManager) isRescued(tv *catalog.Volume, p catalog.Place) bool {
 	b, _ := tv.StaleReplicaIn(p.Pool)
 	_, isListed := snapshotIn(s.view, tv.ID, lastState(tv, p))
 	return b.Ahead || isListed || s.absences[replicaKey{tv.ID, p}].isGivenUp
-}
-
-// listRescuedPoint lists the snapshot point of a rescue in a catalog that does not know the command Rescue. The event
-// about the lost writes is logged before the proposal: a later leader that finds the snapshot listed takes the rescue
-// for finished, and would not log the event.
-func (s *snapshotManager) listRescuedPoint(i *inventory, tv *catalog.Volume, point peer.SnapshotPoint) {
-	p := i.replica.place
-	if a := s.absences[i.replica]; !a.isReported {
-		a.isReported = true
-		s.absences[i.replica] = a
-		s.emit(LogEvent{s.lostWritesEvent(tv, p, event.Args{Snapshot: "found-" + point.ID.String()})})
-	}
-	s.proposeForInventory(i, inventoryProposesFind, catalog.AddFoundSnapshot{Epoch: s.epoch, Volume: tv.ID,
-		Snapshot: point.ID,
-		Size:     point.Size,
-		Pool:     p.Pool})
 }
 
 // giveUpRescue abandons the rescue of the replica at p, and tells admins that no snapshot keeps its writes. The

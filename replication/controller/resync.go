@@ -230,7 +230,7 @@ func (c *Core) endResync(v *vol, rs *resync, err error) {
 	c.noteSyncFailure(&rs.failed, c.byID[v.id], rs.node, rs.began, err)
 	rs.source.noteFailure(c.now, err)
 	rs.retry.increase(c.now, resyncMin, resyncMax)
-	if tv := c.byID[v.id]; tv != nil && c.view.Supports(catalog.FeatureSnapshots) && isFull {
+	if tv := c.byID[v.id]; tv != nil && isFull {
 		c.giveUpOtherLastStates(v.id, placeOf(tv, rs.node))
 		c.reclaimForResync(v, tv, rs)
 	}

@@ -85,7 +85,7 @@ func (s *snapshotManager) isLastState(i *inventory, tv *catalog.Volume, x peer.S
 func (c *Core) keepLastState(v *vol, tv *catalog.Volume, rs *resync, p catalog.Place) bool {
 	verdict, _, _ := c.assessReplica(tv, p)
 	hasState := c.canRejoin(tv, p) || (verdict != foreign && !lastState(tv, p).IsZero())
-	if !hasState || !c.view.Supports(catalog.FeatureSnapshots) || rs.fullFailures >= maxFull {
+	if !hasState || rs.fullFailures >= maxFull {
 		return false
 	}
 

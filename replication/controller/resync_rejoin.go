@@ -11,7 +11,7 @@ import (
 // canRejoin tells whether the replica at p is of a former lineage, and can be resynced without being recreated.
 func (c *Core) canRejoin(tv *catalog.Volume, p catalog.Place) bool {
 	kind, rep, _ := c.assessReplica(tv, p)
-	if !c.view.Supports(catalog.FeatureRejoins) || kind != foreign || rep.Foreign || rep.Spec.Region != tv.Region {
+	if kind != foreign || rep.Foreign || rep.Spec.Region != tv.Region {
 		return false
 	}
 

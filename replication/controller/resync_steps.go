@@ -87,7 +87,7 @@ func (c *Core) recreateReplica(v *vol, tv *catalog.Volume, rs *resync, p catalog
 		c.resetReplica(v, rs, p, why, spec)
 	}
 	has := c.snapshots.wholeIn(tv, p.Pool)
-	if len(has) == 0 || !c.view.Supports(catalog.FeatureSnapshots) {
+	if len(has) == 0 {
 		reset(tv)
 		return
 	}
@@ -127,7 +127,7 @@ func (c *Core) resetReplica(v *vol, rs *resync, p catalog.Place, why string, spe
 		}
 		c.afterResyncStep(v, rs, p, ev.Err, func(*catalog.Volume) {
 			c.emit(StartResync{Volume: v.id, Member: Member{Place: p, Replica: rep}, Empty: spec.Source.IsZero(),
-				Accepted: c.provenEpochs(p), Digests: c.view.Supports(catalog.FeatureDigests)})
+				Accepted: c.provenEpochs(p)})
 		})
 	})
 }
@@ -144,7 +144,7 @@ func (c *Core) copyMissed(v *vol, tv *catalog.Volume, rs *resync, p catalog.Plac
 	behind, _ := tv.StaleReplicaIn(p.Pool)
 	isAhead := c.snapshots.isRescued(tv, p) && !rs.isCompared
 	c.emit(StartResync{Volume: v.id, Member: Member{Place: p, Replica: rep}, Accepted: c.provenEpochs(p),
-		Ahead: isAhead, Rejoins: behind.Rejoins, Digests: c.view.Supports(catalog.FeatureDigests),
+		Ahead: isAhead, Rejoins: behind.Rejoins,
 		Unpruned: rs.fullFailures >= maxFull && c.snapshots.awaitsPruning(tv.ID, p)})
 }
 

@@ -23,8 +23,7 @@ func (c *Core) startLeaseWait(v *vol, j *memberVerdicts) {
 // waits for other volumes, too: the last server's copy of the catalog may differ from the leader's, and may show the
 // volume as exclusive.
 func (c *Core) awaitsLease(tv *catalog.Volume, v *vol) bool {
-	if !c.view.Supports(catalog.FeatureLeases) || tv.Share || tv.LastServed == 0 && tv.Servings == 0 ||
-		c.now >= v.leasesOver {
+	if tv.Share || tv.LastServed == 0 && tv.Servings == 0 || c.now >= v.leasesOver {
 		return false
 	}
 	if n := c.current.nodes[tv.ServedOn]; n != nil && n.up && c.current.knowsGeneration(n.id, tv.ID) {

@@ -62,8 +62,6 @@ func (c *Core) serverFor(tv *catalog.Volume, now ids.Node) (server ids.Node, why
 	switch {
 	case want.IsZero() || want == c.self:
 		return c.self, ""
-	case !c.view.Supports(catalog.FeatureServers):
-		return c.self, "the upgrade is not finished"
 	case !isWished:
 		return c.self, "only the leader can serve it at present"
 	case paths != catalog.PathsNodes && (paths != "" || c.hasVirtualAddress()):
@@ -162,7 +160,7 @@ func (c *Core) drainedForMove(v *vol) { c.reopenVolume(v, v.reason) }
 // nodes that serve none any more.
 func (c *Core) driveServerMoves() {
 	c.current.deferredMoves = nil
-	if !c.view.Supports(catalog.FeatureServers) || len(c.view.DelegationPaths) == 0 && len(c.current.generations) == 0 {
+	if len(c.view.DelegationPaths) == 0 && len(c.current.generations) == 0 {
 		c.answerLeaving(nil)
 		return
 	}

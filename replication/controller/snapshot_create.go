@@ -99,9 +99,6 @@ func (s *snapshotManager) queueSnapshot(ev Snapshot) {
 	case s.epoch == 0:
 		refuse(ErrNotLeading)
 		return
-	case !s.view.Supports(catalog.FeatureSnapshots):
-		refuse(catalog.ErrUnfinished)
-		return
 	case len(ev.Volumes) == 0 || ev.Template.Group.IsZero():
 		refuse(fmt.Errorf("%w: a snapshot of no volume", ErrInvalid))
 		return
@@ -195,7 +192,7 @@ func (s *snapshotManager) beginAttempt(t *snapshotJob) (err error, isFinal bool)
 		}
 		point := catalog.SettledPoint{ID: s.pointID(t, id), Volume: id, Version: tv.Version}
 		t.points = append(t.points, point)
-		if tv.Share && s.view.Supports(catalog.FeatureShareSnapshots) {
+		if tv.Share {
 			point.Files, within = placeholderFileTree(), saveWithin // assume that its file tree can be saved
 		}
 		for _, p := range tv.InSync { // assume that all members will have the snapshot point durably

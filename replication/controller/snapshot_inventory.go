@@ -104,12 +104,12 @@ func (s *snapshotManager) isSilent(i *inventory) bool {
 // because a true result allows the caller to recreate the replica, which destroys its snapshots.
 func (s *snapshotManager) isAligned(v ids.Volume, p catalog.Place) bool {
 	i := s.inventories[replicaKey{v, p}]
-	return !s.view.Supports(catalog.FeatureSnapshots) || i != nil && (i.aligned && i.isDone() || s.isSilent(i))
+	return i != nil && (i.aligned && i.isDone() || s.isSilent(i))
 }
 
 // refreshVolume reads the snapshot points of all replicas of a volume again.
 func (s *snapshotManager) refreshVolume(v ids.Volume) {
-	if tv := s.byID[v]; tv != nil && s.view.Supports(catalog.FeatureSnapshots) {
+	if tv := s.byID[v]; tv != nil {
 		for _, p := range tv.Replicas {
 			s.refreshReplica(replicaKey{v, p})
 		}
@@ -119,9 +119,6 @@ func (s *snapshotManager) refreshVolume(v ids.Volume) {
 // refreshNode reads the snapshot points of all replicas on a node again. It is called when a new session with the node
 // is open, because the node may have restarted.
 func (s *snapshotManager) refreshNode(n ids.Node) {
-	if !s.view.Supports(catalog.FeatureSnapshots) {
-		return
-	}
 	for k := range s.view.Volumes {
 		tv := &s.view.Volumes[k]
 		p := placeOf(tv, n)
@@ -139,9 +136,6 @@ func (s *snapshotManager) refreshNode(n ids.Node) {
 // refreshPool reads the snapshot points of all replicas in a pool. It is called when the pool was fenced later than its
 // node, because it was absent or busy before.
 func (s *snapshotManager) refreshPool(p catalog.Place) {
-	if !s.view.Supports(catalog.FeatureSnapshots) {
-		return
-	}
 	for k := range s.view.Volumes {
 		if tv := &s.view.Volumes[k]; slices.Contains(tv.Replicas, p) {
 			s.refreshReplica(replicaKey{tv.ID, p})

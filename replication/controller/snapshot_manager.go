@@ -139,8 +139,7 @@ func (s *snapshotManager) viewChanged(was *catalog.View) {
 
 // volumeChanged does the work of viewChanged for one volume that is not in the trash.
 func (s *snapshotManager) volumeChanged(was *catalog.View, id ids.Volume) {
-	isUpgraded := s.view.Supports(catalog.FeatureSnapshots) && !was.Supports(catalog.FeatureSnapshots)
-	if isUpgraded || !catalog.IsSameList(was.Snapshots[id], s.view.Snapshots[id]) {
+	if !catalog.IsSameList(was.Snapshots[id], s.view.Snapshots[id]) {
 		s.logLostSnapshots(was.Snapshots[id], s.view.Snapshots[id])
 		s.refreshVolume(id)
 	}

@@ -200,7 +200,7 @@ func (r *Controller) copyFromSnapshot(ctx context.Context, v catalog.Volume, p *
 		// An attempt may outlive its mirror by any time. The next mirror may then have written another snapshot below
 		// this cursor, and have been sent back to this one.
 		last := p.cursors.rollback.Swap(nil)
-		if last != nil && err != nil && ctx.Err() == nil && r.d.Catalog.View().Supports(catalog.FeatureCursors) {
+		if last != nil && err != nil && ctx.Err() == nil {
 			r.proposeCursor(catalog.AdvanceCursors{Epoch: v.LastServed, Volume: v.ID, Rollback: last}, cursorWait)
 		}
 	}()

@@ -90,7 +90,6 @@ func (p *pasts) View() *catalog.View {
 	defer p.mu.Unlock()
 	view.Volumes = slices.Clone(view.Volumes)
 	view.Snapshots = map[ids.Volume][]catalog.Snapshot{}
-	view.Features &^= catalog.FeatureSnapshots // These replicas cannot list their snapshots for the inventory.
 	for i := range view.Volumes {
 		if v := &view.Volumes[i]; v.ID == volumeID("v1") {
 			v.Rollback, v.Share = p.back, p.isShare

@@ -97,9 +97,7 @@ func (r *Controller) scrubSnapshots(ctx context.Context, v ids.Volume, h *mirror
 	sum := progress.report(out)
 	r.logEvent(event.Scrubbed, v, ids.Node{}, event.Args{Case: event.InSnapshot, Bytes: sum.Bytes,
 		Repaired: sum.Repaired, Unreadable: sum.Unreadable, Differing: sum.Differing, Others: out.Undecided})
-	if view.Supports(catalog.FeatureCursors) {
-		r.proposeCursor(catalog.EndScrub{Epoch: h.epoch, Volume: v, Snapshots: true, Began: began}, r.cfg.CallTimeout)
-	}
+	r.proposeCursor(catalog.EndScrub{Epoch: h.epoch, Volume: v, Snapshots: true, Began: began}, r.cfg.CallTimeout)
 	return f.deferred
 }
 

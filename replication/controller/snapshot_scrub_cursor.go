@@ -105,8 +105,7 @@ func (f *scrubFindings) restore(d catalog.SnapshotDamage) {
 // recordSnapshotScrub records in the catalog that a scrub of a volume's snapshots begins or resumes. It gives each
 // replica a mark, because the catalog advances only the marks that it has.
 func (r *Controller) recordSnapshotScrub(v ids.Volume, h *mirrorHandle, from catalog.ScrubCursor) {
-	view := r.d.Catalog.View()
-	now, _ := volumeIn(view, v)
+	now, _ := volumeIn(r.d.Catalog.View(), v)
 	var marks []catalog.ScrubMark
 	for _, at := range now.Replicas {
 		mark := catalog.ScrubMark{Pool: at.Pool}
@@ -115,7 +114,7 @@ func (r *Controller) recordSnapshotScrub(v ids.Volume, h *mirrorHandle, from cat
 		}
 		marks = append(marks, mark)
 	}
-	if view.Supports(catalog.FeatureCursors) && !slices.Equal(marks, from.Marks) {
+	if !slices.Equal(marks, from.Marks) {
 		from.Marks = marks
 		r.proposeCursor(catalog.BeginScrub{Epoch: h.epoch, Volume: v, Snapshots: true, Cursor: from}, r.cfg.CallTimeout)
 	}

@@ -99,7 +99,7 @@ func (t *transferQueue) waitsForSpace() bool {
 
 // driveTransfers sends members the snapshots that they lack (invariant 24).
 func (s *snapshotManager) driveTransfers() {
-	if s.core.isHandingOver() || !s.view.Supports(catalog.FeatureSnapshots) {
+	if s.core.isHandingOver() {
 		return
 	}
 	volumes, isFull := s.missing.beginAny(s.common)
@@ -204,7 +204,7 @@ func (s *snapshotManager) transferNext(t *transferQueue, tv *catalog.Volume) {
 	t.current = transfer{x.ID, to, base}
 	s.sending++
 	s.emit(TransferSnapshot{Epoch: s.epoch, Snapshot: x, Base: base, From: s.sourcesFor(tv, &x, to), To: to.Node,
-		Older: s.newestBefore(tv, i, to), Digests: s.view.Supports(catalog.FeatureDigests)})
+		Older: s.newestBefore(tv, i, to)})
 }
 
 // newestBefore returns the newest snapshot before the i-th one that the replica at p has, or zero.
@@ -312,7 +312,7 @@ func (s *snapshotManager) membersLacking(tv *catalog.Volume, x *catalog.Snapshot
 // the volume's transfers fail or wait for space, so that nobody waits for what may never arrive.
 func (s *snapshotManager) isReceiving(tv *catalog.Volume, n ids.Node) bool {
 	t := s.transfers[tv.ID]
-	if n.IsZero() || !s.view.Supports(catalog.FeatureSnapshots) || t != nil && (t.err != "" || t.waitsForSpace()) {
+	if n.IsZero() || t != nil && (t.err != "" || t.waitsForSpace()) {
 		return false
 	}
 

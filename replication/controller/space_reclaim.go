@@ -59,7 +59,7 @@ func (s *snapshotManager) spaceNeeded(ev SpaceNeeded) {
 	if tv := s.byID[ev.Volume]; tv != nil {
 		p = placeOf(tv, ev.Node)
 	}
-	if p.Pool.IsZero() || !s.view.Supports(catalog.FeatureSnapshots) {
+	if p.Pool.IsZero() {
 		s.answerWriters(&poolReclaim{place: catalog.Place{Node: ev.Node}, writers: []ids.Volume{ev.Volume}}, false)
 		return
 	}

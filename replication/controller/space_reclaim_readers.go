@@ -121,7 +121,7 @@ func (c *common) inheritReads() {
 // recordReads brings the catalog's list for inheritReads up to date. It is called whenever a pool is short of space,
 // which also repeats a proposal that has failed.
 func (s *snapshotManager) recordReads() {
-	if !s.view.Supports(catalog.FeatureReadSnapshots) || s.isRecordingReads {
+	if s.isRecordingReads {
 		return
 	}
 

@@ -345,7 +345,7 @@ func (s *snapshotManager) deleteForSpace(m *poolReclaim, x catalog.Snapshot) {
 	m.search.state = searchBusy
 	why := reclaimableOrigin(&x)
 	// A standby's base is nobody's history.
-	isLoss := s.view.Supports(catalog.FeatureIncidents) && x.By != catalog.ByStandby
+	isLoss := x.By != catalog.ByStandby
 	drop := catalog.DropSnapshot{Epoch: s.epoch, Volume: x.Volume, Snapshot: x.ID, ForSpace: isLoss}
 	s.core.propose(drop, func(d Decided) {
 		m.search.state = searchNext

@@ -204,8 +204,6 @@ func (c *Core) checkAdoptable(tv *catalog.Volume, p, listed catalog.Place) (peer
 		return rep, "its node or pool cannot be reached"
 	case k == foreign && !c.isAdoptableFormer(tv, p, rep):
 		return rep, why
-	case p != listed && !c.view.Supports(catalog.FeatureRelocations):
-		return rep, "it is in another pool than the catalog says: run pmsapp cluster upgrade finish first"
 	case p != listed && !c.mayRelocate(p):
 		return rep, "it is in a pool that was removed: add that again with pmsapp pool add"
 	}
@@ -261,7 +259,7 @@ func (c *Core) forceVolume(ev ForceVolume) {
 		c.closeToForce(c.current.vols[tv.ID])
 		f := catalog.ForceVolume{Epoch: c.current.epoch, Volume: tv.ID, Version: tv.Version, Place: p,
 			From: rep.Spec.Lineage, Lineage: ev.Lineage, Incomplete: ev.Incomplete, Short: rep.Spec.Size < tv.Size,
-			NextIntentSeq: c.nextSeqAtForce(k, rep),
+			NextIntentSeq: nextSeqAtForce(k, rep),
 			FormerLineage: !tv.Owns(p.Pool, rep.Spec.Lineage)}
 		if p != listed {
 			f.Listed = listed.Pool

@@ -270,8 +270,7 @@ func (c *Core) planUnfencedRemoval(v *vol, j *memberVerdicts, p *volumePlan) {
 			continue
 		}
 		e := memberRemoval{version: j.tv.Version, member: m, why: "it did not answer the new leader",
-			kind: event.MembersRemoved, isEligible: c.view.Supports(catalog.FeatureEligibility),
-			minSeq: uint64(j.durable)}
+			kind: event.MembersRemoved, isEligible: true, minSeq: uint64(j.durable)}
 		if c.fencedPool(m) != nil { // only this volume's replica is not fenced
 			c.planMemberRemoval(v, e, p)
 			continue

@@ -15,13 +15,8 @@ import (
 const reopenWait = 3 * time.Second
 
 // reopenVolume reopens a volume in the same epoch: its mirror is closed, its replicas are judged again under a higher
-// generation, and it is served again. All other volumes go on. If the cluster does not support generations yet, because
-// its upgrade is not finished, the leader ends the epoch and takes over again instead.
+// generation, and it is served again. All other volumes go on.
 func (c *Core) reopenVolume(v *vol, why string) {
-	if !c.view.Supports(catalog.FeatureServers) {
-		c.endEpoch(why)
-		return
-	}
 	isClosed := !v.hasMirror() && (v.stage != closing || v.isClosed)
 	if v.hasMirror() {
 		c.emit(CloseMirror{Volume: v.id, Cause: why})

@@ -56,7 +56,7 @@ func (c *Core) servedDecided(vols []*vol, ev Decided) {
 			continue
 		}
 		v.stage, v.state, v.reason = opening, Opening, ""
-		v.places, v.size, v.eligibility = tv.Replicas, tv.Size, c.view.Supports(catalog.FeatureEligibility)
+		v.places, v.size = tv.Replicas, tv.Size
 		c.snapshots.noteAbsences(tv, v.judged)
 		for _, m := range v.judged.members {
 			v.uses = append(v.uses, m.Place.Node)
@@ -68,9 +68,7 @@ func (c *Core) servedDecided(vols []*vol, ev Decided) {
 			c.logEvent(event.UnflushedLost, v.id, ids.Node{}, event.Args{})
 		}
 		c.noteServer(tv, v)
-		e := OpenMirror{Epoch: c.current.epoch, Volume: vol, Members: v.judged.members, Prior: v.prior,
-			Digests: c.view.Supports(catalog.FeatureDigests), Rejoins: c.view.Supports(catalog.FeatureRejoins),
-			Eligibility: c.view.Supports(catalog.FeatureEligibility)}
+		e := OpenMirror{Epoch: c.current.epoch, Volume: vol, Members: v.judged.members, Prior: v.prior}
 		if v.server != c.self {
 			e.Server, e.Generation = v.server, c.current.generations[v.id].number
 		}
@@ -208,8 +206,7 @@ func (c *Core) mirrorEnded(ev MirrorEnded) {
 	}
 	// During a hand-over the epoch ends at once. No volume is reopened in a hand-over, so the hand-over would otherwise
 	// wait for this volume until it times out, while the I/O of all other volumes is paused.
-	if !c.view.Supports(catalog.FeatureServers) || c.isHandingOver() || errors.Is(ev.Err, peer.ErrEpoch) &&
-		!errors.Is(ev.Err, peer.ErrGeneration) {
+	if c.isHandingOver() || errors.Is(ev.Err, peer.ErrEpoch) && !errors.Is(ev.Err, peer.ErrGeneration) {
 		c.endEpoch(v.reason)
 		return
 	}
@@ -267,6 +264,6 @@ func (c *Core) driveEnded() {
 
 // mayReopenEnded tells whether a volume that was suspended can be reopened without a new epoch.
 func (c *Core) mayReopenEnded(v *vol) bool {
-	return c.view.Supports(catalog.FeatureServers) && v.isClosed && !v.hasMemberOnNewNode(c.byID[v.id]) &&
-		!c.isHandingOver() && !c.isForcing(v.id) && !c.isBeingDeleted(v.id)
+	return v.isClosed && !v.hasMemberOnNewNode(c.byID[v.id]) && !c.isHandingOver() && !c.isForcing(v.id) &&
+		!c.isBeingDeleted(v.id)
 }

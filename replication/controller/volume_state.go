@@ -77,7 +77,6 @@ type serviceState struct {
 	places       []catalog.Place // the places of all replicas that the volume has had since the last mirror was opened
 	uses         []ids.Node      // the nodes whose replicas the mirror counts as members
 	size         int64           // the volume's size in bytes, as the mirror knows it
-	eligibility  bool            // catalog.FeatureEligibility, as the mirror knows it
 	durable      durability      // the volume's durability, as the mirror knows it
 	holds        string          // why the mirror makes I/O wait; empty: it does not
 	resyncs      []*resync       // one for each replica that is not in sync, once a resync was tried

@@ -141,7 +141,7 @@ func applyForce(v *catalog.View, p catalog.ForceVolume) error {
 		before := tv.Replicas
 		tv.Foreign, tv.Size, tv.Replicas, tv.Retired = false, max(tv.Size, p.Size), []catalog.Place{p.Place}, nil
 		for _, q := range p.Others {
-			if v.Supports(catalog.FeatureSnapshots) && q.Node != p.Place.Node && !catalog.HasNode(before, q.Node) {
+			if q.Node != p.Place.Node && !catalog.HasNode(before, q.Node) {
 				before = append(slices.Clip(before), q)
 				tv.Leaving = append(slices.Clip(tv.Leaving), catalog.LeavingReplica{Node: q.Node,
 					Why: catalog.WhyAsked})

@@ -12,7 +12,6 @@ import (
 
 // clones executes the commands of golden scripts that are about clones:
 //
-//	clones                the upgrade of the cluster is finished: clones may be made
 //	gold v a.1 b.1        volume v has the snapshot gold, whole in these pools
 //	clone c v 2 [OTHER]   somebody asks for c, a clone of gold with 2 replicas, or of a snapshot that does not exist
 //	made c a.1 v          a replica of c, made as a clone of gold, is in the pool a.1, whatever the catalog says

@@ -61,8 +61,6 @@ func show(e Effect) string {
 		return fmt.Sprintf("resize mirror %s to %d", name(e.Volume.ID), e.Volume.Size)
 	case SetDurability:
 		return fmt.Sprintf("durability of %s: memory %v, volatile %v", name(e.Volume.ID), e.Memory, e.Volatile)
-	case AllowEligibility:
-		return "allow eligibility of " + name(e.Volume)
 	case QuerySpace:
 		return "ask for space"
 	case StepSnapshotPoint:

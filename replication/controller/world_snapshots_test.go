@@ -78,7 +78,6 @@ func showSnapshots(p catalog.Body) (string, bool) {
 
 // snapshots executes the commands of golden scripts that are about snapshots:
 //
-//	finished                 the upgrade of the cluster is finished: snapshot points may be made
 //	snapshot NAME VOLUME...  somebody asks for a snapshot of the volumes. The same NAME is the same wish
 //	unsnapshot VOLUME        somebody deletes the oldest snapshot of the volume
 //	cut VOLUME...            the mirrors of the volumes have finished the step of a point that they were asked for

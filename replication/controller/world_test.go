@@ -55,19 +55,11 @@ func lineageID(s string) (id ids.Lineage) {
 // name returns the readable form of an id that was made by one of the functions above.
 func name[T ~[16]byte](id T) string { return string(bytes.TrimRight(id[:], "\x00")) }
 
-// newWorld returns an empty cluster of the newest catalog version.
+// newWorld returns an empty cluster.
 func newWorld() *world {
-	view := &catalog.View{Index: 1, Lineage: lineageID("catalog"), Features: featuresOf(catalog.Version)}
+	view := &catalog.View{Index: 1, Lineage: lineageID("catalog")}
 
 	return &world{view: view, nodes: make(map[ids.Node]*mnode)}
-}
-
-// featuresOf returns the features of a cluster whose upgrade was finished to a catalog version.
-func featuresOf(version int) catalog.Features {
-	state := catalog.Empty()
-	state.Upgraded = version
-
-	return state.View().Features
 }
 
 func (w *world) addNode(n string, witness bool, pools ...string) {

@@ -131,9 +131,6 @@ func (m *Mirror) ScrubWhole(nodes []ids.Node) { m.sendTask(Task{Kind: TaskScrubW
 // Verify asks the server to read some ranges from the disks. A server of an older release ignores that.
 func (m *Mirror) Verify(ranges []block.Extent) { m.sendTask(Task{Kind: TaskVerify, Ranges: ranges}) }
 
-// AllowEligibility tells the server that the upgrade to catalog.EligibilitySince is finished.
-func (m *Mirror) AllowEligibility() { m.sendTask(Task{Kind: TaskAllowEligible}) }
-
 // StartFlatten asks the server to begin flattening the clone, and waits until the server has begun or refused that.
 func (m *Mirror) StartFlatten() error { return m.runTask(Task{Kind: TaskStartFlatten}) }
 

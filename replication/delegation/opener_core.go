@@ -137,7 +137,8 @@ func (o *OpenerCore) Open(p mirror.Params, waitsForSpace bool) (*Handle, error) 
 	}
 	h := &Handle{c: c, id: id, pendingStarts: map[uint64]Task{}}
 	c.mirrors[id] = h
-	h.addTask(Task{Kind: TaskOpen, Params: &p, WaitsForSpace: waitsForSpace})
+	params := &OpenParams{Params: p, Digests: true, Rejoins: true, Eligibility: true}
+	h.addTask(Task{Kind: TaskOpen, Params: params, WaitsForSpace: waitsForSpace})
 	return h, nil
 }
 

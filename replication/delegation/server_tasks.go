@@ -71,8 +71,6 @@ func (v *service) runTask(m *mirror.Mirror, t RunTask) {
 		v.reportOutcome(t, m.StartScrub(*t.Scrub))
 	case TaskStopScrub:
 		m.StopScrub()
-	case TaskAllowEligible:
-		m.AllowEligibility()
 	case TaskScrubWhole:
 		m.ScrubWhole(t.Nodes)
 	case TaskVerify:

@@ -34,7 +34,7 @@ type comparison struct {
 func (c *Core) beginComparison(k *chunkCopy, among slotMask, likelyDiffers bool) {
 	k.comparison = comparison{}
 	switch {
-	case !c.p.Digests || among.isSingle():
+	case among.isSingle():
 	case likelyDiffers || k.len <= c.compareBlockSize():
 		k.stage = askingBlockDigests
 	default:

@@ -109,14 +109,9 @@ func (c *Core) copyAnswered(pc *call, o outcome) {
 		k.digests[pc.slot] = pc.Digests
 	case o == succeeded:
 		k.copied += pc.Len
-	// The strict read has failed, perhaps on a checksum mismatch. With digests, the blocks are checked one by one next.
-	// Otherwise the chunk is read again without Strict, and its bytes are used only if no other replica can be read.
+		// The strict read has failed, perhaps on a checksum mismatch. The blocks are checked one by one next.
 	case !k.writing && pc.Strict && !c.ended:
 		k.maybeCorrupt |= m
-		if !c.p.Digests {
-			k.isChecked = true
-			c.copyRead(k, int(pc.slot))
-		}
 	case !k.writing:
 		k.readFailed |= m
 		c.report(Notice{Code: MediumError, Node: c.slots[pc.slot].node, Off: pc.Off, Len: pc.Len, Err: pc.Err})

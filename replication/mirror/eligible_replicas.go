@@ -58,17 +58,11 @@ var (
 // reads that only confirm the server.
 func (q *request) usesData() bool { return q.state != deferred && q.len > 0 }
 
-// AllowEligibility sets Params.Eligibility. It is for a mirror that was opened before the upgrade was finished.
-func (c *Core) AllowEligibility() { c.p.Eligibility = true }
-
-// AllowEligibility lets members stay eligible from now on; see Core.AllowEligibility.
-func (m *Mirror) AllowEligibility() { m.withCore((*Core).AllowEligibility) }
-
 // staysEligible tells whether the member in slot i may leave as an eligible replica. A request that uses data would
 // need a second commit at once, so the member then leaves for good.
 func (c *Core) staysEligible(i int) bool {
 	s := &c.slots[i]
-	if !c.p.Eligibility || s.up || s.failed || s.stale || c.hasUnflushed() {
+	if s.up || s.failed || s.stale || c.hasUnflushed() {
 		return false
 	}
 

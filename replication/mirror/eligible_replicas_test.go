@@ -11,7 +11,7 @@ func TestFrequentConfirmationsEndTheEligibility(t *testing.T) {
 	pauses := map[bool]string{true: "tick 10ms\n", false: "tick 200ms\n"}
 	for isFrequent, pause := range pauses {
 		s := newScript(t)
-		s.run("open self=A members=A eligible=B eligibility=yes\nok c1\n" +
+		s.run("open self=A members=A eligible=B\nok c1\n" +
 			strings.Repeat(pause+"read p\ndecided ok\n", maxIdleConfirmations+1))
 
 		out := s.out.String()
@@ -21,10 +21,9 @@ func TestFrequentConfirmationsEndTheEligibility(t *testing.T) {
 	}
 }
 
-func TestMemberStaysEligibleOnceTheUpgradeIsFinished(t *testing.T) {
+func TestLostMemberOfAnIdleVolumeStaysEligible(t *testing.T) {
 	s := newScript(t)
 	s.run("open self=A members=A,B\nok c1 c2\n")
-	s.core.AllowEligibility()
 	s.run("lost B\nunreachable B\n")
 
 	out := s.out.String()
@@ -72,9 +71,9 @@ func TestEligibilityAddsNoRoundTripToAFailover(t *testing.T) {
 	)
 
 	for name, c := range map[string]struct{ before, eligibility, after string }{
-		"after a take-over":           {alone, " eligibility=yes eligible=B", ""},
-		"during the loss of a member": {pair, " eligibility=yes", loss},
-		"after the loss of a member":  {pair + loss + "\ndecided ok version=2 set=A", " eligibility=yes", ""},
+		"after a take-over":           {alone, " eligible=B", ""},
+		"during the loss of a member": {pair, "", loss},
+		"after the loss of a member":  {pair + loss + "\ndecided ok version=2 set=A", "", ""},
 	} {
 		for _, request := range []string{"read r 0 4k", "write r 0 4k"} {
 			count := func(options string) int {

@@ -28,7 +28,7 @@ var update = flag.Bool("update", false, "write the present effects into the gold
 //
 //	open self=A members=A,B [version=1] [hold=30s] [cool=5s] [size=1m] [window=64k] [look=128k]
 //	   [copies=4] [memory=yes] [volatile=A,B] [room=yes] [budget=yes] [linked=A,B] [lookup=64k] [higher=B]
-//	   [digests=yes] [eligibility=yes] [eligible=B]
+//	   [eligible=B]
 //	write|read|zero|flush|update|map NAME [OFF LEN] [fua] [burst=N] [by=CONNECTION]
 //	ok CALL... [data=N] [active=REGION@SEQ,...] [extents=OFF+LEN,...] [inc=N]
 //	   the answer to digests is that for bytes of the value data; with differ=OFF, the byte at that offset is another
@@ -252,7 +252,7 @@ func (s *script) open(args map[string]string) {
 		Replicas: places("A,B,C"),
 	}}
 	p.Tunables.Chunk, p.Tunables.IntentExpiry, p.Tunables.Resyncers = 32<<10, 5*time.Second, 2
-	s.memory, p.Digests = args["memory"] != "", args["digests"] != ""
+	s.memory = args["memory"] != ""
 	p.Volume.Memory = s.memory
 	for _, pl := range places(args["volatile"]) {
 		p.Volume.Volatile = append(p.Volume.Volatile, catalog.VolatileMember{Pool: pl.Pool,
@@ -266,7 +266,6 @@ func (s *script) open(args map[string]string) {
 		fmt.Sscan(epoch, &b.Epoch)
 		p.Volume.StaleReplicas = append(p.Volume.StaleReplicas, b)
 	}
-	p.Eligibility = args["eligibility"] != ""
 	for _, pl := range places(args["eligible"]) {
 		p.Volume.StaleReplicas = append(p.Volume.StaleReplicas, catalog.StaleReplica{Pool: pl.Pool, Eligible: true})
 	}

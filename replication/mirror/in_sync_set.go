@@ -268,7 +268,7 @@ func (c *Core) dropMember(i int) {
 		c.noteEligibleReplica()
 	}
 	c.leaverEvidence[s.node] = rejoinEvidence{epoch: c.p.Epoch, seq: c.durable,
-		fromLastRun: c.p.Digests && c.durable > s.reachedAtSeq, firstMissed: c.beginAbsence()}
+		fromLastRun: c.durable > s.reachedAtSeq, firstMissed: c.beginAbsence()}
 	c.findStaleRecords() // first of all: no write may be acknowledged while some record calls this replica present
 	c.detachReplica(i)
 }

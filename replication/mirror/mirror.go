@@ -54,9 +54,6 @@ type Config struct {
 	// block nor call the Mirror. The mirror's user later answers with SpaceReclaimed. If RequestSpace is nil, such
 	// writes fail instead of waiting.
 	RequestSpace func(node ids.Node)
-	// KnowsDiscards tells whether the upgrade to catalog.DiscardsSince is finished. Until then a discard is a plain
-	// Zero. It must not block. If it is nil, the upgrade counts as finished.
-	KnowsDiscards func() bool
 }
 
 // Mirror is one open volume. It is a block.Device.
@@ -180,11 +177,8 @@ func (m *Mirror) SetDurability(memory, volatile bool) {
 
 // Submit begins a client's I/O request. r.Done is called when it has ended, possibly before Submit returns.
 func (m *Mirror) Submit(r *block.Request) {
-	isPlain := r.Discard != block.NoDiscard && m.cfg.KnowsDiscards != nil && !m.cfg.KnowsDiscards()
-
 	m.mu.Lock()
 	m.core.Tick(time.Since(m.start))
-	m.core.discards.isOff = isPlain
 	m.core.Submit(r)
 	m.runEffects(false)
 }

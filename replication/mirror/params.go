@@ -36,13 +36,6 @@ type Params struct {
 	Physical int `json:"Physical"`
 	// Tunables are the times and sizes that can be adjusted.
 	Tunables Tunables `json:"Tunables"`
-	// Digests says that the upgrade to catalog.DigestsSince is finished, so all nodes know peer.Digests and
-	// peer.ReadMissedBlocks. Without it, whole regions are compared, by reading their bytes from all replicas.
-	Digests bool `json:"Digests,omitempty"`
-	// Rejoins says that the upgrade to catalog.RejoinSince is finished, so nodes store peer.OtherReplica.FirstMissed.
-	Rejoins bool `json:"Rejoins,omitempty"`
-	// Eligibility says that the upgrade to catalog.EligibilitySince is finished.
-	Eligibility bool `json:"Eligibility,omitempty"`
 }
 
 // Member is one member of the in-sync set, as its node described it when it accepted the epoch (peer.FencedReplica).

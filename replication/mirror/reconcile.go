@@ -23,7 +23,7 @@ func (c *Core) noteActiveRegion(i int, r peer.RegionSeq) {
 }
 
 // canCompareMembers tells whether a reconciliation would decide about the members' suspect blocks.
-func (c *Core) canCompareMembers() bool { return !c.members.isSingle() && c.p.Digests }
+func (c *Core) canCompareMembers() bool { return !c.members.isSingle() }
 
 // reconcileHintedRegions is given regions whose checksums a member does not trust, as after its restart. Only a
 // comparison with the other members can reveal corruption there.

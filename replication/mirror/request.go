@@ -104,7 +104,7 @@ func (c *Core) newRequest(r *block.Request) {
 		arrival: c.arrival, received: c.arrivalToConfirm(r), at: c.now, deadline: c.now + c.t.Hold,
 		state: deferred, fua: r.FUA,
 	}
-	if r.Op == zeroOp && !c.discards.isOff {
+	if r.Op == zeroOp {
 		q.discard.level = r.Discard
 	}
 	if c.tracing.trace != nil {

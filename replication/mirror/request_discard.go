@@ -34,7 +34,6 @@ type discardState struct {
 
 // discardQueue lets the discards that need copies take turns. Those that wait have parked parts.
 type discardQueue struct {
-	isOff      bool          // discards count as plain Zero requests, because some node may not know them
 	copies     int64         // the sum of discardState.copies of the requests that have their turn
 	progressAt time.Duration // when one of them last finished a part
 	points     uint64        // how often writes were held for a snapshot point

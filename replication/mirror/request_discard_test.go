@@ -22,7 +22,6 @@ type discardBench struct {
 	*fakeCluster
 	m             *Mirror
 	spaceRequests int
-	isOlder       bool // the upgrade is not finished
 }
 
 func newDiscardBench(t *testing.T) *discardBench {
@@ -33,7 +32,6 @@ func newDiscardBench(t *testing.T) *discardBench {
 
 	cfg := b.config(t)
 	cfg.RequestSpace = func(ids.Node) { b.spaceRequests++ }
-	cfg.KnowsDiscards = func() bool { return !b.isOlder }
 
 	var err error
 	if b.m, err = Open(t.Context(), cfg); err != nil {
@@ -102,19 +100,6 @@ func TestDiscardLeavesOutOnAllMembersWhatOneCannotAfford(t *testing.T) {
 			b.expectData(t, want.kept...)
 		})
 	}
-}
-
-func TestDiscardIsPlainZeroBeforeUpgradeIsFinished(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
-		b := newDiscardBench(t)
-		b.objects(2, block.DiscardAll, peer.Extent{Len: discardSize})
-		b.isOlder = true
-
-		if r := b.discard(block.DiscardUnshared, 0, discardSize); r.Err != nil || len(r.Extents) > 0 {
-			t.Errorf("got %v and kept %v, want nobody to be asked", r.Err, r.Extents)
-		}
-		b.expectData(t)
-	})
 }
 
 func TestDiscardNeverAsksForSpace(t *testing.T) {

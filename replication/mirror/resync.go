@@ -83,8 +83,6 @@ type Joiner struct {
 	Ahead bool `json:"Ahead,omitempty"`
 	// Rejoins says that the replica comes from a former lineage. Its node may have had another identity there.
 	Rejoins bool `json:"Rejoins,omitempty"`
-	// Digests sets Params.Digests, because the upgrade may have been finished since the mirror was opened.
-	Digests bool `json:"Digests,omitempty"`
 	// Unpruned says that the replica has missed a rollback in place. What a resync restores there lets a pruning free
 	// space, so the resync goes on after a write has found none, and fails only at its end.
 	Unpruned bool `json:"Unpruned,omitempty"`
@@ -116,7 +114,7 @@ func (c *Core) StartResync(j Joiner) error {
 			return ErrBusy
 		}
 	}
-	c.joiner, c.p.Digests = i, c.p.Digests || j.Digests
+	c.joiner = i
 	c.notePlace(i, j.Place)
 	c.slots[i].linked = j.Linked
 	c.rs = &resync{node: node, slot: i, empty: j.Empty, linked: j.Linked, phase: readingIntents, began: c.now,

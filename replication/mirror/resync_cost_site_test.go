@@ -167,7 +167,7 @@ func (s *site) takeOver(self int) {
 		s.m.Close(nil)
 	}
 	s.epoch++
-	p := mirror.Params{Volume: s.vol, Epoch: s.epoch, Prior: s.epoch - 1, Self: s.nodes[self].place.Node, Digests: true,
+	p := mirror.Params{Volume: s.vol, Epoch: s.epoch, Prior: s.epoch - 1, Self: s.nodes[self].place.Node,
 		Tunables: mirror.Tunables{IntentExpiry: time.Hour, Hold: time.Hour, Slow: time.Hour, Progress: 1}}
 	for _, n := range s.nodes {
 		if n.store == nil {

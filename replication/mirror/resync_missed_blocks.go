@@ -25,7 +25,7 @@ type missedBlocks struct {
 // bytes. If there is none, from and to are the end of the volume. The result known is false if the replicas have to
 // answer first.
 func (c *Core) nextMissedRange(rs *resync, at, limit int64) (from, to int64, known bool) {
-	if !c.p.Digests || rs.want == nil || rs.empty {
+	if rs.want == nil || rs.empty {
 		from, to = c.nextWantedRange(rs, at, limit)
 		return from, to, true
 	}

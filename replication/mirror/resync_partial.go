@@ -228,7 +228,7 @@ func (c *Core) pumpDropMissed(rs *resync) {
 		}
 		// A copy into a region that was active on the joiner need not raise its sequence number. So nothing would
 		// reveal that its disk was reverted to before the copy, and then it would not name the copied blocks either.
-		if c.p.Digests && rs.oldRegions[r] {
+		if rs.oldRegions[r] {
 			continue
 		}
 		rs.want[r/64] &^= 1 << (r % 64)

@@ -105,7 +105,7 @@ func (c *Core) mayCopy(rs *resync) bool {
 	}
 	load := 0
 	for _, k := range rs.active {
-		if c.p.Digests && k.len <= c.t.Chunk/shortChunks {
+		if k.len <= c.t.Chunk/shortChunks {
 			load++
 		} else {
 			load += shortChunks

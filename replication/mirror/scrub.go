@@ -224,7 +224,7 @@ func (c *Core) beginScrub(k *scrubChunk) {
 // equal bytes. A lone member is not asked for digests, which would make it accept its suspect blocks.
 func (c *Core) askForScrub(k *scrubChunk, i int) {
 	kind := peer.Checksums
-	if c.p.Digests && !k.from.slots.isSingle() {
+	if !k.from.slots.isSingle() {
 		kind = peer.Digests
 	}
 

@@ -45,7 +45,7 @@ func (c *Core) readsStrictly(k *chunkCopy, i int) bool {
 		return false
 	}
 
-	return k.kind == reconciling || k.kind == resyncing && c.p.Digests && !k.rs.empty
+	return k.kind == reconciling || k.kind == resyncing && !k.rs.empty
 }
 
 // beginBlockChecks asks all replicas of a copy about the blocks of its chunk.

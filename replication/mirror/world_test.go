@@ -139,7 +139,6 @@ type world struct {
 	eager    int // answered attempts to reach a lost node, in 1000 steps
 
 	source    []byte // the snapshot that the volume began as; nil: it is no clone
-	digests   bool   // the upgrade is finished, so replicas are compared by digests
 	flattened int    // flattens that have reached the end of the volume
 }
 
@@ -147,7 +146,7 @@ func newWorld(seed uint64, nodes, members int, fail func(string, ...any)) *world
 	w := &world{
 		rng: rand.New(rand.NewPCG(seed, 7)), epoch: 0, fail: fail,
 		blocks: make([][]*wOp, wSize/wBlock), cands: make([]map[uint64]bool, wSize/wBlock),
-		live: map[*block.Request]*wOp{}, digests: seed%4 != 0,
+		live: map[*block.Request]*wOp{},
 	}
 	w.cool = []time.Duration{30 * time.Millisecond, 200 * time.Millisecond, time.Second}[w.rng.IntN(3)]
 	w.often = []int{0, 1, 5}[w.rng.IntN(3)]
@@ -250,7 +249,7 @@ func (w *world) takeOver() {
 	self := w.nodes[w.rng.IntN(len(w.nodes))]
 	self.cut = false
 	p := Params{
-		Volume: w.vol, Epoch: w.epoch, Self: self.id, Prior: w.epoch - 1, Digests: w.digests,
+		Volume: w.vol, Epoch: w.epoch, Self: self.id, Prior: w.epoch - 1,
 		Tunables: Tunables{
 			Hold: 3 * time.Second, Chunk: 16 << 10, MaxIO: 64 << 10, MaxZero: 64 << 10, HotRegions: 4,
 			IntentExpiry: w.cool, Progress: 20 * time.Millisecond, LastGrace: time.Second, Reconcilers: 3,
@@ -470,9 +469,6 @@ func (w *world) effect(e Effect) {
 		n := w.node(e.Node)
 		k := &wCall{n: n, session: n.session, c: e.Call}
 		w.checkOverlap(k)
-		if kind := e.Call.Kind; !w.digests && (kind == peer.Digests || kind == peer.ReadMissedBlocks) {
-			w.fail("%s before the upgrade is finished", w.describe(k))
-		}
 		if w.cut.held && e.Call.Kind.ChangesData() && w.inSet(e.Node) {
 			w.fail("%s while the volume is held for a cut", w.describe(k))
 		}

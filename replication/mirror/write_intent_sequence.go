@@ -62,7 +62,7 @@ func (c *Core) noteNewSeq() {
 // earlier writes: those that are still under way, or that it had only in memory.
 func (c *Core) beginAbsence() uint32 {
 	mayLackEarlier := c.reqs.head != nil || c.hasUnflushed() || len(c.p.Volume.Volatile) > 0
-	if !c.p.Rejoins || mayLackEarlier || c.durable >= math.MaxUint32 {
+	if mayLackEarlier || c.durable >= math.MaxUint32 {
 		return 0
 	}
 

@@ -348,7 +348,7 @@ func (s *rotSite) takeOver(members ...int) {
 		}
 	}
 
-	p := mirror.Params{Epoch: s.epoch, Prior: s.epoch - 1, Self: s.nodes[members[0]].place.Node, Digests: true,
+	p := mirror.Params{Epoch: s.epoch, Prior: s.epoch - 1, Self: s.nodes[members[0]].place.Node,
 		Rejoins: true}
 	s.vol.InSync = nil
 

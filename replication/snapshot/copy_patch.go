@@ -16,7 +16,7 @@ import (
 // something has failed. The usual read then finds out what is wrong.
 func (b *replicaCopy) makePatch(ctx context.Context, off, n int64) *peer.Patch {
 	const size = peer.DigestBlock
-	if !b.Digests || n > peer.MaxPatch || n%size != 0 {
+	if n > peer.MaxPatch || n%size != 0 {
 		return nil
 	}
 	ask := peer.Command{Kind: peer.SnapshotDigests, Volume: b.d.cfg.Volume, Off: off, Len: n}

@@ -90,7 +90,7 @@ func TestCopyByPatches(t *testing.T) {
 	}
 	all[from].data.Store(0)
 	all[to].data.Store(0)
-	ok(open(from).CopyToReplica(t.Context(), CopyOptions{To: to, Base: base, Older: older, Digests: true,
+	ok(open(from).CopyToReplica(t.Context(), CopyOptions{To: to, Base: base, Older: older,
 		Remaining: func(int64) {}}))
 	for id, n := range all {
 		if got := n.data.Load(); got != 3*4096+96<<10 {

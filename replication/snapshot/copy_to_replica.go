@@ -20,10 +20,9 @@ const (
 type CopyOptions struct {
 	To   ids.Node // the node whose replica lacks the snapshot
 	Base ids.ID   // a snapshot point that is complete on this replica; only what differs from it is copied
-	// Digests says that all nodes know peer.PatchSnapshotCopy. Short ranges are then compared first, with Base and with
-	// Older: the newest earlier snapshot that the replica has, or zero.
-	Digests bool
-	Older   ids.ID
+	// Older is the newest earlier snapshot that the replica has, or zero. Short ranges are compared with it, and with
+	// Base, before they are sent.
+	Older ids.ID
 	// Wait is the rate limiter: it blocks until n more bytes may be copied, or returns the error of ctx. If it is nil,
 	// the copy is not throttled.
 	Wait func(ctx context.Context, n int64) error

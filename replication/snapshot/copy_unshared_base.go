@@ -50,7 +50,7 @@ func (b *replicaCopy) eachAllocated(ctx context.Context, fn func(block.Extent) e
 
 // readUnequal is like read, but leaves out the chunks whose digests are those of an unshared base.
 func (b *replicaCopy) readUnequal(ctx context.Context, x block.Extent) error {
-	if b.base == nil || !b.Digests {
+	if b.base == nil {
 		return b.read(ctx, x)
 	}
 

@@ -64,7 +64,7 @@ func TestCopyWithoutSharedPointSkipsHolesAndEqualData(t *testing.T) {
 		return d
 	}
 
-	err := open(from).CopyToReplica(t.Context(), CopyOptions{To: to, Base: base, Digests: true,
+	err := open(from).CopyToReplica(t.Context(), CopyOptions{To: to, Base: base,
 		Remaining: func(int64) {}})
 	if err != nil {
 		t.Fatal(err)

@@ -115,10 +115,6 @@ func (r *controllerShell) effect(e controller.Effect) {
 		if m := r.mirrors[e.Volume.ID]; m != nil {
 			m.sendTask(delegation.Task{Kind: delegation.TaskSetDurability, Memory: e.Memory})
 		}
-	case controller.AllowEligibility:
-		if m := r.mirrors[e.Volume]; m != nil {
-			m.sendTask(delegation.Task{Kind: delegation.TaskAllowEligible})
-		}
 	case controller.RetireMember:
 		if m := r.mirrors[e.Volume]; m != nil {
 			m.sendTask(delegation.Task{Kind: delegation.TaskRetire, Node: e.Node, Nodes: e.Set})
@@ -280,7 +276,6 @@ func (r *controllerShell) sortedMirrors() []*mirrorShell {
 func (r *controllerShell) openMirror(e controller.OpenMirror) {
 	p := mirror.Params{Volume: e.Volume, Epoch: e.Epoch, Prior: e.Prior, Self: r.n.id(), Physical: physicalBlock,
 		Tunables: r.n.c.tunables()}
-	p.Digests, p.Rejoins, p.Eligibility = e.Digests, e.Rejoins, e.Eligibility
 	n := r.n
 	if host, ok := n.hostOf(e.Server); ok && !e.Server.IsZero() {
 		p.Self, p.Generation, n = e.Server, n.c.breakGeneration(e.Generation), n.c.nodes[host]

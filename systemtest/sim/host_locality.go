@@ -168,12 +168,15 @@ func (fe *frontend) relayToServer(host *simworld.End) bool {
 	return true
 }
 
-// breakLeases may hide from a leader that servers have leases.
+// breakLeases may hide from a leader which node has last served a volume, and so has a lease.
 func (n *node) breakLeases(v *catalog.View) *catalog.View {
 	if !n.c.isPlanted(BreakLeaseWait) {
 		return v
 	}
 	w := *v
-	w.Features &^= catalog.FeatureLeases
+	w.Volumes = slices.Clone(v.Volumes)
+	for i := range w.Volumes {
+		w.Volumes[i].ServedOn = n.id()
+	}
 	return &w
 }

@@ -48,8 +48,6 @@ func (m *mirrorShell) runTask(t delegation.Task, answer func(error)) {
 		case delegation.TaskSpaceReclaimed:
 			m.noteSpace(t.Reclaimed)
 			m.core.SpaceReclaimed(t.Node, t.Reclaimed)
-		case delegation.TaskAllowEligible:
-			m.core.AllowEligibility()
 		case delegation.TaskScrubWhole:
 			m.core.ScrubWhole(t.Nodes)
 		case delegation.TaskStartFlatten:

@@ -108,10 +108,7 @@ func (n *node) rollBack(vol int) {
 		}
 		rollBack := catalog.BeginRollback{Epoch: n.view().Epoch, Volume: id, Rollback: catalog.Rollback{To: x.ID,
 			Before: n.view().Snapshots[id][made].ID}}
-		var back catalog.Body = rollBack
-		if n.stateMachine.state.MayWrite(catalog.ServersSince) == nil { // another node may serve the volume by now
-			back = catalog.RevokeAccess{Serving: serving, BeginRollback: &rollBack}
-		}
+		back := catalog.RevokeAccess{Serving: serving, BeginRollback: &rollBack}
 		logf := func() {
 			n.proposeUntilKnown(back, func(err error) {
 				c.trace(n.host, "volume %d goes back to %s: %v", vol, x.Name, err)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base"
-	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
@@ -86,8 +85,7 @@ func (m *Manager) TokensInUse(st *catalog.State, now time.Time) (all []catalog.A
 	return all
 }
 
-// usesLoop returns the loop that records the uses of tokens. Until the upgrade is finished they stay in memory, and a
-// new leader learns of each at the token's next use.
+// usesLoop returns the loop that records the uses of tokens.
 func (m *Manager) usesLoop() base.Loop {
 	leads := base.Leading(m.Requests.Cluster)
 
@@ -96,9 +94,8 @@ func (m *Manager) usesLoop() base.Loop {
 }
 
 func (m *Manager) recordUses(ctx context.Context) error {
-	st := m.Cluster.State()
-	uses := m.unrecordedUses(st)
-	if len(uses) == 0 || st.MayWrite(catalog.TokenUseSince) != nil {
+	uses := m.unrecordedUses(m.Cluster.State())
+	if len(uses) == 0 {
 		return nil
 	}
 
@@ -128,7 +125,7 @@ func checkValidity(seconds int64) error {
 }
 
 // renewal returns the command that makes a token valid for some seconds from now on, or for ever with 0.
-func (m *Manager) renewal(st *catalog.State, name string, seconds int64) (catalog.RenewAPIToken, error) {
+func (m *Manager) renewal(name string, seconds int64) (catalog.RenewAPIToken, error) {
 	command := catalog.RenewAPIToken{Name: name}
 	if err := checkValidity(seconds); err != nil {
 		return command, err
@@ -140,5 +137,5 @@ func (m *Manager) renewal(st *catalog.State, name string, seconds int64) (catalo
 		command.Expires = command.From.Add(time.Duration(seconds) * time.Second)
 	}
 
-	return command, requests.MayWrite(st, catalog.TokenUseSince, "renewing a token")
+	return command, nil
 }

@@ -20,16 +20,12 @@ func (l *Log) commit(ctx context.Context, batch []catalog.AuditSubmission) error
 	return err
 }
 
-// HandleCommit adds entries to the catalog, on the leader. Until the upgrade is finished it discards them. Only the
-// leader may decide that, because the catalog of another node may be behind.
+// HandleCommit adds entries to the catalog, on the leader.
 func (l *Log) HandleCommit(ctx context.Context, batch []catalog.AuditSubmission) (struct{}, error) {
 	l.committing.Lock()
 	defer l.committing.Unlock()
 	if !l.cfg.Cluster.IsLeader() {
 		return struct{}{}, cluster.ErrNotLeader
-	}
-	if l.cfg.Cluster.State().MayWrite(catalog.AuditLogSince) != nil {
-		return struct{}{}, nil
 	}
 	if err := l.pack(ctx); err != nil {
 		return struct{}{}, err

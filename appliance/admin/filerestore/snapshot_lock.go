@@ -22,12 +22,11 @@ const (
 	commitTimeout = 10 * time.Second
 )
 
-// lockDeadline returns the date until which a snapshot must be locked now. ok is false if it needs no lock, because it
-// is never deleted automatically or is already locked for longer.
-func lockDeadline(x catalog.Snapshot, now time.Time) (until time.Time, ok bool) {
-	until = now.Add(lockDuration).UTC().Truncate(time.Second)
+// needsLock tells whether a snapshot must be locked now. It need not be if it is never deleted automatically, or is
+// already locked for longer.
+func needsLock(x catalog.Snapshot, now time.Time) bool {
 	goesByItself := x.By == catalog.BySchedule || x.By == catalog.ByItself || x.Until != 0
-	return until, goesByItself && until.After(x.LockEnd())
+	return goesByItself && now.Add(lockDuration).After(x.LockEnd())
 }
 
 // lockSnapshot protects a snapshot from deletion for lockDuration. It does nothing if the snapshot is never deleted
@@ -38,18 +37,13 @@ func (b *Backend) lockSnapshot(ctx context.Context, x catalog.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	until, ok := lockDeadline(x, b.NFS.Now())
-	if !ok {
+	if !needsLock(x, b.NFS.Now()) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
-	lock := catalog.SetSnapshot{Epoch: st.Epoch, Volume: x.Volume, Snapshot: x.ID}
-	if st.MayWrite(catalog.CountdownsSince) == nil {
-		lock.LockSeconds = int64(lockDuration / time.Second)
-	} else {
-		lock.LockedUntil = &until
-	}
+	lock := catalog.SetSnapshot{Epoch: st.Epoch, Volume: x.Volume, Snapshot: x.ID,
+		LockSeconds: int64(lockDuration / time.Second)}
 	if _, err := b.Cluster.Propose(ctx, catalog.Command{Body: lock, Time: b.NFS.Now()}); err != nil {
 		return fmt.Errorf("locking snapshot %s while its files are restored: %w", x.Name, err)
 	}

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/input"
 )
@@ -33,9 +32,6 @@ func parseSources(st *catalog.State, asked api.Addresses, old catalog.SourceAddr
 	case len(asked) > catalog.MaxSources:
 		return f, api.Errorf(api.ErrInvalid.In("addresses"), "name a network or an address group",
 			"addresses: there are %d, and at most %d are allowed", len(asked), catalog.MaxSources)
-	}
-	if err := requests.MayWrite(st, catalog.AddressesSince, "a source address"); err != nil {
-		return f, err
 	}
 	var networks []string
 	for _, s := range asked {

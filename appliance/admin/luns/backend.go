@@ -30,7 +30,6 @@ type Backend struct {
 	addressLock volumeLocks // held while access is revoked from source addresses
 	numberLock  volumeLocks // held from the choice of a LUN number until its commit
 	exportLocks volumeLocks // held while the export of a LUN changes
-	unmapped    formerLUNs  // the LUN mappings that this node has removed before the upgrade was finished
 	lockouts    *lockouts   // the hosts that this node locks out while a remote leader revokes their access
 }
 

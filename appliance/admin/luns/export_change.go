@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
@@ -46,11 +45,6 @@ func ChangedExport(st *catalog.State, v ids.Volume, w api.NewLUN) (e catalog.Exp
 	}
 	if e.ReadOnly = old.ReadOnly; w.ReadOnly != nil {
 		e.ReadOnly = *w.ReadOnly
-	}
-	if e.ReadOnly {
-		if err := requests.MayWrite(st, catalog.AddressesSince, "a read-only export"); err != nil {
-			return e, err
-		}
 	}
 	e.From, err = parseSources(st, w.Addresses, old.From)
 	return e, err

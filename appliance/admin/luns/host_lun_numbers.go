@@ -3,39 +3,14 @@ package luns
 import (
 	"fmt"
 	"strings"
-	"sync"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/ids"
 )
-
-// formerLUNs remembers the LUN mappings that this node has removed, as long as the catalog cannot record them because
-// the upgrade is not finished.
-type formerLUNs struct {
-	mu  sync.Mutex // guards the slice below, which is never changed in place
-	all []catalog.FormerLUN
-}
-
-func (f *formerLUNs) add(st *catalog.State, v ids.Volume, host string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, m := range st.Maps[v] {
-		if m.Host == host && st.Upgraded < catalog.IdentitiesSince {
-			f.all = st.AppendFormerLUN(f.all, v, m)
-		}
-	}
-}
-
-func (f *formerLUNs) list() []catalog.FormerLUN {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.all
-}
 
 // reuseWarning returns a warning if a mapping reuses a LUN number that another volume had on the same host. The warning
 // says how to remove the old disk device on that host. It returns "" for other numbers.
-func reuseWarning(st *catalog.State, v catalog.Volume, m catalog.Mapping, remembered []catalog.FormerLUN) string {
-	if !st.LUNsOf(m.Host, v.ID, remembered).WasOtherVolume(m.LUN) {
+func reuseWarning(st *catalog.State, v catalog.Volume, m catalog.Mapping) string {
+	if !st.LUNsOf(m.Host, v.ID, nil).WasOtherVolume(m.LUN) {
 		return ""
 	}
 	return fmt.Sprintf("%[1]s may still have another volume's disk as LUN %[2]d, and whatever uses that disk now "+

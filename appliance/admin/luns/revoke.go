@@ -76,7 +76,7 @@ func (b *Backend) revokeAccess(ctx context.Context, request, name string, p host
 			return b.lockOut(ctx, name, p, s)
 		},
 		commit: func(ctx context.Context, s lookup.Service) error {
-			body := lookup.GuardByService(b.Cluster.State(), s, c)
+			body := lookup.GuardByService(s, c)
 			if err := b.Requests.Propose(ctx, catalog.Command{Request: request, Body: body}); err != nil {
 				return err
 			}

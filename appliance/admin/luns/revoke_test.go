@@ -82,7 +82,7 @@ func (s *site) taking(happens func()) revocation {
 		},
 		commit: func(_ context.Context, now lookup.Service) error {
 			happens()
-			err := s.try(lookup.GuardByService(s.st, now, c))
+			err := s.try(lookup.GuardByService(now, c))
 			if err == nil && s.usesIt[lookup.ServiceOf(s.st, s.volume).Node] {
 				s.t.Error("the volume is free for others, and the host still writes to it")
 			}

@@ -20,7 +20,7 @@ import (
 // plugin that is the catalog's present index, by which leftover exports are removed oldest first. For other callers it
 // is 0, which exempts the export from that cleanup. An existing export that no plugin has made stays exempt.
 func exportRequestIndex(st *catalog.State, x catalog.Snapshot, by api.Caller) uint64 {
-	if by.Prefix == "" || x.Export != nil && x.Export.Asked == 0 || st.MayWrite(catalog.AddressesSince) != nil {
+	if by.Prefix == "" || x.Export != nil && x.Export.Asked == 0 {
 		return 0
 	}
 	return st.Index

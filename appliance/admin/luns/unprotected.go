@@ -29,15 +29,10 @@ func UnprotectedVolumes(st *catalog.State) *api.OpenVolumes {
 	if len(open) == 0 {
 		return nil
 	}
-	first := ""
-	if st.MayWrite(catalog.AddressesSince) != nil {
-		first = "finish the upgrade, and "
-	}
 	return &api.OpenVolumes{Volumes: open, Text: fmt.Sprintf("%s %s open to every machine that reaches the cluster. "+
-		"To close %s, %sname the addresses of %s hosts: %s. The Proxmox plugin closes its disks when their guests "+
-		"start.", humanize.Names(open), humanize.Plural(open, "is", "are"), humanize.Plural(open, "it", "them"), first,
-		humanize.Plural(open, "its", "their"),
-		strings.Join(remedies, "; "))}
+		"To close %s, name the addresses of %s hosts: %s. The Proxmox plugin closes its disks when their guests "+
+		"start.", humanize.Names(open), humanize.Plural(open, "is", "are"), humanize.Plural(open, "it", "them"),
+		humanize.Plural(open, "its", "their"), strings.Join(remedies, "; "))}
 }
 
 // protectCommand finds an export that leaves a volume open to any machine. It returns the CLI command that restricts

@@ -30,8 +30,7 @@ func (w *worker) backUpSmall(ctx context.Context, want catalog.WantedBackup, l *
 	others := plan.Batchable(r, want, w.clock().Now)
 	hasFailed := func(o catalog.WantedBackup) bool { return o.Run == want.Run && o.Failure.Count > 0 }
 	if len(others) == 0 || want.Redo != "" || want.Offset > 0 || r.Limit > 0 ||
-		slices.ContainsFunc(r.Wanted, hasFailed) ||
-		st.MayWrite(catalog.DestinationsSince) != nil { // A child on an older node may lack WriteSmall.
+		slices.ContainsFunc(r.Wanted, hasFailed) {
 		return false, nil
 	}
 	var jobs []repository.ImageJob

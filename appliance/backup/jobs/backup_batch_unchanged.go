@@ -22,10 +22,8 @@ const unchangedTimeout = 10 * time.Second
 func (w *worker) backUpUnchanged(ctx context.Context, want catalog.WantedBackup, l *listing) (isDone bool, _ error) {
 	st, r := w.currentState()
 	alike := plan.Batchable(r, want, w.clock().Now)
-	// A backup that has failed is retried outside any batch. A child on another node may run an older release that
-	// lacks SaveUnchanged.
-	if len(alike) < 2 || w.scannedRun == want.Run || want.Failure.Count > 0 ||
-		st.MayWrite(catalog.CorruptMarksSince) != nil {
+	// A backup that has failed is retried outside any batch.
+	if len(alike) < 2 || w.scannedRun == want.Run || want.Failure.Count > 0 {
 		return false, nil
 	}
 	w.scannedRun = want.Run

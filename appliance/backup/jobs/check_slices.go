@@ -15,9 +15,8 @@ const checkSliceBytes = 64 << 30
 // checkData has the child process check backups. A requested check of all data may take days, so it is done in slices,
 // and resumes after the last slice that the catalog has recorded.
 func (w *worker) checkData(ctx context.Context, c plan.Check, job repository.CheckJob) (repository.Checked, error) {
-	st, r := w.currentState()
-	if job.To-job.From < 100 || r.Check == nil || r.Check.Index != c.RequestIndex ||
-		st.MayWrite(catalog.CursorsSince) != nil {
+	_, r := w.currentState()
+	if job.To-job.From < 100 || r.Check == nil || r.Check.Index != c.RequestIndex {
 		return w.child.Check(job)
 	}
 	return checkInSlices(job, r.Check.Percent, r.Usage.Stored, w.child.Check, func(percent int) error {

@@ -5,7 +5,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs/child"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
-	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -48,8 +47,7 @@ func (j *Jobs) withTrafficCounter(p Location, h child.Hooks) child.Hooks {
 func (j *Jobs) recordUsage(ctx context.Context, t *task, least int64) {
 	j.mu.Lock()
 	u := j.unrecordedUsage[t.repository]
-	isDue := u.Sent+u.Received >= least && ctx.Err() == nil &&
-		j.cfg.Cluster.State().MayWrite(catalog.CorruptMarksSince) == nil
+	isDue := u.Sent+u.Received >= least && ctx.Err() == nil
 	if isDue {
 		delete(j.unrecordedUsage, t.repository)
 	}

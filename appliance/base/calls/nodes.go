@@ -42,11 +42,5 @@ func CallNodes[Q, A any](ctx context.Context, c Cluster, limit time.Duration, no
 	return answers
 }
 
-// WhySilent tells an admin why a node has not answered a method that came with a catalog version.
-func WhySilent(n catalog.Node, since int) string {
-	if n.Version < since {
-		return "the node has an older release, which does not report this"
-	}
-
-	return "the node does not answer"
-}
+// NoAnswer is what a report shows for a node that has not answered.
+const NoAnswer = "the node does not answer"

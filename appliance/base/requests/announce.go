@@ -31,19 +31,12 @@ func (p Proposer) proposeAnnounced(ctx context.Context, who string, c catalog.Co
 			batch = catalog.Batch{c.Body}
 		}
 
-		batch = append(slices.Clip(batch), announcement(st, who, found))
-		if st.MayWrite(batch.MinVersion()) == nil {
-			c.Body, found = batch, nil
-		}
+		c.Body = append(slices.Clip(batch), announcement(st, who, found))
 	}
 
-	if _, _, err := calls.Propose(ctx, p.Cluster, c, nil); err != nil {
-		return err
-	}
+	_, _, err := calls.Propose(ctx, p.Cluster, c, nil)
 
-	p.announce(ctx, who, found)
-
-	return nil
+	return err
 }
 
 // reductionsBy returns what a command would reduce. It returns nothing for one that the catalog refuses.
@@ -63,10 +56,7 @@ func reductionsBy(st *catalog.State, who string, c catalog.Command) []reductions
 // Announce records the reductions of a change that the caller has just made, if Propose could not see them. It goes on
 // if the caller has given up. It returns no error, because the change has succeeded.
 func (p Proposer) Announce(ctx context.Context, found []reductions.Reduction) {
-	p.announce(ctx, api.Who(ctx), found)
-}
-
-func (p Proposer) announce(ctx context.Context, who string, found []reductions.Reduction) {
+	who := api.Who(ctx)
 	if who == "" || len(found) == 0 {
 		return
 	}

@@ -10,9 +10,6 @@ import (
 
 // Commit atomically commits several catalog commands for one API call. If the catalog refuses one of them, none takes
 // effect.
-//
-// Until the upgrade is finished the catalog accepts no batches, so the commands are committed one by one. A dry run of
-// all of them comes first. So a later command can fail only if somebody else changes the catalog concurrently.
 func (p Proposer) Commit(ctx context.Context, request string, commands ...catalog.Body) error {
 	if again, err := p.Applied(ctx, request); again || err != nil {
 		return err
@@ -24,19 +21,13 @@ func (p Proposer) Commit(ctx context.Context, request string, commands ...catalo
 	if err := st.DryRun(time.Now(), commands...); err != nil {
 		return err
 	}
-	if all := catalog.Batch(commands); len(all) > 1 && st.MayWrite(all.MinVersion()) == nil {
-		commands = []catalog.Body{all}
+	switch len(commands) {
+	case 0:
+		return nil
+	case 1:
+		return p.Propose(ctx, catalog.Command{Request: request, Body: commands[0]})
 	}
-	for i, body := range commands {
-		c := catalog.Command{Body: body}
-		if i == len(commands)-1 { // only the last has the request id, so a retry finds it only if all are done
-			c.Request = request
-		}
-		if err := p.Propose(ctx, c); err != nil {
-			return err
-		}
-	}
-	return nil
+	return p.Propose(ctx, catalog.Command{Request: request, Body: catalog.Batch(commands)})
 }
 
 // ErrRehearsed is returned in a rehearsal for a command that the catalog would accept.

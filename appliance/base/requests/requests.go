@@ -24,9 +24,7 @@ import (
 // content. A call is refused if the catalog already has its key with another digest. The digest is keyed, because calls
 // may contain passwords, and the catalog is copied to backups.
 //
-// Until the upgrade to catalog.RequestDigestsSince is finished, a node of an older release may become leader. It
-// recognizes a repeated call by the key alone. So there are no digests until then, and a recorded key without a digest
-// matches any call with that key.
+// A recorded key without a digest matches any call with that key.
 
 // digestBytes is the length of the digest of a call's content in a request id. It is shorter than an id, so a request
 // id with a digest never looks like the record of a resolved name (resolved_names.go), which ends with an id.
@@ -78,7 +76,7 @@ func requestID(st *catalog.State, request, digest string) (id string, again bool
 			return r.ID, true, nil
 		}
 	}
-	if digest == "" || st.MayWrite(catalog.RequestDigestsSince) != nil {
+	if digest == "" {
 		return request, false, nil
 	}
 	return request + "\n" + digest, false, nil

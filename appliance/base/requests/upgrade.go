@@ -21,12 +21,3 @@ func MayWrite(st *catalog.State, version int, what string) error {
 	return api.Errorf(api.ErrConflict, "pmsapp cluster upgrade finish; no node can be downgraded afterwards",
 		"%s needs the upgrade to be finished", what)
 }
-
-// MaySnapshot returns an error if the volume is a share, and the upgrade that enables snapshots of shares is not
-// finished.
-func MaySnapshot(st *catalog.State, v catalog.Volume) error {
-	if !v.Share {
-		return nil
-	}
-	return MayWrite(st, catalog.ShareSnapshotsSince, "a snapshot of a share")
-}

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -99,8 +98,7 @@ func setPaths(_ context.Context, c Change) (catalog.Body, error) {
 	if err != nil || c.Value == "" {
 		return nil, errPaths(c.Value)
 	}
-	return catalog.SetPaths{Host: c.Name, Paths: paths},
-		requests.MayWrite(c.State, catalog.ServersSince, "a change of a host's paths")
+	return catalog.SetPaths{Host: c.Name, Paths: paths}, nil
 }
 
 // placeOf returns the node that runs on a host's machine. If that node was removed, it returns "auto", because the
@@ -125,5 +123,5 @@ func setPlace(_ context.Context, c Change) (catalog.Body, error) {
 		}
 		change.Node = &n.ID
 	}
-	return change, requests.MayWrite(c.State, catalog.LeaderAffinitySince, "the place of a host")
+	return change, nil
 }

@@ -9,7 +9,6 @@ import (
 	"strconv"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
@@ -96,8 +95,7 @@ func setNote(_ context.Context, c Change) (catalog.Body, error) {
 	if _, both := c.With["labels"]; both {
 		return nil, nil
 	}
-	return catalog.SetLabels{Volume: c.Volume.ID, Note: &c.Value},
-		requests.MayWrite(c.State, catalog.LabelsSince, "a note or a label")
+	return catalog.SetLabels{Volume: c.Volume.ID, Note: &c.Value}, nil
 }
 
 func setLabels(_ context.Context, c Change) (catalog.Body, error) {
@@ -108,7 +106,7 @@ func setLabels(_ context.Context, c Change) (catalog.Body, error) {
 	if json.Unmarshal([]byte(c.Value), &change.Labels) != nil {
 		return nil, api.Errorf(api.ErrInvalid.In("labels"), "", "labels: %.40q is no JSON object of texts", c.Value)
 	}
-	return change, requests.MayWrite(c.State, catalog.LabelsSince, "a note or a label")
+	return change, nil
 }
 
 func labelsLine(o Owner, value string) string {
@@ -124,7 +122,7 @@ func labelsLine(o Owner, value string) string {
 func useOf(o Owner) string { return cmp.Or(string(o.Volume.Use), api.UseUnknown) }
 
 func showUse(o Owner, out *api.Volume) {
-	if !o.Volume.Share && o.State.SupportsRelays() {
+	if !o.Volume.Share {
 		out.Use = useOf(o)
 	}
 }
@@ -136,8 +134,7 @@ func setUse(_ context.Context, c Change) (catalog.Body, error) {
 	if c.Volume.Share {
 		return nil, api.Errorf(api.ErrConflict.In("use"), "", "%s is a share, which is always shared", c.Name)
 	}
-	return catalog.SetUse{Volume: c.Volume.ID, Use: catalog.UseMode(c.Value)},
-		requests.MayWrite(c.State, catalog.FollowingSince, "an exclusive volume")
+	return catalog.SetUse{Volume: c.Volume.ID, Use: catalog.UseMode(c.Value)}, nil
 }
 
 func setClass(ctx context.Context, c Change) (catalog.Body, error) {
@@ -165,18 +162,13 @@ func setServer(_ context.Context, c Change) (catalog.Body, error) {
 	case "":
 		return nil, api.Errorf(api.ErrInvalid.In("server"), "", "server: the name of a node, leader or auto is missing")
 	case leader, auto:
-		if c.State.MayWrite(catalog.ServersSince) != nil { // the leader serves all volumes anyway
-			return nil, nil
-		}
-		return catalog.SetServer{Volume: c.Volume.ID, WithLeader: c.Value == leader && c.State.SupportsRelays()}, nil
+		return catalog.SetServer{Volume: c.Volume.ID, WithLeader: c.Value == leader}, nil
 	}
 	n, err := c.storageNode("server", "name a storage node: pmsapp node list shows them")
 	if err != nil {
 		return nil, err
 	}
-	return catalog.SetServer{Volume: c.Volume.ID, Server: n.ID}, cmp.Or(
-		requests.MayWrite(c.State, catalog.ServersSince, "a volume that another node than the leader serves"),
-		c.Checks.MayServe(c.State, c.Volume, n))
+	return catalog.SetServer{Volume: c.Volume.ID, Server: n.ID}, c.Checks.MayServe(c.State, c.Volume, n)
 }
 
 // storageNode returns the node that the value names. If that node is a witness, it returns an error with the given

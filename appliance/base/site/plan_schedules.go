@@ -15,11 +15,9 @@ import (
 // planSchedule plans a schedule. It is paused, so that it neither makes nor deletes anything until an admin has looked
 // at the site. If the new cluster's set-up has made a schedule of the same name, the restored schedule is renamed.
 func (p *planner) planSchedule(x Schedule) {
-	n := catalog.Schedule{ID: x.ID, Name: x.Name, Volumes: x.Volumes, Times: x.Times, Keep: x.Keep, Paused: true}
+	n := catalog.Schedule{ID: x.ID, Name: x.Name, Volumes: x.Volumes, Times: x.Times, Keep: x.Keep, Paused: true,
+		LockDays: x.LockDays}
 	why := reasonIf(x.Paused, "it was paused at the old site, too")
-	if p.st.MayWrite(catalog.ScheduleLocksSince) == nil {
-		n.LockDays = x.LockDays
-	}
 	if there, _ := p.st.ScheduleNamed(x.Name); there.ID != x.ID && settings.IsFirstSchedule(there) {
 		if x.BackupTo == "" && settings.IsFirstSchedule(n) {
 			p.addStep("schedule", x.Name, api.StepDone, "the set-up has made the same schedule", nil)
@@ -29,15 +27,7 @@ func (p *planner) planSchedule(x Schedule) {
 		n.Name, why = x.Name, strings.TrimSuffix("the set-up has made another schedule "+there.Name+"; "+why, "; ")
 	}
 	n.SetRepositories(p.repositoriesOf(x)...)
-	if n.Freeze = x.Freeze && p.st.MayWrite(catalog.FreezesSince) == nil; x.Freeze && !n.Freeze {
-		p.note("%s", printable("A schedule froze guests. When the upgrade is finished, run: pmsapp schedule set "+
-			humanize.Arguments("--freeze", humanize.Word(truncateName(n.Name)))))
-	}
-	if n.LockDays != x.LockDays {
-		p.note("%s", printable(fmt.Sprintf("A schedule locked its snapshots. When the upgrade is finished, run: "+
-			"pmsapp schedule set %s",
-			humanize.Arguments(fmt.Sprint("--lock-days ", x.LockDays), humanize.Word(truncateName(n.Name))))))
-	}
+	n.Freeze = x.Freeze
 	_, exists := p.st.Schedules[x.ID]
 	switch _, err := p.st.ScheduleNamed(n.Name); {
 	case exists:

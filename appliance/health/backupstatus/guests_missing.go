@@ -97,11 +97,10 @@ func isExempt(v catalog.Volume) bool {
 type coverage struct {
 	running, paused []catalog.Schedule
 	byRepository    [][]catalog.Schedule // the running schedules of each repository
-	hasRecords      bool                 // the catalog's version can store records of guests
 }
 
 func coverageOf(st *catalog.State) coverage {
-	c := coverage{running: backupSchedules(st), hasRecords: st.MayWrite(catalog.GuestsSince) == nil}
+	c := coverage{running: backupSchedules(st)}
 	for _, r := range st.RepositoriesByName() {
 		c.byRepository = append(c.byRepository, activeSchedules(st, r))
 	}
@@ -138,7 +137,7 @@ func (c coverage) gapOf(g *guest) (warning.GuestGap, bool) {
 	case len(backedUp) == 0:
 		return warning.GapUnscheduled, true
 	case g.holder.Guest == nil:
-		return warning.GapNoConfig, c.hasRecords
+		return warning.GapNoConfig, true
 	case anyScheduled(c.running, g.unlisted):
 		return warning.GapStaleConfig, true
 	default:

@@ -110,8 +110,6 @@ func (p *Projection) sourceObstacle(m Move) string {
 		return "its pool is being emptied, or its node is in maintenance"
 	case slices.ContainsFunc(p.movingWith(m), isLeaving):
 		return "its replica is leaving already"
-	case m.IsWithinNode() && st.MayWrite(catalog.PoolMovesSince) != nil:
-		return "the upgrade of the cluster is not finished"
 	case m.IsWithinNode():
 		return ""
 	case p.unserved[v.ID] || v.IsSuspended() && m.RoomsGained <= 0 || v.Restoring != nil || v.Rollback != nil:

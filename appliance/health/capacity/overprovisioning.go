@@ -34,18 +34,11 @@ func (p Provisioning) Limits() (out []catalog.ProvisionLimit) {
 	if p.Ratio <= 0 {
 		return nil
 	}
-	bySize, live := p.State.Provisioned(), p.State.MayWrite(catalog.SpaceSince) == nil
 	for _, q := range p.Pools {
 		if q.Size <= 0 {
 			continue
 		}
-		l := catalog.ProvisionLimit{Pool: q.ID, MaxBytes: p.limit(q), Live: live}
-		if live {
-			l.MaxBytes -= p.Have[q.ID].Trash
-		} else {
-			l.MaxBytes += bySize[q.ID].All - p.Have[q.ID].All
-		}
-		out = append(out, l)
+		out = append(out, catalog.ProvisionLimit{Pool: q.ID, MaxBytes: p.limit(q) - p.Have[q.ID].Trash, Live: true})
 	}
 	return out
 }

@@ -83,7 +83,7 @@ func (c Cluster) RollbackFills(v catalog.Volume, x catalog.Snapshot, differs int
 // needs no second copy of the data. During an attack it proposes no deletion, because any snapshot may still be needed.
 func (c Cluster) refusedRollbackAdvice(v catalog.Volume, x catalog.Snapshot, p Pool, lacks int64) string {
 	need := Need{v.ID, lacks}
-	if c.State.MayWrite(catalog.DiscardSince) != nil || x.ID.IsZero() { // Files from a backup have no snapshot.
+	if x.ID.IsZero() { // Files from a backup have no snapshot.
 		return c.Advice(p, need)
 	}
 

@@ -63,7 +63,7 @@ func (p WarningAlarm) Recorded() bool {
 // MatchAlarms pairs each current warning with the alarm that the catalog stores for it, if there is one. Of several
 // warnings with the same ID it keeps the first.
 func MatchAlarms(all []Warning, st *catalog.State) (pairs []WarningAlarm) {
-	seen, finished := map[ID]bool{}, st.MayWrite(catalog.SeveritySince) == nil
+	seen := map[ID]bool{}
 	for _, w := range all {
 		if seen[w.ID] {
 			continue
@@ -73,11 +73,9 @@ func MatchAlarms(all []Warning, st *catalog.State) (pairs []WarningAlarm) {
 		if a, ok := st.Alarms[p.Next.Key()]; ok {
 			p.Has, p.Notified = &a, a.Severity
 		}
-		if finished {
-			p.Next.Severity = w.Severity
-		}
+		p.Next.Severity = w.Severity
 		pairs = append(pairs, p)
 	}
-	pairWithOlder(pairs, st.Alarms, finished)
+	pairWithOlder(pairs, st.Alarms)
 	return pairs
 }

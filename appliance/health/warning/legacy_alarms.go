@@ -10,9 +10,7 @@ import (
 )
 
 // Releases before 0.3.0 represent a warning only by its kind and its text. This file parses the texts that such
-// releases have stored and sent. Until the upgrade is finished, it also stores new alarms under the keys that those
-// releases expect. It can be deleted when upgrades from releases before 0.3.0 are no longer supported. The reasoning is
-// in appliance/monitor/notify/DESIGN.md.
+// releases have stored. The reasoning is in appliance/monitor/notify/DESIGN.md.
 
 // legacyKeyPattern is the regular expression with which releases before 0.3.0 extract the key of an alarm from its
 // text. It has two bugs, which must be kept for compatibility: it cuts the name of a schedule off at "_", and for a
@@ -47,9 +45,9 @@ func olderAlarm(w Warning) catalog.Alarm {
 }
 
 // pairWithOlder matches warnings with alarms that are stored under a legacy key (see olderAlarm), and works out the
-// severity of alarms that were stored without one. Until the upgrade is finished, new alarms get the legacy key, too.
+// severity of alarms that were stored without one.
 // If two warnings map to the same legacy key, only the first gets it, and the second keeps its key in the new format.
-func pairWithOlder(pairs []WarningAlarm, alarms map[string]catalog.Alarm, finished bool) {
+func pairWithOlder(pairs []WarningAlarm, alarms map[string]catalog.Alarm) {
 	taken := map[string]bool{}
 	for i := range pairs {
 		p := &pairs[i]
@@ -60,9 +58,6 @@ func pairWithOlder(pairs []WarningAlarm, alarms map[string]catalog.Alarm, finish
 				taken[older.Key()] = true
 				if exists {
 					p.Has = &a
-				}
-				if !finished {
-					p.Next = older
 				}
 			}
 		}

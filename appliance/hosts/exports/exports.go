@@ -41,17 +41,10 @@ func isPresumed(s *catalog.State, v catalog.Volume) bool {
 		catalog.HasNode(v.InSync, v.ServedBy)
 }
 
-// isGuarded reports whether only one Windows host may write to a volume without reservations. The guard applies only if
-// an admin has declared the volume exclusive. It is not the default, because the validation test of a Windows failover
-// cluster and Oracle's ASM write from several hosts on purpose.
-func isGuarded(s *catalog.State, v catalog.Volume) bool {
-	return v.Use == catalog.UseExclusive && s.MayWrite(catalog.SecondHostGuardSince) == nil
-}
-
 // unit returns a volume as hosts see it.
 func unit(s *catalog.State, v catalog.Volume) targets.Unit {
 	return targets.Unit{Volume: v.ID, Name: v.Name, Geometry: Geometry(v), Access: ActiveGroup(s, v),
-		Presumed: isPresumed(s, v), Exclusive: v.Use == catalog.UseExclusive, Guarded: isGuarded(s, v),
+		Presumed: isPresumed(s, v), Exclusive: v.Use == catalog.UseExclusive,
 		Reserved: s.Reservations[v.ID], Index: s.Index}
 }
 

@@ -51,17 +51,3 @@ func TestGeometry(t *testing.T) {
 		}
 	}
 }
-
-// TestGuarded: a second Windows host is refused once the upgrade is finished, and only at an exclusive volume.
-func TestGuarded(t *testing.T) {
-	for _, c := range []struct {
-		version int
-		use     catalog.UseMode
-		want    bool
-	}{{17, "", false}, {17, catalog.UseExclusive, true}, {17, catalog.UseShared, false},
-		{16, catalog.UseExclusive, false}} {
-		if got := unit(&catalog.State{Upgraded: c.version}, catalog.Volume{Use: c.use}).Guarded; got != c.want {
-			t.Errorf("%+v: %v", c, got)
-		}
-	}
-}

@@ -65,7 +65,7 @@ func (m *Mover) moveToVerdict(ctx context.Context, st *catalog.State, v Verdict)
 // KeepChosen records in the catalog that an admin has named the next leader, so that the leadership does not move
 // automatically for ChosenHoldDown. A failure to record this is only logged, and does not stop the hand-over.
 func (m *Mover) KeepChosen(ctx context.Context) {
-	if st := m.Cluster.State(); !st.LeaderAffinity.On || st.MayWrite(catalog.LeaderAffinitySince) != nil {
+	if !m.Cluster.State().LeaderAffinity.On {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)

@@ -121,9 +121,6 @@ func (m *Mover) Loops() []base.Loop {
 
 func (m *Mover) observeHosts(ctx context.Context, w *hostObserver) {
 	st := m.Cluster.State()
-	if st.MayWrite(catalog.LeaderAffinitySince) != nil {
-		return
-	}
 	configured, _ := calls.CallStorageNodes(ctx, m.Cluster, time.Second, RoundTripsMethod)
 	configured[m.Cluster.Self()] = m.OwnRoundTrips()
 	trips := make(map[string][]RoundTrip, len(configured))

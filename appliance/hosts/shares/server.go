@@ -116,7 +116,6 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 	c, exports := cfg.Cluster, newExportCache(cfg.Cluster.State)
 	s := &Server{parts: cfg, Shares: New(Config{
 		Catalog:   func(v ids.Volume, epoch uint64) share.Catalog { return shareCatalog{c, v, epoch} },
-		LongLinks: func() bool { return c.State().MayWrite(catalog.LongLinksSince) == nil },
 		TotalMeta: func() int64 { return c.State().TreeMeta() },
 		Exports:   exports.list, Export: exports.lookUp,
 		Certain: func(ctx context.Context) bool {
@@ -125,18 +124,15 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 			return c.VerifyLeader(ctx)
 		},
 		Hold: cfg.Hold, Now: cfg.Now, Log: cfg.Log,
-		Snapshots:       func(v ids.Volume) ([]catalog.Snapshot, bool) { return snapshotsOf(c.State(), v) },
+		Snapshots:       func(v ids.Volume) []catalog.Snapshot { return c.State().SnapshotsOf(v) },
 		UnreliableTimes: func(x catalog.Snapshot) bool { return c.State().WasForcedSince(x) },
 		OpenSnapshot:    cfg.OpenSnapshot,
-		MayPunchHoles:   func() bool { return c.State().MayWrite(catalog.PunchHolesSince) == nil },
 		Writable:        cfg.Writable,
 		GuestRequests:   cfg.GuestRequests,
 		HasEligibleReplica: func(id ids.Volume) bool {
 			v := c.State().Volumes[id]
 			return v.HasEligibleReplica()
 		},
-		MayIndexImage:    func() bool { return c.State().MayWrite(catalog.ImageIndexSince) == nil },
-		MayExpireReplies: func() bool { return c.State().MayWrite(catalog.ReplyExpirySince) == nil },
 	})}
 	first, err := s.newFrontEnd(cfg.Sockets)
 	if err != nil {

@@ -32,27 +32,20 @@ type Config struct {
 	// They return the same pointers as long as an export has not changed, and nobody modifies what they point to.
 	// Certain reports whether this list of exports is known to be complete: this node leads, and a quorum has confirmed
 	// its leadership after Certain was called (invariant 11).
-	Exports func() []*nfs.Export
-	Export  func(ids.Volume) *nfs.Export
-	Certain func(context.Context) bool
-	Hold    func() time.Duration // returns hold_timeout
-	Now     func() time.Time     // returns the time for files' time stamps
-	// LongLinks reports whether the releases of all nodes support long symbolic links (share.Config).
-	LongLinks func() bool
-	TotalMeta func() int64 // returns how much of the catalog the files of all shares take (share.Config)
-	// MayPunchHoles, MayIndexImage, Writable and GuestRequests are passed on in share.Config.
-	MayPunchHoles func() bool
-	MayIndexImage func() bool
+	Exports   func() []*nfs.Export
+	Export    func(ids.Volume) *nfs.Export
+	Certain   func(context.Context) bool
+	Hold      func() time.Duration // returns hold_timeout
+	Now       func() time.Time     // returns the time for files' time stamps
+	TotalMeta func() int64         // returns how much of the catalog the files of all shares take (share.Config)
+	// Writable and GuestRequests are passed on in share.Config.
 	Writable      func(ids.Volume) int64
 	GuestRequests func() int64
-	// MayExpireReplies reports whether all nodes support the expiry of recorded replies. nil means no.
-	MayExpireReplies func() bool
 	// HasEligibleReplica reports whether an absent replica of a share may be readmitted. It may be nil.
 	HasEligibleReplica func(ids.Volume) bool
-	// Snapshots returns the snapshots of a share in the newest state of the catalog. The result ok is false as long as
-	// shares cannot have snapshots, because the upgrade of the cluster is not finished. If the field is nil, shares
-	// have no directory .snapshots.
-	Snapshots func(ids.Volume) (all []catalog.Snapshot, ok bool)
+	// Snapshots returns the snapshots of a share in the newest state of the catalog. If it is nil, shares have no
+	// directory .snapshots.
+	Snapshots func(ids.Volume) []catalog.Snapshot
 	// UnreliableTimes tells whether a live file may differ in content from its version in a snapshot, although both
 	// have the same mtime and ctime (catalog.State.WasForcedSince). A nil function counts as false.
 	UnreliableTimes func(catalog.Snapshot) bool
@@ -163,13 +156,7 @@ func (s *Shares) snapshotCount(v ids.Volume) int {
 		return 0
 	}
 
-	all, _ := s.cfg.Snapshots(v)
-
-	return len(all)
-}
-
-func (s *Shares) mayExpireReplies(v ids.Volume) bool {
-	return s.cfg.MayExpireReplies != nil && s.cfg.MayExpireReplies() && s.cfg.Export(v) != nil
+	return len(s.cfg.Snapshots(v))
 }
 
 // keepOpen opens a share, and reopens it whenever it ends, until ctx ends. A share ends by itself if it cannot learn
@@ -177,9 +164,8 @@ func (s *Shares) mayExpireReplies(v ids.Volume) bool {
 func (s *Shares) keepOpen(ctx context.Context, x *servedShare, v ids.Volume, epoch uint64, dev block.Device) {
 	for ctx.Err() == nil {
 		sh, err := share.Open(ctx, share.Config{ID: v, Device: dev, Catalog: s.cfg.Catalog(v, epoch), Now: s.cfg.Now,
-			LongLinks: s.cfg.LongLinks, TotalMeta: s.cfg.TotalMeta, MayPunchHoles: s.cfg.MayPunchHoles,
+			TotalMeta: s.cfg.TotalMeta, MayExpireReplies: func() bool { return s.cfg.Export(v) != nil },
 			Writable: s.cfg.Writable, DefersZeroing: s.zeroingDeferral(v), GuestRequests: s.cfg.GuestRequests,
-			MayIndexImage: s.cfg.MayIndexImage, MayExpireReplies: func() bool { return s.mayExpireReplies(v) },
 			SnapshotCount: func() int { return s.snapshotCount(v) }, Log: s.cfg.Log})
 		if err == nil {
 			s.set(x, sh)

@@ -63,18 +63,9 @@ func (s *Shares) SnapshotFiles(_ context.Context, v ids.Volume, snapshot ids.ID)
 	return files, nil
 }
 
-// snapshotsOf returns the snapshots of a share, and whether it has a directory .snapshots. The directory exists once
-// the releases of all nodes support snapshots of shares. A share that has such a snapshot keeps the directory even if a
-// node of an older release joins later.
-func snapshotsOf(st *catalog.State, v ids.Volume) (all []catalog.Snapshot, ok bool) {
-	all = st.SnapshotsOf(v)
-	return all, st.MayWrite(catalog.ShareSnapshotsSince) == nil ||
-		slices.ContainsFunc(all, func(x catalog.Snapshot) bool { return x.Files != nil })
-}
-
 // snapshot returns a snapshot that has files, from the newest state of the catalog.
 func (s *Shares) snapshot(v ids.Volume, id ids.ID) (catalog.Snapshot, bool) {
-	all, _ := s.cfg.Snapshots(v)
+	all := s.cfg.Snapshots(v)
 	i := slices.IndexFunc(all, func(x catalog.Snapshot) bool { return x.ID == id && x.Files != nil })
 	if i < 0 {
 		return catalog.Snapshot{}, false
@@ -107,16 +98,14 @@ type shareSnapshots struct {
 	v ids.Volume
 }
 
-// List returns those snapshots of the share that have a file tree. The result ok is false if the share has no directory
-// .snapshots.
-func (a shareSnapshots) List() (out []nfs.Snapshot, ok bool) {
-	all, ok := a.s.cfg.Snapshots(a.v)
-	for _, x := range all {
+// List returns those snapshots of the share that have a file tree.
+func (a shareSnapshots) List() (out []nfs.Snapshot) {
+	for _, x := range a.s.cfg.Snapshots(a.v) {
 		if x.Files != nil {
 			out = append(out, nfs.Snapshot{ID: x.ID, Name: x.Name, Time: x.Time, Root: share.SnapshotRoot(x.ID)})
 		}
 	}
-	return out, ok
+	return out
 }
 
 // Open returns the files of one snapshot, for the NFS server to read.

@@ -97,10 +97,10 @@ func (f *forest) config(c *exported) Config {
 	cfg := c.config()
 	cfg.Catalog = func(ids.Volume, uint64) share.Catalog { return f }
 	cfg.Now, cfg.Log = time.Now, slog.New(slog.DiscardHandler)
-	cfg.Snapshots = func(ids.Volume) ([]catalog.Snapshot, bool) {
+	cfg.Snapshots = func(ids.Volume) []catalog.Snapshot {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		return f.snapshots, true
+		return f.snapshots
 	}
 	cfg.OpenSnapshot = func(x catalog.Snapshot) (SnapshotBytes, error) {
 		f.mu.Lock()
@@ -127,9 +127,9 @@ func TestSnapshotCache(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if all, ok := e.Snapshots.List(); !ok || len(all) != 1 || all[0].Name != "first" || all[0].Root !=
-			share.SnapshotRoot(first) {
-			t.Fatal(all, ok)
+		all := e.Snapshots.List()
+		if len(all) != 1 || all[0].Name != "first" || all[0].Root != share.SnapshotRoot(first) {
+			t.Fatalf("got %v, want only the snapshot first", all)
 		}
 		open := func(id ids.ID) *share.SnapshotFiles {
 			t.Helper()
@@ -192,22 +192,4 @@ func TestSnapshotCache(t *testing.T) {
 		}
 		s.Close()
 	})
-}
-
-// TestSnapshotsBeforeTheUpgrade: shares have no directory .snapshots until all nodes know snapshots of shares.
-func TestSnapshotsBeforeTheUpgrade(t *testing.T) {
-	v := ids.Volume{1}
-	st := &catalog.State{Upgraded: catalog.ShareSnapshotsSince - 1}
-	if _, ok := snapshotsOf(st, v); ok {
-		t.Error("before the upgrade is finished")
-	}
-	st.Upgraded = catalog.ShareSnapshotsSince
-	if _, ok := snapshotsOf(st, v); !ok {
-		t.Error("after the upgrade")
-	}
-	st.Upgraded = 0
-	st.Snapshots = map[ids.Volume][]catalog.Snapshot{v: {{Files: &catalog.TreeImageLocation{}}}}
-	if _, ok := snapshotsOf(st, v); !ok {
-		t.Error("the share has a snapshot")
-	}
 }

@@ -16,10 +16,8 @@ import (
 // Credentials returns the CHAP credentials with which a login has to authenticate. It refuses the login for a while if
 // the host has failed authentication several times.
 func (r *Registry) Credentials(l target.Login) (iscsi.Auth, error) {
-	if l.Relay != "" && !r.isFloating(l) { // this node does not know yet that the upgrade is finished
-		return iscsi.Auth{}, errNoServer
-	}
-	if l.Relay != "" && r.cfg.Floating.IsLeaving() { // the session would end at once, and QEMU would pause then
+	// On a node that is leaving, the session would end at once, and QEMU would pause then.
+	if l.Relay != "" && (!r.isFloating(l) || r.cfg.Floating.IsLeaving()) {
 		return iscsi.Auth{}, errNoServer
 	}
 	r.mu.Lock()

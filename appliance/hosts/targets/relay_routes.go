@@ -18,8 +18,6 @@ import (
 
 // FloatingAddresses is what a Registry needs to relay logins at the floating addresses. Only Dial may block.
 type FloatingAddresses interface {
-	// Relays reports whether relays are enabled, which needs a finished upgrade.
-	Relays() bool
 	// Leader returns the portal group of the leader that the catalog names, or 0.
 	Leader() uint16
 	// IsLeaving reports whether this node is about to exit.
@@ -52,9 +50,9 @@ type route struct {
 	end   context.CancelCauseFunc
 }
 
-// isFloating reports whether a login has come to a floating address, and relaying is enabled in the cluster.
+// isFloating reports whether a login has come to a floating address.
 func (r *Registry) isFloating(l target.Login) bool {
-	return l.Group == VirtualGroup && r.cfg.Floating != nil && r.cfg.Floating.Relays()
+	return l.Group == VirtualGroup && r.cfg.Floating != nil
 }
 
 // Route returns how to relay a login at a floating address to the node that has to answer it (see the method

@@ -18,9 +18,11 @@ type Unit struct {
 	Access   uint16 // the port group of the node that serves the volume; 0: no node does
 	// Presumed says that a new leader has not yet decided who serves the volume. Access is then the group of the node
 	// that has served it for the former leader, and will probably go on.
-	Presumed  bool
-	Exclusive bool              // it has one user at a time
-	Guarded   bool              // only one Windows host may write to it without reservations
+	Presumed bool
+	// Exclusive says that it has one user at a time, so only one Windows host may write to it without reservations.
+	// That is not the default, because the validation test of a Windows failover cluster and Oracle's ASM write from
+	// several hosts on purpose.
+	Exclusive bool
 	Reserved  reservation.State // registrations and reservations of hosts
 	Index     uint64            // the index of the catalog's state that Reserved comes from
 }
@@ -51,14 +53,14 @@ func (r *Registry) setUnit(now Unit) {
 		u.lu.SetReservations(now.Reserved, now.Index) // has to be set before anything is served
 		u.lu.Expect(now.Geometry)
 		u.lu.SetExclusive(now.Exclusive)
-		u.lu.GuardMounts(now.Guarded)
+		u.lu.GuardMounts(now.Exclusive)
 		r.attachDevice(u)
 		return
 	}
 	u.lu.SetReservations(now.Reserved, now.Index)
 	u.lu.Expect(now.Geometry)
 	u.lu.SetExclusive(now.Exclusive)
-	u.lu.GuardMounts(now.Guarded)
+	u.lu.GuardMounts(now.Exclusive)
 	moved := u.Access != now.Access || u.Presumed && !now.Presumed
 	u.Unit = now
 	if moved {

@@ -59,7 +59,7 @@ func cause(st *catalog.State, answers map[ids.Node]ContactReport, last ContactRe
 		if st.IsFormer(id) {
 			former = append(former, n.Name)
 		}
-		if a, ok := answers[id]; ok && a.Up < last.Ago || !ok && n.Version >= catalog.ContactReportsSince {
+		if a, ok := answers[id]; !ok || a.Up < last.Ago {
 			away = append(away, n.Name)
 		}
 	}

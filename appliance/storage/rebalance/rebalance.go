@@ -78,9 +78,6 @@ func mayNeedMove(c capacity.Cluster, from capacity.Pool) bool {
 // time, and none on a node where a move that an admin has requested is pending.
 func (p *Planner) Decide(c capacity.Cluster) (plan Plan) {
 	st := c.State
-	if st.MayWrite(catalog.PoolMovesSince) != nil {
-		return plan
-	}
 	plan.Commands = p.cancelObsoleteMoves(c)
 	view := st.View()
 	for _, n := range st.NodesByName() {
@@ -205,9 +202,6 @@ func bytesUsed(c capacity.Cluster, pool ids.Pool, volumes []*catalog.Volume) (by
 // MayApply is a cheap pre-check that uses only the catalog. If it is false, no replica has to move, and the leader need
 // not ask the nodes for their pools.
 func MayApply(st *catalog.State) bool {
-	if st.MayWrite(catalog.PoolMovesSince) != nil {
-		return false
-	}
 	for _, n := range st.Nodes {
 		if len(n.Pools) > 1 {
 			return true

@@ -2,7 +2,6 @@ package replace
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -33,14 +32,8 @@ func isUnneededTrash(st *catalog.State, v catalog.Volume) bool {
 func planTrash(st *catalog.State, g decommission) (p trashPlan) {
 	all := st.AllTrash()
 	slices.SortFunc(all, func(a, b catalog.TrashedVolume) int { return cmp.Compare(a.Since, b.Since) })
-	isUpgraded := st.MayWrite(catalog.BatchSince) == nil
 	for _, t := range all {
 		v, isAwake := t.Volume, t.Volume.Hidden != nil
-		isThere := g.hasReplicaOf(v) || slices.ContainsFunc(v.Retired, g.contains)
-		if isThere && !isAwake && !isUpgraded && !g.pool.IsZero() {
-			p.refusal = cmp.Or(p.refusal, upgradeNeededError(v))
-			continue
-		}
 		if !g.hasReplicaOf(v) || isAwake && !isUnneededTrash(st, v) {
 			continue
 		}
@@ -48,7 +41,7 @@ func planTrash(st *catalog.State, g decommission) (p trashPlan) {
 		switch {
 		case isAwake && (moves || isLeavingAlready(v, g.node.ID) || v.Hidden.Purged), moves && g.withinNode:
 			p.awake = append(p.awake, v)
-		case moves && isUpgraded:
+		case moves:
 			p.wakes = append(p.wakes, t)
 		case g.mayDoWithout(st, v) && isAwake:
 			if p.awake = append(p.awake, v); g.mayRetire(v.ID) == nil {
@@ -103,12 +96,6 @@ func (g decommission) isRedundant(st *catalog.State, v catalog.Volume) bool {
 		})
 	}
 	return slices.ContainsFunc(v.InSync, counts) && !slices.ContainsFunc(st.Snapshots[v.ID], isOnlyHere)
-}
-
-func upgradeNeededError(v catalog.Volume) error {
-	return api.Errorf(api.ErrConflict, fmt.Sprintf("pmsapp cluster upgrade finish allows it; or pmsapp volume purge "+
-		"%s gives it up, and pmsapp volume restore %s brings it back", v.Name, v.Name),
-		"a replica of %s, which is in the trash, is there: it is not moved until the upgrade is finished", v.Name)
 }
 
 func lastTrashCopyError(st *catalog.State, v catalog.Volume) error {

@@ -58,7 +58,7 @@ func (m *Manager) updateRemoval(ctx context.Context, request string, r catalog.R
 	switch put := (catalog.PutRemoval{Removal: r}); {
 	case isWanted && has && was == r:
 		return nil
-	case isWanted && st.DryRun(time.Now(), put) == nil: // not before the upgrade, nor before the pool is drained
+	case isWanted && st.DryRun(time.Now(), put) == nil: // not before the pool is drained
 		return m.c.Requests.Propose(ctx, catalog.Command{Request: request, Body: put})
 	case has:
 		return m.c.Requests.Propose(ctx, catalog.Command{Body: catalog.EndRemoval{Node: r.Node, Pool: r.Pool}})

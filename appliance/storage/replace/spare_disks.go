@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
@@ -26,9 +25,6 @@ const encryptionOverhead = 16 << 20
 // nothing, and leaves out the replacements that have begun already.
 func (m *Manager) CheckSpares(ctx context.Context, named []api.Spare) (all []catalog.SpareDisk, err error) {
 	st := m.c.Cluster.State()
-	if err := requests.MayWrite(st, catalog.SparesSince, "naming spare disks"); err != nil {
-		return nil, err
-	}
 	for _, w := range named {
 		if repeatsSpareOrder(st, w) {
 			continue

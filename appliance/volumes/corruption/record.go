@@ -20,9 +20,6 @@ func (t *Tracker) Record(ctx context.Context) error {
 
 	st := t.cfg.Cluster.State()
 	corruption, repairs := t.pending(st)
-	if st.MayWrite(catalog.CorruptionSince) != nil {
-		return nil
-	}
 
 	for o, c := range corruption {
 		found := *c

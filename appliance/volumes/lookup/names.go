@@ -4,26 +4,25 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// MayNameVolume refuses a volume name that is invalid, or that is allowed only after the upgrade is finished. The
-// parameter field names the request's field that contains the name, for the error message.
-func MayNameVolume(st *catalog.State, field, name string) error {
+// MayNameVolume refuses a volume name that is invalid. The parameter field names the request's field that contains the
+// name, for the error message.
+func MayNameVolume(field, name string) error {
 	if err := catalog.CheckVolumeName(name); err != nil {
 		return api.Errorf(api.ErrInvalid.In(field), "", "%s: %v", field, err)
 	}
-	return requests.MayWrite(st, catalog.VolumeNameMinVersion(name), "a name with _ or . or more than 63 characters")
+	return nil
 }
 
-// MayNameSnapshot refuses a name that no snapshot can have. Until the upgrade is finished, names have to be shorter.
-func MayNameSnapshot(st *catalog.State, name string) error {
+// MayNameSnapshot refuses a name that no snapshot can have.
+func MayNameSnapshot(name string) error {
 	if err := catalog.CheckSnapshotName(name); err != nil {
 		return api.Errorf(api.ErrInvalid.In("name"), "", "name: %v", err)
 	}
-	return requests.MayWrite(st, catalog.SnapshotNameMinVersion(name), "a name with more than 63 characters")
+	return nil
 }
 
 // CheckNameFree refuses a name for a volume if another volume has it, or has a name so similar that hosts or CLI

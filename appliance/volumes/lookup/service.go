@@ -14,7 +14,7 @@ var ErrNotServer = errors.New("this node does not serve the volume any more")
 // node begins to serve the volume.
 type Service struct {
 	Epoch  uint64   `json:"Epoch"`
-	Number uint64   `json:"Number"` // the counter catalog.Volume.Servings; 0 until the upgrade is finished
+	Number uint64   `json:"Number"` // the counter catalog.Volume.Servings
 	Node   ids.Node `json:"Node"`   // zero: no node serves the volume
 }
 
@@ -25,11 +25,8 @@ func ServiceOf(st *catalog.State, v ids.Volume) Service {
 }
 
 // GuardByService makes the catalog command c conditional: the catalog refuses it if the volume's Service is no longer
-// s. Until the upgrade is finished, only the leader serves volumes, and the epoch in the command is enough.
-func GuardByService(st *catalog.State, s Service, c catalog.RevokeAccess) catalog.Body {
-	if st.MayWrite(catalog.ServersSince) != nil {
-		return c.Change()
-	}
+// s.
+func GuardByService(s Service, c catalog.RevokeAccess) catalog.Body {
 	c.Serving = s.Number
 	return c
 }

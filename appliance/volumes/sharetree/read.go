@@ -53,13 +53,6 @@ func (s *Stager) readImage(read filetree.ReadFunc, at *catalog.TreeImageLocation
 		return nil, fault.Because(catalog.ErrBadCut, "the primary has sent a file tree of %d bytes", parts.Size())
 	}
 
-	// A node of an earlier release could not promote a recovery point whose image has an index.
-	if !slices.Equal(parts, at.Parts) {
-		if err := s.cfg.Cluster.State().MayWrite(catalog.ImageIndexSince); err != nil {
-			return nil, fmt.Errorf("the file tree of a fragmented share: %w", err)
-		}
-	}
-
 	image := make([]byte, parts.Size())
 	if _, err := parts.Reader(read).ReadAt(image, 0); err != nil {
 		return nil, fmt.Errorf("reading its file tree: %w", err)

@@ -39,6 +39,7 @@ func notFollowed() map[warning.Kind]string {
 		"last-copy":              "a person has to bring a disk back, or to read it with the node stopped",
 		"clone-source":           "a person has to bring disks back",
 		"releases":               "the remedy is to install a package on each node",
+		"upgrade-waits":          "the remedy is to install a package on each node",
 		"loop-fails":             "only a fix of the bug ends it; its command collects the report",
 		"repository-lock":        onBucket,
 		"repository-versions":    onBucket,

@@ -138,7 +138,7 @@ func (s *volumeServer) activateReady(ctx context.Context) {
 	switch {
 	case err == nil:
 		s.showFailure() // One of them may have failed before.
-	case !mayBePartial || len(batch) == 1:
+	case len(batch) == 1:
 		s.fail(err, batch...)
 	default:
 		for _, job := range batch { // One of them may be at fault, as when its name was taken.

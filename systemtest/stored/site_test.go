@@ -49,6 +49,8 @@ type site struct {
 	binary  string // the program of the nodes and of the admin
 	running map[string]*child.Process
 	client  *api.Client
+
+	wasKilled bool // the first node has lost the checksums of the last writes (killAfterLastWrites)
 }
 
 func newSite(t *testing.T, binary string) *site {

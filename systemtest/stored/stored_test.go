@@ -81,6 +81,7 @@ recovery_timeout = "30s"
 // open unpacks a site, and starts nothing.
 func open(t *testing.T, binary, archive string) *site {
 	s := newSite(t, binary)
+	s.wasKilled = strings.Contains(archive, "-killed")
 	s.must(unpack(archive, s.dir))
 
 	text, err := os.ReadFile(s.path(manifestFile))
@@ -151,6 +152,11 @@ func (s *site) expectNoRepairs() {
 	repairs := []event.Kind{event.DiskError, event.ReplicaRepaired, event.Differ, event.DifferedAfterCrash,
 		event.Unreadable, event.MemberForeign, event.VolumeStale}
 	for _, e := range events {
+		// Without a checksum log, a node reports the blocks whose checksums it has lost.
+		if s.wasKilled && e.Node == s.Nodes[0] && event.Kind(e.Kind) == event.DifferedAfterCrash {
+			continue
+		}
+
 		if slices.Contains(repairs, event.Kind(e.Kind)) {
 			s.t.Errorf("expected sound replicas, got the event %s: %s", e.Kind, e.Text)
 		}

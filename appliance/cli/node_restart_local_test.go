@@ -191,14 +191,17 @@ func TestOwnTokenIsReadAgain(t *testing.T) {
 }
 
 func TestRestartIntoAReleaseThatDoesNotFitIsRefused(t *testing.T) {
-	lack, _ := new(localNode).judged(t, "node2", func(f *facts) {
-		for id, n := range f.State.Nodes {
-			n.Version = catalog.OldestProgram - 1
-			f.State.Nodes[id] = n
-		}
-	})
+	z := newFrozen()
+	z.freeze()
+	for id, n := range z.f.State.Nodes {
+		n.Version = catalog.OldestProgram - 1
+		z.f.State.Nodes[id] = n
+	}
+	c, _ := connect(t, z.server)
 
-	if want := "stop pmsApp on all nodes"; !strings.Contains(lack, want) {
-		t.Errorf("the restart waits for %q, want %q", lack, want)
+	lack, err := new(localNode).judge(t.Context(), c)
+
+	if want := "stop pmsApp on all nodes"; err != nil || !strings.Contains(lack, want) {
+		t.Errorf("the restart waits for %q with the error %v, want %q", lack, err, want)
 	}
 }

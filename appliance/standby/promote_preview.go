@@ -13,8 +13,7 @@ import (
 // A planned move takes the primary's last state. So its preview compares this site with the primary as that is now, and
 // not with the newest recovery point. Otherwise an admin would consent to wider access without having seen all of it.
 
-// previewLastRun replaces the comparison in a plan. It stays as it is if the primary does not describe itself, as one
-// of release 0.3.0 does not.
+// previewLastRun replaces the comparison in a plan. It stays as it is if the primary does not describe itself.
 func (m *Manager) previewLastRun(ctx context.Context, st *catalog.State, plan *api.PromotionPlan, w api.PromoteSite) {
 	answer, err := m.reportOnce(ctx, st.Pairing.Primary, api.ReportDescribe, 3*shortCall)
 	if err != nil || answer.Site == nil {

@@ -57,8 +57,8 @@ func TestAuditLogAndCertificateGoOn(t *testing.T) {
 	upload := SetWebCertificate{WebCertificate{Chain: "chain", Key: "key"}}
 	m.do(FinishUpgrade{To: 18})
 	m.fails(ErrUnfinished, upload)
-	if s := RestoredState(m.backup(), ids.NewLineage(), nil, m.at); s.Audit.Last != 0 {
-		t.Error("a restore writes what the previous release does not know")
+	if s := RestoredState(m.backup(), ids.NewLineage(), nil, m.at); s.Audit.Last != 1 {
+		t.Errorf("got %d entries, want the log of an old backup to begin with its restore", s.Audit.Last)
 	}
 	m.do(FinishUpgrade{To: Version})
 	m.do(upload)

@@ -88,10 +88,9 @@ func TestRestored(t *testing.T) {
 		t.Fatalf("%+v", x)
 	}
 
-	// The snapshot of a restored catalog begins with a magic that older programs refuse. Otherwise it can be read as
-	// usual.
+	// A catalog that the first release has restored has a magic of its own.
 	var b bytes.Buffer
-	if err := WriteSnapshot(&b, s); err != nil || string(b.Bytes()[:8]) != restoredMagic {
+	if err := WriteSnapshot(&b, restoredState(old, s.Lineage, s.Admin, m.at)); err != nil || string(b.Bytes()[:8]) != restoredMagic {
 		t.Fatalf("%q, %v", b.Bytes()[:8], err)
 	}
 	back := m.backup()
@@ -267,15 +266,16 @@ func TestOneReplicaOfANode(t *testing.T) {
 
 // TestOthersLeave: the backup has the replicas a and b, and the volume goes on with c, where it was moved later. What
 // is on b and on d may be the only replica with some snapshots. So both leave like replicas that an admin removes,
-// which waits for their snapshots. Until the upgrade is finished, they are deleted at once, as older programs do it.
+// which waits for their snapshots. In the log after an old release's restore, they are deleted at once.
 func TestOthersLeave(t *testing.T) {
 	for _, isUpgraded := range []bool{false, true} {
 		m := newMachine(t)
 		n, v := m.three()
 		if isUpgraded {
-			m.do(FinishUpgrade{To: Version})
+			m.s = RestoredState(m.backup(), ids.NewLineage(), nil, m.at)
+		} else {
+			m.s = restoredState(m.backup(), ids.NewLineage(), nil, m.at)
 		}
-		m.s = RestoredState(m.backup(), ids.NewLineage(), nil, m.at)
 		place := func(i int) Place {
 			x := Node{ID: ids.NewNode(), Name: fmt.Sprint("node", i), Version: Version,
 				Pools: []Pool{{ID: ids.NewPool(), Path: "/p"}}}

@@ -70,10 +70,6 @@ func TestFinishUpgrade(t *testing.T) {
 	m.do(FinishUpgrade{To: 4})
 	m.fails(ErrOldNode, PutNode{Node: old})
 
-	// A backup keeps the version of the upgrade, and so does the catalog that is restored from it.
-	if r := RestoredState(m.s, ids.NewLineage(), make([]byte, 32), time.Unix(2e9, 0)); r.Upgraded != 4 {
-		t.Fatal(r.Upgraded)
-	}
 	newer := m.s.clone()
 	newer.Upgraded = Version + 1
 	if _, err := DecodeSnapshot(snapshot(t, newer)); !errors.Is(err, ErrNewer) {

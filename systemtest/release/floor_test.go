@@ -7,6 +7,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
 )
@@ -43,6 +44,30 @@ func TestFormerProgramRemovesANodeThatBlocksTheRaise(t *testing.T) {
 	restartTogether(c, survivors, newest)
 	awaitVersion(c, catalog.Floor)
 	files.kept(t, c)
+}
+
+func TestNodeWaitsWhileAnOldLeaderServes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts daemons")
+	}
+
+	old, now := program.Release(t, BelowFloor), program.Build(t)
+	c := testsite.New(t, testsite.Options{Binary: old, Nodes: 3, Witness: true, NFS: true})
+	files := store(t, c)
+	files.kept(t, c) // Then node1 leads.
+	l := startLoad(t, c, "load", iscsi.Credentials{Name: "host", Secret: []byte(secret)})
+
+	restartTogether(c, []int{1}, now)
+	c.Await("node2 to say that it waits", func(ctx context.Context) (bool, error) {
+		st, err := c.ClientOf(1).Status(ctx, false)
+		return err == nil && testsite.HasAlert(st, "upgrade-waits"), err
+	})
+	l.waitForProgress(t)
+
+	restartTogether(c, []int{0, 2}, now)
+	awaitVersion(c, catalog.Floor)
+	files.kept(t, c)
+	l.waitForProgress(t)
 }
 
 // restartTogether stops nodes, and then starts them with another program, which the admin uses, too.

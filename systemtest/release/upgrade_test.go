@@ -208,7 +208,7 @@ func TestCommandLinesWorkInEachMixture(t *testing.T) {
 		t.Error(err)
 	}
 	b.moves(t, now)
-	script(t, old, c, "this is of a newer release")
+	script(t, old, c, "this was written by a newer release")
 	waitHealthy(c)
 	l.waitForProgress(t)
 	if _, err := c.Client().RestoreVolume(t.Context(), "gone", api.Restore{}); err != nil {

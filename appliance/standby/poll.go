@@ -62,10 +62,10 @@ func (m *Manager) check(ctx context.Context, st *catalog.State, wanted api.Wante
 }
 
 // checkPrimaryRelease returns an error if the latest poll has shown a primary with a release before 0.4.0. Later
-// releases do not say which one they are.
+// releases do not say which one they are. A promotion is never refused.
 func (m *Manager) checkPrimaryRelease(st *catalog.State) (err error) {
 	m.withChecks(func(c *peerChecks) {
-		if c.isPrimaryTooOld && st.Pairing.Primary != nil {
+		if c.isPrimaryTooOld && st.Pairing.Promotion == nil {
 			err = api.Errorf(api.ErrConflict, "upgrade that site; the recovery points here can still be promoted",
 				"the release of the primary %s is too old for this standby", st.Pairing.Primary.Peer.Name)
 		}

@@ -27,6 +27,10 @@ const maxPointVolumes = 1 << 17
 // run takes the standby one step on: it asks for a cut if one is due, copies the volumes that a recovery point waits
 // for, and makes that point. Then the volumes that have stayed behind catch up until the next cut is due.
 func (m *Manager) run(ctx context.Context, st *catalog.State) error {
+	if err := m.checkPrimaryRelease(st); err != nil {
+		return err
+	}
+
 	line, err := m.lineTo(st.Pairing.Primary.Peer)
 	if err != nil {
 		return err

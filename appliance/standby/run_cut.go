@@ -15,10 +15,6 @@ import (
 
 // fetchCut asks the primary for a cut, saves it if it is new, and returns the demotion that it follows.
 func (m *Manager) fetchCut(ctx context.Context, st *catalog.State, line Line) (demotion ids.ID, err error) {
-	if err := m.checkPrimaryRelease(st); err != nil {
-		return ids.ID{}, err
-	}
-
 	saved := cmp.Or(st.Pairing.Cut, &catalog.SiteCut{})
 	asked, askedOn := time.Now(), m.cfg.Date()
 	answer, err := line.Cut(ctx, api.CutRequest{Keep: neededSnapshots(st), Site: saved.Site})

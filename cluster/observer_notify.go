@@ -19,16 +19,16 @@ func (c *Cluster) watchLeadership() {
 	var term uint64 // the term in which this node leads, or led last
 	var retry <-chan time.Time
 	var passedOn oddTransfers
-	told := false // Leads was called, and Follows was not called since
+	announced := false // Leads was called, and Follows was not called since
 	follows := func() {
 		c.leads.Store(false)
-		if told {
-			told = false
+		if announced {
+			announced = false
 			c.cfg.Observer.Follows()
 		}
 	}
 	leads := func() {
-		if told = c.raiseToFloor(); told {
+		if announced = c.raiseToFloor(); announced {
 			c.cfg.Observer.Leads()
 		} else {
 			retry = time.After(raisePause)
@@ -52,7 +52,7 @@ func (c *Cluster) watchLeadership() {
 		case <-retry:
 		}
 		retry = nil
-		if !leading || told {
+		if !leading || announced {
 			continue
 		}
 		if c.leads.Load() {

@@ -90,7 +90,8 @@ func TestRestored(t *testing.T) {
 
 	// A catalog that the first release has restored has a magic of its own.
 	var b bytes.Buffer
-	if err := WriteSnapshot(&b, restoredState(old, s.Lineage, s.Admin, m.at)); err != nil || string(b.Bytes()[:8]) != restoredMagic {
+	err := WriteSnapshot(&b, restoredState(old, s.Lineage, s.Admin, m.at))
+	if err != nil || string(b.Bytes()[:8]) != restoredMagic {
 		t.Fatalf("%q, %v", b.Bytes()[:8], err)
 	}
 	back := m.backup()

@@ -189,3 +189,19 @@ func TestOwnTokenIsReadAgain(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestRestartIntoAReleaseThatDoesNotFitIsRefused(t *testing.T) {
+	z := newFrozen()
+	z.freeze()
+	for id, n := range z.f.State.Nodes {
+		n.Version = catalog.OldestProgram - 1
+		z.f.State.Nodes[id] = n
+	}
+	c, _ := connect(t, z.server)
+
+	lack, err := new(localNode).judge(t.Context(), c)
+
+	if want := "stop pmsApp on all nodes"; err != nil || !strings.Contains(lack, want) {
+		t.Errorf("the restart waits for %q with the error %v, want %q", lack, err, want)
+	}
+}

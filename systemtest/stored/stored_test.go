@@ -29,7 +29,7 @@ func archives(t *testing.T) []string {
 
 func TestEachReleaseHasASmallSite(t *testing.T) {
 	paths := archives(t)
-	for _, commit := range []string{release.First, "37d5d36", "306bf150", "b589b9b2", "22e7b199", "49c2e51c6",
+	for _, commit := range []string{"0e05fcd", "37d5d36", "306bf150", "b589b9b2", "22e7b199", "49c2e51c6",
 		"8c7ed1bd0", "6a890dee2", "afe6a038b", release.Newest} {
 		found, err := filepath.Glob("testdata/v??-" + commit + "*" + archiveSuffix)
 		if err != nil || len(found) == 0 {
@@ -59,7 +59,7 @@ func TestStoredSitesOpenWhole(t *testing.T) {
 			t.Run("upgrade", func(t *testing.T) { open(t, binary, archive).upgrade() })
 			t.Run("restore", func(t *testing.T) {
 				s := open(t, binary, archive)
-				s.restoreCatalog()
+				s.restoreCatalog(catalogCopy)
 				s.restoreRepository()
 			})
 		})
@@ -81,6 +81,7 @@ recovery_timeout = "30s"
 // open unpacks a site, and starts nothing.
 func open(t *testing.T, binary, archive string) *site {
 	s := newSite(t, binary)
+	s.wasKilled = strings.Contains(archive, "-killed")
 	s.must(unpack(archive, s.dir))
 
 	text, err := os.ReadFile(s.path(manifestFile))
@@ -103,14 +104,13 @@ func open(t *testing.T, binary, archive string) *site {
 func (s *site) upgrade() {
 	s.start(s.Nodes...)
 	s.awaitHealthy()
+	s.expectVersion(max(s.Version, catalog.Floor))
 	s.expectData("before the upgrade is finished")
 	s.expectBackups("before")
 	s.writeOverStoredData("before", 0)
 
 	s.run("cluster upgrade finish --yes")
-	if upgrade, err := s.client.Upgrade(s.t.Context()); err != nil || upgrade.Version != catalog.Version {
-		s.t.Fatalf("expected the catalog to have version %d, got %+v (%v)", catalog.Version, upgrade, err)
-	}
+	s.expectVersion(catalog.Version)
 
 	s.expectData("after the upgrade is finished")
 	s.expectBackups("after")
@@ -136,6 +136,14 @@ func (s *site) upgrade() {
 	s.expectStoredChecksumsToCount()
 }
 
+func (s *site) expectVersion(want int) {
+	s.t.Helper()
+
+	if upgrade, err := s.client.Upgrade(s.t.Context()); err != nil || upgrade.Version != want {
+		s.t.Fatalf("expected the catalog to have version %d, got %+v (%v)", want, upgrade, err)
+	}
+}
+
 // expectNoRepairs fails if a replica was taken for corrupt. Hosts do not notice that, since another one steps in.
 func (s *site) expectNoRepairs() {
 	events, err := s.client.Events(s.t.Context(), 0, 1000)
@@ -144,6 +152,11 @@ func (s *site) expectNoRepairs() {
 	repairs := []event.Kind{event.DiskError, event.ReplicaRepaired, event.Differ, event.DifferedAfterCrash,
 		event.Unreadable, event.MemberForeign, event.VolumeStale}
 	for _, e := range events {
+		// Without a checksum log, a node reports the blocks whose checksums it has lost.
+		if s.wasKilled && e.Node == s.Nodes[0] && event.Kind(e.Kind) == event.DifferedAfterCrash {
+			continue
+		}
+
 		if slices.Contains(repairs, event.Kind(e.Kind)) {
 			s.t.Errorf("expected sound replicas, got the event %s: %s", e.Kind, e.Text)
 		}
@@ -166,13 +179,14 @@ func (s *site) expectStoredChecksumsToCount() {
 	}
 }
 
-// restoreCatalog begins a new cluster from the copy of the catalog and the pool of the first node.
-func (s *site) restoreCatalog() {
+// restoreCatalog begins a new cluster from a copy of the catalog and the pool of the first node.
+func (s *site) restoreCatalog(file string) {
 	node := s.Nodes[0]
 	s.empty(node, "state")
 
-	s.run("init --restore %s", catalogCopy)
+	s.run("init --restore %s", file)
 	s.start(node)
+	s.expectVersion(max(s.Version, catalog.Floor))
 
 	for _, volume := range slices.Concat(sorted(s.Volumes), sorted(s.Shares), []string{"idle"}) {
 		s.run("volume force %s --replica %s --yes", volume, node)

@@ -128,7 +128,7 @@ func (m *Mirror) StopScrub() { m.sendTask(Task{Kind: TaskStopScrub}) }
 // ScrubWhole tells the server on which nodes a scrub must also read the data that the clone shares with its source.
 func (m *Mirror) ScrubWhole(nodes []ids.Node) { m.sendTask(Task{Kind: TaskScrubWhole, Nodes: nodes}) }
 
-// Verify asks the server to read some ranges from the disks. A server of an older release ignores that.
+// Verify asks the server to read some ranges from the disks.
 func (m *Mirror) Verify(ranges []block.Extent) { m.sendTask(Task{Kind: TaskVerify, Ranges: ranges}) }
 
 // StartFlatten asks the server to begin flattening the clone, and waits until the server has begun or refused that.

@@ -169,6 +169,9 @@ func (w *world) Propose(_ context.Context, b catalog.Body) (catalog.Result, erro
 	defer w.mu.Unlock()
 	w.applied = append(w.applied, b)
 	out := catalog.Result{Index: uint64(len(w.applied))}
+	if idle, isIdle := b.(catalog.RemoveIdleMember); isIdle {
+		b = idle.Removal
+	}
 	switch b := b.(type) {
 	case catalog.RemoveMember:
 		v := w.volumes[b.Volume]

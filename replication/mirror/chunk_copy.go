@@ -68,7 +68,7 @@ func (c *Core) copyRead(k *chunkCopy, i int) {
 		k.inFlight++
 		pc := c.send(i, forCopy, kind)
 		pc.copy, pc.Off, pc.Len, pc.Background = k, k.off+from, to-from, c.inBackground(k)
-		pc.Strict = c.readsStrictly(k, i)
+		pc.Strict = k.readsStrictly(i)
 		return pc
 	}
 	if k.stage != askingBytes {
@@ -109,8 +109,7 @@ func (c *Core) copyAnswered(pc *call, o outcome) {
 		k.digests[pc.slot] = pc.Digests
 	case o == succeeded:
 		k.copied += pc.Len
-		// The strict read has failed, perhaps on a checksum mismatch. The blocks are checked one by one next.
-	case !k.writing && pc.Strict && !c.ended:
+	case !k.writing && pc.Strict && !c.ended: // perhaps a checksum mismatch: the blocks are checked one by one next
 		k.maybeCorrupt |= m
 	case !k.writing:
 		k.readFailed |= m

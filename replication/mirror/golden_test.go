@@ -28,7 +28,8 @@ var update = flag.Bool("update", false, "write the present effects into the gold
 //
 //	open self=A members=A,B [version=1] [hold=30s] [cool=5s] [size=1m] [window=64k] [look=128k]
 //	   [copies=4] [memory=yes] [volatile=A,B] [room=yes] [budget=yes] [linked=A,B] [lookup=64k] [higher=B]
-//	   [eligible=B]
+//	   [eligible=B] [unequal=yes]
+//	   with unequal=yes the replicas tell a copy at once that all blocks differ, so the script sees only its reads
 //	write|read|zero|flush|update|map NAME [OFF LEN] [fua] [burst=N] [by=CONNECTION]
 //	ok CALL... [data=N] [active=REGION@SEQ,...] [extents=OFF+LEN,...] [inc=N]
 //	   the answer to digests is that for bytes of the value data; with differ=OFF, the byte at that offset is another
@@ -70,16 +71,17 @@ func TestGolden(t *testing.T) {
 
 // script is the state of a golden script.
 type script struct {
-	t      *testing.T
-	core   *Core
-	calls  map[string]*peer.Call
-	names  map[*peer.Call]string
-	sent   int
-	memory bool
-	reqs   map[*block.Request]string
-	prop   uint64
-	now    time.Duration
-	out    strings.Builder
+	t         *testing.T
+	core      *Core
+	calls     map[string]*peer.Call
+	names     map[*peer.Call]string
+	sent      int
+	memory    bool
+	isUnequal bool
+	reqs      map[*block.Request]string
+	prop      uint64
+	now       time.Duration
+	out       strings.Builder
 }
 
 func newScript(t *testing.T) *script {
@@ -238,11 +240,38 @@ func (s *script) command(f []string) {
 	default:
 		s.t.Fatalf("unknown command %q", f[0])
 	}
-	if s.core != nil {
-		for _, e := range s.core.Effects(nil) {
-			s.effect(e)
+	for s.core != nil {
+		effects := slices.Clone(s.core.Effects(nil))
+		if len(effects) == 0 {
+			return
+		}
+
+		for _, e := range effects {
+			if !s.answerAsUnequal(e) {
+				s.effect(e)
+			}
 		}
 	}
+}
+
+// answerAsUnequal answers a question by which a copy narrows its range, if the script has asked for that.
+func (s *script) answerAsUnequal(e Effect) bool {
+	if !s.isUnequal || e.Kind != Send {
+		return false
+	}
+
+	switch c := e.Call; {
+	case c.Kind == peer.ReadMissedBlocks:
+		c.Response = peer.Response{Extents: []peer.Extent{{Off: c.Off, Len: c.Len}}}
+	case c.Kind == peer.Digests && c.Strict:
+		c.Response = peer.Response{Digests: peer.DigestsOf(slices.Repeat(e.Node[:1], int(c.Len)), c.Grain)}
+	default:
+		return false
+	}
+
+	s.core.Answered(e.Call)
+
+	return true
 }
 
 func (s *script) open(args map[string]string) {
@@ -252,7 +281,7 @@ func (s *script) open(args map[string]string) {
 		Replicas: places("A,B,C"),
 	}}
 	p.Tunables.Chunk, p.Tunables.IntentExpiry, p.Tunables.Resyncers = 32<<10, 5*time.Second, 2
-	s.memory = args["memory"] != ""
+	s.memory, s.isUnequal = args["memory"] != "", args["unequal"] != ""
 	p.Volume.Memory = s.memory
 	for _, pl := range places(args["volatile"]) {
 		p.Volume.Volatile = append(p.Volume.Volatile, catalog.VolatileMember{Pool: pl.Pool,

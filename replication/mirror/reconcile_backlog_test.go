@@ -12,7 +12,7 @@ import (
 // and only those.
 func TestReconcileInBackground(t *testing.T) {
 	s := newScript(t)
-	for line := range strings.Lines(`open self=A members=A,B
+	for line := range strings.Lines(`open self=A members=A,B unequal=yes
 		ok c1 active=3@7
 		ok c2 active=3@8,5@9
 		read r1 320k 4k
@@ -61,7 +61,7 @@ func TestBacklogFollowsDisks(t *testing.T) {
 	for i := range 16 {
 		active = append(active, fmt.Sprintf("%d@7", i))
 	}
-	do("open self=A members=A,B")
+	do("open self=A members=A,B unequal=yes")
 	do("ok c1 c2 active=" + strings.Join(active, ","))
 	round("100ms", 2)
 	round("1ms", 4)

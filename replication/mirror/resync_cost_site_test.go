@@ -207,9 +207,13 @@ func (s *site) View() *catalog.View { return nil }
 func (s *site) Propose(_ context.Context, x catalog.Body) (catalog.Result, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if _, isEnd := x.(catalog.EndEligibility); isEnd {
+		return catalog.Result{}, nil
+	}
 	s.vol.Version++
 	s.vol.InSync = s.vol.Replicas
-	if _, isRemoval := x.(catalog.RemoveMember); isRemoval {
+	switch x.(type) {
+	case catalog.RemoveMember, catalog.RemoveIdleMember:
 		s.vol.InSync = s.vol.Replicas[:1]
 	}
 	return catalog.Result{Version: s.vol.Version, InSync: slices.Clone(s.vol.InSync)}, nil

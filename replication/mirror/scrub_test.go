@@ -59,7 +59,7 @@ func (r *scrubRig) runUntil(offset int64) {
 		}
 		r.core.Tick(r.now)
 		for _, e := range effects {
-			if e.Kind == Send && e.Call.Kind != peer.Read {
+			if e.Kind == Send && e.Call.Kind != peer.Read && !e.Call.Strict {
 				r.answer(letter(e.Node), e.Call)
 			}
 		}
@@ -72,6 +72,9 @@ func (r *scrubRig) answer(node string, c *peer.Call) {
 	case peer.Checksums:
 		r.read[node], c.Checksums = append(r.read[node], c.Off), slices.Repeat([]uint32{r.sums[node]},
 			int(c.Len/sumBlock))
+	case peer.Digests:
+		r.read[node] = append(r.read[node], c.Off)
+		c.Digests = slices.Repeat([]peer.Digest{{byte(r.sums[node])}}, int(c.Len/sumBlock))
 	case peer.Extents, peer.AllocatedExtents:
 		r.queries++
 		all := r.data[node]

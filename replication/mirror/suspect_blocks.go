@@ -39,7 +39,7 @@ const (
 )
 
 // readsStrictly tells whether the reads of a copy from the replica in slot i must fail at a suspect block.
-func (c *Core) readsStrictly(k *chunkCopy, i int) bool {
+func (k *chunkCopy) readsStrictly(i int) bool {
 	// In a narrowed chunk, the reads for the digests have already shown which replicas may be corrupt.
 	if k.isChecked || k.narrowed || k.maybeCorrupt.has(i) {
 		return false

@@ -53,7 +53,8 @@ func (s *rottenSite) answer(member int, k *peer.Call) bool {
 	switch {
 	case k.Kind == peer.Write || k.Kind == peer.Zero:
 		s.bad[member] = block.Subtract(s.bad[member], []block.Extent{at})
-	case (k.Kind == peer.Read || k.Kind == peer.Checksums) && block.Overlaps(s.bad[member], at):
+	case (k.Kind == peer.Read || k.Kind == peer.Checksums || k.Kind == peer.Digests) &&
+		block.Overlaps(s.bad[member], at):
 		if k.Repair {
 			s.marked[member] = block.Union(append(s.marked[member], at))
 		}

@@ -191,8 +191,7 @@ const (
 	Supersede
 	// Digests reads Len bytes at Off from the disk, as Read does, but returns no data: Response.Digests has the digest
 	// of each Grain bytes. Strict and Background are used as for a Read. Without Strict, suspect blocks
-	// (BlockSuspect) get the checksums of their bytes. This kind and the next three are sent only after the upgrade to
-	// catalog.DigestsSince is finished.
+	// (BlockSuspect) get the checksums of their bytes.
 	Digests
 	// ReadMissedBlocks is a ReadMissed that leaves out the parts of a region which are known not to have been written.
 	// The extents consist of whole blocks of 4096 bytes, except at the end of the range. In doubt they are whole
@@ -207,14 +206,12 @@ const (
 	// SetLineage durably gives the replica the lineage Spec.Lineage. Its data and snapshot points stay. With Strict it
 	// first gets a new Birth and forgets the other replicas, so that no out-of-sync bitmap applies to it any more. It
 	// does the same if its InSyncRecord names a replica for which it has out-of-sync regions, because these may hold
-	// unacknowledged writes. A replica that has the lineage already is not changed. The command is sent only after the
-	// upgrade to catalog.RejoinSince is finished.
+	// unacknowledged writes. A replica that has the lineage already is not changed.
 	SetLineage
 	// Prune frees the old bytes in [Off, Off+Len) that no snapshot point needs after a rollback to the point Point.ID,
 	// because nobody reads them or because the replica has the same bytes again. No point's content changes. Without
 	// Strict, more of the rollback follows: the replica then merges no undo logs, and saves no old bytes that its
-	// points have already. Its errors are those of ReadSnapshot. This kind and the next are sent only after the upgrade
-	// to catalog.DiscardSince is finished.
+	// points have already. Its errors are those of ReadSnapshot.
 	Prune
 	// EstimateRollback returns, in Response.RollbackSpace, the space of the pool. Unless Point.ID is zero, it adds what
 	// a rollback with prunings to that snapshot point would take. Its errors are those of ReadSnapshot.

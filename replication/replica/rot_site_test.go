@@ -348,8 +348,7 @@ func (s *rotSite) takeOver(members ...int) {
 		}
 	}
 
-	p := mirror.Params{Epoch: s.epoch, Prior: s.epoch - 1, Self: s.nodes[members[0]].place.Node,
-		Rejoins: true}
+	p := mirror.Params{Epoch: s.epoch, Prior: s.epoch - 1, Self: s.nodes[members[0]].place.Node}
 	s.vol.InSync = nil
 
 	for _, i := range members {
@@ -484,6 +483,10 @@ func (s *rotSite) Propose(_ context.Context, body catalog.Body) (catalog.Result,
 	defer s.mu.Unlock()
 
 	set := slices.Clone(s.vol.InSync)
+
+	if idle, isIdle := body.(catalog.RemoveIdleMember); isIdle {
+		body = idle.Removal
+	}
 
 	switch b := body.(type) {
 	case catalog.RemoveMember:

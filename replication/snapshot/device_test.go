@@ -44,13 +44,17 @@ func (n *node) Submit(c *peer.Call) {
 	case n.lacks, n.foreign && c.Kind == peer.SnapshotDiff:
 		c.Err = peer.ErrInvalid
 	case n.sick != nil && n.sick(), n.damaged && c.Kind != peer.ReadSnapshot,
-		(c.Kind == peer.ReadSnapshot || c.Kind == peer.SnapshotChecksums) &&
+		(c.Kind == peer.ReadSnapshot || c.Kind == peer.SnapshotChecksums || c.Kind == peer.SnapshotDigests) &&
 			slices.ContainsFunc(n.bad, func(b int64) bool {
 				return b*blockSize >= c.Off && b*blockSize < c.Off+c.Len
 			}):
 		c.Err = peer.ErrMedium
 	case c.Kind == peer.ReadSnapshot:
 		copy(c.Data, n.data[min(c.Off, size):])
+	case c.Kind == peer.SnapshotDigests:
+		b := make([]byte, c.Len)
+		copy(b, n.data[min(c.Off, size):])
+		c.Digests = peer.DigestsOf(b, peer.DigestBlock)
 	case n.foreign: // it has data everywhere
 		c.Extents = []peer.Extent{{Off: c.Off, Len: c.Len}}
 	case n.dense.Len > 0:
@@ -340,6 +344,9 @@ func (n *copyTarget) Submit(c *peer.Call) {
 	case peer.FillSnapshotCopy:
 		n.filled += c.Len
 		copy(n.data[min(c.Off, size):], c.Data)
+	case peer.PatchSnapshotCopy: // It has sent no digests, so the patch has all blocks.
+		n.filled += c.Len
+		copy(n.data[min(c.Off, size):], c.Patch.Blocks)
 	}
 	c.Done(c)
 }

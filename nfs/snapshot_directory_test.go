@@ -229,13 +229,15 @@ func TestFilesNamedSnapshots(t *testing.T) {
 	want(t, "MKDIR in another directory", err, nil)
 
 	dir := d.find(d.c, d.root, ".snapshots")
-	snapshots.Have(false) // as it is before the upgrade of the cluster is finished
+	d.export.Snapshots = nil
+	d.exports.Set(d.export)
 	_, err = d.c.Lookup(ctx, d.root, ".snapshots")
 	want(t, "LOOKUP without snapshots", err, nfs3.ErrNoEnt)
 	_, err = d.c.Getattr(ctx, dir)
 	want(t, "GETATTR without snapshots", err, nfs3.ErrStale)
 	own := d.mkdir(".snapshots", 0o755)
-	snapshots.Have(true)
+	d.export.Snapshots = snapshots
+	d.exports.Set(d.export)
 	if string(d.find(d.c, d.root, ".snapshots")) != string(own) {
 		t.Error("the directory of the share is hidden")
 	}

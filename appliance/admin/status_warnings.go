@@ -27,7 +27,6 @@ func (b *Backend) warnings(f health.Facts) []warning.Warning {
 	f.Unbound, f.TargetNameClashes, f.KeysWaitFor, f.CatalogFilled = b.isUnbound(), luns.TargetNameConflicts(st),
 		nodes.KeysWaitFor(st),
 		st.TreeSpaceUsed()
-	f.OddNodes = b.CatalogCheck.UnrecordedOddNodes()
 	copies := catalogbackup.InEffect(b.Config.Backup, st)
 	f.UnencryptedBackupServer = catalogbackup.InsecureServer(catalogbackup.ServerOf(copies))
 	f.CertificateEnd = webcert.EndOf(st.WebCertificate)

@@ -60,7 +60,7 @@ func (b *Backend) acknowledgeReductions(ctx context.Context, request, volume str
 		return out, nil
 	}
 
-	seen := events.Entry(st, event.Event{Kind: event.ReductionsSeen, Args: event.Args{By: api.Who(ctx)}}, now)
+	seen := events.Entry(event.Event{Kind: event.ReductionsSeen, Args: event.Args{By: api.Who(ctx)}}, now)
 	command := catalog.AddEvents{Events: []catalog.Event{seen}}
 
 	return out, b.Requests.Propose(ctx, catalog.Command{Request: request, Body: command})

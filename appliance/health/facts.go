@@ -68,8 +68,6 @@ type Facts struct {
 	TargetNameClashes       []TargetNameClash
 	KeysWaitFor             []string // the nodes that a key rotation is still waiting for
 	UnencryptedBackupServer string   // the server to which this node sends backups without encryption
-	// OddNodes names the nodes whose catalogs differ, if the catalog is too old to record that in its alarms.
-	OddNodes []string
 	// CatalogFilled is the fraction of the catalog's capacity that the files of shares use, from 0 to 1.
 	CatalogFilled  float64
 	CertificateEnd time.Time // when the uploaded certificate expires; zero: there is none

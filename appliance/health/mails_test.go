@@ -117,12 +117,17 @@ func (b *mailbox) after(change func(*site)) (mails []notify.Message, logged []st
 	return b.inbox, logged
 }
 
-// findEqualCatalogs ends the alarm that only a comparison of the catalogs ends. The caller holds mu.
-func (b *mailbox) findEqualCatalogs() {
+// compareCatalogs begins or ends the alarm that only a comparison of the catalogs changes. The caller holds mu.
+func (b *mailbox) compareCatalogs(differ bool) {
 	st, words := b.site.State, func() notify.Words { return b.site.facts() }
-	equal := []warning.Warning{warning.CatalogDiffers.About(warning.Node(b.site.node(1).Name), warning.None{})}
 
-	change, isNeeded := notify.SetAlarmsNow(st, words, nil, equal, time.Now())
+	var odd []warning.Warning
+	equal := []warning.Warning{warning.CatalogDiffers.About(warning.Node(b.site.node(1).Name), warning.None{})}
+	if differ {
+		odd, equal = equal, nil
+	}
+
+	change, isNeeded := notify.SetAlarmsNow(st, words, odd, equal, time.Now())
 	if !isNeeded {
 		return
 	}
@@ -163,11 +168,19 @@ func TestEveryWarningIsMailed(t *testing.T) {
 		vtime.Test(t, func(t *testing.T) {
 			s := realSite()
 			c.change(s)
+			isOdd := slices.ContainsFunc(s.Nodes, func(n Node) bool { return warning.HasOddCatalog(s.State, n.ID) })
+			if isOdd {
+				s.State.Alarms = nil // The comparison below begins it.
+			}
 			if s.State.Cluster.IsZero() || len(s.State.Alarms) > 0 { // nothing can be sent, or it was sent before
 				return
 			}
 			b := newMailbox(t, s)
-			mails, _ := b.after(func(*site) {})
+			mails, _ := b.after(func(s *site) {
+				if isOdd {
+					b.compareCatalogs(true)
+				}
+			})
 			for _, m := range mails {
 				for _, i := range m.Items {
 					mailed[i.Kind+" "+i.Warning] = len(m.Reports) > 0
@@ -181,7 +194,7 @@ func TestEveryWarningIsMailed(t *testing.T) {
 				}
 				s.State.Index, s.State.Alarms, s.State.Events, s.State.Receivers = old.Index, old.Alarms, old.Events,
 					old.Receivers
-				b.findEqualCatalogs()
+				b.compareCatalogs(false)
 			})
 			for _, m := range mails {
 				if !strings.HasPrefix(m.Title, "resolved: ") || !strings.HasPrefix(m.Text(), "Good news:") ||

@@ -16,7 +16,7 @@ type Volume struct {
 	Owner    string   // its guest or Kubernetes claim, as in "guest 104 (erp)"; empty: it has none
 	Guests   []string // the names of the vSphere guests that have files on it
 	Size     int64    // in bytes, as hosts see it
-	Wanted   int      // how many replicas it is to have; 0: not known before the upgrade is finished
+	Wanted   int      // how many replicas it is to have
 	Server   ids.Node // the node that an admin wants to serve it; zero: the leader
 	Restored bool     // its record comes from a backup of the catalog, and it waits for volume force
 	// ReplicasAgree says that the volume is Restored, and `volume force --all` would force it.

@@ -24,7 +24,7 @@ func clusterWarnings(f Facts) []warning.Warning {
 
 func catalogsDiffering(f Facts) (out []warning.Warning) {
 	for _, n := range f.Nodes {
-		if n.State != NotJoined && (warning.HasOddCatalog(f.State, n.ID) || slices.Contains(f.OddNodes, n.Name)) {
+		if n.State != NotJoined && warning.HasOddCatalog(f.State, n.ID) {
 			out = append(out, warning.CatalogDiffers.About(warning.Node(n.Name), warning.None{}))
 		}
 	}

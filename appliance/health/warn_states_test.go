@@ -181,7 +181,15 @@ func nodeStates() []troubled {
 		{"a superseded node", func(s *site) { s.formerNode(lineage.Superseded) }},
 		{"a superseded node with writes", func(s *site) { s.formerNode(lineage.Superseded, "vm1") }},
 		{"a former node that cannot be told", func(s *site) { s.formerNode(lineage.Unaware) }},
-		{"a catalog that differs", func(s *site) { s.OddNodes = []string{s.node(1).Name} }},
+		{"a catalog that differs", func(s *site) {
+			n := s.State.Nodes[s.node(1).ID]
+			n.Name = s.node(1).Name
+			s.State.Nodes[s.node(1).ID] = n
+
+			w := warning.CatalogDiffers.About(warning.Node(n.Name), warning.None{})
+			alarm := warning.MatchAlarms([]warning.Warning{w}, s.State)[0].Next
+			s.State.Alarms = map[string]catalog.Alarm{alarm.Key(): alarm}
+		}},
 		{"this node is superseded", func(s *site) { s.isSuperseded() }},
 		{"this node is superseded, and has writes", func(s *site) { s.isSuperseded("vm1", "vm2") }},
 		{"the upgrade waits for a node", func(s *site) { s.FloorWait = &warning.FloorWait{Nodes: []string{"b"}} }},
@@ -379,9 +387,8 @@ func volumeStates() []troubled {
 			}
 		}},
 		{"missing replicas", func(s *site) {
-			s.volume("alone", InSync).Wanted = 0
 			s.volume("moves", InSync, ResyncFailed).Wanted = 1
-			s.Volumes[1].Replicas[0].Plan = Moves
+			s.Volumes[0].Replicas[0].Plan = Moves
 			s.volume("one", InSync)
 			s.volume("three", InSync, InSync).Wanted = 3
 			s.volume("two", InSync).Wanted = 2

@@ -162,8 +162,7 @@ func TestRemedies(t *testing.T) {
 }
 
 // TestOlderKeys: testdata/older-alarms.tsv has the alarms that release 0.2.0 stores in each state, and never changes.
-// Before an upgrade is finished, this release stores the same keys. It knows each of those alarms as the alarm of its
-// warning, before and after, so no notification is repeated.
+// This release knows each of those alarms as the alarm of its warning, so no notification is repeated.
 func TestOlderKeys(t *testing.T) {
 	older := map[string]map[string]catalog.Alarm{}
 	for line := range strings.Lines(readFile(t, "testdata/older-alarms.tsv")) {
@@ -177,29 +176,15 @@ func TestOlderKeys(t *testing.T) {
 		}
 	}
 	for _, c := range allStates() {
-		all, st := Warnings(c.facts()), &catalog.State{Upgraded: catalog.SeveritySince - 1}
-		own := map[string]catalog.Alarm{}
-		for _, p := range warning.MatchAlarms(all, st) {
-			p.Next.Text = p.Text
-			own[p.Next.Key()] = p.Next
-		}
-		for key := range older[c.name] {
-			if _, ok := own[key]; !ok {
-				t.Errorf("%s: an older leader would not find %q in %+v", c.name, key, own)
+		st := &catalog.State{Alarms: older[c.name]}
+		found := 0
+		for _, p := range warning.MatchAlarms(Warnings(c.facts()), st) {
+			if p.Has != nil && p.Notified == p.Severity {
+				found++
 			}
 		}
-		for _, st.Alarms = range []map[string]catalog.Alarm{older[c.name], own} {
-			for _, st.Upgraded = range []int{catalog.SeveritySince - 1, catalog.Version} {
-				found := 0
-				for _, p := range warning.MatchAlarms(all, st) {
-					if p.Has != nil && p.Notified == p.Severity {
-						found++
-					}
-				}
-				if found != len(st.Alarms) {
-					t.Errorf("%s, version %d: %d alarms are found of %+v", c.name, st.Upgraded, found, st.Alarms)
-				}
-			}
+		if found != len(st.Alarms) {
+			t.Errorf("%s: %d alarms are found, want all of %+v", c.name, found, st.Alarms)
 		}
 	}
 }
@@ -220,46 +205,37 @@ func (s *site) look() map[warning.Kind]int {
 // and end each time, nor does it become worse again and again. That depends only on the alarms in the catalog, so a
 // change of the leader does not matter.
 func TestPoolFullOnce(t *testing.T) {
-	for _, version := range []int{catalog.SeveritySince - 1, catalog.Version} {
-		s := newSite()
-		s.State.Upgraded = version
-		for i, c := range []struct {
-			free int64 // thousandths; less than 0: not known
-			want int   // the severity
-		}{{20, 0}, {19, 1}, {20, 1}, {39, 1}, {-1, 1}, {5, 1}, {4, 2}, {9, 2}, {-1, 2}, {10, 1}, {9, 1},
-			{40, 0}, {21, 0}, {-1, 0}} {
-			p := s.pool(0)
-			p.Path, p.State, p.Free = "/my disks/p", PoolOK, c.free<<30
-			if c.free < 0 {
-				p.State = PoolUnknown
-			}
-			got := s.look()[warning.PoolFull.Kind]
-			if version < catalog.SeveritySince { // the catalog does not have the severity yet
-				got, c.want = min(got, 1), min(c.want, 1)
-			}
-			if got != c.want {
-				t.Errorf("version %d, step %d: %d of 1000 are free, and the severity is %d", version, i, c.free, got)
-			}
+	s := newSite()
+	for i, c := range []struct {
+		free int64 // thousandths; less than 0: not known
+		want int   // the severity
+	}{{20, 0}, {19, 1}, {20, 1}, {39, 1}, {-1, 1}, {5, 1}, {4, 2}, {9, 2}, {-1, 2}, {10, 1}, {9, 1},
+		{40, 0}, {21, 0}, {-1, 0}} {
+		p := s.pool(0)
+		p.Path, p.State, p.Free = "/my disks/p", PoolOK, c.free<<30
+		if c.free < 0 {
+			p.State = PoolUnknown
+		}
+		got := s.look()[warning.PoolFull.Kind]
+		if got != c.want {
+			t.Errorf("step %d: %d of 1000 are free, and the severity is %d", i, c.free, got)
 		}
 	}
 }
 
 // TestPoolLowOnce is the same for the warning that a pool is low on space. It is not cleared when the pool gets full.
 func TestPoolLowOnce(t *testing.T) {
-	for _, version := range []int{catalog.SeveritySince - 1, catalog.Version} {
-		s := newSite()
-		s.State.Upgraded = version
-		for i, c := range []struct {
-			full int64 // in percent; less than 0: not known
-			want int
-		}{{84, 0}, {85, 1}, {84, 1}, {83, 1}, {-1, 1}, {99, 1}, {93, 1}, {82, 0}, {84, 0}, {-1, 0}, {99, 0}, {93, 1}} {
-			p := s.pool(0)
-			if p.State, p.Free = PoolOK, p.Size/100*(100-c.full); c.full < 0 {
-				p.State = PoolUnknown
-			}
-			if got := s.look()[warning.PoolLow.Kind]; got != c.want {
-				t.Errorf("version %d, step %d: at %d %% the severity is %d", version, i, c.full, got)
-			}
+	s := newSite()
+	for i, c := range []struct {
+		full int64 // in percent; less than 0: not known
+		want int
+	}{{84, 0}, {85, 1}, {84, 1}, {83, 1}, {-1, 1}, {99, 1}, {93, 1}, {82, 0}, {84, 0}, {-1, 0}, {99, 0}, {93, 1}} {
+		p := s.pool(0)
+		if p.State, p.Free = PoolOK, p.Size/100*(100-c.full); c.full < 0 {
+			p.State = PoolUnknown
+		}
+		if got := s.look()[warning.PoolLow.Kind]; got != c.want {
+			t.Errorf("step %d: at %d %% the severity is %d", i, c.full, got)
 		}
 	}
 }

@@ -20,7 +20,7 @@ func TestShownEvent(t *testing.T) {
 	st.Upgraded = catalog.Version
 	st.Volumes[v], st.Nodes[n] = catalog.Volume{ID: v, Name: "new"}, catalog.Node{Name: "a", Version: catalog.Version}
 	e := event.Event{Kind: event.ResyncFailed, Volume: v, Node: n, Args: event.Args{Volume: "old", Error: "no"}}
-	got := eventForAPI(st, events.Entry(st, e, time.Now()), health.Facts{})
+	got := eventForAPI(st, events.Entry(e, time.Now()), health.Facts{})
 	if got.Subject != (api.Subject{Type: "volume", Name: "new", Node: "a"}) || got.Level != "warning" ||
 		string(*got.Arguments) != `{"volume":"old","error":"no"}` || got.Remedy.Path != "/v1/volumes/new/resync" {
 		t.Errorf("%+v", got)
@@ -42,7 +42,7 @@ func TestNamesInEvents(t *testing.T) {
 		Name: "a", Pools: []health.Pool{{Node: n, Path: path}},
 		Machine: &health.Machine{Disks: []health.Disk{{Name: "sdb", Pools: []string{path}}}}}}}
 	e := event.Event{Kind: event.DiskError, Volume: v, Node: n, Args: event.Args{Volume: "vm1", Node: "a", Pool: path}}
-	got := eventForAPI(st, events.Entry(st, e, time.Now()), names)
+	got := eventForAPI(st, events.Entry(e, time.Now()), names)
 	const rest = " on node a has failed, and volume vm1 has a replica there"
 	a := event.Decode(string(*got.Arguments))
 	if got.Text != "the disk of pool "+path+rest || a.Summary != "guest 101 (web): disk sdb"+rest || a.Pool != path ||

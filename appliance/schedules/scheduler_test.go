@@ -41,7 +41,7 @@ func namedVolumes(st *catalog.State, volumes []ids.Volume) (out []string) {
 // volumes that will be served soon. The others are named in a warning, and get their snapshot later.
 func TestScheduler(t *testing.T) {
 	now := time.Date(2026, 12, 21, 8, 20, 0, 0, time.UTC)
-	st, serving, x := scheduled(now, "vm-1", "vm-2", "vm-3", "db", "vm-share")
+	st, serving, x := scheduled(now, "vm-1", "vm-2", "vm-3", "db")
 	at := now
 	later := func(d time.Duration) { now, at = now.Add(d), at.Add(d) }
 	var k scheduler
@@ -124,8 +124,9 @@ func TestScheduler(t *testing.T) {
 		t.Fatal("people are warned of a volume that is deleted")
 	}
 
-	// After the upgrade shares get snapshots, too.
-	st.Upgraded = catalog.Version
+	// Shares get snapshots, too.
+	share := catalog.Volume{ID: ids.NewVolume(), Name: "vm-share", Share: true}
+	st.Volumes[share.ID], serving[share.ID] = share, controller.Serving
 	later(time.Hour)
 	if got = due(); len(got) != 1 || cmp.Diff(namedVolumes(st, got[0].volumes),
 		[]string{"vm-1", "vm-2", "vm-3", "vm-share"}) != "" {
@@ -294,15 +295,11 @@ func TestPatternsMatch(t *testing.T) {
 	}
 	for p, want := range map[string]string{"vm-*": "", "VM-1": "", "gone": "", "*": "",
 		"wm-*": `no volume is named "wm-*" yet (create the volume first`,
-		"db*":  "a snapshot of a share needs the upgrade to be finished", "vm-[": "is no pattern"} {
+		"db*":  "", "vm-[": "is no pattern"} {
 		err := checkPatternsMatch(st, []string{p}, []string{"gone"})
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", p, err)
 		}
-	}
-	st.Upgraded = catalog.Version
-	if err := checkPatternsMatch(st, []string{"db*"}, nil); err != nil {
-		t.Error("a schedule for shares alone:", err)
 	}
 }
 

@@ -118,8 +118,8 @@ func (r *rehearsal) export(id ids.Volume, wanted volumeAccess) {
 			continue
 		}
 
-		if !r.st.LUNsOf(m.Host, id, nil).IsSafe(m.LUN) {
-			m.LUN = r.st.ChooseLUN(m.Host, id, nil)
+		if !r.st.LUNsOf(m.Host, id).IsSafe(m.LUN) {
+			m.LUN = r.st.ChooseLUN(m.Host, id)
 		}
 		r.grant("map "+name+" to "+m.Host, catalog.MapLUN{Epoch: epoch, Volume: id, Map: m})
 	}

@@ -208,32 +208,6 @@ func TestFailbackRevokesAccessAndWidensItOnlyOnRequest(t *testing.T) {
 	}
 }
 
-// A site of the former release sends no baseline, and one whose upgrade is unfinished cannot replace hosts.
-func TestFailbackRevokesAccessBeforeTheUpgradeIsFinished(t *testing.T) {
-	for _, c := range accessChanges() {
-		simulate(t, func(t *testing.T, w *world) {
-			w.office.unfinishUpgrade()
-			w.home.unfinishUpgrade()
-			c.before(w.office)
-			w.failOverAndBack(api.PromoteSite{}, api.PromoteSite{}, c.after)
-
-			want := map[string]string{"a replaced member": "A: a, from 10.0.0.1/32", "a host loses an initiator": ""}
-			if _, differs := want[c.name]; !differs {
-				want[c.name] = c.plain
-			}
-			if got := w.office.admitted(); got != want[c.name] {
-				t.Errorf("%s: the office admits %q, want %q", c.name, got, want[c.name])
-			}
-		})
-	}
-}
-
-func (s *simSite) unfinishUpgrade() {
-	older := *s.st
-	older.Upgraded = catalog.StandbySince
-	s.st = &older
-}
-
 func TestFailbackKeepsAccessThatTheOtherSiteNeverTook(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		w.office.setMember("pve1", "10.0.0.1")

@@ -37,17 +37,13 @@ func (w *world) addTemplate() ids.Volume {
 }
 
 func TestLinkedClonesBeginFromTheCopyOfTheirTemplate(t *testing.T) {
-	for name, c := range map[string]struct {
-		prepare func(*world)
-		copies  int // how many times the template's data travels
-	}{
-		"a paired template":     {func(*world) {}, 1},
-		"a deleted template":    {func(w *world) { w.office.trash("template") }, 1},
-		"an unfinished upgrade": {func(w *world) { w.home.unfinishUpgrade() }, 11},
+	for name, prepare := range map[string]func(*world){
+		"a paired template":  func(*world) {},
+		"a deleted template": func(w *world) { w.office.trash("template") },
 	} {
 		simulate(t, func(t *testing.T, w *world) {
 			w.addTemplate()
-			c.prepare(w)
+			prepare(w)
 
 			token := w.invite(w.office)
 			plan, err := w.home.leader.m.PairStandby(w.ctx, api.NewRequest(), api.PairStandby{Token: token})
@@ -59,8 +55,8 @@ func TestLinkedClonesBeginFromTheCopyOfTheirTemplate(t *testing.T) {
 			w.catchUp(w.office, w.home)
 			sent := float64(w.sent - before)
 
-			if ratio := sent / float64(c.copies*templateBytes); ratio < 1 || ratio > 1.3 {
-				t.Errorf("with %s %.2f times %d templates travel, want 1 to 1.3", name, ratio, c.copies)
+			if ratio := sent / templateBytes; ratio < 1 || ratio > 1.3 {
+				t.Errorf("with %s the template travels %.2f times, want 1 to 1.3", name, ratio)
 			}
 			if ratio := float64(plan.Bytes) / sent; ratio < 0.8 || ratio > 1.25 {
 				t.Errorf("with %s the estimate is %.2f times what travels, want 0.8 to 1.25", name, ratio)

@@ -82,5 +82,5 @@ func (r *rehearsal) shareUse(c comparison, id ids.Volume) {
 
 // recordBaseline adds the command if the catalog can take it. Without a baseline, the next merge revokes more.
 func (r *rehearsal) recordBaseline(baseline catalog.AccessBaseline) {
-	_ = r.require(catalog.RecordBaseline{Baseline: baseline}) // It is refused until the upgrade is finished.
+	_ = r.require(catalog.RecordBaseline{Baseline: baseline})
 }

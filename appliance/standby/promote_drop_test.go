@@ -12,7 +12,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/block"
-	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
 // unserve makes a volume one that the leader has not served yet. The method serve undoes that.
@@ -42,10 +41,6 @@ func TestNewerPointsStayUnlessEachVolumeIsKnownToBeReadableAndToFit(t *testing.T
 			s.leader.m.quickBytes = poolSize
 			spoil(s)
 		}, isUnreadable},
-		"a bad block before the upgrade is finished": {func(s *simSite) {
-			s.unfinishUpgrade()
-			spoil(s)
-		}, isUnreadable},
 		"a volume that is not served": {func(s *simSite) { s.unserve(largeVolume) }, isUnknown},
 		"a pool that does not answer": {func(s *simSite) { s.isPoolSilent = true }, isUnknown},
 		"a replica that does not answer": {func(s *simSite) {
@@ -70,10 +65,8 @@ func TestNewerPointsStayUnlessEachVolumeIsKnownToBeReadableAndToFit(t *testing.T
 			w.beginPromotion(w.home, api.PromoteSite{Force: true, Point: point})
 			w.tick()
 
-			waitsForAll := w.home.st.MayWrite(catalog.FailbackSince) != nil
-			if isStandby(w.home.volume(diskA)) != waitsForAll {
-				t.Errorf("%s: the way out leads to %+v, want the other volumes served after an upgrade", name,
-					w.home.show())
+			if isStandby(w.home.volume(diskA)) {
+				t.Errorf("%s: the way out leads to %+v, want the other volumes served", name, w.home.show())
 			}
 		})
 	}
@@ -139,49 +132,42 @@ func fateOf(plan api.PromotionPlan, volume string) string {
 }
 
 func TestDroppingNewerPointsKeepsTheOnlyCopyOfADeletedVolume(t *testing.T) {
-	for _, isUpgraded := range []bool{true, false} {
-		simulate(t, func(t *testing.T, w *world) {
-			if !isUpgraded {
-				w.home.unfinishUpgrade()
-			}
+	simulate(t, func(t *testing.T, w *world) {
+		clean := w.home.newest().Name
+		deleted := w.addVolume(w.office, "deleted", 1<<20)
+		w.write(w.office)
+		w.catchUp(w.office, w.home)
+		pinned, data := w.home.newest().Name, w.written[w.office][deleted]
 
-			clean := w.home.newest().Name
-			deleted := w.addVolume(w.office, "deleted", 1<<20)
-			w.write(w.office)
-			w.catchUp(w.office, w.home)
-			pinned, data := w.home.newest().Name, w.written[w.office][deleted]
+		w.office.trash("deleted")
+		w.addVolume(w.office, "later", 1<<20)
+		w.catchUp(w.office, w.home)
+		newest := w.home.newest().Name
 
-			w.office.trash("deleted")
-			w.addVolume(w.office, "later", 1<<20)
-			w.catchUp(w.office, w.home)
-			newest := w.home.newest().Name
+		if needs := w.home.show().Points[0].NeedsSpace; len(needs) > 0 {
+			t.Errorf("the list says that %q need space, want none", needs)
+		}
 
-			if needs := w.home.show().Points[0].NeedsSpace; (len(needs) == 0) != isUpgraded {
-				t.Errorf("the list says that %q need space, want some only if the pinned point stays whole", needs)
-			}
+		call := dropNewer(clean)
+		call.DryRun = true
+		plan, err := w.home.tryPromote(call)
+		if err != nil || !slices.Equal(plan.Dropped, []string{newest}) ||
+			!strings.Contains(fateOf(plan, "deleted"), "kept") ||
+			!strings.Contains(fateOf(plan, "later"), "clone create later "+newest) {
+			t.Errorf("the preview is %+v with the error %v, want it to name the fate of both volumes", plan, err)
+		}
 
-			call := dropNewer(clean)
-			call.DryRun = true
-			plan, err := w.home.tryPromote(call)
-			if err != nil || !slices.Equal(plan.Dropped, []string{newest}) ||
-				!strings.Contains(fateOf(plan, "deleted"), "kept") ||
-				!strings.Contains(fateOf(plan, "later"), "clone create later "+newest) {
-				t.Errorf("the preview is %+v with the error %v, want it to name the fate of both volumes", plan, err)
-			}
+		w.adminDeletes = true
+		w.promote(w.home, dropNewer(clean))
+		if kept := w.home.newest(); kept.Name != pinned || !slices.Equal(kept.Only, []string{"deleted"}) {
+			t.Fatalf("the newest point is %+v, want %s with the deleted volume", kept, pinned)
+		}
 
-			w.adminDeletes = true
-			w.promote(w.home, dropNewer(clean))
-			if kept := w.home.newest(); kept.Name != pinned || isUpgraded && !slices.Equal(kept.Only,
-				[]string{"deleted"}) {
-				t.Fatalf("the newest point is %+v, want %s with the deleted volume", kept, pinned)
-			}
-
-			w.promote(w.home, api.PromoteSite{Force: true, Point: pinned})
-			if v := w.home.volume("deleted"); isStandby(v) || differ(w.home.disks[v.ID].durable, data) {
-				t.Errorf("the deleted volume is %+v, want it in service with its last data", v)
-			}
-		})
-	}
+		w.promote(w.home, api.PromoteSite{Force: true, Point: pinned})
+		if v := w.home.volume("deleted"); isStandby(v) || differ(w.home.disks[v.ID].durable, data) {
+			t.Errorf("the deleted volume is %+v, want it in service with its last data", v)
+		}
+	})
 }
 
 func TestDroppingNewerPointsFreesAPinnedOneWhoseVolumesAreRestored(t *testing.T) {

@@ -178,7 +178,7 @@ func TestUnchangedVolumesAreServedBeforeALongRollbackBegins(t *testing.T) {
 func TestNewerPointsAreNotDeletedForARollbackThatDoesNotFit(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		point := w.damageLargeVolume(func(d *simDisk, off int64) { d.live.write(nil, off, chunkSize) })
-		w.home.unfinishUpgrade()
+		w.home.leader.m.quickBytes = poolSize // so that the rollback is not done in place
 		w.home.free = quickRollback
 		points, call := len(w.home.st.Pairing.Points), api.PromoteSite{Force: true, Point: point, DropNewer: true}
 

@@ -17,7 +17,7 @@ import (
 // TestSpace: the provisioning limit comes from the file until an admin sets one. A dead node has no space.
 func TestSpace(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
-		s := newSite(t, 0)
+		s := newSite(t)
 		leader, ctx := s.on[0], t.Context()
 		isTight := func(over bool) bool {
 			t.Helper()
@@ -45,21 +45,14 @@ func TestSpace(t *testing.T) {
 	})
 }
 
-// TestPoolClass: an admin names the class of another node's pool, but not before the upgrade is finished.
+// TestPoolClass: an admin names the class of another node's pool.
 func TestPoolClass(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
-		s := newSite(t, catalog.ClassesSince-1)
+		s := newSite(t)
 		pool := s.on[1].disks.open[0].ID
-		set := func() error {
-			_, err := s.on[0].SetPoolClass(t.Context(), api.NewRequest(), "node2",
-				api.PoolClass{Pool: "/pool", Class: "fast"})
-			return err
-		}
-		if err := set(); err == nil || len(s.State().Classes) > 0 {
-			t.Error("before the upgrade is finished:", err)
-		}
-		s.Do(catalog.FinishUpgrade{To: catalog.Version})
-		if err := set(); err != nil || s.State().ClassOf(pool) != "fast" {
+		_, err := s.on[0].SetPoolClass(t.Context(), api.NewRequest(), "node2",
+			api.PoolClass{Pool: "/pool", Class: "fast"})
+		if err != nil || s.State().ClassOf(pool) != "fast" {
 			t.Error(err, s.State().Classes)
 		}
 		if _, err := s.on[0].ClassFor(t.Context(), "fast", 1, nil); err != nil {
@@ -75,7 +68,7 @@ func TestPoolClass(t *testing.T) {
 // pool that has it cancels the move.
 func TestMoveToPool(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
-		s := newSite(t, 0)
+		s := newSite(t)
 		v, from := s.Volume("vm1", 50*gib, s.Nodes[1]), s.on[1].disks.open[0].ID
 		s.addPool("/small", 20*gib)
 		large := s.addPool("/large", 90*gib)
@@ -101,7 +94,7 @@ func TestMoveToPool(t *testing.T) {
 // TestMeasure: a disk that hangs holds a call up for a second. A panic in the look at a disk ends only the call.
 func TestMeasure(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
-		s := newSite(t, 0)
+		s := newSite(t)
 		all := []catalog.Volume{s.Volume("vm1", gib, s.Nodes[0])}
 		s.on[0].disks.taken = func() []replica.SpaceUsage { panic("a bug") }
 		if p := panicguard.Catch(func() { s.on[0].Measure(t.Context(), all) }); p == nil || p.Value != "a bug" {
@@ -118,7 +111,7 @@ func TestMeasure(t *testing.T) {
 // TestMoveToUnencryptedPool: an admin cannot move an encrypted replica to an unencrypted pool of its node.
 func TestMoveToUnencryptedPool(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
-		s := newSite(t, 0)
+		s := newSite(t)
 		v, plain := s.Volume("vm1", gib, s.Nodes[1]), s.addPool("/plain", 90*gib)
 		s.Do(catalog.SetDiskEncryption{Key: "key"})
 		s.Do(catalog.SetNodeEncryption{Node: s.Nodes[1].Self(), Lock: catalog.NodeEncryption{StateEncrypted: true,

@@ -20,7 +20,7 @@ func TestRemovedJoinedPoolIsKeptIfItMayBeNeededAgain(t *testing.T) {
 		{"is a pool of node2", func(s *site) { s.addPool("/dev/pmsapp_00000a/joined", gib) }},
 	} {
 		vtime.Test(t, func(t *testing.T) {
-			s := newSite(t, 0)
+			s := newSite(t)
 			s.Volume("vm1", gib, s.Nodes[1])
 			c.change(s)
 

@@ -30,8 +30,8 @@ type node struct {
 	disks *fakeDisks
 }
 
-func newSite(t *testing.T, version int) *site {
-	s, log := &site{Cluster: memcluster.New(t, memcluster.Shape{Version: version})}, slog.New(slog.DiscardHandler)
+func newSite(t *testing.T) *site {
+	s, log := &site{Cluster: memcluster.New(t, memcluster.Shape{})}, slog.New(slog.DiscardHandler)
 	for _, c := range s.Nodes {
 		p := s.State().Nodes[c.Self()].Pools[0]
 		open := []replica.PoolInfo{{ID: p.ID, Path: p.Path, Size: 100 * gib, Free: 90 * gib}}

@@ -52,7 +52,7 @@ func (s *site) leadWith(t *testing.T, i int, v catalog.Volume) *idleMirror {
 // TestRequestedScrubResumes: the next leader resumes an admin's scrub at its cursor and with its rate, and callers see
 // it as running all the time. A scrub that an admin has stopped is not resumed.
 func TestRequestedScrubResumes(t *testing.T) {
-	s := newSite(t, catalog.Version)
+	s := newSite(t)
 	v := s.Volume("vm1", gib, s.Nodes...)
 	s.leadWith(t, 0, v)
 	begun, err := s.on[0].Scrub(t.Context(), "first", "vm1", api.NewScrub{Rate: 8})
@@ -74,21 +74,5 @@ func TestRequestedScrubResumes(t *testing.T) {
 	}
 	if m = s.leadWith(t, 0, v); len(m.asked) > 0 || ShowScrub(s.State().Volumes[v.ID], m.status) != nil {
 		t.Errorf("a stopped scrub was resumed: %+v", m.asked)
-	}
-}
-
-// TestScrubBeforeUpgrade: until the upgrade is finished, a scrub runs without a cursor, and its report is recorded in
-// the former format.
-func TestScrubBeforeUpgrade(t *testing.T) {
-	s := newSite(t, catalog.CursorsSince-1)
-	v := s.Volume("vm1", gib, s.Nodes...)
-	m := s.leadWith(t, 0, v)
-	if _, err := s.on[0].Scrub(t.Context(), "first", "vm1", api.NewScrub{}); err != nil || len(m.asked) != 1 {
-		t.Fatal(m.asked, err)
-	}
-	m.status.Scrub, m.status.Scrubbed = nil, &mirror.ScrubReport{Ended: time.Now(), Pools: []ids.Pool{{1}}}
-	s.on[0].superviseScrubs(t.Context(), newScrubSchedule(time.Now()))
-	if got := s.State().Volumes[v.ID]; got.Scrub == nil || got.Scrub.Pools != nil || got.Cursors.Scrub != nil {
-		t.Errorf("%+v", got)
 	}
 }

@@ -124,7 +124,6 @@ func TestStalledScrub(t *testing.T) {
 // goes when scrubs are switched off, and so does the cursor of a scheduled scrub.
 func TestScrubDeadlines(t *testing.T) {
 	f, a, b, c, d := scrubSite()
-	f.change(a, func(v *catalog.Volume) { v.Scrub.Ended = f.now })
 	f.change(b, func(v *catalog.Volume) { v.Scrub.Ended = f.now.Add(-50 * week) })
 	s := newScrubSchedule(f.now)
 	overdueAfter := func(later time.Duration) []ids.Volume {
@@ -138,11 +137,7 @@ func TestScrubDeadlines(t *testing.T) {
 			return !f.st.Volumes[id].IsScrubOverdue(f.now)
 		})
 	}
-	f.st.Upgraded = catalog.CursorsSince - 1
-	if got := slices.Concat(overdueAfter(time.Hour), overdueAfter(3*week)); len(got) > 0 {
-		t.Fatal("before the upgrade is finished:", got)
-	}
-	f.st.Upgraded = catalog.Version
+	f.now = f.now.Add(3 * week)
 	f.change(a, func(v *catalog.Volume) { v.Scrub.Ended = f.now })
 	if got := slices.Concat(overdueAfter(time.Minute), overdueAfter(minScrubGrace)); len(got) > 0 {
 		t.Fatal("in the first two weeks:", got)

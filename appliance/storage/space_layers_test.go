@@ -41,7 +41,7 @@ func (n *node) fillThinPool(t *testing.T) {
 }
 
 func TestFullLayerCountsForEverythingButDeletions(t *testing.T) {
-	s, ctx := newSite(t, catalog.Version), context.Background()
+	s, ctx := newSite(t), context.Background()
 	leader, other := s.on[0], s.on[1]
 	at := catalog.Place{Node: s.Nodes[1].Self(), Pool: other.disks.open[0].ID}
 	other.fillThinPool(t)
@@ -68,7 +68,7 @@ func TestFullLayerCountsForEverythingButDeletions(t *testing.T) {
 }
 
 func TestPoolThatHangsOnFullLayerNamesTheLayer(t *testing.T) {
-	n := newSite(t, catalog.Version).on[0]
+	n := newSite(t).on[0]
 	n.disks.open[0].Err = replica.ErrHangs
 	n.fillThinPool(t)
 
@@ -87,7 +87,7 @@ func TestPoolOnFullZpoolIsNotCalledAFailedDisk(t *testing.T) {
 }
 
 func TestEventsOfPoolOnFullLayerAdviseNoNewDisk(t *testing.T) {
-	s := newSite(t, catalog.Version)
+	s := newSite(t)
 	leader := s.on[0]
 	s.on[1].fillThinPool(t)
 	leader.polledReports.Store(new(leader.pollPools(t.Context(), time.Minute)))

@@ -10,7 +10,7 @@ import (
 
 func TestSizeRemarkComparesAVolumeWithTheLargestPoolOfEachNode(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
-		s := newSite(t, 0)
+		s := newSite(t)
 		s.on[0].disks.open[0].Size = 400 * gib
 		s.addPool("/second", 100*gib)
 		v := api.Volume{Name: "datastore", Size: 180 * gib, Replicas: []api.Replica{{Node: "node1"}, {Node: "node2"}}}

@@ -40,11 +40,8 @@ func TestFormerExportCommands(t *testing.T) {
 		c.volume.Name = "export" // a name that is a word of the commands, too
 		v := catalog.Volume{ID: ids.NewVolume(), Name: "export"}
 		st := catalog.Empty()
-		if len(c.rules) > 0 { // the others are kept as before the end of an upgrade
-			st.Upgraded = catalog.Version
-		}
 		for _, x := range eventsOfExports(v, reexport.Exports(c.volume, c.rules)) {
-			e := events.Entry(st, x, time.Now())
+			e := events.Entry(x, time.Now())
 			e.Index = 8
 			st.Events = append(st.Events, e)
 		}

@@ -30,16 +30,10 @@ type Event struct {
 // maxArgs is the longest Args of an event, in bytes.
 const maxArgs = 4096
 
-// KeepsEventArgs tells whether events may be written with their arguments.
-func (s *State) KeepsEventArgs() bool { return s.MayWrite(EventArgsSince) == nil }
-
 // EntryOf returns the entry of the event log for an event, without its time.
-func EntryOf(e event.Event, withArgs bool) Event {
-	entry := Event{Kind: string(e.Kind), Node: e.Node, Volume: e.Volume, Text: e.Text()}
-	if withArgs {
-		entry.Args, entry.ByProgram = e.Args.Encode(), e.Args.IsProgram
-	}
-	return entry
+func EntryOf(e event.Event) Event {
+	return Event{Kind: string(e.Kind), Node: e.Node, Volume: e.Volume, Text: e.Text(), Args: e.Args.Encode(),
+		ByProgram: e.Args.IsProgram}
 }
 
 // eventsMinVersion returns the catalog version that the events in a command need.

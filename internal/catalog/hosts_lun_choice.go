@@ -14,12 +14,10 @@ type HostLUNs struct {
 	ended   map[uint16]int  // for recently unmapped numbers: the order of unmapping, from 1
 }
 
-// LUNsOf returns the LUN numbers of a host, for choosing the number of the volume v. The parameter remembered lists LUN
-// mappings that were removed before the upgrade was finished. Only the caller knows these, because LUNHistory did not
-// exist yet. The state machine passes nil, because that list differs between nodes.
-func (s *State) LUNsOf(host string, v ids.Volume, remembered []FormerLUN) HostLUNs {
+// LUNsOf returns the LUN numbers of a host, for choosing the number of the volume v.
+func (s *State) LUNsOf(host string, v ids.Volume) HostLUNs {
 	h := HostLUNs{taken: s.mappedLUNs(host), foreign: map[uint16]bool{}, ended: map[uint16]int{}}
-	iqns, former := s.Hosts[host].IQNs, slices.Concat(remembered, s.LUNHistory.Former)
+	iqns, former := s.Hosts[host].IQNs, s.LUNHistory.Former
 	var presumed []uint16
 	if s.Upgraded < IdentitiesSince {
 		presumed = lunGaps(h.taken)
@@ -65,10 +63,9 @@ func (h HostLUNs) IsSafe(n uint16) bool { return !h.taken[n] && !h.foreign[n] }
 //  3. the lowest number from 1 of which the same is true at the hosts in next, which are about to get the volume, too;
 //  4. the lowest number from 1.
 //
-// If the host has had all numbers, the result is the free number that was unmapped longest ago. The parameter
-// remembered lists removed mappings that LUNHistory lacks (see LUNsOf).
-func (s *State) ChooseLUN(host string, v ids.Volume, remembered []FormerLUN, next ...string) uint16 {
-	h := s.LUNsOf(host, v, remembered)
+// If the host has had all numbers, the result is the free number that was unmapped longest ago.
+func (s *State) ChooseLUN(host string, v ids.Volume, next ...string) uint16 {
+	h := s.LUNsOf(host, v)
 	wanted := slices.Clone(h.own)
 	slices.Reverse(wanted)
 	for _, m := range s.Maps[v] {
@@ -79,7 +76,7 @@ func (s *State) ChooseLUN(host string, v ids.Volume, remembered []FormerLUN, nex
 	}
 	var others []HostLUNs
 	for _, name := range next {
-		others = append(others, s.LUNsOf(name, v, remembered))
+		others = append(others, s.LUNsOf(name, v))
 	}
 	var lowest, oldest uint16
 	for n := uint16(1); n <= MaxLUN; n++ {
@@ -104,8 +101,8 @@ func (s *State) ChooseLUN(host string, v ids.Volume, remembered []FormerLUN, nex
 // restoredMap returns the LUN mapping for a volume that is restored from a backup, where m is the mapping in the
 // backup. It chooses another number if the host may still have another volume's disk under m's number.
 func (s *State) restoredMap(v ids.Volume, m Mapping) Mapping {
-	if s.Upgraded >= IdentitiesSince && s.LUNsOf(m.Host, v, nil).WasOtherVolume(m.LUN) {
-		m.LUN = s.ChooseLUN(m.Host, v, nil)
+	if s.Upgraded >= IdentitiesSince && s.LUNsOf(m.Host, v).WasOtherVolume(m.LUN) {
+		m.LUN = s.ChooseLUN(m.Host, v)
 	}
 	return m
 }

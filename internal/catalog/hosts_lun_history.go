@@ -79,10 +79,10 @@ func (s *State) markLUNsUsed(host string, numbers ...uint16) {
 	s.LUNHistory.Used = all
 }
 
-// AppendFormerLUN returns a copy of a list of removed LUN mappings, with the mapping m of the volume v added. If the
+// appendFormerLUN returns a copy of a list of removed LUN mappings, with the mapping m of the volume v added. If the
 // list is full, the oldest entry of a purged volume is evicted. If there is no such entry, the oldest of all entries is
 // evicted.
-func (s *State) AppendFormerLUN(list []FormerLUN, v ids.Volume, m Mapping) []FormerLUN {
+func (s *State) appendFormerLUN(list []FormerLUN, v ids.Volume, m Mapping) []FormerLUN {
 	iqns := s.Hosts[m.Host].IQNs
 	list = slices.DeleteFunc(slices.Clone(list), func(f FormerLUN) bool {
 		return f.LUN == m.LUN && slices.Contains(iqns, f.Initiator)
@@ -105,7 +105,7 @@ func (s *State) AppendFormerLUN(list []FormerLUN, v ids.Volume, m Mapping) []For
 func (s *State) noteUnmapped(v ids.Volume, m Mapping) {
 	if s.Upgraded >= IdentitiesSince {
 		s.markLUNsUsed(m.Host, m.LUN)
-		s.LUNHistory.Former = s.AppendFormerLUN(s.LUNHistory.Former, v, m)
+		s.LUNHistory.Former = s.appendFormerLUN(s.LUNHistory.Former, v, m)
 	}
 }
 
@@ -124,7 +124,7 @@ func (s *State) skipLUNs() {
 		return
 	}
 	for _, host := range slices.Sorted(maps.Keys(s.Hosts)) {
-		has, next := s.LUNsOf(host, ids.Volume{}, nil), []uint16(nil)
+		has, next := s.LUNsOf(host, ids.Volume{}), []uint16(nil)
 		for n := uint16(1); n <= MaxLUN && len(next) < skippedLUNs; n++ {
 			if has.IsSafe(n) {
 				next = append(next, n)

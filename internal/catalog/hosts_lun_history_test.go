@@ -25,7 +25,7 @@ func withHosts(t *testing.T, version int) (*machine, func(name string) Volume) {
 // gets maps a volume under the number that the catalog chooses, which has to be want.
 func (m *machine) gets(v Volume, host string, want uint16, next ...string) {
 	m.t.Helper()
-	if n := m.s.ChooseLUN(host, v.ID, nil, next...); n != want {
+	if n := m.s.ChooseLUN(host, v.ID, next...); n != want {
 		m.t.Fatalf("%s gets LUN %d at %s, and not %d", v.Name, n, host, want)
 	}
 	m.do(MapLUN{1, v.ID, Mapping{Host: host, LUN: want}})
@@ -47,7 +47,7 @@ func TestNumberIsNotReused(t *testing.T) {
 		m.gets(a, "h1", 1)
 		end(m, a)
 		s := m.backup()
-		if own, other := s.ChooseLUN("h1", a.ID, nil), s.ChooseLUN("h1", b.ID, nil); own != 1 || other != 2 {
+		if own, other := s.ChooseLUN("h1", a.ID), s.ChooseLUN("h1", b.ID); own != 1 || other != 2 {
 			t.Errorf("%s: the volume gets %d, and another one %d", name, own, other)
 		}
 	}
@@ -81,42 +81,19 @@ func TestNumbersWithoutHistory(t *testing.T) {
 	if h, u := m.s.LUNHistory, m.s.TargetHistory; h.Used != nil || h.Former != nil || u.Names != nil {
 		t.Errorf("%+v and %+v before the upgrade is finished", h, u)
 	}
-	remembered := m.s.AppendFormerLUN(nil, a.ID, Mapping{Host: "h1", LUN: 1})
-	if own, other := m.s.ChooseLUN("h1", a.ID, remembered), m.s.ChooseLUN("h1", c.ID, nil); own != 1 || other != 3 {
-		t.Errorf("the volume gets %d, and another one %d", own, other)
+	if other := m.s.ChooseLUN("h1", c.ID); other != 3 {
+		t.Errorf("another volume gets %d, want 3", other)
 	}
 	m.do(FinishUpgrade{To: IdentitiesSince})
 	m.gets(c, "h1", 3)
 	s := RestoredState(m.backup(), ids.NewLineage(), nil, m.at)
-	if n := s.ChooseLUN("h1", a.ID, nil); n != 4+skippedLUNs || !s.TargetHistory.Partial {
+	if n := s.ChooseLUN("h1", a.ID); n != 4+skippedLUNs || !s.TargetHistory.Partial {
 		t.Errorf("after a restore the next LUN is %d, and names have the history %+v", n, s.TargetHistory)
 	}
-	if n := ForcedQuorumState(m.backup(), ids.NewLineage(), Keys{}, m.at).ChooseLUN("h1", a.ID, nil); n != 4+
+	if n := ForcedQuorumState(m.backup(), ids.NewLineage(), Keys{}, m.at).ChooseLUN("h1", a.ID); n != 4+
 		skippedLUNs {
 		t.Errorf("after a forced quorum the next LUN is %d", n)
 	}
-}
-
-// TestRememberedNumbers: what a leader remembers from before the upgrade counts afterwards, unless the catalog knows of
-// a later map.
-func TestRememberedNumbers(t *testing.T) {
-	m, volume := withHosts(t, IdentitiesSince-1)
-	a, b := volume("a"), volume("b")
-	m.gets(a, "h1", 1)
-	m.do(UnmapLUN{1, a.ID, "h1"})
-	remembered := m.s.AppendFormerLUN(nil, a.ID, Mapping{Host: "h1", LUN: 1})
-	m.do(FinishUpgrade{To: IdentitiesSince})
-	get := func(forA, forB uint16) {
-		t.Helper()
-		x, y := m.s.ChooseLUN("h1", a.ID, remembered), m.s.ChooseLUN("h1", b.ID, remembered)
-		if x != forA || y != forB {
-			t.Errorf("the volumes get %d and %d, and not %d and %d", x, y, forA, forB)
-		}
-	}
-	get(1, 2)
-	m.do(MapLUN{1, b.ID, Mapping{Host: "h1", LUN: 1}})
-	m.do(UnmapLUN{1, b.ID, "h1"})
-	get(2, 1)
 }
 
 // TestHighNumberFromBefore: a high number that an admin has chosen leaves the next volumes low ones.
@@ -139,7 +116,7 @@ func TestAllNumbersUsed(t *testing.T) {
 	m.s.markLUNsUsed("h2", all...)
 	m.gets(a, "h2", 1)
 	m.do(UnmapLUN{1, a.ID, "h2"})
-	if !m.s.LUNsOf("h2", b.ID, nil).WasOtherVolume(2) {
+	if !m.s.LUNsOf("h2", b.ID).WasOtherVolume(2) {
 		t.Error("LUN 2 counts as new")
 	}
 	m.gets(b, "h2", 2)
@@ -172,7 +149,7 @@ func TestHistoriesAreBounded(t *testing.T) {
 	if len(h.Used) != maxUsedLUNs || len(h.Former) != MaxFormerLUNs || len(names) != maxTargets {
 		t.Errorf("%d initiators, %d maps and %d targets", len(h.Used), len(h.Former), len(names))
 	}
-	if s.ChooseLUN("h2", a.ID, nil) != 1 || s.ChooseLUN("h2", e.ID, nil) != 2 {
+	if s.ChooseLUN("h2", a.ID) != 1 || s.ChooseLUN("h2", e.ID) != 2 {
 		t.Error("a host has lost its history")
 	}
 	if names["e"].Disk != ids.ID(e.ID) || !names["0"].Reused {

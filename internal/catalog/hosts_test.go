@@ -38,7 +38,7 @@ func TestHosts(t *testing.T) {
 	m.do(CreateVolume{Epoch: 1, Volume: w})
 	m.do(RecordServed{1, []VolumeVersion{{Volume: w.ID, Version: 1}}})
 	m.fails(ErrInUse, MapLUN{1, w.ID, Mapping{Host: "h1", LUN: 1}})
-	if l := m.s.ChooseLUN("h1", w.ID, nil); l != 2 {
+	if l := m.s.ChooseLUN("h1", w.ID); l != 2 {
 		t.Error(l)
 	}
 	m.fails(ErrInUse, SetExport{1, Export{Volume: v.ID, LUN: 1}})

@@ -135,12 +135,6 @@ func (r Receiver) MinVersion() int {
 	return NotifySince
 }
 
-// MayRecordReached tells whether the catalog may record when a receiver was reached.
-func (s *State) MayRecordReached() bool { return s.MayWrite(reachSince) == nil }
-
-// MayNotify tells whether the catalog may contain receivers and alarms.
-func (s *State) MayNotify() bool { return s.MayWrite(NotifySince) == nil }
-
 func (s *State) putReceiver(b PutReceiver) error {
 	r := b.Receiver
 	switch {

@@ -2,7 +2,8 @@ package catalog
 
 // This file is the table of catalog versions. A catalog version numbers the formats of the commands and of the state,
 // and everything else on which nodes must agree (DESIGN.md). Each feature has a constant here, under the version that
-// has added it, and code asks State.MayWrite with that constant. The number of a released feature never changes.
+// has added it, and code that may run before that version is finished asks State.MayWrite with that constant. The
+// number of a released feature never changes.
 // The comment of each version names the first release that supports it, and says what it has brought.
 
 // Version is the newest catalog version that this program supports. A new format gets this version. If a program with
@@ -122,8 +123,6 @@ const (
 const (
 	// AddressesSince adds source addresses, address groups, and exports that are read-only.
 	AddressesSince = 10
-	// From ContactReportsSince on, nodes report their contact with the leader.
-	ContactReportsSince = 10
 	// From EventArgsSince on, events have arguments.
 	EventArgsSince = 10
 	// PaddingSince adds Volume.Padding, the bytes at the end of a volume that hosts do not see.
@@ -226,9 +225,6 @@ const (
 	RenewalSince = 17
 	// From RepairedPoolsSince on, nodes record which pools were repaired.
 	RepairedPoolsSince = 17
-	// From SecondHostGuardSince on, nodes refuse the writes of a second Windows host to a volume. Earlier they only
-	// warn, or a failover between an old and a new node would change who may write.
-	SecondHostGuardSince = 17
 )
 
 // Version 18 (release 0.3.0) lets a cluster be watched from outside.
@@ -275,8 +271,6 @@ const (
 	CommitIndexSince = 21
 	// From DiscardSince on, a rollback can discard the present state.
 	DiscardSince = 21
-	// From DiscardsSince on, nodes tell what a discard would cost (peer.Command.Discard).
-	DiscardsSince = 21
 	// EligibilitySince records that no host has read or written without a replica that has left the in-sync set, so
 	// that it may be readmitted.
 	EligibilitySince = 21
@@ -298,9 +292,6 @@ const (
 	// From RejoinSince on, a replica of a former lineage keeps its data when it returns, and a forced quorum records
 	// the catalog that it continues (Ancestor).
 	RejoinSince = 21
-	// RollingUpdatesSince is the catalog version of the first release whose leaders continue a rolling update. The
-	// update itself writes nothing new to the catalog, so it needs no finished upgrade.
-	RollingUpdatesSince = 21
 	// From ScheduleLocksSince on, a schedule can lock its snapshots.
 	ScheduleLocksSince = 21
 	// From ShareClonesSince on, a share can be cloned, or rolled back as a whole.

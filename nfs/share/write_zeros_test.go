@@ -26,7 +26,7 @@ func TestZerosTakeNoSpace(t *testing.T) {
 		data     []byte
 		wantUsed int64
 	}{
-		"over all data":         {0, make([]byte, size), false, 0},
+		"over all data":         {0, make([]byte, size), 0},
 		"not aligned":           {512, make([]byte, 64*kib), size - 60*kib},
 		"a small overwrite":     {0, make([]byte, 4*kib), size},
 		"a small append":        {size, make([]byte, 5000), size},

@@ -70,9 +70,6 @@ func (s *cursorSite) View() *catalog.View {
 			view.Volumes[i].Cursors = s.cursors
 		}
 	}
-	for i := range view.Snapshots[volumeID("v1")] {
-		view.Snapshots[volumeID("v1")][i].CompleteIn = []ids.Pool{poolID("a.1"), poolID("b.1")}
-	}
 	return view
 }
 

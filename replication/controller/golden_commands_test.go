@@ -131,6 +131,16 @@ func (s *script) do(cmd string, a []string) {
 					Epoch: tv.LastServed})
 			}
 		}
+	case "unnumbered": // the catalog records no NextIntentSeq, as before its version 9
+		s.w.isUnnumbered = true
+	case "unpooled": // unpooled b.1: the node has the pool, but the catalog does not list it
+		s.w.view = s.w.change()
+		s.w.view.Nodes = slices.Clone(s.w.view.Nodes)
+		for i, n := range s.w.view.Nodes {
+			s.w.view.Nodes[i].Pools = slices.DeleteFunc(slices.Clone(n.Pools), func(p ids.Pool) bool {
+				return p == poolID(a[0])
+			})
+		}
 	case "based": // based 3: the catalog was restored, with that epoch, and its volumes were forced
 		s.w.view.Base = peer.Epoch(num(0))
 	case "plain": // plain a.1: the pool is still to be encrypted

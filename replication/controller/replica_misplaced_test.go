@@ -14,7 +14,7 @@ func TestMisplacedWithAbsentPool(t *testing.T) {
 		oldAway  = ahead + "absent b.1, open b, "
 		newAway  = "replica v b.1 4 3, replica v b.2 9 8, absent b.2, "
 		kept     = "gold v b.2, view, absent b.2, open b, "
-		old      = "unfinished 16, "
+		unlisted = "unpooled b.1, "
 		copied   = "propose BeginCopy"
 		emptied  = "propose SetWhole epoch 6 v b.2"
 		moved    = "propose RelocateReplica"
@@ -42,8 +42,8 @@ func TestMisplacedWithAbsentPool(t *testing.T) {
 			[]string{moved, recalled}, []string{deleted}},
 		{"both are ahead", newAway + returns + "replica v b.1 20 19, wait 1s, open b",
 			[]string{moved, "tell volume-stale"}, []string{recalled, deleted}},
-		{"the upgrade is not finished", old + kept + "wait 61s, polled, status", []string{trouble}, nil},
-		{"that does not last yet", old + kept + "wait 30s, polled, status", nil, []string{trouble}},
+		{"the old pool was removed", unlisted + kept + "wait 61s, polled, status", []string{trouble}, nil},
+		{"that does not last yet", unlisted + kept + "wait 30s, polled, status", nil, []string{trouble}},
 		{"it is going to be relocated", kept + "wait 61s, polled, status", nil, []string{trouble}},
 	} {
 		t.Run(x.name, func(t *testing.T) {

@@ -105,6 +105,6 @@ func (c *Core) reinstatement(tv *catalog.Volume, add catalog.AddReplica) catalog
 		catalog.BeginCopy{Epoch: epoch, Volume: tv.ID, Pool: p.Pool, Rejoins: true},
 		// It may have been ahead, so its resync must compare all of it.
 		catalog.RescueReplica{Epoch: epoch, Volume: tv.ID, Pool: p.Pool,
-			Event: catalog.EntryOf(c.withNames(added), true)},
+			Event: catalog.EntryOf(c.withNames(added))},
 	}
 }

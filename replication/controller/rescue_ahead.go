@@ -24,10 +24,10 @@ func (set judgedSet) nextSeq() (next uint64) {
 	return next
 }
 
-// nextSeq returns the first write-intent sequence number that no member has yet. RecordServed stores it as
+// nextSeqToRecord returns the first write-intent sequence number that no member has yet. RecordServed stores it as
 // NextIntentSeq of the absent replicas, so that a replica that is ahead can be recognized later. The result is 0 if the
 // catalog would not store the number.
-func (c *Core) nextSeq(tv *catalog.Volume, set judgedSet) uint64 {
+func nextSeqToRecord(tv *catalog.Volume, set judgedSet) uint64 {
 	if next := set.nextSeq(); tv.AcceptsNextIntentSeq(next) {
 		return next
 	}
@@ -128,7 +128,7 @@ func (s *snapshotManager) rescueCommand(tv *catalog.Volume, p catalog.Place,
 			r.Note = "what the replica on node " + s.nodeName(p.Node) + " had; the volume was forced to another one"
 		}
 	}
-	r.Event = catalog.EntryOf(s.lostWritesEvent(tv, p, event.Args{Snapshot: r.Name}), true)
+	r.Event = catalog.EntryOf(s.lostWritesEvent(tv, p, event.Args{Snapshot: r.Name}))
 	return r
 }
 

@@ -31,7 +31,7 @@ func TestSyncProblems(t *testing.T) {
 		CauseOther:       {served, errors.New("the pool is full, says only the text")},
 		CauseTwoReplicas: {"based 3, copy v b.1 former 1048576, " + served, peer.ErrNoReplica},
 		CauseSource:      {"cloned v parent, found v b.2, " + served, peer.ErrNoReplica},
-		CauseMisplaced:   {"unfinished 16, points, gold v b.2, missing v b.2, found v b.1, " + served, nil},
+		CauseMisplaced:   {"unpooled b.1, points, gold v b.2, missing v b.2, found v b.1, " + served, nil},
 		CauseRescue:      {"points, replica v b.2 9 8, " + served, nil},
 		CauseSnapshots:   {"points, gold v b.2, copy v b.2 former 1048576, reshaped v b.2, " + foreign, nil},
 	}

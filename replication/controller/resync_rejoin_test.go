@@ -22,7 +22,7 @@ func (s *script) runAll(commands string) {
 	}
 }
 
-// mirroredVolume returns a script with a volume on the nodes a and b, whose upgrade is finished.
+// mirroredVolume returns a script with a volume on the nodes a and b.
 func mirroredVolume(t *testing.T) (*script, *catalog.Volume) {
 	s := &script{t: t, w: newWorld(), live: map[ids.Node]uint64{}, cuts: map[ids.Volume]StepSnapshotPoint{}}
 	s.runAll("node a a.1; node b b.1; volume v a.1 b.1; outsync v b; points; replica v b.1 5 5")

@@ -74,6 +74,12 @@ func (s pastSession) Submit(c *peer.Call) {
 		} else {
 			copy(c.Data, s.p.cuts[c.Point.ID][c.Off:])
 		}
+	case peer.ListSnapshots:
+		c.Response = peer.Response{}
+		view := s.p.View()
+		for _, x := range view.Snapshots[c.Volume] {
+			c.Points = append(c.Points, peer.SnapshotPoint{ID: x.ID, Lineage: view.Lineage, Size: mib, Complete: true})
+		}
 	case peer.SnapshotDiff:
 		c.Response = peer.Response{Extents: []peer.Extent{{Off: c.Off, Len: c.Len}}}
 	default:
@@ -94,7 +100,11 @@ func (p *pasts) View() *catalog.View {
 		if v := &view.Volumes[i]; v.ID == volumeID("v1") {
 			v.Rollback, v.Share = p.back, p.isShare
 			for _, id := range slices.Collect(maps.Keys(p.cuts)) {
-				view.Snapshots[v.ID] = append(view.Snapshots[v.ID], catalog.Snapshot{ID: id, Volume: v.ID, Size: mib})
+				x := catalog.Snapshot{ID: id, Volume: v.ID, Size: mib}
+				for _, at := range v.Replicas {
+					x.CompleteIn = append(x.CompleteIn, at.Pool)
+				}
+				view.Snapshots[v.ID] = append(view.Snapshots[v.ID], x)
 			}
 		}
 	}

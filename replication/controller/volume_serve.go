@@ -25,7 +25,7 @@ func (c *Core) proposeServed(p *volumePlan) {
 	for _, v := range vols {
 		v.stage = proposed
 		w := catalog.VolumeVersion{Volume: v.id, Version: v.judged.version, Lost: v.judged.lost,
-			NextIntentSeq: c.nextSeq(c.byID[v.id], v.judged)}
+			NextIntentSeq: nextSeqToRecord(c.byID[v.id], v.judged)}
 		if v.chosen != c.self {
 			w.Server = v.chosen
 		}

@@ -11,7 +11,7 @@ import (
 )
 
 // applyAhead applies the catalog's rules for replicas that are ahead to the next state v.
-func applyAhead(v *catalog.View, p catalog.Body) error {
+func (w *world) applyAhead(v *catalog.View, p catalog.Body) error {
 	behind := func(id ids.Volume, change func(*catalog.StaleReplica)) {
 		if tv := find(v, id); tv != nil {
 			tv.StaleReplicas = slices.Clone(tv.StaleReplicas)
@@ -22,10 +22,13 @@ func applyAhead(v *catalog.View, p catalog.Body) error {
 	}
 	switch p := p.(type) {
 	case catalog.RecordServed:
-		for _, w := range p.Volumes {
-			behind(w.Volume, func(b *catalog.StaleReplica) {
-				if w.NextIntentSeq != 0 && (b.NextIntentSeq == 0 || w.NextIntentSeq < b.NextIntentSeq) {
-					b.NextIntentSeq = w.NextIntentSeq
+		if w.isUnnumbered {
+			return nil
+		}
+		for _, served := range p.Volumes {
+			behind(served.Volume, func(b *catalog.StaleReplica) {
+				if next := served.NextIntentSeq; next != 0 && (b.NextIntentSeq == 0 || next < b.NextIntentSeq) {
+					b.NextIntentSeq = next
 				}
 			})
 		}

@@ -110,7 +110,7 @@ func (w *world) apply(p catalog.Body) (catalog.Result, error) {
 			return out, err
 		}
 	}
-	if err := applyAhead(v, p); err != nil {
+	if err := w.applyAhead(v, p); err != nil {
 		return out, err
 	}
 	if epoch != v.Epoch {

@@ -15,6 +15,8 @@ import (
 // world is a model of everything around a Core: a catalog that follows the rules of the state machine, and nodes that
 // can be fenced.
 type world struct {
+	isUnnumbered bool // RecordServed stores no NextIntentSeq
+
 	view  *catalog.View
 	nodes map[ids.Node]*mnode
 	order []ids.Node

@@ -47,11 +47,11 @@ type site struct {
 	meanwhile func()
 }
 
-func newSite(t *testing.T, version int) *site {
+func newSite(t *testing.T) *site {
 	s := &site{t: t, state: catalog.Empty()}
 	for _, b := range []catalog.Body{
 		catalog.Bootstrap{Cluster: ids.NewCluster(), Lineage: ids.NewLineage(), Admin: make([]byte, sha256.Size)},
-		catalog.FinishUpgrade{To: version}} {
+		catalog.FinishUpgrade{To: catalog.Version}} {
 		if _, err := s.Propose(t.Context(), catalog.Command{Body: b}); err != nil {
 			t.Fatal(err)
 		}

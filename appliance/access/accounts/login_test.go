@@ -36,7 +36,7 @@ func eachWayIn(t *testing.T, test func(s *site, pattern string, body fields, rec
 	for pattern := range (&site{t: t}).waysIn() {
 		t.Run(path.Base(pattern), func(t *testing.T) {
 			vtime.Test(t, func(t *testing.T) {
-				s := newSite(t, catalog.Version)
+				s := newSite(t)
 				recovery := s.enrol().RecoveryCodes
 				test(s, pattern, s.waysIn()[pattern], recovery)
 			})
@@ -47,7 +47,7 @@ func eachWayIn(t *testing.T, test func(s *site, pattern string, body fields, rec
 // TestCallsWithPasswords fails for a new call that takes a password, until it is in waysIn or is shown to be harmless.
 func TestCallsWithPasswords(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
-		s := newSite(t, catalog.Version)
+		s := newSite(t)
 		s.enrol()
 		// These two need an admin's token, and leave the second factor as it is.
 		for pattern, body := range map[string]fields{"POST /v1/users/anna/password": {"password": password},
@@ -171,7 +171,7 @@ func TestRepeatedLogin(t *testing.T) {
 func TestRepeatAfterEnrolment(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
 		const pattern, former = "POST /v1/login/password", "the former password"
-		s := newSite(t, catalog.Version)
+		s := newSite(t)
 		s.must("POST /v1/users/anna/password", adminToken, fields{"password": former})
 		request, body := api.NewRequest(), fields{"user": "anna", "password": former, "new": password}
 		var withoutSession *catalog.State // as if the leader had died between the two commands
@@ -199,7 +199,7 @@ func TestRaceForOneCode(t *testing.T) {
 // TestCodeWorksOnce: neither another leader nor a crafted Idempotency-Key makes a code valid again.
 func TestCodeWorksOnce(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
-		s := newSite(t, catalog.Version)
+		s := newSite(t)
 		for _, code := range []string{s.enrol().RecoveryCodes[9], s.codeOf(firstKey, 0)} {
 			request, body := api.NewRequest(), fields{"user": "anna", "password": password, "code": code}
 			if a := s.callAs(requests.Step(request, "password"+firstKey), "POST /v1/login", "", body); a.Token == "" {
@@ -214,7 +214,7 @@ func TestCodeWorksOnce(t *testing.T) {
 // TestEnrolmentDuringLogin: a login by the password alone does not outlive an enrolment that overtakes it.
 func TestEnrolmentDuringLogin(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
-		s := newSite(t, catalog.Version)
+		s := newSite(t)
 		s.meanwhile = func() { s.enrol() }
 		s.refused(s.logIn(""), http.StatusUnauthorized, "changed just now")
 		if len(s.state.APITokens) != 1 {
@@ -226,7 +226,7 @@ func TestEnrolmentDuringLogin(t *testing.T) {
 // TestGuessesWait: neither other addresses nor right passwords end the wait, but a recovery code does.
 func TestGuessesWait(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
-		s := newSite(t, catalog.Version)
+		s := newSite(t)
 		recovery := s.enrol().RecoveryCodes
 		for range 6 {
 			s.refused(s.logIn("000000"), http.StatusUnauthorized, "wrong")
@@ -245,7 +245,7 @@ func TestGuessesWait(t *testing.T) {
 // TestWrongClock: the error names the clock, but one guess does not reveal a code that will be valid later.
 func TestWrongClock(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
-		s := newSite(t, catalog.Version)
+		s := newSite(t)
 		s.refused(s.call("POST /v1/login/second-factor", "", fields{"user": "anna", "password": password,
 			"key": firstKey, "new_code": s.codeOf(firstKey, 2*time.Hour)}), http.StatusUnauthorized,
 			"about 2h ahead of")

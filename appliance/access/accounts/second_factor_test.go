@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
@@ -14,7 +13,7 @@ import (
 func TestRequirement(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
 		const rule = "POST /v1/rules/second-factor"
-		s := newSite(t, catalog.Version)
+		s := newSite(t)
 		session := s.logIn("").Token
 		program := s.must("POST /v1/access", session, fields{"name": "ci", "role": "admin"}).Token
 		s.refused(s.call(rule, session, fields{"required": true}), http.StatusConflict, "set up your own first")
@@ -43,7 +42,7 @@ func TestRequirement(t *testing.T) {
 // TestSecretsAreShownOnce: no listing and no entry of the log has the key or a code.
 func TestSecretsAreShownOnce(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
-		s := newSite(t, catalog.Version)
+		s := newSite(t)
 		anna, code := s.enrol(), s.codeOf(firstKey, 0)
 		s.logIn(code)
 		s.logIn(anna.RecoveryCodes[0])
@@ -59,25 +58,6 @@ func TestSecretsAreShownOnce(t *testing.T) {
 		}
 		if strings.Count(shown, `"recovery_codes":9`) != 2 || !strings.Contains(shown, "set up a second factor for anna") {
 			t.Error(shown)
-		}
-	})
-}
-
-// TestUnfinishedUpgrade: passwords work as before, and what is new says that the upgrade has to be finished.
-func TestUnfinishedUpgrade(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
-		s := newSite(t, catalog.SecondFactorSince-1)
-		for pattern, body := range map[string]fields{
-			"POST /v1/login/second-factor":        s.waysIn()["POST /v1/login/second-factor"],
-			"POST /v1/login/second-factor/key":    {"user": "anna", "password": password},
-			"POST /v1/rules/second-factor":        {"required": true},
-			"DELETE /v1/users/anna/second-factor": nil,
-			"POST /v1/users":                      {"name": "first.last", "role": "admin", "password": password},
-		} {
-			s.refused(s.call(pattern, adminToken, body), http.StatusConflict, "needs the upgrade to be finished")
-		}
-		for _, pattern := range []string{"POST /v1/login", "POST /v1/login/password"} {
-			s.must("GET /v1/users", s.must(pattern, "", s.waysIn()[pattern]).Token, nil)
 		}
 	})
 }

@@ -19,8 +19,8 @@ type tokenSite struct {
 	digest  [sha256.Size]byte
 }
 
-func newTokenSite(t *testing.T, version int) *tokenSite {
-	s := &tokenSite{site: newSite(t, version)}
+func newTokenSite(t *testing.T) *tokenSite {
+	s := &tokenSite{site: newSite(t)}
 	s.addToken("plugin")
 	copy(s.digest[:], s.state.APITokens[0].Digest)
 	s.changeLeader()
@@ -59,7 +59,7 @@ func (s *tokenSite) expectInUse(when string, want bool) {
 
 func TestATokenIsInUseForAMonthAfterItWasPresented(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
-		s := newTokenSite(t, catalog.Version)
+		s := newTokenSite(t)
 		s.expectInUse("before its first use", false)
 
 		s.use()
@@ -81,7 +81,7 @@ func TestATokenIsInUseForAMonthAfterItWasPresented(t *testing.T) {
 
 func TestAnExpiredTokenStaysWhileItsProgramIsRefusedAndCanBeRenewed(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
-		s := newTokenSite(t, catalog.Version)
+		s := newTokenSite(t)
 		time.Sleep(400 * day)
 		if s.use() {
 			t.Fatal("the token was accepted after its expiry")
@@ -97,18 +97,6 @@ func TestAnExpiredTokenStaysWhileItsProgramIsRefusedAndCanBeRenewed(t *testing.T
 		s.must("POST /v1/access/plugin", adminToken, fields{"valid": 86400})
 		if !s.use() {
 			t.Error("the token was refused after its renewal")
-		}
-	})
-}
-
-func TestTheUseOfATokenStaysInMemoryUntilTheUpgradeIsFinished(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
-		s := newTokenSite(t, catalog.TokenUseSince-1)
-		s.use()
-
-		s.expectInUse("after its use", true)
-		if got := s.state.APITokens[0].LastUsed; !got.IsZero() {
-			t.Errorf("the catalog has the time %v, which the former release does not know", got)
 		}
 	})
 }

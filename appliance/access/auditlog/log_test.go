@@ -226,22 +226,6 @@ func TestTokenUses(t *testing.T) {
 	})
 }
 
-// TestUnfinishedUpgrade: the catalog gets nothing, nothing piles up, and the journal has the entry.
-func TestUnfinishedUpgrade(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
-		s := newSite(t)
-		s.state.Upgraded = catalog.AuditLogSince - 1
-		l, stop := s.start()
-		l.Audit(t.Context(), change("user anna", "early"))
-		stop()
-		_, err := l.AuditLog(t.Context(), api.AuditQuery{})
-		if !errors.Is(err, api.ErrConflict) || s.State().Index != 0 || len(l.queue.oldest(1)) != 0 ||
-			!strings.Contains(s.journal.String(), "action=early") {
-			t.Error(err, s.State().Index, &s.journal)
-		}
-	})
-}
-
 // TestFullQueue: without a quorum, failures are dropped before changes, and the log says so later. A corrupt file does
 // not stop the log.
 func TestFullQueue(t *testing.T) {

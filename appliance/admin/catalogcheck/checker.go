@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"sync/atomic"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -39,8 +38,6 @@ type Checker struct {
 	turn  chan struct{} // holds a token during a comparison; capacity 1
 	held  heldState
 	trees treeCache
-	// unrecorded has the names of the odd nodes as long as the catalog is too old to store alarms.
-	unrecorded atomic.Pointer[[]string]
 }
 
 // New makes a Checker.
@@ -87,7 +84,7 @@ func (c *Checker) loop() base.Loop {
 	}
 
 	return base.Loop{Name: "catalog-check", Every: tick, While: base.Leading(c.Cluster), Step: step,
-		Begin: func() { compared = "" }, End: func() { c.unrecorded.Store(nil) }}
+		Begin: func() { compared = "" }}
 }
 
 func (c *Checker) describeRunningNodes() (text string) {

@@ -2,7 +2,6 @@ package catalogcheck
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 	"time"
 
@@ -108,16 +107,6 @@ func TestAnotherReleaseIsNotCompared(t *testing.T) {
 		t.Errorf("expected only the witness to be compared, got %+v", got)
 	}
 	s.expectOdd()
-}
-
-func TestTheLeaderRemembersWhatAnOldCatalogCannotStore(t *testing.T) {
-	s := newSite(t, memcluster.Shape{Version: catalog.NotifySince - 1})
-	s.nodes[1].rename("other")
-	s.compare(0)
-
-	if got := s.nodes[0].checker.UnrecordedOddNodes(); !slices.Equal(got, []string{"node2"}) {
-		t.Errorf("expected node2 to be odd, got %q", got)
-	}
 }
 
 func TestANodeDropsItsStatesIfTheLeaderDies(t *testing.T) {

@@ -64,15 +64,12 @@ func (c *comparison) chooseReference(wasOdd func(catalog.Node) bool) bool {
 // record begins the alarm of each node that differs from the reference, and ends that of each node that agrees.
 func (c *Checker) record(ctx context.Context, round *comparison) error {
 	st := c.Cluster.State()
-	wasOdd := func(n catalog.Node) bool {
-		return warning.HasOddCatalog(st, n.ID) || slices.Contains(c.UnrecordedOddNodes(), n.Name)
-	}
+	wasOdd := func(n catalog.Node) bool { return warning.HasOddCatalog(st, n.ID) }
 
 	if !round.chooseReference(wasOdd) {
 		return nil
 	}
 
-	var odd []string
 	var present, absent []warning.Warning
 
 	for _, n := range round.nodes {
@@ -87,13 +84,8 @@ func (c *Checker) record(ctx context.Context, round *comparison) error {
 			continue
 		}
 
-		odd, present = append(odd, n.Name), append(present, w)
+		present = append(present, w)
 		round.logDifference(n)
-	}
-
-	if !st.MayNotify() {
-		c.unrecorded.Store(&odd)
-		return nil
 	}
 
 	words := func() notify.Words { return c.Words(ctx) }
@@ -102,8 +94,6 @@ func (c *Checker) record(ctx context.Context, round *comparison) error {
 			return fmt.Errorf("recording the result of the comparison: %w", err)
 		}
 	}
-
-	c.unrecorded.Store(nil)
 
 	return nil
 }
@@ -120,13 +110,4 @@ func (c *comparison) logDifference(n catalog.Node) {
 
 	c.Log.Error(LogMessage, "node", n.Name, "from", c.reference.Name, "index", c.index,
 		"in", parts[:min(len(parts), 20)])
-}
-
-// UnrecordedOddNodes returns the names of the odd nodes that this leader has found, but could not record.
-func (c *Checker) UnrecordedOddNodes() []string {
-	if names := c.unrecorded.Load(); names != nil {
-		return *names
-	}
-
-	return nil
 }

@@ -349,7 +349,7 @@ func (b *Backend) recordRestore(ctx context.Context, r *restoreJob, v catalog.Vo
 	defer cancel()
 	e := restoredEvent(v, x, r.out.Files)
 	e.Args.From = r.out.Repository
-	entry := events.Entry(b.Cluster.State(), e, time.Now())
+	entry := events.Entry(e, time.Now())
 	if err := b.Requests.Propose(ctx, catalog.Command{Request: r.request,
 		Body: catalog.AddEvents{Events: []catalog.Event{entry}}}); err != nil {
 		b.Log.Warn("files are restored, but the event log does not have that", "share", v.Name, "err", err)

@@ -49,12 +49,6 @@ func TestChangedExport(t *testing.T) {
 			t.Errorf("%+v: %v", w, err)
 		}
 	}
-	st.Upgraded = catalog.AddressesSince - 1
-	for _, w := range []api.NewLUN{{Addresses: []string{"10.0.0.1"}}, {ReadOnly: &old.ReadOnly}} {
-		if _, err := ChangedExport(st, ids.Volume{2}, w); !errors.Is(err, api.ErrConflict) {
-			t.Errorf("%+v before the upgrade is finished: %v", w, err)
-		}
-	}
 }
 
 func TestMayChangeInUse(t *testing.T) {

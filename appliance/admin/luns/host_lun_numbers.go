@@ -10,7 +10,7 @@ import (
 // reuseWarning returns a warning if a mapping reuses a LUN number that another volume had on the same host. The warning
 // says how to remove the old disk device on that host. It returns "" for other numbers.
 func reuseWarning(st *catalog.State, v catalog.Volume, m catalog.Mapping) string {
-	if !st.LUNsOf(m.Host, v.ID, nil).WasOtherVolume(m.LUN) {
+	if !st.LUNsOf(m.Host, v.ID).WasOtherVolume(m.LUN) {
 		return ""
 	}
 	return fmt.Sprintf("%[1]s may still have another volume's disk as LUN %[2]d, and whatever uses that disk now "+

@@ -115,7 +115,7 @@ func TestPreviewNamesUnfinishedResyncOnlyIfThereWasOne(t *testing.T) {
 				Behind: catalog.StaleReplica{Pool: ids.Pool{1}, Synced: true, Time: left, Copying: isCopying}}
 			r := api.ForceReplica{Left: left, Incomplete: true}
 
-			got := describeLoss(&catalog.State{}, catalog.Volume{Foreign: isForeign}, k, r, true)
+			got := describeLoss(&catalog.State{}, catalog.Volume{Foreign: isForeign}, k, r)
 			if strings.Contains(got, "A resync to it was begun and did not end") != isCopying {
 				t.Errorf("forced quorum %v: expected that a resync is named: %v; got %q", isForeign, isCopying, got)
 			}

@@ -107,7 +107,8 @@ func (w *worker) collectGarbage(ctx context.Context, full bool) error {
 		return err
 	}
 	done := catalog.RepositoryCleaned{RepositoryJob: w.task.catalogJob(), Full: full}
-	if _, r := w.currentState(); full {
+	if full {
+		_, r := w.currentState()
 		var err error
 		if done.Unexpired, err = w.child.Unexpired(); err != nil { // Not every key or server lists versions.
 			done.Unexpired = r.Upkeep.Unexpired

@@ -11,14 +11,9 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// Entry returns the entry of the event log for an event that happened at a certain time. Until the upgrade is finished
-// the entry has no structured arguments. Its text then has a fixed form, from which legacy_text.go parses the few
-// arguments that the code needs.
-func Entry(st *catalog.State, e event.Event, at time.Time) catalog.Event {
-	entry := catalog.EntryOf(e, st.KeepsEventArgs())
-	if entry.Args == "" {
-		entry.Text = legacyText(e)
-	}
+// Entry returns the entry of the event log for an event that happened at a certain time.
+func Entry(e event.Event, at time.Time) catalog.Event {
+	entry := catalog.EntryOf(e)
 	counted := countedEvents(e.Args)
 	entry.Time, entry.Text = at, truncate(entry.Text, catalog.MaxText-len(counted))+counted
 	return entry

@@ -2,6 +2,7 @@ package events
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -32,8 +33,23 @@ func add(t *testing.T, st *catalog.State, entries ...catalog.Event) *catalog.Sta
 	return st
 }
 
-// TestFactsSurvive: the arguments on which code decides can be read from the log, whether or not the upgrade is
-// finished. Before that, the entries need no newer version of the catalog.
+// legacyText returns the text under which releases before 0.3.0 have stored an event.
+func legacyText(e event.Event) string {
+	a, text := e.Args, e.Text()
+	switch {
+	case e.Kind == event.Command:
+		text = legacyAuditText(a)
+	case a.Case == event.WithExports:
+		text = "volume " + a.Volume + withExports + strings.Join(a.Commands(a.Volume), betweenCommands)
+	case e.Kind == event.VolumeDeleted && deletedName(text) != a.Volume:
+		text = "volume " + a.Volume + wasDeleted
+	case e.Kind == event.VolumePurged && a.Case != event.ForClones && deletedName(text) != a.Volume:
+		text = "volume " + a.Volume + wasPurged
+	}
+	return text
+}
+
+// TestFactsSurvive: the arguments on which code decides can be read from the log, also if an old release wrote it.
 func TestFactsSurvive(t *testing.T) {
 	exports := []event.Export{{Verb: "lun export"}, {Verb: "lun map", Options: "h --lun 3"}}
 	for _, e := range []event.Event{
@@ -47,10 +63,9 @@ func TestFactsSurvive(t *testing.T) {
 		{Kind: event.VolumeDeleted, Args: event.Args{Volume: "v"}},
 		{Kind: event.VolumePurged, Args: event.Args{Volume: "v"}},
 	} {
-		for _, st := range []*catalog.State{catalog.Empty(), upgraded()} {
-			st = add(t, st, Entry(st, e, time.Now()))
-			if d := cmp.Diff(e, Decode(st.Events[0])); d != "" {
-				t.Errorf("version %d, %q: %s", st.Upgraded, st.Events[0].Text, d)
+		for _, entry := range []catalog.Event{{Kind: string(e.Kind), Text: legacyText(e)}, Entry(e, time.Now())} {
+			if d := cmp.Diff(e, Decode(add(t, upgraded(), entry).Events[0])); d != "" {
+				t.Errorf("%q is read as another event (-want +got): %s", entry.Text, d)
 			}
 		}
 	}
@@ -61,20 +76,14 @@ func TestFactsSurvive(t *testing.T) {
 func TestProgramsDropOnlyTheirOwn(t *testing.T) {
 	person := event.Event{Kind: event.Command, Args: event.Args{By: "user token", Did: "did it"}}
 	program := event.Event{Kind: event.Command, Args: event.Args{By: "token csi", Did: "did it", IsProgram: true}}
-	for _, version := range []int{catalog.EventArgsSince - 1, catalog.EventArgsSince} {
-		st := catalog.Empty()
-		st.Upgraded = version
-		first, many := Entry(st, person, time.Now()), Entry(st, program, time.Now())
-		if st.KeepsEventArgs() {
-			first.Text, many.Text = "token did it", "a program did it"
-		}
-		st = add(t, st, first)
-		for range catalog.MaxEvents/200 + 1 {
-			st = add(t, st, slices.Repeat([]catalog.Event{many}, 200)...)
-		}
-		if len(st.Events) != catalog.MaxEvents+1 || st.Events[0].Text != first.Text {
-			t.Errorf("version %d: %d events, the first is %+v", version, len(st.Events), st.Events[0])
-		}
+	first, many := Entry(person, time.Now()), Entry(program, time.Now())
+	first.Text, many.Text = "token did it", "a program did it"
+	st := add(t, upgraded(), first)
+	for range catalog.MaxEvents/200 + 1 {
+		st = add(t, st, slices.Repeat([]catalog.Event{many}, 200)...)
+	}
+	if len(st.Events) != catalog.MaxEvents+1 || st.Events[0].Text != first.Text {
+		t.Errorf("%d events, the first is %+v", len(st.Events), st.Events[0])
 	}
 }
 
@@ -87,7 +96,7 @@ func TestVolumeName(t *testing.T) {
 	st.Trash = map[ids.Volume]catalog.TrashedVolume{trashed: {Volume: catalog.Volume{ID: trashed, Name: "trashed"}}}
 	st.Events = []catalog.Event{
 		{Kind: "volume-deleted", Volume: purged, Text: "volume old was deleted; it is in the trash"},
-		Entry(st, event.Event{Kind: event.VolumePurged, Volume: purged, Args: event.Args{Volume: "purged"}},
+		Entry(event.Event{Kind: event.VolumePurged, Volume: purged, Args: event.Args{Volume: "purged"}},
 			time.Now()),
 		{Kind: "volume-deleted", Volume: dropped, Text: "volume dropped was deleted"},
 		{Kind: "snapshot-deleted", Volume: dropped, Text: "a was deleted"},

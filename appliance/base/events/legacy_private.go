@@ -45,7 +45,7 @@ func withoutPrivateValues(entry catalog.Event) catalog.Event {
 		a.Did, a.Call = hidePathsInAction(a.Did), pathsInCall.ReplaceAllString(a.Call, "${1}"+private.Hidden+"$2")
 		entry.Text = e.Text() + countedEvents(*a)
 		if entry.Args == "" {
-			entry.Text = legacyText(e)
+			entry.Text = legacyAuditText(*a)
 		}
 	} else {
 		entry.Text = private.HideLegacy(entry.Text)

@@ -30,7 +30,7 @@ func TestStoredCommandsShowNoFileNames(t *testing.T) {
 			Did: strings.ReplaceAll(did, "§", name), Call: strings.ReplaceAll(call, "§", name)}}
 		want := "anna " + strings.ReplaceAll(did, "§", "(hidden)")
 
-		for _, entry := range []catalog.Event{catalog.EntryOf(e, true), {Kind: string(e.Kind), Text: legacyText(e)}} {
+		for _, entry := range []catalog.Event{catalog.EntryOf(e), {Kind: string(e.Kind), Text: legacyText(e)}} {
 			got := fmt.Sprint(Text(entry), Decode(entry))
 			if strings.Contains(got, "secret") || !strings.Contains(got, want) {
 				t.Errorf("expected %q without the name, got %q", want, got)
@@ -59,7 +59,7 @@ func TestPathOfAPoolStaysInItsEvent(t *testing.T) {
 	e := event.Event{Kind: event.Command,
 		Args: event.Args{By: "user anna", Did: "added the pool /srv/a", Call: "POST /v1/pools, path /srv/a"}}
 
-	if got := Decode(catalog.EntryOf(e, true)).Args; got.Did != e.Args.Did || got.Call != e.Args.Call {
+	if got := Decode(catalog.EntryOf(e)).Args; got.Did != e.Args.Did || got.Call != e.Args.Call {
 		t.Errorf("expected %+v, got %+v", e.Args, got)
 	}
 }

@@ -1,9 +1,7 @@
 package events
 
 // This file has all code that parses the texts of event log entries. Releases before 0.3.0 store no structured
-// arguments, and this release stores none until the upgrade is finished. The forms of text below are therefore stored
-// formats, and never change. legacyText can go when clusters need not run together with such a release any more.
-// legacyArgs can go one release later, when the trash and the event log have nothing from that time.
+// arguments. The forms of text below are therefore stored formats, and never change.
 
 import (
 	"regexp"
@@ -21,23 +19,11 @@ const (
 	hasFailed       = ": this failed: "
 )
 
-// legacyText returns the text of an entry without arguments. The form matters: the catalog's state machine
-// distinguishes programs from people by the beginning of an audit entry's text, and older nodes parse names and exports
-// out of the other texts.
-func legacyText(e event.Event) string {
-	a, text := e.Args, e.Text()
-	switch {
-	case e.Kind == event.Command:
-		text = a.By + " " + a.Did + " (" + a.Call + ")"
-		if a.Error != "" {
-			text += hasFailed + a.Error
-		}
-	case a.Case == event.WithExports:
-		text = "volume " + a.Volume + withExports + strings.Join(a.Commands(a.Volume), betweenCommands)
-	case e.Kind == event.VolumeDeleted && deletedName(text) != a.Volume:
-		text = "volume " + a.Volume + wasDeleted
-	case e.Kind == event.VolumePurged && a.Case != event.ForClones && deletedName(text) != a.Volume:
-		text = "volume " + a.Volume + wasPurged
+// legacyAuditText returns the text of an audit entry without arguments, from which legacyArgs can read them.
+func legacyAuditText(a event.Args) string {
+	text := a.By + " " + a.Did + " (" + a.Call + ")"
+	if a.Error != "" {
+		text += hasFailed + a.Error
 	}
 	return text
 }

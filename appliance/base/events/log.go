@@ -75,7 +75,7 @@ func (l *Log) Add(e event.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.repeats.suppresses(timedEvent{e, now}) {
-		l.queueEvents(st, l.waves.add(timedEvent{e, now}, now))
+		l.queueEvents(l.waves.add(timedEvent{e, now}, now))
 	}
 	select {
 	case l.wake <- struct{}{}:
@@ -87,7 +87,7 @@ func (l *Log) Add(e event.Event) {
 // and does not fill in the names of the node, the volume and the pool. After an error the caller may repeat the call
 // with the same event and time; that adds no second entry.
 func (l *Log) Record(ctx context.Context, e event.Event, at time.Time) error {
-	if err := l.record(ctx, []catalog.Event{Entry(l.state(), e, at)}); err != nil {
+	if err := l.record(ctx, []catalog.Event{Entry(e, at)}); err != nil {
 		return err
 	}
 	l.log.Info(e.Text(), "event", string(e.Kind))
@@ -95,9 +95,9 @@ func (l *Log) Record(ctx context.Context, e event.Event, at time.Time) error {
 }
 
 // queueEvents queues the entries of some events. The caller holds mu.
-func (l *Log) queueEvents(st *catalog.State, events []timedEvent) {
+func (l *Log) queueEvents(events []timedEvent) {
 	for _, e := range events {
-		l.queue(Entry(st, e.Event, e.at))
+		l.queue(Entry(e.Event, e.at))
 	}
 }
 
@@ -150,11 +150,11 @@ func (l *Log) run(ctx context.Context) {
 func (l *Log) queueSummaries(all bool) (next time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	now, st := time.Now(), l.state()
+	now := time.Now()
 	for _, e := range l.repeats.due(now, all) {
-		l.queueEvents(st, l.waves.add(e, now))
+		l.queueEvents(l.waves.add(e, now))
 	}
-	l.queueEvents(st, l.waves.due(now, all))
+	l.queueEvents(l.waves.due(now, all))
 	return earlier(l.repeats.next(), l.waves.next())
 }
 
@@ -200,7 +200,7 @@ func (l *Log) takeBatch() []catalog.Event {
 	l.pending = l.pending[n:]
 	if l.dropped > 0 {
 		left := event.Event{Kind: event.LeftOut, Args: event.Args{Count: int64(l.dropped)}}
-		batch = append([]catalog.Event{Entry(l.state(), left, time.Now())}, batch...)
+		batch = append([]catalog.Event{Entry(left, time.Now())}, batch...)
 		l.dropped = 0
 	}
 	return batch

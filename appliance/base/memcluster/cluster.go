@@ -21,7 +21,6 @@ import (
 type Shape struct {
 	Storage int  // the number of storage nodes, which are named node1, node2 and so on, and have one pool each
 	Witness bool // there is also a node named witness
-	Version int  // the version of the catalog's commands to which the upgrade is finished
 }
 
 // Cluster is a cluster in memory. Its methods are safe for concurrent use.
@@ -47,7 +46,7 @@ func New(t testing.TB, s Shape) *Cluster {
 	if s.Witness {
 		c.add(catalog.Node{Name: "witness", Witness: true})
 	}
-	c.Do(catalog.FinishUpgrade{To: cmp.Or(s.Version, catalog.Version)})
+	c.Do(catalog.FinishUpgrade{To: catalog.Version})
 	c.Elect(c.Nodes[0])
 	return c
 }

@@ -22,16 +22,13 @@ const announceTimeout = 10 * time.Second
 // proposeAnnounced commits a command of a caller. If that reduces protection, the same entry of the log has the events
 // that say so. The parameter who is empty if the cluster acts by itself.
 func (p Proposer) proposeAnnounced(ctx context.Context, who string, c catalog.Command) error {
-	st := p.Cluster.State()
-	found := reductionsBy(st, who, c)
-
-	if len(found) > 0 {
+	if found := reductionsBy(p.Cluster.State(), who, c); len(found) > 0 {
 		batch, isBatch := c.Body.(catalog.Batch)
 		if !isBatch {
 			batch = catalog.Batch{c.Body}
 		}
 
-		c.Body = append(slices.Clip(batch), announcement(st, who, found))
+		c.Body = append(slices.Clip(batch), announcement(who, found))
 	}
 
 	_, _, err := calls.Propose(ctx, p.Cluster, c, nil)
@@ -64,13 +61,13 @@ func (p Proposer) Announce(ctx context.Context, found []reductions.Reduction) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), announceTimeout)
 	defer cancel()
 
-	c := catalog.Command{Request: ids.New().String(), Body: announcement(p.Cluster.State(), who, found)}
+	c := catalog.Command{Request: ids.New().String(), Body: announcement(who, found)}
 	_, _, _ = calls.Propose(ctx, p.Cluster, c, nil) // Only the loss of the leadership makes it fail.
 }
 
-func announcement(st *catalog.State, who string, found []reductions.Reduction) (b catalog.AddEvents) {
+func announcement(who string, found []reductions.Reduction) (b catalog.AddEvents) {
 	for _, e := range reductions.Events(who, found) {
-		b.Events = append(b.Events, events.Entry(st, e, time.Now()))
+		b.Events = append(b.Events, events.Entry(e, time.Now()))
 	}
 
 	return b

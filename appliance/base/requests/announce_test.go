@@ -30,26 +30,23 @@ func (n *oneNode) Propose(_ context.Context, c catalog.Command) (result catalog.
 }
 
 func TestReductionIsAnnouncedOnceWithItsCaller(t *testing.T) {
-	for version, wantedEntries := range map[int]uint64{catalog.Version: 1, catalog.BatchSince - 1: 2} {
-		node := &oneNode{state: catalog.Empty()}
-		node.state.Upgraded = version
-		node.state.Receivers = map[string]catalog.Receiver{"ops": {Name: "ops"}}
-		removal := catalog.Command{Request: ids.New().String(), Body: catalog.RemoveReceiver{Name: "ops"}}
+	node := &oneNode{state: catalog.Empty()}
+	node.state.Upgraded = catalog.Version
+	node.state.Receivers = map[string]catalog.Receiver{"ops": {Name: "ops"}}
+	removal := catalog.Command{Request: ids.New().String(), Body: catalog.RemoveReceiver{Name: "ops"}}
 
-		for i := range 2 {
-			if err := (Proposer{Cluster: node}).proposeAnnounced(t.Context(), "user boss", removal); err != nil {
-				t.Fatal(err)
-			}
-
-			if i == 0 && node.state.Index != wantedEntries {
-				t.Errorf("expected %d entries of the log at version %d, got %d", wantedEntries, version,
-					node.state.Index)
-			}
+	for i := range 2 {
+		if err := (Proposer{Cluster: node}).proposeAnnounced(t.Context(), "user boss", removal); err != nil {
+			t.Fatal(err)
 		}
 
-		got := node.state.Events
-		if len(got) != 1 || got[0].Kind != string(event.ProtectionReduced) || !strings.Contains(got[0].Text, "boss") {
-			t.Errorf("expected one event that names the caller at version %d, got %+v", version, got)
+		if i == 0 && node.state.Index != 1 {
+			t.Errorf("expected one entry of the log, got %d", node.state.Index)
 		}
+	}
+
+	got := node.state.Events
+	if len(got) != 1 || got[0].Kind != string(event.ProtectionReduced) || !strings.Contains(got[0].Text, "boss") {
+		t.Errorf("expected one event that names the caller, got %+v", got)
 	}
 }

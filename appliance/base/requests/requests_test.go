@@ -10,29 +10,26 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// TestRequestID: a repeated call is recognized by its key, and another call with the same key is refused. Until an
-// upgrade is finished, the request id is the key alone, as in the older release that may still lead.
+// TestRequestID: a repeated call is recognized by its key, and another call with the same key is refused.
 func TestRequestID(t *testing.T) {
 	const key, digest, other = "0123456789abcdef", "AAAAAAAAAAAAAAAA", "BBBBBBBBBBBBBBBB"
 	for name, c := range map[string]struct {
-		upgraded int
-		had      []string
-		mark     string
-		id       string
-		again    bool
-		refused  bool
+		had     []string
+		mark    string
+		id      string
+		again   bool
+		refused bool
 	}{
-		"new":                       {5, nil, digest, key + "\n" + digest, false, false},
-		"repeated":                  {5, []string{key + "\n" + digest}, digest, key + "\n" + digest, true, false},
-		"another call":              {5, []string{key + "\n" + digest}, other, "", false, true},
-		"another key":               {5, []string{key + "f\n" + digest}, other, key + "\n" + other, false, false},
-		"not by a call":             {5, nil, "", key, false, false},
-		"during an upgrade":         {0, nil, digest, key, false, false},
-		"repeated after an upgrade": {5, []string{key}, digest, key, true, false},
-		"a record of what it is about": {5, []string{Step(key, "means vm1") + "/" + ids.ID{1}.String()}, digest,
+		"new":                     {nil, digest, key + "\n" + digest, false, false},
+		"repeated":                {[]string{key + "\n" + digest}, digest, key + "\n" + digest, true, false},
+		"another call":            {[]string{key + "\n" + digest}, other, "", false, true},
+		"another key":             {[]string{key + "f\n" + digest}, other, key + "\n" + other, false, false},
+		"not by a call":           {nil, "", key, false, false},
+		"stored without a digest": {[]string{key}, digest, key, true, false},
+		"a record of what it is about": {[]string{Step(key, "means vm1") + "/" + ids.ID{1}.String()}, digest,
 			key + "\n" + digest, false, false},
 	} {
-		st := &catalog.State{Upgraded: c.upgraded}
+		st := &catalog.State{}
 		for _, id := range c.had {
 			st.Requests = append(st.Requests, catalog.Request{ID: id})
 		}
@@ -42,7 +39,7 @@ func TestRequestID(t *testing.T) {
 		}
 	}
 	longest := Step(strings.Repeat("k", 64), "export")
-	id, _, _ := requestID(&catalog.State{Upgraded: 5}, longest, digest)
+	id, _, _ := requestID(&catalog.State{}, longest, digest)
 	entry, err := catalog.Encode(catalog.Command{Request: id, Body: catalog.AddEvents{}})
 	if err == nil {
 		_, _, err = catalog.Apply(&catalog.State{}, 1, entry)

@@ -23,8 +23,8 @@ type rig struct {
 	calls *Calls
 }
 
-func newRig(t *testing.T, version int) *rig {
-	c := memcluster.New(t, memcluster.Shape{Witness: true, Version: version})
+func newRig(t *testing.T) *rig {
+	c := memcluster.New(t, memcluster.Shape{Witness: true})
 	c.Volume("vm1", 1<<30, c.Nodes[0], c.Nodes[1])
 	c.Do(catalog.PutHost{Host: catalog.Host{Name: "pve1", IQNs: []string{"iqn.2026-01.test:pve1"}}}, catalog.NewRules())
 	r := &rig{Cluster: c, Checks: settingstest.Checks{State: c.State}}
@@ -93,7 +93,7 @@ func TestRows(t *testing.T) {
 		if row.Command == nil {
 			continue
 		}
-		r := newRig(t, 0)
+		r := newRig(t)
 		if got := row.Read(r.owner(row.Scope)); got != row.Default || row.Example == row.Default {
 			t.Errorf("%s is %q at first, and its example is %q", row.Name, got, row.Example)
 		}
@@ -112,7 +112,7 @@ func TestREST(t *testing.T) {
 		t.Errorf("api.VolumeSettings has %d fields, and the table has %q", n, all.names())
 	}
 	for name, value := range all {
-		r, s := newRig(t, 0), request[api.VolumeSettings](t, Values{name: value})
+		r, s := newRig(t), request[api.VolumeSettings](t, Values{name: value})
 		before, _ := r.VolumeChanged(t.Context(), r.owner(OfVolume).Volume.ID, nil)
 		after, err := r.calls.SetVolume(t.Context(), "request", "vm1", s)
 		if got := Of(r.owner(OfVolume))[name]; err != nil || got != value {
@@ -127,38 +127,36 @@ func TestREST(t *testing.T) {
 	}
 }
 
-// TestAllOrNone: a refusal of the table or of the catalog changes nothing, also before the upgrade is finished.
+// TestAllOrNone: a refusal of the table or of the catalog changes nothing.
 func TestAllOrNone(t *testing.T) {
 	all := Values{"note": "text", "use": "shared", "class": "ssd", "server": "node2", "durability": "memory",
 		"labels": `{"a":"b"}`}
-	for _, version := range []int{catalog.FollowingSince, catalog.Version} {
-		r := newRig(t, version)
-		before := r.State()
-		for name, wrong := range map[string]string{"use": "both", "class": "NO CLASS", "server": "witness",
-			"durability": "tape", "note": strings.Repeat("x", catalog.MaxText)} {
-			values := maps.Clone(all)
-			values[name] = wrong
-			s := request[api.VolumeSettings](t, values)
-			if _, err := r.calls.SetVolume(t.Context(), name, "vm1", s); err == nil || r.State() != before {
-				t.Errorf("%s: %v", name, err)
-			}
-			if err := r.calls.Rehearse(t.Context(), s.Rehearsal("vm1")); (err == nil) != (name == "note") {
-				t.Errorf("the rehearsal of %s: %v", name, err)
-			}
+	r := newRig(t)
+	before := r.State()
+	for name, wrong := range map[string]string{"use": "both", "class": "NO CLASS", "server": "witness",
+		"durability": "tape", "note": strings.Repeat("x", catalog.MaxText)} {
+		values := maps.Clone(all)
+		values[name] = wrong
+		s := request[api.VolumeSettings](t, values)
+		if _, err := r.calls.SetVolume(t.Context(), name, "vm1", s); err == nil || r.State() != before {
+			t.Errorf("%s: %v", name, err)
 		}
-		r.LoseAnswers(1)
-		_, err := r.calls.SetVolume(t.Context(), "request", "vm1", request[api.VolumeSettings](t, all))
-		got := Of(r.owner(OfVolume))
-		if delete(got, "replicas"); err != nil || !maps.Equal(got, all) {
-			t.Errorf("%v: %q", err, got)
+		if err := r.calls.Rehearse(t.Context(), s.Rehearsal("vm1")); (err == nil) != (name == "note") {
+			t.Errorf("the rehearsal of %s: %v", name, err)
 		}
+	}
+	r.LoseAnswers(1)
+	_, err := r.calls.SetVolume(t.Context(), "request", "vm1", request[api.VolumeSettings](t, all))
+	got := Of(r.owner(OfVolume))
+	if delete(got, "replicas"); err != nil || !maps.Equal(got, all) {
+		t.Errorf("%v: %q", err, got)
 	}
 }
 
 // TestMissingNode: a missing node is distinguished from a missing call, for which the command line would try the older
 // calls.
 func TestMissingNode(t *testing.T) {
-	_, err := newRig(t, 0).calls.SetVolume(t.Context(), "request", "vm1", api.VolumeSettings{Server: "node9"})
+	_, err := newRig(t).calls.SetVolume(t.Context(), "request", "vm1", api.VolumeSettings{Server: "node9"})
 	if e := new(api.Error); !errors.Is(err, api.ErrNotFound) || !errors.As(err, &e) || e.Field != "server" {
 		t.Errorf("%#v", err)
 	}
@@ -166,7 +164,7 @@ func TestMissingNode(t *testing.T) {
 
 // TestNoteAndLabels: the limit that both share holds for the result, and not for a state in between.
 func TestNoteAndLabels(t *testing.T) {
-	r, long := newRig(t, 0), strings.Repeat("x", catalog.MaxText-10)
+	r, long := newRig(t), strings.Repeat("x", catalog.MaxText-10)
 	for i, s := range []api.VolumeSettings{{Labels: map[string]string{"a": long}},
 		{Note: &long, Labels: map[string]string{}}, {Note: new(""), Labels: map[string]string{"a": long}}} {
 		if _, err := r.calls.SetVolume(t.Context(), api.NewRequest(), "vm1", s); err != nil {
@@ -178,7 +176,7 @@ func TestNoteAndLabels(t *testing.T) {
 // TestNewVolumes: a clone gets the settings of its source for which the table says so, and no others. What the request
 // for a volume or a clone names is set, by the record of the volume or by a command.
 func TestNewVolumes(t *testing.T) {
-	r := newRig(t, 0)
+	r := newRig(t)
 	if err := r.calls.Set(t.Context(), "request", r.owner(OfVolume), examples()); err != nil {
 		t.Fatal(err)
 	}

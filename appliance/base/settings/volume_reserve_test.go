@@ -22,7 +22,7 @@ func (fullSchedules) AdmitVolume(_ context.Context, v catalog.Volume) (func(), e
 }
 
 func TestLabelAgainstBackupsStaysIfTheSchedulesAreFull(t *testing.T) {
-	r := newRig(t, 0)
+	r := newRig(t)
 	r.calls.Schedules = fullSchedules{}
 
 	set := func(values Values) error {

@@ -291,7 +291,7 @@ func (p *planner) planAccess(v Volume, state string) {
 	}
 	for _, m := range v.Maps {
 		m.Volume = id
-		if m.LUN != nil && p.st.LUNsOf(m.Host, v.ID, nil).WasOtherVolume(*m.LUN) {
+		if m.LUN != nil && p.st.LUNsOf(m.Host, v.ID).WasOtherVolume(*m.LUN) {
 			m.LUN = nil // The host may still use this LUN number for another volume, so a new one is chosen.
 		}
 		add("map", v.Name+" to "+m.Host, slices.ContainsFunc(maps, func(o catalog.Mapping) bool {

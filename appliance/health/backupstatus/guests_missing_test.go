@@ -94,10 +94,6 @@ func TestMissingGuests(t *testing.T) {
 				o.volume(guest+"-disk-3", restoring)
 			}
 		}},
-		"an unfinished upgrade": {"", func(o office) {
-			o.volume("pms-vm-101-disk-0", plain)
-			o.Upgraded = catalog.GuestsSince - 1
-		}},
 		"a restored site": {"", func(o office) {
 			o.schedule(true, "*")
 			o.Repositories[nas] = catalog.Repository{ID: nas, ReadOnly: true}

@@ -66,8 +66,7 @@ func TestLargestGrown(t *testing.T) {
 	}
 }
 
-// TestTrashCounts: a deleted volume counts with what it uses. The limits for the catalog leave the same space for new
-// volumes, whether the upgrade is finished or not.
+// TestTrashCounts: a deleted volume counts with what it uses, also in the limits for the catalog.
 func TestTrashCounts(t *testing.T) {
 	at := catalog.Place{Node: ids.Node{1}, Pool: ids.Pool{1}}
 	volume := func(id byte) catalog.Volume {
@@ -83,17 +82,10 @@ func TestTrashCounts(t *testing.T) {
 		{large.ID, at.Pool}: {Data: 90, Undo: 90}, {hidden.ID, at.Pool}: {Data: 20}}
 	for back, want := range map[ids.Volume]catalog.Provisioned{{}: {All: 327, Trash: 227},
 		small.ID: {All: 420, Trash: 220}} {
-		for _, st.Upgraded = range []int{catalog.SpaceSince - 1, catalog.SpaceSince} {
-			p := Provisioning{st, 2, []Pool{{ID: at.Pool, Size: 500}},
-				used.Provisioned(st, back)}
-			l, counted := p.Limits()[0], int64(500) // what the catalog compares with the limit
-			if l.Live {
-				counted = want.All - want.Trash
-			}
-			if p.Have[at.Pool] != want || l.Live != (st.Upgraded == catalog.SpaceSince) ||
-				l.MaxBytes-counted != 1000-want.All {
-				t.Errorf("version %d: %+v, and the limit %+v", st.Upgraded, p.Have[at.Pool], l)
-			}
+		p := Provisioning{st, 2, []Pool{{ID: at.Pool, Size: 500}}, used.Provisioned(st, back)}
+		l, counted := p.Limits()[0], want.All-want.Trash // what the catalog compares with the limit
+		if p.Have[at.Pool] != want || !l.Live || l.MaxBytes-counted != 1000-want.All {
+			t.Errorf("got %+v and the limit %+v, want %+v", p.Have[at.Pool], l, want)
 		}
 	}
 }

@@ -42,8 +42,7 @@ func (a StuckResync) advice(s Subject) stuckAdvice {
 			"Repair the network, or replace the disk. Then start the resync.", "pmsapp volume resync " + volume}
 	case "misplaced":
 		return stuckAdvice{"it is in another pool than the catalog says, and may have data that no other replica has",
-			"Finish the upgrade, so that the cluster can use it there. If that pool was removed, add it again.",
-			"pmsapp cluster upgrade finish"}
+			"Its pool was removed from the cluster. Add that pool again.", "pmsapp pool add PATH --node " + node}
 	case "two-replicas":
 		return stuckAdvice{"the node has a second replica of the volume in another pool",
 			"Evacuate and remove the pool that the volume does not use, or move the replica to another node.", move}

@@ -14,8 +14,8 @@ import (
 
 // relaying implements Floating. Dial only tells the group, in its error.
 type relaying struct {
-	isOn, leaves bool
-	leader       uint16
+	leaves bool
+	leader uint16
 }
 
 type dialed uint16
@@ -24,7 +24,6 @@ func (dialed) Error() string { return "dialed" }
 
 var homePortal, virtualPortal = netip.MustParseAddrPort("192.0.2.51:3260"), netip.MustParseAddrPort("192.0.2.50:3260")
 
-func (m *relaying) Relays() bool                 { return m.isOn }
 func (m *relaying) IsLeaving() bool              { return m.leaves }
 func (m *relaying) Leader() uint16               { return m.leader }
 func (m *relaying) IsHome(a netip.AddrPort) bool { return a == homePortal }
@@ -35,7 +34,7 @@ func (m *relaying) Dial(_ context.Context, group uint16) (net.Conn, error) {
 // relayingRegistry returns the Registry of the node with the group 3, in a cluster that the group 4 leads. serveBy says
 // which group serves the volume "vol".
 func relayingRegistry(t *testing.T) (r *Registry, m *relaying, v ids.Volume, serveBy func(uint16)) {
-	r, m, v = newRegistry(new(false)), &relaying{isOn: true, leader: 4}, ids.NewVolume()
+	r, m, v = newRegistry(new(false)), &relaying{leader: 4}, ids.NewVolume()
 	r.cfg.Floating = m
 	return r, m, v, func(group uint16) {
 		e := exportOf(v)
@@ -53,7 +52,7 @@ func movingLogin(volume string, portal netip.AddrPort, dropped *error) target.Lo
 }
 
 func TestRoutes(t *testing.T) {
-	r, m, _, serveBy := relayingRegistry(t)
+	r, _, _, serveBy := relayingRegistry(t)
 	to := func(l target.Login) (group dialed) {
 		if x := r.Route(l); x != nil {
 			_, err := x.Dial(t.Context())
@@ -83,8 +82,8 @@ func TestRoutes(t *testing.T) {
 			t.Errorf("%s: the login goes to %d, want %d", x.name, to(x.login), x.want)
 		}
 	}
-	if m.isOn = false; to(l) != 0 || len(r.routes) > 0 {
-		t.Errorf("a login is relayed before the upgrade is finished, or %d routes are left", len(r.routes))
+	if len(r.routes) > 0 {
+		t.Errorf("%d routes are left, want none", len(r.routes))
 	}
 }
 

@@ -212,13 +212,12 @@ func eventOf(st *catalog.State, kind string, w warning.Warning, summary string, 
 	} else {
 		summary = fmt.Sprintf("%s (the same for %d other volumes)", strings.TrimSuffix(summary, "."), len(w.Likewise))
 	}
-	if s := w.Subject; st.KeepsEventArgs() {
-		a := event.Args{SubjectType: string(s.Type), Name: s.Name, Node: s.Node, Part: w.Part, Summary: summary}
-		if kind == began {
-			a.Why = e.Text
-		}
-		e.Args = a.Encode()
+	s := w.Subject
+	a := event.Args{SubjectType: string(s.Type), Name: s.Name, Node: s.Node, Part: w.Part, Summary: summary}
+	if kind == began {
+		a.Why = e.Text
 	}
+	e.Args = a.Encode()
 	return e
 }
 

@@ -2,7 +2,6 @@ package notify
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -40,8 +39,8 @@ type leader struct {
 	now   time.Time
 }
 
-func newLeader(t *testing.T, upgraded int) *leader {
-	return &leader{newWorld(t, upgraded), newAlarmTracker(), time.Unix(1e9, 0)}
+func newLeader(t *testing.T) *leader {
+	return &leader{newWorld(t), newAlarmTracker(), time.Unix(1e9, 0)}
 }
 
 // lasts lets some warnings be present for longer than any delay. It returns the texts of the events that say in that
@@ -64,11 +63,7 @@ func (l *leader) lasts(present ...warning.Warning) (begun, ended []string) {
 	return begun, ended
 }
 
-// unfinished is the version of a cluster that has alarms, but cannot store their severities.
-const unfinished = catalog.SeveritySince - 1
-
-// TestTwoProblems: people are told of a second problem while they know of a similar one, and of the end of each. That
-// is also true before the upgrade is finished.
+// TestTwoProblems: people are told of a second problem while they know of a similar one, and of the end of each.
 func TestTwoProblems(t *testing.T) {
 	hold := func(h warning.ResyncLimit) warning.Warning {
 		return warning.ResyncThrottled.About(warning.Cluster(), h)
@@ -95,36 +90,32 @@ func TestTwoProblems(t *testing.T) {
 		"paused and limited":  {hold(warning.ResyncLimit{Limit: 1 << 20}), hold(warning.ResyncLimit{Paused: true})},
 		"leftovers of a node": {leftover("vm1"), leftover("vm2")},
 	} {
-		for _, version := range []int{unfinished, catalog.Version} {
-			t.Run(fmt.Sprint(name, version), func(t *testing.T) {
-				w, a, b := newLeader(t, version), c[:1], c[1:]
-				for i, step := range []struct{ present, begun, ended []warning.Warning }{
-					{a, a, nil}, {slices.Concat(b, a), b, nil}, {b, nil, a}, {a, a, b}, {b, b, a}, {nil, nil, b},
-				} {
-					begun, ended := w.lasts(step.present...)
-					if !slices.Equal(begun, warning.Texts(step.begun)) ||
-						!slices.Equal(ended, warning.Texts(step.ended)) {
-						t.Fatalf("step %d: begun %q, ended %q", i, begun, ended)
-					}
+		t.Run(name, func(t *testing.T) {
+			w, a, b := newLeader(t), c[:1], c[1:]
+			for i, step := range []struct{ present, begun, ended []warning.Warning }{
+				{a, a, nil}, {slices.Concat(b, a), b, nil}, {b, nil, a}, {a, a, b}, {b, b, a}, {nil, nil, b},
+			} {
+				begun, ended := w.lasts(step.present...)
+				if !slices.Equal(begun, warning.Texts(step.begun)) ||
+					!slices.Equal(ended, warning.Texts(step.ended)) {
+					t.Fatalf("step %d: begun %q, ended %q", i, begun, ended)
 				}
-			})
-		}
+			}
+		})
 	}
 }
 
 // TestWorse: people who know that a disk is almost full are told once more when it is full. They are not told when it
 // is only almost full again, but they are when it is full a second time.
 func TestWorse(t *testing.T) {
-	for _, version := range []int{unfinished, catalog.Version} {
-		w := newLeader(t, version)
-		for i, c := range []struct {
-			cause warning.StateCause
-			want  int
-		}{{warning.StateLow, 1}, {warning.StateFull, 1}, {warning.StateLow, 0}, {warning.StateFull, 1}} {
-			if begun, ended := w.lasts(stateDisk(c.cause)); len(begun) != c.want || len(ended) > 0 ||
-				len(w.State().Alarms) != 1 {
-				t.Fatalf("version %d, step %d: begun %q, ended %q", version, i, begun, ended)
-			}
+	w := newLeader(t)
+	for i, c := range []struct {
+		cause warning.StateCause
+		want  int
+	}{{warning.StateLow, 1}, {warning.StateFull, 1}, {warning.StateLow, 0}, {warning.StateFull, 1}} {
+		if begun, ended := w.lasts(stateDisk(c.cause)); len(begun) != c.want || len(ended) > 0 ||
+			len(w.State().Alarms) != 1 {
+			t.Fatalf("step %d: begun %q, ended %q", i, begun, ended)
 		}
 	}
 }
@@ -132,7 +123,7 @@ func TestWorse(t *testing.T) {
 // TestEachKindBecomesWorse: only the severity decides whether people are told again, and another text does not. A new
 // leader knows the severity that they were told of.
 func TestEachKindBecomesWorse(t *testing.T) {
-	w := newLeader(t, catalog.Version)
+	w := newLeader(t)
 	for i, c := range []struct{ severity, want int }{{1, 1}, {1, 0}, {2, 1}, {2, 0}, {1, 0}, {2, 1}} {
 		var all []warning.Warning
 		for _, row := range warning.Table() {
@@ -146,9 +137,7 @@ func TestEachKindBecomesWorse(t *testing.T) {
 	}
 }
 
-// TestUpgrade: an alarm that an older release has begun causes no second message, before or after `upgrade finish`.
-// Before that command the catalog has only what the older release can read, so one of its nodes can lead again.
-func TestUpgrade(t *testing.T) {
+func TestAlarmThatAnOlderReleaseHasStoredCausesNoSecondMessage(t *testing.T) {
 	older := []catalog.Alarm{
 		{Kind: "pool-full", Subject: "node node1",
 			Text: "pool /mnt/disk 1 of node node1 is almost full: 1 MiB are free"},
@@ -159,7 +148,7 @@ func TestUpgrade(t *testing.T) {
 	}
 	present := []warning.Warning{full("/mnt/disk 1", true), inSync("vm1", 2), stopped("daily_db"),
 		leftOut("vm1", "hourly"), stateDisk(warning.StateFails)}
-	w := newLeader(t, unfinished)
+	w := newLeader(t)
 	delivered := func(when string, want int) {
 		t.Helper()
 		if begun, ended := w.lasts(present...); len(begun) != want || len(ended) > 0 {
@@ -167,25 +156,10 @@ func TestUpgrade(t *testing.T) {
 		}
 	}
 	w.must(catalog.SetAlarms{Begin: older})
-	before := w.State().Alarms
-	if delivered("half-way", 0); !maps.Equal(w.State().Alarms, before) {
-		t.Fatalf("the alarms have changed: %+v", w.State().Alarms)
-	}
+	delivered("after the upgrade", 0)
 	present[1] = inSync("vm1", 1)
 	present = append(present, full("/p", false))
 	delivered("one is worse, and one is new", 2)
-	for _, key := range []string{"replica-missing volume vm1", "pool-full pool /p of node node1"} {
-		if a, ok := w.State().Alarms[key]; !ok || a.Severity != 0 {
-			t.Fatalf("an older leader would not find %q in %+v", key, w.State().Alarms)
-		}
-	}
-
-	if w.apply(catalog.SetAlarms{Begin: []catalog.Alarm{{Kind: "clock", Severity: 1}}}) == nil {
-		t.Error("the catalog takes a severity before the upgrade is finished")
-	}
-
-	w.must(catalog.FinishUpgrade{To: catalog.Version})
-	delivered("finished", 0)
 	for _, a := range w.State().Alarms {
 		if a.Severity == 0 {
 			t.Errorf("%+v is still in the older form", a)

@@ -67,7 +67,7 @@ func (n *Notifier) SendTest(ctx context.Context, r catalog.Receiver, m Message) 
 	n.contacts[r.Name] = deliveryRecord{c, settings(r)}
 	n.mu.Unlock()
 	switch {
-	case err == nil && schedule.Age(r.Reached, now) >= reachedEvery && n.Cluster.State().MayRecordReached():
+	case err == nil && schedule.Age(r.Reached, now) >= reachedEvery:
 		// If this catalog command fails, it is retried after the next message.
 		note := catalog.SetReceiverReached{Name: r.Name, Added: r.Added, At: now.UTC()}
 		if err := n.Cluster.Propose(ctx, note); err != nil {

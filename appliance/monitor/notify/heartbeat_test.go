@@ -23,7 +23,7 @@ type beating struct {
 }
 
 func newBeating(t *testing.T) *beating {
-	w := &beating{world: newWorld(t, catalog.Version), on: map[string]*Heartbeat{}, serves: true,
+	w := &beating{world: newWorld(t), on: map[string]*Heartbeat{}, serves: true,
 		calls: map[string]int{}}
 	ctx, cancel := context.WithCancel(t.Context())
 	var work sync.WaitGroup

@@ -25,7 +25,7 @@ type watchedReceiver struct {
 }
 
 func newWatchedReceiver(t *testing.T, least string) watchedReceiver {
-	w := newWorld(t, catalog.Version)
+	w := newWorld(t)
 	w.must(catalog.PutReceiver{Receiver: receiverAt(formerAddress, least)})
 
 	n := New(Config{Cluster: node{w, "a"}, Sender: "a", Log: slog.New(slog.DiscardHandler),
@@ -60,7 +60,7 @@ func (w watchedReceiver) change(command catalog.Body) {
 
 	var announcement catalog.AddEvents
 	for _, e := range reductions.Events("user boss", reductions.Of(command, before, after)) {
-		announcement.Events = append(announcement.Events, events.Entry(before, e, time.Now()))
+		announcement.Events = append(announcement.Events, events.Entry(e, time.Now()))
 	}
 
 	w.must(catalog.Batch{command, announcement})

@@ -13,7 +13,7 @@ import (
 // TestNameInMail: the subject and the text have the name of the cluster, which cannot add a header.
 func TestNameInMail(t *testing.T) {
 	for name, want := range map[string]string{"": "", "Büro <Süd>": "[Büro <Süd>] ", "a\r\nBcc: b": "[a Bcc: b] "} {
-		w := newWorld(t, catalog.Version)
+		w := newWorld(t)
 		w.must(catalog.SetClusterName{Name: name})
 		r := catalog.Receiver{Name: "ops", Form: "mail", To: "ops@example.com"}
 		w.must(catalog.PutReceiver{Receiver: catalog.Receiver{Name: r.Name, Form: r.Form, URL: "smtps://x"}})

@@ -55,7 +55,7 @@ func TestEveryEventIsExplained(t *testing.T) {
 		for _, row := range section.Rows {
 			e := event.Event{Kind: row.Kind, Node: ids.Node{1}, Volume: ids.Volume{1}, Args: event.Args{Node: "pve1",
 				Volume: "vm1", Pool: byID, Name: "pve1", Why: "why"}}
-			entry := events.Entry(st, e, time.Now())
+			entry := events.Entry(e, time.Now())
 			bare := entry
 			bare.Args = ""
 			for _, x := range []catalog.Event{entry, bare} {
@@ -113,7 +113,7 @@ func TestSharedEntryNamesAllGuests(t *testing.T) {
 	for _, kind := range []event.Kind{event.VolumeWaits, event.ResyncFailed, event.DiskError} {
 		e := event.Event{Kind: kind, Node: ids.Node{1}, Volume: ids.Volume{2},
 			Args: event.Args{Node: "pve1", Volume: "vm2", MoreVolumes: []string{"vm1", "gone"}}}
-		r := explained(st, f, true, events.Entry(st, e, time.Now())).Reports[0]
+		r := explained(st, f, true, events.Entry(e, time.Now())).Reports[0]
 		if strings.Join(r.Guests, ", ") != "vm2, guest 101 (web), gone" ||
 			strings.Count(r.Text, "2 more volumes") != 1 {
 			t.Errorf("%s: %+v", kind, r)
@@ -125,7 +125,7 @@ func TestSharedEntryNamesAllGuests(t *testing.T) {
 func TestLossHasNoReassurance(t *testing.T) {
 	st, f := oneGuest()
 	for kind, want := range map[event.Kind]bool{event.Unreadable: false, event.ReplicaRepaired: true} {
-		m := explained(st, f, true, events.Entry(st, event.Event{Kind: kind, Volume: ids.Volume{1}}, time.Now()))
+		m := explained(st, f, true, events.Entry(event.Event{Kind: kind, Volume: ids.Volume{1}}, time.Now()))
 		if strings.Contains(m.Text(), "The cluster now: ") != want {
 			t.Error(m.Text())
 		}

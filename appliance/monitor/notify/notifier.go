@@ -91,10 +91,9 @@ func (n *Notifier) Loops() []base.Loop {
 	}, n.lastMessageLoop()}
 }
 
-// isActive tells whether this node has to send messages now: Raft has elected it, and the releases of all nodes support
-// receivers and alarms. It does not wait for the take-over (base.Leads), because people most need a message when no
-// node can take over.
-func (n *Notifier) isActive() bool { return n.Cluster.Leads() && n.Cluster.State().MayNotify() }
+// isActive tells whether this node has to send messages now, because Raft has elected it. It does not wait for the
+// take-over (base.Leads), because people most need a message when no node can take over.
+func (n *Notifier) isActive() bool { return n.Cluster.Leads() }
 
 // updateAlarms reads the warnings, and records in the catalog which alarms begin or end. If that fails, a later poll
 // finds the same changes again.

@@ -118,18 +118,18 @@ func (w *world) event(kind string, texts ...string) {
 	w.must(catalog.AddEvents{Events: all})
 }
 
-// newWorld returns a cluster whose upgrade was finished to a certain version. Node a leads.
-func newWorld(t *testing.T, upgraded int) *world {
+// newWorld returns a cluster that node a leads.
+func newWorld(t *testing.T) *world {
 	w := &world{t: t, st: catalog.Empty(), leads: "a"}
 	w.must(catalog.Bootstrap{Cluster: ids.NewCluster(), Lineage: ids.NewLineage(), Admin: make([]byte, 32)})
 	w.must(catalog.PutNode{Node: catalog.Node{ID: ids.NewNode(), Name: "node1", Version: catalog.Version}})
-	w.must(catalog.FinishUpgrade{To: upgraded})
+	w.must(catalog.FinishUpgrade{To: catalog.Version})
 	return w
 }
 
 // begin runs a Notifier on each of the nodes a and b.
 func begin(t *testing.T, least string) *world {
-	w := newWorld(t, catalog.Version)
+	w := newWorld(t)
 	w.must(catalog.PutReceiver{Receiver: catalog.Receiver{Name: "ops", Form: "webhook", URL: "https://x",
 		MinLevel: least}})
 	ctx, cancel := context.WithCancel(t.Context())

@@ -14,7 +14,7 @@ import (
 
 // twoNodes have an office network, the bridge of Docker, a cable in their files, and one that they do not use.
 func twoNodes() (*catalog.State, map[ids.Node]Report) {
-	st := &catalog.State{Upgraded: catalog.ListeningSince, Nodes: map[ids.Node]catalog.Node{}}
+	st := &catalog.State{Upgraded: catalog.Version, Nodes: map[ids.Node]catalog.Node{}}
 	reports := map[ids.Node]Report{}
 	for _, i := range []byte{1, 2} {
 		at := func(format string) string { return fmt.Sprintf(format, i) }
@@ -100,6 +100,4 @@ func TestPortFor(t *testing.T) {
 	expect("off with clients", false, 0, 0, api.ErrConflict)
 	expect("another port with clients", true, 2049, 0, api.ErrConflict)
 	expect("again", true, 0, 2050, nil)
-	st.Upgraded--
-	expect("during an upgrade", true, 0, 0, api.ErrConflict)
 }

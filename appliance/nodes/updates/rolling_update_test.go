@@ -9,7 +9,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health"
-	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -298,7 +297,6 @@ func TestUpdateIsRefusedIfItCouldNotEnd(t *testing.T) {
 		"node w is dead":      func(s *site) { s.machine("w").cutPower(9) },
 		"is not in sync":      func(s *site) { s.machine("b").resyncTicks = 9 },
 		"b is in maintenance": func(s *site) { s.state.Maintenance = s.machine("b").id() },
-		"release of b":        func(s *site) { s.state.Nodes[ids.Node{'b'}] = catalog.Node{Name: "b", Version: 20} },
 		"the recovery sheet":  func(s *site) { s.loseKeyServer("b") },
 		"no node is an appliance": func(s *site) {
 			for _, m := range s.machines {

@@ -109,26 +109,25 @@ func TestKeysThatDoNotCount(t *testing.T) {
 	})
 }
 
-// TestLeakedKey: a sheet that was changed before the upgrade was finished has a warning until the next one.
+// TestLeakedKey: a sheet that a release before 0.3.0 has changed has a warning until the next one.
 func TestLeakedKey(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
-		w := newWorldOf(t, 2, catalog.RenewalSince-1)
-		anyHas := w.keepRings()
+		w := newWorld(t, 2)
+		w.keepRings()
 		for _, m := range w.machines {
 			m.manager.cfg.Local.MadeWith, m.pool.MadeWith = "", ""
 		}
-		if mayChangeKey(w.State()) == nil {
-			t.Error("the sheet can be changed")
+
+		// Such a release saves the new key in state directories that the former key decrypts.
+		key := recoverykey.New()
+		w.sheets, w.age[key.ID()] = append(w.sheets, key), len(w.age)+1
+		w.Do(catalog.SetDiskEncryption{Key: string(key.ID()), Was: w.State().DiskEncryption.Key})
+		for _, m := range w.machines {
+			if err := m.manager.cfg.Local.Ring.Prefer(key, true); err != nil {
+				t.Fatal(err)
+			}
 		}
-		w.newSheet() // as a leader of the former release does
-		if w.run(); !anyHas(w.sheets[0]) || w.machines[0].clients != nil {
-			t.Error("the former release would not find the key, or would not keep the list of clients")
-		}
-		for _, n := range w.State().NodesByName() {
-			n.Version = catalog.Version
-			w.Do(catalog.PutNode{Node: n})
-		}
-		w.Do(catalog.FinishUpgrade{To: catalog.Version})
+
 		w.run()
 		w.wantExposed(warning.KeyLeaked)
 		w.newSheet()

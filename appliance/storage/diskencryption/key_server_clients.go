@@ -42,9 +42,6 @@ func clientsOf(st *catalog.State) (all []netip.Addr) {
 // allowClients restricts this node's key server to the nodes' addresses, once every other node with an encrypted state
 // directory has reported its source addresses.
 func (p *keySync) allowClients(ctx context.Context) {
-	if !p.mayReencrypt() {
-		return
-	}
 	p.noteSourceAddresses(ctx)
 	if !slices.ContainsFunc(p.st.PresentNodes(), func(n catalog.Node) bool {
 		l := p.st.DiskEncryption.NodeStatus[n.ID]

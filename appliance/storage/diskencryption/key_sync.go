@@ -113,7 +113,7 @@ func (p *keySync) fetchRecoveryKeys(ctx context.Context) bool {
 		return false
 	}
 	local := p.cfg.Local
-	err := ring.Prefer(key, local.MadeWith == key.ID() || !p.mayReencrypt())
+	err := ring.Prefer(key, local.MadeWith == key.ID())
 	if p.keys = ring.All(); !p.succeeds(warning.NotBound, "", err) {
 		return false
 	}
@@ -121,18 +121,10 @@ func (p *keySync) fetchRecoveryKeys(ctx context.Context) bool {
 		luks.Request{Op: luks.HoldKey})
 }
 
-// mayReencrypt reports whether the state directory may be re-encrypted. It is false until the cluster has finished its
-// upgrade to catalog.RenewalSince, because until then the node could still be downgraded to a release that looks for
-// its recovery keys only in the state directory.
-func (p *keySync) mayReencrypt() bool { return p.st.Upgraded >= catalog.RenewalSince }
-
 // noteExposed records whether the state directory, and which pools, may still be decrypted with a former recovery key.
 // The header of an absent pool cannot be read, so the pool counts as exposed if it was exposed before, or if the
 // recovery key has changed.
 func (p *keySync) noteExposed() {
-	if !p.mayReencrypt() {
-		return
-	}
 	was, key := p.lock, p.keys[0]
 	p.lock.Stale, p.lock.Leaked, p.lock.Exposed = p.cfg.Local.isStale(key), p.cfg.Local.hasLeaked(key), nil
 	for _, known := range p.self.Pools {

@@ -38,7 +38,7 @@ func (m *Manager) inputDigest(st *catalog.State) string {
 	return fmt.Sprint(st.UnlockPolicyOf(self).Digest(), st.UnboundNodes(), st.DiskEncryption.NodeStatus[self.ID],
 		self.Pools,
 		m.cfg.Pools(),
-		hasKey, local.isAlmostFull(), st.Upgraded, clientsOf(st))
+		hasKey, local.isAlmostFull(), clientsOf(st))
 }
 
 func (m *Manager) withSyncLock(ctx context.Context, do func() error) error {

@@ -58,10 +58,8 @@ type machine struct {
 	beforeDrop func() error // is called before a note is dropped
 }
 
-func newWorld(t *testing.T, storage int) *world { return newWorldOf(t, storage, catalog.Version) }
-
-func newWorldOf(t *testing.T, storage, version int) *world {
-	w := &world{t: t, Cluster: memcluster.New(t, memcluster.Shape{Storage: storage, Witness: true, Version: version}),
+func newWorld(t *testing.T, storage int) *world {
+	w := &world{t: t, Cluster: memcluster.New(t, memcluster.Shape{Storage: storage, Witness: true}),
 		sheets: []recoverykey.Key{recoverykey.New()}, age: map[recoverykey.ID]int{}}
 	w.Do(catalog.SetDiskEncryption{Key: string(w.sheets[0].ID())})
 	for _, n := range w.Nodes {

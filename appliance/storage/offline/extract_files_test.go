@@ -97,7 +97,7 @@ func TestReusedExtentIsNeverPassedOffAsTheOldFile(t *testing.T) {
 			n.do("files", peer.Command{Kind: peer.Reset, Spec: n.store.MetadataDirs()[0].Replicas()[0]})
 		}},
 		"a restored catalog without the share": {"a b", func(n *node) {
-			n.state = &catalog.State{Lineage: ids.NewLineage(), Upgraded: catalog.PoolMetadataSince, Index: 7}
+			n.state = &catalog.State{Lineage: ids.NewLineage(), Upgraded: catalog.Version, Index: 7}
 			n.save()
 		}},
 		"a damaged record": {"a? b?", func(n *node) { n.corrupt("PMSZERO") }},
@@ -222,23 +222,6 @@ func TestShareKeepsLinksAndAttributes(t *testing.T) {
 		n.corrupt("data of c")
 		n.expectFiles("", "a b c? dir/c?")
 	})
-}
-
-func TestNothingIsSavedBeforeTheUpgradeIsFinished(t *testing.T) {
-	n := newNode(t, false)
-	n.state.Upgraded = catalog.PoolMetadataSince - 1
-	n.createShare()
-	n.save()
-	n.reuse()
-
-	if _, err := os.Stat(filepath.Join(n.path, "metadata")); err == nil {
-		t.Error("expected no metadata, but the directory exists")
-	}
-
-	to, _ := n.extract(Request{Volume: idOf("files").String()}, Options{})
-	if !bytes.Equal(readFile(t, to), n.images[dataset{"files", ""}]) {
-		t.Error("expected the image of the share by its id, got other bytes")
-	}
 }
 
 func TestFailingLogTakesNoSpaceAndRecovers(t *testing.T) {

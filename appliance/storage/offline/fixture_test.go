@@ -61,7 +61,7 @@ func newNode(t testing.TB, isDevice bool) *node {
 // newNodeWithDevice returns a node whose pool is on a device of a size, or in a directory if that is 0.
 func newNodeWithDevice(t testing.TB, size int64) *node {
 	n := &node{t: t, path: t.TempDir(), dir: t.TempDir(), images: map[dataset][]byte{}}
-	n.state = &catalog.State{Cluster: ids.NewCluster(), Lineage: ids.NewLineage(), Upgraded: catalog.PoolMetadataSince,
+	n.state = &catalog.State{Cluster: ids.NewCluster(), Lineage: ids.NewLineage(), Upgraded: catalog.Version,
 		Epoch:   1,
 		Volumes: map[ids.Volume]catalog.Volume{}, Snapshots: map[ids.Volume][]catalog.Snapshot{},
 		Trees: map[ids.Volume]*filetree.Tree{}}

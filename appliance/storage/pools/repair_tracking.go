@@ -53,7 +53,7 @@ func (p *Pools) updateRepairs() error {
 }
 
 // update adds the repairs that pools have newly reported, and forgets a repair once all volumes in its pool have been
-// scrubbed. It saves the result in the file if the cluster has been upgraded to catalog.RepairedPoolsSince.
+// scrubbed. It saves the result in the file.
 func (r *repairTracker) update(file string, pools []replica.PoolInfo, st *catalog.State, now time.Time) (err error) {
 	next := map[ids.Pool]time.Time{}
 	if r.began.IsZero() {
@@ -80,7 +80,7 @@ func (r *repairTracker) update(file string, pools []replica.PoolInfo, st *catalo
 	r.mu.Lock()
 	r.open = next
 	r.mu.Unlock()
-	if err != nil || maps.EqualFunc(next, r.saved, time.Time.Equal) || st.MayWrite(catalog.RepairedPoolsSince) != nil {
+	if err != nil || maps.EqualFunc(next, r.saved, time.Time.Equal) {
 		return err
 	}
 	b, err := json.Marshal(next)

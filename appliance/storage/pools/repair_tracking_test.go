@@ -1,7 +1,6 @@
 package pools
 
 import (
-	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -35,11 +34,7 @@ func TestRepairAwaitsScrub(t *testing.T) {
 	scrub(1, now.Add(-time.Second))
 	scrub(2, now.Add(-time.Second))
 	expect("after the repair", true, true)
-	if _, err := os.Stat(file); err == nil {
-		t.Error("the file is written before the upgrade is finished")
-	}
-	st.Upgraded = catalog.Version
-	expect("after the upgrade", true, true)
+	expect("a while later", true, true)
 	p, open = &Pools{}, nil
 	expect("after a restart", true, true)
 	scrub(1, now)

@@ -43,7 +43,7 @@ func TestPlanPromisesAccessOnlyToVolumesThatHostsCanUse(t *testing.T) {
 			v.State, listed.InSync = controller.Draining, listed.InSync[1:]
 		}, paused, false},
 	} {
-		w := newWorld(t, catalog.Version)
+		w := newWorld(t)
 		w.dead[w.old.Pool] = true
 
 		now, g := w.manager().observe(t.Context(), scope{w.State().Nodes[w.old.Node], w.old.Pool})

@@ -54,7 +54,7 @@ func TestNodeRemoveLosesNoLastCopy(t *testing.T) {
 	for _, data := range allUniqueData() {
 		t.Run(data.name, func(t *testing.T) {
 			vtime.Test(t, func(t *testing.T) {
-				w := newWorld(t, catalog.Version)
+				w := newWorld(t)
 				data.add(w)
 				w.dead[w.old.Pool] = true
 

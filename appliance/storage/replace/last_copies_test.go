@@ -113,7 +113,7 @@ func eachLastCopy(t *testing.T, test func(*testing.T, *world, wayOut, api.LastCo
 		for _, data := range allUniqueData() {
 			t.Run(name+"/"+data.name, func(t *testing.T) {
 				vtime.Test(t, func(t *testing.T) {
-					w := newWorld(t, catalog.Version)
+					w := newWorld(t)
 					data.add(w)
 					w.dead[w.old.Pool] = true
 
@@ -204,7 +204,7 @@ func TestRemovalStopsAtALastCopyThatAppearsLater(t *testing.T) {
 	for name, way := range waysOut() {
 		t.Run(name, func(t *testing.T) {
 			vtime.Test(t, func(t *testing.T) {
-				w := newWorld(t, catalog.Version)
+				w := newWorld(t)
 				w.addSnapshotOnOld("vm")
 				w.dead[w.old.Pool], w.rebuildsLost = true, true
 
@@ -233,7 +233,7 @@ func TestRemovalStopsAtALastCopyThatAppearsLater(t *testing.T) {
 
 func TestRemovalWaitsWhileTheOtherCopyIsAway(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
-		w, way := newWorld(t, catalog.Version), waysOut()["pool replace"]
+		w, way := newWorld(t), waysOut()["pool replace"]
 		other := w.Volume("old", 1<<20, w.Nodes[2], w.Nodes[1]).Replicas[1]
 		w.trash("old")
 
@@ -251,7 +251,7 @@ func TestRemovalWaitsWhileTheOtherCopyIsAway(t *testing.T) {
 }
 
 func TestDrainAndSpareDiskDoNotPassOverALastCopy(t *testing.T) {
-	w := newWorld(t, catalog.Version)
+	w := newWorld(t)
 	w.addSnapshotOnOld("vm")
 	w.dead[w.old.Pool] = true
 
@@ -269,7 +269,7 @@ func TestDrainAndSpareDiskDoNotPassOverALastCopy(t *testing.T) {
 }
 
 func TestPlanOffersNoMoveWithoutADestination(t *testing.T) {
-	w := newWorld(t, catalog.Version)
+	w := newWorld(t)
 	all := w.Volume("all", 1<<20, w.Nodes...)
 
 	plan := w.preview()

@@ -52,7 +52,7 @@ func TestNoWayBack(t *testing.T) {
 	} {
 		for _, isDead := range []bool{false, true} {
 			vtime.Test(t, func(t *testing.T) {
-				w := newWorld(t, catalog.Version)
+				w := newWorld(t)
 				w.putPools(append(slices.Clone(w.State().Nodes[w.old.Node].Pools),
 					catalog.Pool{ID: ids.NewPool(), Path: "/plain"}))
 				w.encrypt(true, w.old.Pool)
@@ -72,7 +72,7 @@ func TestNoWayBack(t *testing.T) {
 func TestFormerUnencryptedPool(t *testing.T) {
 	for _, c := range []struct{ isDead, isPlain bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
 		vtime.Test(t, func(t *testing.T) {
-			w := newWorld(t, catalog.Version)
+			w := newWorld(t)
 			if c.isPlain {
 				w.encrypt(true)
 			} else {
@@ -92,7 +92,7 @@ func TestFormerUnencryptedPool(t *testing.T) {
 func TestDiskIsNotWasted(t *testing.T) {
 	for _, isDead := range []bool{false, true} {
 		vtime.Test(t, func(t *testing.T) {
-			w := newWorld(t, catalog.Version)
+			w := newWorld(t)
 			w.encrypt(false)
 			w.dead[w.old.Pool] = isDead
 			_, err := w.manager().ReplacePool(t.Context(), "", "node3", api.ReplacePool{Pool: "/pool", By: "/new"})

@@ -95,7 +95,7 @@ func TestPlanEvacuation(t *testing.T) {
 			x := *v
 			x.ID, x.Name = ids.Volume{15: 2}, "old"
 			st.Trash = map[ids.Volume]catalog.TrashedVolume{x.ID: {Volume: x}}
-		}, space: freeSpace, wantText: "a replica of old, which is in the trash"},
+		}, space: freeSpace, left: 2},
 		{what: "it has nothing", change: func(_ *catalog.State, v *catalog.Volume) {
 			v.Replicas, v.InSync = v.Replicas[1:], v.InSync[1:]
 		}},

@@ -4,13 +4,12 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/health/capacity"
-	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
 func TestDrainNeedsSpaceOnlyForAllocatedData(t *testing.T) {
-	w := newWorld(t, catalog.Version)
+	w := newWorld(t)
 	st, _, g := w.manager().gatherFacts(t.Context(), scope{node: w.State().Nodes[w.old.Node]}, false)
 	for i := range g.space {
 		g.space[i].Free = 8192

@@ -48,7 +48,7 @@ func TestPlanTrash(t *testing.T) {
 		on                    []byte
 		broken                byte
 		hasSpace, awake, snap bool
-		yes, older, ofANode   bool
+		yes                   bool
 		want                  string
 	}{
 		{what: "another node has room", on: []byte{1, 2}, hasSpace: true, want: "wakes"},
@@ -61,8 +61,6 @@ func TestPlanTrash(t *testing.T) {
 		{what: "the other copy is on a dead disk", on: []byte{1, 2}, broken: 2, want: "refused"},
 		{what: "only this copy has a snapshot", on: []byte{1, 2}, snap: true, want: "refused"},
 		{what: "the only copy is dead, and may go", on: []byte{1}, broken: 1, yes: true, want: "purges"},
-		{what: "the upgrade is not finished", on: []byte{1, 2}, hasSpace: true, older: true, want: "refused"},
-		{what: "the same, for a node", on: []byte{1, 2}, hasSpace: true, older: true, ofANode: true, want: "nothing"},
 	} {
 		st, g := threeNodes()
 		v := volume(1, "old", c.on...)
@@ -77,12 +75,6 @@ func TestPlanTrash(t *testing.T) {
 		}
 		if c.hasSpace {
 			g.space[2].Free = 100
-		}
-		if c.older {
-			st.Upgraded = catalog.BatchSince - 1
-		}
-		if c.ofANode {
-			g.pool = ids.Pool{}
 		}
 		g.broken[ids.Pool{c.broken}], g.purge = true, c.yes
 		plan, err := planEvacuation(st, g)

@@ -62,7 +62,7 @@ func TestReplacementIsNotDoneWithoutEvidence(t *testing.T) {
 				return
 			}
 
-			w, _ := j.begin(t, 0, true)
+			w, _ := j.begin(t, true)
 			cause(w)
 			if out := j.repeat(w); out.Done {
 				t.Errorf("%s: got %+v, want that the replacement waits", situation, out)
@@ -77,7 +77,7 @@ func TestReplacementIsNotDoneWithoutEvidence(t *testing.T) {
 
 func TestReplacementWaitsForSnapshotThatIsOutOfReach(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
-		j, w := jobs()[1], newWorld(t, 0)
+		j, w := jobs()[1], newWorld(t)
 		v := w.vm()
 		other := v.Replicas[1].Pool
 		w.Do(catalog.TakeSnapshot{Epoch: w.State().Epoch, Group: ids.New(), Time: time.Now(), Name: "monday",
@@ -101,7 +101,7 @@ func TestReplacementWaitsForSnapshotThatIsOutOfReach(t *testing.T) {
 func TestMovedReplicaHasNoBytesLeft(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
 		j := jobs()[0]
-		w, _ := j.begin(t, 0, true)
+		w, _ := j.begin(t, true)
 
 		before := w.vm()
 		w.used = capacity.UsedFrom(map[ids.Node][]replica.SpaceUsage{before.Replicas[1].Node: {
@@ -126,7 +126,7 @@ func TestRenamedDiskDoesNotCountAsRemoved(t *testing.T) {
 	for _, j := range []job{jobs()[0], jobs()[3]} {
 		for _, finish := range []bool{false, true} {
 			vtime.Test(t, func(t *testing.T) {
-				w, _ := j.begin(t, 0, finish)
+				w, _ := j.begin(t, finish)
 				w.isPaused = true
 				w.pass(time.Minute)
 				w.renameOld("/renamed")
@@ -148,7 +148,7 @@ func TestRenamedDiskDoesNotCountAsRemoved(t *testing.T) {
 func TestDiskThatGetsThePathOfAnEmptiedOneIsLeftAlone(t *testing.T) {
 	for _, j := range []job{jobs()[0], jobs()[3]} {
 		vtime.Test(t, func(t *testing.T) {
-			w, _ := j.begin(t, 0, true)
+			w, _ := j.begin(t, true)
 			w.renameOld("/renamed", catalog.Pool{ID: ids.NewPool(), Path: "/pool"})
 
 			out, err := j.call(t.Context(), w.manager(), api.NewRequest(), true)

@@ -52,9 +52,9 @@ func eachJob(t *testing.T, test func(*testing.T, job)) {
 }
 
 // begin makes the first call of a job in a new world.
-func (j job) begin(t *testing.T, version int, finish bool) (*world, api.Emptying) {
+func (j job) begin(t *testing.T, finish bool) (*world, api.Emptying) {
 	t.Helper()
-	w := newWorld(t, version)
+	w := newWorld(t)
 	w.dead[w.old.Pool] = j.isDead
 	out, err := j.call(t.Context(), w.manager(), api.NewRequest(), finish)
 	if err != nil || out.Done {
@@ -86,7 +86,7 @@ func (j job) checkDone(w *world, when string) {
 func TestLeaderFinishes(t *testing.T) {
 	eachJob(t, func(t *testing.T, j job) {
 		for n, hasDied := 0, true; hasDied; n++ {
-			w, out := j.begin(t, 0, true)
+			w, out := j.begin(t, true)
 			if !out.Finishes {
 				t.Fatalf("%+v", out)
 			}
@@ -112,7 +112,7 @@ func TestLeaderFinishes(t *testing.T) {
 // TestClientDiesInItsCall: the removal is recorded although the context of the call has ended.
 func TestClientDiesInItsCall(t *testing.T) {
 	eachJob(t, func(t *testing.T, j job) {
-		w := newWorld(t, 0)
+		w := newWorld(t)
 		w.dead[w.old.Pool] = j.isDead
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -128,7 +128,7 @@ func TestClientDiesInItsCall(t *testing.T) {
 // TestClientTakesTheSteps: the leader leaves the last step to a client that waits, so that this gets its answer.
 func TestClientTakesTheSteps(t *testing.T) {
 	eachJob(t, func(t *testing.T, j job) {
-		w, out := j.begin(t, 0, true)
+		w, out := j.begin(t, true)
 		for n := 0; !out.Done; n++ {
 			had := w.hasOld()
 			if w.pass(time.Second); w.hasOld() != had || n == 20 {
@@ -156,7 +156,7 @@ func TestCancelBeforeEachCommand(t *testing.T) {
 
 // cancelBefore cancels a job before the leader's command with the number n. It returns false if there is none.
 func cancelBefore(t *testing.T, j job, n int, atNextLeader bool) bool {
-	w, _ := j.begin(t, 0, true)
+	w, _ := j.begin(t, true)
 	var answer chan error
 	var had, wasClosed bool // when the admin got the answer
 	w.before(n, func() {
@@ -191,7 +191,7 @@ func cancelBefore(t *testing.T, j job, n int, atNextLeader bool) bool {
 // What was cancelled meanwhile is not removed.
 func TestStepDoesNotRecordRemovalAgain(t *testing.T) {
 	eachJob(t, func(t *testing.T, j job) {
-		w, _ := j.begin(t, 0, true)
+		w, _ := j.begin(t, true)
 		w.isPaused = true
 		w.before(0, func() {
 			w.changeLeader()
@@ -225,10 +225,10 @@ func TestRemovalIsObsolete(t *testing.T) {
 	}
 	vtime.Test(t, func(t *testing.T) {
 		old := func(w *world) catalog.Pool { return catalog.Pool{ID: w.old.Pool, Path: "/pool"} }
-		w, _ := dead.begin(t, 0, true)
+		w, _ := dead.begin(t, true)
 		stays(w, old(w))
 
-		w, _ = dead.begin(t, 0, true)
+		w, _ = dead.begin(t, true)
 		for n := 0; w.hasOld() && n < 20; n++ {
 			w.pass(time.Second)
 		}

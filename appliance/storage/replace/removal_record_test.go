@@ -14,32 +14,30 @@ import (
 	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
-// TestNoOrderNoRemoval: the leader removes nothing after a call without finish, which --no-wait and older clients make,
-// nor before the upgrade is finished. The client finishes by repeating its call.
+// TestNoOrderNoRemoval: the leader removes nothing after a call without finish, which --no-wait makes. The client
+// finishes by repeating its call.
 func TestNoOrderNoRemoval(t *testing.T) {
-	for version, finish := range map[int]bool{catalog.Version: false, catalog.RemovalsSince - 1: true} {
-		eachJob(t, func(t *testing.T, j job) {
-			w, out := j.begin(t, version, finish)
-			if w.pass(time.Minute); out.Finishes || !w.hasOld() || len(w.closed) > 0 {
-				t.Fatalf("version %d: %+v, %+v", version, out, w.State().Nodes[w.old.Node])
+	eachJob(t, func(t *testing.T, j job) {
+		w, out := j.begin(t, false)
+		if w.pass(time.Minute); out.Finishes || !w.hasOld() || len(w.closed) > 0 {
+			t.Fatalf("got %+v and %+v, want the leader to remove nothing", out, w.State().Nodes[w.old.Node])
+		}
+		for n := 0; !out.Done; n++ {
+			var err error
+			out, err = j.call(t.Context(), w.manager(), api.NewRequest(), false)
+			if err != nil || n == 20 || len(w.State().Removals) > 0 {
+				t.Fatalf("got %+v and %v, want the repeated call to finish without a record", out, err)
 			}
-			for n := 0; !out.Done; n++ {
-				var err error
-				out, err = j.call(t.Context(), w.manager(), api.NewRequest(), finish)
-				if err != nil || n == 20 || len(w.State().Removals) > 0 {
-					t.Fatalf("version %d: %+v, %v", version, out, err)
-				}
-				w.pass(time.Second)
-			}
-			j.checkDone(w, "after the last call")
-		})
-	}
+			w.pass(time.Second)
+		}
+		j.checkDone(w, "after the last call")
+	})
 }
 
 // TestKeep: a call that keeps the node empties it, and ends an order to remove it.
 func TestKeep(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
-		w := newWorld(t, 0)
+		w := newWorld(t)
 		call := func(remove, finish bool) (api.Emptying, error) {
 			return w.manager().ReplaceNode(t.Context(), api.NewRequest(), "node3",
 				api.ReplaceNode{By: "node1", Remove: remove, Finish: finish})
@@ -66,7 +64,7 @@ func TestKeep(t *testing.T) {
 // TestLateCallOrdersNothing: a call that arrives again after a cancellation does not bring the order back.
 func TestLateCallOrdersNothing(t *testing.T) {
 	eachJob(t, func(t *testing.T, j job) {
-		w, request := newWorld(t, 0), api.NewRequest()
+		w, request := newWorld(t), api.NewRequest()
 		w.dead[w.old.Pool] = j.isDead
 		_, first := j.call(t.Context(), w.manager(), request, true)
 		cancelled := j.cancel(w)
@@ -94,7 +92,7 @@ func TestLeaderNeverPurges(t *testing.T) {
 		},
 	} {
 		vtime.Test(t, func(t *testing.T) {
-			w := newWorld(t, 0)
+			w := newWorld(t)
 			id := w.Volume("only", 1<<20, w.Nodes[2]).ID
 			if out, err := call(t.Context(), w.manager()); err != nil || !out.Finishes {
 				t.Fatalf("%s: %+v, %v", name, out, err)
@@ -121,7 +119,7 @@ func TestLeaderNeverPurges(t *testing.T) {
 func TestTasks(t *testing.T) {
 	for finish, kind := range map[bool]task.Kind{true: api.TaskReplace, false: api.TaskDrain} {
 		eachJob(t, func(t *testing.T, j job) {
-			w, _ := j.begin(t, 0, finish)
+			w, _ := j.begin(t, finish)
 			w.isPaused = true
 			for range 2 {
 				w.pass(time.Minute)

@@ -18,7 +18,7 @@ var spareOfNode3 = api.Spare{Node: "node3", Pool: "/pool", By: "/new"}
 
 // withSpare returns a world whose states are still unencrypted, and in which node3 has a spare disk.
 func withSpare(t *testing.T) *world {
-	w := newWorld(t, catalog.Version)
+	w := newWorld(t)
 	all, err := w.manager().CheckSpares(t.Context(), []api.Spare{spareOfNode3})
 	if err != nil {
 		t.Fatal(err)
@@ -143,14 +143,9 @@ func TestBadSpares(t *testing.T) {
 		"/pool of node3 is named twice":           {Node: "node3", Pool: "/pool", By: "/x"},
 		"is the disk that /pool is to move":       {Node: "node3", Pool: "/second", By: "/alias"},
 		"/second of node3 is an unencrypted pool": {Node: "node3", Pool: "/pool", By: "/second"},
-		"the upgrade to be finished":              {},
 	} {
 		vtime.Test(t, func(t *testing.T) {
-			version := catalog.Version
-			if bad == (api.Spare{}) {
-				version = catalog.SparesSince - 1
-			}
-			w := newWorld(t, version)
+			w := newWorld(t)
 			w.disks = map[string]string{"/alias": "/new"}
 			w.putPools(append(slices.Clone(w.State().Nodes[w.old.Node].Pools),
 				catalog.Pool{ID: ids.NewPool(), Path: "/second"}))

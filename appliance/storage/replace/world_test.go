@@ -40,8 +40,8 @@ type world struct {
 	used       capacity.Used            // what the replicas take
 }
 
-func newWorld(t *testing.T, version int) *world {
-	w := &world{Cluster: memcluster.New(t, memcluster.Shape{Storage: 3, Version: version}), t: t,
+func newWorld(t *testing.T) *world {
+	w := &world{Cluster: memcluster.New(t, memcluster.Shape{Storage: 3}), t: t,
 		dead: map[ids.Pool]bool{}, closed: map[ids.Pool]bool{}}
 	log := slog.New(slog.DiscardHandler)
 	for _, n := range w.Nodes {

@@ -96,8 +96,8 @@ func (x *fakeSnapshot) Diff(_ context.Context, base ids.ID, _, _ int64, fn func(
 	return nil
 }
 
-func newSite(t *testing.T, version int) *site {
-	s := &site{Cluster: memcluster.New(t, memcluster.Shape{Storage: 2, Version: version}), t: t,
+func newSite(t *testing.T) *site {
+	s := &site{Cluster: memcluster.New(t, memcluster.Shape{Storage: 2}), t: t,
 		snapshots: map[ids.ID]*fakeSnapshot{}}
 	s.volume = s.Volume("vm1", 1<<30, s.Nodes...)
 	s.lead(s.Nodes[0])

@@ -13,7 +13,7 @@ import (
 )
 
 func withSite(t *testing.T, test func(*site)) {
-	vtime.Test(t, func(t *testing.T) { test(newSite(t, catalog.Version)) })
+	vtime.Test(t, func(t *testing.T) { test(newSite(t)) })
 }
 
 func TestRangesSurviveAFailoverAndEndWithTheirRewrite(t *testing.T) {
@@ -260,30 +260,6 @@ func TestACheckThatFailsBacksOff(t *testing.T) {
 		time.Sleep(lastRetry)
 		s.settle()
 		s.expect("when the node is back", blocks(5, 1), "a")
-	})
-}
-
-func TestFindingsWaitInMemoryUntilTheUpgradeIsFinished(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
-		s := newSite(t, catalog.CorruptionSince-1)
-		s.bad = blocks(5, 1)
-		s.snapshot("a")
-		s.repair(0, time.Time{})
-		s.hostReads()
-
-		s.expect("before the upgrade is finished", blocks(5, 1), "a")
-		if st := s.State(); st.Volumes[s.volume.ID].Corruption != nil || st.Repairs != nil {
-			t.Fatal("the catalog has a record that the former release does not know")
-		}
-
-		s.Do(catalog.FinishUpgrade{To: catalog.Version})
-		s.settle()
-		s.lead(s.Nodes[1])
-
-		s.expect("after the upgrade and a failover", blocks(5, 1), "a")
-		if got := s.tracker.Repairs(s.pool()).Bytes; got != 4096 {
-			t.Errorf("got %d repaired bytes, want 4096", got)
-		}
 	})
 }
 

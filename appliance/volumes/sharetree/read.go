@@ -40,7 +40,7 @@ func (r *imageReader) ReadAt(b []byte, off int64) (int, error) {
 }
 
 // readImage reads the image of the file tree in a share's snapshot of size bytes.
-func (s *Stager) readImage(read filetree.ReadFunc, at *catalog.TreeImageLocation, size int64) ([]byte, error) {
+func readImage(read filetree.ReadFunc, at *catalog.TreeImageLocation, size int64) ([]byte, error) {
 	parts, err := filetree.LocateImage(at.Parts, read)
 	isOutside := slices.ContainsFunc(parts, func(p filetree.Span) bool { return p.Vol+p.Len > size })
 
@@ -83,7 +83,7 @@ func bufferedReads(ctx context.Context, read func(context.Context, []byte, int64
 // is catalog.ErrBadCut.
 func (s *Stager) Read(ctx context.Context, read func(context.Context, []byte, int64) error,
 	at *catalog.TreeImageLocation, size int64) (t *filetree.Tree, err error) {
-	image, err := s.readImage(bufferedReads(ctx, read), at, size)
+	image, err := readImage(bufferedReads(ctx, read), at, size)
 	if err != nil {
 		return nil, err
 	}

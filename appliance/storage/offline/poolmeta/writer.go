@@ -48,10 +48,6 @@ func NewWriter(dir *replica.MetadataDir, node string, state func() *catalog.Stat
 // before the callback began.
 func (w *Writer) Save(now time.Time, catchUp func() bool) error {
 	s := w.state()
-	if s.MayWrite(catalog.PoolMetadataSince) != nil {
-		return nil
-	}
-
 	replicas := w.dir.Replicas()
 	watches, hasZeroed := w.watchShares(s, replicas)
 	if s.Index == w.index && !hasZeroed && !w.isOld(now) {

@@ -30,6 +30,4 @@ func TestClass(t *testing.T) {
 		t.Error(space, err)
 	}
 	refused(t, create(request("new", 1<<20, one), map[string]string{"class": ""}), codes.InvalidArgument, "class")
-	f.older = true
-	refused(t, create(request("new", 1<<20, one), ssd), codes.InvalidArgument, "no classes")
 }

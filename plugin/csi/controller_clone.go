@@ -66,7 +66,7 @@ func (c *Controller) clone(ctx context.Context, w volumeSpec) (api.Volume, error
 	return modifyVolume(ctx, c.cluster, of.Name, func(ctx context.Context) (api.Volume, error) {
 		n := api.NewClone{Source: of.Name, Snapshot: w.source.snapshot, Name: w.name, Replicas: w.replicas,
 			Durability: w.durability, Class: w.class}
-		if of.Use != "" { // an earlier release cannot prefer a node for a clone
+		if !of.Share {
 			n.PreferredNode = w.near
 		}
 		v, err := c.cluster.CreateClone(ctx, n)

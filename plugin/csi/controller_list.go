@@ -54,20 +54,14 @@ func (c *Controller) ListVolumes(ctx context.Context, r *csi.ListVolumesRequest)
 	if err != nil {
 		return nil, err
 	}
-	limits, err := c.cluster.limitsSources(ctx)
-	if err != nil {
-		return nil, err
-	}
 	out := &csi.ListVolumesResponse{}
 	all, out.NextToken = paginate(p, all, func(v api.Volume) string { return v.Name })
 	for _, v := range all {
 		e := &csi.ListVolumesResponse_Entry{Volume: &csi.Volume{VolumeId: v.Name, CapacityBytes: v.Size},
 			Status: &csi.ListVolumesResponse_VolumeStatus{}}
 		// Do not report the node as published if the export's allowlist lacks the node's source address. Kubernetes
-		// then publishes the volume again, which adds the address. In this way old exports get an allowlist, once the
-		// driver and the cluster support it.
-		if n, ok := parseNode(v.Labels[nodeLabel]); ok && isPublishedTo(v, n) &&
-			(!limits || hasCurrentSources(v.LUN, n)) {
+		// then publishes the volume again, which adds the address. In this way old exports get an allowlist.
+		if n, ok := parseNode(v.Labels[nodeLabel]); ok && isPublishedTo(v, n) && hasCurrentSources(v.LUN, n) {
 			e.Status.PublishedNodeIds = []string{n.String()}
 		}
 		out.Entries = append(out.Entries, e)

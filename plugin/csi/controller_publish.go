@@ -104,14 +104,10 @@ func (c *Controller) publishLUN(ctx context.Context, v api.Volume, n NodeID) (ma
 // export exports a volume to a Kubernetes node, unless a concurrent caller has exported it first. It returns the volume
 // as it is afterwards.
 func (c *Controller) export(ctx context.Context, name string, n NodeID) (api.Volume, error) {
-	from, err := c.cluster.sourcesOf(ctx, n)
-	if err != nil {
-		return api.Volume{}, err
-	}
 	ticket := newTicket(n)
 	_, refusal := modifyVolume(ctx, c.cluster, name, func(ctx context.Context) (api.LUN, error) {
 		return c.cluster.Export(ctx, api.NewLUN{Volume: name, Initiators: []string{n.Initiator}, CHAPUser: ticket,
-			CHAPSecret: ticket, Addresses: from})
+			CHAPSecret: ticket, Addresses: sourcesOf(n)})
 	})
 	if refusal != nil && !errors.Is(refusal, api.ErrConflict) {
 		return api.Volume{}, refusal

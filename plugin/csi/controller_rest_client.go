@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -32,7 +31,6 @@ type API interface {
 	Unexport(ctx context.Context, volume string) error
 	SetUse(ctx context.Context, volume, use string) (api.Volume, error)
 	HomeAddresses(ctx context.Context) (api.HomeAddresses, error)
-	AddressGroup(ctx context.Context, name string) (api.AddressGroup, error)
 
 	Snapshots(ctx context.Context, volume string, p api.Page) ([]api.Snapshot, error)
 	CreateSnapshots(ctx context.Context, n api.NewSnapshot) ([]api.Snapshot, error)
@@ -57,7 +55,6 @@ const (
 // clusterClient calls pmsApp's REST interface, and caches what does not change.
 type clusterClient struct {
 	API
-	limitsExports atomic.Bool // the cluster is known to support address allowlists on exports
 
 	mu          sync.Mutex
 	tokenPrefix string // the prefix of the token; empty: the cluster was not asked yet

@@ -10,36 +10,13 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
 
-// limitsSources reports whether the pmsApp cluster supports an allowlist of source addresses on an export. The result
-// is false if the cluster runs an older release, or if its upgrade is not finished.
-func (c *clusterClient) limitsSources(ctx context.Context) (bool, error) {
-	if c.limitsExports.Load() {
-		return true, nil
-	}
-	prefix, err := c.prefix(ctx)
-	if err != nil {
-		return false, err
-	}
-	_, err = callWithRetry(ctx, func(ctx context.Context) (api.AddressGroup, error) {
-		return c.AddressGroup(ctx, prefix+"hosts") // a probe: groups came in the same release as allowlists
-	})
-	if errors.Is(err, api.ErrNotFound) {
-		return false, nil
-	}
-	c.limitsExports.Store(err == nil)
-	return err == nil, err
-}
-
 // sourcesOf returns the allowlist of source addresses for an export to the Kubernetes node n. The result is nil if the
-// node has no valid address, or if the cluster does not support such allowlists.
-func (c *clusterClient) sourcesOf(ctx context.Context, n NodeID) (api.Addresses, error) {
+// node has no valid address.
+func sourcesOf(n NodeID) api.Addresses {
 	if net.ParseIP(n.Address) == nil {
-		return nil, nil
+		return nil
 	}
-	if can, err := c.limitsSources(ctx); !can {
-		return nil, err
-	}
-	return api.Addresses{n.Address}, nil
+	return api.Addresses{n.Address}
 }
 
 // hasCurrentSources reports whether an export's allowlist of source addresses needs no update for the node n. No update
@@ -63,22 +40,17 @@ func (c *Controller) updateSources(ctx context.Context, v api.Volume, n NodeID) 
 	if hasCurrentSources(v.LUN, n) {
 		return nil
 	}
-	from, err := c.cluster.sourcesOf(ctx, n)
-	if from == nil {
-		return err
-	}
-	// The node service of an older release may report an address that differs from the source address that the cluster
-	// sees. Restricting the export to it would lock its pods out. So an unrestricted export stays unrestricted until a
-	// session comes from the reported address.
+	// An export that an earlier release has made is unrestricted, and its pods may come from another address than the
+	// reported one. So it stays unrestricted until a session comes from the reported address.
 	wasOpen := len(v.LUN.Addresses) == 0
 	if wasOpen {
 		if is, err := c.cluster.isUsedFrom(ctx, v.Name, n.Address); !is {
 			return err
 		}
 	}
-	_, err = modifyVolume(ctx, c.cluster, v.Name, func(ctx context.Context) (api.LUN, error) {
+	_, err := modifyVolume(ctx, c.cluster, v.Name, func(ctx context.Context) (api.LUN, error) {
 		return c.cluster.Export(ctx, api.NewLUN{Volume: v.Name, Change: true, Initiators: v.LUN.Initiators,
-			CHAPUser: v.LUN.CHAPUser, Paths: v.LUN.Paths, Addresses: from, UnlessInUse: wasOpen})
+			CHAPUser: v.LUN.CHAPUser, Paths: v.LUN.Paths, Addresses: sourcesOf(n), UnlessInUse: wasOpen})
 	})
 	if wasOpen && errors.Is(err, api.ErrConflict) {
 		return nil

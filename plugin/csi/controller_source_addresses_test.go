@@ -62,12 +62,9 @@ func TestNewAddress(t *testing.T) {
 // loses its volume.
 func TestOlderExports(t *testing.T) {
 	f := withVolume(t)
-	f.older = true
 	must[string](t)(give(t.Context(), f, first))
-	if reconcile(t, f, first) || !reconcile(t, f, at(first, "192.0.2.77")) {
-		t.Error("with an older cluster the list does not go by the node's id")
-	}
-	f.older, f.loggedIn = false, "198.51.100.1" // an older node service does not know that it is behind a router
+	f.volumes[wanted].LUN.Addresses = nil
+	f.loggedIn = "198.51.100.1" // the node is behind a router
 	reconcile(t, f, first)
 	f.allows(t)
 	f.loggedIn = "" // a failover has ended its session

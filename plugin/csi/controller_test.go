@@ -138,7 +138,7 @@ func TestOneWriter(t *testing.T) {
 	publish := func(n NodeID) error {
 		r, err := c.ControllerPublishVolume(t.Context(), &csi.ControllerPublishVolumeRequest{VolumeId: "k8s-pvc-1",
 			NodeId: n.String(), VolumeCapability: one})
-		if err == nil && (r.PublishContext[serialKey] != f.volumes["k8s-pvc-1"].ID || len(r.PublishContext) != 4 ||
+		if err == nil && (r.PublishContext[serialKey] != f.volumes["k8s-pvc-1"].ID || len(r.PublishContext) != 5 ||
 			r.PublishContext[ticketKey] != f.volumes["k8s-pvc-1"].LUN.CHAPUser) {
 			t.Errorf("the node is told %v", r.PublishContext)
 		}

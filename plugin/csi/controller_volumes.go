@@ -89,11 +89,6 @@ func (c *Controller) CreateVolume(ctx context.Context, r *csi.CreateVolumeReques
 
 // create creates a volume that does not exist. A clone has the size of its source at first, and no labels.
 func (c *Controller) create(ctx context.Context, w volumeSpec) (v api.Volume, err error) {
-	if w.class != "" { // this gives a clear error if the cluster's release has no pool classes
-		if _, err := c.cluster.capacity(ctx, w.parameters); err != nil {
-			return v, err
-		}
-	}
 	if w.source.id != "" {
 		v, err = c.clone(ctx, w)
 	} else {
@@ -106,8 +101,8 @@ func (c *Controller) create(ctx context.Context, w volumeSpec) (v api.Volume, er
 			}
 		}
 		v, err = c.createEmpty(ctx, n, w.share)
-		if n.PreferredNode != "" && (errors.Is(err, api.ErrNotFound) || errors.Is(err, api.ErrInvalid)) {
-			n.PreferredNode = "" // pmsApp has no node of this name, or its release cannot prefer one
+		if n.PreferredNode != "" && errors.Is(err, api.ErrNotFound) {
+			n.PreferredNode = "" // pmsApp has no node of this name
 			v, err = c.createEmpty(ctx, n, w.share)
 		}
 	}

@@ -20,7 +20,6 @@ type fakeCluster struct {
 	snapshots map[string][]api.Snapshot
 	rules     map[string][]api.ShareRule
 	preferred map[string]string // the node that is preferred for a volume
-	older     bool              // it has a release without source addresses and classes
 	loggedIn  string            // the address from which a host uses the LUNs; empty: none does
 	changes   int               // how many calls have changed something
 	// lose is called after each change with its number. If it returns true, the answer is lost.
@@ -86,9 +85,6 @@ func (f *fakeCluster) Capacity(_ context.Context, replicas int) (api.Capacity, e
 }
 
 func (f *fakeCluster) ClassCapacity(_ context.Context, class string, replicas int) (api.Capacity, error) {
-	if f.older {
-		return api.Capacity{}, api.Errorf(api.ErrInvalid, "", "the cluster's release has no classes")
-	}
 	return api.Capacity{Class: class, Replicas: replicas, Largest: 1 << 30, Full: true}, nil
 }
 
@@ -160,9 +156,6 @@ func (f *fakeCluster) Export(_ context.Context, l api.NewLUN) (api.LUN, error) {
 		if len(v.Maps) > 0 {
 			return api.Errorf(api.ErrConflict, "", "%s is a LUN of host %s", v.Name, v.Maps[0].Host)
 		}
-		if f.older && (l.Addresses != nil || l.UnlessInUse) {
-			return api.Errorf(api.ErrInvalid, "", "unknown field")
-		}
 		if kept := l.Change && v.LUN != nil && v.LUN.CHAPUser == l.CHAPUser; l.CHAPSecret == "" && !kept {
 			return api.Errorf(api.ErrInvalid, "", "CHAP needs a name and a secret")
 		}
@@ -189,13 +182,6 @@ func (f *fakeCluster) VolumeWithSessions(ctx context.Context, name string) (api.
 		v.Sessions = []api.Session{{Remote: f.loggedIn + ":40000"}}
 	}
 	return v, err
-}
-
-func (f *fakeCluster) AddressGroup(_ context.Context, name string) (api.AddressGroup, error) {
-	if f.older {
-		return api.AddressGroup{}, api.Errorf(api.ErrNotFound, "", "there is no such call")
-	}
-	return api.AddressGroup{Name: name}, nil
 }
 
 func (f *fakeCluster) Unexport(_ context.Context, volume string) error {

@@ -27,12 +27,8 @@ const (
 )
 
 // addHomes declares a volume exclusive, unless its use is set already, and adds the home addresses to its publish
-// context. Errors are ignored, because both steps only improve speed. If v.Use is empty, the cluster's release supports
-// neither step, and addHomes does nothing.
+// context. Errors are ignored, because both steps only improve speed.
 func (c *Controller) addHomes(ctx context.Context, v api.Volume, how map[string]string) {
-	if v.Use == "" {
-		return
-	}
 	ctx, cancel := context.WithTimeout(ctx, homeTimeout)
 	defer cancel()
 	if v.Use == api.UseUnknown { // one node at a time may log in to a LUN

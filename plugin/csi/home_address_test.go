@@ -32,14 +32,13 @@ func (f *fakeCluster) HomeAddresses(context.Context) (api.HomeAddresses, error) 
 // address of its co-located node in what the controller tells it.
 func TestHomes(t *testing.T) {
 	var homes string
-	for before, want := range map[string]string{"": "", api.UseShared: api.UseShared,
-		api.UseUnknown: api.UseExclusive} {
+	for before, want := range map[string]string{api.UseShared: api.UseShared, api.UseUnknown: api.UseExclusive} {
 		f := withVolume(t)
 		f.volumes[wanted].Use = before
 		r := must[*csi.ControllerPublishVolumeResponse](t)(NewController(f).ControllerPublishVolume(t.Context(),
 			&csi.ControllerPublishVolumeRequest{VolumeId: wanted, NodeId: first.String(), VolumeCapability: one}))
 		reported := r.PublishContext[homesKey]
-		if got := f.volumes[wanted].Use; got != want || (reported == "") != (before == "") {
+		if got := f.volumes[wanted].Use; got != want || reported == "" {
 			t.Errorf("a volume with the use %q has %q now, and the home addresses %q", before, got, reported)
 		}
 		homes = max(homes, reported)

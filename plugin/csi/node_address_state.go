@@ -9,7 +9,6 @@ type addressState struct {
 	isGuess    bool       // the address is only that of the node itself, and the cluster may see another one
 	isReported bool       // the orchestrator has asked for the id since it got this address
 	portal     string     // where the node has last tried to log in; empty: it has not tried
-	failed     bool       // a login has failed since the monitor's last check
 }
 
 // reportAddress returns the address for the orchestrator. The result ok is false while the address is only a guess
@@ -44,17 +43,16 @@ func (r *addressState) setAddress(address string) (former string) {
 	return former
 }
 
-// recordLogin records the portal of an iSCSI login attempt, and whether the attempt has failed, for the monitor.
-func (r *addressState) recordLogin(portal string, err error) {
+// recordLogin records the portal of an iSCSI login attempt for the monitor.
+func (r *addressState) recordLogin(portal string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.portal, r.failed = portal, r.failed || err != nil
+	r.portal = portal
 }
 
-// lastLogin returns the portal of the last login, and whether a login has failed since the last call.
-func (r *addressState) lastLogin() (portal string, failed bool) {
+// lastLogin returns the portal of the last login.
+func (r *addressState) lastLogin() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	failed, r.failed = r.failed, false
-	return r.portal, failed
+	return r.portal
 }

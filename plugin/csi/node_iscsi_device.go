@@ -29,7 +29,8 @@ func (n *Node) attach(ctx context.Context, l lunAccess) (device string, err erro
 	if disks, _ := n.disks(l.target); disks[l.serial] == "" || n.isStale(l.target, l.ticket) {
 		l = n.viaHomeAddress(ctx, l)
 		err := n.login(ctx, l)
-		if n.addressState.recordLogin(l.portal, err); err != nil {
+		n.addressState.recordLogin(l.portal)
+		if err != nil {
 			return "", err
 		}
 	}
@@ -100,8 +101,8 @@ func (n *Node) login(ctx context.Context, l lunAccess) error {
 		err = run(settings...)
 	}
 	if err == nil {
-		// Offer both CHAP algorithms: nodes in FIPS mode have no MD5, and older clusters have only MD5. An old
-		// open-iscsi refuses this setting, and uses MD5.
+		// Offer both CHAP algorithms: nodes in FIPS mode have no MD5. An old open-iscsi refuses this setting, and uses
+		// MD5.
 		_ = run("--op", "update", "--name", "node.session.auth.chap_algs", "--value", "SHA256,MD5")
 		err = run("--login")
 	}

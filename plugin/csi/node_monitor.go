@@ -11,8 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"time"
-
-	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 )
 
 const (
@@ -26,17 +24,11 @@ const (
 	// guessAfter is how long a node without LUNs waits for a portal's first answer. If none comes, the node reports
 	// its own address, because a node that uses only shares may never reach the portal.
 	guessAfter = time.Minute
-	// legacyPortalBackoff is the pause before the monitor queries a portal again that runs an older release. Such a
-	// cluster records an event for each query.
-	legacyPortalBackoff = 24 * time.Hour
 )
 
 // addressSource finds the IP address from which a Kubernetes node connects to pmsApp.
 type addressSource interface {
-	// localAddress returns the address from which the node reaches a server.
-	localAddress(server string) (string, error)
-	// observedAddress returns the node's source address as a portal sees it. The error is targets.ErrNoSource if the
-	// portal answers, but its release does not report the address.
+	// observedAddress returns the node's source address as a portal sees it.
 	observedAddress(ctx context.Context, portal string) (netip.Addr, error)
 }
 
@@ -49,11 +41,6 @@ type nodeMonitor struct {
 	registration string // the socket by which the registrar makes the driver known to kubelet
 	log          *slog.Logger
 	began        time.Time
-
-	// legacyAt is when the portal was found to be of an older release, and legacyLocalAddr the node's local address
-	// then.
-	legacyAt        time.Time
-	legacyLocalAddr string
 }
 
 // newNodeMonitor returns the monitor of a node service that listens at a socket below kubelet's directory. The
@@ -84,7 +71,7 @@ func (w *nodeMonitor) run(ctx context.Context) {
 // checkOnce relaxes the timeouts of the node's iSCSI sessions (see liftTimeouts), and updates the source address in the
 // node's id.
 func (w *nodeMonitor) checkOnce(ctx context.Context) {
-	portal, failed := w.node.addressState.lastLogin()
+	portal := w.node.addressState.lastLogin()
 	sessions := w.node.ownSessions()
 	for _, dir := range sessions {
 		if err := w.node.liftTimeouts(dir); err != nil {
@@ -96,9 +83,6 @@ func (w *nodeMonitor) checkOnce(ctx context.Context) {
 	}
 	if portal != "" {
 		w.portal = portal
-	}
-	if failed {
-		w.legacyLocalAddr = "" // the cluster may have been upgraded, and may see another address
 	}
 	address, known := w.address(ctx)
 	if !known {
@@ -115,20 +99,9 @@ func (w *nodeMonitor) checkOnce(ctx context.Context) {
 // address returns the node's source address as the cluster sees it. While the cluster is unreachable, the result
 // `known` is false, because the route that the node has in that time may be temporary.
 func (w *nodeMonitor) address(ctx context.Context) (address string, known bool) {
-	own, err := w.network.localAddress(w.portal)
-	if err != nil {
-		return "", false
-	}
-	if own == w.legacyLocalAddr && time.Since(w.legacyAt) < legacyPortalBackoff {
-		return own, true
-	}
 	ctx, cancel := context.WithTimeout(ctx, portalTimeout)
 	defer cancel()
 	seen, err := w.network.observedAddress(ctx, w.portal)
-	if errors.Is(err, targets.ErrNoSource) {
-		w.legacyAt, w.legacyLocalAddr = time.Now(), own
-		return own, true
-	}
 	return seen.String(), err == nil
 }
 

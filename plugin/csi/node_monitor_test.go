@@ -16,18 +16,15 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/plugin/csi/csitest"
 )
 
-// fakeNetwork is the network of a node, which has the address mine. The portal answers with answer or with err.
+// fakeNetwork is the network of a node. The portal answers with answer or with err.
 type fakeNetwork struct {
-	mine, answer string
-	err          error
-	asked        []string // the portals
+	answer string
+	err    error
+	asked  []string // the portals
 }
-
-func (f *fakeNetwork) localAddress(string) (string, error) { return f.mine, nil }
 
 func (f *fakeNetwork) observedAddress(_ context.Context, portal string) (netip.Addr, error) {
 	f.asked = append(f.asked, portal)
@@ -49,19 +46,16 @@ func TestWatchAddress(t *testing.T) {
 	f, before := &fakeNetwork{}, ""
 	w := watchOf(t, n, f)
 	for _, step := range []struct {
-		what        string
-		now         fakeNetwork
-		login, asks bool
-		want        string
+		what  string
+		now   fakeNetwork
+		login bool
+		want  string
 	}{
-		{"at first", fakeNetwork{mine: "192.0.2.1", answer: "192.0.2.1"}, false, true, "192.0.2.1"},
-		{"a new address", fakeNetwork{mine: "192.0.2.2", answer: "192.0.2.2"}, false, true, "192.0.2.2"},
-		{"a cable is pulled", fakeNetwork{mine: "203.0.113.1", err: errLost}, false, true, "192.0.2.2"},
-		{"behind a router", fakeNetwork{mine: "10.0.0.1", answer: "192.0.2.3"}, false, true, "192.0.2.3"},
-		{"an older cluster", fakeNetwork{mine: "192.0.2.4", err: targets.ErrNoSource}, false, true, "192.0.2.4"},
-		{"it is left in peace", fakeNetwork{mine: "192.0.2.4", err: targets.ErrNoSource}, false, false, "192.0.2.4"},
-		{"a new address there", fakeNetwork{mine: "10.0.0.1", err: targets.ErrNoSource}, false, true, "10.0.0.1"},
-		{"a login after its upgrade", fakeNetwork{mine: "10.0.0.1", answer: "192.0.2.3"}, true, true, "192.0.2.3"},
+		{"at first", fakeNetwork{answer: "192.0.2.1"}, false, "192.0.2.1"},
+		{"a new address", fakeNetwork{answer: "192.0.2.2"}, false, "192.0.2.2"},
+		{"a cable is pulled", fakeNetwork{err: errLost}, false, "192.0.2.2"},
+		{"behind a router", fakeNetwork{answer: "192.0.2.3"}, false, "192.0.2.3"},
+		{"a login at another portal", fakeNetwork{answer: "192.0.2.3"}, true, "192.0.2.3"},
 	} {
 		if *f = step.now; step.login {
 			if _, err := n.attach(t.Context(), lunAt("target", "serial")); err == nil {
@@ -71,7 +65,7 @@ func TestWatchAddress(t *testing.T) {
 		w.checkOnce(t.Context())
 		reported := n.addressState.wasReported()
 		id := must[*csi.NodeGetInfoResponse](t)(n.NodeGetInfo(t.Context(), &csi.NodeGetInfoRequest{})).NodeId
-		if !strings.HasSuffix(id, "/"+step.want) || reported != (id == before) || (len(f.asked) > 0) != step.asks {
+		if !strings.HasSuffix(id, "/"+step.want) || reported != (id == before) || len(f.asked) == 0 {
 			t.Errorf("%s: the id is %s, and counts as told: %t; the watch has asked %q", step.what, id, reported,
 				f.asked)
 		}
@@ -91,7 +85,7 @@ func TestRestartWithoutPortal(t *testing.T) {
 		if hasLUN {
 			must[string](t)(n.attach(t.Context(), lunAt("target", d.serial)))
 		}
-		n, f := NewNode(n.id, h), &fakeNetwork{mine: "10.0.0.1", err: errLost}
+		n, f := NewNode(n.id, h), &fakeNetwork{err: errLost}
 		w := watchOf(t, n, f)
 		id := func() (string, codes.Code) {
 			w.checkOnce(t.Context())

@@ -45,7 +45,6 @@ contents:
   - {src: plugin/proxmox/lib/PmsApp/Home.pm, dst: /usr/share/perl5/PmsApp/Home.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Images.pm, dst: /usr/share/perl5/PmsApp/Images.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Leftovers.pm, dst: /usr/share/perl5/PmsApp/Leftovers.pm, file_info: {mode: 0o644}}
-  - {src: plugin/proxmox/lib/PmsApp/Older.pm, dst: /usr/share/perl5/PmsApp/Older.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Order.pm, dst: /usr/share/perl5/PmsApp/Order.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Peers.pm, dst: /usr/share/perl5/PmsApp/Peers.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Prefix.pm, dst: /usr/share/perl5/PmsApp/Prefix.pm, file_info: {mode: 0o644}}

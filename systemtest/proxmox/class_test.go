@@ -2,14 +2,12 @@ package proxmox
 
 import (
 	"maps"
-	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
 )
 
-// classes lets the storage name a class: first one that no pool has, then one that all have, and then with an older
-// cluster.
+// classes lets the storage name a class: first one that no pool has, and then one that all have.
 func (h *host) classes(c *testsite.Site) {
 	t, s := h.t, maps.Clone(h.storage)
 	t.Helper()
@@ -47,14 +45,5 @@ func (h *host) classes(c *testsite.Site) {
 		h.do("free_image", pms, s, disk, 0, "raw")
 	}
 
-	unknown := []scripted{refusal(400, "", `unknown field "class"`)}
-	for _, a := range []answer{h.answered("POST /v1/volumes", unknown, "alloc_image", pms, s, "450", "raw", nil, 4096),
-		h.answered("POST /v1/clones", unknown, "clone_image", s, pms, plain, "451", "first"),
-		h.answered("GET /v1/capacity?replicas=2&class=fast", []scripted{{200, `{"size":9,"free":9}`}},
-			"on_update_hook_full", update...)} {
-		if !strings.Contains(a.Error, "too old for --pmsapp-class") {
-			t.Errorf("with an older cluster: %+v", a)
-		}
-	}
 	h.do("free_image", pms, s, plain, 0, "raw")
 }

@@ -36,23 +36,18 @@ func (h *host) inTrash(c *testsite.Site, disk string) bool {
 	return slices.ContainsFunc(all, func(v api.Trashed) bool { return v.Name == volumeOf(disk) && !v.Purged })
 }
 
-// answers gives the plugin answers that a cluster gives only for a moment, or that an older one gives.
+// answers gives the plugin answers that a cluster gives only for a moment.
 func (h *host) answers(c *testsite.Site) {
 	t, s := h.t, h.storage
 	t.Helper()
-	// An older cluster knows neither sizes in sectors nor scratch volumes.
-	invalid := refusal(400, "", "unknown")
-	for refusals, size := range []string{"541184", "1048576", "1048576"} {
-		const fleece = "vm-400-fleece-0"
-		a := h.answered("POST /v1/volumes", []scripted{invalid, invalid}[:refusals], "alloc_image", pms, s, "400",
-			"raw", fleece, 528.5)
-		if got := h.do("volume_size_info", s, pms, fleece); got != size {
-			t.Errorf("after %d refusals the disk has %s bytes: %s", refusals, got, a.Error)
-		}
-		h.do("free_image", pms, s, fleece, 0, "raw")
-		if kept := h.inTrash(c, fleece); kept != (refusals == 2) {
-			t.Errorf("after %d refusals the disk is in the trash: %v", refusals, kept)
-		}
+	const fleece = "vm-400-fleece-0"
+	h.do("alloc_image", pms, s, "400", "raw", fleece, 528.5)
+	if got := h.do("volume_size_info", s, pms, fleece); got != "541184" {
+		t.Errorf("the disk has %s bytes, want 541184", got)
+	}
+	h.do("free_image", pms, s, fleece, 0, "raw")
+	if h.inTrash(c, fleece) {
+		t.Error("want that a scratch disk does not go to the trash")
 	}
 
 	disk := h.do("alloc_image", pms, s, "400", "raw", nil, 4096)
@@ -68,8 +63,7 @@ func (h *host) answers(c *testsite.Site) {
 	if !strings.Contains(a.Error, sentence) {
 		t.Errorf("the sentence counts more than the reason: %q", a.Error)
 	}
-	a = h.answered("POST /v1/snapshots", []scripted{refusal(409, api.ReasonNotServed, "wait"),
-		refusal(409, "", sentence)}, "volume_snapshot", s, pms, disk, "first")
+	a = h.answered("POST /v1/snapshots", []scripted{refusal(409, api.ReasonNotServed, "wait")}, "volume_snapshot", s, pms, disk, "first")
 	if a.Error != "" {
 		t.Fatal("the call was not repeated until the volume was served:", a.Error)
 	}

@@ -2,7 +2,6 @@ package proxmox
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"os"
@@ -83,7 +82,6 @@ func TestSourceAddresses(t *testing.T) {
 	o.existingDisk()
 	o.newDisk()
 	o.template()
-	o.olderPlugin()
 	o.servedElsewhere()
 
 	// A node that is off keeps its address, and one that has left loses it.
@@ -176,28 +174,7 @@ func (o *office) template() {
 	}
 }
 
-// olderPlugin: a host that only adds its name gets in, and opens nothing. Its entry goes when it has the present
-// plugin.
-func (o *office) olderPlugin() {
-	const disk, name = "vm-102-disk-0", "iqn.1993-08.org.debian:01:pve3"
-	three := newHost(o.T, o.Site, o.root, name)
-	const script = `my ($token) = PmsApp::Token::of($ARGV[0]);
-		PmsApp::Client->new(server => $ARGV[1], port => $ARGV[2], token => $token)->call("POST", "/v1/luns",
-			{ volume => $ARGV[3], initiators => [@ARGV[4 .. $#ARGV]], change => JSON::true() })`
-	cmd := exec.Command("perl", "-Ipve", "-I../../plugin/proxmox/lib", "-MPmsApp::Token", "-MPmsApp::Client",
-		"-e", script, pms, fmt.Sprint(three.storage["server"]), fmt.Sprint(three.storage["port"]),
-		"pms-"+disk, o.initiators[0], name)
-	cmd.Env = append(os.Environ(), "PVE_ROOT="+three.root)
-	if out, err := cmd.CombinedOutput(); err != nil || o.isOpen("pms-"+disk) {
-		o.T.Fatalf("the call has failed, or has opened the disk: %v %s", err, out)
-	}
-	three.has(disk, 2)
-	o.awaitGroup(three, "pve1=127.0.1.11 pve2=127.0.1.2 pve3=127.0.0.1")
-	o.Succeeds(o.Client().RemoveGroupMember(o.Ctx, "pms-hosts", "pve3"))
-}
-
-// withoutPrefix: pmsApp does not know the group of a token without a prefix, so it cannot let an older plugin in. The
-// disks of such a storage stay open until all hosts are in the group.
+// withoutPrefix: the disks of a storage whose token has no prefix are closed, too, and a further host gets in.
 func (o *office) withoutPrefix() {
 	const storage = "plain"
 	h := o.one
@@ -207,11 +184,13 @@ func (o *office) withoutPrefix() {
 	h.put("etc/pve/priv/storage/"+storage+".pmsapp", t.Token+"\n\n")
 	disk := h.do("alloc_image", storage, h.storage, "103", "raw", nil, 1024)
 	a := h.send(map[string]any{"method": "activate_volume", "args": []any{storage, h.storage, disk}})
-	if a.Error != "" || len(a.Warnings) != 1 || !strings.Contains(a.Warnings[0], "pve2") || !o.isOpen(disk) {
-		o.T.Fatalf("the disk has to stay open for pve2, which may have an older plugin: %+v", a)
+	if a.Error != "" || len(a.Warnings) > 0 || o.isOpen(disk) {
+		o.T.Fatalf("want a closed disk and no warning, got %+v", a)
 	}
-	if o.two.do("activate_volume", storage, o.two.storage, disk); o.isOpen(disk) {
-		o.T.Error("the disk is still open, although both hosts have the present plugin")
+
+	o.two.do("activate_volume", storage, o.two.storage, disk)
+	if g, err := o.Client().AddressGroup(o.Ctx, "hosts"); len(g.Members) != 2 || o.isOpen(disk) {
+		o.T.Errorf("want a closed disk and both hosts in the group, got %+v: %v", g, err)
 	}
 }
 

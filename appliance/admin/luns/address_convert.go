@@ -89,10 +89,3 @@ func AddressesOf(f catalog.SourceAddresses) (out []string) {
 	}
 	return out
 }
-
-// callerAddress returns the IP address from which an API call comes. The result is the zero Addr if the parameter
-// remote does not have the form ip:port.
-func callerAddress(remote string) netip.Addr {
-	a, _ := netip.ParseAddrPort(remote) // the zero value is in no network
-	return a.Addr().Unmap().WithZone("")
-}

@@ -82,33 +82,6 @@ func TestMayChangeInUse(t *testing.T) {
 	}
 }
 
-// TestLegacyPlugin: only a plugin that adds its name as older ones do gets its address into a group, and only its own.
-func TestLegacyPlugin(t *testing.T) {
-	st, old := closedDisk()
-	e := old
-	e.Initiators = []string{"iqn.a", "iqn.b"}
-	plugin := api.Caller{Prefix: "pms-", From: "192.0.2.2:40000"}
-	if m, is := legacyPluginMember(st, plugin, api.NewLUN{}, old, e); !is || m.Group != "pms-hosts" ||
-		m.Member.Name != "iqn.b" || m.Member.Networks[0].String() != "192.0.2.2/32" {
-		t.Error(m, is)
-	}
-	for name, c := range map[string]struct {
-		by api.Caller
-		w  api.NewLUN
-		e  catalog.Export
-	}{
-		"an admin":         {api.Caller{From: plugin.From}, api.NewLUN{}, e},
-		"another's group":  {api.Caller{Prefix: "pms-a", From: plugin.From}, api.NewLUN{}, e},
-		"a known address":  {api.Caller{Prefix: "pms-", From: "192.0.2.1:40000"}, api.NewLUN{}, e},
-		"a present plugin": {plugin, api.NewLUN{AddInitiators: []string{"iqn.b"}}, e},
-		"no new name":      {plugin, api.NewLUN{}, old},
-	} {
-		if m, is := legacyPluginMember(st, c.by, c.w, old, c.e); is {
-			t.Errorf("%s: %+v", name, m)
-		}
-	}
-}
-
 // TestAddressLockoutFor: addresses are kept out where each volume is served, and from its snapshots at the leader.
 func TestAddressLockoutFor(t *testing.T) {
 	st, _ := closedDisk()

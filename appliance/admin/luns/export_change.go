@@ -62,13 +62,8 @@ func (b *Backend) setExport(ctx context.Context, request string, seen *catalog.S
 	e catalog.Export) error {
 	old, exported := seen.Exports[e.Volume]
 	name, change := seen.Volumes[e.Volume].Name, catalog.SetExport{Epoch: seen.Epoch, Export: e}
-	if exported {
-		if w.UnlessInUse {
-			if err := mayChangeInUse(seen, old, e, b.ClusterSessions(ctx, seen, 2*time.Second)); err != nil {
-				return err
-			}
-		}
-		if err := b.admitLegacyPlugin(ctx, request, w, old, e); err != nil {
+	if exported && w.UnlessInUse {
+		if err := mayChangeInUse(seen, old, e, b.ClusterSessions(ctx, seen, 2*time.Second)); err != nil {
 			return err
 		}
 	}

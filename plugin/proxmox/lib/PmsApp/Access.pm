@@ -3,8 +3,6 @@ package PmsApp::Access;
 # Who may use the disks of a storage. Proxmox gives QEMU no CHAP secret, and anybody can claim an iSCSI name, so the
 # addresses of the hosts decide. Each host keeps its own entry in one address group of pmsApp, and each disk refers to
 # that group. docs/adr/source-addresses.md has the reasons.
-#
-# A cluster with an older release, or with an unfinished upgrade, has no groups. There only the names count.
 
 use strict;
 use warnings;
@@ -77,7 +75,7 @@ sub refresh_quietly {
 # changes nothing in pmsApp if that is so already.
 sub refresh {
     my ($self) = @_;
-    $self->read_group() or return;
+    $self->read_group();
     my $address = PmsApp::Source::seen($self->{portal});
     if (defined($address)) {
         $self->enter($address);
@@ -87,12 +85,11 @@ sub refresh {
     return;
 }
 
-# read_group tells whether the cluster has address groups, and reads the members of ours.
+# read_group reads the members of our group.
 sub read_group {
     my ($self) = @_;
-    my $group = $self->{client}->call('GET', $self->group_url(), undef, missing => 1) or return 0;
-    $self->{members} = $group->{members};
-    return 1;
+    $self->{members} = $self->{client}->call('GET', $self->group_url())->{members};
+    return;
 }
 
 sub own_addresses {
@@ -120,7 +117,7 @@ sub enter {
 }
 
 # trim takes the addresses from this host's entry that it does not have any more. Guests may still be connected from the
-# others. It also removes the entry that pmsApp has made for this host while it had an older plugin.
+# others. It also removes the entry that earlier releases of pmsApp have stored under its initiator name.
 sub trim {
     my ($self, $address) = @_;
     my @known = $self->own_addresses();
@@ -164,38 +161,26 @@ sub has_left_files {
     return !PmsApp::Deadline::attempt(sub { PVE::Tools::file_get_contents("/etc/pve/nodes/$name/pve-ssl.pem") });
 }
 
-# join_group makes sure that this host is in the group. It returns false if the cluster has no groups.
+# join_group makes sure that this host is in the group.
 sub join_group {
     my ($self) = @_;
-    $self->read_group() or return 0;
+    $self->read_group();
     my $address = PmsApp::Source::seen($self->{portal});
     # The portal does not answer while a leader is elected. The next refresh corrects a wrong guess.
     $address //= PmsApp::Source::routed($self->{portal}) if !$self->own_addresses();
     $self->enter($address) if defined($address);
     die "this host has no route to the portal $self->{portal}\n" if !$self->own_addresses();
-    return 1;
+    return;
 }
 
 # The other nodes
 
-# missing_nodes returns the Proxmox nodes that may use the storage and are not in the group: those that are online, or
-# those that are not. The first have an older plugin.
+# missing_nodes returns the Proxmox nodes that are online, may use the storage, and are not in the group.
 sub missing_nodes {
-    my ($self, $online) = @_;
+    my ($self) = @_;
     my $nodes = PVE::Cluster::get_members() // {};
     my $users = $self->{scfg}->{nodes} // $nodes;
-    return grep { $users->{$_} && !$nodes->{$_}->{online} == !$online && !$self->member($_) } sort keys %$nodes;
-}
-
-# shuts_out_older tells whether a node with an older plugin could not use a disk that is closed. When such a plugin adds
-# its name to a disk, pmsApp enters the address of that call. This is the wrong one if the portal is in another network.
-# For a token without a prefix, pmsApp does not know the group, and enters nothing.
-sub shuts_out_older {
-    my ($self) = @_;
-    return 0 if !$self->missing_nodes(1);
-    return 1 if $self->{group} eq 'hosts';
-    my $server = PmsApp::Disk::common_portal({ server => $self->{scfg}->{server} });
-    return (PmsApp::Source::routed($self->{portal}) // '') ne (PmsApp::Source::routed($server) // '');
+    return grep { $users->{$_} && $nodes->{$_}->{online} && !$self->member($_) } sort keys %$nodes;
 }
 
 # Disks
@@ -203,22 +188,23 @@ sub shuts_out_older {
 # first_export returns the export of a new disk, for this host. The others add their names when they activate it.
 sub first_export {
     my ($self) = @_;
-    my $closed = $self->join_group() && !$self->shuts_out_older();
-    return { initiators => [$self->{initiator}, QEMU_INITIATOR], $closed ? (addresses => ["\@$self->{group}"]) : () };
+    $self->join_group();
+    return { initiators => [$self->{initiator}, QEMU_INITIATOR], addresses => ["\@$self->{group}"] };
 }
 
 # admit lets this host use a disk, and closes the disk to all other machines if it is still open. $v is what the cluster
 # says of its volume.
 sub admit {
     my ($self, $v, $is_template) = @_;
-    my ($lun, $has_group) = ($v->{lun}, 0);
+    my $lun = $v->{lun};
     if ($lun && is_named($lun, $self->{initiator})) {
         # The guest will probably start, even if the cluster takes no calls.
-        my $error = briefly(sub { $has_group = $self->join_group() });
-        warn "${error}Volume '$v->{name}' is used all the same.\n" if $error;
-        return if !$has_group;
-    } elsif (!$self->join_group()) {
-        return $self->admit_by_name($v);
+        if (my $error = briefly(sub { $self->join_group() })) {
+            warn "${error}Volume '$v->{name}' is used all the same.\n";
+            return;
+        }
+    } else {
+        $self->join_group();
     }
     if (!$lun) {
         my %new = %{ $self->first_export() };
@@ -227,8 +213,7 @@ sub admit {
         $lun = $self->change($lun, add_initiators => [$self->{initiator}]);
     }
     $lun = $self->close_disk($lun);
-    # An older plugin opens a template for writing when it exports the disk.
-    if ($is_template && !$lun->{read_only} && !$self->missing_nodes(1)) {
+    if ($is_template && !$lun->{read_only}) {
         $self->change_unless_in_use($lun, 'stays writable', read_only => JSON::true);
     }
     return;
@@ -277,32 +262,12 @@ sub close_disk {
     my %known = map { $_ => 1 } QEMU_INITIATOR, map { $_->{initiator} // () } @{ $self->{members} };
     my @names = @{ $lun->{initiators} };
     my $has_others = !@names || any { !$known{$_} } @names;
-    if ($self->shuts_out_older() || $has_others && $self->missing_nodes(1)) {
-        warn "volume '$lun->{volume}' stays open to every machine until these nodes have the present pmsapp-proxmox: "
-            . (join(', ', $self->missing_nodes(1)) || 'all that have used it') . "\n";
+    if ($has_others && (my @missing = $self->missing_nodes())) {
+        warn "volume '$lun->{volume}' stays open to every machine until these nodes have reported their addresses: "
+            . join(', ', @missing) . "\n";
         return $lun;
     }
-    # A node that is off may come back with an older plugin. It gets in if it has to add its name again.
-    my @fewer = $has_others && $self->missing_nodes(0)
-        ? (initiators => [uniq($self->{initiator}, QEMU_INITIATOR, grep { $known{$_} } @names)])
-        : ();
-    return $self->change_unless_in_use($lun, 'stays open to every machine', addresses => [$group], @fewer);
-}
-
-# admit_by_name is admit for a cluster without groups. Several hosts may do it at the same time, so it looks again.
-sub admit_by_name {
-    my ($self, $v) = @_;
-    for (1 .. 10) {
-        return if $v->{lun} && is_named($v->{lun}, $self->{initiator});
-        my @all = $v->{lun} ? @{ $v->{lun}->{initiators} } : (QEMU_INITIATOR);
-        $self->{client}->call('POST', '/v1/luns', {
-            volume => $v->{name},
-            initiators => [@all, $self->{initiator}],
-            $v->{lun} ? (change => JSON::true) : (),
-        });
-        $v = $self->{client}->call('GET', '/v1/volumes/' . PmsApp::Client::segment($v->{name}));
-    }
-    die "other hosts keep changing who may use volume '$v->{name}'\n";
+    return $self->change_unless_in_use($lun, 'stays open to every machine', addresses => [$group]);
 }
 
 # Snapshots

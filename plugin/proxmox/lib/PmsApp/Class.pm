@@ -8,8 +8,7 @@ use warnings;
 use PmsApp::Client;
 use PmsApp::Disk;
 
-# capacity returns the space for the disks of a storage. Options are as for `call` of PmsApp::Client. An older cluster
-# ignores the class, and its answer has none.
+# capacity returns the space for the disks of a storage. Options are as for `call` of PmsApp::Client.
 sub capacity {
     my ($storeid, $scfg, %option) = @_;
     my $query = 'replicas=' . ($scfg->{'pmsapp-replicas'} || 2);
@@ -24,7 +23,6 @@ sub check {
     my $class = $scfg->{'pmsapp-class'};
     return if !defined($class) || $class eq 'any';
     my $space = capacity($storeid, $scfg);
-    die too_old($storeid) if !defined($space->{class});
     my $nodes = $space->{nodes} // 0;
     die "pmsApp: storage '$storeid' needs a pool of the class $class on $space->{replicas} of the nodes, and there is "
         . "one on $nodes: pmsapp pool list shows the classes, and pmsapp pool set changes them\n"
@@ -36,18 +34,6 @@ sub check {
 sub of {
     my ($scfg) = @_;
     return defined($scfg->{'pmsapp-class'}) ? (class => "$scfg->{'pmsapp-class'}") : ();
-}
-
-# explain returns the text of the refusal of a call that was to make a volume.
-sub explain {
-    my ($storeid, $refusal) = @_;
-    return $refusal->{unknown} eq 'class' ? too_old($storeid) : $refusal->{text};
-}
-
-sub too_old {
-    my ($storeid) = @_;
-    return "this pmsApp cluster is too old for --pmsapp-class: upgrade it, or do without the option "
-        . "(pvesm set $storeid --delete pmsapp-class)\n";
 }
 
 1;

@@ -15,7 +15,6 @@ use MIME::Base64 ();
 use Net::SSLeay;
 
 use PmsApp::Deadline;
-use PmsApp::Older;
 
 # Proxmox stops work under a storage's lock after 60 seconds, wherever it is. So a call gives up before that.
 use constant PATIENCE => 50;
@@ -94,8 +93,8 @@ sub call {
 }
 
 # ask is `call` for callers that decide on the kind of an error. It returns the answer, or undef and a refusal, which
-# has the HTTP `status`, a `text` for people, and `passes` if it may be true only for a moment. `unknown` is the key of
-# the body that the cluster's release does not know, or empty. `reason` is that of REST, or empty.
+# has the HTTP `status`, a `text` for people, and `passes` if it may be true only for a moment. `reason` is that of
+# REST, or empty.
 sub ask {
     my ($self, $method, $path, $body, %option) = @_;
     my $patience = $option{patience} // PATIENCE;
@@ -147,14 +146,8 @@ sub refusal {
         status => $answer->{status},
         passes => passes($answer->{status}, $error),
         reason => ($error // {})->{reason} // '',
-        unknown => $error ? unknown_key($error) : '',
         text => 'pmsApp: ' . $self->explain($answer, $error) . "\n",
     };
-}
-
-sub unknown_key {
-    my ($error) = @_;
-    return ($error->{reason} // '') eq 'unknown-field' ? $error->{field} // '' : PmsApp::Older::unknown_key($error);
 }
 
 # passes tells whether an error is only true for a moment, so that the call is repeated.
@@ -164,7 +157,7 @@ sub passes {
     return 1 if $status =~ /^(?:502|503|504|599)$/;
     return 0 if $status != 409 || !$error;
     # Right after a failover the new leader may still wait for a node that has the volume.
-    return ($error->{reason} || PmsApp::Older::reason($error)) eq 'not-served' ? 1 : 0;
+    return ($error->{reason} // '') eq 'not-served' ? 1 : 0;
 }
 
 sub decode {

@@ -58,7 +58,7 @@ sub send_changed {
             until => PmsApp::Deadline::now() + AGAIN,
         };
     }
-    my $has = $known{$storeid}->{has} or return; # The cluster has an older release, or an unfinished upgrade.
+    my $has = $known{$storeid}->{has} or return; # pmsApp has refused to list them.
     for my $guest (grep { $json->encode($_) ne ($has->{ $_->{id} } // '') } @guests) {
         my (undef, $refusal) = $client->ask('POST', '/v1/guests', $guest);
         die $refusal->{text} if $refusal && $refusal->{passes};

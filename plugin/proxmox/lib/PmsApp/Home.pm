@@ -59,8 +59,8 @@ sub refresh {
 
 sub choose {
     my ($client, $scfg, $common) = @_;
-    my $answer = $client->call('GET', '/v1/home-addresses', undef, missing => 1, patience => 0);
-    my @homes = grep { defined($_->{node}) } @{ ($answer // {})->{addresses} // [] };
+    my $answer = $client->call('GET', '/v1/home-addresses', undef, patience => 0);
+    my @homes = grep { defined($_->{node}) } @{ $answer->{addresses} // [] };
     my ($now, $now_node) = chosen($client, $scfg);
     my $kept = first { $_->{portal} eq ($now // '') && $_->{node} eq $now_node } @homes;
     return if $kept && !$kept->{hardware_addresses}; # Its node is away, and the leader has the address.

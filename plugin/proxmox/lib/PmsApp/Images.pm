@@ -44,46 +44,30 @@ sub create_volume {
         name => $disk->{volume},
         replicas => int($disk->{scfg}->{'pmsapp-replicas'} || 2),
         export => PmsApp::Access->new($disk->{storeid}, $disk->{scfg})->first_export(),
+        size => whole_sectors($bytes),
+        $scratch ? (scratch => JSON::true) : (),
         PmsApp::Class::of($disk->{scfg}),
     );
-    my @sized = map { +{ %volume, size => $_ } } sizes($bytes);
-    my @scratch = map { +{ %$_, scratch => JSON::true } } $scratch ? @sized : ();
-    return first_accepted($disk, '/v1/volumes', near($disk, @scratch ? (@scratch, $sized[-1]) : @sized));
+    return create_near($disk, '/v1/volumes', \%volume);
 }
 
-# sizes returns the size for a disk in whole sectors and, if it differs, the size that older clusters need.
-sub sizes {
+# whole_sectors rounds a size in bytes up to whole sectors.
+sub whole_sectors {
     my ($bytes) = @_;
-    my $exact = max(512, 512 * POSIX::ceil($bytes / 512));
-    my $older = max(1 << 20, 4096 * POSIX::ceil($bytes / 4096));
-    return map { int } $exact, $older == $exact ? () : $older;
+    return int(max(512, 512 * POSIX::ceil($bytes / 512)));
 }
 
-# near returns the bodies that make a volume, and before them one that asks for a replica beside this host.
-sub near {
-    my ($disk, @bodies) = @_;
+# create_near posts a body that makes a volume, and returns the answer. It asks for a replica beside this host, and does
+# without if pmsApp does not know that node.
+sub create_near {
+    my ($disk, $path, $body) = @_;
     my %preference = PmsApp::Home::preference($disk->{client}, $disk->{scfg});
-    return %preference ? ({ %{ $bodies[0] }, %preference }, @bodies) : @bodies;
-}
-
-# try_each posts one body after the other while the cluster finds them invalid, as an older one does with what it does
-# not know, or does not know their preferred node. It returns the last answer and refusal.
-sub try_each {
-    my ($disk, $path, @bodies) = @_;
-    my ($answer, $refusal);
-    for my $body (@bodies) {
-        ($answer, $refusal) = $disk->{client}->ask('POST', $path, $body);
-        last if !$refusal || $refusal->{status} != 400 && !($refusal->{status} == 404 && $body->{preferred_node});
+    if (%preference) {
+        my ($answer, $refusal) = $disk->{client}->ask('POST', $path, { %$body, %preference });
+        return $answer if !$refusal;
+        die $refusal->{text} if $refusal->{status} != 404;
     }
-    return ($answer, $refusal);
-}
-
-# first_accepted is try_each, but dies if all bodies are refused.
-sub first_accepted {
-    my ($disk, $path, @bodies) = @_;
-    my ($answer, $refusal) = try_each($disk, $path, @bodies);
-    die PmsApp::Class::explain($disk->{storeid}, $refusal) if $refusal;
-    return $answer;
+    return $disk->{client}->call('POST', $path, $body);
 }
 
 # state_name returns the name of a new disk for a guest's RAM. Proxmox names it after the snapshot, whose name may end
@@ -112,17 +96,13 @@ sub clone_image {
         $class->volume_snapshot($scfg, $storeid, $volname, $snap);
     }
     my $clone = PmsApp::Disk->new($storeid, $scfg, $class->find_free_diskname($storeid, $scfg, $vmid, 'raw'));
-    my (undef, $refusal) = try_each($clone, '/v1/clones', near($clone, {
+    create_near($clone, '/v1/clones', {
         source => $source->{volume},
         snapshot => $snap,
         name => $clone->{volume},
         export => PmsApp::Access->new($storeid, $scfg)->first_export(),
         PmsApp::Class::of($scfg),
-    }));
-    die PmsApp::Class::explain($storeid, $refusal) if $refusal && $refusal->{status} != 404;
-    die "this pmsApp cluster is too old for linked clones: install the release of this plugin on all its nodes, "
-        . "and then run there: pmsapp cluster upgrade finish\n"
-        if $refusal;
+    });
     return $of_base ? "$source->{name}/$clone->{name}" : $clone->{name};
 }
 
@@ -154,7 +134,7 @@ sub volume_resize {
     die "a snapshot cannot be resized\n" if defined($snap);
     PmsApp::Backup::Overlay::refuse($volname);
     my $disk = PmsApp::Disk->new($storeid, $scfg, $volname);
-    first_accepted($disk, $disk->url('size'), map { +{ size => $_ } } sizes($bytes));
+    $disk->post({ size => whole_sectors($bytes) }, 'size');
     PmsApp::Device::resized($disk->target);
     return;
 }

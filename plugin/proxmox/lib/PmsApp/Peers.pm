@@ -61,7 +61,7 @@ sub release {
     return %answered;
 }
 
-# ask returns the answer of a host, or nothing if it cannot be reached, or has an older plugin.
+# ask returns the answer of a host, or nothing if it cannot be reached.
 sub ask {
     my ($host, @targets) = @_;
     my ($output, $answer) = ('', undef);

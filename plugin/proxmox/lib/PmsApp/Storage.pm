@@ -69,11 +69,6 @@ sub status {
     PmsApp::Configs::refresh($storeid, $scfg);
     PmsApp::Freeze::Poll::look($storeid, $scfg);
     PmsApp::Backup::Overlay::keep_going();
-    # An older cluster has counted all pools, and makes no disk for this storage. Its guests go on.
-    if (defined($scfg->{'pmsapp-class'}) && !defined($space->{class})) {
-        warn PmsApp::Class::too_old($storeid);
-        $space->{free} = 0;
-    }
     return ($space->{size}, $space->{free}, $space->{size} - $space->{free}, 1);
 }
 

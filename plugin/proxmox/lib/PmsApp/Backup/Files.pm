@@ -129,7 +129,7 @@ sub in_snapshot {
         my $scfg = PmsApp::Backup::Run::storages()->{$storeid} // die "this host has no storage '$storeid' of pmsApp\n";
         my ($client, $prefix) = (PmsApp::Disk::client_of($storeid, $scfg), (PmsApp::Token::of($storeid))[1]);
         my $query = PmsApp::Backup::Run::query(prefix => $prefix);
-        my ($guests) = $client->ask('GET', "/v1/guests?$query"); # A cluster with an older release has none.
+        my ($guests) = $client->ask('GET', "/v1/guests?$query");
         my $guest = first { $_->{id} eq $number } @{ $guests // [] };
         my %keys = map { $_->{volume} ? ($_->{volume} => $_->{key}) : () } @{ $guest->{disks} // [] };
         $elsewhere{ $_->{key} } = 1 for grep { !$_->{volume} && !$_->{optional} } @{ $guest->{disks} // [] };

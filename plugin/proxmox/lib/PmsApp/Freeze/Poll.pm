@@ -13,10 +13,8 @@ use PmsApp::Freeze::Thaw;
 use PmsApp::GuestFile;
 use PmsApp::Token;
 
-# `look` takes at most PATIENCE seconds. A cluster with an older release is asked again after AGAIN seconds.
-use constant { PATIENCE => 2, AGAIN => 60 };
-
-my %quiet_until;
+# `look` takes at most PATIENCE seconds.
+use constant PATIENCE => 2;
 
 # look is called by `status` every few seconds. What it cannot do in its time, the next call does.
 sub look {
@@ -34,11 +32,10 @@ sub look {
 sub due {
     my ($storeid, $scfg) = @_;
     my %own = map { $_->{id} => $_ } PmsApp::GuestFile::own();
-    return if !%own || PmsApp::Deadline::now() < ($quiet_until{$storeid} // 0);
+    return if !%own;
     my (undef, $prefix) = PmsApp::Token::of($storeid);
-    my ($all, $refusal) = PmsApp::Disk::client_of($storeid, $scfg)
+    my ($all) = PmsApp::Disk::client_of($storeid, $scfg)
         ->ask('GET', '/v1/guest-freezes?prefix=' . PmsApp::Client::segment($prefix), undef, patience => 0);
-    $quiet_until{$storeid} = PmsApp::Deadline::now() + AGAIN if $refusal && $refusal->{status} == 404;
     return map { +{ %$_, prefix => $prefix, file => $own{ $_->{id} } } } grep { $own{ $_->{id} } } @{ $all // [] };
 }
 

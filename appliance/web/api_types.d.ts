@@ -768,16 +768,6 @@ export interface GoAlone {
   partly?: boolean
 }
 
-export interface GoBack {
-  accept_loss?: boolean
-  delete?: boolean
-  discard_current?: boolean
-  dry_run?: boolean
-  may_delete?: string[]
-  path?: string
-  to?: string
-}
-
 export interface GroupMember {
   addresses: string[]
   initiator?: string
@@ -960,6 +950,7 @@ export interface IfRoomFails {
 export interface Import {
   active: string
   checksum: number
+  hash?: string
   offset: number
   source: string
 }
@@ -2165,6 +2156,30 @@ export interface RollbackEstimate {
   unknown?: string[]
 }
 
+export interface RollbackRequest {
+  accept_loss?: boolean
+  delete?: boolean
+  discard_current?: boolean
+  dry_run?: boolean
+  may_delete?: string[]
+  path?: string
+  to?: string
+}
+
+export interface RollbackResult {
+  before?: string
+  bytes: number
+  done: boolean
+  files?: RestoredFiles
+  may_discard?: boolean
+  newer?: NewerSnapshots
+  no_room?: string
+  refused?: string
+  repository?: string
+  snapshot: string
+  volume: string
+}
+
 export interface Rules {
   delete_for_good: string
   lock_days: number
@@ -3134,20 +3149,6 @@ export interface WebCertificate {
   sha256?: string
   uploaded: boolean
   warnings?: string[]
-}
-
-export interface WentBack {
-  before?: string
-  bytes: number
-  done: boolean
-  files?: RestoredFiles
-  may_discard?: boolean
-  newer?: NewerSnapshots
-  no_room?: string
-  refused?: string
-  repository?: string
-  snapshot: string
-  volume: string
 }
 
 export interface Withdraw {

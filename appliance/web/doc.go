@@ -22,7 +22,6 @@
 //	form.js              forms and confirmation dialogs; rules.js validates input
 //	bulk_action.js       the confirmation dialog for a change of many items, with a result for each
 //	roles.js             who is logged in, and what that role may do, by the generated call_roles.js
-//	legacy_errors.js     parses the errors of leaders with an older release
 //	access.js            which hosts may use a volume; sessions.js shows which ones are connected
 //	connections.js       the portals, target and LUN of a volume, and the mount address of a share
 //	start.js             the welcome after the set-up, with the first steps

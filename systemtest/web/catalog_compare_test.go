@@ -14,7 +14,7 @@ func TestComparisonOfCatalogsNamesTheFiles(t *testing.T) {
 	}
 
 	l, address := serveDiskGuide(t)
-	l.setResponse("/v1/status", strings.Replace(oldStatus, `"nodes":[`,
+	l.setResponse("/v1/status", strings.Replace(sampleStatus, `"nodes":[`,
 		`"nodes":[{"id":"2","name":"n2","role":"storage","state":"alive","voter":true,"pools":[]},`, 1))
 	l.setResponse("/v1/catalog/compare", `{"index":7,"reference":"n1","nodes":[{"name":"n1","result":"equal"},
 		{"name":"n2","result":"differs"},{"name":"n3","result":"not-compared","why":"it does not answer"}],

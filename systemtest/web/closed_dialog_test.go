@@ -39,7 +39,7 @@ func TestDialogCountsAsClosedAtOnce(t *testing.T) {
 	}
 
 	page, err := web.New(&leader{requests: map[string]string{}, responses: map[string]string{
-		"/v1/login": `{"name":"the admin token","role":"admin"}`, "/v1/events": "[]", "/v1/status": oldStatus}})
+		"/v1/login": `{"name":"the admin token","role":"admin"}`, "/v1/events": "[]", "/v1/status": sampleStatus}})
 	if err != nil {
 		t.Fatal(err)
 	}

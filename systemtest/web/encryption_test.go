@@ -20,7 +20,7 @@ func TestEncryptDisks(t *testing.T) {
 	const call = "/v1/encryption/disks"
 	l := &leader{requests: map[string]string{}, responses: map[string]string{
 		"/v1/login": `{"name":"the admin token","role":"admin"}`, "/v1/events": "[]", "/v1/trash": "[]",
-		"/v1/status": strings.Replace(oldStatus, `"promised":10}`,
+		"/v1/status": strings.Replace(sampleStatus, `"promised":10}`,
 			`"promised":10},{"id":"p2","node":"n1","path":"/srv/b","size":1000,"free":500,"state":"ok"}`, 1),
 		"/v1/encryption": `{"traffic":"on","nodes":[]}`, call: `{"key_id":"K1"}`,
 		"/v1/encryption/sheet": `{"id":"K1","lines":["Recovery key: AAAAA-BBBBB"]}`,

@@ -41,7 +41,7 @@ func TestEvacuationAndMoveShowThePlanOfTheLeader(t *testing.T) {
 	b.sees("Replace the node…", "Remove 1 replica…")
 	b.until("the absence of a move", `!document.body.innerText.includes('Move 1 replica')`)
 
-	l.setResponse("/v1/status", strings.Replace(oldStatus, `"state":"alive"`, `"state":"dead"`, 1))
+	l.setResponse("/v1/status", strings.Replace(sampleStatus, `"state":"alive"`, `"state":"dead"`, 1))
 	b.sees("Replace the node instead…")
 	b.until("the absence of an evacuation", `!document.body.innerText.includes('Evacuate its replicas')`)
 }

@@ -20,7 +20,7 @@ func TestSwitchingOn(t *testing.T) {
 	}
 	const second = `"nodes":[{"id":"2","name":"n2","role":"storage","state":"alive","voter":true,"pools":[]},`
 	l := &leader{responses: map[string]string{"/v1/login": `{"name":"the admin token","role":"admin"}`,
-		"/v1/status": strings.Replace(oldStatus, `"nodes":[`, second, 1), "/v1/shares": "[]",
+		"/v1/status": strings.Replace(sampleStatus, `"nodes":[`, second, 1), "/v1/shares": "[]",
 		"/v1/nfs": `{"port":2049,"nodes":[{"name":"n1","fault":"the port is in use"}]}`,
 		"/v1/cables": `[{"subnet":"10.10.12.0/24","ends":[{"node":"n1","address":"10.10.12.1/24"},
 			{"node":"n2","address":"10.10.12.2/24"}]}]`}, requests: map[string]string{}}

@@ -2,7 +2,6 @@ package web
 
 import (
 	"net/http/httptest"
-	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -16,10 +15,12 @@ func TestManual(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a browser")
 	}
-	const alerts = `"alerts":[{"kind":"split-brain","level":"critical","subject":{"type":"node","name":"n2"},
-		"text":"choose a side: see \"A split brain\" in /usr/share/doc/pmsapp/RECOVERY.md"}],"nodes":`
+	const (
+		alert = `{"kind":"split-brain","level":"critical","subject":{"type":"node","name":"n2"},"text":"two sides"}`
+		todo  = `Choose a side: see "A split brain" in /usr/share/doc/pmsapp/RECOVERY.md`
+	)
 	l := &leader{requests: map[string]string{}, responses: map[string]string{"/v1/events": "[]",
-		"/v1/status": strings.Replace(oldStatus, `"nodes":`, alerts, 1)}}
+		"/v1/status": withProblem(alert, "The cluster has a split brain.", todo)}}
 	page, err := web.New(l)
 	if err != nil {
 		t.Fatal(err)

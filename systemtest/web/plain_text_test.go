@@ -33,7 +33,7 @@ func TestTextStaysText(t *testing.T) {
 	}
 
 	page, err := web.New(&leader{requests: map[string]string{}, responses: map[string]string{
-		"/v1/login": `{"name":"the admin token","role":"admin"}`, "/v1/events": markedEvents, "/v1/status": oldStatus}})
+		"/v1/login": `{"name":"the admin token","role":"admin"}`, "/v1/events": markedEvents, "/v1/status": sampleStatus}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,7 +20,7 @@ func TestJoinDisksErasesOnlyTickedDisks(t *testing.T) {
 
 	const path = "/dev/mapper/pmsapp_00000a-joined"
 	statusWithPool := func(state string) string {
-		return strings.Replace(oldStatus, `"promised":10}`, `"promised":10},{"id":"p2","node":"n1","path":"`+path+
+		return strings.Replace(sampleStatus, `"promised":10}`, `"promised":10},{"id":"p2","node":"n1","path":"`+path+
 			`","title":"pool pmsapp_00000a","joined":true,"size":1000,"free":500,"state":"`+state+`"}`, 1)
 	}
 	l := &leader{requests: map[string]string{}, responses: map[string]string{

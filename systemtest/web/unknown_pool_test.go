@@ -19,7 +19,7 @@ func TestDiskOfASlowNodeIsNotCalledFailed(t *testing.T) {
 	}
 
 	l, address := serveDiskGuide(t)
-	onlyOnN1 := strings.ReplaceAll(oldStatus, `"node":"n2"`, `"node":"n1"`)
+	onlyOnN1 := strings.ReplaceAll(sampleStatus, `"node":"n2"`, `"node":"n1"`)
 	report := func(state string, isJoined bool) {
 		fields := fmt.Sprintf(`"state":%q,"joined":%t`, state, isJoined)
 		l.setResponse("/v1/status", strings.Replace(onlyOnN1, `"state":"ok"`, fields, 1))
@@ -45,7 +45,7 @@ func serveDiskGuide(t *testing.T) (*leader, string) {
 
 	l := &leader{requests: map[string]string{}, responses: map[string]string{
 		"/v1/login": `{"name":"the admin token","role":"admin"}`, "/v1/events": "[]", "/v1/trash": "[]",
-		"/v1/status": oldStatus, "/v1/disks": `{"silent":[],"disks":[]}`}}
+		"/v1/status": sampleStatus, "/v1/disks": `{"silent":[],"disks":[]}`}}
 
 	page, err := web.New(l)
 	if err != nil {

@@ -17,20 +17,14 @@ const choices = [['', 'Changes and logins', ''], ['change', 'Changes', 'kind=cha
 /** searchRest is for how many ms the result of a search is good. A search may read the whole log. */
 const searchRest = 60_000
 
-/**
- * auditLog shows the entries that the address selects.
- * @param {() => unknown} fromEvents  shows the changes of the event log, for a cluster that has no audit log yet
- */
-export function auditLog(fromEvents) {
+/** auditLog shows the entries that the address selects. */
+export function auditLog() {
   const chosen = new URLSearchParams(query())
   const filter = new URLSearchParams(choices.find(([name]) => name === chosen.get('what'))?.[2])
   for (const key of ['search', 'since', 'until']) if (chosen.get(key)) filter.set(key, chosen.get(key) ?? '')
   const before = chosen.get('before') ?? ''
   const log = want(`/v1/audit?limit=50&before=${encodeURIComponent(before)}&${filter}`,
     filter.has('search') ? searchRest : 0)
-  if ([404, 409].includes(log?.refused?.status)) {
-    return [fromEvents(), h('p', { class: 'hint' }, 'Failures and addresses are listed once the upgrade is finished.')]
-  }
   return h('div', { class: 'audit', 'data-key': 'audit' }, toolbar(chosen, filter),
     !log ? h('p', {}, 'Loading …') : log.refused ? trouble(log.refused) : entries(log, before))
 }

@@ -42,13 +42,8 @@ const openCopiesForm = now => sure('Copy the backups', "The backups have the clu
     { name: 'password', label: 'Password', ...secretField, when: (/** @type {Values} */ f) => f.user },
     ...caFields(),
     { name: 'directory', label: 'Directory', value: now.directory, optional: true, hint: 'Another disk or a NAS that is mounted on each storage node.' }],
-  send: (/** @type {Values} */ f) => {
-    const places = { ca: f.ca, directory: f.directory || undefined }
-    const login = `${encodeURIComponent(f.user)}:${encodeURIComponent(f.password)}@`
-
-    return { path: '/v1/catalog/copies', body: { ...places, url: f.url || undefined, user: f.user || undefined, password: f.password || undefined },
-      older: f.user && { ...places, url: f.url.replace('://', `://${login}`) } }
-  },
+  send: (/** @type {Values} */ f) => ({ path: '/v1/catalog/copies', body: {
+    ca: f.ca, directory: f.directory || undefined, url: f.url || undefined, user: f.user || undefined, password: f.password || undefined } }),
   cli: (/** @type {Values} */ f) => ['pmsapp catalog copies set', f.url && `--url ${f.url.includes('@') ? '-' : shell(f.url)}`,
     f.user && `--user ${shell(f.user)}`, f.ca && '--ca FILE',
     f.directory && `--directory ${shell(f.directory)}`].filter(Boolean).join(' '),

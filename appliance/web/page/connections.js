@@ -37,8 +37,7 @@ export function snapshotConnections(volume, snapshot) {
 function showAnswer(answer) {
   if (!answer) return h('p', {}, 'Loading …')
 
-  // A leader with an older release does not know the call.
-  if ('refused' in answer) return answer.refused.status === 404 ? '' : trouble(answer.refused)
+  if ('refused' in answer) return trouble(answer.refused)
 
   return [answer.luns.map(lunFacts), answer.mounts.map(mountFacts)]
 }

@@ -35,8 +35,8 @@ function alike(list) {
 }
 
 /**
- * says returns the summary of an event, which has the headline's names, or else its text. When a warning has ended
- * under an older leader, the event has only the warning's own text, so that it would read like a new warning.
+ * says returns the summary of an event, which has the headline's names, or else its text. For a warning's end, earlier
+ * releases have stored only the warning's own text, which would read like a new warning.
  */
 export function says(e) {
   const summary = e.arguments?.summary

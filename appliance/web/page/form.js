@@ -1,7 +1,6 @@
 // Forms, each of which makes one change, and questions before a change that cannot be undone.
 import { h } from './dom.js'
 import { Refused, change, id, once } from './api.js'
-import { unknownField } from './legacy_errors.js'
 import { runnable, sizeAsRead, wordsIn } from './format.js'
 import { known, refresh } from './store.js'
 import { callOf } from './roles.js'
@@ -21,8 +20,7 @@ import { withLinks } from './manual_links.js'
  * If a node's error names a field of the request, it is shown at the field with that name, and otherwise below the
  * form. A field that has another name in the request says so by sentAs.
  *
- * - send(values) returns the change as {method, path, body}. If it also has `older`, that is the body for a leader of
- *   an older release.
+ * - send(values) returns the change as {method, path, body}.
  * - run(values) takes the place of send if the form makes its calls itself. It returns the answer.
  * - cli(values) returns the same change as a command.
  * - more(error, values) returns what to add to an error, or a promise of it.
@@ -145,13 +143,12 @@ function follow(x, newer, input) {
 }
 
 /** make sends the change of a form, and returns the answer. */
-async function make(f, { method = 'POST', path, body, older }, say) {
+async function make(f, { method = 'POST', path, body }, say) {
   if (f.once) return once(method, path, body, id()).catch(unanswered)
   const waits = () => say('The cluster is electing a leader. The change is sent again until there is one …')
   try {
     return await change(method, path, body, waits)
   } catch (e) {
-    if (older && (e.reason === 'unknown-field' || unknownField(e))) return change(method, path, older, waits)
     if (e.status !== 404 || !await f.gone?.().catch(() => false)) throw e
   }
 }

@@ -18,7 +18,7 @@ const hasGuests = () => (want('/v1/status')?.volumes ?? []).some((/** @type {imp
  */
 export function freezeFields(x) {
   const field = { label: 'Freeze guests', type: 'check', sentAs: 'freeze' }, isShown = () => !!x?.freeze || hasGuests()
-  const isProposed = (/** @type {Values} */ f) => !x && f.to.length > 0 && hasGuests() && !!want('/v1/cluster/upgrade')?.finished
+  const isProposed = (/** @type {Values} */ f) => !x && f.to.length > 0 && hasGuests()
   return [{ ...field, name: 'freezeForBackups', value: true, when: isProposed },
     { ...field, name: 'freeze', value: !!x?.freeze, when: (/** @type {Values} */ f) => isShown() && !isProposed(f) },
     { name: 'aboutFreeze', type: 'note', when: isShown,
@@ -28,8 +28,7 @@ export function freezeFields(x) {
 }
 
 /**
- * freezeChange returns the part of a request that switches freezing on or off. It is empty if that stays as it is,
- * because older leaders do not know the key.
+ * freezeChange returns the part of a request that switches freezing on or off. It is empty if that stays as it is.
  * @param {Values} f
  * @param {Schedule} [x]
  * @returns {{freeze?: boolean}}

@@ -13,11 +13,8 @@ import { caFields, secretField } from './repository_forms.js'
 /** @type {Record<string, string[]>} */
 const badges = { reached: ['good', 'delivered'], failing: ['bad', 'not delivered'], silent: ['bad', 'silent'] }
 
-/** heartbeat shows nothing if the leader has an older release. */
 export function heartbeat() {
-  const answer = want('/v1/heartbeat')
-  if (answer?.refused?.status === 404) return ''
-  return part('Heartbeat', answer, (/** @type {Heartbeat} */ b) => [
+  return part('Heartbeat', want('/v1/heartbeat'), (/** @type {Heartbeat} */ b) => [
     b.url ? stateOf(b) : h('p', { class: 'empty' },
       'A cluster without power or network sends no notification. A monitoring service notices that its calls stop.'),
     h('p', { class: 'row' }, editHeartbeat(), b.url && asks({

@@ -31,7 +31,7 @@ const hostMachineButton = ({ name, beside, said }) => press('Change…', () => s
 }))
 
 /**
- * paths is the section "Hosts and the leader". It is empty if the leader has an older release.
+ * paths is the section "Hosts and the leader".
  * @param {{name: string}[]} added  the hosts of the list
  */
 export function paths(added) {

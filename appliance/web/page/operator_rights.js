@@ -10,10 +10,9 @@ import { dialogButton } from './dialog.js'
 
 /** @import { Values } from './guide.js' */
 
-/** rights shows the rules for operators and plugins. It shows nothing if the leader has an older release. */
+/** rights shows the rules for operators and plugins. */
 export function rights() {
-  const answer = want('/v1/rules')
-  return answer?.refused?.status === 404 ? '' : part('Operators and plugins', answer, (/** @type {{delete_for_good: string, lock_days: number}} */ now) => [
+  return part('Operators and plugins', want('/v1/rules'), (/** @type {{delete_for_good: string, lock_days: number}} */ now) => [
     h('p', {}, `They may ${now.delete_for_good === 'admins' ? 'not ' : ''}delete volumes and backups permanently. They may lock a snapshot for up to ${count(now.lock_days, 'day')}.`),
     dialogButton('Change what they may do', () => form({
       key: 'rights', button: 'Save', fields: [

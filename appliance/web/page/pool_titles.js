@@ -2,7 +2,7 @@
 // What a pool is called in titles and sentences. The leader chooses the name, so that it is the headline's.
 
 /**
- * poolTitle names a pool without its node, as in "disk sdb". An older leader sends no title.
+ * poolTitle names a pool without its node, as in "disk sdb". Only the status has titles.
  * @param {{path: string, title?: string}} p
  */
 export const poolTitle = p => p.title ?? (p.path.startsWith('/dev/') ? `disk ${p.path.split('/').pop()}` : `pool ${p.path}`)

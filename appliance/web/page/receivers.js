@@ -26,7 +26,7 @@ const kinds = {
 
 /** @param {Receiver} r */
 const deliveryBadge = r => r.error ? [badge('bad', 'not delivered'), h('div', { class: 'hint' }, r.error)] : r.waiting ? badge('busy', `${count(r.waiting, 'message')} waiting`)
-  : r.state === 'reached' ? badge('good', 'delivered') : badge('quiet', r.state === 'untried' ? 'not tested' : 'no error') // an older leader reports no state
+  : r.state === 'reached' ? badge('good', 'delivered') : badge('quiet', 'not tested')
 
 export const receivers = () => part('Notifications', want('/v1/notify'), (/** @type {Receiver[]} */ all) => [
   table('Receivers', ['Name', 'Sent to', 'Report', 'State', ''], all.map(r => ({ key: r.name, cells: [r.name, r.to || r.url, r.weekly ? 'weekly' : '', deliveryBadge(r),

@@ -154,7 +154,6 @@ function addRepositoryForm(s, kind, exists) {
 export function repositorySettingsForm(s, r) {
   const changed = (/** @type {Values} */ f) => ({ ...f, ...Object.fromEntries(Object.entries(r).filter(([key, now]) =>
     ['address', 'node', 'fingerprint', 'lock_days'].includes(key) && String(now) === f[key]).map(([key]) => [key, ''])) })
-  // An older leader does not know this limit, so it is left out while there is none.
   const downloads = (/** @type {Values} */ f) => f.download_limit ? parseSize(f.download_limit) : r.download_limit && 0
   return form({
     key: `set-repository-${r.name}`, button: 'Save',

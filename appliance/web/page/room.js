@@ -1,12 +1,11 @@
 // How large a volume can be, after the pools have refused a size.
 import { h } from './dom.js'
 import { get } from './api.js'
-import { limitIn } from './legacy_errors.js'
 import { known } from './store.js'
 import { bytes } from './format.js'
 
 /** isOver tells whether an error says that a pool would exceed the limit of over-subscription. */
-const isOver = e => e.reason === 'over-subscribed' || limitIn(e) > 0
+const isOver = e => e.reason === 'over-subscribed'
 
 /** left returns how many bytes more a pool may promise. */
 const left = (p, times) => p.size > 0 && !p.draining ? Math.max(0, times * p.size - p.promised) : 0
@@ -40,7 +39,7 @@ export function overSubscription(v) {
     more: async (e, values) => {
       if (!isOver(e)) return ''
       refused = true
-      const times = e.reason ? await get('/v1/space').then(s => s.over_subscription, () => 0) : limitIn(e)
+      const times = await get('/v1/space').then(s => s.over_subscription, () => 0)
       if (!times) return ''
       const most = v ? further(times, v) : largest(times, Number(values.replicas))
       return most >= 2 ** 20 ? `The largest size that fits now is ${down(most)}` : 'No size fits now'

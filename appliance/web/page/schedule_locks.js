@@ -20,8 +20,7 @@ export const lockFields = x => [
     label: 'A full pool does not delete locked snapshots. If they fill it, the writes of all its guests fail until you add space, roll back, or the locks end.' }]
 
 /**
- * lockChange returns the part of a request that changes the days of the locks. It is empty if they stay as they are,
- * because older leaders do not know the key.
+ * lockChange returns the part of a request that changes the days of the locks. It is empty if they stay as they are.
  * @param {Values} f
  * @param {Schedule} [x]
  * @returns {{lock_days?: number}}

@@ -36,8 +36,8 @@ function when(t, zone) {
 /** state shows whether a schedule makes its snapshots. */
 const state = x => x.paused ? badge('quiet', 'paused') : x.trouble ? badge('bad', 'needs attention') : badge('good', 'active')
 
-/** destinationsOf returns where a schedule sends backups. A leader of an older release names only one repository. */
-const destinationsOf = x => x?.destinations ?? (x?.backup_to ? [{ repositories: [x.backup_to] }] : [])
+/** destinationsOf returns where a schedule sends backups. */
+const destinationsOf = x => x?.destinations ?? []
 const repositoriesIn = x => destinationsOf(x).flatMap(d => d.repositories)
 
 /** destinations shows each destination with the age of its last backup. Disks in rotation are one destination. */
@@ -76,7 +76,6 @@ export function schedule(name) {
       fact('Volumes', x.matching_volumes.length ? listing(x.matching_volumes) : 'none: no volume has such a name'),
       fact('Locks', x.lock_days ? `each snapshot for ${count(x.lock_days, 'day')}, also in a full pool` : ''),
       fact('Guests', x.freeze ? 'are frozen for their snapshots, one at a time' : ''),
-      fact('Left out', x.matching_shares ? `${and(x.matching_shares)}: snapshots of shares begin when the upgrade is finished` : ''),
       fact('Complete until', x.last && x.complete_until ? `${when(x.complete_until, x.zone)}; a volume that has not changed gets no new snapshot` : ''),
       fact('Snapshots', x.snapshots ? `${x.snapshots} (newest: ${ago(x.last)})` : 'none yet'), fact('Next snapshot', x.next ? when(x.next, x.zone) : '')))
 }
@@ -87,7 +86,7 @@ const body = f => ({ volumes: f.volumes, every_seconds: Number(f.every), at: f.a
 
 /**
  * sentTo returns the part of a request that names the repositories. It is empty if they stay as they are in the schedule
- * x. A single one has the key that older leaders know, too.
+ * x.
  */
 const sentTo = (names, x) => names.toSorted().join() === repositoriesIn(x).toSorted().join() ? {} : names.length > 1 ? { destinations: names } : { backup_to: names[0] ?? 'none' }
 const sentToFlag = (names, x) => Object.values(sentTo(names, x)).map(to => ` --backup-to ${shell(String(to))}`).join('')

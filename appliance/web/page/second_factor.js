@@ -13,7 +13,7 @@ import { codeField, confirmKey, newKey, showKey, showRecoveryCodes } from './sec
 
 /**
  * current returns the requirement and the caller's own second factor. It is null until the answer has come, and if
- * the leader has an older release.
+ * the call is refused.
  * @returns {{required: boolean, enrolled: boolean, recovery_codes: number} | null}
  */
 function current() {

@@ -30,9 +30,7 @@ export const connected = v => ask(v).said
 /** away names the nodes that are away. No host can use a volume through them, so they leave nothing unknown. */
 const away = ({ away_nodes: list = [] }) => list.length ? `(${and(list)} ${list.length > 1 ? 'are' : 'is'} offline.)` : ''
 
-/**
- * connections says which hosts are connected, as far as that is known. A leader of an older release does not report it.
- */
+/** connections says which hosts are connected, as far as that is known. */
 function connections({ sessions, silent_nodes: silent = [] }) {
   const all = [...new Set((sessions ?? []).map(whose))], more = all.length - 8
   const why = silent.length ? `${and(silent)} did not answer` : ''

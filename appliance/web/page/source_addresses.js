@@ -21,8 +21,7 @@ export const addressField = (now, when) => ({ name: 'addresses', label: 'Address
   hint: 'From where hosts may log in: addresses, networks such as 192.0.2.0/24, or @GROUP, one on each line. Without any, hosts may log in from anywhere.' })
 
 /**
- * requestedAddresses returns the addresses for a request. The list is empty if no restriction is set or removed, so
- * that nodes of older releases accept the request.
+ * requestedAddresses returns the addresses for a request. The list is empty if no restriction is set or removed.
  * @param {string[]} typed
  * @param {string[]} [now] the current addresses
  * @returns {string[]}
@@ -61,7 +60,7 @@ export const hostAddresses = host => sure(`Addresses of ${host.name}`,
     cli: (/** @type {Values} */ f) => `pmsapp host set ${shell(host.name)}${addressFlags(f.addresses, [])}`,
   })
 
-/** groups is the section about address groups. A leader of an older release has none. */
+/** groups is the section about address groups. */
 export function groups() {
   /** @type {Group[] | undefined} */
   const list = want('/v1/address-groups')

@@ -17,11 +17,9 @@ import { dialogButton } from './dialog.js'
 
 const trashChoices = [['keeps', 'Keep deleted volumes until they expire'], ['gives-way', 'Purge the oldest volumes in the trash']]
 
-/** space shows the settings, and the form that changes them. It shows nothing if the leader has an older release. */
+/** space shows the settings, and the form that changes them. */
 export function space() {
-  const s = want('/v1/space')
-  if (s?.refused?.status === 404) return ''
-  return part('Space', s, (/** @type {Space} */ now) => [
+  return part('Space', want('/v1/space'), (/** @type {Space} */ now) => [
     h('dl', {}, h('dt', {}, 'Over-subscription'),
       h('dd', {}, now.over_subscription ? `The volumes in a pool may add up to ${now.over_subscription} times its size.` : 'There is no limit.',
         now.from === 'file' ? ' This comes from the configuration file of the leader.' : ''),

@@ -66,7 +66,7 @@ const keepRules = ['last', 'hourly', 'daily', 'weekly', 'monthly', 'yearly']
 const checkNumber = s => /^\d+$/.test(s) ? '' : 'Type a number.'
 
 /**
- * changedNumber is undefined for a field that has its present value, so that it works before an upgrade is finished.
+ * changedNumber is undefined for a field that has its present value.
  * @type {(typed: string, now?: number) => number | undefined}
  */
 const changedNumber = (typed, now) => Number(typed) === (now ?? 0) ? undefined : Number(typed)

@@ -32,7 +32,7 @@ export const firstProblem = s => s.safety?.effect ? s.problems?.[0] : undefined
 export function toneOf(s) {
   const p = firstProblem(s), level = p?.level ?? s.safety?.level
   if (level === 'critical' || level === 'bad') return ['bad', 'cross']
-  if (known.trouble || !s.problems && s.alerts?.length) return ['warn', 'warning'] // an older leader sends only alerts
+  if (known.trouble) return ['warn', 'warning']
   return level === 'good' ? ['good', 'check'] : ['warn', p?.mending || level === 'info' ? 'repairs' : 'warning']
 }
 

@@ -39,9 +39,9 @@ const limitButton = r => dialogButton('Limit resyncs', () => form({
 /** jobKinds has the tasks that can be cancelled, each with the kind of its job. */
 const jobKinds = new Map([['backup', 'backup'], ['backup-restore', 'restore']])
 
-/** taskRow shows a task. A leader of an older release sends no title. */
+/** taskRow shows a task. */
 function taskRow(t) {
-  const title = t.title ?? `${t.kind} of ${t.volume}`, runs = t.state === 'running', kind = t.job && jobKinds.get(t.kind)
+  const title = t.title, runs = t.state === 'running', kind = t.job && jobKinds.get(t.kind)
   const named = title[0].toUpperCase() + title.slice(1)
   return { key: t.id, cells: [named, t.volume ? h('a', { href: `#/volumes/${encodeURIComponent(t.volume)}` }, t.volume) : '',
     [badge(t.state === 'failed' || t.retrying ? 'bad' : 'busy', t.retrying ? 'retrying' : t.state), t.why ? h('div', { class: 'hint' }, t.why) : ''],
@@ -50,10 +50,9 @@ function taskRow(t) {
 }
 
 function running() {
-  const now = want('/v1/tasks?all=1'), isOlder = want('/v1/task-kinds')?.refused?.status === 404
+  const now = want('/v1/tasks?all=1')
   return h('section', {}, h('header', {}, h('h2', {}, 'Running tasks'), pause(want('/v1/resync'))), !now ? h('p', {}, 'Loading …') : now.refused ? trouble(now.refused)
-    : table('Running tasks', ['Task', 'Volume', 'State', 'Progress', 'Time left', ''], now.map(taskRow), isOlder ? 'The leader lists no task.' : 'No task is running.'),
-  isOlder && h('p', { class: 'hint' }, 'The leader has an older release, which does not list ', h('a', { href: '#/backups' }, 'backups'), ', replacements and maintenance here.'))
+    : table('Running tasks', ['Task', 'Volume', 'State', 'Progress', 'Time left', ''], now.map(taskRow), 'No task is running.'))
 }
 
 const changes = list => [table('Audit log', ['Time', 'User', 'Change', 'Result'], newest(list.filter(e => e.kind === 'command')).map(e => {
@@ -63,7 +62,7 @@ const changes = list => [table('Audit log', ['Time', 'User', 'Change', 'Result']
 }), 'There are no changes yet.'), h('p', { class: 'hint' }, 'Changes that were refused are not listed.')]
 
 /** audited shows admins the audit log, and other users the changes that the event log has. */
-const audited = list => may('GET /v1/audit') ? auditLog(() => changes(list))
+const audited = list => may('GET /v1/audit') ? auditLog()
   : [changes(list), h('p', { class: 'hint' }, 'Admins see the whole log, with failures and addresses.')]
 
 /** technical says whether the events are shown that only engineers need. */

@@ -15,10 +15,7 @@ const roles = [['read-only', 'Read-only'], ['operator', 'Operator: volumes, shar
 
 const secret = { name: 'password', label: 'Password', type: 'password', check: p => p.length < 12 ? `At least 12 characters are needed: ${12 - p.length} more.` : '' }
 
-/**
- * account shows the account of the user who is logged in. It shows nothing for the admin token, or if the leader has an
- * older release, which lacks these calls.
- */
+/** account shows the account of the user who is logged in. It shows nothing for the admin token. */
 export function account() {
   const name = /^user (.*)/.exec(known.who?.name ?? '')?.[1], list = name && want('/v1/login/sessions')
   if (!Array.isArray(list)) return ''
@@ -53,10 +50,7 @@ const password = u => sure(`Change the password of ${u.name}`, 'The user is logg
   cli: () => `pmsapp user password ${shell(u.name)}`,
 })
 
-/**
- * removeUser removes a user, and then says what that person can still use. An older leader does not report that, so the
- * question says it, too.
- */
+/** removeUser removes a user, and then says what that person can still use. */
 const removeUser = u => sure(`Remove ${u.name}`, 'The user is logged out at once. API tokens that the user has created stay valid.', {
   key: `remove-user-${u.name}`, button: 'Remove', fields: [], send: () => ({ method: 'DELETE', path: path('users', u.name) }), cli: () => `pmsapp user remove ${shell(u.name)}`,
   done: a => {

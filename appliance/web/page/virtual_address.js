@@ -13,12 +13,8 @@ import { facts } from './widgets.js'
 /** @import { Values } from './guide.js' */
 /** @import { VirtualAddress } from '../api_types.js' */
 
-/** virtualAddress shows nothing if the leader has an older release. */
 export function virtualAddress() {
-  const answer = want('/v1/virtual-address')
-  if (answer?.refused?.status === 404) return ''
-
-  return part('Virtual address', answer, (/** @type {VirtualAddress} */ v) => [
+  return part('Virtual address', want('/v1/virtual-address'), (/** @type {VirtualAddress} */ v) => [
     v.address ? addresses(v) : h('p', { class: 'empty' }, 'There is none, so shares and hosts without multipath cannot follow a failover.'),
     v.former && nextSteps(v),
     h('p', { class: 'row' }, v.former ? endButtons(v) : changeButtons(v))])

@@ -106,7 +106,7 @@ export const renameButton = v => dialogButton(`Rename ${v.name}`, () => form({
   key: `rename-${v.id}`, button: 'Rename',
   fields: [{ name: 'name', label: 'New name', value: v.name, check: rules.volumeName,
     hint: v.lun && `The iSCSI target ${v.lun.target} is renamed, too. Hosts do not find it by its old name: log them out first, and have them log in to the new name afterwards.` }],
-  // If this question is refused, the rename itself says what is wrong. A leader of an older release does not know it.
+  // If this question is refused, the rename itself says what is wrong.
   effects: (/** @type {Rename} */ f) => get(`${path('volumes', v.name, 'rename')}?to=${encodeURIComponent(f.name)}`)
     .then((/** @type {RenameEffect[]} */ all) => all.map(x => x.text)).catch(() => []),
   send: (/** @type {Rename} */ f) => ({ path: path('volumes', v.name, 'rename'), body: f }),

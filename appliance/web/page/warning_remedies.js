@@ -93,12 +93,6 @@ const proposedCallButton = (text, c) => !c || c.needs && c.needs !== 'name' ? ''
   cli: (/** @type {Values} */ f) => f.name ? c.command.replace(/\S+$/, () => shell(f.name)) : c.command,
 }), false, callOf(c))
 
-/**
- * legacyViews has the views for the warnings of an older leader, which have no facts. The keys are the first words of
- * kinds.
- */
-const legacyViews = { 'two-voters|node|no-pool|pool|draining|upgrade|leftover': 'nodes', 'replica|volume|target|host-path': 'volumes', 'resync': 'tasks', 'receiver': 'settings' }
-
 /** tabsOfNodes has the kinds of warnings whose subject is not in the first tab of "Nodes and pools". */
 const tabsOfNodes = new Map([['keys', '?tab=encryption'], ['unlocking', '?tab=encryption'], ['encryption', '?tab=encryption'], ['home-address', '?tab=network']])
 
@@ -117,13 +111,7 @@ function buttonOf({ label = '', guide, choices, view, action = '' }, a, s) {
  * actionButtons returns the buttons of a warning, without the one that opens its manual steps.
  * @type {(a: Alert, s: Status) => any}
  */
-export function actionButtons(a, s) {
-  if (a.guidance) return (a.guidance.buttons ?? []).map(b => buttonOf(b, a, s))
-
-  const call = proposedCallButton(a.text, a.remedy)
-  const view = a.subject ? a.view : Object.entries(legacyViews).find(([kinds]) => new RegExp(`^(${kinds})`).test(a.kind))?.[1]
-  return [call, view && linkButton(`Show the ${view}`, `#/${encodeURIComponent(view)}`)]
-}
+export const actionButtons = (a, s) => (a.guidance?.buttons ?? []).map(b => buttonOf(b, a, s))
 
 /** @type {(a: Alert, s: Status) => any} */
 export const remedy = (a, s) => [stepsOf(a).length > 0 && opens('What to do…', 'warning', warningKeyOf(a)), actionButtons(a, s)]
@@ -183,15 +171,13 @@ export const warningItem = (key, level, text, offers, more = '') => h('li', { cl
   icon({ critical: 'cross', warning: 'warning', running: 'repairs' }[level] ?? 'info'), h('div', {}, h('p', {}, text), more), h('div', { class: 'row' }, offers))
 
 /**
- * warnings is the section with the current problems, their remedies, and the repairs that are under way. An older
- * leader sends only alerts, so each of them gets a line.
+ * warnings is the section with the current problems, their remedies, and the repairs that are under way.
  * @param {Status & {problems?: Problem[]}} s
  */
 export function warnings(s) {
   const going = operationsInProgress(s).map(r => warningItem(r.address, 'running', r.title, may('POST /v1/nodes/{name}/replace') && linkButton('Show the progress', r.address)))
-  const all = s.problems?.filter(p => p.cause.kind !== 'maintenance' || p.alerts.length) // operationsInProgress lists a maintenance that has no warning
-    .map(p => warningItem(keyOf(p.cause), p.mending ? 'running' : p.level, [p.level === 'info' ? p.text : h('b', {}, p.text), ' ', withLinks(p.todo), explanationLink(p.cause)], problemButtons(p, s), problemDetails(p, s))) ??
-    (s.alerts ?? []).map(a => warningItem(keyOf(a), a.level ?? 'warning', [sentence(a.text), explanationLink(a)], remedy(a, s)))
+  const all = (s.problems ?? []).filter(p => p.cause.kind !== 'maintenance' || p.alerts.length) // operationsInProgress lists a maintenance that has no warning
+    .map(p => warningItem(keyOf(p.cause), p.mending ? 'running' : p.level, [p.level === 'info' ? p.text : h('b', {}, p.text), ' ', withLinks(p.todo), explanationLink(p.cause)], problemButtons(p, s), problemDetails(p, s)))
   if (!all.length && !going.length) return ''
   return h('section', { class: 'warnings', 'data-key': 'warnings' }, h('h2', {}, all.length ? 'What needs attention' : 'In progress'), h('ul', {}, going, all))
 }

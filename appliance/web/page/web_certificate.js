@@ -19,11 +19,8 @@ import { manualLink } from './manual_links.js'
  */
 /** @typedef {{certificate: File | '', private_key: File | '', password: string}} Files */
 
-/** webCertificate shows nothing if the node has an older release. */
 export function webCertificate() {
-  const answer = want('/v1/cluster/certificate')
-  if (answer?.refused?.status === 404) return ''
-  return part('Certificate', answer, (/** @type {Certificate} */ c) => [
+  return part('Certificate', want('/v1/cluster/certificate'), (/** @type {Certificate} */ c) => [
     c.uploaded ? facts(c) : h('p', { class: 'empty' }, 'None is uploaded. With a certificate that browsers trust, ',
       'they do not warn of this page. ', manualLink('ACCESS#which-certificate-a-client-gets', 'Who gets which certificate')),
     h('p', { class: 'row' }, press('Upload a certificate…', openUploadForm, false, 'POST /v1/cluster/certificate'), c.uploaded && asks({

@@ -64,10 +64,6 @@ assert.deepEqual(shown({ kind: 'pool-failed', text: '', guidance: { buttons: [re
   subject: { type: 'pool', name: '/srv/a&b', node: 'n1' } }), [
   'What to do… #/repairs/warning?kind=pool-failed&name=%2Fsrv%2Fa%26b&node=n1', 'Replace the disk of n1… #/repairs/replace-disk?node=n1&pool=%2Fsrv%2Fa%26b'])
 
-// Warnings of older leaders lead to a view.
-assert.deepEqual(shown({ kind: 'pool-full', text: '' }), ['Show the nodes #/nodes'])
-assert.deepEqual(shown({ kind: 'toString', text: '', subject: { type: 'cluster' }, view: 'tasks' }), ['Show the tasks #/tasks'])
-
 // A read-only user gets the steps and the views, and nothing that makes a change.
 known.who = { name: 'user rita', role: 'read-only' }
 for (const e of alerts.flatMap(offers)) assert.match(e.attributes.href ?? e.text, /^#\/(repairs\/warning\?|(?!repairs))/)

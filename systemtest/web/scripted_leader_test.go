@@ -15,8 +15,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/web"
 )
 
-// leader answers the page's calls like a leader of the first release, which knows neither alerts nor who is logged in.
-// The test can change each answer.
+// leader gives the page's calls the answers that a test sets.
 type leader struct {
 	mu        sync.Mutex
 	responses map[string]string // the answer to each call, by path
@@ -74,36 +73,41 @@ func (l *leader) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 const (
-	oldEvents = `[{"index":1,"time":"2026-11-01T10:00:00Z","kind":"resync-ended","volume":"vm1",
+	sampleEvents = `[{"index":1,"time":"2026-11-01T10:00:00Z","kind":"resync-ended","volume":"vm1",
 		"text":"after vm10"}]`
 	// atOnce has events that one command has added to the catalog.
 	atOnce = `[{"index":7,"time":"2026-11-01T10:00:00Z","kind":"node-fenced","text":"left out"},
 		{"index":7,"time":"2026-11-01T10:00:00Z","kind":"disk-error","node":"n1","text":"the disk is slow"},
 		{"index":7,"time":"2026-11-01T10:00:01Z","kind":"members-removed","volume":"vm1","text":"it left"},
 		{"index":7,"time":"2026-11-01T10:00:02Z","kind":"members-removed","volume":"vm2","text":"it left"}]`
-	oldVolume = `{"id":"v1","name":"vm1","size":67108864,"state":"serving","durability":"disk","served":true,
+	sampleVolume = `{"id":"v1","name":"vm1","size":67108864,"state":"serving","durability":"disk","served":true,
 		"last_served_epoch":1,"dirty_regions":0,"replicas":[
 		{"node":"n1","pool":"/srv/a","state":"in sync","resync_done":0,"resync_total":0,"resync_eta_seconds":-1},
 		{"node":"n2","pool":"/srv/a","state":"in sync","resync_done":0,"resync_total":0,"resync_eta_seconds":-1}],
 		"lun":{"volume":"vm1","target":"iqn.2026-11.app.pmsapp:vm1","number":1,"initiators":["iqn.2026-11.test:h"],
 		"paths":"virtual","portals":["127.0.0.1:3260"]}}`
-	oldStatus = `{"cluster":"c","answered_by":"n1","leader":"n1","epoch":1,"index":5,"virtual_bound":true,
+	sampleStatus = `{"cluster":"c","answered_by":"n1","leader":"n1","epoch":1,"index":5,"virtual_bound":true,
 		"warnings":["two nodes vote"],"nodes":[{"id":"1","name":"n1","role":"storage","state":"alive","voter":true,
 		"leader":true,"address":"127.0.0.1:1","portal":"127.0.0.1:2","api":"127.0.0.1:3","version":"0.1","replicas":1,
 		"pools":[{"id":"p1","node":"n1","path":"/srv/a","size":1000,"free":500,"state":"ok","promised":10}]}],
-		"volumes":[` + oldVolume + `]}`
+		"volumes":[` + sampleVolume + `]}`
 )
 
-// TestOlderLeader tests the page of a new node during an upgrade, while an older node leads. The page shows what the
-// leader returns, and claims nothing that the leader does not know.
-func TestOlderLeader(t *testing.T) {
+// withProblem returns sampleStatus with one problem, whose cause is an alert in JSON.
+func withProblem(alert, text, todo string) string {
+	problem := fmt.Sprintf(`{"level":"warning","text":%q,"todo":%q,"cause":%s,"alerts":[0]}`, text, todo, alert)
+
+	return strings.Replace(sampleStatus, `"nodes":`, `"alerts":[`+alert+`],"problems":[`+problem+`],"nodes":`, 1)
+}
+
+func TestPageShowsOnlyWhatTheLeaderAnswers(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts a browser")
 	}
 	l := &leader{requests: map[string]string{}, responses: map[string]string{
 		"/v1/login":  `{"name":"the admin token","role":"admin"}`,
-		"/v1/status": oldStatus, "/v1/volumes/vm1": oldVolume, "/v1/events": oldEvents, "/v1/trash": "[]",
+		"/v1/status": sampleStatus, "/v1/volumes/vm1": sampleVolume, "/v1/events": sampleEvents, "/v1/trash": "[]",
 		"/v1/hosts": "[]", "/v1/shares": "[]", "/v1/volumes/vm1/snapshots": "[]"}}
 	page, err := web.New(l)
 	if err != nil {
@@ -147,8 +151,7 @@ func TestOlderLeader(t *testing.T) {
 		const both = `['n1: the disk is slow', 'vm2: it left (and 1 similar event)'].every(
 			text => document.body.innerText.includes(text))`
 		for _, times := range []string{"once", "twice", "again"} { // updates do not change the events
-			l.setResponse("/v1/status", strings.Replace(oldStatus, `"nodes":`, `"alerts":[{"kind":"x","text":"said `+times+
-				`"}],"nodes":`, 1))
+			l.setResponse("/v1/status", withProblem(`{"kind":"x","text":"x"}`, "Said "+times+".", ""))
 			b.until("each event, and alike ones once",
 				`document.body.innerText.includes(%q) && `+both, "Said "+times+".")
 		}
@@ -160,7 +163,7 @@ func TestOlderLeader(t *testing.T) {
 		b.tab("Downloads")
 		b.sees("catalog backup. It has the settings of the cluster and the passwords of its hosts")
 		b.tab("Summary")
-		l.setResponse("/v1/status", strings.Replace(oldStatus, `"version":"0.1"`, `"version":"0.2"`, 1))
+		l.setResponse("/v1/status", strings.Replace(sampleStatus, `"version":"0.1"`, `"version":"0.2"`, 1))
 		b.sees("0.2") // the page has asked for the status again
 	})
 
@@ -181,7 +184,7 @@ func TestOlderLeader(t *testing.T) {
 
 	part("another name", func(b *browser) {
 		b.do("opening the volume", chromedp.Navigate(s.URL+"/#/volumes/vm1"))
-		l.setResponse("/v1/volumes/vm1/rename", strings.ReplaceAll(oldVolume, "vm1", "vm2"))
+		l.setResponse("/v1/volumes/vm1/rename", strings.ReplaceAll(sampleVolume, "vm1", "vm2"))
 		b.chooses("vm1", "Rename…")
 		b.sees("Hosts do not find it by its old name")
 		b.types("New name", "vm2")
@@ -203,21 +206,15 @@ func TestOlderLeader(t *testing.T) {
 		b.press("Problems")
 		b.until("only problems", `document.body.innerText.includes('n1 obeys') &&
 			!document.body.innerText.includes('anna cloned')`)
-		b.press("Audit log")
-		b.sees("POST /v1/clones")
 	})
 
 	part("tasks", func(b *browser) {
-		l.setResponse("/v1/tasks", `[{"id":"a","kind":"scrub","volume":"vm1","state":"running","done":1,"total":4}]`)
-		b.do("opening the tasks", chromedp.Navigate(s.URL+"/#/tasks"))
-		b.sees("Scrub of vm1", "The leader has an older release")
-		l.setResponse("/v1/task-kinds", "[]")
 		l.setResponse("/v1/tasks", `[{"id":"b","kind":"backup","title":"backup of vm1 to usb","volume":"vm1","job":"7",
 			"state":"running","done":1073741824,"total":4294967296,"eta_seconds":90},
 			{"id":"c","kind":"backup-check","title":"check of nas","state":"waiting","retrying":true,"why":"<b>off"},
 			{"id":"d","kind":"of-a-later-release","title":"work on node1","state":"running"}]`)
+		b.do("opening the tasks", chromedp.Navigate(s.URL+"/#/tasks"))
 		b.sees("Backup of vm1 to usb", "Cancel the backup", "retrying", "<b>off", "Work on node1")
-		b.until("no note", `!document.body.innerText.includes('older release')`)
 		b.look("all tasks")
 		l.setResponse("/v1/tasks", "[]")
 	})
@@ -254,7 +251,7 @@ func TestOlderLeader(t *testing.T) {
 			b.closes("Cancel")
 		}
 		ask("Which hosts are connected is not known.", true)
-		newer := strings.TrimSuffix(oldVolume, "}")
+		newer := strings.TrimSuffix(sampleVolume, "}")
 		l.setResponse("/v1/volumes/vm1", newer+`,"sessions":[],"silent_nodes":["n2"]}`)
 		ask("Which hosts are connected is not known: n2 did not answer.", true)
 		l.setResponse("/v1/volumes/vm1", newer+`,"sessions":[]}`)
@@ -264,7 +261,7 @@ func TestOlderLeader(t *testing.T) {
 	})
 
 	part("a secret stays", func(b *browser) {
-		l.setResponse("/v1/status", strings.Replace(oldStatus, `"number":1,`, `"number":1,"chap_user":"esx",`, 1))
+		l.setResponse("/v1/status", strings.Replace(sampleStatus, `"number":1,`, `"number":1,"chap_user":"esx",`, 1))
 		l.setResponse("/v1/luns", "{}")
 		b.do("opening the volume", chromedp.Navigate(s.URL+"/#/volumes/vm1"))
 		b.sees("CHAP user: esx.")
@@ -278,8 +275,8 @@ func TestOlderLeader(t *testing.T) {
 	})
 
 	part("one replica", func(b *browser) {
-		from, to := strings.Index(oldStatus, `{"node":"n2"`), strings.Index(oldStatus, `"lun":{`)
-		back := strings.TrimRight(oldStatus[:from], ",\n\t") + `],"holding":"it goes back",` + oldStatus[to:]
+		from, to := strings.Index(sampleStatus, `{"node":"n2"`), strings.Index(sampleStatus, `"lun":{`)
+		back := strings.TrimRight(sampleStatus[:from], ",\n\t") + `],"holding":"it goes back",` + sampleStatus[to:]
 		l.setResponse("/v1/status", back)
 		b.do("opening the volume", chromedp.Navigate(s.URL+"/#/volumes/vm1"))
 		b.sees("I/O is paused: it goes back")
@@ -291,7 +288,7 @@ func TestOlderLeader(t *testing.T) {
 	})
 
 	part("a replica moves", func(b *browser) {
-		three := strings.Replace(oldStatus, `"replicas":[`, `"replicas":[{"node":"n3","pool":"/srv/a","state":"resync",
+		three := strings.Replace(sampleStatus, `"replicas":[`, `"replicas":[{"node":"n3","pool":"/srv/a","state":"resync",
 			"resync_done":1,"resync_total":2,"resync_eta_seconds":60},`, 1)
 		l.setResponse("/v1/status", three)
 		b.do("opening the volume", chromedp.Navigate(s.URL+"/#/volumes/vm1"))
@@ -356,7 +353,7 @@ func TestOlderLeader(t *testing.T) {
 
 	part("a pool is replaced", func(b *browser) {
 		const call = "/v1/nodes/n1/replace-pool"
-		l.setResponse("/v1/status", oldStatus)
+		l.setResponse("/v1/status", sampleStatus)
 		l.setResponse(call, `{"done":false,"left":2,"copying":1,"bytes_left":1048576,"obstacles":["n2 is slow"]}`)
 		b.do("opening the pools", chromedp.Navigate(s.URL+"/#/nodes"))
 		b.press("Replace…")
@@ -372,7 +369,7 @@ func TestOlderLeader(t *testing.T) {
 
 	part("a pool is emptied", func(b *browser) {
 		b.do("opening the pools", chromedp.Navigate(s.URL+"/#/nodes"))
-		draining := strings.Replace(oldStatus, `"promised":10`, `"promised":10,"draining":true`, 1)
+		draining := strings.Replace(sampleStatus, `"promised":10`, `"promised":10,"draining":true`, 1)
 		l.setResponse("/v1/status", draining)
 		b.sees("evacuating: 1 replica left")
 		b.offersTimes("Remove…", 0)

@@ -18,7 +18,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/nodes/maintenance"
 	"github.com/pmsapp/pmsapp/appliance/nodes/updates"
 	"github.com/pmsapp/pmsapp/appliance/storage/luks"
-	"github.com/pmsapp/pmsapp/appliance/storage/replace"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -98,10 +97,6 @@ func (a nodesStorage) MayGiveUp(other catalog.Node) error {
 	strays := recovery.FindStrays(a.cluster.State(), a.controller.Status(), a.controller.ForceCandidates)
 
 	return recovery.MayGiveUp(strays, other, ids.Pool{})
-}
-
-func (nodesStorage) WasReplaced(st *catalog.State, name string) bool {
-	return replace.WasReplaced(st, name)
 }
 
 // powerAdmin lets package power shut the cluster down.

@@ -121,9 +121,6 @@ func interruptibleWork(tasks []api.Task) *health.Work {
 	return w
 }
 
-// versionOfFirstRelease is the newest version of the catalog that release 0.1.0 knows.
-const versionOfFirstRelease = 3
-
 // gatherNodes returns the nodes of the catalog with their reports. After a start, until a leader has sent this node the
 // catalog, it returns the nodes as this node last knew them.
 func (b *Backend) gatherNodes(st *catalog.State, r controller.Status, voters map[ids.Node]bool,
@@ -161,7 +158,6 @@ func (b *Backend) gatherNodes(st *catalog.State, r controller.Status, voters map
 	for _, c := range st.NodesByName() {
 		n := node(c)
 		n.Draining, n.NFS, n.Release, n.Pools = c.Draining, c.NFS, c.Release, gatherPools(c, reported.pools)
-		n.IsLegacy = c.Version <= versionOfFirstRelease
 		for i := range n.Pools {
 			p := &n.Pools[i]
 			p.Provisioned, p.Trash, p.UnknownReplicas = promised[p.ID].All, promised[p.ID].Trash,

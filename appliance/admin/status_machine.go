@@ -5,7 +5,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -45,9 +44,6 @@ func (b *Backend) OwnMachine() health.Machine {
 	out.Findings = b.Node.MachineFindings()
 	out.Updates = b.UpdateAgent.Report()
 	out.UPS = b.Power.Faults()
-	for _, f := range out.UPS {
-		out.Power = strings.TrimPrefix(out.Power+"; "+f.Summary, "; ")
-	}
 	if b.CatalogBackups != nil {
 		out.BackupsIn = b.CatalogBackups.SecondDirInside()
 		at, err := b.CatalogBackups.Newest()

@@ -53,10 +53,6 @@ func sharesPort(nodes []catalog.Node) uint16 {
 // limit are not in the result.
 func (b *Backend) queryVirtual(ctx context.Context, limit time.Duration) map[ids.Node]health.VirtualView {
 	all, _ := calls.CallStorageNodes(ctx, b.Cluster, limit, virtualMethod)
-	for id, v := range all {
-		v.Outside = v.Outside || vip.IsOlderOutside(v.Fault)
-		all[id] = v
-	}
 	if !b.Cluster.Witness() {
 		all[b.Cluster.Self()] = b.ownVirtual()
 	}

@@ -2,8 +2,7 @@ package api
 
 import "encoding/json"
 
-// Alert is something that is wrong now, or that can do harm if something else fails. Releases before 0.3.0 send only
-// Kind and Text.
+// Alert is something that is wrong now, or that can do harm if something else fails.
 type Alert struct {
 	Kind string `json:"kind"` // one of the kinds in docs/EVENTS.md
 	Text string `json:"text"` // says what is wrong and what to do; its words may change with each release
@@ -21,7 +20,6 @@ type Alert struct {
 	Likewise *[]string `json:"likewise,omitempty"`
 	View     string    `json:"view,omitempty"`   // the view of the web interface in which it can be fixed
 	Remedy   *Remedy   `json:"remedy,omitempty"` // absent: no single call fixes it
-	// Guidance is absent if the leader has a release before 0.5.0.
 	Guidance *Guidance `json:"guidance,omitempty"`
 }
 

@@ -23,9 +23,8 @@ func loggedKeys() []string {
 		"quota", "hosts", "over_subscription", "from_file", "trash", "repository", "backup_to", "destinations"}
 }
 
-// `Deed` is an audit entry: what the event log records about a call. New code uses the alias AuditEntry. It has no
-// secrets.
-type Deed struct {
+// AuditEntry is what the event log records about a call. It has no secrets.
+type AuditEntry struct {
 	Did  string // what the call did, for people
 	Call string // "POST /v1/volumes, name vm1"
 	Err  error  // the error of a call that was recorded in advance, and then failed
@@ -33,18 +32,18 @@ type Deed struct {
 
 // auditEntry returns the audit entry for an API call. If the call identifies a volume by its id, the function in the
 // parameter name translates the id into the volume's name. The preferred templates are tried first.
-func (c call) auditEntry(r *http.Request, body []byte, name func(id string) string, preferred ...string) Deed {
+func (c call) auditEntry(r *http.Request, body []byte, name func(id string) string, preferred ...string) AuditEntry {
 	return c.describeCall(r, body, name, preferred, nil)
 }
 
 // eventEntry is auditEntry for the event log, which all roles and the receivers read. It has no names of files.
-func (c call) eventEntry(r *http.Request, body []byte, name func(id string) string, preferred ...string) Deed {
+func (c call) eventEntry(r *http.Request, body []byte, name func(id string) string, preferred ...string) AuditEntry {
 	return c.describeCall(r, body, name, preferred, c.fileNameKeys())
 }
 
 // describeCall describes a call without the values of the hidden keys.
 func (c call) describeCall(r *http.Request, body []byte, name func(id string) string, preferred,
-	hidden []string) Deed {
+	hidden []string) AuditEntry {
 	hide := func(fields map[string]any) {
 		for _, key := range hidden {
 			if fields[key] != nil && fields[key] != "" {
@@ -85,10 +84,11 @@ func (c call) describeCall(r *http.Request, body []byte, name func(id string) st
 	}
 	for _, wording := range slices.Concat(preferred, c.wordsOfKeys(fields), c.audit) {
 		if did, fits := fillAuditText(wording, value); fits {
-			return Deed{Did: did, Call: text}
+			return AuditEntry{Did: did, Call: text}
 		}
 	}
-	return Deed{Did: "made a call that " + c.does, Call: text} // a value is missing, so the call is likely to fail
+	// A value is missing, so the call is likely to fail.
+	return AuditEntry{Did: "made a call that " + c.does, Call: text}
 }
 
 // useDecodedValues gives the keys of a body the values that the call itself reads. A body may have a key twice, or in

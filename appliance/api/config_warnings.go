@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// Doubt is a configuration warning: a setting was accepted, but cannot work as it is.
-type Doubt struct {
+// ConfigWarning says that a setting was accepted, but cannot work as it is.
+type ConfigWarning struct {
 	Kind string `json:"kind"`
 	// Name is the name of the share, token, schedule, host, volume or address group that the warning is about.
 	Name string `json:"name"`
@@ -34,7 +34,7 @@ const maxConfigWarnings = 16
 // withConfigWarnings describes an extra key, with configuration warnings, that the response to any modifying call may
 // contain.
 type withConfigWarnings struct {
-	Doubts []Doubt `json:"doubts"`
+	Doubts []ConfigWarning `json:"doubts"`
 }
 
 // addingConfigWarnings wraps the handler of a call, so that the response includes the configuration warnings that the
@@ -48,7 +48,7 @@ func (s *Server) addingConfigWarnings(c call) handler {
 		if CallerOf(ctx).IsPlugin() {
 			return c.do(ctx, r, request, body)
 		}
-		before := map[Doubt]bool{}
+		before := map[ConfigWarning]bool{}
 		for _, d := range s.node.Doubts() {
 			before[d] = true
 		}
@@ -57,7 +57,7 @@ func (s *Server) addingConfigWarnings(c call) handler {
 			return nil, err
 		}
 		seesTokens := CallerOf(ctx).tableRole() == admin
-		return addConfigWarnings(answer, slices.DeleteFunc(s.node.Doubts(), func(d Doubt) bool {
+		return addConfigWarnings(answer, slices.DeleteFunc(s.node.Doubts(), func(d ConfigWarning) bool {
 			return before[d] || d.Kind == QuotaBelowUse && !seesTokens
 		})), nil
 	}
@@ -65,7 +65,7 @@ func (s *Server) addingConfigWarnings(c call) handler {
 
 // addConfigWarnings adds the key "doubts" to an answer that is a JSON object. It leaves out configuration warnings that
 // the answer already has under "warnings", so that none is shown twice.
-func addConfigWarnings(answer any, warnings []Doubt) any {
+func addConfigWarnings(answer any, warnings []ConfigWarning) any {
 	if len(warnings) == 0 {
 		return answer
 	}
@@ -75,11 +75,11 @@ func addConfigWarnings(answer any, warnings []Doubt) any {
 	}
 	var report []string
 	_ = json.Unmarshal(keys["warnings"], &report) // Most answers lack this key.
-	warnings = slices.DeleteFunc(warnings, func(d Doubt) bool { return slices.Contains(report, d.Text) })
+	warnings = slices.DeleteFunc(warnings, func(d ConfigWarning) bool { return slices.Contains(report, d.Text) })
 	if len(warnings) == 0 {
 		return answer
 	}
-	slices.SortFunc(warnings, func(a, b Doubt) int { return cmp.Compare(a.Text, b.Text) })
+	slices.SortFunc(warnings, func(a, b ConfigWarning) int { return cmp.Compare(a.Text, b.Text) })
 	warnings = slices.Compact(warnings)
 	keys["doubts"], _ = json.Marshal(warnings[:min(len(warnings), maxConfigWarnings)]) // Texts can always be encoded.
 	return keys
@@ -87,7 +87,7 @@ func addConfigWarnings(answer any, warnings []Doubt) any {
 
 // OnDoubt sets a function that is called with each configuration warning that a change by this client causes. A warning
 // does not prevent the change. OnDoubt must be called before the client is used.
-func (c *Client) OnDoubt(f func(Doubt)) { c.onConfigWarning = f }
+func (c *Client) OnDoubt(f func(ConfigWarning)) { c.onConfigWarning = f }
 
 // reportConfigWarnings passes the configuration warnings in a response to the function that OnDoubt has set.
 func (c *Client) reportConfigWarnings(method string, answer []byte) {

@@ -10,10 +10,10 @@ import (
 )
 
 // Doubts has a configuration warning about each volume whose name begins with "odd".
-func (f *fake) Doubts() (all []Doubt) {
+func (f *fake) Doubts() (all []ConfigWarning) {
 	for name := range f.volumes {
 		if strings.HasPrefix(name, "odd") {
-			all = append(all, Doubt{Kind: "odd", Name: name, Text: name + " is odd"})
+			all = append(all, ConfigWarning{Kind: "odd", Name: name, Text: name + " is odd"})
 		}
 	}
 	return all
@@ -26,7 +26,7 @@ func TestConfigWarnings(t *testing.T) {
 	var report []string
 	for name, addr := range map[string]string{"odd1": w.as.URL, "odd2": w.bs.URL, "plain": w.as.URL} {
 		c := w.client(t, addr)
-		c.OnDoubt(func(d Doubt) { report = append(report, d.Name) })
+		c.OnDoubt(func(d ConfigWarning) { report = append(report, d.Name) })
 		if v, err := c.CreateVolume(t.Context(), NewVolume{Name: name}); err != nil || v.Name != name {
 			t.Fatal(v, err)
 		}
@@ -59,7 +59,7 @@ func TestEveryChangeAddsConfigWarnings(t *testing.T) {
 }
 
 func TestConfigWarningIsReportedOnce(t *testing.T) {
-	b, _ := json.Marshal(addConfigWarnings(Share{Warnings: []string{"a < b"}}, []Doubt{{Text: "a < b"}}))
+	b, _ := json.Marshal(addConfigWarnings(Share{Warnings: []string{"a < b"}}, []ConfigWarning{{Text: "a < b"}}))
 	if strings.Contains(string(b), "doubts") {
 		t.Errorf("%s", b)
 	}

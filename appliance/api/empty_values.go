@@ -15,15 +15,10 @@ import (
 // An empty value in a request usually comes from an unset variable in a script, and must never mean "everything". The
 // danger lies in keys that narrow a call: if such a key is omitted, the call applies to all pools, all files or all
 // hosts. These keys have the struct tag `empty`, and a request in which one is present but empty is refused. TestEmpty
-// makes sure that no such key lacks the tag. As an exception, a key has no tag if release 0.2.0 accepted an empty value
-// for it, and that value is harmless (docs/adr/empty-values.md).
-const (
-	// emptyRefused is the usual value of the struct tag `empty`: an empty value is refused from every client.
-	emptyRefused = "refused"
-	// emptyLegacy is the value of the struct tag `empty` for keys that pmsApp's own clients of earlier releases send
-	// empty on purpose. The empty value is accepted only from pmsApp's own clients (isOwnRequest).
-	emptyLegacy = "older"
-)
+// makes sure that no such key lacks the tag, unless its empty value is harmless (docs/adr/empty-values.md).
+//
+// emptyRefused is the value of that tag.
+const emptyRefused = "refused"
 
 // checkPath refuses a URL path with an empty segment, or with "." or ".." as a segment. http.ServeMux would redirect
 // such a request to the cleaned path. A client that follows the redirect could then delete a volume when it meant to
@@ -41,19 +36,11 @@ func checkPath(r *http.Request) error {
 }
 
 // checkEmpty refuses a request that has an empty value where that could stand for everything.
-//
-// The check runs on the node that received the request from the client, and not on the leader: the web interface of an
-// older node sends empty values on purpose, and the leader must accept these. Of forwarded requests, only deletions are
-// checked again, because older nodes rely on the leader to check them.
-func (c call) checkEmpty(r *http.Request, body []byte, forwarded bool) error {
-	if forwarded && r.Method != http.MethodDelete {
-		return nil
-	}
-	isOwn := isOwnRequest(r.Header.Get("Idempotency-Key"))
+func (c call) checkEmpty(r *http.Request, body []byte) error {
 	if c.query != nil {
 		q := r.URL.Query()
 		for f := range fieldsOf(c.query) {
-			if key := f.Tag.Get("query"); needsValue(f, isOwn) && slices.ContainsFunc(q[key], textfile.IsBlank) {
+			if key := f.Tag.Get("query"); needsValue(f) && slices.ContainsFunc(q[key], textfile.IsBlank) {
 				return errEmpty(key)
 			}
 		}
@@ -61,13 +48,13 @@ func (c call) checkEmpty(r *http.Request, body []byte, forwarded bool) error {
 	if c.body == nil {
 		return nil
 	}
-	return checkKeys(c.body, body, isOwn)
+	return checkKeys(c.body, body)
 }
 
 // checkKeys returns an error if a JSON object, or an object nested in it, contains a forbidden empty value or a list
 // with an empty entry. t is the type into which the object will be decoded. checkKeys ignores JSON that is not an
 // object, which the function decode refuses later.
-func checkKeys(t reflect.Type, object []byte, isOwn bool) error {
+func checkKeys(t reflect.Type, object []byte) error {
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
@@ -84,12 +71,12 @@ func checkKeys(t reflect.Type, object []byte, isOwn bool) error {
 			var text string
 			var list []string
 			switch {
-			case needsValue(f, isOwn) && json.Unmarshal(values[sent], &text) == nil && textfile.IsBlank(text):
+			case needsValue(f) && json.Unmarshal(values[sent], &text) == nil && textfile.IsBlank(text):
 				return errEmpty(key)
 			case json.Unmarshal(values[sent], &list) == nil && slices.ContainsFunc(list, textfile.IsBlank):
 				return Errorf(ErrInvalid.In(key), "is a variable not set?", "%s: an entry of the list is empty", key)
 			}
-			if err := checkKeys(f.Type, values[sent], isOwn); err != nil {
+			if err := checkKeys(f.Type, values[sent]); err != nil {
 				return err
 			}
 		}
@@ -97,12 +84,8 @@ func checkKeys(t reflect.Type, object []byte, isOwn bool) error {
 	return nil
 }
 
-// needsValue tells whether a key must have a value if it is present. isOwn says that the request comes from one of
-// pmsApp's own clients.
-func needsValue(f reflect.StructField, isOwn bool) bool {
-	tag := f.Tag.Get("empty")
-	return tag == emptyRefused || tag == emptyLegacy && !isOwn
-}
+// needsValue tells whether a key must have a value if it is present.
+func needsValue(f reflect.StructField) bool { return f.Tag.Get("empty") == emptyRefused }
 
 func errEmpty(key string) error {
 	return Errorf(ErrInvalid.In(key), "is a variable not set? Leave "+key+" out if it is not needed", "%s is empty",

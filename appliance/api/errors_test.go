@@ -159,22 +159,3 @@ func TestReasonsInManual(t *testing.T) {
 		t.Errorf("docs/REST.md needs this table:\n%s", table)
 	}
 }
-
-// TestTextsThatStay lists the words that programs of release 0.2.0 look for in our errors. They can be changed when
-// that release is not supported any more. Its CSI driver looks for none. The words for its set-up are checked in
-// package cluster, and those by which its web interface offers over-subscription in systemtest/admin.
-func TestTextsThatStay(t *testing.T) {
-	const repeats = "the Proxmox plugin repeats its call after a failover"
-	for _, c := range []struct {
-		err        error
-		words, why string
-	}{
-		{catalog.ErrNotServed, "the volume is not served", repeats},
-		{controller.ErrNotServed, "the volume is not served", repeats},
-		{decode([]byte(`{"later":1}`), &NewVolume{}), "unknown field", "the page sends a form without its new fields"},
-	} {
-		if got := asError(c.err).Message; !strings.Contains(got, c.words) {
-			t.Errorf("%q must contain %q: by these words %s", got, c.words, c.why)
-		}
-	}
-}

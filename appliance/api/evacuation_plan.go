@@ -76,7 +76,7 @@ var GetEvacuationPlanEndpoint = declare[PlanQuery, None, EvacuationPlan](row{
 })
 
 // EvacuationPlan says what it means to take a node, a pool or a replica out of service. The error is an ErrNotFound if
-// there is no such thing, and also if the leader's release does not have the call.
+// there is no such thing.
 func (c *Client) EvacuationPlan(ctx context.Context, node string, q PlanQuery) (EvacuationPlan, error) {
 	return ask(ctx, c, with(GetEvacuationPlanEndpoint, q), node)
 }
@@ -88,7 +88,7 @@ func (c *Client) RemoveNodeAccepting(ctx context.Context, name string, loss []st
 
 // MayRemoveNodeAccepting returns the error with which RemoveNodeAccepting would be refused now.
 func (c *Client) MayRemoveNodeAccepting(ctx context.Context, name string, loss []string) error {
-	return ignoreNotFound(errorOf(ask(ctx, c, with(MayRemoveNodeEndpoint, lossQuery(loss)), name)))
+	return errorOf(ask(ctx, c, with(MayRemoveNodeEndpoint, lossQuery(loss)), name))
 }
 
 // RemoveReplicaAccepting is like RemoveReplica, and consents to the loss of the last copies with these ids.

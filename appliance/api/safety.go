@@ -13,7 +13,7 @@ type Safety struct {
 	Effect string `json:"effect,omitempty"`
 	// Claim says what happens if any one node dies now: "nothing-stops", or "something-stops", which IfDies spells out.
 	// It is "stopped" if some I/O has stopped already. It is "unknown" if the answer is not the leader's, or a node has
-	// a fault whose effect cannot be foreseen. Releases before 0.5.0 leave it out.
+	// a fault whose effect cannot be foreseen.
 	Claim string `json:"claim,omitempty"`
 	// IfDies lists the nodes whose death would stop something that works now. It is absent if any one node may die.
 	IfDies []IfDies `json:"if_dies,omitempty"`

@@ -36,7 +36,7 @@ type ServerNode interface {
 	Spread(ctx context.Context)
 
 	// Doubts returns the configuration warnings about all settings of the cluster.
-	Doubts() []Doubt
+	Doubts() []ConfigWarning
 	// Volume and Trash tell the audit log the name and the kind of a volume.
 	Volume(ctx context.Context, name string) (Volume, error)
 	Trash(ctx context.Context) ([]Trashed, error)
@@ -55,8 +55,8 @@ type ServerAccounts interface {
 	MayReach(ctx context.Context, r Reach) error
 
 	// Record writes an audit entry to the event log. It does not wait until the entry is committed.
-	Record(who Caller, did Deed)
+	Record(who Caller, did AuditEntry)
 	// RecordNow writes an audit entry to the event log, and returns only when the log contains it. If nothing can be
 	// recorded at present, it gives up after a moment.
-	RecordNow(ctx context.Context, who Caller, did Deed)
+	RecordNow(ctx context.Context, who Caller, did AuditEntry)
 }

@@ -60,19 +60,17 @@ var RehearseEndpoint = dryRun[Rehearsal](row{
 	does: "shows whether several settings of a volume or a host can be changed now",
 })
 
-// SetVolume changes several settings of a volume or a share. If one of them is refused, none changes. A cluster whose
-// release does not support the call returns ErrNotFound with an empty Field, just as for a volume that does not exist.
+// SetVolume changes several settings of a volume or a share. If one of them is refused, none changes.
 func (c *Client) SetVolume(ctx context.Context, volume string, s VolumeSettings) (Volume, error) {
 	return send(ctx, c, SetVolumeEndpoint, s, volume)
 }
 
 // Rehearse returns the error with which a change of one of the settings would be refused now. It changes nothing. The
-// result is also nil if the volume or host does not exist, if the leader's release does not have the call, or if the
-// caller's role does not allow the call.
+// result is also nil if the caller's role does not allow the call.
 func (c *Client) Rehearse(ctx context.Context, r Rehearsal) error {
 	_, err := ask(ctx, c, with(RehearseEndpoint, r))
 	if errors.Is(err, ErrRole) {
 		return nil
 	}
-	return ignoreNotFound(err)
+	return err
 }

@@ -117,14 +117,12 @@ var GetTaskKindsEndpoint = get[[]string](row{
 // Tasks lists long-running work that is under way, sorted by volume.
 func (c *Client) Tasks(ctx context.Context) ([]Task, error) { return ask(ctx, c, GetTasksEndpoint) }
 
-// AllTasks lists all long-running work, also backups, replacements and maintenance. A leader of an older release, which
-// lacks the call TaskKinds, returns only the tasks that the method Tasks lists.
+// AllTasks lists all long-running work, also backups, replacements and maintenance.
 func (c *Client) AllTasks(ctx context.Context) ([]Task, error) {
 	return ask(ctx, c, with(GetTasksEndpoint, tasksQuery{All: true}))
 }
 
-// TaskKinds lists the kinds of tasks that the leader knows. The error is ErrNotFound if the leader's release is too old
-// to support AllTasks.
+// TaskKinds lists the kinds of tasks that the leader knows.
 func (c *Client) TaskKinds(ctx context.Context) ([]string, error) {
 	return ask(ctx, c, GetTaskKindsEndpoint)
 }

@@ -150,7 +150,7 @@ type Volume struct {
 	ID   string `json:"id"`
 	Name string `json:"name"`
 	Size int64  `json:"size"`
-	// Logical is the size of the sectors that hosts see, in bytes: 512 or 4096. Older releases leave it out.
+	// Logical is the size of the sectors that hosts see, in bytes: 512 or 4096.
 	Logical int `json:"logical_block,omitempty"`
 	// State is a word such as "serving", "holding" or "waiting". The field Reason explains it.
 	State  string `json:"state"`
@@ -192,12 +192,11 @@ type Volume struct {
 	// that time the volume is not handed to the node whose home address its hosts connect to.
 	FollowWait int64 `json:"follow_wait_seconds,omitempty"`
 	// Use says whether several hosts may use the volume at the same time: "shared", "exclusive" or "unknown". It is
-	// absent for a share, and until the upgrade of the cluster is finished.
+	// absent for a share.
 	Use string `json:"use,omitempty"`
 
 	Replicas []Replica `json:"replicas"`
-	// Wanted is how many replicas the volume is to have. Missing ones are rebuilt as soon as a node has space. It is
-	// absent until the upgrade of the cluster was finished.
+	// Wanted is how many replicas the volume is to have. Missing ones are rebuilt as soon as a node has space.
 	Wanted int `json:"replicas_wanted,omitempty"`
 	// ShareSpace is present only for a share.
 	ShareSpace *ShareSpace `json:"share_space,omitempty"`
@@ -325,7 +324,7 @@ type LUN struct {
 	CHAPUser   string   `json:"chap_user,omitempty"`
 	Paths      string   `json:"paths"`   // by which portals hosts reach the LUN: "virtual", "nodes" or "redirect"
 	Portals    []string `json:"portals"` // all portals of the cluster, the virtual address first
-	// HostPortals has the portals that the hosts have to use, which depend on Paths. Older nodes leave it out.
+	// HostPortals has the portals that the hosts have to use, which depend on Paths.
 	HostPortals []string `json:"host_portals,omitempty"`
 	// Addresses is the allowlist of source addresses from which hosts may log in. An entry is an address, a network, or
 	// "@GROUP". If the list is absent, all addresses are allowed.
@@ -369,8 +368,7 @@ type NewVolume struct {
 	// OverSubscribe allows the pools to provision more space than the setting volumes.over_subscription allows. It has
 	// no effect for a plugin.
 	OverSubscribe bool `json:"over_subscribe,omitempty"`
-	// Scratch makes a volume that bypasses the trash: any deletion of it is permanent. It has no effect until the
-	// upgrade of the cluster is finished.
+	// Scratch makes a volume that bypasses the trash: any deletion of it is permanent.
 	Scratch bool `json:"scratch,omitempty"`
 	// Class is the class of the pools that are to store the volume. If it is absent or "any", the volume gets the
 	// fastest class that has enough space.

@@ -32,14 +32,14 @@ func (f *fakeUsers) Access(_ context.Context, digest []byte) (Caller, error) {
 	}
 	return Caller{}, errUnknownToken()
 }
-func (f *fakeUsers) Record(who Caller, did Deed) {
+func (f *fakeUsers) Record(who Caller, did AuditEntry) {
 	text := fmt.Sprintf("%s %s (%s)", who.Name, did.Did, did.Call)
 	if did.Err != nil {
 		text += ": this failed: " + did.Err.Error()
 	}
 	f.did = append(f.did, text)
 }
-func (f *fakeUsers) RecordNow(_ context.Context, who Caller, did Deed) {
+func (f *fakeUsers) RecordNow(_ context.Context, who Caller, did AuditEntry) {
 	did.Did = "at once " + did.Did
 	f.Record(who, did)
 }
@@ -191,9 +191,9 @@ func TestPassedOn(t *testing.T) {
 		t.Errorf("%q, %q", w.a.did, w.b.did)
 	}
 
-	// A node of an older release does not say who the caller is. It has checked the admin token itself.
-	old := Call{Method: "DELETE", Path: "/v1/volumes/v", Request: NewRequest()}
-	if r := w.b.peer.Do(t.Context(), old); r.Status != http.StatusOK {
+	// A node's own call has no caller.
+	own := Call{Method: "DELETE", Path: "/v1/volumes/v", Request: NewRequest()}
+	if r := w.b.peer.Do(t.Context(), own); r.Status != http.StatusOK {
 		t.Errorf("%d %s", r.Status, r.Body)
 	}
 }

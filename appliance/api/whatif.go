@@ -99,7 +99,7 @@ var WhatIfEndpoint = getBy[WhatIf, Effect](row{
 })
 
 // WhatIf predicts the effect of a command, and changes nothing. The error is an ErrNotFound if there is no such node or
-// volume, and also if the leader's release does not have the call.
+// volume.
 func (c *Client) WhatIf(ctx context.Context, command WhatIf) (Effect, error) {
 	return ask(ctx, c, with(WhatIfEndpoint, command))
 }

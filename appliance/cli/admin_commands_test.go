@@ -43,7 +43,7 @@ func TestDeclaredCommandsExist(t *testing.T) {
 			}
 		}
 
-		isOption := func(f *kong.Flag) bool { return isNamed(f.Name, f.Tag, option) }
+		isOption := func(f *kong.Flag) bool { return f.Name == option }
 		if command == nil || !command.Leaf() || option != "" && !slices.ContainsFunc(command.Flags, isOption) {
 			t.Errorf("a REST call names the command %q, want one that exists", declared)
 		}

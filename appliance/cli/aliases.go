@@ -1,41 +1,32 @@
 package cli
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
 	"github.com/alecthomas/kong"
 )
 
-// aliasTag is the struct tag that gives a command or a flag a second name. The parser kong has its own tag `aliases`,
-// but that has two drawbacks. It puts a command's alias into the path of the command, and it hides a flag's alias from
-// the help and from checkTwice.
+// aliasTag is the struct tag that gives a command a second name. The parser kong has its own tag `aliases`, but that
+// puts the alias into the path of the command.
 const aliasTag = "alias"
 
-// formerTag is like aliasTag, for the name that a command or a flag had in earlier releases. Scripts still use it.
-const formerTag = "former"
-
-// Alias returns the second or former name of the command or the flag that has this tag, or "" if there is none.
+// Alias returns the second name of the command that has this tag, or "" if there is none.
 func Alias(tag *kong.Tag) string {
-	return cmp.Or(tag.Get(aliasTag), tag.Get(formerTag))
+	return tag.Get(aliasTag)
 }
 
-// resolveAliases returns args with the real names of commands and flags in place of their aliases. It stops at a word
-// that stands where a subcommand is expected, but names no subcommand. The result unknown is then that word, and the
-// result group is the parent command.
+// resolveAliases returns args with the real names of commands in place of their aliases. It stops at a word that stands
+// where a subcommand is expected, but names no subcommand. The result unknown is then that word, and the result group
+// is the parent command.
 func resolveAliases(root *kong.Node, args []string) (resolved []string, group *kong.Node, unknown string) {
 	resolved, group = slices.Clone(args), root
 	flags := slices.Clone(root.Flags)
 	for i := 0; i < len(args) && args[i] != "--"; i++ {
 		word := args[i]
 		if option, isFlag := strings.CutPrefix(word, "--"); isFlag {
-			name, _, hasValue := strings.Cut(option, "=")
-			if at := slices.IndexFunc(flags, func(f *kong.Flag) bool { return isNamed(f.Name, f.Tag, name) }); at >= 0 {
-				resolved[i] = "--" + flags[at].Name + option[len(name):]
-				if !hasValue && !flags[at].IsBool() {
-					i++
-				}
+			if slices.ContainsFunc(flags, func(f *kong.Flag) bool { return f.Name == option && !f.IsBool() }) {
+				i++ // the next word is the flag's value
 			}
 		} else if !group.Leaf() && !strings.HasPrefix(word, "-") {
 			command := subcommand(group, word)
@@ -48,41 +39,25 @@ func resolveAliases(root *kong.Node, args []string) (resolved []string, group *k
 	return resolved, group, ""
 }
 
-// isNamed reports whether word is the name or the alias of a command or a flag.
-func isNamed(name string, tag *kong.Tag, word string) bool {
-	return word == name || word != "" && word == Alias(tag)
-}
-
 // subcommand returns the command in a group that has this name or alias, or nil.
 func subcommand(group *kong.Node, word string) *kong.Node {
 	for _, command := range group.Children {
-		if isNamed(command.Name, command.Tag, word) {
+		if word == command.Name || word != "" && word == Alias(command.Tag) {
 			return command
 		}
 	}
 	return nil
 }
 
-// addAliases appends its other name to the help of each command and flag that has one.
+// addAliases appends its other name to the help of each command that has one.
 func addAliases(group *kong.Node) {
 	for _, command := range group.Children {
-		command.Help += describeAlias(command.Tag, "")
-		for _, f := range command.Flags {
-			f.Help += describeAlias(f.Tag, "--")
+		if alias := Alias(command.Tag); alias != "" {
+			command.Help += " Alias: " + alias + "."
 		}
 
 		addAliases(command)
 	}
-}
-
-// describeAlias returns the end of the help of a command or a flag. It is empty if that has only one name.
-func describeAlias(tag *kong.Tag, dashes string) string {
-	alias := Alias(tag)
-	if alias == "" {
-		return ""
-	}
-
-	return " Alias: " + dashes + alias + "."
 }
 
 // nearMisses maps each command to the words that users of other storage systems would type for it. Commas separate the

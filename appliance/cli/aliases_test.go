@@ -7,32 +7,25 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// TestAliases: an alias is replaced only where it names a command or a flag, and never in an argument or a value.
+// TestAliases: an alias is replaced only where it names a command, and never in an argument or a value.
 func TestAliases(t *testing.T) {
 	root := kong.Must(&grammar{}).Model.Node
 	for typed, want := range map[string]string{
-		"snapshot rollback vm1 rollback":           "snapshot restore vm1 rollback",
-		"--config support-bundle support-bundle":   "--config support-bundle support",
-		"--json cluster go-alone --anew":           "--json cluster force-quorum --new-cluster",
-		"volume --api=import import ID --name v":   "volume --api=import adopt ID --name v",
-		"notify add ops URL --least=warning":       "notify add ops URL --min-severity=warning",
-		"notify add --user --form -- --form URL":   "notify add --user --form -- --form URL",
-		"volume create import --size 1G --decline": "volume create import --size 1G --decline",
-		"failover-test --plan":                     "drill --dry-run",
-		"floating-ip list":                         "home-address list",
+		"snapshot rollback vm1 rollback":         "snapshot restore vm1 rollback",
+		"--config support-bundle support-bundle": "--config support-bundle support",
+		"volume --api=import import ID --name v": "volume --api=import adopt ID --name v",
+		"volume create import --size 1G":         "volume create import --size 1G",
+		"--json failover-test --dry-run":         "--json drill --dry-run",
+		"floating-ip list":                       "home-address list",
 	} {
 		if got, _, unknown := resolveAliases(root, strings.Fields(typed)); strings.Join(got, " ") != want ||
 			unknown != "" {
 			t.Errorf("%s becomes %q, with the unknown word %q", typed, got, unknown)
 		}
 	}
-	if help := helpOf(t, "help", "cluster", "force-quorum"); help != helpOf(t, "cluster", "go-alone", "--help") ||
-		strings.Count(help, "go-alone.") != 1 || !strings.Contains(help, "--anew.") {
+	help := helpOf(t, "help", "volume", "force")
+	if help != helpOf(t, "volume", "force-online", "--help") || strings.Count(help, "force-online.") != 1 {
 		t.Errorf("the help lacks an alias:\n%s", help)
-	}
-	status, message := call(t, "notify", "add", "ops", "smtp://h", "--least", "info", "--min-severity", "critical")
-	if status != misuse || !strings.Contains(message, "--min-severity takes one value") {
-		t.Errorf("a flag and its alias with two values: status %d, %s", status, message)
 	}
 }
 

@@ -166,6 +166,6 @@ func (cmd backupRestoreCmd) restoreFiles(e *env, c *api.Client, b api.Backup) er
 	return e.rollBack(g, cmd.Yes, func(g api.RollbackRequest, printed func(api.RollbackResult)) (api.RollbackResult,
 		error) {
 		return c.RestoreBackupFiles(e.ctx, b.VolumeID, b.ID, api.RestoreBackupFiles{Repository: b.Repository,
-			Into: cmd.Into, GoBack: g}, printed)
+			Into: cmd.Into, RollbackRequest: g}, printed)
 	})
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/pmsapp/pmsapp/internal/input"
 )
 
-// This file rewrites typed values in their canonical form, which a leader of release 0.5.0 takes too. A text that
-// cannot be read stays as it is, so that the node refuses it, or takes it for a name.
+// This file rewrites typed values in their canonical form. A text that cannot be read stays as it is, so that the node
+// refuses it, or takes it for a name.
 
 // canonicalMapper reads a string or a list of strings as kong does by itself, and then rewrites each of them.
 func canonicalMapper(canonical func(string) string) kong.MapperFunc {

@@ -104,7 +104,7 @@ type grammar struct {
 
 	Leader struct {
 		Transfer transferCmd     `cmd:"" help:"Hand the leadership and all volumes over to another node."`
-		Beside   leaderBesideCmd `cmd:"" name:"affinity" former:"beside" help:"Let the leadership move to the node on the busiest host's machine, or show why it stays."`
+		Beside   leaderBesideCmd `cmd:"" name:"affinity" help:"Let the leadership move to the node on the busiest host's machine, or show why it stays."`
 	} `cmd:"" help:"The leader."`
 	HandOver transferCmd `cmd:"" name:"hand-over" help:"The same as leader transfer."`
 	Admin    struct {

@@ -13,8 +13,8 @@ import (
 type clusterCmds struct {
 	Shutdown    shutdownCmd     `cmd:"" help:"Close all volumes, then stop all nodes."`
 	Wait        clusterWaitCmd  `cmd:"" help:"Wait until all nodes are online, drains have ended, and every replica is in sync: then one of them may be restarted."`
-	Meet        clusterMeetCmd  `cmd:"" name:"rediscover" former:"meet" help:"Give this node the new addresses of others that it cannot find."`
-	GoAlone     goAloneCmd      `cmd:"" name:"force-quorum" former:"go-alone" help:"Force quorum: let this node continue without all others, which are dead."`
+	Meet        clusterMeetCmd  `cmd:"" name:"rediscover" help:"Give this node the new addresses of others that it cannot find."`
+	GoAlone     goAloneCmd      `cmd:"" name:"force-quorum" help:"Force quorum: let this node continue without all others, which are dead."`
 	Certificate certificateCmd  `cmd:"" help:"Print the SHA-256 of the certificate that this node shows to browsers, to compare it with theirs."`
 	Rekey       rekeyCmd        `cmd:"" help:"Give all nodes new keys, so that those on disks that have left your control open nothing any more."`
 	Space       clusterSpaceCmd `cmd:"" help:"Show or change how far pools may be over-provisioned, and whether a full pool purges the trash."`

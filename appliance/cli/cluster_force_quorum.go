@@ -8,8 +8,8 @@ import (
 )
 
 type goAloneCmd struct {
-	Partly     bool `name:"partial" former:"partly" help:"Force quorum even if this node lacks writes of some volumes. These wait for the other node, or with --new-cluster for volume force."`
-	NewCluster bool `former:"anew" help:"As a survivor of three or more nodes, form a new cluster. What the others have written without this node is lost."`
+	Partly     bool `name:"partial" help:"Force quorum even if this node lacks writes of some volumes. These wait for the other node, or with --new-cluster for volume force."`
+	NewCluster bool `help:"As a survivor of three or more nodes, form a new cluster. What the others have written without this node is lost."`
 	Yes        bool `help:"Do not ask: the missing nodes are switched off, and nobody has run this command there."`
 }
 

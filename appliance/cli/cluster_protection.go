@@ -11,8 +11,8 @@ import (
 )
 
 type protectionCmd struct {
-	Decline *string `name:"dismiss" former:"decline" help:"Dismiss an item of the checklist, for example because another program makes the backups." xor:"item" placeholder:"ITEM"`
-	Want    *string `name:"undismiss" former:"want" help:"Let a dismissed item count again." xor:"item" placeholder:"ITEM"`
+	Decline *string `name:"dismiss" help:"Dismiss an item of the checklist, for example because another program makes the backups." xor:"item" placeholder:"ITEM"`
+	Want    *string `name:"undismiss" help:"Let a dismissed item count again." xor:"item" placeholder:"ITEM"`
 }
 
 func (protectionCmd) examples() []example {
@@ -41,8 +41,7 @@ func (cmd protectionCmd) Run(e *env) error {
 		}
 		p := s.Protection
 		if p == nil {
-			return errors.New(
-				"the checklist is not known, because there is no leader or the leader has an older release")
+			return errors.New("the checklist is not known, because there is no leader")
 		}
 		return e.show(p, func(w io.Writer) {
 			fmt.Fprintf(w, "Protection: %d of %d.\n\n", p.Done, p.Of)

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"net/http"
 	"strings"
 	"testing"
 
@@ -18,9 +17,6 @@ func TestUpgradable(t *testing.T) {
 		}
 		return s
 	}
-	older, _ := connect(t, func(*string) http.Handler { return &office{older: true} })
-	away := cluster("1", "1", "2")
-	away.Nodes[1].State = "dead"
 	for name, c := range map[string]struct {
 		s    api.Status
 		u    api.Upgrade
@@ -28,14 +24,11 @@ func TestUpgradable(t *testing.T) {
 		base int    // the version of the catalog that the release before knows
 		want string // the next node, or a part of the error
 	}{
-		"followers first":   {cluster("1", "1", "1"), api.Upgrade{Version: 3}, "", 3, "c"},
-		"then the others":   {cluster("1", "1", "2"), api.Upgrade{Version: 3}, "", 3, "b"},
-		"the leader last":   {cluster("1", "2", "2"), api.Upgrade{Version: 3}, "", 3, "a"},
-		"all have it":       {cluster("2", "2", "2"), api.Upgrade{Version: 3}, "", 3, ""},
-		"one that is named": {cluster("1", "1", "1"), api.Upgrade{Version: 3}, "a", 3, "a"},
-		"another is away": {away, api.Upgrade{Version: 3}, "a", 3,
-			"a must not be restarted now: node b is dead"},
-		"it is away itself":            {away, api.Upgrade{Version: 3}, "b", 3, "b"},
+		"followers first":              {cluster("1", "1", "1"), api.Upgrade{Version: 3}, "", 3, "c"},
+		"then the others":              {cluster("1", "1", "2"), api.Upgrade{Version: 3}, "", 3, "b"},
+		"the leader last":              {cluster("1", "2", "2"), api.Upgrade{Version: 3}, "", 3, "a"},
+		"all have it":                  {cluster("2", "2", "2"), api.Upgrade{Version: 3}, "", 3, ""},
+		"one that is named":            {cluster("1", "1", "1"), api.Upgrade{Version: 3}, "a", 3, "a"},
 		"no such node":                 {cluster("1"), api.Upgrade{Version: 3}, "x", 3, `there is no node "x"`},
 		"back after the upgrade's end": {cluster("2", "2"), api.Upgrade{Version: 8}, "b", 3, "older than the release"},
 		"two releases at once": {cluster("1", "1"), api.Upgrade{Version: 3, Nodes: map[string]int{"a": 3, "b": 4}}, "",
@@ -50,9 +43,6 @@ func TestUpgradable(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			next, err := upgradable(c.s, c.u, c.node, program{"2", c.base, 7})
-			if err == nil && next != "" { // the leader is of an older release
-				_, err = mayRestart(t.Context(), older, c.s, next)
-			}
 			if err != nil {
 				next = err.Error()
 			}

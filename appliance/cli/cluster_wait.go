@@ -101,25 +101,15 @@ func joinedMachines(ctx context.Context, c *api.Client, s api.Status) []api.Toke
 	if err != nil {
 		return nil
 	}
-	coming := withoutNode(tokens, s.Nodes, nil)
-	if len(coming) == 0 {
-		return nil
-	}
-	keys, err := c.Keys(ctx)
-	if err != nil {
-		return nil
-	}
-	return withoutNode(tokens, s.Nodes, keys.Exposed)
+	return withoutNode(tokens, s.Nodes)
 }
 
 // withoutNode returns the machines that have used a join token, but have not become nodes. It omits machines that were
-// removed from the cluster, or that have since got a newer identity. The leader flags both cases in TokenUse.Removed,
-// but a leader of an older release does not. So withoutNode also omits every machine that has the name of a current or
-// a removed node.
-func withoutNode(tokens []api.JoinToken, nodes []api.Node, removed []string) (all []api.TokenUse) {
+// removed from the cluster, or that have since got a newer identity.
+func withoutNode(tokens []api.JoinToken, nodes []api.Node) (all []api.TokenUse) {
 	for _, t := range tokens {
 		u := t.Used
-		if u == nil || u.Node != "" || u.Removed || u.Name == "" || slices.Contains(removed, u.Name) ||
+		if u == nil || u.Node != "" || u.Removed || u.Name == "" ||
 			slices.ContainsFunc(nodes, func(n api.Node) bool { return n.Name == u.Name }) {
 			continue
 		}

@@ -30,9 +30,9 @@ func TestJoinedMachines(t *testing.T) {
 		return api.JoinToken{Used: &api.TokenUse{Name: name, Time: now.Add(-ago)}}
 	}
 	tokens := []api.JoinToken{{}, {Used: &api.TokenUse{Node: "a", Name: "a", Time: now}}, {Used: &api.TokenUse{}},
-		use("b", 0), use("removed", 0), use("old", time.Hour), use("new", time.Minute),
+		use("b", 0), use("old", time.Hour), use("new", time.Minute),
 		{Used: &api.TokenUse{Name: "renamed", Time: now, Removed: true}}}
-	joined := withoutNode(tokens, []api.Node{{Name: "a"}, {Name: "b"}}, []string{"removed"})
+	joined := withoutNode(tokens, []api.Node{{Name: "a"}, {Name: "b"}})
 	if len(joined) != 2 || joined[0].Name != "old" || joined[1].Name != "new" {
 		t.Fatalf("%+v", joined)
 	}

@@ -194,3 +194,8 @@ func (e *env) lastKnownStatus(c *api.Client) (api.Status, error) {
 	fmt.Fprintf(e.Err, "Warning: no quorum: this is what %s knew last\n", escapeControls(s.Answered))
 	return s, nil
 }
+
+// fieldPrinter returns a function that prints a line of a command such as `volume show`: a name, and its value.
+func fieldPrinter(w io.Writer) func(name, format string, a ...any) {
+	return func(name, format string, a ...any) { fmt.Fprintf(w, "%s\t%s\n", name, fmt.Sprintf(format, a...)) }
+}

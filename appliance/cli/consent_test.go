@@ -62,7 +62,6 @@ func serveAPI(t *testing.T, h http.Handler) (flags []string, token string) {
 // office records the calls that would change something.
 type office struct {
 	refuse string // the cluster says that nothing can be removed now, and gives this reason; empty: all can
-	older  bool   // its leader does not know the call what-if
 
 	mu      sync.Mutex
 	changed []string
@@ -105,9 +104,6 @@ func (o *office) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		answer = map[string]any{"error": map[string]string{"code": "conflict", "message": o.refuse}}
 	case o.refuse != "" && r.URL.Path == "/v1/cluster/upgrade":
 		answer = api.Upgrade{Waits: []string{o.refuse}}
-	case r.URL.Path == "/v1/what-if" && o.older:
-		w.WriteHeader(http.StatusNotFound)
-		answer = map[string]any{"error": map[string]string{"code": "not-found", "message": "there is no such call"}}
 	case r.URL.Path == "/v1/what-if":
 		q := r.URL.Query()
 		answer = api.Effect{Text: officeEffects[q.Get("command")+" "+q.Get("volume")+"/"+q.Get("node")]}

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -32,21 +31,6 @@ func (w drainTarget) describeAfterInterrupt(finishes bool) string {
 	}
 	return fmt.Sprintf("replicas go on moving away from %s. Repeat the command to wait for them again. "+
 		"pmsapp %s --cancel lets those stay that are still there", from, cancel)
-}
-
-// callWithFinish makes an API call with the option Finish set as given, which asks the leader to complete the work in
-// the background. If an older leader rejects the option as unknown, the call is repeated without it.
-func callWithFinish(finish bool, call func(finish bool) (api.Emptying, error)) (api.Emptying, error) {
-	out, err := call(finish)
-	if finish && isUnknownField(err) {
-		return call(false)
-	}
-	return out, err
-}
-
-func isUnknownField(err error) bool {
-	var printed *api.Error
-	return errors.As(err, &printed) && printed.Reason == string(api.ReasonUnknownField)
 }
 
 // printLeaderContinues prints that the leader takes the remaining steps.

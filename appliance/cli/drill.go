@@ -13,8 +13,8 @@ import (
 
 type drillCmd struct {
 	Kind    string `help:"How the leader fails: process, hang, link or hand-over." default:"process"`
-	ByHand  bool   `name:"manual" former:"by-hand" help:"Only measure: you have the leader fail, as by its network cable."`
-	Plan    bool   `name:"dry-run" former:"plan" help:"Only show whether it could begin now."`
+	ByHand  bool   `name:"manual" help:"Only measure: you have the leader fail, as by its network cable."`
+	Plan    bool   `name:"dry-run" help:"Only show whether it could begin now."`
 	History bool   `help:"List earlier drills."`
 }
 

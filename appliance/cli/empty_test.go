@@ -1,18 +1,15 @@
 package cli
 
 import (
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/alecthomas/kong"
-	"github.com/google/go-cmp/cmp"
-	"github.com/google/go-cmp/cmp/cmpopts"
 )
 
 // TestEveryEmptyValue gives each flag and each argument of each command a value that a variable leaves if it is not
-// set. All are refused before the command runs, except for those of TestEmptyDefaults.
+// set. All are refused before the command runs.
 func TestEveryEmptyValue(t *testing.T) {
 	p, err := kong.New(&grammar{}, kong.Name("pmsapp"))
 	if err != nil {
@@ -27,9 +24,6 @@ func TestEveryEmptyValue(t *testing.T) {
 		try := func(before ...string) {
 			args := slices.Concat(words, before)
 			args[len(args)-1] += values[tried%len(values)]
-			if slices.Contains(emptyDefaults, strings.Replace(strings.Join(args, " "), "=", " ", 1)+"''") {
-				args[len(args)-1] += " "
-			}
 			tried++
 			if _, err := parse(p, args); err == nil || !strings.Contains(err.Error(), "is a shell variable not set?") {
 				t.Errorf("%q: %v", args, err)
@@ -48,44 +42,6 @@ func TestEveryEmptyValue(t *testing.T) {
 	}
 	if tried < 400 {
 		t.Errorf("only %d calls were tried", tried)
-	}
-}
-
-// emptyDefaults has the calls in which release 0.1.0 took an empty value for the default, and where that does no harm.
-var emptyDefaults = []string{
-	"volume create --nodes ''", "share create --nodes ''", "volume replica add --node ''",
-	"volume replica add --pool ''", "volume replica move --to ''", "volume replica move --pool ''",
-	"volume restore --as ''", "volume resync --node ''", "leader transfer ''", "hand-over ''",
-}
-
-// TestEmptyDefaults: these calls mean the same with the empty value as without it.
-func TestEmptyDefaults(t *testing.T) {
-	needs := map[string][]string{"create": {"v", "--size=1G"}, "add": {"v"}, "move": {"v", "--from=a"},
-		"restore": {"v"}, "resync": {"v"}}
-	read := func(args ...[]string) (g grammar) {
-		p, err := kong.New(&g, kong.Name("pmsapp"))
-		if err == nil {
-			_, err = parse(p, slices.Concat(args...))
-		}
-		if err != nil {
-			t.Errorf("%q: %v", args, err)
-		}
-		return g
-	}
-	for _, call := range emptyDefaults {
-		command, flag, _ := strings.Cut(strings.TrimSuffix(call, " ''"), " --")
-		words, empty := strings.Fields(command), [][]string{{""}}
-		words = append(words, needs[words[len(words)-1]]...)
-		if flag != "" {
-			empty = [][]string{{"--" + flag, ""}, {"--" + flag + "="}}
-		}
-		want := read(words)
-		for _, value := range empty {
-			if diff := cmp.Diff(want, read(words, value), cmpopts.EquateEmpty(),
-				cmp.Exporter(func(reflect.Type) bool { return true })); diff != "" {
-				t.Errorf("%s: %s", call, diff)
-			}
-		}
 	}
 }
 

@@ -74,14 +74,10 @@ func (e *env) showEncryption(x api.Encryption, err error) error {
 		return err
 	}
 	return e.show(x, func(w io.Writer) {
-		switch x.Traffic {
-		case api.TrafficOn:
+		if x.Traffic == api.TrafficOn {
 			fmt.Fprintln(w, "The traffic between replicas is encrypted (TLS 1.3).")
-		case api.TrafficOff:
+		} else {
 			fmt.Fprintln(w, "The traffic between replicas is not encrypted; pmsapp encryption traffic on changes that.")
-		default:
-			fmt.Fprintln(w, "The traffic between replicas is not encrypted until the upgrade is finished: pmsapp "+
-				"cluster upgrade finish.")
 		}
 		if x.Switching {
 			fmt.Fprintln(w, "The leader has not yet replaced the sessions from before the last change.")

@@ -13,7 +13,7 @@ import (
 type encryptionOnCmd struct {
 	Sheet     string `help:"A file with the sheet that this command has printed before. It takes the place of typing the key back." type:"existingfile" placeholder:"FILE"`
 	KeyServer string `xor:"by" help:"A node, or the URL of a tang server, that unlocks the nodes instead of a quorum of nodes. It must not depend on this storage." placeholder:"NODE|URL"`
-	Majority  bool   `xor:"by" name:"no-key-server" former:"majority" help:"Give the key server up, so that the nodes unlock each other again."`
+	Majority  bool   `xor:"by" name:"no-key-server" help:"Give the key server up, so that the nodes unlock each other again."`
 	Interrupt bool   `help:"Restart each node for its conversion, or after a new sheet, even if volumes stop for that time, as with a single node."`
 
 	Thumbprint string `help:"With --key-server URL: refuse the server unless its key has this thumbprint." placeholder:"TEXT"`
@@ -127,10 +127,6 @@ func (cmd encryptionOnCmd) begin(e *env, c *api.Client, spares *[]api.Spare) (wa
 			want.Key, want.ID = string(key), string(key.ID())
 		}
 		out, err = c.EncryptDisks(e.ctx, want)
-	}
-	if spares != nil && isUnknownField(err) {
-		err = errors.New("nothing was changed, because the leader does not know --replace: install this release on " +
-			"all nodes, and run pmsapp cluster upgrade finish")
 	}
 	return was, out, err
 }

@@ -83,7 +83,7 @@ func encryptedPair() *canned {
 func TestSheetWarning(t *testing.T) {
 	foretell := []string{"node maintenance node2", "node remove node2", "node replace node2 node1", "cluster shutdown",
 		"cluster wait", "cluster force-quorum", "cluster force-quorum --new-cluster", "cluster force-quorum --yes",
-		"encryption on --majority"}
+		"encryption on --no-key-server"}
 	harmless := map[string][]string{
 		"it changes nothing": {"node list", "node cable list", "node linger", "cluster certificate",
 			"encryption status"},

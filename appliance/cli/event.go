@@ -17,7 +17,7 @@ type eventCmds struct {
 type eventListCmd struct {
 	After uint64   `help:"Only events after this index." default:"0"`
 	Limit int      `help:"The maximum number of events." default:"100"`
-	Level string   `name:"min-severity" former:"level" help:"The minimum severity: info, warning or critical." enum:",info,warning,critical" default:"" placeholder:"LEVEL"`
+	Level string   `name:"min-severity" help:"The minimum severity: info, warning or critical." enum:",info,warning,critical" default:"" placeholder:"LEVEL"`
 	Kind  []string `help:"Only events of these kinds." placeholder:"KIND"`
 	All   bool     `help:"Also the technical events, which only engineers need. With --json or --kind they are always there."`
 }

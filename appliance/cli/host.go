@@ -47,7 +47,7 @@ func (hostListCmd) Run(e *env) error {
 				return err
 			}
 			now, err := c.Sessions(e.ctx)
-			if err != nil && !errors.Is(err, api.ErrNotFound) { // a leader of an older release does not know this call
+			if err != nil {
 				return err
 			}
 			others = otherHosts(hosts, s.Volumes, now.Sessions)

@@ -9,7 +9,7 @@ import (
 
 type hostSetCmd struct {
 	Host   string `arg:"" help:"The host's name."`
-	Beside string `placeholder:"NODE|none|auto" name:"local-node" former:"beside" help:"The node that runs on the host's machine; none: no node does; auto: measure it."`
+	Beside string `placeholder:"NODE|none|auto" name:"local-node" help:"The node that runs on the host's machine; none: no node does; auto: measure it."`
 	Paths  string `enum:",virtual,nodes,redirect" default:"" placeholder:"virtual|nodes|redirect" help:"By which portals it comes: virtual (the virtual address), nodes (each node's own, with multipath) or redirect (any node's own, without). Its sessions go on."`
 	addressFlag
 	Yes bool `help:"Do not ask, though the host is connected from other addresses."`

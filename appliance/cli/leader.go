@@ -11,7 +11,7 @@ import (
 )
 
 type transferCmd struct {
-	To  string `arg:"" optional:"" empty:"" help:"The node's name; by default the one that serves most."`
+	To  string `arg:"" optional:"" help:"The node's name; by default the one that serves most."`
 	Yes bool   `help:"Do not ask, even if hosts may lose their storage."`
 }
 

@@ -49,7 +49,7 @@ func (lunListCmd) Run(e *env) error {
 			row(w, "VOLUME", "TARGET", "LUN", "FOR", "CHAP", "PORTALS")
 			for _, l := range luns {
 				row(w, l.Volume, l.Target, fmt.Sprint(l.Number), describeAccess(l), l.CHAPUser,
-					strings.Join(portalsToUse(l.HostPortals, l.Portals), ","))
+					strings.Join(l.HostPortals, ","))
 			}
 			for _, m := range maps {
 				who := "host " + m.Host
@@ -57,7 +57,7 @@ func (lunListCmd) Run(e *env) error {
 					who += ", read-only"
 				}
 				row(w, m.Volume, m.Target, fmt.Sprint(m.LUN), who, "",
-					strings.Join(portalsToUse(m.HostPortals, m.Portals), ","))
+					strings.Join(m.HostPortals, ","))
 			}
 		})
 	})
@@ -123,7 +123,7 @@ func (cmd lunMapCmd) Run(e *env) error {
 		}
 		return e.show(m, func(w io.Writer) {
 			fmt.Fprintf(w, "%s is LUN %d of %s for %s\n", m.Volume, m.LUN, m.Target, m.Host)
-			for _, p := range portalsToUse(m.HostPortals, m.Portals) {
+			for _, p := range m.HostPortals {
 				fmt.Fprintf(w, "  %s\n", api.ISCSIURL(p, m.Target, m.LUN))
 			}
 			if m.Warning != "" {

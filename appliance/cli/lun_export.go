@@ -136,7 +136,7 @@ func printExport(w io.Writer, out api.LUN, effect string) {
 	if len(out.Addresses) > 0 || out.ReadOnly {
 		fmt.Fprintf(w, "  for %s\n", describeAccess(out))
 	}
-	for _, p := range portalsToUse(out.HostPortals, out.Portals) {
+	for _, p := range out.HostPortals {
 		fmt.Fprintf(w, "  %s\n", api.ISCSIURL(p, out.Target, out.Number))
 	}
 	if len(out.CutOff) > 0 {
@@ -152,14 +152,6 @@ func printExport(w io.Writer, out api.LUN, effect string) {
 		fmt.Fprintf(w, "Any host may log in and write. For some only: pmsapp lun export %s --change "+
 			"--initiator IQN\n", out.Volume)
 	}
-}
-
-// portalsToUse returns the portals for a LUN's hosts, or all portals if the node is too old to say which those are.
-func portalsToUse(ofHosts, all []string) []string {
-	if len(ofHosts) == 0 {
-		return all
-	}
-	return ofHosts
 }
 
 // describeAccess says who may use an export, and how.

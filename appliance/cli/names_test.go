@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"os"
 	"slices"
 	"strings"
@@ -12,7 +11,7 @@ import (
 
 // TestCommandNames compares all commands, aliases, flags and environment variables with testdata/names.txt. kong
 // derives them from the names of Go fields, so a rename could otherwise break scripts unnoticed. UPDATE=1 writes the
-// file; it may gain lines, but must not lose any.
+// file; a line may go only with an upgrade step in the changelog.
 func TestCommandNames(t *testing.T) {
 	const file = "testdata/names.txt"
 	names := namesBelow(kong.Must(&grammar{}, kong.Name("pmsapp")).Model.Node, "pmsapp")
@@ -29,7 +28,7 @@ func TestCommandNames(t *testing.T) {
 	pinned := strings.Split(strings.TrimSpace(string(text)), "\n")
 	for _, name := range pinned {
 		if !slices.Contains(names, name) {
-			t.Errorf("%q is gone, but scripts may use it: keep it with a tag `name` or `former`", name)
+			t.Errorf("%q is gone, but scripts may use it: keep it with a tag `name`, or list it in the changelog", name)
 		}
 	}
 	for _, name := range names {
@@ -42,13 +41,13 @@ func TestCommandNames(t *testing.T) {
 // namesBelow returns one line for each name by which a script can reach a command, its flags or its subcommands.
 func namesBelow(command *kong.Node, path string) []string {
 	names := []string{path}
-	for _, alias := range slices.Concat(command.Aliases, laterNames(command.Name, command.Tag)) {
+	for _, alias := range slices.Concat(command.Aliases, command.Tag.GetAll(aliasTag)) {
 		names = append(names, path+" = "+alias)
 	}
 	for _, f := range command.Flags {
-		flag := path + " --" + firstName(f.Name, f.Tag)
+		flag := path + " --" + f.Name
 		names = append(names, flag)
-		for _, alias := range slices.Concat(f.Aliases, laterNames(f.Name, f.Tag)) {
+		for _, alias := range f.Aliases {
 			names = append(names, flag+" = --"+alias)
 		}
 		if f.Short != 0 {
@@ -62,23 +61,9 @@ func namesBelow(command *kong.Node, path string) []string {
 		}
 	}
 	for _, child := range command.Children {
-		names = append(names, namesBelow(child, path+" "+firstName(child.Name, child.Tag))...)
+		names = append(names, namesBelow(child, path+" "+child.Name)...)
 	}
 	return names
-}
-
-// firstName returns the name with which a command or a flag was first released.
-func firstName(name string, tag *kong.Tag) string {
-	return cmp.Or(tag.Get(formerTag), name)
-}
-
-// laterNames returns the names that a command or a flag has got since.
-func laterNames(name string, tag *kong.Tag) []string {
-	if tag.Has(formerTag) {
-		return []string{name}
-	}
-
-	return tag.GetAll(aliasTag)
 }
 
 func TestEveryReleasedNameReachesItsCommandOrFlag(t *testing.T) {

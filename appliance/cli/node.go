@@ -93,23 +93,20 @@ func (cmd nodeRemoveCmd) Run(e *env) error {
 }
 
 func (cmd nodeRemoveCmd) remove(e *env) error {
-	return cmd.accepting(e, cmd.Node, api.PlanQuery{}, func(c *api.Client, _ bool) error {
-		left, unreported, err := e.whatIf(c, api.WhatIf{Command: api.IfNodeRemoved, Node: cmd.Node})
+	return cmd.accepting(e, cmd.Node, api.PlanQuery{}, func(c *api.Client) error {
+		left, err := c.WhatIf(e.ctx, api.WhatIf{Command: api.IfNodeRemoved, Node: cmd.Node})
 		if err != nil {
 			return err
 		}
 		if err := e.confirmDisruptive(cmd.Yes, "Remove "+cmd.Node+" for good?", func() (string, error) {
-			if err := c.MayRemoveNodeAccepting(e.ctx, cmd.Node, cmd.ids()); err != nil || !unreported {
-				return left, err
-			}
-			return e.removalWarningFallback(c, cmd.Node)
+			return left.Text, c.MayRemoveNodeAccepting(e.ctx, cmd.Node, cmd.ids())
 		}); err != nil {
 			return err
 		}
 		if err := c.RemoveNodeAccepting(e.ctx, cmd.Node, cmd.ids()); err != nil {
 			return err
 		}
-		return e.done("%s", strings.TrimSpace(cmd.Node+" is no longer a node of the cluster.\n"+left))
+		return e.done("%s", strings.TrimSpace(cmd.Node+" is no longer a node of the cluster.\n"+left.Text))
 	})
 }
 

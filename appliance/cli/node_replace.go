@@ -39,22 +39,17 @@ func (cmd nodeReplaceCmd) Run(e *env) error {
 		return usageError{error: errors.New("--keep gives up no data, so leave out --accept-loss")}
 	}
 	what, finish := drainTarget{node: cmd.Old}, cmd.Detach || !cmd.NoWait && !cmd.Keep
-	return cmd.accepting(e, cmd.Old, api.PlanQuery{}, func(c *api.Client, _ bool) error {
+	return cmd.accepting(e, cmd.Old, api.PlanQuery{}, func(c *api.Client) error {
 		if !cmd.Keep { // If this query fails, the next API call reports the error.
 			if after, _ := c.WhatIf(e.ctx, api.WhatIf{Command: api.IfNodeRemoved, Node: cmd.Old}); after.Locks != "" {
 				e.printNotice(escapeControls(after.Locks))
 			}
 		}
 		out, err := e.replace(c, what, cmd.NoWait || cmd.Detach, func() (api.Emptying, error) {
-			out, err := callWithFinish(finish, func(finish bool) (api.Emptying, error) {
-				return c.ReplaceNode(e.ctx, cmd.Old, api.ReplaceNode{By: cmd.New, Yes: cmd.Yes, Remove: !cmd.Keep,
-					Finish: finish, AcceptLoss: cmd.AcceptLoss})
-			})
+			out, err := c.ReplaceNode(e.ctx, cmd.Old, api.ReplaceNode{By: cmd.New, Yes: cmd.Yes, Remove: !cmd.Keep,
+				Finish: finish, AcceptLoss: cmd.AcceptLoss})
 			if err != nil && !cmd.Keep && e.isRemovedHere(cmd.Old) { // the old node has stopped before it could answer
 				return api.Emptying{Done: true, Removed: true}, nil
-			}
-			if isUnknownField(err) && cmd.AcceptLoss == "" { // the leader is too old to remove the node
-				return c.ReplaceNode(e.ctx, cmd.Old, api.ReplaceNode{By: cmd.New, Yes: cmd.Yes})
 			}
 			return out, err
 		})

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -124,8 +123,7 @@ func TestOnlyCopyByFault(t *testing.T) {
 	}
 }
 
-// TestOwnVoteIsNoObstacle: the vote that a node has handed over for its maintenance does not forbid its own restart,
-// whatever release the leader has.
+// TestOwnVoteIsNoObstacle: the vote that a node has handed over for its maintenance does not forbid its own restart.
 func TestOwnVoteIsNoObstacle(t *testing.T) {
 	z := newFrozen()
 	z.f.Nodes, z.f.State.Maintenance = z.f.Nodes[:2], ids.Node{2}
@@ -133,16 +131,10 @@ func TestOwnVoteIsNoObstacle(t *testing.T) {
 	z.freeze()
 	s := api.Status{Leader: "node1", Maintenance: &api.Maintenance{Node: "node2"}, Nodes: []api.Node{
 		{Name: "node1", State: api.NodeAlive, Voter: true}, {Name: "node2", State: api.NodeAlive, Maintenance: true}}}
-	former := &canned{answers: map[string][]any{"GET /v1/what-if": {api.Effect{Readiness: &api.Readiness{
-		Refusals: []api.Obstacle{{Kind: api.ObstacleNoVote, Node: "node2", Text: "node node2 has no vote"}}}}}}}
-	former.bodies = map[string]string{}
-	for leader, server := range map[string]func(*string) http.Handler{"this release": z.server,
-		"one that counts the vote": func(*string) http.Handler { return former }} {
-		c, _ := connect(t, server)
-		for node, may := range map[string]bool{"node1": false, "node2": true} {
-			if _, err := mayRestart(t.Context(), c, s, node); (err == nil) != may {
-				t.Errorf("%s, %s: %v", leader, node, err)
-			}
+	c, _ := connect(t, z.server)
+	for node, may := range map[string]bool{"node1": false, "node2": true} {
+		if _, err := mayRestart(t.Context(), c, s, node); (err == nil) != may {
+			t.Errorf("%s: got %v, want that it may restart: %t", node, err, may)
 		}
 	}
 	if v := health.Readiness(z.f, ids.Node{2}, health.Restart); len(v.Refusals) > 0 {

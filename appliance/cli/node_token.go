@@ -16,7 +16,7 @@ import (
 type nodeTokenCmd struct {
 	Witness bool   `help:"The machine is to be a witness: it votes and has no pools."`
 	List    bool   `help:"List the join tokens and who has used them, instead of making one."`
-	End     string `name:"revoke" former:"end" help:"Revoke the join token with this ID, instead of making one. A machine that has used it and is no node yet does not become one." placeholder:"ID"`
+	End     string `name:"revoke" help:"Revoke the join token with this ID, instead of making one. A machine that has used it and is no node yet does not become one." placeholder:"ID"`
 
 	Reinstalled bool `help:"The machine is a node that was reinstalled, so it may join a cluster that has seven nodes."`
 }

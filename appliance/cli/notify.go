@@ -58,16 +58,14 @@ func describeDelivery(r api.Receiver) string {
 		return r.Reached.Local().Format(time.DateTime)
 	case api.Failing:
 		return "not since " + r.Failing.Local().Format(time.DateTime)
-	case api.Untried:
-		return "not tried yet"
 	}
-	return "" // the leader runs an older release, which does not report this
+	return "not tried yet"
 }
 
 type notifyAddCmd struct {
 	Name       string `arg:"" help:"A name for the receiver: letters, digits and hyphens."`
 	URL        string `arg:"" name:"url" help:"smtp://HOST:PORT (with STARTTLS) or smtps://HOST:PORT for email, or the https:// address of a webhook; - reads it from standard input, because whoever knows it can post there."`
-	Form       string `name:"type" former:"form" help:"The type of receiver: mail (email), webhook (JSON, signed), slack, ntfy or matrix; by default it follows from the address." enum:",mail,webhook,slack,ntfy,matrix" default:"" placeholder:"TYPE"`
+	Form       string `name:"type" help:"The type of receiver: mail (email), webhook (JSON, signed), slack, ntfy or matrix; by default it follows from the address." enum:",mail,webhook,slack,ntfy,matrix" default:"" placeholder:"TYPE"`
 	To         string `help:"The email address, or the id of the room in Matrix." placeholder:"ADDRESS"`
 	From       string `help:"The sender's email address; by default the same as --to." placeholder:"ADDRESS"`
 	User       string `help:"The name to log in with." placeholder:"NAME"`
@@ -76,7 +74,7 @@ type notifyAddCmd struct {
 	ClientID   string `name:"client-id" help:"The id of the application that is registered there; its secret is the one of --secret-file." placeholder:"ID"`
 	Refresh    string `name:"refresh-token-file" help:"The file whose first line is a refresh token of the mailbox, which Google needs." type:"existingfile" placeholder:"FILE"`
 	CA         string `name:"ca" help:"Certificates (PEM or DER) that the server's must be signed by; by default those that this system trusts." type:"existingfile" placeholder:"FILE"`
-	Least      string `name:"min-severity" former:"least" help:"The minimum severity that is sent: info, warning or critical." enum:"info,warning,critical" default:"warning"`
+	Least      string `name:"min-severity" help:"The minimum severity that is sent: info, warning or critical." enum:"info,warning,critical" default:"warning"`
 	Weekly     bool   `help:"Also send a report each Monday, even if the cluster is healthy, so that you notice when the cluster is silent."`
 	Change     bool   `help:"Change a receiver that exists: it gets all these settings, and keeps the secrets that are not given."`
 }

@@ -34,19 +34,16 @@ func (poolReplaceCmd) Help() string {
 }
 
 func (cmd poolReplaceCmd) Run(e *env) error {
-	w := api.ReplacePool{Pool: cmd.Old, Yes: cmd.Yes, AcceptLoss: cmd.AcceptLoss}
+	w := api.ReplacePool{Pool: cmd.Old, Yes: cmd.Yes, Finish: cmd.Detach || !cmd.NoWait, AcceptLoss: cmd.AcceptLoss}
 	if cmd.New != nil {
 		if w.By = *cmd.New; w.By == "" {
 			return usageError{error: errors.New("the path of the new pool is empty")}
 		}
 	}
-	return cmd.accepting(e, cmd.Node, api.PlanQuery{Pool: cmd.Old}, func(c *api.Client, isChecked bool) error {
+	return cmd.accepting(e, cmd.Node, api.PlanQuery{Pool: cmd.Old}, func(c *api.Client) error {
 		what := drainTarget{cmd.Node, cmd.Old}
 		out, err := e.replace(c, what, cmd.NoWait || cmd.Detach, func() (api.Emptying, error) {
-			return callWithFinish(cmd.Detach || !cmd.NoWait, func(finish bool) (api.Emptying, error) {
-				w.Finish = finish
-				return c.ReplacePool(e.ctx, cmd.Node, w)
-			})
+			return c.ReplacePool(e.ctx, cmd.Node, w)
 		})
 		if err != nil {
 			return err
@@ -61,7 +58,7 @@ func (cmd poolReplaceCmd) Run(e *env) error {
 				what.printLeaderContinues(text)
 			case !out.Done:
 				fmt.Fprintf(text, "The replacement has begun. The same command goes on with it, and ends it.\n")
-			case len(out.Fewer) > 0, cmd.AcceptLoss != "", !isChecked:
+			case len(out.Fewer) > 0, cmd.AcceptLoss != "":
 				fmt.Fprintf(text, "%s on %s is replaced.\n", cmd.Old, cmd.Node)
 			default:
 				fmt.Fprintf(text, "%s on %s is replaced: all its copies are complete again, with their snapshots.\n",

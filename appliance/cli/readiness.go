@@ -9,20 +9,21 @@ import (
 )
 
 // readiness asks the leader whether an operation, such as the restart of a node or a hand-over, is safe now. s is a
-// recent status. The CLI falls back to evaluating that status itself only if there is no leader, or if the leader's
-// release does not support the query.
+// recent status. Without a leader nothing is safe.
 func readiness(ctx context.Context, c *api.Client, s api.Status, w api.WhatIf) (api.Readiness, error) {
 	if s.Leader == "" {
-		return legacyReadiness(s, w), nil
+		return api.Readiness{Refusals: []api.Obstacle{{Text: "there is no leader"}}}, nil
 	}
+
 	effect, err := c.WhatIf(ctx, w)
-	switch {
-	case err == nil && effect.Readiness != nil:
-		return withoutOwnVote(*effect.Readiness, s, w), nil
-	case err == nil || errors.Is(err, api.ErrInvalid) || errors.Is(err, api.ErrNotFound):
-		return legacyReadiness(s, w), nil
+	if err != nil {
+		return api.Readiness{}, err
 	}
-	return api.Readiness{}, err
+	if effect.Readiness == nil {
+		return api.Readiness{}, errors.New("the leader's answer does not say whether this is safe")
+	}
+
+	return *effect.Readiness, nil
 }
 
 // refusal returns the first reason why the checked operation must not run now, or "" if nothing blocks it.

@@ -35,10 +35,6 @@ var readinessStates = []struct {
 	{"the witness is suspect", "R .. RR R R R", "witness", func(f *facts) { f.Nodes[2].State = health.Suspect }},
 	{"the witness is silent", "R .. RR R R R", "witness", func(f *facts) { f.Nodes[2].Machine = nil }},
 	{"node2's address is not known", "R R. RR R R R", "node2", func(f *facts) { f.Nodes[1].Virtual = nil }},
-	{"the others have the first release", ". .. .. . . .", "", func(f *facts) {
-		f.Nodes[1].IsLegacy, f.Nodes[1].Machine, f.Nodes[1].Virtual = true, nil, nil
-		f.Nodes[2].IsLegacy, f.Nodes[2].Machine = true, nil
-	}},
 	{"node2 has a fault", "R .. RR R R R", "node2", func(f *facts) { f.Nodes[1].Machine.Full = true }},
 	{"node1 has a fault", ". .. RR R R R", "cannot count on node node1: its state directory",
 		func(f *facts) { f.Nodes[0].Machine.Gone = true }},
@@ -155,7 +151,7 @@ var readinessCommands = []struct {
 func outcome(err error) (output string, ok bool) { return fmt.Sprint(err), err == nil }
 
 func (a attempt) planDrill(kind string) (string, bool) {
-	output, _ := typedLine(a.t, "drill --plan --kind "+kind, a.flags)
+	output, _ := typedLine(a.t, "drill --dry-run --kind "+kind, a.flags)
 	return output, strings.Contains(output, "node1 may fail now")
 }
 

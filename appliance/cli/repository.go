@@ -93,7 +93,7 @@ func (e *env) printRepository(r api.Repository, err error) error {
 		return err
 	}
 	return e.show(r, func(w io.Writer) {
-		line := func(k, format string, a ...any) { fmt.Fprintf(w, "%s\t%s\n", k, fmt.Sprintf(format, a...)) }
+		line := fieldPrinter(w)
 		line("name", "%s", r.Name)
 		line("address", "%s", r.Address)
 		if r.Node != "" {

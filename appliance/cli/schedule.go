@@ -340,13 +340,10 @@ func (e *env) printSchedule(s api.Schedule, err error) error {
 		return err
 	}
 	return e.show(s, func(w io.Writer) {
-		line := func(k, format string, a ...any) { fmt.Fprintf(w, "%s\t%s\n", k, fmt.Sprintf(format, a...)) }
+		line := fieldPrinter(w)
 		line("name", "%s", s.Name)
 		line("volumes", "%s", strings.Join(s.Volumes, ", "))
 		line("now these", "%s", listSome(s.Matching))
-		if len(s.Shares) > 0 {
-			line("left out", "%s: snapshots of shares begin after pmsapp cluster upgrade finish", listSome(s.Shares))
-		}
 		line("every", "%s", everyOf(s))
 		if s.Zone != nil {
 			line("time zone", "%s", *s.Zone)

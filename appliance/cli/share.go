@@ -77,7 +77,7 @@ func (cmd shareShowCmd) Run(e *env) error {
 }
 
 func showShare(w io.Writer, s api.Share) {
-	line := func(k, format string, a ...any) { fmt.Fprintf(w, "%s\t%s\n", k, fmt.Sprintf(format, a...)) }
+	line := fieldPrinter(w)
 	line("name", "%s", s.Name)
 	line("size", "%s (%d bytes), %s used by %d files", humanize.Size(s.Size), s.Size, humanize.Size(s.Used), s.Files)
 	open := "open"
@@ -92,7 +92,7 @@ func showShare(w io.Writer, s api.Share) {
 	showVolumeLoss(line, s.Volume)
 	showClass(line, s.Volume)
 	showDurability(line, s.Volume)
-	if s.Owner != "" { // A leader of an earlier release does not report the owner.
+	if s.Owner != "" { // A share without a file tree has none.
 		line("top folder", "owner %s, mode %s", s.Owner, s.Mode)
 	}
 	if len(s.Rules) == 0 {
@@ -126,7 +126,7 @@ type shareCreateCmd struct {
 	Name     string   `arg:"" help:"The share's name: letters, digits, and - _ . between them."`
 	Size     size     `required:"" help:"Its size, as in 200G." placeholder:"SIZE"`
 	Replicas int      `help:"How many copies, each on a node of its own: 1 to 3. By default 2, or as many as there are --nodes." placeholder:"N"`
-	Nodes    []string `empty:"" help:"The nodes that get them; by default those with the most unprovisioned space." placeholder:"NODE"`
+	Nodes    []string `help:"The nodes that get them; by default those with the most unprovisioned space." placeholder:"NODE"`
 
 	OverSubscribe bool `help:"Provision more than volumes.over_subscription allows."`
 	classFlag

@@ -227,7 +227,7 @@ func (e *env) printSnapshot(s api.Snapshot, err error) error {
 		return err
 	}
 	return e.show(s, func(w io.Writer) {
-		line := func(k, format string, a ...any) { fmt.Fprintf(w, "%s\t%s\n", k, fmt.Sprintf(format, a...)) }
+		line := fieldPrinter(w)
 		line("name", "%s", s.Name)
 		line("volume", "%s, of %s then", s.Volume, humanize.Size(s.Size))
 		line("of", "%s", s.Time.Local().Format("2006-01-02 15:04:05.000 MST"))

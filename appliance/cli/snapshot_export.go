@@ -39,7 +39,7 @@ func (cmd snapshotExportCmd) Run(e *env) error {
 		return e.show(out, func(w io.Writer) {
 			fmt.Fprintf(w, "Snapshot %s of %s is LUN %d of %s, read-only%s\n", out.Snapshot, out.Volume, out.Number,
 				out.Target, fromText(out.Addresses))
-			for _, p := range portalsToUse(out.HostPortals, out.Portals) {
+			for _, p := range out.HostPortals {
 				fmt.Fprintf(w, "  %s\n", api.ISCSIURL(p, out.Target, out.Number))
 			}
 			e.mentionScript(w, out.Volume+" "+humanize.Option("--snapshot", out.Snapshot))

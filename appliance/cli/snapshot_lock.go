@@ -33,16 +33,7 @@ func (e *env) lockFills(c *api.Client, volumes []string, until *date) (string, e
 	if until == nil || !until.After(time.Now()) || time.Until(until.Time) > longLock {
 		return "", nil
 	}
-	text, unreported, err := e.whatIf(c, api.WhatIf{Command: api.IfSnapshotLocked, Volume: strings.Join(volumes, ","),
+	effect, err := c.WhatIf(e.ctx, api.WhatIf{Command: api.IfSnapshotLocked, Volume: strings.Join(volumes, ","),
 		Until: until.Format(time.RFC3339)})
-	if !unreported {
-		return text, err
-	}
-	for _, name := range volumes {
-		if _, err := findVolume(e, c, name); err != nil {
-			return "", err
-		}
-	}
-	return olderRelease + "whether the pools have space for what a locked snapshot keeps. When a pool is full, hosts " +
-		"cannot write, and nobody can delete the snapshot to free some space.", nil
+	return effect.Text, err
 }

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -25,21 +24,6 @@ type standbyCmds struct {
 	Remove  standbyRemoveCmd  `cmd:"" help:"End the pair at this site. The recovery points stay."`
 }
 
-// callStandby is like call, but says what to do if the cluster's release has no standby site.
-func (e *env) callStandby(f func(c *api.Client) error) error {
-	return e.call(func(c *api.Client) error {
-		err := f(c)
-		if !errors.Is(err, api.ErrNotFound) {
-			return err
-		}
-		if _, unknown := c.Standby(e.ctx); !errors.Is(unknown, api.ErrNotFound) {
-			return err
-		}
-		return api.Errorf(api.ErrNotFound, "upgrade all its nodes, and then run pmsapp cluster upgrade finish",
-			"the cluster has an older release, which knows no standby site")
-	})
-}
-
 type standbyShowCmd struct{}
 
 func (standbyShowCmd) examples() []example {
@@ -47,7 +31,7 @@ func (standbyShowCmd) examples() []example {
 }
 
 func (standbyShowCmd) Run(e *env) error {
-	return e.callStandby(func(c *api.Client) error {
+	return e.call(func(c *api.Client) error {
 		s, err := c.Standby(e.ctx)
 		if err != nil {
 			return err
@@ -225,7 +209,7 @@ func (cmd standbyConfirmCmd) Run(e *env) error {
 		"and one site's writes will be lost", "Is this site the only primary?", nil); err != nil {
 		return err
 	}
-	return e.callStandby(func(c *api.Client) error {
+	return e.call(func(c *api.Client) error {
 		if err := c.ConfirmPrimary(e.ctx); err != nil {
 			return err
 		}
@@ -249,7 +233,7 @@ func (cmd standbyDeleteCmd) Run(e *env) error {
 		"Delete "+cmd.Point+"?", nil); err != nil {
 		return err
 	}
-	return e.callStandby(func(c *api.Client) error {
+	return e.call(func(c *api.Client) error {
 		if err := c.DeleteRecoveryPoint(e.ctx, cmd.Point); err != nil {
 			return err
 		}
@@ -271,7 +255,7 @@ func (cmd standbyRemoveCmd) Run(e *env) error {
 	}); err != nil {
 		return err
 	}
-	return e.callStandby(func(c *api.Client) error {
+	return e.call(func(c *api.Client) error {
 		if err := c.RemoveStandby(e.ctx); err != nil {
 			return err
 		}

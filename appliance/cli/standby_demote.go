@@ -20,7 +20,7 @@ func (standbyDemoteCmd) examples() []example {
 }
 
 func (cmd standbyDemoteCmd) Run(e *env) error {
-	return e.callStandby(func(c *api.Client) error {
+	return e.call(func(c *api.Client) error {
 		err := e.confirmDisruptive(cmd.Yes || cmd.Cancel, "Demote this site?", func() (string, error) {
 			d, err := c.DemoteSite(e.ctx, api.DemoteSite{DryRun: true, Force: cmd.Force})
 			if err != nil || len(d.InUse) > 0 { // the call below is refused, and says why

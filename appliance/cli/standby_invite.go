@@ -29,7 +29,7 @@ func (cmd standbyInviteCmd) Run(e *env) error {
 			return errors.New("--every is from 1m to 1d")
 		}
 	}
-	return e.callStandby(func(c *api.Client) error {
+	return e.call(func(c *api.Client) error {
 		g, err := c.InviteStandby(e.ctx, n)
 		if err != nil {
 			return err

@@ -69,7 +69,7 @@ func (cmd standbyPairCmd) Run(e *env) error {
 	if err != nil {
 		return err
 	}
-	return e.callStandby(func(c *api.Client) error {
+	return e.call(func(c *api.Client) error {
 		p := api.PairStandby{Token: lines[0], DryRun: true}
 		if p.SetStandby, err = cmd.settings(e, c); err != nil {
 			return err

@@ -63,7 +63,7 @@ func (cmd standbyPromoteCmd) Run(e *env) error {
 	p := api.PromoteSite{Force: cmd.Force, Point: cmd.Point, DropNewer: cmd.DropNewer, NoExports: cmd.NoExports,
 		Rollback:    cmd.Rollback,
 		WidenAccess: cmd.WidenAccess, IgnoreWaitingHosts: cmd.IgnoreWaitingHosts, Addresses: cmd.Address, DryRun: true}
-	return e.callStandby(func(c *api.Client) error {
+	return e.call(func(c *api.Client) error {
 		if cmd.DryRun || !cmd.Yes {
 			plan, err := c.PromoteSite(e.ctx, p)
 			if err != nil {

@@ -32,7 +32,7 @@ func (standbySetCmd) Help() string {
 }
 
 func (cmd standbySetCmd) Run(e *env) error {
-	return e.callStandby(func(c *api.Client) error {
+	return e.call(func(c *api.Client) error {
 		change, err := cmd.settings(e, c)
 		if err != nil {
 			return err

@@ -75,7 +75,7 @@ func showStatus(w io.Writer, s api.Status, all bool) {
 		switch {
 		case s.Bound:
 			bound = s.Leader + " has it"
-		case s.BoundUnknown || s.Answered != s.Leader: // older releases do not set BoundUnknown
+		case s.BoundUnknown:
 			bound = s.Answered + " does not know who has it, because no leader has answered"
 		}
 		fmt.Fprintf(w, "Virtual address %s: %s.\n", s.Virtual, bound)

@@ -15,23 +15,14 @@ type alertFlags struct {
 	Ignore []string `help:"Kinds of warnings that --check ignores, as --json shows them (alerts.kind)." placeholder:"KIND"`
 }
 
-// unknownKind is the kind that all warnings get if the cluster has an older release, which reports no kinds.
-const unknownKind = "unknown"
-
 // verdict returns an error if --check was given, and there is a warning whose kind is not ignored.
 func (f alertFlags) verdict(s api.Status) error {
 	if !f.Check {
 		return nil
 	}
-	alerts := s.Alerts
-	if alerts == nil {
-		for _, text := range s.Warnings {
-			alerts = append(alerts, api.Alert{Kind: unknownKind, Text: text})
-		}
-	}
 	var kinds []string
 	n := 0
-	for _, a := range alerts {
+	for _, a := range s.Alerts {
 		// A script that pauses a schedule and resumes it has always passed the check afterwards.
 		isReduction := warning.Kind(a.Kind) == warning.ProtectionReduced.Kind
 		if isReduction || slices.Contains(f.Ignore, a.Kind) {

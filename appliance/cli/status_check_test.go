@@ -9,7 +9,6 @@ import (
 // TestVerdict: with --check, the exit status reports warnings, except those of ignored kinds.
 func TestVerdict(t *testing.T) {
 	two := api.Status{Alerts: []api.Alert{{Kind: "upgrade"}, {Kind: "pool-full"}}, Warnings: []string{"a", "b"}}
-	old := api.Status{Warnings: []string{"a"}}
 	for _, c := range []struct {
 		f    alertFlags
 		s    api.Status
@@ -20,7 +19,6 @@ func TestVerdict(t *testing.T) {
 		{alertFlags{Check: true}, two, "status has warnings: 2 (upgrade, pool-full)"},
 		{alertFlags{Check: true, Ignore: []string{"upgrade"}}, two, "status has warnings: 1 (pool-full)"},
 		{alertFlags{Check: true, Ignore: []string{"upgrade", "pool-full"}}, two, ""},
-		{alertFlags{Check: true, Ignore: []string{"upgrade"}}, old, "status has warnings: 1 (unknown)"},
 	} {
 		got := ""
 		if err := c.f.verdict(c.s); err != nil {

@@ -16,7 +16,6 @@ func TestWhoHasTheVirtualAddress(t *testing.T) {
 		{api.Status{Answered: "a", Leader: "a", Bound: true}, ": a has it."},
 		{api.Status{Answered: "a", Leader: "a"}, ": nobody has it."},
 		{api.Status{Answered: "b", Leader: "a", BoundUnknown: true}, ": b does not know who has it"},
-		{api.Status{Answered: "b", Leader: "a"}, ": b does not know who has it"}, // an older release
 		{api.Status{Answered: "b", BoundUnknown: true}, ": b does not know who has it"},
 	} {
 		var out strings.Builder

@@ -1,14 +1,10 @@
 package cli
 
 import (
-	"cmp"
-	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
@@ -25,62 +21,17 @@ func (taskListCmd) examples() []example {
 
 func (taskListCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
-		all, missing, err := listTasks(e, c)
+		all, err := c.AllTasks(e.ctx)
 		if err != nil {
 			return err
 		}
-		if len(missing) > 0 {
-			fmt.Fprintf(e.Err, "Warning: a node has an older release, so tasks of these kinds may be missing: %s. "+
-				"pmsapp status shows more.\n", humanize.Listed(missing, "and"))
-		}
-		return e.show(all, func(w io.Writer) { showTasks(w, all, len(missing) == 0) })
+		return e.show(all, func(w io.Writer) { showTasks(w, all) })
 	})
 }
 
-// listTasks returns the tasks of the cluster, and the kinds of tasks that are missing from the list because the leader
-// runs an older release.
-func listTasks(e *env, c *api.Client) (all []api.Task, missing []string, err error) {
-	if all, err = c.AllTasks(e.ctx); err != nil {
-		return nil, nil, err
-	}
-	known, err := c.TaskKinds(e.ctx)
-	if errors.Is(err, api.ErrNotFound) {
-		all, known, err = withBackupJobs(e, c, all)
-	}
-	for _, k := range api.TaskKinds() {
-		if !slices.Contains(known, k) {
-			missing = append(missing, k)
-		}
-	}
-	return all, missing, err
-}
-
-// withBackupJobs appends the backup jobs to the task list of an older leader, which reports them only in a separate
-// list. The result known lists the kinds of tasks that the two lists cover together.
-func withBackupJobs(e *env, c *api.Client, tasks []api.Task) (all []api.Task, known []string, err error) {
-	jobs, err := c.BackupJobs(e.ctx)
-	if err != nil && !errors.Is(err, api.ErrNotFound) { // A release that lacks the call makes no backups.
-		return nil, nil, err
-	}
-	for _, j := range jobs {
-		// Avoid duplicates. The leader may already have listed the job, if only the node that forwards our calls has an
-		// older release.
-		if !slices.ContainsFunc(tasks, func(t api.Task) bool { return t.Job == j.ID }) {
-			tasks = append(tasks, task.OfJob(j).ToAPI())
-		}
-	}
-	return tasks, []string{api.TaskResync, api.TaskMove, api.TaskScrub, api.TaskRestore, api.TaskFlatten,
-		api.TaskBackup, api.TaskBackupRestore, api.TaskBackupClean}, nil
-}
-
-// showTasks prints the table of tasks. isComplete is false if the leader's release does not report all kinds of tasks.
-func showTasks(w io.Writer, all []api.Task, isComplete bool) {
-	switch {
-	case len(all) == 0 && isComplete:
+func showTasks(w io.Writer, all []api.Task) {
+	if len(all) == 0 {
 		fmt.Fprintln(w, "No task runs or waits.")
-		return
-	case len(all) == 0:
-		fmt.Fprintln(w, "The leader lists no task.")
 		return
 	}
 	row(w, "TASK", "STATE", "DONE", "LEFT", "NOTE")
@@ -96,6 +47,6 @@ func showTasks(w io.Writer, all []api.Task, isComplete bool) {
 		if t.State == api.TaskRunning && t.Seconds > 0 {
 			left = seconds(t.Seconds)
 		}
-		row(w, cmp.Or(t.Title, t.Kind+" of "+t.Volume), state, done, left, t.Why)
+		row(w, t.Title, state, done, left, t.Why)
 	}
 }

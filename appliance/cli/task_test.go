@@ -1,56 +1,37 @@
 package cli
 
 import (
-	"encoding/json"
 	"io"
 	"net/http"
 	"strings"
 	"testing"
-
-	"github.com/pmsapp/pmsapp/appliance/api"
 )
 
-// TestTaskList: the command shows the leader's list. It adds the backups of an older leader, each once, and says what
-// that one does not list.
-func TestTaskList(t *testing.T) {
-	kinds, _ := json.Marshal(api.TaskKinds())
-	const (
-		scrub  = `{"id":"scrub.1","kind":"scrub","volume":"vm1","state":"running","done":1048576,"total":4194304}`
-		backup = `{"id":"backup.7","kind":"backup","title":"backup of vm2 to usb","job":"7","state":"waiting",` +
-			`"retrying":true,"why":"unplugged"}`
-		job = `[{"id":"7","kind":"backup","repository":"usb","volumes":["vm2"],"state":"waiting","retrying":true,` +
-			`"why":"unplugged"}]`
-		table = "TASK STATE DONE LEFT NOTE scrub of vm1 running 1 MiB of 4 MiB (25 %) - - " +
-			"backup of vm2 to usb retrying - - unplugged"
-	)
-	for name, c := range map[string]struct {
-		tasks, kinds, jobs string // empty: there is no such call
-		flag, want         string
-		warns              bool
-	}{
-		"none":                   {tasks: "[]", kinds: string(kinds), want: "No task runs or waits."},
-		"none as JSON":           {tasks: "[]", kinds: string(kinds), flag: "--json", want: "[]"},
-		"two":                    {tasks: "[" + scrub + "," + backup + "]", kinds: string(kinds), want: table},
-		"an older leader":        {tasks: "[" + scrub + "]", jobs: job, want: table, warns: true},
-		"through an older node":  {tasks: "[" + scrub + "," + backup + "]", jobs: job, want: table, warns: true},
-		"a leader of no backups": {tasks: "[]", want: "The leader lists no task.", warns: true},
+func TestTaskListShowsTheLeadersList(t *testing.T) {
+	const two = `[{"id":"scrub.1","title":"scrub of vm1","state":"running","done":1048576,"total":4194304},` +
+		`{"id":"backup.7","title":"backup of vm2 to usb","state":"waiting","retrying":true,"why":"unplugged"}]`
+
+	for name, c := range map[string]struct{ tasks, flag, want string }{
+		"none":         {tasks: "[]", want: "No task runs or waits."},
+		"none as JSON": {tasks: "[]", flag: "--json", want: "[]"},
+		"two": {tasks: two, want: "TASK STATE DONE LEFT NOTE scrub of vm1 running 1 MiB of 4 MiB (25 %) - - " +
+			"backup of vm2 to usb retrying - - unplugged"},
 	} {
 		flags, _ := serveAPI(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			w.Header().Set("Content-Type", "application/json")
-			answer := map[string]string{"/v1/tasks?all=1": c.tasks, "/v1/task-kinds": c.kinds,
-				"/v1/backup-jobs": c.jobs}[r.URL.RequestURI()]
-			if answer == "" {
-				w.WriteHeader(http.StatusNotFound)
-				answer = `{"error":{"code":"not-found","message":"there is no call"}}`
+			if got := r.URL.RequestURI(); got != "/v1/tasks?all=1" {
+				t.Errorf("%s: got a call of %s, want the list of all tasks", name, got)
 			}
-			io.WriteString(w, answer)
+
+			w.Header().Set("Content-Type", "application/json")
+			io.WriteString(w, c.tasks)
 		}))
-		var out, output strings.Builder
+
+		var out strings.Builder
 		args := append(strings.Fields("task list "+c.flag), flags...)
-		status := Run(t.Context(), args, Streams{Out: &out, Err: &output})
-		if status != done || strings.Join(strings.Fields(out.String()), " ") != c.want ||
-			strings.Contains(output.String(), "replace, maintenance") != c.warns || !c.warns && output.Len() > 0 {
-			t.Errorf("%s: status %d\n%s%s", name, status, &out, &output)
+		status := Run(t.Context(), args, Streams{Out: &out, Err: &out})
+
+		if got := strings.Join(strings.Fields(out.String()), " "); status != done || got != c.want {
+			t.Errorf("%s: got status %d and %q, want %q", name, status, got, c.want)
 		}
 	}
 }

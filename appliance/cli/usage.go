@@ -61,8 +61,7 @@ func asFlag(args []string) []string {
 // and must not count as if they had been left out: `lun export V --initiator "$IQN"` would open the LUN to every
 // host.
 //
-// Flags and arguments with the struct tag `empty` are exempt: release 0.1.0 treated "" as their default, and that is
-// harmless. k is kong's partial parse of the command line, and may be nil.
+// k is kong's partial parse of the command line, and may be nil.
 func checkEmpty(args []string, k *kong.Context) error {
 	switches := switchesOf(k) // the word after a boolean flag is a positional argument, not the flag's value
 	for i, a := range args {
@@ -74,7 +73,7 @@ func checkEmpty(args []string, k *kong.Context) error {
 			flag = args[i-1]
 		}
 		switch {
-		case !textfile.IsBlank(value) || value == "" && mayBeEmpty(k, flag):
+		case !textfile.IsBlank(value):
 		case flag != "":
 			return emptyError(flag)
 		default:
@@ -82,18 +81,6 @@ func checkEmpty(args []string, k *kong.Context) error {
 		}
 	}
 	return nil
-}
-
-// mayBeEmpty tells whether a flag of the command has the struct tag `empty`. If flag is "", it checks the command's
-// only positional argument instead.
-func mayBeEmpty(k *kong.Context, flag string) bool {
-	if k == nil || k.Selected() == nil {
-		return false
-	}
-	if args := k.Selected().Positional; flag == "" {
-		return len(args) == 1 && args[0].Tag.Has("empty")
-	}
-	return slices.ContainsFunc(k.Flags(), func(f *kong.Flag) bool { return "--"+f.Name == flag && f.Tag.Has("empty") })
 }
 
 // switchesOf returns the boolean flags, which take no value, of the command that k has parsed so far.

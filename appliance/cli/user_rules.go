@@ -8,7 +8,7 @@ import (
 )
 
 type userRulesCmd struct {
-	DeleteForGood string `name:"permanent-delete" former:"delete-for-good" help:"Who may purge volumes (delete them without the trash), and delete or reduce backups: admins, or operators (and plugins), too." enum:",admins,operators" default:"" placeholder:"WHO"`
+	DeleteForGood string `name:"permanent-delete" help:"Who may purge volumes (delete them without the trash), and delete or reduce backups: admins, or operators (and plugins), too." enum:",admins,operators" default:"" placeholder:"WHO"`
 	LockDays      *int   `help:"For how many days operators and plugins may lock a snapshot." type:"days" placeholder:"DAYS"`
 }
 

@@ -20,9 +20,9 @@ type volumeCmds struct {
 	Delete   volumeDeleteCmd   `cmd:"" help:"Move a volume to the trash, or purge it."`
 	Restore  volumeRestoreCmd  `cmd:"" help:"Bring a deleted volume back from the trash."`
 	Adopt    volumeAdoptCmd    `cmd:"" alias:"import" help:"Import a volume whose replicas exist, but which a restored catalog does not know."`
-	Withdraw volumeWithdrawCmd `cmd:"" name:"force-unexport" former:"withdraw" help:"Force the end of all exports of a volume that is unavailable."`
+	Withdraw volumeWithdrawCmd `cmd:"" name:"force-unexport" help:"Force the end of all exports of a volume that is unavailable."`
 	Force    volumeForceCmd    `cmd:"" alias:"force-online" help:"Force a volume online with one replica, even a stale one, when those in sync are out of reach."`
-	Keep     volumeKeepCmd     `cmd:"" name:"make-permanent" former:"keep" help:"Make a scratch volume an ordinary one, which goes to the trash when it is deleted."`
+	Keep     volumeKeepCmd     `cmd:"" name:"make-permanent" help:"Make a scratch volume an ordinary one, which goes to the trash when it is deleted."`
 	Purge    volumePurgeCmd    `cmd:"" help:"Purge a volume in the trash: it cannot be restored afterwards."`
 	Replica  replicaCmd        `cmd:"" help:"Change where a volume's replicas are."`
 	Resize   volumeResizeCmd   `cmd:"" help:"Make a volume larger while it is in use."`
@@ -165,7 +165,7 @@ func (cmd volumeShowCmd) Run(e *env) error {
 }
 
 func showVolume(w io.Writer, v api.Volume, rooms map[string]string) {
-	line := func(k, format string, a ...any) { fmt.Fprintf(w, "%s\t%s\n", k, fmt.Sprintf(format, a...)) }
+	line := fieldPrinter(w)
 	line("name", "%s", v.Name)
 	line("id", "%s", v.ID)
 	line("size", "%s (%d bytes)", humanize.Size(v.Size), v.Size)
@@ -249,7 +249,7 @@ func showExports(w io.Writer, v api.Volume) {
 		fmt.Fprintf(w, "exported\tto host %s, as LUN %d of %s\n", m.Host, m.LUN, m.Target)
 	}
 	if v.LUN != nil {
-		for _, p := range portalsToUse(v.LUN.HostPortals, v.LUN.Portals) {
+		for _, p := range v.LUN.HostPortals {
 			fmt.Fprintf(w, "exported\t%s\n", api.ISCSIURL(p, v.LUN.Target, v.LUN.Number))
 		}
 		if len(v.LUN.Addresses) > 0 || v.LUN.ReadOnly {

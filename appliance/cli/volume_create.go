@@ -15,7 +15,7 @@ type volumeCreateCmd struct {
 	Name     string   `arg:"" help:"The volume's name: letters, digits, and - _ . between them."`
 	Size     *size    `help:"Its size, as in 10G. It is required without --from." placeholder:"SIZE"`
 	Replicas int      `help:"How many copies, each on a node of its own: 1 to 3. By default 2, or as many as there are --nodes." placeholder:"N"`
-	Nodes    []string `empty:"" help:"The nodes that get them; by default those with the most unprovisioned space." placeholder:"NODE"`
+	Nodes    []string `help:"The nodes that get them; by default those with the most unprovisioned space." placeholder:"NODE"`
 	Block    *int     `help:"The logical block in bytes; by default 512, or the sector size of the disk in --from. ESXi and XCP-ng need 512." type:"bytes" enum:"512,4096" placeholder:"512|4096"`
 
 	OverSubscribe bool `help:"Provision more than volumes.over_subscription allows."`

@@ -78,10 +78,6 @@ func (cmd volumeDownloadCmd) Run(e *env) error {
 		defer partial.Close()
 
 		err = cmd.chooseSnapshot(e, c, v, format, partial)
-		if err == nil && v.Logical == 0 { // An older leader does not report it.
-			v.Logical = sectorSizeInSnapshot(e.ctx, c, partial.State)
-			err = checkSectorSize(v, format)
-		}
 		if err != nil {
 			return e.abortDownload(c, partial, err)
 		}

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -11,7 +10,6 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/cli/transfer"
 	"github.com/pmsapp/pmsapp/internal/diskprobe"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
@@ -39,37 +37,6 @@ func checkSectorSize(v api.Volume, format diskprobe.Format) error {
 
 	return fmt.Errorf("%s has sectors of 4096 bytes, but a %s image would say 512, so that no guest would find its "+
 		"partitions: download it as raw or qcow2", v.Name, format)
-}
-
-// sectorSizeInSnapshot returns the sector size that the partitions in the snapshot of a download imply.
-func sectorSizeInSnapshot(ctx context.Context, c *api.Client, state transfer.PartialState) int {
-	disk := diskprobe.File{Size: state.Snapshot.Size, Content: snapshotContent{ctx, c, state}}
-	return diskprobe.ReadLayout(disk, 0).Sector
-}
-
-// snapshotContent reads a few bytes of the snapshot of a download.
-type snapshotContent struct {
-	ctx    context.Context
-	client *api.Client
-	state  transfer.PartialState
-}
-
-func (s snapshotContent) ReadAt(b []byte, off int64) (int, error) {
-	const sector = diskprobe.SectorSize
-
-	start, end := off/sector*sector, (off+int64(len(b))+sector-1)/sector*sector
-	sectors := make([]byte, end-start)
-
-	_, err := s.client.ReadSnapshot(s.ctx, s.state.VolumeID, s.state.Snapshot.ID, start, end-start,
-		func(at int64, part []byte) error {
-			copy(sectors[min(at, end)-start:], part)
-			return nil
-		})
-	if err != nil {
-		return 0, err
-	}
-
-	return copy(b, sectors[off-start:]), nil
 }
 
 // showDownloaded reports a complete download, and ends with the step that its hypervisor still needs.

@@ -164,7 +164,7 @@ func (e *env) beginImport(c *api.Client, n api.NewImport) (v api.Volume, isNew b
 			"pmsapp volume delete %s", v.Name, v.Importing.Source, v.Name)
 	}
 
-	if v.Logical != 0 && v.Logical != n.Logical { // An older leader does not report it.
+	if v.Logical != n.Logical {
 		return v, false, fmt.Errorf("%s is an unfinished import with blocks of %d bytes, and not %d: add --block %d "+
 			"to resume it, or first run pmsapp volume delete %s", v.Name, v.Logical, n.Logical, v.Logical, v.Name)
 	}

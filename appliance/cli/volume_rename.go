@@ -30,7 +30,7 @@ func (cmd volumeRenameCmd) Run(e *env) error {
 		asked := false
 		if err := e.confirmDisruptive(cmd.Yes, "Rename it?", func() (string, error) {
 			effects, err := c.RenameEffects(e.ctx, cmd.Volume, cmd.Name)
-			if errors.Is(err, api.ErrNotFound) || errors.Is(err, api.ErrRole) { // Try the rename without a preview.
+			if errors.Is(err, api.ErrRole) { // Try the rename without a preview.
 				return "", nil
 			}
 			asked = len(effects) > 0

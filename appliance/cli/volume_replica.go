@@ -17,8 +17,8 @@ type replicaCmd struct {
 
 type replicaAddCmd struct {
 	Volume string `arg:"" help:"The volume's name."`
-	Node   string `empty:"" help:"The node that gets it; by default the one with the most unprovisioned space." placeholder:"NODE"`
-	Pool   string `empty:"" help:"The pool on that node; by default the one with the most unprovisioned space." placeholder:"PATH"`
+	Node   string `help:"The node that gets it; by default the one with the most unprovisioned space." placeholder:"NODE"`
+	Pool   string `help:"The pool on that node; by default the one with the most unprovisioned space." placeholder:"PATH"`
 
 	OverSubscribe bool `help:"Provision more than volumes.over_subscription allows."`
 }
@@ -44,8 +44,8 @@ func (cmd replicaAddCmd) Run(e *env) error {
 type replicaMoveCmd struct {
 	Volume string `arg:"" help:"The volume's name."`
 	From   string `required:"" help:"The node whose replica leaves when the new one is in sync." placeholder:"NODE"`
-	To     string `empty:"" help:"The node that gets the new one; by default the one with the most unprovisioned space." placeholder:"NODE"`
-	Pool   string `empty:"" help:"The pool on that node; by default the one with the most unprovisioned space. Without --to: another pool of the node that has the replica." placeholder:"PATH"`
+	To     string `help:"The node that gets the new one; by default the one with the most unprovisioned space." placeholder:"NODE"`
+	Pool   string `help:"The pool on that node; by default the one with the most unprovisioned space. Without --to: another pool of the node that has the replica." placeholder:"PATH"`
 	Cancel bool   `help:"End a move to another pool of the node: the replica stays where it is."`
 
 	OverSubscribe bool `help:"Provision more than volumes.over_subscription allows."`
@@ -159,9 +159,11 @@ func (cmd replicaRemoveCmd) Run(e *env) error {
 		return e.call(func(c *api.Client) error { return cmd.lowerReplicaCount(e, c) })
 	}
 
-	return cmd.accepting(e, cmd.Node, api.PlanQuery{Volume: cmd.Volume}, func(c *api.Client, _ bool) error {
+	return cmd.accepting(e, cmd.Node, api.PlanQuery{Volume: cmd.Volume}, func(c *api.Client) error {
 		if err := e.confirmDisruptive(cmd.Yes, "Remove it?", func() (string, error) {
-			return e.withoutReplica(c, cmd.Volume, cmd.Node)
+			effect, err := c.WhatIf(e.ctx,
+				api.WhatIf{Command: api.IfReplicaRemoved, Volume: cmd.Volume, Node: cmd.Node})
+			return effect.Text, err
 		}); err != nil {
 			return err
 		}

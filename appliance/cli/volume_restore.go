@@ -9,7 +9,7 @@ import (
 
 type volumeRestoreCmd struct {
 	Volume string `arg:"" help:"The name that the volume had, or its id."`
-	As     string `empty:"" help:"The name that it gets; by default the one that it had." placeholder:"NAME"`
+	As     string `help:"The name that it gets; by default the one that it had." placeholder:"NAME"`
 
 	OverSubscribe bool `help:"Provision more than volumes.over_subscription allows."`
 }

@@ -4,7 +4,7 @@ import "github.com/pmsapp/pmsapp/appliance/api"
 
 type volumeResyncCmd struct {
 	Volume string `arg:"" help:"The volume's name."`
-	Node   string `empty:"" help:"The node whose replica is meant; by default all that are not in sync." placeholder:"NAME"`
+	Node   string `help:"The node whose replica is meant; by default all that are not in sync." placeholder:"NAME"`
 }
 
 func (volumeResyncCmd) examples() []example {

@@ -90,7 +90,7 @@ func (cmd volumeSetCmd) Run(e *env) error {
 		}); err != nil {
 			return err
 		}
-		v, err := e.setVolume(c, cmd.Volume, s)
+		v, err := c.SetVolume(e.ctx, cmd.Volume, s)
 		if err != nil {
 			return err
 		}

@@ -73,15 +73,15 @@ func withServer(v api.Volume) api.Volume {
 	return v
 }
 
-// TestVolumeSet: the command makes one call. A leader without that call gets a rehearsal, and a call for each setting.
+// TestVolumeSet: the command makes one call.
 func TestVolumeSet(t *testing.T) {
 	for name, c := range map[string]struct {
 		refusal *api.Error
 		want    []string
 	}{
-		"this release":    {nil, []string{"settings"}},
-		"no such node":    {api.ErrNotFound.In("server"), []string{"settings"}},
-		"an older leader": {api.ErrNotFound, strings.Fields("settings rehearsal labels use class server durability")},
+		"accepted":       {nil, []string{"settings"}},
+		"no such node":   {api.ErrNotFound.In("server"), []string{"settings"}},
+		"no such volume": {api.ErrNotFound, []string{"settings"}},
 	} {
 		called := make(chan string, 10)
 		flags, _ := serveAPI(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -100,7 +100,7 @@ func TestVolumeSet(t *testing.T) {
 		for len(called) > 0 {
 			got = append(got, <-called)
 		}
-		isRefused := name == "no such node"
+		isRefused := c.refusal != nil
 		if !slices.Equal(got, c.want) || (status != 0) != isRefused || !isRefused && !json.Valid([]byte(out.String())) {
 			t.Errorf("%s: status %d, %q, %s", name, status, got, out.String())
 		}

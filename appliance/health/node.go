@@ -50,14 +50,11 @@ type Node struct {
 	// virtual address. They are nil if the node has not responded, or was not queried.
 	Machine *Machine
 	Virtual *VirtualView
-	// IsLegacy is set if the node runs release 0.1.0, which cannot answer the queries for Machine and Virtual. Its
-	// health is then known only from State.
-	IsLegacy bool
 }
 
-// Answers tells whether the node has responded to all queries of the leader that its release supports.
+// Answers tells whether the node has responded to all queries of the leader.
 func (n Node) Answers() bool {
-	return n.State == Alive && (n.IsLegacy || n.Machine != nil && (n.Role == Witness || n.Virtual != nil))
+	return n.State == Alive && n.Machine != nil && (n.Role == Witness || n.Virtual != nil)
 }
 
 func (n Node) stepsDown() bool { return n.Machine != nil && n.Machine.StepsDown }
@@ -95,10 +92,8 @@ type Machine struct {
 	Since time.Time `json:"Since,omitzero"`
 	Full  bool      `json:"Full,omitempty"` // the Fault is that no space is free
 	Gone  bool      `json:"Gone,omitempty"` // the Fault is that the node's files are not there any more
-	// UPS lists the faults of the node's UPS. Power describes the same faults in one string; older releases know only
-	// Power.
-	UPS   []warning.UPSFault `json:"UPS,omitempty"`
-	Power string             `json:"Power,omitempty"`
+	// UPS lists the faults of the node's UPS.
+	UPS []warning.UPSFault `json:"UPS,omitempty"`
 	// Disks lists the disks that store the node's pools and state directory, as far as their health is known. Unused
 	// lists the pool paths in the node's configuration at which no pool is open.
 	Disks  []Disk       `json:"Disks,omitempty"`
@@ -121,7 +116,7 @@ type Machine struct {
 	// BackupsIn is set if the node's backup.directory lies inside one of its pools or its state directory. It names
 	// that pool or directory.
 	BackupsIn string `json:"backups_in,omitempty"`
-	// Log is the end of the node's Raft log. It is reported only without a quorum, and not by release 0.5.0.
+	// Log is the end of the node's Raft log. It is reported only without a quorum.
 	Log twonodes.LogPosition `json:"log,omitzero"`
 	// Backup is when the node made its newest backup of the catalog. BackupError is why the latest attempt failed. A
 	// witness makes no backups.

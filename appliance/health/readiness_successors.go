@@ -95,8 +95,7 @@ func (f Facts) successorObstacles(leader Node, successors []Node) (all []Obstacl
 				Text: fmt.Sprintf("hosts would lose their storage if %s led: %s", next.Name, why),
 				Todo: "fix that in pmsapp.toml, and restart the node that was changed"})
 		}
-		if leader.Virtual != nil && leader.Virtual.Portal != "" && next.Role == Storage && next.Virtual == nil &&
-			!next.IsLegacy {
+		if leader.Virtual != nil && leader.Virtual.Portal != "" && next.Role == Storage && next.Virtual == nil {
 			all = append(all, Obstacle{Kind: AddressUnknown, Node: next.Name,
 				Text: next.Name + " does not answer, so it is not known whether hosts would find their storage there",
 				Todo: "pmsapp status shows how it is"})

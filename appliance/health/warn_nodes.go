@@ -131,11 +131,7 @@ func clockSkew(f Facts) (out []warning.Warning) {
 
 func powerFaults(f Facts) (out []warning.Warning) {
 	for _, n := range f.nodesThatReported() {
-		faults := n.Machine.UPS
-		if len(faults) == 0 && n.Machine.Power != "" { // the node has an older release
-			faults = []warning.UPSFault{{Summary: n.Machine.Power}}
-		}
-		for _, fault := range faults {
+		for _, fault := range n.Machine.UPS {
 			out = append(out, warning.Power.About(warning.Node(n.Name), fault))
 		}
 	}

@@ -124,13 +124,12 @@ func poolsFilling(f Facts) (out []warning.Warning) {
 // previous warning stays.
 func poolsLow(f Facts) (out []warning.Warning) {
 	advise := f.advisor()
-	isMixed := len(mixedReleases(f)) > 0 // an older leader would report the warning as cleared
 	for _, p := range f.Pools() {
 		switch was, notified := f.notifiedLevel(warning.PoolLow.Kind, p); {
 		case notified && p.State == PoolUnknown:
 			out = append(out, was)
 		case p.State != PoolOK || !poolspace.IsLow(p.Size, p.Free, notified):
-		case notified || !isMixed && !f.isAlmostFull(p) && !p.isFilledByOthers():
+		case notified || !f.isAlmostFull(p) && !p.isFilledByOthers():
 			out = append(out, warning.PoolLow.About(f.subjectOf(p),
 				warning.FillLevel{Percent: poolspace.PercentFull(p.Size, p.Free), Free: p.Free,
 					Relief: advise(p)}))

@@ -7,7 +7,6 @@ import (
 
 // sharesFilling finds the shares that are low on space or almost full, by the same thresholds as for pools.
 func sharesFilling(f Facts) (out []warning.Warning) {
-	isMixed := len(mixedReleases(f)) > 0 // an older leader would report the warning as cleared
 	for _, v := range f.Volumes {
 		tree := f.State.Trees[v.ID]
 		if tree == nil || f.State.Volumes[v.ID].Hidden != nil {
@@ -28,7 +27,7 @@ func sharesFilling(f Facts) (out []warning.Warning) {
 
 		// The earlier warning stays when the share gets full, because its end would be mailed as good news.
 		_, wasLow := f.notified(warning.ShareLow.Kind, share)
-		if wasLow || (!isFull && !isMixed && poolspace.IsLow(size, free, false)) {
+		if wasLow || (!isFull && poolspace.IsLow(size, free, false)) {
 			out = append(out, warning.ShareLow.About(share, level))
 		}
 	}

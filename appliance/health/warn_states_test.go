@@ -215,7 +215,7 @@ func nodeStates() []troubled {
 			s.node(1).State = Dead
 			s.volume("vm1", InSync, Unreachable)
 		}},
-		{"a UPS", func(s *site) { s.node(1).Machine.Power = "the UPS u is on battery" }},
+		{"a UPS", func(s *site) { s.node(1).Machine.UPS = []warning.UPSFault{{Summary: "the UPS u is on battery"}} }},
 	}
 }
 

@@ -264,7 +264,7 @@ func TestPoolLowOnce(t *testing.T) {
 	}
 }
 
-// TestPoolLowExceptions: the warning does not begin while releases are mixed, nor for a small pool on a system's disk.
+// TestPoolLowExceptions: the warning does not begin for a small pool on a system's disk.
 func TestPoolLowExceptions(t *testing.T) {
 	snapshots := func(size int64) func(*site) {
 		return func(s *site) { s.pool(0).Warning, s.pool(0).Provisioned, s.pool(0).Snapshots = "btrfs", 1<<30, &size }
@@ -273,7 +273,7 @@ func TestPoolLowExceptions(t *testing.T) {
 		change func(*site)
 		want   int
 	}{
-		"mixed releases": {func(s *site) { s.node(1).Release = "1.1.0" }, 0},
+		"mixed releases": {func(s *site) { s.node(1).Release = "1.1.0" }, 1},
 		"a small tenant": {func(s *site) { s.pool(0).Warning, s.pool(0).Provisioned = "it is on the root", 1<<30 }, 0},
 		"a large tenant": {func(s *site) { s.pool(0).Warning, s.pool(0).Provisioned = "it is on the root", 1<<40 }, 1},
 		"few snapshots":  {snapshots(1 << 30), 0},

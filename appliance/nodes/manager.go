@@ -111,8 +111,6 @@ type Storage interface {
 	// MayGiveUp returns an error if a node may store the last copy of a volume in a replica that the catalog does not
 	// account for.
 	MayGiveUp(catalog.Node) error
-	// WasReplaced tells whether a node with this name was removed as part of its replacement.
-	WasReplaced(st *catalog.State, name string) bool
 }
 
 // Encryption is that of the traffic between nodes.

@@ -192,7 +192,7 @@ func explainJoinError(err error, name string) error {
 	refused := api.Errorf(api.ErrConflict.In("join"),
 		"create a new token in the web interface of a node of that cluster: Nodes and pools, Add a node",
 		"the token: %v", err)
-	if refused.Reason == api.ReasonNameTaken || isLegacyNameTaken(err) {
+	if refused.Reason == api.ReasonNameTaken {
 		return api.Errorf(api.ErrConflict.For(api.ReasonNameTaken).In("name"),
 			"choose another name for this node, or choose that this machine is that node and was reinstalled; the "+
 				"token is still valid",
@@ -271,9 +271,8 @@ type nodeResponse struct {
 }
 
 // queryClusterSettings finds out the virtual address of the cluster, and the port at which it serves shares. The
-// function ask sends an RPC to all nodes, and returns their answers. The result known is false if the storage nodes run
-// an older release, which does not report the virtual address. The address in this machine's configuration file is used
-// then.
+// function ask sends an RPC to all nodes, and returns their answers. The result known is false if no storage node has
+// reported the virtual address. The address in this machine's configuration file is used then.
 func queryClusterSettings(ask func(method string) iter.Seq[nodeResponse]) (reported nodeResponse, known bool,
 	err error) {
 	none, storage, others := 0, 0, 0

@@ -53,7 +53,7 @@ func checkEmptyBodies(r *rest, volume string) {
 	}
 	r.refuses(400, "pool is empty", "POST", "/v1/nodes/node2/drain", `{"pool":""}`)
 	r.refuses(400, "path is empty", "POST", "/v1/volumes/files/snapshots/s/restore", `{"path":""}`)
-	for _, body := range []string{"", "{}"} { // as scripts for release 0.2.0 do, and later ones
+	for _, body := range []string{"", "{}"} {
 		r.must("POST", "/v1/volumes/files/snapshots/s/restore", api.NewRequest(), body, nil)
 	}
 	r.refuses(400, "nothing has the name", "DELETE", "/v1/volumes/files/snapshots/..", "")

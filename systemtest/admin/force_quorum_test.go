@@ -41,12 +41,12 @@ func TestForceQuorum(t *testing.T) {
 	create(c, "single", "--size", "8M", "--replicas", "1", "--nodes", "node1")
 	ok(0, "lun export v", "")
 	write()
-	no(1, "cluster go-alone --yes", "node1 is not dead")
+	no(1, "cluster force-quorum --yes", "node1 is not dead")
 
 	c.Must(c.Kill(0))
-	no(1, "cluster go-alone --yes", "single (it has no replica here)", "--partial")
-	no(1, "cluster go-alone --partly", "Make sure that node1 is switched off", "--yes")
-	ok(1, "cluster go-alone --partly --yes", "These volumes wait for node1: single.")
+	no(1, "cluster force-quorum --yes", "single (it has no replica here)", "--partial")
+	no(1, "cluster force-quorum --partial", "Make sure that node1 is switched off", "--yes")
+	ok(1, "cluster force-quorum --partial --yes", "These volumes wait for node1: single.")
 	compare(c, "v", want)
 	write()
 

@@ -121,7 +121,7 @@ func TestSplitBrainOfBusySurvivorIsRescued(t *testing.T) {
 	s.write("v", 0, theirs)
 	s.onNodes(s.Kill, 1, 2)
 	s.onNodes(s.Start, 0)
-	s.insist(0, "cluster go-alone --anew --yes", "leads alone")
+	s.insist(0, "cluster force-quorum --new-cluster --yes", "leads alone")
 
 	s.onNodes(s.Start, 1, 2)
 	s.warns(0, "split-brain", "node2")
@@ -151,7 +151,7 @@ func TestRejoinRepairsOnlyCurrentBlocksAndKeepsDeletions(t *testing.T) {
 	s.settled("rewritten")
 	s.onNodes(s.Kill, 2, 1)
 
-	s.insist(0, "cluster go-alone --anew --yes", "leads alone")
+	s.insist(0, "cluster force-quorum --new-cluster --yes", "leads alone")
 	s.write("unchanged", 4<<20, want[:4096])
 	s.write("rewritten", 8192, bytes.Repeat([]byte{7}, 4096))
 	s.admin("snapshot delete unchanged deleted --yes")
@@ -190,7 +190,7 @@ func TestRejoinKeepsSecondCopyWhenSurvivorDies(t *testing.T) {
 	}
 
 	s.onNodes(s.Kill, 2, 1)
-	s.insist(0, "cluster go-alone --anew --yes", "leads alone")
+	s.insist(0, "cluster force-quorum --new-cluster --yes", "leads alone")
 	for name := range sizes {
 		s.write(name, 0, bytes.Repeat([]byte{7}, 4096))
 	}
@@ -224,7 +224,7 @@ func TestRejoinCopiesOnlyWhatWasRewritten(t *testing.T) {
 	s.settled("v")
 
 	s.onNodes(s.Kill, 2, 1)
-	s.insist(0, "cluster go-alone --anew --yes", "leads alone")
+	s.insist(0, "cluster force-quorum --new-cluster --yes", "leads alone")
 	host := login(s.Site, "v")
 	for off := 0; off < size; off += step {
 		copy(want[off:], bytes.Repeat([]byte{7}, 4096))

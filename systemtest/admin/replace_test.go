@@ -91,7 +91,7 @@ func TestReplacing(t *testing.T) {
 		{"node", "remove", "node1", "--yes"},
 		{"volume", "set", "v", "--note", "x", "--server", "nobody"},
 		{"volume", "set", "v", "--durability", "memory", "--label", strings.Repeat("k", 2000) + "=c", "--yes"},
-		{"host", "set", "h", "--paths", "nodes", "--beside", "nobody"},
+		{"host", "set", "h", "--paths", "nodes", "--local-node", "nobody"},
 	} {
 		refused(t, bin, file, append(args, "--token-file", c.TokenFile()))
 		if after := settings(); after != before {
@@ -146,7 +146,6 @@ func TestReplacing(t *testing.T) {
 	if out := ok("node", "replace", "node2", "node1"); !strings.Contains(out, "is no longer a node") {
 		t.Errorf("%s", out)
 	}
-	ok("node", "remove", "node2") // as scripts do
 	isWhole("node1", "node3")
 	ok("volume", "restore", "old")
 	ok("lun", "export", "old")

@@ -87,7 +87,7 @@ func TestSplitBrain(t *testing.T) {
 	s.warns(2, "superseded", "node3")
 	s.servesNothing(1)
 	compare(c, "v", ours)
-	refused(t, bin, c.Nodes[1].File, strings.Fields("cluster go-alone --yes"), "superseded")
+	refused(t, bin, c.Nodes[1].File, strings.Fields("cluster force-quorum --yes"), "superseded")
 	refused(t, bin, c.Nodes[1].File, strings.Fields("node rejoin node2"), "run the command on node1")
 	refused(t, bin, c.Nodes[0].File, strings.Fields("node rejoin node2"), "keeps what it has of v.", "--yes")
 	s.admin("node rejoin node2 --yes")

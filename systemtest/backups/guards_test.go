@@ -104,7 +104,7 @@ func TestGuards(t *testing.T) {
 func (s *site) operatorLosesNothing() {
 	s.T.Helper()
 	s.Run("repository show offsite --sheet")
-	s.Run("user rules --delete-for-good admins")
+	s.Run("user rules --permanent-delete admins")
 	as := []string{"--token-file", s.file(strings.Fields(s.Run("token add op --role operator"))[0])}
 	for _, command := range []string{"schedule set nightly --keep-last 1 --yes", "schedule set nightly --every 1h",
 		"schedule set nightly --backup-to none --yes", "schedule pause nightly", "schedule delete nightly",

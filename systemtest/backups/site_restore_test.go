@@ -146,7 +146,7 @@ func TestSiteLoss(t *testing.T) {
 	old.Run("repository set offsite --limit 0")
 	old.Must(old.Start(dead))
 	old.complete(first)
-	for _, setting := range []string{"volume set vm1 --use shared --server leader", "host set pve1 --beside node2",
+	for _, setting := range []string{"volume set vm1 --use shared --server leader", "host set pve1 --local-node node2",
 		"tune profile proxmox", "tune set hosts.noop_interval=7s --host pve1",
 		"cluster space --trash gives-way --over-subscription 5"} {
 		old.Run(setting)

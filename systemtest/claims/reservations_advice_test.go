@@ -41,7 +41,7 @@ func TestPathWithoutAKeyCountsOnlyWhenTheHostHasRegisteredIt(t *testing.T) {
 			strings.Contains(status.Safety.Todo, "refuses gfs at "+other)
 	})
 
-	s.expectOutput("drill --plan", "register its key on every path")
+	s.expectOutput("drill --dry-run", "register its key on every path")
 
 	s.Succeeds(s.Client().SetServer(s.Ctx, "gfs", other))
 	s.AwaitStatus("the volume to stay, because of the host", func(status api.Status) bool {

@@ -37,7 +37,7 @@ func withdraw(t *testing.T, c *testsite.Site, bin, volume string) {
 	t.Helper()
 	run := func(typed string) (string, error) {
 		cmd := exec.CommandContext(t.Context(), bin, "--api", c.Nodes[0].Config.Address.API+","+
-			c.Nodes[1].Config.Address.API, "--token-file", c.TokenFile(), "volume", "withdraw", volume)
+			c.Nodes[1].Config.Address.API, "--token-file", c.TokenFile(), "volume", "force-unexport", volume)
 		cmd.Stdin = strings.NewReader(typed + "\n")
 		out, err := cmd.CombinedOutput()
 		return string(out), err

@@ -72,7 +72,7 @@ func (o *office) checkHeaderEvents() {
 // awaitRestored waits until the node has reported all restored headers, and counts the warnings about one of them.
 func (o *office) awaitRestored(what string, times int) {
 	o.t.Helper()
-	const list = "pmsapp event list --level warning --kind header-restored"
+	const list = "pmsapp event list --min-severity warning --kind header-restored"
 	o.a.until(`test -d /run/pmsapp-restored && test -z "$(ls /run/pmsapp-restored)"`)
 	o.a.until(list + " >restored && grep '" + what + "' restored")
 	o.a.do("cat restored; test $(grep -c '%s' restored) = %d", what, times)

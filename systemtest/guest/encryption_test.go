@@ -246,7 +246,7 @@ const lockAgain = "systemctl stop pmsapp; umount /var/lib/pmsapp; systemctl star
 func (o *office) forceQuorum() {
 	switchOff(o.b)
 	o.a.do(lockAgain + "pmsapp unlock --sheet /host/second | grep 'is unlocked'")
-	o.a.until("pmsapp cluster go-alone --yes | grep 'needs the recovery sheet'")
+	o.a.until("pmsapp cluster force-quorum --yes | grep 'needs the recovery sheet'")
 	o.withGuest(func(*qemuguest.Guest) {})
 }
 

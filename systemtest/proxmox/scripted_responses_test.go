@@ -63,7 +63,8 @@ func (h *host) answers(c *testsite.Site) {
 	if !strings.Contains(a.Error, sentence) {
 		t.Errorf("the sentence counts more than the reason: %q", a.Error)
 	}
-	a = h.answered("POST /v1/snapshots", []scripted{refusal(409, api.ReasonNotServed, "wait")}, "volume_snapshot", s, pms, disk, "first")
+	a = h.answered("POST /v1/snapshots", []scripted{refusal(409, api.ReasonNotServed, "wait")}, "volume_snapshot",
+		s, pms, disk, "first")
 	if a.Error != "" {
 		t.Fatal("the call was not repeated until the volume was served:", a.Error)
 	}

@@ -24,7 +24,8 @@ func meet(r *trial) {
 
 	introduce := func() {
 		machines := r.Cluster.Nodes
-		r.Run("cluster meet %s %s", machines[node2].Config.Address.Cluster, machines[witness].Config.Address.Cluster)
+		r.Run("cluster rediscover %s %s", machines[node2].Config.Address.Cluster,
+			machines[witness].Config.Address.Cluster)
 	}
 
 	// The command returns before a leader has recorded the new addresses.

@@ -47,7 +47,7 @@ func giveUpVolume(r *trial) {
 
 	r.destroyMachine(node2)
 	r.workOn()
-	r.admin("volume withdraw %s --yes", lost)
+	r.admin("volume force-unexport %s --yes", lost)
 	r.admin("volume delete %s --purge --yes", lost)
 	r.admin("node remove node2 --yes")
 

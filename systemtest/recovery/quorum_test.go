@@ -14,7 +14,7 @@ import (
 func goAlone(r *trial) {
 	r.Console = node2
 	r.CutPower(node1)
-	r.admin("cluster go-alone --yes")
+	r.admin("cluster force-quorum --yes")
 	r.workOn()
 
 	r.interruptCopy(node2, func() { r.Start(node1) })
@@ -22,13 +22,13 @@ func goAlone(r *trial) {
 
 func bothGoAlone(r *trial) {
 	parted := r.CutPower(node1)
-	r.admin("cluster go-alone --yes")
+	r.admin("cluster force-quorum --yes")
 	r.writeOn()
 	r.CutPower(node2)
 	r.diverge(parted)
 
 	r.Start(node1)
-	r.admin("cluster go-alone --yes")
+	r.admin("cluster force-quorum --yes")
 	r.writeOn()
 	r.StopGuest()
 
@@ -242,7 +242,7 @@ func (r *trial) beginNewCluster(survivor int) {
 
 	r.StopGuest()
 	r.Console = survivor
-	r.admin("cluster go-alone --anew --yes")
+	r.admin("cluster force-quorum --new-cluster --yes")
 }
 
 func (r *trial) moveStateAway(node int) {

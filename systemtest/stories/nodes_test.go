@@ -55,7 +55,7 @@ func (s *site) forceQuorum() {
 			}
 			return nil
 		})
-		s.Run("cluster", "go-alone", "--yes")
+		s.Run("cluster", "force-quorum", "--yes")
 	})
 	s.during("the guests overwrite their disks", func() error {
 		s.guests[0].Rewrite()

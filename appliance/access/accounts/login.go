@@ -31,7 +31,7 @@ func newLoginLimiter() loginLimiter { return loginLimiter{leaderQueries: make(ch
 type TokenLookup struct {
 	Who   users.Principal `json:"Who"`   // the owner of the token
 	Valid bool            `json:"Holds"` // the token is valid
-	Index uint64          `json:"Index"` // the catalog index of the leader's lookup; 0 from an older release
+	Index uint64          `json:"Index"` // the catalog index of the leader's lookup
 }
 
 // HandleTokenLookup answers another node's query about a token. It returns an error if this node does not lead.

@@ -83,11 +83,11 @@ func (s *site) Propose(_ context.Context, c catalog.Command) (r catalog.Result, 
 // leader is the node of a site. It has no volumes.
 type leader struct{ api.ServerNode }
 
-func (leader) Leading() bool           { return true }
-func (leader) MayChange() error        { return nil }
-func (leader) CatchUp(context.Context) {}
-func (leader) Spread(context.Context)  {}
-func (leader) Doubts() []api.Doubt     { return nil }
+func (leader) Leading() bool               { return true }
+func (leader) MayChange() error            { return nil }
+func (leader) CatchUp(context.Context)     {}
+func (leader) Spread(context.Context)      {}
+func (leader) Doubts() []api.ConfigWarning { return nil }
 
 // failOver replaces the leader by one that has nothing but the catalog.
 func (s *site) failOver() {

@@ -44,12 +44,6 @@ func localCommands() []string {
 	return []string{"admin token", "join", "node restart", "pool format", "pool repair"}
 }
 
-// renamed replaces the former names of commands, which the hints of older nodes have.
-func renamed(command string) string {
-	return strings.NewReplacer("cluster go-alone", "cluster force-quorum", "cluster meet", "cluster rediscover",
-		"volume withdraw", "volume force-unexport").Replace(command)
-}
-
 // Fit adapts a hint to its reader. It removes the options that the reader cannot give. Before the first CLI command
 // that the reader cannot run, it inserts whom to ask. Fit is idempotent.
 func Fit(hint string, r Reader) string {
@@ -109,8 +103,6 @@ func (r Reader) needsAdmin(text string) bool {
 	if strings.Contains(text, " --own") { // All users may change their own password and second factor.
 		return false
 	}
-
-	text = renamed(text)
 
 	return slices.ContainsFunc(slices.Concat(r.AdminCommands, localCommands()), func(command string) bool {
 		name, option, needsOption := strings.Cut(command, " --")

@@ -42,7 +42,6 @@ func TestFit(t *testing.T) {
 		{"pmsapp repository show r", operator, "pmsapp repository show r"},
 		{"pmsapp repository show r --sheet", operator, "ask an admin: pmsapp repository show r --sheet"},
 		{"pmsapp user password anna --own", operator, "pmsapp user password anna --own"},
-		{"pmsapp cluster go-alone", operator, "ask an admin: pmsapp cluster go-alone"},
 		{"pmsapp pool format /dev/sdb", operator, "ask an admin: pmsapp pool format /dev/sdb"},
 	} {
 		if got := Fit(c.hint, c.r); got != c.want {

@@ -78,7 +78,7 @@ func (j *Jobs) Read(ctx context.Context, p Location, fn func(*child.Child) error
 // Created is the result of Create.
 type Created struct {
 	Unique          string // the id that kopia has given the repository
-	MayKeepVersions bool   // the backend keeps deleted objects, or a node of an earlier release cannot find out
+	MayKeepVersions bool   // the backend keeps deleted objects, or that could not be found out
 }
 
 // Create makes a repository in an empty backend.

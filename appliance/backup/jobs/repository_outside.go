@@ -24,8 +24,8 @@ func (j *Jobs) CheckOutside(ctx context.Context, r catalog.Repository) error {
 }
 
 // checkOutside returns ErrInside if the repository's directory lies inside a pool or the state directory. It asks the
-// child process c, which runs on the repository's node. If the child cannot answer, the directory is accepted: either
-// the child runs an earlier release that lacks this check, or it has died, and then its next call fails anyway.
+// child process c, which runs on the repository's node. If the child cannot answer, the directory is accepted: it has
+// died, and its next call fails anyway.
 func (j *Jobs) checkOutside(c *child.Child, r catalog.Repository) error {
 	n, ok := j.cfg.Cluster.State().RepositoryNode(r.RepositorySettings)
 	if !ok || !strings.HasPrefix(r.Address, "/") {

@@ -5,7 +5,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
-// OfJob converts a backup job into a task. The command line also calls it, if the leader runs an older release.
+// OfJob converts a backup job into a task.
 func OfJob(j api.BackupJob) Task {
 	t := Task{Kind: Kind("backup-" + j.Kind), Title: j.Kind + " of " + j.Repository, State: State(j.State), Why: j.Why,
 		Progress: Progress{Done: j.Done, Total: j.Total, Seconds: j.Seconds}, Volume: j.Volume,

@@ -57,14 +57,10 @@ func (p *Problem) ForAPI(alerts []Warning) api.Problem {
 	return out
 }
 
-// Decode returns the subject and the arguments of an alert, if the alert is of the given kind. An alert from an older
-// release has only a text, so for such an alert it returns only what legacy_alarms.go can parse from that text.
+// Decode returns the subject and the arguments of an alert, if the alert is of the given kind.
 func Decode[A any](r Of[A], a api.Alert) (s Subject, args A, ok bool) {
 	if Kind(a.Kind) != r.Kind {
 		return s, args, false
-	}
-	if a.Subject.Type == "" {
-		a = completeOlder(a)
 	}
 	if a.Arguments != nil && json.Unmarshal(*a.Arguments, &args) != nil {
 		return s, args, false

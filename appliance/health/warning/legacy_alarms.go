@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
@@ -135,20 +134,4 @@ func severityOfOlder(a catalog.Alarm, present int) int {
 		}
 	}
 	return present
-}
-
-// completeOlder fills in the fields that the CLI needs and that an alert from an older leader lacks: the subject and,
-// for a fault of the virtual address, whether the cause is only AddressOutside.
-func completeOlder(a api.Alert) api.Alert {
-	s := subjectOfOlder(legacyKeyPattern.FindString(a.Text), a.Text)
-	if Kind(a.Kind) == VirtualAddress.Kind {
-		if !strings.HasPrefix(a.Text, "node ") {
-			s = Cluster()
-		}
-		if strings.Contains(a.Text, "it is outside the networks of its interface") {
-			a.Arguments = toJSON(AddressFault{Cause: AddressOutside})
-		}
-	}
-	a.Subject = api.Subject{Type: string(s.Type), Name: s.Name, Node: s.Node}
-	return a
 }

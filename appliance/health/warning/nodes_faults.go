@@ -146,7 +146,7 @@ const (
 
 // UPSFault has the arguments of the warning Power. Nodes send it to each other, too.
 type UPSFault struct {
-	Cause   UPSCause `json:"cause,omitempty"` // empty: the node has an older release
+	Cause   UPSCause `json:"cause,omitempty"`
 	Summary string   `json:"says"`
 }
 

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
@@ -40,7 +39,7 @@ func TestMerge(t *testing.T) {
 	}
 }
 
-// TestIn: the subject and the arguments come back from an alert, and as far as needed from that of an older leader.
+// TestIn: the subject and the arguments come back from an alert.
 func TestIn(t *testing.T) {
 	fault := AddressFault{Cause: AddressRefused, Address: "192.0.2.9:3260", Error: "another host has it"}
 	a := VirtualAddress.About(Node("n1"), fault).Alert()
@@ -49,23 +48,6 @@ func TestIn(t *testing.T) {
 	}
 	if _, _, ok := Decode(PoolFull, a); ok {
 		t.Error("the alert is taken for one of another kind")
-	}
-	for text, want := range map[string]struct {
-		Subject
-		AddressCause
-	}{
-		"node n1, virtual address 192.0.2.9:3260: another host has it":                 {Node("n1"), ""},
-		"node n2, virtual address x: it is outside the networks of its interface eth0": {Node("n2"), AddressOutside},
-		"virtual address 192.0.2.9:3260: no node has it, so hosts are cut off":         {Cluster(), ""},
-	} {
-		s, got, _ := Decode(VirtualAddress, api.Alert{Kind: "virtual-address", Text: text})
-		if s != want.Subject || got.Cause != want.AddressCause {
-			t.Errorf("%s: %+v, %+v", text, s, got)
-		}
-	}
-	older := api.Alert{Kind: "pool-place", Text: "pool /mnt/disk 1 of node n1: it is in memory"}
-	if s, _, _ := Decode(PoolPlace, older); s != Pool("/mnt/disk 1", "n1") {
-		t.Errorf("%+v", s)
 	}
 }
 

@@ -20,7 +20,7 @@ const (
 	SourceKey    = "X-app.pmsapp.Source"
 )
 
-// ErrNoSource is returned if a portal has answered, but without the address. Its node has an older release.
+// ErrNoSource is returned if a portal has answered, but without the address.
 var ErrNoSource = errors.New("the answer has no address")
 
 // sourceResponse returns the response to a login to SourceTarget.
@@ -29,8 +29,7 @@ func sourceResponse(l target.Login) *target.Refusal {
 		Keys: []iscsi.Pair{{Key: SourceKey, Value: l.Remote.Addr().WithZone("").String()}}}
 }
 
-// QuerySource returns this machine's source address as the portal (host:port) sees it, after any NAT. A node of an
-// older release, which lacks this query, does not report the address, and records the query as a refused login.
+// QuerySource returns this machine's source address as the portal (host:port) sees it, after any NAT.
 func QuerySource(ctx context.Context, portal string) (netip.Addr, error) {
 	c, err := new(net.Dialer).DialContext(ctx, "tcp", portal)
 	if err != nil {

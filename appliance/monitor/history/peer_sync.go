@@ -12,8 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// These are the names of the RPC calls between nodes. A node of an older release does not know them, and counts as not
-// responding.
+// These are the names of the RPC calls between nodes.
 const (
 	AskSample calls.Method[map[ids.Node]uint64, Sample] = "history-sample" // handled by Recorder.Sample
 	AskFrames calls.Method[[]byte, [][]byte]            = "history-frames" // handled by Recorder.Frames

@@ -171,13 +171,15 @@ func TestJudge(t *testing.T) {
 			f.Pools[0].Warning = "it is on the root file system"
 			f.Status = status("node1")
 			f.Status.Alerts = []api.Alert{
-				{Kind: "pool-place", Text: "pool /srv/pool1 of node node1: it is on the root"}}
+				{Kind: "pool-place", Subject: api.Subject{Type: "pool", Name: "/srv/pool1", Node: "node1"},
+					Text: "pool /srv/pool1 of node node1: it is on the root"}}
 			f.Status.Warnings = []string{f.Status.Alerts[0].Text}
 		}, "warning pools root file system"},
 		"told of another": {func(f *Facts) {
 			f.Status = status("node1")
 			f.Status.Alerts = []api.Alert{
-				{Kind: "pool-place", Text: "pool /srv/pool1 of node node10: it is on the root"}}
+				{Kind: "pool-place", Subject: api.Subject{Type: "pool", Name: "/srv/pool1", Node: "node10"},
+					Text: "pool /srv/pool1 of node node10: it is on the root"}}
 			f.Status.Warnings = []string{f.Status.Alerts[0].Text}
 		}, "warning cluster node10"},
 		"file changed": {func(f *Facts) { f.Runs, f.Status = true, &api.Status{Answered: "node1"} },

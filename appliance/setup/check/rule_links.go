@@ -26,7 +26,7 @@ func (f Facts) checkLinks() (out []Finding) {
 	nodes := f.Status.Nodes
 	self := slices.IndexFunc(nodes, func(n api.Node) bool { return n.Name == f.Config.Name && n.Address != "" })
 	if self >= 0 && f.Runs && !slices.Equal(nodes[self].Links, f.Config.Address.Links) {
-		return append(out, newFinding(Warning, key, "restart the node; after an upgrade, pmsapp cluster upgrade finish",
+		return append(out, newFinding(Warning, key, "restart the node",
 			"the file says %s, and the cluster knows %s", orNone(strings.Join(f.Config.Address.Links, ", ")),
 			orNone(strings.Join(nodes[self].Links, ", "))))
 	}

@@ -54,7 +54,7 @@ func (m *Manager) keyServer(ctx context.Context, st *catalog.State, e api.Encryp
 }
 
 // hasAddress reports whether the catalog has the host of a URL as an address of a node. This check also works for nodes
-// of older releases, which do not implement callIsOwnServer.
+// that do not answer.
 func hasAddress(st *catalog.State, n catalog.Node, server string) bool {
 	u, err := url.Parse(server)
 	if err != nil || u.Hostname() == "" {

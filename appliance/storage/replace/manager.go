@@ -206,15 +206,6 @@ func (m *Manager) addCopies(ctx context.Context, out *api.Emptying, g decommissi
 // line feed, so it cannot collide with the request id of an API call.
 func recordID(node, pool string) string { return requests.Step("replaced\n", node+"\n"+pool) }
 
-// WasReplaced reports whether the catalog still has the record that a node was replaced (see recordID).
-func WasReplaced(st *catalog.State, node string) bool { return isRecorded(st, recordID(node, "")) }
-
-// isReplaced reports whether err is a "not found" for a node that was removed because it was replaced. Scripts that
-// were written for release 0.2.0 expect that such a node still exists, and may drain it once more.
-func (m *Manager) isReplaced(node string, err error) bool {
-	return errors.Is(err, api.ErrNotFound) && WasReplaced(m.c.Cluster.State(), node)
-}
-
 func isRecorded(st *catalog.State, id string) bool {
 	return slices.ContainsFunc(st.Requests, func(r catalog.Request) bool { return r.ID == id })
 }

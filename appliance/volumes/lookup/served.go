@@ -56,8 +56,8 @@ func (f Finder) AwaitServer(ctx context.Context, v ids.Volume, n ids.Node, limit
 	await.Within(ctx, limit, func() bool { return f.serverOf(v) == n })
 }
 
-// WithdrawHint returns a hint for error messages: `pmsapp volume withdraw` ends the exports of an unavailable volume.
-// It returns "" if the volume has been served in the present epoch.
+// WithdrawHint returns a hint for error messages: `pmsapp volume force-unexport` ends the exports of an unavailable
+// volume. It returns "" if the volume has been served in the present epoch.
 func WithdrawHint(st *catalog.State, v catalog.Volume) string {
 	if v.LastServed == st.Epoch {
 		return ""

@@ -52,7 +52,7 @@ var completionCases = []struct{ typed, want, not string }{
 	{"pmsapp node token --", "--witness", "--purge"},
 	{"pmsapp node list --j", "--json", "--purge"},
 	{"pmsapp snapshot rollback --d", "--discard-current", "delete"},
-	{"pmsapp cluster go-alone --", "--new-cluster", "shutdown"},
+	{"pmsapp cluster force-quorum --", "--new-cluster", "shutdown"},
 }
 
 func TestBash(t *testing.T) {

@@ -21,7 +21,7 @@ import (
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
-// ReportMethod is the RPC that returns a node's Report. Nodes before release 0.5.0 do not know it.
+// ReportMethod is the RPC that returns a node's Report.
 const ReportMethod cluster.Method[struct{}, Report] = "host-paths"
 
 // redirectWindow is how far a redirection and the session that it led to may be apart, by the clocks of two nodes.

@@ -79,7 +79,6 @@ func (c *Tracker) queryPeersOnce(ctx context.Context, cl calls.Cluster) bool {
 			continue
 		}
 		work.Go(func() {
-			// A node of an older release does not know the method.
 			x, err := cluster.Call(ctx, cl, id, LastHeldMethod, struct{}{})
 			if err == nil && x.Known {
 				c.merge(x)

@@ -111,7 +111,7 @@ func reportToAll(ctx context.Context, cl calls.Cluster, known map[ids.Node]sentR
 	for _, id := range to {
 		known[id] = sentReport{acknowledged: true, all: all, next: now.Add(resendInterval)}
 	}
-	for id := range failed { // the node is out of reach, or of an older release that does not know the method
+	for id := range failed { // the node is out of reach
 		known[id] = sentReport{next: now.Add(callTimeout)}
 	}
 }

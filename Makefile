@@ -21,7 +21,7 @@ TOOLS := iscsi-test-cu tgtd upsd qemu-img qemu-io qemu-nbd ip tc mkfs.ext4 mount
 # The compiler and the linters take less time if they may use more memory.
 MORE_MEMORY := GOGC=400
 
-.PHONY: build install deb package appliance release compose deps-compose demo test test-changed gate gate-plan costs test-all stage test-packages test-long test-proxmox test-kubernetes image-test check format vet lint link compatibility vulncheck simulation race race-build race-units race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers faults standstills overload migrations soak sim reservations bench bench-site bench-extract bench-database bench-consumer bench-full-pool bench-ceph bench-nfs bench-backup bench-net bench-standby bench-import bench-guest scale deps
+.PHONY: build install deb package appliance release compose deps-compose demo test test-changed gate gate-plan costs test-all stage test-packages test-long test-proxmox test-kubernetes image-test check format vet lint link vulncheck simulation race race-build race-units race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers faults standstills overload migrations soak sim reservations bench bench-site bench-extract bench-database bench-consumer bench-full-pool bench-ceph bench-nfs bench-backup bench-net bench-standby bench-import bench-guest scale deps
 
 # The connector for vSphere is left to `make package`, because govmomi takes long to compile.
 build:
@@ -89,15 +89,12 @@ vet: format
 lint:
 	$(MORE_MEMORY) $(GO) run -modfile=internal/tools/go.mod honnef.co/go/tools/cmd/staticcheck ./...
 	.ci/lint-scripts
-	$(MORE_MEMORY) GO="$(GO)" .ci/api-diff --newest
+	$(MORE_MEMORY) GO="$(GO)" .ci/api-diff
 
 # Only the linker finds a nosplit stack that is too deep, and the depth depends on the architecture and on the flags.
 SHIPPED_ARCHS := amd64 arm64 armhf
 link:
 	set -e; for arch in $(SHIPPED_ARCHS); do $(MORE_MEMORY) GO="$(GO)" packaging/compile $$arch cmd/pmsapp /dev/null; done
-
-compatibility:
-	$(MORE_MEMORY) GO="$(GO)" .ci/api-diff
 
 # Known vulnerabilities that the shipped programs can reach. It asks Go's database, or the copy at the URL VULNDB. That changes without
 # a commit, so it is no part of the gate.

@@ -31,12 +31,12 @@ func TestDecisionsAreListed(t *testing.T) {
 }
 
 // TestChangelog: what can break a script comes first, and an item of the next version is too short for several
-// changes. The items that scripts_test.go knows by their digests stay as they are.
+// changes.
 func TestChangelog(t *testing.T) {
 	versions := strings.Split(read(t, "CHANGELOG.md"), "\n## ")[1:]
 	for _, item := range strings.Split(versions[0], "\n- ")[1:] {
 		item, _, _ = strings.Cut(item, "\n\n")
-		if len(item) > 300 && !strings.HasPrefix(item, "**Not undone:**") {
+		if len(item) > 300 {
 			t.Errorf("give each change an item of its own: %s", item)
 		}
 	}

@@ -31,8 +31,8 @@ func excuses() []excused {
 }
 
 // TestNoPatternsOnMessages checks that the product decides on typed facts, and never on the words of an error, a
-// warning or an event. So these can be reworded. What reads the texts of older releases is in files that are named
-// legacy_* or older.
+// warning or an event. So these can be reworded. What reads the texts that earlier releases have stored is in files
+// that are named legacy_*.
 func TestNoPatternsOnMessages(t *testing.T) {
 	sources := productSources(t)
 	used := map[excused]bool{}
@@ -76,8 +76,7 @@ func patternsIn(t *testing.T, sources map[string]string) (found []token.Position
 	for _, name := range slices.Sorted(maps.Keys(sources)) {
 		extension := filepath.Ext(name)
 		switch {
-		case strings.EqualFold(filepath.Base(name), "older"+extension), strings.HasPrefix(filepath.Base(name),
-			"legacy_"):
+		case strings.HasPrefix(filepath.Base(name), "legacy_"):
 		case extension == ".go":
 			file, err := parser.ParseFile(set, name, sources[name], parser.SkipObjectResolution)
 			if err != nil {
@@ -119,7 +118,7 @@ func TestPatternSamples(t *testing.T) {
 		{"a.go", false, []string{`_ = e.Text == ""`, `_ = err.Error() != logged`, `_ = strings.Split(e.Text, "\n")`,
 			`_ = strings.HasPrefix(v.Name, "vm-")`, `_ = e.Reason == "not-served"`, `_ = worse(v.Name)`,
 			`_ = strings.Contains(e.Text, v.Holding)`}},
-		{"older.go", false, []string{`_ = strings.Contains(err.Error(), "in use")`}},
+		{"legacy_text.go", false, []string{`_ = strings.Contains(err.Error(), "in use")`}},
 		{"a.js", true, []string{`/chap/i.test(e.message)`, `/(\d+) times/.exec(err?.message)`,
 			`a.text.includes(v.name)`,
 			`e.message?.startsWith('the token')`, `e.text === 'full'`, `e.text.split(/x/)`, `switch (e.message) {`,
@@ -129,7 +128,6 @@ func TestPatternSamples(t *testing.T) {
 			`index($answer->{content}, 'full')`, `($error->{message} // '') =~ /full/`, `$error =~ s/full//`}},
 		{"A.pm", false, []string{`$error->{reason} eq 'not-served'`, `$refusal->{text} =~ s/\n\z//r`,
 			`ref($error) ne 'HASH'`}},
-		{"Older.pm", false, []string{`$error->{message} =~ /not served/`}},
 	} {
 		for _, sample := range c.samples {
 			source := sample

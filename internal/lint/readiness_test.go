@@ -41,19 +41,6 @@ func TestCommandsAskReadiness(t *testing.T) {
 	}
 }
 
-// TestOlderRulesStayApart: the command line judges a status by itself only if the leader cannot answer.
-func TestOlderRulesStayApart(t *testing.T) {
-	only := map[string]string{"legacyReadiness": "readiness", "firstRestartObstacle": "legacyReadiness",
-		"firstAbsent": "legacyReadiness", "lostAddress": "legacyReadiness"}
-	for user, names := range namesUsed(t, "appliance/cli") {
-		for _, name := range names {
-			if allowed, isRule := only[name]; isRule && user != allowed {
-				t.Errorf("cli.%s uses %s: ask the leader by the function readiness", user, name)
-			}
-		}
-	}
-}
-
 // namesUsed returns what the functions and methods of a package call, by their names. A call of x.F counts as "F" and
 // as "x.F".
 func namesUsed(t *testing.T, dir string) map[string][]string {

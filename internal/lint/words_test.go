@@ -47,8 +47,6 @@ var (
 	wordOfName = regexp.MustCompile(`[A-Z]+[a-z]*|[a-z]+`)
 	// wordOfText leaves out quoted code, and what is part of a flag, a path or a key: those are promised to scripts.
 	wordOfText = regexp.MustCompile("`[^`]*`|[\\w/-]+(?:\\.\\w+)?")
-	// formerName matches the struct tag that keeps the former name of a command or a flag working.
-	formerName = regexp.MustCompile(`former:"[a-z-]+"`)
 	exported   = regexp.MustCompile(`^[A-Z]`)
 )
 
@@ -92,7 +90,7 @@ func TestRetiredWords(t *testing.T) {
 			case kind == token.COMMENT:
 				word, instead = retiredInText(text)
 			case kind == token.STRING && hasMessages && strings.Contains(text, " "):
-				word, instead = retiredInText(formerName.ReplaceAllString(text[1:len(text)-1], ""))
+				word, instead = retiredInText(text[1 : len(text)-1])
 			}
 			report(line, word, instead)
 		})

@@ -218,7 +218,7 @@ func (r *trial) rollBackKeeping() {
 
 	present := r.Content(volume)
 	r.calmChecks = 0
-	result, hasBegun := r.beginRollback(dataset, api.GoBack{})
+	result, hasBegun := r.beginRollback(dataset, api.RollbackRequest{})
 	if hasBegun {
 		r.waitRollback(volume)
 		r.Expect(volume+"@"+result.Before, present)
@@ -237,7 +237,7 @@ func (r *trial) rollBackDiscarding() {
 		defer r.exportShare(volume)
 	}
 
-	result, hasBegun := r.beginRollback(dataset, api.GoBack{DiscardCurrent: true})
+	result, hasBegun := r.beginRollback(dataset, api.RollbackRequest{DiscardCurrent: true})
 	if !hasBegun {
 		return
 	}
@@ -253,7 +253,7 @@ func (r *trial) rollBackDiscarding() {
 }
 
 // beginRollback begins a rollback, unless its preview says that it would not fit.
-func (r *trial) beginRollback(dataset string, request api.GoBack) (result api.WentBack, hasBegun bool) {
+func (r *trial) beginRollback(dataset string, request api.RollbackRequest) (result api.RollbackResult, hasBegun bool) {
 	volume, snapshot, _ := strings.Cut(dataset, "@")
 	content := r.Content(dataset)
 	preview := request
@@ -261,9 +261,9 @@ func (r *trial) beginRollback(dataset string, request api.GoBack) (result api.We
 	r.logf("rolling back to %s, discarding: %t", dataset, request.DiscardCurrent)
 
 	r.Retry("the rollback to "+dataset, func(ctx context.Context) (err error) {
-		result, err = r.Client().RestoreFiles(ctx, volume, snapshot, preview, func(api.WentBack) {})
+		result, err = r.Client().RestoreFiles(ctx, volume, snapshot, preview, func(api.RollbackResult) {})
 		if err == nil && result.NoRoom == "" {
-			result, err = r.Client().RestoreFiles(ctx, volume, snapshot, request, func(api.WentBack) {})
+			result, err = r.Client().RestoreFiles(ctx, volume, snapshot, request, func(api.RollbackResult) {})
 		}
 
 		return err

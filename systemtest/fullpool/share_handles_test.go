@@ -47,8 +47,8 @@ func useDiscardedHandle(t *testing.T, binary string) error {
 	discarded := exportAndCreate("discarded")
 
 	c.Must(c.Client().UnexportShare(t.Context(), "files", ""))
-	c.Succeeds(c.Client().RestoreFiles(t.Context(), "files", "monday", api.GoBack{DiscardCurrent: true},
-		func(api.WentBack) {}))
+	c.Succeeds(c.Client().RestoreFiles(t.Context(), "files", "monday", api.RollbackRequest{DiscardCurrent: true},
+		func(api.RollbackResult) {}))
 	exportAndCreate("new")
 
 	_, err := client.Getattr(t.Context(), discarded.File)

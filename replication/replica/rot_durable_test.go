@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"encoding/binary"
 	"hash/crc32"
 	"testing"
@@ -147,5 +148,26 @@ func TestReturningReplicaNeverWinsByACRC(t *testing.T) {
 
 		s.wantWhole()
 		s.wantUnverifiedAt(nearby)
+	})
+}
+
+func TestMoveTrustsNoRecordOfADamagedLog(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		s := newRotSite(t, rotOptions{nodes: 1})
+		s.write(lastWrite, blockOfByte(1))
+		s.write(lastWrite, blockOfByte(2))
+
+		data := s.file(0, fileData).data
+		newest := binary.BigEndian.AppendUint32(nil, peer.BlockHash(blockOfByte(2)))
+		for off := int64(rotSize); off < data.Size(); off += 512 {
+			if bytes.Contains(data.Read(off, 512), newest) {
+				s.rot(0, off)
+			}
+		}
+
+		s.move(0)
+		s.takeOver(0)
+
+		s.wantRead(lastWrite, sumBlock)
 	})
 }

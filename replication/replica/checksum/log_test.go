@@ -283,6 +283,59 @@ func TestRecordAheadOfItsWriteIsNotLost(t *testing.T) {
 	}
 }
 
+// wantNoHint cuts the power, and fails if the durable hint of block 0 is then that of a version.
+func (m *logMachine) wantNoHint(t *testing.T, version uint64) {
+	t.Helper()
+
+	m.cutPower()
+	if err := m.boot(1<<30, true); err != nil {
+		t.Fatal(err)
+	}
+
+	stored := m.table.Describe(0, make([]byte, BlockSize))[0].Stored
+	if m.table.AreHintsDurable() && stored == peer.BlockHash(blockOf(version)) {
+		t.Errorf("version %d should not be the durable hint, because it would win against a newer one", version)
+	}
+}
+
+func TestZeroOutlastsTheRecordOfAFailedWrite(t *testing.T) {
+	m := newLogMachine(1, 8<<20)
+	m.first = leafSums
+	if err := errors.Join(m.boot(1<<30, false), m.round(1)); err != nil {
+		t.Fatal(err)
+	}
+
+	m.table.RecordAhead(0, blockOf(7))
+	m.table.Forget(0, 1)
+	err := m.flush()
+
+	m.table.PutZeros(0, 1)
+	if err = errors.Join(err, m.round(1)); err != nil {
+		t.Fatal(err)
+	}
+
+	m.wantNoHint(t, 7)
+}
+
+func TestFlushWaitsForTheFirstWriteOfAnUnreadLog(t *testing.T) {
+	m := newLogMachine(1, 8<<20)
+	err := errors.Join(m.boot(1<<30, false), m.round(1), m.table.Sync())
+	m.cutPower()
+	err = errors.Join(err, m.boot(1<<30, false))
+
+	m.table.Put(0, blockOf(7))
+	end := m.table.LogEnd()
+
+	// Another goroutine has come this far in WriteLog.
+	if err = errors.Join(err, m.table.openOrMakeLog()); err != nil {
+		t.Fatal(err)
+	}
+
+	if m.table.IsLogWritten(end) {
+		t.Error("the flush should wait, because the record is not written yet")
+	}
+}
+
 func TestLogThatCannotBeWrittenIsRemovedAndFailsNoWrite(t *testing.T) {
 	m := newLogMachine(1, 8<<20)
 	if err := errors.Join(m.boot(1<<30, false), m.round(10)); err != nil {

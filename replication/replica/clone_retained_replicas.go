@@ -114,7 +114,12 @@ func (p *pool) retain(r *replica) error {
 
 // openForClones reopens a replica, as far as possible, so that its clones can go on reading it.
 func (p *pool) openForClones(dir string, v ids.Volume) *replica {
-	r, err := openReplica(p.disk, dir, v, p.id)
+	return p.openCopy(dir, v, knownChecksums{})
+}
+
+// openCopy is openForClones with what this process knows about the checksums of the original.
+func (p *pool) openCopy(dir string, v ids.Volume, known knownChecksums) *replica {
+	r, err := openInheriting(p.disk, dir, v, p.id, known)
 	if err != nil {
 		return p.unusableReplica(dir, v, err)
 	}

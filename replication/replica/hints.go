@@ -95,7 +95,7 @@ func (r *replica) knownChecksums() knownChecksums {
 // inheritChecksums restores that knowledge after the replica was reopened without a failure, or gives it to its copy.
 // Nobody else uses the replica yet.
 func (r *replica) inheritChecksums(known knownChecksums) {
-	if r.sums == nil || known.sums == nil || !r.sums.Inherit(known.sums) {
+	if known.sums == nil || !r.sums.Inherit(known.sums) {
 		return
 	}
 

@@ -201,13 +201,12 @@ func (m *poolMove) install() (err error) {
 	synced := p.disk.SyncDir(parent)
 	opened := inParallel(m.atOnce, dirs, func(s *stagedReplica) error { // it never fails, so that all are listed
 		v := s.r.volume()
-		twin := p.openForClones(s.dir, v)
 		if !s.isReplica {
-			p.addRetained(twin)
+			p.addRetained(p.openForClones(s.dir, v))
 			return nil
 		}
+		twin := p.openCopy(s.dir, v, s.r.knownChecksums())
 		twin.incarnation = s.r.incarnation // it has everything durably that the replica has answered
-		twin.inheritChecksums(s.r.knownChecksums())
 		s.r.sealedCopy.Store(twin)
 		p.put(v, twin)
 		p.verifier.wake()

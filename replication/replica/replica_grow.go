@@ -62,10 +62,9 @@ func (r *replica) replaceSuperblock(spec peer.Spec) error {
 	known := r.knownChecksums()
 	r.closeFiles()
 	if err == nil {
-		err = r.open()
+		err = r.open(known)
 	}
 	if err == nil {
-		r.inheritChecksums(known)
 		r.wakeVerifier()
 	}
 	if err != nil {

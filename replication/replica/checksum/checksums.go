@@ -32,6 +32,7 @@ type Table struct {
 
 	log             checksumLog
 	areHintsDurable bool         // the log was intact when the hints arose; it is set before the table is used
+	isInherited     bool         // the file is newer than the log, which is not replayed; it is set likewise
 	accepting       atomic.Int32 // how many readers have accepted suspect blocks, and wait until that is durable
 
 	locks  [leafLocks]sync.Mutex // each guards the leaves of every 64th page of the file, and their states

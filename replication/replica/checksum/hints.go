@@ -119,7 +119,7 @@ func (s *Table) Describe(first int64, data []byte) (out []peer.BlockCheck) {
 
 // Inherit is called after this process has reopened a replica, or has opened its exact copy. Opening has made hints of
 // checksums that this process has kept up to date. So Inherit takes the states from the former table, which nobody
-// changes meanwhile. It returns false if one of the two files is not in use.
+// changes meanwhile. It returns false if one of the two files is not in use. It precedes OpenLog.
 func (s *Table) Inherit(old *Table) bool {
 	if s.disabled.Load() || old.disabled.Load() {
 		return false
@@ -130,7 +130,7 @@ func (s *Table) Inherit(old *Table) bool {
 		s.states[k] = old.states[k].clone()
 		s.locks[k].Unlock()
 	}
-	s.areHintsDurable = old.areHintsDurable
+	s.areHintsDurable, s.isInherited = old.areHintsDurable, true
 	s.dirty.Store(true)
 
 	return true

@@ -34,7 +34,7 @@ func (s *Table) OpenLog(host LogHost) error {
 	}
 
 	s.log.state.Store(logUnread)
-	if !s.hasHints() {
+	if s.isInherited || !s.hasHints() {
 		return nil
 	}
 

@@ -188,8 +188,8 @@ func (why updateCause) replaces(l *leaf, k int) bool { return why != failed || !
 
 // updateLeaf copies the checksums of a part from next into its leaf, and writes the leaf if it has changed. A leaf that
 // was never written stays unwritten if it would only get the checksums of all-zero blocks, and the result is false
-// then. A corruption mark is removed only after the new bytes are durable, and its removal is durable when updateLeaf
-// returns.
+// then, unless the write has failed. A corruption mark is removed only after the new bytes are durable, and its removal
+// is durable when updateLeaf returns.
 func (s *Table) updateLeaf(part leafPart, next *leaf, why updateCause) (needsRecord bool) {
 	needsRecord, needsFlush := s.changeLeaf(part, next, why)
 	if !needsFlush {
@@ -237,7 +237,7 @@ func (s *Table) changeLeaf(part leafPart, next *leaf, why updateCause) (needsRec
 	case blank && l.isEmpty():
 		s.setState(i, state.ofBlankLeaf())
 
-		return false, false
+		return why == failed, false // The write may have been recorded ahead.
 	case hasUnmarked:
 		s.storeWithoutMarks(i, &l, state)
 	case changed:

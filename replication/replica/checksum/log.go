@@ -40,14 +40,14 @@ type checksumLog struct {
 	host  LogHost
 	state atomic.Int32 // a logState; it changes only under writing
 
-	writing  sync.Mutex // held during I/O on the log; it guards the next two fields
-	retryAt  time.Time  // no log is made before this time
+	writing  sync.Mutex // held during I/O on the log; it guards the next field
 	inFlight logBatch   // the blocks that are being written
 
 	isCheckpointing atomic.Bool
 	checkpoints     sync.WaitGroup // waits for the checkpoint in the background
 
 	mu         sync.Mutex  // guards the fields below; never held during I/O
+	retryAt    time.Time   // no log is made before this time
 	next       uint64      // the number of the block that is not full yet
 	base       uint64      // the checksum file durably has the records of all blocks below this number
 	pending    []logRecord // the records from block next on

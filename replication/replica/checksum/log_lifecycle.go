@@ -27,7 +27,9 @@ func (s *Table) openOrMakeLog() error {
 	case state != logAbsent || !s.isLogDue():
 		return nil
 	case s.hasHints() && !s.areHintsDurable: // The next process would take them for durable ones.
+		s.log.mu.Lock()
 		s.log.retryAt = time.Now().Add(logRetryDelay)
+		s.log.mu.Unlock()
 
 		return nil
 	}
@@ -36,7 +38,14 @@ func (s *Table) openOrMakeLog() error {
 }
 
 func (s *Table) isLogDue() bool {
-	return s.log.host.Wants != nil && s.log.host.Wants() && time.Now().After(s.log.retryAt)
+	if s.log.host.Wants == nil || !s.log.host.Wants() {
+		return false
+	}
+
+	s.log.mu.Lock()
+	defer s.log.mu.Unlock()
+
+	return time.Now().After(s.log.retryAt)
 }
 
 func (s *Table) mustRemoveLog() bool { return s.disabled.Load() || s.log.host.Forbids() }

@@ -1,6 +1,7 @@
 package checksum
 
 import (
+	"math"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/block"
@@ -13,6 +14,10 @@ import (
 func (s *Table) LogEnd() LogPosition {
 	s.log.mu.Lock()
 	defer s.log.mu.Unlock()
+
+	if s.log.state.Load() != logKept { // Reading the log changes all positions.
+		return math.MaxUint64
+	}
 
 	return s.log.needed
 }

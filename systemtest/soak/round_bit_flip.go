@@ -95,12 +95,10 @@ func (s *soak) bitFlip(ctx context.Context, st api.Status) error {
 
 // randomDataOffset returns a random offset at which the file has data.
 func (s *soak) randomDataOffset(f *os.File) (at int64, ok bool) {
-	info, err := f.Stat()
-	if err == nil {
-		at, err = unix.Seek(int(f.Fd()), s.random.Int64N(info.Size()), unix.SEEK_DATA)
-	}
-	// Otherwise there are only holes after the offset.
-	return at, err == nil && at/flipBlock*flipBlock+flipBlock <= info.Size()
+	at, err := unix.Seek(int(f.Fd()), s.random.Int64N(s.cfg.Size), unix.SEEK_DATA)
+
+	// Otherwise there are only holes after the offset, or the checksum log.
+	return at, err == nil && at/flipBlock*flipBlock+flipBlock <= s.cfg.Size
 }
 
 // flipBits flips one bit in each of several blocks that pick selects. The load goes on writing. If it writes a block

@@ -33,7 +33,9 @@ type Table struct {
 	log             checksumLog
 	areHintsDurable bool         // the log was intact when the hints arose; it is set before the table is used
 	isInherited     bool         // the file is newer than the log, which is not replayed; it is set likewise
-	accepting       atomic.Int32 // how many readers have accepted suspect blocks, and wait until that is durable
+	isRecreated     bool         // the file has lost what the log continues; it is set likewise
+	accepting       atomic.Int32 // how many acceptances of suspect blocks are not durable yet
+	lostHints       lostHints
 
 	locks  [leafLocks]sync.Mutex // each guards the leaves of every 64th page of the file, and their states
 	states [leafLocks]leafStates
@@ -129,6 +131,7 @@ func (s *Table) store(i int64, l *leaf, state leafState) (isStored bool) {
 	state.isOutdated = false
 	if err != nil {
 		s.disableIfLost(err)
+		s.loseLeaf(i)
 		state = leafState{isOutdated: true}
 	}
 	s.setState(i, state)
@@ -188,8 +191,8 @@ func (why updateCause) replaces(l *leaf, k int) bool { return why != failed || !
 
 // updateLeaf copies the checksums of a part from next into its leaf, and writes the leaf if it has changed. A leaf that
 // was never written stays unwritten if it would only get the checksums of all-zero blocks, and the result is false
-// then, unless the write has failed. A corruption mark is removed only after the new bytes are durable, and its removal
-// is durable when updateLeaf returns.
+// then, unless the write has failed. It is also false if the leaf cannot be written. A corruption mark is removed only
+// after the new bytes are durable, and its removal is durable when updateLeaf returns.
 func (s *Table) updateLeaf(part leafPart, next *leaf, why updateCause) (needsRecord bool) {
 	needsRecord, needsFlush := s.changeLeaf(part, next, why)
 	if !needsFlush {
@@ -241,7 +244,7 @@ func (s *Table) changeLeaf(part leafPart, next *leaf, why updateCause) (needsRec
 	case hasUnmarked:
 		s.storeWithoutMarks(i, &l, state)
 	case changed:
-		s.store(i, &l, state)
+		return s.store(i, &l, state), false
 	}
 
 	return true, false

@@ -64,7 +64,11 @@ func Open(d vfs.Disk, dir string, spec peer.Spec) (*Table, error) {
 	if err != nil {
 		f = nil
 	}
-	return New(f, spec), nil
+
+	s := New(f, spec)
+	s.isRecreated = true
+
+	return s, nil
 }
 
 func openSumsFile(d vfs.Disk, path string, spec peer.Spec) (vfs.File, error) {

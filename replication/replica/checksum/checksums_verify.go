@@ -64,7 +64,7 @@ func (s *Table) verify(first int64, data []byte, v verification) error {
 
 	// A block may match only because another reader has accepted it a moment ago.
 	if v.why == Accept && s.accepting.Load() > 0 {
-		if err := s.commit(); err != nil {
+		if err := s.commitAcceptances(); err != nil {
 			return err
 		}
 	}

@@ -19,11 +19,18 @@ const logRetryDelay = 10 * time.Second
 func (s *Table) openOrMakeLog() error {
 	switch state := s.log.state.Load(); {
 	case state == logUnread:
-		if _, isIntact := s.readLog(); isIntact {
-			return nil
+		isUsable := s.areHintsDurable || !s.hasHints() // Otherwise its replay has failed.
+		if _, isIntact := s.readLog(); !isIntact || !isUsable {
+			return s.removeLog()
 		}
 
-		return s.removeLog()
+		if s.isInherited {
+			_ = s.Sync() // A failure disables the file.
+		} else {
+			s.checkpointLog(s.beginCheckpoint()) // Without hints, the file durably has all former records.
+		}
+
+		return nil
 	case state != logAbsent || !s.isLogDue():
 		return nil
 	case s.hasHints() && !s.areHintsDurable: // The next process would take them for durable ones.

@@ -55,22 +55,20 @@ func TestSuspectBlockThatWasReadOutlastsALeafThatCannotBeWritten(t *testing.T) {
 	m.wantNoHint(t, 7)
 }
 
-func TestVerifierReportsNoWriteThatIsUnderWay(t *testing.T) {
+func TestZeroOutlastsTheRecordOfALeafThatWasNeverStored(t *testing.T) {
 	m := newLogMachine(1, 8<<20)
+	m.first = leafSums
 	err := errors.Join(m.boot(1<<30, false), m.round(1))
 
+	m.sums.refusesWrites = true
 	m.table.Put(0, blockOf(7))
 	err = errors.Join(err, m.flush())
-	m.cutPower()
-	err = errors.Join(err, m.boot(1<<30, true))
 
-	m.table.ReportUnverified = func(x []peer.Extent) { t.Errorf("nothing should be reported, but %v is", x) }
-
-	at := m.table.RecordAhead(0, blockOf(8))
-	err = errors.Join(err, m.table.VerifyHints(0, blockOf(8), Accept))
-	m.table.PutRecorded(0, blockOf(8), at)
-
-	if err != nil {
+	m.table.PutZeros(0, 1)
+	if err = errors.Join(err, m.flush()); err != nil {
 		t.Fatal(err)
 	}
+
+	m.sums.refusesWrites = false
+	m.wantNoHint(t, 7)
 }

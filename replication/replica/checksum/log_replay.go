@@ -33,6 +33,10 @@ func (s *Table) OpenLog(host LogHost) error {
 		return host.Data.Flush()
 	}
 
+	if s.isRecreated {
+		return s.removeLog()
+	}
+
 	s.log.state.Store(logUnread)
 	if s.isInherited || !s.hasHints() {
 		return nil

@@ -33,8 +33,12 @@ func (s *Table) OpenLog(host LogHost) error {
 		return host.Data.Flush()
 	}
 
+	if s.isRecreated {
+		return s.removeLog()
+	}
+
 	s.log.state.Store(logUnread)
-	if !s.hasHints() {
+	if s.isInherited || !s.hasHints() {
 		return nil
 	}
 

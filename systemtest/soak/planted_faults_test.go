@@ -28,7 +28,7 @@ func plantedFaults() []plantedFault {
 		"aio.Read(0, o.f.Fd(), nil, 0)")
 	return []plantedFault{
 		{"the data are not flushed before the answer", append(change("replication/replica/replica.go",
-			"r.afterFlush(before, r.data.Flush())", "r.afterFlush(before, nil)"), onLoops...), []Kind{PowerAll}, false},
+			"mark, r.data.Flush())", "mark, nil)"), onLoops...), []Kind{PowerAll}, false},
 		{"nothing of a pool is flushed", append(change("replication/replica/vfs/disk_os.go",
 			"return retryOnEINTR(func() error { return unix.Fdatasync(int(o.f.Fd())) })", "return nil"), onLoops...),
 			[]Kind{PowerAll}, false},

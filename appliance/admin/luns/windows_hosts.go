@@ -44,7 +44,7 @@ func MayAddWriters(ctx context.Context, st *catalog.State, v catalog.Volume, e *
 
 // windowsWriters returns those of some hosts that run Windows, and the Windows initiators that may write by an export.
 func windowsWriters(st *catalog.State, e *catalog.Export, hosts []string) []string {
-	isWindows := func(initiator string) bool { return strings.HasPrefix(strings.ToLower(initiator), scsi.WindowsPrefix) }
+	isWindows := func(name string) bool { return strings.HasPrefix(strings.ToLower(name), scsi.WindowsPrefix) }
 
 	var writers []string
 	for _, name := range hosts {

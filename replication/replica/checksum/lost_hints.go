@@ -24,11 +24,13 @@ func (s *Table) loseLeaf(i int64) {
 		return
 	}
 
+	blocks := peer.Extent{Off: i * LeafSpan, Len: min(LeafSpan, s.size-i*LeafSpan)}
+
 	s.lostHints.mu.Lock()
 	defer s.lostHints.mu.Unlock()
 
 	s.accepting.Add(1)
-	s.lostHints.leaves = append(s.lostHints.leaves, peer.Extent{Off: i * LeafSpan, Len: min(LeafSpan, s.size-i*LeafSpan)})
+	s.lostHints.leaves = append(s.lostHints.leaves, blocks)
 }
 
 // commitAcceptances makes all acceptances so far durable, and reports the leaves whose hints are lost.

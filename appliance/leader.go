@@ -12,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/hosts/exports"
 	"github.com/pmsapp/pmsapp/appliance/hosts/serving"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
+	"github.com/pmsapp/pmsapp/appliance/schedules"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -151,6 +152,7 @@ func (l *leadership) Changed() {
 	if !l.awaitReady() || l.node.refusesCatalog() || !l.hasReachedFloor() {
 		return
 	}
+	l.node.replicas.StopAtReserve(schedules.StoppedAtReserve(l.node.cluster.State()))
 	l.node.homes.Wake()
 	if l.areTargetsCurrent() {
 		l.isLoopDue.Store(true)

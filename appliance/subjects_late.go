@@ -17,8 +17,15 @@ func (n *node) reclaimTrash(ctx context.Context, p catalog.Place) bool {
 	return n.storage.ReclaimTrash(ctx, p)
 }
 
+// measureSnapshots precedes each deletion of a snapshot for space. It holds the snapshots that the watch for unusual
+// rewrites would hold, because an attack may fill a pool faster than the watch sees it.
 func (n *node) measureSnapshots(ctx context.Context, p catalog.Place, volumes []ids.Volume) controller.SnapshotUsage {
-	return n.storage.MeasureSnapshots(ctx, p, volumes)
+	usage, space := n.storage.MeasureSnapshots(ctx, p, volumes)
+	if err := n.schedules.HoldBeforeRewrites(ctx, space); err != nil {
+		n.log.Warn("the snapshots from before an unusual rewrite could not be held", "err", err)
+	}
+
+	return usage
 }
 
 func (n *node) copySizes(ctx context.Context, volumes []ids.Volume) controller.CopySizes {

@@ -81,7 +81,8 @@ func (snapshotCreateCmd) Help() string {
 		"volumes, stay if together they take less than 5 % of the pool. Writes then fail instead.\n\n" +
 		"A snapshot also stays while it is being exported, cloned or backed up. It stays for 15 minutes after it " +
 		"was read, or after the preview of a rollback to it with --discard-current. A snapshot that was made for " +
-		"a running backup is deleted only when writes are waiting for space.\n\n" +
+		"a running backup is deleted only when writes are waiting for space. The warning unusual-rewrite holds " +
+		"the last ones from before the rewrite, except those made with --expire.\n\n" +
 		"If the date of --lock-until passes during an outage or a clock jump, the lock lasts one more hour. " +
 		"Taking a snapshot of a share needs about 30 bytes of the share's free space for each file."
 }

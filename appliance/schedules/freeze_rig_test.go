@@ -12,6 +12,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/clustertime"
+	"github.com/pmsapp/pmsapp/appliance/health/capacity"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/schedule"
@@ -70,7 +71,7 @@ func (s *freezeSite) must(b catalog.Body) {
 // newLeader replaces the Manager, and so loses all that a leader keeps in memory.
 func (s *freezeSite) newLeader() {
 	s.m = New(Config{Cluster: s, Controller: s, Log: slog.New(slog.DiscardHandler), Time: clustertime.New(time.Now),
-		Volumes: s})
+		Volumes: s, Space: s})
 }
 
 func (*freezeSite) Describe(st *catalog.State, x catalog.Snapshot) api.Snapshot {
@@ -81,6 +82,12 @@ func (*freezeSite) ID() ids.Cluster                       { return ids.Cluster{}
 func (*freezeSite) Self() ids.Node                        { return ids.Node{} }
 func (*freezeSite) IsLeader() bool                        { return true }
 func (*freezeSite) LostBytes(ids.Volume) map[ids.ID]int64 { return nil }
+
+func (*freezeSite) Measure(context.Context, []catalog.Volume) capacity.Used { return nil }
+
+func (s *freezeSite) NominalSpaceNow(context.Context) capacity.Cluster {
+	return capacity.Cluster{State: s.State()}
+}
 
 func (*freezeSite) OpenSnapshot(catalog.Snapshot) (*reader.Device, error) {
 	return nil, errors.New("no node answers")

@@ -104,7 +104,7 @@ func TestLastSnapshotBeforeAttackOutlastsItsLock(t *testing.T) {
 
 	v.mustCommit(raised[0])
 	v.passDays(5)
-	v.expectDays(24, 29)
+	v.expectDays(23, 24, 29)
 	if warnings := RewriteWarnings(v.st); len(warnings) != 1 {
 		t.Errorf("expected one warning, got %+v", warnings)
 	}
@@ -112,6 +112,26 @@ func TestLastSnapshotBeforeAttackOutlastsItsLock(t *testing.T) {
 	v.mustCommit(catalog.AcknowledgeIncidents{Kind: catalog.UnusualRewrite, Volumes: map[ids.Volume]int64{v.volume: 0}})
 	v.passDays(1)
 	v.expectDays(30)
+}
+
+func TestScheduleWithoutLocksPrunesNoSnapshotFromBeforeAttack(t *testing.T) {
+	v := newLockedVolume(t, 0)
+	x := v.st.Schedules[v.id]
+	x.LockDays = 0
+	v.st.Schedules[v.id] = x
+	v.passDays(1)
+
+	v.mustCommit(unusualRewrites(v.space(500, 400), v.st.VolumesByName())[0])
+	v.passDays(5)
+	v.expectDays(22, 27)
+	if stopped := StoppedAtReserve(v.st); !slices.Equal(stopped, []ids.Volume{v.volume}) {
+		t.Errorf("expected the volume to stop at the reserve, got %v", stopped)
+	}
+
+	v.mustCommit(catalog.AcknowledgeIncidents{Kind: catalog.UnusualRewrite, Volumes: map[ids.Volume]int64{v.volume: 0}})
+	if stopped := StoppedAtReserve(v.st); len(stopped) > 0 {
+		t.Errorf("expected no volume to stop after the acknowledgement, got %v", stopped)
+	}
 }
 
 func TestAcknowledgementFromTheFutureExcusesNoRewrite(t *testing.T) {

@@ -132,7 +132,7 @@ func (d dueSnapshot) groupID(alone ...ids.Volume) ids.ID {
 
 // takeSnapshots makes the snapshots that a schedule needs for one time, and adopts those of its frozen guests.
 func (m *Manager) takeSnapshots(ctx context.Context, d dueSnapshot, group ids.ID) ([]catalog.Snapshot, error) {
-	if err := m.checkBeforeLocking(ctx, d.schedule, d.withoutFrozen().volumes); err != nil {
+	if err := m.checkBeforeSnapshots(ctx, d.schedule, d.withoutFrozen().volumes); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, controller.SnapshotWithin(len(d.volumes)))

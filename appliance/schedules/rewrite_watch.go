@@ -16,56 +16,91 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// This file raises the incidents that keep schedules from locking the snapshots of an attack (DESIGN.md, "Locks").
+// This file raises the incidents that hold the snapshots from before an attack, and keep schedules from locking those
+// of the attack (DESIGN.md, "Unusual rewrites" and "Locks").
 
-// rewriteWatchInterval is how often the leader looks for unusual rewrites.
-const rewriteWatchInterval = 10 * time.Second
+const (
+	// rewriteWatchInterval is how often the leader looks for unusual rewrites.
+	rewriteWatchInterval = 10 * time.Second
+	// heldSnapshots is how many snapshots from before an unusual rewrite are held. The newer one is not clean if the
+	// attack began just before it, too late to make that interval a fast one.
+	heldSnapshots = 2
+)
 
 // Space is the part of *storage.Manager that this package needs.
 type Space interface {
-	// UsedSpace returns figures that may be a minute old, and Measure present ones.
-	UsedSpace() capacity.Used
+	// Measure returns present figures of the volumes. Those of NominalSpaceNow may be a minute old.
 	Measure(ctx context.Context, volumes []catalog.Volume) capacity.Used
 	NominalSpaceNow(ctx context.Context) capacity.Cluster
 }
 
-// rewriteLoop watches all volumes between their snapshots. It raises an incident only if present figures confirm it,
-// because a rollback may have undone the rewrite.
+// rewriteLoop watches all volumes between their snapshots. It has them measured at once if a pool fills fast.
 func (m *Manager) rewriteLoop() base.Loop {
+	mostFree := map[ids.Pool]int64{} // since the volumes were last measured for a pool
+
 	step := func(ctx context.Context) error {
-		st := m.Cluster.State()
+		space := m.Space.NominalSpaceNow(ctx)
 
-		var suspects []catalog.Volume
-		for _, b := range unusualRewrites(capacity.Cluster{State: st, Used: m.Space.UsedSpace(), Now: m.Time.Date()},
-			st.VolumesByName()) {
-			suspects = append(suspects, st.Volumes[b.Incident.Volume])
-		}
-		if len(suspects) == 0 {
-			return nil
+		fillsFast := false
+		for _, p := range space.Pools {
+			isFilling := mostFree[p.ID]-p.Free >= p.HostReserve()/2
+			if isFilling || p.Free > mostFree[p.ID] {
+				mostFree[p.ID] = p.Free
+			}
+
+			fillsFast = fillsFast || isFilling
 		}
 
-		used := m.Space.Measure(ctx, suspects)
-		space := capacity.Cluster{State: m.Cluster.State(), Used: used, Now: m.Time.Date()}
-		return m.raise(ctx, unusualRewrites(space, suspects))
+		if volumes := volumesWithSnapshots(space.State); fillsFast && len(volumes) > 0 {
+			space.Used = m.Space.Measure(ctx, volumes)
+		}
+
+		return m.HoldBeforeRewrites(ctx, space)
 	}
 
 	return base.Loop{Name: "unusual-rewrites", Every: rewriteWatchInterval, While: base.Leading(m.Cluster), Step: step}
 }
 
-// checkBeforeLocking raises an incident for each of the volumes whose next snapshot must not be locked.
-func (m *Manager) checkBeforeLocking(ctx context.Context, x catalog.Schedule, which []ids.Volume) error {
-	if x.LockDays == 0 {
+func volumesWithSnapshots(st *catalog.State) []catalog.Volume {
+	return slices.DeleteFunc(st.VolumesByName(), func(v catalog.Volume) bool { return len(st.Snapshots[v.ID]) == 0 })
+}
+
+// HoldBeforeRewrites raises the incidents of the unusual rewrites that some figures show. It does so only if present
+// figures confirm them, because a rollback may have undone a rewrite.
+func (m *Manager) HoldBeforeRewrites(ctx context.Context, space capacity.Cluster) error {
+	space.Now = m.Time.Date()
+	volumes := volumesWithSnapshots(space.State)
+
+	var suspects []catalog.Volume
+	for _, b := range unusualRewrites(space, volumes) {
+		suspects = append(suspects, space.State.Volumes[b.Incident.Volume])
+	}
+	if len(suspects) == 0 {
 		return nil
 	}
 
+	space.Used = m.Space.Measure(ctx, suspects)
+	space.State = m.Cluster.State()
+
+	return m.raise(ctx, unusualRewrites(space, volumes))
+}
+
+// checkBeforeSnapshots raises an incident for each of the volumes whose snapshots must not be pruned after the next
+// one, or whose next snapshot must not be locked.
+func (m *Manager) checkBeforeSnapshots(ctx context.Context, x catalog.Schedule, which []ids.Volume) error {
 	st := m.Cluster.State()
 	var volumes []catalog.Volume
 	for _, id := range which {
-		volumes = append(volumes, st.Volumes[id])
+		if len(st.Snapshots[id]) > 0 {
+			volumes = append(volumes, st.Volumes[id])
+		}
+	}
+	if len(volumes) == 0 || !x.BackupTo.IsZero() {
+		return nil
 	}
 
 	space, err := m.watchedSpace(ctx, volumes)
-	if err != nil {
+	if err != nil || x.LockDays == 0 {
 		return err
 	}
 
@@ -92,36 +127,48 @@ func (m *Manager) watchedSpace(ctx context.Context, volumes []catalog.Volume) (c
 // unusualRewrites returns a command for each of the volumes that is rewritten unusually fast, and has no such incident.
 func unusualRewrites(space capacity.Cluster, volumes []catalog.Volume) (all []catalog.RaiseIncident) {
 	st := space.State
+
+	var watched []catalog.Volume
 	for _, v := range volumes {
 		v, exists := st.Volumes[v.ID]
 		if !exists || v.Hidden != nil || v.IsSuspended() || v.IsBeingOverwritten() {
 			continue
 		}
 
-		former, had := st.IncidentOf(catalog.UnusualRewrite, v.ID)
-		if had && former.IsOpen() {
-			continue
+		if former, had := st.IncidentOf(catalog.UnusualRewrite, v.ID); !had || !former.IsOpen() {
+			watched = append(watched, v)
 		}
+	}
 
-		rewrite, isUnusual := space.UnusualRewrite(v)
-		if !isUnusual {
-			continue
-		}
-
+	for _, rewrite := range space.UnusualRewrites(watched) {
 		b := incidentCommand(st, catalog.UnusualRewrite, rewrite)
-		for _, x := range space.OrderedSnapshots(v.ID) {
-			if isOfLockingSchedule(st, x) {
-				b.Hold, b.Incident.Snapshot, b.Incident.Since = []ids.ID{x.ID}, x.Name, x.Time
+		for _, x := range space.OrderedSnapshots(rewrite.Since.Volume) {
+			if capacity.IsScheduled(x) && len(x.CompleteIn) > 0 {
+				b.Hold, b.Incident.Snapshot, b.Incident.Since = append(b.Hold, x.ID), x.Name, x.Time
 			}
 			if x.ID == rewrite.Since.ID {
 				break
 			}
 		}
 
+		b.Hold = b.Hold[max(len(b.Hold)-heldSnapshots, 0):]
 		all = append(all, b)
 	}
 
 	return all
+}
+
+// StoppedAtReserve returns the volumes whose writes must stay out of the reserve of a pool, because they would fill it
+// with the data of a held snapshot (invariant 28). A rollback may use the reserve, because it gives the space back.
+func StoppedAtReserve(st *catalog.State) (volumes []ids.Volume) {
+	for _, x := range st.OpenIncidents(catalog.UnusualRewrite) {
+		isHeld := slices.ContainsFunc(st.Snapshots[x.Volume], func(s catalog.Snapshot) bool { return s.Held })
+		if isHeld && st.Volumes[x.Volume].Rollback == nil {
+			volumes = append(volumes, x.Volume)
+		}
+	}
+
+	return volumes
 }
 
 // stoppedLocks returns a command for each of the volumes for which another lock would block the rollback to its oldest

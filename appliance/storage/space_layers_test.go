@@ -49,7 +49,7 @@ func TestFullLayerCountsForEverythingButDeletions(t *testing.T) {
 	if shown := leader.PoolsOf(ctx, time.Minute)[at.Node][0]; shown.Free != 0 {
 		t.Errorf("the leader sees %d free bytes, want 0", shown.Free)
 	}
-	if usage := leader.MeasureSnapshots(ctx, at, nil); usage.Free != 90*gib {
+	if usage, _ := leader.MeasureSnapshots(ctx, at, nil); usage.Free != 90*gib {
 		t.Errorf("snapshots are reclaimed by %d free bytes, want the nominal 90 GiB", usage.Free)
 	}
 	isFull := func(p capacity.Pool) bool { return p.IsFull() }

@@ -18,9 +18,9 @@ import (
 const snapshotMeasureTimeout = 5 * time.Second
 
 // MeasureSnapshots returns what the snapshots of some volumes take in a pool now. The result is zero if the node does
-// not answer. It is used as controller.Deps.MeasureSnapshots.
+// not answer. The second result has that pool, and the usage of all replicas with these figures merged in.
 func (m *Manager) MeasureSnapshots(ctx context.Context, at catalog.Place,
-	volumes []ids.Volume) controller.SnapshotUsage {
+	volumes []ids.Volume) (controller.SnapshotUsage, capacity.Cluster) {
 	ctx, cancel := context.WithTimeout(ctx, snapshotMeasureTimeout)
 	defer cancel()
 
@@ -33,8 +33,14 @@ func (m *Manager) MeasureSnapshots(ctx context.Context, at catalog.Place,
 	}
 
 	pool, isKnown := m.measurePool(ctx, at)
+	space := capacity.Cluster{State: m.cfg.Cluster.State(),
+		Used: m.mergeUsage(map[ids.Node][]replica.SpaceUsage{at.Node: replicas})}
+	if isKnown {
+		space.Pools = []capacity.Pool{pool}
+	}
+
 	if err != nil || !isKnown {
-		return controller.SnapshotUsage{}
+		return controller.SnapshotUsage{}, space
 	}
 
 	usage := controller.SnapshotUsage{Reserve: pool.HostReserve(), Free: pool.Free, Bytes: map[ids.ID]int64{}}
@@ -44,7 +50,7 @@ func (m *Manager) MeasureSnapshots(ctx context.Context, at catalog.Place,
 		}
 	}
 
-	return usage
+	return usage, space
 }
 
 // measurePool asks a node how full one of its pools is now. The figures are nominal, because data is deleted by them.

@@ -61,6 +61,12 @@ func (m *Manager) Measure(ctx context.Context, volumes []catalog.Volume) capacit
 	reported, _ := calls.CallAll(ctx, m.cfg.Cluster, measureTimeout, nodes, callSpaceOf, which)
 	work.Wait()
 	reported[m.cfg.Cluster.Self()] = own
+
+	return m.mergeUsage(reported)
+}
+
+// mergeUsage merges the reports of some nodes into the cached usage of all replicas, and returns the result.
+func (m *Manager) mergeUsage(reported map[ids.Node][]replica.SpaceUsage) capacity.Used {
 	for {
 		was, now := m.clusterUsage.Load(), capacity.Used{}
 		if was != nil {

@@ -157,7 +157,8 @@ type Deps struct {
 	// are not spared for ever. If it is nil, the trash is never reclaimed.
 	ReclaimTrash func(ctx context.Context, p catalog.Place) bool
 	// MeasureSnapshots returns what the snapshots of some volumes take in a pool, in a bounded time. If it is nil, the
-	// oldest snapshots of a full pool are deleted first, whoever has filled it.
+	// oldest snapshots of a full pool are deleted first, whoever has filled it. It may have snapshots held, which the
+	// catalog then refuses to delete.
 	MeasureSnapshots func(ctx context.Context, p catalog.Place, volumes []ids.Volume) SnapshotUsage
 	// CopySizes measures some volumes, in a bounded time. Nil: each volume counts with its full size.
 	CopySizes func(ctx context.Context, volumes []ids.Volume) CopySizes

@@ -141,6 +141,7 @@ func (s *snapshotManager) viewChanged(was *catalog.View) {
 func (s *snapshotManager) volumeChanged(was *catalog.View, id ids.Volume) {
 	if !catalog.IsSameList(was.Snapshots[id], s.view.Snapshots[id]) {
 		s.logLostSnapshots(was.Snapshots[id], s.view.Snapshots[id])
+		s.noteEndedHolds(was.Snapshots[id])
 		s.refreshVolume(id)
 	}
 

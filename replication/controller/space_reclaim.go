@@ -131,6 +131,27 @@ func (s *snapshotManager) noteFreed(p catalog.Place) {
 	}
 }
 
+// noteEndedHolds is called with the former snapshots of a volume. An admin who has released one expects its guest to
+// write on at once. So neither the last search nor the reads with which the admin has checked it keep it any longer.
+func (s *snapshotManager) noteEndedHolds(was []catalog.Snapshot) {
+	for i := range was {
+		if !was[i].Held {
+			continue
+		}
+		if x, isListed := snapshotIn(s.view, was[i].Volume, was[i].ID); !isListed || x.Held {
+			continue
+		}
+
+		if reads, isRead := s.reads[was[i].ID]; isRead {
+			reads.others.until = 0
+			s.reads[was[i].ID] = reads
+		}
+		for _, m := range s.reclaims {
+			m.nothingUntil = 0
+		}
+	}
+}
+
 // mayDeleteForSpace tells whether a snapshot of tv may be deleted to free space. A snapshot that clones read may not,
 // because deleting it would free nothing.
 func (s *snapshotManager) mayDeleteForSpace(tv *catalog.Volume, x *catalog.Snapshot, now time.Time) bool {

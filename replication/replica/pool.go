@@ -59,6 +59,7 @@ type pool struct {
 	log        *slog.Logger       // Config.Log
 	formats    allowedFormats     // Config.MayWrite
 	unverified *unverifiedReports // those of the store
+	stopped    *stoppedVolumes    // likewise
 
 	moving             atomic.Pointer[poolMove] // the last move to or from this pool; nil: there is none
 	pausedCopiesExpire time.Time                // when pausedCopies are freed; set before the pool is used
@@ -164,6 +165,7 @@ func openPoolOn(cfg Config, path string, mayFormat bool, accept func(ids.Pool) e
 		releaseDisk: func() error { return nil }}
 	p.metadata.pool = p
 	p.freer.inline, p.formats, p.unverified = cfg.free, cfg.MayWrite, cfg.unverified
+	p.stopped = cfg.stopped
 	p.freer.log = cfg.Log // Undo logs may report to it while the pool is still being opened.
 	p.log, p.pausedCopiesExpire = cfg.Log, time.Now().Add(pausedMoveLife)
 	p.freer.everyMinute = func() {

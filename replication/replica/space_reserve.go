@@ -2,7 +2,10 @@ package replica
 
 import (
 	"fmt"
+	"slices"
+	"sync/atomic"
 
+	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/poolspace"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
@@ -73,6 +76,31 @@ func (r *replica) checkReserve(c *peer.Call) error {
 	}
 
 	return nil
+}
+
+// stoppedVolumes has the volumes of Store.StopAtReserve.
+type stoppedVolumes struct {
+	list atomic.Pointer[[]ids.Volume]
+}
+
+func (s *stoppedVolumes) has(v ids.Volume) bool {
+	if s == nil {
+		return false
+	}
+
+	list := s.list.Load()
+	return list != nil && slices.Contains(*list, v)
+}
+
+// StopAtReserve names the volumes for which a pool is full as soon as only its reserve is left, so that the hosts of
+// other volumes can write on. The list replaces the former one, and must not be changed afterwards.
+func (n *Store) StopAtReserve(volumes []ids.Volume) { n.cfg.stopped.list.Store(&volumes) }
+
+// isStoppedAtReserve reports whether a write has to be refused because of Store.StopAtReserve.
+func (r *replica) isStoppedAtReserve(c *peer.Call) bool {
+	p := r.snapshots.maintainer.pool
+
+	return p != nil && p.stopped.has(r.spec.Volume) && !c.Repair && r.almostFull() && r.needsSpace(c)
 }
 
 // noteFreeAtResync returns the most free space that a resync has found in the pool since resetFreeAtResync. So

@@ -47,6 +47,7 @@ type Config struct {
 
 	progress   Progress // of the pool that is being opened with this Config
 	unverified *unverifiedReports
+	stopped    *stoppedVolumes
 
 	testSeams
 }
@@ -114,6 +115,7 @@ func OpenStore(cfg Config) (*Store, error) {
 		cfg.Writes = func() catalog.WriteCount { return catalog.WriteCount{} }
 	}
 	cfg.unverified = &unverifiedReports{volumes: map[ids.Volume]UnverifiedBlocks{}}
+	cfg.stopped = &stoppedVolumes{}
 	n := &Store{cfg: cfg, fence: make(chan struct{}, 1),
 		leafCache: sync.OnceValue(func() *checksum.LeafCache { return new(checksum.LeafCache) })}
 	if cfg.loopFor == nil {

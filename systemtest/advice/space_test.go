@@ -72,6 +72,8 @@ func overwriteScheduledSnapshot(s *site) placeholders {
 	s.createDisk("busy", 72)
 	s.Must(s.write("busy", 'a', 72))
 	s.run("pmsapp snapshot create busy --scheduled")
+	s.writeUntilFull("busy", 'b', 72)
+	s.run("pmsapp warning acknowledge unusual-rewrite --volume busy")
 	s.Must(s.write("busy", 'b', 72))
 
 	return nil

@@ -95,9 +95,11 @@ func (s smallSite) awaitUsedBelow(limit int64) {
 	})
 }
 
+// scheduledSnapshot makes a snapshot that a full pool may delete. It expires, so no unusual rewrite has it held.
 func (s smallSite) scheduledSnapshot(name string, volumes ...string) {
 	s.T.Helper()
-	_, err := s.Client().CreateSnapshots(s.Ctx, api.NewSnapshot{Volumes: volumes, Name: name, Scheduled: true})
+	_, err := s.Client().CreateSnapshots(s.Ctx, api.NewSnapshot{Volumes: volumes, Name: name, Scheduled: true,
+		Seconds: 3600})
 	s.Must(err)
 }
 

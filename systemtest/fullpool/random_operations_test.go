@@ -2,6 +2,7 @@ package fullpool
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -167,9 +168,16 @@ func (r *trial) deleteSnapshot() {
 			return nil
 		}
 
-		return r.Client().DeleteSnapshot(ctx, volume, name)
+		return errors.Join(r.releaseHolds(ctx, volume), r.Client().DeleteSnapshot(ctx, volume, name))
 	})
 	r.Forget(dataset)
+}
+
+// releaseHolds acknowledges that the trial has rewritten a volume unusually fast, if it has.
+func (r *trial) releaseHolds(ctx context.Context, volume string) error {
+	_, err := r.Client().AcknowledgeWarning(ctx, "unusual-rewrite", api.Acknowledgement{Volume: volume})
+
+	return err
 }
 
 func (r *trial) clone() {
@@ -201,7 +209,14 @@ func (r *trial) deleteClone() {
 
 	name := r.pick(r.clones)
 	r.logf("purging %s", name)
-	r.Run("volume delete %s --unexport --purge --yes", name)
+	r.Retry("the purge of "+name, func(ctx context.Context) error {
+		if err := r.releaseHolds(ctx, name); err != nil {
+			return err
+		}
+
+		_, err := r.Try(r.Console, "volume delete "+name+" --unexport --purge --yes")
+		return err
+	})
 	r.Forget(name)
 
 	for _, list := range []*[]string{&r.clones, &r.luns, &r.shares} {

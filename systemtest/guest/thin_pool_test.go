@@ -86,12 +86,13 @@ func (s thinSite) moveGuestsIn() {
 }
 
 // takeScheduledSnapshot leaves a snapshot that holds over 5 % of the pools, so that a full pool would delete it.
+// It expires, so the rewrite does not have it held.
 func (s thinSite) takeScheduledSnapshot() {
 	s.createLUN("old", "56M")
 	s.createLUN("new", "256M")
 	sh(s.t, "qemu-io -f raw -c 'write -P 1 0 56M' %s", s.urlOf("old"))
 
-	s.a.do("pmsapp schedule create monthly --volumes old --every 30d --keep-last 9; pmsapp schedule run monthly")
+	s.a.do("pmsapp snapshot create old --scheduled --expire 1d")
 	s.await("a scheduled snapshot", func(context.Context) (bool, error) { return s.countSnapshots() > 0, nil })
 
 	sh(s.t, "qemu-io -f raw -c 'write -P 2 0 56M' %s", s.urlOf("old"))

@@ -9,7 +9,7 @@ import (
 )
 
 // This file finds out from the sizes of undo logs whether hosts rewrite a volume unusually fast.
-// appliance/schedules/DESIGN.md, "Locks", has the reasons.
+// appliance/schedules/DESIGN.md, "Unusual rewrites", has the reasons.
 
 const (
 	// A rewrite is unusual if it is over unusualFactor times as fast as any earlier one, and covers at least one part
@@ -25,8 +25,10 @@ const (
 	minQuietTime = 5 * time.Minute
 	// longestRewrite is how long ago the first interval of an unusual rewrite may have ended.
 	longestRewrite = 24 * time.Hour
-	// minHistory is how many intervals between scheduled snapshots show what is usual for a volume without locks.
+	// minHistory is how many periods of its schedules show what is usual for a volume without locks.
 	minHistory = 3
+	// lossMemory is how long a volume's history counts as incomplete after a loss of snapshots was acknowledged.
+	lossMemory = 30 * 24 * time.Hour
 	// clockSkew is how far in the future the date of a snapshot may be, although all clocks count as right.
 	clockSkew = 2 * time.Minute
 )
@@ -41,6 +43,7 @@ type Rewrite struct {
 // interval is the time from a snapshot to the next one, or to the present.
 type interval struct {
 	from      catalog.Snapshot
+	begin     time.Time // until then the volume is known to have been unchanged
 	end       time.Time
 	bytes     int64 // overwritten in it
 	perPeriod int64 // the same, but scaled down if the interval is longer than the period of the volume's schedules
@@ -70,36 +73,111 @@ func coverageOf(st *catalog.State, v catalog.Volume) coverage {
 	return c
 }
 
-// UnusualRewrite tells whether hosts have lately overwritten far more of a volume than is usual for it. What an admin
-// has acknowledged counts neither as usual nor as unusual.
-func (c Cluster) UnusualRewrite(v catalog.Volume) (Rewrite, bool) {
+// periodsBetween returns how many whole periods lie between two times.
+func (c coverage) periodsBetween(begin, end time.Time) int {
+	return max(int(end.Sub(begin)/c.period), 0)
+}
+
+// IsScheduled tells whether a schedule, which may be another program's, has made a snapshot to keep it in the pools.
+func IsScheduled(x catalog.Snapshot) bool {
+	return !x.Hidden && x.BackupTo.IsZero() && (x.Due != nil || x.By == catalog.BySchedule && x.Until == 0)
+}
+
+// UnusualRewrites returns the rewrites in which hosts have lately overwritten far more of some volumes than is usual
+// for them. Smaller rewrites count if together they have filled one of c.Pools.
+func (c Cluster) UnusualRewrites(volumes []catalog.Volume) (all []Rewrite) {
+	var smaller []Rewrite
+	together := map[ids.Pool]int64{}
+
+	for _, v := range volumes {
+		rewrite, isUnusual := c.fastRewrite(v)
+
+		switch {
+		case isUnusual || c.hasFilledPool(v, func(ids.Pool) int64 { return rewrite.Bytes }):
+			all = append(all, rewrite)
+		case rewrite.Bytes > 0:
+			smaller = append(smaller, rewrite)
+			for _, place := range v.InSync {
+				together[place.Pool] += rewrite.Bytes
+			}
+		}
+	}
+
+	for _, rewrite := range smaller {
+		if c.hasFilledPool(c.State.Volumes[rewrite.Since.Volume], func(p ids.Pool) int64 { return together[p] }) {
+			all = append(all, rewrite)
+		}
+	}
+
+	return all
+}
+
+// hasFilledPool tells whether a pool of a volume is almost full, and rewrites take about as much of it as its reserve.
+// That is when last snapshots are deleted. The margin is for the writes since the measurement.
+func (c Cluster) hasFilledPool(v catalog.Volume, bytesIn func(ids.Pool) int64) bool {
+	return slices.ContainsFunc(c.Pools, func(p Pool) bool {
+		return p.IsAlmostFull() && p.Has(v.InSync) && bytesIn(p.ID) > p.HostReserve()*3/4
+	})
+}
+
+// fastRewrite looks at the recent rewrites of a volume that are far faster than those before. It returns the first
+// that is unusual by its size. Otherwise it returns the largest that may be blamed for a full pool, or the zero value.
+// What an admin has acknowledged counts neither as usual nor as unusual.
+func (c Cluster) fastRewrite(v catalog.Volume) (largest Rewrite, isUnusual bool) {
 	schedules := coverageOf(c.State, v)
 	intervals := c.intervalsOf(v, schedules)
 	data := c.dataBytes(v)
 	former := c.State.IncidentAsOf(catalog.UnusualRewrite, v.ID, c.Now)
 
+	// An accepted rewrite may go on, or be the volume's habit. So what is usual has to be learned again.
+	learnsAgain := former.AcceptedBytes > 0 && !schedules.locks
+
 	usual, history := int64(0), 0
 	for i, first := range intervals {
-		if first.end.After(former.Since) && !first.end.After(former.Acknowledged) {
+		isAcknowledged := !first.end.After(former.Acknowledged)
+		if isAcknowledged && first.end.After(former.Since) {
 			continue
 		}
 
-		// A volume with locks is judged from its first snapshot on, because a wrong lock cannot be undone.
-		isKnown := history >= minHistory || schedules.locks && (history > 0 || i >= len(intervals)-2)
-		if isKnown && first.end.After(former.Acknowledged) && c.Now.Sub(first.end) <= longestRewrite {
-			bytes := bytesOfBurst(intervals[i:], max(unusualFactor*usual, data/quietParts, quietBytes))
-			if bytes >= max(data/unusualParts, minRewriteBytes) {
-				return Rewrite{Since: first.from, Bytes: bytes, UsualBytes: usual}, true
+		historyBegin := first.from.Time
+		if learnsAgain && historyBegin.Before(former.Acknowledged) {
+			history, historyBegin = 0, former.Acknowledged
+		}
+
+		// Without a history, only the newest intervals are judged: a longer series shows what the volume always does.
+		isKnown := history+schedules.periodsBetween(historyBegin, first.begin) >= minHistory ||
+			schedules.locks && history > 0
+		isNew := !learnsAgain && (history > 0 || schedules.locks || IsScheduled(first.from))
+		isLast, isIntact := i == len(intervals)-1, !c.hasLostHistory(first.from)
+		isJudged := isKnown || isNew && (isLast || i == len(intervals)-2 && (isIntact || schedules.locks))
+
+		if isJudged && !isAcknowledged && c.Now.Sub(first.end) <= longestRewrite {
+			limit := max(unusualFactor*usual, data/quietParts, quietBytes)
+			rewrite := Rewrite{Since: first.from, Bytes: bytesOfBurst(intervals[i:], limit), UsualBytes: usual}
+
+			if rewrite.Bytes >= max(data/unusualParts, minRewriteBytes) {
+				return rewrite, true
+			}
+			if rewrite.Bytes > largest.Bytes && isIntact && (isKnown || isLast) {
+				largest = rewrite
 			}
 		}
 
 		usual = max(usual, first.perPeriod)
-		if first.from.Due != nil {
-			history++
+		if IsScheduled(first.from) {
+			history += max(schedules.periodsBetween(historyBegin, first.end), 1)
 		}
 	}
 
-	return Rewrite{}, false
+	return largest, false
+}
+
+// hasLostHistory tells whether a full pool had lately deleted snapshots of a volume when the snapshot x was made. Those
+// that are left may then not show what is usual.
+func (c Cluster) hasLostHistory(x catalog.Snapshot) bool {
+	loss, had := c.State.IncidentOf(catalog.SnapshotsLost, x.Volume)
+
+	return had && loss.Time.Before(x.Time) && (loss.IsOpen() || c.Now.Sub(loss.Acknowledged) < lossMemory)
 }
 
 // bytesOfBurst adds up the first intervals, as long as more than the limit was overwritten in each.
@@ -161,7 +239,8 @@ func (c Cluster) intervalsOf(v catalog.Volume, schedules coverage) (all []interv
 		}
 
 		scale := float64(schedules.period) / float64(max(end.Sub(begin), schedules.period))
-		all = append(all, interval{from: x, end: end, bytes: bytes, perPeriod: int64(float64(bytes) * scale)})
+		all = append(all, interval{from: x, begin: begin, end: end, bytes: bytes,
+			perPeriod: int64(float64(bytes) * scale)})
 	}
 
 	return all
@@ -195,18 +274,34 @@ func (c Cluster) dataBytes(v catalog.Volume) (bytes int64) {
 	return min(bytes, size)
 }
 
-// ByNewestSnapshot returns how many bytes are kept for the newest snapshot of a volume, or 0 if that is not known.
-func (s Used) ByNewestSnapshot(st *catalog.State, v ids.Volume) int64 {
-	list := st.Snapshots[v]
-	if len(list) == 0 {
+// AcceptedBytes returns catalog.Incident.AcceptedBytes for an acknowledgement. That is how much is kept for the newest
+// snapshot of a volume, and at least 1. It is 0 if the volume was rolled back after its unusual rewrite.
+func (c Cluster) AcceptedBytes(v catalog.Volume) int64 {
+	incident, _ := c.State.IncidentOf(catalog.UnusualRewrite, v.ID)
+
+	var newest, rewritten int64
+	for _, x := range c.OrderedSnapshots(v.ID) {
+		if x.Time.Before(incident.Since) {
+			continue
+		}
+		if x.By == catalog.ByItself && !x.Hidden {
+			return 0
+		}
+
+		newest = 0
+		if used := c.Used.BySnapshot(x); used != nil {
+			newest = *used
+		}
+
+		bytes, _ := c.overwrittenAfter(v, x)
+		rewritten += bytes
+	}
+
+	if v.Rollback != nil || rewritten < incident.Bytes/2 {
 		return 0
 	}
 
-	if used := s.BySnapshot(list[len(list)-1]); used != nil {
-		return *used
-	}
-
-	return 0
+	return max(newest, 1)
 }
 
 // RewriteSince returns an upper estimate of how much of a volume was overwritten since a snapshot.

@@ -73,6 +73,25 @@ func misdate(i, years int) func(*history) {
 	return func(h *history) { h.snapshot(i).Time = h.snapshot(i).Time.AddDate(years, 0, 0) }
 }
 
+// loseHistory says that a full pool has deleted the snapshots before s0.
+func loseHistory(h *history) {
+	h.State.Incidents = []catalog.Incident{{Kind: catalog.SnapshotsLost, Volume: h.volume.ID,
+		Time: h.snapshot(0).Time.Add(-time.Minute)}}
+}
+
+// addVolume adds a volume with as much data to the pool. So many GiB of it were overwritten after its only snapshot.
+func (h *history) addVolume(name string, gibibytes int64) *history {
+	v, x := h.volume, *h.snapshot(0)
+	v.ID, v.Name = ids.Volume(ids.New()), name
+	x.ID, x.Volume = ids.New(), v.ID
+
+	h.State.Volumes[v.ID], h.State.Snapshots[v.ID] = v, []catalog.Snapshot{x}
+	h.Used[replicaIn{volume: v.ID}] = replica.SpaceUsage{Data: 100 << 30,
+		Points: map[ids.ID]int64{x.ID: gibibytes<<30 + logStep}}
+
+	return h
+}
+
 func (h *history) with(change func(*history)) *history {
 	change(h)
 
@@ -103,7 +122,23 @@ func TestUnusualRewriteNamesLastSnapshotFromBefore(t *testing.T) {
 		{"a recorder that always rewrites much", newHistory(hour, 7, 25, 25, 25, 30), ""},
 		{"a nightly job", newHistory(day, 7, 25, 25, 25, 25), ""},
 		{"a rewrite of two days ago", newHistory(hour, 7, slices.Concat([]int64{1, 40}, make([]int64, 48))...), ""},
-		{"a new volume without locks", newHistory(hour, 0, 1, 30), ""},
+		{"a new volume without locks", newHistory(hour, 0, 1, 30), "s1"},
+		{"the first snapshot without locks", newHistory(hour, 0, 30), "s0"},
+		{"an attack over the first two snapshots", newHistory(hour, 0, 12, 12), "s0"},
+		{"the same writes after a loss of history", newHistory(hour, 0, 12, 12).with(loseHistory), ""},
+		{"an attack after a loss of history", newHistory(hour, 0, 30).with(loseHistory), "s0"},
+		{"a new volume that was empty at first", newHistory(hour, 0, 0, 6, 6, 6, 6, 6), ""},
+		{"a slow attack on an archive", newHistory(hour, 0, 8, 8, 8, 8).with(misdate(0, -1)), "s1"},
+		{"a snapshot that a person made", newHistory(hour, 0, 30).with(func(h *history) {
+			h.snapshot(0).Due = nil
+		}), ""},
+		{"the schedule of another program", newHistory(hour, 0, 30).with(func(h *history) {
+			h.snapshot(0).Due, h.snapshot(0).By = nil, catalog.BySchedule
+		}), "s0"},
+		{"an accepted rewrite that goes on", newHistory(hour, 0, 1, 1, 1, 30, 60, 30).acknowledge(3, 4, 1), ""},
+		{"an accepted recorder", newHistory(hour, 0, 25, 25, 25, 25, 25, 25).acknowledge(0, 1, 1), ""},
+		{"an attack after an accepted rewrite", newHistory(hour, 0, 30, 1, 1, 1, 30).acknowledge(0, 1, 1), "s4"},
+		{"an attack after a rollback", newHistory(hour, 0, 30).acknowledge(0, 0, 0), "s0"},
 		{"an older volume without locks", newHistory(hour, 0, 1, 1, 1, 30), "s3"},
 		{"a rollback", newHistory(hour, 7, 1, 1, 30).with(func(h *history) {
 			h.snapshot(2).By = catalog.ByItself
@@ -122,10 +157,70 @@ func TestUnusualRewriteNamesLastSnapshotFromBefore(t *testing.T) {
 		h := c.history
 		h.State.Schedules = map[ids.ID]catalog.Schedule{h.schedule.ID: h.schedule}
 
-		rewrite, _ := h.UnusualRewrite(h.volume)
+		var rewrite Rewrite
+		if all := h.UnusualRewrites([]catalog.Volume{h.volume}); len(all) > 0 {
+			rewrite = all[0]
+		}
+
 		if rewrite.Since.Name != c.want {
 			t.Errorf("%s: expected an unusual rewrite since %q, got one of %d GiB since %q", c.name, c.want,
 				rewrite.Bytes>>30, rewrite.Since.Name)
+		}
+	}
+}
+
+func TestSmallerRewritesAreUnusualIfTheyHaveFilledPool(t *testing.T) {
+	const hour = time.Hour
+
+	for name, c := range map[string]struct {
+		history *history
+		freeGiB int64 // of 240 GiB, so the reserve is 12 GiB
+		want    []string
+	}{
+		"a pool with space":           {newHistory(hour, 0, 15), 20, nil},
+		"an almost full pool":         {newHistory(hour, 0, 15), 11, []string{"vm"}},
+		"far less than the reserve":   {newHistory(hour, 0, 6), 11, nil},
+		"the usual writes":            {newHistory(hour, 0, 9, 10), 11, nil},
+		"a loss of history":           {newHistory(hour, 0, 15).with(loseHistory), 11, nil},
+		"several snapshots":           {newHistory(hour, 0, 0, 0, 0, 5, 5, 5), 11, []string{"vm"}},
+		"several volumes":             {newHistory(hour, 0, 6).addVolume("db", 6), 11, []string{"db", "vm"}},
+		"a volume beside a large one": {newHistory(hour, 0, 15).addVolume("db", 3), 11, []string{"vm"}},
+	} {
+		h := c.history
+		h.State.Schedules = map[ids.ID]catalog.Schedule{h.schedule.ID: h.schedule}
+		h.Pools = []Pool{{Size: 240 << 30, Free: c.freeGiB << 30}}
+
+		var got []string
+		for _, rewrite := range h.UnusualRewrites(h.State.VolumesByName()) {
+			got = append(got, h.State.Volumes[rewrite.Since.Volume].Name)
+		}
+
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: expected unusual rewrites of %v, got %v", name, c.want, got)
+		}
+	}
+}
+
+func TestAcknowledgementAcceptsNothingAfterRollback(t *testing.T) {
+	const hour = time.Hour
+
+	for name, c := range map[string]struct {
+		history *history
+		accepts bool
+	}{
+		"no rollback":               {newHistory(hour, 0, 30), true},
+		"a snapshot after the stop": {newHistory(hour, 0, 30, 0), true},
+		"a rollback that discards":  {newHistory(hour, 0, 1), false},
+		"a rollback that keeps data": {newHistory(hour, 0, 30, 30).with(func(h *history) {
+			h.snapshot(1).By = catalog.ByItself
+		}), false},
+	} {
+		h := c.history
+		h.State.Incidents = []catalog.Incident{{Kind: catalog.UnusualRewrite, Volume: h.volume.ID,
+			Since: h.snapshot(0).Time, Bytes: 25 << 30}}
+
+		if bytes := h.AcceptedBytes(h.volume); (bytes > 0) != c.accepts {
+			t.Errorf("%s: expected that data is accepted: %t, got %d bytes", name, c.accepts, bytes)
 		}
 	}
 }

@@ -37,8 +37,9 @@ var UnusualRewrite = declare(declaration[Rewrite]{
 	text: func(s Subject, a Rewrite) string {
 		return fmt.Sprintf("%s: %s were overwritten or deleted after snapshot %s of %s, far more than usual, as "+
 			"by ransomware, a large update or fstrim; %scheck its files first; if they are damaged, stop its guest "+
-			"and run %s; in any case, run %s afterwards", s, humanize.FewBytes(a.Bytes), a.Snapshot, minute(a.Since),
-			a.describeHolds(), a.describeRollback(s), acknowledgeCommand(catalog.UnusualRewrite, s))
+			"and run %s; after that, or if they are intact, run %s%s", s, humanize.FewBytes(a.Bytes), a.Snapshot,
+			minute(a.Since), a.describeHolds(), a.describeRollback(s), acknowledgeCommand(catalog.UnusualRewrite, s),
+			a.describeStop())
 	},
 	remedy:   func(s Subject, _ Rewrite) *Remedy { return acknowledgeRemedy(catalog.UnusualRewrite, s, endsHolds) },
 	effect:   "Ransomware may be encrypting the files of its guest.",
@@ -113,8 +114,8 @@ var SnapshotsLost = declare(declaration[SnapshotLoss]{
 	},
 })
 
-const endsHolds = "Do this only if the files are intact, or after the rollback. Held snapshots are released, and " +
-	"schedules with locks lock new ones again."
+const endsHolds = "Do this only if the files are intact, or after the rollback. Held snapshots are released, so " +
+	"a full pool may delete them to let the guest write on. Schedules with locks lock new snapshots again."
 
 // describeHolds returns a clause with its semicolon, or "" if no snapshot is held.
 func (a Rewrite) describeHolds() string {
@@ -124,6 +125,15 @@ func (a Rewrite) describeHolds() string {
 
 	return fmt.Sprintf("until this is acknowledged, nobody can delete %s, and new snapshots are not locked; ",
 		humanize.Listed(a.Held, "or"))
+}
+
+// describeStop returns a clause that begins with a semicolon, or "" if no snapshot is held.
+func (a Rewrite) describeStop() string {
+	if len(a.Held) == 0 {
+		return ""
+	}
+
+	return "; until then its writes fail in an almost full pool, which afterwards may delete the held snapshots"
 }
 
 // describeRollback returns the command that rolls the volume back, and what it gives up.

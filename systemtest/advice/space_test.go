@@ -115,8 +115,8 @@ func (s *site) lockSnapshot(volume string, mebibytes int) {
 
 // leaveNoSpaceForRollback overwrites too little for the warning unusual-rewrite.
 func leaveNoSpaceForRollback(s *site) placeholders {
-	s.lockSnapshot("erp", 112)
-	s.Must(s.write("erp", 'x', 18))
+	s.lockSnapshot("erp", 108)
+	s.Must(s.write("erp", 'x', 17))
 	s.run("pmsapp schedule run safe")
 
 	return nil

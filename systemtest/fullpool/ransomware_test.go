@@ -28,7 +28,7 @@ func (s *site) degradeFullestPool() {
 }
 
 // The attack is noticed when it has rewritten the volume up to the offset noticedAt.
-const victimBytes, noticedAt = 64 * mib, 20 * mib
+const victimBytes, noticedAt = 56 * mib, 20 * mib
 
 // beginAttack rewrites a new volume vm until the warning comes. It returns the last good snapshot, and how full the
 // pools were then.

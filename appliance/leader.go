@@ -213,6 +213,7 @@ func (l *leadership) Failed(err error) { l.node.fail(restartIfSuperseded(err)) }
 // Serving implements controller.Observer. It is called when the mirror of a volume is open, and offers the volume to
 // hosts. If the mirror runs on another node, it pauses the volume's I/O on this node instead.
 func (l *leadership) Serving(v catalog.Volume, dev block.Device) {
+	l.applyHostFence(v)
 	l.mu.Lock()
 	if m, ok := dev.(controller.Mirror); ok {
 		l.mirrors[v.ID] = m

@@ -7,6 +7,22 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
+// applyHostFence makes sure that the targets know of a volume's last step back. The controller learns of its own
+// commands without Changed, so it could otherwise serve the writes that have waited for a force.
+func (l *leadership) applyHostFence(v catalog.Volume) {
+	if v.HostFence.Index == 0 {
+		return
+	}
+
+	l.exportMu.Lock()
+	isApplied := l.exported != nil && l.exported.Index >= v.HostFence.Index
+	l.exportMu.Unlock()
+
+	if !isApplied {
+		_ = l.applyExports() // Changed repeats it after an error, and logs that.
+	}
+}
+
 // serveByKind starts to serve a volume as a share or as a LUN. A volume changes its kind while its mirror is open if it
 // becomes a standby volume, or is promoted. The caller holds l.mu, and this node leads.
 func (l *leadership) serveByKind(v catalog.Volume, dev block.Device) {

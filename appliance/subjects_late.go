@@ -47,8 +47,8 @@ func (n *node) hostsWithoutSession(ctx context.Context, v ids.Volume, to ids.Nod
 
 func (n *node) surveyPaths(ctx context.Context) singlepath.Paths { return n.luns.Survey(ctx) }
 
-func (n *node) recordOpener(v ids.Volume, o targets.Opener, done func(error)) {
-	n.luns.RecordOpener(v, o, done)
+func (n *node) recordOpener(v ids.Volume, fence uint64, o targets.Opener, done func(error)) {
+	n.luns.RecordOpener(v, fence, o, done)
 }
 
 func (n *node) removeNode(ctx context.Context, request, name string) error {

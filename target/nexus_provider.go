@@ -236,8 +236,10 @@ var (
 const maxEarlyResponses = 16
 
 // ContinuesSession reports whether the login is a session recovery of a Linux initiator that may already have found a
-// disk in that session. Linux is recognised by the first bytes of its ISID. A recovery is recognised by an ExpStatSN
-// that continues from the former connection.
-func (l Login) ContinuesSession() bool {
-	return [3]byte(l.ISID[:3]) == [3]byte{0x00, 0x02, 0x3d} && l.ExpStatSN > maxEarlyResponses
-}
+// disk in that session. A recovery is recognised by an ExpStatSN that continues from the former connection.
+func (l Login) ContinuesSession() bool { return l.isLinux() && l.ExpStatSN > maxEarlyResponses }
+
+// BeginsSession reports whether the login is known to be no session recovery. That can be told only of Linux.
+func (l Login) BeginsSession() bool { return l.isLinux() && !l.ContinuesSession() }
+
+func (l Login) isLinux() bool { return [3]byte(l.ISID[:3]) == [3]byte{0x00, 0x02, 0x3d} }

@@ -18,14 +18,9 @@ func (b *Backend) confirmSquash(ctx context.Context, request, name string) (api.
 		return out, err
 	}
 
-	volumes := st.VolumesByName()
-	if name != "" {
-		v, err := b.Finder.VolumeNamed(name)
-		if err != nil {
-			return out, err
-		}
-
-		volumes = []catalog.Volume{v}
+	volumes, err := b.namedOrAllVolumes(st, name)
+	if err != nil {
+		return out, err
 	}
 
 	var commands []catalog.Body

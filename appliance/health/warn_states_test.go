@@ -473,6 +473,15 @@ func volumeStates() []troubled {
 					CompleteIn: whole},
 				{ID: c, Name: catalog.RescuedName(c), CompleteIn: whole, Hidden: true}}
 		}},
+		{"a mapped LUN was rolled back", func(s *site) {
+			v := s.volume("vm1", InSync, InSync)
+			v.HostFence = catalog.HostFence{Index: 9, Initiators: []string{"iqn.a", "iqn.b"},
+				Openers: []catalog.Opener{{Initiator: "iqn.b"}}}
+			s.State.Volumes[v.ID] = v
+			s.State.Hosts = map[string]catalog.Host{"esx1": {Name: "esx1", IQNs: []string{"iqn.a"}},
+				"linux1": {Name: "linux1", IQNs: []string{"iqn.b"}}}
+			s.State.Maps = map[ids.Volume][]catalog.Mapping{v.ID: {{Host: "esx1", LUN: 1}, {Host: "linux1", LUN: 1}}}
+		}},
 		{"root is squashed to root", func(s *site) {
 			s.State.Shares = map[ids.Volume]catalog.ShareExport{s.volume("files", InSync, InSync).ID: {
 				Rules: []catalog.ShareRule{

@@ -13,7 +13,7 @@ import (
 
 // volumeDataWarnings applies the rules of this file.
 func volumeDataWarnings(f Facts) []warning.Warning {
-	return f.applyRules(severalWriters, lostWrites, rootNotSquashed)
+	return f.applyRules(severalWriters, lostWrites, rootNotSquashed, barredLUNs)
 }
 
 func severalWriters(f Facts) (out []warning.Warning) {
@@ -35,6 +35,16 @@ func lostWrites(f Facts) (out []warning.Warning) {
 			}
 		}
 	}
+	return out
+}
+
+func barredLUNs(f Facts) (out []warning.Warning) {
+	for _, v := range f.State.VolumesByName() {
+		if hosts := f.State.BarredHosts(v); len(hosts) > 0 {
+			out = append(out, warning.LUNBarred.About(warning.Volume(v.Name), warning.Barred{Hosts: hosts}))
+		}
+	}
+
 	return out
 }
 

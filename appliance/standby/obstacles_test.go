@@ -190,8 +190,8 @@ func TestForgottenNFSClientGetsStaleHandlesAndBlocksNothing(t *testing.T) {
 
 			w.office.waitingClients = clients
 			w.promote(w.office, api.PromoteSite{Force: true})
-			if got, want := w.office.volume(share).HandleMask != 0, len(clients) > 0; got != want {
-				t.Errorf("with the clients %q the former handles are stale: %v, want %v", clients, got, want)
+			if w.office.volume(share).HandleMask == 0 {
+				t.Errorf("expected stale handles, also with the waiting clients %q", clients)
 			}
 		})
 	}

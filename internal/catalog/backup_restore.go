@@ -228,6 +228,7 @@ func (b RestoreDone) apply(s *State, c Command) (Result, error) {
 		try(s.setExport(SetExport{Epoch: b.Epoch, Export: e}))
 	}
 	s.reuseTarget(v) // A host from before the restore may reconnect, with newer data in its cache.
+	s.fenceHosts(v.ID)
 	for _, m := range g.Maps {
 		try(s.mapLUN(MapLUN{Epoch: b.Epoch, Volume: v.ID, Map: s.restoredMap(v.ID, m)}))
 	}

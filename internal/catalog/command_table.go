@@ -141,6 +141,7 @@ var commandTable = map[string][]commandType{
 		commandOf[ChangeTree]("change-tree", firstVersion),
 		commandOf[ChangeSources]("change-sources", AddressesSince),
 		commandOf[OpenTarget]("open-target", IdentitiesSince),
+		commandOf[LiftBar]("lift-bar", HostFenceSince),
 	},
 
 	"schedules": {

@@ -204,10 +204,10 @@ func TestTargetHistory(t *testing.T) {
 	m.do(SetExport{1, Export{Volume: a.ID, LUN: 1}})
 	m.do(SetExport{1, Export{Volume: b.ID, LUN: 1}})
 	has(b, false)
-	m.fails(ErrNoVolume, OpenTarget{ids.ID(b.ID), port})
+	m.fails(ErrNoVolume, OpenTarget{Disk: ids.ID(b.ID), Opener: port})
 	m.fails(ErrInvalid, OpenTarget{Disk: ids.ID(a.ID)})
-	m.do(OpenTarget{ids.ID(a.ID), port})
-	m.do(OpenTarget{ids.ID(a.ID), port})
+	m.do(OpenTarget{Disk: ids.ID(a.ID), Opener: port})
+	m.do(OpenTarget{Disk: ids.ID(a.ID), Opener: port})
 	m.do(RemoveExport{1, a.ID})
 	m.do(SetExport{1, Export{Volume: a.ID, LUN: 1}})
 	has(a, true, port)
@@ -266,8 +266,8 @@ func TestOpenersLastAsLongAsTheDisk(t *testing.T) {
 	m.do(SetExport{1, Export{Volume: v.ID, LUN: 1}})
 	m.do(ExportSnapshot{Epoch: 1, Volume: v.ID, Snapshot: x.ID,
 		Export: SnapshotExport{Target: "iqn.x:a:s", Host: "h1"}})
-	m.do(OpenTarget{ids.ID(v.ID), port})
-	m.do(OpenTarget{x.ID, port})
+	m.do(OpenTarget{Disk: ids.ID(v.ID), Opener: port})
+	m.do(OpenTarget{Disk: x.ID, Opener: port})
 	has := func(when string, s *State, ofVolume, ofSnapshot int) {
 		t.Helper()
 		a, b := s.TargetHistory.Names["a"], s.TargetHistory.Names["iqn.x:a:s"]

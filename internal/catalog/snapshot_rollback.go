@@ -78,12 +78,16 @@ func (s *State) beginRollback(c Command, b BeginRollback) error {
 		}
 	}
 	s.endOutcomes(v.ID) // they describe writes that are undone now
+	isFirst := v.Rollback == nil
 	v.Rollback, v.Cursors.Rollback = &b.Rollback, 0
 	s.setVolume(v)
 	if v.Share {
 		if err := s.beginShareRollback(&v, b.Tree); err != nil {
 			return err
 		}
+	}
+	if isFirst { // A host that has opened the volume during a rollback has read nothing yet.
+		s.fenceHosts(v.ID)
 	}
 	if b.Rollback.Discard {
 		return s.beginDiscard(c, b)

@@ -162,6 +162,7 @@ func (s *State) activate(epoch uint64, w PointVolume, a ActivatedVolume) error {
 	s.endReservations(v.ID)
 	s.endOutcomes(v.ID)
 	s.reuseTarget(v) // A host that has hung since this site was last the primary has old data in its cache.
+	s.fenceHosts(v.ID)
 	return nil
 }
 

@@ -143,6 +143,7 @@ func (b TrashStandbyVolume) apply(s *State, c Command) (Result, error) {
 
 	v.Name, v.Standby, v.Scratch, v.Follows = v.Standby.Name, nil, false, ids.Node{}
 	s.setVolume(v)
+	s.fenceHosts(v.ID)
 
 	// It has snapshots of pinned recovery points, which stay until an admin deletes them.
 	return Result{}, s.deleteVolume(c, DeleteVolume{Epoch: b.Epoch, Volume: v.ID, Version: v.Version,

@@ -20,10 +20,11 @@ var harmlessWhileSuspended = map[string]string{
 		RemoveIdleMember RemoveIdleUnfenced EndEligibility ConfirmServers ReadmitReplicas`,
 	"they only take access away": `RemoveExport UnexportShare UnexportSnapshot UnmapLUN Withdraw
 		ChangeSources`,
-	"only a host that is logged in causes them":             `ChangeOutcomes ChangeReservations`,
-	"a demoted share saves its tree for the last cut":       `ChangeTree`,
-	"it voids the copy of a standby volume":                 `ForceVolume`,
-	"they add a volume; a clone needs an existing snapshot": `AdoptVolume CreateVolume`,
+	"only a host that is logged in causes them":                         `ChangeOutcomes ChangeReservations`,
+	"a demoted share saves its tree for the last cut":                   `ChangeTree`,
+	"no host reaches it before a promotion, which bars the hosts again": `LiftBar`,
+	"it voids the copy of a standby volume":                             `ForceVolume`,
+	"they add a volume; a clone needs an existing snapshot":             `AdoptVolume CreateVolume`,
 	"they are about the trash, which a volume reaches only by DeleteVolume": `ActivateTrashed PurgeForSpace PurgeVolume
 		RestoreVolume`,
 	"no schedule covers a suspended volume, and these concern its earlier snapshots and backups": `BackupsChecked

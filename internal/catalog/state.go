@@ -270,8 +270,10 @@ type Volume struct {
 	// set if the other site is to take the volume over, or may have. No host can use such volumes (standby_guard.go).
 	Standby *StandbyVolume `json:"Standby,omitempty"`
 	Demoted bool           `json:"Demoted,omitempty"`
-	// HandleMask is part of each file handle of a share. A promotion changes it to make the former handles stale.
+	// HandleMask is part of each file handle of a share. It changes to make the former handles stale.
 	HandleMask uint32 `json:"HandleMask,omitempty"`
+	// HostFence is zero for a share, and if the volume's content has never gone back.
+	HostFence HostFence `json:"HostFence,omitzero"`
 }
 
 // Export makes a volume a LUN of a target of its own, for the initiators that are listed.

@@ -35,8 +35,8 @@ type TargetHistory struct {
 type TargetUse struct {
 	Disk  ids.ID `json:"disk"`  // the id of the volume or the snapshot
 	Index uint64 `json:"index"` // the log index at which the disk has got the target last
-	// Reused is set if hosts may still have a device for an earlier disk under this target name. Then Openers has the
-	// initiator ports that have opened the present disk, the oldest first.
+	// Reused is set if hosts may still have a device for an earlier disk under this target name, or caches of content
+	// that has gone back. Then Openers has the initiator ports that have opened the present disk, the oldest first.
 	Reused  bool     `json:"reused,omitempty"`
 	Openers []Opener `json:"openers,omitempty"`
 }
@@ -47,18 +47,34 @@ type Opener struct {
 	ISID      string `json:"isid,omitempty"`
 }
 
-// OpenTarget records that an initiator port has opened the volume or the snapshot behind a reused target. The command
-// has no epoch, because the fact that it records does not depend on which node leads. If the command is repeated, it
-// succeeds again.
+// OpenTarget records that an initiator port has opened the volume or the snapshot behind a reused target, or a mapped
+// LUN that has a HostFence. The command has no epoch, because the fact that it records does not depend on which node
+// leads. If the command is repeated, it succeeds again.
 type OpenTarget struct {
 	Disk   ids.ID `json:"disk"`
 	Opener Opener `json:"opener"`
+	Fence  uint64 `json:"fence,omitempty"` // the HostFence.Index of the content that was opened
 }
 
 func (b OpenTarget) apply(s *State, _ Command) (Result, error) {
 	if n := len(b.Opener.Initiator); n == 0 || n > 223 || len(b.Opener.ISID) > 12 {
 		return Result{}, invalid("an initiator's name of %d bytes, with the ISID %.20q", n, b.Opener.ISID)
 	}
+
+	v := s.Volumes[ids.Volume(b.Disk)]
+	if err := v.checkHostFence(b.Fence); err != nil {
+		return Result{}, err
+	}
+
+	if b.Fence != 0 && len(s.Maps[v.ID]) > 0 {
+		if slices.Contains(v.HostFence.Initiators, b.Opener.Initiator) { // an admin may just have lifted the bar
+			v.HostFence.Openers = withOpener(v.HostFence.Openers, b.Opener)
+			s.setVolume(v)
+		}
+
+		return Result{}, nil
+	}
+
 	for name, disk := range s.presentTargets() {
 		if u := s.TargetHistory.Names[name]; disk == b.Disk && u.Disk == disk && u.Reused {
 			u.Openers = withOpener(u.Openers, b.Opener)

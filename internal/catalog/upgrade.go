@@ -103,6 +103,10 @@ func minVersion(b Body, since int) int {
 		if b.Hash != 0 {
 			since = max(since, DurableChecksumsSince)
 		}
+	case OpenTarget:
+		if b.Fence != 0 {
+			since = max(since, HostFenceSince)
+		}
 	case RecordScrub:
 		if len(b.Report.Pools) > 0 {
 			since = max(since, CursorsSince)

@@ -354,8 +354,10 @@ const (
 	RoomsSince = 26
 )
 
-// Version 27 (release 0.7.0) makes the checksum of a write as durable as the write.
+// Version 27 (release 0.7.0) makes the checksum of a write as durable as the write, and fences hosts after a rollback.
 const (
 	// From DurableChecksumsSince on, replicas keep a checksum log, and the checksums of blocks are hashes.
 	DurableChecksumsSince = 27
+	// From HostFenceSince on, hosts must open a volume again after its content has gone back (HostFence, LiftBar).
+	HostFenceSince = 27
 )

@@ -100,7 +100,7 @@ func (s *State) createVolume(c Command, b CreateVolume) error {
 	if v.Restoring == nil || CheckLabels(v.Note, v.Labels) != nil { // a restored volume keeps its note and labels
 		v.Note, v.Labels = "", nil
 	}
-	v.Forced, v.Corruption = 0, nil
+	v.Forced, v.Corruption, v.HostFence = 0, nil, HostFence{}
 	v.ServedOn, v.WithLeader, v.Follows, v.Use = ids.Node{}, false, ids.Node{}, UseUnknown
 	if v.Source == nil { // a clone may have fewer replicas at first than it is to have
 		v.Wanted, v.Flatten = 0, false

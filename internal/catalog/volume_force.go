@@ -211,5 +211,6 @@ func (s *State) forceVolume(b ForceVolume) (Result, error) {
 		v.Volatile, v.Losses = nil, v.Losses+1
 	}
 	s.setVolume(v)
+	s.fenceHosts(v.ID)
 	return Result{Version: v.Version, InSync: v.InSync}, nil
 }

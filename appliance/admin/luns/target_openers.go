@@ -22,15 +22,15 @@ const (
 	recordOpenerPause   = 200 * time.Millisecond
 )
 
-// RecordOpener implements targets.Config.Record. It has the leader record in the catalog that a host has opened the
-// disk behind a reused target. It works in the background, and passes the outcome to the function done.
-func (b *Backend) RecordOpener(disk ids.Volume, o targets.Opener, done func(error)) {
+// RecordOpener implements targets.Config.Record. It has the leader record in the catalog that a host has opened a
+// disk that it had to open. It works in the background, and passes the outcome to the function done.
+func (b *Backend) RecordOpener(disk ids.Volume, fence uint64, o targets.Opener, done func(error)) {
 	panicguard.Go(b.Log, func() error { // ends after recordOpenerTimeout
 		err := panicguard.ErrPanic
 		defer func() { done(err) }()
 		ctx, cancel := context.WithTimeout(context.Background(), recordOpenerTimeout)
 		defer cancel()
-		open := catalog.OpenTarget{Disk: ids.ID(disk), Opener: catalog.Opener(o)}
+		open := catalog.OpenTarget{Disk: ids.ID(disk), Opener: catalog.Opener(o), Fence: fence}
 		await.Every(ctx, recordOpenerPause, func() bool {
 			if b.Cluster.IsLeader() {
 				_, err = b.HandleRecordOpener(ctx, open)

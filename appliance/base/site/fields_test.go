@@ -101,6 +101,8 @@ const state = `
 	Node: Draining Group ID Pools Release Version
 	NodeKey: Admitted Digest
 	Opener: ISID Initiator
+	HostFence: Index Initiators Openers
+	Volume: HostFence
 	OtherWriter: Cluster Lineage Time Token
 	Place: Node Pool
 	Pool: Draining ID Path

@@ -119,3 +119,37 @@ var RootNotSquashed = declare(declaration[Unsquashed]{
 	resolved: "the rules of %s that squash to root are corrected or confirmed",
 	buttons:  func(Subject, Unsquashed) []Button { return []Button{volumeButton()} },
 })
+
+// Barred has the arguments of the warning LUNBarred.
+type Barred struct {
+	Hosts []string `json:"hosts"` // those that have yet to open the volume again
+}
+
+const lunBarred = "lun-barred"
+
+// LUNBarred warns that hosts get no I/O to a mapped LUN whose content has gone back. Its subject is the volume.
+var LUNBarred = declare(declaration[Barred]{
+	Row: Row{Kind: lunBarred, Level: Warn, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
+		{"A host has yet to open a mapped LUN whose content has gone back.",
+			"[Lift the bar](ISCSI.md#old-disks-on-a-host)."}}},
+	brief: func(s Subject, a Barred) Brief {
+		return NewBrief("has gone back in time, and is barred to "+humanize.Names(a.Hosts),
+			"Stop using the disk there, log out, and log in again. If this warning stays, lift the bar.",
+			acknowledgeCommand(lunBarred, s))
+	},
+	text: func(s Subject, a Barred) string {
+		return fmt.Sprintf("%s has gone back in time, and is barred to %s, whose caches may be too new: stop using "+
+			"the disk there, log out, and log in again; if this warning stays, lift the bar with %s", s,
+			humanize.Names(a.Hosts), acknowledgeCommand(lunBarred, s))
+	},
+	remedy: func(s Subject, _ Barred) *Remedy {
+		r := acknowledgeRemedy(lunBarred, s, "The hosts can use the disk again. One that still has it mounted, or "+
+			"runs a guest on it, corrupts it.")
+		r.Label = "Lift the bar"
+
+		return r
+	},
+	effect:   "These hosts get I/O errors from this LUN. Their other LUNs work.",
+	resolved: "%s is no longer barred to any host",
+	buttons:  func(Subject, Barred) []Button { return []Button{volumeButton()} },
+})

@@ -52,7 +52,8 @@ func isGuarded(s *catalog.State, v catalog.Volume) bool {
 func unit(s *catalog.State, v catalog.Volume) targets.Unit {
 	return targets.Unit{Volume: v.ID, Name: v.Name, Geometry: Geometry(v), Access: ActiveGroup(s, v),
 		Presumed: isPresumed(s, v), Exclusive: v.Use == catalog.UseExclusive, Guarded: isGuarded(s, v),
-		Reserved: s.Reservations[v.ID], Index: s.Index}
+		Reserved: s.Reservations[v.ID], Index: s.Index, Fence: targets.Fence{Index: v.HostFence.Index,
+			Initiators: v.HostFence.Initiators, Openers: openers(v.HostFence.Openers)}}
 }
 
 // MappedHosts returns the hosts in the catalog, and the volumes that are mapped to them.
@@ -86,14 +87,14 @@ func VolumeTargets(s *catalog.State) (out []targets.Export) {
 		}
 		use := s.VolumeTarget(v)
 		out = append(out, targets.Export{Unit: unit(s, v), LUN: e.LUN, Initiators: e.Initiators,
-			From: s.Allowed(e.From), ReadOnly: e.ReadOnly, Reused: use.Reused, Openers: openers(use),
+			From: s.Allowed(e.From), ReadOnly: e.ReadOnly, Reused: use.Reused, Openers: openers(use.Openers),
 			Paths: targets.Paths(e.Paths), CHAP: iscsi.Credentials{Name: e.CHAPUser, Secret: e.CHAPSecret}})
 	}
 	return out
 }
 
-func openers(use catalog.TargetUse) (all []targets.Opener) {
-	for _, o := range use.Openers {
+func openers(ports []catalog.Opener) (all []targets.Opener) {
+	for _, o := range ports {
 		all = append(all, targets.Opener(o))
 	}
 	return all

@@ -51,7 +51,7 @@ func Snapshots(s *catalog.State) (out []targets.Export) {
 		}
 		e.From = s.Allowed(s.SnapshotSources(x))
 		use := s.SnapshotTarget(x)
-		e.Reused, e.Openers = use.Reused, openers(use)
+		e.Reused, e.Openers = use.Reused, openers(use.Openers)
 		out = append(out, e)
 	}
 	return out

@@ -29,4 +29,5 @@
 //   - source_query.go reports to a host the address from which its connection comes.
 //   - reused_target_logins.go and reused_target_commands.go keep a host that still has a former disk away from the
 //     next disk behind the same target.
+//   - host_fence.go does the same, for each LUN, after a disk's content has gone back.
 package targets

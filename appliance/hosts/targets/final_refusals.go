@@ -82,26 +82,34 @@ func (r *Registry) accountsFor(l target.Login) []iscsi.Account {
 	return []iscsi.Account{{Initiator: w.chap, Own: w.own}}
 }
 
-// refuseFormerDisk refuses a command of a session that has begun with I/O at a reused target. The first refusal waits
-// for the leader, so it runs in a goroutine. The command window bounds their number.
-func (s *session) refuseFormerDisk(t *target.Task) {
-	go func() {
-		s.check.confirmed.Do(func() {
-			if s.mayHaveOpenedElsewhere() {
-				s.login.Drop(errMayHaveOpened) // A dropped session sends no response.
-			} else {
-				s.in.cfg.Stale(s.login, errFormerDisk)
-			}
-		})
+// refuseFormerDisk refuses a command of a session that has not opened its disk. The first refusal waits for the leader.
+func (s *session) refuseFormerDisk(t *target.Task, c *diskCheck) {
+	switch {
+	case !c.is(stale): // The check has begun since Accept, and will judge the repetition.
+		t.Status = statusBusy
+		t.Done(t)
 
-		refuseCommand(t, noSuchUnit)
-	}()
+		return
+	case c.isMapped && !isRandom(s.login.ISID):
+		s.refuseBarredLUN(t, c)
+		return
+	}
+
+	c.confirmed.Do(func() {
+		if s.mayHaveOpenedElsewhere(c) {
+			s.login.Drop(errMayHaveOpened) // A dropped session sends no response.
+		} else {
+			s.in.cfg.Stale(s.login, errFormerDisk)
+		}
+	})
+
+	refuseCommand(t, noSuchUnit)
 }
 
 // mayHaveOpenedElsewhere reports whether the initiator port may have opened the disk by another path since this login.
 // A host that is known to have had the former disk, or whose other process has opened the present one, has not.
-func (s *session) mayHaveOpenedElsewhere() bool {
-	c, r := s.check, s.in
+func (s *session) mayHaveOpenedElsewhere(c *diskCheck) bool {
+	r := s.in
 	if !c.isNew || c.hadOther || c.history.wasOpenedByOther(s.login) {
 		return false
 	}
@@ -112,5 +120,12 @@ func (s *session) mayHaveOpenedElsewhere() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	return !s.view.lacksOpener(s.login) && !c.history.wasOpenedByOther(s.login)
+	u := r.units[c.disk]
+	if u == nil {
+		return true
+	}
+
+	openers, mustOpen := s.view.openersOf(u, s.login)
+
+	return (!mustOpen || slices.Contains(openers, openerOf(s.login))) && !c.history.wasOpenedByOther(s.login)
 }

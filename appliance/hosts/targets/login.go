@@ -70,12 +70,13 @@ func (r *Registry) Open(l target.Login) (target.OpenResult, error) {
 	if err := r.checkLockout(l, w); err != nil {
 		return target.OpenResult{}, err
 	}
-	check, err := r.checkFor(l, w, isCurrent)
-	if err != nil {
+	s := &session{login: l, view: w, in: r, ended: make(chan struct{}), opened: r.now(),
+		start: w.nextSessionStart(r.now()), index: r.index}
+	r.updateChecks(s)
+	if err := s.checkReusedLogin(isCurrent); err != nil {
 		return target.OpenResult{}, err
 	}
-	s := &session{Nexus: w.target.Nexus(l), login: l, view: w, in: r, ended: make(chan struct{}), opened: r.now(),
-		start: w.nextSessionStart(r.now()), check: check}
+	s.Nexus = w.target.Nexus(l)
 	w.sessions[s] = struct{}{}
 	if r.isFloating(l) {
 		s.AllowLeases()

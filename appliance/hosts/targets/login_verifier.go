@@ -80,16 +80,20 @@ func (a verifierNexus) Execute(t *target.Task) {
 	refuseCommand(t, noSuchCommand)
 }
 
-// These are additional sense codes.
+// These are additional sense codes, each with its qualifier.
 const (
-	noSuchCommand = 0x20 // INVALID COMMAND OPERATION CODE
-	noSuchUnit    = 0x25 // LOGICAL UNIT NOT SUPPORTED
+	noSuchCommand = 0x2000 // INVALID COMMAND OPERATION CODE
+	accessDenied  = 0x2002 // ACCESS DENIED - NO ACCESS RIGHTS
+	noSuchUnit    = 0x2500 // LOGICAL UNIT NOT SUPPORTED
 )
 
+// statusBusy is the SCSI status after which a host repeats its command.
+const statusBusy = 0x08
+
 // refuseCommand ends a task with CHECK CONDITION, ILLEGAL REQUEST and an additional sense code.
-func refuseCommand(t *target.Task, code byte) {
+func refuseCommand(t *target.Task, code uint16) {
 	t.Status = 2
-	t.Sense = append(t.SenseBuf[:0], 0x70, 0, 5, 0, 0, 0, 0, 10, 0, 0, 0, 0, code, 0, 0, 0, 0, 0)
+	t.Sense = append(t.SenseBuf[:0], 0x70, 0, 5, 0, 0, 0, 0, 10, 0, 0, 0, 0, byte(code>>8), byte(code), 0, 0, 0, 0)
 	t.Done(t)
 }
 

@@ -38,10 +38,10 @@ type Config struct {
 	Floating       FloatingAddresses  // nil: no login is relayed
 	Now            func() time.Time   // time.Now if nil
 	SessionStarted func(SessionStart) // must not block; may be nil
-	// The function Record commits to the catalog that an initiator port has opened the disk behind a reused target (one
-	// whose name belonged to another disk before), and then calls the function done. The function Stale is called for a
-	// host that is denied such a disk after its login. Both must not block.
-	Record func(disk ids.Volume, o Opener, done func(error))
+	// The function Record commits to the catalog that an initiator port has opened a disk that it had to open, and then
+	// calls the function done. The argument fence is the disk's Fence.Index. The function Stale is called for a host
+	// that is denied such a disk after its login. Both must not block.
+	Record func(disk ids.Volume, fence uint64, o Opener, done func(error))
 	Stale  func(l target.Login, why error)
 	Log    *slog.Logger
 }
@@ -66,6 +66,7 @@ type Registry struct {
 	droppedSessions map[portAtTarget]ids.Volume // the exported disks of the sessions that this node has ended
 	redirects       []Redirect                  // the logins that this node has sent elsewhere, oldest first
 
+	index       uint64 // the newest Unit.Index
 	units       map[ids.Volume]*unit
 	devices     map[ids.Volume]servedDevice // the devices of the volumes that this node serves
 	holdDevices map[ids.Volume]*holdDevice  // the devices that hold I/O; a volume is never in devices, too
@@ -164,6 +165,11 @@ func (r *Registry) setViewConfig(w *view, t viewConfig) error {
 		w.drop(ErrUnexported, func(l target.Login) bool { return t.checkLogin(l) != nil || l.User != t.chap.Name })
 	}
 	w.drop(ErrNotServed, r.belongsElsewhere(w))
+	for s := range w.sessions { // before a new LUN appears
+		if s.view == w {
+			r.updateChecks(s)
+		}
+	}
 	if slices.Equal(old.luns, t.luns) { // the same LUNs have the same units: a unit exists as long as it is in a view
 		return nil
 	}

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -21,18 +20,20 @@ const (
 	stale                  // the host has used the disk without opening it
 )
 
-// diskCheck classifies a session at a reused target, which is a target whose name belonged to another disk before. The
-// first SCSI commands show whether the host opens the disk afresh, or resumes I/O to a disk that it has opened earlier.
+// diskCheck classifies a session at a reused target, which is a target whose name belonged to another disk before, or
+// at a LUN whose content has gone back. The first SCSI commands show whether the host opens the disk afresh, or resumes
+// I/O to a disk that it has opened earlier.
 type diskCheck struct {
-	disk     ids.Volume
-	history  *localHistory // that of the unit at the login
-	isServed bool          // this node served the unit then
-	lun      uint16
-	isNew    bool // the catalog does not have the port among the openers
-	hadOther bool // this node has ended a session of the same port with another disk behind this target
+	diskVersion
+	history  *localHistory // that of the unit when the check began
+	isServed bool          // this node served the unit then, or held its I/O
+	isMapped bool          // the session may carry other LUNs
+	isNew    bool          // the catalog does not have the port among the openers
+	hadOther bool          // this node has ended a session of the same port with another disk behind this target
 	state    atomic.Int32
 
-	confirmed sync.Once // checks the state `stale` against the newest catalog, and reports it
+	confirmed   sync.Once   // checks the state `stale` against the newest catalog, and reports it
+	isConfirmed atomic.Bool // takes the place of confirmed in refuseBarredLUN
 
 	mu          sync.Mutex // guards the fields below
 	isRecording bool       // the port is being recorded in the catalog
@@ -40,11 +41,6 @@ type diskCheck struct {
 }
 
 func (c *diskCheck) is(state int32) bool { return c.state.Load() == state }
-
-func (c *diskCheck) concerns(t *target.Task) bool {
-	n, ok := t.LUN.Number()
-	return ok && n == c.lun
-}
 
 // isDescriptive reports whether a command neither reads nor changes the disk or its reservations.
 func isDescriptive(cdb []byte) bool { return isIdentityCommand(cdb) || isProbe(cdb) }
@@ -57,20 +53,19 @@ func isProbe(cdb []byte) bool {
 // opensDisk reports whether a SCSI command shows that the host opens the disk afresh, instead of resuming earlier I/O.
 // Kernel initiators open a disk with a standard INQUIRY. libiscsi and boot loaders, whose ISIDs are random, open it
 // with TEST UNIT READY or READ CAPACITY. After a lost connection they only repeat their I/O.
-func (s *session) opensDisk(cdb []byte) bool {
+func (s *session) opensDisk(cdb []byte, c *diskCheck) bool {
 	isStandardInquiry := cdb[0] == 0x12 && cdb[1]&1 == 0
-	return isStandardInquiry || isProbe(cdb) && isRandom(s.login.ISID) && !s.check.hadOther
+	return isStandardInquiry || isProbe(cdb) && isRandom(s.login.ISID) && !c.hadOther
 }
 
-// classifyCommand settles the session's diskCheck if the command t shows whether the host means the present disk, or a
+// classifyCommand settles a diskCheck if the command t shows whether the host means the present disk, or a
 // former disk behind the same target name. It must not take Registry.mu, whose holders may wait for the locks of a
 // session.
-func (s *session) classifyCommand(t *target.Task) {
-	c := s.check
+func (s *session) classifyCommand(t *target.Task, c *diskCheck) {
 	switch {
-	case !c.is(undecided) || !c.concerns(t):
-	case s.opensDisk(t.CDB):
-		s.admitToDisk()
+	case !c.is(undecided):
+	case s.opensDisk(t.CDB, c):
+		s.admitToDisk(c)
 	case isDescriptive(t.CDB):
 	case c.isNew || c.hadOther:
 		c.state.Store(stale)
@@ -88,8 +83,8 @@ func (s *session) classifyCommand(t *target.Task) {
 // admitToDisk lets a session use the disk. If the catalog does not yet list the session's initiator port as an opener,
 // all responses are held until it does. So once a host has seen the disk, every node at which it may log in again can
 // recognise it.
-func (s *session) admitToDisk() {
-	c, r, port := s.check, s.in, openerOf(s.login)
+func (s *session) admitToDisk(c *diskCheck) {
+	r, port := s.in, openerOf(s.login)
 	c.state.Store(opened)
 	if !c.isNew {
 		return
@@ -100,7 +95,7 @@ func (s *session) admitToDisk() {
 	c.mu.Lock()
 	c.isRecording = true
 	c.mu.Unlock()
-	r.cfg.Record(c.disk, port, func(err error) {
+	r.cfg.Record(c.disk, c.fence, port, func(err error) {
 		if err != nil { // The responses are not sent, so the host repeats its commands in its next session.
 			s.login.Drop(fmt.Errorf("recording that the host has opened the disk: %w", err))
 		}
@@ -137,22 +132,16 @@ func (c *diskCheck) holdResponse(t *target.Task) {
 	}
 }
 
-// isBarred reports whether a command is denied access to the disk. The result does not change between Accept and
-// Execute.
-func (s *session) isBarred(t *target.Task) bool {
-	return s.check.is(stale) && s.check.concerns(t) && !isDescriptive(t.CDB)
-}
-
-// Execute executes a SCSI command of the host. At a reused target it answers LOGICAL UNIT NOT SUPPORTED instead, if the
-// host means a former disk.
+// Execute executes a SCSI command of the host. It refuses the command instead, if that would read or change a disk that
+// the host has yet to open. A check may begin or end after Accept, so only Execute decides.
 func (s *session) Execute(t *target.Task) {
-	switch {
-	case s.check == nil:
-	case s.isBarred(t):
-		s.refuseFormerDisk(t)
+	switch c := s.checkAt(t.LUN); {
+	case c == nil:
+	case !c.is(opened) && !isDescriptive(t.CDB):
+		go s.refuseFormerDisk(t, c) // It may wait for the leader. The command window bounds these goroutines.
 		return
-	case s.check.isNew:
-		s.check.holdResponse(t)
+	case c.isNew:
+		c.holdResponse(t)
 	}
 	s.Nexus.Execute(t)
 }

@@ -20,7 +20,7 @@ import (
 const maxDroppedSessions = 4096
 
 var errFormerDisk = &target.Refusal{Status: iscsi.LoginForbidden,
-	Why: "it still has the disk that this target led to before: stop using that disk, log out, and log in again"}
+	Why: "it may still have a former disk, or cache former content: stop using that disk, log out, and log in again"}
 
 // Opener identifies an initiator port that has opened a disk, by the parts that stay the same when its host logs in
 // again.
@@ -125,25 +125,43 @@ func (r *Registry) learnOpeners(l target.Login) bool {
 	return lacks && r.catchUp()
 }
 
-// checkFor returns the diskCheck that a session has to pass before it may use the disk of a view, or nil if it needs
-// none. isCurrent is the result of learnOpeners. The caller holds mu.
-func (r *Registry) checkFor(l target.Login, w *view, isCurrent bool) (*diskCheck, error) {
-	if !w.isExport() {
-		return nil, nil
-	}
-	u := r.units[w.owner.volume]
+// newCheck returns the diskCheck that a session has to pass before it may use a unit, or nil if it needs none. The
+// caller holds mu.
+func (r *Registry) newCheck(s *session, u *unit) *diskCheck {
+	l := s.login
+	openers, mustOpen := s.view.openersOf(u, l)
 	had, wasCutOff := r.droppedSessions[portAt(l)]
-	c := &diskCheck{disk: u.Volume, history: u.history, isServed: r.devices[u.Volume].Device != nil, lun: w.luns[0].LUN,
-		isNew: w.lacksOpener(l), hadOther: wasCutOff && had != u.Volume && u.history.allLogins}
+	c := &diskCheck{diskVersion: u.version(), history: u.history, isServed: r.isHere(u.Volume),
+		isMapped: !s.view.isExport(), isNew: mustOpen && !slices.Contains(openers, openerOf(l)),
+		hadOther: wasCutOff && had != u.Volume && u.history.allLogins}
 	switch {
-	case c.isNew && !isCurrent:
-		return nil, target.ErrUnavailable
-	case !c.isNew && !c.hadOther && !(w.isReused && isRandom(l.ISID)):
-		return nil, nil
-	case l.ContinuesSession():
-		return nil, errFormerDisk
+	case !c.isNew && !c.hadOther && !(mustOpen && isRandom(l.ISID)):
+		return nil
+	case c.isNew && s.index < u.Fence.Index: // The session is older than the disk's content.
+		c.hadOther = isRandom(l.ISID) // so an opener of its name is another process
+		c.state.Store(stale)
+	case c.isMapped && !isRandom(l.ISID) && !l.BeginsSession():
+		// Kernels also send INQUIRY when they recover a session, or rescan it for a LUN that was mapped again.
+		c.state.Store(stale)
 	}
-	return c, nil
+	return c
+}
+
+// checkReusedLogin returns why a new session may not use a reused target at all, or nil. isCurrent is the result of
+// learnOpeners. The caller holds Registry.mu.
+func (s *session) checkReusedLogin(isCurrent bool) error {
+	if !s.view.isExport() {
+		return nil
+	}
+	switch c := s.checkOf(s.view.luns[0].LUN); {
+	case c == nil:
+		return nil
+	case c.isNew && !isCurrent:
+		return target.ErrUnavailable
+	case s.login.ContinuesSession():
+		return errFormerDisk
+	}
+	return nil
 }
 
 // wasDroppedByTarget reports whether the cause of a session's end shows that this node ended it, and not the host. A
@@ -153,20 +171,24 @@ func wasDroppedByTarget(cause error) bool {
 		target.IsInterruption(cause)
 }
 
-// noteDisk is called when a session ends. It records what checkFor needs to classify the next session of the same
+// noteDisk is called when a session ends. It records what newCheck needs to classify the next session of the same
 // initiator port. The caller holds mu.
 func (r *Registry) noteDisk(s *session, cause error) {
-	if !s.view.isExport() || s.check != nil && !s.check.is(opened) {
+	isLost := !errors.Is(cause, target.ErrLogout)
+	for _, l := range s.view.luns {
+		c, u := s.checkOf(l.LUN), r.units[l.Volume]
+		if isLost && u != nil && (c != nil && c.is(opened) || c == nil && s.view.isExport()) {
+			u.history.noteLoss(s.login)
+		}
+	}
+	if !s.view.isExport() {
+		return
+	}
+	if c := s.checkOf(s.view.luns[0].LUN); c != nil && !c.is(opened) {
 		return
 	}
 	delete(r.droppedSessions, portAt(s.login))
-	if errors.Is(cause, target.ErrLogout) {
-		return
-	}
-	if u := r.units[s.view.owner.volume]; u != nil {
-		u.history.noteLoss(s.login)
-	}
-	if !wasDroppedByTarget(cause) {
+	if !isLost || !wasDroppedByTarget(cause) {
 		return
 	}
 	// Any entry may be evicted, because the entries only add to what the catalog knows.

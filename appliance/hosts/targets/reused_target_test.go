@@ -37,7 +37,7 @@ func (x *reusedTarget) restart(e Export) {
 	x.r = newRegistry(new(true))
 	x.r.cfg.Current = func() bool { return x.isCurrent }
 	x.r.cfg.Stale = func(target.Login, error) {}
-	x.r.cfg.Record = func(_ ids.Volume, o Opener, done func(error)) {
+	x.r.cfg.Record = func(_ ids.Volume, _ uint64, o Opener, done func(error)) {
 		x.pending = append(x.pending, func(err error) {
 			if err == nil {
 				x.export.Openers = append(x.export.Openers, o)

@@ -33,10 +33,8 @@ type SessionStart struct {
 // Accept inspects a new SCSI command before it passes the command to the SCSI layer. The first commands of a session
 // show which disk the host means (classifyCommand), and whether its I/O was waiting (noteStart).
 func (s *session) Accept(t *target.Task) target.TaskNeeds {
-	if s.check != nil {
-		if s.classifyCommand(t); s.isBarred(t) {
-			return target.TaskNeeds{}
-		}
+	if c := s.checkAt(t.LUN); c != nil {
+		s.classifyCommand(t, c)
 	}
 	if !s.hasBegun.Load() {
 		s.noteStart(t.CDB)

@@ -23,6 +23,7 @@ type Unit struct {
 	Guarded   bool              // only one Windows host may write to it without reservations
 	Reserved  reservation.State // registrations and reservations of hosts
 	Index     uint64            // the index of the catalog's state that Reserved comes from
+	Fence     Fence
 }
 
 // target returns the name of the target that the volume has if it is exported.
@@ -43,6 +44,7 @@ type servedDevice struct {
 
 // setUnit creates or updates the unit of a volume from the catalog. The caller holds mu.
 func (r *Registry) setUnit(now Unit) {
+	r.index = max(r.index, now.Index)
 	u := r.units[now.Volume]
 	if u == nil {
 		u = &unit{now, scsi.NewLUWithPeers(now.Volume, r.cfg.Peers),
@@ -60,6 +62,9 @@ func (r *Registry) setUnit(now Unit) {
 	u.lu.SetExclusive(now.Exclusive)
 	u.lu.GuardMounts(now.Guarded)
 	moved := u.Access != now.Access || u.Presumed && !now.Presumed
+	if u.Fence.Index != now.Fence.Index {
+		u.history = &localHistory{}
+	}
 	u.Unit = now
 	if moved {
 		u.history = &localHistory{}

@@ -32,8 +32,8 @@ type Export struct {
 	CHAP, Own  iscsi.Credentials // the host's CHAP credentials, and the target's for mutual CHAP
 	Paths      Paths
 	ReadOnly   bool
-	// Reused says that this target's name belonged to another disk before, which hosts may still have attached. Openers
-	// then lists the initiator ports that have opened the present disk.
+	// Reused says that this target's name belonged to another disk before, which hosts may still have attached, or that
+	// the disk's content has gone back. Openers then lists the initiator ports that have opened the present disk.
 	Reused  bool
 	Openers []Opener
 }
@@ -158,7 +158,10 @@ type session struct {
 	start    SessionStart
 	hasBegun atomic.Bool // a command has shown how it begins
 
-	check *diskCheck // nil: the host cannot have another disk under this target's name
+	index    uint64                 // Registry.index at the login
+	versions map[uint16]diskVersion // by LUN: what the checks were made for; Registry.mu guards it
+	// checks has the LUNs at which the host may mean a former disk. It is usually nil, and never changed in place.
+	checks atomic.Pointer[map[uint16]*diskCheck]
 }
 
 // End removes the session from its view, and records how it ended, for the host's next login. It wakes those who wait

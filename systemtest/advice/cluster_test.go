@@ -32,6 +32,12 @@ func clusterStories() []story {
 			{kind: "share-squash", advises: "pmsapp warning acknowledge", isRemedy: true,
 				raise: after("pmsapp share export files --client 192.0.2.8 --squash all --anon-gid 0")},
 		}},
+		{"a mapped LUN goes back", newSiteOfOneNode, []step{
+			{kind: "lun-barred", advises: "pmsapp warning acknowledge", isRemedy: true,
+				raise: after(createSingle("a"), "pmsapp host add esx1 --iqn iqn.2026-11.example:esx1",
+					"pmsapp lun map a esx1", "pmsapp snapshot create a --name monday",
+					"pmsapp snapshot rollback a monday --yes")},
+		}},
 		{"pools", newSiteWithWitness, []step{
 			{kind: "volume-class", advises: "pmsapp pool add", raise: loseClass},
 			{kind: "draining", advises: "pmsapp pool remove", raise: evacuateFirstPool},

@@ -1,7 +1,6 @@
 package daemons
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/replication/initiator"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
 )
@@ -105,12 +105,13 @@ func TestForce(t *testing.T) {
 	})
 	select {
 	case err := <-held:
-		if err != nil || !bytes.Equal(got, pattern(4096, 1)) {
-			t.Error("the read that was held, and is answered by the other replica:", err)
+		if !errors.Is(err, initiator.ErrSCSI) {
+			t.Error("expected a refusal of the read that was held, got", err)
 		}
 	case <-time.After(local.Timeout):
 		t.Fatal("a read is held although the volume was forced")
 	}
+	d = login(c, "v")
 	check(t, d, 0, 8192, 1) // the newest write is lost
 	if err := d.WriteAt(t.Context(), pattern(4096, 3), 0); err != nil {
 		t.Fatal(err)
@@ -193,6 +194,7 @@ func TestForceLostDisks(t *testing.T) {
 		r.Left.Before(away.Add(-5*time.Second)) || r.Left.After(time.Now()) {
 		t.Errorf("%+v", r)
 	}
+	d = login(c, "v")
 	check(t, d, 0, 8192, 1)
 	if err := d.WriteAt(t.Context(), pattern(4096, 3), 0); err != nil {
 		t.Fatal(err)
@@ -212,7 +214,7 @@ func TestForceLostDisks(t *testing.T) {
 // TestForceInEpoch: both replicas of a volume with durability memory die, and one comes back. The other one stays
 // offline; it may have had writes that were acknowledged but not flushed. The leader, which has no replica but a
 // quorum, goes on leading in the same epoch with the volume open, and says which node it waits for. An admin makes the
-// volume go on with the replica that is there, and hosts are told that data may be lost.
+// volume go on with the replica that is there, and hosts have to open it again.
 //
 // The two die within milliseconds. If the leader notices the second death first, it has already reduced the in-sync
 // set to the other replica. That is a different case, so the test starts again.
@@ -270,8 +272,8 @@ func forceInEpoch(t *testing.T) bool {
 	})
 	select {
 	case err := <-held:
-		if err != nil {
-			t.Error("the write that was held:", err)
+		if !errors.Is(err, initiator.ErrSCSI) {
+			t.Error("expected a refusal of the write that was held, got", err)
 		}
 	case <-time.After(local.Timeout):
 		t.Fatal("a write is held although the volume was forced")
@@ -281,7 +283,9 @@ func forceInEpoch(t *testing.T) bool {
 			s.Volumes[0].Losses == 1 &&
 			synced(s) == 1
 	})
-	check(t, d, 0, 4096, 3)
+	d = login(c, "v")
+	check(t, d, 0, 4096, 1)
+	c.Must(d.WriteAt(t.Context(), pattern(4096, 3), 0))
 	c.Must(c.Start(away))
 	settled(c)
 	c.Must(c.Kill(here))

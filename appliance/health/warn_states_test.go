@@ -474,7 +474,7 @@ func volumeStates() []troubled {
 				{ID: c, Name: catalog.RescuedName(c), CompleteIn: whole, Hidden: true}}
 		}},
 		{"a mapped LUN was rolled back", func(s *site) {
-			v := s.volume("vm1", InSync, InSync)
+			v := s.State.Volumes[s.volume("vm1", InSync, InSync).ID]
 			v.HostFence = catalog.HostFence{Index: 9, Initiators: []string{"iqn.a", "iqn.b"},
 				Openers: []catalog.Opener{{Initiator: "iqn.b"}}}
 			s.State.Volumes[v.ID] = v

@@ -108,7 +108,7 @@ func TestHostThatRanThroughARollbackMustOpenItsDiskAgain(t *testing.T) {
 		next := r.open(old.target, old.lun) // Its ISID does not tell a login from a recovery.
 		expect(t, []*keptDisk{next}, nil)
 
-		r.Run("warning acknowledge lun-barred --volume %s", r.name("a"))
+		r.Run("warning acknowledge lun-barred --volume", r.name("a"))
 		expect(t, nil, []*keptDisk{next})
 		usable = append(usable, next)
 	})

@@ -103,6 +103,19 @@ func (s *session) checkAt(lun target.LUN) *diskCheck {
 	return nil
 }
 
+// hasFormerTarget reports whether the session is barred from the only disk of its target.
+func (s *session) hasFormerTarget() bool {
+	if all := s.checks.Load(); all != nil {
+		for _, c := range *all {
+			if !c.isMapped && c.is(stale) {
+				return true
+			}
+		}
+	}
+
+	return false
+}
+
 // refuseBarredLUN refuses a command to a mapped LUN, and never ends the session, which carries the host's other LUNs.
 // Until the newest catalog has confirmed the bar, the host is told to repeat the command. The refusal is ACCESS DENIED,
 // because Linux' multipath would queue the I/O after LOGICAL UNIT NOT SUPPORTED, and send it in the next session.

@@ -37,7 +37,7 @@ func portOf(l target.Login) initiatorPort {
 // been unavailable for longer than hold_timeout, it drops the session instead. Dropping ends this host's commands, too,
 // and spares other hosts a reset.
 func (s *session) Manage(m target.Management) (target.Response, []any, func(func(target.Response))) {
-	if c := s.checkAt(m.LUN); c != nil && c.is(stale) && !c.isMapped {
+	if s.hasFormerTarget() {
 		return target.LUNDoesNotExist, nil, nil
 	}
 	if !s.view.target.HasWaited(s.in.cfg.Hold()) {

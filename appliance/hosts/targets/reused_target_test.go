@@ -220,3 +220,17 @@ func TestCutOff(t *testing.T) {
 		}
 	}
 }
+
+func TestHostWithTheFormerDiskCannotResetTheTarget(t *testing.T) {
+	s, err := newReusedTarget(t, true).login(linuxPort(1), 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	s.send(readBlock())
+	<-s.answers
+
+	if got, _, _ := s.Manage(target.Management{Function: target.TargetWarmReset}); got != target.LUNDoesNotExist {
+		t.Errorf("expected that the LUN does not exist, got %v", got)
+	}
+}

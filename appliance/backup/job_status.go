@@ -99,7 +99,7 @@ func (s jobView) withProgress(j api.BackupJob, isIts func(jobs.Activity) bool,
 	}
 	for _, f := range failures {
 		if f.Count > 0 && !f.Last.IsZero() { // Last is zero if a person has asked for another attempt since.
-			j.Why, j.Retrying = private.HideLegacy(f.Text), true
+			j.Why, j.Retrying = private.HideStored(f.Text), true
 		}
 	}
 	return j
@@ -178,6 +178,6 @@ func (s jobView) restoreJob(v catalog.Volume) api.BackupJob {
 			return a.Kind == catalog.JobRestore && a.Volume == v.ID
 		}, g.Failure)
 	}
-	j.State, j.Why = api.JobFailed, private.HideLegacy(g.Failure.Text)
+	j.State, j.Why = api.JobFailed, private.HideStored(g.Failure.Text)
 	return j
 }

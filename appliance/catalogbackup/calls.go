@@ -109,7 +109,7 @@ func (c Calls) Show(ctx context.Context) (api.CatalogCopies, error) {
 			report.Directory, report.Server = set.Directory, private.URL(set.URL).Server()
 		}
 
-		report.Node, report.Fault = n.Name, private.HideLegacy(report.Fault)
+		report.Node, report.Fault = n.Name, private.HideStored(report.Fault)
 		out.Nodes = append(out.Nodes, report)
 	}
 

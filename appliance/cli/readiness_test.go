@@ -135,7 +135,7 @@ var readinessCommands = []struct {
 	{"drill --kind hand-over", api.WhatIf{Command: api.IfDrillHandOver}, func(a attempt) (string, bool) {
 		return a.planDrill("hand-over")
 	}},
-	{"leader beside", api.WhatIf{Command: api.IfBeside, Node: "node2"}, attempt.beside},
+	{"leader affinity", api.WhatIf{Command: api.IfBeside, Node: "node2"}, attempt.beside},
 	{"cluster wait", api.WhatIf{Command: api.IfRestart}, func(a attempt) (string, bool) {
 		waitsFor, _, err := new(clusterWait).poll(a.t.Context(), a.c)
 		if err != nil || waitsFor != "" {

@@ -37,7 +37,7 @@ func catalogsDiffering(f Facts) (out []warning.Warning) {
 func backupsAtRisk(f Facts) (out []warning.Warning) {
 	for _, n := range f.nodesThatReported() {
 		m := n.Machine
-		b := warning.Backup{Error: private.HideLegacy(m.BackupError), Inside: m.BackupsIn}
+		b := warning.Backup{Error: private.HideStored(m.BackupError), Inside: m.BackupsIn}
 		if age := m.Clock.Sub(m.Backup); !m.Backup.IsZero() && age > maxBackupAge {
 			b.DaysOld = int(age.Hours() / 24)
 		}

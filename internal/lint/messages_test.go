@@ -32,7 +32,7 @@ func excuses() []excused {
 
 // TestNoPatternsOnMessages checks that the product decides on typed facts, and never on the words of an error, a
 // warning or an event. So these can be reworded. What reads the texts that earlier releases have stored is in files
-// that are named legacy_*.
+// that are named stored_*.
 func TestNoPatternsOnMessages(t *testing.T) {
 	sources := productSources(t)
 	used := map[excused]bool{}
@@ -76,7 +76,7 @@ func patternsIn(t *testing.T, sources map[string]string) (found []token.Position
 	for _, name := range slices.Sorted(maps.Keys(sources)) {
 		extension := filepath.Ext(name)
 		switch {
-		case strings.HasPrefix(filepath.Base(name), "legacy_"):
+		case strings.HasPrefix(filepath.Base(name), "stored_"):
 		case extension == ".go":
 			file, err := parser.ParseFile(set, name, sources[name], parser.SkipObjectResolution)
 			if err != nil {
@@ -118,7 +118,7 @@ func TestPatternSamples(t *testing.T) {
 		{"a.go", false, []string{`_ = e.Text == ""`, `_ = err.Error() != logged`, `_ = strings.Split(e.Text, "\n")`,
 			`_ = strings.HasPrefix(v.Name, "vm-")`, `_ = e.Reason == "not-served"`, `_ = worse(v.Name)`,
 			`_ = strings.Contains(e.Text, v.Holding)`}},
-		{"legacy_text.go", false, []string{`_ = strings.Contains(err.Error(), "in use")`}},
+		{"stored_text.go", false, []string{`_ = strings.Contains(err.Error(), "in use")`}},
 		{"a.js", true, []string{`/chap/i.test(e.message)`, `/(\d+) times/.exec(err?.message)`,
 			`a.text.includes(v.name)`,
 			`e.message?.startsWith('the token')`, `e.text === 'full'`, `e.text.split(/x/)`, `switch (e.message) {`,

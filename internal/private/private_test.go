@@ -84,14 +84,14 @@ func TestLegacyTextsAreHiddenWhereverTheyEnd(t *testing.T) {
 		`a file has the name of a directory: /§ is no directory`,
 	} {
 		for end := range len(text) + 1 {
-			if got := HideLegacy(text[:end]); strings.Contains(got, "§") {
+			if got := HideStored(text[:end]); strings.Contains(got, "§") {
 				t.Errorf("expected no § of %q, got %q", text[:end], got)
 			}
 		}
 	}
 
 	const loss = `no replica can read 4 KiB of volume s, in the file %s; restore that data`
-	if got, want := HideLegacy(fmt.Sprintf(loss, `"/a"`)), fmt.Sprintf(loss, Hidden); got != want {
+	if got, want := HideStored(fmt.Sprintf(loss, `"/a"`)), fmt.Sprintf(loss, Hidden); got != want {
 		t.Errorf("expected %q, got %q", want, got)
 	}
 }

@@ -43,7 +43,7 @@ func Decode(entry catalog.Event) event.Event { return decodeStored(withoutPrivat
 func decodeStored(entry catalog.Event) event.Event {
 	e := event.Event{Kind: event.Kind(entry.Kind), Volume: entry.Volume, Node: entry.Node}
 	if entry.Args == "" {
-		e.Args = legacyArgs(entry)
+		e.Args = storedArgs(entry)
 	} else {
 		e.Args = event.Decode(entry.Args)
 	}

@@ -38,7 +38,7 @@ func legacyText(e event.Event) string {
 	a, text := e.Args, e.Text()
 	switch {
 	case e.Kind == event.Command:
-		text = legacyAuditText(a)
+		text = storedAuditText(a)
 	case a.Case == event.WithExports:
 		text = "volume " + a.Volume + withExports + strings.Join(a.Commands(a.Volume), betweenCommands)
 	case e.Kind == event.VolumeDeleted && deletedName(text) != a.Volume:
@@ -115,8 +115,8 @@ func FuzzOlderArgs(f *testing.F) {
 	f.Add("user a did (POST /v1/x)")
 	f.Add("volume v" + withExports + "pmsapp lun export v; x")
 	f.Fuzz(func(_ *testing.T, text string) {
-		legacyArgs(catalog.Event{Kind: string(event.Command), Text: text})
-		legacyArgs(catalog.Event{Kind: string(event.VolumeDeleted), Text: text})
+		storedArgs(catalog.Event{Kind: string(event.Command), Text: text})
+		storedArgs(catalog.Event{Kind: string(event.VolumeDeleted), Text: text})
 	})
 }
 

@@ -60,7 +60,7 @@ func OlderCorrupt(r catalog.Repository) (n int) {
 }
 
 func jobFailureOf(r catalog.Repository, f catalog.JobFailure) warning.JobFailure {
-	return warning.JobFailure{Repository: r.Name, Job: f.Job, Cause: f.Cause, Error: private.HideLegacy(f.Text),
+	return warning.JobFailure{Repository: r.Name, Job: f.Job, Cause: f.Cause, Error: private.HideStored(f.Text),
 		Missing: MissingDirectory(r)}
 }
 

@@ -7,7 +7,7 @@
 //	warning.PoolFull.About(warning.Pool("/srv/pool1", "node2"), warning.FreeSpace{Free: 1 << 20})
 //
 // Code that reacts to a warning looks at its kind, subject, severity and arguments, and never parses its text. Only
-// legacy_alarms.go reads texts, because older releases have stored and sent nothing else.
+// stored_alarms.go reads texts, because older releases have stored and sent nothing else.
 //
 // A warning that lasts becomes an alarm in the catalog (alarm.go). Package notify decides when, and sends the
 // notifications.

@@ -166,7 +166,7 @@ func digest(st *catalog.State, kind string, at time.Time, text string) string {
 
 func lasting(st *catalog.State) (all []string) {
 	for _, a := range st.Alarms {
-		all = append(all, private.HideLegacy(a.Text))
+		all = append(all, private.HideStored(a.Text))
 	}
 	slices.Sort(all)
 	return firstFew(all)

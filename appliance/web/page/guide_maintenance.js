@@ -83,7 +83,6 @@ const restartStepBody = (s, m) => [note(m.may_stop && s.nodes.some(n => n.name =
 export function traffic() {
   const e = want('/v1/encryption')
   if (!e?.traffic) return ''
-  if (e.traffic === 'unfinished') return h('p', {}, 'The traffic between replicas is not encrypted until the upgrade is finished.')
   const on = e.traffic === 'on', next = on ? 'off' : 'on'
   return h('p', {}, `The traffic between replicas is ${on ? '' : 'not '}encrypted. `, asks({ text: `Switch ${next}`, key: `traffic-${next}`, danger: on,
     title: `Switch the encryption ${next}`, change: { path: '/v1/encryption', body: { traffic: !on } }, cli: `pmsapp encryption traffic ${next}`,

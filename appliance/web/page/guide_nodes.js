@@ -139,8 +139,7 @@ function drainStepBody(s, n, plan) {
 function removeStepBody(n, plan) {
   const consent = consentTo(plan)
   const effect = want(`/v1/what-if?${new URLSearchParams({ command: 'node-remove', node: n.name })}`), refused = want(path('nodes', n.name, 'removal') + consent.query)?.refused
-  const isKnown = refused && refused.status !== 404 // an older leader does not know the question
-  return [isKnown ? note('bad', sentence(refused.message), ' ', sentence(refused.hint)) : effect?.text && note('busy', effect.text),
+  return [refused ? note('bad', sentence(refused.message), ' ', sentence(refused.hint)) : effect?.text && note('busy', effect.text),
     plan.stays && h('p', {}, opens('Replace the node instead…', 'replace-node', { node: n.name })),
     consent.keyed(form({ key: `remove-node-${n.id}`, button: `Remove ${n.name}`, danger: true, fields: [...consent.fields, typed(n.name)],
       send: () => ({ method: 'DELETE', path: path('nodes', n.name) + consent.query }), cli: (/** @type {Values} */ f) => `pmsapp node remove ${shell(n.name)}${consent.flag(f)}`,

@@ -80,14 +80,6 @@ async function cancel(key, r) {
   if (!failed) forgetRun(key)
 }
 
-/**
- * finishOption returns the part of a call that has the cluster finish a replacement. An older leader would refuse it.
- */
-function finishOption() {
-  const u = want('/v1/cluster/upgrade')
-  return u?.finished && u.version >= 14 ? { finish: true } : {}
-}
-
 /** @type {Guide} */
 export const replaceDisk = {
   title: 'Replace a disk', icon: 'disk', says: 'Replace a disk that is dead, failing or too small, and rebuild its replicas.',
@@ -115,7 +107,7 @@ export const replaceDisk = {
 /** @type {(key: string, n: Member, old: Pool, plan: Plan) => any} */
 function replaceDiskForm(key, n, old, plan) {
   const disk = diskPicker(n.name, 'by', n.pools.filter(p => p.id !== old.id && p.state === 'ok' && !p.draining))
-  const consent = consentTo(plan), more = { ...finishOption(), ...consent.body }
+  const consent = consentTo(plan), more = { finish: true, ...consent.body }
   // A reinstalled host may have a new pool at the path of the lost one. Then only their ids tell them apart.
   const twin = n.pools.find(p => p.id !== old.id && p.path === old.path), pool = twin ? old.id : old.path
   const by = (/** @type {Values} */ f) => twin && disk.path(f) === twin.path ? twin.id : disk.path(f)
@@ -205,7 +197,7 @@ export const replaceNode = {
 
 /** @type {(key: string, old: Member, others: Member[], plan: Plan) => any} */
 function replaceNodeForm(key, old, others, plan) {
-  const consent = consentTo(plan), more = { ...finishOption(), ...consent.body }
+  const consent = consentTo(plan), more = { finish: true, ...consent.body }
   const call = (/** @type {Values} */ f) => ({ path: path('nodes', old.name, 'replace'), body: { by: f.by, remove: true, ...more } })
   const what = { title: `Replace ${old.name}`, address: guideHref('replace-node', { node: old.name }), afterLoss: plan.after_loss }
   return consent.keyed(form({

@@ -52,7 +52,7 @@ func rewordFile(name, source string) (string, error) {
 		return "", err
 	}
 	isTable := slices.Contains([]string{"warning", "event"}, file.Name.Name) && !strings.HasPrefix(filepath.Base(name),
-		"legacy_")
+		"stored_")
 	of := func(n ast.Node) string { return source[n.Pos()-file.FileStart : n.End()-file.FileStart] }
 	var out strings.Builder
 	done, errorEnds := 0, token.NoPos

@@ -5,11 +5,11 @@ import (
 	"strings"
 )
 
-// Releases up to 0.5.0 put private values into texts that the catalog still has, and that their nodes still send. Only
+// Releases up to 0.5.0 put private values into texts that the catalog still has. Only
 // the wording tells where these values are, so the patterns below are stored formats, and never change.
 
-// legacyForms lists these texts. A text may be cut off anywhere, and a name may contain any character.
-var legacyForms = []struct {
+// storedForms lists these texts. A text may be cut off anywhere, and a name may contain any character.
+var storedForms = []struct {
 	marker      string // a part of each such text, which is quick to search for
 	pattern     *regexp.Regexp
 	replacement string
@@ -26,9 +26,9 @@ var legacyForms = []struct {
 	{"has the name of a directory: ", regexp.MustCompile(`(?s)(a file has the name of a directory): .*`), "$1"},
 }
 
-// MayBeLegacy quickly tells whether HideLegacy could change a text.
-func MayBeLegacy(text string) bool {
-	for _, form := range legacyForms {
+// MayNeedHiding quickly tells whether HideStored could change a text.
+func MayNeedHiding(text string) bool {
+	for _, form := range storedForms {
 		if strings.Contains(text, form.marker) {
 			return true
 		}
@@ -37,9 +37,9 @@ func MayBeLegacy(text string) bool {
 	return false
 }
 
-// HideLegacy hides the private values in an error or a warning that an earlier release may have written.
-func HideLegacy(text string) string {
-	for _, form := range legacyForms {
+// HideStored hides the private values in an error or a warning that an earlier release may have written.
+func HideStored(text string) string {
+	for _, form := range storedForms {
 		if strings.Contains(text, form.marker) {
 			text = form.pattern.ReplaceAllString(text, form.replacement)
 		}

@@ -30,7 +30,7 @@ var (
 // withoutPrivateValues returns an entry as this release would have stored it.
 func withoutPrivateValues(entry catalog.Event) catalog.Event {
 	isCommand := event.Kind(entry.Kind) == event.Command
-	if !isCommand && !private.MayBeLegacy(entry.Text) {
+	if !isCommand && !private.MayNeedHiding(entry.Text) {
 		return entry
 	}
 
@@ -45,12 +45,12 @@ func withoutPrivateValues(entry catalog.Event) catalog.Event {
 		a.Did, a.Call = hidePathsInAction(a.Did), pathsInCall.ReplaceAllString(a.Call, "${1}"+private.Hidden+"$2")
 		entry.Text = e.Text() + countedEvents(*a)
 		if entry.Args == "" {
-			entry.Text = legacyAuditText(*a)
+			entry.Text = storedAuditText(*a)
 		}
 	} else {
-		entry.Text = private.HideLegacy(entry.Text)
+		entry.Text = private.HideStored(entry.Text)
 		for _, text := range []*string{&a.Why, &a.Error, &a.Summary} {
-			*text = private.HideLegacy(*text)
+			*text = private.HideStored(*text)
 		}
 	}
 

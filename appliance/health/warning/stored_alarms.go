@@ -11,10 +11,10 @@ import (
 // Releases before 0.3.0 represent a warning only by its kind and its text. This file parses the texts that such
 // releases have stored. The reasoning is in appliance/monitor/notify/DESIGN.md.
 
-// legacyKeyPattern is the regular expression with which releases before 0.3.0 extract the key of an alarm from its
+// storedKeyPattern is the regular expression with which releases before 0.3.0 extract the key of an alarm from its
 // text. It has two bugs, which must be kept for compatibility: it cuts the name of a schedule off at "_", and for a
 // pool with a space in its path it extracts the pool's node instead of the pool.
-var legacyKeyPattern = regexp.MustCompile(`\bvolume [A-Za-z0-9](?:[A-Za-z0-9._-]*[A-Za-z0-9_])?|` +
+var storedKeyPattern = regexp.MustCompile(`\bvolume [A-Za-z0-9](?:[A-Za-z0-9._-]*[A-Za-z0-9_])?|` +
 	`\b(?:receiver|node|schedule) [A-Za-z0-9][A-Za-z0-9-]*|\bpool \S+ of node [A-Za-z0-9][A-Za-z0-9-]*`)
 
 // olderAlarm returns an alarm with the key under which releases before 0.3.0 would store a warning. It derives the key
@@ -28,7 +28,7 @@ func olderAlarm(w Warning) catalog.Alarm {
 		words = "node " + w.Subject.Node
 	case MissedSnapshot:
 		words = "schedule " + a.Schedule
-	// In the texts of these kinds, legacyKeyPattern matches words that are not names.
+	// In the texts of these kinds, storedKeyPattern matches words that are not names.
 	case Election:
 		words = "node leads"
 	case AddressFault:
@@ -40,7 +40,7 @@ func olderAlarm(w Warning) catalog.Alarm {
 	case NFSGap:
 		words = textIf(a.Cause == NFSNowhere, "node listens", "")
 	}
-	return catalog.Alarm{Kind: string(w.Kind), Subject: legacyKeyPattern.FindString(words)}
+	return catalog.Alarm{Kind: string(w.Kind), Subject: storedKeyPattern.FindString(words)}
 }
 
 // pairWithOlder matches warnings with alarms that are stored under a legacy key (see olderAlarm), and works out the

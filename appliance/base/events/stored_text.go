@@ -19,8 +19,8 @@ const (
 	hasFailed       = ": this failed: "
 )
 
-// legacyAuditText returns the text of an audit entry without arguments, from which legacyArgs can read them.
-func legacyAuditText(a event.Args) string {
+// storedAuditText returns the text of an audit entry without arguments, from which storedArgs can read them.
+func storedAuditText(a event.Args) string {
 	text := a.By + " " + a.Did + " (" + a.Call + ")"
 	if a.Error != "" {
 		text += hasFailed + a.Error
@@ -32,8 +32,8 @@ func legacyAuditText(a event.Args) string {
 var auditText = regexp.MustCompile(`(?s)^(user \S+|token \S+|the admin token|the token of node \S+|somebody at \S+) ` +
 	`(.*?) \(((?:POST|PUT|DELETE) /.*?)\)(?:` + hasFailed + `(.*?))?(?: \(\d+ times since [^)]*\))?$`)
 
-// legacyArgs returns the arguments that can be read from the text of an entry.
-func legacyArgs(entry catalog.Event) (a event.Args) {
+// storedArgs returns the arguments that can be read from the text of an entry.
+func storedArgs(entry catalog.Event) (a event.Args) {
 	switch event.Kind(entry.Kind) {
 	case event.Command:
 		if m := auditText.FindStringSubmatch(entry.Text); m != nil {
@@ -42,7 +42,7 @@ func legacyArgs(entry catalog.Event) (a event.Args) {
 	case event.VolumeDeleted, event.VolumePurged:
 		a.Volume = deletedName(entry.Text)
 		if _, list, found := strings.Cut(entry.Text, withExports); found {
-			a.Case, a.Exports = event.WithExports, legacyExports(list)
+			a.Case, a.Exports = event.WithExports, storedExports(list)
 		}
 	}
 	return a
@@ -59,8 +59,8 @@ func deletedName(text string) string {
 	return ""
 }
 
-// legacyExports reads commands such as "pmsapp lun map vm1 esx1 --lun 3".
-func legacyExports(list string) (all []event.Export) {
+// storedExports reads commands such as "pmsapp lun map vm1 esx1 --lun 3".
+func storedExports(list string) (all []event.Export) {
 	for line := range strings.SplitSeq(list, betweenCommands) {
 		if words := strings.Fields(line); len(words) >= 4 {
 			all = append(all, event.Export{Verb: words[1] + " " + words[2], Options: strings.Join(words[4:], " ")})

@@ -2,7 +2,6 @@ package catalogbackup
 
 import (
 	"context"
-	"crypto/x509"
 	"errors"
 	"path/filepath"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/input"
 	"github.com/pmsapp/pmsapp/internal/private"
+	"github.com/pmsapp/pmsapp/internal/textfile"
 )
 
 const (
@@ -102,14 +102,14 @@ func (c Calls) Show(ctx context.Context) (api.CatalogCopies, error) {
 	for _, n := range nodes {
 		report, hasAnswered := reports[n.ID]
 		if !hasAnswered {
-			report.Fault = calls.WhySilent(n, catalog.OverridesSince)
+			report.Fault = calls.NoAnswer
 		}
 
 		if set != nil {
 			report.Directory, report.Server = set.Directory, private.URL(set.URL).Server()
 		}
 
-		report.Node, report.Fault = n.Name, private.HideLegacy(report.Fault)
+		report.Node, report.Fault = n.Name, private.HideStored(report.Fault)
 		out.Nodes = append(out.Nodes, report)
 	}
 
@@ -166,9 +166,15 @@ func parseCopies(set api.SetCatalogCopies) (catalog.BackupCopies, error) {
 	case copies.Directory != "" && !filepath.IsAbs(copies.Directory):
 		return copies, api.Errorf(api.ErrInvalid.In("directory"), "",
 			"directory: %.100q is not an absolute path, as in /mnt/backup", copies.Directory)
-	case copies.CA != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(copies.CA)):
-		return copies, api.Errorf(api.ErrInvalid.In("ca"), "", "ca: it has no certificate in the format PEM")
+	case copies.CA == "":
+		return copies, nil
 	}
+
+	ca, err := textfile.CAs([]byte(copies.CA))
+	if err != nil {
+		return copies, api.Errorf(api.ErrInvalid.In("ca"), "", "ca: it %v", err)
+	}
+	copies.CA = string(ca)
 
 	return copies, nil
 }
@@ -184,15 +190,13 @@ func (c Calls) Remove(ctx context.Context, request string, q api.RemoveCatalogCo
 
 func (c Calls) commit(ctx context.Context, request string, copies *catalog.BackupCopies) (api.CatalogCopies, error) {
 	before := c.Requests.Cluster.State()
-	err := requests.MayWrite(before, catalog.OverridesSince, "changing the copies of the catalog")
-	if err == nil && copies != nil {
-		err = c.try(ctx, *copies)
+	if copies != nil {
+		if err := c.try(ctx, *copies); err != nil {
+			return api.CatalogCopies{}, err
+		}
 	}
 
-	if err == nil {
-		err = c.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.SetBackupCopies{Backup: copies}})
-	}
-
+	err := c.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.SetBackupCopies{Backup: copies}})
 	if err != nil {
 		return api.CatalogCopies{}, err
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -99,7 +100,7 @@ func (cmd backupRestoreCmd) Run(e *env) error {
 		}
 		files := cmd.ofFiles()
 		if !files && b.Share && !b.Gone {
-			v, err := c.Volume(e.ctx, b.VolumeID)
+			v, err := c.Volume(e.ctx, cmp.Or(b.HeirID, b.VolumeID))
 			if err != nil {
 				return err
 			}
@@ -166,6 +167,6 @@ func (cmd backupRestoreCmd) restoreFiles(e *env, c *api.Client, b api.Backup) er
 	return e.rollBack(g, cmd.Yes, func(g api.RollbackRequest, printed func(api.RollbackResult)) (api.RollbackResult,
 		error) {
 		return c.RestoreBackupFiles(e.ctx, b.VolumeID, b.ID, api.RestoreBackupFiles{Repository: b.Repository,
-			Into: cmd.Into, GoBack: g}, printed)
+			Into: cmd.Into, RollbackRequest: g}, printed)
 	})
 }

@@ -15,7 +15,7 @@ type volumeCreateCmd struct {
 	Name     string   `arg:"" help:"The volume's name: letters, digits, and - _ . between them."`
 	Size     *size    `help:"Its size, as in 10G. It is required without --from." placeholder:"SIZE"`
 	Replicas int      `help:"How many copies, each on a node of its own: 1 to 3. By default 2, or as many as there are --nodes." placeholder:"N"`
-	Nodes    []string `empty:"" help:"The nodes that get them; by default those with the most unprovisioned space." placeholder:"NODE"`
+	Nodes    []string `help:"The nodes that get them; by default those with the most unprovisioned space." placeholder:"NODE"`
 	Block    *int     `help:"The logical block in bytes; by default 512, or the sector size of the disk in --from. ESXi and XCP-ng need 512." type:"bytes" enum:"512,4096" placeholder:"512|4096"`
 
 	OverSubscribe bool `help:"Provision more than volumes.over_subscription allows."`
@@ -23,6 +23,7 @@ type volumeCreateCmd struct {
 	imageFlags
 	classFlag
 	durabilityFlag
+	useFlag
 	labelFlags
 	Initiator []string `help:"Export it to the host with this iSCSI name at once; repeat it for several." type:"initiators" placeholder:"IQN"`
 	Host      []string `help:"Make it a LUN of this host, a name of host list, at once; repeat it for several." placeholder:"HOST"`
@@ -67,7 +68,7 @@ func (volumeCreateCmd) Help() string {
 
 func (cmd volumeCreateCmd) Run(e *env) error {
 	n := api.NewVolume{Name: cmd.Name, Replicas: cmd.Replicas, Nodes: cmd.Nodes,
-		Durability: cmd.Durability, Scratch: cmd.Scratch, Class: cmd.Class,
+		Durability: cmd.Durability, Scratch: cmd.Scratch, Class: cmd.Class, Use: cmd.Use,
 		OverSubscribe: cmd.OverSubscribe, Note: cmd.Note, Labels: cmd.Label, Hosts: cmd.Host}
 	if cmd.Block != nil {
 		n.Logical = *cmd.Block

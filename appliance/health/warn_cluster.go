@@ -24,7 +24,7 @@ func clusterWarnings(f Facts) []warning.Warning {
 
 func catalogsDiffering(f Facts) (out []warning.Warning) {
 	for _, n := range f.Nodes {
-		if n.State != NotJoined && (warning.HasOddCatalog(f.State, n.ID) || slices.Contains(f.OddNodes, n.Name)) {
+		if n.State != NotJoined && warning.HasOddCatalog(f.State, n.ID) {
 			out = append(out, warning.CatalogDiffers.About(warning.Node(n.Name), warning.None{}))
 		}
 	}
@@ -37,7 +37,7 @@ func catalogsDiffering(f Facts) (out []warning.Warning) {
 func backupsAtRisk(f Facts) (out []warning.Warning) {
 	for _, n := range f.nodesThatReported() {
 		m := n.Machine
-		b := warning.Backup{Error: private.HideLegacy(m.BackupError), Inside: m.BackupsIn}
+		b := warning.Backup{Error: private.HideStored(m.BackupError), Inside: m.BackupsIn}
 		if age := m.Clock.Sub(m.Backup); !m.Backup.IsZero() && age > maxBackupAge {
 			b.DaysOld = int(age.Hours() / 24)
 		}

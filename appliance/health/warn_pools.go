@@ -120,17 +120,16 @@ func poolsFilling(f Facts) (out []warning.Warning) {
 	return out
 }
 
-// poolsLow finds pools that are low on space (docs/adr/low-pools.md). While the state of a pool is not known, the
-// previous warning stays.
+// poolsLow finds pools that are low on space ("Low pools" in appliance/health/DESIGN.md). While the state of a pool is
+// not known, the previous warning stays.
 func poolsLow(f Facts) (out []warning.Warning) {
 	advise := f.advisor()
-	isMixed := len(mixedReleases(f)) > 0 // an older leader would report the warning as cleared
 	for _, p := range f.Pools() {
 		switch was, notified := f.notifiedLevel(warning.PoolLow.Kind, p); {
 		case notified && p.State == PoolUnknown:
 			out = append(out, was)
 		case p.State != PoolOK || !poolspace.IsLow(p.Size, p.Free, notified):
-		case notified || !isMixed && !f.isAlmostFull(p) && !p.isFilledByOthers():
+		case notified || !f.isAlmostFull(p) && !p.isFilledByOthers():
 			out = append(out, warning.PoolLow.About(f.subjectOf(p),
 				warning.FillLevel{Percent: poolspace.PercentFull(p.Size, p.Free), Free: p.Free,
 					Relief: advise(p)}))

@@ -16,16 +16,8 @@ func replicaWarnings(f Facts) []warning.Warning {
 	return f.applyRules(replicasMissing, resyncsStuck, snapshotsLacking, leftoverReplicas, resyncsThrottled, longChains)
 }
 
-// replicasMissing finds degraded volumes, which have fewer good replicas than they should have. Until a cluster upgrade
-// is finished, the wanted replica count is not known. During that time a volume with a single replica gets a warning if
-// a second node has a pool.
+// replicasMissing finds degraded volumes, which have fewer good replicas than they should have.
 func replicasMissing(f Facts) (out []warning.Warning) {
-	withPools := 0
-	for _, n := range f.Nodes {
-		if len(n.Pools) > 0 {
-			withPools++
-		}
-	}
 	for _, v := range f.Volumes {
 		c := warning.Copies{Of: len(v.Replicas) + v.Missing()}
 		isFailing := false
@@ -54,8 +46,6 @@ func replicasMissing(f Facts) (out []warning.Warning) {
 			}
 		case c.InSync < c.Of || isFailing: // a move that goes well does not degrade a volume
 			c.Cause = warning.CopyBehind
-		case v.Wanted == 0 && len(v.Replicas) == 1 && withPools > 1:
-			c.Cause = warning.CopyAlone
 		default:
 			continue
 		}
@@ -150,7 +140,7 @@ func resyncsThrottled(f Facts) (out []warning.Warning) {
 	return out
 }
 
-// LongChain is the length at which the leader begins to shorten a chain of clones (docs/adr/short-chains.md).
+// LongChain is the length at which the leader begins to shorten a chain of clones (docs/adr/clones.md).
 const LongChain = 5
 
 // ChainLeft returns the length of a volume's clone chain (State.ChainLength) as it will be after the running flattens

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base"
-	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
@@ -17,17 +17,6 @@ import (
 
 // manualPollInterval is how often a run that a person waits for looks at its freezes.
 const manualPollInterval = 200 * time.Millisecond
-
-// withFreeze switches the freezing of guests on or off, unless the parameter on is nil.
-func withFreeze(st *catalog.State, x *catalog.Schedule, on *bool) error {
-	if on == nil {
-		return nil
-	}
-	if x.Freeze = *on; x.Freeze {
-		return requests.MayWrite(st, catalog.FreezesSince, "a schedule that freezes guests")
-	}
-	return nil
-}
 
 // awaitFreezes returns d with the snapshots of its frozen guests. The result isReady is false while the run has to wait
 // for hosts. The parameter now is the cluster time. A catch-up snapshot freezes no guest.
@@ -83,10 +72,8 @@ func (m *Manager) freezeNow(ctx context.Context, x catalog.Schedule, run ids.ID)
 			}
 			return r.freezes, notes, nil
 		}
-		select {
-		case <-ctx.Done():
+		if !await.Sleep(ctx, manualPollInterval) {
 			return nil, nil, ctx.Err()
-		case <-time.After(manualPollInterval):
 		}
 	}
 	return nil, nil, controller.ErrNotLeading

@@ -140,6 +140,7 @@ export interface Backup {
   consistency?: string
   copies?: number
   failed_check?: boolean
+  heir_id?: string
   id: string
   name: string
   newer_release?: boolean
@@ -768,16 +769,6 @@ export interface GoAlone {
   partly?: boolean
 }
 
-export interface GoBack {
-  accept_loss?: boolean
-  delete?: boolean
-  discard_current?: boolean
-  dry_run?: boolean
-  may_delete?: string[]
-  path?: string
-  to?: string
-}
-
 export interface GroupMember {
   addresses: string[]
   initiator?: string
@@ -960,6 +951,7 @@ export interface IfRoomFails {
 export interface Import {
   active: string
   checksum: number
+  hash?: string
   offset: number
   source: string
 }
@@ -1011,7 +1003,6 @@ export interface InterfaceUsage {
 
 export interface Invitation {
   addresses: string[]
-  ask_at_start?: boolean
   every_seconds: number
   expires: string
   own_volumes?: string[]
@@ -1339,6 +1330,7 @@ export interface NewImport {
   scratch?: boolean
   size: number
   source: string
+  use?: string
 }
 
 export interface NewInspection {
@@ -1528,6 +1520,7 @@ export interface NewVolume {
   replicas: number
   scratch?: boolean
   size: number
+  use?: string
 }
 
 export interface NewWebCertificate {
@@ -2165,6 +2158,30 @@ export interface RollbackEstimate {
   unknown?: string[]
 }
 
+export interface RollbackRequest {
+  accept_loss?: boolean
+  delete?: boolean
+  discard_current?: boolean
+  dry_run?: boolean
+  may_delete?: string[]
+  path?: string
+  to?: string
+}
+
+export interface RollbackResult {
+  before?: string
+  bytes: number
+  done: boolean
+  files?: RestoredFiles
+  may_discard?: boolean
+  newer?: NewerSnapshots
+  no_room?: string
+  refused?: string
+  repository?: string
+  snapshot: string
+  volume: string
+}
+
 export interface Rules {
   delete_for_good: string
   lock_days: number
@@ -2591,6 +2608,7 @@ export interface SiteReport {
 }
 
 export interface SiteRestore {
+  needs_choice?: boolean
   notes: string[]
   other_instants?: string[]
   plain_disks?: string
@@ -2615,6 +2633,7 @@ export interface Snapshot {
   consistency?: string
   export?: SnapshotLUN
   files?: string
+  for_backup?: boolean
   group: string
   held?: boolean
   hint?: string
@@ -2671,6 +2690,7 @@ export interface SnapshotPlace {
 
 export interface Space {
   from: string
+  has_no_trash?: boolean
   over_subscription: number
   trash: string
 }
@@ -2691,7 +2711,6 @@ export interface SpareStatus {
 
 export interface Standby {
   addresses?: string[]
-  ask_at_start?: boolean
   behind?: VolumeBehind[]
   every_seconds?: number
   failure?: string
@@ -3134,20 +3153,6 @@ export interface WebCertificate {
   sha256?: string
   uploaded: boolean
   warnings?: string[]
-}
-
-export interface WentBack {
-  before?: string
-  bytes: number
-  done: boolean
-  files?: RestoredFiles
-  may_discard?: boolean
-  newer?: NewerSnapshots
-  no_room?: string
-  refused?: string
-  repository?: string
-  snapshot: string
-  volume: string
 }
 
 export interface Withdraw {

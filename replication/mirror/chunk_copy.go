@@ -68,7 +68,7 @@ func (c *Core) copyRead(k *chunkCopy, i int) {
 		k.inFlight++
 		pc := c.send(i, forCopy, kind)
 		pc.copy, pc.Off, pc.Len, pc.Background = k, k.off+from, to-from, c.inBackground(k)
-		pc.Strict = c.readsStrictly(k, i)
+		pc.Strict = k.readsStrictly(i)
 		return pc
 	}
 	if k.stage != askingBytes {
@@ -109,14 +109,8 @@ func (c *Core) copyAnswered(pc *call, o outcome) {
 		k.digests[pc.slot] = pc.Digests
 	case o == succeeded:
 		k.copied += pc.Len
-	// The strict read has failed, perhaps on a checksum mismatch. With digests, the blocks are checked one by one next.
-	// Otherwise the chunk is read again without Strict, and its bytes are used only if no other replica can be read.
-	case !k.writing && pc.Strict && !c.ended:
+	case !k.writing && pc.Strict && !c.ended: // perhaps a checksum mismatch: the blocks are checked one by one next
 		k.maybeCorrupt |= m
-		if !c.p.Digests {
-			k.isChecked = true
-			c.copyRead(k, int(pc.slot))
-		}
 	case !k.writing:
 		k.readFailed |= m
 		c.report(Notice{Code: MediumError, Node: c.slots[pc.slot].node, Off: pc.Off, Len: pc.Len, Err: pc.Err})

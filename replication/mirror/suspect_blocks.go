@@ -39,13 +39,13 @@ const (
 )
 
 // readsStrictly tells whether the reads of a copy from the replica in slot i must fail at a suspect block.
-func (c *Core) readsStrictly(k *chunkCopy, i int) bool {
+func (k *chunkCopy) readsStrictly(i int) bool {
 	// In a narrowed chunk, the reads for the digests have already shown which replicas may be corrupt.
 	if k.isChecked || k.narrowed || k.maybeCorrupt.has(i) {
 		return false
 	}
 
-	return k.kind == reconciling || k.kind == resyncing && c.p.Digests && !k.rs.empty
+	return k.kind == reconciling || k.kind == resyncing && !k.rs.empty
 }
 
 // beginBlockChecks asks all replicas of a copy about the blocks of its chunk.

@@ -47,11 +47,11 @@ type site struct {
 	meanwhile func()
 }
 
-func newSite(t *testing.T, version int) *site {
+func newSite(t *testing.T) *site {
 	s := &site{t: t, state: catalog.Empty()}
 	for _, b := range []catalog.Body{
 		catalog.Bootstrap{Cluster: ids.NewCluster(), Lineage: ids.NewLineage(), Admin: make([]byte, sha256.Size)},
-		catalog.FinishUpgrade{To: version}} {
+		catalog.FinishUpgrade{To: catalog.Version}} {
 		if _, err := s.Propose(t.Context(), catalog.Command{Body: b}); err != nil {
 			t.Fatal(err)
 		}
@@ -83,11 +83,11 @@ func (s *site) Propose(_ context.Context, c catalog.Command) (r catalog.Result, 
 // leader is the node of a site. It has no volumes.
 type leader struct{ api.ServerNode }
 
-func (leader) Leading() bool           { return true }
-func (leader) MayChange() error        { return nil }
-func (leader) CatchUp(context.Context) {}
-func (leader) Spread(context.Context)  {}
-func (leader) Doubts() []api.Doubt     { return nil }
+func (leader) Leading() bool               { return true }
+func (leader) MayChange() error            { return nil }
+func (leader) CatchUp(context.Context)     {}
+func (leader) Spread(context.Context)      {}
+func (leader) Doubts() []api.ConfigWarning { return nil }
 
 // failOver replaces the leader by one that has nothing but the catalog.
 func (s *site) failOver() {

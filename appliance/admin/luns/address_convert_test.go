@@ -49,12 +49,6 @@ func TestChangedExport(t *testing.T) {
 			t.Errorf("%+v: %v", w, err)
 		}
 	}
-	st.Upgraded = catalog.AddressesSince - 1
-	for _, w := range []api.NewLUN{{Addresses: []string{"10.0.0.1"}}, {ReadOnly: &old.ReadOnly}} {
-		if _, err := ChangedExport(st, ids.Volume{2}, w); !errors.Is(err, api.ErrConflict) {
-			t.Errorf("%+v before the upgrade is finished: %v", w, err)
-		}
-	}
 }
 
 func TestMayChangeInUse(t *testing.T) {
@@ -78,33 +72,6 @@ func TestMayChangeInUse(t *testing.T) {
 	} {
 		if err := mayChangeInUse(st, catalog.Export{ReadOnly: c.wasReadOnly}, e, c.now); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v", name, err)
-		}
-	}
-}
-
-// TestLegacyPlugin: only a plugin that adds its name as older ones do gets its address into a group, and only its own.
-func TestLegacyPlugin(t *testing.T) {
-	st, old := closedDisk()
-	e := old
-	e.Initiators = []string{"iqn.a", "iqn.b"}
-	plugin := api.Caller{Prefix: "pms-", From: "192.0.2.2:40000"}
-	if m, is := legacyPluginMember(st, plugin, api.NewLUN{}, old, e); !is || m.Group != "pms-hosts" ||
-		m.Member.Name != "iqn.b" || m.Member.Networks[0].String() != "192.0.2.2/32" {
-		t.Error(m, is)
-	}
-	for name, c := range map[string]struct {
-		by api.Caller
-		w  api.NewLUN
-		e  catalog.Export
-	}{
-		"an admin":         {api.Caller{From: plugin.From}, api.NewLUN{}, e},
-		"another's group":  {api.Caller{Prefix: "pms-a", From: plugin.From}, api.NewLUN{}, e},
-		"a known address":  {api.Caller{Prefix: "pms-", From: "192.0.2.1:40000"}, api.NewLUN{}, e},
-		"a present plugin": {plugin, api.NewLUN{AddInitiators: []string{"iqn.b"}}, e},
-		"no new name":      {plugin, api.NewLUN{}, old},
-	} {
-		if m, is := legacyPluginMember(st, c.by, c.w, old, c.e); is {
-			t.Errorf("%s: %+v", name, m)
 		}
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
@@ -47,11 +46,6 @@ func ChangedExport(st *catalog.State, v ids.Volume, w api.NewLUN) (e catalog.Exp
 	if e.ReadOnly = old.ReadOnly; w.ReadOnly != nil {
 		e.ReadOnly = *w.ReadOnly
 	}
-	if e.ReadOnly {
-		if err := requests.MayWrite(st, catalog.AddressesSince, "a read-only export"); err != nil {
-			return e, err
-		}
-	}
 	e.From, err = parseSources(st, w.Addresses, old.From)
 	return e, err
 }
@@ -62,13 +56,8 @@ func (b *Backend) setExport(ctx context.Context, request string, seen *catalog.S
 	e catalog.Export) error {
 	old, exported := seen.Exports[e.Volume]
 	name, change := seen.Volumes[e.Volume].Name, catalog.SetExport{Epoch: seen.Epoch, Export: e}
-	if exported {
-		if w.UnlessInUse {
-			if err := mayChangeInUse(seen, old, e, b.ClusterSessions(ctx, seen, 2*time.Second)); err != nil {
-				return err
-			}
-		}
-		if err := b.admitLegacyPlugin(ctx, request, w, old, e); err != nil {
+	if exported && w.UnlessInUse {
+		if err := mayChangeInUse(seen, old, e, b.ClusterSessions(ctx, seen, 2*time.Second)); err != nil {
 			return err
 		}
 	}

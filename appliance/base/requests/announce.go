@@ -22,28 +22,18 @@ const announceTimeout = 10 * time.Second
 // proposeAnnounced commits a command of a caller. If that reduces protection, the same entry of the log has the events
 // that say so. The parameter who is empty if the cluster acts by itself.
 func (p Proposer) proposeAnnounced(ctx context.Context, who string, c catalog.Command) error {
-	st := p.Cluster.State()
-	found := reductionsBy(st, who, c)
-
-	if len(found) > 0 {
+	if found := reductionsBy(p.Cluster.State(), who, c); len(found) > 0 {
 		batch, isBatch := c.Body.(catalog.Batch)
 		if !isBatch {
 			batch = catalog.Batch{c.Body}
 		}
 
-		batch = append(slices.Clip(batch), announcement(st, who, found))
-		if st.MayWrite(batch.MinVersion()) == nil {
-			c.Body, found = batch, nil
-		}
+		c.Body = append(slices.Clip(batch), announcement(who, found))
 	}
 
-	if _, _, err := calls.Propose(ctx, p.Cluster, c, nil); err != nil {
-		return err
-	}
+	_, _, err := calls.Propose(ctx, p.Cluster, c, nil)
 
-	p.announce(ctx, who, found)
-
-	return nil
+	return err
 }
 
 // reductionsBy returns what a command would reduce. It returns nothing for one that the catalog refuses.
@@ -63,10 +53,7 @@ func reductionsBy(st *catalog.State, who string, c catalog.Command) []reductions
 // Announce records the reductions of a change that the caller has just made, if Propose could not see them. It goes on
 // if the caller has given up. It returns no error, because the change has succeeded.
 func (p Proposer) Announce(ctx context.Context, found []reductions.Reduction) {
-	p.announce(ctx, api.Who(ctx), found)
-}
-
-func (p Proposer) announce(ctx context.Context, who string, found []reductions.Reduction) {
+	who := api.Who(ctx)
 	if who == "" || len(found) == 0 {
 		return
 	}
@@ -74,13 +61,13 @@ func (p Proposer) announce(ctx context.Context, who string, found []reductions.R
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), announceTimeout)
 	defer cancel()
 
-	c := catalog.Command{Request: ids.New().String(), Body: announcement(p.Cluster.State(), who, found)}
+	c := catalog.Command{Request: ids.New().String(), Body: announcement(who, found)}
 	_, _, _ = calls.Propose(ctx, p.Cluster, c, nil) // Only the loss of the leadership makes it fail.
 }
 
-func announcement(st *catalog.State, who string, found []reductions.Reduction) (b catalog.AddEvents) {
+func announcement(who string, found []reductions.Reduction) (b catalog.AddEvents) {
 	for _, e := range reductions.Events(who, found) {
-		b.Events = append(b.Events, events.Entry(st, e, time.Now()))
+		b.Events = append(b.Events, events.Entry(e, time.Now()))
 	}
 
 	return b

@@ -114,7 +114,7 @@ const state = `
 	RepositorySettings: Confirmed
 	RepositoryUsage: Month Received Sent Stored
 	Request: ID Result
-	ImportState: Active Checksum Source Writer
+	ImportState: Active Checksum Hash Source Writer
 	RestoreState: Backup Began Export Failure Import Incomplete Maps Name Offset Repository Share Switched Zeros
 	Result: InSync Index Left Tree Version
 	BackupRun: Closed Failure Good ID Lost Name Schedule Time
@@ -183,7 +183,7 @@ const state = `
 	VolatileMember: Incarnation Pool
 	Volume: Adopted Arrivals StaleReplicas Flatten Follows Forced Foreign Rollback Retired Hidden InSync LastServed
 		Leaving Lineage Logical Losses Padding Region Replicas Restoring Scrub ServedBy ServedOn Servings Size
-		Source Version Volatile Guest RestoredFrom
+		Source Version Volatile Guest RestoredFrom GuardsMounts
 	Votes: Excluded ForcedQuorums Since Sole
 	WantedBackup: BackupOrigin Failure Figures Offset Redo Stage Turn
 	WantedCheck: AllData Index Percent

@@ -9,7 +9,7 @@ import (
 )
 
 // This file decides when backups are overdue. The removable repositories of a schedule are disks that are plugged in by
-// rotation, so they are evaluated as one destination (docs/adr/destinations.md).
+// rotation, so they are evaluated as one destination (docs/adr/backups.md).
 
 const (
 	// removableGrace is how late a backup to a removable disk may be before it counts as overdue. It assumes that an
@@ -40,7 +40,11 @@ func Destinations(st *catalog.State, x catalog.Schedule, now time.Time) (out []D
 			i, out = len(out), append(out, Destination{Removable: r.Removable})
 		}
 		d := &out[i]
-		if d.Repositories = append(d.Repositories, r.Name); r.LastRun.Time.After(d.LastRun) {
+		d.Repositories = append(d.Repositories, r.Name)
+		// A run from before the schedule began is no success of the schedule.
+		hasRun := r.LastRun.Schedule == x.ID || !r.LastRun.Time.Before(x.Done) ||
+			slices.ContainsFunc(volumes, func(v catalog.Volume) bool { return r.Last[v.ID].Schedule == x.ID })
+		if hasRun && r.LastRun.Time.After(d.LastRun) {
 			d.LastRun = r.LastRun.Time
 		}
 		_, fails := JobFailure(st, r)

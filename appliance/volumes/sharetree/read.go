@@ -40,7 +40,7 @@ func (r *imageReader) ReadAt(b []byte, off int64) (int, error) {
 }
 
 // readImage reads the image of the file tree in a share's snapshot of size bytes.
-func (s *Stager) readImage(read filetree.ReadFunc, at *catalog.TreeImageLocation, size int64) ([]byte, error) {
+func readImage(read filetree.ReadFunc, at *catalog.TreeImageLocation, size int64) ([]byte, error) {
 	parts, err := filetree.LocateImage(at.Parts, read)
 	isOutside := slices.ContainsFunc(parts, func(p filetree.Span) bool { return p.Vol+p.Len > size })
 
@@ -51,13 +51,6 @@ func (s *Stager) readImage(read filetree.ReadFunc, at *catalog.TreeImageLocation
 		return nil, err
 	case parts.Size() > maxTreeImage: // The catalog has no such tree, so it can only come from another site.
 		return nil, fault.Because(catalog.ErrBadCut, "the primary has sent a file tree of %d bytes", parts.Size())
-	}
-
-	// A node of an earlier release could not promote a recovery point whose image has an index.
-	if !slices.Equal(parts, at.Parts) {
-		if err := s.cfg.Cluster.State().MayWrite(catalog.ImageIndexSince); err != nil {
-			return nil, fmt.Errorf("the file tree of a fragmented share: %w", err)
-		}
 	}
 
 	image := make([]byte, parts.Size())
@@ -90,7 +83,7 @@ func bufferedReads(ctx context.Context, read func(context.Context, []byte, int64
 // is catalog.ErrBadCut.
 func (s *Stager) Read(ctx context.Context, read func(context.Context, []byte, int64) error,
 	at *catalog.TreeImageLocation, size int64) (t *filetree.Tree, err error) {
-	image, err := s.readImage(bufferedReads(ctx, read), at, size)
+	image, err := readImage(bufferedReads(ctx, read), at, size)
 	if err != nil {
 		return nil, err
 	}

@@ -19,15 +19,24 @@ const logRetryDelay = 10 * time.Second
 func (s *Table) openOrMakeLog() error {
 	switch state := s.log.state.Load(); {
 	case state == logUnread:
-		if _, isIntact := s.readLog(); isIntact {
-			return nil
+		isUsable := s.areHintsDurable || !s.hasHints() // Otherwise its replay has failed.
+		if _, isIntact := s.readLog(); !isIntact || !isUsable {
+			return s.removeLog()
 		}
 
-		return s.removeLog()
+		if s.isInherited {
+			_ = s.Sync() // A failure disables the file.
+		} else {
+			s.checkpointLog(s.beginCheckpoint()) // Without hints, the file durably has all former records.
+		}
+
+		return nil
 	case state != logAbsent || !s.isLogDue():
 		return nil
 	case s.hasHints() && !s.areHintsDurable: // The next process would take them for durable ones.
+		s.log.mu.Lock()
 		s.log.retryAt = time.Now().Add(logRetryDelay)
+		s.log.mu.Unlock()
 
 		return nil
 	}
@@ -36,7 +45,14 @@ func (s *Table) openOrMakeLog() error {
 }
 
 func (s *Table) isLogDue() bool {
-	return s.log.host.Wants != nil && s.log.host.Wants() && time.Now().After(s.log.retryAt)
+	if s.log.host.Wants == nil || !s.log.host.Wants() {
+		return false
+	}
+
+	s.log.mu.Lock()
+	defer s.log.mu.Unlock()
+
+	return time.Now().After(s.log.retryAt)
 }
 
 func (s *Table) mustRemoveLog() bool { return s.disabled.Load() || s.log.host.Forbids() }

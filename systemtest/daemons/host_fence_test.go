@@ -52,13 +52,15 @@ func TestHostThatRanThroughARollbackMustOpenItsDiskAgain(t *testing.T) {
 		t.Helper()
 
 		for _, d := range fenced {
-			if d.site = c.For(t); d.write(3) || d.reads(1) {
+			d.site = c.For(t)
+			if d.write(3) || d.reads(1) {
 				t.Errorf("expected no I/O of %s at LUN %d", d.name, d.lun)
 			}
 		}
 
 		for _, d := range usable {
-			if d.site = c.For(t); !d.reads(1) {
+			d.site = c.For(t)
+			if !d.reads(1) {
 				t.Errorf("expected %s to read the first content of LUN %d", d.name, d.lun)
 			}
 		}

@@ -59,7 +59,8 @@ ln -sf /dev/$d /dev/%s && test -b /dev/%[2]s`, i+1, name))
 		}
 	}
 
-	m.run(time.Minute, "echo InitiatorName=%s >/etc/iscsi/initiatorname.iscsi; modprobe -a iscsi_tcp sd_mod; iscsid", iqn)
+	m.run(time.Minute, "echo InitiatorName=%s >/etc/iscsi/initiatorname.iscsi", iqn)
+	m.run(time.Minute, "modprobe -a iscsi_tcp sd_mod; iscsid")
 	logIn()
 	m.run(time.Minute, "mkfs.ext4 -q /dev/back && mount /dev/back /mnt && echo monday >/mnt/day && sync")
 

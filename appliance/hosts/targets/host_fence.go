@@ -73,8 +73,8 @@ func (r *Registry) updateChecks(s *session) {
 	}
 }
 
-// isPassed reports whether the catalog has made the check of a mapped LUN needless. A random ISID stays checked, because
-// another process may have opened the LUN. The caller holds Registry.mu.
+// isPassed reports whether the catalog has made the check of a mapped LUN needless. A random ISID stays checked,
+// because another process may have opened the LUN. The caller holds Registry.mu.
 func (s *session) isPassed(c *diskCheck, u *unit) bool {
 	openers, mustOpen := s.view.openersOf(u, s.login)
 

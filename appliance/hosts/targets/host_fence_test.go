@@ -54,7 +54,7 @@ func (x *fencedMap) apply() {
 	}
 }
 
-func (x *fencedMap) goBack(initiators ...string) {
+func (x *fencedMap) rollBack(initiators ...string) {
 	u := &x.units[0]
 	u.Index++
 	u.Fence = Fence{Index: u.Index, Initiators: initiators}
@@ -115,7 +115,7 @@ func (s *fencedSession) expect(canRead bool, when string) {
 	}
 }
 
-func TestOnlyANewSessionOpensAMappedLUNWhoseContentWentBack(t *testing.T) {
+func TestOnlyANewSessionOpensAMappedLUNAfterARollback(t *testing.T) {
 	for name, c := range map[string]struct {
 		isid      iscsi.ISID
 		expStatSN uint32
@@ -131,7 +131,7 @@ func TestOnlyANewSessionOpensAMappedLUNWhoseContentWentBack(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			x := newFencedMap(t)
-			x.goBack("iqn.h")
+			x.rollBack("iqn.h")
 
 			s := x.login(c.isid, c.expStatSN)
 			s.send(1, c.first, nil)
@@ -159,7 +159,7 @@ func TestOpenSessionIsBarredAtEachStepBack(t *testing.T) {
 			s.send(1, standardInquiry(), nil)
 			s.expect(true, "before the step")
 
-			if s.send(1, readBlock(), func() { x.goBack("iqn.h") }) == 0 {
+			if s.send(1, readBlock(), func() { x.rollBack("iqn.h") }) == 0 {
 				t.Error("expected a command that has arrived before the step to fail")
 			}
 
@@ -174,13 +174,13 @@ func TestHostThatNeverHadTheVolumeIsNotBarred(t *testing.T) {
 	x := newFencedMap(t)
 	s := x.login(linuxPort(1), 90)
 
-	x.goBack("iqn.other")
+	x.rollBack("iqn.other")
 	s.expect(true, "after the step")
 }
 
 func TestNodeThatMayLagNeitherBarsForGoodNorEndsTheSession(t *testing.T) {
 	x := newFencedMap(t)
-	x.goBack("iqn.h")
+	x.rollBack("iqn.h")
 	x.isCurrent = false
 
 	s := x.login(linuxPort(1), 90)

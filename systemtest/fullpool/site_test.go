@@ -36,7 +36,7 @@ func newSite(t *testing.T, options agedsite.Options) *site {
 	for _, node := range storageNodes {
 		s.sizes[node] = s.PoolSize(node)
 	}
-	s.waitPercent("the space of the archive", 40)
+	s.waitPercent("the space of the archive", 45)
 
 	return s
 }

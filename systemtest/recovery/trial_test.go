@@ -90,7 +90,7 @@ func (r *trial) adminInBackground(format string, args ...any) {
 // makeFreeSpace is for procedures that would bring the fuller pool to its reserve, and so cost scheduled snapshots.
 func (r *trial) makeFreeSpace() {
 	r.T.Helper()
-	r.Must(r.Discard(agedsite.ArchiveVolume, 32*agedsite.MiB, 8*agedsite.MiB))
+	r.Must(r.Discard(agedsite.ArchiveVolume, 32*agedsite.MiB, 16*agedsite.MiB))
 }
 
 // missedBytes is how much writeOn changes at the beginning of the archive.

@@ -128,6 +128,7 @@ const siteTable = (s, steps) => table('What is restored', ['Name', 'Kind', 'Size
  * @param {SiteRestore} site
  */
 function runChoice(site) {
+  /** @type {import('./guide.js').Option} */
   const earlier = site.together_run
     ? { choices: { point: site.together_run }, title: 'One point in time', detail: `${site.together_run}, up to a day older` }
     : { choices: { other: '1' }, title: 'An earlier run', detail: 'Choose it from the list.' }

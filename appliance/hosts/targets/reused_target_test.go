@@ -37,7 +37,7 @@ func (x *reusedTarget) restart(e Export) {
 	x.r = newRegistry(new(true))
 	x.r.cfg.Current = func() bool { return x.isCurrent }
 	x.r.cfg.Stale = func(target.Login, error) {}
-	x.r.cfg.Record = func(_ ids.Volume, o Opener, done func(error)) {
+	x.r.cfg.Record = func(_ ids.Volume, _ uint64, o Opener, done func(error)) {
 		x.pending = append(x.pending, func(err error) {
 			if err == nil {
 				x.export.Openers = append(x.export.Openers, o)
@@ -218,5 +218,19 @@ func TestCutOff(t *testing.T) {
 		if !x.gets(isid, 100, io.EOF) {
 			t.Errorf("%x is refused after a failover", isid)
 		}
+	}
+}
+
+func TestHostWithTheFormerDiskCannotResetTheTarget(t *testing.T) {
+	s, err := newReusedTarget(t, true).login(linuxPort(1), 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	s.send(readBlock())
+	<-s.answers
+
+	if got, _, _ := s.Manage(target.Management{Function: target.TargetWarmReset}); got != target.LUNDoesNotExist {
+		t.Errorf("expected that the LUN does not exist, got %v", got)
 	}
 }

@@ -98,6 +98,8 @@ type Ref struct {
 type File struct {
 	Ref  Ref       `json:"Ref"`
 	Attr nfs3.Attr `json:"Attr"`
+	// IsUncertain says that the file may have bytes of another one, so that reading or writing it gives nfs3.ErrIO.
+	IsUncertain bool `json:"-"`
 }
 
 // Caller identifies a modifying NFS call, so that it is executed only once. Calls with the same Client, XID and Sum are

@@ -134,6 +134,10 @@ func (s *State) changeTree(b ChangeTree) (Result, error) {
 			if err := s.MayWrite(ReplyExpirySince); err != nil {
 				return Result{}, fmt.Errorf("the expiry of replies: %w", err)
 			}
+		case o.Kind == filetree.Accept:
+			if err := s.MayWrite(UncertainFilesSince); err != nil {
+				return Result{}, fmt.Errorf("accepting a file: %w", err)
+			}
 		case len(o.Name2) > filetree.OldTarget:
 			if err := s.MayWrite(LongLinksSince); err != nil {
 				return Result{}, fmt.Errorf("a symbolic link of %d bytes: %w", len(o.Name2), err)

@@ -36,6 +36,11 @@ func (s *State) installStagedTree(v *Volume, ref StagedTreeRef) error {
 		return invalid("%s: the file tree is corrupt, or larger than the volume", v.Name)
 	}
 
+	// The tree may come from another site. Nodes of an earlier release cannot read it, and refuse the command, too.
+	if err := s.MayWrite(UncertainFilesSince); err != nil && t.UncertainCount() > 0 {
+		return fmt.Errorf("the uncertain files of %s: %w", v.Name, err)
+	}
+
 	t = t.WithNewRootCtime(s.newestTreeImageTime(v.ID))
 
 	// The share's earlier snapshots are of another history, whose files may differ in spite of equal times.

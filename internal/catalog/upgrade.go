@@ -159,6 +159,9 @@ func minVersion(b Body, since int) int {
 		if b.FormerLineage || b.KeepContent {
 			since = max(since, RejoinSince)
 		}
+		if b.Proof.Clock != 0 || b.Proof.Files != nil {
+			since = max(since, UncertainFilesSince)
+		}
 	case BeginCopy:
 		if b.Rejoins {
 			since = max(since, RejoinSince)

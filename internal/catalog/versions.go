@@ -345,10 +345,12 @@ const (
 	RoomsSince = 26
 )
 
-// Version 27 (release 0.7.0) makes the checksum of a write as durable as the write.
+// Version 27 (release 0.7.0) makes the checksum of a write as durable as the write, and holds uncertain files back.
 const (
 	// From DurableChecksumsSince on, replicas keep a checksum log, and the checksums of blocks are hashes.
 	DurableChecksumsSince = 27
 	// From mountGuardSince on, new volumes get Volume.GuardsMounts.
 	mountGuardSince = 27
+	// From UncertainFilesSince on, ForceVolume marks the files of a share that its Proof lacks as uncertain.
+	UncertainFilesSince = 27
 )

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
@@ -44,6 +46,9 @@ type ForceVolume struct {
 	FormerLineage bool `json:"FormerLineage,omitempty"`
 	// KeepContent gives up the rollback or restore of a Foreign volume, which the former cluster may have finished.
 	KeepContent bool `json:"KeepContent,omitempty"`
+	// Proof names the files of a share that have only their own bytes in the replica. All others become uncertain. It
+	// is zero, and no file becomes uncertain, until the upgrade to UncertainFilesSince is finished.
+	Proof filetree.Proof `json:"Proof,omitzero"`
 }
 
 // BeginCopy records that a resync is about to write to the replica in a pool. From then on the replica is inconsistent:
@@ -201,6 +206,12 @@ func (s *State) forceVolume(b ForceVolume) (Result, error) {
 	}
 	s.endOutcomes(v.ID) // they describe writes that may be lost
 	if t := s.Trees[v.ID]; t != nil {
+		if !b.Proof.Fits(t) {
+			return Result{}, fault.Because(ErrInUse, "the files of %s have changed since they were compared", v.Name)
+		}
+		if v.Rollback == nil && s.MayWrite(UncertainFilesSince) == nil { // a rollback writes what its tree needs
+			t = t.WithUncertainFiles(b.Proof)
+		}
 		t = t.WithUntrustedFreeSpace(beyond) // the replica may also lack the zeros that were written to free space
 		if s.MayWrite(ShareSnapshotsSince) == nil {
 			v.Forced, t = s.Index, t.WithNewRootCtime(s.newestTreeImageTime(v.ID))

@@ -135,10 +135,10 @@ func (t *Tree) checkNames() error {
 			return inconsistency("directory %d does not hang from the root", ino)
 		}
 	}
-	for _, m := range []*bmap[number, struct{}]{&t.orphans, &t.marks} {
+	for _, m := range []*bmap[number, struct{}]{&t.orphans, &t.marks, &t.uncertain} {
 		for ino := range mapAll(m) {
 			if n, ok := t.Inode(uint64(ino)); !ok || n.Type != Regular {
-				return inconsistency("%d is an orphan or marked, and no file", ino)
+				return inconsistency("%d is an orphan, marked or uncertain, and no file", ino)
 			}
 		}
 	}

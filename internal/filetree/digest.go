@@ -26,6 +26,7 @@ func (t *Tree) HashItems(visit func(ino, hash uint64) error) error {
 	for _, space := range []*spaceSet{&t.free, &t.ahead, &t.freed} {
 		hashMap(h, &space.m, spaceForm(), func(number, int64) uint64 { return NoFile })
 	}
+	hashMap(h, &t.uncertain, setForm(), fileOfKey)
 
 	return h.err
 }

@@ -62,6 +62,8 @@ const (
 	PunchHoles
 	// ExpireReplies drops the recorded replies whose numbers are at most Aux (Tree.ReplyNumbers).
 	ExpireReplies
+	// Accept ends the uncertainty of the file Ino, if it is uncertain, and then sets its ctime.
+	Accept
 
 	kindEnd
 )

@@ -114,6 +114,8 @@ func (t *Tree) applyOp(o *Op, r *Result, limitsSubdirs bool) {
 		t.release(o, r)
 	case ExpireReplies:
 		t.expireReplies(o)
+	case Accept:
+		t.accept(o)
 	default:
 		r.Status = ServerFault
 	}

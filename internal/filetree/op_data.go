@@ -138,6 +138,9 @@ func (t *Tree) freeTail(ino uint64, off int64, n int64) bool {
 	for done := int64(0); ; done++ {
 		k, x, ok := mapFloor(&t.extents, extentKey{ino, MaxFile})
 		if !ok || k.ino != ino || k.off+x.len <= off {
+			if node.Used == 0 {
+				t.endUncertainty(ino)
+			}
 			t.putInode(ino, node)
 			return true
 		}

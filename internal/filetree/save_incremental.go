@@ -209,8 +209,11 @@ func openMap[K ordered[K], V any](s *scanner, in *File, check bool, m *bmap[K, V
 	return rootOf(m).loadBranches(check)
 }
 
-// savedVersion is the first byte of the result of SaveTo.
-const savedVersion = 1
+// These are the first byte of the result of SaveTo. Only a tree with uncertain files has the second version.
+const (
+	savedVersion          = 1
+	savedUncertainVersion = 2
+)
 
 // SaveTo saves the parts of the tree that are not in the writer's file. It returns the description that OpenTree
 // needs, and how many bytes of the file the tree uses.
@@ -235,13 +238,19 @@ func (t *Tree) SaveTo(w *Writer) (head []byte, live int64, err error) {
 			return nil, 0, fmt.Errorf("writing a file tree: %w", err)
 		}
 	}
+	if t.uncertain.n > 0 {
+		b[0] = savedUncertainVersion
+		if b, err = putMap(b, w, &live, &t.uncertain, setForm()); err != nil {
+			return nil, 0, fmt.Errorf("writing a file tree: %w", err)
+		}
+	}
 	return b, live, nil
 }
 
 // OpenTree returns a tree that SaveTo has saved. Its leaves stay on disk until they are used. If the parameter check is
 // true, all leaves are read once to verify their CRCs. It returns ErrSnapshot for corrupt data, and errors of the file.
 func OpenTree(in *File, head []byte, check bool) (*Tree, error) {
-	if len(head) == 0 || head[0] != savedVersion {
+	if len(head) == 0 || head[0] != savedVersion && head[0] != savedUncertainVersion {
 		return nil, fmt.Errorf("%w: the tree was saved by a version that this program does not know", ErrSnapshot)
 	}
 	s := &scanner{b: head[1:]}
@@ -266,6 +275,11 @@ func OpenTree(in *File, head []byte, check bool) (*Tree, error) {
 			return nil, fmt.Errorf("%w: %w", ErrSnapshot, err)
 		}
 	}
+	if head[0] == savedUncertainVersion {
+		if err := openMap(s, in, check, &t.uncertain, setForm()); err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrSnapshot, err)
+		}
+	}
 	if len(s.b) != 0 || t.gen == 0 || t.next <= Root || t.order.n != t.replies.n {
 		return nil, fmt.Errorf("%w: its numbers contradict each other", ErrSnapshot)
 	}
@@ -279,7 +293,8 @@ func (t *Tree) Evict(excess *int64) (kept int64) {
 	return mapEvict(&t.inodes, excess) + mapEvict(&t.texts, excess) + mapEvict(&t.entries, excess) +
 		mapEvict(&t.extents, excess) + mapEvict(&t.orphans, excess) + mapEvict(&t.marks, excess) +
 		mapEvict(&t.locks, excess) + mapEvict(&t.replies, excess) + mapEvict(&t.order, excess) +
-		mapEvict(&t.free.m, excess) + mapEvict(&t.ahead.m, excess) + mapEvict(&t.freed.m, excess)
+		mapEvict(&t.free.m, excess) + mapEvict(&t.ahead.m, excess) + mapEvict(&t.freed.m, excess) +
+		mapEvict(&t.uncertain, excess)
 }
 
 func mapEvict[K ordered[K], V any](m *bmap[K, V], excess *int64) int64 {

@@ -14,10 +14,12 @@ import (
 // A snapshot in this file is the serialization of a whole tree, and not a snapshot of a volume. It begins with
 // "PMSTREE" and the version 3 (8 bytes), followed by varints (op_codec.go). It ends with the CRC-32C of everything
 // before (4 bytes, big endian): FORMATS.md. Version 1 has no locks, and version 2 has locks without NSM state numbers.
+// Only a tree with uncertain files has version 4, so that earlier releases can read all others.
 const (
-	snapshotMagic   = "PMSTREE"
-	snapshotVersion = 3
-	snapshotHead    = len(snapshotMagic) + 1
+	snapshotMagic    = "PMSTREE"
+	snapshotVersion  = 3
+	uncertainVersion = 4
+	snapshotHead     = len(snapshotMagic) + 1
 )
 
 // saver writes the serialization of a tree, and computes its CRC. The bufio.Writer remembers the first error.
@@ -68,7 +70,11 @@ func (t *Tree) putReplies(s *saver) {
 // Save serializes the whole tree to w, in the format that Read reads. Leaves that are only on disk stay there.
 func (t *Tree) Save(w io.Writer) error {
 	s := &saver{w: bufio.NewWriterSize(w, 64<<10), sum: crc32.New(castagnoli())}
-	s.put(append([]byte(snapshotMagic), snapshotVersion))
+	version := byte(snapshotVersion)
+	if t.uncertain.n > 0 {
+		version = uncertainVersion
+	}
+	s.put(append([]byte(snapshotMagic), version))
 	s.uints(uint64(t.size), uint64(t.gen), t.next, uint64(t.clock), uint64(t.ceil), t.seq)
 	put(s, &t.inodes, inodeForm())
 	put(s, &t.texts, textForm())
@@ -81,6 +87,9 @@ func (t *Tree) Save(w io.Writer) error {
 		put(s, &sp.m, spaceForm())
 	}
 	put(s, &t.locks, lockForm())
+	if version == uncertainVersion {
+		put(s, &t.uncertain, setForm())
+	}
 	s.w.Write(binary.BigEndian.AppendUint32(nil, s.sum.Sum32()))
 	if err := s.w.Flush(); err != nil {
 		return fmt.Errorf("writing a file tree: %w", err)

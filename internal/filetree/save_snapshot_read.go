@@ -80,7 +80,7 @@ func (in *treeReader) stop(err error) {
 func (in *treeReader) readTree() {
 	head := in.bytes(snapshotHead)
 	version := head[len(snapshotMagic)]
-	if string(head[:len(snapshotMagic)]) != snapshotMagic || version == 0 || version > snapshotVersion {
+	if string(head[:len(snapshotMagic)]) != snapshotMagic || version == 0 || version > uncertainVersion {
 		in.stop(fmt.Errorf("%w: it does not begin like one, or has another version", ErrSnapshot))
 	}
 	t := in.tree
@@ -104,6 +104,9 @@ func (in *treeReader) readTree() {
 			t.meta += metaLocks(locks)
 			return ino, locks
 		})
+	}
+	if version == uncertainVersion {
+		readMap(in, &t.uncertain, setForm(), func(struct{}) { t.meta += 8 })
 	}
 }
 

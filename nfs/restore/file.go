@@ -104,11 +104,12 @@ func (r *restoreRun) restoreHardLinked(ctx context.Context, p destination, old n
 // The result is the file that has the name afterwards. In a dry run the result is the zero Ref if that file would have
 // to be created.
 func (r *restoreRun) restoreFile(ctx context.Context, p destination, old nfs.File, now *nfs.File) (nfs.Ref, error) {
-	if now != nil && now.Ref == r.LiveRef(old.Ref) && now.Attr.Ctime == old.Attr.Ctime {
+	mayBeSame := now != nil && !now.IsUncertain
+	if mayBeSame && now.Ref == r.LiveRef(old.Ref) && now.Attr.Ctime == old.Attr.Ctime {
 		r.count(func(n *Report) { n.Same++ })
 		return now.Ref, nil
 	}
-	if now != nil {
+	if mayBeSame {
 		same, err := r.isSame(ctx, old, *now)
 		if err != nil {
 			return nfs.Ref{}, err
@@ -169,7 +170,7 @@ func (r *restoreRun) replace(ctx context.Context, p destination, old nfs.File, n
 		return nfs.Ref{}, nil
 	}
 	at := p.temporary(old.Ref)
-	if !r.resumesTemporary(old) {
+	if left, _ := r.lookUp(at); !r.resumesTemporary(old) || left != nil && left.IsUncertain {
 		if err := r.removeTemporary(ctx, at); err != nil {
 			return nfs.Ref{}, err
 		}

@@ -94,7 +94,8 @@ func (s *Share) fileWithAttr(ino uint64, n filetree.Inode) nfs.File {
 		}
 		a = storedAttr(ino, n)
 	}
-	return nfs.File{Ref: nfs.Ref{Ino: ino, Gen: n.Gen}, Attr: *a}
+	t := s.cfg.Catalog.Tree()
+	return nfs.File{Ref: nfs.Ref{Ino: ino, Gen: n.Gen}, Attr: *a, IsUncertain: t != nil && t.IsUncertain(ino)}
 }
 
 // Root implements nfs.Share. It returns the share's root directory.
@@ -121,7 +122,7 @@ func (s *Share) Peek(r nfs.Ref) (nfs.File, error) {
 	if a == nil { // It was removed just now.
 		return nfs.File{}, nfs3.ErrStale
 	}
-	return nfs.File{Ref: r, Attr: *a}, nil
+	return nfs.File{Ref: r, Attr: *a, IsUncertain: t.IsUncertain(r.Ino)}, nil
 }
 
 // PeekName implements nfs.Share. It looks up a name in this node's copy of the tree, without calling Confirm.

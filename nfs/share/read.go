@@ -85,7 +85,7 @@ func (s *Share) read(ctx context.Context, r nfs.Ref, off uint64, into *readBuffe
 	if err != nil {
 		return nfs.ReadResult{}, err
 	}
-	n, err := regularInode(t, r)
+	n, err := certainInode(t, r)
 	if err != nil {
 		return nfs.ReadResult{}, s.afterConfirm(ctx, err)
 	}

@@ -94,7 +94,7 @@ func (p *SnapshotFiles) file(ino uint64, n filetree.Inode) nfs.File {
 	if p.cfg.UnreliableTimes && n.Type == filetree.Regular {
 		a.Ctime = timeOf(p.cfg.Time.UnixNano())
 	}
-	return nfs.File{Ref: nfs.Ref{Ino: a.Fileid, Gen: n.Gen}, Attr: *a}
+	return nfs.File{Ref: nfs.Ref{Ino: a.Fileid, Gen: n.Gen}, Attr: *a, IsUncertain: p.tree.IsUncertain(ino)}
 }
 
 // readTree calls the function ask, which looks up at most n files in the tree. If a part of the tree could not be read

@@ -16,7 +16,7 @@ func (p *SnapshotFiles) Read(ctx context.Context, r nfs.Ref, off uint64, b []byt
 	var all []segment
 	count := 0
 	if err := p.readTree(2, func(t *filetree.Tree) (err error) {
-		if n, err = regularInode(t, p.LiveRef(r)); err != nil {
+		if n, err = certainInode(t, p.LiveRef(r)); err != nil {
 			return err
 		}
 		if off < uint64(n.Size) {

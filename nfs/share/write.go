@@ -70,7 +70,7 @@ func (s *Share) mayWrite(ctx context.Context, f *fileState, r nfs.Ref, end int64
 	if err != nil {
 		return err
 	}
-	n, err := regularInode(t, r)
+	n, err := certainInode(t, r)
 	if err != nil {
 		return err
 	}

@@ -121,10 +121,14 @@ func (f snapshotFile) Data(_ context.Context, off, end int64, fn func(block.Exte
 	return nil
 }
 
-// ReadAt fills b with the file's bytes at off. The offset and the length need not be aligned.
+// ReadAt fills b with the file's bytes at off. The offset and the length need not be aligned. The data of an
+// uncertain file is unreadable, so that no backup passes it off as the file's.
 func (f snapshotFile) ReadAt(ctx context.Context, b []byte, off int64) error {
 	clear(b)
 	for x, err := range f.extents(off, off+int64(len(b))) {
+		if err == nil && f.IsUncertain {
+			err = block.ErrMedium
+		}
 		if err == nil {
 			err = f.in.read(ctx, b[x.File-off:][:x.Len], x.Vol)
 		}

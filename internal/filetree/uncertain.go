@@ -1,0 +1,136 @@
+package filetree
+
+import "iter"
+
+// A file is uncertain if the volume may have another file's bytes in its extents. See "A tree and a replica of
+// different times" in nfs/share/DESIGN.md.
+
+// evictAfter is how many extents Prove compares before it evicts the leaves of the saved tree.
+const evictAfter = 1 << 16
+
+// Proof says which files of a tree have only their own bytes in a replica. The zero value proves none.
+type Proof struct {
+	Clock int64 `json:"Clock"` // Latest of that tree
+	// Files has a bit for each inode with a name, in the order of their numbers. It is set if the file is proved.
+	Files []byte `json:"Files"`
+}
+
+// Fits tells whether the proof holds for a tree. Each operation that adds an extent, or adds or removes a file,
+// advances the tree's clock.
+func (p Proof) Fits(t *Tree) bool { return len(p.Files) == 0 || p.Clock == t.clock }
+
+// namedInodes yields the numbers of the inodes that are no orphans, with their positions in Proof.Files.
+func (t *Tree) namedInodes() iter.Seq2[int, uint64] {
+	return func(yield func(int, uint64) bool) {
+		position := 0
+		for ino, n := range mapAll(&t.inodes) {
+			if n.Nlink == 0 {
+				continue
+			}
+			if !yield(position, uint64(ino)) {
+				return
+			}
+			position++
+		}
+	}
+}
+
+// Prove compares the tree with a saved one that describes a replica, except in the ranges for which mayBeReused is
+// true. Either tree may be the older one. The caller has to check saved.Err afterwards.
+func (t *Tree) Prove(saved *Tree, mayBeReused func(off, n int64) bool) Proof {
+	unproved := map[uint64]bool{}
+	compared := 0
+
+	for k, x := range mapAll(&t.extents) {
+		if unproved[k.ino] {
+			continue
+		}
+		if !t.hasSameFile(saved, k.ino) || !saved.hasSpan(k.ino, Span{k.off, x.vol, x.len}) ||
+			mayBeReused(x.vol, x.len) {
+			unproved[k.ino] = true
+		}
+
+		compared++
+		if compared%evictAfter == 0 {
+			saved.Evict(nil)
+		}
+	}
+
+	p := Proof{Clock: t.clock, Files: make([]byte, (t.inodes.n+7)/8)}
+	for i, ino := range t.namedInodes() {
+		if !unproved[ino] {
+			p.Files[i/8] |= 1 << (i % 8)
+		}
+	}
+
+	return p
+}
+
+// hasSameFile tells whether the saved tree has a file, is certain of it, and lets the same users read it.
+func (t *Tree) hasSameFile(saved *Tree, ino uint64) bool {
+	a, _ := t.Inode(ino)
+	b, exists := saved.Inode(ino)
+
+	return exists && a.Gen == b.Gen && a.UID == b.UID && a.GID == b.GID && a.Mode == b.Mode && !saved.IsUncertain(ino)
+}
+
+// hasSpan tells whether a file has these blocks of the volume at this offset. One extent must have them all, because
+// adjacent extents are always merged.
+func (t *Tree) hasSpan(ino uint64, p Span) bool { return t.areMapped(ino, []Span{p}) }
+
+// WithUncertainFiles returns a copy of the tree in which all files with extents that the proof lacks are uncertain,
+// too. The proof must fit the tree.
+func (t *Tree) WithUncertainFiles(p Proof) *Tree {
+	n := *t
+	n.by = new(edit)
+
+	for i, ino := range t.namedInodes() {
+		isProved := i/8 < len(p.Files) && p.Files[i/8]&(1<<(i%8)) != 0
+		if isProved || t.MappedEnd(ino) == 0 || t.IsUncertain(ino) {
+			continue
+		}
+
+		mapSet(&n.uncertain, n.by, number(ino), struct{}{})
+		n.meta += 8
+	}
+
+	n.by = nil
+
+	return &n
+}
+
+// IsUncertain tells whether a file may have bytes of another one. Nobody may read or write such a file.
+func (t *Tree) IsUncertain(ino uint64) bool {
+	_, is := mapGet(&t.uncertain, number(ino))
+	return is
+}
+
+// UncertainCount returns the number of uncertain files.
+func (t *Tree) UncertainCount() int { return t.uncertain.n }
+
+// UncertainFiles returns the inode numbers of the uncertain files.
+func (t *Tree) UncertainFiles() (all []uint64) {
+	for ino := range mapAll(&t.uncertain) {
+		all = append(all, uint64(ino))
+	}
+
+	return all
+}
+
+func (t *Tree) endUncertainty(ino uint64) {
+	if mapDelete(&t.uncertain, t.by, number(ino)) {
+		t.meta -= 8
+	}
+}
+
+// accept advances the file's ctime, so that a schedule does not skip the next snapshot as unchanged.
+func (t *Tree) accept(o *Op) {
+	if !t.IsUncertain(o.Ino) {
+		return
+	}
+
+	n, _ := t.Inode(o.Ino)
+	n.Ctime = t.now(o)
+	t.putInode(o.Ino, n)
+	t.endUncertainty(o.Ino)
+}

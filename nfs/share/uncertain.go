@@ -1,0 +1,39 @@
+package share
+
+import (
+	"context"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/filetree"
+	"github.com/pmsapp/pmsapp/internal/nfs3"
+	"github.com/pmsapp/pmsapp/nfs"
+)
+
+// certainInode returns the inode of a regular file whose data may be read or written. An uncertain file gives
+// nfs3.ErrIO.
+func certainInode(t *filetree.Tree, r nfs.Ref) (filetree.Inode, error) {
+	n, err := regularInode(t, r)
+	if err == nil && t.IsUncertain(r.Ino) {
+		return n, nfs3.ErrIO
+	}
+
+	return n, err
+}
+
+// Accept lets clients use uncertain files again, with whatever bytes they have.
+func (s *Share) Accept(ctx context.Context, inodes []uint64) error {
+	const perCommand = filetree.MaxOps / 4
+
+	for some := range slices.Chunk(inodes, perCommand) {
+		var ops []filetree.Op
+		for _, ino := range some {
+			ops = append(ops, filetree.Op{Kind: filetree.Accept, Ino: ino})
+		}
+
+		if _, err := s.commitOps(ctx, ops...); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}

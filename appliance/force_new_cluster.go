@@ -41,6 +41,6 @@ func (n *node) forceNewCluster(ctx context.Context) error {
 }
 
 func (n *node) adoptionLoops() []base.Loop {
-	return forcequorum.Adopter{Dir: n.cfg.State, Cluster: n.cluster, Force: n.controller.ForceVolume,
+	return forcequorum.Adopter{Dir: n.cfg.State, Cluster: n.cluster, Force: n.recoveryCalls().Force,
 		Log: n.log}.Loops()
 }

@@ -14,8 +14,11 @@ const readIndexMethod cluster.Method[struct{}, uint64] = "read-index"
 
 func (n *node) poolMetadataLoop() base.Loop {
 	return poolmeta.Loop(poolmeta.Config{Node: n.cfg.Name, Dirs: n.replicas.MetadataDirs, State: n.cluster.State,
-		CatchUp: n.catchUpWithLeader, Stopping: n.shutdown.begun, Log: n.log})
+		CatchUp: n.catchUpWithLeader, Stopping: n.shutdown.begun, Flusher: &n.poolCopies, Log: n.log})
 }
+
+// FlushPoolCopies implements admin.NodeControl.
+func (n *node) FlushPoolCopies(ctx context.Context) { n.poolCopies.Flush(ctx) }
 
 // catchUpWithLeader waits until this node's catalog has all that the leader had applied before the call.
 func (n *node) catchUpWithLeader(ctx context.Context) error {

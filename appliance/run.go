@@ -36,6 +36,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/nodes/systemd"
 	"github.com/pmsapp/pmsapp/appliance/nodes/timeouts"
 	"github.com/pmsapp/pmsapp/appliance/storage/diskencryption"
+	"github.com/pmsapp/pmsapp/appliance/storage/offline/poolmeta"
 	"github.com/pmsapp/pmsapp/appliance/storage/pools"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/container"
@@ -64,6 +65,7 @@ type node struct {
 	ioLoops      *ioloop.Group
 	replicas     *replica.Store
 	pools        *pools.Pools
+	poolCopies   poolmeta.Flusher // updates their copies of names and file trees
 	sockets      sockets
 
 	// The cluster that it belongs to, and what it serves to hosts and to other nodes:
@@ -229,6 +231,9 @@ func (n *node) run(ctx context.Context, reloads <-chan config.Reloadable) (err e
 	n.hooks.notifyChanged() // Extensions cancel their jobs, because an API request may be waiting for one.
 	stop, stopped := context.WithTimeout(context.Background(), 10*time.Second)
 	defer stopped()
+	if cause == nil {
+		n.poolCopies.Flush(stop) // while there still is a leader
+	}
 	// 1. Other nodes take over before this one stops serving. So hosts wait for milliseconds, and not until the others
 	//    have noticed the end.
 	if cause == nil && !n.isClusterShutdown() {

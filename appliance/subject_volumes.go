@@ -61,7 +61,8 @@ func (n *node) connectVolumes() {
 
 func (n *node) recoveryCalls() *recovery.Backend {
 	return &recovery.Backend{Finder: n.finder, Requests: n.requests, EventLog: n.events, LUNs: n.luns,
-		ShareAdmin: n.shareAdmin, Volumes: n.volumes, Storage: n.storage}
+		ShareAdmin: n.shareAdmin, Volumes: n.volumes, Storage: n.storage, Log: n.log,
+		MetadataDirs: n.replicas.MetadataDirs, CatchUp: n.catchUpWithLeader}
 }
 
 // checkedVolumes implements corruption.Replication.

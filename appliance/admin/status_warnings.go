@@ -35,6 +35,7 @@ func (b *Backend) warnings(f health.Facts) []warning.Warning {
 	f.Reported = slices.Concat(b.Schedules.Warnings(st), schedules.OverLimit(st), schedules.Paused(st, b.Time.Date()),
 		schedules.FailingFreezes(st), b.Monitor.ReceiverWarnings(), b.Monitor.HeartbeatWarnings(),
 		b.Hooks.warnings(st, b.Time.Date()), schedules.RewriteWarnings(st), schedules.LossWarnings(st),
-		shareadmin.ClockWarnings(st, b.Time.Date()), reductionWarnings(st, time.Now()))
+		shareadmin.ClockWarnings(st, b.Time.Date()), shareadmin.UncertainFileWarnings(st),
+		reductionWarnings(st, time.Now()))
 	return health.Warnings(f)
 }

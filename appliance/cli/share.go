@@ -26,6 +26,9 @@ type shareCmd struct {
 	Unlock   shareUnlockCmd   `cmd:"" help:"Free the locks of a host that is gone for good."`
 
 	ResetClock shareResetClockCmd `cmd:"" help:"Set the clock of a share back, if it dates its files in the future."`
+
+	UncertainFiles shareUncertainFilesCmd `cmd:"" help:"List the files that may have bytes of other files."`
+	AcceptFiles    shareAcceptFilesCmd    `cmd:"" help:"Let clients use uncertain files again, as they are."`
 }
 
 type shareListCmd struct{}

@@ -16,7 +16,7 @@ type volumeForceCmd struct {
 	Pool    string `help:"The pool on that node, if it has several replicas." placeholder:"PATH"`
 	Yes     bool   `help:"Do not ask for the volume's name, and go on even if hosts are logged in."`
 
-	Incomplete bool `help:"Accept a replica that was never in sync, is half resynced or is half rolled back: no copy of any one moment. After a restore of the catalog: one that another has on record as not in sync."`
+	Incomplete bool `help:"Accept a replica that was never in sync, is half resynced or is half rolled back: no copy of any one moment. After a restore of the catalog: one that another has on record as not in sync. Until an upgrade is finished: one with uncertain files, which are then served."`
 
 	KeepContent bool `help:"Give up the rollback or restore that a forced quorum has interrupted."`
 

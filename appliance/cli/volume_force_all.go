@@ -90,7 +90,7 @@ func describeForcedAll(f api.ForcedAll) string {
 
 	if slices.ContainsFunc(f.Agreed, func(v api.AgreedVolume) bool { return v.Share }) {
 		text.WriteString("Shares have the files that the survivor's catalog lists. If that lacks the last changes, " +
-			"newer files are gone, and older ones may contain their data.\n")
+			"newer files are gone, and older ones that may contain their data give I/O errors.\n")
 	}
 
 	if len(f.Left) == 0 {

@@ -42,6 +42,7 @@ func allStates() []troubled {
 				warning.TooManySnapshots{Snapshots: 30000, Schedules: []string{"a"}}),
 			warning.SchedulePaused.About(warning.Schedule("hourly"), warning.Pause{Last: s.Now}),
 			warning.ShareClock.About(warning.Volume("office"), warning.ShareDate{Date: s.Now.AddDate(10, 0, 0)}),
+			warning.UncertainFiles.About(warning.Volume("office"), warning.FileCount{Files: 3}),
 			warning.GuestNotFreezing.About(warning.Volume("vm1"),
 				warning.Guest{ID: "100", Name: "web", Why: "its guest agent does not answer"}),
 		}

@@ -1,5 +1,9 @@
 // Generated from the OpenAPI document, by TestPageHasTheTypesOfTheOpenAPIDocument in appliance/api.
 
+export interface AcceptFiles {
+  paths: string[]
+}
+
 export interface Access {
   expires?: string
   hosts?: string[]
@@ -2931,6 +2935,11 @@ export interface Tunables {
   profile?: string
   timeouts: Tunable[]
   version: number
+}
+
+export interface UncertainFiles {
+  count: number
+  paths: string[]
 }
 
 export interface UnlockShare {

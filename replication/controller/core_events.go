@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/mirror"
 	"github.com/pmsapp/pmsapp/replication/peer"
@@ -198,6 +199,8 @@ type (
 		KeepContent bool
 		// OnlyIfAgreed refuses the request with ErrUnusable unless AgreedReplica has no objection.
 		OnlyIfAgreed bool
+		// Proof is passed on in catalog.ForceVolume.
+		Proof filetree.Proof
 	}
 	// AddReplica adds a replica to a volume that is served here. If Instead is set, the replica on that node is
 	// removed when the new one is in sync. The Reply comes when the catalog lists the new replica. The data is copied

@@ -32,7 +32,7 @@ func (r *Controller) recordReuse(ctx context.Context, v catalog.Volume) {
 	for _, p := range v.InSync {
 		all.Go(func() {
 			if err := sendAndWait(ctx, sessions, p, record); err != nil {
-				r.log.Warn("a replica cannot record the rollback of its share; only pmsapp pool extract needs that",
+				r.log.Warn("a replica cannot record the rollback of its share; only a recovery needs that",
 					"volume", v.Name, "pool", p.Pool.String(), "err", err)
 			}
 		})

@@ -68,6 +68,9 @@ func (n *Store) fencePools(ctx context.Context, s *Session) error {
 	n.mu.Lock()
 	pools := slices.Clone(n.pools)
 	n.mu.Unlock()
+	for _, p := range pools {
+		p.metadata.fenced.Store(uint64(s.epoch))
+	}
 	written := n.cfg.Writes()
 	recorded := n.recordEpoch(ctx, s, pools, written)
 	if err := n.writeNodeRecord(s.epoch, recorded, written); err != nil {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/poolspace"
@@ -22,9 +23,10 @@ const (
 )
 
 // MetadataDir is the directory in which a pool keeps a copy of names and file trees, for the offline reader
-// (appliance/storage/offline/poolmeta). One goroutine at a time may use it.
+// and for volume force (appliance/storage/offline/poolmeta). One goroutine at a time may change it.
 type MetadataDir struct {
-	pool *pool
+	pool   *pool
+	fenced atomic.Uint64 // the epoch of the last leader that has fenced the pool since it was opened
 
 	mu     sync.Mutex // guards closed; held during I/O, and never by a command of a replica
 	closed bool
@@ -41,6 +43,9 @@ func (n *Store) MetadataDirs() (all []*MetadataDir) {
 
 // Pool returns the id of the pool.
 func (d *MetadataDir) Pool() ids.Pool { return d.pool.id }
+
+// FencedEpoch returns the epoch of the last leader that has fenced the pool since it was opened, or 0.
+func (d *MetadataDir) FencedEpoch() uint64 { return d.fenced.Load() }
 
 // Replicas describes the replicas in the pool.
 func (d *MetadataDir) Replicas() (all []peer.Spec) {

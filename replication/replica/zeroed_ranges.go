@@ -109,6 +109,29 @@ func (t *zeroedTracker) store(d *MetadataDir, v ids.Volume) error {
 	return errors.Join(err, notRemoved)
 }
 
+// ZeroedRanges returns the record of a share's replica. The result ok is false if there is no valid one.
+func (d *MetadataDir) ZeroedRanges(v ids.Volume) (z ZeroedRanges, ok bool) {
+	r := d.pool.find(v)
+	if r == nil {
+		return z, false
+	}
+
+	err := d.whileOpen(func() error {
+		t := r.zeroedTracker(d)
+		birth := r.birth()
+
+		t.mu.Lock()
+		defer t.mu.Unlock()
+
+		z, ok = t.record, t.mayBeValid && t.record.birth == birth
+		z.ranges = slices.Clone(z.ranges)
+
+		return nil
+	})
+
+	return z, ok && err == nil
+}
+
 // ZeroedWatch stands for the moment at which WatchZeroed was called.
 type ZeroedWatch struct {
 	// IsEmpty says that the replica had a valid record without any range.

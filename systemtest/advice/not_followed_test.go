@@ -106,6 +106,7 @@ func notFollowed() map[warning.Kind]string {
 		"disk-failing":        "TestADiskThatKeepsNeedingRepairsIsFailing in systemtest/daemons",
 		"credential-expiring": "TestATokenInUseWarnsOfItsExpiry in systemtest/daemons",
 		"share-clock":         "TestWrongClockLeavesNothingBehind in systemtest/admin",
+		"uncertain-files":     "TestNoWayBackInTimeServesAnotherFilesBytes in systemtest/admin",
 		"split-brain":         "TestSplitBrainOfBusySurvivorIsRescued in systemtest/admin",
 		"catalog-differs":     "TestTheCatalogOfTheOthersIsKept in systemtest/admin",
 		"leftover-replica":    "TestLeftoverReplicaIsListedAndDeleted in systemtest/admin",

@@ -172,7 +172,12 @@ func (r *trial) forceRecommended(volume string) {
 		return errors.Join(err, fmt.Errorf("the list is %+v", list))
 	})
 
-	r.admin("volume force %s --replica %s --yes", volume, node)
+	r.Run("volume force %s --replica %s --yes", volume, node)
+	if volume == agedsite.Share {
+		// workOn may have written this file just before a power cut. All other files have to be proved.
+		r.Run("share accept-files %s /meanwhile", volume)
+	}
+	r.step("the force of " + volume)
 }
 
 // expectRecovered expects a healthy site that serves everything, also from its trash, and has two copies of it.

@@ -189,11 +189,29 @@ func (s *site) restoreCatalog(file string) {
 	s.expectVersion(max(s.Version, catalog.Floor))
 
 	for _, volume := range slices.Concat(sorted(s.Volumes), sorted(s.Shares), []string{"idle"}) {
-		s.run("volume force %s --replica %s --yes", volume, node)
+		force := fmt.Sprintf("volume force %s --replica %s --yes", volume, node)
+		if _, isShare := s.Shares[volume]; isShare && s.Version < catalog.PoolMetadataSince {
+			s.expectUncertainFilesToBeRefused(force)
+			force += " --incomplete"
+		}
+
+		s.run("%s", force)
 	}
 
 	s.expectData("after a restore of the catalog")
 	s.expectVolume("idle", s.Idle)
+}
+
+// expectUncertainFilesToBeRefused runs a force of a share whose pool has no copy of its tree.
+func (s *site) expectUncertainFilesToBeRefused(force string) {
+	s.retry("the refusal of "+force, func(ctx context.Context) error {
+		out, err := s.command(ctx, s.Nodes[0], strings.Fields(force)...).CombinedOutput()
+		if err == nil || !strings.Contains(string(out), "may have bytes of other files") {
+			return fmt.Errorf("expected a refusal because of uncertain files, got %q", out)
+		}
+
+		return nil
+	})
 }
 
 // restoreRepository begins a new cluster from nothing but the repository and its passphrase, if the site has one.

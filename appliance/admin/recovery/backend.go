@@ -4,6 +4,9 @@
 package recovery
 
 import (
+	"context"
+	"log/slog"
+
 	"github.com/pmsapp/pmsapp/appliance/admin/luns"
 	"github.com/pmsapp/pmsapp/appliance/admin/shareadmin"
 	"github.com/pmsapp/pmsapp/appliance/base/events"
@@ -11,6 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/storage"
 	"github.com/pmsapp/pmsapp/appliance/volumes"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
+	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
 // Backend answers the REST calls that force, adopt and withdraw volumes. Its methods are safe for concurrent use.
@@ -22,4 +26,9 @@ type Backend struct {
 	ShareAdmin *shareadmin.Backend
 	Volumes    *volumes.Backend
 	Storage    *storage.Manager
+	Log        *slog.Logger
+
+	MetadataDirs func() []*replica.MetadataDir // of this node's pools
+	// CatchUp waits until this node's catalog has all that was committed before the call.
+	CatchUp func(context.Context) error
 }

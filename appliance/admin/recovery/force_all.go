@@ -85,13 +85,29 @@ func (b *Backend) verdicts(isWanted func(catalog.Volume) bool) (all []verdict) {
 
 // settledVerdicts is like verdicts, but gives the leader time to reach the nodes and to query their replicas.
 func (b *Backend) settledVerdicts(ctx context.Context, isWanted func(catalog.Volume) bool) (all []verdict) {
-	ctx, cancel := context.WithTimeout(ctx, settleLimit)
+	settling, cancel := context.WithTimeout(ctx, settleLimit)
 	defer cancel()
 
-	await.Every(ctx, retryPause, func() bool {
+	await.Every(settling, retryPause, func() bool {
 		all = b.verdicts(isWanted)
 		return !slices.ContainsFunc(all, func(v verdict) bool { return v.isPending })
 	})
+
+	if b.Cluster.State().MayWrite(catalog.UncertainFilesSince) == nil {
+		return all
+	}
+
+	// Only an admin may decide that uncertain files are served.
+	for i, v := range all {
+		if v.objection != "" {
+			continue
+		}
+
+		req := controller.ForceVolume{Volume: v.volume.ID, Node: v.chosen.Node, Pool: v.chosen.Pool}
+		if check, _ := b.checkFiles(ctx, req); check.isServed { // after an error the force fails, too
+			all[i].objection = controller.FileTreeOutdated
+		}
+	}
 
 	return all
 }
@@ -117,7 +133,7 @@ func (b *Backend) forceAgreed(ctx context.Context, request string, confirmed []s
 			isFinished = false
 			forces.Go(func() {
 				// The next round finds a volume whose force has failed, and the answer names it in the end.
-				_ = b.Controller.ForceVolume(ctx, controller.ForceVolume{Volume: v.volume.ID, Node: v.chosen.Node,
+				_ = b.Force(ctx, controller.ForceVolume{Volume: v.volume.ID, Node: v.chosen.Node,
 					Pool: v.chosen.Pool, Lineage: b.lineageOf(request + v.volume.ID.String()), OnlyIfAgreed: true})
 			})
 		}

@@ -9,4 +9,5 @@ func (b *Backend) Register(r *subject.Registry) {
 	b.registerLocks(r)
 	b.registerOwner(r)
 	b.registerRules(r)
+	b.registerUncertainFiles(r)
 }

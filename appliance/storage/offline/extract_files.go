@@ -287,7 +287,7 @@ func (w *fileWriter) writeRegular(e entry) error {
 }
 
 func (w *fileWriter) fillFile(f *os.File, e entry) error {
-	missing, isUncertain := e.Used, false
+	missing, isUncertain := e.Used, w.tree.IsUncertain(e.Ino)
 
 	for off := int64(0); ; {
 		list := w.tree.Extents(e.Ino, off, filetree.MaxFile, listBatch)

@@ -41,7 +41,7 @@ func (x *extraction) openTree() (shareTree, error) {
 	}
 
 	zeroed, isValid := x.replica.ZeroedRanges()
-	coversTree := isValid && !x.FormerTree && zeroed.Lineage == saved.Lineage && zeroed.Index <= saved.Index
+	coversTree := isValid && !x.FormerTree && saved.IsCoveredBy(zeroed)
 	mayBeReused := func(off, n int64) bool { return !coversTree || zeroed.Overlaps(off, n) }
 
 	return shareTree{tree, mayBeReused, f.Close}, nil

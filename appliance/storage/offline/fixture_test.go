@@ -77,7 +77,7 @@ func newNodeWithDevice(t testing.TB, size int64) *node {
 	return n
 }
 
-func (n *node) start() {
+func (n *node) startWithoutLeader() {
 	var err error
 	n.store, err = replica.OpenStore(replica.Config{Dir: n.dir, Cluster: n.state.Cluster,
 		Log:      slog.New(slog.DiscardHandler),
@@ -88,6 +88,13 @@ func (n *node) start() {
 	n.pool, err = n.store.AddPool(n.path, true)
 	check(n.t, err)
 
+	n.writer = poolmeta.NewWriter(n.store.MetadataDirs()[0], "node1", func() *catalog.State { return n.state })
+}
+
+func (n *node) start() {
+	n.startWithoutLeader()
+
+	var err error
 	n.session, err = n.store.Open(n.t.Context(), 1)
 	check(n.t, err)
 
@@ -95,8 +102,6 @@ func (n *node) start() {
 		report, err = n.session.Poll(n.t.Context())
 		check(n.t, err)
 	}
-
-	n.writer = poolmeta.NewWriter(n.store.MetadataDirs()[0], "node1", func() *catalog.State { return n.state })
 }
 
 func idOf(name string) (id ids.Volume) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base"
@@ -21,6 +22,8 @@ const (
 	catchUpTimeout = 2 * time.Second
 	// stopTimeout is how long the shutdown of the node waits for the last save.
 	stopTimeout = 3 * time.Second
+	// flushTimeout is how long Flush waits for the leader and the disks.
+	flushTimeout = 500 * time.Millisecond
 )
 
 // Config is what the loop needs of its node.
@@ -32,7 +35,38 @@ type Config struct {
 	CatchUp func(context.Context) error
 	// Stopping is closed when the node begins to stop, while its replicas are still in sync.
 	Stopping <-chan struct{}
+	Flusher  *Flusher
 	Log      *slog.Logger
+}
+
+// Flusher has the loop save at once. Its zero value is ready, and safe for concurrent use.
+type Flusher struct {
+	pools sync.Map // the keys are the channels on which the pools' goroutines take a channel to close after a save
+}
+
+// Flush brings the copies in all pools up to date, so that volume force can prove even the newest files. It gives up
+// after a moment.
+func (f *Flusher) Flush(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
+	defer cancel()
+
+	var all sync.WaitGroup
+	for requests := range f.pools.Range {
+		all.Go(func() {
+			saved := make(chan struct{})
+			select {
+			case requests.(chan chan struct{}) <- saved:
+			case <-ctx.Done():
+			}
+
+			select {
+			case <-saved:
+			case <-ctx.Done():
+			}
+		})
+	}
+
+	all.Wait()
 }
 
 // Loop keeps the copies in all pools of a node up to date. Each pool has a goroutine, because its disk may hang.
@@ -61,6 +95,10 @@ func (c Config) maintain(ctx context.Context, dir *replica.MetadataDir) {
 	stopping := c.Stopping
 	hasFailed := false
 
+	flushes := make(chan chan struct{})
+	c.Flusher.pools.Store(flushes, nil)
+	defer c.Flusher.pools.Delete(flushes)
+
 	save := func(asksLeader bool) (pause time.Duration) {
 		began := time.Now()
 		err := w.Save(began, func() bool {
@@ -71,7 +109,7 @@ func (c Config) maintain(ctx context.Context, dir *replica.MetadataDir) {
 		})
 
 		if err != nil && !hasFailed && !errors.Is(err, replica.ErrClosed) {
-			c.Log.Warn("a pool's copy of names and file trees cannot be updated; only pmsapp pool extract needs it",
+			c.Log.Warn("a pool's copy of names and file trees cannot be updated; only a recovery needs it",
 				"pool", dir.Pool().String(), "err", err)
 		}
 		hasFailed = err != nil
@@ -84,6 +122,9 @@ func (c Config) maintain(ctx context.Context, dir *replica.MetadataDir) {
 
 		select {
 		case <-time.After(pause):
+		case saved := <-flushes:
+			save(true)
+			close(saved)
 		case <-stopping:
 			stopping = nil
 			save(false) // the replicas may leave the in-sync sets before a leader answers

@@ -1,8 +1,8 @@
 // Package poolmeta keeps a recent copy of the names and file trees of a pool's volumes in that pool, so that its disk
-// can be read without a cluster (package offline). No node depends on the copy, and it has no secrets.
+// can be read without a cluster (package offline), and so that volume force can prove files. The copy has no secrets.
 //
 // names.go has the records, names_log.go their file, writer.go decides what is saved, writer_trees.go saves file trees,
-// and loop.go says when. DESIGN.md argues why a reader can tell which files it may trust.
+// loop.go says when, and proof.go serves volume force. DESIGN.md argues why a reader can tell which files it may trust.
 package poolmeta
 
 import (

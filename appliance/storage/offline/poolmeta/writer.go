@@ -122,7 +122,7 @@ func (w *Writer) watchShares(s *catalog.State, replicas []peer.Spec) (watches ze
 	watches = zeroedWatches{}
 	for _, r := range replicas {
 		v, _ := lookUp(s, r.Volume)
-		if !v.Share || !matchesTree(s, v, stateOf(v, r)) {
+		if !v.Share || !w.matchesTree(s, v, stateOf(v, r)) {
 			continue
 		}
 
@@ -141,16 +141,23 @@ func (w *Writer) load() error {
 		return nil
 	}
 
-	err := w.dir.Read(NamesFile, func(f *replica.MetadataFile) (err error) {
-		w.saved, err = ReadNames(f, f.Size)
+	var err error
+	w.saved, err = readNamesIn(w.dir)
+
+	return err
+}
+
+// readNamesIn reads the names of an open pool. They are empty if it has none.
+func readNamesIn(dir *replica.MetadataDir) (names Names, _ error) {
+	err := dir.Read(NamesFile, func(f *replica.MetadataFile) (err error) {
+		names, err = ReadNames(f, f.Size)
 		return err
 	})
 	if errors.Is(err, os.ErrNotExist) {
-		w.saved = newNames()
-		return nil
+		return newNames(), nil
 	}
 
-	return err
+	return names, err
 }
 
 // namesIn returns the records of the pool's replicas, with the trees that are saved. What the catalog has forgotten

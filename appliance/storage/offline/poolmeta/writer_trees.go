@@ -32,9 +32,10 @@ func (t *treeImage) WriteAt(b []byte, off int64) (int, error) {
 }
 
 // matchesTree reports whether a share's replica has all data that the catalog's tree refers to. The in-sync set alone
-// does not prove that: a leader finds reverted disks only when it begins to serve the share.
-func matchesTree(s *catalog.State, v catalog.Volume, state ReplicaState) bool {
-	return state == InSync && v.LastServed == s.Epoch
+// does not prove that: a leader finds reverted disks only when it begins to serve the share. And a disk may
+// have been reverted while its pool was closed, so only a leader that has fenced the pool since can vouch for it.
+func (w *Writer) matchesTree(s *catalog.State, v catalog.Volume, state ReplicaState) bool {
+	return state == InSync && v.LastServed == s.Epoch && w.dir.FencedEpoch() == s.Epoch
 }
 
 // saveTrees saves the file trees that match their replicas, and returns these shares. Any other replica keeps the tree
@@ -44,7 +45,7 @@ func (w *Writer) saveTrees(s *catalog.State, next Names) (upToDate []ids.Volume,
 
 	for id, record := range next.Volumes {
 		v, _ := lookUp(s, id)
-		isMatch := matchesTree(s, v, record.State)
+		isMatch := w.matchesTree(s, v, record.State)
 
 		switch {
 		case !record.IsShare:

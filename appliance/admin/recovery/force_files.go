@@ -1,0 +1,140 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/storage/offline/poolmeta"
+	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/filetree"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/controller"
+	"github.com/pmsapp/pmsapp/replication/replica"
+)
+
+// Before a share is forced, the node of the chosen replica proves which files have only their own bytes there. See "A
+// tree and a replica of different times" in nfs/share/DESIGN.md.
+
+const callProveFiles cluster.Method[proofRequest, filetree.Proof] = "prove-files"
+
+type proofRequest struct {
+	Volume ids.Volume `json:"volume"`
+	Pool   ids.Pool   `json:"pool"`
+}
+
+// fileCheck is the result of comparing a share's tree with a replica.
+type fileCheck struct {
+	proof     filetree.Proof
+	uncertain int  // the number of files that a force to this replica leaves uncertain
+	isServed  bool // they would be served, because the catalog is too old to mark them
+}
+
+// Force forces a volume. Every force goes through here, because a share without a proof has only uncertain files.
+func (b *Backend) Force(ctx context.Context, req controller.ForceVolume) error {
+	check, err := b.checkFiles(ctx, req)
+	if err != nil {
+		return err
+	}
+	if err := check.refusal(req); err != nil {
+		return err
+	}
+
+	req.Proof = check.proof
+
+	return b.Controller.ForceVolume(ctx, req)
+}
+
+// checkFiles compares a share's tree with the replica that a request chooses. For a LUN the result is zero.
+func (b *Backend) checkFiles(ctx context.Context, req controller.ForceVolume) (fileCheck, error) {
+	st := b.Cluster.State()
+	v, tree := st.Volumes[req.Volume], st.Trees[req.Volume]
+	if tree == nil {
+		return fileCheck{}, nil
+	}
+
+	all, err := b.Controller.ForceCandidates(v.ID)
+	if err != nil {
+		return fileCheck{}, err
+	}
+
+	// A candidate is fenced, so no former leader writes to it after the comparison.
+	chosen := chosenCandidate(all, req.Node, req.Pool)
+	if chosen.Place.Pool.IsZero() {
+		return fileCheck{}, fmt.Errorf("%w: the replica of %s does not answer", controller.ErrUnusable, v.Name)
+	}
+
+	// Until the upgrade is finished, the node may not know the call.
+	mayMark := st.MayWrite(catalog.UncertainFilesSince) == nil
+	proof, err := cluster.Call(ctx, b.Cluster, req.Node, callProveFiles, proofRequest{v.ID, chosen.Place.Pool})
+	if err != nil && mayMark || !proof.Fits(tree) {
+		return fileCheck{}, api.Errorf(api.ErrConflict, "repeat the command", "node %s has not compared the files "+
+			"of %s with its replica: %v", st.NodeName(req.Node), v.Name, cmp.Or(err, errTreeChanged))
+	}
+
+	var check fileCheck
+	if mayMark {
+		check.proof = proof
+	}
+
+	// A rollback that goes on writes all bytes that its tree needs.
+	givesRollbackUp := v.Foreign && req.KeepContent || chosen.Rollback != controller.RollbackResumes
+	if v.Rollback == nil || givesRollbackUp {
+		check.uncertain = tree.WithUncertainFiles(proof).UncertainCount()
+		check.isServed = check.uncertain > 0 && !mayMark
+	}
+
+	return check, nil
+}
+
+var errTreeChanged = errors.New("they have changed meanwhile")
+
+// refusal returns an error if uncertain files would be served without an admin's consent.
+func (c fileCheck) refusal(req controller.ForceVolume) error {
+	if !c.isServed || req.Incomplete {
+		return nil
+	}
+
+	return api.Errorf(api.ErrConflict, "run pmsapp cluster upgrade finish first, so that these files can be held "+
+		"back; or serve them as they are: --incomplete", "%d of the share's files may have bytes of other files",
+		c.uncertain)
+}
+
+// describe says what becomes of the uncertain files of the named share.
+func (c fileCheck) describe(share string) string {
+	fate := "They give I/O errors, and pmsapp share uncertain-files " + share + " will list them."
+	if c.isServed {
+		fate = "They are served as they are."
+	}
+
+	return fmt.Sprintf("Of the share's files, %d may have bytes of other files. %s", c.uncertain, fate)
+}
+
+// proveOwnFiles answers callProveFiles with this node's copy of the tree.
+func (b *Backend) proveOwnFiles(ctx context.Context, q proofRequest) (filetree.Proof, error) {
+	if err := b.CatchUp(ctx); err != nil {
+		return filetree.Proof{}, err
+	}
+
+	st := b.Cluster.State()
+	for _, dir := range b.MetadataDirs() {
+		if dir.Pool() != q.Pool || st.Trees[q.Volume] == nil {
+			continue
+		}
+
+		proof, err := poolmeta.Prove(dir, q.Volume, st.Trees[q.Volume])
+		if errors.Is(err, replica.ErrClosed) {
+			break
+		}
+		if err != nil {
+			b.Log.Warn("a replica proves none of its share's files", "volume", st.Volumes[q.Volume].Name, "err", err)
+		}
+
+		return proof, nil
+	}
+
+	return filetree.Proof{}, catalog.ErrNoReplica
+}

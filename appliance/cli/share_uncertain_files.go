@@ -1,0 +1,83 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+)
+
+type shareUncertainFilesCmd struct {
+	Share string `arg:"" help:"The share's name."`
+}
+
+func (shareUncertainFilesCmd) examples() []example {
+	return []example{{"See which files give I/O errors after volume force:", "pmsapp share uncertain-files office"}}
+}
+
+// Help implements kong.HelpProvider.
+func (shareUncertainFilesCmd) Help() string {
+	return "When a share is forced, its list of files may be older or newer than its replica. A file is uncertain " +
+		"unless the replica's pool proves that its blocks are still its own. That hits files that were deleted, " +
+		"shortened, or given another owner or mode in between, and files that got new blocks which the replica " +
+		"may lack, also in the last seconds before a crash. It hits all files if the replica was being resynced, " +
+		"or was last used by a release before 0.4.0."
+}
+
+func (cmd shareUncertainFilesCmd) Run(e *env) error {
+	return e.call(func(c *api.Client) error {
+		files, err := c.UncertainFiles(e.ctx, cmd.Share)
+		if err != nil {
+			return err
+		}
+
+		return e.showUncertainFiles(cmd.Share, files)
+	})
+}
+
+type shareAcceptFilesCmd struct {
+	Share string   `arg:"" help:"The share's name."`
+	Paths []string `arg:"" name:"path" help:"A file as share uncertain-files lists it, or a folder; / stands for all."`
+	Yes   bool     `help:"Do not ask at a terminal."`
+}
+
+func (shareAcceptFilesCmd) examples() []example {
+	return []example{
+		{"Let a guest use its disks again, and check its file systems:", "pmsapp share accept-files images /images/100"},
+	}
+}
+
+func (cmd shareAcceptFilesCmd) Run(e *env) error {
+	err := e.confirmDisruptive(cmd.Yes, "Accept them?", func() (string, error) {
+		return "Whoever may read these files may then find data of any other file of the share in them.", nil
+	})
+	if err != nil {
+		return err
+	}
+
+	return e.call(func(c *api.Client) error {
+		left, err := c.AcceptFiles(e.ctx, cmd.Share, cmd.Paths)
+		if err != nil {
+			return err
+		}
+
+		return e.showUncertainFiles(cmd.Share, left)
+	})
+}
+
+func (e *env) showUncertainFiles(share string, files api.UncertainFiles) error {
+	return e.show(files, func(w io.Writer) {
+		if files.Count == 0 {
+			fmt.Fprintf(w, "The share %s has no uncertain files.\n", share)
+			return
+		}
+
+		fmt.Fprintf(w, "These files of %s may have bytes of other files, and give I/O errors:\n", share)
+		for _, path := range files.Paths {
+			fmt.Fprintf(w, "  %q\n", path)
+		}
+		if more := files.Count - len(files.Paths); more > 0 {
+			fmt.Fprintf(w, "  and %d more\n", more)
+		}
+	})
+}

@@ -1,0 +1,95 @@
+package offline
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/appliance/storage/offline/poolmeta"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/replication/peer"
+)
+
+func TestAPoolProvesOnlyFilesWhoseBlocksWereNotReused(t *testing.T) {
+	id := idOf("files")
+
+	for name, test := range map[string]struct {
+		uncertain string
+		steps     func(*node)
+	}{
+		"an overwrite in place": {"", func(n *node) { n.write("files", 0, "a") }},
+		"reuse after the save":  {"/a", (*node).reuse},
+		"reuse before the save": {"/a", func(n *node) {
+			n.reuse()
+			n.save()
+		}},
+		"reuse before a restart": {"/a", func(n *node) {
+			n.reuse()
+			n.store.Close()
+			n.start()
+		}},
+		"a resync": {"/a /b", func(n *node) {
+			n.do("files", peer.Command{Kind: peer.ReadIntents, RecordZeroed: true})
+		}},
+		"a rollback": {"/a /b", func(n *node) {
+			n.changeVolume("files", func(v *catalog.Volume) { v.Rollback = &catalog.Rollback{} })
+			n.save()
+		}},
+		"a reset replica": {"/a /b", func(n *node) {
+			n.do("files", peer.Command{Kind: peer.Reset, Spec: n.store.MetadataDirs()[0].Replicas()[0]})
+		}},
+		"no names": {"/a /b", func(n *node) {
+			check(n.t, os.Remove(filepath.Join(n.path, "metadata", poolmeta.NamesFile)))
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newNode(t, name == "reuse after the save")
+			n.createShare()
+			n.save()
+			backup := n.state.Trees[id]
+
+			test.steps(n)
+
+			n.state.Trees[id] = backup
+			n.expectUncertain(test.uncertain)
+		})
+	}
+}
+
+// expectUncertain compares the catalog's tree with the pool.
+func (n *node) expectUncertain(want string) {
+	n.t.Helper()
+
+	tree := n.state.Trees[idOf("files")]
+	proof, err := poolmeta.Prove(n.store.MetadataDirs()[0], idOf("files"), tree)
+
+	paths := tree.Paths(tree.WithUncertainFiles(proof).UncertainFiles())
+	if got := strings.Join(slices.Sorted(maps.Values(paths)), " "); got != want {
+		n.t.Errorf("expected the uncertain files %q, got %q (%v)", want, got, err)
+	}
+}
+
+func TestARevertedPoolDoesNotTakeTheNewerTreeOfItsNode(t *testing.T) {
+	n := newNode(t, false)
+	n.createShare()
+	n.save()
+	n.store.Close()
+
+	reverted := filepath.Join(t.TempDir(), "pool")
+	check(t, os.CopyFS(reverted, os.DirFS(n.path)))
+
+	n.start()
+	n.reuse()
+	n.save()
+	n.store.Close()
+
+	check(t, os.RemoveAll(n.path))
+	check(t, os.Rename(reverted, n.path))
+	n.startWithoutLeader()
+	n.save()
+
+	n.expectUncertain("/c")
+}

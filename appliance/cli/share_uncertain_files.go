@@ -43,7 +43,7 @@ type shareAcceptFilesCmd struct {
 
 func (shareAcceptFilesCmd) examples() []example {
 	return []example{
-		{"Let a guest use its disks again, and check its file systems:", "pmsapp share accept-files images /images/100"},
+		{"Let a guest use its disks again:", "pmsapp share accept-files images /images/100"},
 	}
 }
 

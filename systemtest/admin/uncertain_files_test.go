@@ -35,7 +35,7 @@ func officeFile(name string) []byte {
 var waysBackInTime = map[string]struct {
 	nodes    int
 	replicas string
-	goBack   func(officeSite)
+	recover  func(officeSite)
 }{
 	"a restored catalog": {1, "node1", func(s officeSite) {
 		s.restoreCatalog(s.copyCatalogAndReuse())
@@ -107,7 +107,7 @@ func TestNoWayBackInTimeServesAnotherFilesBytes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newOfficeSite(t, way.nodes, way.replicas)
 
-			way.goBack(s)
+			way.recover(s)
 
 			s.expectOnlyMenuToFail("office", "")
 			s.AwaitStatus("the warning", func(status api.Status) bool {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"sync"
 	"testing"
@@ -36,6 +37,12 @@ func newTrial(t *testing.T, row row) *trial {
 
 	if r.fault == unreadableBlock {
 		r.WaitClean(agedsite.ArchiveVolume)
+	}
+
+	// The site has aged within seconds, in which a busy pool may not have saved the share's tree. A backup does that.
+	for _, node := range []int{node1, node2} {
+		_, err := r.Try(node, "catalog backup %s", filepath.Join(t.TempDir(), "catalog"))
+		r.Must(err)
 	}
 
 	return r

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/panicguard"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
@@ -50,7 +51,7 @@ func (f *Flusher) Flush(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
 
-	var all sync.WaitGroup
+	var all panicguard.Group
 	for requests := range f.pools.Range {
 		all.Go(func() {
 			saved := make(chan struct{})

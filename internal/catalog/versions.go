@@ -345,10 +345,13 @@ const (
 	RoomsSince = 26
 )
 
-// Version 27 (release 0.7.0) makes the checksum of a write as durable as the write, and holds uncertain files back.
+// Version 27 (release 0.7.0) makes the checksum of a write as durable as the write, fences hosts after a rollback, and
+// holds uncertain files back.
 const (
 	// From DurableChecksumsSince on, replicas keep a checksum log, and the checksums of blocks are hashes.
 	DurableChecksumsSince = 27
+	// From HostFenceSince on, hosts must open a volume again after its content has gone back (HostFence, LiftBar).
+	HostFenceSince = 27
 	// From mountGuardSince on, new volumes get Volume.GuardsMounts.
 	mountGuardSince = 27
 	// From UncertainFilesSince on, ForceVolume marks the files of a share that its Proof lacks as uncertain.

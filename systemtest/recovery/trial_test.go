@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"sync"
 	"testing"
@@ -36,6 +37,12 @@ func newTrial(t *testing.T, row row) *trial {
 
 	if r.fault == unreadableBlock {
 		r.WaitClean(agedsite.ArchiveVolume)
+	}
+
+	// The site has aged within seconds, in which a busy pool may not have saved the share's tree. A backup does that.
+	for _, node := range []int{node1, node2} {
+		_, err := r.Try(node, "catalog backup %s", filepath.Join(t.TempDir(), "catalog"))
+		r.Must(err)
 	}
 
 	return r
@@ -172,7 +179,12 @@ func (r *trial) forceRecommended(volume string) {
 		return errors.Join(err, fmt.Errorf("the list is %+v", list))
 	})
 
-	r.admin("volume force %s --replica %s --yes", volume, node)
+	r.Run("volume force %s --replica %s --yes", volume, node)
+	if volume == agedsite.Share {
+		// workOn may have written this file just before a power cut. All other files have to be proved.
+		r.Run("share accept-files %s /meanwhile", volume)
+	}
+	r.step("the force of " + volume)
 }
 
 // expectRecovered expects a healthy site that serves everything, also from its trash, and has two copies of it.

@@ -1,6 +1,8 @@
 package backup
 
 import (
+	"slices"
+
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -8,16 +10,19 @@ import (
 
 // heirsOf maps each deleted volume in a listing to the volume that was restored from one of its backups, if there is
 // one. A restored volume gets a new id if the cluster has used the old one, so the id does not show that relation.
-// Of several such volumes, the one with the deleted volume's name is preferred.
+// Of several such volumes, the one with the deleted volume's name is preferred. Only that one inherits from a volume in
+// the trash.
 func heirsOf(st *catalog.State, all []repository.Backup) map[ids.Volume]catalog.Volume {
 	candidates := st.VolumesByName()
 	for _, t := range st.Trash {
 		candidates = append(candidates, t.Volume) // It may come back, and then needs its backups.
 	}
 
-	restored := map[string][]catalog.Volume{}
+	// Volumes that were restored before catalog.HeirsSince know only their backup.
+	byBackup, byPredecessor := map[string][]catalog.Volume{}, map[ids.Volume][]catalog.Volume{}
 	for _, v := range candidates {
-		restored[RestoredFrom(v)] = append(restored[RestoredFrom(v)], v)
+		byBackup[RestoredFrom(v)] = append(byBackup[RestoredFrom(v)], v)
+		byPredecessor[v.Predecessor] = append(byPredecessor[v.Predecessor], v)
 	}
 
 	heirs := map[ids.Volume]catalog.Volume{}
@@ -26,8 +31,11 @@ func heirsOf(st *catalog.State, all []repository.Backup) map[ids.Volume]catalog.
 			continue
 		}
 
-		for _, v := range restored[b.Snapshot.String()] {
-			if _, hasHeir := heirs[b.Volume]; !hasHeir || st.Volumes[v.ID].Name == b.VolumeName {
+		_, isTrashed := st.Trash[b.Volume]
+		for _, v := range slices.Concat(byPredecessor[b.Volume], byBackup[b.Snapshot.String()]) {
+			_, hasHeir := heirs[b.Volume]
+			isNamesake := st.Volumes[v.ID].Name == b.VolumeName
+			if v.ID != b.Volume && (isNamesake || !hasHeir && !isTrashed) {
 				heirs[b.Volume] = v
 			}
 		}

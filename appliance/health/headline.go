@@ -113,7 +113,7 @@ func (f Facts) whatStops() Headline {
 // whatHasStopped describes why the I/O of hosts is blocked. It returns "" if no I/O is blocked.
 func (f Facts) whatHasStopped() string {
 	switch stopped, held, changing := f.describeUnavailable(); {
-	case f.Superseded != nil, f.FloorWait != nil && !f.Leader.IsZero():
+	case f.Superseded != nil, f.waitsForFloor():
 		return "This node serves nothing."
 	case f.Leader.IsZero():
 		return "No quorum: I/O is paused."

@@ -16,7 +16,7 @@ func Warnings(f Facts) []warning.Warning {
 	if f.Superseded != nil {
 		return singleWarning(f.Superseded.warning())
 	}
-	if f.FloorWait != nil && !f.Leader.IsZero() { // Without a leader, the advice for a lost quorum comes first.
+	if f.waitsForFloor() {
 		return singleWarning(warning.UpgradeWaits.About(warning.Cluster(), *f.FloorWait))
 	}
 
@@ -35,6 +35,12 @@ func Warnings(f Facts) []warning.Warning {
 
 	warning.Sort(all)
 	return all
+}
+
+// waitsForFloor tells whether the floor is what keeps this node from serving. A lost quorum comes first only if forcing
+// it would help.
+func (f Facts) waitsForFloor() bool {
+	return f.FloorWait != nil && (!f.Leader.IsZero() || len(f.FloorWait.Nodes) > 0)
 }
 
 func (f Facts) applyRules(rules ...rule) (all []warning.Warning) {

@@ -214,6 +214,9 @@ func (b RestoreDone) apply(s *State, c Command) (Result, error) {
 	if v.Restoring = nil; s.Upgraded >= GuestsSince {
 		v.RestoredFrom = g.Backup.Snapshot
 	}
+	if s.Upgraded >= HeirsSince {
+		v.Predecessor = g.Backup.Volume
+	}
 	s.setVolume(v)
 	var result Result
 	args := map[string]any{"snapshot": g.Name, "unreadable": b.Zeros}

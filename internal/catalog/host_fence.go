@@ -48,6 +48,23 @@ func (b LiftBar) apply(s *State, _ Command) (Result, error) {
 	return Result{}, nil
 }
 
+// forgetOpenedInitiators is called when a LUN is unmapped. It takes those of its initiators out of the fence whose
+// kernel has opened it. If it is mapped again, they find it by a rescan, perhaps in a session that was never checked.
+func (s *State) forgetOpenedInitiators(id ids.Volume, initiators []string) {
+	v := s.Volumes[id]
+	old := v.HostFence
+	hasOpened := func(iqn string) bool {
+		return slices.Contains(initiators, iqn) &&
+			slices.ContainsFunc(old.Openers, func(o Opener) bool { return o.Initiator == iqn && o.ISID != "" })
+	}
+
+	if slices.ContainsFunc(old.Initiators, hasOpened) {
+		v.HostFence.Initiators = without(old.Initiators, hasOpened)
+		v.HostFence.Openers = without(old.Openers, func(o Opener) bool { return hasOpened(o.Initiator) })
+		s.setVolume(v)
+	}
+}
+
 // checkHostFence refuses a command that was decided before the volume's content last went back.
 func (v *Volume) checkHostFence(index uint64) error {
 	if v.HostFence.Index != index {

@@ -195,3 +195,18 @@ func TestBarEndsOnlyForTheContentThatWasOpenedOrSeen(t *testing.T) {
 	m.gets(v, "h1", 1)
 	expect("h1")
 }
+
+func TestKernelThatHasOpenedALUNLeavesItsFenceWhenItIsUnmapped(t *testing.T) {
+	for isid, staysFenced := range map[string]bool{"00023d000001": false, "": true} {
+		m, v := usedVolume(t, HostFenceSince)
+		fence := m.stepBack("rollback", v.ID).HostFence.Index
+		m.do(FinishRollback{1, v.ID, m.s.Snapshots[v.ID][0].ID})
+
+		m.do(OpenTarget{Disk: ids.ID(v.ID), Opener: Opener{"iqn.c", isid}, Fence: fence})
+		m.do(UnmapLUN{1, v.ID, "h2"})
+
+		if got := slices.Contains(m.s.Volumes[v.ID].HostFence.Initiators, "iqn.c"); got != staysFenced {
+			t.Errorf("with the ISID %q the initiator is still in the fence: %v, want %v", isid, got, staysFenced)
+		}
+	}
+}

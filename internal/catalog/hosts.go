@@ -209,6 +209,7 @@ func (s *State) unmapLUN(b UnmapLUN) error {
 		return nil
 	}
 	s.setMaps(b.Volume, left)
+	s.forgetOpenedInitiators(b.Volume, s.Hosts[b.Host].IQNs)
 	if len(left) == 0 {
 		s.endReservations(b.Volume)
 	}

@@ -263,6 +263,8 @@ type Volume struct {
 	Restoring *RestoreState `json:"Restoring,omitempty"`
 	// RestoredFrom is the snapshot from whose backup the volume was restored. It is set when the restore is complete.
 	RestoredFrom ids.ID `json:"RestoredFrom,omitzero"`
+	// Predecessor is the volume whose backup that was, from version 27 on. A promotion does not change it.
+	Predecessor ids.Volume `json:"Predecessor,omitzero"`
 	// GuardsMounts says that a second Windows host may not write, unless Use is UseShared. Volumes that were restored,
 	// or made before version 27, lack it, because their hosts may rely on writing together.
 	GuardsMounts bool `json:"GuardsMounts,omitempty"`

@@ -43,4 +43,8 @@ func TestRestoredVolumeOwnsTheBackupsFromWhichItCame(t *testing.T) {
 	fresh.Run("repository add nas", nas, "--passphrase-file", s.file(paper.passphrase()))
 	fresh.Run("backup restore --all --yes")
 	fresh.same("vm1 at the new site", fresh.content("vm1"), monday)
+
+	s.Run("backup delete vm1 monday --yes")
+	s.idle()
+	s.shows(s.Run("backup delete-gone --all --yes"), "no such backups")
 }

@@ -183,7 +183,7 @@ const state = `
 	VolatileMember: Incarnation Pool
 	Volume: Adopted Arrivals StaleReplicas Flatten Follows Forced Foreign Rollback Retired Hidden InSync LastServed
 		Leaving Lineage Logical Losses Padding Region Replicas Restoring Scrub ServedBy ServedOn Servings Size
-		Source Version Volatile Guest RestoredFrom GuardsMounts
+		Source Version Volatile Guest RestoredFrom Predecessor GuardsMounts
 	Votes: Excluded ForcedQuorums Since Sole
 	WantedBackup: BackupOrigin Failure Figures Offset Redo Stage Turn
 	WantedCheck: AllData Index Percent

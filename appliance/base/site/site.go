@@ -173,8 +173,10 @@ func VolumeOf(st *catalog.State, id ids.Volume) (Volume, bool) {
 
 func volumeOf(st *catalog.State, v catalog.Volume) Volume {
 	out := Volume{ID: v.ID, Name: v.Name, Replicas: v.Wanted, Class: v.Class, Scratch: v.Scratch, Note: v.Note,
-		RestoredFrom: v.RestoredFrom, Labels: v.Labels,
-		Settings: settings.Of(settings.Owner{State: st, Name: v.Name, Volume: v})}
+		Labels: v.Labels, Settings: settings.Of(settings.Owner{State: st, Name: v.Name, Volume: v})}
+	if st.MayWrite(catalog.HeirsSince) == nil {
+		out.RestoredFrom = v.RestoredFrom
+	}
 	maps.DeleteFunc(out.Settings, func(name, _ string) bool {
 		row, _ := settings.Named(name)
 		return row.Restore == settings.AtCreation

@@ -103,6 +103,22 @@ func (s *session) checkAt(lun target.LUN) *diskCheck {
 	return nil
 }
 
+// extendedCopy is the operation code of the commands that reach other LUNs than the one to which they are sent.
+const extendedCopy = 0x83
+
+// hasUnopenedLUN reports whether the session has yet to open one of its mapped LUNs.
+func (s *session) hasUnopenedLUN() bool {
+	if all := s.checks.Load(); all != nil {
+		for _, c := range *all {
+			if c.isMapped && !c.is(opened) {
+				return true
+			}
+		}
+	}
+
+	return false
+}
+
 // hasFormerTarget reports whether the session is barred from the only disk of its target.
 func (s *session) hasFormerTarget() bool {
 	if all := s.checks.Load(); all != nil {

@@ -192,3 +192,18 @@ func TestNodeThatMayLagNeitherBarsForGoodNorEndsTheSession(t *testing.T) {
 	x.apply()
 	s.expect(true, "once the node knows that the port has opened the LUN elsewhere")
 }
+
+func TestCopyCannotReachABarredLUNThroughAnother(t *testing.T) {
+	x := newFencedMap(t)
+	s := x.login(linuxPort(1), 0)
+	s.expect(true, "before the rollback")
+
+	if status := s.send(2, []byte{extendedCopy}, nil); status != 0 {
+		t.Fatalf("expected an empty copy to succeed before the rollback, got the status %d", status)
+	}
+
+	x.rollBack("iqn.h")
+	if s.send(2, []byte{extendedCopy}, nil) == 0 {
+		t.Error("expected the copy to be refused while another LUN is barred")
+	}
+}

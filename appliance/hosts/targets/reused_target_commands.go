@@ -135,6 +135,11 @@ func (c *diskCheck) holdResponse(t *target.Task) {
 // Execute executes a SCSI command of the host. It refuses the command instead, if that would read or change a disk that
 // the host has yet to open. A check may begin or end after Accept, so only Execute decides.
 func (s *session) Execute(t *target.Task) {
+	if t.CDB[0] == extendedCopy && s.hasUnopenedLUN() { // The host then copies by reads and writes, which are checked.
+		refuseCommand(t, noSuchCommand)
+		return
+	}
+
 	switch c := s.checkAt(t.LUN); {
 	case c == nil:
 	case !c.is(opened) && !isDescriptive(t.CDB):

@@ -141,8 +141,8 @@ func PlanForceQuorum(s Survivor) (Plan, error) {
 		return Plan{}, fault.Because(ErrNotTwo, "a node that was being removed still votes, so it may have gone on "+
 			"with %s", other.Name)
 	case st.MayWrite(catalog.MaintenanceSince) != nil, !st.IsAtFloor() && other.Version < catalog.Floor:
-		return Plan{}, fault.Because(ErrUnfinished, "the upgrade from an older release would still wait for %s: see "+
-			"\"If a node is dead\" on the manual's page about upgrades", other.Name)
+		return Plan{}, fault.Because(ErrUnfinished, "the upgrade from an older release would still wait for %s: do "+
+			"what \"If a node is dead\" in /usr/share/doc/pmsapp/UPGRADE.md says", other.Name)
 	case len(p.Waiting) > 0 && !s.Partly:
 		return Plan{}, fault.Because(ErrMissingWrites, "only %s may have all acknowledged writes of %s", other.Name,
 			formatWaiting(p.Waiting))

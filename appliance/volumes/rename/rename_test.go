@@ -81,7 +81,8 @@ var unaffected = map[string]string{
 	"it tells what has happened, with the names of that time": `APIToken.By Alarm.Text Event.Text Keys.Exposed MissedEvents.Text
 		Incident.Kind Incident.Snapshot Event.Args TokenUse.Name Tunable.By`,
 	"it is an address, a path, or the name of an initiator or a port": `APIToken.From Export.Initiators
-		GroupMember.Initiator Host.IQNs Nexus.Initiator Node.API Node.Address Node.NFS Node.PeerPortal Node.Portal
+		GroupMember.Initiator Host.IQNs HostFence.Initiators
+		Nexus.Initiator Node.API Node.Address Node.NFS Node.PeerPortal Node.Portal
 		Node.Links CableEnd.Address NodeEncryption.From Removal.NewPath Removal.Path SpareDisk.Disk SpareDisk.NewPath SpareDisk.Path
 		Node.Portmap Outcome.Port Pool.Path Receiver.From Receiver.To Receiver.TokenURL Receiver.URL TokenUse.From
 		Heartbeat.URL Heartbeat.CA`,

@@ -32,8 +32,13 @@ func TestPlanForceQuorum(t *testing.T) {
 		"a witness": {change: func(s *Survivor) { s.State.Nodes[a.id()] = catalog.Node{Witness: true} },
 			err: ErrNotTwo, wantText: "witness"},
 		"a removed node still votes": {change: func(s *Survivor) { s.Servers[c.id()] = true }, err: ErrNotTwo},
-		"the floor waits for the other node": {change: func(s *Survivor) { s.State.Upgraded = catalog.Floor - 1 },
-			err: ErrUnfinished},
+		"the floor waits for the other node": {err: ErrUnfinished, change: func(s *Survivor) {
+			s.State.Upgraded = catalog.Floor - 1
+			for id, n := range s.State.Nodes {
+				n.Version = catalog.Floor - 1
+				s.State.Nodes[id] = n
+			}
+		}},
 		"the upgrade is unfinished": {change: func(s *Survivor) { s.State.Upgraded = 10 }, err: ErrUnfinished},
 		"--partial does not override the catalog": {err: ErrBehind,
 			change: func(s *Survivor) { s.Partly, s.State.Votes.Sole = true, b.id() }},

@@ -66,6 +66,15 @@ func (w *worn) View() *catalog.View {
 	return view
 }
 
+// Propose fails for the pools that have the snapshot. View invents these, so a success would be repeated without end.
+func (w *worn) Propose(ctx context.Context, b catalog.Body) (catalog.Result, error) {
+	if _, isOfPools := b.(catalog.SetCompleteSnapshots); isOfPools {
+		return catalog.Result{}, catalog.ErrUnknown
+	}
+
+	return w.pasts.Propose(ctx, b)
+}
+
 func (w *worn) Event(e LogEvent) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

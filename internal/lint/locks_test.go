@@ -31,13 +31,15 @@ var lockless = map[string]string{
 		replication/initiator:Session.start replication/replica:Session.former replication/replica:Store.Open
 		replication/replica:Store.newServer replication/replica:poolMove.install replication/replica/readcache:New
 		replication/replica:pool.open replication/replica:pool.pausedCopies replication/replica:pool.scan
-		replication/replica:OfflineReplica.open`,
+		replication/replica:OfflineReplica.open replication/replica/checksum:Table.ReadLogOffline`,
 	"the other goroutines are through with it": `
 		appliance/backup/repository:checker.bad appliance/backup/repository:session.zeroChunks
 		appliance/backup/repository:salvagedView.view replication/delegation:sessionPool.all replication/replica:allocationBitmap.source`,
 	"it never changes after the reader has seen it set": `
 		appliance/access/users:HashQueue.all appliance/monitor/metrics:Volumes.began cluster:identity.Former
-		cluster:identity.Node internal/iscsitls:bufferedSocket.in target:session.cause target:session.runner`,
+		cluster:identity.Node internal/iscsitls:bufferedSocket.in target:session.cause target:session.runner
+		replication/replica/checksum:checksumLog.host.Data replication/replica/checksum:checksumLog.host.Forbids
+		replication/replica/checksum:checksumLog.host.Wants`,
 	"the mutex of another struct guards it": `
 		appliance/network/resume:Acceptor.beginMove appliance/network/resume:acceptedStream.waiting
 		cluster:Cluster.savePeerAddresses cluster:identity.Peers replication/replica:Session.report.Highest

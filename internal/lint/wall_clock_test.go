@@ -15,11 +15,11 @@ import (
 // does no lasting harm there.
 var wallClockReaders = map[string]string{
 	"it dates a record or a name, on which nothing is decided": `
-		cluster.ForceNewCluster cluster.appendForceQuorum cluster.bootstrap cluster.beginLineage events.takeBatch
-		accounts.RecordNow auditlog.add auditlog.submitSummaries filerestore.recordRestore standby.saveVolumes
+		cluster.ForceNewCluster cluster.appendForceQuorum cluster.bootstrap cluster.beginLineage
+		accounts.RecordNow auditlog.add auditlog.submitSummaries standby.saveVolumes
 		notify.SendTest monitor.TestReceiver nodes.SetTunables volumes.snapshotToClone volumes.TakeSnapshots
 		volumes.TakeSafetySnapshot outages.recordOutage schedules.takeSnapshots catalogbackup.tryServer
-		catalogcheck.record requests.announcement requests.reductionsBy`,
+		catalogcheck.record requests.reductionsBy`,
 	"it dates the commands that bring no time of their own": `
 		cluster.Propose memcluster.apply`,
 	"it only measures a duration within the process, by the monotonic reading": `

@@ -29,6 +29,8 @@ const (
 	large = 1 << 30
 	// mostSpace is how much space a thin volume or file may take, in bytes.
 	mostSpace = 16 * spot
+	// largestChecksumLog is what a replica's file may take beside that, in bytes.
+	largestChecksumLog = 4 << 20
 )
 
 func spotsOf(size int64) []int64 { return []int64{0, size/2 + 3*spot, size - spot} }
@@ -188,8 +190,13 @@ func (s site) takesLittle(path string) {
 	s.T.Helper()
 	var st syscall.Stat_t
 	s.Must(syscall.Stat(path, &st))
-	if st.Blocks*512 > mostSpace {
-		s.T.Errorf("%s takes %d bytes", path, st.Blocks*512)
+
+	limit := int64(mostSpace)
+	if filepath.Base(path) == "data" {
+		limit += largestChecksumLog
+	}
+	if st.Blocks*512 > limit {
+		s.T.Errorf("%s takes %d bytes, want at most %d", path, st.Blocks*512, limit)
 	}
 }
 

@@ -214,7 +214,7 @@ func (r *trial) deleteClone() {
 			return err
 		}
 
-		_, err := r.Try(r.Console, "volume delete "+name+" --unexport --purge --yes")
+		_, err := r.Try(r.Console, "volume delete %s --unexport --purge --yes", name)
 		return err
 	})
 	r.Forget(name)

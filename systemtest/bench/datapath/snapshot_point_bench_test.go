@@ -14,6 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/nfs"
 	"github.com/pmsapp/pmsapp/nfs/share"
 	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/mirror"
@@ -115,6 +116,7 @@ func newSite(t testing.TB, volumes, areShares int) *site {
 	s := &site{state: catalog.Empty(), devices: map[ids.Volume]block.Device{}, self: ids.NewNode(),
 		stores: map[ids.Pool]*replica.Store{}}
 	s.files = shares.New(shares.Config{Now: time.Now, Log: quiet(), Hold: func() time.Duration { return time.Minute },
+		Export:  func(ids.Volume) *nfs.Export { return nil },
 		Catalog: func(v ids.Volume, epoch uint64) share.Catalog { return treeOf{s, v, epoch} }})
 	t.Cleanup(s.files.Close)
 	do := func(b catalog.Body) {

@@ -21,7 +21,7 @@ type transferCounter struct {
 }
 
 func (s *transferCounter) Submit(c *peer.Call) {
-	if c.Kind == peer.FillSnapshotCopy {
+	if c.Kind == peer.FillSnapshotCopy || c.Kind == peer.PatchSnapshotCopy {
 		if s.left.Add(-1) == 0 {
 			c.Err = peer.ErrLost
 			c.Done(c)

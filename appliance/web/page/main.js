@@ -139,7 +139,7 @@ function putAside(kept) {
 }
 
 /**
- * forgetUser loads the page anew. Only that is sure to end all that the former user has left in any module: dialogs,
+ * forgetUser reloads the page. Only that is sure to end all that the former user has left in any module: dialogs,
  * forms, answers, and calls that are repeated.
  * @param {string[]} [warning]  is shown first, until it is closed
  */

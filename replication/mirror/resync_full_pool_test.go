@@ -109,7 +109,10 @@ func (s *tightSite) fill(free int64) {
 // leave has node 1 crash and start again. Its replica is then out of sync, and others have taken its pool.
 func (s *tightSite) leave(free int64) {
 	s.kill(1)
+
+	s.mu.Lock() // The mirror may be removing the member itself.
 	s.vol.InSync = s.vol.Replicas[:1]
+	s.mu.Unlock()
 	s.takeOver(0)
 
 	s.start(1)

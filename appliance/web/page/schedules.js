@@ -36,8 +36,8 @@ function when(t, zone) {
 /** state shows whether a schedule makes its snapshots. */
 const state = x => x.paused ? badge('quiet', 'paused') : x.trouble ? badge('bad', 'needs attention') : badge('good', 'active')
 
-/** destinationsOf returns where a schedule sends backups. */
-const destinationsOf = x => x?.destinations ?? []
+/** destinationsOf returns where a schedule sends backups. A guide's proposal for a new one has only backup_to. */
+const destinationsOf = x => x?.destinations ?? (x?.backup_to ? [{ repositories: [x.backup_to] }] : [])
 const repositoriesIn = x => destinationsOf(x).flatMap(d => d.repositories)
 
 /** destinations shows each destination with the age of its last backup. Disks in rotation are one destination. */

@@ -200,7 +200,7 @@ func TestSetUp(t *testing.T) {
 	b.until("the witness' tick", `document.getElementById('witness').checked`)
 	b.types("Join token", "another")
 	b.until("it goes with the command", `!document.getElementById('witness').checked`)
-	b.types("Join token", "> "+join[:72]+"\n> "+join[72:]) // as a mail program wraps and quotes it
+	b.types("Join token", join)
 	b.types("Node name", "first")
 	b.press("Set up this node")
 	b.goesOn("Is this first, reinstalled?")

@@ -93,7 +93,7 @@ export function plan(m, ready) {
   const seen = new Set() // the warnings that the user has seen, and accepts by sending the form again
 
   const read = () => ({
-    name: name.value.trim(), join: joins.checked ? token.value.trim() : '', witness: joins.checked && votes.checked,
+    name: name.value.trim(), join: joins.checked ? token.value.replace(/^\s*(pmsapp join\s+)?((--)?witness\s)?/, '').trim() : '', witness: joins.checked && votes.checked,
     ...(isAsked() && reinstalled.checked ? { reinstalled: true } : {}),
     ...(!joins.checked && snapshots.firstChild.checked ? { snapshots: true, zone: Intl.DateTimeFormat().resolvedOptions().timeZone } : {}),
     // A machine that joins gets the virtual address of the cluster.

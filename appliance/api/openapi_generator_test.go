@@ -24,6 +24,10 @@ func (s *Server) openAPI() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	enumerations, err := readEnumerations()
+	if err != nil {
+		return nil, err
+	}
 	doc := &huma.OpenAPI{OpenAPI: "3.1.0", Paths: map[string]*huma.PathItem{},
 		Info: &huma.Info{Title: "pmsApp", Version: version.Short(), Description: "Any node answers any call. A call " +
 			"that changes something carries an Idempotency-Key, and takes effect once, however often it is repeated " +
@@ -36,13 +40,14 @@ func (s *Server) openAPI() ([]byte, error) {
 		if c.body != nil {
 			taken[strings.TrimPrefix(types.Schema(c.body, true, "").Ref, schemas)] = true
 		}
-		doc.AddOperation(c.operation(types, docs))
+		doc.AddOperation(c.operation(types, docs, enumerations))
 	}
 	for name, schema := range types.Map() {
 		if !taken[name] {
 			schema.AdditionalProperties = nil // a newer node may answer with more keys
 		}
-		for _, p := range schema.Properties {
+		for key, p := range schema.Properties {
+			enumerations.addTo(p, name+"."+key)
 			if p.Type == "" && p.Ref == "" { // a json.RawMessage: the arguments of a kind, or the body of a remedy
 				p.Type = huma.TypeObject
 			}
@@ -58,7 +63,7 @@ var (
 )
 
 // operation builds the OpenAPI operation for one call, with its parameters, request body and responses.
-func (c call) operation(types huma.Registry, docs sourceComments) *huma.Operation {
+func (c call) operation(types huma.Registry, docs sourceComments, enumerations enumerators) *huma.Operation {
 	method, path, _ := strings.Cut(c.pattern, " ")
 	_, id, versioned := strings.Cut(path, "/v1/")
 	if !versioned {
@@ -76,6 +81,7 @@ func (c call) operation(types huma.Registry, docs sourceComments) *huma.Operatio
 		for f := range fieldsOf(c.query) {
 			schema := huma.SchemaFromField(types, f, "")
 			schema.Nullable = false
+			enumerations.addTo(schema, c.query.Name()+"?"+f.Tag.Get("query"))
 			o.Parameters = append(o.Parameters, &huma.Param{Name: f.Tag.Get("query"), In: "query",
 				Description: docs.of(c.query, f), Schema: schema})
 		}

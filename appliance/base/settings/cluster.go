@@ -8,6 +8,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/input"
 )
 
 // clusterRows returns the settings of the cluster. The API calls that change these settings are handled in the packages
@@ -36,6 +37,7 @@ func limitRows() []Row {
 		Fields: "SpaceSettings.OverSubscription", Default: "file", Example: "5",
 		Read: overSubscriptionOf, Command: setOverSubscription, Line: lineWithFlag("cluster space",
 			"over-subscription"),
+		Parse: parseOverSubscription, Send: sendBy((*api.Client).SetSpace, overSubscriptionRequest),
 		Restore: ByCommand,
 	}, {
 		Name: "lock_days", Title: "the longest lock of operators", Scope: OfCluster, Fields: "PermissionRules.LockDays",
@@ -44,7 +46,11 @@ func limitRows() []Row {
 		Command: intCommand(func(_ Change, days int64) catalog.Body {
 			return catalog.SetRules{LockDays: new(int(days))}
 		}),
-		Line:    lineWithFlag("user rules", "lock-days"),
+		Line:  lineWithFlag("user rules", "lock-days"),
+		Parse: CountOf(input.Days),
+		Send: sendBy((*api.Client).SetRules, func(days string) api.SetRules {
+			return api.SetRules{LockDays: new(int(numberIn(days)))}
+		}),
 		Restore: ByCommand,
 	}, {
 		Name: "resync_limit", Title: "the speed limit of resyncs and scrubs", Scope: OfCluster,
@@ -58,6 +64,10 @@ func limitRows() []Row {
 			limit, _ := strconv.ParseInt(value, 10, 64)
 			return commandLine("resync limit", strconv.FormatInt((limit+1<<20-1)>>20, 10))
 		},
+		Parse: CountOf(input.BytesPerSecond),
+		Send: sendBy((*api.Client).SetThrottle, func(limit string) api.SetThrottle {
+			return api.SetThrottle{Limit: new(numberIn(limit))}
+		}),
 		Restore: ByCommand,
 	}}
 }
@@ -80,6 +90,7 @@ func switchRows() []Row {
 		Read:    func(o Owner) string { return boolValue(o.State.LeaderAffinity.On, "on", "off") },
 		Command: boolCommand("on", "off", func(on bool) catalog.Body { return catalog.SetLeaderAffinity{On: on} }),
 		Line:    lineWithArgument("leader affinity"),
+		Parse:   Switch("on", "off"), Send: sendBy((*api.Client).SetBeside, meansOn),
 		Restore: ByCommand,
 	}, {
 		Name: "trash", Title: "the rule for the trash", Scope: OfCluster, Fields: "SpaceSettings.ReclaimTrash",
@@ -89,25 +100,31 @@ func switchRows() []Row {
 			return catalog.SetSpace{ReclaimTrash: &on}
 		}),
 		Line:    lineWithFlag("cluster space", "trash"),
+		Parse:   OneOf(api.TrashKeeps, api.TrashGivesWay),
+		Send:    sendBy((*api.Client).SetSpace, func(rule string) api.SetSpace { return api.SetSpace{Trash: rule} }),
 		Restore: ByCommand, Caution: "deleted volumes are purged early when a pool needs their space",
 	}, {
 		Name: "delete_for_good", Title: "the right to purge", Scope: OfCluster, Fields: "PermissionRules.AdminsPurge",
 		Default: api.ByAdmins, Example: api.ByOperators,
 		Read:    func(o Owner) string { return boolValue(o.State.Rules.AdminsPurge, api.ByAdmins, api.ByOperators) },
 		Line:    lineWithFlag("user rules", "permanent-delete"),
+		Parse:   OneOf(api.ByAdmins, api.ByOperators),
+		Send:    sendBy((*api.Client).SetRules, func(by string) api.SetRules { return api.SetRules{DeleteForGood: by} }),
 		Restore: LeftOut, Why: "a repository must not decide who may purge volumes and delete backups",
 	}, {
 		Name: "second_factor", Title: "the requirement of a second factor", Scope: OfCluster,
 		Fields: "PermissionRules.SecondFactor", Default: "off", Example: "on",
-		Read:    func(o Owner) string { return boolValue(o.State.Rules.SecondFactor, "on", "off") },
-		Line:    lineWithArgument("second-factor require"),
+		Read:  func(o Owner) string { return boolValue(o.State.Rules.SecondFactor, "on", "off") },
+		Line:  lineWithArgument("second-factor require"),
+		Parse: Switch("on", "off"), Send: sendBy((*api.Client).RequireSecondFactor, meansOn),
 		Restore: LeftOut, Why: noAccess,
 	}, {
 		Name: "encryption", Title: "the encryption between replicas", Scope: OfCluster,
 		Fields:  "ReplicaTLS.Unencrypted",
 		Default: "on", Example: "off",
-		Read:    func(o Owner) string { return boolValue(o.State.ReplicaTLS.Unencrypted, "off", "on") },
-		Line:    lineWithArgument("encryption traffic"),
+		Read:  func(o Owner) string { return boolValue(o.State.ReplicaTLS.Unencrypted, "off", "on") },
+		Line:  lineWithArgument("encryption traffic"),
+		Parse: Switch("on", "off"), Send: sendBy((*api.Client).EncryptTraffic, meansOn),
 		Restore: LeftOut, Why: "a repository must not switch the encryption off",
 	}, {
 		Name: DiskEncryption, Title: "the encryption of the disks", Scope: OfCluster, Fields: "DiskEncryption.Key",
@@ -162,20 +179,39 @@ func intCommand(command func(Change, int64) catalog.Body) func(context.Context, 
 const unlimited = "none"
 
 func overSubscriptionOf(o Owner) string {
-	x := o.State.Space.OverSubscription
+	return overSubscriptionValue(o.State.Space.OverSubscription)
+}
+
+func overSubscriptionValue(x *float64) string {
 	if x == nil {
 		return "file"
 	}
 	return boolValue(*x == 0, unlimited, strconv.FormatFloat(*x, 'g', -1, 64))
 }
 
-func setOverSubscription(_ context.Context, c Change) (catalog.Body, error) {
-	if c.Value == "file" {
-		return catalog.SetSpace{FromFile: true}, nil
+// overSubscriptionIn returns the limit that a value stands for. It is nil if the configuration file decides.
+func overSubscriptionIn(value string) (limit *float64, err error) {
+	if value != "file" {
+		limit = new(float64)
+		*limit, err = strconv.ParseFloat(boolValue(value == unlimited, "0", value), 64)
 	}
-	x, err := strconv.ParseFloat(boolValue(c.Value == unlimited, "0", c.Value), 64)
 	if err != nil {
-		return nil, api.Errorf(api.ErrInvalid, "", "%.40q is no number", c.Value)
+		return nil, api.Errorf(api.ErrInvalid, "", "%.40q is no number", value)
 	}
-	return catalog.SetSpace{OverSubscription: &x}, nil
+	return limit, nil
+}
+
+func parseOverSubscription(text string) (string, error) {
+	limit, err := overSubscriptionIn(text)
+	return overSubscriptionValue(limit), err
+}
+
+func overSubscriptionRequest(value string) api.SetSpace {
+	limit, _ := overSubscriptionIn(value) // parseOverSubscription has checked it.
+	return api.SetSpace{OverSubscription: limit, FromFile: limit == nil}
+}
+
+func setOverSubscription(_ context.Context, c Change) (catalog.Body, error) {
+	limit, err := overSubscriptionIn(c.Value)
+	return catalog.SetSpace{OverSubscription: limit, FromFile: limit == nil}, err
 }

@@ -2,6 +2,7 @@ package settings
 
 import (
 	"context"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,6 +21,10 @@ func listeningRows() []Row {
 		Default: "0", Example: "2049",
 		Read:    func(o Owner) string { return strconv.Itoa(int(o.State.Listening.NFS)) },
 		Command: setNFSPort, Line: lineWithFlag("share enable", "port"),
+		Parse: Between(0, math.MaxUint16),
+		Send: sendBy((*api.Client).SetNFS, func(port string) api.SetNFS {
+			return api.SetNFS{On: new(port != "0"), Port: int(numberIn(port))}
+		}),
 		Restore: ByCommand,
 	}, {
 		Name: "cables", Title: "the direct cables", Scope: OfCluster,

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
 )
 
 // monitoringRows returns the settings that identify a cluster to people and monitoring services: its name and its
@@ -15,6 +17,7 @@ func monitoringRows() []Row {
 		Example: "Main office",
 		Read:    func(o Owner) string { return o.State.ClusterName },
 		Line:    lineWithArgument("cluster name"),
+		Send:    sendBy((*api.Client).SetClusterName, strings.TrimSpace),
 		Restore: LeftOut, Why: "the old cluster may still run, and people tell the two apart by their names",
 	}, {
 		Name: "connectors", Title: "the connectors for vSphere", Scope: OfCluster, Fields: "State.Connectors",

@@ -38,13 +38,14 @@ func hostRows() []Row {
 		Name: "paths", Title: "the paths of the host", Scope: OfHost, Names: hostNames, Fields: "Host.Paths",
 		Default: catalog.PathsVirtual, Example: catalog.PathsNodes,
 		Read:    func(o Owner) string { return cmp.Or(o.State.Hosts[o.Name].Paths, catalog.PathsVirtual) },
-		Command: setPaths, Line: hostSet("paths"),
+		Command: setPaths, Line: hostSet("paths"), Send: sendToHost((*api.Client).SetPaths),
+		Parse:   OneOf(catalog.PathsVirtual, catalog.PathsNodes, catalog.PathsRedirect),
 		Restore: AtCreation,
 	}, {
 		Name: "beside", Title: "the node on the machine of the host", Scope: OfHost, Names: hostNames,
 		Fields:  "LeaderAffinity.Hosts",
 		Default: auto, Example: "node2",
-		Read: placeOf, Command: setPlace, Line: hostSet("local-node"),
+		Read: placeOf, Command: setPlace, Line: hostSet("local-node"), Send: sendToHost((*api.Client).PlaceHost),
 		Restore: ByCommand,
 	}, {
 		Name: "host_timeouts", Title: "the timeouts towards", Scope: OfHost, Names: tunedHosts, Fields: "Tunable.Host",

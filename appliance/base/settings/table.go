@@ -3,7 +3,8 @@
 // restored site get the setting, and which command line sets it (docs/adr/settings.md).
 //
 // table.go says what a row is. volume.go, host.go and cluster.go have the rows. values.go converts between requests
-// and values. calls.go carries out the calls of admins that change the settings of a volume or a host.
+// and values. calls.go carries out the calls of admins that change the settings of a volume or a host. file.go has
+// what the file of a site needs.
 package settings
 
 import (
@@ -66,6 +67,9 @@ type Row struct {
 	// Line returns the command line that sets a value, or "" if there is none. The value may come from a repository,
 	// so all of it has to be quoted.
 	Line func(o Owner, value string) string
+	// Parse and Send serve the file of a site. If Parse is nil, the value is any text.
+	Parse Parser
+	Send  Sender
 
 	Cloned bool // a clone gets the value of its source
 	// Inherit copies the setting into the record of a new clone. It is only for settings that decide how a volume is

@@ -31,6 +31,7 @@ func volumeRows() []Row {
 		Name: "use", Title: "the use of", Scope: OfVolume, Fields: "Volume.Use",
 		Default: api.UseUnknown, Example: api.UseShared,
 		Read: useOf, Show: showUse, Command: setUse, Line: volumeSet("use"),
+		Parse:   OneOf(api.UseShared, api.UseExclusive, api.UseUnknown),
 		Restore: ByCommand,
 	}, {
 		Name: "class", Title: "the class of", Scope: OfVolume, Fields: "Volume.Class",
@@ -50,12 +51,13 @@ func volumeRows() []Row {
 		Default: api.Disk, Example: api.Memory,
 		Read:    durabilityOf,
 		Show:    func(o Owner, out *api.Volume) { out.Durability = durabilityOf(o) },
-		Command: setDurability, Line: volumeSet("durability"),
+		Command: setDurability, Line: volumeSet("durability"), Parse: OneOf(api.Disk, api.Memory),
 		Cloned: true, Inherit: func(clone *catalog.Volume, source catalog.Volume) { clone.Memory = source.Memory },
 		Restore: AtCreation,
 	}, {
 		Name: "replicas", Title: "the number of replicas of", Scope: OfVolume, Fields: "Volume.Wanted", Default: "0",
-		Read: func(o Owner) string { return strconv.Itoa(replicasOf(o.Volume)) },
+		Parse: Between(1, catalog.MaxReplicas),
+		Read:  func(o Owner) string { return strconv.Itoa(replicasOf(o.Volume)) },
 		Has: func(o Owner, value string) bool {
 			n, _ := strconv.Atoi(value)
 			return replicasOf(o.Volume) >= n
@@ -66,9 +68,9 @@ func volumeRows() []Row {
 		Restore: AtCreation, Why: "this cluster has too few storage nodes for all of them",
 	}, {
 		Name: "scratch", Title: "the mark as a scratch volume of", Scope: OfVolume, Fields: "Volume.Scratch",
-		Default: "false",
-		Read:    func(o Owner) string { return strconv.FormatBool(o.Volume.Scratch) },
-		Show:    func(o Owner, out *api.Volume) { out.Scratch = o.Volume.Scratch },
+		Default: "false", Parse: Switch("true", "false"),
+		Read: func(o Owner) string { return strconv.FormatBool(o.Volume.Scratch) },
+		Show: func(o Owner, out *api.Volume) { out.Scratch = o.Volume.Scratch },
 		// a volume that hosts have used cannot become a scratch volume
 		Line:    func(Owner, string) string { return "" },
 		Restore: AtCreation, Why: "it goes to the trash when it is deleted",

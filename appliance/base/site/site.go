@@ -4,7 +4,7 @@
 // site.go has the file. plan.go compares it with a catalog, and says what is to be done; that changes nothing.
 // plan_settings.go does so for the rows of package settings, and plan_notes.go names what is left out. restore.go
 // carries the plan out. restore_single_volume.go gives its settings to a volume that is restored by itself.
-// plan_guests.go has the guests.
+// plan_guests.go has the guests. describe.go describes the site for the file that admins edit, which has no secrets.
 //
 // The restore keeps no state of its own. Each step is planned from what the catalog has, and takes effect by one
 // command, so a restore that was interrupted goes on when it is repeated. Nothing is overwritten: where the cluster has

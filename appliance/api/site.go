@@ -1,0 +1,46 @@
+package api
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+)
+
+// SiteDescription is the configuration of a site, as the file of pmsapp site export has it. It has no secrets.
+type SiteDescription struct {
+	Objects []SiteObject `json:"objects"`
+	// Withheld names the sections that the caller's role may not read, such as "users".
+	Withheld []string `json:"withheld,omitempty"`
+	Salt     string   `json:"salt"` // the key of the digests in this answer
+}
+
+// SiteObject is a volume, a host, an export or the like.
+type SiteObject struct {
+	Path []string `json:"path"` // the keys that lead to it in the file, as in ["volumes", "vm1", "export"]
+	// Values has its settings, by their keys in requests. A value that is no string there is JSON.
+	Values map[string]string `json:"values,omitempty"`
+	// Secrets has the HMAC-SHA256 of each of its secrets, in hexadecimal. A digest is empty if the caller's role may
+	// not set that secret, or if the secret only serves the object's creation.
+	Secrets map[string]string `json:"secrets,omitempty"`
+	// BelongsTo is set for a volume of a plugin, which is then not described.
+	BelongsTo Owner `json:"belongs_to,omitzero"`
+}
+
+// Digest returns what SiteObject.Secrets has for a secret.
+func (d SiteDescription) Digest(secret string) string {
+	mac := hmac.New(sha256.New, []byte(d.Salt))
+	mac.Write([]byte(secret))
+
+	return hex.EncodeToString(mac.Sum(nil))
+}
+
+var GetSiteEndpoint = get[SiteDescription](row{
+	pattern: "GET /v1/site", at: leader, may: reader, names: "-",
+	does: "describes the configuration of the whole site, without secrets",
+})
+
+// Site describes the configuration of the whole site.
+func (c *Client) Site(ctx context.Context) (SiteDescription, error) {
+	return ask(ctx, c, GetSiteEndpoint)
+}

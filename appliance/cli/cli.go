@@ -7,7 +7,7 @@
 //
 // Package local runs a cluster on one machine, for the demo and for tests. Package demo shows a failover of such a
 // cluster while programs write. Package diskimage reads and writes disk images, and package transfer copies them into
-// and out of volumes.
+// and out of volumes. Package sitefile has the file of pmsapp site.
 package cli
 
 import (
@@ -116,6 +116,7 @@ type grammar struct {
 		Copies  catalogCopiesCmds `cmd:"" help:"Copies of the catalog's daily backups, outside the cluster."`
 	} `cmd:"" help:"The catalog: the cluster's configuration, with its nodes, volumes, hosts and shares."`
 	Cluster clusterCmds `cmd:"" help:"The whole cluster."`
+	Site    siteCmds    `cmd:"" help:"The configuration of the whole site as one file, for git and Ansible."`
 }
 
 // exited is the type of a panic that replaces os.Exit when the parser kong wants to end the process, as after --help.
@@ -124,9 +125,10 @@ type exited int
 
 // Exit statuses.
 const (
-	done   = 0
-	failed = 1 // the command was not carried out, or not to its end
-	misuse = 2 // a usage error, such as an unknown flag; nothing was tried
+	done      = 0
+	failed    = 1 // the command was not carried out, or not to its end
+	misuse    = 2 // a usage error, such as an unknown flag; nothing was tried
+	different = 3 // site diff has found differences
 )
 
 // Run runs the command that args name, and returns the exit status. It prints an error to s.Err: as text that says
@@ -135,6 +137,9 @@ func Run(ctx context.Context, args []string, s Streams) int {
 	err := run(ctx, args, s)
 	if err == nil {
 		return done
+	}
+	if errors.Is(err, errDifferent) {
+		return different
 	}
 	status, asJSON := failed, slices.Contains(args, "--json")
 	var wrong usageError

@@ -22,6 +22,9 @@ const (
 	Standby = "standby"
 )
 
+// Roles returns the roles that an admin can give.
+func Roles() []string { return []string{ReadOnly, Operator, Admin, Plugin} }
+
 // errRole is returned for a role that does not exist, or that cannot have the given prefix.
 var errRole = fault.In("role", fault.New(fault.Invalid, "the role", ""))
 
@@ -32,7 +35,7 @@ var errPrefix = fault.In("prefix", errRole)
 // prefix to which a plugin is confined.
 func CheckRole(role, prefix string) error {
 	switch {
-	case !slices.Contains([]string{ReadOnly, Operator, Admin, Plugin}, role):
+	case !slices.Contains(Roles(), role):
 		return fault.Because(errRole, "%.40q is no role: %s, %s, %s, %s", role, ReadOnly, Operator, Admin, Plugin)
 	case role == Plugin && len(prefix) < 2:
 		return fault.Because(errPrefix, "a plugin needs the prefix of its names, two characters at least")

@@ -1,0 +1,231 @@
+package sitefile
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
+	"github.com/pmsapp/pmsapp/appliance/base/settings"
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/monitor/notify"
+	"github.com/pmsapp/pmsapp/appliance/nodes/tune"
+	"github.com/pmsapp/pmsapp/internal/humanize"
+	"github.com/pmsapp/pmsapp/internal/input"
+	"github.com/pmsapp/pmsapp/internal/private"
+	"github.com/pmsapp/pmsapp/internal/schedule"
+	"github.com/pmsapp/pmsapp/internal/textfile"
+)
+
+// This file has the keys that several kinds share, and the parsers of values. A parser returns the form that the
+// cluster stores, because any other would differ again at each run.
+
+func flag(field string) key { return key{field: field, parse: parseFlag, standard: "false"} }
+
+func parseFlag(text string) (string, error) { return settings.Switch("true", "false")(text) }
+
+func stated(k key) key {
+	k.isStated = true
+
+	return k
+}
+
+func secretFile(field string) key { return key{field: field, alias: field + "_file", form: secret} }
+
+func rate(field string) key {
+	return key{field: field, parse: settings.CountOf(input.BytesPerSecond), show: showSize, standard: "0"}
+}
+
+// credentials returns the keys for one direction of CHAP.
+func credentials(direction string) []key {
+	user, password := key{field: direction + "_user"}, secretFile(direction+"_secret")
+	user.sentWith, password.sentWith = []string{password.field}, []string{user.field}
+
+	return []key{user, password}
+}
+
+func checkCredentials(file values, _ bool) error {
+	for _, direction := range []string{"chap", "mutual"} {
+		if (file[direction+"_user"] == "") != (file[direction+"_secret"] == "") {
+			return fmt.Errorf("%s_user and %[1]s_secret_file need each other", direction)
+		}
+	}
+
+	return nil
+}
+
+// anyAddress is the value of the key addresses that restricts nothing.
+const anyAddress = `["` + api.AnyAddress + `"]`
+
+func sourceAddresses() key {
+	parse := func(text string) (string, error) {
+		if text == api.AnyAddress || strings.HasPrefix(text, api.GroupMark) {
+			return text, nil
+		}
+
+		return parseNetwork(text)
+	}
+
+	return key{field: "addresses", form: list, parse: parse, standard: anyAddress, isStated: true}
+}
+
+func groupsOf(o object) (groups []path) {
+	for _, entry := range entriesOf(o.values["addresses"]) {
+		if name, isGroup := strings.CutPrefix(entry, api.GroupMark); isGroup {
+			groups = append(groups, path{"address_groups", name})
+		}
+	}
+
+	return groups
+}
+
+func nobody() string { return strconv.Itoa(api.Nobody) }
+
+func errorIf(isWrong bool, message string) error {
+	if isWrong {
+		return errors.New(message)
+	}
+
+	return nil
+}
+
+func checkedBy(check func(string) error) settings.Parser {
+	return func(text string) (string, error) { return text, check(text) }
+}
+
+func parseNetwork(text string) (string, error) {
+	network, err := input.Network(text)
+	if network.IsSingleIP() {
+		return network.Addr().String(), err
+	}
+
+	return network.String(), err
+}
+
+func parseSize(text string) (string, error) {
+	size, err := input.Size(text)
+	if err == nil && (size == 0 || size%512 != 0) {
+		err = fmt.Errorf("%.40q is no whole number of blocks: write a size with its unit, as in 20G", text)
+	}
+
+	return strconv.FormatInt(size, 10), err
+}
+
+func numberIn(value string) int64 {
+	n, _ := strconv.ParseInt(value, 10, 64) // A parser or the cluster has made it.
+
+	return n
+}
+
+func showSize(bytes string) string { return humanize.FlagSize(numberIn(bytes)) }
+
+func parseInterval(text string) (string, error) {
+	seconds, err := input.Seconds.Count(text)
+	if err != nil {
+		return "", err
+	}
+
+	return strconv.FormatInt(seconds, 10), schedule.Times{Every: seconds}.Check()
+}
+
+func showSeconds(value string) string {
+	switch seconds := numberIn(value); {
+	case seconds%schedule.Day == 0:
+		return fmt.Sprint(seconds/schedule.Day, "d")
+	case seconds%3600 == 0:
+		return fmt.Sprint(seconds/3600, "h")
+	case seconds%60 == 0:
+		return fmt.Sprint(seconds/60, "min")
+	}
+
+	return value + "s"
+}
+
+func parseTimeOfDay(text string) (string, error) {
+	at, err := time.Parse("15:04", text)
+	if err != nil {
+		return "", fmt.Errorf("%.40q is no time of day: write it as in 02:30", text)
+	}
+
+	return at.Format("15:04"), nil
+}
+
+func parseZone(text string) (string, error) {
+	zone, isKnown := schedule.Zone(text)
+	if !isKnown {
+		return "", fmt.Errorf("%.80q is no time zone: write it as in Europe/Berlin", text)
+	}
+
+	return zone.String(), nil
+}
+
+func timeoutParser(t config.Timeout) settings.Parser {
+	return func(text string) (string, error) {
+		d, err := input.Duration(text)
+		if err == nil && !t.Allows(d) {
+			err = fmt.Errorf("%s is not %s", config.FormatDuration(d), t.Range())
+		}
+
+		return config.FormatDuration(d), err
+	}
+}
+
+func parseProfile(text string) (string, error) {
+	profile, isKnown := tune.ProfileNamed(text)
+	if !isKnown {
+		return "", fmt.Errorf("there is no profile %.40q: pmsapp tune profile lists them", text)
+	}
+
+	return profile.Name, nil
+}
+
+func parseOwner(text string) (string, error) {
+	uid, gid, _, err := api.ShareOwner{Owner: text}.Parse()
+	if err != nil || gid == nil {
+		return "", fmt.Errorf("%.40q is not UID:GID, as in 1000:100", text)
+	}
+
+	return fmt.Sprintf("%d:%d", *uid, *gid), nil
+}
+
+func parseMode(text string) (string, error) {
+	_, _, mode, err := api.ShareOwner{Mode: text}.Parse()
+	if err != nil {
+		return "", fmt.Errorf("%.40q is not up to four octal digits, as in 2775", text)
+	}
+
+	return fmt.Sprintf("%03o", *mode), nil
+}
+
+func parseRepository(text string) (string, error) {
+	a, err := address.Parse(text)
+	if err != nil {
+		return "", err
+	}
+
+	return a.String(), nil
+}
+
+func parseCA(text string) (string, error) {
+	certificates, err := textfile.CAs([]byte(text))
+
+	return string(certificates), err
+}
+
+// parseServer keeps URLs with a path or a password out of the file, and out of the plan that is printed.
+func parseServer(text string) (string, error) {
+	return text, errorIf(private.URL(text).String() != text,
+		"it takes only a server, as in smtps://mail.example.com; more may be a secret, and belongs in url_file")
+}
+
+func parseLevel(text string) (string, error) {
+	level, err := notify.ParseLevel(text)
+	if err != nil {
+		return "", err
+	}
+
+	return level.String(), nil
+}

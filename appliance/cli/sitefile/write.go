@@ -1,0 +1,178 @@
+package sitefile
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+)
+
+const heading = "# A site of pmsApp, for pmsapp site diff and pmsapp site apply.\n" +
+	"# Each key that ends in _file names a file with a secret. The export does not write these files.\n"
+
+// objectsOf returns the objects of a description, in the order of their kinds.
+func objectsOf(d api.SiteDescription) ([]object, error) {
+	var all []object
+
+	for _, described := range d.Objects {
+		o := object{kind: kindAt(described.Path), path: slices.Clone(described.Path), values: values{},
+			secrets: described.Secrets, belongsTo: described.BelongsTo}
+		if o.kind == nil {
+			return nil, errNewer(strings.Join(o.path, " "))
+		}
+
+		if last := len(o.path) - 1; o.parseName != nil {
+			if name, err := o.parseName(o.path[last]); err == nil {
+				o.path[last] = name
+			}
+		}
+
+		for field, value := range described.Values {
+			i := slices.IndexFunc(o.keys, func(k key) bool { return k.field == field })
+			if i < 0 {
+				return nil, errNewer(field)
+			}
+			o.values[field] = o.keys[i].canonical(value)
+		}
+
+		all = append(all, o)
+	}
+
+	slices.SortStableFunc(all, byKind)
+
+	return all, nil
+}
+
+func byKind(a, b object) int { return slices.Index(kinds(), a.kind) - slices.Index(kinds(), b.kind) }
+
+func errNewer(what string) error {
+	return fmt.Errorf("this program does not know %.80q: use the release of pmsapp that the cluster runs", what)
+}
+
+// Write returns the file for a description. The same site always gives the same bytes.
+func Write(d api.SiteDescription) ([]byte, error) {
+	objects, err := objectsOf(d)
+	if err != nil {
+		return nil, err
+	}
+
+	root := &yaml.Node{Kind: yaml.MappingNode}
+	mappings := map[string]*yaml.Node{"": root}
+
+	for _, o := range objects {
+		content := o.nodes()
+		if o.belongsTo.System != "" || len(content) == 0 {
+			continue
+		}
+
+		parent := root
+		for i, name := range o.path {
+			id := o.path[:i+1].id()
+			if mappings[id] == nil {
+				mappings[id] = &yaml.Node{Kind: yaml.MappingNode}
+				parent.Content = append(parent.Content, textNode(name), mappings[id])
+			}
+			parent = mappings[id]
+		}
+
+		parent.Content = append(parent.Content, content...)
+	}
+
+	file := bytes.NewBufferString(heading)
+	for section := range slices.Chunk(root.Content, 2) {
+		text, err := yaml.Dump(&yaml.Node{Kind: yaml.MappingNode, Content: section}, yaml.WithIndent(2),
+			yaml.WithCompactSeqIndent(false), yaml.WithLineWidth(-1))
+		if err != nil {
+			return nil, fmt.Errorf("writing the section %s: %w", section[0].Value, err)
+		}
+
+		fmt.Fprintf(file, "\n%s", text)
+	}
+
+	return file.Bytes(), nil
+}
+
+// nodes returns the keys and the values that an export has for an object of the cluster.
+func (o object) nodes() (content []*yaml.Node) {
+	for _, k := range o.keys {
+		_, hasSecret := o.secrets[k.field]
+		value := o.value(k)
+
+		switch {
+		case k.form == secret && hasSecret && value == "":
+			file := fmt.Sprintf("secrets/%s-%s.%s", o.name, o.path[1], k.field)
+			content = append(content, textNode(k.name()), textNode(file))
+		case k.form != secret && value != "" && (k.isStated || value != k.standard):
+			content = append(content, textNode(k.name()), k.node(value))
+		}
+	}
+
+	return content
+}
+
+var (
+	numberOrFlag = regexp.MustCompile(`^(0|[1-9]\d*|true|false)$`)
+	// Readers of YAML 1.1, such as Ansible, take these for flags and for numbers in base 60.
+	ambiguous = regexp.MustCompile(`^(?i:y|n|yes|no|on|off|\d+(:\d+)+|<<|=)$`)
+)
+
+func textNode(text string) *yaml.Node {
+	n := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: text}
+	if ambiguous.MatchString(text) || strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r > '~' }) {
+		n.Style = yaml.DoubleQuotedStyle
+	}
+
+	return n
+}
+
+func (k key) node(value string) *yaml.Node {
+	switch text := k.text(value); {
+	case k.form == list:
+		n := &yaml.Node{Kind: yaml.SequenceNode}
+		for _, entry := range entriesOf(value) {
+			n.Content = append(n.Content, textNode(entry))
+		}
+		if len(n.Content) == 1 {
+			n.Style = yaml.FlowStyle
+		}
+		return n
+
+	case k.form == table:
+		var all map[string]string
+		_ = json.Unmarshal([]byte(value), &all) // The cluster has encoded it.
+
+		n := &yaml.Node{Kind: yaml.MappingNode}
+		for _, name := range slices.Sorted(maps.Keys(all)) {
+			n.Content = append(n.Content, textNode(name), textNode(all[name]))
+		}
+		return n
+
+	case k.field == "ca":
+		return &yaml.Node{Kind: yaml.ScalarNode, Value: text, Style: yaml.LiteralStyle}
+
+	case k.parse != nil && numberOrFlag.MatchString(text):
+		return &yaml.Node{Kind: yaml.ScalarNode, Value: text}
+
+	default:
+		return textNode(text)
+	}
+}
+
+// text returns a value as people read it.
+func (k key) text(value string) string {
+	switch {
+	case k.form == list:
+		return strings.Join(entriesOf(value), ", ")
+	case k.show != nil && value != "":
+		return k.show(value)
+	}
+
+	return value
+}

@@ -1,0 +1,154 @@
+package sitefile
+
+import (
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/pmsapp/pmsapp/appliance/base/settings"
+)
+
+const cluster = `
+hosts:
+  esx1: {iqns: [iqn.2026-11.example:a, iqn.2026-11.example:b], chap_user: esx1, chap_secret_file: old}
+volumes:
+  vm1: {size: 2G, replicas: 2, maps: {esx1: {lun: 1}}}
+  vm2: {size: 1G, export: {initiators: iqn.2026-11.example:c, addresses: 192.0.2.1, read_only: true}}
+shares:
+  docs: {size: 1G, rules: {192.0.2.0/24: {read_only: true}}}
+timeouts: {hold_timeout: 30s}
+`
+
+func compare(t *testing.T, text string) (*Plan, error) {
+	t.Helper()
+
+	return mustRead(t, text).Compare(describe(mustRead(t, cluster)), func(_, file string) (string, error) {
+		if file == "missing" {
+			return "", fs.ErrNotExist
+		}
+		return "content of " + file, nil
+	})
+}
+
+func TestStepsSendOnlyWhatTheFileChanges(t *testing.T) {
+	for text, want := range map[string][]string{
+		cluster: nil,
+
+		"hosts: {esx1: {iqns: [iqn.2026-11.example:b, iqn.2026-11.example:a]}}": nil,
+		"hosts: {esx1: {chap_user: esx1, chap_secret_file: missing}}":           nil,
+		"hosts: {esx1: {chap_user: esx1, chap_secret_file: new}}": {
+			"changed host map[chap_secret:content of new chap_user:esx1]"},
+
+		"volumes: {vm2: {export: }}":                 nil,
+		"volumes: {vm2: {export: {paths: nodes}}}":   {"changed export map[paths:nodes]"},
+		"volumes: {vm2: {export: {everybody: yes}}}": {"changed export map[everybody:true]"},
+		"shares: {docs: {rules: {192.0.2.*: }}}":     nil,
+
+		"volumes: {vm1: {size: 3G, note: x}}":      {"changed volume map[size:3221225472]", "changed volume map[note:x]"},
+		"volumes: {vm1: {size: 1G}}":               {"refused volume map[size:1073741824]"},
+		"volumes: {vm1: {replicas: 1}}":            {"refused volume map[replicas:1]"},
+		"volumes: {vm1: {maps: {esx1: {lun: 2}}}}": {"refused map map[lun:2]"},
+		"volumes: {pve-vm-1-disk-0: {size: 1G}}":   {"refused volume map[]"},
+		"volumes: {new: {size: 1M, server: leader, use: unknown}}": {
+			"created volume map[size:1048576]", "changed volume map[server:leader]"},
+
+		"timeouts: {profile: lan, hold_timeout: 30s}": {"changed timeouts map[hold_timeout:30s profile:lan]"},
+	} {
+		plan, err := compare(t, text)
+		if err != nil {
+			t.Fatalf("%s: %v", text, err)
+		}
+
+		var got []string
+		for _, s := range plan.Steps {
+			if s.Result != Unchanged {
+				got = append(got, fmt.Sprint(s.Result, " ", s.Kind, " ", s.values))
+			}
+		}
+
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("the steps for %s differ (-want +got):\n%s", text, diff)
+		}
+	}
+}
+
+func TestFileThatCannotBeAppliedGivesNoSteps(t *testing.T) {
+	for text, want := range map[string]string{
+		"volumes: {a: }":                                       "volume a: it is new, and needs the key size",
+		"volumes: {a: {size: 1G, export: }}":                   "export a: it names no host",
+		"volumes: {a: {size: 1G, export: {addresses: any}}}":   "export a: it names no host",
+		"volumes: {vm1: {maps: {esx9: }}}":                     `has "esx9" among its hosts`,
+		"volumes: {vm2: {export: {addresses: '@lab'}}}":        `has "lab" among its address_groups`,
+		"volumes: {vm2: {export: , maps: {esx1: }}}":           "cannot have maps",
+		"volumes: {vm1: }\nshares: {VM1: {size: 1G}}":          "line 2: share VM1: line 1 has the same name",
+		"hosts: {esx1: {chap_user: other}}":                    "need each other",
+		"users: {anna: {role: admin, password_file: missing}}": "password_file: file does not exist",
+	} {
+		if _, err := compare(t, text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s gives the error %v, want %q", text, err, want)
+		}
+	}
+}
+
+func TestPlanListsWhatTheFileLacks(t *testing.T) {
+	plan, err := compare(t, "volumes: {vm1: , vm2: {export: {read_only: true, addresses: 192.0.2.1}}}")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	want := []Extra{{"timeouts", "", "hold_timeout"}, {"host", "esx1", ""}, {"export", "vm2", "initiators"},
+		{"map", "vm1: esx1", ""}, {"share", "docs", ""}, {"share-rule", "docs: 192.0.2.0/24", ""}}
+	if diff := cmp.Diff(want, plan.Extras); diff != "" {
+		t.Errorf("the list differs (-want +got):\n%s", diff)
+	}
+}
+
+// A key whose name no body has would be refused at each run.
+func TestEachKeyHasACallThatChangesIt(t *testing.T) {
+	var fixed []string
+
+	for _, kind := range kinds() {
+		for _, k := range kind.keys {
+			sets := func(c call) bool { return slices.Contains(c.fields, k.field) }
+			if slices.ContainsFunc(kind.changes, sets) {
+				continue
+			}
+
+			if fixed = append(fixed, kind.name+" "+k.name()); !sets(kind.create) {
+				t.Errorf("no call sets %s of a %s", k.name(), kind.name)
+			}
+		}
+	}
+
+	want := []string{"volume scratch", "volume logical_block", "map lun", "map read_only", "share scratch",
+		"user password_file"}
+	if diff := cmp.Diff(want, fixed); diff != "" {
+		t.Errorf("the keys that only a creation sets differ (-want +got):\n%s", diff)
+	}
+}
+
+func TestEachSettingIsInTheFileOrHasAReason(t *testing.T) {
+	leftOut := strings.Fields(strings.Join([]string{
+		"login addresses host_timeouts profile timeouts user receiver repository", // They have keys of their own.
+		"pool_class home_address cables virtual_address ups",                      // They belong to the machines.
+		"token connectors disk_encryption key_server",                             // The cluster makes their secrets.
+		"certificate heartbeat catalog_copies",                                    // They are secrets as a whole.
+		"resync_paused declined",                                                  // They pass.
+	}, " "))
+
+	for _, row := range settings.Table() {
+		if row.IsInFile() == slices.Contains(leftOut, row.Name) {
+			t.Errorf("the setting %s must either have a Send, or be listed here", row.Name)
+		}
+
+		if row.Parse != nil && row.Example != "" {
+			if parsed, err := row.Parse(row.Example); parsed != row.Example || err != nil {
+				t.Errorf("%s reads its example as %q, %v; want %q", row.Name, parsed, err, row.Example)
+			}
+		}
+	}
+}

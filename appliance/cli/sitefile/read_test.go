@@ -1,0 +1,146 @@
+package sitefile
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"unicode/utf16"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+)
+
+const sample = `hosts:
+  esx1:
+    iqns: [iqn.2026-11.example:esx1]
+volumes:
+  vm1:
+    size: 1G
+    note: Müller
+    scratch: true
+    maps:
+      esx1:
+        lun: 3
+`
+
+// describe returns the description of a cluster that has exactly what a file has.
+func describe(f File) (d api.SiteDescription) {
+	for _, o := range f.objects {
+		described := api.SiteObject{Path: o.path, Values: o.values, Secrets: map[string]string{}}
+		for field, file := range o.secrets {
+			described.Secrets[field] = d.Digest("content of " + file)
+		}
+		d.Objects = append(d.Objects, described)
+	}
+
+	return d
+}
+
+func mustRead(t testing.TB, text string) File {
+	t.Helper()
+
+	f, err := Read(strings.NewReader(text))
+	if err != nil {
+		t.Fatalf("expected a valid file, got %v in:\n%s", err, text)
+	}
+
+	return f
+}
+
+func TestFileMeansTheSameHoweverItIsSaved(t *testing.T) {
+	wide := []byte{0xff, 0xfe}
+	for _, unit := range utf16.Encode([]rune(sample)) {
+		wide = append(wide, byte(unit), byte(unit>>8))
+	}
+
+	for name, text := range map[string]string{
+		"CRLF":             strings.ReplaceAll(sample, "\n", "\r\n"),
+		"byte order mark":  "\ufeff" + sample,
+		"UTF-16":           string(wide),
+		"document markers": "---\n" + sample + "---\n",
+		"trailing blanks":  strings.ReplaceAll(sample, "\n", "  \n\n"),
+		"other spellings": strings.NewReplacer("1G", "1024 MiB", "true", "Yes", "3", "'03'",
+			"[iqn.2026-11.example:esx1]", "IQN.2026-11.example:ESX1").Replace(sample),
+		"merge key": strings.Replace(sample, "size: 1G", "<<: {size: 1G, note: overridden}", 1),
+	} {
+		if diff := cmp.Diff(describe(mustRead(t, sample)), describe(mustRead(t, text))); diff != "" {
+			t.Errorf("%s changes the meaning (-want +got):\n%s", name, diff)
+		}
+	}
+}
+
+func TestMistakeIsReportedWithItsLine(t *testing.T) {
+	for text, want := range map[string]string{
+		"":                                                      "it is empty",
+		"# only a comment\n":                                    "it is empty",
+		"- volumes":                                             "line 1: expected lines",
+		"volume: {}":                                            `line 1: unknown key "volume"; here, the keys are settings, timeouts`,
+		"volumes:\n  a:\n\tsize: 1G":                            "line 3: this is not valid YAML",
+		"volumes:\n  a:\n    sise: 1G":                          `line 3: unknown key "sise"; here, the keys are size, note`,
+		"volumes:\n  a:\n  a:":                                  `line 3: "a" appears twice`,
+		"volumes:\n  a/b:":                                      `line 2: volume "a/b"`,
+		"volumes:\n  a:\n    size: 20":                          "line 3: size: ",
+		"volumes:\n  a:\n    size: [1G]":                        "line 3: size: expected a single value",
+		"volumes:\n  a:\n    note:":                             "line 3: note: it is empty",
+		"volumes:\n  a:\n    note: !vault x":                    "line 3: note: the tag !vault",
+		"volumes:\n  a:\n    durability: ram":                   `line 3: durability: "ram" is not disk or memory`,
+		"volumes:\n  a: &a\n    <<: *a":                         "line 2: ",
+		"volumes:\n---\nshares:":                                "line 2: a second document",
+		"hosts:\n  a:\n    addresses: []":                       "line 3: addresses: it is empty",
+		"hosts:\n  a:\n    chap_user: ''":                       "line 3: chap_user: it is empty",
+		"hosts:\n  a:\n    chap_secret: SECRET":                 `line 3: unknown key "chap_secret"`,
+		"timeouts:\n  hold_timeout: 1s":                         "line 2: hold_timeout: 1s is not",
+		"receivers:\n  a:\n    url: https://example.com/SECRET": "line 3: url: it takes only a server",
+	} {
+		_, err := Read(strings.NewReader(text))
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "SECRET") {
+			t.Errorf("%q gives the error %v, want %q and no secret", text, err, want)
+		}
+	}
+}
+
+func TestAliasesCannotMultiplyTheWork(t *testing.T) {
+	text := "volumes:\n  v0: &v0 {size: 1G}\n"
+	for i := range maxMergeDepth {
+		text += fmt.Sprintf("  v%d: &v%[1]d {<<: [%s]}\n", i+1, strings.Repeat(fmt.Sprintf("*v%d,", i), 9))
+	}
+
+	if _, err := Read(strings.NewReader(text)); err == nil {
+		t.Error("a file that expands to billions of nodes was read, want an error")
+	}
+}
+
+// FuzzRead checks that a cluster which has what a valid file says is exported to a file that plans no change.
+func FuzzRead(f *testing.F) {
+	f.Add(sample)
+	f.Add("volumes: {'010': {size: 1G, note: \"a\\r\\n b \", labels: {'<<': '~', 'null': '1:30'}}}")
+	f.Add("shares: {s: {size: 1G, mode: 0750, owner: '1:2', rules: {'10.0.*.*': {squash: none}}}}")
+	f.Add("schedules: {s: {volumes: '*', every: 1w, at: '2:30'}}\ntimeouts: {hold_timeout: 1m}")
+	f.Add("settings: {over_subscription: 1e1, encryption: no}\nusers: {a: &a {role: admin}, b: {<<: *a}}")
+	f.Add("repositories: {r: {address: 's3://example.com/b', limit: 1M}}\nreceivers: {m: {url: 'smtp://a:25'}}")
+
+	f.Fuzz(func(t *testing.T, text string) {
+		file, err := Read(strings.NewReader(text))
+		if err != nil {
+			return
+		}
+
+		noSecrets := func(string, string) (string, error) { return "", errEmpty }
+		_, _ = file.Compare(api.SiteDescription{}, noSecrets) // It must not panic.
+
+		site := describe(file)
+		exported, err := Write(site)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if string(exported) == heading {
+			return
+		}
+
+		plan, err := mustRead(t, string(exported)).Compare(site, noSecrets)
+		if err == nil && plan.Changed {
+			t.Errorf("the export plans %+v, want no change:\n%s", plan.Steps, exported)
+		}
+	})
+}

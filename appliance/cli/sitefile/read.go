@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v4"
+	"go.yaml.in/yaml/v3"
 
 	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/textfile"
@@ -81,11 +81,7 @@ func Read(from io.Reader) (File, error) {
 }
 
 func syntaxError(err error) error {
-	if cause, isLoad := errors.AsType[*yaml.LoadError](err); isLoad && cause.Mark.Line > 0 {
-		return fmt.Errorf("line %d: this is not valid YAML: %s", cause.Mark.Line, cause.Message)
-	}
-
-	return fmt.Errorf("this is not valid YAML: %w", err)
+	return fmt.Errorf("%s (this is not valid YAML)", strings.TrimPrefix(err.Error(), "yaml: "))
 }
 
 func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" }

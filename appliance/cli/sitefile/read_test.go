@@ -76,7 +76,7 @@ func TestMistakeIsReportedWithItsLine(t *testing.T) {
 		"# only a comment\n":                                    "it is empty",
 		"- volumes":                                             "line 1: expected lines",
 		"volume: {}":                                            `line 1: unknown key "volume"; here, the keys are settings, timeouts`,
-		"volumes:\n  a:\n\tsize: 1G":                            "line 3: this is not valid YAML",
+		"volumes:\n  a:\n\tsize: 1G":                            "line 3: found character",
 		"volumes:\n  a:\n    sise: 1G":                          `line 3: unknown key "sise"; here, the keys are size, note`,
 		"volumes:\n  a:\n  a:":                                  `line 3: "a" appears twice`,
 		"volumes:\n  a/b:":                                      `line 2: volume "a/b"`,

@@ -3,13 +3,14 @@ package sitefile
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v4"
+	"go.yaml.in/yaml/v3"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
@@ -87,13 +88,15 @@ func Write(d api.SiteDescription) ([]byte, error) {
 
 	file := bytes.NewBufferString(heading)
 	for section := range slices.Chunk(root.Content, 2) {
-		text, err := yaml.Dump(&yaml.Node{Kind: yaml.MappingNode, Content: section}, yaml.WithIndent(2),
-			yaml.WithCompactSeqIndent(false), yaml.WithLineWidth(-1))
-		if err != nil {
+		file.WriteString("\n")
+
+		encoder := yaml.NewEncoder(file)
+		encoder.SetIndent(2)
+
+		if err := errors.Join(encoder.Encode(&yaml.Node{Kind: yaml.MappingNode, Content: section}),
+			encoder.Close()); err != nil {
 			return nil, fmt.Errorf("writing the section %s: %w", section[0].Value, err)
 		}
-
-		fmt.Fprintf(file, "\n%s", text)
 	}
 
 	return file.Bytes(), nil

@@ -110,6 +110,22 @@ func (siteApplyCmd) examples() []example {
 	return []example{{"Give the cluster what a file describes:", "pmsapp site apply site.yaml"}}
 }
 
+// Help implements kong.HelpProvider.
+func (siteApplyCmd) Help() string {
+	return "The file has the sections settings, timeouts, address_groups, hosts, host_timeouts, volumes, shares, " +
+		"repositories, schedules, receivers and users. A volume has an export or maps, and a share has rules. " +
+		"pmsapp site export shows the keys, and so does the error for an unknown one. Nothing is applied from a " +
+		"file with a mistake.\n\n" +
+		"Each step is created, changed, unchanged or refused. After a refused step, the steps that do not depend " +
+		"on it go on, and the exit status is 1. A file never reduces a size or a number of replicas, and does not " +
+		"change an existing map.\n\n" +
+		"A key that ends in _file names a file with a secret, relative to the site's file. That file may be " +
+		"missing if the cluster has the secret. Passwords and passphrases only serve the creation.\n\n" +
+		"Without passphrase_file, a new repository is created: print its recovery sheet with pmsapp repository " +
+		"show NAME --sheet. With it, an existing one is added, which schedules can use after pmsapp repository " +
+		"take-over. A schedule for the volumes of a plugin is refused until one of them exists."
+}
+
 func (cmd siteApplyCmd) Run(e *env) error {
 	plan, err := e.planSite(cmd.File)
 	if err != nil {

@@ -133,6 +133,14 @@ func (cmd siteApplyCmd) Run(e *env) error {
 	}
 
 	err = e.call(func(c *api.Client) error {
+		confirm := c.Confirm
+		c.Confirm = func(refusal *api.Error) error {
+			if confirm(refusal) != nil {
+				return refusal // A no refuses only this step.
+			}
+			return nil
+		}
+
 		failure := plan.Apply(e.ctx, c, e.printSiteStep)
 
 		return errors.Join(failure, e.printSiteSummary(plan, "%d created, %d changed, %d unchanged, %d refused.\n"))

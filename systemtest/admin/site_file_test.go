@@ -20,8 +20,8 @@ func TestFileOfOneSiteAppliesToAnother(t *testing.T) {
 	}
 
 	bin := program.Build(t)
-	first := testsite.New(t, testsite.Options{Binary: bin, Nodes: 2})
-	second := testsite.New(t, testsite.Options{Binary: bin, Nodes: 2})
+	first := testsite.New(t, testsite.Options{Binary: bin, Nodes: 3, Witness: true})
+	second := testsite.New(t, testsite.Options{Binary: bin, Nodes: 1})
 
 	receiver := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer receiver.Close()

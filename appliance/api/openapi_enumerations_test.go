@@ -33,7 +33,8 @@ func closedEnumerations() []enumeration {
 		{"durability.go:Disk", "", "NewVolume.durability NewClone.durability NewImport.durability Adopt.durability " +
 			"NewDurability.durability VolumeSettings.durability Volume.durability Share.durability " +
 			"Rehearsal?durability"},
-		{"volume_use.go:UseShared", "unknown", "NewVolume.use NewImport.use SetUse.use VolumeSettings.use Rehearsal?use"},
+		{"volume_use.go:UseShared", "unknown", "NewVolume.use NewImport.use SetUse.use VolumeSettings.use " +
+			"Rehearsal?use"},
 		{"volume_use.go:UseShared", "", "Volume.use Share.use"},
 		{"../../internal/catalog/hosts.go:PathsVirtual", "", "NewHost.paths NewLUN.paths NewExport.paths " +
 			"SetPaths.paths Host.paths LUN.paths Rehearsal?paths"},

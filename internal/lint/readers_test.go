@@ -25,7 +25,7 @@ var ownReading = map[string]string{
 	"it is the one reader of its format": `
 		internal/textfile/textfile.go internal/textfile/certificates.go internal/mounttable/mounttable.go
 		appliance/access/webcert/parse.go appliance/backup/repository/secrets.go`,
-	"it passes the bytes to package textfile": `appliance/config/load.go`,
+	"it passes the bytes to package textfile": `appliance/cli/site.go appliance/config/load.go`,
 	"it reads PEM that package textfile has checked before it was stored": `
 		appliance/access/webcert/upload.go appliance/backup/repository/backend_s3.go
 		appliance/catalogbackup/http_upload.go appliance/monitor/notify/send.go

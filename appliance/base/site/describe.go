@@ -189,7 +189,8 @@ func (d *describer) addRepository(r catalog.Repository, ownKey string) {
 		"removable": r.Removable, "lock_days": r.LockDays, "limit": r.Limit, "download_limit": r.DownloadLimit,
 		"verify_data": r.VerifyData, "passphrase": secret{text: string(r.Secrets.Passphrase)}}
 
-	if key := string(r.Secrets.Key); r.Secrets.KeyID != "" {
+	key := string(r.Secrets.Key)
+	if r.Secrets.KeyID != "" {
 		f["key_id"], f["secret_key"] = d.ofAdmins(string(r.Secrets.KeyID)), d.ofAdmins(key)
 	} else if key != ownKey {
 		f["private_key"] = d.ofAdmins(key)

@@ -172,10 +172,16 @@ func (p *planner) plan(o, top object) {
 		if result == Created || slices.ContainsFunc(differing, isSet) {
 			s := step
 			s.Result, s.call = result, c
-			s.fill(o, secrets, present, slices.DeleteFunc(slices.Clone(differing), func(k key) bool { return !isSet(k) }))
+			own := slices.DeleteFunc(slices.Clone(differing), func(k key) bool { return !isSet(k) })
+			s.fill(o, secrets, present, own)
 			p.Steps = append(p.Steps, s)
 			differing = slices.DeleteFunc(differing, isSet)
 		}
+	}
+
+	if !exists && o.name == "repository" && secrets["passphrase"] == "" {
+		p.Notes = append(p.Notes, "Backups in a new repository can only be restored with its recovery sheet: "+
+			"pmsapp repository show "+o.title()+" --sheet")
 	}
 
 	if !exists {
@@ -292,7 +298,7 @@ func (p *planner) differences(o object, secrets values, present object, exists b
 		text, isRead := secrets[k.field]
 
 		switch digest, isStored := present.secrets[k.field]; {
-		case !isRead:
+		case !isRead || text == present.values[k.field]: // A URL that is no secret is described in full.
 		case isStored && digest == "":
 			uncompared = k.name()
 		case digest != p.site.Digest(text):

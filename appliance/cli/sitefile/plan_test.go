@@ -21,6 +21,7 @@ volumes:
 shares:
   docs: {size: 1G, rules: {192.0.2.0/24: {read_only: true}}}
 timeouts: {hold_timeout: 30s}
+receivers: {mail: {form: mail, url: "smtp://example.com"}}
 `
 
 func compare(t *testing.T, text string) (*Plan, error) {
@@ -29,6 +30,9 @@ func compare(t *testing.T, text string) (*Plan, error) {
 	return mustRead(t, text).Compare(describe(mustRead(t, cluster)), func(_, file string) (string, error) {
 		if file == "missing" {
 			return "", fs.ErrNotExist
+		}
+		if file == "server" {
+			return "smtp://example.com", nil
 		}
 		return "content of " + file, nil
 	})
@@ -48,13 +52,17 @@ func TestStepsSendOnlyWhatTheFileChanges(t *testing.T) {
 		"volumes: {vm2: {export: {everybody: yes}}}": {"changed export map[everybody:true]"},
 		"shares: {docs: {rules: {192.0.2.*: }}}":     nil,
 
-		"volumes: {vm1: {size: 3G, note: x}}":      {"changed volume map[size:3221225472]", "changed volume map[note:x]"},
+		"volumes: {vm1: {size: 3G, note: x}}": {
+			"changed volume map[size:3221225472]", "changed volume map[note:x]"},
 		"volumes: {vm1: {size: 1G}}":               {"refused volume map[size:1073741824]"},
 		"volumes: {vm1: {replicas: 1}}":            {"refused volume map[replicas:1]"},
 		"volumes: {vm1: {maps: {esx1: {lun: 2}}}}": {"refused map map[lun:2]"},
 		"volumes: {pve-vm-1-disk-0: {size: 1G}}":   {"refused volume map[]"},
 		"volumes: {new: {size: 1M, server: leader, use: unknown}}": {
 			"created volume map[size:1048576]", "changed volume map[server:leader]"},
+
+		"receivers: {mail: {url_file: server}}": nil,
+		"receivers: {mail: {weekly: on}}":       {"changed receiver map[form:mail url:smtp://example.com weekly:true]"},
 
 		"timeouts: {profile: lan, hold_timeout: 30s}": {"changed timeouts map[hold_timeout:30s profile:lan]"},
 	} {
@@ -101,7 +109,8 @@ func TestPlanListsWhatTheFileLacks(t *testing.T) {
 	}
 
 	want := []Extra{{"timeouts", "", "hold_timeout"}, {"host", "esx1", ""}, {"export", "vm2", "initiators"},
-		{"map", "vm1: esx1", ""}, {"share", "docs", ""}, {"share-rule", "docs: 192.0.2.0/24", ""}}
+		{"map", "vm1: esx1", ""}, {"share", "docs", ""}, {"share-rule", "docs: 192.0.2.0/24", ""},
+		{"receiver", "mail", ""}}
 	if diff := cmp.Diff(want, plan.Extras); diff != "" {
 		t.Errorf("the list differs (-want +got):\n%s", diff)
 	}
@@ -118,7 +127,8 @@ func TestEachKeyHasACallThatChangesIt(t *testing.T) {
 				continue
 			}
 
-			if fixed = append(fixed, kind.name+" "+k.name()); !sets(kind.create) {
+			fixed = append(fixed, kind.name+" "+k.name())
+			if !sets(kind.create) {
 				t.Errorf("no call sets %s of a %s", k.name(), kind.name)
 			}
 		}

@@ -88,7 +88,8 @@ func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag(
 
 // resolve follows an alias, and counts the node.
 func (r *reader) resolve(n *yaml.Node) *yaml.Node {
-	if r.visited++; r.visited > maxNodes {
+	r.visited++
+	if r.visited > maxNodes {
 		r.add(n.Line, "the file describes more than a cluster can have")
 		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!null", Line: n.Line}
 	}

@@ -29,7 +29,8 @@ func objectsOf(d api.SiteDescription) ([]object, error) {
 			return nil, errNewer(strings.Join(o.path, " "))
 		}
 
-		if last := len(o.path) - 1; o.parseName != nil {
+		if o.parseName != nil {
+			last := len(o.path) - 1
 			if name, err := o.parseName(o.path[last]); err == nil {
 				o.path[last] = name
 			}

@@ -106,10 +106,12 @@ func switchRows() []Row {
 	}, {
 		Name: "delete_for_good", Title: "the right to purge", Scope: OfCluster, Fields: "PermissionRules.AdminsPurge",
 		Default: api.ByAdmins, Example: api.ByOperators,
-		Read:    func(o Owner) string { return boolValue(o.State.Rules.AdminsPurge, api.ByAdmins, api.ByOperators) },
-		Line:    lineWithFlag("user rules", "permanent-delete"),
-		Parse:   OneOf(api.ByAdmins, api.ByOperators),
-		Send:    sendBy((*api.Client).SetRules, func(by string) api.SetRules { return api.SetRules{DeleteForGood: by} }),
+		Read:  func(o Owner) string { return boolValue(o.State.Rules.AdminsPurge, api.ByAdmins, api.ByOperators) },
+		Line:  lineWithFlag("user rules", "permanent-delete"),
+		Parse: OneOf(api.ByAdmins, api.ByOperators),
+		Send: sendBy((*api.Client).SetRules, func(by string) api.SetRules {
+			return api.SetRules{DeleteForGood: by}
+		}),
 		Restore: LeftOut, Why: "a repository must not decide who may purge volumes and delete backups",
 	}, {
 		Name: "second_factor", Title: "the requirement of a second factor", Scope: OfCluster,

@@ -328,7 +328,7 @@ func (n *node) openAdmin(context.Context) (err error) {
 	n.connectSubjects()
 
 	n.api = api.NewServer(api.ServerConfig{Node: n.admin, Accounts: n.accounts, Bindings: n.registry.Bindings(),
-		AdminToken: n.adminDigest, Waits: n.refuseBelowFloor, Log: n.log})
+		Guards: n.admin.Guards(), AdminToken: n.adminDigest, Waits: n.refuseBelowFloor, Log: n.log})
 	n.api.ConfirmRefusals(n.cluster.VerifyLeader)
 	n.api.AuditTo(n.auditLog)
 	n.api.Own(admintoken.NewNodeToken(n.cluster, n.cfg.State, n.log))

@@ -42,6 +42,7 @@ type Server struct {
 	// lastShort is the clock at the latest SCSI command of up to ioloop.MaxSmall bytes, in any session.
 	lastShort atomic.Int64
 	begin     time.Time // when the server was made
+	dropped   droppedSessions
 
 	mu        sync.Mutex
 	listeners map[net.Listener]struct{}

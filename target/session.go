@@ -312,6 +312,7 @@ func (s *session) endNexus(cause error) {
 	s.nexusEnded = true
 	s.exec.Unlock()
 	if first && s.nexus != nil {
+		s.srv.dropped.recordEnd(s.login, cause, time.Now())
 		s.nexus.End(cause)
 	}
 	s.ended.Store(true)

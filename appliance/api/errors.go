@@ -23,6 +23,8 @@ type Error struct {
 	Reason string `json:"reason,omitempty"`
 	// Field is the JSON name of the request's field that is wrong. It is absent if no single field is to blame.
 	Field string `json:"field,omitempty"`
+	// Harms has what the call would have to accept, if Reason is ReasonHarm.
+	Harms []Harm `json:"harms,omitempty"`
 
 	revealed string // Message with the names of files; empty: it names none
 }
@@ -86,6 +88,7 @@ const (
 	ReasonChecksumMismatch = fault.ChecksumMismatch
 	ReasonCodeNeeded       = fault.CodeNeeded
 	ReasonEnrolmentNeeded  = fault.EnrolmentNeeded
+	ReasonHarm             = fault.Harm
 	ReasonLastCopy         = fault.LastCopy
 	ReasonNameTaken        = fault.NameTaken
 	ReasonNoPlace          = fault.NoPlace

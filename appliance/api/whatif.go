@@ -66,6 +66,7 @@ type Obstacle struct {
 	Kind    string   `json:"kind"` // docs/REST.md lists the kinds
 	Node    string   `json:"node,omitempty"`
 	Volumes []string `json:"volumes,omitempty"`
+	Hosts   []string `json:"hosts,omitempty"` // the hosts that would lose those volumes
 	Text    string   `json:"text"`
 	Cause   string   `json:"cause,omitempty"` // for "address-lost": the part of Text that says what differs
 	Todo    string   `json:"todo,omitempty"`

@@ -190,6 +190,17 @@ func (c Calls) Remove(ctx context.Context, request string, q api.RemoveCatalogCo
 
 func (c Calls) commit(ctx context.Context, request string, copies *catalog.BackupCopies) (api.CatalogCopies, error) {
 	before := c.Requests.Cluster.State()
+
+	var inFileOnly []reductions.Reduction // The catalog does not know the places in the file.
+	if before.Overrides.Backup == nil && copies != nil {
+		inFile := catalog.BackupCopies{Directory: c.File.Directory, URL: catalog.Secret(c.File.URL)}
+		inFileOnly = reductions.OfCatalogCopies(inFile, *copies)
+	}
+
+	if err := api.RefuseHarms(ctx, reductions.Harms(inFileOnly)...); err != nil {
+		return api.CatalogCopies{}, err
+	}
+
 	if copies != nil {
 		if err := c.try(ctx, *copies); err != nil {
 			return api.CatalogCopies{}, err
@@ -201,10 +212,7 @@ func (c Calls) commit(ctx context.Context, request string, copies *catalog.Backu
 		return api.CatalogCopies{}, err
 	}
 
-	if before.Overrides.Backup == nil && copies != nil { // The catalog does not know the places in the file.
-		inFile := catalog.BackupCopies{Directory: c.File.Directory, URL: catalog.Secret(c.File.URL)}
-		c.Requests.Announce(ctx, reductions.OfCatalogCopies(inFile, *copies))
-	}
+	c.Requests.Announce(ctx, inFileOnly)
 
 	return c.Show(ctx)
 }

@@ -51,7 +51,6 @@ type addressGroupSetCmd struct {
 	Group   string   `arg:"" help:"The group's name. A group begins with its first member."`
 	Member  string   `arg:"" help:"A name for the machine."`
 	Address []string `arg:"" help:"Its addresses or networks, in place of those that it has." type:"networks"`
-	Yes     bool     `help:"Do not ask about sessions from addresses that it loses."`
 }
 
 func (addressGroupSetCmd) examples() []example {
@@ -63,11 +62,6 @@ func (addressGroupSetCmd) examples() []example {
 
 func (cmd addressGroupSetCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
-		if err := e.confirmDisruptive(cmd.Yes, "Change its addresses?", func() (string, error) {
-			return memberLoses(e, c, cmd.Group, cmd.Member, cmd.Address)
-		}); err != nil {
-			return err
-		}
 		g, err := c.SetGroupMember(e.ctx, cmd.Group, cmd.Member, api.NewGroupMember{Addresses: cmd.Address})
 		if err != nil {
 			return err
@@ -79,7 +73,6 @@ func (cmd addressGroupSetCmd) Run(e *env) error {
 type addressGroupRemoveCmd struct {
 	Group  string `arg:"" help:"The group's name."`
 	Member string `arg:"" help:"The machine's name in the group."`
-	Yes    bool   `help:"Do not ask about its sessions."`
 }
 
 func (addressGroupRemoveCmd) examples() []example {
@@ -88,55 +81,12 @@ func (addressGroupRemoveCmd) examples() []example {
 
 func (cmd addressGroupRemoveCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
-		if err := e.confirmDisruptive(cmd.Yes, "Take it out?", func() (string, error) {
-			return memberLoses(e, c, cmd.Group, cmd.Member, nil)
-		}); err != nil {
-			return err
-		}
 		g, err := c.RemoveGroupMember(e.ctx, cmd.Group, cmd.Member)
 		if err != nil {
 			return err
 		}
 		return e.show(g, func(w io.Writer) { fmt.Fprintf(w, "%s is not in %s any more.\n", cmd.Member, cmd.Group) })
 	})
-}
-
-// memberLoses describes the connected hosts that would lose access if a member of a group kept only the addresses in
-// the parameter left. It returns "" if no host would lose access.
-func memberLoses(e *env, c *api.Client, group, member string, left []string) (string, error) {
-	before, err := c.AddressGroup(e.ctx, group)
-	if err != nil {
-		return "", err
-	}
-	after := api.AddressGroup{Name: group, Members: append(slices.DeleteFunc(slices.Clone(before.Members),
-		func(m api.GroupMember) bool { return m.Name == member }), api.GroupMember{Addresses: left})}
-	named := []string{api.GroupMark + group}
-	was, is := api.Allowed(named, []api.AddressGroup{before}), api.Allowed(named, []api.AddressGroup{after})
-	who, err := describeSessions(e, c, func(s api.Session) bool { return was.Has(s.Address()) && !is.Has(s.Address()) })
-	if who == "" {
-		return "", err
-	}
-	return fmt.Sprintf("These hosts are connected now, and lose the volumes that they use by way of %s: %s.", group,
-		who), nil
-}
-
-// sessionsOutside describes the iSCSI sessions that a new allowlist of source addresses would cut off. It considers the
-// sessions that the callback match accepts. It returns "" if no session would be cut off, or if the parameter addresses
-// is empty, which leaves the allowlist unchanged.
-func sessionsOutside(e *env, c *api.Client, addresses []string, match func(api.Session) bool) (string, error) {
-	if len(addresses) == 0 {
-		return "", nil
-	}
-	groups, err := c.AddressGroups(e.ctx)
-	if err != nil {
-		return "", err
-	}
-	left := api.Allowed(addresses, groups)
-	who, err := describeSessions(e, c, func(s api.Session) bool { return match(s) && !left.Has(s.Address()) })
-	if who == "" {
-		return "", err
-	}
-	return "These hosts are connected from other addresses now, and are cut off: " + who + ".", nil
 }
 
 // describeSessions lists the host and the source address of each iSCSI session that the callback match accepts.

@@ -223,7 +223,6 @@ func (cmd backupShowCmd) Run(e *env) error {
 
 type backupDeleteCmd struct {
 	backupArgs
-	Yes bool `help:"Do not ask."`
 }
 
 func (backupDeleteCmd) examples() []example {
@@ -240,7 +239,7 @@ func (cmd backupDeleteCmd) Run(e *env) error {
 			return api.Errorf(api.ErrConflict, "name one with --from", "%d repositories have this backup", b.Copies)
 		}
 		effect := fmt.Sprintf("nobody can bring backup %s of %s back, which was made %s", b.Name, b.Volume, ago(b.Time))
-		if err := e.confirmIrreversible(cmd.Yes, effect, "Delete it?", nil); err != nil {
+		if err := e.confirmIrreversible(effect, "Delete it?", nil); err != nil {
 			return err
 		}
 		if err := c.DeleteBackup(e.ctx, stableBackupName(b)); err != nil {
@@ -301,7 +300,6 @@ func (cmd backupVerifyCmd) Run(e *env) error {
 
 type backupCancelCmd struct {
 	Job string `arg:"" help:"The id of a job, or the name of a volume that is backed up or restored."`
-	Yes bool   `help:"Do not ask before a restore is cancelled."`
 }
 
 func (backupCancelCmd) examples() []example {
@@ -335,14 +333,6 @@ func (cmd backupCancelCmd) Run(e *env) error {
 				strings.Join(each, ", "))
 		}
 		j := all[0]
-		if j.Kind == api.JobRestore {
-			if err := e.confirmDisruptive(cmd.Yes, "Cancel it?", func() (string, error) {
-				return "This deletes the unfinished volume. If you restore it again in this cluster, it gets a new " +
-					"serial number.", nil
-			}); err != nil {
-				return err
-			}
-		}
 		if err := c.CancelBackupJob(e.ctx, j.ID); err != nil {
 			return err
 		}

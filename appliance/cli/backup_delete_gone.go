@@ -18,7 +18,6 @@ type backupDeleteGoneCmd struct {
 	From      string   `help:"The repository, if there are several." placeholder:"REPOSITORY"`
 	OlderThan *period  `help:"Only the volumes whose newest backup is older than this, as in 90d." placeholder:"TIME"`
 	DryRun    bool     `help:"Show what would be deleted, and change nothing."`
-	Yes       bool     `help:"Do not ask."`
 }
 
 func (backupDeleteGoneCmd) examples() []example {
@@ -56,7 +55,7 @@ func (cmd backupDeleteGoneCmd) Run(e *env) error {
 			slices.Sort(names)
 			effect := fmt.Sprintf("nobody can bring %s back, of which %s has %s; --dry-run lists them", listSome(names),
 				from, plural(len(list.Backups), "backup"))
-			if err := e.confirmIrreversible(cmd.Yes, effect, "Delete them?", nil); err != nil {
+			if err := e.confirmIrreversible(effect, "Delete them?", nil); err != nil {
 				return err
 			}
 			if list, err = c.DeleteGoneBackups(e.ctx, from, api.DeleteGoneBackups{VolumeIDs: volumes}); err != nil {

@@ -26,7 +26,6 @@ type backupRestoreCmd struct {
 	RunName    string `name:"run" help:"With --all: this run, and not the newest one." placeholder:"NAME"`
 	Together   bool   `help:"With --all: use a run that is up to a day older, so that volumes that were backed up together are of one instant."`
 	DryRun     bool   `help:"Show what would be done, and change nothing."`
-	Yes        bool   `help:"Do not ask, and replace files of the share that clients have just written to."`
 	waitFlag
 }
 
@@ -164,7 +163,7 @@ func (cmd backupRestoreCmd) restoreFiles(e *env, c *api.Client, b api.Backup) er
 	}
 	e.warnDamaged(b)
 	g := api.RollbackRequest{DryRun: cmd.DryRun, Path: cmd.Path, To: cmd.To, Delete: cmd.Delete}
-	return e.rollBack(g, cmd.Yes, func(g api.RollbackRequest, printed func(api.RollbackResult)) (api.RollbackResult,
+	return e.rollBack(g, func(g api.RollbackRequest, printed func(api.RollbackResult)) (api.RollbackResult,
 		error) {
 		return c.RestoreBackupFiles(e.ctx, b.VolumeID, b.ID, api.RestoreBackupFiles{Repository: b.Repository,
 			Into: cmd.Into, RollbackRequest: g}, printed)

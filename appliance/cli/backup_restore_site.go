@@ -39,7 +39,7 @@ func (cmd backupRestoreCmd) restoreSite(e *env, c *api.Client) error {
 		if err := out.ErrUnlessChosen(); err != nil {
 			return err
 		}
-		if err := e.confirmDisruptive(cmd.Yes, "Restore it?", func() (string, error) {
+		if err := e.confirm("Restore it?", func() (string, error) {
 			return sitePlan(out),
 				nil
 		}); err != nil {

@@ -25,10 +25,12 @@ import (
 
 // globals are the flags of every command.
 type globals struct {
-	Config    string   `help:"The node's configuration file." default:"/etc/pmsapp/pmsapp.toml" env:"PMSAPP_CONFIG" type:"path" placeholder:"FILE"`
-	API       []string `help:"API addresses of the cluster, tried in turn; by default that of the node of --config." env:"PMSAPP_API" type:"host-port" placeholder:"HOST:PORT,..."`
-	TokenFile string   `help:"The admin token; by default that of the node of --config." env:"PMSAPP_TOKEN_FILE" type:"path" placeholder:"FILE"`
-	JSON      bool     `help:"Print JSON."`
+	Config    string         `help:"The node's configuration file." default:"/etc/pmsapp/pmsapp.toml" env:"PMSAPP_CONFIG" type:"path" placeholder:"FILE"`
+	API       []string       `help:"API addresses of the cluster, tried in turn; by default that of the node of --config." env:"PMSAPP_API" type:"host-port" placeholder:"HOST:PORT,..."`
+	TokenFile string         `help:"The admin token; by default that of the node of --config." env:"PMSAPP_TOKEN_FILE" type:"path" placeholder:"FILE"`
+	JSON      bool           `help:"Print JSON."`
+	Yes       bool           `help:"Do not ask, and accept all harms that the cluster names, such as cutting off a host."`
+	Accept    []api.HarmKind `help:"Accept only these harms: cuts-host, widens-access, reduces-protection, unsafe-place." env:"PMSAPP_ACCEPT" placeholder:"HARM,..."`
 
 	Version versionFlag `help:"Print the release, its commit and date."`
 	HelpAll helpAllFlag `help:"List all commands." hidden:""`

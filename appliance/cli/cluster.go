@@ -2,8 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
-	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -28,9 +26,7 @@ type clusterCmds struct {
 	} `cmd:"" help:"Upgrades of the whole cluster."`
 }
 
-type shutdownCmd struct {
-	Yes bool `help:"Do not ask."`
-}
+type shutdownCmd struct{}
 
 func (shutdownCmd) examples() []example {
 	return []example{{"Stop the whole cluster:", "pmsapp cluster shutdown"}}
@@ -51,12 +47,6 @@ func (shutdownCmd) Help() string {
 func (cmd shutdownCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		start := e.startNeeds(c)
-		if err := e.confirmDisruptive(cmd.Yes, "Stop all nodes?", func() (string, error) {
-			text, err := e.shutdownImpact(c)
-			return text + start, err
-		}); err != nil {
-			return err
-		}
 		if err := c.ShutdownCluster(e.ctx); err != nil {
 			return err
 		}
@@ -74,34 +64,4 @@ func (e *env) startNeeds(c *api.Client) string {
 		return "\nDisk encryption is on. " + x.Disks.Start
 	}
 	return ""
-}
-
-// shutdownImpact says which hosts and shares are affected when the whole cluster stops.
-func (e *env) shutdownImpact(c *api.Client) (string, error) {
-	s, err := e.lastKnownStatus(c)
-	if err != nil {
-		return "", err
-	}
-	sessions, err := c.Sessions(e.ctx)
-	return describeShutdown(s.Volumes, sessions.Sessions), err
-}
-
-// describeShutdown returns the warning before a shutdown of the cluster. It names the connected hosts and the shares.
-func describeShutdown(volumes []api.Volume, sessions []api.Session) string {
-	var hosts, shares []string
-	for _, v := range volumes {
-		if v.Share {
-			shares = append(shares, v.Name)
-		}
-		hosts = append(hosts, v.HostsUsing(sessions)...)
-	}
-	text := "No volume and no share is served until you start the nodes again, each on its own machine."
-	if len(hosts) > 0 {
-		slices.Sort(hosts)
-		text += fmt.Sprintf(" %s: shut down first what runs there.", describeUsers(slices.Compact(hosts), "volumes"))
-	}
-	if len(shares) > 0 {
-		text += fmt.Sprintf(" Clients that have mounted %s wait, too.", and(shares))
-	}
-	return text
 }

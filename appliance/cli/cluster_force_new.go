@@ -22,9 +22,9 @@ func (cmd goAloneCmd) forceNewCluster(e *env) error {
 		if a, err = c.GoAlone(e.ctx, g); err != nil || a.Done {
 			return err
 		}
-		if cmd.Yes {
+		if e.Yes {
 			fmt.Fprintln(e.Err, escapeControls(mayBeLost(a)))
-		} else if err := e.confirmIrreversible(false, newClusterChecklist(a), "Is that so?", nil); err != nil {
+		} else if err := e.confirmIrreversible(newClusterChecklist(a), "Is that so?", nil); err != nil {
 			return err
 		}
 		if before, err = c.Status(e.ctx, false); err != nil {

@@ -10,7 +10,6 @@ import (
 type goAloneCmd struct {
 	Partly     bool `name:"partial" help:"Force quorum even if this node lacks writes of some volumes. These wait for the other node, or with --new-cluster for volume force."`
 	NewCluster bool `help:"As a survivor of three or more nodes, form a new cluster. What the others have written without this node is lost."`
-	Yes        bool `help:"Do not ask: the missing nodes are switched off, and nobody has run this command there."`
 }
 
 func (goAloneCmd) examples() []example {
@@ -24,7 +23,9 @@ func (goAloneCmd) examples() []example {
 
 // Help implements kong.HelpProvider.
 func (goAloneCmd) Help() string {
-	return "Two nodes without a witness stop when either dies. Run this on the survivor's own machine. It is " +
+	return "With --yes you state that the missing nodes are switched off, and that nobody has run this command " +
+		"there.\n\n" +
+		"Two nodes without a witness stop when either dies. Run this on the survivor's own machine. It is " +
 		"refused if the other node answers, or may have acknowledged writes that this one lacks. When the other " +
 		"node is started again, it gets what it has missed, and votes again. With --new-cluster, one survivor of " +
 		"three or more nodes goes on. pmsapp status names the one with the newest catalog. Stop pmsApp on the " +
@@ -41,12 +42,12 @@ func (cmd goAloneCmd) Run(e *env) error {
 		return cmd.forceNewCluster(e)
 	}
 	return e.call(func(c *api.Client) error {
-		if !cmd.Yes {
+		if !e.Yes {
 			plan, err := c.GoAlone(e.ctx, api.GoAlone{Partly: cmd.Partly})
 			if err != nil {
 				return err
 			}
-			if err := e.confirmIrreversible(false, forceQuorumChecklist(plan), "Is that so?", nil); err != nil {
+			if err := e.confirmIrreversible(forceQuorumChecklist(plan), "Is that so?", nil); err != nil {
 				return err
 			}
 		}

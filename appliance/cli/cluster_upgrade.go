@@ -15,9 +15,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/version"
 )
 
-type upgradeFinishCmd struct {
-	Yes bool `help:"Do not ask."`
-}
+type upgradeFinishCmd struct{}
 
 func (upgradeFinishCmd) examples() []example {
 	return []example{{"End an upgrade:", "pmsapp cluster upgrade finish"}}
@@ -25,7 +23,7 @@ func (upgradeFinishCmd) examples() []example {
 
 func (cmd upgradeFinishCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
-		if err := e.confirmDisruptive(cmd.Yes, "Finish the upgrade?", func() (string, error) {
+		if err := e.confirm("Finish the upgrade?", func() (string, error) {
 			u, err := c.Upgrade(e.ctx)
 			if err != nil || u.Finished {
 				return "", err

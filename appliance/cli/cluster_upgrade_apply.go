@@ -14,7 +14,6 @@ import (
 type upgradeApplyCmd struct {
 	Cancel bool `xor:"mode" help:"Skip the nodes whose turn has not begun, or give up an update that has failed."`
 	NoWait bool `xor:"mode" help:"Return once the update has begun. pmsapp status shows its progress."`
-	Yes    bool `help:"Do not ask."`
 }
 
 func (upgradeApplyCmd) examples() []example {
@@ -64,9 +63,7 @@ func (cmd upgradeApplyCmd) Run(e *env) error {
 }
 
 func (cmd upgradeApplyCmd) begin(e *env, c *api.Client) error {
-	e.cautionAboutPaths(c, api.WhatIf{Command: api.IfRestart})
-
-	err := e.confirmDisruptive(cmd.Yes, "Update all appliances?", func() (string, error) {
+	err := e.confirm("Update all appliances?", func() (string, error) {
 		s, err := c.Status(e.ctx, false)
 		if err != nil || s.Updates == nil || s.Updates.Running {
 			return "", err

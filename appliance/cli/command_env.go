@@ -30,6 +30,8 @@ type env struct {
 	*globals
 	Streams
 	ctx context.Context
+
+	hasConfirmed bool // a person has answered the question of confirm with yes
 }
 
 // makeNode is the advice for a machine that is not a node yet.
@@ -88,6 +90,10 @@ func (e *env) client() (*api.Client, error) {
 	}
 	if !e.JSON {
 		c.Readable(escapeControls)
+	}
+	c.Accept, c.Confirm = e.Accept, e.confirmHarms
+	if e.Yes {
+		c.Accept = api.HarmKinds()
 	}
 	// A node needs a second or two after its start until it listens. This retry lets `systemctl start pmsapp &&
 	// pmsapp node token` work.

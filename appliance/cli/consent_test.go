@@ -104,9 +104,6 @@ func (o *office) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		answer = map[string]any{"error": map[string]string{"code": "conflict", "message": o.refuse}}
 	case o.refuse != "" && r.URL.Path == "/v1/cluster/upgrade":
 		answer = api.Upgrade{Waits: []string{o.refuse}}
-	case r.URL.Path == "/v1/what-if":
-		q := r.URL.Query()
-		answer = api.Effect{Text: officeEffects[q.Get("command")+" "+q.Get("volume")+"/"+q.Get("node")]}
 	case r.URL.Path == "/v1/status":
 		answer = s
 	case r.URL.Path == "/v1/sessions":
@@ -124,21 +121,8 @@ func (o *office) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			Readers: []api.Reader{{Volume: "web1"}, {Volume: "web2", Deleted: true}}}
 	case strings.HasSuffix(r.URL.Path, "/snapshots/hourly"):
 		answer = api.Snapshot{Volume: "vm1", Name: "hourly", By: "schedule"}
-	case r.URL.Path == "/v1/schedule-preview":
-		p := api.SchedulePreview{}
-		if r.URL.Query().Get("keep_daily") == "1" {
-			p.Deletes, p.Oldest = 13, time.Date(2026, 12, 1, 12, 0, 0, 0, time.Local)
-		}
-		answer = p
-	case strings.HasSuffix(r.URL.Path, "/rename"):
-		answer = []api.RenameEffect{}
-		if to := r.URL.Query().Get("to"); !strings.HasPrefix(to, "vm") {
-			answer = []api.RenameEffect{{Text: "Schedule daily makes no snapshots of " + to + "."}}
-		}
 	case r.URL.Path == "/v1/trash":
 		answer = []api.Trashed{{Name: "old"}, {Name: "gold", Readers: []api.Reader{{Volume: "web1"}}}}
-	case strings.HasSuffix(r.URL.Path, "/locks"):
-		answer = []api.ShareLock{{Client: "192.0.2.21", Name: "pve2"}}
 	case strings.HasPrefix(r.URL.Path, "/v1/shares/"):
 		answer = api.Share{Volume: s.Volumes[0], Rules: []api.ShareRule{{Client: "192.0.2.0/24",
 			Squash: "none"}}}
@@ -147,23 +131,14 @@ func (o *office) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(answer)
 }
 
-// officeEffects has what the office says of commands, by the command, the volume and the node.
-var officeEffects = map[string]string{
-	"node-remove /b": "Without b, one copy is left of images, idle and vm1 and the cluster has 2 votes. If a or w " +
-		"dies, everything stops until it is back.",
-	"node-remove /w":       "Without w, the cluster has 2 votes. If a or b dies, everything stops until it is back.",
-	"replica-remove vm1/b": "Without the replica on b, one copy is left of vm1.",
-	"snapshot-lock vm1/":   "Space is short: 89 MiB are free in pool /p of node b.",
-}
-
 func (o *office) took() []string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return slices.Clone(o.changed)
 }
 
-// TestCommandsAsk: at a terminal, a command that takes something away says who is affected, and does nothing unless
-// the answer is yes. With --yes, and in a script, it does not ask; but what nobody can undo needs --yes in a script,
+// TestCommandsAsk: at a terminal, a command that destroys something says what, and does nothing unless the answer is
+// yes. With --yes, and in a script, it does not ask; but what nobody can undo needs --yes in a script,
 // too.
 func TestCommandsAsk(t *testing.T) {
 	halfYear := time.Now().AddDate(0, 6, 0).Format(time.DateOnly)
@@ -171,25 +146,6 @@ func TestCommandsAsk(t *testing.T) {
 		command string
 		shows   []string // empty: nobody is affected, so the command does not ask
 	}{
-		"shutdown": {"cluster shutdown", []string{"pve1 uses volumes now", "mounted images wait", "Stop all nodes?"}},
-		"a storage node": {"node remove b", []string{"Without b, one copy is left of images, idle and vm1 and the " +
-			"cluster has 2 votes.", "If a or w dies, everything stops", "Remove b for good?"}},
-		"the witness": {"node remove w", []string{"Without w, the cluster has 2 votes.", "If a or b dies"}},
-		"a change of the export": {"lun export vm1 --change --initiator iqn.2026-01.test:new",
-			[]string{"pve1 (connected now), iqn.2026-01.test:pve2.",
-				"pmsapp lun export vm1 --add-initiator iqn.2026-01.test:new Change",
-				"need not prove who they are", "its paths change from nodes to virtual"}},
-		"another name":       {"volume rename vm1 web1", []string{"no snapshots of web1", "Rename it?"}},
-		"a similar name":     {"volume rename vm1 vm2", nil},
-		"one host more":      {"lun export vm1 --add-initiator iqn.2026-01.test:new", nil},
-		"an export in use":   {"lun unexport vm1", []string{"pve1 uses vm1 now and would lose it", "End the export?"}},
-		"an export":          {"lun unexport idle", nil},
-		"a map":              {"lun unmap mapped pve1", []string{"pve1 uses mapped now"}},
-		"a map of another":   {"lun unmap vm1 pve2", nil},
-		"a deletion":         {"volume delete vm1 --unexport", []string{"pve1 uses vm1 now", "Delete it?"}},
-		"an idle one":        {"volume delete idle --unexport", nil},
-		"the last but one":   {"volume replica remove vm1 --node b", []string{"one copy is left of vm1", "it?"}},
-		"a purge":            {"volume delete vm1 --unexport --purge", []string{"pve1 uses", "Purging vm1"}},
 		"a purge of an idle": {"volume delete idle --purge", []string{"Purging idle destroys its data."}},
 		"a source's purge": {"volume delete plain --purge", []string{"Purging plain destroys its data and its " +
 			"1 snapshot.", "Its clone web1 keeps working."}},
@@ -198,41 +154,17 @@ func TestCommandsAsk(t *testing.T) {
 			"Its clone web1 keeps working."}},
 		"a share's purge": {"share delete images --purge", []string{"Purging images destroys its files and its " +
 			"2 snapshots."}},
-		"a rule for reading": {"share export images --client 192.0.2.21 --read-only --squash none",
-			[]string{"192.0.2.21 can only read from now on, and could write before."}},
-		"a rule for fewer":  {"share export images --client 192.0.2.0/24", []string{"hypervisors, which are root"}},
-		"a rule for others": {"share export images --client 198.51.100.1", nil},
-		"a map for reading": {"lun map mapped pve1 --read-only", []string{"pve1 uses mapped now and could"}},
-		"a share":           {"share unexport images", []string{"mounted images", "pve2 uses files of it now"}},
-		"an export to all": {"lun export plain", []string{"Every host that reaches a portal will be able to log in",
-			"pmsapp lun export plain --initiator IQN", "Export it to every host?"}},
-		"an export to some": {"lun export plain --initiator iqn.2026-01.test:new", nil},
-		"less durability": {"volume set vm1 --durability memory", []string{"pve1 uses vm1 now", "is lost if all",
-			"must look at it again"}},
-		"more durability":    {"volume set vm1 --durability disk", nil},
-		"less, with no host": {"volume set idle --durability memory", nil},
-		"rules for fewer snapshots": {"schedule set daily --keep-daily 1", []string{"13 snapshots will be deleted",
-			"the oldest of 2026-12-01 12:00", "Change the schedule?"}},
-		"rules for more snapshots": {"schedule set daily --keep-daily 30", nil},
 		"a person's snapshot": {"snapshot delete vm1 s", []string{"A person has made snapshot s of vm1, 3 days ago.",
 			"before the upgrade", "Nobody can bring it back", "Delete it?"}},
 		"a snapshot with clones": {"snapshot delete vm1 gold", []string{"Its clones keep working: web1, web2 (in the " +
 			"trash).", "is freed when the last of them", "Delete it?"}},
 		"a schedule's snapshot": {"snapshot delete vm1 hourly", nil},
-		"a snapshot's early end": {"snapshot set vm1 s --expire 1s", []string{"Snapshot s will be deleted in 1 second.",
-			"A person has made snapshot s", "Nobody can bring it back", "Change it?"}},
-		"a snapshot's later end": {"snapshot set vm1 s --expire 7d", nil},
-		"a snapshot without end": {"snapshot set vm1 s --expire 0", nil},
-		"a schedule's early end": {"snapshot set vm1 hourly --expire 1s", nil},
-		"a snapshot":             {"snapshot unexport vm1 s", []string{"pve1 can read snapshot s of vm1 now"}},
-		"the upgrade":            {"cluster upgrade finish", []string{"No node can be downgraded"}},
-		"a snapshot's lock":      {"snapshot create vm1 --lock-until 2190-01-01", []string{"cannot be lifted", "it?"}},
-		"a lock in a full pool": {"snapshot create vm1 --lock-until " + halfYear, []string{"Space is short: 89 MiB " +
-			"are free in pool /p of node b", "Lock it all the same?"}},
-		"a lock elsewhere":    {"snapshot create plain --lock-until " + halfYear, nil},
-		"a snapshot's longer": {"snapshot set vm1 s --lock-until 2190-01-01", []string{"cannot be lifted"}},
+		"the upgrade":           {"cluster upgrade finish", []string{"No node can be downgraded"}},
+		"a snapshot's lock":     {"snapshot create vm1 --lock-until 2190-01-01", []string{"cannot be lifted", "it?"}},
+		"a lock elsewhere":      {"snapshot create plain --lock-until " + halfYear, nil},
+		"a snapshot's longer":   {"snapshot set vm1 s --lock-until 2190-01-01", []string{"cannot be lifted"}},
 	} {
-		if testing.Short() && !strings.HasPrefix(x.command, "lun ") { // The race detector needs a few commands only.
+		if testing.Short() && !strings.HasPrefix(x.command, "volume ") { // The race detector needs a few commands only.
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
@@ -434,8 +366,9 @@ func TestPaused(t *testing.T) {
 
 // TestUnseenQuestion: a script that was started by hand, and captures what commands print, is not asked anything.
 func TestUnseenQuestion(t *testing.T) {
-	e := &env{Streams: Streams{In: newConsole(t).tty, Err: &strings.Builder{}}, ctx: t.Context()}
-	if err := e.confirmDisruptive(false, "Sure?", func() (string, error) { return "It hurts.", nil }); err != nil {
+	e := &env{globals: &globals{}, Streams: Streams{In: newConsole(t).tty, Err: &strings.Builder{}},
+		ctx: t.Context()}
+	if err := e.confirm("Sure?", func() (string, error) { return "It hurts.", nil }); err != nil {
 		t.Error(err)
 	}
 }

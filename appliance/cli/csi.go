@@ -61,6 +61,7 @@ func (c *csiControllerCmd) Run(e *env) error {
 		return err
 	}
 	defer client.Close()
+	client.Accept = api.HarmKinds() // Fencing must not wait, also if the token has another role than plugin.
 	return e.CSI(e.ctx, CSIDriver{Socket: c.Socket, Cluster: client, Log: e.Err})
 }
 

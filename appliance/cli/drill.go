@@ -38,7 +38,6 @@ func (cmd drillCmd) Run(e *env) error {
 		if cmd.History {
 			return e.listDrills(c)
 		}
-		e.cautionAboutPaths(c, api.WhatIf{Command: api.IfDrillHandOver}) // A failure needs the same paths.
 		if cmd.Plan {
 			p, err := c.PlanDrill(e.ctx, cmd.Kind)
 			if err != nil {

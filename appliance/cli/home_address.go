@@ -32,7 +32,6 @@ type homeAddressAddCmd struct {
 	Node     string `arg:"" optional:"" help:"The storage node."`
 	Address  string `arg:"" optional:"" help:"A free address in the network of the virtual address."`
 	Proposed bool   `help:"Find a free address for each storage node that has none."`
-	Yes      bool   `help:"With --proposed: do not ask."`
 }
 
 func (homeAddressAddCmd) examples() []example {
@@ -63,10 +62,10 @@ func (cmd homeAddressAddCmd) Run(e *env) error {
 		if len(n.Addresses) == 0 {
 			return e.showHomes(c.HomeAddresses(e.ctx))
 		}
-		if err := e.confirmDisruptive(cmd.Yes || !cmd.Proposed, "Add them?", func() (string, error) {
-			return describeProposal(n), nil
-		}); err != nil {
-			return err
+		if cmd.Proposed {
+			if err := e.confirm("Add them?", func() (string, error) { return describeProposal(n), nil }); err != nil {
+				return err
+			}
 		}
 		return e.showHomes(c.AddHomeAddresses(e.ctx, n))
 	})

@@ -12,7 +12,6 @@ type hostSetCmd struct {
 	Beside string `placeholder:"NODE|none|auto" name:"local-node" help:"The node that runs on the host's machine; none: no node does; auto: measure it."`
 	Paths  string `enum:",virtual,nodes,redirect" default:"" placeholder:"virtual|nodes|redirect" help:"By which portals it comes: virtual (the virtual address), nodes (each node's own, with multipath) or redirect (any node's own, without). Its sessions go on."`
 	addressFlag
-	Yes bool `help:"Do not ask, though the host is connected from other addresses."`
 }
 
 func (hostSetCmd) examples() []example {
@@ -69,11 +68,6 @@ func (cmd hostSetCmd) Run(e *env) error {
 }
 
 func (cmd hostSetCmd) setAddresses(e *env, c *api.Client) (api.Host, error) {
-	if err := e.confirmDisruptive(cmd.Yes, "Change its addresses?", func() (string, error) {
-		return sessionsOutside(e, c, cmd.Address, func(s api.Session) bool { return s.Host == cmd.Host })
-	}); err != nil {
-		return api.Host{}, err
-	}
 	return c.SetHostAddresses(e.ctx, cmd.Host, cmd.Address)
 }
 

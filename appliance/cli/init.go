@@ -21,7 +21,6 @@ import (
 
 type initCmd struct {
 	Restore string   `help:"A backup of a catalog (pmsapp catalog backup): form a new cluster from it. Its volumes wait for pmsapp volume force." placeholder:"FILE" type:"path"`
-	Yes     bool     `help:"With --restore: go on even if nodes of the old cluster still run. They are superseded, and stop serving."`
 	Link    []string `help:"An address of this machine on a direct cable to another node; repeat it for each cable. It is written to address.links in the configuration file." placeholder:"ADDRESS"`
 	Encrypt bool     `help:"Encrypt the disks of this cluster, as pmsapp encryption on does."`
 	Sheet   string   `help:"Encrypt with the key of the recovery sheet in this file. With --restore, name the newest sheet if the key was changed after the backup." type:"existingfile" placeholder:"FILE"`
@@ -36,7 +35,9 @@ func (initCmd) examples() []example {
 
 // Help implements kong.HelpProvider.
 func (initCmd) Help() string {
-	return "To use --encrypt in a script, save the recovery sheet to a file, and repeat the command with --sheet " +
+	return "With --restore, --yes goes on even if nodes of the old cluster still run. They are superseded, and stop " +
+		"serving.\n\n" +
+		"To use --encrypt in a script, save the recovery sheet to a file, and repeat the command with --sheet " +
 		"FILE. On a node, put that file in /run, so that it is never written to a disk.\n\n" +
 		"After --restore, the snapshots that already exist do not expire, because somebody might have extended " +
 		"their expiry since the backup. Snapshots that are found in the pools are listed only while their volume " +
@@ -52,7 +53,7 @@ func (cmd initCmd) begin(e *env, c config.Config) error {
 	if err != nil {
 		return err
 	}
-	if cmd.Restore != "" && !cmd.Yes {
+	if cmd.Restore != "" && !e.Yes {
 		old, err := catalogfile.Read(cmd.Restore, keys...)
 		if err != nil {
 			return err

@@ -17,7 +17,6 @@ type joinCmd struct {
 	File    string   `help:"The file that has the token." type:"existingfile" placeholder:"FILE"`
 	Witness bool     `help:"Be a witness: vote, and have no pools."`
 	Link    []string `help:"An address of this machine on a direct cable to another node; repeat it for each cable. It is written to address.links in the configuration file." placeholder:"ADDRESS"`
-	Yes     bool     `help:"Do not ask if the nodes and this machine cannot reach each other."`
 
 	Reinstalled bool `help:"This machine is the node of its name, and was reinstalled. It takes over that node's place, home address, cables, repositories and surviving pools."`
 }
@@ -115,7 +114,7 @@ func (cmd joinCmd) probeNetwork(e *env, c config.Config, how cluster.JoinOptions
 
 	fmt.Fprintln(e.Err, "Warning:", escapeControls(bootstrap.ExplainBlocked(blocked)))
 
-	return blocked, e.confirmDisruptive(cmd.Yes, "Join nevertheless?", func() (string, error) {
+	return blocked, e.confirm("Join nevertheless?", func() (string, error) {
 		return "If you stop now, the token stays valid.", nil
 	})
 }

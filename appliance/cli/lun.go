@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -65,7 +64,6 @@ func (lunListCmd) Run(e *env) error {
 
 type lunUnexportCmd struct {
 	Volume string `arg:"" help:"The volume's name."`
-	Yes    bool   `help:"Do not ask about hosts that use it now."`
 }
 
 func (lunUnexportCmd) examples() []example {
@@ -74,15 +72,6 @@ func (lunUnexportCmd) examples() []example {
 
 func (cmd lunUnexportCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
-		if err := e.confirmDisruptive(cmd.Yes, "End the export?", func() (string, error) {
-			v, err := findVolume(e, c, cmd.Volume)
-			if err != nil || v.LUN == nil { // nothing to confirm: the API call reports the missing export
-				return "", err
-			}
-			return e.losesVolume(c, cmd.Volume, "")()
-		}); err != nil {
-			return err
-		}
 		out, err := c.EndExport(e.ctx, cmd.Volume)
 		if err != nil {
 			return err
@@ -96,7 +85,6 @@ type lunMapCmd struct {
 	Host     string  `arg:"" help:"The host's name."`
 	LUN      *uint16 `name:"lun" help:"Its number for this host, 0 to 16383; by default one that no other volume has had there." placeholder:"N"`
 	ReadOnly bool    `name:"read-only" help:"This host may not write."`
-	Yes      bool    `help:"Do not ask, though the host writes to it now."`
 }
 
 func (lunMapCmd) examples() []example {
@@ -111,12 +99,6 @@ func (lunMapCmd) Help() string {
 
 func (cmd lunMapCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
-		if err := e.confirmDisruptive(cmd.Yes, "Change that?", func() (string, error) {
-			return cmd.effect(e,
-				c)
-		}); err != nil {
-			return err
-		}
 		m, err := c.MapLUN(e.ctx, api.NewMap{Volume: cmd.Volume, Host: cmd.Host, LUN: cmd.LUN, ReadOnly: cmd.ReadOnly})
 		if err != nil {
 			return err
@@ -137,28 +119,9 @@ func (cmd lunMapCmd) Run(e *env) error {
 	})
 }
 
-// effect returns the confirmation text for the case that the host is using the volume, and the new mapping would make
-// it read-only. It returns "" if the host loses nothing.
-func (cmd lunMapCmd) effect(e *env, c *api.Client) (string, error) {
-	if !cmd.ReadOnly {
-		return "", nil
-	}
-	v, err := findVolume(e, c, cmd.Volume)
-	if err != nil || !slices.ContainsFunc(v.Maps, func(m api.Map) bool { return m.Host == cmd.Host && !m.ReadOnly }) {
-		return "", err
-	}
-	s, err := c.Sessions(e.ctx)
-	if err != nil || !slices.Contains(v.HostsUsing(s.Sessions), cmd.Host) {
-		return "", err
-	}
-	return fmt.Sprintf("%s and could only read it: its guests get I/O errors.", describeUsers([]string{cmd.Host},
-		v.Name)), nil
-}
-
 type lunUnmapCmd struct {
 	Volume string `arg:"" help:"The volume's name."`
 	Host   string `arg:"" help:"The host's name."`
-	Yes    bool   `help:"Do not ask, though the host uses it now."`
 }
 
 func (lunUnmapCmd) examples() []example {
@@ -167,15 +130,6 @@ func (lunUnmapCmd) examples() []example {
 
 func (cmd lunUnmapCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
-		if err := e.confirmDisruptive(cmd.Yes, "Take it from "+cmd.Host+"?", func() (string, error) {
-			v, err := findVolume(e, c, cmd.Volume)
-			if err != nil || !slices.ContainsFunc(v.Maps, func(m api.Map) bool { return m.Host == cmd.Host }) {
-				return "", err // nothing to confirm: the API call reports the missing mapping
-			}
-			return e.losesVolume(c, cmd.Volume, cmd.Host)()
-		}); err != nil {
-			return err
-		}
 		out, err := c.EndMap(e.ctx, cmd.Volume, cmd.Host)
 		if err != nil {
 			return err

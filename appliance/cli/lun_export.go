@@ -20,7 +20,6 @@ type lunExportCmd struct {
 	SecretFile string   `name:"chap-secret-file" help:"The file of the CHAP secret, 12 to 255 characters (for Windows 12 to 16); by default it is read from standard input." type:"existingfile" placeholder:"FILE"`
 	Paths      string   `help:"By which portals hosts come: virtual (the virtual address), nodes (each node's own, with multipath) or redirect (any node's own, without)." enum:"virtual,nodes,redirect" default:"virtual"`
 	Change     bool     `help:"Replace the initiators, the CHAP and the paths of an export that exists; hosts' sessions end, and they log in again. With --paths, --address, --read-only or --writable alone the rest stays. The addresses and --read-only stay unless they are named."`
-	Yes        bool     `help:"Do not ask, though any host may log in, or hosts lose the volume by --change."`
 
 	AddInitiator []string `name:"add-initiator" help:"The iSCSI name of one more host that may log in to an export that exists; all others go on. Repeat it for several." type:"initiators" placeholder:"IQN"`
 	addressFlag
@@ -71,12 +70,7 @@ func (cmd lunExportCmd) Run(e *env, k *kong.Context) error {
 		return errors.New("--chap-secret-file needs --chap-user")
 	}
 	return e.call(func(c *api.Client) error {
-		if err := e.confirmDisruptive(cmd.Yes, "Export it to every host?", func() (string, error) {
-			return opensToAll(e, c, l)
-		}); err != nil {
-			return err
-		}
-		var effect, instead string
+		var effect string
 		if len(cmd.AddInitiator) > 0 || cmd.Change {
 			v, err := findVolume(e, c, cmd.Volume)
 			switch {
@@ -92,15 +86,9 @@ func (cmd lunExportCmd) Run(e *env, k *kong.Context) error {
 			if err != nil {
 				return err
 			}
-			if effect, err = e.effectOf(c, v, l); err != nil {
-				return err
+			if v.LUN != nil {
+				effect = effectOfChange(*v.LUN, l, nil)
 			}
-			instead = addInitiatorsHint(v.LUN, l)
-		}
-		if err := e.confirmDisruptive(cmd.Yes, instead+"Change the export?", func() (string, error) {
-			return effect, nil
-		}); err != nil {
-			return err
 		}
 		out, err := c.Export(e.ctx, l)
 		if err != nil {
@@ -111,21 +99,6 @@ func (cmd lunExportCmd) Run(e *env, k *kong.Context) error {
 			e.mentionScript(w, out.Volume)
 		})
 	})
-}
-
-// opensToAll returns the confirmation text for a new export that any host could log in to. It returns "" if the export
-// names its hosts or uses CHAP. It also returns "" if the volume is already exported, because effectOf describes such a
-// change.
-func opensToAll(e *env, c *api.Client, l api.NewLUN) (string, error) {
-	if l.Change || len(l.Initiators) > 0 || l.CHAPUser != "" || isLimited(l.Addresses) {
-		return "", nil
-	}
-	v, err := findVolume(e, c, l.Volume)
-	if err != nil || v.LUN != nil || v.Share { // a node refuses to export a share as a LUN
-		return "", err
-	}
-	return fmt.Sprintf("Every host that reaches a portal will be able to log in, and to read and write %s. To let "+
-		"only one in, answer no, and run: pmsapp lun export %s --initiator IQN", v.Name, v.Name), nil
 }
 
 // isLimited reports whether an allowlist restricts the source addresses from which hosts may log in.
@@ -202,29 +175,6 @@ func withHosts(l api.NewLUN, old *api.LUN) api.NewLUN {
 // admits reports whether the initiators of an export include a name. Upper and lower case do not matter.
 func admits(initiators []string, name string) bool {
 	return slices.ContainsFunc(initiators, func(i string) bool { return strings.EqualFold(i, name) })
-}
-
-// effectOf says which hosts lose a volume by a change of its export, and what else the change means for hosts. It is
-// empty if the change has no such effect. It queries the sessions of the hosts only if a user at a terminal can be
-// asked for confirmation.
-func (e *env) effectOf(c *api.Client, v api.Volume, l api.NewLUN) (string, error) {
-	if v.LUN == nil {
-		return "", nil
-	}
-	var s api.Sessions
-	var far string
-	if e.promptTerminal() != nil {
-		var err error
-		if s, err = c.Sessions(e.ctx); err != nil {
-			return "", err
-		}
-		if far, err = sessionsOutside(e, c, l.Addresses, func(s api.Session) bool {
-			return strings.EqualFold(s.Target, v.LUN.Target)
-		}); err != nil {
-			return "", err
-		}
-	}
-	return strings.TrimSpace(far + " " + effectOfChange(*v.LUN, l, s.Sessions)), nil
 }
 
 // effectOfChange compares the existing export with the change request l, and describes the consequences for hosts, such

@@ -76,7 +76,6 @@ func yes(b bool) string {
 
 type nodeRemoveCmd struct {
 	Node string `arg:"" help:"The node's name."`
-	Yes  bool   `help:"Do not ask whether what is left is enough."`
 	lossOption
 }
 
@@ -96,11 +95,6 @@ func (cmd nodeRemoveCmd) remove(e *env) error {
 	return cmd.accepting(e, cmd.Node, api.PlanQuery{}, func(c *api.Client) error {
 		left, err := c.WhatIf(e.ctx, api.WhatIf{Command: api.IfNodeRemoved, Node: cmd.Node})
 		if err != nil {
-			return err
-		}
-		if err := e.confirmDisruptive(cmd.Yes, "Remove "+cmd.Node+" for good?", func() (string, error) {
-			return left.Text, c.MayRemoveNodeAccepting(e.ctx, cmd.Node, cmd.ids())
-		}); err != nil {
 			return err
 		}
 		if err := c.RemoveNodeAccepting(e.ctx, cmd.Node, cmd.ids()); err != nil {

@@ -50,7 +50,6 @@ func (cmd nodeMaintenanceCmd) Run(e *env) error {
 func (cmd nodeMaintenanceCmd) begin(ctx context.Context, e *env) error {
 	expect := api.NewMaintenance{ExpectSeconds: new(int64(cmd.Expect / time.Second))}
 	if err := e.call(func(c *api.Client) error {
-		e.cautionAboutPaths(c, api.WhatIf{Command: api.IfMaintenance, Node: cmd.Node})
 		return c.BeginMaintenance(e.ctx, cmd.Node, expect)
 	}); err != nil {
 		return err

@@ -9,7 +9,6 @@ import (
 
 type nodeRejoinCmd struct {
 	Node string `arg:"" help:"The node's name."`
-	Yes  bool   `help:"Do not ask, although the node has writes that this cluster lacks."`
 }
 
 func (nodeRejoinCmd) examples() []example {
@@ -35,7 +34,7 @@ func (cmd nodeRejoinCmd) Run(e *env) error {
 		if isSplit {
 			effect := fmt.Sprintf("the rejoin overwrites writes on %s that this cluster lacks (split brain).%s Only "+
 				"this cluster's data stays in use", cmd.Node, describeDivergedWrites(plan))
-			if err := e.confirmIrreversible(cmd.Yes, effect, "Let "+cmd.Node+" rejoin?", nil); err != nil {
+			if err := e.confirmIrreversible(effect, "Let "+cmd.Node+" rejoin?", nil); err != nil {
 				return err
 			}
 		}

@@ -14,7 +14,6 @@ type nodeReplaceCmd struct {
 	Keep   bool   `help:"Only move the replicas: the old node stays in the cluster, drained."`
 	NoWait bool   `help:"Begin, and do not wait until all replicas have moved. The same command ends it later."`
 	Detach bool   `help:"Begin, and let the leader finish it."`
-	Yes    bool   `help:"Delete replicas for which no other node has space: their volumes have a copy less. Purge volumes in the trash whose last copy cannot be saved."`
 	lossOption
 }
 
@@ -24,7 +23,9 @@ func (nodeReplaceCmd) examples() []example {
 
 // Help implements kong.HelpProvider.
 func (nodeReplaceCmd) Help() string {
-	return "Automatic rebuilds and --keep do not wait for --accept-loss. Instead, a replica with the only copy " +
+	return "With --yes, replicas for which no other node has space are deleted, so their volumes have a copy less, " +
+		"and volumes in the trash whose last copy cannot be saved are purged.\n\n" +
+		"Automatic rebuilds and --keep do not wait for --accept-loss. Instead, a replica with the only copy " +
 		"of some data is kept, or is resynced without changing that data.\n\n" +
 		"A cluster of seven nodes cannot take an eighth, so there you remove the old node before you add the new " +
 		"one, as the guide \"Replace a node\" does. Skip the drain before that removal if the old node is dead " +
@@ -46,7 +47,7 @@ func (cmd nodeReplaceCmd) Run(e *env) error {
 			}
 		}
 		out, err := e.replace(c, what, cmd.NoWait || cmd.Detach, func() (api.Emptying, error) {
-			out, err := c.ReplaceNode(e.ctx, cmd.Old, api.ReplaceNode{By: cmd.New, Yes: cmd.Yes, Remove: !cmd.Keep,
+			out, err := c.ReplaceNode(e.ctx, cmd.Old, api.ReplaceNode{By: cmd.New, Yes: e.Yes, Remove: !cmd.Keep,
 				Finish: finish, AcceptLoss: cmd.AcceptLoss})
 			if err != nil && !cmd.Keep && e.isRemovedHere(cmd.Old) { // the old node has stopped before it could answer
 				return api.Emptying{Done: true, Removed: true}, nil

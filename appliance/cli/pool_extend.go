@@ -12,7 +12,6 @@ type poolExtendCmd struct {
 	Node  string   `arg:"" help:"The node's name."`
 	Pool  string   `arg:"" help:"The path of a joined pool."`
 	Disks []string `arg:"" sep:"none" help:"Whole disks, by their names in disk list or their paths. Each is blank, or of a removed pool."`
-	Yes   bool     `help:"Erase the disks without asking. Scripts need it."`
 }
 
 func (poolExtendCmd) examples() []example {
@@ -21,7 +20,7 @@ func (poolExtendCmd) examples() []example {
 
 func (cmd poolExtendCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
-		disks, err := e.confirmDisksToJoin(c, cmd.Node, cmd.Disks, cmd.Yes)
+		disks, err := e.confirmDisksToJoin(c, cmd.Node, cmd.Disks)
 		if err != nil {
 			return err
 		}

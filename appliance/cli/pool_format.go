@@ -23,7 +23,6 @@ import (
 type poolFormatCmd struct {
 	Path string `arg:"" help:"A block device of this machine, by a name that stays, as in /dev/disk/by-id."`
 	Wipe bool   `help:"Erase whatever it holds: a partition table, a file system, a pool."`
-	Yes  bool   `help:"With --wipe: do not ask about what it holds. Scripts need it if that may be the last copy of a volume."`
 }
 
 func (poolFormatCmd) examples() []example {
@@ -48,11 +47,11 @@ func (cmd poolFormatCmd) Run(e *env) error {
 		}
 		var isLast bool
 		held, isLast = e.describeDeviceData(cmd.Path)
-		if isLast && !cmd.Yes && e.promptTerminal() == nil {
+		if isLast && !e.Yes && e.promptTerminal() == nil {
 			return fmt.Errorf("%s If you want to give it up, use --yes", held)
 		}
 		effect := func() (string, error) { return held, nil }
-		if err := e.confirmDisruptive(cmd.Yes, "Give that up for good?", effect); err != nil {
+		if err := e.confirm("Give that up for good?", effect); err != nil {
 			return err
 		}
 	}

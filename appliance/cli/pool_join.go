@@ -17,7 +17,6 @@ type poolJoinCmd struct {
 	Node  string   `arg:"" help:"The node's name."`
 	Disks []string `arg:"" sep:"none" help:"Whole disks, by their names in disk list or their paths. Each is blank, or of a removed pool."`
 	Class string   `help:"Its class: ssd, hdd or any other word. By default ssd or hdd, as detected." placeholder:"CLASS"`
-	Yes   bool     `help:"Erase the disks without asking. Scripts need it."`
 }
 
 func (poolJoinCmd) examples() []example {
@@ -26,7 +25,7 @@ func (poolJoinCmd) examples() []example {
 
 func (cmd poolJoinCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
-		disks, err := e.confirmDisksToJoin(c, cmd.Node, cmd.Disks, cmd.Yes)
+		disks, err := e.confirmDisksToJoin(c, cmd.Node, cmd.Disks)
 		if err != nil {
 			return err
 		}
@@ -41,8 +40,8 @@ func (cmd poolJoinCmd) Run(e *env) error {
 }
 
 // confirmDisksToJoin asks whether each disk may be erased, and returns their stable paths.
-func (e *env) confirmDisksToJoin(c *api.Client, node string, names []string, yes bool) (paths []string, _ error) {
-	if !yes && e.promptTerminal() == nil {
+func (e *env) confirmDisksToJoin(c *api.Client, node string, names []string) (paths []string, _ error) {
+	if !e.Yes && e.promptTerminal() == nil {
 		return nil, errors.New("the disks are erased, and " + joinedRisk + ": use --yes if that is what you want")
 	}
 
@@ -62,7 +61,7 @@ func (e *env) confirmDisksToJoin(c *api.Client, node string, names []string, yes
 		titles = append(titles, title)
 	}
 
-	if yes {
+	if e.Yes {
 		return paths, nil
 	}
 

@@ -49,7 +49,6 @@ type poolLeftoverDeleteCmd struct {
 	Volume string `arg:"" help:"The volume's name or id, as the list shows it."`
 	Node   string `required:"" help:"The node that has the replica."`
 	Pool   string `help:"The path or id of its pool, if the node has several such replicas."`
-	Yes    bool   `help:"Destroy its data, and do not ask. A script has to give it."`
 }
 
 func (poolLeftoverDeleteCmd) examples() []example {
@@ -74,7 +73,7 @@ func (cmd poolLeftoverDeleteCmd) Run(e *env) error {
 			effect += ", of which it may be the last copy"
 		}
 
-		if err := e.confirmIrreversible(cmd.Yes, effect, "Delete it?", nil); err != nil {
+		if err := e.confirmIrreversible(effect, "Delete it?", nil); err != nil {
 			return err
 		}
 

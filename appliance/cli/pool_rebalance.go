@@ -12,7 +12,6 @@ import (
 
 type poolRebalanceCmd struct {
 	DryRun bool `help:"Show the moves, and change nothing."`
-	Yes    bool `help:"Do not ask."`
 }
 
 func (poolRebalanceCmd) examples() []example {
@@ -47,7 +46,7 @@ func (cmd poolRebalanceCmd) Run(e *env) error {
 			return e.showMoves(plan, "Nothing was changed. Without --dry-run, these replicas move.")
 		}
 
-		if err := e.confirmDisruptive(cmd.Yes, "Move these replicas?", func() (string, error) {
+		if err := e.confirm("Move these replicas?", func() (string, error) {
 			var preview strings.Builder
 			printMoves(&preview, plan)
 

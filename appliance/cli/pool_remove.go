@@ -14,7 +14,6 @@ type poolRemoveCmd struct {
 	Path   string `arg:"" help:"The pool's path."`
 	NoWait bool   `help:"Begin, and do not wait until it is empty. The same command ends it later."`
 	Detach bool   `help:"Begin, and let the leader finish it."`
-	Yes    bool   `help:"Delete replicas for which no other node has space: their volumes have a copy less. Purge volumes in the trash whose last copy cannot be saved."`
 	lossOption
 }
 
@@ -26,7 +25,9 @@ func (poolRemoveCmd) examples() []example {
 
 // Help implements kong.HelpProvider.
 func (poolRemoveCmd) Help() string {
-	return "A replica stays in the old pool until another pool has space for it. It is deleted instead if you " +
+	return "With --yes, replicas for which no other node has space are deleted, so their volumes have a copy less, " +
+		"and volumes in the trash whose last copy cannot be saved are purged.\n\n" +
+		"A replica stays in the old pool until another pool has space for it. It is deleted instead if you " +
 		"give --yes, if its volume has three replicas, or if its volume is in the trash. Deleting the last copy " +
 		"of a volume in the trash needs --yes. The command fails if something holds it up for three minutes. " +
 		"Clones stay thin, and volumes in the trash move, too. A removed pool stays removed even if the " +
@@ -39,7 +40,7 @@ func (cmd poolRemoveCmd) Run(e *env) error {
 	return cmd.accepting(e, cmd.Node, api.PlanQuery{Pool: cmd.Path}, func(c *api.Client) error {
 		what, begun := drainTarget{cmd.Node, cmd.Path}, false
 		out, err := e.drain(c, what, cmd.NoWait || cmd.Detach, func() (api.Emptying, error) {
-			out, err := c.RemovePool(e.ctx, cmd.Node, api.RemovePool{Pool: cmd.Path, Yes: cmd.Yes,
+			out, err := c.RemovePool(e.ctx, cmd.Node, api.RemovePool{Pool: cmd.Path, Yes: e.Yes,
 				Finish: cmd.Detach || !cmd.NoWait, AcceptLoss: cmd.AcceptLoss})
 			if begun && errors.Is(err, api.ErrNotFound) { // an earlier call removed it; its answer was lost
 				return api.Emptying{Done: true}, nil

@@ -11,7 +11,6 @@ import (
 
 type poolRepairCmd struct {
 	Path string `arg:"" help:"The block device of a pool of this machine."`
-	Yes  bool   `help:"Do not ask. Scripts need it."`
 }
 
 func (poolRepairCmd) examples() []example {
@@ -67,8 +66,8 @@ func (cmd poolRepairCmd) Run(e *env) error {
 func (cmd poolRepairCmd) confirm(e *env, foreign string) error {
 	text := fmt.Sprintf("Another program has written %s onto %s. The repair erases that, with all that it holds.",
 		foreign, cmd.Path)
-	if !cmd.Yes && e.promptTerminal() == nil {
+	if !e.Yes && e.promptTerminal() == nil {
 		return fmt.Errorf("%s If nobody needs it, use --yes", text)
 	}
-	return e.confirmDisruptive(cmd.Yes, "Erase it for good?", func() (string, error) { return text, nil })
+	return e.confirm("Erase it for good?", func() (string, error) { return text, nil })
 }

@@ -14,7 +14,6 @@ type poolReplaceCmd struct {
 	New    *string `arg:"" optional:"" help:"An empty directory, a blank block device or another pool on that node. Without it, the pools that the cluster has get the replicas."`
 	NoWait bool    `help:"Begin, and do not wait until all copies are made. The same command ends it later."`
 	Detach bool    `help:"Begin, and let the leader finish it."`
-	Yes    bool    `help:"Purge volumes in the trash whose last copy cannot be saved."`
 	lossOption
 }
 
@@ -26,7 +25,8 @@ func (poolReplaceCmd) examples() []example {
 
 // Help implements kong.HelpProvider.
 func (poolReplaceCmd) Help() string {
-	return "If the old disk comes back, any of its replicas that were rebuilt elsewhere are deleted. The cluster " +
+	return "With --yes, volumes in the trash whose last copy cannot be saved are purged.\n\n" +
+		"If the old disk comes back, any of its replicas that were rebuilt elsewhere are deleted. The cluster " +
 		"does not accept a copy of a pool's disk in place of the original. Only pmsapp pool extract can read " +
 		"such a copy.\n\n" +
 		"If a volume has unreadable blocks that only the old disk has, no replica can get in sync until you " +
@@ -34,7 +34,7 @@ func (poolReplaceCmd) Help() string {
 }
 
 func (cmd poolReplaceCmd) Run(e *env) error {
-	w := api.ReplacePool{Pool: cmd.Old, Yes: cmd.Yes, Finish: cmd.Detach || !cmd.NoWait, AcceptLoss: cmd.AcceptLoss}
+	w := api.ReplacePool{Pool: cmd.Old, Yes: e.Yes, Finish: cmd.Detach || !cmd.NoWait, AcceptLoss: cmd.AcceptLoss}
 	if cmd.New != nil {
 		if w.By = *cmd.New; w.By == "" {
 			return usageError{error: errors.New("the path of the new pool is empty")}

@@ -7,10 +7,13 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"golang.org/x/term"
 
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/textfile"
 )
 
@@ -148,36 +151,65 @@ var errDeclined = errors.New("nothing was done")
 // question; a script must have given --yes. The parameter effect says what will happen, as the beginning of a sentence:
 // "purging vm1 destroys its data". The optional callback check runs before the prompt. If it fails, for example because
 // a name does not exist, its error is returned without a prompt.
-func (e *env) confirmIrreversible(yes bool, effect, question string, check func() error) error {
-	if !yes && e.promptTerminal() == nil {
+func (e *env) confirmIrreversible(effect, question string, check func() error) error {
+	if !e.Yes && e.promptTerminal() == nil {
 		return fmt.Errorf("%s: use --yes if that is what you want", effect)
 	}
-	return e.confirmDisruptive(yes, question, func() (string, error) {
+	return e.confirm(question, func() (string, error) {
 		if check != nil {
 			if err := check(); err != nil {
 				return "", err
 			}
 		}
-		return strings.ToUpper(effect[:1]) + effect[1:] + ".", nil
+		return humanize.Capital(effect) + ".", nil
 	})
 }
 
-// confirmDisruptive asks for confirmation before a command that disrupts hosts, or reduces redundancy. At a terminal it
-// prints the text that the callback effect returns, and asks the question. It skips the prompt in three cases: the text
-// is empty because nobody is affected, --yes was given, or the command runs in a script. It returns errDeclined if the
-// answer is not yes.
-func (e *env) confirmDisruptive(yes bool, question string, effect func() (string, error)) error {
+// confirm shows a person the plan of a command, or what it deletes, and returns errDeclined unless the answer is yes.
+// It asks nothing with --yes, in a script, or if the callback returns no text. So it must never guard against a harm,
+// which the leader judges for all clients (confirmHarms).
+func (e *env) confirm(question string, describe func() (string, error)) error {
 	t := e.promptTerminal()
-	if yes || t == nil {
+	if e.Yes || t == nil {
 		return nil
 	}
-	text, err := effect()
+
+	text, err := describe()
 	if err != nil || text == "" {
 		return err
 	}
-	sure, err := e.askYesNo(t, text+"\n"+question)
-	if err == nil && !sure {
-		err = errDeclined
+
+	err = e.askToGoOn(t, text+"\n"+question)
+	e.hasConfirmed = err == nil
+
+	return err
+}
+
+// confirmHarms shows a person the harms for which the leader has refused a call. It returns nil if they are accepted,
+// and the refusal if nobody can be asked.
+func (e *env) confirmHarms(refusal *api.Error) error {
+	t := e.promptTerminal()
+	if t == nil {
+		return refusal
 	}
+
+	if e.hasConfirmed && slices.Equal(api.KindsOf(refusal.Harms), []api.HarmKind{api.ReducesProtection}) {
+		return nil // The person has just agreed to what the command gives up.
+	}
+
+	var text strings.Builder
+	for _, h := range refusal.Harms {
+		fmt.Fprintf(&text, "Warning: %s.\n", escapeControls(h.Text))
+	}
+
+	return e.askToGoOn(t, text.String()+"Go on all the same?")
+}
+
+func (e *env) askToGoOn(t *os.File, question string) error {
+	isSure, err := e.askYesNo(t, question)
+	if err == nil && !isSure {
+		return errDeclined
+	}
+
 	return err
 }

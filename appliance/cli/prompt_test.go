@@ -133,21 +133,22 @@ func TestSecretsAreHidden(t *testing.T) {
 func TestLongLock(t *testing.T) {
 	c := newConsole(t)
 	at := func(days int) *date { return &date{time.Now().AddDate(0, 0, days)} }
-	e := &env{Streams: Streams{In: c.tty, Err: c.tty}, ctx: t.Context()}
-	script := &env{Streams: Streams{In: strings.NewReader(""), Err: io.Discard}, ctx: t.Context()}
-	for name, err := range map[string]error{"none": e.confirmLock(nil, false), "a month": e.confirmLock(at(30), false),
-		"--yes": e.confirmLock(at(36000), true), "a script, a month": script.confirmLock(at(30), false),
-		"a script with --yes": script.confirmLock(at(36000), true)} {
+	person, pipes := Streams{In: c.tty, Err: c.tty}, Streams{In: strings.NewReader(""), Err: io.Discard}
+	with := func(s Streams, yes bool) *env { return &env{globals: &globals{Yes: yes}, Streams: s, ctx: t.Context()} }
+	e, script := with(person, false), with(pipes, false)
+	for name, err := range map[string]error{"none": e.confirmLock(nil), "a month": e.confirmLock(at(30)),
+		"--yes": with(person, true).confirmLock(at(36000)), "a script, a month": script.confirmLock(at(30)),
+		"a script with --yes": with(pipes, true).confirmLock(at(36000))} {
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if err := script.confirmLock(at(36000), false); err == nil || !strings.Contains(err.Error(), "use --yes") {
+	if err := script.confirmLock(at(36000)); err == nil || !strings.Contains(err.Error(), "use --yes") {
 		t.Errorf("a script: %v", err)
 	}
 	for answer, want := range map[string]bool{"y": true, "": false, "no": false} {
 		fmt.Fprintln(c, answer)
-		if err := e.confirmLock(at(36000), false); (err == nil) != want {
+		if err := e.confirmLock(at(36000)); (err == nil) != want {
 			t.Errorf("%q: %v", answer, err)
 		}
 	}

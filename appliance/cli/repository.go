@@ -200,7 +200,6 @@ func (cmd repositoryConfirmCmd) Run(e *env) error {
 
 type repositoryRemoveCmd struct {
 	Name string `arg:"" help:"The repository's name."`
-	Yes  bool   `help:"Do not ask, and remove it even if its recovery sheet was never confirmed."`
 }
 
 func (repositoryRemoveCmd) examples() []example {
@@ -213,28 +212,23 @@ func (cmd repositoryRemoveCmd) Run(e *env) error {
 		if err != nil {
 			return err
 		}
-		effect := "the cluster forgets the passphrase of " + r.Name + ", so only the recovery sheet opens its backups"
-		if r.Confirmed {
-			err = e.confirmDisruptive(cmd.Yes, "Remove it?", func() (string, error) {
-				return humanize.Capital(effect) + ".",
-					nil
-			})
-		} else {
-			err = e.confirmIrreversible(cmd.Yes, effect+", and nobody has confirmed that sheet", "Remove it?", nil)
-		}
-		if err != nil {
-			return err
+		if !r.Confirmed {
+			effect := "the cluster forgets the passphrase of " + r.Name + ", so only the recovery sheet opens its " +
+				"backups, and nobody has confirmed that sheet"
+			if err := e.confirmIrreversible(effect, "Remove it?", nil); err != nil {
+				return err
+			}
 		}
 		if err := c.RemoveRepository(e.ctx, cmd.Name); err != nil {
 			return err
 		}
-		return e.done("Repository %s is removed. Its backups stay at %s.", r.Name, r.Address)
+		return e.done("Repository %s is removed. Its backups stay at %s, and only the recovery sheet opens them.",
+			r.Name, r.Address)
 	})
 }
 
 type repositoryTakeOverCmd struct {
 	Name string `arg:"" help:"The repository's name."`
-	Yes  bool   `help:"Do not ask."`
 }
 
 func (repositoryTakeOverCmd) examples() []example {
@@ -245,7 +239,7 @@ func (cmd repositoryTakeOverCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
 		effect := "any other cluster that backs up to " + cmd.Name +
 			" stops doing so, and this one collects garbage there"
-		if err := e.confirmIrreversible(cmd.Yes, effect, "Take it over?", func() error {
+		if err := e.confirmIrreversible(effect, "Take it over?", func() error {
 			_, err := c.Repository(e.ctx, cmd.Name)
 			return err
 		}); err != nil {

@@ -135,7 +135,6 @@ type scheduleSetCmd struct {
 	Volumes  []string `help:"The volumes' names, or patterns such as 'vm-*': those are all that it has then." placeholder:"PATTERN"`
 	BackupTo string   `help:"Send the snapshots to these repositories, as in nas,usb1,usb2; none: make no more backups." placeholder:"REPOSITORY"`
 	Freeze   *bool    `help:"Freeze each guest of Proxmox for its snapshots, so that its file systems are clean." negatable:""`
-	Yes      bool     `help:"Do not ask about snapshots that the new rules delete."`
 	scheduleRules
 }
 
@@ -165,20 +164,6 @@ func (cmd scheduleSetCmd) Run(e *env) error {
 		return usageError{error: errors.New("name what is to change, as with --keep-daily 14")}
 	}
 	return e.call(func(c *api.Client) error {
-		if err := e.confirmDisruptive(cmd.Yes, "Change the schedule?", func() (string, error) {
-			p, err := c.PreviewSchedule(e.ctx, cmd.Name, cmd.api())
-			if err != nil || p.Deletes > 0 {
-				return deletedBy(p), err
-			}
-			now, err := c.Schedule(e.ctx, cmd.Name)
-			if err != nil || now.BackupTo == "" || !keepsLess(cmd.api(), now.ScheduleRules) {
-				return "", err
-			}
-			return "With these rules, backups in " + destinationsOf(now) + " may be deleted after the next run. " +
-				"Nobody can bring them back.", nil
-		}); err != nil {
-			return err
-		}
 		only, several := backupTo(cmd.BackupTo)
 		out, err := c.SetSchedule(e.ctx, cmd.Name, api.SetSchedule{Volumes: cmd.Volumes, ScheduleRules: cmd.api(),
 			BackupTo: only, Destinations: several, Freeze: cmd.Freeze})
@@ -190,14 +175,6 @@ func (cmd scheduleSetCmd) Run(e *env) error {
 		}
 		return e.printSchedule(out, err)
 	})
-}
-
-// keepsLess tells whether a change lowers one of the retention counts of a schedule.
-func keepsLess(change, now api.ScheduleRules) bool {
-	less := func(a, b *uint64) bool { return a != nil && b != nil && *a < *b }
-	return less(change.KeepLast, now.KeepLast) || less(change.KeepHourly, now.KeepHourly) ||
-		less(change.KeepDaily, now.KeepDaily) || less(change.KeepWeekly, now.KeepWeekly) ||
-		less(change.KeepMonthly, now.KeepMonthly) || less(change.KeepYearly, now.KeepYearly)
 }
 
 // deletedBy says how many snapshots the previewed retention rules would delete that the current rules keep. It returns

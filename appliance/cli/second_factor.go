@@ -7,7 +7,6 @@ import (
 	"strconv"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
 // secondFactorCmds are the commands about the codes that users need besides their passwords.
@@ -64,7 +63,6 @@ func printRequirement(w io.Writer, rule api.SecondFactor) {
 
 type secondFactorRequireCmd struct {
 	State string `arg:"" enum:"on,off" help:"on or off."`
-	Yes   bool   `help:"Do not ask before users without a second factor are logged out."`
 }
 
 func (secondFactorRequireCmd) examples() []example {
@@ -78,23 +76,6 @@ func (secondFactorRequireCmd) Help() string {
 
 func (cmd secondFactorRequireCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
-		err := e.confirmDisruptive(cmd.Yes || cmd.State == "off", "Require it?", func() (string, error) {
-			all, err := c.Users(e.ctx)
-			var lacking []string
-			for _, u := range all {
-				if !u.SecondFactor {
-					lacking = append(lacking, u.Name)
-				}
-			}
-			if len(lacking) == 0 {
-				return "", err
-			}
-			return "These users are logged out, and have to set up a second factor at their next login: " +
-				humanize.Names(lacking) + ".", nil
-		})
-		if err != nil {
-			return err
-		}
 		rule, err := c.RequireSecondFactor(e.ctx, cmd.State == "on")
 		if err != nil {
 			return err
@@ -106,7 +87,6 @@ func (cmd secondFactorRequireCmd) Run(e *env) error {
 type secondFactorRemoveCmd struct {
 	Name string `arg:"" help:"The user's name."`
 	Own  bool   `help:"Remove your own, by your password and a code; no admin's token is needed."`
-	Yes  bool   `help:"Do not ask."`
 	loginFlags
 }
 
@@ -138,12 +118,6 @@ func (cmd secondFactorRemoveCmd) remove(e *env, c *api.Client) error {
 			_, err := c.Unenrol(e.ctx, api.Login{User: cmd.Name, Password: password[0], Code: code})
 			return err
 		})
-	}
-	err := e.confirmDisruptive(cmd.Yes, "Remove the second factor?", func() (string, error) {
-		return fmt.Sprintf("%s is logged out, and the password alone is enough for the next login.", cmd.Name), nil
-	})
-	if err != nil {
-		return err
 	}
 	return c.RemoveSecondFactor(e.ctx, cmd.Name)
 }

@@ -221,7 +221,6 @@ func (cmd shareResizeCmd) Run(e *env) error {
 type shareDeleteCmd struct {
 	Share string `arg:"" help:"The share's name."`
 	Purge bool   `help:"Delete it permanently, without the trash."`
-	Yes   bool   `help:"Confirm --purge, and do not ask. A script has to give it."`
 }
 
 func (shareDeleteCmd) examples() []example {
@@ -229,13 +228,13 @@ func (shareDeleteCmd) examples() []example {
 }
 
 func (cmd shareDeleteCmd) Run(e *env) error {
-	if cmd.Purge && !cmd.Yes && e.promptTerminal() == nil {
+	if cmd.Purge && !e.Yes && e.promptTerminal() == nil {
 		return fmt.Errorf("purging %s destroys its files: use --yes if that is what you want; its snapshots are "+
 			"destroyed, too", cmd.Share)
 	}
 	return e.call(func(c *api.Client) error {
 		if cmd.Purge {
-			if err := e.confirmDisruptive(cmd.Yes, "Purge it?", func() (string, error) {
+			if err := e.confirm("Purge it?", func() (string, error) {
 				if _, err := c.Share(e.ctx, cmd.Share); err != nil {
 					return "", err
 				}
@@ -260,7 +259,6 @@ func (cmd shareDeleteCmd) Run(e *env) error {
 type shareUnexportCmd struct {
 	Share  string   `arg:"" help:"The share's name."`
 	Client []string `sep:"none" help:"Only the rules for these clients, named as for share export; by default all." placeholder:"CLIENT"`
-	Yes    bool     `help:"Do not ask about clients that may have mounted it."`
 }
 
 func (shareUnexportCmd) examples() []example {
@@ -273,16 +271,6 @@ func (cmd shareUnexportCmd) Run(e *env) error {
 		return err
 	}
 	return e.call(func(c *api.Client) error {
-		if err := e.confirmDisruptive(cmd.Yes, "End the export?", func() (string, error) {
-			s, err := c.Share(e.ctx, cmd.Share)
-			if err != nil || len(s.Rules) == 0 {
-				return "", err
-			}
-			locks, err := c.ShareLocks(e.ctx, cmd.Share)
-			return losesShare(cmd.Share, locks), err
-		}); err != nil {
-			return err
-		}
 		if len(clients) == 0 {
 			err = c.UnexportShare(e.ctx, cmd.Share, "")
 		} else {

@@ -5,7 +5,6 @@ import "github.com/pmsapp/pmsapp/appliance/api"
 type shareAcceptFilesCmd struct {
 	Share string   `arg:"" help:"The share's name."`
 	Paths []string `arg:"" name:"path" help:"A file as share uncertain-files lists it, or a folder; / stands for all."`
-	Yes   bool     `help:"Do not ask at a terminal."`
 }
 
 func (shareAcceptFilesCmd) examples() []example {
@@ -15,13 +14,6 @@ func (shareAcceptFilesCmd) examples() []example {
 }
 
 func (cmd shareAcceptFilesCmd) Run(e *env) error {
-	err := e.confirmDisruptive(cmd.Yes, "Accept them?", func() (string, error) {
-		return "Whoever may read these files may then find data of any other file of the share in them.", nil
-	})
-	if err != nil {
-		return err
-	}
-
 	return e.call(func(c *api.Client) error {
 		left, err := c.AcceptFiles(e.ctx, cmd.Share, cmd.Paths)
 		if err != nil {

@@ -19,7 +19,6 @@ type shareExportCmd struct {
 	Secure   bool     `help:"Deny calls from ports of 1024 and above, which any user of a host may use. macOS then mounts with -o resvport."`
 
 	ManageGIDs bool `name:"manage-gids" help:"Look up the groups of users who are in more than 16, on the node that serves."`
-	Yes        bool `help:"Do not ask about clients that may do less than before, or more."`
 }
 
 func (shareExportCmd) examples() []example {
@@ -51,12 +50,6 @@ func (cmd shareExportCmd) Run(e *env) error {
 		}
 		effect := strings.TrimSpace(describeStricter(before.Rules, prefixes(clients), rule) + " " +
 			describeLooser(before.Rules, prefixes(clients), rule))
-		if err := e.confirmDisruptive(cmd.Yes, "Change that?", func() (string, error) {
-			return effect,
-				nil
-		}); err != nil {
-			return err
-		}
 		s, err := c.ExportShareTo(e.ctx, cmd.Share, prefixes(clients), rule)
 		if err != nil {
 			return err

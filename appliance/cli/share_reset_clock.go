@@ -9,7 +9,6 @@ import (
 
 type shareResetClockCmd struct {
 	Share string `arg:"" help:"The share's name. It must not be exported."`
-	Yes   bool   `help:"Do not ask at a terminal."`
 }
 
 func (shareResetClockCmd) examples() []example {
@@ -27,13 +26,6 @@ func (shareResetClockCmd) Help() string {
 }
 
 func (cmd shareResetClockCmd) Run(e *env) error {
-	err := e.confirmDisruptive(cmd.Yes, "Are the clocks of the nodes right?", func() (string, error) {
-		return "All files that are dated after the cluster's present time get that time.", nil
-	})
-	if err != nil {
-		return err
-	}
-
 	return e.call(func(c *api.Client) error {
 		if err := c.ResetShareClock(e.ctx, cmd.Share); err != nil {
 			return err

@@ -12,7 +12,6 @@ import (
 type shareUnlockCmd struct {
 	Share  string   `arg:"" help:"The share's name."`
 	Client []string `required:"" sep:"none" help:"Whose locks go: an address, or the name that share locks shows; repeat it, or separate several by commas." placeholder:"CLIENT"`
-	Yes    bool     `help:"Confirm that these hosts are off; without it nothing is done."`
 
 	Running bool `help:"Free the locks even if the host answers. Nothing there may use the locked files."`
 }
@@ -34,7 +33,7 @@ func (cmd shareUnlockCmd) Run(e *env) error {
 	}
 
 	return e.call(func(c *api.Client) error {
-		if !cmd.Yes {
+		if !e.Yes {
 			return cmd.ask(e, c, clients)
 		}
 		unlock := c.UnlockShare

@@ -63,7 +63,6 @@ type snapshotCreateCmd struct {
 	Expire    *period  `help:"Delete it after that time, as in 7d or 12h." placeholder:"TIME"`
 	LockUntil *date    `help:"It cannot be deleted before that day, and the lock cannot be lifted." placeholder:"DATE"`
 	Scheduled bool     `help:"A schedule makes it, not a person: it is given up where a pool becomes full."`
-	Yes       bool     `help:"Confirm a lock of more than a year, and do not ask about one that may fill a pool."`
 	labelFlags
 }
 
@@ -96,15 +95,10 @@ func (cmd snapshotCreateCmd) Run(e *env) error {
 	if cmd.LockUntil != nil {
 		n.LockedUntil = cmd.LockUntil.Time
 	}
-	if err := e.confirmLock(cmd.LockUntil, cmd.Yes); err != nil {
+	if err := e.confirmLock(cmd.LockUntil); err != nil {
 		return err
 	}
 	return e.call(func(c *api.Client) error {
-		if err := e.confirmDisruptive(cmd.Yes, "Lock it all the same?", func() (string, error) {
-			return e.lockFills(c, cmd.Volumes, cmd.LockUntil)
-		}); err != nil {
-			return err
-		}
 		made, err := c.CreateSnapshots(e.ctx, n)
 		if err != nil {
 			return err
@@ -273,7 +267,6 @@ type snapshotSetCmd struct {
 	Name      *string           `help:"Its name from then on." placeholder:"NAME"`
 	Expire    *period           `help:"Delete it after that time from now, as in 7d; 0: keep it." placeholder:"TIME"`
 	LockUntil *date             `help:"It cannot be deleted before that day. A lock is only ever made longer." placeholder:"DATE"`
-	Yes       bool              `help:"Confirm a lock of more than a year, and do not ask about one that may fill a pool, or about --expire within an hour."`
 	Note      *string           `help:"Any text." placeholder:"TEXT"`
 	Label     map[string]string `help:"A name and any text; repeat it for several: those are all that it has then." mapsep:"none" placeholder:"NAME=TEXT"`
 }
@@ -296,48 +289,18 @@ func (cmd snapshotSetCmd) Run(e *env) error {
 		return usageError{error: errors.New(
 			"name what is to change: --name, --expire, --lock-until, --note or --label")}
 	}
-	if err := e.confirmLock(cmd.LockUntil, cmd.Yes); err != nil {
+	if err := e.confirmLock(cmd.LockUntil); err != nil {
 		return err
 	}
 	return e.call(func(c *api.Client) error {
-		if err := e.confirmDisruptive(cmd.Yes, "Change it?", func() (string, error) {
-			return cmd.effect(e,
-				c)
-		}); err != nil {
-			return err
-		}
-		if err := e.confirmDisruptive(cmd.Yes, "Lock it all the same?", func() (string, error) {
-			return e.lockFills(c, []string{cmd.Volume}, cmd.LockUntil)
-		}); err != nil {
-			return err
-		}
 		out, err := c.SetSnapshot(e.ctx, cmd.Volume, cmd.Snapshot, s)
 		return e.printSnapshot(out, err)
 	})
 }
 
-// imminentExpiry is the shortest expiry that needs no confirmation. Setting a shorter one is treated like deleting the
-// snapshot, because it leaves too little time to correct a mistake.
-const imminentExpiry = time.Hour
-
-// effect returns the confirmation text if the command makes a manually created snapshot expire within imminentExpiry.
-// Otherwise it returns "".
-func (cmd snapshotSetCmd) effect(e *env, c *api.Client) (string, error) {
-	if cmd.Expire == nil || *cmd.Expire == 0 || time.Duration(*cmd.Expire) > imminentExpiry {
-		return "", nil
-	}
-	s, err := c.Snapshot(e.ctx, cmd.Volume, cmd.Snapshot)
-	text := losesOldState(s, time.Now())
-	if err != nil || text == "" {
-		return "", err
-	}
-	return fmt.Sprintf("Snapshot %s will be deleted in %s. %s", s.Name, age(time.Duration(*cmd.Expire)), text), nil
-}
-
 type snapshotDeleteCmd struct {
 	Volume   string `arg:"" help:"The volume's name."`
 	Snapshot string `arg:"" help:"The snapshot's name."`
-	Yes      bool   `help:"Do not ask, though a person has made it."`
 }
 
 func (snapshotDeleteCmd) examples() []example {
@@ -357,7 +320,7 @@ func (snapshotDeleteCmd) Help() string {
 
 func (cmd snapshotDeleteCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
-		if err := e.confirmDisruptive(cmd.Yes, "Delete it?", func() (string, error) {
+		if err := e.confirm("Delete it?", func() (string, error) {
 			s, err := c.Snapshot(e.ctx, cmd.Volume, cmd.Snapshot)
 			return losesOldState(s, time.Now()), err
 		}); err != nil {

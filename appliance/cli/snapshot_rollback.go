@@ -17,7 +17,6 @@ type snapshotRestoreCmd struct {
 	To       string `help:"Of a share: restore to this new place, and leave what is there now as it is." placeholder:"NEWPATH"`
 	Delete   bool   `help:"Of a share: also delete the files that did not exist then. Without this flag they stay."`
 	DryRun   bool   `help:"Show what would be written, and change nothing."`
-	Yes      bool   `help:"Do not ask before files of a share are replaced, or the present state is discarded."`
 
 	DiscardCurrent bool `help:"Give up the present state and the newer snapshots, so that the rollback works in a full pool."`
 	AcceptLoss     bool `help:"With --discard-current: go on although some blocks of the snapshot cannot be read."`
@@ -52,7 +51,7 @@ func (cmd snapshotRestoreCmd) Run(e *env) error {
 	g := api.RollbackRequest{DryRun: cmd.DryRun, Path: cmd.Path, To: cmd.To, Delete: cmd.Delete,
 		DiscardCurrent: cmd.DiscardCurrent, AcceptLoss: cmd.AcceptLoss}
 	return e.call(func(c *api.Client) error {
-		return e.rollBack(g, cmd.Yes, func(g api.RollbackRequest, printed func(api.RollbackResult)) (api.RollbackResult,
+		return e.rollBack(g, func(g api.RollbackRequest, printed func(api.RollbackResult)) (api.RollbackResult,
 			error) {
 			return c.RestoreFiles(e.ctx, cmd.Volume, cmd.Snapshot, g, printed)
 		})
@@ -62,14 +61,10 @@ func (cmd snapshotRestoreCmd) Run(e *env) error {
 // restorer makes the call that restores a snapshot, or files of a backup. It reports the progress to the callback.
 type restorer func(g api.RollbackRequest, printed func(api.RollbackResult)) (api.RollbackResult, error)
 
-// rollBack rolls a volume back or restores files, and prints the result. If the parameter yes is set, it does not ask
-// for confirmation.
-func (e *env) rollBack(g api.RollbackRequest, yes bool, restore restorer) error {
+// rollBack rolls a volume back or restores files, and prints the result.
+func (e *env) rollBack(g api.RollbackRequest, restore restorer) error {
 	if g.DiscardCurrent {
-		return e.rollBackDiscarding(g, yes, restore)
-	}
-	if err := e.mayReplace(g, yes, restore); err != nil {
-		return err
+		return e.rollBackDiscarding(g, restore)
 	}
 	out, err := restore(g, func(now api.RollbackResult) {
 		fmt.Fprintf(e.Err, "%s of at most %s are copied.\n", humanize.Size(now.Files.Copied), humanize.Size(now.Bytes))
@@ -104,40 +99,6 @@ func (e *env) rollBack(g api.RollbackRequest, yes bool, restore restorer) error 
 			"repeat the command")
 	}
 	return nil
-}
-
-// mayReplace guards against a restore that overwrites files of a share which are in use. At a terminal it asks before
-// the restore changes files. In a script it returns an error if clients have recently written to a file that would be
-// replaced or deleted. The flag --yes skips both checks.
-func (e *env) mayReplace(g api.RollbackRequest, yes bool, restore restorer) error {
-	if yes || g.DryRun || g.To != "" {
-		return nil
-	}
-	g.DryRun = true
-	plan := func() (api.RollbackResult, error) { return restore(g, func(api.RollbackResult) {}) }
-	if e.promptTerminal() != nil {
-		return e.confirmDisruptive(false, "Restore them?", func() (string, error) {
-			out, err := plan()
-			return replacesFiles(out), err
-		})
-	}
-	out, err := plan()
-	if err != nil || out.Files == nil || out.Files.InUse == 0 || out.Refused != "" {
-		return err
-	}
-	return fmt.Errorf("%s, and programs that have a file open get errors after it is replaced or deleted: stop what "+
-		"uses these files, such as guests, and repeat the command with --yes; --to NEWPATH restores to another place",
-		writtenTo(out.Files))
-}
-
-// replacesFiles says what a restore would change in a share. It is empty for a volume that is not a share, if there is
-// nothing to restore, and if the restore would be refused.
-func replacesFiles(plan api.RollbackResult) string {
-	n := plan.Files
-	if n == nil || plan.Refused != "" || changedFileCount(n) == 0 {
-		return ""
-	}
-	return filesRestored(plan, true, true) + breaksOpenFiles(n) + "What the files are now is kept as a snapshot."
 }
 
 // changedFileCount returns how many files a restore has changed, or would change.

@@ -10,10 +10,10 @@ import (
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
-// rollBackDiscarding rolls a volume back, and gives up its present state. Unless the parameter yes is set, it first
+// rollBackDiscarding rolls a volume back, and gives up its present state. Without --yes, it first
 // shows what would be lost, and asks for confirmation.
-func (e *env) rollBackDiscarding(g api.RollbackRequest, yes bool, restore restorer) error {
-	if !yes && !g.DryRun {
+func (e *env) rollBackDiscarding(g api.RollbackRequest, restore restorer) error {
+	if !e.Yes && !g.DryRun {
 		confirmed, err := e.confirmDiscard(g, restore)
 		if err != nil {
 			return err
@@ -71,7 +71,7 @@ func (e *env) confirmDiscard(g api.RollbackRequest, restore restorer) ([]string,
 		return nil, errors.New("nobody can undo this rollback: use --yes if that is what you want")
 	}
 
-	err = e.confirmDisruptive(false, "Roll back?", func() (string, error) {
+	err = e.confirm("Roll back?", func() (string, error) {
 		return effects + "Nobody can undo that.", nil
 	})
 

@@ -32,36 +32,28 @@ func TestFilesRestored(t *testing.T) {
 			"Files that did not exist then stay. --delete deletes them.\nBut now this would be refused: no room\n": {
 			api.RollbackResult{Refused: "no room", Files: &api.RestoredFiles{Attributes: 3}}, true},
 	} {
-		asks := replacesFiles(x.out) != ""
-		if n := x.out.Files; asks != (x.out.Refused == "" && n.Restored > 0) {
-			t.Errorf("%+v: a person is asked: %v", n, asks)
-		}
 		if got := filesRestored(x.out, x.dry, false); got != want {
 			t.Errorf("%q, not %q", got, want)
 		}
 	}
 }
 
-// TestReplacesFiles: before files are replaced, people learn what that does to programs that have them open.
-func TestReplacesFiles(t *testing.T) {
-	text := replacesFiles(api.RollbackResult{Files: &api.RestoredFiles{Restored: 9, InUse: 6,
-		InUseNames: []string{"/a", "/b"}}})
+func TestDryRunSaysWhatReplacingFilesDoesToPrograms(t *testing.T) {
+	text := breaksOpenFiles(&api.RestoredFiles{Restored: 9, InUse: 6, InUseNames: []string{"/a", "/b"}})
 	for _, want := range []string{"have a file open get errors", "first shut down the guests",
 		"Clients have written to /a, /b and 4 more in the last 10 minutes."} {
 		if !strings.Contains(text, want) {
 			t.Errorf("it does not say %q: %s", want, text)
 		}
 	}
-	if text := replacesFiles(api.RollbackResult{Files: &api.RestoredFiles{Attributes: 1}}); strings.Contains(text,
-		"guests") {
+	if text := breaksOpenFiles(&api.RestoredFiles{Attributes: 1}); strings.Contains(text, "guests") {
 		t.Error("no file is replaced:", text)
 	}
 }
 
-// TestRestoreInScript: a script restores files that clients have just written to only with --yes. If nothing could be
-// restored, the command fails.
+// TestRestoreInScript: if nothing could be restored, the command fails.
 func TestRestoreInScript(t *testing.T) {
-	const use, stay = "stop what uses these files", "nothing was restored, because clients were using"
+	const stay = "nothing was restored, because clients were using"
 	idle, disk := &api.RestoredFiles{Restored: 1}, &api.RestoredFiles{Restored: 1, InUse: 1}
 	for name, x := range map[string]struct {
 		plan, out *api.RestoredFiles // nil: the volume is no share
@@ -71,7 +63,6 @@ func TestRestoreInScript(t *testing.T) {
 	}{
 		"a volume":       {restores: true},
 		"idle files":     {idle, idle, "", "", true},
-		"a disk":         {disk, nil, "", use, false},
 		"a disk, --yes":  {disk, idle, "--yes", "", true},
 		"a disk, beside": {disk, idle, "--to b", "", true},
 		"no change":      {&api.RestoredFiles{}, &api.RestoredFiles{Unchanged: 1}, "", "", true},

@@ -193,16 +193,14 @@ func showStandbyStatus(w io.Writer, s *api.Standby) {
 	}
 }
 
-type standbyConfirmCmd struct {
-	Yes bool `help:"Do not ask."`
-}
+type standbyConfirmCmd struct{}
 
 func (standbyConfirmCmd) examples() []example {
 	return []example{{"Export the paired volumes again after a restore of the catalog:", "pmsapp standby confirm"}}
 }
 
 func (cmd standbyConfirmCmd) Run(e *env) error {
-	if err := e.confirmIrreversible(cmd.Yes, "if the other site serves the same volumes, guests will write at both, "+
+	if err := e.confirmIrreversible("if the other site serves the same volumes, guests will write at both, "+
 		"and one site's writes will be lost", "Is this site the only primary?", nil); err != nil {
 		return err
 	}
@@ -216,7 +214,6 @@ func (cmd standbyConfirmCmd) Run(e *env) error {
 
 type standbyDeleteCmd struct {
 	Point string `arg:"" help:"The name of the recovery point."`
-	Yes   bool   `help:"Do not ask."`
 }
 
 func (standbyDeleteCmd) examples() []example {
@@ -226,7 +223,7 @@ func (standbyDeleteCmd) examples() []example {
 }
 
 func (cmd standbyDeleteCmd) Run(e *env) error {
-	if err := e.confirmIrreversible(cmd.Yes, "deleting a recovery point destroys the data that only it has",
+	if err := e.confirmIrreversible("deleting a recovery point destroys the data that only it has",
 		"Delete "+cmd.Point+"?", nil); err != nil {
 		return err
 	}
@@ -238,20 +235,13 @@ func (cmd standbyDeleteCmd) Run(e *env) error {
 	})
 }
 
-type standbyRemoveCmd struct {
-	Yes bool `help:"Do not ask."`
-}
+type standbyRemoveCmd struct{}
 
 func (standbyRemoveCmd) examples() []example {
 	return []example{{"End the pair:", "pmsapp standby remove"}}
 }
 
 func (cmd standbyRemoveCmd) Run(e *env) error {
-	if err := e.confirmDisruptive(cmd.Yes, "End the pair?", func() (string, error) {
-		return "The standby gets no further recovery points.", nil
-	}); err != nil {
-		return err
-	}
 	return e.call(func(c *api.Client) error {
 		if err := c.RemoveStandby(e.ctx); err != nil {
 			return err

@@ -3,16 +3,13 @@ package cli
 import (
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
 type standbyDemoteCmd struct {
 	Cancel bool `help:"Undo the demotion. That is possible until the standby has switched."`
 	Force  bool `help:"Do not ask the standby whether it can take over."`
-	Yes    bool `help:"Do not ask."`
 }
 
 func (standbyDemoteCmd) examples() []example {
@@ -21,17 +18,6 @@ func (standbyDemoteCmd) examples() []example {
 
 func (cmd standbyDemoteCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
-		err := e.confirmDisruptive(cmd.Yes || cmd.Cancel, "Demote this site?", func() (string, error) {
-			d, err := c.DemoteSite(e.ctx, api.DemoteSite{DryRun: true, Force: cmd.Force})
-			if err != nil || len(d.InUse) > 0 { // the call below is refused, and says why
-				return "", err
-			}
-			effect := "No host can use these volumes here afterwards: " + humanize.Names(d.Volumes) + "."
-			return strings.Join(append(describeReadiness(d), effect), "\n"), nil
-		})
-		if err != nil {
-			return err
-		}
 		d, err := c.DemoteSite(e.ctx, api.DemoteSite{Cancel: cmd.Cancel, Force: cmd.Force})
 		if err != nil {
 			return err

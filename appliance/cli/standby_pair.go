@@ -46,7 +46,6 @@ func (f standbyFlags) settings(e *env, c *api.Client) (api.SetStandby, error) {
 type standbyPairCmd struct {
 	standbyFlags
 	DryRun bool `help:"Only show the size and the time of the first copy, and what it would overwrite."`
-	Yes    bool `help:"Do not ask. Volumes that the primary has, too, are overwritten."`
 }
 
 func (standbyPairCmd) examples() []example {
@@ -58,7 +57,8 @@ func (standbyPairCmd) examples() []example {
 
 // Help implements kong.HelpProvider.
 func (standbyPairCmd) Help() string {
-	return "The primary keeps up to three snapshots of each volume for the standby. They expire if the standby " +
+	return "With --yes, volumes that the primary has, too, are overwritten.\n\n" +
+		"The primary keeps up to three snapshots of each volume for the standby. They expire if the standby " +
 		"does not connect for 14 days, and a full pool deletes them first. Without these snapshots, the next " +
 		"copy has to read the whole volume at both sites. At the standby, a copied volume is named standby-ID, " +
 		"and gets its real name at the promotion. If another volume there already has that name, rename it."
@@ -82,10 +82,10 @@ func (cmd standbyPairCmd) Run(e *env) error {
 		if cmd.DryRun {
 			return e.show(plan, func(w io.Writer) { fmt.Fprintln(w, text) })
 		}
-		if !cmd.Yes && e.promptTerminal() == nil && (len(plan.Overwrites) > 0 || plan.Unencrypted) {
+		if !e.Yes && e.promptTerminal() == nil && (len(plan.Overwrites) > 0 || plan.Unencrypted) {
 			return fmt.Errorf("%s\nUse --yes if that is what you want", text)
 		}
-		if err := e.confirmDisruptive(cmd.Yes, "Pair the sites?", func() (string, error) {
+		if err := e.confirm("Pair the sites?", func() (string, error) {
 			return text, nil
 		}); err != nil {
 			return err

@@ -24,7 +24,6 @@ type standbyPromoteCmd struct {
 	Address            []string `help:"Where the other site will reach the API of each storage node; by default at the nodes' own addresses." type:"host-port" placeholder:"HOST:PORT,..."`
 	DryRun             bool     `help:"Only show what would be promoted, exported and lost."`
 	NoWait             bool     `help:"Return once the promotion is recorded."`
-	Yes                bool     `help:"Do not ask."`
 }
 
 func (standbyPromoteCmd) examples() []example {
@@ -64,7 +63,7 @@ func (cmd standbyPromoteCmd) Run(e *env) error {
 		Rollback:    cmd.Rollback,
 		WidenAccess: cmd.WidenAccess, IgnoreWaitingHosts: cmd.IgnoreWaitingHosts, Addresses: cmd.Address, DryRun: true}
 	return e.call(func(c *api.Client) error {
-		if cmd.DryRun || !cmd.Yes {
+		if cmd.DryRun || !e.Yes {
 			plan, err := c.PromoteSite(e.ctx, p)
 			if err != nil {
 				return err
@@ -93,7 +92,7 @@ func (cmd standbyPromoteCmd) Run(e *env) error {
 		if len(plan.Addresses) > 0 && !e.JSON {
 			fmt.Fprintln(e.Err, escapeControls(describeHandover(plan.Addresses)))
 		}
-		if cmd.Yes && !e.JSON {
+		if e.Yes && !e.JSON {
 			for _, line := range describeDifferences(plan.Differences) {
 				fmt.Fprintln(e.Err, escapeControls(line))
 			}
@@ -116,7 +115,7 @@ func (cmd standbyPromoteCmd) consent(e *env, c *api.Client, plan api.PromotionPl
 	if e.promptTerminal() == nil && (cmd.Force || plan.Failback) {
 		return fmt.Errorf("%s\nUse --yes if that is what you want", text)
 	}
-	return e.confirmDisruptive(false, "Promote this site?", func() (string, error) { return text, nil })
+	return e.confirm("Promote this site?", func() (string, error) { return text, nil })
 }
 
 // obstacle returns why the promotion would be refused now. That is not left to the call itself: the obstacle may be

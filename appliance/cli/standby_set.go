@@ -14,7 +14,6 @@ type standbySetCmd struct {
 	askAtStartFlag
 	Prune  bool `help:"Delete the points that the rules do not keep now, and not with the next point."`
 	DryRun bool `help:"Change nothing, and only show what --prune would delete."`
-	Yes    bool `help:"Do not ask."`
 }
 
 func (standbySetCmd) examples() []example {
@@ -38,7 +37,7 @@ func (cmd standbySetCmd) Run(e *env) error {
 			return err
 		}
 
-		if cmd.DryRun || cmd.Prune && !cmd.Yes {
+		if cmd.DryRun || cmd.Prune && !e.Yes {
 			change.Prune = api.PrunePreview
 			preview, err := c.SetStandby(e.ctx, change)
 			if err != nil {
@@ -50,9 +49,10 @@ func (cmd standbySetCmd) Run(e *env) error {
 				return e.show(preview.Pruned, func(w io.Writer) { fmt.Fprintln(w, "Pruning "+text+".") })
 			}
 
-			deletesNothing := len(preview.Pruned.Deleted)+len(preview.Pruned.Trimmed) == 0
-			if err := e.confirmIrreversible(deletesNothing, "pruning "+text, "Prune now?", nil); err != nil {
-				return err
+			if len(preview.Pruned.Deleted)+len(preview.Pruned.Trimmed) > 0 {
+				if err := e.confirmIrreversible("pruning "+text, "Prune now?", nil); err != nil {
+					return err
+				}
 			}
 		}
 

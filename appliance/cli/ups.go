@@ -70,7 +70,6 @@ func (cmd upsSetCmd) Run(e *env) error {
 // upsRemovalFlags are the flags of the commands that take a UPS away.
 type upsRemovalFlags struct {
 	Node string `help:"Only this node; by default all." placeholder:"NODE"`
-	Yes  bool   `help:"Do not ask."`
 }
 
 type upsRemoveCmd struct{ upsRemovalFlags }
@@ -93,13 +92,6 @@ func (cmd upsResetCmd) Run(e *env) error {
 
 func (f upsRemovalFlags) remove(e *env, q api.RemoveUPSQuery) error {
 	return e.call(func(c *api.Client) error {
-		err := e.confirmDisruptive(f.Yes, "Go on?", func() (string, error) {
-			return "A node without a UPS does not shut down when the battery is low.", nil
-		})
-		if err != nil {
-			return err
-		}
-
 		return e.showUPS(c.RemoveUPS(e.ctx, q))
 	})
 }

@@ -12,7 +12,6 @@ import (
 type userRemoveCmd struct {
 	Name   string `arg:"" help:"The user's name."`
 	Tokens bool   `help:"Revoke the tokens that the user made, too."`
-	Yes    bool   `help:"Do not ask whether the last admin is to go."`
 }
 
 func (userRemoveCmd) examples() []example {
@@ -38,7 +37,7 @@ func (cmd userRemoveCmd) Run(e *env) error {
 // askAboutLast asks the person at the terminal for confirmation before the last user with the role admin is removed.
 func (cmd userRemoveCmd) askAboutLast(e *env, c *api.Client) error {
 	t := e.terminal()
-	if t == nil || cmd.Yes {
+	if t == nil || e.Yes {
 		return nil
 	}
 	all, err := c.Users(e.ctx)

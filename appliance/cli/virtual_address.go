@@ -54,7 +54,6 @@ func (cmd virtualAddressSetCmd) Run(e *env) error {
 // dropAddressFlags are the flags of the commands that take a virtual address away.
 type dropAddressFlags struct {
 	Force bool `help:"Drop the address even if hosts are connected to it."`
-	Yes   bool `help:"Do not ask."`
 }
 
 type virtualAddressFinishCmd struct{ dropAddressFlags }
@@ -76,53 +75,21 @@ func (virtualAddressResetCmd) examples() []example {
 }
 
 func (cmd virtualAddressFinishCmd) Run(e *env) error {
-	return cmd.drop(e, (*api.Client).FinishVirtualAddress, func(v api.VirtualAddress) string {
-		return cmd.describe(v.Former != "", v.Former, v.FormerHosts)
-	})
+	return cmd.drop(e, (*api.Client).FinishVirtualAddress)
 }
 
 func (cmd virtualAddressCancelCmd) Run(e *env) error {
-	return cmd.drop(e, (*api.Client).CancelVirtualAddress, func(v api.VirtualAddress) string {
-		return cmd.describe(v.Former != "", v.Address, v.Hosts)
-	})
+	return cmd.drop(e, (*api.Client).CancelVirtualAddress)
 }
 
 func (cmd virtualAddressResetCmd) Run(e *env) error {
-	return cmd.drop(e, (*api.Client).ResetVirtualAddress, func(v api.VirtualAddress) string {
-		if v.Source == api.SourceFile || v.Former != "" {
-			return ""
-		}
-
-		return "If the files name no virtual address, the cluster drops " + v.Address + "."
-	})
-}
-
-// describe says whom the loss of an address affects. It returns "" if the cluster refuses the call anyway.
-func (f dropAddressFlags) describe(isChanging bool, address string, hosts []string) string {
-	switch {
-	case !isChanging || len(hosts) > 0 && !f.Force:
-		return ""
-	case len(hosts) > 0:
-		return "These hosts use " + address + ", and lose their storage: " + strings.Join(hosts, ", ") + "."
-	}
-
-	return "No host is connected to " + address +
-		". Hosts that are idle or switched off, and scripts, may still name it."
+	return cmd.drop(e, (*api.Client).ResetVirtualAddress)
 }
 
 type dropAddressCall func(*api.Client, context.Context, api.DropVirtualAddress) (api.VirtualAddress, error)
 
-func (f dropAddressFlags) drop(e *env, send dropAddressCall, effect func(api.VirtualAddress) string) error {
+func (f dropAddressFlags) drop(e *env, send dropAddressCall) error {
 	return e.call(func(c *api.Client) error {
-		err := e.confirmDisruptive(f.Yes, "Go on?", func() (string, error) {
-			now, err := c.VirtualAddress(e.ctx)
-
-			return effect(now), err
-		})
-		if err != nil {
-			return err
-		}
-
 		return e.showVirtualAddress(send(c, e.ctx, api.DropVirtualAddress{Force: f.Force}))
 	})
 }

@@ -14,7 +14,6 @@ import (
 type volumeDeleteCmd struct {
 	Volume string `arg:"" help:"The volume's name."`
 	Purge  bool   `help:"Delete it permanently, without the trash."`
-	Yes    bool   `help:"Confirm --purge, and do not ask about hosts that use it. A script has to give it for --purge."`
 
 	Unexport bool `help:"End its exports, and the sessions of the hosts that use it, before that."`
 }
@@ -29,15 +28,15 @@ func (volumeDeleteCmd) Help() string {
 }
 
 func (cmd volumeDeleteCmd) Run(e *env) error {
-	if cmd.Purge && !cmd.Yes && e.promptTerminal() == nil {
+	if cmd.Purge && !e.Yes && e.promptTerminal() == nil {
 		return errPurge(cmd.Volume)
 	}
 	return e.call(func(c *api.Client) error {
 		was, scratch := e.scratch(c, cmd.Volume)
-		if err := e.confirmDisruptive(cmd.Yes, "Delete it?", func() (string, error) {
-			return cmd.effect(e, c, was.Scratch)
-		}); err != nil {
-			return err
+		if cmd.Purge {
+			if err := e.confirm("Delete it?", func() (string, error) { return cmd.effect(e, c) }); err != nil {
+				return err
+			}
 		}
 		remove, exports := c.DeleteVolume, []string(nil)
 		if cmd.Unexport {
@@ -66,25 +65,12 @@ func (cmd volumeDeleteCmd) Run(e *env) error {
 	})
 }
 
-// effect says which hosts lose the volume, and what data is destroyed. It is empty if no host uses the volume, and
-// the trash keeps its data.
-func (cmd volumeDeleteCmd) effect(e *env, c *api.Client, scratch bool) (text string, err error) {
-	switch {
-	case cmd.Unexport:
-		text, err = e.losesVolume(c, cmd.Volume, "")()
-	case cmd.Purge:
-		_, err = findVolume(e, c, cmd.Volume)
-	}
-	if cmd.Purge {
-		snapshots, clones := e.snapshotsOf(c, cmd.Volume)
-		text = strings.TrimSpace(text + " Purging " + cmd.Volume + " destroys its data" + snapshots + ". " + clones)
-	} else if scratch {
-		text = strings.TrimSpace(text + " " + cmd.Volume + " is a scratch volume, and does not go to the trash.")
-	}
-	if err == nil && text != "" {
-		err = c.MayDeleteVolume(e.ctx, cmd.Volume, cmd.Purge, cmd.Unexport)
-	}
-	return text, err
+// effect says what data a purge destroys.
+func (cmd volumeDeleteCmd) effect(e *env, c *api.Client) (string, error) {
+	snapshots, clones := e.snapshotsOf(c, cmd.Volume)
+	text := strings.TrimSpace("Purging " + cmd.Volume + " destroys its data" + snapshots + ". " + clones)
+
+	return text, c.MayDeleteVolume(e.ctx, cmd.Volume, true, cmd.Unexport)
 }
 
 // snapshotsOf returns two texts about a volume that is being deleted. The result count is the end of a sentence, and

@@ -14,7 +14,6 @@ type volumeForceCmd struct {
 	Volume  string `arg:"" optional:"" help:"The volume's name."`
 	Replica string `help:"The node whose replica the volume goes on with; without it nothing is done, and they are listed." placeholder:"NODE"`
 	Pool    string `help:"The pool on that node, if it has several replicas." placeholder:"PATH"`
-	Yes     bool   `help:"Do not ask for the volume's name, and go on even if hosts are logged in."`
 
 	Incomplete bool `help:"Accept a replica that was never in sync, is half resynced or is half rolled back: no copy of any one moment. After a restore of the catalog: one that another has on record as not in sync. Until an upgrade is finished: one with uncertain files, which are then served."`
 
@@ -35,7 +34,8 @@ func (volumeForceCmd) examples() []example {
 
 // Help implements kong.HelpProvider.
 func (volumeForceCmd) Help() string {
-	return "If the command recommends no replica, choose by these rules. If its list names a replica that was " +
+	return "With --yes the command does not ask for the volume's name, and goes on even if hosts are logged in.\n\n" +
+		"If the command recommends no replica, choose by these rules. If its list names a replica that was " +
 		"not found, look for that one first. Replicas that were in sync to the end are equally good, but with " +
 		"the durability memory they might lack unflushed writes. If one replica has recorded another as out of " +
 		"date, forcing the outdated one needs --incomplete. If two replicas say this of each other, choose the " +
@@ -72,7 +72,7 @@ func (cmd volumeForceCmd) Run(e *env) error {
 				listForce(w, would)
 			})
 		}
-		if !cmd.Yes {
+		if !e.Yes {
 			warnForce(e.Err, would)
 			// Logged-in hosts would mix their caches with the older data. Refuse for that reason only at a terminal,
 			// because scripts force a volume online while its hosts are logged in and waiting for it.

@@ -28,14 +28,14 @@ func (cmd volumeForceCmd) forceAll(e *env) error {
 			return e.show(plan, func(w io.Writer) { fmt.Fprintln(w, describeForcedAll(plan)+"Nothing was changed.") })
 		}
 
-		if !cmd.Yes {
+		if !e.Yes {
 			err := layOut(e.Err, describeForcedAll(plan), widthOf(e.Err))
 			if err != nil {
 				return err
 			}
 		}
 
-		err = e.confirmIrreversible(cmd.Yes, forceAllChecklist(plan), "Force them?", nil)
+		err = e.confirmIrreversible(forceAllChecklist(plan), "Force them?", nil)
 		if err != nil {
 			return err
 		}

@@ -10,7 +10,6 @@ import (
 
 type volumeWithdrawCmd struct {
 	Volume string `arg:"" help:"The volume's name."`
-	Yes    bool   `help:"Do not ask for the volume's name."`
 }
 
 func (volumeWithdrawCmd) examples() []example {
@@ -29,7 +28,7 @@ func (cmd volumeWithdrawCmd) Run(e *env) error {
 			fmt.Fprintf(w, "%s is to be no LUN and no share any more (%s).\n%s\n", would.Volume,
 				strings.Join(would.Exports, ", "), would.Running)
 		}
-		if !cmd.Yes {
+		if !e.Yes {
 			warn(e.Err)
 			if err := e.confirmByName(would.Volume); err != nil {
 				return err
@@ -40,7 +39,7 @@ func (cmd volumeWithdrawCmd) Run(e *env) error {
 			return err
 		}
 		return e.show(out, func(w io.Writer) {
-			if cmd.Yes {
+			if e.Yes {
 				warn(w)
 			}
 			fmt.Fprintf(w, "Done: %s is not exported. pmsapp volume delete %s gives it up.\n", out.Volume, out.Volume)

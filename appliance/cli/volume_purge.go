@@ -12,7 +12,6 @@ import (
 
 type volumePurgeCmd struct {
 	Volume string `arg:"" help:"The name that the volume had, or its id."`
-	Yes    bool   `help:"Destroy its data, and do not ask. A script has to give it."`
 
 	Flatten bool `help:"For a volume whose disks are lost, and whose data clones share: they copy what is left of it."`
 }
@@ -22,11 +21,11 @@ func (volumePurgeCmd) examples() []example {
 }
 
 func (cmd volumePurgeCmd) Run(e *env) error {
-	if !cmd.Yes && e.promptTerminal() == nil {
+	if !e.Yes && e.promptTerminal() == nil {
 		return errPurge(cmd.Volume)
 	}
 	return e.call(func(c *api.Client) error {
-		if err := e.confirmDisruptive(cmd.Yes, "Purge it?", func() (string, error) {
+		if err := e.confirm("Purge it?", func() (string, error) {
 			return cmd.effect(e,
 				c)
 		}); err != nil {

@@ -1,10 +1,8 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
@@ -12,7 +10,6 @@ import (
 type volumeRenameCmd struct {
 	Volume string `arg:"" help:"The volume's name."`
 	Name   string `arg:"" help:"Its new name: letters, digits, and - _ . between them."`
-	Yes    bool   `help:"Do not ask about schedules and plugins that choose the volume by its name."`
 }
 
 func (volumeRenameCmd) examples() []example {
@@ -27,17 +24,6 @@ func (volumeRenameCmd) Help() string {
 
 func (cmd volumeRenameCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
-		asked := false
-		if err := e.confirmDisruptive(cmd.Yes, "Rename it?", func() (string, error) {
-			effects, err := c.RenameEffects(e.ctx, cmd.Volume, cmd.Name)
-			if errors.Is(err, api.ErrRole) { // Try the rename without a preview.
-				return "", nil
-			}
-			asked = len(effects) > 0
-			return strings.TrimSpace(effectLines(effects)), err
-		}); err != nil {
-			return err
-		}
 		v, err := c.RenameVolume(e.ctx, cmd.Volume, api.Rename{Name: cmd.Name})
 		if err != nil {
 			return err
@@ -47,9 +33,7 @@ func (cmd volumeRenameCmd) Run(e *env) error {
 			if v.Hint != "" {
 				fmt.Fprintln(w, v.Hint)
 			}
-			if !asked {
-				fmt.Fprint(w, effectLines(v.Effects))
-			}
+			fmt.Fprint(w, effectLines(v.Effects))
 		})
 	})
 }

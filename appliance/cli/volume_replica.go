@@ -135,7 +135,6 @@ type replicaRemoveCmd struct {
 	Volume  string `arg:"" help:"The volume's name."`
 	Node    string `required:"" xor:"which" help:"The node whose replica is to go." placeholder:"NODE"`
 	Missing bool   `required:"" xor:"which" help:"Lower the number of replicas to what the volume has now, so that it is no longer degraded."`
-	Yes     bool   `help:"Do not ask, though the volume has one copy afterwards."`
 	lossOption
 }
 
@@ -160,13 +159,6 @@ func (cmd replicaRemoveCmd) Run(e *env) error {
 	}
 
 	return cmd.accepting(e, cmd.Node, api.PlanQuery{Volume: cmd.Volume}, func(c *api.Client) error {
-		if err := e.confirmDisruptive(cmd.Yes, "Remove it?", func() (string, error) {
-			effect, err := c.WhatIf(e.ctx,
-				api.WhatIf{Command: api.IfReplicaRemoved, Volume: cmd.Volume, Node: cmd.Node})
-			return effect.Text, err
-		}); err != nil {
-			return err
-		}
 		if err := c.RemoveReplicaAccepting(e.ctx, cmd.Volume, cmd.Node, cmd.ids()); err != nil {
 			return err
 		}

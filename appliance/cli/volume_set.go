@@ -24,8 +24,6 @@ type volumeSetCmd struct {
 	Label    map[string]string `help:"A name and any text; repeat it for several: those are all that it has then." mapsep:"none" placeholder:"NAME=TEXT"`
 	NoNote   bool              `help:"Remove its note."`
 	NoLabels bool              `help:"Remove its labels."`
-
-	Yes bool `help:"With --durability memory: do not ask about hosts that use the volume."`
 }
 
 func (volumeSetCmd) examples() []example {
@@ -81,15 +79,6 @@ func (cmd volumeSetCmd) Run(e *env) error {
 			"name what is to change: --class, --durability, --server, --use, --note or --label")}
 	}
 	return e.call(func(c *api.Client) error {
-		if err := e.confirmDisruptive(cmd.Yes || s.Durability != api.Memory, "Change the durability?", func() (string,
-			error) {
-			if err := c.Rehearse(e.ctx, s.Rehearsal(cmd.Volume)); err != nil { // a dry run before the prompt
-				return "", err
-			}
-			return e.memoryDurabilityRisk(c, cmd.Volume)
-		}); err != nil {
-			return err
-		}
 		v, err := c.SetVolume(e.ctx, cmd.Volume, s)
 		if err != nil {
 			return err
@@ -131,24 +120,6 @@ func showSettings(line func(k, format string, a ...any), v api.Volume) {
 // hasSeveralSettings tells whether more than one of the settings of a command is given.
 func hasSeveralSettings(given ...bool) bool {
 	return len(slices.DeleteFunc(given, func(is bool) bool { return !is })) > 1
-}
-
-// memoryDurabilityRisk says what `--durability memory` means for the hosts that use a volume now. It is empty if no
-// host uses the volume, or if the volume has that durability already.
-func (e *env) memoryDurabilityRisk(c *api.Client, volume string) (string, error) {
-	v, err := findVolume(e, c, volume)
-	if err != nil || v.Durability == api.Memory {
-		return "", err
-	}
-	s, err := c.Sessions(e.ctx)
-	if err != nil {
-		return "", err
-	}
-	hosts := v.HostsUsing(s.Sessions)
-	if len(hosts) == 0 {
-		return "", nil
-	}
-	return describeUsers(hosts, v.Name) + ". " + describeDurability(api.Volume{Durability: api.Memory}), nil
 }
 
 // durabilityFlag is the flag of the commands that create volumes and shares.

@@ -158,6 +158,7 @@ func (f Facts) lossObstacles(kind ObstacleKind, n Node, losses []PathLoss) []Obs
 	who, _ := f.whoLoses(losses)
 
 	return []Obstacle{{Kind: kind, Node: n.Name, Text: who + " when " + n.Name + " stops serving",
+		Hosts:   distinctNames(losses, func(l PathLoss) string { return l.Host }),
 		Volumes: distinctNames(losses, func(l PathLoss) string { return l.Volume }), Todo: f.pathRemedy(losses[0])}}
 }
 

@@ -115,6 +115,7 @@ type Obstacle struct {
 	Kind    ObstacleKind
 	Node    string   // the name of the node that it is about; empty: none
 	Volumes []string // the names of the volumes that it is about
+	Hosts   []string // for PathLost and KeyMissing: the hosts that would lose them
 	Text    string   // the finding, as a clause without a full stop
 	Cause   string   // for AddressLost: the part of Text that says what differs
 	Todo    string   // what helps; it may be empty

@@ -44,7 +44,7 @@ func showObstacles(all []health.Obstacle) []api.Obstacle {
 	out := []api.Obstacle{}
 	for _, o := range all {
 		out = append(out, api.Obstacle{Kind: string(o.Kind), Node: o.Node, Volumes: o.Volumes, Text: o.Text,
-			Cause: o.Cause, Todo: o.Todo})
+			Hosts: o.Hosts, Cause: o.Cause, Todo: o.Todo})
 	}
 	return out
 }

@@ -15,6 +15,7 @@ const (
 	ChecksumMismatch = "checksum-mismatch"
 	CodeNeeded       = "code-needed"
 	EnrolmentNeeded  = "enrolment-needed"
+	Harm             = "harm"
 	LastCopy         = "last-copy"
 	NameTaken        = "name-taken"
 	NoPlace          = "no-place"
@@ -36,6 +37,7 @@ func Reasons() []Reason {
 		{ChecksumMismatch, "The volume of an import has other data than the checksum in the call says."},
 		{CodeNeeded, "The password is right, and the user has a second factor: repeat the call with `code`."},
 		{EnrolmentNeeded, "The cluster requires a second factor, and the user has to set one up first."},
+		{Harm, "The call would do what `harms` lists: repeat it with their kinds in the header `Pmsapp-Accept`."},
 		{LastCopy, "The call would give up a last copy: name that loss in `accept_loss`."},
 		{NameTaken, "Something else has this name, or one that cannot be told from it."},
 		{NoPlace, "Too few storage nodes have a pool that can take a new replica."},

@@ -164,6 +164,22 @@ func (b *Backend) planRestore(ctx context.Context, o restoreSource, cfg restore.
 	return plan, b.Volumes.CheckRollbackSpace(ctx, o.v, o.x, plan.Bytes)
 }
 
+// planHarmlessRestore is planRestore for a restore that is to begin. It also refuses to replace files that are in use,
+// unless the call accepts that.
+func (b *Backend) planHarmlessRestore(ctx context.Context, o restoreSource,
+	cfg restore.Config) (restore.Report, error) {
+	plan, err := b.planRestore(ctx, o, cfg)
+	if err != nil || plan.InUse.Count == 0 {
+		return plan, err
+	}
+
+	text := fmt.Sprintf("clients have just written to %s of %s that would be replaced or deleted, and programs that "+
+		"have such a file open get errors: stop them first, or restore to another place with --to NEWPATH",
+		fileCount(plan.InUse.Count), o.v.Name)
+
+	return plan, api.RefuseHarms(ctx, api.Harm{Kind: api.CutsHost, Text: text, Volumes: []string{o.v.Name}})
+}
+
 // checkConflicts returns an error if the restore would have to replace a file that a client has locked, or a directory
 // that has taken a file's place.
 func checkConflicts(plan restore.Report) error {
@@ -236,7 +252,7 @@ func formatNames(n restore.Names) private.Path {
 func (b *Backend) beginRestore(ctx context.Context, r *restoreJob, v catalog.Volume, x catalog.Snapshot,
 	cfg restore.Config) error {
 	o := snapshotSource(v, x)
-	plan, err := b.planRestore(ctx, o, cfg)
+	plan, err := b.planHarmlessRestore(ctx, o, cfg)
 	if err != nil {
 		return err
 	}

@@ -18,5 +18,6 @@ func (b *Backend) Register(r *subject.Registry) {
 		calls.Bind(ReadmitMethod, b.HandleReadmit),
 		calls.Bind(RecordOpenerMethod, b.HandleRecordOpener),
 		calls.BindReport(SessionsMethod, b.OwnSessions),
+		calls.BindReport(DroppedSessionsMethod, b.ownDroppedSessions),
 	)
 }

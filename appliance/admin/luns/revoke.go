@@ -73,6 +73,9 @@ func (b *Backend) revokeAccess(ctx context.Context, request, name string, p host
 		awaitServed:    func(ctx context.Context) { b.AwaitServed(ctx, p.Volume) },
 		currentService: func() lookup.Service { return lookup.ServiceOf(b.Cluster.State(), p.Volume) },
 		lockOut: func(ctx context.Context, s lookup.Service) (func(), error) {
+			if err := b.Requests.RefuseHarms(ctx, lookup.GuardByService(s, c)); err != nil {
+				return nil, err
+			}
 			return b.lockOut(ctx, name, p, s)
 		},
 		commit: func(ctx context.Context, s lookup.Service) error {

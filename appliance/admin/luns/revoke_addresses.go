@@ -80,6 +80,10 @@ func (b *Backend) tryChangeSources(ctx context.Context, request string, c catalo
 		if err != nil {
 			return err
 		}
+		c.Servings = ban.servings
+		if err := b.Requests.RefuseHarms(ctx, c); err != nil {
+			return err
+		}
 		for _, o := range ban.requests {
 			readmit, err := b.lockOut(ctx, b.Cluster.State().Volumes[o.Hosts.Volume].Name, o.Hosts, o.Service)
 			if err != nil {
@@ -87,7 +91,6 @@ func (b *Backend) tryChangeSources(ctx context.Context, request string, c catalo
 			}
 			defer readmit()
 		}
-		c.Servings = ban.servings
 	}
 	// The addresses stay out until the outcome is known, even if the caller gives up.
 	if err := b.Requests.Propose(context.WithoutCancel(ctx), catalog.Command{Request: request, Body: c}); err != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
@@ -45,10 +46,10 @@ func isRehearsal(ctx context.Context) bool { return ctx.Value(rehearsalKey{}) !=
 
 type restoringKey struct{}
 
-// Restoring returns a context for calls that bring back what a site had. Checks of new access do not apply to them, so
-// that no host is locked out after a disaster.
+// Restoring returns a context for calls that bring back what a site had. Checks of new access and of harms do not apply
+// to them, so that no host is locked out after a disaster.
 func Restoring(ctx context.Context) context.Context {
-	return context.WithValue(ctx, restoringKey{}, true)
+	return context.WithValue(api.AcceptingHarms(ctx), restoringKey{}, true)
 }
 
 // IsRestoring tells whether ctx comes from Restoring.

@@ -41,6 +41,8 @@ type Proposer struct {
 	Cluster Cluster
 	// Settle waits until the views of this node show the newest state of the catalog (package views).
 	Settle func(ctx context.Context)
+	// Harms returns the harms of a change, apart from its reductions. It may be nil.
+	Harms func(ctx context.Context, before, after *catalog.State) []api.Harm
 }
 
 // callDigest returns a keyed digest of the content of the API call that ctx belongs to, or "" if ctx belongs to no API
@@ -100,8 +102,14 @@ func (p Proposer) Propose(ctx context.Context, c catalog.Command) (err error) {
 	if isRehearsal(ctx) {
 		return cmp.Or(st.DryRun(time.Now(), c.Body), ErrRehearsed)
 	}
-	if c.Request, _, err = p.ID(ctx, c.Request); err != nil {
+	var again bool
+	if c.Request, again, err = p.ID(ctx, c.Request); err != nil {
 		return err
+	}
+	if !again {
+		if err := p.RefuseHarms(ctx, c.Body); err != nil {
+			return err
+		}
 	}
 	if err = p.proposeAnnounced(ctx, api.Who(ctx), c); err == nil {
 		p.Settle(ctx)

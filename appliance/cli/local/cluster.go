@@ -277,6 +277,7 @@ func (c *Cluster) connect() error {
 		return err
 	}
 	c.client.Retry = 15 * time.Second
+	c.client.Accept = api.HarmKinds() // The cluster and its hosts belong to the caller.
 	return nil
 }
 

@@ -191,6 +191,10 @@ func (k *canaries) remove(ctx context.Context) error {
 	if k.nfs != nil {
 		k.nfs.Close()
 	}
+	accepted := k.client.Accept
+	k.client.Accept = []api.HarmKind{api.CutsHost} // Only the drill itself has used them.
+	defer func() { k.client.Accept = accepted }()
+
 	gone := func(err error) error {
 		if errors.Is(err, api.ErrNotFound) {
 			return nil

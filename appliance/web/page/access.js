@@ -1,16 +1,16 @@
-// Which hosts may use a volume: the fields of forms for that, and the questions before a host loses the volume.
+// Which hosts may use a volume: the fields of forms for that, and the dialogs that take it away.
 import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
 import { and, initiatorsIn, shell } from './format.js'
 import { press, table } from './parts.js'
-import { form } from './form.js'
+import { form, sure } from './form.js'
 import * as rules from './rules.js'
 import { setUpButton } from './host_script.js'
 import { addressField, addressFlags, addressesOf, from } from './source_addresses.js'
 import { guarded } from './owner_guard.js'
 import { card } from './widgets.js'
-import { cutsOff, logins } from './sessions.js'
+import { logins } from './sessions.js'
 import { knownHosts } from './volume_columns.js'
 import { systemOf } from './volume_owners.js'
 import { dialogButton } from './dialog.js'
@@ -93,28 +93,19 @@ export const exporting = v => ({
     (f.read_only ? ' --read-only' : v.lun?.read_only ? ' --writable' : '') + (v.lun ? ' --change' : ''),
 })
 
-/** narrower tells whether a host that can use the volume now may be unable to with these values. */
-function narrower(lun, values) {
-  const next = lower(chosen(values)), now = lower(lun.initiators)
-  if ((values.chap_user || '') !== (lun.chap_user ?? '') || values.chap_secret) return true
-  if (values.read_only && !lun.read_only) return true
-  if (values.addresses.length && (lun.addresses ?? ['any']).some(a => !values.addresses.includes(a))) return true
-  return next.length > 0 && (!now.length || now.some(i => !next.includes(i)))
-}
-
-const change = v => cutsOff(v, `Change access to ${v.name}`,
+const change = v => sure(`Change access to ${v.name}`,
   'Connected hosts log in again by themselves, which takes a moment. A host that you leave out loses the disk at once, and its guests get I/O errors.',
-  exporting(v), values => narrower(v.lun, values))
+  exporting(v))
 
 const loss = 'Hosts that use it lose this disk at once, and their guests get I/O errors. The data stays.'
 
-const unmap = (v, m) => cutsOff(v, `Remove ${v.name} from ${m.host}`, `If ${m.host} uses it, it loses this disk at once, and its guests get I/O errors. The data stays.` +
+const unmap = (v, m) => sure(`Remove ${v.name} from ${m.host}`, `If ${m.host} uses it, it loses this disk at once, and its guests get I/O errors. The data stays.` +
   stillReserved(m.host, v.maps.length > 1 ? [v] : []), { // The last map takes the reservation with it.
   key: `unmap-${v.id}-${m.host}`, button: 'Remove', fields: [],
   send: () => ({ method: 'DELETE', path: path('maps', v.name, m.host) }), cli: () => `pmsapp lun unmap ${shell(v.name)} ${shell(m.host)}`,
 })
 
-const end = v => cutsOff(v, `Stop exporting ${v.name}`, loss, {
+const end = v => sure(`Stop exporting ${v.name}`, loss, {
   key: `unexport-${v.id}`, button: 'Stop exporting', fields: [],
   send: () => ({ method: 'DELETE', path: path('luns', v.name) }), cli: () => `pmsapp lun unexport ${shell(v.name)}`,
 })

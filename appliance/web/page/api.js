@@ -1,18 +1,20 @@
 // Calls of the REST interface (docs/REST.md). The browser adds the cookie of the user who is logged in. A change also
 // has a header that no other site's page can send.
+import { confirmHarms } from './harms.js'
 
 /**
  * Refused is an error that a node has returned. The message and the hint are only shown. The page decides on the
  * status, the code, the reason, and the field of the request that is wrong.
  */
 export class Refused extends Error {
-  constructor(status, { code, message, hint, reason, field } = {}) {
+  constructor(status, { code, message, hint, reason, field, harms } = {}) {
     super(message)
     this.status = status
     this.code = code
     this.hint = hint
     this.reason = reason
     this.field = field
+    this.harms = harms
   }
 }
 
@@ -60,9 +62,31 @@ export async function once(method, path, body, key) {
   }
 }
 
-/** unannounced makes a call of which the store does not learn. A Blob is sent as it is, and any other body as JSON. */
+/** accepted has the kinds of harm that the user has accepted, by the key of the change. */
+const accepted = new Map()
+
+/**
+ * unannounced makes a call of which the store does not learn. If the leader refuses it for its harms, the user is
+ * asked, and the call is repeated with their acceptance.
+ */
 export async function unannounced(method, path, body, key) {
+  try {
+    return await exchange(method, path, body, key)
+  } catch (e) {
+    const before = accepted.get(key) ?? []
+    const kinds = e.harms?.map(harm => harm.kind).filter(kind => !before.includes(kind))
+    if (!kinds?.length) throw e
+    if (!await confirmHarms(e.harms)) throw new Refused(e.status, { reason: e.reason, message: 'Nothing was changed.' })
+
+    accepted.set(key, [...before, ...kinds])
+    return unannounced(method, path, body, key)
+  }
+}
+
+/** exchange sends one request. A Blob is sent as it is, and any other body as JSON. */
+async function exchange(method, path, body, key) {
   const headers = {}
+  if (accepted.has(key)) headers['Pmsapp-Accept'] = accepted.get(key).join()
   if (method !== 'GET') headers['Idempotency-Key'] = key
   const isRaw = body instanceof Blob
   if (body !== undefined) headers['Content-Type'] = isRaw ? 'application/octet-stream' : 'application/json'
@@ -99,7 +123,7 @@ export async function change(method, path, body, waiting = () => {}, key = id())
       if (e instanceof Refused && e.reason === 'checking') return change(method, path, body, waiting)
       const none = !(e instanceof Refused) || e.status === 503
       if (none) lost = Date.now()
-      const again = none || e.status === 409 && Date.now() - lost < settling
+      const again = none || e.status === 409 && e.reason !== 'harm' && Date.now() - lost < settling
       if (!again || Date.now() > until) throw e
       waiting(true)
       await pause(1000)

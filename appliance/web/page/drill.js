@@ -5,7 +5,7 @@ import { refresh, want } from './store.js'
 import { ago, span, time } from './format.js'
 import { badge, pages, press, table, trouble } from './parts.js'
 import { sure } from './form.js'
-import { connected, lostPaths } from './sessions.js'
+import { connected } from './sessions.js'
 
 const path = '/v1/drill?kind=process'
 
@@ -25,7 +25,6 @@ function ready(plan, s, fits) {
   if (plan.refused.length) return [h('p', {}, 'The test cannot be started now:'), h('ul', { class: 'alerts' }, plan.refused.map(r => h('li', {}, r)))]
   return [h('p', {}, `The leader is ${plan.leader}. If it fails, the I/O of hosts pauses for up to ${span(plan.forecast_seconds)}. `,
     fits && `Hosts of the profile ${plan.profile} tolerate ${span(plan.limit_seconds)} (${plan.timer}).`),
-  lostPaths({ command: 'drill' }),
   h('p', {}, press(`Test failover of ${plan.leader}…`, () => fail(plan, s), true, 'POST /v1/drill'))]
 }
 

@@ -9,7 +9,6 @@ import { pages } from './parts.js'
 import { asks, form } from './form.js'
 import { note } from './guide.js'
 import { saveChoicesWhenDone, saveChoices } from './guide_links.js'
-import { lostPaths } from './sessions.js'
 import { pickNode } from './guide_nodes.js'
 
 /** @import { Guide, Maintenance, Status, Step } from './guide.js' */
@@ -57,7 +56,7 @@ function maintenanceSteps(s, node, ended) {
     { title: `Begin the maintenance of ${node}`, done: isOver || !!m,
       says: ['Move the guests of its host to another host first.',
         s.nodes.filter(n => n.voter).length === 2 && 'Without a witness it also hands its vote over. Everything stops if the other node fails meanwhile.'],
-      body: () => [lostPaths({ command: 'node-maintenance', node }), form({ key: `maintain-${node}`, button: 'Begin maintenance', fields: [], cli: () => cli,
+      body: () => [form({ key: `maintain-${node}`, button: 'Begin maintenance', fields: [], cli: () => cli,
         send: () => ({ path: path('nodes', node, 'maintenance'), body: {} }) })] },
     { title: `Restart the machine of ${node}`, done: isOver || m?.whole, body: () => m && restartStepBody(s, m),
       says: 'For four hours it may be offline without a warning. Afterwards its replicas resync.' },

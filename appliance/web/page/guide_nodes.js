@@ -10,7 +10,6 @@ import { whenLoaded, note, pickStep, shortList, waitingNote } from './guide.js'
 import { saveChoicesWhenDone, opens, saveChoices } from './guide_links.js'
 import { nodeBadge } from './guide_add_disk.js'
 import { homeStep } from './home_addresses.js'
-import { lostPaths } from './sessions.js'
 import { bulkAction } from './bulk_action.js'
 import { consentTo, lastCopiesNote, planOf, sentences } from './evacuation_plan.js'
 
@@ -157,7 +156,6 @@ export const handOver = {
       { title: 'Choose the new leader', done: !!from, says: `${s.leader || 'No node'} leads now. Hosts notice a pause of less than a second.`, body: () => {
         const others = s.nodes.filter(n => n.role === 'storage' && n.state === 'alive' && !n.leader)
         return [whenLoaded(want('/v1/leader/beside'), beside => beside.on ? h('p', { class: 'hint' }, 'The leadership may move again by itself, to the node on the machine of the busiest host.') : ''),
-          lostPaths({ command: 'leader-transfer' }),
           h('div', { 'data-key': 'hand-over' }, form({ key: 'hand-over', button: 'Transfer', done: saveChoicesWhenDone(() => ({ from: s.leader })),
             fields: [{ name: 'to', label: 'New leader', type: 'radios', optional: true, value: '',
               options: [['', 'The best node', 'It can serve the most volumes.'], ...others.map(n => [n.name, n.name])] }],

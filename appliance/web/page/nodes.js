@@ -4,13 +4,12 @@ import { h } from './dom.js'
 import { want } from './store.js'
 import { badge, nodeLink, press, table } from './parts.js'
 import { callOf, may } from './roles.js'
-import { asks } from './form.js'
+import { asks, sure } from './form.js'
 import { rowActions } from './menu.js'
 import { card, primary, withSign } from './widgets.js'
 import { page } from './page_layout.js'
 import { note } from './guide.js'
 import { opens } from './guide_links.js'
-import { cutsOff } from './sessions.js'
 import { traffic } from './guide_maintenance.js'
 import { diskEncryption, startNeeds } from './encryption.js'
 import { addHomes, homes, knownHomes } from './home_addresses.js'
@@ -99,7 +98,7 @@ export function nodeState(n) {
   return warned === state ? badge(...state) : [badge('quiet', state[1]), ' ', badge(...warned)]
 }
 
-const shutDown = () => cutsOff(null, 'Shut down the cluster', ['Shut the hosts down first: they lose their disks, and running guests get I/O errors.',
+const shutDown = () => sure('Shut down the cluster', ['Shut the hosts down first: they lose their disks, and running guests get I/O errors.',
   'All volumes are closed, and pmsApp stops on all nodes. Then you can switch the machines off. The cluster starts again with them, in any order.', startNeeds()].filter(Boolean), {
   key: 'shutdown', button: 'Shut down', once: true, fields: [], send: () => ({ path: '/v1/cluster/shutdown' }), cli: () => 'pmsapp cluster shutdown',
   left: (/** @type {unknown} */ a) => a ? '' : 'There was no answer, so the cluster may be shut down or not. Open the web interfaces of the other nodes before you switch any machine off. If one of them opens, the cluster still runs.',

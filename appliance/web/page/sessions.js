@@ -1,31 +1,23 @@
-// Which hosts are connected now, and the question before some of them lose a disk.
+// Which hosts are connected now.
 import { h, visible } from './dom.js'
 import { get, path } from './api.js'
 import { want } from './store.js'
 import { ago, and, time } from './format.js'
 import { table } from './parts.js'
-import { sure, typed } from './form.js'
 
 /** whose names the host that has a session, or else its machine in an address group, or else the initiator. */
 const whose = s => s.host || s.machine || s.initiator
 
 const sessionsOf = v => `${path('volumes', v.name)}?sessions=1`
 
-/**
- * ask finds out which hosts are connected now: to the volume v or, without v, to any volume. `said` is an element with
- * a sentence about them. `answer` is a promise of the answer, which is {} if the call fails.
- */
-function ask(v) {
+/** connected is a sentence that says which hosts are connected now: to the volume v or, without v, to any volume. */
+export function connected(v) {
   const said = h('span', { role: 'status' }, 'Checking which hosts are connected …')
-  const answer = get(v ? sessionsOf(v) : '/v1/sessions').catch(() => ({})).then(a => {
+  get(v ? sessionsOf(v) : '/v1/sessions').catch(() => ({})).then(a => {
     said.textContent = visible([connections(a), away(a)].filter(Boolean).join(' '))
-    return a
   })
-  return { said, answer }
+  return said
 }
-
-/** connected is a sentence that says which hosts are connected now: to a volume, or to any. */
-export const connected = v => ask(v).said
 
 /** away names the nodes that are away. No host can use a volume through them, so they leave nothing unknown. */
 const away = ({ away_nodes: list = [] }) => list.length ? `(${and(list)} ${list.length > 1 ? 'are' : 'is'} offline.)` : ''
@@ -36,20 +28,6 @@ function connections({ sessions, silent_nodes: silent = [] }) {
   const why = silent.length ? `${and(silent)} did not answer` : ''
   if (all.length) return `Connected now: ${and(more > 1 ? [...all.slice(0, 8), `${more} more`] : all)}.${why && ` There may be others: ${why}.`}`
   return sessions && !why ? 'No host is connected.' : `Which hosts are connected is not known${why && `: ${why}`}.`
-}
-
-const idle = a => a.sessions && !a.sessions.length && !a.silent_nodes?.length
-
-/**
- * cutsOff asks before a change by which hosts lose a disk that they use. If a host is connected, or that is not known,
- * users have to type a word: the name of the volume, or "shut down". loses(values) may say that no host loses the disk
- * with these values.
- */
-export function cutsOff(v, title, says, f, loses = () => true) {
-  const { said, answer } = ask(v)
-  let now = null
-  sure(title, [says, said].flat(), { ...f, fields: [...f.fields, typed(v?.name ?? 'shut down', values => !!now && !idle(now) && loses(values))],
-    ready: answer.then(a => { now = a }) })
 }
 
 /** logins shows which hosts use a volume now. */
@@ -82,15 +60,4 @@ export function others(volumes) {
     h('div', { class: 'hint' }, names.get(s.target.toLowerCase()) ?? s.target)] }))
   return [silence(now), strange.length ? h('section', {}, h('h2', {}, 'Other connected initiators'),
     h('p', {}, 'They belong to no host of this list. Volumes are exported to them by their names.'), sessions(strange, 'Initiator and volume')) : '']
-}
-
-/**
- * lostPaths warns of the hosts that could not follow their volumes in a planned move. move is a query of what-if. The
- * leader asks all nodes for the answer, so it is requested seldom.
- */
-export function lostPaths(move) {
-  const cautions = want(`/v1/what-if?${new URLSearchParams(move)}`, 10_000)?.readiness?.cautions ?? []
-
-  return h('div', { 'data-key': 'lost-paths' }, cautions.filter(o => o.kind === 'path-lost')
-    .map(o => h('p', { class: 'note busy', role: 'status' }, `${o.text}. ${o.todo ?? ''}`)))
 }

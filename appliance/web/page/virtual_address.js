@@ -6,7 +6,6 @@ import { and, shell } from './format.js'
 import { badge, part, press, table } from './parts.js'
 import { callOf } from './roles.js'
 import { sure } from './form.js'
-import { withForce } from './force_field.js'
 import { manualLink } from './manual_links.js'
 import { facts } from './widgets.js'
 
@@ -58,11 +57,10 @@ const endButtons = v => [
     `The cluster drops ${v.address}, and keeps ${v.former}.`)]
 
 /** @type {(title: string, call: {path: string, cli: string}, says: string) => any} */
-const dropButton = (title, call, says) => press(`${title}…`, () => sure(title, says, withForce('Cut these hosts off', {
+const dropButton = (title, call, says) => press(`${title}…`, () => sure(title, says, {
   key: 'drop-virtual-address', button: title, fields: [],
-  send: (/** @type {Values} */ f) => ({ path: call.path, body: { force: f.force } }),
-  cli: (/** @type {Values} */ f) => call.cli + (f.force ? ' --force' : ''),
-})), false, callOf(call))
+  send: () => ({ path: call.path, body: {} }), cli: () => call.cli,
+}), false, callOf(call))
 
 /** @param {VirtualAddress} v */
 function openAddressForm(v) {

@@ -95,8 +95,6 @@ export const durabilityButton = v => dialogButton(`Durability of ${v.name}`, () 
   key: `durable-${v.id}`, button: 'Save',
   fields: [{ name: 'durability', label: 'A write is acknowledged', type: 'select', value: v.durability ?? 'disk',
     options: [['disk', 'When every replica has it on disk'], ['memory', 'When every replica has it in memory']] }],
-  effects: (/** @type {NewDurability} */ f) => f.durability === 'memory' && v.durability !== 'memory'
-    ? ['If all replicas lose power at once, writes that hosts have not flushed may be lost.', 'Rescan the disk on each host afterwards. Otherwise it never flushes.'] : [],
   send: (/** @type {NewDurability} */ f) => ({ path: path('volumes', v.name, 'durability'), body: f }),
   cli: (/** @type {NewDurability} */ f) => `pmsapp volume set ${shell(v.name)} --durability ${f.durability}`,
 }), { text: 'Durability' })
@@ -106,9 +104,6 @@ export const renameButton = v => dialogButton(`Rename ${v.name}`, () => form({
   key: `rename-${v.id}`, button: 'Rename',
   fields: [{ name: 'name', label: 'New name', value: v.name, check: rules.volumeName,
     hint: v.lun && `The iSCSI target ${v.lun.target} is renamed, too. Hosts do not find it by its old name: log them out first, and have them log in to the new name afterwards.` }],
-  // If this question is refused, the rename itself says what is wrong.
-  effects: (/** @type {Rename} */ f) => get(`${path('volumes', v.name, 'rename')}?to=${encodeURIComponent(f.name)}`)
-    .then((/** @type {RenameEffect[]} */ all) => all.map(x => x.text)).catch(() => []),
   send: (/** @type {Rename} */ f) => ({ path: path('volumes', v.name, 'rename'), body: f }),
   cli: (/** @type {Rename} */ f) => `pmsapp volume rename ${shell(v.name)} ${shell(f.name)}`,
   done: (/** @type {Volume} */ renamed) => showRenamed(v, renamed),

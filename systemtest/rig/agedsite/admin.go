@@ -105,7 +105,7 @@ func (s *Site) clientWith(address, token string) *api.Client {
 		client, err := api.NewClient([]string{address}, token)
 		s.Must(err)
 
-		client.Retry = 10 * time.Second
+		client.Retry, client.Accept = 10*time.Second, api.HarmKinds()
 		s.clients[key] = client
 	}
 

@@ -165,6 +165,8 @@ func (s *Site) ClientOf(node int) *api.Client {
 	client, err := api.NewClient([]string{s.Nodes[node].Config.Address.API}, token)
 	s.Must(err)
 
+	client.Accept = api.HarmKinds()
+
 	return client
 }
 

@@ -103,6 +103,8 @@ sub ask {
             Authorization => "Bearer $self->{token}",
             'Content-Type' => 'application/json',
             'Idempotency-Key' => new_key(),
+            # Fencing must not wait, also if the token has another role than plugin.
+            'Pmsapp-Accept' => 'cuts-host,widens-access,reduces-protection,unsafe-place',
         },
         defined($body) ? (content => JSON->new->canonical->utf8->encode($body)) : (),
     };

@@ -1,0 +1,262 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/harms"
+	"github.com/pmsapp/pmsapp/appliance/nodes/drill"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/humanize"
+)
+
+// Guards returns the guards of the calls whose harms a single command of the catalog does not show: they take several
+// steps, or their harm depends on more than the catalog. A guard ignores errors, which the call's handler reports.
+func (b *Backend) Guards() []api.Guard {
+	return []api.Guard{
+		api.NewGuard(api.DeleteVolumeEndpoint, b.harmsOfDeletion),
+		api.NewGuard(api.WithdrawVolumeEndpoint, b.harmsOfWithdrawal),
+		api.NewGuard(api.ShutdownClusterEndpoint, b.harmsOfShutdown),
+
+		api.NewGuard(api.TransferEndpoint, b.harmsOfTransfer),
+		api.NewGuard(api.BeginMaintenanceEndpoint, b.harmsOfMaintenance),
+		api.NewGuard(api.BeginDrillEndpoint, b.harmsOfDrill),
+		api.NewGuard(api.ApplyUpdatesEndpoint, b.harmsOfUpdates),
+
+		api.NewGuard(api.RemoveNodeEndpoint, b.harmsOfNodeRemoval),
+		api.NewGuard(api.RemoveReplicaEndpoint, b.harmsOfReplicaRemoval),
+		api.NewGuard(api.SetDurabilityEndpoint, b.harmsOfDurability),
+		api.NewGuard(api.SetVolumeEndpoint, b.harmsOfSettings),
+		api.NewGuard(api.RenameVolumeEndpoint, b.harmsOfRename),
+		api.NewGuard(api.SetScheduleEndpoint, b.harmsOfRetention),
+		api.NewGuard(api.CreateSnapshotsEndpoint, b.harmsOfNewLock),
+		api.NewGuard(api.SetSnapshotEndpoint, b.harmsOfLongerLock),
+
+		api.NewGuard(api.RemoveSecondFactorEndpoint, b.harmsOfSecondFactorRemoval),
+		api.NewGuard(api.AcceptFilesEndpoint, b.harmsOfUncertainFiles),
+	}
+}
+
+// harmIf returns one harm if a condition holds.
+func harmIf(condition bool, kind api.HarmKind, text string, volumes ...string) []api.Harm {
+	if !condition {
+		return nil
+	}
+
+	return []api.Harm{{Kind: kind, Text: strings.TrimSuffix(text, "."), Volumes: volumes}}
+}
+
+func (b *Backend) harmsOfDeletion(ctx context.Context, in api.Input[api.DeleteVolumeQuery, api.None]) []api.Harm {
+	if !in.Query.Unexport {
+		return nil
+	}
+
+	return b.harmsOfEndingAccess(ctx, in.Name)
+}
+
+func (b *Backend) harmsOfWithdrawal(ctx context.Context, in api.Input[api.None, api.Withdraw]) []api.Harm {
+	return b.harmsOfEndingAccess(ctx, in.Name)
+}
+
+func (b *Backend) harmsOfEndingAccess(ctx context.Context, volume string) []api.Harm {
+	v, err := b.Finder.VolumeNamed(volume)
+	if err != nil {
+		return nil
+	}
+
+	st := b.Cluster.State()
+
+	return b.HarmsOf(ctx, st, harms.WithoutAccess(st, v.ID))
+}
+
+func (b *Backend) harmsOfShutdown(ctx context.Context, _ api.Input[api.None, api.None]) []api.Harm {
+	return b.harmsOfStandstill(ctx)
+}
+
+// harmsOfStandstill returns the harms if no host can reach any volume.
+func (b *Backend) harmsOfStandstill(ctx context.Context) []api.Harm {
+	st := b.Cluster.State()
+
+	return b.HarmsOf(ctx, st, &catalog.State{Rules: st.Rules})
+}
+
+func (b *Backend) harmsOfTransfer(ctx context.Context, in api.Input[api.None, api.Transfer]) []api.Harm {
+	return b.harmsOfMove(ctx, api.WhatIf{Command: api.IfTransfer, Node: in.Body.To})
+}
+
+func (b *Backend) harmsOfMaintenance(ctx context.Context, in api.Input[api.None, api.NewMaintenance]) []api.Harm {
+	return b.harmsOfMove(ctx, api.WhatIf{Command: api.IfMaintenance, Node: in.Name})
+}
+
+func (b *Backend) harmsOfDrill(ctx context.Context, in api.Input[api.None, api.Drill]) []api.Harm {
+	if why, _ := drill.CheckKind(in.Body.Kind); why != "" {
+		return nil
+	}
+
+	return b.harmsOfMove(ctx, api.WhatIf{Command: api.IfDrillHandOver}) // A failure needs the same paths.
+}
+
+func (b *Backend) harmsOfUpdates(ctx context.Context, _ api.Input[api.None, api.None]) []api.Harm {
+	return b.harmsOfMove(ctx, api.WhatIf{Command: api.IfRestart})
+}
+
+// harmsOfMove returns the hosts that could not follow their volumes when a node stops serving on purpose.
+func (b *Backend) harmsOfMove(ctx context.Context, move api.WhatIf) (all []api.Harm) {
+	r, err := b.Nodes.Readiness(ctx, move)
+	if err != nil || !r.Ready && move.Command != api.IfRestart { // Updates wait for the end of their obstacles.
+		return nil
+	}
+
+	for _, o := range r.Cautions {
+		h := api.Harm{Kind: api.CutsHost, Text: o.Text, Hosts: o.Hosts, Volumes: o.Volumes}
+		if o.Todo != "" {
+			h.Text += ". " + strings.TrimSuffix(humanize.Capital(o.Todo), ".")
+		}
+
+		switch o.Kind {
+		case api.ObstaclePathLost:
+			if !b.areCanaries(ctx, o.Volumes) {
+				all = append(all, h)
+			}
+		case api.ObstacleAddressLost:
+			if users := b.harmsOfStandstill(ctx); len(users) > 0 {
+				h.Hosts, h.Volumes = users[0].Hosts, users[0].Volumes
+				all = append(all, h)
+			}
+		}
+	}
+
+	return all
+}
+
+// areCanaries tells whether only a drill uses these volumes. It finds the next leader by itself.
+func (b *Backend) areCanaries(ctx context.Context, volumes []string) bool {
+	for _, name := range volumes {
+		if v, err := b.Volumes.Volume(ctx, name); err != nil || !drill.IsCanary(v) {
+			return false
+		}
+	}
+
+	return true
+}
+
+// harmsOfNodeRemoval objects if the cluster would survive fewer failures, or disks would be unlocked in another way.
+func (b *Backend) harmsOfNodeRemoval(ctx context.Context, in api.Input[api.LossQuery, api.None]) []api.Harm {
+	n, err := b.Finder.NodeNamed(in.Name)
+	if err != nil || b.Nodes.MayRemoveNode(ctx, in.Name, in.Query.IDs()...) != nil {
+		return nil
+	}
+
+	facts := b.Facts(ctx)
+	effect := facts.WithoutNode(n.ID)
+	isWeaker := len(effect.Deaths) > len(facts.WhatIfCluster().FailureImpacts())
+
+	return harmIf(isWeaker || effect.Locks != "", api.ReducesProtection, effect.Text)
+}
+
+// harmsOfReplicaRemoval objects if a volume would lose its last redundancy.
+func (b *Backend) harmsOfReplicaRemoval(ctx context.Context, in api.Input[api.LossQuery, api.None]) []api.Harm {
+	v, err := b.Finder.VolumeNamed(in.Name)
+	if err != nil {
+		return nil
+	}
+
+	n, err := b.Finder.NodeNamed(in.Path("node"))
+	if err != nil {
+		return nil
+	}
+
+	facts := b.Facts(ctx)
+	effect := facts.WithoutReplica(v.ID, n.ID)
+	isRedundant := facts.WhatIfCluster().Evaluate().Copies[v.Name] > 1
+
+	return harmIf(isRedundant && effect.Text != "", api.ReducesProtection, effect.Text, v.Name)
+}
+
+func (b *Backend) harmsOfDurability(_ context.Context, in api.Input[api.None, api.NewDurability]) []api.Harm {
+	return b.harmsOfMemory(in.Name, in.Body.Durability == api.Memory)
+}
+
+func (b *Backend) harmsOfSettings(_ context.Context, in api.Input[api.None, api.VolumeSettings]) []api.Harm {
+	return b.harmsOfMemory(in.Name, in.Body.Durability == api.Memory)
+}
+
+func (b *Backend) harmsOfMemory(volume string, wantsMemory bool) []api.Harm {
+	v, err := b.Finder.VolumeNamed(volume)
+	text := "writes to " + v.Name + " that hosts have not flushed would be lost if all its replicas lose power at " +
+		"once, and a host that has opened it does not flush until it rescans the disk"
+
+	return harmIf(err == nil && wantsMemory && !v.Memory, api.ReducesProtection, text, v.Name)
+}
+
+// renameHarms has the effects of a rename that are harmful.
+var renameHarms = map[string]api.HarmKind{
+	api.LeavesSchedule:   api.ReducesProtection,
+	api.LeavesStandby:    api.ReducesProtection,
+	api.EntersPrefix:     api.WidensAccess,
+	api.LostByProxmox:    api.CutsHost,
+	api.LostByKubernetes: api.CutsHost,
+}
+
+func (b *Backend) harmsOfRename(ctx context.Context, in api.Input[api.None, api.Rename]) (all []api.Harm) {
+	effects, err := b.Volumes.RenameEffects(ctx, in.Name, in.Body.Name)
+	if err != nil {
+		return nil
+	}
+
+	for _, e := range effects {
+		kind, isHarmful := renameHarms[e.Kind]
+		all = append(all, harmIf(isHarmful, kind, e.Text, in.Name)...)
+	}
+
+	return all
+}
+
+// harmsOfRetention objects if a schedule's new rules delete snapshots that its present ones keep.
+func (b *Backend) harmsOfRetention(ctx context.Context, in api.Input[api.None, api.SetSchedule]) []api.Harm {
+	p, err := b.Schedules.PreviewSchedule(ctx, in.Name, in.Body.ScheduleRules)
+	text := fmt.Sprintf("at its next run, schedule %s would delete %d more of its snapshots, back to that of %s",
+		in.Name, p.Deletes, p.Oldest.UTC().Format("2006-01-02 15:04 MST"))
+
+	return harmIf(err == nil && p.Deletes > 0, api.ReducesProtection, text)
+}
+
+func (b *Backend) harmsOfNewLock(ctx context.Context, in api.Input[api.None, api.NewSnapshot]) []api.Harm {
+	return b.harmsOfLock(ctx, in.Body.LockedUntil, in.Body.Volumes...)
+}
+
+func (b *Backend) harmsOfLongerLock(ctx context.Context, in api.Input[api.None, api.SetSnapshot]) []api.Harm {
+	if in.Body.LockedUntil == nil {
+		return nil
+	}
+
+	return b.harmsOfLock(ctx, *in.Body.LockedUntil, in.Name)
+}
+
+// harmsOfLock objects if locked snapshots may fill a pool, in which nobody could free their space.
+func (b *Backend) harmsOfLock(ctx context.Context, until time.Time, volumes ...string) []api.Harm {
+	if !until.After(time.Now()) {
+		return nil
+	}
+
+	effect, err := b.WhatIf(ctx, api.WhatIf{Command: api.IfSnapshotLocked, Volume: strings.Join(volumes, ","),
+		Until: until.Format(time.RFC3339)})
+
+	return harmIf(err == nil && effect.Text != "", api.UnsafePlace, effect.Text, volumes...)
+}
+
+func (b *Backend) harmsOfSecondFactorRemoval(_ context.Context, in api.Input[api.None, api.None]) []api.Harm {
+	_, hasOne := b.Cluster.State().SecondFactors[in.Name]
+
+	return harmIf(hasOne, api.WidensAccess, "the password alone would be enough for the next login of "+in.Name)
+}
+
+func (b *Backend) harmsOfUncertainFiles(_ context.Context, in api.Input[api.None, api.AcceptFiles]) []api.Harm {
+	v, err := b.Finder.ShareNamed(in.Name)
+	text := "whoever may read these files could find data of any other file of " + v.Name + " in them"
+
+	return harmIf(err == nil, api.WidensAccess, text, v.Name)
+}

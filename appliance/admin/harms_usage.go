@@ -1,0 +1,79 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"time"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/harms"
+	"github.com/pmsapp/pmsapp/appliance/hosts/singlepath"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/humanize"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// reconnectTime is how long hosts may take to come back after a failover. The former server's sessions are not known.
+const reconnectTime = 35 * time.Second
+
+// HarmsOf returns the harms of a change from one state of the catalog to another. If the call accepts that hosts are
+// cut off, no node is asked about them.
+func (b *Backend) HarmsOf(ctx context.Context, before, after *catalog.State) []api.Harm {
+	return harms.Of(before, after, func() harms.Usage {
+		if api.Accepts(ctx, api.CutsHost) {
+			return harms.Usage{Doubt: func(ids.Volume) string { return "" }}
+		}
+
+		return b.usage(ctx, before)
+	})
+}
+
+// usage finds out which hosts use which volumes, or have done so until a moment ago.
+func (b *Backend) usage(ctx context.Context, st *catalog.State) harms.Usage {
+	recent := b.LUNs.RecentSessions(ctx)
+	uses := sessionUses(st, recent.Sessions)
+
+	for _, m := range b.NFS.MountsInUse() {
+		uses = append(uses, harms.Use{Volume: m.Share, Host: m.Client.String(), Address: m.Client})
+	}
+
+	doubt := func(id ids.Volume) string {
+		served, hadOutage := b.Controller.ServedSinceOutage(id)
+
+		switch {
+		case hadOutage && served < reconnectTime:
+			return "hosts may still be reconnecting after an interruption"
+		case len(recent.Silent) > 0 && !st.Volumes[id].Share:
+			return humanize.Names(recent.Silent) + " did not answer"
+		}
+
+		return ""
+	}
+
+	return harms.Usage{Uses: uses, Doubt: doubt}
+}
+
+// sessionUses returns the volumes and snapshots that iSCSI sessions can access.
+func sessionUses(st *catalog.State, sessions []api.Session) (all []harms.Use) {
+	add := func(volume ids.Volume, snapshot ids.ID, s api.Session) {
+		all = append(all, harms.Use{Volume: volume, Snapshot: snapshot, Host: cmp.Or(s.Host, s.Machine, s.Initiator),
+			Initiator: s.Initiator, Address: s.Address()})
+	}
+
+	for use := range singlepath.PathsOf(st, map[ids.Node][]api.Session{{}: sessions}).Uses() {
+		for _, s := range use.Sessions {
+			add(use.Volume, ids.ID{}, *s.Session)
+		}
+	}
+
+	for _, x := range st.SnapshotExports() {
+		for _, s := range sessions {
+			if strings.EqualFold(s.Target, x.Export.Target) {
+				add(x.Volume, x.ID, s)
+			}
+		}
+	}
+
+	return all
+}

@@ -1,0 +1,153 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+)
+
+// A call that would do harm is refused unless it accepts that harm by name (docs/adr/harms.md).
+
+// HarmKind names a kind of harm that a call can accept.
+type HarmKind string
+
+// These are all kinds of harm.
+const (
+	CutsHost          HarmKind = "cuts-host"          // a host would lose a volume that it uses
+	WidensAccess      HarmKind = "widens-access"      // everybody would be admitted, or a restriction dropped
+	ReducesProtection HarmKind = "reduces-protection" // there would be fewer copies, backups, locks or notifications
+	UnsafePlace       HarmKind = "unsafe-place"       // data would be kept where it is at risk
+)
+
+// HarmKinds returns all kinds of harm.
+func HarmKinds() []HarmKind {
+	return []HarmKind{CutsHost, WidensAccess, ReducesProtection, UnsafePlace}
+}
+
+// AcceptHeader is the header in which a call names the kinds of harm that it accepts, with commas between them.
+const AcceptHeader = "Pmsapp-Accept"
+
+// Harm is one harmful effect of a call.
+type Harm struct {
+	Kind    HarmKind `json:"kind"`
+	Text    string   `json:"text"` // for people
+	Hosts   []string `json:"hosts,omitempty"`
+	Volumes []string `json:"volumes,omitempty"`
+}
+
+// KindsOf returns the kinds of some harms, each once.
+func KindsOf(harms []Harm) []HarmKind {
+	return slices.DeleteFunc(HarmKinds(), func(kind HarmKind) bool {
+		return !slices.ContainsFunc(harms, func(h Harm) bool { return h.Kind == kind })
+	})
+}
+
+func joinKinds(kinds []HarmKind) string {
+	var names []string
+	for _, kind := range kinds {
+		names = append(names, string(kind))
+	}
+
+	return strings.Join(names, ",")
+}
+
+type unacceptedKey struct{}
+
+// withAcceptance notes in the context of a call which kinds of harm it has not accepted. Plugins and standby sites
+// accept all by their roles, which confine them to what is their own, and they have nobody to ask.
+func withAcceptance(ctx context.Context, header string) (context.Context, error) {
+	unaccepted := HarmKinds()
+
+	for name := range strings.FieldsSeq(strings.ReplaceAll(header, ",", " ")) {
+		if !slices.Contains(HarmKinds(), HarmKind(name)) {
+			return ctx, Errorf(ErrInvalid, "the kinds are "+joinKinds(HarmKinds()), "%s: %.40q is no kind of harm",
+				AcceptHeader, name)
+		}
+
+		unaccepted = slices.DeleteFunc(unaccepted, func(kind HarmKind) bool { return kind == HarmKind(name) })
+	}
+
+	if who := CallerOf(ctx); who.IsPlugin() || who.Role == standbyRole {
+		unaccepted = nil
+	}
+
+	return context.WithValue(ctx, unacceptedKey{}, unaccepted), nil
+}
+
+// AcceptingHarms returns a context in which no harm is refused. It is internal to the daemon.
+func AcceptingHarms(ctx context.Context) context.Context {
+	return context.WithValue(ctx, unacceptedKey{}, nil)
+}
+
+// Accepts tells whether the call of ctx accepts a kind of harm. What the cluster does by itself accepts all.
+func Accepts(ctx context.Context, kind HarmKind) bool {
+	unaccepted, _ := ctx.Value(unacceptedKey{}).([]HarmKind)
+
+	return !slices.Contains(unaccepted, kind)
+}
+
+// acceptedKinds returns the kinds of harm that the call of ctx accepts.
+func acceptedKinds(ctx context.Context) []HarmKind {
+	return slices.DeleteFunc(HarmKinds(), func(kind HarmKind) bool { return !Accepts(ctx, kind) })
+}
+
+// RefuseHarms returns the refusal of those harms that the call of ctx has not accepted, or nil if there are none. It is
+// internal to the daemon, and must be called before anything is changed.
+func RefuseHarms(ctx context.Context, harms ...Harm) error {
+	harms = slices.DeleteFunc(slices.Clone(harms), func(h Harm) bool { return Accepts(ctx, h.Kind) })
+	if len(harms) == 0 {
+		return nil
+	}
+
+	var texts []string
+	for _, h := range harms {
+		texts = append(texts, h.Text)
+	}
+
+	hint := "nothing was changed; to accept that, use --yes, or send the header " + AcceptHeader + ": " +
+		joinKinds(KindsOf(harms))
+	refusal := Errorf(ErrConflict.For(ReasonHarm), hint, "%s", strings.Join(texts, "; "))
+	refusal.Harms = harms
+
+	return refusal
+}
+
+// Guard works out the harms of a call before its handler runs. It is internal to the daemon.
+type Guard struct{ binding Binding }
+
+// NewGuard returns the Guard of an endpoint. The function harms changes nothing. If the handler is going to refuse the
+// call anyway, it returns no harm. NewGuard is internal to the daemon.
+func NewGuard[H, Q, B, A any](e endpoint[H, Q, B, A], harms func(context.Context, Input[Q, B]) []Harm) Guard {
+	check := func(ctx context.Context, in Input[Q, B]) error { return RefuseHarms(ctx, harms(ctx, in)...) }
+
+	r := row(e)
+	r.adapt = nil
+
+	return Guard{newBinding(r, check, (*Q)(nil), (*B)(nil), (*A)(nil))}
+}
+
+// guarded returns the handler of a call, behind its guards. They are skipped for a call that accepts everything, so
+// nothing that they wait for can delay it.
+func (s *Server) guarded(c call, guards []Guard) handler {
+	var checks []handler
+	for _, g := range guards {
+		if g.binding.row.pattern == c.pattern {
+			checks = append(checks, g.binding.call(s).do)
+		}
+	}
+
+	return func(ctx context.Context, r *http.Request, request string, body []byte) (any, error) {
+		if len(acceptedKinds(ctx)) == len(HarmKinds()) {
+			return c.do(ctx, r, request, body)
+		}
+
+		for _, check := range checks {
+			if _, err := check(ctx, r, request, body); err != nil {
+				return nil, err
+			}
+		}
+
+		return c.do(ctx, r, request, body)
+	}
+}

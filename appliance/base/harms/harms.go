@@ -1,0 +1,168 @@
+// Package harms compares two states of the catalog, and finds what the change between them harms: which hosts lose a
+// volume that they use, and where access becomes wider. It goes by effect, so a new call is covered without a change
+// here. It does no I/O and keeps no state. docs/adr/harms.md has the argument.
+package harms
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/humanize"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// Use says that a host uses a volume, or one of its snapshots, or has done so until a moment ago.
+type Use struct {
+	Volume    ids.Volume
+	Snapshot  ids.ID // zero for the volume itself
+	Host      string // what people call it
+	Initiator string // in lower case; empty for a client of NFS
+	Address   netip.Addr
+}
+
+// Usage is what the leader knows about the use of all volumes.
+type Usage struct {
+	Uses []Use
+	// Doubt says why a volume may have further users, as in "node2 does not answer". It returns "" if it has none.
+	Doubt func(ids.Volume) string
+}
+
+// Of returns the harms of a change. It calls usage only if the change takes some access away.
+func Of(before, after *catalog.State, usage func() Usage) []api.Harm {
+	was, is := grantsOf(before), grantsOf(after)
+
+	losses := slices.Concat(lunLosses(was, is), shareLosses(before, after))
+	losses = slices.DeleteFunc(losses, func(l loss) bool { return before.IsSuspended(l.volume) })
+
+	var all []api.Harm
+	if len(losses) > 0 {
+		all = cutHosts(losses, usage())
+	}
+
+	wider := widenings{}
+	wider.compareGrants(was, is)
+	wider.compareShares(before, after)
+
+	return slices.Concat(all, wider.harms(), settingHarms(before, after))
+}
+
+// WithoutAccess returns a state in which no host has access to a volume. It is only meant for Of.
+func WithoutAccess(st *catalog.State, v ids.Volume) *catalog.State {
+	after := *st
+	after.Exports = maps.Clone(st.Exports)
+	after.Maps = maps.Clone(st.Maps)
+	after.Shares = maps.Clone(st.Shares)
+
+	delete(after.Exports, v)
+	delete(after.Maps, v)
+	delete(after.Shares, v)
+
+	return &after
+}
+
+// loss is access to a volume or a snapshot that a change takes away.
+type loss struct {
+	volume   ids.Volume
+	snapshot ids.ID
+	name     string
+	hits     func(Use) bool
+}
+
+// cutHosts returns one harm for the hosts that are known to lose something, and one for each reason for doubt.
+func cutHosts(losses []loss, usage Usage) (all []api.Harm) {
+	uses := map[ids.Volume][]Use{}
+	for _, u := range usage.Uses {
+		uses[u.Volume] = append(uses[u.Volume], u)
+	}
+
+	var hosts, volumes []string
+	doubtful := map[string][]string{}
+
+	for _, l := range losses {
+		isHit := false
+		for _, u := range uses[l.volume] {
+			if u.Snapshot == l.snapshot && l.hits(u) {
+				hosts, isHit = append(hosts, u.Host), true
+			}
+		}
+
+		if isHit {
+			volumes = append(volumes, l.name)
+		} else if why := usage.Doubt(l.volume); why != "" {
+			doubtful[why] = append(doubtful[why], l.name)
+		}
+	}
+
+	if hosts, volumes = distinct(hosts), distinct(volumes); len(hosts) > 0 {
+		text := fmt.Sprintf("%s %s %s, and would be cut off: what runs there gets I/O errors", humanize.Names(hosts),
+			humanize.Plural(hosts, "uses", "use"), humanize.Names(volumes))
+		all = append(all, api.Harm{Kind: api.CutsHost, Text: text, Hosts: hosts, Volumes: volumes})
+	}
+
+	for _, why := range slices.Sorted(maps.Keys(doubtful)) {
+		volumes := distinct(doubtful[why])
+		text := fmt.Sprintf("hosts that use %s may be cut off: it is not known whether there are any, because %s",
+			humanize.Names(volumes), why)
+		all = append(all, api.Harm{Kind: api.CutsHost, Text: text, Volumes: volumes})
+	}
+
+	return all
+}
+
+// widening is one way in which access becomes wider, for one host or for the exports of volumes.
+type widening struct{ host, effect string }
+
+// widenings has the names of the volumes that each widening concerns.
+type widenings map[widening][]string
+
+// add records a widening if a condition holds. The effect completes a sentence such as "vm1 would ...".
+func (w widenings) add(condition bool, host, volume, effect string) {
+	if condition {
+		key := widening{host, effect}
+		w[key] = append(w[key], volume)
+	}
+}
+
+func (w widenings) harms() (all []api.Harm) {
+	for key, volumes := range w {
+		h := api.Harm{Kind: api.WidensAccess, Volumes: distinct(volumes)}
+
+		subject := humanize.Names(h.Volumes)
+		if key.host != "" {
+			h.Hosts = []string{key.host}
+			subject = "the host " + key.host
+		}
+
+		h.Text = subject + " would " + key.effect
+		all = append(all, h)
+	}
+
+	slices.SortFunc(all, func(a, b api.Harm) int { return cmp.Compare(a.Text, b.Text) })
+
+	return all
+}
+
+func settingHarms(before, after *catalog.State) (all []api.Harm) {
+	if before.Rules.SecondFactor && !after.Rules.SecondFactor {
+		all = append(all, api.Harm{Kind: api.WidensAccess, Text: "users could log in without a second factor"})
+	}
+
+	if after.ReplicaTLS.Unencrypted && !before.ReplicaTLS.Unencrypted {
+		all = append(all, api.Harm{Kind: api.ReducesProtection,
+			Text: "whoever can watch the network between the nodes could read the data of all volumes"})
+	}
+
+	return all
+}
+
+// distinct returns names in order, each once, and without the empty one.
+func distinct(names []string) []string {
+	slices.Sort(names)
+
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name == "" })
+}

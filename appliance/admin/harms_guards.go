@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/admin/luns"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/harms"
 	"github.com/pmsapp/pmsapp/appliance/nodes/drill"
@@ -35,6 +36,7 @@ func (b *Backend) Guards() []api.Guard {
 		api.NewGuard(api.CreateSnapshotsEndpoint, b.harmsOfNewLock),
 		api.NewGuard(api.SetSnapshotEndpoint, b.harmsOfLongerLock),
 
+		api.NewGuard(api.FinishImportEndpoint, b.harmsOfImportsExport),
 		api.NewGuard(api.RemoveSecondFactorEndpoint, b.harmsOfSecondFactorRemoval),
 		api.NewGuard(api.AcceptFilesEndpoint, b.harmsOfUncertainFiles),
 	}
@@ -246,6 +248,21 @@ func (b *Backend) harmsOfLock(ctx context.Context, until time.Time, volumes ...s
 		Until: until.Format(time.RFC3339)})
 
 	return harmIf(err == nil && effect.Text != "", api.UnsafePlace, effect.Text, volumes...)
+}
+
+func (b *Backend) harmsOfImportsExport(_ context.Context, in api.Input[api.None, api.FinishImport]) []api.Harm {
+	v, err := b.Finder.VolumeNamed(in.Name)
+	if err != nil || in.Body.Export == nil {
+		return nil
+	}
+
+	st := b.Cluster.State()
+	e, err := luns.ChangedExport(st, v.ID, in.Body.Export.LUN(v.Name))
+	if err != nil {
+		return nil
+	}
+
+	return harms.OfNewExport(st, v.Name, e)
 }
 
 func (b *Backend) harmsOfSecondFactorRemoval(_ context.Context, in api.Input[api.None, api.None]) []api.Harm {

@@ -31,7 +31,8 @@ type env struct {
 	Streams
 	ctx context.Context
 
-	hasConfirmed bool // a person has answered the question of confirm with yes
+	hasConfirmed  bool   // a person has answered the question of confirm with yes
+	acceptedHarms string // what a person has last agreed to in confirmHarms
 }
 
 // makeNode is the advice for a machine that is not a node yet.

@@ -202,7 +202,17 @@ func (e *env) confirmHarms(refusal *api.Error) error {
 		fmt.Fprintf(&text, "Warning: %s.\n", escapeControls(h.Text))
 	}
 
-	return e.askToGoOn(t, text.String()+"Go on all the same?")
+	if text.String() == e.acceptedHarms { // An import meets the same harm at its beginning and at its end.
+		return nil
+	}
+
+	if err := e.askToGoOn(t, text.String()+"Go on all the same?"); err != nil {
+		return err
+	}
+
+	e.acceptedHarms = text.String()
+
+	return nil
 }
 
 func (e *env) askToGoOn(t *os.File, question string) error {

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/harms"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -23,6 +24,10 @@ func (b *Backend) createShareClone(ctx context.Context, request string, source c
 	case c.SameHosts && len(rules) == 0:
 		return ids.Volume{}, api.Errorf(api.ErrConflict, "export the clone with pmsapp share export",
 			"%s has no clients: it is not exported", source.Name)
+	case c.SameHosts:
+		if err := api.RefuseHarms(ctx, harms.OfNewRules(c.Name, rules)...); err != nil {
+			return ids.Volume{}, err
+		}
 	}
 
 	id, err := b.CreateCloneVolume(ctx, request, source, c, false)

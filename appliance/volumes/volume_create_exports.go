@@ -1,12 +1,14 @@
 package volumes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/harms"
 	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/appliance/volumes/reexport"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -85,7 +87,7 @@ func (b *Backend) checkSettingsAndExports(ctx context.Context, v catalog.Volume,
 		if err != nil {
 			return err
 		}
-		return b.LUNs.MayAddWriters(ctx, st, v, &e)
+		return cmp.Or(b.LUNs.MayAddWriters(ctx, st, v, &e), api.RefuseHarms(ctx, harms.OfNewExport(st, w.Name, e)...))
 	}
 	for _, h := range w.Hosts {
 		if err := b.LUNs.MayMap(st, v, api.NewMap{Host: h}); err != nil {

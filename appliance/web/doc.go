@@ -12,6 +12,7 @@
 //	store.js             caches API responses, and requests them again every few seconds and after each change
 //	dom.js               creates elements, and updates only those parts of the DOM that differ
 //	api.js               sends API requests, and retries a change during a failover
+//	harms.js             asks whether to accept the harms for which the leader has refused a change
 //	parts.js             tables, badges and errors; format.js writes and reads sizes and times
 //	widgets.js           headings, cards and meters; icons.js has the icons
 //	page_layout.js       the form of a subject's page: heading, toolbar, warnings, figures and tabs

@@ -21,6 +21,7 @@ const advice = "System tests are opt-in: set " + Variable + "=1, or choose them 
 func Package() bool {
 	flag.Parse()
 	if isWanted() {
+		acceptHarms()
 		return true
 	}
 
@@ -38,6 +39,16 @@ func Test(t testing.TB) {
 	t.Helper()
 	if !isWanted() {
 		t.Skip(advice)
+	}
+
+	acceptHarms()
+}
+
+// acceptHarms makes the commands of a test act like an admin who answers yes. A test of a refusal overrides that with
+// the flag --accept.
+func acceptHarms() {
+	if err := os.Setenv("PMSAPP_ACCEPT", "cuts-host,widens-access,reduces-protection,unsafe-place"); err != nil {
+		panic(err)
 	}
 }
 

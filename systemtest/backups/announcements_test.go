@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -22,6 +23,10 @@ var untriedReductions = map[string]string{
 	"POST /v1/standby/pair":                "it reduces something only in a failback",
 }
 
+// routineReductions has the calls whose reductions are side effects of everyday work, and need no acceptance.
+var routineReductions = []string{"POST /v1/schedules/{name}/run", "POST /v1/warnings/{kind}/acknowledge",
+	"DELETE /v1/volumes/{name}/snapshots/{snapshot}", "POST /v1/volumes/{name}/snapshots/{snapshot}/restore"}
+
 // trials tries calls with the token boss, and notes which ones.
 type trials struct {
 	*site
@@ -29,12 +34,17 @@ type trials struct {
 	tried map[string]bool
 }
 
-// announces runs a command that makes a call. An event must then say that the caller has made a reduction.
+// announces runs a command that makes a call. Unless the reduction is routine, it must be refused until it accepts
+// the harm. An event must then say that the caller has made a reduction.
 func (x trials) announces(call, reduction, command string) {
 	x.T.Helper()
 
 	before := x.reductions()
-	x.Run(command, x.boss...)
+	if !slices.Contains(routineReductions, call) {
+		x.Refuses("--yes", strings.Replace(command, " --yes", "", 1)+" --accept cuts-host", x.boss...)
+	}
+
+	x.Run(command+" --accept reduces-protection", x.boss...)
 	x.tried[call] = true
 
 	added := x.reductions()[len(before):]
@@ -92,14 +102,15 @@ func TestReductionsAreAnnounced(t *testing.T) {
 	x.announces("DELETE /v1/schedules/{name}", "makes no more backups", "schedule delete nightly")
 	x.announces("DELETE /v1/repositories/{name}", "was removed", "repository remove nas --yes")
 
-	text, err := os.ReadFile("../../appliance/api/testdata/protection_effects.txt")
+	text, err := os.ReadFile("../../appliance/api/testdata/harms.txt")
 	testsite.Must(t, err)
 
 	for line := range strings.Lines(string(text)) {
 		words := strings.Fields(line)
 		call := words[0] + " " + words[1]
+		isAnnounced := regexp.MustCompile(`backups|locking|notifications`).MatchString(words[2])
 
-		if words[0] != "#" && (words[2] != "none") != (tried[call] || untriedReductions[call] != "") {
+		if words[0] != "#" && isAnnounced != (tried[call] || untriedReductions[call] != "") {
 			t.Errorf("expected a trial of %s if, and only if, it has an effect; it is listed with %s", call, words[2])
 		}
 	}

@@ -82,6 +82,7 @@ func openCalm(t *testing.T) *browser {
 	}
 
 	b := &browser{t: t, ctx: ctx}
+	b.acceptsHarms()
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Log("the window", b.frameState())
@@ -89,6 +90,37 @@ func openCalm(t *testing.T) *browser {
 	})
 
 	return b
+}
+
+// acceptsHarms makes the user agree whenever the page asks about a harm, until meetsHarm is called.
+func (b *browser) acceptsHarms() {
+	b.do("accepting harms", chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
+		_, err := cdp.Call(ctx, t, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{
+			Source: `new MutationObserver(() => window.readsHarms ||
+				document.querySelector('dialog.harms[open] .danger')?.click()
+			).observe(document, { childList: true, subtree: true })`})
+		return err
+	}))
+}
+
+// meetsHarm presses a button, whose change the leader must refuse with these words. The question stays open.
+func (b *browser) meetsHarm(button string, words ...string) {
+	b.t.Helper()
+	b.until("reading the next question", `(window.readsHarms = true)`)
+	b.press(button)
+
+	for _, w := range words {
+		b.until("a harm with "+w, `!!document.querySelector('dialog.harms')?.innerText.includes(%q)`, w)
+	}
+	b.until("the focus on Cancel", `document.activeElement.innerText === 'Cancel'`)
+}
+
+// declinesHarm answers the question of meetsHarm with Cancel.
+func (b *browser) declinesHarm() {
+	b.t.Helper()
+	b.clicks("declining the harm", `document.querySelector('dialog.harms [autofocus]')`)
+	b.sees("Nothing was changed.")
+	b.until("accepting harms again", `!(window.readsHarms = false)`)
 }
 
 // frameState says whether the window still draws frames. Chromium fires the close event of a dialog only with the next

@@ -54,9 +54,9 @@ func (o office) changesVirtualAddress() {
 	o.look("virtual-address-change")
 
 	o.press("Finish the change…")
-	o.press("Finish the change")
-	o.sees("still use "+old.String(), "Cut these hosts off")
+	o.meetsHarm("Finish the change", "still use "+old.String())
 	o.look("virtual-address-in-use")
+	o.declinesHarm()
 	o.disk.Close()
 	o.until("the host to be gone", `!document.querySelector('main').innerText.includes('Used by')`)
 	o.closes("Finish the change")

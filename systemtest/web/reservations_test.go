@@ -70,8 +70,10 @@ func TestPlannedMovesWarnOfAHostThatCannotFollow(t *testing.T) {
 	warning := "loses data when " + leader + " stops serving"
 
 	o.guide("Transfer leadership")
-	o.sees(warning)
+	o.meetsHarm("Transfer", warning)
+	o.declinesHarm()
 
 	o.goesTo("#/repairs/maintenance?node=" + leader)
-	o.sees("Begin the maintenance of "+leader, warning)
+	o.sees("Begin the maintenance of " + leader)
+	o.meetsHarm("Begin maintenance", warning)
 }

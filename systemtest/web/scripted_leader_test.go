@@ -236,28 +236,11 @@ func TestPageShowsOnlyWhatTheLeaderAnswers(t *testing.T) {
 	part("who is connected", func(b *browser) {
 		b.do("opening the volume", chromedp.Navigate(s.URL+"/#/volumes/vm1"))
 		b.sees("Which hosts are connected is not known.")
-		ask := func(want string, name bool) {
-			b.t.Helper()
-			b.press("Stop exporting…")
-			b.until("the answer", `(() => {
-				const said = document.querySelector('dialog [role=status]')?.innerText ?? 'Checking'
-				return !said.startsWith('Checking')
-			})()`)
-			if text := b.text(); !strings.Contains(text, want) {
-				b.t.Errorf("no %q in %s", want, text)
-			} else if strings.Contains(text, "Type vm1 to confirm") != name {
-				b.t.Errorf("whether the name has to be typed should be %t: %s", name, text)
-			}
-			b.closes("Cancel")
-		}
-		ask("Which hosts are connected is not known.", true)
 		newer := strings.TrimSuffix(sampleVolume, "}")
 		l.setResponse("/v1/volumes/vm1", newer+`,"sessions":[],"silent_nodes":["n2"]}`)
-		ask("Which hosts are connected is not known: n2 did not answer.", true)
-		l.setResponse("/v1/volumes/vm1", newer+`,"sessions":[]}`)
-		ask("No host is connected.", false)
+		b.sees("n2 did not answer, so which hosts are connected there is not known.")
 		l.setResponse("/v1/volumes/vm1", newer+`,"sessions":[],"away_nodes":["n2"]}`)
-		ask("No host is connected. (n2 is offline.)", false)
+		b.sees("No host is connected.", "(n2 is offline.)")
 	})
 
 	part("a secret stays", func(b *browser) {
@@ -321,7 +304,6 @@ func TestPageShowsOnlyWhatTheLeaderAnswers(t *testing.T) {
 		l.setResponse("/v1/cluster/shutdown", silence)
 		b.do("opening the nodes", chromedp.Navigate(s.URL+"/#/nodes"))
 		b.press("Shut down cluster…")
-		b.types("Type shut down to confirm", "shut down") // needed if the hosts are unknown
 		b.press("Shut down")
 		b.sees("the cluster may be shut down or not.")
 		if strings.Contains(b.text(), "Done.") {

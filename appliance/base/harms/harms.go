@@ -46,7 +46,11 @@ func Of(before, after *catalog.State, usage func() Usage) []api.Harm {
 
 	wider := widenings{}
 	wider.compareGrants(was, is)
-	wider.compareShares(before, after)
+	for id, share := range after.Shares {
+		if former := before.Shares[id].Rules; !slices.Equal(former, share.Rules) {
+			wider.compareRules(after.Volumes[id].Name, former, share.Rules)
+		}
+	}
 
 	return slices.Concat(all, wider.harms(), settingHarms(before, after))
 }
@@ -63,6 +67,22 @@ func WithoutAccess(st *catalog.State, v ids.Volume) *catalog.State {
 	delete(after.Shares, v)
 
 	return &after
+}
+
+// OfNewExport returns the harms of the export that a volume is to get after its creation.
+func OfNewExport(st *catalog.State, volume string, e catalog.Export) []api.Harm {
+	w := widenings{}
+	w.add(exportGrant(st, volume, e).isForEverybody(), "", volume, openToEverybody)
+
+	return w.harms()
+}
+
+// OfNewRules is OfNewExport for a share.
+func OfNewRules(share string, rules []catalog.ShareRule) []api.Harm {
+	w := widenings{}
+	w.compareRules(share, nil, rules)
+
+	return w.harms()
 }
 
 // loss is access to a volume or a snapshot that a change takes away.

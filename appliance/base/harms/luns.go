@@ -44,8 +44,7 @@ func grantsOf(st *catalog.State) map[grantKey]grant {
 	}
 
 	for id, e := range st.Exports {
-		all[grantKey{volume: id}] = grant{name: st.Volumes[id].Name, initiators: e.Initiators, from: st.Allowed(e.From),
-			hasCHAP: e.CHAPUser != "", login: [2]string{e.CHAPUser, string(e.CHAPSecret)}, readOnly: e.ReadOnly}
+		all[grantKey{volume: id}] = exportGrant(st, st.Volumes[id].Name, e)
 	}
 
 	for _, x := range st.SnapshotExports() {
@@ -61,6 +60,11 @@ func grantsOf(st *catalog.State) map[grantKey]grant {
 	}
 
 	return all
+}
+
+func exportGrant(st *catalog.State, volume string, e catalog.Export) grant {
+	return grant{name: volume, initiators: e.Initiators, from: st.Allowed(e.From), hasCHAP: e.CHAPUser != "",
+		login: [2]string{e.CHAPUser, string(e.CHAPSecret)}, readOnly: e.ReadOnly}
 }
 
 func (g grant) admitsName(initiator string) bool {
@@ -103,7 +107,7 @@ func (w widenings) compareGrants(before, after map[grantKey]grant) {
 		was, existed := before[key]
 
 		if is.isForEverybody() && (!existed || !was.isForEverybody()) {
-			w.add(true, key.host, is.name, OpenToEverybody)
+			w.add(true, key.host, is.name, openToEverybody)
 			continue
 		}
 
@@ -119,5 +123,5 @@ func (w widenings) compareGrants(before, after map[grantKey]grant) {
 	}
 }
 
-// OpenToEverybody completes the sentence "vm1 would ..." for an export that admits everybody.
-const OpenToEverybody = "be open to every machine in the network"
+// openToEverybody completes the sentence "vm1 would ..." for an export that admits everybody.
+const openToEverybody = "be open to every machine in the network"

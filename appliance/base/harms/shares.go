@@ -53,29 +53,25 @@ func shareLosses(before, after *catalog.State) (all []loss) {
 	return all
 }
 
-// compareShares finds new rules for everybody, and clients whose own rule is loosened, or is removed in favour of a
+// compareRules finds new rules for everybody, and clients whose own rule is loosened, or is removed in favour of a
 // looser one for their network. A new rule that names its clients is no widening.
-func (w widenings) compareShares(before, after *catalog.State) {
-	for id, share := range after.Shares {
-		name, former := after.Volumes[id].Name, before.Shares[id].Rules
+func (w widenings) compareRules(share string, before, after []catalog.ShareRule) {
+	for _, is := range after {
+		_, wasAdmitted := ruleFor(before, is.Clients)
+		w.add(is.Clients.Bits() == 0 && !wasAdmitted, "", share, openToEverybody)
+	}
 
-		for _, is := range share.Rules {
-			_, wasAdmitted := ruleFor(former, is.Clients)
-			w.add(is.Clients.Bits() == 0 && !wasAdmitted, "", name, OpenToEverybody)
+	for _, was := range before {
+		is, isAdmitted := ruleFor(after, was.Clients)
+		if !isAdmitted {
+			continue
 		}
 
-		for _, was := range former {
-			is, isAdmitted := ruleFor(share.Rules, was.Clients)
-			if !isAdmitted {
-				continue
-			}
+		clients := was.Clients.String()
+		becomesRoot := is.SquashesToRoot() && !was.SquashesToRoot() && was.Squash != catalog.SquashNone
 
-			clients := was.Clients.String()
-			becomesRoot := is.SquashesToRoot() && !was.SquashesToRoot() && was.Squash != catalog.SquashNone
-
-			w.add(was.ReadOnly && !is.ReadOnly, "", name, "become writable for "+clients)
-			w.add(was.Secure && !is.Secure, "", name, "let any user of "+clients+" claim to be any other")
-			w.add(squashesMore(was, is) || becomesRoot, "", name, "squash fewer users of "+clients)
-		}
+		w.add(was.ReadOnly && !is.ReadOnly, "", share, "become writable for "+clients)
+		w.add(was.Secure && !is.Secure, "", share, "let any user of "+clients+" claim to be any other")
+		w.add(squashesMore(was, is) || becomesRoot, "", share, "squash fewer users of "+clients)
 	}
 }

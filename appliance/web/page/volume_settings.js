@@ -10,7 +10,7 @@ import * as rules from './rules.js'
 import { overSubscription } from './room.js'
 import { volumeHref } from './volume_owners.js'
 
-/** @import { NewDurability, NewSize, Rename, RenameEffect, SetLabels, SetServer, SetUse, Status, Volume } from '../api_types.js' */
+/** @import { NewDurability, NewSize, Rename, SetLabels, SetServer, SetUse, Status, Volume } from '../api_types.js' */
 /** @import { Values } from './guide.js' */
 
 /** @param {Volume} v */

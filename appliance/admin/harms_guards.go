@@ -8,24 +8,17 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/admin/luns"
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/harms"
-	"github.com/pmsapp/pmsapp/appliance/nodes/drill"
+	"github.com/pmsapp/pmsapp/appliance/base/requests/harms"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
 // Guards returns the guards of the calls whose harms a single command of the catalog does not show: they take several
 // steps, or their harm depends on more than the catalog. A guard ignores errors, which the call's handler reports.
 func (b *Backend) Guards() []api.Guard {
-	return []api.Guard{
+	return append(b.Nodes.Guards(),
 		api.NewGuard(api.DeleteVolumeEndpoint, b.harmsOfDeletion),
 		api.NewGuard(api.WithdrawVolumeEndpoint, b.harmsOfWithdrawal),
 		api.NewGuard(api.ShutdownClusterEndpoint, b.harmsOfShutdown),
-
-		api.NewGuard(api.TransferEndpoint, b.harmsOfTransfer),
-		api.NewGuard(api.BeginMaintenanceEndpoint, b.harmsOfMaintenance),
-		api.NewGuard(api.BeginDrillEndpoint, b.harmsOfDrill),
-		api.NewGuard(api.ApplyUpdatesEndpoint, b.harmsOfUpdates),
 
 		api.NewGuard(api.RemoveNodeEndpoint, b.harmsOfNodeRemoval),
 		api.NewGuard(api.RemoveReplicaEndpoint, b.harmsOfReplicaRemoval),
@@ -39,7 +32,7 @@ func (b *Backend) Guards() []api.Guard {
 		api.NewGuard(api.FinishImportEndpoint, b.harmsOfImportsExport),
 		api.NewGuard(api.RemoveSecondFactorEndpoint, b.harmsOfSecondFactorRemoval),
 		api.NewGuard(api.AcceptFilesEndpoint, b.harmsOfUncertainFiles),
-	}
+	)
 }
 
 // harmIf returns one harm if a condition holds.
@@ -75,74 +68,9 @@ func (b *Backend) harmsOfEndingAccess(ctx context.Context, volume string) []api.
 }
 
 func (b *Backend) harmsOfShutdown(ctx context.Context, _ api.Input[api.None, api.None]) []api.Harm {
-	return b.harmsOfStandstill(ctx)
-}
-
-// harmsOfStandstill returns the harms if no host can reach any volume.
-func (b *Backend) harmsOfStandstill(ctx context.Context) []api.Harm {
 	st := b.Cluster.State()
 
 	return b.HarmsOf(ctx, st, &catalog.State{Rules: st.Rules})
-}
-
-func (b *Backend) harmsOfTransfer(ctx context.Context, in api.Input[api.None, api.Transfer]) []api.Harm {
-	return b.harmsOfMove(ctx, api.WhatIf{Command: api.IfTransfer, Node: in.Body.To})
-}
-
-func (b *Backend) harmsOfMaintenance(ctx context.Context, in api.Input[api.None, api.NewMaintenance]) []api.Harm {
-	return b.harmsOfMove(ctx, api.WhatIf{Command: api.IfMaintenance, Node: in.Name})
-}
-
-func (b *Backend) harmsOfDrill(ctx context.Context, in api.Input[api.None, api.Drill]) []api.Harm {
-	if why, _ := drill.CheckKind(in.Body.Kind); why != "" {
-		return nil
-	}
-
-	return b.harmsOfMove(ctx, api.WhatIf{Command: api.IfDrillHandOver}) // A failure needs the same paths.
-}
-
-func (b *Backend) harmsOfUpdates(ctx context.Context, _ api.Input[api.None, api.None]) []api.Harm {
-	return b.harmsOfMove(ctx, api.WhatIf{Command: api.IfRestart})
-}
-
-// harmsOfMove returns the hosts that could not follow their volumes when a node stops serving on purpose.
-func (b *Backend) harmsOfMove(ctx context.Context, move api.WhatIf) (all []api.Harm) {
-	r, err := b.Nodes.Readiness(ctx, move)
-	if err != nil || !r.Ready && move.Command != api.IfRestart { // Updates wait for the end of their obstacles.
-		return nil
-	}
-
-	for _, o := range r.Cautions {
-		h := api.Harm{Kind: api.CutsHost, Text: o.Text, Hosts: o.Hosts, Volumes: o.Volumes}
-		if o.Todo != "" {
-			h.Text += ". " + strings.TrimSuffix(humanize.Capital(o.Todo), ".")
-		}
-
-		switch o.Kind {
-		case api.ObstaclePathLost:
-			if !b.areCanaries(ctx, o.Volumes) {
-				all = append(all, h)
-			}
-		case api.ObstacleAddressLost:
-			if users := b.harmsOfStandstill(ctx); len(users) > 0 {
-				h.Hosts, h.Volumes = users[0].Hosts, users[0].Volumes
-				all = append(all, h)
-			}
-		}
-	}
-
-	return all
-}
-
-// areCanaries tells whether only a drill uses these volumes. It finds the next leader by itself.
-func (b *Backend) areCanaries(ctx context.Context, volumes []string) bool {
-	for _, name := range volumes {
-		if v, err := b.Volumes.Volume(ctx, name); err != nil || !drill.IsCanary(v) {
-			return false
-		}
-	}
-
-	return true
 }
 
 // harmsOfNodeRemoval objects if the cluster would survive fewer failures, or disks would be unlocked in another way.

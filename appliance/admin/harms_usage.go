@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/harms"
+	"github.com/pmsapp/pmsapp/appliance/base/requests/harms"
 	"github.com/pmsapp/pmsapp/appliance/hosts/singlepath"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
@@ -22,7 +22,7 @@ const reconnectTime = 35 * time.Second
 func (b *Backend) HarmsOf(ctx context.Context, before, after *catalog.State) []api.Harm {
 	return harms.Of(before, after, func() harms.Usage {
 		if api.Accepts(ctx, api.CutsHost) {
-			return harms.Usage{Doubt: func(ids.Volume) string { return "" }}
+			return harms.Usage{Uncertainty: func(ids.Volume) string { return "" }}
 		}
 
 		return b.usage(ctx, before)
@@ -38,7 +38,7 @@ func (b *Backend) usage(ctx context.Context, st *catalog.State) harms.Usage {
 		uses = append(uses, harms.Use{Volume: m.Share, Host: m.Client.String(), Address: m.Client})
 	}
 
-	doubt := func(id ids.Volume) string {
+	uncertainty := func(id ids.Volume) string {
 		served, hadOutage := b.Controller.ServedSinceOutage(id)
 
 		switch {
@@ -51,7 +51,7 @@ func (b *Backend) usage(ctx context.Context, st *catalog.State) harms.Usage {
 		return ""
 	}
 
-	return harms.Usage{Uses: uses, Doubt: doubt}
+	return harms.Usage{Uses: uses, Uncertainty: uncertainty}
 }
 
 // sessionUses returns the volumes and snapshots that iSCSI sessions can access.

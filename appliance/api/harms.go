@@ -137,6 +137,10 @@ func (s *Server) guarded(c call, guards []Guard) handler {
 		}
 	}
 
+	if len(checks) == 0 {
+		return c.do
+	}
+
 	return func(ctx context.Context, r *http.Request, request string, body []byte) (any, error) {
 		if len(acceptedKinds(ctx)) == len(HarmKinds()) {
 			return c.do(ctx, r, request, body)

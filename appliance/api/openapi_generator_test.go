@@ -84,6 +84,9 @@ func (c call) operation(types huma.Registry, docs sourceComments) *huma.Operatio
 		o.Parameters = append(o.Parameters, &huma.Param{Name: "Idempotency-Key", In: "header", Required: true,
 			Description: "random characters; the same when the call is repeated",
 			Schema:      &huma.Schema{Type: huma.TypeString, MinLength: new(16), MaxLength: new(64)}})
+		o.Parameters = append(o.Parameters, &huma.Param{Name: AcceptHeader, In: "header",
+			Description: "the kinds of harm that the call accepts, with commas between them",
+			Schema:      &huma.Schema{Type: huma.TypeString}})
 	}
 	if c.body != nil {
 		o.RequestBody = &huma.RequestBody{Required: true, Content: jsonOf(types.Schema(c.body, true, ""))}

@@ -22,8 +22,9 @@ type facts = health.Facts
 
 func dies(n *health.Node) { n.State, n.Machine, n.Virtual = health.Dead, nil, nil }
 
-// readinessStates has a letter for each command of readinessCommands: "." it goes on, "w" it goes on and warns, "R" it
-// is refused or waits. shows is a part of what each command with an R prints, if they all have the same first reason.
+// readinessStates has a letter for each command of readinessCommands: "." it goes on, "w" it warns or names a harm,
+// "R" it is refused or waits. shows is a part of what each command with an R prints, if they all have the same first
+// reason.
 var readinessStates = []struct {
 	name, want, shows string
 	change            func(*facts)
@@ -184,7 +185,9 @@ func TestReadiness(t *testing.T) {
 				a.z.handOvers.Store(0)
 				output, ok := command.run(a)
 				got := "."
-				if !ok {
+				if strings.Contains(output, api.AcceptHeader) {
+					got, ok = "w", true
+				} else if !ok {
 					got = "R"
 				} else if strings.Contains(output, "While ") || strings.Contains(output, "Warning: ") ||
 					strings.Contains(output, "restart no other") {

@@ -22,7 +22,7 @@ func (o *office) typed(t *testing.T, command string) (status int, seen string) {
 
 // TestRefusedBefore: at a terminal, nobody is asked for consent to what the cluster refuses anyway.
 func TestRefusedBefore(t *testing.T) {
-	for _, command := range []string{"node remove b", "volume delete plain --purge", "volume delete vm1 --unexport",
+	for _, command := range []string{"volume delete plain --purge", "volume delete vm1 --unexport --purge",
 		"volume purge old", "share delete images --purge", "cluster upgrade finish"} {
 		o := &office{refuse: "this is the reason"}
 		status, seen := o.typed(t, command)

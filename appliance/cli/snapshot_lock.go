@@ -15,8 +15,9 @@ func (e *env) confirmLock(until *date) error {
 	if until == nil || time.Until(until.Time) <= longLock {
 		return nil
 	}
-	return e.confirmIrreversible(fmt.Sprintf("nobody will be able to delete this snapshot, or purge its volume, before %s "+
-		"(in %.1f years), and the lock cannot be lifted", until.Format(time.DateOnly),
-		time.Until(until.Time).Hours()/24/365.25),
+	return e.confirmIrreversible(
+		fmt.Sprintf("nobody will be able to delete this snapshot, or purge its volume, before %s "+
+			"(in %.1f years), and the lock cannot be lifted", until.Format(time.DateOnly),
+			time.Until(until.Time).Hours()/24/365.25),
 		"Lock it?", nil)
 }

@@ -38,7 +38,7 @@ func TestFilesRestored(t *testing.T) {
 	}
 }
 
-func TestDryRunSaysWhatReplacingFilesDoesToPrograms(t *testing.T) {
+func TestDryRunPrintsWhatReplacingFilesDoesToPrograms(t *testing.T) {
 	text := breaksOpenFiles(&api.RestoredFiles{Restored: 9, InUse: 6, InUseNames: []string{"/a", "/b"}})
 	for _, want := range []string{"have a file open get errors", "first shut down the guests",
 		"Clients have written to /a, /b and 4 more in the last 10 minutes."} {

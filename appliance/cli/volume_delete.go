@@ -67,6 +67,10 @@ func (cmd volumeDeleteCmd) Run(e *env) error {
 
 // effect says what data a purge destroys.
 func (cmd volumeDeleteCmd) effect(e *env, c *api.Client) (string, error) {
+	if _, err := findVolume(e, c, cmd.Volume); err != nil {
+		return "", err
+	}
+
 	snapshots, clones := e.snapshotsOf(c, cmd.Volume)
 	text := strings.TrimSpace("Purging " + cmd.Volume + " destroys its data" + snapshots + ". " + clones)
 

@@ -624,6 +624,7 @@ export interface Envelope {
 export interface Error {
   code: string
   field?: string
+  harms?: Harm[]
   hint?: string
   message: string
   reason?: string
@@ -824,6 +825,13 @@ export interface Guidance {
   buttons?: Button[]
   effect?: string
   steps?: ManualStep[]
+}
+
+export interface Harm {
+  hosts?: string[]
+  kind: string
+  text: string
+  volumes?: string[]
 }
 
 export interface Heartbeat {
@@ -1666,6 +1674,7 @@ export interface Objection {
 
 export interface Obstacle {
   cause?: string
+  hosts?: string[]
   kind: string
   node?: string
   text: string

@@ -20,9 +20,9 @@ var inSteps = map[string]string{
 		admin.DeleteShare admin.DeleteVolume admin.EndVolume admin.CreateCloneVolume admin.ExportSnapshot
 		admin.CreateWithSettings
 		storage.Rebalance`,
-	"it takes only one of its steps, or repeats one that was refused": `admin.Export admin.ExportShare
-		admin.ExportShareTo admin.RemoveGroupMember admin.SetGroupMember admin.SetHostAddresses admin.UnexportShare
-		admin.UnexportShareTo admin.RestoreGuestDisk admin.AcknowledgeWarning storage.MoveToPool storage.Scrub`,
+	"it takes only one of its steps, or repeats one that was refused": `admin.Export
+		admin.RemoveGroupMember admin.SetGroupMember admin.SetHostAddresses admin.UnexportShare
+		admin.RestoreGuestDisk admin.AcknowledgeWarning storage.MoveToPool storage.Scrub`,
 	"it checks the settings and the exports before it makes the volume; if a host is gone at the end, the error says " +
 		"that the volume is complete": "admin.BeginImport admin.FinishImport admin.ExportImported",
 	"only its first step can be refused; the others tidy up, or follow from it": `accounts.ChangePassword

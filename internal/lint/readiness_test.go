@@ -12,8 +12,8 @@ import (
 var askers = map[string][][]string{
 	"node maintenance": {{"nodes/maintenance", "BeginMaintenance", "health.Readiness"},
 		{"nodes/maintenance", "Show", "shutdownBlocker", "health.Readiness"}, {"cli", "end", "readiness"}},
-	"leader transfer": {{"nodes", "Transfer", "transferObstacles", "health.Readiness"}, {"cli", "consent",
-		"readiness"}},
+	"leader transfer": {{"nodes", "Transfer", "transferObstacles", "health.Readiness"},
+		{"nodes", "harmsOfTransfer", "harmsOfMove", "Readiness"}},
 	"drill": {{"nodes", "Drill", "PlanDrill", "planDrill", "drillRefusals", "health.Readiness"}},
 	"leader beside": {{"hosts/leaderaffinity", "Beside", "whereToLead", "health.Readiness"},
 		{"hosts/leaderaffinity", "observeHosts", "whereToLead"}},

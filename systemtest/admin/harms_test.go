@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -64,7 +65,8 @@ func (x harmTrials) refuses(kind api.HarmKind, call, body, name string) {
 
 	if status != http.StatusConflict || !slices.Contains(api.KindsOf(answer.Error.Harms), kind) ||
 		!strings.Contains(answer.Error.Message, name) {
-		x.T.Fatalf("expected %s %s to be refused for %s, naming %q, got %d %s", words[0], path, kind, name, status, text)
+		x.T.Fatalf("expected %s %s to be refused for %s, naming %q, got %d %s", words[0], path, kind, name, status,
+			text)
 	}
 
 	if after := x.settings(); after != before {
@@ -107,7 +109,7 @@ func TestHarmfulCallsAreRefusedUnlessAccepted(t *testing.T) {
 	leader := s.Index(s.AwaitHealthy().Leader)
 	x := harmTrials{s, newREST(t, s, (leader+1)%3), map[string]bool{}}
 
-	x.reduceProtection()
+	x.reduceProtection(leader)
 	x.widenAccess()
 	x.changeShare(leader)
 	x.cutOffHosts(leader)
@@ -132,21 +134,17 @@ func TestHarmfulCallsAreRefusedUnlessAccepted(t *testing.T) {
 	}
 }
 
-func (x harmTrials) reduceProtection() {
+func (x harmTrials) reduceProtection(leader int) {
 	const harm = api.ReducesProtection
 
-	v := x.CreateVolume(api.NewVolume{Name: "db", Size: 1 << 20, Replicas: 2})
+	node := func(offset int) string { return x.Nodes[(leader+offset)%3].Config.Name }
+	x.CreateVolume(api.NewVolume{Name: "db", Size: 1 << 20, Replicas: 2, Nodes: []string{node(0), node(1)}})
 	x.AwaitHealthy()
-	x.refuses(harm, "DELETE /v1/volumes/{name}/replicas/{node} db "+v.Replicas[0].Node, "", "db")
+	x.refuses(harm, "DELETE /v1/volumes/{name}/replicas/{node} db "+node(1), "", "db")
 	x.refuses(harm, "POST /v1/volumes/{name}/durability db", `{"durability":"memory"}`, "db")
 	x.refuses(harm, "POST /v1/volumes/{name}/settings db", `{"durability":"memory"}`, "db")
 	x.refuses(harm, "POST /v1/encryption", `{"traffic":false}`, "read the data")
-
-	for _, n := range x.AwaitHealthy().Nodes {
-		if !slices.ContainsFunc(v.Replicas, func(r api.Replica) bool { return r.Node == n.Name }) {
-			x.refuses(harm, "DELETE /v1/nodes/{name} "+n.Name, "", n.Name)
-		}
-	}
+	x.refuses(harm, "DELETE /v1/nodes/{name} "+node(2), "", node(2))
 
 	x.Run("schedule create often --volumes db --every 1h --keep-last 5")
 	for range 3 {
@@ -231,14 +229,11 @@ func (x harmTrials) cutOffHosts(leader int) {
 	var m api.Map
 	x.CreateVolume(api.NewVolume{Name: "vm", Size: 1 << 20, Replicas: 2})
 	x.Run("host add esx1 --address 127.0.0.0/8 --paths nodes --iqn " + otherIQN)
-	x.allows("POST", "/v1/maps", `{"volume":"vm","host":"esx1","read_only":true}`)
-	x.refuses(api.WidensAccess, "POST /v1/maps", `{"volume":"vm","host":"esx1","read_only":false}`, "esx1")
-	x.Succeeds(x.Client().EndMap(x.Ctx, "vm", "esx1"))
 	x.rest.must("POST", "/v1/maps", api.NewRequest(), `{"volume":"vm","host":"esx1"}`, &m)
-	mapped := x.Login("", initiator.DiskConfig{Portals: atLeader, Initiator: otherIQN, Target: m.Target, LUN: int(m.LUN)})
+	mapped := x.Login("", initiator.DiskConfig{Portals: atLeader, Initiator: otherIQN, Target: m.Target,
+		LUN: int(m.LUN)})
 
 	x.refuses(harm, "DELETE /v1/maps/{volume}/{host} vm esx1", "", "esx1")
-	x.refuses(harm, "POST /v1/maps", `{"volume":"vm","host":"esx1","read_only":true}`, "esx1")
 	x.refuses(harm, "POST /v1/hosts/{name}/addresses esx1", elsewhere, "esx1")
 	x.refuses(api.WidensAccess, "POST /v1/hosts/{name}/addresses esx1", `{"addresses":["any"]}`, "esx1")
 
@@ -247,6 +242,32 @@ func (x harmTrials) cutOffHosts(leader int) {
 
 	mapped.Close()
 	x.allows("DELETE", "/v1/maps/vm/esx1", "") // The logout has ended the use.
+}
+
+func TestPluginFencesHostsWithoutAcceptingHarms(t *testing.T) {
+	t.Parallel()
+
+	s := testsite.New(t, testsite.Options{Nodes: 1})
+	s.CreateVolume(api.NewVolume{Name: "k8s-vm", Size: 1 << 20, Replicas: 1,
+		Export: &api.NewExport{Initiators: []string{testsite.HostIQN}}})
+	s.Login("k8s-vm", initiator.DiskConfig{})
+
+	file := filepath.Join(t.TempDir(), "token")
+	s.Run("token add k8s --role plugin --prefix k8s- --out", file)
+	token, err := api.ReadToken(file)
+	s.Must(err)
+
+	plugin := newREST(t, s, 0)
+	plugin.token = token
+
+	const change = `{"volume":"k8s-vm","change":true,"initiators":["iqn.2026-11.test:other"]`
+	status, text := plugin.call("POST", "/v1/luns", api.NewRequest(), change+`,"unless_in_use":true}`, nil)
+	if status != http.StatusConflict {
+		t.Errorf("expected unless_in_use to refuse the change, got %d %s", status, text)
+	}
+
+	plugin.must("POST", "/v1/luns", api.NewRequest(), change+`}`, nil)
+	s.Refuses("no kind of harm", "lun unexport k8s-vm --accept everything")
 }
 
 func TestUseOutlastsFailoverButBlocksNoAcceptedCall(t *testing.T) {

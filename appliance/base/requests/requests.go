@@ -1,6 +1,6 @@
 // Package requests turns the calls of admins into commands of the catalog. A command takes effect once, however often
 // its call is repeated, and it is proposed only if all nodes can read it. Package reductions finds out whether it
-// reduces backups, locking or notifications.
+// reduces backups, locking or notifications, and package harms what else it harms.
 package requests
 
 import (

@@ -76,6 +76,12 @@ func IsCanary(v api.Volume) bool {
 	return is
 }
 
+// IsCanaryName tells whether a volume has a name like those that drills give theirs.
+func IsCanaryName(name string) bool {
+	_, is := madeAt(api.Volume{Name: name, Size: size, Share: strings.HasSuffix(name, "-share")})
+	return is
+}
+
 // firstDrill is a time before the first drill, in seconds since 1970. A canary's name contains its creation time, so a
 // volume with a smaller number in its name is not a canary.
 const firstDrill = 1_700_000_000

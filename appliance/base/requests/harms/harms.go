@@ -28,8 +28,8 @@ type Use struct {
 // Usage is what the leader knows about the use of all volumes.
 type Usage struct {
 	Uses []Use
-	// Doubt says why a volume may have further users, as in "node2 does not answer". It returns "" if it has none.
-	Doubt func(ids.Volume) string
+	// Uncertainty says why a volume may have further users, as in "node2 does not answer". It returns "" if it has none.
+	Uncertainty func(ids.Volume) string
 }
 
 // Of returns the harms of a change. It calls usage only if the change takes some access away.
@@ -93,7 +93,7 @@ type loss struct {
 	hits     func(Use) bool
 }
 
-// cutHosts returns one harm for the hosts that are known to lose something, and one for each reason for doubt.
+// cutHosts returns one harm for the hosts that are known to lose something, and one for each reason for uncertainty.
 func cutHosts(losses []loss, usage Usage) (all []api.Harm) {
 	uses := map[ids.Volume][]Use{}
 	for _, u := range usage.Uses {
@@ -101,7 +101,7 @@ func cutHosts(losses []loss, usage Usage) (all []api.Harm) {
 	}
 
 	var hosts, volumes []string
-	doubtful := map[string][]string{}
+	uncertain := map[string][]string{}
 
 	for _, l := range losses {
 		isHit := false
@@ -113,8 +113,8 @@ func cutHosts(losses []loss, usage Usage) (all []api.Harm) {
 
 		if isHit {
 			volumes = append(volumes, l.name)
-		} else if why := usage.Doubt(l.volume); why != "" {
-			doubtful[why] = append(doubtful[why], l.name)
+		} else if why := usage.Uncertainty(l.volume); why != "" {
+			uncertain[why] = append(uncertain[why], l.name)
 		}
 	}
 
@@ -124,8 +124,8 @@ func cutHosts(losses []loss, usage Usage) (all []api.Harm) {
 		all = append(all, api.Harm{Kind: api.CutsHost, Text: text, Hosts: hosts, Volumes: volumes})
 	}
 
-	for _, why := range slices.Sorted(maps.Keys(doubtful)) {
-		volumes := distinct(doubtful[why])
+	for _, why := range slices.Sorted(maps.Keys(uncertain)) {
+		volumes := distinct(uncertain[why])
 		text := fmt.Sprintf("hosts that use %s may be cut off: it is not known whether there are any, because %s",
 			humanize.Names(volumes), why)
 		all = append(all, api.Harm{Kind: api.CutsHost, Text: text, Volumes: volumes})

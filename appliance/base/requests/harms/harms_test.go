@@ -40,7 +40,8 @@ func office() site {
 	return site{
 		export: catalog.Export{Volume: exported, Initiators: []string{"iqn.pve1", "iqn.pve2"}, CHAPUser: "u",
 			CHAPSecret: []byte("s"), From: catalog.SourceAddresses{Groups: []string{"pve"}}},
-		host:     catalog.Host{Name: "pve1", IQNs: []string{"iqn.pve1"}, CHAPUser: "u", MutualUser: "m", From: from(lan)},
+		host: catalog.Host{Name: "pve1", IQNs: []string{"iqn.pve1"}, CHAPUser: "u", MutualUser: "m",
+			From: from(lan)},
 		mapping:  catalog.Mapping{Host: "pve1"},
 		group:    catalog.GroupMember{Name: "all", Networks: []netip.Prefix{lan}},
 		rules:    []catalog.ShareRule{{Clients: lan, Squash: catalog.SquashRoot, AnonUID: 9, AnonGID: 9, Secure: true}},
@@ -69,13 +70,13 @@ func (s site) state() *catalog.State {
 	return st
 }
 
-func usage(doubt string) func() Usage {
+func usage(uncertainty string) func() Usage {
 	use := func(v ids.Volume, x ids.ID) Use {
 		return Use{Volume: v, Snapshot: x, Host: "pve1", Initiator: "iqn.pve1", Address: pve1.Addr()}
 	}
 
 	return func() Usage {
-		return Usage{Doubt: func(ids.Volume) string { return doubt },
+		return Usage{Uncertainty: func(ids.Volume) string { return uncertainty },
 			Uses: []Use{use(exported, ids.ID{}), use(exported, snapshot), use(mapped, ids.ID{}), use(share, ids.ID{})}}
 	}
 }
@@ -170,14 +171,14 @@ func TestRemovingStrictRuleInsideLooseOneWidensAccess(t *testing.T) {
 	}
 }
 
-func TestDoubtCountsOnlyIfAccessIsTakenAway(t *testing.T) {
+func TestUncertaintyCountsOnlyIfAccessIsTakenAway(t *testing.T) {
 	fewer, more := office(), office()
 	fewer.export.Initiators = []string{"iqn.pve1"}
 	more.export.Initiators = append(more.export.Initiators, "iqn.pve3")
 
 	got := Of(office().state(), fewer.state(), usage("b did not answer"))
 	if summary(got) != "cuts-host vm1 vm1@s" || !strings.Contains(got[0].Text, "b did not answer") {
-		t.Errorf("expected a harm that names the doubt, got %+v", got)
+		t.Errorf("expected a harm that names the uncertainty, got %+v", got)
 	}
 
 	if got := Of(office().state(), more.state(), nil); len(got) > 0 {

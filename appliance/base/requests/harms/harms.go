@@ -28,7 +28,7 @@ type Use struct {
 // Usage is what the leader knows about the use of all volumes.
 type Usage struct {
 	Uses []Use
-	// Uncertainty says why a volume may have further users, as in "node2 does not answer". It returns "" if it has none.
+	// Uncertainty says why a volume may have further users, as in "node2 did not answer", or returns "".
 	Uncertainty func(ids.Volume) string
 }
 

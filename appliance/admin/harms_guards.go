@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,6 +19,7 @@ func (b *Backend) Guards() []api.Guard {
 	return append(b.Nodes.Guards(),
 		api.NewGuard(api.DeleteVolumeEndpoint, b.harmsOfDeletion),
 		api.NewGuard(api.WithdrawVolumeEndpoint, b.harmsOfWithdrawal),
+		api.NewGuard(api.ForceVolumeEndpoint, b.harmsOfForce),
 		api.NewGuard(api.ShutdownClusterEndpoint, b.harmsOfShutdown),
 
 		api.NewGuard(api.RemoveNodeEndpoint, b.harmsOfNodeRemoval),
@@ -53,7 +55,20 @@ func (b *Backend) harmsOfDeletion(ctx context.Context, in api.Input[api.DeleteVo
 }
 
 func (b *Backend) harmsOfWithdrawal(ctx context.Context, in api.Input[api.None, api.Withdraw]) []api.Harm {
+	if in.Body.Confirm == "" {
+		return nil
+	}
+
 	return b.harmsOfEndingAccess(ctx, in.Name)
+}
+
+// harmsOfForce names the hosts that wait for a volume. They are fenced, because they have cached its newer data.
+func (b *Backend) harmsOfForce(ctx context.Context, in api.Input[api.None, api.Force]) []api.Harm {
+	if in.Body.Confirm == "" {
+		return nil
+	}
+
+	return slices.DeleteFunc(b.harmsOfEndingAccess(ctx, in.Name), func(h api.Harm) bool { return len(h.Hosts) == 0 })
 }
 
 func (b *Backend) harmsOfEndingAccess(ctx context.Context, volume string) []api.Harm {

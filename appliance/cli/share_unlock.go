@@ -3,8 +3,6 @@ package cli
 import (
 	"fmt"
 	"io"
-	"slices"
-	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
@@ -33,9 +31,6 @@ func (cmd shareUnlockCmd) Run(e *env) error {
 	}
 
 	return e.call(func(c *api.Client) error {
-		if !e.Yes {
-			return cmd.ask(e, c, clients)
-		}
 		unlock := c.UnlockShare
 		if cmd.Running {
 			unlock = c.UnlockRunning
@@ -49,28 +44,4 @@ func (cmd shareUnlockCmd) Run(e *env) error {
 			showLocks(w, freed)
 		})
 	})
-}
-
-// ask prints the locks that --yes would free, and returns an error that asks for --yes.
-func (cmd shareUnlockCmd) ask(e *env, c *api.Client, clients []string) error {
-	all, err := c.ShareLocks(e.ctx, cmd.Share)
-	if err != nil {
-		return err
-	}
-	for _, client := range clients {
-		theirs := slices.DeleteFunc(slices.Clone(all), func(l api.ShareLock) bool {
-			return l.Client != client && !strings.EqualFold(l.Name, client)
-		})
-		if len(theirs) == 0 {
-			return fmt.Errorf("%s has no locks in %s: pmsapp share locks %s lists who has some", client, cmd.Share,
-				cmd.Share)
-		}
-		if err := e.show(theirs, func(w io.Writer) { showLocks(w, theirs) }); err != nil {
-			return err
-		}
-	}
-	return fmt.Errorf("nothing is freed yet. A host that lives does not hear that its locks are gone: if another "+
-		"starts its guests, "+
-		"both write to their disks and destroy them. Make sure that %s is off, then use --yes",
-		strings.Join(clients, " and "))
 }

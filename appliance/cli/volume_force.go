@@ -74,13 +74,6 @@ func (cmd volumeForceCmd) Run(e *env) error {
 		}
 		if !e.Yes {
 			warnForce(e.Err, would)
-			// Logged-in hosts would mix their caches with the older data. Refuse for that reason only at a terminal,
-			// because scripts force a volume online while its hosts are logged in and waiting for it.
-			if len(would.Hosts) > 0 && e.promptTerminal() != nil {
-				return api.Errorf(api.ErrConflict, "stop what uses it, and log out there; if nothing runs there, go "+
-					"on all the same: --yes", "%s, and would mix its cache with the older data",
-					describeUsers(would.Hosts, would.Volume))
-			}
 			if err := e.confirmByName(would.Volume); err != nil {
 				return err
 			}

@@ -1,6 +1,8 @@
 package admin
 
 import (
+	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -9,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
@@ -24,14 +27,14 @@ var triedElsewhere = map[string]string{
 	"POST /v1/virtual-address/cancel cuts-host":                  "it is judged like finish",
 	"POST /v1/virtual-address/finish cuts-host":                  "the browser tests",
 	"POST /v1/virtual-address/reset cuts-host":                   "it is judged like finish",
-	"POST /v1/volumes/{name}/withdraw cuts-host":                 "it is judged like a deletion",
 	"POST /v1/imports/{name}/finish widens-access":               "it is judged like the beginning of the import",
 	"POST /v1/imports widens-access":                             "it is judged like a new volume",
+	"POST /v1/shares/{name}/unlock cuts-host":                    "systemtest/daemons",
 	"POST /v1/rules/second-factor widens-access":                 "package harms",
-	"DELETE /v1/users/{name}/second-factor widens-access":        "the browser tests",
-	"DELETE /v1/ups reduces-protection":                          "the tests of package power",
-	"POST /v1/volumes/{name}/snapshots/{snapshot} unsafe-place":  "it is judged like a new snapshot",
-	"POST /v1/snapshots unsafe-place":                            "the tests of full pools",
+	"DELETE /v1/users/{name}/second-factor widens-access":        "its guard only looks the user up",
+	"DELETE /v1/ups reduces-protection":                          "systemtest/overrides",
+	"POST /v1/volumes/{name}/snapshots/{snapshot} unsafe-place":  "TestLockInNearlyFullPoolIsUnsafe",
+	"POST /v1/snapshots unsafe-place":                            "TestLockInNearlyFullPoolIsUnsafe",
 }
 
 // harmTrials makes calls that accept nothing, at a node that has to forward them.
@@ -214,6 +217,8 @@ func (x harmTrials) cutOffHosts(leader int) {
 	x.refuses(api.WidensAccess, "POST /v1/address-groups/{name}/members/{member} lan all",
 		`{"addresses":["0.0.0.0/0"]}`, "db")
 	x.refuses(harm, "DELETE /v1/address-groups/{name}/members/{member} lan all", "", "db")
+	x.refuses(harm, "POST /v1/volumes/{name}/force db", `{"replica":"node1","confirm":"db"}`, "db")
+	x.refuses(harm, "POST /v1/volumes/{name}/withdraw db", `{"confirm":"db"}`, "db")
 	x.refuses(harm, "POST /v1/cluster/shutdown", "", "db")
 
 	x.refuses(harm, "POST /v1/leader/transfer", `{}`, "db")
@@ -242,6 +247,31 @@ func (x harmTrials) cutOffHosts(leader int) {
 
 	mapped.Close()
 	x.allows("DELETE", "/v1/maps/vm/esx1", "") // The logout has ended the use.
+}
+
+func TestLockInNearlyFullPoolIsUnsafe(t *testing.T) {
+	t.Parallel()
+
+	const mib = 1 << 20
+	disk := testsite.Tmpfs(t, 200*mib)
+	s := testsite.New(t, testsite.Options{Nodes: 1, Pool: testsite.Pools(filepath.Join(disk, "pool"))})
+
+	s.CreateVolume(api.NewVolume{Name: "vm", Size: 32 * mib, Replicas: 1,
+		Export: &api.NewExport{Initiators: []string{testsite.HostIQN}}})
+	s.Must(s.Login("vm", initiator.DiskConfig{}).WriteAt(s.Ctx, bytes.Repeat([]byte{1}, 32*mib), 0))
+	s.Run("snapshot create vm --name s")
+	s.Must(os.WriteFile(filepath.Join(disk, "other"), make([]byte, 135*mib), 0o600))
+
+	until := time.Now().Add(time.Hour).Format(time.RFC3339)
+	s.Await("the lack of space", func(ctx context.Context) (bool, error) {
+		effect, err := s.Client().WhatIf(ctx, api.WhatIf{Command: api.IfSnapshotLocked, Volume: "vm", Until: until})
+		return effect.MayFill != nil, err
+	})
+
+	x := harmTrials{s, newREST(t, s, 0), map[string]bool{}}
+	lock := `"locked_until":"` + until + `"}`
+	x.refuses(api.UnsafePlace, "POST /v1/snapshots", `{"volumes":["vm"],`+lock, "Space is short")
+	x.refuses(api.UnsafePlace, "POST /v1/volumes/{name}/snapshots/{snapshot} vm s", `{`+lock, "Space is short")
 }
 
 func TestPluginFencesHostsWithoutAcceptingHarms(t *testing.T) {

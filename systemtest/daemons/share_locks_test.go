@@ -157,6 +157,7 @@ func TestLocksOfADeadHost(t *testing.T) {
 	if _, err := admin.UnlockShare(ctx, "s", []string{"hv1", "hv3"}); !errors.Is(err, api.ErrNotFound) {
 		t.Fatal(err)
 	}
+	c.Refuses("make sure that hv1 is off", "share unlock s --client hv1 --accept widens-access")
 	lock(next, "hv2", files[0], nlmDenied)
 	if freed, err := admin.UnlockShare(ctx, "s", []string{"127.0.0.91"}); err != nil || len(freed) != 1 ||
 		freed[0].File != "/vm1.qcow2" {

@@ -91,6 +91,7 @@ func TestUPSThatAnAdminSetsShutsItsNodeDown(t *testing.T) {
 		}
 
 		s.Run("ups set " + upsName + login + "/right --node node2") // it still feeds only the node
+		s.Refuses("node1 would not shut down", "ups remove --node node1 --accept cuts-host")
 		s.Run("ups remove --node node1")
 		s.awaitOutput("ups reset --node node3", inFile)
 		s.awaitLogins(1)

@@ -260,7 +260,7 @@ func TestLockInNearlyFullPoolIsUnsafe(t *testing.T) {
 		Export: &api.NewExport{Initiators: []string{testsite.HostIQN}}})
 	s.Must(s.Login("vm", initiator.DiskConfig{}).WriteAt(s.Ctx, bytes.Repeat([]byte{1}, 32*mib), 0))
 	s.Run("snapshot create vm --name s")
-	s.Must(os.WriteFile(filepath.Join(disk, "other"), make([]byte, 135*mib), 0o600))
+	s.Must(os.WriteFile(filepath.Join(disk, "other"), make([]byte, 144*mib), 0o600))
 
 	until := time.Now().Add(time.Hour).Format(time.RFC3339)
 	s.Await("the lack of space", func(ctx context.Context) (bool, error) {

@@ -18,7 +18,7 @@ type hostCmds struct {
 	Add    hostAddCmd    `cmd:"" help:"Add a host."`
 	Remove hostRemoveCmd `cmd:"" help:"Remove a host that has no LUN."`
 	Script hostScriptCmd `cmd:"" help:"Print the script that sets a host up for a LUN or a share."`
-	Set    hostSetCmd    `cmd:"" help:"Change a host's addresses, its paths, or the node on its machine."`
+	Set    hostSetCmd    `cmd:"" help:"Change a host's initiators, CHAP, addresses or paths, or the node on its machine."`
 }
 
 type hostListCmd struct{}
@@ -165,13 +165,46 @@ func digests(s api.Session) string {
 	return "none"
 }
 
+// hostCHAPFlags are the flags for the CHAP credentials of a host.
+type hostCHAPFlags struct {
+	CHAPUser    string `name:"chap-user" help:"The name that it must prove by CHAP." placeholder:"NAME"`
+	MutualUser  string `name:"mutual-user" help:"The name that is proved to it by CHAP." placeholder:"NAME"`
+	SecretsFile string `name:"secrets-file" help:"The file of the secrets, 12 to 255 characters each (for Windows 12 to 16): that of --chap-user in the first line, that of --mutual-user in the second; by default they are read from standard input." type:"existingfile" placeholder:"FILE"`
+}
+
+// secrets reads the secret of each name that is given.
+func (f hostCHAPFlags) secrets(e *env) (chap, mutual string, err error) {
+	var wanted []*string
+	if f.CHAPUser != "" {
+		wanted = append(wanted, &chap)
+	}
+	if f.MutualUser != "" {
+		wanted = append(wanted, &mutual)
+	}
+
+	if len(wanted) == 0 {
+		if f.SecretsFile != "" {
+			err = errors.New("--secrets-file needs --chap-user")
+		}
+		return "", "", err
+	}
+
+	all, err := chapSecrets(e, f.SecretsFile, len(wanted))
+	if err != nil {
+		return "", "", err
+	}
+	for i, to := range wanted {
+		*to = all[i]
+	}
+
+	return chap, mutual, nil
+}
+
 type hostAddCmd struct {
-	Name        string   `arg:"" help:"A name for the host: letters, digits and hyphens."`
-	IQN         []string `name:"iqn" required:"" help:"Its iSCSI name; repeat it for several." type:"initiators" placeholder:"IQN"`
-	CHAPUser    string   `name:"chap-user" help:"The name that it must prove by CHAP." placeholder:"NAME"`
-	MutualUser  string   `name:"mutual-user" help:"The name that is proved to it by CHAP." placeholder:"NAME"`
-	Paths       string   `help:"By which portals it comes: virtual (the virtual address), nodes (each node's own, with multipath) or redirect (any node's own, without)." enum:"virtual,nodes,redirect" default:"virtual"`
-	SecretsFile string   `name:"secrets-file" help:"The file of the secrets, 12 to 255 characters each (for Windows 12 to 16): that of --chap-user in the first line, that of --mutual-user in the second; by default they are read from standard input." type:"existingfile" placeholder:"FILE"`
+	Name  string   `arg:"" help:"A name for the host: letters, digits and hyphens."`
+	IQN   []string `name:"iqn" required:"" help:"Its iSCSI name; repeat it for several." type:"initiators" placeholder:"IQN"`
+	Paths string   `help:"By which portals it comes: virtual (the virtual address), nodes (each node's own, with multipath) or redirect (any node's own, without)." enum:"virtual,nodes,redirect" default:"virtual"`
+	hostCHAPFlags
 	addressFlag
 }
 
@@ -180,27 +213,18 @@ func (hostAddCmd) examples() []example {
 }
 
 func (cmd hostAddCmd) Run(e *env) error {
-	h := api.NewHost{Name: cmd.Name, IQNs: cmd.IQN, CHAPUser: cmd.CHAPUser, MutualUser: cmd.MutualUser,
-		Paths: cmd.Paths, Addresses: cmd.Address}
-	switch {
-	case cmd.MutualUser != "" && cmd.CHAPUser == "":
+	if cmd.MutualUser != "" && cmd.CHAPUser == "" {
 		return errors.New("--mutual-user needs --chap-user")
-	case cmd.CHAPUser == "" && cmd.SecretsFile != "":
-		return errors.New("--secrets-file needs --chap-user")
-	case cmd.CHAPUser != "":
-		want := 1
-		if cmd.MutualUser != "" {
-			want = 2
-		}
-		s, err := chapSecrets(e, cmd.SecretsFile, want)
-		if err != nil {
-			return err
-		}
-		h.CHAPSecret = s[0]
-		if want == 2 {
-			h.MutualSecret = s[1]
-		}
 	}
+
+	chap, mutual, err := cmd.secrets(e)
+	if err != nil {
+		return err
+	}
+
+	h := api.NewHost{Name: cmd.Name, IQNs: cmd.IQN, CHAPUser: cmd.CHAPUser, CHAPSecret: chap,
+		MutualUser: cmd.MutualUser, MutualSecret: mutual, Paths: cmd.Paths, Addresses: cmd.Address}
+
 	return e.call(func(c *api.Client) error {
 		if _, err := c.AddHost(e.ctx, h); err != nil {
 			return err

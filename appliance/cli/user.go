@@ -12,6 +12,7 @@ import (
 type userCmds struct {
 	List     userListCmd     `cmd:"" help:"List the users."`
 	Add      userAddCmd      `cmd:"" help:"Add a user, who logs in with a password."`
+	Set      userSetCmd      `cmd:"" help:"Give a user another role."`
 	Password userPasswordCmd `cmd:"" help:"Give a user another password."`
 	Remove   userRemoveCmd   `cmd:"" help:"Remove a user."`
 	Sessions userSessionsCmd `cmd:"" help:"Show where a user is logged in, or log the user out there."`

@@ -900,6 +900,17 @@ export interface Host {
   sessions: Session[]
 }
 
+export interface HostLogin {
+  addresses?: string[]
+  chap_secret?: string
+  chap_user?: string
+  iqns?: string[]
+  mutual_secret?: string
+  mutual_user?: string
+  no_chap?: boolean
+  no_mutual?: boolean
+}
+
 export interface HostLoss {
   certain: boolean
   host: string
@@ -1428,6 +1439,12 @@ export interface NewRepository {
   removable?: boolean
   secret_key?: string
   verify_data?: number
+}
+
+export interface NewRole {
+  keep_tokens?: boolean
+  prefix?: string
+  role: string
 }
 
 export interface NewSchedule {
@@ -2933,6 +2950,7 @@ export interface Tunable {
 export interface Tunables {
   contradictions?: string[]
   profile?: string
+  rerun_script?: string[]
   timeouts: Tunable[]
   version: number
 }

@@ -231,6 +231,7 @@ var commandTable = map[string][]commandType{
 		commandOf[AddAuditEntries]("add-audit-entries", AuditLogSince),
 		commandOf[PackAuditEntries]("pack-audit-entries", AuditLogSince),
 		commandOf[PutUser]("put-user", UsersSince),
+		commandOf[SetUserRole]("set-user-role", LoginChangesSince),
 		commandOf[RemoveUser]("remove-user", UsersSince),
 		commandOf[PutAPIToken]("put-access", UsersSince),
 		commandOf[RemoveAPIToken]("remove-access", UsersSince),

@@ -96,7 +96,7 @@ func (b UnmapLUN) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.unmapLUN(b)
 }
 
-func (s *State) putHost(h Host) error {
+func (h Host) check() error {
 	switch {
 	case h.Name == "" || len(h.Name) > 63 || len(h.IQNs) == 0 || len(h.IQNs) > MaxHostIQNs:
 		return invalidIn("iqns", "a host needs a name and 1 to %d iSCSI names", MaxHostIQNs)
@@ -108,7 +108,11 @@ func (s *State) putHost(h Host) error {
 	if err := checkPaths(h.Paths); err != nil {
 		return err
 	}
-	if err := h.From.check(); err != nil {
+	return h.From.check()
+}
+
+func (s *State) putHost(h Host) error {
+	if err := h.check(); err != nil {
 		return err
 	}
 	if old, ok := s.Hosts[h.Name]; ok {
@@ -125,22 +129,34 @@ func (s *State) putHost(h Host) error {
 	if len(s.Hosts) >= MaxHosts {
 		return fmt.Errorf("%w hosts: at most %d are allowed", ErrLimit, MaxHosts)
 	}
+	if err := s.checkInitiatorsFree(h); err != nil {
+		return err
+	}
+	s.setHost(h)
+	return nil
+}
+
+// checkInitiatorsFree refuses initiator names that are invalid, or that another host has.
+func (s *State) checkInitiatorsFree(h Host) error {
 	for _, iqn := range h.IQNs {
 		if iqn == "" || len(iqn) > 223 {
 			return invalidIn("iqns", "an initiator's name cannot have %d bytes", len(iqn))
 		}
 		for _, o := range s.Hosts {
-			if slices.Contains(o.IQNs, iqn) {
+			if o.Name != h.Name && slices.Contains(o.IQNs, iqn) {
 				return fault.In("iqns", fmt.Errorf("%s is host %s: %w", iqn, o.Name, ErrNameTaken))
 			}
 		}
 	}
+	return nil
+}
+
+func (s *State) setHost(h Host) {
 	s.Hosts = maps.Clone(s.Hosts)
 	if s.Hosts == nil {
 		s.Hosts = map[string]Host{}
 	}
 	s.Hosts[h.Name] = h
-	return nil
 }
 
 func bothOrNeither(user string, secret []byte) bool {

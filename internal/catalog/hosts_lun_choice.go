@@ -16,8 +16,13 @@ type HostLUNs struct {
 
 // LUNsOf returns the LUN numbers of a host, for choosing the number of the volume v.
 func (s *State) LUNsOf(host string, v ids.Volume) HostLUNs {
+	return s.lunsOf(host, s.Hosts[host].IQNs, v)
+}
+
+// lunsOf is like LUNsOf, as if the host had these initiators.
+func (s *State) lunsOf(host string, iqns []string, v ids.Volume) HostLUNs {
 	h := HostLUNs{taken: s.mappedLUNs(host), foreign: map[uint16]bool{}, ended: map[uint16]int{}}
-	iqns, former := s.Hosts[host].IQNs, s.LUNHistory.Former
+	former := s.LUNHistory.Former
 	var presumed []uint16
 	if s.Upgraded < IdentitiesSince {
 		presumed = lunGaps(h.taken)

@@ -52,13 +52,17 @@ func (e Export) minVersion() int {
 }
 
 // sourcesMinVersion returns AddressesSince if a command uses source addresses, Export.ReadOnly or SnapshotExport.Asked,
-// and otherwise 1.
+// LoginChangesSince if it changes how a host logs in, and otherwise 1.
 func sourcesMinVersion(b Body) int {
 	switch b := b.(type) {
 	case SetExport:
 		return b.Export.minVersion()
 	case RevokeAccess:
 		return sourcesMinVersion(b.Change())
+	case ChangeSources:
+		if b.Login != nil {
+			return LoginChangesSince
+		}
 	case PutHost:
 		return b.Host.From.minVersion()
 	case ExportSnapshot:
@@ -207,7 +211,6 @@ func (s *State) setHostSources(b SetHostSources) error {
 		return err
 	}
 	h.From = b.From
-	s.Hosts = maps.Clone(s.Hosts)
-	s.Hosts[h.Name] = h
+	s.setHost(h)
 	return nil
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/pmsapp/pmsapp/internal/origin"
 )
 
-// ChangeSources changes from which addresses hosts may log in. Exactly one of the pointers is set.
+// ChangeSources changes from which addresses hosts may log in, or under which names. Exactly one of the pointers is
+// set.
 //
 // One change can revoke an address's access to many volumes. The proposer has ended the I/O from that address on the
 // nodes that serve them, and blocks it there (invariant 17). A node that began to serve one of the volumes after that
@@ -23,6 +24,7 @@ type ChangeSources struct {
 	Snapshot *ExportSnapshot `json:"Snapshot,omitempty"`
 	Host     *SetHostSources `json:"Host,omitempty"`
 	Member   *SetGroupMember `json:"Member,omitempty"`
+	Login    *SetHostLogin   `json:"Login,omitempty"`
 }
 
 // VolumeServing names a volume, and how many times a node had begun to serve it (Volume.Servings) when the proposer
@@ -71,19 +73,23 @@ func (b ChangeSources) change(s *State) error {
 	if b.Member != nil {
 		all = append(all, func() error { return s.setGroupMember(*b.Member) })
 	}
+	if b.Login != nil {
+		all = append(all, func() error { return s.setHostLogin(*b.Login) })
+	}
 	if len(all) != 1 {
 		return invalid("one change of source addresses is needed, and there are %d", len(all))
 	}
 	return all[0]()
 }
 
-// AccessLoss says that some addresses lose their access to a volume. It refers to the volume's own export, unless Host
-// or Snapshot is set.
+// AccessLoss says that some addresses or initiators lose their access to a volume. It refers to the volume's own export,
+// unless Host or Snapshot is set.
 type AccessLoss struct {
-	Volume    ids.Volume
-	Host      string     // the host to which the volume is mapped
-	Snapshot  ids.ID     // the snapshot that is exported
-	Remaining origin.Set // the addresses that keep their access
+	Volume     ids.Volume
+	Host       string     // the host to which the volume is mapped
+	Snapshot   ids.ID     // the snapshot that is exported
+	Remaining  origin.Set // the addresses that keep their access
+	Initiators []string   // the initiators whose sessions end, from whichever address
 }
 
 // AccessLosses returns the access that addresses would lose by the command, or the error for which its change would be
@@ -96,20 +102,22 @@ func (s *State) AccessLosses(b ChangeSources) ([]AccessLoss, error) {
 	return accessLosses(s, after), nil
 }
 
-// accessLosses compares the allowed addresses of the exports and LUN mappings that exist in both states. The result is
-// in the order of the volumes' ids.
+// accessLosses compares who is allowed by the exports and LUN mappings that exist in both states. The result is in the
+// order of the volumes' ids.
 func accessLosses(before, after *State) (out []AccessLoss) {
-	compare := func(l AccessLoss, was, is SourceAddresses) {
-		if l.Remaining = after.Allowed(is); !l.Remaining.Covers(before.Allowed(was)) {
+	compare := func(l AccessLoss, host string, was, is SourceAddresses) {
+		l.Remaining, l.Initiators = after.Allowed(is), before.Hosts[host].InitiatorsLosingSessions(after.Hosts[host])
+		if !l.Remaining.Covers(before.Allowed(was)) || len(l.Initiators) > 0 {
 			out = append(out, l)
 		}
 	}
 	for _, v := range before.sortedVolumes() {
 		if e, ok := before.Exports[v.ID]; ok {
-			compare(AccessLoss{Volume: v.ID}, e.From, after.Exports[v.ID].From)
+			compare(AccessLoss{Volume: v.ID}, "", e.From, after.Exports[v.ID].From)
 		}
 		for _, m := range before.Maps[v.ID] {
-			compare(AccessLoss{Volume: v.ID, Host: m.Host}, before.Hosts[m.Host].From, after.Hosts[m.Host].From)
+			compare(AccessLoss{Volume: v.ID, Host: m.Host}, m.Host, before.Hosts[m.Host].From,
+				after.Hosts[m.Host].From)
 		}
 		for _, x := range before.Snapshots[v.ID] {
 			if !before.IsReadable(x) {
@@ -117,7 +125,8 @@ func accessLosses(before, after *State) (out []AccessLoss) {
 			}
 			now := after.Snapshots[v.ID]
 			i := slices.IndexFunc(now, func(o Snapshot) bool { return o.ID == x.ID })
-			compare(AccessLoss{Volume: v.ID, Snapshot: x.ID}, before.SnapshotSources(x), after.SnapshotSources(now[i]))
+			compare(AccessLoss{Volume: v.ID, Snapshot: x.ID}, x.Export.Host, before.SnapshotSources(x),
+				after.SnapshotSources(now[i]))
 		}
 	}
 	return out

@@ -66,10 +66,16 @@ type APIToken struct {
 }
 
 type (
-	// PutUser adds a user. With Change, it changes an existing user instead. A new password ends the user's sessions.
+	// PutUser adds a user. With Change, it gives an existing user a new password instead, which ends the user's sessions.
 	PutUser struct {
 		User   User `json:"User"`
 		Change bool `json:"Change"`
+	}
+	// SetUserRole changes the role of a user, and thereby that of the user's sessions.
+	SetUserRole struct {
+		Name   string `json:"Name"`
+		Role   string `json:"Role"`
+		Prefix string `json:"Prefix,omitempty"`
 	}
 	// RemoveUser removes a user with the second factor, and ends the user's sessions.
 	RemoveUser struct {
@@ -93,6 +99,22 @@ type (
 
 func (b PutUser) apply(s *State, _ Command) (Result, error) {
 	return Result{}, s.putUser(b)
+}
+
+func (b SetUserRole) apply(s *State, _ Command) (Result, error) {
+	u, ok := s.Users[b.Name]
+	if !ok {
+		return Result{}, ErrNoUser
+	}
+	if b.Role == "" || len(b.Role) > 63 || len(b.Prefix) > 63 {
+		return Result{}, invalid("a user needs a role")
+	}
+
+	u.Role, u.Prefix = b.Role, b.Prefix
+	s.Users = maps.Clone(s.Users)
+	s.Users[u.Name] = u
+
+	return Result{}, nil
 }
 
 func (b RemoveUser) apply(s *State, _ Command) (Result, error) {
@@ -131,6 +153,9 @@ func (s *State) putUser(b PutUser) error {
 		return ErrNoUser
 	case !had && len(s.Users) >= MaxUsers:
 		return fmt.Errorf("%w users: at most %d are allowed", ErrLimit, MaxUsers)
+	}
+	if had && s.Upgraded >= LoginChangesSince { // The role may have changed since the proposer read the user.
+		u.Role, u.Prefix = old.Role, old.Prefix
 	}
 	if old.Password != u.Password {
 		s.endSessions(u.Name)

@@ -352,6 +352,8 @@ const (
 	DurableChecksumsSince = 27
 	// From HostFenceSince on, hosts must open a volume again after its content has gone back (HostFence, LiftBar).
 	HostFenceSince = 27
+	// LoginChangesSince adds SetHostLogin and SetUserRole.
+	LoginChangesSince = 27
 	// From mountGuardSince on, new volumes get Volume.GuardsMounts.
 	mountGuardSince = 27
 	// From HeirsSince on, the catalog and site.json say where a restored volume has come from.

@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"fmt"
-	"maps"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -74,7 +73,6 @@ func (b SetPaths) apply(s *State, _ Command) (Result, error) {
 		return Result{}, err
 	}
 	h.Paths = b.Paths
-	s.Hosts = maps.Clone(s.Hosts)
-	s.Hosts[h.Name] = h
+	s.setHost(h)
 	return Result{}, nil
 }

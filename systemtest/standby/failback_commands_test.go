@@ -40,6 +40,7 @@ var adminCommands = map[string][]string{
 	"POST /v1/hosts":                  {"host add HOST --iqn IQN"},
 	"DELETE /v1/hosts/{name}":         {"host remove HOST"},
 	"POST /v1/hosts/{name}/addresses": {"host set HOST --yes --address SOURCE"},
+	"POST /v1/hosts/{name}/login":     {"host set HOST --yes --iqn IQN"},
 	"POST /v1/hosts/{name}/paths":     {"host set HOST --yes --paths nodes"},
 
 	"POST /v1/address-groups/{name}/members/{member}":   {"address-group set hosts HOST NETWORK --yes"},

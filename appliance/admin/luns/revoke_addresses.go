@@ -1,9 +1,11 @@
 package luns
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
@@ -13,9 +15,9 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// This file changes source addresses. Like revoke.go, it locks hosts out, commits the change, and readmits them. But it
-// does so for many volumes at once, and only for the sessions that lose access: "Taking addresses away" in ../DESIGN.md
-// has the argument.
+// This file changes source addresses, and the initiators of hosts. Like revoke.go, it locks hosts out, commits the
+// change, and readmits them. But it does so for many volumes at once, and only for the sessions that lose access:
+// "Taking addresses away" in ../DESIGN.md has the argument.
 
 // addressLockout says which addresses have to be locked out, and on which nodes, before a change of source addresses is
 // committed.
@@ -31,12 +33,12 @@ func addressLockoutFor(st *catalog.State, losses []catalog.AccessLoss) (out addr
 		v, s := st.Volumes[l.Volume], lookup.ServiceOf(st, l.Volume)
 		if s.Node.IsZero() {
 			return addressLockout{}, api.Errorf(api.ErrConflict, lookup.WithdrawHint(st, v),
-				"an address would lose %s, which is unavailable", v.Name)
+				"%s would lose %s, which is unavailable", cmp.Or(strings.Join(l.Initiators, ", "), "an address"), v.Name)
 		}
 		if i == 0 || losses[i-1].Volume != l.Volume {
 			out.servings = append(out.servings, catalog.VolumeServing{Volume: v.ID, Serving: s.Number})
 		}
-		n := targets.SourceRestriction{Unit: l.Volume, Host: l.Host, Allowed: l.Remaining}
+		n := targets.SourceRestriction{Unit: l.Volume, Host: l.Host, Allowed: l.Remaining, Initiators: l.Initiators}
 		if !l.Snapshot.IsZero() { // hosts read snapshots at the leader
 			n.Unit, s.Node = ids.Volume(l.Snapshot), st.Leader
 		}
@@ -67,7 +69,7 @@ func (b *Backend) tryChangeSources(ctx context.Context, request string, c catalo
 	if err != nil {
 		return err
 	}
-	if len(losses) > 0 {
+	if len(losses) > 0 || c.Login != nil { // An initiator must not be added while another call locks the others out.
 		end, err := b.lockAddresses(ctx)
 		if err != nil {
 			return err

@@ -15,20 +15,28 @@ import (
 // MayAddWriters refuses write access for further hosts or initiators if several Windows hosts would then have it, and
 // nobody has said how the volume is used (target/scsi/DESIGN.md, "Several writers"). The export e may be nil.
 func MayAddWriters(ctx context.Context, st *catalog.State, v catalog.Volume, e *catalog.Export, hosts ...string) error {
+	mapped, old := mappedWriters(st, v), st.Exports[v.ID]
+
+	return checkNewWriters(ctx, v, windowsWriters(st, &old, mapped), windowsWriters(st, e, slices.Concat(mapped, hosts)))
+}
+
+// mappedWriters returns the hosts to which a volume is mapped for writing.
+func mappedWriters(st *catalog.State, v catalog.Volume) (hosts []string) {
+	for _, m := range st.Maps[v.ID] {
+		if !m.ReadOnly {
+			hosts = append(hosts, m.Host)
+		}
+	}
+
+	return hosts
+}
+
+// checkNewWriters compares the Windows hosts that may write to a volume before and after a change.
+func checkNewWriters(ctx context.Context, v catalog.Volume, before, after []string) error {
 	if v.Use != catalog.UseUnknown || requests.IsRestoring(ctx) {
 		return nil
 	}
 
-	var mapped []string
-	for _, m := range st.Maps[v.ID] {
-		if !m.ReadOnly {
-			mapped = append(mapped, m.Host)
-		}
-	}
-
-	old := st.Exports[v.ID]
-	before := windowsWriters(st, &old, mapped)
-	after := windowsWriters(st, e, slices.Concat(mapped, hosts))
 	if len(after) < 2 || !slices.ContainsFunc(after, func(name string) bool { return !slices.Contains(before, name) }) {
 		return nil
 	}

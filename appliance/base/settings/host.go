@@ -23,8 +23,7 @@ func hostRows() []Row {
 				add("mutual-user", h.MutualUser).String()
 		},
 		Line: func(o Owner, value string) string {
-			return commandLine("host remove", o.Name) + " && " + commandLine("host add", o.Name) +
-				optionsOf(value).flags("iqn", "chap-user", "mutual-user")
+			return commandLine("host set", o.Name) + optionsOf(value).flags("iqn", "chap-user", "mutual-user")
 		},
 		Restore: AtCreation,
 	}, {

@@ -181,13 +181,20 @@ func TestMaps(t *testing.T) {
 	undo()
 	cause = nil
 	n = try(to("iqn.a", "u"), nil)
-	// After a change of its credentials the host has to log in again.
-	a.CHAP.Secret = []byte("ba9876543210")
+	// A new secret and a further initiator end no session. The session of a removed initiator ends.
+	a.CHAP.Secret, a.IQNs = []byte("ba9876543210"), []string{"iqn.a", "iqn.c"}
+	apply([]Host{a}, Unit{Volume: v, Name: "v"})
+	if cause != nil {
+		t.Fatalf("got a session that ended with %v, want it to go on", cause)
+	}
+	a.IQNs = []string{"iqn.c"}
 	apply([]Host{a}, Unit{Volume: v, Name: "v"})
 	if !errors.Is(cause, ErrUnexported) {
 		t.Fatal(cause)
 	}
 	n.End(cause)
+	a.IQNs = []string{"iqn.a"}
+	apply([]Host{a}, Unit{Volume: v, Name: "v"})
 	// After several failed logins the address has to wait, whatever initiator name it uses.
 	l := to("iqn.a", "")
 	for range freeFailures + 1 {

@@ -144,7 +144,7 @@ func TestCloseWaitsForSessions(t *testing.T) {
 }
 
 // TestCloseWaitsForFormerSessions: Close also waits for sessions that were dropped earlier, because the host has a new
-// secret or the volume another LUN, and that have not ended yet.
+// CHAP name or the volume another LUN, and that have not ended yet.
 func TestCloseWaitsForFormerSessions(t *testing.T) {
 	certain := true
 	r := newRegistry(&certain)
@@ -168,7 +168,7 @@ func TestCloseWaitsForFormerSessions(t *testing.T) {
 		close  func(context.Context) (func(), error)
 	}{
 		{own, func() { export.LUN = 7 }, func(ctx context.Context) (func(), error) { return r.Close(ctx, v) }},
-		{common, func() { host.Own.Name = "target" },
+		{common, func() { host.CHAP.Name = "u" },
 			func(ctx context.Context) (func(), error) { return r.CloseHost(ctx, "a") }},
 	} {
 		o, err := r.Open(c.login)

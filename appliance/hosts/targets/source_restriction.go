@@ -3,6 +3,7 @@ package targets
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
@@ -13,27 +14,36 @@ import (
 // errAddress is the reason to refuse an initiator whose name is allowed, but not its address.
 var errAddress = &target.Refusal{Status: iscsi.LoginForbidden, Why: "logins from this address are not allowed"}
 
-// SourceRestriction says that only the Allowed addresses may go on using a view. That is the view of Host or, if Host
-// is empty, that of the exported Unit.
+// SourceRestriction says that only the Allowed addresses may go on using a view, and none of the Initiators. That is
+// the view of Host or, if Host is empty, that of the exported Unit.
 type SourceRestriction struct {
-	Unit    ids.Volume `json:"Unit"`
-	Host    string     `json:"Host"`
-	Allowed origin.Set `json:"Left"`
+	Unit       ids.Volume `json:"Unit"`
+	Host       string     `json:"Host"`
+	Allowed    origin.Set `json:"Left"`
+	Initiators []string   `json:"Initiators,omitempty"`
 }
 
-// restriction has the addresses that remain allowed for each view after one call of RestrictSources.
-type restriction struct{ left map[viewOwner]origin.Set }
+// restriction is one call of RestrictSources.
+type restriction struct {
+	views map[viewOwner]SourceRestriction
+}
 
-// RestrictSources refuses new logins from the source addresses that are about to lose their access to a view, drops
-// their sessions, and waits until these have ended. The function undo lifts the restriction. Hosts at other addresses
+func (n *restriction) refuses(l target.Login, w *view) bool {
+	one := n.views[w.owner]
+
+	return !one.Allowed.Has(l.Remote.Addr()) || slices.Contains(one.Initiators, strings.ToLower(l.Initiator))
+}
+
+// RestrictSources refuses new logins from the source addresses and initiators that are about to lose their access to a
+// view, drops their sessions, and waits until these have ended. The function undo lifts the restriction. All others
 // keep their sessions, and can still log in.
 func (r *Registry) RestrictSources(ctx context.Context, all []SourceRestriction) (undo func(), err error) {
-	n := &restriction{left: make(map[viewOwner]origin.Set, len(all))}
+	n := &restriction{views: make(map[viewOwner]SourceRestriction, len(all))}
 	for _, one := range all {
 		if one.Host != "" {
-			n.left[viewOwner{host: one.Host}] = one.Allowed
+			n.views[viewOwner{host: one.Host}] = one
 		} else {
-			n.left[viewOwner{volume: one.Unit}] = one.Allowed
+			n.views[viewOwner{volume: one.Unit}] = one
 		}
 	}
 	r.mu.Lock()
@@ -41,7 +51,7 @@ func (r *Registry) RestrictSources(ctx context.Context, all []SourceRestriction)
 	var open []*session
 	for _, w := range r.views {
 		for s := range w.sessions {
-			if !n.left[w.owner].Has(s.login.Remote.Addr()) {
+			if n.refuses(s.login, w) {
 				s.login.Drop(ErrUnexported)
 				open = append(open, s)
 			}
@@ -59,6 +69,5 @@ func (r *Registry) RestrictSources(ctx context.Context, all []SourceRestriction)
 // way (Close, CloseHost or RestrictSources). The caller holds mu.
 func (r *Registry) isLosingView(l target.Login, w *view) bool {
 	_, closing := r.closing[w.owner]
-	return closing ||
-		slices.ContainsFunc(r.restrictions, func(n *restriction) bool { return !n.left[w.owner].Has(l.Remote.Addr()) })
+	return closing || slices.ContainsFunc(r.restrictions, func(n *restriction) bool { return n.refuses(l, w) })
 }

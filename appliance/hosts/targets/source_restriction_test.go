@@ -124,6 +124,28 @@ func TestNarrow(t *testing.T) {
 	})
 }
 
+func TestRestrictionKeepsOutOnlyItsInitiators(t *testing.T) {
+	eachView(t, func(s sourced, a, _ netip.Addr) {
+		s.allow(a)
+		session, dropped := s.logIn(a, nil)
+
+		s.view.Initiators = []string{"iqn.other"}
+		if _, err := s.RestrictSources(s.t.Context(), []SourceRestriction{s.view}); err != nil || *dropped != nil {
+			s.t.Fatalf("got %v, and a session dropped with %v; want another initiator's session to go on", err, *dropped)
+		}
+
+		s.view.Initiators = []string{"iqn.h"}
+		go func() { _, _ = s.RestrictSources(s.t.Context(), []SourceRestriction{s.view}) }()
+		synctest.Wait()
+		if *dropped == nil {
+			s.t.Error("got a session that goes on, want it dropped")
+		}
+
+		session.End(*dropped)
+		s.logIn(a, target.ErrUnavailable)
+	})
+}
+
 func TestAskSource(t *testing.T) {
 	certain := true
 	server, err := target.New(target.Config{Provider: Provider{Hosts: newRegistry(&certain)},

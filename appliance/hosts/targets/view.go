@@ -137,13 +137,10 @@ func sameSecret(a, b iscsi.Credentials) bool {
 	return a.Name == b.Name && string(a.Secret) == string(b.Secret)
 }
 
-// canBecome reports whether a view can take the configuration o without ending its sessions. For an exported volume the
-// LUN must stay the same. For a host the initiators and their secrets must stay the same.
+// canBecome reports whether a view can take the configuration o without ending its sessions. Only the LUN of an exported
+// volume has to stay the same.
 func (t *viewConfig) canBecome(o *viewConfig) bool {
-	if t.isExport() {
-		return slices.Equal(t.luns, o.luns)
-	}
-	return t.sameLogin(o)
+	return !t.isExport() || slices.Equal(t.luns, o.luns)
 }
 
 // session is a session of a host. It is listed in view.sessions until it has ended.

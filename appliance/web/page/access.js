@@ -21,6 +21,8 @@ const lower = list => list.map(s => s.toLowerCase())
 /** has tells whether a host may use an export: because one of its initiators may, or because everybody may. */
 export const has = (lun, host) => !lun.initiators.length || lower(host.iqns).some(i => lower(lun.initiators).includes(i))
 
+export const initiatorsHint = 'Names such as iqn.1998-01.com.vmware:host1, one on each line. Proxmox and Linux have theirs in /etc/iscsi/initiatorname.iscsi, which you can paste whole. ESXi shows it at the software adapter.'
+
 /** chapFields are the fields for the CHAP name and the secret that hosts have to prove. user is the present name. */
 export const chapFields = (user, when) => [
   { name: 'chap_user', label: 'CHAP user', value: user ?? '', optional: true, when,
@@ -46,7 +48,7 @@ export function accessFields({ lun, mayNone }) {
     { name: 'initiators', label: hosts.length ? 'Other initiators' : 'Initiators', type: 'lines', read: initiatorsIn, when: some, optional: hosts.length > 0,
       value: now.filter(i => !whole.some(x => x.iqns.includes(i))).join('\n'),
       check: (list, v) => list.length || v.hosts?.length ? rules.initiators(list) : 'Name at least one host. To let everybody in, choose "Every host in the network".',
-      hint: 'Names such as iqn.1998-01.com.vmware:host1, one on each line. Proxmox and Linux have theirs in /etc/iscsi/initiatorname.iscsi, which you can paste whole. ESXi shows it at the software adapter.' },
+      hint: initiatorsHint },
     addressField(lun?.addresses, v => v.access !== 'none'),
     { name: 'open', type: 'note', label: 'Every machine in the network can then read and overwrite this volume.',
       when: v => v.access === 'all' && !v.chap_user && !v.addresses.length },

@@ -100,6 +100,7 @@ export const adminCalls = [
   'POST /v1/ups',
   'POST /v1/users',
   'POST /v1/users/*/password',
+  'POST /v1/users/*/role',
   'POST /v1/virtual-address',
   'POST /v1/virtual-address/cancel',
   'POST /v1/virtual-address/finish',

@@ -7,7 +7,7 @@ import { listing, press, table, trouble } from './parts.js'
 import { primary, withSign } from './widgets.js'
 import { asks, form, sure } from './form.js'
 import * as rules from './rules.js'
-import { chapFields, has, stillReserved } from './access.js'
+import { chapFields, has, initiatorsHint, stillReserved } from './access.js'
 import { addressField, addressFlags, addressesOf, groups, hostAddresses } from './source_addresses.js'
 import { others } from './sessions.js'
 import { hostPaths, paths } from './host_paths.js'
@@ -35,17 +35,33 @@ export function hosts() {
 const hostTable = (list, volumes, s) => h('section', { 'data-key': 'hosts' },
   table('Hosts', ['Name', 'Initiators', 'Addresses', 'Volumes', 'Connected', ''], list.map(x => ({ key: x.name, cells: [x.name, x.iqns.join(', '), x.addresses?.join(', ') ?? 'any', uses(x, volumes),
     x.sessions.length ? `${count(x.sessions.length, 'session')}, newest ${ago(x.sessions.map(y => y.since).sort().at(-1))}` : 'no',
-    rowActions(x.name, volumes.some(v => !can(x, v)) && press('Add a volume…', () => give(x, volumes)), press('Addresses…', () => hostAddresses(x)), hostPaths(x),
+    rowActions(x.name, volumes.some(v => !can(x, v)) && press('Add a volume…', () => give(x, volumes)), press('Initiators and CHAP…', () => changeLogin(x)), press('Addresses…', () => hostAddresses(x)), hostPaths(x),
       !x.luns.length && remove(x, volumes))] })),
   servesProxmox(s) ? 'Proxmox is connected. Its hosts need no entry here.' : 'Add a host to give it volumes by its name. Proxmox and Kubernetes need no entry here.'))
 
+/** @param {string[]} now the present names */
+const initiatorsField = now => ({ name: 'iqns', label: 'Initiators', type: 'lines', read: initiatorsIn, value: now.join('\n'),
+  check: l => rules.needed(l) || rules.initiators(l), hint: initiatorsHint })
+
 const adding = {
   key: 'add-host', button: 'Add host',
-  fields: [{ name: 'name', label: 'Name', hint: 'Such as esx1' }, { name: 'iqns', label: 'Initiators', type: 'lines', read: initiatorsIn, check: l => rules.needed(l) || rules.initiators(l),
-    hint: 'Names such as iqn.1998-01.com.vmware:host1, one on each line. Proxmox and Linux have theirs in /etc/iscsi/initiatorname.iscsi, which you can paste whole. ESXi shows it at the software adapter.' },
-  addressField(), ...chapFields('', () => true)],
+  fields: [{ name: 'name', label: 'Name', hint: 'Such as esx1' }, initiatorsField([]), addressField(), ...chapFields('', () => true)],
   send: f => ({ path: '/v1/hosts', body: { name: f.name, iqns: f.iqns, ...addressesOf(f.addresses), ...f.chap_user ? { chap_user: f.chap_user, chap_secret: f.chap_secret } : {} } }),
   cli: f => `pmsapp host add ${shell(f.name || 'NAME')}${f.iqns.map(i => ` --iqn ${shell(i)}`).join('')}${addressFlags(f.addresses)}${f.chap_user ? ` --chap-user ${shell(f.chap_user)}` : ''}`,
+}
+
+/** @param {import('../api_types.js').Host} host */
+function changeLogin(host) {
+  const isOff = f => !!host.chap_user && !f.chap_user
+
+  sure(`Initiators and CHAP of ${host.name}`, ['The host keeps its volumes. An initiator that you leave out loses them at once, and another CHAP user ends all sessions.',
+    'A new secret ends no session. Give it to the host at once, which needs it at its next login and after a failover.'], {
+    key: `host-login-${host.name}`, button: 'Change host', fields: [initiatorsField(host.iqns), ...chapFields(host.chap_user, () => true)],
+    send: f => ({ path: path('hosts', host.name, 'login'),
+      body: { iqns: f.iqns, ...f.chap_secret ? { chap_user: f.chap_user, chap_secret: f.chap_secret } : {}, ...isOff(f) ? { no_chap: true } : {} } }),
+    cli: f => `pmsapp host set ${shell(host.name)}${f.iqns.map(i => ` --iqn ${shell(i)}`).join('')}` +
+      (f.chap_secret ? ` --chap-user ${shell(f.chap_user)}` : isOff(f) ? ' --no-chap' : ''),
+  })
 }
 
 /** can tells whether a host can use a volume already. */

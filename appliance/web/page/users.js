@@ -39,11 +39,21 @@ const ownPassword = user => sure('Change your password', 'You are logged out eve
 export function users() {
   return part('Users', want('/v1/users'), list => [
     table('Users', ['Name', 'Role', 'Second factor', ''], list.map(u => ({ key: u.name, cells: [u.name, u.prefix ? `${u.role} of ${u.prefix}…` : u.role, factorOf(u),
-      rowActions(u.name, press('Change password…', () => password(u)), logOutUser(u), press('Remove…', () => removeUser(u), true))] })),
+      rowActions(u.name, press('Change role…', () => changeRole(u)), press('Change password…', () => password(u)), logOutUser(u), press('Remove…', () => removeUser(u), true))] })),
     'There are no users. Only the admin token can log in.'),
     requirement(list),
     dialogButton('Add a user', () => newUser('operator'))])
 }
+
+/** @param {import('../api_types.js').User} user */
+const changeRole = user => sure(`Change the role of ${user.name}`, 'The user stays logged in, and has the new role at once.', {
+  key: `role-${user.name}`, button: 'Change role', danger: false,
+  fields: [{ name: 'role', label: 'Role', type: 'select', value: user.prefix ? 'read-only' : user.role, options: roles },
+    { name: 'keep_tokens', label: 'Keep the API tokens that the user has created', type: 'check',
+      when: f => user.role === 'admin' && f.role !== 'admin' }],
+  send: f => ({ path: path('users', user.name, 'role'), body: f }),
+  cli: f => `pmsapp user set ${shell(user.name)} --role ${f.role}${f.keep_tokens ? ' --keep-tokens' : ''}`,
+})
 
 const password = u => sure(`Change the password of ${u.name}`, 'The user is logged out everywhere, and logs in again with the new password.', {
   key: `password-${u.name}`, button: 'Change password', danger: false, fields: [secret], send: f => ({ path: path('users', u.name, 'password'), body: f }),

@@ -12,7 +12,7 @@ import (
 type hostScriptCmd struct {
 	Volume   string `arg:"" help:"The name of the volume or the share."`
 	For      string `required:"" enum:"esxi,xcp-ng,hyper-v,proxmox,linux,libvirt,qemu" help:"The kind of host: ${enum}." placeholder:"KIND"`
-	Host     string `help:"One of the hosts that the volume is mapped to; needed only if their settings differ." placeholder:"HOST"`
+	Host     string `help:"One of the hosts or initiators that may use the volume; needed only if their settings or timeouts differ." placeholder:"HOST"`
 	Snapshot string `help:"Connect to this exported snapshot, and not to the volume itself." placeholder:"NAME"`
 }
 
@@ -29,10 +29,10 @@ func (hostScriptCmd) Help() string {
 	return "Users of any role can print the script. For Incus and VirtualBox, use --for linux. The script reads " +
 		"CHAP secrets from the environment variables PMSAPP_CHAP_SECRET and PMSAPP_MUTUAL_SECRET, if these are " +
 		"set.\n\n" +
-		"With multipath on Linux, the script sets replacement_timeout and both noop_out settings to 2 seconds, " +
-		"so that dead paths are detected quickly. Its setting fast_io_fail_tmo is how long multipath waits for a " +
-		"dead path. Its setting no_path_retry queue keeps file systems from becoming read-only while the cluster " +
-		"is down.\n\n" +
+		"With multipath on Linux, the script sets replacement_timeout and both noop_out settings to 2 seconds " +
+		"unless they are tuned, so that dead paths are detected quickly. Its setting fast_io_fail_tmo is how long " +
+		"multipath waits for a dead path. Its setting no_path_retry queue keeps file systems from becoming " +
+		"read-only while the cluster is down.\n\n" +
 		"On ESXi and Hyper-V, a guest that you have marked with a start number waits up to five minutes at boot " +
 		"for its host's guests with lower numbers, and on ESXi also for inaccessible guests. A Hyper-V cluster " +
 		"role waits likewise for roles with a higher priority.\n\n" +

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/nodes/timeouts/hosttimers"
 )
 
 // kind is a kind of host.
@@ -12,6 +13,7 @@ type kind struct {
 	language            *language // nil: the host needs only an address
 	where               string    // says where the script is run
 	lun, share          string    // the parts with which the scripts begin
+	initiator           hosttimers.Initiator
 	// unusable says why such a host cannot use the storage, or returns "".
 	unusable func(Storage) string
 	// isHypervisor says that the host keeps its guests' disks in a share as root.
@@ -25,20 +27,23 @@ func kinds() []kind {
 	return []kind{
 		{name: "esxi", title: "ESXi", manual: "ESXI", language: sh, where: "as root on each host",
 			lun: "esxi_lun.sh", share: "esxi_share.sh", unusable: needsPortmap, isHypervisor: true,
-			largeBlocks: "ESXi takes such disks only if they are local"},
+			largeBlocks: "ESXi takes such disks only if they are local", initiator: hosttimers.ESXi},
 		{name: "xcp-ng", title: "XCP-ng", manual: "XCPNG", language: sh,
 			where: "as root on each host of the pool, and on the coordinator last",
 			lun:   "xcpng_lun.sh", share: "xcpng_share.sh", unusable: unusableForXCPng, isHypervisor: true,
-			largeBlocks: "XCP-ng cannot create disks on such an SR"},
+			largeBlocks: "XCP-ng cannot create disks on such an SR", initiator: hosttimers.ManagedOpenISCSI},
 		{name: "hyper-v", title: "Hyper-V and Windows", manual: "HYPERV", language: ps,
-			where: "as an administrator on each host", lun: "hyperv_lun.ps1", unusable: unusableForHyperV},
+			where: "as an administrator on each host", lun: "hyperv_lun.ps1", unusable: unusableForHyperV,
+			initiator: hosttimers.Windows},
 		{name: "proxmox", title: "Proxmox", manual: "HOSTS#proxmox", language: sh, where: "as root on each host",
-			lun: "proxmox_lun.sh", share: "proxmox_share.sh", unusable: unusableForProxmox, isHypervisor: true},
+			lun: "proxmox_lun.sh", share: "proxmox_share.sh", unusable: unusableForProxmox, isHypervisor: true,
+			initiator: hosttimers.ManagedOpenISCSI},
 		{name: "linux", title: "Linux", manual: "HOSTS#linux", language: sh, where: "as root",
-			lun: "linux_lun.sh", share: "linux_share.sh", unusable: func(Storage) string { return "" }},
+			lun: "linux_lun.sh", share: "linux_share.sh", unusable: func(Storage) string { return "" },
+			initiator: hosttimers.OpenISCSI},
 		{name: "libvirt", title: "libvirt", manual: "HOSTS#libvirt-and-ovirt", language: sh,
 			where: "as root on each host", lun: "libvirt_lun.sh", share: "libvirt_share.sh", unusable: needsPortmap,
-			isHypervisor: true},
+			isHypervisor: true, initiator: hosttimers.OpenISCSI},
 		{name: "qemu", title: "QEMU", manual: "HOSTS#qemu-and-qemu-img", unusable: unusableForQEMU, isHypervisor: true},
 	}
 }
@@ -73,8 +78,8 @@ func (k kind) script(s Storage) api.HostScript {
 	if s.LUN != nil && s.LUN.CHAPUser != "" {
 		out.Usage += " It asks for the CHAP secret."
 	}
-	out.Lines = k.language.write(first, variables(s), fmt.Sprintf("Sets up %s for %s of pmsApp.", k.title, s.label()),
-		"Run it "+k.where+". It is safe to run it again.")
+	out.Lines = k.language.write(first, variables(s, k.initiator),
+		fmt.Sprintf("Sets up %s for %s of pmsApp.", k.title, s.label()), "Run it "+k.where+". It is safe to run it again.")
 	return out
 }
 

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
 func (k kind) warnings(s Storage) (out []string) {
@@ -26,7 +28,15 @@ func (k kind) warnings(s Storage) (out []string) {
 		out = append(out, fmt.Sprintf("the host knows only the portal %s, and cannot log in while that node is off: "+
 			"a virtual address or multipath avoids that", s.LUN.Portals[0]))
 	}
-	return out
+	if k.initiator == 0 {
+		return out
+	}
+	if len(s.OtherTimers) > 0 {
+		out = append(out, fmt.Sprintf("other timeouts are tuned for %s: print a script for each with --host",
+			humanize.Names(s.OtherTimers)))
+	}
+	_, notes := k.initiator.Timers(s.Tuned, s.LUN.needsMultipath())
+	return append(out, notes...)
 }
 
 // unwritableText refuses names that a script cannot carry as a line of visible text.

@@ -41,6 +41,7 @@ func windowsCases() []windowsCase {
 		connect("2001:db8::2 3260 True True")
 	chap := []string{"MUTUALCHAP " + hostileUser + " " + hostileSecret + " " + mutualSecret}
 	noCluster, stranger := windowsRun{Error: "outside a failover cluster"}, windowsRun{Error: "may not log in"}
+	const tunedLogin = `registry 0001\Parameters\TCPConnectTime 37`
 	longHold := lun()
 	longHold.Hold *= 10
 	connected := did(policy, timers, one, task)
@@ -77,6 +78,11 @@ func windowsCases() []windowsCase {
 		ordered("the priority holds for only five minutes", "cluster first-very-late", guest, disks, asReady[:1],
 			[]string{"start db", "start low"}, asReady[1:], []string{"start high"}),
 		{name: "one path", storage: lun(), first: did(policy, timers, one, task), boot: did(guest)},
+		{name: "tuned, with one path", storage: tuned(lun()), boot: did(guest),
+			first: did(policy, timers, []string{tunedLogin}, one, task)},
+		{name: "tuned, with MPIO", storage: tuned(lun(twoPaths)), boot: did(guest),
+			first: did(policy, install, mpio[:2], []string{tunedLogin, `registry 0001\Parameters\LinkDownTime 47`},
+				mpio[2:], first, second, task)},
 		{name: "a long hold_timeout", storage: longHold, boot: did(guest),
 			first: did(policy, timers, []string{`registry Services\Disk\TimeOutValue 315`}, one, task)},
 		{name: "CHAP", storage: lun(twoPaths, withCHAP), boot: did(guest),

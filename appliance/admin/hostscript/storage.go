@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/nodes/timeouts/hosttimers"
 )
 
 // Storage is what a host is set up for. Either LUN or Share is set.
@@ -13,7 +14,10 @@ type Storage struct {
 	Name  string // the volume's name; for a snapshot, "VOLUME-SNAPSHOT"
 	LUN   *LUN
 	Share *Share
-	Hold  time.Duration // the cluster's hold_timeout
+	Hold  time.Duration     // the cluster's hold_timeout
+	Tuned hosttimers.Timers // for this host
+	// OtherTimers names the hosts and initiators that may use the LUN, and have other tuned timers.
+	OtherTimers []string
 }
 
 // LUN says how a host reaches a volume or a snapshot by iSCSI. It has no secrets.

@@ -14,7 +14,7 @@ type variable struct{ name, value string }
 
 // variables returns all that a script may need to know. The items of a list are separated by spaces, which none of
 // them can contain.
-func variables(s Storage) []variable {
+func variables(s Storage, initiator hosttimers.Initiator) []variable {
 	all := []variable{{"NAME", s.label()}}
 	if s.Share != nil {
 		at := s.Share.Server
@@ -24,6 +24,7 @@ func variables(s Storage) []variable {
 			variable{"NFS_RETRANS", fmt.Sprint(hosttimers.XCPngNFSRetrans)})
 	}
 	l := s.LUN
+	timers, _ := initiator.Timers(s.Tuned, l.needsMultipath())
 	var portals, addresses []string
 	for _, p := range l.usedPortals() {
 		portals, addresses = append(portals, p.String()), append(addresses, p.Addr().String())
@@ -42,21 +43,26 @@ func variables(s Storage) []variable {
 		{"INITIATORS", strings.Join(l.Initiators, " ")},
 		{"SEVERAL_WRITERS", yesNo(l.SeveralWriters)},
 		{"AT_BOOT", yesNo(!l.Snapshot)},
-		{"NOOP_INTERVAL", seconds(hosttimers.ESXiNoopInterval)},
-		{"NOOP_TIMEOUT", seconds(hosttimers.ESXiNoopTimeout)},
-		{"RECOVERY_TIMEOUT", seconds(hosttimers.ESXiRecovery)},
+		{"LOGIN_TIMEOUT", seconds(timers.Login)},
+		{"NOOP_INTERVAL", seconds(timers.NoopInterval)},
+		{"NOOP_TIMEOUT", seconds(timers.NoopTimeout)},
+		{"RECOVERY_TIMEOUT", seconds(timers.Recovery)},
 		{"REPLACEMENT_TIMEOUT", fmt.Sprint(hosttimers.LinuxReplacement)},
 		{"COMMAND_TIMEOUT", seconds(hosttimers.LinuxCommand)},
-		{"LOGIN_RETRIES", fmt.Sprint(hosttimers.LinuxLoginRetries)},
+		{"LOGIN_RETRIES", fmt.Sprint(hosttimers.LinuxLoginRetries(timers.Login))},
 		{"BOOT_WAIT", seconds(hosttimers.LinuxBootWait)},
-		{"MULTIPATH_NOOP", seconds(hosttimers.MultipathNoop)},
-		{"FAST_IO_FAIL", seconds(hosttimers.MultipathFastFail)},
 		{"OUTAGE_TIMEOUT", seconds(hosttimers.WindowsOutage)},
 		{"REQUEST_TIMEOUT", seconds(hosttimers.WindowsRequest(s.Hold))},
 	}...)
 }
 
-func seconds(d time.Duration) string { return fmt.Sprint(int64(d / time.Second)) }
+// seconds returns "" for zero, which makes a script leave the timer alone.
+func seconds(d time.Duration) string {
+	if d == 0 {
+		return ""
+	}
+	return fmt.Sprint(int64(d / time.Second))
+}
 
 func yesNo(b bool) string {
 	if b {

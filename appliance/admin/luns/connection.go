@@ -1,6 +1,7 @@
 package luns
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"reflect"
@@ -10,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/hosts/exports"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
+	"github.com/pmsapp/pmsapp/appliance/nodes/tune"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -23,27 +25,35 @@ type access struct {
 
 // Connection says how a host reaches a volume, or the exported snapshot that the query names.
 func (b *Backend) Connection(st *catalog.State, v catalog.Volume, q api.HostScriptQuery) (*hostscript.LUN, error) {
+	host := cmp.Or(st.HostOf(q.Host), q.Host)
 	if q.Snapshot == "" {
-		a, err := volumeAccess(st, v, q.Host, targets.CommonName(b.Cluster.ID()))
+		a, err := volumeAccess(st, v, host, targets.CommonName(b.Cluster.ID()))
 		if err != nil {
 			return nil, err
 		}
-		return b.connection(st, a, v, v.ID)
+		return b.connection(st, a, v, v.ID, q.Host)
 	}
 	_, x, err := b.DiskSnapshotNamed(v.Name, q.Snapshot)
 	if err != nil {
 		return nil, err
 	}
-	a, err := snapshotAccess(st, v, x, q.Host)
+	a, err := snapshotAccess(st, v, x, host)
 	if err != nil {
 		return nil, err
 	}
-	return b.connection(st, a, v, exports.SnapshotUnit(x))
+	return b.connection(st, a, v, exports.SnapshotUnit(x), q.Host)
 }
 
-// connection completes an access with its portals, and with the identity that the target reports for the unit.
-func (b *Backend) connection(st *catalog.State, a access, v catalog.Volume, unit ids.Volume) (*hostscript.LUN, error) {
+// connection completes an access with its portals, and with the identity that the target reports for the unit. If
+// asked names a host or an initiator, only its initiators are kept.
+func (b *Backend) connection(st *catalog.State, a access, v catalog.Volume, unit ids.Volume, asked string) (
+	_ *hostscript.LUN, err error) {
 	l := &a.lun
+	if asked != "" {
+		if l.Initiators, err = initiatorsOf(st, asked, l.Initiators); err != nil {
+			return nil, err
+		}
+	}
 	l.Block, l.Redirect = v.Logical, a.paths == catalog.PathsRedirect
 	for _, p := range b.hostPortals(st, a.paths) {
 		if at, err := netip.ParseAddrPort(p); err == nil {
@@ -62,6 +72,22 @@ func (b *Backend) connection(st *catalog.State, a access, v catalog.Volume, unit
 	return nil, api.Errorf(api.ErrConflict, "repeat the command in a few seconds", "no portal offers %s now", v.Name)
 }
 
+// initiatorsOf returns those initiators of a host that an allowlist admits. The name may also be that of an initiator.
+func initiatorsOf(st *catalog.State, name string, allowed []string) ([]string, error) {
+	own := slices.Clone(st.Hosts[name].IQNs)
+	if tune.IsInitiator(name) {
+		own = []string{name}
+	}
+
+	own = slices.DeleteFunc(own, func(iqn string) bool { return len(allowed) > 0 && !slices.Contains(allowed, iqn) })
+	if len(own) == 0 {
+		return nil, api.Errorf(api.ErrNotFound.In("host"), "pmsapp lun list shows who may use it",
+			"the export admits no host or initiator %.223q", name)
+	}
+
+	return own, nil
+}
+
 func exportAccess(e catalog.Export) access {
 	return access{paths: PathsOf(e.Paths), lun: hostscript.LUN{Initiators: e.Initiators, CHAPUser: e.CHAPUser,
 		LongSecret: len(e.CHAPSecret) > hostscript.MaxWindowsSecret}}
@@ -77,10 +103,6 @@ func hostAccess(h catalog.Host) access {
 // mapped to must have the same settings. The parameter common is the target of mapped volumes.
 func volumeAccess(st *catalog.State, v catalog.Volume, host, common string) (access, error) {
 	if e, ok := st.Exports[v.ID]; ok {
-		if host != "" {
-			return access{}, api.Errorf(api.ErrInvalid.In("host"), "leave out --host",
-				"%s is exported by itself, so all its hosts get the same script", v.Name)
-		}
 		a := exportAccess(e)
 		a.lun.Target, a.lun.Number, a.lun.ReadOnly = targets.TargetName(v.Name), e.LUN, e.ReadOnly
 		a.lun.SeveralWriters = !e.ReadOnly && len(e.Initiators) != 1
@@ -118,7 +140,7 @@ func volumeAccess(st *catalog.State, v catalog.Volume, host, common string) (acc
 }
 
 func snapshotAccess(st *catalog.State, v catalog.Volume, x catalog.Snapshot, host string) (access, error) {
-	if x.Export == nil || host != "" && host != x.Export.Host {
+	if x.Export == nil || host != "" && x.Export.Host != "" && host != x.Export.Host {
 		options := ""
 		if host != "" {
 			options = "--host " + host

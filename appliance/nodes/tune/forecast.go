@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/appliance/nodes/timeouts/hosttimers"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
@@ -32,6 +33,8 @@ type Site struct {
 	Virtual  bool // there is a virtual address, which moves to the next leader
 	// How many volumes the next leader has to take over.
 	Volumes int
+	// Tuned is the result of TunedForAny. The forecast is for the slowest of these hosts.
+	Tuned []hosttimers.Timers
 }
 
 // Phase is one part of an I/O pause, with its worst case.
@@ -55,6 +58,9 @@ const (
 	workVolume = 300 * time.Microsecond
 )
 
+// hostTimeouts is Phase.By of the phase in which the host notices the failure.
+const hostTimeouts = "hosts.noop_interval, hosts.noop_timeout, hosts.recovery_timeout"
+
 // Forecast returns the longest I/O pause for hosts of a profile. DESIGN.md gives the reason for the length of each
 // phase.
 func Forecast(f Failure, site Site, p Profile) IOPause {
@@ -75,8 +81,9 @@ func Forecast(f Failure, site Site, p Profile) IOPause {
 		for _, x := range phases {
 			ready += x.Time
 		}
-		if p.Silence > ready {
-			phases = append(phases, Phase{"the host finds out by itself that the path is dead", p.Silence - ready, ""})
+		if silence := p.longestSilence(site.Tuned); silence > ready {
+			phases = append(phases, Phase{"the host finds out by itself that the path is dead", silence - ready,
+				hostTimeouts})
 		}
 	}
 	return IOPause{Phases: append(phases, Phase{"the host comes back", p.Reconnect, ""})}
@@ -122,6 +129,9 @@ func Judge(s IOPause, p Profile) Verdict {
 			}
 		}
 		v.Change = "in the files of all nodes: [timeouts] " + most.By + ", and restart them one after the other"
+		if most.By == hostTimeouts {
+			v.Change = "shorten " + most.By + " with pmsapp tune set, and run the hosts' scripts again"
+		}
 	}
 	return v
 }

@@ -1,6 +1,7 @@
 package tune
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -16,8 +17,9 @@ type Profile struct {
 	Timeouts config.Timeouts
 	// Reconnect is the longest time that such a host needs to log in again, once it has noticed the loss of its
 	// connection and a node is answering. Silence is the longest time that it needs to fail a path that does not answer
-	// its outstanding commands.
+	// its outstanding commands, unless its timers are tuned.
 	Reconnect, Silence time.Duration
+	Initiator          hosttimers.Initiator
 	// Paths says that such a host has a path to each node's own portal, and does not use the virtual address.
 	Paths  bool
 	Timers []Timer
@@ -25,6 +27,19 @@ type Profile struct {
 
 // Sets reports whether the profile sets a timeout. A value of 0 means unset, unless 0 is valid for that timeout.
 func (p Profile) Sets(t config.Timeout) bool { return t.Allows(Value(p.Timeouts, t)) }
+
+// longestSilence returns Silence for the slowest of some hosts, whose tuned timers are given.
+func (p Profile) longestSilence(hosts []hosttimers.Timers) (longest time.Duration) {
+	for _, tuned := range hosts {
+		if tuned.NoopInterval+tuned.NoopTimeout+tuned.Recovery == 0 {
+			longest = max(longest, p.Silence)
+		} else {
+			longest = max(longest, p.Initiator.Silence(tuned))
+		}
+	}
+
+	return cmp.Or(longest, p.Silence)
+}
 
 // Timer is one of the host's own timers. It says what happens when I/O pauses for that long.
 type Timer struct {
@@ -85,6 +100,7 @@ func ProfileNamed(name string) (Profile, bool) {
 // set the timer of Linux guests' disks to 180 s.
 func esxi() Profile {
 	return Profile{Name: "esxi", About: "VMware ESXi, by iSCSI and NFS",
+		Initiator: hosttimers.ESXi,
 		Timeouts: config.Timeouts{Hold: 30 * s, Peers: peerTimeouts(), Hosts: config.HostTimeouts{
 			Login: 5 * s, Logout: 15 * s, NoopInterval: hosttimers.ESXiNoopInterval,
 			NoopTimeout: hosttimers.ESXiNoopTimeout, Recovery: hosttimers.ESXiRecovery}},
@@ -105,7 +121,8 @@ func esxi() Profile {
 // after 5 s of silence, and 5 s for its answer. The initiator reconnects at once after a connection has ended. If its
 // login is refused, it tries again after 3 s (ISCSI_CONN_ERR_REOPEN_DELAY in its usr/initiator.c).
 func openISCSI() config.HostTimeouts {
-	return config.HostTimeouts{Login: 15 * s, Logout: 15 * s, NoopInterval: 5 * s, NoopTimeout: 5 * s, Recovery: 10 * s}
+	return config.HostTimeouts{Login: hosttimers.LinuxLogin, Logout: 15 * s, NoopInterval: hosttimers.LinuxNoop,
+		NoopTimeout: hosttimers.LinuxNoop, Recovery: 10 * s}
 }
 
 // replacementTimer is how long open-iscsi holds I/O after a session has ended.
@@ -133,6 +150,7 @@ const linuxHold = 25 * s
 // would count as a failed attempt (target/DESIGN.md).
 func proxmox() Profile {
 	return Profile{Name: "proxmox", About: "Proxmox VE, by iSCSI and NFS",
+		Initiator: hosttimers.ManagedOpenISCSI,
 		Timeouts:  config.Timeouts{Hold: linuxHold, Peers: peerTimeouts(), Hosts: openISCSI()},
 		Reconnect: 3 * s, Silence: 10 * s,
 		Timers: []Timer{replacementTimer(), commandAge(), windowsDisk()}}
@@ -144,6 +162,7 @@ func proxmox() Profile {
 // checks of 5 s. The HA timeout matters only if the heartbeat SR is on this cluster.
 func xcpng() Profile {
 	return Profile{Name: "xcp-ng", About: "XCP-ng and XenServer, by iSCSI and NFS",
+		Initiator: hosttimers.ManagedOpenISCSI,
 		Timeouts:  config.Timeouts{Hold: linuxHold, Peers: peerTimeouts(), Hosts: openISCSI()},
 		Reconnect: 3 * s, Silence: 10 * s,
 		Timers: []Timer{replacementTimer(), commandAge(), {Name: "the soft NFS mount (100 s in newer releases)",
@@ -167,9 +186,10 @@ func hyperV() Profile {
 	const class = `at the host: HKLM\SYSTEM\CurrentControlSet\Control\Class\{4D36E97B-E325-11CE-BFC1-08002BE10318}\` +
 		`NNNN\Parameters, `
 	return Profile{Name: "hyper-v", About: "Windows and Hyper-V, by iSCSI",
+		Initiator: hosttimers.Windows,
 		Timeouts: config.Timeouts{Hold: 45 * s, Peers: peerTimeouts(), Hosts: config.HostTimeouts{
 			Login: 15 * s, Logout: 15 * s, NoopInterval: 10 * s, NoopTimeout: 10 * s, Recovery: 15 * s}},
-		Reconnect: 5 * s, Silence: 15 * s,
+		Reconnect: 5 * s, Silence: hosttimers.WindowsLinkDown,
 		Timers: []Timer{{Name: "MaxRequestHoldTime", After: 60 * s,
 			Then: "the disk is removed, and guests on it stop", Where: class + "MaxRequestHoldTime"},
 			{Name: "the host's disk", After: 60 * s,
@@ -187,6 +207,7 @@ func linuxMultipath() Profile {
 	h := openISCSI()
 	h.Login = 5 * s
 	return Profile{Name: "linux-multipath", About: "Linux with dm-multipath, a path to each node",
+		Initiator: hosttimers.OpenISCSI,
 		Timeouts:  config.Timeouts{Hold: linuxHold, Peers: peerTimeouts(), Hosts: h},
 		Reconnect: 5 * s, // polling_interval
 		Silence:   10 * s, Paths: true,
@@ -207,6 +228,7 @@ func linuxMultipath() Profile {
 // still work.
 func lan() Profile {
 	return Profile{Name: "lan", About: "any hosts, on a quiet network of their own: quick",
+		Initiator: hosttimers.OpenISCSI,
 		Timeouts: config.Timeouts{Hold: linuxHold, Hosts: config.HostTimeouts{Login: 5 * s, Logout: 5 * s,
 			NoopInterval: 5 * s, NoopTimeout: 5 * s, Recovery: 5 * s},
 			Peers: config.PeerTimeouts{Login: s, Logout: 2 * s, NoopInterval: s / 2, NoopTimeout: s,

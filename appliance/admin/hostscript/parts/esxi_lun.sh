@@ -28,6 +28,13 @@ add_portal() {
   for timer in "NoopOutInterval=$NOOP_INTERVAL" "NoopOutTimeout=$NOOP_TIMEOUT" "RecoveryTimeout=$RECOVERY_TIMEOUT"; do
     set_portal param set --key="${timer%=*}" --value="${timer#*=}" || warn "$timer could not be set for $PATH_PORTAL"
   done
+  if [ -n "$LOGIN_TIMEOUT" ] && ! set_portal param set --key=LoginTimeout --value="$LOGIN_TIMEOUT" >/dev/null 2>&1; then
+    if esxcli iscsi adapter param set --adapter="$adapter" --key=LoginTimeout --value="$LOGIN_TIMEOUT"; then
+      warn "LoginTimeout is now $LOGIN_TIMEOUT s for all targets of $adapter, because $PATH_PORTAL cannot have its own"
+    else
+      warn "LoginTimeout=$LOGIN_TIMEOUT could not be set"
+    fi
+  fi
 }
 
 main() {

@@ -27,9 +27,10 @@ function Assert-SafeToConnect {
     }
 }
 
-# Set-Timer raises a value in the registry, and never lowers it.
-function Set-Timer([string]$Key, [string]$Value, [long]$Seconds) {
-    if ([long](Get-ItemProperty -Path $Key).$Value -lt $Seconds) {
+# Set-Timer raises a value in the registry. It lowers only one that an admin has tuned.
+function Set-Timer([string]$Key, [string]$Value, [long]$Seconds, [switch]$IsTuned) {
+    $present = [long](Get-ItemProperty -Path $Key).$Value
+    if ($present -lt $Seconds -or ($IsTuned -and $present -ne $Seconds)) {
         Set-ItemProperty -Path $Key -Name $Value -Value $Seconds -Type DWord
         Write-Warning "$Value is now $Seconds s. It takes effect when Windows is restarted."
     }
@@ -43,7 +44,14 @@ function Set-Timers {
         $driver.DriverDesc -like '*Microsoft*iSCSI*' -or $driver.MatchingDeviceId -eq 'root\iscsiprt'
     })
     if (-not $drivers) { Write-Warning 'The initiator is not in the registry: set MaxRequestHoldTime by hand.' }
-    foreach ($key in $drivers) { Set-Timer "$($key.PSPath)\Parameters" MaxRequestHoldTime $OUTAGE_TIMEOUT }
+    foreach ($key in $drivers) {
+        $parameters = "$($key.PSPath)\Parameters"
+        Set-Timer $parameters MaxRequestHoldTime $OUTAGE_TIMEOUT
+        if ($LOGIN_TIMEOUT) { Set-Timer $parameters TCPConnectTime $LOGIN_TIMEOUT -IsTuned }
+        if ($RECOVERY_TIMEOUT -and $MULTIPATH -eq 'yes') {
+            Set-Timer $parameters LinkDownTime $RECOVERY_TIMEOUT -IsTuned
+        }
+    }
     Set-Timer "$root\Services\Disk" TimeOutValue $REQUEST_TIMEOUT
     if ($MULTIPATH -eq 'yes') { Set-Timer "$root\Services\mpio\Parameters" PDORemovePeriod $OUTAGE_TIMEOUT }
 }

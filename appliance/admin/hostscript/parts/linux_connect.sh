@@ -38,13 +38,12 @@ connect() {
   set_multipath
   for PATH_PORTAL in $PORTALS; do
     add_record
+    set_connection_timers set_record
     if [ "$MULTIPATH" = no ]; then
       set_record node.session.timeo.replacement_timeout "$REPLACEMENT_TIMEOUT"
     else
       # multipathd sets this only after a path's first scan. A scan that waits for a dead node blocks all other paths.
-      set_record node.session.timeo.replacement_timeout "$FAST_IO_FAIL"
-      set_record 'node.conn[0].timeo.noop_out_interval' "$MULTIPATH_NOOP"
-      set_record 'node.conn[0].timeo.noop_out_timeout' "$MULTIPATH_NOOP"
+      set_record node.session.timeo.replacement_timeout "$RECOVERY_TIMEOUT"
     fi
     if has_session; then
       echo "The session with $PATH_PORTAL keeps its former timers until its next login."

@@ -8,6 +8,13 @@ set_command_timeout() {
   udevadm trigger --action=add --subsystem-match=scsi --attr-match='vendor=PMSAPP*'
 }
 
+# set_connection_timers FUNCTION calls the function with the key and the value of each timer that is to be set.
+set_connection_timers() {
+  for timer in "login_timeout=$LOGIN_TIMEOUT" "noop_out_interval=$NOOP_INTERVAL" "noop_out_timeout=$NOOP_TIMEOUT"; do
+    [ -z "${timer#*=}" ] || "$1" "node.conn[0].timeo.${timer%=*}" "${timer#*=}"
+  done
+}
+
 # The file is written for hosts with one path, too, because multipathd may take their disks all the same.
 set_multipath() {
   mkdir -p /etc/multipath/conf.d
@@ -21,7 +28,7 @@ devices {
         path_checker tur
         failback immediate
         no_path_retry queue
-        fast_io_fail_tmo $FAST_IO_FAIL
+        fast_io_fail_tmo $RECOVERY_TIMEOUT
     }
 }
 END_OF_FILE

@@ -13,7 +13,7 @@ main() {
   if [ "$MULTIPATH" = yes ] && ! systemctl is-active --quiet multipathd; then
     fail "this LUN has a path to each node: install multipath-tools, and start multipathd first"
   fi
-  set_replacement_timeout
+  set_iscsi_timers
   set_command_timeout
   set_multipath
   if [ "$MULTIPATH" = yes ]; then

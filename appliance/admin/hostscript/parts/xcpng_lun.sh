@@ -78,7 +78,7 @@ main() {
   if [ "$MULTIPATH" = yes ] && [ "$(xe host-param-get uuid="$THIS_HOST" param-name=multipathing)" != true ]; then
     fail "this LUN has a path to each node: enable multipathing on all hosts of the pool first"
   fi
-  set_replacement_timeout
+  set_iscsi_timers
   set_command_timeout
   set_multipath
   wait_at_boot

@@ -83,6 +83,8 @@ case $call in
   'esxcli iscsi software set --enabled=true') add on iscsi ;;
   'esxcli iscsi adapter list') echo 'vmhba32  bnx2i  unbound' && ! has on iscsi || echo 'vmhba64  iscsi_vmk  online' ;;
   'esxcli iscsi adapter discovery statictarget add --adapter=vmhba64 '*) add static "vmhba64  $address  $name" ;;
+  'esxcli iscsi adapter target portal param set --key=LoginTimeout '*) [ ! -e login-per-adapter ] ;;
+  'esxcli iscsi adapter param set --adapter=vmhba64 --key=LoginTimeout '*) ;;
   'esxcli iscsi adapter target portal auth chap set '* | 'esxcli iscsi adapter target portal param '[gs]'et '*)
     has static "vmhba64  $address  $name" ;;
   'esxcli storage core adapter rescan --'* | 'esxcfg-nas -r') attempt ;;

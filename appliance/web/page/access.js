@@ -18,8 +18,18 @@ import { dialogButton } from './dialog.js'
 /** lower makes names comparable, because hosts write them in small letters or capitals. */
 const lower = list => list.map(s => s.toLowerCase())
 
-/** has tells whether a host may use an export: because one of its initiators may, or because everybody may. */
-export const has = (lun, host) => !lun.initiators.length || lower(host.iqns).some(i => lower(lun.initiators).includes(i))
+/**
+ * lostInExport says which protection of a host would not hold in an export with these addresses, if any. An export has
+ * only the host's initiator names, which any machine can fake.
+ * @param {import('../api_types.js').Host} host
+ * @param {string[]} [addresses]
+ */
+export function lostInExport(host, addresses = []) {
+  const own = host.addresses, keepsAddresses = !own || addresses.length > 0 && addresses.every(a => own.includes(a))
+  const lost = host.chap_user ? 'the CHAP secret' : keepsAddresses ? '' : 'the addresses'
+
+  return lost && `An export does not check ${lost} of ${host.name}. Stop exporting the volume, and then give it to its hosts by name.`
+}
 
 export const initiatorsHint = 'Names such as iqn.1998-01.com.vmware:host1, one on each line. Proxmox and Linux have theirs in /etc/iscsi/initiatorname.iscsi, which you can paste whole. ESXi shows it at the software adapter.'
 
@@ -35,25 +45,34 @@ export const chapFields = (user, when) => [
 /**
  * accessFields are the fields that say which hosts may use a volume. lun is the present export, if there is one.
  * mayNone allows the answer that no host may use it yet, which is only for new volumes. An empty list of hosts is an
- * error, because it would open the volume to everybody.
+ * error, because it would open the volume to everybody. Known hosts get the volume mapped, unless it is exported already.
  */
 export function accessFields({ lun, mayNone }) {
   const hosts = knownHosts(), now = lun?.initiators ?? []
-  const whole = hosts.filter(x => x.iqns.every(i => now.includes(i)))
-  const some = v => v.access === 'some'
+  const whole = hosts.filter(x => x.iqns.every(i => now.includes(i)) && !lostInExport(x, lun?.addresses))
+  const some = v => v.access === 'some', exports = v => v.access !== 'none' && !isMapping(v, lun)
   return [
     { name: 'access', label: 'Access', type: 'select', value: lun && !now.length ? 'all' : mayNone ? 'none' : 'some',
       options: [...mayNone ? [['none', 'No host yet']] : [], ['some', 'These hosts'], ['all', 'Every host in the network']] },
-    ...hosts.length ? [{ name: 'hosts', label: 'Known hosts', type: 'ticks', when: some, value: whole.map(x => x.name), options: hosts.map(x => [x.name, x.name]) }] : [],
-    { name: 'initiators', label: hosts.length ? 'Other initiators' : 'Initiators', type: 'lines', read: initiatorsIn, when: some, optional: hosts.length > 0,
+    ...hosts.length ? [{ name: 'hosts', label: 'Known hosts', type: 'ticks', when: some, value: whole.map(x => x.name), options: hosts.map(x => [x.name, x.name]),
+      hint: !lun && 'Each logs in with its own CHAP secret, addresses and paths. To include a further host, add it under "Hosts".',
+      check: (names, v) => lun && hosts.filter(x => names.includes(x.name)).map(x => lostInExport(x, v.addresses)).find(Boolean) || '' }] : [],
+    { name: 'initiators', label: hosts.length ? 'Other initiators' : 'Initiators', type: 'lines', read: initiatorsIn, when: v => some(v) && exports(v), optional: hosts.length > 0,
       value: now.filter(i => !whole.some(x => x.iqns.includes(i))).join('\n'),
       check: (list, v) => list.length || v.hosts?.length ? rules.initiators(list) : 'Name at least one host. To let everybody in, choose "Every host in the network".',
       hint: initiatorsHint },
-    addressField(lun?.addresses, v => v.access !== 'none'),
+    addressField(lun?.addresses, exports),
     { name: 'open', type: 'note', label: 'Every machine in the network can then read and overwrite this volume.',
       when: v => v.access === 'all' && !v.chap_user && !v.addresses.length },
-    ...chapFields(lun?.chap_user, v => v.access !== 'none')]
+    ...chapFields(lun?.chap_user, exports)]
 }
+
+/**
+ * isMapping tells whether the values of these fields map the volume to known hosts, and do not export it.
+ * @param {{hosts?: string[]}} values
+ * @param {import('../api_types.js').LUN} [lun] the present export
+ */
+export const isMapping = (values, lun) => !lun && !!values.hosts?.length
 
 /**
  * chosen returns the initiators that the values of these fields name: those of the known hosts, and those that were
@@ -77,7 +96,16 @@ const exportLine = (name, v, lun) => `pmsapp lun export ${shell(name)}${flags(v,
  * exportedAt returns a command that creates a volume and exports it. make is the command that only creates it, and can
  * take initiators. An export to everybody, or with CHAP, needs a second command.
  */
-export const exportedAt = (make, name, v) => v.access === 'none' ? make : v.access === 'some' && !v.chap_user ? make + flags(v) : `${make} && ${exportLine(name, v)}`
+export const exportedAt = (make, name, v) => v.access === 'none' ? make
+  : isMapping(v) ? make + v.hosts.map(x => ` --host ${shell(x)}`).join('')
+    : v.access === 'some' && !v.chap_user ? make + flags(v) : `${make} && ${exportLine(name, v)}`
+
+/** @type {(volume: string, values: {hosts: string[], read_only: boolean}) => object[]} */
+const mapCalls = (volume, { hosts, read_only }) => hosts.map(host => ({ path: '/v1/maps', body: { volume, host, read_only } }))
+
+/** @type {(volume: string, values: {hosts: string[], read_only: boolean}) => string} */
+const mapLines = (volume, { hosts, read_only }) =>
+  hosts.map(host => `pmsapp lun map ${shell(volume)} ${shell(host)}${read_only ? ' --read-only' : ''}`).join(' && ')
 
 /**
  * exporting is the form for the access to a volume. If the volume is exported already, the form shows the present
@@ -85,13 +113,13 @@ export const exportedAt = (make, name, v) => v.access === 'none' ? make : v.acce
  */
 export const exporting = v => ({
   key: `export-${v.id}`, button: v.lun ? 'Change access' : 'Export', danger: !!v.lun,
-  fields: [...accessFields(v), { name: 'paths', label: 'Paths', type: 'select', value: v.lun?.paths ?? 'virtual', options: [
+  fields: [...accessFields(v), { name: 'paths', label: 'Paths', type: 'select', value: v.lun?.paths ?? 'virtual', when: f => !isMapping(f, v.lun), options: [
     ['virtual', 'Virtual address, which moves with the leader (usual)'], ['nodes', 'Addresses of all nodes, for hosts with multipath'],
     ['redirect', 'Address of any node, which redirects the host']] },
   { name: 'read_only', label: 'Read-only', type: 'check', value: !!v.lun?.read_only }],
-  send: f => ({ path: '/v1/luns', body: { volume: v.name, ...exportOf(f, v.lun), paths: f.paths, change: !!v.lun,
+  send: f => isMapping(f, v.lun) ? mapCalls(v.name, f) : ({ path: '/v1/luns', body: { volume: v.name, ...exportOf(f, v.lun), paths: f.paths, change: !!v.lun,
     ...f.read_only || v.lun?.read_only ? { read_only: f.read_only } : {} } }),
-  cli: f => exportLine(v.name, f, v.lun) + (f.paths === 'virtual' ? '' : ` --paths ${f.paths}`) +
+  cli: f => isMapping(f, v.lun) ? mapLines(v.name, f) : exportLine(v.name, f, v.lun) + (f.paths === 'virtual' ? '' : ` --paths ${f.paths}`) +
     (f.read_only ? ' --read-only' : v.lun?.read_only ? ' --writable' : '') + (v.lun ? ' --change' : ''),
 })
 

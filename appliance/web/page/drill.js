@@ -22,7 +22,7 @@ export function drill(fits) {
 
 /** ready shows whether the test can be started, and how long hosts would wait. */
 function ready(plan, s, fits) {
-  if (plan.refused.length) return [h('p', {}, 'The test cannot be started now:'), h('ul', { class: 'alerts' }, plan.refused.map(r => h('li', {}, r)))]
+  if (plan.refused.length) return [h('p', {}, 'The test is optional. It would make the leader fail, and is not offered now:'), h('ul', {}, plan.refused.map(r => h('li', {}, r)))]
   return [h('p', {}, `The leader is ${plan.leader}. If it fails, the I/O of hosts pauses for up to ${span(plan.forecast_seconds)}. `,
     fits && `Hosts of the profile ${plan.profile} tolerate ${span(plan.limit_seconds)} (${plan.timer}).`),
   lostPaths({ command: 'drill' }),

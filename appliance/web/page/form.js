@@ -20,7 +20,7 @@ import { withLinks } from './manual_links.js'
  * If a node's error names a field of the request, it is shown at the field with that name, and otherwise below the
  * form. A field that has another name in the request says so by sentAs.
  *
- * - send(values) returns the change as {method, path, body}.
+ * - send(values) returns the change as {method, path, body}, or a list of changes that can all be repeated.
  * - run(values) takes the place of send if the form makes its calls itself. It returns the answer.
  * - cli(values) returns the same change as a command.
  * - more(error, values) returns what to add to an error, or a promise of it.
@@ -91,7 +91,7 @@ export function form(f) {
         said.replaceChildren(...effects.map(text => h('p', { class: 'error' }, withLinks(text))), h('p', {}, `Nothing was changed yet. Press "${button}" again to continue.`))
         return
       }
-      const answer = f.run ? await f.run(values) : await make(f, f.send(values), text => said.replaceChildren(h('p', {}, text)))
+      const answer = f.run ? await f.run(values) : await makeAll(f, f.send(values), text => said.replaceChildren(h('p', {}, text)))
       const more = (answer || f.once) && f.left?.(answer)
       if (more) {
         said.replaceChildren(h('p', {}, more))
@@ -142,6 +142,14 @@ function follow(x, newer, input) {
   if (x.type === 'select') input.selectedIndex = Math.max(0, [...input.options].findIndex(o => o.value === now))
 }
 
+/** makeAll sends the changes of a form in turn, and returns the last answer. */
+async function makeAll(f, changes, say) {
+  let answer
+  for (const one of [changes].flat()) answer = await make(f, one, say)
+
+  return answer
+}
+
 /** make sends the change of a form, and returns the answer. */
 async function make(f, { method = 'POST', path, body }, say) {
   if (f.once) return once(method, path, body, id()).catch(unanswered)
@@ -188,8 +196,9 @@ function row(x, input, id) {
 function control(x, id) {
   if (x.type === 'note') return h('span')
   if (x.type === 'ticks') {
-    return h('fieldset', { id }, h('legend', {}, x.label), x.options.map(([value, text], i) => h('div', { class: 'choice' },
+    const all = h('fieldset', { id, 'aria-describedby': x.check && `${id}-wrong` }, h('legend', {}, x.label), x.options.map(([value, text], i) => h('div', { class: 'choice' },
       h('input', { type: 'checkbox', id: `${id}-${i}`, value, checked: x.value?.includes(value) }), h('label', { for: `${id}-${i}` }, text))))
+    return x.check ? Object.assign(all, { wrong: h('span', { class: 'wrong', id: `${id}-wrong` }) }) : all
   }
   if (x.type === 'radios') {
     const all = h('fieldset', { id, role: 'radiogroup', 'aria-describedby': `${id}-wrong` }, h('legend', {}, x.label), x.options.map(([value, text, hint], i) => h('div', { class: 'choice' },

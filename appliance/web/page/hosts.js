@@ -2,16 +2,17 @@
 import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
-import { ago, count, initiatorsIn, shell } from './format.js'
+import { ago, and, count, initiatorsIn, shell } from './format.js'
 import { listing, press, table, trouble } from './parts.js'
 import { primary, withSign } from './widgets.js'
 import { asks, form, sure } from './form.js'
 import * as rules from './rules.js'
-import { chapFields, has, initiatorsHint, stillReserved } from './access.js'
+import { chapFields, initiatorsHint, lostInExport, stillReserved } from './access.js'
 import { addressField, addressFlags, addressesOf, groups, hostAddresses } from './source_addresses.js'
 import { others } from './sessions.js'
 import { hostPaths, paths } from './host_paths.js'
 import { proxmox, servesProxmox } from './proxmox.js'
+import { admits } from './volume_columns.js'
 import { isActive } from './volume_owners.js'
 import { page } from './page_layout.js'
 import { rowActions } from './menu.js'
@@ -65,16 +66,23 @@ function changeLogin(host) {
 }
 
 /** can tells whether a host can use a volume already. */
-const can = (host, v) => v.lun ? has(v.lun, host) : !!v.maps?.some(m => m.host === host.name)
+const can = (host, v) => v.lun ? admits(v.lun, host) : !!v.maps?.some(m => m.host === host.name)
 
 /**
- * uses names the volumes that a host can use: those that are mapped to it, and those that are exported to its
- * initiators.
+ * uses names the volumes that a host can use: those that are mapped to it, and those whose export admits it.
  */
 function uses(host, volumes) {
-  const all = [...host.luns.map(l => [l.volume, ` (LUN ${l.lun})`]), ...volumes.filter(v => v.lun && has(v.lun, host)).map(v => [v.name, ''])]
+  const all = [...host.luns.map(l => [l.volume, ` (LUN ${l.lun})`]), ...volumes.filter(v => v.lun && admits(v.lun, host)).map(v => [v.name, ''])]
   return all.length ? listing(all.map(([name, more]) => [h('a', { href: `#/volumes/${encodeURIComponent(name)}` }, name), more])) : 'none'
 }
+
+/**
+ * obstacle says why adding the initiators of a host to an export would not give the volume to that host, if anything.
+ * @param {import('../api_types.js').LUN} lun
+ * @param {import('../api_types.js').Host} host
+ */
+const obstacle = (lun, host) => lostInExport(host, lun.addresses) || (admits({ ...lun, initiators: [] }, host) ? ''
+  : `${lun.volume} is exported only ${lun.chap_user ? `to the CHAP user ${lun.chap_user}` : `to ${and(lun.addresses)}`}. Let ${host.name} in with "Change access…" on the page of the volume.`)
 
 /**
  * give lets a host use one more volume. If the volume is exported to initiators, those of this host are added. Any
@@ -82,10 +90,11 @@ function uses(host, volumes) {
  */
 function give(host, volumes) {
   const free = volumes.filter(v => !can(host, v)), named = name => free.find(v => v.name === name)
-  const all = v => [...v.lun.initiators, ...host.iqns]
+  const all = v => [...new Set([...v.lun.initiators, ...host.iqns])]
   sure(`Add a volume to ${host.name}`, [], {
     key: `map-${host.name}`, button: 'Add volume', danger: false, fields: [
-      { name: 'volume', label: 'Volume', type: 'select', options: free.map(v => [v.name, v.name]) },
+      { name: 'volume', label: 'Volume', type: 'select', options: free.map(v => [v.name, v.name]),
+        check: name => named(name).lun ? obstacle(named(name).lun, host) : '' },
       { name: 'shared', type: 'note', when: f => !!named(f.volume)?.lun || !!named(f.volume)?.maps?.length,
         label: 'Other hosts can use this volume, too. Share it between hosts only with a cluster file system, such as VMFS, or with LVM of one Proxmox cluster. Otherwise they corrupt its data.' },
       { name: 'again', type: 'note', when: f => !!named(f.volume)?.lun, label: 'Hosts that use this volume log in again by themselves, which takes a moment.' }],

@@ -2,10 +2,10 @@
 import { h } from './dom.js'
 import { get } from './api.js'
 import { want } from './store.js'
-import { count, shell, span } from './format.js'
+import { and, count, shell, span } from './format.js'
 import { badge, part, table, trouble } from './parts.js'
 import { may } from './roles.js'
-import { form } from './form.js'
+import { form, notice } from './form.js'
 import { receivers } from './receivers.js'
 import { heartbeat } from './heartbeat.js'
 import { clusterName } from './cluster_name.js'
@@ -15,6 +15,7 @@ import { drill } from './drill.js'
 import { rights } from './operator_rights.js'
 import { space } from './space_settings.js'
 import { account, tokens, users } from './users.js'
+import { manualLink } from './manual_links.js'
 import { page } from './page_layout.js'
 import { dialogButton } from './dialog.js'
 
@@ -40,10 +41,31 @@ function forecast() {
   return part('If the leader fails', want(`/v1/tunables/forecast${presumed() && `?profile=${presumed()}`}`), standstills)
 }
 
-const standstills = f => [h('p', {}, 'The longest I/O pause that hosts can see, and which of their own timeouts would expire first:'),
-  table('Failures of the leader', ['Failure', 'I/O pause', 'First timeout on the host', 'Remedy'], f.failures.map(x => ({ key: x.kind, cells: [
-    failures[x.kind] ?? x.kind, x.seconds < 0 ? badge('bad', 'until the node is back') : `up to ${span(x.seconds)}`, x.first || 'nothing', x.change ?? ''] }))),
+/**
+ * standstills says what guests notice of each failure. It names a timeout of the hosts only if that would expire.
+ * @param {import('../api_types.js').Forecast} f
+ */
+function standstills(f) {
+  const hosts = profiles.find(([name]) => name === f.profile)?.[1] ?? f.profile
+  const longest = Math.max(...f.failures.map(x => x.seconds))
+  const outcome = x => !x.change ? badge('good', 'keep running')
+    : [badge('bad', 'can get errors'), ` This timeout expires: ${x.first}. Remedy: ${x.change}.`]
+
+  return [f.failures.every(x => !x.change)
+    ? h('p', { class: 'note good' }, `Guests keep running if the leader fails. Their I/O pauses for at most ${span(longest)}, and your hosts wait longer than that.`) : '',
+  table('Failures of the leader', ['Failure', 'I/O pause', 'Guests'], f.failures.map(x => ({ key: x.kind, cells: [
+    failures[x.kind] ?? x.kind, x.seconds < 0 ? 'until the node is back' : `up to ${span(x.seconds)}`, outcome(x)] }))),
+  h('p', { class: 'hint' }, `This forecast is for these hosts: ${hosts}.`),
   (f.warnings ?? []).map(w => h('p', { class: 'error' }, w))]
+}
+
+/** @param {import('../api_types.js').Tunables} changed */
+function mentionScripts({ rerun_script: hosts }) {
+  if (!hosts) return
+
+  notice('The hosts need the new timeouts, too', [`These hosts keep their former timers until they run their set-up script again, and log in again: ${and(hosts)}.`,
+    'Press "Set up a host…" on the page of a volume.'])
+}
 
 /**
  * profile is the form that sets all timeouts for a kind of host. Beside it, the page shows how long such hosts would
@@ -58,7 +80,7 @@ function profile(now) {
   const e = h('div', {}, form({
     key: 'profile', button: 'Apply',
     fields: [{ name: 'profile', label: 'Hosts', type: 'select', value: now, options: profiles }],
-    send: f => ({ path: '/v1/tunables', body: f }), cli: f => `pmsapp tune profile ${f.profile}`,
+    send: f => ({ path: '/v1/tunables', body: f }), cli: f => `pmsapp tune profile ${f.profile}`, done: mentionScripts,
   }), beside)
   e.addEventListener('input', ev => look(ev.target.value))
   look(e.querySelector('select').value)
@@ -73,13 +95,14 @@ function summary(t) {
 
 function timeouts() {
   return part('Timeouts', want('/v1/tunables'), t => [
+    h('p', {}, 'The defaults suit most sites. ', manualLink('TIMEOUTS', 'When to change a timeout', {})),
     (t.contradictions ?? []).map(c => h('p', { class: 'error' }, c)),
     h('details', { 'data-key': 'timeouts' }, h('summary', {}, summary(t)), table('Timeouts', ['Timeout', 'Value', 'Set by', 'Range'], t.timeouts.map(x => ({ key: x.name + (x.host ?? ''), cells: [
       x.host ? `${x.name} for ${x.host}` : x.name, x.value,
       { cluster: `cluster${x.by ? `: ${x.by}` : ''}`, file: "the leader's configuration file", default: 'default' }[x.from] ?? x.from, x.range] })))),
     dialogButton('Apply a profile for your hosts', () => profile(t.profile || presumed()), { call: 'POST /v1/tunables' }),
     dialogButton('Change one timeout', () => form({
-      key: 'timeout', button: 'Save',
+      key: 'timeout', button: 'Save', done: mentionScripts,
       fields: [{ name: 'name', label: 'Timeout', type: 'select', options: t.timeouts.filter(x => !x.host).map(x => [x.name, `${x.name}: ${x.value}`]) },
         { name: 'value', sentAs: 'set', label: 'Value', hint: 'A number with a unit: 500ms, 10s, 2m. Type "reset" to use the value of the configuration files again.' }],
       send: f => ({ path: '/v1/tunables', body: f.value === 'reset' ? { reset: [f.name] } : { set: { [f.name]: f.value } } }),

@@ -202,6 +202,20 @@ export function keyFigures(all, status) {
 export const knownHosts = () => [want('/v1/hosts') ?? []].flat().filter(x => x.iqns)
 
 /**
+ * admits tells whether a host can certainly use an export: its initiator, its CHAP user and its addresses are allowed,
+ * or it is logged in.
+ * @param {import('../api_types.js').LUN} lun
+ * @param {import('../api_types.js').Host} host
+ */
+export function admits(lun, host) {
+  const { initiators, addresses } = lun
+  const isListed = !initiators.length || host.iqns.some(i => initiators.includes(i))
+  const hasAddress = !addresses || !!host.addresses?.every(a => addresses.includes(a))
+
+  return isListed && hasAddress && (!lun.chap_user || lun.chap_user === host.chap_user) || host.sessions.some(s => s.target === lun.target)
+}
+
+/**
  * allowed says in a few words who may use a volume. Known hosts have their names. Of other initiators only the last
  * part is shown, which tells them apart.
  * @param {Volume} v
@@ -210,7 +224,7 @@ export function allowed(v) {
   if (v.maps?.length) return and(v.maps.map(m => m.host))
   if (!v.lun) return 'no host'
 
-  const hosts = knownHosts()
+  const { lun } = v, hosts = knownHosts().filter(x => admits(lun, x))
   const names = v.lun.initiators.map(i => hosts.find(x => x.iqns.some(own => own.toLowerCase() === i.toLowerCase()))?.name ?? i.split(':').at(-1))
   const all = [...new Set(names)]
 

@@ -181,8 +181,8 @@ func (e *env) tunables(t api.Tunables) error {
 			fmt.Fprintf(w, "Warning: %s\n", c)
 		}
 		if len(t.RerunScript) > 0 {
-			fmt.Fprintf(w, "\nThese hosts keep their former timers until they run their script again, and log in again: "+
-				"%s\nTo print a script: pmsapp host script VOLUME --for KIND --host HOST\n",
+			fmt.Fprintf(w, "\nThese hosts keep their former timers until they run their script again, and log in "+
+				"again: %s\nTo print a script: pmsapp host script VOLUME --for KIND --host HOST\n",
 				strings.Join(t.RerunScript, ", "))
 		}
 	})

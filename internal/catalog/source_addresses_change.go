@@ -82,8 +82,8 @@ func (b ChangeSources) change(s *State) error {
 	return all[0]()
 }
 
-// AccessLoss says that some addresses or initiators lose their access to a volume. It refers to the volume's own export,
-// unless Host or Snapshot is set.
+// AccessLoss says that some addresses or initiators lose their access to a volume. It refers to the volume's own
+// export, unless Host or Snapshot is set.
 type AccessLoss struct {
 	Volume     ids.Volume
 	Host       string     // the host to which the volume is mapped

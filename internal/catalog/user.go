@@ -66,7 +66,7 @@ type APIToken struct {
 }
 
 type (
-	// PutUser adds a user. With Change, it gives an existing user a new password instead, which ends the user's sessions.
+	// PutUser adds a user. With Change, it gives a user a new password instead, which ends the user's sessions.
 	PutUser struct {
 		User   User `json:"User"`
 		Change bool `json:"Change"`

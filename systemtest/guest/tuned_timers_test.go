@@ -34,7 +34,10 @@ func TestGuestGivesUpASilentPathAfterTheTunedTimeouts(t *testing.T) {
 		"ln -s /bin/true /usr/local/bin/systemctl")
 	iqn := strings.TrimSpace(m.run(time.Minute, "cut -d = -f 2 /etc/iscsi/initiatorname.iscsi"))
 
-	for _, v := range []struct{ name, paths, timers string }{{"multi", "nodes", "4 6 8"}, {"one", "redirect", "4 6 -1"}} {
+	for _, v := range []struct{ name, paths, timers string }{
+		{"multi", "nodes", "4 6 8"},
+		{"one", "redirect", "4 6 -1"},
+	} {
 		_, err := program.CreateVolume(t.Context(), c.Cluster, api.NewVolume{Name: v.name, Size: 16 << 20, Replicas: 2,
 			Export: &api.NewExport{Initiators: []string{iqn}, Paths: v.paths}})
 		testsite.Must(t, err)

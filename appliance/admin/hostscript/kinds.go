@@ -79,7 +79,8 @@ func (k kind) script(s Storage) api.HostScript {
 		out.Usage += " It asks for the CHAP secret."
 	}
 	out.Lines = k.language.write(first, variables(s, k.initiator),
-		fmt.Sprintf("Sets up %s for %s of pmsApp.", k.title, s.label()), "Run it "+k.where+". It is safe to run it again.")
+		fmt.Sprintf("Sets up %s for %s of pmsApp.", k.title, s.label()),
+		"Run it "+k.where+". It is safe to run it again.")
 	return out
 }
 

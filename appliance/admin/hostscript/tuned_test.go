@@ -94,8 +94,8 @@ func TestValueThatAHostCannotTakeIsNamed(t *testing.T) {
 		tuned         hosttimers.Timers
 		warning, line string
 	}{
-		{"esxi", hosttimers.Timers{NoopTimeout: 5 * time.Second}, "is 5 s, and this host takes whole seconds from 10 to 30",
-			"NOOP_TIMEOUT='10'"},
+		{"esxi", hosttimers.Timers{NoopTimeout: 5 * time.Second}, 
+			"is 5 s, and this host takes whole seconds from 10 to 30", "NOOP_TIMEOUT='10'"},
 		{"esxi", hosttimers.Timers{NoopTimeout: time.Minute}, "the script sets 30 s", "NOOP_TIMEOUT='30'"},
 		{"linux", hosttimers.Timers{NoopInterval: 1500 * time.Millisecond}, "is 1.5 s", "NOOP_INTERVAL='2'"},
 		{"linux", hosttimers.Timers{Recovery: 9 * time.Second}, "with one path", "REPLACEMENT_TIMEOUT='-1'"},
@@ -106,7 +106,8 @@ func TestValueThatAHostCannotTakeIsNamed(t *testing.T) {
 		s.Tuned = c.tuned
 
 		got := scriptFor(t, c.kind, s)
-		if len(got.Warnings) != 1 || !strings.Contains(got.Warnings[0], c.warning) || !slices.Contains(got.Lines, c.line) {
+		if len(got.Warnings) != 1 || !strings.Contains(got.Warnings[0], c.warning) ||
+			!slices.Contains(got.Lines, c.line) {
 			t.Errorf("%s, %+v: got the warnings %q, want %q and the line %s", c.kind, c.tuned, got.Warnings, c.warning,
 				c.line)
 		}

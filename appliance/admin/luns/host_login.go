@@ -11,8 +11,8 @@ import (
 	"github.com/pmsapp/pmsapp/internal/input"
 )
 
-// SetHostLogin changes the initiator names, the CHAP credentials or the source addresses of a host: all that the request
-// names, or nothing. The host keeps its LUNs.
+// SetHostLogin changes the initiator names, the CHAP credentials or the source addresses of a host: all that the
+// request names, or nothing. The host keeps its LUNs.
 func (b *Backend) SetHostLogin(ctx context.Context, request, host string, w api.HostLogin) (api.Host, error) {
 	again, err := b.Requests.Applied(ctx, request)
 	if err != nil {

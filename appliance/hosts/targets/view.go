@@ -137,8 +137,8 @@ func sameSecret(a, b iscsi.Credentials) bool {
 	return a.Name == b.Name && string(a.Secret) == string(b.Secret)
 }
 
-// canBecome reports whether a view can take the configuration o without ending its sessions. Only the LUN of an exported
-// volume has to stay the same.
+// canBecome reports whether a view can take the configuration o without ending its sessions. Only the LUN of an
+// exported volume has to stay the same.
 func (t *viewConfig) canBecome(o *viewConfig) bool {
 	return !t.isExport() || slices.Equal(t.luns, o.luns)
 }

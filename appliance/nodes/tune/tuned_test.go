@@ -77,8 +77,8 @@ func TestTunedIsWhatAnAdminHasChosen(t *testing.T) {
 			setting(set("", interval, 5*s))}, hosttimers.Timers{NoopInterval: 5 * s}},
 		"what is left of a profile": {changes{profileFor("h", "proxmox"), setting(set("h", logout, s),
 			set("h", login, 9*s))}, hosttimers.Timers{Login: 9 * s}},
-		"a profile without its logout": {changes{profileFor("h", "lan"), {Reset: []catalog.Tunable{set("h", logout, 0)}}},
-			hosttimers.Timers{}},
+		"a profile without its logout": {changes{profileFor("h", "lan"),
+			{Reset: []catalog.Tunable{set("h", logout, 0)}}}, hosttimers.Timers{}},
 	} {
 		if got := Tuned(config.Default().Timeouts, after(c.changes...), "iqn.a"); got != c.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, c.want)

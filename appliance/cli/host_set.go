@@ -17,7 +17,6 @@ type hostSetCmd struct {
 	NoCHAP   bool `name:"no-chap" help:"Let it log in without CHAP."`
 	NoMutual bool `name:"no-mutual" help:"Switch only mutual CHAP off."`
 	addressFlag
-	Yes bool `help:"Do not ask, though the host is connected from other addresses."`
 }
 
 func (hostSetCmd) examples() []example {
@@ -71,7 +70,7 @@ func (cmd hostSetCmd) Run(e *env) error {
 				return err
 			}
 		} else if cmd.Address != nil {
-			h, err := cmd.setAddresses(e, c)
+			h, err := c.SetHostAddresses(e.ctx, cmd.Host, cmd.Address)
 			if err == nil && (!e.JSON || cmd.Beside == "" && cmd.Paths == "") {
 				err = e.done("%s may log in%s.", h.Name, cmp.Or(fromText(h.Addresses), " from any address"))
 			}
@@ -93,15 +92,6 @@ func (cmd hostSetCmd) Run(e *env) error {
 		}
 		return e.printLeaderAffinity(c.PlaceHost(e.ctx, cmd.Host, cmd.Beside))
 	})
-}
-
-func (cmd hostSetCmd) setAddresses(e *env, c *api.Client) (api.Host, error) {
-	if err := e.confirmDisruptive(cmd.Yes, "Change its addresses?", func() (string, error) {
-		return sessionsOutside(e, c, cmd.Address, func(s api.Session) bool { return s.Host == cmd.Host })
-	}); err != nil {
-		return api.Host{}, err
-	}
-	return c.SetHostAddresses(e.ctx, cmd.Host, cmd.Address)
 }
 
 // loginSet prints how a host logs in from now on.

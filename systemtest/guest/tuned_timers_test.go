@@ -36,7 +36,7 @@ func TestGuestGivesUpASilentPathAfterTheTunedTimeouts(t *testing.T) {
 
 	for _, v := range []struct{ name, paths, timers string }{
 		{"multi", "nodes", "4 6 8"},
-		{"one", "redirect", "4 6 -1"},
+		{"one", "redirect", "4 6 off"},
 	} {
 		_, err := program.CreateVolume(t.Context(), c.Cluster, api.NewVolume{Name: v.name, Size: 16 << 20, Replicas: 2,
 			Export: &api.NewExport{Initiators: []string{iqn}, Paths: v.paths}})

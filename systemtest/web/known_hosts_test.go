@@ -55,7 +55,7 @@ func TestKnownHostKeepsItsCHAPAndAddresses(t *testing.T) {
 	b.sees("spare (LUN 2)")
 	b.until("a row without the volume that refuses the host's address",
 		`!document.querySelector('[data-key=hosts] a[href="#/volumes/far"]')`)
-	b.chooses("esx1", "Add a volume…")
+	b.press("Add a volume…")
 	b.press("Add volume")
 	b.sees("An export does not check the CHAP secret of esx1")
 	b.look("no access")

@@ -94,7 +94,7 @@ func TestValueThatAHostCannotTakeIsNamed(t *testing.T) {
 		tuned         hosttimers.Timers
 		warning, line string
 	}{
-		{"esxi", hosttimers.Timers{NoopTimeout: 5 * time.Second}, 
+		{"esxi", hosttimers.Timers{NoopTimeout: 5 * time.Second},
 			"is 5 s, and this host takes whole seconds from 10 to 30", "NOOP_TIMEOUT='10'"},
 		{"esxi", hosttimers.Timers{NoopTimeout: time.Minute}, "the script sets 30 s", "NOOP_TIMEOUT='30'"},
 		{"linux", hosttimers.Timers{NoopInterval: 1500 * time.Millisecond}, "is 1.5 s", "NOOP_INTERVAL='2'"},

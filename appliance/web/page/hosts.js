@@ -36,7 +36,8 @@ export function hosts() {
 const hostTable = (list, volumes, s) => h('section', { 'data-key': 'hosts' },
   table('Hosts', ['Name', 'Initiators', 'Addresses', 'Volumes', 'Connected', ''], list.map(x => ({ key: x.name, cells: [x.name, x.iqns.join(', '), x.addresses?.join(', ') ?? 'any', uses(x, volumes),
     x.sessions.length ? `${count(x.sessions.length, 'session')}, newest ${ago(x.sessions.map(y => y.since).sort().at(-1))}` : 'no',
-    rowActions(x.name, volumes.some(v => !can(x, v)) && press('Add a volume…', () => give(x, volumes)), press('Initiators and CHAP…', () => changeLogin(x)), press('Addresses…', () => hostAddresses(x)), hostPaths(x),
+    rowActions(x.name, volumes.some(v => !can(x, v)) && press('Add a volume…', () => give(x, volumes)), press('Addresses…', () => hostAddresses(x)),
+      press('Initiators and CHAP…', () => changeLogin(x)), hostPaths(x),
       !x.luns.length && remove(x, volumes))] })),
   servesProxmox(s) ? 'Proxmox is connected. Its hosts need no entry here.' : 'Add a host to give it volumes by its name. Proxmox and Kubernetes need no entry here.'))
 

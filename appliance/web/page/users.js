@@ -39,7 +39,7 @@ const ownPassword = user => sure('Change your password', 'You are logged out eve
 export function users() {
   return part('Users', want('/v1/users'), list => [
     table('Users', ['Name', 'Role', 'Second factor', ''], list.map(u => ({ key: u.name, cells: [u.name, u.prefix ? `${u.role} of ${u.prefix}…` : u.role, factorOf(u),
-      rowActions(u.name, press('Change role…', () => changeRole(u)), press('Change password…', () => password(u)), logOutUser(u), press('Remove…', () => removeUser(u), true))] })),
+      rowActions(u.name, press('Change password…', () => password(u)), press('Change role…', () => changeRole(u)), logOutUser(u), press('Remove…', () => removeUser(u), true))] })),
     'There are no users. Only the admin token can log in.'),
     requirement(list),
     dialogButton('Add a user', () => newUser('operator'))])

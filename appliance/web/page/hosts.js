@@ -2,16 +2,17 @@
 import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
-import { ago, count, initiatorsIn, shell } from './format.js'
+import { ago, and, count, initiatorsIn, shell } from './format.js'
 import { listing, press, table, trouble } from './parts.js'
 import { primary, withSign } from './widgets.js'
 import { asks, form, sure } from './form.js'
 import * as rules from './rules.js'
-import { chapFields, has, stillReserved } from './access.js'
+import { chapFields, initiatorsHint, lostInExport, stillReserved } from './access.js'
 import { addressField, addressFlags, addressesOf, groups, hostAddresses } from './source_addresses.js'
 import { others } from './sessions.js'
 import { hostPaths, paths } from './host_paths.js'
 import { proxmox, servesProxmox } from './proxmox.js'
+import { admits } from './volume_columns.js'
 import { isActive } from './volume_owners.js'
 import { page } from './page_layout.js'
 import { rowActions } from './menu.js'
@@ -35,30 +36,54 @@ export function hosts() {
 const hostTable = (list, volumes, s) => h('section', { 'data-key': 'hosts' },
   table('Hosts', ['Name', 'Initiators', 'Addresses', 'Volumes', 'Connected', ''], list.map(x => ({ key: x.name, cells: [x.name, x.iqns.join(', '), x.addresses?.join(', ') ?? 'any', uses(x, volumes),
     x.sessions.length ? `${count(x.sessions.length, 'session')}, newest ${ago(x.sessions.map(y => y.since).sort().at(-1))}` : 'no',
-    rowActions(x.name, volumes.some(v => !can(x, v)) && press('Add a volume…', () => give(x, volumes)), press('Addresses…', () => hostAddresses(x)), hostPaths(x),
+    rowActions(x.name, volumes.some(v => !can(x, v)) && press('Add a volume…', () => give(x, volumes)), press('Addresses…', () => hostAddresses(x)),
+      press('Initiators and CHAP…', () => changeLogin(x)), hostPaths(x),
       !x.luns.length && remove(x, volumes))] })),
   servesProxmox(s) ? 'Proxmox is connected. Its hosts need no entry here.' : 'Add a host to give it volumes by its name. Proxmox and Kubernetes need no entry here.'))
 
+/** @param {string[]} now the present names */
+const initiatorsField = now => ({ name: 'iqns', label: 'Initiators', type: 'lines', read: initiatorsIn, value: now.join('\n'),
+  check: l => rules.needed(l) || rules.initiators(l), hint: initiatorsHint })
+
 const adding = {
   key: 'add-host', button: 'Add host',
-  fields: [{ name: 'name', label: 'Name', hint: 'Such as esx1' }, { name: 'iqns', label: 'Initiators', type: 'lines', read: initiatorsIn, check: l => rules.needed(l) || rules.initiators(l),
-    hint: 'Names such as iqn.1998-01.com.vmware:host1, one on each line. Proxmox and Linux have theirs in /etc/iscsi/initiatorname.iscsi, which you can paste whole. ESXi shows it at the software adapter.' },
-  addressField(), ...chapFields('', () => true)],
+  fields: [{ name: 'name', label: 'Name', hint: 'Such as esx1' }, initiatorsField([]), addressField(), ...chapFields('', () => true)],
   send: f => ({ path: '/v1/hosts', body: { name: f.name, iqns: f.iqns, ...addressesOf(f.addresses), ...f.chap_user ? { chap_user: f.chap_user, chap_secret: f.chap_secret } : {} } }),
   cli: f => `pmsapp host add ${shell(f.name || 'NAME')}${f.iqns.map(i => ` --iqn ${shell(i)}`).join('')}${addressFlags(f.addresses)}${f.chap_user ? ` --chap-user ${shell(f.chap_user)}` : ''}`,
 }
 
+/** @param {import('../api_types.js').Host} host */
+function changeLogin(host) {
+  const isOff = f => !!host.chap_user && !f.chap_user
+
+  sure(`Initiators and CHAP of ${host.name}`, ['The host keeps its volumes. An initiator that you leave out loses them at once, and another CHAP user ends all sessions.',
+    'A new secret ends no session. Give it to the host at once, which needs it at its next login and after a failover.'], {
+    key: `host-login-${host.name}`, button: 'Change host', fields: [initiatorsField(host.iqns), ...chapFields(host.chap_user, () => true)],
+    send: f => ({ path: path('hosts', host.name, 'login'),
+      body: { iqns: f.iqns, ...f.chap_secret ? { chap_user: f.chap_user, chap_secret: f.chap_secret } : {}, ...isOff(f) ? { no_chap: true } : {} } }),
+    cli: f => `pmsapp host set ${shell(host.name)}${f.iqns.map(i => ` --iqn ${shell(i)}`).join('')}` +
+      (f.chap_secret ? ` --chap-user ${shell(f.chap_user)}` : isOff(f) ? ' --no-chap' : ''),
+  })
+}
+
 /** can tells whether a host can use a volume already. */
-const can = (host, v) => v.lun ? has(v.lun, host) : !!v.maps?.some(m => m.host === host.name)
+const can = (host, v) => v.lun ? admits(v.lun, host) : !!v.maps?.some(m => m.host === host.name)
 
 /**
- * uses names the volumes that a host can use: those that are mapped to it, and those that are exported to its
- * initiators.
+ * uses names the volumes that a host can use: those that are mapped to it, and those whose export admits it.
  */
 function uses(host, volumes) {
-  const all = [...host.luns.map(l => [l.volume, ` (LUN ${l.lun})`]), ...volumes.filter(v => v.lun && has(v.lun, host)).map(v => [v.name, ''])]
+  const all = [...host.luns.map(l => [l.volume, ` (LUN ${l.lun})`]), ...volumes.filter(v => v.lun && admits(v.lun, host)).map(v => [v.name, ''])]
   return all.length ? listing(all.map(([name, more]) => [h('a', { href: `#/volumes/${encodeURIComponent(name)}` }, name), more])) : 'none'
 }
+
+/**
+ * obstacle says why adding the initiators of a host to an export would not give the volume to that host, if anything.
+ * @param {import('../api_types.js').LUN} lun
+ * @param {import('../api_types.js').Host} host
+ */
+const obstacle = (lun, host) => lostInExport(host, lun.addresses) || (admits({ ...lun, initiators: [] }, host) ? ''
+  : `${lun.volume} is exported only ${lun.chap_user ? `to the CHAP user ${lun.chap_user}` : `to ${and(lun.addresses)}`}. Let ${host.name} in with "Change access…" on the page of the volume.`)
 
 /**
  * give lets a host use one more volume. If the volume is exported to initiators, those of this host are added. Any
@@ -66,10 +91,11 @@ function uses(host, volumes) {
  */
 function give(host, volumes) {
   const free = volumes.filter(v => !can(host, v)), named = name => free.find(v => v.name === name)
-  const all = v => [...v.lun.initiators, ...host.iqns]
+  const all = v => [...new Set([...v.lun.initiators, ...host.iqns])]
   sure(`Add a volume to ${host.name}`, [], {
     key: `map-${host.name}`, button: 'Add volume', danger: false, fields: [
-      { name: 'volume', label: 'Volume', type: 'select', options: free.map(v => [v.name, v.name]) },
+      { name: 'volume', label: 'Volume', type: 'select', options: free.map(v => [v.name, v.name]),
+        check: name => named(name).lun ? obstacle(named(name).lun, host) : '' },
       { name: 'shared', type: 'note', when: f => !!named(f.volume)?.lun || !!named(f.volume)?.maps?.length,
         label: 'Other hosts can use this volume, too. Share it between hosts only with a cluster file system, such as VMFS, or with LVM of one Proxmox cluster. Otherwise they corrupt its data.' },
       { name: 'again', type: 'note', when: f => !!named(f.volume)?.lun, label: 'Hosts that use this volume log in again by themselves, which takes a moment.' }],

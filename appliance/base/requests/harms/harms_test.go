@@ -131,6 +131,7 @@ func TestEachChangeOfAccessHasItsHarms(t *testing.T) {
 		"a host's name":          {func(s *site) { s.host.IQNs = []string{"iqn.new"} }, cutsVM2},
 		"a host's address":       {func(s *site) { s.host.From = from(other) }, cutsVM2},
 		"a host's secret":        {func(s *site) { s.host.CHAPSecret = []byte("t") }, ""},
+		"a host's CHAP name":     {func(s *site) { s.host.CHAPUser = "v" }, cutsVM2},
 		"a host from anywhere":   {func(s *site) { s.host.From = from() }, widensVM2},
 		"a host without CHAP":    {func(s *site) { s.host.CHAPUser = "" }, widensVM2},
 		"a host without mutual":  {func(s *site) { s.host.MutualUser = "" }, widensVM2},

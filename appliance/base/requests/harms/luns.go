@@ -22,7 +22,7 @@ type grant struct {
 	from       origin.Set
 	hasCHAP    bool
 	isMutual   bool
-	// login has the CHAP name and secret of an export. A change ends its sessions, whereas those of a host go on.
+	// login has the CHAP name and secret of an export, or only the CHAP name of a host. A change ends the sessions.
 	login    [2]string
 	readOnly bool
 }
@@ -32,7 +32,7 @@ func grantsOf(st *catalog.State) map[grantKey]grant {
 
 	for _, h := range st.Hosts {
 		all[grantKey{host: h.Name}] = grant{initiators: h.IQNs, from: st.Allowed(h.From), hasCHAP: h.CHAPUser != "",
-			isMutual: h.MutualUser != ""}
+			isMutual: h.MutualUser != "", login: [2]string{h.CHAPUser}}
 	}
 
 	for id, mappings := range st.Maps {

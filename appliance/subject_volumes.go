@@ -118,7 +118,8 @@ func (volumeLUNs) ChangedExport(st *catalog.State, v ids.Volume, w api.NewLUN) (
 
 func (volumeLUNs) ExportLike(e catalog.Export) *api.NewExport {
 	return &api.NewExport{Initiators: e.Initiators, CHAPUser: e.CHAPUser, CHAPSecret: string(e.CHAPSecret),
-		Paths: luns.PathsOf(e.Paths), Addresses: luns.AddressesOf(e.From), ReadOnly: &e.ReadOnly}
+		Paths: luns.PathsOf(e.Paths), Addresses: luns.AddressesOf(e.From), ReadOnly: &e.ReadOnly,
+		Everybody: len(e.Initiators) == 0}
 }
 
 func (volumeLUNs) MayAddWriters(ctx context.Context, st *catalog.State, v catalog.Volume, e *catalog.Export,

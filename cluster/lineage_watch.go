@@ -99,7 +99,7 @@ func (c *Cluster) announceTargets(withSettled bool) (all []route) {
 	var addrs []string
 	for _, n := range c.id.ancestry().Nodes {
 		isTaken := slices.ContainsFunc(c.presentNodes(), func(m catalog.Node) bool { return m.Address == n.Address })
-		if !n.Settled || withSettled && !isTaken && c.id.trustsFormer() {
+		if !n.Settled || withSettled && !isTaken {
 			addrs = append(addrs, n.Addresses()...)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/internal/sunrpc"
@@ -125,7 +126,11 @@ func (c *call) resolveHandle(ctx context.Context, h nfs3.Handle) (Ref, error) {
 func (c *call) applyExportRule(ctx context.Context, e *Export) error {
 	c.export = e
 	var ok bool
-	if c.rule, ok = e.rule(c.from); !ok || c.rule.Secure && c.rpc.Client.Port() >= rootPorts {
+	if c.rule, ok = e.rule(c.from); !ok {
+		return unconfirmedStatus{nfs3.ErrAccess}
+	}
+	if c.rule.Secure && c.rpc.Client.Port() >= rootPorts {
+		c.srv.portRefusals.add(PortRefusal{e.ID, c.from.stable}, time.Now())
 		return unconfirmedStatus{nfs3.ErrAccess}
 	}
 	cred := c.rpc.Cred

@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	"github.com/pmsapp/pmsapp/internal/nfs3"
-	"github.com/pmsapp/pmsapp/internal/private"
 	"github.com/pmsapp/pmsapp/internal/sunrpc"
 	"github.com/pmsapp/pmsapp/internal/xdr"
 	"github.com/pmsapp/pmsapp/nfs/rpc"
@@ -85,6 +84,7 @@ func (s *Server) mnt(ctx context.Context, rc *rpc.Call, path string, out *rpc.Re
 	out.Uint32(sunrpc.AuthSys)
 	out.Uint32(sunrpc.AuthNone)
 	s.mounts.add(mountEntry{rc.Client.Addr(), path})
+	s.portRefusals.forget(PortRefusal{c.export.ID, c.from.stable})
 	c.recordUse(c.export.ID)
 	return nil
 }
@@ -104,10 +104,6 @@ func (c *call) resolveMountPath(ctx context.Context, path string) (Ref, error) {
 		return Ref{}, err
 	}
 	if err := c.applyExportRule(ctx, e); err != nil {
-		if c.rule.Secure {
-			c.srv.log.Info("mount denied: the export takes calls from ports below 1024 only", "client",
-				c.rpc.Client.String(), private.LogAttr(path))
-		}
 		return Ref{}, err
 	}
 	if err := c.enterVersion(ctx, treeVersion{}); err != nil {

@@ -73,8 +73,10 @@ type Server struct {
 	drains  callTracker
 	mounts  mountList
 	usage   mountUsage
-	grants  *lockGranter
-	turns   messageQueues
+
+	portRefusals portRefusals
+	grants       *lockGranter
+	turns        messageQueues
 }
 
 // New returns a Server. It starts no goroutine.

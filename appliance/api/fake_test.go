@@ -159,9 +159,6 @@ func (f *fake) CreateShare(ctx context.Context, request string, v NewVolume) (Sh
 func (f *fake) DeleteShare(ctx context.Context, request, name string, purge bool) error {
 	return f.DeleteVolume(ctx, request, name, purge)
 }
-func (f *fake) ExportShare(_ context.Context, _, name string, r ShareRule) (Share, error) {
-	return Share{Volume: Volume{Name: name}, Rules: []ShareRule{r}}, nil
-}
 func (f *fake) UnexportShare(context.Context, string, string, string) error { return nil }
 
 func (f *fake) Transfer(context.Context, string, Transfer) error {

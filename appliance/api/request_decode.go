@@ -19,10 +19,6 @@ func decode(body []byte, v any) error {
 		return nil
 	}
 
-	if withDefaults, ok := v.(interface{ preset() }); ok {
-		withDefaults.preset()
-	}
-
 	err := decodeStrictly(body, v)
 
 	mismatch, isMismatch := errors.AsType[*json.UnmarshalTypeError](err)

@@ -1,20 +1,21 @@
 package api
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"net/http"
 	"net/netip"
 	"testing"
 )
 
-func (f *fake) ExportShareTo(_ context.Context, _, name string, clients []string, r ShareRule) (Share, error) {
-	s := Share{Path: "/" + name}
+func (f *fake) SetShareRule(_ context.Context, _, name string, r NewShareRule) (Share, error) {
+	s := Share{Volume: Volume{Name: name}}
+	clients := r.Clients
+	if clients == nil {
+		clients = []string{r.Client}
+	}
 	for _, c := range clients {
-		r.Client = c
-		s.Rules = append(s.Rules, r)
+		s.Rules = append(s.Rules, ShareRule{Client: c, Squash: r.Squash, AnonUID: *cmp.Or(r.AnonUID, new(uint32)),
+			AnonGID: *cmp.Or(r.AnonGID, new(uint32))})
 	}
 	return s, nil
 }
@@ -52,9 +53,7 @@ func TestParseClients(t *testing.T) {
 	}
 }
 
-// TestShareClients: a rule for one client is sent in the form that every release knows, rules for several clients in
-// the new form, and no request has both.
-func TestShareClients(t *testing.T) {
+func TestGoClientSendsOneRuleForSeveralClients(t *testing.T) {
 	w := newWorld(t)
 	c := w.client(t, w.bs.URL)
 	for _, clients := range [][]string{{"192.0.2.1"}, {"192.0.2.1", "192.0.2.2"}} {
@@ -68,53 +67,8 @@ func TestShareClients(t *testing.T) {
 			}
 		}
 	}
-	both := NewShareRule{ShareRule{Client: "192.0.2.1"}, []string{"192.0.2.2"}}
-	if err := c.call(t.Context(), http.MethodPost, "/v1/shares/s/rules", both, nil); !errors.Is(err, ErrInvalid) {
-		t.Error(err)
-	}
 	if err := c.UnexportShareTo(t.Context(), "s", []string{"192.0.2.1", "192.0.2.2"}); err != nil {
 		t.Error(err)
-	}
-}
-
-func TestSquashedUsersBecomeRootOnlyWithAnonRoot(t *testing.T) {
-	w := newWorld(t)
-	c := w.client(t, w.bs.URL)
-
-	for fields, want := range map[string]string{
-		`"read_only":true`:               "65534:65534",
-		`"squash":"root"`:                "65534:65534",
-		`"squash":"all"`:                 "65534:65534",
-		`"squash":"all","anon_uid":1000`: "1000:65534",
-		`"squash":"all","anon_uid":null`: "65534:65534",
-
-		// The Go client of 0.6.0 sends 0 if a program names no ID.
-		`"anon_uid":0,"anon_gid":0`:                   "65534:65534",
-		`"squash":"none","anon_uid":0,"anon_gid":0`:   "65534:65534",
-		`"squash":"all","anon_uid":0,"anon_gid":0`:    "refused",
-		`"squash":"all","anon_uid":1000,"anon_gid":0`: "refused",
-
-		`"squash":"all","anon_root":true`:                           "65534:65534",
-		`"squash":"all","anon_root":true,"anon_uid":0`:              "0:65534",
-		`"squash":"all","anon_root":true,"anon_uid":0,"anon_gid":0`: "0:0",
-	} {
-		for _, clients := range []string{`"client":"192.0.2.1"`, `"clients":["192.0.2.1"]`} {
-			body := json.RawMessage("{" + clients + "," + fields + "}")
-
-			var share Share
-			err := c.call(t.Context(), http.MethodPost, "/v1/shares/s/rules", body, &share)
-
-			got := "refused"
-			if err == nil {
-				got = fmt.Sprintf("%d:%d", share.Rules[0].AnonUID, share.Rules[0].AnonGID)
-			} else if !errors.Is(err, ErrInvalid) {
-				t.Fatal(err)
-			}
-
-			if got != want {
-				t.Errorf("%s: expected %s, got %s", body, want, got)
-			}
-		}
 	}
 }
 

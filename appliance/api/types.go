@@ -386,10 +386,9 @@ type NewVolume struct {
 	ShareOwner            // only for a share
 }
 
-// Initiators are the iSCSI names of the hosts that may use an export. If a request omits the list, every host may use
-// the export. An empty list and null are refused, because the client may have dropped the names by mistake. They are
-// accepted only if the export is already open to every host. Both are decoded as an empty, non-nil slice, whereas an
-// omitted list stays nil.
+// Initiators are the iSCSI names of the hosts that may use an export. An empty list and null are refused, because the
+// client may have dropped the names by mistake. They are accepted only if the export already admits every name. Both
+// are decoded as an empty, non-nil slice, whereas an omitted list stays nil.
 type Initiators []string
 
 // UnmarshalJSON decodes the list. It turns null into an empty, non-nil slice, which differs from an omitted list.
@@ -405,7 +404,7 @@ func (i *Initiators) UnmarshalJSON(b []byte) error {
 // Lost tells whether a request contains the list of initiators, but the list is empty or null.
 func (i Initiators) Lost() bool { return i != nil && len(i) == 0 }
 
-// NewExport says who may use a new volume. Without initiators, addresses and CHAP any host may use it.
+// NewExport says who may use a new volume. It needs initiators, addresses, CHAP or everybody.
 type NewExport struct {
 	Initiators Initiators `json:"initiators,omitempty" nullable:"false"` // iSCSI names
 	CHAPUser   string     `json:"chap_user,omitempty"`
@@ -415,25 +414,38 @@ type NewExport struct {
 	// Addresses is the allowlist of source addresses from which hosts may log in (see NewLUN.Addresses).
 	Addresses Addresses `json:"addresses,omitempty" nullable:"false"`
 	ReadOnly  *bool     `json:"read_only,omitempty"` // refuses the writes of all hosts
+	Everybody bool      `json:"everybody,omitempty"` // see NewLUN.Everybody
 }
 
 // LUN returns the body of POST /v1/luns that exports a volume with the settings of e.
 func (e NewExport) LUN(volume string) NewLUN {
 	return NewLUN{Volume: volume, Initiators: e.Initiators, CHAPUser: e.CHAPUser, CHAPSecret: e.CHAPSecret,
-		Paths: e.Paths, Addresses: e.Addresses, ReadOnly: e.ReadOnly}
+		Paths: e.Paths, Addresses: e.Addresses, ReadOnly: e.ReadOnly, Everybody: e.Everybody}
 }
 
-// NewLUN is the body of POST /v1/luns.
+// AsStored returns the request for an export that a backup has stored. There, no initiators mean any initiator.
+func (l NewLUN) AsStored() NewLUN {
+	l.Everybody = len(l.Initiators) == 0
+
+	return l
+}
+
+// NewLUN is the body of POST /v1/luns. A new export needs initiators, addresses, CHAP or everybody.
 type NewLUN struct {
 	Volume     string     `json:"volume"`
-	Initiators Initiators `json:"initiators,omitempty" nullable:"false"` // left out: every host may use the volume
+	Initiators Initiators `json:"initiators,omitempty" nullable:"false"` // iSCSI names
 	CHAPUser   string     `json:"chap_user,omitempty"`
 	// CHAPSecret may be omitted if the field Change is set and CHAPUser stays the same. The export then keeps its
 	// secret.
 	CHAPSecret string `json:"chap_secret,omitempty"`
 	Paths      string `json:"paths,omitempty"` // "virtual" (the default), "nodes" or "redirect"
-	// Changes an existing export to these initiators, credentials and paths.
+	// Change allows the call to change an existing export. What the call does not name stays.
 	Change bool `json:"change,omitempty"`
+	// Everybody takes the place of initiators, and admits any name. Without addresses and CHAP, every machine that
+	// reaches a portal can then use the volume.
+	Everybody bool `json:"everybody,omitempty"`
+	// NoCHAP ends the CHAP of an existing export.
+	NoCHAP bool `json:"no_chap,omitempty"`
 	// Addresses is the allowlist of source addresses from which hosts may log in. An entry is an address, a network, or
 	// "@GROUP". The single entry "any" allows all addresses. If the list is omitted, a new export allows all addresses,
 	// and an existing export keeps its list.

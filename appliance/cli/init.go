@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/catalogbackup/catalogfile"
@@ -16,6 +17,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/setup/bootstrap"
 	"github.com/pmsapp/pmsapp/appliance/storage/diskencryption"
 	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
 )
 
@@ -25,6 +27,8 @@ type initCmd struct {
 	Link    []string `help:"An address of this machine on a direct cable to another node; repeat it for each cable. It is written to address.links in the configuration file." placeholder:"ADDRESS"`
 	Encrypt bool     `help:"Encrypt the disks of this cluster, as pmsapp encryption on does."`
 	Sheet   string   `help:"Encrypt with the key of the recovery sheet in this file. With --restore, name the newest sheet if the key was changed after the backup." type:"existingfile" placeholder:"FILE"`
+
+	NoSnapshots bool `help:"Do not make the schedule hourly, which keeps 24 hourly and 7 daily snapshots of every volume."`
 }
 
 func (initCmd) examples() []example {
@@ -61,10 +65,14 @@ func (cmd initCmd) begin(e *env, c config.Config) error {
 			return err
 		}
 	}
+	var schedule []catalog.Body
+	if cmd.Restore == "" && !cmd.NoSnapshots {
+		schedule = setup.FirstSchedule(localZone("/etc"), time.Now())
+	}
 	var made bootstrap.Made
 	if len(keys) == 0 {
-		made, err = bootstrap.Init(e.ctx, c, cmd.Restore)
-	} else if made, err = bootstrap.InitEncrypted(e.ctx, c, cmd.Restore, keys); err == nil {
+		made, err = bootstrap.Init(e.ctx, c, cmd.Restore, schedule...)
+	} else if made, err = bootstrap.InitEncrypted(e.ctx, c, cmd.Restore, keys, schedule...); err == nil {
 		err = made.Install(e.ctx, c.State)
 	}
 	if err != nil {
@@ -82,6 +90,9 @@ func (cmd initCmd) begin(e *env, c config.Config) error {
 		}
 		fmt.Fprintf(w, "%s is the first node of cluster %s.\n", c.Name, made.Cluster)
 		fmt.Fprintf(w, "The admin token is in %s.\n", made.TokenFile)
+		if schedule != nil {
+			fmt.Fprintln(w, "The schedule hourly takes snapshots of all volumes: see pmsapp schedule list.")
+		}
 		printPoolHint(w, c.Pools, e.Config)
 		printStartCommand(w, e.Config)
 	})

@@ -8,18 +8,18 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/alecthomas/kong"
-
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
 
 type lunExportCmd struct {
 	Volume     string   `arg:"" help:"The volume's name."`
-	Initiator  []string `help:"The iSCSI name of a host that may log in; repeat it for several. Without one any may." type:"initiators" placeholder:"IQN"`
+	Initiator  []string `help:"The iSCSI name of a host that may log in; repeat it for several." type:"initiators" placeholder:"IQN"`
 	CHAPUser   string   `name:"chap-user" help:"The name that hosts must prove by CHAP." placeholder:"NAME"`
 	SecretFile string   `name:"chap-secret-file" help:"The file of the CHAP secret, 12 to 255 characters (for Windows 12 to 16); by default it is read from standard input." type:"existingfile" placeholder:"FILE"`
-	Paths      string   `help:"By which portals hosts come: virtual (the virtual address), nodes (each node's own, with multipath) or redirect (any node's own, without)." enum:"virtual,nodes,redirect" default:"virtual"`
-	Change     bool     `help:"Replace the initiators, the CHAP and the paths of an export that exists; hosts' sessions end, and they log in again. With --paths, --address, --read-only or --writable alone the rest stays. The addresses and --read-only stay unless they are named."`
+	Paths      *string  `help:"By which portals hosts come: virtual (the virtual address), nodes (each node's own, with multipath) or redirect (any node's own, without). A new export has virtual." enum:"virtual,nodes,redirect" placeholder:"virtual|nodes|redirect"`
+	Change     bool     `help:"Change an export that exists. What you do not name stays."`
+	Everybody  bool     `help:"Admit any iSCSI name. Without --address and CHAP, every machine can then read and overwrite the volume."`
+	NoCHAP     bool     `name:"no-chap" help:"With --change: end CHAP."`
 	Yes        bool     `help:"Do not ask, though any host may log in, or hosts lose the volume by --change."`
 
 	AddInitiator []string `name:"add-initiator" help:"The iSCSI name of one more host that may log in to an export that exists; all others go on. Repeat it for several." type:"initiators" placeholder:"IQN"`
@@ -48,18 +48,18 @@ func (lunExportCmd) Help() string {
 		"find-storage-pool-sources crashes libvirt 9.0."
 }
 
-func (cmd lunExportCmd) Run(e *env, k *kong.Context) error {
-	l := api.NewLUN{Volume: cmd.Volume, Initiators: cmd.Initiator, CHAPUser: cmd.CHAPUser, Paths: cmd.Paths,
-		Change: cmd.Change, Addresses: cmd.Address}
+func (cmd lunExportCmd) Run(e *env) error {
+	l := api.NewLUN{Volume: cmd.Volume, Initiators: cmd.Initiator, CHAPUser: cmd.CHAPUser, Change: cmd.Change,
+		Paths: *cmp.Or(cmd.Paths, new("")), Addresses: cmd.Address, Everybody: cmd.Everybody, NoCHAP: cmd.NoCHAP}
 	if cmd.ReadOnly || cmd.Writable {
 		l.ReadOnly = &cmd.ReadOnly
 	}
-	limits := l.Addresses != nil || l.ReadOnly != nil
+	limits := l.Addresses != nil || l.ReadOnly != nil || l.Everybody || l.NoCHAP
 	switch {
 	case len(cmd.AddInitiator) > 0:
 		if len(cmd.Initiator) > 0 || cmd.Change || cmd.CHAPUser != "" || cmd.SecretFile != "" || limits {
 			return usageError{error: errors.New("--add-initiator keeps the rest of the export as it is: leave out " +
-				"--initiator, --change, --address, --read-only and the CHAP flags")}
+				"--initiator, --everybody, --change, --address, --read-only and the CHAP flags")}
 		}
 	case cmd.CHAPUser != "":
 		s, err := chapSecrets(e, cmd.SecretFile, 1)
@@ -83,11 +83,8 @@ func (cmd lunExportCmd) Run(e *env, k *kong.Context) error {
 			case err != nil:
 			case len(cmd.AddInitiator) > 0:
 				l, err = withInitiators(v, cmd.AddInitiator)
-			case len(cmd.Initiator) == 0 && cmd.CHAPUser == "" && isGiven(k, "paths"):
-				l = withHosts(l, v.LUN)
-			case len(cmd.Initiator) == 0 && cmd.CHAPUser == "" && limits && v.LUN != nil:
-				l = withHosts(l, v.LUN)
-				l.Paths = v.LUN.Paths
+			case v.LUN != nil:
+				l = repeatUnnamed(l, *v.LUN)
 			}
 			if err != nil {
 				return err
@@ -117,7 +114,7 @@ func (cmd lunExportCmd) Run(e *env, k *kong.Context) error {
 // names its hosts or uses CHAP. It also returns "" if the volume is already exported, because effectOf describes such a
 // change.
 func opensToAll(e *env, c *api.Client, l api.NewLUN) (string, error) {
-	if l.Change || len(l.Initiators) > 0 || l.CHAPUser != "" || isLimited(l.Addresses) {
+	if l.Change || !l.Everybody || l.CHAPUser != "" || isLimited(l.Addresses) {
 		return "", nil
 	}
 	v, err := findVolume(e, c, l.Volume)
@@ -183,19 +180,18 @@ func withInitiators(v api.Volume, more []string) (api.NewLUN, error) {
 	return l, nil
 }
 
-// isGiven reports whether the user has typed a flag on the command line. The flag's value does not show that, because
-// an omitted flag gets its default.
-func isGiven(k *kong.Context, flag string) bool {
-	return slices.ContainsFunc(k.Path, func(p *kong.Path) bool { return p.Flag != nil && p.Flag.Name == flag })
-}
-
-// withHosts copies the initiators and the CHAP user of the existing export (the parameter old) into the change request
-// l. Because the CHAP user stays the same, the node keeps the CHAP secret, too. old is nil if the volume is not
-// exported.
-func withHosts(l api.NewLUN, old *api.LUN) api.NewLUN {
-	if old != nil {
-		l.Initiators, l.CHAPUser = slices.Clone(old.Initiators), old.CHAPUser
+// repeatUnnamed adds to a change what it does not name, because a leader of 0.6.0 would drop that.
+func repeatUnnamed(l api.NewLUN, old api.LUN) api.NewLUN {
+	if len(l.Initiators) == 0 && !l.Everybody {
+		l.Initiators = old.Initiators
 	}
+
+	if !l.NoCHAP {
+		l.CHAPUser = cmp.Or(l.CHAPUser, old.CHAPUser)
+	}
+
+	l.Paths = cmp.Or(l.Paths, old.Paths)
+
 	return l
 }
 

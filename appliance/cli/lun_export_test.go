@@ -35,25 +35,19 @@ func exports(t *testing.T, command string, answer api.LUN) (printed string, aske
 	return out.String(), asked
 }
 
-// TestOtherPaths: a change that only names other paths leaves the volume to the hosts that may use it, with the same
-// CHAP user. A change that names nothing opens the volume to every host.
-func TestOtherPaths(t *testing.T) {
+func TestChangeOfAnExportRepeatsWhatWasNotTyped(t *testing.T) {
 	for command, want := range map[string]api.NewLUN{
 		"lun export vm1 --change --paths redirect": {Initiators: []string{"iqn.2026-01.test:pve1",
 			"iqn.2026-01.test:pve2"}, CHAPUser: "u", Paths: "redirect"},
 		"lun export vm1 --change --paths=virtual --initiator iqn.2026-01.test:new": {
-			Initiators: []string{"iqn.2026-01.test:new"}, Paths: "virtual"},
-		"lun export vm1 --change":                 {Paths: "virtual"},
-		"lun export plain --change --paths nodes": {Paths: "nodes"}, // it is not exported yet
+			Initiators: []string{"iqn.2026-01.test:new"}, CHAPUser: "u", Paths: "virtual"},
+		"lun export vm1 --change --everybody --no-chap --paths nodes": {Paths: "nodes"},
+		"lun export plain --change --paths nodes":                     {Paths: "nodes"}, // it is not exported yet
 	} {
 		printed, l := exports(t, command, api.LUN{Volume: "vm1"})
 		if !l.Change || l.Paths != want.Paths || l.CHAPUser != want.CHAPUser ||
 			!slices.Equal(l.Initiators, want.Initiators) {
 			t.Errorf("%s: %+v", command, l)
-		}
-		if loses := strings.Contains(printed, "any more"); loses != (command == "lun export vm1 --change" ||
-			strings.Contains(command, ":new")) {
-			t.Errorf("%s: %s", command, printed)
 		}
 	}
 }

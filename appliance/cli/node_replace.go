@@ -61,7 +61,7 @@ func (cmd nodeReplaceCmd) Run(e *env) error {
 			switch {
 			case out.Removed:
 				fmt.Fprintf(w, "%s is replaced by %s, and is no longer a node of the cluster. If it runs, stop it "+
-					"now. Before you give its disks away: pmsapp cluster rekey.\n", cmd.Old, cmd.New)
+					"now. Give its disks away only when status no longer warns of its keys.\n", cmd.Old, cmd.New)
 			case out.Done:
 				fmt.Fprintf(w, "%s holds nothing any more. Remove it, and stop it afterwards: pmsapp node "+
 					"remove %s.\n", cmd.Old, cmd.Old)

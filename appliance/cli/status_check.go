@@ -6,12 +6,11 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/health/warning"
 )
 
 // alertFlags are the flags by which the exit status of a command says whether the cluster has warnings.
 type alertFlags struct {
-	Check  bool     `help:"Exit with status 1 if there is a warning other than protection-reduced."`
+	Check  bool     `help:"Exit with status 1 if there is a warning."`
 	Ignore []string `help:"Kinds of warnings that --check ignores, as --json shows them (alerts.kind)." placeholder:"KIND"`
 }
 
@@ -23,9 +22,7 @@ func (f alertFlags) verdict(s api.Status) error {
 	var kinds []string
 	n := 0
 	for _, a := range s.Alerts {
-		// A script that pauses a schedule and resumes it has always passed the check afterwards.
-		isReduction := warning.Kind(a.Kind) == warning.ProtectionReduced.Kind
-		if isReduction || slices.Contains(f.Ignore, a.Kind) {
+		if slices.Contains(f.Ignore, a.Kind) {
 			continue
 		}
 		n++

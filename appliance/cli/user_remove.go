@@ -10,9 +10,10 @@ import (
 )
 
 type userRemoveCmd struct {
-	Name   string `arg:"" help:"The user's name."`
-	Tokens bool   `help:"Revoke the tokens that the user made, too."`
-	Yes    bool   `help:"Do not ask whether the last admin is to go."`
+	Name       string `arg:"" help:"The user's name."`
+	Tokens     bool   `xor:"tokens" help:"Revoke the tokens that the user made, too."`
+	KeepTokens bool   `xor:"tokens" help:"Leave those tokens valid, although the user may still have them."`
+	Yes        bool   `help:"Do not ask whether the last admin is to go."`
 }
 
 func (userRemoveCmd) examples() []example {
@@ -24,15 +25,20 @@ func (cmd userRemoveCmd) Run(e *env) error {
 		if err := cmd.askAboutLast(e, c); err != nil {
 			return err
 		}
-		out, err := c.RemoveUser(e.ctx, cmd.Name, cmd.Tokens)
+		out, err := cmd.remove(e, c)
 		if err != nil {
-			return err
-		}
-		if err := cmd.askAboutTokens(e, c, &out); err != nil {
 			return err
 		}
 		return e.show(out, func(w io.Writer) { printRemovedUser(w, cmd.Name, out) })
 	})
+}
+
+func (cmd userRemoveCmd) remove(e *env, c *api.Client) (api.RemovedUser, error) {
+	if cmd.KeepTokens {
+		return c.RemoveUserKeepingTokens(e.ctx, cmd.Name)
+	}
+
+	return c.RemoveUser(e.ctx, cmd.Name, cmd.Tokens)
 }
 
 // askAboutLast asks the person at the terminal for confirmation before the last user with the role admin is removed.
@@ -62,30 +68,6 @@ func (cmd userRemoveCmd) askAboutLast(e *env, c *api.Client) error {
 		err = errors.New("nothing was done")
 	}
 	return err
-}
-
-// askAboutTokens asks the person at the terminal whether to revoke the tokens that the removed user made, and revokes
-// them on a yes. An interrupt counts as a no, and not as an error, because the user has already been removed.
-func (cmd userRemoveCmd) askAboutTokens(e *env, c *api.Client, out *api.RemovedUser) error {
-	t := e.terminal()
-	if t == nil || len(out.Tokens) == 0 {
-		return nil
-	}
-	sure, err := e.askYesNo(t, fmt.Sprintf("%s has made tokens, which go on: %s. End them, too?", cmd.Name,
-		strings.Join(out.Tokens, ", ")))
-	if errors.Is(err, interrupted{}) || err == nil && !sure {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	for len(out.Tokens) > 0 {
-		if err := c.RemoveToken(e.ctx, out.Tokens[0]); err != nil && !errors.Is(err, api.ErrNotFound) {
-			return err
-		}
-		out.Tokens = out.Tokens[1:]
-	}
-	return nil
 }
 
 func printRemovedUser(w io.Writer, name string, out api.RemovedUser) {

@@ -14,7 +14,7 @@ import (
 type volumeAdoptCmd struct {
 	ID    string `arg:"" help:"The volume's id, as status shows it."`
 	Name  string `required:"" help:"Its name from now on."`
-	Block int    `help:"The logical block in bytes that it was created with: 512 or 4096." type:"bytes" enum:"512,4096" default:"512"`
+	Block *int   `help:"The logical block in bytes that it was created with. Only volumes from before release 0.7.0 need it." type:"bytes" enum:"512,4096" placeholder:"512|4096"`
 
 	durabilityFlag
 }
@@ -35,7 +35,7 @@ func (cmd volumeAdoptCmd) Validate() error {
 
 func (cmd volumeAdoptCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
-		v, err := c.AdoptVolume(e.ctx, cmd.ID, api.Adopt{Name: cmd.Name, Logical: cmd.Block,
+		v, err := c.AdoptVolume(e.ctx, cmd.ID, api.Adopt{Name: cmd.Name, Logical: *cmp.Or(cmd.Block, new(0)),
 			Durability: cmd.Durability})
 		if err != nil {
 			return err

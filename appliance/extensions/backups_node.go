@@ -61,7 +61,7 @@ func (backupNode) ExportCommands(v backup.NewVolume) []string {
 func (a backupNode) CreateRestoring(ctx context.Context, request string, w backup.NewVolume) error {
 	g := w.Restoring
 	if w.Export != nil {
-		if e, err := luns.ChangedExport(a.Cluster.State(), w.ID, w.Export.LUN(w.Name)); err == nil {
+		if e, err := luns.ChangedExport(a.Cluster.State(), w.ID, w.Export.LUN(w.Name).AsStored()); err == nil {
 			g.Export = &e
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
@@ -67,21 +68,16 @@ func rootNotSquashed(f Facts) (out []warning.Warning) {
 	return out
 }
 
-// correctionOf returns the flags of share export that repeat a rule, but with the default in place of each ID 0.
+// correctionOf returns the flags of share export that put the default in place of each ID 0 of a rule.
 func correctionOf(r catalog.ShareRule) string {
 	flags := "--client " + r.Clients.String()
-	add := func(isNeeded bool, flag string) {
-		if isNeeded {
-			flags += " " + flag
-		}
+	if r.AnonUID == 0 {
+		flags += fmt.Sprint(" --anon-uid ", api.Nobody)
 	}
 
-	add(r.ReadOnly, "--read-only")
-	add(r.Squash == catalog.SquashAll, "--squash all")
-	add(r.AnonUID != 0, fmt.Sprint("--anon-uid ", r.AnonUID))
-	add(r.AnonGID != 0, fmt.Sprint("--anon-gid ", r.AnonGID))
-	add(r.Secure, "--secure")
-	add(r.ManageGIDs, "--manage-gids")
+	if r.AnonGID == 0 {
+		flags += fmt.Sprint(" --anon-gid ", api.Nobody)
+	}
 
 	return flags
 }

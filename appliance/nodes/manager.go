@@ -123,6 +123,7 @@ type Encryption interface {
 type Manager struct {
 	cfg     Config
 	leaving shutdowndelay.LeavingFlag // whether this node is about to stop
+	keysMu  sync.Mutex                // held while a join token is made, or a change of keys begins by itself
 	roomMu  sync.Mutex                // held from reading the spelling of a room until the command is applied
 }
 

@@ -13,7 +13,13 @@ func (p Plan) firstCommands(now time.Time) []catalog.Body {
 	if !p.Snapshots {
 		return nil
 	}
-	x := settings.FirstSchedule(p.Zone)
+
+	return FirstSchedule(p.Zone, now)
+}
+
+// FirstSchedule returns the commands that give a new cluster its schedule of snapshots.
+func FirstSchedule(zone string, now time.Time) []catalog.Body {
+	x := settings.FirstSchedule(zone)
 	if x.Times.Check() != nil { // a browser may name a zone that this program does not know
 		x.Times.Zone = ""
 	}

@@ -55,6 +55,9 @@ func exportCommands(volume string, e *api.NewExport, maps []api.NewMap) string {
 		for _, name := range e.Initiators {
 			command += " --initiator " + humanize.Word(name)
 		}
+		if e.Everybody {
+			command += " --everybody"
+		}
 		if e.CHAPUser != "" {
 			command += " --chap-user " + humanize.Word(e.CHAPUser)
 		}
@@ -93,21 +96,6 @@ func (b *Backend) checkSettingsAndExports(ctx context.Context, v catalog.Volume,
 		}
 	}
 	return b.LUNs.MayAddWriters(ctx, st, v, nil, w.Hosts...)
-}
-
-// applySettingsAndExports commits the settings of a new volume, and then exports it or maps it to its hosts.
-func (b *Backend) applySettingsAndExports(ctx context.Context, request string, v api.Volume, w api.NewVolume,
-	values settings.Values) error {
-	made, err := b.VolumeNamed(v.ID)
-	if err != nil {
-		return err
-	}
-	// If a leader of an older release began this call, it recorded this step under the name "labels".
-	if err := b.Settings.Set(ctx, step(request, "labels"), settings.OwnerOf(b.Cluster.State(), made),
-		values); err != nil {
-		return err
-	}
-	return b.applyExports(ctx, request, v.ID, w)
 }
 
 // applyExports exports the new volume with this id, or maps it to its hosts.

@@ -38,9 +38,6 @@ func (b *Backend) createShare(ctx context.Context, request string, w api.NewVolu
 	if err != nil {
 		return api.Share{}, err
 	}
-	if err := b.applySettingsAndExports(ctx, request, v, w, values); err != nil {
-		return api.Share{}, err
-	}
 	if w.ShareOwner == (api.ShareOwner{}) {
 		b.Shares.AwaitShareOpen(ctx, v.Name)
 		return b.Shares.Share(ctx, v.Name)

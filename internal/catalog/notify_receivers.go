@@ -60,9 +60,20 @@ type Receiver struct {
 	// while (SetReceiverReached). It is zero if no message has arrived since the settings were changed, or if the
 	// upgrade is not finished.
 	Reached time.Time `json:"Reached,omitzero"`
+	// Trial is set until the first message has arrived, with any settings.
+	Trial ReceiverTrial `json:"Trial,omitempty"`
 	// Report is the latest weekly report. It is zero unless Weekly is set.
 	Report WeeklyReport `json:"Report,omitzero"`
 }
+
+// ReceiverTrial says what is known of a receiver that no message has reached yet.
+type ReceiverTrial string
+
+// These are the states of a trial.
+const (
+	TrialPending ReceiverTrial = "pending" // no message has been tried with the present settings
+	TrialFailed  ReceiverTrial = "failed"  // one has been tried, and has not arrived
+)
 
 // MissedEvents summarizes the events of one kind that have left the event log.
 type MissedEvents struct {
@@ -94,7 +105,8 @@ type (
 		Delivered uint64 `json:"Told"`
 		Until     uint64 `json:"Until"`
 	}
-	// SetReceiverReached records when a message arrived at a receiver, so that a new leader can show it.
+	// SetReceiverReached records when a message arrived at a receiver, so that a new leader can show it. Without
+	// a time it records that a message has failed, which matters only during the receiver's trial.
 	SetReceiverReached struct {
 		Name  string    `json:"Name"`
 		Added uint64    `json:"Added"`
@@ -119,7 +131,12 @@ func (b SetReceiverReached) apply(s *State, _ Command) (Result, error) {
 	if !ok || r.Added != b.Added {
 		return Result{}, ErrNoReceiver
 	}
-	r.Reached = b.At
+	switch {
+	case !b.At.IsZero():
+		r.Reached, r.Trial = b.At, ""
+	case r.Trial == TrialPending:
+		r.Trial = TrialFailed
+	}
 	s.setReceiver(r)
 	return Result{}, nil
 }
@@ -158,6 +175,10 @@ func (s *State) putReceiver(b PutReceiver) error {
 	}
 	r.Added, r.Delivered, r.Until, r.Missed, r.Later = old.Added, old.Delivered, old.Until, old.Missed, old.Later
 	r.Reached = time.Time{} // it was reached with the former settings
+	r.Trial = ""
+	if old.Trial != "" || !had && s.Upgraded >= receiverTrialSince {
+		r.Trial = TrialPending
+	}
 	r.Report = WeeklyReport{}
 	if r.Weekly {
 		r.Report = old.Report

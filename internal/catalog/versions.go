@@ -358,4 +358,8 @@ const (
 	HeirsSince = 27
 	// From UncertainFilesSince on, ForceVolume marks the files of a share that its Proof lacks as uncertain.
 	UncertainFilesSince = 27
+	// From receiverTrialSince on, new receivers get Receiver.Trial.
+	receiverTrialSince = 27
+	// From SectorSizeSince on, the superblock of a new replica has the logical block size of its volume.
+	SectorSizeSince = 27
 )

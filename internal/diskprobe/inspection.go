@@ -204,7 +204,7 @@ func (in *Inspection) Object(all ...Objection) {
 		named := in.source.Format
 
 		switch {
-		case o.onlyAsRaw && named == Raw, o.Kind == NewerSnapshot && named != "" && !in.source.Force:
+		case o.onlyAsRaw && named == Raw:
 			o.OverriddenBy = "--format " + string(named)
 		case in.source.Force:
 			o.OverriddenBy = "--force"

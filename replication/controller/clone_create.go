@@ -23,7 +23,8 @@ type CloneVolume struct {
 	Request uint64
 	// Volume has all fields except Replicas, InSync, Version and LastServed. Its Source names the snapshot, and its
 	// Size is at least that of the snapshot. The caller makes ID and Lineage once for each clone that it wants.
-	Volume catalog.Volume
+	Volume   catalog.Volume
+	Settings []catalog.Body // as in CreateVolume
 	// Replicas is how many replicas the clone is to have, 1 to 3. If fewer can be made at once, the clone is served
 	// with these, and the leader adds the others later.
 	Replicas int
@@ -72,7 +73,8 @@ func (c *Core) cloneVolume(ev CloneVolume) {
 		c.emit(Reply{Request: ev.Request, Err: err})
 		return
 	}
-	c.makeReplicas(&volumeCreation{request: ev.Request, volume: ev.Volume, limits: ev.Limits, tree: ev.Tree}, places)
+	c.makeReplicas(&volumeCreation{request: ev.Request, volume: ev.Volume, settings: ev.Settings, limits: ev.Limits,
+		tree: ev.Tree}, places)
 }
 
 // placesForClone chooses the places for a clone: pools that have its complete source. It does not matter how full they

@@ -154,6 +154,8 @@ type (
 		// Volume has all fields except Replicas, InSync, Version and LastServed. The caller makes ID and Lineage once
 		// for each volume that it wants, and uses the same ones if it repeats the request.
 		Volume catalog.Volume
+		// Settings are commands about the volume that are committed together with its creation.
+		Settings []catalog.Body
 		// Replicas is how many replicas the volume gets, 1 to 3.
 		Replicas int
 		// On lists the nodes for the replicas. If it is empty, Core chooses the nodes with the most free space.

@@ -163,7 +163,7 @@ func (c *Core) provenEpochs(p catalog.Place) []peer.EpochRange {
 // source snapshot.
 func specOf(v *catalog.Volume, p catalog.Place) peer.Spec {
 	return peer.Spec{Volume: v.ID, Lineage: v.Lineage, Pool: p.Pool, Size: v.Size, Region: v.Region,
-		Source: sourceOf(v)}
+		Logical: v.Logical, Source: sourceOf(v)}
 }
 
 // grownSpec describes a replica after it was made as large as its volume. A replica that was adopted by volume force

@@ -14,14 +14,15 @@ import (
 // volumeCreation is a volume that is being created. Its replicas are made first, and then the volume is added to the
 // catalog (invariant 15).
 type volumeCreation struct {
-	request uint64 // the number of the admin's request, which waits for the Reply
-	volume  catalog.Volume
-	limits  []catalog.ProvisionLimit
-	tree    catalog.StagedTreeRef
-	waiting int             // how many nodes have not yet answered the command to make a replica
-	made    []catalog.Place // replicas that exist
-	err     error           // why the first replica that failed could not be made
-	commit  retryTask       // the proposal of CreateVolume, which is made when all replicas exist
+	request  uint64 // the number of the admin's request, which waits for the Reply
+	volume   catalog.Volume
+	settings []catalog.Body
+	limits   []catalog.ProvisionLimit
+	tree     catalog.StagedTreeRef
+	waiting  int             // how many nodes have not yet answered the command to make a replica
+	made     []catalog.Place // replicas that exist
+	err      error           // why the first replica that failed could not be made
+	commit   retryTask       // the proposal of CreateVolume, which is made when all replicas exist
 }
 
 // volumeDeletion is a volume that is being deleted. Its mirror finishes all I/O first, and then the volume is removed
@@ -63,7 +64,7 @@ func (c *Core) createVolume(ev CreateVolume) {
 		c.emit(Reply{Request: ev.Request, Err: err})
 		return
 	}
-	c.makeReplicas(&volumeCreation{request: ev.Request, volume: v, limits: ev.Limits}, places)
+	c.makeReplicas(&volumeCreation{request: ev.Request, volume: v, settings: ev.Settings, limits: ev.Limits}, places)
 }
 
 // makeReplicas has the nodes make the replicas of a new volume.
@@ -126,7 +127,11 @@ func (c *Core) replicaCreateDone(m *volumeCreation, p catalog.Place, err error) 
 
 // proposeCreation proposes the catalog command that adds the new volume, whose replicas exist by now.
 func (c *Core) proposeCreation(m *volumeCreation) {
-	create := catalog.CreateVolume{Epoch: c.current.epoch, Volume: m.volume, Limits: m.limits, Tree: m.tree}
+	var create catalog.Body = catalog.CreateVolume{Epoch: c.current.epoch, Volume: m.volume, Limits: m.limits,
+		Tree: m.tree}
+	if len(m.settings) > 0 {
+		create = append(catalog.Batch{create}, m.settings...)
+	}
 	c.proposeAttempt(&m.commit, create, func(ev Decided) { c.creationDecided(m, ev.Err) })
 }
 

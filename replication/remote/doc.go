@@ -121,9 +121,9 @@
 // The CDBs of SnapshotExtents, SnapshotDiff and BeginSnapshotCopy have 88 bytes. The additional ones are BasePoint (16)
 // and MaxExtents (8).
 //
-// A Spec is "PMSS", version 1 (2), 0 (2), volume id (16), lineage (16), pool id (16), size (8), region (8): 72 bytes.
-// If the replica is that of a clone, the version is 2, and the Source follows: volume id (16), id of the point (16),
-// size of the point (8).
+// A Spec is "PMSS", version 1 (2), logical block size or 0 (2), volume id (16), lineage (16), pool id (16), size (8),
+// region (8): 72 bytes. If the replica is that of a clone, the version is 2, and the Source follows: volume id (16), id
+// of the point (16), size of the point (8).
 //
 // An OtherReplica is the node (16), pool (16) and birth (16) of a replica, flags (4; bit 0: absent, bit 1: all, bit 2:
 // FromLastRun), FirstMissed (4), epoch (8), Seq (8).
@@ -141,7 +141,8 @@
 // region (8), flags (4; bit 0: foreign, bit 1: a Source follows), incarnation (16), Seq (8), Durable (8), number of
 // active regions (4), and perhaps a Source. No node of an older release gets a Source: clones exist only after the
 // upgrade of the cluster. If FENCE or POLL has the flag Strict, which older releases neither set nor read, bit 2 of a
-// replica's flags says that its InSyncRecord comes last: the number of pools (4), and the id of each (16).
+// replica's flags says that its InSyncRecord comes last: the number of pools (4), and the id of each (16). Bit 3
+// says that the logical block size is 512, and bit 4 that it is 4096. Older releases ignore both.
 //
 // # Errors
 //

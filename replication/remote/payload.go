@@ -125,7 +125,7 @@ func appendSource(b []byte, s *peer.CloneSource) []byte {
 	return binary.BigEndian.AppendUint64(b, uint64(s.Size))
 }
 
-// appendSpecFields appends the fields of a Spec except its source.
+// appendSpecFields appends the fields of a Spec except its source and its logical block size.
 func appendSpecFields(b []byte, s *peer.Spec) []byte {
 	b = append(b, s.Volume[:]...)
 	b = append(b, s.Lineage[:]...)
@@ -141,7 +141,7 @@ func appendSpec(b []byte, s *peer.Spec) []byte {
 	}
 	b = append(b, specMagic...)
 	b = binary.BigEndian.AppendUint16(b, version)
-	b = append(b, 0, 0)
+	b = binary.BigEndian.AppendUint16(b, uint16(s.Logical))
 	b = appendSpecFields(b, s)
 	if version == cloneVersion {
 		b = appendSource(b, &s.Source)
@@ -157,8 +157,9 @@ func decodeSpec(b []byte) (s peer.Spec, err error) {
 	if magic != specMagic || !plain && !clone {
 		return s, fmt.Errorf("the description of a replica cannot be read: %w", errPayload)
 	}
-	r.take(2)
+	logical := r.u16()
 	s = r.spec()
+	s.Logical = int(logical)
 	if clone {
 		s.Source = r.source()
 	}
@@ -258,7 +259,7 @@ func appendFenceReport(b []byte, f *peer.FenceReport, withRecords bool) []byte {
 			clone := !r.Spec.Source.IsZero()
 			inSync := r.InSync.Pools()
 			hasRecord := withRecords && inSync != nil
-			b = appendFlags(b, r.Foreign, clone, hasRecord)
+			b = appendFlags(b, r.Foreign, clone, hasRecord, r.Spec.Logical == 512, r.Spec.Logical == 4096)
 			b = append(b, r.Incarnation[:]...)
 			b = binary.BigEndian.AppendUint64(b, uint64(r.Seq))
 			b = binary.BigEndian.AppendUint64(b, uint64(r.Durable))
@@ -320,6 +321,11 @@ func decodeFenceReport(b []byte) (f peer.FenceReport, err error) {
 			}
 			if flags&4 != 0 {
 				g.InSync = r.inSyncRecord()
+			}
+			if flags&8 != 0 {
+				g.Spec.Logical = 512
+			} else if flags&16 != 0 {
+				g.Spec.Logical = 4096
 			}
 		}
 	}

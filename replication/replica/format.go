@@ -104,19 +104,20 @@ func decodeEpochs(b []byte) (count uint64, rs []peer.EpochRange, w catalog.Write
 }
 
 // encodeSpec and decodeSpec write and read the superblock of a replica. Only the replica of a clone has the newer
-// version, with the source at the end.
+// version, which says that the source is set. Older programs ignore the logical block size, and leave zeros there.
 func encodeSpec(s peer.Spec) []byte {
 	c := append([]byte{}, s.Volume[:]...)
 	c = append(c, s.Lineage[:]...)
 	c = append(c, s.Pool[:]...)
 	c = binary.BigEndian.AppendUint64(c, uint64(s.Size))
 	c = binary.BigEndian.AppendUint64(c, uint64(s.Region))
-	if s.Source.IsZero() {
-		return record.EncodeBlock(magicSuper, c)
-	}
 	c = append(c, s.Source.Volume[:]...)
 	c = append(c, s.Source.Point[:]...)
 	c = binary.BigEndian.AppendUint64(c, uint64(s.Source.Size))
+	c = binary.BigEndian.AppendUint16(c, uint16(s.Logical))
+	if s.Source.IsZero() {
+		return record.EncodeBlock(magicSuper, c)
+	}
 	return record.EncodeBlockVersion(magicSuper, cloneVersion, c)
 }
 
@@ -129,6 +130,7 @@ func decodeSpec(b []byte) (s peer.Spec, err error) {
 	copy(s.Lineage[:], c[16:])
 	copy(s.Pool[:], c[32:])
 	s.Size, s.Region = int64(binary.BigEndian.Uint64(c[48:])), int64(binary.BigEndian.Uint64(c[56:]))
+	s.Logical = int(binary.BigEndian.Uint16(c[104:]))
 	if v == cloneVersion {
 		copy(s.Source.Volume[:], c[64:])
 		copy(s.Source.Point[:], c[80:])

@@ -46,6 +46,9 @@ func (f allowedFormats) mayScrambleLogs() bool {
 // also allows the checksum log, which they would not keep up to date.
 func (f allowedFormats) mayHashBlocks() bool { return f.mayWrite(catalog.DurableChecksumsSince) }
 
+// mayRecordSectorSize reports whether superblocks may have the logical block size, which older programs would drop.
+func (f allowedFormats) mayRecordSectorSize() bool { return f.mayWrite(catalog.SectorSizeSince) }
+
 // formats returns what the replica may write. A replica that belongs to no pool may write none of these formats.
 func (r *replica) formats() allowedFormats {
 	if p := r.snapshots.maintainer.pool; p != nil {

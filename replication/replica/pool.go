@@ -404,8 +404,13 @@ func (p *pool) create(spec peer.Spec) error {
 }
 
 func (p *pool) createLocked(spec peer.Spec) error {
+	if !p.formats.mayRecordSectorSize() {
+		spec.Logical = 0
+	}
 	if r := p.find(spec.Volume); r != nil {
-		if d := r.describe(); !d.Foreign && d.Spec == spec && d.Seq == 0 {
+		d := r.describe()
+		spec.Logical = d.Spec.Logical // the upgrade may have been finished since the first attempt
+		if !d.Foreign && d.Spec == spec && d.Seq == 0 {
 			return nil
 		}
 		return fmt.Errorf("a replica of volume %s is there: %w", spec.Volume, peer.ErrInvalid)

@@ -50,7 +50,7 @@ func (p *pool) grow(spec peer.Spec) error {
 		return diskError("making a replica larger",
 			errors.Join(err, r.disk.RemoveAll(filepath.Join(r.dir, grownBitmapName(spec.Size)))))
 	}
-	spec.Source = old.Source
+	spec.Source, spec.Logical = old.Source, old.Logical
 	return r.replaceSuperblock(spec)
 }
 

@@ -58,7 +58,7 @@ func TestCommandsAtBadMoments(t *testing.T) {
 	}
 	create(c, "v", "--size", "8M", "--replicas", "3")
 	create(c, "w", "--size", "8M", "--nodes", "node1,node2")
-	ok("lun", "export", "v")
+	ok("lun", "export", "v", "--everybody", "--yes")
 
 	t.Run("unexport under I/O", func(t *testing.T) {
 		c := c.For(t)
@@ -102,7 +102,7 @@ func TestCommandsAtBadMoments(t *testing.T) {
 		begun := time.Now()
 		ok("lun", "unexport", "v")
 		t.Logf("unexport took %v", time.Since(begun))
-		ok("lun", "export", "v") // after this the host's writes continue
+		ok("lun", "export", "v", "--everybody", "--yes") // after this the host's writes continue
 		was := login(c, "v")
 		was.Close()
 		cancel()

@@ -39,7 +39,7 @@ func newOddSite(t *testing.T, nodes int, hasWitness bool) oddSite {
 
 	s := oddSite{testsite.New(t, testsite.Options{Nodes: nodes, Witness: hasWitness, NFS: true, CatalogsDiffer: true})}
 	s.Insist("share create office --size 16M --replicas 2")
-	s.Run("share export office --client 127.0.0.0/8 --squash none --yes")
+	s.Run("share export office --insecure --client 127.0.0.0/8 --squash none --yes")
 
 	client, root := s.mount(0)
 	for _, name := range []string{"unaffected", commonName} {

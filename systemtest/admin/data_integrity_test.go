@@ -83,7 +83,7 @@ func (s site) settled(volume string) api.Volume {
 func (s site) newLUN(name string, size int64) {
 	s.T.Helper()
 	create(s.Site, name, "--size", fmt.Sprint(size), "--nodes", "node1,node2", "--over-subscribe")
-	s.admin("lun export %s", name)
+	s.admin("lun export %s --everybody --yes", name)
 }
 
 // write writes to a LUN as a host, and logs out.

@@ -34,7 +34,7 @@ func TestDrain(t *testing.T) {
 	}
 	create(c, "v", "--size", "8M", "--nodes", "node1,node2")
 	create(c, "w", "--size", "8M", "--nodes", "node1,node3")
-	ok("lun", "export", "v")
+	ok("lun", "export", "v", "--everybody", "--yes")
 	want := content(8 << 20)
 	d := login(c, "v")
 	if err := d.WriteAt(t.Context(), want, 0); err != nil {

@@ -39,7 +39,7 @@ func TestForceQuorum(t *testing.T) {
 	}
 	create(c, "v", "--size", "8M")
 	create(c, "single", "--size", "8M", "--replicas", "1", "--nodes", "node1")
-	ok(0, "lun export v", "")
+	ok(0, "lun export v --everybody --yes", "")
 	write()
 	no(1, "cluster force-quorum --yes", "node1 is not dead")
 

@@ -24,7 +24,7 @@ func TestLooseDiskIsNamedForTheBadBlockOfASnapshot(t *testing.T) {
 			if foundIn == "clone" {
 				s.Insist("clone create v monday c")
 				s.settled("c")
-				s.Insist("lun export c")
+				s.Insist("lun export c --everybody --yes")
 			}
 
 			s.restartWithoutDisk()

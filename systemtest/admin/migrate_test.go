@@ -68,7 +68,7 @@ func followMigratePage(s site, freedDisk string) {
 			s.untilPoolsAnswer(forTest.Replace(command))
 
 			if strings.HasPrefix(command, "volume create datastore1") { // Here the guests move in.
-				s.admin("lun export datastore1")
+				s.admin("lun export datastore1 --everybody --yes")
 				s.write("datastore1", 0, guests)
 			}
 		}

@@ -32,7 +32,7 @@ func TestMissedSnapshots(t *testing.T) {
 		return out
 	}
 	create(c, "v", "--size", "24M", "--nodes", "node1,node2")
-	ok("lun", "export", "v")
+	ok("lun", "export", "v", "--everybody", "--yes")
 	now, was := content(size), map[string][]byte{}
 	d := login(c, "v")
 	write := func(b []byte, off int) {

@@ -37,7 +37,7 @@ func TestReplacing(t *testing.T) {
 	want := content(8 << 20)
 	for _, name := range []string{"v", "old"} {
 		create(c, name, "--size", "8M", "--nodes", "node1,node2")
-		ok("lun", "export", name)
+		ok("lun", "export", name, "--everybody", "--yes")
 		d := login(c, name)
 		if err := d.WriteAt(t.Context(), want, 0); err != nil {
 			t.Fatal(err)
@@ -46,7 +46,7 @@ func TestReplacing(t *testing.T) {
 		ok("snapshot", "create", name, "--name", "s")
 	}
 	ok("clone", "create", "v", "s", "clone")
-	ok("lun", "export", "clone")
+	ok("lun", "export", "clone", "--everybody", "--yes")
 	ok("lun", "unexport", "old")
 	ok("volume", "delete", "old", "--yes")
 	ok("host", "add", "h", "--iqn", "iqn.2020-01.org.example:h")
@@ -148,7 +148,7 @@ func TestReplacing(t *testing.T) {
 	}
 	isWhole("node1", "node3")
 	ok("volume", "restore", "old")
-	ok("lun", "export", "old")
+	ok("lun", "export", "old", "--everybody", "--yes")
 	compare(c, "old", want)
 	compare(c, "clone", want)
 }

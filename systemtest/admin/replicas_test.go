@@ -62,7 +62,7 @@ func TestReplicas(t *testing.T) {
 		return out
 	}
 	create(c, "v", "--size", "32M", "--nodes", "node1,node2")
-	ok("lun", "export", "v")
+	ok("lun", "export", "v", "--everybody", "--yes")
 	want := content(32 << 20)
 	d := login(c, "v")
 	if err := d.WriteAt(t.Context(), want, 0); err != nil {

@@ -37,7 +37,7 @@ func TestResize(t *testing.T) {
 		}
 	}
 	create(c, "v", "--size", "16M", "--nodes", "node1,node2")
-	ok("lun", "export", "v")
+	ok("lun", "export", "v", "--everybody", "--yes")
 	want := content(16 << 20)
 	reported := make(chan struct{}, 16)
 	d, err := initiator.OpenDisk(t.Context(), initiator.DiskConfig{Portals: []string{c.Virtual},

@@ -38,7 +38,7 @@ func TestResync(t *testing.T) {
 		}
 	}
 	create(c, "v", "--size", "64M", "--nodes", "node1,node2")
-	ok("lun", "export", "v")
+	ok("lun", "export", "v", "--everybody", "--yes")
 	want := content(64 << 20)
 	d := login(c, "v")
 	if err := d.WriteAt(t.Context(), want, 0); err != nil {

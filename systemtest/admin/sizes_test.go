@@ -51,7 +51,7 @@ func testSizes(s site) {
 			s.T.Errorf("the trash has no volume of %d bytes: %s", size, out)
 		}
 		s.admin("volume restore %s-clone", v)
-		s.admin("lun export %s-clone", v)
+		s.admin("lun export %s-clone --everybody --yes", v)
 		s.has(v+"-clone", want)
 
 		s.admin("snapshot restore %s first --yes", v)

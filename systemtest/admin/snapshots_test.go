@@ -64,7 +64,7 @@ func TestSnapshots(t *testing.T) {
 		return b
 	}
 	create(c, "v", "--size", "64M", "--replicas", "3")
-	ok("lun", "export", "v")
+	ok("lun", "export", "v", "--everybody", "--yes")
 	due := nextMinute()
 	ok("schedule", "create", "daily", "--volumes", "v", "--every", "1d", "--at", due.Format("15:04"), "--zone", "UTC",
 		"--keep-last", "7")

@@ -44,7 +44,7 @@ func testHoles(t *testing.T, s site) {
 	}
 	s.admin("snapshot create thin --name s")
 	s.admin("share create files --size 64M --nodes node1,node2 --over-subscribe")
-	s.admin("share export files --client 127.0.0.0/8 --squash none")
+	s.admin("share export files --insecure --client 127.0.0.0/8 --squash none")
 	files := s.mount("/files")
 	files.makeThin("file")
 	s.admin("snapshot create files --name s")

@@ -46,7 +46,7 @@ func shutDownInTurn(s site, leader string, isKilled bool) {
 	}
 
 	s.admin("share create files --size 64M --nodes node1,node2 --over-subscribe")
-	s.admin("share export files --client 127.0.0.0/8 --squash none")
+	s.admin("share export files --insecure --client 127.0.0.0/8 --squash none")
 	share := s.mount("/files")
 	file, err := share.Create(s.Ctx, nfs3.CreateArgs{Where: nfs3.DirOp{Dir: share.root, Name: "disk"}})
 	s.Must(err)

@@ -41,7 +41,7 @@ func (s largeSite) fill(name, nodes string) {
 	s.T.Helper()
 
 	create(s.Site, name, "--size", "8M", "--nodes", nodes, "--replicas", fmt.Sprint(strings.Count(nodes, ",")+1))
-	s.Run("lun export", name)
+	s.Run("lun export --everybody --yes", name)
 	s.overwrite(name)
 }
 
@@ -72,7 +72,7 @@ func (s largeSite) fillShare(name, nodes string) {
 	s.T.Helper()
 
 	s.Insist("share create --size 16M --replicas 2", name, "--nodes", nodes)
-	s.Run("share export --client 127.0.0.0/8 --squash none --yes", name)
+	s.Run("share export --insecure --client 127.0.0.0/8 --squash none --yes", name)
 
 	client, root := s.mountAt(s.AwaitHealthy().Leader, name)
 	file, err := client.Create(s.Ctx, nfs3.CreateArgs{Where: nfs3.DirOp{Dir: root, Name: "file"}})

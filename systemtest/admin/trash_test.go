@@ -33,7 +33,7 @@ func TestTrash(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := cl.Export(t.Context(), api.NewLUN{Volume: "v"}); err != nil {
+	if _, err := cl.Export(t.Context(), api.NewLUN{Volume: "v", Everybody: true}); err != nil {
 		t.Fatal(err)
 	}
 	want := content(4 << 20)
@@ -77,7 +77,7 @@ func TestTrash(t *testing.T) {
 		t.Fatal(err, v)
 	}
 	c.AwaitStatus("it to be in sync, and served", synced)
-	if _, err := cl.Export(t.Context(), api.NewLUN{Volume: "w"}); err != nil {
+	if _, err := cl.Export(t.Context(), api.NewLUN{Volume: "w", Everybody: true}); err != nil {
 		t.Fatal(err)
 	}
 	compare(c, "w", want)

@@ -198,7 +198,7 @@ func (s officeSite) leader() (name string) {
 func (s officeSite) admin() *testsite.Site { return s.on(s.leader()) }
 
 func (s officeSite) export(share string) {
-	s.admin().Insist("share export --client 127.0.0.0/8 --squash none --yes", share)
+	s.admin().Insist("share export --insecure --client 127.0.0.0/8 --squash none --yes", share)
 }
 
 func (s officeSite) stop(nodes ...string) {

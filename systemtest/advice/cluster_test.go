@@ -23,7 +23,7 @@ func clusterStories() []story {
 			{kind: "volume-server", advises: "pmsapp volume set", raise: chooseServerWithoutReplica},
 		}},
 		{"a share squashes to root", newSiteOfOneNode, []step{
-			{kind: "share-squash", advises: "pmsapp share export files --client 192.0.2.0/24 --read-only --squash all",
+			{kind: "share-squash", advises: "pmsapp share export files --client 192.0.2.0/24 --anon-uid 65534",
 				raise: after("pmsapp share create files --size 16M --replicas 1",
 					"pmsapp share export files --client 192.0.2.0/24 --read-only --squash all --anon-uid 0")},
 			{kind: "share-squash", advises: "pmsapp warning acknowledge", isRemedy: true,
@@ -49,7 +49,9 @@ func clusterStories() []story {
 		}},
 		{"a node comes and goes", newSiteOfOneNode, []step{
 			{kind: "no-pool", advises: "pmsapp pool add", raise: joinWithoutPool},
-			{kind: "draining", advises: "pmsapp node remove", raise: after("pmsapp node drain node2")},
+			{kind: "draining", advises: "pmsapp node remove",
+				raise: after("pmsapp node token", "pmsapp node drain node2")},
+			// The open join token keeps the keys from changing by themselves.
 			{kind: "keys", advises: "pmsapp cluster rekey", raise: after()},
 		}},
 	}

@@ -105,6 +105,7 @@ func notFollowed() map[warning.Kind]string {
 		"data-unreadable":     "TestUnreadableDataWarns in systemtest/daemons",
 		"disk-failing":        "TestADiskThatKeepsNeedingRepairsIsFailing in systemtest/daemons",
 		"credential-expiring": "TestATokenInUseWarnsOfItsExpiry in systemtest/daemons",
+		"mount-refused":       "TestAbsentFieldsAreSafe in systemtest/admin",
 		"share-clock":         "TestWrongClockLeavesNothingBehind in systemtest/admin",
 		"uncertain-files":     "TestNoWayBackInTimeServesAnotherFilesBytes in systemtest/admin",
 		"split-brain":         "TestSplitBrainOfBusySurvivorIsRescued in systemtest/admin",

@@ -136,7 +136,7 @@ func (s *site) setUp(t *testing.T) {
 		s.node1.waitHealthy()
 	})
 	step("make a volume", func() { s.node1.Run("pmsapp volume create vm1 --size 64M --replicas 2") })
-	step("export it", func() { s.node1.Run("pmsapp lun export vm1") })
+	step("export it", func() { s.node1.Run("pmsapp lun export vm1 --everybody --yes") })
 	step("write to it", func() {
 		container.Run(t, "qemu-io", "-f", "raw", "-c", "write -P 7 63M 1M", "iscsi://"+virtual+
 			"/iqn.2026-11.app.pmsapp:vm1/1")

@@ -37,7 +37,7 @@ func TestApplianceFromDebian12(t *testing.T) {
 	m.Boot()
 	m.WaitReady()
 	m.waitHealthy()
-	m.Run("pmsapp volume create vm1 --size 64M --replicas 1 && pmsapp lun export vm1")
+	m.Run("pmsapp volume create vm1 --size 64M --replicas 1 && pmsapp lun export vm1 --everybody --yes")
 	const lun = "iscsi://" + virtual + "/iqn.2026-11.app.pmsapp:vm1/1"
 	container.Run(t, "qemu-io", "-f", "raw", "-c", "write -P 7 0 8M", lun)
 

@@ -49,7 +49,7 @@ func TestChanges(t *testing.T) {
 	away(vm, "vm1")
 	s.Run("volume resize vm1 70M")
 	s.Run("volume rename vm1 web")
-	s.Run("lun export web")
+	s.Run("lun export web --everybody --yes")
 	vm.Disk = s.login("web", initiator.DiskConfig{})
 	vm.want = append(vm.want, make([]byte, 70*mib-len(vm.want))...)
 	vm.write(65*mib, 4096)
@@ -62,7 +62,7 @@ func TestChanges(t *testing.T) {
 	s.Run("snapshot restore web gold --yes")
 	copy(vm.want, gold)
 	clear(vm.want[len(gold):])
-	s.Run("lun export web --paths nodes")
+	s.Run("lun export web --everybody --yes --paths nodes")
 	other := s.Nodes[1-s.Index(s.idle().Leader)]
 	s.shows(s.Run("volume set web --server "+other.Name), other.Name)
 	vm.Disk = s.login("web", initiator.DiskConfig{})

@@ -38,7 +38,7 @@ func (s *site) newShare(name string, files fs.FS) {
 	s.T.Helper()
 	_, err := s.Client().CreateShare(s.Ctx, api.NewVolume{Name: name, Size: 64 * mib, Replicas: min(len(s.Nodes), 2)})
 	s.Must(err)
-	s.Run("share export " + name + " --client 127.0.0.0/8 --squash none")
+	s.Run("share export " + name + " --insecure --client 127.0.0.0/8 --squash none")
 	c, root := s.mount(name)
 	s.Must(c.Copy(s.Ctx, files, root, nil))
 }

@@ -188,7 +188,7 @@ func (s *site) create(v api.NewVolume) {
 // newDisk creates a volume, exports it, and writes data to its beginning.
 func (s *site) newDisk(name string, size, data int) *disk {
 	s.T.Helper()
-	s.create(api.NewVolume{Name: name, Size: int64(size), Export: &api.NewExport{}})
+	s.create(api.NewVolume{Name: name, Size: int64(size), Export: &api.NewExport{Everybody: true}})
 	d := &disk{s.login(name, initiator.DiskConfig{}), s, make([]byte, size)}
 	d.write(0, data)
 	return d
@@ -235,7 +235,7 @@ func (s *site) content(volume string) []byte {
 	s.T.Helper()
 	v, err := s.Client().Volume(s.Ctx, volume)
 	s.Must(err)
-	s.Run("lun export " + volume)
+	s.Run("lun export --everybody --yes " + volume)
 	d, b := s.login(volume, initiator.DiskConfig{}), make([]byte, v.Size)
 	defer d.Close()
 	s.Must(d.ReadAt(s.Ctx, b, 0))

@@ -120,7 +120,7 @@ func (s *site) createShare(v *volumeShape) {
 	}))
 	s.learnPlaces(v)
 
-	_, err := s.Client().ExportShare(s.Ctx, v.Name, api.ShareRule{Client: "127.0.0.0/8", Squash: "none"})
+	_, err := s.Client().SetShareRule(s.Ctx, v.Name, api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)})
 	s.Must(err)
 }
 

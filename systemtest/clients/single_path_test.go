@@ -92,7 +92,7 @@ func TestSinglePath(t *testing.T) {
 	c := testsite.New(t, testsite.Options{Nodes: 3, Witness: true})
 	ctx, client := t.Context(), c.Client()
 	c.CreateVolume(api.NewVolume{Name: "v", Size: 4 << 20, Replicas: 2})
-	lun, err := client.Export(ctx, api.NewLUN{Volume: "v", Paths: "nodes"})
+	lun, err := client.Export(ctx, api.NewLUN{Volume: "v", Paths: "nodes", Everybody: true})
 	c.Must(err)
 	first := served(c, "").Leader
 	wished := c.Nodes[1-c.Index(first)].Name

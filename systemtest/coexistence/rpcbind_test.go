@@ -31,7 +31,7 @@ func TestBesideRpcbind(t *testing.T) {
 		stop := s.rpcbind()
 		s.start(1, func(c *config.Config) { c.Address.NFS, c.Address.Portmap = "0.0.0.0:2049", "0.0.0.0:111" })
 		lan.Sh(t, "%s\n%s", s.pmsapp("share create iso --size 64M --replicas 1"),
-			s.pmsapp("share export iso --client 10.79.0.0/24 --squash none"))
+			s.pmsapp("share export iso --insecure --client 10.79.0.0/24 --squash none"))
 		const exports = "showmount --no-headers --exports " + virtual
 		s.await(exports, "/iso", true)
 		s.await(onHost+exports, "/iso", true)

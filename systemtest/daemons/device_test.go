@@ -102,7 +102,7 @@ func TestDevicePool(t *testing.T) {
 			!slices.ContainsFunc(v.Replicas, func(r api.Replica) bool { return r.Node == "node2" }) &&
 			p.State == "ok" && p.Size-p.Free <= ownFilesOfPool
 	})
-	if _, err := cl.Export(ctx, api.NewLUN{Volume: "v"}); err != nil {
+	if _, err := cl.Export(ctx, api.NewLUN{Volume: "v", Everybody: true}); err != nil {
 		t.Fatal(err)
 	}
 	d = login(c, "v")

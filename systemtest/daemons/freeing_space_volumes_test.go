@@ -20,7 +20,7 @@ type filler struct {
 func newFiller(c *testsite.Site, node string) *filler {
 	name := "filler-" + node
 	c.CreateVolume(api.NewVolume{Name: name, Size: 192 * oneMiB, Replicas: 1,
-		Nodes: []string{node}, Export: &api.NewExport{}})
+		Nodes: []string{node}, Export: &api.NewExport{Everybody: true}})
 
 	return &filler{site: c, name: name, disk: login(c, name)}
 }
@@ -84,7 +84,7 @@ func TestDeletingClonesAndVolumesFreesSpaceInFullPool(t *testing.T) {
 
 		_, err := s.Client().CreateClone(ctx, api.NewClone{Source: "template", Snapshot: "gold", Name: "clone"})
 		testsite.Must(t, err)
-		_, err = s.Client().Export(ctx, api.NewLUN{Volume: "clone"})
+		_, err = s.Client().Export(ctx, api.NewLUN{Volume: "clone", Everybody: true})
 		testsite.Must(t, err)
 
 		clone := login(s.Site, "clone")

@@ -132,7 +132,7 @@ func (r reuse) keepsHandleOverRollback() {
 
 	r.Must(cl.UnexportShare(ctx, "s", ""))
 	r.rollBack("s", api.RollbackRequest{DiscardCurrent: true})
-	r.Succeeds(cl.ExportShare(ctx, "s", api.ShareRule{Client: "127.0.0.0/8", Squash: "none"}))
+	r.Succeeds(cl.SetShareRule(ctx, "s", api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)}))
 
 	next, nextRoot := remount(r.Site)
 	r.Succeeds(next.Getattr(ctx, nextRoot))

@@ -20,7 +20,7 @@ func TestLeaderAffinity(t *testing.T) {
 	c := testsite.New(t, testsite.Options{Nodes: 3, Binary: altered(t, "beside")})
 	ctx, client := t.Context(), c.Client()
 	c.CreateVolume(api.NewVolume{Name: "v", Size: 64 << 20, Replicas: 3})
-	lun, err := client.Export(ctx, api.NewLUN{Volume: "v"})
+	lun, err := client.Export(ctx, api.NewLUN{Volume: "v", Everybody: true})
 	c.Must(err)
 	_, err = client.AddHost(ctx, api.NewHost{Name: "esx1", IQNs: []string{"iqn.2026-11.app.pmsapp:multipath"}})
 	c.Must(err)

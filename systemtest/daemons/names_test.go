@@ -90,7 +90,7 @@ func TestNames(t *testing.T) {
 	if _, err := cl.CreateShare(ctx, api.NewVolume{Name: "s", Size: 16 << 20, Replicas: 1}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := cl.ExportShare(ctx, "s", api.ShareRule{Client: "127.0.0.0/8"}); err != nil {
+	if _, err := cl.SetShareRule(ctx, "s", api.NewShareRule{Client: "127.0.0.0/8", Secure: new(false)}); err != nil {
 		t.Fatal(err)
 	}
 	_, err = cl.RenameVolume(ctx, "s", api.Rename{Name: "files"})

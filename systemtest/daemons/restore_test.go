@@ -180,7 +180,7 @@ func TestCatalogRestore(t *testing.T) {
 	if err := c.Client().DeleteVolume(ctx, "trashed", false); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Client().Export(ctx, api.NewLUN{Volume: "unwanted"}); err != nil {
+	if _, err := c.Client().Export(ctx, api.NewLUN{Volume: "unwanted", Everybody: true}); err != nil {
 		t.Fatal(err)
 	}
 

@@ -122,7 +122,7 @@ func checkClone(t *testing.T, c *testsite.Site, snapshot string, blocks map[int6
 	if _, err := client.CreateClone(ctx, api.NewClone{Source: "v", Snapshot: snapshot, Name: "clone"}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := client.Export(ctx, api.NewLUN{Volume: "clone"}); err != nil {
+	if _, err := client.Export(ctx, api.NewLUN{Volume: "clone", Everybody: true}); err != nil {
 		t.Fatal(err)
 	}
 	d := login(c, "clone")

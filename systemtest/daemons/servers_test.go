@@ -21,7 +21,7 @@ func TestServers(t *testing.T) {
 	c := testsite.New(t, testsite.Options{Nodes: 3})
 	ctx, client := t.Context(), c.Client()
 	c.CreateVolume(api.NewVolume{Name: "v", Size: 64 << 20, Replicas: 3})
-	lun, err := client.Export(ctx, api.NewLUN{Volume: "v", Paths: "nodes"})
+	lun, err := client.Export(ctx, api.NewLUN{Volume: "v", Paths: "nodes", Everybody: true})
 	c.Must(err)
 	l := &locks{holders: map[uint64]uint64{}}
 	loading, cancel := context.WithCancel(ctx)

@@ -30,7 +30,7 @@ func TestTrashIsReclaimed(t *testing.T) {
 		chunks int64
 	}{{"empty", 0}, {"locked", 4}, {"old", 48}, {"new", 4}} {
 		c.CreateVolume(api.NewVolume{Name: v.name, Size: 200 << 20, Replicas: 1})
-		c.Succeeds(cl.Export(ctx, api.NewLUN{Volume: v.name}))
+		c.Succeeds(cl.Export(ctx, api.NewLUN{Volume: v.name, Everybody: true}))
 		d := login(c, v.name)
 		for i := range v.chunks {
 			c.Must(d.WriteAt(ctx, pattern(chunk, 1), i*chunk))

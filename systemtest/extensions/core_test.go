@@ -40,7 +40,7 @@ func useShare(t *testing.T, core string) {
 	tuesday := fstest.MapFS{"letter": {Data: []byte("written on Tuesday")}}
 
 	s.Run("share create office --size 64M --replicas 2")
-	s.Run("share export office --client 127.0.0.0/8 --squash none")
+	s.Run("share export office --insecure --client 127.0.0.0/8 --squash none")
 	write(s, "office", monday)
 	s.Run("snapshot create office --name monday")
 	write(s, "office", tuesday)
@@ -51,7 +51,7 @@ func useShare(t *testing.T, core string) {
 
 	s.Run("share unexport office")
 	s.Run("snapshot rollback office monday --discard-current --yes")
-	s.Run("share export office --client 127.0.0.0/8 --squash none")
+	s.Run("share export office --insecure --client 127.0.0.0/8 --squash none")
 	expectFiles(s, "office", monday)
 
 	former := s.AwaitHealthy().Leader

@@ -78,7 +78,7 @@ func (s *site) createShare(name string, size int64) {
 }
 
 func (s *site) exportShare(name string) {
-	s.Run("share export %s --client 127.0.0.1 --squash none", name)
+	s.Run("share export %s --insecure --client 127.0.0.1 --squash none", name)
 }
 
 func (s *site) snapshots() (all []api.Snapshot) {

@@ -82,7 +82,7 @@ func (s *site) logIn(volume string) disk {
 
 func (s *site) createShare() {
 	s.Insist("share create " + share + " --size 16M --replicas 1")
-	s.Insist("share export " + share + " --client 127.0.0.0/8 --squash none")
+	s.Insist("share export " + share + " --insecure --client 127.0.0.0/8 --squash none")
 
 	nfs, root := s.mount()
 	size := uint64(busySize)

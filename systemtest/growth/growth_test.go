@@ -63,7 +63,8 @@ func (s *site) shrink() {
 		}
 
 		s.removeNode(node)
-		s.follow("cluster rekey")
+		s.awaitStatus("new keys", func(status api.Status) bool { return !testsite.HasAlert(status, "keys") })
+		s.awaitCalm()
 		s.checkHeadline(aFollower)
 	}
 }

@@ -127,7 +127,7 @@ pmsapp cluster rekey; test -z "$(pmsapp encryption status | grep Overwrite)"`))
 
 // fillPools writes to a further volume until the pools are full.
 func (o *office) fillPools() {
-	o.a.do("pmsapp volume create mass --size 200M --over-subscribe; pmsapp lun export mass --yes")
+	o.a.do("pmsapp volume create mass --size 200M --over-subscribe; pmsapp lun export mass --everybody --yes")
 	var url string
 	o.awaitStatus("the second LUN", func(s api.Status) bool {
 		if lun := s.Volumes[1].LUN; lun != nil {

@@ -86,7 +86,7 @@ func ourLUN(t *testing.T, c *cluster) string {
 		Replicas: len(on), Nodes: on}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Client().Export(t.Context(), api.NewLUN{Volume: "bench"}); err != nil {
+	if _, err := c.Client().Export(t.Context(), api.NewLUN{Volume: "bench", Everybody: true}); err != nil {
 		t.Fatal(err)
 	}
 	c.AwaitHealthy()

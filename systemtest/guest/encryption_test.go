@@ -111,7 +111,7 @@ func (o *office) formCluster(pool, init string) {
 	}
 	o.awaitServed(len(o.all))
 	o.a.until("pmsapp volume create ledger --size 8M") // it is refused until the leader has reached both pools
-	o.a.do(`pmsapp volume set ledger --note '%s'; pmsapp lun export ledger --yes
+	o.a.do(`pmsapp volume set ledger --note '%s'; pmsapp lun export ledger --everybody --yes
 pmsapp catalog backup /host/backup; sync`, catalogText)
 	o.withGuest(func(g *qemuguest.Guest) { g.Rewrite() })
 }
@@ -132,7 +132,7 @@ pmsapp init --encrypt --sheet /host/second`)
 func (o *office) hideFileNames() {
 	const name = "letters to the lawyer"
 	o.a.do(`pmsapp share enable; pmsapp share create papers --size 64M --for hypervisors
-pmsapp share export papers --client 10.77.0.0/24 --squash none`)
+pmsapp share export papers --insecure --client 10.77.0.0/24 --squash none`)
 	c := nfsclient.New(nfsclient.Dial(virtualAddress + ":2049"))
 	defer c.Close()
 	o.await("a directory in the share", func(ctx context.Context) (bool, error) {

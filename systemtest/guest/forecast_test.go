@@ -33,7 +33,7 @@ func TestForecastOfSilence(t *testing.T) {
 		Replicas: 2}); err != nil {
 		t.Fatal(err)
 	}
-	lun, err := c.Client().Export(ctx, api.NewLUN{Volume: "v"})
+	lun, err := c.Client().Export(ctx, api.NewLUN{Volume: "v", Everybody: true})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -242,7 +242,7 @@ func TestGuestUndoesDeletionOfAllFiles(t *testing.T) {
 	const (
 		files   = 360
 		dataMiB = files * 300 >> 10
-		export  = "share export files --squash none --client " + network
+		export  = "share export files --squash none --insecure --client " + network
 		mount   = "mount -t nfs " + virtualAddress + ":/files /mnt"
 		verify  = "md5sum --quiet -c /tmp/sums"
 	)

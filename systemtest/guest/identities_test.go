@@ -24,7 +24,7 @@ func (m *machine) keepsFormerDisk(c *cluster, volume string) {
 		m.t.Fatal(err)
 	}
 	if _, err := program.CreateVolume(ctx, c.Cluster, api.NewVolume{Name: volume, Size: 64 << 20, Replicas: 2,
-		Export: &api.NewExport{}}); err != nil {
+		Export: &api.NewExport{Everybody: true}}); err != nil {
 		m.t.Fatal(err)
 	}
 	m.run(time.Minute, "(echo old | dd of=/dev/%s bs=4k conv=sync oflag=direct; touch /tmp/ended) >/dev/null 2>&1 &",

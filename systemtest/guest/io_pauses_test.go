@@ -48,7 +48,7 @@ func newDelegatedCluster(t *testing.T) delegatedCluster {
 		_, err := program.CreateVolume(t.Context(), s.Cluster, api.NewVolume{Name: v.name, Size: 16 << 20, Replicas: 2,
 			Nodes: on})
 		s.Must(err)
-		lun, err := s.Client().Export(t.Context(), api.NewLUN{Volume: v.name, Paths: "nodes"})
+		lun, err := s.Client().Export(t.Context(), api.NewLUN{Volume: v.name, Paths: "nodes", Everybody: true})
 		s.Must(err)
 		v.host = newPathHost(t, lun)
 		if v.nodes[0] != leader {

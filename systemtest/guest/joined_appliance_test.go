@@ -50,7 +50,7 @@ func (s joinedSite) setUpOnePool() {
 	s.callSetup("/v1/setup", plan)
 
 	s.a.until("pmsapp volume create ledger --size 8M --replicas 1")
-	s.a.do("echo %s >/host/sheet; pmsapp lun export ledger --yes", sheet.Key)
+	s.a.do("echo %s >/host/sheet; pmsapp lun export ledger --everybody --yes", sheet.Key)
 	s.connect(s.a)
 	s.withGuest(func(g *qemuguest.Guest) { g.Rewrite() })
 }

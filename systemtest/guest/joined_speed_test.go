@@ -28,7 +28,7 @@ func TestJoinedPoolSpeed(t *testing.T) {
 	s.a.until("pmsapp volume create single --size 64M --replicas 1")
 	s.a.do("pmsapp pool join guest1 ubdc ubdd ubde ubdf --class joined --yes")
 	s.a.until("pmsapp volume create joined --size 64M --replicas 1 --class joined")
-	s.a.do("for volume in single joined; do pmsapp lun export $volume --yes; done")
+	s.a.do("for volume in single joined; do pmsapp lun export $volume --everybody --yes; done")
 
 	urls := [2]string{s.lunURL("single"), s.lunURL("joined")}
 	for _, url := range urls {

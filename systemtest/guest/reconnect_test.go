@@ -31,7 +31,7 @@ func TestReconnect(t *testing.T) {
 			Replicas: 2}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.Client().Export(t.Context(), api.NewLUN{Volume: "wait" + w}); err != nil {
+		if _, err := c.Client().Export(t.Context(), api.NewLUN{Volume: "wait" + w, Everybody: true}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -29,7 +29,7 @@ func TestGuestSnapshots(t *testing.T) {
 	newBridge(t)
 	c := newCluster(t, true)
 	if _, err := program.CreateVolume(t.Context(), c.Cluster, api.NewVolume{Name: "db", Size: 64 << 20, Replicas: 2,
-		Export: &api.NewExport{}}); err != nil {
+		Export: &api.NewExport{Everybody: true}}); err != nil {
 		t.Fatal(err)
 	}
 	m := newMachine(t, img, 1)

@@ -33,7 +33,7 @@ dd if=/dev/zero of=/dev/pve/local bs=4M seek=$((written << 16)) count=$((free - 
 }
 
 func (s thinSite) createLUN(name, size string) {
-	s.a.do("pmsapp volume create %[1]s --size %[2]s; pmsapp lun export %[1]s --yes", name, size)
+	s.a.do("pmsapp volume create %[1]s --size %[2]s; pmsapp lun export %[1]s --everybody --yes", name, size)
 }
 
 func (s thinSite) urlOf(volume string) (url string) {

@@ -216,7 +216,7 @@ mount /dev/pve/pmsapp-data /srv; mkdir /srv/pool`, "/dev/ubdb")
 	s.a.do("pmsapp init" + startNode)
 	s.connect(s.a)
 	s.a.until("pmsapp volume create new --size 256M --replicas 1")
-	s.a.do("pmsapp lun export new --yes")
+	s.a.do("pmsapp lun export new --everybody --yes")
 
 	s.a.fillThinPool(62)
 	s.awaitPools("the real free space", func(p api.Pool) bool { return p.Free < 62<<20 })

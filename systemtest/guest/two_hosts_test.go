@@ -89,7 +89,7 @@ func newTwoHosts(t *testing.T, img image, binary string) *twoHosts {
 
 	s.newShare(1 << 30)
 	for _, name := range []string{sharedVolume, hosts[0].name, hosts[1].name} {
-		s.CreateVolume(api.NewVolume{Name: name, Size: 256 << 20, Replicas: 2, Export: &api.NewExport{}})
+		s.CreateVolume(api.NewVolume{Name: name, Size: 256 << 20, Replicas: 2, Export: &api.NewExport{Everybody: true}})
 	}
 
 	for _, m := range hosts {

@@ -52,7 +52,7 @@ func TestGuestWaits(t *testing.T) {
 	volumes := []string{"patient", "impatient"}
 	for _, v := range volumes {
 		if _, err := program.CreateVolume(t.Context(), c.Cluster, api.NewVolume{Name: v, Size: 128 << 20, Replicas: 1,
-			Nodes: []string{c.Nodes[holder].Name}, Export: &api.NewExport{}}); err != nil {
+			Nodes: []string{c.Nodes[holder].Name}, Export: &api.NewExport{Everybody: true}}); err != nil {
 			t.Fatal(err)
 		}
 	}

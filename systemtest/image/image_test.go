@@ -32,7 +32,7 @@ runcmd:
 - appliance init
 - |
   until pmsapp volume create vm1 --size 64M --replicas 1; do sleep 1; done
-  pmsapp lun export vm1
+  pmsapp lun export vm1 --everybody --yes
 `
 
 // settings returns cloud-init's files for a node that has a LUN in a pool, and then runs further commands.

@@ -26,7 +26,7 @@ func bootsAfterImport(t *testing.T, image string) {
 			config).CombinedOutput()
 		return err == nil, errors.New(string(out))
 	})
-	run(t, bin, "lun", "export", "guest", config)
+	run(t, bin, "lun", "export", "guest", "--everybody", "--yes", config)
 
 	console := filepath.Join(t.TempDir(), "console")
 	qemu := child.Start(t, exec.Command("qemu-system-x86_64", "-accel", "tcg", "-m", "1024", "-nodefaults",

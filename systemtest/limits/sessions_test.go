@@ -25,7 +25,7 @@ func TestNodeWorksWithMostSessions(t *testing.T) {
 
 	names := numbered("v%d", volumes+1)
 	for _, name := range names {
-		s.CreateVolume(api.NewVolume{Name: name, Size: gib, Replicas: 2, Export: &api.NewExport{Paths: "nodes"}})
+		s.CreateVolume(api.NewVolume{Name: name, Size: gib, Replicas: 2, Export: &api.NewExport{Paths: "nodes", Everybody: true}})
 	}
 
 	// Only the leader is asked for this volume. The sessions with the other ones fill the follower.
@@ -90,7 +90,7 @@ func TestSessionWorksWithMostAndLargestCommands(t *testing.T) {
 	const largest = 8 * mib
 
 	s := newSite(t, testsite.Options{Nodes: 1}, usage{volumes: 1, hasSlowDisks: true})
-	s.CreateVolume(api.NewVolume{Name: "v", Size: gib, Replicas: 1, Export: &api.NewExport{}})
+	s.CreateVolume(api.NewVolume{Name: "v", Size: gib, Replicas: 1, Export: &api.NewExport{Everybody: true}})
 
 	disk := s.Login("v", initiator.DiskConfig{MaxLen: largest,
 		Timeouts: initiator.Timeouts{Login: waitLimit, Logout: waitLimit}})

@@ -88,7 +88,7 @@ func TestNodeWorksWithMostPools(t *testing.T) {
 	s.expectRefusal(add(paths[0]), fmt.Sprint(catalog.MaxPools))
 	s.expectEmpty(paths[0])
 
-	s.CreateVolume(api.NewVolume{Name: "v", Size: gib, Replicas: 2, Export: &api.NewExport{}})
+	s.CreateVolume(api.NewVolume{Name: "v", Size: gib, Replicas: 2, Export: &api.NewExport{Everybody: true}})
 	disk := s.exported("v")
 	disk.write('a')
 	s.failOver(func() { disk.expect('a') })

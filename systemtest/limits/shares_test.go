@@ -34,7 +34,7 @@ func (s *site) createShare(v api.NewVolume) mount {
 func (s *site) exportShare(name string) mount {
 	s.T.Helper()
 
-	s.Succeeds(s.Client().ExportShare(s.Ctx, name, api.ShareRule{Client: "127.0.0.0/16", Squash: "none"}))
+	s.Succeeds(s.Client().SetShareRule(s.Ctx, name, api.NewShareRule{Client: "127.0.0.0/16", Squash: "none", Secure: new(false)}))
 
 	return s.mount(name)
 }

@@ -11,7 +11,7 @@ import (
 
 func TestVolumeWorksWithMostSnapshots(t *testing.T) {
 	s := newSite(t, testsite.Options{Nodes: 3, Witness: true}, usage{volumes: 2, snapshots: catalog.MaxSnapshots})
-	s.CreateVolume(api.NewVolume{Name: "v", Size: gib, Replicas: 2, Export: &api.NewExport{}})
+	s.CreateVolume(api.NewVolume{Name: "v", Size: gib, Replicas: 2, Export: &api.NewExport{Everybody: true}})
 	s.Must(s.addRepository("nas", t.TempDir()))
 
 	// Each snapshot has data of its own, and so a log.

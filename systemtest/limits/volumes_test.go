@@ -53,7 +53,7 @@ func TestLargestVolumeWorksInLargestCluster(t *testing.T) {
 	v.Size, v.Replicas = largest, catalog.MaxReplicas+1
 	s.expectRefusal(errOf(client.CreateVolume(s.Ctx, v)), fmt.Sprint("1 to ", catalog.MaxReplicas))
 
-	v.Replicas, v.Nodes, v.Export = catalog.MaxReplicas, []string{"node1", "node2", "node3"}, &api.NewExport{}
+	v.Replicas, v.Nodes, v.Export = catalog.MaxReplicas, []string{"node1", "node2", "node3"}, &api.NewExport{Everybody: true}
 	s.CreateVolume(v)
 
 	s.expectRefusal(errOf(client.ResizeVolume(s.Ctx, v.Name, api.NewSize{Size: largest + sector})), "64 TiB")
@@ -133,7 +133,7 @@ func (s *site) createMostVolumes(names []string) {
 
 		switch {
 		case i < exported:
-			v.Export = &api.NewExport{}
+			v.Export = &api.NewExport{Everybody: true}
 		case i < exported+mapped:
 			v.Hosts = []string{"host"}
 		}

@@ -114,8 +114,8 @@ X
 chmod 600 /etc/pmsapp/pmsapp.toml
 pmsapp init >/dev/null && systemctl enable --now pmsapp 2>/dev/null
 cat /etc/pmsapp/pmsapp.toml`)
-	m.served("volume create vm1 --size 64M --replicas 1", "lun export vm1",
-		"volume create busy --size 16M --replicas 1", "lun export busy")
+	m.served("volume create vm1 --size 64M --replicas 1", "lun export vm1 --everybody --yes",
+		"volume create busy --size 16M --replicas 1", "lun export busy --everybody --yes")
 	m.disk("write -P 7 0 1M")
 	m.Expect("root runs what was installed by hand", user, "root\n")
 

@@ -21,7 +21,7 @@ func (h *host) manyExports(c *testsite.Site) {
 	for i := range 8 {
 		others = append(others, fmt.Sprint("other", i))
 		c.Succeeds(client.CreateVolume(t.Context(), api.NewVolume{Name: others[i], Size: 1 << 20, Replicas: 1,
-			Export: &api.NewExport{}}))
+			Export: &api.NewExport{Everybody: true}}))
 	}
 	for i := range catalog.MaxSnapshotExports - 2 {
 		name := fmt.Sprint("s", i/len(others))

@@ -46,19 +46,16 @@ func (h *host) prefixes(c *testsite.Site) {
 		}
 	}
 
-	// The storage pms has disks. The admin tries the usual token first.
+	// The storage pms has disks. The admin tries the usual token first, if the cluster makes it.
 	h.do("cluster", map[string]any{}, map[string]any{pms: s})
 	before := h.do("list_images", pms, s, "990")
-	for storage, usual := range map[string]bool{"pms-3": true, "PMS": true, "pms-vm-990": true,
+	for storage, usual := range map[string]bool{"pms-3": false, "PMS": true, "pms-vm-990": false,
 		examples[len(examples)-1].Storage: false} {
 		a := add(storage, s)
 		if usual {
 			a = add(storage, s, "pmsapp-token", token(t, c, storage+"-first", storage+"-"))
 		}
-		if storage != "pms-3" {
-			made := h.obeys(c, a)
-			a = add(storage, s, "pmsapp-token", made)
-		}
+		a = add(storage, s, "pmsapp-token", h.obeys(c, a))
 		if a.Error != "" || len(a.Warnings) > 0 {
 			t.Fatalf("adding %s: %s %q", storage, a.Error, a.Warnings)
 		}

@@ -42,7 +42,7 @@ func removeNode(r *trial) {
 func giveUpVolume(r *trial) {
 	const lost = "lost"
 	r.Run("volume create %s --size 8M --nodes node2 --replicas 1 --over-subscribe", lost)
-	r.Run("lun export %s", lost)
+	r.Run("lun export %s --everybody --yes", lost)
 	r.lead(node2)
 
 	r.destroyMachine(node2)

@@ -28,7 +28,7 @@ func (s *soak) fullPool(ctx context.Context, st api.Status) (err error) {
 		OverSubscribe: true}); err != nil {
 		return fmt.Errorf("creating a thin volume: %w", err)
 	}
-	lun, err := c.Export(ctx, api.NewLUN{Volume: "thin"})
+	lun, err := c.Export(ctx, api.NewLUN{Volume: "thin", Everybody: true})
 	if err != nil {
 		return fmt.Errorf("exporting it: %w", err)
 	}

@@ -145,7 +145,7 @@ func (s *soak) prepare(ctx context.Context) (writes, reads *initiator.Disk, err 
 		Durability: s.durability()}); err != nil {
 		return nil, nil, fmt.Errorf("creating the volume: %w", err)
 	}
-	if s.lun, err = c.Export(ctx, api.NewLUN{Volume: "soak"}); err != nil {
+	if s.lun, err = c.Export(ctx, api.NewLUN{Volume: "soak", Everybody: true}); err != nil {
 		return nil, nil, fmt.Errorf("exporting the volume: %w", err)
 	}
 	f, err := os.OpenFile(filepath.Join(s.cfg.Dir, "hosts.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)

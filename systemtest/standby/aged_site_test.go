@@ -53,7 +53,7 @@ func newAgedHome(t *testing.T) agedSite {
 	for _, volume := range renamed {
 		s.aged.Forget(volume)
 	}
-	s.run("share export %s --client 127.0.0.1 --squash none", ownPrefix+agedsite.Share)
+	s.run("share export %s --insecure --client 127.0.0.1 --squash none", ownPrefix+agedsite.Share)
 
 	return s
 }

@@ -121,7 +121,7 @@ func (s *site) readShare(share string) (data []byte) {
 
 func (s *site) exportShare(share string) {
 	s.T.Helper()
-	s.run("share export %s --client 10.79.0.0/16 --squash none", share)
+	s.run("share export %s --insecure --client 10.79.0.0/16 --squash none", share)
 }
 
 // clonePoint makes the clones from a recovery point.

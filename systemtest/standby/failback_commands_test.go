@@ -47,7 +47,7 @@ var adminCommands = map[string][]string{
 
 	"POST /v1/shares":          {"share create SHARE --size 64M --replicas 1"},
 	"DELETE /v1/shares/{name}": {"share delete SHARE --yes"},
-	"POST /v1/shares/{name}/rules": {"share export SHARE --yes --client NETWORK --squash none",
+	"POST /v1/shares/{name}/rules": {"share export SHARE --yes --client NETWORK --squash none --writable --insecure",
 		"share export SHARE --yes --client NETWORK --read-only --secure",
 		"share export SHARE --yes --client NETWORK --squash all --anon-uid 1000"},
 	"POST /v1/shares/{name}/unexport": {"share unexport SHARE --yes --client NETWORK"},

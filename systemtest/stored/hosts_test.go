@@ -21,7 +21,14 @@ func (s *site) exportVolume(volume string) {
 
 func (s *site) exportShare(share string) {
 	s.t.Helper()
-	s.run("share export %s --client 127.0.0.0/8 --squash none", share)
+
+	// Releases before 0.7.0 allow the high ports of the test's client unasked, and lack the flag.
+	anyPort := ""
+	if strings.Contains(s.run("share export --help"), "--insecure") {
+		anyPort = " --insecure"
+	}
+
+	s.run("share export %s --client 127.0.0.0/8 --squash none%s", share, anyPort)
 }
 
 // withDisk logs a host in to a volume. The disk repeats commands that a failover interrupts, so any error counts.

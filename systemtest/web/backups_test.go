@@ -46,7 +46,7 @@ func TestSiteLoss(t *testing.T) {
 	o.press("Restore")
 	o.sees("vm1-restored is restored.", "pmsapp volume set vm1-restored --use shared")
 	o.look("restored beside the old one")
-	o.call("POST", "/v1/luns", `{"volume":"vm1-restored"}`)
+	o.call("POST", "/v1/luns", `{"volume":"vm1-restored","everybody":true}`)
 	restored := host(t, o.Cluster, "vm1-restored")
 	o.reads(restored)
 	restored.Close()

@@ -164,7 +164,7 @@ func (o office) connectsMappedHosts() {
 
 func (o office) mountsShare() {
 	o.Insist("share create office --size 64M")
-	o.Insist("share export office --client 127.0.0.0/8")
+	o.Insist("share export office --insecure --client 127.0.0.0/8")
 	o.goesTo("#/shares/office")
 
 	c := o.copies(1)[0]

@@ -18,7 +18,7 @@ func (w crowd) yesterdaysFile() {
 	const folder, gone, changed = "Plans? 100% #1", markup + ".txt", "budget.ods"
 	ctx, client := w.t.Context(), w.Client()
 	w.call("POST", "/v1/shares", `{"name":"office","size":67108864,"replicas":1,"mode":"1777"}`)
-	w.call("POST", "/v1/shares/office/rules", `{"clients":["127.0.0.0/8"],"squash":"none"}`)
+	w.call("POST", "/v1/shares/office/rules", `{"clients":["127.0.0.0/8"],"squash":"none","secure":false}`)
 	address, _, _ := net.SplitHostPort(w.Nodes[0].Config.Address.API)
 	nfs := nfsclient.New(nfsclient.Dial(net.JoinHostPort(address, strconv.Itoa(int(w.NFS)))))
 	defer nfs.Close()

@@ -33,7 +33,7 @@ func newFurnishedOffice(t *testing.T) office {
 	o.call("POST", "/v1/access", `{name: "pms", role: "plugin", prefix: "pms-"}`)
 	o.call("POST", "/v1/hosts", `{name: "esx1", iqns: ["iqn.2026-11.test:host"]}`)
 	o.call("POST", "/v1/shares", `{name: "documents", size: 64 << 20, replicas: 2}`)
-	o.call("POST", "/v1/shares/documents/rules", `{clients: ["127.0.0.0/8"], squash: "none"}`)
+	o.call("POST", "/v1/shares/documents/rules", `{clients: ["127.0.0.0/8"], squash: "none","secure":false}`)
 	o.call("POST", "/v1/schedules", `{name: "daily", volumes: ["*"], every_seconds: 86400, keep_daily: 7}`)
 
 	const some = `["data-1", "documents", "pms-vm-100-disk-0", "pms-vm-100-disk-1"]`

@@ -149,7 +149,7 @@ func (w crowd) guestFromBackup() {
 	w.sees("The disks of guest 204 are restored.", "pmsapp-guests restore 104 --as 204", "qm rescan --vmid 204")
 	for i := range 2 {
 		name := fmt.Sprint("pms-vm-204-disk-", i)
-		w.call("POST", "/v1/luns", `{"volume":"`+name+`"}`)
+		w.call("POST", "/v1/luns", `{"volume":"`+name+`","everybody":true}`)
 		w.isGood(name)
 	}
 }

@@ -265,6 +265,7 @@ func TestLostNode(t *testing.T) {
 	i, err := o.Add()
 	o.Must(err)
 	o.Must(o.Join(o.t.Context(), i))
+	o.call("POST", "/v1/tokens", `{}`) // While a join is open, the keys do not change by themselves.
 	o.isAt("Start the replacement")
 	o.sees("1 pool, ")
 	o.look("replacing a node")
@@ -316,7 +317,7 @@ func TestLostData(t *testing.T) {
 	o := newOffice(t, testsite.Options{Nodes: 3, Witness: true}, 2)
 	older := o.Nodes[0].Config.Pools[0]
 	o.hasReplicas(older, o.Nodes[1].Config.Pools[0])
-	o.call("POST", "/v1/volumes", `{"name":"lone","size":1048576,"replicas":1,"nodes":["node2"],"export":{}}`)
+	o.call("POST", "/v1/volumes", `{"name":"lone","size":1048576,"replicas":1,"nodes":["node2"],"export":{"everybody":true}}`)
 	o.Must(o.Terminate(0, wait))
 	ctx, cancel := context.WithTimeout(t.Context(), wait)
 	defer cancel()

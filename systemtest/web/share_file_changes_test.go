@@ -17,7 +17,7 @@ func (o office) changesFiles() {
 
 	ctx := o.t.Context()
 	o.call("POST", "/v1/shares", `{"name":"isos","size":67108864,"replicas":1}`)
-	o.call("POST", "/v1/shares/isos/rules", `{"client":"127.0.0.0/8","squash":"none"}`)
+	o.call("POST", "/v1/shares/isos/rules", `{"client":"127.0.0.0/8","squash":"none","secure":false}`)
 
 	client := nfsclient.New(nfsclient.Dial(fmt.Sprint(netip.MustParseAddrPort(o.Virtual).Addr(), ":", o.NFS)))
 	defer client.Close()

@@ -39,7 +39,7 @@ func TestWhatIf(t *testing.T) {
 	c.Run("volume", "create", "both", "--size", "8M", "--nodes", "node1,node2")
 	c.Run("volume", "create", "one", "--size", "8M", "--nodes", "node2")
 	for _, v := range []string{"both", "one"} {
-		c.Run("lun", "export", v)
+		c.Run("lun", "export", v, "--everybody", "--yes")
 		c.login(v)
 	}
 	s := c.awaitAndLogIn("all to be well", isHealthy)

@@ -68,8 +68,8 @@ func fill(t *testing.T, c *testsite.Site) {
 		nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Client().ExportShare(t.Context(), "share", api.ShareRule{Client: "127.0.0.0/8",
-		Squash: "none"}); err != nil {
+	if _, err := c.Client().SetShareRule(t.Context(), "share", api.NewShareRule{Client: "127.0.0.0/8",
+		Squash: "none", Secure: new(false)}); err != nil {
 		t.Fatal(err)
 	}
 	cl := nfsclient.New(nfsclient.Dial(c.Nodes[c.Index(whole(c).Leader)].Config.Address.NFS))

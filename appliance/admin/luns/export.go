@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
@@ -48,6 +49,9 @@ func (b *Backend) Export(ctx context.Context, request string, w api.NewLUN) (api
 	case again:
 		return api.LUN{}, errUndoneSince(v.Name + " was exported")
 	}
+	if requests.IsRestoring(ctx) {
+		w = w.AsStored()
+	}
 	e, err := ChangedExport(seen, v.ID, w)
 	if err != nil {
 		return api.LUN{}, err
@@ -74,8 +78,8 @@ func (b *Backend) Export(ctx context.Context, request string, w api.NewLUN) (api
 // changeHint says how to change an export that exists. If the new export e names further hosts, it also says how to add
 // these to the present ones: a change takes the volume from every host that it does not name.
 func changeHint(volume string, old, e catalog.Export) string {
-	hint := "use --change (API: \"change\": true) to replace its initiators and CHAP; hosts' sessions end, and " +
-		"they log in again"
+	hint := "use --change (API: \"change\": true) to replace what you name; hosts' sessions end, and they log in " +
+		"again"
 	more := ""
 	for _, name := range e.Initiators {
 		if len(old.Initiators) > 0 && !slices.Contains(old.Initiators, name) {
@@ -87,14 +91,6 @@ func changeHint(volume string, old, e catalog.Export) string {
 	}
 	return fmt.Sprintf("%s, and hosts that you do not name lose the volume. To add the new host to the others: "+
 		"pmsapp lun export %s%s", hint, volume, more)
-}
-
-// keepSecret keeps the CHAP secret of an export that is changed, if the CHAP user stays and no new secret is given.
-func keepSecret(w api.NewLUN, old catalog.Export) api.NewLUN {
-	if w.Change && w.CHAPSecret == "" && w.CHAPUser == old.CHAPUser {
-		w.CHAPSecret = string(old.CHAPSecret)
-	}
-	return w
 }
 
 // parseExport validates the paths, initiator names and CHAP credentials in a request for an export, and converts them

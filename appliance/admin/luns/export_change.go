@@ -1,6 +1,7 @@
 package luns
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -14,40 +15,101 @@ import (
 	"github.com/pmsapp/pmsapp/internal/input"
 )
 
-// ChangedExport returns the export that a volume has after the call w. The export keeps its source addresses and its
-// read-only flag unless the call sets them, so that a program which does not know these fields cannot widen access by
-// accident.
+// ChangedExport returns the export that a volume has after the call w. What a change does not name stays, and an export
+// is opened to every machine only if the call says so (docs/adr/absent-fields.md).
 func ChangedExport(st *catalog.State, v ids.Volume, w api.NewLUN) (e catalog.Export, err error) {
 	old, exported := st.Exports[v]
-	switch {
-	case w.Initiators.Lost() && (!exported || len(old.Initiators) > 0):
-		return e, api.Errorf(api.ErrInvalid.In("initiators"),
-			"leave initiators out if every host in the network may use the volume", "initiators: the list is empty")
-	case w.AddInitiators == nil:
-	case w.Initiators != nil || len(w.AddInitiators) == 0:
-		return e, api.Errorf(api.ErrInvalid.In("add_initiators"), "",
-			"add_initiators needs at least one name, and takes the place of initiators")
-	case !exported || len(old.Initiators) > 0:
-		w.Initiators = slices.Clone(old.Initiators)
-		for _, text := range w.AddInitiators {
-			name, err := input.Initiator(text)
-			if err != nil {
-				return e, api.Errorf(api.ErrInvalid.In("add_initiators"), "", "add_initiators: %v", err)
-			}
 
-			if !slices.Contains(w.Initiators, name) {
-				w.Initiators = append(w.Initiators, name)
-			}
-		}
-	}
-	if e, err = parseExport(v, keepSecret(w, old)); err != nil {
+	if w.Initiators, err = initiatorsAfter(w, old, exported); err != nil {
 		return e, err
 	}
+
+	if w.NoCHAP && w.CHAPUser+w.CHAPSecret != "" {
+		return e, api.Errorf(api.ErrInvalid.In("no_chap"), "name one of them", "no_chap contradicts chap_user")
+	}
+
+	if w.Change {
+		w = keepCHAPAndPaths(w, old)
+	}
+
+	if e, err = parseExport(v, w); err != nil {
+		return e, err
+	}
+
 	if e.ReadOnly = old.ReadOnly; w.ReadOnly != nil {
 		e.ReadOnly = *w.ReadOnly
 	}
-	e.From, err = parseSources(st, w.Addresses, old.From)
-	return e, err
+
+	if e.From, err = parseSources(st, w.Addresses, old.From); err != nil {
+		return e, err
+	}
+
+	// Without a change, an existing export stays as it is anyway.
+	opens := isOpenToAll(e) && (!exported || w.Change && !isOpenToAll(old))
+	if opens && !w.Everybody && !slices.Contains(w.Addresses, api.AnyAddress) {
+		return e, api.Errorf(api.ErrInvalid.In("initiators"), "name the hosts with --initiator IQN or --address "+
+			"ADDRESS (API: initiators, addresses); if every machine may read and overwrite the volume, say "+
+			"--everybody (API: \"everybody\": true)", "the export of %s would name no host", w.Volume)
+	}
+
+	return e, nil
+}
+
+func isOpenToAll(e catalog.Export) bool {
+	return len(e.Initiators) == 0 && e.CHAPUser == "" && e.From.IsZero()
+}
+
+// initiatorsAfter returns the names that an export admits after the call w. An empty list admits any name.
+func initiatorsAfter(w api.NewLUN, old catalog.Export, exported bool) ([]string, error) {
+	admitsAny := exported && len(old.Initiators) == 0
+
+	switch {
+	case w.Everybody && len(w.Initiators)+len(w.AddInitiators) > 0:
+		return nil, api.Errorf(api.ErrInvalid.In("everybody"), "name one of them",
+			"everybody takes the place of initiators")
+	case w.Everybody:
+		return nil, nil
+	case w.Initiators.Lost() && !admitsAny:
+		return nil, api.Errorf(api.ErrInvalid.In("initiators"), "name at least one, or leave initiators out",
+			"initiators: the list is empty")
+	case w.AddInitiators == nil && w.Initiators == nil && w.Change:
+		return old.Initiators, nil
+	case w.AddInitiators == nil:
+		return w.Initiators, nil
+	case w.Initiators != nil || len(w.AddInitiators) == 0:
+		return nil, api.Errorf(api.ErrInvalid.In("add_initiators"), "",
+			"add_initiators needs at least one name, and takes the place of initiators")
+	case admitsAny:
+		return nil, nil
+	}
+
+	all := slices.Clone(old.Initiators)
+	for _, text := range w.AddInitiators {
+		name, err := input.Initiator(text)
+		if err != nil {
+			return nil, api.Errorf(api.ErrInvalid.In("add_initiators"), "", "add_initiators: %v", err)
+		}
+
+		if !slices.Contains(all, name) {
+			all = append(all, name)
+		}
+	}
+
+	return all, nil
+}
+
+// keepCHAPAndPaths completes a change with what it does not name. Another CHAP user needs its own secret.
+func keepCHAPAndPaths(w api.NewLUN, old catalog.Export) api.NewLUN {
+	w.Paths = cmp.Or(w.Paths, old.Paths)
+	if w.NoCHAP {
+		return w
+	}
+
+	if w.CHAPUser = cmp.Or(w.CHAPUser, old.CHAPUser); w.CHAPUser == old.CHAPUser {
+		w.CHAPSecret = cmp.Or(w.CHAPSecret, string(old.CHAPSecret))
+	}
+
+	return w
 }
 
 // setExport commits the export e, which the call w asks for. The parameter seen is the state of the catalog from which

@@ -3,6 +3,7 @@ package luns
 import (
 	"encoding/json"
 	"errors"
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -14,7 +15,8 @@ import (
 // TestKeepSecret: an admin can change who may use a volume without knowing its CHAP secret, which then stays the same.
 func TestKeepSecret(t *testing.T) {
 	const had, other = "the secret there is", "another secret"
-	old := catalog.Export{CHAPUser: "esx", CHAPSecret: []byte(had)}
+	st := catalog.Empty()
+	st.Exports = map[ids.Volume]catalog.Export{{}: {CHAPUser: "esx", CHAPSecret: []byte(had)}}
 	for _, c := range []struct {
 		w    api.NewLUN
 		want string
@@ -22,15 +24,67 @@ func TestKeepSecret(t *testing.T) {
 	}{
 		{api.NewLUN{Change: true, CHAPUser: "esx"}, had, nil},
 		{api.NewLUN{Change: true, CHAPUser: "esx", CHAPSecret: other}, other, nil},
-		{api.NewLUN{Change: true}, "", nil}, // CHAP ends
+		{api.NewLUN{Change: true}, had, nil},
+		{api.NewLUN{Change: true, CHAPSecret: other}, other, nil},
+		{api.NewLUN{Change: true, NoCHAP: true}, "", nil},
+		{api.NewLUN{Change: true, NoCHAP: true, CHAPUser: "esx"}, "", api.ErrInvalid},
 		{api.NewLUN{Change: true, CHAPUser: "pve"}, "", api.ErrInvalid},
 		{api.NewLUN{CHAPUser: "esx"}, "", api.ErrInvalid},
 	} {
 		c.w.Initiators = []string{"iqn.2026-11.test:a"}
-		e, err := parseExport(ids.Volume{}, keepSecret(c.w, old))
+		e, err := ChangedExport(st, ids.Volume{}, c.w)
 		if string(e.CHAPSecret) != c.want || !errors.Is(err, c.err) {
 			t.Errorf("%+v: %q, %v", c.w, e.CHAPSecret, err)
 		}
+	}
+}
+
+func TestExportIsOpenedToEverybodyOnlyIfTheCallSaysSo(t *testing.T) {
+	from := catalog.SourceAddresses{Networks: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}}
+	named, chap, near, open, fresh := ids.Volume{1}, ids.Volume{2}, ids.Volume{3}, ids.Volume{4}, ids.Volume{5}
+	st := catalog.Empty()
+	st.Exports = map[ids.Volume]catalog.Export{named: {Initiators: []string{"iqn.a"}}, near: {From: from}, open: {},
+		chap: {CHAPUser: "esx", CHAPSecret: []byte("a secret of twelve")}}
+
+	for name, c := range map[string]struct {
+		volume ids.Volume
+		call   api.NewLUN
+		want   string
+	}{
+		"new, without a host":     {fresh, api.NewLUN{}, "refused"},
+		"new, called a change":    {fresh, api.NewLUN{Change: true, ReadOnly: new(true)}, "refused"},
+		"new, for everybody":      {fresh, api.NewLUN{Everybody: true}, "open"},
+		"new, from a backup":      {fresh, api.NewLUN{}.AsStored(), "open"},
+		"new, for a network":      {fresh, api.NewLUN{Addresses: []string{"192.0.2.0/24"}}, "closed"},
+		"a contradiction":         {fresh, api.NewLUN{Everybody: true, Initiators: []string{"iqn.a"}}, "refused"},
+		"other paths":             {named, api.NewLUN{Change: true, Paths: "nodes"}, "closed"},
+		"everybody for a name":    {named, api.NewLUN{Change: true, Everybody: true}, "open"},
+		"the end of CHAP":         {chap, api.NewLUN{Change: true, NoCHAP: true}, "refused"},
+		"any name, but with CHAP": {chap, api.NewLUN{Change: true, Everybody: true}, "closed"},
+		"any address":             {near, api.NewLUN{Change: true, Addresses: []string{api.AnyAddress}}, "open"},
+		"open before":             {open, api.NewLUN{Change: true, Paths: "nodes"}, "open"},
+	} {
+		e, err := ChangedExport(st, c.volume, c.call)
+
+		got := map[bool]string{true: "open", false: "closed"}[isOpenToAll(e)]
+		if errors.Is(err, api.ErrInvalid) {
+			got = "refused"
+		}
+
+		if got != c.want {
+			t.Errorf("%s: expected the export to be %s, but it is %s (%v)", name, c.want, got, err)
+		}
+	}
+}
+
+func TestChangeOfAnExportKeepsWhatItDoesNotName(t *testing.T) {
+	st, old := closedDisk()
+	old.LUN, old.Paths, old.CHAPUser, old.CHAPSecret = 1, "nodes", "esx", []byte("a secret of twelve")
+	st.Exports[old.Volume] = old
+
+	e, err := ChangedExport(st, old.Volume, api.NewLUN{Change: true})
+	if err != nil || !sameExport(old, e) {
+		t.Errorf("expected the export %+v, got %+v and %v", old, e, err)
 	}
 }
 
@@ -77,7 +131,7 @@ func TestLostInitiators(t *testing.T) {
 		}
 		st, closed, open := catalog.Empty(), ids.Volume{1}, ids.Volume{2}
 		st.Exports = map[ids.Volume]catalog.Export{closed: {Initiators: []string{"iqn.b"}}, open: {}}
-		for v, refused := range map[ids.Volume]bool{closed: lost, open: false, {3}: lost} {
+		for v, refused := range map[ids.Volume]bool{closed: lost, open: false, {3}: true} {
 			if _, err := ChangedExport(st, v, l); len(l.Initiators) == 0 && (err != nil) != refused {
 				t.Errorf("%s, volume %v: %v", body, v, err)
 			}

@@ -61,9 +61,9 @@ func TestRulesFor(t *testing.T) {
 // TestFieldOfClients: an error names the field that the call has used, which is client or clients.
 func TestFieldOfClients(t *testing.T) {
 	b, ctx := &Backend{}, t.Context() // the rules are checked before anything else
-	_, one := b.ExportShare(ctx, "", "s", api.ShareRule{Client: "hv1"})
-	_, several := b.ExportShareTo(ctx, "", "s", []string{"hv1"}, api.ShareRule{})
-	_, squash := b.ExportShare(ctx, "", "s", api.ShareRule{Client: "192.0.2.1", Squash: "some"})
+	_, one := b.addRules(ctx, "", "s", api.NewShareRule{Client: "hv1"})
+	_, several := b.addRules(ctx, "", "s", api.NewShareRule{Clients: []string{"hv1"}})
+	_, squash := b.addRules(ctx, "", "s", api.NewShareRule{Client: "192.0.2.1", Squash: "some"})
 	for err, want := range map[error]string{one: "client", several: "clients", squash: "squash",
 		b.UnexportShare(ctx, "", "s", "hv1"): "client"} {
 		if _, field := fault.Facts(err); field != want {

@@ -62,7 +62,7 @@ func Show(st *catalog.State, v catalog.Volume, out *api.Volume) {
 	}
 }
 
-// ForNew returns the settings that have to be set by catalog commands after a volume is created. It takes them from the
+// ForNew returns the settings that have to be set by catalog commands when a volume is created. It takes them from the
 // API request that creates the volume, and omits defaults and the settings that the creation itself applies.
 func ForNew(request any) Values {
 	values := FromRequest(request)
@@ -84,7 +84,7 @@ func Inherited(source catalog.Volume) (clone catalog.Volume) {
 	return clone
 }
 
-// ForClone returns the settings that have to be set by catalog commands after a clone is created. These are the
+// ForClone returns the settings that have to be set by catalog commands when a clone is created. These are the
 // settings in the request and, unless the request overrides them, those that the clone takes from its parent volume.
 func ForClone(source Owner, request api.NewClone) Values {
 	values, asked := ForNew(request), FromRequest(request)

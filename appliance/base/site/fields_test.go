@@ -107,7 +107,7 @@ const state = `
 	Place: Node Pool
 	Pool: Draining ID Path
 	PoolMove: Cancelled Failed From Since To Volume Why
-	Receiver: Added Later Missed Reached Report Delivered Until
+	Receiver: Added Later Missed Reached Report Delivered Until Trial
 	Removal: By Closing NewPath NewPool Node Path Pool Replace
 	Repository: Added AsOf Changed Check Deletions Ended Failures ID Last LastRun CorruptMarks ReadOnly
 		RepositorySettings Runs Upkeep Usage Wanted Writer

@@ -52,7 +52,7 @@ func (s *demoRun) export(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("creating the volume: %w", err)
 	}
-	if s.lun, err = c.Export(ctx, api.NewLUN{Volume: volume}); err != nil {
+	if s.lun, err = c.Export(ctx, api.NewLUN{Volume: volume, Everybody: true}); err != nil {
 		return fmt.Errorf("exporting the volume: %w", err)
 	}
 	s.printStep("Volume %s: %s, replicas on %s and %s, exported as LUN %d of %s", volume, humanize.Size(v.Size),
@@ -107,7 +107,7 @@ func (s *demoRun) exportShare(ctx context.Context) error {
 		nil {
 		return fmt.Errorf("creating the share: %w", err)
 	}
-	v, err := c.ExportShare(ctx, share, api.ShareRule{Client: "127.0.0.0/8", Squash: "none"})
+	v, err := c.SetShareRule(ctx, share, api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)})
 	if err != nil {
 		return fmt.Errorf("exporting the share: %w", err)
 	}

@@ -168,7 +168,12 @@ func (c *Cluster) isWitness(i int) bool { return c.cfg.Witness && i == c.cfg.Nod
 // Form creates the cluster on the first node and starts it. Then the other nodes join, one after the other.
 func (c *Cluster) Form(ctx context.Context) error {
 	first := c.Nodes[0]
-	if err := c.command(ctx, "init", "--config", first.File); err != nil {
+	// Callers make the schedules that they want. Releases before 0.7.0 make none, and refuse the flag.
+	err := c.command(ctx, "init", "--no-snapshots", "--config", first.File)
+	if err != nil {
+		err = c.command(ctx, "init", "--config", first.File)
+	}
+	if err != nil {
 		return err
 	}
 	if err := c.Start(0); err != nil {

@@ -119,8 +119,8 @@ type KeyState struct {
 // Keys warns that a removed node still has valid keys, or that the keys are being changed. Its subject is the cluster.
 var Keys = declare(declaration[KeyState]{
 	Row: Row{Kind: "keys", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
-		{"The disk of a removed node still has valid keys.", "Erase the disk, and run `pmsapp cluster rekey`."}},
-		Note:  "If the change of keys waits for a node, start or remove that node.",
+		{"The disk of a removed node still has valid keys.", "Start or remove absent nodes, and revoke join tokens."}},
+		Note:  "The keys then change by themselves.",
 		Worse: "Another node is removed that has valid keys."},
 	severity: func(a KeyState) int { return 1 + len(a.Exposed) },
 	brief: func(_ Subject, a KeyState) Brief {
@@ -149,8 +149,9 @@ var Keys = declare(declaration[KeyState]{
 				names[i] = fmt.Sprintf("the former %s (not the present node of that name)", name)
 			}
 		}
-		return fmt.Sprintf("machines that were removed still have keys that open the whole cluster: %s; run pmsapp "+
-			"cluster rekey, which makes those keys worthless, and wipe the state directories of the removed machines",
+		return fmt.Sprintf("machines that were removed still have keys that open the whole cluster: %s; the keys "+
+			"change once all nodes are there and no join token is open, or by pmsapp cluster rekey; wipe the state "+
+			"directories of the removed machines",
 			strings.Join(names, ", "))
 	},
 	remedy: func(_ Subject, a KeyState) *Remedy {

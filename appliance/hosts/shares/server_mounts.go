@@ -10,3 +10,12 @@ func (s *Server) MountsInUse() []nfs.MountUse {
 
 	return nil
 }
+
+// PortRefusals returns which clients this node has lately refused for their source port.
+func (s *Server) PortRefusals() []nfs.PortRefusal {
+	if d := s.frontEnd.Load(); d.nfs != nil {
+		return d.nfs.PortRefusals()
+	}
+
+	return nil
+}

@@ -70,7 +70,7 @@ func (s *deliveryLoop) step(ctx context.Context, r catalog.Receiver) {
 // settings returns a copy of r without its delivery progress, so that only the fields that an admin sets remain.
 func settings(r catalog.Receiver) catalog.Receiver {
 	r.Delivered, r.Until, r.Missed, r.Later, r.Reached = 0, 0, nil, nil, time.Time{}
-	r.Report = catalog.WeeklyReport{}
+	r.Report, r.Trial = catalog.WeeklyReport{}, ""
 	return r
 }
 

@@ -66,6 +66,9 @@ func (n *Notifier) SendTest(ctx context.Context, r catalog.Receiver, m Message) 
 	}
 	n.contacts[r.Name] = deliveryRecord{c, settings(r)}
 	n.mu.Unlock()
+	if err != nil {
+		n.recordFailedTrial(ctx, r)
+	}
 	switch {
 	case err == nil && schedule.Age(r.Reached, now) >= reachedEvery:
 		// If this catalog command fails, it is retried after the next message.
@@ -92,4 +95,16 @@ func (n *Notifier) Warnings() (all []warning.Warning) {
 		}
 	}
 	return all
+}
+
+// recordFailedTrial records that a receiver which has never been reached does not work. Correcting it is then no
+// reduction of protection.
+func (n *Notifier) recordFailedTrial(ctx context.Context, tried catalog.Receiver) {
+	r := n.Cluster.State().Receivers[tried.Name]
+	if r.Trial != catalog.TrialPending || !reflect.DeepEqual(settings(r), settings(tried)) {
+		return
+	}
+
+	// If this fails, it is retried after the next message.
+	_ = n.Cluster.Propose(ctx, catalog.SetReceiverReached{Name: r.Name, Added: r.Added})
 }

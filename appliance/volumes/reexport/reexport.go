@@ -31,6 +31,9 @@ func Exports(v api.Volume, rules []api.ShareRule) (all []event.Export) {
 		if l.CHAPUser != "" {
 			options += " --chap-user " + humanize.Word(l.CHAPUser)
 		}
+		if options == "" && len(l.Addresses) == 0 {
+			options = " --everybody"
+		}
 		if l.Paths != "" && l.Paths != "virtual" {
 			options += " --paths " + humanize.Word(l.Paths)
 		}
@@ -61,8 +64,8 @@ func shareOptions(r api.ShareRule) string {
 	if r.AnonUID != api.Nobody || r.AnonGID != api.Nobody {
 		options += fmt.Sprintf(" --anon-uid %d --anon-gid %d", r.AnonUID, r.AnonGID)
 	}
-	if r.Secure {
-		options += " --secure"
+	if !r.Secure {
+		options += " --insecure"
 	}
 	if r.ManageGIDs {
 		options += " --manage-gids"

@@ -59,17 +59,17 @@ export function accessFields({ lun, mayNone }) {
  */
 export const chosen = v => [...new Set([...knownHosts().filter(x => v.hosts?.includes(x.name)).flatMap(x => x.iqns), ...v.initiators])]
 
-const chap = v => v.chap_user ? { chap_user: v.chap_user, chap_secret: v.chap_secret } : {}
+const chap = (v, lun) => v.chap_user ? { chap_user: v.chap_user, chap_secret: v.chap_secret } : lun?.chap_user ? { no_chap: true } : {}
 
-/** exportOf returns the values of these fields as the REST interface takes them. It has no initiators for every host. */
-export const exportOf = (v, lun) => ({ ...v.access === 'all' ? {} : { initiators: chosen(v) }, ...chap(v), ...addressesOf(v.addresses, lun?.addresses) })
+/** exportOf returns the values of these fields as the REST interface takes them. */
+export const exportOf = (v, lun) => ({ ...v.access === 'all' ? { everybody: true } : { initiators: chosen(v) }, ...chap(v, lun), ...addressesOf(v.addresses, lun?.addresses) })
 
 /** flags returns the same initiators and addresses as flags of a command. */
 const flags = (v, lun) => chosen(v).map(i => ` --initiator ${shell(i)}`).join('') + addressFlags(v.addresses, lun?.addresses)
 
 /** exportLine returns the command that makes the same export. */
-const exportLine = (name, v, lun) => `pmsapp lun export ${shell(name)}${flags(v, lun)}` +
-  (v.chap_user ? ` --chap-user ${shell(v.chap_user)}` : '')
+const exportLine = (name, v, lun) => `pmsapp lun export ${shell(name)}${v.access === 'all' ? ' --everybody' : ''}${flags(v, lun)}` +
+  (v.chap_user ? ` --chap-user ${shell(v.chap_user)}` : lun?.chap_user ? ' --no-chap' : '')
 
 /**
  * exportedAt returns a command that creates a volume and exports it. make is the command that only creates it, and can
@@ -89,7 +89,7 @@ export const exporting = v => ({
   { name: 'read_only', label: 'Read-only', type: 'check', value: !!v.lun?.read_only }],
   send: f => ({ path: '/v1/luns', body: { volume: v.name, ...exportOf(f, v.lun), paths: f.paths, change: !!v.lun,
     ...f.read_only || v.lun?.read_only ? { read_only: f.read_only } : {} } }),
-  cli: f => exportLine(v.name, f, v.lun) + (f.paths === 'virtual' ? '' : ` --paths ${f.paths}`) +
+  cli: f => exportLine(v.name, f, v.lun) + (f.paths === (v.lun?.paths ?? 'virtual') ? '' : ` --paths ${f.paths}`) +
     (f.read_only ? ' --read-only' : v.lun?.read_only ? ' --writable' : '') + (v.lun ? ' --change' : ''),
 })
 

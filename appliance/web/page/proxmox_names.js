@@ -22,13 +22,13 @@ export const storageName = s => /^[a-z][\w.-]*[a-z0-9]$/i.test(s) ? ''
 const digest = text => [...text].reduce((sum, c) => (sum * 131 + c.charCodeAt(0)) % 4294967291, 0).toString(16).padStart(8, '0')
 
 /**
- * overlap tells whether storages with two prefixes could take each other's disks for their own.
+ * overlap tells whether one prefix begins with the other, which the cluster refuses.
  * @param {string} a
  * @param {string} b
  */
 function overlap(a, b) {
-  const [short, long] = [a, b].map(p => p.toLowerCase()).sort((x, y) => x.length - y.length), rest = long.slice(short.length)
-  return long.startsWith(short) && (/[^-]$/.test(short) || !rest.endsWith('-') || /^(vm|base)-\d+-/.test(rest))
+  const [short, long] = [a, b].map(p => p.toLowerCase()).sort((x, y) => x.length - y.length)
+  return long.startsWith(short)
 }
 
 /**

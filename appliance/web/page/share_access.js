@@ -45,8 +45,8 @@ export const allowButton = s => dialogButton(`Allow clients to mount ${s.name}`,
 /** @param {Share} s */
 export const clients = s => card('Access', { icon: 'hosts', key: 'access', actions: s.rules.length > 0 && s.servers.length > 0 && setUpButton({ volume: s.name }) },
   s.rules.length > 0 && connections(s.name),
-  table('Clients', ['Client', 'Permission', 'Root user', ''], s.rules.map(r => ({ key: r.client, cells: [
-    r.client, r.read_only ? 'read' : 'read and write', r.squash === 'none' ? 'stays root' : 'squashed', !guarded(s) && revoke(s, r)] })),
+  table('Clients', ['Client', 'Permission', 'Root user', 'Ports', ''], s.rules.map(r => ({ key: r.client, cells: [
+    r.client, r.read_only ? 'read' : 'read and write', r.squash === 'none' ? 'stays root' : 'squashed', r.secure ? 'below 1024' : 'any', !guarded(s) && revoke(s, r)] })),
   'No client can mount this share yet.'))
 
 /** @type {(s: Share, r: ShareRule) => any} */
@@ -68,9 +68,10 @@ const allow = s => form({
   key: `rules-${s.id}`, button: 'Allow',
   fields: [{ name: 'clients', label: 'Addresses', type: 'lines', check: rules.needed, hint: 'Such as 192.168.1.21 or 192.168.1.0/24, one on each line' },
     { name: 'squash', label: 'Root user of the client', type: 'select', value: isForPeople(s) ? 'root' : 'none', options: [['none', 'Stays root (hypervisors need that)'], ['root', 'Becomes nobody (root squash)']] },
-    { name: 'read_only', label: 'Read-only', type: 'check' }],
-  send: (/** @type {Values} */ f) => ({ path: path('shares', s.name, 'rules'), body: { ...f, anon_uid: nobody, anon_gid: nobody } }),
-  cli: (/** @type {Values} */ f) => `pmsapp share export ${shell(s.name)}${f.clients.map((/** @type {string} */ c) => ` --client ${shell(c)}`).join('')} --squash ${f.squash}${f.read_only ? ' --read-only' : ''}`,
+    { name: 'read_only', label: 'Read-only', type: 'check' },
+    { name: 'insecure', label: 'Allow ports of 1024 and above', type: 'check', hint: "macOS' Finder needs that. Any user of a client can then claim to be another." }],
+  send: (/** @type {Values} */ { insecure, ...f }) => ({ path: path('shares', s.name, 'rules'), body: { ...f, secure: !insecure, anon_uid: nobody, anon_gid: nobody } }),
+  cli: (/** @type {Values} */ f) => `pmsapp share export ${shell(s.name)}${f.clients.map((/** @type {string} */ c) => ` --client ${shell(c)}`).join('')} --squash ${f.squash}${f.read_only ? ' --read-only' : ''}${f.insecure ? ' --insecure' : ''}`,
 })
 
 /** @type {(l: ShareLock) => string} */

@@ -51,8 +51,12 @@ const password = u => sure(`Change the password of ${u.name}`, 'The user is logg
 })
 
 /** removeUser removes a user, and then says what that person can still use. */
-const removeUser = u => sure(`Remove ${u.name}`, 'The user is logged out at once. API tokens that the user has created stay valid.', {
-  key: `remove-user-${u.name}`, button: 'Remove', fields: [], send: () => ({ method: 'DELETE', path: path('users', u.name) }), cli: () => `pmsapp user remove ${shell(u.name)}`,
+const removeUser = u => sure(`Remove ${u.name}`, 'The user is logged out at once.', {
+  key: `remove-user-${u.name}`, button: 'Remove',
+  fields: [{ name: 'tokens', label: 'API tokens that the user has created', type: 'select', optional: true, value: '', options: [['', 'Ask me if there are any'],
+    ['tokens', 'Revoke them, which stops the programs that use them'], ['keep_tokens', 'Keep them valid']] }],
+  send: f => ({ method: 'DELETE', path: path('users', u.name) + (f.tokens ? `?${f.tokens}=true` : '') }),
+  cli: f => `pmsapp user remove ${shell(u.name)}${f.tokens ? ` --${f.tokens.replace('_', '-')}` : ''}`,
   done: a => {
     const says = [a?.tokens?.length && `These API tokens of ${u.name} are still valid: ${and(a.tokens)}. Remove those that nobody needs.`,
       a?.was_admin && ['An administrator may know the admin token. To replace it, run this on a node:', h('div', {}, line('pmsapp admin token --new'))],

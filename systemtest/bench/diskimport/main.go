@@ -108,7 +108,7 @@ func (b bench) compareRates(ctx context.Context) error {
 		if err := b.createVolume(ctx, converted, "--size=1T"); err != nil {
 			return err
 		}
-		if err := b.pmsapp(ctx, "lun", "export", converted); err != nil {
+		if err := b.pmsapp(ctx, "lun", "export", converted, "--everybody", "--yes"); err != nil {
 			return err
 		}
 

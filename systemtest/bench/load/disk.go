@@ -40,7 +40,7 @@ func New(ctx context.Context, c *local.Cluster, volume string, size int64, on []
 
 // Export is like New, for a volume that exists.
 func Export(ctx context.Context, c *local.Cluster, volume string, size int64) (*Disk, error) {
-	lun, err := c.Client().Export(ctx, api.NewLUN{Volume: volume})
+	lun, err := c.Client().Export(ctx, api.NewLUN{Volume: volume, Everybody: true})
 	if err != nil {
 		return nil, err
 	}

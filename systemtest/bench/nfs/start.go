@@ -73,7 +73,7 @@ func (s *side) makeShare(ctx context.Context, c *local.Cluster) error {
 		Nodes: on[:2]}); err != nil {
 		return err
 	}
-	x, err := c.Client().ExportShare(ctx, "bench", api.ShareRule{Client: "127.0.0.0/8", Squash: "none"})
+	x, err := c.Client().SetShareRule(ctx, "bench", api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)})
 	if err != nil {
 		return err
 	}

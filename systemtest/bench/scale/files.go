@@ -22,7 +22,7 @@ func takeOverFiles(ctx context.Context) error {
 	if _, err := c.Client().CreateShare(ctx, api.NewVolume{Name: "files", Size: 1 << 30, Replicas: 2}); err != nil {
 		return err
 	}
-	if _, err := c.Client().ExportShare(ctx, "files", api.ShareRule{Client: "127.0.0.0/8", Squash: "none"}); err !=
+	if _, err := c.Client().SetShareRule(ctx, "files", api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)}); err !=
 		nil {
 		return err
 	}

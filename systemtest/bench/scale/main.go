@@ -103,7 +103,7 @@ func memory(ctx context.Context) error {
 			OverSubscribe: true}); err != nil {
 			return err
 		}
-		lun, err := c.Client().Export(ctx, api.NewLUN{Volume: name})
+		lun, err := c.Client().Export(ctx, api.NewLUN{Volume: name, Everybody: true})
 		if err != nil {
 			return err
 		}

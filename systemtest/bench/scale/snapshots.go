@@ -47,7 +47,7 @@ func withSnapshots(ctx context.Context, any bool) ([]time.Duration, error) {
 	var luns []api.LUN
 	for i := range snapshotVolumes {
 		names = append(names, fmt.Sprintf("volume%d", i))
-		lun, err := c.Client().Export(ctx, api.NewLUN{Volume: names[i]})
+		lun, err := c.Client().Export(ctx, api.NewLUN{Volume: names[i], Everybody: true})
 		if err != nil {
 			return nil, err
 		}

@@ -38,7 +38,7 @@ func (s *site) createVolumes(n int) {
 	}
 	s.forEach(n-first, func(ctx context.Context, i int) error {
 		_, err := program.CreateVolume(ctx, s.Cluster, api.NewVolume{Name: s.names[first+i], Size: s.sizeOf(first + i),
-			Replicas: 2, Export: &api.NewExport{}})
+			Replicas: 2, Export: &api.NewExport{Everybody: true}})
 		return err
 	})
 	s.waitInSync()

@@ -23,7 +23,7 @@ const (
 
 func (s *Site) grantAccess() {
 	s.Run("lun export %s --add-initiator %s", GuestVolume, revokedIQN)
-	s.Run("share export %s --client %s", Share, revokedClient)
+	s.Run("share export %s --insecure --client %s", Share, revokedClient)
 
 	s.revokedTokens = map[string]string{
 		"the removed token":        s.AddToken("script"),

@@ -61,7 +61,7 @@ func (s *Site) createVolumes() {
 	s.Must(s.Write(TrashedVolume, 0, MiB))
 
 	s.Run("share create %s --size %d", Share, churnedSize)
-	s.Run("share export %s --client 127.0.0.1 --squash none", Share)
+	s.Run("share export %s --insecure --client 127.0.0.1 --squash none", Share)
 	s.Expect(Share, Content{})
 	s.churnShare()
 

@@ -27,9 +27,13 @@ func (s *Site) CreateVolume(v api.NewVolume) api.Volume {
 	return made
 }
 
-// Export exports a volume as a LUN.
+// Export exports a volume as a LUN. A new export that names no host is for everybody.
 func (s *Site) Export(lun api.NewLUN) api.LUN {
 	s.T.Helper()
+
+	if !lun.Change && len(lun.Initiators)+len(lun.Addresses) == 0 && lun.CHAPUser == "" {
+		lun.Addresses = api.Addresses{api.AnyAddress} // Unlike Everybody, older releases know this.
+	}
 
 	made, err := s.Client().Export(s.Ctx, lun)
 	s.Must(err)

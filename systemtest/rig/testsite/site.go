@@ -3,7 +3,7 @@
 //
 //	s := testsite.New(t, testsite.Options{Nodes: 3, Witness: true})
 //	s.CreateVolume(api.NewVolume{Name: "v", Size: 1 << 20, Replicas: 2})
-//	s.Run("lun export v")
+//	s.Run("lun export v --everybody --yes")
 //	s.Must(s.Kill(0))
 //	s.AwaitStatus("node2 to lead", func(status api.Status) bool { return status.Leader == "node2" })
 //

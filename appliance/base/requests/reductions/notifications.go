@@ -20,6 +20,10 @@ func (c *change) compareReceivers() {
 // receiverChanges counts each change of the way to a receiver, because a wrong password silences it as well as another
 // address does.
 func receiverChanges(was, is catalog.Receiver) (all []string) {
+	if was.Trial == catalog.TrialFailed { // It has never protected anything.
+		return nil
+	}
+
 	if is.Name == "" {
 		return []string{" was removed"}
 	}

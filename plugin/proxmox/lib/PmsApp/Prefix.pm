@@ -19,13 +19,12 @@ sub disk {
     return @disk;
 }
 
-# overlap tells whether storages with two prefixes could take each other's disks for their own. pms- and pms-3- cannot:
-# to the first one, the volume pms-3-vm-100-disk-0 is no disk. pmsApp does not tell capitals from small letters.
+# overlap tells whether one prefix begins with the other, so that its token reaches the other's volumes. The cluster
+# makes no such token. pmsApp does not tell capitals from small letters in the names of volumes.
 sub overlap {
     my (@prefixes) = @_;
     my ($short, $long) = sort { length($a) <=> length($b) } map { lc } @prefixes;
-    my ($rest) = $long =~ /^\Q$short\E(.*)$/ or return 0;
-    return $short =~ /[^-]$/ || $rest !~ /-$/ || $rest =~ /^(?:vm|base)-\d+-/ ? 1 : 0;
+    return index($long, $short) == 0 ? 1 : 0;
 }
 
 # choose returns the prefix for a storage: its name and a hyphen, unless that is too long, or overlaps one of @taken.

@@ -86,6 +86,8 @@ sub others {
 # disks of guests as unused.
 sub refuse_second {
     my ($storeid, $scfg, $token, $prefix) = @_;
+    my (undef, $before) = stored($storeid);
+    return if defined($before) && $before eq $prefix; # A storage keeps the prefix that its disks have.
     my %others = others($storeid, $scfg, $token);
     my ($other) = grep { PmsApp::Prefix::overlap($others{$_}, $prefix) } sort keys %others or return;
     die "storage '$other' has the same volumes: make a token with a prefix of its own, with "

@@ -44,7 +44,7 @@ func TestChangeOfAnExportRepeatsWhatWasNotTyped(t *testing.T) {
 		"lun export vm1 --change --everybody --no-chap --paths nodes": {Paths: "nodes"},
 		"lun export plain --change --paths nodes":                     {Paths: "nodes"}, // it is not exported yet
 	} {
-		printed, l := exports(t, command, api.LUN{Volume: "vm1"})
+		_, l := exports(t, command, api.LUN{Volume: "vm1"})
 		if !l.Change || l.Paths != want.Paths || l.CHAPUser != want.CHAPUser ||
 			!slices.Equal(l.Initiators, want.Initiators) {
 			t.Errorf("%s: %+v", command, l)

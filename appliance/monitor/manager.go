@@ -75,8 +75,10 @@ type Manager struct {
 func New(c Config) *Manager {
 	m := &Manager{cfg: c}
 	m.history = history.New(history.Config{State: c.File.State, Cluster: c.Cluster, Read: c.Node.Readings,
-		Show: func(st *catalog.State, e catalog.Event) api.Event { return eventForAPI(st, e, c.Node.Names()) },
-		Now:  c.Now, Witness: c.Witness, Log: c.Log})
+		Show: func(st *catalog.State, e catalog.Event) api.Event {
+			return withoutUserAddress(eventForAPI(st, e, c.Node.Names()))
+		},
+		Now: c.Now, Witness: c.Witness, Log: c.Log})
 	m.notifier = notify.New(notify.Config{Cluster: notifyCluster{c.Cluster, c.Node}, Sender: c.Name, Log: c.Log,
 		Now: c.Steady})
 	m.heartbeat = notify.NewHeartbeat(m.notifier.Cluster, c.Node.ServesHosts, c.Log)

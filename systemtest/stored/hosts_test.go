@@ -24,7 +24,7 @@ func (s *site) exportShare(share string) {
 
 	// Releases before 0.7.0 allow the high ports of the test's client unasked, and lack the flag.
 	anyPort := ""
-	if strings.Contains(s.run("share export --help"), "--insecure") {
+	if strings.Contains(string(s.run("share export --help")), "--insecure") {
 		anyPort = " --insecure"
 	}
 

@@ -348,6 +348,28 @@ func TestSupersededRekeyed(t *testing.T) {
 	})
 }
 
+// The former node has no peer to ask, so it learns only if its successor goes on calling it.
+func TestFormerNodeIsSupersededAfterAChangeOfKeys(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		old := s.form(t, 1)[0]
+		old.stop()
+
+		fresh := s.newMachine(t, 1)
+		fresh.name, fresh.dir, fresh.pool = old.name, old.dir, old.pool
+		fresh.restoreBackup()
+
+		eventually(t, "the keys are changed", func() bool {
+			_, _ = fresh.c.Propose(t.Context(), catalog.Command{Body: catalog.ChangeKeys{}}) // It needs a leader.
+			time.Sleep(5 * time.Second)                                                      // virtual time
+
+			return !fresh.c.id.trustsFormer()
+		})
+
+		old.start()
+		old.restartsFor(ErrSuperseded)
+	})
+}
+
 // TestSupersededNamesake: the only node is restored on a machine with another address. The old machine has no peer to
 // ask, so the new one has to call it.
 func TestSupersededNamesake(t *testing.T) {

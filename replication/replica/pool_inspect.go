@@ -30,6 +30,8 @@ type PathInfo struct {
 	Free int64 `json:"Free"`
 	// Warning describes a risk of this location, such as that it is on the root file system; "" if there is none.
 	Warning string `json:"Warning"`
+	// IsInMemory says that the path is gone when the machine restarts.
+	IsInMemory bool `json:"IsInMemory,omitempty"`
 	// IsUnencrypted says that the pool is not encrypted, although the node encrypts new ones. Only package pools sets
 	// it.
 	IsUnencrypted bool `json:"IsPlain,omitempty"`
@@ -61,7 +63,11 @@ func inspect(path string, device func(path string, info os.FileInfo) (PathInfo, 
 	case info.IsDir():
 		return inspectDir(path)
 	}
-	return device(path, info)
+
+	f, err := device(path, info)
+	f.IsInMemory = info.Mode().IsRegular() && vfs.OSDisk{}.IsInMemory(path) // /dev is in memory, but its disks are not.
+
+	return f, err
 }
 
 func inspectClaimed(path string, _ os.FileInfo) (PathInfo, error) {
@@ -94,7 +100,7 @@ func inspectDir(path string) (f PathInfo, err error) {
 	if f.Size, f.Free, err = d.Usage(path); err != nil {
 		return f, err
 	}
-	f.Warning = d.LocationWarning(path)
+	f.Warning, f.IsInMemory = d.LocationWarning(path), d.IsInMemory(path)
 	copies := d.CheckOverwritesInPlace(path)
 
 	super, err := chooseSuper(false, func(name string) ([]byte, error) {

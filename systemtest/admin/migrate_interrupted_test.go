@@ -114,7 +114,8 @@ func testImportOverFailover(s site) {
 	writer, err := job.Run(s.Ctx)
 	s.Must(err)
 
-	_, err = client.FinishImport(s.Ctx, v.ID, api.FinishImport{ImportWriter: writer, Export: &api.NewExport{Everybody: true}})
+	_, err = client.FinishImport(s.Ctx, v.ID, api.FinishImport{ImportWriter: writer,
+		Export: &api.NewExport{Everybody: true}})
 	s.Must(err)
 	compare(s.Site, "moving", disk)
 }

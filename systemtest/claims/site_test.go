@@ -120,7 +120,8 @@ func (s *site) createShare(v *volumeShape) {
 	}))
 	s.learnPlaces(v)
 
-	_, err := s.Client().SetShareRule(s.Ctx, v.Name, api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)})
+	_, err := s.Client().SetShareRule(s.Ctx, v.Name,
+		api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)})
 	s.Must(err)
 }
 

@@ -163,7 +163,8 @@ func (s smallSite) share(size int64) smallShare {
 	ctx := s.Ctx
 	_, err := s.Client().CreateShare(ctx, api.NewVolume{Name: "s", Size: size, Replicas: 1})
 	s.Must(err)
-	_, err = s.Client().SetShareRule(ctx, "s", api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)})
+	_, err = s.Client().SetShareRule(ctx, "s",
+		api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)})
 	s.Must(err)
 
 	client, root := remount(s.Site)

@@ -90,7 +90,8 @@ func (r reuse) open(target string, lun uint16) *keptDisk {
 // exported makes a volume with a target of its own, and opens it.
 func (r reuse) exported(part string) *keptDisk {
 	r.T.Helper()
-	r.CreateVolume(api.NewVolume{Name: r.name(part), Size: 1 << 20, Replicas: 2, Export: &api.NewExport{Everybody: true}})
+	r.CreateVolume(api.NewVolume{Name: r.name(part), Size: 1 << 20, Replicas: 2,
+		Export: &api.NewExport{Everybody: true}})
 	return r.open(targets.TargetName(r.name(part)), targets.DefaultLUN)
 }
 

@@ -62,7 +62,8 @@ func TestLocksOverALeadersDeath(t *testing.T) {
 	if _, err := c.Client().CreateShare(ctx, api.NewVolume{Name: "s", Size: 64 << 20, Replicas: 2}); err != nil {
 		t.Fatal(err)
 	}
-	s, err := c.Client().SetShareRule(ctx, "s", api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)})
+	s, err := c.Client().SetShareRule(ctx, "s",
+		api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -27,7 +27,8 @@ func TestShareAtTheVirtualAddress(t *testing.T) {
 	if _, err := c.Client().CreateShare(ctx, api.NewVolume{Name: "s", Size: 256 << 20, Replicas: 2}); err != nil {
 		t.Fatal(err)
 	}
-	s, err := c.Client().SetShareRule(ctx, "s", api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)})
+	s, err := c.Client().SetShareRule(ctx, "s",
+		api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)})
 	virtual := netip.MustParseAddrPort(c.Virtual).Addr()
 	if err != nil || len(s.Warnings) != 0 || len(s.Servers) != 1 ||
 		s.Servers[0] != (api.ShareServer{Host: virtual.String(), Port: c.NFS}) {
@@ -88,7 +89,8 @@ func TestNobodyListens(t *testing.T) {
 		nil {
 		t.Fatal(err)
 	}
-	s, err := c.Client().SetShareRule(t.Context(), "s", api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)})
+	s, err := c.Client().SetShareRule(t.Context(), "s",
+		api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)})
 	if err != nil || len(s.Servers) != 0 || len(s.Warnings) != 1 ||
 		!strings.Contains(s.Warnings[0], "no node listens for NFS") {
 		t.Fatalf("%+v, %v", s, err)

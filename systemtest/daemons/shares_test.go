@@ -29,7 +29,8 @@ func mountShare(c *testsite.Site, replicas int, nodes ...string) (*nfsclient.Cli
 	}); err != nil {
 		c.T.Fatal(err)
 	}
-	s, err := c.Client().SetShareRule(c.Ctx, "s", api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)})
+	s, err := c.Client().SetShareRule(c.Ctx, "s",
+		api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)})
 	if err != nil || len(s.Rules) != 1 || s.Path != "/s" {
 		c.T.Fatalf("expected the share /s with one rule, got %+v, %v", s, err)
 	}

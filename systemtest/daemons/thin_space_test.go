@@ -49,7 +49,8 @@ func TestShareReportsItsSpaceLikeDatastore(t *testing.T) {
 
 	_, err := c.Client().CreateShare(ctx, api.NewVolume{Name: "s", Size: 32 * mib, Replicas: 1})
 	c.Must(err)
-	_, err = c.Client().SetShareRule(ctx, "s", api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)})
+	_, err = c.Client().SetShareRule(ctx, "s",
+		api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)})
 	c.Must(err)
 
 	client, root := remount(c)

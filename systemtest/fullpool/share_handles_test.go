@@ -28,7 +28,8 @@ func useDiscardedHandle(t *testing.T, binary string) error {
 	defer client.Close()
 
 	exportAndCreate := func(name string) (file nfsclient.Found) {
-		c.Succeeds(c.Client().SetShareRule(t.Context(), "files", api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)}))
+		c.Succeeds(c.Client().SetShareRule(t.Context(), "files",
+			api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)}))
 		c.Retry("a new file", func(ctx context.Context) error {
 			root, _, err := client.Mount(ctx, "/files")
 			if err == nil {

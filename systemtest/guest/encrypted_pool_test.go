@@ -32,7 +32,8 @@ setsid sh -c 'until pmsapp serve; do sleep 1; done' >/tmp/node.log 2>&1 </dev/nu
 		m.address)
 	m.wait("the volume", nodeLimit, fmt.Sprintf("pmsapp volume create vm1 --size %dM --replicas 1", volumeMiB))
 
-	m.run(nodeLimit, "pmsapp lun export vm1 --everybody --yes && iscsiadm -m discovery -t sendtargets -p %s -l", m.address)
+	m.run(nodeLimit, "pmsapp lun export vm1 --everybody --yes && iscsiadm -m discovery -t sendtargets -p %s -l",
+		m.address)
 	m.findDisk("vm1")
 
 	return m, disk

@@ -97,7 +97,8 @@ refused() { said=$("${@:2}" 2>&1) && return 1; echo "$said"; [[ $said == *"$1"* 
 func (s joinedSite) fillFirstDisk() {
 	sh(s.t, "truncate -s 512M %s", s.a.disks[0])
 	s.begin(`"/dev/ubdb"`, "pmsapp init; cp /var/lib/pmsapp/admin.token /host")
-	s.admin("pmsapp volume create store --size 160M 2>&1 | grep 'larger than any pool'; pmsapp lun export store --everybody --yes")
+	s.admin("pmsapp volume create store --size 160M 2>&1 | grep 'larger than any pool'; " +
+		"pmsapp lun export store --everybody --yes")
 
 	s.b.do(`modprobe sd_mod; modprobe scsi_debug dev_size_mb=128 delay=0
 until test -b /dev/sda; do sleep 0.5; done; udevadm settle`)

@@ -47,7 +47,8 @@ func TestGuestMultipath(t *testing.T) {
 			Replicas: 2}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.Client().Export(t.Context(), api.NewLUN{Volume: v, Paths: "nodes", Everybody: true}); err != nil {
+		if _, err := c.Client().Export(t.Context(), api.NewLUN{Volume: v, Paths: "nodes",
+			Everybody: true}); err != nil {
 			t.Fatal(err)
 		}
 	}

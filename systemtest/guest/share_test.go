@@ -15,7 +15,8 @@ func (c *cluster) newShare(size int64) {
 	if _, err := c.Client().CreateShare(c.t.Context(), api.NewVolume{Name: "s", Size: size, Replicas: 2}); err != nil {
 		c.t.Fatal(err)
 	}
-	if _, err := c.Client().SetShareRule(c.t.Context(), "s", api.NewShareRule{Client: network, Squash: "none", Secure: new(false)}); err !=
+	if _, err := c.Client().SetShareRule(c.t.Context(), "s",
+		api.NewShareRule{Client: network, Squash: "none", Secure: new(false)}); err !=
 		nil {
 		c.t.Fatal(err)
 	}

@@ -132,5 +132,6 @@ func (m *machine) copySnapshot(c *cluster, volume, name string) {
 // noDiskErrors checks in the kernel's log that no error reached a file system.
 func (m *machine) noDiskErrors() {
 	m.t.Helper()
-	m.run(time.Minute, `! dmesg | grep -E 'Buffer I/O error|EXT4-fs (error|warning)|Remounting|Aborting journal|hung_task|blocked for more'`)
+	m.run(time.Minute,
+		`! dmesg | grep -E 'Buffer I/O error|EXT4-fs (error|warning)|Remounting|Aborting journal|hung_task|blocked for more'`)
 }

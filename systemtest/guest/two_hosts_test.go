@@ -89,7 +89,8 @@ func newTwoHosts(t *testing.T, img image, binary string) *twoHosts {
 
 	s.newShare(1 << 30)
 	for _, name := range []string{sharedVolume, hosts[0].name, hosts[1].name} {
-		s.CreateVolume(api.NewVolume{Name: name, Size: 256 << 20, Replicas: 2, Export: &api.NewExport{Everybody: true}})
+		s.CreateVolume(api.NewVolume{Name: name, Size: 256 << 20, Replicas: 2,
+			Export: &api.NewExport{Addresses: api.Addresses{api.AnyAddress}}})
 	}
 
 	for _, m := range hosts {

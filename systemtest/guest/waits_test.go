@@ -76,7 +76,8 @@ test $(cat /sys/block/$d/device/timeout) = 86400`, session, v))
 	}
 	// Linux aborts a command after its timer has expired three times at most. Without a limit of repetitions it does
 	// not fail the command for its age.
-	m.run(time.Minute, `cd /run/impatient/device/target*/*:1 && echo -1 >$(echo scsi_disk/*/max_retries) && echo 6 >timeout`)
+	m.run(time.Minute,
+		`cd /run/impatient/device/target*/*:1 && echo -1 >$(echo scsi_disk/*/max_retries) && echo 6 >timeout`)
 	waitForProgress(t, loads, time.Now())
 	began, back := c.killNode(holder, killed)
 	m.wait("the impatient host to be kept out", 2*time.Minute, "! grep -q LOGGED_IN /run/impatient/state")

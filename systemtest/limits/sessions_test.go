@@ -25,7 +25,8 @@ func TestNodeWorksWithMostSessions(t *testing.T) {
 
 	names := numbered("v%d", volumes+1)
 	for _, name := range names {
-		s.CreateVolume(api.NewVolume{Name: name, Size: gib, Replicas: 2, Export: &api.NewExport{Paths: "nodes", Everybody: true}})
+		s.CreateVolume(api.NewVolume{Name: name, Size: gib, Replicas: 2,
+			Export: &api.NewExport{Paths: "nodes", Everybody: true}})
 	}
 
 	// Only the leader is asked for this volume. The sessions with the other ones fill the follower.

@@ -34,7 +34,8 @@ func (s *site) createShare(v api.NewVolume) mount {
 func (s *site) exportShare(name string) mount {
 	s.T.Helper()
 
-	s.Succeeds(s.Client().SetShareRule(s.Ctx, name, api.NewShareRule{Client: "127.0.0.0/16", Squash: "none", Secure: new(false)}))
+	s.Succeeds(s.Client().SetShareRule(s.Ctx, name,
+		api.NewShareRule{Client: "127.0.0.0/16", Squash: "none", Secure: new(false)}))
 
 	return s.mount(name)
 }

@@ -53,7 +53,8 @@ func TestLargestVolumeWorksInLargestCluster(t *testing.T) {
 	v.Size, v.Replicas = largest, catalog.MaxReplicas+1
 	s.expectRefusal(errOf(client.CreateVolume(s.Ctx, v)), fmt.Sprint("1 to ", catalog.MaxReplicas))
 
-	v.Replicas, v.Nodes, v.Export = catalog.MaxReplicas, []string{"node1", "node2", "node3"}, &api.NewExport{Everybody: true}
+	v.Replicas, v.Nodes, v.Export = catalog.MaxReplicas, []string{"node1", "node2", "node3"},
+		&api.NewExport{Everybody: true}
 	s.CreateVolume(v)
 
 	s.expectRefusal(errOf(client.ResizeVolume(s.Ctx, v.Name, api.NewSize{Size: largest + sector})), "64 TiB")

@@ -21,7 +21,7 @@ func TestFeaturesMeet(t *testing.T) {
 		g.Rewrite()
 
 		s.Insist("clone create vm then copy")
-		s.Insist("lun export copy --everybody --yes")
+		s.Insist("lun export copy --address any --yes")
 		clone := s.boot("copy", own, then)
 		clone = s.boot("copy", leader, clone.WhileFrozen(clone.Stop))
 		s.checkMoveDamping("copy", own, leader, clone.WhileFrozen(clone.Stop))
@@ -34,7 +34,7 @@ func TestFeaturesMeet(t *testing.T) {
 		s.Insist("volume rename vm kept --yes")
 		s.Insist("volume delete kept --unexport --yes")
 		s.Insist("volume restore kept")
-		s.Insist("lun export kept --everybody --yes")
+		s.Insist("lun export kept --address any --yes")
 		s.boot("kept", own, last)
 	})
 }

@@ -132,7 +132,8 @@ func (s *site) addHomes() {
 // export makes an exclusive volume, and returns a function that tells its URL at the home address of a node.
 func (s *site) export(name string, size int64, nodes ...string) (urlAt func(node int) string) {
 	s.T.Helper()
-	v := s.CreateVolume(api.NewVolume{Name: name, Size: size, Replicas: 2, Nodes: nodes, Export: &api.NewExport{Everybody: true}})
+	v := s.CreateVolume(api.NewVolume{Name: name, Size: size, Replicas: 2, Nodes: nodes,
+		Export: &api.NewExport{Addresses: api.Addresses{api.AnyAddress}}})
 	s.Succeeds(s.Client().SetUse(s.Ctx, name, api.UseExclusive))
 	return func(node int) string {
 		return api.ISCSIURL(s.homes[node].Portal, v.LUN.Target, v.LUN.Number)

@@ -63,7 +63,8 @@ func build(t *testing.T, dir string) (version string) {
 		container.Run(t, "cp", old+"/usr/bin/pmsapp", top+"/packaging/systemd/pmsapp.service", dir)
 		// The configuration file was a conffile in the first packages. dpkg asks about it if both the admin and the
 		// package have changed it.
-		container.Run(t, "sh", "-c", `mkdir -p "$1/etc/pmsapp" && mv "$1/usr/share/pmsapp/pmsapp.example.toml" "$1/etc/pmsapp/pmsapp.toml" &&
+		container.Run(t, "sh", "-c",
+			`mkdir -p "$1/etc/pmsapp" && mv "$1/usr/share/pmsapp/pmsapp.example.toml" "$1/etc/pmsapp/pmsapp.toml" &&
 sed -i '1i # The release before.' "$1/etc/pmsapp/pmsapp.toml" && echo /etc/pmsapp/pmsapp.toml >>"$1/DEBIAN/conffiles"`, "sh", old)
 	})
 	container.Run(t, top+"/packaging/debian/repository", dir, "test")
@@ -114,8 +115,8 @@ X
 chmod 600 /etc/pmsapp/pmsapp.toml
 pmsapp init >/dev/null && systemctl enable --now pmsapp 2>/dev/null
 cat /etc/pmsapp/pmsapp.toml`)
-	m.served("volume create vm1 --size 64M --replicas 1", "lun export vm1 --everybody --yes",
-		"volume create busy --size 16M --replicas 1", "lun export busy --everybody --yes")
+	m.served("volume create vm1 --size 64M --replicas 1", "lun export vm1 --address any --yes",
+		"volume create busy --size 16M --replicas 1", "lun export busy --address any --yes")
 	m.disk("write -P 7 0 1M")
 	m.Expect("root runs what was installed by hand", user, "root\n")
 

@@ -105,7 +105,8 @@ interface = "vmbr0"
 X
 systemctl enable --now networking
 pmsapp init >/dev/null && systemctl enable --now pmsapp`)
-	m.served("volume create pms-vm-300-disk-0 --size 16M --replicas 1", "lun export pms-vm-300-disk-0 --everybody --yes",
+	m.served("volume create pms-vm-300-disk-0 --size 16M --replicas 1",
+		"lun export pms-vm-300-disk-0 --everybody --yes",
 		"volume set pms-vm-300-disk-0 --label guest=300")
 	m.Run(`cd /etc/systemd/system
 mkdir -p pmsapp.service.d pmsapp-linger.service.d pve-cluster.service.d /etc/pve/priv/storage

@@ -120,7 +120,8 @@ func store(t *testing.T, c *testsite.Site) share {
 	_, err2 := c.Client().AddHost(t.Context(), api.NewHost{Name: "h", IQNs: []string{"iqn.2000-01.com.example:h"}})
 	_, err3 := c.Client().MapLUN(t.Context(), api.NewMap{Volume: "mapped", Host: "h"})
 	_, err4 := c.Client().CreateShare(t.Context(), api.NewVolume{Name: "share", Size: 64 << 20, Replicas: 2})
-	_, err5 := c.Client().SetShareRule(t.Context(), "share", api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)})
+	_, err5 := c.Client().SetShareRule(t.Context(), "share",
+		api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)})
 	if err := errors.Join(err1, err2, err3, err4, err5, c.Client().DeleteVolume(t.Context(), "gone", false)); err !=
 		nil {
 		t.Fatal(err)

@@ -60,7 +60,7 @@ func (b *bench) report(format string, args ...any) { fmt.Printf("FIGURE "+format
 func (b *bench) createVolume(name string, size int64) {
 	_, err := program.CreateVolume(b.t.Context(), b.office.Cluster, api.NewVolume{Name: name, Size: size, Replicas: 2})
 	testsite.Must(b.t, err)
-	_, err = b.office.Client().Export(b.t.Context(), api.NewLUN{Volume: name, Everybody: true})
+	_, err = b.office.Client().Export(b.t.Context(), api.NewLUN{Volume: name, Addresses: api.Addresses{api.AnyAddress}})
 	testsite.Must(b.t, err)
 }
 

@@ -317,7 +317,8 @@ func TestLostData(t *testing.T) {
 	o := newOffice(t, testsite.Options{Nodes: 3, Witness: true}, 2)
 	older := o.Nodes[0].Config.Pools[0]
 	o.hasReplicas(older, o.Nodes[1].Config.Pools[0])
-	o.call("POST", "/v1/volumes", `{"name":"lone","size":1048576,"replicas":1,"nodes":["node2"],"export":{"everybody":true}}`)
+	o.call("POST", "/v1/volumes",
+		`{"name":"lone","size":1048576,"replicas":1,"nodes":["node2"],"export":{"everybody":true}}`)
 	o.Must(o.Terminate(0, wait))
 	ctx, cancel := context.WithTimeout(t.Context(), wait)
 	defer cancel()

@@ -166,7 +166,8 @@ func (k *canaries) mount(ctx context.Context) error {
 		return fmt.Errorf("this machine cannot reach the shares at %s: %w", server, err)
 	}
 	for _, a := range own {
-		if s, err = k.client.SetShareRule(ctx, k.share, api.NewShareRule{Client: a.String(), Squash: "none", Secure: new(false)}); err != nil {
+		if s, err = k.client.SetShareRule(ctx, k.share,
+			api.NewShareRule{Client: a.String(), Squash: "none", Secure: new(false)}); err != nil {
 			return fmt.Errorf("exporting the canary's share: %w", err)
 		}
 	}

@@ -5,7 +5,7 @@ import { path } from './api.js'
 import { anew, known, redraw, want } from './store.js'
 import { ago, bytes, shell, time } from './format.js'
 import { badge, capital, press, table } from './parts.js'
-import { may } from './roles.js'
+import { may, mayDeleteForGood } from './roles.js'
 import { sure, typed } from './form.js'
 import { nothing } from './widgets.js'
 import { whenLoaded, note } from './guide.js'
@@ -74,7 +74,7 @@ export const backupFaultBadge = b => b.newer_release ? badge('busy', 'needs a ne
 export const backupTable = all => table('Backups', ['Backup', 'Time', 'Repository', 'Kept', 'Changed', 'Sent', ''], all.toSorted((a, b) => Date.parse(b.time) - Date.parse(a.time)).map(b => ({
   key: b.repository + b.id, cells: [[b.name, ' ', consistencyBadge(b), backupFaultBadge(b)], timeAgo(b.time), b.repository, b.schedule ? `by ${b.schedule}` : 'until it is deleted', bytes(b.read_bytes), bytes(b.sent_bytes),
     rowActions(b.name, b.share && may('GET /v1/backups/{volume}/{backup}/files') && h('a', { class: 'button small', href: backupFilesHref(b) }, 'Browse files'),
-      opens('Restore…', 'restore', { volume: b.volume_id, repository: b.repository, backup: b.id }), press('Delete…', () => confirmDelete(b, all.length), true))],
+      opens('Restore…', 'restore', { volume: b.volume_id, repository: b.repository, backup: b.id }), mayDeleteForGood() && press('Delete…', () => confirmDelete(b, all.length), true))],
 })), 'There is no backup yet.')
 
 /** @type {(b: Backup, all: number) => void} */

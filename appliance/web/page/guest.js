@@ -25,6 +25,7 @@ import { suspensionNote } from './owner_guard.js'
 import { page, tabHref } from './page_layout.js'
 import { rowActions } from './menu.js'
 import { noRepository } from './backup_list.js'
+import { mayDeleteForGood } from './roles.js'
 
 /**
  * @typedef {import('./volume_columns.js').Volume} Volume
@@ -156,7 +157,7 @@ function confirmRollback(o, x) {
   const [{ name, time: made }] = x.snapshots
   const discards = (/** @type {{current?: string}} */ f) => f.current === 'discard'
   const current = { name: 'current', label: 'Current state', type: 'select', value: 'save',
-    options: [['save', 'Save it as snapshots first'], ['discard', 'Discard it and the newer snapshots, for a full pool']] }
+    options: [['save', 'Save it as snapshots first'], ...mayDeleteForGood() ? [['discard', 'Discard it and the newer snapshots, for a full pool']] : []] }
   bulkAction(`Roll back ${called(o)} to ${name}`, [`Its disks return to their state of ${time(made)}.`,
     'Shut the guest down in Proxmox first. Its settings there stay as they are.',
     ...x.lacks.length ? [h('div', { class: 'note busy' }, `${count(x.lacks.length, 'disk has', 'disks have')} no snapshot of that time. The guest then has disks of different times.`)] : []],

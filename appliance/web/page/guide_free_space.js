@@ -13,6 +13,7 @@ import { opens } from './guide_links.js'
 import { pickPool } from './guide_replace.js'
 import { ownerKnows, systemOf, volumeHref } from './volume_owners.js'
 import { asTitle, poolOf, volumesOn } from './pool_titles.js'
+import { mayDeleteForGood } from './roles.js'
 
 /** @import { Guide, Pool, Status, Volume } from './guide.js' */
 
@@ -60,7 +61,7 @@ function trashTable(p) {
   const all = want('/v1/trash'), size = (/** @type {any} */ t) => t.used === undefined ? undefined : t.used + (t.snapshots ?? 0)
   const here = (Array.isArray(all) ? all : []).filter(t => !t.purged && t.replicas?.some((/** @type {any} */ r) => r.node === p.node && r.pool === p.path))
   return here.length > 0 && table('Volumes in the trash', ['Volume', 'Deleted', 'Frees', ''], largest(here, size).map(t => ({ key: t.id,
-    cells: [t.name, ago(t.deleted), bytesIf(size(t)), press('Purge…', () => confirmPurge(t), true)] })), '')
+    cells: [t.name, ago(t.deleted), bytesIf(size(t)), mayDeleteForGood() ? press('Purge…', () => confirmPurge(t), true) : ''] })), '')
 }
 
 /** @param {Volume[]} held */

@@ -3,7 +3,7 @@
 // So a control names its REST call, such as 'POST /v1/nodes/{name}/drain', and no other module names a role.
 import { adminCalls, operatorReads, readOnlyChanges } from './call_roles.js'
 import { h } from './dom.js'
-import { known } from './store.js'
+import { known, want } from './store.js'
 
 /** ranks orders the roles. A plugin's token may change some volumes, as an operator may. */
 const ranks = new Map([['read-only', 0], ['operator', 1], ['plugin', 1], ['admin', 2]])
@@ -35,6 +35,9 @@ export function roleFor(call) {
  * @param {string} call
  */
 export const may = call => (ranks.get(who()?.role ?? '') ?? Infinity) >= (ranks.get(roleFor(call)) ?? 0)
+
+/** mayDeleteForGood tells whether the user may delete permanently. Those who set the rules always may. */
+export const mayDeleteForGood = () => may('POST /v1/rules') || may(dailyWork) && want('/v1/rules', 60_000)?.delete_for_good === 'operators'
 
 /** @param {{method?: string, path: string}} change */
 export const callOf = ({ method = 'POST', path }) => `${method} ${path}`

@@ -118,7 +118,7 @@ export function plan(m, ready) {
     portal.closest('.field').hidden = joins.checked && votes.checked
     virtual.closest('.field').hidden = shares.hidden = joins.checked
     submit.className = disks.some(d => d.tick.checked && d.sure()) ? 'danger' : 'main'
-    call.textContent = `curl -k -H "Authorization: Bearer $CODE" ${location.origin}/v1/setup -d ${shell(JSON.stringify(read()))}`
+    call.textContent = `curl -k --pinnedpubkey key.pem -H "Authorization: Bearer $CODE" ${location.origin}/v1/setup -d ${shell(JSON.stringify(read()))}`
   }
   const at = { name, 'address.cluster': cluster, 'address.portal': portal, 'virtual.portal': virtual, 'virtual.interface': virtual, witness: votes,
     'address.nfs': shares.firstChild }
@@ -126,7 +126,8 @@ export function plan(m, ready) {
   const f = h('form', { novalidate: true, autocomplete: 'off' }, h('h1', {}, 'Set up this machine'),
     h('section', {}, h('h2', {}, 'Cluster'), h('fieldset', {}, h('legend', { class: 'unseen' }, 'Cluster'), first, further), joining,
       field('name', 'Node name', name, 'Letters (A to Z), digits and hyphens. Each node of a cluster needs a unique name. A reinstalled machine keeps its old one.'), again),
-    storage, third, said, h('div', { class: 'end' }, submit, h('details', { class: 'cli' }, h('summary', {}, 'As a REST call'), call)))
+    storage, third, said, h('div', { class: 'end' }, submit, h('details', { class: 'cli' }, h('summary', {}, 'As a REST call'), call,
+      h('p', { class: 'hint' }, 'key.pem has the public key of this machine. "Set-up" in the manual\'s page on REST shows how to get it.'))))
   let told = false // whether the word "witness" before the token has set the tick, and not the user
   token.addEventListener('input', () => {
     if (told !== /(^|\s|--)witness\s/.test(token.value)) votes.checked = told = !told

@@ -1,12 +1,11 @@
 // @ts-check
 // The dialogs that create a folder in a share, and that rename or delete a file.
 import { path } from './api.js'
-import { want } from './store.js'
 import { shell } from './format.js'
 import { press } from './parts.js'
 import { sure } from './form.js'
 import { withForce } from './force_field.js'
-import { may } from './roles.js'
+import { mayDeleteForGood } from './roles.js'
 
 /** @import { Values } from './guide.js' */
 /** @import { Entry } from './share_files.js' */
@@ -33,10 +32,7 @@ export const createFolderButton = folder => press('Create a folder…', () => su
 
 /** @type {(folder: Folder, entry: Entry) => any[]} */
 export function changeButtons(folder, entry) {
-  // Those who set the rules may always delete permanently.
-  const mayDelete = may('POST /v1/rules') || want('/v1/rules', 60_000)?.delete_for_good === 'operators'
-
-  return [press('Rename…', () => openRenameForm(folder, entry)), mayDelete && press('Delete…', () => confirmDelete(folder, entry), true)]
+  return [press('Rename…', () => openRenameForm(folder, entry)), mayDeleteForGood() && press('Delete…', () => confirmDelete(folder, entry), true)]
 }
 
 /** @type {(folder: Folder, entry: Entry) => void} */

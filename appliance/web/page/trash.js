@@ -14,6 +14,7 @@ import { bulkAction } from './bulk_action.js'
 import { withHint, timeAgo } from './volume_columns.js'
 import { called } from './volume_owners.js'
 import { rowActions } from './menu.js'
+import { mayDeleteForGood } from './roles.js'
 
 /** @typedef {import('../api_types.js').Trashed} Trashed */
 
@@ -75,7 +76,7 @@ export function trash() {
       { head: 'Deleted', down: true, by: t => t.deleted && Date.parse(t.deleted), cell: t => t.deleted && timeAgo(t.deleted) },
       { head: 'Purged in', by: t => t.seconds_left < 0 ? undefined : t.seconds_left,
         cell: t => t.purged ? `when ${and((t.readers ?? []).map(r => r.volume)) || 'no clone'} does not need it` : t.seconds_left < 0 ? 'never' : span(t.seconds_left) },
-      { head: '', cell: t => t.purged ? '' : rowActions(t.name, press('Restore…', () => confirmRestore(t)), press('Purge…', () => confirmPurge(t), true)) }],
-    actions: [['Restore…', restoreAll], ['Purge…', purgeAll, true]],
+      { head: '', cell: t => t.purged ? '' : rowActions(t.name, press('Restore…', () => confirmRestore(t)), mayDeleteForGood() && press('Purge…', () => confirmPurge(t), true)) }],
+    actions: [['Restore…', restoreAll], ...mayDeleteForGood() ? [['Purge…', purgeAll, true]] : []],
   }))
 }

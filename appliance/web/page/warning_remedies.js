@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { path } from './api.js'
 import { shell } from './format.js'
 import { press, sentence } from './parts.js'
-import { callOf, may } from './roles.js'
+import { callOf, may, mayDeleteForGood } from './roles.js'
 import { asks, sure, typed } from './form.js'
 import { icon } from './icons.js'
 import { opens } from './guide_links.js'
@@ -77,7 +77,7 @@ const rejoinButton = name => press(`Rejoin ${name}…`, () => sure(`Rejoin ${nam
 }), true, 'POST /v1/nodes/{name}/rejoin')
 
 /** @type {(name: string, id: string) => any} */
-const purgeSourceButton = (name, id) => press(`Purge ${name}…`, () => sure(`Purge ${name}`, 'Its clones copy what can still be read. The rest of what they share with it is lost.', {
+const purgeSourceButton = (name, id) => !mayDeleteForGood() ? '' : press(`Purge ${name}…`, () => sure(`Purge ${name}`, 'Its clones copy what can still be read. The rest of what they share with it is lost.', {
   key: `delete-source-${id}`, button: 'Purge', fields: [typed(name)],
   send: () => ({ method: 'DELETE', path: `${path('trash', id)}?flatten=1` }), cli: () => `pmsapp volume purge ${shell(id)} --flatten`,
 }), true)

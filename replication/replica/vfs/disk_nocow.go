@@ -143,12 +143,19 @@ func (d OSDisk) rewrite(from *os.File, path string, size int64) error {
 	return nil
 }
 
+// IsInMemory tells whether a directory or a regular file is gone when the machine restarts.
+func (d OSDisk) IsInMemory(path string) bool {
+	kind := d.fsType(path)
+
+	return kind == unix.TMPFS_MAGIC || kind == unix.RAMFS_MAGIC
+}
+
 // LocationWarning implements Disk: it warns of a pool in memory, in a container's overlay, or on the root file system.
 func (d OSDisk) LocationWarning(path string) string {
-	switch d.fsType(path) {
-	case unix.TMPFS_MAGIC, unix.RAMFS_MAGIC:
+	switch {
+	case d.IsInMemory(path):
 		return "its files are in memory: they are gone when the machine restarts"
-	case unix.OVERLAYFS_SUPER_MAGIC:
+	case d.fsType(path) == unix.OVERLAYFS_SUPER_MAGIC:
 		return "it is in a container's own layer: it is gone with the container"
 	}
 	var root, st unix.Stat_t

@@ -59,7 +59,8 @@ func (s *store) fill(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if _, err := s.admin.SetShareRule(ctx, s.name, api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)}); err != nil {
+	if _, err := s.admin.SetShareRule(ctx, s.name,
+		api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)}); err != nil {
 		return err
 	}
 

@@ -222,7 +222,8 @@ func directories(n int, target string) remoteMeasurement {
 
 // inShare exports and mounts a share, and calls do with its top directory.
 func (f remoteSetup) inShare(ctx context.Context, c *nfsclient.Client, share string, do func(nfs3.Handle) error) error {
-	if _, err := f.Client().SetShareRule(ctx, share, api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)}); err != nil {
+	if _, err := f.Client().SetShareRule(ctx, share,
+		api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)}); err != nil {
 		return err
 	}
 	var top nfs3.Handle

@@ -169,7 +169,8 @@ func (d *deletion) mountNewShare(ctx context.Context) error {
 		return err
 	}
 
-	_, err := d.Client().SetShareRule(ctx, shareName, api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)})
+	_, err := d.Client().SetShareRule(ctx, shareName,
+		api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)})
 	if err != nil {
 		return err
 	}

@@ -72,7 +72,8 @@ func (s *site) prepare(ctx context.Context) (err error) {
 		OverSubscribe: true}); err != nil {
 		return err
 	}
-	share, err := c.SetShareRule(ctx, shareName, api.NewShareRule{Client: s.host.address, Squash: "none", Secure: new(false)})
+	share, err := c.SetShareRule(ctx, shareName,
+		api.NewShareRule{Client: s.host.address, Squash: "none", Secure: new(false)})
 	s.sharePath = share.Path
 	return errors.Join(err, s.reset())
 }

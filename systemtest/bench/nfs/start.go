@@ -73,7 +73,8 @@ func (s *side) makeShare(ctx context.Context, c *local.Cluster) error {
 		Nodes: on[:2]}); err != nil {
 		return err
 	}
-	x, err := c.Client().SetShareRule(ctx, "bench", api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)})
+	x, err := c.Client().SetShareRule(ctx, "bench",
+		api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)})
 	if err != nil {
 		return err
 	}

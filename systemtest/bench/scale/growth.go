@@ -29,7 +29,8 @@ func growth(ctx context.Context) error {
 	if _, err := c.Client().CreateShare(ctx, api.NewVolume{Name: "files", Size: 1 << 30, Replicas: 2}); err != nil {
 		return err
 	}
-	if _, err := c.Client().SetShareRule(ctx, "files", api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)}); err !=
+	if _, err := c.Client().SetShareRule(ctx, "files",
+		api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)}); err !=
 		nil {
 		return err
 	}

@@ -117,7 +117,8 @@ func (s *site) fillShare() {
 		_, err := client.CreateShare(ctx, api.NewVolume{Name: "office", Size: 4 * gib, Replicas: 2})
 		return err
 	}))
-	_, err := client.SetShareRule(ctx, "office", api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)})
+	_, err := client.SetShareRule(ctx, "office",
+		api.NewShareRule{Client: "127.0.0.0/8", Squash: "none", Secure: new(false)})
 	s.Must(err)
 	nfs := load.NFSClient(s.Cluster)
 	defer nfs.Close()

@@ -1277,6 +1277,7 @@ export interface NewExport {
   addresses?: string[]
   chap_secret?: string
   chap_user?: string
+  everybody?: boolean
   initiators?: string[]
   paths?: string
   read_only?: boolean
@@ -1357,7 +1358,9 @@ export interface NewLUN {
   change?: boolean
   chap_secret?: string
   chap_user?: string
+  everybody?: boolean
   initiators?: string[]
+  no_chap?: boolean
   paths?: string
   read_only?: boolean
   unless_in_use?: boolean

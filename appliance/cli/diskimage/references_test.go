@@ -141,9 +141,10 @@ func TestBaseOfSnapshotIsImportedOnlyOnRequest(t *testing.T) {
 	writeFile(t, filepath.Join(dir, "vm1-000001.vmdk"), "")
 
 	wantRefusal(t, load(base, Options{}), "vm1-000001.vmdk")
+	wantRefusal(t, load(base, Options{Format: diskprobe.VMDK}), "vm1-000001.vmdk")
 
-	if err := load(base, Options{Format: diskprobe.VMDK}); err != nil {
-		t.Errorf("with the format: got %v, want it accepted", err)
+	if err := load(base, Options{Force: true}); err != nil {
+		t.Errorf("with --force: got %v, want it accepted", err)
 	}
 }
 

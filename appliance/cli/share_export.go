@@ -22,7 +22,6 @@ type shareExportCmd struct {
 	Insecure bool     `xor:"ports" help:"Allow those ports, as macOS' Finder and QEMU without root need. Any user of a client can then claim to be another."`
 
 	ManageGIDs *bool `name:"manage-gids" negatable:"" help:"Look up the groups of users who are in more than 16, on the node that serves."`
-	Yes        bool  `help:"Do not ask about clients that may do less than before, or more."`
 }
 
 func (shareExportCmd) examples() []example {

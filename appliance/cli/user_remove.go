@@ -13,7 +13,6 @@ type userRemoveCmd struct {
 	Name       string `arg:"" help:"The user's name."`
 	Tokens     bool   `xor:"tokens" help:"Revoke the tokens that the user made, too."`
 	KeepTokens bool   `xor:"tokens" help:"Leave those tokens valid, although the user may still have them."`
-	Yes        bool   `help:"Do not ask whether the last admin is to go."`
 }
 
 func (userRemoveCmd) examples() []example {
@@ -44,7 +43,7 @@ func (cmd userRemoveCmd) remove(e *env, c *api.Client) (api.RemovedUser, error) 
 // askAboutLast asks the person at the terminal for confirmation before the last user with the role admin is removed.
 func (cmd userRemoveCmd) askAboutLast(e *env, c *api.Client) error {
 	t := e.terminal()
-	if t == nil || cmd.Yes {
+	if t == nil || e.Yes {
 		return nil
 	}
 	all, err := c.Users(e.ctx)

@@ -54,9 +54,10 @@ func joinKinds(kinds []HarmKind) string {
 
 type unacceptedKey struct{}
 
-// withAcceptance notes in the context of a call which kinds of harm it has not accepted. Plugins and standby sites
-// accept all by their roles, which confine them to what is their own, and they have nobody to ask.
-func withAcceptance(ctx context.Context, header string) (context.Context, error) {
+// WithAcceptance notes in the context of a call which kinds of harm it has not accepted. Plugins and standby sites
+// accept all by their roles, which confine them to what is their own, and they have nobody to ask. It is internal to
+// the daemon.
+func WithAcceptance(ctx context.Context, header string) (context.Context, error) {
 	unaccepted := HarmKinds()
 
 	for name := range strings.FieldsSeq(strings.ReplaceAll(header, ",", " ")) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -53,6 +54,9 @@ func (cmd initCmd) Run(e *env) error {
 }
 
 func (cmd initCmd) begin(e *env, c config.Config) error {
+	if err := e.acceptPools(c.Pools); err != nil {
+		return err
+	}
 	keys, err := cmd.keys(e, c)
 	if err != nil {
 		return err
@@ -97,6 +101,20 @@ func (cmd initCmd) begin(e *env, c config.Config) error {
 		printPoolHint(w, c.Pools, e.Config)
 		printStartCommand(w, e.Config)
 	})
+}
+
+// acceptPools returns an error if the pools of a new node would do a harm that the admin does not accept.
+func (e *env) acceptPools(pools []string) error {
+	if e.Yes || slices.Contains(e.Accept, api.UnsafePlace) {
+		return nil
+	}
+
+	ctx, _ := api.WithAcceptance(e.ctx, "") // Only an unknown kind makes it fail.
+	if refusal, isRefused := errors.AsType[*api.Error](bootstrap.RefuseUnsafePools(ctx, pools)); isRefused {
+		return e.confirmHarms(refusal)
+	}
+
+	return nil
 }
 
 // keys returns the recovery key of the new cluster and, if the backup to restore is encrypted with a different key,

@@ -61,6 +61,10 @@ func (cmd joinCmd) Run(e *env) error {
 	var blocked []cluster.BlockedPort
 	if err := setup.WithLinks(e.Config, cmd.Link, func(with config.Config) (err error) {
 		c = with
+		if err := e.acceptPools(c.Pools); err != nil {
+			return err
+		}
+
 		how := cluster.JoinOptions{Token: token, Witness: cmd.Witness, Reinstalled: cmd.Reinstalled}
 		if blocked, err = cmd.probeNetwork(e, c, how); err != nil {
 			return err

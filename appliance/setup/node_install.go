@@ -62,6 +62,9 @@ type preparedNode struct {
 // can begin again with another plan.
 func (s *server) prepare(ctx context.Context, p Plan, c config.Config) (Made, error) {
 	s.ready = nil
+	if err := bootstrap.RefuseUnsafePools(ctx, c.Pools); err != nil {
+		return Made{}, err
+	}
 	var create []newDevice
 	if len(p.Create) > 0 {
 		found, _ := s.host.Find(ctx) // after an error, only the spaces that were found can be used

@@ -195,9 +195,13 @@ func (s *server) setUp(w http.ResponseWriter, r *http.Request) {
 	if err == nil && len(found) > 0 && found[0].Severity == check.Error {
 		err = api.Errorf(api.ErrConflict, found[0].Do, "%s: %s", found[0].About, found[0].Text)
 	}
+	ctx := context.WithoutCancel(r.Context()) // the work goes on even if the caller disconnects
+	if err == nil {
+		ctx, err = api.WithAcceptance(ctx, r.Header.Get(api.AcceptHeader))
+	}
 	var made Made
-	if err == nil { // the work goes on even if the caller disconnects
-		made, err = s.prepare(context.WithoutCancel(r.Context()), p, c)
+	if err == nil {
+		made, err = s.prepare(ctx, p, c)
 	}
 	if err != nil || p.Hold {
 		respond(w, made, err)

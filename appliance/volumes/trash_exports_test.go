@@ -32,8 +32,8 @@ func TestFormerExportCommands(t *testing.T) {
 				"iqn.1998-01.com.vmware:b --chap-user u --paths nodes", "pmsapp lun map new h --lun 3 --read-only"}},
 		"a share": {rules: []api.ShareRule{{Client: "192.0.2.0/24", Squash: "none", AnonUID: 65534, AnonGID: 65534},
 			{Client: "2001:db8::/64", ReadOnly: true, Squash: "root", AnonUID: 7, Secure: true}},
-			want: []string{"pmsapp share export new --client 192.0.2.0/24 --squash none",
-				"pmsapp share export new --client 2001:db8::/64 --read-only --anon-uid 7 --anon-gid 0 --secure"}},
+			want: []string{"pmsapp share export new --client 192.0.2.0/24 --squash none --insecure",
+				"pmsapp share export new --client 2001:db8::/64 --read-only --anon-uid 7 --anon-gid 0"}},
 		"no exports":             {want: []string{}},
 		"more than an event has": {volume: api.Volume{Maps: many}},
 	} {

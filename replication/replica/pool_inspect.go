@@ -65,9 +65,17 @@ func inspect(path string, device func(path string, info os.FileInfo) (PathInfo, 
 	}
 
 	f, err := device(path, info)
-	f.IsInMemory = info.Mode().IsRegular() && vfs.OSDisk{}.IsInMemory(path) // /dev is in memory, but its disks are not.
+	f.IsInMemory = IsInMemory(path)
 
 	return f, err
+}
+
+// IsInMemory tells whether a pool at a path would be gone when the machine restarts.
+func IsInMemory(path string) bool {
+	info, err := os.Stat(path)
+
+	// /dev is in memory, but its disks are not.
+	return err == nil && info.Mode()&os.ModeDevice == 0 && vfs.OSDisk{}.IsInMemory(path)
 }
 
 func inspectClaimed(path string, _ os.FileInfo) (PathInfo, error) {

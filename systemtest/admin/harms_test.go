@@ -110,6 +110,7 @@ func TestHarmfulCallsAreRefusedUnlessAccepted(t *testing.T) {
 	x := harmTrials{s, newREST(t, s, (leader+1)%3), map[string]bool{}}
 
 	x.reduceProtection(leader)
+	x.addPoolInMemory()
 	x.widenAccess()
 	x.changeShare(leader)
 	x.cutOffHosts(leader)
@@ -152,6 +153,17 @@ func (x harmTrials) reduceProtection(leader int) {
 	}
 	x.refuses(harm, "POST /v1/schedules/{name} often", `{"keep_last":1}`, "often")
 	x.refuses(harm, "POST /v1/volumes/{name}/rename db", `{"name":"other"}`, "often")
+}
+
+func (x harmTrials) addPoolInMemory() {
+	dir, err := os.MkdirTemp("/dev/shm", "pmsapp-")
+	x.Must(err)
+	defer os.RemoveAll(dir)
+
+	node := x.Nodes[0].Config
+	x.refuses(api.UnsafePlace, "POST /v1/pools", fmt.Sprintf(`{"node":%q,"path":%q}`, node.Name, dir), dir)
+	x.refuses(api.UnsafePlace, "POST /v1/nodes/{name}/replace-pool "+node.Name,
+		fmt.Sprintf(`{"pool":%q,"by":%q}`, node.Pools[0], dir), dir)
 }
 
 func (x harmTrials) widenAccess() {

@@ -256,7 +256,10 @@ func (c *Cluster) Restore(ctx context.Context, backup string) error {
 
 // command runs a command of pmsapp, and waits until it has ended.
 func (c *Cluster) command(ctx context.Context, args ...string) error {
-	out, err := exec.CommandContext(ctx, c.cfg.Binary, args...).CombinedOutput()
+	cmd := exec.CommandContext(ctx, c.cfg.Binary, args...)
+	cmd.Env = append(os.Environ(), "PMSAPP_ACCEPT="+string(api.UnsafePlace)) // /tmp may be in memory.
+
+	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("pmsapp %s: %w: %s", args[0], err, strings.TrimSpace(string(out)))
 	}

@@ -99,6 +99,7 @@ var unaffected = map[string]string{
 		SecondFactor.Key State.SecondFactors`,
 	"it is an id, or a word of the program": `APIToken.Role Alarm.Kind Event.Kind Event.Warning Export.Paths Host.Paths
 		LeavingReplica.Why CorruptMark.Until MissedEvents.Kind MissedEvents.Warning Node.Release Outcome.Digest Receiver.Form Receiver.MinLevel
+		Receiver.Trial
 		Request.ID ScrubReport.Request ShareRule.Squash Snapshot.By Times.Zone Tunable.Key Tunables.Profile User.Role
 		State.Declined DiskEncryption.Key DiskEncryption.ExposedSecrets NodeEncryption.BoundPolicy NodeEncryption.CleanedRound NodeEncryption.RemainingKey NodeEncryption.Round ServerKey.ID`,
 }

@@ -1,6 +1,7 @@
 #!/bin/bash
 # This is the first process of a guest. The kernel's command line contains guest.name and guest.addr.
 export PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LC_ALL=C.UTF-8
+export PMSAPP_ACCEPT=unsafe-place # /run and /tmp are in memory.
 mount -o remount,noatime /
 mkdir -p /dev/pts /dev/shm
 mount -t devpts devpts /dev/pts

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/catalogbackup/catalogfile"
@@ -16,6 +18,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/setup/bootstrap"
 	"github.com/pmsapp/pmsapp/appliance/storage/diskencryption"
 	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
 )
 
@@ -24,6 +27,8 @@ type initCmd struct {
 	Link    []string `help:"An address of this machine on a direct cable to another node; repeat it for each cable. It is written to address.links in the configuration file." placeholder:"ADDRESS"`
 	Encrypt bool     `help:"Encrypt the disks of this cluster, as pmsapp encryption on does."`
 	Sheet   string   `help:"Encrypt with the key of the recovery sheet in this file. With --restore, name the newest sheet if the key was changed after the backup." type:"existingfile" placeholder:"FILE"`
+
+	NoSnapshots bool `help:"Do not make the schedule hourly, which keeps 24 hourly and 7 daily snapshots of every volume."`
 }
 
 func (initCmd) examples() []example {
@@ -49,6 +54,9 @@ func (cmd initCmd) Run(e *env) error {
 }
 
 func (cmd initCmd) begin(e *env, c config.Config) error {
+	if err := e.acceptPools(c.Pools); err != nil {
+		return err
+	}
 	keys, err := cmd.keys(e, c)
 	if err != nil {
 		return err
@@ -62,10 +70,14 @@ func (cmd initCmd) begin(e *env, c config.Config) error {
 			return err
 		}
 	}
+	var schedule []catalog.Body
+	if cmd.Restore == "" && !cmd.NoSnapshots {
+		schedule = setup.FirstSchedule(localZone("/etc"), time.Now())
+	}
 	var made bootstrap.Made
 	if len(keys) == 0 {
-		made, err = bootstrap.Init(e.ctx, c, cmd.Restore)
-	} else if made, err = bootstrap.InitEncrypted(e.ctx, c, cmd.Restore, keys); err == nil {
+		made, err = bootstrap.Init(e.ctx, c, cmd.Restore, schedule...)
+	} else if made, err = bootstrap.InitEncrypted(e.ctx, c, cmd.Restore, keys, schedule...); err == nil {
 		err = made.Install(e.ctx, c.State)
 	}
 	if err != nil {
@@ -83,9 +95,26 @@ func (cmd initCmd) begin(e *env, c config.Config) error {
 		}
 		fmt.Fprintf(w, "%s is the first node of cluster %s.\n", c.Name, made.Cluster)
 		fmt.Fprintf(w, "The admin token is in %s.\n", made.TokenFile)
+		if schedule != nil {
+			fmt.Fprintln(w, "The schedule hourly takes snapshots of all volumes: see pmsapp schedule list.")
+		}
 		printPoolHint(w, c.Pools, e.Config)
 		printStartCommand(w, e.Config)
 	})
+}
+
+// acceptPools returns an error if the pools of a new node would do a harm that the admin does not accept.
+func (e *env) acceptPools(pools []string) error {
+	if e.Yes || slices.Contains(e.Accept, api.UnsafePlace) {
+		return nil
+	}
+
+	ctx, _ := api.WithAcceptance(e.ctx, "") // Only an unknown kind makes it fail.
+	if refusal, isRefused := errors.AsType[*api.Error](bootstrap.RefuseUnsafePools(ctx, pools)); isRefused {
+		return e.confirmHarms(refusal)
+	}
+
+	return nil
 }
 
 // keys returns the recovery key of the new cluster and, if the backup to restore is encrypted with a different key,

@@ -29,7 +29,7 @@ func TestGuestSnapshots(t *testing.T) {
 	newBridge(t)
 	c := newCluster(t, true)
 	if _, err := program.CreateVolume(t.Context(), c.Cluster, api.NewVolume{Name: "db", Size: 64 << 20, Replicas: 2,
-		Export: &api.NewExport{}}); err != nil {
+		Export: &api.NewExport{Everybody: true}}); err != nil {
 		t.Fatal(err)
 	}
 	m := newMachine(t, img, 1)
@@ -132,5 +132,6 @@ func (m *machine) copySnapshot(c *cluster, volume, name string) {
 // noDiskErrors checks in the kernel's log that no error reached a file system.
 func (m *machine) noDiskErrors() {
 	m.t.Helper()
-	m.run(time.Minute, `! dmesg | grep -E 'Buffer I/O error|EXT4-fs (error|warning)|Remounting|Aborting journal|hung_task|blocked for more'`)
+	m.run(time.Minute,
+		`! dmesg | grep -E 'Buffer I/O error|EXT4-fs (error|warning)|Remounting|Aborting journal|hung_task|blocked for more'`)
 }

@@ -52,7 +52,7 @@ func TestGuestWaits(t *testing.T) {
 	volumes := []string{"patient", "impatient"}
 	for _, v := range volumes {
 		if _, err := program.CreateVolume(t.Context(), c.Cluster, api.NewVolume{Name: v, Size: 128 << 20, Replicas: 1,
-			Nodes: []string{c.Nodes[holder].Name}, Export: &api.NewExport{}}); err != nil {
+			Nodes: []string{c.Nodes[holder].Name}, Export: &api.NewExport{Everybody: true}}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -76,7 +76,8 @@ test $(cat /sys/block/$d/device/timeout) = 86400`, session, v))
 	}
 	// Linux aborts a command after its timer has expired three times at most. Without a limit of repetitions it does
 	// not fail the command for its age.
-	m.run(time.Minute, `cd /run/impatient/device/target*/*:1 && echo -1 >$(echo scsi_disk/*/max_retries) && echo 6 >timeout`)
+	m.run(time.Minute,
+		`cd /run/impatient/device/target*/*:1 && echo -1 >$(echo scsi_disk/*/max_retries) && echo 6 >timeout`)
 	waitForProgress(t, loads, time.Now())
 	began, back := c.killNode(holder, killed)
 	m.wait("the impatient host to be kept out", 2*time.Minute, "! grep -q LOGGED_IN /run/impatient/state")

@@ -168,7 +168,12 @@ func (c *Cluster) isWitness(i int) bool { return c.cfg.Witness && i == c.cfg.Nod
 // Form creates the cluster on the first node and starts it. Then the other nodes join, one after the other.
 func (c *Cluster) Form(ctx context.Context) error {
 	first := c.Nodes[0]
-	if err := c.command(ctx, "init", "--config", first.File); err != nil {
+	// Callers make the schedules that they want. Releases before 0.7.0 make none, and refuse the flag.
+	err := c.command(ctx, "init", "--no-snapshots", "--config", first.File)
+	if err != nil {
+		err = c.command(ctx, "init", "--config", first.File)
+	}
+	if err != nil {
 		return err
 	}
 	if err := c.Start(0); err != nil {
@@ -251,7 +256,10 @@ func (c *Cluster) Restore(ctx context.Context, backup string) error {
 
 // command runs a command of pmsapp, and waits until it has ended.
 func (c *Cluster) command(ctx context.Context, args ...string) error {
-	out, err := exec.CommandContext(ctx, c.cfg.Binary, args...).CombinedOutput()
+	cmd := exec.CommandContext(ctx, c.cfg.Binary, args...)
+	cmd.Env = append(os.Environ(), "PMSAPP_ACCEPT="+string(api.UnsafePlace)) // /tmp may be in memory.
+
+	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("pmsapp %s: %w: %s", args[0], err, strings.TrimSpace(string(out)))
 	}

@@ -81,7 +81,7 @@ func (k key) isSame(a, b string) bool {
 	return slices.Equal(slices.Sorted(slices.Values(entriesOf(a))), slices.Sorted(slices.Values(entriesOf(b))))
 }
 
-// canonical returns a value of the cluster in the form that the reader gives it.
+// canonical returns a value of the cluster in the form that the reader gives it, and sorts a list.
 func (k key) canonical(value string) string {
 	if k.form != list || k.parse == nil {
 		return value
@@ -93,6 +93,8 @@ func (k key) canonical(value string) string {
 			entries[i] = parsed
 		}
 	}
+
+	slices.Sort(entries)
 
 	return asJSON(entries)
 }

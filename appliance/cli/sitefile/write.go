@@ -2,6 +2,7 @@ package sitefile
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,7 +19,7 @@ import (
 const heading = "# A site of pmsApp, for pmsapp site diff and pmsapp site apply.\n" +
 	"# Each key that ends in _file names a file with a secret. The export does not write these files.\n"
 
-// objectsOf returns the objects of a description, in the order of their kinds.
+// objectsOf returns the objects of a description, in the order of their kinds and names.
 func objectsOf(d api.SiteDescription) ([]object, error) {
 	var all []object
 
@@ -47,7 +48,7 @@ func objectsOf(d api.SiteDescription) ([]object, error) {
 		all = append(all, o)
 	}
 
-	slices.SortStableFunc(all, byKind)
+	slices.SortFunc(all, func(a, b object) int { return cmp.Or(byKind(a, b), slices.Compare(a.path, b.path)) })
 
 	return all, nil
 }

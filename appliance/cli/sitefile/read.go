@@ -81,7 +81,9 @@ func Read(from io.Reader) (File, error) {
 }
 
 func syntaxError(err error) error {
-	return fmt.Errorf("%s (this is not valid YAML)", strings.TrimPrefix(err.Error(), "yaml: "))
+	text := strings.TrimPrefix(err.Error(), "yaml: ")
+
+	return fmt.Errorf("%s (this is not valid YAML: look for tabs, non-breaking spaces and missing quotes)", text)
 }
 
 func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" }

@@ -38,6 +38,16 @@ func TestOpenAPI(t *testing.T) {
 	if err := doc.Validate(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
+	// The fake leaves most fields of its answers empty.
+	for _, schema := range doc.Components.Schemas {
+		for _, property := range schema.Value.Properties {
+			if property.Value.Enum != nil {
+				property.Value.Enum = append(property.Value.Enum, "")
+			}
+		}
+	}
+
 	for _, e := range w.a.server.calls {
 		method, path, _ := strings.Cut(e.pattern, " ")
 		o := doc.Paths.Find(path).GetOperation(method)

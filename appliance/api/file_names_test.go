@@ -19,7 +19,7 @@ var notFileNames = map[string]string{
 	"a host's paths": "NewHost.Paths NewExport.Paths NewLUN.Paths Host.Paths LUN.Paths SetPaths.Paths " +
 		"HostLoss.Path Registration.Paths",
 	"a node's disk": "NewPool.Path Pool.Path NodeDisk.Path NodeCatalogCopies.Directory SetCatalogCopies.Directory",
-	"our own names": "Remedy.Path HostScript.File Share.Path MountAddress.Path Snapshot.Files",
+	"our own names": "Remedy.Path HostScript.File Share.Path MountAddress.Path Snapshot.Files SiteObject.Path",
 }
 
 // TestEachFileNameIsMarked goes through the requests that reach the event log, and the answers that viewers get.

@@ -62,7 +62,7 @@ func (e env) describeSite() (site api.SiteDescription, err error) {
 }
 
 type siteDiffCmd struct {
-	File  string `arg:"" help:"The file of the site." type:"existingfile"`
+	File  string `arg:"" help:"The file of the site."`
 	Exact bool   `help:"Also count as a difference what the cluster has, and the file lacks."`
 }
 
@@ -103,7 +103,7 @@ func (cmd siteDiffCmd) Run(e *env) error {
 }
 
 type siteApplyCmd struct {
-	File string `arg:"" help:"The file of the site." type:"existingfile"`
+	File string `arg:"" help:"The file of the site."`
 }
 
 func (siteApplyCmd) examples() []example {

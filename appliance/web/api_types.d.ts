@@ -2613,6 +2613,12 @@ export interface SiteAnswer {
   takes_checks?: boolean
 }
 
+export interface SiteDescription {
+  objects: SiteObject[]
+  salt: string
+  withheld?: string[]
+}
+
 export interface SiteDifference {
   here?: string
   kind: string
@@ -2620,6 +2626,13 @@ export interface SiteDifference {
   result?: string
   there?: string
   widened?: string
+}
+
+export interface SiteObject {
+  belongs_to?: Owner
+  path: string[]
+  secrets?: Record<string, string>
+  values?: Record<string, string>
 }
 
 export interface SiteObstacle {

@@ -18,6 +18,17 @@ func testSpec() peer.Spec {
 
 func testWrites() catalog.WriteCount { return catalog.WriteCount{Node: ids.Node{9}, Count: 6} }
 
+func TestSuperblockKeepsTheLogicalBlockSize(t *testing.T) {
+	for _, source := range []peer.CloneSource{{}, {Volume: ids.Volume{7}, Point: ids.ID{8}, Size: 512}} {
+		want := testSpec()
+		want.Logical, want.Source = 4096, source
+
+		if got, err := decodeSpec(encodeSpec(want)); err != nil || got != want {
+			t.Errorf("expected %+v, got %+v and %v", want, got, err)
+		}
+	}
+}
+
 // TestFormats compares docs/dev/FORMATS.md with the code, byte by byte. The bytes are written out here by hand.
 func TestFormats(t *testing.T) {
 	recordtest.Compare(t, "pool", poolSuper{ids.Cluster{1}, ids.Pool{2}}.encode(), 4096,

@@ -5,11 +5,17 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/settings"
+	"github.com/pmsapp/pmsapp/appliance/config"
+	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/nfsclient"
+	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
 )
 
@@ -18,14 +24,47 @@ func TestAbsentFieldsAreSafe(t *testing.T) {
 	s := testsite.New(t, testsite.Options{Nodes: 1, NFS: true})
 
 	for name, part := range map[string]func(*testsite.Site){
-		"an export names its hosts":         exportNamesItsHosts,
-		"a share refuses high ports":        shareRefusesHighPorts,
-		"a user's tokens need a choice":     tokensNeedAChoice,
-		"prefixes do not overlap":           prefixesDoNotOverlap,
-		"only a real reduction is an alarm": onlyRealReductionsAlarm,
+		"an export names its hosts":          exportNamesItsHosts,
+		"a share refuses high ports":         shareRefusesHighPorts,
+		"a user's tokens need a choice":      tokensNeedAChoice,
+		"the first schedule yields its name": firstScheduleYieldsItsName,
+		"prefixes do not overlap":            prefixesDoNotOverlap,
+		"only a real reduction is an alarm":  onlyRealReductionsAlarm,
 	} {
 		t.Run(name, func(t *testing.T) { part(s.For(t)) })
 	}
+}
+
+func TestInitMakesTheScheduleOfTheSetUpPage(t *testing.T) {
+	t.Parallel()
+
+	cfg := config.Default()
+	cfg.Name, cfg.State = "a", filepath.Join(t.TempDir(), "state")
+	cfg.Address = config.Address{Cluster: "127.0.0.1:0", API: "127.0.0.1:0", Portal: "127.0.0.1:0"}
+	text, err := cfg.Text()
+	testsite.Must(t, err)
+
+	file := filepath.Join(t.TempDir(), "a.toml")
+	testsite.Must(t, os.WriteFile(file, text, 0o600))
+
+	if out, err := pmsapp(t, program.Build(t), file, "init"); err != nil {
+		t.Fatalf("expected a new cluster, got %s", out)
+	}
+
+	st, err := cluster.ReadOffline(cfg.State)
+	testsite.Must(t, err)
+
+	if all := st.SchedulesByName(); len(all) != 1 || !settings.IsFirstSchedule(all[0]) {
+		t.Errorf("expected the schedule hourly, got %+v", all)
+	}
+}
+
+func firstScheduleYieldsItsName(s *testsite.Site) {
+	const own = "schedule create hourly --volumes * --every 1h --keep-hourly 48"
+
+	s.Run("schedule create hourly --volumes * --every 1h --keep-hourly 24 --keep-daily 7")
+	s.Run(own)
+	s.Refuses("hourly", own)
 }
 
 func exportNamesItsHosts(s *testsite.Site) {

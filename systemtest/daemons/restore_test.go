@@ -209,7 +209,7 @@ func TestCatalogRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	late, err := c.Client().CreateVolume(ctx, api.NewVolume{Name: "late", Size: 8 << 20, Replicas: 2,
-		Nodes: []string{"node2", "node3"}})
+		Logical: 4096, Nodes: []string{"node2", "node3"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -415,7 +415,7 @@ func TestCatalogRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	if v, err := c.Client().AdoptVolume(ctx, late.ID, api.Adopt{Name: "late"}); err != nil || !v.Restored ||
-		v.Size != 8<<20 || len(v.Replicas) != 2 {
+		v.Size != 8<<20 || v.Logical != 4096 || len(v.Replicas) != 2 {
 		t.Fatalf("%+v, %v", v, err)
 	}
 	// A repeated call must return the same result.

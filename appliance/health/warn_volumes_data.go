@@ -1,11 +1,9 @@
 package health
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
-	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
@@ -72,11 +70,11 @@ func rootNotSquashed(f Facts) (out []warning.Warning) {
 func correctionOf(r catalog.ShareRule) string {
 	flags := "--client " + r.Clients.String()
 	if r.AnonUID == 0 {
-		flags += fmt.Sprint(" --anon-uid ", api.Nobody)
+		flags += " --anon-uid 65534"
 	}
 
 	if r.AnonGID == 0 {
-		flags += fmt.Sprint(" --anon-gid ", api.Nobody)
+		flags += " --anon-gid 65534"
 	}
 
 	return flags

@@ -16,7 +16,7 @@ import (
 var inSteps = map[string]string{
 	"it checks its whole plan, and commits it by requests.Proposer.Commit (appliance/storage/replace/DESIGN.md)": `
 		replace.RemovePool replace.ReplaceNode replace.ReplacePool`,
-	"it checks all steps before the first one": `admin.CreateClone admin.CreateShare admin.CreateVolume
+	"it checks all steps before the first one": `admin.CreateClone admin.CreateVolume
 		admin.DeleteShare admin.DeleteVolume admin.EndVolume admin.CreateCloneVolume admin.ExportSnapshot
 		admin.CreateWithSettings
 		storage.Rebalance`,

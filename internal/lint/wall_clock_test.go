@@ -29,7 +29,8 @@ var wallClockReaders = map[string]string{
 		schedules.awaitFreezes schedules.freezeNow schedules.Loops schedules.runSchedules schedules.Warnings
 		storage.note storage.UsageAndGrowth notify.ExpectChange`,
 	"a countdown ends it, too": `
-		cluster.announceIdentityCommands nodes.NewToken standby.ClaimInvitation maintenance.markOverdue
+		cluster.announceIdentityCommands nodes.NewToken nodes.rekeyLoop
+		standby.ClaimInvitation maintenance.markOverdue
 		cli.isLiveRestartLock cluster.handleJoinProbe`,
 	"the catalog has the last word on locks, and does not go by this time": `
 		controller.PoolAlmostFull standby.heldVolumes storage.Candidates volumes.rollBackDiscarding volumes.mayDelete

@@ -105,7 +105,8 @@ func keepCHAPAndPaths(w api.NewLUN, old catalog.Export) api.NewLUN {
 		return w
 	}
 
-	if w.CHAPUser = cmp.Or(w.CHAPUser, old.CHAPUser); w.CHAPUser == old.CHAPUser {
+	w.CHAPUser = cmp.Or(w.CHAPUser, old.CHAPUser)
+	if w.CHAPUser == old.CHAPUser {
 		w.CHAPSecret = cmp.Or(w.CHAPSecret, string(old.CHAPSecret))
 	}
 

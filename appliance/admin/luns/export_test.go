@@ -39,7 +39,7 @@ func TestKeepSecret(t *testing.T) {
 	}
 }
 
-func TestExportIsOpenedToEverybodyOnlyIfTheCallSaysSo(t *testing.T) {
+func TestExportIsOpenedToEverybodyOnlyOnRequest(t *testing.T) {
 	from := catalog.SourceAddresses{Networks: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}}
 	named, chap, near, open, fresh := ids.Volume{1}, ids.Volume{2}, ids.Volume{3}, ids.Volume{4}, ids.Volume{5}
 	st := catalog.Empty()

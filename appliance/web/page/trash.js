@@ -77,6 +77,6 @@ export function trash() {
       { head: 'Purged in', by: t => t.seconds_left < 0 ? undefined : t.seconds_left,
         cell: t => t.purged ? `when ${and((t.readers ?? []).map(r => r.volume)) || 'no clone'} does not need it` : t.seconds_left < 0 ? 'never' : span(t.seconds_left) },
       { head: '', cell: t => t.purged ? '' : rowActions(t.name, press('Restore…', () => confirmRestore(t)), mayDeleteForGood() && press('Purge…', () => confirmPurge(t), true)) }],
-    actions: [['Restore…', restoreAll], ...mayDeleteForGood() ? [['Purge…', purgeAll, true]] : []],
+    actions: mayDeleteForGood() ? [['Restore…', restoreAll], ['Purge…', purgeAll, true]] : [['Restore…', restoreAll]],
   }))
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
-	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
@@ -16,8 +15,7 @@ func TestKnownHostKeepsItsCHAPAndAddresses(t *testing.T) {
 		t.Skip("starts daemons and a browser")
 	}
 
-	c := program.Cluster(t, local.Config{Binary: program.Build(t), Nodes: 3, Witness: true,
-		Change: func(_ int, c *config.Config) { steady(c) }})
+	c := program.Cluster(t, local.Config{Binary: program.Build(t), Nodes: 3, Witness: true})
 	b := open(t)
 	b.logIn(c, 0)
 	b.call("POST", "/v1/hosts", `{"name":"esx1","iqns":["iqn.2026-11.test:esx1"],"chap_user":"esx1",

@@ -24,7 +24,8 @@ func (userSetCmd) Help() string {
 
 func (cmd userSetCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error {
-		u, err := c.SetRole(e.ctx, cmd.Name, api.NewRole{Role: cmd.Role, Prefix: cmd.Prefix, KeepTokens: cmd.KeepTokens})
+		role := api.NewRole{Role: cmd.Role, Prefix: cmd.Prefix, KeepTokens: cmd.KeepTokens}
+		u, err := c.SetRole(e.ctx, cmd.Name, role)
 		if err != nil {
 			return err
 		}

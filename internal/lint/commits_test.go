@@ -21,7 +21,8 @@ var inSteps = map[string]string{
 		admin.CreateWithSettings
 		storage.Rebalance`,
 	"it takes only one of its steps, or repeats one that was refused": `admin.Export
-		admin.RemoveGroupMember admin.SetGroupMember admin.SetHostAddresses admin.UnexportShare
+		admin.RemoveGroupMember admin.SetGroupMember admin.SetHostAddresses
+		admin.SetHostLogin admin.UnexportShare
 		admin.RestoreGuestDisk admin.AcknowledgeWarning storage.MoveToPool storage.Scrub`,
 	"it checks the settings and the exports before it makes the volume; if a host is gone at the end, the error says " +
 		"that the volume is complete": "admin.BeginImport admin.FinishImport admin.ExportImported",

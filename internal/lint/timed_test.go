@@ -9,7 +9,8 @@ var timed = map[string]string{
 		target:TestLoopIsHeld target:TestPings target:lies`,
 	"what comes too late is asked for again": "appliance/hosts/vip:TestOneInUse nfs:TestFailovers",
 	"it is a value in a calculation, and nobody waits for it": `appliance/nodes/tune:TestForecast
-		appliance/nodes/tune:TestLayers appliance/nodes:TestPlanDrill`,
+		appliance/nodes/tune:TestLayers appliance/nodes:TestPlanDrill
+		appliance/admin/hostscript:TestValueThatAHostCannotTakeIsNamed`,
 	"it runs in virtual time, and a test in real time uses the same name": `cluster:begin cluster:enlist cluster:purge
 		cluster:remove cluster:settle cluster:start cluster:step replication/replica:within`,
 	"in real time these are the timeouts of a node that votes alone": "cluster:open",

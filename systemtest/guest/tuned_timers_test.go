@@ -1,7 +1,6 @@
 package guest
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -60,8 +59,8 @@ done | sort -u`, targets.TargetName(v.name))
 done`, targets.TargetName("multi"), nodeAddress(leader)))
 
 	// The timers count from the last PDU that has arrived, so the path is kept busy until it is silenced.
-	m.run(time.Minute, "(while dd if=%s of=/dev/null bs=4k count=64 iflag=direct; do sleep 0.1; done) >/dev/null 2>&1 &",
-		m.deviceOf("multi"))
+	m.run(time.Minute, "(while dd if=%s of=/dev/null bs=4k count=64 iflag=direct; do sleep 0.1; done) "+
+		">/dev/null 2>&1 &", m.deviceOf("multi"))
 	sh(t, "ip -n node%d route add blackhole %s", leader+1, m.address)
 	began := time.Now()
 
@@ -75,9 +74,10 @@ done`, targets.TargetName("multi"), nodeAddress(leader)))
 		m.run(time.Minute, "until %s; do sleep 0.1; done", step.until)
 
 		took := time.Since(began).Round(100 * time.Millisecond)
-		report := fmt.Sprintf("the initiator %s after %v, want %v", step.what, took, step.want)
-		if t.Log(report); (took - step.want).Abs() > 2*time.Second {
-			t.Error(report)
+		t.Logf("the initiator %s after %v", step.what, took)
+
+		if (took - step.want).Abs() > 2*time.Second {
+			t.Errorf("the initiator %s after %v, want %v", step.what, took, step.want)
 		}
 	}
 }

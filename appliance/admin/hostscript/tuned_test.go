@@ -77,7 +77,7 @@ func TestUntunedScriptLeavesTheLoginTimeoutAlone(t *testing.T) {
 	})
 }
 
-func TestESXiSaysThatItChangesTheWholeAdapter(t *testing.T) {
+func TestESXiWarnsThatItChangesTheWholeAdapter(t *testing.T) {
 	h := newHost(t, "esxi")
 	h.write("state/login-per-adapter", "")
 

@@ -33,7 +33,8 @@ func addressLockoutFor(st *catalog.State, losses []catalog.AccessLoss) (out addr
 		v, s := st.Volumes[l.Volume], lookup.ServiceOf(st, l.Volume)
 		if s.Node.IsZero() {
 			return addressLockout{}, api.Errorf(api.ErrConflict, lookup.WithdrawHint(st, v),
-				"%s would lose %s, which is unavailable", cmp.Or(strings.Join(l.Initiators, ", "), "an address"), v.Name)
+				"%s would lose %s, which is unavailable",
+				cmp.Or(strings.Join(l.Initiators, ", "), "an address"), v.Name)
 		}
 		if i == 0 || losses[i-1].Volume != l.Volume {
 			out.servings = append(out.servings, catalog.VolumeServing{Volume: v.ID, Serving: s.Number})

@@ -16,8 +16,9 @@ import (
 // nobody has said how the volume is used (target/scsi/DESIGN.md, "Several writers"). The export e may be nil.
 func MayAddWriters(ctx context.Context, st *catalog.State, v catalog.Volume, e *catalog.Export, hosts ...string) error {
 	mapped, old := mappedWriters(st, v), st.Exports[v.ID]
+	before, after := windowsWriters(st, &old, mapped), windowsWriters(st, e, slices.Concat(mapped, hosts))
 
-	return checkNewWriters(ctx, v, windowsWriters(st, &old, mapped), windowsWriters(st, e, slices.Concat(mapped, hosts)))
+	return checkNewWriters(ctx, v, before, after)
 }
 
 // mappedWriters returns the hosts to which a volume is mapped for writing.

@@ -131,7 +131,7 @@ func TestRestrictionKeepsOutOnlyItsInitiators(t *testing.T) {
 
 		s.view.Initiators = []string{"iqn.other"}
 		if _, err := s.RestrictSources(s.t.Context(), []SourceRestriction{s.view}); err != nil || *dropped != nil {
-			s.t.Fatalf("got %v, and a session dropped with %v; want another initiator's session to go on", err, *dropped)
+			s.t.Fatalf("got %v, and a session dropped with %v; want the session to go on", err, *dropped)
 		}
 
 		s.view.Initiators = []string{"iqn.h"}

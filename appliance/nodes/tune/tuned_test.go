@@ -73,7 +73,7 @@ func TestTunedIsWhatAnAdminHasChosen(t *testing.T) {
 			hosttimers.Timers{NoopInterval: 5 * s}},
 		"a profile's values, without it": {changes{setting(set("h", interval, 5*s), set("h", timeout, 5*s))},
 			hosttimers.Timers{NoopInterval: 5 * s, NoopTimeout: 5 * s}},
-		"a profile's value, after its reset": {changes{profileFor("", "proxmox"), {Reset: profileFor("", "proxmox").Set},
+		"a profile's value, after a reset": {changes{profileFor("", "proxmox"), {Reset: profileFor("", "proxmox").Set},
 			setting(set("", interval, 5*s))}, hosttimers.Timers{NoopInterval: 5 * s}},
 		"what is left of a profile": {changes{profileFor("h", "proxmox"), setting(set("h", logout, s),
 			set("h", login, 9*s))}, hosttimers.Timers{Login: 9 * s}},

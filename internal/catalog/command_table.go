@@ -141,6 +141,7 @@ var commandTable = map[string][]commandType{
 		commandOf[ChangeTree]("change-tree", firstVersion),
 		commandOf[ChangeSources]("change-sources", AddressesSince),
 		commandOf[OpenTarget]("open-target", IdentitiesSince),
+		commandOf[FenceHosts]("fence-hosts", HostFenceSince),
 		commandOf[LiftBar]("lift-bar", HostFenceSince),
 	},
 
@@ -267,5 +268,6 @@ var commandTable = map[string][]commandType{
 
 	"batches": {
 		commandOf[Batch]("together", BatchSince),
+		commandOf[RecordCall]("record-call", CallRecordsSince),
 	},
 }

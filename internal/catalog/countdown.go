@@ -85,8 +85,12 @@ func (c Countdown) isMisdated(clock int64, now time.Time) bool {
 }
 
 // NextCountdown returns in how many seconds a countdown needs the next AdvanceExpiryClock, or 0 if none is running. A
-// countdown that is pending, or whose date is off, needs it at once.
+// countdown that is pending, or whose date is off, needs it at once. The records of calls need a running clock, too.
 func (s *State) NextCountdown(now time.Time) (seconds int64) {
+	if len(s.Calls) > 0 {
+		seconds = callLifetime
+	}
+
 	s.updateCountdowns(func(c Countdown) Countdown {
 		if !c.IsRunning() {
 			return c

@@ -20,6 +20,22 @@ type HostFence struct {
 	Openers []Opener `json:"Openers,omitempty"`
 }
 
+// FenceHosts makes the hosts of a volume open it before any I/O. It is for a volume that has got the LUN numbers of
+// another one.
+type FenceHosts struct {
+	Volume ids.Volume `json:"Volume"`
+}
+
+func (b FenceHosts) apply(s *State, _ Command) (Result, error) {
+	if _, ok := s.Volumes[b.Volume]; !ok {
+		return Result{}, ErrNoVolume
+	}
+
+	s.fenceHosts(b.Volume)
+
+	return Result{}, nil
+}
+
 // LiftBar lets the hosts to which a volume is mapped use it without opening it again. Fence is the HostFence.Index that
 // the admin has seen.
 type LiftBar struct {

@@ -28,6 +28,13 @@ var stepsBack = map[string]func(m *machine, v Volume) Body{
 
 		return b
 	},
+	"replacement of a scratch clone": func(m *machine, v Volume) Body {
+		if m.s.Upgraded < HostFenceSince {
+			return nil // it is refused
+		}
+
+		return FenceHosts{v.ID}
+	},
 	"force": forceToFirst,
 	"force after a restore of the catalog or a forced quorum": func(m *machine, v Volume) Body {
 		m.changeVolume(v.ID, func(v *Volume) { *v = v.asForeign() })

@@ -22,7 +22,7 @@ var harmlessWhileSuspended = map[string]string{
 		ChangeSources`,
 	"only a host that is logged in causes them":                         `ChangeOutcomes ChangeReservations`,
 	"a demoted share saves its tree for the last cut":                   `ChangeTree`,
-	"no host reaches it before a promotion, which bars the hosts again": `LiftBar`,
+	"no host reaches it before a promotion, which bars the hosts again": `FenceHosts LiftBar`,
 	"it voids the copy of a standby volume":                             `ForceVolume`,
 	"they add a volume; a clone needs an existing snapshot":             `AdoptVolume CreateVolume`,
 	"they are about the trash, which a volume reaches only by DeleteVolume": `ActivateTrashed PurgeForSpace PurgeVolume

@@ -68,6 +68,10 @@ type State struct {
 	Requests    []Request    `json:"Requests"` // the results of the newest MaxRequests requests that had an id
 	Removed     []ids.Node   `json:"Removed"`  // the newest of the removed node identities: their certificates are refused
 
+	// Calls has the records of the calls that have destroyed something, by their callers, and sorted by their keys.
+	// Nothing in it is changed in place.
+	Calls map[string][]CallRecord `json:"Calls,omitempty"`
+
 	// LastGroup is the highest target portal group that any node has ever had.
 	LastGroup    uint16                           `json:"LastGroup"`
 	Reservations map[ids.Volume]reservation.State `json:"Reservations"`

@@ -216,6 +216,7 @@ func (s *State) restoreVolume(b RestoreVolume) error {
 	v.Version++
 	v.Hidden = nil
 	s.dropTrash(v.ID)
+	s.finishCallsAbout(v.ID)
 	s.setVolume(v)
 	return s.checkProvisioning(b.Limits, v.Replicas, 0) // the sums already include the restored volume
 }
@@ -241,6 +242,7 @@ func (s *State) advanceExpiryClock(c Command, b AdvanceExpiryClock) error {
 	}
 	s.ExpiryClock = b.To
 	s.advanceCountdowns(c.Time)
+	s.dropExpiredCalls()
 	return nil
 }
 

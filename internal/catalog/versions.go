@@ -350,6 +350,8 @@ const (
 const (
 	// From DurableChecksumsSince on, replicas keep a checksum log, and the checksums of blocks are hashes.
 	DurableChecksumsSince = 27
+	// CallRecordsSince adds RecordCall and State.Calls, which remember calls that destroy something for a day.
+	CallRecordsSince = 27
 	// From HostFenceSince on, hosts must open a volume again after its content has gone back (HostFence, LiftBar).
 	HostFenceSince = 27
 	// From mountGuardSince on, new volumes get Volume.GuardsMounts.

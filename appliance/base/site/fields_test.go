@@ -53,6 +53,8 @@ const state = `
 	AuditLog: Categories Last Writers
 	AuditSerial: Serial Writer
 	State: Audit
+	CallRecord: Digest Done Key Object Steps Until
+	State: Calls
 	PoolArrival: Epoch Pool
 	BackupStats: Changed Damaged Full Read Seconds Sent Size
 	BackupID: Snapshot Volume

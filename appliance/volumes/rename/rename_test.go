@@ -72,6 +72,8 @@ var unaffected = map[string]string{
 	"it stands in for a key of the nodes' configuration files": `BackupCopies.CA BackupCopies.Directory BackupCopies.URL
 		Overrides.UPS UPS.Feeds UPS.Name UPS.Password UPS.User VirtualAddress.FormerInterfaces
 		VirtualAddress.Interfaces`,
+	"it identifies a caller or a call, and names no volume": "State.Calls CallRecord.Digest CallRecord.Steps",
+
 	"it names the whole cluster": "State.ClusterName",
 	"it is in the audit log, which keeps the names of that time": `AuditEntry.Action AuditEntry.Call AuditEntry.From
 		AuditEntry.Node AuditEntry.Result AuditEntry.Who AuditLog.Categories AuditSerial.Writer`,

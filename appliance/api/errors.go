@@ -76,16 +76,20 @@ var (
 	// ErrNoLeader is returned when no node leads, or when the leader changed during the call. The call may be
 	// repeated.
 	ErrNoLeader = &Error{Status: http.StatusServiceUnavailable, Code: "no-leader"}
+	// ErrBusy is the ErrNoLeader for an obstacle that passes by itself within seconds. Only its Reason tells it apart.
+	ErrBusy = ErrNoLeader.For(ReasonBusy)
 	// ErrInternal is returned for everything else.
 	ErrInternal = &Error{Status: http.StatusInternalServerError, Code: "internal"}
 )
 
 // These are the values of Error.Reason. docs/REST.md says what each means.
 const (
+	ReasonBusy             = fault.Busy
 	ReasonChecking         = fault.Checking
 	ReasonChecksumMismatch = fault.ChecksumMismatch
 	ReasonCodeNeeded       = fault.CodeNeeded
 	ReasonEnrolmentNeeded  = fault.EnrolmentNeeded
+	ReasonInProgress       = fault.InProgress
 	ReasonLastCopy         = fault.LastCopy
 	ReasonNameTaken        = fault.NameTaken
 	ReasonNoPlace          = fault.NoPlace
@@ -93,6 +97,7 @@ const (
 	ReasonNotServed        = fault.NotServed
 	ReasonOverQuota        = fault.OverQuota
 	ReasonOverSubscribed   = fault.OverSubscribed
+	ReasonTooManyDeletions = fault.TooManyDeletions
 	ReasonUnknownField     = fault.UnknownField
 	ReasonWrongClock       = fault.WrongClock
 )
@@ -123,8 +128,17 @@ func Errorf(kind *Error, hint, format string, a ...any) *Error {
 }
 
 // asError converts any error into an *Error that can be sent to a client. It takes the kind and the hint that were
-// attached to err with package fault. An error without a kind becomes ErrInternal.
+// attached to err with package fault. An error without a kind becomes ErrInternal. One with ReasonBusy becomes
+// ErrBusy, however it was wrapped.
 func asError(err error) *Error {
+	e := errorOfKind(err)
+	if e.Reason == ReasonBusy {
+		e.Status, e.Code = ErrBusy.Status, ErrBusy.Code
+	}
+	return e
+}
+
+func errorOfKind(err error) *Error {
 	var e *Error
 	if errors.As(err, &e) {
 		own := *e

@@ -130,9 +130,13 @@ func TestWhoMayWhat(t *testing.T) {
 			t.Errorf("%s: %d for the token of init", c.pattern, got)
 		}
 		// A plugin is refused if it names a volume by its id, which does not show whether the name has the plugin's
-		// prefix.
+		// prefix. Only for a deletion does the leader look the name up.
+		refusal := http.StatusForbidden
+		if c.pattern == DeleteVolumeEndpoint.pattern || c.pattern == DeleteShareEndpoint.pattern {
+			refusal = http.StatusNotFound
+		}
 		if got := answer(s, c, "plugin", "c51000000000000000000000000000ff"); strings.Contains(c.names, "{") &&
-			got != http.StatusForbidden {
+			got != refusal {
 			t.Errorf("%s: %d for a plugin that gives an id", c.pattern, got)
 		}
 		if got := answer(s, c, "spare", "standby-c51000000000000000000000000000ff"); strings.Contains(c.names, "{") &&

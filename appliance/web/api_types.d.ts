@@ -1259,8 +1259,10 @@ export interface NewClone {
   note?: string
   over_subscribe?: boolean
   preferred_node?: string
+  replace?: boolean
   replicas?: number
   same_hosts?: boolean
+  scratch?: boolean
   snapshot?: string
   source: string
 }

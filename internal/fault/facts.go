@@ -11,10 +11,12 @@ import "cmp"
 
 // The reasons. Their values are a part of the REST interface, and never change.
 const (
+	Busy             = "busy"
 	Checking         = "checking"
 	ChecksumMismatch = "checksum-mismatch"
 	CodeNeeded       = "code-needed"
 	EnrolmentNeeded  = "enrolment-needed"
+	InProgress       = "in-progress"
 	LastCopy         = "last-copy"
 	NameTaken        = "name-taken"
 	NoPlace          = "no-place"
@@ -22,6 +24,7 @@ const (
 	NotServed        = "not-served"
 	OverQuota        = "over-quota"
 	OverSubscribed   = "over-subscribed"
+	TooManyDeletions = "too-many-deletions"
 	UnknownField     = "unknown-field"
 	WrongClock       = "wrong-clock"
 )
@@ -32,10 +35,12 @@ type Reason struct{ Name, Means string }
 // Reasons returns all reasons. A test keeps the table in docs/REST.md equal to it.
 func Reasons() []Reason {
 	return []Reason{
+		{Busy, "Other work ends in a moment. The status is 503, so repeat the call."},
 		{Checking, "A long check has to end first, and nothing has changed. Repeat the call within a minute."},
 		{ChecksumMismatch, "The volume of an import has other data than the checksum in the call says."},
 		{CodeNeeded, "The password is right, and the user has a second factor: repeat the call with `code`."},
 		{EnrolmentNeeded, "The cluster requires a second factor, and the user has to set one up first."},
+		{InProgress, "Other work has to end first, which can take hours."},
 		{LastCopy, "The call would give up a last copy: name that loss in `accept_loss`."},
 		{NameTaken, "Something else has this name, or one that cannot be told from it."},
 		{NoPlace, "Too few storage nodes have a pool that can take a new replica."},
@@ -43,6 +48,7 @@ func Reasons() []Reason {
 		{NotServed, "No node serves the volume. After a failover that is over in a moment, so repeat the call."},
 		{OverQuota, "The volumes of a plugin's token would exceed its quota."},
 		{OverSubscribed, "The volumes in a pool would exceed the limit of over-subscription."},
+		{TooManyDeletions, "The caller has reached the daily limit of calls that destroy data."},
 		{UnknownField, "The body has a field that the call does not take, or not in the leader's release."},
 		{WrongClock, "The code is right for another time: the clock of the app or of the cluster is wrong."},
 	}

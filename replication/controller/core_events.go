@@ -256,6 +256,8 @@ type (
 		// caller generates Template.Group once, which makes the request idempotent: if it is repeated with the same
 		// Group, at any leader, the Reply contains the snapshots that were made the first time.
 		Template catalog.TakeSnapshot
+		// IsNameChosen says that the cluster has chosen Template.Name. If that is taken, it gets a number.
+		IsNameChosen bool
 	}
 	// DropSnapshot deletes a snapshot. The Reply comes when the catalog does not list it any more. The space is freed
 	// later.

@@ -25,8 +25,13 @@ var (
 	// gives the reason why each pool was rejected.
 	ErrNoPlace = fault.Named(fault.NoPlace, fault.Conflict, "not enough storage nodes with free space",
 		"add a pool or a node, or name fewer replicas; pmsapp pool list shows the free space")
-	// ErrBusy is returned when a hand-over, or a request about the same volume, is under way.
-	ErrBusy = fault.New(fault.Conflict, "another request is under way", "repeat the command in a few seconds")
+	// ErrBusy is returned when a hand-over, or a request about the same volume, is under way. That passes within
+	// seconds.
+	ErrBusy = fault.Named(fault.Busy, fault.Conflict, "another request is under way",
+		"repeat the command in a few seconds")
+	// ErrInProgress is returned when a replica of the volume has to leave first, which can take hours.
+	ErrInProgress = fault.Named(fault.InProgress, fault.Conflict, "another request is under way",
+		"wait until pmsapp volume show no longer lists that replica")
 	// ErrNoTarget is returned when there is no electable storage node to hand over to.
 	ErrNoTarget = fault.New(fault.Conflict, "no node to hand over to", "")
 	// ErrUnknownVolume is returned when the catalog has no such volume, or no such replica of it.
@@ -36,7 +41,8 @@ var (
 	ErrServed = fault.New(fault.Conflict, "the volume is served: there is nothing to force", "")
 	// ErrEarly is returned when a volume is to be forced, but its take-over is not finished, so it may still be served
 	// without a force.
-	ErrEarly = fault.New(fault.Conflict, "the volume is being taken over", "repeat the command in a few seconds")
+	ErrEarly = fault.Named(fault.Busy, fault.Conflict, "the volume is being taken over",
+		"repeat the command in a few seconds")
 	// ErrOverProvisioned is returned when there are enough pools for the replicas, but these have provisioned too much
 	// space already.
 	ErrOverProvisioned = fault.Named(fault.OverSubscribed, fault.Conflict, "the pools are over-provisioned", "")
@@ -50,7 +56,8 @@ var (
 		"it is not known whether the volume was deleted, because it has changed since",
 		"if it is still there and nobody has restored it, repeat the command")
 	// ErrTimeout is returned when a mirror did not finish its I/O in time. Nothing has changed.
-	ErrTimeout = fault.New(fault.Conflict, "the drain took too long", "repeat the command in a few seconds")
+	ErrTimeout = fault.Named(fault.InProgress, fault.Conflict, "the drain took too long",
+		"repeat the command when pmsapp status shows no I/O that waits")
 	// ErrLast is returned when the removal of a replica would leave the volume without a replica in sync.
 	ErrLast = fault.New(fault.Conflict, "the last in-sync replica of a volume stays",
 		"start the nodes that are off, and wait until another replica is in sync; if the volume has no other, pmsapp "+

@@ -90,7 +90,7 @@ func (c *Core) checkAddReplica(ev *AddReplica) (*replicaRequest, error) {
 		if !l.For.IsZero() && (ev.Node.IsZero() || ev.Node == l.For) {
 			return nil, nil
 		}
-		return nil, fmt.Errorf("%w: the replica on node %s leaves already", ErrBusy, c.nodeName(ev.Instead))
+		return nil, fmt.Errorf("%w: the replica on node %s leaves already", ErrInProgress, c.nodeName(ev.Instead))
 	}
 	switch {
 	case ev.Instead.IsZero() && (!ev.Node.IsZero() && hasPlaceOn(tv.Replicas, ev.Node) || ev.Replicas > 0 &&
@@ -101,11 +101,11 @@ func (c *Core) checkAddReplica(ev *AddReplica) (*replicaRequest, error) {
 	case ev.Instead.IsZero() && staying >= catalog.MaxReplicas:
 		return nil, fmt.Errorf("%w: %s has %d replicas, no more are allowed", ErrInvalid, tv.Name, catalog.MaxReplicas)
 	case len(tv.Replicas) > catalog.MaxReplicas:
-		return nil, fmt.Errorf("%w: another replica of %s is on its way out", ErrBusy, tv.Name)
+		return nil, fmt.Errorf("%w: another replica of %s is on its way out", ErrInProgress, tv.Name)
 	case !ev.Node.IsZero() && hasPlaceOn(tv.Replicas, ev.Node):
 		return nil, fmt.Errorf("%w: node %s has a replica of %s", ErrInvalid, c.nodeName(ev.Node), tv.Name)
 	case !ev.Node.IsZero() && c.beingCleaned(tv, ev.Node):
-		return nil, fmt.Errorf("%w: the former replica of %s on node %s is not deleted yet", ErrBusy, tv.Name,
+		return nil, fmt.Errorf("%w: the former replica of %s on node %s is not deleted yet", ErrInProgress, tv.Name,
 			c.nodeName(ev.Node))
 	}
 	place, err := c.placeToAdd(tv, ev)

@@ -178,6 +178,9 @@ func (s *snapshotManager) trySnapshot(t *snapshotJob) {
 // beginAttempt checks that the job's volumes can have a snapshot, and asks their mirrors to prepare a snapshot point.
 // If isFinal is true, the error is permanent, so the attempt is not retried.
 func (s *snapshotManager) beginAttempt(t *snapshotJob) (err error, isFinal bool) {
+	if t.request.IsNameChosen {
+		t.request.Template.Name = s.freeName(t.request.Template.Name, t.request.Volumes)
+	}
 	command := t.request.Template
 	command.Epoch, command.Time = s.epoch, t.request.Now
 	t.points = t.points[:0]
@@ -208,6 +211,24 @@ func (s *snapshotManager) beginAttempt(t *snapshotJob) (err error, isFinal bool)
 	t.state = jobMakingPoints
 	s.requestPointStep(t, mirror.PointPrepare, timeoutForVolumes(within, len(t.points)))
 	return nil, false
+}
+
+// freeName returns name, with a number appended if one of the volumes has a snapshot of that name. Only one attempt is
+// under way at a time, so no other job takes the result.
+func (s *snapshotManager) freeName(name string, volumes []ids.Volume) string {
+	isTaken := map[string]bool{}
+	for _, v := range volumes {
+		for _, x := range s.view.Snapshots[v] {
+			isTaken[x.Name] = isTaken[x.Name] || !x.Hidden
+		}
+	}
+
+	free := name
+	for n := 2; isTaken[free]; n++ {
+		free = fmt.Sprintf("%s-%d", name, n)
+	}
+
+	return free
 }
 
 // placeholderFileTree returns a dummy location of a share's file tree, for the dry run of TakeSnapshot before the tree

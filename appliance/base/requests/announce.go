@@ -3,7 +3,6 @@ package requests
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -23,15 +22,10 @@ const announceTimeout = 10 * time.Second
 // that say so. The parameter who is empty if the cluster acts by itself.
 func (p Proposer) proposeAnnounced(ctx context.Context, who string, c catalog.Command) error {
 	if found := reductionsBy(p.Cluster.State(), who, c); len(found) > 0 {
-		batch, isBatch := c.Body.(catalog.Batch)
-		if !isBatch {
-			batch = catalog.Batch{c.Body}
-		}
-
-		c.Body = append(slices.Clip(batch), announcement(who, found))
+		c.Body = followedBy(c.Body, announcement(who, found))
 	}
 
-	_, _, err := calls.Propose(ctx, p.Cluster, c, nil)
+	_, _, err := calls.Propose(ctx, p.Cluster, p.withRecord(ctx, c, catalog.RecordCall{}), nil)
 
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
+	"iter"
 	"strings"
 	"time"
 
@@ -58,22 +59,22 @@ func (p Proposer) callDigest(ctx context.Context) string {
 // ID returns the request id for the command of a call, and whether that command has already taken effect. It returns
 // an error if another call has used the same key.
 func (p Proposer) ID(ctx context.Context, request string) (id string, again bool, err error) {
-	return requestID(p.Cluster.State(), request, p.callDigest(ctx))
+	return requestID(knownRequests(p.Cluster.State(), api.RecordedKey(ctx)), request, p.callDigest(ctx))
 }
 
-func requestID(st *catalog.State, request, digest string) (id string, again bool, err error) {
+func requestID(known iter.Seq[string], request, digest string) (id string, again bool, err error) {
 	if request == "" {
 		return "", false, nil
 	}
-	for _, r := range st.Requests {
+	for id := range known {
 		// a header cannot contain a line feed, so no key has one
-		key, its, marked := strings.Cut(r.ID, "\n")
+		key, its, marked := strings.Cut(id, "\n")
 		switch {
 		case key != request:
 		case marked && digest != "" && its != digest:
 			return "", false, KeyReusedError()
 		default:
-			return r.ID, true, nil
+			return id, true, nil
 		}
 	}
 	if digest == "" {
@@ -100,10 +101,11 @@ func (p Proposer) Propose(ctx context.Context, c catalog.Command) (err error) {
 	if isRehearsal(ctx) {
 		return cmp.Or(st.DryRun(time.Now(), c.Body), ErrRehearsed)
 	}
-	if c.Request, _, err = p.ID(ctx, c.Request); err != nil {
-		return err
+	var again bool
+	if c.Request, again, err = p.ID(ctx, c.Request); err == nil && !again {
+		err = p.proposeAnnounced(ctx, api.Who(ctx), c)
 	}
-	if err = p.proposeAnnounced(ctx, api.Who(ctx), c); err == nil {
+	if err == nil {
 		p.Settle(ctx)
 	}
 	return err

@@ -33,13 +33,13 @@ func TestRequestID(t *testing.T) {
 		for _, id := range c.had {
 			st.Requests = append(st.Requests, catalog.Request{ID: id})
 		}
-		id, again, err := requestID(st, key, c.mark)
+		id, again, err := requestID(knownRequests(st, ""), key, c.mark)
 		if id != c.id || again != c.again || errors.Is(err, api.ErrConflict) != c.refused {
 			t.Errorf("%s: %q, %v, %v", name, id, again, err)
 		}
 	}
 	longest := Step(strings.Repeat("k", 64), "export")
-	id, _, _ := requestID(&catalog.State{}, longest, digest)
+	id, _, _ := requestID(knownRequests(&catalog.State{}, ""), longest, digest)
 	entry, err := catalog.Encode(catalog.Command{Request: id, Body: catalog.AddEvents{}})
 	if err == nil {
 		_, _, err = catalog.Apply(&catalog.State{}, 1, entry)

@@ -2,11 +2,12 @@ package requests
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -21,13 +22,11 @@ import (
 //
 // A deleted volume can be restored from the trash. A late retry of the call that deleted it must not delete it again.
 // So a restore is recorded too, before it happens. State.Requests is in chronological order, which shows which calls
-// came before the restore.
+// came before the restore. For older calls the catalog marks the record of the call as done (DESIGN.md).
 
 // RecordName records that name resolved to the object id in the API call with this request id.
 func (p Proposer) RecordName(ctx context.Context, request, name string, id ids.ID) error {
-	_, _, err := calls.Propose(ctx, p.Cluster, catalog.Command{Request: nameRecordPrefix(request, name) + id.String(),
-		Body: catalog.AddEvents{}}, nil)
-	return err
+	return p.commitStep(ctx, nameRecordPrefix(request, name)+id.String(), catalog.RecordCall{Object: id})
 }
 
 // nameRecordPrefix returns the prefix of the request id under which RecordName stores a resolved name. The id of the
@@ -41,14 +40,32 @@ func RecordedID(st *catalog.State, request, name string) (ids.ID, bool) {
 		return ids.ID{}, false
 	}
 	begins := nameRecordPrefix(request, name)
-	for _, r := range st.Requests {
-		if rest, ok := strings.CutPrefix(r.ID, begins); ok {
+	for known := range knownRequests(st, request) {
+		if rest, ok := strings.CutPrefix(known, begins); ok {
 			if id, err := ids.Parse(rest); err == nil {
 				return id, true
 			}
 		}
 	}
 	return ids.ID{}, false
+}
+
+// BeganAtFormerLeader is for a call that ends the leadership. It tells whether an attempt of the call has reached an
+// earlier leader. Otherwise it records this attempt, unless that takes too long: a hand-over must also work when the
+// leader can commit nothing.
+func (p Proposer) BeganAtFormerLeader(ctx context.Context, request string) bool {
+	st := p.Cluster.State()
+	var epoch ids.ID
+	binary.BigEndian.PutUint64(epoch[:], st.Epoch)
+	if first, again := RecordedID(st, request, "the epoch"); again {
+		return first != epoch
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	_ = p.RecordName(ctx, request, "the epoch", epoch)
+
+	return false
 }
 
 // restoreRecordPrefix returns the id prefix of the records that say that a volume was restored from the trash. The
@@ -58,9 +75,7 @@ func restoreRecordPrefix(v ids.Volume) string { return nameRecordPrefix("a resto
 
 // RecordRestore records that a deleted volume is about to be restored.
 func (p Proposer) RecordRestore(ctx context.Context, t catalog.TrashedVolume) error {
-	_, _, err := calls.Propose(ctx, p.Cluster, catalog.Command{Request: restoreRecord(t), Body: catalog.AddEvents{}},
-		nil)
-	return err
+	return p.commitStep(ctx, restoreRecord(t), catalog.RecordCall{})
 }
 
 // restoreRecord returns the request id that records a restore from the trash. The id is specific to one deletion of the
@@ -83,7 +98,7 @@ func WasDeletedAndRestored(st *catalog.State, request, name string) bool {
 	}
 	begins := nameRecordPrefix(request, name)
 	call := slices.IndexFunc(st.Requests, func(r catalog.Request) bool { return strings.HasPrefix(r.ID, begins) })
-	return slices.ContainsFunc(st.Requests[call:], func(r catalog.Request) bool {
+	return call >= 0 && slices.ContainsFunc(st.Requests[call:], func(r catalog.Request) bool {
 		return strings.HasPrefix(r.ID, restoreRecordPrefix(ids.Volume(id))) && r.ID != failed
 	})
 }

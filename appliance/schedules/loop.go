@@ -146,7 +146,8 @@ func (m *Manager) takeSnapshots(ctx context.Context, d dueSnapshot, group ids.ID
 		_, err := m.Cluster.Propose(ctx, catalog.Command{Body: wish})
 		return nil, err
 	}
-	return m.Controller.Snapshot(ctx, controller.Snapshot{Volumes: d.volumes, Template: wish, Now: m.Time.Date()})
+	return m.Controller.Snapshot(ctx, controller.Snapshot{Volumes: d.volumes, Template: wish, Now: m.Time.Date(),
+		IsNameChosen: true})
 }
 
 // prune deletes the snapshots that a schedule does not keep any more. It is normally called after the schedule has made

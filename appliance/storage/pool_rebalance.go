@@ -149,7 +149,7 @@ func (m *Manager) beginMove(ctx context.Context, move capacity.Move) (err error)
 		err = m.cfg.Admin.AddReplica(ctx, controller.AddReplica{Volume: move.Volume, Node: move.To.Node,
 			Pool: move.To.Pool, Instead: move.From.Node, Why: catalog.WhyAsked})
 
-		return !errors.Is(err, controller.ErrBusy)
+		return !errors.Is(err, controller.ErrBusy) && !errors.Is(err, controller.ErrInProgress)
 	})
 
 	return err

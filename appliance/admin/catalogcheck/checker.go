@@ -110,7 +110,8 @@ func (c *Checker) withComparison(ctx context.Context, use func(*comparison)) err
 	case c.turn <- struct{}{}:
 		defer func() { <-c.turn }()
 	case <-ctx.Done():
-		return api.Errorf(api.ErrConflict, "repeat the command later", "another comparison is still running")
+		return api.Errorf(api.ErrConflict.For(api.ReasonInProgress),
+			"repeat the command later", "another comparison is still running")
 	}
 
 	round := c.newComparison()

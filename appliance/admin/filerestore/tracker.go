@@ -97,7 +97,8 @@ func (r *restoreTracker) findOrStart(ctx context.Context, v catalog.Volume, requ
 	case x.request == request:
 		return x, false, nil
 	default:
-		return nil, false, api.Errorf(api.ErrConflict, "repeat the command when that has ended: pmsapp status shows it",
+		return nil, false, api.Errorf(api.ErrConflict.For(api.ReasonInProgress),
+			"repeat the command when that has ended: pmsapp status shows it",
 			"%s are being restored in %s", x.describeSource(), v.Name)
 	}
 	x = &restoreJob{volume: v.ID, request: request, requestDigest: asked, begun: time.Now(), out: out,

@@ -59,7 +59,8 @@ func (b *Backend) connection(st *catalog.State, a access, v catalog.Volume, unit
 			return l, nil
 		}
 	}
-	return nil, api.Errorf(api.ErrConflict, "repeat the command in a few seconds", "no portal offers %s now", v.Name)
+	return nil, api.Errorf(api.ErrConflict.For(api.ReasonNotServed), "repeat the command in a few seconds",
+		"no portal offers %s now", v.Name)
 }
 
 func exportAccess(e catalog.Export) access {

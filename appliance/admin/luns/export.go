@@ -204,7 +204,7 @@ func (b *Backend) EndLocalSessions(ctx context.Context, v catalog.Volume) (undo 
 	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
 	defer cancel()
 	if undo, err = b.Targets.Close(ctx, v.ID); err != nil {
-		return nil, api.Errorf(api.ErrConflict, "repeat the command in a few seconds", "%s: %v", v.Name, err)
+		return nil, api.Errorf(api.ErrBusy, "repeat the command in a few seconds", "%s: %v", v.Name, err)
 	}
 	return undo, nil
 }

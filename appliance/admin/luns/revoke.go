@@ -96,7 +96,7 @@ func (b *Backend) lockOut(ctx context.Context, name string, p hostSet, s lookup.
 	defer cancel()
 	if s.Node.IsZero() || s.Node == b.Cluster.Self() {
 		if readmit, err = b.lockOutLocally(ctx, p); err != nil {
-			return nil, api.Errorf(api.ErrConflict, again, "%s: %v", name, err)
+			return nil, api.Errorf(api.ErrBusy, again, "%s: %v", name, err)
 		}
 		return readmit, nil
 	}
@@ -110,7 +110,7 @@ func (b *Backend) lockOut(ctx context.Context, name string, p hostSet, s lookup.
 	o := lockoutRequest{ID: ids.New(), Hosts: p, Service: s}
 	if _, err := cluster.Call(ctx, b.Cluster, s.Node, LockoutMethod, o); err != nil {
 		b.readmitRemotely(ctx, o) // the node may have locked the hosts out despite the error
-		return nil, api.Errorf(api.ErrConflict, again, "%s serves %s, and could not end the I/O of its hosts: %v",
+		return nil, api.Errorf(api.ErrBusy, again, "%s serves %s, and could not end the I/O of its hosts: %v",
 			b.Cluster.State().NodeName(s.Node), name, err)
 	}
 	return func() { b.readmitRemotely(ctx, o) }, nil

@@ -192,7 +192,8 @@ func (m *Manager) addCopies(ctx context.Context, out *api.Emptying, g decommissi
 		if err != nil {
 			later++
 		}
-		if err != nil && !errors.Is(err, controller.ErrBusy) && !isOpening(g.controllerStatus, x.volume.ID) {
+		isWaiting := errors.Is(err, controller.ErrBusy) || errors.Is(err, controller.ErrInProgress)
+		if err != nil && !isWaiting && !isOpening(g.controllerStatus, x.volume.ID) {
 			out.Obstacles = append(out.Obstacles, fmt.Sprintf("%s: %v", x.volume.Name, err))
 		}
 	}

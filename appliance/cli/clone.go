@@ -25,6 +25,8 @@ type cloneFlags struct {
 	Class string `help:"The class of its pools, or any. By default that of the source volume. It begins in the pools of its source, and then moves." placeholder:"CLASS|any"`
 
 	OverSubscribe bool `help:"Provision more than volumes.over_subscription allows."`
+	Scratch       bool `help:"When it is deleted, it does not go to the trash."`
+	Replace       bool `help:"Make a scratch clone, in place of one with this name to which no host is logged in. It keeps the hosts of that one."`
 	labelFlags
 	Initiator []string `help:"Export it to the host with this iSCSI name at once; repeat it for several." type:"initiators" placeholder:"IQN"`
 	Host      []string `help:"Make it a LUN of this host, a name of host list, at once; repeat it for several." placeholder:"HOST"`
@@ -36,7 +38,8 @@ type cloneFlags struct {
 // request returns the request for a clone of a volume.
 func (f cloneFlags) request(source, name string) (api.NewClone, error) {
 	n := api.NewClone{Source: source, Name: name, Replicas: f.Replicas, Durability: f.Durability, Class: f.Class,
-		OverSubscribe: f.OverSubscribe, Note: f.Note, Labels: f.Label, Hosts: f.Host, LUN: f.LUN, SameHosts: f.Export}
+		OverSubscribe: f.OverSubscribe, Note: f.Note, Labels: f.Label, Hosts: f.Host, LUN: f.LUN, SameHosts: f.Export,
+		Scratch: f.Scratch, Replace: f.Replace}
 	if len(f.Initiator)+len(f.Address) > 0 {
 		n.Export = &api.NewExport{Initiators: f.Initiator, Addresses: f.Address}
 	}
@@ -57,7 +60,7 @@ func (f cloneFlags) request(source, name string) (api.NewClone, error) {
 
 type cloneCreateCmd struct {
 	Volume   string `arg:"" help:"The volume that has the snapshot."`
-	Snapshot string `arg:"" help:"The snapshot's name."`
+	Snapshot string `arg:"" help:"The snapshot's name, or latest for the newest one."`
 	Name     string `arg:"" help:"The clone's name: letters, digits, and - _ . between them."`
 	cloneFlags
 }
@@ -67,6 +70,7 @@ func (cloneCreateCmd) examples() []example {
 		{"Make a new volume from a snapshot, for the hosts of the old one:",
 			"pmsapp clone create vm1 gold web1 --export"},
 		{"Make a new volume from a snapshot, for one host:", "pmsapp clone create vm1 gold web1 --host pve1 --lun 3"},
+		{"Renew a throw-away copy:", "pmsapp clone create vm1 latest test1 --replace --host pve1"},
 	}
 }
 
@@ -105,6 +109,9 @@ func (e *env) clone(n api.NewClone) error {
 
 func printClone(w io.Writer, v api.Volume, n api.NewClone) {
 	from := "what " + n.Source + " is now"
+	if n.Snapshot == api.LatestSnapshot && v.Source != nil {
+		n.Snapshot = v.Source.Snapshot
+	}
 	if n.Snapshot != "" {
 		from = "snapshot " + n.Snapshot + " of " + n.Source
 	}

@@ -11,6 +11,7 @@ package volumes
 
 import (
 	"log/slog"
+	"sync"
 
 	"github.com/pmsapp/pmsapp/appliance/base/clustertime"
 	"github.com/pmsapp/pmsapp/appliance/base/events"
@@ -49,8 +50,9 @@ type Config struct {
 	Schedules Schedules // schedules
 }
 
-// Backend answers the calls about volumes. All its state is in the catalog, and its methods are safe for concurrent
-// use.
+// Backend answers the calls about volumes. All its lasting state is in the catalog, and its methods are safe for
+// concurrent use.
 type Backend struct {
 	Config
+	replacing sync.Map // the names of the clones that are being replaced
 }

@@ -31,6 +31,9 @@ func (b *Backend) fromRecoveryPoint(c *api.NewClone) (x catalog.Snapshot, err er
 	if x, err = lookup.SnapshotAtPoint(st, c.Source, c.Snapshot); err != nil && unknown == nil && c.Snapshot != "" {
 		x, err = st.SnapshotOf(v.ID, c.Snapshot) // a snapshot from this site's time as the primary
 	}
+	if err != nil && c.Snapshot == api.LatestSnapshot {
+		x, err = lookup.SnapshotAtPoint(st, c.Source, "")
+	}
 	if err != nil {
 		return x, err
 	}

@@ -1,7 +1,9 @@
 package volumes
 
 import (
+	"cmp"
 	"context"
+	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -11,7 +13,8 @@ import (
 // This file applies the limits of operators and plugins to the snapshots that they take or lock. Package schedules has
 // the rules.
 
-// takeForCaller takes snapshots on behalf of the caller of an API call. All calls of this package take theirs here.
+// takeForCaller takes snapshots on behalf of the caller of an API call. All calls of this package take theirs here. A
+// snapshot without a name is named after the present time.
 func (b *Backend) takeForCaller(ctx context.Context, volumes []ids.Volume,
 	template catalog.TakeSnapshot) ([]catalog.Snapshot, error) {
 	release, err := b.Schedules.AdmitSnapshots(ctx, volumes)
@@ -31,7 +34,11 @@ func (b *Backend) takeForCaller(ctx context.Context, volumes []ids.Volume,
 		}
 	}
 
-	return b.Controller.Snapshot(ctx, controller.Snapshot{Volumes: volumes, Template: template})
+	isNameChosen := template.Name == "" || template.By == catalog.ByItself
+	template.Name = cmp.Or(template.Name, time.Now().UTC().Format(time.RFC3339))
+
+	return b.Controller.Snapshot(ctx,
+		controller.Snapshot{Volumes: volumes, Template: template, IsNameChosen: isNameChosen})
 }
 
 // admitLock returns an error if the caller may not lock an existing snapshot, or lock it for longer. Otherwise the

@@ -154,7 +154,7 @@ func (g groupController) DeleteVolumeGroupSnapshot(ctx context.Context, r *csi.D
 		return nil, err
 	}
 	for _, s := range all {
-		if err := g.dropSnapshot(ctx, s.Volume, s.Name); err != nil && !errors.Is(err, api.ErrNotFound) {
+		if err := g.dropSnapshot(ctx, s); err != nil && !errors.Is(err, api.ErrNotFound) {
 			return nil, err
 		}
 	}

@@ -206,7 +206,7 @@ func (c *Controller) DeleteSnapshot(ctx context.Context, r *csi.DeleteSnapshotRe
 			s.Labels[groupLabel])
 	}
 	if err == nil {
-		err = c.dropSnapshot(ctx, volume, name)
+		err = c.dropSnapshot(ctx, s)
 	}
 	if err != nil && !errors.Is(err, api.ErrNotFound) {
 		return nil, err
@@ -214,9 +214,10 @@ func (c *Controller) DeleteSnapshot(ctx context.Context, r *csi.DeleteSnapshotRe
 	return &csi.DeleteSnapshotResponse{}, nil
 }
 
-func (c *Controller) dropSnapshot(ctx context.Context, volume, name string) error {
-	_, err := modifyVolume(ctx, c.cluster, volume, func(ctx context.Context) (none struct{}, err error) {
-		return none, c.cluster.DeleteSnapshot(ctx, volume, name)
+// dropSnapshot deletes a snapshot by its id, so that a late call cannot hit a newer one of that name.
+func (c *Controller) dropSnapshot(ctx context.Context, s api.Snapshot) error {
+	_, err := modifyVolume(ctx, c.cluster, s.Volume, func(ctx context.Context) (none struct{}, err error) {
+		return none, c.cluster.DeleteSnapshot(ctx, s.Volume, s.ID)
 	})
 	return err
 }

@@ -199,9 +199,9 @@ func (c *Controller) delete(ctx context.Context, v api.Volume) error {
 	}
 	_, err = modifyVolume(ctx, c.cluster, v.Name, func(ctx context.Context) (none struct{}, err error) {
 		if v.Share {
-			return none, c.cluster.DeleteShare(ctx, v.Name, false)
+			return none, c.cluster.DeleteShare(ctx, v.ID, false)
 		}
-		return none, c.cluster.DeleteVolume(ctx, v.Name, false)
+		return none, c.cluster.DeleteVolume(ctx, v.ID, false)
 	})
 	return err
 }

@@ -71,7 +71,7 @@ func (f *fakeCluster) add(v api.Volume) (api.Volume, error) {
 	if f.volumes[v.Name] != nil {
 		return v, api.Errorf(api.ErrConflict, "", "a volume named %s exists", v.Name)
 	}
-	v.ID, v.Served = fmt.Sprintf("%032x", len(f.volumes)+1), true
+	v.ID, v.Served = fmt.Sprintf("%032x", f.changes+1), true
 	f.volumes[v.Name] = &v
 	return v, f.changed()
 }
@@ -143,7 +143,20 @@ func (f *fakeCluster) SetLabels(_ context.Context, name string, l api.SetLabels)
 	})
 }
 
-func (f *fakeCluster) DeleteVolume(_ context.Context, name string, _ bool) error {
+// nameOf returns the name of the volume with an id. The fake deletes nothing by its name.
+func (f *fakeCluster) nameOf(id string) string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for name, v := range f.volumes {
+		if v.ID == id {
+			return name
+		}
+	}
+	return ""
+}
+
+func (f *fakeCluster) DeleteVolume(_ context.Context, id string, _ bool) error {
+	name := f.nameOf(id)
 	_, err := f.edit(name, func(v *api.Volume) error {
 		delete(f.volumes, name)
 		return nil
@@ -219,8 +232,8 @@ func (f *fakeCluster) CreateSnapshots(_ context.Context, n api.NewSnapshot) (mad
 			}
 		}
 		made = append(made, api.Snapshot{Volume: volume, Name: n.Name, Size: v.Size, Time: time.Now(),
-			Labels: n.Labels,
-			Group:  fmt.Sprint("group", f.changes)})
+			Labels: n.Labels, ID: fmt.Sprint("id of ", n.Name),
+			Group: fmt.Sprint("group", f.changes)})
 	}
 	for _, s := range made {
 		f.snapshots[s.Volume] = append(f.snapshots[s.Volume], s)
@@ -228,13 +241,13 @@ func (f *fakeCluster) CreateSnapshots(_ context.Context, n api.NewSnapshot) (mad
 	return made, f.changed()
 }
 
-func (f *fakeCluster) DeleteSnapshot(_ context.Context, volume, name string) error {
+func (f *fakeCluster) DeleteSnapshot(_ context.Context, volume, id string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	all := f.snapshots[volume]
-	f.snapshots[volume] = slices.DeleteFunc(slices.Clone(all), func(s api.Snapshot) bool { return s.Name == name })
+	f.snapshots[volume] = slices.DeleteFunc(slices.Clone(all), func(s api.Snapshot) bool { return s.ID == id })
 	if len(f.snapshots[volume]) == len(all) {
-		return api.Errorf(api.ErrNotFound, "", "%s has no snapshot %s", volume, name)
+		return api.Errorf(api.ErrNotFound, "", "%s has no snapshot %s", volume, id)
 	}
 	return f.changed()
 }
@@ -250,11 +263,11 @@ func (f *fakeCluster) CreateShare(_ context.Context, n api.NewVolume) (api.Share
 	return api.Share{Volume: v}, err
 }
 
-func (f *fakeCluster) DeleteShare(ctx context.Context, name string, purge bool) error {
-	if len(f.rules[name]) > 0 {
+func (f *fakeCluster) DeleteShare(ctx context.Context, id string, purge bool) error {
+	if name := f.nameOf(id); len(f.rules[name]) > 0 {
 		return api.Errorf(api.ErrConflict, "", "%s is exported: clients may be using it", name)
 	}
-	return f.DeleteVolume(ctx, name, purge)
+	return f.DeleteVolume(ctx, id, purge)
 }
 
 func (f *fakeCluster) ExportShare(ctx context.Context, name string, r api.ShareRule) (api.Share, error) {

@@ -69,7 +69,10 @@ for my $name (qw(Backup::Qmp::call Backup::Run::waits_for GuestFile::replace Dea
         sub { kill($signal // 'KILL', $$) if ($name =~ /call$/ ? $_[1] : $name =~ s/.*:://r) eq ($step // '') });
 }
 if (($step // '') eq 'new') {
-    before('PmsApp::Client::ask', sub { change("$_[1] $_[2]") if $_[1] ne 'GET' });
+    my %names; # Each repetition makes volumes with new ids, so the steps have their names.
+    before('PmsApp::Disk::deletion_url', sub { $names{ $_[0]->{id} } = $_[0]->{name} });
+    before('PmsApp::Client::ask',
+        sub { change("$_[1] $_[2]" =~ s{([0-9a-f]{32})}{$names{$1} // $1}er) if $_[1] ne 'GET' });
     before('PmsApp::Deadline::collect',
         sub { change("@{ $_[0] }[0, 1]") if "@{ $_[0] }" =~ /\Aqm st(?:art|op)|writethrough/ });
     before('PVE::Tools::file_set_contents', sub { change("write $_[0]") });

@@ -121,6 +121,13 @@ sub remove {
     return defined($self->{client}->call('DELETE', $self->url(@more), undef, missing => 1));
 }
 
+# deletion_url returns the URL that deletes the volume $v with its export. It has the volume's id, so that a late call
+# cannot hit a newer disk of that name.
+sub deletion_url {
+    my ($v) = @_;
+    return '/v1/volumes/' . PmsApp::Client::segment($v->{id}) . '?unexport=1';
+}
+
 # label sets a label of the volume $v, unless it has that value. Labels are not worth a failure, so it only warns.
 sub label {
     my ($self, $v, $name, $value) = @_;

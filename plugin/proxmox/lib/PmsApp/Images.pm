@@ -116,7 +116,7 @@ sub free_image {
     } elsif (PmsApp::Backup::Overlay::has_writes($v)) { # The disk below it would never become whole.
         PmsApp::Backup::Overlay::discard_below($disk, $v);
     }
-    if (!$v || !$disk->{client}->call('DELETE', $disk->url . '?unexport=1', undef, missing => 1)) {
+    if (!$v || !$disk->{client}->call('DELETE', PmsApp::Disk::deletion_url($v), undef, missing => 1)) {
         warn "disk '$volname' did not exist any more\n";
         return;
     }

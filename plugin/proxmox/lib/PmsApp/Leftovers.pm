@@ -62,11 +62,12 @@ sub before_deletion {
     return $v;
 }
 
+# before_snapshot_deletion frees a snapshot. It returns the snapshot, or undef if there is none.
 sub before_snapshot_deletion {
     my ($disk, $snap) = @_;
     my $snapshot = $disk->find('snapshots', $snap);
     free_snapshots($disk, $disk->get, $snapshot) if $snapshot && $snapshot->{export};
-    return;
+    return $snapshot;
 }
 
 # free_snapshots ends the exports of snapshots, after all hosts have given up their devices of them.

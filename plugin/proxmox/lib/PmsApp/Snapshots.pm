@@ -97,8 +97,10 @@ sub waits_for {
 sub volume_snapshot_delete {
     my ($class, $scfg, $storeid, $volname, $snap, $running) = @_;
     my $disk = PmsApp::Disk->new($storeid, $scfg, $volname);
-    PmsApp::Leftovers::before_snapshot_deletion($disk, $snap);
-    $disk->remove('snapshots', $snap) or warn "snapshot '$snap' of '$volname' did not exist any more\n";
+    my $snapshot = PmsApp::Leftovers::before_snapshot_deletion($disk, $snap);
+    return if $snapshot && $disk->remove('snapshots', $snapshot->{id});
+
+    warn "snapshot '$snap' of '$volname' did not exist any more\n";
     return;
 }
 

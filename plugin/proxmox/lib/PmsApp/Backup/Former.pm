@@ -13,6 +13,7 @@ use PmsApp::Backup::Overlay;
 use PmsApp::Class;
 use PmsApp::Client;
 use PmsApp::Deadline;
+use PmsApp::Disk;
 use PmsApp::GuestFile;
 use PmsApp::Leftovers;
 
@@ -68,7 +69,7 @@ sub remove {
         return $why if $why;
         PmsApp::Leftovers::before_deletion($disk);
         $disk->post(undef, 'keep') if $v->{scratch};
-        my (undef, $refusal) = $disk->{client}->ask('DELETE', $disk->url . '?unexport=1');
+        my (undef, $refusal) = $disk->{client}->ask('DELETE', PmsApp::Disk::deletion_url($v));
         die $refusal->{text} if $refusal && $refusal->{passes};
         return "the trash does not take it. $refusal->{text}" if $refusal;
         PmsApp::Backup::Log::line("$disk->{name} is in the trash. To undo that: pmsapp volume restore $disk->{volume}");

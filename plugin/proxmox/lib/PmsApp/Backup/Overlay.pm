@@ -110,7 +110,8 @@ sub prepare {
 # discard deletes the volume of an overlay, or another one that no guest has open.
 sub discard {
     my ($disk) = @_;
-    $disk->{client}->call('DELETE', $disk->url . '?unexport=1', undef, missing => 1);
+    my $v = $disk->find or return;
+    $disk->{client}->call('DELETE', PmsApp::Disk::deletion_url($v), undef, missing => 1);
     return;
 }
 

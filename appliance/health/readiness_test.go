@@ -23,7 +23,7 @@ func TestEachObstacleIsWeighed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	manual, err := os.ReadFile("../../docs/REST.md")
+	manual, err := os.ReadFile("../../docs/dev/CLIENTS.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func TestEachObstacleIsWeighed(t *testing.T) {
 				t.Errorf("%s stops nothing, want it to refuse a purpose or to delay unattended restarts", kind)
 			}
 			if !strings.Contains(string(manual), "`"+kind+"`") {
-				t.Errorf("REST.md lacks %s", kind)
+				t.Errorf("CLIENTS.md lacks %s", kind)
 			}
 		}
 	}

@@ -23,6 +23,8 @@ type Error struct {
 	Reason string `json:"reason,omitempty"`
 	// Field is the JSON name of the request's field that is wrong. It is absent if no single field is to blame.
 	Field string `json:"field,omitempty"`
+	// Harms has what the call would have to accept, if Reason is ReasonHarm.
+	Harms []Harm `json:"harms,omitempty"`
 
 	revealed string // Message with the names of files; empty: it names none
 }
@@ -89,6 +91,7 @@ const (
 	ReasonChecksumMismatch = fault.ChecksumMismatch
 	ReasonCodeNeeded       = fault.CodeNeeded
 	ReasonEnrolmentNeeded  = fault.EnrolmentNeeded
+	ReasonHarm             = fault.Harm
 	ReasonInProgress       = fault.InProgress
 	ReasonLastCopy         = fault.LastCopy
 	ReasonNameTaken        = fault.NameTaken

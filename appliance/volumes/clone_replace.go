@@ -2,6 +2,7 @@ package volumes
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -103,7 +104,10 @@ func (b *Backend) replaceClone(ctx context.Context, request string, source catal
 func (b *Backend) createAndSwap(ctx context.Context, request string, source catalog.Volume, c api.NewClone,
 	replaced ids.Volume) error {
 	old, err := b.ServedVolumeNamed(ctx, replaced.String())
-	if err != nil || old.Name != c.Name || old.Hidden != nil {
+	if err != nil && !errors.Is(err, api.ErrNotFound) {
+		return err
+	}
+	if old.Name != c.Name || old.Hidden != nil {
 		return api.Errorf(api.ErrConflict, "repeat the command, or the call with a new Idempotency-Key",
 			"%s was deleted or renamed since this call began", c.Name)
 	}
@@ -113,6 +117,11 @@ func (b *Backend) createAndSwap(ctx context.Context, request string, source cata
 	}
 
 	s := lookup.ServiceOf(b.Cluster.State(), old.ID)
+	revoke, _ := movedAccess(b.Cluster.State(), s, old.ID, ids.Volume{})
+	if err := b.Requests.RefuseHarms(ctx, catalog.Batch(revoke)); err != nil {
+		return err
+	}
+
 	readmit, err := b.LUNs.LockOutIdleHosts(ctx, old, s)
 	if err != nil {
 		return err
@@ -125,9 +134,15 @@ func (b *Backend) createAndSwap(ctx context.Context, request string, source cata
 		return err
 	}
 
-	// The hosts stay locked out until the outcome is known.
-	swap := swapCommands(b.Cluster.State(), s, old, id)
-	if err := b.Requests.Commit(context.WithoutCancel(ctx), step(request, "swap"), swap...); err != nil {
+	revoke, grant := movedAccess(b.Cluster.State(), s, old.ID, id)
+	swap := slices.Concat(revoke, []catalog.Body{
+		catalog.RenameVolume{Epoch: s.Epoch, Volume: old.ID, Name: temporaryName(old.Name, old.ID)},
+		catalog.RenameVolume{Epoch: s.Epoch, Volume: id, Name: old.Name},
+	}, grant)
+
+	// The hosts stay locked out until the outcome is known. Nobody gets more access than before.
+	ctx = api.AcceptingHarms(context.WithoutCancel(ctx))
+	if err := b.Requests.Commit(ctx, step(request, "swap"), swap...); err != nil {
 		return fmt.Errorf("%s stays as it was, and the new clone is named %s: %w", old.Name, c.Name, err)
 	}
 
@@ -141,29 +156,24 @@ func temporaryName(name string, id ids.Volume) string {
 	return name[:min(len(name), catalog.MaxName-len(suffix))] + suffix
 }
 
-// swapCommands returns the commands that move the name and the hosts of old to the volume next.
-func swapCommands(st *catalog.State, s lookup.Service, old catalog.Volume, next ids.Volume) []catalog.Body {
-	var revoke, grant []catalog.Body
-
-	if e, isExported := st.Exports[old.ID]; isExported {
+// movedAccess returns the commands that take the hosts from the volume old, and those that give them the volume next.
+func movedAccess(st *catalog.State, s lookup.Service, old, next ids.Volume) (revoke, grant []catalog.Body) {
+	if e, isExported := st.Exports[old]; isExported {
 		e.Volume = next
 		grant = append(grant, catalog.SetExport{Epoch: s.Epoch, Export: e})
 		revoke = append(revoke, lookup.GuardByService(s,
-			catalog.RevokeAccess{RemoveExport: &catalog.RemoveExport{Epoch: s.Epoch, Volume: old.ID}}))
+			catalog.RevokeAccess{RemoveExport: &catalog.RemoveExport{Epoch: s.Epoch, Volume: old}}))
 	}
 
-	for _, m := range st.Maps[old.ID] {
+	for _, m := range st.Maps[old] {
 		grant = append(grant, catalog.MapLUN{Epoch: s.Epoch, Volume: next, Map: m})
 		revoke = append(revoke, lookup.GuardByService(s,
-			catalog.RevokeAccess{UnmapLUN: &catalog.UnmapLUN{Epoch: s.Epoch, Volume: old.ID, Host: m.Host}}))
+			catalog.RevokeAccess{UnmapLUN: &catalog.UnmapLUN{Epoch: s.Epoch, Volume: old, Host: m.Host}}))
 	}
 
-	if len(st.Maps[old.ID]) > 0 { // A host that is cut off may still have the old disk under that number.
+	if len(st.Maps[old]) > 0 { // A host that is cut off may still have the old disk under that number.
 		grant = append(grant, catalog.FenceHosts{Volume: next})
 	}
 
-	return slices.Concat(revoke, []catalog.Body{
-		catalog.RenameVolume{Epoch: s.Epoch, Volume: old.ID, Name: temporaryName(old.Name, old.ID)},
-		catalog.RenameVolume{Epoch: s.Epoch, Volume: next, Name: old.Name},
-	}, grant)
+	return revoke, grant
 }

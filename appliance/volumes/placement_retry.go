@@ -40,9 +40,9 @@ func (b *Backend) placeWithRetry(ctx context.Context, size int64, over bool,
 
 // isAboutToReach tells whether a call should keep waiting for a node with which the leader has no session. It should if
 // the leader is still opening its first session with that node, or if the node has probably just started. The parameter
-// waited is how long the call has waited so far.
+// waited is how long the call has waited so far. A leader that is still taking over knows no nodes yet.
 func isAboutToReach(nodes []controller.NodeStatus, opinions map[ids.Node]cluster.Liveness, waited time.Duration) bool {
-	return slices.ContainsFunc(nodes, func(x controller.NodeStatus) bool {
+	return len(nodes) == 0 || slices.ContainsFunc(nodes, func(x controller.NodeStatus) bool {
 		opinion, isKnown := opinions[x.Node]
 		return !x.Reachable && (x.Err == "" || isKnown && opinion == cluster.Alive && waited < reconnectWait)
 	})

@@ -49,3 +49,9 @@ func TestIsAboutToReach(t *testing.T) {
 		}
 	}
 }
+
+func TestPlacementWaitsForALeaderThatIsStillTakingOver(t *testing.T) {
+	if !isAboutToReach(nil, nil, 0) {
+		t.Error("expected a call to wait while the leader knows no nodes")
+	}
+}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"net/http"
 	"slices"
 	"strings"
 
@@ -13,17 +14,19 @@ func (s scripted) replacesClones() {
 	s.Export(api.NewLUN{Volume: "db"})
 	s.Refuses("latest", "clone create db latest copy --replace")
 	s.Run("snapshot create db --name monday")
-	s.Run("clone create db latest copy --replace --export")
+	s.Run("clone create db latest copy --replace --export --yes")
 
 	data := content(64 << 10)
 	site{Site: s.Site}.write("db", 0, data)
 	s.Run("snapshot create db --name tuesday")
 
 	disk := login(s.Site, "copy")
-	s.Refuses("in use", "clone create db latest copy --replace")
+	s.wary.refuses(http.StatusConflict, string(api.CutsHost), http.MethodPost, "/v1/clones",
+		`{"source":"db","name":"copy","replace":true}`)
+	s.Refuses("in use", "clone create db latest copy --replace --yes")
 	disk.Close()
 
-	if out := s.Insist("clone create db latest copy --replace"); !strings.Contains(out, "tuesday") {
+	if out := s.Insist("clone create db latest copy --replace --yes"); !strings.Contains(out, "tuesday") {
 		s.T.Errorf("expected a clone of the newest snapshot, got %s", out)
 	}
 	compare(s.Site, "copy", data)

@@ -20,7 +20,20 @@ import (
 // scripted is a cluster that scripts use by REST.
 type scripted struct {
 	*testsite.Site
-	rest *rest
+	rest *rest // accepts all harms
+	wary *rest // accepts none
+}
+
+// acceptingHarms is a transport that accepts all harms. Soon after a hand-over, any host may be using its volumes.
+type acceptingHarms struct{ http.RoundTripper }
+
+func (a acceptingHarms) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	for _, kind := range api.HarmKinds() {
+		r.Header.Add(api.AcceptHeader, string(kind))
+	}
+
+	return a.RoundTripper.RoundTrip(r)
 }
 
 // keyedCall is a call with its Idempotency-Key.
@@ -52,7 +65,11 @@ func TestEachCallHappensOnce(t *testing.T) {
 		{"calls during hand-overs", scripted.callsDuringHandOvers},
 		{"throw-away clones", scripted.replacesClones},
 	} {
-		t.Run(part.name, func(t *testing.T) { part.run(scripted{c.For(t), newREST(t, c, 0)}) })
+		t.Run(part.name, func(t *testing.T) {
+			accepting := newREST(t, c, 0)
+			accepting.web = &http.Client{Transport: acceptingHarms{accepting.web.Transport}}
+			part.run(scripted{c.For(t), accepting, newREST(t, c, 0)})
+		})
 	}
 }
 
@@ -134,7 +151,9 @@ func (s scripted) handOver() {
 	former := s.AwaitHealthy().Leader
 	transfer := newCall("POST /v1/leader/transfer {}")
 	s.succeed("at first", transfer)
-	next := s.AwaitStatus("another leader", func(now api.Status) bool { return now.Leader != "" && now.Leader != former })
+	next := s.AwaitStatus("another leader", func(now api.Status) bool {
+		return now.Leader != "" && now.Leader != former
+	})
 
 	s.succeed("again", transfer)
 	if now := s.AwaitHealthy().Leader; now != next.Leader {
@@ -186,7 +205,8 @@ func (s scripted) runsEachCallBesideItself() {
 func (s scripted) repeatsLate() {
 	setUp := func() {
 		for _, line := range []string{
-			`POST /v1/volumes {"name":"build","size":"8M","replicas":2,"export":{"initiators":["iqn.2026-11.example:a"]}}`,
+			`POST /v1/volumes {"name":"build","size":"8M","replicas":2}`,
+			`POST /v1/luns {"volume":"build","initiators":["iqn.2026-11.example:a"]}`,
 			`POST /v1/hosts {"name":"late","iqns":["iqn.2026-11.example:late"]}`,
 			`POST /v1/snapshots {"volumes":["late"],"name":"newer"}`,
 			`POST /v1/clones {"source":"late","snapshot":"base","name":"late-copy","replace":true}`,

@@ -119,7 +119,7 @@ func (s *Server) waitingWhileBusy(c call) handler {
 	}
 
 	return func(ctx context.Context, r *http.Request, request string, body []byte) (any, error) {
-		patience, cancel := context.WithTimeout(ctx.Value(attemptKey{}).(*attempt).client, busyWait)
+		waiting, cancel := context.WithTimeout(ctx.Value(attemptKey{}).(*attempt).client, busyWait)
 		defer cancel()
 
 		for pause := minBusyPause; ; pause = min(2*pause, maxBusyPause) {
@@ -128,7 +128,7 @@ func (s *Server) waitingWhileBusy(c call) handler {
 				return answer, nil
 			}
 
-			isTriedAgain := asError(err).Reason == ReasonBusy && await.Sleep(patience, pause)
+			isTriedAgain := asError(err).Reason == ReasonBusy && await.Sleep(waiting, pause)
 			if c.at == leader && !s.node.Leading() { // What a former leader misses proves nothing.
 				return nil, Errorf(ErrNoLeader, "repeat the call in a few seconds", "the leader has changed")
 			}

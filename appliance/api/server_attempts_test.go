@@ -109,12 +109,12 @@ func TestRepetitionSharesTheSuccessOfAnAttemptWhoseClientHasGivenUp(t *testing.T
 			time.Sleep(3 * time.Second)
 			return ctx.Err()
 		})
-		key, patience := NewRequest(), time.Second
+		key, timeout := NewRequest(), time.Second
 		if c.may == anonymous { // Its attempt ends with its client.
-			patience = time.Minute
+			timeout = time.Minute
 		}
 
-		impatient, cancel := context.WithTimeout(t.Context(), patience)
+		impatient, cancel := context.WithTimeout(t.Context(), timeout)
 		defer cancel()
 		go o.send(impatient, key)
 		time.Sleep(2 * time.Second)

@@ -28,7 +28,7 @@ var inSteps = map[string]string{
 	"only its first step can be refused; the others tidy up, or follow from it": `accounts.ChangePassword
 		accounts.Enrol accounts.Unenrol
 		accounts.EndSessions accounts.Login accounts.RemoveUser admin.FlattenVolume nodes.RemoveNode
-		admin.RemoveReplica storage.SetPoolClass storage.SetVolumeClass schedules.RunSchedule`,
+		storage.SetPoolClass storage.SetVolumeClass schedules.RunSchedule`,
 	"each step is for a volume of its own, and the answer lists those that were left": "admin.ForceAll",
 	"what comes before the step that can be refused is only a record, or is undone": `admin.RestoreSnapshot
 		admin.RestoreSnapshotFiles admin.RestoreBackupFiles admin.RestoreVolume nodes.RejoinNode

@@ -17,7 +17,7 @@ var wallClockReaders = map[string]string{
 	"it dates a record or a name, on which nothing is decided": `
 		cluster.ForceNewCluster cluster.appendForceQuorum cluster.bootstrap cluster.beginLineage
 		accounts.RecordNow auditlog.add auditlog.submitSummaries standby.saveVolumes
-		notify.SendTest monitor.TestReceiver nodes.SetTunables volumes.snapshotToClone volumes.TakeSnapshots
+		notify.SendTest monitor.TestReceiver nodes.SetTunables volumes.takeForCaller
 		volumes.TakeSafetySnapshot outages.recordOutage schedules.takeSnapshots catalogbackup.tryServer
 		catalogcheck.record requests.reductionsBy`,
 	"it dates the commands that bring no time of their own": `

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -20,6 +21,7 @@ func TestIdempotencyKeys(t *testing.T) {
 	}
 	c := testsite.New(t, testsite.Options{Nodes: 3, Witness: true})
 	r := newREST(t, c, 0)
+	r.web = &http.Client{Transport: acceptingHarms{r.web.Transport}}
 	used := func(method, path, key, body string) {
 		t.Helper()
 		if status, output := r.call(method, path, key, body, nil); status != 409 ||

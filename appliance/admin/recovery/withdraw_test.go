@@ -21,7 +21,7 @@ func TestLockOutClients(t *testing.T) {
 	}
 	v := catalog.Volume{ID: ids.Volume{1}, Name: "v"}
 	st := &catalog.State{Maps: map[ids.Volume][]catalog.Mapping{v.ID: {{Host: "free", LUN: 1}, {Host: "busy", LUN: 1}}}}
-	if undo, err := b.lockOutClients(t.Context(), st, v); !errors.Is(err, api.ErrConflict) || undo != nil {
+	if undo, err := b.lockOutClients(t.Context(), st, v); !errors.Is(err, api.ErrBusy) || undo != nil {
 		t.Fatal(err)
 	}
 	busy()

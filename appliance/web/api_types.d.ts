@@ -1278,8 +1278,10 @@ export interface NewClone {
   note?: string
   over_subscribe?: boolean
   preferred_node?: string
+  replace?: boolean
   replicas?: number
   same_hosts?: boolean
+  scratch?: boolean
   snapshot?: string
   source: string
 }

@@ -83,6 +83,9 @@ func backupStates() []troubled {
 			l.Bad, l.Failure = true, failure(catalog.JobBackup, catalog.CauseCrashed)
 		}),
 		backedUp("no lifecycle rule", func(_ *site, r *repository, _ *last) { r.Upkeep.Unexpired = 50 << 30 }),
+		backedUp("a rule expires all objects", func(s *site, r *repository, _ *last) {
+			r.Upkeep.Expires = s.Now.Add(37 * day)
+		}),
 		backedUp("unreadable bytes", func(_ *site, _ *repository, l *last) { l.Figures.Damaged = 4096 }),
 		backedUp("an older backup is damaged", func(_ *site, r *repository, _ *last) {
 			r.CorruptMarks = []catalog.CorruptMark{{BackupID: catalog.BackupID{Snapshot: ids.ID{3}}}}

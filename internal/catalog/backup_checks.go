@@ -33,6 +33,8 @@ type RepositoryUpkeep struct {
 	// Unexpired is how many bytes a versioned bucket still kept as noncurrent versions of objects that were deleted
 	// long ago. It is measured at each full garbage collection.
 	Unexpired int64 `json:"Unexpired,omitempty"`
+	// Expires is when a lifecycle rule of the bucket begins to delete the backups, as the last check has found.
+	Expires time.Time `json:"Expires,omitzero"`
 	// Answered is the WantedCheck.Index of the last manually requested check that has finished. AnsweredBad is how many
 	// backups failed that check.
 	Answered    uint64 `json:"Answered,omitempty"`
@@ -64,6 +66,7 @@ type (
 		All      bool       `json:"All,omitempty"`      // all backups and runs were checked
 		Verified bool       `json:"Verified,omitempty"` // the daily portion of the data was downloaded
 		Answers  uint64     `json:"Answers,omitempty"`  // the Index of the WantedCheck that was carried out
+		Expires  time.Time  `json:"Expires,omitzero"`   // see RepositoryUpkeep.Expires
 	}
 	// DeleteBackups queues backups for deletion at a person's request. It is refused if one is being restored.
 	DeleteBackups struct {
@@ -117,7 +120,7 @@ func (b BackupsChecked) apply(s *State, c Command) (Result, error) {
 			r.recordCheckFailed(id, s.HasSnapshot(id), c.Time)
 		}
 		u := &r.Upkeep
-		u.Checked, u.Bad = c.Time, len(b.Failed)
+		u.Checked, u.Bad, u.Expires = c.Time, len(b.Failed), b.Expires
 		if b.Verified {
 			u.Verified, u.Verifications = c.Time, u.Verifications+1
 		}

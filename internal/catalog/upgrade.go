@@ -112,6 +112,10 @@ func minVersion(b Body, since int) int {
 		if b.Fence != 0 {
 			since = max(since, HostFenceSince)
 		}
+	case BackupsChecked:
+		if !b.Expires.IsZero() {
+			since = max(since, BucketExpirySince)
+		}
 	case RecordScrub:
 		if len(b.Report.Pools) > 0 {
 			since = max(since, CursorsSince)

@@ -41,6 +41,7 @@ func notFollowed() map[warning.Kind]string {
 		"releases":               "the remedy is to install a package on each node",
 		"upgrade-waits":          "the remedy is to install a package on each node",
 		"loop-fails":             "only a fix of the bug ends it; its command collects the report",
+		"repository-expiry":      onBucket,
 		"repository-lock":        onBucket,
 		"repository-versions":    onBucket,
 		"guest-backup-missing":   "it needs a Proxmox host that reports its guests",

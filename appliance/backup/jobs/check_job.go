@@ -78,7 +78,11 @@ func (w *worker) check(ctx context.Context, c plan.Check) error {
 	if err := w.repair(ctx, chunks, run, l); err != nil {
 		return fmt.Errorf("the check has found corrupt chunks, and cannot have them replaced: %w", err)
 	}
-	return w.propose(ctx, c.Outcome(w.task.catalogJob(), failed))
+	outcome := c.Outcome(w.task.catalogJob(), failed)
+	if w.cfg.Cluster.State().Upgraded >= catalog.BucketExpirySince {
+		outcome.Expires = checked.Expires
+	}
+	return w.propose(ctx, outcome)
 }
 
 // recoverFromFailedCompare returns an error if the failure of one comparison ends the check. Otherwise it starts a new

@@ -162,19 +162,6 @@ func (b *s3Backend) list(ctx context.Context, prefix blob.ID, fn func(blob.Metad
 	})
 }
 
-func (b *s3Backend) objects(ctx context.Context, opts minio.ListObjectsOptions,
-	fn func(blob.ID, minio.ObjectInfo) error) error {
-	for o := range b.s3.ListObjectsIter(ctx, b.name, opts) {
-		if o.Err != nil {
-			return s3Problem(o.Err)
-		}
-		if err := fn(blob.ID(strings.TrimPrefix(o.Key, b.prefix)), o); err != nil {
-			return err
-		}
-	}
-	return ctx.Err() // the listing ends without an error when its context does
-}
-
 func (b *s3Backend) prepare(ctx context.Context) error {
 	return b.objects(ctx, minio.ListObjectsOptions{Prefix: b.prefix}, func(id blob.ID, _ minio.ObjectInfo) error {
 		// Ignore the object that stands for the folder itself, and the objects that an interrupted creation leaves.

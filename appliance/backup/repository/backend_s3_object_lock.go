@@ -3,7 +3,6 @@ package repository
 import (
 	"context"
 	"errors"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -87,8 +86,8 @@ func (b *s3Backend) lockEnd() time.Time { return time.Now().Add(b.lock).UTC().Tr
 // bucket does not support object lock, and otherwise the result of s3Problem.
 func lockProblem(err error) error {
 	answer, _ := errors.AsType[minio.ErrorResponse](err)
-	if answer.StatusCode == http.StatusNotImplemented || slices.Contains([]string{"InvalidRequest", "InvalidArgument",
-		"InvalidBucketState", "NoSuchObjectLockConfiguration", "ObjectLockConfigurationNotFoundError"}, answer.Code) {
+	if isUnsupportedRequest(err) || slices.Contains([]string{"InvalidBucketState", "NoSuchObjectLockConfiguration",
+		"ObjectLockConfigurationNotFoundError"}, answer.Code) {
 		return ErrNoLock.withDetail(answer.Code + ": " + answer.Error())
 	}
 	return s3Problem(err)
@@ -131,6 +130,10 @@ func (b *s3Backend) extendLock(ctx context.Context, id blob.ID, until time.Time)
 	// a garbage collection has deleted it meanwhile
 	if _, err := b.stat(ctx, id); errors.Is(err, blob.ErrBlobNotFound) {
 		return nil
+	}
+	// The object is there, so "not found" is about its lock.
+	if errors.Is(s3Problem(err), blob.ErrBlobNotFound) {
+		return ErrNoLock.withDetail(err.Error())
 	}
 	return lockProblem(err)
 }

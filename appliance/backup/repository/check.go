@@ -7,7 +7,9 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/kopia/kopia/repo/blob"
 	"github.com/kopia/kopia/repo/content"
+	"github.com/kopia/kopia/repo/format"
 	"github.com/kopia/kopia/repo/object"
 	"golang.org/x/sync/errgroup"
 )
@@ -88,8 +90,15 @@ func (r *Repository) check(ctx context.Context, j CheckJob, progress func(Progre
 		return Checked{}, err
 	}
 	c.packs = packs.lengths
-	for _, n := range c.packs {
-		c.out.Stored += n
+	largest := blob.ID(format.KopiaRepositoryBlobID)
+	for id, n := range c.packs {
+		if c.out.Stored += n; n > c.packs[largest] {
+			largest = id
+		}
+	}
+	// The first object is the oldest one, and the second shows a rule that spares small objects.
+	if c.out.Expires, err = r.store.expiry(ctx, format.KopiaRepositoryBlobID, largest); err != nil {
+		return Checked{}, err
 	}
 	// The first walk collects the bad contents, while downloads run in the background. If there are any, a second walk
 	// finds the backups and ranges that they affect.

@@ -38,6 +38,7 @@ const (
 	ErrBadIndex     Problem = "damaged-index"
 	ErrNoLock       Problem = "no-object-lock"
 	ErrNoVersions   Problem = "no-versions"
+	ErrExpires      Problem = "bucket-expires-objects"
 	ErrClock        Problem = "clock-far-off"
 	ErrReadOnly     Problem = "repository-read-only"
 	ErrNotConfirmed Problem = "writer-not-confirmed"
@@ -81,6 +82,9 @@ var problemTexts = map[Problem]struct {
 		"use a bucket that was created with object lock, and a key that may set and read retention"},
 	ErrNoVersions: {fault.Invalid, "the place keeps no earlier versions, so it cannot show the past",
 		"only a bucket with object lock or versioning can do that"},
+	ErrExpires: {fault.Conflict, "a lifecycle rule of the bucket would delete the backups",
+		"let the rule expire only noncurrent versions; if it does so already, allow the key " +
+			"s3:GetLifecycleConfiguration, so that pmsApp can see that"},
 	ErrClock: {fault.Conflict, "the clocks of this node and of the repository's place are far apart",
 		"set both clocks, best by NTP"},
 	ErrReadOnly: {fault.Conflict, "the repository is open only for reading",

@@ -2,8 +2,10 @@ package repository
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
+	"time"
 
 	"github.com/kopia/kopia/repo/blob"
 )
@@ -15,6 +17,7 @@ const probeObject blob.ID = "_trial"
 // failed.
 func (s *store) probe(ctx context.Context) error {
 	const text = "pmsApp tries this place."
+	var expires time.Time
 	for _, step := range []struct {
 		verb string
 		do   func(context.Context) error
@@ -29,7 +32,18 @@ func (s *store) probe(ctx context.Context) error {
 			return err
 		}},
 		{"list", func(ctx context.Context) error {
-			return s.backend.list(ctx, probeObject, func(blob.Metadata) error { return nil })
+			unlisted := blob.ErrBlobNotFound
+			err := s.backend.list(ctx, probeObject, func(blob.Metadata) error {
+				unlisted = nil
+				return nil
+			})
+			return cmp.Or(err, unlisted)
+		}},
+		{"inspect", func(ctx context.Context) (err error) {
+			if s.id == "" { // An existing repository gets a warning instead, so that its key can still be changed.
+				expires, err = s.expiry(ctx, probeObject)
+			}
+			return err
 		}},
 		{"delete", func(ctx context.Context) error { return s.backend.remove(ctx, probeObject) }},
 		{"make the directories for", func(ctx context.Context) error {
@@ -45,6 +59,9 @@ func (s *store) probe(ctx context.Context) error {
 		}); err != nil {
 			return err
 		}
+	}
+	if !expires.IsZero() {
+		return ErrExpires.withDetail("what is stored today expires on " + expires.Format(time.DateOnly))
 	}
 	return nil
 }

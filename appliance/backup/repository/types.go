@@ -146,6 +146,8 @@ type Checked struct {
 	Stored     int64    `json:"Stored"`     // the bytes of all packs in the backend
 	Damage     []Damage `json:"Damage"`
 	Unchecked  []string `json:"Unchecked"` // the IDs of what a newer release has made
+	// Expires is when a lifecycle rule of the bucket begins to delete the repository. It is zero without such a rule.
+	Expires time.Time `json:"Expires,omitzero"`
 }
 
 // Damage says what is wrong with one backup or run.

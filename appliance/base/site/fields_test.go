@@ -178,7 +178,7 @@ const state = `
 	Tunable: By Time
 	Tunables: Version
 	RepositoryUpkeep: Answered AnsweredBad Bad CheckDue Checked Cleaned CleanedFully Locked LockedUntil PruneDue
-		Unexpired Verifications Verified
+		Expires Unexpired Verifications Verified
 	UsedLUNs: Bits Index
 	VolatileMember: Incarnation Pool
 	Volume: Adopted Arrivals StaleReplicas Flatten Follows Forced Foreign Rollback Retired Hidden InSync LastServed

@@ -42,6 +42,9 @@ func repositoryWarnings(st *catalog.State, r catalog.Repository, now time.Time) 
 	if n := OlderCorrupt(r); n > 0 {
 		out = append(out, warning.OlderBackupsCorrupt.About(it, warning.OlderCorruption{Count: n}))
 	}
+	if !r.Upkeep.Expires.IsZero() {
+		out = append(out, warning.BucketExpires.About(it, warning.BucketExpiry{From: r.Upkeep.Expires}))
+	}
 	if r.ReadOnly {
 		return out
 	}

@@ -120,3 +120,33 @@ var VersionsKept = declare(declaration[Versions]{
 	resolved: "%s no longer keeps deleted backups",
 	buttons:  func(s Subject, _ Versions) []Button { return []Button{repositoryButton(s.Name)} },
 })
+
+// BucketExpiry has the arguments of the warning BucketExpires.
+type BucketExpiry struct {
+	From time.Time `json:"from"` // when the first object expires
+}
+
+// BucketExpires warns that a lifecycle rule deletes objects that the backups need. Its subject is a repository.
+var BucketExpires = declare(declaration[BucketExpiry]{
+	Row: Row{Kind: "repository-expiry", Level: Critical, Delay: 1, View: "backups", Topic: backups, Cases: []Case{
+		{"A bucket's lifecycle rule will delete the backups.", "Change it; `pmsapp backup verify`."}}},
+	brief: func(_ Subject, a BucketExpiry) Brief {
+		return NewBrief("loses its backups to a lifecycle rule from "+minute(a.From),
+			"Let the bucket's rule expire only noncurrent versions, and check again.", "pmsapp backup verify")
+	},
+	text: func(s Subject, a BucketExpiry) string {
+		return fmt.Sprintf("a lifecycle rule of the bucket of %s deletes current objects from %s, which destroys even "+
+			"the newest backups: let it expire only noncurrent versions, and run pmsapp backup verify", s,
+			minute(a.From))
+	},
+	effect:   stopsNone + "Once the rule has deleted objects, their backups cannot be restored.",
+	resolved: "the bucket of %s no longer announces the deletion of backups",
+	buttons:  func(s Subject, _ BucketExpiry) []Button { return []Button{repositoryButton(s.Name)} },
+	steps: func(Subject, BucketExpiry) []Step {
+		return []Step{
+			step("At the provider, change the rule so that it expires only noncurrent versions. If it does so " +
+				"already, allow the access key to read the rules (s3:GetLifecycleConfiguration)."),
+			step("Check the repository's backups, which ends this warning."),
+		}
+	},
+})

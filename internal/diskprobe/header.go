@@ -15,6 +15,7 @@ type Header struct {
 	Size        int64 // of the disk, in bytes
 	Sector      int   // the logical sector size
 	IsEncrypted bool
+	Snapshots   uint32 // how many earlier states the file contains beside the present one
 
 	Parent       Reference
 	ParentFormat Format

@@ -15,6 +15,7 @@ const (
 	qcow2Encryption   = 32
 	qcow2L1Entries    = 36
 	qcow2L1Offset     = 40
+	qcow2Snapshots    = 60
 	qcow2Incompatible = 72 // from version 3 on, as are the next ones
 	qcow2Autoclear    = 88
 	qcow2HeaderLength = 100
@@ -64,7 +65,8 @@ func readQCOW2(f File) Header {
 		q.ClusterBits >= qcow2MinClusterBits && q.ClusterBits <= qcow2MaxClusterBits
 
 	h := Header{Size: int64(order.Uint64(head[qcow2Size:])),
-		IsEncrypted: q.IsValid && order.Uint32(head[qcow2Encryption:]) != 0}
+		IsEncrypted: q.IsValid && order.Uint32(head[qcow2Encryption:]) != 0,
+		Snapshots:   order.Uint32(head[qcow2Snapshots:])}
 
 	nameOffset, nameLength := int64(order.Uint64(head[qcow2ParentOffset:])), order.Uint32(head[qcow2ParentLength:])
 	if nameOffset != 0 {

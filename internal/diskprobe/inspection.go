@@ -68,8 +68,9 @@ type Inspection struct {
 	// Unreadable lists the files beside the source that could not be read. One of them might be a snapshot.
 	Unreadable []string `json:"unreadable,omitempty"`
 
-	source       Source
-	statedSector int // by the device or the image; 0: by neither
+	source        Source
+	withSnapshots []string // the layers that contain snapshots
+	statedSector  int      // by the device or the image; 0: by neither
 }
 
 // Inspect applies all rules that need no decoder. For a raw image that completes the inspection, and for other formats
@@ -94,9 +95,23 @@ func Inspect(s Source) (*Inspection, error) {
 		in.ReadDisk(s.File)
 	}
 
+	in.noteSnapshots(s.Name, f.source.Header)
 	in.examine(f, disks)
 
 	return in, err
+}
+
+// AddParent adds the next image of the chain, which the caller has opened.
+func (in *Inspection) AddParent(parent Layer, h Header) {
+	in.Chain = append(in.Chain, parent)
+	in.noteSnapshots(parent.File, h)
+	in.objectIfEncrypted(parent.File, h)
+}
+
+func (in *Inspection) noteSnapshots(name string, h Header) {
+	if h.Snapshots > 0 {
+		in.withSnapshots = append(in.withSnapshots, name)
+	}
 }
 
 // ReadDisk completes the inspection with the disk that an image contains.
@@ -107,6 +122,11 @@ func (in *Inspection) ReadDisk(disk File) {
 // examine raises the objections. The parameter disks has the source, and the images that describe the same disk.
 func (in *Inspection) examine(f *folder, disks []*member) {
 	source := f.source
+
+	if piece, isPiece := f.objectToPiece(); isPiece {
+		in.Object(piece)
+		return
+	}
 
 	if len(disks) == 1 && (len(source.owners) > 0 || source.looksLikePart()) {
 		advice := "name its descriptor, the small .vmdk file beside it"
@@ -169,7 +189,7 @@ func (in *Inspection) objectToOtherFile(f *folder, other foreignFormat, older []
 
 func (in *Inspection) examineEncryption(f *folder, disks []*member) {
 	for _, disk := range disks {
-		in.ExamineEncryption(disk.Name, disk.Header)
+		in.objectIfEncrypted(disk.Name, disk.Header)
 	}
 
 	if in.Format == Raw && isLUKSOfQEMU(f.source.File) {
@@ -180,8 +200,8 @@ func (in *Inspection) examineEncryption(f *folder, disks []*member) {
 
 const decryptWithQEMU = "decrypt it first, with qemu-img convert and its option --object secret"
 
-// ExamineEncryption objects to an image that only its hypervisor can decrypt.
-func (in *Inspection) ExamineEncryption(name string, h Header) {
+// objectIfEncrypted objects to an image that only its hypervisor can decrypt.
+func (in *Inspection) objectIfEncrypted(name string, h Header) {
 	switch {
 	case h.IsEncrypted && h.VMDK != nil:
 		in.Object(Objection{Kind: Encrypted, Fact: fmt.Sprintf("%q is encrypted by VMware", name),

@@ -94,6 +94,11 @@ func (in *Inspection) Caveats(block int) (caveats []string) {
 			", which could not be read")
 	}
 
+	for _, name := range in.withSnapshots {
+		caveats = append(caveats, fmt.Sprintf("%q contains snapshots, and only the present state is imported "+
+			"(qemu-img convert -l NAME extracts one)", name))
+	}
+
 	for i, parent := range in.Chain[1:] {
 		if parent.Reference != "" && parent.Size < in.Chain[i].Size && parent.Format != VMDK {
 			caveats = append(caveats, fmt.Sprintf("the parent %q was found by its name alone and is smaller than its "+
@@ -106,6 +111,9 @@ func (in *Inspection) Caveats(block int) (caveats []string) {
 		caveats = append(caveats, "no partition table or file system was recognized in it")
 	case in.end() > in.Size:
 		caveats = append(caveats, "its last partition reaches beyond its end, so it may be cut off")
+	case in.statedSize > in.Size:
+		caveats = append(caveats, fmt.Sprintf("it has only %d of the %d bytes for which its content is made, so it "+
+			"may be cut off, and a guest may find no data on it", in.Size, in.statedSize))
 	case in.Content == disksignature.LUKS || in.Content == disksignature.BitLocker:
 		caveats = append(caveats, "it is encrypted with "+in.Content+", so the guest needs its key")
 	}

@@ -17,6 +17,8 @@ type Layout struct {
 	Table      string      `json:"partition_table,omitempty"` // "GPT" or "MBR"
 	Partitions []Partition `json:"partitions,omitempty"`
 	Content    string      `json:"content,omitempty"` // the file system of a disk without a table
+
+	statedSize int64 // how long the disk is at least, according to its table or its content
 }
 
 // Partition is an entry of a partition table.
@@ -70,7 +72,7 @@ func ReadLayout(disk File, stated int) Layout {
 		}
 	}
 
-	return Layout{Sector: likely, Content: contentAt(disk, 0)}
+	return Layout{Sector: likely, Content: contentAt(disk, 0), statedSize: sizeStatedByContent(disk)}
 }
 
 // chooseMBR decides between two readings of an MBR, which does not record its unit. The right one fits the disk, and
@@ -104,6 +106,7 @@ func newPartition(disk File, first, count int64, sector int) Partition {
 func readGPT(disk File, sector int, isAnnounced bool) (layout Layout, found bool) {
 	const (
 		signature                           = "EFI PART"
+		ownSector, otherSector              = 24, 32     // of this header, and of its twin at the other end of the disk
 		listSector, entryCount, entryLength = 72, 80, 84 // in the header
 		firstSector, lastSector             = 32, 40     // in an entry, which begins with its type
 		minEntry, maxEntry                  = 128, 512
@@ -123,7 +126,9 @@ func readGPT(disk File, sector int, isAnnounced bool) (layout Layout, found bool
 	count := int64(min(order.Uint32(header[entryCount:]), maxPartitions))
 	list := disk.record(int64(order.Uint64(header[listSector:]))*int64(sector), count*length)
 
-	layout = Layout{Sector: sector, Table: "GPT"}
+	sectors := int64(max(order.Uint64(header[ownSector:]), order.Uint64(header[otherSector:]))) + 1
+
+	layout = Layout{Sector: sector, Table: "GPT", statedSize: sectors * int64(sector)}
 	for entry := range slices.Chunk(list, int(length)) {
 		first, last := int64(order.Uint64(entry[firstSector:])), int64(order.Uint64(entry[lastSector:]))
 		if uuidAt(entry, 0) != "" {
@@ -171,6 +176,7 @@ func readMBR(disk File, entries []mbrEntry, sector int) Layout {
 	layout := Layout{Sector: sector, Table: "MBR"}
 	for _, e := range entries {
 		if e.isExtended() {
+			layout.statedSize = (e.first + e.count) * int64(sector) // Its last logical partitions may be lost.
 			layout.Partitions = append(layout.Partitions, logicalPartitions(disk, e, sector)...)
 		} else {
 			layout.Partitions = append(layout.Partitions, newPartition(disk, e.first, e.count, sector))

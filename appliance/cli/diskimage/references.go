@@ -44,8 +44,7 @@ func (c *chain) addParent(child layer) error {
 		c.compareMovedParent(child, parent)
 	}
 
-	c.inspection.Chain = append(c.inspection.Chain, shown)
-	c.inspection.ExamineEncryption(shown.File, parent.header)
+	c.inspection.AddParent(shown, parent.header)
 
 	if child.header.VMDK != nil && child.header.VMDK.ParentCID != parent.header.VMDK.CID {
 		return badImage("%s does not match its child %s, because it is another disk or was written after the snapshot "+

@@ -9,6 +9,8 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+
+	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
 // TargetName returns the name under which the path is fetched. The user has chosen it, and not the guest.
@@ -74,6 +76,10 @@ func (g *Guest) Fetch(p Path, dir string, report func(Progress)) (Progress, erro
 		}
 	default:
 		err = errors.New("it is neither a file nor a directory")
+	}
+	if err == nil && w.unreadable > 0 {
+		err = fmt.Errorf("%s lacks %s: %w", filepath.Join(dir, name),
+			humanize.Abridged([]string{w.firstUnreadable}, w.unreadable), errReparsePoint)
 	}
 	if err != nil {
 		return w.progress, fmt.Errorf("fetching %s: %w", p, err)

@@ -85,6 +85,9 @@ func (g *Guest) find(p Path) (resolved string, e Entry, err error) {
 	if resolved, err = g.fish.tryString("realpath", p.path); err == nil && resolved != p.path {
 		err = g.mountFor(Path{p.fileSystem, resolved}) // A link may lead to a file system that cannot be mounted.
 	}
+	if isRefusal(err) && g.leadsThroughReparsePoint(p.path) {
+		err = errReparsePoint
+	}
 	if err == nil {
 		e, err = g.stat(resolved)
 	}

@@ -2,6 +2,7 @@ package guestfiles
 
 import (
 	"archive/tar"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,9 @@ type targetWriter struct {
 	report   func(Progress)
 	progress Progress
 	space    spaceGuard
+	// unreadable counts the reparse points that were left out, of which firstUnreadable is one.
+	unreadable      int
+	firstUnreadable string
 }
 
 // safeMode returns the permissions for a fetched file. It drops the set-user-ID, set-group-ID and sticky bits, and the
@@ -74,6 +78,12 @@ func (w *targetWriter) unpack(root *os.Root, archive *tar.Reader) (directories [
 				err = root.Mkdir(e.Name, 0o700)
 			}
 		case tar.TypeSymlink:
+			if isReparsePoint(h.Linkname) {
+				w.warn(fmt.Sprintf("%s is left out, because only Windows can read it", e.Name))
+				w.unreadable++
+				w.firstUnreadable = cmp.Or(w.firstUnreadable, e.Name)
+				continue
+			}
 			if err = root.Symlink(h.Linkname, e.Name); isUnsupported(err) {
 				w.warn(fmt.Sprintf("%s is left out, because the target's file system has no symbolic links", e.Name))
 				continue

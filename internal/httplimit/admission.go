@@ -172,28 +172,6 @@ func (a *admission) authenticate(c *conn) {
 	a.admitWaiting()
 }
 
-// admitHTTP2 reports whether a new connection may use HTTP/2, and notes that it does.
-func (a *admission) admitHTTP2(c *conn) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-
-	anonymous := countHTTP2(&a.anonymous)
-	c.isHTTP2 = anonymous < maxAnonymousHTTP2 && anonymous+countHTTP2(&a.authenticated) < maxHTTP2
-
-	return c.isHTTP2
-}
-
-// countHTTP2 counts the HTTP/2 connections of a set. The caller holds admission.mu.
-func countHTTP2(s *connSet) (n int) {
-	for c := range s.all() {
-		if c.isHTTP2 {
-			n++
-		}
-	}
-
-	return n
-}
-
 func (a *admission) setIdle(c *conn, isIdle bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

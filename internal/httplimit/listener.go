@@ -32,7 +32,6 @@ type conn struct {
 	arrival   uint64 // counts the connections of the server
 	admitted  time.Time
 	idleSince time.Time // zero: it is busy, or has had no request yet
-	isHTTP2   bool
 }
 
 func (s *Server) listen(inner net.Listener) *listener {

@@ -72,34 +72,26 @@ func TestBurstFromOneAddressIsNeverRefused(t *testing.T) {
 	}
 }
 
-func TestFurtherClientsGetHTTP1(t *testing.T) {
-	for query, want := range map[string]int{"": maxAnonymousHTTP2, "reserve": maxHTTP2} {
-		onSite(t, func(s *site) {
-			got := map[int]int{}
-			for range 20 {
-				got[post(s.client(admin, true), query).ProtoMajor]++
-			}
+func TestCallsBeyondTheBudgetWaitOnConnectionsOfTheirOwn(t *testing.T) {
+	const parts, size = 24, 4 << 20
 
-			if got[2] != want || got[1] != 20-want {
-				t.Errorf("expected HTTP/2 for %d of 20 calls with %q, got these versions: %v", want, query, got)
-			}
-		})
-	}
-}
-
-func TestStreamsOfOneConnectionAreLimited(t *testing.T) {
 	onSite(t, func(s *site) {
-		client := s.client(flooder, true)
-		client.Transport.(*http.Transport).HTTP2 = &http.HTTP2Config{StrictMaxConcurrentRequests: true}
-		client.Transport.(*http.Transport).MaxConnsPerHost = 1
-		post(client, "")
+		client := s.client(admin, true)
+		if answer := post(client, "reserve"); answer.ProtoMajor != 1 {
+			t.Errorf("expected HTTP/1.1 for a client that offers HTTP/2, got %s", answer.Proto)
+		}
 
-		for range maxStreams + 1 {
-			s.work.Go(func() { post(client, "seconds=1") })
+		answers := make(chan *http.Response, parts)
+		for range parts {
+			s.work.Go(func() { answers <- post(client, fmt.Sprintf("reserve=%d&seconds=1", size)) })
 			time.Sleep(time.Millisecond)
 		}
 
-		s.expectCalls(maxStreams)
+		for range parts {
+			if answer := <-answers; answer.StatusCode != http.StatusOK {
+				t.Errorf("expected each part to be accepted, got %s", answer.Status)
+			}
+		}
 	})
 }
 

@@ -19,8 +19,7 @@ const (
 	stallCheckPause = time.Second
 )
 
-// answerWriter notes since when a write has been waiting for the client. With HTTP/2 that may be the flow control of
-// one stream, which the connection does not notice.
+// answerWriter notes since when a write has been waiting for the client.
 type answerWriter struct {
 	http.ResponseWriter
 	writingSince atomic.Pointer[time.Time] // nil: no write is under way

@@ -8,37 +8,35 @@ import (
 	"time"
 )
 
-// answerSize is more than the buffers of a connection and the window of an HTTP/2 stream hold.
+// answerSize is more than the buffers of a connection hold.
 const answerSize = 8 << 20
 
 // beginLargeAnswer makes a call that takes the whole budget of its source, and reads nothing of the answer.
-func (s *site) beginLargeAnswer(source byte, isHTTP2 bool) *http.Response {
+func (s *site) beginLargeAnswer(source byte) *http.Response {
 	query := fmt.Sprintf("/?reserve=%d&send=%d", maxReserved/2, answerSize)
 
-	answer, err := s.client(source, isHTTP2).Post("https://"+address+query, "", nil)
+	answer, err := s.client(source, false).Post("https://"+address+query, "", nil)
 	s.must(err)
 
 	return answer
 }
 
 func TestStalledAnswerYieldsItsMemory(t *testing.T) {
-	for _, isHTTP2 := range []bool{false, true} {
-		onSite(t, func(s *site) {
-			stalled := s.beginLargeAnswer(flooder, isHTTP2)
-			defer stalled.Body.Close()
+	onSite(t, func(s *site) {
+		stalled := s.beginLargeAnswer(flooder)
+		defer stalled.Body.Close()
 
-			s.expectAnswer(flooder, "reserve", stallGrace+stallCheckPause)
+		s.expectAnswer(flooder, "reserve", stallGrace+stallCheckPause)
 
-			if n, err := io.Copy(io.Discard, stalled.Body); err == nil {
-				t.Errorf("expected the answer by %s to be cut off, got all %d bytes", stalled.Proto, n)
-			}
-		})
-	}
+		if n, err := io.Copy(io.Discard, stalled.Body); err == nil {
+			t.Errorf("expected the answer to be cut off, got all %d bytes", n)
+		}
+	})
 }
 
 func TestPausedAnswerGoesOnIfNobodyNeedsItsMemory(t *testing.T) {
 	onSite(t, func(s *site) {
-		paused := s.beginLargeAnswer(admin, false)
+		paused := s.beginLargeAnswer(admin)
 		defer paused.Body.Close()
 
 		// This call waits for the budget of its own source, to which the paused answer makes no difference.
@@ -82,7 +80,7 @@ func TestPausedDownloadGoesOnIfItsMemoryWouldNotHelp(t *testing.T) {
 
 func TestSlowAnswerIsNotStalled(t *testing.T) {
 	onSite(t, func(s *site) {
-		slow := s.beginLargeAnswer(admin, true)
+		slow := s.beginLargeAnswer(admin)
 		defer slow.Body.Close()
 
 		s.start(admin, 1, "reserve")

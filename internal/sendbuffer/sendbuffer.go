@@ -67,7 +67,7 @@ func bufferOf(c net.Conn) Buffer {
 		return bufferOf(c.NetConn())
 	case syscall.Conn:
 		if raw, err := c.SyscallConn(); err == nil {
-			return socketBuffer{raw}
+			return &socketBuffer{raw: raw}
 		}
 	}
 	return nil
@@ -115,9 +115,12 @@ func (l *Limit) BatchLen() int {
 }
 
 // socketBuffer is the Buffer of a TCP socket. It ignores errors, because only latency depends on it.
-type socketBuffer struct{ raw syscall.RawConn }
+type socketBuffer struct {
+	raw        syscall.RawConn
+	formerSize int // of the receive buffer, before LimitUnread fixed it
+}
 
-func (b socketBuffer) Backlog() (unsent int, rate uint64) {
+func (b *socketBuffer) Backlog() (unsent int, rate uint64) {
 	_ = b.raw.Control(func(fd uintptr) {
 		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
 			unsent, rate = int(info.Notsent_bytes), info.Delivery_rate
@@ -127,7 +130,7 @@ func (b socketBuffer) Backlog() (unsent int, rate uint64) {
 }
 
 // LimitUnsent does not limit the bytes in flight, so it costs a link with a long round trip no throughput.
-func (b socketBuffer) LimitUnsent(bytes int) {
+func (b *socketBuffer) LimitUnsent(bytes int) {
 	_ = b.raw.Control(func(fd uintptr) {
 		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bytes)
 	})
@@ -135,11 +138,17 @@ func (b socketBuffer) LimitUnsent(bytes int) {
 
 // LimitUnread fixes the size of the receive buffer, or lets the kernel choose it again. That size also limits the bytes
 // in flight, so a link with a long round trip is left alone.
-func (b socketBuffer) LimitUnread(bytes int) {
+func (b *socketBuffer) LimitUnread(bytes int) {
 	_ = b.raw.Control(func(fd uintptr) {
 		if bytes == 0 {
 			_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_BUF_LOCK, 0)
+
+			// Linux 6.1 enlarges a buffer only when the throughput exceeds its former peak, which a small buffer
+			// prevents. A low-water mark enlarges it at once, without a privilege and without fixing its size.
+			_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVLOWAT, b.formerSize/2)
+			_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVLOWAT, 1)
 		} else if isNear(int(fd)) {
+			b.formerSize, _ = unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUF)
 			_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUF, bytes/2) // the kernel doubles a size
 		}
 	})

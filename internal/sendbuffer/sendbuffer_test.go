@@ -83,7 +83,7 @@ func TestLimitFollowsANewSocketAndEndsWithTheSharing(t *testing.T) {
 }
 
 // loopbackBuffer returns the buffer of a connected socket.
-func loopbackBuffer(t *testing.T) socketBuffer {
+func loopbackBuffer(t *testing.T) *socketBuffer {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -95,10 +95,10 @@ func loopbackBuffer(t *testing.T) socketBuffer {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	return bufferOf(c).(socketBuffer)
+	return bufferOf(c).(*socketBuffer)
 }
 
-func (b socketBuffer) option(level, name int) (value int, err error) {
+func (b *socketBuffer) option(level, name int) (value int, err error) {
 	_ = b.raw.Control(func(fd uintptr) { value, err = unix.GetsockoptInt(int(fd), level, name) }) // value stays 0
 	return value, err
 }
@@ -126,5 +126,24 @@ func TestNearSocketLimitsAndReleasesItsReceiveBuffer(t *testing.T) {
 		if want := near && bytes > 0; (locks != 0) != want {
 			t.Errorf("with a limit of %d bytes SO_BUF_LOCK is %d, expected a fixed size: %v", bytes, locks, want)
 		}
+	}
+}
+
+func TestReleasedReceiveBufferGrowsBackAtOnce(t *testing.T) {
+	b := loopbackBuffer(t)
+	b.formerSize = 16 * MaxUnsent
+	b.LimitUnread(0)
+
+	b.LimitUnread(MaxUnsent)
+	b.LimitUnread(0)
+
+	if _, err := b.option(unix.SOL_SOCKET, unix.SO_BUF_LOCK); err != nil {
+		t.Skip("needs Linux 5.14: ", err)
+	}
+
+	size, _ := b.option(unix.SOL_SOCKET, unix.SO_RCVBUF)
+	mark, _ := b.option(unix.SOL_SOCKET, unix.SO_RCVLOWAT)
+	if size <= 2*MaxUnsent || mark != 1 {
+		t.Errorf("expected far more than %d bytes and a low-water mark of 1, got %d and %d", MaxUnsent, size, mark)
 	}
 }

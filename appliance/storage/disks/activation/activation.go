@@ -122,7 +122,7 @@ func (m Machine) Stamp(path string) string {
 	}
 
 	for _, file := range slices.Concat(lvmFiles(), mdadmFiles(), []string{"/etc/lvm/backup", "/etc/lvm/devices",
-		blockdev.Fstab, crypttab, unitDir, zpoolCache, zpoolImports}) {
+		blockdev.Fstab, crypttab, crypttabReader, unitDir, zpoolCache, zpoolImports}) {
 		if info, err := os.Stat(filepath.Join(m.Root, file)); err == nil {
 			fmt.Fprint(&stamp, file, info.ModTime().UnixNano(), info.Size())
 		}

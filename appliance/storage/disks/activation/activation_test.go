@@ -1,6 +1,7 @@
 package activation
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -249,8 +250,9 @@ func TestWhatWasMadeByHandIsFoundUntilTheBootMakesIt(t *testing.T) {
 		causeLoop:       {"/dev/x", files{"loop/backing_file": "/f"}, files{adminsUnit: "ExecStart=losetup -f /f"}},
 		causeMapping:    {"/dev/x", files{"dm/name": "own"}, files{"etc/rc.local": "/sbin/dmsetup create own table"}},
 		causeArrayBuilt: {"/dev/x", files{"md/metadata_version": "none"}, files{adminsUnit: "ExecStart=-mdadm -B"}},
-		causeCrypttab:   {"/dev/x", files{"dm/name": "own", "dm/uuid": "CRYPT-LUKS2-1"}, files{crypttab: "own /d"}},
-		causeFstab:      {"/srv/pool", nil, files{blockdev.Fstab: "UUID=1 /srv/ xfs nofail 0 0\n"}},
+		causeCrypttab: {"/dev/x", files{"dm/name": "own", "dm/uuid": "CRYPT-LUKS2-1"},
+			files{crypttab: "own /d", crypttabReader: ""}},
+		causeFstab: {"/srv/pool", nil, files{blockdev.Fstab: "UUID=1 /srv/ xfs nofail 0 0\n"}},
 	} {
 		m := newMachine(t, settings{files: files{mounttable.File: mounts,
 			blockdev.Fstab: "UUID=1 /srv xfs noauto\n"}})
@@ -269,6 +271,21 @@ func TestWhatWasMadeByHandIsFoundUntilTheBootMakesIt(t *testing.T) {
 		m.write(c.remedy)
 		if got := m.Inspect(t.Context(), c.path); got != nil {
 			t.Errorf("with %v the findings are %v, want none", c.remedy, got)
+		}
+	}
+}
+
+func TestCrypttabNeedsBothItsLineAndItsReader(t *testing.T) {
+	for want, present := range map[string]files{
+		"systemd-cryptsetup": {crypttab: "own /d"},
+		"does not open own":  {crypttab: "other /d", crypttabReader: ""},
+	} {
+		m := newMachine(t, settings{files: present})
+		m.addDevice("x", files{"dm/name": "own", "dm/uuid": "CRYPT-LUKS2-1"})
+
+		got := m.Inspect(t.Context(), "/dev/x")
+		if causesOf(got) != causeCrypttab || !strings.Contains(fmt.Sprint(got), want) {
+			t.Errorf("with %v the findings are %v, want one that says %q", present, got, want)
 		}
 	}
 }

@@ -16,6 +16,8 @@ import (
 const (
 	unitDir  = "/etc/systemd/system"
 	crypttab = "/etc/crypttab"
+	// crypttabReader is in a package that Debian 13 only recommends.
+	crypttabReader = "/usr/lib/systemd/system-generators/systemd-cryptsetup-generator"
 )
 
 func (m Machine) devicesMadeByHand(devices []blockdev.Device) []api.PoolFinding {
@@ -38,7 +40,12 @@ func (m Machine) devicesMadeByHand(devices []blockdev.Device) []api.PoolFinding 
 			needsUnit(causeArrayBuilt, "the array "+d.Name()+", which has no superblock", "mdadm")
 		case name != "" && d.MapperUUID() == "":
 			needsUnit(causeMapping, "the mapping "+name, "dmsetup")
-		case d.CryptName() != "" && !m.isUnlockedAtBoot(name):
+		case d.CryptName() == "" || strings.HasPrefix(name, "pmsapp") || m.isRunByAdmin("cryptsetup"):
+			// The node opens its own mappings.
+		case !m.hasCrypttabReader():
+			all = append(all, obstacle{cause: causeCrypttab, summary: "nothing reads " + crypttab + " to open " + name,
+				todo: "install the package systemd-cryptsetup, and give the mapping a line there, without noauto"})
+		case !m.isInCrypttab(name):
 			all = append(all, obstacle{cause: causeCrypttab, summary: crypttab + " does not open " + name,
 				todo: "give it a line there, without noauto"})
 		}
@@ -53,16 +60,24 @@ func (m Machine) fstabHasSource(file string) bool {
 	})
 }
 
-// isUnlockedAtBoot reports whether something opens a mapping of dm-crypt. The node opens its own.
-func (m Machine) isUnlockedAtBoot(name string) bool {
+// hasCrypttabReader also looks below /lib, where systems without a merged /usr have systemd.
+func (m Machine) hasCrypttabReader() bool {
+	return slices.ContainsFunc([]string{crypttabReader, strings.TrimPrefix(crypttabReader, "/usr")},
+		func(file string) bool {
+			_, err := os.Stat(filepath.Join(m.Root, file))
+			return !os.IsNotExist(err)
+		})
+}
+
+// isInCrypttab reports whether crypttab has the boot open a mapping of dm-crypt.
+func (m Machine) isInCrypttab(name string) bool {
 	if _, err := os.ReadFile(filepath.Join(m.Root, crypttab)); os.IsPermission(err) {
 		return true
 	}
 
-	return strings.HasPrefix(name, "pmsapp") || m.isRunByAdmin("cryptsetup") ||
-		slices.ContainsFunc(m.linesOf(crypttab), func(words []string) bool {
-			return words[0] == name && !slices.Contains(strings.Split(words[len(words)-1], ","), "noauto")
-		})
+	return slices.ContainsFunc(m.linesOf(crypttab), func(words []string) bool {
+		return words[0] == name && !slices.Contains(strings.Split(words[len(words)-1], ","), "noauto")
+	})
 }
 
 // mountsMadeByHand judges each file system by all its mount points, because the sandbox of a service adds some.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -67,14 +68,33 @@ func (n *Node) detectFileSystem(ctx context.Context, d *os.File) (found string, 
 	return found, err
 }
 
+// withoutNewFeatures has the options of mkfs that switch off what Linux 5.14 or e2fsck 1.46 cannot use. So a claim can
+// move from a new node to one with RHEL 9 or Ubuntu 22.04.
+var withoutNewFeatures = map[string][][]string{
+	"ext4": {{"-O", "^orphan_file"}},
+	"xfs":  {{"-i", "nrext64=0"}, {"-i", "exchange=0"}, {"-n", "parent=0"}, {"-m", "metadir=0"}},
+}
+
 // makeFileSystem makes a file system on a blank device. It skips the discard that mkfs does by default, because a blank
 // thin volume has no allocated blocks to free.
 func (n *Node) makeFileSystem(ctx context.Context, device, kind string) error {
-	options := []string{"-F", "-m", "0", "-E", "nodiscard", device}
+	options, dryRun := []string{"-F", "-m", "0", "-E", "nodiscard"}, "-n"
 	if kind == "xfs" {
-		options = []string{"-f", "-K", device}
+		options, dryRun = []string{"-f", "-K"}, "-N"
 	}
-	_, err := n.system.Run(ctx, "mkfs."+kind, options...)
+
+	// An older mkfs refuses the option of a feature that it does not have, so each is tried in a dry run.
+	base := slices.Clone(options)
+	for _, option := range withoutNewFeatures[kind] {
+		_, err := n.system.Run(ctx, "mkfs."+kind, slices.Concat([]string{dryRun}, base, option, []string{device})...)
+		if err == nil {
+			options = append(options, option...)
+		} else if exitCode(err) != 1 {
+			return err
+		}
+	}
+
+	_, err := n.system.Run(ctx, "mkfs."+kind, append(options, device)...)
 	return err
 }
 

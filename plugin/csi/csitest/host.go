@@ -89,6 +89,9 @@ func (h *Host) Leftovers() (all []string) {
 func (h *Host) Run(_ context.Context, name string, args ...string) (string, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if strings.HasPrefix(name, "mkfs.") && strings.EqualFold(args[0], "-n") { // a dry run
+		return "", nil
+	}
 	h.ran = append(h.ran, name)
 	last := args[len(args)-1]
 	switch name {

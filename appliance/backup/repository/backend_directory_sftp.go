@@ -1,12 +1,16 @@
 package repository
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
 	"path"
+	"path/filepath"
 	"sync"
 	"syscall"
 
@@ -22,15 +26,17 @@ type sftpDisk struct {
 	address     address.Address
 	key         ssh.Signer
 	fingerprint string
+	cache       string // may be empty
 
-	mu     sync.Mutex // guards what follows, and is held during a login
-	conn   *sftpConn
-	closed bool
+	mu          sync.Mutex // guards what follows, and is held during a login
+	conn        *sftpConn
+	hostKeyType string // of the last login
+	closed      bool
 }
 
 func newSFTP(a address.Address, c Config) (*sftpDisk, error) {
 	key, err := signerOf(c.SSHKey)
-	return &sftpDisk{address: a, key: key, fingerprint: c.Fingerprint}, err
+	return &sftpDisk{address: a, key: key, fingerprint: c.Fingerprint, cache: c.Cache}, err
 }
 
 func (d *sftpDisk) connect(ctx context.Context) (_ *sftpConn, err error) {
@@ -40,9 +46,31 @@ func (d *sftpDisk) connect(ctx context.Context) (_ *sftpConn, err error) {
 		return nil, fs.ErrClosed
 	}
 	if d.conn == nil {
-		d.conn, err = login(ctx, d.address, d.key, d.fingerprint)
+		d.conn, err = d.login(ctx)
 	}
 	return d.conn, err
+}
+
+// login remembers the type of the host key, in the cache also for later processes. To search for the key takes
+// connections that end before a login, and OpenSSH turns an address away after a few of these (PerSourcePenalties).
+func (d *sftpDisk) login(ctx context.Context) (*sftpConn, error) {
+	file := filepath.Join(d.cache, fmt.Sprintf("%.8x.host-key-type", sha256.Sum256([]byte(d.fingerprint))))
+	if d.cache != "" {
+		stored, _ := os.ReadFile(file) // Without it, the key is searched for.
+		d.hostKeyType = cmp.Or(string(stored), d.hostKeyType)
+	}
+
+	c, err := login(ctx, d.address, d.key, d.fingerprint, d.hostKeyType)
+	if err != nil {
+		return nil, err
+	}
+
+	if d.cache != "" && c.hostKeyType != d.hostKeyType && os.MkdirAll(d.cache, 0o700) == nil {
+		_ = replaceFile(file, []byte(c.hostKeyType))
+	}
+	d.hostKeyType = c.hostKeyType
+
+	return c, nil
 }
 
 func (d *sftpDisk) drop(c *sftpConn) {

@@ -44,15 +44,20 @@ func HostKey(ctx context.Context, addr string) (string, error) {
 // sftpConn is a session with a server.
 type sftpConn struct {
 	*sftp.Client
-	socket net.Conn
+	socket      net.Conn
+	hostKeyType string
 }
 
 // login logs in if the server has a host key with the expected fingerprint (the parameter want). A server presents only
 // one of its host keys per connection. So if that key does not match, login reconnects and asks for the other key
-// algorithms.
-func login(ctx context.Context, a address.Address, key ssh.Signer, want string) (*sftpConn, error) {
-	var unknown error // about the first key, which is the one that HostKey shows
-	for kinds := slices.Clone(hostKeys); len(kinds) > 0; {
+// algorithms. It begins with the type of key in the parameter likely, which may be empty.
+func login(ctx context.Context, a address.Address, key ssh.Signer, want, likely string) (*sftpConn, error) {
+	isLikely := func(kind string) bool { return isOfKeyType(kind, likely) }
+	kinds := slices.DeleteFunc(slices.Clone(hostKeys), func(kind string) bool { return !isLikely(kind) })
+	kinds = append(kinds, slices.DeleteFunc(slices.Clone(hostKeys), isLikely)...)
+
+	var unknown error // about the first key
+	for len(kinds) > 0 {
 		c, seen, err := loginBy(ctx, a, key, want, kinds)
 		switch {
 		case seen == nil && unknown != nil && errors.Is(err, ErrDenied): // It has no other key.
@@ -61,16 +66,19 @@ func login(ctx context.Context, a address.Address, key ssh.Signer, want string) 
 			return c, err
 		}
 		unknown = cmp.Or(unknown, err)
-		left := slices.DeleteFunc(kinds, func(kind string) bool {
-			return kind == seen.Type() ||
-				seen.Type() == ssh.KeyAlgoRSA && (kind == ssh.KeyAlgoRSASHA512 || kind == ssh.KeyAlgoRSASHA256)
-		})
+		left := slices.DeleteFunc(kinds, func(kind string) bool { return isOfKeyType(kind, seen.Type()) })
 		if len(left) == len(kinds) { // The server has shown a key of a kind that nobody has asked for.
 			break
 		}
 		kinds = left
 	}
 	return nil, unknown
+}
+
+// isOfKeyType reports whether a host key algorithm uses a key of the given type.
+func isOfKeyType(kind, keyType string) bool {
+	return kind == keyType ||
+		keyType == ssh.KeyAlgoRSA && (kind == ssh.KeyAlgoRSASHA512 || kind == ssh.KeyAlgoRSASHA256)
 }
 
 // loginBy asks the server for a host key with one of the algorithms in the parameter kinds. It logs in if the key has
@@ -115,6 +123,7 @@ func loginBy(ctx context.Context, a address.Address, key ssh.Signer, want string
 		socket.Close()
 		return nil, has, err
 	}
+	c.hostKeyType = has.Type()
 	return c, has, nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/pkg/sftp"
@@ -89,4 +90,39 @@ func TestServersOfSFTP(t *testing.T) {
 	wantHint(t, prepare(sshServer(t, greet, byECDSA)+dir, byECDSA), ErrDenied, "greeting")
 	noError(t, os.Mkdir(dir+"/backups", 0o700))
 	wantHint(t, prepare(all+dir+"/volume1/backups/office", byEd25519), ErrNotThere, `["backups"]`)
+}
+
+// countingSigner counts the key exchanges in which a server presents its key.
+type countingSigner struct {
+	ssh.Signer
+	uses atomic.Int32
+}
+
+func (s *countingSigner) Sign(random io.Reader, data []byte) (*ssh.Signature, error) {
+	s.uses.Add(1)
+	return s.Signer.Sign(random, data)
+}
+
+func TestOnlyTheFirstLoginSearchesForTheHostKey(t *testing.T) {
+	byEd25519, err := signerOf(NewSSHKey(nil))
+	noError(t, err)
+	key, err := rsa.GenerateKey(rand.Reader, 1024)
+	noError(t, err)
+	known, err := ssh.NewSignerFromKey(key)
+	noError(t, err)
+
+	other := &countingSigner{Signer: byEd25519}
+	config := Config{Address: sshServer(t, serveFiles, other, known) + t.TempDir(), SSHKey: NewSSHKey(nil),
+		Fingerprint: ssh.FingerprintSHA256(known.PublicKey()), Cache: t.TempDir() + "/cache"}
+
+	for range 3 {
+		p, err := newBackend(config)
+		noError(t, err)
+		noError(t, p.prepare(t.Context()))
+		p.close()
+	}
+
+	if got := other.uses.Load(); got != 1 {
+		t.Errorf("expected one connection for the other key in three logins, got %d", got)
+	}
 }

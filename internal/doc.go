@@ -51,7 +51,7 @@
 //	container    whether the program runs in its container image
 //	exclusive    locks on files, devices and ports that only one process may have
 //	gcstall      holds heartbeats back while the garbage collector is stalled
-//	httplimit    an HTTPS server that bounds its connections, streams and memory
+//	httplimit    an HTTPS server that bounds its connections and memory
 //	joinedpath   the paths of pools that span several disks
 //	mounttable   the kernel's table of mounts
 //	owner        finds files that belong to another user
@@ -60,6 +60,7 @@
 //	private      URLs and names of files that messages must not show
 //	realpath     where a directory really is, behind links and bind mounts
 //	recoverykey  the secret that opens all disks of an encrypted cluster
+//	servertrust  whether the certificate of a server outside the cluster is trusted
 //	version      the version of the program
 //
 // Text from and for people:

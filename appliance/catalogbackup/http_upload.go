@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -19,6 +17,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/input"
 	"github.com/pmsapp/pmsapp/internal/private"
+	"github.com/pmsapp/pmsapp/internal/servertrust"
 )
 
 // uploadTimeout is how long it may take to send one backup.
@@ -32,14 +31,10 @@ var errLoginRefused = errors.New("the user or the password is wrong or missing")
 
 // uploadClient returns a client that trusts the certificates in ca (PEM), or those of the system if that is empty. It
 // does not follow redirects: most of them turn a PUT into a GET, which succeeds but stores nothing.
-func uploadClient(ca string) *http.Client {
+func uploadClient(ca, host string) *http.Client {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.DisableKeepAlives = true
-
-	if ca != "" {
-		transport.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
-		transport.TLSClientConfig.RootCAs.AppendCertsFromPEM([]byte(ca))
-	}
+	transport.TLSClientConfig = servertrust.Config([]byte(ca), host)
 
 	return &http.Client{Transport: transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
@@ -63,7 +58,7 @@ func upload(ctx context.Context, dir private.URL, ca, name string, b []byte) err
 		return private.Hide(text, append(dir.Secrets(), basicCredentials(r.URL.User))...)
 	}
 
-	answer, err := uploadClient(ca).Do(r)
+	answer, err := uploadClient(ca, r.URL.Hostname()).Do(r)
 	if where, ok := errors.AsType[*url.Error](err); ok {
 		err = where.Err
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
+	"github.com/pmsapp/pmsapp/internal/servertrust"
 )
 
 // s3Backend is the backend for an S3 bucket.
@@ -53,10 +54,10 @@ func newS3Backend(a address.Address, c Config) (*s3Backend, error) {
 	b.transport.MaxConnsPerHost, b.transport.Proxy = maxConnections, proxyUnlessPrivate(b.transport.Proxy)
 	b.throttled = newThrottledTransport(b.transport, a.Endpoint(), c)
 	if c.CA != "" && !a.NoTLS {
-		b.transport.TLSClientConfig.RootCAs = x509.NewCertPool()
-		if !b.transport.TLSClientConfig.RootCAs.AppendCertsFromPEM([]byte(c.CA)) {
+		if !x509.NewCertPool().AppendCertsFromPEM([]byte(c.CA)) {
 			return nil, ErrCertificate.withDetail("what was given as its CA is no certificate in PEM")
 		}
+		b.transport.TLSClientConfig = servertrust.Config([]byte(c.CA), a.Host)
 	}
 	// Static credentials never ask the environment, or the metadata address of a cloud.
 	b.s3.Client, err = minio.New(a.Endpoint(), &minio.Options{Secure: !a.NoTLS, Region: a.Region, MaxRetries: 4,

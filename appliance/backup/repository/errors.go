@@ -71,7 +71,7 @@ var problemTexts = map[Problem]struct {
 	ErrHostKey: {fault.Conflict, "the server does not have the key with the known fingerprint",
 		"compare with ssh-keygen -l on the server, and accept a new fingerprint only if you know why it has changed"},
 	ErrCertificate: {fault.Conflict, "the server's certificate is not trusted",
-		"give the certificate of its CA, and check this node's clock; write s3+http:// if the server has no TLS"},
+		"give its own certificate or that of its CA, and check this node's clock; write s3+http:// if it has no TLS"},
 	ErrDenied: {fault.Conflict, "the place of the repository refuses access",
 		"allow the user or the key to list, read, write and delete there"},
 	ErrDamaged: {fault.Conflict, "a chunk in the repository is corrupt or missing",

@@ -31,7 +31,7 @@ type catalogCopiesSetCmd struct {
 	URL          string `name:"url" help:"An https:// address that accepts files by PUT; - reads it from standard input." placeholder:"URL"`
 	User         string `help:"The user at that server. The password is asked for, or read from standard input." placeholder:"NAME"`
 	PasswordFile string `help:"Read the password from the first line of this file." type:"existingfile" placeholder:"FILE"`
-	CA           string `name:"ca" help:"Certificates (PEM or DER) that the server's must be signed by; by default those that the nodes trust." type:"existingfile" placeholder:"FILE"`
+	CA           string `name:"ca" help:"The server's own certificate, or that of its CA (PEM or DER); by default the CAs that the nodes trust." type:"existingfile" placeholder:"FILE"`
 	Directory    string `help:"A directory on another disk or machine, which each storage node has." placeholder:"PATH"`
 }
 

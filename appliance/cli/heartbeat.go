@@ -51,7 +51,7 @@ func showHeartbeat(w io.Writer, h api.Heartbeat) {
 
 type heartbeatSetCmd struct {
 	URL string `arg:"" name:"url" help:"The ping URL of Healthchecks, the push URL of Uptime Kuma, or another address that takes GET; - reads it from standard input, because whoever knows it can keep the alarm quiet."`
-	CA  string `name:"ca" help:"Certificates (PEM or DER) that the server's must be signed by; by default those that this system trusts." type:"existingfile" placeholder:"FILE"`
+	CA  string `name:"ca" help:"The server's own certificate, or that of its CA (PEM or DER); by default the CAs that this system trusts." type:"existingfile" placeholder:"FILE"`
 }
 
 func (heartbeatSetCmd) examples() []example {

@@ -73,7 +73,7 @@ type notifyAddCmd struct {
 	TokenURL   string `name:"token-url" help:"For mail servers that take no passwords, as those of Microsoft 365 and Google: the https:// address that gives access tokens (OAuth 2)." placeholder:"URL"`
 	ClientID   string `name:"client-id" help:"The id of the application that is registered there; its secret is the one of --secret-file." placeholder:"ID"`
 	Refresh    string `name:"refresh-token-file" help:"The file whose first line is a refresh token of the mailbox, which Google needs." type:"existingfile" placeholder:"FILE"`
-	CA         string `name:"ca" help:"Certificates (PEM or DER) that the server's must be signed by; by default those that this system trusts." type:"existingfile" placeholder:"FILE"`
+	CA         string `name:"ca" help:"The server's own certificate, or that of its CA (PEM or DER); by default the CAs that this system trusts." type:"existingfile" placeholder:"FILE"`
 	Least      string `name:"min-severity" help:"The minimum severity that is sent: info, warning or critical." enum:"info,warning,critical" default:"warning"`
 	Weekly     bool   `help:"Also send a report each Monday, even if the cluster is healthy, so that you notice when the cluster is silent."`
 	Change     bool   `help:"Change a receiver that exists: it gets all these settings, and keeps the secrets that are not given."`
@@ -111,6 +111,9 @@ func (notifyAddCmd) Help() string {
 		"volume of each entry in \"items\". The weekly report is an item of the kind \"weekly\", with its " +
 		"figures in \"sections\". The key that signs a webhook's messages is shown only once. Write a key of " +
 		"your own as whsec_KEY, in base64.\n\n" +
+		"The webhooks of Teams (Workflows), Discord and Google Chat are recognized by their addresses, as is " +
+		"https://api.telegram.org/botTOKEN/sendMessage?chat_id=ID. Teams confirms a message before its workflow " +
+		"runs, so look for the test message in the channel. " +
 		"For Mattermost and Rocket.Chat, give - as the address, add --type slack, and paste the webhook's URL. " +
 		"For Matrix, give the https:// address of your homeserver, --type matrix, and the id of the room, as in " +
 		"--to '!room:example.com'.\n\n" +

@@ -17,7 +17,7 @@ import (
 // repositoryFlags are the flags that a repository is added and changed with.
 type repositoryFlags struct {
 	KeyFile       string `help:"For S3: the file with the id of the access key in its first line, and the secret in its second; add asks for them by default, or reads standard input." type:"existingfile" placeholder:"FILE"`
-	CA            string `name:"ca" help:"For S3: certificates (PEM or DER) that the server's must be signed by; by default those that the nodes trust." type:"existingfile" placeholder:"FILE"`
+	CA            string `name:"ca" help:"For S3: the server's own certificate, or that of its CA (PEM or DER); by default the CAs that the nodes trust." type:"existingfile" placeholder:"FILE"`
 	SSHKeyFile    string `name:"ssh-key-file" help:"For SFTP: a private key without a passphrase; by default the cluster uses a key of its own." type:"existingfile" placeholder:"FILE"`
 	Fingerprint   string `help:"For SFTP: the fingerprint of the server's key, as ssh-keygen -l prints it; add asks about it by default." placeholder:"SHA256:..."`
 	Node          string `help:"The node that reaches the place; a directory needs it." placeholder:"NAME"`

@@ -3,7 +3,6 @@ package notify
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"maps"
@@ -16,6 +15,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/input"
+	"github.com/pmsapp/pmsapp/internal/servertrust"
 	"github.com/pmsapp/pmsapp/internal/textfile"
 )
 
@@ -94,6 +94,9 @@ func Check(r catalog.Receiver) error {
 	if err := checkOAuth(r); err != nil {
 		return err
 	}
+	if c, isChat := chatOf(r); isChat && !c.isWorkflow {
+		return c.check()
+	}
 	if f.check == nil {
 		return nil
 	}
@@ -107,6 +110,9 @@ func Send(ctx context.Context, r catalog.Receiver, m Message) error {
 	f, ok := forms()[r.Form]
 	if !ok {
 		return fmt.Errorf("this release does not know receivers of the form %.40q", r.Form)
+	}
+	if c, isChat := chatOf(r); isChat {
+		return c.send(ctx, r, m)
 	}
 	return f.send(ctx, r, m)
 }
@@ -122,14 +128,10 @@ func TestMessage(st *catalog.State, sender, id string, now time.Time) Message {
 		Items: []Item{{ID: id, Time: now, Kind: kindTest, Text: text, Count: 1, Last: now}}}
 }
 
-// tlsOf returns the settings for TLS with a receiver's server. If the receiver is configured with a CA certificate,
-// only that CA is trusted, and not those of the system.
+// tlsOf returns the settings for TLS with a receiver's server.
 func tlsOf(r catalog.Receiver, host string) *tls.Config {
-	c := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: host}
-	if len(r.CA) > 0 {
-		c.RootCAs = x509.NewCertPool()
-		c.RootCAs.AppendCertsFromPEM(r.CA)
-	}
+	c := servertrust.Config(r.CA, host)
+	c.ServerName = host
 	return c
 }
 

@@ -56,7 +56,12 @@ func checkWebhook(r catalog.Receiver, _ *url.URL) error {
 // sendWebhook sends the message as JSON with the headers that https://www.standardwebhooks.com defines: the id of the
 // message, the time at which it is sent, and an HMAC-SHA-256 of the id, the time and the body.
 func sendWebhook(ctx context.Context, r catalog.Receiver, m Message) error {
-	body, err := json.Marshal(m)
+	return sendSigned(ctx, r, m, m)
+}
+
+// sendSigned is sendWebhook with another content for the message.
+func sendSigned(ctx context.Context, r catalog.Receiver, m Message, content any) error {
+	body, err := json.Marshal(content)
 	if err != nil {
 		return fmt.Errorf("encoding the message: %w", err)
 	}

@@ -135,8 +135,10 @@ func mailOptions(r catalog.Receiver, u *url.URL, token string, secure *tls.Confi
 	case token != "":
 		o = append(o, mail.WithSMTPAuth(mail.SMTPAuthXOAUTH2), mail.WithUsername(loginOf(r)), mail.WithPassword(token))
 	case r.User != "":
-		o = append(o, mail.WithOpportunisticSMTPAuth(mail.SMTPAuthSCRAMSHA256, mail.SMTPAuthSCRAMSHA1,
-			mail.SMTPAuthPlain, mail.SMTPAuthLogin), mail.WithUsername(r.User), mail.WithPassword(string(r.Secret)))
+		// Only one method is tried. A server may offer SCRAM although its stored passwords do not allow it, and TLS
+		// protects the password in any case.
+		o = append(o, mail.WithOpportunisticSMTPAuth(mail.SMTPAuthPlain, mail.SMTPAuthLogin, mail.SMTPAuthSCRAMSHA256,
+			mail.SMTPAuthSCRAMSHA1), mail.WithUsername(r.User), mail.WithPassword(string(r.Secret)))
 	}
 	return o
 }

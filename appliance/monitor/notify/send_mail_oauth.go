@@ -157,14 +157,12 @@ func explainTokenError(code string) string {
 // tokenTLS returns the settings for TLS with the token server. A CA that the admin has configured may cover only the
 // mail server, so the system's CAs are accepted as well.
 func tokenTLS(r catalog.Receiver, host string) *tls.Config {
-	c := tlsOf(r, host)
-	if len(r.CA) > 0 {
-		if all, err := x509.SystemCertPool(); err == nil {
-			all.AppendCertsFromPEM(r.CA)
-			c.RootCAs = all
-		}
+	roots, err := x509.SystemCertPool()
+	if err != nil {
+		roots = x509.NewCertPool()
 	}
-	return c
+	roots.AppendCertsFromPEM(r.CA)
+	return &tls.Config{MinVersion: tls.VersionTLS12, ServerName: host, RootCAs: roots}
 }
 
 // tokenRefused adds a likely reason and advice to the error of a mail server that has refused the access token (SMTP

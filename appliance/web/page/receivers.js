@@ -18,7 +18,7 @@ import { rowActions } from './menu.js'
  */
 const kinds = {
   mail: ['Email', 'SMTP server', 'Such as mail.example.com, or mail.example.com:465. Without a port, 587 is used.'],
-  slack: ['Slack', 'Incoming webhook URL', 'Such as https://hooks.slack.com/services/…'],
+  slack: ['Slack, Teams, Discord or Google Chat', 'Incoming webhook URL', 'Such as https://hooks.slack.com/services/…'],
   ntfy: ['ntfy', 'Topic URL', 'Such as https://ntfy.sh/TOPIC'],
   matrix: ['Matrix', 'Homeserver', 'Such as https://matrix.example.com'],
   webhook: ['Webhook (JSON, signed)', 'Address', 'Such as https://alerts.example.com/pmsapp'],

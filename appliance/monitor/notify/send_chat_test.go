@@ -1,0 +1,74 @@
+package notify
+
+import (
+	"encoding/json"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+)
+
+func TestAddressChoosesTheChat(t *testing.T) {
+	for address, want := range map[string]string{
+		"https://default1.00.environment.api.powerplatform.com:443/powerautomate/x": "Teams",
+		"https://prod-1.westeurope.logic.azure.com/workflows/x":                     "Teams",
+		"https://Discord.com/api/webhooks/1/x":                                      "Discord",
+		"https://discord.com/api/webhooks/1/x/slack":                                "",
+		"https://notdiscord.com/api/webhooks/1/x":                                   "",
+		"https://chat.googleapis.com/v1/spaces/x/messages":                          "Google Chat",
+		"https://hooks.slack.com/services/x":                                        "",
+	} {
+		for _, form := range []string{"webhook", "slack"} {
+			if got, _ := chatOf(catalog.Receiver{Form: form, URL: address}); got.name != want {
+				t.Errorf("%s as %s: expected the chat %q, got %q", address, form, want, got.name)
+			}
+		}
+	}
+}
+
+func TestEachChatGetsItsFormatOrIsRefusedByName(t *testing.T) {
+	wanted := map[string][]string{
+		"Teams":       {`"type":"message"`, `"type":"AdaptiveCard"`, `"type":"TextRun"`, `"items":`},
+		"Discord":     {`"content":"` + "```", `"allowed_mentions":{"parse":[]}`},
+		"Google Chat": {`{"text":"` + "```"},
+		"Telegram":    {`{"text":`},
+	}
+
+	h := &hook{status: 202}
+	server := httptest.NewServer(h)
+	defer server.Close()
+
+	r := catalog.Receiver{Form: "webhook", MinLevel: "info", Secret: []byte("a key of sufficient length")}
+
+	for _, c := range chats {
+		r.URL = "https://" + c.domains[0] + "/x"
+		if err := Check(r); wanted[c.name] == nil {
+			if err == nil || !strings.Contains(err.Error(), c.name) {
+				t.Errorf("expected a refusal that names %s, got %v", c.name, err)
+			}
+
+			continue
+		} else if err != nil {
+			t.Errorf("expected %s to be accepted, got %v", c.name, err)
+		}
+
+		r.URL = server.URL
+		err := c.send(t.Context(), r, delivered())
+
+		isMissing := func(part string) bool { return !strings.Contains(string(h.body), part) }
+		if err != nil || isMissing("größer") || slices.ContainsFunc(wanted[c.name], isMissing) {
+			t.Errorf("%s: expected the text and %q, got %s and %v", c.name, wanted[c.name], h.body, err)
+		}
+	}
+}
+
+func TestTextCannotLeaveItsCodeBlock(t *testing.T) {
+	for _, body := range []func(string) map[string]any{discordBody, googleChatBody} {
+		b, err := json.Marshal(body("``` [click](https://evil.example)"))
+		if err != nil || strings.Count(string(b), "`") != 6 {
+			t.Errorf("expected only the two fences, got %s and %v", b, err)
+		}
+	}
+}

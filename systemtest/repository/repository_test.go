@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/lifecycle"
 
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
 	"github.com/pmsapp/pmsapp/internal/block"
@@ -133,6 +134,32 @@ func TestS3(t *testing.T) {
 			refused(t, repository.Create, c, x.want, x.change)
 		}
 		refused(t, repository.Open, c, repository.ErrNotThere, func(*config) {})
+	})
+
+	t.Run("lifecycle rules", func(t *testing.T) {
+		c := c
+		c.Address = s3.Bucket(t, "ruled", true) + "/office"
+		setRule := func(days lifecycle.ExpirationDays) {
+			testsite.Must(t, s3.Client.SetBucketLifecycle(ctx, "ruled", &lifecycle.Configuration{
+				Rules: []lifecycle.Rule{{ID: "tidy", Status: "Enabled", Expiration: lifecycle.Expiration{Days: days},
+					NoncurrentVersionExpiration: lifecycle.NoncurrentVersionExpiration{NoncurrentDays: 37}}}}))
+		}
+
+		setRule(37)
+		refused(t, repository.Create, c, repository.ErrExpires, func(*config) {})
+
+		setRule(0)
+		r := open(t, repository.Create, c)
+
+		for _, days := range []lifecycle.ExpirationDays{37, 0} {
+			setRule(days)
+
+			checked, err := r.Check(ctx, repository.CheckJob{}, nil)
+			if err != nil || checked.Expires.IsZero() != (days == 0) {
+				t.Errorf("with a rule of %d days for current objects, got the expiry %v and %v", days, checked.Expires,
+					err)
+			}
+		}
 	})
 
 	t.Run("a private CA", func(t *testing.T) {

@@ -14,9 +14,12 @@ import (
 // truncated. So it counts as complete only when a request for what follows its last name brings nothing new.
 func (b *s3Backend) objects(ctx context.Context, opts minio.ListObjectsOptions,
 	fn func(blob.ID, minio.ObjectInfo) error) error {
-	type version struct{ key, id string }
+	type entry struct {
+		key, version   string
+		isDeleteMarker bool
+	}
 
-	seen := map[version]bool{}
+	seen := map[entry]bool{}
 	var last, beforeLast string
 
 	for {
@@ -28,13 +31,13 @@ func (b *s3Backend) objects(ctx context.Context, opts minio.ListObjectsOptions,
 				return nil // Such a server cannot be asked, so its mark has to be trusted.
 			case o.Err != nil:
 				return s3Problem(o.Err)
-			case seen[version{o.Key, o.VersionID}]:
+			case seen[entry{o.Key, o.VersionID, o.IsDeleteMarker}]:
 				continue
 			case o.Key > last:
 				beforeLast, last = last, o.Key
 			}
 
-			seen[version{o.Key, o.VersionID}] = true
+			seen[entry{o.Key, o.VersionID, o.IsDeleteMarker}] = true
 			if err := fn(blob.ID(strings.TrimPrefix(o.Key, b.prefix)), o); err != nil {
 				return err
 			}

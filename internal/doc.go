@@ -60,7 +60,6 @@
 //	private      URLs and names of files that messages must not show
 //	realpath     where a directory really is, behind links and bind mounts
 //	recoverykey  the secret that opens all disks of an encrypted cluster
-//	servertrust  whether the certificate of a server outside the cluster is trusted
 //	version      the version of the program
 //
 // Text from and for people:
@@ -68,7 +67,7 @@
 //	fault     errors with a kind, a reason and a hint
 //	humanize  lists and sizes in words
 //	input     the parsers of durations, sizes, addresses, initiator names and URLs that people type
-//	textfile  reads files in the forms in which editors and shells save them
+//	textfile  reads files in the forms in which editors and shells save them; servertrust in it applies a CA's file
 //
 // For tests and the build only:
 //

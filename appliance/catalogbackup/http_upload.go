@@ -17,7 +17,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/input"
 	"github.com/pmsapp/pmsapp/internal/private"
-	"github.com/pmsapp/pmsapp/internal/servertrust"
+	"github.com/pmsapp/pmsapp/internal/textfile/servertrust"
 )
 
 // uploadTimeout is how long it may take to send one backup.

@@ -28,8 +28,7 @@ var ownReading = map[string]string{
 	"it passes the bytes to package textfile": `appliance/config/load.go`,
 	"it reads PEM that package textfile has checked before it was stored": `
 		appliance/access/webcert/upload.go appliance/backup/repository/backend_s3.go
-		appliance/catalogbackup/http_upload.go appliance/monitor/notify/send.go
-		appliance/monitor/notify/send_mail_oauth.go`,
+		internal/textfile/servertrust/servertrust.go appliance/monitor/notify/send_mail_oauth.go`,
 	"it reads a file that pmsApp has written": `
 		appliance/access/auditlog/queue.go cluster/web_certificate.go plugin/vsphere/config.go
 		plugin/vsphere/memory.go`,

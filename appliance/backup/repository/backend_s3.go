@@ -19,7 +19,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/pmsapp/pmsapp/appliance/backup/repository/address"
-	"github.com/pmsapp/pmsapp/internal/servertrust"
+	"github.com/pmsapp/pmsapp/internal/textfile/servertrust"
 )
 
 // s3Backend is the backend for an S3 bucket.

@@ -92,7 +92,8 @@ func (r *Repository) check(ctx context.Context, j CheckJob, progress func(Progre
 	c.packs = packs.lengths
 	largest := blob.ID(format.KopiaRepositoryBlobID)
 	for id, n := range c.packs {
-		if c.out.Stored += n; n > c.packs[largest] {
+		c.out.Stored += n
+		if n > c.packs[largest] {
 			largest = id
 		}
 	}

@@ -139,7 +139,7 @@ var BucketExpires = declare(declaration[BucketExpiry]{
 			"the newest backups: let it expire only noncurrent versions, and run pmsapp backup verify", s,
 			minute(a.From))
 	},
-	effect:   stopsNone + "Once the rule has deleted objects, their backups cannot be restored.",
+	effect:   "Once the rule has deleted objects, the guests cannot be restored from that repository.",
 	resolved: "the bucket of %s no longer announces the deletion of backups",
 	buttons:  func(s Subject, _ BucketExpiry) []Button { return []Button{repositoryButton(s.Name)} },
 	steps: func(Subject, BucketExpiry) []Step {

@@ -15,8 +15,8 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/input"
-	"github.com/pmsapp/pmsapp/internal/servertrust"
 	"github.com/pmsapp/pmsapp/internal/textfile"
+	"github.com/pmsapp/pmsapp/internal/textfile/servertrust"
 )
 
 // sendTimeout is how long one attempt to deliver a message may take.

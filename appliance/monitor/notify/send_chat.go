@@ -3,11 +3,11 @@ package notify
 import (
 	"context"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/input"
 )
 
 // chat is a service whose incoming webhooks show neither our JSON nor that of Slack. Some of them answer with success
@@ -34,7 +34,7 @@ var chats = []chat{
 
 // chatOf returns the chat to which a receiver's address belongs, if it needs a format of its own.
 func chatOf(r catalog.Receiver) (chat, bool) {
-	u, err := url.Parse(r.URL)
+	u, err := input.URL(r.URL)
 	// Discord takes the format of Slack at an address with this ending.
 	if err != nil || r.Form != "webhook" && r.Form != "slack" || strings.HasSuffix(u.Path, "/slack") {
 		return chat{}, false

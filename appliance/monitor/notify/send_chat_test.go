@@ -44,7 +44,9 @@ func TestEachChatGetsItsFormatOrIsRefusedByName(t *testing.T) {
 
 	for _, c := range chats {
 		r.URL = "https://" + c.domains[0] + "/x"
-		if err := Check(r); wanted[c.name] == nil {
+
+		err := Check(r)
+		if wanted[c.name] == nil {
 			if err == nil || !strings.Contains(err.Error(), c.name) {
 				t.Errorf("expected a refusal that names %s, got %v", c.name, err)
 			}
@@ -55,7 +57,7 @@ func TestEachChatGetsItsFormatOrIsRefusedByName(t *testing.T) {
 		}
 
 		r.URL = server.URL
-		err := c.send(t.Context(), r, delivered())
+		err = c.send(t.Context(), r, delivered())
 
 		isMissing := func(part string) bool { return !strings.Contains(string(h.body), part) }
 		if err != nil || isMissing("größer") || slices.ContainsFunc(wanted[c.name], isMissing) {

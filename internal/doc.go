@@ -51,7 +51,7 @@
 //	container    whether the program runs in its container image
 //	exclusive    locks on files, devices and ports that only one process may have
 //	gcstall      holds heartbeats back while the garbage collector is stalled
-//	httplimit    an HTTPS server that bounds its connections, streams and memory
+//	httplimit    an HTTPS server that bounds its connections and memory
 //	joinedpath   the paths of pools that span several disks
 //	mounttable   the kernel's table of mounts
 //	owner        finds files that belong to another user
@@ -67,7 +67,7 @@
 //	fault     errors with a kind, a reason and a hint
 //	humanize  lists and sizes in words
 //	input     the parsers of durations, sizes, addresses, initiator names and URLs that people type
-//	textfile  reads files in the forms in which editors and shells save them
+//	textfile  reads files in the forms in which editors and shells save them; servertrust in it applies a CA's file
 //
 // For tests and the build only:
 //

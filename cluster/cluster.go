@@ -131,8 +131,6 @@ type Cluster struct {
 	// idleStreams and runningCalls are those of CallIdempotent.
 	idleStreams  streamPool
 	runningCalls atomic.Int32
-	// leaderDiskHung is when a leader whose disk hung has last asked this node for a test write.
-	leaderDiskHung atomic.Pointer[time.Time]
 	// reportedDuplicate is the process name (Run) of the last copy of this machine that was reported to the observer.
 	reportedDuplicate atomic.Pointer[string]
 	web               atomic.Pointer[string]   // the fingerprint of the certificate that browsers get from this node
@@ -141,6 +139,7 @@ type Cluster struct {
 	savedCommitIndex uint64 // the highest that this process has saved; only the state machine's goroutine uses it
 
 	callbacks callbacks
+	holdDown  holdDown
 
 	recording chanMutex // held while this leader builds a node's catalog record, and commits it
 

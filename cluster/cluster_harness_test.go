@@ -21,6 +21,8 @@ type site struct {
 	dial         dialFunc
 	listen       func(address string) (net.Listener, error)
 	listenPacket func(address string) (net.PacketConn, error)
+
+	diskWrote func() time.Time // as in Config, for all machines
 }
 
 // inSite runs a test of whole nodes in virtual time, in parallel with other such tests. The nodes have real files, but

@@ -55,6 +55,7 @@ type store struct {
 	run     uint64              // the newest number given to a Raft snapshot that is written in parts
 	runs    map[uint64]struct{} // the numbers of the snapshots whose parts are being written
 	sealed  sealedEntries
+	refused refusedAppend
 }
 
 // lockWait is how long the store waits for a file that another process has open.
@@ -222,9 +223,7 @@ func (s *store) transact(f func(tx *bbolt.Tx) error) error {
 	})
 	// The write count is raised only after the commit, because a transaction can be visible before it is durable.
 	if err == nil {
-		s.mu.Lock()
-		s.written = n
-		s.mu.Unlock()
+		s.noteWritten(n)
 	}
 	return err
 }

@@ -328,12 +328,17 @@ func (s *store) StoreLogs(logs []*raft.Log) error {
 		err = s.checkpointJournal(func(b *bbolt.Bucket) error { return putEntries(b, all) })
 	}
 
-	if err == nil && len(all) > 0 {
+	if err != nil {
+		s.noteRefusedAppend(err)
+		return err
+	}
+
+	if len(all) > 0 {
 		// Raft has already removed any entries after these.
 		s.end = all[len(all)-1].index
 	}
 
-	return err
+	return nil
 }
 
 // checkNoGap returns an error if appending these entries would leave a gap in the log that no snapshot covers. That
@@ -411,10 +416,7 @@ func (s *store) writeToJournal(all []encodedEntry) error {
 		return err
 	}
 
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	s.written = n
+	s.noteWritten(n)
 
 	return nil
 }

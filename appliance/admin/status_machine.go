@@ -26,6 +26,8 @@ func (b *Backend) OwnMachine() health.Machine {
 		Full: errors.Is(h.Err, replica.ErrFull), Clock: time.Now(), Started: b.Started}
 	if h.Err != nil {
 		out.Fault = h.Err.Error()
+	} else if since, err := b.Cluster.CheckStore(); err != nil {
+		out.Fault, out.Since, out.Stalled = err.Error(), since, errors.Is(err, cluster.ErrStalled)
 	}
 	if err := b.Cluster.CheckStateDir(); err != nil {
 		out.Fault, out.Gone = err.Error(), true

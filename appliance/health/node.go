@@ -73,8 +73,8 @@ func (n Node) Fault() string {
 	}
 }
 
-// Faulty tells whether the node's state directory is full, fails, or does not have the node's files any more. Such a
-// node cannot lead, and its vote does not help.
+// Faulty tells whether the node's state directory is full, fails, stalls, or does not have the node's files any more.
+// Such a node cannot lead, and its vote does not help.
 func (n Node) Faulty() bool {
 	m := n.Machine
 	return m != nil && (m.Gone || m.Full || m.Fault != "")
@@ -92,6 +92,8 @@ type Machine struct {
 	Since time.Time `json:"Since,omitzero"`
 	Full  bool      `json:"Full,omitempty"` // the Fault is that no space is free
 	Gone  bool      `json:"Gone,omitempty"` // the Fault is that the node's files are not there any more
+	// Stalled says that the Fault is a write to the catalog that takes long. The disk may only be busy.
+	Stalled bool `json:"stalled,omitempty"`
 	// UPS lists the faults of the node's UPS.
 	UPS []warning.UPSFault `json:"UPS,omitempty"`
 	// Disks lists the disks that store the node's pools and state directory, as far as their health is known. Unused

@@ -93,6 +93,8 @@ func stateDisks(f Facts) (out []warning.Warning) {
 			d.Cause = warning.StateGone
 		case m.Full:
 			d.Cause = warning.StateFull
+		case m.Stalled:
+			d.Cause = warning.StateStalls
 		case m.Fault != "":
 			d.Cause = warning.StateFails
 		case StateNearlyFull(m.Size, m.Free):

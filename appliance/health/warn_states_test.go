@@ -199,6 +199,10 @@ func nodeStates() []troubled {
 			s.node(1).Machine.Fault, s.node(1).Machine.Since = "the disk fails: input/output error", s.Now
 			s.node(2).Machine.Size, s.node(2).Machine.Free = 200<<20, 60<<20 // that is normal for a small disk
 		}},
+		{"a write to the catalog of the witness is stuck", func(s *site) {
+			m := s.node(2).Machine
+			m.Fault, m.Since, m.Stalled = "a write to the catalog has not completed", s.Now, true
+		}},
 		{"clocks that are close", func(s *site) { s.node(1).Machine.Ahead = 3 * time.Second }},
 		{"clocks of three nodes", func(s *site) {
 			s.node(0).Machine.Ahead, s.node(1).Machine.Ahead = time.Hour, -11*time.Second

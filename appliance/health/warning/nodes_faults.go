@@ -13,10 +13,11 @@ type StateCause string
 
 // These are the causes of StateDisk.
 const (
-	StateLow   StateCause = "almost-full"
-	StateFull  StateCause = "full"
-	StateFails StateCause = "fails"
-	StateGone  StateCause = "gone"
+	StateLow    StateCause = "almost-full"
+	StateFull   StateCause = "full"
+	StateStalls StateCause = "stalls"
+	StateFails  StateCause = "fails"
+	StateGone   StateCause = "gone"
 )
 
 // StateDirectory has the arguments of the warning StateDisk.
@@ -28,7 +29,7 @@ type StateDirectory struct {
 	Since time.Time  `json:"since,omitzero"`
 }
 
-// StateDisk warns that a state directory is full, failing or gone. Its subject is a node.
+// StateDisk warns that a state directory is full, stalling, failing or gone. Its subject is a node.
 var StateDisk = declare(declaration[StateDirectory]{
 	Row: Row{Kind: "state-disk", Level: Critical, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
 		{"The state directory of a node is full, or almost.", "Free some space in that file system."},
@@ -37,13 +38,15 @@ var StateDisk = declare(declaration[StateDirectory]{
 		Note:  "Such a node cannot record changes, or become the leader.",
 		Worse: "The directory becomes full, its disk fails, or its files are gone."},
 	severity: func(a StateDirectory) int {
-		return map[StateCause]int{StateLow: 1, StateFull: 2, StateFails: 3, StateGone: 4}[a.Cause]
+		return map[StateCause]int{StateLow: 1, StateFull: 2, StateStalls: 2, StateFails: 3, StateGone: 4}[a.Cause]
 	},
 	brief: func(s Subject, a StateDirectory) Brief {
 		disk := "the system disk of " + s.Name
 		switch a.Cause {
 		case StateGone:
 			return NewBrief("has lost the files of its state directory", "Put them back before the node is stopped.")
+		case StateStalls:
+			return NewBrief("does not complete a write", "Check the disk, and what keeps it busy.").WithSubject(disk)
 		case StateFails:
 			return NewBrief("fails", "Check it. If it is dead, replace the node.", "pmsapp node replace", s.Name,
 				"NEW").WithSubject(disk)
@@ -61,7 +64,7 @@ var StateDisk = declare(declaration[StateDirectory]{
 				"\"A node lost its catalog\" in /usr/share/doc/pmsapp/RECOVERY.md"
 		case StateFull:
 			return where + " is full, so the node cannot record changes and cannot lead: free some space there"
-		case StateFails:
+		case StateStalls, StateFails:
 			return fmt.Sprintf("%s: %s since %s: the node cannot record changes; check the disk (dmesg, "+
 				"smartctl -a)", where, a.Error, second(a.Since))
 		}
@@ -78,6 +81,13 @@ var StateDisk = declare(declaration[StateDirectory]{
 		if a.Cause == StateGone {
 			return []Step{step("Do not stop " + s.Name + ". Move its files back to " + a.Path +
 				": a copy does not help.")}
+		}
+
+		if a.Cause == StateStalls {
+			return []Step{
+				readKernelLogStep(s.Name),
+				step("If the log has no errors, the disk is probably overloaded. Move other work off it."),
+			}
 		}
 
 		if a.Cause == StateFails {

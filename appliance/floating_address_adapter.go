@@ -93,7 +93,8 @@ func (n *node) newHomeAddresses() *homeaddress.Manager {
 	cfg := homeaddress.Config{Cluster: n.cluster, Call: n.forwarder.Call, Spread: n.broadcastCommit,
 		Targets: homeAddressTargets{n.targets, n.target},
 		Events:  n.events, IsLeaving: n.isLeaving, StepsDown: n.links.StepsDown, IsPartitioned: n.links.IsPartitioned,
-		MayBePartitioned: n.links.MayBePartitioned, DiagnoseStall: n.links.DiagnoseStall, Log: n.log}
+		MayBePartitioned: n.links.MayBePartitioned, DiagnoseStall: n.links.DiagnoseStall,
+		StoresCatalog: n.storesCatalog, Log: n.log}
 	cfg.Virtual = n.virtual.Portals
 	cfg.Services = func(a netip.AddrPort) []vip.Service { return n.withPacketLimit(n.portalServices(a)) }
 

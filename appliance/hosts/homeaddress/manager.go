@@ -44,6 +44,7 @@ type Cluster interface {
 type Targets interface {
 	SessionAddresses() map[ids.Volume]netip.Addr
 	IsDeadEnd(a netip.Addr, isBehind bool) bool
+	HasUnservedLogin(netip.Addr) bool
 	LastHost(netip.Addr) netip.Addr
 	Leave(netip.Addr)
 	RecentLogins(age time.Duration) map[ids.Volume]bool
@@ -60,6 +61,8 @@ type Config struct {
 	Events    interface{ Add(event.Event) }
 	IsLeaving func() bool // reports whether the node is about to exit
 	StepsDown func() bool // reports whether its port in the network has a fault
+	// StoresCatalog reports whether the writes to this node's catalog succeed in time.
+	StoresCatalog func() bool
 	// IsPartitioned reports whether this node reaches another one only by a direct cable or the bypass, which hosts
 	// cannot use.
 	IsPartitioned func(ids.Node) bool
@@ -94,7 +97,7 @@ type Manager struct {
 	mu sync.Mutex // guards the fields below
 	// neededIndex is the Raft index that this node's copy of the catalog must have before the node takes its own home
 	// address. The index comes from a heartbeat of the leader. It is 0 from the node's start until the first heartbeat,
-	// and is reset to 0 when the node yields a contested address.
+	// and is reset to 0 when the node yields a contested address. giveUpIfStranded raises it.
 	neededIndex uint64
 	wishes      []catalog.PreferredServer // the servers that this node's sessions suggest for their volumes
 	states      map[netip.Addr]Holding    // the state of each address that is assigned to this node

@@ -85,6 +85,15 @@ func (r *Registry) noteUnserved(l target.Login) {
 	}
 }
 
+// HasUnservedLogin reports whether a login at the floating address a waits for a serving node, or has lately found
+// none.
+func (r *Registry) HasUnservedLogin(a netip.Addr) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	return r.unserved[a].isOngoing(r.now())
+}
+
 // IsDeadEnd reports whether the floating address a is useless on this node: this node has no session at it, and relays
 // from it have failed to connect for deadEndAfter. The parameter isBehind means that this node's copy of the catalog is
 // not advancing. Only then do logins that find no serving node count as failures, too. With a current catalog such a

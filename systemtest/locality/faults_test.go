@@ -2,9 +2,11 @@ package locality
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/config"
@@ -32,12 +34,15 @@ type kind struct {
 	strike  func(*trial) (repair func()) // repair is nil if the fault is permanent
 }
 
-const partitionRow = "Two machines are partitioned."
+const (
+	powerRow     = "A machine dies."
+	partitionRow = "Two machines are partitioned."
+)
 
 var kinds = append([]kind{
 	{"killed", "pmsApp crashes.", eachNode, nil, ofNode(killed)},
 	{"paused", "pmsApp hangs.", eachNode, nil, ofNode(paused)},
-	{"power", "A machine dies.", eachNode, nil, func(x *trial) func() { return x.cutPower(x.at...) }},
+	{"power", powerRow, eachNode, nil, func(x *trial) func() { return x.cutPower(x.at...) }},
 	{"blackout", "All machines lose power.", once, nil,
 		func(x *trial) func() { return x.cutPower([]int{0, 1, 2}[:len(x.Nodes)]...) }},
 	{"restarts", "Hosts restart [in turn](NODES.md#maintenance-restart-a-host).", eachHost, nil,
@@ -50,6 +55,10 @@ var kinds = append([]kind{
 	{"state-hangs", "The disk of `state` dies or hangs.", uncabled(eachNode), (*trial).stateOnDisk, hangState},
 	{"both-hang", "The disk of `state` dies or hangs.", uncabled(eachHost), (*trial).bothOnDisk, hangState},
 	{"state-stale", "The disk of `state` dies or hangs.", secondHost, (*trial).stateOnDisk, (*trial).moveUnnoticed},
+	{"state-stale-shared", "The disk of `state` dies or hangs.", secondHost, (*trial).stateOnDisk,
+		(*trial).moveOneOfTwoUnnoticed},
+	{"journal-stuck", "The disk of `state` dies or hangs.", eachWitnessedNode, (*trial).stateOnDisk,
+		(*trial).stickJournal},
 
 	{"switch", "The switch dies.", once, nil, func(x *trial) func() {
 		return x.toggle(fmt.Sprintf("for n in $(seq %d); do ip link set port$n STATE; done", len(x.Nodes)))
@@ -85,6 +94,13 @@ func secondHost(s shape) [][]int {
 		return nil
 	}
 	return [][]int{{1}}
+}
+
+func eachWitnessedNode(s shape) [][]int {
+	if s != witnessed {
+		return nil
+	}
+	return eachNode(s)
 }
 
 func eachPair(s shape) (all [][]int) {
@@ -258,18 +274,23 @@ func failDisk(hangs bool) func(*trial) func() {
 		for _, op := range []powerdisk.Op{powerdisk.Read, powerdisk.Write, powerdisk.Flush} {
 			all = append(all, powerdisk.Fault{Op: op, Count: -1, Hang: hangs})
 		}
+		if hangs {
+			return x.hangUntilRepair(all...)
+		}
 		x.Must(x.disk.Fail(all...))
-		if !hangs {
-			return nil
-		}
-		release := func() {
-			if err := x.disk.Fail(); err != nil {
-				x.T.Error(err)
-			}
-		}
-		x.T.Cleanup(release) // A process that waits for a disk cannot be killed.
-		return release
+		return nil
 	}
+}
+
+func (x *trial) hangUntilRepair(all ...powerdisk.Fault) (repair func()) {
+	x.Must(x.disk.Fail(all...))
+	repair = func() {
+		if err := x.disk.Fail(); err != nil {
+			x.T.Error(err)
+		}
+	}
+	x.T.Cleanup(repair) // A process that waits for a disk cannot be killed.
+	return repair
 }
 
 // hangState has no repair, because the node may have ended itself, or may be about to.
@@ -286,4 +307,56 @@ func (x *trial) moveUnnoticed() (repair func()) {
 	x.Insist("volume set beside2 --server node1")
 	x.servedBy("beside2", 0)
 	return nil
+}
+
+// moveOneOfTwoUnnoticed is moveUnnoticed while node2 goes on serving another guest at its home address.
+func (x *trial) moveOneOfTwoUnnoticed() (repair func()) {
+	x.Insist("volume set relayed2 --server node2")
+	x.servedBy("relayed2", 1)
+	x.settle()
+	x.awaitWrites(everyHost)
+
+	return x.moveUnnoticed()
+}
+
+// stickJournal makes the next write to a node's journal hang, while its disk completes all others. If that node leads,
+// a change of the catalog stands for the shares, which wait for such changes.
+func (x *trial) stickJournal() (repair func()) {
+	path := filepath.Join(x.disk.Mount, "state", "journal")
+	file, err := os.Stat(path)
+	x.Must(err)
+	ranges, err := powerdisk.FileRanges(path, 0, file.Size())
+	x.Must(err)
+
+	x.keepDiskWriting()
+	x.hangUntilRepair(powerdisk.Fault{Op: powerdisk.Write, Ranges: ranges, Count: -1, Hang: true})
+
+	began := time.Now()
+	x.Insist("volume set late1 --label note=changed")
+	if x.at[0] == x.leader {
+		x.recordPause("A change of the catalog waits for a stuck write.", time.Since(began))
+	}
+
+	return nil
+}
+
+// keepDiskWriting makes durable writes to another file of the disk until the test ends.
+func (x *trial) keepDiskWriting() {
+	file, err := os.OpenFile(filepath.Join(x.disk.Mount, "other"), os.O_CREATE|os.O_WRONLY|os.O_SYNC, 0o600)
+	x.Must(err)
+
+	var writing sync.WaitGroup
+	x.T.Cleanup(writing.Wait)
+
+	writing.Go(func() {
+		defer file.Close()
+
+		for x.T.Context().Err() == nil {
+			if _, err := file.WriteAt([]byte("other"), 0); err != nil {
+				x.T.Errorf("expected the disk to complete other writes: %v", err)
+				return
+			}
+			<-time.After(100 * time.Millisecond)
+		}
+	})
 }

@@ -51,6 +51,8 @@ func TestFaultsOnAFullLink(t *testing.T) {
 
 // fillLink slows all cables down, and starts the copy. That runs on a host which the fault spares, if there is one.
 func (x *trial) fillLink() {
+	x.hasFullLink = true
+
 	const shape = "ip netns exec %s tc qdisc add dev %s root tbf rate 1gbit burst 256k latency 20ms"
 	for i := range x.Nodes {
 		lan.Sh(x.T, shape, lan.Machine(i), "eth0")

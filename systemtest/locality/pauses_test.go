@@ -21,6 +21,24 @@ const pausesVariable = "PMSAPP_TEST_PAUSES"
 // kernel has ended it, by giving up on a hanging disk or a connection.
 const stuckAfter = time.Minute
 
+// These are the pauses that the README promises to stay under.
+const (
+	singleFaultLimit = 8 * time.Second
+	powerLimit       = 4 * time.Second // for a machine that dies
+)
+
+// limitOf returns the promised limit for the pauses of a row.
+func (x *trial) limitOf(row string) time.Duration {
+	switch {
+	case *release != "": // Older versions are only measured.
+		return stuckAfter
+	case row == powerRow && !x.hasFullLink:
+		return powerLimit
+	}
+
+	return singleFaultLimit
+}
+
 // measuredPause is the longest pause of a trial's guests while its fault lasted.
 type measuredPause struct {
 	Row, Trial string
@@ -102,9 +120,9 @@ func (x *trial) recordFaultPause(took time.Duration) {
 	switch {
 	case len(x.at) != 1:
 	case x.at[0] == x.leader:
-		x.recordPause(x.kind.row+" (leader)", took)
+		x.savePause(x.kind.row+" (leader)", took)
 	case x.at[0] < x.hosts:
-		x.recordPause(x.kind.row+" (follower)", took)
+		x.savePause(x.kind.row+" (follower)", took)
 	}
 }
 
@@ -115,8 +133,17 @@ func (x *trial) recordRepairPause(took time.Duration) {
 	}
 }
 
-// recordPause leaves a pause of this trial for collectPauses.
+// recordPause counts a pause for a row, and fails the trial if it has reached the promised limit.
 func (x *trial) recordPause(row string, took time.Duration) {
+	if limit := x.limitOf(row); took >= limit {
+		x.T.Errorf("%s Expected a pause under %v, but it took %.2f s.", row, limit, took.Seconds())
+	}
+
+	x.savePause(row, took)
+}
+
+// savePause leaves a pause of this trial for collectPauses.
+func (x *trial) savePause(row string, took time.Duration) {
 	file, err := os.CreateTemp(os.Getenv(pausesVariable), "")
 	x.Must(err)
 	defer file.Close()

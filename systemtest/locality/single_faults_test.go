@@ -34,7 +34,7 @@ const (
 
 // TestSingleFaults breaks one thing in a new cluster, and checks the promises of the manual while the fault lasts:
 // which guests go on and start, and that the status names the cause. No guest may ever get an error or wrong bytes.
-// The I/O pauses are printed, and fail the test only from stuckAfter on.
+// The I/O pauses are printed, and must stay under the limits of the README.
 func TestSingleFaults(t *testing.T) {
 	promises := readExpectedOutcomes(t)
 	if !lan.Inside() {
@@ -61,6 +61,8 @@ type trial struct {
 	at      []int // the nodes that are struck
 	leader  int   // the node that leads before the fault
 	promise expectedOutcome
+
+	hasFullLink bool
 
 	residents []*resident
 	isOff     [3]bool // by the machine

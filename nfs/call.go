@@ -30,6 +30,10 @@ type call struct {
 	leave   func()      // counts the call as ended in Server.drains
 	version treeVersion // which files the call is about: the live ones, or those of a snapshot
 	share   Share       // has these files; for the live ones it is export.Share
+
+	// These are set by a READ or WRITE that has succeeded.
+	load       Load
+	loadedFile uint64
 }
 
 // unconfirmedStatus is an NFS error status that is based only on attributes in this node's memory (Share.Peek), which

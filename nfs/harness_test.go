@@ -23,7 +23,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // testServer is a server with one share in memory, and its clients.
 type testServer struct {
-	t       *testing.T
+	t       testing.TB
 	srv     *nfs.Server
 	share   *memshare.Share
 	exports *memshare.Exports
@@ -37,7 +37,7 @@ const shareSize = 64 << 20
 
 var everybody = netip.MustParsePrefix("0.0.0.0/0")
 
-func open(t *testing.T, limits ...rpc.Limits) *testServer {
+func open(t testing.TB, limits ...rpc.Limits) *testServer {
 	t.Helper()
 	d := &testServer{t: t, share: memshare.New(shareSize), exports: &memshare.Exports{}}
 	d.export = nfs.Export{Path: "/vol", ID: ids.Volume{1, 2, 3}, Share: d.share, Rules: []nfs.Rule{
@@ -53,7 +53,7 @@ func open(t *testing.T, limits ...rpc.Limits) *testServer {
 }
 
 // serve starts a server on a port of its own.
-func serve(t *testing.T, exports nfs.Exports, limits ...rpc.Limits) (*nfs.Server, string) {
+func serve(t testing.TB, exports nfs.Exports, limits ...rpc.Limits) (*nfs.Server, string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

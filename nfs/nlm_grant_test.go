@@ -363,7 +363,7 @@ func (d *testServer) granted(f nfs3.Handle, what string, l lockCall) {
 
 // untilGranted repeats a request until its status says that it is granted. A CANCEL can be denied at first: right after
 // a LOCK that waits, the server looks once more whether the lock is free, and meanwhile the lock may be granted.
-func untilGranted(t *testing.T, what string, ask func() uint32) {
+func untilGranted(t testing.TB, what string, ask func() uint32) {
 	t.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()

@@ -39,6 +39,7 @@ func (c *call) read(ctx context.Context) error {
 		}
 		return err
 	}
+	c.noteTransfer(f, Load{Reads: 1, ReadBytes: int64(r.N)})
 	c.putPostOpAttr(r.Attr)
 	c.out.Uint32(uint32(r.N))
 	c.out.Bool(r.EOF)
@@ -82,6 +83,7 @@ func (c *call) write(ctx context.Context) error {
 	}
 	c.putWcc(r.Wcc)
 	if ok {
+		c.noteTransfer(f, Load{Writes: 1, WrittenBytes: int64(a.Count)})
 		c.out.Uint32(a.Count)
 		c.out.Uint32(uint32(r.Committed))
 		c.out.Fixed(r.Verifier[:])

@@ -279,7 +279,7 @@ func TestDrain(t *testing.T) {
 
 // line is a connection of a client that does not repeat calls by itself.
 type line struct {
-	t *testing.T
+	t testing.TB
 	c net.Conn
 	r *sunrpc.RecordReader
 

@@ -73,6 +73,7 @@ type Server struct {
 	drains  callTracker
 	mounts  mountList
 	usage   mountUsage
+	load    loadCounters
 	grants  *lockGranter
 	turns   messageQueues
 }
@@ -179,6 +180,8 @@ func (s *Server) nfs(ctx context.Context, rc *rpc.Call, out *rpc.Reply) error {
 		}
 		defer leave()
 	}
+	defer c.countLoad()
+
 	return procedures[rc.Proc](c, ctx)
 }
 

@@ -56,7 +56,7 @@ type grammar struct {
 	Demo  demoCmd  `cmd:"" help:"Run a demo: start three nodes on this machine, and kill one."`
 
 	Drill    drillCmd   `cmd:"" alias:"failover-test" help:"Test a failover: make the leader fail on purpose, and measure the I/O pause."`
-	Top      topCmd     `cmd:"" help:"Show live IOPS, throughput and latency for each volume."`
+	Top      topCmd     `cmd:"" help:"Show live IOPS, throughput and latency, and the busiest clients and files."`
 	Trace    traceCmd   `cmd:"" help:"Break down the latency of a slow volume: trace its requests for some seconds."`
 	Status   statusCmd  `cmd:"" help:"Show the state of the cluster."`
 	Task     taskCmds   `cmd:"" help:"Tasks: long-running work, such as resyncs, rebuilds and backups."`

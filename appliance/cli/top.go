@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -41,8 +43,13 @@ func (cmd topCmd) Run(e *env) error {
 			}
 			// Each node has its own counters, so rates can be computed only from two answers of the same node.
 			if before.Node == now.Node {
+				shares, err := c.ShareLoads(e.ctx)
+				if err != nil && !errors.Is(err, api.ErrNotFound) { // An older leader does not count by client.
+					return err
+				}
+
 				shown++
-				if err := e.top(rates(before, now)); err != nil {
+				if err := e.top(withShareLoads(rates(before, now), shares)); err != nil {
 					return err
 				}
 			}
@@ -70,6 +77,9 @@ type rate struct {
 	ReadP99      float64 `json:"read_p99"`
 	WriteP99     float64 `json:"write_p99"`
 
+	Clients []api.ClientLoad `json:"clients,omitempty"` // the busiest ones of a share
+	Files   []api.FileLoad   `json:"files,omitempty"`
+
 	guest string
 }
 
@@ -83,9 +93,10 @@ func rates(before, now api.IO) []rate {
 	out := []rate{}
 	for _, v := range now.Volumes {
 		r, w := v.Read.Since(had[v.Name].Read), v.Write.Since(had[v.Name].Write)
-		out = append(out, rate{v.Name, float64(r.Count()) / seconds, float64(w.Count()) / seconds,
-			float64(r.Bytes) / seconds, float64(w.Bytes) / seconds, r.Within(0.99, now.UpTo), w.Within(0.99, now.UpTo),
-			v.Guest})
+		out = append(out, rate{Volume: v.Name, guest: v.Guest,
+			Reads: float64(r.Count()) / seconds, Writes: float64(w.Count()) / seconds,
+			ReadBytes: float64(r.Bytes) / seconds, WrittenBytes: float64(w.Bytes) / seconds,
+			ReadP99: r.Within(0.99, now.UpTo), WriteP99: w.Within(0.99, now.UpTo)})
 	}
 	return out
 }
@@ -95,17 +106,32 @@ func (e *env) top(all []rate) error {
 	if !e.JSON && widthOf(e.Out) > 0 {
 		fmt.Fprint(e.Out, "\033[H\033[J")
 	}
-	return e.show(all, func(w io.Writer) { topTable(w, all, int(sizeOf(e.Out).Row)) })
+	return e.show(all, func(w io.Writer) { topScreen(w, all, int(sizeOf(e.Out).Row)) })
+}
+
+// topScreen prints the volumes, and below them the busiest clients and files of shares. If height is not 0, these get
+// at most half of the terminal.
+func topScreen(w io.Writer, all []rate, height int) {
+	rows := math.MaxInt
+	if height > 0 {
+		rows = height/4 - 2 // Each of the two tables also has a blank line and a header.
+	}
+
+	var shares strings.Builder
+	shareLoadTables(&shares, busiestFirst(all), rows)
+
+	if height > 0 {
+		height -= strings.Count(shares.String(), "\n")
+	}
+
+	topTable(w, all, height)
+	fmt.Fprint(w, shares.String())
 }
 
 // topTable prints rates, the volume with the most requests first. If height is not 0, it prints only what fits on a
 // terminal with that many lines, because the busiest volumes would scroll away.
 func topTable(w io.Writer, all []rate, height int) {
-	all = slices.Clone(all)
-	slices.SortStableFunc(all, func(a, b rate) int {
-		return cmp.Or(cmp.Compare(b.Reads+b.Writes, a.Reads+a.Writes),
-			cmp.Compare(b.ReadBytes+b.WrittenBytes, a.ReadBytes+a.WrittenBytes))
-	})
+	all = busiestFirst(all)
 	n := len(all)
 	if height > 0 { // Reserve a line each for the header, the notes on omitted rows and columns, and the cursor.
 		n = min(n, max(height-4, 1))
@@ -113,15 +139,25 @@ func topTable(w io.Writer, all []rate, height int) {
 	t := guestTable{head: []string{"VOLUME", "READS/S", "WRITES/S", "READ MIB/S", "WRITTEN MIB/S", "READ P99",
 		"WRITE P99"}}
 	for _, r := range all[:n] {
-		t.add(r.guest, r.Volume, fmt.Sprintf("%.0f", r.Reads), fmt.Sprintf("%.0f", r.Writes),
-			fmt.Sprintf("%.1f", r.ReadBytes/(1<<20)), fmt.Sprintf("%.1f", r.WrittenBytes/(1<<20)), formatP99(r.ReadP99),
-			formatP99(r.WriteP99))
+		t.add(r.guest, r.Volume, formatRate(r.Reads), formatRate(r.Writes), formatMiBRate(r.ReadBytes),
+			formatMiBRate(r.WrittenBytes), formatP99(r.ReadP99), formatP99(r.WriteP99))
 	}
 	t.print(w)
 	if n < len(all) {
 		fmt.Fprintf(w, "(%d more do not fit; a pipe gets all)\n", len(all)-n)
 	}
 }
+
+func busiestFirst(all []rate) []rate {
+	return slices.SortedStableFunc(slices.Values(all), func(a, b rate) int {
+		return cmp.Or(cmp.Compare(b.Reads+b.Writes, a.Reads+a.Writes),
+			cmp.Compare(b.ReadBytes+b.WrittenBytes, a.ReadBytes+a.WrittenBytes))
+	})
+}
+
+func formatRate(perSecond float64) string { return fmt.Sprintf("%.0f", perSecond) }
+
+func formatMiBRate(bytes float64) string { return fmt.Sprintf("%.1f", bytes/(1<<20)) }
 
 // formatP99 writes a p99 latency, which is known as an upper bound only. It is empty if there was no I/O.
 func formatP99(seconds float64) string {

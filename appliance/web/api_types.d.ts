@@ -287,6 +287,15 @@ export interface ChangesRequest {
   volume: string
 }
 
+export interface ClientLoad {
+  client: string
+  other_calls: number
+  read_bytes: number
+  reads: number
+  writes: number
+  written_bytes: number
+}
+
 export interface CloneSource {
   deleted?: boolean
   snapshot: string
@@ -669,6 +678,14 @@ export interface Failure {
   kind: string
   phases: Phase[]
   seconds: number
+}
+
+export interface FileLoad {
+  file: string
+  read_bytes: number
+  reads: number
+  writes: number
+  written_bytes: number
 }
 
 export interface FinishImport {
@@ -2528,6 +2545,12 @@ export interface Share {
   warnings?: string[]
   with_leader?: boolean
   write_cache?: boolean
+}
+
+export interface ShareLoad {
+  clients: ClientLoad[]
+  files: FileLoad[]
+  share: string
 }
 
 export interface ShareLock {

@@ -42,6 +42,7 @@
 //	share_files.js       the file browser for a snapshot or backup of a share
 //	snapshot_rollback.js the question before a rollback
 //	share_live_files.js  the present files of a share, and their upload
+//	share_load.js        the busiest clients and files of a share
 //	upload.js            what the uploads of files and of disk images share; download.js has the downloads
 //	image_inspection.js  asks a node what a disk image is, before it is uploaded
 //	audit_log.js         the audit log, which tasks.js shows among the events

@@ -6,6 +6,7 @@ import "github.com/pmsapp/pmsapp/appliance/base/subject"
 func (b *Backend) Register(r *subject.Registry) {
 	b.registerBackend(r)
 	b.registerClock(r)
+	b.registerLoad(r)
 	b.registerLocks(r)
 	b.registerOwner(r)
 	b.registerRules(r)

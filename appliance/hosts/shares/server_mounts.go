@@ -1,6 +1,9 @@
 package shares
 
-import "github.com/pmsapp/pmsapp/nfs"
+import (
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/nfs"
+)
 
 // MountsInUse returns which clients call this node for which shares.
 func (s *Server) MountsInUse() []nfs.MountUse {
@@ -9,4 +12,13 @@ func (s *Server) MountsInUse() []nfs.MountUse {
 	}
 
 	return nil
+}
+
+// Busiest returns the n clients and files that have lately caused the most load on a share.
+func (s *Server) Busiest(share ids.Volume, n int) nfs.ShareLoad {
+	if d := s.frontEnd.Load(); d.nfs != nil {
+		return d.nfs.Busiest(share, n)
+	}
+
+	return nfs.ShareLoad{}
 }

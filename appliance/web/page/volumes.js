@@ -14,6 +14,7 @@ import { connections } from './connections.js'
 import { snapshots } from './snapshots.js'
 import { volumeHistory } from './history.js'
 import { trace } from './trace.js'
+import { shareLoad } from './share_load.js'
 import { classOf } from './pool_classes.js'
 import { keyFigures, stateOf } from './volume_columns.js'
 import { isActive, nameOf, volumeHref } from './volume_owners.js'
@@ -70,7 +71,7 @@ export const volumeFrame = (v, s) => ({
 export const volumeTabs = v => [
   { name: 'Snapshots', count: v.snapshot_count, show: () => snapshots(v) },
   isActive(v) && { name: 'Backups', show: () => backupsOf(v) },
-  isActive(v) && { name: 'Performance', show: () => [volumeHistory([v]), trace(v)] }]
+  isActive(v) && { name: 'Performance', show: () => [volumeHistory([v]), v.share && shareLoad(v), trace(v)] }]
 
 /** @type {(v: Volume, s: Status, ...moreFacts: any[][]) => any} */
 export const placement = (v, s, ...moreFacts) => h('div', { class: 'cards wide', 'data-key': 'where' }, replicas(v, s),

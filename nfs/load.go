@@ -2,6 +2,7 @@ package nfs
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -57,13 +58,23 @@ type ShareLoad struct {
 type loadTable[K comparable] map[K]*Load
 
 func (t loadTable[K]) add(key K, l Load) {
-	if t[key] == nil && len(t) >= maxCounted {
-		for _, quiet := range busiest(maxCounted, t)[maxCounted/2:] {
-			delete(t, quiet.Of)
-		}
+	if len(t) >= maxCounted && t[key] == nil {
+		t.dropQuietHalf()
 	}
 
 	t.of(key).add(l)
+}
+
+func (t loadTable[K]) dropQuietHalf() {
+	weights := make([]int64, 0, len(t))
+	for _, l := range t {
+		weights = append(weights, l.weight())
+	}
+
+	slices.Sort(weights)
+	median := weights[len(weights)/2]
+
+	maps.DeleteFunc(t, func(_ K, l *Load) bool { return l.weight() <= median })
 }
 
 func (t loadTable[K]) of(key K) *Load {
@@ -78,7 +89,7 @@ func (t loadTable[K]) of(key K) *Load {
 
 // busiest adds tables up, and returns the n highest loads in order.
 func busiest[K comparable](n int, tables ...loadTable[K]) []RankedLoad[K] {
-	sum := make(loadTable[K], len(tables[0]))
+	sum := loadTable[K]{}
 	for _, t := range tables {
 		for key, l := range t {
 			sum.of(key).add(*l)

@@ -288,7 +288,7 @@ func (c *Cluster) wasRemoved(n ids.Node) bool {
 
 // Propose proposes a catalog command to this node's Raft and returns when the command was applied here. The error is
 // the catalog's rejection of the command, or ErrNotLeader (nothing was proposed), or ErrUnknown (the command may or may
-// not be committed). If ctx ends, Propose returns, but the command may still be committed.
+// not be committed). If ctx ends or the node stops, Propose returns, but the command may still be committed.
 func (c *Cluster) Propose(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
 	if cmd.Time.IsZero() {
 		cmd.Time = time.Now()
@@ -297,6 +297,9 @@ func (c *Cluster) Propose(ctx context.Context, cmd catalog.Command) (catalog.Res
 	if err != nil {
 		return catalog.Result{}, err
 	}
+	if c.ctx.Err() != nil {
+		return catalog.Result{}, fmt.Errorf("%w: %w", ErrNotLeader, ErrClosed)
+	}
 	f := c.raft.Apply(b, 5*time.Second)
 	done := make(chan error, 1)
 	go func() { done <- f.Error() }() // ends when Raft has decided, or is shut down
@@ -304,6 +307,8 @@ func (c *Cluster) Propose(ctx context.Context, cmd catalog.Command) (catalog.Res
 	case err = <-done:
 	case <-ctx.Done():
 		return catalog.Result{}, fmt.Errorf("%w: %w", ErrUnknown, context.Cause(ctx))
+	case <-c.ctx.Done(): // Raft may wait for a hanging disk, while the caller could turn to the next leader.
+		return catalog.Result{}, fmt.Errorf("%w: %w", ErrUnknown, ErrClosed)
 	}
 	switch {
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrEnqueueTimeout),

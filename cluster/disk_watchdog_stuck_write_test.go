@@ -107,6 +107,22 @@ func TestLeaderWithStuckJournalIsReplacedInTime(t *testing.T) {
 	})
 }
 
+func TestProposalBehindAStuckWriteEndsWhenTheLeaderExits(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		_, first := formWithWorkingDisks(t, s, 3)
+		stickJournal(t, first)
+
+		for _, want := range []error{ErrUnknown, ErrNotLeader} {
+			ctx, cancel := context.WithTimeout(t.Context(), promisedPause)
+			_, err := first.c.Propose(ctx, catalog.Command{Body: catalog.MoveHome{Node: first.c.Self()}})
+			if !errors.Is(err, want) || ctx.Err() != nil {
+				t.Errorf("expected %q in time, but got %v", want, err)
+			}
+			cancel()
+		}
+	})
+}
+
 func TestLeaderWhoseFirstEntryIsStuckIsReplacedInTime(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
 		all, first := formWithWorkingDisks(t, s, 3)

@@ -85,13 +85,15 @@ func (r *Registry) noteUnserved(l target.Login) {
 	}
 }
 
-// HasUnservedLogin reports whether a login at the floating address a waits for a serving node, or has lately found
-// none.
+// HasUnservedLogin reports whether a login at the floating address a has lately found no serving node, or has waited
+// for one for maxPause. A younger login may just be on its way through a relay.
 func (r *Registry) HasUnservedLogin(a netip.Addr) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	return r.unserved[a].isOngoing(r.now())
+	s, now := r.unserved[a], r.now()
+
+	return s.isOngoing(now) && (now.Sub(s.failed) < deadEndAfter || now.Sub(s.began) >= maxPause)
 }
 
 // IsDeadEnd reports whether the floating address a is useless on this node: this node has no session at it, and relays

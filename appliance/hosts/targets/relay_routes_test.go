@@ -195,6 +195,34 @@ func TestOldCatalogIsDeadEnd(t *testing.T) {
 	}
 }
 
+func TestLoginCountsAsUnservedOnlyIfItIsRefusedOrWaits(t *testing.T) {
+	l := movingLogin("vol", homePortal, nil)
+	for name, x := range map[string]struct {
+		server uint16
+		login  func(*Registry)
+		after  time.Duration
+		want   bool
+	}{
+		"it was refused just now":  {3, func(r *Registry) { r.Credentials(l) }, 0, true},
+		"it was refused long ago":  {3, func(r *Registry) { r.Credentials(l) }, deadEndAfter, false},
+		"its relay has just begun": {5, func(r *Registry) { r.Route(l) }, maxPause / 2, false},
+		"its relay gets no answer": {5, func(r *Registry) { r.Route(l) }, maxPause, true},
+		"its relay was answered":   {5, func(r *Registry) { r.Route(l).Answered() }, maxPause, false},
+	} {
+		r, _, _, serveBy := relayingRegistry(t)
+		now := time.Unix(1e9, 0)
+		r.cfg.Now = func() time.Time { return now }
+		serveBy(x.server)
+
+		x.login(r)
+		now = now.Add(x.after)
+
+		if got := r.HasUnservedLogin(l.Portal.Addr()); got != x.want {
+			t.Errorf("%s: expected %v, but got %v", name, x.want, got)
+		}
+	}
+}
+
 // TestLeavingServer: a relayed login waits for the next server if this one is about to exit.
 func TestLeavingServer(t *testing.T) {
 	r, m, v, serveBy := relayingRegistry(t)

@@ -73,9 +73,9 @@ func (k *Manager) HandleHeartbeat(ctx context.Context, leader ids.Node, b Heartb
 	isBehind := k.lag.note(time.Now(), st.Index, b.Index)
 	k.isBehind = isBehind
 	k.mu.Unlock()
-	isStranded := st.Index < b.Index && k.giveUpIfStranded(own.Address, leader, b.Index)
+	hasGivenUp := st.Index < b.Index && k.giveUpIfStale(own.Address, leader, b.Index)
 	r := Report{Index: st.Index, Clients: k.clients.updateFor(leader),
-		IsUnfit: isStranded || k.isUnfit(own.Address, isBehind)}
+		IsUnfit: hasGivenUp || k.isUnfit(own.Address, isBehind)}
 	if card, err := net.InterfaceByName(k.cfg.Network().Interface); err == nil && len(card.HardwareAddr) > 0 {
 		r.Hardware = []string{card.HardwareAddr.String()}
 	}
@@ -88,11 +88,11 @@ func (k *Manager) HandleHeartbeat(ctx context.Context, leader ids.Node, b Heartb
 	return r
 }
 
-// giveUpIfStranded is called while this node's catalog lacks the leader's index. If the node's own disk is the reason,
+// giveUpIfStale is called while this node's catalog lacks the leader's index. If the node's own disk is the reason,
 // and a login waits at its home address, it releases the address until the catalog has that index, and returns true.
 // Waiting would not help the login, and the node could not learn from its catalog that the address has failed over.
 // During a partition it keeps the address, because its hosts may not reach the leader.
-func (k *Manager) giveUpIfStranded(own netip.Addr, leader ids.Node, index uint64) bool {
+func (k *Manager) giveUpIfStale(own netip.Addr, leader ids.Node, index uint64) bool {
 	if k.cfg.StoresCatalog() || !k.cfg.Targets.HasUnservedLogin(own) || k.cfg.MayBePartitioned(leader) {
 		return false
 	}

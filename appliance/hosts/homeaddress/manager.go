@@ -97,7 +97,7 @@ type Manager struct {
 	mu sync.Mutex // guards the fields below
 	// neededIndex is the Raft index that this node's copy of the catalog must have before the node takes its own home
 	// address. The index comes from a heartbeat of the leader. It is 0 from the node's start until the first heartbeat,
-	// and is reset to 0 when the node yields a contested address. giveUpIfStranded raises it.
+	// and is reset to 0 when the node yields a contested address. giveUpIfStale raises it.
 	neededIndex uint64
 	wishes      []catalog.PreferredServer // the servers that this node's sessions suggest for their volumes
 	states      map[netip.Addr]Holding    // the state of each address that is assigned to this node

@@ -131,8 +131,6 @@ type Cluster struct {
 	// idleStreams and runningCalls are those of CallIdempotent.
 	idleStreams  streamPool
 	runningCalls atomic.Int32
-	// leaderDiskHung is when a leader whose disk hung has last asked this node for a test write.
-	leaderDiskHung atomic.Pointer[time.Time]
 	// reportedDuplicate is the process name (Run) of the last copy of this machine that was reported to the observer.
 	reportedDuplicate atomic.Pointer[string]
 	web               atomic.Pointer[string]   // the fingerprint of the certificate that browsers get from this node
@@ -141,6 +139,7 @@ type Cluster struct {
 	savedCommitIndex uint64 // the highest that this process has saved; only the state machine's goroutine uses it
 
 	callbacks callbacks
+	holdDown  holdDown
 
 	recording chanMutex // held while this leader builds a node's catalog record, and commits it
 
@@ -289,7 +288,7 @@ func (c *Cluster) wasRemoved(n ids.Node) bool {
 
 // Propose proposes a catalog command to this node's Raft and returns when the command was applied here. The error is
 // the catalog's rejection of the command, or ErrNotLeader (nothing was proposed), or ErrUnknown (the command may or may
-// not be committed). If ctx ends, Propose returns, but the command may still be committed.
+// not be committed). If ctx ends or the node stops, Propose returns, but the command may still be committed.
 func (c *Cluster) Propose(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
 	if cmd.Time.IsZero() {
 		cmd.Time = time.Now()
@@ -298,6 +297,9 @@ func (c *Cluster) Propose(ctx context.Context, cmd catalog.Command) (catalog.Res
 	if err != nil {
 		return catalog.Result{}, err
 	}
+	if c.ctx.Err() != nil {
+		return catalog.Result{}, fmt.Errorf("%w: %w", ErrNotLeader, ErrClosed)
+	}
 	f := c.raft.Apply(b, 5*time.Second)
 	done := make(chan error, 1)
 	go func() { done <- f.Error() }() // ends when Raft has decided, or is shut down
@@ -305,6 +307,8 @@ func (c *Cluster) Propose(ctx context.Context, cmd catalog.Command) (catalog.Res
 	case err = <-done:
 	case <-ctx.Done():
 		return catalog.Result{}, fmt.Errorf("%w: %w", ErrUnknown, context.Cause(ctx))
+	case <-c.ctx.Done(): // Raft may wait for a hanging disk, while the caller could turn to the next leader.
+		return catalog.Result{}, fmt.Errorf("%w: %w", ErrUnknown, ErrClosed)
 	}
 	switch {
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrEnqueueTimeout),

@@ -73,6 +73,7 @@ type Server struct {
 	drains  callTracker
 	mounts  mountList
 	usage   mountUsage
+	load    loadCounters
 
 	portRefusals portRefusals
 	grants       *lockGranter
@@ -181,6 +182,8 @@ func (s *Server) nfs(ctx context.Context, rc *rpc.Call, out *rpc.Reply) error {
 		}
 		defer leave()
 	}
+	defer c.countLoad()
+
 	return procedures[rc.Proc](c, ctx)
 }
 

@@ -85,6 +85,17 @@ func (r *Registry) noteUnserved(l target.Login) {
 	}
 }
 
+// HasUnservedLogin reports whether a login at the floating address a has lately found no serving node, or has waited
+// for one for maxPause. A younger login may just be on its way through a relay.
+func (r *Registry) HasUnservedLogin(a netip.Addr) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	s, now := r.unserved[a], r.now()
+
+	return s.isOngoing(now) && (now.Sub(s.failed) < deadEndAfter || now.Sub(s.began) >= maxPause)
+}
+
 // IsDeadEnd reports whether the floating address a is useless on this node: this node has no session at it, and relays
 // from it have failed to connect for deadEndAfter. The parameter isBehind means that this node's copy of the catalog is
 // not advancing. Only then do logins that find no serving node count as failures, too. With a current catalog such a

@@ -118,7 +118,7 @@ func TestNeverHalfAVolume(t *testing.T) {
 			scrubbed served remove-idle-member remove-idle-unfenced end-eligibility confirm-servers readmit-replicas
 			set-durability set-volatile set-volume-class set-wanted switch-pool relocate-replica`,
 		"it is about the trash, which the volume skips": `delete-volume keep-volume purge-for-room purge-volume
-			restore-volume wake-trashed`,
+			restore-volume wake-trashed confirm-purges`,
 		"it is about scrubs, or the progress of work": "advance-cursors begin-scrub end-scrub set-scrub-deadline",
 		"it needs a standby volume or a clone": "activate-volumes begin-copies make-share record-copies " +
 			"save-cut trash-standby-volume",

@@ -42,6 +42,7 @@ var commandTable = map[string][]commandType{
 
 	"pools and space": {
 		commandOf[ForgetPool]("forget-pool", BatchSince),
+		commandOf[ConfirmPurges]("confirm-purges", PendingPurgesSince),
 		commandOf[SetPoolClass]("set-pool-class", ClassesSince),
 		commandOf[SetVolumeClass]("set-volume-class", ClassesSince),
 		commandOf[MoveToPool]("move-to-pool", PoolMovesSince),

@@ -150,7 +150,7 @@ func (s *State) eraseVolume(t TrashedVolume, reason erasure.Reason, now time.Tim
 	s.forgetBackups(v.ID)
 	s.dropIncidents(func(x Incident) bool { return x.Volume == v.ID })
 	s.dropOpeners(ids.ID(v.ID))
-	s.Deleted = appendBounded(s.Deleted, MaxDeleted, v.ID)
+	s.recordPurge(&v)
 	s.releaseSource(v.Source)
 
 	return nil

@@ -283,6 +283,7 @@ func (s *State) removeNode(id ids.Node) error {
 	s.removeFromTrash(id)
 	for _, p := range n.Pools {
 		s.clearPoolSnapshots(p.ID)
+		s.forgetPurgesIn(p.ID)
 	}
 	s.Overrides.renameNode(n.Name, "")
 	s.forgetNode(id)

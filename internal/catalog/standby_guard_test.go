@@ -26,7 +26,7 @@ var harmlessWhileSuspended = map[string]string{
 	"it voids the copy of a standby volume":                             `ForceVolume`,
 	"they add a volume; a clone needs an existing snapshot":             `AdoptVolume CreateVolume`,
 	"they are about the trash, which a volume reaches only by DeleteVolume": `ActivateTrashed PurgeForSpace PurgeVolume
-		RestoreVolume`,
+		RestoreVolume ConfirmPurges`,
 	"no schedule covers a suspended volume, and these concern its earlier snapshots and backups": `BackupsChecked
 		BackupsDeleted DeleteBackups PruneBackups PruneSnapshots RecordFreezes RepeatBackup`,
 	"a volume that is being restored cannot be demoted": `RestoreDone RestoreFailed RestoreProgress ResumeRestore

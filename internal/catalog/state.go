@@ -63,10 +63,13 @@ type State struct {
 	// each Countdown expire by it. See AdvanceExpiryClock.
 	ExpiryClock int64        `json:"Counted"`
 	JoinTokens  []JoinToken  `json:"Tokens"`
-	Deleted     []ids.Volume `json:"Deleted"`  // the volumes that were deleted for good, the newest MaxDeleted
+	Deleted     []ids.Volume `json:"Deleted"`  // the newest MaxDeleted purged volumes, and those of PendingPurges
 	Events      []Event      `json:"Events"`   // the newest MaxEvents of each category (events.go)
 	Requests    []Request    `json:"Requests"` // the results of the newest MaxRequests requests that had an id
 	Removed     []ids.Node   `json:"Removed"`  // the newest of the removed node identities: their certificates are refused
+
+	// PendingPurges has the replicas of purged volumes whose deletion is not confirmed, the oldest first.
+	PendingPurges []PendingPurge `json:"PendingPurges,omitempty"`
 
 	// LastGroup is the highest target portal group that any node has ever had.
 	LastGroup    uint16                           `json:"LastGroup"`

@@ -19,7 +19,7 @@ func (s *State) HasSameConfiguration(was *State) bool {
 func (s *State) configuration() *State {
 	c := *s
 	c.Index, c.Epoch, c.Leader, c.Homes = 0, 0, ids.Node{}, nil
-	c.Volumes, c.Trash, c.Deleted, c.Snapshots, c.Trees = nil, nil, nil, nil, nil
+	c.Volumes, c.Trash, c.Deleted, c.PendingPurges, c.Snapshots, c.Trees = nil, nil, nil, nil, nil, nil
 	c.Reservations, c.Outcomes, c.LUNHistory, c.TargetHistory = nil, nil, LUNHistory{}, TargetHistory{}
 	c.Events, c.Audit, c.Requests, c.ExpiryClock = nil, AuditLog{}, nil, 0
 	c.Receivers, c.Alarms, c.Connectors, c.Repairs = nil, nil, nil, nil

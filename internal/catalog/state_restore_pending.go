@@ -10,7 +10,7 @@ import (
 // forgetPendingWork drops from a restored catalog the deletions and overwrites that were planned or under way. The
 // backup may be old, so they may have been finished or cancelled since. The survivor of a forced quorum keeps them.
 func (s *State) forgetPendingWork() {
-	s.Deleted, s.Ancestors = nil, nil
+	s.Deleted, s.PendingPurges, s.Ancestors = nil, nil, nil
 
 	for id, v := range s.Volumes { // restoredState has made both maps
 		s.Volumes[id] = v.withoutOverwrite()

@@ -18,9 +18,11 @@ type View struct {
 	Leader  ids.Node // the node that took over with Epoch
 	Volumes []Volume
 	Nodes   []NodeView
-	// Deleted has the newest volumes that were deleted for good. The remains of their replicas may be removed. A
+	// Deleted has volumes that were deleted for good, as in State. The remains of their replicas may be removed. A
 	// replica whose volume is neither in Deleted nor in Volumes or Trash is reported and left alone.
 	Deleted []ids.Volume
+	// PendingPurges is that of State.
+	PendingPurges []PendingPurge
 	// Trash has the ids of the volumes in the trash. They are not served, and their replicas are left alone.
 	Trash []ids.Volume
 	// Trashed has the volumes in the trash, in the order of Trash.
@@ -77,17 +79,29 @@ type NodeView struct {
 
 // View returns the part of the state that package replication reads.
 func (s *State) View() *View {
+	v := s.NodesView()
+	v.Volumes, v.DelegationPaths = s.sortedVolumes(), s.delegationPaths()
+
+	v.Trash = slices.SortedFunc(maps.Keys(s.Trash), func(a, b ids.Volume) int { return slices.Compare(a[:], b[:]) })
+	for _, id := range v.Trash {
+		v.Trashed = append(v.Trashed, s.Trash[id].Volume)
+	}
+
+	return v
+}
+
+// NodesView is View without the volumes and the trash, so its cost does not grow with their number.
+func (s *State) NodesView() *View {
 	v := &View{
 		Index:            s.Index,
 		Epoch:            s.Epoch,
 		Base:             s.Base,
 		Leader:           s.Leader,
-		Volumes:          s.sortedVolumes(),
 		Nodes:            make([]NodeView, 0, len(s.Nodes)),
 		Deleted:          s.Deleted,
+		PendingPurges:    s.PendingPurges,
 		Lineage:          s.Lineage,
 		Snapshots:        s.Snapshots,
-		DelegationPaths:  s.delegationPaths(),
 		Ancestors:        s.Ancestors,
 		ReadSnapshots:    s.ReadSnapshots,
 		ReclaimTrash:     s.Space.ReclaimTrash,
@@ -99,10 +113,6 @@ func (s *State) View() *View {
 	}
 
 	v.HasVirtualAddress = s.Overrides.Virtual.IsSet()
-	v.Trash = slices.SortedFunc(maps.Keys(s.Trash), func(a, b ids.Volume) int { return slices.Compare(a[:], b[:]) })
-	for _, id := range v.Trash {
-		v.Trashed = append(v.Trashed, s.Trash[id].Volume)
-	}
 	for _, n := range s.Nodes {
 		w := NodeView{ID: n.ID, Name: n.Name, Witness: n.Witness, Leaves: n.Draining}
 		w.Maintenance, w.InMaintenanceWindow = s.InMaintenance(n.ID), s.InMaintenanceWindow(n.ID)

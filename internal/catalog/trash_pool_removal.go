@@ -61,6 +61,7 @@ func (b ForgetPool) apply(s *State, _ Command) (Result, error) {
 		s.setTrash(t)
 	}
 	s.clearPoolSnapshots(b.Pool)
+	s.forgetPurgesIn(b.Pool)
 	return Result{}, nil
 }
 

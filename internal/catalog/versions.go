@@ -354,6 +354,8 @@ const (
 	HostFenceSince = 27
 	// From mountGuardSince on, new volumes get Volume.GuardsMounts.
 	mountGuardSince = 27
+	// From PendingPurgesSince on, a purge is remembered until its pools confirm it (PendingPurges, ConfirmPurges).
+	PendingPurgesSince = 27
 	// From HeirsSince on, the catalog and site.json say where a restored volume has come from.
 	HeirsSince = 27
 	// From UncertainFilesSince on, ForceVolume marks the files of a share that its Proof lacks as uncertain.

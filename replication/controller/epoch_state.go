@@ -45,6 +45,8 @@ type epochState struct {
 	served retryTask
 	// The field readmission tracks the proposal of ReadmitReplicas in the same way.
 	readmission retryTask
+	// The field confirmation tracks the proposal of ConfirmPurges.
+	confirmation retryTask
 	// The map cleaning has a task for each place in Volume.Retired. The task deletes what is left of the former
 	// replica, and then removes the place from the catalog.
 	cleaning      map[replicaKey]*retryTask

@@ -35,6 +35,44 @@ func (c *Core) sweepDeleted() {
 			}
 		})
 	}
+	c.confirmPurges()
+}
+
+// A confirmation only lets the catalog forget a purge, so it can wait until many share one command.
+const (
+	minConfirmedPurges = 64
+	maxConfirmedPurges = 1024
+)
+
+// confirmPurges tells the catalog which pools have deleted the replicas of purged volumes. No other pool of the node
+// may have one either, because a move between pools leaves two. If the proposal fails, the next purge repeats it.
+func (c *Core) confirmPurges() {
+	cur := c.current
+	if cur.confirmation.busy || len(c.view.PendingPurges) < minConfirmedPurges {
+		return
+	}
+
+	fencedOn := map[ids.Pool]*node{}
+	for _, n := range cur.order {
+		for _, pool := range n.listed {
+			if c.isFenced(catalog.Place{Node: n.id, Pool: pool}) {
+				fencedOn[pool] = n
+			}
+		}
+	}
+
+	done := slices.DeleteFunc(slices.Clone(c.view.PendingPurges), func(p catalog.PendingPurge) bool {
+		n := fencedOn[p.Pool]
+
+		return n == nil || slices.ContainsFunc(n.listed, func(pool ids.Pool) bool {
+			_, isThere := n.pools[pool].replicas[p.Volume]
+			return isThere
+		})
+	})
+	if len(done) >= minConfirmedPurges {
+		command := catalog.ConfirmPurges{Purges: done[:min(len(done), maxConfirmedPurges)]}
+		c.proposeAttempt(&cur.confirmation, command, func(Decided) {})
+	}
 }
 
 // isDeleting tells whether a replica is being deleted.

@@ -134,7 +134,7 @@ const state = `
 		Exports Former Homes Hosts Index Keys LastGroup Leader Lineage Maintenance Maps Nodes Outcomes PoolMoves
 		Receivers Removals Removed Repositories Requests Reservations Resync Rules Schedules Shares Space JoinTokens
 		ReplicaTLS Trees DiskEncryption Listening Tunables Upgraded Users Volumes Votes Window
-	State: ReadSnapshots Overrides
+	State: ReadSnapshots Overrides PendingPurges
 	State: LineageKeys LUNHistory TargetHistory
 	State: SecondFactors
 	State: Pairing

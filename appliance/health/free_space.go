@@ -39,33 +39,21 @@ func (p Pool) space() capacity.Pool {
 func (p Pool) isFull() bool       { return p.State == PoolOK && p.space().IsFull() }
 func (p Pool) isAlmostFull() bool { return p.State == PoolOK && p.space().IsAlmostFull() }
 
-// FreeSpace returns the free space of the pools that answer and work, as package placement needs it.
-func (f Facts) FreeSpace() []placement.PoolSpace {
-	out := []placement.PoolSpace{}
-	for _, p := range f.Pools() {
-		if p.State == PoolOK {
-			out = append(out, placement.PoolSpace{Node: p.Node, Pool: p.ID, Free: p.Free, Discouraged: p.Warning != "",
-				Reserved: p.space().HostReserve(), Class: p.Class, Rotates: p.Detected == catalog.HDD})
-		}
-	}
-	return out
+// nextReplica returns the goal by which a volume gets its next replica. An admin may name a node in maintenance.
+func (f Facts) nextReplica(v *catalog.Volume) placement.NewReplicas {
+	return placement.NewReplicas{Volume: v, Size: f.Used.CopySize(f.State, *v), Instead: f.drainedFrom(*v),
+		AllowsMaintenance: true}
 }
 
-// PlacementCandidates tells which nodes might get another replica of a volume.
-func (f Facts) PlacementCandidates(v catalog.Volume) placement.Prediction {
-	nodes := f.Controller.PlacementNodes(f.State.NodesByName(), v, f.drainedFrom(v))
-	return placement.Predict(v, nodes, f.FreeSpace(), f.Used.CopySize(f.State, v))
-}
-
-// drainedFrom returns the pool from which a drain would move a replica of the volume. It returns zero if there is no
-// such pool. It also returns zero if the volume lacks a replica or has one in a broken pool, because its next new
+// drainedFrom returns the node from which a drain would move a replica of the volume. It returns zero if there is no
+// such node. It also returns zero if the volume lacks a replica or has one in a broken pool, because its next new
 // replica is then a rebuild and not a move.
-func (f Facts) drainedFrom(v catalog.Volume) (from ids.Pool) {
+func (f Facts) drainedFrom(v catalog.Volume) (from ids.Node) {
 	for _, r := range v.Replicas {
 		if p, _ := f.On(r); !p.Works() || v.MissingReplicas() > 0 {
-			return ids.Pool{}
+			return ids.Node{}
 		} else if p.Draining || f.State.Nodes[r.Node].Draining {
-			from = r.Pool
+			from = r.Node
 		}
 	}
 	return from
@@ -75,7 +63,7 @@ func (f Facts) drainedFrom(v catalog.Volume) (from ids.Pool) {
 // reported its free space yet, and is included.
 func (f Facts) NodesWithSpace(v Volume) (names []string) {
 	listed := f.State.Volumes[v.ID]
-	takers, blocked := f.PlacementCandidates(listed), f.nodesBlockedByKeptReplica(listed)
+	takers, blocked := f.Space().Placement().Predict(f.nextReplica(&listed)), f.nodesBlockedByKeptReplica(listed)
 	for _, n := range f.Nodes {
 		if slices.Contains(blocked, n.Name) {
 			continue
@@ -90,27 +78,20 @@ func (f Facts) NodesWithSpace(v Volume) (names []string) {
 	return names
 }
 
-// bestForRebuild returns the node that a warning and its button name for a missing replica, out of those with space.
-// The leader obeys a named node, so with rooms this must be the one that the leader would choose.
-func (f Facts) bestForRebuild(v catalog.Volume, names []string) string {
-	rooms := f.State.Rooms()
-	if rooms == nil {
-		return names[0]
+// planRebuilds returns the node that the leader would choose for the next replica of each volume that lacks one. The
+// leader obeys a named node, so a warning and its button must name that one.
+func (f Facts) planRebuilds() map[ids.Volume]string {
+	var goal placement.Copies
+	for _, v := range f.State.Volumes {
+		if v.MissingReplicas() > 0 {
+			goal = append(goal, f.nextReplica(&v))
+		}
 	}
 
-	nodes := f.Controller.PlacementNodes(f.State.NodesByName(), v, ids.Pool{})
-	for i := range nodes {
-		nodes[i].Rooms.Rooms = rooms
+	nodes := map[ids.Volume]string{}
+	for _, m := range f.Space().Placement().Plan(goal).Moves {
+		nodes[m.Volume] = f.State.NodeName(m.To.Node)
 	}
 
-	options := slices.DeleteFunc(placement.Options(&v, nodes, f.FreeSpace()), func(o placement.Option) bool {
-		return !slices.Contains(names, f.State.NodeName(o.Node))
-	})
-
-	places, _ := placement.ChooseForCopy(options, f.Used.CopySize(f.State, v))
-	if len(places) == 0 { // These nodes have not reported their free space yet.
-		return names[0]
-	}
-
-	return f.State.NodeName(places[0].Node)
+	return nodes
 }

@@ -178,7 +178,7 @@ func (f Facts) hasKeptReplica(volume string) bool {
 
 // nodesBlockedByKeptReplica returns the nodes that get no new replica of a volume until an admin decides, because they
 // keep a replaced one for its blocks, which cannot become the new one. A replica that is out of reach is no obstacle
-// (placement.Node.HasRemains).
+// (placement.NodeReport.IsToBeDeleted).
 func (f Facts) nodesBlockedByKeptReplica(v catalog.Volume) (names []string) {
 	isKept := func(c lastcopy.Copy) bool { return c.IsRetired && !c.IsAway && c.Kind == lastcopy.Blocks }
 

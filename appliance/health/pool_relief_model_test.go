@@ -180,7 +180,6 @@ func (s *modelSite) facts() Facts {
 		usage = append(usage, v.addTo(base)...)
 	}
 	base.Used = capacity.UsedFrom(map[ids.Node][]replica.SpaceUsage{{}: usage})
-	base.Controller.Classes = base.State.Classes
 
 	return base.facts()
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/poolspace"
+	"github.com/pmsapp/pmsapp/replication/placement"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
@@ -181,14 +182,12 @@ func (s *modelSite) follow(p *warning.Problem) (command string, err error) {
 // rebalance runs the command. The model checks each move by itself, too, and frees no space before all copies fit.
 func (s *modelSite) rebalance() error {
 	space := s.facts().Space()
-	moves, check := space.PlanMoves(), space.Project()
-	incoming := map[ids.Pool]int64{}
+	moves, incoming := space.PlanMoves(), map[ids.Pool]int64{}
+	if refused := space.Placement().Plan(placement.Moves(moves)).Refused; len(refused) > 0 {
+		return fmt.Errorf("the command refuses its own plan: %+v", refused)
+	}
 
 	for _, m := range moves {
-		if _, err := check.Add(m); err != nil {
-			return err
-		}
-
 		v, to := s.volume(m.Volume), s.disk(m.To.Pool)
 		incoming[to.Pool] += v.data + v.kept
 		if incoming[to.Pool] > s.free(to)-poolspace.HostReserve(to.usable()) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/placement"
 )
 
@@ -15,6 +16,7 @@ func classesLacking(f Facts) (out []warning.Warning) {
 	if !f.Leading { // only the leader knows the free space
 		return nil
 	}
+	pools := f.Space().Placement()
 	for _, v := range f.State.VolumesByName() {
 		if v.Class == "" || slices.ContainsFunc(f.State.PoolMoves, func(m catalog.PoolMove) bool {
 			return m.Volume == v.ID && m.IsWanted()
@@ -22,8 +24,8 @@ func classesLacking(f Facts) (out []warning.Warning) {
 			continue
 		}
 		lack := warning.ClassLack{Class: v.Class, Wanted: cmp.Or(v.Wanted, v.StayingReplicas()),
-			Nodes: f.nodesWithClassFor(v)}
-		if lack.Nodes = min(lack.Nodes, lack.Wanted-f.misclassedReplicas(v)); lack.Nodes >= lack.Wanted {
+			Nodes: f.nodesWithClassFor(pools, v)}
+		if lack.Nodes = min(lack.Nodes, lack.Wanted-f.misclassedReplicas(pools, v)); lack.Nodes >= lack.Wanted {
 			continue
 		}
 		anywhere := v
@@ -32,7 +34,8 @@ func classesLacking(f Facts) (out []warning.Warning) {
 			p, _ := f.On(r)
 			return !p.Works()
 		})
-		lack.Short = len(working) < lack.Wanted && f.nodesWithClassFor(anywhere) > max(lack.Nodes, len(working))
+		lack.Short = len(working) < lack.Wanted && f.nodesWithClassFor(pools, anywhere) >
+			max(lack.Nodes, len(working))
 		if lack.Short || len(f.State.ReplicasOutsideClass(v)) > 0 {
 			out = append(out, warning.VolumeClass.About(warning.Volume(v.Name), lack))
 		}
@@ -42,9 +45,9 @@ func classesLacking(f Facts) (out []warning.Warning) {
 
 // nodesWithClassFor counts the nodes with a pool of the volume's class that either stores a replica of the volume or
 // has space for one.
-func (f Facts) nodesWithClassFor(v catalog.Volume) (count int) {
+func (f Facts) nodesWithClassFor(pools placement.Cluster, v catalog.Volume) (count int) {
 	for _, n := range f.Nodes {
-		if f.hasClassFor(n, v) {
+		if f.hasClassFor(pools, n, v) {
 			count++
 		}
 	}
@@ -53,11 +56,11 @@ func (f Facts) nodesWithClassFor(v catalog.Volume) (count int) {
 
 // misclassedReplicas counts the replicas of v that are stuck in a pool of the wrong class: their node has a pool of the
 // right class, but no space in it. Such replicas do not move to another node automatically.
-func (f Facts) misclassedReplicas(v catalog.Volume) (count int) {
+func (f Facts) misclassedReplicas(pools placement.Cluster, v catalog.Volume) (count int) {
 	for _, r := range f.State.ReplicasOutsideClass(v) {
 		_, leaves := v.LeaveOf(r.Node)
 		n, _ := f.Node(r.Node)
-		if !leaves && !f.hasClassFor(n, v) && slices.ContainsFunc(n.Pools, func(p Pool) bool {
+		if !leaves && !f.hasClassFor(pools, n, v) && slices.ContainsFunc(n.Pools, func(p Pool) bool {
 			return p.Class == v.Class
 		}) {
 			count++
@@ -69,20 +72,20 @@ func (f Facts) misclassedReplicas(v catalog.Volume) (count int) {
 // hasClassFor tells whether node n has a working pool of the volume's class that either stores a replica of the volume
 // or has space for one. A pool whose node does not answer counts as having space. A replica that moves within its node
 // takes all its snapshots along.
-func (f Facts) hasClassFor(n Node, v catalog.Volume) bool {
-	size := f.Used.CopySize(f.State, v)
+func (f Facts) hasClassFor(pools placement.Cluster, n Node, v catalog.Volume) bool {
+	if slices.ContainsFunc(n.Pools, func(p Pool) bool {
+		mayTake := p.State == PoolUnknown && !p.Draining && !n.Draining
+		return p.Works() && v.AllowsClass(p.Class) && (mayTake || v.HasReplicaIn(p.ID))
+	}) {
+		return true
+	}
+
+	goal := placement.NewReplicas{Volume: &v, Size: f.Used.CopySize(f.State, v), Nodes: []ids.Node{n.ID},
+		AllowsMaintenance: true, Instead: n.ID, MayStay: true}
 	if catalog.HasNode(v.Replicas, n.ID) {
 		allocated, _ := f.Used.Allocated(v)
-		size = placement.CopySize{Full: allocated}
+		goal.Size = placement.CopySize{Full: allocated}
 	}
-	rule := placement.EncryptionRule{Unencrypted: f.State.UnencryptedPools(), From: placement.MovingFrom(&v, n.ID,
-		func(at catalog.Place) bool {
-			p, _ := f.On(at)
-			return p.Works()
-		})}
-	return slices.ContainsFunc(n.Pools, func(p Pool) bool {
-		hasSpace := p.State == PoolUnknown || p.Free-p.space().HostReserve() >= size.In(p.ID)
-		takes := hasSpace && !p.Draining && !n.Draining && !rule.Forbids(p.ID)
-		return p.Works() && v.AllowsClass(p.Class) && (takes || v.HasReplicaIn(p.ID))
-	})
+
+	return len(pools.Predict(goal).Eligible) > 0
 }

@@ -2,6 +2,7 @@ package health
 
 import (
 	"slices"
+	"sync"
 
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -18,6 +19,8 @@ func replicaWarnings(f Facts) []warning.Warning {
 
 // replicasMissing finds degraded volumes, which have fewer good replicas than they should have.
 func replicasMissing(f Facts) (out []warning.Warning) {
+	rebuilds := sync.OnceValue(f.planRebuilds)
+
 	for _, v := range f.Volumes {
 		c := warning.Copies{Of: len(v.Replicas) + v.Missing()}
 		isFailing := false
@@ -42,7 +45,7 @@ func replicasMissing(f Facts) (out []warning.Warning) {
 		case v.Missing() > 0:
 			c.Cause = warning.CopyMissing
 			if nodes := f.NodesWithSpace(v); len(nodes) > 0 {
-				c.SpaceOn = f.bestForRebuild(f.State.Volumes[v.ID], nodes)
+				c.SpaceOn = nodes[max(slices.Index(nodes, rebuilds()[v.ID]), 0)]
 			}
 		case c.InSync < c.Of || isFailing: // a move that goes well does not degrade a volume
 			c.Cause = warning.CopyBehind

@@ -158,7 +158,7 @@ func (r *round) create(ctx context.Context, st *catalog.State, w catalog.CutVolu
 	}
 
 	v.Source = nil // A full copy is better than none.
-	on := nodesFor(pools, r.m.state().Rooms(), reserve, boundedBytes(w.Used))
+	on := nodesFor(pools, r.m.state().NodesView(), reserve, boundedBytes(w.Used))
 
 	return r.m.cfg.Node.CreateVolume(ctx, v, w.Snapshot.Size, on)
 }

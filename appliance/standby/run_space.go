@@ -88,21 +88,26 @@ func spareSpace(pools []Pool, reserve int) int64 {
 
 // nodesFor returns the nodes for the replicas of a new volume with so many bytes, or nil if any will do. The leader's
 // placement does not know the reserve, and may prefer a large pool that is down to it.
-func nodesFor(pools []Pool, rooms catalog.Rooms, reserve int, bytes int64) (chosen []ids.Node) {
+func nodesFor(pools []Pool, view *catalog.View, reserve int, bytes int64) (chosen []ids.Node) {
 	nodes := nodesBySpace(pools, reserve)
 	if len(nodes) <= Replicas || nodes[len(nodes)-1].spare > newVolumeCost+bytes {
 		return nil
 	}
 
-	var options []placement.Option
-	for _, n := range nodes {
-		options = append(options, placement.Option{PoolSpace: placement.PoolSpace{Node: n.node, Free: n.spare},
-			Room: rooms[n.node], Takes: newVolumeCost + bytes})
+	spare := placement.Cluster{View: view}
+	for _, p := range pools {
+		spare.Pools = append(spare.Pools, placement.PoolSpace{Node: p.Node, Pool: p.Pool, Free: p.spare(reserve)})
 	}
 
-	places, _ := placement.Choose(options, Replicas, 0)
-	for _, p := range places {
-		chosen = append(chosen, p.Node)
+	needs := newVolumeCost + bytes
+	plan := spare.Plan(placement.NewReplicas{Volume: &catalog.Volume{Size: needs}, Count: Replicas,
+		Size: placement.CopySize{Full: needs}, Fit: placement.NotFull})
+	if len(plan.Moves) < Replicas {
+		return nil
+	}
+
+	for _, m := range plan.Moves {
+		chosen = append(chosen, m.To.Node)
 	}
 
 	return chosen

@@ -11,7 +11,7 @@ import (
 func TestStandbyVolumesGoToDifferentRoomsIfTheyFit(t *testing.T) {
 	var pools []Pool
 	for i, free := range []int64{90, 80, 40, 5} { // The last one is down to its reserve.
-		place := catalog.Place{Node: ids.Node{byte(i + 1)}}
+		place := catalog.Place{Node: ids.Node{byte(i + 1)}, Pool: ids.Pool{byte(i + 1)}}
 		pools = append(pools, Pool{Place: place, Size: 100 << 30, Free: free << 30})
 	}
 
@@ -26,7 +26,12 @@ func TestStandbyVolumesGoToDifferentRoomsIfTheyFit(t *testing.T) {
 		"two rooms":                    {rooms, 1 << 30, []ids.Node{{1}, {3}}},
 		"too large for the other room": {rooms, 30 << 30, []ids.Node{{1}, {2}}},
 	} {
-		if got := nodesFor(pools, test.rooms, reservePercent, test.bytes); !slices.Equal(got, test.want) {
+		view := &catalog.View{Rooms: test.rooms}
+		for _, p := range pools {
+			view.Nodes = append(view.Nodes, catalog.NodeView{ID: p.Node, Pools: []ids.Pool{p.Pool}})
+		}
+
+		if got := nodesFor(pools, view, reservePercent, test.bytes); !slices.Equal(got, test.want) {
 			t.Errorf("%s: expected the nodes %v, got %v", name, test.want, got)
 		}
 	}

@@ -8,11 +8,9 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/subject"
-	"github.com/pmsapp/pmsapp/appliance/health/capacity"
 	"github.com/pmsapp/pmsapp/appliance/storage/rebalance"
 	"github.com/pmsapp/pmsapp/appliance/storage/replace"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/placement"
@@ -41,60 +39,47 @@ func (m *Manager) MoveToPool(ctx context.Context, request string, v catalog.Volu
 		return api.Errorf(api.ErrNotFound.In("instead"), "pmsapp volume show "+v.Name+" lists its replicas",
 			"%s has no replica of %s", n.Name, v.Name)
 	}
-	move := catalog.PoolMove{Volume: v.ID, From: v.Replicas[i].Pool, To: to, Why: catalog.WhyAsked}
-	if move.From == to {
+	move := placement.Move{Volume: v.ID, From: v.Replicas[i], To: catalog.Place{Node: n.ID, Pool: to}}
+	if move.From == move.To {
 		return m.cfg.Requests.Propose(ctx, catalog.Command{Request: request,
 			Body: catalog.CancelPoolMove{Volume: v.ID, From: to}})
 	}
-	if err := m.mayMove(ctx, v, n, move); err != nil {
+	if err := m.mayMove(ctx, v, move); err != nil {
 		return err
 	}
 	return m.cfg.Requests.Propose(ctx, catalog.Command{Request: request, Body: catalog.MoveToPool{Volume: v.ID,
-		From: move.From, To: to, Why: move.Why, Limits: m.LimitsNow(ctx, w.OverSubscribe)}})
+		From: move.From.Pool, To: to, Why: catalog.WhyAsked, Limits: m.LimitsNow(ctx, w.OverSubscribe)}})
 }
 
-// mayMove returns an error if a move of a replica between two pools of the node n could not complete, for example for
-// lack of space. It also refuses a target pool outside the volume's class, because the leader would move the replica
-// back.
-func (m *Manager) mayMove(ctx context.Context, v catalog.Volume, n catalog.Node, move catalog.PoolMove) error {
+// mayMove returns an error if the planner refuses a move of a replica between two pools of a node.
+func (m *Manager) mayMove(ctx context.Context, v catalog.Volume, move placement.Move) error {
 	c := m.SpaceNow(ctx)
 	view := c.State.View()
-	if !v.AllowsClass(view.ClassOf(move.To)) {
-		return api.Errorf(api.ErrConflict.In("pool"), "name another class, and the volume moves by itself: pmsapp "+
-			"volume set "+v.Name+" --class CLASS", "%s is to lie in pools of class %s, and %s of %s is none", v.Name,
-			v.Class, view.PoolPath(move.To), n.Name)
-	}
-	if (placement.EncryptionRule{Unencrypted: view.UnencryptedPools, From: move.From}).Forbids(move.To) {
-		return replace.UnencryptedTargetError(v)
-	}
-	var to capacity.Pool
-	for _, id := range []ids.Pool{move.From, move.To} {
-		i := slices.IndexFunc(c.Pools, func(p capacity.Pool) bool { return p.ID == id })
-		if i < 0 {
-			return api.Errorf(api.ErrConflict, "pmsapp pool list shows why; for a dead disk: pmsapp pool replace",
-				"pool %s of %s does not work, or does not answer", view.PoolPath(id), n.Name)
-		}
-		to = c.Pools[i]
-	}
+
 	var moving []catalog.Volume
-	for _, x := range view.MovingWith(move) {
+	for _, x := range view.MovingWith(catalog.PoolMove{Volume: v.ID, From: move.From.Pool, To: move.To.Pool}) {
 		moving = append(moving, *x)
 	}
-	used, needs := m.Measure(ctx, moving), int64(0)
-	for _, x := range moving {
-		t, _ := used.At(x.ID, move.From)
-		needs += t.Data + t.Undo
+
+	// The catalog enforces the provisioning limit, unless the admin accepts exceeding it.
+	c.Used, c.OverSubscription = m.Measure(ctx, moving), 0
+
+	plan := c.Placement().Plan(placement.PoolMove(move))
+	if len(plan.Refused) == 0 || hasBegun(c.State, v, move) {
+		return nil
 	}
-	isBegun := slices.ContainsFunc(view.PoolMoves, func(o catalog.PoolMove) bool {
-		return o.IsWanted() && o.Volume == move.Volume && o.To == move.To
-	})
-	if available := max(to.Free-to.HostReserve(), 0); needs > available && !isBegun {
-		return api.Errorf(api.ErrConflict.In("pool"), "name another pool; pmsapp pool list shows the free space",
-			"%s takes %s with its snapshots and the volumes that share data with it, and pool %s of %s has space "+
-				"for %s",
-			v.Name, humanize.Bytes(needs), to.Path, n.Name, humanize.Bytes(available))
+
+	kind, hint := api.ErrConflict.In("pool"), "name another pool; pmsapp pool list shows the free space"
+	switch plan.Refused[0].Why {
+	case placement.PoolUnencrypted:
+		return replace.UnencryptedTargetError(v)
+	case placement.PoolOtherClass:
+		hint = "name another class, and the volume moves by itself: pmsapp volume set " + v.Name + " --class CLASS"
+	case placement.PoolOffline, placement.ReplicaOffline:
+		kind, hint = api.ErrConflict, "pmsapp pool list shows why; for a dead disk: pmsapp pool replace"
 	}
-	return nil
+
+	return api.Errorf(kind, hint, "%s", describeRefusal(c.State, plan.Refused[0]))
 }
 
 // rebalanceInterval is how often the leader checks whether it should rebalance replicas between pools.
@@ -109,7 +94,7 @@ func (m *Manager) rebalanceLoop() base.Loop {
 		}
 		c := m.SpaceNow(ctx)
 		if concerned := rebalance.VolumesToMeasure(c); len(concerned) > 0 {
-			c.Used = m.Measure(ctx, concerned)
+			c.Used, c.Controller = m.Measure(ctx, concerned), m.cfg.Controller.Status()
 		}
 		plan := planner.Decide(c)
 		for _, body := range plan.Commands {
@@ -117,9 +102,8 @@ func (m *Manager) rebalanceLoop() base.Loop {
 				m.cfg.Log.Info("a move between two pools was not recorded; it is decided again", "err", err)
 			}
 		}
-		if l := plan.CrossNode; l != nil { // it moves to a node with a pool of its class
-			req := controller.AddReplica{Volume: l.Volume, Instead: l.Node, Why: catalog.WhyAsked}
-			return m.cfg.Admin.AddReplica(ctx, req)
+		if plan.CrossNode != nil {
+			return m.moveToOtherNode(ctx, *plan.CrossNode)
 		}
 		return nil
 	}

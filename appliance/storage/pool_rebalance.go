@@ -9,14 +9,15 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/subject"
-	"github.com/pmsapp/pmsapp/appliance/health/capacity"
 	"github.com/pmsapp/pmsapp/appliance/storage/replace"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/replication/controller"
+	"github.com/pmsapp/pmsapp/replication/placement"
 )
 
-// This file has the calls of `pool rebalance`. Package capacity plans and checks the moves.
+// This file has the calls of `pool rebalance`. Package placement plans and checks the moves.
 
 // busyWait is how long a move waits for another change of its volume, such as the move before it.
 const busyWait = 10 * time.Second
@@ -43,9 +44,9 @@ func (m *Manager) PlanRebalance(ctx context.Context) (api.Rebalance, error) {
 
 // Rebalance checks moves together, and begins them. It skips those that have begun, so it can be repeated.
 func (m *Manager) Rebalance(ctx context.Context, _ string, plan api.Rebalance) (api.Rebalance, error) {
-	if len(plan.Moves) == 0 || len(plan.Moves) > capacity.MaxMoves {
+	if len(plan.Moves) == 0 || len(plan.Moves) > placement.MaxMoves {
 		return api.Rebalance{}, api.Errorf(api.ErrInvalid.In("moves"), "send the answer of GET /v1/rebalance",
-			"moves: %d is not 1 to %d", len(plan.Moves), capacity.MaxMoves)
+			"moves: %d is not 1 to %d", len(plan.Moves), placement.MaxMoves)
 	}
 
 	m.rebalanceMu.Lock()
@@ -67,7 +68,7 @@ func (m *Manager) Rebalance(ctx context.Context, _ string, plan api.Rebalance) (
 }
 
 // checkMoves returns the moves that have not begun yet, or an error if one of them could not finish.
-func (m *Manager) checkMoves(ctx context.Context, wanted []api.ReplicaMove) (moves []capacity.Move, _ error) {
+func (m *Manager) checkMoves(ctx context.Context, wanted []api.ReplicaMove) (moves []placement.Move, _ error) {
 	var volumes []catalog.Volume
 	for _, w := range wanted {
 		v, move, err := m.resolveMove(w)
@@ -83,24 +84,36 @@ func (m *Manager) checkMoves(ctx context.Context, wanted []api.ReplicaMove) (mov
 	c := m.SpaceNow(ctx)
 	c.Used, c.Controller = m.Measure(ctx, volumes), m.cfg.Controller.Status()
 
-	projection := c.Project()
-	for i := range moves {
-		var err error
-		if moves[i], err = projection.Add(moves[i]); err != nil {
-			return nil, err
-		}
+	plan := c.Placement().Plan(placement.Moves(moves))
+	if len(plan.Refused) > 0 {
+		r := plan.Refused[0]
+
+		return nil, api.Errorf(api.ErrConflict, "pmsapp pool rebalance --dry-run shows the moves that are possible now",
+			"%s", describeRefusal(c.State, r))
 	}
 
-	return moves, nil
+	return plan.Moves, nil
+}
+
+// describeRefusal says why a replica cannot move to a pool.
+func describeRefusal(st *catalog.State, r placement.Refusal) string {
+	why := string(r.Why)
+	if r.Why == placement.PoolTooFull {
+		why = "it takes " + humanize.Bytes(r.Need) + " with its snapshots and the volumes that move with it, and " +
+			"that pool has space for " + humanize.Bytes(r.Free)
+	}
+
+	return fmt.Sprintf("%s cannot move to pool %s of %s: %s", st.Volumes[r.Volume].Name,
+		poolPath(st, r.Place.Node, r.Place.Pool), st.NodeName(r.Place.Node), why)
 }
 
 // resolveMove looks up the names in a move.
-func (m *Manager) resolveMove(w api.ReplicaMove) (v catalog.Volume, move capacity.Move, err error) {
+func (m *Manager) resolveMove(w api.ReplicaMove) (v catalog.Volume, move placement.Move, err error) {
 	if v, err = m.cfg.Admin.VolumeNamed(w.Volume); err != nil {
 		return v, move, err
 	}
 
-	move = capacity.Move{Volume: v.ID, Reason: w.Reason}
+	move = placement.Move{Volume: v.ID, Reason: w.Reason}
 	if move.From, err = m.placeNamed(w.From, w.FromPool); err != nil {
 		return v, move, err
 	}
@@ -127,7 +140,7 @@ func (m *Manager) placeNamed(node, pool string) (catalog.Place, error) {
 }
 
 // hasBegun tells whether a move is under way, or has ended.
-func hasBegun(st *catalog.State, v catalog.Volume, move capacity.Move) bool {
+func hasBegun(st *catalog.State, v catalog.Volume, move placement.Move) bool {
 	if slices.Contains(v.Replicas, move.To) {
 		_, isLeaving := v.LeaveOf(move.From.Node)
 		return isLeaving || !slices.Contains(v.Replicas, move.From)
@@ -139,23 +152,26 @@ func hasBegun(st *catalog.State, v catalog.Volume, move capacity.Move) bool {
 }
 
 // beginMove does what `volume replica move` does.
-func (m *Manager) beginMove(ctx context.Context, move capacity.Move) (err error) {
+func (m *Manager) beginMove(ctx context.Context, move placement.Move) (err error) {
 	if move.IsWithinNode() {
 		return m.cfg.Requests.Propose(ctx, catalog.Command{Body: catalog.MoveToPool{Volume: move.Volume,
 			From: move.From.Pool, To: move.To.Pool, Why: catalog.WhyAsked, Limits: m.LimitsNow(ctx, false)}})
 	}
 
 	await.Within(ctx, busyWait, func() bool {
-		err = m.cfg.Admin.AddReplica(ctx, controller.AddReplica{Volume: move.Volume, Node: move.To.Node,
-			Pool: move.To.Pool, Instead: move.From.Node, Why: catalog.WhyAsked})
-
+		err = m.moveToOtherNode(ctx, move)
 		return !errors.Is(err, controller.ErrBusy)
 	})
 
 	return err
 }
 
-func showMoves(st *catalog.State, moves []capacity.Move) api.Rebalance {
+func (m *Manager) moveToOtherNode(ctx context.Context, move placement.Move) error {
+	return m.cfg.Admin.AddReplica(ctx, controller.AddReplica{Volume: move.Volume, Node: move.To.Node,
+		Pool: move.To.Pool, Instead: move.From.Node, Why: catalog.WhyAsked})
+}
+
+func showMoves(st *catalog.State, moves []placement.Move) api.Rebalance {
 	out := api.Rebalance{Moves: []api.ReplicaMove{}}
 	for _, m := range moves {
 		out.Moves = append(out.Moves, api.ReplicaMove{Volume: st.Volumes[m.Volume].Name, Bytes: m.Takes,

@@ -168,7 +168,7 @@ func allNodesHaveReplica(refused []placement.Refusal) bool {
 // which CLI commands cancel the drain or end the maintenance.
 func describeDrains(st *catalog.State, refused []placement.Refusal) (what, end []string) {
 	for _, r := range refused {
-		if r.Why != placement.PoolDraining {
+		if r.Why != placement.PoolDraining && r.Why != placement.NodeInMaintenance {
 			continue
 		}
 		n := st.Nodes[r.Place.Node]

@@ -19,25 +19,27 @@ func purgeOthers(s *State) *State {
 }
 
 func TestPurgeIsRememberedUntilEachPoolConfirmsOrIsRemoved(t *testing.T) {
-	m := newMachine(t)
-	n, v := m.three()
-	m.do(FinishUpgrade{To: PendingPurgesSince})
-	m.do(DeleteVolume{1, v.ID, 1, 0})
-
-	for _, end := range []Body{
-		ConfirmPurges{[]PendingPurge{{v.ID, n[0].Pools[0].ID}}},
-		ForgetPool{n[1].Pools[0].ID},
-		RemoveNode{Node: n[2].ID},
+	for name, end := range map[string]func(ids.Volume, Place) Body{
+		"confirmed":    func(v ids.Volume, p Place) Body { return ConfirmPurges{[]PendingPurge{{v, p.Pool}}} },
+		"pool removed": func(_ ids.Volume, p Place) Body { return ForgetPool{p.Pool} },
+		"node removed": func(_ ids.Volume, p Place) Body { return RemoveNode{Node: p.Node} },
 	} {
-		if s := purgeOthers(m.s); !slices.Contains(s.Deleted, v.ID) || len(s.Deleted) != MaxDeleted+1 {
-			t.Fatalf("before %T: expected the volume beside the newest ones, got %d entries", end, len(s.Deleted))
+		m := newMachine(t)
+		_, v := m.three()
+		m.do(FinishUpgrade{To: PendingPurgesSince})
+		m.do(DeleteVolume{1, v.ID, 1, 0})
+
+		for _, p := range v.Replicas {
+			if s := purgeOthers(m.s); !slices.Contains(s.Deleted, v.ID) || len(s.Deleted) != MaxDeleted+1 {
+				t.Fatalf("%s: expected the volume beside the newest ones, got %d entries", name, len(s.Deleted))
+			}
+
+			m.do(end(v.ID, p))
 		}
 
-		m.do(end)
-	}
-
-	if s := purgeOthers(m.s); slices.Contains(s.Deleted, v.ID) || len(s.PendingPurges) > 0 {
-		t.Errorf("expected that the purge is forgotten, got the pending ones %v", s.PendingPurges)
+		if s := purgeOthers(m.s); slices.Contains(s.Deleted, v.ID) || len(s.PendingPurges) > 0 {
+			t.Errorf("%s: expected that the purge is forgotten, got the pending ones %v", name, s.PendingPurges)
+		}
 	}
 }
 

@@ -9,35 +9,26 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestNodesAreChosenWithRegardToRooms lists all code that chooses or names the node of a new replica, or that drops a
-// replica. Each has the test that shows it to follow placement.RoomRule, or the reason why it need not. Code that
+// TestNodesAreChosenWithRegardToRooms lists all code that names the node of a new replica, or that drops a
+// replica. Each has the test that shows it to follow the planner, or the reason why it need not. Code that
 // leaves the nodes to the controller, as restores, imports and the plugins do, is not listed.
 func TestNodesAreChosenWithRegardToRooms(t *testing.T) {
 	const (
-		controller = "controller: TestEachChoiceOfAPlacePrefersAnotherRoom"
-		capacity   = "capacity: TestRepeatedPlansEndAndUndoNothing"
-		standby    = "standby: TestStandbyVolumesGoToDifferentRoomsIfTheyFit"
-		button     = "health: TestButtonAddsAMissingReplicaInAnotherRoom"
-		named      = "an admin has named the node"
-		demo       = "the demo has two storage nodes"
+		capacity = "capacity: TestRepeatedPlansEndAndUndoNothing"
+		standby  = "standby: TestStandbyVolumesGoToDifferentRoomsIfTheyFit"
+		named    = "an admin has named the node"
+		demo     = "the demo has two storage nodes"
 	)
 
 	want := map[string]string{
-		"replication/controller/replica_placement.go: Choose":        controller,
-		"replication/controller/replica_placement.go: ChooseForCopy": controller,
-		"replication/controller/clone_create.go: Choose":             controller,
-		"appliance/health/capacity/moves_plan.go: ChooseForCopy":     capacity,
-		"appliance/health/free_space.go: ChooseForCopy":              button,
-		"appliance/storage/pool_rebalance.go: AddReplica.Node":       capacity,
-		"appliance/standby/run_space.go: Choose":                     standby,
-		"appliance/extensions/standby_volumes.go: NewVolume.Nodes":   standby,
-		"appliance/storage/replace/plan_new_replicas.go: Choose":     named,
-		"appliance/storage/replace/manager.go: AddReplica.Node":      named,
-		"appliance/volumes/volume_replicas.go: RemoveReplica.Node":   named,
-		"appliance/cli/volume_create.go: NewVolume.Nodes":            named,
-		"appliance/cli/share.go: NewVolume.Nodes":                    named,
-		"appliance/cli/volume_replica.go: NewReplica.Node":           named,
-		"appliance/cli/demo/cluster_setup.go: NewVolume.Nodes":       demo,
+		"appliance/storage/pool_rebalance.go: AddReplica.Node":     capacity,
+		"appliance/extensions/standby_volumes.go: NewVolume.Nodes": standby,
+		"appliance/storage/replace/manager.go: AddReplica.Node":    named,
+		"appliance/volumes/volume_replicas.go: RemoveReplica.Node": named,
+		"appliance/cli/volume_create.go: NewVolume.Nodes":          named,
+		"appliance/cli/share.go: NewVolume.Nodes":                  named,
+		"appliance/cli/volume_replica.go: NewReplica.Node":         named,
+		"appliance/cli/demo/cluster_setup.go: NewVolume.Nodes":     demo,
 	}
 
 	found := map[string]string{}
@@ -54,16 +45,12 @@ func TestNodesAreChosenWithRegardToRooms(t *testing.T) {
 	})
 
 	if diff := cmp.Diff(want, found); diff != "" {
-		t.Errorf("expected new code to follow placement.RoomRule, with its test named here:\n%s", diff)
+		t.Errorf("expected new code to take its nodes from package placement, with its test named here:\n%s", diff)
 	}
 }
 
-// nodeChoice returns the function or the field with which a node of the syntax tree decides on the node of a replica.
+// nodeChoice returns the field with which a node of the syntax tree decides on the node of a replica.
 func nodeChoice(n ast.Node) string {
-	if what := poolChoice(n); what == "Choose" || what == "ChooseForCopy" {
-		return what
-	}
-
 	literal, isLiteral := n.(*ast.CompositeLit)
 	if !isLiteral {
 		return ""

@@ -92,10 +92,9 @@ func (c *Core) placesForClone(ev *CloneVolume) ([]catalog.Place, error) {
 	}
 	anywhere := ev.Volume // the clone begins in the source's pools, and moves to its own class later
 	anywhere.Class = ""
-	options := slices.DeleteFunc(c.placementOptions(&anywhere, ids.Node{}, ev.Space), func(s placing.Option) bool {
-		return !s.IsSource
-	})
-	places, refused := placing.Choose(options, ev.Replicas, 0)
+	plan := c.plan(placing.NewReplicas{Volume: &anywhere, Count: ev.Replicas, Size: c.sourcesOf(&anywhere),
+		Fit: placing.AtSource}, ev.Space)
+	places, refused := plan.Places(), plan.Refused
 	e := &PlaceError{Needed: ev.Replicas, Found: len(places), Refused: refused}
 	switch {
 	case len(places) < ev.Replicas && e.countOverProvisioned() > 0:

@@ -63,10 +63,9 @@ func (c *Core) addMissing(v *vol, tv *catalog.Volume) bool {
 // hasPlaceAtSource tells whether a clone can get a replica in a pool that has its source. No other place is as good, so
 // the leader need not wait for an admin to choose one.
 func (c *Core) hasPlaceAtSource(tv *catalog.Volume) bool {
-	return tv.Source != nil && slices.ContainsFunc(c.placementOptions(tv, ids.Node{}, nil),
-		func(s placing.Option) bool {
-			return s.IsSource && s.Obstacle == ""
-		})
+	goal := placing.NewReplicas{Volume: tv, Size: c.sourcesOf(tv), Fit: placing.AtSource}
+
+	return tv.Source != nil && len(c.plan(goal, nil).Moves) > 0
 }
 
 // beginAutoAdd begins to make a replica that the leader itself has decided on.

@@ -10,8 +10,8 @@ import (
 )
 
 // This file finds the place for a new replica. The replica may be one of a new volume, one that an admin asks for, or
-// one that moves or is missing. In each case the controller tells package placement what it knows of the nodes
-// (placementNode), and that package has the rules.
+// one that moves or is missing. In each case the controller tells the planner what it knows of the nodes
+// (nodeReport), and package placement has the rules.
 
 // Space is the free space of a pool.
 type Space = placing.PoolSpace
@@ -46,65 +46,44 @@ func (e *PlaceError) countOverProvisioned() int {
 	return len(nodes)
 }
 
-// placementOptions lists the pools of all storage nodes, each with the reason, if any, why it cannot take a new replica
-// of the volume. The parameter space has the free space of the pools. If it is nil, free space is ignored. The
-// parameter instead names the node whose replica is to be replaced by the new one, or is zero.
-func (c *Core) placementOptions(tv *catalog.Volume, instead ids.Node, space []Space) []placing.Option {
-	nodes := make([]placing.Node, len(c.current.order))
-	for i, n := range c.current.order {
-		nodes[i] = c.placementNode(tv, n, instead)
-	}
-	return placing.Options(tv, nodes, c.withPromises(space))
+// plan asks the planner. The parameter space has the free space of the pools. If it is nil, only the other obstacles
+// count.
+func (c *Core) plan(goal placing.NewReplicas, space []Space) placing.Plan {
+	facts := placing.Cluster{View: c.view, Pools: c.withPromises(space), Report: c.nodeReport, Works: c.isFenced}
+
+	return facts.Plan(goal)
 }
 
-// placementNode returns what this leader knows of a node as a place for a replica of the volume. The parameter instead
-// names the node whose replica the new one replaces, or is zero.
-func (c *Core) placementNode(tv *catalog.Volume, n *node, instead ids.Node) placing.Node {
-	out := placing.Node{ID: n.id, Up: n.up, Reported: n.listed, HasForeign: c.hasForeign(tv, n),
-		Encryption: placing.EncryptionRule{Unencrypted: c.view.UnencryptedPools, From: placing.MovingFrom(tv, instead,
-			c.isFenced)}, Rooms: placing.RoomRule{Rooms: c.view.Rooms, Instead: instead}}
-	out.Reusable = poolOn(c.reusableReplicas(tv), n.id)
-	sources := c.sourcePools(tv)
-	for _, id := range n.expect {
-		p := catalog.Place{Node: n.id, Pool: id}
-		out.Pools = append(out.Pools, placing.Pool{ID: id, Draining: c.refusesNewReplicas(p),
-			Offline:  c.fencedPool(p) == nil,
-			IsSource: slices.Contains(sources, id), Class: c.view.ClassOf(id)})
+// nodeReport returns what this leader knows of a node as a place for a replica of the volume.
+func (c *Core) nodeReport(tv *catalog.Volume, id ids.Node) placing.NodeReport {
+	n := c.current.nodes[id]
+	if n == nil {
+		return placing.NodeReport{}
 	}
-	return out
+
+	return placing.NodeReport{Up: n.up, Reported: n.listed, IsRemoved: c.isRemoving(id),
+		HasForeign: c.hasForeign(tv, n), Reusable: poolOn(c.reusableReplicas(tv), id)}
 }
 
-// PlacementNodes returns the input for package placement with which a caller can predict where the leader will put a
-// replica of the volume. The parameter members lists the nodes of the cluster. The parameter from is the pool that the
-// replica moves out of, if any; an encrypted replica may not move to an unencrypted pool. No pool is reported as
-// offline, because the leader can use every working pool within moments, and the caller learns from the nodes
-// themselves which pools work.
-func (s Status) PlacementNodes(members []catalog.Node, v catalog.Volume, from ids.Pool) (out []placing.Node) {
-	reusable := s.ReusableReplicas(v)
-	for _, m := range members {
-		n := placing.Node{ID: m.ID, HasForeign: slices.ContainsFunc(s.Leftovers, func(l LeftoverStatus) bool {
-			return l.Node == m.ID && l.Volume == v.ID && l.Whole && l.Spec.Lineage != v.Lineage
-		}), Encryption: placing.EncryptionRule{Unencrypted: s.Unencrypted, From: from}}
-		if i := slices.IndexFunc(s.Nodes, func(x NodeStatus) bool { return x.Node == m.ID }); i >= 0 {
-			n.Up, n.Reported = s.Nodes[i].Reachable, slices.Concat(s.Nodes[i].Fenced, s.Nodes[i].Busy)
-		}
-		n.Reusable = poolOn(reusable, m.ID)
-		for _, p := range m.Pools {
-			n.Pools = append(n.Pools, placing.Pool{ID: p.ID, Draining: m.Draining || p.Draining,
-				Class: s.Classes[p.ID].Class})
-		}
-		out = append(out, n)
+// NodeReport is the leader's nodeReport, as far as its status shows it. With that, a caller gets the same plans.
+func (s Status) NodeReport(v *catalog.Volume, n ids.Node) placing.NodeReport {
+	out := placing.NodeReport{Reusable: poolOn(s.ReusableReplicas(*v), n)}
+	out.HasForeign = slices.ContainsFunc(s.Leftovers, func(l LeftoverStatus) bool {
+		return l.Node == n && l.Volume == v.ID && l.Whole && l.Spec.Lineage != v.Lineage
+	})
+
+	if i := slices.IndexFunc(s.Nodes, func(x NodeStatus) bool { return x.Node == n }); i >= 0 {
+		out.Up, out.Reported = s.Nodes[i].Reachable, slices.Concat(s.Nodes[i].Fenced, s.Nodes[i].Busy)
 	}
+
 	return out
 }
 
 // beingCleaned tells whether a former replica on a node is still to be deleted.
 func (c *Core) beingCleaned(tv *catalog.Volume, id ids.Node) bool {
-	site := placing.Node{ID: id}
-	if n := c.current.nodes[id]; n != nil {
-		site = c.placementNode(tv, n, ids.Node{})
-	}
-	return site.HasRemains(tv)
+	return slices.ContainsFunc(tv.Retired, func(p catalog.Place) bool {
+		return p.Node == id && c.nodeReport(tv, id).IsToBeDeleted(p.Pool)
+	})
 }
 
 // hasForeign tells whether a node has a replica of another lineage. Such a replica is kept until an admin gives it up
@@ -118,11 +97,9 @@ func (c *Core) hasForeign(tv *catalog.Volume, n *node) bool {
 
 // placesForNew chooses the places for a new volume, on the nodes that the request names, if it names any.
 func (c *Core) placesForNew(ev *CreateVolume) ([]catalog.Place, error) {
-	options := c.placementOptions(&ev.Volume, ids.Node{}, ev.Space)
-	if len(ev.On) > 0 {
-		options = slices.DeleteFunc(options, func(s placing.Option) bool { return !slices.Contains(ev.On, s.Node) })
-	}
-	places, refused := placing.Choose(options, ev.Replicas, 1)
+	plan := c.plan(placing.NewReplicas{Volume: &ev.Volume, Count: ev.Replicas, Fit: placing.NotFull, Nodes: ev.On},
+		ev.Space)
+	places, refused := plan.Places(), plan.Refused
 	if len(places) == ev.Replicas {
 		return places, nil
 	}
@@ -136,35 +113,21 @@ func (c *Core) placesForNew(ev *CreateVolume) ([]catalog.Place, error) {
 	return nil, e
 }
 
-// optionsToAdd lists the pools that are candidates for a replica that an admin adds, each with the reason, if any, why
-// it cannot take the replica. Unlike placementOptions, it accepts a node in maintenance mode if the request names that
-// node and replaces no replica: the admin may have replaced the node's disk.
-func (c *Core) optionsToAdd(tv *catalog.Volume, ev *AddReplica) []placing.Option {
-	n := c.current.nodes[ev.Node]
-	if n == nil || !ev.Instead.IsZero() || !c.nodeView(n.id).Maintenance {
-		return c.placementOptions(tv, ev.Instead, ev.Space)
-	}
-	site := c.placementNode(tv, n, ids.Node{})
-	for i, p := range site.Pools {
-		site.Pools[i].Draining = c.isGivenUp(catalog.Place{Node: n.id, Pool: p.ID})
-	}
-	return placing.Options(tv, []placing.Node{site}, c.withPromises(ev.Space))
-}
-
 // placeToAdd chooses the place for a replica that an admin asks for. If the request names a node or a pool, that is
-// used.
+// used. A node in maintenance mode is accepted if the request names it and replaces no replica.
 func (c *Core) placeToAdd(tv *catalog.Volume, ev *AddReplica) (catalog.Place, error) {
-	options := slices.DeleteFunc(c.optionsToAdd(tv, ev), func(s placing.Option) bool {
-		return !ev.Node.IsZero() && s.Node != ev.Node || !ev.Pool.IsZero() && s.Pool != ev.Pool
-	})
-	for i, o := range options {
-		options[i].Takes = ev.Size.In(o.Pool)
+	goal := placing.NewReplicas{Volume: tv, Size: ev.Size, Fit: placing.NotFull, Pool: ev.Pool, Instead: ev.Instead}
+	goal.Size.SourcePools = c.sourcePools(tv)
+	if !ev.Node.IsZero() {
+		goal.Nodes, goal.AllowsMaintenance = []ids.Node{ev.Node}, ev.Instead.IsZero()
 	}
 
-	places, refused := placing.Choose(options, 1, 1)
-	if len(places) > 0 {
-		return places[0], nil
+	plan := c.plan(goal, ev.Space)
+	if len(plan.Moves) > 0 {
+		return plan.Moves[0].To, nil
 	}
+
+	refused := plan.Refused
 	e := &PlaceError{Needed: 1, Refused: refused}
 	n := c.current.nodes[ev.Node]
 	switch {
@@ -186,6 +149,7 @@ func (c *Core) describeRefusals(refused []placing.Refusal) string {
 	phrases := map[placing.Obstacle]string{
 		placing.PoolOffline:         "node %s cannot be reached, or its pool",
 		placing.PoolDraining:        "node %s, or its pool, is being emptied",
+		placing.NodeInMaintenance:   "node %s is in maintenance",
 		placing.NodeHasReplica:      "node %s has one",
 		placing.NodeHasRemains:      "a former one on node %s is not deleted yet",
 		placing.NodeHasForeign:      "node %s has a copy of another lineage",
@@ -197,9 +161,6 @@ func (c *Core) describeRefusals(refused []placing.Refusal) string {
 	var out []string
 	for _, r := range refused {
 		text := fmt.Sprintf(phrases[r.Why], c.nodeName(r.Place.Node))
-		if n := c.nodeView(r.Place.Node); n.Maintenance && r.Why == placing.PoolDraining {
-			text = "node " + n.Name + " is in maintenance"
-		}
 		if !slices.Contains(out, text) {
 			out = append(out, text)
 		}
@@ -213,55 +174,52 @@ func (c *Core) describeRefusals(refused []placing.Refusal) string {
 // free space, or a clone waits for its source to reach a better pool. The parameter instead names the node whose
 // replica is replaced, or is zero.
 func (c *Core) placeToMove(tv *catalog.Volume, instead ids.Node) (place catalog.Place, known bool) {
-	if places, _ := placing.Choose(c.placementOptions(tv, instead, nil), 1, 0); len(places) == 0 {
+	goal := placing.NewReplicas{Volume: tv, Instead: instead}
+	if len(c.plan(goal, nil).Moves) == 0 {
 		return catalog.Place{}, true
 	}
 	if !c.knowsSpaceFor(tv) {
 		return catalog.Place{}, false
 	}
-	places, _ := placing.ChooseForCopy(c.placementOptions(tv, instead, c.spaceLeft()), c.copySize(tv))
-	if len(places) > 0 {
-		place = places[0]
-	}
+	place = c.placeCopy(goal)
 	if tv.Source != nil && !slices.Contains(c.sourcePools(tv), place.Pool) && c.awaitsPlace(tv) {
 		return catalog.Place{}, false
 	}
 	return place, true
 }
 
+// placeCopy returns the place that has space for a whole copy beside the other copies, or zero.
+func (c *Core) placeCopy(goal placing.NewReplicas) catalog.Place {
+	goal.Size = c.copySize(goal.Volume)
+	if plan := c.plan(goal, c.spaceLeft()); len(plan.Moves) > 0 {
+		return plan.Moves[0].To
+	}
+
+	return catalog.Place{}
+}
+
 // hasSpaceOnSameNode tells whether the replica at p could be rebuilt in another pool of the same node. The result known
 // is false while the nodes are being asked for their free space.
 func (c *Core) hasSpaceOnSameNode(tv *catalog.Volume, p catalog.Place) (has, known bool) {
-	n := c.current.nodes[p.Node]
-	if tv.Wanted == 0 || n == nil {
-		return false, true
-	}
-	fits := func(space []Space, size placing.CopySize) bool {
-		_, found := placing.ChooseOnSameNode(tv, c.placementNode(tv, n, p.Node), p.Pool, space, size)
-		return found
-	}
-	if !fits(nil, placing.CopySize{}) {
+	goal := placing.NewReplicas{Volume: tv, Nodes: []ids.Node{p.Node}, Instead: p.Node, MayStay: true}
+	if tv.Wanted == 0 || len(c.plan(goal, nil).Moves) == 0 {
 		return false, true
 	}
 	if !c.knowsSpaceFor(tv) {
 		return false, false
 	}
-	return fits(c.spaceLeft(), c.copySize(tv)), true
+	return !c.placeCopy(goal).Pool.IsZero(), true
 }
 
 // isBetterOnSameNode tells whether the lost replica at p should be rebuilt in another pool of its node, because the
 // best place on another node is in the room of another replica.
 func (c *Core) isBetterOnSameNode(tv *catalog.Volume, p, elsewhere catalog.Place) bool {
-	rule := placing.RoomRule{Rooms: c.view.Rooms, Instead: p.Node}
-	if !rule.Shares(tv, elsewhere.Node) || rule.Shares(tv, p.Node) {
+	others := slices.DeleteFunc(tv.StayingPlaces(), func(q catalog.Place) bool { return q == p })
+	if !c.view.Rooms.Shares(elsewhere.Node, others) || c.view.Rooms.Shares(p.Node, others) {
 		return false
 	}
 
-	rest := *tv
-	rest.Replicas = slices.DeleteFunc(slices.Clone(tv.Replicas), func(q catalog.Place) bool { return q == p })
-	places, _ := placing.ChooseForCopy(c.placementOptions(&rest, p.Node, c.spaceLeft()), c.copySize(tv))
-
-	return len(places) > 0 && places[0].Node == p.Node
+	return c.placeCopy(placing.NewReplicas{Volume: tv, Instead: p.Node, MayStay: true}).Node == p.Node
 }
 
 // knowsSpaceFor is like knowsSpace, but also needs the size of a volume that is to get a replica.
@@ -291,9 +249,14 @@ func (c *Core) volumesToCopy() (volumes []ids.Volume) {
 func (c *Core) copySize(tv *catalog.Volume) placing.CopySize {
 	size, known := c.autoMoves.space.sizes[tv.ID]
 	if !known {
-		return placing.CopySize{Full: tv.Size}
+		size = placing.CopySize{Full: tv.Size, Linked: tv.Size}
 	}
 
 	size.SourcePools = c.sourcePools(tv) // A pool may have got or lost the source since the answer.
 	return size
+}
+
+// sourcesOf returns the size of a replica that takes no space, with the pools that have the source of a clone.
+func (c *Core) sourcesOf(tv *catalog.Volume) placing.CopySize {
+	return placing.CopySize{SourcePools: c.sourcePools(tv)}
 }

@@ -88,18 +88,18 @@ func TestSitesAgree(t *testing.T) {
 				}
 			}
 			v, space := find(w.view, volumeID("v")), []Space{}
-			c := catalog.Node{ID: nodeID("c"), Draining: s.c.isNodeDraining(nodeID("c"))}
 			for i, pool := range []string{"c.1", "c.2"} {
-				if c.Pools = append(c.Pools, catalog.Pool{ID: poolID(pool)}); x.free[i] >= 0 {
-					space = append(space, Space{Node: c.ID, Pool: poolID(pool), Free: x.free[i]})
+				if x.free[i] >= 0 {
+					space = append(space, Space{Node: nodeID("c"), Pool: poolID(pool), Free: x.free[i]})
 				}
 			}
-			places, refused := placing.Choose(s.c.placementOptions(v, ids.Node{}, space), 1, v.Size)
+			goal := placing.NewReplicas{Volume: v, Size: placing.CopySize{Full: v.Size}, Nodes: []ids.Node{nodeID("c")}}
+			plan := s.c.plan(goal, space)
+			places, refused := plan.Places(), plan.Refused
 			if len(places) == 0 && refused[len(refused)-1].Why != x.why || len(places) > 0 && x.why != "" {
 				t.Errorf("the controller chooses %v, and refuses %+v", places, refused)
 			}
-			o := placing.Predict(*v, s.c.Status().PlacementNodes([]catalog.Node{c}, *v, ids.Pool{}), space,
-				placing.CopySize{Full: v.Size})
+			o := placing.Cluster{View: w.view, Pools: space, Report: s.c.Status().NodeReport}.Predict(goal)
 			foreseen := map[string]bool{"room": len(o.Eligible) > 0, "full": len(o.Full) > 0,
 				"waits": len(o.Unavailable) > 0,
 				"none":  o.None()}

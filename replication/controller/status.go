@@ -43,10 +43,6 @@ type Status struct {
 	Leftovers []LeftoverStatus
 	// PoolMoves has those moves between the pools of a node on which the leader works at present.
 	PoolMoves []PoolMoveStatus
-	// Classes has the classes of the pools, as in the catalog.
-	Classes map[ids.Pool]catalog.PoolClass
-	// Unencrypted has the pools that are still to be encrypted, as in the catalog.
-	Unencrypted []ids.Pool
 }
 
 // VolumeStatus is the state of one volume.
@@ -104,7 +100,7 @@ type LeftoverStatus struct {
 
 // Status returns what this leader knows at present.
 func (c *Core) Status() Status {
-	st := Status{Leading: c.leading, Classes: c.view.Classes, Unencrypted: c.view.UnencryptedPools}
+	st := Status{Leading: c.leading}
 	cur := c.current
 	if cur != nil && cur.applied {
 		st.Epoch = cur.epoch

@@ -8,171 +8,179 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// Obstacle says why a pool cannot get a replica of a volume.
+// This file decides which pools may get a replica. Every goal passes through options.
+
+// Obstacle says why a replica cannot go to a pool. Its value is a clause for the admin.
 type Obstacle string
 
-// The obstacles.
+// These obstacles concern the new pool. Those of the replica that is to move are in move_check.go.
 const (
-	PoolOffline  Obstacle = "away"          // the node cannot be reached, or does not have the pool at present
-	PoolDraining Obstacle = "being emptied" // the pool is being emptied, or its node is being removed from the cluster
-	// NodeHasReplica means that the pool's node has a replica of the volume, and a second one there would protect
-	// nothing.
-	NodeHasReplica Obstacle = "has a replica"
-	NodeHasRemains Obstacle = "has remains" // a former replica on the node is not deleted yet
-	// NodeHasForeign means that the pool's node has a replica of another lineage, which is kept until a person gives it
-	// up.
-	NodeHasForeign Obstacle = "has another copy"
-	PoolTooFull    Obstacle = "lacks space"
-	// PoolOverprovisioned means that, if all its volumes were full, the pool would need more space than its
-	// over-subscription allows.
-	PoolOverprovisioned Obstacle = "promised too much"
-	// PoolOtherClass means that the volume names a class, and the pool has another one.
-	PoolOtherClass Obstacle = "has another class"
-	// PoolUnencrypted means that the replica would move from an encrypted pool to an unencrypted one.
-	PoolUnencrypted Obstacle = "is plain"
+	PoolOffline       Obstacle = "that is no other working pool"
+	PoolDraining      Obstacle = "that pool is being emptied"
+	PoolTooFull       Obstacle = "that pool lacks the space"
+	PoolOtherClass    Obstacle = "that pool has another class than the volume"
+	PoolUnencrypted   Obstacle = "that pool is unencrypted, and no encrypted replica moves there"
+	NodeInMaintenance Obstacle = "that node is in maintenance"
+	NodeHasReplica    Obstacle = "that node has a replica of the volume, or gets one"
+	NodeHasRemains    Obstacle = "a former replica on that node is not deleted yet"
+	NodeHasForeign    Obstacle = "that node has a copy of another lineage"
+
+	PoolOverprovisioned Obstacle = "that pool would provision more than volumes.over_subscription allows"
 )
 
-// Node is what is known of a storage node, with regard to one volume.
-type Node struct {
-	ID    ids.Node
-	Pools []Pool // its pools according to the catalog
-	// Up says that the leader has a session with the node. Reported lists the pools that the node has reported in that
-	// session.
-	Up       bool
-	Reported []ids.Pool
-	// HasForeign says that the node has a foreign replica of the volume: one of another lineage.
-	HasForeign bool
-	Encryption EncryptionRule
-	Rooms      RoomRule
-	// Reusable is the pool with a former replica that is kept, and that can become the node's new one. Then no other
-	// pool of the node can get one. It is zero if there is no such replica.
-	Reusable ids.Pool
+// UnencryptedHint is the advice for the obstacle PoolUnencrypted.
+const UnencryptedHint = "use an encrypted pool, or replace the unencrypted one first; pmsapp encryption status lists " +
+	"the unencrypted ones"
+
+// Unencrypts tells whether a move between two pools would take encrypted data to an unencrypted disk. A replica that
+// works never makes such a move (docs/adr/conversion.md).
+func Unencrypts(unencrypted []ids.Pool, from, to ids.Pool) bool {
+	return !slices.Contains(unencrypted, from) && slices.Contains(unencrypted, to)
 }
 
-// Pool is a pool of a Node.
-type Pool struct {
-	ID       ids.Pool
-	Draining bool // it is being emptied, or its node is being removed
-	Offline  bool // the leader cannot use it now
-	// IsSource says that the volume is a clone, and that the pool has its source snapshot. Such a pool is preferred,
-	// because the new replica copies only what was written since.
-	IsSource bool
-	Class    string // according to the catalog; empty: it has none
-}
+// headroomFactor is how many times a copy must fit into a pool, so that the pool ranks as if the whole volume did. A
+// pool that barely holds the copy would soon be full, and stop its guests.
+const headroomFactor = 2
 
-// Option is a pool that may get a new replica, unless there is an obstacle.
-type Option struct {
+// option is a pool that may get a new replica, unless there is an obstacle.
+type option struct {
 	PoolSpace
-	Obstacle      Obstacle // why the pool is ruled out; empty: it is not, but Choose still checks space
-	IsSource      bool     // the pool has the source snapshot of the volume, which is a clone
-	IsSameClass   bool     // a replica of the volume lies in a pool of the same class
-	IsUnencrypted bool     // the cluster encrypts its disks, but not yet this one
-	// HasHeadroom says that the whole volume fits into the pool without using the reserve for hosts. ChooseForCopy also
-	// accepts less.
-	HasHeadroom bool
+	obstacle Obstacle
+	takes    int64 // how many bytes the replica gets at once, as far as that is known
 
-	Room       string // of its node; empty: it has none
-	SharesRoom bool   // a replica of the volume that stays is in that room
-	// Takes is how many bytes the new replica may get at once, as far as that is known. Only roomRank reads it.
-	Takes int64
-	// HasData says that the pool is Node.Reusable. It is not refused for lack of space: only the resync finds out how
-	// much the replica lacks, and then waits for that space.
-	HasData bool
+	isSource      bool // the pool has the source snapshot of the volume, which is a clone
+	isSameClass   bool // a replica of the volume lies in a pool of the same class
+	isUnencrypted bool // the cluster encrypts its disks, but not yet this one
+	sharesRoom    bool // a replica of the volume that stays is in the room of the pool's node
+	holdsCopy     bool // the data that the volume has now fits beside the reserve for hosts
+	hasHeadroom   bool // the volume can grow there today
+	keepsPromises bool // it can also when the pool's other volumes are full
 }
 
-// Options lists the pools of all nodes, each with its obstacle to a new replica of the volume, if any. The parameter
-// space gives the free space of the pools that are reachable and working. If it is nil, free space is ignored.
-func Options(v *catalog.Volume, nodes []Node, space []PoolSpace) (out []Option) {
-	used := classesOf(v, nodes...)
-	for _, n := range nodes {
-		why := n.obstacle(v)
-		for _, o := range n.options(v, space, used) {
-			if why != "" {
-				o.Obstacle = why
+func (o option) refusal(v ids.Volume) Refusal {
+	return Refusal{Volume: v, Place: o.place(), Why: o.obstacle, Free: max(o.Free-o.Reserved, 0), Need: o.takes}
+}
+
+// options lists the pools that a goal considers, in the order of the view, each with its obstacle.
+func (c *Cluster) options(g NewReplicas) (all []option) {
+	v, from := g.Volume, placeOn(g.Volume, g.Instead)
+	staying := slices.DeleteFunc(v.StayingPlaces(), func(p catalog.Place) bool { return p == from })
+	isOverpromised := c.isOverpromised(v)
+
+	for _, n := range c.View.Nodes {
+		if len(g.Nodes) > 0 && !slices.Contains(g.Nodes, n.ID) {
+			continue
+		}
+
+		report := c.report(v, n.ID)
+		for _, pool := range n.Pools {
+			o := option{PoolSpace: PoolSpace{Node: n.ID, Pool: pool}, takes: g.Size.In(pool),
+				isSource: slices.Contains(g.Size.SourcePools, pool)}
+			if !g.Pool.IsZero() && pool != g.Pool || g.MayStay && pool == from.Pool || g.Fit == AtSource && !o.isSource {
+				continue
 			}
-			out = append(out, o)
+
+			if i := c.index(pool); i >= 0 {
+				o.PoolSpace = c.Pools[i]
+			}
+
+			o.Class = cmp.Or(c.View.ClassOf(pool), o.Class)
+			o.isSameClass = o.Class != "" && slices.ContainsFunc(v.Replicas, func(r catalog.Place) bool {
+				return c.View.ClassOf(r.Pool) == o.Class
+			})
+			o.isUnencrypted = slices.Contains(c.View.UnencryptedPools, pool)
+			o.sharesRoom = c.View.Rooms.Shares(n.ID, staying)
+			o.judgeSpace(v, isOverpromised)
+			o.obstacle = cmp.Or(c.nodeObstacle(g, n.ID, report), c.poolObstacle(g, n, report, o))
+
+			all = append(all, o)
 		}
 	}
-	return out
+
+	return all
 }
 
-// ChooseOnSameNode chooses another pool of the same node for a replica that is to leave the pool `from`. The parameter
-// space gives the free space of the pools that are reachable and working.
-func ChooseOnSameNode(v *catalog.Volume, n Node, from ids.Pool, space []PoolSpace, size CopySize) (p catalog.Place,
-	found bool) {
-	others := slices.DeleteFunc(n.options(v, space, classesOf(v, n)), func(o Option) bool { return o.Pool == from })
-	places, _ := ChooseForCopy(others, size)
-	if len(places) > 0 {
-		return places[0], true
+// judgeSpace sets the fields that say how well a volume fits.
+func (o *option) judgeSpace(v *catalog.Volume, isOverpromised bool) {
+	free, unpromised := o.Free-o.Reserved, min(o.Free, o.remaining())-o.Reserved
+	canDouble := o.takes > 0 && free >= headroomFactor*o.takes
+
+	o.holdsCopy = o.takes == 0 || free >= o.takes
+	o.hasHeadroom = free >= v.Size || canDouble
+	o.keepsPromises = unpromised >= v.Size || o.takes > 0 && o.hasHeadroom && isOverpromised
+
+	if v.Restoring != nil { // Most of its data may be still to come.
+		o.takes = max(o.takes, v.Size)
 	}
-	return p, false
 }
 
-// obstacle returns the obstacle that applies to all pools of the node, if any.
-func (n Node) obstacle(v *catalog.Volume) Obstacle {
-	switch {
-	case catalog.HasNode(v.Replicas, n.ID):
+// isOverpromised tells whether no replica of a volume is known to work, or one is in a pool that cannot keep its
+// promises. A larger but slower pool for a further replica would then give the volume nothing.
+func (c *Cluster) isOverpromised(v *catalog.Volume) bool {
+	isKnown := false
+	for _, s := range c.Pools {
+		if !v.HasReplicaIn(s.Pool) {
+			continue
+		}
+
+		if s.remaining() < s.Reserved {
+			return true
+		}
+
+		isKnown = true
+	}
+
+	return !isKnown
+}
+
+// nodeObstacle returns the obstacle that applies to all pools of a node, if any.
+func (c *Cluster) nodeObstacle(g NewReplicas, n ids.Node, report NodeReport) Obstacle {
+	switch hasReplica := catalog.HasNode(g.Volume.Replicas, n); {
+	case hasReplica && g.MayStay && n == g.Instead:
+	case hasReplica:
 		return NodeHasReplica
-	case n.HasRemains(v):
+	case slices.ContainsFunc(g.Volume.Retired, func(p catalog.Place) bool {
+		return p.Node == n && report.IsToBeDeleted(p.Pool) && !(g.awaitsDeletions && c.works(p))
+	}):
 		return NodeHasRemains
-	case n.HasForeign:
+	case report.HasForeign:
 		return NodeHasForeign
 	}
+
 	return ""
 }
 
-// HasRemains reports whether a former replica of the volume on the node is still to be deleted. A replica whose disk is
-// offline does not count, since the disk may be lost for good.
-func (n Node) HasRemains(v *catalog.Volume) bool {
-	return slices.ContainsFunc(v.Retired, func(p catalog.Place) bool {
-		return p.Node == n.ID && p.Pool != n.Reusable && (!n.Up || slices.Contains(n.Reported, p.Pool))
-	})
+// IsToBeDeleted tells whether a former replica in a pool must be deleted before the node gets a new one. A replica
+// whose disk is offline need not, since the disk may be lost for good.
+func (r NodeReport) IsToBeDeleted(pool ids.Pool) bool {
+	return pool != r.Reusable && (!r.Up || slices.Contains(r.Reported, pool))
 }
 
-// classesOf returns the classes of the pools of these nodes in which the volume has replicas.
-func classesOf(v *catalog.Volume, nodes ...Node) (classes []string) {
-	for _, n := range nodes {
-		for _, p := range n.Pools {
-			if p.Class != "" && slices.Contains(v.Replicas, catalog.Place{Node: n.ID, Pool: p.ID}) {
-				classes = append(classes, p.Class)
-			}
-		}
-	}
-	return classes
-}
+// poolObstacle returns the obstacle of a single pool, if any.
+func (c *Cluster) poolObstacle(g NewReplicas, n catalog.NodeView, report NodeReport, o option) Obstacle {
+	v, from := g.Volume, placeOn(g.Volume, g.Instead)
+	// Only its resync finds out how much a kept replica lacks, and then waits for that space.
+	isKept := !report.Reusable.IsZero() && o.Pool == report.Reusable
+	isTooFull := g.Fit == NotFull && o.Free <= 0 || g.Fit == WholeCopy && o.Free < g.Size.Needs(o.PoolSpace)
 
-// options lists the pools of the node, with the obstacles that concern a single pool and not the whole node. The
-// parameter used lists the classes of the pools that already store replicas of the volume.
-func (n Node) options(v *catalog.Volume, space []PoolSpace, used []string) (out []Option) {
-	for _, p := range n.Pools {
-		o := Option{PoolSpace: PoolSpace{Node: n.ID, Pool: p.ID}, IsSource: p.IsSource}
-		i := slices.IndexFunc(space, func(s PoolSpace) bool { return s.Node == n.ID && s.Pool == p.ID })
-		if i >= 0 {
-			o.PoolSpace = space[i]
-		}
-		o.Class = cmp.Or(p.Class, o.Class)
-		o.IsSameClass, o.HasHeadroom = slices.Contains(used, o.Class), o.Free-o.Reserved >= v.Size
-		o.HasData = !n.Reusable.IsZero() && p.ID == n.Reusable
-		o.IsUnencrypted = slices.Contains(n.Encryption.Unencrypted, p.ID)
-		o.Room, o.SharesRoom = n.Rooms.Rooms[n.ID], n.Rooms.Shares(v, n.ID)
-		if v.Restoring != nil {
-			o.Takes = v.Size
-		}
-
-		switch {
-		case !v.AllowsClass(o.Class):
-			o.Obstacle = PoolOtherClass
-		case p.Draining:
-			o.Obstacle = PoolDraining
-		case n.Encryption.Forbids(p.ID):
-			o.Obstacle = PoolUnencrypted
-		case p.Offline || i < 0 && space != nil:
-			o.Obstacle = PoolOffline
-		case o.HasData:
-		case !n.Reusable.IsZero(), slices.Contains(v.Retired, catalog.Place{Node: n.ID, Pool: p.ID}):
-			o.Obstacle = NodeHasRemains
-		}
-		out = append(out, o)
+	switch {
+	case !v.AllowsClass(o.Class):
+		return PoolOtherClass
+	case slices.Contains(n.Draining, o.Pool) || report.IsRemoved:
+		return PoolDraining
+	case n.Maintenance && !g.AllowsMaintenance:
+		return NodeInMaintenance
+	case Unencrypts(c.View.UnencryptedPools, from.Pool, o.Pool) && !from.Pool.IsZero() && c.works(from):
+		return PoolUnencrypted
+	case !c.works(o.place()) || c.Pools != nil && c.index(o.Pool) < 0:
+		return PoolOffline
+	case !isKept && (!report.Reusable.IsZero() || slices.Contains(v.Retired, o.place()) && !g.awaitsDeletions):
+		return NodeHasRemains
+	case !isKept && isTooFull:
+		return PoolTooFull
+	case o.Overprovisioned:
+		return PoolOverprovisioned
 	}
-	return out
+
+	return ""
 }

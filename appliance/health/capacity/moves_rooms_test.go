@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/placement"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
@@ -47,14 +48,11 @@ func (c *Cluster) store(gibibytes int64, nodes ...byte) ids.Volume {
 }
 
 // carryOut checks moves as the call does, and ends them.
-func (c *Cluster) carryOut(t *testing.T, moves []Move) {
+func (c *Cluster) carryOut(t *testing.T, moves []placement.Move) {
 	t.Helper()
 
-	projection := c.Project()
-	for _, m := range moves {
-		if _, err := projection.Add(Move{Volume: m.Volume, From: m.From, To: m.To}); err != nil {
-			t.Fatalf("expected that the call accepts the plan, got %v", err)
-		}
+	if refused := c.Placement().Plan(placement.Moves(moves)).Refused; len(refused) > 0 {
+		t.Fatalf("expected that the call accepts the plan, got %+v", refused)
 	}
 
 	for _, m := range moves {
@@ -218,10 +216,10 @@ func TestRepeatedPlansEndAndUndoNothing(t *testing.T) {
 				byGain[m.RoomsGained]++
 
 				from := c.Pools[m.From.Node[0]-1]
-				if m.RoomsGained < 0 && from.Free >= from.workingFree() {
+				if m.RoomsGained < 0 && from.Free >= from.space().WorkingFree() {
 					t.Errorf("seed %d: expected rooms to be joined only for a full pool, got %+v", seed, m)
 				}
-				if m.Reason == ReasonRoom && joined[m.Volume] == m.To {
+				if m.Reason == placement.ReasonRoom && joined[m.Volume] == m.To {
 					t.Errorf("seed %d: expected no move back into the relieved pool, got %+v", seed, m)
 				}
 			}
@@ -233,7 +231,7 @@ func TestRepeatedPlansEndAndUndoNothing(t *testing.T) {
 				if m.RoomsGained < 0 {
 					joined[m.Volume] = m.From
 				}
-				if m.Reason == ReasonRoom && c.Pools[m.To.Node[0]-1].IsCrowded() {
+				if m.Reason == placement.ReasonRoom && c.Pools[m.To.Node[0]-1].IsCrowded() {
 					t.Errorf("seed %d: expected that no move for a room crowds a pool, got %+v", seed, m)
 				}
 			}

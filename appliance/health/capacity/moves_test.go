@@ -1,7 +1,6 @@
 package capacity
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -9,6 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/controller"
+	"github.com/pmsapp/pmsapp/replication/placement"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
@@ -76,15 +76,15 @@ func TestNoMoveIsAdvisedThatItsCommandRefuses(t *testing.T) {
 		},
 	} {
 		c := twoFullNodes(3)
-		move := Move{Volume: ids.Volume{1}, From: placeOn(1), To: third}
-		if _, err := c.Project().Add(move); err != nil {
-			t.Fatal(err)
+		move := placement.Moves{{Volume: ids.Volume{1}, From: placeOn(1), To: third}}
+		if refused := c.Placement().Plan(move).Refused; len(refused) > 0 {
+			t.Fatalf("expected that the move is possible at first, got %+v", refused)
 		}
 
 		change(c)
 
-		if _, err := c.Project().Add(move); !errors.Is(err, ErrMoveRefused) {
-			t.Errorf("%s: expected a refusal, got %v", name, err)
+		if plan := c.Placement().Plan(move); len(plan.Refused) != 1 || len(plan.Moves) > 0 {
+			t.Errorf("%s: expected a refusal, got %+v", name, plan)
 		}
 		if moves := c.PlanMoves(); len(moves) > 0 {
 			t.Errorf("%s: expected no moves, got %+v", name, moves)
@@ -118,7 +118,7 @@ func TestFullPoolsShareTheMovesOfAPlan(t *testing.T) {
 
 	advise := c.Advisor()
 	for _, p := range c.Pools[:2] {
-		if r := advise(p); r.Way != MoveReplicas || len(r.Moves) != MaxMoves/2 {
+		if r := advise(p); r.Way != MoveReplicas || len(r.Moves) != placement.MaxMoves/2 {
 			t.Errorf("expected half of the moves for %s, got the way %d and %d", c.nodeOf(p), r.Way, len(r.Moves))
 		}
 	}

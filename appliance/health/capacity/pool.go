@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/poolspace"
 	"github.com/pmsapp/pmsapp/replication/controller"
+	"github.com/pmsapp/pmsapp/replication/placement"
 	"github.com/pmsapp/pmsapp/replication/spaceclaim"
 )
 
@@ -50,11 +51,6 @@ type Layer struct {
 	LacksMetadata bool // its metadata will be full before its data
 }
 
-// sharesLayerWith tells whether two pools take their space from the same layer.
-func (p Pool) sharesLayerWith(other Pool) bool {
-	return p.IsLimited && other.IsLimited && p.Node == other.Node && p.Layer.Title == other.Layer.Title
-}
-
 // IsDevice tells whether the path of a pool names a block device.
 func IsDevice(pool string) bool {
 	return strings.HasPrefix(pool, "/dev/") && !strings.HasPrefix(pool, "/dev/shm/")
@@ -65,9 +61,7 @@ func (p Pool) isDevice() bool { return IsDevice(p.Path) }
 // ClassIn returns the class of the pool: the one in the catalog, or else the one that its node reports.
 func (p Pool) ClassIn(st *catalog.State) string { return cmp.Or(st.ClassOf(p.ID), p.Class) }
 
-// fullBelow is the number of free bytes below which a pool counts as full. File systems reserve about that much for
-// themselves, so hosts can no longer allocate blocks in such a pool.
-const fullBelow = 4 << 20
+const fullBelow = placement.FullBelow
 
 // HostReserve returns the space that the pool reserves for the writes of hosts.
 func (p Pool) HostReserve() int64 { return poolspace.HostReserve(p.Size) }

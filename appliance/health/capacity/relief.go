@@ -3,11 +3,13 @@ package capacity
 import (
 	"cmp"
 	"slices"
+	"sync"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/joinedpath"
 	"github.com/pmsapp/pmsapp/internal/poolspace"
+	"github.com/pmsapp/pmsapp/replication/placement"
 )
 
 // This file decides how a pool gets more space without a deletion. All warnings and refusals about a pool's space take
@@ -33,8 +35,8 @@ type Relief struct {
 	Way   Way
 	Pool  Pool
 	Bytes int64
-	Moves []Move // those out of the pool
-	Class string // that a new disk must have; empty: any
+	Moves []placement.Move // those out of the pool
+	Class string           // that a new disk must have; empty: any
 
 	// Outgrown is the volume that fills the pool, and that can take more than the pool has. Its name is empty if there
 	// is none. Snapshots is how many bytes its snapshots take.
@@ -52,26 +54,24 @@ type Need struct {
 
 // Advisor returns a function that finds the relief for a pool that is filling up. The moves are planned at most once.
 func (c Cluster) Advisor() func(Pool) Relief {
-	var underWay, plan *Projection
+	relieved := sync.OnceValue(func() []ids.Pool { return c.Placement().Relieved() })
+	planned := sync.OnceValue(c.PlannedMoves)
 
 	return func(p Pool) Relief {
-		if plan == nil {
-			underWay, plan = c.Project(), c.spacePlan()
-		}
-
-		r := Relief{Pool: p, state: c.State}
-		r.Moves = slices.DeleteFunc(slices.Clone(plan.moves), func(m Move) bool { return m.From.Pool != p.ID })
+		r, lacks := Relief{Pool: p, state: c.State}, p.space().FreeAt(placement.ComfortableFill)-p.Free
+		isElsewhere := func(m placement.Move) bool { return m.From.Pool != p.ID }
+		r.Moves = slices.DeleteFunc(slices.Clone(planned().Moves), isElsewhere)
 		r.Outgrown, r.Snapshots = c.outgrown(p)
 
 		switch {
-		case underWay.relieves(p):
+		case slices.Contains(relieved(), p.ID):
 			r.Way, r.Moves = AwaitMoves, nil
 		case len(r.Moves) > 0:
 			r.Way = MoveReplicas
 		case p.IsLimited:
-			r.Way, r.Bytes = EnlargeLayer, withMargin(max(p.freeAt(comfortableFill)-p.Free, fullBelow))
+			r.Way, r.Bytes = EnlargeLayer, withMargin(max(lacks, fullBelow))
 		default:
-			c.chooseDisks(&r, p.freeAt(comfortableFill)-p.Free)
+			c.chooseDisks(&r, lacks)
 		}
 
 		return r
@@ -80,16 +80,14 @@ func (c Cluster) Advisor() func(Pool) Relief {
 
 // PlannedMoves returns all moves for space of `pool rebalance` as a relief.
 func (c Cluster) PlannedMoves() Relief {
-	return Relief{Way: MoveReplicas, Moves: c.spacePlan().moves, state: c.State}
+	plan := c.Placement().Plan(placement.Rebalance{OnlyForSpace: true})
+
+	return Relief{Way: MoveReplicas, Moves: plan.Moves, state: c.State}
 }
 
 // MovesUnderWayRelieve tells whether the moves that have begun will give a pool enough space.
-func (c Cluster) MovesUnderWayRelieve(p Pool) bool { return c.Project().relieves(p) }
-
-func (p *Projection) relieves(q Pool) bool {
-	later := p.pool(q.ID).Free
-
-	return later > q.Free && later >= q.workingFree() && (q.IsAlmostFull() || later >= q.freeAt(quietFill))
+func (c Cluster) MovesUnderWayRelieve(p Pool) bool {
+	return slices.Contains(c.Placement().Relieved(), p.ID)
 }
 
 // ReliefFor finds the relief for an operation that lacks space in a pool.
@@ -101,10 +99,9 @@ func (c Cluster) ReliefFor(p Pool, need Need) Relief {
 	}
 
 	// The pool need not be crowded, so `pool rebalance` might do nothing. Only a single move has a command.
-	plan, g := c.Project(), goal{maxFill: quietFill, maySlowDown: true}
-	candidates := plan.candidates(p, g, need.Volume)
-	if m, isFound := plan.nextMove(&candidates, g, need.Lacks); isFound && m.Frees >= need.Lacks {
-		r.Way, r.Moves = MoveReplicas, []Move{m}
+	plan := c.Placement().Plan(placement.FreeBytes{Pool: p.ID, Bytes: need.Lacks, Keep: need.Volume})
+	if len(plan.Moves) > 0 {
+		r.Way, r.Moves = MoveReplicas, plan.Moves
 		return r
 	}
 
@@ -139,7 +136,7 @@ func (c Cluster) chooseDisks(r *Relief, lacks int64) {
 	r.Class = cmp.Or(r.Class, r.Outgrown.Class)
 
 	empty, count := c.emptySiblings(p)
-	isEnough := func(size int64) bool { return used <= size/100*quietFill }
+	isEnough := func(size int64) bool { return used <= size/100*placement.QuietFill }
 
 	switch {
 	case joinedpath.Is(p.Path):

@@ -63,7 +63,7 @@ func (c Cluster) DiskForCopies(volumes []catalog.Volume, nodes []catalog.Node) (
 			})
 		}
 		isRuledOut := func(v catalog.Volume) bool {
-			return hasStayingReplica(v) || c.Controller.PlacementNodes([]catalog.Node{n}, v, ids.Pool{})[0].HasForeign
+			return hasStayingReplica(v) || c.Controller.NodeReport(&v, n.ID).HasForeign
 		}
 		if !n.Witness && !n.Draining && !slices.ContainsFunc(volumes, isRuledOut) {
 			r.Pool.Node = n.ID

@@ -8,6 +8,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
+	"github.com/pmsapp/pmsapp/replication/placement"
 )
 
 // maxMovesText is the length up to which a step names the volumes and nodes of its moves. A headline has to be short.
@@ -105,10 +106,10 @@ func (r Relief) describeMoves() string {
 	}
 
 	end := "."
-	if slices.ContainsFunc(r.Moves, func(m Move) bool { return m.slowsDown }) {
+	if slices.ContainsFunc(r.Moves, func(m placement.Move) bool { return m.SlowsDown }) {
 		end = ", although that is slower."
 	}
-	if slices.ContainsFunc(r.Moves, func(m Move) bool { return m.RoomsGained < 0 }) {
+	if slices.ContainsFunc(r.Moves, func(m placement.Move) bool { return m.RoomsGained < 0 }) {
 		end = ", although replicas then share a room."
 	}
 

@@ -136,7 +136,7 @@ func (c Cluster) RollbackAdvice(v catalog.Volume) string {
 	}
 	text := fmt.Sprintf("%s is being rolled back to a snapshot, and continues when pool %s of node %s has space. %s",
 		v.Name, p.Path,
-		c.nodeOf(p), c.Advice(p, Need{v.ID, p.workingFree() - p.Free}))
+		c.nodeOf(p), c.Advice(p, Need{v.ID, p.space().WorkingFree() - p.Free}))
 	if end := c.endRollbackAdvice(v); end != "" {
 		text += " Or " + end + "."
 	}

@@ -31,75 +31,58 @@ type Plan struct {
 	Commands []catalog.Body // to be proposed, each by itself
 	// CrossNode is a replica that has to go to another node, because its own has no pool of the volume's class; nil:
 	// none.
-	CrossNode *CrossNodeMove
-}
-
-// CrossNodeMove names a replica that has to move to another node, by its volume and its present node.
-type CrossNodeMove struct {
-	Volume ids.Volume
-	Node   ids.Node
+	CrossNode *placement.Move
 }
 
 // VolumesToMeasure returns the volumes whose current space usage Decide needs. In most clusters there are none.
-func VolumesToMeasure(c capacity.Cluster) (out []catalog.Volume) {
-	var view *catalog.View
+func VolumesToMeasure(c capacity.Cluster) []catalog.Volume {
+	sources := c.Placement().UpkeepSources()
+	if len(sources) == 0 {
+		return nil
+	}
+
+	var out []catalog.Volume
+	view := c.State.View()
 	for _, p := range c.Pools {
-		if hasMove(c.State, p.Node) || !mayNeedMove(c, p) {
+		if !slices.Contains(sources, p.ID) || hasMove(c.State, p.Node) {
 			continue
 		}
-		if view == nil {
-			view = c.State.View()
-		}
+
 		for _, v := range slices.Concat(view.Families(p.ID)...) {
 			out = append(out, *v)
 		}
 	}
-	return out
-}
 
-// mayNeedMove reports whether a replica may have to leave a pool for another one of its node, as far as the catalog and
-// the free space tell.
-func mayNeedMove(c capacity.Cluster, from capacity.Pool) bool {
-	return slices.ContainsFunc(siblingTargets(c, from), func(to capacity.Pool) bool {
-		class := c.State.ClassOf(to.ID)
-		if class == c.State.ClassOf(from.ID) {
-			return isAboveHighWatermark(from) && percentFull(to, 0) < maxTargetFill
-		}
-		for _, v := range c.State.Volumes {
-			if class != "" && v.Class == class && v.HasReplicaIn(from.ID) {
-				return true
-			}
-		}
-		return false
-	})
+	return out
 }
 
 // Decide returns the moves of replicas that the leader should begin or cancel now. It plans one move per node at a
 // time, and none on a node where a move that an admin has requested is pending.
 func (p *Planner) Decide(c capacity.Cluster) (plan Plan) {
-	st := c.State
 	plan.Commands = p.cancelObsoleteMoves(c)
-	view := st.View()
-	for _, n := range st.NodesByName() {
-		if hasMove(st, n.ID) {
+
+	var goal placement.Upkeep
+	for _, n := range c.State.NodesByName() {
+		if hasMove(c.State, n.ID) {
 			p.busy[n.ID] = c.Now
 			continue
 		}
-		if n.Draining || st.InMaintenance(n.ID) {
-			continue
-		}
-		m, found := catalog.MoveToPool{}, false
+
+		goal.Idle = append(goal.Idle, n.ID)
 		if c.Now.Sub(p.busy[n.ID]) >= spaceFreeingDelay {
-			m, found = moveForFreeSpace(c, view, n.ID)
-		}
-		if !found {
-			m, found = moveForClass(c, view, n.ID)
-		}
-		if found {
-			plan.Commands = append(plan.Commands, m)
+			goal.Settled = append(goal.Settled, n.ID)
 		}
 	}
-	plan.CrossNode = moveToOtherNode(c)
+
+	for _, m := range c.Placement().Plan(goal).Moves {
+		if m.IsWithinNode() {
+			plan.Commands = append(plan.Commands,
+				catalog.MoveToPool{Volume: m.Volume, From: m.From.Pool, To: m.To.Pool, Why: m.Reason})
+		} else {
+			plan.CrossNode = &m
+		}
+	}
+
 	return plan
 }
 
@@ -134,69 +117,6 @@ func hasMove(st *catalog.State, n ids.Node) bool {
 		isFrom := func(p catalog.Pool) bool { return p.ID == m.From }
 		return m.IsWanted() && slices.ContainsFunc(st.Nodes[n].Pools, isFrom)
 	})
-}
-
-// hasFailed reports whether the catalog records a failed move of one of these volumes between the two given pools.
-func hasFailed(view *catalog.View, from, to ids.Pool, volumes []*catalog.Volume) bool {
-	return slices.ContainsFunc(view.PoolMoves, func(m catalog.PoolMove) bool {
-		return m.Failed != "" && m.From == from && m.To == to &&
-			slices.ContainsFunc(volumes, func(v *catalog.Volume) bool { return v.ID == m.Volume })
-	})
-}
-
-// siblingTargets returns the other pools of the same node to which replicas may move out of the given pool. Encrypted
-// ones come first, and among equals the emptiest.
-func siblingTargets(c capacity.Cluster, from capacity.Pool) []capacity.Pool {
-	return targetPools(c, from.Node, from.ID)
-}
-
-// targetPools returns the pools of a node to which a replica may move out of a pool. Encrypted ones come first, and
-// among equals the emptiest.
-func targetPools(c capacity.Cluster, n ids.Node, from ids.Pool) []capacity.Pool {
-	rule := placement.EncryptionRule{Unencrypted: c.State.UnencryptedPools(), From: from}
-	all := slices.DeleteFunc(usablePools(c, n), func(p capacity.Pool) bool {
-		return p.ID == from ||
-			rule.Forbids(p.ID)
-	})
-	slices.SortStableFunc(all, func(a, b capacity.Pool) int { return rule.Compare(a.ID, b.ID) })
-	return all
-}
-
-// usablePools returns the pools of a node that work and are not being emptied, the emptiest first.
-func usablePools(c capacity.Cluster, n ids.Node) (out []capacity.Pool) {
-	for _, x := range c.State.Nodes[n].Pools {
-		i := slices.IndexFunc(c.Pools, func(p capacity.Pool) bool { return p.ID == x.ID })
-		if i >= 0 && !x.Draining && c.Pools[i].Size > 0 && c.Pools[i].Free >= 0 {
-			out = append(out, c.Pools[i])
-		}
-	}
-	slices.SortStableFunc(out, func(a, b capacity.Pool) int { return int(percentFull(a, 0) - percentFull(b, 0)) })
-	return out
-}
-
-// percentFull returns how full, in percent, a pool would be if its usage changed by the number of bytes in the
-// parameter more.
-func percentFull(p capacity.Pool, more int64) int64 {
-	return int64(100 * float64(p.Size-p.Free+more) / float64(p.Size))
-}
-
-// bytesUsed returns how many bytes the replicas of some volumes use in a pool. For a clone, that includes the data of
-// its parent volumes in the same pool.
-func bytesUsed(c capacity.Cluster, pool ids.Pool, volumes []*catalog.Volume) (bytes int64, isKnown bool) {
-	counted := map[ids.Volume]bool{}
-	for _, v := range volumes {
-		if _, isKnown := c.Used.At(v.ID, pool); !isKnown {
-			return 0, false
-		}
-		for id := v.ID; !counted[id]; {
-			t, _ := c.Used.At(id, pool)
-			bytes, counted[id] = bytes+t.Data+t.Undo, true
-			if source := c.State.Volumes[id].Source; source != nil {
-				id = source.Volume
-			}
-		}
-	}
-	return bytes, true
 }
 
 // MayApply is a cheap pre-check that uses only the catalog. If it is false, no replica has to move, and the leader need

@@ -162,6 +162,9 @@ func (p preview) describeReplacement() string {
 // describeEvacuation says where the replicas go without a new disk or node. It also returns those that have no place.
 func (p preview) describeEvacuation() (text string, stays []api.StayingVolume) {
 	var moving, staying, waits []string
+	if len(p.volumes) > 1 {
+		p.decommission = p.withDrainPlan(p.now.State)
+	}
 
 	for _, v := range p.volumes {
 		switch takers := p.candidateNodes(p.now.State, v); {

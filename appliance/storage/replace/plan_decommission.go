@@ -59,6 +59,11 @@ type decommission struct {
 	dropNow          bool               // an admin lets good replicas be dropped before they are replaced
 	purge            bool               // an admin has allowed to purge deleted volumes whose last copy cannot be saved
 	autoReplaces     bool               // the controller makes missing replicas by itself (timeouts.replace_after)
+	// poolClass is the class that the pool classedPool is about to get, if any.
+	poolClass   string
+	classedPool ids.Pool
+	// unplaced has the volumes for which the other nodes have no space left (withDrainPlan).
+	unplaced map[ids.Volume]placement.Prediction
 	// losses is set only for a step that ends in the removal of the node or the pool.
 	losses losses
 	// isLastCall means that the client might not call again. Steps that need the admin's consent are then taken now,
@@ -87,11 +92,6 @@ func (g decommission) countOtherReplicas(v catalog.Volume) (all, sound int) {
 		}
 	}
 	return all, sound
-}
-
-// candidateNodes returns which other nodes could get the replica of a volume.
-func (g decommission) candidateNodes(st *catalog.State, v catalog.Volume) placement.Prediction {
-	return placement.Predict(v, g.placementNodes(st.NodesByName(), v), g.space, g.used.CopySize(st, v))
 }
 
 // describeCopySize formats the space that a new replica of a volume needs. It never says "0.0 GiB".
@@ -178,9 +178,11 @@ func (g decommission) hasSpaceInSiblingPool(st *catalog.State, v catalog.Volume)
 	if !g.autoReplaces || g.pool.IsZero() || v.Wanted == 0 {
 		return false
 	}
-	node := g.placementNodes([]catalog.Node{g.node}, v)[0]
-	_, found := placement.ChooseOnSameNode(&v, node, g.pool, g.space, g.used.CopySize(st, v))
-	return found
+
+	goal := g.moveOut(st, &v)
+	goal.Nodes, goal.MayStay = []ids.Node{g.node.ID}, true
+
+	return len(g.planner(st).Predict(goal).Eligible) > 0
 }
 
 // isLeavingAlready reports whether a volume's replica on a node is already leaving.

@@ -33,6 +33,7 @@ func planEvacuation(st *catalog.State, g decommission) (e evacuation, err error)
 	if e.trash = planTrash(st, g); e.trash.refusal != nil {
 		return e, e.trash.refusal
 	}
+	g = g.withDrainPlan(st)
 	e.left = len(e.trash.wakes) + len(e.trash.awake)
 	for _, v := range st.AllVolumes() {
 		if i := slices.IndexFunc(v.Retired, g.contains); i >= 0 {
@@ -70,6 +71,7 @@ func (e *evacuation) decide(st *catalog.State, g decommission, v catalog.Volume)
 	case g.withinNode:
 		return e.drop(g, v)
 	case len(takers.Eligible) > 0:
+	case (g.dropNow || !useful) && g.fitsAlone(st, v): // It is dropped only when the space has really gone.
 	case g.dropNow && g.mayDropReplica(v) != nil:
 		return g.mayDropReplica(v)
 	case useful && g.dropNow && good > 0:
@@ -152,8 +154,9 @@ func (e evacuation) spaceHint(st *catalog.State, g decommission) string {
 // before all replicas can move.
 func mayLeave(st *catalog.State, g decommission) (waits []string, err error) {
 	m := g.node
+	g = g.withDrainPlan(st)
 	for _, v := range st.AllVolumes() {
-		if !g.hasReplicaOf(v) || isLeavingAlready(v, m.ID) || isUnneededTrash(st, v) {
+		if !g.needsOtherNode(st, v) {
 			continue
 		}
 		takers := g.candidateNodes(st, v)
@@ -168,10 +171,14 @@ func mayLeave(st *catalog.State, g decommission) (waits []string, err error) {
 				"%s cannot be emptied: every other node that might take its replica of %s has one, or is being drained",
 				m.Name, v.Name)
 		case len(takers.Unavailable) == 0:
+			beside := ""
+			if g.fitsAlone(st, v) {
+				beside = ", beside the other replicas that move"
+			}
 			return nil, api.Errorf(api.ErrConflict,
 				g.addDiskElsewhereHint(st, v)+"; or delete and purge what is not needed",
-				"%s cannot be emptied: no other node has %s free for its replica of %s", m.Name,
-				g.describeCopySize(st, v), v.Name)
+				"%s cannot be emptied: no other node has %s free for its replica of %s%s", m.Name,
+				g.describeCopySize(st, v), v.Name, beside)
 		default:
 			waits = appendNodeNames(waits, st, takers.Unavailable)
 		}

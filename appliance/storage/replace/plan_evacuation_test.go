@@ -218,7 +218,7 @@ func TestNoMoveToAnotherCopy(t *testing.T) {
 		}
 		plan, _ := planEvacuation(st, g)
 		_, drain := mayLeave(st, g)
-		replace := g.checkCanTake(scope{node: c}, []catalog.Volume{v}, "")
+		replace := g.checkCanTake(st, scope{node: c}, []catalog.Volume{v}, "")
 		if (len(plan.stays) > 0) != has || (drain != nil) != has || (replace != nil) != has {
 			t.Errorf("c has another copy: %t; %+v, %v, %v", has, plan, drain, replace)
 		}

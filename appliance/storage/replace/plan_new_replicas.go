@@ -9,6 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/placement"
+	"github.com/pmsapp/pmsapp/replication/spaceclaim"
 )
 
 // This file plans the copies that the new node or the new pool gets.
@@ -57,31 +58,53 @@ func totalFree(all []placement.PoolSpace) (sum int64) {
 	return sum
 }
 
+// copiesTo returns the goal to give a scope the replicas of some volumes, with all their snapshots. A volume that was
+// not measured counts as full if the parameter isCautious is set, and otherwise as empty.
+func (g decommission) copiesTo(to scope, all []catalog.Volume, isCautious bool) (goal placement.Copies) {
+	for i, v := range all {
+		need, isKnown := g.used.Allocated(v)
+		if need == 0 || !isKnown && !isCautious {
+			need = 1
+		}
+
+		goal = append(goal, placement.NewReplicas{Volume: &all[i], Size: placement.CopySize{Full: need, Linked: need},
+			Nodes: []ids.Node{to.node.ID}, Pool: to.pool, AllowsMaintenance: true, Instead: g.node.ID, MayStay: true})
+	}
+
+	return goal
+}
+
 // checkCanTake returns an error if it is already clear that a scope cannot take the replicas of these volumes. It is
 // called before the first copy begins.
-func (g decommission) checkCanTake(to scope, all []catalog.Volume, hint string) error {
-	freeSpace := g.usableSpace(to)
-	for _, v := range all {
-		node := g.placementNodes([]catalog.Node{to.node}, v)[0]
-		need, _ := g.used.Allocated(v)
-		if node.HasForeign {
+func (g decommission) checkCanTake(st *catalog.State, to scope, all []catalog.Volume, hint string) error {
+	planner, goal := g.planner(st), g.copiesTo(to, all, false)
+	unplaced := planner.Plan(goal).Unplaced
+
+	for i, v := range all {
+		takers, isUnplaced := unplaced[v.ID]
+		switch {
+		case !isUnplaced:
+			continue
+		case g.controllerStatus.NodeReport(&v, to.node.ID).HasForeign:
 			return api.Errorf(api.ErrInvalid, "name another node; pmsapp status shows that copy",
 				"%s cannot take the replica of %s, because it has a copy of another lineage", to.node.Name, v.Name)
-		}
-		size := placement.CopySize{Full: g.totalCopySize([]catalog.Volume{v})}
-		if _, found := placement.ChooseOnSameNode(&v, node, g.pool, freeSpace, size); !found {
-			node.Encryption.From = ids.Pool{}
-			if _, isUnencrypted := placement.ChooseOnSameNode(&v, node, g.pool, freeSpace, size); isUnencrypted {
-				return UnencryptedTargetError(v)
+		case takers.HasUnencrypted:
+			return UnencryptedTargetError(v)
+		case len(planner.Predict(goal[i]).Eligible) > 0: // It would fit alone.
+			if err := g.checkFits(all, totalFree(g.usableSpace(to)), to.node.Name, hint); err != nil {
+				return err
 			}
-			if v.Class != "" {
-				hint += "; pmsapp volume set " + v.Argument() + " --class any lets it lie in any pool"
-			}
-			return api.Errorf(api.ErrConflict, hint, "no pool of %s that works%s has %s free for the replica of %s",
-				to.node.Name, classSuffix(v), humanize.Bytes(need), v.Name)
+		case v.Class != "":
+			hint += "; pmsapp volume set " + v.Argument() + " --class any lets it lie in any pool"
 		}
+
+		need, _ := g.used.Allocated(v)
+
+		return api.Errorf(api.ErrConflict, hint, "no pool of %s that works%s has %s free for the replica of %s",
+			to.node.Name, classSuffix(v), humanize.Bytes(need), v.Name)
 	}
-	return g.checkFits(all, totalFree(freeSpace), to.node.Name, hint)
+
+	return nil
 }
 
 func classSuffix(v catalog.Volume) string {
@@ -101,57 +124,45 @@ func (g decommission) checkFits(all []catalog.Volume, freeSpace int64, where, hi
 	return nil
 }
 
-// planCopies chooses the pools in the destination scope for the volumes that want a replica there. A pool must have
-// space for all that is being copied to it, because a pool that fills up stops the volumes that are there. A clone
-// waits until its parent has been placed, and then goes to the same pool, so that the two keep sharing data.
+// planCopies plans the replicas that some volumes get in the destination scope. A clone waits until its parent has been
+// placed, and then goes to the same pool, so that the two keep sharing data.
 func planCopies(st *catalog.State, g decommission, to scope, wanted []catalog.Volume) (c copyPlan) {
-	freeSpace, isCopying := g.usableSpace(to), false
-	reserve := func(pool ids.Pool, v catalog.Volume) {
-		if i := slices.IndexFunc(freeSpace, func(s placement.PoolSpace) bool { return s.Pool == pool }); i >= 0 {
-			need, _ := g.used.Allocated(v)
-			freeSpace[i].Free, isCopying = freeSpace[i].Free-need, true
-			if !v.HasReplicaIn(pool) { // The copy is only planned, so the catalog has not promised it.
-				freeSpace[i].Promised += v.Size
-				freeSpace[i].Written += min(need, v.Size)
-			}
-		}
-	}
 	isWanted := map[ids.Volume]bool{}
 	for _, v := range wanted {
 		isWanted[v.ID] = true
 	}
-	for _, v := range st.Volumes {
-		for _, p := range v.Replicas {
-			if b, _ := v.StaleReplicaIn(p.Pool); to.contains(p) && !slices.Contains(v.InSync, p) && !b.Synced {
-				reserve(p.Pool, v)
-			}
-		}
-	}
-	var waitForParent []catalog.Volume
+
+	var ready, waitForParent []catalog.Volume
 	for _, v := range wanted {
-		node := g.placementNodes([]catalog.Node{to.node}, v)[0]
-		if catalog.HasNode(v.Replicas, node.ID) || node.HasRemains(&v) { // the old replica is leaving this node
-			c.later++
-			continue
+		isInTheWay := func(p catalog.Place) bool {
+			return p.Node == to.node.ID && g.controllerStatus.NodeReport(&v, p.Node).IsToBeDeleted(p.Pool)
 		}
-		if v.Source != nil && isWanted[v.Source.Volume] {
+
+		switch {
+		case catalog.HasNode(v.Replicas, to.node.ID) || slices.ContainsFunc(v.Retired, isInTheWay):
+			c.later++ // The old replica is leaving this node.
+		case v.Source != nil && isWanted[v.Source.Volume]:
 			waitForParent = append(waitForParent, v)
-			continue
-		}
-		for i, p := range node.Pools {
-			node.Pools[i].IsSource = v.Source != nil &&
-				slices.Contains(st.Volumes[v.Source.Volume].Replicas, catalog.Place{Node: node.ID, Pool: p.ID})
-		}
-		need, _ := g.used.Allocated(v)
-		// nil would mean unlimited space
-		options := placement.Options(&v, []placement.Node{node}, append([]placement.PoolSpace{}, freeSpace...))
-		if places, _ := placement.Choose(options, 1, max(need, 1)); len(places) > 0 {
-			reserve(places[0].Pool, v)
-			c.now = append(c.now, newCopy{v, places[0].Pool})
-		} else {
-			c.noSpace = append(c.noSpace, v)
+		default:
+			ready = append(ready, v)
 		}
 	}
+
+	plan := g.planner(st).Plan(g.copiesTo(to, ready, true))
+	for _, m := range plan.Moves {
+		c.now = append(c.now, newCopy{st.Volumes[m.Volume], m.To.Pool})
+	}
+
+	c.noSpace = slices.DeleteFunc(ready, func(v catalog.Volume) bool {
+		_, isUnplaced := plan.Unplaced[v.ID]
+		return !isUnplaced
+	})
+
+	isCopying := len(c.now) > 0 || slices.ContainsFunc(st.AllVolumes(), func(v catalog.Volume) bool {
+		return slices.ContainsFunc(v.Replicas, func(p catalog.Place) bool {
+			return to.contains(p) && spaceclaim.IsInitialSync(&v, p)
+		})
+	})
 	if c.noSpace = append(c.noSpace, waitForParent...); isCopying || c.later > 0 {
 		c.later, c.noSpace = c.later+len(c.noSpace), nil
 	}

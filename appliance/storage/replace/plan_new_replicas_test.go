@@ -26,6 +26,7 @@ func TestPlanCopies(t *testing.T) {
 		{free: [2]int64{9, 9}, want: "no room"},
 	} {
 		st := catalog.Empty()
+		st.Nodes[old.ID], st.Nodes[by.ID] = old, by
 		for i := range 4 {
 			id := ids.Volume{byte(i + 1)}
 			at := catalog.Place{Node: old.ID, Pool: ids.Pool{1}}

@@ -1,7 +1,6 @@
 package replace
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -52,15 +51,9 @@ func newPoolReplacement(st *catalog.State, g decommission, path string, recorded
 			"%s, or its new pool, is being emptied", s.to.node.Name)
 	}
 	s.withinNode = g.withinNode || path != ""
-	if class := s.newClass(st); class != "" { // plan as if the pool had it already
-		s.controllerStatus.Classes = maps.Clone(s.controllerStatus.Classes)
-		if s.controllerStatus.Classes == nil {
-			s.controllerStatus.Classes = map[ids.Pool]catalog.PoolClass{}
-		}
-		s.controllerStatus.Classes[s.to.pool] = catalog.PoolClass{Class: class}
-	}
+	s.poolClass, s.classedPool = s.newClass(st), s.to.pool
 	if !g.withinNode { // otherwise the moves that are under way have decided it
-		s.takesTrash = s.needsPool() || s.checkCanTake(s.to, s.allVolumes(st), "") == nil
+		s.takesTrash = s.needsPool() || s.checkCanTake(st, s.to, s.allVolumes(st), "") == nil
 	}
 	return s, nil
 }
@@ -126,7 +119,7 @@ func (s poolReplacement) mayEmpty(st *catalog.State) error {
 		return err
 	}
 	if s.withinNode {
-		return s.checkCanTake(s.to, s.mustFit(st), s.largerDiskHint(st))
+		return s.checkCanTake(st, s.to, s.mustFit(st), s.largerDiskHint(st))
 	}
 	for _, v := range s.liveVolumes(st) {
 		if good, _ := s.countOtherReplicas(v); good == 0 && !s.hasWorkingReplica(v) {
@@ -146,7 +139,7 @@ func (s poolReplacement) mayEmpty(st *catalog.State) error {
 		return api.Errorf(api.ErrConflict, "start it, or "+hint, "only %s might have space, and is offline",
 			humanize.Listed(plan.waits, "or"))
 	}
-	return s.checkCanTake(s.to, plan.drops, hint)
+	return s.checkCanTake(st, s.to, plan.drops, hint)
 }
 
 // commands returns the catalog commands that are needed in addition to the evacuation of the old pool.

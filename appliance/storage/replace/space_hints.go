@@ -24,13 +24,14 @@ func (g decommission) addDiskHint(st *catalog.State, node string, volumes []cata
 // addDiskElsewhereHint advises a disk for a node that lacks only the space for a volume. The disk also holds the other
 // replicas of the scope that wait for space there, so that the repeated command is not refused for the next one.
 func (g decommission) addDiskElsewhereHint(st *catalog.State, v catalog.Volume) string {
+	g = g.withDrainPlan(st)
 	full := g.candidateNodes(st, v).Full
 	if len(full) == 0 {
 		return "add a node with " + g.diskFor(st, []catalog.Volume{v}).Disk()
 	}
 
 	waiting := slices.DeleteFunc(slices.Clone(st.AllVolumes()), func(other catalog.Volume) bool {
-		if !g.hasReplicaOf(other) || isLeavingAlready(other, g.node.ID) || isUnneededTrash(st, other) {
+		if !g.needsOtherNode(st, other) {
 			return other.ID != v.ID
 		}
 

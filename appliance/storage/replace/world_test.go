@@ -196,7 +196,7 @@ func (s standIn) Gather(context.Context) health.Facts {
 
 func (s standIn) Status() controller.Status {
 	st := s.n.State()
-	out := controller.Status{Leading: true, Epoch: peer.Epoch(st.Epoch), Unencrypted: st.UnencryptedPools()}
+	out := controller.Status{Leading: true, Epoch: peer.Epoch(st.Epoch)}
 	for id, n := range st.Nodes {
 		status := controller.NodeStatus{Node: id, Reachable: true}
 		for _, p := range n.Pools {

@@ -21,12 +21,8 @@ func TestPoolsRankByTheSpaceThatRemains(t *testing.T) {
 		"so does one that cannot hold the volume": {
 			PoolSpace{Size: 1000, Free: 900, Promised: 1500, Written: 100}, PoolSpace{Size: 50, Free: 50}},
 	} {
-		c.worse.Node, c.better.Node = ids.Node{1}, ids.Node{2}
-		nodes := []Node{{ID: c.worse.Node, Pools: []Pool{{}}}, {ID: c.better.Node, Pools: []Pool{{}}}}
-
-		places, _ := Choose(Options(&catalog.Volume{Size: 100}, nodes, []PoolSpace{c.worse, c.better}), 1, 1)
-		if len(places) != 1 || places[0].Node != c.better.Node {
-			t.Errorf("%s: expected the pool %+v, got %v", name, c.better, places)
+		if got := chosen(clusterOf("a1 b1", c.worse, c.better).Plan(newVolume(100, 1))); got != "b1" {
+			t.Errorf("%s: expected the pool %+v, got %s", name, c.better, got)
 		}
 	}
 }

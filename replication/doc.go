@@ -13,7 +13,7 @@
 //	mirror          serves one volume: orders and acknowledges writes, resyncs replicas, does read repair
 //	throttle        limits how fast all resyncs and scrubs together may copy
 //	diskqueue       distinguishes a disk with a long queue from one that hangs, and paces background work on each disk
-//	placement       decides where a new replica may go
+//	placement       plans which pools get replicas
 //	spaceclaim      calculates how much of a pool's free space is promised to work that is under way
 //	delegation      runs the mirror of a volume on another node than the leader
 //	controller      decides about all volumes on the leader: take-over, serving, hand-over

@@ -122,3 +122,28 @@ func TestDrainSpreadsEmptyVolumes(t *testing.T) {
 
 	expectEvenSpread(t, replicas, 3)
 }
+
+// A restore of a site creates all its volumes before any has data.
+func TestRestoredVolumesDoNotCrowdOntoSmallSSD(t *testing.T) {
+	c, space := leaderOfFiveNodes(t, func(*world) {})
+	space = space[:2]
+	space[0].Class, space[0].Size, space[0].Free = catalog.SSD, 128<<30, 128<<30
+	space[1].Class = catalog.HDD
+
+	var got []ids.Node
+	for i := range 4 {
+		v := catalog.Volume{ID: ids.Volume{byte(i + 1)}, Size: promisedVolumeSize, Restoring: &catalog.Restoring{}}
+
+		places, err := c.placesForNew(&CreateVolume{Volume: v, Replicas: 1, Space: space})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		v.Replicas, got = places, append(got, places[0].Node)
+		c.current.creating = append(c.current.creating, &volumeCreation{volume: v})
+	}
+
+	if ssd, hdd := nodeID("a"), nodeID("b"); !slices.Equal(got, []ids.Node{ssd, ssd, ssd, hdd}) {
+		t.Errorf("expected three volumes on the SSD and the last on the hard disk, got %v", got)
+	}
+}

@@ -5,8 +5,7 @@
 //	volume_growth.go     how much each volume has grown in the last day
 //	advice.go            what an admin can delete or move to free space (with deletable.go and locked_snapshots.go)
 //	relief.go            how a pool gets more space: by moves, by a larger layer, or by a disk of which size
-//	moves.go             whether a replica can move (with moves_check.go), and moves_plan.go which ones should
-//	placement_space.go   what package placement needs to know of the pools
+//	placement.go         what the planner of moves, package placement, needs to know
 //	reclaimable.go       which single deletion would end a shortage
 //	soft_thresholds.go   when hosts are notified that a pool fills up, and in how many days it will be full
 //	overprovisioning.go  how far a pool may be over-provisioned

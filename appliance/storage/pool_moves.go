@@ -34,12 +34,12 @@ func (m *Manager) MoveToPool(ctx context.Context, request string, v catalog.Volu
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(v.Replicas, func(p catalog.Place) bool { return p.Node == n.ID })
-	if i < 0 {
+	move := placement.Move{Volume: v.ID, From: catalog.PlaceOn(v.Replicas, n.ID),
+		To: catalog.Place{Node: n.ID, Pool: to}}
+	if move.From.Pool.IsZero() {
 		return api.Errorf(api.ErrNotFound.In("instead"), "pmsapp volume show "+v.Name+" lists its replicas",
 			"%s has no replica of %s", n.Name, v.Name)
 	}
-	move := placement.Move{Volume: v.ID, From: v.Replicas[i], To: catalog.Place{Node: n.ID, Pool: to}}
 	if move.From == move.To {
 		return m.cfg.Requests.Propose(ctx, catalog.Command{Request: request,
 			Body: catalog.CancelPoolMove{Volume: v.ID, From: to}})
@@ -53,19 +53,9 @@ func (m *Manager) MoveToPool(ctx context.Context, request string, v catalog.Volu
 
 // mayMove returns an error if the planner refuses a move of a replica between two pools of a node.
 func (m *Manager) mayMove(ctx context.Context, v catalog.Volume, move placement.Move) error {
-	c := m.SpaceNow(ctx)
-	view := c.State.View()
-
-	var moving []catalog.Volume
-	for _, x := range view.MovingWith(catalog.PoolMove{Volume: v.ID, From: move.From.Pool, To: move.To.Pool}) {
-		moving = append(moving, *x)
-	}
-
 	// The catalog enforces the provisioning limit, unless the admin accepts exceeding it.
-	c.Used, c.OverSubscription = m.Measure(ctx, moving), 0
-
-	plan := c.Placement().Plan(placement.PoolMove(move))
-	if len(plan.Refused) == 0 || hasBegun(c.State, v, move) {
+	st, plan := m.planMoves(ctx, placement.Moves{move}, 0)
+	if len(plan.Refused) == 0 || hasBegun(st, v, move) {
 		return nil
 	}
 
@@ -79,7 +69,7 @@ func (m *Manager) mayMove(ctx context.Context, v catalog.Volume, move placement.
 		kind, hint = api.ErrConflict, "pmsapp pool list shows why; for a dead disk: pmsapp pool replace"
 	}
 
-	return api.Errorf(kind, hint, "%s", describeRefusal(c.State, plan.Refused[0]))
+	return api.Errorf(kind, hint, "%s", describeRefusal(st, plan.Refused[0]))
 }
 
 // rebalanceInterval is how often the leader checks whether it should rebalance replicas between pools.

@@ -69,7 +69,6 @@ func (m *Manager) Rebalance(ctx context.Context, _ string, plan api.Rebalance) (
 
 // checkMoves returns the moves that have not begun yet, or an error if one of them could not finish.
 func (m *Manager) checkMoves(ctx context.Context, wanted []api.ReplicaMove) (moves []placement.Move, _ error) {
-	var volumes []catalog.Volume
 	for _, w := range wanted {
 		v, move, err := m.resolveMove(w)
 		if err != nil {
@@ -77,22 +76,36 @@ func (m *Manager) checkMoves(ctx context.Context, wanted []api.ReplicaMove) (mov
 		}
 
 		if !hasBegun(m.cfg.Cluster.State(), v, move) {
-			moves, volumes = append(moves, move), append(volumes, v)
+			moves = append(moves, move)
 		}
 	}
 
-	c := m.SpaceNow(ctx)
-	c.Used, c.Controller = m.Measure(ctx, volumes), m.cfg.Controller.Status()
-
-	plan := c.Placement().Plan(placement.Moves(moves))
+	st, plan := m.planMoves(ctx, moves, m.OverSubscription())
 	if len(plan.Refused) > 0 {
-		r := plan.Refused[0]
-
 		return nil, api.Errorf(api.ErrConflict, "pmsapp pool rebalance --dry-run shows the moves that are possible now",
-			"%s", describeRefusal(c.State, r))
+			"%s", describeRefusal(st, plan.Refused[0]))
 	}
 
 	return plan.Moves, nil
+}
+
+// planMoves measures the volumes of some moves with their families, and has the planner check the moves.
+func (m *Manager) planMoves(ctx context.Context, moves placement.Moves, overSubscription float64) (*catalog.State,
+	placement.Plan) {
+	c := m.SpaceNow(ctx)
+	view := c.State.View()
+
+	var volumes []catalog.Volume
+	for _, move := range moves {
+		within := catalog.PoolMove{Volume: move.Volume, From: move.From.Pool, To: move.To.Pool}
+		for _, v := range view.MovingWith(within) {
+			volumes = append(volumes, *v)
+		}
+	}
+
+	c.Used, c.Controller, c.OverSubscription = m.Measure(ctx, volumes), m.cfg.Controller.Status(), overSubscription
+
+	return c.State, c.Placement().Plan(moves)
 }
 
 // describeRefusal says why a replica cannot move to a pool.

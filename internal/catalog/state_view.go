@@ -170,3 +170,13 @@ func (v *Volume) Leaves(n ids.Node) bool {
 func HasNode(ps []Place, n ids.Node) bool {
 	return slices.ContainsFunc(ps, func(p Place) bool { return p.Node == n })
 }
+
+// PlaceOn returns the first of the places that is on a node, or zero.
+func PlaceOn(ps []Place, n ids.Node) Place {
+	for _, p := range ps {
+		if p.Node == n {
+			return p
+		}
+	}
+	return Place{}
+}

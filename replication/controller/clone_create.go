@@ -92,22 +92,18 @@ func (c *Core) placesForClone(ev *CloneVolume) ([]catalog.Place, error) {
 	}
 	anywhere := ev.Volume // the clone begins in the source's pools, and moves to its own class later
 	anywhere.Class = ""
-	plan := c.plan(placing.NewReplicas{Volume: &anywhere, Count: ev.Replicas, Size: c.sourcesOf(&anywhere),
+	places, e := c.place(placing.NewReplicas{Volume: &anywhere, Count: ev.Replicas, Size: c.sourcesOf(&anywhere),
 		Fit: placing.AtSource}, ev.Space)
-	places, refused := plan.Places(), plan.Refused
-	e := &PlaceError{Needed: ev.Replicas, Found: len(places), Refused: refused}
 	switch {
 	case len(places) < ev.Replicas && e.countOverProvisioned() > 0:
-		e.text = ErrOverProvisioned
-	case len(places) == 0 && len(refused) == 0:
-		e.text = fmt.Errorf("%w: no node has the whole snapshot %s", ErrNoPlace, x.Name)
-	case len(places) == 0:
-		e.text = fmt.Errorf("%w: of the nodes that have the whole snapshot %s, %s", ErrNoPlace, x.Name,
-			c.describeRefusals(refused))
-	default:
+		return nil, e.because("%w", ErrOverProvisioned)
+	case len(places) > 0:
 		return places, nil
+	case len(e.Refused) == 0:
+		return nil, e.because("%w: no node has the whole snapshot %s", ErrNoPlace, x.Name)
 	}
-	return nil, e
+	return nil, e.because("%w: of the nodes that have the whole snapshot %s, %s", ErrNoPlace, x.Name,
+		c.describeRefusals(e.Refused))
 }
 
 // cloneReplicasCreated is called when each node that was to make a replica of a clone has answered. The clone begins

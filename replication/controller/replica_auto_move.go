@@ -262,14 +262,7 @@ func (c *Core) cancelMove(v *vol, tv *catalog.Volume) {
 }
 
 // placeOf returns the place of a volume's replica on a node, or the zero value if there is none.
-func placeOf(tv *catalog.Volume, n ids.Node) catalog.Place {
-	for _, p := range tv.Replicas {
-		if p.Node == n {
-			return p
-		}
-	}
-	return catalog.Place{}
-}
+func placeOf(tv *catalog.Volume, n ids.Node) catalog.Place { return catalog.PlaceOn(tv.Replicas, n) }
 
 // logNodeDrained writes an event when a node that is being drained has no replica any more.
 func (c *Core) logNodeDrained() {

@@ -65,7 +65,7 @@ func (c *Core) addMissing(v *vol, tv *catalog.Volume) bool {
 func (c *Core) hasPlaceAtSource(tv *catalog.Volume) bool {
 	goal := placing.NewReplicas{Volume: tv, Size: c.sourcesOf(tv), Fit: placing.AtSource}
 
-	return tv.Source != nil && len(c.plan(goal, nil).Moves) > 0
+	return tv.Source != nil && c.mayHavePlace(goal)
 }
 
 // beginAutoAdd begins to make a replica that the leader itself has decided on.

@@ -26,14 +26,18 @@ type CopySizes = map[ids.Volume]placing.CopySize
 // be enough places, but pools have provisioned too much space. It is an ErrInvalid if the node that was named has a
 // replica of another lineage. Otherwise it is an ErrNoPlace.
 type PlaceError struct {
-	Needed  int               // how many replicas are to be placed, each on another node
-	Found   int               // how many places there are for them
 	Refused []placing.Refusal // the other pools that were considered
 	text    error
 }
 
 func (e *PlaceError) Error() string { return e.text.Error() }
 func (e *PlaceError) Unwrap() error { return e.text }
+
+func (e *PlaceError) because(format string, args ...any) error {
+	e.text = fmt.Errorf(format, args...)
+
+	return e
+}
 
 // countOverProvisioned counts the nodes that could get a replica if their pools had not provisioned too much space.
 func (e *PlaceError) countOverProvisioned() int {
@@ -46,12 +50,20 @@ func (e *PlaceError) countOverProvisioned() int {
 	return len(nodes)
 }
 
-// plan asks the planner. The parameter space has the free space of the pools. If it is nil, only the other obstacles
-// count.
-func (c *Core) plan(goal placing.NewReplicas, space []Space) placing.Plan {
+// place asks the planner. It returns the places that were found, and the error for the case that they are too few. The
+// parameter space has the free space of the pools.
+func (c *Core) place(goal placing.NewReplicas, space []Space) ([]catalog.Place, *PlaceError) {
 	facts := placing.Cluster{View: c.view, Pools: c.withPromises(space), Report: c.nodeReport, Works: c.isFenced}
+	plan := facts.Plan(goal)
 
-	return facts.Plan(goal)
+	return plan.Places(), &PlaceError{Refused: plan.Refused}
+}
+
+// mayHavePlace tells whether a goal without a size can be reached if the pools have space.
+func (c *Core) mayHavePlace(goal placing.NewReplicas) bool {
+	places, _ := c.place(goal, nil)
+
+	return len(places) > 0
 }
 
 // nodeReport returns what this leader knows of a node as a place for a replica of the volume.
@@ -62,12 +74,12 @@ func (c *Core) nodeReport(tv *catalog.Volume, id ids.Node) placing.NodeReport {
 	}
 
 	return placing.NodeReport{Up: n.up, Reported: n.listed, IsRemoved: c.isRemoving(id),
-		HasForeign: c.hasForeign(tv, n), Reusable: poolOn(c.reusableReplicas(tv), id)}
+		HasForeign: c.hasForeign(tv, n), Reusable: catalog.PlaceOn(c.reusableReplicas(tv), id).Pool}
 }
 
 // NodeReport is the leader's nodeReport, as far as its status shows it. With that, a caller gets the same plans.
 func (s Status) NodeReport(v *catalog.Volume, n ids.Node) placing.NodeReport {
-	out := placing.NodeReport{Reusable: poolOn(s.ReusableReplicas(*v), n)}
+	out := placing.NodeReport{Reusable: catalog.PlaceOn(s.ReusableReplicas(*v), n).Pool}
 	out.HasForeign = slices.ContainsFunc(s.Leftovers, func(l LeftoverStatus) bool {
 		return l.Node == n && l.Volume == v.ID && l.Whole && l.Spec.Lineage != v.Lineage
 	})
@@ -97,51 +109,43 @@ func (c *Core) hasForeign(tv *catalog.Volume, n *node) bool {
 
 // placesForNew chooses the places for a new volume, on the nodes that the request names, if it names any.
 func (c *Core) placesForNew(ev *CreateVolume) ([]catalog.Place, error) {
-	plan := c.plan(placing.NewReplicas{Volume: &ev.Volume, Count: ev.Replicas, Fit: placing.NotFull, Nodes: ev.On},
-		ev.Space)
-	places, refused := plan.Places(), plan.Refused
+	goal := placing.NewReplicas{Volume: &ev.Volume, Count: ev.Replicas, Fit: placing.NotFull, Nodes: ev.On}
+
+	places, e := c.place(goal, ev.Space)
 	if len(places) == ev.Replicas {
 		return places, nil
 	}
-	e := &PlaceError{Needed: ev.Replicas, Found: len(places), Refused: refused}
 	if tight := e.countOverProvisioned(); len(places)+tight >= ev.Replicas {
-		e.text = fmt.Errorf("%w, on %d nodes (the volume needs %d)", ErrOverProvisioned, tight, ev.Replicas)
-	} else {
-		e.text = fmt.Errorf("%w: %d can be reached and have space, and the volume needs %d", ErrNoPlace, len(places),
-			ev.Replicas)
+		return nil, e.because("%w, on %d nodes (the volume needs %d)", ErrOverProvisioned, tight, ev.Replicas)
 	}
-	return nil, e
+
+	return nil, e.because("%w: %d can be reached and have space, and the volume needs %d", ErrNoPlace, len(places),
+		ev.Replicas)
 }
 
 // placeToAdd chooses the place for a replica that an admin asks for. If the request names a node or a pool, that is
 // used. A node in maintenance mode is accepted if the request names it and replaces no replica.
-func (c *Core) placeToAdd(tv *catalog.Volume, ev *AddReplica) (catalog.Place, error) {
+func (c *Core) placeToAdd(tv *catalog.Volume, ev *AddReplica) (none catalog.Place, _ error) {
 	goal := placing.NewReplicas{Volume: tv, Size: ev.Size, Fit: placing.NotFull, Pool: ev.Pool, Instead: ev.Instead}
 	goal.Size.SourcePools = c.sourcePools(tv)
 	if !ev.Node.IsZero() {
 		goal.Nodes, goal.AllowsMaintenance = []ids.Node{ev.Node}, ev.Instead.IsZero()
 	}
 
-	plan := c.plan(goal, ev.Space)
-	if len(plan.Moves) > 0 {
-		return plan.Moves[0].To, nil
+	places, e := c.place(goal, ev.Space)
+	switch {
+	case len(places) > 0:
+		return places[0], nil
+	case e.countOverProvisioned() > 0:
+		return none, e.because("%w", ErrOverProvisioned)
+	case c.nodeReport(tv, ev.Node).HasForeign:
+		return none, e.because("%w: node %s holds a replica of %s of another lineage", ErrInvalid, c.nodeName(ev.Node),
+			tv.Name)
+	case len(e.Refused) == 0:
+		return none, e.because("%w: there is no such pool", ErrNoPlace)
 	}
 
-	refused := plan.Refused
-	e := &PlaceError{Needed: 1, Refused: refused}
-	n := c.current.nodes[ev.Node]
-	switch {
-	case e.countOverProvisioned() > 0:
-		e.text = ErrOverProvisioned
-	case n != nil && c.hasForeign(tv, n):
-		e.text = fmt.Errorf("%w: node %s holds a replica of %s of another lineage", ErrInvalid, c.nodeName(n.id),
-			tv.Name)
-	case len(refused) == 0:
-		e.text = fmt.Errorf("%w: there is no such pool", ErrNoPlace)
-	default:
-		e.text = fmt.Errorf("%w: %s", ErrNoPlace, c.describeRefusals(refused))
-	}
-	return catalog.Place{}, e
+	return none, e.because("%w: %s", ErrNoPlace, c.describeRefusals(e.Refused))
 }
 
 // describeRefusals returns a text that says why the nodes cannot get a replica.
@@ -175,40 +179,44 @@ func (c *Core) describeRefusals(refused []placing.Refusal) string {
 // replica is replaced, or is zero.
 func (c *Core) placeToMove(tv *catalog.Volume, instead ids.Node) (place catalog.Place, known bool) {
 	goal := placing.NewReplicas{Volume: tv, Instead: instead}
-	if len(c.plan(goal, nil).Moves) == 0 {
-		return catalog.Place{}, true
-	}
-	if !c.knowsSpaceFor(tv) {
+
+	place, known = c.placeCopy(goal)
+	if known && tv.Source != nil && !slices.Contains(c.sourcePools(tv), place.Pool) && c.mayHavePlace(goal) &&
+		c.awaitsPlace(tv) {
 		return catalog.Place{}, false
 	}
-	place = c.placeCopy(goal)
-	if tv.Source != nil && !slices.Contains(c.sourcePools(tv), place.Pool) && c.awaitsPlace(tv) {
-		return catalog.Place{}, false
+
+	return place, known
+}
+
+// placeCopy returns the place that has space for a whole copy beside the other copies, or zero. The result known is
+// false while the nodes are being asked for their free space.
+func (c *Core) placeCopy(goal placing.NewReplicas) (place catalog.Place, known bool) {
+	if !c.mayHavePlace(goal) {
+		return place, true
 	}
+	if !c.knowsSpaceFor(goal.Volume) {
+		return place, false
+	}
+
+	goal.Size = c.copySize(goal.Volume)
+	if places, _ := c.place(goal, c.spaceLeft()); len(places) > 0 {
+		place = places[0]
+	}
+
 	return place, true
 }
 
-// placeCopy returns the place that has space for a whole copy beside the other copies, or zero.
-func (c *Core) placeCopy(goal placing.NewReplicas) catalog.Place {
-	goal.Size = c.copySize(goal.Volume)
-	if plan := c.plan(goal, c.spaceLeft()); len(plan.Moves) > 0 {
-		return plan.Moves[0].To
-	}
-
-	return catalog.Place{}
-}
-
-// hasSpaceOnSameNode tells whether the replica at p could be rebuilt in another pool of the same node. The result known
-// is false while the nodes are being asked for their free space.
+// hasSpaceOnSameNode tells whether the replica at p could be rebuilt in another pool of the same node.
 func (c *Core) hasSpaceOnSameNode(tv *catalog.Volume, p catalog.Place) (has, known bool) {
-	goal := placing.NewReplicas{Volume: tv, Nodes: []ids.Node{p.Node}, Instead: p.Node, MayStay: true}
-	if tv.Wanted == 0 || len(c.plan(goal, nil).Moves) == 0 {
+	if tv.Wanted == 0 {
 		return false, true
 	}
-	if !c.knowsSpaceFor(tv) {
-		return false, false
-	}
-	return !c.placeCopy(goal).Pool.IsZero(), true
+
+	place, known := c.placeCopy(placing.NewReplicas{Volume: tv, Nodes: []ids.Node{p.Node}, Instead: p.Node,
+		MayStay: true})
+
+	return !place.Pool.IsZero(), known
 }
 
 // isBetterOnSameNode tells whether the lost replica at p should be rebuilt in another pool of its node, because the
@@ -219,7 +227,9 @@ func (c *Core) isBetterOnSameNode(tv *catalog.Volume, p, elsewhere catalog.Place
 		return false
 	}
 
-	return c.placeCopy(placing.NewReplicas{Volume: tv, Instead: p.Node, MayStay: true}).Node == p.Node
+	place, _ := c.placeCopy(placing.NewReplicas{Volume: tv, Instead: p.Node, MayStay: true})
+
+	return place.Node == p.Node
 }
 
 // knowsSpaceFor is like knowsSpace, but also needs the size of a volume that is to get a replica.

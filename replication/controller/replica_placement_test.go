@@ -41,9 +41,9 @@ func TestPlaceError(t *testing.T) {
 		t.Errorf("got %q", err)
 	}
 	if d := cmp.Diff([]placing.Refusal{
-		{Place: place("a"), Why: placing.NodeHasReplica},
-		{Place: place("b"), Why: placing.PoolTooFull, Need: 1},
-		{Place: place("c"), Why: placing.PoolOffline},
+		{Place: place("a"), Why: placing.NodeHasReplica, Free: mib},
+		{Place: place("b"), Why: placing.PoolTooFull},
+		{Place: place("c"), Why: placing.PoolOffline, Free: mib},
 	}, why.Refused); d != "" {
 		t.Error(d)
 	}
@@ -94,8 +94,8 @@ func TestSitesAgree(t *testing.T) {
 				}
 			}
 			goal := placing.NewReplicas{Volume: v, Size: placing.CopySize{Full: v.Size}, Nodes: []ids.Node{nodeID("c")}}
-			plan := s.c.plan(goal, space)
-			places, refused := plan.Places(), plan.Refused
+			places, refusal := s.c.place(goal, space)
+			refused := refusal.Refused
 			if len(places) == 0 && refused[len(refused)-1].Why != x.why || len(places) > 0 && x.why != "" {
 				t.Errorf("the controller chooses %v, and refuses %+v", places, refused)
 			}

@@ -2,11 +2,9 @@ package controller
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
-	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -50,16 +48,6 @@ func (s Status) ReusableReplicas(v catalog.Volume) []catalog.Place {
 	}
 
 	return nil
-}
-
-// poolOn returns the pool of the first of the places that is on a node, or zero.
-func poolOn(places []catalog.Place, n ids.Node) ids.Pool {
-	i := slices.IndexFunc(places, func(p catalog.Place) bool { return p.Node == n })
-	if i < 0 {
-		return ids.Pool{}
-	}
-
-	return places[i].Pool
 }
 
 // reinstate does the next step to make a kept replica the one that add asks for. First the replica keeps its last state

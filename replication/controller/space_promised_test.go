@@ -132,7 +132,7 @@ func TestRestoredVolumesDoNotCrowdOntoSmallSSD(t *testing.T) {
 
 	var got []ids.Node
 	for i := range 4 {
-		v := catalog.Volume{ID: ids.Volume{byte(i + 1)}, Size: promisedVolumeSize, Restoring: &catalog.Restoring{}}
+		v := catalog.Volume{ID: ids.Volume{byte(i + 1)}, Size: promisedVolumeSize, Restoring: &catalog.RestoreState{}}
 
 		places, err := c.placesForNew(&CreateVolume{Volume: v, Replicas: 1, Space: space})
 		if err != nil {

@@ -63,7 +63,7 @@ func (g NewReplicas) plan(p *planner) {
 func (g NewReplicas) moveTo(o option) Move {
 	v := g.Volume
 
-	return Move{Volume: v.ID, From: placeOn(v, g.Instead), To: o.place(), Takes: o.takes,
+	return Move{Volume: v.ID, From: catalog.PlaceOn(v.Replicas, g.Instead), To: o.place(), Takes: o.takes,
 		volumes: []*catalog.Volume{v}, promises: v.Size, written: min(o.takes, v.Size)}
 }
 

@@ -24,8 +24,8 @@ const (
 	volumeMoving      Obstacle = "another one of its replicas has to finish its move first"
 )
 
-// Moves is the goal to make moves that an admin has seen in a plan. Of each, Volume, From, To and Reason are read. The
-// plan has them with their figures, or a refusal for the first one that could not finish.
+// Moves is the goal to make the moves that an admin has named. Of each, Volume, From, To and Reason are read. The plan
+// has them with their figures, or a refusal for the first one that could not finish.
 type Moves []Move
 
 func (g Moves) plan(p *planner) {
@@ -40,36 +40,18 @@ func (g Moves) plan(p *planner) {
 	}
 }
 
-// PoolMove is the goal to move one replica to the pool of its node that an admin has named. It may replace a pending
-// move, and its node may be in maintenance. The plan has the move or a refusal.
-type PoolMove Move
-
-func (g PoolMove) plan(p *planner) {
-	m, why := p.measure(Move(g))
-
-	to := refused(m, why)
-	if why == "" {
-		to = p.target(m, true)
-	}
-
-	if to.obstacle != "" {
-		p.result.Refused = []Refusal{to.refusal(m.Volume)}
-	} else {
-		p.add(m)
-	}
-}
-
 // check returns a move with its figures, and its new pool with the obstacle that keeps the move from finishing, if any.
+// A move within a node may replace a pending one, and its node may be in maintenance.
 func (p *planner) check(m Move) (Move, option) {
 	m, why := p.measure(m)
-	if why == "" {
+	if why == "" && !m.IsWithinNode() {
 		why = p.sourceObstacle(m)
 	}
 	if why != "" {
 		return m, refused(m, why)
 	}
 
-	return m, p.target(m, false)
+	return m, p.target(m)
 }
 
 func refused(m Move, why Obstacle) option {
@@ -156,7 +138,7 @@ func (p *planner) measure(m Move) (Move, Obstacle) {
 	return m, ""
 }
 
-// sourceObstacle looks at the volume and its replica.
+// sourceObstacle says why the planner itself would not move a replica.
 func (p *planner) sourceObstacle(m Move) Obstacle {
 	v, n := p.volumes[m.Volume], p.State.Nodes[m.From.Node]
 	pool, _ := n.PoolWithID(m.From.Pool)
@@ -192,10 +174,10 @@ func (p *planner) isDeleted(v *catalog.Volume) bool {
 }
 
 // target returns the new pool of a measured move, with the first obstacle that it has for any of the volumes.
-func (p *planner) target(m Move, allowsMaintenance bool) (to option) {
+func (p *planner) target(m Move) (to option) {
 	for _, v := range m.volumes {
 		options := p.options(NewReplicas{Volume: v, Size: CopySize{Full: m.Takes}, Nodes: []ids.Node{m.To.Node},
-			Pool: m.To.Pool, AllowsMaintenance: allowsMaintenance, Instead: m.From.Node, MayStay: true})
+			Pool: m.To.Pool, AllowsMaintenance: m.IsWithinNode(), Instead: m.From.Node, MayStay: true})
 		if len(options) == 0 {
 			return refused(m, PoolOffline)
 		}

@@ -144,7 +144,8 @@ func (p *planner) bestTarget(c Move, g moveLimits) (Move, bool) {
 
 		m, o := p.check(m)
 		isWhole := len(m.volumes) >= len(c.volumes) // A part of a family leaves the shared data behind.
-		if o.obstacle == "" && m.Takes <= space && isWhole && !(m.isAutomatic() && p.hasFailed(m)) {
+		if o.obstacle == "" && p.sourceObstacle(m) == "" && m.Takes <= space && isWhole &&
+			!(m.isAutomatic() && p.hasFailed(m)) {
 			o.isSource = m.Reason == ReasonRoom && slices.Contains(p.poolsOfParent(m.volumes[0]), to.Pool)
 			possible[to.Pool], options = m, append(options, o)
 		}

@@ -63,7 +63,7 @@ func (o option) refusal(v ids.Volume) Refusal {
 
 // options lists the pools that a goal considers, in the order of the view, each with its obstacle.
 func (c *Cluster) options(g NewReplicas) (all []option) {
-	v, from := g.Volume, placeOn(g.Volume, g.Instead)
+	v, from := g.Volume, catalog.PlaceOn(g.Volume.Replicas, g.Instead)
 	staying := slices.DeleteFunc(v.StayingPlaces(), func(p catalog.Place) bool { return p == from })
 	isOverpromised := c.isOverpromised(v)
 
@@ -158,7 +158,7 @@ func (r NodeReport) IsToBeDeleted(pool ids.Pool) bool {
 
 // poolObstacle returns the obstacle of a single pool, if any.
 func (c *Cluster) poolObstacle(g NewReplicas, n catalog.NodeView, report NodeReport, o option) Obstacle {
-	v, from := g.Volume, placeOn(g.Volume, g.Instead)
+	v, from := g.Volume, catalog.PlaceOn(g.Volume.Replicas, g.Instead)
 	// Only its resync finds out how much a kept replica lacks, and then waits for that space.
 	isKept := !report.Reusable.IsZero() && o.Pool == report.Reusable
 	isTooFull := g.Fit == NotFull && o.Free <= 0 || g.Fit == WholeCopy && o.Free < g.Size.Needs(o.PoolSpace)

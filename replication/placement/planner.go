@@ -127,12 +127,3 @@ func (c *Cluster) report(v *catalog.Volume, n ids.Node) NodeReport {
 
 	return c.Report(v, n)
 }
-
-// placeOn returns the place of a volume's replica on a node, or zero.
-func placeOn(v *catalog.Volume, n ids.Node) catalog.Place {
-	if i := slices.IndexFunc(v.Replicas, func(p catalog.Place) bool { return p.Node == n }); i >= 0 {
-		return v.Replicas[i]
-	}
-
-	return catalog.Place{}
-}

@@ -44,7 +44,7 @@ func (s *site) addPool(node byte, class string, size int64) catalog.Place {
 func (s *site) addVolume(size, data int64, class string, places ...catalog.Place) catalog.Volume {
 	number := len(s.st.Volumes) + 1
 	v := catalog.Volume{ID: ids.Volume{byte(number)}, Name: fmt.Sprint("vm", number), Size: size, Class: class,
-		Replicas: places, InSync: places, Wanted: len(places), Version: 1}
+		Replicas: places, InSync: places, Wanted: len(places), Version: 1, LastServed: 1}
 	s.st.Volumes[v.ID], s.data[v.ID] = v, data
 
 	return v

@@ -66,6 +66,7 @@ func TestCloneFollowsParent(t *testing.T) {
 	to := scope{node: st.Nodes[ids.Node{1}]}
 	clone, parent := volume(1, "clone", 2), volume(2, "parent", 2)
 	clone.Source = &catalog.CloneSource{Volume: parent.ID}
+	st.Volumes[clone.ID], st.Volumes[parent.ID] = clone, parent
 	c := planCopies(st, g, to, []catalog.Volume{clone, parent})
 	if len(c.now) != 1 || c.now[0].volume.Name != "parent" || c.later != 1 {
 		t.Fatalf("%+v", c)

@@ -76,7 +76,8 @@ func (c *Cluster) options(g NewReplicas) (all []option) {
 		for _, pool := range n.Pools {
 			o := option{PoolSpace: PoolSpace{Node: n.ID, Pool: pool}, takes: g.Size.In(pool),
 				isSource: slices.Contains(g.Size.SourcePools, pool)}
-			if !g.Pool.IsZero() && pool != g.Pool || g.MayStay && pool == from.Pool || g.Fit == AtSource && !o.isSource {
+			isNamed := g.Pool.IsZero() || pool == g.Pool
+			if !isNamed || g.MayStay && pool == from.Pool || g.Fit == AtSource && !o.isSource {
 				continue
 			}
 

@@ -136,7 +136,7 @@ func best(options []option, taken []catalog.Place) (_ option, isFound bool) {
 	first := options[0]
 	for _, o := range options {
 		isAsSafe := r.compareData(o, first) <= 0 && r.compareLocation(o, first) <= 0 &&
-			(first.sharesRoom || !o.sharesRoom)
+			(first.sharesRoom || !o.sharesRoom) && r.tier(o) <= slowest
 		if r.hasClasses && o.keepsPromises && isAsSafe {
 			return o, true
 		}

@@ -44,6 +44,8 @@ func TestClasses(t *testing.T) {
 			[2]PoolSpace{{Class: "hdd", Free: 900, Promised: 850}, {Class: "ssd", Free: 256, Promised: 400}}, 1},
 		{"only the system's disk has not", "", "",
 			[2]PoolSpace{{Class: "hdd", Free: 900, Discouraged: true}, {Class: "ssd", Free: 256, Promised: 200}}, 1},
+		{"only memory has not", "", "", [2]PoolSpace{{Free: 900, Discouraged: true},
+			{Class: "ssd", Free: 256, Promised: 200, Discouraged: true}}, 1},
 		{"named, and promised", "ssd", "",
 			[2]PoolSpace{pool("hdd", 9000), {Class: "ssd", Free: 256, Promised: 400}}, 1},
 		{"named", "hdd", "ssd", [2]PoolSpace{pool("ssd", 9000), pool("hdd", 1)}, 1},

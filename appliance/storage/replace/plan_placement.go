@@ -32,8 +32,13 @@ func (g decommission) needsOtherNode(st *catalog.State, v catalog.Volume) bool {
 	return g.hasReplicaOf(v) && !isLeavingAlready(v, g.node.ID) && !isUnneededTrash(st, v)
 }
 
-// withDrainPlan returns g with the result of planning all moves to other nodes together.
+// withDrainPlan returns g with the result of planning all moves to other nodes together. Once the drain has begun,
+// it plans nothing: the measurements lag behind the copies, which would count twice.
 func (g decommission) withDrainPlan(st *catalog.State) decommission {
+	if g.isDrained(st) {
+		return g
+	}
+
 	var goal placement.Copies
 	for _, v := range st.Volumes {
 		if g.needsOtherNode(st, v) && !g.goesToSuccessor(v) && !g.withinNode {

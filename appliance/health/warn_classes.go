@@ -25,7 +25,8 @@ func classesLacking(f Facts) (out []warning.Warning) {
 		}
 		lack := warning.ClassLack{Class: v.Class, Wanted: cmp.Or(v.Wanted, v.StayingReplicas()),
 			Nodes: f.nodesWithClassFor(pools, v)}
-		if lack.Nodes = min(lack.Nodes, lack.Wanted-f.misclassedReplicas(pools, v)); lack.Nodes >= lack.Wanted {
+		lack.Nodes = min(lack.Nodes, lack.Wanted-f.misclassedReplicas(pools, v))
+		if lack.Nodes >= lack.Wanted {
 			continue
 		}
 		anywhere := v

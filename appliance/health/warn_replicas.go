@@ -2,7 +2,6 @@ package health
 
 import (
 	"slices"
-	"sync"
 
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -19,7 +18,7 @@ func replicaWarnings(f Facts) []warning.Warning {
 
 // replicasMissing finds degraded volumes, which have fewer good replicas than they should have.
 func replicasMissing(f Facts) (out []warning.Warning) {
-	rebuilds := sync.OnceValue(f.planRebuilds)
+	var rebuilds map[ids.Volume]string // planned when the first volume needs it
 
 	for _, v := range f.Volumes {
 		c := warning.Copies{Of: len(v.Replicas) + v.Missing()}
@@ -45,7 +44,10 @@ func replicasMissing(f Facts) (out []warning.Warning) {
 		case v.Missing() > 0:
 			c.Cause = warning.CopyMissing
 			if nodes := f.NodesWithSpace(v); len(nodes) > 0 {
-				c.SpaceOn = nodes[max(slices.Index(nodes, rebuilds()[v.ID]), 0)]
+				if rebuilds == nil {
+					rebuilds = f.planRebuilds()
+				}
+				c.SpaceOn = nodes[max(slices.Index(nodes, rebuilds[v.ID]), 0)]
 			}
 		case c.InSync < c.Of || isFailing: // a move that goes well does not degrade a volume
 			c.Cause = warning.CopyBehind

@@ -53,9 +53,11 @@ func (m *Manager) MoveToPool(ctx context.Context, request string, v catalog.Volu
 
 // mayMove returns an error if the planner refuses a move of a replica between two pools of a node.
 func (m *Manager) mayMove(ctx context.Context, v catalog.Volume, move placement.Move) error {
-	// The catalog enforces the provisioning limit, unless the admin accepts exceeding it.
-	st, plan := m.planMoves(ctx, placement.Moves{move}, 0)
-	if len(plan.Refused) == 0 || hasBegun(st, v, move) {
+	c := m.SpaceNow(ctx)
+	c.OverSubscription = 0 // The catalog enforces that limit, unless the admin accepts exceeding it.
+
+	plan := m.planMoves(ctx, c, placement.Moves{move})
+	if len(plan.Refused) == 0 || hasBegun(c.State, v, move) {
 		return nil
 	}
 
@@ -69,7 +71,7 @@ func (m *Manager) mayMove(ctx context.Context, v catalog.Volume, move placement.
 		kind, hint = api.ErrConflict, "pmsapp pool list shows why; for a dead disk: pmsapp pool replace"
 	}
 
-	return api.Errorf(kind, hint, "%s", describeRefusal(st, plan.Refused[0]))
+	return api.Errorf(kind, hint, "%s", describeRefusal(c.State, plan.Refused[0]))
 }
 
 // rebalanceInterval is how often the leader checks whether it should rebalance replicas between pools.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/subject"
+	"github.com/pmsapp/pmsapp/appliance/health/capacity"
 	"github.com/pmsapp/pmsapp/appliance/storage/replace"
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -80,19 +81,20 @@ func (m *Manager) checkMoves(ctx context.Context, wanted []api.ReplicaMove) (mov
 		}
 	}
 
-	st, plan := m.planMoves(ctx, moves, m.OverSubscription())
+	c := m.SpaceNow(ctx)
+	c.Controller = m.cfg.Controller.Status()
+
+	plan := m.planMoves(ctx, c, moves)
 	if len(plan.Refused) > 0 {
 		return nil, api.Errorf(api.ErrConflict, "pmsapp pool rebalance --dry-run shows the moves that are possible now",
-			"%s", describeRefusal(st, plan.Refused[0]))
+			"%s", describeRefusal(c.State, plan.Refused[0]))
 	}
 
 	return plan.Moves, nil
 }
 
 // planMoves measures the volumes of some moves with their families, and has the planner check the moves.
-func (m *Manager) planMoves(ctx context.Context, moves placement.Moves, overSubscription float64) (*catalog.State,
-	placement.Plan) {
-	c := m.SpaceNow(ctx)
+func (m *Manager) planMoves(ctx context.Context, c capacity.Cluster, moves placement.Moves) placement.Plan {
 	view := c.State.View()
 
 	var volumes []catalog.Volume
@@ -103,9 +105,9 @@ func (m *Manager) planMoves(ctx context.Context, moves placement.Moves, overSubs
 		}
 	}
 
-	c.Used, c.Controller, c.OverSubscription = m.Measure(ctx, volumes), m.cfg.Controller.Status(), overSubscription
+	c.Used = m.Measure(ctx, volumes)
 
-	return c.State, c.Placement().Plan(moves)
+	return c.Placement().Plan(moves)
 }
 
 // describeRefusal says why a replica cannot move to a pool.

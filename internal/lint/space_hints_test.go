@@ -47,6 +47,7 @@ var unsized = map[string]string{
 	"demo.openImage":              "it is about the size of a volume",
 	"filerestore.checkShareSpace": "it is about the size of a share, and names that itself",
 	"repository.errNoCacheSpace":  "it is about the state directory",
+	"storage.describeRefusal":     "an admin has named the pool, and is told what the replica takes",
 	"uploads.explain":             "a share is full, or the repeated command is refused with the size",
 }
 

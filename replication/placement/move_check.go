@@ -41,11 +41,14 @@ func (g Moves) plan(p *planner) {
 }
 
 // check returns a move with its figures, and its new pool with the obstacle that keeps the move from finishing, if any.
-// A move within a node may replace a pending one, and its node may be in maintenance.
+// An admin's move within a node may be unmeasured or replace a pending one, and its node may be in maintenance.
 func (p *planner) check(m Move) (Move, option) {
 	m, why := p.measure(m)
-	if why == "" && !m.IsWithinNode() {
+	switch {
+	case why == "" && !m.IsWithinNode():
 		why = p.sourceObstacle(m)
+	case why == replicaUnmeasured && m.IsWithinNode() && !m.isAutomatic():
+		why = ""
 	}
 	if why != "" {
 		return m, refused(m, why)
@@ -90,7 +93,7 @@ func (p *planner) movingWith(m Move) []*catalog.Volume {
 }
 
 // measure fills in the figures of a move, or says why they are not known.
-func (p *planner) measure(m Move) (Move, Obstacle) {
+func (p *planner) measure(m Move) (_ Move, why Obstacle) {
 	m.volumes = p.movingWith(m)
 	if len(m.volumes) == 0 || p.index(m.From.Pool) < 0 {
 		return m, ReplicaOffline
@@ -102,7 +105,7 @@ func (p *planner) measure(m Move) (Move, Obstacle) {
 	for _, v := range m.volumes {
 		written, isKnown := p.Used.WrittenIn(v.ID, m.From.Pool)
 		if !isKnown {
-			return m, replicaUnmeasured
+			why = replicaUnmeasured
 		}
 
 		m.Frees += p.Used.AllocatedIn(v.ID, m.From.Pool)
@@ -116,8 +119,8 @@ func (p *planner) measure(m Move) (Move, Obstacle) {
 		}
 	}
 
-	if m.IsWithinNode() {
-		return m, ""
+	if m.IsWithinNode() || why != "" {
+		return m, why
 	}
 
 	v := m.volumes[0]

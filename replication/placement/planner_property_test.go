@@ -104,7 +104,8 @@ func (s *site) carryOut(plan Plan) error {
 	incoming, changes := map[ids.Pool]int64{}, map[ids.Volume]uint64{}
 
 	for _, m := range plan.Moves {
-		if incoming[m.To.Pool] += s.data[m.Volume]; incoming[m.To.Pool] > s.free(m.To.Pool) {
+		incoming[m.To.Pool] += s.data[m.Volume]
+		if incoming[m.To.Pool] > s.free(m.To.Pool) {
 			return fmt.Errorf("expected that all copies fit at once, got %+v", m)
 		}
 

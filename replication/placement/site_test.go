@@ -63,7 +63,8 @@ func (s *site) free(pool ids.Pool) int64 {
 func (s *site) cluster() Cluster {
 	c := Cluster{View: s.st.NodesView(), State: s.st, Used: s}
 	for _, p := range s.places {
-		if size := s.sizes[p.Pool]; !s.dead[p.Pool] {
+		if !s.dead[p.Pool] {
+			size := s.sizes[p.Pool]
 			reserve := poolspace.HostReserve(size)
 			c.Pools = append(c.Pools,
 				PoolSpace{Node: p.Node, Pool: p.Pool, Size: size, Free: s.free(p.Pool) + reserve, Reserved: reserve})
@@ -109,12 +110,14 @@ func generateSite(r *rand.Rand) *site {
 	var plain []ids.Pool
 	for i := range byte(nodes) {
 		for range 1 + r.IntN(3) {
-			if p := s.addPool(i+1, classes[r.IntN(len(classes))], 100*gib<<r.IntN(4)); r.IntN(3) == 0 {
+			p := s.addPool(i+1, classes[r.IntN(len(classes))], 100*gib<<r.IntN(4))
+			if r.IntN(3) == 0 {
 				plain = append(plain, p.Pool)
 			}
 		}
 
-		if n := s.st.Nodes[ids.Node{i + 1}]; rooms > 1 {
+		if rooms > 1 {
+			n := s.st.Nodes[ids.Node{i + 1}]
 			n.Room = fmt.Sprint(r.IntN(rooms))
 			s.st.Nodes[n.ID] = n
 		}

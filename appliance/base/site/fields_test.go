@@ -135,6 +135,7 @@ const state = `
 		Receivers Removals Removed Repositories Requests Reservations Resync Rules Schedules Shares Space JoinTokens
 		ReplicaTLS Trees DiskEncryption Listening Tunables Upgraded Users Volumes Votes Window
 	State: ReadSnapshots Overrides PendingPurges
+	PendingPurge: Pool Volume
 	State: LineageKeys LUNHistory TargetHistory
 	State: SecondFactors
 	State: Pairing

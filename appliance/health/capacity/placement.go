@@ -2,7 +2,6 @@ package capacity
 
 import (
 	"slices"
-	"sync"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -20,26 +19,29 @@ func (c Cluster) Placement() placement.Cluster {
 		pools[i] = p.space()
 	}
 
-	provisioning := sync.OnceValue(func() Provisioning {
-		return Provisioning{Ratio: c.OverSubscription, Have: c.Used.Provisioned(c.State, ids.Volume{})}
-	})
-	wouldExceed := func(pool ids.Pool, bytes int64) bool {
-		return slices.ContainsFunc(c.Pools, func(p Pool) bool {
-			return p.ID == pool && provisioning().WouldExceed(p, bytes)
-		})
-	}
+	// Both are filled when a plan first asks.
+	limits, unserved := Provisioning{Ratio: c.OverSubscription}, map[ids.Volume]bool{}
 
-	unserved := sync.OnceValue(func() map[ids.Volume]bool {
-		all := map[ids.Volume]bool{}
-		for _, v := range c.Controller.Volumes {
-			all[v.Volume] = v.State != controller.Serving
+	wouldExceed := func(pool ids.Pool, bytes int64) bool {
+		if limits.Have == nil {
+			limits.Have = c.Used.Provisioned(c.State, ids.Volume{})
 		}
 
-		return all
-	})
+		return slices.ContainsFunc(c.Pools, func(p Pool) bool { return p.ID == pool && limits.WouldExceed(p, bytes) })
+	}
+
+	isUnserved := func(id ids.Volume) bool {
+		if len(unserved) == 0 {
+			for _, v := range c.Controller.Volumes {
+				unserved[v.Volume] = v.State != controller.Serving
+			}
+		}
+
+		return unserved[id]
+	}
 
 	return placement.Cluster{View: c.State.NodesView(), Pools: pools, Report: c.Controller.NodeReport, State: c.State,
-		Used: c.Used, WouldExceed: wouldExceed, IsUnserved: func(v ids.Volume) bool { return unserved()[v] }}
+		Used: c.Used, WouldExceed: wouldExceed, IsUnserved: isUnserved}
 }
 
 func (p Pool) space() placement.PoolSpace {

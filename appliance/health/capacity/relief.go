@@ -3,7 +3,6 @@ package capacity
 import (
 	"cmp"
 	"slices"
-	"sync"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -54,17 +53,21 @@ type Need struct {
 
 // Advisor returns a function that finds the relief for a pool that is filling up. The moves are planned at most once.
 func (c Cluster) Advisor() func(Pool) Relief {
-	relieved := sync.OnceValue(func() []ids.Pool { return c.Placement().Relieved() })
-	planned := sync.OnceValue(c.PlannedMoves)
+	var relieved []ids.Pool
+	var planned Relief
 
 	return func(p Pool) Relief {
+		if planned.Way == 0 {
+			relieved, planned = c.Placement().Relieved(), c.PlannedMoves()
+		}
+
 		r, lacks := Relief{Pool: p, state: c.State}, p.space().FreeAt(placement.ComfortableFill)-p.Free
 		isElsewhere := func(m placement.Move) bool { return m.From.Pool != p.ID }
-		r.Moves = slices.DeleteFunc(slices.Clone(planned().Moves), isElsewhere)
+		r.Moves = slices.DeleteFunc(slices.Clone(planned.Moves), isElsewhere)
 		r.Outgrown, r.Snapshots = c.outgrown(p)
 
 		switch {
-		case slices.Contains(relieved(), p.ID):
+		case slices.Contains(relieved, p.ID):
 			r.Way, r.Moves = AwaitMoves, nil
 		case len(r.Moves) > 0:
 			r.Way = MoveReplicas

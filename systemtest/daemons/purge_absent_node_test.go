@@ -17,7 +17,7 @@ import (
 func TestNodeThatWasOffLearnsOfEveryPurge(t *testing.T) {
 	t.Parallel()
 
-	const workers = 8
+	const workers = 32
 
 	c := testsite.New(t, testsite.Options{Nodes: 3, Witness: true})
 	payroll := c.CreateVolume(api.NewVolume{Name: "payroll", Size: 4 * oneMiB, Replicas: 2})

@@ -18,6 +18,8 @@ func replicaWarnings(f Facts) []warning.Warning {
 
 // replicasMissing finds degraded volumes, which have fewer good replicas than they should have.
 func replicasMissing(f Facts) (out []warning.Warning) {
+	var rebuilds map[ids.Volume]string // planned when the first volume needs it
+
 	for _, v := range f.Volumes {
 		c := warning.Copies{Of: len(v.Replicas) + v.Missing()}
 		isFailing := false
@@ -42,7 +44,10 @@ func replicasMissing(f Facts) (out []warning.Warning) {
 		case v.Missing() > 0:
 			c.Cause = warning.CopyMissing
 			if nodes := f.NodesWithSpace(v); len(nodes) > 0 {
-				c.SpaceOn = f.bestForRebuild(f.State.Volumes[v.ID], nodes)
+				if rebuilds == nil {
+					rebuilds = f.planRebuilds()
+				}
+				c.SpaceOn = nodes[max(slices.Index(nodes, rebuilds[v.ID]), 0)]
 			}
 		case c.InSync < c.Of || isFailing: // a move that goes well does not degrade a volume
 			c.Cause = warning.CopyBehind

@@ -360,6 +360,8 @@ const (
 	mountGuardSince = 27
 	// From BucketExpirySince on, a check records RepositoryUpkeep.Expires.
 	BucketExpirySince = 27
+	// From PendingPurgesSince on, a purge is remembered until its pools confirm it (PendingPurges, ConfirmPurges).
+	PendingPurgesSince = 27
 	// From HeirsSince on, the catalog and site.json say where a restored volume has come from.
 	HeirsSince = 27
 	// From UncertainFilesSince on, ForceVolume marks the files of a share that its Proof lacks as uncertain.

@@ -8,6 +8,7 @@ func (b *Backend) Register(r *subject.Registry) {
 	b.registerDisconnectedHosts(r)
 	b.registerHostScripts(r)
 	b.registerConnections(r)
+	b.registerRepairs(r)
 	b.registerStatus(r)
 	b.registerStatusVirtualAddress(r)
 	b.registerWarningAcknowledge(r)

@@ -66,6 +66,8 @@ type Problem struct {
 	// Cause already determines the guide.
 	Guide   string `json:"guide,omitempty"`
 	Details string `json:"details,omitempty"` // further information that none of the alerts has
+	// Buttons has what the web interface offers. The first one takes the next step.
+	Buttons []Button `json:"buttons,omitempty"`
 	// Cause is the root cause, in the form of an alert. It need not be in Status.Alerts: for example, a volume that has
 	// only one replica by choice can be a problem, but raises no alert.
 	Cause Alert `json:"cause"`

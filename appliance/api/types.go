@@ -143,6 +143,8 @@ type Pool struct {
 	Title string `json:"title,omitempty"`
 	// Alerts has the warnings that concern the pool, the most serious first. Answers to changes may lack it.
 	Alerts *[]AlertSummary `json:"alerts,omitempty"`
+	// Existed says that POST /v1/pools has added nothing, because the node was using this pool already.
+	Existed bool `json:"existed,omitempty"`
 }
 
 // Volume is a replicated block device.

@@ -163,6 +163,10 @@ func printDrain(w io.Writer, what string, out api.Emptying) {
 	if out.Left > 0 {
 		fmt.Fprintf(w, "%s: %s.\n", what, replicasLeft(out.Left))
 	}
+	if len(out.OutOfSync) > 0 {
+		fmt.Fprintf(w, "No replica can read some blocks of %s, so one copy stays out of sync until they are written "+
+			"again; pmsapp status shows more.\n", and(out.OutOfSync))
+	}
 	if len(out.Purged) > 0 {
 		fmt.Fprintf(w, "The last copy of %s, in the trash, could not be saved, and was purged.\n", and(out.Purged))
 	}

@@ -152,7 +152,11 @@ func (e *env) showNewPool(p api.Pool) error {
 	defer e.noteFindings(p.Path, p.AllFindings())
 
 	return e.show(p, func(w io.Writer) {
-		fmt.Fprintf(w, "%s on %s is a pool now (%s free).\n", p.Path, p.Node, humanize.Size(p.Free))
+		when := "now"
+		if p.Existed {
+			when = "already, so no space was added"
+		}
+		fmt.Fprintf(w, "%s on %s is a pool %s (%s free).\n", p.Path, p.Node, when, humanize.Size(p.Free))
 		if p.Class != "" {
 			fmt.Fprintf(w, "It has the class %s.\n", p.Class)
 		}

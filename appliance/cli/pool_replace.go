@@ -58,7 +58,7 @@ func (cmd poolReplaceCmd) Run(e *env) error {
 				what.printLeaderContinues(text)
 			case !out.Done:
 				fmt.Fprintf(text, "The replacement has begun. The same command goes on with it, and ends it.\n")
-			case len(out.Fewer) > 0, cmd.AcceptLoss != "":
+			case len(out.Fewer)+len(out.OutOfSync) > 0, cmd.AcceptLoss != "":
 				fmt.Fprintf(text, "%s on %s is replaced.\n", cmd.Old, cmd.Node)
 			default:
 				fmt.Fprintf(text, "%s on %s is replaced: all its copies are complete again, with their snapshots.\n",

@@ -138,11 +138,12 @@ func (f Facts) StorageNodes() (count int) {
 }
 
 // BrokenPools returns the pools whose replicas cannot be used now, because the pool does not work or its node is dead.
+// A node that has not joined since the quorum was forced, or the catalog restored, counts as dead.
 func (f Facts) BrokenPools() map[ids.Pool]bool {
 	all := map[ids.Pool]bool{}
 	for _, n := range f.Nodes {
 		for _, p := range n.Pools {
-			if n.State == Dead || !p.Works() {
+			if n.IsOffline() || !p.Works() {
 				all[p.ID] = true
 			}
 		}

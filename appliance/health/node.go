@@ -57,6 +57,9 @@ func (n Node) Answers() bool {
 	return n.State == Alive && n.Machine != nil && (n.Role == Witness || n.Virtual != nil)
 }
 
+// IsOffline tells whether the node is dead, or has not joined.
+func (n Node) IsOffline() bool { return n.State == Dead || n.State == NotJoined }
+
 func (n Node) stepsDown() bool { return n.Machine != nil && n.Machine.StepsDown }
 
 // Fault says why the cluster cannot rely on the node although it is alive. It is empty for a healthy node.

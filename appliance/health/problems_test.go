@@ -95,7 +95,7 @@ func TestEveryProblem(t *testing.T) {
 		s.crowd()
 		fmt.Fprintf(&got, "# %s\n", c.name)
 		for _, p := range s.judged(t, c.name).Problems {
-			fmt.Fprintf(&got, "%s: %s\n    %s\n", p.Level, p.Text, p.Todo())
+			fmt.Fprintf(&got, "%s: %s\n    %s\n    [%s]\n", p.Level, p.Text, p.Todo(), nextButton(p))
 		}
 		for _, w := range Warnings(s.Facts) {
 			kinds[w.Kind] = true
@@ -115,6 +115,19 @@ func TestEveryProblem(t *testing.T) {
 	if d := cmp.Diff(readFile(t, path), got.String()); d != "" {
 		t.Errorf("%s differs; -update-warnings writes it anew:\n%s", path, d)
 	}
+}
+
+// nextButton names the button below a problem's advice. The golden file shows both, so that they can be compared.
+func nextButton(p *warning.Problem) string {
+	buttons := p.Buttons(true)
+	switch {
+	case len(buttons) == 0:
+		return ""
+	case buttons[0].Action == "remedy":
+		return p.Cause.Remedy.Label
+	}
+
+	return buttons[0].Label + buttons[0].Action
 }
 
 func (s *site) each(change func(*Volume)) {

@@ -138,8 +138,9 @@ func (p Plan) config(file config.Config, own []Address) (c config.Config, wrong 
 		c.ReadCache = *p.ReadCache
 	}
 	if p.Pools != nil {
-		c.Pools = p.Pools
+		c.Pools = []string{}
 		for _, path := range p.Pools {
+			c.Pools = append(c.Pools, filepath.Clean(path))
 			if !filepath.IsAbs(path) {
 				wrong = append(wrong, errorFinding("pools", "write it from the root, as in /srv/pool1",
 					"%q is no whole path",

@@ -54,6 +54,7 @@ func (p *Problem) ForAPI(alerts []Warning) api.Problem {
 			out.Alerts = append(out.Alerts, i)
 		}
 	}
+	out.Buttons = p.Buttons(len(out.Alerts) > 0)
 	return out
 }
 

@@ -22,8 +22,8 @@ func (r Recovery) forceCommand() string {
 		textIf(r.Partial, " --partial", "")
 }
 
-// stopCommand returns what the admin types on the other survivors.
-func (r Recovery) stopCommand() string {
+// StopCommand returns what the admin types on the other survivors.
+func (r Recovery) StopCommand() string {
 	return "systemctl stop " + textIf(r.Encrypted, "pmsapp-tang.socket ", "") + "pmsapp"
 }
 
@@ -52,7 +52,7 @@ func (r Recovery) Advice() string {
 
 	clauses := append([]string{r.ifGone()}, r.caveats()...)
 	if len(r.Others) > 0 {
-		clauses = append(clauses, "then stop pmsApp on "+humanize.Listed(r.Others, "and")+": "+r.stopCommand())
+		clauses = append(clauses, "then stop pmsApp on "+humanize.Listed(r.Others, "and")+": "+r.StopCommand())
 	}
 
 	return strings.Join(append(clauses, "then "+r.forceOnChosen()+": "+r.forceCommand()), "; ")
@@ -115,7 +115,7 @@ func (r Recovery) steps() []Step {
 
 	all := []Step{step(humanize.Capital(r.ifGone()) + ", and not only unreachable.")}
 	if len(r.Others) > 0 {
-		all = append(all, step("Stop pmsApp on "+humanize.Listed(r.Others, "and")+":", r.stopCommand()))
+		all = append(all, step("Stop pmsApp on "+humanize.Listed(r.Others, "and")+":", r.StopCommand()))
 	}
 
 	return append(all, step("Then "+r.forceOnChosen()+":", r.forceCommand()))

@@ -295,8 +295,15 @@ var Draining = declare(declaration[Drain]{
 	causes:   func(s Subject, _ Drain, _ Dependencies) []ID { return []ID{PoolFailed.ID(s), NodeOffline.ID(s)} },
 	buttons: func(s Subject, a Drain) []Button {
 		addSpace := addDiskButton("").onlyIf(len(a.NoSpace) > 0)
-		if s.Type != OfNode {
-			return []Button{actionButton("pool-progress"), addSpace}
+
+		switch {
+		case a.IsReplaced && s.Type == OfNode:
+			return []Button{guideButton("Show the progress", "replace-node", choices{"node": s.Name}), addSpace}
+		case a.IsReplaced:
+			return []Button{guideButton("Show the progress", "replace-disk", choices{"node": s.Node, "pool": s.Name}),
+				addSpace}
+		case s.Type != OfNode:
+			return []Button{tasksButton().onlyIf(a.Finishes), viewButton("Show the pools", "nodes"), addSpace}
 		}
 
 		label := textIf(a.Left > 0, "Show the progress", "Remove "+s.Name+"…")

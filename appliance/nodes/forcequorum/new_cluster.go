@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -49,6 +50,13 @@ func readOrder(dir string) (o newClusterOrder, err error) {
 	return o, nil
 }
 
+// IsOrdered tells whether the node with the state directory dir is still to form a new cluster, or to adopt replicas.
+func IsOrdered(dir string) bool {
+	_, err := readOrder(dir)
+
+	return err == nil
+}
+
 func (o newClusterOrder) write(dir string) error {
 	b, err := json.Marshal(o)
 	if err != nil {
@@ -75,6 +83,7 @@ func (n Node) orderNewCluster(ctx context.Context, g api.GoAlone) (api.Alone, er
 			AwaySince: warning.NodeOffline.Since(warning.Node(other.Name), st)})
 		o.Others = append(o.Others, n.addressesOf(other)...)
 	}
+	out.Loss = describeLoss(out)
 	if plan.Already || !g.OtherIsOff {
 		return out, nil
 	}
@@ -83,6 +92,33 @@ func (n Node) orderNewCluster(ctx context.Context, g api.GoAlone) (api.Alone, er
 	}
 	n.Restart()
 	return out, nil
+}
+
+// describeLoss says when the survivor last had a leader, since when the other nodes had been offline, and what is lost
+// if they have gone on without it.
+func describeLoss(a api.Alone) string {
+	const layout = time.DateTime + " MST"
+
+	text := a.Node + " does not know when it last had a leader."
+	if !a.LastLeader.IsZero() {
+		text = fmt.Sprintf("%s last had a leader at %s.", a.Node, a.LastLeader.Local().Format(layout))
+	}
+
+	var others []string
+	for _, n := range a.Others {
+		others = append(others, n.Name)
+		if !n.AwaySince.IsZero() {
+			text += fmt.Sprintf(" %s had been offline since %s.", n.Name, n.AwaySince.Local().Format(layout))
+		}
+	}
+
+	majority := strings.Join(others, " and ")
+	if votes := len(others) + 1; votes > 3 {
+		majority = fmt.Sprintf("%d of the other nodes", votes/2+1)
+	}
+
+	return fmt.Sprintf("%s If %s have run together without %s, what was written and changed then is lost, and volumes "+
+		"that were deleted or purged then are back. %[3]s cannot know whether they have.", text, majority, a.Node)
 }
 
 // recheckTimeout is how long ForceNewCluster waits for an answer from the other nodes. It can be short, because the

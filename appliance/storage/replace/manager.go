@@ -100,7 +100,7 @@ func (m *Manager) observe(ctx context.Context, s scope) (health.Facts, decommiss
 	now := m.c.Node.Gather(ctx)
 	n, _ := now.Node(s.node.ID)
 	g := decommission{scope: s, space: space, used: now.Used, controllerStatus: now.Controller,
-		broken: now.BrokenPools(), isOffline: n.State == health.Dead,
+		broken: now.BrokenPools(), isOffline: n.IsOffline(),
 		autoReplaces: m.c.Node.MakesReplicas(), overSubscription: now.OverSubscription, pools: now.Space().Pools,
 		mayRetire: func(v ids.Volume) error { return m.c.Controller.MayRetire(v, s.node.ID) }}
 	g.followMoves(now.State)

@@ -29,6 +29,11 @@ func addProgress(out *api.Emptying, st *catalog.State, g decommission, counts fu
 				continue
 			}
 
+			if g.awaitsRewrite(v, p.Node) {
+				out.OutOfSync = append(out.OutOfSync, v.Name)
+				continue
+			}
+
 			progress := g.progressOf(st, v, statuses[v.ID], p)
 			if progress.isComplete {
 				continue
@@ -44,6 +49,17 @@ func addProgress(out *api.Emptying, st *catalog.State, g decommission, counts fu
 	}
 
 	out.Obstacles = out.Obstacles[:min(len(out.Obstacles), maxObstacles)]
+}
+
+// awaitsRewrite tells whether the new replica on a node cannot get in sync until hosts have written the blocks again
+// that no replica can read, and the old replica is of no help.
+func (g decommission) awaitsRewrite(v catalog.Volume, node ids.Node) bool {
+	isUnreadable := func(p controller.SyncProblem) bool { return p.Node == node && p.Cause == controller.CauseUnreadable }
+
+	return !g.hasWorkingReplica(v) && slices.ContainsFunc(g.controllerStatus.Volumes,
+		func(s controller.VolumeStatus) bool {
+			return s.Volume == v.ID && slices.ContainsFunc(s.SyncProblems, isUnreadable)
+		})
 }
 
 // copyProgress says how far the copy to a replica is.

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -36,60 +35,6 @@ func (w drainTarget) describeAfterInterrupt(finishes bool) string {
 // printLeaderContinues prints that the leader takes the remaining steps.
 func (w drainTarget) printLeaderContinues(to io.Writer) {
 	fmt.Fprintf(to, "The command has begun: %s.\n", w.describeAfterInterrupt(true))
-}
-
-// drain repeats an API call until the pool or node is empty, or until no other node has space for the remaining
-// replicas. If the parameter once is set, it makes a single call. Without --json it prints to standard error how many
-// replicas are left, and what they wait for. A person at a terminal is also told that an interrupt ends only the
-// command, and not the drain.
-func (e *env) drain(c *api.Client, what drainTarget, once bool, call func() (api.Emptying, error)) (api.Emptying,
-	error) {
-	left, printed, begun, finishes := -1, "", false, false
-	var fewer, again, purged []string // accumulated over the responses to all API calls
-	var out api.Emptying
-	pace := waiter{pause: emptyPause}
-	err := pace.until(e.ctx, func() (_ bool, _ string, err error) {
-		earlierHint := out.SpaceHint
-		out, err = call()
-		if err == nil {
-			finishes = out.Finishes
-		}
-		fewer, again = union(fewer, out.Fewer), union(again, out.OtherPool)
-		purged = union(purged, out.Purged)
-		out.Fewer, out.OtherPool, out.Purged = fewer, again, purged
-		if len(fewer) > 0 {
-			out.SpaceHint = cmp.Or(out.SpaceHint, earlierHint)
-		}
-		if err != nil && begun && e.ctx.Err() != nil {
-			return false, "", errStopped
-		}
-		if err != nil && begun {
-			fmt.Fprintf(e.Err, "The command has begun, and cannot go on: %s.\n", what.describeAfterInterrupt(finishes))
-		}
-		if err != nil || out.Done {
-			return true, "", err
-		}
-		if !e.JSON {
-			if text := what.waitsFor(out); text != "" && text != printed {
-				printed = text
-				fmt.Fprintln(e.Err, text)
-			}
-		}
-		if once || len(out.Stays) > 0 && out.Left <= len(out.Stays) {
-			return true, "", nil
-		}
-		if !begun && !e.JSON && e.promptTerminal() != nil {
-			fmt.Fprintf(e.Err, "This command waits until all replicas have moved. If you end it with Ctrl-C, %s.\n",
-				what.describeAfterInterrupt(finishes))
-		}
-		begun = true
-		if out.Left != left && !e.JSON {
-			left = out.Left
-			fmt.Fprintln(e.Err, replicasLeft(left))
-		}
-		return false, "", nil
-	})
-	return out, ifStopped(err, fmt.Errorf("interrupted: %s", what.describeAfterInterrupt(finishes)))
 }
 
 // union returns the names of both lists, each once.

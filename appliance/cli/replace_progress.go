@@ -92,7 +92,7 @@ func progressOf(out api.Emptying) string {
 	return strings.Join(parts, ", ")
 }
 
-// replace repeats a call until a pool or a node is replaced, and shows the progress on standard error. If the parameter
+// replace repeats a call until a pool or a node is replaced or removed, and shows the progress on standard error. If
 // once is set, it makes a single call. It keeps retrying through a failover of the leader.
 func (e *env) replace(c *api.Client, what drainTarget, once bool, call func() (api.Emptying, error)) (api.Emptying,
 	error) {

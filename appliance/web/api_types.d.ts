@@ -99,6 +99,7 @@ export interface AlertSummary {
 export interface Alone {
   done: boolean
   last_leader?: string
+  loss?: string
   needs_sheet?: boolean
   node: string
   others?: LostNode[]
@@ -563,6 +564,7 @@ export interface Emptying {
   left: number
   obstacles?: string[]
   other_pool?: string[]
+  out_of_sync?: string[]
   purged?: string[]
   removed?: boolean
   space_hint?: string
@@ -1749,6 +1751,7 @@ export interface Pool {
   days_left?: number
   detected_class?: string
   draining?: boolean
+  existed?: boolean
   failing?: boolean
   findings?: PoolFinding[]
   flush_seconds?: number
@@ -1820,6 +1823,7 @@ export interface Possible {
 
 export interface Problem {
   alerts: number[]
+  buttons?: Button[]
   cause: Alert
   command?: string
   details?: string
@@ -1999,6 +2003,29 @@ export interface RenameFile {
   force?: boolean
   path: string
   to: string
+}
+
+export interface Repair {
+  choices?: Record<string, string>
+  done: boolean
+  forced?: boolean
+  next: number
+  steps: RepairStep[]
+  title?: string
+}
+
+export interface RepairStep {
+  buttons?: Button[]
+  chosen?: string
+  command?: string
+  done: boolean
+  form?: string
+  manual?: ManualStep[]
+  percent?: number
+  text?: string[]
+  title: string
+  waits?: string
+  warnings?: string[]
 }
 
 export interface ReplaceNode {

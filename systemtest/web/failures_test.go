@@ -197,7 +197,7 @@ func TestFullPoolHeadlines(t *testing.T) {
 	o.press("Purge…")
 	o.types("Type pms-vm-101-disk-0 to confirm", "pms-vm-101-disk-0")
 	o.submit()
-	o.sees("its warning has cleared")
+	o.sees("The pool has enough free space.")
 	o.isHealthy()
 
 	filler := o.fill(pools[1], 3<<20)

@@ -26,7 +26,7 @@ func TestJoinDisksErasesOnlyTickedDisks(t *testing.T) {
 	l := &leader{requests: map[string]string{}, responses: map[string]string{
 		"/v1/login": `{"name":"the admin token","role":"admin"}`, "/v1/events": "[]", "/v1/trash": "[]",
 		"/v1/status": statusWithPool("its disk is gone"), "/v1/nodes/n1/remove-pool": `{"done":true}`,
-		"/v1/pools/join": `{"id":"p2"}`, "/v1/pools/extend": `{"id":"p2"}`,
+		"/v1/pools/join": `{"id":"p2"}`, "/v1/pools/extend": `{"id":"p2"}`, replaceDiskPath: diskRepair("p2", 1),
 		"/v1/volumes": `{"name":"vm1","lun":{},"remark":"vm1 is larger than any pool of n1."}`,
 		"/v1/disks": `{"silent":[],"disks":[
 			{"node":"n1","name":"sda","path":"/dev/sda","size":4000000000000,"use":"used","health":"ok"},

@@ -60,7 +60,7 @@ func TestReplacementAsksForConsentToTheLossThatItShows(t *testing.T) {
 
 	b.ticks("Give up the snapshot tuesday")
 	b.press("Replace")
-	b.sees("The disk is replaced.", "Keep the old disk.")
+	b.sees("Keep the old disk.")
 
 	l.mu.Lock()
 	defer l.mu.Unlock()

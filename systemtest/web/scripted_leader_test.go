@@ -354,16 +354,19 @@ func TestPageShowsOnlyWhatTheLeaderAnswers(t *testing.T) {
 	part("a pool is replaced", func(b *browser) {
 		const call = "/v1/nodes/n1/replace-pool"
 		l.setResponse("/v1/status", sampleStatus)
-		l.setResponse(call, `{"done":false,"left":2,"copying":1,"bytes_left":1048576,"obstacles":["n2 is slow"]}`)
+		l.setResponse(call, `{"done":false,"left":2}`)
+		l.setResponse(replaceDiskPath, diskRepair("p1", 1))
 		b.do("opening the pools", chromedp.Navigate(s.URL+"/#/nodes"))
 		b.press("Replace…")
 		b.types("Disk or directory", "/srv/b")
 		b.submit()
-		b.sees("The old location still has 2 replicas. 1 replica is being copied.", "Waiting: n2 is slow.")
-		if body := l.lastRequest(call); body != `{"pool":"/srv/a","by":"/srv/b"}` {
-			b.t.Error(body)
+		b.sees("The cluster could not begin yet.")
+		if body := l.lastRequest(call); body != `{"pool":"/srv/a","by":"/srv/b","finish":true}` {
+			b.t.Errorf("expected that the leader is asked to finish, got %s", body)
 		}
-		l.setResponse(call, `{"done":true,"left":0}`)
+		l.setResponse(replaceDiskPath, diskRepair("p1", 2))
+		b.sees("Waiting: n2 is slow.")
+		l.setResponse(replaceDiskPath, diskRepair("p1", 3))
 		b.sees("The disk is replaced.")
 	})
 

@@ -26,16 +26,11 @@ func TestGuideLeadsTwoOfFourNodesToAllTheirVolumes(t *testing.T) {
 	o.look("two of four are dead")
 
 	o.press("Force quorum…")
-	o.isAt("Make sure that the missing nodes are off")
-	o.press("They are off")
 	o.sees("On node2, type:")
 	o.look("stopping the other survivor")
 	o.Must(o.Terminate(1, wait))
 
-	o.ticks("node3 and node4 are switched off")
-	o.ticks("All guests are stopped")
-	o.ticks("I accept that writes may be lost")
-	o.press("Force quorum")
+	o.formsNewCluster()
 
 	o.isAt("Start the other survivors, and let them rejoin")
 	o.Must(o.Start(1))
@@ -43,10 +38,10 @@ func TestGuideLeadsTwoOfFourNodesToAllTheirVolumes(t *testing.T) {
 	o.press("Rejoin node2")
 
 	o.isAt("Force the volumes whose replicas agree")
-	o.ticks("node3 and node4 are switched off")
+	o.ticks("pmsApp is off on node3 and node4")
 	o.look("forcing all volumes")
 	o.press("Force 1 volume")
-	o.sees("node2 has rejoined.")
+	o.sees("node1 leads.")
 	o.reads(host(t, o.Cluster, "second"))
 }
 
@@ -65,15 +60,16 @@ func TestGuideReplacesANodeOfSeven(t *testing.T) {
 	o.picks("node7")
 	o.sees("node7 has to leave before a new machine can join")
 	o.look("replacing one of seven")
-	o.picks("Remove node7 first")
+	o.press("Remove node7…")
 	o.types("Type node7 to confirm", "node7")
 	o.press("Remove node7")
+	o.press("Add a node…")
 
 	o.isAt("Let the machine join")
 	added, err := o.Add()
 	o.Must(err)
 	o.Must(o.Join(o.Ctx, added))
 	o.press("Continue without one")
-	o.sees("node7 is replaced.")
+	o.sees("is a member of the cluster")
 	o.reads(o.disk)
 }

@@ -39,13 +39,23 @@ func TestDiskOfASlowNodeIsNotCalledFailed(t *testing.T) {
 	b.until("no offer for an inactive pool", `!document.body.innerText.includes(%q)`, "This pool has several disks")
 }
 
+const replaceDiskPath = "/v1/repairs/replace-disk"
+
+// diskRepair is the replacement of the pool with an id, at the step with the index next. The result has the index 3.
+func diskRepair(id string, next int) string {
+	return fmt.Sprintf(`{"choices":{"id":%q},"next":%d,"done":%t,"steps":[{"title":"Choose","done":true},
+		{"title":"Pick","form":"replace-disk","done":%t},{"title":"Copy","warnings":["Waiting: n2 is slow."],"done":%[3]t},
+		{"title":"Result","text":["The disk is replaced."]}]}`, id, next, next > 2, next > 1)
+}
+
 // serveDiskGuide returns a stand-in for the leader, and the address of the guide that replaces the disk of n1.
 func serveDiskGuide(t *testing.T) (*leader, string) {
 	t.Helper()
 
 	l := &leader{requests: map[string]string{}, responses: map[string]string{
 		"/v1/login": `{"name":"the admin token","role":"admin"}`, "/v1/events": "[]", "/v1/trash": "[]",
-		"/v1/status": sampleStatus, "/v1/disks": `{"silent":[],"disks":[]}`}}
+		"/v1/status": sampleStatus, "/v1/disks": `{"silent":[],"disks":[]}`,
+		replaceDiskPath: diskRepair("p1", 1)}}
 
 	page, err := web.New(l)
 	if err != nil {

@@ -65,13 +65,19 @@ func (p *Problem) advisedButton() Button {
 	case "node replace":
 		return replaceNodeButton(words[3])
 	case "node token":
-		return guideButton("Add a node…", "add-node", nil)
+		return guideButton("Add a node…", "add-node", nil).onlyIf(p.Cause.Subject.Type != OfNode)
 	case "node rejoin":
 		return guideButton("Rejoin "+words[3]+"…", "go-alone", nil).onlyIf(p.Guide != "")
 	case "leader transfer", "hand-over ":
 		return guideButton("Transfer leadership…", "hand-over", nil)
 	case "volume force":
 		return guideButton("Force all volumes…", "force-all", nil).onlyIf(p.Guide != "")
+	case "volume replica":
+		return viewButton("Show the volumes", "volumes").onlyIf(words[3] == "raise")
+	case "repository take-over":
+		return actionButton("take-over")
+	case "event list":
+		return viewButton("Show the events", "events")
 	case "resync resume", "task list":
 		return tasksButton()
 	}

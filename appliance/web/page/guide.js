@@ -25,6 +25,7 @@ import { currentChoices, hrefWithChoices, callOfGuide } from './guide_links.js'
  *
  * @typedef {Record<string, string | undefined>} Choices  what the URL of a guide says
  * @typedef {Record<string, any>} Values  what was typed into a form
+ * @typedef {Record<string, (s: Status, chosen: Choices) => any>} Forms  the forms that the steps of repairs name
  *
  * @typedef {object} Step
  * @property {string} title

@@ -80,6 +80,7 @@ function addDiskForm(node) {
     key: `pool-${node}`, button: 'Add pool', fields: [...disk.fields, poolClassField],
     send: (/** @type {Values} */ f) => ({ path: '/v1/pools', body: { node, path: disk.path(f), class: f.class || undefined } }),
     cli: (/** @type {Values} */ f) => `pmsapp pool add ${shell(disk.path(f) || 'PATH')} --node ${shell(node)}${f.class ? ` --class ${shell(f.class)}` : ''}`,
+    left: (/** @type {Pool} */ p) => p.existed ? `${p.path} is a pool of ${node} already, so no space was added. Choose another disk.` : '',
     done: saveChoicesWhenDone(made => ({ added: made.id })),
   })
 }

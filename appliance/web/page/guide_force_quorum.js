@@ -1,48 +1,60 @@
 // @ts-check
-// The guides for a cluster without quorum: "Force quorum" with two nodes, and "Find nodes at new addresses".
+// The forms of the guide "Force quorum", and the guide "Find nodes at new addresses".
 import { h } from './dom.js'
-import { elsewherePlan, newClusterPlan, recoveryOf } from './guide_force_quorum_new_cluster.js'
-import { shell } from './format.js'
+import { count, shell } from './format.js'
+import { table } from './parts.js'
 import { form } from './form.js'
 import { whenLoaded, note, previewed, shortList, waitingNote, healthFingerprint } from './guide.js'
 import { sheetNeededWarning } from './encryption_sheet.js'
-import { saveChoicesWhenDone, opens } from './guide_links.js'
+import { actionButtons } from './warning_remedies.js'
 import * as rules from './rules.js'
 
-/** @import { Guide, Values } from './guide.js' */
+/** @import { Alone, ForcedAll } from '../api_types.js' */
+/** @import { Forms, Guide, Status, Values } from './guide.js' */
 
-/** @type {Guide} */
-export const forceQuorum = {
-  title: 'Force quorum', icon: 'warning', says: 'Let the running nodes serve the volumes, if half of the nodes or more are gone for good.',
-  plan(s, chosen) {
-    const { without, left } = chosen, recovery = recoveryOf(s)
-    if (recovery && recovery.chosen !== s.answered_by && !left) return elsewherePlan(s, recovery)
-    if (s.nodes.length > 2 && !without) return newClusterPlan(s, chosen)
-    const other = s.nodes.find(n => n.voter && n.name !== s.answered_by)?.name ?? without ?? 'the other node'
-    if (s.leader && !without) return { steps: [], end: `${s.leader} is the leader, so the cluster has quorum.` }
-    return {
-      title: `Force quorum without ${other}`,
-      steps: [
-        { title: `Make sure that ${other} is off, and force quorum`, done: !!s.leader, body: () => whenLoaded(previewed('/v1/cluster/alone', { partly: true }, healthFingerprint(s)), confirmForm),
-          says: [`Start ${other} if you can: no data is lost, and this step ends by itself.`,
-            `Otherwise ${s.answered_by} takes the only vote. From then on, new writes have only one copy. This needs the admin token or the token of this node, because users cannot log in now.`] }],
-      end: [`${s.leader} leads. When ${without} is repaired, just start it: it resyncs, and votes again.`,
-        h('p', {}, opens(`Replace ${without}…`, 'replace-node', { node: without }))],
-    }
-  },
+/** @type {Forms} */
+export const quorumForms = {
+  'force-quorum': s => forceQuorumForm(s, false),
+  'new-cluster': s => forceQuorumForm(s, true),
+  'rejoin': s => h('p', { class: 'row' }, s.alerts.filter(a => ['superseded', 'split-brain'].includes(a.kind)).map(a => actionButtons(a, s))),
+  'force-all': s => whenLoaded(previewed('/v1/cluster/force-volumes', {}, healthFingerprint(s) + s.index), forceAllForm),
 }
 
-/** @param {{without: string, waiting?: {volume: string}[], needs_sheet?: boolean}} plan */
-function confirmForm(plan) {
-  const { without, waiting } = plan
-  const mustBeTicked = (/** @type {boolean} */ is) => is ? '' : 'Make sure of this first.'
-  return [waiting ? note('busy', `This node lacks writes of ${shortList(waiting.map(w => w.volume))}. These stay unavailable until ${without} is back.`) : note('good', 'This node has all writes of all volumes.'),
+/**
+ * checklist has a box for each text, and each has to be ticked.
+ * @param {any[]} texts
+ */
+export const checklist = (...texts) => texts.filter(Boolean).map((label, i) => ({ name: `sure${i}`, type: 'check', label,
+  check: (/** @type {boolean} */ isTicked) => isTicked ? '' : 'Make sure of this first.' }))
+
+/** @type {(s: Status, anew: boolean) => any} */
+const forceQuorumForm = (s, anew) => whenLoaded(previewed('/v1/cluster/alone', { anew, partly: true }, healthFingerprint(s)), (/** @type {Alone} */ plan) => {
+  const others = shortList(plan.others?.map(n => n.name) ?? [plan.without]), partly = !!plan.waiting
+
+  return [plan.loss && note('bad', plan.loss),
+    plan.waiting ? note('busy', `This node lacks writes of ${shortList(plan.waiting.map(w => w.volume))}, which will stay unavailable.`)
+      : !anew && note('good', 'This node has all writes of all volumes.'),
     sheetNeededWarning(plan),
-    form({ key: `alone-${!!waiting}`, button: 'Force quorum', danger: true, fields: [
-      { name: 'off', type: 'check', label: `${without} is switched off, and not just unreachable from this node`, check: mustBeTicked },
-      { name: 'only', type: 'check', label: `Nobody has forced quorum on ${without}`, check: mustBeTicked }],
-    send: () => ({ path: '/v1/cluster/alone', body: { other_is_off: true, partly: !!waiting } }),
-    cli: () => `pmsapp cluster force-quorum${waiting ? ' --partial' : ''}`, done: saveChoicesWhenDone(() => ({ without })) })]
+    form({
+      key: `alone-${partly}`, button: 'Force quorum', danger: true,
+      fields: checklist(`pmsApp is off on ${others}, and not just unreachable`, 'Nobody has forced quorum there',
+        anew && 'All guests are stopped, and I accept that writes may be lost'),
+      send: () => ({ path: '/v1/cluster/alone', body: { anew, other_is_off: true, partly } }),
+      cli: () => `pmsapp cluster force-quorum${anew ? ' --new-cluster' : ''}${partly ? ' --partial' : ''}`,
+    })]
+})
+
+/** @param {ForcedAll} plan */
+function forceAllForm({ agreed, absent }) {
+  const ids = agreed.map(v => v.id)
+
+  return [table('Volumes whose replicas agree', ['Volume', 'Goes on with the replica on'], agreed.map(v => ({ key: v.id, cells: [v.volume, v.replica] })), ''),
+    agreed.some(v => v.share) && h('p', {}, 'Shares have the files that the catalog of the survivor lists. If that lacks the last changes, newer files are gone, and older ones may contain their data.'),
+    form({
+      key: `force-all-${ids.join()}`, button: `Force ${count(ids.length, 'volume')}`, danger: true,
+      fields: checklist(absent && `pmsApp is off on ${shortList(absent)}`),
+      send: () => ({ path: '/v1/cluster/force-volumes', body: { confirm: ids } }), cli: () => 'pmsapp volume force --all',
+    })]
 }
 
 /** @type {Guide} */

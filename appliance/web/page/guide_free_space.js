@@ -1,5 +1,5 @@
 // @ts-check
-// The guide for a pool that is full, or will be soon.
+// The ways to free space in a pool, for its guide.
 import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
@@ -10,11 +10,10 @@ import { confirmPurge } from './trash.js'
 import { meter } from './widgets.js'
 import { manualSteps } from './guide.js'
 import { opens } from './guide_links.js'
-import { pickPool } from './guide_replace.js'
 import { ownerKnows, systemOf, volumeHref } from './volume_owners.js'
-import { asTitle, poolOf, volumesOn } from './pool_titles.js'
+import { volumesOn } from './pool_titles.js'
 
-/** @import { Guide, Pool, Status, Volume } from './guide.js' */
+/** @import { Choices, Pool, Status, Volume } from './guide.js' */
 
 /** maxListed is how many volumes or snapshots are offered of each kind. */
 const maxListed = 5
@@ -22,25 +21,11 @@ const maxListed = 5
 /** @type {<T>(all: T[], size: (x: T) => number | undefined) => T[]} */
 const largest = (all, size) => all.toSorted((a, b) => (size(b) ?? 0) - (size(a) ?? 0)).slice(0, maxListed)
 
-/** @type {Guide} */
-export const freeSpaceGuide = {
-  title: 'Free up space in a pool', icon: 'activity', says: 'See what fills a pool, and free space or add some.',
-  plan(s, { node, pool, warned }) {
-    const p = s.nodes.find(n => n.name === node)?.pools.find(x => x.path === pool)
-    const isShort = s.alerts?.some(a => ['pool-full', 'pool-fills', 'pool-low'].includes(a.kind) && a.subject?.node === node && a.subject?.name === pool)
-    return {
-      title: p && `Free up space in ${poolOf(s, node, pool)}`,
-      steps: [
-        pickPool(s, 'Choose the pool', p && asTitle(poolOf(s, node, pool))),
-        { title: 'Free space, or add some', done: warned && s.leader && !isShort && p?.state === 'ok', body: () => p && spaceOptions(s, p),
-          says: 'When a pool is full, hosts cannot write to new blocks. They can still read, and overwrite blocks that no snapshot or clone shares.' }],
-      end: p && `The pool has ${bytes(p.free)} free of ${bytes(p.size)}, and its warning has cleared.`,
-    }
-  },
-}
+/** @type {(s: Status, chosen: Choices) => any} */
+export function spaceOptions(s, { node, pool }) {
+  const p = s.nodes.find(n => n.name === node)?.pools.find(x => x.path === pool)
+  if (!p) return ''
 
-/** @type {(s: Status, p: Pool) => any} */
-function spaceOptions(s, p) {
   const held = volumesOn(s, p.node, p.path)
   const way = (/** @type {string} */ title, /** @type {any} */ content) => content && h('div', { 'data-key': title }, h('h3', {}, title), content)
   return [p.size > 0 && h('div', { class: 'advance' }, meter('Used space', 1 - p.free / p.size, p.free < p.size / 10 ? 'bad' : ''), `${bytes(p.free)} free of ${bytes(p.size)}`),

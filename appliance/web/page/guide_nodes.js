@@ -55,7 +55,7 @@ const maxNodes = 7
  * isFull tells whether no new machine can join. A node of a former cluster still can, under its old name.
  * @param {Status} s
  */
-export const isFull = s => s.nodes.length >= maxNodes && !s.nodes.some(n => n.state === 'not joined')
+const isFull = s => s.nodes.length >= maxNodes && !s.nodes.some(n => n.state === 'not joined')
 
 /** @param {number} votes */
 const evenVotesNote = votes => [4, 6].includes(votes) && `${votes} votes survive no more failures than ${votes - 1}. With a witness as one more vote, one more node may fail.`
@@ -97,7 +97,8 @@ export const removeNode = {
         ...isOffline || !n && removed ? [] : [{ title: 'Evacuate its replicas', says, done: !n?.replicas, body: () => n && drainStepBody(s, n, plan) }],
         { title: 'Remove it from the cluster', done: !n, body: () => n && removeStepBody(n, plan),
           says: [...isOffline || !n?.replicas ? says : [], 'Do this only if the machine never comes back. Otherwise it has to join again, with empty pools.'] }],
-      end: [`${node} is removed. Keep its disks until the overview shows no warning. They still hold valid cluster keys.`, h('p', {}, opens('Change the keys…', 'new-keys', {}, true))],
+      end: [`${node} is removed. Keep its disks until the overview shows no warning. They still hold valid cluster keys.`,
+        h('p', { class: 'row' }, opens('Change the keys…', 'new-keys', {}, true), opens('Add a node…', 'add-node'))],
     }
   },
 }

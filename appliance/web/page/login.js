@@ -10,10 +10,12 @@ export const logo = new URL('./icon.svg', import.meta.url).href
 const field = (id, label, props, hint) => h('div', { class: 'field' }, h('label', { for: id }, label),
   h('input', { id, name: id, ...props, 'aria-describedby': `${id}-hint` }), h('span', { class: 'hint', id: `${id}-hint` }, hint))
 
-const onlyTokens = 'Without a quorum no password works: leave the user empty, and use the token of this node, as "Cannot log in?" describes.'
-
 /** whole shows a command without breaking it at its hyphens. */
 const whole = text => h('code', { class: 'whole' }, text)
+
+/** tokenAdvice says how to log in while no node leads. */
+const tokenAdvice = () => [' Without a quorum no password works. Leave the user empty, and paste the admin token, or what this prints on this node: ',
+  whole('cat /var/lib/pmsapp/node.token')]
 
 const help = () => h('details', { class: 'hint' }, h('summary', {}, 'Cannot log in?'),
   h('p', {}, 'The admin token is on the node where it was made last, usually the first one: ', whole('cat /var/lib/pmsapp/admin.token')),
@@ -58,16 +60,24 @@ export function login(began, why = '') {
     code.hidden = true
     f.code.value = ''
   }
+  let attempts = 0
   f.onsubmit = async e => {
     e.preventDefault()
+    const attempt = ++attempts
     const user = f.user.value.trim(), secret = f.password.value
     const tell = (text, props = {}) => said.replaceChildren(h('p', props, text))
     let who, wrong = f.password
     button.disabled = true
     try {
       who = await change('POST', '/session', user ? { user, password: secret, code: f.code.value } : { token: secret.replace(/[\s>"']/g, '') },
-        () => tell(`This node does not answer, or the cluster is electing a leader. Trying again …${user ? ` ${onlyTokens}` : ''}`))
+        () => {
+          if (attempt !== attempts) throw new Error('The user has made another attempt.')
+
+          button.disabled = false // so that a token need not wait for the end of these repetitions
+          tell(['This node does not answer, or the cluster is electing a leader. Trying again …', user && tokenAdvice()])
+        })
     } catch (e) {
+      if (attempt !== attempts) return
       if (e.field === 'code' || e.code === 'wait' && !code.hidden) wrong = f.code
       if (e.reason === 'code-needed' && code.hidden) {
         code.hidden = false
@@ -78,7 +88,7 @@ export function login(began, why = '') {
           wrong = steps.querySelector('input')
         }, failed => said.replaceChildren(trouble(failed)))
       } else {
-        tell(e instanceof Refused ? [sentence(e.message), ' ', sentence(e.hint), e.code === 'no-leader' && user && ` ${onlyTokens}`]
+        tell(e instanceof Refused ? [sentence(e.message), ' ', sentence(e.hint), e.code === 'no-leader' && user && tokenAdvice()]
           : ['This node does not answer. ', pages() || 'Try the web interface of another node.'], { class: 'error', role: 'alert' })
       }
     } finally {

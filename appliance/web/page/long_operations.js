@@ -1,8 +1,7 @@
 // @ts-check
-// Long-running operations (runs) that take many calls, such as the replacement of a disk. The cluster does what can be
-// done at each call, and the client repeats the call until the response says that all is done. The page does that in
-// every view. It keeps the call in the storage of the tab, so it goes on after a reload, and no link can start an
-// operation. Such a call has no secret. If the response has `finishes`, the leader goes on when the tab is closed.
+// The restore of a site takes many calls. The cluster does what can be done at each, and the client repeats the call
+// until all is done. The page does that in every view. It keeps the call in the storage of the tab, so it goes on after
+// a reload, and no link can start a restore. Such a call has no secret.
 import { Refused, announceChange, id, unannounced } from './api.js'
 import { known, redraw } from './store.js'
 import { currentChoices, hrefWithChoices, saveChoices } from './guide_links.js'
@@ -14,12 +13,10 @@ import { currentChoices, hrefWithChoices, saveChoices } from './guide_links.js'
  * @property {string} id
  * @property {string} title
  * @property {string} address  of its guide
- * @property {string} [afterLoss]  what to do at the end, if the call accepts a loss
  * @property {string} user  who has begun it
  * @property {{path: string, body: any}} call
  * @property {{done: boolean} & any} progress  the newest response
  * @property {number} asked  when it came
- * @property {number} most  the most bytes that were left at any time
  * @property {number} refusals  how many calls in a row were refused
  * @property {{message: string, hint?: string}} [refusal]  the last of them
  */
@@ -34,10 +31,6 @@ const maxRefusals = 10
 /** @type {Record<string, Run>} */
 const runs = load()
 let timer = 0
-/** @type {Promise<unknown>} the calls that are under way */
-let round = Promise.resolve()
-/** @type {WeakSet<Run>} */
-const halted = new WeakSet()
 
 function load() {
   try {
@@ -62,8 +55,8 @@ export const hasStopped = r => r.refusals >= maxRefusals
 export const unfinished = () => Object.values(runs).filter(r => r.user === user() && !r.progress.done)
 
 /**
- * runOf returns the run with a key, for its guide. A finished run is returned only if the URL names it, because a pool
- * at the same path may be replaced again later.
+ * runOf returns the run with a key, for its guide. A finished run is returned only if the URL names it, because the
+ * same repository may be restored again later.
  * @param {string} key
  */
 export function runOf(key) {
@@ -73,15 +66,12 @@ export function runOf(key) {
   return r
 }
 
-/** @param {string} key */
-export const isRunning = key => unfinished().includes(runs[key])
-
 /**
  * beginRun records that the first call of a run was accepted. It returns the choices that name the run.
- * @type {(key: string, what: {title: string, address: string, call: Run['call'], afterLoss?: string}, progress: any) => {run: string}}
+ * @type {(key: string, what: {title: string, address: string, call: Run['call']}, progress: any) => {run: string}}
  */
 export function beginRun(key, what, progress) {
-  const r = runs[key] = { ...what, id: id().slice(0, 8), user: user() ?? '', progress: withDoneFlag(progress), asked: Date.now(), most: progress.bytes_left ?? 0, refusals: 0 }
+  const r = runs[key] = { ...what, id: id().slice(0, 8), user: user() ?? '', progress: withDoneFlag(progress), asked: Date.now(), refusals: 0 }
   save()
   scheduleRound()
   return { run: r.id }
@@ -99,30 +89,10 @@ export function forgetRun(key) {
 }
 
 /**
- * haltRun cancels a run by calling `undo`. It first stops repeating the run's call, which would start the operation
- * again. It returns true if `undo` has failed, in which case the run continues.
- * @type {(r: Run, undo: () => Promise<unknown>) => Promise<boolean>}
+ * withDoneFlag adds the field `done` to a response.
+ * @param {{steps?: SiteStep[]}} answer
  */
-export async function haltRun(r, undo) {
-  halted.add(r)
-  await round
-  try {
-    await undo()
-    return false
-  } catch (e) {
-    r.refusal = e instanceof Refused ? { message: e.message, hint: e.hint } : { message: 'The cluster did not answer.' }
-    halted.delete(r)
-    redraw()
-    return true
-  }
-}
-
-/**
- * withDoneFlag makes sure that a response has the field `done`. For the restore of a site, it is derived from the
- * steps.
- * @param {{done?: boolean, steps?: SiteStep[]}} answer
- */
-const withDoneFlag = answer => ({ ...answer, done: answer.done ?? !answer.steps?.some(x => x.state === 'planned' || x.state === 'restoring') })
+const withDoneFlag = answer => ({ ...answer, done: !answer.steps?.some(x => x.state === 'planned' || x.state === 'restoring') })
 
 /**
  * waitsForJobs tells whether all jobs that a run waits for are still under way. A call would then change nothing, and
@@ -138,8 +108,7 @@ function waitsForJobs(r) {
 function scheduleRound() {
   if (timer || !Object.values(runs).some(r => !r.progress.done && !hasStopped(r))) return
   timer = setTimeout(async () => {
-    round = Promise.all(unfinished().filter(r => !hasStopped(r) && !halted.has(r) && !waitsForJobs(r)).map(repeatCall))
-    await round
+    await Promise.all(unfinished().filter(r => !hasStopped(r) && !waitsForJobs(r)).map(repeatCall))
     save()
     timer = 0
     scheduleRound()
@@ -154,7 +123,7 @@ function scheduleRound() {
 async function repeatCall(r) {
   try {
     r.progress = withDoneFlag(await unannounced('POST', r.call.path, r.call.body, id()))
-    Object.assign(r, { asked: Date.now(), most: Math.max(r.most, r.progress.bytes_left ?? 0), refusals: 0, refusal: undefined })
+    Object.assign(r, { asked: Date.now(), refusals: 0, refusal: undefined })
     if (r.progress.done) announceChange()
   } catch (e) {
     if (!(e instanceof Refused) || e.status === 503 || e.status === 401) return // a failover, or the user logs in again

@@ -10,15 +10,13 @@ import { guideHref, guidesOfNodes, callOfGuide } from './guide_links.js'
 import { actionButtons, warnings } from './warning_remedies.js'
 import { manualFixGuide } from './warning_manual_steps.js'
 import { addDisk } from './guide_add_disk.js'
-import { replaceDisk, replaceNode } from './guide_replace.js'
-import { freeSpaceGuide } from './guide_free_space.js'
+import { forceAll, forceQuorum, forceReplica, freeSpace, replaceDisk, replaceNode } from './guide_repairs.js'
 import { moveReplica } from './guide_move_replica.js'
 import { addNode, handOver, removeNode } from './guide_nodes.js'
 import { maintenance, rollingRestart } from './guide_maintenance.js'
 import { rekeyGuide, upgradeGuide } from './guide_rekey_upgrade.js'
-import { forceQuorum, findNodes } from './guide_force_quorum.js'
-import { forceAll } from './guide_force_all.js'
-import { forceReplica, forceUnexport } from './guide_force_replica.js'
+import { findNodes } from './guide_force_quorum.js'
+import { forceUnexport } from './guide_force_replica.js'
 import { backUpGuide, verifyGuide } from './backup_jobs.js'
 import { addRepository, scheduleBackups, recoverySheetGuide } from './guide_repository.js'
 import { restoreGuide, restoreAll } from './guide_restore.js'
@@ -40,7 +38,7 @@ const encryptionGuides = { 'encrypt-disks': encryptDisks, 'disk-sheet': diskShee
  * @type {Record<string, Record<string, Guide>>}
  */
 const guidesBySubject = {
-  'Disks and space': { 'replace-disk': replaceDisk, 'add-disk': addDisk, 'make-room': freeSpaceGuide, 'move-replica': moveReplica },
+  'Disks and space': { 'replace-disk': replaceDisk, 'add-disk': addDisk, 'make-room': freeSpace, 'move-replica': moveReplica },
   'Nodes': { 'restart-all': rollingRestart, maintenance, 'add-node': addNode, 'replace-node': replaceNode, 'remove-node': removeNode, 'hand-over': handOver,
     upgrade: upgradeGuide, 'new-keys': rekeyGuide },
   'Backups': { ...backupGuides, ransomware: ransomwareGuide },

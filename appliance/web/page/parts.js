@@ -125,10 +125,22 @@ export function trouble(e) {
 const command = /^(pmsapp|systemctl|journalctl|apt|ss|ip|wipefs|chown|chmod|esxcli|iscsiadm)\s/
 
 /**
+ * isName tells whether a word is the name of something that the page has loaded, or that the user has typed.
+ * @param {string} word
+ */
+const isName = word => [...known.answers.values()].flatMap(x => [x, x.volumes, x.nodes].flat()).some(x => x?.name === word) ||
+  [...document.forms ?? []].some(form => [...form.elements].some(field => field.value === word))
+
+/**
  * capital makes a text a sentence, with a capital and a full stop. A name or a command at its beginning stays as it is.
  */
-export const capital = s => s ? (/^[a-z]+[\s,.:;]/.test(s) && !command.test(s) ? s[0].toUpperCase() + s.slice(1) : s) +
-  (/[.!?:]$/.test(s) ? '' : '.') : ''
+export function capital(s) {
+  if (!s) return ''
+
+  const word = /^[a-z]+(?=[\s,:;]|\.( |$))/.exec(s)?.[0]
+
+  return (word && !command.test(s) && !isName(word) ? s[0].toUpperCase() + s.slice(1) : s) + (/[.!?:]$/.test(s) ? '' : '.')
+}
 
 /** sentence shows a message of a node as a sentence, with links where it cites the manual. */
 export const sentence = s => withLinks(capital(s))

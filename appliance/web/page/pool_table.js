@@ -11,8 +11,6 @@ import { rowActions } from './menu.js'
 import { card } from './widgets.js'
 import { health, model, unknowns, use } from './disk_info.js'
 import { opens } from './guide_links.js'
-import { isRunning } from './long_operations.js'
-import { poolKey } from './guide_replace.js'
 import { fetchPlan, planBlock } from './evacuation_plan.js'
 import { changePoolClass } from './pool_classes.js'
 import { poolFault, withWarnings } from './status_colors.js'
@@ -64,7 +62,8 @@ const diskRow = d => ({ key: `${d.node} ${d.name}`, cells: [[`${d.name} of ${d.n
  */
 export function poolActions(s, n, p) {
   const choices = { node: n.name, pool: p.path }
-  if (isRunning(poolKey(n.name, p.path))) return { toolbar: [opens('Show the progress', 'replace-disk', choices)], menu: [] }
+  const isReplaced = s.alerts?.some(a => a.arguments?.replaced && a.subject?.node === n.name && a.subject.name === p.path)
+  if (isReplaced) return { toolbar: [opens('Show the progress', 'replace-disk', choices)], menu: [] }
 
   return {
     toolbar: [remove(s, n, p), n.state === 'alive' && [opens('Replace…', 'replace-disk', choices), opens('Free up space…', 'make-room', choices)]],
@@ -128,7 +127,7 @@ const unknown = p => p.unknown_replicas ? `${count(p.unknown_replicas, 'replica'
  */
 const remove = (s, n, p) => !p.draining || left(s, n, p) || unknown(p) ? '' : asks({ text: 'Remove', key: `remove-${p.id}`, danger: false,
   title: `Remove ${poolTitle(p)} from ${n.name}`, says: 'The node then does not use this pool, and you can take its disk out. If the node\'s configuration file names the pool, delete it there, too.',
-  change: { path: path('nodes', n.name, 'remove-pool'), body: { pool: p.path } }, cli: `pmsapp pool remove ${shell(n.name)} ${shell(p.path)}`,
+  change: { path: path('nodes', n.name, 'remove-pool'), body: { pool: p.path, finish: true } }, cli: `pmsapp pool remove ${shell(n.name)} ${shell(p.path)}`,
   left: (/** @type {Emptying} */ a) => a.done ? '' : `The pool is not removed yet${a.left ? `: ${count(a.left, 'replica')} left` : ''}. Leave its disk in, and try again in a moment.`,
   gone: async () => {
     /** @type {Status} */

@@ -88,6 +88,12 @@ changes.onEnd = () => {
   })
 }
 
+/** forget ends the requests for an answer that the view does not show any more. */
+export function forget(path) {
+  wanted.delete(path)
+  known.answers.delete(path)
+}
+
 /** leave forgets which answers the view needed, and what the user searched for in it. */
 export function leave() {
   wanted = new Set(['/v1/status'])

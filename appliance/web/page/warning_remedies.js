@@ -7,11 +7,10 @@ import { press, sentence } from './parts.js'
 import { callOf, may } from './roles.js'
 import { asks, sure, typed } from './form.js'
 import { icon } from './icons.js'
-import { opens } from './guide_links.js'
+import { hrefWithChoices, opens } from './guide_links.js'
 import { factsOf, stepsOf, warningKeyOf } from './warning_manual_steps.js'
 import { cancelDrainButton } from './guide_nodes.js'
-import { hasStopped, isRunning, unfinished } from './long_operations.js'
-import { poolKey } from './guide_replace.js'
+import { hasStopped, unfinished } from './long_operations.js'
 import { rebalanceButton } from './pool_rebalance.js'
 import { takeOverButton } from './repository_forms.js'
 import { nameOf, volumeHref } from './volume_owners.js'
@@ -20,7 +19,7 @@ import * as rules from './rules.js'
 import { manualLink, sectionOfWarning, withLinks } from './manual_links.js'
 
 /** @import { Alert, Button, Call, Status, Values } from './guide.js' */
-/** @import { Problem } from './status_colors.js' */
+/** @import { Problem } from '../api_types.js' */
 /** @import { Facts } from './warning_manual_steps.js' */
 
 /** @type {(text: string, href: string) => any} */
@@ -32,13 +31,6 @@ function volumeLink({ name, alert }, s) {
   return v && !alert.likewise ? linkButton(`Show ${nameOf(v)}`, volumeHref(v)) : linkButton('Show the volumes', '#/volumes')
 }
 
-/** @type {(w: Facts) => any} */
-function poolProgressLink({ name, node, args }) {
-  if (isRunning(poolKey(node, name))) return opens('Show the progress', 'replace-disk', { node, pool: name })
-
-  return args.finishes ? linkButton('Show the tasks', '#/tasks') : linkButton('Show the pools', '#/nodes')
-}
-
 /**
  * actions builds the buttons that have a dialog of their own, or that depend on what only the page knows.
  * @type {Record<string, (w: Facts, s: Status) => any>}
@@ -46,7 +38,6 @@ function poolProgressLink({ name, node, args }) {
 export const actions = {
   'remedy': ({ alert }) => proposedCallButton(alert.text, alert.remedy),
   'show-volume': volumeLink,
-  'pool-progress': poolProgressLink,
   'free-space-for-snapshots': ({ name, args }, s) => opens('Free up space…', 'make-room', {
     node: args.to, pool: s.volumes.find(v => v.name === name)?.replicas.find(r => r.node === args.to)?.pool }),
   'rebalance': () => rebalanceButton(),
@@ -97,49 +88,28 @@ const proposedCallButton = (text, c) => !c || c.needs && c.needs !== 'name' ? ''
 const tabsOfNodes = new Map([['keys', '?tab=encryption'], ['unlocking', '?tab=encryption'], ['encryption', '?tab=encryption'], ['home-address', '?tab=network']])
 
 /**
- * buttonOf builds one button of a warning. It leaves out an action that only a newer leader knows.
- * @type {(b: Button, a: Alert, s: Status) => any}
+ * buttonOf builds one button of a repair, or of the warning `a`. It leaves out an action that only a newer leader knows.
+ * @type {(b: Button, s: Status, a?: Alert) => any}
  */
-function buttonOf({ label = '', guide, choices, view, action = '' }, a, s) {
+export function buttonOf({ label = '', guide, choices, view, action = '' }, s, a) {
   if (guide) return opens(label, guide, choices)
-  if (view) return linkButton(label, `#/${view}${view === 'nodes' ? tabsOfNodes.get(a.kind) ?? '' : ''}`)
+  if (choices) return linkButton(label, hrefWithChoices(choices))
+  if (view) return linkButton(label, `#/${view}${view === 'nodes' ? tabsOfNodes.get(a?.kind ?? '') ?? '' : ''}`)
 
-  return Object.hasOwn(actions, action) && actions[action](factsOf(a), s)
+  return a && Object.hasOwn(actions, action) && actions[action](factsOf(a), s)
 }
 
 /**
  * actionButtons returns the buttons of a warning, without the one that opens its manual steps.
  * @type {(a: Alert, s: Status) => any}
  */
-export const actionButtons = (a, s) => (a.guidance?.buttons ?? []).map(b => buttonOf(b, a, s))
+export const actionButtons = (a, s) => (a.guidance?.buttons ?? []).map(b => buttonOf(b, s, a))
 
 /** @type {(a: Alert, s: Status) => any} */
 export const remedy = (a, s) => [stepsOf(a).length > 0 && opens('What to do…', 'warning', warningKeyOf(a)), actionButtons(a, s)]
 
-/**
- * rejoinButtons has the buttons of the warning about a superseded node.
- * @type {(node: string, s: Status) => any[]}
- */
-const rejoinButtons = (node, s) => (s.alerts ?? []).filter(a => ['superseded', 'split-brain'].includes(a.kind) && a.subject?.name === node)
-  .flatMap(a => actionButtons(a, s))
-
-/**
- * problemButtons returns the buttons for a problem, the one for its next step first. The guide "What to do" needs a
- * warning, so it is left out for a cause that has none.
- * @type {(p: Problem, s: Status) => any[]}
- */
-function problemButtons({ cause, alerts, guide, level, mending }, s) {
-  const all = [(alerts.length ? remedy : actionButtons)(cause, s)].flat(Infinity).filter(Boolean)
-  if (mending) return cause.kind === 'draining' ? all : [linkButton('Show the tasks', '#/tasks')]
-  if (guide === 'tasks') return [linkButton('Show the tasks', '#/tasks'), ...all]
-  if (guide?.startsWith('schedules/')) return [linkButton('Show the schedule', `#/${guide}`)]
-  if (guide === 'hand-over') return [opens('Transfer leadership…', 'hand-over'), ...all]
-  if (guide === 'force-all') return [opens('Force all volumes…', 'force-all'), ...all]
-  if (guide?.startsWith('rejoin/')) return [...rejoinButtons(guide.slice('rejoin/'.length), s), ...all]
-  if (guide === 'add-disk') return all.reverse()
-  if (cause.kind === 'node-away' && !alerts.length) return [] // it has been silent for seconds only
-  return cause.kind === 'superseded' || cause.kind === 'pool-failed' && level !== 'critical' ? all.reverse() : all
-}
+/** @type {(p: Problem, s: Status) => any[]} */
+const problemButtons = (p, s) => (p.buttons ?? []).flatMap(b => buttonOf(b, s, p.cause))
 
 /**
  * nextStep is the one button below the headline.

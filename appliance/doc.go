@@ -59,6 +59,7 @@
 //   - Which settings are there, and does a clone or a restored site get them? The table in base/settings.
 //   - Which long work is going on? monitor.TaskList, to which each subject gives a task.Source.
 //   - How does something run in the background, and does this node lead? base.Loop and base.Leads.
+//   - How far is a repair, and which step is next? health/repair.
 //   - What is wrong with the cluster? The rules in health, and their rows in health/warning.
 //
 // "Where a change goes" in admin/DESIGN.md lists the files for a new command, setting, task, warning or loop.

@@ -8,5 +8,6 @@
 //	capacity      judges pools that are full or filling up, and advises how to free space
 //	backupstatus  tells how well the volumes are protected by backups, and finds the warnings about them
 //	unattended    decides which cautions delay an unattended restart, such as one by apt
+//	repair        says where a repair stands: its steps, the next one, and whether it is done
 //	protection    has the checklist of what protects the data
 package health

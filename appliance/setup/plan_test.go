@@ -49,7 +49,9 @@ func TestConfig(t *testing.T) {
 		"a wrong address":     {plan: Plan{Cluster: "192.0.2"}, own: two, wrong: "address.cluster"},
 		"a part of a path":    {plan: Plan{Pools: []string{"srv"}}, own: two, wrong: "pools"},
 		"a pool twice":        {plan: Plan{Pools: []string{"/srv", "/srv/"}}, own: two, wrong: "file"},
-		"a witness alone":     {plan: Plan{Witness: true}, own: two, wrong: "witness"},
+		"a trailing slash": {plan: Plan{Pools: []string{"/srv/pool/"}}, own: two,
+			want: func(c *config.Config) { c.Pools = []string{"/srv/pool"} }},
+		"a witness alone": {plan: Plan{Witness: true}, own: two, wrong: "witness"},
 		"a witness": {plan: Plan{Witness: true, Join: "t", Pools: []string{"/srv"}}, own: two,
 			want: func(*config.Config) {}},
 	} {

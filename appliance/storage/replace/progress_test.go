@@ -75,6 +75,23 @@ func TestReplacementIsNotDoneWithoutEvidence(t *testing.T) {
 	}
 }
 
+func TestReplacementOfDeadDiskEndsAlthoughBlocksAreUnreadable(t *testing.T) {
+	eachJob(t, func(t *testing.T, j job) {
+		if !j.isDead && j.pool != "" {
+			return
+		}
+
+		w := newWorld(t)
+		w.hasUnreadableBlocks = true
+		w.dead[w.old.Pool] = true
+
+		out := j.repeat(w)
+		if !out.Done || w.hasOld() || !slices.Equal(out.OutOfSync, []string{w.vm().Name}) {
+			t.Errorf("expected an end, with the volume out of sync, got %+v", out)
+		}
+	})
+}
+
 func TestReplacementWaitsForSnapshotThatIsOutOfReach(t *testing.T) {
 	vtime.Test(t, func(t *testing.T) {
 		j, w := jobs()[1], newWorld(t)

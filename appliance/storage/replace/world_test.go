@@ -24,6 +24,8 @@ import (
 // volume vm has replicas on node2 and node3. What is decommissioned is on node3, and node1 and node2 take turns to
 // lead.
 type world struct {
+	hasUnreadableBlocks bool // no replica gets in sync
+
 	*memcluster.Cluster
 	t        *testing.T
 	managers []*Manager // by node
@@ -143,6 +145,7 @@ func (w *world) nextFor(st *catalog.State, v catalog.Volume) catalog.Body {
 				Reason: "leaves"}
 		case isFree:
 			return catalog.DropReplica{Epoch: st.Epoch, Volume: v.ID, Version: v.Version, Node: p.Node}
+		case !leaves && !isInSync && w.hasUnreadableBlocks:
 		case !leaves && !isInSync && !(w.rebuildsLost && w.dead[p.Pool]):
 			return catalog.AddMember{Epoch: st.Epoch, Volume: v.ID, Version: v.Version, Node: p.Node}
 		case !leaves && (w.rebuildsLost || !w.dead[p.Pool]) && len(st.PoolMoves) == 0 &&
@@ -208,6 +211,12 @@ func (s standIn) Status() controller.Status {
 	}
 	for _, v := range st.AllVolumes() {
 		status := controller.VolumeStatus{Volume: v.ID, State: controller.Serving, InSync: v.InSync}
+		for _, p := range v.Replicas {
+			if s.w.hasUnreadableBlocks && !slices.Contains(v.InSync, p) {
+				status.SyncProblems = append(status.SyncProblems,
+					controller.SyncProblem{Node: p.Node, Cause: controller.CauseUnreadable})
+			}
+		}
 		if v.Corruption != nil {
 			status.Kept = v.Retired
 		}

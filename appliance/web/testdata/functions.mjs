@@ -15,7 +15,7 @@ globalThis.location = { host: '192.0.2.1:7443', hash: '#/nodes' }
 const load = file => import(pathToFileURL(file))
 const { says } = await load('events.js')
 const { known } = await load('store.js')
-const { pages } = await load('parts.js')
+const { capital, pages } = await load('parts.js')
 const { h } = await load('dom.js')
 
 // The end of a warning does not read like its beginning.
@@ -23,6 +23,12 @@ assert.equal(says({ kind: 'warning', text: 'pool /p is almost full' }), 'pool /p
 assert.equal(says({ kind: 'warning-over', text: 'pool /p is almost full' }), 'warning cleared: pool /p is almost full')
 assert.equal(says({ kind: 'warning-over', text: 'b is offline', arguments: { summary: 'b is back' } }), 'resolved: b is back')
 assert.equal(says({ kind: 'disk-error', text: 'pool /p', arguments: { summary: 'disk sdb' } }), 'disk sdb')
+
+// A name keeps its case at the beginning of a sentence.
+known.answers.set('/v1/trash', [{ name: 'mail' }])
+assert.deepEqual(['vm1 is in use', 'mail is in use', 'pve.example is offline', 'there is no leader'].map(capital),
+  ['vm1 is in use.', 'mail is in use.', 'pve.example is offline.', 'There is no leader.'])
+known.answers.clear()
 
 // Links to other nodes lead to nodes that are up. If this node reaches none, it may be the one without a network.
 const node = (name, n, state) => ({ name, api: `192.0.2.${n}:7443`, state })

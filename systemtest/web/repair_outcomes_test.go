@@ -39,6 +39,8 @@ func TestEachRepairEndsWithAllNodesReplicasAndBytes(t *testing.T) {
 		{"five nodes", testsite.Options{Nodes: 5}, []int{3, 4}, []int{2}},
 	} {
 		t.Run(shape.name, func(t *testing.T) {
+			t.Parallel()
+
 			d := &badDay{office: office{browser: open(t), Site: testsite.New(t, shape.options)},
 				size: shape.options.Nodes, partner: 1}
 			d.logIn(d.Cluster, 0)

@@ -211,9 +211,10 @@ func (m *Message) addOpenProblems(h Health) {
 	}
 }
 
-// sentence turns a clause into a sentence.
+// sentence turns a clause into a sentence. A first word with other characters than small letters is a name, and stays.
 func sentence(clause string) string {
-	if clause = strings.TrimSuffix(clause, "."); clause != "" && 'a' <= clause[0] && clause[0] <= 'z' {
+	clause = strings.TrimSuffix(clause, ".")
+	if word, _, _ := strings.Cut(clause, " "); word != "" && strings.Trim(word, "abcdefghijklmnopqrstuvwxyz,:") == "" {
 		clause = humanize.Capital(clause)
 	}
 	return clause + "."

@@ -33,7 +33,7 @@ function poolList(s) {
     const fault = poolFault(n, p)
 
     return { choices: { node: n.name, pool: p.path }, title: asTitle(poolOf(s, n.name, p.path)), state: fault && badge(...fault),
-      detail: p.size > 0 ? `${p.path}, ${bytes(p.free)} free of ${bytes(p.size)}` : p.path }
+      detail: p.size > 0 && `${bytes(p.free)} free of ${bytes(p.size)}` }
   })), 'No node has a pool.').body?.()
 }
 

@@ -274,7 +274,8 @@ type snapshotSetCmd struct {
 	Expire    *period           `help:"Delete it after that time from now, as in 7d; 0: keep it." placeholder:"TIME"`
 	LockUntil *date             `help:"It cannot be deleted before that day. A lock is only ever made longer." placeholder:"DATE"`
 	Yes       bool              `help:"Confirm a lock of more than a year, and do not ask about one that may fill a pool, or about --expire within an hour."`
-	Note      *string           `help:"Any text." placeholder:"TEXT"`
+	Note      *string           `help:"Any text." placeholder:"TEXT" xor:"note"`
+	NoNote    bool              `help:"Remove its note." xor:"note"`
 	Label     map[string]string `help:"A name and any text; repeat it for several: those are all that it has then." mapsep:"none" placeholder:"NAME=TEXT"`
 }
 
@@ -288,6 +289,9 @@ func (snapshotSetCmd) Help() string {
 }
 
 func (cmd snapshotSetCmd) Run(e *env) error {
+	if cmd.NoNote {
+		cmd.Note = new(string)
+	}
 	s := api.SetSnapshot{Name: cmd.Name, Seconds: cmd.Expire.seconds(), Note: cmd.Note, Labels: cmd.Label}
 	if cmd.LockUntil != nil {
 		s.LockedUntil = &cmd.LockUntil.Time

@@ -19,6 +19,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -44,8 +46,13 @@ func validTexts() fieldTexts {
 }
 
 // otherCommands has the forms whose command makes another first call, by the beginning of their keys, with the reason.
+// Such a command only has to be valid, like a line of several commands.
 func otherCommands() map[string]string {
-	return map[string]string{}
+	return map[string]string{
+		"download":   "each makes a snapshot with a random name",
+		"join-disks": "the machine has no disk to choose",
+		"rule-end":   "the command has a call of its own for a single client",
+	}
 }
 
 // TestEachFormSendsWhatItsCommandDoes submits the forms of all views, and runs what each shows under "As a command".
@@ -79,26 +86,29 @@ func TestEachFormSendsWhatItsCommandDoes(t *testing.T) {
 		}
 	}
 
-	if t.Logf("%d commands were compared", c.count); c.count < 60 {
-		t.Errorf("expected at least 60 commands, got %d", c.count)
+	if t.Logf("%d commands were compared", c.count); c.count < 50 {
+		t.Errorf("expected at least 50 commands, got %d", c.count)
 	}
 }
 
+// choiceValues matches what the address of a guide has chosen.
+var choiceValues = regexp.MustCompile(`\b(tab=[^&]*)|=[^&]*`)
+
 // kindOfView is the same for the pages of different subjects of one kind.
 func kindOfView(address string) string {
-	path, query, _ := strings.Cut(stepOf(address), "?")
+	path, query, _ := strings.Cut(address, "?")
 	if parts := strings.Split(path, "/"); len(parts) > 2 && parts[1] != "repairs" {
 		path = fmt.Sprint(parts[1], len(parts))
 	}
 
-	return path + "?" + query
+	return path + "?" + choiceValues.ReplaceAllString(query, "$1")
 }
 
 type comparison struct {
 	office
 	shell *recordingShell
 	names *strings.Replacer
-	met   map[string]bool // the dialogs and commands that were tried
+	met   map[string]bool // the dialogs, forms and commands that were tried
 	count int
 }
 
@@ -107,6 +117,11 @@ func (c *comparison) compareForms(within string) {
 	c.Must(err)
 
 	for _, key := range c.list(fmt.Sprintf(`[...document.querySelectorAll('%s form')].map(e => e.dataset.keep)`, within)) {
+		if c.met[key] {
+			continue
+		}
+		c.met[key] = true
+
 		for _, isFull := range []bool{false, true} {
 			sent := c.list(fmt.Sprintf(`submitForm(%q, %t, %s)`, key, isFull, texts))
 			if len(sent) == 0 {
@@ -120,46 +135,67 @@ func (c *comparison) compareForms(within string) {
 }
 
 func (c *comparison) compare(key, command string, sent change) {
-	for prefix := range otherCommands() {
-		if strings.HasPrefix(key, prefix) {
-			return
-		}
+	made, output := c.shell.firstChange(command, "")
+	if strings.Contains(output, "Usage:") {
+		c.t.Errorf("form %s: expected a valid command, got %s\n%.300s", key, command, output)
+		return
 	}
 
-	made, output := c.shell.firstChange(command, "")
+	isOfForm := func(prefix string) bool { return strings.HasPrefix(key, prefix) }
+	if slices.ContainsFunc(slices.Collect(maps.Keys(otherCommands())), isOfForm) ||
+		strings.Contains(command, " && ") || strings.Contains(command, "\n") {
+		return
+	}
+
 	if made.method == "" {
 		made, _ = c.shell.firstChange(command, "--yes")
 	}
 
 	c.count++
-	if want, got := c.names.Replace(sent.String()), c.names.Replace(made.String()); got != want {
+	if want, got := sent.describe(c.names), made.describe(c.names); got != want {
 		c.t.Errorf("form %s: %s\nexpected %s\ngot      %s\n%.200s", key, command, want, got, output)
 	}
 }
 
-// namesByID replaces the ids of volumes and snapshots, because a call may have either.
+// namesByID replaces the ids of volumes, snapshots and pools, because a call may have either.
 func (o office) namesByID() *strings.Replacer {
 	return strings.NewReplacer(o.list(`(async () => {
-		const get = path => fetch('/v1/' + path).then(r => r.json()), {volumes} = await get('status')
+		const get = path => fetch('/v1/' + path).then(r => r.json()), {volumes, nodes} = await get('status')
 		const snapshots = await Promise.all(volumes.map(v => get('volumes/' + v.name + '/snapshots')))
-		return [volumes, snapshots, await get('trash')].flat(2).flatMap(x => [x.id, x.name])
+		const all = [volumes, snapshots, nodes.map(n => n.pools), await get('trash')].flat(2)
+		return all.flatMap(x => [x.id, x.name ?? x.path])
 	})()`)...)
 }
 
 // change is a call that is no GET.
 type change struct{ method, path, body string }
 
-// String leaves out the parameters that are empty, and sorts the others.
-func (c change) String() string {
-	address, _ := url.Parse(c.path)
+// oneSetting matches the calls that the command line combines in one.
+var oneSetting = regexp.MustCompile(`^(/v1/volumes/[^/]+)/(labels|class|server|use|durability)$`)
 
-	var body map[string]any
-	json.Unmarshal([]byte(c.body), &body) // Many calls have no body.
+// describe is the same for changes with the same meaning.
+func (c change) describe(names *strings.Replacer) string {
+	address, _ := url.Parse(names.Replace(c.path))
+	query := strings.ReplaceAll(address.Query().Encode(), "=true", "=1")
 
-	query := address.Query().Encode()
-	query = strings.NewReplacer("=true", "=1").Replace(query)
+	body := map[string]any{}
+	json.Unmarshal([]byte(names.Replace(c.body)), &body) // Many calls have no body.
 
-	return fmt.Sprint(c.method, " ", address.Path, " ", query, " ", withoutEmptyValues(body))
+	if client, isSingle := body["client"]; isSingle {
+		body["clients"] = []any{client}
+	}
+
+	if name, _ := body["as"].(string); strings.Contains(address.Path, "/"+name+"/") {
+		delete(body, "as")
+	}
+
+	defaults := map[string]any{"durability": "disk", "logical_block": 512.0, "paths": "virtual", "expect_seconds": 14400.0}
+	maps.DeleteFunc(body, func(key string, value any) bool {
+		return key == "client" || key == "dry_run" || reflect.DeepEqual(value, defaults[key])
+	})
+
+	return fmt.Sprint(c.method, " ", oneSetting.ReplaceAllString(address.Path, "$1/settings"), " ", query, " ",
+		withoutEmptyValues(body))
 }
 
 func withoutEmptyValues(object map[string]any) map[string]any {

@@ -39,14 +39,14 @@ function poolList(s) {
 
 /**
  * orderForm is a form that lets the leader replace something, with the consent to the loss in its plan.
- * @type {(plan: import('./evacuation_plan.js').Plan, f: {at: string, body: (f: Values) => object, cli: (f: Values) => string, fields: object[]} & Values) => any}
+ * @type {(plan: import('./evacuation_plan.js').Plan, f: {path: string, body: (f: Values) => object, cli: (f: Values) => string, fields: object[]} & Values) => any}
  */
 function orderForm(plan, f) {
   const consent = consentTo(plan)
 
   return [planBlock(plan, x => [x.disk && `The old disk is ${x.disk}.`, x.old_disk, x.replacement, x.access]), consent.keyed(form({
     danger: !!consent.ids, ...f, fields: [...consent.fields, ...f.fields],
-    send: (/** @type {Values} */ values) => ({ path: f.at, body: { ...f.body(values), finish: true, ...consent.body } }),
+    send: (/** @type {Values} */ values) => ({ path: f.path, body: { ...f.body(values), finish: true, ...consent.body } }),
     cli: (/** @type {Values} */ values) => f.cli(values) + consent.flag(values),
     left: (/** @type {Emptying} */ a) => a.done || a.finishes ? '' : 'The cluster could not begin yet. Try again in a moment.',
     done: consent.tell,
@@ -67,7 +67,7 @@ function replaceDiskForm(s, { node = '', id }) {
 
   return [rejoinOffer(node, old, plan), orderForm(plan, {
     key: `replace-pool-${id}`, button: 'Replace', fields: disk.fields,
-    at: path('nodes', node, 'replace-pool'), body: f => ({ pool, by: by(f) }),
+    path: path('nodes', node, 'replace-pool'), body: f => ({ pool, by: by(f) }),
     cli: f => `pmsapp pool replace ${shell(node)} ${shell(pool)} ${shell(by(f) || 'NEW')}`,
   })]
 }
@@ -78,7 +78,7 @@ function replaceNodeForm(_, { node = '', by }) {
     want(`/v1/what-if?${new URLSearchParams({ command: 'node-remove', node })}`)?.locks),
   orderForm(planOf(node), {
     key: `replace-node-${node}-${by}`, button: `Replace ${node}`, danger: true, fields: [typed(node)],
-    at: path('nodes', node, 'replace'), body: () => ({ by, remove: true }),
+    path: path('nodes', node, 'replace'), body: () => ({ by, remove: true }),
     cli: () => `pmsapp node replace ${shell(node)} ${shell(by)}`,
   })]
 }

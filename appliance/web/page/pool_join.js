@@ -44,7 +44,7 @@ function openJoinDialog(node, disks, pool) {
 
   /** @type {(f: Values) => string} */
   const cli = f => ['pmsapp', 'pool', ...pool ? ['extend', node, pool.path] : ['join', node],
-    ...f.disks.length ? f.disks : ['DISK'], ...f.class ? ['--class', f.class] : []].map(word => shell(word)).join(' ')
+    ...f.disks.length ? f.disks : ['DISK']].map(word => shell(word)).join(' ') + (f.class ? ` --class ${shell(f.class)}` : '')
 
   sure(pool ? `Extend ${poolTitle(pool)} of ${node}` : `Join disks of ${node}`, `The disks become one pool while guests run. ${joinedRisk}`, {
     key: `join-disks-${node}`, button: pool ? 'Erase and extend' : 'Erase and join', send, cli,

@@ -21,6 +21,6 @@ export function snapshotting(all) {
       { name: 'note', label: 'Note', optional: true }],
     send: (/** @type {Values} */ f) => ({ path: '/v1/snapshots', body: { volumes: all.map(v => v.name), name: f.name, expire_seconds: f.expire * 86400, note: f.note, labels } }),
     cli: (/** @type {Values} */ f) => `pmsapp snapshot create ${all.map(v => shell(v.name)).join(' ')}${f.name ? ` --name ${shell(f.name)}` : ''}${f.expire === '0' ? '' : ` --expire ${f.expire}d`}` +
-      `${f.note ? ` --note ${shell(f.note)}` : ''}`,
+      `${f.note ? ` --note ${shell(f.note)}` : ''}${labels ? ' --label made-by=page' : ''}`,
   }
 }

@@ -54,7 +54,7 @@ function keep(v, s) {
     send: f => ({ path: path('volumes', v.name, 'snapshots', s.name),
       body: { note: f.note, expire_seconds: f.expire === 'same' ? undefined : f.expire * 86400, locked_until: f.lock === 'same' ? undefined : until(f) } }),
     cli: f => `pmsapp snapshot set ${shell(v.name)} ${shell(s.name)}${f.expire === 'same' ? '' : ` --expire ${f.expire === '0' ? 0 : `${f.expire}d`}`}` +
-      `${f.lock === 'same' ? '' : ` --lock-until ${until(f)}`} --note ${shell(f.note)}`,
+      `${f.lock === 'same' ? '' : ` --lock-until ${until(f)}`} ${f.note ? `--note ${shell(f.note)}` : '--no-note'}`,
   })
 }
 

@@ -28,7 +28,7 @@ export function account() {
 }
 
 const ends = (title, change, name) => sure(title, 'Whoever uses such a session has to log in again.', {
-  key: `end-${change.path}`, button: 'Log out', danger: false, fields: [], send: () => change, cli: () => `pmsapp user sessions ${shell(name)} --end`,
+  key: `end-${change.path}`, button: 'Log out', danger: false, fields: [], send: () => change, cli: () => `pmsapp user sessions ${shell(name)} --end # ends all your sessions`,
 })
 
 const ownPassword = user => sure('Change your password', 'You are logged out everywhere else.', {

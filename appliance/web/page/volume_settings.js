@@ -34,7 +34,7 @@ function resizeForm(v) {
 export const noteButton = v => dialogButton(`Note of ${v.name}`, () => form({
   key: `note-${v.id}`, button: 'Save', fields: [{ name: 'note', label: 'Note', value: v.note ?? '', optional: true }],
   send: (/** @type {SetLabels} */ f) => ({ path: path('volumes', v.name, 'labels'), body: f }),
-  cli: (/** @type {SetLabels} */ f) => `pmsapp volume set ${shell(v.name)} --note ${shell(f.note)}`,
+  cli: (/** @type {SetLabels} */ f) => `pmsapp volume set ${shell(v.name)} ${f.note ? `--note ${shell(f.note)}` : '--no-note'}`,
 }), { text: 'Note' })
 
 /** @param {Volume} v */

@@ -116,7 +116,8 @@ func (c *comparison) compareForms(within string) {
 	texts, err := json.Marshal(validTexts())
 	c.Must(err)
 
-	for _, key := range c.list(fmt.Sprintf(`[...document.querySelectorAll('%s form')].map(e => e.dataset.keep)`, within)) {
+	keys := c.list(fmt.Sprintf(`[...document.querySelectorAll('%s form')].map(e => e.dataset.keep)`, within))
+	for _, key := range keys {
 		if c.met[key] {
 			continue
 		}
@@ -189,7 +190,8 @@ func (c change) describe(names *strings.Replacer) string {
 		delete(body, "as")
 	}
 
-	defaults := map[string]any{"durability": "disk", "logical_block": 512.0, "paths": "virtual", "expect_seconds": 14400.0}
+	defaults := map[string]any{"durability": "disk", "logical_block": 512.0, "paths": "virtual",
+		"expect_seconds": 14400.0}
 	maps.DeleteFunc(body, func(key string, value any) bool {
 		return key == "client" || key == "dry_run" || reflect.DeepEqual(value, defaults[key])
 	})

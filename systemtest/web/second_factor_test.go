@@ -114,6 +114,14 @@ func (b *browser) logsInAlone(c *local.Cluster, node int) {
 	if err != nil {
 		b.t.Fatal(err)
 	}
+
+	// The page repeats a login with a password for a while, which must not hold the token up.
+	b.types("User", "anna")
+	b.types("Password or token", "any password at all")
+	b.press("Log in")
+	b.sees("Trying again", "Without a quorum no password works")
+
+	b.types("User", " ")
 	b.types("Password or token", strings.TrimSpace(string(token)))
 	b.press("Log in")
 	b.sees("the token of node "+c.Nodes[node].Name, "There has been no quorum")

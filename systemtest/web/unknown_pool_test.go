@@ -44,7 +44,8 @@ const replaceDiskPath = "/v1/repairs/replace-disk"
 // diskRepair is the replacement of the pool with an id, at the step with the index next. The result has the index 3.
 func diskRepair(id string, next int) string {
 	return fmt.Sprintf(`{"choices":{"id":%q},"next":%d,"done":%t,"steps":[{"title":"Choose","done":true},
-		{"title":"Pick","form":"replace-disk","done":%t},{"title":"Copy","warnings":["Waiting: n2 is slow."],"done":%[3]t},
+		{"title":"Pick","form":"replace-disk","done":%t},
+		{"title":"Copy","warnings":["Waiting: n2 is slow."],"done":%[3]t},
 		{"title":"Result","text":["The disk is replaced."]}]}`, id, next, next > 2, next > 1)
 }
 

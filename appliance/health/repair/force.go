@@ -88,7 +88,7 @@ func (p *plan) addForce() {
 
 	if len(survivors) > 0 {
 		p.add(step{Title: "Stop the other survivors", Done: len(r.Others) == 0, Waits: "Waiting for them to stop …",
-			Manual: []api.ManualStep{{Text: "On " + listed(r.Others) + ", type:", Commands: []string{r.StopCommand()}}}},
+			Manual: typeOn(r.Others, r.StopCommand())},
 			start, "Otherwise make sure that they are switched off, and not just unreachable. Then "+r.Chosen+
 				" begins a new cluster, which "+listed(survivors)+" will rejoin with all data.", r.Caveats())
 	}
@@ -97,7 +97,8 @@ func (p *plan) addForce() {
 	if r.Procedure == twonodes.FormNewCluster {
 		form = "new-cluster"
 	}
-	p.add(step{Title: "Force quorum", Form: form}, start, "Otherwise "+r.Chosen+" goes on with the replicas that it has.")
+	p.add(step{Title: "Force quorum", Form: form}, start,
+		"Otherwise "+r.Chosen+" goes on with the replicas that it has.")
 }
 
 // addRejoin adds the step for the survivors that were stopped, and for all other former nodes that run.
@@ -113,8 +114,12 @@ func (p *plan) addRejoin() {
 
 	p.add(step{Title: "Start the other survivors, and let them rejoin", Done: len(waiting) == 0, Form: "rejoin",
 		Command: "pmsapp node rejoin NODE",
-		Manual:  []api.ManualStep{{Text: "On " + listed(waiting) + ", type:", Commands: []string{"systemctl start pmsapp"}}},
+		Manual:  typeOn(waiting, "systemctl start pmsapp"),
 		Buttons: []api.Button{button("Go on without those that do not start", "", choices{"survivors": ""})}})
+}
+
+func typeOn(nodes []string, command string) []api.ManualStep {
+	return []api.ManualStep{{Text: "On " + listed(nodes) + ", type:", Commands: []string{command}}}
 }
 
 func (p *plan) forceAll() {

@@ -54,12 +54,14 @@ func addProgress(out *api.Emptying, st *catalog.State, g decommission, counts fu
 // awaitsRewrite tells whether the new replica on a node cannot get in sync until hosts have written the blocks again
 // that no replica can read, and the old replica is of no help.
 func (g decommission) awaitsRewrite(v catalog.Volume, node ids.Node) bool {
-	isUnreadable := func(p controller.SyncProblem) bool { return p.Node == node && p.Cause == controller.CauseUnreadable }
+	isUnreadable := func(p controller.SyncProblem) bool {
+		return p.Node == node && p.Cause == controller.CauseUnreadable
+	}
+	awaits := func(s controller.VolumeStatus) bool {
+		return s.Volume == v.ID && slices.ContainsFunc(s.SyncProblems, isUnreadable)
+	}
 
-	return !g.hasWorkingReplica(v) && slices.ContainsFunc(g.controllerStatus.Volumes,
-		func(s controller.VolumeStatus) bool {
-			return s.Volume == v.ID && slices.ContainsFunc(s.SyncProblems, isUnreadable)
-		})
+	return !g.hasWorkingReplica(v) && slices.ContainsFunc(g.controllerStatus.Volumes, awaits)
 }
 
 // copyProgress says how far the copy to a replica is.

@@ -626,6 +626,7 @@ export interface Envelope {
 export interface Error {
   code: string
   field?: string
+  harms?: Harm[]
   hint?: string
   message: string
   reason?: string
@@ -826,6 +827,13 @@ export interface Guidance {
   buttons?: Button[]
   effect?: string
   steps?: ManualStep[]
+}
+
+export interface Harm {
+  hosts?: string[]
+  kind: string
+  text: string
+  volumes?: string[]
 }
 
 export interface Heartbeat {
@@ -1668,6 +1676,7 @@ export interface Objection {
 
 export interface Obstacle {
   cause?: string
+  hosts?: string[]
   kind: string
   node?: string
   text: string

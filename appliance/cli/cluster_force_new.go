@@ -96,8 +96,8 @@ func (e *env) awaitNewCluster(node string) (r api.Repair, _ error) {
 		case err == nil && r.Forced:
 			return true, "", nil
 		case time.Now().After(until):
-			return false, "", fmt.Errorf("%s does not serve the volumes of a new cluster; pmsapp status and the node's "+
-				"log show more", node)
+			return false, "", fmt.Errorf("%s does not serve the volumes of a new cluster; pmsapp status and the "+
+				"node's log show more", node)
 		}
 
 		return false, "", nil

@@ -42,7 +42,7 @@ func validTexts() fieldTexts {
 		"clients": "192.0.2.0/24", "chap_user": "anna", "chap_secret": officePassword, "password": officePassword,
 		"path": "/srv/new", "by": "/srv/new", "class": "ssd", "room": "attic", "limit": "50", "times": "3",
 		"volumes": "data-1", "group": "esx", "member": "esx2", "owner": "1000:1000", "mode": "770", "quota": "1G",
-		"lock_days": "7", "keep_last": "5", "value": "20s"}
+		"size size": "1G", "lock_days": "7", "keep_last": "5", "value": "20s"}
 }
 
 // otherCommands has the forms whose command makes another first call, by the beginning of their keys, with the reason.
@@ -86,8 +86,9 @@ func TestEachFormSendsWhatItsCommandDoes(t *testing.T) {
 		}
 	}
 
-	if t.Logf("%d commands were compared", c.count); c.count < 50 {
-		t.Errorf("expected at least 50 commands, got %d", c.count)
+	t.Logf("%d commands were compared", c.count)
+	if c.count < 120 {
+		t.Errorf("expected at least 120 commands, got %d", c.count)
 	}
 }
 
@@ -271,7 +272,8 @@ func (s *recordingShell) firstChange(command, option string) (first change, outp
 	out, _ := run.CombinedOutput() // It fails, because its change is refused.
 
 	for len(s.changes) > 0 {
-		if c := <-s.changes; first.method == "" {
+		c := <-s.changes
+		if first.method == "" {
 			first = c
 		}
 	}

@@ -64,17 +64,17 @@ func TestEachRepairEndsWithAllNodesReplicasAndBytes(t *testing.T) {
 	}
 }
 
-func (d *badDay) createFilled(name string, nodes ...string) {
-	d.CreateVolume(api.NewVolume{Name: name, Size: 32 << 20, Replicas: len(nodes), Nodes: nodes,
+func (o office) createFilled(name string, nodes ...string) {
+	o.CreateVolume(api.NewVolume{Name: name, Size: 32 << 20, Replicas: len(nodes), Nodes: nodes,
 		Export: &api.NewExport{Initiators: []string{"iqn.2026-11.test:host"}}})
-	d.writes(name, 0)
+	o.writes(name, 0)
 }
 
-func (d *badDay) writes(volume string, offset int64) {
-	disk := host(d.t, d.Cluster, volume)
+func (o office) writes(volume string, offset int64) {
+	disk := host(o.t, o.Cluster, volume)
 	defer disk.Close()
 
-	d.Must(disk.WriteAt(d.Ctx, guestData(), offset))
+	o.Must(disk.WriteAt(o.Ctx, guestData(), offset))
 }
 
 // expectWhole checks the outcome of a repair, and not what its guide says.

@@ -3,19 +3,19 @@ package web
 import (
 	"testing"
 
-	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
 )
 
 func TestGuideLeadsTwoOfFourNodesToAllTheirVolumes(t *testing.T) {
 	t.Parallel()
-	o := newOfficeAt(t, testsite.Options{Nodes: 4}, 2, 0)
-	o.CreateVolume(api.NewVolume{Name: "second", Size: 8 << 20, Replicas: 1, Nodes: []string{"node2"},
-		Export: &api.NewExport{Initiators: []string{"iqn.2026-11.test:host"}}})
-	second := host(t, o.Cluster, "second")
-	o.Must(second.WriteAt(o.Ctx, guestData(), 0))
-	second.Close()
-	o.disk.Close()
+	if testing.Short() {
+		t.Skip("starts daemons and a browser")
+	}
+
+	o := office{browser: open(t), Site: testsite.New(t, testsite.Options{Nodes: 4})}
+	o.logIn(o.Cluster, 0)
+	o.createFilled("vm1", "node2", "node3")
+	o.createFilled("second", "node2")
 
 	// node1 leads, so no other survivor has a newer log.
 	o.Insist("leader transfer node1")
@@ -41,7 +41,18 @@ func TestGuideLeadsTwoOfFourNodesToAllTheirVolumes(t *testing.T) {
 	o.ticks("pmsApp is off on node3 and node4")
 	o.look("forcing all volumes")
 	o.press("Force 1 volume")
+	o.isAt("Decide on the unavailable volumes")
+	o.until("only vm1 to be left", `!document.body.innerText.includes('second')`)
+
+	o.press("Decide on vm1…")
+	o.picks(o.Nodes[1].Config.Pools[0] + " on node2")
+	o.types("Type vm1 to confirm", "vm1")
+	o.press("Force this replica")
+	o.sees("vm1 is available.")
+
+	o.guide("Force quorum")
 	o.sees("node1 leads.")
+	o.reads(host(t, o.Cluster, "vm1"))
 	o.reads(host(t, o.Cluster, "second"))
 }
 

@@ -147,8 +147,8 @@ func (p *plan) addLostVolumes(names []string) {
 	}
 
 	s := p.add(step{Title: "Decide on the unavailable volumes", Command: "pmsapp volume force VOLUME"},
-		"No in-sync replica of "+listed(names)+" is available. Bring its node or disk back if you can. Otherwise go on "+
-			"with an older replica, or give the volume up.")
+		"No in-sync replica of "+listed(names)+" is available. Bring its node or disk back if you can. Otherwise go "+
+			"on with an older replica, or give the volume up.")
 
 	for _, name := range names[:min(len(names), humanize.MostNamed)] {
 		s.Buttons = append(s.Buttons, button("Decide on "+name+"…", "force", choices{"volume": name}))

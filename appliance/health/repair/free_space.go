@@ -20,8 +20,9 @@ func (p *plan) freeSpace() {
 	}
 	p.choose("pool", "pick-pool", chosen, "Free up space in "+title)
 
-	s := p.add(step{Title: "Free space, or add some", Form: "free-space"}, "When a pool is full, hosts cannot write to "+
-		"new blocks. They can still read, and overwrite blocks that no snapshot or clone shares.")
+	s := p.add(step{Title: "Free space, or add some", Form: "free-space"},
+		"When a pool is full, hosts cannot write to new blocks. They can still read, and overwrite blocks that no "+
+			"snapshot or clone shares.")
 
 	kinds := []warning.Kind{warning.PoolFull.Kind, warning.PoolFills.Kind, warning.PoolLow.Kind}
 	for _, w := range p.Warnings {

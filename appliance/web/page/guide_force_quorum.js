@@ -17,7 +17,7 @@ export const quorumForms = {
   'force-quorum': s => forceQuorumForm(s, false),
   'new-cluster': s => forceQuorumForm(s, true),
   'rejoin': s => h('p', { class: 'row' }, s.alerts.filter(a => ['superseded', 'split-brain'].includes(a.kind)).map(a => actionButtons(a, s))),
-  'force-all': s => whenLoaded(previewed('/v1/cluster/force-volumes', {}, healthFingerprint(s) + s.index), forceAllForm),
+  'force-all': s => whenLoaded(previewed('/v1/cluster/force-volumes', {}, healthFingerprint(s) + s.volumes.map(v => v.served)), forceAllForm),
 }
 
 /**

@@ -145,7 +145,7 @@ func (o office) fullPool(mounted string) {
 	o.press("Purge…")
 	o.types("Type old to confirm", "old")
 	o.submit()
-	o.sees("its warning has cleared")
+	o.sees("The pool has enough free space.")
 	o.Must(os.Remove(filler))
 	_, err := o.WaitStatus(o.t.Context(), "room", wait, func(s api.Status) bool { // or replicas move by themselves
 		return !slices.ContainsFunc(s.Nodes, func(n api.Node) bool {
@@ -193,12 +193,12 @@ func (o office) deadDisk(fresh string) {
 	o.do("pressing Enter", chromedp.KeyEvent("\r"))
 	const copying = "Copy the data, and remove the old pool"
 	o.until("the focus on the next step", `document.activeElement.textContent === %q`, copying)
-	o.sees("1 replica is being copied.", "resyncs are paused")
+	o.sees("The data is being copied", "resyncs are paused")
 	o.look("replacing")
 	o.reload()
 	o.isAt(copying)
 
-	o.press("Overview") // the page goes on in every view
+	o.press("Overview")
 	o.Must(o.Terminate(0, wait))
 	o.Must(o.Start(0))
 	o.press("Show the progress")
@@ -253,8 +253,8 @@ func TestLostNode(t *testing.T) {
 	o.sees("This node has all writes of all volumes.")
 	o.press("Force quorum")
 	o.sees("Make sure of this first.")
-	o.ticks("node1 is switched off")
-	o.ticks("Nobody has forced quorum on node1")
+	o.ticks("pmsApp is off on node1")
+	o.ticks("Nobody has forced quorum there")
 	o.look("going on alone")
 	o.press("Force quorum")
 	o.sees("node2 leads.")
@@ -267,7 +267,7 @@ func TestLostNode(t *testing.T) {
 	o.Must(o.Join(o.t.Context(), i))
 	o.call("POST", "/v1/tokens", `{}`) // While a join is open, the keys do not change by themselves.
 	o.isAt("Start the replacement")
-	o.sees("1 pool, ")
+	o.sees("node3 takes the place of node1")
 	o.look("replacing a node")
 	o.types("Type node1 to confirm", "node1")
 	o.press("Replace node1")
@@ -295,12 +295,9 @@ func TestForceQuorum(t *testing.T) {
 	o.Must(o.Kill(0))
 	o.press("Force quorum…")
 	o.sees("If node1 and node3 have run together without node2")
-	o.ticks("node1 and node3 are switched off")
-	o.ticks("All guests are stopped")
-	o.ticks("I accept that writes may be lost")
 	o.look("forcing quorum")
-	o.press("Force quorum")
-	o.sees("node2 leads alone")
+	o.formsNewCluster()
+	o.sees("node2 leads.")
 	o.look("quorum forced")
 	o.reads(o.disk)
 
@@ -345,8 +342,10 @@ func TestLostData(t *testing.T) {
 	o.picks("lone")
 	o.types("Type lone to confirm", "lone")
 	o.submit()
-	o.sees("lone has no exports.")
-	o.call("DELETE", "/v1/volumes/lone?purge=1", `undefined`)
+	o.isAt("Delete it")
+	o.types("Type lone to confirm", "lone")
+	o.submit()
+	o.sees("lone is deleted.")
 
 	o.guide("Remove a node")
 	o.picks("node2")

@@ -3,19 +3,19 @@ package web
 import (
 	"testing"
 
-	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
 )
 
 func TestGuideLeadsTwoOfFourNodesToAllTheirVolumes(t *testing.T) {
 	t.Parallel()
-	o := newOfficeAt(t, testsite.Options{Nodes: 4}, 2, 0)
-	o.CreateVolume(api.NewVolume{Name: "second", Size: 8 << 20, Replicas: 1, Nodes: []string{"node2"},
-		Export: &api.NewExport{Initiators: []string{"iqn.2026-11.test:host"}}})
-	second := host(t, o.Cluster, "second")
-	o.Must(second.WriteAt(o.Ctx, guestData(), 0))
-	second.Close()
-	o.disk.Close()
+	if testing.Short() {
+		t.Skip("starts daemons and a browser")
+	}
+
+	o := office{browser: open(t), Site: testsite.New(t, testsite.Options{Nodes: 4})}
+	o.logIn(o.Cluster, 0)
+	o.createFilled("vm1", "node2", "node3")
+	o.createFilled("second", "node2")
 
 	// node1 leads, so no other survivor has a newer log.
 	o.Insist("leader transfer node1")
@@ -26,16 +26,11 @@ func TestGuideLeadsTwoOfFourNodesToAllTheirVolumes(t *testing.T) {
 	o.look("two of four are dead")
 
 	o.press("Force quorum…")
-	o.isAt("Make sure that the missing nodes are off")
-	o.press("They are off")
 	o.sees("On node2, type:")
 	o.look("stopping the other survivor")
 	o.Must(o.Terminate(1, wait))
 
-	o.ticks("node3 and node4 are switched off")
-	o.ticks("All guests are stopped")
-	o.ticks("I accept that writes may be lost")
-	o.press("Force quorum")
+	o.formsNewCluster()
 
 	o.isAt("Start the other survivors, and let them rejoin")
 	o.Must(o.Start(1))
@@ -43,10 +38,21 @@ func TestGuideLeadsTwoOfFourNodesToAllTheirVolumes(t *testing.T) {
 	o.press("Rejoin node2")
 
 	o.isAt("Force the volumes whose replicas agree")
-	o.ticks("node3 and node4 are switched off")
+	o.ticks("pmsApp is off on node3 and node4")
 	o.look("forcing all volumes")
 	o.press("Force 1 volume")
-	o.sees("node2 has rejoined.")
+	o.isAt("Decide on the unavailable volumes")
+	o.until("only vm1 to be left", `!document.body.innerText.includes('second')`)
+
+	o.press("Decide on vm1…")
+	o.picks(o.Nodes[1].Config.Pools[0] + " on node2")
+	o.types("Type vm1 to confirm", "vm1")
+	o.press("Force this replica")
+	o.sees("vm1 is available.")
+
+	o.guide("Force quorum")
+	o.sees("node1 leads.")
+	o.reads(host(t, o.Cluster, "vm1"))
 	o.reads(host(t, o.Cluster, "second"))
 }
 
@@ -65,15 +71,16 @@ func TestGuideReplacesANodeOfSeven(t *testing.T) {
 	o.picks("node7")
 	o.sees("node7 has to leave before a new machine can join")
 	o.look("replacing one of seven")
-	o.picks("Remove node7 first")
+	o.press("Remove node7…")
 	o.types("Type node7 to confirm", "node7")
 	o.press("Remove node7")
+	o.press("Add a node…")
 
 	o.isAt("Let the machine join")
 	added, err := o.Add()
 	o.Must(err)
 	o.Must(o.Join(o.Ctx, added))
 	o.press("Continue without one")
-	o.sees("node7 is replaced.")
+	o.sees("is a member of the cluster")
 	o.reads(o.disk)
 }

@@ -156,7 +156,8 @@ func (p *planner) plan(o, top object) {
 	present, exists := p.present[o.path.id()]
 	step := Step{Kind: o.name, Name: o.title(), Result: Unchanged, path: o.path}
 
-	if step.Error = p.refusalOf(o, top); step.Error != nil {
+	step.Error = p.refusalOf(o, top)
+	if step.Error != nil {
 		step.Result = Refused
 		p.Steps = append(p.Steps, step)
 		return

@@ -81,9 +81,7 @@ func Read(from io.Reader) (File, error) {
 }
 
 func syntaxError(err error) error {
-	text := strings.TrimPrefix(err.Error(), "yaml: ")
-
-	return fmt.Errorf("%s (this is not valid YAML: look for tabs, non-breaking spaces and missing quotes)", text)
+	return fmt.Errorf("%w (this is not valid YAML: look for tabs, non-breaking spaces and missing quotes)", err)
 }
 
 func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" }

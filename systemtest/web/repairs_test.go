@@ -298,7 +298,8 @@ func TestForceQuorum(t *testing.T) {
 	o.formsNewCluster()
 	o.sees("node2 leads.")
 	o.look("quorum forced")
-	o.reads(o.disk)
+	o.disk.Close() // A host that still has the disk from before a force gets no I/O.
+	o.reads(host(t, o.Cluster, "vm1"))
 
 	o.Must(o.Start(0))
 	o.follows("superseded", "warn", "Node node1 is superseded.", "Rejoin node1…")

@@ -9,6 +9,7 @@ import (
 	"github.com/pquerna/otp/totp"
 
 	"github.com/pmsapp/pmsapp/appliance/access/admintoken"
+	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
 )
 
@@ -111,6 +112,12 @@ func (b *browser) logsInAlone(c *local.Cluster, node int) {
 		}
 	}
 	token, err := os.ReadFile(filepath.Join(c.Nodes[node].Config.State, admintoken.NodeFileName))
+	if err != nil {
+		b.t.Fatal(err)
+	}
+
+	_, err = c.WaitStatus(b.t.Context(), "the loss of the quorum", wait,
+		func(s api.Status) bool { return s.Leader == "" })
 	if err != nil {
 		b.t.Fatal(err)
 	}

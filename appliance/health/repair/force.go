@@ -38,8 +38,10 @@ func (p *plan) forceQuorum() {
 		"Start each missing node that can be repaired. Replace or remove each that is gone for good.")
 
 	if p.State.IsQuorumForced() {
-		s.Warnings = []string{"Changes that the survivor had missed are lost, so volumes that were deleted or purged " +
-			"then may be back. Repositories of backups are only read until you take them over."}
+		s.Warnings = []string{
+			"Changes that the survivor had missed are lost, so volumes that were deleted or purged then may be back.",
+			"Hosts get no I/O until they log in again. Repositories of backups are only read until you take them over.",
+		}
 	}
 
 	for _, name := range p.nodesWhere(func(n health.Node) bool { return n.State != health.Alive }) {

@@ -34,7 +34,7 @@ func TestLeaderWithHungDisk(t *testing.T) {
 		all := s.form(t, 3)
 		old := leads(t, all)
 		eventually(t, "it has told that it leads", old.c.leads.Load)
-		if !old.c.isReplaceable() {
+		if old.c.replacingPeers() == nil {
 			t.Fatal("the others are well, and nobody sees it")
 		}
 		began := time.Now()
@@ -57,7 +57,7 @@ func TestLeaderWithHungDisk(t *testing.T) {
 				hangDisk(t, m)
 			}
 		}
-		if next.c.isReplaceable() {
+		if next.c.replacingPeers() != nil {
 			t.Error("nobody is left who could lead")
 		}
 	})
@@ -84,7 +84,8 @@ func TestSuccessorOfLeaderWithHungDiskDoesNotExitEarly(t *testing.T) {
 		all := s.form(t, 3)
 		former := leads(t, all)
 		next := others(all, former)[0]
-		eventually(t, "the leader has asked for test writes, as it does when its disk hangs", former.c.isReplaceable)
+		eventually(t, "the leader has asked for test writes, as it does when its disk hangs",
+			func() bool { return former.c.replacingPeers() != nil })
 		eventually(t, "it leads", func() bool {
 			if l := leader(all); l != nil && l != next {
 				l.c.Transfer(t.Context(), next.c.Self())

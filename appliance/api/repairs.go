@@ -12,6 +12,7 @@ type RepairQuery struct {
 	// The remaining parameters are as Repair.Choices has returned them.
 	ID        string `query:"id"`        // the id that the pool or the node had when the repair began
 	Known     string `query:"known"`     // the nodes that the cluster had then, with commas between them
+	Role      string `query:"role"`      // the role that the node had then
 	Survivors string `query:"survivors"` // the nodes that are stopped for a forced quorum, with commas between them
 }
 

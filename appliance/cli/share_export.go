@@ -82,16 +82,15 @@ func (cmd shareExportCmd) request(clients []string, rules []api.ShareRule) api.N
 		r.Secure = &cmd.Secure
 	}
 
-	// A leader of 0.6.0 would take absent IDs for those of root. So they are named, unless a rule has its own to keep.
-	// Then the request has anon_root, which such a leader refuses.
-	keepsIDs := (r.AnonUID == nil || r.AnonGID == nil) && slices.ContainsFunc(rules, func(old api.ShareRule) bool {
-		return (old.AnonUID != api.Nobody || old.AnonGID != api.Nobody) && isRuleOf(old, clients)
-	})
-	if !keepsIDs {
+	// A leader of 0.6.0 would replace a whole rule, and take the widest value for each absent field. So a new rule names
+	// its defaults, and a change has anon_root, which such a leader refuses.
+	isChange := slices.ContainsFunc(rules, func(old api.ShareRule) bool { return isRuleOf(old, clients) })
+	if !isChange {
 		r.AnonUID, r.AnonGID = cmp.Or(r.AnonUID, new(uint32(api.Nobody))), cmp.Or(r.AnonGID, new(uint32(api.Nobody)))
+		r.Secure = cmp.Or(r.Secure, new(true))
 	}
 
-	r.AnonRoot = keepsIDs || r.Squash != "none" && min(*r.AnonUID, *r.AnonGID) == 0
+	r.AnonRoot = isChange || r.Squash != "none" && min(*r.AnonUID, *r.AnonGID) == 0
 
 	return r
 }

@@ -41,10 +41,10 @@ func (m *Manager) harmsOfUpdates(ctx context.Context, _ api.Input[api.None, api.
 }
 
 // harmsOfMove returns the hosts that could not follow their volumes. A drill finds the next leader by itself, so its
-// own volumes do not count.
+// own volumes do not count. A refusal hides no harm, because the handler may wait for its end.
 func (m *Manager) harmsOfMove(ctx context.Context, move api.WhatIf) (all []api.Harm) {
 	r, err := m.Readiness(ctx, move)
-	if err != nil || !r.Ready && move.Command != api.IfRestart { // Updates wait for the end of their obstacles.
+	if err != nil {
 		return nil
 	}
 

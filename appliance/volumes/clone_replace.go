@@ -8,6 +8,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/base/requests/harms"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -80,6 +81,18 @@ func (b *Backend) mayReplace(st *catalog.State, old, source catalog.Volume) erro
 	return mayDelete(st, old, b.Node.Tunables().Volumes.TrashKeep, false)
 }
 
+// hasBegunMapping tells whether an earlier attempt has mapped a clone to the first of the hosts that its call names.
+func (b *Backend) hasBegunMapping(ctx context.Context, request string, source catalog.Volume, c api.NewClone) bool {
+	_, maps, _ := b.accessOfClone(source, c) // The caller reports the error.
+	if len(maps) == 0 {
+		return false
+	}
+
+	isMapped, _ := b.applied(ctx, step(request, "map "+maps[0].Host))
+
+	return isMapped
+}
+
 func hasHosts(st *catalog.State, v ids.Volume) bool {
 	_, isExported := st.Exports[v]
 	return isExported || len(st.Maps[v]) > 0
@@ -120,6 +133,12 @@ func (b *Backend) createAndSwap(ctx context.Context, request string, source cata
 	revoke, _ := movedAccess(b.Cluster.State(), s, old.ID, ids.Volume{})
 	if err := b.Requests.RefuseHarms(ctx, catalog.Batch(revoke)); err != nil {
 		return err
+	}
+
+	if e, isExported := b.Cluster.State().Exports[old.ID]; isExported && old.Source.Volume != source.ID {
+		if err := api.RefuseHarms(ctx, harms.OfNewExport(b.Cluster.State(), old.Name, e)...); err != nil {
+			return err // Another volume's data would get this export.
+		}
 	}
 
 	readmit, err := b.LUNs.LockOutIdleHosts(ctx, old, s)

@@ -153,7 +153,8 @@ func (b *Backend) setExport(ctx context.Context, request string, seen *catalog.S
 func mayChangeInUse(st *catalog.State, old, e catalog.Export, now api.Sessions) error {
 	name, from := st.Volumes[e.Volume].Name, st.Allowed(e.From)
 	if len(now.Silent) > 0 {
-		return api.Errorf(api.ErrBusy, "repeat the command in a few seconds",
+		// This is no ErrBusy, because the plugins go on without the change, and must not wait for it.
+		return api.Errorf(api.ErrConflict.For(api.ReasonInProgress), "repeat the command when all nodes answer",
 			"which hosts use %s at %s is not known", name, humanize.Names(now.Silent))
 	}
 	needsOtherSecret := e.CHAPUser != old.CHAPUser || string(e.CHAPSecret) != string(old.CHAPSecret)

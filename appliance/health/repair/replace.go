@@ -17,8 +17,12 @@ const keepAfterLoss = "Keep the old disks if you have given up data that only th
 
 func (p *plan) replaceDisk() {
 	q := p.query
-	n, _ := p.nodeNamed(q.Node)
-	pool := ids.Pool(p.remember(ids.ID(p.poolToReplace(n))))
+	n, isKnown := p.nodeNamed(q.Node)
+
+	var pool ids.Pool // Of a node that was renamed or removed nothing is known, and least of all that the disk is empty.
+	if isKnown {
+		pool = ids.Pool(p.remember(ids.ID(p.poolToReplace(n))))
+	}
 
 	chosen := ""
 	if !pool.IsZero() {
@@ -103,6 +107,8 @@ func (p *plan) replaceNode() {
 		[]api.Button{button("Change the keys…", "new-keys", nil)}
 }
 
+var roleNames = map[health.Role]string{health.Storage: "storage", health.Witness: "witness"}
+
 // successorOf returns the node that takes the place of the old one, or the zero Node. A node that the cluster already
 // had when the repair began counts only if an admin has named it, because the cluster may end one node smaller.
 func (p *plan) successorOf(old health.Node) health.Node {
@@ -111,15 +117,20 @@ func (p *plan) successorOf(old health.Node) health.Node {
 	}
 
 	known := cmp.Or(p.query.Known, strings.Join(p.nodesWhere(func(health.Node) bool { return true }), ","))
+	role := p.query.Role // In a full cluster, the old node has to leave first.
+	if old.Name != "" {
+		role = roleNames[old.Role]
+	}
+
 	ordered, _ := p.State.RemovalOf(old.ID, ids.Pool{})
 	by, isNamed := p.nodeNamed(cmp.Or(p.NodeName(ordered.By), p.query.By))
 
 	if !isNamed {
 		by, _ = find(p.Nodes, func(n health.Node) bool {
-			return !slices.Contains(split(known), n.Name) && (n.Role == old.Role || old.Name == "")
+			return !slices.Contains(split(known), n.Name) && roleNames[n.Role] == role
 		})
 	}
-	p.Choices["known"], p.Choices["by"] = known, by.Name
+	p.Choices["known"], p.Choices["by"], p.Choices["role"] = known, by.Name, role
 
 	return by
 }

@@ -21,7 +21,7 @@ import { consentTo, planBlock, planOf } from './evacuation_plan.js'
 export const replaceForms = {
   'pick-node': s => pickNode(s, 'Node', false).body?.(),
   'pick-pool': poolList,
-  'join-token': (s, { node }) => joinTokenForm(s.nodes.find(n => n.name === node)?.role === 'witness'),
+  'join-token': (s, { node, role }) => joinTokenForm((s.nodes.find(n => n.name === node)?.role ?? role) === 'witness'),
   'replace-disk': replaceDiskForm,
   'replace-node': replaceNodeForm,
   'stop-replacement': stopForm,

@@ -17,15 +17,16 @@ import (
 // other credentials, such as S3 keys and OAuth secrets, are known only to their servers. Their refusal raises the
 // warning of the repository, receiver or connector.
 var credentialFields = map[string]string{
-	"APIToken.Expires":      "gatherCredentials lists tokens; a user whose session has ended logs in again",
-	"WebCertificate.Chain":  "certificatesIn lists it",
-	"RepositorySettings.CA": "certificatesIn lists it",
-	"Receiver.CA":           "certificatesIn lists it",
-	"Heartbeat.CA":          "certificatesIn lists it",
-	"BackupCopies.CA":       "certificatesIn lists it",
-	"JoinToken.Expires":     "it is used once, by an admin who is told of its expiry",
-	"Keys.CA":               "the cluster's own certificates are valid until 2120",
-	"KeyChange.CA":          "the cluster's own certificates are valid until 2120",
+	"APIToken.Expires":         "gatherCredentials lists tokens; a user whose session has ended logs in again",
+	"WebCertificate.Chain":     "certificatesIn lists it",
+	"RepositorySettings.CA":    "certificatesIn lists it",
+	"Receiver.CA":              "certificatesIn lists it",
+	"Heartbeat.CA":             "certificatesIn lists it",
+	"BackupCopies.CA":          "certificatesIn lists it",
+	"JoinToken.Expires":        "it is used once, by an admin who is told of its expiry",
+	"RepositoryUpkeep.Expires": "it is no credential, and has the warning repository-expiry",
+	"Keys.CA":                  "the cluster's own certificates are valid until 2120",
+	"KeyChange.CA":             "the cluster's own certificates are valid until 2120",
 }
 
 var credentialName = regexp.MustCompile(`^(CA|Chain|Certificate|Expires)$`)

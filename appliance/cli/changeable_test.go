@@ -13,7 +13,7 @@ var unchangeable = map[string]string{
 	"it steers only the creation, and is not stored": `
 		backup:no-wait clone:over-subscribe home-address:proposed repository:as-of replica:over-subscribe
 		share:over-subscribe share:for snapshot:scheduled token:out volume:over-subscribe volume:from volume:format
-		volume:allow volume:force volume:dry-run`,
+		volume:allow volume:force volume:dry-run clone:replace`,
 	"notify add --change changes it": `
 		notify:type notify:to notify:from notify:user notify:secret-file notify:token-url notify:client-id
 		notify:refresh-token-file notify:ca notify:min-severity notify:weekly notify:change`,
@@ -28,9 +28,10 @@ var unchangeable = map[string]string{
 	"token set changes it by --add-host and --remove-host": "token:host",
 	"it says where the thing is, so another value is another thing": `
 		backup:to pool:node replica:node replica:pool`,
-	"a backup is never written again":                                             "backup:name",
-	"the hosts' partitions and file systems depend on it":                         "volume:block",
-	"switched on later, it would let a deletion skip the trash":                   "volume:scratch",
+	"a backup is never written again":                     "backup:name",
+	"the hosts' partitions and file systems depend on it": "volume:block",
+	"switched on later, it would let a deletion skip the trash": `
+		volume:scratch clone:scratch`,
 	"whoever has a copy of the token would get the new rights, so make a new one": "token:role token:prefix",
 }
 

@@ -82,8 +82,8 @@ func (cmd shareExportCmd) request(clients []string, rules []api.ShareRule) api.N
 		r.Secure = &cmd.Secure
 	}
 
-	// A leader of 0.6.0 would replace a whole rule, and take the widest value for each absent field. So a new rule names
-	// its defaults, and a change has anon_root, which such a leader refuses.
+	// A leader of 0.6.0 would replace a whole rule, and take the widest value for each absent field. So a new rule
+	// names its defaults, and a change has anon_root, which such a leader refuses.
 	isChange := slices.ContainsFunc(rules, func(old api.ShareRule) bool { return isRuleOf(old, clients) })
 	if !isChange {
 		r.AnonUID, r.AnonGID = cmp.Or(r.AnonUID, new(uint32(api.Nobody))), cmp.Or(r.AnonGID, new(uint32(api.Nobody)))

@@ -130,6 +130,11 @@ func TestNewVolumeAvoidsAThirdNodeThatIsFull(t *testing.T) {
 		full := Pool{Place: catalog.Place{Node: ids.NewNode(), Pool: ids.NewPool()},
 			Size: 100 * poolSize, Free: poolSize}
 		w.home.otherPools = []Pool{full, second}
+		for name, p := range map[string]Pool{"full": full, "second": second} {
+			w.home.do(catalog.PutNode{Node: catalog.Node{ID: p.Node, Name: name, Version: catalog.Version,
+				Address: name + ":7460", API: name + ":7443", Portal: name + ":3260", PeerPortal: name + ":3260",
+				Pools: []catalog.Pool{{ID: p.Pool, Path: "/pool"}}}})
+		}
 		w.addVolume(w.office, "new", 1<<20)
 
 		plan, err := w.tryDemote(w.office, api.DemoteSite{DryRun: true})

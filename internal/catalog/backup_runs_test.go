@@ -128,7 +128,7 @@ func TestNeverHalfAVolume(t *testing.T) {
 		"it says where, or how, it would be served": "follow set-use",
 		"it changes only words":                     "add-events rename-volume set-alarms set-labels",
 		"it is refused as an export is":             "reset-share-clock",
-		"it concerns only mapped hosts":             "lift-bar",
+		"it concerns only mapped hosts":             "lift-bar fence-hosts",
 		"it records unreadable ranges":              "accept-loss record-corruption",
 		"it is about a guest":                       "set-guest prove-guest report-connector record-freezes",
 		"it is about backups, or a step of the restore": `backups-checked backups-deleted change-tree create-volume

@@ -67,7 +67,7 @@ func TestMayChangeInUse(t *testing.T) {
 		"another address":      {true, session("pms-a", "iqn.a", "192.0.2.2"), api.ErrConflict},
 		"another name":         {true, session("pms-a", "iqn.b", "192.0.2.1"), api.ErrConflict},
 		"a host that writes":   {false, session("pms-a", "iqn.a", "192.0.2.1"), api.ErrConflict},
-		"a node has not told":  {true, api.Sessions{Silent: []string{"n2"}}, api.ErrBusy},
+		"a node has not told":  {true, api.Sessions{Silent: []string{"n2"}}, api.ErrConflict},
 		"a node that has died": {true, api.Sessions{Away: []string{"n2"}}, nil},
 	} {
 		if err := mayChangeInUse(st, catalog.Export{ReadOnly: c.wasReadOnly}, e, c.now); !errors.Is(err, c.want) {

@@ -64,7 +64,7 @@ func TestSeveralWriters(t *testing.T) {
 		"one of two":           {maps: maps{{Host: "a"}, {Host: "b"}}, host: "a", several: true, names: one},
 		"the other reads":      {maps: maps{{Host: "a"}, {Host: "b", ReadOnly: true}}, host: "a", names: one},
 		"different numbers":    {maps: maps{{Host: "a"}, {Host: "b", LUN: 2}}, err: api.ErrInvalid},
-		"an export and a host": {export: &catalog.Export{}, host: "a", err: api.ErrInvalid},
+		"an export and a host": {export: &catalog.Export{}, host: "a", several: true},
 		"not for that host":    {maps: maps{{Host: "a"}}, host: "b", err: api.ErrNotFound},
 		"for no host":          {err: api.ErrConflict},
 	} {

@@ -130,7 +130,7 @@ func TestRepairsFollowTheCluster(t *testing.T) {
 					t.Fatalf("moment %d: expected the step %q, got %q, and done is %t", i, m.next, got, r.Done)
 				}
 
-				q.ID, q.Known, q.By = r.Choices["id"], r.Choices["known"], r.Choices["by"]
+				q.ID, q.Known, q.By, q.Role = r.Choices["id"], r.Choices["known"], r.Choices["by"], r.Choices["role"]
 			}
 		})
 	}

@@ -19,7 +19,8 @@ func (p *plan) replaceDisk() {
 	q := p.query
 	n, isKnown := p.nodeNamed(q.Node)
 
-	var pool ids.Pool // Of a node that was renamed or removed nothing is known, and least of all that the disk is empty.
+	// If the node was renamed or removed, nothing proves that the disk is empty.
+	var pool ids.Pool
 	if isKnown {
 		pool = ids.Pool(p.remember(ids.ID(p.poolToReplace(n))))
 	}

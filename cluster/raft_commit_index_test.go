@@ -43,7 +43,7 @@ func TestRestartKeepsChangeOfAccess(t *testing.T) {
 			catalog.PutAPIToken{Access: catalog.APIToken{Name: "ci", Role: "admin", Digest: tokenDigest(3)}},
 			catalog.RemoveAPIToken{Name: "ci"},
 			func(s *catalog.State) bool { return len(s.APITokens) == 0 }},
-		{"a lower role", catalog.PutUser{User: user}, catalog.PutUser{User: demoted, Change: true},
+		{"a lower role", catalog.PutUser{User: user}, catalog.SetUserRole{Name: "anna", Role: "read-only"},
 			func(s *catalog.State) bool { return s.Users["anna"] == demoted }},
 	}
 

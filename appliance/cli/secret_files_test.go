@@ -98,6 +98,7 @@ func TestGivenFiles(t *testing.T) {
 		"token-file":                         {"status --token-file", token, savedtest.Files(token + "\n")},
 		"lun export chap-secret-file":        {"lun export v --chap-user u --chap-secret-file", secret, secrets},
 		"host add secrets-file":              {host + " --secrets-file", secret, secrets},
+		"host set secrets-file":              {"host set h --chap-user u --secrets-file", secret, secrets},
 		"user add password-file":             {"user add anna --role admin --password-file", secret, secrets},
 		"user password password-file":        {"user password anna --password-file", secret, secrets},
 		"second-factor enrol password-file":  {"second-factor enrol anna --password-file", secret, secrets},

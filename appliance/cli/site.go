@@ -49,7 +49,7 @@ func (siteExportCmd) Run(e *env) error {
 
 // describeSite returns the exact texts of the site, so the caller must escape what it prints.
 func (e env) describeSite() (site api.SiteDescription, err error) {
-	unescaped := *e.globals
+	isJSON, unescaped := e.JSON, *e.globals
 	unescaped.JSON = true
 	e.globals = &unescaped
 
@@ -57,6 +57,11 @@ func (e env) describeSite() (site api.SiteDescription, err error) {
 		site, err = c.Site(e.ctx)
 		return err
 	})
+
+	var refusal *api.Error
+	if errors.As(err, &refusal) && !isJSON {
+		refusal.Message, refusal.Hint = escapeControls(refusal.Message), escapeControls(refusal.Hint)
+	}
 
 	return site, err
 }

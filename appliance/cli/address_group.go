@@ -1,10 +1,8 @@
 package cli
 
 import (
-	"cmp"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -87,19 +85,6 @@ func (cmd addressGroupRemoveCmd) Run(e *env) error {
 		}
 		return e.show(g, func(w io.Writer) { fmt.Fprintf(w, "%s is not in %s any more.\n", cmd.Member, cmd.Group) })
 	})
-}
-
-// describeSessions lists the host and the source address of each iSCSI session that the callback match accepts.
-func describeSessions(e *env, c *api.Client, match func(api.Session) bool) (string, error) {
-	now, err := c.Sessions(e.ctx)
-	var who []string
-	for _, s := range now.Sessions {
-		if match(s) {
-			who = append(who, fmt.Sprintf("%s at %s", cmp.Or(s.Host, s.Machine, s.Initiator), s.Address()))
-		}
-	}
-	slices.Sort(who)
-	return strings.Join(slices.Compact(who), ", "), err
 }
 
 // fromText formats the allowed source addresses of an export or a host, to be appended to a sentence. It returns "" if

@@ -206,22 +206,6 @@ func effectOfChange(old api.LUN, l api.NewLUN, sessions []api.Session) string {
 	return strings.Join(text, " ")
 }
 
-// addInitiatorsHint returns a hint with the command that adds the new initiators to an export, instead of replacing
-// those that it has. It is empty if there is no new initiator.
-func addInitiatorsHint(old *api.LUN, l api.NewLUN) string {
-	command := ""
-	for _, name := range l.Initiators {
-		if old != nil && len(old.Initiators) > 0 && !admits(old.Initiators, name) {
-			command += " --add-initiator " + name
-		}
-	}
-	if command == "" {
-		return ""
-	}
-	return fmt.Sprintf("To add the new host to the present ones, answer no, and run: pmsapp lun export %s%s\n",
-		old.Volume, command)
-}
-
 // hostsLosingAccess names the hosts that may use an export now, and could not after its change. Connected hosts come
 // first.
 func hostsLosingAccess(old api.LUN, l api.NewLUN, sessions []api.Session) (names []string) {

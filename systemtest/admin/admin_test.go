@@ -58,6 +58,7 @@ func declined(t *testing.T, bin, file string, args ...string) string {
 	defer cancel()
 	command := strings.Join(append([]string{bin}, args...), " ") + " --config " + file
 	cmd := exec.CommandContext(ctx, "script", "-qec", command, "/dev/null")
+	cmd.Env = append(cmd.Environ(), "PMSAPP_ACCEPT=")
 	cmd.Stdin = strings.NewReader("n\n")
 	out, err := cmd.CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "nothing was done") {

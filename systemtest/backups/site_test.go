@@ -65,9 +65,9 @@ func newSite(t *testing.T, options testsite.Options) *site {
 	return &site{Site: testsite.New(t, options), rand: seed.Rand(t)}
 }
 
-// onBareHost is a shell that has none of the test's environment variables.
+// onBareHost is a shell that has none of the test's environment variables, except for the accepted harms.
 func onBareHost(c *local.Cluster, cmd *exec.Cmd) {
-	cmd.Env = []string{}
+	cmd.Env = []string{"PMSAPP_ACCEPT=" + os.Getenv("PMSAPP_ACCEPT")}
 	testsite.OnHost()(c, cmd)
 }
 

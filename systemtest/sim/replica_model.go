@@ -66,6 +66,9 @@ type simReplica struct {
 	data         *simworld.File
 	intentBits   map[uint32]peer.Seq // the write-intent bitmap: the active regions
 	seq, durable peer.Seq
+	// fencedSeq is the lower of the two in the first report to the leader of fencedEpoch.
+	fencedSeq   peer.Seq
+	fencedEpoch peer.Epoch
 	// writing counts the writes in progress in each region.
 	writing map[uint32]int
 	flips   bitFlips
@@ -227,6 +230,9 @@ func (st *modelStore) fenceReport(s *storeSession, highest peer.Epoch) peer.Fenc
 					Active: len(r.intentBits), Incarnation: st.n.breakIncarnation(r), InSync: st.n.c.breakInSync(r)})
 				if s.incarnations[v].IsZero() {
 					s.incarnations[v] = r.incarnation
+				}
+				if r.fencedEpoch != s.epoch {
+					r.fencedSeq, r.fencedEpoch = min(r.seq, r.durable), s.epoch
 				}
 			}
 		}

@@ -89,7 +89,10 @@ func (c *Cluster) copyAdopted(vol int, v *catalog.Volume) *simReplica {
 		return nil
 	}
 	only := simPool{replicas: map[ids.Volume]*simReplica{v.ID: r}}
-	return only.clone(c.volIDs).replicas[v.ID]
+	adopted := only.clone(c.volIDs).replicas[v.ID]
+	adopted.fencedSeq = r.fencedSeq
+
+	return adopted
 }
 
 // lostWrite returns an acknowledged write that r has, and that the adopted replica lacks, or nil.
@@ -138,8 +141,9 @@ func (c *Cluster) noteDivergedRescue(vol int, v *catalog.Volume, p ids.Pool) {
 	}) {
 		c.fail("invariant 14: no snapshot of volume %d has the content of the replica that was rescued", vol)
 	}
+	// The leader judges by the report of its fence, and cannot know what a server has written to the replica since.
 	if a := f.adopted; a != nil && v.Adopted.NextIntentSeq > 1 && r.spec.Lineage == v.Adopted.Previous &&
-		!v.Adopted.Unrelated && r.seq < min(a.durable, a.seq) &&
+		!v.Adopted.Unrelated && r.seq < min(a.durable, a.seq, a.fencedSeq) &&
 		slices.Contains(r.inSyncRecord().Pools(), v.Adopted.Pool) {
 		c.fail("invariant 14: a false alarm: the replica of volume %d in pool %.4s is only older", vol, p)
 	}

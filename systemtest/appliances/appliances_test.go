@@ -80,7 +80,7 @@ func (m machine) waitHealthy() {
 // network.
 func TestAppliances(t *testing.T) {
 	prepared, inside := container.Inside(t, func() string {
-		packages := debian(t)
+		packages := debianPackages(t)
 		return tree(t, packages) + "\n" + packages
 	})
 	if !inside {

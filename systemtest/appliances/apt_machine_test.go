@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/nodes/updates"
 	"github.com/pmsapp/pmsapp/systemtest/rig/container"
+	"github.com/pmsapp/pmsapp/systemtest/rig/debian"
 )
 
 // These paths are those inside an aptMachine.
@@ -34,9 +35,9 @@ func aptTree(t *testing.T) string {
 	const download = `--customize-hook=cd "$1/srv" && APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get download ` +
 		"shim-signed grub-efi-" + runtime.GOARCH + "-signed"
 
-	return container.Tree(t, "apt", "trixie"+download, func(root string) {
+	return container.Tree(t, "apt", debian.Appliance+download, func(root string) {
 		container.Run(t, "mmdebstrap", "--mode=root", "--variant=apt", "--include=unattended-upgrades",
-			`--aptopt=Acquire::Languages "none"`, "--dpkgopt=force-unsafe-io", download, "trixie", root)
+			`--aptopt=Acquire::Languages "none"`, "--dpkgopt=force-unsafe-io", download, debian.Appliance, root)
 	})
 }
 
@@ -125,8 +126,8 @@ func (m aptMachine) install(packages ...sample) {
 }
 
 func (m aptMachine) publishDebian() {
-	signAsDebian(m.T, m.point, "Debian", "trixie")
-	signAsDebian(m.T, m.security, "Debian-Security", "trixie-security")
+	signAsDebian(m.T, m.point, "Debian", debian.Appliance)
+	signAsDebian(m.T, m.security, "Debian-Security", debian.Appliance+"-security")
 }
 
 // publishOwn signs pmsApp's repository with a key, and announces the next one unless that is empty.

@@ -13,7 +13,7 @@ import (
 // 13, and serves the data that it had.
 func TestApplianceFromDebian12(t *testing.T) {
 	prepared, inside := container.Inside(t, func() string {
-		packages := debian(t)
+		packages := debianPackages(t)
 		old := treeOf(t, "bookworm", packages)
 		return strings.Join([]string{old, packages, packagesOfDebian13(t, old)}, "\n")
 	})

@@ -55,8 +55,8 @@ func treeOf(t *testing.T, suite, packages string) string {
 
 var built = flag.String("packages", "", "a directory with the result of packaging/debian/make; empty: it is run")
 
-// debian builds our Debian packages and returns their directory.
-func debian(t *testing.T) (dir string) {
+// debianPackages builds our Debian packages and returns their directory.
+func debianPackages(t *testing.T) (dir string) {
 	t.Helper()
 	if *built != "" {
 		return *built

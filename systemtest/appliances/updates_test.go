@@ -16,6 +16,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 	"github.com/pmsapp/pmsapp/systemtest/rig/container"
+	"github.com/pmsapp/pmsapp/systemtest/rig/debian"
 )
 
 // library is a sample package that unattended updates may install. The others stand for those that must wait.
@@ -42,7 +43,7 @@ type updatedSite struct {
 // TestApplianceUpdates updates two appliances and a witness with the real apt and systemd, while a host writes.
 func TestApplianceUpdates(t *testing.T) {
 	prepared, inside := container.Inside(t, func() string {
-		packages := debian(t)
+		packages := debianPackages(t)
 		return tree(t, packages) + "\n" + packages
 	})
 	if !inside {
@@ -115,7 +116,7 @@ systemctl --quiet mask pmsapp-update.timer`) // the test starts its service
 // publish adds a security update to the archive.
 func (s *updatedSite) publish(t *testing.T, p sample) {
 	p.build(t, s.security)
-	signAsDebian(t, s.security, "Debian-Security", "trixie-security")
+	signAsDebian(t, s.security, "Debian-Security", debian.Appliance+"-security")
 }
 
 func (s *updatedSite) machines(t *testing.T) []machine {

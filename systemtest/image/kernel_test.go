@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/pmsapp/pmsapp/systemtest/rig/debian"
 )
 
 // newKernel is Debian's kernel for virtual machines. Unlike a newer version of the image's own, it is always at hand.
@@ -50,7 +52,7 @@ func kernelRepository(t *testing.T) map[string]string {
 	dir := t.TempDir()
 	run(t, "mmdebstrap", "--quiet", "--variant=extract", "--extract-hook=cd '"+dir+"' && "+
 		`export APT_CONFIG=$MMDEBSTRAP_APT_CONFIG && `+
-		`apt-get download $(apt-cache depends `+newKernel+` | sed -n 's/ *Depends: //p')`, "trixie", os.DevNull)
+		`apt-get download $(apt-cache depends `+newKernel+` | sed -n 's/ *Depends: //p')`, debian.Appliance, os.DevNull)
 	name := strings.TrimSpace(run(t, "dpkg-deb", "--field", only(t, dir, "*.deb"), "Package"))
 
 	control := filepath.Join(t.TempDir(), "DEBIAN")

@@ -14,6 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/systemtest/rig/child"
 	"github.com/pmsapp/pmsapp/systemtest/rig/container"
+	"github.com/pmsapp/pmsapp/systemtest/rig/debian"
 )
 
 // agentInit is the first process of a guest with an agent. It mounts both disks, and runs each line that its serial
@@ -22,7 +23,7 @@ const agentInit = `#!/bin/busybox sh
 /bin/busybox --install -s /bin
 mkdir -p /dev /proc /sys /a /b /var/run
 mount -t devtmpfs dev /dev && mount -t proc proc /proc && mount -t sysfs sys /sys
-for m in /modules/*; do insmod "$m" || exit; done
+insmod /virtio_blk.ko || exit
 echo 0 >/proc/sys/vm/dirty_writeback_centisecs
 until [ -e /dev/vdb ] && [ -e /dev/vport0p1 ]; do sleep 0.1; done
 mount -t ext4 -o commit=600 /dev/vda /a && mount -t ext4 -o commit=600 /dev/vdb /b
@@ -36,9 +37,9 @@ while read -r line; do sh -c "$line" </dev/null; echo "exit $?"; done
 // makeAgentImage makes the directory $1 with a kernel and an initramfs, from Debian's packages. $2 is agentInit.
 const makeAgentImage = `set -e
 all=$1.all small=$1.small
-mmdebstrap --mode=root --variant=extract --include=linux-image-cloud-amd64,qemu-guest-agent,busybox-static \
-	--aptopt='Acquire::Languages "none"' bookworm "$all"
-mkdir -p "$1" "$small/bin" "$small/modules"
+mmdebstrap --mode=root --variant=extract --include=base-files,linux-image-cloud-amd64,qemu-guest-agent,busybox-static \
+	--aptopt='Acquire::Languages "none"' ` + debian.Appliance + ` "$all"
+mkdir -p "$1" "$small/bin"
 cp "$all"/boot/vmlinuz-* "$1/kernel"
 cp "$all/bin/busybox" "$all/usr/sbin/qemu-ga" "$small/bin"
 for library in $(chroot "$all" /lib64/ld-linux-x86-64.so.2 --list /usr/sbin/qemu-ga | grep -o '/[^ ]*'); do
@@ -46,11 +47,7 @@ for library in $(chroot "$all" /lib64/ld-linux-x86-64.so.2 --list /usr/sbin/qemu
 	chroot "$all" /bin/busybox cat "$library" >"$small$library"
 	chmod +x "$small$library"
 done
-n=0
-for module in virtio_ring virtio virtio_pci_modern_dev virtio_pci_legacy_dev virtio_pci virtio_console virtio_blk; do
-	n=$((n + 1))
-	cp "$(find "$all/lib/modules" -name $module.ko)" "$small/modules/$n.ko"
-done
+"$small/bin/busybox" xzcat "$all"/lib/modules/*/kernel/drivers/block/virtio_blk.ko.xz >"$small/virtio_blk.ko"
 printf %s "$2" >"$small/init"
 chmod +x "$small/init"
 (cd "$small" && find . | bin/busybox cpio -o -H newc) >"$1/initramfs"

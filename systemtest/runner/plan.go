@@ -8,6 +8,8 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+
+	"github.com/pmsapp/pmsapp/systemtest/rig/debian"
 )
 
 // A stage is one `go test`, or one target of the Makefile.
@@ -22,7 +24,7 @@ type stage struct {
 	env       []string
 
 	short    bool // runs with -short
-	sample   bool // takes fewer cases by its flags, so that another stage has to run the same tests in full
+	sample   bool // takes fewer or other cases, so that another stage has to run the same tests in full
 	optional bool // may leave out a test, because another stage runs it
 	race     bool // takes only packages with goroutines
 }
@@ -61,7 +63,7 @@ var plans = map[string]plan{
 	"test-all": {
 		stages: []string{"units", "reach", "updates", "compose", "bites-real", "reworded", "limits", "recovery",
 			"full-pool", "claims", "growth", "stories", "cheap", "single-faults", "full-link", "csi-image", "guest",
-			"sites", "calm", "system"},
+			"debian-12", "sites", "calm", "system"},
 		beside: []string{"vet", "lint", "simulation", "race-build", "link", "bites-simulated"},
 		last:   []string{"race-units", "race-soak"},
 		whole:  true,
@@ -167,6 +169,8 @@ var stages = []stage{
 	{name: "stories", packages: system("stories"), run: "^TestStories$", flags: "-parallel 2 -timeout 60m"},
 	{name: "guest", packages: system("guest"), run: "^TestGuest",
 		flags: "-timeout 2h -parallel " + cmp.Or(os.Getenv("GUESTS"), "2")},
+	{name: "debian-12", packages: system("guest", "packages"), run: "^Test(Guest(Multipath|Share)|Package)$",
+		flags: "-p 1 -timeout 30m", env: []string{debian.Variable + "=" + debian.Previous}, sample: true},
 	{name: "sites", packages: system("appliances", "soak"), run: "^Test(Appliances|Soak(Disks|Memory|Raw))$",
 		flags: "-p 1 -timeout 25m"},
 	{name: "updates", packages: system("appliances"), run: "^TestAppliance(Updates|FromDebian12)$",

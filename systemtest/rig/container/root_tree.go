@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/pmsapp/pmsapp/systemtest/rig/debian"
 )
 
 // treeRetention is how long an unused tree is kept.
@@ -61,17 +63,14 @@ func Tree(t testing.TB, name, of string, create func(at string)) string {
 	return tree
 }
 
-// The release and the packages of a fresh Debian system.
-const (
-	suite        = "bookworm"
-	basePackages = "systemd,systemd-sysv,dbus,adduser,iproute2,procps,perl,libjson-perl,libio-socket-ssl-perl"
-)
+// basePackages are the packages of a fresh Debian system.
+const basePackages = "systemd,systemd-sysv,dbus,adduser,iproute2,procps,perl,libjson-perl,libio-socket-ssl-perl"
 
 // Debian returns the root tree of a fresh Debian system.
 func Debian(t testing.TB) string {
-	return Tree(t, "packages", suite+basePackages, func(at string) {
+	return Tree(t, "packages", debian.Suite()+basePackages, func(at string) {
 		Run(t, "mmdebstrap", "--mode=root", "--variant=minbase", "--include="+basePackages,
-			`--aptopt=Acquire::Languages "none"`, "--dpkgopt=force-unsafe-io", suite, at)
+			`--aptopt=Acquire::Languages "none"`, "--dpkgopt=force-unsafe-io", debian.Suite(), at)
 	})
 }
 

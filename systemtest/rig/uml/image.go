@@ -14,9 +14,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
-)
 
-const suite = "bookworm"
+	"github.com/pmsapp/pmsapp/systemtest/rig/debian"
+)
 
 // boot is the guests' init. Everything else comes from the directory that the guest shares with the test.
 const boot = `#!/bin/sh
@@ -38,7 +38,7 @@ func FindImage(t *testing.T, packages string) Image {
 		t.Fatal(err)
 	}
 	cache = filepath.Join(cache, "pmsapp", "guest")
-	key := sha256.Sum256([]byte(packages + suite + boot + xstateSource))
+	key := sha256.Sum256([]byte(packages + debian.Suite() + boot + xstateSource))
 	dir := filepath.Join(cache, fmt.Sprintf("%x", key[:8]))
 	img := Image{Kernel: filepath.Join(dir, "linux.uml"), Root: filepath.Join(dir, "root.img")}
 	if err := os.MkdirAll(cache, 0o755); err != nil {
@@ -110,7 +110,7 @@ func makeImage(ctx context.Context, work, packages string) error {
 		`--aptopt=Acquire::Languages "none"`,
 		"--dpkgopt=force-unsafe-io", "--dpkgopt=path-exclude=/usr/share/man/*",
 		"--dpkgopt=path-exclude=/usr/share/doc/*",
-		"--dpkgopt=path-exclude=/usr/share/locale/*", suite, root); err != nil {
+		"--dpkgopt=path-exclude=/usr/share/locale/*", debian.Suite(), root); err != nil {
 		return err
 	}
 	modules, err := filepath.Glob(filepath.Join(root, "usr/lib/uml/modules/*"))

@@ -90,7 +90,7 @@ func switchRows() []Row {
 		Read:    func(o Owner) string { return boolValue(o.State.LeaderAffinity.On, "on", "off") },
 		Command: boolCommand("on", "off", func(on bool) catalog.Body { return catalog.SetLeaderAffinity{On: on} }),
 		Line:    lineWithArgument("leader affinity"),
-		Parse:   Switch("on", "off"), Send: sendBy((*api.Client).SetBeside, meansOn),
+		Parse:   Switch("on", "off"), Send: sendBy((*api.Client).SetBeside, meansOn), FileKey: "leader_affinity",
 		Restore: ByCommand,
 	}, {
 		Name: "trash", Title: "the rule for the trash", Scope: OfCluster, Fields: "SpaceSettings.ReclaimTrash",
@@ -108,7 +108,7 @@ func switchRows() []Row {
 		Default: api.ByAdmins, Example: api.ByOperators,
 		Read:  func(o Owner) string { return boolValue(o.State.Rules.AdminsPurge, api.ByAdmins, api.ByOperators) },
 		Line:  lineWithFlag("user rules", "permanent-delete"),
-		Parse: OneOf(api.ByAdmins, api.ByOperators),
+		Parse: OneOf(api.ByAdmins, api.ByOperators), FileKey: "permanent_delete",
 		Send: sendBy((*api.Client).SetRules, func(by string) api.SetRules {
 			return api.SetRules{DeleteForGood: by}
 		}),
@@ -126,7 +126,7 @@ func switchRows() []Row {
 		Default: "on", Example: "off",
 		Read:  func(o Owner) string { return boolValue(o.State.ReplicaTLS.Unencrypted, "off", "on") },
 		Line:  lineWithArgument("encryption traffic"),
-		Parse: Switch("on", "off"), Send: sendBy((*api.Client).EncryptTraffic, meansOn),
+		Parse: Switch("on", "off"), Send: sendBy((*api.Client).EncryptTraffic, meansOn), FileKey: "traffic_encryption",
 		Restore: LeftOut, Why: "a repository must not switch the encryption off",
 	}, {
 		Name: DiskEncryption, Title: "the encryption of the disks", Scope: OfCluster, Fields: "DiskEncryption.Key",

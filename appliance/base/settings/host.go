@@ -42,6 +42,7 @@ func hostRows() []Row {
 		Restore: AtCreation,
 	}, {
 		Name: "beside", Title: "the node on the machine of the host", Scope: OfHost, Names: hostNames,
+		FileKey: "local_node",
 		Fields:  "LeaderAffinity.Hosts",
 		Default: auto, Example: "node2",
 		Read: placeOf, Command: setPlace, Line: hostSet("local-node"), Send: sendToHost((*api.Client).PlaceHost),

@@ -70,6 +70,8 @@ type Row struct {
 	// Parse and Send serve the file of a site. If Parse is nil, the value is any text.
 	Parse Parser
 	Send  Sender
+	// FileKey replaces a Name that the commands and the manual do not use.
+	FileKey string
 
 	Cloned bool // a clone gets the value of its source
 	// Inherit copies the setting into the record of a new clone. It is only for settings that decide how a volume is

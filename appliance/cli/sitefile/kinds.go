@@ -36,7 +36,7 @@ func rowsOf(scope settings.Scope) (keys []key, calls []call) {
 			continue
 		}
 
-		k := key{field: row.Name, parse: row.Parse, standard: row.Default}
+		k := key{field: row.Name, alias: row.FileKey, parse: row.Parse, standard: row.Default}
 		switch {
 		case row.Name == "replicas":
 			k.standard, k.isStated, k.onlyGrows = "", true, true

@@ -117,7 +117,7 @@ func FuzzRead(f *testing.F) {
 	f.Add("volumes: {'010': {size: 1G, note: \"a\\r\\n b \", labels: {'<<': '~', 'null': '1:30'}}}")
 	f.Add("shares: {s: {size: 1G, mode: 0750, owner: '1:2', rules: {'10.0.*.*': {squash: none}}}}")
 	f.Add("schedules: {s: {volumes: '*', every: 1w, at: '2:30'}}\ntimeouts: {hold_timeout: 1m}")
-	f.Add("settings: {over_subscription: 1e1, encryption: no}\nusers: {a: &a {role: admin}, b: {<<: *a}}")
+	f.Add("settings: {over_subscription: 1e1, traffic_encryption: no}\nusers: {a: &a {role: admin}, b: {<<: *a}}")
 	f.Add("repositories: {r: {address: 's3://example.com/b', limit: 1M}}\nreceivers: {m: {url: 'smtp://a:25'}}")
 
 	f.Fuzz(func(t *testing.T, text string) {

@@ -301,15 +301,7 @@ func (c *Cluster) Propose(ctx context.Context, cmd catalog.Command) (catalog.Res
 		return catalog.Result{}, fmt.Errorf("%w: %w", ErrNotLeader, ErrClosed)
 	}
 	f := c.raft.Apply(b, 5*time.Second)
-	done := make(chan error, 1)
-	go func() { done <- f.Error() }() // ends when Raft has decided, or is shut down
-	select {
-	case err = <-done:
-	case <-ctx.Done():
-		return catalog.Result{}, fmt.Errorf("%w: %w", ErrUnknown, context.Cause(ctx))
-	case <-c.ctx.Done(): // Raft may wait for a hanging disk, while the caller could turn to the next leader.
-		return catalog.Result{}, fmt.Errorf("%w: %w", ErrUnknown, ErrClosed)
-	}
+	err = c.awaitFuture(ctx, f)
 	switch {
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrEnqueueTimeout),
 		errors.Is(err, raft.ErrLeadershipTransferInProgress):
@@ -338,19 +330,13 @@ func (c *Cluster) Transfer(ctx context.Context, to ids.Node) error {
 			return fmt.Errorf("transferring the leadership: %w", err)
 		}
 		c.transferTarget.Store(&to)
-		t := c.raft.LeadershipTransferToServer(s.ID, s.Address)
-		done := make(chan error, 1)
-		go func() { done <- t.Error() }()
-		select {
-		case err := <-done:
-			if err != nil {
+		if err := c.awaitFuture(ctx, c.raft.LeadershipTransferToServer(s.ID, s.Address)); err != nil {
+			if ctx.Err() == nil { // Otherwise the transfer may still succeed.
 				c.transferTarget.Store(nil)
-				return fmt.Errorf("transferring the leadership: %w", err)
 			}
-			return nil
-		case <-ctx.Done():
-			return fmt.Errorf("transferring the leadership: %w", context.Cause(ctx))
+			return fmt.Errorf("transferring the leadership: %w", err)
 		}
+		return nil
 	}
 	return fmt.Errorf("node %s does not vote: %w", to, ErrCall)
 }
@@ -360,7 +346,7 @@ func (c *Cluster) RemoveNode(ctx context.Context, request string, n ids.Node) er
 	if _, err := c.Propose(ctx, catalog.Command{Request: request, Body: catalog.RemoveNode{Node: n}}); err != nil {
 		return err
 	}
-	if err := c.raft.RemoveServer(raft.ServerID(n.String()), 0, 10*time.Second).Error(); err != nil {
+	if err := c.awaitFuture(c.ctx, c.raft.RemoveServer(raft.ServerID(n.String()), 0, 10*time.Second)); err != nil {
 		return fmt.Errorf("%w: removing the node from Raft: %w", ErrUnknown, err)
 	}
 	return nil

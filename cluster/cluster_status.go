@@ -61,18 +61,7 @@ func (c *Cluster) VerifyLeader(ctx context.Context) bool {
 
 // verifyRaftLeader is VerifyLeader at any version of the catalog.
 func (c *Cluster) verifyRaftLeader(ctx context.Context) bool {
-	if !c.leadsRaft() {
-		return false
-	}
-	f := c.raft.VerifyLeader()
-	done := make(chan error, 1)
-	go func() { done <- f.Error() }() // ends when Raft has decided, or is shut down
-	select {
-	case err := <-done:
-		return err == nil && c.leads.Load()
-	case <-ctx.Done():
-		return false
-	}
+	return c.leadsRaft() && c.awaitFuture(ctx, c.raft.VerifyLeader()) == nil && c.leads.Load()
 }
 
 // Leader returns the leader that this node knows, or the zero value if it knows none or is superseded.

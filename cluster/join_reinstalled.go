@@ -104,5 +104,5 @@ func (c *Cluster) freeAddress(ctx context.Context, servers []raft.Server, addr r
 	}
 	c.log.Warn("a new node has the address of one that does not answer, so that one loses its vote", "address", addr,
 		"old", name)
-	return c.raft.RemoveServer(servers[i].ID, 0, 5*time.Second).Error()
+	return c.awaitFuture(c.ctx, c.raft.RemoveServer(servers[i].ID, 0, 5*time.Second))
 }

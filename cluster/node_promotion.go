@@ -41,7 +41,8 @@ func (c *Cluster) promote(ctx context.Context, n catalog.Node, applied uint64) e
 
 	defer c.wakeVoteWatcher()
 
-	err := c.raft.AddVoter(raft.ServerID(n.ID.String()), raft.ServerAddress(n.Address), 0, votesLimit).Error()
+	added := c.raft.AddVoter(raft.ServerID(n.ID.String()), raft.ServerAddress(n.Address), 0, votesLimit)
+	err := c.awaitFuture(c.ctx, added)
 	if err != nil {
 		return fmt.Errorf("giving %s a vote: %w", n.Name, err)
 	}

@@ -59,7 +59,7 @@ func (c *Cluster) watchLeadership() {
 			leads()
 			continue
 		}
-		if err := c.raft.Barrier(10 * time.Second).Error(); err != nil {
+		if err := c.awaitFuture(c.ctx, c.raft.Barrier(10*time.Second)); err != nil {
 			c.log.Info("this node was elected, but does not reach a quorum of the nodes yet", "err", err)
 			if c.raft.State() == raft.Leader {
 				retry = time.After(100 * time.Millisecond)

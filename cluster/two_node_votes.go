@@ -101,7 +101,7 @@ func (c *Cluster) takeVote(ctx context.Context, other ids.Node) error {
 	if twonodes.VoteToTake(c.State(), c.Voters(), c.Self()) != other {
 		return nil
 	}
-	if err := c.raft.DemoteVoter(raft.ServerID(other.String()), 0, votesLimit).Error(); err != nil {
+	if err := c.awaitFuture(c.ctx, c.raft.DemoteVoter(raft.ServerID(other.String()), 0, votesLimit)); err != nil {
 		return fmt.Errorf("taking a vote: %w", err)
 	}
 	c.log.Info("this node has the only vote while the other is in maintenance", "other", c.State().Nodes[other].Name)

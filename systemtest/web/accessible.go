@@ -75,8 +75,8 @@ func (b *browser) accessible(name string) {
 		// No other rules depend on the colours, and the light page is checked by all. The rule "region" is slow,
 		// and its findings are never serious.
 		found, err := chromedp.Run(ctx, chromedp.Evaluate[[]string](source+`;
-			axe.run(document.querySelector('.menu:popover-open, dialog[open]') ?? document, {resultTypes: ['violations'],
-				rules: {region: {enabled: false}},
+			axe.run([...document.querySelectorAll('.menu:popover-open, dialog[open]')].at(-1) ?? document, {
+				resultTypes: ['violations'], rules: {region: {enabled: false}},
 				...matchMedia('(prefers-color-scheme: dark)').matches && {runOnly: ['color-contrast', 'link-in-text-block']},
 			}).then(r => !r.passes.length ? ['nothing was looked at'] : r.violations
 				.filter(v => v.impact === 'serious' || v.impact === 'critical')

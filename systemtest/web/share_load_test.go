@@ -24,7 +24,7 @@ func TestTopAndPageNameTheBusiestFileOnlyToOperators(t *testing.T) {
 	s := testsite.New(t, testsite.Options{Nodes: 1, NFS: true})
 	s.Succeeds(s.Client().AddUser(s.Ctx, api.NewUser{Name: "rita", Role: "read-only", Password: usersPassword}))
 	s.Run("share create images --size 64M --replicas 1 --for hypervisors")
-	s.Run("share export images --client 127.0.0.0/8 --squash none --yes")
+	s.Run("share export images --client 127.0.0.0/8 --squash none --insecure --yes")
 	keepWriting(s, map[string]int{busy: 256 << 10, calm: 4096})
 
 	w := crowd{open(t), s}

@@ -142,6 +142,7 @@ var renameHarms = map[string]api.HarmKind{
 	api.LeavesSchedule:   api.ReducesProtection,
 	api.LeavesStandby:    api.ReducesProtection,
 	api.EntersPrefix:     api.WidensAccess,
+	api.LeavesPrefix:     api.CutsHost,
 	api.LostByProxmox:    api.CutsHost,
 	api.LostByKubernetes: api.CutsHost,
 }

@@ -13,14 +13,19 @@ func (c *Client) sendOnce(ctx context.Context, base string, call *clientCall, ou
 		err := c.exchange(ctx, base, call, out)
 
 		var refusal *Error
-		if c.Confirm == nil || !errors.As(err, &refusal) || refusal.Reason != ReasonHarm {
+		if !errors.As(err, &refusal) || refusal.Reason != ReasonHarm {
 			return err
 		}
 
 		kinds := slices.DeleteFunc(KindsOf(refusal.Harms), func(kind HarmKind) bool {
-			return slices.Contains(call.confirmed, kind)
+			return slices.Contains(c.Accept, kind) || slices.Contains(call.confirmed, kind)
 		})
-		if len(kinds) == 0 { // Asking again would not help.
+		if len(kinds) == 0 { // With this error the call goes on to the next address.
+			return Errorf(ErrNoLeader, "upgrade that node, or send the call to another one with --api",
+				"nothing was changed, because %s has an older release, which cannot pass on that you accept harm", base)
+		}
+
+		if c.Confirm == nil {
 			return err
 		}
 

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -87,17 +88,32 @@ func script(t *testing.T, bin string, c *testsite.Site, unread string) {
 		"resync", "resync limit 100", "resync limit 0", "resync pause", "resync resume", "event list --limit 5",
 		"event list --json --after 1",
 	} {
-		if out, err := command(bin, c, secret+"\n", strings.Fields(line)...); err != nil {
-			t.Errorf("%s %s: %v: %s", bin, line, err, out)
-		}
+		scriptLine(t, bin, c, line)
 	}
 	waitHealthy(c) // a standby must be in sync, or the leader cannot hand over
-	if out, err := command(bin, c, "", "leader", "transfer"); err != nil {
-		t.Errorf("%s leader transfer: %v: %s", bin, err, out)
-	}
+	scriptLine(t, bin, c, "leader transfer")
 	out, err := command(bin, c, "", "catalog", "backup", t.TempDir()+"/catalog")
 	if (err != nil) != (unread != "") || !strings.Contains(out, unread) {
 		t.Errorf("%s catalog backup: %v: %s", bin, err, out)
+	}
+}
+
+// harmfulLines are the lines of script for which the changelog has an upgrade step. The hosts of the test have no
+// second path, so a hand-over is among them.
+var harmfulLines = []string{"volume set new --durability memory", "share unexport files --client 192.0.2.7",
+	"leader transfer"}
+
+// scriptLine runs a line of script. The former program cannot accept harms, so this one repeats what is refused.
+func scriptLine(t *testing.T, bin string, c *testsite.Site, line string) {
+	t.Helper()
+
+	out, err := command(bin, c, secret+"\n", strings.Fields(line)...)
+	if bin != program.Build(t) && slices.Contains(harmfulLines, line) && strings.Contains(out, api.AcceptHeader) {
+		out, err = command(program.Build(t), c, "", strings.Fields(line)...)
+	}
+
+	if err != nil {
+		t.Errorf("%s %s: %v: %s", bin, line, err, out)
 	}
 }
 

@@ -79,8 +79,9 @@ func TestCommandsAtBadMoments(t *testing.T) {
 		})
 		<-started
 		const host = "iqn.2026-11.test:admin"
-		if out := declined(t, bin, first, "lun", "unexport", "v"); !strings.Contains(out, host+" uses v now and") {
-			t.Errorf("%s", out)
+		out := declined(t, bin, first, "lun", "unexport", "v")
+		if want := host + " uses v, and would be cut off"; !strings.Contains(out, want) {
+			t.Errorf("want the question to say %q, got: %s", want, out)
 		}
 		ok("lun", "export", "v", "--change", "--initiator", host)
 		since := func() (all []time.Time) { // if a host had been disconnected, its session would be a new one

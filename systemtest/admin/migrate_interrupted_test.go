@@ -24,7 +24,7 @@ func (s site) witnessClient() *api.Client {
 
 	client, err := api.NewClient([]string{s.Nodes[2].Config.Address.API}, token)
 	s.Must(err)
-	client.Retry = local.Timeout
+	client.Retry, client.Accept = local.Timeout, api.HarmKinds()
 	s.T.Cleanup(client.Close)
 
 	return client
@@ -60,7 +60,7 @@ func testAbandonedImport(s site) {
 	s.abandonImport("half", disk)
 
 	s.wantOutput("volume list", "its import from half.raw is at 50%")
-	s.refuses("lun export half", "import of the volume is not finished")
+	s.refuses("lun export half --everybody", "import of the volume is not finished")
 	s.refuses("volume copy half other", "import of the volume is not finished")
 	s.refuses("volume create half --from "+s.writeFile("other", bytes.Repeat([]byte{1}, len(disk))), "other data")
 

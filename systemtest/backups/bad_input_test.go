@@ -171,7 +171,7 @@ func TestRepositoryFaults(t *testing.T) {
 	s.Run("backup verify")
 	corruptPacks(t, stick)
 	s.Refuses("--incomplete", "backup restore vm1 fourth --as old")
-	s.Refuses("being restored", "lun export old")
+	s.Refuses("being restored", "lun export old --everybody")
 	s.Run("backup restore vm1 fourth --as old --incomplete")
 	got, lost := s.content("old"), 0
 	for off := 0; off < len(got); off += 4096 {

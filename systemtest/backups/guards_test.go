@@ -63,7 +63,7 @@ func TestGuards(t *testing.T) {
 	s.Refuses("another backup", "backup restore db newer --as half")
 	s.warns("backup-restore")
 	s.Run("host add pve1 --iqn " + testsite.HostIQN)
-	for _, command := range []string{"lun export half", "lun map half pve1", "snapshot create half",
+	for _, command := range []string{"lun export half --everybody", "lun map half pve1", "snapshot create half",
 		"volume copy half whole", "volume resize half +1M", "backup create half --to usb",
 		"volume set half --server " + s.Nodes[0].Name, "repository remove usb --yes"} {
 		s.Refuses("being restored", command)

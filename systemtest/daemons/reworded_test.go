@@ -37,6 +37,7 @@ func TestReworded(t *testing.T) {
 	client, err := api.NewClient([]string{follower.API}, strings.TrimSpace(string(token))) // it passes all calls on
 	c.Must(err)
 	defer client.Close()
+	client.Accept = api.HarmKinds()
 	markedFields(t, client)
 
 	_, err = client.AddReceiver(ctx, api.NewReceiver{Name: "hook", Form: "webhook", URL: server.URL, Secret: signedBy,

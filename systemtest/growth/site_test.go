@@ -63,6 +63,8 @@ func (s *site) call(use func(*api.Client) error) error {
 	}
 	defer client.Close()
 
+	client.Accept = api.HarmKinds()
+
 	return use(client)
 }
 

@@ -29,6 +29,7 @@ func (o *office) connect(first *nodeMachine) {
 	c, err := api.NewClient([]string{virtualAddress + ":7443"}, first.do("cat /var/lib/pmsapp/admin.token"))
 	testsite.Must(o.t, err)
 	o.t.Cleanup(c.Close)
+	c.Accept = api.HarmKinds()
 	o.api = c
 }
 

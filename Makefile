@@ -15,8 +15,8 @@ FRESH := SEED=$(or $(SEED),fresh)
 FULL := SEED=$(or $(SEED),0x$(shell git rev-parse --short=12 HEAD 2>/dev/null || echo 1)) TURN=$(TURN)
 export SEED ?= 1
 export TURN ?= 0
-PACKAGES := libiscsi-bin tgt nut-server qemu-utils qemu-block-extra iproute2 e2fsprogs mount util-linux gcc libc6-dev rpcbind nfs-common libnfs-utils mmdebstrap btrfs-progs xfsprogs systemd systemd-container apt-utils gpg gpg-agent man-db zsh fish qemu-user prometheus python3-aiosmtpd chromium npm qemu-system-x86 ovmf fdisk gdisk parted mtools genisoimage grub-common curl openssh-client openssh-server libjson-perl libio-socket-ssl-perl fuse3 busybox shellcheck libperl-critic-perl guestfish libguestfs-xfs nftables wireguard-tools wireguard-go
-TOOLS := iscsi-test-cu tgtd upsd qemu-img qemu-io qemu-nbd ip tc mkfs.ext4 mount fsfreeze gcc rpcinfo showmount nfs-cp mmdebstrap mkfs.btrfs mkfs.xfs systemd-analyze systemd-nspawn apt-ftparchive gpg gpg-agent man zsh fish qemu-arm promtool aiosmtpd chromium npm qemu-system-x86_64 sfdisk sgdisk parted blkid wipefs mcopy genisoimage grub-mkimage curl ssh-keygen sshd perl:JSON perl:IO::Socket::SSL fusermount3 busybox shellcheck perlcritic chrt guestfish nft wg-quick wireguard-go
+PACKAGES := libiscsi-bin tgt nut-server qemu-utils qemu-block-extra iproute2 e2fsprogs mount util-linux gcc libc6-dev rpcbind nfs-common libnfs-utils mmdebstrap btrfs-progs xfsprogs systemd systemd-container apt-utils gpg gpg-agent man-db zsh fish qemu-user prometheus python3-aiosmtpd chromium npm qemu-system-x86 ovmf fdisk gdisk parted mtools genisoimage grub-common curl openssh-client openssh-server libjson-perl libio-socket-ssl-perl fuse3 busybox shellcheck libperl-critic-perl guestfish libguestfs-xfs nftables wireguard-tools wireguard-go patchelf
+TOOLS := iscsi-test-cu tgtd upsd qemu-img qemu-io qemu-nbd ip tc mkfs.ext4 mount fsfreeze gcc rpcinfo showmount nfs-cp mmdebstrap mkfs.btrfs mkfs.xfs systemd-analyze systemd-nspawn apt-ftparchive gpg gpg-agent man zsh fish qemu-arm promtool aiosmtpd chromium npm qemu-system-x86_64 sfdisk sgdisk parted blkid wipefs mcopy genisoimage grub-mkimage curl ssh-keygen sshd perl:JSON perl:IO::Socket::SSL fusermount3 busybox shellcheck perlcritic chrt guestfish nft wg-quick wireguard-go patchelf
 
 # The compiler and the linters take less time if they may use more memory.
 MORE_MEMORY := GOGC=400
@@ -158,7 +158,7 @@ test-proxmox:
 # It installs what it needs. LOGS=dir keeps the logs, and ALL_PODS= runs the controllers outside the guest. Not a part of test-all.
 ALL_PODS ?= 1
 test-kubernetes:
-	@.ci/deps "ip mmdebstrap mke2fs gcc" "iproute2 mmdebstrap e2fsprogs gcc libc6-dev"
+	@.ci/deps "ip mmdebstrap mke2fs gcc patchelf" "iproute2 mmdebstrap e2fsprogs gcc libc6-dev patchelf"
 	@programs=$$(GO="$(GO)" .ci/kubernetes) && cd systemtest/kubernetes && \
 	  $(GO) test -vet=off -v -timeout 4h -kubernetes "$$programs" -logs "$(abspath $(LOGS))" $(if $(ALL_PODS),-all-pods)
 

@@ -56,9 +56,9 @@ func FindImage(t *testing.T, packages string) Image {
 		return img
 	}
 	removeOld(t, cache)
-	for _, tool := range []string{"mmdebstrap", "mke2fs", "gcc"} {
+	for _, tool := range []string{"mmdebstrap", "mke2fs", "gcc", "patchelf"} {
 		if _, err := exec.LookPath(tool); err != nil {
-			t.Skip(tool, "is not installed (Debian packages mmdebstrap, e2fsprogs, gcc and libc6-dev)")
+			t.Skip(tool, "is not installed (Debian packages mmdebstrap, e2fsprogs, gcc, libc6-dev and patchelf)")
 		}
 	}
 	began := time.Now()
@@ -67,7 +67,7 @@ func FindImage(t *testing.T, packages string) Image {
 		t.Fatal(err)
 	}
 	defer os.RemoveAll(work)
-	if err := makeImage(t.Context(), work, packages); err != nil {
+	if err := makeImage(t.Context(), work, dir, packages); err != nil {
 		t.Fatal("making the guests' image: ", err)
 	}
 	if err := os.Rename(filepath.Join(work, "out"), dir); err != nil {
@@ -96,8 +96,8 @@ func removeOld(t *testing.T, cache string) {
 	}
 }
 
-// makeImage makes the root file system, and takes the kernel out of it.
-func makeImage(ctx context.Context, work, packages string) error {
+// makeImage makes the root file system, and takes the kernel out of it. Both will be moved to the directory final.
+func makeImage(ctx context.Context, work, final, packages string) error {
 	root, out := filepath.Join(work, "root"), filepath.Join(work, "out")
 	if err := os.Mkdir(out, 0o755); err != nil {
 		return err
@@ -133,11 +133,26 @@ func makeImage(ctx context.Context, work, packages string) error {
 	if err := os.WriteFile(filepath.Join(root, "sbin/guest-boot"), []byte(boot), 0o755); err != nil {
 		return err
 	}
-	if err := command(ctx, "cp", filepath.Join(root, "usr/bin/linux.uml"), out); err != nil {
+	if err := copyKernel(ctx, root, out, final); err != nil {
 		return err
 	}
 	return command(ctx, "mke2fs", "-q", "-t", "ext4", "-O", "^has_journal", "-d", root, filepath.Join(out, "root.img"),
 		"2G")
+}
+
+// copyKernel copies the kernel to the directory out. It is a program of this machine, whose C library may be too old
+// for it, so it gets that of the guest.
+func copyKernel(ctx context.Context, root, out, final string) error {
+	const loader = "ld-linux-x86-64.so.2"
+
+	libraries := filepath.Join(root, "usr/lib/x86_64-linux-gnu")
+	if err := command(ctx, "cp", filepath.Join(root, "usr/bin/linux.uml"), filepath.Join(libraries, loader),
+		filepath.Join(libraries, "libc.so.6"), out); err != nil {
+		return err
+	}
+
+	return command(ctx, "patchelf", "--set-interpreter", filepath.Join(final, loader), "--set-rpath", "$ORIGIN",
+		filepath.Join(out, "linux.uml"))
 }
 
 // command runs a program and waits for its end.

@@ -136,7 +136,7 @@ func TestRestoreKeepsARuleThatSquashesToRootAndItsConfirmation(t *testing.T) {
 	s.Run("repository add disk", place, "--passphrase-file", paper)
 	s.Run("backup restore --all --from disk --together")
 
-	want := []api.ShareRule{{Client: "192.0.2.7/32", Squash: "all", AnonRoot: true}}
+	want := []api.ShareRule{{Client: "192.0.2.7/32", Squash: "all", AnonRoot: true, Secure: true}}
 	if got := ask[api.Share](s, "share show files").Rules; !slices.Equal(got, want) {
 		t.Errorf("expected the rules %+v, got %+v", want, got)
 	}

@@ -117,6 +117,7 @@ func TestLocksOfADeadHost(t *testing.T) {
 	if err != nil || len(s.Rules) != 2 {
 		t.Fatal(s.Rules, err)
 	}
+	c.Run("share export s --client 127.0.0.0/8 --insecure")
 	at := netip.AddrPortFrom(netip.MustParseAddrPort(c.Virtual).Addr(), s.Servers[0].Port).String()
 	host := func(ip string) *nfsclient.Client {
 		cfg := nfsclient.Dial(at)

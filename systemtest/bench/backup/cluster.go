@@ -138,10 +138,10 @@ func (o *ours) backUp(ctx context.Context, repository string, meanwhile func() e
 	return b, err
 }
 
-func (o *ours) restore(ctx context.Context) (time.Duration, error) {
+func (o *ours) restore(ctx context.Context, name, as string) (time.Duration, error) {
 	began := time.Now()
-	r, err := o.Client().RestoreBackup(ctx, volume, api.LatestBackup, api.RestoreBackup{Repository: mainRepository,
-		As: "restored"})
+	r, err := o.Client().RestoreBackup(ctx, name, api.LatestBackup, api.RestoreBackup{Repository: mainRepository,
+		As: as})
 	if err == nil {
 		err = o.waitForJob(ctx, *r.Job, nil)
 	}

@@ -1,7 +1,7 @@
 // Command backup measures the backups of a cluster of real daemons. It compares them with those that Debian's restic
 // makes of an image file with the same bytes; both write to a directory on the same file system. The other rows have a
 // bucket of MinIO behind a slow link that fails. `make bench-backup` runs it, and nothing else may run on the machine.
-// Each figure is measured once.
+// Each figure is measured once, except for the restore of small files.
 //
 // Our times are those that a person waits for: they include the snapshot and the check, and a restore writes two
 // replicas. restic's image never grows beyond the data, because it would read the zeros of 1 TiB for half an hour.
@@ -32,6 +32,8 @@ var (
 	size    = flag.Int64("size", 1024, "the size to which the volume grows after its first backup, in GiB")
 	idle    = flag.Duration("idle", 5*time.Second, "how long the guest is measured without a backup, before and after")
 	parent  = flag.String("dir", "", "where the data go; a new directory in the system's temporary one by default")
+
+	fileCount = flag.Int("files", 9000, "how many small files the share has")
 )
 
 func main() {
@@ -70,10 +72,11 @@ func run(ctx context.Context) error {
 // measurement prints rows. It starts a cluster of its own in an empty directory.
 type measurement func(ctx context.Context, dir string) error
 
-const allRows = "restic,guest,unchanged,breaks,limit,directories,unchanged10,directories10"
+const allRows = "restic,files,guest,unchanged,breaks,limit,directories,unchanged10,directories10"
 
 var measurements = map[string]measurement{
 	"restic":        compareWithRestic,
+	"files":         restoreSmallFiles,
 	"guest":         guestLatency,
 	"unchanged":     withBucket(unchangedVolumes(100, "20 s; 5 MiB")),
 	"unchanged10":   withBucket(unchangedVolumes(1000, "")),
@@ -176,7 +179,7 @@ func (b bench) first(ctx context.Context) error {
 }
 
 func (b bench) restore(ctx context.Context) error {
-	ours, err := b.ours.restore(ctx)
+	ours, err := b.ours.restore(ctx, volume, "restored")
 	if err != nil {
 		return err
 	}

@@ -1,5 +1,6 @@
 // Command diskimport measures `volume create --from` with a thin image of 1 TiB: its rate relative to qemu-img, which
-// writes straight to a LUN, the bytes that it sends and allocates, and its memory. `make bench-import` runs it.
+// writes straight to a LUN, the bytes that it sends and allocates, and its memory. It also compares `volume download`
+// with qemu-img. `make bench-import` runs it.
 package main
 
 import (
@@ -32,6 +33,8 @@ var (
 	binary  = flag.String("program", "bin/pmsapp", "the program to measure")
 	dataGiB = flag.Int64("data", 1, "how many GiB of the image are data")
 	rounds  = flag.Int("rounds", 3, "how often to compare the rate with that of qemu-img")
+
+	onlyDownload = flag.Bool("download", false, "measure only the download")
 )
 
 func main() {
@@ -80,10 +83,17 @@ func run(ctx context.Context) error {
 		return err
 	}
 
+	if *onlyDownload {
+		return b.compareDownloads(ctx)
+	}
+
 	if err := b.measureCosts(ctx); err != nil {
 		return err
 	}
-	return b.compareRates(ctx)
+	if err := b.compareRates(ctx); err != nil {
+		return err
+	}
+	return b.compareDownloads(ctx)
 }
 
 func createImage(ctx context.Context, file string) error {
@@ -108,13 +118,13 @@ func (b bench) compareRates(ctx context.Context) error {
 		if err := b.createVolume(ctx, converted, "--size=1T"); err != nil {
 			return err
 		}
-		if err := b.pmsapp(ctx, "lun", "export", converted, "--everybody", "--yes"); err != nil {
+		lun, err := b.export(ctx, converted)
+		if err != nil {
 			return err
 		}
 
 		began := time.Now()
-		lun := fmt.Sprintf("iscsi://%s/%s/%d", b.status.Virtual, targets.TargetName(converted), targets.DefaultLUN)
-		_, err := execute(ctx, "qemu-img", "convert", "-n", "--target-is-zero", "-O", "raw", b.image, lun)
+		_, err = execute(ctx, "qemu-img", "convert", "-n", "--target-is-zero", "-O", "raw", b.image, lun)
 		if err != nil {
 			return err
 		}
@@ -135,6 +145,13 @@ func (b bench) compareRates(ctx context.Context) error {
 		fmt.Printf("rate relative to qemu-img: %.2f\n", ratios[len(ratios)/2])
 	}
 	return nil
+}
+
+// export exports a volume, and returns the address of its LUN.
+func (b bench) export(ctx context.Context, name string) (string, error) {
+	err := b.pmsapp(ctx, "lun", "export", name, "--everybody", "--yes")
+
+	return fmt.Sprintf("iscsi://%s/%s/%d", b.status.Virtual, targets.TargetName(name), targets.DefaultLUN), err
 }
 
 func (b bench) leader() *local.Node { return b.cluster.Nodes[b.cluster.Index(b.status.Leader)] }

@@ -128,6 +128,9 @@ func run(ctx context.Context) error {
 			return err
 		}
 	}
+	if strings.Contains(singleCallsCase, *only) {
+		return compareSingleCalls(ctx, sides)
+	}
 	return nil
 }
 

@@ -106,7 +106,8 @@ type File struct {
 // the same call. The share records the outcome of a call in the same catalog command as its effect. If the call is
 // retransmitted, the share answers with the recorded status and Ref; the attributes may be the present ones, and
 // Wcc.Before may be nil. Package nfs never passes on two calls with the same Caller at once: a repeated call comes
-// after the first has returned, or after a failover.
+// after the first has returned, or after a failover. The zero Caller is for a call that is never repeated: its outcome
+// is not recorded.
 type Caller struct {
 	Client netip.Addr // without the port, because a client may reconnect from another one
 	XID    uint32     // the transaction id of the RPC call

@@ -272,8 +272,12 @@ func (s *Share) Statfs(ctx context.Context) (nfs.Statfs, error) {
 }
 
 // replyKey returns the key under which the file tree records the outcome of a call, so that a retransmission gets the
-// same reply.
+// same reply. Nothing is recorded under the zero key.
 func replyKey(c nfs.Caller) (k filetree.Key) {
+	if c == (nfs.Caller{}) {
+		return k
+	}
+
 	b := c.Client.As16()
 	h := sha256.New()
 	h.Write(b[:])

@@ -55,7 +55,7 @@ func TestGrowthIsNewer(t *testing.T) {
 			r, _ := s.Write(t.Context(), f, 8192, nonZero(100), nfs3.FileSync)
 			grown <- r
 		}()
-		time.Sleep(2500 * time.Millisecond) // Its block was read and written, and its command is in progress.
+		time.Sleep(1500 * time.Millisecond) // Its block was written, and its command is in progress.
 		w.delay.Store(0)
 		write(t, s, f, 0, nonZero(100))
 		before, err := s.Getattr(t.Context(), f)

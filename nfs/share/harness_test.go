@@ -47,6 +47,8 @@ type world struct {
 	volatile       bool
 	losses         uint64
 	loose, flushes int // writes that need not be durable; number of flushes
+
+	lengths []int64 // of all requests to the device
 }
 
 var errCrash = fmt.Errorf("the leader died: %w", block.ErrEnded)
@@ -119,6 +121,7 @@ func (h handle) submit(r *block.Request) {
 	w.mu.Lock()
 	ok, last := w.take(h.epoch)
 	n := r.Len
+	w.lengths = append(w.lengths, n)
 	switch {
 	case !ok:
 		r.Err = errCrash

@@ -22,10 +22,11 @@ func (s *Share) WriteZeroCopy(ctx context.Context, r nfs.Ref, off uint64, p []by
 	return result, data.isRetained, err
 }
 
-// payload is the data of a write. The last two fields mean the same as in block.Request.
+// payload is the data of a write. The last three fields mean the same as in block.Request.
 type payload struct {
 	bytes                 []byte
 	how                   nfs3.Stable
+	owner                 any
 	mayRetain, isRetained bool
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/block/blockwriter"
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/nfs"
@@ -16,7 +17,7 @@ import (
 // There is one exception: in a memory volume, an unstable write to existing extents within the file's size may be
 // only in memory.
 func (s *Share) Write(ctx context.Context, r nfs.Ref, off uint64, p []byte, how nfs3.Stable) (nfs.WriteResult, error) {
-	return s.lockAndWrite(ctx, r, off, &payload{bytes: p, how: how})
+	return s.lockAndWrite(ctx, r, off, &payload{bytes: p, how: how, owner: blockwriter.OwnerOf(ctx)})
 }
 
 // lockAndWrite carries out a write under the file's range lock.
@@ -159,7 +160,7 @@ func (s *Share) write(ctx context.Context, f *fileState, r nfs.Ref, off int64, d
 	if stored && inside && len(at.segments) == 0 {
 		err = s.Confirm(ctx) // Zeros in a hole need no I/O, but another leader may have filled the hole.
 	} else if stored {
-		err = s.writeSegments(at.segments, data, how != nfs3.Unstable)
+		err = s.writeSegments(at, data, how != nfs3.Unstable)
 	}
 	// Unpin the extents before waiting for other writes, to avoid a deadlock: those writes may be waiting for zeroed
 	// space, and zeroFreedLoop waits for all pins.
@@ -264,11 +265,23 @@ func (s *Share) advanceFileTime(f *fileState) error {
 
 // writeSegments writes p to the segments of the volume. If the parameter durable is true, it returns when the data is
 // durable on every in-sync member. Otherwise it returns when the data is in their memory. Partial blocks need a
-// read-modify-write; the range lock keeps other writes away from them.
-func (s *Share) writeSegments(segments []segment, p *payload, durable bool) error {
+// read-modify-write, except in new space; the range lock keeps other writes away from them.
+func (s *Share) writeSegments(to writePlacement, p *payload, durable bool) error {
 	var reads, writes []*block.Request
-	for _, g := range segments {
+	for _, g := range to.segments {
 		data := p.bytes[g.at : g.at+g.n]
+
+		// New space reads as zeros, so a small file takes one write of whole blocks, and no read.
+		lo, hi := g.vol&^(filetree.Block-1), roundUp(g.vol+int64(g.n))
+		if n := hi - lo; n > int64(g.n) && n <= nfs3.MaxIO && to.isNew(lo, hi) {
+			b := block.Get(int(n))
+			defer block.Put(b)
+			clear(b)
+			copy(b[g.vol-lo:], data)
+			writes = append(writes, &block.Request{Op: block.Write, Off: lo, Len: n, Data: b, FUA: durable})
+			continue
+		}
+
 		for _, part := range splitBlocks(g.vol, int64(len(data)), s.block) {
 			d := data[part.at : part.at+part.n]
 			if part.whole {
@@ -291,6 +304,10 @@ func (s *Share) writeSegments(segments []segment, p *payload, durable bool) erro
 			d := q.Owner.(partialBlock)
 			copy(d.to, d.from)
 		}
+	}
+
+	for _, w := range writes {
+		w.Owner = p.owner
 	}
 
 	err := s.submitAndWait(writes)

@@ -39,6 +39,11 @@ func (w *writePlacement) addSegment(g segment) {
 	w.segments = append(w.segments, g)
 }
 
+// isNew tells whether the range [lo, hi) of the volume lies in an extent that this write has allocated.
+func (w *writePlacement) isNew(lo, hi int64) bool {
+	return slices.ContainsFunc(w.mine, func(x *pendingExtent) bool { return x.Vol <= lo && hi <= x.Vol+x.Len })
+}
+
 // placeWrite maps the range of a write to segments of the volume. A segment may lie in an extent of the
 // tree, in a pending extent that another write is about to add to the tree, or in newly allocated space
 // (writePlacement.mine). The file's range lock keeps other writes away from these blocks. But different writes may use

@@ -5,6 +5,7 @@
 package blockwriter
 
 import (
+	"context"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -21,6 +22,14 @@ var ErrLostWrites = errors.New("the volume's nodes have lost writes that were in
 // Filling is the Owner of the requests that fill a new volume from a backup or an image. It distinguishes them from the
 // I/O of guests.
 type Filling struct{}
+
+// AsFilling returns a context under which the writes to the files of a share get the Owner Filling.
+func AsFilling(ctx context.Context) context.Context {
+	return context.WithValue(ctx, Filling{}, Filling{})
+}
+
+// OwnerOf returns the Owner for the writes under a context: Filling, or nil.
+func OwnerOf(ctx context.Context) any { return ctx.Value(Filling{}) }
 
 // Writer sends the requests of one copy to a device. After a request has failed, or writes were lost, each checkpoint
 // fails, so the copy has to resume from its last one with a new Writer.

@@ -13,7 +13,11 @@ import (
 const (
 	// parallelFiles is how many files are restored at the same time, in whichever directories they are. Parallelism
 	// lets their catalog commands share a Raft commit, and hides the latency of a remote repository.
-	parallelFiles = 16
+	parallelFiles = 256
+	// maxBuffers limits the bytes that these files have in memory, so that only 16 large ones are copied at once.
+	maxBuffers = 16 * nfs3.MaxIO
+	// parallelDirectories is less than the number of directories that the reader of a backup caches.
+	parallelDirectories = 16
 	// readdirBatch is how many entries of a directory are read at once.
 	readdirBatch = 1024
 )
@@ -55,9 +59,9 @@ func (r *restoreRun) restoreDirectory(ctx context.Context, p destination, old nf
 // forEachEntry calls the function do for the entries of a directory, in parallel. It returns the first error, after all
 // calls have ended.
 //
-// Each directory has one worker of its own, so it never waits for other directories. Further workers are limited by a
-// semaphore that the whole restore shares (restoreRun.slots). A dry run goes through directories one after the other,
-// because Report.Needs depends on the order.
+// Each directory has one worker of its own, so it never waits for other directories. Further workers are limited by
+// semaphores that the whole restore shares. A dry run goes through directories one after the other, because
+// Report.Needs depends on the order.
 func (r *restoreRun) forEachEntry(ctx context.Context, in Source, dir nfs.Ref,
 	do func(context.Context, nfs.Entry) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -82,11 +86,14 @@ func (r *restoreRun) forEachEntry(ctx context.Context, in Source, dir nfs.Ref,
 				}
 				continue
 			}
-			turns := own
+			turns := r.fileSlots
+			if e.Node.Attr.Type == nfs3.Directory {
+				turns = r.directorySlots
+			}
 			select {
 			case own <- struct{}{}:
-			case r.slots <- struct{}{}:
-				turns = r.slots
+				turns = own
+			case turns <- struct{}{}:
 			}
 			work.Go(func() {
 				defer func() { <-turns }()
@@ -155,7 +162,7 @@ func (r *restoreRun) remove(ctx context.Context, p destination, seen nfs.File) (
 	if r.DryRun {
 		return true, nil
 	}
-	_, err = r.Live.Rmdir(ctx, r.caller(), p.nfsName(&now.Ref))
+	_, err = r.Live.Rmdir(ctx, nfs.Caller{}, p.nfsName(&now.Ref))
 	if hasStatus(err, nfs3.ErrNotEmpty) { // a client has just created a file there
 		return false, nil
 	}
@@ -170,7 +177,7 @@ func (r *restoreRun) removeFile(ctx context.Context, p destination, now nfs.File
 	}
 	r.noteUse(p, now)
 	if !r.DryRun {
-		_, err := r.Live.Remove(ctx, r.caller(), p.nameIfUnwritten(now))
+		_, err := r.Live.Remove(ctx, nfs.Caller{}, p.nameIfUnwritten(now))
 		if errors.Is(err, nfs.ErrMoved) {
 			r.count(func(n *Report) { n.Newer.add(p.path) })
 		}
@@ -198,6 +205,6 @@ func (r *restoreRun) mkdir(ctx context.Context, p destination, old nfs3.Attr) (*
 	if r.DryRun {
 		return nil, nil
 	}
-	made, err := r.Live.Mkdir(ctx, r.caller(), p.nfsName(nil), createAttr(old, old.FileMode))
+	made, err := r.Live.Mkdir(ctx, nfs.Caller{}, p.nfsName(nil), createAttr(old, old.FileMode))
 	return &made.Node.Ref, err
 }

@@ -94,7 +94,7 @@ func (r *restoreRun) restoreHardLinked(ctx context.Context, p destination, old n
 	old.Attr.Used = 0 // a further name takes no space
 	_, err := r.replace(ctx, p, old, now, func(at destination) (nfs.Ref, error) {
 		r.touch(first)
-		_, err := r.Live.Link(ctx, r.caller(), first, at.nfsName(nil))
+		_, err := r.Live.Link(ctx, nfs.Caller{}, first, at.nfsName(nil))
 		return first, err
 	})
 	return err
@@ -109,6 +109,17 @@ func (r *restoreRun) restoreFile(ctx context.Context, p destination, old nfs.Fil
 		r.count(func(n *Report) { n.Same++ })
 		return now.Ref, nil
 	}
+
+	// A live file counts as a large one: it is compared, and takes space until its copy is complete.
+	weight := int64(nfs3.MaxIO)
+	if now == nil {
+		weight = int64(min(old.Attr.Filesize, nfs3.MaxIO))
+	}
+	if err := r.buffers.Acquire(ctx, weight); err != nil {
+		return nfs.Ref{}, context.Cause(ctx)
+	}
+	defer r.buffers.Release(weight)
+
 	if mayBeSame {
 		same, err := r.isSame(ctx, old, *now)
 		if err != nil {
@@ -214,7 +225,7 @@ func (r *restoreRun) renameIntoPlace(ctx context.Context, from nfs.Name, p desti
 		}
 		to = p.nameIfUnwritten(present)
 	}
-	_, err := r.Live.Rename(ctx, r.caller(), from, to)
+	_, err := r.Live.Rename(ctx, nfs.Caller{}, from, to)
 	return err
 }
 
@@ -231,7 +242,7 @@ func (r *restoreRun) removeTemporary(ctx context.Context, at destination) error 
 	if err != nil || left == nil {
 		return err
 	}
-	_, err = r.Live.Remove(ctx, r.caller(), at.nfsName(&left.Ref))
+	_, err = r.Live.Remove(ctx, nfs.Caller{}, at.nfsName(&left.Ref))
 	_, err = unlessMoved(err)
 	return err
 }
@@ -343,7 +354,7 @@ func (r *restoreRun) restoreAttributes(ctx context.Context, now nfs.File, old nf
 	if now.Attr.Nlink == 1 {
 		guard = &now.Attr.Ctime
 	}
-	_, err = r.Live.Setattr(ctx, r.caller(), now.Ref, withTimes(old), guard)
+	_, err = r.Live.Setattr(ctx, nfs.Caller{}, now.Ref, withTimes(old), guard)
 	if hasStatus(err, nfs3.ErrNotSync) {
 		return false, nfs.ErrMoved
 	}
@@ -381,21 +392,21 @@ func (r *restoreRun) createCopy(ctx context.Context, at destination, old nfs.Fil
 		if r.resumesTemporary(old) {
 			how.Mode = nfs3.Unchecked
 		}
-		if made, err = r.Live.Create(ctx, r.caller(), at.nfsName(nil), how); err == nil {
+		if made, err = r.Live.Create(ctx, nfs.Caller{}, at.nfsName(nil), how); err == nil {
 			err = r.copyData(ctx, old, made.Node)
 		}
 	case nfs3.Symlink:
 		var text string
 		if text, _, err = r.Source.Readlink(ctx, old.Ref); err == nil {
-			made, err = r.Live.Symlink(ctx, r.caller(), at.nfsName(nil), text, set)
+			made, err = r.Live.Symlink(ctx, nfs.Caller{}, at.nfsName(nil), text, set)
 		}
 	default:
-		made, err = r.Live.Mknod(ctx, r.caller(), at.nfsName(nil), old.Attr.Type, old.Attr.SpecData, set)
+		made, err = r.Live.Mknod(ctx, nfs.Caller{}, at.nfsName(nil), old.Attr.Type, old.Attr.SpecData, set)
 	}
 	if err != nil {
 		return nfs.Ref{}, err
 	}
-	_, err = r.Live.Setattr(ctx, r.caller(), made.Node.Ref, withTimes(old.Attr), nil)
+	_, err = r.Live.Setattr(ctx, nfs.Caller{}, made.Node.Ref, withTimes(old.Attr), nil)
 	return made.Node.Ref, err
 }
 
@@ -407,11 +418,11 @@ const holeSize = 64 << 10
 // file, and so resumes a partial copy. It skips holes, and does not write runs of zeros, so the copy is sparse.
 func (r *restoreRun) copyData(ctx context.Context, old, made nfs.File) error {
 	size, to := old.Attr.Filesize, made.Ref
-	buf := block.Get(nfs3.MaxIO)
+	buf := block.Get(int(min(size, nfs3.MaxIO)))
 	defer block.Put(buf)
 	end := made.Attr.Filesize // of what was written
 	for off := end; off < size; {
-		next, n, err := r.Source.NextData(ctx, old.Ref, off)
+		next, n, err := r.nextData(ctx, old, off)
 		if err != nil {
 			return err
 		}
@@ -419,7 +430,7 @@ func (r *restoreRun) copyData(ctx context.Context, old, made nfs.File) error {
 			break
 		}
 		off = next
-		part := buf[:n]
+		part := buf[:min(n, len(buf))]
 		if err := r.read(ctx, r.Source, old.Ref, off, part); err != nil {
 			return err
 		}
@@ -445,8 +456,17 @@ func (r *restoreRun) copyData(ctx context.Context, old, made nfs.File) error {
 	if end == size {
 		return nil
 	}
-	_, err := r.Live.Setattr(ctx, r.caller(), to, nfs3.SetAttr{Size: &size}, nil)
+	_, err := r.Live.Setattr(ctx, nfs.Caller{}, to, nfs3.SetAttr{Size: &size}, nil)
 	return err
+}
+
+// nextData is Source.NextData, but spares a small file without holes that round trip.
+func (r *restoreRun) nextData(ctx context.Context, old nfs.File, off uint64) (at uint64, n int, err error) {
+	if size := old.Attr.Filesize; size <= min(holeSize, old.Attr.Used) {
+		return off, int(size - off), nil
+	}
+
+	return r.Source.NextData(ctx, old.Ref, off)
 }
 
 // sameData compares the data of two files of the same size. It reads nothing where both have holes.

@@ -4,13 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"path"
 	"strings"
 	"sync"
-	"sync/atomic"
+
+	"golang.org/x/sync/semaphore"
 
 	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/block/blockwriter"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/internal/private"
 	"github.com/pmsapp/pmsapp/nfs"
@@ -117,18 +118,18 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	if cfg.LiveRef == nil {
 		cfg.LiveRef = func(f nfs.Ref) nfs.Ref { return f }
 	}
-	r := restoreRun{Config: cfg, sum: rand.Uint64(), links: map[uint64]nfs.Ref{}, touched: map[nfs.Ref]bool{},
-		slots: make(chan struct{}, parallelFiles-1)}
-	err := r.begin(ctx)
+	r := restoreRun{Config: cfg, links: map[uint64]nfs.Ref{}, touched: map[nfs.Ref]bool{},
+		directorySlots: make(chan struct{}, parallelDirectories-1), fileSlots: make(chan struct{}, parallelFiles-1),
+		buffers: semaphore.NewWeighted(maxBuffers)}
+	err := r.begin(blockwriter.AsFilling(ctx)) // Otherwise it would be throttled for the sake of its own writes.
 	return r.report, err
 }
 
 // restoreRun is a restore in progress.
 type restoreRun struct {
 	Config
-	sum   uint64        // makes the calls of this run different from those of all others
-	calls atomic.Uint32 // the number of calls that have changed something
-	slots chan struct{} // limits the workers beyond the first one of each directory
+	directorySlots, fileSlots chan struct{}       // limit the workers beyond the first one of each directory
+	buffers                   *semaphore.Weighted // in bytes
 
 	// The mutex linking is held while a file with several hard links is restored. The map links has such restored
 	// files, keyed by their inode number in the snapshot, so that their further names can be linked to them.
@@ -142,10 +143,6 @@ type restoreRun struct {
 	touched map[nfs.Ref]bool
 	now     int64 // in a dry run: how much more space than before would be used at this point, in bytes
 }
-
-// caller returns a new nfs.Caller for a call that changes the share. Each one is unique, so that the share does not
-// take the call for a retransmission.
-func (r *restoreRun) caller() nfs.Caller { return nfs.Caller{XID: r.calls.Add(1), Sum: r.sum} }
 
 // count updates the report by calling f with r.mu held.
 func (r *restoreRun) count(f func(*Report)) {
@@ -247,7 +244,7 @@ func (r *restoreRun) restoreToNewPath(ctx context.Context, old nfs.File) error {
 	if arrived, err := r.lookUp(at); err != nil || arrived == nil { // the report says why
 		return err
 	}
-	_, err = r.Live.Rename(ctx, r.caller(), at.nfsName(nil), p.nfsName(&nfs.Ref{}))
+	_, err = r.Live.Rename(ctx, nfs.Caller{}, at.nfsName(nil), p.nfsName(&nfs.Ref{}))
 	if errors.Is(err, nfs.ErrMoved) {
 		return private.Because(ErrExists, "%v: %s", ErrExists, private.Path(p.path))
 	}

@@ -94,7 +94,7 @@ func (x *Reader) image(ctx context.Context, b storedBackup, e *entry) (*openImag
 // is the number of these bytes.
 func (x *Reader) read(ctx context.Context, b storedBackup, e *entry, p []byte, off int64) (lost int64, damage error) {
 	clear(p)
-	fetch, ahead := x.smallFetcher(e), true
+	fetch, ahead := x.smallFetcher(e), int64(len(p)) < e.size()
 	if e.isImage() {
 		m, err := x.image(ctx, b, e)
 		if err != nil {

@@ -22,6 +22,8 @@ type Options struct {
 	Format diskprobe.Format // empty: the content tells
 	Force  bool             // overrides the objections of the inspection
 	Allow  []string         // files and directories outside its own directory that the image may refer to
+	// DropsCache takes the data of a qcow2 file out of the page cache once it was read, so that the pages are reused.
+	DropsCache bool
 }
 
 // Estimate says how much an image has, in bytes.
@@ -39,12 +41,16 @@ type Image struct {
 	content io.ReaderAt
 	server  *nbdDisk  // nil unless QEMU decodes the image
 	vhdx    *vhdxDisk // nil unless this package does
+
+	// plain is the extent that eachExtent has come to, if a qcow2 file has its bytes as they are.
+	plain      mapping
+	dropsCache bool
 }
 
 // Open opens and inspects an image, and checks that it is complete and not in use. If an objection stands, the error is
 // a *Refusal.
 func Open(ctx context.Context, path string, options Options) (*Image, error) {
-	m := &Image{chain: chain{writers: findWriters()}}
+	m := &Image{chain: chain{writers: findWriters()}, dropsCache: options.DropsCache}
 
 	err := m.chain.load(path, options)
 	if err == nil {
@@ -173,6 +179,11 @@ func (m *Image) eachExtent(ctx context.Context, from int64, fn func(start, end i
 			return nil
 		}
 
+		m.plain = mapping{}
+		if x.Data && x.Offset != nil && l.format == diskprobe.QCOW2 && l.dataFile == nil {
+			m.plain = x
+		}
+
 		return fn(x.Start, from)
 	})
 	if err == nil && from != m.Size {
@@ -246,8 +257,19 @@ func (m *Image) Read(ctx context.Context, from, to int64, fn func(off int64, pie
 // errRangeRead ends the search for extents.
 var errRangeRead = errors.New("the range was read")
 
+// readAt reads from the file itself where QEMU has said that the bytes are there, which spares two copies of them.
 func (m *Image) readAt(b []byte, off int64) error {
-	_, err := m.content.ReadAt(b, off)
+	from, at := m.content, off
+	if x := m.plain; x.Start <= off && off+int64(len(b)) <= x.Start+x.Length {
+		f := m.chain.layers[x.Depth].file
+		from, at = f, *x.Offset+off-x.Start
+
+		if m.dropsCache {
+			_ = unix.Fadvise(int(f.Fd()), 0, at, unix.FADV_DONTNEED) // It is only a hint.
+		}
+	}
+
+	_, err := from.ReadAt(b, at)
 	if err == nil || errors.Is(err, errServerLost) {
 		return err
 	}

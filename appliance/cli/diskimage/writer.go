@@ -8,6 +8,8 @@ import (
 	"os"
 	"strconv"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/pmsapp/pmsapp/internal/diskprobe"
 )
 
@@ -42,10 +44,30 @@ func Create(ctx context.Context, path string, format diskprobe.Format, size int6
 	return os.Chmod(path, 0o600)
 }
 
+// cacheMode chooses direct I/O for a qcow2 file on a local disk. That spares a copy, and the disk works during the
+// writes, and not only in Sync. A NAS would make each direct write durable.
+func cacheMode(path string, format diskprobe.Format) string {
+	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_DIRECT, 0)
+	if err != nil {
+		return "writeback"
+	}
+	defer f.Close()
+
+	var fs unix.Statfs_t
+
+	err = unix.Fstatfs(int(f.Fd()), &fs)
+	isLocal := fs.Type == unix.EXT4_SUPER_MAGIC || fs.Type == unix.XFS_SUPER_MAGIC
+	if err == nil && isLocal && format == diskprobe.QCOW2 {
+		return "none"
+	}
+
+	return "writeback"
+}
+
 // OpenWriter opens an image that Create has made.
 func OpenWriter(ctx context.Context, path string, format diskprobe.Format) (Writer, error) {
 	if format != diskprobe.Raw && format != diskprobe.VMDK {
-		return openNBD(ctx, "--cache=writeback", "--format", driverOf(format), path)
+		return openNBD(ctx, "--cache="+cacheMode(path, format), "--format", driverOf(format), path)
 	}
 
 	f, err := os.OpenFile(path, os.O_RDWR, 0)

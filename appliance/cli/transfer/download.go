@@ -55,7 +55,7 @@ func (d *Download) Run(ctx context.Context) error {
 		return err
 	}
 
-	d.blockWriter = blockWriter{writer: writer, state: state}
+	d.blockWriter = blockWriter{writer: newGatherer(writer, state.Format), state: state}
 	err = d.receive(ctx)
 	saveErr := d.save()
 	if err := cmp.Or(err, saveErr, d.writer.Close()); err != nil {
@@ -184,7 +184,9 @@ func (d *Download) readBack(ctx context.Context, phase Phase, fn func(off int64,
 	state := d.Partial.State
 
 	// The volume may have any content, so nothing in it is an objection.
-	image, err := diskimage.Open(ctx, d.Partial.imagePath(), diskimage.Options{Format: state.Format, Force: true})
+	options := diskimage.Options{Format: state.Format, Force: true, DropsCache: true}
+
+	image, err := diskimage.Open(ctx, d.Partial.imagePath(), options)
 	if err != nil {
 		return explainReadBack(err)
 	}

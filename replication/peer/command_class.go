@@ -30,13 +30,14 @@ const (
 // Class returns the class of the command.
 func (c *Command) Class() Class {
 	switch c.Kind {
-	case Read, Write, Zero, Digests, CheckBlocks:
+	case Read, Write, Zero, Digests, CheckBlocks, ReadSnapshot:
 		if c.KeepReserve || c.Background {
 			return ClassCopy
 		}
 	case ReadIntents, SetOthers:
 		return ClassOpen
-	case Checksums, Reserve, Flatten, FillSnapshotCopy, SnapshotChecksums, SnapshotDigests, PatchSnapshotCopy:
+	case Checksums, Reserve, Flatten, FillSnapshotCopy, SnapshotChecksums, SnapshotDigests, PatchSnapshotCopy,
+		ContinueSnapshotCopy:
 		return ClassCopy
 	case ClearIntents, AddMissed, DropMissed, PersistSnapshot, LabelSnapshot:
 		return ClassMetadata

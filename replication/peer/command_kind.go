@@ -222,6 +222,10 @@ const (
 	// CheckBlocks reads Len bytes at Off, as Checksums does, and says in Response.Checks how each block relates to its
 	// stored checksum. A mismatch is no error. Nodes of release 0.6.0 answer with ErrInvalid.
 	CheckBlocks
+	// ContinueSnapshotCopy is a PatchSnapshotCopy for the ranges in Patch.Ranges, which have Len bytes together, at
+	// most MaxPatches. Off is the offset up to which the point was copied so far; otherwise the error is ErrInvalid.
+	// Nodes of release 0.6.0 answer with ErrInvalid, too.
+	ContinueSnapshotCopy
 )
 
 // trait is a property that kinds of commands share. Code that executes or forwards commands depends on it.
@@ -290,6 +294,8 @@ var traits = [...]trait{
 	Prune:              traitNoTimeout | traitDurableOnly,
 	EstimateRollback:   traitReads | traitNoTimeout | traitDurableOnly,
 	CheckBlocks:        traitRange | traitReads,
+
+	ContinueSnapshotCopy: traitDurableOnly,
 }
 
 func (k Kind) hasTrait(t trait) bool { return int(k) < len(traits) && traits[k]&t != 0 }

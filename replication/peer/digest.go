@@ -23,12 +23,17 @@ func DigestsOf(b []byte, grain int64) []Digest {
 	return out
 }
 
-// MaxPatch is the longest range of a PatchSnapshotCopy, in bytes.
-const MaxPatch = 64 << 10
+const (
+	// MaxPatch is the longest range of a Patch, in bytes.
+	MaxPatch = 64 << 10
+	// MaxPatches is how many bytes the ranges of a ContinueSnapshotCopy may have together.
+	MaxPatches = 1 << 20
+)
 
-// Patch describes a range of a snapshot point to a replica that has most of its bytes in other points.
+// Patch describes ranges of a snapshot point to a replica that has most of their bytes in other points.
 type Patch struct {
-	Digests []Digest  // the digest of each DigestBlock of the range
+	Ranges  []Extent  // in ascending order; nil for a PatchSnapshotCopy, which has the range of the command
+	Digests []Digest  // the digest of each DigestBlock of the ranges
 	Points  [2]ids.ID // snapshot points of the replica that have some of these blocks at the same offset; zero: none
 	Blocks  []byte    // the other blocks, in any order
 }

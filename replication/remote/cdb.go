@@ -96,7 +96,9 @@ const (
 
 	actCheckBlocks action = 0xf043
 
-	lastAction = actCheckBlocks
+	actContinueSnapshotCopy action = 0xf044
+
+	lastAction = actContinueSnapshotCopy
 )
 
 // actionOf returns the action that carries commands of a kind. It returns false if the kind is unknown.

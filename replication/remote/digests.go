@@ -2,6 +2,7 @@ package remote
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 
 	"github.com/pmsapp/pmsapp/replication/peer"
@@ -12,7 +13,12 @@ const (
 	patchHeadLen = 32 // the ids of two snapshot points
 	// maxPatchLen is the length of the longest payload of a PatchSnapshotCopy.
 	maxPatchLen = int64(patchHeadLen + peer.MaxPatch/peer.DigestBlock*digestLen + peer.MaxPatch)
+	// maxPatchesLen is the same for a ContinueSnapshotCopy.
+	maxPatchesLen = int64(4 + patchHeadLen + peer.MaxPatches/peer.DigestBlock*(extentLen+digestLen) + peer.MaxPatches)
 )
+
+// hasPatch reports whether a command carries a peer.Patch.
+func (a action) hasPatch() bool { return a == actPatchSnapshotCopy || a == actContinueSnapshotCopy }
 
 // queryDigests sends a command whose response has a digest for each grain bytes of its range. The length of that
 // response is known, so it is never fetched in parts.
@@ -60,7 +66,7 @@ func appendPatch(b []byte, p *peer.Patch) []byte {
 
 // decodePatch reads the payload of a PatchSnapshotCopy for a range of the given length. The result refers to b.
 func decodePatch(b []byte, length int64) (*peer.Patch, error) {
-	if length <= 0 || length > peer.MaxPatch || length%peer.DigestBlock != 0 {
+	if length <= 0 || length > peer.MaxPatches || length%peer.DigestBlock != 0 {
 		return nil, fmt.Errorf("a patch cannot be for %d bytes: %w", length, errPayload)
 	}
 	r, p := cursor{b: b}, new(peer.Patch)
@@ -73,4 +79,26 @@ func decodePatch(b []byte, length int64) (*peer.Patch, error) {
 		return nil, fmt.Errorf("a patch for %d bytes cannot have %d bytes: %w", length, len(b), errPayload)
 	}
 	return p, nil
+}
+
+func appendPatches(b []byte, p *peer.Patch) []byte {
+	b = binary.BigEndian.AppendUint32(b, uint32(len(p.Ranges)))
+
+	return appendPatch(appendExtents(b, p.Ranges), p)
+}
+
+// decodePatches reads the payload of a ContinueSnapshotCopy whose ranges lie after off, and have length bytes. The
+// result refers to b.
+func decodePatches(b []byte, off, length int64) (*peer.Patch, error) {
+	if len(b) < 4 || int64(binary.BigEndian.Uint32(b)) > int64(len(b)-4)/extentLen {
+		return nil, fmt.Errorf("the ranges of a patch do not fit into %d bytes: %w", len(b), errPayload)
+	}
+
+	end := 4 + int(binary.BigEndian.Uint32(b))*extentLen
+	p, err := decodePatch(b[end:], length)
+	if err == nil {
+		p.Ranges, err = decodeExtents(b[4:end], off, maxOffset-off)
+	}
+
+	return p, err
 }

@@ -26,6 +26,9 @@ func TestDigestCommands(t *testing.T) {
 			{ID: peer.ReplicaID{Birth: ids.New()}}}},
 		{Kind: peer.PatchSnapshotCopy, Volume: v, Off: 16 << 10, Len: 8192, Point: point, Patch: &peer.Patch{
 			Digests: two, Points: [2]ids.ID{ids.New(), ids.New()}, Blocks: bytes.Repeat([]byte{7}, 4096)}},
+		{Kind: peer.ContinueSnapshotCopy, Volume: v, Off: 16 << 10, Len: 8192, Point: point, Patch: &peer.Patch{
+			Ranges:  []peer.Extent{{Off: 16 << 10, Len: 4096}, {Off: 1 << 40, Len: 4096}},
+			Digests: two, Points: [2]ids.ID{ids.New()}, Blocks: bytes.Repeat([]byte{7}, 4096)}},
 	}
 	for i, c := range want {
 		if k := call(s, c); k.Err != nil || i < 3 && !slices.Equal(k.Digests, two) {
@@ -54,10 +57,15 @@ func TestDigestCommands(t *testing.T) {
 func FuzzPatch(f *testing.F) {
 	f.Add(appendPatch(nil, &peer.Patch{Digests: make([]peer.Digest, 2), Blocks: make([]byte, 4096)}), int64(8192))
 	f.Add([]byte{}, int64(1<<62))
+	f.Add(appendPatches(nil, &peer.Patch{Ranges: []peer.Extent{{Len: 4096}}, Digests: make([]peer.Digest, 1)}),
+		int64(4096))
 	f.Fuzz(func(t *testing.T, b []byte, length int64) {
 		if p, err := decodePatch(b, length); err == nil &&
 			(!bytes.Equal(appendPatch(nil, p), b) || int64(len(p.Digests))*peer.DigestBlock != length) {
 			t.Fatal(p)
+		}
+		if p, err := decodePatches(b, 0, length); err == nil && !bytes.Equal(appendPatches(nil, p), b) {
+			t.Fatalf("expected %+v to be encoded as the bytes from which it was decoded", p)
 		}
 	})
 }

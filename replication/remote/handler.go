@@ -141,6 +141,8 @@ func (h *Handler) TransferSizes(cdb []byte, expectedOut, expectedIn int64) (out,
 		return min(maxMoveLen, expectedOut), 0
 	case actPatchSnapshotCopy:
 		return min(maxPatchLen, expectedOut), 0
+	case actContinueSnapshotCopy:
+		return min(maxPatchesLen, expectedOut), 0
 	case actStore:
 		return min(maxKeptLen, expectedOut), 0
 	case actSetOthers:
@@ -338,6 +340,8 @@ func (t *Task) decodePayload() (err error) {
 		c.Seq, c.Durable = 0, 0
 	case actPatchSnapshotCopy:
 		c.Patch, err = decodePatch(t.DataOut, c.Len)
+	case actContinueSnapshotCopy:
+		c.Patch, err = decodePatches(t.DataOut, c.Off, c.Len)
 	case actReadMissed, actReadMissedBlocks:
 		c.Others = []peer.OtherReplica{{ID: peer.ReplicaID{Birth: t.req.id()}}}
 		c.Seq, c.Durable = 0, 0

@@ -19,7 +19,7 @@ func (a action) hasPointID() bool {
 	case actBeginSnapshot, actPersistSnapshot, actDropSnapshot, actReadSnapshot, actFillSnapshotCopy,
 		actEndSnapshotCopy, actSnapshotSpace, actFreeSnapshot,
 		actSnapshotChecksums, actRepairSnapshot, actPoisonSnapshotCopy, actSnapshotDigests, actPatchSnapshotCopy,
-		actPrune, actEstimateRollback:
+		actPrune, actEstimateRollback, actContinueSnapshotCopy:
 		return true
 	}
 	return a.hasLongCDB()

@@ -128,7 +128,7 @@ func (s *fakeSession) Submit(c *peer.Call) {
 	got := c.Command
 	got.Data = slices.Clone(c.Data) // its buffer is only lent until the response
 	if p := c.Patch; p != nil {
-		got.Patch = &peer.Patch{Digests: p.Digests, Points: p.Points, Blocks: slices.Clone(p.Blocks)}
+		got.Patch = &peer.Patch{Ranges: p.Ranges, Digests: p.Digests, Points: p.Points, Blocks: slices.Clone(p.Blocks)}
 	}
 	n.got = append(n.got, got)
 }

@@ -32,7 +32,7 @@ func TestServer(t *testing.T) {
 			n.server)
 	}
 	v := ids.NewVolume()
-	for k := peer.Kind(1); k <= peer.CheckBlocks; k++ {
+	for k := peer.Kind(1); k <= peer.ContinueSnapshotCopy; k++ {
 		if !k.IsKnown() {
 			continue
 		}
@@ -47,7 +47,7 @@ func TestServer(t *testing.T) {
 		if k == peer.SnapshotChecksums || k == peer.Digests || k == peer.SnapshotDigests {
 			c.Len, c.Grain = 8192, 4096 // the fake node answers for two blocks
 		}
-		if k == peer.PatchSnapshotCopy {
+		if k == peer.PatchSnapshotCopy || k == peer.ContinueSnapshotCopy {
 			c.Len, c.Patch = 4096, &peer.Patch{Digests: make([]peer.Digest, 1)}
 		}
 		if k.IsPoolMove() {

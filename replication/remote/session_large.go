@@ -71,6 +71,8 @@ func (s *Session) submitLarge(act action, c *peer.Call) {
 		c.Digests, c.Err = s.queryDigests(ctx, q, peer.DigestBlock)
 	case actPatchSnapshotCopy:
 		_, c.Err = s.exchange(ctx, q, appendPatch(nil, c.Patch), 0)
+	case actContinueSnapshotCopy:
+		_, c.Err = s.exchange(ctx, q, appendPatches(nil, c.Patch), 0)
 	case actChecksums, actSnapshotChecksums:
 		var body []byte
 		if body, c.Err = s.query(ctx, q); c.Err == nil {

@@ -243,7 +243,7 @@ func TestOwnWorkIsPaced(t *testing.T) {
 	for class, kinds := range map[peer.Class][]peer.Kind{
 		peer.ClassOpen: {peer.ReadIntents, peer.SetOthers},
 		peer.ClassCopy: {peer.Checksums, peer.Reserve, peer.Flatten, peer.FillSnapshotCopy,
-			peer.SnapshotChecksums, peer.SnapshotDigests, peer.PatchSnapshotCopy},
+			peer.SnapshotChecksums, peer.SnapshotDigests, peer.PatchSnapshotCopy, peer.ContinueSnapshotCopy},
 		peer.ClassMetadata: {peer.ClearIntents, peer.AddMissed, peer.DropMissed, peer.PersistSnapshot,
 			peer.LabelSnapshot},
 		peer.ClassUndoMaintenance: {peer.PrepareSnapshot},

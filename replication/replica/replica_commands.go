@@ -53,7 +53,7 @@ func (r *replica) executeOnce(c *peer.Call, s *Session) error {
 		peer.SnapshotExtents, peer.SnapshotDiff, peer.BeginSnapshotCopy, peer.FillSnapshotCopy, peer.EndSnapshotCopy,
 		peer.SnapshotSpace, peer.FreeSnapshot,
 		peer.SnapshotChecksums, peer.RepairSnapshot, peer.PoisonSnapshotCopy, peer.SnapshotDigests,
-		peer.PatchSnapshotCopy, peer.Prune, peer.EstimateRollback:
+		peer.PatchSnapshotCopy, peer.ContinueSnapshotCopy, peer.Prune, peer.EstimateRollback:
 		return r.executeCloneSnapshot(c, s)
 	}
 	if err := r.validate(c); err != nil {

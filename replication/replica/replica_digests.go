@@ -2,9 +2,9 @@ package replica
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica/checksum"
 	"github.com/pmsapp/pmsapp/replication/undo"
@@ -40,40 +40,82 @@ func (r *replica) snapshotDigests(l *undo.Logs, c *peer.Call) error {
 	return err
 }
 
-// patchSnapshotCopy carries out peer.PatchSnapshotCopy. Wherever a block comes from, it is used only if it has the
-// digest that the patch names.
+// patchedPiece is a range of a patch while the replica puts its bytes together.
+type patchedPiece struct {
+	*undo.Piece
+	digests []peer.Digest
+}
+
+// patchSnapshotCopy carries out peer.PatchSnapshotCopy and peer.ContinueSnapshotCopy. The ranges are put together in
+// parallel, and stored in their order.
 func (r *replica) patchSnapshotCopy(l *undo.Logs, c *peer.Call) error {
 	const n = peer.DigestBlock
 	p := c.Patch
-	if p == nil || c.Off < 0 || c.Len <= 0 || c.Len > peer.MaxPatch || int64(len(p.Digests))*n != c.Len {
+	if p == nil || c.Len <= 0 || c.Len > peer.MaxPatches || int64(len(p.Digests))*n != c.Len {
 		return fmt.Errorf("a patch for %d bytes at %d: %w", c.Len, c.Off, undo.ErrRange)
 	}
-	b := block.Get(int(c.Len))
-	defer block.Put(b)
-	sent := peer.DigestsOf(p.Blocks, n)
-	for i, want := range p.Digests {
-		part := b[i*n:][:n]
-		if j := slices.Index(sent, want); j >= 0 {
-			copy(part, p.Blocks[j*n:])
-		} else if !r.findBlock(l, p, part, c.Off+int64(i)*n, want) {
-			return fmt.Errorf("the block at %d is in none of the points of the patch: %w", c.Off+int64(i)*n,
-				undo.ErrMismatch)
-		}
+
+	ranges := p.Ranges
+	if c.Kind == peer.PatchSnapshotCopy {
+		ranges = []peer.Extent{{Off: c.Off, Len: c.Len}}
 	}
-	return l.FillCopy(c.Point.ID, b, c.Off)
+
+	data, base := block.Get(int(c.Len)), block.Get(int(c.Len))
+	defer block.Put(data)
+	defer block.Put(base)
+
+	pieces, patched, at := make([]undo.Piece, len(ranges)), make([]patchedPiece, len(ranges)), int64(0)
+	for i, x := range ranges {
+		if x.Len <= 0 || x.Len%n != 0 || x.Len > c.Len-at {
+			return fmt.Errorf("a patch has no digests for %d bytes at %d: %w", x.Len, x.Off, undo.ErrRange)
+		}
+
+		pieces[i] = undo.Piece{Off: x.Off, Data: data[at:][:x.Len], Known: base[at:][:x.Len], KnownAt: p.Points[0]}
+		patched[i] = patchedPiece{&pieces[i], p.Digests[at/n:][:x.Len/n]}
+		at += x.Len
+	}
+
+	sent := map[peer.Digest][]byte{}
+	for i, digest := range peer.DigestsOf(p.Blocks, n) {
+		sent[digest] = p.Blocks[i*n:]
+	}
+
+	err := inParallel(parallelCopies, patched, func(x patchedPiece) error { return r.assemble(l, x, sent, p.Points[1]) })
+	switch {
+	case err != nil:
+		return err
+	case c.Kind == peer.PatchSnapshotCopy:
+		return l.FillCopy(c.Point.ID, data, c.Off)
+	}
+
+	return l.ContinueCopy(c.Point.ID, c.Off, pieces)
 }
 
-// findBlock fills b from the first snapshot point of a patch whose block at off has the wanted digest. It reports
-// whether there is one.
-func (r *replica) findBlock(l *undo.Logs, p *peer.Patch, b []byte, off int64, want peer.Digest) bool {
-	for _, id := range p.Points {
-		if id.IsZero() {
-			continue
-		}
-		err := r.snapshots.readers.use(l, id, func(s *undo.Snapshot) error { return s.ReadAt(b, off) })
-		if err == nil && peer.DigestsOf(b, peer.DigestBlock)[0] == want {
-			return true
+// assemble fills a piece with blocks that were sent, or that the point x.KnownAt or the point older has. Wherever a
+// block comes from, it is used only if it has the digest that the patch names.
+func (r *replica) assemble(l *undo.Logs, x patchedPiece, sent map[peer.Digest][]byte, older ids.ID) error {
+	const n = peer.DigestBlock
+	read := func(id ids.ID, b []byte, off int64) bool {
+		return r.snapshots.readers.use(l, id, func(s *undo.Snapshot) error { return s.ReadAt(b, off) }) == nil
+	}
+
+	if !read(x.KnownAt, x.Known, x.Off) {
+		x.Known = nil
+	}
+
+	for i, want := range x.digests {
+		b, off := x.Data[i*n:][:n], x.Off+int64(i)*n
+		isRight := func(b []byte) bool { return peer.DigestsOf(b, n)[0] == want }
+
+		switch {
+		case sent[want] != nil:
+			copy(b, sent[want])
+		case x.Known != nil && isRight(x.Known[i*n:][:n]):
+			copy(b, x.Known[i*n:])
+		case !read(older, b, off) || !isRight(b):
+			return fmt.Errorf("the block at %d is in none of the points of the patch: %w", off, undo.ErrMismatch)
 		}
 	}
-	return false
+
+	return nil
 }

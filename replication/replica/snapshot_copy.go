@@ -29,7 +29,7 @@ func (r *replica) receiveSnapshotCopy(l *undo.Logs, c *peer.Call) error {
 		return err
 	case peer.PoisonSnapshotCopy:
 		return l.PoisonCopy(c.Point.ID, c.Off, c.Len)
-	case peer.PatchSnapshotCopy:
+	case peer.PatchSnapshotCopy, peer.ContinueSnapshotCopy:
 		return r.patchSnapshotCopy(l, c)
 	case peer.FillSnapshotCopy:
 		if int64(len(c.Data)) != c.Len {

@@ -2,8 +2,10 @@ package snapshot
 
 import (
 	"context"
+	"errors"
 	"slices"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -24,14 +26,13 @@ func (b *replicaCopy) makePatch(ctx context.Context, off, n int64) *peer.Patch {
 	if err != nil {
 		return nil
 	}
-	p, found := &peer.Patch{Digests: want.Digests}, make([]bool, len(want.Digests))
-	for i, id := range [...]ids.ID{b.Base, b.Older} {
+	p, found := &peer.Patch{Digests: want.Digests, Points: [...]ids.ID{b.Base, b.Older}}, make([]bool, len(want.Digests))
+	for _, id := range p.Points {
 		if id.IsZero() || !slices.Contains(found, false) {
 			continue
 		}
 		ask.Point.ID = id
 		if have := b.d.queryNode(ctx, b.To, ask); have.Err == nil {
-			p.Points[i] = id
 			for j, digest := range have.Digests {
 				found[j] = found[j] || digest == want.Digests[j]
 			}
@@ -45,12 +46,64 @@ func (b *replicaCopy) makePatch(ctx context.Context, off, n int64) *peer.Patch {
 		for end < len(found) && !found[end] {
 			end++
 		}
-		read := peer.Command{Kind: peer.ReadSnapshot, Off: off + int64(first)*size, Len: int64(end-first) * size}
-		read.Data = make([]byte, read.Len)
-		if _, err := b.d.queryWithin(ctx, 0, read); err != nil {
+		blocks := block.Get((end - first) * size)
+		err := b.readOnce(ctx, blocks, off+int64(first)*size)
+		p.Blocks, first = append(p.Blocks, blocks...), end
+		block.Put(blocks)
+		if err != nil {
 			return nil
 		}
-		p.Blocks, first = append(p.Blocks, read.Data...), end
 	}
 	return p
+}
+
+// addPatch adds a part to those that the next command carries. If it has no room, that command is sent first.
+func (b *replicaCopy) addPatch(ctx context.Context, p *part) (err error) {
+	n := p.Len
+	for _, q := range b.patches {
+		n += q.Len
+	}
+	if n > peer.MaxPatches {
+		err = b.sendPatches(ctx)
+	}
+	b.patches = append(b.patches, p)
+
+	return err
+}
+
+// sendPatches sends the patches that wait, in one command if the replica's release knows that command.
+func (b *replicaCopy) sendPatches(ctx context.Context) error {
+	parts := b.patches
+	if len(parts) == 0 {
+		return nil
+	}
+
+	all := &peer.Patch{Points: parts[0].patch.Points}
+	c := peer.Command{Kind: peer.ContinueSnapshotCopy, Off: b.sent, Patch: all}
+	for _, p := range parts {
+		all.Ranges = append(all.Ranges, p.Extent)
+		all.Digests = append(all.Digests, p.patch.Digests...)
+		all.Blocks = append(all.Blocks, p.patch.Blocks...)
+		c.Len += p.Len
+		b.sent = p.Off + p.Len
+	}
+	b.patches = nil
+
+	if !b.refusesLists {
+		_, err := b.sendToTarget(ctx, c)
+		if b.takesLists || !errors.Is(err, peer.ErrInvalid) {
+			b.takesLists = true
+			return err
+		}
+		b.refusesLists = true
+	}
+
+	for _, p := range parts {
+		c := peer.Command{Kind: peer.PatchSnapshotCopy, Off: p.Off, Len: p.Len, Patch: p.patch}
+		if _, err := b.sendToTarget(ctx, c); err != nil {
+			return err
+		}
+	}
+
+	return nil
 }

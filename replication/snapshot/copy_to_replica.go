@@ -1,9 +1,12 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+
+	"golang.org/x/sync/semaphore"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -11,9 +14,11 @@ import (
 )
 
 const (
-	undoChunk     = 16 << 10 // the unit of copy-on-write in the replicas' undo logs
-	copyStep      = 1 << 20  // how many bytes are read and sent at once, at most
-	copyReadAhead = 3        // how many parts are read in advance while another one is written
+	undoChunk = 16 << 10 // the unit of copy-on-write in the replicas' undo logs
+	copyStep  = 1 << 20  // how many bytes are read and sent at once, at most
+	// copyReadAhead bounds the bytes that are read in advance, and partsReadAhead the number of their parts.
+	copyReadAhead  = 4 << 20
+	partsReadAhead = 32
 )
 
 // CopyOptions says which replica gets a snapshot that it has missed, and how.
@@ -45,7 +50,8 @@ var errTargetRefused = errors.New("snapshot: the replica to which it is copied h
 // because they may be readable by then. The error is block.ErrMedium if no node has the complete snapshot, if no node
 // knows everything that differs, or if a disk fails to read more than a few blocks.
 func (d *Device) CopyToReplica(ctx context.Context, a CopyOptions) error {
-	b := replicaCopy{CopyOptions: a, d: d, parts: make(chan part), free: make(chan []byte, copyReadAhead)}
+	b := replicaCopy{CopyOptions: a, d: d, parts: make(chan *part, partsReadAhead),
+		window: semaphore.NewWeighted(copyReadAhead)}
 	if err := b.begin(ctx); err != nil {
 		return err
 	}
@@ -68,26 +74,35 @@ type replicaCopy struct {
 	// The field base reads the point Base on the receiving replica. It is set only if no sender has that point.
 	base *Device
 
-	// The goroutine that reads uses these fields.
-	next int64 // the offset in the snapshot up to which everything was read, or is on the replica already
-	lost unreadableBlocks
+	// next is the offset up to which all reads have begun, or the replica has everything already. It belongs to the
+	// goroutine that begins the reads.
+	next int64
 
 	// The goroutine that writes uses these fields.
-	left int64          // about how many bytes are still to be copied
-	bad  []block.Extent // the ranges that no node can read
+	left    int64          // about how many bytes are still to be copied
+	bad     []block.Extent // the ranges that no node can read
+	lost    unreadableBlocks
+	sent    int64   // the offset up to which the replica has confirmed the copy
+	patches []*part // the parts after sent that wait for further patches
+	// takesLists says that the replica has accepted a ContinueSnapshotCopy, and refusesLists that it has refused the
+	// first one.
+	takesLists, refusesLists bool
 
-	parts chan part   // parts that were read, in ascending order
-	free  chan []byte // buffers of copyStep bytes
+	parts  chan *part          // parts whose reads have begun, in ascending order
+	window *semaphore.Weighted // of copyReadAhead; has the weights of these parts
 }
 
-// part is a part of the snapshot that was read from a node.
+// part is a part of the snapshot that is read from a node.
 type part struct {
-	off int64
-	b   []byte
-	bad []block.Extent // the blocks in it that no node can read
-	// If patch is not nil, it stands for the bytes, and b has only their length.
-	patch *peer.Patch
+	block.Extent
+	read chan struct{} // closed when the fields below are set
+
+	patch *peer.Patch // if it is not nil, it stands for the bytes
+	b     []byte      // otherwise a buffer of block.Get
+	err   error       // why the buffer does not have the bytes
 }
+
+func (p *part) weight() int64 { return max(p.Len, copyReadAhead/partsReadAhead) }
 
 // sendToTarget sends a command about the snapshot to the replica that lacks it.
 func (b *replicaCopy) sendToTarget(ctx context.Context, c peer.Command) (peer.Response, error) {
@@ -110,6 +125,7 @@ func (b *replicaCopy) begin(ctx context.Context) error {
 	if len(out.Extents) > 0 {
 		b.next = out.Extents[0].Off
 	}
+	b.sent = b.next
 	b.base = b.openUnsharedBase(ctx)
 	if err := b.eachDifference(ctx, func(x block.Extent) error { b.left += x.Len; return nil }); err != nil {
 		return err
@@ -132,78 +148,98 @@ func (b *replicaCopy) eachDifference(ctx context.Context, fn func(block.Extent) 
 func (b *replicaCopy) copy(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	for range copyReadAhead {
-		b.free <- block.Get(copyStep)
-	}
+
 	ended := make(chan error, 1)
 	go func() {
 		defer close(b.parts)
 		ended <- b.eachDifference(ctx, func(x block.Extent) error { return b.readUnequal(ctx, x) })
 	}()
+
 	for p := range b.parts {
+		<-p.read
 		if ctx.Err() == nil {
 			if err := b.write(ctx, p); err != nil {
 				cancel(err)
 			}
 		}
-		b.free <- p.b[:copyStep]
-		b.left = max(b.left-int64(len(p.b)), 0)
+
+		block.Put(p.b)
+		b.window.Release(p.weight())
+		b.left = max(b.left-p.Len, 0)
 		b.Remaining(b.left)
 	}
-	err := <-ended
-	for range copyReadAhead {
-		block.Put(<-b.free)
+
+	if err := <-ended; err != nil || ctx.Err() != nil {
+		return cmp.Or(context.Cause(ctx), err) // the first error that occurred
 	}
-	if ctx.Err() != nil {
-		return context.Cause(ctx) // the first error that occurred
-	}
-	return err
+
+	return b.sendPatches(ctx)
 }
 
-// read reads a range, and passes it on to be written. It reads whole chunks, and no chunk twice, even if the ranges
-// touch.
+// read begins to read a range, once Wait allows that, and passes it on to be written. It reads whole chunks, and no
+// chunk twice, even if the ranges touch.
 func (b *replicaCopy) read(ctx context.Context, x block.Extent) error {
 	end := min((x.Off+x.Len+undoChunk-1)/undoChunk*undoChunk, b.d.cfg.Geometry.Size)
 	for b.next = max(b.next, x.Off/undoChunk*undoChunk); b.next < end; {
-		n := min(end-b.next, copyStep)
-		var buf []byte
-		select {
-		case buf = <-b.free:
-		case <-ctx.Done():
+		p := &part{Extent: block.Extent{Off: b.next, Len: min(end-b.next, copyStep)}, read: make(chan struct{})}
+		if b.window.Acquire(ctx, p.weight()) != nil {
 			return context.Cause(ctx)
 		}
-		p, err := b.readPart(ctx, buf[:n], b.next)
-		if err != nil {
-			b.free <- buf
-			return err
+		if b.Wait != nil {
+			if err := b.Wait(ctx, p.Len); err != nil {
+				return err
+			}
 		}
+
+		go b.readPart(ctx, p)
 		b.parts <- p
-		b.next += n
+		b.next += p.Len
 	}
+
 	return nil
 }
 
-// readPart returns the part of the snapshot at off that is as long as buf.
-func (b *replicaCopy) readPart(ctx context.Context, buf []byte, off int64) (p part, err error) {
-	p = part{off: off, b: buf, patch: b.makePatch(ctx, off, int64(len(buf)))}
-	if p.patch == nil {
-		p.bad, err = b.d.readSkippingBad(ctx, buf, off)
+// readPart asks each node only once. The search for bad blocks is left to write, so that a failing disk gets one such
+// search at a time.
+func (b *replicaCopy) readPart(ctx context.Context, p *part) {
+	defer close(p.read)
+
+	if p.patch = b.makePatch(ctx, p.Off, p.Len); p.patch == nil {
+		p.b = block.Get(int(p.Len))
+		p.err = b.readOnce(ctx, p.b, p.Off)
 	}
-	if err == nil {
-		p.bad, err = b.lost.confirm(ctx, b.d, buf, off, p.bad)
-	}
-	return p, err
 }
 
-// write writes a part to the replica, once Wait allows that.
-func (b *replicaCopy) write(ctx context.Context, p part) error {
-	n := int64(len(p.b))
-	if b.Wait != nil {
-		if err := b.Wait(ctx, n); err != nil {
-			return err
-		}
+func (b *replicaCopy) readOnce(ctx context.Context, buf []byte, off int64) error {
+	c := peer.Command{Kind: peer.ReadSnapshot, Off: off, Len: int64(len(buf)), Data: buf, Background: true}
+	_, err := b.d.queryWithin(ctx, 0, c)
+
+	return err
+}
+
+// write writes a part to the replica. A patch may wait for the next call of sendPatches.
+func (b *replicaCopy) write(ctx context.Context, p *part) (err error) {
+	if p.patch != nil {
+		b.lost.noteReadable(p.Off)
+		return b.addPatch(ctx, p)
 	}
-	for _, x := range p.bad {
+
+	if err := b.sendPatches(ctx); err != nil {
+		return err
+	}
+
+	var bad []block.Extent
+	if p.err != nil {
+		bad, err = b.d.readSkippingBad(ctx, p.b, p.Off)
+	}
+	if err == nil {
+		bad, err = b.lost.confirm(ctx, b.d, p.b, p.Off, bad)
+	}
+	if err != nil {
+		return err
+	}
+
+	for _, x := range bad {
 		b.bad = appendExtent(b.bad, x)
 		_, err := b.sendToTarget(ctx, peer.Command{Kind: peer.PoisonSnapshotCopy, Off: x.Off, Len: x.Len})
 		if errors.Is(err, peer.ErrInvalid) {
@@ -215,11 +251,10 @@ func (b *replicaCopy) write(ctx context.Context, p part) error {
 			return err
 		}
 	}
-	c := peer.Command{Kind: peer.FillSnapshotCopy, Off: p.off, Len: n, Data: p.b}
-	if p.patch != nil {
-		c.Kind, c.Data, c.Patch = peer.PatchSnapshotCopy, nil, p.patch
-	}
-	_, err := b.sendToTarget(ctx, c)
+
+	_, err = b.sendToTarget(ctx, peer.Command{Kind: peer.FillSnapshotCopy, Off: p.Off, Len: p.Len, Data: p.b})
+	b.sent = p.Off + p.Len
+
 	return err
 }
 

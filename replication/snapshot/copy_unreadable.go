@@ -36,6 +36,14 @@ type unreadableBlocks struct {
 var errDiskFailing = fmt.Errorf("snapshot: a disk with the snapshot fails, or has failed for a while: %w",
 	block.ErrMedium)
 
+// noteReadable remembers the offset of a block that could be read.
+func (u *unreadableBlocks) noteReadable(off int64) {
+	if len(u.good) == samples {
+		u.good = u.good[1:]
+	}
+	u.good = append(u.good, off)
+}
+
 // confirm is called for each part b that was read, with the blocks in it that no node could read. After a pause it
 // reads the part again. It returns the blocks that are certainly lost: no node can read them the second time either,
 // although every node that may have them can read other blocks.
@@ -49,10 +57,7 @@ func (u *unreadableBlocks) confirm(ctx context.Context, d *Device, b []byte, off
 		}
 	}
 	if at < off+int64(len(b)) {
-		if len(u.good) == samples {
-			u.good = u.good[1:]
-		}
-		u.good = append(u.good, at)
+		u.noteReadable(at)
 	}
 	if len(bad) == 0 {
 		return nil, nil

@@ -344,9 +344,13 @@ func (n *copyTarget) Submit(c *peer.Call) {
 	case peer.FillSnapshotCopy:
 		n.filled += c.Len
 		copy(n.data[min(c.Off, size):], c.Data)
-	case peer.PatchSnapshotCopy: // It has sent no digests, so the patch has all blocks.
+	case peer.ContinueSnapshotCopy: // It has sent no digests, so the patch has all blocks.
 		n.filled += c.Len
-		copy(n.data[min(c.Off, size):], c.Patch.Blocks)
+		blocks := c.Patch.Blocks
+		for _, x := range c.Patch.Ranges {
+			copy(n.data[min(x.Off, size):], blocks[:x.Len])
+			blocks = blocks[x.Len:]
+		}
 	}
 	c.Done(c)
 }

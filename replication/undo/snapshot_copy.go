@@ -34,6 +34,9 @@ type incomingCopy struct {
 	next     int64          // the offset in the snapshot up to which FillCopy has brought the content
 	received int64          // how many bytes FillCopy has brought since the last checkpoint
 	poisoned map[int64]bool // the blocks of the next FillCopy that no replica could read
+	// unwritten has the old bytes that belong right before end, and are not in the file yet. It is nil between calls.
+	unwritten []byte
+	unflushed int64 // how many old bytes were written since the last flush
 	// If the copied point and its base point differ in size, FillCopy has to supply every chunk from the end of the
 	// smaller point on. The field beyond is the number of the first such chunk, and the field missing counts those that
 	// were not supplied yet.
@@ -249,53 +252,118 @@ func (l *Logs) PoisonCopy(id ids.ID, off, n int64) error {
 	return nil
 }
 
-// FillCopy stores bytes of a snapshot point that is being copied: b is its content at off. off is a multiple of Chunk,
-// and so is the length, unless b ends with the point. Each call must begin after the end of the one before. After an
-// error the copy is given up.
+// Piece is a range of a snapshot point that is being copied. Off is a multiple of Chunk, and so is the length, unless
+// the piece ends with the point.
+type Piece struct {
+	Off  int64
+	Data []byte
+	// Known is nil, or the same range at this replica's point KnownAt. It saves a read if the copy leads to that point.
+	Known   []byte
+	KnownAt ids.ID
+}
+
+// FillCopy stores a Piece: b is the content at off. Each call must begin after the end of the one before. After an
+// error of the disk the copy is given up.
 func (l *Logs) FillCopy(id ids.ID, b []byte, off int64) error {
 	a, err := l.lockCopy(id)
 	if err != nil {
 		return err
 	}
 	defer a.writing.Unlock()
-	end := off + int64(len(b))
-	if len(b) == 0 || off < a.next || end > a.point.size || off%Chunk != 0 || end%Chunk != 0 && end != a.point.size {
-		return fmt.Errorf("%d bytes at %d cannot continue a snapshot point that was copied up to %d: %w", len(b), off,
-			a.next,
-			ErrRange)
+
+	return l.fillCopy(a, []Piece{{Off: off, Data: b}})
+}
+
+// ContinueCopy is FillCopy for several pieces in ascending order. The error is ErrRange unless the copy has come
+// exactly up to the offset from, so that a call which was lost or overtaken cannot pass for a range that was skipped.
+func (l *Logs) ContinueCopy(id ids.ID, from int64, pieces []Piece) error {
+	a, err := l.lockCopy(id)
+	if err != nil {
+		return err
 	}
-	if err := l.fillCopy(a, b, off); err != nil {
+	defer a.writing.Unlock()
+
+	if from != a.next {
+		return fmt.Errorf("a snapshot point was copied up to %d, and not up to %d: %w", a.next, from, ErrRange)
+	}
+
+	return l.fillCopy(a, pieces)
+}
+
+// fillCopy checks pieces, and stores them. The caller holds a.writing.
+func (l *Logs) fillCopy(a *incomingCopy, pieces []Piece) error {
+	next := a.next
+	for _, p := range pieces {
+		n := int64(len(p.Data))
+		if n == 0 || p.Off < next || p.Off > a.point.size-n || p.Off%Chunk != 0 || n%Chunk != 0 && p.Off+n != a.point.size {
+			return fmt.Errorf("%d bytes at %d cannot continue a snapshot point that was copied up to %d: %w", n, p.Off,
+				next, ErrRange)
+		}
+		next = p.Off + n
+	}
+
+	if err := l.storePieces(a, pieces); err != nil {
 		l.failCopy(a)
 		return fmt.Errorf("undo: writing what was missed: %w", err)
 	}
 	clear(a.poisoned)
+
 	return nil
 }
 
-// fillCopy advances the copy to the end of b. The caller holds a.writing.
-func (l *Logs) fillCopy(a *incomingCopy, b []byte, off int64) error {
-	if err := l.fillGap(a, off); err != nil {
-		return err
+const (
+	// maxUnwritten is how many bytes of a copy are written at once, at most.
+	maxUnwritten = 1 << 20
+	// maxUnflushed is after how many bytes a copy is flushed. A host's flush has to wait for these bytes, too.
+	maxUnflushed = 4 << 20
+)
+
+// storePieces advances the copy to the end of the last piece. The caller holds a.writing.
+func (l *Logs) storePieces(a *incomingCopy, pieces []Piece) error {
+	for _, p := range pieces {
+		if err := l.fillGap(a, p.Off); err != nil {
+			return err
+		}
+		if err := l.appendChunks(a, p); err != nil {
+			return err
+		}
+		a.next, a.received = p.Off+int64(len(p.Data)), a.received+int64(len(p.Data))
 	}
-	if err := l.appendChunks(a, b, off); err != nil {
+
+	switch err := l.writeChunks(a); {
+	case err != nil:
 		return err
-	}
-	a.next, a.received = off+int64(len(b)), a.received+int64(len(b))
-	if l.isCheckpointDue(a) {
+	case l.isCheckpointDue(a):
+		a.unflushed = 0
 		return l.checkpointCopy(a)
+	case a.unflushed >= maxUnflushed:
+		a.unflushed = 0
+		return a.f.Flush()
 	}
-	return a.f.Flush()
+
+	return nil
 }
 
-// appendChunks adds to the file those chunks of b that differ from the point to which it leads. The caller holds
-// a.writing.
-func (l *Logs) appendChunks(a *incomingCopy, b []byte, off int64) error {
-	data := block.Get(int(chunksFor(int64(len(b)))) * Chunk)
-	defer block.Put(data)
-	has := a.readBase(len(b), off)
-	n, from := 0, a.end
+// appendChunks adds to the copy those chunks of a piece that differ from the point to which it leads. The caller holds
+// a.writing, and calls writeChunks before it unlocks.
+func (l *Logs) appendChunks(a *incomingCopy, p Piece) error {
+	b, off, has := p.Data, p.Off, p.Known
+	if has == nil || p.KnownAt != a.to {
+		has = a.readBase(len(b), off)
+	}
+
 	for at := 0; at < len(b); at += Chunk {
-		part := data[n:][:Chunk]
+		if len(a.unwritten) == maxUnwritten {
+			if err := l.writeChunks(a); err != nil {
+				return err
+			}
+		}
+		if a.unwritten == nil {
+			a.unwritten = block.Get(maxUnwritten)[:0]
+		}
+
+		n := len(a.unwritten)
+		part := a.unwritten[n : n+Chunk]
 		clear(part[copy(part, b[at:]):])
 		e := entry{chunk: uint32((off + int64(at)) / Chunk), slot: slotZeros}
 		bad := false
@@ -321,7 +389,7 @@ func (l *Logs) appendChunks(a *incomingCopy, b []byte, off int64) error {
 			}
 			e.slot = slot
 			a.end += Chunk
-			n += Chunk
+			a.unwritten = a.unwritten[:n+Chunk]
 		}
 		if err := a.entries.add(e); err != nil {
 			return err
@@ -330,16 +398,29 @@ func (l *Logs) appendChunks(a *incomingCopy, b []byte, off int64) error {
 			a.missing--
 		}
 	}
+
+	return nil
+}
+
+// writeChunks writes what appendChunks has collected. The caller holds a.writing.
+func (l *Logs) writeChunks(a *incomingCopy) error {
+	b := a.unwritten
+	a.unwritten = nil
+	defer block.Put(b)
+
+	if len(b) == 0 {
+		return nil
+	}
+
 	if a.end > a.fileSize {
 		a.fileSize = a.end + a.growStep()
 		if err := l.disk.Extend(nameOf(a.header.file), a.fileSize); err != nil {
 			return err
 		}
 	}
-	if n == 0 {
-		return nil
-	}
-	return a.f.WriteAt(data[:n], from)
+	a.unflushed += int64(len(b))
+
+	return a.f.WriteAt(b, a.end-int64(len(b)))
 }
 
 // readBase reads n bytes of the snapshot point to which the new log leads. It returns nil if they cannot be read.
@@ -391,6 +472,9 @@ func (l *Logs) endCopy(a *incomingCopy) error {
 // installCopy turns a complete copy into a normal log. The caller holds a.writing.
 func (l *Logs) installCopy(a *incomingCopy) error {
 	if err := l.fillGap(a, a.point.size); err != nil {
+		return err
+	}
+	if err := l.writeChunks(a); err != nil {
 		return err
 	}
 	a.closeBase()

@@ -144,7 +144,7 @@ func (l *Logs) fillGap(a *incomingCopy, end int64) (err error) {
 		if err := s.ReadAt(b[:r.Len], r.Off); err != nil {
 			return err
 		}
-		if err := l.appendChunks(a, b[:r.Len], r.Off); err != nil {
+		if err := l.appendChunks(a, Piece{Off: r.Off, Data: b[:r.Len]}); err != nil {
 			return err
 		}
 	}

@@ -20,6 +20,8 @@ type sender struct {
 	sent int64    // how many bytes the replica has taken
 	// skipsGaps plants the bug that the replica does not notice another base.
 	skipsGaps bool
+	// sendsLists makes it send all chunks, also those that are equal to the base, by ContinueCopy.
+	sendsLists bool
 }
 
 func newSender(b bench, stride int64) *sender {
@@ -42,6 +44,11 @@ func (s *sender) send(end int64) error {
 	if a := s.l.incoming[s.copying]; a != nil && s.skipsGaps {
 		a.senderBase = a.to
 	}
+	for ; s.sendsLists && err == nil && next < end; next += listLen {
+		if err = s.sendList(next); err == nil {
+			s.sent += listLen
+		}
+	}
 	for b := make([]byte, Chunk); err == nil && next < end; next += Chunk {
 		if v := s.want[next/sectorSize]; v != s.names[s.base][next/sectorSize] {
 			fill(b, v)
@@ -51,6 +58,21 @@ func (s *sender) send(end int64) error {
 		}
 	}
 	return err
+}
+
+const listLen = 3 * Chunk
+
+// sendList sends listLen bytes at from, as pieces of one chunk.
+func (s *sender) sendList(from int64) error {
+	var pieces []Piece
+	for off := from; off < from+listLen; off += Chunk {
+		p := Piece{Off: off, Data: make([]byte, Chunk), Known: make([]byte, Chunk), KnownAt: s.base}
+		fill(p.Data, s.want[off/sectorSize])
+		fill(p.Known, s.names[s.base][off/sectorSize])
+		pieces = append(pieces, p)
+	}
+
+	return s.l.ContinueCopy(s.copying, from, pieces)
 }
 
 func (s *sender) complete() error {
@@ -129,6 +151,45 @@ func TestCopyResumes(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestCopyByListsResumesAfterAnyCrash(t *testing.T) {
+	const stride = 2 * listLen
+
+	for steps, isLast := 1, false; !isLast; steps++ {
+		for kind := range 6 {
+			s := newSender(newWatchedBench(t, nil), stride)
+			s.sendsLists = true
+
+			var err error
+			if isLast, err = s.interrupt(steps, kind); err != nil {
+				t.Fatalf("step %d, kind %d: expected the right snapshot, got: %v", steps, kind, err)
+			}
+		}
+	}
+}
+
+func TestNoCheckpointPassesAnOvertakenList(t *testing.T) {
+	s := newSender(newBench(t), listLen)
+	s.sendsLists = true
+	s.must(s.send(listLen))
+
+	for name, from := range map[string]int64{"has overtaken another": 2 * listLen, "comes twice": 0} {
+		if err := s.sendList(from); !errors.Is(err, ErrRange) {
+			t.Fatalf("expected ErrRange for a list that %s, got %v", name, err)
+		}
+	}
+
+	descending := []Piece{{Off: listLen + Chunk, Data: chunkOf(1)}, {Off: listLen, Data: chunkOf(1)}}
+	if err := s.l.ContinueCopy(s.copying, listLen, descending); !errors.Is(err, ErrRange) {
+		t.Fatalf("expected ErrRange for pieces in descending order, got %v", err)
+	}
+
+	s.again()
+	if next, err := s.l.BeginCopy(s.copying, s.base, liveSize); next != listLen || err != nil {
+		t.Fatalf("expected the copy to resume at %d, got %d, %v", listLen, next, err)
+	}
+	s.must(errors.Join(s.complete(), s.verify()))
 }
 
 // TestCopyResumesBite plants bugs, and checks that each of them is found.

@@ -21,7 +21,7 @@ type transferCounter struct {
 }
 
 func (s *transferCounter) Submit(c *peer.Call) {
-	if c.Kind == peer.FillSnapshotCopy || c.Kind == peer.PatchSnapshotCopy {
+	if c.Kind == peer.FillSnapshotCopy || c.Patch != nil {
 		if s.left.Add(-1) == 0 {
 			c.Err = peer.ErrLost
 			c.Done(c)
@@ -67,7 +67,7 @@ func TestSnapshotTransfer(t *testing.T) {
 	passing := x.snapshotPoint(t)
 	to := &transferCounter{Session: x.all[x.nodes[1]]}
 	x.all[x.nodes[1]] = to
-	to.left.Store(4)
+	to.left.Store(2)
 	bring := func(id, than ids.ID) error {
 		last := int64(-1)
 		err := x.snapshot(t, id).CopyToReplica(t.Context(), snapshot.CopyOptions{To: x.nodes[1], Base: than,

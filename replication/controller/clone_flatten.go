@@ -212,6 +212,9 @@ func (c *Core) sendDetachSource(v *vol, p catalog.Place) {
 		if rep, isFound := c.current.replicaAt(p, v.id); ev.Err == nil && isFound && isMember {
 			rep.Spec.Source = peer.CloneSource{}
 			c.fencedPool(p).put(rep)
+			if linked, _ := c.linkedReplicas(tv); len(linked) == 0 {
+				v.clone.next.pause = backoff{} // That pause was for another flatten, and none is needed.
+			}
 		}
 	})
 }

@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/replication/peer"
@@ -18,21 +17,21 @@ type FlattenStatus struct {
 }
 
 // flatten makes every member of a clone copy what it still reads from its source (the snapshot that the clone began
-// as). Each member copies inside its own pool, so no data crosses the network. The flatten does one chunk at a time.
-// Like every copy it locks the chunk's range against writes, and like a write it sets the write-intent bits of the
+// as). Each member copies inside its own pool, so no data crosses the network. Its chunks in flight share flushes.
+// Like every copy it locks each chunk's range against writes, and like a write it sets the write-intent bits of the
 // chunk's regions. The content does not change, so clients may read it meanwhile.
 type flatten struct {
-	cursor      int64         // offset of the next chunk
-	begin       int64         // start of the window, the range whose allocation is known
-	end         int64         // offset at which the window ends
-	inFlight    int           // members that were asked about the next window, and have not answered
-	failed      bool          // a member could not answer: all members are asked again
-	chunks      []bool        // which chunks of the window some member still reads from its source
-	chunk       *flattenChunk // the one that is being copied; nil: none
-	repeatedEnd int64         // end offset of the chunk that is being copied again after a repair
-	holes       int64         // how many bytes before end needed no copy
-	at          time.Duration // the next step does not begin before this time
-	status      FlattenStatus
+	cursor    int64           // offset of the next chunk
+	begin     int64           // start of the window, the range whose allocation is known
+	end       int64           // offset at which the window ends
+	lookUpLen int64           // how many bytes the members are asked about next
+	inFlight  int             // members that were asked about the next window, and have not answered
+	failed    bool            // a member could not answer: all members are asked again
+	chunks    []bool          // which chunks of the window some member still reads from its source
+	active    int             // how many chunks are being copied
+	again     []*flattenChunk // chunks before cursor that have to be copied once more
+	at        time.Duration   // the next step does not begin before this time
+	status    FlattenStatus
 }
 
 // flattenChunk is a chunk that the members copy from their source.
@@ -46,10 +45,14 @@ type flattenChunk struct {
 	lost     bool      // a member was lost: the chunk is copied again later
 	bad      bool      // a member could not read its source
 	full     bool      // the pool of a member has no space
+	repaired bool      // a member could not read its source before, and a repair was tried
 }
 
 // flattenChunkLen is the length of a chunk, in bytes. It is a multiple of the unit in which a clone allocates space.
 const flattenChunkLen = maxChunk
+
+// maxFlattenExtents is how many allocated extents a member reports at a time.
+const maxFlattenExtents = 4096
 
 // StartFlatten begins to make the members independent of their source. The effect FlattenDone reports the end.
 // StartFlatten returns ErrBusy if a flatten is under way, or if the mirror drains or has ended.
@@ -57,7 +60,7 @@ func (c *Core) StartFlatten() error {
 	if c.ended || c.draining || c.flatten != nil {
 		return ErrBusy
 	}
-	c.flatten = &flatten{at: c.now}
+	c.flatten = &flatten{at: c.now, lookUpLen: scrubWindow}
 	c.runPending()
 	return nil
 }
@@ -75,10 +78,7 @@ func (c *Core) endFlatten(why error) {
 	}
 	st := *c.flattenStatus()
 	c.flatten = nil
-	if k := c.flattenWaits; k != nil {
-		c.flattenWaits = nil
-		c.endFlattenChunk(k)
-	}
+	c.unparkFlatten() // This ends the chunks that wait.
 	c.emit(Effect{Kind: FlattenDone, Flatten: st, Err: why})
 }
 
@@ -92,7 +92,7 @@ func (c *Core) flattenStatus() *FlattenStatus {
 	return &st
 }
 
-// pumpFlatten continues the flatten, if there is one. It starts to copy the next chunk that a member still reads from
+// pumpFlatten continues the flatten, if there is one. It starts to copy the next chunks that a member still reads from
 // the clone's source, or queries the allocation of the next range. At the end of the volume it ends the flatten.
 func (c *Core) pumpFlatten() {
 	fl := c.flatten
@@ -104,26 +104,42 @@ func (c *Core) pumpFlatten() {
 		return
 	}
 	// Wait for pending read repairs, too: a chunk that could not be read is copied again only after its repair.
-	if fl.chunk != nil || fl.inFlight > 0 || c.now < fl.at || c.repair != nil || len(c.repairQueue) > 0 {
+	if fl.inFlight > 0 || c.now < fl.at || c.repair != nil || len(c.repairQueue) > 0 {
 		return
 	}
-	for fl.cursor < fl.end {
-		off := fl.cursor
-		n := min(flattenChunkLen, fl.end-off)
-		if fl.chunks[(off-fl.begin)/flattenChunkLen] {
-			if c.budgetAllows(ForFlatten, n) {
-				fl.cursor += n
-				c.flattenRange(fl, off, n)
+
+	for {
+		for fl.cursor < fl.end && !fl.chunks[(fl.cursor-fl.begin)/flattenChunkLen] {
+			fl.cursor = min(fl.cursor+flattenChunkLen, fl.end)
+		}
+
+		switch {
+		case fl.active >= c.copyLimit():
+			return
+		case len(fl.again) > 0:
+			k := fl.again[0]
+			if !c.budgetAllows(ForFlatten, k.len) {
+				return
+			}
+			fl.again = fl.again[1:]
+			c.lockFlattenChunk(&flattenChunk{fl: fl, off: k.off, len: k.len, repaired: k.repaired})
+		case fl.cursor < fl.end:
+			n := min(flattenChunkLen, fl.end-fl.cursor)
+			if !c.budgetAllows(ForFlatten, n) {
+				return
+			}
+			c.lockFlattenChunk(&flattenChunk{fl: fl, off: fl.cursor, len: n})
+			fl.cursor += n
+		case fl.cursor < c.p.Volume.Size:
+			c.flattenLookUp(fl)
+			return
+		default:
+			if fl.active == 0 {
+				c.endFlatten(nil)
 			}
 			return
 		}
-		fl.cursor += n
 	}
-	if fl.cursor >= c.p.Volume.Size {
-		c.endFlatten(nil)
-		return
-	}
-	c.flattenLookUp(fl)
 }
 
 // flattenLookUp asks every member which parts of the next window it has allocated, and so does not read from the
@@ -133,14 +149,16 @@ func (c *Core) flattenLookUp(fl *flatten) {
 		fl.at = c.now + scrubRetry
 		return
 	}
-	n := min(max(scrubWindow, skipLenAfter(fl.holes)), c.p.Volume.Size-fl.cursor)
+	n := min(fl.lookUpLen, c.p.Volume.Size-fl.cursor)
 	fl.chunks = make([]bool, (n+flattenChunkLen-1)/flattenChunkLen)
 	fl.failed = false
+	query := &flattenChunk{fl: fl, off: fl.cursor, len: n}
 	for i := range c.slots {
 		if c.members.has(i) {
 			fl.inFlight++
 			k := c.send(i, forFlatten, peer.AllocatedExtents)
-			k.flatten, k.Off, k.Len, k.Strict = fl, fl.cursor, n, true // includes earlier failed copies
+			k.flatten, k.Off, k.Len, k.Strict = query, fl.cursor, n, true // includes earlier failed copies
+			k.MaxExtents = maxFlattenExtents
 		}
 	}
 }
@@ -148,7 +166,7 @@ func (c *Core) flattenLookUp(fl *flatten) {
 // flattenExtents takes a member's list of allocated extents. Each chunk that the extents do not fully cover is noted as
 // still to be copied from the clone's source.
 func (c *Core) flattenExtents(p *call, o outcome) {
-	fl := p.flatten
+	query, fl := p.flatten, p.flatten.fl
 	fl.inFlight--
 	if o != succeeded {
 		fl.failed = true
@@ -164,34 +182,45 @@ func (c *Core) flattenExtents(p *call, o outcome) {
 		at = max(at, x.Off+x.Len)
 	}
 	note(p.Off + p.Len)
+	if n := len(p.Extents); n >= maxFlattenExtents { // The last extent of a full list covers all the rest.
+		query.len = min(query.len, (p.Extents[n-1].Off-p.Off)/flattenChunkLen*flattenChunkLen)
+	}
 	switch {
 	case fl.inFlight > 0 || fl != c.flatten:
 	case fl.failed:
 		fl.at = c.now + scrubRetry
 	default:
-		fl.enterWindow(p.Off, p.Len)
+		fl.enterWindow(query.off, query.len)
 	}
 }
 
 // enterWindow makes a range the present window of the flatten, once all members have reported which parts of it they
-// have allocated. For a long range, the reported extents may be inexact towards the end. So the window is cut off
-// scrubWindow bytes after the start of the first chunk that has to be copied.
+// have allocated. Each query costs a member two flushes for its holes, so the next one is longer if this window has
+// little to copy.
 func (fl *flatten) enterWindow(off, n int64) {
-	fl.holes += n
-	if i := slices.Index(fl.chunks, true); i >= 0 {
-		fl.holes, n = 0, min(n, int64(i)*flattenChunkLen+scrubWindow)
-	}
 	fl.begin, fl.end = off, off+n
+
+	var toCopy int64
+	for _, isShared := range fl.chunks {
+		if isShared {
+			toCopy += flattenChunkLen
+		}
+	}
+
+	if toCopy < scrubWindow {
+		fl.lookUpLen = min(2*fl.lookUpLen, maxSkipLen)
+	} else {
+		fl.lookUpLen = max(fl.lookUpLen/2, scrubWindow)
+	}
 }
 
-// flattenRange creates the flattenChunk for n bytes at off, and requests a shared lock on that range. The copy begins
-// when the lock is granted.
-func (c *Core) flattenRange(fl *flatten, off, n int64) {
+// lockFlattenChunk requests a shared lock on the range of a chunk. The copy begins when the lock is granted.
+func (c *Core) lockFlattenChunk(k *flattenChunk) {
 	phys := int64(c.p.Physical)
 	c.arrival++
-	k := &flattenChunk{fl: fl, off: off, len: n}
-	k.span = rangeLock{lo: off &^ (phys - 1), hi: (off + n + phys - 1) &^ (phys - 1), order: c.arrival, flatten: k}
-	fl.chunk = k
+	k.span = rangeLock{lo: k.off &^ (phys - 1), hi: (k.off + k.len + phys - 1) &^ (phys - 1), order: c.arrival,
+		flatten: k}
+	k.fl.active++
 	c.rangeLocks.add(&k.span)
 	if k.span.blockers == 0 {
 		c.grantedLocks.push(&k.span)
@@ -206,7 +235,7 @@ func (c *Core) beginFlatten(k *flattenChunk) {
 		return
 	}
 	if c.point.holdsWrites || !c.passRegionGate(k.off, k.len) {
-		c.flattenWaits = k
+		c.flattenWaits = append(c.flattenWaits, k)
 		return
 	}
 	if c.healthySlots(c.members) != c.members {
@@ -215,7 +244,7 @@ func (c *Core) beginFlatten(k *flattenChunk) {
 	}
 	seq, ok := c.setIntentBits(k.off, k.len, false)
 	if !ok {
-		c.flattenWaits = k
+		c.flattenWaits = append(c.flattenWaits, k)
 		return
 	}
 	k.marked, k.seq = true, seq
@@ -224,15 +253,16 @@ func (c *Core) beginFlatten(k *flattenChunk) {
 			k.inFlight++
 			c.flattening++
 			p := c.send(i, forFlatten, peer.Flatten)
-			p.flatten, p.Off, p.Len, p.Seq, p.Durable, p.KeepReserve = k.fl, k.off, k.len, k.seq, c.durable, true
+			p.flatten, p.Off, p.Len, p.Seq, p.Durable, p.KeepReserve = k, k.off, k.len, k.seq, c.durable, true
 		}
 	}
 }
 
-// unparkFlatten tries again to begin the chunk that beginFlatten had to postpone, if there is one.
+// unparkFlatten tries again to begin the chunks that beginFlatten had to postpone.
 func (c *Core) unparkFlatten() {
-	if k := c.flattenWaits; k != nil {
-		c.flattenWaits = nil
+	waiting := c.flattenWaits
+	c.flattenWaits = nil
+	for _, k := range waiting {
 		c.beginFlatten(k)
 	}
 }
@@ -243,8 +273,7 @@ func (c *Core) flattenAnswered(p *call, o outcome) {
 		c.flattenExtents(p, o)
 		return
 	}
-	fl, i := p.flatten, int(p.slot)
-	k := fl.chunk
+	k, i := p.flatten, int(p.slot)
 	k.inFlight--
 	c.flattening--
 	switch {
@@ -266,7 +295,7 @@ func (c *Core) flattenAnswered(p *call, o outcome) {
 // flattenChunkDone is called when all members have answered the Flatten command for a chunk. It counts the chunk's
 // bytes, schedules a retry, or aborts the flatten because a pool is full.
 func (c *Core) flattenChunkDone(k *flattenChunk) {
-	fl, end := k.fl, k.off+k.len
+	fl := k.fl
 	switch {
 	case fl != c.flatten || c.ended:
 		c.endFlattenChunk(k)
@@ -277,8 +306,8 @@ func (c *Core) flattenChunkDone(k *flattenChunk) {
 		c.retryFlattenChunk(k)
 	// A member could not read its source. Another member may have the bytes: copy the chunk again after it was
 	// repaired.
-	case k.bad && fl.repeatedEnd != end:
-		fl.repeatedEnd, fl.cursor = end, k.off
+	case k.bad && !k.repaired:
+		k.repaired, fl.again = true, append(fl.again, k)
 		c.endFlattenChunk(k)
 	case k.bad:
 		fl.status.Left += k.len
@@ -291,7 +320,7 @@ func (c *Core) flattenChunkDone(k *flattenChunk) {
 
 // retryFlattenChunk has a chunk copied again later, when all members are in reach.
 func (c *Core) retryFlattenChunk(k *flattenChunk) {
-	k.fl.cursor, k.fl.at = k.off, c.now+scrubRetry
+	k.fl.again, k.fl.at = append(k.fl.again, k), c.now+scrubRetry
 	c.endFlattenChunk(k)
 }
 
@@ -300,6 +329,6 @@ func (c *Core) endFlattenChunk(k *flattenChunk) {
 	if k.marked {
 		c.endRegionWrite(k.off, k.len)
 	}
-	k.fl.chunk = nil
+	k.fl.active--
 	c.rangeLocks.release(&k.span, &c.grantedLocks)
 }

@@ -134,3 +134,23 @@ func TestSelfClone(t *testing.T) {
 		t.Fatal("something never happens")
 	}
 }
+
+// The last extent of a full list reaches to the end of the query, also over chunks that are not allocated.
+func TestFlattenAsksAgainWhereAFullListBecomesInexact(t *testing.T) {
+	const stride, asked = flattenChunkLen, 2 * maxFlattenExtents * flattenChunkLen
+
+	fl := &flatten{inFlight: 1, chunks: make([]bool, asked/flattenChunkLen)}
+	answer := &call{flatten: &flattenChunk{fl: fl, len: asked}}
+	answer.Len = asked
+	for i := range int64(maxFlattenExtents) {
+		answer.Extents = append(answer.Extents, peer.Extent{Off: i * stride, Len: peer.CloneChunk})
+	}
+	last := &answer.Extents[maxFlattenExtents-1]
+	last.Len = asked - last.Off
+
+	(&Core{flatten: fl}).flattenExtents(answer, succeeded)
+
+	if fl.end != last.Off {
+		t.Errorf("expected the window to end at %d, where the last extent begins, got %d", last.Off, fl.end)
+	}
+}

@@ -108,9 +108,9 @@ type Core struct {
 	scrubWhole []ids.Node   // nodes on which scrubs also read the data that a clone shares with its source
 	scrubbed   *ScrubReport // the report of the last scrub that reached the end of the volume
 
-	flatten      *flatten      // the flatten under way; nil: none
-	flattenWaits *flattenChunk // a chunk of a flatten that cannot begin now; nil: none
-	flattening   int           // Flatten commands under way, also those of a flatten that was stopped
+	flatten      *flatten        // the flatten under way; nil: none
+	flattenWaits []*flattenChunk // the chunks of a flatten that cannot begin now
+	flattening   int             // Flatten commands under way, also those of a flatten that was stopped
 
 	cache writeCache    // what was acknowledged and is only in the members' memory (volatile_write_cache.go)
 	point snapshotPoint // the snapshot point that is being made (snapshot_point.go)

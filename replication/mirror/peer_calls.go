@@ -45,7 +45,7 @@ type call struct {
 	win     *window       // forExtents
 	next    *call         // in the free list
 
-	flatten *flatten // forFlatten
+	flatten *flattenChunk // forFlatten: the range that is copied, or asked about
 }
 
 // freeLists keeps unused objects for reuse, so that an I/O allocates nothing.

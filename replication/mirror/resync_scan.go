@@ -80,7 +80,7 @@ func (c *Core) scanWindow(rs *resync, w *window) bool {
 	return rs.cursor >= w.end
 }
 
-// These thresholds throttle a resync by the time since the last client request (see mayCopy). Within busyAfter, the
+// These thresholds throttle a copy by the time since the last client request (see copyLimit). Within busyAfter, the
 // next request is probably about to come. After idleAfter the volume counts as idle.
 const (
 	busyAfter = 10 * time.Millisecond
@@ -91,18 +91,23 @@ const (
 // copied more slowly one by one than in whole chunks.
 const shortChunks = 4
 
-// mayCopy tells whether a further chunk may begin. A client's next request may have to wait until the chunks under way
-// are done, so fewer of them are copied at a time while clients are active.
-func (c *Core) mayCopy(rs *resync) bool {
+// copyLimit returns how many chunks a resync or a flatten may have under way. A client's next request may have to wait
+// until these are done, so they are fewer while clients are active.
+func (c *Core) copyLimit() int {
 	most := c.t.Resyncers
 	switch {
 	case c.live > 0:
-		most = 1
+		return 1
 	case c.now-c.lastRequestAt < busyAfter:
-		most = min(most, 2)
+		return min(most, 2)
 	case c.now-c.lastRequestAt < idleAfter:
-		most = max(most/2, 1)
+		return max(most/2, 1)
 	}
+	return most
+}
+
+// mayCopy tells whether a further chunk of a resync may begin.
+func (c *Core) mayCopy(rs *resync) bool {
 	load := 0
 	for _, k := range rs.active {
 		if k.len <= c.t.Chunk/shortChunks {
@@ -111,7 +116,7 @@ func (c *Core) mayCopy(rs *resync) bool {
 			load += shortChunks
 		}
 	}
-	return load < most*shortChunks
+	return load < c.copyLimit()*shortChunks
 }
 
 // copyChunk creates the chunkCopy for n bytes at off, and requests the lock on that range. The copy to the replica
@@ -163,8 +168,8 @@ func (c *Core) beginCopy(k *chunkCopy) {
 	c.beginComparison(k, m, k.len < c.t.Chunk || !k.rs.lastChunkEqual)
 }
 
-// unparkCopies tries again to start everything else that waits: copies, the repair, and a chunk of the scrub or of the
-// flatten.
+// unparkCopies tries again to start everything else that waits: copies, the repair, a chunk of the scrub, and those of
+// the flatten.
 func (c *Core) unparkCopies() {
 	k := c.waitingCopies
 	c.waitingCopies = chunkCopyQueue{}

@@ -2,7 +2,7 @@ package mirror
 
 import "slices"
 
-// Resyncs, scrubs and flattens ask the members about one window of the volume after the other. In a large volume that
+// Resyncs and scrubs ask the members about one window of the volume after the other. In a large volume that
 // is almost empty, these queries would take longer than the copy. So after many holes they skip ahead: they ask about
 // a much longer range. Such a long query is called a skip. It needs no other special handling: it is a window like any
 // other, which turns out to contain only holes.

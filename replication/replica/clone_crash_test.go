@@ -93,7 +93,7 @@ func (m *machine) workOnClone(v *volume) error {
 		c.Len = min(c.Len-c.Off, crashRegion)
 	}
 	m.failNow = m.failing && m.rnd.Chance(0.1)
-	err := m.call(c).Err
+	err := m.flatten(c)
 	if err == nil && all {
 		v.ends = true
 		if err = m.call(peer.Command{Kind: peer.DetachSource, Volume: v.spec.Volume}).Err; err == nil {
@@ -107,6 +107,32 @@ func (m *machine) workOnClone(v *volume) error {
 		}
 		return m.open()
 	}
+	return nil
+}
+
+// flatten executes a Flatten, often as several commands that are in flight together.
+func (m *machine) flatten(c peer.Command) error {
+	const part = 2 * peer.CloneChunk
+	if c.Len <= part || m.rnd.Chance(0.3) {
+		return m.call(c).Err
+	}
+
+	var calls []*peer.Call
+	for end := c.Off + c.Len; c.Off < end; c.Off += part {
+		call := &peer.Call{Command: c, Done: func(*peer.Call) {}}
+		call.Len = min(part, end-c.Off)
+		calls = append(calls, call)
+	}
+
+	m.d.order.run(m.s, calls)
+	m.awaitMaintenance()
+
+	for _, call := range calls {
+		if call.Err != nil {
+			return call.Err
+		}
+	}
+
 	return nil
 }
 

@@ -13,11 +13,19 @@ import (
 // runPaced runs a background job when the disk's queue admits it (diskqueue.Queue.AwaitTurn). If the session ends while
 // the job waits, its command fails at once, so a fence never waits for queued jobs.
 func (j job) runPaced(c peer.Class) {
-	if done, err := j.p.queue.AwaitTurn(j.s.ctx, c); err == nil {
-		defer done()
-	}
+	done, err := j.p.queue.AwaitTurn(j.s.ctx, c)
 	j.began = j.p.queue.Now()
-	j.run()
+
+	switch {
+	case err != nil:
+		j.run()
+	case j.c.Kind == peer.Flatten:
+		j.endTurn = done
+		j.r.batches.add(j)
+	default:
+		defer done()
+		j.run()
+	}
 }
 
 // StateDiskWrote returns when the disk of Config.Dir, which has the catalog, is last known to have completed a write.

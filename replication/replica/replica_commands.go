@@ -98,11 +98,6 @@ func (r *replica) executeOnce(c *peer.Call, s *Session) error {
 		return nil
 	case peer.Write, peer.Zero:
 		return r.writeAlone(c)
-	case peer.Flatten:
-		if !r.readsSource(c) {
-			return nil
-		}
-		return r.writeAlone(c)
 	case peer.Reserve:
 		if r.almostFull() {
 			return fmt.Errorf("reserving: %w", peer.ErrNoSpace)

@@ -337,6 +337,8 @@ type job struct {
 	lane *batchLane // the job carries out the batches of this lane
 
 	began time.Duration // when the command came, or got its turn, on the clock of the pool's queue
+	// endTurn is set for a paced command that waits for a batch. It gives the turn back to the pool's queue.
+	endTurn func()
 }
 
 // run carries out a job. If the session has ended meanwhile, the command is not executed, and is answered with an
@@ -365,6 +367,9 @@ func (j job) run() {
 // end answers the command of a job.
 func (j job) end(err error) {
 	s, c := j.s, j.c
+	if j.endTurn != nil {
+		j.endTurn()
+	}
 	j.p.queue.CommandEnded(&c.Command)
 	if err == nil {
 		j.countIO()

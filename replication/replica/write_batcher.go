@@ -27,6 +27,7 @@ type batcher struct {
 	mu sync.Mutex // guards the fields below
 	// A write is answered when its whole batch is done. So short writes do not share batches with long ones.
 	short, long batchLane
+	flatten     batchLane
 	unused      []*writeBatch // batches that are not in use and can be used again
 }
 
@@ -65,7 +66,10 @@ func (p *pool) runnersPerLane() int {
 // add adds a write to those that wait for the next batch, and starts a runner for its lane if it may have another.
 func (b *batcher) add(j job) {
 	l := &b.short
-	if j.c.Len > maxShort {
+	switch {
+	case j.c.Kind == peer.Flatten:
+		l = &b.flatten
+	case j.c.Len > maxShort:
 		l = &b.long
 	}
 
@@ -143,7 +147,9 @@ func (r *replica) runBatch(l *batchLane, x *writeBatch) {
 
 	r.use.RLock()
 	for i := range x.writes {
-		x.writes[i].err = r.admit(x.writes[i].job)
+		w := &x.writes[i]
+		w.err = r.admit(w.job)
+		w.isAdmitted = w.err == nil
 	}
 	r.executeBatch(x)
 	r.use.RUnlock()
@@ -155,7 +161,7 @@ func (r *replica) runBatch(l *batchLane, x *writeBatch) {
 
 	for i := range x.writes {
 		w := &x.writes[i]
-		if w.hasBegun {
+		if w.isAdmitted {
 			w.s.finishCommand(w.c)
 		}
 		w.end(w.err)

@@ -128,6 +128,7 @@ func (f *stagedFile) copyWhole(ctx context.Context) error {
 	p, window := &f.progress, f.s.m.window
 	var written fileDigest
 	written.sum.Store(p.Written)
+	var unflushed int64
 	for p.Copied < p.Size {
 		off, end := p.Copied, min(p.Copied+window, p.Size)
 		if end-off == window { // the last window may have become longer
@@ -137,8 +138,9 @@ func (f *stagedFile) copyWhole(ctx context.Context) error {
 		if err == nil && len(parts) > 0 {
 			err = f.s.m.copyChunks(ctx, parts, true, func(x peer.Extent) error { return f.copyPart(x, &written) })
 		}
-		if err == nil && len(parts) > 0 && end < p.Size { // flush, so that the disk's cache does not pile up data
-			err = f.to.Flush()
+		// This flush only keeps data from piling up in the disk's cache. A checkpoint has its own.
+		if unflushed += bytesOfExtents(parts); err == nil && unflushed > window/2 && end < p.Size {
+			unflushed, err = 0, f.to.Flush()
 		}
 		if err != nil {
 			return err

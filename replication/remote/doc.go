@@ -117,8 +117,9 @@
 //	F042h                     is refused
 //	F043h CheckBlocks         Data-In: a response with 1 for AreHintsDurable or 0, and for each block of 4096 bytes
 //	                          its state, its CRC, its hash and its stored checksum (4 each)
-//	F044h ContinueSnapshotCopy  Data-Out: the number of ranges (4), the offset and the length of each (8 each), and the
-//	                          rest as for PatchSnapshotCopy
+//	F044h ContinueSnapshotCopy
+//	                          Data-Out: the number of ranges (4), the offset and the length of each (8 each), and
+//	                          the rest as for PatchSnapshotCopy
 //
 // The CDBs of SnapshotExtents, SnapshotDiff and BeginSnapshotCopy have 88 bytes. The additional ones are BasePoint (16)
 // and MaxExtents (8).

@@ -139,7 +139,8 @@ func (f *stagedFile) copyWhole(ctx context.Context) error {
 			err = f.s.m.copyChunks(ctx, parts, true, func(x peer.Extent) error { return f.copyPart(x, &written) })
 		}
 		// This flush only keeps data from piling up in the disk's cache. A checkpoint has its own.
-		if unflushed += bytesOfExtents(parts); err == nil && unflushed > window/2 && end < p.Size {
+		unflushed += bytesOfExtents(parts)
+		if err == nil && unflushed > window/2 && end < p.Size {
 			unflushed, err = 0, f.to.Flush()
 		}
 		if err != nil {

@@ -26,7 +26,8 @@ func (b *replicaCopy) makePatch(ctx context.Context, off, n int64) *peer.Patch {
 	if err != nil {
 		return nil
 	}
-	p, found := &peer.Patch{Digests: want.Digests, Points: [...]ids.ID{b.Base, b.Older}}, make([]bool, len(want.Digests))
+	p := &peer.Patch{Digests: want.Digests, Points: [...]ids.ID{b.Base, b.Older}}
+	found := make([]bool, len(want.Digests))
 	for _, id := range p.Points {
 		if id.IsZero() || !slices.Contains(found, false) {
 			continue

@@ -180,7 +180,8 @@ func (b *replicaCopy) copy(ctx context.Context) error {
 // chunk twice, even if the ranges touch.
 func (b *replicaCopy) read(ctx context.Context, x block.Extent) error {
 	end := min((x.Off+x.Len+undoChunk-1)/undoChunk*undoChunk, b.d.cfg.Geometry.Size)
-	for b.next = max(b.next, x.Off/undoChunk*undoChunk); b.next < end; {
+	b.next = max(b.next, x.Off/undoChunk*undoChunk)
+	for b.next < end {
 		p := &part{Extent: block.Extent{Off: b.next, Len: min(end-b.next, copyStep)}, read: make(chan struct{})}
 		if b.window.Acquire(ctx, p.weight()) != nil {
 			return context.Cause(ctx)
@@ -204,7 +205,8 @@ func (b *replicaCopy) read(ctx context.Context, x block.Extent) error {
 func (b *replicaCopy) readPart(ctx context.Context, p *part) {
 	defer close(p.read)
 
-	if p.patch = b.makePatch(ctx, p.Off, p.Len); p.patch == nil {
+	p.patch = b.makePatch(ctx, p.Off, p.Len)
+	if p.patch == nil {
 		p.b = block.Get(int(p.Len))
 		p.err = b.readOnce(ctx, p.b, p.Off)
 	}

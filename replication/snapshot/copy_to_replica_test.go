@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/pmsapp/pmsapp/internal/seed"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -17,6 +18,8 @@ type reorderingSession struct {
 	isOld      bool  // it refuses ContinueSnapshotCopy, like release 0.6.0
 	losesEvery int64 // of the commands that change the copy, each with a multiple of this number is lost; 0: none
 
+	seed              uint64
+	commands          atomic.Uint64
 	changes, changing atomic.Int64 // commands that change the copy: all so far, and those in flight
 	haveOverlapped    atomic.Bool  // two of them were in flight together
 }
@@ -44,14 +47,15 @@ func (s *reorderingSession) execute(c peer.Command) peer.Response {
 		isLost = s.losesEvery > 0 && n%s.losesEvery == 0
 	}
 
-	for range rand.IntN(200) {
+	random := rand.New(rand.NewPCG(s.seed, s.commands.Add(1)))
+	for range random.IntN(200) {
 		runtime.Gosched()
 	}
 
 	if !isLost {
 		return peer.Do(s.Session, c)
 	}
-	if rand.IntN(2) == 0 { // Only the response is lost.
+	if random.IntN(2) == 0 { // Only the response is lost.
 		peer.Do(s.Session, c)
 	}
 
@@ -79,7 +83,8 @@ func TestCopyKeepsItsOrderWhenCommandsAreReordered(t *testing.T) {
 			p.write(3<<20, 96<<10) // a long range between the short ones
 			base := p.point(p.from, p.to)
 
-			p.all[p.from].Session = &reorderingSession{Session: p.all[p.from].Session}
+			p.all[p.from].Session = &reorderingSession{Session: p.all[p.from].Session, seed: seed.Of(t)}
+			c.to.seed = seed.Of(t)
 			c.to.Session, p.all[p.to].Session = p.all[p.to].Session, c.to
 
 			err := peer.ErrLost

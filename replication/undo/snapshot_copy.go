@@ -295,7 +295,8 @@ func (l *Logs) fillCopy(a *incomingCopy, pieces []Piece) error {
 	next := a.next
 	for _, p := range pieces {
 		n := int64(len(p.Data))
-		if n == 0 || p.Off < next || p.Off > a.point.size-n || p.Off%Chunk != 0 || n%Chunk != 0 && p.Off+n != a.point.size {
+		isAligned := p.Off%Chunk == 0 && (n%Chunk == 0 || p.Off+n == a.point.size)
+		if n == 0 || p.Off < next || p.Off > a.point.size-n || !isAligned {
 			return fmt.Errorf("%d bytes at %d cannot continue a snapshot point that was copied up to %d: %w", n, p.Off,
 				next, ErrRange)
 		}

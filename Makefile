@@ -21,7 +21,7 @@ TOOLS := iscsi-test-cu tgtd upsd qemu-img qemu-io qemu-nbd ip tc mkfs.ext4 mount
 # The compiler and the linters take less time if they may use more memory.
 MORE_MEMORY := GOGC=400
 
-.PHONY: build install deb package appliance release compose deps-compose demo test test-changed gate gate-plan costs test-all stage test-packages test-long test-proxmox test-kubernetes image-test check format vet lint link vulncheck simulation race race-build race-units race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers faults standstills overload migrations soak sim reservations bench bench-site bench-extract bench-database bench-consumer bench-full-pool bench-ceph bench-nfs bench-backup bench-net bench-standby bench-import bench-guest scale deps
+.PHONY: build install deb package appliance release compose deps-compose demo test test-changed gate gate-plan costs test-all stage test-packages test-long test-proxmox test-kubernetes image-test check format vet lint link vulncheck simulation race race-build race-units race-soak fuzz bites bites-simulated bites-real reworded sites cheap stories guest guest-failovers faults standstills overload migrations soak sim reservations bench bench-site bench-extract bench-database bench-consumer bench-tasks bench-full-pool bench-ceph bench-nfs bench-backup bench-net bench-standby bench-import bench-guest scale deps
 
 # The connector for vSphere is left to `make package`, because govmomi takes long to compile.
 build:
@@ -232,6 +232,11 @@ bench-database:
 bench-consumer: deps build
 	$(GO) run ./systemtest/bench/consumer
 	$(GO) run ./systemtest/bench/consumer -flush 1ms -case rates
+
+# Each kind of background task beside its floor (root). CASE=consumer/dense/flatten measures only that.
+bench-tasks:
+	@.ci/deps "qemu-img" "qemu-utils qemu-block-extra"
+	$(GO) test ./systemtest/bench/tasks -count 1 -timeout 0 -run '^$$' -bench 'Tasks/$(CASE)' -benchtime 1x
 
 # Rollbacks and the deletion of an image in a pool that is 70 % full (root). CASE=deletion measures only that.
 bench-full-pool: build

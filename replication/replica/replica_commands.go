@@ -53,7 +53,7 @@ func (r *replica) executeOnce(c *peer.Call, s *Session) error {
 		peer.SnapshotExtents, peer.SnapshotDiff, peer.BeginSnapshotCopy, peer.FillSnapshotCopy, peer.EndSnapshotCopy,
 		peer.SnapshotSpace, peer.FreeSnapshot,
 		peer.SnapshotChecksums, peer.RepairSnapshot, peer.PoisonSnapshotCopy, peer.SnapshotDigests,
-		peer.PatchSnapshotCopy, peer.Prune, peer.EstimateRollback:
+		peer.PatchSnapshotCopy, peer.ContinueSnapshotCopy, peer.Prune, peer.EstimateRollback:
 		return r.executeCloneSnapshot(c, s)
 	}
 	if err := r.validate(c); err != nil {
@@ -97,11 +97,6 @@ func (r *replica) executeOnce(c *peer.Call, s *Session) error {
 		c.Extents = r.allocatedExtents(c.Off, c.Off+c.Len, c.MaxExtents, c.Strict)
 		return nil
 	case peer.Write, peer.Zero:
-		return r.writeAlone(c)
-	case peer.Flatten:
-		if !r.readsSource(c) {
-			return nil
-		}
 		return r.writeAlone(c)
 	case peer.Reserve:
 		if r.almostFull() {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/iscsi"
+	"github.com/pmsapp/pmsapp/internal/sendbuffer"
 )
 
 // pendingLogin is a connection whose login is in progress.
@@ -185,6 +186,8 @@ func (l *pendingLogin) openSession() (*session, error) {
 		return nil, l.refuse(refusalOf(err))
 	}
 	l.login.Drop, l.login.Stop, l.login.Ping = s.drop, s.abortForOtherNexus, s.ping
+	s.gauge = sendbuffer.NewGauge(s.conn)
+	l.login.IsLinkFull = s.gauge.IsFull
 	s.login = l.login
 	var keys []iscsi.Pair
 	if !l.login.Discovery {

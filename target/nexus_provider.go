@@ -114,6 +114,9 @@ type Login struct {
 	// initiator answers, the session's postponed tasks are passed to Accept again. Ping does not block, and may be
 	// called within a method of a nexus. It is nil in calls of Credentials and Discover.
 	Ping func() uint32
+	// IsLinkFull reports whether the link to the initiator is slow, and has lately made the data of responses wait. It
+	// is always false unless the session is OpenResult.Trusted. It is nil in calls of Credentials and Discover.
+	IsLinkFull func() bool
 	// User is the CHAP name with which the initiator has authenticated itself; it is empty without authentication.
 	User string
 	// Certified is the common name in the initiator's certificate; it is empty if the connection does not use TLS.

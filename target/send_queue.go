@@ -211,6 +211,9 @@ func (o *sender) freeSent(batch []sendItem) {
 	s.mu.Lock()
 	for i := range batch {
 		if t := batch[i].task; t != nil {
+			if s.trusted {
+				s.gauge.NoteSent(len(t.DataIn))
+			}
 			if t.Trace != nil {
 				t.Trace.Reach(iotrace.Answered)
 				t.Trace = nil

@@ -80,6 +80,7 @@ type session struct {
 	sendsAsyncDrop bool       // the initiator is sent an async drop message before the connection is closed
 	// sendOrder has the responses that were taken from queue, and wait for their turn.
 	sendOrder sendbuffer.Queue[sendItem]
+	gauge     *sendbuffer.Gauge // for Login.IsLinkFull
 
 	wake        chan struct{} // capacity 1: wakes the writer
 	control     chan struct{} // capacity maxControl: one entry for each slot that queued responses take (queueResponse)

@@ -53,6 +53,7 @@ func (r *Controller) transferSnapshot(e TransferSnapshot) {
 		d, err := r.openSnapshot(e.Snapshot, nil, func() []ids.Node { return e.From })
 		bad, first := int64(0), int64(-1)
 		if err == nil {
+			d.ReadInBackground()
 			a := reader.CopyOptions{To: e.To, Base: e.Base, Older: e.Older}
 			a.Remaining = func(n int64) {
 				bytes = max(bytes, n)

@@ -23,6 +23,10 @@ const (
 	flagOfMemoryVolume = 0x20 // WRITE, ZERO and FLATTEN
 	flagRecordZeroed   = 0x40 // EXTENTS and READ INTENTS
 
+	compressionAt         = 5 // the byte that has one of the next two values, or 0
+	flagCompressed        = 1 // the Data-Out is compressed
+	flagAcceptsCompressed = 2 // READ and READ SNAPSHOT: the Data-In may be compressed
+
 	// MaxTransfer is the largest number of bytes in one READ or WRITE.
 	MaxTransfer = 8 << 20
 )
@@ -118,6 +122,9 @@ func (a action) hasLongCDB() bool {
 	return a == actSnapshotExtents || a == actSnapshotDiff || a == actBeginSnapshotCopy
 }
 
+// returnsData reports whether the Data-In of a command is bytes of a replica, as many as its CDB says.
+func (a action) returnsData() bool { return a.kind().HasData() && a.kind().Reads() }
+
 // maxOffset bounds offsets and lengths in a CDB.
 const maxOffset = 1 << 62
 
@@ -138,6 +145,7 @@ type request struct {
 	keepReserve bool
 	background  bool
 	discard     block.Discard
+	compression byte
 	basePoint   ids.ID // peer.Command.BasePoint; only in a long CDB
 	maxExtents  int64  // peer.Command.MaxExtents; only in a long CDB
 }
@@ -179,7 +187,7 @@ func (q *request) encode(b *[cdbLen]byte) {
 	if q.background {
 		b[3] |= flagBackground
 	}
-	b[4] = byte(q.discard)
+	b[4], b[compressionAt] = byte(q.discard), q.compression
 	binary.BigEndian.PutUint16(b[8:], uint16(q.act))
 	binary.BigEndian.PutUint32(b[12:], q.generation)
 	copy(b[16:32], q.volume[:])
@@ -208,7 +216,7 @@ func decodeCDB(b []byte) (q request, err error) {
 	q.zeroed, q.ofMemory = b[3]&flagRecordZeroed != 0, b[3]&flagOfMemoryVolume != 0
 	q.strict, q.volatile, q.repair = b[3]&flagStrict != 0, b[3]&flagVolatile != 0, b[3]&flagRepair != 0
 	q.keepReserve, q.background = b[3]&flagKeepReserve != 0, b[3]&flagBackground != 0
-	q.discard = min(block.Discard(b[4]), block.DiscardAll)
+	q.discard, q.compression = min(block.Discard(b[4]), block.DiscardAll), b[compressionAt]
 	q.generation = binary.BigEndian.Uint32(b[12:])
 	copy(q.volume[:], b[16:32])
 	off, n := binary.BigEndian.Uint64(b[32:]), binary.BigEndian.Uint64(b[40:])

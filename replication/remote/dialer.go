@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -25,6 +26,9 @@ type DialerConfig struct {
 	Portal func(ids.Node) (string, error)
 	// TLS returns the configuration for a connection to a node. If TLS is nil, sessions are not encrypted.
 	TLS func(ids.Node) (*tls.Config, error)
+	// CompressesGuests reports whether the writes and reads of guests may be compressed although the session is
+	// encrypted. Changes also apply to sessions that are already open. It must not block. The default is false.
+	CompressesGuests func() bool
 	// Timeouts returns the present timeouts. Changes also apply to sessions that are already open. The default is
 	// initiator.PeerTimeouts.
 	Timeouts func() initiator.Timeouts
@@ -47,6 +51,10 @@ func NewDialer(cfg DialerConfig) *Dialer {
 	}
 	if cfg.Log == nil {
 		cfg.Log = slog.Default()
+	}
+	if cfg.TLS == nil || cfg.CompressesGuests == nil {
+		isPlain := cfg.TLS == nil // then lengths tell nothing that the data does not
+		cfg.CompressesGuests = func() bool { return isPlain }
 	}
 	return &Dialer{cfg}
 }
@@ -100,7 +108,8 @@ func (d *Dialer) open(ctx context.Context, node ids.Node, by client) (peer.Sessi
 	late := make(chan struct{}, 1)
 	in, err := initiator.Dial(ctx, initiator.Config{
 		Portal: portal, Initiator: TargetName(d.cfg.Self), Target: TargetName(node),
-		ISID: isidOf(by), Own: leader, Peer: other, Vendor: loginKeys(d.cfg.Cluster, by), Wish: wish,
+		ISID: isidOf(by), Own: leader, Peer: other, Wish: wish,
+		Vendor:   append(loginKeys(d.cfg.Cluster, by), compressionKey()),
 		Timeouts: timeouts(), CurrentTimeouts: timeouts, Queue: peerQueue, Log: d.cfg.Log,
 		Dial: d.withTLS(node, d.cfg.Dial), Loops: d.cfg.Loops,
 		OnLate: func() {
@@ -121,6 +130,9 @@ func (d *Dialer) open(ctx context.Context, node ids.Node, by client) (peer.Sessi
 		}
 	}
 	s := newSession(in, by.epoch)
+	if slices.Contains(in.Keys(), compressionKey()) {
+		s.compressor, s.compressesGuests = newCompressor(), d.cfg.CompressesGuests
+	}
 	if err := s.start(ctx, late); err != nil {
 		return nil, fault.At("fencing node "+node.String(), err)
 	}

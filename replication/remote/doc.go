@@ -20,6 +20,9 @@
 // ends the session. If the node has accepted a higher epoch, it refuses the login (02/02) with
 // X-app.pmsapp.accepted=<that epoch>, and Dialer.Open returns a *peer.EpochError.
 //
+// The initiator also offers X-app.pmsapp.compression=s2. Unless the node returns that, which release 0.6.0 does not,
+// byte 5 of each CDB is 0.
+//
 // # Commands
 //
 // Every command is a variable-length CDB (SPC-4 4.2.3) of 64 bytes, sent to LUN 0. Numbers are big-endian.
@@ -32,7 +35,8 @@
 //	            8 for KeepReserve (Write, Zero, Flatten); 16 for Background (Read, Write, Zero, Digests)
 //	            32 for OfMemoryVolume (Write, Zero, Flatten); 64 for RecordZeroed (Extents, ReadIntents)
 //	      4     Discard (Extents), or 0
-//	      5..6  0
+//	      5     1 if the Data-Out is compressed; 2 if the Data-In may be (Read, ReadSnapshot); or 0
+//	      6     0
 //	      7     56 (additional CDB length)
 //	      8..9  service action, see below
 //	     10..11 0
@@ -143,6 +147,11 @@
 // upgrade of the cluster. If FENCE or POLL has the flag Strict, which older releases neither set nor read, bit 2 of a
 // replica's flags says that its InSyncRecord comes last: the number of pools (4), and the id of each (16). Bit 3
 // says that the logical block size is 512, and bit 4 that it is 4096. Older releases ignore both.
+//
+// # Compressed data
+//
+// Compressed data has the length of an S2 block (4), the XXH3 of the plain data (8), the block, and zeros up to a
+// multiple of 4096 bytes. The CDB has the plain length. Data-In that may be compressed is so if it is shorter.
 //
 // # Errors
 //

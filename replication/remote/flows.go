@@ -21,9 +21,8 @@ const (
 // assignFlow gives a SCSI command the place in the send queue that its request deserves. If two volumes get the same
 // flow, they only share its part of the link.
 func assignFlow(cmd *initiator.Command, q *request) {
-	c := peer.Command{Kind: q.act.kind(), KeepReserve: q.keepReserve, Background: q.background}
 	var flow uint64
-	switch class := c.Class(); {
+	switch class := q.class(); {
 	case class == peer.ClassCopy:
 		flow = flowCopies
 	case class != peer.ClassPrompt || len(cmd.DataOut) > ioloop.MaxSmall:
@@ -35,6 +34,11 @@ func assignFlow(cmd *initiator.Command, q *request) {
 	}
 
 	cmd.Flow, cmd.Background = (q.volumeKey()*numFlows+flow)|1<<63, flow == flowCopies // a Flow of 0 would mean none
+}
+
+func (q *request) class() peer.Class {
+	c := peer.Command{Kind: q.act.kind(), KeepReserve: q.keepReserve, Background: q.background}
+	return c.Class()
 }
 
 // Flow returns a number for the volume of a task that has ended. The responses of all volumes share the link, too.

@@ -153,6 +153,7 @@ func FuzzHandler(f *testing.F) {
 		q.encode(&b)
 		f.Add(b[:], make([]byte, 512), uint16(600), true)
 	}
+	f.Add((&request{act: actWrite, length: 512, compression: flagCompressed}).cdb(), make([]byte, 20), uint16(0), true)
 	f.Add(make([]byte, 260), []byte{}, uint16(0), false)
 	f.Fuzz(func(t *testing.T, cdb, data []byte, in uint16, fence bool) {
 		n := &fakeNode{data: make([]byte, 1<<10), fenced: bigFenceReport(3), extents: []peer.Extent{{Off: 0, Len: 512}}}

@@ -41,7 +41,7 @@ type ServerConfig struct {
 // nodes that serve volumes in a leader's place.
 type Server struct {
 	cfg   ServerConfig
-	tasks sync.WaitGroup // the goroutines of all handlers that execute FENCE and POLL
+	tasks sync.WaitGroup // the goroutines of all handlers for FENCE, POLL and compression
 }
 
 // NewServer returns a Server.
@@ -52,7 +52,7 @@ func NewServer(cfg ServerConfig) *Server {
 	return &Server{cfg: cfg}
 }
 
-// Wait returns when no FENCE or POLL is under way. Call it after every handler has ended.
+// Wait returns when no FENCE, POLL or compression is under way. Call it after every handler has ended.
 func (s *Server) Wait() { s.tasks.Wait() }
 
 // Login accepts or refuses a login by its vendor keys. The caller has already checked that the initiator knows the
@@ -68,8 +68,13 @@ func (s *Server) Login(vendor []iscsi.Pair) (*Handler, []iscsi.Pair, error) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	h := &Handler{server: s, node: s.cfg.Node, log: s.cfg.Log.With("epoch", uint64(by.epoch)), client: by, ctx: ctx,
-		cancel: cancel, responses: map[uint64][]byte{}, kept: map[int64][]ids.ID{}}
-	return h, loginKeys(s.cfg.Cluster, by), nil
+		cancel: cancel, responses: map[uint64][]byte{}, kept: map[int64][]ids.ID{}, compressor: newCompressor()}
+
+	keys := loginKeys(s.cfg.Cluster, by)
+	if slices.Contains(vendor, compressionKey()) {
+		keys = append(keys, compressionKey())
+	}
+	return h, keys, nil
 }
 
 // Task is one SCSI command on the node. The iSCSI target owns the Task, except from the call of Execute until Done is
@@ -78,6 +83,8 @@ type Task struct {
 	CDB     []byte
 	DataOut []byte // lent to the handler until Done
 	InLen   int    // how many bytes of Data-In the initiator accepts
+	// IsLinkFull reports whether the link limits the session's responses. If it is nil, they are never compressed.
+	IsLinkFull func() bool
 
 	Status byte   // SAM-5 5.3.1
 	Sense  []byte // valid until the Task is used again
@@ -109,6 +116,8 @@ type Handler struct {
 	client client          // who has opened the session
 	ctx    context.Context // ends with the handler
 	cancel context.CancelFunc
+
+	compressor *compressor
 
 	mu        sync.Mutex // guards what follows
 	ended     bool
@@ -165,7 +174,17 @@ func (h *Handler) Execute(t *Task) {
 		t.fail(err)
 		return
 	}
-	switch q.act {
+
+	if q.compression == flagCompressed {
+		h.spawn(t, func() { h.executeCompressed(t) })
+		return
+	}
+	h.dispatch(t)
+}
+
+// dispatch begins a command whose Data-Out is plain.
+func (h *Handler) dispatch(t *Task) {
+	switch t.req.act {
 	case actFence:
 		h.fence(t)
 	case actPoll:
@@ -363,7 +382,8 @@ func onLocalDone(c *peer.Call) {
 	}
 	switch t.req.act {
 	case actRead, actReadSnapshot:
-		t.DataIn = data
+		t.returnData(data)
+		return
 	case actListSnapshots, actSnapshotSpace, actFreeSnapshot:
 		t.respond(appendPoints(nil, c.Points))
 		return

@@ -21,6 +21,9 @@ const (
 	keyServer   = "X-app.pmsapp.server"
 )
 
+// compressionKey returns the vendor key by which each end of a login says that it can decompress data.
+func compressionKey() iscsi.Pair { return iscsi.Pair{Key: "X-app.pmsapp.compression", Value: "s2"} }
+
 const namePrefix = "iqn.2026-11.app.pmsapp:node:"
 
 // FirstBurst is how many bytes of a write a node may send to another one as unsolicited data, without waiting for an

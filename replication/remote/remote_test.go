@@ -45,7 +45,9 @@ type fakeNode struct {
 	opened   int
 	closed   int
 	server   ids.Node // who has called OpenServer last
-	old      bool     // the node has a version that knows no servers
+	old      bool     // the node has a version that knows neither servers nor compression
+	// changeCompressed, if not nil, replaces the compressed data of each read.
+	changeCompressed func([]byte) []byte
 }
 
 func (n *fakeNode) Accepted() peer.Epoch {
@@ -149,7 +151,7 @@ func serve(t testing.TB, n *fakeNode) *Dialer {
 	cfg := iscsitest.Config{Preferences: wish, Auth: iscsi.Auth{Initiator: leader, Own: node},
 		Decide: func(c *iscsitest.Conn) (iscsi.LoginStatus, []iscsi.Pair) {
 			vendor := slices.DeleteFunc(slices.Clone(c.Names.Vendor), func(p iscsi.Pair) bool {
-				return n.old && p.Key == keyServer
+				return n.old && (p.Key == keyServer || p == compressionKey())
 			})
 			x, keys, err := server.Login(vendor)
 			if err != nil {
@@ -171,8 +173,11 @@ func serve(t testing.TB, n *fakeNode) *Dialer {
 				if a.Moved != len(task.DataOut) {
 					t.Errorf("moved %d of %d", a.Moved, len(task.DataOut))
 				}
+				if n.changeCompressed != nil && a.req.compression == flagAcceptsCompressed {
+					a.DataIn = n.changeCompressed(a.DataIn)
+				}
 				task.Reply(a.Status, a.Sense, a.DataIn)
-			}})
+			}, IsLinkFull: func() bool { return true }})
 		}, x.End)
 	})
 	return NewDialer(DialerConfig{Cluster: clusterID, Self: ids.NewNode(), Key: clusterKey, Log: quiet(),

@@ -141,8 +141,7 @@ func (s *Session) exchange(ctx context.Context, q request, dataOut []byte, capac
 	if capacity > 0 {
 		cmd.DataIn = make([]byte, capacity)
 	}
-	assignFlow(cmd, &q)
-	s.in.Submit(cmd)
+	s.transmit(cmd, &q)
 	select {
 	case <-ch:
 	case <-ctx.Done():

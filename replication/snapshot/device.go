@@ -67,6 +67,8 @@ type Device struct {
 	cancel context.CancelFunc
 	// lacksBase says that Changed has timed out waiting for a node with the base snapshot, and does not wait again.
 	lacksBase atomic.Bool
+	// isBackground is set by ReadInBackground.
+	isBackground atomic.Bool
 
 	mu     sync.Mutex             // guards what follows
 	ended  bool                   // whether Close was called

@@ -21,6 +21,9 @@ const (
 	retryPause = 200 * time.Millisecond
 )
 
+// ReadInBackground says that no host uses the device, so a full link may compress its reads (peer.Command.Background).
+func (d *Device) ReadInBackground() { d.isBackground.Store(true) }
+
 // query sends a command to one node after the other, and returns the first response without an error. If no node could
 // carry the command out, but one that may have the snapshot was unreachable, query tries again. It does so for at most
 // Config.Hold, and then returns block.ErrHeld. It returns block.ErrMedium if all nodes have answered, and none has the
@@ -35,6 +38,7 @@ func (d *Device) queryWithin(ctx context.Context, hold time.Duration, c peer.Com
 	c.Volume, c.Point.ID = d.cfg.Volume, d.cfg.Point
 	if c.Kind == peer.ReadSnapshot {
 		d.noteReading()
+		c.Background = d.isBackground.Load()
 	}
 	among := d.cfg.Nodes
 	if c.Kind == peer.SnapshotDiff && c.BasePoint.IsZero() {

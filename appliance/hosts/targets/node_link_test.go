@@ -3,6 +3,7 @@ package targets_test
 import (
 	"context"
 	"log/slog"
+	"math/rand/v2"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -41,6 +42,7 @@ type timedNode struct {
 	running map[*peer.Call]time.Time // since when
 	timers  map[*peer.Call]*time.Timer
 	written []byte // the data of the latest write to the volume quiet
+	content []byte // what reads return
 }
 
 func (n *timedNode) Accepted() peer.Epoch                                   { return 0 }
@@ -56,9 +58,18 @@ func (n *timedNode) setLatency(volume byte, d time.Duration) {
 	n.latency[volume] = d
 }
 
+func (n *timedNode) setContent(b []byte) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.content = b
+}
+
 func (n *timedNode) Submit(c *peer.Call) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if c.Kind == peer.Read {
+		copy(c.Data, n.content)
+	}
 	if c.Kind == peer.Write && c.Volume[0] == quiet {
 		n.written = append(n.written[:0], c.Data...)
 	}
@@ -161,7 +172,7 @@ func runOnSlowLink(t *testing.T, isOlder bool, test func(*slowLink)) {
 			back: vnet.NewLink(far, fastEthernet, socketBuffer),
 			node: &timedNode{SessionBase: peertest.NewSessionBase(peer.FenceReport{}),
 				latency: map[byte]time.Duration{}, running: map[*peer.Call]time.Time{},
-				timers: map[*peer.Call]*time.Timer{}}}
+				timers: map[*peer.Call]*time.Timer{}, content: noise(mib)}}
 		cluster, id, key, log := ids.Cluster{1}, ids.Node{2}, []byte("the key"), slog.New(slog.DiscardHandler)
 		server := remote.NewServer(remote.ServerConfig{Cluster: cluster, Node: l.node, Log: log})
 		cfg := target.Config{Provider: targets.Provider{Peers: targets.NewNodeTarget(id, key, server)}, Log: log}
@@ -195,9 +206,16 @@ func runOnSlowLink(t *testing.T, isOlder bool, test func(*slowLink)) {
 	})
 }
 
+// noise returns bytes that a full link cannot compress.
+func noise(n int) []byte {
+	b := make([]byte, n)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(b) // it never fails
+	return b
+}
+
 // command returns a read or a write of a volume.
 func command(kind peer.Kind, volume byte, size int) peer.Command {
-	return peer.Command{Kind: kind, Volume: ids.Volume{volume}, Len: int64(size), Data: make([]byte, size)}
+	return peer.Command{Kind: kind, Volume: ids.Volume{volume}, Len: int64(size), Data: noise(size)}
 }
 
 // do carries out a command, and returns its response and how long it took.
@@ -209,11 +227,15 @@ func (l *slowLink) do(c peer.Command) (peer.Response, time.Duration) {
 	return call.Response, time.Since(began)
 }
 
-// load keeps a command in flight with a queue depth, until the session ends. All of them share one buffer. The result
+// load keeps a command in flight with a queue depth, until the session ends. All writes share one buffer. The result
 // counts the bytes of those that have ended.
 func (l *slowLink) load(c peer.Command, depth int) *atomic.Int64 {
 	done := new(atomic.Int64)
 	for range depth {
+		c := c
+		if c.Kind == peer.Read {
+			c.Data = make([]byte, c.Len)
+		}
 		l.background.Go(func() {
 			for l.Err() == nil {
 				l.do(c)

@@ -38,11 +38,14 @@ func (p *NodeTarget) open(l target.Login) (target.OpenResult, error) {
 		}
 		return target.OpenResult{}, err
 	}
-	return target.OpenResult{Nexus: &leaderNexus{h}, Keys: keys, Digests: true, Trusted: true}, nil
+	return target.OpenResult{Nexus: &leaderNexus{h, l.IsLinkFull}, Keys: keys, Digests: true, Trusted: true}, nil
 }
 
 // leaderNexus is the session of another node's leader. It passes the commands of package remote to the replicas.
-type leaderNexus struct{ handler *remote.Handler }
+type leaderNexus struct {
+	handler    *remote.Handler
+	isLinkFull func() bool
+}
 
 func (x *leaderNexus) Accept(t *target.Task) target.TaskNeeds {
 	out, in := x.handler.TransferSizes(t.CDB, t.ExpOut, t.ExpIn)
@@ -52,7 +55,7 @@ func (x *leaderNexus) Accept(t *target.Task) target.TaskNeeds {
 func (x *leaderNexus) Execute(t *target.Task) {
 	r, ok := t.State.(*remote.Task)
 	if !ok {
-		r = &remote.Task{Done: completeTask}
+		r = &remote.Task{Done: completeTask, IsLinkFull: x.isLinkFull}
 		t.State = r
 	}
 	r.Owner, r.CDB, r.DataOut, r.InLen = t, t.CDB, t.DataOut, int(min(t.ExpIn, math.MaxInt32))

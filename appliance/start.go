@@ -292,7 +292,8 @@ func (n *node) openLeader(context.Context) (err error) {
 			onDiskStall:     n.cluster.ProbeDisk},
 		remote: remote.DialerConfig{Cluster: n.id.cluster, Self: self, Portal: n.links.PeerPortal, Log: n.log,
 			Dial: n.links.DialReplicas, Loops: n.ioLoops,
-			Timeouts: func() initiator.Timeouts { return timeouts.ForInitiator(n.timeouts.Current().Peers) }},
+			CompressesGuests: func() bool { return n.cluster.State().ReplicaTLS.CompressesGuests },
+			Timeouts:         func() initiator.Timeouts { return timeouts.ForInitiator(n.timeouts.Current().Peers) }},
 		keys: n.cluster.SessionKeys, tls: n.cluster.ReplicaClientTLS, state: n.cluster.State}
 	n.forwarder = rpcforward.NewCaller(n.cluster)
 	n.opener = delegation.NewOpener(delegation.OpenerConfig{Call: n.callServer, Log: n.log})

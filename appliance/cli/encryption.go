@@ -16,6 +16,8 @@ type encryptionCmds struct {
 	On      encryptionOnCmd      `cmd:"" help:"Encrypt the disks of all nodes."`
 	Sheet   encryptionSheetCmd   `cmd:"" alias:"recovery-key" help:"Print the recovery sheet for the disks, or change its key."`
 	Traffic encryptionTrafficCmd `cmd:"" help:"Switch the encryption of the traffic between replicas on or off."`
+
+	GuestCompression guestCompressionCmd `cmd:"" help:"Let a full, encrypted link compress the writes and reads of guests."`
 }
 
 type encryptionStatusCmd struct {
@@ -67,6 +69,26 @@ func (cmd encryptionTrafficCmd) Run(e *env) error {
 	return e.call(func(c *api.Client) error { return e.showEncryption(c.EncryptTraffic(e.ctx, cmd.Set == "on")) })
 }
 
+type guestCompressionCmd struct {
+	Set string `arg:"" enum:"on,off" help:"on or off."`
+}
+
+func (guestCompressionCmd) examples() []example {
+	return []example{{"Write files faster across 1 Gbit/s:", "pmsapp encryption guest-compression on"}}
+}
+
+// Help implements kong.HelpProvider.
+func (guestCompressionCmd) Help() string {
+	return "Nodes compress data only while their link is the limit. They need no setting for resyncs, rebuilds and " +
+		"transfers of snapshots, nor for traffic that is not encrypted.\n\n" +
+		"Lengths are not encrypted. So with this setting, whoever can watch the link, and make a guest write chosen " +
+		"text beside a secret again and again, may guess that secret."
+}
+
+func (cmd guestCompressionCmd) Run(e *env) error {
+	return e.call(func(c *api.Client) error { return e.showEncryption(c.CompressGuests(e.ctx, cmd.Set == "on")) })
+}
+
 // showEncryption prints whether replication traffic and disks are encrypted, and how many encrypted and unencrypted
 // sessions there are to each node. If err is not nil, it only returns err.
 func (e *env) showEncryption(x api.Encryption, err error) error {
@@ -78,6 +100,9 @@ func (e *env) showEncryption(x api.Encryption, err error) error {
 			fmt.Fprintln(w, "The traffic between replicas is encrypted (TLS 1.3).")
 		} else {
 			fmt.Fprintln(w, "The traffic between replicas is not encrypted; pmsapp encryption traffic on changes that.")
+		}
+		if x.GuestCompression {
+			fmt.Fprintln(w, "A full link also compresses the writes and reads of guests.")
 		}
 		if x.Switching {
 			fmt.Fprintln(w, "The leader has not yet replaced the sessions from before the last change.")

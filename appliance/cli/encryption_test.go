@@ -88,7 +88,7 @@ func TestSheetWarning(t *testing.T) {
 		"it changes nothing": {"node list", "node cable list", "node linger", "cluster certificate",
 			"encryption status"},
 		"it has nothing to do with unlocking": {"node drain", "node set", "cluster space", "cluster protection",
-			"cluster name", "cluster upgrade finish", "encryption traffic"},
+			"cluster name", "cluster upgrade finish", "encryption traffic", "encryption guest-compression"},
 		"the state stays unlocked while only the service restarts": {"node restart", "cluster upgrade check"},
 		"former bindings work until the new ones do": {"node token", "node cable add", "node cable remove",
 			"node rejoin", "cluster rekey", "encryption sheet"},

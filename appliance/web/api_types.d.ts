@@ -595,6 +595,7 @@ export interface EncryptDisks {
 
 export interface Encryption {
   disks?: DiskEncryption
+  guest_compression: boolean
   nodes: NodeEncryption[]
   switching: boolean
   traffic: string
@@ -2416,6 +2417,10 @@ export interface SetCatalogCopies {
 
 export interface SetEncryption {
   traffic: boolean
+}
+
+export interface SetGuestCompression {
+  on: boolean
 }
 
 export interface SetLabels {

@@ -36,6 +36,7 @@ var commandTable = map[string][]commandType{
 		commandOf[ClosePool]("close-pool", RemovalsSince),
 		commandOf[EndRemoval]("end-removal", RemovalsSince),
 		commandOf[SetReplicaTLS]("set-traffic", ReplicaTLSSince),
+		commandOf[SetGuestCompression]("set-guest-compression", GuestCompressionSince),
 		commandOf[SetTunables]("set-tunables", TunablesSince),
 		commandOf[FinishUpgrade]("finish-upgrade", finishSince),
 	},

@@ -3,6 +3,8 @@ package catalog
 // ReplicaTLS says whether the sessions with replicas on other nodes are encrypted (docs/adr/encrypted-replicas.md).
 type ReplicaTLS struct {
 	Unencrypted bool `json:"Plain,omitempty"` // an admin has switched the encryption off
+	// CompressesGuests says that an admin allows encrypted sessions to compress the writes and reads of guests.
+	CompressesGuests bool `json:"CompressesGuests,omitempty"`
 	// Outdated says why the present sessions have to be replaced. The leader replaces them by a new take-over, which
 	// resets this field.
 	Outdated OutdatedReason `json:"Outdated,omitempty"`
@@ -25,8 +27,18 @@ type SetReplicaTLS struct {
 
 func (b SetReplicaTLS) apply(s *State, _ Command) (Result, error) {
 	if b.Encrypt != s.EncryptsReplicaTraffic() {
-		s.ReplicaTLS = ReplicaTLS{Unencrypted: !b.Encrypt, Outdated: BySwitch}
+		s.ReplicaTLS.Unencrypted, s.ReplicaTLS.Outdated = !b.Encrypt, BySwitch
 	}
+	return Result{}, nil
+}
+
+// SetGuestCompression sets ReplicaTLS.CompressesGuests. It also applies to the present sessions.
+type SetGuestCompression struct {
+	On bool `json:"On"`
+}
+
+func (b SetGuestCompression) apply(s *State, _ Command) (Result, error) {
+	s.ReplicaTLS.CompressesGuests = b.On
 	return Result{}, nil
 }
 

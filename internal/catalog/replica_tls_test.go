@@ -28,3 +28,16 @@ func TestReplicaTLS(t *testing.T) {
 	m.do(SetReplicaTLS{})
 	expect("the switch", false, BySwitch)
 }
+
+func TestGuestCompressionNeedsTheUpgradeAndOutlastsASwitchOfTLS(t *testing.T) {
+	m := newMachine(t)
+	m.do(FinishUpgrade{To: GuestCompressionSince - 1})
+	m.fails(ErrUnfinished, SetGuestCompression{On: true})
+
+	m.do(FinishUpgrade{To: GuestCompressionSince})
+	m.do(SetGuestCompression{On: true})
+	m.do(SetReplicaTLS{Encrypt: false})
+	if !m.s.ReplicaTLS.CompressesGuests {
+		t.Error("expected the compression to stay on")
+	}
+}

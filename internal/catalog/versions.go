@@ -356,6 +356,8 @@ const (
 	HostFenceSince = 27
 	// LoginChangesSince adds SetHostLogin and SetUserRole.
 	LoginChangesSince = 27
+	// GuestCompressionSince adds SetGuestCompression.
+	GuestCompressionSince = 27
 	// From mountGuardSince on, new volumes get Volume.GuardsMounts.
 	mountGuardSince = 27
 	// From BucketExpirySince on, a check records RepositoryUpkeep.Expires.

@@ -149,6 +149,7 @@ func (x harmTrials) reduceProtection(leader int) {
 	x.refuses(harm, "POST /v1/volumes/{name}/durability db", `{"durability":"memory"}`, "db")
 	x.refuses(harm, "POST /v1/volumes/{name}/settings db", `{"durability":"memory"}`, "db")
 	x.refuses(harm, "POST /v1/encryption", `{"traffic":false}`, "read the data")
+	x.refuses(harm, "POST /v1/encryption/guest-compression", `{"on":true}`, "guess that secret")
 	x.refuses(harm, "DELETE /v1/nodes/{name} "+node(2), "", node(2))
 
 	x.Run("schedule create often --volumes db --every 1h --keep-last 5")

@@ -129,6 +129,14 @@ func switchRows() []Row {
 		Parse: Switch("on", "off"), Send: sendBy((*api.Client).EncryptTraffic, meansOn),
 		Restore: LeftOut, Why: "a repository must not switch the encryption off",
 	}, {
+		Name: "guest_compression", Title: "the compression of guests' data on encrypted links", Scope: OfCluster,
+		Fields:  "ReplicaTLS.CompressesGuests",
+		Default: "off", Example: "on",
+		Read:  func(o Owner) string { return boolValue(o.State.ReplicaTLS.CompressesGuests, "on", "off") },
+		Line:  lineWithArgument("encryption guest-compression"),
+		Parse: Switch("on", "off"), Send: sendBy((*api.Client).CompressGuests, meansOn),
+		Restore: LeftOut, Why: "a repository must not weaken the encryption",
+	}, {
 		Name: DiskEncryption, Title: "the encryption of the disks", Scope: OfCluster, Fields: "DiskEncryption.Key",
 		Default: "off",
 		Read:    func(o Owner) string { return boolValue(o.State.DiskEncryption.IsOn(), "on", "off") },

@@ -61,6 +61,7 @@ export const adminCalls = [
   'POST /v1/encryption',
   'POST /v1/encryption/check',
   'POST /v1/encryption/disks',
+  'POST /v1/encryption/guest-compression',
   'POST /v1/encryption/sheet',
   'POST /v1/heartbeat',
   'POST /v1/home-addresses',

@@ -86,5 +86,16 @@ export function traffic() {
   return h('p', {}, `The traffic between replicas is ${on ? '' : 'not '}encrypted. `, asks({ text: `Switch ${next}`, key: `traffic-${next}`, danger: on,
     title: `Switch the encryption ${next}`, change: { path: '/v1/encryption', body: { traffic: !on } }, cli: `pmsapp encryption traffic ${next}`,
     says: [on ? 'Whoever can listen between the nodes can then read the data of guests. Do this only if the nodes have a cable of their own.'
-      : 'This costs each node about a tenth of a core for each Gbit/s that guests write.', 'Hosts notice a pause of less than a second.'] }))
+      : 'This costs each node about a tenth of a core for each Gbit/s that guests write.', 'Hosts notice a pause of less than a second.'] }),
+  on ? guestCompression(e.guest_compression) : '')
+}
+
+/** guestCompression says whether a full link compresses the data of guests, and offers to switch that. */
+function guestCompression(/** @type {boolean} */ on) {
+  const next = on ? 'off' : 'on'
+  return h('span', {}, ` A full link ${on ? 'compresses' : 'does not compress'} the writes and reads of guests. `,
+    asks({ text: on ? 'Stop compressing' : 'Compress them', key: `guest-compression-${next}`, danger: !on,
+      title: `Switch the compression ${next}`, cli: `pmsapp encryption guest-compression ${next}`,
+      change: { path: '/v1/encryption/guest-compression', body: { on: !on } },
+      says: on ? 'Resyncs and rebuilds stay compressed.' : 'Files then cross a slow link about twice as fast.' }))
 }

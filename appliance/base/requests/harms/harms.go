@@ -177,6 +177,11 @@ func settingHarms(before, after *catalog.State) (all []api.Harm) {
 			Text: "whoever can watch the network between the nodes could read the data of all volumes"})
 	}
 
+	if after.ReplicaTLS.CompressesGuests && !before.ReplicaTLS.CompressesGuests {
+		all = append(all, api.Harm{Kind: api.ReducesProtection, Text: "whoever can watch the network between the " +
+			"nodes, and make a guest write chosen text beside a secret, could guess that secret"})
+	}
+
 	return all
 }
 

@@ -147,6 +147,7 @@ func TestEachChangeOfAccessHasItsHarms(t *testing.T) {
 
 		"no second factor": {func(s *site) { s.settings.SecondFactor = false }, "widens-access"},
 		"no encryption":    {func(s *site) { s.traffic.Unencrypted = true }, "reduces-protection"},
+		"compression":      {func(s *site) { s.traffic.CompressesGuests = true }, "reduces-protection"},
 	} {
 		after := office()
 		x.change(&after)

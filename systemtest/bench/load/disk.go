@@ -22,6 +22,8 @@ type Disk struct {
 	Size   int64 // in bytes
 	// Dial makes the TCP connections. If it is nil, they begin on this machine.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Content has the Size bytes that runs write. If it is nil, they write random bytes.
+	Content []byte
 
 	sessions []*initiator.Session
 	next     int64  // the offset where a sequential run goes on, in bytes

@@ -151,6 +151,9 @@ func (r *run) prepare(s *slot) bool {
 	cdb[0], s.cmd.DataIn, s.cmd.DataOut = 0x88, s.buf, nil // READ (16)
 	if r.c.Write || r.c.Office && r.random.IntN(10) < 3 {
 		cdb[0], s.cmd.DataIn, s.cmd.DataOut = 0x8a, nil, s.buf // WRITE (16)
+		if r.d.Content != nil {
+			s.cmd.DataOut = r.d.Content[off:][:r.c.Bytes]
+		}
 	}
 	binary.BigEndian.PutUint64(cdb[2:], uint64(off/512))
 	binary.BigEndian.PutUint32(cdb[10:], uint32(r.c.Bytes/512))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"regexp"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -25,9 +26,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestBenchnet: the benchmark prints a result for each case at each place, and the network is as slow as it should be.
-// How fast the cluster is does not matter here.
-func TestBenchnet(t *testing.T) {
+// runBenchmark returns what the benchmark prints.
+func runBenchmark(t *testing.T, args ...string) *bytes.Buffer {
 	if os.Getuid() != 0 {
 		t.Skip("needs root, to make network namespaces")
 	}
@@ -35,8 +35,7 @@ func TestBenchnet(t *testing.T) {
 		t.Skip("this machine makes no network cards: ", err)
 	}
 	var out bytes.Buffer
-	err := runIsolated(t.Context(), &out, &out, "-binary="+program.Build(t), "-rounds=1", "-time=1ms", "-size=1048576",
-		"-trips=3ms,10ms", "-rates=10", "-neighbour=2ms", "-neighbours=volume$|(session|relay|connection): reads$")
+	err := runIsolated(t.Context(), &out, &out, append(args, "-binary="+program.Build(t), "-size=1048576")...)
 	if errors.Is(err, syscall.EPERM) {
 		t.Skip("this machine does not allow namespaces: ", err)
 	}
@@ -44,6 +43,32 @@ func TestBenchnet(t *testing.T) {
 		t.Fatalf("%v: %s", err, out.String())
 	}
 	t.Log(out.String())
+	return &out
+}
+
+// TestDaemonsCompressAFullLink counts the bytes of files that cross an encrypted link.
+func TestDaemonsCompressAFullLink(t *testing.T) {
+	out := runBenchmark(t, "-rounds=0", "-neighbour=0", "-rates=0.4", "-trips=1ms", "-transfers=1",
+		"-transfer-size=67108864").String()
+
+	for _, row := range transfers(nil) {
+		cell := regexp.MustCompile(`(?m)^` + row.name + ` +\d+; [\d.]+; ([\d.]+)`).FindStringSubmatch(out)
+		if cell == nil {
+			t.Fatalf("expected the row %q", row.name)
+		}
+
+		crossed, _ := strconv.ParseFloat(cell[1], 64) // the expression has checked it
+		if isCompressed, want := crossed < 0.9, row.name != "writes"; isCompressed != want {
+			t.Errorf("%s: %.2f of the bytes crossed the link, expected compression: %v", row.name, crossed, want)
+		}
+	}
+}
+
+// TestBenchnet: the benchmark prints a result for each case at each place, and the network is as slow as it should be.
+// How fast the cluster is does not matter here.
+func TestBenchnet(t *testing.T) {
+	out := runBenchmark(t, "-rounds=1", "-time=1ms", "-trips=3ms,10ms", "-rates=10", "-transfers=0", "-neighbour=2ms",
+		"-neighbours=volume$|(session|relay|connection): reads$")
 	measured := regexp.MustCompile(`Round trips of (\S+) \(measured: (\S+)\)`).FindAllStringSubmatch(out.String(), -1)
 	if len(measured) != 2 {
 		t.Error("networks:", measured)

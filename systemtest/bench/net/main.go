@@ -2,8 +2,8 @@
 // network namespaces. The cables between them have the rates and round trips of real networks, and all data are in
 // memory. So the results show round trips and copies, and not disks. The command prints how fast a host reads and
 // writes if it is co-located with the leader, with a follower, or on its own machine. It also prints how many round
-// trips a command waits for, and how long small requests take beside a large copy. `make bench-net` runs it. It needs
-// root, and nothing else may run on the machine.
+// trips a command waits for, what compression gains on a full link, and how long small requests take beside a large
+// copy. `make bench-net` runs it. It needs root, and nothing else may run on the machine.
 package main
 
 import (
@@ -23,12 +23,15 @@ var (
 	ours         = flag.String("binary", "bin/pmsapp", "the program")
 	otherVersion = flag.String("beside", "",
 		"another version of the program, in a cluster of its own, in turn with -binary")
-	rounds = flag.Int("rounds", 14, "how often each case is run at each place; 0: only the neighbours are measured")
+	rounds = flag.Int("rounds", 14, "how often each case is run at each place; 0: not at all")
 	length = flag.Duration("time", 100*time.Millisecond, "of one run")
 	size   = flag.Int64("size", 256<<20, "of the LUNs, in bytes")
 	only   = flag.String("case", "", "only the cases whose names have this in them")
 	trips  = flag.String("trips", "100us,500us", "how long a round trip takes; several are separated by commas")
 	rates  = flag.String("rates", "1,10", "of the cables, in Gbit/s; several are separated by commas")
+
+	transferRounds = flag.Int("transfers", 3, "how often files and random bytes cross a full link; 0: not at all")
+	transferSize   = flag.Int64("transfer-size", 1<<30, "of the volume that crosses it, in bytes")
 
 	neighbour = flag.Duration("neighbour", 40*time.Second,
 		"how long a neighbour writes beside small requests, at the lowest rate (other rows: a quarter); 0: not at all")
@@ -105,6 +108,11 @@ func (p *plan) measure(ctx context.Context) error {
 
 	if *rounds > 0 {
 		if err := p.measureCases(ctx, w); err != nil {
+			return err
+		}
+	}
+	if *transferRounds > 0 {
+		if err := p.measureTransfers(ctx, os.Stdout, w); err != nil {
 			return err
 		}
 	}

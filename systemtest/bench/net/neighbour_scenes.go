@@ -25,6 +25,7 @@ var scenes = []scene{
 		return trial{copy: t.copy, bare: t.bare}, err
 	}},
 	{name: "writes to another volume", arrange: (*site).writes, isLong: true},
+	{name: "compressed writes", arrange: (*site).compressedWrites},
 	{name: "a resync", arrange: (*site).resync},
 	{name: "reads from the other node", arrange: (*site).remoteReads},
 	{name: "reads of 256 KiB, without a link", arrange: func(s *site, _ context.Context) (trial, error) {
@@ -52,6 +53,22 @@ func (s *site) writes(ctx context.Context) (trial, error) {
 
 	return trial{copy: copyOn(s.open(s.lun, s.leader, s.portal), largeWrite), leased: leased,
 		quiet: s.open(s.quiet, s.leader, s.portal), bare: echo{s.leader, s.follower}}, err
+}
+
+// compressedWrites is like writes, but the neighbour writes files, and the link may compress them.
+func (s *site) compressedWrites(ctx context.Context) (t trial, err error) {
+	d := s.open(s.lun, s.leader, s.portal)
+	if d.Content, err = guestFiles(d.Size); err != nil {
+		return t, err
+	}
+	if err := s.compressGuests(ctx, true); err != nil {
+		return t, err
+	}
+	s.undo = append(s.undo, func() error { return s.compressGuests(ctx, false) })
+
+	t, err = s.writes(ctx)
+	t.copy = copyOn(d, largeWrite)
+	return t, err
 }
 
 // resync gives a second replica to a volume that is large enough to keep the link full.

@@ -75,8 +75,8 @@ func newPlan() (*plan, error) {
 		return nil, errors.New("-rounds must be at least 0, and -time above 0")
 	case *neighbour != 0 && *neighbour < time.Millisecond:
 		return nil, errors.New("-neighbour must be 0, or at least 1ms")
-	case *size < 1<<20 || *size%(1<<20) != 0:
-		return nil, errors.New("-size must be a multiple of 1 MiB")
+	case *size < 1<<20 || *size%(1<<20) != 0 || *transferSize < 1<<20 || *transferSize%(1<<20) != 0:
+		return nil, errors.New("-size and -transfer-size must be multiples of 1 MiB")
 	}
 	var err error
 	p.scenes, err = regexp.Compile(*onlyScenes)

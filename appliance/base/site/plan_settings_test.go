@@ -50,6 +50,7 @@ func fullSite(t *testing.T) place {
 	p.set("web", "server", "leader")
 	p.Do(catalog.SetResync{Resync: catalog.ResyncLimits{Paused: true, Limit: p.State().Resync.Limit}},
 		catalog.SetReplicaTLS{Encrypt: false}, catalog.SetRules{AdminsPurge: new(false)},
+		catalog.SetGuestCompression{On: true},
 		catalog.SetCable{Subnet: "10.10.12.0/24", Ends: []catalog.CableEnd{{Node: node.ID, Address: "10.10.12.1/24"}}},
 		catalog.SetPoolClass{Pool: node.Pools[0].ID, Class: "fast"},
 		catalog.AddHomes{Homes: []catalog.HomeAddress{{Address: netip.MustParseAddr("192.0.2.51"), Node: node.ID}}},

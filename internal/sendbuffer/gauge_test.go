@@ -57,3 +57,20 @@ func TestLinkStaysFullForSomeSecondsWithoutABacklog(t *testing.T) {
 		}
 	})
 }
+
+func TestOccasionalBacklogDoesNotMakeALinkFull(t *testing.T) {
+	vtime.Test(t, func(t *testing.T) {
+		b := &countingBuffer{rate: 1}
+		g := NewGauge(b)
+
+		for sample := range 100 {
+			b.unsent = sample % 3 / 2 * MaxUnsent
+			g.NoteSent(PieceLen)
+			time.Sleep(sampleEvery)
+		}
+
+		if g.IsFull() {
+			t.Error("expected the link not to count as full with a backlog in every third sample")
+		}
+	})
+}

@@ -19,13 +19,13 @@ const MaxUnsent, PieceLen = 256 << 10, 128 << 10
 const (
 	// sharedFor is how long the link counts as shared after Limit.NoteShared.
 	sharedFor = time.Minute
-	// sampleEvery is how often the buffer is looked at, at most.
+	// sampleEvery is how often the buffer is looked at while the link is shared.
 	sampleEvery = 20 * time.Millisecond
 	// minBacklog is how many unsent bytes show that the sender waits for the link.
 	minBacklog = PieceLen / 2
 	// fastRate is the rate in bytes per second above which even a full socket delays nobody for long.
 	fastRate = 400_000_000
-	// The link is the limit while sampler.slowness is at least slowSamples. It never exceeds maxSlowness.
+	// The link is the limit while Limit.slowness is at least slowSamples. It never exceeds maxSlowness.
 	slowSamples, maxSlowness = 4, 8
 	// longBatch is how many bytes a sender writes at a time without the limit. More would save no system call.
 	longBatch = 1 << 20
@@ -44,43 +44,19 @@ type Buffer interface {
 	LimitUnread(bytes int)
 }
 
-// sampler finds out whether a sender waits for a slow link.
-type sampler struct {
-	buffer    Buffer        // nil: the connection has none
-	sampleAt  time.Duration // when to look at the buffer again
-	backlogAt time.Duration // when it last had a backlog on a slow link
-	slowness  int           // rises with each backlog on a slow link, and falls with each on a fast one
-}
-
-// sample looks at the buffer if that is due, and reports whether it has.
-func (s *sampler) sample(now time.Duration) bool {
-	if now < s.sampleAt || s.buffer == nil {
-		return false
-	}
-	s.sampleAt = now + sampleEvery
-
-	switch unsent, rate := s.buffer.Backlog(); {
-	case unsent < minBacklog:
-	case rate < fastRate:
-		s.slowness, s.backlogAt = min(s.slowness+1, maxSlowness), now
-	default:
-		s.slowness = max(s.slowness-1, 0)
-	}
-	return true
-}
-
-func (s *sampler) isSlow() bool { return s.slowness >= slowSamples }
-
 // Limit decides when the buffer of a connection is limited. Its times count from any fixed moment. The zero value never
 // limits anything. It is not safe for concurrent use.
 type Limit struct {
-	sampler
+	buffer      Buffer // nil: there is no way to limit it
 	isOn        bool
 	sharedUntil time.Duration // until when the link counts as shared
+	sampleAt    time.Duration // when to look at the buffer again
+	backlogAt   time.Duration // when it last had a backlog on a slow link
+	slowness    int           // rises with each backlog on a slow link, and falls with each on a fast one
 }
 
 // For returns the Limit of a connection.
-func For(c net.Conn) Limit { return Limit{sampler: sampler{buffer: bufferOf(c)}} }
+func For(c net.Conn) Limit { return Limit{buffer: bufferOf(c)} }
 
 // bufferOf returns the Buffer of a connection, or nil if it has none.
 func bufferOf(c net.Conn) Buffer {
@@ -104,12 +80,21 @@ func (l *Limit) NoteShared(now time.Duration) { l.sharedUntil = now + sharedFor 
 // while the link is not shared.
 func (l *Limit) Adjust(now time.Duration) {
 	isShared := now < l.sharedUntil
-	if !isShared && !l.isOn || !l.sample(now) {
+	if !isShared && !l.isOn || now < l.sampleAt || l.buffer == nil {
 		return
+	}
+	l.sampleAt = now + sampleEvery
+
+	switch unsent, rate := l.buffer.Backlog(); {
+	case unsent < minBacklog:
+	case rate < fastRate:
+		l.slowness, l.backlogAt = min(l.slowness+1, maxSlowness), now
+	default:
+		l.slowness = max(l.slowness-1, 0)
 	}
 
 	wasOn := l.isOn
-	l.isOn = isShared && l.isSlow()
+	l.isOn = isShared && l.slowness >= slowSamples
 	switch {
 	case l.isOn: // each time, because a stream that has moved to another link has a new socket
 		l.buffer.LimitUnsent(MaxUnsent)

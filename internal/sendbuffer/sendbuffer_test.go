@@ -51,7 +51,7 @@ func TestOnlyASharedSlowLinkIsLimited(t *testing.T) {
 		"an idle link": {countingBuffer{rate: gigabit}, true, 0, 50},
 		"a full link":  {countingBuffer{unsent: 4 << 20, rate: gigabit}, true, MaxUnsent, 100},
 	} {
-		l := For(&c.buffer)
+		l := Limit{buffer: &c.buffer}
 		if c.isShared {
 			l.NoteShared(0)
 		}
@@ -66,7 +66,7 @@ func TestOnlyASharedSlowLinkIsLimited(t *testing.T) {
 
 func TestLimitFollowsANewSocketAndEndsWithTheSharing(t *testing.T) {
 	b := &countingBuffer{unsent: MaxUnsent, rate: 1}
-	l := For(b)
+	l := Limit{buffer: b}
 	l.NoteShared(0)
 	sendFor(&l, 0)
 

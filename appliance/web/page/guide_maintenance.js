@@ -97,5 +97,5 @@ function guestCompression(/** @type {boolean} */ on) {
     asks({ text: on ? 'Stop compressing' : 'Compress them', key: `guest-compression-${next}`, danger: !on,
       title: `Switch the compression ${next}`, cli: `pmsapp encryption guest-compression ${next}`,
       change: { path: '/v1/encryption/guest-compression', body: { on: !on } },
-      says: on ? 'Resyncs and rebuilds stay compressed.' : 'Files then cross a slow link about twice as fast.' }))
+      says: on ? 'Resyncs and rebuilds stay compressed.' : 'Ordinary files then take about half the bytes on the link.' }))
 }

@@ -1,7 +1,7 @@
 // Package sendbuffer lets the users of one connection share its link. Nothing overtakes the bytes that a socket has
 // taken. So a sender that lets small messages go first has to keep these bytes few (Limit), if several users share a
 // link that is the limit. At other times that would only cost processor time. A server orders its responses by a Queue,
-// and a proxy writes through a Forwarder.
+// and a proxy writes through a Forwarder. A Gauge tells when compression would pay.
 package sendbuffer
 
 import (

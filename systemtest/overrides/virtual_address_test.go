@@ -21,6 +21,9 @@ import (
 	"github.com/pmsapp/pmsapp/systemtest/rig/lan"
 )
 
+// cutsNoHost overrides the harms that the commands of tests accept.
+const cutsNoHost = "--accept=widens-access"
+
 const (
 	blockSize  = 4096
 	volumeSize = 128 << 20
@@ -147,8 +150,8 @@ func TestWritesGoOnWhileTheVirtualAddressChanges(t *testing.T) {
 
 		s.awaitOutput("status --api "+newAddress+":7443", "Virtual address "+newAddress)
 		s.wantCertificateFor(newAddress)
-		s.Refuses("hosts still use "+oldAddress+": "+hostAddress, "virtual-address finish")
-		s.Refuses("hosts still use "+newAddress, "virtual-address cancel")
+		s.Refuses("hosts still use "+oldAddress+": "+hostAddress, "virtual-address finish", cutsNoHost)
+		s.Refuses("hosts still use "+newAddress, "virtual-address cancel", cutsNoHost)
 
 		s.Run("cluster wait")
 		dead := s.leader()
@@ -162,7 +165,7 @@ func TestWritesGoOnWhileTheVirtualAddressChanges(t *testing.T) {
 		s.Refuses("would be cut off", "virtual-address finish --force --api "+oldAddress+":7443")
 		moved.keepsSession(newAddress, "finish", func() { s.awaitOutput("virtual-address finish", newAddress) })
 		s.wantNowhere(oldAddress)
-		s.Refuses("hosts would lose "+newAddress, "virtual-address reset")
+		s.Refuses("hosts would lose "+newAddress, "virtual-address reset", cutsNoHost)
 
 		// The file of the restarted node still has the old address.
 		s.Run("cluster wait")
@@ -273,7 +276,7 @@ func TestFirstVirtualAddressMovesToAnotherInterfaceAndToALaterNode(t *testing.T)
 
 		// Hosts with home addresses use only the API at the virtual address.
 		s.Run("volume list --api " + oldAddress + ":7443")
-		s.Refuses("hosts still use "+oldAddress+": "+hostAddress, "virtual-address finish")
+		s.Refuses("hosts still use "+oldAddress+": "+hostAddress, "virtual-address finish", cutsNoHost)
 
 		s.Run("virtual-address finish --force")
 		s.awaitOutput("virtual-address reset --force", "There is no virtual address")

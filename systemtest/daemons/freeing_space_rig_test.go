@@ -18,8 +18,9 @@ import (
 
 const (
 	oneMiB = 1 << 20
-	// poolOverhead is what a pool with one volume uses besides its data. On a whole disk each file takes a unit.
-	poolOverhead = 10 * oneMiB
+	// poolOverhead is what a pool with one volume uses besides its data, including the log of its checksums. On a
+	// whole disk each file takes a unit.
+	poolOverhead = 12 * oneMiB
 )
 
 // smallSite is a cluster with small pools in memory.

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"slices"
@@ -456,6 +457,17 @@ func TestTreesOfAnother(t *testing.T) {
 // TestFullTrees: if the disk is full, a snapshot frees the space that it has taken, and the former snapshot stays
 // complete.
 func TestFullTrees(t *testing.T) {
+	// The limit holds for the whole process, so it would also hit the log that `go test` keeps for its cache.
+	if os.Getenv("FULL_TREES_CHILD") == "" {
+		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestFullTrees$")
+		child.Env = append(os.Environ(), "FULL_TREES_CHILD=1")
+		if out, err := child.CombinedOutput(); err != nil {
+			t.Fatalf("expected the test to pass in a process of its own, got %v:\n%s", err, out)
+		}
+
+		return
+	}
+
 	w, dir, loaded := newShare(1), t.TempDir(), new(atomic.Int64)
 	s, err := openStore(catalogPath(dir))
 	if err != nil {

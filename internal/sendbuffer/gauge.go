@@ -10,6 +10,9 @@ import (
 // and would otherwise stop and start all the time.
 const fullFor = 5 * time.Second
 
+// minGauged is the least data that counts. Small requests are not compressed, so they should not pay for samples.
+const minGauged = 8 << 10
+
 // Gauge tells whether the link of a connection is what limits its sender, however many users it has. Unlike for a
 // Limit, most samples must show a backlog, because busy processors cause one now and then on any link.
 type Gauge struct {
@@ -29,6 +32,10 @@ func NewGauge(c net.Conn) *Gauge { return &Gauge{buffer: bufferOf(c), began: tim
 // NoteSent notes that the connection has just taken some bytes of data. At that moment even a sender with a queue depth
 // of 1 has a backlog on a slow link. NoteSent does not block. Only one goroutine at a time may call it.
 func (g *Gauge) NoteSent(bytes int) {
+	if bytes < minGauged {
+		return
+	}
+
 	g.bytes += bytes
 	if g.bytes < minBacklog {
 		return

@@ -102,7 +102,7 @@ func TestScripts(t *testing.T) {
 	setup := func(e *testscript.Env) error {
 		e.Setenv("PATH", filepath.Dir(bin)+":"+os.Getenv("PATH"))
 		e.Setenv("PMSAPP_CONFIG", c.Nodes[0].File)
-		e.Setenv("PMSAPP_ACCEPT", string(api.CutsHost)) // After an election nobody knows yet which hosts are gone.
+		e.Setenv("PMSAPP_ACCEPT", os.Getenv("PMSAPP_ACCEPT")) // harms_test.go has the refusals
 		e.Setenv("TOKEN", c.TokenFile())
 		e.Setenv("NFS1", c.Nodes[0].Config.Address.NFS)
 		for i, n := range c.Nodes {

@@ -43,7 +43,10 @@ func (cmd drillCmd) Run(e *env) error {
 			if err != nil {
 				return err
 			}
-			return e.show(p, func(w io.Writer) { printDrillPlan(w, p) })
+			return e.show(p, func(w io.Writer) {
+				printDrillPlan(w, p)
+				e.printLostPaths(w, c)
+			})
 		}
 		r, err := drill.Run(e.ctx, drill.Config{Client: c, Kind: cmd.Kind, ByHand: cmd.ByHand,
 			Progress: func(format string, a ...any) { fmt.Fprintf(e.Err, format+"\n", a...) }})
@@ -64,6 +67,20 @@ func printDrillPlan(w io.Writer, p api.DrillPlan) {
 	if len(p.Refused) == 0 {
 		fmt.Fprintf(w, "%s may fail now (%s). I/O would pause for at most %s; %s, of %s hosts, has %s.\n",
 			p.Leader, p.Kind, inSeconds(p.Forecast), p.Timer, p.Profile, inSeconds(p.Limit))
+	}
+}
+
+// printLostPaths names the hosts that could not follow their volumes, for which a drill would be refused as harmful.
+func (e *env) printLostPaths(w io.Writer, c *api.Client) {
+	effect, err := c.WhatIf(e.ctx, api.WhatIf{Command: api.IfDrillHandOver}) // A failure needs the same paths.
+	if err != nil || effect.Readiness == nil {
+		return
+	}
+
+	for _, o := range effect.Readiness.Cautions {
+		if o.Kind == api.ObstaclePathLost {
+			fmt.Fprintf(w, "Warning: %s. %s\n", o.Text, o.Todo)
+		}
 	}
 }
 

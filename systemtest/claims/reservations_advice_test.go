@@ -57,18 +57,19 @@ func TestPathWithoutAKeyCountsOnlyWhenTheHostHasRegisteredIt(t *testing.T) {
 	s.Must(c.write(s.Ctx))
 }
 
-func TestMaintenanceWarnsOfAPathWithoutAKey(t *testing.T) {
+func TestMaintenanceIsRefusedForAPathWithoutAKey(t *testing.T) {
 	t.Parallel()
 	s, _, server, other := reservedSite(t, keyOnOnePath)
 
-	s.expectOutput("node maintenance "+server, "refuses gfs at "+other)
+	s.Refuses("refuses gfs at "+other, "node maintenance --accept widens-access "+server)
 }
 
 func TestStatusNamesAHostWhoseKeyHasStayedAtTheFormerServer(t *testing.T) {
 	t.Parallel()
 	s, c, server, other := reservedSite(t, keyOnOnePath)
 
-	s.expectOutput("leader transfer --yes "+other, "register its key on every path")
+	s.Refuses("register its key on every path", "leader transfer --accept widens-access "+other)
+	s.Insist("leader transfer --yes " + other)
 	s.AwaitStatus("a headline that says that the host is refused", func(status api.Status) bool {
 		return status.Safety.Claim == api.ClaimStopped && strings.Contains(status.Safety.Todo, "register its key")
 	})

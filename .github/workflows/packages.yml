@@ -39,7 +39,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x # It may have later security fixes than the toolchain of go.mod.
+          go-version: 1.27.x # It may have later security fixes than the toolchain of go.mod.
           check-latest: true
       - name: Check that the tag names the program's version
         run: |

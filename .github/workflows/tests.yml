@@ -36,8 +36,11 @@ jobs:
           fetch-depth: 0 # The upgrade tests build former releases from the history.
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x # It may have later security fixes than the toolchain of go.mod.
+          go-version: 1.27.x # It may have later security fixes than the toolchain of go.mod.
           check-latest: true
+      - uses: actions/setup-node@v6 # The linters need a newer Node.js than Debian has.
+        with:
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v3 # .ci/deps installs MinIO and PowerShell with it.
         with:
           init-shell: none

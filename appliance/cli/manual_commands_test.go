@@ -10,9 +10,8 @@ import (
 	"testing"
 
 	"github.com/alecthomas/kong"
-	"github.com/yuin/goldmark"
-	"github.com/yuin/goldmark/ast"
-	"github.com/yuin/goldmark/text"
+	"github.com/yuin/goldmark/v2/ast"
+	"github.com/yuin/goldmark/v2/parser"
 )
 
 // manualCommand is a call of pmsapp in the manual.
@@ -37,19 +36,18 @@ func commandsInPage(source []byte) []manualCommand {
 
 	var visit func(ast.Node)
 	visit = func(node ast.Node) {
-		switch node.(type) {
-		case *ast.CodeBlock, *ast.FencedCodeBlock:
-			add(strings.ReplaceAll(string(node.Lines().Value(source)), "\\\n", " "), false)
+		switch node := node.(type) {
+		case *ast.CodeBlock:
+			add(strings.ReplaceAll(string(node.Value.Bytes(source)), "\\\n", " "), false)
 		case *ast.CodeSpan:
-			start, stop := node.FirstChild().(*ast.Text).Segment.Start, node.LastChild().(*ast.Text).Segment.Stop
-			add(strings.ReplaceAll(string(source[start:stop]), "\n", " "), true)
+			add(node.Value.Value(source), true)
 		}
 
 		for child := node.FirstChild(); child != nil; child = child.NextSibling() {
 			visit(child)
 		}
 	}
-	visit(goldmark.DefaultParser().Parse(text.NewReader(source)))
+	visit(parser.New().Parse(source))
 
 	return commands
 }

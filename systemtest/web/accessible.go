@@ -53,7 +53,7 @@ var axeSource = sync.OnceValues(func() (string, error) {
 	npm := exec.CommandContext(ctx, "npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund")
 	npm.Dir = dir
 	if out, err := npm.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("npm ci (Debian package npm): %w: %s", err, out)
+		return "", fmt.Errorf("npm ci (of Node.js 26): %w: %s", err, out)
 	}
 	b, err := os.ReadFile(filepath.Join(dir, source))
 	_ = os.Rename(dir, kept) // this fails if another test was faster

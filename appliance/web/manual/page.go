@@ -6,12 +6,12 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/yuin/goldmark"
-	"github.com/yuin/goldmark/ast"
-	"github.com/yuin/goldmark/extension"
-	tables "github.com/yuin/goldmark/extension/ast"
-	"github.com/yuin/goldmark/text"
-	"github.com/yuin/goldmark/util"
+	"github.com/yuin/goldmark/v2/ast"
+	"github.com/yuin/goldmark/v2/extension"
+	tables "github.com/yuin/goldmark/v2/extension/ast"
+	"github.com/yuin/goldmark/v2/parser"
+	"github.com/yuin/goldmark/v2/renderer/html"
+	"github.com/yuin/goldmark/v2/text"
 )
 
 // page is a rendered page of the manual.
@@ -35,11 +35,7 @@ func (p page) ShortTitle() string {
 // renderPage renders the Markdown page with a name such as RECOVERY.md. Raw HTML and links that run scripts are left
 // out, which is goldmark's default.
 func renderPage(name string, source []byte) (page, error) {
-	// Align table cells with the attribute align. By default goldmark uses a style attribute, which the
-	// Content-Security-Policy forbids.
-	markdown := goldmark.New(goldmark.WithExtensions(
-		extension.NewTable(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute))))
-	root := markdown.Parser().Parse(text.NewReader(source))
+	root := parser.New(parser.WithExtensions(extension.TableParser)).Parse(source)
 	p := page{File: htmlName(name)}
 	used := anchors{}
 	for n := range descendants(root) {
@@ -57,14 +53,19 @@ func renderPage(name string, source []byte) (page, error) {
 				used.give(n, entryPrefix(p.Chapters[len(p.Chapters)-1])+kind)
 			}
 		case *ast.Link:
-			n.Destination = []byte(htmlName(string(n.Destination)))
+			n.Destination = text.NewSingleLineValue(htmlName(n.Destination.Value(source)), text.IdentityDecoder)
 		case *tables.Table:
 			labelCells(n, source)
 		}
 	}
 	p.sections = splitSections(p, root, source)
+
+	// Align table cells with the attribute align. By default goldmark uses a style attribute, which the
+	// Content-Security-Policy forbids.
+	aligned := extension.NewTableHTMLRenderer(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute))
+
 	var body strings.Builder
-	err := markdown.Renderer().Render(&body, source, root)
+	err := html.New(html.WithExtensions(aligned)).Render(&body, source, root)
 	p.Body = template.HTML(body.String())
 	return p, err
 }
@@ -86,7 +87,7 @@ func (a anchors) give(n ast.Node, anchor string) string {
 	if a[anchor]++; a[anchor] > 1 {
 		anchor = fmt.Sprintf("%s-%d", anchor, a[anchor]-1)
 	}
-	n.SetAttributeString("id", []byte(anchor))
+	n.SetAttribute("id", text.NewMultiLineValue(anchor, text.IdentityDecoder))
 	return anchor
 }
 
@@ -129,7 +130,7 @@ func labelCells(table *tables.Table, source []byte) {
 	for row := header.NextSibling(); row != nil; row = row.NextSibling() {
 		head, cell := header.FirstChild(), row.FirstChild()
 		for ; head != nil && cell != nil; head, cell = head.NextSibling(), cell.NextSibling() {
-			cell.SetAttributeString("data-head", []byte(plainText(head, source)))
+			cell.SetAttribute("data-head", text.NewMultiLineValue(plainText(head, source), text.IdentityDecoder))
 		}
 	}
 }
@@ -138,21 +139,19 @@ func labelCells(table *tables.Table, source []byte) {
 func plainText(root ast.Node, source []byte) string {
 	var b strings.Builder
 	for n := range descendants(root) {
-		if n.Type() == ast.TypeBlock {
+		if _, isBlock := n.(ast.BlockNode); isBlock {
 			b.WriteByte(' ')
 		}
 		switch n := n.(type) {
 		case *ast.Text:
-			if n.IsRaw() {
-				b.Write(n.Value(source))
-			} else {
-				b.Write(util.UnescapePunctuations(n.Value(source)))
-			}
+			b.WriteString(n.Value.Value(source))
 			if n.SoftLineBreak() || n.HardLineBreak() {
 				b.WriteByte(' ')
 			}
-		case *ast.CodeBlock, *ast.FencedCodeBlock:
-			b.Write(n.Lines().Value(source))
+		case *ast.CodeSpan:
+			b.WriteString(n.Value.Value(source))
+		case *ast.CodeBlock:
+			b.Write(n.Value.Bytes(source))
 		}
 	}
 	return strings.Join(strings.Fields(b.String()), " ")

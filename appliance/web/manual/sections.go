@@ -2,9 +2,10 @@ package manual
 
 import (
 	"iter"
+	"slices"
 	"strings"
 
-	"github.com/yuin/goldmark/ast"
+	"github.com/yuin/goldmark/v2/ast"
 )
 
 // section is a part of a page that the search can find: the text below a heading, or an entry of EVENTS.md. The search
@@ -15,19 +16,16 @@ type section struct{ link, page, title, text string }
 func splitSections(p page, root ast.Node, source []byte) []section {
 	var all, entries []section
 	begin := func(n ast.Node, title, text string) section {
-		anchor, _ := n.AttributeString("id")
-		return section{link: p.File + "#" + string(anchor.([]byte)), page: p.ShortTitle(), title: title, text: text}
+		anchor, _ := n.Attribute("id")
+		return section{link: p.File + "#" + anchor.Value(source), page: p.ShortTitle(), title: title, text: text}
 	}
-	for block := root.FirstChild(); block != nil; block = block.NextSibling() {
+	for block := range root.Children() {
 		parts := []ast.Node{block}
 		if block.Kind() == ast.KindList {
-			parts = nil
-			for item := block.FirstChild(); item != nil; item = item.NextSibling() {
-				parts = append(parts, item)
-			}
+			parts = slices.Collect(block.Children())
 		}
 		for _, n := range parts {
-			_, hasAnchor := n.AttributeString("id")
+			_, hasAnchor := n.Attribute("id")
 			switch words := plainText(n, source); {
 			case n.Kind() == ast.KindHeading:
 				all = append(all, begin(n, words, ""))

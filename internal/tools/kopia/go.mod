@@ -1,9 +1,9 @@
 // The kopia program, for the tests that restore backups without pmsApp. Keep its release that of the top go.mod.
 module github.com/pmsapp/pmsapp/internal/tools/kopia
 
-go 1.26.0
+go 1.27.0
 
-toolchain go1.26.12
+toolchain go1.27.5
 
 tool github.com/kopia/kopia
 

@@ -3,9 +3,9 @@
 // because its module path lacks the /v2 that its releases would need.
 module github.com/pmsapp/pmsapp/internal/tools/sidecars
 
-go 1.26.0
+go 1.27.0
 
-toolchain go1.26.12
+toolchain go1.27.5
 
 tool (
 	github.com/kubernetes-csi/external-attacher/v4/cmd/csi-attacher

@@ -3,9 +3,9 @@ package appliance
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
@@ -28,7 +28,7 @@ func TestRetryHandOver(t *testing.T) {
 		"failed":          {time.Hour, broken, false, broken, 0, time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()
 				err := retryHandOver(t.Context(), func() bool { return !x.alone }, func() error {
 					until := time.Since(began)

@@ -7,16 +7,16 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/nodes/systemd"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestShutdownTimeout: while a part does not stop, the log says which one, and after the timeout the process exits
 // without it.
 func TestShutdownTimeout(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
 		e := newShutdown(slog.New(slog.NewTextHandler(&out, nil)))
 		done, stuck := make(chan error, 1), make(chan struct{})
@@ -46,7 +46,7 @@ func TestShutdownTimeout(t *testing.T) {
 
 // TestShutdownReturnsResult: awaitExit returns as soon as the node has stopped, whether it was asked to or not.
 func TestShutdownReturnsResult(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		e, done, failed := newShutdown(slog.New(slog.DiscardHandler)), make(chan error, 1), errors.New("failed")
 		go func() {
 			time.Sleep(time.Hour) // in virtual time

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/porttest"
-	"github.com/pmsapp/pmsapp/internal/vtime"
-	"github.com/pmsapp/pmsapp/internal/vtime/vnet"
+	"github.com/pmsapp/pmsapp/internal/vnet"
 )
 
 // site is the network between the machines of a test.
@@ -29,7 +29,7 @@ type site struct {
 // no time passes while they work. So no timeout depends on the speed of the machine.
 func inSite(t *testing.T, f func(t *testing.T, s *site)) {
 	t.Parallel()
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		// Some goroutines of memberlist end only when their timers fire, and the time stops with the test.
 		t.Cleanup(func() { time.Sleep(time.Minute) })
 		n, port := new(vnet.Network), 7000

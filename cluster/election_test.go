@@ -7,12 +7,11 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestElection: the leader crashes again and again. Each time another node leads in a higher term, with everything that
@@ -103,7 +102,7 @@ func TestTransfer(t *testing.T) {
 // TestHangIsSeenBehindAnother: one write transaction ends, and another one, which had waited for it, hangs.
 // oldestPendingIO reports this, and does not count the time before the given moment.
 func TestHangIsSeenBehindAnother(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, err := openStore(filepath.Join(t.TempDir(), "db"))
 		if err != nil {
 			t.Fatal(err)

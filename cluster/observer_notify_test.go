@@ -11,13 +11,12 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestFollowGossip: a node that comes or goes is reported at once. While nothing changes, gossip is asked only when
 // this node looks for others.
 func TestFollowGossip(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var (
 			mu           sync.Mutex // guards the variables below
 			meets, looks int

@@ -7,8 +7,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestAwaitObserved: a caller waits for the state and then for the observer, but not for a report of a change of a file
@@ -26,7 +24,7 @@ func TestAwaitObserved(t *testing.T) {
 		{"the observer is behind, and file trees have changed since", 9, 7, 6, 9, true},
 		{"the observer is behind later changes only", 9, 9, 7, 7, false},
 	} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			f := newFSM(func() {}, slog.New(slog.DiscardHandler))
 			f.reported.Store(c.reported)
 			f.reached.set(c.reached)

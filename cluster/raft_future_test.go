@@ -9,11 +9,10 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // stuckFSM applies nothing until it is released.
@@ -60,7 +59,7 @@ func TestWaitForRaftEndsWhenTheNodeStops(t *testing.T) {
 		"a change of the members": func(r *raft.Raft) raft.Future { return r.AddNonvoter("other", "other", 0, 0) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				c := new(Cluster)
 				c.ctx, c.cancel = context.WithCancel(t.Context())
 				f := call(startStuckLeader(t))

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -17,7 +18,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/seed"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // These tests run the real Raft with this package's store, snapshots, state machine and transport in virtual time.
@@ -225,5 +225,5 @@ func formVoters(t *testing.T, w *wires, small bool) nodes {
 // inBubble runs a test in virtual time, with the seed of this run.
 func inBubble(t *testing.T, f func(t *testing.T, r *rand.Rand)) {
 	r := seed.Rand(t)
-	vtime.Test(t, func(t *testing.T) { f(t, r) })
+	synctest.Test(t, func(t *testing.T) { f(t, r) })
 }

@@ -5,18 +5,18 @@ import (
 	"errors"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestLogPositionLost: a snapshot from the leader replaces a longer log, whose last entries were never committed. Raft
 // then accepts no more entries. The node notices this, and works again after a restart.
-func TestLogPositionLost(t *testing.T) { vtime.Test(t, testAstray) }
+func TestLogPositionLost(t *testing.T) { synctest.Test(t, testAstray) }
 
 func testAstray(t *testing.T) {
 	s, err := openStore(catalogPath(t.TempDir()))

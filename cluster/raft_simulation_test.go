@@ -11,13 +11,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/seed"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // This simulation runs hashicorp/raft with the product's transport, stores and state machine. See DESIGN.md, "The
@@ -106,7 +106,7 @@ const faultsPerRun = 20
 
 // simulate runs one seed, up to its first violation.
 func simulate(t *testing.T, runSeed uint64, planted plantedFault) (s *simulation) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s = newSimulation(t, runSeed, planted)
 		defer s.close()
 

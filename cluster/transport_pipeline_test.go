@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // answering behaves like the pipeline of hashicorp/raft: it can send only while at most one answer has not been read.
@@ -58,7 +56,7 @@ func TestDeposedSenderEnds(t *testing.T) {
 		"taken":        {raft.AppendEntriesResponse{Term: 1, Success: true}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				p := &answering{answer: c.last, done: make(chan raft.AppendFuture, 1), over: make(chan struct{})}
 				w := newPipeline(&watchedTransport{peerHistory: newPeerHistory(), paces: newLinkPacers(),
 					awaitDurable: func(uint64) error { return nil }}, "peer", p)

@@ -78,5 +78,5 @@
 //	seed      repeatable randomness
 //	sim       simulated processes, networks and disks
 //	tools     the versions of the linters, in a module of their own
-//	vtime     virtual time
+//	vnet      a network in virtual time
 package internal

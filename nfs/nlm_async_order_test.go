@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 
 	"github.com/pmsapp/pmsapp/internal/rangelock"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestMessageQueues: in whatever order the goroutines run, an old message of an owner is not carried out after a newer
@@ -47,7 +46,7 @@ func TestMessageQueues(t *testing.T) {
 
 // TestTurnsInLine: messages are carried out one at a time, and one that gives up waiting does not block the others.
 func TestTurnsInLine(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var turns messageQueues
 		k := messageKey{file: "f"}
 		leave, _, err := turns.waitTurn(t.Context(), k, lockLock, 1, 1)

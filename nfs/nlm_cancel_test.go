@@ -5,7 +5,6 @@ import (
 	"testing/synctest"
 
 	"github.com/pmsapp/pmsapp/internal/rangelock"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestCancelWhileTried: a client cancels its request while the server tries whether the lock is free. Only if the
@@ -18,7 +17,7 @@ func TestCancelWhileTried(t *testing.T) {
 		"the lock is taken, and its client is told": {true, false, false},
 		"it is not known whether the server has it": {false, false, false},
 	} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			g := newLockGranter(nil)
 			w := &blockedLock{ref: Ref{Ino: 1}, lock: rangelock.Lock{Len: 1, Owner: rangelock.Owner{Handle: "a"}}}
 			g.waiting = append(g.waiting, w)

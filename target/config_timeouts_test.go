@@ -3,10 +3,10 @@ package target_test
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/iscsi"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -18,7 +18,7 @@ func named(name string) func(*iscsi.InitiatorLoginConfig) {
 // TestOwnTunables: one initiator can have its own tunables, which also apply to its existing session, and not to
 // others.
 func TestOwnTunables(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := &fakeProvider{}
 		s, addr := serveInMemory(t, p)
 		own, other := login(t, addr, named("iqn.2026-11.x:Own")), login(t, addr, named("iqn.2026-11.x:other"))
@@ -43,7 +43,7 @@ func TestOwnTunables(t *testing.T) {
 // TestRecovery: an initiator that has a command in flight is probed early, and its session ends after the recovery
 // timeout. The session stays if the initiator answers, or has no commands in flight.
 func TestRecovery(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const recovery = 200 * time.Millisecond
 		p := &fakeProvider{}
 		_, addr := serveInMemory(t, p, func(c *target.Config) { c.Tunables.Recovery = recovery })

@@ -4,9 +4,9 @@ import (
 	"encoding/binary"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/pmsapp/pmsapp/internal/iscsi"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -61,7 +61,7 @@ func TestSurplusData(t *testing.T) {
 // TestSurplusAfterRetry: a write is interrupted while its surplus data still arrives. That is no error of the
 // initiator. But if the nexus then wants bytes for which the task has no room, the session ends.
 func TestSurplusAfterRetry(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := &fakeProvider{}
 		_, addr := serveInMemory(t, p)
 		c := login(t, addr)

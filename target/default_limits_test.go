@@ -6,14 +6,13 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/iscsi"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target"
 )
 
 func TestTakesMostDiscoverySessions(t *testing.T) {
 	const most = 768
 
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		_, addr := serveInMemory(t, &fakeProvider{})
 		discover := func(c *iscsi.InitiatorLoginConfig) { c.Target, c.Discovery = "", true }
 
@@ -30,7 +29,7 @@ func TestTakesMostDiscoverySessions(t *testing.T) {
 }
 
 func TestTakesMostConnections(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		_, addr := serveInMemory(t, &fakeProvider{})
 
 		all := make([]*client, target.DefaultLimits().Connections)
@@ -54,7 +53,7 @@ func TestTakesMostConnections(t *testing.T) {
 }
 
 func TestWindowHasMostCommands(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		_, addr := serveInMemory(t, &fakeProvider{})
 		c := login(t, addr)
 		c.ping()
@@ -66,7 +65,7 @@ func TestWindowHasMostCommands(t *testing.T) {
 }
 
 func TestPeerLogsInBesideMostSessions(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		_, addr := serveInMemory(t, &fakeProvider{}, func(c *target.Config) {
 			c.Sessions = 1
 			c.IsPeerTarget = func(name string) bool { return name == testTarget }

@@ -16,7 +16,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
-	"github.com/pmsapp/pmsapp/internal/vtime/vnet"
+	"github.com/pmsapp/pmsapp/internal/vnet"
 	"github.com/pmsapp/pmsapp/target"
 )
 

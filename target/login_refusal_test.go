@@ -12,14 +12,13 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/iscsi"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target"
 )
 
 // TestTemporaryRefusal: a login that may succeed later is not answered; the connection is closed. There is no status
 // that every host would take for a temporary failure. A login that can never succeed is answered.
 func TestTemporaryRefusal(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for _, c := range []struct {
 			refuse *target.Refusal
 			closed bool
@@ -53,7 +52,7 @@ func TestLoginWaits(t *testing.T) {
 
 // TestEndLogins: a login that waits ends with its address. Sessions, and logins at other addresses, go on.
 func TestEndLogins(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := &fakeProvider{}
 		s, addr := serveInMemory(t, p)
 		session := login(t, addr, isid(99))
@@ -76,7 +75,7 @@ func TestEndLogins(t *testing.T) {
 // TestLoginsWaitOnce: after a login has waited without success, the next ones of the same address wait for a shorter
 // time, until one succeeds. Hosts that start try one disk after the other.
 func TestLoginsWaitOnce(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const many = 1 << 30
 		p := &fakeProvider{}
 		_, addr := serveInMemory(t, p, func(c *target.Config) { c.Tunables.LoginTimeout = 2 * time.Second })
@@ -223,7 +222,7 @@ func TestLimitsAreReported(t *testing.T) {
 // TestRefusalCountsFirst: a failed login is reported before the initiator gets the response. Otherwise its next attempt
 // could arrive before the failure has been counted, and so escape the delay for wrong secrets.
 func TestRefusalCountsFirst(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for _, early := range []bool{true, false} { // refused before the initiator has proved who it is, or afterwards
 			reported, release := make(chan struct{}), make(chan struct{})
 			p := &fakeProvider{refuse: target.ErrForbidden, early: early}

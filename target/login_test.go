@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/iscsi"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -268,7 +268,7 @@ func TestReinstatementByAnySpelling(t *testing.T) {
 }
 
 func TestHalfOpenLogin(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		_, addr := serveInMemory(t, &fakeProvider{},
 			func(c *target.Config) { c.Tunables.LoginTimeout = 50 * time.Millisecond })
 		c := dial(t, addr)
@@ -280,7 +280,7 @@ func TestHalfOpenLogin(t *testing.T) {
 }
 
 func TestProbe(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := &fakeProvider{}
 		s, addr := serveInMemory(t, p, func(c *target.Config) {
 			c.Tunables.NoopInterval, c.Tunables.NoopTimeout = 10*time.Millisecond, 10*time.Second

@@ -8,8 +8,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/iscsi"
-	"github.com/pmsapp/pmsapp/internal/vtime"
-	"github.com/pmsapp/pmsapp/internal/vtime/vnet"
+	"github.com/pmsapp/pmsapp/internal/vnet"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -74,7 +73,7 @@ func dropAll(t testing.TB, s *target.Server, cause error) {
 // TestAsyncDropTimeout: an initiator that reads nothing delays its async drop message only for a moment, also if the
 // writer first has to send the rest of a response. A hand-over waits for that.
 func TestAsyncDropTimeout(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		conn := new(cloggedConn)
 		conn.unread, _ = net.Pipe()
 		s, _ := loginThrough(t, func(c net.Conn) net.Conn { conn.Conn = c; return conn })
@@ -90,7 +89,7 @@ func TestAsyncDropTimeout(t *testing.T) {
 // TestAsyncDropAfterDeadline: the writer's last deadline is over, as it is when a loop has sent all answers for a
 // while. The async drop message is sent even if the writer is faster than the goroutine that drops the session.
 func TestAsyncDropAfterDeadline(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var conn lateConn
 		s, c := loginThrough(t, func(c net.Conn) net.Conn { conn.Conn = c; return conn })
 		conn.SetWriteDeadline(time.Now())

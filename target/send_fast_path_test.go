@@ -5,11 +5,11 @@ import (
 	"errors"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/iscsi"
-	"github.com/pmsapp/pmsapp/internal/vtime"
-	"github.com/pmsapp/pmsapp/internal/vtime/vnet"
+	"github.com/pmsapp/pmsapp/internal/vnet"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -91,7 +91,7 @@ func (x elsewhereNexus) Execute(t *target.Task) {
 
 // TestAnswerWithoutWriter: if commands come one by one, the goroutine that ends a command also sends its response.
 func TestAnswerWithoutWriter(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := &fakeProvider{}
 		elsewhere := func(x *fakeNexus) target.Nexus { return elsewhereNexus{x} }
 		var network vnet.Network

@@ -2,11 +2,11 @@ package target_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/iscsi"
-	"github.com/pmsapp/pmsapp/internal/vtime"
-	"github.com/pmsapp/pmsapp/internal/vtime/vnet"
+	"github.com/pmsapp/pmsapp/internal/vnet"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -96,7 +96,7 @@ func (c *client) completionOrder() (tags []uint32) {
 }
 
 func TestShortResponsePassesLongReadsInPieces(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		_, c := behindLongReads(t)
 		c.send(readCommand(4096), nil)
 
@@ -126,7 +126,7 @@ func TestFencedResponsesKeepTheirPlace(t *testing.T) {
 		"an ORDERED task":        ordered,
 	} {
 		t.Run(name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				_, c := behindLongReads(t)
 				h := *request
 				c.send(&h, nil)
@@ -141,7 +141,7 @@ func TestFencedResponsesKeepTheirPlace(t *testing.T) {
 }
 
 func TestSessionThatEndsWithinALongReadReturnsItsMemory(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, c := behindLongReads(t)
 		time.Sleep(200 * time.Millisecond)
 		c.conn.Close()

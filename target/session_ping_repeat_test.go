@@ -3,10 +3,10 @@ package target_test
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/iscsi"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -47,7 +47,7 @@ func TestWriteDoesNotWaitForDiscardedPings(t *testing.T) {
 	for _, logins := range []byte{1, 2 * mostPings} {
 		for _, deaf := range []time.Duration{time.Millisecond, 350 * time.Millisecond, 5 * time.Second} {
 			t.Run(fmt.Sprintf("%d logins in %v", logins, deaf), func(t *testing.T) {
-				vtime.Test(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					_, addr := serveInMemory(t, &fakeProvider{}, atMoving, withoutProbes)
 					c := login(t, addr)
 					for i := range logins {
@@ -70,7 +70,7 @@ func TestWriteDoesNotWaitForDiscardedPings(t *testing.T) {
 }
 
 func TestPingIsRepeatedBeforeTheFirstCommand(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		_, addr := serveInMemory(t, &fakeProvider{}, atMoving, withoutProbes)
 		c := login(t, addr)
 		login(t, addr, isid(2))
@@ -85,7 +85,7 @@ func TestPingIsRepeatedBeforeTheFirstCommand(t *testing.T) {
 }
 
 func TestRepeatedPingsKeepLimitAndDeadline(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := &fakeProvider{}
 		_, addr := serveInMemory(t, p, atMoving, withoutProbes)
 		c := login(t, addr)
@@ -106,7 +106,7 @@ func TestRepeatedPingsKeepLimitAndDeadline(t *testing.T) {
 }
 
 func TestPingRepeatedBeforeLoginReleasesNoWrite(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		_, addr := serveInMemory(t, &fakeProvider{}, atMoving, withoutProbes)
 		c := login(t, addr)
 		login(t, addr, isid(2))
@@ -125,7 +125,7 @@ func TestPingRepeatedBeforeLoginReleasesNoWrite(t *testing.T) {
 }
 
 func TestSlowAnswerEndsTheRepeats(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		_, addr := serveInMemory(t, &fakeProvider{}, atMoving, withoutProbes)
 		c := login(t, addr)
 		login(t, addr, isid(2))

@@ -3,10 +3,10 @@ package target_test
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/iscsi"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -37,7 +37,7 @@ func (c *client) pong(ttt uint32) {
 // TestPing: a task that waits for a ping is executed when the initiator has answered that ping or a later one, in the
 // order of its arrival. Others do not wait for it.
 func TestPing(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := &fakeProvider{}
 		_, addr := serveInMemory(t, p)
 		c := login(t, addr)
@@ -68,7 +68,7 @@ func TestPing(t *testing.T) {
 // TestPingUnanswered: a task that waits for a ping is never executed if it is aborted, or if the connection ends. An
 // initiator that does not answer loses its session, although it is otherwise active.
 func TestPingUnanswered(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := &fakeProvider{}
 		tuned := target.DefaultTunables()
 		tuned.NoopInterval, tuned.NoopTimeout = 300*time.Millisecond, 200*time.Millisecond
@@ -117,7 +117,7 @@ func TestPingUnanswered(t *testing.T) {
 // initiator gets only a few pings at a time: Linux has 15 tasks for answers to them, and gives up the connection if it
 // needs more.
 func TestFewPings(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const tasks = 20
 		p := &fakeProvider{}
 		_, addr := serveInMemory(t, p)

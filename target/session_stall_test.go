@@ -5,10 +5,10 @@ import (
 	"io"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/iscsi"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -50,7 +50,7 @@ func TestStalled(t *testing.T) {
 		"ends no unasked data": func(c *client) { c.send(writeCommand(64<<10, false), make([]byte, 512)) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				p := &fakeProvider{}
 				s, addr := serveInMemory(t, p, func(c *target.Config) {
 					c.Tunables.NoopInterval, c.Tunables.NoopTimeout = 100*time.Millisecond, time.Second
@@ -140,7 +140,7 @@ func TestManyDiscoveries(t *testing.T) {
 // TestStallTuned: a write deadline that was set while probes were on does not end the session after probes were
 // turned off.
 func TestStallTuned(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, addr := serveInMemory(t, &fakeProvider{}, func(c *target.Config) {
 			c.Tunables.NoopInterval, c.Tunables.NoopTimeout = 50*time.Millisecond, 50*time.Millisecond
 		})

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -485,7 +485,7 @@ func TestResetRace(t *testing.T) {
 // TestAbortOfMissing: a command that never arrives is aborted. The commands behind it go on at once. If all of them
 // were aborted, too, the initiator is told that the window is open again.
 func TestAbortOfMissing(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		_, addr := serveInMemory(t, &fakeProvider{}, func(c *target.Config) { c.Queue = 4 })
 		c := login(t, addr)
 		c.cmdSN++

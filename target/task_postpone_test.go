@@ -3,9 +3,9 @@ package target_test
 import (
 	"bytes"
 	"testing"
+	"testing/synctest"
 
 	"github.com/pmsapp/pmsapp/internal/iscsi"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -122,7 +122,7 @@ func TestPostponedInNarrowWindow(t *testing.T) {
 func TestOrderedBehindPostponed(t *testing.T) {
 	for name, v := range map[string]struct{ length, behind int }{"small": {unit, 8}, "large": {2 * unit, 1}} {
 		t.Run(name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				p := &fakeProvider{}
 				_, addr := serveInMemory(t, p, scarce)
 				c := login(t, addr)

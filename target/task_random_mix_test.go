@@ -12,7 +12,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/internal/seed"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -337,7 +336,7 @@ func TestMix(t *testing.T) {
 	base := seed.Of(t)
 	for i := range uint64(mixRuns) {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) { runMix(t, rand.New(rand.NewPCG(base, i))) })
+			synctest.Test(t, func(t *testing.T) { runMix(t, rand.New(rand.NewPCG(base, i))) })
 		})
 	}
 }

@@ -2,15 +2,15 @@ package admin
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 func TestStatusNeverReusesReportsFromBeforeAChange(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var cache reportCache
 
 		st, queries := catalog.Empty(), 0

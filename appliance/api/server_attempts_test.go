@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/fault"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // deposable is a leader until isDeposed is set.
@@ -96,7 +95,7 @@ func (o *oneCall) send(ctx context.Context, key string) int {
 func forEachChange(t *testing.T, check func(t *testing.T, c call)) {
 	for _, c := range tableOf(t) {
 		if c.isChange() && c.file == nil {
-			t.Run(c.pattern, func(t *testing.T) { vtime.Test(t, func(t *testing.T) { check(t, c) }) })
+			t.Run(c.pattern, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { check(t, c) }) })
 		}
 	}
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/pmsapp/pmsapp/internal/panicguard"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // trial runs loops in virtual time, and notes what happens when.
@@ -90,7 +89,7 @@ func TestWhenStepsAreDue(t *testing.T) {
 		"single step": {Loop{}, false, []string{"step 0s"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				x, l := newTrial(t), c.loop
 				if l.Step = x.notesStep; c.wakes {
 					wake := make(chan struct{}, 1)
@@ -106,7 +105,7 @@ func TestWhenStepsAreDue(t *testing.T) {
 
 // TestRuns: a run lasts while its condition holds. The goroutines of its steps end with it, before End is called.
 func TestRuns(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		x := newTrial(t)
 		var leads atomic.Bool
 		var isFirst bool
@@ -133,7 +132,7 @@ func TestRuns(t *testing.T) {
 
 // TestStatus: an error does not stop the loop, and the last one is kept, unless the shutdown of the node has caused it.
 func TestStatus(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		x, steps := newTrial(t), 0
 		x.run(Loop{Name: "trash", Every: time.Second, Step: func(ctx context.Context) error {
 			switch steps++; steps {
@@ -163,7 +162,7 @@ func TestStatus(t *testing.T) {
 func TestPanicAnywhere(t *testing.T) {
 	for _, where := range []string{"While", "Begin", "Step", "Group", "Go", "End"} {
 		t.Run(where, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				x := newTrial(t)
 				var hasPanicked atomic.Bool
 				var steps, others atomic.Int64
@@ -209,7 +208,7 @@ func TestPanicAnywhere(t *testing.T) {
 // TestBackoff: the backoff after panics doubles up to a minute, and only the first panic is reported. After an hour
 // without one the loop is healthy again. The step after a panic waits for no Wake.
 func TestBackoff(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		x, wake := newTrial(t), make(chan struct{}, 1)
 		var isRepaired atomic.Bool
 		x.run(Loop{Name: "buggy", Wake: wake, AtOnce: true, Step: func(context.Context) error {
@@ -240,7 +239,7 @@ func TestBackoff(t *testing.T) {
 
 // TestPanicKeepsPeriod: a loop that panics makes its steps no more often than one that works.
 func TestPanicKeepsPeriod(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		x := newTrial(t)
 		x.run(Loop{Name: "buggy", Every: 10 * time.Minute, Step: func(context.Context) error {
 			x.note("step")
@@ -253,7 +252,7 @@ func TestPanicKeepsPeriod(t *testing.T) {
 // TestStopTimeout: the shutdown of the node waits for a step that hangs, but no longer than the loop's StopTimeout.
 func TestStopTimeout(t *testing.T) {
 	for timeout, want := range map[time.Duration]time.Duration{0: time.Hour, time.Second: time.Minute + time.Second} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			x := newTrial(t)
 			x.run(Loop{StopTimeout: timeout, Step: func(context.Context) error { time.Sleep(time.Hour); return nil }})
 			x.after(time.Minute)

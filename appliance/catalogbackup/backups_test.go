@@ -14,12 +14,12 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base/looptest"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/private"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 func newTestManager(dir string, change func(*Config)) *Manager {
@@ -40,7 +40,7 @@ func copiesAt(dir, url string) func() catalog.BackupCopies {
 // TestDaily: there is one backup a day, the newest seven are kept, and a restarted node counts the existing ones.
 func TestDaily(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "backups")
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for range 2 { // starts the node's process twice
 			ctx, cancel := context.WithCancel(t.Context())
 			k := newTestManager(dir, nil)
@@ -74,7 +74,7 @@ func TestWrongClock(t *testing.T) {
 // TestOneFails: while one destination accepts no backups, the others keep those of a week, and get no additional ones.
 func TestOneFails(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "backups")
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		k := newTestManager(dir, func(c *Config) { c.Copies = copiesAt(filepath.Join(dir, "not-mounted"), "") })
 		done := make(chan struct{})
@@ -95,7 +95,7 @@ func TestOneFails(t *testing.T) {
 // that is reported.
 func TestNoLeader(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "backups")
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		var leads atomic.Bool
@@ -132,7 +132,7 @@ func TestNoLeader(t *testing.T) {
 // directory is used again when it answers.
 func TestHangs(t *testing.T) {
 	dir, also := filepath.Join(t.TempDir(), "backups"), t.TempDir()
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var answers atomic.Value // a chan struct{} that is closed when the directory answers
 		answers.Store(make(chan struct{}))

@@ -4,9 +4,8 @@ import (
 	"errors"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestInside: the second directory is found in a pool for as long as a link leads there.
@@ -14,7 +13,7 @@ func TestInside(t *testing.T) {
 	pool, also := t.TempDir(), t.TempDir()+"/link"
 	dir := t.TempDir()
 	targets := map[string]string{pool: pool, t.TempDir(): ""}
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		k := newTestManager(dir, func(c *Config) {
 			c.Copies, c.NodeDirs = copiesAt(also, ""), func() []string {
 				return []string{dir,

@@ -4,10 +4,10 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // slowKeys answers like a cluster whose change of keys takes an hour: it waits for node2 and node3, and after a
@@ -27,7 +27,7 @@ func (s slowKeys) Keys(context.Context) (api.Keys, error) {
 // TestAwaitKeys: the command says once which nodes a change of keys is waiting for, and says it again when they
 // change.
 func TestAwaitKeys(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var printed []string
 		c := slowKeys{time.Now()}
 		k, err := awaitKeys(t.Context(), c, api.Keys{Changing: true}, func(w string) { printed = append(printed, w) })

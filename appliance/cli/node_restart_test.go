@@ -4,10 +4,10 @@ import (
 	"context"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // restarting is a cluster whose nodes take a while to stop, and then minutes to get in sync.
@@ -89,7 +89,7 @@ func TestRestartsTakeTurns(t *testing.T) {
 		"the leader does not answer":    {refuses(api.ErrNoLeader), 2, 0},
 		"the leader knows no tokens":    {refuses(api.ErrNotFound), 1, 1},
 	} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			c := new(restarting)
 			x.prepare(c)
 			var work sync.WaitGroup

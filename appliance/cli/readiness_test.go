@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -14,7 +15,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/hosts/leaderaffinity"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
@@ -158,7 +158,7 @@ func (a attempt) planDrill(kind string) (string, bool) {
 
 // beside lets the mover observe a busy host on node2's machine, and then asks it as the command does.
 func (a attempt) beside() (output string, ok bool) {
-	vtime.Test(a.t, func(t *testing.T) {
+	synctest.Test(a.t, func(t *testing.T) {
 		m := a.z.mover()
 		ctx, cancel := context.WithTimeout(t.Context(), (leaderaffinity.Window+1)*leaderaffinity.Period+time.Second)
 		defer cancel()

@@ -7,15 +7,14 @@ import (
 	"io"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestWaiter: pauses grow up to their limit. A report comes neither too early, nor too often, nor twice. The wait ends
 // with the work, with an error, or with the context.
 func TestWaiter(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()
 		at := func() int { return int(time.Since(begun).Seconds()) }
 		var looks []int

@@ -15,7 +15,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/appliance/monitor/notify"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // mailbox runs the real notifier for a site in virtual time, and has the messages that it sends. It implements
@@ -165,7 +164,7 @@ func (b *mailbox) check(m notify.Message) {
 func TestEveryWarningIsMailed(t *testing.T) {
 	mailed := map[string]bool{}
 	for _, c := range allStates() {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			s := realSite()
 			c.change(s)
 			isOdd := slices.ContainsFunc(s.Nodes, func(n Node) bool { return warning.HasOddCatalog(s.State, n.ID) })

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
@@ -24,7 +24,7 @@ type repairStep struct {
 // walkRepair checks the status, the events and the mails after each step of a repair. The volume vm1 of guest 101
 // begins on a and b.
 func walkRepair(t *testing.T, steps []repairStep) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSite()
 		s.t, s.Now = t, time.Now()
 		s.volume("vm1", InSync, InSync).Owner = "guest 101 (web)"

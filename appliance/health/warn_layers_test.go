@@ -5,13 +5,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health/capacity"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // thinPool returns a thin pool of which some percent are free.
@@ -118,7 +118,7 @@ func TestAvailableSpaceIsWhatTheLayerLeavesToThePool(t *testing.T) {
 }
 
 func TestFullLayerStaysCriticalWhenItsReportsStop(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSite()
 		s.t, s.Now = t, time.Now()
 		s.volume("vm1", InSync, InSync)

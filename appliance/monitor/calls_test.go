@@ -13,13 +13,12 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestIO: the counters of a volume go on when another node begins to serve it, and stay when that node dies. What the
 // node had counted earlier is not added.
 func TestIO(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		writes := func(n *node, bytes int64) {
 			n.cfg.Counts.Of(s.vm.ID).Done(&block.Request{Op: block.Write, Len: bytes}, time.Millisecond)
@@ -46,7 +45,7 @@ func TestIO(t *testing.T) {
 
 // TestTrace: the node that serves a volume traces it, for one caller at a time, and leaves no trace running.
 func TestTrace(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		leader, server := s.on[0], s.on[1]
 		s.serveOn(server)
@@ -77,7 +76,7 @@ func TestTrace(t *testing.T) {
 
 // TestSupport: any node collects the parts of all nodes, and names the one that is dead. No secret is in them.
 func TestSupport(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		const password = "the password of the mailbox"
 		if _, err := s.on[0].AddReceiver(t.Context(), api.NewRequest(), mailbox(password)); err != nil {
@@ -118,7 +117,7 @@ func mailbox(password string) api.NewReceiver {
 // TestReceivers: a receiver is added once although an answer is lost, the next leader knows it, and its password goes
 // to no other server.
 func TestReceivers(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, request := newSite(t), api.NewRequest()
 		s.LoseAnswers(1)
 		r, err := s.on[0].AddReceiver(t.Context(), request, mailbox("secret"))
@@ -171,7 +170,7 @@ func TestEvents(t *testing.T) {
 // TestChangeReceiver: a receiver can be changed by somebody who does not know its address, but that address is not
 // given to a server that another form would reach. A login can be taken away.
 func TestChangeReceiver(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := newSite(t).on[0]
 		put := func(r api.NewReceiver, want error) catalog.Receiver {
 			t.Helper()
@@ -201,7 +200,7 @@ func TestChangeReceiver(t *testing.T) {
 
 // TestDecline: an item can be declined twice, and wanted again. An unknown one is refused.
 func TestDecline(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := newSite(t).on[0]
 		for _, declined := range []bool{true, true, false, false} {
 			err := m.DeclineProtection(t.Context(), api.NewRequest(), "backups", declined)

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestFreezeInterrupted: the host or the leader dies after each step. The run still has each volume once, and a guest
@@ -20,7 +20,7 @@ func TestFreezeInterrupted(t *testing.T) {
 		for made := range len(allSteps) + 1 {
 			for _, dies := range []string{"host", "leader", "leader, and the host tries again"} {
 				t.Run(fmt.Sprint(backsUp, made, dies), func(t *testing.T) {
-					vtime.Test(t, func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) {
 						s := newFreezeSite(t, backsUp, "vm-100-a", "vm-100-b", "vm-db")
 						s.look()
 						ticket, want := s.ticket("100"), unfrozen
@@ -109,7 +109,7 @@ func TestFreezeRuns(t *testing.T) {
 	} {
 		for _, backsUp := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, backsUp), func(t *testing.T) {
-				vtime.Test(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					s := newFreezeSite(t, backsUp, "vm-100-a", "vm-100-b", "vm-101-a", "vm-db")
 					if c.before != nil {
 						c.before(s)
@@ -129,7 +129,7 @@ func TestFreezeRuns(t *testing.T) {
 
 // TestFreezeSteps: steps count only in their order, with the right ticket, and from the call that has begun the freeze.
 func TestFreezeSteps(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newFreezeSite(t, false, "vm-100-a", "vm-101-a")
 		s.look()
 		ticket := s.ticket("100")
@@ -164,7 +164,7 @@ func TestFreezeSteps(t *testing.T) {
 
 // TestFreezeWarning: the third failure in a row is a warning, whatever its kind, and a success ends it.
 func TestFreezeWarning(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newFreezeSite(t, true, "vm-100-a")
 		for i, steps := range [][]string{{api.FreezeFail}, {api.FreezeBegin}, nil, allSteps} {
 			s.look()
@@ -183,7 +183,7 @@ func TestFreezeWarning(t *testing.T) {
 
 // TestFreezeByHand: a run that a person asks for waits for the freezes, names those that fail, and is made only once.
 func TestFreezeByHand(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newFreezeSite(t, false, "vm-100-a", "vm-101-a")
 		go func() {
 			time.Sleep(10 * time.Second)

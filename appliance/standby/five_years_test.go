@@ -3,6 +3,7 @@ package standby
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -11,7 +12,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/schedule"
 	"github.com/pmsapp/pmsapp/internal/seed"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 const oneDay = 24 * time.Hour
@@ -49,7 +49,7 @@ func (s *simSite) setClock(offset time.Duration, isRestarted bool) {
 
 // The rig compares each recovery point with its cut, and the promoted volumes with what the guests have written.
 func TestFiveYearsWithWrongClocks(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t.Context(), seed.Of(t))
 		w.every = int64(oneDay.Seconds())
 		w.office.setClock(0, true)

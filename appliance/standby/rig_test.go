@@ -7,13 +7,13 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // world is two sites and the line between them, in virtual time. One goroutine at a time changes it.
@@ -85,7 +85,7 @@ func newWorld(ctx context.Context, seed uint64) *world {
 
 // simulate runs a test with two sites that are paired and have a recovery point.
 func simulate(t *testing.T, f func(*testing.T, *world)) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t.Context(), 1)
 		w.write(w.office)
 		w.pair(w.office, w.home)

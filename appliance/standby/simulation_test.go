@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // story pairs the sites, moves to the home, fails over to the office, and lets the home become the standby again.
@@ -55,7 +55,7 @@ func (w *world) failOver(from, to *simSite) {
 
 // play runs a scenario in a new world, and returns that world.
 func play(t *testing.T, seed uint64, scenario func(*world)) (w *world) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w = newWorld(t.Context(), seed)
 		scenario(w)
 	})

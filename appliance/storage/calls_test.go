@@ -3,20 +3,20 @@ package storage
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/panicguard"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/placement"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
 // TestSpace: the provisioning limit comes from the file until an admin sets one. A dead node has no space.
 func TestSpace(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		leader, ctx := s.on[0], t.Context()
 		isTight := func(over bool) bool {
@@ -47,7 +47,7 @@ func TestSpace(t *testing.T) {
 
 // TestPoolClass: an admin names the class of another node's pool.
 func TestPoolClass(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		pool := s.on[1].disks.open[0].ID
 		_, err := s.on[0].SetPoolClass(t.Context(), api.NewRequest(), "node2",
@@ -67,7 +67,7 @@ func TestPoolClass(t *testing.T) {
 // TestMoveToPool: the node of a replica measures it, and it moves only to a pool with enough free space. To name the
 // pool that has it cancels the move.
 func TestMoveToPool(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		v, from := s.Volume("vm1", 50*gib, s.Nodes[1]), s.on[1].disks.open[0].ID
 		s.addPool("/small", 20*gib)
@@ -93,7 +93,7 @@ func TestMoveToPool(t *testing.T) {
 
 // TestMeasure: a disk that hangs holds a call up for a second. A panic in the look at a disk ends only the call.
 func TestMeasure(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		all := []catalog.Volume{s.Volume("vm1", gib, s.Nodes[0])}
 		s.on[0].disks.taken = func() []replica.SpaceUsage { panic("a bug") }
@@ -110,7 +110,7 @@ func TestMeasure(t *testing.T) {
 
 // TestMoveToUnencryptedPool: an admin cannot move an encrypted replica to an unencrypted pool of its node.
 func TestMoveToUnencryptedPool(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		v, plain := s.Volume("vm1", gib, s.Nodes[1]), s.addPool("/plain", 90*gib)
 		s.Do(catalog.SetDiskEncryption{Key: "key"})

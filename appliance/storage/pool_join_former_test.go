@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
@@ -19,7 +19,7 @@ func TestRemovedJoinedPoolIsKeptIfItMayBeNeededAgain(t *testing.T) {
 		{"its last copy", func(s *site) { s.on[1].disks.open[0].Err = replica.ErrCorrupt }},
 		{"is a pool of node2", func(s *site) { s.addPool("/dev/pmsapp_00000a/joined", gib) }},
 	} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			s := newSite(t)
 			s.Volume("vm1", gib, s.Nodes[1])
 			c.change(s)

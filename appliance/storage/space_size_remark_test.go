@@ -3,13 +3,13 @@ package storage
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 func TestSizeRemarkComparesAVolumeWithTheLargestPoolOfEachNode(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		s.on[0].disks.open[0].Size = 400 * gib
 		s.addPool("/second", 100*gib)

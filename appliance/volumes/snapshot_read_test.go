@@ -3,11 +3,11 @@ package volumes
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/snapshot"
 )
@@ -16,7 +16,7 @@ import (
 // the caller is told so.
 func TestOpenWhenServed(t *testing.T) {
 	for away, want := range map[time.Duration]error{0: nil, time.Second: nil, time.Hour: controller.ErrNotServed} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
 			_, err := OpenWhenServed(t.Context(), func(catalog.Snapshot) (*snapshot.Device, error) {
 				if time.Since(began) < away {

@@ -4,10 +4,10 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestLogOutWithoutALeader: during a failover, the server goes on trying to end the session. If that fails, the
@@ -15,7 +15,7 @@ import (
 func TestLogOutWithoutALeader(t *testing.T) {
 	for after, want := range map[time.Duration]int{0: http.StatusNoContent, 5 * time.Second: http.StatusNoContent,
 		time.Hour: http.StatusServiceUnavailable} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			began, ended := time.Now(), false
 			s, err := New(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if time.Since(began) < after {

@@ -6,9 +6,8 @@ import (
 	"net"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // flaky is a listener that first runs out of file descriptors a few times, then accepts one connection, and then is
@@ -36,7 +35,7 @@ func (f *flaky) Close() error   { return nil }
 func (f *flaky) Addr() net.Addr { return &net.TCPAddr{} }
 
 func TestLoop(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		began, got := time.Now(), 0
 		err := Loop(&flaky{fails: 3}, slog.New(slog.DiscardHandler), nil, func(c net.Conn) { got++; c.Close() })
 		if !errors.Is(err, net.ErrClosed) || got != 1 {
@@ -49,7 +48,7 @@ func TestLoop(t *testing.T) {
 }
 
 func TestStopEndsThePause(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		stop := make(chan struct{})
 		close(stop)
 		began := time.Now()

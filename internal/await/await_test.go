@@ -3,13 +3,12 @@ package await
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 func TestTrue(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		begun, looks := time.Now(), 0
 		if !True(t.Context(), func() bool { looks++; return time.Since(begun) >= time.Second }) {
 			t.Error("it held in time")
@@ -31,7 +30,7 @@ func TestTrue(t *testing.T) {
 
 // TestEvery: the pause begins when a check has ended, and the end of the context cuts it short.
 func TestEvery(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second)
 		defer cancel()
 		begun, looks := time.Now(), 0

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"testing"
 	"testing/synctest"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // queueDevice passes its requests to the test, which ends them.
@@ -16,7 +14,7 @@ func (queueDevice) Geometry() Geometry  { return Geometry{} }
 func (d queueDevice) Submit(r *Request) { d <- r }
 
 func TestDoWaitsForAllRequestsAlsoAfterAnError(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		device, result := make(queueDevice, 2), make(chan error, 1)
 		go func() { result <- Do(device, &Request{}, &Request{}) }()
 		first, second := <-device, <-device

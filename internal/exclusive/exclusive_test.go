@@ -5,11 +5,10 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // tryLock locks a file by a descriptor of its own, and returns how long that has taken.
@@ -36,7 +35,7 @@ func TestLock(t *testing.T) {
 		{2 * closeGracePeriod, closeGracePeriod, ErrHeld},
 	} {
 		path := filepath.Join(t.TempDir(), "lock")
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			clear(closed.at)
 			first, _, err := tryLock(t, path)
 			if err != nil {

@@ -16,10 +16,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/pmsapp/pmsapp/internal/vtime"
-	"github.com/pmsapp/pmsapp/internal/vtime/vnet"
+	"github.com/pmsapp/pmsapp/internal/vnet"
 )
 
 const address = "127.0.0.1:7443"
@@ -39,7 +39,7 @@ type site struct {
 }
 
 func onSite(t *testing.T, test func(*site)) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := &site{T: t, server: NewServer(testConfig(t), slog.New(slog.DiscardHandler))}
 		s.server.Handler = s
 

@@ -45,7 +45,7 @@ func TestNeedsSpeed(t *testing.T) {
 		`select { case <-done: t.Fatal("early"); case <-time.After(time.Second):}`: false,
 		`if time.Since(began) < time.Second || time.Since(began) > time.Minute {}`: false,
 		`context.WithTimeout(ctx, 20*time.Second)`:                                 false,
-		`vtime.Test(t, func(t *testing.T) { c.Timeout = time.Second })`:            false,
+		`synctest.Test(t, func(t *testing.T) { c.Timeout = time.Second })`:         false,
 	} {
 		files := token.NewFileSet()
 		file, err := parser.ParseFile(files, "", "package x; func TestX() { helper() }; func helper() {"+body+"}", 0)
@@ -70,7 +70,7 @@ func inRealTime(all []testFunc) (real []testFunc) {
 			if name, ok := n.(*ast.Ident); ok {
 				used := f.dir + ":" + name.Name
 				uses[f.id()], users[used] = append(uses[f.id()], used), append(users[used], f.id())
-			} else if call, ok := n.(*ast.CallExpr); ok && called(call) == "vtime.Test" {
+			} else if call, ok := n.(*ast.CallExpr); ok && called(call) == "synctest.Test" {
 				bubbles = append(bubbles, f.id())
 			}
 		}
@@ -98,7 +98,7 @@ var elapses = regexp.MustCompile(`time\.Since\(|time\.Now\(\)\.Sub\(`)
 
 // needsSpeed returns the first place in a function that may fail on a busy machine, and what to do about it.
 func needsSpeed(f testFunc) (ast.Node, string) {
-	const force = ": force the order, count work, use vtime.Test or a benchmark"
+	const force = ": force the order, count work, use synctest.Test or a benchmark"
 	elapsed, listeners := map[string]bool{}, map[string]bool{} // the variables of these kinds
 	var cleanupEnd token.Pos                                   // where the last call of t.Cleanup ends
 	isElapsed := func(e ast.Expr) bool { s := types.ExprString(e); return elapsed[s] || elapses.MatchString(s) }

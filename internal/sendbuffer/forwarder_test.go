@@ -2,13 +2,12 @@ package sendbuffer
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 func TestReceiveBufferIsLimitedOnlyWhileTheOutgoingLinkIsFull(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		to, from := &countingBuffer{rate: 125_000_000}, &countingBuffer{}
 		f, data := NewForwarder(to, from), make([]byte, 64<<10)
 

@@ -2,9 +2,8 @@ package sendbuffer
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // noteFor tells a gauge of some bytes in each millisecond of a second. It needs virtual time.
@@ -27,7 +26,7 @@ func TestOnlyASlowLinkWithABacklogIsFull(t *testing.T) {
 		"a fast link":  {countingBuffer{unsent: 4 << 20, rate: 10 * gigabit}, PieceLen, 50, false},
 		"a full link":  {countingBuffer{unsent: 4 << 20, rate: gigabit}, PieceLen, 50, true},
 	} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			g := NewGauge(&c.buffer)
 			noteFor(g, c.bytes)
 
@@ -40,7 +39,7 @@ func TestOnlyASlowLinkWithABacklogIsFull(t *testing.T) {
 }
 
 func TestLinkStaysFullForSomeSecondsWithoutABacklog(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := &countingBuffer{unsent: MaxUnsent, rate: 1}
 		g := NewGauge(b)
 		noteFor(g, PieceLen)
@@ -59,7 +58,7 @@ func TestLinkStaysFullForSomeSecondsWithoutABacklog(t *testing.T) {
 }
 
 func TestOccasionalBacklogDoesNotMakeALinkFull(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := &countingBuffer{rate: 1}
 		g := NewGauge(b)
 

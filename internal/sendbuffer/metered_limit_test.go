@@ -3,13 +3,12 @@ package sendbuffer
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 func TestFewBytesCostNoClockReadAndNoSystemCall(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := &countingBuffer{}
 		q := NewQueue(b, func(m *message) Response { return m.Response }, nil)
 
@@ -25,7 +24,7 @@ func TestFewBytesCostNoClockReadAndNoSystemCall(t *testing.T) {
 }
 
 func TestOneBurstOfReadsTurnsTheLimitOn(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := &countingBuffer{unsent: 4 << 20, rate: 125_000_000}
 		q := NewQueue(b, func(m *message) Response { return m.Response }, nil)
 		burst := slices.Repeat([]message{{Response: Response{Bytes: 1 << 20}}}, 2*slowSamples)

@@ -9,8 +9,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 func quiet() *slog.Logger { return slog.New(slog.DiscardHandler) }
@@ -18,7 +16,7 @@ func quiet() *slog.Logger { return slog.New(slog.DiscardHandler) }
 // TestCache: if several calls need the groups of a user, they are looked up once, and again after five minutes. While
 // the directory service does not answer, the old result is used.
 func TestCache(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		asked := 0
 		answer, fails := []uint32{20, 21}, error(nil)
 		c := newCache(quiet(), func(ctx context.Context, uid uint32) ([]uint32, error) {
@@ -61,7 +59,7 @@ func TestCache(t *testing.T) {
 
 // TestStuck: a directory service that hangs delays a call by five seconds at most.
 func TestStuck(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCache(quiet(), func(ctx context.Context, _ uint32) ([]uint32, error) {
 			<-ctx.Done()
 			return nil, ctx.Err()

@@ -8,13 +8,13 @@ import (
 	"path"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
@@ -280,7 +280,7 @@ func (p farPast) Read(ctx context.Context, f nfs.Ref, off uint64, b []byte) (nfs
 
 // TestManyDirectories: the files of different directories come from a far server at the same time.
 func TestManyDirectories(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		for i := range 48 {
 			w.mkdir(fmt.Sprint("d", i))

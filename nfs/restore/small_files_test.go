@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -16,7 +17,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block/blockwriter"
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 	"github.com/pmsapp/pmsapp/nfs/share"
 )
@@ -65,7 +65,7 @@ func (s *countedSource) NextData(ctx context.Context, f nfs.Ref, off uint64) (ui
 func TestSmallFilesShareCommitsAndTakeOneWriteEach(t *testing.T) {
 	const files = 600
 
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		for i := range files {
 			if i%30 == 0 {

@@ -3,15 +3,15 @@ package restore
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/nfs3"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestPatient: a call waits for a node that restarts, but not for ever for one that is gone.
 func TestPatient(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for away, want := range map[time.Duration]error{10 * time.Minute: nil, 1000 * time.Hour: nfs3.ErrJukebox} {
 			begun := time.Now()
 			_, err := WithRetry(t.Context(), func(context.Context) (Files, error) {

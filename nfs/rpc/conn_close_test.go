@@ -7,8 +7,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 func TestBeforeCloseGetsEachConnectionOnceWhileItIsOpen(t *testing.T) {
@@ -17,7 +15,7 @@ func TestBeforeCloseGetsEachConnectionOnceWhileItIsOpen(t *testing.T) {
 		"Drop":                     func(f *fixture, _ net.Conn) { f.srv.Drop(errors.New("not served")) },
 		"Shutdown":                 func(f *fixture, _ net.Conn) { f.srv.Shutdown(f.t.Context()) },
 	} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var calls, whileOpen atomic.Int32
 
 			f := start(t, Limits{})

@@ -6,17 +6,17 @@ import (
 	"net"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/sunrpc"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/internal/xdr"
 )
 
 // TestDuplicateCache: a call that must be carried out only once is repeated over the same connection, first while it is
 // in progress and then after it was answered.
 func TestDuplicateCache(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := start(t, Limits{Calls: 2})
 		c := f.dial()
 		in := sunrpc.NewRecordReader(c, 8192)
@@ -62,7 +62,7 @@ func TestDuplicateCache(t *testing.T) {
 
 // TestEvicted: a call is repeated after its reply was forgotten. It is not carried out, and its connection ends.
 func TestEvicted(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := start(t, Limits{})
 		f.srv.duplicates.max = 4
 		close(f.goOn)

@@ -2,9 +2,9 @@ package rpc
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/internal/xdr"
 )
 
@@ -17,7 +17,7 @@ func TestEqualCallIsNewAfterReplyLifetime(t *testing.T) {
 		"over UDP":              {Call{}, 4},
 		"with an evicted reply": {Call{Conn: 1, evicted: &evictedXIDs{}}, maxCachedReplySize + 1},
 	} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			cache := newDuplicateCache()
 			c.call.Args = &xdr.Decoder{}
 

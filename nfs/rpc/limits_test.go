@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/sunrpc"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/internal/xdr"
 )
 
@@ -34,7 +33,7 @@ func (f *fixture) dialFrom(addr string) net.Conn {
 // TestLimits: known and unknown clients open more connections than they may. Each refusal is reported, and unknown
 // clients do not take places from known ones.
 func TestLimits(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := start(t, Limits{Connections: 4, PerClient: 3, Unknown: 3, PerUnknown: 2, Calls: 9})
 		var reported []string
 		f.srv.cfg.Refused = func(r Refusal) { reported = append(reported, r.String()) }
@@ -98,7 +97,7 @@ func TestLimits(t *testing.T) {
 // TestDefaultLimits: several hosts behind one address open a connection for each disk of their guests.
 func TestDefaultLimits(t *testing.T) {
 	const disks = 3000
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := start(t, Limits{})
 		all := make([]net.Conn, disks)
 		for i := range all {
@@ -158,7 +157,7 @@ func TestGoneWhileDraining(t *testing.T) {
 // TestBecomesKnown: a share is exported to a client that is already connected. From then on it may have as many calls
 // in progress as other known clients.
 func TestBecomesKnown(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := start(t, Limits{Calls: 9})
 		var known atomic.Bool
 		f.srv.cfg.Known = func(netip.Addr) bool { return known.Load() }
@@ -188,7 +187,7 @@ func TestBecomesKnown(t *testing.T) {
 }
 
 func TestConnectionTakesMostCalls(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		most := DefaultLimits().Calls
 		f := start(t, Limits{})
 		f.held = make(chan struct{}, most+1)
@@ -218,7 +217,7 @@ func TestConnectionTakesMostCalls(t *testing.T) {
 }
 
 func TestIdleConnectionIsClosedAtDefaultTime(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := start(t, Limits{})
 		began := time.Now()
 		gone(t, f.dial())

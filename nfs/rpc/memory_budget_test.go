@@ -6,12 +6,10 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 func TestMemory(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		m := newMemoryBudget(100)
 		a, b, c, d, e := &conn{}, &conn{}, &conn{}, &conn{}, &conn{}

@@ -17,7 +17,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/sunrpc"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/internal/xdr"
 )
 
@@ -176,7 +175,7 @@ func gone(t *testing.T, c net.Conn) {
 }
 
 func TestManyAtOnce(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := start(t, Limits{})
 		c := f.dial()
 		r := sunrpc.NewRecordReader(c, 1<<20)
@@ -203,7 +202,7 @@ func TestManyAtOnce(t *testing.T) {
 
 // TestFragments: a call arrives in several fragments, and the data of the reply ends with padding.
 func TestFragments(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := start(t, Limits{})
 		c := f.dial()
 		r := sunrpc.NewRecordReader(c, 1<<20)
@@ -247,7 +246,7 @@ func TestDropped(t *testing.T) {
 		"replies that nobody reads": {record(1, echo, func(e *xdr.Encoder) { e.String("x") }), time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				f := start(t, l)
 				conn := f.dial()
 				defer conn.Close()
@@ -286,7 +285,7 @@ func idle(t *testing.T, s *Server) {
 }
 
 func TestBounds(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := start(t, Limits{Connections: 2, Calls: 3, Record: 8192, Memory: 1 << 20})
 		a, b := f.dial(), f.dial()
 		gone(t, f.dial()) // a third connection
@@ -321,7 +320,7 @@ func TestBounds(t *testing.T) {
 
 // TestPerClient: the number of connections of one client is limited, and a place becomes free when one ends.
 func TestPerClient(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := start(t, Limits{PerClient: 2})
 		a, b := f.dial(), f.dial()
 		gone(t, f.dial())
@@ -341,7 +340,7 @@ func TestPerClient(t *testing.T) {
 
 // TestUnknown: clients that may not use any export can only make small calls.
 func TestUnknown(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := start(t, Limits{})
 		f.srv.cfg.Known = func(a netip.Addr) bool { return false }
 		c := f.dial()
@@ -356,7 +355,7 @@ func TestUnknown(t *testing.T) {
 // TestSlowReaders: a client does not read its replies. Their memory is limited: while there is none, no further
 // replies are made.
 func TestSlowReaders(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := start(t, Limits{Calls: 64, Record: 8192, Memory: 1 << 20, Stall: time.Minute})
 		c := f.dial()
 		go func() {
@@ -384,7 +383,7 @@ func TestSlowReaders(t *testing.T) {
 }
 
 func TestShutdown(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := start(t, Limits{})
 		c := f.dial()
 		c.Write(record(1, hold, nil))
@@ -406,7 +405,7 @@ func TestShutdown(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := start(t, Limits{})
 		c := f.dial()
 		c.Write(record(1, hold, nil))

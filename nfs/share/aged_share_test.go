@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // newFragmentedShare returns a share in which every second block is freed, and whose tree has an image of about as
@@ -66,7 +66,7 @@ func TestImageFitsIntoSingleBlocks(t *testing.T) {
 		"more parts than one operation can name": {5120, filetree.MaxSpans, false},
 		"blocks that a slow disk has to zero":    {1024, 2 * maxParts, true},
 	} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			s := newFragmentedShare(t, c.freedBlocks, c.links, c.isHeld)
 			s.w.delay.Store(int64(spaceWait / 8))
 
@@ -95,7 +95,7 @@ func TestImageFitsIntoSingleBlocks(t *testing.T) {
 }
 
 func TestFragmentedShareSearchesOnlyToSpareAFullPool(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		tree := newFragmentedShare(t, 2*stepSpans, 0, true).w.now()
 
 		for writable, want := range map[int64]bool{ampleSpace: false, ampleSpace - 1: true} {

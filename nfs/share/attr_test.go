@@ -7,14 +7,13 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
 // TestOldAnswersHaveOldTimes: a call has read the size of a file before the file grew. Its answer must not contain a
 // time after that. Otherwise the client would take the old size for the new one.
 func TestOldAnswersHaveOldTimes(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, s, f, _ := fixture(t, 1<<20)
 		write(t, s, f, 0, nonZero(100))
 		// The write is within the file, so its time is only shown and not committed.
@@ -45,7 +44,7 @@ func TestOldAnswersHaveOldTimes(t *testing.T) {
 
 // TestGrowthIsNewer: a file that has grown has a later time than any that was shown with its old size.
 func TestGrowthIsNewer(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, s, f, _ := fixture(t, 1<<20)
 		write(t, s, f, 0, nonZero(100))
 		write(t, s, f, 0, nonZero(100))
@@ -154,7 +153,7 @@ func TestMtimeStays(t *testing.T) {
 // TestTimesOfTheNextLeader: the first write under a new leader gives a later time than the take-over. That time is
 // not further in the future than the former leader's could have been.
 func TestTimesOfTheNextLeader(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, s, f, _ := fixture(t, 1<<20)
 		write(t, s, f, 0, nonZero(100))
 		write(t, s, f, 0, nonZero(100))

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/nfs3"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
@@ -185,7 +184,7 @@ func TestCrashAtEveryStep(t *testing.T) {
 		calls := history(rand.New(rand.NewPCG(seed, 9)), 60)
 		for die := 1 + int(seed)%part; ; die += part * (1 + int(seed%5)) {
 			over := false
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t, 2<<20, seed*1000+uint64(die))
 				w.dieAt = die
 				skew := time.Duration(0)
@@ -272,7 +271,7 @@ func TestCrashAtEveryStep(t *testing.T) {
 func TestCrashUnderManyWriters(t *testing.T) {
 	const writers, record, records = 8, 1500, 12
 	for die := 5; die < 400; die += 11 {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 2<<20, uint64(die))
 			w.delay.Store(int64(time.Millisecond))
 			w.dieAt = die

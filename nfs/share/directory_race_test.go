@@ -3,16 +3,16 @@ package share
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 
 	"github.com/pmsapp/pmsapp/internal/nfs3"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
 // TestMoved: if a name does not belong to the file that a call demands, nothing is changed. That result is not
 // recorded, so the call can come again.
 func TestMoved(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 4<<20, 1)
 		s, err := w.lead()
 		if err != nil {

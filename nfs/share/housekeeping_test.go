@@ -9,7 +9,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
@@ -53,7 +52,7 @@ func TestDeletionsShareTheirSweeps(t *testing.T) {
 	const count = 100
 
 	for _, size := range []int{8 << 10, 1 << 20} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			s := newHeldShare(t, int64(count*size+8<<20))
 			s.storeMany(count, size)
 
@@ -74,7 +73,7 @@ func TestDeletionsShareTheirSweeps(t *testing.T) {
 }
 
 func TestTimesOfIdleFilesShareCommands(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const count = 600
 		s := newHeldShare(t, 16<<20)
 
@@ -98,7 +97,7 @@ func TestTimesOfIdleFilesShareCommands(t *testing.T) {
 
 func TestSetattrAfterOverwriteTakesOneCommand(t *testing.T) {
 	for name, age := range map[string]uint32{"a guard that matches": 0, "an outdated guard": 1} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			s := newHeldShare(t, 16<<20)
 			f := s.storeMany(1, 4096)[0]
 			shown := write(t, s.Share, f, 0, nonZero(4096)).Wcc.After
@@ -125,7 +124,7 @@ func TestSetattrAfterOverwriteTakesOneCommand(t *testing.T) {
 }
 
 func TestWriteToFullShareDoesNotWaitForTheNextSweep(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newHeldShare(t, 4<<20)
 		s.storeMany(4, 1<<20)
 
@@ -150,7 +149,7 @@ func TestFreedSpaceWaitsOnlyIfItIsLittleAndThePoolsHaveFreeSpace(t *testing.T) {
 		"a nearly full pool": {size: 1 << 20, writable: ampleSpace - 1},
 		"a large file":       {size: zeroStep, writable: ampleSpace},
 	} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			v := newVast(1 << 30)
 			s := v.openWith(t, func(cfg *Config) { cfg.Writable = func(ids.Volume) int64 { return c.writable } })
 			defer s.Close(nil)

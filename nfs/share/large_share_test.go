@@ -7,13 +7,13 @@ import (
 	"log/slog"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
@@ -86,7 +86,7 @@ func (v *vast) Propose(_ context.Context, b filetree.Batch) (results []filetree.
 // TestVastFileGone: the space of a large file becomes free in steps. A share that was full has space again soon, and
 // neither writes nor Close wait until everything is zeroed.
 func TestVastFileGone(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		v := newVast(vastSize)
 		// All space was reserved by a former leader. That has the same effect as the removal of a file.
 		if _,
@@ -142,7 +142,7 @@ func TestAdoptedReplica(t *testing.T) {
 // TestManyQuietFiles: more files are written than the table keeps without need. When they are no longer written, the
 // space that was kept behind their ends can be used by others. A file that is in use stays in the table.
 func TestManyQuietFiles(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 128<<20, 1)
 		s, err := w.lead()
 		if err != nil {

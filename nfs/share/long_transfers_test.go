@@ -5,10 +5,10 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
@@ -50,7 +50,7 @@ func newShareOnHangingDisk(t *testing.T) (*world, *Share, nfs.Ref, *hangingDisk)
 }
 
 func TestLongTransfersAreNotCopied(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		_, s, f, disk := newShareOnHangingDisk(t)
 		data := block.Get(nfs3.MaxIO)
 		copy(data, nonZero(nfs3.MaxIO))
@@ -74,7 +74,7 @@ func TestLongTransfersAreNotCopied(t *testing.T) {
 }
 
 func TestFailedWriteReportsItsRetainedMemory(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, s, f, _ := newShareOnHangingDisk(t)
 		data := block.Get(4096)
 		copy(data, nonZero(4096))
@@ -90,7 +90,7 @@ func TestFailedWriteReportsItsRetainedMemory(t *testing.T) {
 }
 
 func TestZeroCopyTransfersOfAnyShapeKeepTheData(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		_, s, f, _ := newShareOnHangingDisk(t)
 		random, source := rand.New(rand.NewPCG(1, 1)), rand.NewChaCha8([32]byte{})
 		model, size := make([]byte, 16<<20), 0

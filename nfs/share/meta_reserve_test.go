@@ -7,12 +7,12 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/internal/rangelock"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
@@ -52,7 +52,7 @@ func TestMetaReserve(t *testing.T) {
 		{manyFiles + 10, metaForManyFiles - 1, names},
 		{manyFiles + 10, metaForManyFiles, slices.Concat(growth, names)},
 	} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var total atomic.Int64
 			s, c, ctx := openBesideOthers(t, x.files, &total), newClient(1), t.Context()
 			at := func(name string) nfs.Name { return nfs.Name{Dir: s.Root(), Name: name} }
@@ -102,7 +102,7 @@ func errOf[T any](_ T, err error) error { return err }
 
 func TestOnlyShareWithManyFilesLosesHalfOfReserve(t *testing.T) {
 	for files, want := range map[int]bool{manyFiles: true, manyFiles + 1: false} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var total atomic.Int64
 
 			s := openBesideOthers(t, files-1, &total) // The root counts, too.

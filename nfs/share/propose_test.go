@@ -9,14 +9,13 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/filetree"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
 // TestFillBatch: clients that were answered together and call again soon share the next command. A client that works
 // alone soon does not wait for others.
 func TestFillBatch(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, s, _, _ := fixture(t, 4<<20)
 		synctest.Wait()
 		commands := func() int {
@@ -69,7 +68,7 @@ func TestFillBatch(t *testing.T) {
 // TestHoleWritersShareCommands: clients that write into holes at the same time end up sharing the same commands,
 // whenever each has begun. They do not form groups that wait for each other's commands.
 func TestHoleWritersShareCommands(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const writers, writes, delay = 32, 40, 5 * time.Millisecond
 		w, s, f, c := fixture(t, 1<<30) // so large that space rarely has to be reserved
 		setSize(t, s, c, f, 48<<20)

@@ -6,10 +6,10 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/nfs3"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 	"github.com/pmsapp/pmsapp/nfs/rpc"
 )
@@ -61,7 +61,7 @@ func TestReplyLastsForItsLifetimeOfService(t *testing.T) {
 			s.w.delay.Store(0)
 		},
 	} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			s := &quietShare{w: newWorld(t, 1<<20, 1), call: newClient(1).next()}
 			s.w.dead = false
 			s.isExported.Store(true)
@@ -87,7 +87,7 @@ func TestReplyLastsForItsLifetimeOfService(t *testing.T) {
 }
 
 func TestExpiryKeepsYoungerRepliesAndChangesNoFile(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, s, _, client := fixture(t, 1<<20)
 		for i := range 2 * expiryStep {
 			touch(t, s, client, fmt.Sprint(i))

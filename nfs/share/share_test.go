@@ -14,14 +14,13 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestWritesInsideAFileCommitNothing(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, s, f, _ := fixture(t, 64<<20)
 		write(t, s, f, 0, bytes.Repeat([]byte{1}, 1<<20))
 		write(t, s, f, 0, []byte("the first marks it"))
@@ -63,7 +62,7 @@ func TestWritesInsideAFileCommitNothing(t *testing.T) {
 // TestShownTimesAreCommittedAhead: if the clock jumps ahead, the leader does not show times that a later leader would
 // fall behind.
 func TestShownTimesAreCommittedAhead(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 4<<20, 1)
 		var jump atomic.Int64
 		w.clock = func() time.Time { return time.Now().Add(time.Duration(jump.Load())) }
@@ -98,7 +97,7 @@ func TestShownTimesAreCommittedAhead(t *testing.T) {
 // TestSpaceOfAFailedWrite: data that a failed write may have left in reserved space is zeroed before the space is
 // used again.
 func TestSpaceOfAFailedWrite(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, s, f, _ := fixture(t, 4<<20)
 		write(t, s, f, 0, nonZero(4096)) // Now there is reserved space.
 		w.mu.Lock()
@@ -125,7 +124,7 @@ func TestSpaceOfAFailedWrite(t *testing.T) {
 }
 
 func TestQuietFilesSettle(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, s, f, c := fixture(t, 64<<20)
 		write(t, s, f, 0, nonZero(300<<10))
 		write(t, s, f, 300<<10, nonZero(4096)) // Space is kept for later writes there.
@@ -163,7 +162,7 @@ func TestQuietFilesSettle(t *testing.T) {
 
 // TestBehindTheEnd: data behind the end of a file is never visible, however it came there.
 func TestBehindTheEnd(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, s, f, c := fixture(t, 64<<20)
 		ones := bytes.Repeat([]byte{1}, 10000)
 		write(t, s, f, 0, ones)
@@ -195,7 +194,7 @@ func TestBehindTheEnd(t *testing.T) {
 }
 
 func TestTheVolumeBecomesLarger(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, s, f, _ := fixture(t, 4<<20)
 		w.mu.Lock()
 		w.disk = append(w.disk, make([]byte, 4<<20)...)
@@ -212,7 +211,7 @@ func TestTheVolumeBecomesLarger(t *testing.T) {
 }
 
 func TestFullShare(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, s, f, c := fixture(t, 4<<20)
 		chunk := bytes.Repeat([]byte{5}, 256<<10)
 		n := int64(0)
@@ -258,7 +257,7 @@ func TestFullShare(t *testing.T) {
 
 // TestReadsHoldWhatTheyFound: space is not zeroed or reused while a read that has found it is in progress.
 func TestReadsHoldWhatTheyFound(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, s, f, c := fixture(t, 4<<20)
 		ones := bytes.Repeat([]byte{1}, 4096)
 		write(t, s, f, 0, ones)
@@ -278,7 +277,7 @@ func TestReadsHoldWhatTheyFound(t *testing.T) {
 }
 
 func TestHolesTakeNoSpace(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, s, f, c := fixture(t, 64<<20)
 		setSize(t, s, c, f, 1<<40)
 		if n, _ := w.now().Inode(f.Ino); n.Used != 0 || n.Size != 1<<40 {
@@ -299,7 +298,7 @@ func TestHolesTakeNoSpace(t *testing.T) {
 }
 
 func TestRetriesGetTheFirstAnswer(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, s, f, c := fixture(t, 4<<20)
 		at := nfs.Name{Dir: s.Root(), Name: "d"}
 		call := c.next()
@@ -340,7 +339,7 @@ func TestRetriesGetTheFirstAnswer(t *testing.T) {
 // TestWritersOfOneFile: many writers of one file share extents and blocks. Every byte belongs to the writer that
 // wrote it.
 func TestWritersOfOneFile(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, s, f, _ := fixture(t, 64<<20)
 		w.delay.Store(int64(time.Millisecond))
 		const writers, record, records = 8, 1500, 60
@@ -379,7 +378,7 @@ func TestWritersOfOneFile(t *testing.T) {
 }
 
 func TestLongFilesAreCutInSteps(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, s, f, c := fixture(t, 64<<20)
 		// Every second block is used, so that no two extents are adjacent.
 		var spans []filetree.Span

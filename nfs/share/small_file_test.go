@@ -4,14 +4,14 @@ import (
 	"bytes"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/pmsapp/pmsapp/internal/filetree"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 func TestSmallFileTakesOneWriteOfWholeBlocks(t *testing.T) {
 	for _, size := range []int{1, 512, 3000, filetree.Block + 1, 70_000} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w, s, file, _ := fixture(t, 16<<20)
 			write(t, s, file, 0, nonZero(size))
 
@@ -26,7 +26,7 @@ func TestSmallFileTakesOneWriteOfWholeBlocks(t *testing.T) {
 }
 
 func TestPaddingOfANewBlockIsZerosAndSparesOtherWrites(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		_, s, file, c := fixture(t, 16<<20)
 		want := make([]byte, 3*filetree.Block)
 

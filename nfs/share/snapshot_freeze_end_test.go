@@ -6,14 +6,12 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestSnapshotAbandoned: if a snapshot is abandoned while Freeze still waits for a command, the share is not frozen for
 // it.
 func TestSnapshotAbandoned(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, s, _, c := fixture(t, 8<<20)
 		cut, err := s.SaveTree(t.Context())
 		if err != nil {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
@@ -70,7 +69,7 @@ func touch(t *testing.T, s *Share, c *client, name string) nfs.Ref {
 // TestFreeze: the tree in the volume is that of the moment at which the share was frozen. Meanwhile nothing that
 // changes the tree is answered, but writes to existing blocks are. Afterwards all space is free again.
 func TestFreeze(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, s, f, c := fixture(t, 8<<20)
 		w.delay.Store(int64(time.Millisecond))
 		write(t, s, f, 0, []byte("before"))
@@ -124,7 +123,7 @@ func TestFreeze(t *testing.T) {
 // TestFreezeTimeout: a frozen share resumes by itself after the time that was allowed, and the attempt is void. The
 // same holds if the share ends, or if somebody else changes the tree.
 func TestFreezeTimeout(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, s, _, c := fixture(t, 8<<20)
 		begin := func() *PendingSnapshot {
 			t.Helper()
@@ -184,7 +183,7 @@ func TestFreezeTimeout(t *testing.T) {
 // TestSnapshotTreeSpace: a share without space for its tree gets an error that says how much is missing. While a
 // pending snapshot uses the last free space, writes wait for it instead of failing.
 func TestSnapshotTreeSpace(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, s, f, c := fixture(t, 1<<20)
 		w.delay.Store(int64(time.Millisecond))
 		write(t, s, f, 0, bytes.Repeat([]byte{1}, 1<<20-filetree.Block))

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
@@ -112,7 +111,7 @@ func TestLongWritesNeedNoZerosInThePool(t *testing.T) {
 	for pastName, past := range pasts {
 		for loadName, load := range loads {
 			for _, shareSize := range []int64{1 << 30, 64 << 30} {
-				vtime.Test(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					x, volume := newUnitShare(t, shareSize)
 					past(x, t)
 
@@ -134,7 +133,7 @@ func TestLongWritesNeedNoZerosInThePool(t *testing.T) {
 }
 
 func TestSpaceThatAlignmentSkipsIsUsedLater(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const files, size = 400, poolUnit + 100<<10
 		x, volume := newUnitShare(t, 1<<30)
 

@@ -4,12 +4,12 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
@@ -103,7 +103,7 @@ func TestAwaitedSpaceIsFreedWhileReplicaIsEligible(t *testing.T) {
 			s.writable.Store(0)
 		},
 	} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			s := newDegradedShare(t)
 			free(s)
 
@@ -121,7 +121,7 @@ func TestIdleShareZeroesNothingWhileReplicaIsEligible(t *testing.T) {
 		"a deleted file that is held":      (*degradedShare).deleteHeldFile,
 		"a snapshot that has held nothing": func(s *degradedShare) { s.snapshots.Store(0) },
 	} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			s := newDegradedShare(t)
 			prepare(s)
 			s.volume.change(func() { s.volume.queries = 0 })

@@ -7,12 +7,12 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
@@ -106,7 +106,7 @@ func TestNothingNeedsContiguousSpace(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				s := newFragmentedShare(t, freedBlocks, 0, true)
 				s = s.reopenOn(seekingDisk{s.volume, make(chan struct{}, 1), spaceWait / 16})
 
@@ -132,7 +132,7 @@ func (p refusingPool) Submit(r *block.Request) {
 }
 
 func TestWriteStopsWaitingIfNothingCanBeZeroed(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newFragmentedShare(t, 256, 0, true)
 		s = s.reopenOn(refusingPool{s.volume})
 
@@ -145,7 +145,7 @@ func TestWriteStopsWaitingIfNothingCanBeZeroed(t *testing.T) {
 }
 
 func TestSmallFilesLeaveContiguousSpaceForLargeWrites(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const size, fileSize = 64 << 20, smallExtent / 2
 		const files = size / fileSize * 9 / 10
 
@@ -174,7 +174,7 @@ func TestSmallFilesLeaveContiguousSpaceForLargeWrites(t *testing.T) {
 }
 
 func TestPassesLeaveShortSpansOnlyWhileWritesRecycleThem(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newFragmentedShare(t, 2*stepSpans, 0, true)
 		z, tree := zeroer{s: s.Share, forcedAt: time.Now()}, s.w.now()
 

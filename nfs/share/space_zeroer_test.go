@@ -12,7 +12,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
@@ -140,7 +139,7 @@ func TestFullPoolGetsBackWhatNoSnapshotHolds(t *testing.T) {
 		"truncation": func(s heldShare, _ string, f nfs.Ref) { setSize(s.t, s.Share, s.client, f, 0) },
 		"zeros":      func(s heldShare, _ string, f nfs.Ref) { write(s.t, s.Share, f, 0, make([]byte, 1<<20)) },
 	} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			s := newHeldShare(t, 16<<20)
 			old, recent := s.store("old", 1<<20), s.store("new", 1<<20)
 			s.volume.change(func() { s.volume.heldBelow, s.volume.isFull = 1<<20, true })
@@ -166,7 +165,7 @@ func TestFullPoolGetsBackWhatNoSnapshotHolds(t *testing.T) {
 }
 
 func TestHeldDataIsCopiedOnlyWhenItsUnitBecomesFree(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const size, count = 256 << 10, 16
 		s := newHeldShare(t, 16<<20)
 
@@ -192,7 +191,7 @@ func TestHeldDataIsCopiedOnlyWhenItsUnitBecomesFree(t *testing.T) {
 }
 
 func TestUnusedUnitWithGapsIsZeroed(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newHeldShare(t, 16<<20)
 		f := s.store("f", 1<<20)
 		write(t, s.Share, f, 256<<10, make([]byte, 256<<10))
@@ -207,7 +206,7 @@ func TestUnusedUnitWithGapsIsZeroed(t *testing.T) {
 }
 
 func TestWriteGetsSpaceThatSnapshotsHold(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const size = 8 << 20
 		s := newHeldShare(t, size)
 		old := s.store("old", size)
@@ -244,7 +243,7 @@ func TestCopyPassSlowsDownWhileGuestsUseTheDisks(t *testing.T) {
 	const batches, copyTime = 4, 10 * time.Millisecond
 
 	for hasGuests, want := range map[bool]int64{false: batches, true: 2} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			s := newHeldShare(t, 2*batches*copyBatch)
 			s.deleteHeldImage(batches*copyBatch, copyTime, hasGuests)
 
@@ -263,7 +262,7 @@ func TestCopyPassSlowsDownWhileGuestsUseTheDisks(t *testing.T) {
 }
 
 func TestRestingCopyPassKeepsNoWriteWaiting(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const size, copyTime = 2 * copyBatch, maxCopyRest / 10
 
 		s := newHeldShare(t, size)

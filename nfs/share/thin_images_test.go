@@ -10,7 +10,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
@@ -72,7 +71,7 @@ func TestThinImages(t *testing.T) {
 			continue
 		}
 		t.Run(fmt.Sprint(gib, " GiB"), func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				size := gib << 30
 				x := newThin(t, size)
 				f := x.image(t, "disk", size)
@@ -103,7 +102,7 @@ func TestThinImages(t *testing.T) {
 // TestStreamIntoHole: small writes that fill a hole from its beginning, as a guest does that writes a log, need few
 // commands and take little more space than they write.
 func TestStreamIntoHole(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		x := newThin(t, 1<<30)
 		f := x.image(t, "disk", 1<<30)
 		const writes = 4096
@@ -123,7 +122,7 @@ func TestStreamIntoHole(t *testing.T) {
 // TestFragments: the free space begins with thousands of small pieces. A large file still gets long ones, soon and
 // without a command for each write. The small pieces are used when there is nothing else.
 func TestFragments(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const pieces, size = 3 * maxChoice, 64 << 20
 		x := newThin(t, size)
 		f := x.image(t, "f", 0)

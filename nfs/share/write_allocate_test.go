@@ -3,8 +3,8 @@ package share
 import (
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
 
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
@@ -27,7 +27,7 @@ func (x *thin) fillHole(t *testing.T, r nfs.Ref, off int64, n int) {
 
 // TestHoleIsClosed: a write that continues a long extent gets space in advance, but not where the next extent is.
 func TestHoleIsClosed(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const mib = 1 << 20
 		x := newThin(t, 1<<30)
 		f := x.image(t, "disk", 1<<30)
@@ -43,7 +43,7 @@ func TestHoleIsClosed(t *testing.T) {
 // TestHolesInAnyOrder: the writes of a stream overtake each other, as they do when a client sends several at once.
 func TestHolesInAnyOrder(t *testing.T) {
 	for seed := range uint64(24) {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			x, r := newThin(t, 1<<30), rand.New(rand.NewPCG(seed, 1))
 			f := x.image(t, "disk", 1<<30)
 			each := 32 << 10 << (seed % 6)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
@@ -39,7 +38,7 @@ func succeeds(t *testing.T, done <-chan error) {
 // time. If each of them got one block, each would wait until the other one has added its block to the tree.
 func TestWritesDoNotWaitForEachOther(t *testing.T) {
 	for _, size := range []int64{0, 1 << 20} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			const block = filetree.Block
 			_, s, f, c := fixture(t, 8<<20)
 			setSize(t, s, c, f, size)
@@ -69,7 +68,7 @@ func TestWritesDoNotWaitForEachOther(t *testing.T) {
 // TestWaitingWriteLetsSpaceBeZeroed: a write has used the new extent of another one, which needs more space and waits
 // until freed space is zeroed. So the zeroing must not wait for the first write.
 func TestWaitingWriteLetsSpaceBeZeroed(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, s, r, c := fixture(t, 8<<20)
 		write(t, s, r, 0, nonZero(1<<20))
 		f := s.files.get(r.Ino)

@@ -3,17 +3,17 @@ package share
 import (
 	"bytes"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestFailedWriteIsChange: a write that has failed may have changed a part of the bytes. So the file counts as changed
 // since a snapshot that was made before, also when its times have been committed.
 func TestFailedWriteIsChange(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, s, f, _ := fixture(t, 8<<20)
 		data := bytes.Repeat([]byte{1}, filetree.Block)
 		write(t, s, f, 0, data)

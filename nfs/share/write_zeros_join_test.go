@@ -6,10 +6,10 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/filetree"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 func TestRunOfZerosIsFreedHoweverItIsSplit(t *testing.T) {
@@ -19,7 +19,7 @@ func TestRunOfZerosIsFreedHoweverItIsSplit(t *testing.T) {
 
 	for _, length := range []int{512, 4096, 5000, 32 << 10, 64 << 10, 256 << 10} {
 		for _, order := range []string{"ascending", "descending", "shuffled", "concurrent"} {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				w, s, f, _ := fixture(t, 4<<20)
 				write(t, s, f, 0, nonZero(size))
 				w.delay.Store(int64(time.Millisecond))
@@ -58,7 +58,7 @@ func indexesInOrder(n int, order string) []int {
 }
 
 func TestOutdatedHintFreesNoData(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const half = minZeroRun / 2
 		_, s, f, _ := fixture(t, 4<<20)
 		write(t, s, f, 0, nonZero(minZeroRun))
@@ -73,7 +73,7 @@ func TestOutdatedHintFreesNoData(t *testing.T) {
 }
 
 func TestPagesOfZeroedLogStayAllocated(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, s, f, _ := fixture(t, 4<<20)
 		write(t, s, f, 0, make([]byte, 1<<20))
 

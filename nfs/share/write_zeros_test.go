@@ -10,7 +10,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // nonZero returns data that takes space.
@@ -34,7 +33,7 @@ func TestZerosTakeNoSpace(t *testing.T) {
 		"between data":          {0, mixed, size - 248*kib},
 		"between appended data": {size, mixed, size + 8*kib},
 	} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w, s, f, _ := fixture(t, 4<<20)
 			before := write(t, s, f, 0, nonZero(size)).Wcc.After
 			after := write(t, s, f, c.off, c.data).Wcc.After
@@ -57,7 +56,7 @@ func TestZerosTakeNoSpace(t *testing.T) {
 }
 
 func TestDeposedLeaderDoesNotAcknowledgeZerosInHole(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, old, f, client := fixture(t, 4<<20)
 		setSize(t, old, client, f, 1<<20)
 		write(t, old, f, 0, make([]byte, minZeroRun)) // The next write needs no catalog command.
@@ -77,7 +76,7 @@ func TestDeposedLeaderDoesNotAcknowledgeZerosInHole(t *testing.T) {
 
 // An extent is both in the tree and pending while the write that allocated it waits for its disk.
 func TestPendingExtentIsNotPunched(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, s, f, _ := fixture(t, 4<<20)
 		write(t, s, f, 0, nonZero(2*minZeroRun))
 
@@ -98,7 +97,7 @@ func TestPendingExtentIsNotPunched(t *testing.T) {
 
 func TestConcurrentZerosAndDataKeepEachWrite(t *testing.T) {
 	const writers, region = 8, 200_000 // Neighbours share a block.
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, s, f, client := fixture(t, 4<<20)
 		setSize(t, s, client, f, writers*region)
 		w.delay.Store(int64(time.Millisecond))

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/plugin/csi/csitest"
 )
 
@@ -112,7 +112,7 @@ func (m *meddled) Unexport(ctx context.Context, volume string) error {
 
 // TestLateUnpublish: a controller that repeats a call does not take the volume from the node that has got it meanwhile.
 func TestLateUnpublish(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := withVolume(t)
 		must[string](t)(give(t.Context(), f, first))
 		err := take(t.Context(), &meddled{f, func() error {

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // mode is a capability: how a volume with files is to be used.
@@ -68,7 +68,7 @@ func TestInterrupted(t *testing.T) {
 	for _, dies := range []bool{false, true} { // with the lost answer, the driver dies, too
 		for lost := 1; lost <= 3; lost++ {
 			t.Run(fmt.Sprintf("answer %d, dies %t", lost, dies), func(t *testing.T) {
-				vtime.Test(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					f := newFakeCluster()
 					c := NewController(f)
 					of := must[*csi.CreateVolumeResponse](t)(c.CreateVolume(t.Context(), request("pvc-1", size, one)))
@@ -106,7 +106,7 @@ func TestInterrupted(t *testing.T) {
 
 // TestNoLeader: a call waits for the next leader, and in the end tells what has been wrong.
 func TestNoLeader(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		asked := 0
 		for _, recovers := range []bool{true, false} {
 			ctx, cancel := context.WithTimeout(t.Context(), attemptTimeout)

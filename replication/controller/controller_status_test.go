@@ -3,14 +3,13 @@ package controller
 import (
 	"reflect"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestPartsOfStatus: VolumeStatus and NodeStatuses agree with Status, whether the node leads or not.
 func TestPartsOfStatus(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := three()
 		r := f.start(t, "a", (&opener{}).open)
 		defer r.Close(nil)

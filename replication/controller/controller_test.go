@@ -15,7 +15,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/mirror"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -63,7 +62,7 @@ func three() *fakes {
 }
 
 func TestTakeOverAndFollow(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, o := three(), &opener{}
 		r := f.start(t, "a", o.open)
 		r.Lead()
@@ -107,7 +106,7 @@ func TestTakeOverAndFollow(t *testing.T) {
 func TestAbsentNode(t *testing.T) {
 	for _, hang := range []bool{false, true} {
 		t.Run(fmt.Sprint("hang=", hang), func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				f, o := three(), &opener{}
 				f.w.nodes[nodeID("b")].down = !hang
 				f.hang[nodeID("b")] = hang
@@ -149,7 +148,7 @@ func TestAbsentNode(t *testing.T) {
 // TestSuspectServer: when the session with a node ends by itself, the mirrors on that node are suspected at once. That
 // is not so when the leader ends its sessions.
 func TestSuspectServer(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, o := three(), &opener{}
 		r := f.start(t, "a", o.open)
 		defer r.Close(nil)
@@ -171,7 +170,7 @@ func TestSuspectServer(t *testing.T) {
 // TestSessionsAreShared: all mirrors share one session with each node. When it ends, a single new session is opened,
 // and everybody who asked in the meantime gets that one.
 func TestSessionsAreShared(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, o := three(), &opener{}
 		r := f.start(t, "a", o.open)
 		defer r.Close(nil)
@@ -212,7 +211,7 @@ func TestSessionsAreShared(t *testing.T) {
 }
 
 func TestAdmin(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, o := three(), &opener{}
 		r := f.start(t, "a", o.open)
 		defer r.Close(nil)
@@ -269,7 +268,7 @@ func TestAdmin(t *testing.T) {
 }
 
 func TestHandOver(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, o := three(), &opener{}
 		for _, n := range []string{"b", "c"} {
 			f.reports[nodeID(n)] = Report{Electable: n == "c", LastIndex: 1, Reaches: []ids.Node{
@@ -313,7 +312,7 @@ func TestHandOver(t *testing.T) {
 // TestCloseEndsWhatHangs: Close ends an attempt to open a session that hangs, a mirror that does not finish its I/O,
 // and all callers who wait.
 func TestCloseEndsWhatHangs(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, o := three(), &opener{}
 		f.hang[nodeID("c")] = true
 		r := f.start(t, "a", o.open)
@@ -340,7 +339,7 @@ func TestCloseEndsWhatHangs(t *testing.T) {
 // TestWithRealMirrors: with real mirrors, bytes that were written before a change of the leader can be read after it.
 // A node is lost and comes back, and the resync brings its replica up to date.
 func TestWithRealMirrors(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := three()
 		r := f.start(t, "a", nil)
 		defer func() { r.Close(nil) }()
@@ -396,7 +395,7 @@ func (f *fakes) io(op block.Op, v string, off int64, data []byte) error {
 // TestThousandVolumes: the number of commands stays small, however many volumes there are. A single command removes a
 // dead node from all sets.
 func TestThousandVolumes(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, o := thousand(), &opener{}
 		f.w.nodes[nodeID("c")].down = true
 		r := f.start(t, "a", o.open)

@@ -6,11 +6,11 @@ import (
 	"log/slog"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/mirror"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -140,7 +140,7 @@ func (m scrubbingMirror) Status() mirror.Status {
 
 // TestCursorsAreSaved: the cursor of a scrub is recorded regularly, for a shutdown, and before the leadership moves.
 func TestCursorsAreSaved(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, began := &cursorSite{pasts: &pasts{fakes: three()}}, time.Now()
 		s.cursors.Scrub = &catalog.ScrubCursor{Report: catalog.ScrubReport{Began: began}}
 		s.reports[nodeID("b")] = Report{Electable: true, Reaches: []ids.Node{nodeID("b")}}
@@ -174,7 +174,7 @@ func TestSnapshotScrubResumes(t *testing.T) {
 		"one has joined":       {func(m *catalog.ScrubMark) { m.Pool = poolID("c.1") }, []int64{0, 256, 512, 768}},
 		"its snapshot is gone": {func(m *catalog.ScrubMark) { m.Snapshot = ids.New() }, []int64{0, 256, 512, 768}},
 	} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			id, v := ids.New(), volumeID("v1")
 			s := &cursorSite{pasts: &pasts{fakes: three(), cuts: map[ids.ID][]byte{id: nil}}}
 			r := s.lead(t, new(opener).open)
@@ -198,7 +198,7 @@ func TestSnapshotScrubResumes(t *testing.T) {
 
 // TestRollbackFromCursor: a leader leaves alone what the catalog knows to be rolled back.
 func TestRollbackFromCursor(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		to, v, old := ids.New(), volumeID("v1"), bytes.Repeat([]byte("old."), mib/4)
 		s := &cursorSite{cursors: catalog.Cursors{Rollback: mib / 2}, pasts: &pasts{fakes: three(),
 			back: &catalog.Rollback{To: to, Before: to}, cuts: map[ids.ID][]byte{to: old}}}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // slowCatalog takes a second for each EndEligibility, and notes how many volumes it has.
@@ -27,7 +26,7 @@ func (c *slowCatalog) Propose(_ context.Context, b catalog.Body) (catalog.Result
 }
 
 func TestMirrorsShareTheCommitsThatEndEligibilities(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		slow := new(slowCatalog)
 		proposer := newMirrorProposer(slow)
 

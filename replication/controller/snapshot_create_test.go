@@ -2,17 +2,17 @@ package controller
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestSnapshotOfGrown: when a volume grows, the version of its in-sync set changes, although mirrors have no part in
 // that. Snapshots of the volume can be made all the same.
 func TestSnapshotOfGrown(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := three()
 		f.w.view = f.w.change()
 		r := f.start(t, "a", nil)

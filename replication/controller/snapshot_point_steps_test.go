@@ -12,7 +12,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/mirror"
 )
 
@@ -77,7 +76,7 @@ func (m recordedMirror) StepSnapshotPoint(o mirror.PointRequest) {
 // TestSnapshotOfShare: a share stands still before its mirror holds writes, and goes on after all members have begun to
 // keep old bytes. If the share refuses, because only an admin can make space, the request fails at once.
 func TestSnapshotOfShare(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := three()
 		f.w.view = f.w.change()
 		find(f.w.view, volumeID("v1")).Share = true
@@ -131,7 +130,7 @@ func TestSnapshotOfShare(t *testing.T) {
 // TestPointEndsEarly: if a snapshot point ends while the file tree of a share is still being saved, the mirror does not
 // begin that point afterwards. So the next snapshot can be made at once.
 func TestPointEndsEarly(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := three()
 		f.w.view = f.w.change()
 		v, id := volumeID("v1"), ids.New()

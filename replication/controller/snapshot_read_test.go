@@ -10,13 +10,12 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestOpenSnapshot: a snapshot can be read while its volume is served by this node. It is read from nodes that have
 // it whole, this node first.
 func TestOpenSnapshot(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := three()
 		r := f.start(t, "a", nil)
 		defer r.Close(nil)

@@ -6,11 +6,11 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -49,7 +49,7 @@ func (s slowCheckSession) Submit(c *peer.Call) {
 
 func TestPreflightGoesOnOnlyWhileItsCallIsRepeated(t *testing.T) {
 	for pause, wantReads := range map[time.Duration]int32{time.Second: 2, 2 * preflightTimeout: 4} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			x := catalog.Snapshot{ID: ids.New(), Volume: volumeID("v1"), Size: mib}
 			nodes := &slowChecks{pasts: &pasts{fakes: three(), cuts: map[ids.ID][]byte{x.ID: nil}}}
 			r := nodes.begin(t)
@@ -80,7 +80,7 @@ func TestPreflightGoesOnOnlyWhileItsCallIsRepeated(t *testing.T) {
 // TestPreflightProtectsItsTarget: the pool is full, and the admin is about to confirm the rollback.
 func TestPreflightProtectsItsTarget(t *testing.T) {
 	for _, verifies := range []bool{false, true} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			x := catalog.Snapshot{ID: ids.New(), Volume: volumeID("v1"), Size: mib}
 			nodes := &slowChecks{pasts: &pasts{fakes: three(), cuts: map[ids.ID][]byte{x.ID: nil}}}
 			r := nodes.begin(t)
@@ -105,7 +105,7 @@ func TestPreflightProtectsItsTarget(t *testing.T) {
 // TestAcceptedLossFinishesTheRollback: no node can read any block of the target.
 func TestAcceptedLossFinishesTheRollback(t *testing.T) {
 	for _, accepts := range []bool{false, true} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			to := ids.New()
 			nodes := &slowChecks{pasts: &pasts{fakes: three(), cuts: map[ids.ID][]byte{to: nil},
 				back: &catalog.Rollback{To: to, Before: to, Discard: true, AcceptLoss: accepts}}}

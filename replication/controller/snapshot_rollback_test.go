@@ -8,12 +8,12 @@ import (
 	"maps"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -146,7 +146,7 @@ func (p *pasts) begin(t *testing.T) *Controller {
 // TestRollbackWithNewMirror: after a new take-over, the leader continues a rollback, although a disk still blocks a
 // write of the attempt before.
 func TestRollbackWithNewMirror(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		to, hang := ids.New(), make(chan struct{})
 		p := &pasts{fakes: three(), back: &catalog.Rollback{To: to, Before: to}, hang: hang,
 			cuts: map[ids.ID][]byte{to: bytes.Repeat([]byte("old."), mib/4)}}
@@ -175,7 +175,7 @@ func TestRollbackWithNewMirror(t *testing.T) {
 }
 
 func TestMembersOfShareRecordReuseBeforeRollbackWrites(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		to := ids.New()
 		p := &pasts{fakes: three(), back: &catalog.Rollback{To: to, Before: to, Discard: true}, isShare: true,
 			cuts: map[ids.ID][]byte{to: make([]byte, mib)}}
@@ -211,7 +211,7 @@ func TestMembersOfShareRecordReuseBeforeRollbackWrites(t *testing.T) {
 // that in the catalog. If no node can read the snapshot any more, the volume gets back the content that it had before.
 func TestRollback(t *testing.T) {
 	for _, lost := range []bool{false, true} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			to, before := ids.New(), ids.New()
 			p := &pasts{fakes: three(), back: &catalog.Rollback{To: to, Before: before},
 				cuts: map[ids.ID][]byte{to: bytes.Repeat([]byte("old."), mib/4),
@@ -252,7 +252,7 @@ func TestRollback(t *testing.T) {
 // TestRollbackTwice: the leader does not learn that a rollback is recorded as complete. Hosts write, and somebody rolls
 // the volume back to the same snapshot again. This rollback is carried out, too.
 func TestRollbackTwice(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		to, v := ids.New(), volumeID("v1")
 		p := &pasts{fakes: three(), back: &catalog.Rollback{To: to, Before: ids.New()},
 			cuts: map[ids.ID][]byte{to: bytes.Repeat([]byte("old."), mib/4)}}
@@ -284,7 +284,7 @@ func TestRollbackTwice(t *testing.T) {
 // TestRollbackWithoutSpace: a rollback that finds no space reports that all the time, and not only between attempts. It
 // goes on when there is space.
 func TestRollbackWithoutSpace(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		to, v := ids.New(), volumeID("v1")
 		p := &pasts{fakes: three(), back: &catalog.Rollback{To: to, Before: to}, full: true,
 			cuts: map[ids.ID][]byte{to: bytes.Repeat([]byte("old."), mib/4)}}

@@ -5,12 +5,12 @@ import (
 	"log/slog"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -86,7 +86,7 @@ func (w *worn) Event(e LogEvent) {
 // TestSnapshotScrubRetries: if a node cannot read some bytes, these are not reported as lost while another node is
 // offline that may have them. They are repaired when that node is back, without another scrub.
 func TestSnapshotScrubRetries(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		id, o := ids.New(), &opener{}
 		w := &worn{pasts: &pasts{fakes: three(), cuts: map[ids.ID][]byte{id: make([]byte, mib)}}}
 		r, err := New(Default(), Deps{Self: nodeID("a"), Catalog: w, Dialer: w, Cluster: w, Observer: w,

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -113,17 +113,17 @@ func TestVolumeThatTakesSpacePaysForIt(t *testing.T) {
 		shortage, want string
 	}{
 		"its oldest goes before older ones of others": {held{{1, 1}, {1, 400}}, almostFull, "w0"},
-		"so does its last":                            {held{{30, 30, 1}, {400}}, almostFull, "w0"},
-		"even if another one is the first to wait":    {held{{1, 1}, {400}}, "full v a", "w0"},
-		"a surge counts before a long history":        {held{{90, 90, 1}, {100}}, almostFull, "w0"},
-		"an empty snapshot does not shield the rest":  {held{{30, 30, 1}, {0, 400}}, almostFull, "w0"},
-		"without a surge the largest holder pays":     {held{{20, 10}, {30, 10}}, almostFull, "w0"},
-		"others stay if they cannot help":             {held{{1, 1}, {-400}, {1, 1}}, "full w a", ""},
-		"also if they wait themselves":                {held{{1, 1}, {-400}}, "full v a", ""},
-		"others pay if that restores the reserve":     {held{{40, 20, 1}, {-400}}, "full w a", "v0"},
-		"live data costs no small history":            {held{{1, 1}, {}}, "full w a", ""},
-		"but a volume pays for its own writes":        {held{{1, 1}, {}}, "full v a", "v0"},
-		"last snapshots count together":               {held{{20}, {21}, {19}}, almostFull, "w0"},
+		"so does its last":                           {held{{30, 30, 1}, {400}}, almostFull, "w0"},
+		"even if another one is the first to wait":   {held{{1, 1}, {400}}, "full v a", "w0"},
+		"a surge counts before a long history":       {held{{90, 90, 1}, {100}}, almostFull, "w0"},
+		"an empty snapshot does not shield the rest": {held{{30, 30, 1}, {0, 400}}, almostFull, "w0"},
+		"without a surge the largest holder pays":    {held{{20, 10}, {30, 10}}, almostFull, "w0"},
+		"others stay if they cannot help":            {held{{1, 1}, {-400}, {1, 1}}, "full w a", ""},
+		"also if they wait themselves":               {held{{1, 1}, {-400}}, "full v a", ""},
+		"others pay if that restores the reserve":    {held{{40, 20, 1}, {-400}}, "full w a", "v0"},
+		"live data costs no small history":           {held{{1, 1}, {}}, "full w a", ""},
+		"but a volume pays for its own writes":       {held{{1, 1}, {}}, "full v a", "v0"},
+		"last snapshots count together":              {held{{20}, {21}, {19}}, almostFull, "w0"},
 	} {
 		if got := newFullPool(t, c.held...).reclaim(c.shortage); got != c.want {
 			t.Errorf("%s: the leader deletes %q, want %q", name, got, c.want)
@@ -348,7 +348,7 @@ func TestNextLeaderSparesSnapshotThatWasBeingRead(t *testing.T) {
 }
 
 func TestReadProtectsSnapshotForAWhile(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		events := make(chan Event, 10)
 		tracker := &readTracker{step: func(ev Event) { events <- ev }, linger: readProtection}
 

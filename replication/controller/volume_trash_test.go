@@ -4,14 +4,12 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestBackFromTrash: a volume is restored under the leader that has served it. It is served again, and the mirrors of
 // other volumes stay open.
 func TestBackFromTrash(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, o := three(), &opener{}
 		f.w.keeps = true
 		r := f.start(t, "a", o.open)

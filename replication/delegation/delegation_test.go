@@ -17,7 +17,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/mirror"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -34,7 +33,7 @@ func (w *world) expect(want ...string) {
 // TestServe: a volume is served by another node than the leader. A member is lost, is removed by way of the leader's
 // catalog, and comes back by a resync. Then the volume is drained and closed.
 func TestServe(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		c := w.config(7)
 		var notified []mirror.NoticeCode
@@ -89,7 +88,7 @@ func TestServe(t *testing.T) {
 // the calls that the leader still expects are made. At the server, the volume is served until the leader's word
 // arrives.
 func TestOutOfReach(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		c := w.config(7)
 		var cuts []mirror.PointReport
@@ -122,7 +121,7 @@ func TestOutOfReach(t *testing.T) {
 
 // TestOneWay: the server's reports arrive, but the leader's tasks do not. Such a server is given up, too.
 func TestOneWay(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		m := w.mustOpen(w.config(7))
 		w.orders.setCut(true)
@@ -138,7 +137,7 @@ func TestOneWay(t *testing.T) {
 // TestRestart: the server's process restarts. The leader notices that before a second of silence has passed, and the
 // new process opens nothing by itself.
 func TestRestart(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		m := w.mustOpen(w.config(7))
 		w.news.setCut(true)
@@ -160,7 +159,7 @@ func TestRestart(t *testing.T) {
 // TestOpenedOnce: the server has opened a volume, but its answer is lost, and then its process restarts. The leader
 // repeats the task, and the new process must not open the volume: hosts may have written to it meanwhile.
 func TestOpenedOnce(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		w.opening = func() {
 			w.orders.setMute(true)
@@ -183,7 +182,7 @@ func TestOpenedOnce(t *testing.T) {
 
 // TestLeave: the leader's node stops leading. The server goes on until a new leader has taken over.
 func TestLeave(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		m := w.mustOpen(w.config(7))
 		w.opener.StopLeading()
@@ -206,7 +205,7 @@ func TestLeave(t *testing.T) {
 
 // TestFenced: a new leader fences the nodes. That alone ends the mirror at the server.
 func TestFenced(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		m := w.mustOpen(w.config(7))
 		w.takeOver()
@@ -222,7 +221,7 @@ func TestFenced(t *testing.T) {
 // TestLateOpen: the task to open a volume comes again after the volume was closed, or after a higher generation.
 // Nothing is opened.
 func TestLateOpen(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		first := w.config(7)
 		w.mustOpen(first).Close(nil)
@@ -246,7 +245,7 @@ func TestLateOpen(t *testing.T) {
 // TestReplaced: the volume is given to the same node again, although the leader could not close it there. Hosts see the
 // end of the first service before the second begins.
 func TestReplaced(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		first := w.mustOpen(w.config(7))
 		second := w.mustOpen(w.config(7))
@@ -262,7 +261,7 @@ func TestReplaced(t *testing.T) {
 // TestWaitsForGeneration: the server waits until the leader has told the nodes about the generation. If the generation
 // is not the newest any more, the server does not tell hosts that it serves the volume.
 func TestWaitsForGeneration(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		c := w.config(7)
 		notify := func(term uint32) {
@@ -294,7 +293,7 @@ func TestWaitsForGeneration(t *testing.T) {
 
 // TestChanges: hosts learn of a new size, and of a volatile cache before a write is acknowledged from memory.
 func TestChanges(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		m := w.mustOpen(w.config(7))
 		m.SetDurability(false, true)
@@ -312,7 +311,7 @@ func TestChanges(t *testing.T) {
 // TestStopResync: a resync is stopped while the server still tries to reach the joiner. Other tasks do not wait for
 // it.
 func TestStopResync(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		m := w.mustOpen(w.config(7))
 		w.mu.Lock()
@@ -341,7 +340,7 @@ func TestStopResync(t *testing.T) {
 // before the proposal has ended, and no other is made after that. Otherwise it could be applied after those of the
 // next server.
 func TestLastProposal(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		m := w.mustOpen(w.config(7))
 		began, goOn := make(chan struct{}), make(chan struct{})
@@ -377,7 +376,7 @@ func TestLastProposal(t *testing.T) {
 // TestStatusWaits: the status of many volumes is asked for while their server does not answer. All of them together
 // wait for one answer only, and the last known status counts.
 func TestStatusWaits(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		var all []*Mirror
 		for i := range byte(5) {

@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -23,7 +22,7 @@ func TestServerExited(t *testing.T) {
 		"nobody doubts it": {within: 3 * heartbeatInterval},
 	} {
 		t.Run(name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t, 0)
 				m := w.mustOpen(w.config(7))
 				synctest.Wait()
@@ -52,7 +51,7 @@ func TestServerExited(t *testing.T) {
 
 // TestSuspectedInVain: a server that lives keeps its volumes, also if the first calls fail.
 func TestSuspectedInVain(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		m := w.mustOpen(w.config(7))
 		w.opener.Suspect(thirdNode)

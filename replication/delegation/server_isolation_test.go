@@ -3,12 +3,12 @@ package delegation
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/mirror"
 )
 
@@ -32,7 +32,7 @@ func (w *world) alone() mirror.Config {
 // server learns that it was replaced, and does not offer the volume in between.
 func TestIsolated(t *testing.T) {
 	for _, isIdle := range []bool{true, false} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 0)
 			w.mustOpen(w.config(7))
 			w.cutLeader(true)
@@ -63,7 +63,7 @@ func TestIsolated(t *testing.T) {
 // TestRejoined: nobody leads, so a server that was cut off was not replaced. It offers the volume again as soon as it
 // reaches its members, and names the last command that the node's copy of the catalog must have for that.
 func TestRejoined(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		m := w.mustOpen(w.config(7))
 		if _, err := w.server.Propose(t.Context(), ids.Volume{7}, catalog.SetVolatile{}); err != nil {
@@ -111,7 +111,7 @@ func TestNotIsolated(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t, 0)
 				trouble(w)
 				time.Sleep(time.Minute)
@@ -127,7 +127,7 @@ func TestNotIsolated(t *testing.T) {
 func TestReplacedWhileIdle(t *testing.T) {
 	for _, config := range []func(*world) mirror.Config{(*world).alone,
 		func(w *world) mirror.Config { return w.config(7) }} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 0)
 			w.mustOpen(config(w))
 			w.cutLeader(true)

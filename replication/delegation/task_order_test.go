@@ -6,10 +6,10 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/mirror"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -20,7 +20,7 @@ import (
 func TestOrder(t *testing.T) {
 	whole := 0
 	for seed := range uint64(20) {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 2*seed+1)
 			rng := rand.New(rand.NewPCG(seed, 2))
 			var volumes sync.WaitGroup

@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -38,7 +37,7 @@ func TestStalled(t *testing.T) {
 		{"writes that only the kernel sees", Write, func(_ *Queue, k *atomic.Uint64) { k.Add(1) }, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				var kernel atomic.Uint64
 				q, began := New(kernel.Load), time.Now()
 				if _, waits := q.Stalled(); waits {
@@ -67,7 +66,7 @@ func TestStalled(t *testing.T) {
 
 // TestLongQueue: a disk that needs a minute for what it has got at once never stalls.
 func TestLongQueue(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		q, began := New(nil), time.Now()
 		q.CommandArrived(&peer.Command{Kind: peer.Write})
 		all := q.Begin(Write, 120)
@@ -93,7 +92,7 @@ func TestIsReading(t *testing.T) {
 		each    time.Duration
 		want    bool
 	}{{32, 8 * ms, true}, {1, 8 * ms, false}, {32, 500 * ms, false}} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			q := New(nil)
 			for range c.waiting {
 				q.CommandArrived(&peer.Command{Kind: peer.Read})
@@ -126,7 +125,7 @@ func TestPacing(t *testing.T) {
 		{"distant disk without hosts", 32, 50 * ms, false, 0, 1600 * ms},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				q, heads, began := New(nil), make(chan struct{}, c.parallel), time.Now()
 				request := func() {
 					heads <- struct{}{}
@@ -171,7 +170,7 @@ func TestPacing(t *testing.T) {
 // TestLanes: jobs wait only for those of their own class, get a share of a disk that hosts keep busy, and leave the
 // lane when their context ends.
 func TestLanes(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		q := New(nil)
 		ctx, cancel := context.WithCancel(t.Context())
 		var begun, refused atomic.Int64

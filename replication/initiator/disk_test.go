@@ -12,12 +12,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/internal/iscsi/iscsitest"
-	"github.com/pmsapp/pmsapp/internal/vtime"
-	"github.com/pmsapp/pmsapp/internal/vtime/vnet"
+	"github.com/pmsapp/pmsapp/internal/vnet"
 )
 
 // cluster is a set of portals with the same data, one of which serves.
@@ -279,7 +279,7 @@ func TestDiskRetries(t *testing.T) {
 // TestDiskRetriesTaskSetFull: a command that gets TASK SET FULL is tried again and again. It is given up only when the
 // context ends.
 func TestDiskRetriesTaskSetFull(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, cfg := (&memoryNet{t: t}).newCluster(1)
 		retried := 0
 		cfg.Hooks.Retried = func(_ string, why error) {
@@ -311,7 +311,7 @@ func TestDiskRetriesTaskSetFull(t *testing.T) {
 
 // TestDiskContext ends the context while no portal can be reached, while none serves, and while a command is executed.
 func TestDiskContext(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := &memoryNet{t: t}
 		short := func() (context.Context, func()) { return context.WithTimeout(t.Context(), time.Second) }
 		_, cfg := network.newCluster(2)
@@ -430,7 +430,7 @@ func FuzzDiscovery(f *testing.F) {
 // It must be used as soon as it answers, long before its silence is over, although the others say NOT READY all the
 // time.
 func TestSilentPortalIsBack(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, cfg := (&memoryNet{t: t}).newCluster(3)
 		c.serving = 0
 		var frozen atomic.Bool

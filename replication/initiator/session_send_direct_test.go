@@ -12,8 +12,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/iscsi/iscsitest"
-	"github.com/pmsapp/pmsapp/internal/vtime"
-	"github.com/pmsapp/pmsapp/internal/vtime/vnet"
+	"github.com/pmsapp/pmsapp/internal/vnet"
 )
 
 // watched is a connection that counts how often the writer sends. What Submit sends itself is not counted, because it
@@ -46,7 +45,7 @@ func dialWatched(t *testing.T, addr string, buffer int) (*Session, *watched) {
 
 // TestSubmitSends: a command that comes alone is sent by Submit, and not by the writer.
 func TestSubmitSends(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := &memory{data: make([]byte, 1<<20)}
 		network := &memoryNet{t: t}
 		cfg := config(network.listen(func(c *iscsitest.Conn) { c.Serve(m.execute) }))

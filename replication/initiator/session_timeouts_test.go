@@ -12,12 +12,11 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/internal/iscsi/iscsitest"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // inBubble runs a session with PeerTimeouts against a target, in virtual time. serve is the target's end.
 func inBubble(t *testing.T, serve func(*iscsitest.Conn), test func(s *Session)) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var peer sync.WaitGroup
 		defer peer.Wait()
 		cfg := config("target")
@@ -77,7 +76,7 @@ func TestIdlePathDies(t *testing.T) {
 
 // TestTuned: a session follows changed timeouts, even if no command and no response comes in between.
 func TestTuned(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var now atomic.Pointer[Timeouts]
 		slow := PeerTimeouts()
 		slow.NoopTimeout = time.Hour

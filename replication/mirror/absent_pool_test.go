@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -60,7 +60,7 @@ func (s *mountedSession) Poll(context.Context) (peer.FenceReport, error) {
 // TestPoolComesLate: the node of the last member restarts, and the disk of its pool is mounted only after the session
 // was opened. I/O must go on with that same session.
 func TestPoolComesLate(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := &mounted{fakeCluster: newCluster(8<<20, 1, 1), absent: map[ids.Node]bool{},
 			open: map[*fakeSession]*mountedSession{}}
 		m := open(t, c.fakeCluster, func(cfg *Config) { cfg.Sessions = c })
@@ -85,7 +85,7 @@ func TestPoolComesLate(t *testing.T) {
 // TestOwnPoolHangs: the mirror needs its own node for all I/O. So it must stop waiting for that node's pool as soon as
 // the replica there has left the set.
 func TestOwnPoolHangs(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := &mounted{fakeCluster: newCluster(8<<20, 2, 2), absent: map[ids.Node]bool{}, hangs: true,
 			open: map[*fakeSession]*mountedSession{}}
 		m := open(t, c.fakeCluster, func(cfg *Config) { cfg.Sessions = c })

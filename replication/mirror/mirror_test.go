@@ -14,7 +14,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -34,7 +33,7 @@ func open(t testing.TB, c *fakeCluster, f func(*Config)) *Mirror {
 }
 
 func TestWriteRead(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(8<<20, 2, 2)
 		c.nodes[node(2)].delay = time.Millisecond
 		m := open(t, c, nil)
@@ -65,7 +64,7 @@ func TestWriteRead(t *testing.T) {
 // at once. Otherwise it has some time to come back (Tunables.Grace).
 func TestLostMember(t *testing.T) {
 	for _, refuse := range []bool{true, false} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(8<<20, 2, 2)
 			n := c.nodes[node(2)]
 			m := open(t, c, nil)
@@ -96,7 +95,7 @@ func TestLostMember(t *testing.T) {
 }
 
 func TestEpochEnds(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(8<<20, 2, 2)
 		m := open(t, c, nil)
 		c.set(2, func(n *fakeNode) { n.epoch = 2 })
@@ -112,7 +111,7 @@ func TestEpochEnds(t *testing.T) {
 }
 
 func TestHeldThenClosed(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(8<<20, 1, 1)
 		m := open(t, c, func(cfg *Config) { cfg.Params.Tunables.Hold = 2 * time.Second })
 		c.set(1, func(n *fakeNode) { n.refuse = true })
@@ -137,7 +136,7 @@ func TestHeldThenClosed(t *testing.T) {
 
 // TestHeldThenBack: requests wait while the last member is out of reach, and succeed when it is back.
 func TestHeldThenBack(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(8<<20, 1, 1)
 		m := open(t, c, nil)
 		n := c.nodes[node(1)]
@@ -160,7 +159,7 @@ func TestHeldThenBack(t *testing.T) {
 }
 
 func TestResyncAndDrain(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(8<<20, 1, 2)
 		for i := range c.nodes[node(1)].bytes {
 			c.nodes[node(1)].bytes[i] = byte(i >> 13)
@@ -294,7 +293,7 @@ func (s retainingSession) Submit(k *peer.Call) {
 // the client has allowed it (MayRetain).
 func TestRetained(t *testing.T) {
 	for _, may := range []bool{true, false} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(8<<20, 2, 2)
 			m := open(t, c, func(cfg *Config) { cfg.Sessions = retaining{c} })
 			defer m.Close(nil)

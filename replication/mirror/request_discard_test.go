@@ -11,7 +11,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -88,7 +87,7 @@ func TestDiscardLeavesOutOnAllMembersWhatOneCannotAfford(t *testing.T) {
 		block.DiscardNeutral:  {[]block.Extent{second}, nil},
 		block.DiscardAll:      {[]block.Extent{second}, block.ErrNoSpace},
 	} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			b := newDiscardBench(t)
 			b.objects(1, block.DiscardUnshared, first)
 			b.objects(2, block.DiscardAll, second)
@@ -103,7 +102,7 @@ func TestDiscardLeavesOutOnAllMembersWhatOneCannotAfford(t *testing.T) {
 }
 
 func TestDiscardNeverAsksForSpace(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newDiscardBench(t)
 		for _, n := range b.nodes {
 			n.intercept = func(k *peer.Call) bool {
@@ -124,7 +123,7 @@ func TestDiscardNeverAsksForSpace(t *testing.T) {
 }
 
 func TestDiscardsWithCopiesTakeTurnsWithoutTimeout(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const each, delay = maxDiscardCopies, 4 * time.Second
 		b := newDiscardBench(t)
 		for i := 1; i <= 2; i++ {
@@ -151,7 +150,7 @@ func TestDiscardsWithCopiesTakeTurnsWithoutTimeout(t *testing.T) {
 }
 
 func TestDeferrableDiscardStopsAtNewSnapshotPoint(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newDiscardBench(t)
 		for i := 1; i <= 2; i++ {
 			b.objects(i, block.NoDiscard, peer.Extent{})

@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"context"
 	"testing"
+	"testing/synctest"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -30,7 +30,7 @@ func (s exchangingSession) Submit(k *peer.Call) {
 
 // The client keeps its own buffer if the read has several parts, or does not allow the exchange.
 func TestReadGetsBufferOfSession(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(8<<20, 2, 2)
 		m := open(t, c, func(cfg *Config) { cfg.Sessions = exchanging{c} })
 		defer m.Close(nil)

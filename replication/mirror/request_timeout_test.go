@@ -3,16 +3,16 @@ package mirror
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestSetHold: if hold_timeout is changed while a request waits, the new time counts for it, from its arrival on.
 func TestSetHold(t *testing.T) {
 	for _, hold := range []time.Duration{3 * time.Second, 10 * time.Second, time.Minute} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(8<<20, 1, 1)
 			m := open(t, c, nil)
 			c.set(1, func(n *fakeNode) { n.refuse = true })
@@ -32,7 +32,7 @@ func TestSetHold(t *testing.T) {
 
 // TestFailHeldRequests: a request that waits ends at once. The next one may wait for the full time.
 func TestFailHeldRequests(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(8<<20, 1, 1)
 		m := open(t, c, nil)
 		m.SetHold(time.Minute)

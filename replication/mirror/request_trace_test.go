@@ -2,20 +2,20 @@ package mirror
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/iotrace"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestTrace: a trace has the times at which a request could begin, at which each node was called and has answered, and
 // at which the result was known. The times are exact, because the clock of the test is virtual.
 func TestTrace(t *testing.T) {
 	const ms = time.Millisecond
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(8<<20, 2, 2)
 		c.nodes[node(1)].delay, c.nodes[node(2)].delay = 2*ms, 5*ms
 		m := open(t, c, nil)

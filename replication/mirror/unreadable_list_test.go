@@ -3,11 +3,11 @@ package mirror
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -25,7 +25,7 @@ var rotten = block.Extent{Off: 1<<20 + 8192, Len: 64 << 10}
 
 // withRottenSite runs a test. If isKnown is set, the catalog lists the range.
 func withRottenSite(t *testing.T, isKnown bool, test func(*rottenSite)) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := &rottenSite{fakeCluster: newCluster(4<<20, 2, 2), t: t, bad: [][]block.Extent{{rotten}, {rotten}},
 			notices: make(chan Notice, 100)}
 		for i := range s.bad {

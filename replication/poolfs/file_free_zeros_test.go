@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"testing"
 	"testing/synctest"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // zeroedInHalves returns a file of two units. The first is allocated, and has only zeros.
@@ -88,7 +86,7 @@ func (d *lateWriteDevice) ReadAt(b []byte, off int64, cached bool) error {
 }
 
 func TestWriteFromBeforeCheckKeepsItsUnit(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		d, f := zeroedInHalves(t)
 		p, _ := f.PinRange(0, 512)
 

@@ -3,9 +3,8 @@ package remote
 import (
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestSlowProgressAnswer: responses to PROGRESS that take long end no session, but they do not hide a disk that hangs.
@@ -21,7 +20,7 @@ func TestSlowProgressAnswer(t *testing.T) {
 		{time.Millisecond, true, timeout},
 		{5 * time.Second, true, 5*time.Second + timeout + timeout/4},
 	} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			began, done, late := time.Now(), make(chan struct{}), make(chan struct{}, 1)
 			var progress atomic.Int64 // since began
 			ended := make(chan struct{})

@@ -10,10 +10,10 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
 )
@@ -379,7 +379,7 @@ func TestSourceIsCopiedAgain(t *testing.T) {
 // done, nobody hears that the pool does not have the point, because a leader would then make a full copy of a new
 // clone.
 func TestUndecidedSource(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := withSnapshots{newProved(t)}
 		old := random(256 << 10)
 		p.write(0, old)

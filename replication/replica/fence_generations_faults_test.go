@@ -9,11 +9,11 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/sim"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
 )
@@ -25,7 +25,7 @@ import (
 func TestGenerationsAndFaults(t *testing.T) {
 	for seed := range uint64(12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) { newGenerationWorld(t, seed).run() })
+			synctest.Test(t, func(t *testing.T) { newGenerationWorld(t, seed).run() })
 		})
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
 )
@@ -262,7 +261,7 @@ func begin(s peer.Session, c peer.Command) (answer chan error) {
 // TestSetGenerationWaits: SetGeneration succeeds only when all commands of lower generations have ended. Until then the
 // next server's commands are refused, too. Another volume on the disk that hangs does not matter.
 func TestSetGenerationWaits(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		x := newServed(t, 1)
 		v, block := x.specs[0].Volume, make([]byte, 4096)
 		must(t, x.leader, setTerm(v, 1))
@@ -303,7 +302,7 @@ func TestSetGenerationWaits(t *testing.T) {
 // TestGenerationAndLostSession: the leader's own write hangs when the leader loses its session with the node. Then it
 // gives the volume to a server. The server's writes must not be overtaken by the one that hangs.
 func TestGenerationAndLostSession(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		x := newServed(t, 2)
 		v := x.specs[0].Volume
 		must(t, x.leader, setTerm(x.specs[1].Volume, 1))
@@ -329,7 +328,7 @@ func TestGenerationAndLostSession(t *testing.T) {
 // TestGenerationOfQueuedCommand: a command that has waited for a worker is not carried out any more if its volume has
 // got a higher generation meanwhile. SetGeneration waits only for those that were begun.
 func TestGenerationOfQueuedCommand(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		x := newServed(t, 1)
 		v := x.specs[0].Volume
 		must(t, x.leader, setTerm(v, 1))

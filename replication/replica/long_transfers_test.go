@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica/readcache"
 )
@@ -16,7 +15,7 @@ import (
 // TestTimeoutSessionExchanges: a read that allows it gets the buffer that the disk has filled. A read that fails or is
 // given up keeps its own buffer, which the disk never touches.
 func TestTimeoutSessionExchanges(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		inner := newSlow()
 		g := WithTimeout(inner, 3*time.Second)
 		ended := make(chan struct{}, 4)

@@ -3,16 +3,16 @@ package replica
 import (
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/diskqueue"
 )
 
 // TestFlushTime: the time of a flush is reported after a few small writes. Busy moments do not raise it, and it follows
 // a disk that becomes slow.
 func TestFlushTime(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var takes time.Duration
 		p := newWriteProber(slog.New(slog.DiscardHandler), diskqueue.New(nil), func() error {
 			time.Sleep(takes)

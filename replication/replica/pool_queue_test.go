@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/diskqueue"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/poolfs"
@@ -142,7 +141,7 @@ func TestLongQueue(t *testing.T) {
 	for name, send := range map[string]func(*onHardDisk, int) <-chan error{
 		"writes": (*onHardDisk).write, "reads": (*onHardDisk).read} {
 		t.Run(name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				x := newOnHardDisk(t)
 				x.each.Store(int64(100 * time.Millisecond)) // 64 requests at a time take twice the limit
 				var all []<-chan error
@@ -176,7 +175,7 @@ func TestHangsAmongOthers(t *testing.T) {
 		{"one write", 1, (*onHardDisk).write, 17 * time.Second},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				x := newOnHardDisk(t)
 				x.each.Store(int64(7 * time.Millisecond))
 				x.holds.Store(c.holds)
@@ -207,7 +206,7 @@ func TestFenceBehindQueue(t *testing.T) {
 			time.Sleep(time.Millisecond)
 			return x
 		}
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			x := busy(t)
 			for i := range 100 {
 				x.write(i)
@@ -221,7 +220,7 @@ func TestFenceBehindQueue(t *testing.T) {
 				t.Errorf("works: %v; after %v: %+v", works, time.Since(began), p)
 			}
 		})
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			x := busy(t)
 			noErr(t, <-x.send(peer.Command{Kind: peer.SetGeneration, Generation: 1}))
 			for i := range 100 {
@@ -277,7 +276,7 @@ func TestOwnWorkIsPaced(t *testing.T) {
 			all = append(all, c)
 		}
 	}
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		x := newOnHardDisk(t)
 		q := x.store.poolList()[0].queue
 		for _, class := range []peer.Class{peer.ClassOpen, peer.ClassCopy, peer.ClassMetadata,

@@ -9,10 +9,10 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs/vfstest"
@@ -76,7 +76,7 @@ func within(t *testing.T, n *Store, limit time.Duration, what string, is func(Po
 // also that the disk works again.
 func TestPoolIsProbed(t *testing.T) {
 	dirs := []string{t.TempDir(), t.TempDir()}
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		d := &sick{Disk: vfs.OSDisk{}}
 		n, err := OpenStore(Config{Dir: dirs[0], Cluster: ids.NewCluster(), Log: slog.New(slog.DiscardHandler),
 			testSeams: testSeams{disk: d}})
@@ -115,7 +115,7 @@ func TestPoolIsProbed(t *testing.T) {
 // TestHostWritesReplaceProbe: while hosts write durably, the node makes no small writes of its own to test the disk.
 func TestHostWritesReplaceProbe(t *testing.T) {
 	dirs := []string{t.TempDir(), t.TempDir()}
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n, err := OpenStore(Config{Dir: dirs[0], Cluster: ids.NewCluster(), Log: slog.New(slog.DiscardHandler)})
 		noErr(t, err)
 		defer n.Close()

@@ -9,11 +9,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
 	"github.com/pmsapp/pmsapp/replication/undo"
@@ -353,7 +353,7 @@ func TestChangeMapFlushes(t *testing.T) {
 // TestMoveOutlastsLeader: a new leader finds the move as far as it was, also after a long time without one. A move that
 // no leader wants ends.
 func TestMoveOutlastsLeader(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		k := newCrashers(t, 0)
 		defer k.crash()
 		noErr(t, k.copyUntil(-1))

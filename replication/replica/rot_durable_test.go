@@ -5,9 +5,9 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/mirror"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica/record"
@@ -17,7 +17,7 @@ func TestLastWriteThatADiskHasSpoiltIsRepaired(t *testing.T) {
 	for name, o := range map[string]rotOptions{"a volume": {}, "a clone": {isClone: true}} {
 		for recovery, members := range map[string][]int{"reconciliation": {0, 1}, "resync": {0}} {
 			t.Run(name+"/"+recovery, func(t *testing.T) {
-				vtime.Test(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					s := newRotSite(t, o)
 					s.write(lastWrite, blockOfByte(1))
 					s.write(nearby, blockOfByte(2))
@@ -40,7 +40,7 @@ func TestLastWriteThatADiskHasSpoiltIsRepaired(t *testing.T) {
 }
 
 func TestPowerCutBetweenWritesLeavesNothingToReport(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newRotSite(t, rotOptions{nodes: 1})
 		s.write(lastWrite, random(16*sumBlock))
 		s.write(nearby+512, random(512))
@@ -67,7 +67,7 @@ func TestEveryUseOfUnverifiedBytesIsReported(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				s := crashedWithRot(t, nearby)
 
 				use(s)
@@ -100,7 +100,7 @@ func superblock(version byte) []byte {
 func TestLostWriteOfABlockWithItsOwnCRCIsRepaired(t *testing.T) {
 	for name, isUpgrading := range map[string]bool{"written as a hash": false, "converted by a scrub": true} {
 		t.Run(name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				s := newRotSite(t, rotOptions{isUpgrading: isUpgrading})
 				s.write(0, superblock(2))
 				s.isUpgrading.Store(false)
@@ -116,7 +116,7 @@ func TestLostWriteOfABlockWithItsOwnCRCIsRepaired(t *testing.T) {
 }
 
 func TestScrubFindsThatBlocksWithEqualCRCsDiffer(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newRotSite(t, rotOptions{nodes: 3, isUpgrading: true})
 		s.write(0, superblock(2))
 		s.put(0, 0, superblock(1))
@@ -131,7 +131,7 @@ func TestScrubFindsThatBlocksWithEqualCRCsDiffer(t *testing.T) {
 }
 
 func TestReturningReplicaNeverWinsByACRC(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newRotSite(t, rotOptions{isUpgrading: true})
 		s.write(nearby, superblock(1))
 		s.cutPower(1)
@@ -152,7 +152,7 @@ func TestReturningReplicaNeverWinsByACRC(t *testing.T) {
 }
 
 func TestMoveTrustsNoRecordOfADamagedLog(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newRotSite(t, rotOptions{nodes: 1})
 		s.write(lastWrite, blockOfByte(1))
 		s.write(lastWrite, blockOfByte(2))

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/mirror"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -156,7 +156,7 @@ func TestOlderVersionNeverWins(t *testing.T) {
 func beforeAndAfterUpgrade(t *testing.T, name string, o rotOptions, test func(*rotSite)) {
 	for _, o.isUpgrading = range []bool{true, false} {
 		t.Run(fmt.Sprintf("%s/upgrading=%v", name, o.isUpgrading), func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) { test(newRotSite(t, o)) })
+			synctest.Test(t, func(t *testing.T) { test(newRotSite(t, o)) })
 		})
 	}
 }
@@ -196,7 +196,7 @@ func (s *rotSite) wantUnverified(want ...peer.Extent) {
 }
 
 func TestBlocksThatAReturningReplicaCorrectsAreReportedOnce(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := crashedWithRot(t, lastWrite+sumBlock, nearby)
 
 		s.resync(1, false)
@@ -206,7 +206,7 @@ func TestBlocksThatAReturningReplicaCorrectsAreReportedOnce(t *testing.T) {
 }
 
 func TestSuspectBlockThatAHostHasReadIsReported(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := crashedWithRot(t, nearby)
 		time.Sleep(rotSettle)
 
@@ -224,7 +224,7 @@ func TestSuspectBlockThatAHostHasReadIsReported(t *testing.T) {
 }
 
 func TestWriteToTheNextBlockDoesNotCountAsAReadOfASuspectOne(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := crashedWithRot(t, nearby)
 		s.write(nearby+sumBlock, random(sumBlock)) // Its copy-on-write reads both blocks.
 
@@ -235,7 +235,7 @@ func TestWriteToTheNextBlockDoesNotCountAsAReadOfASuspectOne(t *testing.T) {
 }
 
 func TestResyncStopsIfTheMemberCannotTakeTheGoodBlock(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := crashedWithRot(t, nearby)
 		s.nodes[0].refuse = failRepairs
 		s.takeOver(0)
@@ -270,7 +270,7 @@ func refuseBlockChecks(c *peer.Call) error {
 func TestActiveRegionsAreVerifiedAtTheirRate(t *testing.T) {
 	for name, nodes := range map[string]int{"the only replica": 1, "a lone member": 2} {
 		t.Run(name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				s := newRotSite(t, rotOptions{nodes: nodes})
 				s.write(lastWrite, random(sumBlock))
 				s.blackout()
@@ -294,7 +294,7 @@ func TestActiveRegionsAreVerifiedAtTheirRate(t *testing.T) {
 }
 
 func TestOnlyReplicaGetsChecksumsForItsLastWritesAndClearsItsBits(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newRotSite(t, rotOptions{nodes: 1})
 		s.write(lastWrite, random(sumBlock))
 		s.blackout()
@@ -313,7 +313,7 @@ func TestOnlyReplicaGetsChecksumsForItsLastWritesAndClearsItsBits(t *testing.T) 
 func TestNodeOfTheLastReleaseIsJudgedByWholeChunks(t *testing.T) {
 	for old := range 2 {
 		for rotten := range 2 {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				s := newRotSite(t, rotOptions{})
 				s.nodes[old].refuse = refuseBlockChecks
 				s.write(lastWrite, random(sumBlock))
@@ -327,7 +327,7 @@ func TestNodeOfTheLastReleaseIsJudgedByWholeChunks(t *testing.T) {
 }
 
 func TestReconciliationTakesEachBlockFromTheMemberOnWhichItIsIntact(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newRotSite(t, rotOptions{})
 		s.write(lastWrite, random(sumBlock))
 		before := slices.Clone(s.want)

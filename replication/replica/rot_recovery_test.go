@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/mirror"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -245,7 +245,7 @@ func eachRot(t *testing.T, name string, o rotOptions, test func(s *rotSite, firs
 
 				t.Run(fmt.Sprintf("%s/node %d first/rot on node %d/%s", name, first, rotten, place.name),
 					func(t *testing.T) {
-						vtime.Test(t, func(t *testing.T) { test(newRotSite(t, o), first, rotten, place.off) })
+						synctest.Test(t, func(t *testing.T) { test(newRotSite(t, o), first, rotten, place.off) })
 					})
 			}
 		}

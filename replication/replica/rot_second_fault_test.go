@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -19,7 +19,7 @@ func blockOfByte(b byte) []byte { return bytes.Repeat([]byte{b}, sumBlock) }
 // TestCrashDuringAReadRepairKeepsTheGoodCopy cuts the power after the first block of a repair, which has given its
 // sequence number only to the bad member.
 func TestCrashDuringAReadRepairKeepsTheGoodCopy(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newRotSite(t, rotOptions{})
 		s.nodes[0].refuse = func(c *peer.Call) error {
 			if c.Kind == peer.Write && c.Repair && c.Off > nearby {
@@ -43,7 +43,7 @@ func TestCrashDuringAReadRepairKeepsTheGoodCopy(t *testing.T) {
 
 // TestCrashAfterAReadRepairKeepsTheGoodCopy has a second bad block in the region of a repair that has succeeded.
 func TestCrashAfterAReadRepairKeepsTheGoodCopy(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newRotSite(t, rotOptions{})
 		s.rot(0, lastWrite)
 		s.rot(0, nearby)
@@ -58,7 +58,7 @@ func TestCrashAfterAReadRepairKeepsTheGoodCopy(t *testing.T) {
 }
 
 func TestCrashAfterAResyncKeepsTheGoodCopy(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newRotSite(t, rotOptions{})
 		s.cutPower(1)
 		s.takeOver(0)
@@ -83,7 +83,7 @@ func ackedOnlyOnFirst(s *rotSite, newSeq peer.Seq) {
 }
 
 func TestSecondResyncStillKnowsThatTheJoinerHasLostAWrite(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newRotSite(t, rotOptions{})
 		ackedOnlyOnFirst(s, 1)
 		s.blackout()
@@ -121,7 +121,7 @@ func (s *lateLoss) Submit(c *peer.Call) {
 }
 
 func TestSnapshotDoesNotChangeAfterABackupHasReadIt(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newRotSite(t, rotOptions{})
 		s.write(lastWrite, blockOfByte(1))
 		s.blackout()
@@ -160,7 +160,7 @@ func TestSnapshotDoesNotChangeAfterABackupHasReadIt(t *testing.T) {
 func TestResyncKeepsTheGoodBlockIfACorrectionFails(t *testing.T) {
 	for name, node := range map[string]int{"the member has no space": 0, "one read of the joiner fails": 1} {
 		t.Run(name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				s := newRotSite(t, rotOptions{})
 				s.write(lastWrite, blockOfByte(1))
 				s.blackout()
@@ -186,7 +186,7 @@ func TestResyncKeepsTheGoodBlockIfACorrectionFails(t *testing.T) {
 }
 
 func TestFailedWriteDuringAResyncKeepsTheGoodBlock(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newRotSite(t, rotOptions{})
 		s.write(rotRegion, blockOfByte(1))
 		s.write(0, blockOfByte(1))
@@ -230,7 +230,7 @@ func (s *slowDigests) Submit(c *peer.Call) {
 }
 
 func TestFailedFlushesOfOneMemberDoNotMakeRotValid(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newRotSite(t, rotOptions{})
 		s.write(lastWrite, blockOfByte(1))
 		s.rot(0, nearby)

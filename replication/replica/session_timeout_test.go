@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/peer/peertest"
 )
@@ -59,7 +58,7 @@ func submit(s peer.Session, k peer.Kind, data []byte) (*peer.Call, chan error) {
 // session ends, and both calls end as lost. If the disk answers later, it must neither change the caller's buffer for
 // the read nor use the one for the write.
 func TestTimeoutSessionGivesUp(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		inner := newSlow()
 		g := WithTimeout(inner, 3*time.Second)
 		out, in := bytes.Repeat([]byte{9}, 5000), make([]byte, 4096)
@@ -114,7 +113,7 @@ func TestTimeoutSessionGivesUp(t *testing.T) {
 
 // TestTimeoutSessionTuned: if the limit is changed while a command hangs, the new limit counts for this command, too.
 func TestTimeoutSessionTuned(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		inner := newSlow()
 		var limit atomic.Int64
 		var late atomic.Bool
@@ -148,7 +147,7 @@ func TestTimeoutSessionTuned(t *testing.T) {
 
 // TestNoTimeoutForFileCommands: commands that make or delete files may take longer than the limit.
 func TestNoTimeoutForFileCommands(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		inner := newSlow()
 		g := WithTimeout(inner, 3*time.Second)
 		_, ended := submit(g, peer.Delete, nil)
@@ -169,7 +168,7 @@ func TestNoTimeoutForFileCommands(t *testing.T) {
 // TestTimeoutSessionOfAnEndedSession: a session has ended because its node has accepted a higher epoch. Its error says
 // so. Calls that still hang are given up all the same.
 func TestTimeoutSessionOfAnEndedSession(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		inner := newSlow()
 		g := WithTimeout(inner, 3*time.Second)
 		_, ended := submit(g, peer.Write, make([]byte, 512))
@@ -189,7 +188,7 @@ func TestTimeoutSessionOfAnEndedSession(t *testing.T) {
 // TestTimeoutSessionRetains: if the caller does not need the data of a write any more, it is not copied. If such a
 // write is given up, the disk may still read the data later, and the caller is told so.
 func TestTimeoutSessionRetains(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		inner := newSlow()
 		g := WithTimeout(inner, 3*time.Second)
 		lend := func() (*peer.Call, chan error) {
@@ -225,7 +224,7 @@ func TestTimeoutSessionRetains(t *testing.T) {
 // TestTimeoutSessionCopiesData: for every command with data, the data arrives: at the caller if the command reads, and
 // otherwise at the replica.
 func TestTimeoutSessionCopiesData(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		inner := newSlow()
 		g := WithTimeout(inner, 3*time.Second)
 		defer g.Close()

@@ -12,10 +12,10 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
 	"github.com/pmsapp/pmsapp/replication/undo"
@@ -348,7 +348,7 @@ func (d sickDisk) Open(path string, grain int) (vfs.File, error) {
 // TestSnapshotsUnreadable: when a replica is opened, its undo logs cannot be read for a while. Whatever it is asked, it
 // must not answer that it has no snapshots. Guests go on meanwhile, and later the replica has its snapshots.
 func TestSnapshotsUnreadable(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := withSnapshots{newProved(t)}
 		old := random(64 << 10)
 		p.write(0, old)
@@ -391,7 +391,7 @@ func TestSnapshotsUnreadable(t *testing.T) {
 // also wait for each undo log that the disk fails to read: only for the rest of the read that Maintain has begun, and
 // for one more.
 func TestReopenBesideFailingDisk(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := withSnapshots{newProved(t)}
 		old := random(64 << 10)
 		p.write(0, old)

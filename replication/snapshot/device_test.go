@@ -13,7 +13,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/peer/peertest"
 )
@@ -127,7 +126,7 @@ func (c *cluster) node(i int) *node { return c.nodes[c.order[i]] }
 // TestRead: as long as the best node has the bytes, only that node is asked. What it cannot read is read from the
 // other nodes, each of which may have only a part.
 func TestRead(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, d, data := open(t)
 		read := func(what string, want error) {
 			t.Helper()
@@ -176,7 +175,7 @@ func TestRead(t *testing.T) {
 // TestGuards: a snapshot cannot be changed. A node that does not serve the volume any more gives no response, and
 // neither does a Device that was closed.
 func TestGuards(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, d, data := open(t)
 		b := make([]byte, 4096)
 		for _, op := range []block.Op{block.Write, block.Zero, block.Update} {
@@ -249,7 +248,7 @@ func TestDiffOfStale(t *testing.T) {
 
 // TestChanged: a backup reads everything if only a node that is offline has its base. It waits for that node once.
 func TestChanged(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, d, _ := open(t)
 		changed := func(what string, want int64, wantErr error, least, most time.Duration) {
 			t.Helper()
@@ -387,7 +386,7 @@ func bringing(t *testing.T, c *cluster, d *Device) (to *copyTarget, bring func()
 // TestCopySome: what one node cannot read of a snapshot is read from another one. What no node can read is reported,
 // and everything else is copied.
 func TestCopySome(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, d, data := open(t)
 		to, bring := bringing(t, c, d)
 		for i, n := range c.order {
@@ -438,7 +437,7 @@ func (n *copyTarget) has(t *testing.T, data []byte, but ...int64) {
 func TestCopyOfFailingDisk(t *testing.T) {
 	for _, lasts := range []time.Duration{2 * time.Second, 10 * time.Minute} {
 		for _, others := range []bool{false, true} {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				c, d, data := open(t)
 				to, bring := bringing(t, c, d)
 				begun := time.Now()
@@ -469,7 +468,7 @@ func TestCopyOfFailingDisk(t *testing.T) {
 // TestCopyGoesOn: disks fail to read something for a moment. It is read a little later, and nothing is copied twice
 // because of that.
 func TestCopyGoesOn(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, d, data := open(t)
 		to, bring := bringing(t, c, d)
 		begun := time.Now()
@@ -486,7 +485,7 @@ func TestCopyGoesOn(t *testing.T) {
 // TestCopyOfCorrupt: a node with corrupt logs is not used as a source. That is noticed before much was read and
 // written.
 func TestCopyOfCorrupt(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, d, _ := open(t)
 		to, bring := bringing(t, c, d)
 		for i := range c.order {
@@ -531,7 +530,7 @@ func TestCopyEnd(t *testing.T) {
 // TestCopyOfBad: the only blocks that differ cannot be read on any node. The nodes can read other blocks, so no disk
 // has failed as a whole, and these blocks count as lost.
 func TestCopyOfBad(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, d, _ := open(t)
 		_, bring := bringing(t, c, d)
 		for i := range c.order {

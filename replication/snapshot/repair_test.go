@@ -4,16 +4,16 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/peer/peertest"
 )
 
 func TestOnlyAReaderThatSkipsAbsentNodesReportsTheirBlocksAsBad(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, d, _ := open(t)
 		c.node(0).bad, c.node(1).bad = []int64{3, 4}, []int64{3}
 		c.node(2).away.Store(true)
@@ -39,7 +39,7 @@ func TestOnlyAReaderThatSkipsAbsentNodesReportsTheirBlocksAsBad(t *testing.T) {
 }
 
 func TestRepairFailsUntilAllReplicasCanReadTheRange(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		point := ids.New()
 		var all fakeReplicas
 		for range 2 {

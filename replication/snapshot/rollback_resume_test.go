@@ -4,10 +4,10 @@ import (
 	"errors"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // grownVolume is a volume of 1 GiB that has data everywhere behind the snapshot's end, and a volatile cache. It keeps
@@ -42,7 +42,7 @@ func (g *grownVolume) Submit(r *block.Request) {
 // TestRollbackResumes: a rollback reports an offset only when all writes below it have ended and were flushed. The next
 // attempt does only the rest.
 func TestRollbackResumes(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		_, d, _ := open(t)
 		live, cursor, skipped := &grownVolume{failsAt: 760 << 20}, int64(0), int64(0)
 		durable := func(offset int64) {

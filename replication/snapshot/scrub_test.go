@@ -7,10 +7,10 @@ import (
 	"hash/crc32"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/peer/peertest"
 )
@@ -80,7 +80,7 @@ func (a fakeReplicas) Session(_ context.Context, n ids.Node) (peer.Session, erro
 // TestScrub: each replica reads its old bytes once, and nothing else. What a replica cannot read is repaired from
 // another one. Blocks that no replica can read are reported, for the older snapshot that needs them, too. Blocks that
 // differ are also reported.
-func TestScrub(t *testing.T) { vtime.Test(t, testProve) }
+func TestScrub(t *testing.T) { synctest.Test(t, testProve) }
 
 func testProve(t *testing.T) {
 	const size = 1 << 20
@@ -214,7 +214,7 @@ func TestScrubMuch(t *testing.T) {
 // TestScrubUnrepaired: a replica refuses repairs for the moment. After a while it gets no more of them. A repair that
 // can never succeed is not repeated. Otherwise a single replica would delay the scrub of all others.
 func TestScrubUnrepaired(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const size = 1 << 20
 		id := ids.ID{1}
 		for _, x := range []struct {

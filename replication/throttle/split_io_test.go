@@ -6,9 +6,8 @@ import (
 	"io"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // besideGuest returns a Throttle that has just seen guests wait for a part of a sampleWindow.
@@ -35,7 +34,7 @@ func TestSpread(t *testing.T) {
 		"a guest that has stopped": {sampleWindow, busyHold, ms, 1, ms},
 		"a hard disk":              {sampleWindow, 0, 20 * ms, 3, 247 * ms},
 	} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			budget := besideGuest(c.waited)
 			time.Sleep(c.ago)
 			began := time.Now()
@@ -66,7 +65,7 @@ func TestSpread(t *testing.T) {
 
 // TestSpreadStops: work that is cut short never counts as done.
 func TestSpreadStops(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for want, result := range map[error]error{io.EOF: io.EOF, context.Canceled: nil} {
 			ctx, cancel := context.WithCancel(t.Context())
 			steps := 0

@@ -11,8 +11,6 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -121,7 +119,7 @@ func TestHistogram(t *testing.T) {
 
 // TestWait: two volumes share the budget. A pause stops both, and they stop waiting when their contexts end.
 func TestWait(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := Settings{GuestP99: time.Second, Floor: 1 << 20, Limit: 8 << 20}
 		var paused atomic.Bool
 		th := New(func() Settings {

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // bringAll copies a snapshot point again that the replica does not have whole.
@@ -36,7 +36,7 @@ func (b bench) bringAll(id, to ids.ID) {
 func TestLostInode(t *testing.T) {
 	for _, why := range []error{syscall.EUCLEAN, fs.ErrNotExist} {
 		for _, tidied := range []bool{true, false} {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				b := newBench(t)
 				all := b.snaps(5)
 				if tidied {
@@ -102,7 +102,7 @@ func TestLostInode(t *testing.T) {
 // TestBadBlockAhead: a file was made in advance, and nothing was written to it. A bad block in that file costs no
 // snapshot.
 func TestBadBlockAhead(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		b.snaps(3)
 		b.maintain()
@@ -125,7 +125,7 @@ func TestBadBlockAhead(t *testing.T) {
 // once.
 func TestOneHeader(t *testing.T) {
 	for _, at := range []int64{0, blockSize} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			b := newBench(t)
 			b.snaps(3)
 			b.maintain()
@@ -147,7 +147,7 @@ func TestOneHeader(t *testing.T) {
 // TestUnopenedIsFollowed: a log cannot be opened because this process has too many open files. It is tried again,
 // even if the replica is not used in the meantime.
 func TestUnopenedIsFollowed(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		b.snaps(2)
 		name := nameOf(b.l.newest.number)
@@ -178,7 +178,7 @@ func TestUnopenedIsFollowed(t *testing.T) {
 func TestUnwritableHeader(t *testing.T) {
 	for _, at := range []int64{0, blockSize} {
 		for _, which := range []int{0, 4} { // the oldest log, and the newest one, which has no table
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				b := newBench(t)
 				all := b.snaps(5)
 				b.maintain()
@@ -247,7 +247,7 @@ func TestBlankStays(t *testing.T) {
 // lasts, because its bytes are there. Meanwhile nothing is removed, and Maintain returns the name of the file.
 func TestForbidden(t *testing.T) {
 	for _, why := range []error{syscall.EACCES, syscall.EPERM, syscall.EROFS} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			b := newBench(t)
 			all := b.snaps(3)
 			b.maintain()
@@ -314,7 +314,7 @@ func (d *elsewhere) Sync() error {
 // TestPathElsewhere: something else is mounted over a pool, for longer than the time after which a failing file
 // counts as corrupt. Nothing is lost.
 func TestPathElsewhere(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		all := b.snaps(4)
 		b.maintain()

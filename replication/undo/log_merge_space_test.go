@@ -3,10 +3,10 @@ package undo
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // testLoan is enough for a table and four chunks.
@@ -65,7 +65,7 @@ func TestMergeInLittleSpaceSurvivesCrashes(t *testing.T) {
 }
 
 func TestMergeWithoutSpaceFreesDuplicatesAndWaits(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := newMerger(newBench(t))
 		defer func() { m.l.Close() }()
 

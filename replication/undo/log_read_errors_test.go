@@ -8,11 +8,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // snaps makes snapshots, each followed by some writes.
@@ -31,7 +31,7 @@ func (b bench) snaps(n int) (all []ids.ID) {
 func TestNewestFailsToRead(t *testing.T) {
 	for _, ahead := range []bool{false, true} {
 		for _, quiet := range []bool{false, true} {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				b := newBench(t)
 				b.snaps(3)
 				b.maintain()
@@ -94,7 +94,7 @@ func TestMergeBehindFailure(t *testing.T) {
 // TestUnopened: a log cannot be opened, however long that lasts. It must never count as an unfinished file: otherwise
 // snapshot points that are read through it would return bytes that have changed since.
 func TestUnopened(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		b.snaps(2)
 		name := nameOf(b.l.newest.number)
@@ -159,7 +159,7 @@ func TestDuplicatesAgain(t *testing.T) {
 
 // TestTwoMoments: if a disk fails twice, for a moment each time, the time in between does not count.
 func TestTwoMoments(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		all := b.snaps(4)
 		b.maintain()
@@ -186,7 +186,7 @@ func TestTwoMoments(t *testing.T) {
 // TestMomentBesideBadBlock: a disk has a bad block. While the log with that block is merged, the disk also fails for
 // a moment. Only the bad block is lost.
 func TestMomentBesideBadBlock(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		first := b.snap()
 		b.put(1, 0)
@@ -248,7 +248,7 @@ func TestMomentBesideBadBlock(t *testing.T) {
 // TestFailingDiskIsLeftAlone: a block that cannot be read is not tried all the time. Each attempt may take the disk
 // seconds, and hosts wait for the disk, too.
 func TestFailingDiskIsLeftAlone(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		all := b.snaps(4)
 		b.maintain()
@@ -281,7 +281,7 @@ func TestFailingDiskIsLeftAlone(t *testing.T) {
 
 // TestCorruptInode: if the file system reports a file as corrupt, only the log in that file is affected.
 func TestCorruptInode(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		all := b.snaps(4)
 		b.maintain()
@@ -319,7 +319,7 @@ func TestCorruptInode(t *testing.T) {
 func TestMomentIsNoCorruption(t *testing.T) {
 	for _, sorted := range []bool{false, true} {
 		for _, what := range []string{"bytes", "differences"} {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				b := newBench(t)
 				all := b.snaps(2)
 				id := all[1]
@@ -363,7 +363,7 @@ func TestMomentIsNoCorruption(t *testing.T) {
 // TestDropOfUnreadable: a snapshot is dropped while its log cannot be read. It must not come back when the log can be
 // read.
 func TestDropOfUnreadable(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		all := b.snaps(3)
 		b.maintain()
@@ -385,7 +385,7 @@ func TestDropOfUnreadable(t *testing.T) {
 // TestUnreadableAfterReopen: a snapshot was copied again because its log was corrupt. When the logs are opened, the
 // copy cannot be read. It replaces the corrupt log as soon as it can.
 func TestUnreadableAfterReopen(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		all := b.snaps(3)
 		b.maintain()
@@ -422,7 +422,7 @@ func TestUnreadableAfterReopen(t *testing.T) {
 // TestFailureIsFollowed: a block that could not be read is tried again until it is known whether it is corrupt. After
 // that, ReclaimableBytes counts the rest of the log again, and the bad block is read only rarely.
 func TestFailureIsFollowed(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		b.d.live.Grow(600 * Chunk)
 		b.l.opt.records = 1000
@@ -511,7 +511,7 @@ func TestFailingDisk(t *testing.T) {
 		seeds = 5
 	}
 	for seed := range seeds {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			m := newMachine(seed)
 			lost := false
 			if seed%3 == 0 {

@@ -4,9 +4,8 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // slowly makes the disk fail to read the first 64 KiB of some files, and take seconds for each attempt, as a hard
@@ -27,7 +26,7 @@ func (b bench) slowly(names ...string) *int {
 // TestOpenBesideFailingDisk: hosts wait until the logs are opened, but they do not wait for each log that cannot be
 // read. Such logs are there after the first Maintain that can read them.
 func TestOpenBesideFailingDisk(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		var names []string
 		for _, id := range b.snaps(4)[:3] {
@@ -54,7 +53,7 @@ func TestOpenBesideFailingDisk(t *testing.T) {
 // attempt takes long, and even if the logs are opened again in the meantime. There is a pause between the attempts.
 func TestFailingDiskInOnePlace(t *testing.T) {
 	for _, renewed := range []bool{false, true} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			b := newBench(t)
 			all := b.snaps(8)
 			b.maintain()
@@ -89,7 +88,7 @@ func TestFailingDiskInOnePlace(t *testing.T) {
 // TestCloseBesideFailingDisk: when a replica is opened again, hosts wait until Maintain has ended the read that is
 // under way, but not for all further reads.
 func TestCloseBesideFailingDisk(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		all := b.snaps(3)
 		b.maintain()
@@ -116,7 +115,7 @@ func TestCloseBesideFailingDisk(t *testing.T) {
 // that were saved since the newest snapshot point can be used all the same. When the logs are opened again later, no
 // other log is left unread because of this one.
 func TestRecoverSavedBesideFailingDisk(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		all := b.snaps(3)
 		b.maintain()
@@ -149,7 +148,7 @@ func TestRecoverSavedBesideFailingDisk(t *testing.T) {
 // TestOpenAgainBesideFailingDisk: a log could not be read when the logs were opened. When they are opened again, it is
 // not tried while hosts wait, even if Maintain has not tried it yet. It is there as soon as Maintain can read it.
 func TestOpenAgainBesideFailingDisk(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		all := b.snaps(3)
 		b.maintain()

@@ -9,11 +9,11 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/sim"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // bench is a machine that does only what the test asks for.
@@ -104,7 +104,7 @@ func TestUnreadableNewest(t *testing.T) {
 func TestUnreadableForNow(t *testing.T) {
 	for _, heals := range []bool{true, false} {
 		for _, which := range []int{1, 2} {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				b := newBench(t)
 				var all []ids.ID
 				for p := range int64(3) {
@@ -202,7 +202,7 @@ func TestRemovalFails(t *testing.T) {
 // lost. That is so each time when the disk fails.
 func TestMergeOfUnreadable(t *testing.T) {
 	for _, which := range []int{0, 1} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			b := newBench(t)
 			var all []ids.ID
 			for p := range int64(4) {
@@ -235,7 +235,7 @@ func TestMergeOfUnreadable(t *testing.T) {
 
 // TestMergeOfBadBlock: if a block can never be read, only that block is lost, and not its neighbours.
 func TestMergeOfBadBlock(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		first := b.snap()
 		b.put(1, 0)
@@ -271,7 +271,7 @@ func TestMergeOfBadBlock(t *testing.T) {
 
 // TestFinalizeOfUnreadable: while the entries of a log cannot be read, it gets no table.
 func TestFinalizeOfUnreadable(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		id := b.snap()
 		b.put(1, 0, 1, 2, 3, 4, 5, 6, 7, 8, 9)

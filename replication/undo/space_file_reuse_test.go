@@ -6,10 +6,10 @@ import (
 	"maps"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // hour makes a snapshot, and overwrites all chunks, which fills three steps of its log.
@@ -222,7 +222,7 @@ func TestReserveEnds(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				b := newAmpleBench(t, 0)
 				b.maintain()
 				b.snap()
@@ -262,7 +262,7 @@ func TestTrimKeepsEntries(t *testing.T) {
 
 // TestDeletionByHand: a snapshot that is deleted long after the latest snapshot point frees its space at once.
 func TestDeletionByHand(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newAmpleBench(t, 0)
 		time.Sleep(reuseWithin)
 		b.maintain()

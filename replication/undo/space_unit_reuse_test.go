@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // newQuietBench returns a replica with units, whose schedule has just made a snapshot, and has deleted one before. Each
@@ -79,7 +79,7 @@ func TestAwaitedUnitEnds(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				b := newQuietBench(t)
 				b.woken.Store(false)
 				if end(b); b.woken.Load() {

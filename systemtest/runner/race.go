@@ -15,7 +15,7 @@ const raceBuildFlags = "-race -tags testing -gcflags=all=-dwarf=false"
 // startsGoroutines matches code that runs goroutines side by side. The detector makes a test ten to thirty times
 // slower, and can find nothing in other packages.
 var startsGoroutines = regexp.MustCompile(
-	`(?m)^\s*go |\.Go\(|\bchan\b|AfterFunc\(|httptest\.New\w*Server\(|\.Parallel\(|vtime\.Test\(`)
+	`(?m)^\s*go |\.Go\(|\bchan\b|AfterFunc\(|httptest\.New\w*Server\(|\.Parallel\(|synctest\.Test\(`)
 
 // racelessTests have no goroutines, only check texts or costs, or repeat the calls of other tests at each step.
 var racelessTests = strings.Fields(`AgainstModel AgePool BusySnapshot Chaos ChaosServers CommandsAboutAllVolumesAreLinear

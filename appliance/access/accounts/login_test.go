@@ -9,12 +9,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // waysIn returns each call that turns a password into a session, with a body that lacks only the code.
@@ -35,7 +35,7 @@ func (s *site) waysIn() map[string]fields {
 func eachWayIn(t *testing.T, test func(s *site, pattern string, body fields, recovery []string)) {
 	for pattern := range (&site{t: t}).waysIn() {
 		t.Run(path.Base(pattern), func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				s := newSite(t)
 				recovery := s.enrol().RecoveryCodes
 				test(s, pattern, s.waysIn()[pattern], recovery)
@@ -46,7 +46,7 @@ func eachWayIn(t *testing.T, test func(s *site, pattern string, body fields, rec
 
 // TestCallsWithPasswords fails for a new call that takes a password, until it is in waysIn or is shown to be harmless.
 func TestCallsWithPasswords(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		s.enrol()
 		// These two need an admin's token, and leave the second factor as it is.
@@ -169,7 +169,7 @@ func TestRepeatedLogin(t *testing.T) {
 // TestRepeatAfterEnrolment: a change of the password that has not got its session does not get one without a code when
 // it is repeated after an enrolment.
 func TestRepeatAfterEnrolment(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const pattern, former = "POST /v1/login/password", "the former password"
 		s := newSite(t)
 		s.must("POST /v1/users/anna/password", adminToken, fields{"password": former})
@@ -198,7 +198,7 @@ func TestRaceForOneCode(t *testing.T) {
 
 // TestCodeWorksOnce: neither another leader nor a crafted Idempotency-Key makes a code valid again.
 func TestCodeWorksOnce(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		for _, code := range []string{s.enrol().RecoveryCodes[9], s.codeOf(firstKey, 0)} {
 			request, body := api.NewRequest(), fields{"user": "anna", "password": password, "code": code}
@@ -213,7 +213,7 @@ func TestCodeWorksOnce(t *testing.T) {
 
 // TestEnrolmentDuringLogin: a login by the password alone does not outlive an enrolment that overtakes it.
 func TestEnrolmentDuringLogin(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		s.meanwhile = func() { s.enrol() }
 		s.refused(s.logIn(""), http.StatusUnauthorized, "changed just now")
@@ -225,7 +225,7 @@ func TestEnrolmentDuringLogin(t *testing.T) {
 
 // TestGuessesWait: neither other addresses nor right passwords end the wait, but a recovery code does.
 func TestGuessesWait(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		recovery := s.enrol().RecoveryCodes
 		for range 6 {
@@ -244,7 +244,7 @@ func TestGuessesWait(t *testing.T) {
 
 // TestWrongClock: the error names the clock, but one guess does not reveal a code that will be valid later.
 func TestWrongClock(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		s.refused(s.call("POST /v1/login/second-factor", "", fields{"user": "anna", "password": password,
 			"key": firstKey, "new_code": s.codeOf(firstKey, 2*time.Hour)}), http.StatusUnauthorized,

@@ -4,14 +4,14 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestRequirement: a user without a second factor can do nothing but set one up, and tokens are unaffected.
 func TestRequirement(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const rule = "POST /v1/rules/second-factor"
 		s := newSite(t)
 		session := s.logIn("").Token
@@ -41,7 +41,7 @@ func TestRequirement(t *testing.T) {
 
 // TestSecretsAreShownOnce: no listing and no entry of the log has the key or a code.
 func TestSecretsAreShownOnce(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		anna, code := s.enrol(), s.codeOf(firstKey, 0)
 		s.logIn(code)
@@ -56,7 +56,8 @@ func TestSecretsAreShownOnce(t *testing.T) {
 				t.Errorf("%s is in %s", secret, shown)
 			}
 		}
-		if strings.Count(shown, `"recovery_codes":9`) != 2 || !strings.Contains(shown, "set up a second factor for anna") {
+		if strings.Count(shown, `"recovery_codes":9`) != 2 ||
+			!strings.Contains(shown, "set up a second factor for anna") {
 			t.Error(shown)
 		}
 	})

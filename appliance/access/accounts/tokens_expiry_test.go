@@ -3,11 +3,11 @@ package accounts
 import (
 	"crypto/sha256"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base/clustertime"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 const day = 24 * time.Hour
@@ -58,7 +58,7 @@ func (s *tokenSite) expectInUse(when string, want bool) {
 }
 
 func TestATokenIsInUseForAMonthAfterItWasPresented(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newTokenSite(t)
 		s.expectInUse("before its first use", false)
 
@@ -80,7 +80,7 @@ func TestATokenIsInUseForAMonthAfterItWasPresented(t *testing.T) {
 }
 
 func TestAnExpiredTokenStaysWhileItsProgramIsRefusedAndCanBeRenewed(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newTokenSite(t)
 		time.Sleep(400 * day)
 		if s.use() {

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -20,7 +21,6 @@ import (
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // site is a leader with the real state machine of the catalog, whose quorum can fail.
@@ -116,7 +116,7 @@ func wrongPassword(user, from string) api.Attempt {
 // TestEachChangeOnce: a call returns when its entry is in the catalog or on the disk. Lost answers, the loss of the
 // quorum and a crash neither lose nor repeat an entry.
 func TestEachChangeOnce(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		l, stop := s.start()
 		for range 6 {
@@ -155,7 +155,7 @@ func TestEachChangeOnce(t *testing.T) {
 // TestFloodIsCounted: wrong passwords with ever new names and addresses cost a few commands and lines, and none is
 // missing from the counts. An attack on a real user stays visible.
 func TestFloodIsCounted(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		l, stop := s.start()
 		const attempts = 36_000 // in an hour
@@ -182,7 +182,7 @@ func TestFloodIsCounted(t *testing.T) {
 
 // TestOpenLogins: a login that is asked for a code fails only if no session follows at its address.
 func TestOpenLogins(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		l, stop := s.start()
 		step := func(from, result string, beganSession bool) {
@@ -206,7 +206,7 @@ func TestOpenLogins(t *testing.T) {
 // TestTokenUses: a program's token counts as one login a day from each address. So does a session that is used
 // from another address than its own.
 func TestTokenUses(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		s.state.APITokens = []catalog.APIToken{{User: "anna", From: "192.0.2.3"}}
 		l, stop := s.start()
@@ -250,7 +250,7 @@ func TestFullQueue(t *testing.T) {
 
 // TestInterruptedChanges: a change that may have been committed is kept with the changes, and not with the failures.
 func TestInterruptedChanges(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		l, stop := s.start()
 		hungUp, cancel := context.WithCancel(t.Context())

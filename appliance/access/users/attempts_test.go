@@ -6,8 +6,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 const attacker = "192.0.2.1:1"
@@ -117,7 +115,7 @@ func TestManyAddresses(t *testing.T) {
 
 // TestHashQueue: a caller that sends many passwords at once delays only itself.
 func TestHashQueue(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var turns HashQueue
 		look := func(addr string) {
 			end, err := turns.Take(t.Context(), addr)

@@ -3,6 +3,7 @@ package catalogcheck
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -13,13 +14,12 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 var withWitness = memcluster.Shape{Witness: true}
 
 func TestADifferenceIsReportedWithinAnHour(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, withWitness)
 		s.nodes[0].Run([]base.Loop{s.nodes[0].checker.loop()})
 
@@ -110,7 +110,7 @@ func TestAnotherReleaseIsNotCompared(t *testing.T) {
 }
 
 func TestANodeDropsItsStatesIfTheLeaderDies(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, withWitness)
 		round := s.nodes[0].checker.newComparison()
 		round.holdStates(t.Context(), round.nodes)

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -14,7 +15,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/internal/panicguard"
 	"github.com/pmsapp/pmsapp/internal/private"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 	"github.com/pmsapp/pmsapp/nfs/restore"
 )
@@ -90,7 +90,7 @@ func TestSafetySnapshot(t *testing.T) {
 // TestRestores: a call that is repeated waits for the restore that it has begun. Another one is refused until that has
 // ended. If this node does not serve the share any more, the repeated call begins again.
 func TestRestores(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		all, v, ctx := newRestoreTracker(), catalog.Volume{ID: ids.NewVolume(), Name: "data"}, t.Context()
 		join := func(request string, want bool) *restoreJob {
 			t.Helper()

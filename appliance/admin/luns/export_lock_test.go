@@ -8,13 +8,12 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestVolumeLocks: calls about one volume are serialized, those about another one do not wait, and a call whose caller
 // has gone gives up.
 func TestVolumeLocks(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var all volumeLocks
 		one, other := ids.Volume{1}, ids.Volume{2}
 		end, err := all.lock(t.Context(), one)

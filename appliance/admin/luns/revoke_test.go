@@ -6,12 +6,12 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // site is a cluster of two nodes with a volume, which is mapped to a host. Node a leads.
@@ -163,7 +163,7 @@ func TestLockouts(t *testing.T) {
 // TestRetryWhileServed: the link to a node fails for an hour, and the node keeps its volume. The admin does not wait
 // for so long, and the node is still told to let the hosts in when the link is back.
 func TestRetryWhileServed(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		var notified atomic.Int32
 		ctx, cancel := context.WithCancel(t.Context())

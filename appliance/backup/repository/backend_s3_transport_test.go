@@ -12,13 +12,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kopia/kopia/repo/blob"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/pmsapp/pmsapp/internal/porttest"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 const mib = 1 << 20
@@ -85,7 +85,7 @@ func (l *badLink) sendPacks(ctx context.Context, c Config, n int) error {
 // TestDisconnects: a job waits for a link that is down, and sends little twice. It gives up after
 // Config.ReconnectTimeout.
 func TestDisconnects(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for _, each := range []int{90 * mib, 70 * mib} {
 			l := &badLink{each: each, away: 2 * time.Minute}
 			noError(t, l.sendPacks(t.Context(), Config{ReconnectTimeout: 5 * time.Minute}, 30))
@@ -105,7 +105,7 @@ func TestDisconnects(t *testing.T) {
 
 // TestSilentDisconnect: a call that hangs is made again, but only if its first attempt has ended.
 func TestSilentDisconnect(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newStore(&memoryBackend{}, Config{ReconnectTimeout: 5 * time.Minute}, Hooks{})
 		s.opened.Store(true)
 		var tries atomic.Int32
@@ -127,7 +127,7 @@ func TestSilentDisconnect(t *testing.T) {
 
 // TestLimit: the limit holds in each second, and is used. A slow upload does not count as one that hangs.
 func TestLimit(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for _, limit := range []int{mib, 20 << 10} {
 			l, began := &badLink{}, time.Now()
 			noError(t, l.sendPacks(t.Context(), Config{Limit: int64(limit)}, 2))
@@ -145,7 +145,7 @@ func TestLimit(t *testing.T) {
 // TestSlowDown: a server takes 200 requests a second, and refuses the others. 128 readers all get their chunks, and
 // few requests are refused. None is sent in the time that the server has asked for.
 func TestSlowDown(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
 		seconds, refused, began := map[int64]int{}, 0, time.Now()
 		b := bucketOf(t, Config{}, func(w http.ResponseWriter, _ *http.Request) {

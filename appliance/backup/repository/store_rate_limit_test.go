@@ -5,14 +5,13 @@ import (
 	"net/http"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestDownloadLimit: many readers together keep the limit in each second, and a whole object is read at its pace.
 func TestDownloadLimit(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
 		asked, object, began := map[int64]int{}, make([]byte, 2*mib), time.Now()
 		s := newStore(bucketOf(t, Config{}, func(w http.ResponseWriter, r *http.Request) {

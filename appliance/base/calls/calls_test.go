@@ -6,12 +6,12 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // fake is a cluster whose nodes answer with their first byte; only node 3 hangs. Proposals end with the errors in
@@ -58,7 +58,7 @@ func (f *fake) Propose(_ context.Context, c catalog.Command) (catalog.Result, er
 // TestAsk: a node that hangs delays the result until the limit, but does not affect the answers of others. Witnesses
 // are not asked. A node that gossip has forgotten counts as dead.
 func TestAsk(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, begun := &fake{}, time.Now()
 		responses, failed := CallStorageNodes[byte](t.Context(), f, time.Second, "x")
 		if time.Since(begun) != time.Second || len(responses) != 1 || responses[ids.Node{2}] != 2 || len(f.asked) != 3 {
@@ -95,7 +95,7 @@ func TestPropose(t *testing.T) {
 		"nobody wants to know": {[]error{cluster.ErrUnknown}, true, func() bool { return false }, 1, false,
 			cluster.ErrUnknown},
 	} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			f, cmd := &fake{outcomes: c.outcomes, leads: c.leads}, catalog.Command{Request: "r"}
 			_, unsure, err := Propose(t.Context(), f, cmd, c.still)
 			if !errors.Is(err, c.err) || unsure != c.unsure || len(f.proposed) != c.tries ||

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // heard returns the channel as it is after the first answer.
@@ -74,7 +74,7 @@ func TestTimekeeperWaits(t *testing.T) {
 		{"another answers at the third question", []ids.Node{{1}}, 2 * clockRetry, 0, 2 * clockRetry},
 		{"nobody answers", []ids.Node{{1}}, 0, time.Hour, clockFirst},
 	} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			start := time.Now().AddDate(30, 0, 0) // time in a bubble begins in 2000
 			now := func() time.Time { return start.Add(time.Since(start.AddDate(-30, 0, 0))) }
 			k := &medianClock{wall: func() time.Time { return now().Add(time.Hour) }, heard: make(chan struct{}),

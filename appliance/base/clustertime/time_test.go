@@ -2,17 +2,17 @@ package clustertime
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/access/users"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestAgreedTime: tokens expire by the time on which the nodes agree, whatever this node's clock says. Asking for that
 // time never waits.
 func TestAgreedTime(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		others := time.Now().AddDate(0, -2, 0) // this node's clock is two months ahead
 		ahead := time.Since(others)
 		a := New(func() time.Time { return time.Now().Add(-ahead) })

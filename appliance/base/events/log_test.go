@@ -7,13 +7,13 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base/looptest"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // numbered returns an event that is similar to no other one, and whose text is the number.
@@ -24,7 +24,7 @@ func numbered(i int) event.Event {
 // TestEventsAreRecordedInOrder: events are recorded in their order, also if no leader accepts them at first, and at
 // the end of the node.
 func TestEventsAreRecordedInOrder(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var got []string
 		fails := 3
 		l := New(func(_ context.Context, batch []catalog.Event) error {
@@ -61,7 +61,7 @@ func TestEventsAreRecordedInOrder(t *testing.T) {
 // TestWithoutALeader: events that happen while no node leads are recorded when one does, even an hour later. If there
 // are more than a node can keep, an event says how many are only in the node's log.
 func TestWithoutALeader(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var (
 			leads atomic.Bool
 			tries atomic.Int32

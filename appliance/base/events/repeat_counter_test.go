@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base/looptest"
@@ -13,14 +14,13 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // recorded runs a Log in virtual time while tell adds events to it. It returns the events that were recorded in the
 // catalog.
 func recorded(t *testing.T, add func(*Log)) (got []catalog.Event) {
 	t.Helper()
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := New(func(_ context.Context, batch []catalog.Event) error {
 			got = append(got, batch...)
 			return nil

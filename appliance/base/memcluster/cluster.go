@@ -1,6 +1,6 @@
 // Package memcluster is a cluster in memory, against which the calls and loops of a subject are tested. Its catalog is
 // the real one: commands are encoded and applied as on a node. It has no Raft, no sockets and no disks, so it runs in
-// virtual time (vtime.Test).
+// virtual time (synctest.Test).
 //
 // All nodes that are alive see each command at once. A test that needs a node whose catalog lags uses real daemons.
 package memcluster

@@ -6,13 +6,13 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 func respond(text string) catalog.AddEvents {
@@ -76,7 +76,7 @@ func TestCalls(t *testing.T) {
 // TestLeadership: a loop for the leader runs on the node that has taken over, and never on a witness. That node serves
 // the volumes.
 func TestLeadership(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := New(t, Shape{Witness: true})
 		v := c.Volume("vm1", 1<<30, c.Nodes[0], c.Nodes[1])
 		var steps [3]atomic.Int64

@@ -7,12 +7,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 var self, storage, witness, dead = ids.Node{1}, ids.Node{2}, ids.Node{3}, ids.Node{4}
@@ -79,7 +79,7 @@ func takes(t *testing.T, what string, want time.Duration, f func(context.Context
 }
 
 func TestCatchUp(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const ms = time.Millisecond
 		takes(t, "a leader", 15*ms, newViews(&slow{}, 5*ms).CatchUp)
 		takes(t, "a view that hangs", waitTimeout, newViews(&slow{}, time.Hour).CatchUp)
@@ -95,7 +95,7 @@ func TestCatchUp(t *testing.T) {
 }
 
 func TestCallersShareOnlyQuestionsThatBeganAfterThem(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var questions atomic.Int32
 		var callers sync.WaitGroup
 		var v *Views
@@ -124,7 +124,7 @@ func TestCallersShareOnlyQuestionsThatBeganAfterThem(t *testing.T) {
 
 // TestSpread: a change waits for living storage nodes only, and for one that hangs only once.
 func TestSpread(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const own, other = 10 * time.Millisecond, 200 * time.Millisecond
 		s := &slow{}
 		v := newViews(s, 0)

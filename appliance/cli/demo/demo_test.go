@@ -9,10 +9,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/nodes/drill"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // memory is a disk in memory that the test can stop.
@@ -46,7 +46,7 @@ func (m *memory) WriteAt(_ context.Context, p []byte, off int64) error {
 }
 
 func TestLoad(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := &memory{b: make([]byte, 1<<20)}
 		l := drill.NewLoad(m, 4096, 100, 1)
 		ctx, cancel := context.WithCancel(t.Context())

@@ -4,11 +4,11 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestIsOffered: a node offers a volume that the leader has given to it as soon as its copy of the catalog has that
@@ -62,7 +62,7 @@ func TestIsUsable(t *testing.T) {
 
 // TestEndedServices: a copy of the catalog is out of date if it goes on listing a service that has ended on this node.
 func TestEndedServices(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		v := catalog.Volume{ID: ids.NewVolume(), LastServed: 5, Servings: 8}
 		st := &catalog.State{Epoch: 5, Volumes: map[ids.Volume]catalog.Volume{v.ID: v}}
 		later := &catalog.State{Epoch: 6, Volumes: st.Volumes}
@@ -103,7 +103,7 @@ func TestAwaitService(t *testing.T) {
 		"it stands still":       {5, 7, limit},
 	} {
 		t.Run(name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				var p catalogWatch
 				var state atomic.Pointer[catalog.State]
 				set := func(epoch, servings uint64) {

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
@@ -37,7 +37,7 @@ func TestDrainAll(t *testing.T) {
 		"never arrives": {[]second{{controller.TakingOver, ""}}, nil, drainTimeout},
 	} {
 		t.Run(name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				v, began := ids.Volume{1}, time.Now()
 				now := func() second { return c.seconds[min(int(time.Since(began)/time.Second), len(c.seconds)-1)] }
 				var mu sync.Mutex

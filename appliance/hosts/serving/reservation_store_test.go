@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -16,7 +17,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/outcome"
 	"github.com/pmsapp/pmsapp/internal/reservation"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target/scsi"
 )
 
@@ -63,7 +63,7 @@ func TestReservationsAtAServer(t *testing.T) {
 		"made at the second attempt": {[]error{unknown, nil}, made, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				r := NewReservationManager(nil, false)
 				defer r.Close()
 				state := func(index uint64, s reservation.State) *catalog.State {
@@ -126,7 +126,7 @@ func TestEarlierOutcomes(t *testing.T) {
 // equal the one that they have, or the unit would give up the change of reservations that is under way. And it must
 // know what the first one has changed, although this node's copy of the catalog stands still.
 func TestStoreGivenAgain(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := NewReservationManager(nil, false)
 		defer r.Close()
 		v := catalog.Volume{ID: ids.NewVolume(), LastServed: 3, Servings: 2}

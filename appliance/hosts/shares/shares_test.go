@@ -13,7 +13,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 	"github.com/pmsapp/pmsapp/nfs/share"
 )
@@ -123,7 +122,7 @@ func TestByShare(t *testing.T) {
 // TestHeldAndClosed: a held call ends when the export of the share is about to end, although the share might be served
 // a moment later.
 func TestHeldAndClosed(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		v := ids.Volume{1}
 		c := &exported{exports: map[ids.Volume]*nfs.Export{v: export(v, 24)}}
 		s := New(c.config())
@@ -156,7 +155,7 @@ func TestHeldAndClosed(t *testing.T) {
 
 // TestHeld: on the leader a call waits until the share is open, for at most hold_timeout.
 func TestHeld(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		v := ids.Volume{1}
 		c := &exported{exports: map[ids.Volume]*nfs.Export{v: export(v, 24)}}
 		s := New(c.config())

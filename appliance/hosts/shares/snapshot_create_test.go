@@ -3,11 +3,11 @@ package shares
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 	"github.com/pmsapp/pmsapp/nfs/share"
 )
@@ -15,7 +15,7 @@ import (
 // TestEndPoint: if the end of a snapshot attempt comes late, the share's next attempt continues. If it comes before the
 // attempt has begun, the attempt does not begin.
 func TestEndPoint(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		v, ctx := ids.Volume{1}, t.Context()
 		f := &forest{tree: filetree.New(16<<20, 7, 1000), bytes: map[ids.ID]*disk{}}
 		s := New(f.config(&exported{exports: map[ids.Volume]*nfs.Export{v: export(v, 24)}}))

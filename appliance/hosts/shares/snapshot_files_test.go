@@ -14,7 +14,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 	"github.com/pmsapp/pmsapp/nfs/share"
 )
@@ -113,7 +112,7 @@ func (f *forest) config(c *exported) Config {
 // TestSnapshotCache: the trees of snapshots are open while they are used. A deleted snapshot is stale, and one of a
 // share that is not served here gives no answer.
 func TestSnapshotCache(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		v, ctx := ids.Volume{1}, t.Context()
 		f := &forest{tree: filetree.New(16<<20, 7, 1000), bytes: map[ids.ID]*disk{}}
 		s := New(f.config(&exported{exports: map[ids.Volume]*nfs.Export{v: export(v, 24)}}))

@@ -6,12 +6,12 @@ import (
 	"net/netip"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/internal/origin"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -123,7 +123,7 @@ func laggingAnswers() []laggingAnswer {
 
 // check compares the answer of a follower. The function catchUp plays the leader, and may apply the missing change.
 func (a laggingAnswer) check(t *testing.T, when, want string, catchUp func(applyChange func()) bool) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, a.isMapped)
 		defer w.close()
 

@@ -8,12 +8,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
-	"github.com/pmsapp/pmsapp/internal/vtime/vnet"
+	"github.com/pmsapp/pmsapp/internal/vnet"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/peer/peertest"
 	"github.com/pmsapp/pmsapp/replication/remote"
@@ -152,7 +152,7 @@ func withEachRelease(t *testing.T, test func(*testing.T, *slowLink)) {
 func onSlowLink(t *testing.T, test func(*slowLink)) { runOnSlowLink(t, false, test) }
 
 func runOnSlowLink(t *testing.T, isOlder bool, test func(*slowLink)) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const address = "127.0.0.2:3260"
 		var network vnet.Network
 		listener, err := network.Listen(address)

@@ -2,16 +2,15 @@ package targets
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestPaused: a host that accepts nothing for a while, such as a virtual machine that is paused with reads in flight,
 // continues where it was. If it leaves a probe unanswered for noop_timeout, the target drops its session.
 func TestPaused(t *testing.T) {
 	for pause, want := range map[time.Duration]string{20 * time.Second: "good", 30 * time.Second: "dropped"} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, false)
 			defer w.close()
 			w.known, w.raft = true, groupA

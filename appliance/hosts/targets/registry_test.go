@@ -14,7 +14,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/input"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -196,7 +195,7 @@ func TestCloseWaitsForFormerSessions(t *testing.T) {
 // TestServing goes through all states: NOT READY, holding, serving, and standing by again. Requests that were held
 // when the state changed end with ErrEnded.
 func TestServing(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		certain := true
 		h := newRegistry(&certain)
 		v := ids.NewVolume()

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 func probeOf(name string) probe {
@@ -86,7 +85,7 @@ func crowded(t *testing.T, hosts, minutes int, resets bool, d lazy) (c crowd) {
 // TestResetsEnd: 32 hosts share a unit, and each minute one of them resets it. No other host resets the unit because
 // of that, and no command takes long.
 func TestResetsEnd(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const hosts, minutes = 32, 10
 		c := crowded(t, hosts, minutes, true, lazy{takes: time.Second})
 		if c.resets > 0 || c.aborts > 0 || c.worst > 5*time.Second || c.reads < hosts*minutes*60 {
@@ -98,7 +97,7 @@ func TestResetsEnd(t *testing.T) {
 // TestHangStartsNoResets: a disk hangs for longer than the hosts' timeout for a command. The hosts abort their
 // commands, but do not reset the unit.
 func TestHangStartsNoResets(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		hangs := time.Now().Add(30 * time.Second)
 		c := crowded(t, 8, 2, false, lazy{takes: time.Second, hangs: hangs,
 			goes: hangs.Add(linuxCommand + 15*time.Second)})
@@ -111,7 +110,7 @@ func TestHangStartsNoResets(t *testing.T) {
 // TestPreemptedIsNotified: PREEMPT AND ABORT answers the commands that it has aborted, although the disk hangs. So a
 // host that is still alive learns at once that it is fenced.
 func TestPreemptedIsNotified(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, false)
 		defer w.close()
 		w.known, w.raft = true, groupA

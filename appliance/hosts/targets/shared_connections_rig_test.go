@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
@@ -18,8 +19,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/iscsitls"
 	"github.com/pmsapp/pmsapp/internal/sendbuffer"
 	"github.com/pmsapp/pmsapp/internal/sunrpc"
-	"github.com/pmsapp/pmsapp/internal/vtime"
-	"github.com/pmsapp/pmsapp/internal/vtime/vnet"
+	"github.com/pmsapp/pmsapp/internal/vnet"
 	"github.com/pmsapp/pmsapp/internal/xdr"
 	"github.com/pmsapp/pmsapp/nfs/rpc"
 	"github.com/pmsapp/pmsapp/replication/initiator"
@@ -39,7 +39,7 @@ type cables struct {
 }
 
 func withCables(t *testing.T, test func(*cables)) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(time.Minute) }) // the links deliver their last segments
 		test(&cables{T: t})
 	})

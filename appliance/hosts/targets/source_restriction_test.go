@@ -12,7 +12,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/origin"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -29,7 +28,7 @@ type sourced struct {
 func eachView(t *testing.T, test func(s sourced, a, b netip.Addr)) {
 	for _, pair := range [][2]string{{"192.0.2.7", "192.0.2.8"}, {"2001:db8::7", "2001:db8::8"}} {
 		for _, mapped := range []bool{false, true} {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				certain := true
 				e := exportOf(ids.NewVolume())
 				s := sourced{Registry: newRegistry(&certain), t: t, target: TargetName(e.Name),

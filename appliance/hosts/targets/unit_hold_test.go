@@ -9,7 +9,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -123,7 +122,7 @@ func TestHeld(t *testing.T) {
 		}, outcome{want: "dropped", at: when + target.DefaultTunables().LogoutTimeout}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t, false)
 				defer w.close()
 				w.known = true
@@ -203,7 +202,7 @@ func TestHeld(t *testing.T) {
 // that is certain tell them that the target does not exist.
 func TestNothingBetween(t *testing.T) {
 	for _, mapped := range []bool{false, true} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, mapped)
 			defer w.close()
 			login := func(want iscsi.LoginStatus) {
@@ -257,7 +256,7 @@ func TestNothingBetween(t *testing.T) {
 // TestRetryDescribes: a forwarded command that only describes the unit is repeated until a node answers, or the time is
 // over. If the host gives it up, it ends and leaves nothing behind. Any other command is sent only once.
 func TestRetryDescribes(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, false)
 		defer w.close()
 		w.known = true

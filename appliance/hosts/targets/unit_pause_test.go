@@ -13,7 +13,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/block/blocktest"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target"
 	"github.com/pmsapp/pmsapp/target/scsi/scsitest"
 )
@@ -44,7 +43,7 @@ func (w *world) move(m *fakeMirror, from, to *worldNode) *fakeMirror {
 // old writes. They must not undo the newer one. If the host has not given the path up, A carries them out.
 func TestOldWrite(t *testing.T) {
 	for _, alive := range []bool{false, true} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, false)
 			defer w.close()
 			w.known, w.raft = true, groupB
@@ -118,7 +117,7 @@ func (p *paths) write(t *testing.T, value byte) time.Duration {
 // TestMove: a volume moves between nodes while its host writes. No session ends, so the host's other LUN, which A
 // serves all the time, is not disturbed. Each port reports the state of each unit by itself.
 func TestMove(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, true)
 		defer w.close()
 		w.known, w.raft, w.second = true, groupB, ids.NewVolume()
@@ -195,7 +194,7 @@ func TestMove(t *testing.T) {
 // partitioned from the others. A host with one path then has to log in again.
 func TestPauseEnds(t *testing.T) {
 	for _, p := range []Paths{PathsNodes, PathsVirtual} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			certain := true
 			h := newRegistry(&certain)
 			v, cause := ids.NewVolume(), error(nil)
@@ -247,7 +246,7 @@ func TestPauseEnds(t *testing.T) {
 // TestExpected: when the catalog names this node as the server of a volume, I/O is held until the device comes. The
 // unit does not count as known before. If another node is named, nothing is held any more.
 func TestExpected(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		certain := true
 		h := newRegistry(&certain)
 		export := exportOf(ids.NewVolume())
@@ -286,7 +285,7 @@ func TestExpected(t *testing.T) {
 // way there, and then gives the volume to A again. The host repeats its write on the same path. No session ends, and no
 // port ever tells the host to use another one.
 func TestNewLeader(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, true)
 		defer w.close()
 		w.known, w.raft = true, groupB
@@ -323,7 +322,7 @@ func TestNewLeader(t *testing.T) {
 // TestPresumedAway: the new leader reaches no replica, and holds I/O, although another node is presumed to serve the
 // volume. When that node does, the leader holds nothing any more.
 func TestPresumedAway(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, true)
 		defer w.close()
 		w.known, w.raft, w.presumed = true, groupB, true
@@ -380,7 +379,7 @@ func TestOtherLUN(t *testing.T) {
 // TestReserveAfterTakeOver: a host changes reservations while, a second after the take-over, this node looks whether
 // the device has come that it expected. The device is there, so the host must not notice anything.
 func TestReserveAfterTakeOver(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, false)
 		defer w.close()
 		w.known, w.raft = true, groupA
@@ -406,7 +405,7 @@ func TestReserveAfterTakeOver(t *testing.T) {
 // TestCutOffServer: a server has the only replica, and the leader has lost it, but the hosts have not. The leader holds
 // I/O, and must not draw the hosts away from the path that works.
 func TestCutOffServer(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, true)
 		defer w.close()
 		w.known, w.raft = true, groupB

@@ -11,7 +11,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/block/blocktest"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -89,7 +88,7 @@ func TestHostsWait(t *testing.T) {
 				continue
 			}
 			tried[p.kind] = true
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				w, m := servedWorld(t, true)
 				defer w.close()
 				i := w.a.fresh(c.name, nil)
@@ -131,7 +130,7 @@ func TestHostsWait(t *testing.T) {
 // writes something newer elsewhere. When the volume goes on at A, the old write must not undo that.
 func TestPostponedAndGivenUp(t *testing.T) {
 	for _, c := range causes() {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w, m := servedWorld(t, false)
 			defer w.close()
 			l := newLine()
@@ -158,7 +157,7 @@ func TestPostponedAndGivenUp(t *testing.T) {
 
 // TestRetainedData: a disk that hangs keeps the buffer of a write. The write is repeated with a copy.
 func TestRetainedData(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, m := servedWorld(t, false)
 		defer w.close()
 		i := w.a.fresh("", nil)
@@ -188,7 +187,7 @@ func TestRetainedData(t *testing.T) {
 func TestImpatientHost(t *testing.T) {
 	for _, c := range causes()[:3] {
 		for _, f := range []target.Function{target.AbortTask, target.LogicalUnitReset, target.TargetWarmReset} {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				w, m := servedWorld(t, false)
 				defer w.close()
 				login := func(port byte, want iscsi.LoginStatus) *initiator {
@@ -230,7 +229,7 @@ func TestImpatientHost(t *testing.T) {
 
 // TestImpatientHostWithOtherLUN: a host keeps its session as long as one of its LUNs works.
 func TestImpatientHostWithOtherLUN(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, m := servedWorld(t, true)
 		defer w.close()
 		i := w.a.fresh("", nil)
@@ -260,7 +259,7 @@ func TestRefusalsAreConfirmed(t *testing.T) {
 			if protected && p.kind != write && p.kind != zero {
 				continue
 			}
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				w, m := servedWorld(t, false)
 				defer w.close()
 				i := w.a.fresh("", nil)
@@ -296,7 +295,7 @@ func TestRefusalsAreConfirmed(t *testing.T) {
 
 // TestUnknownLUN: a node says that a LUN does not exist only if its copy of the catalog is up to date.
 func TestUnknownLUN(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, true)
 		defer w.close()
 		var current func() bool

@@ -11,7 +11,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/target"
 )
 
@@ -180,7 +179,7 @@ func TestTransitions(t *testing.T) {
 			continue
 		}
 		t.Run(map[bool]string{false: "exported", true: "mapped"}[mapped], func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t, mapped)
 				defer w.close()
 				var oldA, oldB *initiator

@@ -6,15 +6,14 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestClaimed: if another host answers for an address, ProbeConflict finds out before anybody is told to use it. Asking
 // does not take the address.
 func TestClaimed(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := &recorded{rival: stranger, begun: time.Now()}
 		h := New(Config{Addr: netip.MustParseAddr("192.0.2.7"), Prefix: 24, Interface: "eth9",
 			Lifetime: 5 * time.Second,

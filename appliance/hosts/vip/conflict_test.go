@@ -9,8 +9,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // stranger is the hardware address of another host.
@@ -45,7 +43,7 @@ func settle(d time.Duration) { time.Sleep(d); synctest.Wait() }
 // TestTakenByAnother: an address is not taken while another host answers for it, and Fault says which host that is.
 // It is taken after that host has been silent for longer than a failover takes.
 func TestTakenByAnother(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := &recorded{rival: stranger}
 		h := holding(r, false)
 		settle(20 * time.Second)
@@ -73,7 +71,7 @@ func TestTakenByAnother(t *testing.T) {
 // it at once all the same. If a host still answers after that kernel must have dropped the address, it is a stranger:
 // this is reported, and the address is announced again.
 func TestFailoverDoesNotWait(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := &recorded{rival: stranger}
 		h := holding(r, true)
 		synctest.Wait()
@@ -101,7 +99,7 @@ func TestFailoverDoesNotWait(t *testing.T) {
 // TestHungHolder: a process was stopped for longer than the address's lifetime, and the next leader has the address.
 // The process leaves it there, although this cluster had the address a moment ago.
 func TestHungHolder(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := &recorded{}
 		h := holding(r, true)
 		settle(time.Second)
@@ -130,7 +128,7 @@ func TestHungHolder(t *testing.T) {
 
 // TestOwnAddressStays: an address that the host had before is neither taken over nor removed.
 func TestOwnAddressStays(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := &recorded{there: true, fail: ErrOwn}
 		h := holding(r, false)
 		settle(5 * time.Second)

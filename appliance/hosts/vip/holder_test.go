@@ -14,7 +14,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/internal/porttest"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"go.uber.org/goleak"
 )
 
@@ -272,7 +271,7 @@ func connectionsFrom(first, end int) (all []Connection) {
 }
 
 func TestRenews(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := &recorded{begun: time.Now(), fail: errors.New("no such interface")}
 		h := New(Config{Addr: netip.MustParseAddr("192.0.2.1"), Prefix: 24, Interface: "eth9",
 			Lifetime:          3 * time.Second,

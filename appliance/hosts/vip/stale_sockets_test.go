@@ -5,9 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 func TestOpenSocketsAreDestroyedOnlyIfAddressMayHaveMoved(t *testing.T) {
@@ -23,7 +22,7 @@ func TestOpenSocketsAreDestroyedOnlyIfAddressMayHaveMoved(t *testing.T) {
 		"another machine has taken it": {func(r *recorded) { r.there, r.rival = false, rival }, []bool{false}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				r := &recorded{}
 				h := New(Config{Addr: netip.MustParseAddr("192.0.2.1"), Interface: "eth9", Lifetime: 3 * time.Second,
 					Log: slog.New(slog.DiscardHandler)})
@@ -46,7 +45,7 @@ func TestOpenSocketsAreDestroyedOnlyIfAddressMayHaveMoved(t *testing.T) {
 }
 
 func TestClientsOfDestroyedSocketsAreWoken(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := &recorded{stale: connectionsFrom(700, 701)}
 		h := New(Config{Addr: netip.MustParseAddr("192.0.2.1"), Interface: "eth9", Lifetime: 3 * time.Second,
 			Policy: func() ConflictPolicy { return PolicyInsist }, Log: slog.New(slog.DiscardHandler)})

@@ -8,19 +8,19 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // inSite runs a test with the two storage nodes of a site. It begins 5 s after midnight, so that whole steps later
 // the newest step is recorded.
 func inSite(t *testing.T, f func(t *testing.T, s *site, a, b *node)) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		time.Sleep(5 * time.Second)
 		f(t, s, s.nodes[0], s.nodes[1])

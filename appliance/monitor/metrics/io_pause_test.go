@@ -3,17 +3,17 @@ package metrics
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestIOPauses: a pause is counted once, however many I/Os it has delayed, and not while other I/Os of the volume end.
 // The next leader counts the pause of a failover, from the last sign of the former leader on.
 func TestIOPauses(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		read := &block.Request{Op: block.Read, Len: 4096}
 		var io Volumes
 		stood := func(what string, count uint64, seconds float64) {
@@ -73,7 +73,7 @@ func TestIOPauses(t *testing.T) {
 
 // TestBetweenSessions: the time without a session is a pause only if the host has waited, however late it returns.
 func TestBetweenSessions(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var io Volumes
 		v := io.Of(vm1)
 		returns := func(what string, hasWaited bool, lost time.Time, after, want time.Duration) {
@@ -114,7 +114,7 @@ func TestPauseNeverBeginsBeforeHostCouldWait(t *testing.T) {
 			io.Of(vm1).ResetPause()
 		},
 	} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var io Volumes
 			open(&io)
 			io.Of(vm1).Began(true, time.Time{})

@@ -6,12 +6,12 @@ import (
 	"log/slog"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base"
 	"github.com/pmsapp/pmsapp/appliance/base/looptest"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // beating is a world whose nodes have a Heartbeat each. The mutex of the world guards serves and calls.
@@ -62,7 +62,7 @@ func heartbeatTo(url catalog.Secret) catalog.SetHeartbeat {
 
 // TestHeartbeatFallsSilent: only the leader calls, and only while the cluster serves. A failover delays no call.
 func TestHeartbeatFallsSilent(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newBeating(t)
 		w.wantCalls("without a URL", time.Minute, 0, 0)
 		w.must(heartbeatTo("https://ping.test/1"))
@@ -86,7 +86,7 @@ func TestHeartbeatFallsSilent(t *testing.T) {
 
 // TestHeartbeatWarns: only calls that keep failing are a warning. It ends with a success, and with another URL.
 func TestHeartbeatWarns(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, down := newBeating(t), errors.New("no route to host")
 		after := func(what string, d time.Duration, want int, change func()) {
 			t.Helper()

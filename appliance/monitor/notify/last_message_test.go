@@ -7,13 +7,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base/events"
 	"github.com/pmsapp/pmsapp/appliance/base/looptest"
 	"github.com/pmsapp/pmsapp/appliance/base/requests/reductions"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 const formerAddress = "https://former"
@@ -94,7 +94,7 @@ func TestReceiverLearnsWhoHasRemovedOrChangedIt(t *testing.T) {
 		"a higher level":  {"info", catalog.PutReceiver{Receiver: receiverAt(formerAddress, "critical"), Change: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				w := newWatchedReceiver(t, c.least)
 				w.change(c.command)
 				wait(2 * time.Hour)
@@ -105,7 +105,7 @@ func TestReceiverLearnsWhoHasRemovedOrChangedIt(t *testing.T) {
 }
 
 func TestLastMessageOutlastsLeadershipAndOutageOfReceiver(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWatchedReceiver(t, "warning")
 		w.set(func() { w.down = errors.New("the server is down") })
 		w.event("disk-error", "it was not delivered yet")
@@ -122,7 +122,7 @@ func TestLastMessageOutlastsLeadershipAndOutageOfReceiver(t *testing.T) {
 }
 
 func TestLastMessageIsGivenUp(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWatchedReceiver(t, "warning")
 		w.set(func() { w.down = errors.New("the server is gone") })
 		w.change(catalog.RemoveReceiver{Name: "ops"})

@@ -5,17 +5,17 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestNewsDoesNotWait: repetitions have made the pauses as long as they get. A dead node is reported on time all the
 // same, wherever in a pause it dies, and the message begins with its problem.
 func TestNewsDoesNotWait(t *testing.T) {
 	for _, dies := range []int{33, 38, 43} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w := begin(t, "warning")
 			dead := warning.NodeOffline.About(warning.Node("node1"), warning.Absence{})
 			dead.Problem = &warning.Problem{Text: "Node node1 is offline.", Do: "Start it.", Command: "start"}

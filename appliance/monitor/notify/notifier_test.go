@@ -16,7 +16,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // world is a cluster of two nodes with one receiver. It applies commands to its catalog as a real node does.
@@ -163,7 +162,7 @@ func wait(d time.Duration) {
 // TestFlood: 10,000 events within a minute lead to few messages and few writes. The receiver is told of all of them,
 // although the event log keeps only 2,000.
 func TestFlood(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, "warning")
 		for i := range 500 {
 			var texts []string
@@ -213,7 +212,7 @@ func TestFlood(t *testing.T) {
 // TestReceiverOffline: a receiver that is out of reach for a day gets all events in one message afterwards. Until then
 // a warning says that it is out of reach.
 func TestReceiverOffline(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, "warning")
 		n := New(Config{Cluster: node{w, "c"}, Sender: "c", Log: slog.New(slog.DiscardHandler), Send: w.send})
 		ctx, cancel := context.WithCancel(t.Context())
@@ -274,7 +273,7 @@ func TestReceiverOffline(t *testing.T) {
 
 // TestNeverAnswers: a receiver that takes messages but never confirms them is still told of new events.
 func TestNeverAnswers(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, "warning")
 		w.set(func() { w.down = unconfirmedError{errors.New("no answer")} })
 		w.event("disk-error", "one")
@@ -293,7 +292,7 @@ func TestNeverAnswers(t *testing.T) {
 // leader sends the same message under the same id, and the newer event in a message of its own. A leader that knows of
 // the delivery repeats nothing.
 func TestLeaderDies(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, "warning")
 		w.event("disk-error", "one")
 		w.set(func() { w.hook = func() { w.set(func() { w.leads, w.hook = "", nil }) } })
@@ -324,7 +323,7 @@ func TestLeaderDies(t *testing.T) {
 
 // TestUnconfirmed: a message whose confirmation was lost is sent again unchanged, until it is confirmed.
 func TestUnconfirmed(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, "warning")
 		w.set(func() { w.down = unconfirmedError{errors.New("timeout")} })
 		w.event("disk-error", "one")
@@ -348,7 +347,7 @@ func TestUnconfirmed(t *testing.T) {
 // it stays offline, they get one message about the node and all volumes that lack a replica, and one when it is back,
 // even if the leader has changed.
 func TestRestartNotifiesNobody(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, "warning")
 		away := []warning.Warning{warning.NodeOffline.About(warning.Node("node1"), warning.Absence{})}
 		for i := range 20 {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base/clustertime"
@@ -13,7 +14,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 const day = 24 * time.Hour
@@ -74,7 +74,7 @@ func (w *reported) last() Message { return w.inbox[len(w.inbox)-1] }
 
 // TestWeekly: the first report comes at once, and the others on Monday mornings, however often the leader changes.
 func TestWeekly(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newReported(t)
 		w.run(5*time.Minute, 1)
 		w.run(2*day, 0)
@@ -104,7 +104,7 @@ func TestWeekly(t *testing.T) {
 
 // TestWeeklyFailures: no failure loses a report. One that may have arrived is repeated only under the same name.
 func TestWeeklyFailures(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newReported(t)
 		w.leads = "" // The node believes that it leads, but cannot commit anything.
 		w.run(3*day, 0)
@@ -141,7 +141,7 @@ func TestWeeklyFailures(t *testing.T) {
 // TestWeeklyClocks: clocks that jump cause few reports, and do not stop them.
 func TestWeeklyClocks(t *testing.T) {
 	const year = 52 * week
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newReported(t)
 		w.run(4*day, 2) // Now it is Wednesday.
 		for range 50 {
@@ -167,7 +167,7 @@ func TestWeeklyClocks(t *testing.T) {
 
 // TestWeeklyWarns: a report does not call the cluster healthy while there is a warning, or an alarm that has not ended.
 func TestWeeklyWarns(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newReported(t)
 		away := warning.NodeOffline.About(warning.Node("node1"), warning.Absence{})
 		upgrade := warning.Upgrade.About(warning.Subject{}, warning.Upgraded{Nodes: 3})
@@ -191,7 +191,7 @@ func TestWeeklyWarns(t *testing.T) {
 
 // TestWeeklyRuns: the notifiers of a cluster send the first report once, although the leader changes.
 func TestWeeklyRuns(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, "critical")
 		w.set(func() { w.leads = "c" })
 		wait(10 * time.Second)

@@ -6,10 +6,10 @@ import (
 	"net/netip"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // The tests run real Watchers in virtual time, on a network that does to each packet what a test says.
@@ -74,7 +74,7 @@ func inNetwork(t *testing.T, machines []machine, test func(*testing.T, *testNet)
 
 // inFaultyNetwork is like inNetwork with a fault that is there from the start.
 func inFaultyNetwork(t *testing.T, machines []machine, f fault, test func(*testing.T, *testNet)) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := &testNet{machines: machines, rand: rand.New(rand.NewPCG(1, 2)), isLed: true, stances: map[int][]Stance{},
 			largeTo: map[int]int{}, fault: f}
 		ctx, cancel := context.WithCancel(t.Context())

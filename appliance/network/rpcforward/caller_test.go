@@ -14,7 +14,6 @@ import (
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // hop is how long a call between two nodes takes, and limit how long a caller waits.
@@ -123,7 +122,7 @@ func (w *network) call(t *testing.T, c *Caller, method string, want error, took 
 // TestForward: while the direct link is cut, one node that reaches both is enough. The node that is called learns who
 // the caller is. When the link works again, no other node is bothered any more.
 func TestForward(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newNetwork(t)
 		c := NewCaller(member{w, w.nodes[0]})
 		w.call(t, c, "who", nil, hop, 1)
@@ -144,7 +143,7 @@ func TestForward(t *testing.T) {
 // TestRefused: a refused connection is told at once, also if another way hangs. The leader relies on that to give up a
 // server whose process has died.
 func TestRefused(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newNetwork(t)
 		c := NewCaller(member{w, w.nodes[0]})
 		w.dead = w.nodes[1]
@@ -156,7 +155,7 @@ func TestRefused(t *testing.T) {
 
 // TestOlderNodes: a node of an older release passes nothing on. Another node is used, if there is one.
 func TestOlderNodes(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newNetwork(t)
 		c := NewCaller(member{w, w.nodes[0]})
 		delete(w.handlers[w.nodes[2]], string(forwardMethod))

@@ -3,10 +3,10 @@ package drill
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestAwaitPaths: a drill fails if hosts have lost a path to their storage, and do not get it back before their timer
@@ -30,7 +30,7 @@ func TestAwaitPaths(t *testing.T) {
 		"a host has no path to the new node": {whole, withoutPath, time.Hour, "h1 cannot use vm1"},
 		"a host had no path before":          {withoutPath, withoutPath, time.Hour, ""},
 	} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
 			got, err := awaitPaths(t.Context(), c.was, 16*time.Second, func() (hostPaths, error) {
 				if time.Since(began) >= c.lasts {

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/appliance/nodes/systemd"
 	"github.com/pmsapp/pmsapp/appliance/nodes/ups"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestPowerShutdown: if the mains return while hosts have time, nothing is shut down. Once a shutdown has begun it is
@@ -34,7 +34,7 @@ func TestPowerShutdown(t *testing.T) {
 		{name: "nobody leads", leader: time.Hour, stops: 80 * time.Second},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				began, asked, stops := time.Now(), false, time.Duration(0)
 				left := newCountdown()
 				if c.back > 0 {
@@ -71,7 +71,7 @@ func TestPowerShutdown(t *testing.T) {
 // TestCausedShutdown: a node that stops while the mains are off, or shortly after they returned, starts again by
 // itself. A node that an admin shuts down stays down.
 func TestCausedShutdown(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var p Monitor
 		is := func(what string, want bool) {
 			t.Helper()

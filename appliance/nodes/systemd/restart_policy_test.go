@@ -9,9 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestStopOwnUnit: after a shutdown of the cluster the node stops its unit if the service manager would restart it, and
@@ -55,7 +54,7 @@ func TestStopOwnUnit(t *testing.T) {
 
 // TestStartsAreNotTooMany: five starts that fail at once take longer than ten seconds.
 func TestStartsAreNotTooMany(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		for range 5 {
 			AwaitMinLifetime(t.Context(), time.Now())

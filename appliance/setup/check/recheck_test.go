@@ -9,10 +9,10 @@ import (
 	"syscall"
 	"testing"
 	"testing/fstest"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
@@ -52,7 +52,7 @@ func (w withoutRoot) Open(name string) (fs.File, error) {
 // TestSavedFindings: a node takes the timer's findings while they are fresh. After that it warns that it cannot read
 // the firewall.
 func TestSavedFindings(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "pmsapp.toml")
 		if err := os.WriteFile(file, []byte("[backup]\nurl = secret"), 0o600); err != nil {
 			t.Fatal(err)

@@ -3,15 +3,15 @@ package diskencryption
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestInterruptKeepsTheAddress: an admin who accepts that hosts wait has not accepted that they lose their storage.
 func TestInterruptKeepsTheAddress(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 2)
 		leader := w.Nodes[0].Self()
 		lock := w.State().DiskEncryption.NodeStatus[leader]

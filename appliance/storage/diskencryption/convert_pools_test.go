@@ -5,13 +5,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // replacer accepts one spare disk, and has copied half of each pool that is being replaced.
@@ -39,7 +39,7 @@ func (r *replacer) DrainTasks(st *catalog.State) (all []task.Task) {
 
 // TestOneTask follows the task from an unencrypted pool to what is left for the admin.
 func TestOneTask(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 2)
 		m, n := w.machines[0].manager, w.State().Nodes[w.Nodes[0].Self()]
 		old, lock := n.Pools[0], w.State().DiskEncryption.NodeStatus[n.ID]

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health"
@@ -12,7 +13,6 @@ import (
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestEveryCrash makes each kind of change, and injects each kind of fault before and after each request to root.
@@ -42,7 +42,7 @@ func TestEveryCrash(t *testing.T) {
 			point := 0
 			for isReached := true; isReached && !t.Failed(); {
 				point, isReached = point+1, false
-				vtime.Test(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					w := newWorld(t, 2)
 					w.at = func(m *machine) error {
 						if w.points != point {
@@ -69,7 +69,7 @@ func TestEveryCrash(t *testing.T) {
 // TestAbsentNode: of five nodes each needs two others. No key is deleted, and no sheet is changed, while one is
 // offline.
 func TestAbsentNode(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 4)
 		if p := w.machines[0].bound.Policy; p.Need != 2 || len(p.Servers) != 4 {
 			t.Errorf("%+v", p)
@@ -101,7 +101,7 @@ type replaying struct {
 func (r replaying) State() *catalog.State { return r.st }
 
 func TestOldCatalog(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 2)
 		old, m := w.State(), w.machines[1]
 		w.newSheet()
@@ -114,7 +114,7 @@ func TestOldCatalog(t *testing.T) {
 
 // TestWrongSheets: neither a mistyped key nor a former sheet changes anything.
 func TestWrongSheets(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 2)
 		former := w.sheets[0]
 		w.newSheet()
@@ -134,7 +134,7 @@ func TestWrongSheets(t *testing.T) {
 
 // TestTurns: the leader is converted last, a node restarts only when it may, and a fault ends its maintenance.
 func TestTurns(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 2)
 		f := health.Facts{Leading: true, Leader: w.Nodes[0].Self(), Self: w.Nodes[0].Self(), Votes: 3}
 		for _, n := range w.Nodes {

@@ -10,13 +10,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 func (w *world) wantExposed(want ...warning.Exposed) {
@@ -52,7 +52,7 @@ func (w *world) keepRings() (anyHas func(recoverykey.Key) bool) {
 
 // TestNewSheet: no stale state gets the new key, and each danger that is left has a warning for as long as it lasts.
 func TestNewSheet(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 2)
 		digest := func(text string) []byte { sum := sha256.Sum256([]byte(text)); return sum[:] }
 		w.Do(catalog.PutAPIToken{Access: catalog.APIToken{Name: "script", Role: "admin", Digest: digest("script")}},
@@ -89,7 +89,7 @@ func TestNewSheet(t *testing.T) {
 
 // TestKeysThatDoNotCount: a joining node does not get a key that was only offered, and a former key never returns.
 func TestKeysThatDoNotCount(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 2)
 		former, leader := w.sheets[0], w.machines[0].manager
 		err := leader.distributeKeys(t.Context(), recoverykey.New())
@@ -111,7 +111,7 @@ func TestKeysThatDoNotCount(t *testing.T) {
 
 // TestLeakedKey: a sheet that a release before 0.3.0 has changed has a warning until the next one.
 func TestLeakedKey(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 2)
 		w.keepRings()
 		for _, m := range w.machines {
@@ -138,7 +138,7 @@ func TestLeakedKey(t *testing.T) {
 
 // TestOwnKeyServer: each kind of address of a node is refused, and one that becomes a node's later has a warning.
 func TestOwnKeyServer(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 2)
 		n, witness := w.State().Nodes[w.Nodes[1].Self()], w.machines[2]
 		n.Links, n.Portal, witness.ownURL = []string{"10.9.0.1/24"}, "192.0.2.60:3260", "http://alias:7500"
@@ -169,7 +169,7 @@ func TestOwnKeyServer(t *testing.T) {
 
 // TestClients: a key server answers the nodes at the addresses that they use, and a machine that joins.
 func TestClients(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 2)
 		first, gone := w.machines[0], w.machines[2]
 		if !slices.Contains(first.clients, gone.source()) {

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base/events"
@@ -14,13 +15,12 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestRestoredHeaders: each restored header becomes one event, also if at first no leader takes it, and root then fails
 // to drop the note. A pool that the catalog lacks is named by its disk.
 func TestRestoredHeaders(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 2)
 		m, recorder := w.machines[1], events.NewRecorder(w.Nodes[0])
 		pool, failure := w.State().Nodes[m.Self()].Pools[0], errors.New("not now")

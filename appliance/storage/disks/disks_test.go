@@ -18,7 +18,6 @@ import (
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // machine makes the files of a machine with a system disk, a pool, a worn and a free disk, and a LUN.
@@ -101,7 +100,7 @@ func (nodes) Call(ctx context.Context, to ids.Node, _ string, _, out any) error 
 // TestNothingWaits: neither a node nor a file system that hangs holds the list up, and surveys do not pile up.
 func TestNothingWaits(t *testing.T) {
 	cfg := machine(t)
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		answers, surveys := make(chan struct{}), 0
 		cfg.Cluster, cfg.Pools = nodes{}, func() []string { surveys++; <-answers; return nil }
 		l, began := New(cfg), time.Now()

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/recoverykey"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestRefusingServer: a node does not say that it waits for a server that has refused it, and does not run clevis.
@@ -91,7 +91,7 @@ func TestCurlSettings(t *testing.T) {
 
 // TestUdevHangs: cryptsetup has a limit, and a check of the file system has none.
 func TestUdevHangs(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		run := withCryptsetupTimeout(func(ctx context.Context, _ []string, _ string, _ ...string) ([]byte, error) {
 			select {
 			case <-ctx.Done():

@@ -3,16 +3,16 @@ package pools
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 func TestJoinedPoolCountsAsRemovedUntilItIsAddedAgainByAnyPath(t *testing.T) {
 	const path, alias = "/dev/mapper/pmsapp_00000a-joined", "/dev/pmsapp_00000a/joined"
 	dir, id := t.TempDir(), ids.NewPool()
 
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for i, step := range []struct {
 			add, remove string
 			want        []string

@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestCorruptPlaces: without its hints a node opens the pools that it knows, makes no new one, and writes them again.
@@ -18,7 +18,7 @@ func TestCorruptPlaces(t *testing.T) {
 		os.WriteFile(filepath.Join(dir, placesFile), nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		d := &disks{ids: map[string]ids.Pool{"/a": id}, tries: map[string]int{}}
 		p := d.pools(dir)
 		defer p.Close()

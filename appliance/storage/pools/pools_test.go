@@ -21,7 +21,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/poolspace"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
@@ -116,7 +115,7 @@ func TestPoolHangsAtStart(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "pools"), b, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		d := &disks{hangs: map[string]chan struct{}{"/hangs": make(chan struct{})}, ids: all, tries: map[string]int{}}
 		p := d.pools(dir)
 		start := time.Now()
@@ -157,7 +156,7 @@ func TestPoolIsMute(t *testing.T) {
 	if b, _ := json.Marshal(all); os.WriteFile(filepath.Join(dir, "pools"), b, 0o600) != nil {
 		t.Fatal("the list was not written")
 	}
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		answers := make(chan struct{})
 		d := &disks{mute: map[string]chan struct{}{"/mute": answers, "/new": answers}, ids: all,
 			tries: map[string]int{}}

@@ -8,11 +8,11 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base/looptest"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestLargePoolAtStart: the start waits for a pool whose disk makes progress, and calls it silent only if it stops.
@@ -33,7 +33,7 @@ func TestLargePoolAtStart(t *testing.T) {
 			if err := errors.Join(err, os.WriteFile(filepath.Join(dir, "pools"), b, 0o600)); err != nil {
 				t.Fatal(err)
 			}
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				answers := make(chan struct{})
 				d := &disks{large: map[string]int{"/large": c.steps}, ids: all, tries: map[string]int{}}
 				if c.hangs {

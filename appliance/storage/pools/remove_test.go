@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestRemove: a pool that was removed is not opened at the next start, nor when its disk answers at last. This also
@@ -24,7 +23,7 @@ func TestRemove(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "pools"), b, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		d := &disks{hangs: map[string]chan struct{}{"/hangs": make(chan struct{})}, ids: all, tries: map[string]int{}}
 		p := d.pools(dir)
 		if err := p.OpenAll([]string{"/a"}); err != nil {

@@ -2,10 +2,10 @@ package pools
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // slowRoot is a Mapper whose service takes a while to start.
@@ -25,7 +25,7 @@ func (m slowRoot) Map(path string) (string, error) {
 // TestSlowRootAtFirstStart: a node that gave up would stop root's service, so that no attempt could be quicker.
 func TestSlowRootAtFirstStart(t *testing.T) {
 	dir := t.TempDir()
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		d := &disks{ids: map[string]ids.Pool{"/a": ids.NewPool()}, tries: map[string]int{}}
 		p := d.pools(dir)
 		p.UseMapper(slowRoot{ready: time.Now().Add(10 * probeTimeout)})

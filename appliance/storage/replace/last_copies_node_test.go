@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health"
@@ -12,7 +13,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/erasure/lastcopy"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // These stand-ins have what package nodes needs to remove a node. Any other call panics.
@@ -53,7 +53,7 @@ func (removalStorage) MayGiveUp(catalog.Node) error           { return nil }
 func TestNodeRemoveLosesNoLastCopy(t *testing.T) {
 	for _, data := range allUniqueData() {
 		t.Run(data.name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
 				data.add(w)
 				w.dead[w.old.Pool] = true

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -13,7 +14,6 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/erasure/lastcopy"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // uniqueData gives the pool of node3 something that no other pool has.
@@ -112,7 +112,7 @@ func eachLastCopy(t *testing.T, test func(*testing.T, *world, wayOut, api.LastCo
 	for name, way := range waysOut() {
 		for _, data := range allUniqueData() {
 			t.Run(name+"/"+data.name, func(t *testing.T) {
-				vtime.Test(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					w := newWorld(t)
 					data.add(w)
 					w.dead[w.old.Pool] = true
@@ -203,7 +203,7 @@ func TestLeaderFinishesARemovalWhoseLossWasAccepted(t *testing.T) {
 func TestRemovalStopsAtALastCopyThatAppearsLater(t *testing.T) {
 	for name, way := range waysOut() {
 		t.Run(name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
 				w.addSnapshotOnOld("vm")
 				w.dead[w.old.Pool], w.rebuildsLost = true, true
@@ -232,7 +232,7 @@ func TestRemovalStopsAtALastCopyThatAppearsLater(t *testing.T) {
 }
 
 func TestRemovalWaitsWhileTheOtherCopyIsAway(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w, way := newWorld(t), waysOut()["pool replace"]
 		other := w.Volume("old", 1<<20, w.Nodes[2], w.Nodes[1]).Replicas[1]
 		w.trash("old")

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/placement"
 )
 
@@ -51,7 +51,7 @@ func TestNoWayBack(t *testing.T) {
 		},
 	} {
 		for _, isDead := range []bool{false, true} {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
 				w.putPools(append(slices.Clone(w.State().Nodes[w.old.Node].Pools),
 					catalog.Pool{ID: ids.NewPool(), Path: "/plain"}))
@@ -71,7 +71,7 @@ func TestNoWayBack(t *testing.T) {
 // TestFormerUnencryptedPool: a disk that still has an unencrypted pool replaces another pool only if that is dead.
 func TestFormerUnencryptedPool(t *testing.T) {
 	for _, c := range []struct{ isDead, isPlain bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t)
 			if c.isPlain {
 				w.encrypt(true)
@@ -91,7 +91,7 @@ func TestFormerUnencryptedPool(t *testing.T) {
 // does that.
 func TestDiskIsNotWasted(t *testing.T) {
 	for _, isDead := range []bool{false, true} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t)
 			w.encrypt(false)
 			w.dead[w.old.Pool] = isDead

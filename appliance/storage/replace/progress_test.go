@@ -4,13 +4,13 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health/capacity"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
@@ -93,7 +93,7 @@ func TestReplacementOfDeadDiskEndsAlthoughBlocksAreUnreadable(t *testing.T) {
 }
 
 func TestReplacementWaitsForSnapshotThatIsOutOfReach(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		j, w := jobs()[1], newWorld(t)
 		v := w.vm()
 		other := v.Replicas[1].Pool
@@ -116,7 +116,7 @@ func TestReplacementWaitsForSnapshotThatIsOutOfReach(t *testing.T) {
 
 // The catalog has a replica in its new pool a moment before the controller's view has.
 func TestMovedReplicaHasNoBytesLeft(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		j := jobs()[0]
 		w, _ := j.begin(t, true)
 
@@ -142,7 +142,7 @@ func (w *world) renameOld(path string, more ...catalog.Pool) {
 func TestRenamedDiskDoesNotCountAsRemoved(t *testing.T) {
 	for _, j := range []job{jobs()[0], jobs()[3]} {
 		for _, finish := range []bool{false, true} {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				w, _ := j.begin(t, finish)
 				w.isPaused = true
 				w.pass(time.Minute)
@@ -164,7 +164,7 @@ func TestRenamedDiskDoesNotCountAsRemoved(t *testing.T) {
 
 func TestDiskThatGetsThePathOfAnEmptiedOneIsLeftAlone(t *testing.T) {
 	for _, j := range []job{jobs()[0], jobs()[3]} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w, _ := j.begin(t, true)
 			w.renameOld("/renamed", catalog.Pool{ID: ids.NewPool(), Path: "/pool"})
 

@@ -11,7 +11,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // job is a command of an admin that gives up node3, or its pool.
@@ -47,7 +46,7 @@ func jobs() []job {
 // eachJob runs a test for each job, in virtual time.
 func eachJob(t *testing.T, test func(*testing.T, job)) {
 	for _, j := range jobs() {
-		t.Run(j.name, func(t *testing.T) { vtime.Test(t, func(t *testing.T) { test(t, j) }) })
+		t.Run(j.name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(t, j) }) })
 	}
 }
 
@@ -223,7 +222,7 @@ func TestRemovalIsObsolete(t *testing.T) {
 			w.t.Errorf("%+v have become %+v; %+v", want, st.Nodes[w.old.Node].Pools, st.Removals)
 		}
 	}
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		old := func(w *world) catalog.Pool { return catalog.Pool{ID: w.old.Pool, Path: "/pool"} }
 		w, _ := dead.begin(t, true)
 		stays(w, old(w))

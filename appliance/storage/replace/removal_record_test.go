@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/task"
 	"github.com/pmsapp/pmsapp/internal/catalog"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestNoOrderNoRemoval: the leader removes nothing after a call without finish, which --no-wait makes. The client
@@ -36,7 +36,7 @@ func TestNoOrderNoRemoval(t *testing.T) {
 
 // TestKeep: a call that keeps the node empties it, and ends an order to remove it.
 func TestKeep(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		call := func(remove, finish bool) (api.Emptying, error) {
 			return w.manager().ReplaceNode(t.Context(), api.NewRequest(), "node3",
@@ -91,7 +91,7 @@ func TestLeaderNeverPurges(t *testing.T) {
 				api.ReplaceNode{By: "node1", Remove: true, Yes: true, Finish: true})
 		},
 	} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t)
 			id := w.Volume("only", 1<<20, w.Nodes[2]).ID
 			if out, err := call(t.Context(), w.manager()); err != nil || !out.Finishes {

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 var spareOfNode3 = api.Spare{Node: "node3", Pool: "/pool", By: "/new"}
@@ -34,7 +34,7 @@ func (w *world) poolsOfNode3() int { return len(w.State().Nodes[w.old.Node].Pool
 // the leader changes, and the volume always has its two copies.
 func TestSpareIsTaken(t *testing.T) {
 	for n, hasChanged := 0, true; hasChanged; n++ {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w := withSpare(t)
 			if w.pass(time.Minute); w.poolsOfNode3() != 1 || !w.hasOld() {
 				t.Fatal("the disk was taken while the states were plain")
@@ -60,7 +60,7 @@ func TestSpareIsTaken(t *testing.T) {
 // TestSpareIsCancelled: the cancellation of an evacuation ends the order, before and after the replacement has begun.
 func TestSpareIsCancelled(t *testing.T) {
 	for _, hasBegun := range []bool{false, true} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w := withSpare(t)
 			w.isPaused = true
 			w.encrypt(hasBegun)
@@ -92,7 +92,7 @@ func TestOnlyTheNamedDisk(t *testing.T) {
 				catalog.Pool{ID: ids.NewPool(), Path: "/new"}))
 		},
 	} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w := withSpare(t)
 			change(w)
 			w.encrypt(true)
@@ -109,7 +109,7 @@ func TestOnlyTheNamedDisk(t *testing.T) {
 // TestRenamedPools: disks get other names when their machine restarts. Advice and records have the name that the pool
 // has now, and a command for another pool is not taken for the repetition of one that is done.
 func TestRenamedPools(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := withSpare(t)
 		w.putPools([]catalog.Pool{{ID: w.old.Pool, Path: "/renamed"}})
 		w.disks = map[string]string{"/new": "/other"}
@@ -144,7 +144,7 @@ func TestBadSpares(t *testing.T) {
 		"is the disk that /pool is to move":       {Node: "node3", Pool: "/second", By: "/alias"},
 		"/second of node3 is an unencrypted pool": {Node: "node3", Pool: "/pool", By: "/second"},
 	} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t)
 			w.disks = map[string]string{"/alias": "/new"}
 			w.putPools(append(slices.Clone(w.State().Nodes[w.old.Node].Pools),

@@ -4,11 +4,11 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // pools is a cluster whose pools go on looking full after a purge, as real ones do for a while.
@@ -37,7 +37,7 @@ func (p *pools) Purge(_ context.Context, c Candidate, _ catalog.Place) error {
 }
 
 func TestReclaim(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, b := catalog.Place{Pool: ids.Pool{1}}, catalog.Place{Pool: ids.Pool{2}}
 		c := &pools{}
 		add := func(name string, inA, inB int64) {
@@ -82,7 +82,7 @@ func TestUnknown(t *testing.T) {
 		"the outcome of the purge is unknown":   func(c *pools) { c.purgeErr = catalog.ErrUnknown },
 		"the purge takes too long":              func(c *pools) { c.purgeErr = context.DeadlineExceeded },
 	} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var trash Reclaimer
 			c := works()
 			spoil(&c)

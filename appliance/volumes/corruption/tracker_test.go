@@ -3,17 +3,17 @@ package corruption
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
 func withSite(t *testing.T, test func(*site)) {
-	vtime.Test(t, func(t *testing.T) { test(newSite(t)) })
+	synctest.Test(t, func(t *testing.T) { test(newSite(t)) })
 }
 
 func TestRangesSurviveAFailoverAndEndWithTheirRewrite(t *testing.T) {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/block/blocktest"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 const blockSize = 4096
@@ -43,7 +42,7 @@ func writeOfBlock(number int) *block.Request {
 }
 
 func TestCheckpointFlushesAfterTheStartedWrites(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		device := newDevice()
 		w := New(device, nil)
 		device.Hold()

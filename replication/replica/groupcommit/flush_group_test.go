@@ -5,15 +5,14 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestFlushGroup: many callers share flushes. Each gets the result of a flush that began after its call. There is one
 // flush at a time, and there are fewer flushes than callers.
 func TestFlushGroup(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
 		begun, under := 0, 0
 		g := Group{}

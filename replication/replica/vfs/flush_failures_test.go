@@ -8,15 +8,13 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestFlushBeside: several flushes of a disk are under way at the same time. One that succeeds returns only when the
 // others have ended, and fails if one of them has failed.
 func TestFlushBeside(t *testing.T) {
 	for _, fate := range []error{nil, syscall.EIO, syscall.ENOSPC} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			disk, other := NewFlushTracker(), NewFlushTracker()
 			one, both := DiskSet{disk}, DiskSet{disk, other}
 			since := both.Failures()
@@ -47,7 +45,7 @@ func TestFlushBeside(t *testing.T) {
 }
 
 func TestFlushOfSeveralDisksWaitsForNoLaterFlush(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		set := DiskSet{NewFlushTracker(), NewFlushTracker()}
 		earlier, later, ended := make(chan error), make(chan error), make(chan error, 1)
 		defer close(later)
@@ -69,7 +67,7 @@ func TestFlushOfSeveralDisksWaitsForNoLaterFlush(t *testing.T) {
 
 // TestFlushThrough: on a disk without a volatile cache, no flush waits for others. Failures are counted all the same.
 func TestFlushThrough(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		disk := NewFlushTracker()
 		disk.writeThrough = true
 		set := DiskSet{disk}

@@ -9,10 +9,9 @@ import (
 	"os"
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // TestRetryFalseFull: only ENOSPC from an ext4 that has free space is repeated, and not for ever.
@@ -38,7 +37,7 @@ func TestRetryFalseFull(t *testing.T) {
 		"XFS":              {fs: xfs, err: syscall.ENOSPC, refusals: 1, calls: 1},
 		"unknown space":    {fs: ext4(enough), statfsErr: syscall.EIO, err: syscall.ENOSPC, refusals: 1, calls: 1},
 	} {
-		vtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			calls := 0
 			err := retryFalseFull(func(st *unix.Statfs_t) error { *st = c.fs; return c.statfsErr }, func() error {
 				if calls++; calls > c.refusals {

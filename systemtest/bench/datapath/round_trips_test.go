@@ -4,12 +4,12 @@ import (
 	"encoding/binary"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/initiator"
 	"github.com/pmsapp/pmsapp/replication/mirror"
 	"github.com/pmsapp/pmsapp/replication/peer"
@@ -45,7 +45,7 @@ func TestRoundTrips(t *testing.T) {
 	} {
 		for place, distance := range places {
 			t.Run(fmt.Sprintf("%v/%s", c.kind, place), func(t *testing.T) {
-				vtime.Test(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					x := openApart(t, distance)
 					for i := range 8 {
 						if got := <-x.begin(t, c.kind, int64(i*c.bytes)); got != c.want[place] {
@@ -65,7 +65,7 @@ func TestRoundTripsTogether(t *testing.T) {
 		for _, write := range []bool{false, true} {
 			k := kind{write, 4 << 10, 1}
 			t.Run(fmt.Sprintf("%v/%s", k, place), func(t *testing.T) {
-				vtime.Test(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					x, alone := openApart(t, distance), trip+2*distance
 					var all [10]<-chan time.Duration
 					for i := range all {
@@ -87,7 +87,7 @@ func TestRoundTripsTogether(t *testing.T) {
 // TestRoundTripsOfBurst: reads that arrive together share one confirmation, so none waits longer than it would alone.
 // Those of the next burst wait for a confirmation of their own.
 func TestRoundTripsOfBurst(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		x, k := openApart(t, places["apart"]), kind{false, 4 << 10, 1}
 		for range 3 {
 			var all [32]<-chan time.Duration

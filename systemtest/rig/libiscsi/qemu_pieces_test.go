@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/internal/block/blocktest"
-	"github.com/pmsapp/pmsapp/internal/vtime/vnet"
+	"github.com/pmsapp/pmsapp/internal/vnet"
 	"github.com/pmsapp/pmsapp/systemtest/rig/lunserver"
 )
 

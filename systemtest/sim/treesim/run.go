@@ -8,9 +8,9 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/pmsapp/pmsapp/internal/filetree"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
@@ -29,7 +29,7 @@ const (
 // Run runs a seed in virtual time.
 func Run(t *testing.T, seed uint64, brk PlantedFault) (out Result) {
 	var c *cluster
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c = &cluster{isDir: map[uint64]bool{}, bytes: map[uint64][]*dataOp{}, observed: map[uint64][]observedAttrs{},
 			dirs: []nfs.Ref{{Ino: filetree.Root, Gen: 7}}}
 		c.w = newWorld(brk, seed, c.fail)

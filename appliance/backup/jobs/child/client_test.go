@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs/wire"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // attach returns a Child whose process has these handlers.
@@ -46,7 +46,7 @@ func TestHangs(t *testing.T) {
 		"paced":       {pulse: func(time.Duration) heartbeat { return heartbeat{} }, asks: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				began, h := time.Now(), wire.Handlers{}
 				wire.Handle(h, callHeartbeat, func(ctx context.Context, _ none) (heartbeat, error) {
 					if c.pulse == nil {
@@ -82,7 +82,7 @@ func TestHangs(t *testing.T) {
 
 // TestSilentLeader: a child on another node ends although nobody tells it that the leader's machine has died.
 func TestSilentLeader(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		_, theirs := net.Pipe()
 		began := time.Now()
 		if Serve(theirs, ""); time.Since(began) != heartbeatTimeout {

@@ -13,7 +13,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/fault"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 var errFull = fault.Named("full", fault.Conflict, "it is full", "make room")
@@ -79,7 +78,7 @@ func TestErrors(t *testing.T) {
 
 // TestEnd: a response that does not fit the buffer ends the connection, and with it all calls and handlers.
 func TestEnd(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		e, other := connect(t)
 		waited := make(chan error)
 		go func() { _, err := Call(e, waits, None{}); waited <- err }()

@@ -4,9 +4,8 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // scriptedDisk answers each request with the next value of the channel.
@@ -17,7 +16,7 @@ func (d scriptedDisk) WriteAt(context.Context, []byte, int64) error { return <-d
 
 // TestLoadReportsPauses: the bar's figures show a request that waits, one that was slow, and one that has failed.
 func TestLoadReportsPauses(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var l load
 		disk := make(scriptedDisk)
 		ctx, cancel := context.WithCancel(t.Context())

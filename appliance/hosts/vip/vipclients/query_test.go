@@ -12,7 +12,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/hosts/vip"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 // askedNodes are the nodes 2 and 3, as node 1 sees them. Those that are not in answers are silent.
@@ -54,7 +53,7 @@ func TestQueryPeers(t *testing.T) {
 		"nobody answers":     {},
 	} {
 		t.Run(name, func(t *testing.T) {
-			vtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				var known Tracker
 				done := make(chan struct{})
 				go func() {

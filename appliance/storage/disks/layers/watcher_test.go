@@ -6,11 +6,11 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/ids"
-	"github.com/pmsapp/pmsapp/internal/vtime"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
@@ -23,7 +23,7 @@ type machine struct {
 
 // onMachine runs a test in virtual time.
 func onMachine(t *testing.T, test func(*machine)) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := &machine{t: t}
 		m.pool = replica.PoolInfo{ID: ids.Pool{1}, Path: "/dev/dm-1", Size: 800 * mib, Free: 800 * mib}
 		m.Root = t.TempDir()

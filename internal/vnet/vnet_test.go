@@ -7,9 +7,8 @@ import (
 	"os"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/pmsapp/pmsapp/internal/vtime"
 )
 
 const here, there = "192.0.2.1:7", "192.0.2.2:7"
@@ -22,7 +21,7 @@ func want(t *testing.T, err, target error) {
 }
 
 func TestStream(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var n Network
 		l, err := n.Listen(there)
 		want(t, err, nil)
@@ -58,7 +57,7 @@ func TestStream(t *testing.T) {
 }
 
 func TestPackets(t *testing.T) {
-	vtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var n Network
 		a, err := n.ListenPacket(here)
 		want(t, err, nil)

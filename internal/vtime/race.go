@@ -1,5 +1,0 @@
-//go:build race
-
-package vtime
-
-const raceDetector = true

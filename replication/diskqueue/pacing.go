@@ -19,6 +19,8 @@ const (
 	hostsPerJob = 4
 	// hostsIdleAfter is how long after the last command of a host the disk counts as unused by hosts.
 	hostsIdleAfter = 10 * time.Second
+	// hostsActiveFor is how long after the last command of a host its next one is expected.
+	hostsActiveFor = 500 * time.Millisecond
 )
 
 // maxConcurrency returns how many background jobs of a scheduling class (peer.Class) may be under way on a disk that is
@@ -92,12 +94,21 @@ func (l *lane) adaptLimit(took time.Duration) {
 // admit starts waiting jobs, up to the lane's current concurrency limit. The caller holds the lock of the lane.
 func (q *Queue) admit(l *lane) {
 	limit := l.maxLimit
-	hosts, last := int(q.hosts.Load()), time.Duration(q.lastHost.Load())
-	if hosts > 0 || last != 0 && q.Now()-last < hostsIdleAfter {
-		limit = min(max(l.limit, hosts/hostsPerJob), l.maxLimit)
+	if q.hadHostsWithin(hostsIdleAfter) {
+		limit = min(max(l.limit, int(q.hosts.Load())/hostsPerJob), l.maxLimit)
 	}
 	for l.running < limit && l.waiting.Len() > 0 {
 		l.running++
 		close(l.waiting.Remove(l.waiting.Front()).(chan struct{}))
 	}
+}
+
+// HasActiveHosts reports whether hosts use the disk right now. A host's flush waits for all that was written before it,
+// so a background copy then flushes in small steps.
+func (q *Queue) HasActiveHosts() bool { return q.hadHostsWithin(hostsActiveFor) }
+
+func (q *Queue) hadHostsWithin(d time.Duration) bool {
+	last := time.Duration(q.lastHost.Load())
+
+	return q.hosts.Load() > 0 || last != 0 && q.Now()-last < d
 }

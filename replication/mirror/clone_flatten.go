@@ -32,9 +32,6 @@ type flatten struct {
 	again     []*flattenChunk // chunks before cursor that have to be copied once more
 	at        time.Duration   // the next step does not begin before this time
 	status    FlattenStatus
-
-	guestRequests int64         // the last count of NoteGuestRequests; -1: none yet
-	yieldsUntil   time.Duration // until then, clients of the node count as active
 }
 
 // flattenChunk is a chunk that the members copy from their source.
@@ -63,7 +60,7 @@ func (c *Core) StartFlatten() error {
 	if c.ended || c.draining || c.flatten != nil {
 		return ErrBusy
 	}
-	c.flatten = &flatten{at: c.now, lookUpLen: scrubWindow, guestRequests: -1}
+	c.flatten = &flatten{at: c.now, lookUpLen: scrubWindow}
 	c.runPending()
 	return nil
 }
@@ -95,35 +92,6 @@ func (c *Core) flattenStatus() *FlattenStatus {
 	return &st
 }
 
-// NoteGuestRequests takes the number of clients' requests that have ended on any volume of the node.
-func (c *Core) NoteGuestRequests(count int64) {
-	fl := c.flatten
-	if fl == nil {
-		return
-	}
-
-	if fl.guestRequests >= 0 && count != fl.guestRequests {
-		fl.yieldsUntil = c.now + yieldsFor
-	}
-	fl.guestRequests = count
-}
-
-// A flatten writes to the disks of all members, so the flush of any volume there waits for its chunks. For yieldsFor
-// after a request of a client, it has only yieldingChunks under way.
-const (
-	yieldsFor      = 500 * time.Millisecond
-	yieldingChunks = 2
-)
-
-// flattenLimit returns how many chunks the flatten may have under way.
-func (c *Core) flattenLimit() int {
-	if c.now < c.flatten.yieldsUntil {
-		return min(c.copyLimit(), yieldingChunks)
-	}
-
-	return c.copyLimit()
-}
-
 // pumpFlatten continues the flatten, if there is one. It starts to copy the next chunks that a member still reads from
 // the clone's source, or queries the allocation of the next range. At the end of the volume it ends the flatten.
 func (c *Core) pumpFlatten() {
@@ -146,7 +114,7 @@ func (c *Core) pumpFlatten() {
 		}
 
 		switch {
-		case fl.active >= c.flattenLimit():
+		case fl.active >= c.copyLimit():
 			return
 		case len(fl.again) > 0:
 			k := fl.again[0]

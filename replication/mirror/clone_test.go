@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"testing"
-	"time"
 
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -153,23 +152,5 @@ func TestFlattenAsksAgainWhereAFullListBecomesInexact(t *testing.T) {
 
 	if fl.end != last.Off {
 		t.Errorf("expected the window to end at %d, where the last extent begins, got %d", last.Off, fl.end)
-	}
-}
-
-func TestFlattenYieldsWhileClientsOfOtherVolumesAreActive(t *testing.T) {
-	c := &Core{flatten: &flatten{guestRequests: -1}, now: time.Hour}
-	c.t.Resyncers = 16
-
-	for _, step := range []struct {
-		after    time.Duration
-		requests int64
-		want     int
-	}{{0, 7, 16}, {0, 7, 16}, {0, 8, yieldingChunks}, {yieldsFor / 2, 8, yieldingChunks}, {yieldsFor, 8, 16}} {
-		c.now += step.after
-		c.NoteGuestRequests(step.requests)
-
-		if got := c.flattenLimit(); got != step.want {
-			t.Errorf("%+v: expected %d chunks at a time, got %d", step, step.want, got)
-		}
 	}
 }

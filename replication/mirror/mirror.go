@@ -30,8 +30,6 @@ type Budget interface {
 	ObserveGuestIO(r *block.Request, took time.Duration)
 	// Wait returns nil when n more bytes may be copied. If ctx ends before that, it returns the error of ctx.
 	Wait(ctx context.Context, n int64) error
-	// GuestRequests returns how many requests of clients have ended so far, on any volume of the node.
-	GuestRequests() int64
 }
 
 // Config is what Open needs to open a volume.

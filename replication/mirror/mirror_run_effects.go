@@ -123,10 +123,7 @@ func (m *Mirror) carryOut(e *Effect) {
 		n, who := e.Bytes, e.BudgetUser
 		m.wg.Go(func() {
 			if m.cfg.Budget.Wait(m.ctx, n) == nil {
-				m.withCore(func(c *Core) {
-					c.NoteGuestRequests(m.cfg.Budget.GuestRequests())
-					c.BudgetGranted(who)
-				})
+				m.withCore(func(c *Core) { c.BudgetGranted(who) })
 			}
 		})
 	case Report:

@@ -207,8 +207,6 @@ type noBudget struct{}
 
 func (noBudget) ObserveGuestIO(*block.Request, time.Duration) {}
 
-func (noBudget) GuestRequests() int64 { return 0 }
-
 func (noBudget) Wait(ctx context.Context, n int64) error { return ctx.Err() }
 
 // TestSynchronousSessions has clients that submit the next request from Done, and sessions that answer within Submit.

@@ -122,8 +122,6 @@ type fewChunks struct{ left atomic.Int64 }
 
 func (*fewChunks) ObserveGuestIO(*block.Request, time.Duration) {}
 
-func (*fewChunks) GuestRequests() int64 { return 0 }
-
 func (b *fewChunks) Wait(ctx context.Context, _ int64) error {
 	if b.left.Add(-1) < 0 {
 		<-ctx.Done()
@@ -135,8 +133,6 @@ func (b *fewChunks) Wait(ctx context.Context, _ int64) error {
 type countedBudget struct{ bytes atomic.Int64 }
 
 func (*countedBudget) ObserveGuestIO(*block.Request, time.Duration) {}
-
-func (*countedBudget) GuestRequests() int64 { return 0 }
 
 func (b *countedBudget) Wait(_ context.Context, n int64) error {
 	b.bytes.Add(n)

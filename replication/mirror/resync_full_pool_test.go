@@ -301,8 +301,6 @@ func newGatedBudget() gatedBudget { return gatedBudget{make(chan struct{}, 1), m
 
 func (gatedBudget) ObserveGuestIO(*block.Request, time.Duration) {}
 
-func (gatedBudget) GuestRequests() int64 { return 0 }
-
 func (b gatedBudget) Wait(context.Context, int64) error {
 	select {
 	case b.isAsked <- struct{}{}:

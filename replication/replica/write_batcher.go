@@ -123,6 +123,9 @@ func (r *replica) nextBatch(p *pool, l *batchLane) *writeBatch {
 		l.runners--
 		return nil
 	}
+	if l == &b.flatten && p.queue.HasActiveHosts() {
+		n = 1
+	}
 
 	x := b.newBatchLocked()
 	for _, j := range l.waiting[:n] {

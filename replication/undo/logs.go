@@ -27,6 +27,8 @@ type Options struct {
 	// HasAmpleSpace reports whether the pool has so much free space that the files of removed logs may be reused, and
 	// the file for the next log may grow. It may be nil.
 	HasAmpleSpace func() bool
+	// HasActiveHosts reports whether hosts use the disk right now. It may be nil.
+	HasActiveHosts func() bool
 	// TableCache returns the cache that readers of snapshots use. It may be nil, and may return nil.
 	TableCache func() *TableCache
 	// MayCheckpoint reports whether headers may record how far a copy or a merge has come. If it is nil, they may not.

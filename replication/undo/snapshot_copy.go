@@ -275,7 +275,8 @@ func (l *Logs) FillCopy(id ids.ID, b []byte, off int64) error {
 }
 
 // ContinueCopy is FillCopy for several pieces in ascending order. The error is ErrRange unless the copy has come
-// exactly up to the offset from, so that a call which was lost or overtaken cannot pass for a range that was skipped.
+// exactly up to the offset from. It is given up then, so that a call which was lost or overtaken cannot pass for a
+// range that was skipped.
 func (l *Logs) ContinueCopy(id ids.ID, from int64, pieces []Piece) error {
 	a, err := l.lockCopy(id)
 	if err != nil {
@@ -284,6 +285,7 @@ func (l *Logs) ContinueCopy(id ids.ID, from int64, pieces []Piece) error {
 	defer a.writing.Unlock()
 
 	if from != a.next {
+		l.failCopy(a)
 		return fmt.Errorf("a snapshot point was copied up to %d, and not up to %d: %w", a.next, from, ErrRange)
 	}
 
@@ -337,7 +339,7 @@ func (l *Logs) storePieces(a *incomingCopy, pieces []Piece) error {
 	case l.isCheckpointDue(a):
 		a.unflushed = 0
 		return l.checkpointCopy(a)
-	case a.unflushed >= maxUnflushed:
+	case a.unflushed >= maxUnflushed || l.opt.HasActiveHosts != nil && l.opt.HasActiveHosts():
 		a.unflushed = 0
 		return a.f.Flush()
 	}

@@ -169,27 +169,53 @@ func TestCopyByListsResumesAfterAnyCrash(t *testing.T) {
 	}
 }
 
-func TestNoCheckpointPassesAnOvertakenList(t *testing.T) {
-	s := newSender(newBench(t), listLen)
-	s.sendsLists = true
-	s.must(s.send(listLen))
-
+func TestCopyIsGivenUpAfterAListOutOfOrder(t *testing.T) {
 	for name, from := range map[string]int64{"has overtaken another": 2 * listLen, "comes twice": 0} {
+		s := newSender(newBench(t), listLen)
+		s.sendsLists = true
+		s.must(s.send(listLen))
+
 		if err := s.sendList(from); !errors.Is(err, ErrRange) {
 			t.Fatalf("expected ErrRange for a list that %s, got %v", name, err)
 		}
-	}
 
-	descending := []Piece{{Off: listLen + Chunk, Data: chunkOf(1)}, {Off: listLen, Data: chunkOf(1)}}
-	if err := s.l.ContinueCopy(s.copying, listLen, descending); !errors.Is(err, ErrRange) {
-		t.Fatalf("expected ErrRange for pieces in descending order, got %v", err)
+		if s.l.FillCopy(s.copying, chunkOf(1), 2*listLen) == nil || s.l.EndCopy(s.copying) == nil {
+			t.Errorf("expected the copy to take nothing more after a list that %s", name)
+		}
 	}
+}
 
-	s.again()
-	if next, err := s.l.BeginCopy(s.copying, s.base, liveSize); next != listLen || err != nil {
-		t.Fatalf("expected the copy to resume at %d, got %d, %v", listLen, next, err)
+func TestCopyFlushesEachListOnlyWhileHostsUseTheDisk(t *testing.T) {
+	for hasHosts, want := range map[bool]int{false: 0, true: 1} {
+		s := newSender(newBench(t), 4*listLen)
+		s.sendsLists = true
+		s.must(s.send(listLen))
+
+		flushes := 0
+		s.l.opt.HasActiveHosts = func() bool { return hasHosts }
+		s.d.skip = func(what, _ string) bool {
+			if what == "flush" {
+				flushes++
+			}
+
+			return false
+		}
+		s.must(s.sendList(listLen))
+
+		if flushes != want {
+			t.Errorf("with hosts %v: expected %d flushes for a list, got %d", hasHosts, want, flushes)
+		}
 	}
-	s.must(errors.Join(s.complete(), s.verify()))
+}
+
+func TestPiecesInDescendingOrderAreRefused(t *testing.T) {
+	s := newSender(newBench(t), listLen)
+	s.must(s.send(0))
+
+	descending := []Piece{{Off: Chunk, Data: chunkOf(1)}, {Off: 0, Data: chunkOf(1)}}
+	if err := s.l.ContinueCopy(s.copying, 0, descending); !errors.Is(err, ErrRange) {
+		t.Fatalf("expected ErrRange, got %v", err)
+	}
 }
 
 // TestCopyResumesBite plants bugs, and checks that each of them is found.

@@ -295,9 +295,7 @@ func (l *leadership) openMirrors() map[ids.Volume]controller.Mirror {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	out := map[ids.Volume]controller.Mirror{}
-	for v, m := range l.mirrors {
-		out[v] = m
-	}
+	maps.Copy(out, l.mirrors)
 	return out
 }
 

@@ -25,7 +25,7 @@ func TestCoversAllLUNs(t *testing.T) {
 		Log: slog.New(slog.DiscardHandler)})
 	l := newLeadership(&node{targets: r})
 	v, dev := ids.NewVolume(), &sized{}
-	err := r.Apply([]targets.Export{{Unit: targets.Unit{Volume: v, Name: "vol", Geometry: dev.Geometry()}, LUN: 1}},
+	err := r.Apply([]targets.Export{{Volume: v, Name: "vol", Geometry: dev.Geometry(), LUN: 1}},
 		nil, nil)
 	if err != nil {
 		t.Fatal(err)

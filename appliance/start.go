@@ -287,9 +287,9 @@ func (n *node) openLeader(context.Context) (err error) {
 	self, catalog := n.cluster.Self(), &catalogProposer{c: n.cluster}
 	n.throttle = throttle.New(n.timeouts.ResyncLimits)
 	dialer := keyedDialer{
-		replicaDialer: replicaDialer{self: self, local: n.replicas,
-			recoveryTimeout: func() time.Duration { return n.timeouts.Current().Peers.Recovery },
-			onDiskStall:     n.cluster.ProbeDisk},
+		self: self, local: n.replicas,
+		recoveryTimeout: func() time.Duration { return n.timeouts.Current().Peers.Recovery },
+		onDiskStall:     n.cluster.ProbeDisk,
 		remote: remote.DialerConfig{Cluster: n.id.cluster, Self: self, Portal: n.links.PeerPortal, Log: n.log,
 			Dial: n.links.DialReplicas, Loops: n.ioLoops,
 			CompressesGuests: func() bool { return n.cluster.State().ReplicaTLS.CompressesGuests },

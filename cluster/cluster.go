@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -278,12 +279,7 @@ func (c *Cluster) listen() error {
 
 // wasRemoved tells whether the node n was removed from the cluster.
 func (c *Cluster) wasRemoved(n ids.Node) bool {
-	for _, r := range c.State().Removed {
-		if r == n {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(c.State().Removed, n)
 }
 
 // Propose proposes a catalog command to this node's Raft and returns when the command was applied here. The error is

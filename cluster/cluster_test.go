@@ -91,7 +91,7 @@ func (m *machine) open() error {
 			}
 			return n
 		},
-		testSeams: testSeams{listenPacket: m.site.listenPacket, joinWait: 2 * time.Second}},
+		listenPacket: m.site.listenPacket, joinWait: 2 * time.Second},
 		map[string]Handler{"echo": Handle(func(_ context.Context, from ids.Node, s string) (string, error) {
 			return from.String() + " " + s, nil
 		})})

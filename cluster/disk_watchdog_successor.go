@@ -17,7 +17,7 @@ const nominationTimeout = 200 * time.Millisecond
 // for the disk. The caller must end this node's part in Raft afterwards.
 func (c *Cluster) nominateSuccessor() {
 	request := raft.TimeoutNowRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(c.Self().String())},
+		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(c.Self().String()),
 	}
 	successors := c.successors()
 

@@ -131,8 +131,8 @@ func TestEvidenceOfAnEarlierTerm(t *testing.T) {
 // index in its vote request is no evidence.
 func TestVoteIsNoEvidenceOfAnIndex(t *testing.T) {
 	w := &watchedTransport{peerHistory: newPeerHistory()}
-	w.recordRequest(&raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte("a")}, Term: 7, LastLogIndex: 100})
-	w.recordRequest(&raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ID: []byte("b")}, Term: 7, PrevLogEntry: 90,
+	w.recordRequest(&raft.RequestVoteRequest{ID: []byte("a"), Term: 7, LastLogIndex: 100})
+	w.recordRequest(&raft.AppendEntriesRequest{ID: []byte("b"), Term: 7, PrevLogEntry: 90,
 		LeaderCommitIndex: 88})
 	if a, b := w.evidenceOf("a"), w.evidenceOf("b"); a != (evidence{Term: 7}) || b != (evidence{7, 90, 7, 2}) {
 		t.Errorf("%+v, %+v", a, b)

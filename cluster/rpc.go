@@ -158,8 +158,7 @@ func respond(ctx context.Context, from ids.Node, m rpcMessage, find func(string)
 		if errors.Is(err, ErrReplaced) {
 			out.Code, out.Replaced = "removed", true
 		}
-		var p *poolCopied
-		if errors.As(err, &p) {
+		if p, ok := errors.AsType[*poolCopied](err); ok {
 			out.Pool = p.pool
 		}
 	} else if out.Body, err = json.Marshal(v); err != nil {

@@ -21,7 +21,7 @@ func TestClusterAnswersTheCallsOfOtherReleases(t *testing.T) {
 
 	c := &Cluster{mu: make(chanMutex, 1)}
 	c.serveDiskProbes()
-	for _, method := range strings.Fields(string(recorded)) {
+	for method := range strings.FieldsSeq(string(recorded)) {
 		if c.handler(method) == nil {
 			t.Errorf("the call %q has no handler, want one", method)
 		}

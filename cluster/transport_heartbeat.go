@@ -35,7 +35,7 @@ func (t *watchedTransport) handleHeartbeat(rpc raft.RPC) {
 		t.forwardAnsweredHeartbeat(heartbeat)
 	}
 
-	rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax},
+	rpc.Respond(&raft.AppendEntriesResponse{ProtocolVersion: raft.ProtocolVersionMax,
 		Term: term, LastLog: r.LastIndex(), Success: heartbeat.Term == term}, nil)
 }
 

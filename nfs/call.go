@@ -43,8 +43,7 @@ type unconfirmedStatus struct{ nfs3.Status }
 
 // needsConfirmation wraps err in an unconfirmedStatus if it is an nfs3.Status, and returns any other error unchanged.
 func needsConfirmation(err error) error {
-	var s nfs3.Status
-	if errors.As(err, &s) {
+	if s, ok := errors.AsType[nfs3.Status](err); ok {
 		return unconfirmedStatus{s}
 	}
 	return err
@@ -196,8 +195,7 @@ func retryIfMoved(checkAndDo func() error) (err error) {
 }
 
 func (c *call) peekResult(n File, err error) (nfs3.Attr, bool, error) {
-	var s nfs3.Status
-	if errors.As(err, &s) {
+	if _, ok := errors.AsType[nfs3.Status](err); ok {
 		return nfs3.Attr{}, false, nil
 	}
 	return n.Attr, err == nil, err
@@ -220,8 +218,7 @@ func checkName(s string, special error) error {
 // putStatus encodes the NFS status for err at the beginning of the result. The result ok is true if that status is OK.
 // If err is not an nfs3.Status, putStatus returns it, and the call gets no reply.
 func (c *call) putStatus(ctx context.Context, err error) (ok bool, _ error) {
-	var d unconfirmedStatus
-	if errors.As(err, &d) {
+	if d, ok := errors.AsType[unconfirmedStatus](err); ok {
 		if err := c.export.Share.Confirm(ctx); err != nil {
 			return false, err
 		}

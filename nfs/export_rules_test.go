@@ -80,7 +80,7 @@ func TestManageGIDs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	team, err := root.Mkdir(t.Context(), h, "team", nfs3.SetAttr{Mode: ptr(uint32(0o770)), GID: ptr(uint32(200))})
+	team, err := root.Mkdir(t.Context(), h, "team", nfs3.SetAttr{Mode: new(uint32(0o770)), GID: new(uint32(200))})
 	if err == nil {
 		_, err = root.Mkdir(t.Context(), team.File, "in", mode(0o777))
 	}

@@ -145,7 +145,7 @@ func FuzzProcedures(f *testing.F) {
 			nfs3.ProcFsstat: &nfs3.FileArgs{File: h},
 			nfs3.ProcFsinfo: &nfs3.FileArgs{File: h}, nfs3.ProcPathconf: &nfs3.FileArgs{File: h},
 			nfs3.ProcSetattr: &nfs3.SetattrArgs{
-				File: h, Attr: nfs3.SetAttr{Mode: ptr(uint32(1)), Size: ptr(uint64(9)), Mtime: mtime},
+				File: h, Attr: nfs3.SetAttr{Mode: new(uint32(1)), Size: new(uint64(9)), Mtime: mtime},
 				Guard: &nfs3.Time{}},
 			nfs3.ProcLookup:      &nfs3.DirOp{Dir: h, Name: "file"},
 			nfs3.ProcAccess:      &nfs3.AccessArgs{File: h, Access: 63},

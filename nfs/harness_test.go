@@ -105,7 +105,8 @@ func (d *testServer) rule(change func(*nfs.Rule)) {
 	d.exports.Set(e)
 }
 
-func ptr[T any](v T) *T { return &v }
+//go:fix inline
+func ptr[T any](v T) *T { return new(v) }
 
 func mode(m uint32) nfs3.SetAttr { return nfs3.SetAttr{Mode: &m} }
 

@@ -219,8 +219,7 @@ func (c *call) mayLock(f Ref, exclusive bool) error {
 // lockStatus returns the nlm4_stats code for an error. If the error is not an nfs3.Status, lockStatus returns it, and
 // the call gets no reply.
 func (c *call) lockStatus(ctx context.Context, err error) (uint32, error) {
-	var d unconfirmedStatus
-	if errors.As(err, &d) {
+	if d, ok := errors.AsType[unconfirmedStatus](err); ok {
 		if err := c.export.Share.Confirm(ctx); err != nil {
 			return 0, err
 		}

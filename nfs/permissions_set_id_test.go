@@ -9,7 +9,7 @@ import (
 func TestSetIDBitsAreClearedAsOnLinux(t *testing.T) {
 	const root, stranger = 0, 5
 	o, ctx := open(t), t.Context()
-	same, other, empty := ptr(uint32(root)), ptr(uint32(7)), nfs3.SetAttr{Size: ptr(uint64(0))}
+	same, other, empty := ptr(uint32(root)), new(uint32(7)), nfs3.SetAttr{Size: new(uint64(0))}
 
 	for name, c := range map[string]struct {
 		proc, user   uint32
@@ -19,7 +19,7 @@ func TestSetIDBitsAreClearedAsOnLinux(t *testing.T) {
 		"chown to the same owner": {nfs3.ProcSetattr, root, nfs3.SetAttr{UID: same}, 0o6755, 0o755},
 		"chgrp to the same group": {nfs3.ProcSetattr, root, nfs3.SetAttr{GID: same}, 0o6755, 0o755},
 		"chown of no program":     {nfs3.ProcSetattr, root, nfs3.SetAttr{UID: other}, 0o6644, 0o2644},
-		"chown with a mode": {nfs3.ProcSetattr, root, nfs3.SetAttr{UID: other, Mode: ptr(uint32(0o6755))},
+		"chown with a mode": {nfs3.ProcSetattr, root, nfs3.SetAttr{UID: other, Mode: new(uint32(0o6755))},
 			0o644, 0o755},
 		"chmod":                         {nfs3.ProcSetattr, root, mode(0o6755), 0o644, 0o6755},
 		"root truncates":                {nfs3.ProcSetattr, root, empty, 0o6777, 0o6777},

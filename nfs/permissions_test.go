@@ -89,15 +89,15 @@ func TestPermissions(t *testing.T) {
 	want(t, "others chmod", err, nfs3.ErrPerm)
 	_, err = owner.Setattr(ctx, f, mode(0o644), nil)
 	want(t, "the owner's chmod", err, nil)
-	_, err = owner.Setattr(ctx, f, nfs3.SetAttr{UID: ptr(uint32(11))}, nil)
+	_, err = owner.Setattr(ctx, f, nfs3.SetAttr{UID: new(uint32(11))}, nil)
 	want(t, "the owner gives it away", err, nfs3.ErrPerm)
-	_, err = owner.Setattr(ctx, f, nfs3.SetAttr{UID: ptr(uint32(10))}, nil)
+	_, err = owner.Setattr(ctx, f, nfs3.SetAttr{UID: new(uint32(10))}, nil)
 	want(t, "the owner keeps it", err, nil)
-	_, err = owner.Setattr(ctx, f, nfs3.SetAttr{GID: ptr(uint32(77))}, nil)
+	_, err = owner.Setattr(ctx, f, nfs3.SetAttr{GID: new(uint32(77))}, nil)
 	want(t, "the owner gives it to a group of others", err, nfs3.ErrPerm)
-	_, err = owner.Setattr(ctx, f, nfs3.SetAttr{GID: ptr(uint32(99))}, nil)
+	_, err = owner.Setattr(ctx, f, nfs3.SetAttr{GID: new(uint32(99))}, nil)
 	want(t, "the owner gives it to a group of his", err, nil)
-	_, err = other.Setattr(ctx, f, nfs3.SetAttr{Size: ptr(uint64(0))}, nil)
+	_, err = other.Setattr(ctx, f, nfs3.SetAttr{Size: new(uint64(0))}, nil)
 	want(t, "others truncate", err, nfs3.ErrAccess)
 	_, err = other.Setattr(ctx, f, nfs3.SetAttr{Mtime: nfs3.SetTime{How: nfs3.ToServerTime}}, nil)
 	want(t, "others touch", err, nfs3.ErrAccess)
@@ -149,7 +149,7 @@ func TestSetID(t *testing.T) {
 		t.Errorf("a directory there: %v %+v", err, r.Attr)
 	}
 	r, err = u.Create(ctx, nfs3.CreateArgs{Where: at(o.root, "mine"), Attr: nfs3.SetAttr{
-		UID: ptr(uint32(0)), GID: ptr(uint32(0)), Mode: ptr(uint32(0o644))}})
+		UID: new(uint32(0)), GID: new(uint32(0)), Mode: new(uint32(0o644))}})
 	if err != nil || r.Attr.UID != 5 || r.Attr.GID != 6 {
 		t.Errorf("a file made for root by a user: %v %+v", err, r.Attr)
 	}

@@ -29,8 +29,8 @@ func TestGetattrSetattr(t *testing.T) {
 		t.Fatalf("%v %+v", err, a)
 	}
 	when := nfs3.Time{Seconds: 4_000_000_000, Nseconds: 123_456_789}
-	w, err := d.c.Setattr(ctx, f, nfs3.SetAttr{Mode: ptr(uint32(0o600)), UID: ptr(uint32(7)), GID: ptr(uint32(8)),
-		Size:  ptr(uint64(3)),
+	w, err := d.c.Setattr(ctx, f, nfs3.SetAttr{Mode: new(uint32(0o600)), UID: new(uint32(7)), GID: new(uint32(8)),
+		Size:  new(uint64(3)),
 		Mtime: nfs3.SetTime{How: nfs3.ToClientTime, Time: when}}, &a.Ctime)
 	if err != nil {
 		t.Fatal(err)
@@ -50,7 +50,7 @@ func TestGetattrSetattr(t *testing.T) {
 	want(t, "a guard of before", err, nfs3.ErrNotSync)
 	_, err = d.c.Setattr(ctx, f, nfs3.SetAttr{Size: ptr(uint64(nfs3.MaxFile + 1))}, nil)
 	want(t, "too large", err, nfs3.ErrFBig)
-	_, err = d.c.Setattr(ctx, d.root, nfs3.SetAttr{Size: ptr(uint64(0))}, nil)
+	_, err = d.c.Setattr(ctx, d.root, nfs3.SetAttr{Size: new(uint64(0))}, nil)
 	want(t, "size of a directory", err, nfs3.ErrIsDir)
 	_, err = d.c.Setattr(ctx, f,
 		nfs3.SetAttr{Atime: nfs3.SetTime{How: nfs3.ToClientTime, Time: nfs3.Time{Nseconds: 1e9}}}, nil)
@@ -225,7 +225,7 @@ func TestCreate(t *testing.T) {
 		r.Attr.FileMode == 0o777 || !bytes.Equal(r.File, first.File) {
 		t.Errorf("unchecked opens: %v %+v", err, r.Attr)
 	}
-	if r, err = create(nfs3.Unchecked, 0, nfs3.SetAttr{Size: ptr(uint64(0))}); err != nil || r.Attr.Filesize != 0 {
+	if r, err = create(nfs3.Unchecked, 0, nfs3.SetAttr{Size: new(uint64(0))}); err != nil || r.Attr.Filesize != 0 {
 		t.Errorf("unchecked truncates: %v %+v", err, r.Attr)
 	}
 	d.mkdir("dir", 0o755)

@@ -175,7 +175,7 @@ func (u *user) step(n int) {
 	at := func(suffix string) nfs3.DirOp { return nfs3.DirOp{Dir: u.root, Name: u.name + suffix} }
 	switch u.rnd.IntN(12) {
 	case 0:
-		s, _ := u.nfs(nfs3.ProcSetattr, &nfs3.SetattrArgs{File: u.file, Attr: nfs3.SetAttr{Size: ptr(uint64(0))}})
+		s, _ := u.nfs(nfs3.ProcSetattr, &nfs3.SetattrArgs{File: u.file, Attr: nfs3.SetAttr{Size: new(uint64(0))}})
 		u.want("SETATTR", s, nfs3.OK)
 		u.has = ""
 	case 1:
@@ -183,7 +183,7 @@ func (u *user) step(n int) {
 		u.want("CREATE", s, nfs3.OK)
 		s, _ = u.nfs(nfs3.ProcRename, &nfs3.RenameArgs{From: at("a"), To: at("b")})
 		u.want("RENAME", s, nfs3.OK)
-		s, _ = u.nfs(nfs3.ProcRemove, ptr(at("b")))
+		s, _ = u.nfs(nfs3.ProcRemove, new(at("b")))
 		u.want("REMOVE", s, nfs3.OK)
 	case 2:
 		l := lockCall{proc: 2, host: u.name, owner: u.name, pid: 1, len: 1, exclusive: true}

@@ -168,8 +168,7 @@ func (l *pendingLogin) auth(n iscsi.Names) (iscsi.Auth, iscsi.LoginStatus) {
 }
 
 func refusalOf(err error) *Refusal {
-	var r *Refusal
-	if errors.As(err, &r) {
+	if r, ok := errors.AsType[*Refusal](err); ok {
 		return r
 	}
 	return &Refusal{Status: iscsi.LoginTargetError, Why: err.Error()}

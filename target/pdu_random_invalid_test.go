@@ -193,9 +193,7 @@ func TestLiars(t *testing.T) {
 	var took []time.Duration
 	stop, round := make(chan struct{}), make(chan struct{})
 	var work sync.WaitGroup
-	work.Add(1)
-	go func() {
-		defer work.Done()
+	work.Go(func() {
 		defer close(round)
 		want := bytesOf(9000)
 		for {
@@ -215,7 +213,7 @@ func TestLiars(t *testing.T) {
 			}
 			took = append(took, time.Since(begin))
 		}
-	}()
+	})
 	end := func(c *client, x *fakeNexus) {
 		c.conn.(*net.TCPConn).CloseWrite()
 		io.Copy(io.Discard, c.conn)

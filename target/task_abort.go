@@ -1,5 +1,7 @@
 package target
 
+import "slices"
+
 import "github.com/pmsapp/pmsapp/internal/iscsi"
 
 // abortedTags remembers the tags of the most recently stopped tasks. It resolves a race: an initiator may send ABORT
@@ -17,12 +19,7 @@ func (p *abortedTags) add(tag uint32) {
 }
 
 func (p *abortedTags) has(tag uint32) bool {
-	for _, t := range p.tags[:min(p.n, len(p.tags))] {
-		if t == tag {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(p.tags[:min(p.n, len(p.tags))], tag)
 }
 
 // abortForOtherNexus aborts this session's matching tasks, on behalf of another nexus (SAM-5 5.3.1, TAS=1 in the

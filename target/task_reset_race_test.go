@@ -11,7 +11,7 @@ import (
 // TestFreeHandledTaskDuringReset: the reader ends in the middle of a task, and another session's reset stops that task.
 // Only one of them frees it. The race detector would find a mistake.
 func TestFreeHandledTaskDuringReset(t *testing.T) {
-	task := &Task{taskState: taskState{stage: postponed, immediate: true}}
+	task := &Task{stage: postponed, immediate: true}
 	s := &session{tasks: map[uint32]*Task{0: task}, handling: task, recentlyAborted: abortedTags{tags: make([]uint32,
 		1)},
 		srv: &Server{budget: newMemoryBudget(DefaultLimits())}}
@@ -31,7 +31,7 @@ func TestFreeHandledTaskDuringReset(t *testing.T) {
 // TestResetBeforeAccept: a reset by another session stops a command just before the nexus accepts it. The next command
 // with the same CmdSN must not be ignored. If the stopped command was an immediate one, that is the very next command.
 func TestResetBeforeAccept(t *testing.T) {
-	task := &Task{taskState: taskState{stage: early, immediate: true, cmdSN: 7}}
+	task := &Task{stage: early, immediate: true, cmdSN: 7}
 	s := &session{tasks: map[uint32]*Task{0: task}, handling: task, recentlyAborted: abortedTags{tags: make([]uint32,
 		1)},
 		window: newCommandWindow(7, minQueue)}

@@ -115,8 +115,7 @@ func isid(n byte) func(*iscsi.InitiatorLoginConfig) {
 
 // status returns the status with which a login was refused.
 func status(err error) iscsi.LoginStatus {
-	var e *iscsi.LoginError
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*iscsi.LoginError](err); ok {
 		return e.Status
 	}
 	return 0

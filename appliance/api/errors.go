@@ -142,8 +142,7 @@ func asError(err error) *Error {
 }
 
 func errorOfKind(err error) *Error {
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		own := *e
 		own.Reason, own.Field = fault.Facts(err)
 		return &own

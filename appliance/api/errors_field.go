@@ -28,8 +28,7 @@ func hasField(t reflect.Type, name string) bool {
 	case reflect.Pointer, reflect.Slice, reflect.Map:
 		return hasField(t.Elem(), name)
 	case reflect.Struct:
-		for i := range t.NumField() {
-			f := t.Field(i)
+		for f := range t.Fields() {
 			key, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 			if key == name || f.Tag.Get("query") == name || (f.IsExported() || f.Anonymous) && hasField(f.Type, name) {
 				return true

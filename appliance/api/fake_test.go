@@ -150,7 +150,7 @@ func (f *fake) Export(_ context.Context, _ string, l NewLUN) (LUN, error) {
 }
 func (f *fake) Shares(context.Context) ([]Share, error) { return []Share{}, nil }
 func (f *fake) Share(_ context.Context, name string) (Share, error) {
-	return Share{Volume: Volume{Name: name}}, nil
+	return Share{Name: name}, nil
 }
 func (f *fake) CreateShare(ctx context.Context, request string, v NewVolume) (Share, error) {
 	w, err := f.CreateVolume(ctx, request, v)

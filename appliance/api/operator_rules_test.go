@@ -26,7 +26,7 @@ func TestDeletingForGood(t *testing.T) {
 		for _, rule := range []string{ByAdmins, ByOperators} {
 			for who, bound := range map[string]bool{"operator": true, "plugin": true, "admin": false} {
 				f := &fake{leading: true, volumes: map[string]NewVolume{"csi-1": {}},
-					fakeUsers: fakeUsers{tokens: callers(), rules: Rules{DeleteForGood: rule}}}
+					tokens: callers(), rules: Rules{DeleteForGood: rule}}
 				s := newServer(f, func() [32]byte { return token })
 				r, err := http.NewRequest(http.MethodDelete, "https://node"+c.path, http.NoBody)
 				if err != nil {

@@ -41,7 +41,7 @@ func TestReach(t *testing.T) {
 		"POST " + snapshotPath + "/export host": {"/v1/volumes/csi-1/snapshots/s/export", `{"host":"h"}`, named},
 		"DELETE /v1/volumes/{name} unexport":    {"/v1/volumes/csi-1?unexport=yes", ``, all},
 	}
-	b := &noHosts{fake: &fake{leading: true, fakeUsers: fakeUsers{tokens: callers()}}}
+	b := &noHosts{fake: &fake{leading: true, tokens: callers()}}
 	s := newServer(b, func() [32]byte { return sha256.Sum256([]byte("init")) })
 	for _, c := range s.calls {
 		if c.names == "-" {
@@ -107,7 +107,7 @@ func (behindLeader) Forward(context.Context, string, Call) (Reply, error) {
 
 // TestHintsOfLeader: the node that has received a call fits the leader's hint, whichever release the leader has.
 func TestHintsOfLeader(t *testing.T) {
-	s := newServer(behindLeader{&fake{fakeUsers: fakeUsers{tokens: callers()}}},
+	s := newServer(behindLeader{&fake{tokens: callers()}},
 		func() [32]byte { return sha256.Sum256([]byte("init")) })
 	for _, c := range []struct {
 		token string

@@ -51,12 +51,12 @@ func TestAskedAcrossReleases(t *testing.T) {
 	}
 	r := httptest.NewRequest(http.MethodPost, "/v1/volumes", nil)
 	body := []byte(`{"size": 9007199254740993}`)
-	first := call{action: action{body: reflect.TypeFor[now]()}}.requestDigest(r, body)
-	if again := (call{action: action{body: reflect.TypeFor[next]()}}).requestDigest(r,
+	first := call{body: reflect.TypeFor[now]()}.requestDigest(r, body)
+	if again := (call{body: reflect.TypeFor[next]()}).requestDigest(r,
 		body); string(again) != string(first) {
 		t.Errorf("%s is %s for the next release", first, again)
 	}
-	if other := (call{action: action{body: reflect.TypeFor[now]()}}).requestDigest(r, []byte(`{"size": 9007199254740992}`)); string(
+	if other := (call{body: reflect.TypeFor[now]()}).requestDigest(r, []byte(`{"size": 9007199254740992}`)); string(
 		other) == string(first) {
 		t.Errorf("two calls ask for %s", other)
 	}

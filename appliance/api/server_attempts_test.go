@@ -248,7 +248,7 @@ func (n *namedByID) Volume(_ context.Context, id string) (Volume, error) {
 
 func TestPluginDeletesOnlyItsOwnVolumesByID(t *testing.T) {
 	node := &namedByID{names: []string{"csi-1", "vm1"}}
-	node.fake = &fake{leading: true, fakeUsers: fakeUsers{tokens: callers()}}
+	node.fake = &fake{leading: true, tokens: callers()}
 	s := newServer(node, func() [sha256.Size]byte { return sha256.Sum256([]byte("init")) })
 
 	for _, path := range []string{"/v1/volumes/%032x", "/v1/shares/%032x"} {

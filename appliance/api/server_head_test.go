@@ -29,7 +29,7 @@ func openEndless(context.Context, string, string) (SnapshotData, error) {
 // and leaves no entry in the event log.
 func TestHead(t *testing.T) {
 	token := sha256.Sum256([]byte("init"))
-	f := &fake{leading: true, volumes: map[string]NewVolume{}, fakeUsers: fakeUsers{tokens: callers()}}
+	f := &fake{leading: true, volumes: map[string]NewVolume{}, tokens: callers()}
 	f.openSnapshot = openEndless
 	s := newServer(f, func() [32]byte { return token })
 	s.Metrics(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("metrics")) }))

@@ -8,7 +8,7 @@ import (
 )
 
 func (f *fake) SetShareRule(_ context.Context, _, name string, r NewShareRule) (Share, error) {
-	s := Share{Volume: Volume{Name: name}}
+	s := Share{Name: name}
 	clients := r.Clients
 	if clients == nil {
 		clients = []string{r.Client}

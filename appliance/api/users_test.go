@@ -61,7 +61,7 @@ func answer(s *Server, c call, token, name string) (status int) {
 		path = strings.ReplaceAll(path, "{"+key+"}", name)
 	}
 	body := map[string]any{}
-	for _, key := range strings.Fields(c.names) {
+	for key := range strings.FieldsSeq(c.names) {
 		switch {
 		case key[0] == '?':
 			path += "?" + key[1:] + "=" + name
@@ -99,7 +99,7 @@ func answer(s *Server, c call, token, name string) (status int) {
 func TestWhoMayWhat(t *testing.T) {
 	admin := sha256.Sum256([]byte("init"))
 	s := newServer(&fake{leading: true, volumes: map[string]NewVolume{}, seen: map[string]bool{},
-		fakeUsers: fakeUsers{tokens: callers()}}, func() [32]byte { return admin })
+		tokens: callers()}, func() [32]byte { return admin })
 	s.Metrics(http.NotFoundHandler())
 	var out strings.Builder
 	print := func(cells ...any) { fmt.Fprintf(&out, "%-70s %-9s %-10s %-9s %-6s %-18s %s\n", cells...) }

@@ -57,7 +57,7 @@ func TestChoose(t *testing.T) {
 func TestLatestIsNotSuspect(t *testing.T) {
 	volume := ids.Volume{1}
 	origin := func(snapshot byte) catalog.BackupOrigin {
-		return catalog.BackupOrigin{BackupID: catalog.BackupID{Volume: volume, Snapshot: ids.ID{snapshot}}}
+		return catalog.BackupOrigin{Volume: volume, Snapshot: ids.ID{snapshot}}
 	}
 	older, newest := origin(1), origin(2)
 	damaged := catalog.JobFailure{Cause: catalog.CauseDamaged, Count: catalog.MaxAttempts}

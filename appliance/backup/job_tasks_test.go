@@ -49,7 +49,7 @@ func TestTasks(t *testing.T) {
 			Last: time.Unix(1, 0)}
 		c.in.ID, c.in.Name, c.in.Failures = repo, "usb", []catalog.JobFailure{away}
 		v := catalog.Volume{ID: vm, Name: "vm1"}
-		a := jobs.Activity{Repository: repo, Kind: c.runs, Progress: task.Progress{Done: 1, Total: 4, Seconds: 3}}
+		a := jobs.Activity{Repository: repo, Kind: c.runs, Done: 1, Total: 4, Seconds: 3}
 		switch c.runs {
 		case catalog.JobRestore:
 			a.Volume, v.Restoring = vm, &catalog.RestoreState{Repository: repo, Failure: away}

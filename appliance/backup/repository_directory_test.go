@@ -17,7 +17,7 @@ func TestDirectoryMounts(t *testing.T) {
 		g := directoryMounts{dir, on("state"), on("root"), []address.Mount{on("pool1"), on("pool2")}}
 		for _, c := range []struct{ removable, readOnly bool }{{false, false}, {true, false}, {true, true}} {
 			text, err := g.check(catalog.Repository{ReadOnly: c.readOnly,
-				RepositorySettings: catalog.RepositorySettings{Removable: c.removable}})
+				Removable: c.removable})
 			if err != nil {
 				text = err.Error()
 			}
@@ -31,7 +31,7 @@ func TestDirectoryMounts(t *testing.T) {
 
 // TestAdvice: each bucket that may keep versions needs a lifecycle rule, with or without locks.
 func TestAdvice(t *testing.T) {
-	r := catalog.Repository{RepositorySettings: catalog.RepositorySettings{Address: "s3://s3.example/bucket"}}
+	r := catalog.Repository{Address: "s3://s3.example/bucket"}
 	for _, keeps := range []bool{false, true} {
 		if got := adviceAfterAdd(r, true, probeResult{mayKeepVersions: keeps})[0]; strings.Contains(got,
 			"lifecycle") != keeps {

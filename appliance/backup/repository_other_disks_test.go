@@ -17,8 +17,8 @@ func TestFindOtherDisks(t *testing.T) {
 	add := func(name, address string, isRemovable bool, cause catalog.FailureCause) {
 		r := catalog.Repository{ID: ids.ID{byte(len(st.Repositories) + 1)},
 			Failures: []catalog.JobFailure{{Cause: cause}},
-			RepositorySettings: catalog.RepositorySettings{Name: name, Node: "a", Address: address,
-				Removable: isRemovable}}
+			Name:     name, Node: "a", Address: address,
+			Removable: isRemovable}
 		st.Repositories[r.ID] = r
 	}
 	add("swapped", "/mnt/a", false, catalog.CauseNotThere)

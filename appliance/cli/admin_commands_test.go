@@ -37,7 +37,7 @@ func TestDeclaredCommandsExist(t *testing.T) {
 		words, option, _ := strings.Cut(declared, " --")
 
 		command := root
-		for _, word := range strings.Fields(words) {
+		for word := range strings.FieldsSeq(words) {
 			if command != nil && !command.Leaf() { // Further words are arguments.
 				command = subcommand(command, word)
 			}

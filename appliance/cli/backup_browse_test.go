@@ -21,7 +21,7 @@ func TestGivenToBrowse(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		e := &env{Streams: Streams{In: strings.NewReader(saved), Err: io.Discard}}
+		e := &env{In: strings.NewReader(saved), Err: io.Discard}
 		c, err := backupBrowseCmd{Address: "s3://s3.example/bucket", KeyFile: two}.config(e)
 		if err != nil || c.Passphrase != secret || c.AccessKey != "id" || c.SecretKey != secret || !c.ReadOnly {
 			t.Errorf("S3, %s: %+v, %v", form, c, err)

@@ -144,8 +144,7 @@ func Run(ctx context.Context, args []string, s Streams) int {
 		return different
 	}
 	status, asJSON := failed, slices.Contains(args, "--json")
-	var wrong usageError
-	if errors.As(err, &wrong) {
+	if wrong, ok := errors.AsType[usageError](err); ok {
 		status = misuse
 		if !asJSON {
 			wrong.show(s.Err)

@@ -249,7 +249,7 @@ func TestInterruptedQuestion(t *testing.T) {
 		c := newConsole(t)
 		ctx, interrupt := context.WithCancel(t.Context())
 		end := make(chan error, 1)
-		go func() { end <- ask(&env{Streams: Streams{In: c.tty, Err: c.tty}, ctx: ctx}, c) }()
+		go func() { end <- ask(&env{In: c.tty, Err: c.tty, ctx: ctx}, c) }()
 		c.awaits(t, question)
 		interrupt()
 		if err := <-end; !errors.Is(err, context.Canceled) || err.Error() != "interrupted: nothing was done" {
@@ -366,7 +366,7 @@ func TestPaused(t *testing.T) {
 
 // TestUnseenQuestion: a script that was started by hand, and captures what commands print, is not asked anything.
 func TestUnseenQuestion(t *testing.T) {
-	e := &env{globals: &globals{}, Streams: Streams{In: newConsole(t).tty, Err: &strings.Builder{}},
+	e := &env{globals: &globals{}, In: newConsole(t).tty, Err: &strings.Builder{},
 		ctx: t.Context()}
 	if err := e.confirm("Sure?", func() (string, error) { return "It hurts.", nil }); err != nil {
 		t.Error(err)

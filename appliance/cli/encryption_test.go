@@ -169,7 +169,7 @@ func TestEncryptionOnReplaces(t *testing.T) {
 
 // TestReplacementIsCancelled: a script must not take a pool for replaced only because its order is gone.
 func TestReplacementIsCancelled(t *testing.T) {
-	ordered := api.DiskEncryption{Spares: []api.SpareStatus{{Spare: api.Spare{Node: "a", Pool: "/b", By: "/c"},
+	ordered := api.DiskEncryption{Spares: []api.SpareStatus{{Node: "a", Pool: "/b", By: "/c",
 		State: api.SpareWaiting}}}
 	plain := api.DiskEncryption{Nodes: []api.NodeLocks{{Name: "a", PlainPools: []string{"/b"}}}}
 	c := &canned{answers: map[string][]any{"POST /v1/encryption/disks": {ordered},

@@ -37,7 +37,7 @@ func poolOn(t *testing.T, full bool) (device string) {
 	defer session.Close()
 	spec := peer.Spec{Volume: ids.Volume{1}, Lineage: ids.Lineage{1}, Pool: pool, Size: 1 << 20, Region: 1 << 20}
 	made := make(chan error, 1)
-	session.Submit(&peer.Call{Command: peer.Command{Kind: peer.Create, Volume: spec.Volume, Spec: spec},
+	session.Submit(&peer.Call{Kind: peer.Create, Volume: spec.Volume, Spec: spec,
 		Done: func(c *peer.Call) { made <- c.Err }})
 	if err := <-made; err != nil {
 		t.Fatal(err)

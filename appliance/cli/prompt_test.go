@@ -108,7 +108,7 @@ func TestSecretsAreHidden(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c, end := newConsole(t), make(chan answer, 1)
 			go func() {
-				all, err := x.read(&env{Streams: Streams{In: c.tty, Out: c.tty, Err: c.tty}, ctx: t.Context()})
+				all, err := x.read(&env{In: c.tty, Out: c.tty, Err: c.tty, ctx: t.Context()})
 				end <- answer{all, err}
 				fmt.Fprintln(c.tty, "the end")
 			}()
@@ -163,7 +163,7 @@ func TestInterrupted(t *testing.T) {
 	defer interrupt()
 	end := make(chan error, 1)
 	go func() {
-		_, err := secretLines(&env{Streams: Streams{In: c.tty, Err: io.Discard}, ctx: ctx}, "the secret", "", 1)
+		_, err := secretLines(&env{In: c.tty, Err: io.Discard, ctx: ctx}, "the secret", "", 1)
 		end <- err
 	}()
 	c.shows(t, false)

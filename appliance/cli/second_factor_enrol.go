@@ -43,7 +43,7 @@ func (cmd secondFactorEnrolCmd) Run(e *env) error {
 			fmt.Fprint(e.Err, "Scan this with an authenticator app, or type the key into it.\n", drawQRCode(key.QR))
 		}
 		fmt.Fprintf(e.Err, "Key: %s\n", escapeControls(key.Key))
-		done, err := cmd.confirm(e, c, api.Enrolment{Login: api.Login{User: cmd.Name, Password: password[0]},
+		done, err := cmd.confirm(e, c, api.Enrolment{User: cmd.Name, Password: password[0],
 			Key: key.Key})
 		if err != nil {
 			return err

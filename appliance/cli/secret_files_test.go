@@ -193,7 +193,7 @@ func TestGivenJoinToken(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, cmd := range []joinCmd{{File: file}, {Token: "-"}} {
-			got, err := cmd.token(&env{Streams: Streams{In: strings.NewReader(saved), Err: io.Discard}})
+			got, err := cmd.token(&env{In: strings.NewReader(saved), Err: io.Discard})
 			if got != token || err != nil {
 				t.Errorf("%s, %+v: %q, %v", form, cmd, got, err)
 			}

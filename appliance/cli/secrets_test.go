@@ -38,7 +38,7 @@ func TestSecretsAsSaved(t *testing.T) {
 		}
 		for _, from := range []string{file, ""} {
 			var printed strings.Builder
-			e := &env{Streams: Streams{In: strings.NewReader(c.saved), Err: &printed}}
+			e := &env{In: strings.NewReader(c.saved), Err: &printed}
 			got, err := chapSecrets(e, from, 1)
 			if err != nil || got[0] != want || !strings.Contains(printed.String(), c.note) ||
 				(c.note == "") != (printed.Len() == 0) {
@@ -49,12 +49,12 @@ func TestSecretsAsSaved(t *testing.T) {
 }
 
 func TestSecretsAreTyped(t *testing.T) {
-	e := &env{Streams: Streams{In: open{strings.NewReader("first1234567\nsecond123456\n")}, Err: io.Discard}}
+	e := &env{In: open{strings.NewReader("first1234567\nsecond123456\n")}, Err: io.Discard}
 	if got, err := chapSecrets(e, "", 2); err != nil || got[0] != "first1234567" || got[1] != "second123456" {
 		t.Errorf("%q, %v", got, err)
 	}
 	for _, bad := range []string{"", "short\n", "first1234567\n"} {
-		if got, err := chapSecrets(&env{Streams: Streams{In: strings.NewReader(bad), Err: io.Discard}}, "", 2); err ==
+		if got, err := chapSecrets(&env{In: strings.NewReader(bad), Err: io.Discard}, "", 2); err ==
 			nil {
 			t.Errorf("%q gave %q", bad, got)
 		}

@@ -18,7 +18,7 @@ func TestWarningsAfterAListAreFewAndBeginWithTheWorst(t *testing.T) {
 	}
 
 	var notes strings.Builder
-	noteAlerts(&env{globals: &globals{}, Streams: Streams{Err: &notes}}, volumes, alertsOfVolume)
+	noteAlerts(&env{globals: &globals{}, Err: &notes}, volumes, alertsOfVolume)
 
 	got := notes.String()
 	if !strings.HasPrefix(got, "Warning: the pool is ") || strings.Count(got, "\n") != maxListedWarnings+1 ||

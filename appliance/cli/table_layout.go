@@ -153,7 +153,7 @@ func wrapLastColumn(rows [][]string, last, width int) (out [][]string) {
 			continue
 		}
 		cells, line := r[:last:last], ""
-		for _, word := range strings.Fields(r[last]) {
+		for word := range strings.FieldsSeq(r[last]) {
 			if line != "" && utf8.RuneCountInString(line)+1+utf8.RuneCountInString(word) > width {
 				out = append(out, append(cells, line))
 				cells, line = make([]string, last), ""

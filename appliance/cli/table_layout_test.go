@@ -28,7 +28,7 @@ func TestTablesFit(t *testing.T) {
 	if err := layOut(&out, nodes(), 80); err != nil {
 		t.Fatal(err)
 	}
-	for _, l := range strings.Split(out.String(), "\n") {
+	for l := range strings.SplitSeq(out.String(), "\n") {
 		if utf8.RuneCountInString(l) > 80 {
 			t.Errorf("%d columns: %s", len(l), l)
 		}

@@ -118,7 +118,7 @@ func showTimeLine(w io.Writer, what string, q api.TraceRequest) {
 func wrapText(text string, width int) string {
 	var out strings.Builder
 	used := 0
-	for _, word := range strings.Fields(text) {
+	for word := range strings.FieldsSeq(text) {
 		n := len([]rune(word))
 		switch {
 		case used == 0:

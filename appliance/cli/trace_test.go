@@ -24,7 +24,7 @@ func TestShowTrace(t *testing.T) {
 				{Step: "replica", Node: "node2", Median: 0.00076, P99: 0.0039, Share: 0.88, SlowShare: 1}},
 			Typical: one, Slowest: one}}}
 	var out strings.Builder
-	if err := (&env{globals: &globals{}, Streams: Streams{Out: &out}}).show(trace, func(w io.Writer) {
+	if err := (&env{globals: &globals{}, Out: &out}).show(trace, func(w io.Writer) {
 		showTrace(w, trace)
 	}); err != nil {
 		t.Fatal(err)

@@ -137,8 +137,7 @@ func parse(p *kong.Kong, args []string) (*kong.Context, error) {
 		return nil, usageError{error: fmt.Errorf("unexpected argument %s, did you mean %q?", unknown, meant)}
 	}
 	k, err := p.Parse(args)
-	var wrong *kong.ParseError
-	if errors.As(err, &wrong) {
+	if wrong, ok := errors.AsType[*kong.ParseError](err); ok {
 		k = wrong.Context
 	}
 	if empty := checkEmpty(args, k); empty != nil {

@@ -132,7 +132,7 @@ func (cmd userPasswordCmd) changeOwn(e *env) error {
 	return e.call(func(c *api.Client) error {
 		if err := cmd.withCode(e, func(code string) error {
 			_, err := c.ChangePassword(e.ctx, api.OwnPassword{New: both[1],
-				Login: api.Login{User: cmd.Name, Password: both[0], Code: code}})
+				User: cmd.Name, Password: both[0], Code: code})
 			return err
 		}); err != nil {
 			return err

@@ -37,8 +37,7 @@ var rateKeys = []string{"resync.floor", "scrub.rate"}
 // meaning is clear, as for "30 s" and "50 MiB/s". The result `changed` says whether any value was rewritten. The error
 // is ErrInvalid, with the key, the value and what to write.
 func normalizeValues(t reflect.Type, prefix string, file map[string]any) (changed bool, err error) {
-	for i := range t.NumField() {
-		f := t.Field(i)
+	for f := range t.Fields() {
 		if f.Anonymous {
 			c, err := normalizeValues(f.Type, prefix, file)
 			if err != nil {

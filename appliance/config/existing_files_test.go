@@ -11,7 +11,7 @@ import (
 func valueOf(t *testing.T, c Config, key string) string {
 	t.Helper()
 	v := reflect.ValueOf(c)
-	for _, name := range strings.Split(key, ".") {
+	for name := range strings.SplitSeq(key, ".") {
 		f, ok := v.Type().FieldByNameFunc(func(s string) bool {
 			f, _ := v.Type().FieldByName(s)
 			return f.Tag.Get("toml") == name

@@ -55,8 +55,7 @@ func TestDurationsAsMeant(t *testing.T) {
 
 // durations returns the keys whose values are durations.
 func durations(t reflect.Type, prefix string) (all []string) {
-	for i := range t.NumField() {
-		f := t.Field(i)
+	for f := range t.Fields() {
 		switch name := prefix + f.Tag.Get("toml"); {
 		case f.Anonymous:
 			all = append(all, durations(f.Type, prefix)...)

@@ -150,8 +150,7 @@ func Keys() []string {
 }
 
 func keys(t reflect.Type, prefix string) (all []string) {
-	for i := range t.NumField() {
-		f := t.Field(i)
+	for f := range t.Fields() {
 		name := f.Tag.Get("toml")
 		switch {
 		case f.Anonymous:

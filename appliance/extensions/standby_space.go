@@ -25,7 +25,7 @@ func (a standbySpace) Pools(ctx context.Context) (all []standby.Pool) {
 
 	for _, p := range space.Pools {
 		if p.Size > 0 {
-			all = append(all, standby.Pool{Place: catalog.Place{Node: p.Node, Pool: p.ID}, Size: p.Size, Free: p.Free,
+			all = append(all, standby.Pool{Node: p.Node, Pool: p.ID, Size: p.Size, Free: p.Free,
 				Claimed: space.Claims[p.ID].Bytes})
 		}
 	}

@@ -43,7 +43,7 @@ type modelSite struct {
 
 func (s *modelSite) addDisk(node ids.Node, size int64, class string) *modelDisk {
 	s.made++
-	d := &modelDisk{Place: catalog.Place{Node: node, Pool: ids.Pool{s.made}}, path: fmt.Sprint("/dev/disk", s.made),
+	d := &modelDisk{Node: node, Pool: ids.Pool{s.made}, path: fmt.Sprint("/dev/disk", s.made),
 		size: size, class: class}
 	s.disks = append(s.disks, d)
 

@@ -33,7 +33,7 @@ func (s *site) putNightly(pattern string, isPaused bool) {
 // beginRestore creates a volume on a and b that is being restored. The volume's id is made from the parameter n.
 func (s *site) beginRestore(n byte, name string) *Volume {
 	v := Volume{ID: ids.Volume{n}, Name: name, Size: 1 << 30, Wanted: 2, Replicas: []Replica{
-		{Place: catalog.Place{Node: s.Self, Pool: s.pool(0).ID}, State: InSync}, {Place: oldPlace, State: InSync}}}
+		{Node: s.Self, Pool: s.pool(0).ID, State: InSync}, {Place: oldPlace, State: InSync}}}
 	s.apply(catalog.CreateVolume{Epoch: 1, Volume: catalog.Volume{ID: v.ID, Name: name, Size: v.Size, Logical: 512,
 		Region: 1 << 20, Lineage: oldLineage, Replicas: []catalog.Place{v.Replicas[0].Place, oldPlace},
 		Restoring: &catalog.RestoreState{Repository: offsite.Repository, Name: "monday",

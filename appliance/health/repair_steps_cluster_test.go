@@ -101,7 +101,7 @@ func TestRejoinAfterForcedQuorum(t *testing.T) {
 		return func(s *site) {
 			s.secondNodeDies()
 			s.node(1).State = NotJoined
-			s.Former = []lineage.FormerNodeStatus{{FormerNode: lineage.FormerNode{ID: s.node(1).ID, Name: "b"},
+			s.Former = []lineage.FormerNodeStatus{{ID: s.node(1).ID, Name: "b",
 				Presence: is, CanNotify: true}}
 		}
 	}
@@ -137,8 +137,8 @@ func TestNewBackupDisk(t *testing.T) {
 	old, fresh := ids.ID{1}, ids.ID{3}
 	repository := func(s *site, id ids.ID, name string, isConfirmed bool, failures ...catalog.JobFailure) {
 		s.State.Repositories[id] = catalog.Repository{ID: id, Added: s.Now, Failures: failures,
-			RepositorySettings: catalog.RepositorySettings{Name: name, Node: "b", Address: "/mnt/usb",
-				Confirmed: isConfirmed}}
+			Name: name, Node: "b", Address: "/mnt/usb",
+			Confirmed: isConfirmed}
 	}
 	schedule := func(s *site, to ids.ID) {
 		s.State.Schedules = map[ids.ID]catalog.Schedule{{2}: {Name: "nightly", Volumes: []string{"*"}, BackupTo: to}}

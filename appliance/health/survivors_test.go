@@ -195,7 +195,7 @@ func TestStepsAfterAForcedQuorumComeInOrder(t *testing.T) {
 	s.State.Ancestors = []catalog.Ancestor{{}}
 	expectInOrder(t, s.headline().Todo, "Start node2 and node4", "pmsapp volume force v")
 
-	s.Former = []lineage.FormerNodeStatus{{FormerNode: lineage.FormerNode{Name: "node2"}, Presence: lineage.Superseded}}
+	s.Former = []lineage.FormerNodeStatus{{Name: "node2", Presence: lineage.Superseded}}
 	expectInOrder(t, s.headline().Todo, "pmsapp node rejoin node2")
 
 	s.are("node2 node4", Alive).Former = nil

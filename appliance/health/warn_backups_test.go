@@ -15,8 +15,8 @@ func backedUp(name string, change func(s *site, r *catalog.Repository, last *cat
 	return troubled{"backups: " + name, func(s *site) {
 		v := s.volume("vm1", InSync, InSync).ID
 		r := catalog.Repository{ID: ids.ID{1}, Added: s.Now.AddDate(0, -1, 0),
-			Upkeep:             catalog.RepositoryUpkeep{CleanedFully: s.Now},
-			RepositorySettings: catalog.RepositorySettings{Name: "offsite", Address: "/mnt/nas", Confirmed: true}}
+			Upkeep: catalog.RepositoryUpkeep{CleanedFully: s.Now},
+			Name:   "offsite", Address: "/mnt/nas", Confirmed: true}
 		s.State.Schedules = map[ids.ID]catalog.Schedule{{2}: {Name: "nightly", Volumes: []string{"vm*"}, BackupTo: r.ID,
 			Times: schedule.Times{Every: schedule.Day}}}
 		var last catalog.LastBackup
@@ -88,7 +88,7 @@ func backupStates() []troubled {
 		}),
 		backedUp("unreadable bytes", func(_ *site, _ *repository, l *last) { l.Figures.Damaged = 4096 }),
 		backedUp("an older backup is damaged", func(_ *site, r *repository, _ *last) {
-			r.CorruptMarks = []catalog.CorruptMark{{BackupID: catalog.BackupID{Snapshot: ids.ID{3}}}}
+			r.CorruptMarks = []catalog.CorruptMark{{Snapshot: ids.ID{3}}}
 		}),
 		backedUp("a restore has stopped", func(s *site, r *repository, _ *last) {
 			s.record(s.volume("old", InSync, InSync), func(v *catalog.Volume) {

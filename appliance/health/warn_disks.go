@@ -125,7 +125,7 @@ func disksWearingTogether(f Facts) (out []warning.Warning) {
 			if d.Wear == nil || *d.Wear < minPairWear {
 				continue
 			}
-			w := worn{Wear: warning.Wear{Disk: d.label(n), Percent: *d.Wear}}
+			w := worn{Disk: d.label(n), Percent: *d.Wear}
 			for _, p := range n.Pools {
 				if slices.Contains(d.Pools, p.Path) {
 					w.pools = append(w.pools, p.ID)

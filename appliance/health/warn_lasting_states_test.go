@@ -46,7 +46,7 @@ func lastingStates() []troubled {
 			v.Corruption.Live.Files = []filetree.FileRanges{{Path: "/mail/in\nbox"}}
 		}},
 		{"a snapshot that differs", corrupt(VolumeCorruption{Snapshots: []SnapshotCorruption{
-			{"monday", Corruption{Corruption: catalog.Corruption{Differing: 4096}}}}})},
+			{"monday", Corruption{Differing: 4096}}}})},
 		{"a disk that keeps needing repairs", (*site).needsRepairs},
 		{"credentials that expire", func(s *site) {
 			s.ClusterTime = s.Now

@@ -23,8 +23,8 @@ type site struct {
 }
 
 func newSite() *site {
-	s := &site{Facts: Facts{Now: time.Date(2026, 12, 20, 1, 2, 3, 0, time.UTC), State: catalog.Empty(),
-		Self: ids.Node{1}, Leader: ids.Node{1}, Leading: true, Votes: 3}}
+	s := &site{Now: time.Date(2026, 12, 20, 1, 2, 3, 0, time.UTC), State: catalog.Empty(),
+		Self: ids.Node{1}, Leader: ids.Node{1}, Leading: true, Votes: 3}
 	s.State.Cluster, s.State.Leader, s.State.Upgraded = ids.Cluster{1}, s.Leader, catalog.Version
 	s.State.Snapshots, s.State.Trash = map[ids.Volume][]catalog.Snapshot{}, map[ids.Volume]catalog.TrashedVolume{}
 	for i, name := range []string{"a", "b", "w"} {
@@ -80,7 +80,7 @@ func (s *site) witnessIsAway(d time.Duration) {
 func (s *site) formerNode(is lineage.Presence, diverged ...string) {
 	b := s.node(1)
 	b.State, b.Machine = NotJoined, nil
-	s.Former = []lineage.FormerNodeStatus{{FormerNode: lineage.FormerNode{ID: b.ID, Name: b.Name}, Presence: is,
+	s.Former = []lineage.FormerNodeStatus{{ID: b.ID, Name: b.Name, Presence: is,
 		CanNotify: is != lineage.Unaware, Diverged: diverged}}
 	s.volume("vm1", InSync, Unreachable)
 }
@@ -175,7 +175,7 @@ func nodeStates() []troubled {
 		}},
 		{"former nodes that are off", func(s *site) {
 			s.node(1).State, s.node(2).State, s.Votes = NotJoined, NotJoined, 1
-			s.Former = []lineage.FormerNodeStatus{{FormerNode: lineage.FormerNode{ID: s.node(1).ID}, CanNotify: true}}
+			s.Former = []lineage.FormerNodeStatus{{ID: s.node(1).ID, CanNotify: true}}
 			s.volume("vm1", InSync, Unreachable)
 		}},
 		{"a superseded node", func(s *site) { s.formerNode(lineage.Superseded) }},

@@ -20,7 +20,7 @@ func TestAllTasks(t *testing.T) {
 	clone := Volume{Volume: s.vm, Missed: []controller.MissedStatus{{Node: node2.Node, Snapshots: 2, Left: 1 << 20}},
 		Shown: api.Volume{Replicas: []api.Replica{{Node: "node1", Move: &api.PoolMove{To: "/ssd", State: "running"}}}}}
 	clone.Flatten = true
-	deleted := Volume{Volume: catalog.Volume{ID: ids.NewVolume(), Name: "gold", Hidden: &catalog.HiddenVolume{}},
+	deleted := Volume{ID: ids.NewVolume(), Name: "gold", Hidden: &catalog.HiddenVolume{},
 		Now: []health.Replica{{Place: node2, State: health.Unreachable}}}
 	list := TaskList{State: s.State, Volumes: func(*catalog.State) []Volume { return []Volume{deleted, clone} },
 		Subjects: func(*catalog.State) []task.Task {

@@ -57,7 +57,7 @@ func (v Volume) basicTasks(st *catalog.State) (out []task.Task) {
 // task returns a running task of the volume, with unknown progress.
 func (v Volume) task(kind task.Kind, id string) task.Task {
 	return task.Task{ID: id, Kind: kind, Title: string(kind) + " of " + v.Name, Volume: v.Name, State: task.Running,
-		Progress: task.Progress{Seconds: -1}}
+		Seconds: -1}
 }
 
 // resyncs returns a task for each replica that is to become in sync: a new one, or one that was offline.

@@ -17,8 +17,8 @@ const objectLock = (siteLockDays + 7) * oneDay
 
 // addRepository adds a bucket with object locks, and a second schedule that backs up to it.
 func (s *agingSite) addRepository() {
-	r := catalog.Repository{ID: ids.New(), Added: s.now}
-	r.RepositorySettings = catalog.RepositorySettings{Name: "offsite", LockDays: siteLockDays, VerifyData: 100}
+	r := catalog.Repository{ID: ids.New(), Added: s.now,
+		RepositorySettings: catalog.RepositorySettings{Name: "offsite", LockDays: siteLockDays, VerifyData: 100}}
 	r.Confirmed = true
 	s.st.Repositories = map[ids.ID]catalog.Repository{r.ID: r}
 

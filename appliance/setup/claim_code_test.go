@@ -12,8 +12,7 @@ import (
 )
 
 func status(err error) int {
-	var e *api.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*api.Error](err); ok {
 		return e.Status
 	}
 	return http.StatusOK

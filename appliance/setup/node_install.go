@@ -147,8 +147,8 @@ func (s *server) prepare(ctx context.Context, p Plan, c config.Config) (Made, er
 // the same token, its identity is reused.
 func (s *server) stageIdentity(ctx context.Context, p Plan, c config.Config) error {
 	want := stagedIdentity{name: c.Name,
-		JoinOptions: cluster.JoinOptions{Token: strings.TrimSpace(p.Join), Witness: p.Witness,
-			Reinstalled: p.Reinstalled}}
+		Token: strings.TrimSpace(p.Join), Witness: p.Witness,
+		Reinstalled: p.Reinstalled}
 	if had := s.staged; want.Token != "" && had.JoinOptions == want.JoinOptions && had.name == want.name {
 		if had.made.Pending != nil {
 			return cannotEncrypt(diskencryption.MayEncrypt(ctx, c.State, c.Pools))

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/config"
-	"github.com/pmsapp/pmsapp/cluster"
 )
 
 // TestReinstalledProxmox: only a machine that is new to its cluster is told to add the storage to Proxmox.
@@ -22,8 +21,8 @@ func TestReinstalledProxmox(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.Virtual.Portal, c.Pools = "127.0.0.10:3260", nil
-		b.staged = stagedIdentity{name: c.Name, JoinOptions: cluster.JoinOptions{Token: "used",
-			Reinstalled: reinstalled}}
+		b.staged = stagedIdentity{name: c.Name, Token: "used",
+			Reinstalled: reinstalled}
 		made, err := b.prepare(t.Context(), Plan{Join: "used", Reinstalled: reinstalled, Virtual: new(string),
 			Shares: new(bool)}, c)
 		if err != nil || (made.Proxmox == "") != reinstalled || b.isReinstalled() != reinstalled {

@@ -274,7 +274,7 @@ func TestNodeMeanwhile(t *testing.T) {
 		t.Error(got, given)
 	}
 	// As if the node had been made while the set-up was joining a cluster.
-	b.staged = stagedIdentity{JoinOptions: cluster.JoinOptions{Token: "T"}, name: cfg.Name}
+	b.staged = stagedIdentity{Token: "T", name: cfg.Name}
 	plan.Join = "T"
 	if _, err := b.prepare(t.Context(), plan, cfg); !errors.Is(err, api.ErrConflict) {
 		t.Error(err)
@@ -423,7 +423,7 @@ func TestKeepsPool(t *testing.T) {
 	store.Close()
 	refused("have this machine join that cluster")
 	plan.Join, plan.Virtual = "T", new(string) // no node is there to answer which virtual address the cluster has
-	b.staged = stagedIdentity{JoinOptions: cluster.JoinOptions{Token: "T"}, name: "node1",
+	b.staged = stagedIdentity{Token: "T", name: "node1",
 		made: bootstrap.Made{Cluster: ids.NewCluster().String()}}
 	refused("is a pool of cluster " + its.String())
 
@@ -486,8 +486,8 @@ func TestManual(t *testing.T) {
 
 	want := []string{"`GET /v1/setup`", "`POST /v1/setup`", "`POST /v1/setup/start`", "`POST /v1/setup/check`"}
 	for _, v := range []any{Plan{}, Start{}, Machine{}, Address{}, Place{}, Made{}, check.Finding{}} {
-		for i := range reflect.TypeOf(v).NumField() {
-			if name, _, _ := strings.Cut(reflect.TypeOf(v).Field(i).Tag.Get("json"), ","); name != "" {
+		for field := range reflect.TypeOf(v).Fields() {
+			if name, _, _ := strings.Cut(field.Tag.Get("json"), ","); name != "" {
 				want = append(want, `"`+name+`"`)
 			}
 		}

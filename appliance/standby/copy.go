@@ -146,9 +146,9 @@ func (r *round) copyOne(ctx context.Context, j copyJob) error {
 		own, cancel = context.WithTimeout(ctx, j.limit)
 		defer cancel()
 	}
-	c := &copier{round: r, v: j.Volume, CopyProgress: catalog.CopyProgress{Volume: j.ID, Lineage: j.Lineage,
+	c := &copier{round: r, v: j.Volume, Volume: j.ID, Lineage: j.Lineage,
 		Snapshot: was.Of.ID, Stage: catalog.CopyRunning, Offset: was.Offset, Received: was.Received,
-		Unreadable: was.Of.Unreadable}}
+		Unreadable: was.Of.Unreadable}
 	err := c.copy(own)
 	took := time.Since(began)
 	if errors.Is(err, errLine) && c.hasStream && c.Offset <= was.Offset && own.Err() == nil {

@@ -78,8 +78,8 @@ func (r *round) verify(ctx context.Context) error {
 		return nil
 	}
 	of := v.Standby.Copy.Of
-	c := &copier{round: r, v: v, CopyProgress: catalog.CopyProgress{Volume: v.ID, Lineage: v.Lineage, Snapshot: of.ID,
-		Stage: catalog.CopyKept, Offset: min(v.Standby.VerifyAt, of.Size-1)}}
+	c := &copier{round: r, v: v, Volume: v.ID, Lineage: v.Lineage, Snapshot: of.ID,
+		Stage: catalog.CopyKept, Offset: min(v.Standby.VerifyAt, of.Size-1)}
 	own, cancel := context.WithTimeout(ctx, time.Duration(st.Pairing.Primary.Every)*time.Second)
 	defer cancel()
 	err := c.open(own)

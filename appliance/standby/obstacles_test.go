@@ -125,9 +125,9 @@ func TestPlannedMoveUsesTheReserve(t *testing.T) {
 
 func TestNewVolumeAvoidsAThirdNodeThatIsFull(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
-		second := Pool{Place: catalog.Place{Node: ids.NewNode(), Pool: ids.NewPool()},
+		second := Pool{Node: ids.NewNode(), Pool: ids.NewPool(),
 			Size: poolSize, Free: poolSize / 2}
-		full := Pool{Place: catalog.Place{Node: ids.NewNode(), Pool: ids.NewPool()},
+		full := Pool{Node: ids.NewNode(), Pool: ids.NewPool(),
 			Size: 100 * poolSize, Free: poolSize}
 		w.home.otherPools = []Pool{full, second}
 		for name, p := range map[string]Pool{"full": full, "second": second} {

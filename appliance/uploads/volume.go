@@ -20,7 +20,7 @@ func ImportOf(v catalog.Volume) *api.Import {
 	}
 
 	return &api.Import{Source: g.Import.Source, Active: g.Import.Active, Hash: sparse.Hash(g.Import.Hash).String(),
-		ImportPosition: api.ImportPosition{Offset: g.Offset, Checksum: g.Import.Checksum}}
+		Offset: g.Offset, Checksum: g.Import.Checksum}
 }
 
 func (b *Backend) registerVolume(r *subject.Registry) {

@@ -133,7 +133,7 @@ func TestMayMapClone(t *testing.T) {
 	st, gold, web := template()
 	st.Hosts = map[string]catalog.Host{"pve1": {Name: "pve1"}}
 	st.Maps = map[ids.Volume][]catalog.Mapping{gold.ID: {{Host: "pve1", LUN: 1}}}
-	b := &Backend{Config: Config{LUNs: mapChecker{}}}
+	b := &Backend{LUNs: mapChecker{}}
 	one, two := uint16(1), uint16(2)
 	for _, c := range []struct {
 		id   ids.Volume

@@ -78,7 +78,7 @@ func TestEveryReductionEmitsEvent(t *testing.T) {
 		"it is about a restore": "restore-progress restore-failed resume-restore switch-restore restore-done",
 		"it is about an import": "open-import checkpoint-import finish-import",
 	} {
-		for _, name := range strings.Fields(names) {
+		for name := range strings.FieldsSeq(names) {
 			known[Kind(name)] = true
 		}
 	}

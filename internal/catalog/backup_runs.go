@@ -200,9 +200,9 @@ func (s *State) wantRun(c Command, b TakeSnapshot, to, id ids.ID) error {
 				last.DueSince = run.Time
 				r.Last[cut.Volume] = last
 			}
-			r.addWanted(WantedBackup{Stage: StageWaiting, Turn: s.Index, BackupOrigin: BackupOrigin{Name: b.Name,
+			r.addWanted(WantedBackup{Stage: StageWaiting, Turn: s.Index, Name: b.Name,
 				BackupID: BackupID{cut.Volume, cut.ID}, Run: run.ID, Schedule: run.Schedule, Time: run.Time,
-				Index: s.Index}})
+				Index: s.Index})
 		}
 		return nil
 	})

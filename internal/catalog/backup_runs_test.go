@@ -141,7 +141,7 @@ func TestNeverHalfAVolume(t *testing.T) {
 		known[kindOf(b)] = true
 	}
 	for _, names := range harmless {
-		for _, name := range strings.Fields(names) {
+		for name := range strings.FieldsSeq(names) {
 			known[Kind(name)] = true
 		}
 	}

@@ -177,8 +177,8 @@ func countdownOwners(of reflect.Type, seen map[reflect.Type]bool) (owners []stri
 	case reflect.Map, reflect.Slice, reflect.Pointer:
 		return countdownOwners(of.Elem(), seen)
 	case reflect.Struct:
-		for i := range of.NumField() {
-			field := of.Field(i).Type
+		for field := range of.Fields() {
+			field := field.Type
 			if field == reflect.TypeFor[Countdown]() {
 				owners = append(owners, of.Name())
 			}

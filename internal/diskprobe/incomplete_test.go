@@ -86,7 +86,7 @@ func TestEachPieceIsRefusedWithTheCommandThatJoinsThem(t *testing.T) {
 		"vm-100-disk-00 vm-100-disk-01 disk.raw": "",
 	} {
 		var files []File
-		for _, name := range strings.Fields(names) {
+		for name := range strings.FieldsSeq(names) {
 			files = append(files, fileOf(name, later))
 		}
 		files[0] = fileOf(files[0].Name, first)

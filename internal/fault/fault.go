@@ -56,8 +56,7 @@ func (b *because) Unwrap() error { return b.is }
 
 // Of returns the kind and the hint of the outermost Error in err, or Internal if there is none.
 func Of(err error) (Kind, string) {
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		return e.kind, e.hint
 	}
 	return Internal, ""

@@ -23,8 +23,8 @@ type modelFile struct {
 
 func newModel(size, now int64) *model {
 	m := &model{size: size, next: 2, clock: now, files: map[uint64]*modelFile{}, replies: map[Key]Reply{}}
-	m.files[1] = &modelFile{Inode: Inode{Type: Directory, Mode: 0o755, Gen: 7, Nlink: 2, Atime: now, Mtime: now,
-		Ctime: now, Aux: 1},
+	m.files[1] = &modelFile{Type: Directory, Mode: 0o755, Gen: 7, Nlink: 2, Atime: now, Mtime: now,
+		Ctime: now, Aux: 1,
 		names: map[string]uint64{}}
 	for range size / Block {
 		m.use = append(m.use, 'f')
@@ -212,8 +212,8 @@ func (m *model) create(o *Op) (Status, uint64) {
 		return Inval, 0
 	}
 	now := m.tick(o)
-	f := &modelFile{Inode: Inode{Type: o.Type, Mode: o.Set.Mode, Gen: 7, UID: o.Set.UID, GID: o.Set.GID, Nlink: 1,
-		Atime: now, Mtime: now, Ctime: now, Aux: o.Aux}}
+	f := &modelFile{Type: o.Type, Mode: o.Set.Mode, Gen: 7, UID: o.Set.UID, GID: o.Set.GID, Nlink: 1,
+		Atime: now, Mtime: now, Ctime: now, Aux: o.Aux}
 	switch o.Type {
 	case Directory:
 		f.Aux, f.names, f.Nlink = o.Dir, map[string]uint64{}, 2

@@ -35,7 +35,7 @@ func Verify(r io.Reader, size int64) error {
 func Read(r io.Reader, size int64, w *Writer) (*Tree, error) {
 	sum := crc32.New(castagnoli())
 	from := &scanSource{r: io.TeeReader(io.LimitReader(r, size-crc32.Size), sum), buf: make([]byte, scanBuffer)}
-	in := &treeReader{scanner: scanner{more: from}, tree: &Tree{}, to: w}
+	in := &treeReader{more: from, tree: &Tree{}, to: w}
 	in.readTree()
 	if in.need(1); len(in.b) > 0 {
 		in.fail()

@@ -147,7 +147,6 @@ func TestLoginGolden(t *testing.T) {
 				c.edit(&i, &tc)
 			}
 			got, il, tl, err := converse(i, tc, c.keys)
-			var refused *LoginError
 			switch c.want.(type) {
 			case nil:
 				if err != nil {
@@ -159,7 +158,7 @@ func TestLoginGolden(t *testing.T) {
 					t.Errorf("the ends differ: %+v %+v", a, b)
 				}
 			case *LoginError:
-				if !errors.As(err, &refused) {
+				if _, ok := errors.AsType[*LoginError](err); !ok {
 					t.Fatalf("%v\n%s", err, got)
 				}
 			default:

@@ -3,6 +3,7 @@ package iscsi
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -222,11 +223,9 @@ func (n *negotiation) answer(k int, s keySpec, offer string) string {
 	case byList:
 		own := strings.Split(n.ownValue(k), ",")
 		for v := range strings.SplitSeq(offer, ",") {
-			for _, o := range own {
-				if v == o {
-					n.set(k, v, 0)
-					return v
-				}
+			if slices.Contains(own, v) {
+				n.set(k, v, 0)
+				return v
 			}
 		}
 		return valueReject

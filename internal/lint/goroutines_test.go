@@ -40,7 +40,7 @@ var uncontained = map[string]string{
 func TestGoroutines(t *testing.T) {
 	isUsed := map[string]bool{}
 	for _, places := range uncontained {
-		for _, place := range strings.Fields(places) {
+		for place := range strings.FieldsSeq(places) {
 			isUsed[place] = false
 		}
 	}

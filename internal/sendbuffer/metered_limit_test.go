@@ -14,7 +14,7 @@ func TestFewBytesCostNoClockReadAndNoSystemCall(t *testing.T) {
 
 		for flow := range uint64(100) {
 			time.Sleep(sampleEvery)
-			q.Next([]message{{Response: Response{Flow: flow, Bytes: 512}}})
+			q.Next([]message{{Flow: flow, Bytes: 512}})
 		}
 
 		if b.calls > 0 || q.limit.now > 0 {
@@ -27,7 +27,7 @@ func TestOneBurstOfReadsTurnsTheLimitOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &countingBuffer{unsent: 4 << 20, rate: 125_000_000}
 		q := NewQueue(b, func(m *message) Response { return m.Response }, nil)
-		burst := slices.Repeat([]message{{Response: Response{Bytes: 1 << 20}}}, 2*slowSamples)
+		burst := slices.Repeat([]message{{Bytes: 1 << 20}}, 2*slowSamples)
 
 		for q.Next(burst); q.Len() > 0; q.Next(nil) {
 			time.Sleep(sampleEvery)

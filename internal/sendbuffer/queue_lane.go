@@ -13,9 +13,9 @@ type lane[T any] struct {
 // push adds a response behind the earlier ones of its flow.
 func (l *lane[T]) push(e entry[T]) {
 	e.tag = l.clock
-	for i := len(l.entries) - 1; i >= 0; i-- {
-		if l.entries[i].Flow == e.Flow {
-			e.tag = l.entries[i].tag
+	for _, v := range slices.Backward(l.entries) {
+		if v.Flow == e.Flow {
+			e.tag = v.tag
 			break
 		}
 	}

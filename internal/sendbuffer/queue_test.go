@@ -24,7 +24,7 @@ func slowQueue(cuts bool) *Queue[message] {
 func TestFewResponsesKeepTheirOrder(t *testing.T) {
 	q := NewQueue(nil, func(m *message) Response { return m.Response }, nil)
 
-	batch := q.Next([]message{{Response: Response{Flow: 1, Bytes: 1 << 20}}, {number: 1}})
+	batch := q.Next([]message{{Flow: 1, Bytes: 1 << 20}, {number: 1}})
 
 	if len(batch) != 2 || batch[1].number != 1 || q.Len() != 0 {
 		t.Errorf("the batch is %v, expected both responses in their order", batch)
@@ -39,8 +39,8 @@ func TestQueueKeepsItsPromises(t *testing.T) {
 		for n := 0; n < 300 || len(waiting) > 0; {
 			var completed []message
 			for ; n < 300 && r.IntN(3) > 0; n++ {
-				m := message{number: n, Response: Response{Flow: r.Uint64N(3),
-					Bytes: []int{0, 4096, 64 << 10, 200 << 10, 1 << 20}[r.IntN(5)]}}
+				m := message{number: n, Flow: r.Uint64N(3),
+					Bytes: []int{0, 4096, 64 << 10, 200 << 10, 1 << 20}[r.IntN(5)]}
 				if r.IntN(10) == 0 {
 					m.Order = Trailing + Order(r.IntN(2))
 				}

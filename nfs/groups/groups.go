@@ -49,8 +49,7 @@ func newCache(log *slog.Logger, ask func(context.Context, uint32) ([]uint32, err
 // directory services, which a Go program without cgo does not.
 func runIDCommand(ctx context.Context, uid uint32) ([]uint32, error) {
 	out, err := exec.CommandContext(ctx, "id", "-G", fmt.Sprintf("+%d", uid)).Output()
-	var exit *exec.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		return nil, fmt.Errorf("%w: %s", err, strings.TrimSpace(string(exit.Stderr)))
 	}
 	if err != nil {
@@ -61,7 +60,7 @@ func runIDCommand(ctx context.Context, uid uint32) ([]uint32, error) {
 
 // parse parses decimal numbers that are separated by spaces.
 func parse(s string) (all []uint32, err error) {
-	for _, f := range strings.Fields(s) {
+	for f := range strings.FieldsSeq(s) {
 		g, err := strconv.ParseUint(f, 10, 32)
 		if err != nil {
 			return nil, err

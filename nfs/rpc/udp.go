@@ -65,12 +65,10 @@ func (s *Server) ServePacket(p net.PacketConn) error {
 			continue
 		}
 		number := s.callsRead.Add(1)
-		calls.Add(1)
-		go func() {
-			defer calls.Done()
+		calls.Go(func() {
 			defer func() { <-slots }()
 			s.serveDatagram(d, e, b[:n], number)
-		}()
+		})
 	}
 }
 

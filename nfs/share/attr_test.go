@@ -120,7 +120,7 @@ func TestFormerLeaderRefusesNothing(t *testing.T) {
 		"write": func(f nfs.Ref) error { _, err := old.Write(t.Context(), f, 0, []byte{1}, nfs3.FileSync); return err },
 		"read":  func(f nfs.Ref) error { _, err := old.Read(t.Context(), f, 0, make([]byte, 10)); return err },
 		"size": func(f nfs.Ref) error {
-			_, err := old.Setattr(t.Context(), c.next(), f, nfs3.SetAttr{Size: ptr(uint64(1))}, nil)
+			_, err := old.Setattr(t.Context(), c.next(), f, nfs3.SetAttr{Size: new(uint64(1))}, nil)
 			return err
 		},
 	} {

@@ -62,7 +62,7 @@ func (c call) do(t *testing.T, s *Share) error {
 		if err != nil {
 			return err
 		}
-		_, err = s.Setattr(t.Context(), c.caller, r, nfs3.SetAttr{Size: ptr(uint64(c.off))}, nil)
+		_, err = s.Setattr(t.Context(), c.caller, r, nfs3.SetAttr{Size: new(uint64(c.off))}, nil)
 		return err
 	case remove:
 		_, err := s.Remove(t.Context(), c.caller, at)

@@ -15,11 +15,11 @@ func TestExclusive(t *testing.T) {
 		"": nil,
 		"times, as Linux sets them": func(s *Share, c *client, f nfs.Ref) error {
 			_, err := s.Setattr(t.Context(), c.next(), f, nfs3.SetAttr{Atime: now, Mtime: now,
-				Mode: ptr(uint32(0o600))}, nil)
+				Mode: new(uint32(0o600))}, nil)
 			return err
 		},
 		"mode": func(s *Share, c *client, f nfs.Ref) error {
-			_, err := s.Setattr(t.Context(), c.next(), f, nfs3.SetAttr{Mode: ptr(uint32(0o600))}, nil)
+			_, err := s.Setattr(t.Context(), c.next(), f, nfs3.SetAttr{Mode: new(uint32(0o600))}, nil)
 			return err
 		},
 		"bytes": func(s *Share, _ *client, f nfs.Ref) error {

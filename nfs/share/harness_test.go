@@ -240,10 +240,11 @@ func (c *client) next() nfs.Caller {
 
 func newClient(i byte) *client { return &client{addr: netip.AddrFrom4([4]byte{192, 0, 2, i})} }
 
-func ptr[T any](v T) *T { return &v }
+//go:fix inline
+func ptr[T any](v T) *T { return new(v) }
 
 func mode() nfs3.SetAttr {
-	return nfs3.SetAttr{Mode: ptr(uint32(0o644)), UID: ptr(uint32(1)), GID: ptr(uint32(2))}
+	return nfs3.SetAttr{Mode: new(uint32(0o644)), UID: new(uint32(1)), GID: new(uint32(2))}
 }
 
 // fixture returns an open share with one file.
@@ -285,7 +286,7 @@ func read(t *testing.T, s *Share, r nfs.Ref, off int64, n int) []byte {
 
 func setSize(t *testing.T, s *Share, c *client, r nfs.Ref, size int64) {
 	t.Helper()
-	if _, err := s.Setattr(t.Context(), c.next(), r, nfs3.SetAttr{Size: ptr(uint64(size))}, nil); err != nil {
+	if _, err := s.Setattr(t.Context(), c.next(), r, nfs3.SetAttr{Size: new(uint64(size))}, nil); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -307,7 +307,7 @@ func TestRetriesGetTheFirstAnswer(t *testing.T) {
 			t.Fatal(err)
 		}
 		cut := c.next()
-		if _, err := s.Setattr(t.Context(), cut, f, nfs3.SetAttr{Size: ptr(uint64(0))}, nil); err != nil {
+		if _, err := s.Setattr(t.Context(), cut, f, nfs3.SetAttr{Size: new(uint64(0))}, nil); err != nil {
 			t.Fatal(err)
 		}
 		write(t, s, f, 0, []byte("written after that"))
@@ -327,7 +327,7 @@ func TestRetriesGetTheFirstAnswer(t *testing.T) {
 		if _, err := n.Mkdir(t.Context(), c.next(), at, mode()); !errors.Is(err, nfs3.ErrExist) {
 			t.Fatal(err)
 		}
-		if _, err := n.Setattr(t.Context(), cut, f, nfs3.SetAttr{Size: ptr(uint64(0))}, nil); err != nil {
+		if _, err := n.Setattr(t.Context(), cut, f, nfs3.SetAttr{Size: new(uint64(0))}, nil); err != nil {
 			t.Fatal(err)
 		}
 		if got := read(t, n, f, 0, 100); string(got) != "written after that" {

@@ -69,7 +69,7 @@ func (s *Share) SaveTree(ctx context.Context) (*PendingSnapshot, error) {
 	c.image = filetree.NewImage(c.space)
 	follow, stop := context.WithCancel(s.ctx)
 	c.stop = stop
-	for pass := 0; pass < maxPasses; pass++ {
+	for pass := range maxPasses {
 		wrote, err := c.savePass(ctx)
 		if err != nil {
 			close(c.idle)

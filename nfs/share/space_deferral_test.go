@@ -88,7 +88,7 @@ func TestAwaitedSpaceIsFreedWhileReplicaIsEligible(t *testing.T) {
 		"a truncation": func(s *degradedShare) { setSize(s.t, s.Share, s.client, s.large, 4096) },
 		"a create that truncates": func(s *degradedShare) {
 			how := nfs.Create{Mode: nfs3.Unchecked, Attr: mode()}
-			how.Attr.Size = ptr(uint64(0))
+			how.Attr.Size = new(uint64(0))
 			s.must(s.Create(s.t.Context(), s.client.next(), s.inRoot("large"), how))
 		},
 		"zeros": func(s *degradedShare) { write(s.t, s.Share, s.large, 0, make([]byte, 1<<20)) },

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -222,8 +223,6 @@ func (c *chaos) detectable(at catalog.Place, snap snapshot) bool {
 
 func clone(m map[ids.Volume]int) map[ids.Volume]int {
 	out := make(map[ids.Volume]int, len(m))
-	for k, v := range m {
-		out[k] = v
-	}
+	maps.Copy(out, m)
 	return out
 }

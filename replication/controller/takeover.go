@@ -27,8 +27,8 @@ func (c *Core) driveTakeOver() {
 	}
 	c.highestEpoch++
 	c.current = &epochState{
-		fence: fence{common: c.common, epoch: c.highestEpoch, nodes: make(map[ids.Node]*node), suspected: c.suspected,
-			distrusted: c.distrusted, generations: make(map[ids.Volume]generation)},
+		common: c.common, epoch: c.highestEpoch, nodes: make(map[ids.Node]*node), suspected: c.suspected,
+		distrusted: c.distrusted, generations: make(map[ids.Volume]generation),
 		takeOver: c.nextID(), judge: scanSchedule{at: never}, resync: scanSchedule{at: never},
 		places:   scanSchedule{at: never},
 		vols:     make(map[ids.Volume]*vol, len(c.view.Volumes)),
@@ -73,8 +73,7 @@ func (c *Core) takeOverDecided(err error) {
 // noteRejection remembers the catalog's epoch if a proposal was rejected. It returns whether the proposal was
 // rejected because it named another epoch.
 func (c *Core) noteRejection(err error) bool {
-	var rej *catalog.Rejection
-	if errors.As(err, &rej) {
+	if rej, ok := errors.AsType[*catalog.Rejection](err); ok {
 		c.highestEpoch = max(c.highestEpoch, rej.Epoch)
 		return rej.Why == catalog.WrongEpoch
 	}

@@ -34,7 +34,7 @@ func (c *Core) adoptVolumes() (why string) {
 		tv := &c.view.Volumes[i]
 		v := cur.vols[tv.ID]
 		if v == nil {
-			v = &vol{serviceState: serviceState{id: tv.ID, state: TakingOver, lineage: tv.Lineage, losses: tv.Losses}}
+			v = &vol{id: tv.ID, state: TakingOver, lineage: tv.Lineage, losses: tv.Losses}
 			cur.vols[tv.ID] = v
 			cur.list = append(cur.list, v)
 			if _, wasServed := cur.retired[tv.ID]; wasServed {

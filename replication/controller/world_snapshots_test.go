@@ -150,7 +150,7 @@ func (s *script) snapshots(cmd string, a []string) {
 			}
 			if named {
 				c.Lineage = s.w.view.Lineage
-				if other := strings.TrimSuffix(index, "/"); other != index {
+				if other, ok := strings.CutSuffix(index, "/"); ok {
 					c.Lineage, index = lineageID("before"), other
 				}
 				fmt.Sscan(index, &c.Index)

@@ -128,9 +128,9 @@ func places(s string) (set []catalog.Place) {
 
 func (s *script) bytes(v string) int64 {
 	unit := int64(1)
-	if n := strings.TrimSuffix(v, "k"); n != v {
+	if n, ok := strings.CutSuffix(v, "k"); ok {
 		v, unit = n, 1<<10
-	} else if n := strings.TrimSuffix(v, "m"); n != v {
+	} else if n, ok := strings.CutSuffix(v, "m"); ok {
 		v, unit = n, 1<<20
 	}
 	n, err := strconv.ParseInt(v, 10, 64)

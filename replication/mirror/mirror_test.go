@@ -12,7 +12,6 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/pmsapp/pmsapp/internal/block"
-	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -173,7 +172,7 @@ func TestResyncAndDrain(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := m.StartResync(context.Background(),
-			Joiner{Place: catalog.Place{Node: node(2), Pool: ids.Pool{2}}}); err != nil {
+			Joiner{Node: node(2), Pool: ids.Pool{2}}); err != nil {
 			t.Fatal(err)
 		}
 		for i := range 64 {
@@ -188,7 +187,7 @@ func TestResyncAndDrain(t *testing.T) {
 			t.Fatal("not equal, or no member")
 		}
 		if err := m.StartResync(context.Background(),
-			Joiner{Place: catalog.Place{Node: node(2), Pool: ids.Pool{2}}}); !errors.Is(err, ErrMember) {
+			Joiner{Node: node(2), Pool: ids.Pool{2}}); !errors.Is(err, ErrMember) {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)

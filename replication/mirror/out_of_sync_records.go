@@ -223,8 +223,8 @@ func (c *Core) wantedJoinerRecord() []peer.OtherReplica {
 // ones: these are about replicas that are members, and that only the joiner's old record calls absent.
 func limitAbsentEntries(list []peer.OtherReplica) []peer.OtherReplica {
 	n := 0
-	for i := len(list) - 1; i >= 0; i-- {
-		if !list[i].Absent {
+	for i, l := range slices.Backward(list) {
+		if !l.Absent {
 			continue
 		}
 		if n++; n > peer.MaxAbsent {

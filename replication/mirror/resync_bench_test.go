@@ -106,9 +106,9 @@ func (p *pair) ok(err error) {
 func (p *pair) make(i int, kind peer.Kind) {
 	done := make(chan struct{})
 	c := &peer.Call{
-		Command: peer.Command{Kind: kind, Volume: p.vol.ID, Spec: peer.Spec{Volume: p.vol.ID, Lineage: p.vol.Lineage,
+		Kind: kind, Volume: p.vol.ID, Spec: peer.Spec{Volume: p.vol.ID, Lineage: p.vol.Lineage,
 			Pool: p.places[i].Pool,
-			Size: benchSize, Region: benchRegion}}, Done: func(*peer.Call) { close(done) }}
+			Size: benchSize, Region: benchRegion}, Done: func(*peer.Call) { close(done) }}
 	p.sessions[i].Submit(c)
 	<-done
 	p.ok(c.Err)

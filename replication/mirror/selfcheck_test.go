@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
-	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/peer/model"
@@ -291,7 +290,7 @@ func (w *world) depose() {
 }
 
 func (w *world) joinerOf(n *wNode, empty bool) Joiner {
-	return Joiner{Place: catalog.Place{Node: n.id, Pool: ids.Pool{n.id[0]}}, Empty: empty, Linked: n.own != nil,
+	return Joiner{Node: n.id, Pool: ids.Pool{n.id[0]}, Empty: empty, Linked: n.own != nil,
 		Accepted: n.accepts}
 }
 

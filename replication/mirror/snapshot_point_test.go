@@ -94,7 +94,7 @@ func (w *world) checkCut(id ids.ID) {
 		if first == nil {
 			first = c.bytes
 		}
-		for b := int64(0); b < wSize/wBlock; b++ {
+		for b := range int64(wSize / wBlock) {
 			if w.core.touchesUnreadable(b*wBlock, wBlock, false) {
 				continue
 			}

@@ -58,7 +58,7 @@ func (p *planner) check(m Move) (Move, option) {
 }
 
 func refused(m Move, why Obstacle) option {
-	return option{PoolSpace: PoolSpace{Node: m.To.Node, Pool: m.To.Pool}, obstacle: why}
+	return option{Node: m.To.Node, Pool: m.To.Pool, obstacle: why}
 }
 
 // family returns the volumes of a pool that share data with v, which is one of them. It is empty if v is not there.

@@ -74,7 +74,7 @@ func (c *Cluster) options(g NewReplicas) (all []option) {
 
 		report := c.report(v, n.ID)
 		for _, pool := range n.Pools {
-			o := option{PoolSpace: PoolSpace{Node: n.ID, Pool: pool}, takes: g.Size.In(pool),
+			o := option{Node: n.ID, Pool: pool, takes: g.Size.In(pool),
 				isSource: slices.Contains(g.Size.SourcePools, pool)}
 			isNamed := g.Pool.IsZero() || pool == g.Pool
 			if !isNamed || g.MayStay && pool == from.Pool || g.Fit == AtSource && !o.isSource {

@@ -238,7 +238,7 @@ func (fs *FS) AllocatedBytes(name string) (int64, error) {
 // find returns the file or directory with a path. The caller holds mu.
 func (fs *FS) find(name string) (*node, error) {
 	n := fs.st.nodes[rootID]
-	for _, part := range strings.Split(strings.Trim(name, "/"), "/") {
+	for part := range strings.SplitSeq(strings.Trim(name, "/"), "/") {
 		if part == "" {
 			continue
 		}

@@ -53,7 +53,7 @@ func (g grid) span(size int64) int64 { return (size + g.Unit - 1) / g.Unit }
 // units even if the files are completely fragmented (24 bytes for each unit), and has additional space, given by the
 // parameter base, for file names and for changes appended after a checkpoint.
 func NewLayout(size, unit, base int64) (Layout, error) {
-	l := Layout{grid: grid{Unit: unit}}
+	l := Layout{Unit: unit}
 	n := max(size-firstAreaOffset, 0) / unit
 	l.Area = roundUp(base+areaPerUnit*n, unit)
 	l.Data = roundUp(firstAreaOffset+2*l.Area, unit)

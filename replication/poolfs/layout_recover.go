@@ -97,7 +97,7 @@ func (s *scanner) fromLog(first sector) (Layout, error) {
 	if err != nil {
 		return fresh, err
 	}
-	l := Layout{grid: grid{Unit: mib}}
+	l := Layout{Unit: mib}
 	for area := int64(mib); area <= fresh.Area && l.Area == 0; area += mib {
 		if second, st := s.at(firstAreaOffset + area); st == sectorValid && isPair(first, second) {
 			l.Area, l.Data = area, firstAreaOffset+2*area

@@ -550,7 +550,7 @@ func BenchmarkWrite4k(b *testing.B) {
 	data := make([]byte, 4096)
 	slots := make(chan *peer.Call, 32)
 	for range cap(slots) {
-		slots <- &peer.Call{Command: peer.Command{Kind: peer.Write, Len: 4096, Data: data}, Done: func(c *peer.Call) {
+		slots <- &peer.Call{Kind: peer.Write, Len: 4096, Data: data, Done: func(c *peer.Call) {
 			slots <- c
 		}}
 	}

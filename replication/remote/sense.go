@@ -46,7 +46,6 @@ var (
 // error, because it is only certain that the command has failed.
 func encodeSense(b *[senseLen]byte, err error, kind peer.Kind) []byte {
 	var c senseCode
-	var epoch *peer.EpochError
 	var accepted peer.Epoch
 	switch {
 	case errors.Is(err, peer.ErrNoSpace):
@@ -69,7 +68,7 @@ func encodeSense(b *[senseLen]byte, err error, kind peer.Kind) []byte {
 		c = codeGeneration
 	case errors.Is(err, peer.ErrEpoch):
 		c = codeEpoch
-		if errors.As(err, &epoch) {
+		if epoch, ok := errors.AsType[*peer.EpochError](err); ok {
 			accepted = epoch.Accepted
 		}
 	case errors.Is(err, peer.ErrLost):

@@ -124,7 +124,7 @@ func benchReplicaIn(b testing.TB, pool string, region int64) (peer.Session, peer
 	}
 	spec := peer.Spec{Volume: ids.NewVolume(), Lineage: ids.NewLineage(), Pool: id, Size: benchSize, Region: region}
 	done := make(chan error, 1)
-	s.Submit(&peer.Call{Command: peer.Command{Kind: peer.Create, Spec: spec}, Done: func(c *peer.Call) {
+	s.Submit(&peer.Call{Kind: peer.Create, Spec: spec, Done: func(c *peer.Call) {
 		done <- c.Err
 	}})
 	if err := <-done; err != nil {

@@ -37,7 +37,7 @@ func TestNoChunkIsWrittenAfterFailedAllocation(t *testing.T) {
 	x := r.batches.newBatch()
 	for i, off := range []int64{0, second} {
 		command := write(c.spec.Volume, off, random(sumBlock), peer.Seq(i+1))
-		x.writes = append(x.writes, batchedWrite{job: job{c: &peer.Call{Command: command}}})
+		x.writes = append(x.writes, batchedWrite{c: &peer.Call{Command: command}})
 	}
 
 	r.use.RLock()

@@ -30,7 +30,7 @@ func (m *machine) burst(v *volume) error {
 	var calls []*peer.Call
 	if m.rnd.Chance(0.3) {
 		calls = append(calls, &peer.Call{Done: func(*peer.Call) {},
-			Command: peer.Command{Kind: peer.ClearIntents, Volume: v.spec.Volume, Regions: v.takeClearable()}})
+			Kind: peer.ClearIntents, Volume: v.spec.Volume, Regions: v.takeClearable()})
 	}
 
 	writes := m.planBurst(v)

@@ -179,13 +179,11 @@ func (m *machine) start() error {
 
 	var err error
 	if m.node, err = OpenStore(Config{Dir: "/state", Cluster: m.cluster, Log: slog.New(slog.DiscardHandler),
-		MayWrite: m.mayWrite,
-		testSeams: testSeams{
-			disk:       m.d,
-			loopFor:    func(uint64) vfs.Loop { return m.d.order },
-			free:       true,
-			recordWait: time.Hour,
-		}}); err != nil {
+		MayWrite:   m.mayWrite,
+		disk:       m.d,
+		loopFor:    func(uint64) vfs.Loop { return m.d.order },
+		free:       true,
+		recordWait: time.Hour}); err != nil {
 		return err
 	}
 	id, err := m.node.AddPool("/pool", true)

@@ -148,7 +148,7 @@ func (w *generationWorld) check(b []byte) {
 // start begins a life of the node's process.
 func (w *generationWorld) start() {
 	n, err := OpenStore(Config{Dir: "/state", Cluster: ids.Cluster{1}, Log: slog.New(slog.DiscardHandler),
-		testSeams: testSeams{disk: slowDisk{w.disk, w}, free: true}})
+		disk: slowDisk{w.disk, w}, free: true})
 	if err != nil {
 		w.t.Fatal(err)
 	}

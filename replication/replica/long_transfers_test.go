@@ -22,13 +22,13 @@ func TestTimeoutSessionExchanges(t *testing.T) {
 		done := func(*peer.Call) { ended <- struct{}{} }
 		var reads [3]peer.Call
 		for i := range reads {
-			reads[i] = peer.Call{Command: peer.Command{Kind: peer.Read, Data: block.Get(4096), Len: 4096,
-				MayExchange: true}, Done: done}
+			reads[i] = peer.Call{Kind: peer.Read, Data: block.Get(4096), Len: 4096,
+				MayExchange: true, Done: done}
 			clear(reads[i].Data)
 			g.Submit(&reads[i])
 		}
-		g.Submit(&peer.Call{Command: peer.Command{Kind: peer.Write, Data: make([]byte, 4096), Len: 4096,
-			MayRetain: true}, Done: done})
+		g.Submit(&peer.Call{Kind: peer.Write, Data: make([]byte, 4096), Len: 4096,
+			MayRetain: true, Done: done})
 		filled := inner.calls[0].Data
 		inner.answer(0, nil)
 		inner.answer(1, peer.ErrMedium)

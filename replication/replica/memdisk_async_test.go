@@ -176,10 +176,9 @@ func (f *memFile) start(loop vfs.Loop, r *ioloop.Request, n int, do func() error
 	go func() {
 		r.Result = ioloop.Refused
 		if !f.d.order.chance(0.1) {
-			var errno syscall.Errno
 			if err := do(); err == nil {
 				r.Result = int64(n)
-			} else if errors.As(err, &errno) {
+			} else if errno, ok := errors.AsType[syscall.Errno](err); ok {
 				r.Result = -int64(errno)
 			}
 		}

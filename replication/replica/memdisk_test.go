@@ -185,7 +185,7 @@ func (d *memDisk) find(path string) (*memNode, error) {
 		return nil, errCrashed
 	}
 	n := d.root
-	for _, name := range strings.Split(strings.Trim(path, "/"), "/") {
+	for name := range strings.SplitSeq(strings.Trim(path, "/"), "/") {
 		if name == "" {
 			continue
 		}

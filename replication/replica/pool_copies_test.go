@@ -32,8 +32,8 @@ func newCopiedPool(t *testing.T, path string) *copiedPool {
 // use opens the pool, passes it to a function, and closes it.
 func (c *copiedPool) use(f func(*Store, *pool)) error {
 	store, err := OpenStore(Config{Dir: c.state, Cluster: c.cluster, Log: slog.New(slog.DiscardHandler),
-		MayWrite:  func(version int) bool { return !c.isTooOld.Load() && version == catalog.PoolCopiesSince },
-		testSeams: testSeams{free: true}})
+		MayWrite: func(version int) bool { return !c.isTooOld.Load() && version == catalog.PoolCopiesSince },
+		free:     true})
 	noErr(c.t, err)
 	defer store.Close()
 

@@ -24,7 +24,7 @@ import (
 func openOn(t *testing.T, state, path string, mayFormat bool) (*Store, ids.Pool, error) {
 	t.Helper()
 	n, err := OpenStore(Config{Dir: state, Cluster: ids.Cluster{1}, Log: slog.New(slog.DiscardHandler),
-		testSeams: testSeams{free: true}})
+		free: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -198,8 +198,8 @@ func TestForeignDevice(t *testing.T) {
 			t.Errorf("a pool is formatted without being told to: %v", err)
 		}
 		other, err := OpenStore(Config{Dir: t.TempDir(), Cluster: ids.Cluster{2},
-			Log:       slog.New(slog.DiscardHandler),
-			testSeams: testSeams{free: true}})
+			Log:  slog.New(slog.DiscardHandler),
+			free: true})
 		noErr(t, err)
 		if _, err := other.AddPool(path, true); !errors.Is(err, ErrForeign) ||
 			strings.Contains(err.Error(), "--wipe") {

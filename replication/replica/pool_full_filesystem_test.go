@@ -82,7 +82,7 @@ func TestFullFileSystem(t *testing.T) {
 				t.Errorf("it is on the disks %q", on)
 			}
 			cfg := Config{Dir: state, Cluster: ids.Cluster{1}, Log: slog.New(slog.DiscardHandler),
-				MayWrite: allowOnly(catalog.DurableChecksumsSince), testSeams: testSeams{free: true}}
+				MayWrite: allowOnly(catalog.DurableChecksumsSince), free: true}
 			open := func() (*Store, ids.Pool) {
 				n, err := OpenStore(cfg)
 				noErr(t, err)
@@ -182,7 +182,7 @@ func TestCopyingFileSystem(t *testing.T) {
 			pool, state := c.pool(t), t.TempDir()
 			open := func(kind func(string) int64) (*Store, error) {
 				n, err := OpenStore(Config{Dir: state, Cluster: ids.Cluster{1}, Log: slog.New(slog.DiscardHandler),
-					testSeams: testSeams{disk: vfs.OSDisk{FSType: kind}}})
+					disk: vfs.OSDisk{FSType: kind}})
 				noErr(t, err)
 				t.Cleanup(n.Close)
 				_, err = n.AddPool(pool, true)
@@ -224,7 +224,7 @@ func TestLocationWarning(t *testing.T) {
 		unix.EXT4_SUPER_MAGIC: onRoot}
 	for kind, want := range words {
 		n, err := OpenStore(Config{Dir: t.TempDir(), Cluster: ids.Cluster{1}, Log: slog.New(slog.DiscardHandler),
-			testSeams: testSeams{disk: vfs.OSDisk{FSType: func(string) int64 { return kind }}}})
+			disk: vfs.OSDisk{FSType: func(string) int64 { return kind }}})
 		noErr(t, err)
 		if _, err := n.AddPool(t.TempDir(), true); err != nil {
 			t.Error(err)

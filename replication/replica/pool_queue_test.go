@@ -100,7 +100,7 @@ func newOnHardDisk(t *testing.T) *onHardDisk {
 	noErr(t, d.Mkdir("/state"))
 	var err error
 	x.store, err = OpenStore(Config{Dir: "/state", Cluster: ids.NewCluster(), Log: slog.New(slog.DiscardHandler),
-		testSeams: testSeams{disk: d}})
+		disk: d})
 	noErr(t, err)
 	pool, err := x.store.AddPool("/pool", true)
 	noErr(t, err)

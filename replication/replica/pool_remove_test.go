@@ -42,7 +42,7 @@ func TestRemovePool(t *testing.T) {
 	hung, release := make(chan struct{}), make(chan struct{})
 	p.provisionMu.Lock()
 	go func() { <-release; p.provisionMu.Unlock() }()
-	del := &peer.Call{Command: peer.Command{Kind: peer.Delete, Volume: goes.Volume}, Done: func(*peer.Call) {
+	del := &peer.Call{Kind: peer.Delete, Volume: goes.Volume, Done: func(*peer.Call) {
 		close(hung)
 	}}
 	s.Submit(del)

@@ -103,7 +103,7 @@ func TestDeletesLeaveSpaceForIO(t *testing.T) {
 func TestFenceBesideHangingPool(t *testing.T) {
 	d := newStalling(func(step, path string) bool { return step == "open" && strings.Contains(path, "hangs") })
 	n, err := OpenStore(Config{Dir: t.TempDir(), Cluster: ids.NewCluster(), Log: slog.New(slog.DiscardHandler),
-		testSeams: testSeams{disk: d}})
+		disk: d})
 	if err != nil {
 		t.Fatal(err)
 	}

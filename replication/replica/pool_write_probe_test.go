@@ -79,7 +79,7 @@ func TestPoolIsProbed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &sick{Disk: vfs.OSDisk{}}
 		n, err := OpenStore(Config{Dir: dirs[0], Cluster: ids.NewCluster(), Log: slog.New(slog.DiscardHandler),
-			testSeams: testSeams{disk: d}})
+			disk: d})
 		noErr(t, err)
 		defer n.Close()
 		_, err = n.AddPool(dirs[1], true)
@@ -178,7 +178,7 @@ func TestProbeOfFullPool(t *testing.T) {
 	noErr(t, d.Mkdir("/pool"))
 	noErr(t, d.Mkdir("/state"))
 	n, err := OpenStore(Config{Dir: "/state", Cluster: ids.Cluster{1}, Log: slog.New(slog.DiscardHandler),
-		testSeams: testSeams{disk: d, free: true}})
+		disk: d, free: true})
 	noErr(t, err)
 	defer n.Close()
 	_, err = n.AddPool("/pool", true)
@@ -213,7 +213,7 @@ func (d *fullDisk) SyncDir(path string) error { return errors.Join(d.sync, d.Dis
 func TestFullStateDisk(t *testing.T) {
 	dir := fileSystem(t, 96<<20, "mkfs.ext4", "-q")
 	n, err := OpenStore(Config{Dir: dir, Cluster: ids.Cluster{1}, Log: slog.New(slog.DiscardHandler),
-		testSeams: testSeams{free: true}})
+		free: true})
 	noErr(t, err)
 	defer n.Close()
 	noErr(t, n.probeStateDisk())

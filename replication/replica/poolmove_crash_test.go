@@ -72,7 +72,7 @@ func (k *movers) start() (err error) {
 			return version == catalog.ScrambledLogsSince || version == catalog.DurableChecksumsSince ||
 				version == catalog.DigestsSince && k.mayPause
 		},
-		testSeams: testSeams{disk: k.d, free: true, recordWait: time.Hour}}); err != nil {
+		disk: k.d, free: true, recordWait: time.Hour}); err != nil {
 		return err
 	}
 	for i, path := range movePaths {

@@ -101,7 +101,7 @@ func (s *stagedReplica) pause(files map[string]copyProgress) error {
 	if err := to.SyncDir(parent); err != nil {
 		return err
 	}
-	s.r.paused.Store(&pausedMove{moveRecord: moveRecord{number: number, files: files, changes: s.changes},
+	s.r.paused.Store(&pausedMove{number: number, files: files, changes: s.changes,
 		changeMap: s.originalMap, failures: s.m.failures[0], expires: time.Now().Add(pausedMoveLife)})
 	return nil
 }

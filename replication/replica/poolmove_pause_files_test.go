@@ -69,8 +69,8 @@ func TestMoveResumesOnFiles(t *testing.T) {
 func (k *movers) startOnFiles(t *testing.T, dirs []string, pace func(context.Context, int64) error) {
 	var err error
 	if k.node, err = OpenStore(Config{Dir: dirs[2], Cluster: k.cluster, Log: slog.New(slog.DiscardHandler), Pace: pace,
-		MayWrite:  allowOnly(catalog.DigestsSince),
-		testSeams: testSeams{recordWait: time.Hour}}); err != nil {
+		MayWrite:   allowOnly(catalog.DigestsSince),
+		recordWait: time.Hour}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(k.node.Close)

@@ -69,7 +69,7 @@ func (h *host) start() {
 	h.t.Helper()
 	n, err := OpenStore(Config{Dir: h.dir, Cluster: h.cluster, Writes: h.written, Cache: h.cache,
 		Log: slog.New(slog.DiscardHandler), MayWrite: h.mayWrite,
-		testSeams: testSeams{disk: h.disk}})
+		disk: h.disk})
 	if err != nil {
 		h.t.Fatal(err)
 	}

@@ -172,7 +172,7 @@ func (s *rotSite) boot(i int) {
 	store, err := OpenStore(Config{Dir: "/state", Cluster: ids.Cluster{1}, Log: slog.New(slog.DiscardHandler),
 		MayWrite:   s.mayWrite,
 		VerifyRate: func() int64 { return rotRate },
-		testSeams:  testSeams{disk: n.disk, free: true}})
+		disk:       n.disk, free: true})
 	noErr(s.t, err)
 
 	store.ReportUnverified(func(found UnverifiedBlocks) {

@@ -47,7 +47,7 @@ func (s *slow) answer(i int, err error) {
 // submit begins a call. It returns the call, and a channel that gets its result.
 func submit(s peer.Session, k peer.Kind, data []byte) (*peer.Call, chan error) {
 	ended := make(chan error, 1)
-	c := &peer.Call{Command: peer.Command{Kind: k, Data: data, Len: int64(len(data))}, Done: func(c *peer.Call) {
+	c := &peer.Call{Kind: k, Data: data, Len: int64(len(data)), Done: func(c *peer.Call) {
 		ended <- c.Err
 	}}
 	s.Submit(c)
@@ -193,8 +193,8 @@ func TestTimeoutSessionRetains(t *testing.T) {
 		g := WithTimeout(inner, 3*time.Second)
 		lend := func() (*peer.Call, chan error) {
 			ended := make(chan error, 1)
-			c := &peer.Call{Command: peer.Command{Kind: peer.Write, Data: make([]byte, 4096), Len: 4096,
-				MayRetain: true}}
+			c := &peer.Call{Kind: peer.Write, Data: make([]byte, 4096), Len: 4096,
+				MayRetain: true}
 			c.Done = func(c *peer.Call) { ended <- c.Err }
 			g.Submit(c)
 			return c, ended

@@ -190,7 +190,7 @@ func TestFreeSnapshotEnds(t *testing.T) {
 		kind peer.Kind
 		id   ids.ID
 	}{{peer.SnapshotSpace, first}, {peer.FreeSnapshot, second}} {
-		c := &peer.Call{Command: peer.Command{Kind: x.kind, Volume: p.spec.Volume, Point: peer.SnapshotPoint{ID: x.id}}}
+		c := &peer.Call{Kind: x.kind, Volume: p.spec.Volume, Point: peer.SnapshotPoint{ID: x.id}}
 		if err := r.snapshotSpace(r.snapshots.logs.Load(), c, s); !errors.Is(err, peer.ErrLost) {
 			t.Errorf("kind %d went on to its end: %+v, %v", x.kind, c.Points, err)
 		}

@@ -180,8 +180,8 @@ func (c *snapshotReaders) use(l *undo.Logs, id ids.ID, fn func(*undo.Snapshot) e
 func (c *snapshotReaders) take(id ids.ID) *undo.Snapshot {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for i := len(c.idle) - 1; i >= 0; i-- {
-		if r := c.idle[i]; r.id == id {
+	for i, r := range slices.Backward(c.idle) {
+		if r.id == id {
 			c.idle = slices.Delete(c.idle, i, i+1)
 			return r.s
 		}

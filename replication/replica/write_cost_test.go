@@ -69,8 +69,8 @@ func newConsumerSite(t *testing.T) *consumerSite {
 	x := &consumerSite{Disk: vfs.NewOSDisk(dir), t: t}
 	var err error
 	x.store, err = OpenStore(Config{Dir: dir, Cluster: ids.NewCluster(), Log: slog.New(slog.DiscardHandler),
-		MayWrite:  allowOnly(catalog.DurableChecksumsSince),
-		testSeams: testSeams{disk: x, free: true, recordWait: time.Hour}})
+		MayWrite: allowOnly(catalog.DurableChecksumsSince),
+		disk:     x, free: true, recordWait: time.Hour})
 	noErr(t, err)
 	t.Cleanup(x.store.Close)
 

@@ -103,8 +103,8 @@ func TestAddMissedBesideCommit(t *testing.T) {
 	added := make(chan error, 1)
 	unmarked := r.commitIntents(func() error {
 		go func() {
-			added <- r.changeMissed(&peer.Call{Command: peer.Command{Kind: peer.AddMissed,
-				Others: []peer.OtherReplica{crashOther()}, Missed: []peer.Extent{{Len: largeRegion}}}})
+			added <- r.changeMissed(&peer.Call{Kind: peer.AddMissed,
+				Others: []peer.OtherReplica{crashOther()}, Missed: []peer.Extent{{Len: largeRegion}}})
 		}()
 		for r.commit.Waiting() == 0 {
 			if runtime.Gosched(); len(added) > 0 {

@@ -182,7 +182,7 @@ func (b *replicaCopy) read(ctx context.Context, x block.Extent) error {
 	end := min((x.Off+x.Len+undoChunk-1)/undoChunk*undoChunk, b.d.cfg.Geometry.Size)
 	b.next = max(b.next, x.Off/undoChunk*undoChunk)
 	for b.next < end {
-		p := &part{Extent: block.Extent{Off: b.next, Len: min(end-b.next, copyStep)}, read: make(chan struct{})}
+		p := &part{Off: b.next, Len: min(end-b.next, copyStep), read: make(chan struct{})}
 		if b.window.Acquire(ctx, p.weight()) != nil {
 			return context.Cause(ctx)
 		}

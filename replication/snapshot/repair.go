@@ -15,8 +15,8 @@ func (d *Device) Repair(ctx context.Context, ranges []block.Extent) error {
 	x := ScrubTarget{Point: d.cfg.Point, Size: d.cfg.Geometry.Size, Nodes: d.cfg.Nodes()}
 	ignore := func(ScrubTarget, block.Extent) {}
 	q := scrubber{offline: map[ids.Node]bool{}, failedRepairs: map[ids.Node]int{},
-		ScrubOptions: ScrubOptions{Volume: d.cfg.Volume, Sessions: d.cfg.Sessions, Lost: ignore, Mismatch: ignore,
-			Undecided: ignore, Repaired: func(ScrubTarget, ids.Node, block.Extent) {}}}
+		Volume: d.cfg.Volume, Sessions: d.cfg.Sessions, Lost: ignore, Mismatch: ignore,
+		Undecided: ignore, Repaired: func(ScrubTarget, ids.Node, block.Extent) {}}
 
 	var failure error
 	for _, at := range ranges {

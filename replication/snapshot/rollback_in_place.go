@@ -51,8 +51,8 @@ func (d *Device) RollbackInPlace(ctx context.Context, live block.Device, newestK
 	kept := Open(cfg)
 	defer kept.Close()
 
-	r := inPlaceRollback{isFirstPass: true}
-	r.rollbackWriter = d.newRollbackWriter(live, RollbackOptions{Progress: o.Progress})
+	r := inPlaceRollback{isFirstPass: true,
+		rollbackWriter: d.newRollbackWriter(live, RollbackOptions{Progress: o.Progress})}
 	whole := block.Extent{Len: live.Geometry().Size}
 
 	if o.Lost != nil {

@@ -104,7 +104,7 @@ func FuzzLog(f *testing.F) {
 		put(x, 0, raw)
 		d.change(nameOf(1), x)
 		l, err := Open(d, Options{Live: d.replica(),
-			testSeams: testSeams{geo: geometry{step: 8, entries: 1}, records: 30}})
+			geo: geometry{step: 8, entries: 1}, records: 30})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -50,7 +50,7 @@ func newLargestBench(t *testing.T) *largestBench {
 func (b *largestBench) open() {
 	var err error
 	b.l, err = Open(b.d, Options{Live: b.replica, Wake: func() {}, NewID: b.id,
-		testSeams: testSeams{geo: geometry{step: 8, entries: 1}}})
+		geo: geometry{step: 8, entries: 1}})
 	b.must(err)
 }
 

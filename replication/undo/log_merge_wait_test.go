@@ -45,7 +45,7 @@ func TestWaitingMergeAndCopy(t *testing.T) {
 	b.must(b.l.Close())
 	var err error
 	b.l, err = Open(b.d, Options{Live: b.live,
-		testSeams: testSeams{mergeWaits: b.mergeWaits}})
+		mergeWaits: b.mergeWaits})
 	if b.must(err); b.l.logs[id] == nil || b.listed(id) {
 		t.Fatal("the log was merged, or its snapshot is listed")
 	}

@@ -98,16 +98,14 @@ func (m *machine) open() error {
 		TableCache:    func() *TableCache { return m.tables },
 		MayCheckpoint: func() bool { return m.stride > 0 },
 		BorrowSpace:   func(want int64) (int64, func()) { return min(want, cmp.Or(m.loan, want)), func() {} },
-		testSeams: testSeams{
-			geo:           geometry{step: 8, entries: 1},
-			records:       30,
-			long:          5,
-			watch:         m.watch,
-			firstCapacity: m.firstCapacity,
-			mergeWaits:    m.mergeWaits,
-			copyStride:    m.stride,
-			mergeStride:   func(int64) int64 { return m.stride },
-		}})
+		geo:           geometry{step: 8, entries: 1},
+		records:       30,
+		long:          5,
+		watch:         m.watch,
+		firstCapacity: m.firstCapacity,
+		mergeWaits:    m.mergeWaits,
+		copyStride:    m.stride,
+		mergeStride:   func(int64) int64 { return m.stride }})
 	if err != nil {
 		return err
 	}

@@ -288,7 +288,7 @@ func TestCopyPoisoned(t *testing.T) {
 		b.must(err)
 		defer s.Close()
 		got := make([]byte, blockSize)
-		for i := int64(0); i < 16; i++ {
+		for i := range int64(16) {
 			err := s.ReadAt(got, i*blockSize)
 			switch at := i*blockSize - Chunk; {
 			case i == bad:

@@ -113,7 +113,7 @@ func tokensNeedAChoice(s *testsite.Site) {
 	for user, choice := range map[string]string{"anna": "--tokens", "ben": "--keep-tokens"} {
 		s.Succeeds(s.Client().AddUser(s.Ctx, api.NewUser{Name: user, Role: "admin", Password: password}))
 		session, err := s.Client().ChangePassword(s.Ctx, api.OwnPassword{New: password + "9",
-			Login: api.Login{User: user, Password: password}})
+			User: user, Password: password})
 		s.Must(err)
 
 		own, err := api.NewClient([]string{s.Nodes[0].Config.Address.API}, session.Token)

@@ -33,7 +33,7 @@ func (s site) witnessClient() *api.Client {
 func (s site) beginImport(client *api.Client, name string, size int) (v api.Volume) {
 	s.Must(program.RetryOnConflict(s.Ctx, func(ctx context.Context) (err error) {
 		v, err = client.BeginImport(ctx, api.NewImport{Source: name + ".raw",
-			NewVolume: api.NewVolume{Name: name, Size: int64(size), Replicas: 2}})
+			Name: name, Size: int64(size), Replicas: 2})
 		return err
 	}))
 
@@ -51,8 +51,8 @@ func (s site) abandonImport(name string, disk []byte) {
 	data := api.AppendImportPart(api.AppendImportPart(nil, 0, half), int64(len(half)), half)
 	s.Must(client.WriteImport(ctx, name, writer, data))
 	s.Must(client.CheckpointImport(ctx, name, api.ImportCheckpoint{ImportWriter: writer,
-		ImportPosition: api.ImportPosition{Offset: int64(len(half)),
-			Checksum: uint32(sparse.Checksum(0).With(0, half))}}))
+		Offset:   int64(len(half)),
+		Checksum: uint32(sparse.Checksum(0).With(0, half))}))
 }
 
 func testAbandonedImport(s site) {
@@ -153,7 +153,7 @@ func testFileUpload(s site) {
 	s.wantError("writing to a file", client.WriteUpload(ctx, "files", finished, 0, page[1:2]), api.ErrInvalid)
 	s.wantError("deleting a file", client.CancelUpload(ctx, "files", name), api.ErrInvalid)
 	s.wantError("replacing a file", client.FinishUpload(ctx, "files",
-		api.FinishUpload{NewUpload: api.NewUpload{Path: name}, Upload: rival}), api.ErrConflict)
+		api.FinishUpload{Path: name, Upload: rival}), api.ErrConflict)
 	s.Must(client.CancelUpload(ctx, "files", rival.Temporary))
 
 	for path, want := range map[string]error{name: api.ErrConflict, "../x": api.ErrInvalid, "none/x": api.ErrNotFound,

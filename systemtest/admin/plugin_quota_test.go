@@ -120,7 +120,7 @@ func (s pluginSite) hosts() {
 
 func (s pluginSite) scheduledSnapshots() {
 	s.Succeeds(s.admin.CreateSchedule(s.Ctx, api.NewSchedule{Name: "daily", Volumes: []string{"pms-a"},
-		ScheduleRules: api.ScheduleRules{Seconds: new(uint64(86400)), KeepLast: new(uint64(3))}}))
+		Seconds: new(uint64(86400)), KeepLast: new(uint64(3))}))
 	made, err := s.admin.RunSchedule(s.Ctx, "daily")
 	if len(made) != 1 {
 		s.T.Fatalf("expected the schedule to make one snapshot, got %+v, %v", made, err)

@@ -124,7 +124,7 @@ func (s scripted) stages(name string) (stages [][]keyedCall) {
 
 // objects describes what the calls have made, without what changes by itself.
 func (s scripted) objects() (all []string) {
-	for _, list := range strings.Fields("volumes snapshots trash maps hosts schedules users access tokens") {
+	for list := range strings.FieldsSeq("volumes snapshots trash maps hosts schedules users access tokens") {
 		var items []struct {
 			ID, Name, Volume, Host, Note string
 			Size                         int64

@@ -34,10 +34,10 @@ func (s *site) mistakes(t *testing.T) []misconfigured {
 	content := "" // the digest of the disk that is not empty
 	const failed, page = "This machine could not become a node as it was configured: ", "Claim code: "
 	return []misconfigured{
-		{hardware: hardware{name: "late", address: network + "31", disk: true, seed: joining(t, "late", s.used)},
+		{name: "late", address: network + "31", disk: true, seed: joining(t, "late", s.used),
 			shows: []string{failed, "the token was used already, by a machine that calls itself",
 				"https://" + network + "31:7443", page}},
-		{hardware: hardware{name: "full", address: network + "32", disk: true, seed: alone("full")},
+		{name: "full", address: network + "32", disk: true, seed: alone("full"),
 			before: func(m machine) {
 				container.Run(t, "mkfs.ext4", "-q", m.disk.Path)
 				content = digest(t, m.disk.Path)
@@ -48,10 +48,10 @@ func (s *site) mistakes(t *testing.T) []misconfigured {
 					m.Error("a disk with data was written to")
 				}
 			}},
-		{hardware: hardware{name: "diskless", address: network + "33", seed: alone("diskless")},
+		{name: "diskless", address: network + "33", seed: alone("diskless"),
 			shows: []string{failed, "/dev/sdb: there is no such directory or device", page}},
 		// There is no DHCP server in this machine's network.
-		{hardware: hardware{name: "lost", disk: true, seed: alone("lost")},
+		{name: "lost", disk: true, seed: alone("lost"),
 			shows: []string{"no DHCP server answers", `Type "address"`},
 			after: func(m machine) {
 				if output := m.types("address", network+"34/24", ""); strings.Contains(output, "Nothing was kept") {

@@ -64,7 +64,7 @@ func startOurs(ctx context.Context, v variant, dir string) (sides []*side, stop 
 		_, err = c.Client().EncryptTraffic(ctx, false)
 	}
 	if err == nil {
-		for _, n := range strings.Split(*copies, ",") {
+		for n := range strings.SplitSeq(*copies, ",") {
 			var s *side
 			if s, err = makeLUN(ctx, c, n); err != nil {
 				break

@@ -93,7 +93,7 @@ func (s *site) makeVolumes() (luns []api.LUN) {
 	// The schedule's own time is half a day away. The rounds run it, and each run deletes the former snapshots.
 	at := time.Now().UTC().Add(12 * time.Hour).Format("15:04")
 	_, err := c.CreateSchedule(s.Ctx, api.NewSchedule{Name: schedule, Volumes: []string{"vm-*"},
-		ScheduleRules: api.ScheduleRules{Seconds: new(uint64(86400)), At: &at, KeepLast: new(uint64(1))}})
+		Seconds: new(uint64(86400)), At: &at, KeepLast: new(uint64(1))})
 	s.Must(err)
 	return luns
 }

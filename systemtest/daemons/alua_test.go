@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"log/slog"
+	"slices"
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -166,10 +167,8 @@ func TestALUAPaths(t *testing.T) {
 		var reported []uint16
 		if err := local.Wait(t.Context(), "the unit attention", local.Timeout, func(context.Context) (bool, error) {
 			reported = append(reported, paths[st.Leader].unitAttentions()...)
-			for _, code := range reported {
-				if code == 0x2a06 {
-					return true, nil
-				}
+			if slices.Contains(reported, 0x2a06) {
+				return true, nil
 			}
 			return false, nil
 		}); err != nil {

@@ -147,7 +147,7 @@ func TestAuditAndCertificate(t *testing.T) {
 	awaitAudited(t, survivor, append(want,
 		"the cluster|went on after a forced quorum: entries that only the other nodes had are missing|ok")...)
 	awaitTrue(t, "the entry of the forced quorum", func() (bool, any) {
-		log, err := survivor.AuditLog(ctx, api.AuditQuery{AuditFilter: api.AuditFilter{Search: "/v1/cluster/alone"}})
+		log, err := survivor.AuditLog(ctx, api.AuditQuery{Search: "/v1/cluster/alone"})
 		return slices.ContainsFunc(log.Entries, func(r api.AuditRecord) bool { return !r.Failed() }), err
 	})
 	awaitPresented(t, n, certificate, true)

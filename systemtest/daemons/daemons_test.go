@@ -356,7 +356,7 @@ func TestShutdown(t *testing.T) {
 	})
 	off := time.Now()
 	c.Must(pause(t.Context(), time.Second)) // a shorter outage gets no event
-	for i := len(c.Nodes) - 1; i >= 0; i-- {
+	for i := range slices.Backward(c.Nodes) {
 		c.Must(c.Start(i))
 		if i > 0 { // they start one after another, like real machines; two are a quorum and do not wait for the third
 			if err := pause(t.Context(), 300*time.Millisecond); err != nil {

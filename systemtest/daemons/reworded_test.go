@@ -99,7 +99,7 @@ func markedFields(t *testing.T, c *api.Client) {
 	_, err = c.CreateSnapshots(ctx, api.NewSnapshot{Volumes: []string{"three"}, Note: strings.Repeat("x", 1<<14)})
 	wantFacts(t, err, api.ErrInvalid.In("note"), "a note")
 	_, err = c.CreateSchedule(ctx, api.NewSchedule{Name: "nightly", Volumes: []string{"three"},
-		ScheduleRules: api.ScheduleRules{Seconds: new(uint64(3600)), Zone: new("Atlantis")}})
+		Seconds: new(uint64(3600)), Zone: new("Atlantis")})
 	wantFacts(t, err, api.ErrInvalid.In("zone"), "time zone")
 	_, err = c.AddUser(ctx, api.NewUser{Name: "anna", Role: "admin", Password: "short"})
 	wantFacts(t, err, api.ErrInvalid.In("password"), "a password")

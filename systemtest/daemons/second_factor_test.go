@@ -27,7 +27,7 @@ func codesWorkOnce(t *testing.T, c *testsite.Site, user, password string) {
 		c.Must(err)
 		return code
 	}
-	enrolled, err := admin.Enrol(ctx, api.Enrolment{Login: api.Login{User: user, Password: password}, Key: key.Key,
+	enrolled, err := admin.Enrol(ctx, api.Enrolment{User: user, Password: password, Key: key.Key,
 		NewCode: codeIn(0)})
 	c.Must(err)
 	try := func(n *local.Node, code string, want int) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -137,9 +138,7 @@ func TestShareOverALeadersDeath(t *testing.T) {
 			t.Fatal(r.err)
 		}
 		total += r.n
-		for name, p := range r.left {
-			all[name] = p
-		}
+		maps.Copy(all, r.left)
 	}
 	t.Logf("%d files made; the longest standstill of one call was %v", total, longest)
 	names := map[string]bool{}

@@ -131,8 +131,8 @@ func (s *site) checkRightsOfOperator() {
 	_, acknowledgeErr := operator.AcknowledgeWarning(ctx, "unusual-rewrite", api.Acknowledgement{})
 
 	for what, err := range map[string]error{
-		"ending the locks":      set(api.SetSchedule{ScheduleRules: api.ScheduleRules{LockDays: new(uint64(0))}}),
-		"locking for 300 days":  set(api.SetSchedule{ScheduleRules: api.ScheduleRules{LockDays: new(uint64(300))}}),
+		"ending the locks":      set(api.SetSchedule{LockDays: new(uint64(0))}),
+		"locking for 300 days":  set(api.SetSchedule{LockDays: new(uint64(300))}),
 		"pausing the schedule":  set(api.SetSchedule{Paused: new(true)}),
 		"removing its volume":   set(api.SetSchedule{Volumes: []string{agedsite.GuestVolume}}),
 		"deleting the schedule": operator.DeleteSchedule(ctx, "safe"),

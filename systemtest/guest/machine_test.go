@@ -87,7 +87,7 @@ func (m *machine) powerOn(img image, n int, disks ...string) {
 	}
 	defer console.Close()
 
-	guest := uml.Guest{Image: uml.Image{Kernel: img.kernel, Root: img.root}, Name: m.name, Address: m.address,
+	guest := uml.Guest{Kernel: img.kernel, Root: img.root, Name: m.name, Address: m.address,
 		Number: n, Memory: "768M", Dir: dir, Shared: m.shared, Tap: tap, Disks: disks}
 	if !img.unbound {
 		guest.Processor = processor(t, n)

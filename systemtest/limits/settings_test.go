@@ -226,8 +226,8 @@ func (s *site) addMostSchedules() {
 
 	add := func(i, patterns int, kept uint64) error {
 		return errOf(s.Client().CreateSchedule(s.Ctx, api.NewSchedule{Name: fmt.Sprint("schedule", i),
-			Volumes:       all[:patterns],
-			ScheduleRules: api.ScheduleRules{Seconds: new(uint64(3600)), KeepLast: &kept}}))
+			Volumes: all[:patterns],
+			Seconds: new(uint64(3600)), KeepLast: &kept}))
 	}
 
 	s.expectRefusal(add(0, catalog.MaxPatterns+1, schedule.MaxKept), fmt.Sprint(catalog.MaxPatterns))

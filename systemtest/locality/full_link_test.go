@@ -111,7 +111,7 @@ func (x *trial) bytesSent(machine int) (sum int64) {
 	out, err := exec.Command("ip", "netns", "exec", lan.Machine(machine), "sh", "-c", script).Output()
 	x.Must(err)
 
-	for _, field := range strings.Fields(string(out)) {
+	for field := range strings.FieldsSeq(string(out)) {
 		n, err := strconv.ParseInt(field, 10, 64)
 		x.Must(err)
 		sum += n

@@ -218,7 +218,7 @@ func TestHungWrite(t *testing.T) {
 	n.mu.Unlock()
 	began := time.Now()
 	hung := make(chan error, 1)
-	s.Submit(&peer.Call{Command: peer.Command{Kind: peer.Write, Off: 1 << 20, Len: 4096, Data: make([]byte, 4096)},
+	s.Submit(&peer.Call{Kind: peer.Write, Off: 1 << 20, Len: 4096, Data: make([]byte, 4096),
 		Done: func(c *peer.Call) { hung <- c.Err }})
 	answered := 0
 	for data := make([]byte, 4096); time.Since(began) < local.Timeout; answered++ {
@@ -258,7 +258,7 @@ func TestHungFiles(t *testing.T) {
 	ended := make(chan error, files)
 	for i := range files {
 		kind := []peer.Kind{peer.Delete, peer.Create, peer.Reset}[i%3]
-		s.Submit(&peer.Call{Command: peer.Command{Kind: kind, Volume: ids.NewVolume()}, Done: func(c *peer.Call) {
+		s.Submit(&peer.Call{Kind: kind, Volume: ids.NewVolume(), Done: func(c *peer.Call) {
 			ended <- c.Err
 		}})
 	}
@@ -312,8 +312,8 @@ func BenchmarkPeer(b *testing.B) {
 			b.SetBytes(int64(c.size))
 			slots := make(chan *peer.Call, c.depth)
 			for i := range c.depth {
-				slots <- &peer.Call{Command: peer.Command{Kind: c.kind, Off: int64(i * c.size), Len: int64(c.size),
-					Data: make([]byte, c.size)},
+				slots <- &peer.Call{Kind: c.kind, Off: int64(i * c.size), Len: int64(c.size),
+					Data: make([]byte, c.size),
 					Done: func(c *peer.Call) { slots <- c }}
 			}
 			for b.Loop() {

@@ -29,7 +29,7 @@ func TestLongQueue(t *testing.T) {
 	n.hangs, n.worksUntil = func(*peer.Call) bool { return true }, until
 	n.mu.Unlock()
 	for range 300 {
-		s.Submit(&peer.Call{Command: peer.Command{Kind: peer.Write, Len: 512, Data: make([]byte, 512)},
+		s.Submit(&peer.Call{Kind: peer.Write, Len: 512, Data: make([]byte, 512),
 			Done: func(*peer.Call) {}})
 	}
 	select {

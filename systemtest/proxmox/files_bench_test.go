@@ -33,7 +33,7 @@ func BenchmarkFileFromBackup(b *testing.B) {
 	place := api.NewRepository{Name: "nas",
 		Address: strings.Replace(server.Address, server.Endpoint, counted(b, server.Endpoint, &fromRepository),
 			1),
-		RepositoryKeys: api.RepositoryKeys{PrivateKey: repository.NewSSHKey(want), Fingerprint: server.Fingerprint}}
+		PrivateKey: repository.NewSSHKey(want), Fingerprint: server.Fingerprint}
 	public, err := repository.PublicKey(place.PrivateKey)
 	s := newSite(b, testsite.New(b, testsite.Options{Binary: binary, Nodes: 1}))
 	s.Must(err)

@@ -39,8 +39,8 @@ func (s site) addGuest(id, file, config, backupTo string, disks int) (names []st
 	s.put(file, config)
 	notNow := time.Now().UTC().Add(12 * time.Hour).Format("15:04")
 	s.Succeeds(s.Client().CreateSchedule(s.t.Context(), api.NewSchedule{Name: id, Freeze: true, BackupTo: backupTo,
-		Volumes:       []string{"pms-vm-" + id + "-*"},
-		ScheduleRules: api.ScheduleRules{Seconds: new(uint64(86400)), At: &notNow, KeepLast: new(uint64(100))}}))
+		Volumes: []string{"pms-vm-" + id + "-*"},
+		Seconds: new(uint64(86400)), At: &notNow, KeepLast: new(uint64(100))}))
 	return names
 }
 

@@ -43,9 +43,9 @@ func TestShareWithKopiaAlone(t *testing.T) {
 	s.Must(nil, err)
 	defer r.Close()
 	x, _ := s.Snapshot()
-	b, err := r.WriteShare(ctx, repository.ShareJob{Tree: repository.TreeAt(x.Tree), ImageJob: repository.ImageJob{
+	b, err := r.WriteShare(ctx, repository.ShareJob{Tree: repository.TreeAt(x.Tree),
 		Backup: repository.Backup{Cluster: "office", Volume: ids.Volume{2}, VolumeName: "files", Snapshot: x.ID,
-			Name: "night", Time: time.Now(), Size: sharetest.Size}}}, x, nil, nil)
+			Name: "night", Time: time.Now(), Size: sharetest.Size}}, x, nil, nil)
 	s.Must(nil, err)
 
 	kopia, to := backupservers.Kopia(t), filepath.Join(t.TempDir(), "files")

@@ -26,8 +26,7 @@ func (m *stateMachine) apply(index uint64, entry []byte) (catalog.Result, error)
 		return result, nil
 	}
 	err = next.Rejected(err, nil)
-	var r *catalog.Rejection
-	if errors.As(err, &r) {
+	if r, ok := errors.AsType[*catalog.Rejection](err); ok {
 		for _, v := range m.view.Volumes {
 			if bytes.Contains(entry, []byte(v.ID.String())) {
 				r.Current = v

@@ -84,8 +84,8 @@ func newOpenerShell(n *node) *openerShell {
 func (o *openerShell) open(e controller.OpenMirror, m *mirrorShell) {
 	p := m.params
 	p.Self, p.Generation = e.Server, o.n.c.breakGeneration(e.Generation)
-	f := &delegatedMirror{servings: e.Volume.Servings, leaderEnd: leaderEnd{opener: o,
-		failed: map[uint64]func(error){}}}
+	f := &delegatedMirror{servings: e.Volume.Servings, opener: o,
+		failed: map[uint64]func(error){}}
 	m.delegated, m.n.delegatedMirrors[serviceOf(p)] = f, m
 	o.step(func() {
 		var err error

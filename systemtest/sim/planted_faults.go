@@ -192,7 +192,7 @@ func (m *mirrorShell) breakLost(r *block.Request) bool {
 	if s == nil || s.dead {
 		return false
 	}
-	s.submit(&peer.Call{Command: peer.Command{Kind: peer.Read, Volume: m.id, Off: r.Off, Len: r.Len, Data: r.Data},
+	s.submit(&peer.Call{Kind: peer.Read, Volume: m.id, Off: r.Off, Len: r.Len, Data: r.Data,
 		Done: func(x *peer.Call) {
 			if x.Err == nil {
 				r.Err = nil

@@ -99,9 +99,9 @@ func (d *raftDisk) logEpoch(c *Cluster) peer.Epoch {
 
 // conf returns the newest configuration in the log.
 func (d *raftDisk) conf() []raftPeer {
-	for i := len(d.log) - 1; i >= 0; i-- {
-		if d.log[i].conf != nil {
-			return d.log[i].conf
+	for _, v := range slices.Backward(d.log) {
+		if v.conf != nil {
+			return v.conf
 		}
 	}
 	return nil

@@ -231,7 +231,7 @@ func (c *Cluster) checkRescued(v *catalog.Volume, p ids.Pool) {
 	x := &list[len(list)-1]
 	r := c.replicaAt(catalog.Place{Pool: p}, vol)
 	if data, err := c.snapshotAt(x, p); err != nil ||
-		!bytes.Equal(data, r.contentAt(&simPoint{SnapshotPoint: peer.SnapshotPoint{Size: x.Size}})) {
+		!bytes.Equal(data, r.contentAt(&simPoint{Size: x.Size})) {
 		c.fail("invariant 14: snapshot %s of volume %d is not the replica that was rescued (%v)", x.Name, vol, err)
 	}
 	c.stats[statRescued]++

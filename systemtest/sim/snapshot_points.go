@@ -90,9 +90,8 @@ func (r *simReplica) copyDurablePoints() (out []*simPoint) {
 	for _, x := range r.points {
 		if x.isDurable {
 			y := &simPoint{SnapshotPoint: x.SnapshotPoint, isDurable: true, oldBlocks: map[int64][]byte{}}
-			for b, old := range x.oldBlocks {
-				y.oldBlocks[b] = old // the bytes of an old block never change
-			}
+			// the bytes of an old block never change
+			maps.Copy(y.oldBlocks, x.oldBlocks)
 			out = append(out, y)
 		}
 	}
@@ -113,8 +112,8 @@ func (c *Cluster) pointCommand(r *simReplica, cmd *peer.Command) (a peer.Respons
 			a.Err = peer.ErrInvalid
 		}
 		if a.Err == nil {
-			r.points = append(r.points, &simPoint{SnapshotPoint: peer.SnapshotPoint{ID: cmd.Point.ID, Size: r.spec.Size,
-				Complete: true},
+			r.points = append(r.points, &simPoint{ID: cmd.Point.ID, Size: r.spec.Size,
+				Complete:  true,
 				oldBlocks: map[int64][]byte{}, left: c.leftAt(r)})
 		}
 	case peer.PersistSnapshot, peer.LabelSnapshot:
@@ -215,9 +214,9 @@ func (r *controllerShell) breakPoint(m *mirrorShell, e *controller.StepSnapshotP
 			if s := r.newest[p.Node]; s != nil {
 				out++
 				x.Settled = append(x.Settled, p.Pool)
-				s.submit(&peer.Call{Command: peer.Command{Kind: kind, Volume: m.id,
-					Point: peer.SnapshotPoint{ID: o.ID}},
-					Done: func(k *peer.Call) { answered(k.Err) }})
+				s.submit(&peer.Call{Kind: kind, Volume: m.id,
+					Point: peer.SnapshotPoint{ID: o.ID},
+					Done:  func(k *peer.Call) { answered(k.Err) }})
 			}
 		}
 	}

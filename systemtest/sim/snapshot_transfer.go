@@ -73,7 +73,7 @@ func (c *Cluster) pointDataCommand(r *simReplica, cmd *peer.Command) (a peer.Res
 		case x == nil || base == nil && !cmd.BasePoint.IsZero():
 			return invalid()
 		case base == nil:
-			a.Extents = c.diffPoints(r, x, &simPoint{SnapshotPoint: peer.SnapshotPoint{Size: r.spec.Size}})
+			a.Extents = c.diffPoints(r, x, &simPoint{Size: r.spec.Size})
 		default:
 			a.Extents = c.diffPoints(r, x, base)
 		}
@@ -124,8 +124,8 @@ func (c *Cluster) pointDataCommand(r *simReplica, cmd *peer.Command) (a peer.Res
 		maps.Copy(kept, b.received)
 		maps.DeleteFunc(kept, func(i int64, _ []byte) bool { return i*blockSize >= b.size })
 		delete(r.incoming, cmd.Point.ID)
-		r.points = append(r.points, &simPoint{SnapshotPoint: peer.SnapshotPoint{ID: cmd.Point.ID, Size: b.size,
-			Complete: true}, oldBlocks: kept,
+		r.points = append(r.points, &simPoint{ID: cmd.Point.ID, Size: b.size,
+			Complete: true, oldBlocks: kept,
 			isDurable: true})
 		r.purgeDroppedPoints()
 		c.stats["snapshots that were brought"]++
@@ -238,7 +238,7 @@ func (r *controllerShell) querySources(from []ids.Node, cmd peer.Command, done f
 	var next func(from []ids.Node)
 	next = func(from []ids.Node) {
 		if len(from) == 0 {
-			r.later(func() { done(&peer.Call{Command: cmd, Response: peer.Response{Err: why}}) })
+			r.later(func() { done(&peer.Call{Command: cmd, Err: why}) })
 			return
 		}
 		s := r.newest[from[0]]
@@ -306,7 +306,7 @@ func (c *Cluster) noteLastState(p ids.Pool, vol int, r *simReplica) {
 	if v := c.committedVolume(vol); v != nil {
 		// the replica is still a consistent state
 		if b, ok := v.StaleReplicaIn(p); ok && (b.Synced || b.Rejoins) && !c.inconsistent[t] {
-			state := &simPoint{SnapshotPoint: peer.SnapshotPoint{Size: r.spec.Size}}
+			state := &simPoint{Size: r.spec.Size}
 			for _, x := range r.points {
 				if !x.dropped && !x.left.IsZero() && x.left.Equal(b.Time) {
 					state = x
@@ -372,7 +372,7 @@ func (c *Cluster) checkLastState(p ids.Pool, vol int) {
 			return
 		}
 	}
-	present := r.contentAt(&simPoint{SnapshotPoint: peer.SnapshotPoint{Size: int64(len(l.data))}})
+	present := r.contentAt(&simPoint{Size: int64(len(l.data))})
 	if !bytes.Equal(l.withoutRepairs(present), l.data) {
 		c.fail("invariant 24: what the replica of volume %d in pool %.4s was before its return is lost", vol, p)
 	}

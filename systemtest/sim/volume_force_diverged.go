@@ -134,7 +134,7 @@ func (c *Cluster) noteDivergedRescue(vol int, v *catalog.Volume, p ids.Pool) {
 	}) {
 		return // the rescue may have been that of another state
 	}
-	content := r.contentAt(&simPoint{SnapshotPoint: peer.SnapshotPoint{Size: r.spec.Size}})
+	content := r.contentAt(&simPoint{Size: r.spec.Size})
 	if !slices.ContainsFunc(c.committed.view.Snapshots[v.ID], func(x catalog.Snapshot) bool {
 		data, err := c.snapshotAt(&x, p)
 		return err == nil && bytes.Equal(data, content)

@@ -41,7 +41,7 @@ func TestEachRepairEndsWithAllNodesReplicasAndBytes(t *testing.T) {
 		t.Run(shape.name, func(t *testing.T) {
 			t.Parallel()
 
-			d := &badDay{office: office{browser: open(t), Site: testsite.New(t, shape.options)},
+			d := &badDay{browser: open(t), Site: testsite.New(t, shape.options),
 				size: shape.options.Nodes, partner: 1}
 			d.logIn(d.Cluster, 0)
 			d.createFilled("vm1", "node1", "node2")

@@ -101,7 +101,7 @@ func (w transfers) imageMakesRoundTrip(content []byte) {
 
 func (w transfers) abandonedImportResumes(content []byte) {
 	v, err := w.Client().BeginImport(w.t.Context(), api.NewImport{Source: markup,
-		NewVolume: api.NewVolume{Name: "vm2", Size: int64(len(content)), Replicas: 1}})
+		Name: "vm2", Size: int64(len(content)), Replicas: 1})
 	w.Must(err)
 
 	w.press("Volumes")

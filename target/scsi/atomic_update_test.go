@@ -82,9 +82,7 @@ func TestCompareAndWriteRace(t *testing.T) {
 		start[i].Add(racers)
 	}
 	for i := range racers {
-		work.Add(1)
-		go func() {
-			defer work.Done()
+		work.Go(func() {
 			q := *r
 			q.nexus = r.target.Nexus(target.Login{})
 			defer q.nexus.End(nil)
@@ -106,7 +104,7 @@ func TestCompareAndWriteRace(t *testing.T) {
 					mu.Unlock()
 				}
 			}
-		}()
+		})
 	}
 	work.Wait()
 	for j, n := range won {

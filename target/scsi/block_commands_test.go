@@ -387,9 +387,7 @@ func TestConcurrent(t *testing.T) {
 	}
 	var work sync.WaitGroup
 	for i := range 16 {
-		work.Add(1)
-		go func() {
-			defer work.Done()
+		work.Go(func() {
 			q := *r
 			q.nexus, q.lun = r.target.Nexus(target.Login{}), target.FlatLUN(uint16(1+i%2))
 			defer q.nexus.End(nil)
@@ -408,7 +406,7 @@ func TestConcurrent(t *testing.T) {
 					r.target.SetLUNs(map[uint16]*scsi.LU{1: r.lu, 2: second, uint16(3 + j%2): second})
 				}
 			}
-		}()
+		})
 	}
 	work.Wait()
 }

@@ -60,8 +60,8 @@ func FuzzSession(f *testing.F) {
 	f.Fuzz(func(t *testing.T, ops []byte) {
 		r := newRigOf(t, 128<<10)
 		m := &inMemory{r.target, make(chan net.Conn), make(chan struct{})}
-		s, err := target.New(target.Config{Provider: m, Limits: target.Limits{MaxData: 1 << 16, Memory: 1 << 20,
-			Queue: 16}})
+		s, err := target.New(target.Config{Provider: m, MaxData: 1 << 16, Memory: 1 << 20,
+			Queue: 16})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -87,7 +87,7 @@ func (q *queue) push(category string, e catalog.AuditEntry) (committed <-chan st
 		q.dropped++
 	}
 	q.serial++
-	x := queued{catalog.AuditSubmission{AuditSerial: catalog.AuditSerial{Writer: q.writer, Serial: q.serial},
+	x := queued{catalog.AuditSubmission{Writer: q.writer, Serial: q.serial,
 		Category: category, Entry: e}, make(chan struct{})}
 	q.waiting, q.isSaved = append(q.waiting, x), false
 	return x.committed

@@ -71,8 +71,8 @@ func (c *comparison) differencesOf(n catalog.Node) (all []difference) {
 			continue
 		}
 
-		d := difference{volume: v}
-		d.Node = n.Name
+		d := difference{volume: v,
+			Node: n.Name}
 
 		if !v.IsZero() {
 			d.Volume = cmp.Or(reference.Names[v], own.Names[v], v.String())

@@ -31,7 +31,7 @@ func TestScansForPathsTakeLittleOfTheTime(t *testing.T) {
 
 func TestEachBusyFileGetsAName(t *testing.T) {
 	load := nfs.ShareLoad{Over: 5 * time.Second,
-		Files: []nfs.RankedLoad[uint64]{{Of: 7, Load: nfs.Load{Writes: 50}}, {Of: nfs.SnapshotInodes}, {Of: 9}}}
+		Files: []nfs.RankedLoad[uint64]{{Of: 7, Writes: 50}, {Of: nfs.SnapshotInodes}, {Of: 9}}}
 	files := showLoad("images", load, map[uint64]string{7: "/vm1.raw"}).Files
 
 	got, want := []string{files[0].File, files[1].File, files[2].File}, []string{"/vm1.raw", "/.snapshots", "(file 9)"}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/fault"
-	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/rangelock"
 	"github.com/pmsapp/pmsapp/nfs/share"
 )
@@ -16,8 +15,8 @@ import (
 // lock, that is taken for a mistake, and no locks are freed.
 func TestLocksOf(t *testing.T) {
 	lock := func(addr, host, file string, pid int32) share.HeldLock {
-		return share.HeldLock{FileLock: filetree.FileLock{Path: file,
-			Lock: rangelock.Lock{Owner: rangelock.Owner{Addr: netip.MustParseAddr(addr), Host: host, PID: pid}}}}
+		return share.HeldLock{Path: file,
+			Owner: rangelock.Owner{Addr: netip.MustParseAddr(addr), Host: host, PID: pid}}
 	}
 	held := []share.HeldLock{lock("192.0.2.1", "hv1", "/a", 1), lock("192.0.2.1", "hv1", "/b", 2),
 		lock("192.0.2.2", "hv2", "/c", 1), lock("192.0.2.1", "guest", "/d", 1)}

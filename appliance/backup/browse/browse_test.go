@@ -78,9 +78,9 @@ func TestBrowse(t *testing.T) {
 	}
 	share.Put("caf\xe9", 0, []byte("the menu"))
 	x, _ := share.Snapshot()
-	share.Must(r.WriteShare(ctx, repository.ShareJob{Tree: repository.TreeAt(x.Tree), ImageJob: repository.ImageJob{
+	share.Must(r.WriteShare(ctx, repository.ShareJob{Tree: repository.TreeAt(x.Tree),
 		Backup: repository.Backup{Volume: ids.Volume{2}, VolumeName: "files", Snapshot: x.ID, Name: "tuesday",
-			Time: time.Now(), Size: sharetest.Size}}}, x, nil, nil))
+			Time: time.Now(), Size: sharetest.Size}}, x, nil, nil))
 
 	all, err := r.List(ctx)
 	share.Must(nil, err)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"hash/fnv"
 	"io/fs"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -54,8 +55,8 @@ func newTree(ctx context.Context, cfg Config) *tree {
 	volumes := map[ids.Volume]*folder{}
 	// The newest come first. So a volume appears under its latest name, and if two volumes have the same name, the
 	// newer one keeps it.
-	for i := len(cfg.Backups) - 1; i >= 0; i-- {
-		b := cfg.Backups[i]
+	for _, b := range slices.Backward(cfg.Backups) {
+
 		at := nfs3.TimeOf(b.Time)
 		v, known := volumes[b.Volume]
 		if !known {
@@ -150,7 +151,7 @@ func (t *tree) withRootAttributes(n node) node {
 }
 
 func (f *folder) node(name string) node {
-	return node{name: name, folder: f, File: nfs.File{Attr: f.attr}}
+	return node{name: name, folder: f, Attr: f.attr}
 }
 
 // enterBackup returns the top directory of a backup in place of its folder, and any other node as it is.

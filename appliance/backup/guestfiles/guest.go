@@ -103,7 +103,7 @@ func (g *Guest) findFileSystems() error {
 		} else if err != nil {
 			return err
 		}
-		for _, device := range strings.Fields(devices) {
+		for device := range strings.FieldsSeq(devices) {
 			t, err := g.fish.tryString("vfs-type", device)
 			if isRefusal(err) {
 				g.warn(fmt.Sprintf("%s is left out: %v", nameOf(device), err))

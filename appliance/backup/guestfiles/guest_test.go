@@ -168,7 +168,7 @@ func TestCheckTarget(t *testing.T) {
 		"/../.. /":            "have the same name",
 	} {
 		var paths []Path
-		for _, text := range strings.Fields(texts) {
+		for text := range strings.FieldsSeq(texts) {
 			p, _ := ParsePath(text)
 			paths = append(paths, p)
 		}

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"testing"
-
-	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
 // alphabet is a snapshot of eight letters that can only be read.
@@ -18,7 +16,7 @@ func (alphabet) ReadAt(_ context.Context, b []byte, off int64) error {
 
 // TestReadInSteps: each step of a read puts its bytes in their place.
 func TestReadInSteps(t *testing.T) {
-	s := snapshotSource{Snapshot: catalog.Snapshot{Size: 8}, dev: alphabet{},
+	s := snapshotSource{Size: 8, dev: alphabet{},
 		pace: func(context.Context, int64) error { return nil },
 		spread: func(_ context.Context, n int, read func(from, to int) error) error {
 			return errors.Join(read(0, 2), read(2, n))

@@ -265,7 +265,7 @@ func TestMaintenance(t *testing.T) {
 	w.mu.Lock()
 	w.snapshots[id.Snapshot][0]++ // as if the first backup had missed a change
 	w.mu.Unlock()
-	w.do(catalog.RepeatBackup{RepositoryJob: catalog.RepositoryJob{Epoch: w.State().Epoch, Repository: w.id},
+	w.do(catalog.RepeatBackup{Epoch: w.State().Epoch, Repository: w.id,
 		Volume: w.volume})
 	w.settle()
 	cleaner := &worker{Jobs: w.jobs, task: newTask(w.State(), w.repository())}

@@ -46,7 +46,7 @@ func listRepository(c *child.Child) (*listing, error) {
 
 func (l *listing) add(m repository.Backup) {
 	l.manifests[m.ID] = m
-	b := plan.Backup{ID: m.ID, BackupID: catalog.BackupID{Volume: m.Volume, Snapshot: m.Snapshot},
+	b := plan.Backup{ID: m.ID, Volume: m.Volume, Snapshot: m.Snapshot,
 		Lineage: m.Lineage, Run: m.Run, Schedule: m.ScheduleID, Time: m.Due, Order: m.Order,
 		Damaged: len(m.Unreadable) > 0}
 	if m.Checkpoint {

@@ -74,8 +74,8 @@ func newWorld(t *testing.T, shared *world, change ...func(*Config)) *world {
 	w.volume = w.create("disk", volumeSize, nil)
 	place := t.TempDir() // it is removed after the jobs have stopped
 	w.run(change)
-	r := catalog.Repository{RepositorySettings: catalog.RepositorySettings{Name: "usb", Address: place,
-		Secrets: catalog.Secrets{Passphrase: "a passphrase"}}}
+	r := catalog.Repository{Name: "usb", Address: place,
+		Secrets: catalog.Secrets{Passphrase: "a passphrase"}}
 	if shared != nil {
 		r = shared.repository()
 	} else if made, err := w.jobs.Create(t.Context(), LocationOf(r)); err != nil {

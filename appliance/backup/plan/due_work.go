@@ -142,7 +142,7 @@ func DueFullBackup(st *catalog.State, r catalog.Repository, c Clock) (catalog.Re
 		}
 		v, isThere := st.Volumes[id.Volume]
 		if isThere && v.Hidden == nil && !v.Foreign && st.HasSnapshot(id) && !isWanted[id.Volume] {
-			return catalog.RepeatBackup{RepositoryJob: catalog.RepositoryJob{Epoch: st.Epoch, Repository: r.ID},
+			return catalog.RepeatBackup{Epoch: st.Epoch, Repository: r.ID,
 				Volume: id.Volume}, true
 		}
 	}

@@ -23,7 +23,7 @@ func TestAbandoned(t *testing.T) {
 			st.Volumes[id.Volume] = catalog.Volume{ID: id.Volume, Name: name}
 		}
 		if name == "wanted" {
-			r.Wanted = []catalog.WantedBackup{{BackupOrigin: catalog.BackupOrigin{BackupID: id}}}
+			r.Wanted = []catalog.WantedBackup{{BackupID: id}}
 		}
 	}
 	if got := AbandonedCheckpoints(st, r, l); !slices.Equal(got, []string{"cancelled", "deleted"}) {

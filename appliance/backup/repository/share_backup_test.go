@@ -52,9 +52,9 @@ func newOffice(t *testing.T) *office {
 // backUp makes the backup of a snapshot. base may be zero.
 func (o *office) backUp(x *sharetest.Snapshot, base shareBackup, turn time.Duration) shareBackup {
 	o.t.Helper()
-	j := ShareJob{Tree: TreeAt(x.Tree), ImageJob: ImageJob{TimeSlice: turn, Backup: Backup{Cluster: "office",
+	j := ShareJob{Tree: TreeAt(x.Tree), TimeSlice: turn, Backup: Backup{Cluster: "office",
 		Volume: ids.Volume{5}, VolumeName: "files", Snapshot: x.ID, Name: "night", Time: time.Now(),
-		Size: sharetest.Size}}}
+		Size: sharetest.Size}}
 	var than Bytes
 	if base.snapshot != nil {
 		j.Base, j.BaseTree, than = base.ID, TreeAt(base.snapshot.Tree), base.snapshot

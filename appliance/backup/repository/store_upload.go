@@ -30,7 +30,7 @@ type uplink struct {
 }
 
 func newUplink(limit int64) *uplink {
-	return &uplink{rateLimiter: rateLimiter{limit: limit}, all: make(chan struct{}, uploadsAtOnce),
+	return &uplink{limit: limit, all: make(chan struct{}, uploadsAtOnce),
 		single: make(chan struct{}, 1)}
 }
 

@@ -227,7 +227,7 @@ func (p *planner) planVolume(v Volume, b *api.Backup) {
 	_, taken := p.st.VolumeNamed(v.Name)
 	job := p.RestoreJobOf(p.st, p.st.Volumes[v.ID])
 	filling := job != nil
-	_, wasTried := p.tried[step{SiteStep: api.SiteStep{Kind: kind, Name: truncateName(v.Name)}}.key()]
+	_, wasTried := p.tried[step{Kind: kind, Name: truncateName(v.Name)}.key()]
 	var s *step
 	switch {
 	case exists && !filling:

@@ -12,9 +12,9 @@ import (
 // one instant.
 func TestInstants(t *testing.T) {
 	noon := night.Add(time.Second)
-	p := planner{Run: Run{Runs: []Instant{{"nightly", night}, {"by-hand", noon}}, Backups: []api.Backup{
+	p := planner{Runs: []Instant{{"nightly", night}, {"by-hand", noon}}, Backups: []api.Backup{
 		{ID: "1", Volume: "db", VolumeID: "db", Time: night}, {ID: "2", Volume: "log", VolumeID: "log", Time: night},
-		{ID: "3", Volume: "db", VolumeID: "db", Time: noon}}}}
+		{ID: "3", Volume: "db", VolumeID: "db", Time: noon}}}
 	b := p.Backups
 	for name, c := range map[string]struct {
 		at     time.Time
@@ -46,7 +46,7 @@ func TestLongListOfVolumesCountsAllThatItOmits(t *testing.T) {
 // TestGuestsOfSameRun: the guests are to come from the run that their disks have come from.
 func TestGuestsOfSameRun(t *testing.T) {
 	for run, want := range map[string]string{"": "--start", "noon": "--start --run noon"} {
-		p := planner{Run: Run{Site: Site{Guests: []api.Guest{{}}}, ForGuests: run}}
+		p := planner{Site: Site{Guests: []api.Guest{{}}}, ForGuests: run}
 		if p.noteGuests(); !strings.HasSuffix(p.notes[0], want) {
 			t.Error(p.notes)
 		}

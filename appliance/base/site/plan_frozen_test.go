@@ -14,7 +14,7 @@ func TestFrozenInstants(t *testing.T) {
 	for name, hasRemark := range map[string]bool{"tonight": false, "last-night": true} {
 		b := api.Backup{ID: "1", VolumeID: "v", Name: name, Time: now.Add(-time.Minute),
 			Consistency: api.FileSystemConsistent}
-		p := planner{Run: Run{Name: "tonight", Time: now, Backups: []api.Backup{b}}}
+		p := planner{Name: "tonight", Time: now, Backups: []api.Backup{b}}
 		own, all := p.otherInstant(b), p.describeInstants(map[string]*api.Backup{"v": &b})
 		if (own != "") != hasRemark || (len(all) > 0) != hasRemark {
 			t.Errorf("%s: %q, %q", name, own, all)
@@ -32,8 +32,8 @@ func TestPartedFrozenGuest(t *testing.T) {
 	}
 	all := []api.Backup{frozen("data", "last-night", lastNight), frozen("log", "last-night", lastNight),
 		frozen("log", "tonight", tonight)}
-	p := planner{Run: Run{Name: "tonight", Time: tonight, Backups: all,
-		Runs: []Instant{{Run: "last-night", Time: lastNight}, {Run: "tonight", Time: tonight}}}}
+	p := planner{Name: "tonight", Time: tonight, Backups: all,
+		Runs: []Instant{{Run: "last-night", Time: lastNight}, {Run: "tonight", Time: tonight}}}
 	got := p.describeInstants(map[string]*api.Backup{"data": &all[0], "log": &all[2]})
 	if len(got) != 1 || !strings.Contains(got[0], "together with log") || !strings.Contains(got[0],
 		"--run last-night") {

@@ -92,7 +92,7 @@ func (p *planner) planSiteSettings() {
 	}
 	for _, row := range settings.Table() {
 		for _, x := range byRow[row.Name] {
-			t := settingTarget{Owner: settings.Owner{State: p.st, Name: x.Of}, skipReason: p.skipReasonForOwnRun(true)}
+			t := settingTarget{State: p.st, Name: x.Of, skipReason: p.skipReasonForOwnRun(true)}
 			if row.Scope == settings.OfHost {
 				t = p.hostTarget(x.Of)
 			}
@@ -115,8 +115,8 @@ func (p *planner) lacksNFS() bool {
 // hostTarget returns the settingTarget for a name. The name is that of a host, or of an initiator that has timeouts of
 // its own.
 func (p *planner) hostTarget(name string) settingTarget {
-	_, isAdded := p.tried[step{SiteStep: api.SiteStep{Kind: "host", Name: truncateName(name)}}.key()]
-	t := settingTarget{Owner: settings.Owner{State: p.st, Name: name}, skipReason: p.skipReasonForOwnRun(!isAdded)}
+	_, isAdded := p.tried[step{Kind: "host", Name: truncateName(name)}.key()]
+	t := settingTarget{State: p.st, Name: name, skipReason: p.skipReasonForOwnRun(!isAdded)}
 	i := slices.IndexFunc(p.Site.Hosts, func(h api.NewHost) bool { return h.Name == name })
 	switch _, exists := p.st.Hosts[name]; {
 	case p.refusedHosts[name]:

@@ -287,7 +287,7 @@ func TestForgedSettings(t *testing.T) {
 		}
 		for _, note := range p.restore(r).Notes {
 			_, command, _ := strings.Cut(note, "To set it: ")
-			bare := strings.Split(command, "'")[0]
+			bare, _, _ := strings.Cut(command, "'")
 			if strings.ContainsFunc(note, unicode.IsControl) || strings.Contains(bare, ";") ||
 				strings.Contains(bare, " --yes") {
 				t.Errorf("%q", note)

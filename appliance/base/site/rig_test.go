@@ -91,7 +91,7 @@ func (p place) finish() {
 	p.Elect(p.Nodes[0])
 	st := p.State()
 	for _, v := range st.Volumes {
-		p.Do(catalog.RestoreDone{RestoreJob: catalog.RestoreJob{Epoch: st.Epoch, Volume: v.ID, Lineage: v.Lineage}})
+		p.Do(catalog.RestoreDone{Epoch: st.Epoch, Volume: v.ID, Lineage: v.Lineage})
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 // OfJob converts a backup job into a task.
 func OfJob(j api.BackupJob) Task {
 	t := Task{Kind: Kind("backup-" + j.Kind), Title: j.Kind + " of " + j.Repository, State: State(j.State), Why: j.Why,
-		Progress: Progress{Done: j.Done, Total: j.Total, Seconds: j.Seconds}, Volume: j.Volume,
+		Done: j.Done, Total: j.Total, Seconds: j.Seconds, Volume: j.Volume,
 		Repository: j.Repository, Job: j.ID, Retrying: j.Retrying}
 	if len(j.Volumes) == 1 {
 		t.Volume = j.Volumes[0]

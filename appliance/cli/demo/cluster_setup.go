@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/nodes/drill"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/nfsclient"
 	"github.com/pmsapp/pmsapp/replication/initiator"
@@ -115,7 +114,7 @@ func (s *demoRun) exportShare(ctx context.Context) error {
 		return fmt.Errorf("the share is exported at %v, not at the virtual address: %v", v.Servers, v.Warnings)
 	}
 	s.server = v.Servers[0]
-	f := &files{Meter: drill.Meter{Begun: time.Now()},
+	f := &files{Begun: time.Now(),
 		client: nfsclient.New(nfsclient.Dial(net.JoinHostPort(s.server.Host, fmt.Sprint(s.server.Port))))}
 	s.files = f
 	tree := filepath.Join(s.cfg.Dir, treeName)

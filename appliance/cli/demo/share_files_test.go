@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/nodes/drill"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/internal/nfsclient"
@@ -35,7 +34,7 @@ func TestFiles(t *testing.T) {
 	}
 	served := make(chan error)
 	go func() { served <- srv.Serve(l) }()
-	f := &files{Meter: drill.Meter{Begun: time.Now()}, client: nfsclient.New(nfsclient.Dial(l.Addr().String()))}
+	f := &files{Begun: time.Now(), client: nfsclient.New(nfsclient.Dial(l.Addr().String()))}
 	defer func() {
 		f.client.Close()
 		srv.Shutdown(context.Background())

@@ -112,7 +112,7 @@ func (m *Image) startQEMU(ctx context.Context) (size int64, err error) {
 		return 0, err
 	}
 
-	for i := len(m.chain.layers) - 1; i >= 0; i-- { // parents first, so that the error names the right file
+	for i := range slices.Backward(m.chain.layers) { // parents first, so that the error names the right file
 		if err := m.chain.checkLayer(ctx, i); err != nil {
 			return 0, err
 		}

@@ -81,7 +81,7 @@ func (f File) Compare(site api.SiteDescription, readSecret ReadSecret) (*Plan, e
 		return nil, err
 	}
 
-	p := &planner{Plan: Plan{Steps: []Step{}, Extras: []Extra{}}, site: site, readSecret: readSecret,
+	p := &planner{Steps: []Step{}, Extras: []Extra{}, site: site, readSecret: readSecret,
 		present: map[string]object{}, known: map[string]bool{}}
 	for _, o := range present {
 		p.present[o.path.id()] = o

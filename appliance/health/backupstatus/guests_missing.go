@@ -46,7 +46,7 @@ func guestsIn(st *catalog.State, owners map[string]Owner) []*guest {
 		named[v.Name] = v
 	}
 	for _, v := range st.VolumesWithGuests() {
-		g := &guest{Guest: warning.Guest{ID: v.Guest.ID, Name: v.Guest.Name}, holder: v}
+		g := &guest{ID: v.Guest.ID, Name: v.Guest.Name, holder: v}
 		for _, d := range v.Guest.Disks {
 			isListed[d.Volume] = true
 			if disk, ok := named[d.Volume]; ok && !d.Optional && !isExempt(disk) {
@@ -61,7 +61,7 @@ func guestsIn(st *catalog.State, owners map[string]Owner) []*guest {
 			continue
 		}
 		k := key{o.Prefix, o.ID}
-		g := cmp.Or(all[k], &guest{Guest: warning.Guest{ID: o.ID}})
+		g := cmp.Or(all[k], &guest{ID: o.ID})
 		all[k], g.Name = g, cmp.Or(g.Name, o.Name)
 		if name, isOverlay := strings.CutSuffix(v.Name, overlaySuffix); isOverlay {
 			g.overlaid = append(g.overlaid, named[name])

@@ -12,7 +12,7 @@ import (
 func TestMaintenance(t *testing.T) {
 	st, n := catalog.Empty(), catalog.Node{ID: ids.NewNode(), Name: "node1"}
 	st.Nodes, st.Maintenance = map[ids.Node]catalog.Node{n.ID: n}, n.ID
-	r := catalog.Repository{RepositorySettings: catalog.RepositorySettings{Node: n.Name},
+	r := catalog.Repository{Node: n.Name,
 		Failures: []catalog.JobFailure{{Cause: catalog.CauseUnreachable}}}
 	for _, st.Window.Overdue = range []bool{false, true} {
 		if _, fails := JobFailure(st, r); fails != st.Window.Overdue {

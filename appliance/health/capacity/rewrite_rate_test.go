@@ -21,7 +21,7 @@ type history struct {
 
 // newHistory makes a snapshot for each period, after which so many GiB were overwritten. The last period is half over.
 func newHistory(period time.Duration, lockDays int, overwritten ...int64) *history {
-	h := &history{Cluster: Cluster{State: catalog.Empty(), Now: time.Unix(1.8e9, 0)}}
+	h := &history{State: catalog.Empty(), Now: time.Unix(1.8e9, 0)}
 	h.volume = catalog.Volume{ID: ids.Volume{1}, Name: "vm", Size: 200 << 30, InSync: []catalog.Place{{}}}
 	h.schedule = catalog.Schedule{ID: ids.ID{1}, Volumes: []string{"*"}, LockDays: lockDays,
 		Times: schedule.Times{Every: int64(period.Seconds())}}

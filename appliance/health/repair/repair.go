@@ -34,8 +34,8 @@ type plan struct {
 
 // Plan returns the state of the repair with a name. It is a pure function.
 func Plan(f Facts, name string, q api.RepairQuery) (api.Repair, error) {
-	p := plan{Facts: f, query: q}
-	p.Choices = choices{}
+	p := plan{Facts: f, query: q,
+		Choices: choices{}}
 
 	switch name {
 	case "replace-disk":

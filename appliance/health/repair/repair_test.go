@@ -137,7 +137,7 @@ func TestRepairsFollowTheCluster(t *testing.T) {
 }
 
 func TestEachRepairHasANextStepOnANodeThatKnowsNothing(t *testing.T) {
-	f := Facts{Facts: health.Facts{State: &catalog.State{}}}
+	f := Facts{State: &catalog.State{}}
 	q := api.RepairQuery{Node: "b", Pool: "/p", Volume: "vm1", By: "c", ID: ids.ID{2}.String()}
 
 	for _, name := range []string{"replace-disk", "replace-node", "make-room", "go-alone", "force-all", "force"} {

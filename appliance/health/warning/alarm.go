@@ -28,7 +28,7 @@ func (r Row) Since(s Subject, st *catalog.State) time.Time {
 // OfAlarm reconstructs a warning from an alarm, which is the catalog's record of a lasting warning. The result has no
 // Args and no Remedy, because an alarm does not store them.
 func OfAlarm(a catalog.Alarm) Warning {
-	w := Warning{ID: ID{Kind: Kind(a.Kind)}, Severity: a.Severity, Text: a.Text, Brief: unexplained(Kind(a.Kind))}
+	w := Warning{Kind: Kind(a.Kind), Severity: a.Severity, Text: a.Text, Brief: unexplained(Kind(a.Kind))}
 	if _, err := fmt.Sscanf(a.Subject, subjectFormat, &w.Subject.Type, &w.Subject.Name, &w.Subject.Node,
 		&w.Part); err != nil {
 		w.Subject, w.Part = subjectOfOlder(a.Subject, a.Text), ""

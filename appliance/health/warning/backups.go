@@ -55,9 +55,9 @@ func (d Directory) OnOtherDisk() Brief {
 
 // BackupOverdue warns that scheduled backups are late. Its subject is a repository.
 var BackupOverdue = declare(declaration[LateBackups]{
-	Row: Row{Kind: "backup-overdue", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
+	Kind: "backup-overdue", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
 		{"Backups are late by one interval; on a removable disk, by 8 days.", "`pmsapp repository show NAME`"}},
-		Worse: "They are late by another week."},
+	Worse:    "They are late by another week.",
 	severity: func(a LateBackups) int { return severityIf(a.ForAWeek) },
 	brief: func(s Subject, a LateBackups) Brief {
 		summary := "lacks the backups since " + minute(a.Due)
@@ -136,10 +136,10 @@ func (a JobFailure) cause() (summary, do string) {
 
 // RepositoryFails warns that the jobs in a repository fail. Its subject is a repository.
 var RepositoryFails = declare(declaration[JobFailure]{
-	Row: Row{Kind: "repository", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
+	Kind: "repository", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
 		{"Jobs in a repository fail. They are tried again.", ""},
 		{"The node of a repository was removed.", "`pmsapp repository set NAME --node NODE`"},
-		{"A restored catalog lacks its passphrase.", "`pmsapp repository set NAME --passphrase-file -`"}}},
+		{"A restored catalog lacks its passphrase.", "`pmsapp repository set NAME --passphrase-file -`"}},
 	brief: func(s Subject, a JobFailure) Brief {
 		if a.Needs != "" {
 			return NewBrief("needs its passphrase, because the catalog was restored",
@@ -194,8 +194,8 @@ var RepositoryFails = declare(declaration[JobFailure]{
 
 // BackupFails warns that the latest backup of a volume has failed. Its subject is a volume that a schedule backs up.
 var BackupFails = declare(declaration[JobFailure]{
-	Row: Row{Kind: "backup-fails", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
-		{"The latest backup of a volume was given up.", "Fix what the text says, and `pmsapp backup create`."}}},
+	Kind: "backup-fails", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
+		{"The latest backup of a volume was given up.", "Fix what the text says, and `pmsapp backup create`."}},
 	part: func(a JobFailure) string { return a.Repository },
 	brief: func(s Subject, a JobFailure) Brief {
 		return NewBrief("has no new backup in "+a.Repository, "Back it up again.", "pmsapp backup create", s.Name,
@@ -214,9 +214,9 @@ var BackupFails = declare(declaration[JobFailure]{
 
 // RestoreFails warns that a restore from a backup fails. Its subject is a volume that is being restored from a backup.
 var RestoreFails = declare(declaration[JobFailure]{
-	Row: Row{Kind: "backup-restore", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
+	Kind: "backup-restore", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
 		{"A restore from a backup fails. It is tried again.", ""},
-		{"The backup is corrupt, so the restore stops.", "Delete the volume; restore with `--incomplete`."}}},
+		{"The backup is corrupt, so the restore stops.", "Delete the volume; restore with `--incomplete`."}},
 	brief: func(s Subject, a JobFailure) Brief {
 		return NewBrief("cannot be restored from "+a.Repository+" at present", "Look up why the restore fails.",
 			"pmsapp volume show", s.Name)
@@ -246,8 +246,8 @@ func (a Corruption) backUp(s Subject) *Remedy {
 
 // BackupFailedCheck warns that the last backup of a volume has failed a check. Its subject is a volume.
 var BackupFailedCheck = declare(declaration[Corruption]{
-	Row: Row{Kind: "backup-check", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
-		{"The last backup of a volume has failed a check.", "Check the disks; `pmsapp backup create`."}}},
+	Kind: "backup-check", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
+		{"The last backup of a volume has failed a check.", "Check the disks; `pmsapp backup create`."}},
 	part:   func(a Corruption) string { return a.Repository },
 	remedy: func(s Subject, a Corruption) *Remedy { return a.backUp(s) },
 	brief: func(s Subject, a Corruption) Brief {
@@ -266,8 +266,8 @@ var BackupFailedCheck = declare(declaration[Corruption]{
 
 // BackupUnreadable warns that a backup has zeros where no replica could be read. Its subject is a volume.
 var BackupUnreadable = declare(declaration[Corruption]{
-	Row: Row{Kind: "backup-damaged", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
-		{"A backup has zeros where no replica could read.", "`pmsapp volume scrub`; rewrite what is lost."}}},
+	Kind: "backup-damaged", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
+		{"A backup has zeros where no replica could read.", "`pmsapp volume scrub`; rewrite what is lost."}},
 	part: func(a Corruption) string { return a.Repository },
 	brief: func(s Subject, _ Corruption) Brief {
 		return NewBrief("has data that no disk can read, so its last backup has gaps",
@@ -297,8 +297,8 @@ type OlderCorruption struct {
 
 // OlderBackupsCorrupt warns that older backups have failed a check. Its subject is a repository.
 var OlderBackupsCorrupt = declare(declaration[OlderCorruption]{
-	Row: Row{Kind: "backup-older", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
-		{"Older backups have failed a check.", "Check the disks; delete what `pmsapp backup list` marks."}}},
+	Kind: "backup-older", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
+		{"Older backups have failed a check.", "Check the disks; delete what `pmsapp backup list` marks."}},
 	brief: func(Subject, OlderCorruption) Brief {
 		return NewBrief("has corrupt older backups", "Check its disks, and delete the backups that are marked.",
 			"pmsapp backup list")
@@ -318,8 +318,8 @@ const scheduleBackups = "pmsapp schedule create NAME --volumes '*' --every 1d --
 // Unprotected warns that some volumes are not in any backup schedule. Its subject is the cluster. It appears only if
 // the cluster has a writable repository.
 var Unprotected = declare(declaration[Volumes]{
-	Row: Row{Kind: "backup-missing", Level: Info, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
-		{"No schedule backs some volumes up.", "Add them to one, or give them the label `backup=none`."}}},
+	Kind: "backup-missing", Level: Info, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
+		{"No schedule backs some volumes up.", "Add them to one, or give them the label `backup=none`."}},
 	brief: func(_ Subject, a Volumes) Brief {
 		return NewBrief(fmt.Sprintf("backs up %d of the volumes", a.Count), "Add a schedule for them.",
 			scheduleBackups).WithSubject("no schedule")

@@ -10,8 +10,8 @@ import (
 // CatalogDiffers warns that a node's catalog is not the same as that of the others. Its subject is that node. Its alarm
 // is the only record of the difference, and only a comparison ends it (appliance/admin/catalogcheck).
 var CatalogDiffers = declare(declaration[None]{
-	Row: Row{Kind: "catalog-differs", Level: Critical, Delay: 1, View: "nodes", Topic: service, Cases: []Case{
-		{"A node has other settings or files than the rest.", "[Choose a catalog](RECOVERY.md#the-catalogs-differ)."}}},
+	Kind: "catalog-differs", Level: Critical, Delay: 1, View: "nodes", Topic: service, Cases: []Case{
+		{"A node has other settings or files than the rest.", "[Choose a catalog](RECOVERY.md#the-catalogs-differ)."}},
 	brief: func(Subject, None) Brief {
 		return NewBrief("has another catalog than the other nodes", "See what differs, and choose one.",
 			"pmsapp catalog compare")

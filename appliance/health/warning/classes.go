@@ -12,9 +12,9 @@ type ClassLack struct {
 
 // VolumeClass warns that too few nodes have space for a volume in its class of pools. Its subject is a volume.
 var VolumeClass = declare(declaration[ClassLack]{
-	Row: Row{Kind: "volume-class", Level: Warn, Delay: 5, View: "volumes", Topic: disks, Cases: []Case{
+	Kind: "volume-class", Level: Warn, Delay: 5, View: "volumes", Topic: disks, Cases: []Case{
 		{"Too few nodes have space for a volume in its class.", "Add a pool of the class, or name another."}},
-		Worse: "The volume lacks a replica because of that."},
+	Worse:    "The volume lacks a replica because of that.",
 	severity: func(a ClassLack) int { return severityIf(a.Short) },
 	brief: func(_ Subject, a ClassLack) Brief {
 		return NewBrief("finds too little space in its class "+a.Class, "Add a disk of that class.",

@@ -23,11 +23,11 @@ type Backup struct {
 // CatalogBackup warns that the backups of the catalog fail, or are unsafe. Its subject is a node, except for the
 // warning that the backups are sent without encryption, whose subject is the cluster.
 var CatalogBackup = declare(declaration[Backup]{
-	Row: Row{Kind: "catalog-backup", Level: Warn, Delay: 5, Topic: disks, Cases: []Case{
+	Kind: "catalog-backup", Level: Warn, Delay: 5, Topic: disks, Cases: []Case{
 		{"Backups of the catalog fail, or use `http://`.",
 			"Run `pmsapp catalog copies set`, or free some space in `state`."},
 		{"`backup.directory` is in a pool or in `state`.", "Name a directory on another disk or machine."}},
-		Worse: "The newest backup is more than three days old."},
+	Worse:    "The newest backup is more than three days old.",
 	severity: func(a Backup) int { return severityIf(a.DaysOld > 0) },
 	brief: func(_ Subject, a Backup) Brief {
 		if a.UnencryptedServer != "" {
@@ -85,9 +85,9 @@ type CatalogUsage struct {
 
 // CatalogFull warns that the files of shares are filling the catalog. Its subject is the cluster.
 var CatalogFull = declare(declaration[CatalogUsage]{
-	Row: Row{Kind: "catalog-full", Level: Warn, Delay: 5, View: "shares", Topic: disks, Cases: []Case{
+	Kind: "catalog-full", Level: Warn, Delay: 5, View: "shares", Topic: disks, Cases: []Case{
 		{"The files of all shares fill the catalog.", "Move some files to another cluster, or into archives."}},
-		Worse: "The files take 90 % of the catalog, and again at 100 %."},
+	Worse:    "The files take 90 % of the catalog, and again at 100 %.",
 	severity: func(a CatalogUsage) int { return max(1, a.Percent/10-7) },
 	brief: func(_ Subject, a CatalogUsage) Brief {
 		return NewBrief(fmt.Sprintf("have %d %% of the files that a cluster can hold", a.Percent),
@@ -118,10 +118,10 @@ type KeyState struct {
 
 // Keys warns that a removed node still has valid keys, or that the keys are being changed. Its subject is the cluster.
 var Keys = declare(declaration[KeyState]{
-	Row: Row{Kind: "keys", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
+	Kind: "keys", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
 		{"The disk of a removed node still has valid keys.", "Start or remove absent nodes, and revoke join tokens."}},
-		Note:  "The keys then change by themselves.",
-		Worse: "Another node is removed that has valid keys."},
+	Note:     "The keys then change by themselves.",
+	Worse:    "Another node is removed that has valid keys.",
 	severity: func(a KeyState) int { return 1 + len(a.Exposed) },
 	brief: func(_ Subject, a KeyState) Brief {
 		switch {
@@ -190,8 +190,8 @@ type InstalledReleases struct {
 
 // Releases reports that the nodes run different releases. Its subject is the cluster.
 var Releases = declare(declaration[InstalledReleases]{
-	Row: Row{Kind: "releases", Level: Info, Delay: 15, View: "nodes", Topic: inProgress, Cases: []Case{
-		{"The nodes run different releases of pmsApp.", "Install the newest release on all nodes."}}},
+	Kind: "releases", Level: Info, Delay: 15, View: "nodes", Topic: inProgress, Cases: []Case{
+		{"The nodes run different releases of pmsApp.", "Install the newest release on all nodes."}},
 	brief: func(Subject, InstalledReleases) Brief {
 		return NewBrief("runs several releases of pmsApp", "Install the newest one on all nodes, one at a time.")
 	},
@@ -213,8 +213,8 @@ type Upgraded struct {
 
 // Upgrade reports that an upgrade is ready to be finished. Its subject is the cluster.
 var Upgrade = declare(declaration[Upgraded]{
-	Row: Row{Kind: "upgrade", Level: Info, Delay: 15, View: "nodes", Topic: inProgress, Cases: []Case{
-		{"All nodes have the new release.", "When you are sure that it stays, run `pmsapp cluster upgrade finish`."}}},
+	Kind: "upgrade", Level: Info, Delay: 15, View: "nodes", Topic: inProgress, Cases: []Case{
+		{"All nodes have the new release.", "When you are sure that it stays, run `pmsapp cluster upgrade finish`."}},
 	brief: func(Subject, Upgraded) Brief {
 		return NewBrief("has the new release on all nodes", "When you are sure that it stays, finish the upgrade.",
 			"pmsapp cluster upgrade finish")
@@ -243,9 +243,9 @@ type DeliveryFailure struct {
 
 // ReceiverFails warns that notifications cannot be delivered. Its subject is a receiver.
 var ReceiverFails = declare(declaration[DeliveryFailure]{
-	Row: Row{Kind: "receiver", Level: Warn, Delay: 5, View: "settings", Topic: inProgress, Cases: []Case{
+	Kind: "receiver", Level: Warn, Delay: 5, View: "settings", Topic: inProgress, Cases: []Case{
 		{"A receiver of email or chat messages cannot be reached.", "`pmsapp notify test R`"}},
-		Note: "The warning stays until a message arrives."},
+	Note: "The warning stays until a message arrives.",
 	brief: func(s Subject, _ DeliveryFailure) Brief {
 		return NewBrief("cannot be reached, so it gets no messages", "Check its server, and send a test.",
 			"pmsapp notify test", s.Name)

@@ -35,9 +35,9 @@ func startsNothing(s Subject, a ConnectorHost) string {
 
 // ConnectorLogin warns that a host refuses the connector's password, or that its account lacks a privilege.
 var ConnectorLogin = declare(declaration[ConnectorHost]{
-	Row: Row{Kind: "connector-login", Level: Warn, Delay: 15, Topic: service, Cases: []Case{
+	Kind: "connector-login", Level: Warn, Delay: 15, Topic: service, Cases: []Case{
 		{"A vSphere host refuses the connector's password.", "`" + connectorSetup + "` on the connector's machine"},
-		{"The connector's account lacks a privilege.", "Add it to [the account's role](VSPHERE.md#the-account)."}}},
+		{"The connector's account lacks a privilege.", "Add it to [the account's role](VSPHERE.md#the-account)."}},
 	part: hostPart,
 	brief: func(_ Subject, a ConnectorHost) Brief {
 		if a.Detail != "" {
@@ -68,8 +68,8 @@ var ConnectorLogin = declare(declaration[ConnectorHost]{
 
 // ConnectorCertificate warns that a host has another certificate than the pinned one.
 var ConnectorCertificate = declare(declaration[ConnectorHost]{
-	Row: Row{Kind: "connector-certificate", Level: Warn, Delay: 15, Topic: service, Cases: []Case{
-		{"A vSphere host has another certificate.", "`" + connectorSetup + "` on the connector's machine"}}},
+	Kind: "connector-certificate", Level: Warn, Delay: 15, Topic: service, Cases: []Case{
+		{"A vSphere host has another certificate.", "`" + connectorSetup + "` on the connector's machine"}},
 	part: hostPart,
 	brief: func(_ Subject, a ConnectorHost) Brief {
 		return NewBrief("does not trust the new certificate of "+a.Host,
@@ -93,8 +93,8 @@ var ConnectorCertificate = declare(declaration[ConnectorHost]{
 
 // ConnectorLicence warns that the licence of a host does not let programs start guests.
 var ConnectorLicence = declare(declaration[ConnectorHost]{
-	Row: Row{Kind: "connector-licence", Level: Warn, Delay: 15, Topic: service, Cases: []Case{
-		{"The licence of a vSphere host forbids the connector's calls.", "Give the host a paid licence."}}},
+	Kind: "connector-licence", Level: Warn, Delay: 15, Topic: service, Cases: []Case{
+		{"The licence of a vSphere host forbids the connector's calls.", "Give the host a paid licence."}},
 	part: hostPart,
 	brief: func(_ Subject, a ConnectorHost) Brief {
 		return NewBrief("may not start guests with the licence of "+a.Host,
@@ -118,8 +118,8 @@ var ConnectorLicence = declare(declaration[ConnectorHost]{
 
 // ConnectorUnreachable warns that a host has not answered the connector for a while.
 var ConnectorUnreachable = declare(declaration[ConnectorHost]{
-	Row: Row{Kind: "connector-host", Level: Warn, Delay: 15, Topic: service, Cases: []Case{
-		{"A vSphere host has not answered the connector for 15 minutes.", "`" + connectorTry + "` says why."}}},
+	Kind: "connector-host", Level: Warn, Delay: 15, Topic: service, Cases: []Case{
+		{"A vSphere host has not answered the connector for 15 minutes.", "`" + connectorTry + "` says why."}},
 	part: hostPart,
 	brief: func(_ Subject, a ConnectorHost) Brief {
 		return NewBrief("does not reach "+a.Host, "If the host runs, find the reason on the connector's machine.",
@@ -144,8 +144,8 @@ var ConnectorUnreachable = declare(declaration[ConnectorHost]{
 
 // ConnectorSilent warns that the reports of a connector have stopped.
 var ConnectorSilent = declare(declaration[ConnectorSilence]{
-	Row: Row{Kind: "connector-silent", Level: Warn, Delay: 15, Topic: service, Cases: []Case{
-		{"A connector for vSphere has not reported for 15 minutes.", "Start it, or `pmsapp connector remove NAME`."}}},
+	Kind: "connector-silent", Level: Warn, Delay: 15, Topic: service, Cases: []Case{
+		{"A connector for vSphere has not reported for 15 minutes.", "Start it, or `pmsapp connector remove NAME`."}},
 	brief: func(Subject, ConnectorSilence) Brief {
 		return NewBrief("has fallen silent", "Read its log, on its machine.", "journalctl -u pmsapp-vsphere -e")
 	},

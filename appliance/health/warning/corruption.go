@@ -47,10 +47,10 @@ const dataUnreadable Kind = "data-unreadable"
 
 // DataUnreadable warns that no replica can read some ranges of a volume or its snapshots. Its subject is a volume.
 var DataUnreadable = declare(declaration[Loss]{
-	Row: Row{Kind: dataUnreadable, Level: Critical, Delay: 1, View: "volumes", Topic: service,
-		Cases: []Case{{"No replica can read some ranges of a volume or snapshot.",
-			"[Restore them, or accept the loss](RECOVERY.md#data-is-corrupt)."}},
-		Worse: "The loss doubles."},
+	Kind: dataUnreadable, Level: Critical, Delay: 1, View: "volumes", Topic: service,
+	Cases: []Case{{"No replica can read some ranges of a volume or snapshot.",
+		"[Restore them, or accept the loss](RECOVERY.md#data-is-corrupt)."}},
+	Worse:    "The loss doubles.",
 	severity: func(a Loss) int { return max(bits.Len64(uint64(a.Bytes/4096)), 1) },
 	brief:    lossBrief,
 	text:     lossText,
@@ -189,9 +189,9 @@ type Mismatch struct {
 // SnapshotDiffers warns that the replicas of a snapshot have different data. A scrub cannot know which is right, so it
 // changes none. Its subject is a volume.
 var SnapshotDiffers = declare(declaration[Mismatch]{
-	Row: Row{Kind: "snapshot-differs", Level: Warn, Delay: 1, View: "volumes", Topic: service,
-		Cases: []Case{{"The replicas of a snapshot differ.", "Delete it, and test the nodes' memory."}}},
-	part: func(a Mismatch) string { return a.Snapshot },
+	Kind: "snapshot-differs", Level: Warn, Delay: 1, View: "volumes", Topic: service,
+	Cases: []Case{{"The replicas of a snapshot differ.", "Delete it, and test the nodes' memory."}},
+	part:  func(a Mismatch) string { return a.Snapshot },
 	brief: func(s Subject, a Mismatch) Brief {
 		return NewBrief("has a snapshot whose replicas differ", "Delete that snapshot, and test the nodes' memory.",
 			"pmsapp snapshot delete", humanize.Arguments("", s.Name, a.Snapshot))

@@ -37,10 +37,10 @@ const renewalDays = 365
 
 // CredentialExpiring warns that a token or a trusted certificate is in use, and expires. Its subject is the cluster.
 var CredentialExpiring = declare(declaration[Expiry]{
-	Row: Row{Kind: "credential-expiring", Level: Warn, Delay: 5, Topic: service,
-		Cases: []Case{{"A token that is in use, or a certificate given with `--ca`, expires within 14 days.",
-			"The warning has the command."}},
-		Worse: "It has expired."},
+	Kind: "credential-expiring", Level: Warn, Delay: 5, Topic: service,
+	Cases: []Case{{"A token that is in use, or a certificate given with `--ca`, expires within 14 days.",
+		"The warning has the command."}},
+	Worse:    "It has expired.",
 	part:     func(a Expiry) string { return string(a.Kind) + " " + a.Name },
 	severity: func(a Expiry) int { return severityIf(a.HasExpired) },
 	brief: func(_ Subject, a Expiry) Brief {

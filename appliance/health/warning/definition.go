@@ -20,7 +20,7 @@ func declare[A any](d declaration[A]) Of[A] {
 	}
 
 	about := func(s Subject, args A) Warning {
-		w := Warning{ID: ID{Kind: d.Kind, Subject: s}, Severity: 1, Args: args, Text: d.text(s, args)}
+		w := Warning{Kind: d.Kind, Subject: s, Severity: 1, Args: args, Text: d.text(s, args)}
 
 		w.Brief = unexplained(d.Kind)
 		if d.brief != nil {

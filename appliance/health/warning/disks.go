@@ -13,8 +13,8 @@ import (
 
 // PoolUnused warns that a configured pool cannot be used. Its subject is a path in the configuration of a node.
 var PoolUnused = declare(declaration[Report]{
-	Row: Row{Kind: "pool-unused", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
-		{"A path in `pools` is missing, not empty, or a copy.", "Fix it or remove it; restart the node."}}},
+	Kind: "pool-unused", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
+		{"A path in `pools` is missing, not empty, or a copy.", "Fix it or remove it; restart the node."}},
 	brief: func(Subject, Report) Brief {
 		return NewBrief("is configured, but cannot be used",
 			"Mount its disk, or take it out of pmsapp.toml. Then restart the node.")
@@ -99,9 +99,9 @@ type DiskFailure struct {
 
 // DiskFailing warns that a disk is failing. Its subject is a node.
 var DiskFailing = declare(declaration[DiskFailure]{
-	Row: Row{Kind: "disk-failing", Level: Warn, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
+	Kind: "disk-failing", Level: Warn, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
 		{"A disk [reports errors, or keeps needing repairs](METRICS.md#when-a-disk-counts-as-failing).",
-			"`pmsapp pool replace NODE OLD NEW`"}}},
+			"`pmsapp pool replace NODE OLD NEW`"}},
 	part: DiskFailure.part,
 	brief: func(_ Subject, a DiskFailure) Brief {
 		return a.replace("is failing")
@@ -132,9 +132,9 @@ type Wear struct {
 
 // DiskWorn warns that an SSD is near the end of its rated life. Its subject is a node.
 var DiskWorn = declare(declaration[Wear]{
-	Row: Row{Kind: "disk-worn", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
+	Kind: "disk-worn", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
 		{"An SSD has used 90 % of its rated life.", "`pmsapp pool replace NODE OLD NEW`"}},
-		Worse: "The SSD has used all of its rated life."},
+	Worse:    "The SSD has used all of its rated life.",
 	part:     Wear.Key,
 	severity: func(a Wear) int { return severityIf(a.Percent >= 100) },
 	brief: func(_ Subject, a Wear) Brief {
@@ -157,8 +157,8 @@ type WornPair struct {
 
 // DisksWear warns that two mirrored SSDs may wear out at the same time. Its subject is two nodes.
 var DisksWear = declare(declaration[WornPair]{
-	Row: Row{Kind: "disks-wear-together", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
-		{"Two mirrored SSDs are equally worn, by 70 % or more.", "Replace one of them early."}}},
+	Kind: "disks-wear-together", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
+		{"Two mirrored SSDs are equally worn, by 70 % or more.", "Replace one of them early."}},
 	part: func(a WornPair) string { return a.First.Key() + " " + a.Second.Key() },
 	brief: func(_ Subject, a WornPair) Brief {
 		return a.First.replace("is as worn as its mirror on " + a.Second.Node + ", so both may fail together")

@@ -26,7 +26,7 @@ func FailureByRepairs(node, pool string, r Repairs) DiskFailure {
 	fault := fmt.Sprintf("%s of corrupt data in %d ranges had to be repaired since %s", humanize.ExactSize(r.Bytes),
 		r.Ranges, r.Since.UTC().Format(time.DateOnly))
 
-	return DiskFailure{Disk: Disk{Node: node, Pools: []string{pool}}, Faults: []string{fault}, Repairs: &r}
+	return DiskFailure{Node: node, Pools: []string{pool}, Faults: []string{fault}, Repairs: &r}
 }
 
 // IsAboutRepairs tells whether a warning of the kind DiskFailing rests on the counts of repairs, and not on a report of

@@ -60,9 +60,9 @@ func (a Exposure) Text() string {
 
 // Encryption warns that the disk encryption leaves some data or secrets exposed. Its subject is the cluster.
 var Encryption = declare(declaration[Exposure]{
-	Row: Row{Kind: "encryption", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
+	Kind: "encryption", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
 		{"A former recovery sheet still opens some data.", "Replace what the warning names."},
-		{"The key server is on a node's machine.", "Name another machine, and change the sheet."}}},
+		{"The key server is on a node's machine.", "Name another machine, and change the sheet."}},
 	brief: func(_ Subject, a Exposure) Brief {
 		summary := "is not fully protected from a former recovery sheet"
 		if a.What == OwnKeyServer {

@@ -29,8 +29,8 @@ func (FloorWait) Advice() string {
 
 // UpgradeWaits warns that the catalog is below catalog.Floor. Its subject is the cluster.
 var UpgradeWaits = declare(declaration[FloorWait]{
-	Row: Row{Kind: "upgrade-waits", Level: Critical, Delay: 1, View: "nodes", Topic: service, Cases: []Case{
-		{"The catalog is too old for this release.", "[Upgrade all nodes](UPGRADE.md#from-an-older-release)."}}},
+	Kind: "upgrade-waits", Level: Critical, Delay: 1, View: "nodes", Topic: service, Cases: []Case{
+		{"The catalog is too old for this release.", "[Upgrade all nodes](UPGRADE.md#from-an-older-release)."}},
 	brief: func(_ Subject, a FloorWait) Brief {
 		summary := "waits for a leader that has this release"
 		if len(a.Nodes) > 0 {

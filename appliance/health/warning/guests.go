@@ -27,8 +27,8 @@ func (g Guest) describe() string {
 
 // GuestPartlyBackedUp warns that some disks of a guest are not backed up. Its subject is a volume.
 var GuestPartlyBackedUp = declare(declaration[Guest]{
-	Row: Row{Kind: "guest-partly-backed-up", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
-		{"Only some disks of a guest are backed up.", "Back up the others, or give them `backup=0`."}}},
+	Kind: "guest-partly-backed-up", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
+		{"Only some disks of a guest are backed up.", "Back up the others, or give them `backup=0`."}},
 	brief: func(_ Subject, a Guest) Brief {
 		return NewBrief("has no backup of "+humanize.Names(a.Disks),
 			"Move each such disk to pmsApp and into a schedule, or give it backup=0 in Proxmox.").WithSubject(
@@ -51,8 +51,8 @@ var GuestPartlyBackedUp = declare(declaration[Guest]{
 
 // GuestNotStarting warns that a guest has failed the boot test of its backup. Its subject is a volume.
 var GuestNotStarting = declare(declaration[Guest]{
-	Row: Row{Kind: "guest-proof-failed", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
-		{"The copy of a guest has not started from its backup.", "`pmsapp-guests prove NUMBER`"}}},
+	Kind: "guest-proof-failed", Level: Warn, Delay: 5, View: "backups", Topic: backups, Cases: []Case{
+		{"The copy of a guest has not started from its backup.", "`pmsapp-guests prove NUMBER`"}},
 	brief: func(_ Subject, a Guest) Brief {
 		return NewBrief("has not started from its backup in a test",
 			"Try it again on its host, and watch the console.", "pmsapp-guests prove", a.ID).WithSubject(a.describe())

@@ -4,9 +4,9 @@ import "fmt"
 
 // GuestNotFreezing warns that schedules have failed to freeze a guest several times in a row. Its subject is a volume.
 var GuestNotFreezing = declare(declaration[Guest]{
-	Row: Row{Kind: "guest-freeze-fails", Level: Warn, Delay: 5, View: "schedules", Topic: backups, Cases: []Case{
+	Kind: "guest-freeze-fails", Level: Warn, Delay: 5, View: "schedules", Topic: backups, Cases: []Case{
 		{"A guest could not be frozen in three runs in a row, so its snapshots are only crash-consistent.",
-			"On its host, `journalctl -u pmsapp-proxmox-freeze` says why."}}},
+			"On its host, `journalctl -u pmsapp-proxmox-freeze` says why."}},
 	brief: func(_ Subject, a Guest) Brief {
 		return NewBrief("cannot be frozen, so its snapshots are only crash-consistent",
 			"Read on its host why the freeze fails.", "journalctl -u pmsapp-proxmox-freeze").WithSubject(a.describe())

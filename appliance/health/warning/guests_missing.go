@@ -78,9 +78,9 @@ func (a MissingGuests) describe() string {
 // GuestsMissing warns that new backup runs cannot restore some guests. There is one such warning for each reason, and
 // its subject is the cluster.
 var GuestsMissing = declare(declaration[MissingGuests]{
-	Row: Row{Kind: "guest-backup-missing", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
+	Kind: "guest-backup-missing", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
 		{"New backups [lack a guest](PLUGIN.md#guests-that-are-missing).", "Do what the text says."}},
-		Worse: "More guests are missing for the same reason."},
+	Worse:    "More guests are missing for the same reason.",
 	part:     func(a MissingGuests) string { return string(a.Reason) },
 	severity: func(a MissingGuests) int { return a.Count },
 	brief: func(_ Subject, a MissingGuests) Brief {

@@ -4,9 +4,9 @@ import "fmt"
 
 // HeartbeatFails warns that the calls of the heartbeat URL fail. Its subject is the cluster.
 var HeartbeatFails = declare(declaration[DeliveryFailure]{
-	Row: Row{Kind: "heartbeat", Level: Warn, Delay: 5, View: "settings", Topic: inProgress, Cases: []Case{
+	Kind: "heartbeat", Level: Warn, Delay: 5, View: "settings", Topic: inProgress, Cases: []Case{
 		{"The calls of the heartbeat URL have failed for 5 minutes.", "`pmsapp heartbeat show`"}},
-		Note: "The warning stays until a call succeeds, or the URL is removed."},
+	Note: "The warning stays until a call succeeds, or the URL is removed.",
 	brief: func(Subject, DeliveryFailure) Brief {
 		return NewBrief("does not reach the monitoring service", "Check that service, and the heartbeat URL.",
 			"pmsapp heartbeat show").WithSubject("the heartbeat")

@@ -11,8 +11,8 @@ type HomeFault struct {
 
 // HomeAddress warns that a home address cannot be used. Its subject is the node that is to have a home address.
 var HomeAddress = declare(declaration[HomeFault]{
-	Row: Row{Kind: "home-address", Level: Warn, Delay: 1, View: "nodes", Topic: network, Cases: []Case{
-		{"A node cannot take a home address, or another host has it.", "Replace the home address."}}},
+	Kind: "home-address", Level: Warn, Delay: 1, View: "nodes", Topic: network, Cases: []Case{
+		{"A node cannot take a home address, or another host has it.", "Replace the home address."}},
 	part: func(a HomeFault) string { return a.Address },
 	brief: func(_ Subject, a HomeFault) Brief {
 		return NewBrief("cannot use its home address "+a.Address, "Remove that address, and add a free one.",

@@ -13,9 +13,9 @@ type StalledImport struct {
 
 // ImportStalled warns of the volume that an abandoned import has left. Its subject is that volume.
 var ImportStalled = declare(declaration[StalledImport]{
-	Row: Row{Kind: "import-stalled", Level: Warn, Delay: 15, View: "volumes", Topic: disks, Cases: []Case{
+	Kind: "import-stalled", Level: Warn, Delay: 15, View: "volumes", Topic: disks, Cases: []Case{
 		{"The import of a disk image has made no progress for an hour.",
-			"Repeat the command or the upload, or run `pmsapp volume delete NAME`."}}},
+			"Repeat the command or the upload, or run `pmsapp volume delete NAME`."}},
 	brief: func(s Subject, _ StalledImport) Brief {
 		return NewBrief("got only a part of an imported image", "Repeat the import, or delete the volume.",
 			"pmsapp volume delete", s.Name)

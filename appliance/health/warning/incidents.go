@@ -24,10 +24,10 @@ type Rewrite struct {
 
 // UnusualRewrite warns that a volume may be under attack by ransomware. Its subject is a volume.
 var UnusualRewrite = declare(declaration[Rewrite]{
-	Row: Row{Kind: Kind(catalog.UnusualRewrite), Level: Critical, Delay: 1, View: "volumes", Topic: disks,
-		Cases: []Case{{"A volume is overwritten far faster than usual, as by ransomware.",
-			"[Check its guest](SNAPSHOTS.md#after-an-attack)."}},
-		Note: "It lasts until `pmsapp warning acknowledge unusual-rewrite`."},
+	Kind: Kind(catalog.UnusualRewrite), Level: Critical, Delay: 1, View: "volumes", Topic: disks,
+	Cases: []Case{{"A volume is overwritten far faster than usual, as by ransomware.",
+		"[Check its guest](SNAPSHOTS.md#after-an-attack)."}},
+	Note: "It lasts until `pmsapp warning acknowledge unusual-rewrite`.",
 	brief: func(s Subject, _ Rewrite) Brief {
 		return NewBrief("was overwritten far faster than usual, as by ransomware",
 			"Check in the guest whether its files are intact, because an update or fstrim can cause this, too. Then "+
@@ -55,10 +55,10 @@ var UnusualRewrite = declare(declaration[Rewrite]{
 
 // LocksStopped warns that schedules do not lock the new snapshots of a volume. Its subject is a volume.
 var LocksStopped = declare(declaration[Rewrite]{
-	Row: Row{Kind: Kind(catalog.LocksStopped), Level: Warn, Delay: 1, View: "volumes", Topic: disks,
-		Cases: []Case{{"A schedule has stopped locking, so that a rollback still fits.",
-			"[Check the guest](SNAPSHOTS.md#after-an-attack), and add space."}},
-		Note: "It lasts until `pmsapp warning acknowledge locks-stopped`."},
+	Kind: Kind(catalog.LocksStopped), Level: Warn, Delay: 1, View: "volumes", Topic: disks,
+	Cases: []Case{{"A schedule has stopped locking, so that a rollback still fits.",
+		"[Check the guest](SNAPSHOTS.md#after-an-attack), and add space."}},
+	Note: "It lasts until `pmsapp warning acknowledge locks-stopped`.",
 	brief: func(s Subject, _ Rewrite) Brief {
 		return NewBrief("gets no new locked snapshots, because a rollback would not fit",
 			"Check its files, and add space or lock for fewer days. Then acknowledge the warning.",
@@ -89,10 +89,10 @@ type SnapshotLoss struct {
 
 // SnapshotsLost warns that a volume has lost snapshots to a full pool. Its subject is a volume.
 var SnapshotsLost = declare(declaration[SnapshotLoss]{
-	Row: Row{Kind: Kind(catalog.SnapshotsLost), Level: Warn, Delay: 1, View: "volumes", Topic: disks,
-		Cases: []Case{{"A full pool has [deleted snapshots](STORAGE.md#snapshots-in-a-full-pool).",
-			"Find out what has filled it. Add space, or keep fewer snapshots."}},
-		Note: "It lasts until `pmsapp warning acknowledge snapshots-lost`."},
+	Kind: Kind(catalog.SnapshotsLost), Level: Warn, Delay: 1, View: "volumes", Topic: disks,
+	Cases: []Case{{"A full pool has [deleted snapshots](STORAGE.md#snapshots-in-a-full-pool).",
+		"Find out what has filled it. Add space, or keep fewer snapshots."}},
+	Note: "It lasts until `pmsapp warning acknowledge snapshots-lost`.",
 	brief: func(s Subject, _ SnapshotLoss) Brief {
 		return NewBrief("has lost snapshots, because a pool was full",
 			"Check its guest, and add space or keep fewer snapshots. Then acknowledge the warning.",

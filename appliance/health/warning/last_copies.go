@@ -15,9 +15,9 @@ const extractCommand = "pmsapp pool extract DISK VOLUME --to FILE"
 
 // LastCopy warns that data which the cluster cannot use now has its only good copy in a pool. Its subject is a pool.
 var LastCopy = declare(declaration[OnlyThere]{
-	Row: Row{Kind: "last-copy", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
+	Kind: "last-copy", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
 		{"A missing disk, or a replica that is not in use, has the only good copy of some data.",
-			"[Bring it back, or accept the loss](RECOVERY.md#a-disk-has-the-only-copy)."}}},
+			"[Bring it back, or accept the loss](RECOVERY.md#a-disk-has-the-only-copy)."}},
 	brief: func(_ Subject, a OnlyThere) Brief {
 		if a.IsAway {
 			return NewBrief("may have the only good copy of some data", "Bring it back, and do not erase it.",

@@ -41,8 +41,8 @@ func (l Layer) IsUnwatched() bool { return l.State == api.LayerUnknown }
 
 // LayerFull warns that the thin pool or zpool below a pool is full or almost full.
 var LayerFull = declare(declaration[Layer]{
-	Row: Row{Kind: "layer-full", Level: Critical, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
-		{"Less than 2 % of the thin pool or zpool below a pool is free.", "Free space there, or enlarge it."}}},
+	Kind: "layer-full", Level: Critical, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
+		{"Less than 2 % of the thin pool or zpool below a pool is free.", "Free space there, or enlarge it."}},
 	part:     Layer.Title,
 	brief:    fullLayerBrief,
 	text:     func(s Subject, a Layer) string { return layerText(s, a, fullLayerBrief(s, a)) },
@@ -53,8 +53,8 @@ var LayerFull = declare(declaration[Layer]{
 
 // LayerLow warns that the thin pool or zpool below a pool is low on space, before it is almost full.
 var LayerLow = declare(declaration[Layer]{
-	Row: Row{Kind: "layer-low", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
-		{"That layer, or its metadata, is at least 85 % full.", "Free space there, or enlarge it."}}},
+	Kind: "layer-low", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
+		{"That layer, or its metadata, is at least 85 % full.", "Free space there, or enlarge it."}},
 	part:     Layer.Title,
 	brief:    lowLayerBrief,
 	text:     func(s Subject, a Layer) string { return layerText(s, a, lowLayerBrief(s, a)) },
@@ -68,9 +68,9 @@ var LayerLow = declare(declaration[Layer]{
 
 // LayerDegraded warns that a layer below a pool lacks a disk, or has failed.
 var LayerDegraded = declare(declaration[Layer]{
-	Row: Row{Kind: "layer-degraded", Level: Warn, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
+	Kind: "layer-degraded", Level: Warn, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
 		{"An md array or another layer below a pool lacks a disk, or fails.", "Repair it."}},
-		Worse: "It takes no writes."},
+	Worse:    "It takes no writes.",
 	part:     Layer.Title,
 	severity: func(a Layer) int { return severityIf(a.State == api.LayerFailed) },
 	brief:    degradedLayerBrief,
@@ -93,8 +93,8 @@ var LayerDegraded = declare(declaration[Layer]{
 
 // LayerUnwatched warns that a node does not know how full the thin pool or zpool below a pool is.
 var LayerUnwatched = declare(declaration[Layer]{
-	Row: Row{Kind: "layer-unwatched", Level: Info, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
-		{"The space below a pool is not known.", "`" + restartLayersCommand + "`"}}},
+	Kind: "layer-unwatched", Level: Info, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
+		{"The space below a pool is not known.", "`" + restartLayersCommand + "`"}},
 	part:     Layer.Title,
 	brief:    unwatchedLayerBrief,
 	text:     func(s Subject, a Layer) string { return layerText(s, a, unwatchedLayerBrief(s, a)) },

@@ -39,8 +39,8 @@ func findingText(s Subject, a Finding) string {
 
 // Firewall warns that the firewall blocks a port that pmsApp needs. Its subject is a node.
 var Firewall = declare(declaration[Finding]{
-	Row: Row{Kind: "firewall", Level: Warn, Delay: 1, View: "nodes", Topic: network, Cases: []Case{
-		{"The firewall of Proxmox blocks a port of a node.", "The warning has the command."}}},
+	Kind: "firewall", Level: Warn, Delay: 1, View: "nodes", Topic: network, Cases: []Case{
+		{"The firewall of Proxmox blocks a port of a node.", "The warning has the command."}},
 	brief: func(s Subject, a Finding) Brief {
 		return NewBrief("blocks a port that pmsApp needs", "Open the port there.", cmp.Or(a.Command, "pmsapp check")).
 			WithSubject("the firewall of " + s.Name)
@@ -53,8 +53,8 @@ var Firewall = declare(declaration[Finding]{
 
 // Machine warns that a machine has a risky setting. Its subject is a node.
 var Machine = declare(declaration[Finding]{
-	Row: Row{Kind: "machine", Level: Warn, Delay: 15, View: "nodes", Topic: service, Cases: []Case{
-		{"A setting of a node's machine endangers the node or guests.", "Run `pmsapp check` there."}}},
+	Kind: "machine", Level: Warn, Delay: 15, View: "nodes", Topic: service, Cases: []Case{
+		{"A setting of a node's machine endangers the node or guests.", "Run `pmsapp check` there."}},
 	brief: func(Subject, Finding) Brief {
 		return NewBrief("has a risky setting", "Check that machine, which shows what to change.",
 			"pmsapp check")

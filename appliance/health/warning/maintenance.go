@@ -13,8 +13,8 @@ type Overdue struct {
 
 // Maintenance warns that a maintenance lasts longer than expected. Its subject is a node.
 var Maintenance = declare(declaration[Overdue]{
-	Row: Row{Kind: "maintenance", Level: Warn, Delay: 1, View: "nodes", Topic: inProgress, Cases: []Case{
-		{"The maintenance of a node lasts longer than expected.", "[End it](NODES.md#maintenance-restart-a-host)."}}},
+	Kind: "maintenance", Level: Warn, Delay: 1, View: "nodes", Topic: inProgress, Cases: []Case{
+		{"The maintenance of a node lasts longer than expected.", "[End it](NODES.md#maintenance-restart-a-host)."}},
 	brief: func(s Subject, _ Overdue) Brief {
 		return NewBrief("has been in maintenance for longer than expected", "If the work is done, end the maintenance.",
 			"pmsapp node maintenance", s.Name, "--end")

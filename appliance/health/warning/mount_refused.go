@@ -18,8 +18,8 @@ func (a RefusedClients) command(s Subject) string {
 
 // MountRefused explains why a share refuses clients that a rule names. Its subject is the volume of a share.
 var MountRefused = declare(declaration[RefusedClients]{
-	Row: Row{Kind: "mount-refused", Level: Info, Delay: 15, View: "shares", Topic: network, Cases: []Case{
-		{"A client has called a share from a high port.", "Mount with `resvport`, or export with `--insecure`."}}},
+	Kind: "mount-refused", Level: Info, Delay: 15, View: "shares", Topic: network, Cases: []Case{
+		{"A client has called a share from a high port.", "Mount with `resvport`, or export with `--insecure`."}},
 	brief: func(s Subject, a RefusedClients) Brief {
 		return NewBrief("refuses calls of "+humanize.Names(a.Clients)+" from ports of 1024 and above",
 			"Mount as root, with the option resvport. Or, if you trust all users there, allow those ports.",

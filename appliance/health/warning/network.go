@@ -27,8 +27,8 @@ type LossyLink struct {
 // MTUBlackHole warns that large packets are lost between nodes. Its subject is the node whose port drops the packets.
 // If that node is not known, the subject is the link.
 var MTUBlackHole = declare(declaration[Packets]{
-	Row: Row{Kind: "link", Level: Warn, Delay: 1, Topic: service, Cases: []Case{
-		{"A link between nodes drops large packets.", "[Correct the MTU](RECOVERY.md#large-packets-are-lost)."}}},
+	Kind: "link", Level: Warn, Delay: 1, Topic: service, Cases: []Case{
+		{"A link between nodes drops large packets.", "[Correct the MTU](RECOVERY.md#large-packets-are-lost)."}},
 	part: func(a Packets) string { return a.Network },
 	brief: func(_ Subject, a Packets) Brief {
 		return NewBrief("loses large packets", fmt.Sprintf("Set the MTU of its switch ports and network cards to %d.",
@@ -87,10 +87,10 @@ type LinkEnds struct {
 
 // DownLink warns that a link between two nodes is down. Its subject is a link.
 var DownLink = declare(declaration[LinkEnds]{
-	Row: Row{Kind: "link-down", Level: Warn, Delay: 1, Topic: network, Cases: []Case{
+	Kind: "link-down", Level: Warn, Delay: 1, Topic: network, Cases: []Case{
 		{"One of the links between two nodes is down.",
 			"[Check the cable](RECOVERY.md#a-link-is-down)."},
-		{"No link between two nodes works.", "[Repair the network](RECOVERY.md#a-network-partition)."}}},
+		{"No link between two nodes works.", "[Repair the network](RECOVERY.md#a-network-partition)."}},
 	part: func(a LinkEnds) string { return a.FromAddress + " " + a.ToAddress },
 	brief: func(_ Subject, a LinkEnds) Brief {
 		if a.OnlyUDP {
@@ -158,15 +158,15 @@ type AddressFault struct {
 // VirtualAddress warns that the virtual address is not held, or cannot follow the leader. Its subject is the node that
 // has the fault, or the cluster if the fault is not that of a single node.
 var VirtualAddress = declare(declaration[AddressFault]{
-	Row: Row{Kind: "virtual-address", Level: Warn, Delay: 1, Topic: network, Cases: []Case{
+	Kind: "virtual-address", Level: Warn, Delay: 1, Topic: network, Cases: []Case{
 		{"No node has the virtual address.", "`pmsapp hand-over`"},
 		{"It is the machine's own, a network's or a broadcast address.", "Set a free one."},
 		{"It is in no network of its interface.", "Correct that, or give hosts a route to it."},
 		{"Another host has it.", "Give that host another address."},
 		{"`virtual.portal` differs between nodes.", "Make it the same in every pmsapp.toml."}},
-		Note: "The warning shows the hardware address of another host, which may be a router with proxy ARP. " +
-			"The cluster takes the address when that host has been silent for 3 s.",
-		Worse: "A node for which the address was only in the wrong network cannot take it at all."},
+	Note: "The warning shows the hardware address of another host, which may be a router with proxy ARP. " +
+		"The cluster takes the address when that host has been silent for 3 s.",
+	Worse: "A node for which the address was only in the wrong network cannot take it at all.",
 	part: func(a AddressFault) string {
 		if a.Cause == AddressOutside {
 			return string(AddressRefused)
@@ -248,11 +248,11 @@ type NFSGap struct {
 
 // SharesAddress warns that NFS clients may not reach the shares on every node. Its subject is the cluster.
 var SharesAddress = declare(declaration[NFSGap]{
-	Row: Row{Kind: "shares-address", Level: Warn, Delay: 5, View: "shares", Topic: service, Cases: []Case{
+	Kind: "shares-address", Level: Warn, Delay: 5, View: "shares", Topic: service, Cases: []Case{
 		{"Shares are out of reach on some nodes.", "Run `pmsapp share enable`."},
 		{"Locks of shares work only on some nodes.", "Give all nodes port 111, or none."}},
-		Note:  "All nodes need the same port.",
-		Worse: "Another node does not listen for NFS."},
+	Note:     "All nodes need the same port.",
+	Worse:    "Another node does not listen for NFS.",
 	severity: func(a NFSGap) int { return 1 + len(a.Without) },
 	brief: func(_ Subject, a NFSGap) Brief {
 		if a.Cause == NFSLocks {

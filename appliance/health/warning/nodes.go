@@ -17,8 +17,8 @@ type Voters struct {
 
 // TwoVoters warns that only two nodes vote, so that neither may fail. Its subject is the cluster.
 var TwoVoters = declare(declaration[Voters]{
-	Row: Row{Kind: "two-voters", Level: Warn, Delay: 15, View: "nodes", Topic: service, Cases: []Case{
-		{"Only two nodes vote, so service stops if either fails.", "Add a witness, or a second storage node."}}},
+	Kind: "two-voters", Level: Warn, Delay: 15, View: "nodes", Topic: service, Cases: []Case{
+		{"Only two nodes vote, so service stops if either fails.", "Add a witness, or a second storage node."}},
 	brief: func(_ Subject, a Voters) Brief {
 		if a.StorageNodes < 2 {
 			return NewBrief("has only one storage node", "Add a second one.", "pmsapp node token")
@@ -78,10 +78,10 @@ type Unfit struct {
 
 // NoLeader warns that the cluster has no leader. Its subject is the cluster.
 var NoLeader = declare(declaration[Election]{
-	Row: Row{Kind: "no-leader", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
+	Kind: "no-leader", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
 		{"There is no quorum, and so no leader.", "Bring nodes back; look at `address.cluster` between them."}},
-		Note: "If they are gone for good, " +
-			"[force the quorum](RECOVERY.md#no-quorum-half-of-the-nodes-or-more-are-dead)."},
+	Note: "If they are gone for good, " +
+		"[force the quorum](RECOVERY.md#no-quorum-half-of-the-nodes-or-more-are-dead).",
 	brief: func(_ Subject, a Election) Brief {
 		if a.Lacking == 0 || len(a.Offline) == 0 {
 			return NewBrief("have not elected a leader", "If this lasts, look for a firewall between them.",
@@ -177,10 +177,10 @@ type Absence struct {
 
 // NodeOffline warns that a node is offline. Its subject is a node.
 var NodeOffline = declare(declaration[Absence]{
-	Row: Row{Kind: "node-away", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
+	Kind: "node-away", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
 		{"A node is offline.", "See [A node is dead](RECOVERY.md#a-node-is-dead)"},
 		{"A node runs, but cannot be reached.", "[Open its ports](REQUIREMENTS.md#ports-and-firewall)"}},
-		Note: "The warning also names [superseded nodes](RECOVERY.md#a-superseded-node) that have not joined again."},
+	Note: "The warning also names [superseded nodes](RECOVERY.md#a-superseded-node) that have not joined again.",
 	brief: func(s Subject, a Absence) Brief {
 		switch {
 		case a.CanRejoin:

@@ -31,12 +31,12 @@ type StateDirectory struct {
 
 // StateDisk warns that a state directory is full, stalling, failing or gone. Its subject is a node.
 var StateDisk = declare(declaration[StateDirectory]{
-	Row: Row{Kind: "state-disk", Level: Critical, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
+	Kind: "state-disk", Level: Critical, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
 		{"The state directory of a node is full, or almost.", "Free some space in that file system."},
 		{"A running node has lost its state directory.", "Put the files back before the node is stopped."},
 		{"The disk of the state directory hangs or fails.", "[Replace it](RECOVERY.md#a-node-lost-its-catalog)."}},
-		Note:  "Such a node cannot record changes, or become the leader.",
-		Worse: "The directory becomes full, its disk fails, or its files are gone."},
+	Note:  "Such a node cannot record changes, or become the leader.",
+	Worse: "The directory becomes full, its disk fails, or its files are gone.",
 	severity: func(a StateDirectory) int {
 		return map[StateCause]int{StateLow: 1, StateFull: 2, StateStalls: 2, StateFails: 3, StateGone: 4}[a.Cause]
 	},
@@ -110,9 +110,9 @@ type ClockOffset struct {
 
 // Clock warns that the clock of a node is off. Its subject is a node.
 var Clock = declare(declaration[ClockOffset]{
-	Row: Row{Kind: "clock", Level: Warn, Delay: 5, Topic: network, Cases: []Case{
+	Kind: "clock", Level: Warn, Delay: 5, Topic: network, Cases: []Case{
 		{"The clock of a node is more than 10 s off.", "Use NTP."}},
-		Worse: "The clock is more than ten minutes off."},
+	Worse:    "The clock is more than ten minutes off.",
 	severity: func(a ClockOffset) int { return severityIf(max(a.Seconds, -a.Seconds) > 600) },
 	brief: func(s Subject, a ClockOffset) Brief {
 		return NewBrief(fmt.Sprintf("is off by %v", (time.Duration(a.Seconds)*time.Second).Abs()),
@@ -162,9 +162,9 @@ type UPSFault struct {
 
 // Power warns that a UPS is on battery, or has a fault. Its subject is a node.
 var Power = declare(declaration[UPSFault]{
-	Row: Row{Kind: "power", Level: Warn, Delay: 1, Topic: network, Cases: []Case{
+	Kind: "power", Level: Warn, Delay: 1, Topic: network, Cases: []Case{
 		{"A UPS is on battery, low or silent, or would not wait for nodes.", "See [A UPS](POWER.md#a-ups)."}},
-		Worse: "The UPS goes on battery, or its battery becomes low."},
+	Worse: "The UPS goes on battery, or its battery becomes low.",
 	part: func(a UPSFault) string {
 		if a.Cause == UPSLogin {
 			return string(UPSLogin)
@@ -213,9 +213,9 @@ type Loops struct {
 
 // LoopFails warns that a background loop has panicked. Its subject is a node.
 var LoopFails = declare(declaration[Loops]{
-	Row: Row{Kind: "loop-fails", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
+	Kind: "loop-fails", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
 		{"Background work has hit a bug within the last hour.",
-			"Report it, with the support bundle (`pmsapp support`)."}}},
+			"Report it, with the support bundle (`pmsapp support`)."}},
 	brief: func(Subject, Loops) Brief {
 		return NewBrief("has hit a bug in pmsApp", "Report it, with a support bundle.", "pmsapp support")
 	},

@@ -13,8 +13,8 @@ import (
 
 // NoPool warns that a storage node has no pool. Its subject is a node.
 var NoPool = declare(declaration[None]{
-	Row: Row{Kind: "no-pool", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
-		{"A storage node has no pool.", "`pmsapp pool add PATH --node N`"}}},
+	Kind: "no-pool", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
+		{"A storage node has no pool.", "`pmsapp pool add PATH --node N`"}},
 	brief: func(s Subject, _ None) Brief {
 		return NewBrief("has no disk for volumes", "Add one.", "pmsapp pool add PATH --node", s.Name)
 	},
@@ -45,10 +45,10 @@ type DiskFault struct {
 
 // PoolFailed warns that the disk of a pool is missing, or has failed. Its subject is a pool.
 var PoolFailed = declare(declaration[DiskFault]{
-	Row: Row{Kind: "pool-failed", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
+	Kind: "pool-failed", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
 		{"The disk of a pool is not there.", "Mount it, or plug it in; the node finds it by itself."},
 		{"The disk of a pool fails, hangs or is corrupt.", "See `dmesg`; if it is dead, `pmsapp pool replace`."}},
-		Note: "For a pool without replicas, `pmsapp pool remove` is enough."},
+	Note: "For a pool without replicas, `pmsapp pool remove` is enough.",
 	brief: func(s Subject, a DiskFault) Brief {
 		if joinedpath.Is(s.Name) {
 			return NewBrief("has failed",
@@ -132,10 +132,10 @@ type FreeSpace struct {
 
 // PoolFull warns that a pool is full or almost full. Its subject is a pool.
 var PoolFull = declare(declaration[FreeSpace]{
-	Row: Row{Kind: "pool-full", Level: Critical, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
+	Kind: "pool-full", Level: Critical, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
 		{"Less than 2 % of a pool is free.", "[Free some space](RECOVERY.md#a-pool-is-full)"}},
-		Note:  "The warning ends when 4 % are free.",
-		Worse: "Less than 0.5 % of the pool is free."},
+	Note:     "The warning ends when 4 % are free.",
+	Worse:    "Less than 0.5 % of the pool is free.",
 	severity: func(a FreeSpace) int { return severityIf(a.Urgent) },
 	brief:    func(_ Subject, a FreeSpace) Brief { return a.Brief("is almost full") },
 	text: func(s Subject, a FreeSpace) string {
@@ -159,9 +159,9 @@ type FillLevel struct {
 
 // PoolLow warns that a pool is low on space, before it is almost full. Its subject is a pool.
 var PoolLow = declare(declaration[FillLevel]{
-	Row: Row{Kind: "pool-low", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
+	Kind: "pool-low", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
 		{"A pool is at least 85 % full.", "The warning names the moves or the disk that it needs."}},
-		Note: "The warning ends below 83 %."},
+	Note:  "The warning ends below 83 %.",
 	brief: func(_ Subject, a FillLevel) Brief { return a.Brief(fmt.Sprintf("is %d %% full", a.Percent)) },
 	text: func(s Subject, a FillLevel) string {
 		return fmt.Sprintf("%s is %d %% full: %s are free", s, a.Percent, humanize.Bytes(a.Free)) + a.advice()
@@ -185,11 +185,11 @@ type Forecast struct {
 
 // PoolFills warns that a pool will soon be full at its present growth. Its subject is a pool.
 var PoolFills = declare(declaration[Forecast]{
-	Row: Row{Kind: "pool-fills", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
+	Kind: "pool-fills", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
 		{"A pool will be full within two weeks.", "The warning names the moves or the disk that it needs."}},
-		Note: "The warning begins when 25 % are free, and ends at 30 % or 18 days. A single big copy does not " +
-			"count.",
-		Worse: "The pool will be full within three days."},
+	Note: "The warning begins when 25 % are free, and ends at 30 % or 18 days. A single big copy does not " +
+		"count.",
+	Worse:    "The pool will be full within three days.",
 	severity: func(a Forecast) int { return severityIf(a.Urgent) },
 	brief: func(_ Subject, a Forecast) Brief {
 		return a.Brief("will be full in about " + textIf(a.Days > 1, fmt.Sprint(a.Days, " days"), "a day"))
@@ -210,9 +210,9 @@ var PoolFills = declare(declaration[Forecast]{
 
 // PoolPlace warns that a pool is in a bad location, such as the system disk. Its subject is a pool.
 var PoolPlace = declare(declaration[Report]{
-	Row: Row{Kind: "pool-place", Level: Info, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
+	Kind: "pool-place", Level: Info, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
 		{"A pool is in a bad place, such as memory or the system's disk.", "Move it to a disk of its own."}},
-		Note: "A container's layer and btrfs count, too. New replicas go there last."},
+	Note: "A container's layer and btrfs count, too. New replicas go there last.",
 	brief: func(s Subject, _ Report) Brief {
 		return NewBrief("is in a place that is not meant for data", "Move it to a disk of its own.",
 			"pmsapp pool replace", s.Node, humanize.Word(s.Name), "NEW")
@@ -243,10 +243,10 @@ type Drain struct {
 
 // Draining reports that replicas are being moved off a node or a pool. Its subject is a node or a pool.
 var Draining = declare(declaration[Drain]{
-	Row: Row{Kind: "draining", Level: Info, Delay: 15, View: "nodes", Topic: inProgress, Cases: []Case{
+	Kind: "draining", Level: Info, Delay: 15, View: "nodes", Topic: inProgress, Cases: []Case{
 		{"Replicas are being moved off a node or a pool.", "Wait, or end the move with `--cancel`."}},
-		Note:  "If nothing moves, look for the event `replica-stuck`.",
-		Worse: "No other node has space for a replica."},
+	Note:     "If nothing moves, look for the event `replica-stuck`.",
+	Worse:    "No other node has space for a replica.",
 	severity: func(a Drain) int { return severityIf(len(a.NoSpace)+len(a.HeldUp) > 0) },
 	brief: func(s Subject, a Drain) Brief {
 		switch {

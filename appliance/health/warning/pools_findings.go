@@ -27,8 +27,8 @@ type PoolFindings struct {
 
 // PoolNotAtBoot warns that the next boot will not bring back a pool that works now. Its subject is a pool.
 var PoolNotAtBoot = declare(declaration[PoolFindings]{
-	Row: Row{Kind: "pool-not-at-boot", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
-		{"The next boot will not activate or mount a pool's device.", "The warning names the setting."}}},
+	Kind: "pool-not-at-boot", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
+		{"The next boot will not activate or mount a pool's device.", "The warning names the setting."}},
 	brief:    func(s Subject, a PoolFindings) Brief { return a.brief(s, "will be missing after a reboot") },
 	text:     poolFindingsText,
 	effect:   noneSoFar + "If all nodes have this setting, guests stay off after a power cut.",
@@ -39,8 +39,8 @@ var PoolNotAtBoot = declare(declaration[PoolFindings]{
 // PoolInactive warns that the disks of a pool are there, but that its device is not activated. It takes the place of
 // PoolFailed, whose advice would give up an intact pool. Its subject is a pool.
 var PoolInactive = declare(declaration[PoolFindings]{
-	Row: Row{Kind: "pool-inactive", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
-		{"A pool's logical volume, array or zpool is not active.", "The warning has the command."}}},
+	Kind: "pool-inactive", Level: Warn, Delay: 5, View: "nodes", Topic: disks, Cases: []Case{
+		{"A pool's logical volume, array or zpool is not active.", "The warning has the command."}},
 	brief:    func(s Subject, a PoolFindings) Brief { return a.brief(s, "is not active") },
 	text:     poolFindingsText,
 	effect:   stopsNone + "The data in this pool has one replica less until the pool is active.",
@@ -51,8 +51,8 @@ var PoolInactive = declare(declaration[PoolFindings]{
 // FlushesIgnored warns that a layer answers flushes before the data is durable. Its subject is a pool, or the node
 // whose state directory lies on that layer.
 var FlushesIgnored = declare(declaration[PoolFindings]{
-	Row: Row{Kind: "flushes-ignored", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
-		{"A layer below a pool or `state` ignores flushes.", "The warning names the setting."}}},
+	Kind: "flushes-ignored", Level: Warn, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
+		{"A layer below a pool or `state` ignores flushes.", "The warning names the setting."}},
 	brief:    func(s Subject, a PoolFindings) Brief { return a.brief(s, "has a setting that ignores flushes") },
 	text:     poolFindingsText,
 	effect:   noneSoFar + "A power cut can lose writes that guests were told are safe.",

@@ -4,8 +4,8 @@ import "github.com/pmsapp/pmsapp/internal/humanize"
 
 // PoolRepaired warns that a pool was repaired after another program overwrote a part of it. Its subject is a pool.
 var PoolRepaired = declare(declaration[None]{
-	Row: Row{Kind: "pool-repaired", Level: Warn, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
-		{"The node has repaired what a tool overwrote on a pool's disk.", "Scrub its volumes."}}},
+	Kind: "pool-repaired", Level: Warn, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
+		{"The node has repaired what a tool overwrote on a pool's disk.", "Scrub its volumes."}},
 	brief: func(Subject, None) Brief {
 		return NewBrief("was overwritten in part, and is repaired", "Scrub its volumes, to check their data.",
 			"pmsapp volume scrub VOLUME")
@@ -32,8 +32,8 @@ type ForeignWrites struct {
 
 // PoolOverwritten warns that another program has data on the disk of a pool. Its subject is a pool.
 var PoolOverwritten = declare(declaration[ForeignWrites]{
-	Row: Row{Kind: "pool-overwritten", Level: Warn, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
-		{"Another program has data on a pool's disk.", "If nobody needs them, `pmsapp pool repair`."}}},
+	Kind: "pool-overwritten", Level: Warn, Delay: 1, View: "nodes", Topic: disks, Cases: []Case{
+		{"Another program has data on a pool's disk.", "If nobody needs them, `pmsapp pool repair`."}},
 	brief: func(s Subject, _ ForeignWrites) Brief {
 		return NewBrief("has data of another program", "If nobody needs that data, repair the pool on its node.",
 			"pmsapp pool repair", humanize.Word(s.Name))

@@ -20,10 +20,10 @@ const (
 // ProtectionReduced warns that somebody has stopped or reduced backups, locking or notifications. It reaches an admin
 // who has no receiver, or no longer has one. Its subject is the cluster.
 var ProtectionReduced = declare(declaration[Reductions]{
-	Row: Row{Kind: "protection-reduced", Level: Warn, Delay: 15, View: "settings", Topic: inProgress,
-		Cases: []Case{{"Somebody has reduced backups, locking or notifications.",
-			"If nobody meant to, suspect an intruder."}},
-		Note: "It lasts for a week, or until `" + acknowledgeReductions + "`."},
+	Kind: "protection-reduced", Level: Warn, Delay: 15, View: "settings", Topic: inProgress,
+	Cases: []Case{{"Somebody has reduced backups, locking or notifications.",
+		"If nobody meant to, suspect an intruder."}},
+	Note: "It lasts for a week, or until `" + acknowledgeReductions + "`.",
 	brief: func(Subject, Reductions) Brief {
 		return NewBrief("were reduced", "Look up who did it, and acknowledge the warning if it was meant.",
 			listReductions).WithSubject("backups, locking or notifications")

@@ -29,9 +29,9 @@ type Copies struct {
 
 // ReplicaMissing warns that a volume is degraded. Its subject is a volume.
 var ReplicaMissing = declare(declaration[Copies]{
-	Row: Row{Kind: "replica-missing", Level: Warn, Delay: 5, View: "volumes", Topic: service, Cases: []Case{
+	Kind: "replica-missing", Level: Warn, Delay: 5, View: "volumes", Topic: service, Cases: []Case{
 		{"A volume is degraded: it has fewer replicas in sync than it should.", "`pmsapp volume show V` shows why."}},
-		Worse: "The volume loses another replica."},
+	Worse:    "The volume loses another replica.",
 	severity: severityOfMissing,
 	brief: func(s Subject, a Copies) Brief {
 		switch {
@@ -112,9 +112,9 @@ type Transfer struct {
 // SnapshotCopies warns that some snapshots are not on all replicas. Its subject is a volume. Its delay before a
 // notification is long, because it takes a while to copy snapshots to a node.
 var SnapshotCopies = declare(declaration[Transfer]{
-	Row: Row{Kind: "snapshot-copies", Level: Warn, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
+	Kind: "snapshot-copies", Level: Warn, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
 		{"Snapshots have fewer copies than their volume.", "Free space, if the warning asks for it."}},
-		Worse: "A pool has no space for the missing copies."},
+	Worse:    "A pool has no space for the missing copies.",
 	severity: func(a Transfer) int { return severityIf(a.WaitsForSpace) },
 	brief: func(s Subject, a Transfer) Brief {
 		switch {
@@ -156,11 +156,11 @@ type Leftover struct {
 
 // LeftoverReplica warns that a node has a replica that no volume uses. Its subject is a replica.
 var LeftoverReplica = declare(declaration[Leftover]{
-	Row: Row{Kind: "leftover-replica", Level: Info, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
+	Kind: "leftover-replica", Level: Info, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
 		{"A node has a replica that no volume uses.",
 			"`pmsapp pool leftover list` shows its size, and `pmsapp pool leftover delete` deletes it."}},
-		Note: "If the volume is newer than a restored catalog, `pmsapp volume adopt` brings it back. Until then " +
-			"its pool and node cannot be removed."},
+	Note: "If the volume is newer than a restored catalog, `pmsapp volume adopt` brings it back. Until then " +
+		"its pool and node cannot be removed.",
 	brief: func(s Subject, a Leftover) Brief {
 		if a.Adoptable {
 			return NewBrief("has a volume that the catalog does not know", "If you need it, bring it back.",
@@ -208,8 +208,8 @@ type ResyncLimit struct {
 
 // ResyncThrottled warns that resyncs are paused, or that their bandwidth is limited. Its subject is the cluster.
 var ResyncThrottled = declare(declaration[ResyncLimit]{
-	Row: Row{Kind: "resync-held", Level: Info, Delay: 15, View: "tasks", Topic: inProgress, Cases: []Case{
-		{"Resyncs are paused or limited.", "`pmsapp resync resume`, `pmsapp resync limit 0`"}}},
+	Kind: "resync-held", Level: Info, Delay: 15, View: "tasks", Topic: inProgress, Cases: []Case{
+		{"Resyncs are paused or limited.", "`pmsapp resync resume`, `pmsapp resync limit 0`"}},
 	part: func(a ResyncLimit) string {
 		if a.Paused {
 			return "paused"
@@ -253,8 +253,8 @@ type Chain struct {
 
 // CloneChain warns that a long chain of clones slows down reads. Its subject is a volume.
 var CloneChain = declare(declaration[Chain]{
-	Row: Row{Kind: "clone-chain", Level: Info, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
-		{"A volume is the last of five or more clones, and none is being flattened.", "`pmsapp clone flatten V`"}}},
+	Kind: "clone-chain", Level: Info, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
+		{"A volume is the last of five or more clones, and none is being flattened.", "`pmsapp clone flatten V`"}},
 	brief: func(s Subject, _ Chain) Brief {
 		return NewBrief("reads slowly, because it is a clone of many clones", "Give it data of its own.",
 			"pmsapp clone flatten", s.Name)

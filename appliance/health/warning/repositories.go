@@ -13,8 +13,8 @@ type Lock struct {
 
 // LockShort warns that the object locks of backups end sooner than configured. Its subject is a repository.
 var LockShort = declare(declaration[Lock]{
-	Row: Row{Kind: "repository-lock", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
-		{"The locks of backups end sooner than is configured.", "Let the key set retention."}}},
+	Kind: "repository-lock", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
+		{"The locks of backups end sooner than is configured.", "Let the key set retention."}},
 	brief: func(s Subject, a Lock) Brief {
 		return NewBrief("locks its backups only until "+minute(a.Until),
 			"Allow its access key to set the retention of objects.", "pmsapp repository show", s.Name)
@@ -35,8 +35,8 @@ var LockShort = declare(declaration[Lock]{
 
 // SheetUnconfirmed warns that nobody has confirmed the recovery sheet. Its subject is a repository.
 var SheetUnconfirmed = declare(declaration[None]{
-	Row: Row{Kind: "repository-sheet", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
-		{"Nobody has confirmed the recovery sheet.", "Print it, and `pmsapp repository confirm NAME`."}}},
+	Kind: "repository-sheet", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
+		{"Nobody has confirmed the recovery sheet.", "Print it, and `pmsapp repository confirm NAME`."}},
 	brief: func(s Subject, _ None) Brief {
 		return NewBrief("is useless after a fire without its recovery sheet",
 			"Print the sheet, keep it in another place, and confirm that.", "pmsapp repository confirm", s.Name)
@@ -59,8 +59,8 @@ type Writer struct {
 
 // OtherWriter warns that another cluster has written to a repository. Its subject is a repository.
 var OtherWriter = declare(declaration[Writer]{
-	Row: Row{Kind: "repository-writer", Level: Warn, Delay: 1, View: "backups", Topic: backups, Cases: []Case{
-		{"Somebody else has written there.", "Find out who; `pmsapp repository take-over`."}}},
+	Kind: "repository-writer", Level: Warn, Delay: 1, View: "backups", Topic: backups, Cases: []Case{
+		{"Somebody else has written there.", "Find out who; `pmsapp repository take-over`."}},
 	brief: func(s Subject, _ Writer) Brief {
 		return NewBrief("gets no backups, because another cluster has written there",
 			"If no other cluster is to write there, take it over.", "pmsapp repository take-over", s.Name)
@@ -83,8 +83,8 @@ type GarbageCollection struct {
 
 // GCOverdue warns that a repository has had no garbage collection for weeks. Its subject is a repository.
 var GCOverdue = declare(declaration[GarbageCollection]{
-	Row: Row{Kind: "repository-cleaning", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
-		{"A repository has had no garbage collection for 14 days, and only grows.", "`pmsapp repository show NAME`"}}},
+	Kind: "repository-cleaning", Level: Warn, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
+		{"A repository has had no garbage collection for 14 days, and only grows.", "`pmsapp repository show NAME`"}},
 	brief: func(s Subject, _ GarbageCollection) Brief {
 		return NewBrief("has had no garbage collection for weeks, and only grows", "Check what its jobs wait for.",
 			"pmsapp repository show", s.Name)
@@ -107,8 +107,8 @@ type Versions struct {
 
 // VersionsKept warns that a bucket keeps deleted backups as old versions. Its subject is a repository.
 var VersionsKept = declare(declaration[Versions]{
-	Row: Row{Kind: "repository-versions", Level: Info, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
-		{"A bucket keeps deleted backups as old versions.", "Give it a lifecycle rule."}}},
+	Kind: "repository-versions", Level: Info, Delay: 15, View: "backups", Topic: backups, Cases: []Case{
+		{"A bucket keeps deleted backups as old versions.", "Give it a lifecycle rule."}},
 	brief: func(Subject, Versions) Brief {
 		return NewBrief("keeps deleted backups, which may cost money", "Give its bucket a lifecycle rule.")
 	},
@@ -128,8 +128,8 @@ type BucketExpiry struct {
 
 // BucketExpires warns that a lifecycle rule deletes objects that the backups need. Its subject is a repository.
 var BucketExpires = declare(declaration[BucketExpiry]{
-	Row: Row{Kind: "repository-expiry", Level: Critical, Delay: 1, View: "backups", Topic: backups, Cases: []Case{
-		{"A bucket's lifecycle rule will delete the backups.", "Change it; `pmsapp backup verify`."}}},
+	Kind: "repository-expiry", Level: Critical, Delay: 1, View: "backups", Topic: backups, Cases: []Case{
+		{"A bucket's lifecycle rule will delete the backups.", "Change it; `pmsapp backup verify`."}},
 	brief: func(_ Subject, a BucketExpiry) Brief {
 		return NewBrief("loses its backups to a lifecycle rule from "+minute(a.From),
 			"Let the bucket's rule expire only noncurrent versions, and check again.", "pmsapp backup verify")

@@ -63,8 +63,8 @@ func (a StuckResync) advice(s Subject) stuckAdvice {
 
 // ResyncStuck warns that a resync keeps failing. Its subject is a replica.
 var ResyncStuck = declare(declaration[StuckResync]{
-	Row: Row{Kind: "resync-stuck", Level: Warn, Delay: 5, View: "volumes", Topic: service, Cases: []Case{
-		{"A resync, or the creation of a replica, keeps failing.", "The warning says why, and what to do."}}},
+	Kind: "resync-stuck", Level: Warn, Delay: 5, View: "volumes", Topic: service, Cases: []Case{
+		{"A resync, or the creation of a replica, keeps failing.", "The warning says why, and what to do."}},
 	brief: func(s Subject, a StuckResync) Brief {
 		x := a.advice(s)
 		return NewBrief("cannot be resynced on "+s.Node+", because "+x.reason, x.todo, x.command)

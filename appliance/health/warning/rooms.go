@@ -15,9 +15,9 @@ type SharedRoom struct {
 
 // RoomShared warns that volumes have two replicas in one room, although another room could take one.
 var RoomShared = declare(declaration[SharedRoom]{
-	Row: Row{Kind: "room-shared", Level: Warn, Delay: 15, View: "nodes", Topic: service, Cases: []Case{
+	Kind: "room-shared", Level: Warn, Delay: 15, View: "nodes", Topic: service, Cases: []Case{
 		{"Replicas of a volume share a room, although another room could take one.", "Run `pmsapp pool rebalance`."}},
-		Note: "It stays away while the other rooms are offline, have only slower disks, or would get 75 % full."},
+	Note: "It stays away while the other rooms are offline, have only slower disks, or would get 75 % full.",
 	brief: func(_ Subject, a SharedRoom) Brief {
 		if a.Moving {
 			return SelfHealing("is moving replicas to other rooms")
@@ -45,8 +45,8 @@ var RoomShared = declare(declaration[SharedRoom]{
 
 // RoomUnset says that a storage node has no room, although other nodes have one. Its subject is the node.
 var RoomUnset = declare(declaration[None]{
-	Row: Row{Kind: "room-unset", Level: Info, Delay: 15, View: "nodes", Topic: inProgress, Cases: []Case{
-		{"A storage node has no room, although other nodes have one.", "Set its room."}}},
+	Kind: "room-unset", Level: Info, Delay: 15, View: "nodes", Topic: inProgress, Cases: []Case{
+		{"A storage node has no room, although other nodes have one.", "Set its room."}},
 	brief: func(s Subject, _ None) Brief {
 		return NewBrief("is not assigned to a room", "Set its room.", "pmsapp node set", s.Name, "--room WORD")
 	},

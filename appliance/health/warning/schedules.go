@@ -48,12 +48,12 @@ func (a MissedSnapshot) Trouble(s Subject) string {
 // ScheduleFails warns that a schedule does not work. Its subject is a schedule that makes no snapshots, or a volume
 // that a schedule has left out.
 var ScheduleFails = declare(declaration[MissedSnapshot]{
-	Row: Row{Kind: "schedule", Level: Warn, Delay: 5, View: "schedules", Topic: service, Cases: []Case{
+	Kind: "schedule", Level: Warn, Delay: 5, View: "schedules", Topic: service, Cases: []Case{
 		{"A schedule makes no snapshots, or not of all volumes.", "`pmsapp schedule show NAME`."},
 		{"A schedule has an unknown time zone, or deletes nothing.", "`pmsapp schedule show NAME`."}},
-		Note: "A snapshot is 10 minutes overdue, or a volume could not have one, for instance because it was " +
-			"unavailable, or is a full share. It gets its snapshot as soon as it can.",
-		Worse: "A snapshot has been overdue for a day."},
+	Note: "A snapshot is 10 minutes overdue, or a volume could not have one, for instance because it was " +
+		"unavailable, or is a full share. It gets its snapshot as soon as it can.",
+	Worse:    "A snapshot has been overdue for a day.",
 	part:     func(a MissedSnapshot) string { return strings.TrimSpace(a.Schedule + " " + string(a.Cause)) },
 	severity: func(a MissedSnapshot) int { return severityIf(a.ForADay) },
 	brief: func(s Subject, a MissedSnapshot) Brief {
@@ -85,8 +85,8 @@ type TooManySnapshots struct {
 // ScheduleLimit warns that schedules will keep more snapshots than the maximum number allowed. Its subject is a volume,
 // or the cluster if all volumes together will have too many snapshots.
 var ScheduleLimit = declare(declaration[TooManySnapshots]{
-	Row: Row{Kind: "schedule-limit", Level: Warn, Delay: 5, View: "schedules", Topic: inProgress, Cases: []Case{
-		{"Schedules will keep more snapshots than are allowed.", "Keep fewer: `pmsapp schedule set`."}}},
+	Kind: "schedule-limit", Level: Warn, Delay: 5, View: "schedules", Topic: inProgress, Cases: []Case{
+		{"Schedules will keep more snapshots than are allowed.", "Keep fewer: `pmsapp schedule set`."}},
 	brief: func(Subject, TooManySnapshots) Brief {
 		return NewBrief("will have more snapshots than are allowed", "Let the schedules keep fewer.",
 			"pmsapp schedule list")
@@ -119,8 +119,8 @@ type Pause struct {
 
 // SchedulePaused warns that a schedule is paused. Its subject is a schedule.
 var SchedulePaused = declare(declaration[Pause]{
-	Row: Row{Kind: "schedule-paused", Level: Info, Delay: 15, View: "schedules", Topic: inProgress, Cases: []Case{
-		{"A schedule is paused, and has missed a snapshot for a day.", "`pmsapp schedule resume NAME`"}}},
+	Kind: "schedule-paused", Level: Info, Delay: 15, View: "schedules", Topic: inProgress, Cases: []Case{
+		{"A schedule is paused, and has missed a snapshot for a day.", "`pmsapp schedule resume NAME`"}},
 	brief: func(s Subject, _ Pause) Brief {
 		return NewBrief("is paused, and makes no snapshots", "Resume it.", "pmsapp schedule resume",
 			humanize.Arguments("", s.Name))

@@ -14,9 +14,9 @@ type LateScrubs struct {
 // ScrubOverdue warns that the scrubs of some volumes have been due for weeks. Its subject is the cluster, so that any
 // number of volumes causes one warning.
 var ScrubOverdue = declare(declaration[LateScrubs]{
-	Row: Row{Kind: "scrub-overdue", Level: Warn, Delay: 15, View: "tasks", Topic: disks, Cases: []Case{
+	Kind: "scrub-overdue", Level: Warn, Delay: 15, View: "tasks", Topic: disks, Cases: []Case{
 		{"The scrub of some volumes has been due for 14 days, or for `scrub.interval` if that is longer.",
-			"See [how long scrubs take](SIZING.md#scrubs)."}}},
+			"See [how long scrubs take](SIZING.md#scrubs)."}},
 	brief: func(_ Subject, a LateScrubs) Brief {
 		return NewBrief("are overdue, so corrupt data may go unnoticed", "Check what they wait for.",
 			"pmsapp task list").WithSubject("the scrubs of " + textIf(a.Count == 1, "one volume",

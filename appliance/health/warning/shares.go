@@ -13,9 +13,9 @@ const shareRemedy = "Enlarge it with `pmsapp share resize`, or delete files."
 
 // ShareFull warns that the files of a share take all or almost all of its size. Its subject is a volume.
 var ShareFull = declare(declaration[ShareLevel]{
-	Row: Row{Kind: "share-full", Level: Critical, Delay: 1, View: "shares", Topic: disks, Cases: []Case{
+	Kind: "share-full", Level: Critical, Delay: 1, View: "shares", Topic: disks, Cases: []Case{
 		{"Less than 2 % of a share is free.", shareRemedy}},
-		Note: "The warning ends when 4 % are free."},
+	Note:     "The warning ends when 4 % are free.",
 	brief:    shareLevelBrief,
 	text:     shareLevelText,
 	effect:   whenShareFull,
@@ -25,9 +25,9 @@ var ShareFull = declare(declaration[ShareLevel]{
 
 // ShareLow warns that a share is low on space, before it is almost full. Its subject is a volume.
 var ShareLow = declare(declaration[ShareLevel]{
-	Row: Row{Kind: "share-low", Level: Warn, Delay: 5, View: "shares", Topic: disks, Cases: []Case{
+	Kind: "share-low", Level: Warn, Delay: 5, View: "shares", Topic: disks, Cases: []Case{
 		{"A share is at least 85 % full.", shareRemedy}},
-		Note: "The warning ends below 83 %."},
+	Note:     "The warning ends below 83 %.",
 	brief:    shareLevelBrief,
 	text:     shareLevelText,
 	effect:   noneSoFar + whenShareFull,

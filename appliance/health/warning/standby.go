@@ -15,10 +15,10 @@ type RecoveryLag struct {
 
 // StandbyBehind warns that the standby site has no recent recovery point. Its subject is the cluster.
 var StandbyBehind = declare(declaration[RecoveryLag]{
-	Row: Row{Kind: "standby-behind", Level: Warn, Delay: 5, Topic: backups, Cases: []Case{
+	Kind: "standby-behind", Level: Warn, Delay: 5, Topic: backups, Cases: []Case{
 		{"The newest whole recovery point is older than three intervals, and than 30 minutes.",
 			"`pmsapp standby show` at the standby"},
-		{"The first copy fails, or has stopped.", "`pmsapp standby show` at the standby"}}},
+		{"The first copy fails, or has stopped.", "`pmsapp standby show` at the standby"}},
 	brief: func(Subject, RecoveryLag) Brief {
 		return NewBrief("has no recent recovery point", "Check the standby, its free space, and the VPN to it.",
 			"pmsapp standby show").WithSubject("the standby site")
@@ -48,9 +48,9 @@ type FailoverObstacles struct {
 
 // FailoverBlocked warns that the standby site could not be promoted now. Its subject is the cluster.
 var FailoverBlocked = declare(declaration[FailoverObstacles]{
-	Row: Row{Kind: "failover-blocked", Level: Warn, Delay: 5, Topic: backups, Cases: []Case{
+	Kind: "failover-blocked", Level: Warn, Delay: 5, Topic: backups, Cases: []Case{
 		{"The standby could not be promoted: a name is taken, a copy is unavailable, or hosts wait for an export.",
-			"`pmsapp standby show`"}}},
+			"`pmsapp standby show`"}},
 	brief: func(Subject, FailoverObstacles) Brief {
 		return NewBrief("could not take over", "Remove the obstacle before you need the standby.",
 			"pmsapp standby show").WithSubject("the standby site")
@@ -71,10 +71,10 @@ type OtherPrimary struct {
 
 // TwoPrimaries warns that hosts can write to the paired volumes at both sites. Its subject is the cluster.
 var TwoPrimaries = declare(declaration[OtherPrimary]{
-	Row: Row{Kind: "two-primaries", Level: Critical, Delay: 1, Topic: service, Cases: []Case{
+	Kind: "two-primaries", Level: Critical, Delay: 1, Topic: service, Cases: []Case{
 		{"The standby was promoted by force, and the former primary still serves.",
 			"Stop the guests at one site, and pair it as the standby of the other."}},
-		Note: "What the guests have written at that site stays in a recovery point."},
+	Note: "What the guests have written at that site stays in a recovery point.",
 	brief: func(Subject, OtherPrimary) Brief {
 		return NewBrief("both serve the same volumes",
 			"Stop the guests at one site, and make it the standby of the other.",
@@ -109,13 +109,13 @@ type Suspension struct {
 
 // SiteSuspended warns that no host can use the paired volumes at this site. Its subject is the cluster.
 var SiteSuspended = declare(declaration[Suspension]{
-	Row: Row{Kind: "site-suspended", Level: Warn, Delay: 15, Topic: inProgress, Cases: []Case{
+	Kind: "site-suspended", Level: Warn, Delay: 15, Topic: inProgress, Cases: []Case{
 		{"This site is demoted.", "`pmsapp standby promote` at the standby, or `pmsapp standby demote --cancel`"},
 		{"The catalog was restored or the quorum was forced, so the other site may be the primary by now.",
 			"`pmsapp standby confirm`, or pair this site as the standby"},
 		{"The standby was promoted, and this site has learnt that at its start.",
 			"Pair this site as the standby, or `pmsapp standby confirm`"},
-		{"The promotion of this site is not complete.", "`pmsapp standby show`"}}},
+		{"The promotion of this site is not complete.", "`pmsapp standby show`"}},
 	brief: func(_ Subject, a Suspension) Brief {
 		switch a.Role {
 		case "unconfirmed":

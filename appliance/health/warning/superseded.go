@@ -44,8 +44,8 @@ func (a FormerCluster) reason(s Subject) string {
 
 // Superseded warns that a node of the former cluster still runs. Its subject is a node.
 var Superseded = declare(declaration[FormerCluster]{
-	Row: Row{Kind: "superseded", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
-		{"A node of the former cluster runs, and serves nothing.", "[Let it rejoin](RECOVERY.md#a-superseded-node)."}}},
+	Kind: "superseded", Level: Warn, Delay: 5, View: "nodes", Topic: service, Cases: []Case{
+		{"A node of the former cluster runs, and serves nothing.", "[Let it rejoin](RECOVERY.md#a-superseded-node)."}},
 	brief: func(s Subject, a FormerCluster) Brief { return a.rejoin(s, "is superseded", "Let it rejoin.") },
 	text: func(s Subject, a FormerCluster) string {
 		return fmt.Sprintf("%s; run pmsapp node rejoin %s%s", a.reason(s), s.Name,
@@ -67,10 +67,10 @@ var Superseded = declare(declaration[FormerCluster]{
 // SplitBrain warns that a node of the former cluster has diverged, or may still serve (split brain). Its subject is a
 // node.
 var SplitBrain = declare(declaration[FormerCluster]{
-	Row: Row{Kind: "split-brain", Level: Critical, Delay: 1, View: "nodes", Topic: service, Cases: []Case{
+	Kind: "split-brain", Level: Critical, Delay: 1, View: "nodes", Topic: service, Cases: []Case{
 		{"A superseded node has writes that the cluster lacks.", "[Choose a side](RECOVERY.md#a-split-brain)."},
 		{"A node of the former cluster runs, and cannot be notified.", "[Stop it](RECOVERY.md#a-superseded-node)."}},
-		Worse: "The node cannot be notified that it is superseded."},
+	Worse:    "The node cannot be notified that it is superseded.",
 	severity: func(a FormerCluster) int { return severityIf(a.Unaware) },
 	brief: func(s Subject, a FormerCluster) Brief {
 		if a.Unaware {

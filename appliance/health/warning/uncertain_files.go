@@ -9,8 +9,8 @@ type FileCount struct {
 
 // UncertainFiles warns that files of a share may have bytes of other files. Its subject is the share's volume.
 var UncertainFiles = declare(declaration[FileCount]{
-	Row: Row{Kind: "uncertain-files", Level: Critical, Delay: 1, Topic: service, Cases: []Case{
-		{"Files of a forced share give I/O errors.", "[Restore or accept them](RECOVERY.md#uncertain-files)."}}},
+	Kind: "uncertain-files", Level: Critical, Delay: 1, Topic: service, Cases: []Case{
+		{"Files of a forced share give I/O errors.", "[Restore or accept them](RECOVERY.md#uncertain-files)."}},
 	brief: func(s Subject, _ FileCount) Brief {
 		return NewBrief("has files that give I/O errors", "List them, and restore, delete or accept them.",
 			"pmsapp share uncertain-files", s.Name)

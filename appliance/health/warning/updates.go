@@ -15,8 +15,8 @@ func (a FailedUpdate) reasonLine() string { return strings.Join(strings.Fields(a
 
 // UpdateFailed warns that a rolling update has stopped. Its subject is the cluster.
 var UpdateFailed = declare(declaration[FailedUpdate]{
-	Row: Row{Kind: "update-failed", Level: Warn, Delay: 1, View: "nodes", Topic: inProgress, Cases: []Case{
-		{"The update of the appliances has stopped.", "[Remove the cause](UPGRADE.md#if-an-update-fails)."}}},
+	Kind: "update-failed", Level: Warn, Delay: 1, View: "nodes", Topic: inProgress, Cases: []Case{
+		{"The update of the appliances has stopped.", "[Remove the cause](UPGRADE.md#if-an-update-fails)."}},
 	brief: func(Subject, FailedUpdate) Brief {
 		return NewBrief("could not update its appliances", "Remove the cause, and repeat the update.",
 			"pmsapp cluster upgrade apply")
@@ -34,8 +34,8 @@ var UpdateFailed = declare(declaration[FailedUpdate]{
 
 // InstallationFailed warns that apt has failed on an appliance, usually unattended. Its subject is the node.
 var InstallationFailed = declare(declaration[FailedUpdate]{
-	Row: Row{Kind: "installation-failed", Level: Warn, Delay: 15, View: "nodes", Topic: service, Cases: []Case{
-		{"An appliance could not install its updates.", "[Remove the cause](UPGRADE.md#if-an-update-fails)."}}},
+	Kind: "installation-failed", Level: Warn, Delay: 15, View: "nodes", Topic: service, Cases: []Case{
+		{"An appliance could not install its updates.", "[Remove the cause](UPGRADE.md#if-an-update-fails)."}},
 	brief: func(Subject, FailedUpdate) Brief {
 		return NewBrief("could not install its updates", "Remove the cause, and update the appliances.",
 			"pmsapp cluster upgrade apply")
@@ -54,10 +54,10 @@ const SourceGracePeriod = 14 * 24 * time.Hour
 
 // SourceUnreadable warns that an appliance no longer gets the updates of an apt source. Its subject is the node.
 var SourceUnreadable = declare(declaration[FailedUpdate]{
-	Row: Row{Kind: "source-unreadable", Level: Warn, Delay: 15, View: "nodes", Topic: service,
-		Cases: []Case{{"An appliance could not read one of its apt sources for 14 days.",
-			"Repair its network or that source, or remove the source."}},
-		Note: "An appliance that has never reached a source has no such warning."},
+	Kind: "source-unreadable", Level: Warn, Delay: 15, View: "nodes", Topic: service,
+	Cases: []Case{{"An appliance could not read one of its apt sources for 14 days.",
+		"Repair its network or that source, or remove the source."}},
+	Note: "An appliance that has never reached a source has no such warning.",
 	brief: func(Subject, FailedUpdate) Brief {
 		return NewBrief("cannot check for updates", "Repair its network or its apt sources, and update the appliances.",
 			"pmsapp cluster upgrade apply")
@@ -78,10 +78,10 @@ const setSourceCommand = "sudo appliance source URL pmsapp.asc"
 
 // SourceKeyExpiring warns that an appliance has got no successor of its source's key. Its subject is the node.
 var SourceKeyExpiring = declare(declaration[Expiry]{
-	Row: Row{Kind: "source-key-expiring", Level: Warn, Delay: 15, Topic: service,
-		Cases: []Case{{"The key of an appliance's source for pmsApp expires within 30 days.",
-			"Extend it if it is yours, or [give it the new one](APPLIANCE.md#a-source-for-pmsapps-packages)."}},
-		Worse: "It has expired."},
+	Kind: "source-key-expiring", Level: Warn, Delay: 15, Topic: service,
+	Cases: []Case{{"The key of an appliance's source for pmsApp expires within 30 days.",
+		"Extend it if it is yours, or [give it the new one](APPLIANCE.md#a-source-for-pmsapps-packages)."}},
+	Worse:    "It has expired.",
 	severity: func(a Expiry) int { return severityIf(a.HasExpired) },
 	brief: func(_ Subject, a Expiry) Brief {
 		return NewBrief("has a key for updates that "+a.describeEnd(), "Give it the new key of its apt source.",
@@ -100,10 +100,10 @@ var SourceKeyExpiring = declare(declaration[Expiry]{
 
 // BootLoaderOutdated warns that Secure Boot may come to refuse an appliance's boot loader. Its subject is the node.
 var BootLoaderOutdated = declare(declaration[None]{
-	Row: Row{Kind: "boot-loader-outdated", Level: Warn, Delay: 15, Topic: service,
-		Cases: []Case{{"Debian has replaced an appliance's boot loader, so Secure Boot may come to refuse it.",
-			"[Reinstall it](RECOVERY.md#a-host-was-reinstalled) from a new image, or switch Secure Boot off."}},
-		Note: "It is checked once a day."},
+	Kind: "boot-loader-outdated", Level: Warn, Delay: 15, Topic: service,
+	Cases: []Case{{"Debian has replaced an appliance's boot loader, so Secure Boot may come to refuse it.",
+		"[Reinstall it](RECOVERY.md#a-host-was-reinstalled) from a new image, or switch Secure Boot off."}},
+	Note: "It is checked once a day.",
 	brief: func(Subject, None) Brief {
 		return NewBrief("has an outdated boot loader", "Reinstall it from a new image, or switch its Secure Boot off.",
 			"")

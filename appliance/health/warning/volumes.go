@@ -29,10 +29,10 @@ type Wait struct {
 
 // VolumeWaits warns that the I/O of a volume is blocked, or soon will be. Its subject is a volume.
 var VolumeWaits = declare(declaration[Wait]{
-	Row: Row{Kind: "volume-waits", Level: Critical, Delay: 1, View: "volumes", Topic: service, Cases: []Case{
+	Kind: "volume-waits", Level: Critical, Delay: 1, View: "volumes", Topic: service, Cases: []Case{
 		{"A volume is unavailable, or soon will be.", "Bring back the node or pool that the warning names."}},
-		Note:  "If it never comes back, see [RECOVERY](RECOVERY.md#both-storage-nodes-were-down).",
-		Worse: "The I/O of hosts pauses."},
+	Note:     "If it never comes back, see [RECOVERY](RECOVERY.md#both-storage-nodes-were-down).",
+	Worse:    "The I/O of hosts pauses.",
 	severity: func(a Wait) int { return severityIf(a.Cause != WillWait) },
 	brief: func(s Subject, a Wait) Brief {
 		return NewBrief(textIf(a.Cause == NotServed, "is unavailable", "cannot read or write"),
@@ -108,10 +108,10 @@ func (a HostsWithoutPath) Todo(volume string) string {
 
 // HostPath warns that a connected host has no path to a volume. Its subject is a volume.
 var HostPath = declare(declaration[HostsWithoutPath]{
-	Row: Row{Kind: "host-path", Level: Critical, Delay: 1, View: "volumes", Topic: service, Cases: []Case{
+	Kind: "host-path", Level: Critical, Delay: 1, View: "volumes", Topic: service, Cases: []Case{
 		{"A connected host has no session or mount at its volume's server.", "The warning says where to connect."},
 		{"A SCSI reservation admits a host only on its paths to other nodes.", "Register its key on every path."}},
-		Worse: "Another host cannot use the volume."},
+	Worse:    "Another host cannot use the volume.",
 	severity: func(a HostsWithoutPath) int { return len(a.Hosts) },
 	brief: func(s Subject, a HostsWithoutPath) Brief {
 		const summary = "has a host that is connected to the wrong node"
@@ -220,8 +220,8 @@ func (a Obstacle) Todo(volume string) string {
 
 // VolumeServer warns that the node that an admin has chosen cannot serve a volume. Its subject is a volume.
 var VolumeServer = declare(declaration[Obstacle]{
-	Row: Row{Kind: "volume-server", Level: Info, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
-		{"The leader serves a volume, and not the node that you have chosen.", "The warning has the command."}}},
+	Kind: "volume-server", Level: Info, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
+		{"The leader serves a volume, and not the node that you have chosen.", "The warning has the command."}},
 	brief: func(s Subject, _ Obstacle) Brief {
 		return NewBrief("cannot be served by the node that was chosen", "Leave it with the leader.",
 			"pmsapp volume set", s.Name, "--server leader")
@@ -251,11 +251,11 @@ type Source struct {
 
 // CloneSource warns that a deleted volume that clones need is unavailable. Its subject is a deleted volume.
 var CloneSource = declare(declaration[Source]{
-	Row: Row{Kind: "clone-source", Level: Warn, Delay: 5, View: "volumes", Topic: service, Cases: []Case{
+	Kind: "clone-source", Level: Warn, Delay: 5, View: "volumes", Topic: service, Cases: []Case{
 		{"A deleted volume that clones need is unavailable.", "Bring its disks back."}},
-		Note: "The clones work, but get no new replicas. If the disks are lost, run `pmsapp volume purge ID " +
-			"--flatten`.",
-		Worse: "All disks of the deleted volume have failed."},
+	Note: "The clones work, but get no new replicas. If the disks are lost, run `pmsapp volume purge ID " +
+		"--flatten`.",
+	Worse:    "All disks of the deleted volume have failed.",
 	part:     func(a Source) string { return a.ID }, // several deleted volumes can have the same name
 	severity: func(a Source) int { return severityIf(a.Reason == "" && len(a.Offline) == 0) },
 	brief: func(Subject, Source) Brief {
@@ -293,9 +293,9 @@ type TargetNameClash struct {
 
 // TargetName warns that two volumes would have the same iSCSI target name. Its subject is a volume.
 var TargetName = declare(declaration[TargetNameClash]{
-	Row: Row{Kind: "target-name", Level: Warn, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
+	Kind: "target-name", Level: Warn, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
 		{"Two volumes' names differ only in case.", "Rename one: `pmsapp volume rename V NEW`"}},
-		Note: "Until then hosts reach only one of them."},
+	Note: "Until then hosts reach only one of them.",
 	brief: func(s Subject, _ TargetNameClash) Brief {
 		return NewBrief("is hidden from hosts by a volume with almost the same name", "Rename it.",
 			"pmsapp volume rename", s.Name, "NEW")

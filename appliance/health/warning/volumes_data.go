@@ -16,10 +16,10 @@ type WriteConflict struct {
 
 // SeveralWriters warns that several Windows hosts have mounted a volume without reservations. Its subject is a volume.
 var SeveralWriters = declare(declaration[WriteConflict]{
-	Row: Row{Kind: "several-writers", Level: Critical, Delay: 1, View: "volumes", Topic: service, Cases: []Case{
+	Kind: "several-writers", Level: Critical, Delay: 1, View: "volumes", Topic: service, Cases: []Case{
 		{"Several Windows hosts have mounted a volume without reservations.",
 			"Disconnect all but one, or [form a failover cluster](HYPERV.md#shared-storage)."}},
-		Worse: "The writes of more than one host reach the volume."},
+	Worse:    "The writes of more than one host reach the volume.",
 	severity: func(a WriteConflict) int { return severityIf(len(a.Writers) > 1) },
 	brief: func(Subject, WriteConflict) Brief {
 		return NewBrief("is mounted by several Windows hosts", "Disconnect all but one, or form a failover cluster.")
@@ -56,10 +56,10 @@ type Rescued struct {
 
 // LostWrites warns that a volume has lost acknowledged writes, which a snapshot has rescued. Its subject is a volume.
 var LostWrites = declare(declaration[Rescued]{
-	Row: Row{Kind: "lost-writes", Level: Warn, Delay: 5, View: "volumes", Topic: service, Cases: []Case{
+	Kind: "lost-writes", Level: Warn, Delay: 5, View: "volumes", Topic: service, Cases: []Case{
 		{"A volume went on without some writes, which a snapshot has.",
 			"[Choose one of the two](RECOVERY.md#a-disk-went-back-in-time)."}},
-		Note: "The warning ends when you delete or rename the snapshot."},
+	Note: "The warning ends when you delete or rename the snapshot.",
 	part: func(a Rescued) string { return a.Snapshot },
 	brief: func(s Subject, a Rescued) Brief {
 		return NewBrief("went on without some writes, which a snapshot has",
@@ -97,9 +97,9 @@ func (a Unsquashed) command(s Subject) string {
 
 // RootNotSquashed warns that a rule of a share squashes users to root. Its subject is the volume of a share.
 var RootNotSquashed = declare(declaration[Unsquashed]{
-	Row: Row{Kind: shareSquash, Level: Warn, Delay: 15, View: "shares", Topic: service, Cases: []Case{
+	Kind: shareSquash, Level: Warn, Delay: 15, View: "shares", Topic: service, Cases: []Case{
 		{"A rule of a share squashes to user or group 0, which is root.",
-			"Export it again, or `pmsapp warning acknowledge share-squash`."}}},
+			"Export it again, or `pmsapp warning acknowledge share-squash`."}},
 	brief: func(s Subject, a Unsquashed) Brief {
 		return NewBrief("gives squashed users the rights of root",
 			"Correct its rule, or acknowledge the warning share-squash if you mean that.", a.command(s))
@@ -129,9 +129,9 @@ const lunBarred = "lun-barred"
 
 // LUNBarred warns that hosts get no I/O to a mapped LUN whose content has gone back. Its subject is the volume.
 var LUNBarred = declare(declaration[Barred]{
-	Row: Row{Kind: lunBarred, Level: Warn, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
+	Kind: lunBarred, Level: Warn, Delay: 15, View: "volumes", Topic: service, Cases: []Case{
 		{"A host has yet to open a mapped LUN whose content has gone back.",
-			"[Lift the bar](ISCSI.md#old-disks-on-a-host)."}}},
+			"[Lift the bar](ISCSI.md#old-disks-on-a-host)."}},
 	brief: func(s Subject, a Barred) Brief {
 		return NewBrief("has gone back in time, and is barred to "+humanize.Names(a.Hosts),
 			"Stop using the disk there, log out, and log in again. If this warning stays, lift the bar.",

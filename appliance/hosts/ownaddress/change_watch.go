@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/base"
@@ -60,10 +61,8 @@ func replacementAddress(has []netip.Addr, former netip.Addr, c config.Config) ne
 // interfaceWith returns the name of the network card that has an address, or "".
 func interfaceWith(cards map[string][]netip.Addr, addr netip.Addr) string {
 	for card, all := range cards {
-		for _, a := range all {
-			if a == addr {
-				return card
-			}
+		if slices.Contains(all, addr) {
+			return card
 		}
 	}
 	return ""

@@ -170,7 +170,7 @@ func TestNoPathToStandby(t *testing.T) {
 	h.cfg.Peers.Groups = func(ids.Volume) []scsi.PortGroup {
 		return Groups([]uint16{3, 4, VirtualGroup}, leader, 0, false)
 	}
-	export := Export{Unit: Unit{Volume: v, Name: "vol", Geometry: geometry}, LUN: 1, Paths: PathsRedirect}
+	export := Export{Volume: v, Name: "vol", Geometry: geometry, LUN: 1, Paths: PathsRedirect}
 	apply := func() {
 		t.Helper()
 		if err := h.Apply([]Export{export}, nil, nil); err != nil {

@@ -88,9 +88,9 @@ func TestOneWrongSecret(t *testing.T) {
 	now := time.Unix(1000, 0)
 	h.cfg.Now = func() time.Time { return now }
 	exports := []Export{
-		{Unit: Unit{Volume: ids.NewVolume(), Name: "wrong", Geometry: geometry}, LUN: 1,
+		{Volume: ids.NewVolume(), Name: "wrong", Geometry: geometry, LUN: 1,
 			CHAP: iscsi.Credentials{Name: "u", Secret: []byte("secretsecret")}},
-		{Unit: Unit{Volume: ids.NewVolume(), Name: "right", Geometry: geometry}, LUN: 1},
+		{Volume: ids.NewVolume(), Name: "right", Geometry: geometry, LUN: 1},
 	}
 	if err := h.Apply(exports, nil, nil); err != nil {
 		t.Fatal(err)

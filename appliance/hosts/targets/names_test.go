@@ -16,7 +16,7 @@ import (
 // TestOwners: if several exports would have the same target name, the same one of them has it, in whatever order the
 // catalog lists them.
 func TestOwners(t *testing.T) {
-	export := func(id byte, name string) Export { return Export{Unit: Unit{Volume: ids.Volume{15: id}, Name: name}} }
+	export := func(id byte, name string) Export { return Export{Volume: ids.Volume{15: id}, Name: name} }
 	all := []Export{export(1, "VM1"), export(2, "vm1"), export(3, "Vm1"), export(4, "DB"), export(5, "Db"),
 		export(6, "mail")}
 	for range 3 {

@@ -32,8 +32,7 @@ func (p *NodeTarget) is(name string) bool { return strings.EqualFold(name, p.nam
 func (p *NodeTarget) open(l target.Login) (target.OpenResult, error) {
 	h, keys, err := p.server.Login(l.Vendor)
 	if err != nil {
-		var r *remote.Refusal
-		if errors.As(err, &r) {
+		if r, ok := errors.AsType[*remote.Refusal](err); ok {
 			return target.OpenResult{}, &target.Refusal{Status: r.Status, Why: r.Why, Keys: r.Keys}
 		}
 		return target.OpenResult{}, err

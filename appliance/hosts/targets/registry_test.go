@@ -27,7 +27,7 @@ func (disk) Submit(r *block.Request)  { r.Err = nil; r.Done(r) }
 
 // exportOf returns an export of a volume to all initiators.
 func exportOf(v ids.Volume) Export {
-	return Export{Unit: Unit{Volume: v, Name: "vol", Geometry: geometry}, LUN: 1}
+	return Export{Volume: v, Name: "vol", Geometry: geometry, LUN: 1}
 }
 
 func newRegistry(certain *bool) *Registry {

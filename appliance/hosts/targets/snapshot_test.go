@@ -23,8 +23,8 @@ func TestSnapshotTarget(t *testing.T) {
 	certain := true
 	h := newRegistry(&certain)
 	v := ids.NewVolume()
-	all := []Export{{Unit: Unit{Volume: v, Name: "vm1", Geometry: geometry}, LUN: 1},
-		{Unit: Unit{Volume: ids.Volume(id), Name: "vm1@x", Target: name, Geometry: geometry}, LUN: 1, ReadOnly: true,
+	all := []Export{{Volume: v, Name: "vm1", Geometry: geometry, LUN: 1},
+		{Volume: ids.Volume(id), Name: "vm1@x", Target: name, Geometry: geometry, LUN: 1, ReadOnly: true,
 			Initiators: []string{"iqn.a"}}}
 	if have, without := SplitByTargetOwner(all); len(have) != 2 || len(without) != 0 {
 		t.Fatal(have, without)

@@ -3,6 +3,7 @@ package targets
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -32,9 +33,7 @@ func all(s string, but map[kind]string) map[kind]string {
 	for _, k := range []kind{ready, size, local, noBlocks, read, write, zero, flush, reserved} {
 		m[k] = s
 	}
-	for k, v := range but {
-		m[k] = v
-	}
+	maps.Copy(m, but)
 	return m
 }
 
@@ -161,9 +160,7 @@ func scenario() []step {
 // with returns a state in which some kinds of commands have another result.
 func with(s seen, pairs ...any) seen {
 	want := map[kind]string{}
-	for k, v := range s.want {
-		want[k] = v
-	}
+	maps.Copy(want, s.want)
 	for i := 0; i < len(pairs); i += 2 {
 		want[pairs[i].(kind)] = pairs[i+1].(string)
 	}

@@ -34,7 +34,7 @@ func TestAmongOthers(t *testing.T) {
 // wire creates the interface "near", with "far" at the other end.
 func wire(t *testing.T, promote string) netlink.Link {
 	t.Helper()
-	if err := netlink.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "near"}, PeerName: "far"}); err != nil {
+	if err := netlink.LinkAdd(&netlink.Veth{Name: "near", PeerName: "far"}); err != nil {
 		t.Fatal(err)
 	}
 	near := link(t, "near")

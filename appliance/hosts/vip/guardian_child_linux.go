@@ -63,7 +63,7 @@ func guard(w *guardianState) {
 	}
 	// Close everything but the connections to the addresses, so that locks, listeners and the sessions between nodes
 	// end as they would without a guardian.
-	for fd := uintptr(0); fd < maxFiles; fd++ {
+	for fd := range uintptr(maxFiles) {
 		keep, local := int32(fd) == w.netlink, localAddress(w, fd)
 		for i := range w.guarded {
 			keep = keep || w.guarded[i].armed == 1 && (int32(fd) == w.announcements[i].Fd ||
@@ -86,7 +86,7 @@ func guard(w *guardianState) {
 			}
 			// Now another node has the address, or none will take it. The connections are reset (linger of 0 s), so
 			// that clients learn that no answer will come. They connect again, to the node that has announced it.
-			for fd := uintptr(0); fd < maxFiles; fd++ {
+			for fd := range uintptr(maxFiles) {
 				if localAddress(w, fd) == p.address {
 					syscall.RawSyscall6(unix.SYS_SETSOCKOPT, fd, unix.SOL_SOCKET, unix.SO_LINGER,
 						uintptr(unsafe.Pointer(&w.linger)), unsafe.Sizeof(w.linger), 0)

@@ -35,7 +35,7 @@ func TestGuardianReleasesAddressOfHangingProcess(t *testing.T) {
 		inNewNamespace(t)
 		return
 	}
-	if err := netlink.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "near"}, PeerName: "far"}); err != nil {
+	if err := netlink.LinkAdd(&netlink.Veth{Name: "near", PeerName: "far"}); err != nil {
 		t.Fatal(err)
 	}
 	near, far := link(t, "near"), link(t, "far")

@@ -140,7 +140,7 @@ func silent(l net.Listener) error {
 }
 
 func guardedDeath(t *testing.T, announce bool) {
-	pair := &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "near"}, PeerName: "far"}
+	pair := &netlink.Veth{Name: "near", PeerName: "far"}
 	if err := netlink.LinkAdd(pair); err != nil {
 		t.Fatal(err)
 	}

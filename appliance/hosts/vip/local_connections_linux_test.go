@@ -17,7 +17,7 @@ func TestOwnClients(t *testing.T) {
 		inNewNamespace(t)
 		return
 	}
-	if err := netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "near"}}); err != nil {
+	if err := netlink.LinkAdd(&netlink.Bridge{Name: "near"}); err != nil {
 		t.Fatal(err)
 	}
 	link(t, "lo")

@@ -50,7 +50,7 @@ func inNewNamespace(t *testing.T) {
 
 func inNamespace(t *testing.T) {
 	t.Helper()
-	pair := &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "near"}, PeerName: "far"}
+	pair := &netlink.Veth{Name: "near", PeerName: "far"}
 	if err := netlink.LinkAdd(pair); err != nil {
 		t.Fatal(err)
 	}

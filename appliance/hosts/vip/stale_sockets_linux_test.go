@@ -29,7 +29,7 @@ type machine struct {
 
 // newMachine sets up the present namespace. The parameter network is "tcp4", or "tcp" for a server with IPv6 sockets.
 func newMachine(t *testing.T, network string) *machine {
-	bridge := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "near"}}
+	bridge := &netlink.Bridge{Name: "near"}
 	if err := netlink.LinkAdd(bridge); err != nil {
 		t.Fatal(err)
 	}

@@ -99,7 +99,7 @@ func startHost(t *testing.T, bridge netlink.Link, name string,
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := netlink.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: name}, PeerName: "near"}); err != nil {
+	if err := netlink.LinkAdd(&netlink.Veth{Name: name, PeerName: "near"}); err != nil {
 		t.Fatal(err)
 	}
 	port, near := link(t, name), link(t, "near")
@@ -152,7 +152,7 @@ func startHost(t *testing.T, bridge netlink.Link, name string,
 // connectToHost makes the bridge br0 with a host that has the address. It returns a connection to that host with a call
 // that the host has acknowledged, and what startHost returns.
 func connectToHost(t *testing.T) (c net.Conn, awaitLine func(string) string, cut func()) {
-	bridge := netlink.Link(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "br0"}})
+	bridge := netlink.Link(&netlink.Bridge{Name: "br0"})
 	if err := netlink.LinkAdd(bridge); err != nil {
 		t.Fatal(err)
 	}

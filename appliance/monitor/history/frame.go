@@ -122,7 +122,7 @@ func parseHead(b []byte) (f frame, length int, err error) {
 		return frame{}, 0, errCorrupt
 	}
 	f = frame{ring: ring(be.Uint16(b[10:])), cluster: ids.Cluster(b[12:28]), samples: be.Uint32(b[40:]),
-		entry: entry{Step: int64(be.Uint64(b[28:])), Weight: be.Uint32(b[36:])}}
+		Step: int64(be.Uint64(b[28:])), Weight: be.Uint32(b[36:])}
 	n := be.Uint32(b[44:])
 	if f.ring >= ringCount || f.Step < 0 || f.Weight == 0 || f.samples == 0 || n > maxRecords {
 		return frame{}, 0, errCorrupt

@@ -118,7 +118,7 @@ func (s *store) storeIfBetter(f frame, now time.Time) error {
 // aggregate builds the frame for one time interval (step) of ring r, by combining the frames of the next finer ring
 // that cover this interval. The parameter part is the function that reads those frames.
 func (s *store) aggregate(r ring, step int64, part func(ring, int64) (frame, bool)) (f frame, found bool) {
-	f, all := frame{cluster: s.cluster, ring: r, entry: entry{Step: step}}, table{}
+	f, all := frame{cluster: s.cluster, ring: r, Step: step}, table{}
 	for i := range r.parts() {
 		if p, found := part(r-1, step*r.parts()+i); found {
 			f.Weight, f.samples = f.Weight+p.Weight, f.samples+p.samples

@@ -70,7 +70,7 @@ func (k *Recorder) Sample(_ context.Context, seen map[ids.Node]uint64) (Sample, 
 func (k *Recorder) mergeSamples(ctx context.Context, s sample) (f frame, ok bool) {
 	reported, _ := calls.CallAll(ctx, k.Cluster, requestTimeout, k.otherStorageNodes(), AskSample,
 		k.lastSerials)
-	f = frame{cluster: k.Cluster.ID(), ring: hour, entry: entry{Step: s.step, Weight: followerWeight}, samples: 1}
+	f = frame{cluster: k.Cluster.ID(), ring: hour, Step: s.step, Weight: followerWeight, samples: 1}
 	k.lastSerials = make(map[ids.Node]uint64, len(reported))
 	for node, theirs := range reported {
 		k.lastSerials[node] = theirs.Serial

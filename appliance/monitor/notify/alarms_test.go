@@ -127,7 +127,7 @@ func TestEachKindBecomesWorse(t *testing.T) {
 	for i, c := range []struct{ severity, want int }{{1, 1}, {1, 0}, {2, 1}, {2, 0}, {1, 0}, {2, 1}} {
 		var all []warning.Warning
 		for _, row := range warning.Table() {
-			all = append(all, warning.Warning{ID: warning.ID{Kind: row.Kind, Subject: warning.Cluster()},
+			all = append(all, warning.Warning{Kind: row.Kind, Subject: warning.Cluster(),
 				Severity: c.severity, Text: fmt.Sprint("step ", i)})
 		}
 		w.watch = newAlarmTracker()

@@ -43,7 +43,7 @@ func explained(st *catalog.State, f health.Facts, isKnown bool, entries ...catal
 	st.Events = entries
 	m := compose(st, catalog.Receiver{MinLevel: "info", Until: 1}, "pve1")
 	m.Link = webAddress(st, m.Sender)
-	explainer{Health: Health{Words: f}, st: st, isKnown: isKnown}.explain(&m)
+	explainer{Words: f, st: st, isKnown: isKnown}.explain(&m)
 	return m
 }
 
@@ -83,7 +83,7 @@ func TestEveryEventIsExplained(t *testing.T) {
 func TestWarningWithoutProblem(t *testing.T) {
 	st, f := oneGuest()
 	for _, row := range append(warning.Table(), warning.Row{Kind: "of-a-later-release"}) {
-		w := warning.Warning{ID: warning.ID{Kind: row.Kind, Subject: warning.Node("pve1")}, Text: "text"}
+		w := warning.Warning{Kind: row.Kind, Subject: warning.Node("pve1"), Text: "text"}
 		for _, isKnown := range []bool{false, true} {
 			r := explained(st, f, isKnown, eventOf(st, began, w, "Summary.", time.Now())).Reports[0]
 			if r.Text != "Summary." || r.Effect == "" || r.Link == "" || !strings.Contains(r.Manual, "#warning") ||
@@ -100,7 +100,7 @@ func TestOthersOfItemRemain(t *testing.T) {
 	first := warning.ReplicaMissing.About(warning.Volume("vm1"), warning.Copies{Cause: warning.CopyBehind})
 	other := warning.ReplicaMissing.About(warning.Volume("vm2"), warning.Copies{Cause: warning.CopyBehind})
 	i := item(st, eventOf(st, began, first, "Summary.", time.Now()))
-	x := explainer{Health: Health{Words: f, Warnings: []warning.Warning{other}}, st: st, isKnown: true}
+	x := explainer{Words: f, Warnings: []warning.Warning{other}, st: st, isKnown: true}
 	if r := x.report("", i, i); r.Command != "pmsapp status" {
 		t.Errorf("%+v", r)
 	}

@@ -274,8 +274,7 @@ func request(req *http.Request, secure *tls.Config) (*http.Response, error) {
 	}}
 	resp, err := client.Do(req)
 	if err != nil {
-		var u *url.Error
-		if errors.As(err, &u) {
+		if u, ok := errors.AsType[*url.Error](err); ok {
 			err = u.Err
 		}
 		return nil, fmt.Errorf("%s: %w", req.URL.Host, err)

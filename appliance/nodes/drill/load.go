@@ -44,7 +44,7 @@ type Load struct {
 func NewLoad(d Disk, base, blocks int64, seed uint64) *Load {
 	blocks -= blocks % Writers
 	return &Load{disk: d, base: base, blocks: blocks, seed: seed, versions: make([]uint32, blocks),
-		Meter: Meter{Begun: time.Now()}}
+		Begun: time.Now()}
 }
 
 // Run writes until ctx ends. The parameter finish is the grace period for the writes that are still in flight then.

@@ -24,7 +24,7 @@ type site struct {
 func nodeID(name byte) ids.Node { return ids.Node{name} }
 
 func newSite() *site {
-	s := &site{Facts: health.Facts{State: catalog.Empty(), Leader: nodeID('a'), Leading: true, Votes: 3}}
+	s := &site{State: catalog.Empty(), Leader: nodeID('a'), Leading: true, Votes: 3}
 	s.State.Epoch, s.State.Leader, s.State.Window.Started = 1, s.Leader, time.Unix(1, 0)
 	s.volume = catalog.Volume{ID: ids.Volume{1}, Name: "vm1", LastServed: 1}
 	v := health.Volume{ID: s.volume.ID, Name: "vm1", State: controller.Serving}

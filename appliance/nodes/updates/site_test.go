@@ -188,7 +188,7 @@ func (s *site) facts() health.Facts {
 				Locks: m.lockFaults}
 		}
 		if m.role == health.Storage {
-			replica := health.Replica{Place: catalog.Place{Node: n.ID, Pool: ids.Pool(n.ID)}, State: health.Stale}
+			replica := health.Replica{Node: n.ID, Pool: ids.Pool(n.ID), State: health.Stale}
 			n.Pools = []health.Pool{{ID: replica.Pool, Node: n.ID, Size: 1 << 40, Free: 1 << 39, State: health.PoolOK}}
 			if m.isInSync() {
 				replica.State, stored.InSync = health.InSync, append(stored.InSync, replica.Place)

@@ -37,7 +37,7 @@ func TestPowerTracker(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var j powerTracker
 			now, got := time.Unix(1e9, 0), ""
-			for _, a := range strings.Split(c.answers, "|") {
+			for a := range strings.SplitSeq(c.answers, "|") {
 				var flags []string
 				if a != "-" {
 					flags = strings.Fields(strings.Trim(a, "="))

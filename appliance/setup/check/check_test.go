@@ -33,7 +33,7 @@ func sound() Facts {
 		State: Dir{Size: 20 << 30, Free: 10 << 30, FileSystem: 1}, Machine: Machine{Memory: 8 << 30,
 			Now: earliestBuildDate.AddDate(1, 0, 0)},
 		Pools: []Pool{{Path: "/srv/pool1", FileSystem: 2, File: 1, Known: ids.Pool{1},
-			PathInfo: replica.PathInfo{Cluster: ids.Cluster{1}, Pool: ids.Pool{1}, Size: 1 << 40, Free: 1 << 39}}}}
+			Cluster: ids.Cluster{1}, Pool: ids.Pool{1}, Size: 1 << 40, Free: 1 << 39}}}
 }
 
 // status returns the status of the same cluster, as one of its nodes answers it.

@@ -47,7 +47,7 @@ func (m *Manager) spareStatuses(st *catalog.State) (all []api.SpareStatus) {
 	}
 	for _, n := range st.PresentNodes() {
 		show := func(id ids.Pool, pool, by, state string) {
-			all = append(all, api.SpareStatus{Spare: api.Spare{Node: n.Name, Pool: pool, By: by}, State: state,
+			all = append(all, api.SpareStatus{Node: n.Name, Pool: pool, By: by, State: state,
 				Why: strings.Join(heldUp[catalog.Place{Node: n.ID, Pool: id}], "; ")})
 		}
 		for _, x := range st.DiskEncryption.Spares {

@@ -32,7 +32,7 @@ func (r *replacer) HeldUp(*catalog.State) map[catalog.Place][]string { return r.
 func (r *replacer) DrainTasks(st *catalog.State) (all []task.Task) {
 	for _, x := range st.Removals {
 		all = append(all, task.Task{Node: st.NodeName(x.Node), Pool: x.Path,
-			Progress: task.Progress{Done: 1, Total: 2}})
+			Done: 1, Total: 2})
 	}
 	return all
 }

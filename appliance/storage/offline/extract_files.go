@@ -60,7 +60,7 @@ func (x *extraction) writeFiles() error {
 	defer w.top.Close()
 
 	root, _ := tree.Inode(filetree.Root)
-	if err := w.writeEntries(w.top, entry{Entry: filetree.Entry{Ino: filetree.Root}, Inode: root}); err != nil {
+	if err := w.writeEntries(w.top, entry{Ino: filetree.Root, Inode: root}); err != nil {
 		return fmt.Errorf("%s is incomplete: %w", x.To, err)
 	}
 

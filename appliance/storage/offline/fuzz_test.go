@@ -181,8 +181,8 @@ func FuzzTreeStaysInDestination(f *testing.F) {
 		x := &extraction{ctx: t.Context(), result: Result{Counts: map[FindingKind]int{}}}
 		w := fileWriter{extraction: x, tree: shareTree{Tree: filetree.New(volumeSize, 1, 1)}, top: top,
 			visited: map[uint64]bool{}}
-		e := entry{Entry: filetree.Entry{Name: name, Ino: 2}, dir: top, path: name,
-			Inode: filetree.Inode{Type: filetree.Type(kind), Mode: 0o700}}
+		e := entry{Name: name, Ino: 2, dir: top, path: name,
+			Type: filetree.Type(kind), Mode: 0o700}
 		refusal := w.writeEntry(e)
 
 		entries, err := os.ReadDir(outside)

@@ -54,8 +54,8 @@ func TestRepairUnderAWrongClockAwaitsTheNextScrub(t *testing.T) {
 	today := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 
 	for _, wrong := range []time.Time{time.Unix(60, 0), today.AddDate(10, 0, 0)} {
-		pool := replica.PoolInfo{ID: ids.NewPool()}
-		pool.Repaired = wrong
+		pool := replica.PoolInfo{ID: ids.NewPool(),
+			Repaired: wrong}
 		places, scrub := []catalog.Place{{Pool: pool.ID}}, &catalog.ScrubReport{Began: today.Add(-time.Hour)}
 
 		p, st, file := &Pools{}, catalog.Empty(), filepath.Join(t.TempDir(), repairedFile)

@@ -90,8 +90,8 @@ func (p *Pools) probePaths(names []string) (seen []probeResult) {
 	for _, name := range names {
 		l := p.probes[name]
 		if l == nil {
-			l = &pathProbe{began: time.Now(), done: make(chan struct{}), probeResult: probeResult{name: name,
-				err: errOpening}}
+			l = &pathProbe{began: time.Now(), done: make(chan struct{}), name: name,
+				err: errOpening}
 			p.probes[name] = l
 			p.work.Go(func() { p.runProbe(l, name) })
 		}

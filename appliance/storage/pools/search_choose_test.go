@@ -15,7 +15,7 @@ import (
 func TestChoose(t *testing.T) {
 	id := ids.NewPool()
 	at := func(name string, device uint64, disk blockdev.Identity, err error) probeResult {
-		s := probeResult{name: name, location: location{key: locationKey{device: device}, disk: disk}, err: err}
+		s := probeResult{name: name, key: locationKey{device: device}, disk: disk, err: err}
 		if err == nil {
 			s.found = replica.PathInfo{Pool: id}
 		}

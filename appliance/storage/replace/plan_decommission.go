@@ -107,7 +107,7 @@ func (g decommission) goesToSuccessor(v catalog.Volume) bool {
 // MayDropReplica returns an error if the replica on node n works, and all other good replicas of the volume are
 // unreachable. Dropping it would make the volume unavailable. The parameter broken lists the pools that do not work.
 func MayDropReplica(v catalog.Volume, n catalog.Node, broken map[ids.Pool]bool) error {
-	return decommission{scope: scope{node: n}, broken: broken}.mayDropReplica(v)
+	return decommission{node: n, broken: broken}.mayDropReplica(v)
 }
 
 func (g decommission) mayDropReplica(v catalog.Volume) error {

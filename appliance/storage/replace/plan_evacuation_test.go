@@ -152,7 +152,7 @@ func TestLastReplicaHint(t *testing.T) {
 	} {
 		v := catalog.Volume{ID: ids.Volume{1}, Name: "v", Size: 1 << 30, Replicas: c.replicas, InSync: c.replicas[:1]}
 		st.Volumes[v.ID] = v
-		_, err := planEvacuation(st, decommission{scope: scope{node: st.Nodes[ids.Node{1}]},
+		_, err := planEvacuation(st, decommission{node: st.Nodes[ids.Node{1}],
 			broken: map[ids.Pool]bool{{2}: c.off}, space: []controller.Space{{Node: ids.Node{2}, Pool: ids.Pool{2}}}})
 		var refused *api.Error
 		if !errors.As(err, &refused) || !strings.HasPrefix(refused.Hint, c.hint) ||
@@ -187,7 +187,7 @@ func TestDeletes(t *testing.T) {
 func TestWaitsForDisk(t *testing.T) {
 	a, pool, other := ids.Node{1}, ids.Pool{1}, ids.Pool{2}
 	replica := func(p ids.Pool) []health.Replica {
-		return []health.Replica{{Place: catalog.Place{Node: a, Pool: p}, State: health.InSync}}
+		return []health.Replica{{Node: a, Pool: p, State: health.InSync}}
 	}
 	now := health.Facts{Nodes: []health.Node{{ID: a, Name: "a", State: health.Alive, Votes: true, Pools: []health.Pool{
 		{ID: pool, State: health.PoolFailed}, {ID: other, State: health.PoolFailed}}}},
@@ -210,7 +210,7 @@ func TestNoMoveToAnotherCopy(t *testing.T) {
 	v := catalog.Volume{ID: ids.Volume{1}, Lineage: ids.Lineage{1}, Name: "v", Size: 1, Replicas: both, InSync: both}
 	st.Volumes[v.ID] = v
 	c := st.Nodes[ids.Node{3}]
-	g := decommission{scope: scope{node: st.Nodes[ids.Node{1}]},
+	g := decommission{node: st.Nodes[ids.Node{1}],
 		space: []controller.Space{{Node: c.ID, Pool: ids.Pool{3}, Free: 9}}}
 	for _, has := range []bool{false, true} {
 		if has {
@@ -277,7 +277,7 @@ func TestMayLeave(t *testing.T) {
 		if c.change != nil {
 			c.change(st)
 		}
-		waits, err := mayLeave(st, decommission{scope: scope{node: st.Nodes[node(c.drain)]}, space: c.space})
+		waits, err := mayLeave(st, decommission{node: st.Nodes[node(c.drain)], space: c.space})
 		if (err == nil) != (c.wantText == "") || err != nil && (!errors.Is(err, api.ErrConflict) ||
 			!strings.Contains(err.Error(), c.wantText)) || !slices.Equal(waits, c.waits) {
 			t.Errorf("%s: %v, %v", c.what, waits, err)

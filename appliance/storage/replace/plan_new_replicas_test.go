@@ -42,7 +42,7 @@ func TestPlanCopies(t *testing.T) {
 			{Node: by.ID, Pool: ids.Pool{22}, Free: c.free[1]}, {Node: by.ID, Pool: ids.Pool{23}, Free: 1000},
 			{Node: old.ID, Pool: ids.Pool{1}, Free: 1000}}
 		wanted := volumesWhere(st, func(v catalog.Volume) bool { return len(v.Leaving) == 0 })
-		plan := planCopies(st, decommission{scope: scope{node: old}, space: space}, scope{node: by}, wanted)
+		plan := planCopies(st, decommission{node: old, space: space}, scope{node: by}, wanted)
 		in := map[ids.Pool]int{}
 		for _, x := range plan.now {
 			in[x.pool]++

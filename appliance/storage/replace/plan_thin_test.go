@@ -42,7 +42,7 @@ func TestDrainAndItsPreviewCountAllReplicasTogether(t *testing.T) {
 		st.Volumes[id] = catalog.Volume{ID: id, Name: name, Size: 10 << 30, Replicas: places, InSync: places}
 	}
 
-	g := decommission{scope: scope{node: st.Nodes[at(1).Node]}, mayRetire: always,
+	g := decommission{node: st.Nodes[at(1).Node], mayRetire: always,
 		space: []controller.Space{{Node: at(3).Node, Pool: at(3).Pool, Free: 15 << 30}}}
 
 	if _, err := mayLeave(st, g); err == nil || !strings.Contains(err.Error(), "second, beside the other replicas") {

@@ -48,7 +48,7 @@ func (m *Manager) Tasks(st *catalog.State) (all []task.Task) {
 		last := m.refreshStatus(st, r)
 		t := task.Task{ID: "empty." + r.Node.String() + "." + r.Pool.String(), Kind: api.TaskDrain, State: task.Running,
 			Title: taskTitle(st, r, isOrdered), Node: s.node.Name, Pool: r.Path, Why: strings.Join(last.why, "; "),
-			Progress: task.Progress{Done: last.most - last.left, Total: last.most, Seconds: -1}}
+			Done: last.most - last.left, Total: last.most, Seconds: -1}
 		if isOrdered {
 			t.Kind = api.TaskReplace
 		}

@@ -22,14 +22,14 @@ const readStep = 256 << 10
 func (t *Tracker) checkSnapshots(ctx context.Context, r *round) error {
 	var failure error
 	all, retries := r.st.Snapshots[r.volume.ID], map[ids.ID]retry{}
-	for i := len(all) - 1; i >= 0; i-- {
+	for i, a := range slices.Backward(all) {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 
-		next := r.retries[all[i].ID]
+		next := r.retries[a.ID]
 		if time.Now().Before(next.at) {
-			retries[all[i].ID] = next
+			retries[a.ID] = next
 			continue
 		}
 
@@ -37,8 +37,8 @@ func (t *Tracker) checkSnapshots(ctx context.Context, r *round) error {
 		if err != nil {
 			next.after = min(max(2*next.after, firstRetry), lastRetry)
 			next.at = time.Now().Add(next.after)
-			retries[all[i].ID] = next
-			failure = cmp.Or(failure, fmt.Errorf("checking snapshot %s of %s: %w", all[i].Name, r.volume.Name, err))
+			retries[a.ID] = next
+			failure = cmp.Or(failure, fmt.Errorf("checking snapshot %s of %s: %w", a.Name, r.volume.Name, err))
 		}
 	}
 

@@ -2,6 +2,7 @@
 package blocktest
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/pmsapp/pmsapp/internal/block"
@@ -60,8 +61,8 @@ func (m *Memory) Release() {
 	held := m.held
 	m.held = nil
 	m.mu.Unlock()
-	for i := len(held) - 1; i >= 0; i-- {
-		held[i].Done(held[i])
+	for _, h := range slices.Backward(held) {
+		h.Done(h)
 	}
 }
 

@@ -44,10 +44,10 @@ func TestFormatsOfBitmaps(t *testing.T) {
 		map[int]string{0: "504d5353544f500a0000000100000001", 23: "09", 24: recordtest.ID(7),
 			40: "000000060001", 55: "02"})
 	others := OthersRecord{Count: 7, Birth: ids.ID{9}, Others: []OtherEntry{
-		{OtherReplica: peer.OtherReplica{ID: peer.ReplicaID{Node: ids.Node{1}, Pool: ids.Pool{2}, Birth: ids.ID{3}}}},
-		{OtherReplica: peer.OtherReplica{ID: peer.ReplicaID{Node: ids.Node{4}, Pool: ids.Pool{5}, Birth: ids.ID{6}},
+		{ID: peer.ReplicaID{Node: ids.Node{1}, Pool: ids.Pool{2}, Birth: ids.ID{3}}},
+		{ID: peer.ReplicaID{Node: ids.Node{4}, Pool: ids.Pool{5}, Birth: ids.ID{6}},
 			Absent: true,
-			All:    true, Epoch: 10, Seq: 11, FromLastRun: true}, Slot: 1, Tag: 12},
+			All:    true, Epoch: 10, Seq: 11, FromLastRun: true, Slot: 1, Tag: 12},
 	}}
 	recordtest.Compare(t, "others", others.Encode()[:512], 512,
 		map[int]string{0: "504d534f5448520a00000001" + "00000002" +
@@ -67,9 +67,9 @@ func TestFormatsOfBitmaps(t *testing.T) {
 
 func FuzzOthers(f *testing.F) {
 	o := OthersRecord{Count: 7, Birth: ids.ID{9}, Others: []OtherEntry{
-		{OtherReplica: peer.OtherReplica{ID: peer.ReplicaID{Node: ids.Node{1}, Pool: ids.Pool{2}, Birth: ids.ID{3}}}},
-		{OtherReplica: peer.OtherReplica{ID: peer.ReplicaID{Birth: ids.ID{6}}, Absent: true, All: true, Epoch: 10,
-			Seq: 11}, Slot: 1,
+		{ID: peer.ReplicaID{Node: ids.Node{1}, Pool: ids.Pool{2}, Birth: ids.ID{3}}},
+		{ID: peer.ReplicaID{Birth: ids.ID{6}}, Absent: true, All: true, Epoch: 10,
+			Seq: 11, Slot: 1,
 			Tag: 12},
 	}}
 	f.Add(o.Encode()[:record.SlotSector])

@@ -206,7 +206,7 @@ func (o *OthersRecord) PlanUpdate(list []peer.OtherReplica, gen func() uint64) (
 			used[e.Slot], e.Tag = true, gen()
 		}
 		if !x.Absent {
-			e = OtherEntry{OtherReplica: peer.OtherReplica{ID: x.ID}}
+			e = OtherEntry{ID: x.ID}
 		}
 		with = append(with, e)
 	}

@@ -53,9 +53,9 @@ func withBucket(measure remoteMeasurement) measurement {
 		}
 		defer f.close()
 		if _, err := f.Client().AddRepository(ctx, api.NewRepository{Name: bucket, VerifyData: new(0),
-			Address: fmt.Sprintf("s3+http://%s/%s", f.line.Addr(), bucket),
-			RepositoryKeys: api.RepositoryKeys{KeyID: backupservers.AccessKey,
-				SecretKey: backupservers.SecretKey}}); err != nil {
+			Address:   fmt.Sprintf("s3+http://%s/%s", f.line.Addr(), bucket),
+			KeyID:     backupservers.AccessKey,
+			SecretKey: backupservers.SecretKey}); err != nil {
 			return err
 		}
 		return measure(ctx, f)

@@ -139,7 +139,7 @@ func (want *content) checkReplica(t testing.TB, what string, s peer.Session, v i
 	t.Helper()
 	for i, n := range want {
 		b, done := make([]byte, 4096), make(chan error, 1)
-		s.Submit(&peer.Call{Command: peer.Command{Kind: peer.Read, Volume: v, Off: int64(i) << 20, Len: 4096, Data: b},
+		s.Submit(&peer.Call{Kind: peer.Read, Volume: v, Off: int64(i) << 20, Len: 4096, Data: b,
 			Done: func(c *peer.Call) { done <- c.Err }})
 		if err := <-done; err != nil || binary.BigEndian.Uint64(b) != n {
 			t.Errorf("%s has %d at place %d, not %d: %v", what, binary.BigEndian.Uint64(b), i, n, err)

@@ -99,7 +99,7 @@ func startWith(t testing.TB, v catalog.Volume, remote bool, loops *ioloop.Group)
 	t.Cleanup(m.session.Close)
 	made := make(chan error, 1)
 	spec := peer.Spec{Volume: v.ID, Lineage: v.Lineage, Pool: pool, Size: v.Size, Region: v.Region}
-	m.session.Submit(&peer.Call{Command: peer.Command{Kind: peer.Create, Volume: v.ID, Spec: spec},
+	m.session.Submit(&peer.Call{Kind: peer.Create, Volume: v.ID, Spec: spec,
 		Done: func(c *peer.Call) { made <- c.Err }})
 	if err := <-made; err != nil {
 		t.Fatal(err)

@@ -20,7 +20,7 @@ func (x *mirrored) dropPoint(t testing.TB, id ids.ID) {
 	for _, s := range x.all {
 		done := make(chan error, 1)
 		s.Submit(&peer.Call{Done: func(c *peer.Call) { done <- c.Err },
-			Command: peer.Command{Kind: peer.DropSnapshot, Volume: x.volume.ID, Point: peer.SnapshotPoint{ID: id}}})
+			Kind: peer.DropSnapshot, Volume: x.volume.ID, Point: peer.SnapshotPoint{ID: id}})
 
 		if err := <-done; err != nil {
 			t.Fatal(err)

@@ -186,8 +186,8 @@ func startApart(t *testing.T, v catalog.Volume) member {
 	}
 	t.Cleanup(m.session.Close)
 	made := make(chan error, 1)
-	m.session.Submit(&peer.Call{Command: peer.Command{Kind: peer.Create, Volume: v.ID,
-		Spec: peer.Spec{Volume: v.ID, Lineage: v.Lineage, Pool: pool, Size: v.Size, Region: v.Region}},
+	m.session.Submit(&peer.Call{Kind: peer.Create, Volume: v.ID,
+		Spec: peer.Spec{Volume: v.ID, Lineage: v.Lineage, Pool: pool, Size: v.Size, Region: v.Region},
 		Done: func(c *peer.Call) { made <- c.Err }})
 	if err := <-made; err != nil {
 		t.Fatal(err)

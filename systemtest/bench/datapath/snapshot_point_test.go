@@ -120,9 +120,9 @@ func TestSnapshotChain(t *testing.T) {
 func readSnapshot(t testing.TB, s peer.Session, x *catalog.Snapshot, places int) (has []uint64) {
 	for i := range places {
 		b, done := make([]byte, 512), make(chan error, 1)
-		s.Submit(&peer.Call{Command: peer.Command{Kind: peer.ReadSnapshot, Volume: x.Volume, Off: int64(i) << 20,
+		s.Submit(&peer.Call{Kind: peer.ReadSnapshot, Volume: x.Volume, Off: int64(i) << 20,
 			Len:  512,
-			Data: b, Point: peer.SnapshotPoint{ID: x.ID}}, Done: func(c *peer.Call) { done <- c.Err }})
+			Data: b, Point: peer.SnapshotPoint{ID: x.ID}, Done: func(c *peer.Call) { done <- c.Err }})
 		if err := <-done; err != nil {
 			t.Fatal(err)
 		}

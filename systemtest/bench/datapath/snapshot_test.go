@@ -72,7 +72,7 @@ func (x *mirrored) snapshotPoint(t testing.TB) ids.ID {
 	for _, k := range []peer.Kind{peer.PrepareSnapshot, peer.BeginSnapshot, peer.PersistSnapshot} {
 		for _, s := range x.all {
 			done := make(chan error, 1)
-			s.Submit(&peer.Call{Command: peer.Command{Kind: k, Volume: x.volume.ID, Point: peer.SnapshotPoint{ID: id}},
+			s.Submit(&peer.Call{Kind: k, Volume: x.volume.ID, Point: peer.SnapshotPoint{ID: id},
 				Done: func(c *peer.Call) { done <- c.Err }})
 			if err := <-done; err != nil {
 				t.Fatal(k, err)

@@ -89,7 +89,7 @@ func newPlan() (*plan, error) {
 		}
 	}
 	var delays []time.Duration
-	for _, trip := range strings.Split(*trips, ",") {
+	for trip := range strings.SplitSeq(*trips, ",") {
 		d, err := time.ParseDuration(trip)
 		if err != nil || d <= 0 || d > 100*time.Millisecond {
 			return nil, fmt.Errorf("-trips %s: each is a time such as 100us or 2ms, at most 100ms", *trips)
@@ -98,13 +98,13 @@ func newPlan() (*plan, error) {
 	}
 	slices.Sort(delays)
 	delays = slices.Compact(delays)
-	for _, rate := range strings.Split(*rates, ",") {
+	for rate := range strings.SplitSeq(*rates, ",") {
 		gigabits, err := strconv.ParseFloat(rate, 64)
 		if err != nil || !(gigabits >= 0.01 && gigabits <= 100) {
 			return nil, fmt.Errorf("-rates %s: each is a number of Gbit/s from 0.01 to 100", *rates)
 		}
 		for _, d := range delays {
-			p.networks = append(p.networks, &network{trip: d, link: link{Rate: gigabits * 1e9}})
+			p.networks = append(p.networks, &network{trip: d, Rate: gigabits * 1e9})
 		}
 	}
 	return p, nil

@@ -47,7 +47,7 @@ type switchState struct {
 
 // serveSwitch passes on packets between the machines with the given addresses until the standard input is closed.
 func serveSwitch(addresses []string) error {
-	x := &switchState{began: time.Now(), link: link{Rate: 10e9}}
+	x := &switchState{began: time.Now(), Rate: 10e9}
 	for i, a := range addresses {
 		address, err := netip.ParseAddr(a)
 		if err != nil {

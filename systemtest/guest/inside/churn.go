@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -63,9 +64,7 @@ func runChurn(ctx context.Context, cfg churnConfig, out io.Writer) error {
 	if cfg.manifest != "" {
 		whole := map[string]entry{}
 		for _, m := range all {
-			for name, e := range m {
-				whole[name] = e
-			}
+			maps.Copy(whole, m)
 		}
 		b, err := json.Marshal(whole)
 		if err != nil {

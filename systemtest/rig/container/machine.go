@@ -223,7 +223,7 @@ func (m *Machine) WaitHalted() {
 // initOf returns the first process below pid that runs systemd itself.
 func initOf(pid string) string {
 	b, _ := os.ReadFile("/proc/" + pid + "/task/" + pid + "/children")
-	for _, child := range strings.Fields(string(b)) {
+	for child := range strings.FieldsSeq(string(b)) {
 		if name, _ := os.ReadFile("/proc/" + child + "/comm"); strings.TrimSpace(string(name)) == "systemd" {
 			return child
 		}

@@ -93,7 +93,7 @@ func addSchedulesAndAlerts(ctx context.Context, c *local.Cluster) error {
 		return err
 	}
 	_, err := c.Client().CreateSchedule(ctx, api.NewSchedule{Name: "hourly", Volumes: []string{"*"},
-		ScheduleRules: api.ScheduleRules{Seconds: new(uint64(3600)), KeepHourly: new(uint64(24))}})
+		Seconds: new(uint64(3600)), KeepHourly: new(uint64(24))})
 	return errors.Join(err, c.Client().TestReceiver(ctx, ops.Name))
 }
 
@@ -108,7 +108,7 @@ func backUp(ctx context.Context, c *local.Cluster) error {
 		return err
 	}
 	nightly := api.NewSchedule{Name: "nightly", Volumes: []string{"*"}, BackupTo: added.Name,
-		ScheduleRules: api.ScheduleRules{Seconds: new(uint64(24 * 3600)), KeepDaily: new(uint64(14))}}
+		Seconds: new(uint64(24 * 3600)), KeepDaily: new(uint64(14))}
 	if _, err := c.Client().CreateSchedule(ctx, nightly); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -109,10 +110,8 @@ func (c *cluster) noteFile(f nfs.Ref, dir bool) {
 		c.isDir[f.Ino] = true
 		return
 	}
-	for _, o := range c.files {
-		if o == f {
-			return
-		}
+	if slices.Contains(c.files, f) {
+		return
 	}
 	c.files = append(c.files, f)
 }

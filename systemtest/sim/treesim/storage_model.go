@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -353,8 +354,8 @@ func (w *world) kill(n *node) {
 		w.tree = w.former
 	}
 	if w.brk == BreakDurable {
-		for i := len(w.undo) - 1; i >= 0; i-- {
-			copy(w.disk[w.undo[i].off:], w.undo[i].was)
+		for _, v := range slices.Backward(w.undo) {
+			copy(w.disk[v.off:], v.was)
 		}
 		w.undo = nil
 	}

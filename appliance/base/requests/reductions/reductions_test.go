@@ -28,8 +28,8 @@ func newSite() *site {
 	s.nightly = catalog.Schedule{ID: ids.ID{4}, Name: "nightly", Volumes: []string{"*"}, BackupTo: ids.ID{5},
 		Freeze: true}
 	s.repository = catalog.Repository{ID: ids.ID{5}, Wanted: make([]catalog.WantedBackup, 1),
-		RepositorySettings: catalog.RepositorySettings{Name: "nas", LockDays: 30, VerifyData: 10, Limit: 100,
-			Secrets: catalog.Secrets{Passphrase: "PASSPHRASE"}}}
+		Name: "nas", LockDays: 30, VerifyData: 10, Limit: 100,
+		Secrets: catalog.Secrets{Passphrase: "PASSPHRASE"}}
 	s.repository.Wanted[0].Schedule = s.nightly.ID
 	s.receiver = catalog.Receiver{Name: "ops", URL: "https://example.com/SECRET", MinLevel: "warning", Weekly: true}
 

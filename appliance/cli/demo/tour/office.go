@@ -51,7 +51,7 @@ func (t *Tour) openOffice(ctx context.Context) error {
 		})
 	}
 	if err := t.addSchedule(ctx, api.NewSchedule{Name: "demo-hourly", Volumes: []string{"*"},
-		ScheduleRules: api.ScheduleRules{Seconds: new(uint64(3600)), KeepLast: new(uint64(3))}}); err != nil {
+		Seconds: new(uint64(3600)), KeepLast: new(uint64(3))}); err != nil {
 		return fmt.Errorf("making snapshots: %w", err)
 	}
 	if err := t.backUp(ctx); err != nil {
@@ -124,6 +124,6 @@ func (t *Tour) backUp(ctx context.Context) error {
 		return err
 	}
 	return t.addSchedule(ctx, api.NewSchedule{Name: "demo-nightly", Volumes: []string{diskPrefix + "*"},
-		BackupTo:      added.Name,
-		ScheduleRules: api.ScheduleRules{Seconds: new(uint64(24 * 3600)), KeepDaily: new(uint64(3))}})
+		BackupTo: added.Name,
+		Seconds:  new(uint64(24 * 3600)), KeepDaily: new(uint64(3))})
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -122,6 +123,23 @@ func isWholeNumber(t reflect.Type) bool {
 	return zero.CanInt() || zero.CanUint()
 }
 
+// decodeList decodes a list of strings, which is never nil afterwards. It names the field in an error, because
+// encoding/json does not do that for a method UnmarshalJSON.
+func decodeList(b []byte, field string, list *[]string) error {
+	var all []string
+	err := json.Unmarshal(b, &all)
+	if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		mismatch.Field = field
+	}
+
+	*list = append([]string{}, all...)
+
+	return err
+}
+
+// listIndices matches the positions in lists at the end of a field's path.
+var listIndices = regexp.MustCompile(`(\.\d+)+$`)
+
 // decodingError turns an error of encoding/json into one for the caller.
 func decodingError(err error) error {
 	if err == nil {
@@ -134,7 +152,8 @@ func decodingError(err error) error {
 				mismatch.Value)
 		}
 
-		field := mismatch.Field[strings.LastIndex(mismatch.Field, ".")+1:]
+		path := listIndices.ReplaceAllString(mismatch.Field, "")
+		field := path[strings.LastIndex(path, ".")+1:]
 
 		return Errorf(ErrInvalid.In(field), "", "%s must be %s, not %s", mismatch.Field, nameOfType(mismatch.Type),
 			mismatch.Value)

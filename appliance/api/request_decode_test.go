@@ -84,6 +84,19 @@ func TestWrongValueInARequestIsRefusedInTheWordsOfJSON(t *testing.T) {
 	}
 }
 
+func TestWrongTypeInAListNamesTheField(t *testing.T) {
+	for body, want := range map[string]string{
+		`{"export":{"initiators":"iqn.a"}}`: "initiators",
+		`{"export":{"addresses":[1]}}`:      "addresses",
+		`{"nodes":["a",1]}`:                 "nodes",
+	} {
+		err := decode([]byte(body), &NewVolume{})
+		if refusal, ok := errors.AsType[*Error](err); !ok || refusal.Field != want {
+			t.Errorf("%s: expected an error about the field %s, got %#v", body, want, err)
+		}
+	}
+}
+
 func TestSecondsInAQueryMayBeADuration(t *testing.T) {
 	got, err := queryNumber("every_seconds", "15 min")
 	if err != nil || got != 900 {

@@ -395,12 +395,7 @@ type Initiators []string
 
 // UnmarshalJSON decodes the list. It turns null into an empty, non-nil slice, which differs from an omitted list.
 func (i *Initiators) UnmarshalJSON(b []byte) error {
-	var names []string
-	if err := json.Unmarshal(b, &names); err != nil {
-		return err
-	}
-	*i = append(Initiators{}, names...)
-	return nil
+	return decodeList(b, "initiators", (*[]string)(i))
 }
 
 // Lost tells whether a request contains the list of initiators, but the list is empty or null.

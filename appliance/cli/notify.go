@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/monitor/notify"
 )
 
 // notifyCmds are the commands about receivers of messages.
@@ -185,7 +186,7 @@ func (cmd notifyAddCmd) Run(e *env) error {
 			if out.Weekly {
 				fmt.Fprintln(w, "It also gets a report each Monday at 06:00 UTC.")
 			}
-			if made {
+			if made && !notify.IsChat(r.URL) {
 				fmt.Fprintf(w, "The key that signs is %s\nIt is not shown again.\n", r.Secret)
 			}
 		})

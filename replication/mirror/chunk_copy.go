@@ -68,7 +68,7 @@ func (c *Core) copyRead(k *chunkCopy, i int) {
 		k.inFlight++
 		pc := c.send(i, forCopy, kind)
 		pc.copy, pc.Off, pc.Len, pc.Background = k, k.off+from, to-from, c.inBackground(k)
-		pc.Strict = k.readsStrictly(i)
+		pc.Strict, pc.Resyncs = k.readsStrictly(i), k.kind == resyncing
 		return pc
 	}
 	if k.stage != askingBytes {

@@ -148,6 +148,7 @@ type request struct {
 	background  bool
 	discard     block.Discard
 	compression byte
+	resyncs     bool   // peer.Command.Resyncs; not in the CDB
 	basePoint   ids.ID // peer.Command.BasePoint; only in a long CDB
 	maxExtents  int64  // peer.Command.MaxExtents; only in a long CDB
 }

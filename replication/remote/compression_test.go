@@ -139,10 +139,11 @@ func withData(c peer.Command) peer.Command {
 }
 
 func TestEncryptedLinkCompressesCopiesAndOnlyAllowedGuests(t *testing.T) {
-	copies := []peer.Command{{Kind: peer.Write, Background: true}, {Kind: peer.Write, KeepReserve: true},
-		{Kind: peer.Read, Background: true}, {Kind: peer.ReadSnapshot, Background: true},
+	copies := []peer.Command{{Kind: peer.Write, KeepReserve: true},
+		{Kind: peer.Read, Background: true, Resyncs: true}, {Kind: peer.ReadSnapshot, Background: true},
 		{Kind: peer.FillSnapshotCopy}, {Kind: peer.PatchSnapshotCopy}}
-	guests := []peer.Command{{Kind: peer.Write}, {Kind: peer.Read}, {Kind: peer.ReadSnapshot}}
+	guests := []peer.Command{{Kind: peer.Write}, {Kind: peer.Read}, {Kind: peer.ReadSnapshot},
+		{Kind: peer.Write, Background: true}, {Kind: peer.Read, Background: true}} // as in a reconciliation
 
 	for _, isOld := range []bool{false, true} {
 		var isAllowed atomic.Bool
@@ -180,7 +181,7 @@ func TestWrongCompressedResponseEndsTheSession(t *testing.T) {
 	} {
 		s, _ := openFull(t, &fakeNode{data: make([]byte, testLen), changeCompressed: change}, nil)
 
-		err := call(s, withData(peer.Command{Kind: peer.Read, Background: true})).Err
+		err := call(s, withData(peer.Command{Kind: peer.Read, Resyncs: true})).Err
 		if !errors.Is(err, peer.ErrLost) || s.Err() == nil {
 			t.Errorf("%s: the read ended with %v, expected the session to be lost", name, err)
 		}

@@ -9,8 +9,13 @@ import (
 )
 
 // isCopy reports whether the data of a request belongs to a copy between replicas, which no guest can repeat at will.
+// A reconciliation is none, because each write of a guest that fails on one member causes it.
 func (q *request) isCopy() bool {
-	return q.class() == peer.ClassCopy || q.background
+	if q.act == actRead || q.act == actWrite {
+		return q.keepReserve || q.resyncs
+	}
+
+	return q.class() == peer.ClassCopy
 }
 
 // mayCompress reports whether the node and the admin allow it to compress the data of a request.

@@ -213,7 +213,7 @@ func (b *replicaCopy) readPart(ctx context.Context, p *part) {
 }
 
 func (b *replicaCopy) readOnce(ctx context.Context, buf []byte, off int64) error {
-	c := peer.Command{Kind: peer.ReadSnapshot, Off: off, Len: int64(len(buf)), Data: buf, Background: true}
+	c := peer.Command{Kind: peer.ReadSnapshot, Off: off, Len: int64(len(buf)), Data: buf}
 	_, err := b.d.queryWithin(ctx, 0, c)
 
 	return err

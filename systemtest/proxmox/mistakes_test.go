@@ -72,10 +72,9 @@ func (h *host) second(c *testsite.Site) {
 	elsewhere := map[string]any{"type": "pmsapp", "server": "localhost", "port": s["port"], "portal": s["portal"]}
 	h.do("cluster", map[string]any{}, map[string]any{pms: s})
 	defer h.do("cluster", map[string]any{}, map[string]any{})
-	for name, prefix := range map[string]string{"capitals": "PMS-", "a-part": "pms-vm-1", "more": "pm"} {
-		h.refused("storage '"+pms+"' has the same volumes", "on_add_hook", "other", elsewhere, "pmsapp-token",
-			token(t, c, name, prefix))
-	}
+	// The cluster itself refuses a prefix that overlaps another one without being equal to it.
+	h.refused("storage '"+pms+"' has the same volumes", "on_add_hook", "other", elsewhere, "pmsapp-token",
+		token(t, c, "same", "pms-"))
 	h.do("on_add_hook", "other", elsewhere, "pmsapp-token", token(t, c, "other", "other-"))
 	if disks := h.do("list_images", "other", elsewhere, nil, nil, map[string]any{}); disks != "[]" {
 		t.Error("another storage has the disks", disks)

@@ -143,7 +143,7 @@ func TestLostInitiators(t *testing.T) {
 	}
 	var l api.NewLUN
 	if err := json.Unmarshal([]byte(`{"initiators":"iqn.a"}`), &l); err == nil ||
-		!strings.Contains(err.Error(), "NewLUN.initiators of type []string") {
+		!strings.Contains(err.Error(), "initiators of type []string") {
 		t.Error("a name that is not in a list: ", err)
 	}
 }

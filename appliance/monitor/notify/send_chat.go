@@ -50,6 +50,13 @@ func chatOf(r catalog.Receiver) (chat, bool) {
 	return chat{}, false
 }
 
+// IsChat tells whether a webhook's address belongs to a chat, which checks no signature.
+func IsChat(address string) bool {
+	_, isChat := chatOf(catalog.Receiver{Form: "webhook", URL: address})
+
+	return isChat
+}
+
 // check returns an error if the chat cannot show any message.
 func (c chat) check() error {
 	if c.body == nil {

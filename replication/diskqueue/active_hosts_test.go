@@ -18,6 +18,7 @@ func TestHostsAreActiveDuringTheirCommandsAndShortlyAfter(t *testing.T) {
 		}
 
 		q.CommandArrived(&peer.Command{Kind: peer.Write, Background: true})
+		q.CommandArrived(&peer.Command{Kind: peer.AllocatedExtents})
 		expect("during a copy", false)
 
 		write := &peer.Command{Kind: peer.Write}

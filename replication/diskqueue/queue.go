@@ -85,9 +85,9 @@ func (q *Queue) CommandEnded(c *peer.Command) {
 	}
 }
 
-// isHostIO reports whether a command is part of the I/O of a host.
+// isHostIO reports whether a command is part of the I/O of a host. Queries are not, because copies send them, too.
 func isHostIO(c *peer.Command) bool {
-	return c.Class() == peer.ClassPrompt && (c.Kind.HasRange() || c.Kind == peer.Flush)
+	return c.Class() == peer.ClassPrompt && (c.Kind.HasData() || c.Kind == peer.Zero || c.Kind == peer.Flush)
 }
 
 // BeginWait records that the caller waits for the disk outside any peer command, so that Stalled counts the wait. The

@@ -2,6 +2,7 @@ package vip
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -24,7 +25,7 @@ const machineAddress = "192.0.2.1"
 type machine struct {
 	*Holder
 	t        *testing.T
-	listener *net.TCPListener
+	listener net.Listener
 }
 
 // newMachine sets up the present namespace. The parameter network is "tcp4", or "tcp" for a server with IPv6 sockets.
@@ -37,7 +38,10 @@ func newMachine(t *testing.T, network string) *machine {
 	link(t, "lo")
 	give(t, link(t, "near"), machineAddress+"/24", 0)
 
-	listener, err := net.ListenTCP(network, nil)
+	var plain net.ListenConfig
+	plain.SetMultipathTCP(false) // as in the product: the kernel closes sockets of Multipath TCP in the background
+
+	listener, err := plain.Listen(t.Context(), network, ":0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +104,7 @@ func (m *machine) awaitStates(wanted ...uint8) {
 	m.t.Helper()
 
 	for _, state := range wanted {
-		waitFor(m.t, "a socket in each state", func() bool { return m.states()[state] })
+		waitFor(m.t, fmt.Sprint("a socket in the TCP state ", state), func() bool { return m.states()[state] })
 	}
 }
 

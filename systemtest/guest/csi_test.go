@@ -335,7 +335,8 @@ func untilPowerCut(t *testing.T, p pods, w *worker) (id string) {
 		time.Since(began).Round(time.Millisecond))
 	w.logSteps()
 	w.waitNoIOTimeouts()
-	w.run(time.Minute, "grep -r 'chap_algs = SHA256,MD5' /etc/iscsi/nodes") // so the login has worked without MD5
+	// So the login has worked without MD5.
+	w.run(time.Minute, "iscsiadm --mode node --op show | grep 'chap_algs = SHA256,MD5'")
 	w.run(time.Minute, "echo synced >%[1]s/file; sync %[1]s/file", dir)
 	w.grow(id, 512)
 	w.hasMiB(dir, 400)

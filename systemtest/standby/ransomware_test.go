@@ -18,6 +18,10 @@ func TestRansomwareAtTheAgedSite(t *testing.T) {
 	office, home := newAgedSite(t, "office", agedsite.Options{}), newAgedHome(t)
 	officeNodes := office.aged.Running()
 
+	// The snapshots for the standby take 17 MiB, and would be deleted at once in a pool that is 95 % full.
+	missing := 27*mib - office.aged.FreeBytes(office.aged.FullNode())
+	testsite.Must(t, office.aged.Discard(agedsite.ArchiveVolume, 8*mib, missing/mib*mib))
+
 	clean, cleanContent := home.copyFrom(office.site), office.aged.Content(agedsite.GuestVolume)
 	testsite.Must(t, office.aged.Write(agedsite.GuestVolume, 0, mib))
 	home.copyFrom(office.site)

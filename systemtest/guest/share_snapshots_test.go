@@ -22,7 +22,7 @@ func (m *machine) commit() *commits {
 mkdir /mnt/s/db /mnt/s/tree
 cp -a /etc/init.d /etc/systemd /etc/security /mnt/s/tree/
 cd /mnt/s/tree
-ln /mnt/s/tree/init.d/udev linked
+ln /mnt/s/tree/init.d/rsync linked
 truncate -s 2M hole
 install -m 600 /etc/hostname secret`)
 	g := &commits{m: m, ended: make(chan error, 1)}

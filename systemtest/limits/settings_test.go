@@ -183,6 +183,7 @@ func (s *site) addMostShareRules() {
 
 	s.expectRefusal(errOf(s.Client().ExportShare(s.Ctx, "files", api.ShareRule{Client: "198.51.100.1"})),
 		fmt.Sprint(catalog.MaxRules))
+	s.Run("share export files --client 127.0.0.0/8 --insecure")
 	s.mount("files")
 }
 

@@ -182,7 +182,7 @@ func (h *host) revoked(c *testsite.Site) {
 		return []any{pms, s, map[string]any{}, []string{}, map[string]any{"pmsapp-token": token}}
 	}
 	h.refused("--role plugin --prefix pms-\n", "on_update_hook_full", change(token(t, c, "wrong", "wrong-"))...)
-	wrong := h.send(map[string]any{"method": "on_update_hook_full", "args": change(token(t, c, "pms", "other-pms-"))})
+	wrong := h.send(map[string]any{"method": "on_update_hook_full", "args": change(token(t, c, "pms", "third-pms-"))})
 	h.do("on_update_hook_full", change(h.obeys(c, wrong))...)
 	h.do("activate_volume", pms, s, disk)
 	h.has(disk, 1)

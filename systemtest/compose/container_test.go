@@ -106,7 +106,8 @@ func storageNodeServesItsDeviceAndStaysShutDown(t *testing.T) {
 	stopGuest := s.startGuest()
 
 	for _, path := range []string{"/tmp", "/dev/shm", "/var"} {
-		out, err := n.command("docker exec pmsapp pmsapp pool add --node nas " + path).CombinedOutput()
+		add := "docker exec pmsapp pmsapp pool add --accept unsafe-place --node nas " + path
+		out, err := n.command(add).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), "deleted with the container") {
 			t.Errorf("%s should be refused as a pool, but the command has ended with %v: %s", path, err, out)
 		}

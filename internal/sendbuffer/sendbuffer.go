@@ -118,15 +118,27 @@ func (l *Limit) BatchLen() int {
 type socketBuffer struct {
 	raw        syscall.RawConn
 	formerSize int // of the receive buffer, before LimitUnread fixed it
+
+	sample func(fd uintptr) // the method sampleBacklog; stored to avoid allocations in the data path
+	unsent int
+	rate   uint64
 }
 
 func (b *socketBuffer) Backlog() (unsent int, rate uint64) {
-	_ = b.raw.Control(func(fd uintptr) {
-		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
-			unsent, rate = int(info.Notsent_bytes), info.Delivery_rate
-		}
-	})
-	return unsent, rate
+	if b.sample == nil {
+		b.sample = b.sampleBacklog
+	}
+
+	b.unsent, b.rate = 0, 0
+	_ = b.raw.Control(b.sample)
+
+	return b.unsent, b.rate
+}
+
+func (b *socketBuffer) sampleBacklog(fd uintptr) {
+	if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+		b.unsent, b.rate = int(info.Notsent_bytes), info.Delivery_rate
+	}
 }
 
 // LimitUnsent does not limit the bytes in flight, so it costs a link with a long round trip no throughput.

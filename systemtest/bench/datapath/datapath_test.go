@@ -273,16 +273,15 @@ func (x *path) fill(t testing.TB) {
 // write-intent bits and the like still allocate, but not for each command. So the limit is not 0, but far below one
 // allocation for each command.
 func TestAllocations(t *testing.T) {
-	const most = 0.25
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // the garbage collector would empty the pools of buffers
 	for replicas := 1; replicas <= 2; replicas++ {
 		x := open(t, replicas, small, 1<<20, mirror.Tunables{})
 		x.fill(t)
 		for _, k := range kinds() {
 			l := x.load(k)
-			n := 2000
-			if k.bytes > 4096 {
-				n = 400
+			n, most := 2000, 0.25
+			if k.bytes > 4096 { // More timers fire for each of these slower commands.
+				n, most = 400, 0.5
 			}
 			l.run(t, n) // warm up
 			best := 1e9

@@ -240,9 +240,6 @@ func (c *client) next() nfs.Caller {
 
 func newClient(i byte) *client { return &client{addr: netip.AddrFrom4([4]byte{192, 0, 2, i})} }
 
-//go:fix inline
-func ptr[T any](v T) *T { return new(v) }
-
 func mode() nfs3.SetAttr {
 	return nfs3.SetAttr{Mode: new(uint32(0o644)), UID: new(uint32(1)), GID: new(uint32(2))}
 }

@@ -32,6 +32,7 @@ func compress(plain []byte) []byte {
 	scratch := block.Get(s2.MaxEncodedLen(len(plain)))
 	defer block.Put(scratch)
 
+	//lint:ignore SA1019 S2 is what nodes agree on at their login. Its successor would be a further module.
 	encoded := s2.Encode(scratch, plain)
 	padded := (compressedHeadLen + len(encoded) + paddingUnit - 1) / paddingUnit * paddingUnit
 	if padded > len(plain)-len(plain)/8 {

@@ -35,7 +35,7 @@ func (p page) ShortTitle() string {
 // renderPage renders the Markdown page with a name such as RECOVERY.md. Raw HTML and links that run scripts are left
 // out, which is goldmark's default.
 func renderPage(name string, source []byte) (page, error) {
-	root := parser.New(parser.WithExtensions(extension.TableParser)).Parse(source)
+	root := parser.New(parser.WithExtensions(extension.NewTableParser())).Parse(source)
 	p := page{File: htmlName(name)}
 	used := anchors{}
 	for n := range descendants(root) {

@@ -26,7 +26,10 @@ func (l *slowLink) rates(depth int, commands ...peer.Command) (rates []float64) 
 		totals = append(totals, l.load(c, depth).Load)
 	}
 
-	time.Sleep(2 * time.Second)
+	// The first commands were queued before the link counted as full, so they go uncompressed.
+	queued := time.Duration(depth*len(commands)*mib) * time.Second / fastEthernet
+	time.Sleep(queued + time.Second)
+
 	for _, total := range totals {
 		rates = append(rates, -float64(total()))
 	}
@@ -83,7 +86,7 @@ func TestFastLinkIsNotCompressed(t *testing.T) {
 func TestCompressedVolumeGetsItsShareOfTheBytesOnTheLink(t *testing.T) {
 	onSlowLink(t, func(l *slowLink) {
 		rates := l.rates(16, command(peer.Write, 2, mib), files(command(peer.Write, 3, mib)))
-		if rates[0] < 0.45 || rates[0] > 0.55 || rates[1] < 1.05 {
+		if rates[0] < 0.45 || rates[0] > 0.55 || rates[1] < 1.15 {
 			t.Errorf("random bytes and files moved at %.2f times the link's rate, expected 0.5 and 1.2", rates)
 		}
 	})

@@ -1,19 +1,22 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"iter"
 	"sync"
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/replication/peer"
+	"github.com/pmsapp/pmsapp/replication/replica/vfs"
 )
 
 // This file implements copy-on-write for clones: writes that cannot simply overwrite bytes, because some of these are
 // still in the source. DESIGN.md, "Clones", argues why the order of the steps is right.
 
-// parallelCopies is how many writes of a batch copy bytes from the source at the same time.
-const parallelCopies = 8
+// parallelReads is how many writes of a batch read from the source at the same time.
+const parallelReads = 8
 
 // beginRound moves writes from x.waiting to x.round, and returns the chunks that they have to claim. If several write
 // to the same unallocated chunk, the first one allocates it, and the others wait for the next round.
@@ -43,8 +46,19 @@ func (r *replica) beginRound(x *writeBatch) (claimed []chunkRange) {
 	return claimed
 }
 
-// copyChunks calls copyChunksOf concurrently for the writes of a round that need it.
+// copyChunks pads the writes of a round with bytes from the source, and writes those parts to the data file that nobody
+// reads there yet. Their checksums have to be as durable as they are before the chunks are allocated.
 func (r *replica) copyChunks(x *writeBatch) {
+	r.readChunks(x)
+	r.writeHiddenParts(x)
+
+	for _, p := range x.hiddenParts() {
+		r.noteChecksums(p.off, p.n, p.data)
+	}
+}
+
+// readChunks calls readChunksOf concurrently for the writes of a round that need it.
+func (r *replica) readChunks(x *writeBatch) {
 	var list []*batchedWrite
 	for _, w := range x.round {
 		if w.needs.chunks && w.err == nil {
@@ -53,43 +67,70 @@ func (r *replica) copyChunks(x *writeBatch) {
 	}
 
 	work := func(first int) {
-		for i := first; i < len(list); i += parallelCopies {
-			list[i].err = r.copyChunksOf(list[i])
+		for i := first; i < len(list); i += parallelReads {
+			list[i].err = r.readChunksOf(list[i])
 		}
 	}
 
 	var others sync.WaitGroup
-	for first := 1; first < min(len(list), parallelCopies); first++ {
+	for first := 1; first < min(len(list), parallelReads); first++ {
 		others.Go(func() { work(first) })
 	}
 	work(0)
 	others.Wait()
 }
 
-// copyChunksOf pads a write with bytes from the source, and writes those parts to the data file that nobody reads there
-// yet. Their checksums have to be as durable as they are before the chunks are allocated.
-func (r *replica) copyChunksOf(w *batchedWrite) (err error) {
+// readChunksOf reads from the source what a write does not cover of its chunks.
+func (r *replica) readChunksOf(w *batchedWrite) (err error) {
 	if w.c.Kind == peer.Flatten {
 		w.chunks, err = r.readUnallocated(r.nextFlattenRange(w))
 	} else {
 		w.chunks, err = r.widen(w.c)
 	}
-	if err != nil {
-		return err
+	if err == nil {
+		w.chunks.sortParts(r.allocation)
 	}
 
-	w.chunks.sortParts(r.allocation)
-	for _, p := range w.chunks.hidden {
-		if err := r.store(p.off, p.n, p.data); err != nil {
-			return diskError("writing", err)
+	return err
+}
+
+// writeHiddenParts writes all hidden parts of a round together, so that the new units which they cover need no zeroing.
+func (r *replica) writeHiddenParts(x *writeBatch) {
+	var ios []vfs.IO
+	var owners []*batchedWrite
+	for w, p := range x.hiddenParts() {
+		if p.data == nil {
+			w.err = diskError("writing", r.store(p.off, p.n, nil))
+			continue
+		}
+
+		r.cache.BeginWrite(r.number, p.off, p.n)
+		ios, owners = append(ios, vfs.IO{Off: p.off, Data: p.data}), append(owners, w)
+	}
+
+	units := vfs.FillNewUnits(r.data, r.aioQueues(), ios, false)
+	defer units.Release()
+
+	units.Attach(ios)
+	vfs.DoBatch(r.data, r.aioQueues(), ios)
+
+	for i, io := range ios {
+		r.cache.EndWrite(r.number, io.Off, int64(len(io.Data)))
+		owners[i].err = cmp.Or(owners[i].err, diskError("writing", io.Err))
+	}
+}
+
+// hiddenParts returns the hidden parts of the round's writes. It leaves out the rest of a write once that has failed.
+func (x *writeBatch) hiddenParts() iter.Seq2[*batchedWrite, widenedPart] {
+	return func(yield func(*batchedWrite, widenedPart) bool) {
+		for _, w := range x.round {
+			for i := 0; w.hasHiddenParts() && i < len(w.chunks.hidden); i++ {
+				if !yield(w, w.chunks.hidden[i]) {
+					return
+				}
+			}
 		}
 	}
-
-	for _, p := range w.chunks.hidden {
-		r.noteChecksums(p.off, p.n, p.data)
-	}
-
-	return nil
 }
 
 // writeVisibleParts writes the parts of a widened write that lie in the clone's own data.

@@ -19,7 +19,7 @@ func (j job) runPaced(c peer.Class) {
 	switch {
 	case err != nil:
 		j.run()
-	case j.c.Kind == peer.Flatten:
+	case j.r != nil && j.r.isBatchedCopy(j.c, j.p):
 		j.endTurn = done
 		j.r.batches.add(j)
 	default:

@@ -80,7 +80,7 @@ func (r *replica) patchSnapshotCopy(l *undo.Logs, c *peer.Call) error {
 		sent[digest] = p.Blocks[i*n:]
 	}
 
-	err := inParallel(parallelCopies, patched, func(x patchedPiece) error {
+	err := inParallel(parallelReads, patched, func(x patchedPiece) error {
 		return r.assemble(l, x, sent, p.Points[1])
 	})
 	switch {

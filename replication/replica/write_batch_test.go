@@ -332,11 +332,13 @@ func (b *batcher) hold() {
 	defer b.mu.Unlock()
 	b.short.runners += batchRunners
 	b.long.runners += batchRunners
+	b.copies.runners += batchRunners
 }
 
 func (b *batcher) release(p *pool, r *replica) {
 	b.releaseLane(p, r, &b.short)
 	b.releaseLane(p, r, &b.long)
+	b.releaseLane(p, r, &b.copies)
 }
 
 func (b *batcher) releaseLane(p *pool, r *replica, l *batchLane) {

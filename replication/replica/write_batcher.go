@@ -6,6 +6,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica/groupcommit"
+	"github.com/pmsapp/pmsapp/replication/replica/vfs"
 )
 
 const (
@@ -27,7 +28,7 @@ type batcher struct {
 	mu sync.Mutex // guards the fields below
 	// A write is answered when its whole batch is done. So short writes do not share batches with long ones.
 	short, long batchLane
-	flatten     batchLane
+	copies      batchLane     // of flattens and resyncs
 	unused      []*writeBatch // batches that are not in use and can be used again
 }
 
@@ -55,6 +56,22 @@ func (r *replica) batchable(c *peer.Call, p *pool) bool {
 	return (r.batched.Load() && !p.aioQueues.IsExhausted.Load()) || p.window.IsSlow()
 }
 
+// isBatchedCopy reports whether a command of a background copy goes into the lane for copies. The writes of a resync
+// share their flushes without it, so they need it only to fill whole units.
+func (r *replica) isBatchedCopy(c *peer.Call, p *pool) bool {
+	if c.Kind != peer.Write {
+		return c.Kind == peer.Flatten
+	}
+	if c.Repair || c.Len > maxBatched || (c.Off|c.Len)%sumBlock != 0 || p.queue.HasActiveHosts() || !r.use.TryRLock() {
+		return false
+	}
+	defer r.use.RUnlock()
+
+	_, needsZeros := vfs.UnitToZero(r.data, c.Off)
+
+	return needsZeros
+}
+
 func (p *pool) runnersPerLane() int {
 	if p.window.IsSlow() {
 		return 1
@@ -67,8 +84,8 @@ func (p *pool) runnersPerLane() int {
 func (b *batcher) add(j job) {
 	l := &b.short
 	switch {
-	case j.c.Kind == peer.Flatten:
-		l = &b.flatten
+	case j.c.Class() == peer.ClassCopy:
+		l = &b.copies
 	case j.c.Len > maxShort:
 		l = &b.long
 	}
@@ -111,7 +128,7 @@ func (r *replica) nextBatch(p *pool, l *batchLane) *writeBatch {
 	if p.window.IsSlow() {
 		b.gather(p.window, l)
 	}
-	if l == &b.long {
+	if l != &b.short {
 		r.awaitWholeUnit(p.window, l)
 	}
 
@@ -123,7 +140,7 @@ func (r *replica) nextBatch(p *pool, l *batchLane) *writeBatch {
 		l.runners--
 		return nil
 	}
-	if l == &b.flatten && p.queue.HasActiveHosts() {
+	if l == &b.copies && p.queue.HasActiveHosts() {
 		n = 1
 	}
 

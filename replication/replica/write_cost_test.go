@@ -150,6 +150,7 @@ func (x *consumerSite) together(list ...peer.Command) int64 {
 
 	r.batches.hold()
 	answers := x.send(list)
+	r.batches.awaitQueued(len(list))
 	r.batches.release(x.pool, r)
 	x.await(answers)
 
@@ -246,17 +247,111 @@ func TestWholeNewUnitsAreNotZeroedFirst(t *testing.T) {
 	}
 }
 
+// copyOf returns a write of a resync, which does not count as the I/O of a host.
+func copyOf(v ids.Volume, off int64, data []byte) peer.Command {
+	c := write(v, off, data, 1)
+	c.KeepReserve = true
+
+	return c
+}
+
+func TestCopiesDoNotZeroTheUnitsThatTheyFill(t *testing.T) {
+	const size, quarter = 512 << 20, poolUnit / 4
+	content := random(5 * poolUnit)
+
+	for name, c := range map[string]struct {
+		isClone bool
+		change  func(*peer.Command)
+		flushes int64
+	}{
+		"a resync":                {false, func(*peer.Command) {}, 2},
+		"a flatten":               {true, func(c *peer.Command) { c.Kind, c.Data = peer.Flatten, nil }, 3},
+		"first writes to a clone": {true, func(c *peer.Command) { c.KeepReserve = false }, 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			x := newConsumerSite(t)
+
+			var source peer.CloneSource
+			if c.isClone {
+				parent := x.createOfSize(peer.CloneSource{}, size)
+				must(t, x.s, copyOf(parent, 0, content))
+				source = peer.CloneSource{Volume: parent, Point: x.snapshot(parent), Size: size}
+			}
+
+			v := x.createOfSize(source, size)
+			must(t, x.s, copyOf(v, 0, content[:sumBlock])) // The checksums and the bitmaps get their space.
+			before := x.zeroed.Load()
+
+			var quarters []peer.Command
+			for off := int64(poolUnit); off < int64(len(content)); off += quarter {
+				quarters = append(quarters, copyOf(v, off, content[off:][:quarter]))
+				c.change(&quarters[len(quarters)-1])
+			}
+			x.expect("flushes for a batch of quarters", x.together(quarters...), c.flushes)
+			x.expect("bytes that were zeroed", x.zeroed.Load()-before, 0)
+
+			got := make([]byte, len(content)-poolUnit)
+			noErr(t, x.pool.find(v).data.ReadAt(got, poolUnit))
+			if !bytes.Equal(got, content[poolUnit:]) {
+				t.Error("expected the replica's own data to have the content")
+			}
+		})
+	}
+}
+
+func TestCopyOfAPartOfAUnitWaitsForTheRest(t *testing.T) {
+	const quarter = poolUnit / 4
+	x := newConsumerSite(t)
+	v := x.createOfSize(peer.CloneSource{}, 512<<20)
+	quarters := func(unit int64) (list []peer.Command) {
+		for _, i := range []int64{2, 0, 3, 1} {
+			list = append(list, copyOf(v, unit*poolUnit+i*quarter, filled(quarter, 1)))
+		}
+
+		return list
+	}
+
+	x.together(quarters(0)...)
+	before := x.zeroed.Load()
+	for unit := range int64(burstWrites) {
+		x.arriveLate(50, quarters(1+unit))
+	}
+	x.expect("bytes that were zeroed", x.zeroed.Load()-before, 0)
+
+	// A unit that is never finished is written all the same.
+	x.together(append(quarters(burstWrites+1), quarters(burstWrites + 2)[0])...)
+}
+
+// awaitQueued waits until the lanes have n writes. Each copy gets there by a goroutine of its own.
+func (b *batcher) awaitQueued(n int) {
+	queued := func() (sum int) {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+
+		for _, l := range []*batchLane{&b.short, &b.long, &b.copies} {
+			sum += len(l.waiting) + l.executing
+		}
+
+		return sum
+	}
+
+	for queued() < n {
+		runtime.Gosched()
+	}
+}
+
 func (b *batcher) hasRunners() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
-	return b.short.runners+b.long.runners > 0
+	return b.short.runners+b.long.runners+b.copies.runners > 0
 }
 
 // arriveLate sends the first write, and the others only after some pauses of the runner. It returns how many flushes
 // they have needed.
 func (x *consumerSite) arriveLate(pauses int64, list []peer.Command) int64 {
-	for x.pool.find(list[0].Volume).batches.hasRunners() { // One that is about to end could take the write at once.
+	batches := &x.pool.find(list[0].Volume).batches
+	for batches.hasRunners() { // One that is about to end could take the write at once.
 		runtime.Gosched()
 	}
 
@@ -267,10 +362,12 @@ func (x *consumerSite) arriveLate(pauses int64, list []peer.Command) int64 {
 	onPause := func() {
 		if paused.Add(1) == pauses {
 			arrive()
+			batches.awaitQueued(len(list))
 		}
 	}
 	x.onPause.Store(&onPause)
 	x.await(x.send(list[:1]))
+	x.onPause.Store(nil)
 
 	arrive()
 	x.await(<-rest)

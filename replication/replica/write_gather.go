@@ -3,6 +3,7 @@ package replica
 import (
 	"slices"
 
+	"github.com/pmsapp/pmsapp/replication/poolfs"
 	"github.com/pmsapp/pmsapp/replication/replica/groupcommit"
 	"github.com/pmsapp/pmsapp/replication/replica/vfs"
 )
@@ -75,10 +76,14 @@ func (r *replica) readyWrites(l *batchLane) int {
 // filled with zeros first, if the rest is likely to follow. Linux sends a MiB as four writes. The caller holds
 // batcher.mu.
 func (r *replica) unfinishedUnit(l *batchLane) int {
-	if l != &r.batches.long || len(l.waiting) == 0 || !r.use.TryRLock() {
+	if l == &r.batches.short || len(l.waiting) == 0 || !r.use.TryRLock() {
 		return 0
 	}
 	defer r.use.RUnlock()
+
+	if l == &r.batches.copies {
+		return r.postponePartialUnits(l)
+	}
 
 	last := l.waiting[len(l.waiting)-1].c
 	end := last.Off + last.Len
@@ -99,4 +104,32 @@ func (r *replica) unfinishedUnit(l *batchLane) int {
 	}
 
 	return 0
+}
+
+// postponePartialUnits moves the copies that leave a part of a new unit uncovered to the end of their lane, and returns
+// their number. Copies arrive in any order. The caller holds batcher.mu, and the use lock in shared mode.
+func (r *replica) postponePartialUnits(l *batchLane) int {
+	var whole, partial []job
+	for _, j := range l.waiting {
+		unit, needsZeros := vfs.UnitToZero(r.data, j.c.Off)
+		if needsZeros && int64(l.recentDepth())*j.c.Len >= unit.Len && l.bytesFor(unit) < unit.Len {
+			partial = append(partial, j)
+		} else {
+			whole = append(whole, j)
+		}
+	}
+	l.waiting = append(whole, partial...)
+
+	return len(partial)
+}
+
+// bytesFor returns how many bytes the waiting writes have that begin in a unit.
+func (l *batchLane) bytesFor(unit poolfs.Extent) (n int64) {
+	for _, j := range l.waiting {
+		if j.c.Off >= unit.Off && j.c.Off < unit.Off+unit.Len {
+			n += j.c.Len
+		}
+	}
+
+	return n
 }

@@ -22,8 +22,9 @@ const (
 	rollbackStep    = 256 << 10
 	rollbackReaders = 16
 	// rollbackUnits bounds how much is compared and written at the same time, in units of rollbackUnit bytes. Each
-	// write needs two flushes on the replicas, and small writes that wait together share these.
-	rollbackUnits = 128
+	// write needs two flushes on the replicas, and writes that wait together share these. Meanwhile the next parts are
+	// compared.
+	rollbackUnits = 256
 	rollbackUnit  = 64 << 10
 	// zeroStep is how many bytes are zeroed by one request, at most. Replicas first have to do copy-on-write for the
 	// whole range.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 	"text/tabwriter"
 	"time"
@@ -133,26 +134,26 @@ func (s *site) measure(ctx context.Context, table io.Writer, scene scene) (err e
 		return err
 	}
 
-	if _, err := s.countDisruptions(ctx); err != nil {
+	if _, err := s.newDisruptions(ctx); err != nil {
 		return err
 	}
 	cells, err := t.run(ctx, s.length)
 	if err != nil {
 		return err
 	}
-	disrupted, err := s.countDisruptions(ctx)
-	fmt.Fprintf(table, "%s\t%s\t%d\n", scene.name, cells, disrupted)
+	disrupted, err := s.newDisruptions(ctx)
+	fmt.Fprintf(table, "%s\t%s\t%s\n", scene.name, cells, cmp.Or(strings.Join(disrupted, "; "), "none"))
 	return err
 }
 
-// countDisruptions returns the number of disruptions since its last call.
-func (s *site) countDisruptions(ctx context.Context) (n int, _ error) {
+// newDisruptions returns the texts of the disruptions since its last call.
+func (s *site) newDisruptions(ctx context.Context) (texts []string, _ error) {
 	events, err := s.cluster.Client().Events(ctx, s.lastEvent, 2000)
 	for _, e := range events {
 		s.lastEvent = max(s.lastEvent, e.Index)
 		if slices.Contains(disruptions, event.Kind(e.Kind)) {
-			n++
+			texts = append(texts, e.Text)
 		}
 	}
-	return n, err
+	return texts, err
 }

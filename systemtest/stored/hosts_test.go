@@ -23,12 +23,16 @@ func (s *site) exportShare(share string) {
 	s.t.Helper()
 
 	// Releases before 0.7.0 allow the high ports of the test's client unasked, and lack the flag.
-	anyPort := ""
-	if strings.Contains(string(s.run("share export --help")), "--insecure") {
-		anyPort = " --insecure"
+	s.run("share export %s --client 127.0.0.0/8 --squash none%s", share, s.flagIfKnown("share export", "--insecure"))
+}
+
+// flagIfKnown returns a flag with a space before it, or nothing if the site's program lacks it.
+func (s *site) flagIfKnown(command, flag string) string {
+	if !strings.Contains(string(s.run("%s --help", command)), flag) {
+		return ""
 	}
 
-	s.run("share export %s --client 127.0.0.0/8 --squash none%s", share, anyPort)
+	return " " + flag
 }
 
 // withDisk logs a host in to a volume. The disk repeats commands that a failover interrupts, so any error counts.

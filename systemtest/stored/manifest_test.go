@@ -27,6 +27,8 @@ type manifest struct {
 	Trash   map[string]content `json:"trash"`
 	// Idle is the volume "idle", which is not in Volumes. No host reads it before its replicas have been corrupted.
 	Idle content `json:"idle"`
+	// Purged is the id of a volume that was purged while the last storage node was off.
+	Purged string `json:"purged,omitempty"`
 
 	Snapshots  []frozen `json:"snapshots"`
 	Backups    []frozen `json:"backups"`

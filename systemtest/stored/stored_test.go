@@ -106,6 +106,7 @@ func (s *site) upgrade() {
 	s.awaitHealthy()
 	s.expectVersion(max(s.Version, catalog.Floor))
 	s.expectData("before the upgrade is finished")
+	s.expectPurgeToEnd()
 	s.expectBackups("before")
 	s.writeOverStoredData("before", 0)
 
@@ -142,6 +143,23 @@ func (s *site) expectVersion(want int) {
 	if upgrade, err := s.client.Upgrade(s.t.Context()); err != nil || upgrade.Version != want {
 		s.t.Fatalf("expected the catalog to have version %d, got %+v (%v)", want, upgrade, err)
 	}
+}
+
+// expectPurgeToEnd waits until the node that has missed a purge has deleted its replica, too.
+func (s *site) expectPurgeToEnd() {
+	if s.Purged == "" {
+		return
+	}
+
+	s.retry("the end of the purge", func(ctx context.Context) error {
+		leftovers, err := s.client.Leftovers(ctx)
+		inDirectories, _ := filepath.Glob(s.path("*", "pool", "replicas", s.Purged+"*")) // The pattern is valid.
+		if err == nil && len(leftovers)+len(inDirectories) > 0 {
+			return fmt.Errorf("expected no replica of the purged volume, got %+v and %q", leftovers, inDirectories)
+		}
+
+		return err
+	})
 }
 
 // expectNoRepairs fails if a replica was taken for corrupt. Hosts do not notice that, since another one steps in.

@@ -54,6 +54,7 @@ func TestWriteSite(t *testing.T) {
 
 	s.change()
 	s.backUp()
+	s.recordVersion27()
 	s.causeRaftSnapshots()
 	s.leaveStaleReplicas()
 
@@ -112,7 +113,7 @@ func (s *site) form(name string) {
 		s.configure(node, i+1)
 
 		if i == 0 {
-			s.run("init")
+			s.run("init%s", s.flagIfKnown("init", "--no-snapshots")) // No snapshot begins by the date.
 		} else {
 			token, err := s.client.NewToken(s.t.Context(), node == witness)
 			s.must(err)
@@ -244,6 +245,33 @@ func (s *site) backUp() {
 	s.Backups = []frozen{s.freeze("vm", "saved"), s.freeze("office", "saved")}
 }
 
+// recordVersion27 leaves the records of that version in the catalog: a host fence, a predecessor, a host's changed
+// login, and a setting of the traffic. It also makes the volume that leaveStaleReplicas purges.
+func (s *site) recordVersion27() {
+	if s.Version < catalog.HostFenceSince {
+		return
+	}
+
+	s.createVolume("rolled-back", 5*mib, "")
+	before := s.snapshot("rolled-back", "before")
+	s.write("rolled-back", write{"undone", 4 * kib, 8 * kib})
+	s.run("snapshot rollback rolled-back before --yes")
+	s.Volumes["rolled-back"] = before.Content
+
+	s.run("backup restore vm saved --as heir")
+	s.exportVolume("heir")
+	s.Volumes["heir"] = s.Volumes["vm"]
+
+	s.run("host add renamed --iqn iqn.2000-01.com.example:former")
+	s.run("host set renamed --iqn iqn.2000-01.com.example:present --yes")
+	s.run("encryption guest-compression on --yes")
+
+	purged, err := s.client.CreateVolume(s.t.Context(),
+		api.NewVolume{Name: "purged", Size: 5 * mib, Replicas: len(s.storageNodes())})
+	s.must(err)
+	s.Purged = purged.ID
+}
+
 // causeRaftSnapshots lengthens the log with large commands until each node has stored a snapshot of its catalog, as
 // any site has that is some days old. The later steps leave commands in the log behind it.
 func (s *site) causeRaftSnapshots() {
@@ -269,8 +297,8 @@ func (s *site) causeRaftSnapshots() {
 	s.exportVolume("idle")
 }
 
-// leaveStaleReplicas stops the last storage node, whose replicas then miss writes and a snapshot. The catalog is copied
-// when the files have their last state, since a restore brings back their lengths as they were then.
+// leaveStaleReplicas stops the last storage node, whose replicas then miss writes, a snapshot and a purge. The catalog
+// is copied when the files have their last state, since a restore brings back their lengths as they were then.
 func (s *site) leaveStaleReplicas() {
 	s.awaitHealthy()
 
@@ -284,6 +312,10 @@ func (s *site) leaveStaleReplicas() {
 		s.snapshot("vm", "missed")
 	}
 	s.writeFile("office", "missed", write{"missed", 0, 9000})
+	if s.Purged != "" {
+		s.run("volume delete purged --yes")
+		s.run("volume purge purged --yes")
+	}
 
 	s.awaitStatus("a stale replica of vm", func(status api.Status) bool {
 		return slices.ContainsFunc(status.Volumes, func(v api.Volume) bool {

@@ -339,6 +339,8 @@ type job struct {
 	began time.Duration // when the command came, or got its turn, on the clock of the pool's queue
 	// endTurn is set for a paced command that waits for a batch. It gives the turn back to the pool's queue.
 	endTurn func()
+	// overtaken is how many batches of its lane have begun while it waited there.
+	overtaken int
 }
 
 // run carries out a job. If the session has ended meanwhile, the command is not executed, and is answered with an

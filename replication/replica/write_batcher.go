@@ -150,6 +150,9 @@ func (r *replica) nextBatch(p *pool, l *batchLane) *writeBatch {
 	}
 	l.waiting = slices.Delete(l.waiting, 0, n)
 	l.executing += n
+	for i := range l.waiting {
+		l.waiting[i].overtaken++
+	}
 
 	l.batches++
 	if l.batches == depthMemory {

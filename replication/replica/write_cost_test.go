@@ -322,20 +322,57 @@ func TestCopyOfAPartOfAUnitWaitsForTheRest(t *testing.T) {
 	x.together(append(quarters(burstWrites+1), quarters(burstWrites + 2)[0])...)
 }
 
-// awaitQueued waits until the lanes have n writes. Each copy gets there by a goroutine of its own.
-func (b *batcher) awaitQueued(n int) {
-	queued := func() (sum int) {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-
-		for _, l := range []*batchLane{&b.short, &b.long, &b.copies} {
-			sum += len(l.waiting) + l.executing
+func TestLaterCopiesDoNotStarveAPartOfAUnit(t *testing.T) {
+	const quarter = poolUnit / 4
+	x := newConsumerSite(t)
+	v := x.createOfSize(peer.CloneSource{}, 512<<20)
+	r := x.pool.find(v)
+	quarters := func(unit int64) (list []peer.Command) {
+		for off := unit * poolUnit; off < (unit+1)*poolUnit; off += quarter {
+			list = append(list, copyOf(v, off, filled(quarter, 1)))
 		}
 
-		return sum
+		return list
+	}
+	x.together(quarters(0)...)
+
+	// A whole unit arrives whenever the runner waits with nothing but the part.
+	var later []chan error
+	onPause := func() {
+		if r.batches.queued() == 1 && len(later) < 4*burstWrites {
+			later = append(later, x.send(quarters(int64(2+len(later)/4)))...)
+			r.batches.awaitQueued(5)
+		}
+	}
+	x.onPause.Store(&onPause)
+	x.await(x.send(quarters(1)[:1]))
+
+	x.onPause.Store(nil)
+	for r.batches.hasRunners() {
+		runtime.Gosched()
+	}
+	x.await(later)
+
+	if units := len(later) / 4; units == 0 || units >= burstWrites/2 {
+		t.Errorf("expected a few whole units to overtake the part, got %d", units)
+	}
+}
+
+// queued returns how many writes the lanes have.
+func (b *batcher) queued() (sum int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	for _, l := range []*batchLane{&b.short, &b.long, &b.copies} {
+		sum += len(l.waiting) + l.executing
 	}
 
-	for queued() < n {
+	return sum
+}
+
+// awaitQueued waits until the lanes have n writes. Each copy gets there by a goroutine of its own.
+func (b *batcher) awaitQueued(n int) {
+	for b.queued() < n {
 		runtime.Gosched()
 	}
 }

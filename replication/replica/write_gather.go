@@ -11,6 +11,9 @@ import (
 // This file decides how long a runner waits for further writes before it begins a batch (DESIGN.md, "Group commit").
 // Only speed depends on it.
 
+// maxOvertaken is how many batches may overtake a copy that waits for the rest of its unit, which may never come.
+const maxOvertaken = 2
+
 // anticipate is called before the writes of a batch are answered. Waiting for their writers leaves the disk idle, which
 // pays only for short writes that need two flushes. The caller holds mu.
 func (b *batcher) anticipate(l *batchLane, x *writeBatch) {
@@ -112,7 +115,8 @@ func (r *replica) postponePartialUnits(l *batchLane) int {
 	var whole, partial []job
 	for _, j := range l.waiting {
 		unit, needsZeros := vfs.UnitToZero(r.data, j.c.Off)
-		if needsZeros && int64(l.recentDepth())*j.c.Len >= unit.Len && l.bytesFor(unit) < unit.Len {
+		mayWait := j.overtaken < maxOvertaken && int64(l.recentDepth())*j.c.Len >= unit.Len
+		if needsZeros && mayWait && l.bytesFor(unit) < unit.Len {
 			partial = append(partial, j)
 		} else {
 			whole = append(whole, j)

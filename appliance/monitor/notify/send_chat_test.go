@@ -2,6 +2,8 @@ package notify
 
 import (
 	"encoding/json"
+	"fmt"
+	"net/http"
 	"net/http/httptest"
 	"slices"
 	"strings"
@@ -71,6 +73,46 @@ func TestTextCannotLeaveItsCodeBlock(t *testing.T) {
 		b, err := json.Marshal(body("``` [click](https://evil.example)"))
 		if err != nil || strings.Count(string(b), "`") != 6 {
 			t.Errorf("expected only the two fences, got %s and %v", b, err)
+		}
+	}
+}
+
+func TestSuccessIsNotReportedIfTheAnswerContradictsIt(t *testing.T) {
+	for reply, isPosted := range map[string]bool{
+		"":                                 true,
+		"ok":                               true,
+		`{"ok":true,"result":{}}`:          true,
+		`{"event_id":"$a"}`:                true,
+		`{"ok":false}`:                     false,
+		`{"success":false,"error":"room"}`: false,
+		"\n<!DOCTYPE html><title>Sign in":  false,
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "text/html")
+			fmt.Fprint(w, reply)
+		}))
+		t.Cleanup(server.Close)
+
+		results := map[string]error{}
+		r := catalog.Receiver{URL: server.URL + "/topic", To: "!room:example.com", Secret: []byte("a key that is long")}
+		for _, r.Form = range []string{"slack", "ntfy", "matrix"} {
+			results[r.Form] = Send(t.Context(), r, delivered())
+		}
+		for _, c := range chats {
+			if c.body != nil {
+				results[c.name] = c.send(t.Context(), r, delivered())
+			}
+		}
+
+		for name, err := range results {
+			if (err == nil) != isPosted {
+				t.Errorf("%s answers %q: expected success to be %t, got the error %v", name, reply, isPosted, err)
+			}
+		}
+
+		r.Form = "webhook"
+		if err := Send(t.Context(), r, delivered()); err != nil {
+			t.Errorf("expected an admin's own webhook to be free to answer %q, got %v", reply, err)
 		}
 	}
 }

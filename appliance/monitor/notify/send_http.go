@@ -70,8 +70,11 @@ func sendSigned(ctx context.Context, r catalog.Receiver, m Message, content any)
 		return err
 	}
 	at := strconv.FormatInt(time.Now().Unix(), 10)
-	err = post(ctx, r, m, http.MethodPost, r.URL, body, map[string]string{"Webhook-Id": m.ID, "Webhook-Timestamp": at,
-		"Webhook-Signature": sign(key, m.ID, at, body)})
+	resp, err := post(ctx, r, m, http.MethodPost, r.URL, body, map[string]string{"Webhook-Id": m.ID,
+		"Webhook-Timestamp": at, "Webhook-Signature": sign(key, m.ID, at, body)})
+	if err == nil {
+		resp.Body.Close() // An admin's own program may answer anything.
+	}
 	if isAmbiguousKey(r.Secret) && isRefusal(err, http.StatusBadRequest, http.StatusUnauthorized,
 		http.StatusForbidden) {
 		return fmt.Errorf("%w. The key is used as it is. If the receiver checks messages by a library of "+
@@ -186,16 +189,43 @@ func sendMatrix(ctx context.Context, r catalog.Receiver, m Message) error {
 	})
 }
 
+// postJSON sends a message to a chat or a push service.
 func postJSON(ctx context.Context, r catalog.Receiver, m Message, method, to string, v any,
 	head map[string]string) error {
 	body, err := json.Marshal(v)
 	if err != nil {
 		return fmt.Errorf("encoding the message: %w", err)
 	}
-	return post(ctx, r, m, method, to, body, head)
+
+	resp, err := post(ctx, r, m, method, to, body, head)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+
+	reply, _ := io.ReadAll(io.LimitReader(resp.Body, maxReplyLength))
+
+	// Slack calls its plain "ok" HTML, so the content decides, and not its stated type.
+	if strings.HasPrefix(http.DetectContentType(reply), "text/html") {
+		return refusal{fmt.Errorf("%s answers with a web page, and has posted nothing: check that the address is for "+
+			"programs, and needs no login", resp.Request.URL.Host), resp.StatusCode}
+	}
+
+	verdict := struct{ OK, Success bool }{true, true}
+	if json.Unmarshal(reply, &verdict) == nil && !(verdict.OK && verdict.Success) {
+		return refusal{quoteAnswer(r, resp, reply), resp.StatusCode}
+	}
+
+	return nil
 }
 
-// maxReplyLength is how many bytes are read of the body when a server answers with an error.
+// quoteAnswer returns a server's answer as an error, without the receiver's secrets.
+func quoteAnswer(r catalog.Receiver, resp *http.Response, reply []byte) error {
+	return fmt.Errorf("%s answers %s", resp.Request.URL.Host,
+		truncate(singleLine(redactSecrets(r, resp.Status+": "+string(reply))), 350))
+}
+
+// maxReplyLength is how many bytes are read of the body of an answer.
 const maxReplyLength = 16 << 10
 
 // refusal is the error for a message that a server has refused. Such a message has certainly not arrived.
@@ -224,16 +254,17 @@ func redactSecrets(r catalog.Receiver, reply string) string {
 	return private.Hide(reply, append(secrets, private.URL(r.URL).Secrets()...)...)
 }
 
-// post sends a request to a receiver. Its errors name only the host, because the rest of the address may be a secret.
+// post sends a request to a receiver, and returns an answer with a status of success, which the caller closes. Its
+// errors name only the host, because the rest of the address may be a secret.
 func post(ctx context.Context, r catalog.Receiver, m Message, method, to string, body []byte,
-	head map[string]string) error {
+	head map[string]string) (*http.Response, error) {
 	connected := false
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) {
 		connected = true
 	}})
 	req, err := http.NewRequestWithContext(ctx, method, to, bytes.NewReader(body))
 	if err != nil {
-		return errors.New("the receiver's address is damaged")
+		return nil, errors.New("the receiver's address is damaged")
 	}
 	for k, v := range head {
 		req.Header.Set(k, v)
@@ -248,21 +279,21 @@ func post(ctx context.Context, r catalog.Receiver, m Message, method, to string,
 	resp, err := request(req, secure)
 	if err != nil {
 		if connected {
-			return unconfirmedError{err}
+			return nil, unconfirmedError{err}
 		}
-		return err
+		return nil, err
+	}
+	if resp.StatusCode/100 == 2 {
+		return resp, nil
 	}
 	defer resp.Body.Close()
-	if resp.StatusCode/100 == 2 {
-		return nil
-	}
+
 	reply, _ := io.ReadAll(io.LimitReader(resp.Body, maxReplyLength))
-	err = fmt.Errorf("%s answers %s", req.URL.Host, truncate(singleLine(redactSecrets(r, resp.Status+": "+
-		string(reply))), 350))
+	err = quoteAnswer(r, resp, reply)
 	if resp.StatusCode == http.StatusBadGateway || resp.StatusCode == http.StatusGatewayTimeout {
-		return unconfirmedError{err} // a proxy answered, and the server behind it may have got the message
+		return nil, unconfirmedError{err} // a proxy answered, and the server behind it may have got the message
 	}
-	return refusal{err, resp.StatusCode}
+	return nil, refusal{err, resp.StatusCode}
 }
 
 // request sends a request on a new connection. Its errors name only the host, not the rest of the address.

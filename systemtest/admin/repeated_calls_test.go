@@ -61,6 +61,7 @@ func TestEachCallHappensOnce(t *testing.T) {
 		{"repetitions during a call, after it and at the next leader", scripted.repeatsEachCall},
 		{"each call beside itself", scripted.runsEachCallBesideItself},
 		{"late repetitions", scripted.repeatsLate},
+		{"repetitions of calls that had nothing to do", scripted.repeatsIdleCalls},
 		{"a hundred calls at once", scripted.callsAtOnce},
 		{"calls during hand-overs", scripted.callsDuringHandOvers},
 		{"throw-away clones", scripted.replacesClones},
@@ -291,5 +292,35 @@ func (s scripted) callsDuringHandOvers() {
 
 	for range 4 {
 		s.handOver()
+	}
+}
+
+// repeatsIdleCalls makes calls that find their work done, changes the cluster, and repeats them.
+func (s scripted) repeatsIdleCalls() {
+	const member, addresses = "/v1/address-groups/idle/members/a", "/v1/hosts/idle/addresses"
+
+	s.succeed("at first", newCall(`POST /v1/hosts {"name":"idle","iqns":["iqn.2026-11.example:idle"]}`),
+		newCall(`POST /v1/shares {"name":"idle","size":"8M","replicas":2}`))
+
+	for idle, change := range map[string]string{
+		"POST " + member + ` {"addresses":["192.0.2.1"]}`:    "DELETE " + member,
+		"POST " + addresses + ` {"addresses":["192.0.2.1"]}`: "POST " + addresses + ` {"addresses":["192.0.2.2"]}`,
+
+		`POST /v1/warnings/share-squash/acknowledge {}`: `POST /v1/shares/idle/rules ` +
+			`{"client":"192.0.2.1","squash":"all","anon_uid":0,"anon_root":true}`,
+	} {
+		repeated := newCall("%s", idle)
+		for _, call := range []keyedCall{newCall("%s", idle), repeated, newCall("%s", change)} {
+			s.succeed("at first", call)
+		}
+
+		var before, after struct{ Objects []struct{ Path, Values any } }
+		s.rest.must(http.MethodGet, "/v1/site", "", "", &before)
+		s.succeed("again", repeated)
+		s.rest.must(http.MethodGet, "/v1/site", "", "", &after)
+
+		if diff := cmp.Diff(before, after); diff != "" {
+			s.T.Errorf("expected the repetition of %s to change nothing, got (-before +after):\n%s", idle, diff)
+		}
 	}
 }

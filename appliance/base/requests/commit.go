@@ -10,7 +10,7 @@ import (
 )
 
 // Commit atomically commits several catalog commands for one API call. If the catalog refuses one of them, none takes
-// effect.
+// effect. Without a command it records only the request id, so that a repetition does not act on a later state.
 func (p Proposer) Commit(ctx context.Context, request string, commands ...catalog.Body) error {
 	if again, err := p.Applied(ctx, request); again || err != nil {
 		return err
@@ -24,7 +24,7 @@ func (p Proposer) Commit(ctx context.Context, request string, commands ...catalo
 	}
 	switch len(commands) {
 	case 0:
-		return nil
+		return p.Propose(ctx, catalog.Command{Request: request, Body: catalog.AddEvents{}})
 	case 1:
 		return p.Propose(ctx, catalog.Command{Request: request, Body: commands[0]})
 	}

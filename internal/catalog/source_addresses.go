@@ -159,9 +159,9 @@ func (s *State) setGroupMember(b SetGroupMember) error {
 		return fmt.Errorf("%w members of an address group: at most %d are allowed", ErrLimit, MaxGroupMembers)
 	case !exists && len(all) > 0 && len(s.AddressGroups) >= MaxAddressGroups:
 		return fmt.Errorf("%w address groups: at most %d are allowed", ErrLimit, MaxAddressGroups)
-	case !exists && len(all) > 0 && s.groupsOf(s.prefixOf(b.Group)) >= MaxPrefixGroups:
+	case !exists && len(all) > 0 && s.groupsOf(s.PrefixOf(b.Group)) >= MaxPrefixGroups:
 		return fmt.Errorf("%w address groups whose names begin with %s: at most %d are allowed for the prefix of a "+
-			"token", ErrLimit, s.prefixOf(b.Group), MaxPrefixGroups)
+			"token", ErrLimit, s.PrefixOf(b.Group), MaxPrefixGroups)
 	}
 	if err := checkNetworks(m.Networks); err != nil {
 		return err
@@ -176,8 +176,8 @@ func (s *State) setGroupMember(b SetGroupMember) error {
 	return nil
 }
 
-// prefixOf returns the longest APIToken.Prefix with which a name begins, or "" if there is none.
-func (s *State) prefixOf(name string) (longest string) {
+// PrefixOf returns the longest APIToken.Prefix with which a name begins, or "" if there is none.
+func (s *State) PrefixOf(name string) (longest string) {
 	for _, a := range s.APITokens {
 		if a.covers(name) && len(a.Prefix) > len(longest) {
 			longest = a.Prefix
@@ -189,7 +189,7 @@ func (s *State) prefixOf(name string) (longest string) {
 // groupsOf returns how many address groups belong to the prefix of a token. No group belongs to the empty prefix.
 func (s *State) groupsOf(prefix string) (n int) {
 	for name := range s.AddressGroups {
-		if prefix != "" && s.prefixOf(name) == prefix {
+		if prefix != "" && s.PrefixOf(name) == prefix {
 			n++
 		}
 	}

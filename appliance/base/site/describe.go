@@ -44,6 +44,11 @@ func Describe(st *catalog.State, who api.Caller, ownKey string) api.SiteDescript
 	for _, g := range s.Groups {
 		for _, m := range g.Members {
 			d.add(fields{"addresses": m.Addresses, "initiator": m.Initiator}, "address_groups", g.Name, m.Name)
+
+			// A file with the hosts of a plugin would admit again those that the plugin has removed.
+			if prefix := st.PrefixOf(g.Name); prefix != "" {
+				d.Objects[len(d.Objects)-1].BelongsTo = api.Owner{System: api.Proxmox, Scope: prefix}
+			}
 		}
 	}
 

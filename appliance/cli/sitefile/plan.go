@@ -85,6 +85,9 @@ func (f File) Compare(site api.SiteDescription, readSecret ReadSecret) (*Plan, e
 		present: map[string]object{}, known: map[string]bool{}}
 	for _, o := range present {
 		p.present[o.path.id()] = o
+		for _, group := range groupsOf(o) { // It may have lost its last member.
+			p.known[group.id()] = true
+		}
 	}
 	for _, o := range slices.Concat(present, f.objects) {
 		for i := range o.path {

@@ -162,3 +162,11 @@ func TestEachSettingIsInTheFileOrHasAReason(t *testing.T) {
 		}
 	}
 }
+
+func TestGroupThatHasLostItsLastMemberIsNoMistake(t *testing.T) {
+	f := mustRead(t, "volumes: {vm1: {size: 1G, export: {addresses: '@empty'}}}")
+
+	if plan, err := f.Compare(describe(f), nil); err != nil || plan.Changed {
+		t.Errorf("expected a site to equal its own file, got %+v (%v)", plan, err)
+	}
+}

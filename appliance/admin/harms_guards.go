@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -27,7 +26,8 @@ func (b *Backend) Guards() []api.Guard {
 		api.NewGuard(api.SetDurabilityEndpoint, b.harmsOfDurability),
 		api.NewGuard(api.SetVolumeEndpoint, b.harmsOfSettings),
 		api.NewGuard(api.RenameVolumeEndpoint, b.harmsOfRename),
-		api.NewGuard(api.SetScheduleEndpoint, b.harmsOfRetention),
+		api.NewGuard(api.SetScheduleEndpoint, b.harmsOfScheduleChange),
+		api.NewGuard(api.DeleteScheduleEndpoint, b.harmsOfScheduleDeletion),
 		api.NewGuard(api.CreateSnapshotsEndpoint, b.harmsOfNewLock),
 		api.NewGuard(api.SetSnapshotEndpoint, b.harmsOfLongerLock),
 
@@ -159,15 +159,6 @@ func (b *Backend) harmsOfRename(ctx context.Context, in api.Input[api.None, api.
 	}
 
 	return all
-}
-
-// harmsOfRetention objects if a schedule's new rules delete snapshots that its present ones keep.
-func (b *Backend) harmsOfRetention(ctx context.Context, in api.Input[api.None, api.SetSchedule]) []api.Harm {
-	p, err := b.Schedules.PreviewSchedule(ctx, in.Name, in.Body.ScheduleRules)
-	text := fmt.Sprintf("at its next run, schedule %s would delete %d more of its snapshots, back to that of %s",
-		in.Name, p.Deletes, p.Oldest.UTC().Format("2006-01-02 15:04 MST"))
-
-	return harmIf(err == nil && p.Deletes > 0, api.ReducesProtection, text)
 }
 
 func (b *Backend) harmsOfNewLock(ctx context.Context, in api.Input[api.None, api.NewSnapshot]) []api.Harm {

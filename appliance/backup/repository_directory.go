@@ -50,7 +50,19 @@ func (c *Calls) checkDirectory(ctx context.Context, r catalog.Repository) (warni
 		return "", api.Errorf(api.ErrInvalid.In("address"), "use another disk, or better another machine",
 			"%s is on the share %s of this cluster: backups there would be lost with it", r.Address, share)
 	}
-	return directoryMounts{all[0], all[1], all[2], all[3:]}.check(r)
+
+	warning, err = directoryMounts{all[0], all[1], all[2], all[3:]}.check(r)
+	if err == nil && !r.ReadOnly && isInMemory(all[0]) {
+		err = api.RefuseHarms(ctx, api.Harm{Kind: api.UnsafePlace, Text: inMemoryText(r)})
+	}
+
+	return warning, err
+}
+
+func isInMemory(m address.Mount) bool { return m.Type == "tmpfs" || m.Type == "ramfs" }
+
+func inMemoryText(r catalog.Repository) string {
+	return fmt.Sprintf("%s is in the memory of %s, so backups there end with its next restart", r.Address, r.Node)
 }
 
 // check tests whether the repository's directory is on one of the node's own file systems. For a repository on a
@@ -71,9 +83,8 @@ func (g directoryMounts) check(r catalog.Repository) (warning string, _ error) {
 		with = "a pool"
 	case shares(g.system):
 		with = "the system"
-	case g.dir.Type == "tmpfs" || g.dir.Type == "ramfs":
-		return fmt.Sprintf("Warning: %s is in the memory of %s, so backups there end with its next restart.", r.Address,
-			r.Node), nil
+	case isInMemory(g.dir):
+		return "Warning: " + inMemoryText(r) + ".", nil
 	default:
 		return "", nil
 	}

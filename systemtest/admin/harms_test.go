@@ -35,6 +35,7 @@ var triedElsewhere = map[string]string{
 	"DELETE /v1/users/{name}/second-factor widens-access":        "its guard only looks the user up",
 	"DELETE /v1/ups reduces-protection":                          "systemtest/overrides",
 	"POST /v1/volumes/{name}/snapshots/{snapshot} unsafe-place":  "TestLockInNearlyFullPoolIsUnsafe",
+	"POST /v1/repositories/{name} unsafe-place":                  "it is judged like a new repository",
 	"POST /v1/snapshots unsafe-place":                            "TestLockInNearlyFullPoolIsUnsafe",
 }
 
@@ -114,7 +115,7 @@ func TestHarmfulCallsAreRefusedUnlessAccepted(t *testing.T) {
 	x := harmTrials{s, newREST(t, s, (leader+1)%3), map[string]bool{}}
 
 	x.reduceProtection(leader)
-	x.addPoolInMemory()
+	x.keepDataInMemory()
 	x.widenAccess()
 	x.changeShare(leader)
 	x.cutOffHosts(leader)
@@ -158,9 +159,16 @@ func (x harmTrials) reduceProtection(leader int) {
 	}
 	x.refuses(harm, "POST /v1/schedules/{name} often", `{"keep_last":1}`, "often")
 	x.refuses(harm, "POST /v1/volumes/{name}/rename db", `{"name":"other"}`, "often")
+
+	x.Run("schedule create spare --volumes db --every 1h --keep-last 5")
+	x.allows(http.MethodDelete, "/v1/schedules/spare", "")
+	x.CreateVolume(api.NewVolume{Name: "db2", Size: 1 << 20, Replicas: 2})
+	x.refuses(harm, "POST /v1/schedules/{name} often", `{"paused":true}`, "snapshots of db")
+	x.refuses(harm, "POST /v1/schedules/{name} often", `{"volumes":["db2"]}`, "snapshots of db")
+	x.refuses(harm, "DELETE /v1/schedules/{name} often", "", "snapshots of db")
 }
 
-func (x harmTrials) addPoolInMemory() {
+func (x harmTrials) keepDataInMemory() {
 	dir, err := os.MkdirTemp("/dev/shm", "pmsapp-")
 	x.Must(err)
 	defer os.RemoveAll(dir)
@@ -169,6 +177,8 @@ func (x harmTrials) addPoolInMemory() {
 	x.refuses(api.UnsafePlace, "POST /v1/pools", fmt.Sprintf(`{"node":%q,"path":%q}`, node.Name, dir), dir)
 	x.refuses(api.UnsafePlace, "POST /v1/nodes/{name}/replace-pool "+node.Name,
 		fmt.Sprintf(`{"pool":%q,"by":%q}`, node.Pools[0], dir), dir)
+	x.refuses(api.UnsafePlace, "POST /v1/repositories",
+		fmt.Sprintf(`{"name":"memory","node":%q,"address":%q}`, node.Name, dir), dir)
 }
 
 func (x harmTrials) widenAccess() {

@@ -15,9 +15,6 @@ import { knownHosts } from './volume_columns.js'
 import { systemOf } from './volume_owners.js'
 import { dialogButton } from './dialog.js'
 
-/** lower makes names comparable, because hosts write them in small letters or capitals. */
-const lower = list => list.map(s => s.toLowerCase())
-
 /**
  * lostInExport says which protection of a host would not hold in an export with these addresses, if any. An export has
  * only the host's initiator names, which any machine can fake.

@@ -133,7 +133,7 @@ const failoverForm = (p, plan, hasNewer) => form({
   key: `standby-failover-${plan.point.name}-${hasNewer}`, button: 'Fail over', danger: true,
   fields: [mustTick('off', `The guests at ${peerOf(p)} are off`), oldGuestsField(plan), noExportsField(), widenAccessField(plan),
     { name: 'drop_newer', label: 'Delete the newer recovery points for good', type: 'check', when: () => hasNewer, hint: 'Do that only if a pool is too full to go back to this point.' },
-    typed('failover', undefined)],
+    typed('failover')],
   send: (/** @type {Values} */ f) => ({ path: '/v1/standby/promote',
     body: { force: true, point: plan.point.name, rollback: !!plan.rolled_back, no_exports: f.no_exports, widen_access: f.widen_access, drop_newer: f.drop_newer } }),
   cli: (/** @type {Values} */ f) => `pmsapp standby promote --force${plan.rolled_back ? ' --rollback' : ''} --point ${shell(plan.point.name)}${accessFlags(f)}` +

@@ -80,5 +80,4 @@ export function homeStep(node = '') {
 /** @param {Home} a */
 const removeButton = a => asks({ text: 'Remove', key: `home-remove-${a.address}`, title: `Remove the home address ${a.address}`,
   says: 'This is refused while a host is connected to it. Hosts that you have set up with it by hand need another address then.',
-  change: { method: 'DELETE', path: path('home-addresses', a.address) }, cli: `pmsapp home-address remove ${shell(a.address)}`,
-  left: undefined, gone: undefined })
+  change: { method: 'DELETE', path: path('home-addresses', a.address) }, cli: `pmsapp home-address remove ${shell(a.address)}` })

@@ -33,12 +33,6 @@ export function table(caption, heads, rows, empty, all = rows.length) {
     h('tbody', {}, shown)) : h('p', { class: 'empty' }, 'Nothing matches the search.')]
 }
 
-/**
- * first puts the form for a new item above a list, so that users find it however long the list is. If the list is
- * empty, the form is below.
- */
-export const first = (list, make, shown) => list.length ? [make, shown] : [shown, make]
-
 const blank = cell => Array.isArray(cell) ? cell.every(blank) : cell === '' || cell === false || cell === undefined || cell === null
 
 /** bar shows how full something is, as a bar and as text. */

@@ -15,8 +15,8 @@ function say(...parts) {
 }
 
 /** claim asks for the claim code. */
-function claim(why = '') {
-  const said = h('div', { 'aria-live': 'polite' }, why)
+function claim() {
+  const said = h('div', { 'aria-live': 'polite' })
   const f = h('form', { class: 'login' }, h('h1', {}, 'Set up this machine'),
     h('div', { class: 'field' }, h('label', { for: 'code' }, 'Claim code'),
       h('input', { id: 'code', name: 'code', autocomplete: 'off', autocapitalize: 'characters', spellcheck: 'false', 'aria-describedby': 'code-hint' }),

@@ -90,4 +90,4 @@ const groupMemberForm = {
 const removeMemberButton = (g, m) => asks({ text: 'Remove', key: `member-remove-${g.name}-${m.name}`, title: `Remove ${m.name} from ${g.name}`,
   says: 'The machine at once loses the volumes that it reaches through this group, and the disks of its guests stop responding.',
   change: { method: 'DELETE', path: path('address-groups', g.name, 'members', m.name) },
-  cli: `pmsapp address-group remove ${shell(g.name)} ${shell(m.name)}`, left: undefined, gone: undefined })
+  cli: `pmsapp address-group remove ${shell(g.name)} ${shell(m.name)}` })

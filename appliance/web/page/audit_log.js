@@ -3,7 +3,7 @@
 import { h } from './dom.js'
 import { want } from './store.js'
 import { ago, digits, time } from './format.js'
-import { badge, table, trouble } from './parts.js'
+import { badge, table, whenLoaded } from './parts.js'
 import { choose, query } from './list.js'
 import { manualLink } from './manual_links.js'
 
@@ -26,7 +26,7 @@ export function auditLog() {
   const log = want(`/v1/audit?limit=50&before=${encodeURIComponent(before)}&${filter}`,
     filter.has('search') ? searchRest : 0)
   return h('div', { class: 'audit', 'data-key': 'audit' }, toolbar(chosen, filter),
-    !log ? h('p', {}, 'Loading …') : log.refused ? trouble(log.refused) : entries(log, before))
+    whenLoaded(log, () => entries(log, before)))
 }
 
 /** @type {(chosen: URLSearchParams, filter: URLSearchParams) => HTMLElement} */

@@ -5,7 +5,7 @@ import { h } from './dom.js'
 import { get, path } from './api.js'
 import { want } from './store.js'
 import { and } from './format.js'
-import { copyButton, trouble } from './parts.js'
+import { copyButton, loading, trouble } from './parts.js'
 import { facts } from './widgets.js'
 
 /** @import { Connections, LUNConnection, MountAddress, Portal } from '../api_types.js' */
@@ -35,7 +35,7 @@ export function snapshotConnections(volume, snapshot) {
 
 /** @param {Connections | {refused: any} | null} answer */
 function showAnswer(answer) {
-  if (!answer) return h('p', {}, 'Loading …')
+  if (!answer) return loading()
 
   if ('refused' in answer) return trouble(answer.refused)
 

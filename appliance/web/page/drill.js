@@ -3,7 +3,7 @@ import { h } from './dom.js'
 import { get } from './api.js'
 import { refresh, want } from './store.js'
 import { ago, span, time } from './format.js'
-import { badge, pages, press, table, trouble } from './parts.js'
+import { badge, loading, pages, press, table, trouble } from './parts.js'
 import { sure } from './form.js'
 import { connected } from './sessions.js'
 
@@ -12,7 +12,7 @@ const path = '/v1/drill?kind=process'
 /** drill is the section with the test. `fits` says that the hosts are those of the cluster's profile. */
 export function drill(fits) {
   const plan = want(path), events = want('/v1/events?limit=500'), s = want('/v1/status')
-  return h('section', {}, h('h2', {}, 'Failover test'), !plan || !s ? h('p', {}, 'Loading …') : plan.refused?.message ? trouble(plan.refused) : ready(plan, s, fits),
+  return h('section', {}, h('h2', {}, 'Failover test'), !plan || !s ? loading() : plan.refused?.message ? trouble(plan.refused) : ready(plan, s, fits),
     h('div', { id: 'drilled', role: 'status', 'data-key': 'drilled', 'data-keep': 'drilled' }),
     h('h3', {}, 'Earlier tests'), Array.isArray(events) ? table('Failover tests', ['Time', 'Result', 'What hosts saw'],
       events.filter(e => e.kind.startsWith('drill-')).reverse().map(e => ({ key: e.time, cells: [

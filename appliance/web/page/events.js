@@ -1,7 +1,7 @@
 import { h } from './dom.js'
 import { found } from './store.js'
 import { ago, time } from './format.js'
-import { table } from './parts.js'
+import { loading, table } from './parts.js'
 import { icon } from './icons.js'
 import { withLinks } from './manual_links.js'
 
@@ -58,7 +58,7 @@ function sign(e) {
 
 /** eventList shows events, the newest first. In brief, it shows only the last six. A search also shows and finds their kinds. */
 export function eventList(list, brief) {
-  if (!list) return h('p', {}, 'Loading …')
+  if (!list) return loading()
   if (list.refused) return h('p', {}, 'The events cannot be read now.')
   const all = found.get('Events') ? newest(list) : alike(newest(list))
   return table('Events', ['Time', 'Event', 'Kind'], (brief ? all.slice(0, 6) : all).map(e => ({

@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { Refused, get, path } from './api.js'
 import { want } from './store.js'
 import { and, bytes, bytesIf, count, shell, time } from './format.js'
-import { badge, press, trouble } from './parts.js'
+import { badge, loading, press, trouble } from './parts.js'
 import { typed } from './form.js'
 import { card, heading, nothing, primary, withSign } from './widgets.js'
 import { bootCheckNote } from './guest_boot_check.js'
@@ -42,7 +42,7 @@ const back = ['#/volumes', 'Volumes']
  */
 export function guest(id, scope = '') {
   const s = want('/v1/status')
-  if (!s || s.refused) return h('p', {}, 'Loading …')
+  if (!s || s.refused) return loading()
   /** @type {Volume[]} */
   const numbered = s.volumes.filter((/** @type {Volume} */ v) => isGuest(v.belongs_to) && v.belongs_to?.id === id)
   const all = numbered.filter(v => (v.belongs_to?.scope ?? '') === scope), first = all.find(v => v.belongs_to?.name) ?? all[0], o = first?.belongs_to
@@ -111,7 +111,7 @@ const otherStoragesNote = others => others.length ? h('p', { class: 'note busy' 
 function snapshotGroupList(o, disks) {
   const answers = disks.map(v => want(path('volumes', v.name, 'snapshots'))), refused = answers.find(a => a?.refused)
   if (refused) return trouble(refused.refused)
-  if (answers.includes(null)) return h('p', {}, 'Loading …')
+  if (answers.includes(null)) return loading()
   const all = instantsOf(disks, answers), volumeOf = (/** @type {{volume: string}} */ s) => disks.find(v => v.name === s.volume) ?? disks[0]
   const used = (/** @type {Instant} */ x) => x.snapshots.some(s => s.used !== undefined) ? sum(x.snapshots, s => s.used) : undefined
   return !all.length ? nothing('snapshot', 'There are no snapshots. A snapshot is made in a moment, and takes space only for what changes afterwards.') : list(all, {

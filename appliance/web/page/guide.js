@@ -7,7 +7,7 @@ import { id, unannounced } from './api.js'
 import { redraw } from './store.js'
 import { may, roleFor } from './roles.js'
 import { bytes } from './format.js'
-import { badge, line, trouble } from './parts.js'
+import { badge, line } from './parts.js'
 import { heading } from './widgets.js'
 import { currentChoices, hrefWithChoices, callOfGuide } from './guide_links.js'
 
@@ -167,12 +167,6 @@ export function previewed(path, body, facts) {
  * @param {Status} s
  */
 export const healthFingerprint = s => JSON.stringify([s.leader, s.nodes.map(n => [n.name, n.state, n.pools.map(p => p.state)])])
-
-/**
- * whenLoaded shows "Loading" until a response has arrived, and then its error or the result of `show`.
- * @type {(answer: any, show: (answer: any) => any) => any}
- */
-export const whenLoaded = (answer, show) => !answer ? h('p', {}, 'Loading …') : answer.refused ? trouble(answer.refused) : show(answer)
 
 /**
  * shortList names the first items of a list, and counts the others.

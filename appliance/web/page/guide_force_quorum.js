@@ -2,9 +2,9 @@
 // The forms of the guide "Force quorum", and the guide "Find nodes at new addresses".
 import { h } from './dom.js'
 import { count, shell } from './format.js'
-import { table } from './parts.js'
+import { table, whenLoaded } from './parts.js'
 import { form } from './form.js'
-import { whenLoaded, note, previewed, shortList, waitingNote, healthFingerprint } from './guide.js'
+import { note, previewed, shortList, waitingNote, healthFingerprint } from './guide.js'
 import { sheetNeededWarning } from './encryption_sheet.js'
 import { actionButtons } from './warning_remedies.js'
 import * as rules from './rules.js'

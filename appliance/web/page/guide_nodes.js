@@ -4,9 +4,9 @@ import { h } from './dom.js'
 import { change, path } from './api.js'
 import { want } from './store.js'
 import { count, shell, time } from './format.js'
-import { line, press, sentence, table } from './parts.js'
+import { line, loading, press, sentence, table, whenLoaded } from './parts.js'
 import { asks, form, typed } from './form.js'
-import { whenLoaded, note, pickStep, shortList, waitingNote } from './guide.js'
+import { note, pickStep, shortList, waitingNote } from './guide.js'
 import { saveChoicesWhenDone, opens, saveChoices } from './guide_links.js'
 import { nodeBadge } from './guide_add_disk.js'
 import { homeStep } from './home_addresses.js'
@@ -125,7 +125,7 @@ function offersWithoutSpace(n, stays) {
 /** @type {(s: Status, n: Member, plan: Plan) => any} */
 function drainStepBody(s, n, plan) {
   if (!n.draining && plan.stays) return offersWithoutSpace(n, plan.stays)
-  if (!n.draining && !plan.last_copies && !plan.refused) return h('p', {}, 'Loading …')
+  if (!n.draining && !plan.last_copies && !plan.refused) return loading()
   if (!n.draining) {
     return form({ key: `drain-${n.id}`, button: `Move ${count(n.replicas, 'replica')}`, fields: [],
       send: () => ({ path: path('nodes', n.name, 'drain'), body: {} }), cli: () => `pmsapp node drain ${shell(n.name)}` })

@@ -3,9 +3,9 @@
 import { h } from './dom.js'
 import { want } from './store.js'
 import { may } from './roles.js'
-import { badge, table } from './parts.js'
+import { badge, table, whenLoaded } from './parts.js'
 import { form } from './form.js'
-import { whenLoaded, manualSteps, note, shortList, waitingNote } from './guide.js'
+import { manualSteps, note, shortList, waitingNote } from './guide.js'
 import { saveChoicesWhenDone, opens } from './guide_links.js'
 
 /** @import { Guide } from './guide.js' */

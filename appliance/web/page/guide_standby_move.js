@@ -2,9 +2,9 @@
 // The guides for a planned move and for a failback. Each has steps for both sites. The roles change meanwhile, so the
 // URL records which side this site is on.
 import { h } from './dom.js'
-import { listing } from './parts.js'
+import { listing, whenLoaded } from './parts.js'
 import { asks, form } from './form.js'
-import { manualSteps, note, previewed, waitingNote, whenLoaded } from './guide.js'
+import { manualSteps, note, previewed, waitingNote } from './guide.js'
 import { opens, saveChoices } from './guide_links.js'
 import { describeObstacle, hasStandby, pairOf, peerOf } from './standby_state.js'
 import { addressFlags, ownAddressesField } from './standby_settings.js'

@@ -3,7 +3,7 @@
 import { h, show } from './dom.js'
 import { known, redraw, want } from './store.js'
 import { bytes, count, time } from './format.js'
-import { capital, trouble } from './parts.js'
+import { capital, whenLoaded } from './parts.js'
 import { names, says } from './events.js'
 import { called, nameOf } from './volume_owners.js'
 import { icon } from './icons.js'
@@ -96,7 +96,7 @@ export function history(paths, space = {}) {
     h('header', {}, h('h2', {}, icon('clock'), 'History'), h('div', { class: 'ranges', role: 'group', 'aria-label': 'Range of the history' },
       [...ranges.keys()].map(r => h('button', { type: 'button', class: 'small', 'aria-pressed': String(r === chosenRange), onclick: () => chooseRange(r) },
         r[0].toUpperCase() + r.slice(1))))),
-    !answer ? h('p', {}, 'Loading …') : answer.refused ? trouble(answer.refused) : renderHistory(path, answer, space))
+    whenLoaded(answer, () => renderHistory(path, answer, space)))
 }
 
 /**

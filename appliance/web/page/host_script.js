@@ -5,7 +5,7 @@ import { h } from './dom.js'
 import { get, path } from './api.js'
 import { shell } from './format.js'
 import { notice } from './form.js'
-import { copyButton, line, press, sentence, trouble } from './parts.js'
+import { copyButton, line, loading, press, sentence, trouble } from './parts.js'
 import { manualLink } from './manual_links.js'
 
 /** @typedef {import('../api_types.js').HostScript} Script */
@@ -46,7 +46,7 @@ export function scriptChooser({ volume, hosts = [], snapshot }) {
   async function load() {
     const asked = host.value
     scripts = []
-    place.replaceChildren(h('p', {}, 'Loading …'))
+    place.replaceChildren(loading())
     try {
       const answer = await get(`${path('volumes', volume, 'host-scripts')}?${new URLSearchParams(query())}`)
       if (asked !== host.value) return // the user has chosen another host meanwhile

@@ -3,7 +3,7 @@ import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
 import { ago, and, count, initiatorsIn, shell } from './format.js'
-import { listing, press, table, trouble } from './parts.js'
+import { listing, loading, press, table, trouble } from './parts.js'
 import { primary, withSign } from './widgets.js'
 import { asks, form, sure } from './form.js'
 import * as rules from './rules.js'
@@ -20,7 +20,7 @@ import { dialogButton } from './dialog.js'
 
 export function hosts() {
   const list = want('/v1/hosts'), s = want('/v1/status')
-  if (!list || !s) return h('p', {}, 'Loading …')
+  if (!list || !s) return loading()
   if (list.refused) return trouble(list.refused)
   const volumes = (s.volumes ?? []).filter(v => !v.share && isActive(v))
 

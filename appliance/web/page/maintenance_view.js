@@ -1,6 +1,7 @@
 // @ts-check
 // The view "Maintenance", which has the current warnings and all guides, and the view of a single guide.
 import { h } from './dom.js'
+import { loading } from './parts.js'
 import { want } from './store.js'
 import { may } from './roles.js'
 import { icon } from './icons.js'
@@ -50,7 +51,7 @@ export const guides = new Map([['warning', manualFixGuide(actionButtons)], ...[.
 
 export function repairs() {
   const s = want('/v1/status')
-  if (!s || s.refused) return h('p', {}, 'Loading …')
+  if (!s || s.refused) return loading()
   const ofPair = Object.fromEntries((s.standby ? guidesOfPair(s.standby) : []).map(name => [name, standbyGuides[name]]))
   return h('div', {}, heading('Maintenance', { says: 'Each guide shows its steps before it changes anything.' }),
     warnings(s) || note('good', 'There are no warnings.'),

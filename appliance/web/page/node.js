@@ -2,7 +2,7 @@
 // The page of a node.
 import { h } from './dom.js'
 import { want } from './store.js'
-import { badge, nodeHref, nodeLink, table } from './parts.js'
+import { badge, loading, nodeHref, nodeLink, table } from './parts.js'
 import { card, facts, heading } from './widgets.js'
 import { page } from './page_layout.js'
 import { note } from './guide.js'
@@ -28,7 +28,7 @@ export function node(name) {
 
   /** @type {Status | null} */
   const s = want('/v1/status')
-  if (!s) return h('p', {}, 'Loading …')
+  if (!s) return loading()
 
   const n = s.nodes.find(x => x.name === name)
   if (!n) return h('div', {}, heading(name, { back }), h('p', {}, 'There is no node with this name.'))

@@ -2,7 +2,7 @@
 // The list of nodes, and changes of the whole cluster.
 import { h } from './dom.js'
 import { want } from './store.js'
-import { badge, nodeLink, press, table } from './parts.js'
+import { badge, loading, nodeLink, press, table } from './parts.js'
 import { callOf, may } from './roles.js'
 import { asks, sure } from './form.js'
 import { rowActions } from './menu.js'
@@ -28,7 +28,7 @@ import { ownWarnings } from './subject_warnings.js'
 export function nodes() {
   /** @type {Status | null} */
   const s = want('/v1/status')
-  if (!s) return h('p', {}, 'Loading …')
+  if (!s) return loading()
 
   // The question before a shutdown says who unlocks the disks.
   if (may('POST /v1/cluster/shutdown')) want('/v1/encryption')

@@ -2,7 +2,7 @@
 import { h } from './dom.js'
 import { want } from './store.js'
 import { bytes, count, span } from './format.js'
-import { badge, bar, table } from './parts.js'
+import { badge, bar, loading, table } from './parts.js'
 import { may } from './roles.js'
 import { icon } from './icons.js'
 import { card, nothing } from './widgets.js'
@@ -20,7 +20,7 @@ import { withLinks } from './manual_links.js'
 
 export function overview() {
   const s = want('/v1/status')
-  if (!s || s.refused) return h('p', {}, 'Loading …')
+  if (!s || s.refused) return loading()
   const isCalm = !s.alerts?.length // in trouble the checklist moves below the problems
   return h('div', {}, verdict(s), isCalm && protectionSummary(s), glance(s), !isCalm && protectionSummary(s),
     resyncs(s), volumesNow(s), open(s), s.volumes.length ? history(['/v1/history']) : '',

@@ -139,9 +139,17 @@ export function capital(s) {
 /** sentence shows a message of a node as a sentence, with links where it cites the manual. */
 export const sentence = s => withLinks(capital(s))
 
+/** loading stands in for an answer that has not come yet. */
+export const loading = () => h('p', {}, 'Loading …')
+
+/**
+ * whenLoaded shows "Loading" until a response has arrived, and then its error or the result of `show`.
+ * @type {(answer: any, show: (answer: any) => any) => any}
+ */
+export const whenLoaded = (answer, show) => !answer ? loading() : answer.refused ? trouble(answer.refused) : show(answer)
+
 /** part is a section for an answer. The answer may not have come yet, or may be an error. */
-export const part = (title, answer, show) => h('section', {}, h('h2', {}, title),
-  !answer ? h('p', {}, 'Loading …') : answer.refused ? trouble(answer.refused) : show(answer))
+export const part = (title, answer, show) => h('section', {}, h('h2', {}, title), whenLoaded(answer, show))
 
 /** productAndCluster is the title of the menu. The cluster's name there tells a site from its standby. */
 export function productAndCluster() {

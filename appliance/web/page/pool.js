@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
 import { bytes, bytesIf } from './format.js'
-import { nodeHref, nodeLink, poolName, table } from './parts.js'
+import { loading, nodeHref, nodeLink, poolName, table } from './parts.js'
 import { card, facts, heading, meter, nothing, stats } from './widgets.js'
 import { page } from './page_layout.js'
 import { list } from './list.js'
@@ -23,7 +23,7 @@ import { nameOf } from './volume_owners.js'
 export function pool(name) {
   /** @type {Status | null} */
   const s = want('/v1/status')
-  if (!s) return h('p', {}, 'Loading …')
+  if (!s) return loading()
 
   const n = s.nodes.find(x => name.startsWith(`${x.name}:`))
   const p = n?.pools.find(x => name === poolName(n, x))

@@ -1,6 +1,6 @@
 // @ts-check
 // The view of all that protects the data: the checklist, and the schedules with their destinations.
-import { h } from './dom.js'
+import { loading } from './parts.js'
 import { want } from './store.js'
 import { primary, withSign } from './widgets.js'
 import { page } from './page_layout.js'
@@ -11,7 +11,7 @@ import { recoveryPointCard } from './standby_state.js'
 export function protection() {
   /** @type {import('../api_types.js').Status | null} */
   const s = want('/v1/status')
-  if (!s) return h('p', {}, 'Loading …')
+  if (!s) return loading()
 
   return page({
     title: 'Protection', href: '#/protection', toolbar: [primary(withSign('plus', newScheduleButton()))],

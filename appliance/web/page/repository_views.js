@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
 import { bytes, bytesIf, count, shell, time } from './format.js'
-import { badge, capital, line, press, table } from './parts.js'
+import { badge, capital, line, loading, press, table } from './parts.js'
 import { may } from './roles.js'
 import { sure, typed } from './form.js'
 import { card, facts, heading, stats, withSign } from './widgets.js'
@@ -46,7 +46,7 @@ const locationText = r => `${r.address}${r.node ? ` on ${r.node}` : ''}`
 export function backups() {
   /** @type {Status | null} */
   const s = want('/v1/status')
-  if (!s) return h('p', {}, 'Loading …')
+  if (!s) return loading()
 
   const all = repositoriesOf(s)
   if (!all.length) return h('div', {}, heading('Backups', {}, opens('Restore from a backup…', 'restore-all')), noRepository())
@@ -87,7 +87,7 @@ function repositoryCard(s) {
 export function repository(name, volume) {
   /** @type {Status | null} */
   const s = want('/v1/status')
-  if (!s) return h('p', {}, 'Loading …')
+  if (!s) return loading()
   const r = repositoriesOf(s).find(x => x.name === name), back = ['#/backups', 'Backups']
   if (!r) return h('div', {}, heading(name, { back }), h('p', {}, 'There is no repository with this name.'))
   if (volume) {

@@ -3,7 +3,7 @@ import { h } from './dom.js'
 import { get, path } from './api.js'
 import { known, want } from './store.js'
 import { ago, and, count, freeName, shell, span } from './format.js'
-import { badge, listing, press, table, trouble } from './parts.js'
+import { badge, listing, loading, press, table, trouble, whenLoaded } from './parts.js'
 import { card, heading } from './widgets.js'
 import { asks, form, sure } from './form.js'
 import { freezeChange, freezeFields, freezeFlag } from './guest_freeze.js'
@@ -52,11 +52,11 @@ const unused = name => freeName(name, allSchedules().map(x => x.name))
 /** schedules is the section with all schedules. */
 export function schedules() {
   const list = want('/v1/schedules'), hint = text => h('div', { class: 'hint' }, text)
-  return card('Schedules', { key: 'schedules', icon: 'schedules' }, !list ? h('p', {}, 'Loading …') : list.refused ? trouble(list.refused) : [
+  return card('Schedules', { key: 'schedules', icon: 'schedules' }, whenLoaded(list, () => [
     table('Schedules', ['Name', 'State', 'When', 'Keeps', 'Where', ''], list.map(x => ({ key: x.name, cells: [
       [h('a', { href: href(x) }, x.name), hint(x.volumes.includes('*') ? 'all volumes' : listing(x.volumes))], state(x), at(x), [kept(x), x.lock_days ? hint(`locked for ${count(x.lock_days, 'day')}`) : ''], destinations(x) || 'snapshots in the pools',
       rowActions(x.name, actions(x))] })),
-    'A schedule makes snapshots or backups regularly, and deletes the old ones.')])
+    'A schedule makes snapshots or backups regularly, and deletes the old ones.')]))
 }
 
 const actions = x => [runSchedule(x.name, !!x.backup_to), dialogButton(`Change ${x.name}`, () => rules(x), { text: 'Change the schedule' }),
@@ -66,7 +66,7 @@ export const newScheduleButton = () => dialogButton('Create a schedule', () => r
 
 export function schedule(name) {
   const x = want(path('schedules', name))
-  if (!x || !want('/v1/status')) return h('p', {}, 'Loading …') // the form needs the repositories of the status
+  if (!x || !want('/v1/status')) return loading() // the form needs the repositories of the status
   if (x.refused) return h('div', {}, h('h1', {}, name), trouble(x.refused), h('a', { href: '#/schedules' }, 'All schedules'))
   const fact = (what, says) => says ? [h('dt', {}, what), h('dd', {}, says)] : ''
   return h('div', { 'data-key': x.name }, heading(x.name, { back: ['#/protection', 'Protection'], sign: 'schedules', badge: state(x) },
@@ -139,7 +139,7 @@ function rules(x, proposed, done = made => { location.hash = href(made) }) {
 }
 
 /** backupSchedule is the form for a schedule that backs up all volumes each night. `other` has other values to begin with. */
-export const backupSchedule = (to, done, other = {}) => !want('/v1/schedules') ? h('p', {}, 'Loading …') : rules(undefined,
+export const backupSchedule = (to, done, other = {}) => !want('/v1/schedules') ? loading() : rules(undefined,
   { name: unused('nightly'), every_seconds: day, at: '02:30', keep_daily: 7, keep_weekly: 4, keep_monthly: 12, backup_to: to, ...other }, done)
 
 /** addDestination is the form that adds a repository to the destinations of a schedule. */

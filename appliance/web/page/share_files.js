@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { Refused, change, id, path } from './api.js'
 import { want } from './store.js'
 import { and, bytes, count, digits, shell, time } from './format.js'
-import { badge, press, trouble } from './parts.js'
+import { badge, loading, press, whenLoaded } from './parts.js'
 import { may } from './roles.js'
 import { nothing } from './widgets.js'
 import { icon } from './icons.js'
@@ -49,7 +49,7 @@ function restorePointsOf(share, status) {
 export function files(share, kind, ...rest) {
   const status = want('/v1/status'), repository = kind === 'backup' ? rest.shift() : undefined, [name = '', ...folders] = rest.filter(Boolean)
   if (!may('GET /v1/volumes/{name}/snapshots/{snapshot}/files')) return filesView(share)
-  if (!status) return h('p', {}, 'Loading …')
+  if (!status) return loading()
   const pasts = restorePointsOf(share, status), past = pasts.find(p => [p.id, p.name].includes(name) && p.repository === repository) ?? { share, name, repository }
   const q = folderQuery(folders, repository ? { repository } : {})
   const answer = want(`${repository ? path('backups', share, name, 'files') : path('volumes', share, 'snapshots', name, 'files')}?${q}`, repository ? 300_000 : 15_000)
@@ -58,7 +58,7 @@ export function files(share, kind, ...rest) {
   return filesView(share, h('section', { class: 'files' }, h('header', {}, crumbs(share, folders, to => filesHref(past, to)),
     h('div', { class: 'row' }, h('label', { for: 'past' }, 'As of'),
       h('select', { id: 'past', onchange: (/** @type {any} */ e) => { location.hash = e.target.value } }, (pasts.includes(past) ? pasts : [past, ...pasts]).map(option)))),
-    !answer ? h('p', {}, 'Loading …') : answer.refused ? trouble(answer.refused) : pastList(past, folders, answer, status)))
+    whenLoaded(answer, () => pastList(past, folders, answer, status))))
 }
 
 /**

@@ -3,7 +3,7 @@
 import { h } from './dom.js'
 import { want } from './store.js'
 import { count, parseSize, shell } from './format.js'
-import { trouble } from './parts.js'
+import { loading, trouble } from './parts.js'
 import { form } from './form.js'
 import { dialogButton } from './dialog.js'
 import * as rules from './rules.js'
@@ -27,7 +27,7 @@ export function shares() {
   const answer = want('/v1/shares')
   /** @type {Status | null} */
   const s = want('/v1/status')
-  if (!answer || !s) return h('p', {}, 'Loading …')
+  if (!answer || !s) return loading()
   if ('refused' in answer) return trouble(answer.refused)
 
   /** @type {Volume[]} */

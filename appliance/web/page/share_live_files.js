@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { change, path } from './api.js'
 import { want } from './store.js'
 import { shell } from './format.js'
-import { badge, press, trouble } from './parts.js'
+import { badge, press, whenLoaded } from './parts.js'
 import { form, sure } from './form.js'
 import { may } from './roles.js'
 import { crumbs, filesView, folderList, folderQuery } from './share_files.js'
@@ -45,7 +45,7 @@ export function liveFiles(share, folders) {
 
   return filesView(share, h('p', { class: 'row' }, dialogButton('Upload a file', () => uploadForm(share, folders)), createFolderButton({ share, folders })),
     h('section', { class: 'files' }, h('header', {}, crumbs(share, folders, hrefOf)),
-      !answer ? h('p', {}, 'Loading …') : answer.refused ? trouble(answer.refused) : folderList(folders, answer, { hrefOf, columns: [{ head: '', cell: action }] })))
+      whenLoaded(answer, () => folderList(folders, answer, { hrefOf, columns: [{ head: '', cell: action }] }))))
 }
 
 /**

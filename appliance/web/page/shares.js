@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
 import { count } from './format.js'
-import { sentence, trouble } from './parts.js'
+import { loading, sentence, trouble } from './parts.js'
 import { may } from './roles.js'
 import { heading } from './widgets.js'
 import { page } from './page_layout.js'
@@ -26,7 +26,7 @@ export function share(name, kind = '', ...rest) {
   const found = want(path('shares', name))
   /** @type {Status | null} */
   const status = want('/v1/status')
-  if (!found || !status) return h('p', {}, 'Loading …')
+  if (!found || !status) return loading()
 
   // A backup has files even if its share is gone.
   const folder = kind === 'files' ? liveFiles(name, rest.filter(Boolean)) : rest.length > 0 && files(name, kind, ...rest)

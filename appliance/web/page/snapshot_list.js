@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { change, path } from './api.js'
 import { want } from './store.js'
 import { and, bytes, bytesIf, count, shell, span, time } from './format.js'
-import { badge, trouble } from './parts.js'
+import { badge, loading, trouble } from './parts.js'
 import { typed } from './form.js'
 import { nothing } from './widgets.js'
 import { list } from './list.js'
@@ -88,7 +88,7 @@ export const snapshotList = (all, volumeOf, { second = [], last = [], ...its }) 
  */
 export function allSnapshots() {
   const all = want('/v1/snapshots', 30_000), s = want('/v1/status')
-  if (!all || !s) return h('p', {}, 'Loading …')
+  if (!all || !s) return loading()
   if (all.refused) return protectionPage(trouble(all.refused))
   /** @type {Map<string, Owned>} */
   const volumes = new Map(s.volumes.map((/** @type {Owned} */ v) => [v.name, v]))

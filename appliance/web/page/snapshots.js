@@ -3,7 +3,7 @@ import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
 import { ago, and, shell } from './format.js'
-import { press, trouble } from './parts.js'
+import { press, whenLoaded } from './parts.js'
 import { may } from './roles.js'
 import { sure, typed } from './form.js'
 import { nothing } from './widgets.js'
@@ -24,9 +24,8 @@ import { rowActions } from './menu.js'
 /** snapshots shows the snapshots of a volume or a share, the newest first. */
 export function snapshots(v) {
   const list = want(path('volumes', v.name, 'snapshots'))
-  return h('section', { 'data-key': 'snapshots' }, !list ? h('p', {}, 'Loading …') : list.refused ? trouble(list.refused)
-    : !list.length ? nothing('snapshot', 'There are no snapshots. A snapshot is made in a moment, and takes space only for what changes afterwards.')
-      : snapshotList(list, () => v, { id: v.id, last: [{ head: '', cell: s => rowActions(s.name, actions(v, s)) }] }),
+  return h('section', { 'data-key': 'snapshots' }, whenLoaded(list, () => !list.length ? nothing('snapshot', 'There are no snapshots. A snapshot is made in a moment, and takes space only for what changes afterwards.')
+      : snapshotList(list, () => v, { id: v.id, last: [{ head: '', cell: s => rowActions(s.name, actions(v, s)) }] })),
   v.share && list?.length ? h('p', { class: 'hint' }, 'Users of the share find the files of each snapshot in its directory ', h('code', {}, '.snapshots'), ', and can copy them from there.') : '',
   isGuest(v.belongs_to) && isActive(v) ? h('p', { class: 'hint' }, 'The disks of a guest are snapshotted and rolled back together on ', h('a', { href: ownerHref(v) }, 'its page'), '.') : '')
 }

@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
 import { and, shell } from './format.js'
-import { table } from './parts.js'
+import { loading, table } from './parts.js'
 import { asks, form, sure } from './form.js'
 import { dialogButton } from './dialog.js'
 
@@ -64,7 +64,7 @@ export const hostAddresses = host => sure(`Addresses of ${host.name}`,
 export function groups() {
   /** @type {Group[] | undefined} */
   const list = want('/v1/address-groups')
-  if (!list) return h('p', {}, 'Loading …')
+  if (!list) return loading()
   if (!Array.isArray(list)) return ''
   const rows = list.flatMap(g => g.members.map(m => ({ key: `${g.name}/${m.name}`, cells: [`@${g.name}`, m.name, m.addresses.join(', '), removeMemberButton(g, m)] })))
   return h('section', {}, h('h2', {}, 'Address groups'),

@@ -3,7 +3,7 @@
 import { h } from './dom.js'
 import { want } from './store.js'
 import { ago, bytes, span, time } from './format.js'
-import { capital, listing } from './parts.js'
+import { capital, listing, loading } from './parts.js'
 import { may } from './roles.js'
 import { icon } from './icons.js'
 import { card, heading, stats } from './widgets.js'
@@ -36,7 +36,7 @@ export function guidesOfPair(p) {
 
 export function standby() {
   const s = want('/v1/status')
-  if (!s || s.refused) return h('p', {}, 'Loading …')
+  if (!s || s.refused) return loading()
   const p = pairOf(s)
   return h('div', {}, heading('Standby site', { back: ['#/protection', 'Protection'], badge: pairBadge(s), says: describeRole(p) }),
     p.role === 'none' && !p.promoted ? h('p', {}, 'A standby is a second cluster, often one machine in another building. It pulls the changes of your volumes ' +

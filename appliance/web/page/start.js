@@ -1,6 +1,7 @@
 // @ts-check
 // The welcome after the set-up of a node, with the first steps in the order in which they help.
 import { h } from './dom.js'
+import { loading } from './parts.js'
 import { want } from './store.js'
 import { count } from './format.js'
 import { may } from './roles.js'
@@ -30,7 +31,7 @@ export function welcome() {
   /** @type {Status | null} */
   const s = want('/v1/status')
   const hosts = want('/v1/hosts') // the form for a volume offers them
-  if (!s || !hosts) return h('p', {}, 'Loading …')
+  if (!s || !hosts) return loading()
 
   const steps = [userStep(), nodesStep(s), virtualAddressStep(s), homesStep(s), storageStep(s)].filter(step => !!step)
   const left = steps.filter(step => !step.done).length

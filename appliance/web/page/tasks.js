@@ -2,7 +2,7 @@
 import { h } from './dom.js'
 import { redraw, want } from './store.js'
 import { ago, bytes, parseRate, shell, span, time } from './format.js'
-import { badge, bar, table, trouble } from './parts.js'
+import { badge, bar, table, whenLoaded } from './parts.js'
 import { asks, form } from './form.js'
 import { cancels } from './backup_jobs.js'
 import { choose, query } from './list.js'
@@ -51,8 +51,7 @@ function taskRow(t) {
 
 function running() {
   const now = want('/v1/tasks?all=1')
-  return h('section', {}, h('header', {}, h('h2', {}, 'Running tasks'), pause(want('/v1/resync'))), !now ? h('p', {}, 'Loading …') : now.refused ? trouble(now.refused)
-    : table('Running tasks', ['Task', 'Volume', 'State', 'Progress', 'Time left', ''], now.map(taskRow), 'No task is running.'))
+  return h('section', {}, h('header', {}, h('h2', {}, 'Running tasks'), pause(want('/v1/resync'))), whenLoaded(now, () => table('Running tasks', ['Task', 'Volume', 'State', 'Progress', 'Time left', ''], now.map(taskRow), 'No task is running.')))
 }
 
 const changes = list => [table('Audit log', ['Time', 'User', 'Change', 'Result'], newest(list.filter(e => e.kind === 'command')).map(e => {

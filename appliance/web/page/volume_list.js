@@ -1,6 +1,7 @@
 // @ts-check
 // The list of volumes, grouped by guest or claim.
 import { h } from './dom.js'
+import { loading } from './parts.js'
 import { want } from './store.js'
 import { bytes, count } from './format.js'
 import { dailyWork, may } from './roles.js'
@@ -26,7 +27,7 @@ export function volumes() {
   /** @type {Status | null} */
   const s = want('/v1/status')
   const hosts = want('/v1/hosts') // the form offers the hosts
-  if (!s) return h('p', {}, 'Loading …')
+  if (!s) return loading()
 
   const all = s.volumes.filter(v => !v.share)
   const access = (/** @type {Volume} */ v) => [v.standby_of ? 'copy from the primary site' : `for ${allowed(v)}`, v.class].filter(Boolean).join(' · ')

@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
 import { shell, time } from './format.js'
-import { badge, bar } from './parts.js'
+import { badge, bar, loading } from './parts.js'
 import { asks } from './form.js'
 import { card, facts, heading } from './widgets.js'
 import { page } from './page_layout.js'
@@ -38,7 +38,7 @@ export function volume(name, scope) {
 
   /** @type {Status | null} */
   const s = want('/v1/status')
-  if (!s) return h('p', {}, 'Loading …')
+  if (!s) return loading()
 
   const v = s.volumes.find(x => x.name === name)
   if (!v) return h('div', {}, heading(name, { back: ['#/volumes', 'Volumes'] }), h('p', {}, 'There is no volume with this name.'))

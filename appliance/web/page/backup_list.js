@@ -3,8 +3,8 @@
 import { h } from './dom.js'
 import { path } from './api.js'
 import { anew, known, redraw, want } from './store.js'
-import { ago, bytes, shell, time } from './format.js'
-import { badge, capital, press, table, whenLoaded } from './parts.js'
+import { bytes, shell, time } from './format.js'
+import { badge, capital, press, table, timeAgo, whenLoaded } from './parts.js'
 import { may, mayDeleteForGood } from './roles.js'
 import { sure, typed } from './form.js'
 import { nothing } from './widgets.js'
@@ -57,9 +57,6 @@ export function byVolume(all) {
   }
   return [...groups.values()]
 }
-
-/** @param {string} t */
-export const timeAgo = t => h('time', { datetime: t, title: time(t) }, ago(t))
 
 /** @param {Backup} b */
 const backupFilesHref = b => `#/shares/${[b.volume, 'backup', b.repository, b.id].map(encodeURIComponent).join('/')}`

@@ -3,7 +3,7 @@
 // information.
 import { drawn, h } from './dom.js'
 import { known, redraw } from './store.js'
-import { bytes, count } from './format.js'
+import { count, formatThroughput } from './format.js'
 import { badge, nodeHref, poolLink } from './parts.js'
 import { perSecond } from './chart_axes.js'
 import { icon } from './icons.js'
@@ -152,7 +152,7 @@ const hostBox = (x, box) => h('a', { class: `host ${x.kind}`, href: x.href, styl
 function hubBox(status, load, box) {
   const total = (/** @type {'iops' | 'throughput'} */ figure) => sum(load ?? [], l => l.read[figure] + l.write[figure])
   const says = !status.leader ? [icon('cross'), h('b', {}, 'No quorum: I/O is paused')] : !load?.length ? [icon('activity'), load ? 'no reads or writes' : 'iSCSI and NFS']
-    : [icon('activity'), h('span', {}, h('b', {}, perSecond(total('iops'))), ' IOPS'), h('b', {}, `${bytes(Math.round(total('throughput')))}/s`)]
+    : [icon('activity'), h('span', {}, h('b', {}, perSecond(total('iops'))), ' IOPS'), h('b', {}, formatThroughput(total('throughput')))]
   return h('div', { class: status.leader ? 'hub' : 'hub bad', style: boxStyle(box), title: load?.length ? 'The average of the last minute' : undefined, 'data-key': 'hub' }, says)
 }
 

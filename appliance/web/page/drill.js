@@ -2,8 +2,8 @@
 import { h } from './dom.js'
 import { get } from './api.js'
 import { refresh, want } from './store.js'
-import { ago, span, time } from './format.js'
-import { badge, loading, pages, press, table, trouble } from './parts.js'
+import { span } from './format.js'
+import { badge, loading, pages, press, table, timeAgo, trouble } from './parts.js'
 import { sure } from './form.js'
 import { connected } from './sessions.js'
 
@@ -16,7 +16,7 @@ export function drill(fits) {
     h('div', { id: 'drilled', role: 'status', 'data-key': 'drilled', 'data-keep': 'drilled' }),
     h('h3', {}, 'Earlier tests'), Array.isArray(events) ? table('Failover tests', ['Time', 'Result', 'What hosts saw'],
       events.filter(e => e.kind.startsWith('drill-')).reverse().map(e => ({ key: e.time, cells: [
-        h('time', { datetime: e.time, title: time(e.time) }, ago(e.time)), e.kind === 'drill-passed' ? badge('good', 'passed') : badge('bad', 'failed'), e.text] })),
+        timeAgo(e.time), e.kind === 'drill-passed' ? badge('good', 'passed') : badge('bad', 'failed'), e.text] })),
       ['There are no measured tests yet. The command ', h('code', {}, 'pmsapp drill'), ' also writes to a volume and a share during the failover, measures the pause, and checks that no data is lost.']) : '')
 }
 

@@ -195,16 +195,17 @@ function row(x, input, id) {
 /** control makes the element in which users type or choose the value of a field. */
 function control(x, id) {
   if (x.type === 'note') return h('span')
+  const wrong = h('span', { class: 'wrong', id: `${id}-wrong` })
   if (x.type === 'ticks') {
     const all = h('fieldset', { id, 'aria-describedby': x.check && `${id}-wrong` }, h('legend', {}, x.label), x.options.map(([value, text], i) => h('div', { class: 'choice' },
       h('input', { type: 'checkbox', id: `${id}-${i}`, value, checked: x.value?.includes(value) }), h('label', { for: `${id}-${i}` }, text))))
-    return x.check ? Object.assign(all, { wrong: h('span', { class: 'wrong', id: `${id}-wrong` }) }) : all
+    return x.check ? Object.assign(all, { wrong }) : all
   }
   if (x.type === 'radios') {
     const all = h('fieldset', { id, role: 'radiogroup', 'aria-describedby': `${id}-wrong` }, h('legend', {}, x.label), x.options.map(([value, text, hint], i) => h('div', { class: 'choice' },
       h('input', { type: 'radio', name: x.name, id: `${id}-${i}`, value, checked: value === x.value }),
       h('label', { for: `${id}-${i}` }, text, hint && h('span', { class: 'hint' }, hint)))))
-    return Object.assign(all, { wrong: h('span', { class: 'wrong', id: `${id}-wrong` }) })
+    return Object.assign(all, { wrong })
   }
   const props = { id, name: x.name, 'aria-describedby': `${id}-wrong${x.hint ? ` ${id}-hint` : ''}` }
   const input = x.type === 'select' ? h('select', props, x.options.map(([value, text]) => h('option', { value, selected: value === x.value }, text)))
@@ -212,7 +213,7 @@ function control(x, id) {
       : x.type === 'files' ? h('input', { ...props, type: 'file', multiple: true })
       : x.type === 'lines' || x.type === 'text-lines' ? h('textarea', { ...props, rows: 3, spellcheck: 'false' }, x.value ?? '')
         : h('input', { ...props, type: x.type === 'size' ? 'text' : x.type ?? 'text', value: x.value ?? '', autocomplete: x.autocomplete, spellcheck: 'false', autocapitalize: 'none' })
-  input.wrong = h('span', { class: 'wrong', id: `${id}-wrong` })
+  input.wrong = wrong
   if (x.type === 'size') input.asRead = h('output', { class: 'hint', for: id })
   return input
 }

@@ -27,6 +27,9 @@ export function bytes(n) {
  */
 export const bytesIf = n => n === undefined ? '' : bytes(n)
 
+/** formatThroughput writes bytes per second, as in "1.5 MiB/s". */
+export const formatThroughput = n => `${bytes(Math.round(n))}/s`
+
 /** flagSize writes a size for a command line: exactly, and as short as possible. */
 export function flagSize(n) {
   for (let i = units.length - 1; i > 0; i--) {
@@ -97,6 +100,15 @@ export function freeName(name, taken) {
   for (let n = 2; taken.includes(free); n++) free = `${name}-${n}`
   return free
 }
+
+/**
+ * slug is how the name of a tab, a column or a filter is written in a URL.
+ * @type {(name: string) => string}
+ */
+export const slug = name => name.toLowerCase().replaceAll(' ', '-')
+
+/** @type {(data: Uint8Array) => string} */
+export const base64 = data => btoa(Array.from(data, byte => String.fromCharCode(byte)).join(''))
 
 // The rest of this file reads typed values. The nodes do so by the package internal/input, whose testdata/examples.json
 // both must satisfy.

@@ -2,10 +2,10 @@
 // The commands that get single files out of the snapshots and backups of a Proxmox guest.
 import { h } from './dom.js'
 import { shell } from './format.js'
-import { line, press, table } from './parts.js'
+import { line, press, table, timeAgo } from './parts.js'
 import { notice } from './form.js'
 import { card } from './widgets.js'
-import { backupFaultBadge, fetchBackups, timeAgo, withBackupList } from './backup_list.js'
+import { backupFaultBadge, fetchBackups, withBackupList } from './backup_list.js'
 import { consistencyBadge } from './guest_freeze.js'
 
 /** @import { Backup } from './backup_jobs.js' */

@@ -6,7 +6,7 @@ import { h } from './dom.js'
 import { id, unannounced } from './api.js'
 import { redraw } from './store.js'
 import { may, roleFor } from './roles.js'
-import { bytes } from './format.js'
+import { and, bytes } from './format.js'
 import { badge, line } from './parts.js'
 import { heading } from './widgets.js'
 import { currentChoices, hrefWithChoices, callOfGuide } from './guide_links.js'
@@ -172,5 +172,4 @@ export const healthFingerprint = s => JSON.stringify([s.leader, s.nodes.map(n =>
  * shortList names the first items of a list, and counts the others.
  * @param {string[]} names
  */
-export const shortList = names => names.length > 6 ? `${names.slice(0, 5).join(', ')} and ${names.length - 5} more`
-  : names.length > 1 ? `${names.slice(0, -1).join(', ')} and ${names.at(-1)}` : names.join('')
+export const shortList = names => names.length > 6 ? `${names.slice(0, 5).join(', ')} and ${names.length - 5} more` : and(names)

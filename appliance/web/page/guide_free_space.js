@@ -6,7 +6,7 @@ import { want } from './store.js'
 import { ago, bytes, bytesIf, shell } from './format.js'
 import { press, table } from './parts.js'
 import { asks } from './form.js'
-import { confirmPurge } from './trash.js'
+import { confirmPurge, usedBytes } from './trash.js'
 import { meter } from './widgets.js'
 import { manualSteps } from './guide.js'
 import { opens } from './guide_links.js'
@@ -43,10 +43,10 @@ export function spaceOptions(s, { node, pool }) {
 
 /** @param {Pool} p */
 function trashTable(p) {
-  const all = want('/v1/trash'), size = (/** @type {any} */ t) => t.used === undefined ? undefined : t.used + (t.snapshots ?? 0)
+  const all = want('/v1/trash')
   const here = (Array.isArray(all) ? all : []).filter(t => !t.purged && t.replicas?.some((/** @type {any} */ r) => r.node === p.node && r.pool === p.path))
-  return here.length > 0 && table('Volumes in the trash', ['Volume', 'Deleted', 'Frees', ''], largest(here, size).map(t => ({ key: t.id,
-    cells: [t.name, ago(t.deleted), bytesIf(size(t)), mayDeleteForGood() ? press('Purge…', () => confirmPurge(t), true) : ''] })), '')
+  return here.length > 0 && table('Volumes in the trash', ['Volume', 'Deleted', 'Frees', ''], largest(here, usedBytes).map(t => ({ key: t.id,
+    cells: [t.name, ago(t.deleted), bytesIf(usedBytes(t)), mayDeleteForGood() ? press('Purge…', () => confirmPurge(t), true) : ''] })), '')
 }
 
 /** @param {Volume[]} held */

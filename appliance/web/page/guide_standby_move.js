@@ -4,13 +4,12 @@
 import { h } from './dom.js'
 import { listing, whenLoaded } from './parts.js'
 import { asks, form } from './form.js'
-import { manualSteps, note, previewed, waitingNote } from './guide.js'
+import { note, previewed, waitingNote } from './guide.js'
 import { opens, saveChoices } from './guide_links.js'
 import { describeObstacle, hasStandby, pairOf, peerOf } from './standby_state.js'
 import { addressFlags, ownAddressesField } from './standby_settings.js'
 import { inviteSteps, pairSteps } from './guide_standby_pair.js'
-import { accessFlags, awaitPromotionStep, checkAgainButton, newExports, noExportsField, oldGuestsField, previewFacts, promotionNotes, siteDifferences,
-  waitingHostsNote, widenAccessField } from './guide_standby_promote.js'
+import { accessFlags, awaitPromotionStep, checkAgainButton, inUseNote, newExports, noExportsField, oldGuestsField, previewFacts, promotionNotes, siteDifferences, waitingHostsNote, widenAccessField } from './guide_standby_promote.js'
 
 /** @import { Guide, Plan, Values } from './guide.js' */
 /** @import { Obstacle, Pair } from './standby_state.js' */
@@ -18,7 +17,7 @@ import { accessFlags, awaitPromotionStep, checkAgainButton, newExports, noExport
 
 /** @param {{volumes: string[], in_use?: string[], obstacles?: Obstacle[], unanswered?: boolean}} plan */
 function confirmDemotion(plan) {
-  if (plan.in_use) return [h('div', { class: 'note busy' }, 'The volumes are still in use:', manualSteps(plan.in_use)), checkAgainButton()]
+  if (plan.in_use) return inUseNote(plan)
 
   const force = { name: 'force', label: 'Demote this site in spite of these obstacles', type: 'check', when: () => !!plan.obstacles?.some(o => o.kind !== 'waiting-hosts') }
   return [plan.obstacles?.map(o => note('bad', describeObstacle(o))),

@@ -126,7 +126,7 @@ const describeRollback = ({ rollback: e, rolled_back: served, not_promoted: left
   e && e.lacks > 0 && note('bad', `A pool lacks ${bytes(e.lacks)} for that, so some volumes will wait. Deleting the newer points may need less space.`)]
 
 /** @param {PromotionPlan} plan */
-const inUseNote = plan => plan.in_use && [h('div', { class: 'note busy' }, 'The volumes are still in use:', manualSteps(plan.in_use)), checkAgainButton()]
+export const inUseNote = plan => plan.in_use && [h('div', { class: 'note busy' }, 'The volumes are still in use:', manualSteps(plan.in_use)), checkAgainButton()]
 
 /** @type {(p: Pair, plan: PromotionPlan, hasNewer: boolean) => any} */
 const failoverForm = (p, plan, hasNewer) => form({

@@ -2,7 +2,7 @@
 // I/O and space over time, as the cluster has recorded them: four charts with one cursor, and the events of that time.
 import { h, show } from './dom.js'
 import { known, redraw, want } from './store.js'
-import { bytes, count, time } from './format.js'
+import { bytes, count, formatThroughput, time } from './format.js'
 import { capital, whenLoaded } from './parts.js'
 import { names, says } from './events.js'
 import { called, nameOf } from './volume_owners.js'
@@ -18,9 +18,6 @@ import { path } from './api.js'
 /** ranges has for each time range the length of a step, and for how many ms a response is cached. */
 const ranges = new Map([['hour', { step: '10 seconds', rest: 8000 }], ['day', { step: '5 minutes', rest: 30_000 }],
   ['week', { step: '30 minutes', rest: 60_000 }], ['year', { step: 'a day', rest: 60_000 }]])
-
-/** @param {number} n */
-const formatThroughput = n => `${bytes(Math.round(n))}/s`
 
 /** @param {string} figure */
 const readWriteLines = figure => ['Read', 'Write'].map(name => ({ name, filled: true, of: (/** @type {any} */ p) => p[name.toLowerCase()][figure] }))

@@ -3,6 +3,7 @@
 // sends the few parts of the files that the node asks for.
 import { h } from './dom.js'
 import { change } from './api.js'
+import { base64 } from './format.js'
 import { sentence, trouble } from './parts.js'
 import { readPiece, refusal } from './upload.js'
 
@@ -13,9 +14,6 @@ import { readPiece, refusal } from './upload.js'
  *   objections?: Objection[], caveats?: string[]}} Inspection
  * @typedef {{file: File | '', neighbours: File[], force: boolean}} Choice
  */
-
-/** @param {Uint8Array} bytes */
-const base64 = bytes => btoa(Array.from(bytes, byte => String.fromCharCode(byte)).join(''))
 
 /**
  * inspect asks a node about a file. It repeats the call with more parts until the node has all that it needs.

@@ -1,7 +1,7 @@
 // @ts-check
 // A list of any length, which users search, filter, sort and select from. list_filter_sort.js decides what it shows.
 import { h } from './dom.js'
-import { digits } from './format.js'
+import { digits, slug } from './format.js'
 import { redraw } from './store.js'
 import { press } from './parts.js'
 import { dailyWork, may } from './roles.js'
@@ -60,9 +60,6 @@ export function choose(changes, prefix = '', replaces = false) {
   history[replaces ? 'replaceState' : 'pushState'](null, '', location.hash.replace(/\?.*/, '') + (q && `?${q}`))
   redraw()
 }
-
-/** @param {string} text */
-const slug = text => text.toLowerCase().replaceAll(' ', '-')
 
 /**
  * list shows items as a table.

@@ -3,10 +3,10 @@
 import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
-import { bytes, count, digits, span } from './format.js'
+import { bytes, count, digits, formatThroughput, span } from './format.js'
 import { badge, table, whenLoaded } from './parts.js'
 import { card, meter, stats } from './widgets.js'
-import { formatThroughput, sum } from './volume_columns.js'
+import { sum } from './volume_columns.js'
 
 /** @import { InterfaceUsage, Node, NodeUsage } from '../api_types.js' */
 

@@ -8,7 +8,7 @@ import { icon } from './icons.js'
 import { card, nothing } from './widgets.js'
 import { isLoaded, later } from './view_loader.js'
 import { eventList } from './events.js'
-import { isAvailable, stateOf } from './volume_columns.js'
+import { isAvailable, linkTo, stateOf } from './volume_columns.js'
 import { history } from './history.js'
 import { firstProblem, toneOf } from './status_colors.js'
 import { nameOf, titleOf } from './volume_owners.js'
@@ -74,7 +74,7 @@ function open(s) {
   if (!s.open) return ''
   const names = new Set(s.open.volumes), all = s.volumes.filter(v => names.has(v.name))
   return card('Open to every machine', { icon: 'lock', key: 'open' },
-    h('p', {}, all.slice(0, most).map((v, i) => [i ? ', ' : '', link(v)]), all.length > most ? ` and ${all.length - most} more` : '',
+    h('p', {}, all.slice(0, most).map((v, i) => [i ? ', ' : '', linkTo(v)]), all.length > most ? ` and ${all.length - most} more` : '',
       '. Any machine that reaches the cluster can use ', all.length === 1 ? 'this volume' : 'these volumes', ', because anybody can fake an initiator name.'),
     h('p', { class: 'hint' }, 'Enter the addresses of the hosts under Access on the page of the volume, or under ', h('a', { href: '#/hosts' }, 'Hosts'),
       '. The Proxmox plugin restricts access to its disks when their guests start.'))
@@ -86,11 +86,9 @@ function resyncs(s) {
   if (!all.length || resyncsPaused(s)) return ''
   return card('Running resyncs', { key: 'resyncs', more: ['#/tasks', 'All tasks'] }, table('Running resyncs', ['Volume', 'To node', 'Progress', 'Data left', 'Time left'],
     all.map(({ v, r }) => ({ key: v.id + r.node, cells: [
-      link(v), r.node, bar(`Resync of ${nameOf(v)} to ${r.node}`, r.resync_done, r.resync_total, ''),
+      linkTo(v), r.node, bar(`Resync of ${nameOf(v)} to ${r.node}`, r.resync_done, r.resync_total, ''),
       bytes(r.resync_total - r.resync_done), span(r.resync_eta_seconds)] }))))
 }
-
-const link = v => h('a', { href: `#/${v.share ? 'shares' : 'volumes'}/${encodeURIComponent(v.name)}` }, nameOf(v))
 
 const most = 6 // how many volumes are named at most
 
@@ -101,6 +99,6 @@ function volumesNow(s) {
   }
   const troubled = ['bad', 'busy'].flatMap(kind => s.volumes.filter(v => stateOf(v)[0] === kind))
   return !troubled.length ? '' : card(`${count(troubled.length, 'volume')} with a problem`, { key: 'volumes', more: ['#/volumes', 'All volumes'] },
-    h('ul', { class: 'troubled' }, troubled.slice(0, most).map(v => h('li', {}, v.belongs_to && `${titleOf(v)}: `, link(v), ' ', badge(...stateOf(v)))),
+    h('ul', { class: 'troubled' }, troubled.slice(0, most).map(v => h('li', {}, v.belongs_to && `${titleOf(v)}: `, linkTo(v), ' ', badge(...stateOf(v)))),
       troubled.length > most ? h('li', {}, `and ${troubled.length - most} more`) : ''))
 }

@@ -1,8 +1,8 @@
 // @ts-check
 // The cards beside the diagram of the cluster: the capacity, the last good backup, and the busiest guests.
 import { drawn, h } from './dom.js'
-import { ago, bytes, count, time } from './format.js'
-import { badge } from './parts.js'
+import { ago, bytes, count, formatThroughput } from './format.js'
+import { badge, timeAgo } from './parts.js'
 import { may } from './roles.js'
 import { perSecond } from './chart_axes.js'
 import { card, meter } from './widgets.js'
@@ -90,7 +90,7 @@ export function lastBackup(s) {
   const fault = all.map(r => repositoryFault(s, r)).find(Boolean)
   const job = backups.jobs?.find((/** @type {any} */ j) => j.kind === 'backup' && j.state === 'running')
   return card(title, { ...about, more: ['#/backups', 'Details'] },
-    h('div', { class: 'row' }, h('b', { class: 'large' }, newest ? h('time', { datetime: newest.last_run, title: time(newest.last_run) }, ago(newest.last_run)) : 'None yet'),
+    h('div', { class: 'row' }, h('b', { class: 'large' }, newest ? timeAgo(newest.last_run) : 'None yet'),
       failing ? badge('bad', 'failing') : fault ? badge(...fault) : newest && left ? badge('busy', `${count(left, 'volume')} left out`) : newest && volumes.length ? badge('good', 'all volumes') : ''),
     newest && h('p', { class: 'hint' }, `It is in ${newest.name}`, newest.last_check ? `, which was checked ${ago(newest.last_check)}.` : '.'),
     failing && h('p', { class: 'hint' }, `The backups to ${failing.name} fail.`),
@@ -107,5 +107,5 @@ export function busiest(load) {
   return card('Busiest guests', { icon: 'activity', key: 'busiest' }, !all.length
     ? h('p', { class: 'hint' }, load?.seconds ? 'Nothing was read or written in the last minute.' : 'The load is currently unknown.')
     : h('ul', { class: 'ranked' }, all.map(g => h('li', { 'data-key': g.href }, h('a', { href: g.href }, g.title),
-      h('span', { class: 'hint num' }, `${perSecond(g.iops)} IOPS, ${bytes(Math.round(g.throughput))}/s`), meter(`Load of ${g.title}`, g.iops / most)))))
+      h('span', { class: 'hint num' }, `${perSecond(g.iops)} IOPS, ${formatThroughput(g.throughput)}`), meter(`Load of ${g.title}`, g.iops / most)))))
 }

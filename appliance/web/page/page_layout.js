@@ -1,7 +1,7 @@
 // @ts-check
 // The form that the pages of all subjects share: the name and the state, a toolbar, warnings, figures, and tabs.
 import { h } from './dom.js'
-import { digits } from './format.js'
+import { digits, slug } from './format.js'
 import { currentChoices } from './guide_links.js'
 import { controlsIn, menuButton } from './menu.js'
 import { heading } from './widgets.js'
@@ -29,9 +29,6 @@ import { heading } from './widgets.js'
  * @property {any} [notes]  warnings, and what else all tabs show
  * @property {any} [figures]
  */
-
-/** @param {string} name */
-const slug = name => name.toLowerCase().replaceAll(' ', '-')
 
 /** @type {(pageHref: string, name: string) => string} */
 export const tabHref = (pageHref, name) => `${pageHref}?tab=${slug(name)}`

@@ -3,7 +3,7 @@ import { h, visible } from './dom.js'
 import { Refused } from './api.js'
 import { found, known, redraw } from './store.js'
 import { dailyWork, may } from './roles.js'
-import { bytes, digits, runnable } from './format.js'
+import { ago, bytes, digits, runnable, time } from './format.js'
 import { withLinks } from './manual_links.js'
 
 /** badge shows a state in a few words. kind is good, busy, bad or quiet. */
@@ -42,6 +42,12 @@ export function bar(label, value, most, text) {
     h('progress', { max: 1, value: share.toFixed(3), 'aria-label': label, class: share > 0.9 ? 'full' : '' }),
     h('span', {}, text ?? `${bytes(value)} of ${bytes(most)}`))
 }
+
+/**
+ * timeAgo says how long ago something was, and has the exact time as its tooltip.
+ * @param {string} t
+ */
+export const timeAgo = t => h('time', { datetime: t, title: time(t) }, ago(t))
 
 /** named is how many items of a list in a text are named. */
 const named = 8

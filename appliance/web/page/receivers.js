@@ -3,7 +3,7 @@
 import { h } from './dom.js'
 import { Refused, change, get, path } from './api.js'
 import { want } from './store.js'
-import { count, freeName, shell } from './format.js'
+import { base64, count, freeName, shell } from './format.js'
 import { badge, part, press, table, trouble } from './parts.js'
 import { asks, notice, sure } from './form.js'
 import { caFields, secretField } from './repository_forms.js'
@@ -48,7 +48,7 @@ export const editReceiver = (name, proposed) => press(name ? 'Change…' : 'Add 
   openReceiverForm(r && { ...r, ...proposed }, all.map(x => x.name))
 }, e => notice('The receivers are not known', h('div', {}, trouble(e)))), false, 'POST /v1/notify')
 
-const newSigningKey = () => `whsec_${btoa(String.fromCharCode(...crypto.getRandomValues(new Uint8Array(32))))}`
+const newSigningKey = () => `whsec_${base64(crypto.getRandomValues(new Uint8Array(32)))}`
 
 /**
  * fieldsOf returns the fields of all kinds. Each is shown only for its kind.

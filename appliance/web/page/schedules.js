@@ -4,7 +4,7 @@ import { get, path } from './api.js'
 import { known, want } from './store.js'
 import { ago, and, count, freeName, shell, span } from './format.js'
 import { badge, listing, loading, press, table, trouble, whenLoaded } from './parts.js'
-import { card, heading } from './widgets.js'
+import { card, facts, heading } from './widgets.js'
 import { asks, form, sure } from './form.js'
 import { freezeChange, freezeFields, freezeFlag } from './guest_freeze.js'
 import { lockChange, lockFields, lockFlag } from './schedule_locks.js'
@@ -68,16 +68,15 @@ export function schedule(name) {
   const x = want(path('schedules', name))
   if (!x || !want('/v1/status')) return loading() // the form needs the repositories of the status
   if (x.refused) return h('div', {}, h('h1', {}, name), trouble(x.refused), h('a', { href: '#/schedules' }, 'All schedules'))
-  const fact = (what, says) => says ? [h('dt', {}, what), h('dd', {}, says)] : ''
   return h('div', { 'data-key': x.name }, heading(x.name, { back: ['#/protection', 'Protection'], sign: 'schedules', badge: state(x) },
     actions(x)),
     x.trouble ? h('p', { class: 'error' }, `${x.trouble}.`) : '',
-    h('dl', {}, fact('Schedule', `${at(x)}, ${x.zone}`), fact('Keeps', kept(x)), fact('Backups to', destinations(x)),
-      fact('Volumes', x.matching_volumes.length ? listing(x.matching_volumes) : 'none: no volume has such a name'),
-      fact('Locks', x.lock_days ? `each snapshot for ${count(x.lock_days, 'day')}, also in a full pool` : ''),
-      fact('Guests', x.freeze ? 'are frozen for their snapshots, one at a time' : ''),
-      fact('Complete until', x.last && x.complete_until ? `${when(x.complete_until, x.zone)}; a volume that has not changed gets no new snapshot` : ''),
-      fact('Snapshots', x.snapshots ? `${x.snapshots} (newest: ${ago(x.last)})` : 'none yet'), fact('Next snapshot', x.next ? when(x.next, x.zone) : '')))
+    facts([['Schedule', `${at(x)}, ${x.zone}`], ['Keeps', kept(x)], ['Backups to', destinations(x)],
+      ['Volumes', x.matching_volumes.length ? listing(x.matching_volumes) : 'none: no volume has such a name'],
+      ['Locks', x.lock_days ? `each snapshot for ${count(x.lock_days, 'day')}, also in a full pool` : ''],
+      ['Guests', x.freeze ? 'are frozen for their snapshots, one at a time' : ''],
+      ['Complete until', x.last && x.complete_until ? `${when(x.complete_until, x.zone)}; a volume that has not changed gets no new snapshot` : ''],
+      ['Snapshots', x.snapshots ? `${x.snapshots} (newest: ${ago(x.last)})` : 'none yet'], ['Next snapshot', x.next ? when(x.next, x.zone) : '']]))
 }
 
 /** numbers returns how many snapshots each rule keeps, from the values of the form. */

@@ -2,8 +2,8 @@
 import { h, visible } from './dom.js'
 import { get, path } from './api.js'
 import { want } from './store.js'
-import { ago, and, time } from './format.js'
-import { table } from './parts.js'
+import { and } from './format.js'
+import { table, timeAgo } from './parts.js'
 
 /** whose names the host that has a session, or else its machine in an address group, or else the initiator. */
 const whose = s => s.host || s.machine || s.initiator
@@ -48,7 +48,7 @@ const origin = ({ machine, remote }) => `${machine ? `${machine}, ` : ''}${remot
 
 const sessions = (list, head) => table('Connected hosts', [head, 'Address', 'Node', 'Since'], list.map(({ s, what }) => ({
   key: [s.node, s.initiator, s.remote, s.target].join(), cells: [what, origin(s), s.node,
-    h('time', { datetime: s.since, title: time(s.since) }, ago(s.since))] })), '')
+    timeAgo(s.since)] })), '')
 
 /** others shows the connected initiators that belong to no host of the list. */
 export function others(volumes) {

@@ -1,11 +1,11 @@
 // @ts-check
 // The busiest clients and files of a share.
 import { h } from './dom.js'
+import { formatThroughput } from './format.js'
 import { want } from './store.js'
 import { table } from './parts.js'
 import { may } from './roles.js'
 import { perSecond } from './chart_axes.js'
-import { formatThroughput } from './volume_columns.js'
 import { card } from './widgets.js'
 
 /** @import { ClientLoad, FileLoad, ShareLoad } from '../api_types.js' */

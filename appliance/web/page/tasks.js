@@ -1,8 +1,8 @@
 // The view of what is running, what has happened, and what people and programs have done.
 import { h } from './dom.js'
 import { redraw, want } from './store.js'
-import { ago, bytes, parseRate, shell, span, time } from './format.js'
-import { badge, bar, table, whenLoaded } from './parts.js'
+import { bytes, parseRate, shell, span } from './format.js'
+import { badge, bar, table, timeAgo, whenLoaded } from './parts.js'
 import { asks, form } from './form.js'
 import { cancels } from './backup_jobs.js'
 import { choose, query } from './list.js'
@@ -56,7 +56,7 @@ function running() {
 
 const changes = list => [table('Audit log', ['Time', 'User', 'Change', 'Result'], newest(list.filter(e => e.kind === 'command')).map(e => {
   const { by: who = '', did: what = e.text, call, error: why } = e.arguments ?? {}
-  return { key: e.key, cells: [h('time', { datetime: e.time, title: time(e.time) }, ago(e.time)), who,
+  return { key: e.key, cells: [timeAgo(e.time), who,
     [what, call ? h('div', { class: 'hint' }, call) : ''], why ? [badge('bad', 'failed'), ` ${why}`] : badge('good', 'done')] }
 }), 'There are no changes yet.'), h('p', { class: 'hint' }, 'Changes that were refused are not listed.')]
 

@@ -4,14 +4,14 @@ import { h } from './dom.js'
 import { change, get, path } from './api.js'
 import { want } from './store.js'
 import { and, bytes, bytesIf, count, shell, span } from './format.js'
-import { line, press } from './parts.js'
+import { line, press, timeAgo } from './parts.js'
 import { notice, sure, typed } from './form.js'
 import * as rules from './rules.js'
 import { keepsSpace, overSubscription } from './room.js'
 import { card } from './widgets.js'
 import { list } from './list.js'
 import { bulkAction } from './bulk_action.js'
-import { withHint, timeAgo } from './volume_columns.js'
+import { withHint } from './volume_columns.js'
 import { called } from './volume_owners.js'
 import { rowActions } from './menu.js'
 import { mayDeleteForGood } from './roles.js'
@@ -23,7 +23,7 @@ import { mayDeleteForGood } from './roles.js'
  * not known.
  * @param {Trashed} t
  */
-const usedBytes = t => t.used === undefined ? undefined : t.used + (t.snapshots ?? 0)
+export const usedBytes = t => t.used === undefined ? undefined : t.used + (t.snapshots ?? 0)
 
 /** @param {Trashed} t */
 const freedText = t => usedBytes(t) === undefined ? 'Its space in the pools becomes free.' : `This frees ${bytes(usedBytes(t))} in each pool that has it.`

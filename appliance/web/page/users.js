@@ -2,8 +2,8 @@
 import { h } from './dom.js'
 import { path } from './api.js'
 import { known, replaceSession, want } from './store.js'
-import { ago, and, shell, time } from './format.js'
-import { badge, line, part, press, table } from './parts.js'
+import { and, shell, time } from './format.js'
+import { badge, line, part, press, table, timeAgo } from './parts.js'
 import { form, notice, sure } from './form.js'
 import { logOutUser } from './operator_rights.js'
 import { codeFields, factorOf, ownFactor, requirement } from './second_factor.js'
@@ -20,7 +20,7 @@ export function account() {
   const name = /^user (.*)/.exec(known.who?.name ?? '')?.[1], list = name && want('/v1/login/sessions')
   if (!Array.isArray(list)) return ''
   return h('section', {}, h('h2', {}, `Your account: ${name}`), table('Your sessions', ['Logged in', 'From', 'Expires', ''], list.map(s => ({ key: s.name, cells: [
-    h('time', { datetime: s.made, title: time(s.made) }, ago(s.made)), s.from, time(s.expires), s.this ? badge('quiet', 'this session')
+    timeAgo(s.made), s.from, time(s.expires), s.this ? badge('quiet', 'this session')
       : press('Log out…', () => ends(`Log out the session from ${s.from || 'an unknown address'}`, { method: 'DELETE', path: path('login', 'sessions', s.name) }, name), false, 'DELETE /v1/login/sessions/{session}')] })), 'There are no sessions.'),
   h('p', {}, press('Change password…', () => ownPassword(name), false, 'POST /v1/login/password'), ' ',
     list.length > 1 ? press('Log out all other sessions…', () => ends('Log out all other sessions', { method: 'DELETE', path: '/v1/login/sessions?others=1' }, name), false, 'DELETE /v1/login/sessions') : ''),

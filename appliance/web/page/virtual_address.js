@@ -4,8 +4,7 @@ import { h } from './dom.js'
 import { want } from './store.js'
 import { and, shell } from './format.js'
 import { badge, part, press, table } from './parts.js'
-import { callOf } from './roles.js'
-import { sure } from './form.js'
+import { asks, sure } from './form.js'
 import { manualLink } from './manual_links.js'
 import { facts } from './widgets.js'
 
@@ -57,10 +56,8 @@ const endButtons = v => [
     `The cluster drops ${v.address}, and keeps ${v.former}.`)]
 
 /** @type {(title: string, call: {path: string, cli: string}, says: string) => any} */
-const dropButton = (title, call, says) => press(`${title}…`, () => sure(title, says, {
-  key: 'drop-virtual-address', button: title, fields: [],
-  send: () => ({ path: call.path, body: {} }), cli: () => call.cli,
-}), false, callOf(call))
+const dropButton = (title, call, says) =>
+  asks({ text: title, key: 'drop-virtual-address', title, says, change: { path: call.path, body: {} }, cli: call.cli })
 
 /** @param {VirtualAddress} v */
 function openAddressForm(v) {

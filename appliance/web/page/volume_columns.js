@@ -2,8 +2,8 @@
 // The columns that the lists of volumes and of shares have in common. Each adds up the volumes of a line.
 import { h } from './dom.js'
 import { want } from './store.js'
-import { ago, and, bytes, count, time } from './format.js'
-import { badge } from './parts.js'
+import { and, bytes, count, formatThroughput } from './format.js'
+import { badge, timeAgo } from './parts.js'
 import { duration, perSecond } from './chart_axes.js'
 import { meter, stats } from './widgets.js'
 import { icon } from './icons.js'
@@ -58,9 +58,6 @@ export const worstVolume = all => all.reduce((a, b) => severity(b) > severity(a)
  */
 export const sum = (all, of) => all.reduce((n, x) => n + (of(x) ?? 0), 0)
 
-/** @param {string} t */
-export const timeAgo = t => h('time', { datetime: t, title: time(t) }, ago(t))
-
 /** @type {(value: any, hint?: any) => any[]} */
 export const withHint = (value, hint) => [value, hint ? h('div', { class: 'hint' }, hint) : '']
 
@@ -112,9 +109,6 @@ export function loadOf(all, load) {
   const its = all.flatMap(v => load?.get(v.name) ?? [])
   return { iops: sum(its, l => l.read.iops + l.write.iops), throughput: sum(its, l => l.read.throughput + l.write.throughput), p99: Math.max(0, ...its.map(l => l.p99)) }
 }
-
-/** @param {number} n */
-export const formatThroughput = n => `${bytes(Math.round(n))}/s`
 
 /** @type {(...parts: [string, number][]) => HTMLElement} */
 const gauge = (...parts) => h('div', { class: 'gauge' }, parts.map(([kind, share]) =>

@@ -3,7 +3,7 @@
 import { h } from './dom.js'
 import { change } from './api.js'
 import { want } from './store.js'
-import { shell, time } from './format.js'
+import { base64, shell, time } from './format.js'
 import { badge, part, press, sentence } from './parts.js'
 import { asks, notice, sure } from './form.js'
 import { manualLink } from './manual_links.js'
@@ -45,8 +45,7 @@ const maxFileSize = 256 * 1024
 const checkSize = file => file && file.size > maxFileSize ? 'This file is too large. Is it the right one?' : ''
 
 /** @param {File | ''} file */
-const base64Of = async file => !file ? undefined
-  : btoa(Array.from(new Uint8Array(await file.arrayBuffer()), byte => String.fromCharCode(byte)).join(''))
+const base64Of = async file => !file ? undefined : base64(new Uint8Array(await file.arrayBuffer()))
 
 /** @param {Files} f */
 const command = f => `pmsapp certificate upload ${f.certificate ? shell(f.certificate.name) : 'FILE'}` +

@@ -3,7 +3,7 @@
 import { h } from './dom.js'
 import { want } from './store.js'
 import { ago, digits, time } from './format.js'
-import { badge, table, whenLoaded } from './parts.js'
+import { badge, hintLine, table, whenLoaded } from './parts.js'
 import { choose, query } from './list.js'
 import { manualLink } from './manual_links.js'
 
@@ -71,5 +71,5 @@ function row(e) {
     : badge('bad', failures[e.result] ?? 'failed')
   return { key: String(e.number), cells: [h('time', { datetime: e.time, title: ago(e.time) }, time(e.time)),
     e.who ?? 'somebody', e.from ?? '',
-    h('div', {}, e.action, hint.map(text => text && h('div', { class: 'hint' }, text))), result] }
+    h('div', {}, e.action, hint.map(text => text && hintLine(text))), result] }
 }

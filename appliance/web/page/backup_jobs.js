@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
 import { bytes, count, shell, span } from './format.js'
-import { badge, capital, table, trouble } from './parts.js'
+import { badge, capital, hintLine, linkButton, table, trouble } from './parts.js'
 import { asks, form } from './form.js'
 import { progressBar, note, pickStep, shortList, waitingNote } from './guide.js'
 import { saveChoicesWhenDone, hrefWithChoices, opens } from './guide_links.js'
@@ -49,7 +49,7 @@ const cancelButton = j => j.kind !== 'backup' && j.kind !== 'restore' ? '' : can
  * @param {Job[]} all
  */
 export const jobTable = all => table('Jobs', ['Job', 'Repository', 'State', 'Progress', ''], all.map(j => ({ key: j.id, cells: [titleOf(j), j.repository,
-  [j.state === 'failed' || j.retrying ? badge('bad', j.retrying ? 'retrying' : 'failed') : badge('busy', j.state), j.why && h('div', { class: 'hint' }, capital(j.why))], j.state === 'running' ? jobBar(j) : '', cancelButton(j)] })), 'No job is running.')
+  [j.state === 'failed' || j.retrying ? badge('bad', j.retrying ? 'retrying' : 'failed') : badge('busy', j.state), j.why && hintLine(capital(j.why))], j.state === 'running' ? jobBar(j) : '', cancelButton(j)] })), 'No job is running.')
 
 /**
  * jobStep is the step of a guide that follows a job to its end.
@@ -57,7 +57,7 @@ export const jobTable = all => table('Jobs', ['Job', 'Repository', 'State', 'Pro
  */
 export function jobStep(title, says, id) {
   const j = id ? want(path('backup-jobs', id)) : null
-  const again = h('p', {}, h('a', { class: 'button small', href: hrefWithChoices({ job: '' }) }, 'Start again'))
+  const again = h('p', {}, linkButton('Start again', hrefWithChoices({ job: '' })))
   return { title, says, done: j?.state === 'done', body: () => !j ? waitingNote('Loading …')
     : j.refused?.status === 404 ? [note('busy', 'The job was cancelled, or ended some time ago. The events say how.'), again]
       : j.refused ? trouble(j.refused)

@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { path } from './api.js'
 import { anew, known, redraw, want } from './store.js'
 import { bytes, shell, time } from './format.js'
-import { badge, capital, press, table, timeAgo, whenLoaded } from './parts.js'
+import { badge, capital, linkButton, press, table, timeAgo, whenLoaded } from './parts.js'
 import { may, mayDeleteForGood } from './roles.js'
 import { sure, typed } from './form.js'
 import { nothing } from './widgets.js'
@@ -70,7 +70,7 @@ export const backupFaultBadge = b => b.newer_release ? badge('busy', 'needs a ne
  */
 export const backupTable = all => table('Backups', ['Backup', 'Time', 'Repository', 'Kept', 'Changed', 'Sent', ''], all.toSorted((a, b) => Date.parse(b.time) - Date.parse(a.time)).map(b => ({
   key: b.repository + b.id, cells: [[b.name, ' ', consistencyBadge(b), backupFaultBadge(b)], timeAgo(b.time), b.repository, b.schedule ? `by ${b.schedule}` : 'until it is deleted', bytes(b.read_bytes), bytes(b.sent_bytes),
-    rowActions(b.name, b.share && may('GET /v1/backups/{volume}/{backup}/files') && h('a', { class: 'button small', href: backupFilesHref(b) }, 'Browse files'),
+    rowActions(b.name, b.share && may('GET /v1/backups/{volume}/{backup}/files') && linkButton('Browse files', backupFilesHref(b)),
       opens('Restore…', 'restore', { volume: b.volume_id, repository: b.repository, backup: b.id }), mayDeleteForGood() && press('Delete…', () => confirmDelete(b, all.length), true))],
 })), 'There is no backup yet.')
 

@@ -3,7 +3,7 @@
 import { h, show } from './dom.js'
 import { digits } from './format.js'
 import { Refused } from './api.js'
-import { badge, capital } from './parts.js'
+import { asSentences, badge } from './parts.js'
 import { notice, sure } from './form.js'
 import { withLinks } from './manual_links.js'
 
@@ -38,7 +38,7 @@ const states = { failed: ['bad', 'failed'], refused: ['bad', 'not possible'], ru
 const maxListed = 1000
 
 /** @param {any} e */
-const errorText = e => e instanceof Refused ? [e.message, e.hint].filter(Boolean).map(capital).join(' ') : 'This node did not answer.'
+const errorText = e => e instanceof Refused ? asSentences(e.message, e.hint) : 'This node did not answer.'
 
 /** @param {Row[]} rows */
 function renderRows(rows) {

@@ -3,7 +3,7 @@
 import { h } from './dom.js'
 import { want } from './store.js'
 import { and, shell, time } from './format.js'
-import { badge, part, press, table } from './parts.js'
+import { badge, hintLine, part, press, table } from './parts.js'
 import { asks, sure } from './form.js'
 import { caFields, secretField } from './repository_forms.js'
 
@@ -20,7 +20,7 @@ const placesOf = n => [n.server ?? [], n.directory ?? []].flat()
 
 /** @param {NodeCatalogCopies} n */
 const rowOf = n => ({ key: n.node, cells: [n.node, n.newest ? time(n.newest) : 'none yet', and(placesOf(n)) || 'nowhere',
-  n.fault ? [badge('bad', 'needs attention'), h('div', { class: 'hint' }, n.fault)] : badge('good', 'no fault')] })
+  n.fault ? [badge('bad', 'needs attention'), hintLine(n.fault)] : badge('good', 'no fault')] })
 
 /** @param {CatalogCopies} copies */
 const actionsOf = copies => [

@@ -2,12 +2,12 @@
 // How a disk is shown: what it is, what uses it, and how healthy it is.
 import { h } from './dom.js'
 import { and, count } from './format.js'
-import { badge, capital } from './parts.js'
+import { badge, capital, hintLine } from './parts.js'
 
 /** @typedef {import('../api_types.js').NodeDisk} Disk */
 
 /** @param {string} [text] */
-const hint = text => text ? h('div', { class: 'hint' }, text) : ''
+const hint = text => text ? hintLine(text) : ''
 
 /**
  * model shows the model and serial number of a disk, so that people find it in the machine.

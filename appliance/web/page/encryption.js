@@ -3,7 +3,7 @@
 import { h } from './dom.js'
 import { redraw, want } from './store.js'
 import { and } from './format.js'
-import { capital, whenLoaded } from './parts.js'
+import { capital, smallButton, whenLoaded } from './parts.js'
 import { asks, form } from './form.js'
 import { progressBar, manualSteps, note, shortList, waitingNote } from './guide.js'
 import { saveChoicesWhenDone, opens } from './guide_links.js'
@@ -47,7 +47,7 @@ const newSheetSteps = (isDone, command, replaces, spares = spareDisks([])) => [
     cli: (/** @type {Values} */ f) => command + spares.flags(f),
     send: (/** @type {Values} */ f) => ({ path: '/v1/encryption/disks', body: { key: f.key, id: openSheet.sheet?.id, replaces, replace: spares.named(f) } }),
     done: saveChoicesWhenDone(d => ({ id: d.key_id })),
-  }), h('p', {}, h('button', { type: 'button', class: 'small', onclick: () => setOpenSheet({ sheet: openSheet.sheet }) }, 'Show the sheet again'))] }]
+  }), h('p', {}, smallButton('Show the sheet again', () => setOpenSheet({ sheet: openSheet.sheet })))] }]
 
 /** @type {(d?: Disks) => any} */
 const progress = d => [waitingNote(capital(d?.waits)), d?.nodes.flatMap(n => n.problems ?? []).map(text => note('busy', text))]

@@ -4,7 +4,7 @@ import { Refused, change, id, once } from './api.js'
 import { runnable, sizeAsRead, wordsIn } from './format.js'
 import { known, refresh } from './store.js'
 import { callOf } from './roles.js'
-import { capital, press, sentence, trouble } from './parts.js'
+import { asSentences, press, sentence, trouble } from './parts.js'
 import { withLinks } from './manual_links.js'
 
 /**
@@ -108,7 +108,7 @@ export function form(f) {
       const more = await f.more?.(err, values) ?? ''
       const input = inputs[fields.find(x => (x.sentAs ?? x.name) === err.field && shows(x, values))?.name]
       if (input?.wrong) {
-        tell(input, [err.message, err.hint, more].filter(Boolean).map(capital).join(' '))
+        tell(input, asSentences(err.message, err.hint, more))
         input.focus()
         said.replaceChildren()
       } else {

@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { Refused, get, path } from './api.js'
 import { want } from './store.js'
 import { and, bytes, bytesIf, count, shell, time } from './format.js'
-import { badge, loading, press, timeAgo, trouble } from './parts.js'
+import { badge, commas, hintLine, loading, press, timeAgo, trouble } from './parts.js'
 import { typed } from './form.js'
 import { card, heading, nothing, primary, withSign } from './widgets.js'
 import { bootCheckNote } from './guest_boot_check.js'
@@ -100,7 +100,7 @@ const diskList = (all, s) => card('Disks', { icon: 'volumes', key: 'disks' }, li
  * @param {Volume[]} others
  */
 const otherStoragesNote = others => others.length ? h('p', { class: 'note busy' }, 'A guest with this number also has disks in another storage: ',
-  [...new Map(others.map(v => [ownerKey(v), v])).values()].map((v, i) => [i ? ', ' : '', h('a', { href: ownerHref(v) }, v.belongs_to?.scope)]),
+  commas([...new Map(others.map(v => [ownerKey(v), v])).values()].map(v => h('a', { href: ownerHref(v) }, v.belongs_to?.scope))),
   '. What you do here leaves them out. To snapshot them all at the same point in time, select them in the list of volumes.') : ''
 
 /**
@@ -125,7 +125,7 @@ function snapshotGroupList(o, disks) {
       { head: 'Kept', cell: x => kept(x.snapshots[0]) },
       { head: '', cell: x => [rowActions(x.snapshots[0].name, !x.ofOwner && !o.template && press('Roll back…', () => confirmRollback(o, x)),
         snapshotFilesButton(o.id, x.snapshots[0].name), press('Delete…', () => confirmDeleteSnapshots(x.snapshots, volumeOf), true)),
-      x.ofOwner && h('div', { class: 'hint' }, 'Roll back in Proxmox')] }],
+      x.ofOwner && hintLine('Roll back in Proxmox')] }],
     actions: [['Delete…', chosen => confirmDeleteSnapshots(chosen.flatMap(x => x.snapshots), volumeOf), true]],
   })
 }

@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
 import { shell, time } from './format.js'
-import { badge, press, whenLoaded } from './parts.js'
+import { badge, linkButton, press, whenLoaded } from './parts.js'
 import { asks } from './form.js'
 import { note, pickStep, waitingNote } from './guide.js'
 import { hrefWithChoices, saveChoicesWhenDone } from './guide_links.js'
@@ -74,7 +74,7 @@ const lookStep = (v, x, isChecked) => ({
   done: isChecked && 'It is intact.',
   body: () => x && [
     h('p', { class: 'row' }, press('Clone…', () => clone(v, x)),
-      v.share ? x.files && h('a', { class: 'button small', href: filesHref({ share: v.name, name: x.name }) }, 'Browse') : exportButton(v, x)),
+      v.share ? x.files && linkButton('Browse', filesHref({ share: v.name, name: x.name })) : exportButton(v, x)),
     h('p', { class: 'row' }, answer('The snapshot is intact', { checked: '1' }, true), answer('Choose another one', { snapshot: '' }))],
 })
 

@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
 import { and, shell } from './format.js'
-import { capital, whenLoaded } from './parts.js'
+import { capital, commas, whenLoaded } from './parts.js'
 import { form } from './form.js'
 import { manualSteps, note } from './guide.js'
 import { saveChoicesWhenDone, hrefWithChoices, opens } from './guide_links.js'
@@ -80,7 +80,7 @@ export const scheduleBackups = {
     const rest = others.length && s.backups?.unprotected?.length ? { volumes: s.backups.unprotected } : {}
     return {
       steps: [{ title: 'Create the schedule', done: made, body: () => backupSchedule(to, saveChoicesWhenDone(x => ({ made: x.name })), rest),
-        says: others.length > 0 && h('p', {}, 'Or add the volumes to a schedule that makes backups already: ', others.map((name, i) => [i ? ', ' : '', link(name)]), '.') }],
+        says: others.length > 0 && h('p', {}, 'Or add the volumes to a schedule that makes backups already: ', commas(others.map(link)), '.') }],
       end: made && h('p', {}, 'The schedule ', link(made), ' is active.'),
     }
   },

@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
 import { ago, bytes, count, shell, time } from './format.js'
-import { badge, capital, sentence, table, whenLoaded } from './parts.js'
+import { badge, capital, hintLine, sentence, smallButton, table, whenLoaded } from './parts.js'
 import { form } from './form.js'
 import { note, pickStep, previewed, waitingNote, healthFingerprint } from './guide.js'
 import { guideHref, saveChoicesWhenDone, hrefWithChoices, opens } from './guide_links.js'
@@ -97,8 +97,7 @@ export const restoreAll = {
         { title: 'Copy the data', done: run?.progress.done && !failed.length, says: 'Each volume can be used as soon as its own data is there.', body: () => run && site && [
           hasStopped(run) ? note('bad', sentence(run.refusal?.message), ' ', sentence(run.refusal?.hint))
             : run.progress.done ? note('bad', `${count(failed.length, 'item')} could not be restored.`) : waitingNote('Keep this tab open: exports and schedules follow when their volumes are there.'),
-          siteTable(s, site.steps), h('p', {}, h('button', { type: 'button', class: 'small', onclick: () => forgetRun(key) },
-            run.progress.done || hasStopped(run) ? 'Start again' : 'Stop here'))] }],
+          siteTable(s, site.steps), h('p', {}, smallButton(run.progress.done || hasStopped(run) ? 'Start again' : 'Stop here', () => forgetRun(key)))] }],
       end: site && [`${count(site.steps.filter(x => x.state === 'done' && hasData(x)).length, 'volume')} restored.`,
         site.steps.some(x => x.why) && h('div', {}, siteTable(s, site.steps.filter(x => x.why))), notesList(site),
         r?.read_only && !r.as_of && h('p', {}, 'To make backups there again, take the repository over, and resume the schedules. ', takeOverButton(r)),
@@ -120,7 +119,7 @@ const states = { planned: ['quiet', 'will be restored'], restoring: ['busy', 're
 const siteTable = (s, steps) => table('What is restored', ['Name', 'Kind', 'Size', 'State'], steps.map(x => {
   const job = s.backups?.jobs?.find((/** @type {Job} */ j) => j.id === x.job && j.state === 'running')
   return { key: `${x.kind} ${x.name}`, cells: [x.name, x.kind.replace('-', ' '), x.size ? bytes(x.size) : '',
-    [job ? jobBar(job) : badge(...states[x.state] ?? ['quiet', x.state]), x.why && h('div', { class: 'hint' }, capital(x.why))]] }
+    [job ? jobBar(job) : badge(...states[x.state] ?? ['quiet', x.state]), x.why && hintLine(capital(x.why))]] }
 }), 'The run is empty.')
 
 /**

@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { change } from './api.js'
 import { known, redraw } from './store.js'
 import { bytes, count, shell, span, time } from './format.js'
-import { capital, copyButton, listing } from './parts.js'
+import { capital, copyButton, listing, smallButton } from './parts.js'
 import { form, typed } from './form.js'
 import { stats } from './widgets.js'
 import { manualSteps, note, waitingNote } from './guide.js'
@@ -126,7 +126,7 @@ function confirmPairing({ values, plan }) {
       secrets = {}
       return { paired: '1' }
     }),
-  }), h('p', {}, h('button', { type: 'button', class: 'small', onclick: () => setSecrets({}) }, 'Start again'))]
+  }), h('p', {}, smallButton('Start again', () => setSecrets({})))]
 }
 
 /**

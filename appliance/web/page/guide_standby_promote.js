@@ -3,7 +3,7 @@
 import { h } from './dom.js'
 import { redraw, want } from './store.js'
 import { bytes, count, shell, span, time } from './format.js'
-import { capital, listing, table, whenLoaded } from './parts.js'
+import { capital, hintLine, listing, table, whenLoaded } from './parts.js'
 import { form, typed } from './form.js'
 import { manualSteps, note, pickStep, previewed, shortList, waitingNote } from './guide.js'
 import { guideHref, opens, saveChoicesWhenDone } from './guide_links.js'
@@ -46,8 +46,8 @@ export const newExports = ({ new_exports: all }) => all && [h('p', {}, 'These ex
  */
 export const siteDifferences = ({ differences: all }) => all && [h('p', {}, 'The sites differ. Access that the other site has revoked ends here, too.'),
   table('Differences', ['What', 'Here', 'There', 'Afterwards'], all.map((d, i) => ({ key: String(i), cells: [
-    h('div', {}, d.name, h('div', { class: 'hint' }, exportKinds[d.kind] ?? d.kind)), d.here ?? 'nothing', d.there ?? 'nothing',
-    h('div', {}, d.result ?? 'nothing', d.widened && h('div', { class: 'hint' }, `With wider access: ${d.widened}`))] })), '')]
+    h('div', {}, d.name, hintLine(exportKinds[d.kind] ?? d.kind)), d.here ?? 'nothing', d.there ?? 'nothing',
+    h('div', {}, d.result ?? 'nothing', d.widened && hintLine(`With wider access: ${d.widened}`))] })), '')]
 
 /** @param {PromotionPlan} plan */
 export const widenAccessField = plan => ({ name: 'widen_access', label: 'Also apply the wider access of the other site', type: 'check',
@@ -76,7 +76,7 @@ const stageTexts = { pulling: 'Copying the last changes …', switching: 'Swappi
 
 /** @param {Pair} p */
 export const promotionProgress = p => [waitingNote(stageTexts[p.promotion ?? ''] ?? 'Promoting this site …'),
-  p.pending && h('div', { class: 'hint' }, 'Not served yet: ', listing(p.pending), '.'), p.trouble && note('bad', capital(p.trouble))]
+  p.pending && hintLine('Not served yet: ', listing(p.pending), '.'), p.trouble && note('bad', capital(p.trouble))]
 
 /** @type {(text: string, all: Behind[]) => any} */
 const leftOutNote = (text, all) => h('div', { class: 'note bad' }, text, manualSteps(all.map(b => `${b.volume}: ${b.why}.`)))

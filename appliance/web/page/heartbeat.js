@@ -3,7 +3,7 @@
 import { h } from './dom.js'
 import { Refused, change, get } from './api.js'
 import { want } from './store.js'
-import { badge, part, press, trouble } from './parts.js'
+import { badge, hintLine, part, press, trouble } from './parts.js'
 import { asks, notice, sure } from './form.js'
 import { caFields, secretField } from './repository_forms.js'
 
@@ -28,7 +28,7 @@ function stateOf(b) {
   const [tone, text] = badges[b.state] ?? ['quiet', 'no call yet']
   const why = b.state === 'silent' ? 'Hosts can use no volume, so the leader makes no calls.' : b.error
   return h('dl', {}, h('dt', {}, 'Calls'), h('dd', {}, `${b.url} every ${b.interval_seconds} seconds`),
-    h('dt', {}, 'State'), h('dd', {}, badge(tone, text), why && h('div', { class: 'hint' }, why)))
+    h('dt', {}, 'State'), h('dd', {}, badge(tone, text), why && hintLine(why)))
 }
 
 /** editHeartbeat is the button that sets or replaces the URL. */

@@ -3,7 +3,7 @@
 import { h, show } from './dom.js'
 import { known, redraw, want } from './store.js'
 import { bytes, count, formatThroughput, time } from './format.js'
-import { capital, whenLoaded } from './parts.js'
+import { capital, smallButton, whenLoaded } from './parts.js'
 import { names, says } from './events.js'
 import { called, nameOf } from './volume_owners.js'
 import { icon } from './icons.js'
@@ -164,7 +164,7 @@ function slowestNote({ range, from, length, points }, jump) {
   const [first] = points[at].busiest ?? []
   return h('p', {}, `It was slowest ${range === 'hour' ? 'at' : 'on'} `, h('b', {}, stepTime(range, from + at * length)), ', with a p99 latency of ', h('b', {}, duration(worst)), '. ',
     first ? ['The busiest volume then was ', h('b', {}, nameOf(volumeNamed(first.volume))), ownerName(first.volume, ' of '), `, with ${perSecond(first.iops)} IOPS and ${formatThroughput(first.throughput)}. `] : '',
-    h('button', { type: 'button', class: 'small', onclick: () => jump(at) }, 'Show in the charts'))
+    smallButton('Show in the charts', () => jump(at)))
 }
 
 /**
@@ -175,7 +175,7 @@ function slowestNote({ range, from, length, points }, jump) {
 function longestPauseNote({ range, from, length, points }, jump) {
   const longest = Math.max(...points.map(p => p?.standstill ?? 0)), at = points.findIndex(p => p?.standstill === longest)
   return !longest ? '' : h('p', {}, 'The longest I/O pause was ', h('b', {}, duration(longest)), `, ${range === 'hour' ? 'at' : 'on'} `,
-    h('b', {}, stepTime(range, from + at * length)), '. ', h('button', { type: 'button', class: 'small', onclick: () => jump(at) }, 'Show the pause'))
+    h('b', {}, stepTime(range, from + at * length)), '. ', smallButton('Show the pause', () => jump(at)))
 }
 
 /** @param {any} e */

@@ -3,7 +3,7 @@
 import { h } from './dom.js'
 import { digits, slug } from './format.js'
 import { redraw } from './store.js'
-import { press } from './parts.js'
+import { press, smallButton } from './parts.js'
 import { dailyWork, may } from './roles.js'
 import { icon } from './icons.js'
 import { arrange, queryWith, viewOf } from './list_filter_sort.js'
@@ -83,7 +83,7 @@ export function list(items, l) {
   return h('div', { class: 'list', 'data-key': id, onkeydown: moveFocusByArrow, onclick: rememberScroll },
     items.length > maxWithoutToolbar || view.find || view.only ? toolbar(p) : '',
     shown.lines.length ? table(p) : h('p', { class: 'empty', role: 'status' }, 'Nothing matches. ',
-      h('button', { type: 'button', class: 'small', onclick: () => p.set({ find: '', only: '' }) }, 'Show all')),
+      smallButton('Show all', () => p.set({ find: '', only: '' }))),
     pager(p, find), selectionBar(p))
 }
 

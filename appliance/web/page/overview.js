@@ -2,7 +2,7 @@
 import { h } from './dom.js'
 import { want } from './store.js'
 import { bytes, count, span } from './format.js'
-import { badge, bar, loading, table } from './parts.js'
+import { badge, bar, commas, loading, table } from './parts.js'
 import { may } from './roles.js'
 import { icon } from './icons.js'
 import { card, nothing } from './widgets.js'
@@ -74,7 +74,7 @@ function open(s) {
   if (!s.open) return ''
   const names = new Set(s.open.volumes), all = s.volumes.filter(v => names.has(v.name))
   return card('Open to every machine', { icon: 'lock', key: 'open' },
-    h('p', {}, all.slice(0, most).map((v, i) => [i ? ', ' : '', linkTo(v)]), all.length > most ? ` and ${all.length - most} more` : '',
+    h('p', {}, commas(all.slice(0, most).map(linkTo)), all.length > most ? ` and ${all.length - most} more` : '',
       '. Any machine that reaches the cluster can use ', all.length === 1 ? 'this volume' : 'these volumes', ', because anybody can fake an initiator name.'),
     h('p', { class: 'hint' }, 'Enter the addresses of the hosts under Access on the page of the volume, or under ', h('a', { href: '#/hosts' }, 'Hosts'),
       '. The Proxmox plugin restricts access to its disks when their guests start.'))

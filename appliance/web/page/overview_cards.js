@@ -2,7 +2,7 @@
 // The cards beside the diagram of the cluster: the capacity, the last good backup, and the busiest guests.
 import { drawn, h } from './dom.js'
 import { ago, bytes, count, formatThroughput } from './format.js'
-import { badge, timeAgo } from './parts.js'
+import { badge, hintLine, timeAgo } from './parts.js'
 import { may } from './roles.js'
 import { perSecond } from './chart_axes.js'
 import { card, meter } from './widgets.js'
@@ -40,7 +40,7 @@ export function capacity(s) {
   const isFull = whole.some(c => c.full)
   return card('Capacity', about,
     h('div', { class: 'dial' }, capacityRing(filled(pools), isFull), h('div', {}, h('b', { class: 'large' }, bytes(sum(whole, c => c.free)), ' free'),
-      h('div', { class: 'hint' }, isFull ? 'A volume is in a full pool.' : `for data with ${count(replicas, 'replica')}`))),
+      hintLine(isFull ? 'A volume is in a full pool.' : `for data with ${count(replicas, 'replica')}`))),
     classes.length < 2 ? '' : h('ul', { class: 'ranked' }, named.map(c => {
       const share = filled(pools.filter(p => p.class === c.class))
       return h('li', {}, h('b', {}, c.class), h('span', { class: 'hint num' }, c.nodes < c.replicas ? 'on one node only' : `${bytes(c.free)} free`),

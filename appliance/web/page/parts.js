@@ -9,6 +9,9 @@ import { withLinks } from './manual_links.js'
 /** badge shows a state in a few words. kind is good, busy, bad or quiet. */
 export const badge = (kind, text) => h('span', { class: `badge ${kind}${text.length > 24 ? ' long' : ''}` }, text)
 
+/** hintLine is a line of small print below a value. */
+export const hintLine = (...text) => h('div', { class: 'hint' }, text)
+
 /** long is the number of rows from which on a table has a search field. */
 const long = 15
 
@@ -49,12 +52,14 @@ export function bar(label, value, most, text) {
  */
 export const timeAgo = t => h('time', { datetime: t, title: time(t) }, ago(t))
 
+/** commas puts commas between texts or links. */
+export const commas = all => all.map((x, i) => [i ? ', ' : '', x])
+
 /** named is how many items of a list in a text are named. */
 const named = 8
 
 /** listing shows texts or links with commas between them. The rest of a long list is folded. */
 export function listing(all) {
-  const commas = some => some.map((x, i) => [i ? ', ' : '', x])
   return all.length <= named + 1 ? commas(all)
     : [commas(all.slice(0, named)), h('details', {}, h('summary', {}, `and ${digits(all.length - named)} more`), commas(all.slice(named)))]
 }
@@ -102,6 +107,12 @@ export function copyButton(text, label, shownIn) {
 export const press = (text, onclick, danger, call = dailyWork) => !may(call) ? ''
   : h('button', { type: 'button', class: `small${danger ? ' danger' : ''}`, 'aria-haspopup': 'dialog', onclick }, text)
 
+/** smallButton acts at once, without a dialog. */
+export const smallButton = (text, onclick) => h('button', { type: 'button', class: 'small', onclick }, text)
+
+/** linkButton is a link that looks like a small button. */
+export const linkButton = (text, href) => h('a', { class: 'button small', href }, text)
+
 /**
  * pages links to this page on the other nodes, as far as they are known. If the address of this page is the virtual
  * one, which is no node's own, it links to all nodes. It leaves out nodes that are dead. If all others seem to be dead,
@@ -112,7 +123,7 @@ export function pages() {
   const up = others.filter(n => n.state === 'alive' || n.state === 'suspect')
   if (!others.length) return ''
   return [up.length ? 'The same page on other nodes: ' : 'This node does not reach the others. If they are online, use their web interfaces: ',
-    (up.length ? up : others).map((n, i) => [i ? ', ' : '', h('a', { href: `https://${n.api}/${location.hash}` }, n.name)]), '.']
+    commas((up.length ? up : others).map(n => h('a', { href: `https://${n.api}/${location.hash}` }, n.name))), '.']
 }
 
 /** trouble shows an error, and what to do about it. */
@@ -142,6 +153,9 @@ export function capital(s) {
   return (word && !command.test(s) && !isName(word) ? s[0].toUpperCase() + s.slice(1) : s) + (/[.!?:]$/.test(s) ? '' : '.')
 }
 
+/** asSentences joins texts, such as a message and its hint, as sentences. It leaves out empty ones. */
+export const asSentences = (...texts) => texts.filter(Boolean).map(capital).join(' ')
+
 /** sentence shows a message of a node as a sentence, with links where it cites the manual. */
 export const sentence = s => withLinks(capital(s))
 
@@ -160,5 +174,5 @@ export const part = (title, answer, show) => h('section', {}, h('h2', {}, title)
 /** productAndCluster is the title of the menu. The cluster's name there tells a site from its standby. */
 export function productAndCluster() {
   const name = known.answers.get('/v1/status')?.cluster_name
-  return h('div', {}, 'pmsApp', name && h('div', { class: 'hint' }, name))
+  return h('div', {}, 'pmsApp', name && hintLine(name))
 }

@@ -3,19 +3,19 @@
 import { h } from './dom.js'
 import { get } from './api.js'
 import { bytes } from './format.js'
-import { press, table, trouble } from './parts.js'
+import { hintLine, press, table, trouble } from './parts.js'
 import { notice, sure } from './form.js'
 
 /** @typedef {{volume: string, from: string, from_pool: string, to: string, to_pool: string, bytes?: number, reason?: string, joins_rooms?: boolean}} Move */
 
 /** @type {(node: string, pool: string) => any} */
-const place = (node, pool) => [node, h('div', { class: 'hint' }, pool)]
+const place = (node, pool) => [node, hintLine(pool)]
 
 /** @param {Move} m */
 const roomHint = m => m.joins_rooms ? 'its replicas then share a room' : m.reason === 'room' && 'moves to another room'
 
 /** @param {Move} m */
-const volume = m => [m.volume, roomHint(m) && h('div', { class: 'hint' }, roomHint(m))]
+const volume = m => [m.volume, roomHint(m) && hintLine(roomHint(m))]
 
 /** @param {{moves: Move[]}} plan */
 function preview(plan) {

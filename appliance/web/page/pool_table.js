@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { get, path } from './api.js'
 import { want } from './store.js'
 import { and, bytes, count, shell } from './format.js'
-import { badge, bar, poolLink, press, table } from './parts.js'
+import { badge, bar, hintLine, poolLink, press, table } from './parts.js'
 import { may } from './roles.js'
 import { asks, sure } from './form.js'
 import { rowActions } from './menu.js'
@@ -45,7 +45,7 @@ export function poolTable(s, nodes) {
 function poolRow(s, n, p) {
   const disks = disksBelow(n, p)
   const hasClasses = s.nodes.some(x => x.pools.some(other => other.class !== p.class))
-  const growth = p.promised > p.size && h('div', { class: 'hint' }, `Its volumes may grow to ${bytes(p.promised)}.`)
+  const growth = p.promised > p.size && hintLine(`Its volumes may grow to ${bytes(p.promised)}.`)
 
   return { key: p.id, cells: [
     [disks.length ? `${and(disks.map(d => d.name))} of ${n.name}` : n.name, disks.map(model), h('div', {}, poolLink(n, p))],

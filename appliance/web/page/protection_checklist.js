@@ -2,7 +2,7 @@
 // The checklist for protection. The leader evaluates the items, and reports the next step for each.
 import { h } from './dom.js'
 import { path } from './api.js'
-import { badge, press } from './parts.js'
+import { badge, hintLine, linkButton, press } from './parts.js'
 import { may } from './roles.js'
 import { asks } from './form.js'
 import { icon } from './icons.js'
@@ -20,10 +20,10 @@ import { proposeSnapshots, runSchedule } from './schedules.js'
  */
 export const checkRow = (state, title, text, ...actions) => h('li', { class: `is-${state}`, 'data-key': title },
   h('span', { class: 'mark', role: 'img', 'aria-label': state }, state === 'done' && icon('check')),
-  h('div', {}, h('b', {}, title), state === 'declined' && [' ', badge('quiet', 'dismissed')], h('div', { class: 'hint' }, text)), h('div', { class: 'row' }, actions))
+  h('div', {}, h('b', {}, title), state === 'declined' && [' ', badge('quiet', 'dismissed')], hintLine(text)), h('div', { class: 'row' }, actions))
 
 /** @type {(view: string) => (name: string) => any} */
-const showLink = view => name => h('a', { class: 'button small', href: `#/${view}/${encodeURIComponent(name)}` }, 'Show')
+const showLink = view => name => linkButton('Show', `#/${view}/${encodeURIComponent(name)}`)
 
 /** @type {Record<string, (subject: string, x: Item) => any>} */
 const nextStepButtons = {
@@ -42,7 +42,7 @@ const nextStepButtons = {
   'test-receiver': testReceiver,
   'change-receiver': (name, x) => editReceiver(name, x.name === 'weekly-report' ? { weekly: true } : {}),
   'set-heartbeat': editHeartbeat,
-  'pair-standby': () => may('POST /v1/standby/invite') && h('a', { class: 'button small', href: '#/standby' }, 'Set up a standby…'),
+  'pair-standby': () => may('POST /v1/standby/invite') && linkButton('Set up a standby…', '#/standby'),
 }
 
 /** @param {Item} x */

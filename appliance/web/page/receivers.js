@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { Refused, change, get, path } from './api.js'
 import { want } from './store.js'
 import { base64, count, freeName, shell } from './format.js'
-import { badge, part, press, table, trouble } from './parts.js'
+import { badge, hintLine, part, press, table, trouble } from './parts.js'
 import { asks, notice, sure } from './form.js'
 import { caFields, secretField } from './repository_forms.js'
 import { rowActions } from './menu.js'
@@ -25,7 +25,7 @@ const kinds = {
 }
 
 /** @param {Receiver} r */
-const deliveryBadge = r => r.error ? [badge('bad', 'not delivered'), h('div', { class: 'hint' }, r.error)] : r.waiting ? badge('busy', `${count(r.waiting, 'message')} waiting`)
+const deliveryBadge = r => r.error ? [badge('bad', 'not delivered'), hintLine(r.error)] : r.waiting ? badge('busy', `${count(r.waiting, 'message')} waiting`)
   : r.state === 'reached' ? badge('good', 'delivered') : badge('quiet', 'not tested')
 
 export const receivers = () => part('Notifications', want('/v1/notify'), (/** @type {Receiver[]} */ all) => [

@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
 import { bytes, bytesIf, count, shell, time } from './format.js'
-import { badge, capital, line, loading, press, table, timeAgo } from './parts.js'
+import { badge, capital, commas, hintLine, line, loading, press, table, timeAgo } from './parts.js'
 import { may } from './roles.js'
 import { sure, typed } from './form.js'
 import { card, facts, heading, stats, withSign } from './widgets.js'
@@ -78,7 +78,7 @@ function repositoryCard(s) {
   return card('Repositories', { key: 'repositories', icon: 'backups' },
     left.length > 0 && h('div', { class: 'note busy row' }, `No schedule backs up ${shortList(left)}.`, written && opens('Add a schedule…', 'schedule-backups', { repository: written.name })),
     table('Repositories', ['Name', 'State', 'Last backup', 'Last check', 'Object lock', ''], all.map(r => ({ key: r.name, cells: [
-      [h('a', { href: repositoryHref(r.name) }, r.name), h('div', { class: 'hint' }, locationText(r))], [stateBadge(s, r), r.trouble && h('div', { class: 'hint' }, capital(r.trouble))],
+      [h('a', { href: repositoryHref(r.name) }, r.name), hintLine(locationText(r))], [stateBadge(s, r), r.trouble && hintLine(capital(r.trouble))],
       r.last_run && timeAgo(r.last_run), r.last_check && timeAgo(r.last_check), r.lock_days ? count(r.lock_days, 'day') : 'none',
       rowActions(r.name, Object.values(repositoryActions(s, r)))] })), ''))
 }
@@ -127,7 +127,7 @@ const contents = name => card('Volumes and shares', { key: 'volumes' }, withBack
 
 /** @param {Repository} r */
 const detailsList = r => facts([
-  ['Schedules', r.schedules?.length ? r.schedules.map((x, i) => [i ? ', ' : '', h('a', { href: `#/schedules/${encodeURIComponent(x)}` }, x)])
+  ['Schedules', r.schedules?.length ? commas(r.schedules.map(x => h('a', { href: `#/schedules/${encodeURIComponent(x)}` }, x)))
     : ['none ', !r.read_only && opens('Schedule backups…', 'add-repository', { repository: r.name })]],
   ['Recovery sheet', r.confirmed ? 'confirmed' : ['not confirmed ', opens('Confirm…', 'sheet', { repository: r.name })]],
   ['Verified', `${r.verify_data} % of the data each month`], ['Speed limit', r.limit && `${bytes(r.limit)} per second`],

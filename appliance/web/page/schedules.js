@@ -3,7 +3,7 @@ import { h } from './dom.js'
 import { get, path } from './api.js'
 import { known, want } from './store.js'
 import { ago, and, count, freeName, shell, span } from './format.js'
-import { badge, listing, loading, press, table, trouble, whenLoaded } from './parts.js'
+import { badge, hintLine, listing, loading, press, table, trouble, whenLoaded } from './parts.js'
 import { card, facts, heading } from './widgets.js'
 import { asks, form, sure } from './form.js'
 import { freezeChange, freezeFields, freezeFlag } from './guest_freeze.js'
@@ -51,10 +51,10 @@ const unused = name => freeName(name, allSchedules().map(x => x.name))
 
 /** schedules is the section with all schedules. */
 export function schedules() {
-  const list = want('/v1/schedules'), hint = text => h('div', { class: 'hint' }, text)
+  const list = want('/v1/schedules')
   return card('Schedules', { key: 'schedules', icon: 'schedules' }, whenLoaded(list, () => [
     table('Schedules', ['Name', 'State', 'When', 'Keeps', 'Where', ''], list.map(x => ({ key: x.name, cells: [
-      [h('a', { href: href(x) }, x.name), hint(x.volumes.includes('*') ? 'all volumes' : listing(x.volumes))], state(x), at(x), [kept(x), x.lock_days ? hint(`locked for ${count(x.lock_days, 'day')}`) : ''], destinations(x) || 'snapshots in the pools',
+      [h('a', { href: href(x) }, x.name), hintLine(x.volumes.includes('*') ? 'all volumes' : listing(x.volumes))], state(x), at(x), [kept(x), x.lock_days ? hintLine(`locked for ${count(x.lock_days, 'day')}`) : ''], destinations(x) || 'snapshots in the pools',
       rowActions(x.name, actions(x))] })),
     'A schedule makes snapshots or backups regularly, and deletes the old ones.')]))
 }

@@ -3,7 +3,7 @@ import { h, visible } from './dom.js'
 import { get, path } from './api.js'
 import { want } from './store.js'
 import { and } from './format.js'
-import { table, timeAgo } from './parts.js'
+import { hintLine, table, timeAgo } from './parts.js'
 
 /** whose names the host that has a session, or else its machine in an address group, or else the initiator. */
 const whose = s => s.host || s.machine || s.initiator
@@ -57,7 +57,7 @@ export function others(volumes) {
   if (!now.sessions) return h('p', { class: 'hint' }, 'Which other initiators are connected is not known.')
   const names = new Map(volumes.filter(v => v.lun).map(v => [v.lun.target.toLowerCase(), v.name]))
   const strange = now.sessions.filter(s => !s.host).map(s => ({ s, what: [s.initiator,
-    h('div', { class: 'hint' }, names.get(s.target.toLowerCase()) ?? s.target)] }))
+    hintLine(names.get(s.target.toLowerCase()) ?? s.target)] }))
   return [silence(now), strange.length ? h('section', {}, h('h2', {}, 'Other connected initiators'),
     h('p', {}, 'They belong to no host of this list. Volumes are exported to them by their names.'), sessions(strange, 'Initiator and volume')) : '']
 }

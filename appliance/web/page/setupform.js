@@ -3,7 +3,7 @@
 import { cables } from './setup_cables.js'
 import { h } from './dom.js'
 import { Refused } from './api.js'
-import { badge, capital, trouble } from './parts.js'
+import { asSentences, badge, trouble } from './parts.js'
 import { bytes, shell } from './format.js'
 import { space } from './setup_lvm_zfs.js'
 import { onePool } from './setup_one_pool.js'
@@ -164,7 +164,7 @@ export function plan(m, ready) {
       }
       if (field) {
         said.replaceChildren()
-        tell(field, [err.message, err.hint].filter(Boolean).map(capital).join(' '))
+        tell(field, asSentences(err.message, err.hint))
         field.focus()
       } else if (err instanceof Refused) {
         said.replaceChildren(trouble(err))
@@ -178,7 +178,7 @@ export function plan(m, ready) {
 
   /** show shows the findings beside their fields, and tells whether the set-up has to wait for the user. */
   function show(findings) {
-    const say = x => [x.text, x.do].filter(Boolean).map(capital).join(' ')
+    const say = x => asSentences(x.text, x.do)
     const errors = findings.filter(x => x.severity === 'error'), free = new Set(['state', 'memory', 'clock', 'host'])
     let place = null
     for (const x of errors) {

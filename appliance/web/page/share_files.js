@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { Refused, change, id, path } from './api.js'
 import { want } from './store.js'
 import { and, bytes, count, digits, shell, time } from './format.js'
-import { badge, loading, press, whenLoaded } from './parts.js'
+import { badge, loading, press, smallButton, whenLoaded } from './parts.js'
 import { may } from './roles.js'
 import { nothing } from './widgets.js'
 import { icon } from './icons.js'
@@ -98,7 +98,7 @@ export const crumbs = (share, folders, hrefOf) => h('nav', { class: 'crumbs', 'a
 export function folderList(folders, { total, entries }, { hrefOf, columns, isPast, ...more }) {
   if (!total) return nothing('folder', `This folder ${isPast ? 'was' : 'is'} empty.`)
   const isFolder = (/** @type {Entry} */ e) => e.type === 'directory'
-  const part = (/** @type {string} */ text, after = '') => [' ', h('button', { type: 'button', class: 'small', onclick: () => choose({ after, page: 1 }) }, text)]
+  const part = (/** @type {string} */ text, after = '') => [' ', smallButton(text, () => choose({ after, page: 1 }))]
   return [entries.length < total && h('p', { class: 'note' }, `The folder ${isPast ? 'had' : 'has'} ${count(total, 'entry', 'entries')}. The list and its search have ${digits(entries.length)} of them.`,
     !!partStart() && part('Show the first ones'), entries.length > 0 && part('Show the next ones', entries.at(-1)?.name)),
   list(entries, { caption: 'Files', id: hrefOf(folders), key: e => e.name, name: e => e.name, text: e => e.name, ...more,

@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { change, path } from './api.js'
 import { want } from './store.js'
 import { and, bytes, bytesIf, count, shell, span, time } from './format.js'
-import { badge, loading, timeAgo, trouble } from './parts.js'
+import { badge, hintLine, loading, timeAgo, trouble } from './parts.js'
 import { typed } from './form.js'
 import { nothing } from './widgets.js'
 import { list } from './list.js'
@@ -72,7 +72,7 @@ export const snapshotList = (all, volumeOf, { second = [], last = [], ...its }) 
   ...its, caption: 'Snapshots', sort: 'Created', key: s => s.id, name: s => `${s.name} of ${nameOf(volumeOf(s))}`,
   text: (s, o = volumeOf(s).belongs_to) => `${s.name} ${nameOf(volumeOf(s))} ${s.note ?? ''} ${s.schedule ?? ''} ${o ? called(o) : ''}`,
   columns: [
-    { head: 'Name', by: s => s.name, cell: s => h('div', {}, withHint(s.name, s.note), consistencyBadge(s), warningBadges(s), s.readers && h('div', { class: 'hint' }, `Clones: ${and(s.readers.map(r => r.volume))}`)) },
+    { head: 'Name', by: s => s.name, cell: s => h('div', {}, withHint(s.name, s.note), consistencyBadge(s), warningBadges(s), s.readers && hintLine(`Clones: ${and(s.readers.map(r => r.volume))}`)) },
     ...second,
     { head: 'Created', down: true, by: s => Date.parse(s.time), cell: s => timeAgo(s.time) },
     { head: 'Used', class: 'num', down: true, by: s => s.used, cell: s => bytesIf(s.used) },

@@ -3,7 +3,7 @@ import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
 import { ago, and, shell } from './format.js'
-import { press, whenLoaded } from './parts.js'
+import { linkButton, press, whenLoaded } from './parts.js'
 import { may } from './roles.js'
 import { sure, typed } from './form.js'
 import { nothing } from './widgets.js'
@@ -32,7 +32,7 @@ export function snapshots(v) {
 
 /** actions returns the buttons of a snapshot. */
 const actions = (v, s) => !isActive(v) ? v.share ? '' : press('Clone…', () => clone(v, s)) : [
-  v.share ? s.files && [may('GET /v1/volumes/{name}/snapshots/{snapshot}/files') && h('a', { class: 'button small', href: filesHref({ share: v.name, name: s.name }) }, 'Browse'), !guarded(v) && press('Restore files…', () => files(v, s)),
+  v.share ? s.files && [may('GET /v1/volumes/{name}/snapshots/{snapshot}/files') && linkButton('Browse', filesHref({ share: v.name, name: s.name })), !guarded(v) && press('Restore files…', () => files(v, s)),
     press('Clone…', () => clone(v, s)), !guarded(v) && press('Roll back…', () => confirmShareRollback(v, s))]
     : [!guarded(v) && press('Roll back…', () => confirmVolumeRollback(v, s)), press('Clone…', () => clone(v, s)),
       exportButton(v, s), downloadLink(v.name, s.name)],

@@ -3,7 +3,7 @@
 import { h } from './dom.js'
 import { want } from './store.js'
 import { ago, bytes, span, time } from './format.js'
-import { capital, listing, loading } from './parts.js'
+import { capital, hintLine, listing, loading } from './parts.js'
 import { may } from './roles.js'
 import { icon } from './icons.js'
 import { card, heading, stats } from './widgets.js'
@@ -66,7 +66,7 @@ const stateCard = p => card('State', { icon: 'info', key: 'state' },
   p.whole_point && p.whole_point !== p.point && note('busy', `The newest whole point is of ${instant(p.whole_point)}.`),
   p.behind?.slice(0, maxBehind).map(b => note('busy', describeBehind(b))),
   p.behind && p.behind.length > maxBehind && note('busy', `${p.behind.length - maxBehind} more volumes are behind.`),
-  p.own_volumes && h('div', { class: 'hint' }, 'These volumes of this site stay out of the pair unless an invitation names them: ', listing(p.own_volumes), '.'),
+  p.own_volumes && hintLine('These volumes of this site stay out of the pair unless an invitation names them: ', listing(p.own_volumes), '.'),
   confirmationNote(p), p.promoted && promotionNotes(p))
 
 /**

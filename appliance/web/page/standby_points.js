@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
 import { ago, bytes, freeName, shell, time } from './format.js'
-import { badge, listing, press, table, whenLoaded } from './parts.js'
+import { badge, hintLine, listing, press, table, whenLoaded } from './parts.js'
 import { asks, sure } from './form.js'
 import { card } from './widgets.js'
 import { overSubscription } from './room.js'
@@ -38,9 +38,9 @@ export function recoveryPoints(s) {
   if (!all.length && role !== 'standby') return ''
   return card('Recovery points', { icon: 'snapshot', key: 'points' }, whenLoaded(answer, () =>
     table('Recovery points', ['Time', 'Age', 'State', 'Volumes', 'Size', 'Pinned', ''], all.map(x => ({ key: x.name, cells: [
-      h('div', {}, time(x.time), h('div', { class: 'hint' }, x.name)), ago(x.time),
-      [wholeBadge(x), x.behind && h('div', { class: 'hint' }, x.only ? 'Only: ' : 'Behind: ', listing(x.only ?? x.behind.map(b => b.volume)))],
-      String(x.volumes), [bytes(x.bytes ?? 0), x.needs_space && h('div', { class: 'hint' }, 'Going back may need space for: ', listing(x.needs_space))],
+      h('div', {}, time(x.time), hintLine(x.name)), ago(x.time),
+      [wholeBadge(x), x.behind && hintLine(x.only ? 'Only: ' : 'Behind: ', listing(x.only ?? x.behind.map(b => b.volume)))],
+      String(x.volumes), [bytes(x.bytes ?? 0), x.needs_space && hintLine('Going back may need space for: ', listing(x.needs_space))],
       x.pinned ? pinReasons[x.pinned] ?? x.pinned : '',
       rowActions(x.name, copies.length ? press('Test clone…', () => testClone(x, copies, s), false) : '', role === 'promoting' ? '' : deleteButton(x))] })),
     'The first recovery point appears when the first copy is complete.')))

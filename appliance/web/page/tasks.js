@@ -2,7 +2,7 @@
 import { h } from './dom.js'
 import { redraw, want } from './store.js'
 import { bytes, parseRate, shell, span } from './format.js'
-import { badge, bar, table, timeAgo, whenLoaded } from './parts.js'
+import { badge, bar, hintLine, table, timeAgo, whenLoaded } from './parts.js'
 import { asks, form } from './form.js'
 import { cancels } from './backup_jobs.js'
 import { choose, query } from './list.js'
@@ -44,7 +44,7 @@ function taskRow(t) {
   const title = t.title, runs = t.state === 'running', kind = t.job && jobKinds.get(t.kind)
   const named = title[0].toUpperCase() + title.slice(1)
   return { key: t.id, cells: [named, t.volume ? h('a', { href: `#/volumes/${encodeURIComponent(t.volume)}` }, t.volume) : '',
-    [badge(t.state === 'failed' || t.retrying ? 'bad' : 'busy', t.retrying ? 'retrying' : t.state), t.why ? h('div', { class: 'hint' }, t.why) : ''],
+    [badge(t.state === 'failed' || t.retrying ? 'bad' : 'busy', t.retrying ? 'retrying' : t.state), t.why ? hintLine(t.why) : ''],
     t.total > 0 ? bar(named, t.done, t.total, `${bytes(t.done)} of ${bytes(t.total)}`) : '',
     runs && t.eta_seconds >= 1 ? span(t.eta_seconds) : '', kind ? cancels(t.job, kind, title) : ''] }
 }
@@ -57,7 +57,7 @@ function running() {
 const changes = list => [table('Audit log', ['Time', 'User', 'Change', 'Result'], newest(list.filter(e => e.kind === 'command')).map(e => {
   const { by: who = '', did: what = e.text, call, error: why } = e.arguments ?? {}
   return { key: e.key, cells: [timeAgo(e.time), who,
-    [what, call ? h('div', { class: 'hint' }, call) : ''], why ? [badge('bad', 'failed'), ` ${why}`] : badge('good', 'done')] }
+    [what, call ? hintLine(call) : ''], why ? [badge('bad', 'failed'), ` ${why}`] : badge('good', 'done')] }
 }), 'There are no changes yet.'), h('p', { class: 'hint' }, 'Changes that were refused are not listed.')]
 
 /** audited shows admins the audit log, and other users the changes that the event log has. */

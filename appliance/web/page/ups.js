@@ -3,7 +3,7 @@
 import { h } from './dom.js'
 import { want } from './store.js'
 import { inSeconds, shell, span } from './format.js'
-import { badge, part, press, table } from './parts.js'
+import { badge, hintLine, part, press, table } from './parts.js'
 import { asks, sure } from './form.js'
 import { rowActions } from './menu.js'
 import { secretField } from './repository_forms.js'
@@ -21,7 +21,7 @@ export const ups = () => part('UPS', want('/v1/ups'), (/** @type {NodeUPS[]} */ 
 const reactionOf = u => u.name ? `the ${u.feeds} shuts down ${u.wait_seconds ? `after ${span(u.wait_seconds)}` : 'at once'}` : ''
 
 /** @param {NodeUPS} u */
-const stateOf = u => u.faults ? [badge('bad', 'needs attention'), u.faults.map(text => h('div', { class: 'hint' }, text))]
+const stateOf = u => u.faults ? [badge('bad', 'needs attention'), u.faults.map(text => hintLine(text))]
   : u.name ? badge('good', 'no fault') : ''
 
 /** @param {NodeUPS} u */

@@ -3,7 +3,7 @@
 import { h } from './dom.js'
 import { want } from './store.js'
 import { and, shell } from './format.js'
-import { badge, part, press, table } from './parts.js'
+import { badge, hintLine, part, press, table } from './parts.js'
 import { asks, sure } from './form.js'
 import { manualLink } from './manual_links.js'
 import { facts } from './widgets.js'
@@ -19,14 +19,14 @@ export function virtualAddress() {
 }
 
 /** @type {(address?: string, hosts?: string[]) => any} */
-const withHosts = (address, hosts) => address && [address, h('div', { class: 'hint' }, hosts ? `Used by ${and(hosts)}` : 'No host is connected.')]
+const withHosts = (address, hosts) => address && [address, hintLine(hosts ? `Used by ${and(hosts)}` : 'No host is connected.')]
 
 /** @param {VirtualAddress} v */
 const addresses = v => [
   facts([['Address', withHosts(v.address, v.hosts)], ['State', !v.bound && badge('bad', 'no node has it')],
     ['Former address', withHosts(v.former, v.former_hosts)]]),
   table('Interfaces for the virtual address', ['Node', 'Interface', 'State'], v.nodes.map(n => ({ key: n.node,
-    cells: [n.node, n.interface ?? 'local', n.fault ? [badge('bad', 'not ready'), h('div', { class: 'hint' }, n.fault)] : badge('good', 'ready')] })), '')]
+    cells: [n.node, n.interface ?? 'local', n.fault ? [badge('bad', 'not ready'), hintLine(n.fault)] : badge('good', 'ready')] })), '')]
 
 /** @param {VirtualAddress} v */
 const nextSteps = v => [h('p', {}, 'Both addresses work until you finish the change:'), h('ol', {},

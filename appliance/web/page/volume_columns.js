@@ -3,7 +3,7 @@
 import { h } from './dom.js'
 import { want } from './store.js'
 import { and, bytes, count, formatThroughput } from './format.js'
-import { badge, timeAgo } from './parts.js'
+import { badge, hintLine, timeAgo } from './parts.js'
 import { duration, perSecond } from './chart_axes.js'
 import { meter, stats } from './widgets.js'
 import { icon } from './icons.js'
@@ -59,7 +59,7 @@ export const worstVolume = all => all.reduce((a, b) => severity(b) > severity(a)
 export const sum = (all, of) => all.reduce((n, x) => n + (of(x) ?? 0), 0)
 
 /** @type {(value: any, hint?: any) => any[]} */
-export const withHint = (value, hint) => [value, hint ? h('div', { class: 'hint' }, hint) : '']
+export const withHint = (value, hint) => [value, hint ? hintLine(hint) : '']
 
 /** @type {(sign: string, title: any, hint?: any) => any[]} */
 export const withIcon = (sign, title, hint) => [h('span', { class: `sign ${sign}` }, icon(sign)), h('div', {}, withHint(title, hint))]

@@ -3,7 +3,7 @@
 import { h } from './dom.js'
 import { change, path } from './api.js'
 import { shell, span } from './format.js'
-import { badge, bar, nodeLink, poolLink, press, table } from './parts.js'
+import { badge, bar, hintLine, nodeLink, poolLink, press, table } from './parts.js'
 import { asks, form, sure } from './form.js'
 import { dialogButton } from './dialog.js'
 import { rowActions } from './menu.js'
@@ -45,8 +45,8 @@ function replicaRow(v, r, s) {
     : r.error ?? (r.move && moveProgress(r.move))
 
   return { key: r.node + r.pool, cells: [
-    [nodeLink(r.node), h('div', { class: 'hint' }, pool ? poolLink(node, pool) : r.pool)], r.class,
-    [badge(tone, r.leaves || r.state), details && h('div', { class: 'hint' }, details)],
+    [nodeLink(r.node), hintLine(pool ? poolLink(node, pool) : r.pool)], r.class,
+    [badge(tone, r.leaves || r.state), details && hintLine(details)],
     rowActions(`the replica on ${r.node}`, r.state === 'failed' && retryButton(v, r), r.move?.reason === 'asked' && cancelMoveButton(v, r),
       !r.leaves && [!r.move && opens('Move…', 'move-replica', { volume: v.name, from: r.node }), stayingCount(v) > 2 && removeButton(v, r)])] }
 }

@@ -3,7 +3,7 @@
 import { h } from './dom.js'
 import { path } from './api.js'
 import { shell } from './format.js'
-import { press, sentence } from './parts.js'
+import { linkButton, press, sentence } from './parts.js'
 import { callOf, may, mayDeleteForGood } from './roles.js'
 import { asks, sure, typed } from './form.js'
 import { icon } from './icons.js'
@@ -21,9 +21,6 @@ import { manualLink, sectionOfWarning, withLinks } from './manual_links.js'
 /** @import { Alert, Button, Call, Status, Values } from './guide.js' */
 /** @import { Problem } from '../api_types.js' */
 /** @import { Facts } from './warning_manual_steps.js' */
-
-/** @type {(text: string, href: string) => any} */
-const linkButton = (text, href) => h('a', { class: 'button small', href }, text)
 
 /** @type {(w: Facts, s: Status) => any} */
 function volumeLink({ name, alert }, s) {

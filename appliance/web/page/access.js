@@ -128,12 +128,12 @@ const loss = 'Hosts that use it lose this disk at once, and their guests get I/O
 
 const unmap = (v, m) => sure(`Remove ${v.name} from ${m.host}`, `If ${m.host} uses it, it loses this disk at once, and its guests get I/O errors. The data stays.` +
   stillReserved(m.host, v.maps.length > 1 ? [v] : []), { // The last map takes the reservation with it.
-  key: `unmap-${v.id}-${m.host}`, button: 'Remove', fields: [],
+  key: `unmap-${v.id}-${m.host}`, button: 'Remove',
   send: () => ({ method: 'DELETE', path: path('maps', v.name, m.host) }), cli: () => `pmsapp lun unmap ${shell(v.name)} ${shell(m.host)}`,
 })
 
 const end = v => sure(`Stop exporting ${v.name}`, loss, {
-  key: `unexport-${v.id}`, button: 'Stop exporting', fields: [],
+  key: `unexport-${v.id}`, button: 'Stop exporting',
   send: () => ({ method: 'DELETE', path: path('luns', v.name) }), cli: () => `pmsapp lun unexport ${shell(v.name)}`,
 })
 

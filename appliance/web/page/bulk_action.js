@@ -57,7 +57,7 @@ function renderRows(rows) {
  * @param {Step[]} steps
  * @param {Question} q
  */
-export function bulkAction(title, says, steps, { together, atOnce = 4, fields = [], ...q }) {
+export function bulkAction(title, says, steps, { together, atOnce = 4, ...q }) {
   /** @type {Row[]} */
   const rows = steps.map(step => ({ step, state: step.skip ? 'skipped' : step.check ? 'checking' : 'planned', text: step.skip || step.says || '' }))
   const place = h('div', { class: 'many' }), among = (/** @type {string[]} */ ...wanted) => rows.filter(r => wanted.includes(r.state))
@@ -111,7 +111,7 @@ export function bulkAction(title, says, steps, { together, atOnce = 4, fields = 
   }
   const cli = (/** @type {any} */ values) => steps.filter(s => !s.skip).slice(0, maxListed).map(s => s.cli?.(values)).join('\n')
   /** @type {any} */
-  const asked = sure(title, [...says, place], { ...q, fields, run, left, cli })
+  const asked = sure(title, [...says, place], { ...q, run, left, cli })
   draw()
   if (!open().length) return end()
   // What a step does may depend on a choice, so it is checked again when that changes.

@@ -34,7 +34,7 @@ export function confirmDownload(volume, size, file, sectorSize) {
   const sectors = sectorSize === 4096 ? ['Its sectors have 4096 bytes, which the image does not record. Give the guest a disk with that sector size.'] : []
 
   sure(`Download ${file?.split('/').at(-1) ?? volume}`, [what, ...sectors, 'It is read from a new snapshot, which is deleted afterwards. Guests need not be stopped.'], {
-    key: 'download', button: 'Download', danger: false, fields: [],
+    key: 'download', button: 'Download', danger: false,
     send: () => ({ path: '/v1/snapshots', body: { volumes: [volume], name, expire_seconds: snapshotLife, scheduled: true } }),
     cli: () => file ? `cp ${shell(`/mnt/${volume}/${file}`)} .` : `pmsapp volume download ${shell(volume)} ${shell(`${volume}.raw`)}`,
     done: () => downloadLink(volume, name, file, true).click(),

@@ -32,7 +32,7 @@ function ready(plan, s, fits) {
 function fail(plan, s) {
   sure(`Test failover of ${plan.leader}`, [[`pmsApp on ${plan.leader} is killed, as if it had crashed. Its service starts it again. `, connected()],
     s.answered_by === plan.leader ? ['This page comes from that node, so it stops for a moment, too. ', pages()] : ''].filter(Boolean), {
-    key: 'drill', button: 'Start the test', fields: [], once: true,
+    key: 'drill', button: 'Start the test', once: true,
     send: () => ({ path: '/v1/drill', body: { kind: 'process', leader: plan.leader } }), cli: () => 'pmsapp drill --kind=process',
     done: () => watch(plan.leader),
   })

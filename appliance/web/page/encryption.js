@@ -34,7 +34,7 @@ function setOpenSheet(next) {
 
 /** @type {(isNew: boolean, command: string) => any} */
 const sheetForm = (isNew, command) => openSheet.sheet ? h('div', {}, printableSheet(openSheet.sheet, () => setOpenSheet({ ...openSheet, isPrinted: true }))) : form({
-  key: 'disk-sheet', button: 'Show the sheet', fields: [], send: () => ({ path: '/v1/encryption/sheet', body: { new: isNew } }),
+  key: 'disk-sheet', button: 'Show the sheet', send: () => ({ path: '/v1/encryption/sheet', body: { new: isNew } }),
   cli: () => command, done: (/** @type {any} */ sheet) => setOpenSheet({ sheet }) })
 
 /** @type {(isDone: boolean, command: string, replaces?: string, spares?: ReturnType<typeof spareDisks>) => Step[]} */

@@ -8,9 +8,10 @@ import { asSentences, press, sentence, trouble } from './parts.js'
 import { withLinks } from './manual_links.js'
 
 /**
- * form is a form that makes one change. Its fields are {name, label, hint, value, type, options, check, optional,
- * when, sentAs}. check(value, values) returns what is wrong with a value, or nothing. A field whose when(values) is
- * false is hidden, and its value is empty. A field of the type "note" is only a text. The options of "radios" may have a
+ * form is a form that makes one change. Its fields, if any, are {name, label, hint, value, type, options, check,
+ * optional, when, sentAs}. check(value, values) returns what is wrong with a value, or nothing. A field whose
+ * when(values) is false is hidden, and its value is empty.
+ * A field of the type "note" is only a text. The options of "radios" may have a
  * hint as their third element. "text-lines" is a text of several lines, such as a certificate. A "size" is a
  * text below which the form shows how it was read. The value of a "file" is a File, and that of "files" a list.
  * If a field has read(text), that makes its value from the typed text: see format.js.
@@ -35,7 +36,7 @@ import { withLinks } from './manual_links.js'
  * - ready is a promise. Nothing can be sent before it is settled, and then it is decided anew which fields are shown.
  */
 export function form(f) {
-  const { key, button, fields, cli, danger } = f
+  const { key, button, fields = [], cli, danger } = f
   const inputs = {}, rows = {}
   const said = h('div', { 'aria-live': 'polite' })
   const command = h('code', {})
@@ -302,4 +303,4 @@ export const typed = (word, when) => ({ name: 'confirm', label: `Type ${word} to
 
 /** asks is a button that asks a question before it makes a change, which is {method, path, body}, if the user may make it. */
 export const asks = ({ text, key, title, says, change, cli, danger = true, left = /** @type {any} */ (undefined), gone = /** @type {any} */ (undefined) }) => press(`${text}…`,
-  () => sure(title, says, { key, button: text, danger, fields: [], send: () => change, cli: () => cli, left, gone }), false, callOf(change))
+  () => sure(title, says, { key, button: text, danger, send: () => change, cli: () => cli, left, gone }), false, callOf(change))

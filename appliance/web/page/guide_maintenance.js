@@ -56,13 +56,13 @@ function maintenanceSteps(s, node, ended) {
     { title: `Begin the maintenance of ${node}`, done: isOver || !!m,
       says: ['Move the guests of its host to another host first.',
         s.nodes.filter(n => n.voter).length === 2 && 'Without a witness it also hands its vote over. Everything stops if the other node fails meanwhile.'],
-      body: () => [form({ key: `maintain-${node}`, button: 'Begin maintenance', fields: [], cli: () => cli,
+      body: () => [form({ key: `maintain-${node}`, button: 'Begin maintenance', cli: () => cli,
         send: () => ({ path: path('nodes', node, 'maintenance'), body: {} }) })] },
     { title: `Restart the machine of ${node}`, done: isOver || m?.whole, body: () => m && restartStepBody(s, m),
       says: 'For four hours it may be offline without a warning. Afterwards its replicas resync.' },
     { title: `End the maintenance of ${node}`, done: isOver,
       body: () => [note('good', `${node} is back, and has all its replicas and snapshots.`),
-        form({ key: `maintained-${node}`, button: 'End maintenance', fields: [], cli: () => `${cli} --end`,
+        form({ key: `maintained-${node}`, button: 'End maintenance', cli: () => `${cli} --end`,
           send: () => ({ method: 'DELETE', path: path('nodes', node, 'maintenance') }), done: saveChoicesWhenDone(() => ({ ended: [...ended, node].join() })) })] }]
 }
 

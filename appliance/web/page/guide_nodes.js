@@ -127,7 +127,7 @@ function drainStepBody(s, n, plan) {
   if (!n.draining && plan.stays) return offersWithoutSpace(n, plan.stays)
   if (!n.draining && !plan.last_copies && !plan.refused) return loading()
   if (!n.draining) {
-    return form({ key: `drain-${n.id}`, button: `Move ${count(n.replicas, 'replica')}`, fields: [],
+    return form({ key: `drain-${n.id}`, button: `Move ${count(n.replicas, 'replica')}`,
       send: () => ({ path: path('nodes', n.name, 'drain'), body: {} }), cli: () => `pmsapp node drain ${shell(n.name)}` })
   }
   const stuck = s.alerts?.find(a => a.kind === 'draining' && a.subject?.name === n.name)?.arguments?.no_room

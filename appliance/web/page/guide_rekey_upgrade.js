@@ -22,7 +22,7 @@ export const rekeyGuide = {
           body: () => [waitingNote(`Waiting for ${shortList(offline)} …`), h('p', { class: 'row' }, offline.map(node => opens(`Remove ${node}…`, 'remove-node', { node })))] },
         { title: 'Start the key change', done: hasBegun, says: ['All nodes get new keys. Hosts, tokens and browsers notice nothing.',
           keys?.exposed?.length && `These removed machines have valid keys now: ${shortList(keys.exposed)}.`],
-        body: () => form({ key: 'rekey', button: 'Change the keys', fields: [], send: () => ({ path: '/v1/cluster/keys' }), cli: () => 'pmsapp cluster rekey',
+        body: () => form({ key: 'rekey', button: 'Change the keys', send: () => ({ path: '/v1/cluster/keys' }), cli: () => 'pmsapp cluster rekey',
           done: saveChoicesWhenDone(() => ({ begun: '1' })) }) },
         { title: 'Wait until every node has them', done: keys?.changing === false, says: 'The old keys are valid until then.',
           body: () => whenLoaded(keys, () => waitingNote(`Waiting for ${shortList(keys.waits ?? []) || 'the nodes'} …`)) }],
@@ -51,5 +51,5 @@ export const upgradeGuide = {
   },
 }
 
-const finishUpgradeForm = () => [note('busy', 'Afterwards no node can be downgraded.'), form({ key: 'upgrade', button: 'Finish the upgrade', danger: true, fields: [],
+const finishUpgradeForm = () => [note('busy', 'Afterwards no node can be downgraded.'), form({ key: 'upgrade', button: 'Finish the upgrade', danger: true,
   send: () => ({ path: '/v1/cluster/upgrade/finish' }), cli: () => 'pmsapp cluster upgrade finish' })]

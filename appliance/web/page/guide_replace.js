@@ -86,7 +86,7 @@ function replaceNodeForm(_, { node = '', by }) {
 /** @type {(s: Status, chosen: Choices) => any} */
 function stopForm(_, { node, pool }) {
   return form({
-    key: 'stop-replacement', button: 'Stop here', danger: true, fields: [],
+    key: 'stop-replacement', button: 'Stop here', danger: true,
     send: () => ({ path: path('nodes', node, 'drain'), body: { pool, cancel: true } }),
     cli: () => `pmsapp ${pool ? `pool evacuate ${shell(node)} ${shell(pool)}` : `node drain ${shell(node)}`} --cancel`,
     done: () => { location.hash = '#/repairs' },

@@ -100,7 +100,7 @@ export function nodeState(n) {
 
 const shutDown = () => sure('Shut down the cluster', ['Shut the hosts down first: they lose their disks, and running guests get I/O errors.',
   'All volumes are closed, and pmsApp stops on all nodes. Then you can switch the machines off. The cluster starts again with them, in any order.', startNeeds()].filter(Boolean), {
-  key: 'shutdown', button: 'Shut down', once: true, fields: [], send: () => ({ path: '/v1/cluster/shutdown' }), cli: () => 'pmsapp cluster shutdown',
+  key: 'shutdown', button: 'Shut down', once: true, send: () => ({ path: '/v1/cluster/shutdown' }), cli: () => 'pmsapp cluster shutdown',
   left: (/** @type {unknown} */ a) => a ? '' : 'There was no answer, so the cluster may be shut down or not. Open the web interfaces of the other nodes before you switch any machine off. If one of them opens, the cluster still runs.',
 })
 

@@ -33,6 +33,6 @@ export const logOutUser = ({ name }) => press('Sessions…', () => {
   get(path('users', name, 'sessions')).then((/** @type {{from?: string, made: string}[]} */ all) => !all.length ? `${name} is not logged in.`
     : `${name} has logged in ${all.map(s => `${ago(s.made)} from ${s.from || 'an unknown address'}`).join('; ')}.`, () => 'The sessions are not known.')
     .then(text => { message.textContent = text })
-  sure(`The sessions of ${name}`, [message], { key: `sessions-${name}`, button: 'Log out everywhere', danger: false, fields: [],
+  sure(`The sessions of ${name}`, [message], { key: `sessions-${name}`, button: 'Log out everywhere', danger: false,
     send: () => ({ method: 'DELETE', path: path('users', name, 'sessions') }), cli: () => `pmsapp user sessions ${shell(name)} --end` })
 }, false, 'DELETE /v1/users/{name}/sessions')

@@ -24,7 +24,7 @@ function preview(plan) {
   const rows = plan.moves.map(m => ({ key: `${m.volume} ${m.from}`, cells: [volume(m), bytes(m.bytes ?? 0), place(m.from, m.from_pool), place(m.to, m.to_pool)] }))
   sure('Rebalance the pools', [h('div', {}, table('The replicas that move', ['Volume', 'Data', 'From', 'To'], rows, '')),
     'Guests go on, but may be slower during the copies. Each old replica is deleted when the new one is in sync.'], {
-    key: 'rebalance', button: 'Move replicas', danger: false, fields: [],
+    key: 'rebalance', button: 'Move replicas', danger: false,
     send: () => ({ path: '/v1/rebalance', body: plan }), cli: () => 'pmsapp pool rebalance',
   })
 }

@@ -104,7 +104,7 @@ function evacuate(n, p) {
     planBlock(await fetchPlan(n.name, { pool: p.id }), plan => [plan.evacuation, plan.stays ? '' : plan.access]),
     'Do not take the disk out before this page shows the pool as empty, and you have removed the pool.',
     trash && `Volumes in the trash move, too, if there is space: ${trash}.`].filter(Boolean), {
-    key: `empty-${p.id}`, button: 'Evacuate', danger: false, fields: [],
+    key: `empty-${p.id}`, button: 'Evacuate', danger: false,
     send: () => ({ path: path('nodes', n.name, 'drain'), body: { pool: p.path, cancel: false } }), cli: () => `pmsapp pool evacuate ${shell(n.name)} ${shell(p.path)}` })
 
   return press('Evacuate…', ask, false, 'POST /v1/nodes/{name}/drain')

@@ -155,7 +155,7 @@ export function addDestination(to, some) {
 export function proposeSnapshots() {
   const f = { volumes: ['*'], every: 3600, zone: Intl.DateTimeFormat().resolvedOptions().timeZone, keep_hourly: 24, keep_daily: 7 }
   sure('Make snapshots every hour', 'All volumes keep 24 hourly and 7 daily snapshots, which take as much space as guests overwrite. You can change the schedule later.', {
-    key: 'hourly', button: 'Create schedule', danger: false, fields: [],
+    key: 'hourly', button: 'Create schedule', danger: false,
     send: () => ({ path: '/v1/schedules', body: { name: unused('hourly'), ...body(f) } }), cli: () => `pmsapp schedule create ${unused('hourly')}${flags(f)}`,
   })
 }
@@ -174,7 +174,7 @@ function preview(p, zone, what) {
 /** runSchedule is the button that runs a schedule now. */
 export const runSchedule = (name, backsUp) => press('Run now…', () => sure(`Run ${name} now`,
   `Its volumes get a ${backsUp ? 'backup' : 'snapshot'}${allSchedules().find(x => x.name === name)?.freeze ? '' : ' of the same point in time'}, which is kept by the rules of the schedule.`, {
-    key: `schedule-run-${name}`, button: backsUp ? 'Back up' : 'Make snapshots', danger: false, fields: [],
+    key: `schedule-run-${name}`, button: backsUp ? 'Back up' : 'Make snapshots', danger: false,
     send: () => ({ path: path('schedules', name, 'run') }), cli: () => `pmsapp schedule run ${shell(name)}`,
     done: () => { if (backsUp) location.hash = '#/backups' }, // that view shows the job
   }))
@@ -184,7 +184,7 @@ const pause = x => asks({ text: x.paused ? 'Resume' : 'Pause', key: `schedule-pa
   change: { path: path('schedules', x.name), body: { paused: !x.paused } }, cli: `pmsapp schedule ${x.paused ? 'resume' : 'pause'} ${shell(x.name)}` })
 
 const remove = x => sure(`Delete ${x.name}`, `No new snapshots are made. The ${count(x.snapshots, 'snapshot')} of the schedule stay until you delete them, or a pool becomes full.`, {
-  key: `schedule-delete-${x.name}`, button: 'Delete schedule', fields: [],
+  key: `schedule-delete-${x.name}`, button: 'Delete schedule',
   send: () => ({ method: 'DELETE', path: path('schedules', x.name) }), cli: () => `pmsapp schedule delete ${shell(x.name)}`,
   done: () => { location.hash = '#/protection' },
 })

@@ -54,7 +54,7 @@ export function liveFiles(share, folders) {
  * @param {string} temporary
  */
 const confirmCancel = (share, temporary) => sure('Delete the unfinished upload', 'Its space is freed. If the upload is still running, it fails.', {
-  key: 'cancel-upload', button: 'Delete', fields: [],
+  key: 'cancel-upload', button: 'Delete',
   send: () => ({ method: 'DELETE', path: cancelPath(share, temporary) }),
   cli: () => `rm ${shell(`/mnt/${share}/${temporary}`)}`,
 })

@@ -92,7 +92,7 @@ const remove = (v, s) => s.export ? reading(v, s, s.export, `${s.name} is export
   : sure(`Delete ${s.name}`, [...ownerKnows(v, s) ? [`If ${systemOf(v.belongs_to)} lists this snapshot, delete it there instead.`] : [],
     `The state of ${v.name} of ${ago(s.time)} cannot be restored afterwards. The other snapshots stay.`,
     ...s.readers ? [`So do its clones: ${and(s.readers.map(r => r.volume))}. The space that they share becomes free when they are purged or flattened.`] : []], {
-    key: `snapshot-delete-${s.id}`, button: 'Delete snapshot', fields: [],
+    key: `snapshot-delete-${s.id}`, button: 'Delete snapshot',
     send: () => ({ method: 'DELETE', path: path('volumes', v.name, 'snapshots', s.name) }),
     cli: () => `pmsapp snapshot delete ${shell(v.name)} ${shell(s.name)}`,
   })
@@ -110,7 +110,7 @@ const read = (v, s) => sure(`Export ${s.name}`, 'The hosts of the volume get the
 const reading = (v, s, lun, title = `${s.name} is exported`, says = 'To use it, connect a host as below. Log the hosts out before you stop the export.') => sure(title, [says,
   snapshotConnections(v.name, s.name),
   isGuest(v.belongs_to) ? 'To read it in Proxmox, use "Clone…" instead, and attach the clone to a guest.' : scriptChooser({ volume: v.name, snapshot: s.name })], {
-  key: `snapshot-unexport-${s.id}`, button: 'Stop export', fields: [],
+  key: `snapshot-unexport-${s.id}`, button: 'Stop export',
   send: () => ({ method: 'DELETE', path: path('volumes', v.name, 'snapshots', s.name, 'export') }),
   cli: () => `pmsapp snapshot unexport ${shell(v.name)} ${shell(s.name)}`,
 })

@@ -71,6 +71,6 @@ const without = (all = [], others = []) => all.filter(x => !others.includes(x))
  */
 export const scratch = v => !v.scratch ? '' : ['When it is deleted, it does not go to the trash. ',
   press('Keep…', () => sure(`Keep ${v.name}`, 'It becomes an ordinary volume, which goes to the trash when it is deleted.', {
-    key: `keep-${v.id}`, button: 'Keep', danger: false, fields: [],
+    key: `keep-${v.id}`, button: 'Keep', danger: false,
     send: () => ({ path: path('volumes', v.name, 'keep') }), cli: () => `pmsapp volume make-permanent ${shell(v.name)}`,
   }))]

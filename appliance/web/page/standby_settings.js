@@ -78,7 +78,7 @@ async function prunePoints() {
   const effects = [deleted && `These points are deleted: ${deleted.join(', ')}.`, trimmed && `These points keep only their deleted volumes: ${trimmed.join(', ')}.`].filter(Boolean)
 
   sure('Apply the retention now', effects.length ? [...effects, `That frees up to ${bytes(freed)}.`] : ['The rules keep all points.'], {
-    key: 'standby-prune', button: 'Apply the retention', fields: [],
+    key: 'standby-prune', button: 'Apply the retention',
     send: () => ({ path: '/v1/standby/settings', body: { prune: 'now' } }), cli: () => 'pmsapp standby set --prune' })
 }
 

@@ -28,7 +28,7 @@ export function account() {
 }
 
 const ends = (title, change, name) => sure(title, 'Whoever uses such a session has to log in again.', {
-  key: `end-${change.path}`, button: 'Log out', danger: false, fields: [], send: () => change, cli: () => `pmsapp user sessions ${shell(name)} --end # ends all your sessions`,
+  key: `end-${change.path}`, button: 'Log out', danger: false, send: () => change, cli: () => `pmsapp user sessions ${shell(name)} --end # ends all your sessions`,
 })
 
 const ownPassword = user => sure('Change your password', 'You are logged out everywhere else.', {
@@ -88,7 +88,7 @@ export function tokens() {
 }
 
 const removeToken = t => sure(`Remove ${t.name}`, 'Programs that use this token are refused at once.', {
-  key: `remove-access-${t.name}`, button: 'Remove', fields: [], send: () => ({ method: 'DELETE', path: path('access', t.name) }), cli: () => `pmsapp token remove ${shell(t.name)}`,
+  key: `remove-access-${t.name}`, button: 'Remove', send: () => ({ method: 'DELETE', path: path('access', t.name) }), cli: () => `pmsapp token remove ${shell(t.name)}`,
 })
 
 /** newUser is the form for a new user. role is the one that is chosen at first. */

@@ -3,7 +3,7 @@
 import { h } from './dom.js'
 import { path } from './api.js'
 import { anew, known, redraw, want } from './store.js'
-import { bytes, shell, time } from './format.js'
+import { bytes, groupBy, newerFirst, shell, time } from './format.js'
 import { badge, capital, linkButton, press, table, timeAgo, whenLoaded } from './parts.js'
 import { may, mayDeleteForGood } from './roles.js'
 import { sure, typed } from './form.js'
@@ -48,15 +48,7 @@ export const withBackupList = (answer, show) => whenLoaded(answer, list => [
  * byVolume returns the backups of each volume. The volumes and their backups keep the order of the list.
  * @param {Backup[]} all
  */
-export function byVolume(all) {
-  /** @type {Map<string, Backup[]>} */
-  const groups = new Map()
-  for (const b of all) {
-    const owner = b.heir_id ?? b.volume_id
-    groups.get(owner)?.push(b) ?? groups.set(owner, [b])
-  }
-  return [...groups.values()]
-}
+export const byVolume = all => [...groupBy(all, b => b.heir_id ?? b.volume_id).values()]
 
 /** @param {Backup} b */
 const backupFilesHref = b => `#/shares/${[b.volume, 'backup', b.repository, b.id].map(encodeURIComponent).join('/')}`
@@ -68,7 +60,7 @@ export const backupFaultBadge = b => b.newer_release ? badge('busy', 'needs a ne
  * backupTable shows the backups of one volume, the newest first.
  * @param {Backup[]} all
  */
-export const backupTable = all => table('Backups', ['Backup', 'Time', 'Repository', 'Kept', 'Changed', 'Sent', ''], all.toSorted((a, b) => Date.parse(b.time) - Date.parse(a.time)).map(b => ({
+export const backupTable = all => table('Backups', ['Backup', 'Time', 'Repository', 'Kept', 'Changed', 'Sent', ''], all.toSorted(newerFirst).map(b => ({
   key: b.repository + b.id, cells: [[b.name, ' ', consistencyBadge(b), backupFaultBadge(b)], timeAgo(b.time), b.repository, b.schedule ? `by ${b.schedule}` : 'until it is deleted', bytes(b.read_bytes), bytes(b.sent_bytes),
     rowActions(b.name, b.share && may('GET /v1/backups/{volume}/{backup}/files') && linkButton('Browse files', backupFilesHref(b)),
       opens('Restore…', 'restore', { volume: b.volume_id, repository: b.repository, backup: b.id }), mayDeleteForGood() && press('Delete…', () => confirmDelete(b, all.length), true))],

@@ -1,6 +1,7 @@
 // @ts-check
 // The direct cables between storage nodes.
 import { h } from './dom.js'
+import { storageNodes } from './pool_titles.js'
 import { want } from './store.js'
 import { and, shell } from './format.js'
 import { badge, table } from './parts.js'
@@ -14,7 +15,7 @@ import { asks } from './form.js'
  * @param {Status} s
  */
 export function cables(s) {
-  if (s.nodes.filter(n => n.role === 'storage').length < 2) return ''
+  if (storageNodes(s).length < 2) return ''
   /** @type {Cable[] | undefined} */
   const all = want('/v1/cables')
   if (!Array.isArray(all)) return ''

@@ -110,6 +110,25 @@ export const slug = name => name.toLowerCase().replaceAll(' ', '-')
 /** @type {(data: Uint8Array) => string} */
 export const base64 = data => btoa(Array.from(data, byte => String.fromCharCode(byte)).join(''))
 
+/**
+ * groupBy returns the items by their keys. The groups and their items keep the order of the list.
+ * @type {<T, K>(all: T[], keyOf: (item: T) => K) => Map<K, T[]>}
+ */
+export function groupBy(all, keyOf) {
+  const groups = new Map()
+  for (const item of all) {
+    const key = keyOf(item)
+    if (!groups.get(key)?.push(item)) groups.set(key, [item])
+  }
+  return groups
+}
+
+/**
+ * newerFirst orders snapshots or backups by their time.
+ * @type {(a: {time: string}, b: {time: string}) => number}
+ */
+export const newerFirst = (a, b) => Date.parse(b.time) - Date.parse(a.time)
+
 // The rest of this file reads typed values. The nodes do so by the package internal/input, whose testdata/examples.json
 // both must satisfy.
 

@@ -1,7 +1,7 @@
 // @ts-check
 // The commands that get single files out of the snapshots and backups of a Proxmox guest.
 import { h } from './dom.js'
-import { shell } from './format.js'
+import { groupBy, newerFirst, shell } from './format.js'
 import { line, press, table, timeAgo } from './parts.js'
 import { notice } from './form.js'
 import { card } from './widgets.js'
@@ -33,12 +33,7 @@ export function guestBackups(id, disks) {
   const answers = disks.map(v => fetchBackups({ volume: v.id })), missing = answers.findIndex(a => !a || a.refused)
   const joined = missing >= 0 ? answers[missing] : { ...answers[0], backups: answers.flatMap(a => a.backups ?? []) }
   return card('Backups', { icon: 'backups', key: 'backups' }, withBackupList(joined, all => {
-    /** @type {Map<string, Backup[]>} */
-    const runs = new Map()
-    for (const b of all.toSorted((x, y) => Date.parse(y.time) - Date.parse(x.time))) {
-      const key = `${b.repository} ${b.name}`
-      runs.set(key, [...runs.get(key) ?? [], b])
-    }
+    const runs = groupBy(all.toSorted(newerFirst), b => `${b.repository} ${b.name}`)
     return table('Backups of the guest', ['Backup', 'Time', 'Repository', 'Disks', ''], [...runs].map(([key, of]) => {
       const [{ name, time, repository }] = of
       return { key, cells: [[name, ' ', consistencyBadge(of[0]), of.map(backupFaultBadge).find(Boolean) ?? ''], timeAgo(time), repository,

@@ -10,7 +10,7 @@ import { joinOffer } from './pool_join.js'
 import { pickStep } from './guide.js'
 import { saveChoicesWhenDone } from './guide_links.js'
 import { absence } from './status_colors.js'
-import { asTitle, poolTitle } from './pool_titles.js'
+import { asTitle, poolTitle, storageNodes } from './pool_titles.js'
 
 /** @import { Guide, Member, Pool, Status, Values } from './guide.js' */
 /** @import { Disk } from './disk_info.js' */
@@ -64,7 +64,7 @@ export const addDisk = {
     return {
       title: n && `Add a disk to ${n.name}`,
       steps: [
-        pickStep('Choose the node', n?.name, () => s.nodes.filter(x => x.role === 'storage').map(x => ({ choices: { node: x.name }, title: x.name,
+        pickStep('Choose the node', n?.name, () => storageNodes(s).map(x => ({ choices: { node: x.name }, title: x.name,
           state: nodeBadge(x), detail: count(x.pools.length, 'pool') })), 'There is no storage node.'),
         { title: 'Pick the disk', done: pool && `${asTitle(poolTitle(pool))}, ${bytes(pool.size)}`, body: () => n && [addDiskForm(n.name), joinOffer(n, disksOf(node))],
           says: `${neededSize(s, node)}A disk that has data is refused. Replicas move to the new pool by themselves when another pool of its class fills up.` }],

@@ -3,6 +3,7 @@
 // nodes.
 import { h } from './dom.js'
 import { path } from './api.js'
+import { storageNodes } from './pool_titles.js'
 import { want } from './store.js'
 import { and, shell } from './format.js'
 import { pages } from './parts.js'
@@ -37,7 +38,7 @@ export const rollingRestart = {
     // The leader is the last, so that hosts pause as seldom as possible. The URL keeps the order when another node
     // leads.
     const rank = (/** @type {Status['nodes'][0]} */ n) => n.maintenance ? 0 : n.leader ? 2 : 1
-    order ??= s.nodes.filter(n => n.role === 'storage').sort((a, b) => rank(a) - rank(b)).map(n => n.name).join()
+    order ??= storageNodes(s).sort((a, b) => rank(a) - rank(b)).map(n => n.name).join()
     saveChoices({ order })
     const names = splitNames(order).filter(name => s.nodes.some(n => n.name === name))
     return { steps: names.flatMap(name => maintenanceSteps(s, name, splitNames(ended))), end: `${and(names)} have restarted, and have all their replicas and snapshots.` }

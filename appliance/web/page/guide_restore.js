@@ -3,7 +3,7 @@
 import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
-import { ago, bytes, count, shell, time } from './format.js'
+import { ago, bytes, count, newerFirst, shell, time } from './format.js'
 import { badge, capital, hintLine, sentence, smallButton, table, whenLoaded } from './parts.js'
 import { form } from './form.js'
 import { note, pickStep, previewed, waitingNote, healthFingerprint } from './guide.js'
@@ -53,7 +53,7 @@ export const restoreGuide = {
       steps: [
         from(pickStep('Choose the volume', name, () => byVolume(all).map(of => ({ choices: { volume: of[0].heir_id ?? of[0].volume_id }, title: of[0].volume,
           state: of[0].volume_gone && badge('quiet', 'not in this cluster'), detail: `${bytes(of[0].size)}, ${count(of.length, 'backup')}` })), 'There are no backups.')),
-        from(pickStep('Choose the backup', b ? `${b.name}, of ${time(b.time)}` : !!job, () => all.toSorted((x, y) => Date.parse(y.time) - Date.parse(x.time)).map(x => ({
+        from(pickStep('Choose the backup', b ? `${b.name}, of ${time(b.time)}` : !!job, () => all.toSorted(newerFirst).map(x => ({
           choices: { repository: x.repository, backup: x.id }, title: `${time(x.time)} in ${x.repository}`, state: backupFaultBadge(x), detail: `${x.name}, ${ago(x.time)}` })), 'It has no backup.')),
         { title: 'Name the new volume', done: job && as, body: () => b && [wholeGuestNote(b), h('div', { 'data-key': 'name' }, restoreForm(s, b))],
           says: b && `It has ${bytes(b.size)}. Hosts can use it when all its data is there.` },

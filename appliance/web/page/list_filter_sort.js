@@ -1,5 +1,6 @@
 // @ts-check
 // Filtering, grouping, sorting and paging of lists. These are pure functions, which do not touch the DOM.
+import { groupBy } from './format.js'
 
 /**
  * A View is the user's choice of search, filter, order and page. It is stored in the URL.
@@ -102,12 +103,7 @@ export function arrange(items, plan, view, toggled) {
   })
   const matching = filter ? found.filter(filter) : found
   const groupOf = (/** @type {T} */ item) => !view.flat && plan.group?.(item) || ''
-  /** @type {Map<string, T[]>} */
-  const groups = new Map()
-  for (const item of matching) {
-    const key = groupOf(item) || plan.key(item)
-    if (!groups.get(key)?.push(item)) groups.set(key, [item])
-  }
+  const groups = groupBy(matching, item => groupOf(item) || plan.key(item))
   const sort = plan.orders.has(view.sort.replace(/^-/, '')) ? view.sort : plan.sort
   const order = (/** @type {T[][]} */ list) => sortGroups(sort === plan.sort ? list : sortGroups(list, plan, plan.sort), plan, sort)
   /** @type {Line<T>[]} */

@@ -24,3 +24,6 @@ export const asTitle = name => name[0].toUpperCase() + name.slice(1)
  * @type {(s: import('./guide.js').Status, node: string, pool: string) => import('./guide.js').Volume[]}
  */
 export const volumesOn = (s, node, pool) => s.volumes.filter(v => v.replicas.some(r => r.node === node && r.pool === pool))
+
+/** @type {(s: Status) => Status['nodes']} */
+export const storageNodes = s => s.nodes.filter(n => n.role === 'storage')

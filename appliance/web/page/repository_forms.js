@@ -3,6 +3,7 @@
 // call. They are never in the URL, in the storage of the browser, or in "As a command".
 import { h } from './dom.js'
 import { path } from './api.js'
+import { storageNodes } from './pool_titles.js'
 import { redraw } from './store.js'
 import { asSize, fieldSize, freeName, inDays, parseSize, shell } from './format.js'
 import { separator } from './rules.js'
@@ -57,7 +58,7 @@ const accessFields = (s, kind, r) => kind === 's3' ? [
   { name: 'secret_key', label: 'Secret access key', ...secretField, when: (/** @type {Values} */ f) => !r || !!f.key_id },
   ...caFields()]
   : kind === 'directory' ? [
-    { name: 'node', label: 'Node', type: 'select', value: r?.node, options: s.nodes.filter(n => n.role === 'storage').map(n => [n.name, n.name]) },
+    { name: 'node', label: 'Node', type: 'select', value: r?.node, options: storageNodes(s).map(n => [n.name, n.name]) },
     { name: 'removable', label: 'The disk is often unplugged', type: 'check', value: r?.removable, hint: 'The removable disks of a schedule are used in rotation. A backup is overdue when none of them has received one for 8 days.' }]
     : r ? [{ name: 'fingerprint', label: 'Fingerprint of the server', value: r.fingerprint }] : []
 

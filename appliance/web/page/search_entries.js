@@ -1,5 +1,6 @@
 // @ts-check
 // What the search finds besides the manual, and in which order. An action only opens its dialog or its guide.
+import { groupBy } from './format.js'
 import { want } from './store.js'
 import { badge, nodeHref, poolName } from './parts.js'
 import { may } from './roles.js'
@@ -100,9 +101,7 @@ function subjects(s) {
 
 /** @type {(s: Status) => Entry[]} */
 function guests(s) {
-  /** @type {Map<string, Volume[]>} */
-  const disks = new Map()
-  for (const v of s.volumes.filter(x => isGuest(x.belongs_to))) disks.set(ownerKey(v), [...disks.get(ownerKey(v)) ?? [], v])
+  const disks = groupBy(s.volumes.filter(x => isGuest(x.belongs_to)), ownerKey)
 
   return [...disks.values()].map(all => {
     const v = all.find(x => x.belongs_to?.name) ?? all[0]

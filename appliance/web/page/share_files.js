@@ -3,7 +3,7 @@
 import { h } from './dom.js'
 import { Refused, change, id, path } from './api.js'
 import { want } from './store.js'
-import { and, bytes, count, digits, shell, time } from './format.js'
+import { and, bytes, count, digits, newerFirst, shell, time } from './format.js'
 import { badge, loading, press, smallButton, whenLoaded } from './parts.js'
 import { may } from './roles.js'
 import { nothing } from './widgets.js'
@@ -37,7 +37,7 @@ export const filesHref = (p, folders = []) => `#/shares/${[p.share, ...p.reposit
 function restorePointsOf(share, status) {
   const snapshots = [want(path('volumes', share, 'snapshots')) ?? []].flat().filter(s => s.files)
   const backups = status.backups && fetchBackups({ volume: share })?.backups || []
-  return [...snapshots, ...backups].map(x => ({ share, name: x.name, repository: x.repository, id: x.repository && x.id, time: x.time })).sort((a, b) => Date.parse(b.time) - Date.parse(a.time))
+  return [...snapshots, ...backups].map(x => ({ share, name: x.name, repository: x.repository, id: x.repository && x.id, time: x.time })).sort(newerFirst)
 }
 
 /**

@@ -2,6 +2,7 @@
 // The welcome after the set-up of a node, with the first steps in the order in which they help.
 import { h } from './dom.js'
 import { loading } from './parts.js'
+import { storageNodes } from './pool_titles.js'
 import { want } from './store.js'
 import { count } from './format.js'
 import { may } from './roles.js'
@@ -83,7 +84,7 @@ const virtualAddressStep = s => ({
 
 /** @type {(s: Status) => Step | undefined} */
 function homesStep(s) {
-  const homes = s.nodes.filter(n => n.role === 'storage').length > 1 ? knownHomes() : undefined
+  const homes = storageNodes(s).length > 1 ? knownHomes() : undefined
 
   return homes && {
     title: 'Home addresses', done: !homes.lacking && count(homes.addresses.length, 'home address', 'home addresses'),

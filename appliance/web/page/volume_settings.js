@@ -6,6 +6,7 @@ import { and, bytes, flagSize, parseSize, shell } from './format.js'
 import { line, press } from './parts.js'
 import { form, notice, sure } from './form.js'
 import { dialogButton } from './dialog.js'
+import { storageNodes } from './pool_titles.js'
 import * as rules from './rules.js'
 import { overSubscription } from './room.js'
 import { volumeHref } from './volume_owners.js'
@@ -67,7 +68,7 @@ function editLabels(v) {
 
 /** @type {(v: Volume, s: Status) => any} */
 export function serverButton(v, s) {
-  const nodes = s.nodes.filter(n => n.role === 'storage').map(n => [n.name, n.name])
+  const nodes = storageNodes(s).map(n => [n.name, n.name])
 
   return nodes.length > 1 && dialogButton(`Serving node of ${v.name}`, () => form({
     key: `serve-${v.id}`, button: 'Save',

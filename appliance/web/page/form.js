@@ -10,11 +10,10 @@ import { withLinks } from './manual_links.js'
 /**
  * form is a form that makes one change. Its fields, if any, are {name, label, hint, value, type, options, check,
  * optional, when, sentAs}. check(value, values) returns what is wrong with a value, or nothing. A field whose
- * when(values) is false is hidden, and its value is empty.
- * A field of the type "note" is only a text. The options of "radios" may have a
- * hint as their third element. "text-lines" is a text of several lines, such as a certificate. A "size" is a
- * text below which the form shows how it was read. The value of a "file" is a File, and that of "files" a list.
- * If a field has read(text), that makes its value from the typed text: see format.js.
+ * when(values) is false is hidden, and its value is empty. A field of the type "note" is only a text. The options of
+ * "radios" may have a hint as their third element. "text-lines" is a text of several lines, such as a certificate. A
+ * "size" is a text below which the form shows how it was read. The value of a "file" is a File, and that of "files" a
+ * list. If a field has read(text), that makes its value from the typed text: see format.js.
  *
  * While the form is in a view, its choices follow the cluster: see follow.
  *

@@ -9,7 +9,8 @@ import { opens, saveChoices } from './guide_links.js'
 import { describeObstacle, hasStandby, pairOf, peerOf } from './standby_state.js'
 import { addressFlags, ownAddressesField } from './standby_settings.js'
 import { inviteSteps, pairSteps } from './guide_standby_pair.js'
-import { accessFlags, awaitPromotionStep, checkAgainButton, inUseNote, newExports, noExportsField, oldGuestsField, previewFacts, promotionNotes, siteDifferences, waitingHostsNote, widenAccessField } from './guide_standby_promote.js'
+import { accessFlags, awaitPromotionStep, checkAgainButton, inUseNote, newExports, noExportsField, oldGuestsField, previewFacts, promotionNotes,
+  siteDifferences, waitingHostsNote, widenAccessField } from './guide_standby_promote.js'
 
 /** @import { Guide, Plan, Values } from './guide.js' */
 /** @import { Obstacle, Pair } from './standby_state.js' */

@@ -125,7 +125,7 @@ const describeRollback = ({ rollback: e, rolled_back: served, not_promoted: left
     'Each volume is served as soon as it is ready.'),
   e && e.lacks > 0 && note('bad', `A pool lacks ${bytes(e.lacks)} for that, so some volumes will wait. Deleting the newer points may need less space.`)]
 
-/** @param {PromotionPlan} plan */
+/** @param {{in_use?: string[]}} plan */
 export const inUseNote = plan => plan.in_use && [h('div', { class: 'note busy' }, 'The volumes are still in use:', manualSteps(plan.in_use)), checkAgainButton()]
 
 /** @type {(p: Pair, plan: PromotionPlan, hasNewer: boolean) => any} */

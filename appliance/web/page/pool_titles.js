@@ -25,5 +25,5 @@ export const asTitle = name => name[0].toUpperCase() + name.slice(1)
  */
 export const volumesOn = (s, node, pool) => s.volumes.filter(v => v.replicas.some(r => r.node === node && r.pool === pool))
 
-/** @type {(s: Status) => Status['nodes']} */
+/** @param {import('../api_types.js').Status} s */
 export const storageNodes = s => s.nodes.filter(n => n.role === 'storage')

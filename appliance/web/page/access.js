@@ -15,9 +15,6 @@ import { knownHosts } from './volume_columns.js'
 import { systemOf } from './volume_owners.js'
 import { dialogButton } from './dialog.js'
 
-/** lower makes names comparable, because hosts write them in small letters or capitals. */
-const lower = list => list.map(s => s.toLowerCase())
-
 /**
  * lostInExport says which protection of a host would not hold in an export with these addresses, if any. An export has
  * only the host's initiator names, which any machine can fake.
@@ -131,12 +128,12 @@ const loss = 'Hosts that use it lose this disk at once, and their guests get I/O
 
 const unmap = (v, m) => sure(`Remove ${v.name} from ${m.host}`, `If ${m.host} uses it, it loses this disk at once, and its guests get I/O errors. The data stays.` +
   stillReserved(m.host, v.maps.length > 1 ? [v] : []), { // The last map takes the reservation with it.
-  key: `unmap-${v.id}-${m.host}`, button: 'Remove', fields: [],
+  key: `unmap-${v.id}-${m.host}`, button: 'Remove',
   send: () => ({ method: 'DELETE', path: path('maps', v.name, m.host) }), cli: () => `pmsapp lun unmap ${shell(v.name)} ${shell(m.host)}`,
 })
 
 const end = v => sure(`Stop exporting ${v.name}`, loss, {
-  key: `unexport-${v.id}`, button: 'Stop exporting', fields: [],
+  key: `unexport-${v.id}`, button: 'Stop exporting',
   send: () => ({ method: 'DELETE', path: path('luns', v.name) }), cli: () => `pmsapp lun unexport ${shell(v.name)}`,
 })
 

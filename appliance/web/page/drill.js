@@ -2,8 +2,8 @@
 import { h } from './dom.js'
 import { get } from './api.js'
 import { refresh, want } from './store.js'
-import { ago, span, time } from './format.js'
-import { badge, pages, press, table, trouble } from './parts.js'
+import { span } from './format.js'
+import { badge, loading, pages, press, table, timeAgo, trouble } from './parts.js'
 import { sure } from './form.js'
 import { connected } from './sessions.js'
 
@@ -12,11 +12,11 @@ const path = '/v1/drill?kind=process'
 /** drill is the section with the test. `fits` says that the hosts are those of the cluster's profile. */
 export function drill(fits) {
   const plan = want(path), events = want('/v1/events?limit=500'), s = want('/v1/status')
-  return h('section', {}, h('h2', {}, 'Failover test'), !plan || !s ? h('p', {}, 'Loading …') : plan.refused?.message ? trouble(plan.refused) : ready(plan, s, fits),
+  return h('section', {}, h('h2', {}, 'Failover test'), !plan || !s ? loading() : plan.refused?.message ? trouble(plan.refused) : ready(plan, s, fits),
     h('div', { id: 'drilled', role: 'status', 'data-key': 'drilled', 'data-keep': 'drilled' }),
     h('h3', {}, 'Earlier tests'), Array.isArray(events) ? table('Failover tests', ['Time', 'Result', 'What hosts saw'],
       events.filter(e => e.kind.startsWith('drill-')).reverse().map(e => ({ key: e.time, cells: [
-        h('time', { datetime: e.time, title: time(e.time) }, ago(e.time)), e.kind === 'drill-passed' ? badge('good', 'passed') : badge('bad', 'failed'), e.text] })),
+        timeAgo(e.time), e.kind === 'drill-passed' ? badge('good', 'passed') : badge('bad', 'failed'), e.text] })),
       ['There are no measured tests yet. The command ', h('code', {}, 'pmsapp drill'), ' also writes to a volume and a share during the failover, measures the pause, and checks that no data is lost.']) : '')
 }
 
@@ -32,7 +32,7 @@ function ready(plan, s, fits) {
 function fail(plan, s) {
   sure(`Test failover of ${plan.leader}`, [[`pmsApp on ${plan.leader} is killed, as if it had crashed. Its service starts it again. `, connected()],
     s.answered_by === plan.leader ? ['This page comes from that node, so it stops for a moment, too. ', pages()] : ''].filter(Boolean), {
-    key: 'drill', button: 'Start the test', fields: [], once: true,
+    key: 'drill', button: 'Start the test', once: true,
     send: () => ({ path: '/v1/drill', body: { kind: 'process', leader: plan.leader } }), cli: () => 'pmsapp drill --kind=process',
     done: () => watch(plan.leader),
   })

@@ -3,9 +3,9 @@
 import { h } from './dom.js'
 import { redraw, want } from './store.js'
 import { and } from './format.js'
-import { capital } from './parts.js'
+import { capital, smallButton, whenLoaded } from './parts.js'
 import { asks, form } from './form.js'
-import { progressBar, whenLoaded, manualSteps, note, shortList, waitingNote } from './guide.js'
+import { progressBar, manualSteps, note, shortList, waitingNote } from './guide.js'
 import { saveChoicesWhenDone, opens } from './guide_links.js'
 import { secretField } from './repository_forms.js'
 import { aboutEncryption, printableSheet } from './encryption_sheet.js'
@@ -34,7 +34,7 @@ function setOpenSheet(next) {
 
 /** @type {(isNew: boolean, command: string) => any} */
 const sheetForm = (isNew, command) => openSheet.sheet ? h('div', {}, printableSheet(openSheet.sheet, () => setOpenSheet({ ...openSheet, isPrinted: true }))) : form({
-  key: 'disk-sheet', button: 'Show the sheet', fields: [], send: () => ({ path: '/v1/encryption/sheet', body: { new: isNew } }),
+  key: 'disk-sheet', button: 'Show the sheet', send: () => ({ path: '/v1/encryption/sheet', body: { new: isNew } }),
   cli: () => command, done: (/** @type {any} */ sheet) => setOpenSheet({ sheet }) })
 
 /** @type {(isDone: boolean, command: string, replaces?: string, spares?: ReturnType<typeof spareDisks>) => Step[]} */
@@ -47,7 +47,7 @@ const newSheetSteps = (isDone, command, replaces, spares = spareDisks([])) => [
     cli: (/** @type {Values} */ f) => command + spares.flags(f),
     send: (/** @type {Values} */ f) => ({ path: '/v1/encryption/disks', body: { key: f.key, id: openSheet.sheet?.id, replaces, replace: spares.named(f) } }),
     done: saveChoicesWhenDone(d => ({ id: d.key_id })),
-  }), h('p', {}, h('button', { type: 'button', class: 'small', onclick: () => setOpenSheet({ sheet: openSheet.sheet }) }, 'Show the sheet again'))] }]
+  }), h('p', {}, smallButton('Show the sheet again', () => setOpenSheet({ sheet: openSheet.sheet })))] }]
 
 /** @type {(d?: Disks) => any} */
 const progress = d => [waitingNote(capital(d?.waits)), d?.nodes.flatMap(n => n.problems ?? []).map(text => note('busy', text))]

@@ -4,16 +4,16 @@ import { Refused, change, id, once } from './api.js'
 import { runnable, sizeAsRead, wordsIn } from './format.js'
 import { known, refresh } from './store.js'
 import { callOf } from './roles.js'
-import { capital, press, sentence, trouble } from './parts.js'
+import { asSentences, press, sentence, trouble } from './parts.js'
 import { withLinks } from './manual_links.js'
 
 /**
- * form is a form that makes one change. Its fields are {name, label, hint, value, type, options, check, optional,
- * when, sentAs}. check(value, values) returns what is wrong with a value, or nothing. A field whose when(values) is
- * false is hidden, and its value is empty. A field of the type "note" is only a text. The options of "radios" may have a
- * hint as their third element. "text-lines" is a text of several lines, such as a certificate. A "size" is a
- * text below which the form shows how it was read. The value of a "file" is a File, and that of "files" a list.
- * If a field has read(text), that makes its value from the typed text: see format.js.
+ * form is a form that makes one change. Its fields, if any, are {name, label, hint, value, type, options, check,
+ * optional, when, sentAs}. check(value, values) returns what is wrong with a value, or nothing. A field whose
+ * when(values) is false is hidden, and its value is empty. A field of the type "note" is only a text. The options of
+ * "radios" may have a hint as their third element. "text-lines" is a text of several lines, such as a certificate. A
+ * "size" is a text below which the form shows how it was read. The value of a "file" is a File, and that of "files" a
+ * list. If a field has read(text), that makes its value from the typed text: see format.js.
  *
  * While the form is in a view, its choices follow the cluster: see follow.
  *
@@ -35,7 +35,7 @@ import { withLinks } from './manual_links.js'
  * - ready is a promise. Nothing can be sent before it is settled, and then it is decided anew which fields are shown.
  */
 export function form(f) {
-  const { key, button, fields, cli, danger } = f
+  const { key, button, fields = [], cli, danger } = f
   const inputs = {}, rows = {}
   const said = h('div', { 'aria-live': 'polite' })
   const command = h('code', {})
@@ -108,7 +108,7 @@ export function form(f) {
       const more = await f.more?.(err, values) ?? ''
       const input = inputs[fields.find(x => (x.sentAs ?? x.name) === err.field && shows(x, values))?.name]
       if (input?.wrong) {
-        tell(input, [err.message, err.hint, more].filter(Boolean).map(capital).join(' '))
+        tell(input, asSentences(err.message, err.hint, more))
         input.focus()
         said.replaceChildren()
       } else {
@@ -195,16 +195,17 @@ function row(x, input, id) {
 /** control makes the element in which users type or choose the value of a field. */
 function control(x, id) {
   if (x.type === 'note') return h('span')
+  const wrong = h('span', { class: 'wrong', id: `${id}-wrong` })
   if (x.type === 'ticks') {
     const all = h('fieldset', { id, 'aria-describedby': x.check && `${id}-wrong` }, h('legend', {}, x.label), x.options.map(([value, text], i) => h('div', { class: 'choice' },
       h('input', { type: 'checkbox', id: `${id}-${i}`, value, checked: x.value?.includes(value) }), h('label', { for: `${id}-${i}` }, text))))
-    return x.check ? Object.assign(all, { wrong: h('span', { class: 'wrong', id: `${id}-wrong` }) }) : all
+    return x.check ? Object.assign(all, { wrong }) : all
   }
   if (x.type === 'radios') {
     const all = h('fieldset', { id, role: 'radiogroup', 'aria-describedby': `${id}-wrong` }, h('legend', {}, x.label), x.options.map(([value, text, hint], i) => h('div', { class: 'choice' },
       h('input', { type: 'radio', name: x.name, id: `${id}-${i}`, value, checked: value === x.value }),
       h('label', { for: `${id}-${i}` }, text, hint && h('span', { class: 'hint' }, hint)))))
-    return Object.assign(all, { wrong: h('span', { class: 'wrong', id: `${id}-wrong` }) })
+    return Object.assign(all, { wrong })
   }
   const props = { id, name: x.name, 'aria-describedby': `${id}-wrong${x.hint ? ` ${id}-hint` : ''}` }
   const input = x.type === 'select' ? h('select', props, x.options.map(([value, text]) => h('option', { value, selected: value === x.value }, text)))
@@ -212,7 +213,7 @@ function control(x, id) {
       : x.type === 'files' ? h('input', { ...props, type: 'file', multiple: true })
       : x.type === 'lines' || x.type === 'text-lines' ? h('textarea', { ...props, rows: 3, spellcheck: 'false' }, x.value ?? '')
         : h('input', { ...props, type: x.type === 'size' ? 'text' : x.type ?? 'text', value: x.value ?? '', autocomplete: x.autocomplete, spellcheck: 'false', autocapitalize: 'none' })
-  input.wrong = h('span', { class: 'wrong', id: `${id}-wrong` })
+  input.wrong = wrong
   if (x.type === 'size') input.asRead = h('output', { class: 'hint', for: id })
   return input
 }
@@ -301,4 +302,4 @@ export const typed = (word, when) => ({ name: 'confirm', label: `Type ${word} to
 
 /** asks is a button that asks a question before it makes a change, which is {method, path, body}, if the user may make it. */
 export const asks = ({ text, key, title, says, change, cli, danger = true, left = /** @type {any} */ (undefined), gone = /** @type {any} */ (undefined) }) => press(`${text}…`,
-  () => sure(title, says, { key, button: text, danger, fields: [], send: () => change, cli: () => cli, left, gone }), false, callOf(change))
+  () => sure(title, says, { key, button: text, danger, send: () => change, cli: () => cli, left, gone }), false, callOf(change))

@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { Refused, get, path } from './api.js'
 import { want } from './store.js'
 import { and, bytes, bytesIf, count, shell, time } from './format.js'
-import { badge, press, trouble } from './parts.js'
+import { badge, commas, hintLine, loading, press, timeAgo, trouble } from './parts.js'
 import { typed } from './form.js'
 import { card, heading, nothing, primary, withSign } from './widgets.js'
 import { bootCheckNote } from './guest_boot_check.js'
@@ -13,7 +13,7 @@ import { guestBackups, snapshotFilesButton } from './guest_files.js'
 import { volumeHistory } from './history.js'
 import { list } from './list.js'
 import { bulkAction } from './bulk_action.js'
-import { columns, keyFigures, linkTo, withIcon, stateOf, sum, textOf, withHint, timeAgo, worstVolume } from './volume_columns.js'
+import { columns, keyFigures, linkTo, withIcon, stateOf, sum, textOf, withHint, worstVolume } from './volume_columns.js'
 import { called, isActive, isGuest, kindOf, ownerHref, ownerKey, titleOf } from './volume_owners.js'
 import { opens } from './guide_links.js'
 import { instantsOf } from './guest_disk_groups.js'
@@ -42,7 +42,7 @@ const back = ['#/volumes', 'Volumes']
  */
 export function guest(id, scope = '') {
   const s = want('/v1/status')
-  if (!s || s.refused) return h('p', {}, 'Loading …')
+  if (!s || s.refused) return loading()
   /** @type {Volume[]} */
   const numbered = s.volumes.filter((/** @type {Volume} */ v) => isGuest(v.belongs_to) && v.belongs_to?.id === id)
   const all = numbered.filter(v => (v.belongs_to?.scope ?? '') === scope), first = all.find(v => v.belongs_to?.name) ?? all[0], o = first?.belongs_to
@@ -100,7 +100,7 @@ const diskList = (all, s) => card('Disks', { icon: 'volumes', key: 'disks' }, li
  * @param {Volume[]} others
  */
 const otherStoragesNote = others => others.length ? h('p', { class: 'note busy' }, 'A guest with this number also has disks in another storage: ',
-  [...new Map(others.map(v => [ownerKey(v), v])).values()].map((v, i) => [i ? ', ' : '', h('a', { href: ownerHref(v) }, v.belongs_to?.scope)]),
+  commas([...new Map(others.map(v => [ownerKey(v), v])).values()].map(v => h('a', { href: ownerHref(v) }, v.belongs_to?.scope))),
   '. What you do here leaves them out. To snapshot them all at the same point in time, select them in the list of volumes.') : ''
 
 /**
@@ -111,7 +111,7 @@ const otherStoragesNote = others => others.length ? h('p', { class: 'note busy' 
 function snapshotGroupList(o, disks) {
   const answers = disks.map(v => want(path('volumes', v.name, 'snapshots'))), refused = answers.find(a => a?.refused)
   if (refused) return trouble(refused.refused)
-  if (answers.includes(null)) return h('p', {}, 'Loading …')
+  if (answers.includes(null)) return loading()
   const all = instantsOf(disks, answers), volumeOf = (/** @type {{volume: string}} */ s) => disks.find(v => v.name === s.volume) ?? disks[0]
   const used = (/** @type {Instant} */ x) => x.snapshots.some(s => s.used !== undefined) ? sum(x.snapshots, s => s.used) : undefined
   return !all.length ? nothing('snapshot', 'There are no snapshots. A snapshot is made in a moment, and takes space only for what changes afterwards.') : list(all, {
@@ -125,7 +125,7 @@ function snapshotGroupList(o, disks) {
       { head: 'Kept', cell: x => kept(x.snapshots[0]) },
       { head: '', cell: x => [rowActions(x.snapshots[0].name, !x.ofOwner && !o.template && press('Roll back…', () => confirmRollback(o, x)),
         snapshotFilesButton(o.id, x.snapshots[0].name), press('Delete…', () => confirmDeleteSnapshots(x.snapshots, volumeOf), true)),
-      x.ofOwner && h('div', { class: 'hint' }, 'Roll back in Proxmox')] }],
+      x.ofOwner && hintLine('Roll back in Proxmox')] }],
     actions: [['Delete…', chosen => confirmDeleteSnapshots(chosen.flatMap(x => x.snapshots), volumeOf), true]],
   })
 }

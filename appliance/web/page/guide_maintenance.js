@@ -3,6 +3,7 @@
 // nodes.
 import { h } from './dom.js'
 import { path } from './api.js'
+import { storageNodes } from './pool_titles.js'
 import { want } from './store.js'
 import { and, shell } from './format.js'
 import { pages } from './parts.js'
@@ -37,7 +38,7 @@ export const rollingRestart = {
     // The leader is the last, so that hosts pause as seldom as possible. The URL keeps the order when another node
     // leads.
     const rank = (/** @type {Status['nodes'][0]} */ n) => n.maintenance ? 0 : n.leader ? 2 : 1
-    order ??= s.nodes.filter(n => n.role === 'storage').sort((a, b) => rank(a) - rank(b)).map(n => n.name).join()
+    order ??= storageNodes(s).sort((a, b) => rank(a) - rank(b)).map(n => n.name).join()
     saveChoices({ order })
     const names = splitNames(order).filter(name => s.nodes.some(n => n.name === name))
     return { steps: names.flatMap(name => maintenanceSteps(s, name, splitNames(ended))), end: `${and(names)} have restarted, and have all their replicas and snapshots.` }
@@ -56,13 +57,13 @@ function maintenanceSteps(s, node, ended) {
     { title: `Begin the maintenance of ${node}`, done: isOver || !!m,
       says: ['Move the guests of its host to another host first.',
         s.nodes.filter(n => n.voter).length === 2 && 'Without a witness it also hands its vote over. Everything stops if the other node fails meanwhile.'],
-      body: () => [form({ key: `maintain-${node}`, button: 'Begin maintenance', fields: [], cli: () => cli,
+      body: () => [form({ key: `maintain-${node}`, button: 'Begin maintenance', cli: () => cli,
         send: () => ({ path: path('nodes', node, 'maintenance'), body: {} }) })] },
     { title: `Restart the machine of ${node}`, done: isOver || m?.whole, body: () => m && restartStepBody(s, m),
       says: 'For four hours it may be offline without a warning. Afterwards its replicas resync.' },
     { title: `End the maintenance of ${node}`, done: isOver,
       body: () => [note('good', `${node} is back, and has all its replicas and snapshots.`),
-        form({ key: `maintained-${node}`, button: 'End maintenance', fields: [], cli: () => `${cli} --end`,
+        form({ key: `maintained-${node}`, button: 'End maintenance', cli: () => `${cli} --end`,
           send: () => ({ method: 'DELETE', path: path('nodes', node, 'maintenance') }), done: saveChoicesWhenDone(() => ({ ended: [...ended, node].join() })) })] }]
 }
 

@@ -3,10 +3,10 @@
 import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
-import { ago, bytes, count, shell, time } from './format.js'
-import { badge, capital, sentence, table } from './parts.js'
+import { ago, bytes, count, newerFirst, shell, time } from './format.js'
+import { badge, capital, hintLine, sentence, smallButton, table, whenLoaded } from './parts.js'
 import { form } from './form.js'
-import { whenLoaded, note, pickStep, previewed, waitingNote, healthFingerprint } from './guide.js'
+import { note, pickStep, previewed, waitingNote, healthFingerprint } from './guide.js'
 import { guideHref, saveChoicesWhenDone, hrefWithChoices, opens } from './guide_links.js'
 import { beginRun, forgetRun, hasStopped, runOf } from './long_operations.js'
 import { jobStep, jobBar, repositoriesOf } from './backup_jobs.js'
@@ -53,7 +53,7 @@ export const restoreGuide = {
       steps: [
         from(pickStep('Choose the volume', name, () => byVolume(all).map(of => ({ choices: { volume: of[0].heir_id ?? of[0].volume_id }, title: of[0].volume,
           state: of[0].volume_gone && badge('quiet', 'not in this cluster'), detail: `${bytes(of[0].size)}, ${count(of.length, 'backup')}` })), 'There are no backups.')),
-        from(pickStep('Choose the backup', b ? `${b.name}, of ${time(b.time)}` : !!job, () => all.toSorted((x, y) => Date.parse(y.time) - Date.parse(x.time)).map(x => ({
+        from(pickStep('Choose the backup', b ? `${b.name}, of ${time(b.time)}` : !!job, () => all.toSorted(newerFirst).map(x => ({
           choices: { repository: x.repository, backup: x.id }, title: `${time(x.time)} in ${x.repository}`, state: backupFaultBadge(x), detail: `${x.name}, ${ago(x.time)}` })), 'It has no backup.')),
         { title: 'Name the new volume', done: job && as, body: () => b && [wholeGuestNote(b), h('div', { 'data-key': 'name' }, restoreForm(s, b))],
           says: b && `It has ${bytes(b.size)}. Hosts can use it when all its data is there.` },
@@ -97,8 +97,7 @@ export const restoreAll = {
         { title: 'Copy the data', done: run?.progress.done && !failed.length, says: 'Each volume can be used as soon as its own data is there.', body: () => run && site && [
           hasStopped(run) ? note('bad', sentence(run.refusal?.message), ' ', sentence(run.refusal?.hint))
             : run.progress.done ? note('bad', `${count(failed.length, 'item')} could not be restored.`) : waitingNote('Keep this tab open: exports and schedules follow when their volumes are there.'),
-          siteTable(s, site.steps), h('p', {}, h('button', { type: 'button', class: 'small', onclick: () => forgetRun(key) },
-            run.progress.done || hasStopped(run) ? 'Start again' : 'Stop here'))] }],
+          siteTable(s, site.steps), h('p', {}, smallButton(run.progress.done || hasStopped(run) ? 'Start again' : 'Stop here', () => forgetRun(key)))] }],
       end: site && [`${count(site.steps.filter(x => x.state === 'done' && hasData(x)).length, 'volume')} restored.`,
         site.steps.some(x => x.why) && h('div', {}, siteTable(s, site.steps.filter(x => x.why))), notesList(site),
         r?.read_only && !r.as_of && h('p', {}, 'To make backups there again, take the repository over, and resume the schedules. ', takeOverButton(r)),
@@ -120,7 +119,7 @@ const states = { planned: ['quiet', 'will be restored'], restoring: ['busy', 're
 const siteTable = (s, steps) => table('What is restored', ['Name', 'Kind', 'Size', 'State'], steps.map(x => {
   const job = s.backups?.jobs?.find((/** @type {Job} */ j) => j.id === x.job && j.state === 'running')
   return { key: `${x.kind} ${x.name}`, cells: [x.name, x.kind.replace('-', ' '), x.size ? bytes(x.size) : '',
-    [job ? jobBar(job) : badge(...states[x.state] ?? ['quiet', x.state]), x.why && h('div', { class: 'hint' }, capital(x.why))]] }
+    [job ? jobBar(job) : badge(...states[x.state] ?? ['quiet', x.state]), x.why && hintLine(capital(x.why))]] }
 }), 'The run is empty.')
 
 /**

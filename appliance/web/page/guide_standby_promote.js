@@ -3,9 +3,9 @@
 import { h } from './dom.js'
 import { redraw, want } from './store.js'
 import { bytes, count, shell, span, time } from './format.js'
-import { capital, listing, table } from './parts.js'
+import { capital, hintLine, listing, table, whenLoaded } from './parts.js'
 import { form, typed } from './form.js'
-import { manualSteps, note, pickStep, previewed, shortList, waitingNote, whenLoaded } from './guide.js'
+import { manualSteps, note, pickStep, previewed, shortList, waitingNote } from './guide.js'
 import { guideHref, opens, saveChoicesWhenDone } from './guide_links.js'
 import { describeBehind, instant, pairOf, peerOf } from './standby_state.js'
 import { newestFirst, pinReasons, wholeBadge } from './standby_points.js'
@@ -46,8 +46,8 @@ export const newExports = ({ new_exports: all }) => all && [h('p', {}, 'These ex
  */
 export const siteDifferences = ({ differences: all }) => all && [h('p', {}, 'The sites differ. Access that the other site has revoked ends here, too.'),
   table('Differences', ['What', 'Here', 'There', 'Afterwards'], all.map((d, i) => ({ key: String(i), cells: [
-    h('div', {}, d.name, h('div', { class: 'hint' }, exportKinds[d.kind] ?? d.kind)), d.here ?? 'nothing', d.there ?? 'nothing',
-    h('div', {}, d.result ?? 'nothing', d.widened && h('div', { class: 'hint' }, `With wider access: ${d.widened}`))] })), '')]
+    h('div', {}, d.name, hintLine(exportKinds[d.kind] ?? d.kind)), d.here ?? 'nothing', d.there ?? 'nothing',
+    h('div', {}, d.result ?? 'nothing', d.widened && hintLine(`With wider access: ${d.widened}`))] })), '')]
 
 /** @param {PromotionPlan} plan */
 export const widenAccessField = plan => ({ name: 'widen_access', label: 'Also apply the wider access of the other site', type: 'check',
@@ -76,7 +76,7 @@ const stageTexts = { pulling: 'Copying the last changes …', switching: 'Swappi
 
 /** @param {Pair} p */
 export const promotionProgress = p => [waitingNote(stageTexts[p.promotion ?? ''] ?? 'Promoting this site …'),
-  p.pending && h('div', { class: 'hint' }, 'Not served yet: ', listing(p.pending), '.'), p.trouble && note('bad', capital(p.trouble))]
+  p.pending && hintLine('Not served yet: ', listing(p.pending), '.'), p.trouble && note('bad', capital(p.trouble))]
 
 /** @type {(text: string, all: Behind[]) => any} */
 const leftOutNote = (text, all) => h('div', { class: 'note bad' }, text, manualSteps(all.map(b => `${b.volume}: ${b.why}.`)))
@@ -125,15 +125,15 @@ const describeRollback = ({ rollback: e, rolled_back: served, not_promoted: left
     'Each volume is served as soon as it is ready.'),
   e && e.lacks > 0 && note('bad', `A pool lacks ${bytes(e.lacks)} for that, so some volumes will wait. Deleting the newer points may need less space.`)]
 
-/** @param {PromotionPlan} plan */
-const inUseNote = plan => plan.in_use && [h('div', { class: 'note busy' }, 'The volumes are still in use:', manualSteps(plan.in_use)), checkAgainButton()]
+/** @param {{in_use?: string[]}} plan */
+export const inUseNote = plan => plan.in_use && [h('div', { class: 'note busy' }, 'The volumes are still in use:', manualSteps(plan.in_use)), checkAgainButton()]
 
 /** @type {(p: Pair, plan: PromotionPlan, hasNewer: boolean) => any} */
 const failoverForm = (p, plan, hasNewer) => form({
   key: `standby-failover-${plan.point.name}-${hasNewer}`, button: 'Fail over', danger: true,
   fields: [mustTick('off', `The guests at ${peerOf(p)} are off`), oldGuestsField(plan), noExportsField(), widenAccessField(plan),
     { name: 'drop_newer', label: 'Delete the newer recovery points for good', type: 'check', when: () => hasNewer, hint: 'Do that only if a pool is too full to go back to this point.' },
-    typed('failover', undefined)],
+    typed('failover')],
   send: (/** @type {Values} */ f) => ({ path: '/v1/standby/promote',
     body: { force: true, point: plan.point.name, rollback: !!plan.rolled_back, no_exports: f.no_exports, widen_access: f.widen_access, drop_newer: f.drop_newer } }),
   cli: (/** @type {Values} */ f) => `pmsapp standby promote --force${plan.rolled_back ? ' --rollback' : ''} --point ${shell(plan.point.name)}${accessFlags(f)}` +

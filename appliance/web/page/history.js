@@ -2,8 +2,8 @@
 // I/O and space over time, as the cluster has recorded them: four charts with one cursor, and the events of that time.
 import { h, show } from './dom.js'
 import { known, redraw, want } from './store.js'
-import { bytes, count, time } from './format.js'
-import { capital, trouble } from './parts.js'
+import { bytes, count, formatThroughput, time } from './format.js'
+import { capital, smallButton, whenLoaded } from './parts.js'
 import { names, says } from './events.js'
 import { called, nameOf } from './volume_owners.js'
 import { icon } from './icons.js'
@@ -18,9 +18,6 @@ import { path } from './api.js'
 /** ranges has for each time range the length of a step, and for how many ms a response is cached. */
 const ranges = new Map([['hour', { step: '10 seconds', rest: 8000 }], ['day', { step: '5 minutes', rest: 30_000 }],
   ['week', { step: '30 minutes', rest: 60_000 }], ['year', { step: 'a day', rest: 60_000 }]])
-
-/** @param {number} n */
-const formatThroughput = n => `${bytes(Math.round(n))}/s`
 
 /** @param {string} figure */
 const readWriteLines = figure => ['Read', 'Write'].map(name => ({ name, filled: true, of: (/** @type {any} */ p) => p[name.toLowerCase()][figure] }))
@@ -96,7 +93,7 @@ export function history(paths, space = {}) {
     h('header', {}, h('h2', {}, icon('clock'), 'History'), h('div', { class: 'ranges', role: 'group', 'aria-label': 'Range of the history' },
       [...ranges.keys()].map(r => h('button', { type: 'button', class: 'small', 'aria-pressed': String(r === chosenRange), onclick: () => chooseRange(r) },
         r[0].toUpperCase() + r.slice(1))))),
-    !answer ? h('p', {}, 'Loading …') : answer.refused ? trouble(answer.refused) : renderHistory(path, answer, space))
+    whenLoaded(answer, () => renderHistory(path, answer, space)))
 }
 
 /**
@@ -167,7 +164,7 @@ function slowestNote({ range, from, length, points }, jump) {
   const [first] = points[at].busiest ?? []
   return h('p', {}, `It was slowest ${range === 'hour' ? 'at' : 'on'} `, h('b', {}, stepTime(range, from + at * length)), ', with a p99 latency of ', h('b', {}, duration(worst)), '. ',
     first ? ['The busiest volume then was ', h('b', {}, nameOf(volumeNamed(first.volume))), ownerName(first.volume, ' of '), `, with ${perSecond(first.iops)} IOPS and ${formatThroughput(first.throughput)}. `] : '',
-    h('button', { type: 'button', class: 'small', onclick: () => jump(at) }, 'Show in the charts'))
+    smallButton('Show in the charts', () => jump(at)))
 }
 
 /**
@@ -178,7 +175,7 @@ function slowestNote({ range, from, length, points }, jump) {
 function longestPauseNote({ range, from, length, points }, jump) {
   const longest = Math.max(...points.map(p => p?.standstill ?? 0)), at = points.findIndex(p => p?.standstill === longest)
   return !longest ? '' : h('p', {}, 'The longest I/O pause was ', h('b', {}, duration(longest)), `, ${range === 'hour' ? 'at' : 'on'} `,
-    h('b', {}, stepTime(range, from + at * length)), '. ', h('button', { type: 'button', class: 'small', onclick: () => jump(at) }, 'Show the pause'))
+    h('b', {}, stepTime(range, from + at * length)), '. ', smallButton('Show the pause', () => jump(at)))
 }
 
 /** @param {any} e */

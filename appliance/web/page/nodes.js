@@ -2,7 +2,7 @@
 // The list of nodes, and changes of the whole cluster.
 import { h } from './dom.js'
 import { want } from './store.js'
-import { badge, nodeLink, press, table } from './parts.js'
+import { badge, loading, nodeLink, press, table } from './parts.js'
 import { callOf, may } from './roles.js'
 import { asks, sure } from './form.js'
 import { rowActions } from './menu.js'
@@ -28,7 +28,7 @@ import { ownWarnings } from './subject_warnings.js'
 export function nodes() {
   /** @type {Status | null} */
   const s = want('/v1/status')
-  if (!s) return h('p', {}, 'Loading …')
+  if (!s) return loading()
 
   // The question before a shutdown says who unlocks the disks.
   if (may('POST /v1/cluster/shutdown')) want('/v1/encryption')
@@ -100,7 +100,7 @@ export function nodeState(n) {
 
 const shutDown = () => sure('Shut down the cluster', ['Shut the hosts down first: they lose their disks, and running guests get I/O errors.',
   'All volumes are closed, and pmsApp stops on all nodes. Then you can switch the machines off. The cluster starts again with them, in any order.', startNeeds()].filter(Boolean), {
-  key: 'shutdown', button: 'Shut down', once: true, fields: [], send: () => ({ path: '/v1/cluster/shutdown' }), cli: () => 'pmsapp cluster shutdown',
+  key: 'shutdown', button: 'Shut down', once: true, send: () => ({ path: '/v1/cluster/shutdown' }), cli: () => 'pmsapp cluster shutdown',
   left: (/** @type {unknown} */ a) => a ? '' : 'There was no answer, so the cluster may be shut down or not. Open the web interfaces of the other nodes before you switch any machine off. If one of them opens, the cluster still runs.',
 })
 

@@ -3,8 +3,8 @@ import { h } from './dom.js'
 import { get, path } from './api.js'
 import { known, want } from './store.js'
 import { ago, and, count, freeName, shell, span } from './format.js'
-import { badge, listing, press, table, trouble } from './parts.js'
-import { card, heading } from './widgets.js'
+import { badge, hintLine, listing, loading, press, table, trouble, whenLoaded } from './parts.js'
+import { card, facts, heading } from './widgets.js'
 import { asks, form, sure } from './form.js'
 import { freezeChange, freezeFields, freezeFlag } from './guest_freeze.js'
 import { lockChange, lockFields, lockFlag } from './schedule_locks.js'
@@ -51,12 +51,12 @@ const unused = name => freeName(name, allSchedules().map(x => x.name))
 
 /** schedules is the section with all schedules. */
 export function schedules() {
-  const list = want('/v1/schedules'), hint = text => h('div', { class: 'hint' }, text)
-  return card('Schedules', { key: 'schedules', icon: 'schedules' }, !list ? h('p', {}, 'Loading …') : list.refused ? trouble(list.refused) : [
+  const list = want('/v1/schedules')
+  return card('Schedules', { key: 'schedules', icon: 'schedules' }, whenLoaded(list, () => [
     table('Schedules', ['Name', 'State', 'When', 'Keeps', 'Where', ''], list.map(x => ({ key: x.name, cells: [
-      [h('a', { href: href(x) }, x.name), hint(x.volumes.includes('*') ? 'all volumes' : listing(x.volumes))], state(x), at(x), [kept(x), x.lock_days ? hint(`locked for ${count(x.lock_days, 'day')}`) : ''], destinations(x) || 'snapshots in the pools',
+      [h('a', { href: href(x) }, x.name), hintLine(x.volumes.includes('*') ? 'all volumes' : listing(x.volumes))], state(x), at(x), [kept(x), x.lock_days ? hintLine(`locked for ${count(x.lock_days, 'day')}`) : ''], destinations(x) || 'snapshots in the pools',
       rowActions(x.name, actions(x))] })),
-    'A schedule makes snapshots or backups regularly, and deletes the old ones.')])
+    'A schedule makes snapshots or backups regularly, and deletes the old ones.')]))
 }
 
 const actions = x => [runSchedule(x.name, !!x.backup_to), dialogButton(`Change ${x.name}`, () => rules(x), { text: 'Change the schedule' }),
@@ -66,18 +66,17 @@ export const newScheduleButton = () => dialogButton('Create a schedule', () => r
 
 export function schedule(name) {
   const x = want(path('schedules', name))
-  if (!x || !want('/v1/status')) return h('p', {}, 'Loading …') // the form needs the repositories of the status
+  if (!x || !want('/v1/status')) return loading() // the form needs the repositories of the status
   if (x.refused) return h('div', {}, h('h1', {}, name), trouble(x.refused), h('a', { href: '#/schedules' }, 'All schedules'))
-  const fact = (what, says) => says ? [h('dt', {}, what), h('dd', {}, says)] : ''
   return h('div', { 'data-key': x.name }, heading(x.name, { back: ['#/protection', 'Protection'], sign: 'schedules', badge: state(x) },
     actions(x)),
     x.trouble ? h('p', { class: 'error' }, `${x.trouble}.`) : '',
-    h('dl', {}, fact('Schedule', `${at(x)}, ${x.zone}`), fact('Keeps', kept(x)), fact('Backups to', destinations(x)),
-      fact('Volumes', x.matching_volumes.length ? listing(x.matching_volumes) : 'none: no volume has such a name'),
-      fact('Locks', x.lock_days ? `each snapshot for ${count(x.lock_days, 'day')}, also in a full pool` : ''),
-      fact('Guests', x.freeze ? 'are frozen for their snapshots, one at a time' : ''),
-      fact('Complete until', x.last && x.complete_until ? `${when(x.complete_until, x.zone)}; a volume that has not changed gets no new snapshot` : ''),
-      fact('Snapshots', x.snapshots ? `${x.snapshots} (newest: ${ago(x.last)})` : 'none yet'), fact('Next snapshot', x.next ? when(x.next, x.zone) : '')))
+    facts([['Schedule', `${at(x)}, ${x.zone}`], ['Keeps', kept(x)], ['Backups to', destinations(x)],
+      ['Volumes', x.matching_volumes.length ? listing(x.matching_volumes) : 'none: no volume has such a name'],
+      ['Locks', x.lock_days ? `each snapshot for ${count(x.lock_days, 'day')}, also in a full pool` : ''],
+      ['Guests', x.freeze ? 'are frozen for their snapshots, one at a time' : ''],
+      ['Complete until', x.last && x.complete_until ? `${when(x.complete_until, x.zone)}; a volume that has not changed gets no new snapshot` : ''],
+      ['Snapshots', x.snapshots ? `${x.snapshots} (newest: ${ago(x.last)})` : 'none yet'], ['Next snapshot', x.next ? when(x.next, x.zone) : '']]))
 }
 
 /** numbers returns how many snapshots each rule keeps, from the values of the form. */
@@ -139,7 +138,7 @@ function rules(x, proposed, done = made => { location.hash = href(made) }) {
 }
 
 /** backupSchedule is the form for a schedule that backs up all volumes each night. `other` has other values to begin with. */
-export const backupSchedule = (to, done, other = {}) => !want('/v1/schedules') ? h('p', {}, 'Loading …') : rules(undefined,
+export const backupSchedule = (to, done, other = {}) => !want('/v1/schedules') ? loading() : rules(undefined,
   { name: unused('nightly'), every_seconds: day, at: '02:30', keep_daily: 7, keep_weekly: 4, keep_monthly: 12, backup_to: to, ...other }, done)
 
 /** addDestination is the form that adds a repository to the destinations of a schedule. */
@@ -156,7 +155,7 @@ export function addDestination(to, some) {
 export function proposeSnapshots() {
   const f = { volumes: ['*'], every: 3600, zone: Intl.DateTimeFormat().resolvedOptions().timeZone, keep_hourly: 24, keep_daily: 7 }
   sure('Make snapshots every hour', 'All volumes keep 24 hourly and 7 daily snapshots, which take as much space as guests overwrite. You can change the schedule later.', {
-    key: 'hourly', button: 'Create schedule', danger: false, fields: [],
+    key: 'hourly', button: 'Create schedule', danger: false,
     send: () => ({ path: '/v1/schedules', body: { name: unused('hourly'), ...body(f) } }), cli: () => `pmsapp schedule create ${unused('hourly')}${flags(f)}`,
   })
 }
@@ -175,7 +174,7 @@ function preview(p, zone, what) {
 /** runSchedule is the button that runs a schedule now. */
 export const runSchedule = (name, backsUp) => press('Run now…', () => sure(`Run ${name} now`,
   `Its volumes get a ${backsUp ? 'backup' : 'snapshot'}${allSchedules().find(x => x.name === name)?.freeze ? '' : ' of the same point in time'}, which is kept by the rules of the schedule.`, {
-    key: `schedule-run-${name}`, button: backsUp ? 'Back up' : 'Make snapshots', danger: false, fields: [],
+    key: `schedule-run-${name}`, button: backsUp ? 'Back up' : 'Make snapshots', danger: false,
     send: () => ({ path: path('schedules', name, 'run') }), cli: () => `pmsapp schedule run ${shell(name)}`,
     done: () => { if (backsUp) location.hash = '#/backups' }, // that view shows the job
   }))
@@ -185,7 +184,7 @@ const pause = x => asks({ text: x.paused ? 'Resume' : 'Pause', key: `schedule-pa
   change: { path: path('schedules', x.name), body: { paused: !x.paused } }, cli: `pmsapp schedule ${x.paused ? 'resume' : 'pause'} ${shell(x.name)}` })
 
 const remove = x => sure(`Delete ${x.name}`, `No new snapshots are made. The ${count(x.snapshots, 'snapshot')} of the schedule stay until you delete them, or a pool becomes full.`, {
-  key: `schedule-delete-${x.name}`, button: 'Delete schedule', fields: [],
+  key: `schedule-delete-${x.name}`, button: 'Delete schedule',
   send: () => ({ method: 'DELETE', path: path('schedules', x.name) }), cli: () => `pmsapp schedule delete ${shell(x.name)}`,
   done: () => { location.hash = '#/protection' },
 })

@@ -3,8 +3,8 @@
 import { h } from './dom.js'
 import { Refused, change, id, path } from './api.js'
 import { want } from './store.js'
-import { and, bytes, count, digits, shell, time } from './format.js'
-import { badge, press, trouble } from './parts.js'
+import { and, bytes, count, digits, newerFirst, shell, time } from './format.js'
+import { badge, loading, press, smallButton, whenLoaded } from './parts.js'
 import { may } from './roles.js'
 import { nothing } from './widgets.js'
 import { icon } from './icons.js'
@@ -37,7 +37,7 @@ export const filesHref = (p, folders = []) => `#/shares/${[p.share, ...p.reposit
 function restorePointsOf(share, status) {
   const snapshots = [want(path('volumes', share, 'snapshots')) ?? []].flat().filter(s => s.files)
   const backups = status.backups && fetchBackups({ volume: share })?.backups || []
-  return [...snapshots, ...backups].map(x => ({ share, name: x.name, repository: x.repository, id: x.repository && x.id, time: x.time })).sort((a, b) => Date.parse(b.time) - Date.parse(a.time))
+  return [...snapshots, ...backups].map(x => ({ share, name: x.name, repository: x.repository, id: x.repository && x.id, time: x.time })).sort(newerFirst)
 }
 
 /**
@@ -49,7 +49,7 @@ function restorePointsOf(share, status) {
 export function files(share, kind, ...rest) {
   const status = want('/v1/status'), repository = kind === 'backup' ? rest.shift() : undefined, [name = '', ...folders] = rest.filter(Boolean)
   if (!may('GET /v1/volumes/{name}/snapshots/{snapshot}/files')) return filesView(share)
-  if (!status) return h('p', {}, 'Loading …')
+  if (!status) return loading()
   const pasts = restorePointsOf(share, status), past = pasts.find(p => [p.id, p.name].includes(name) && p.repository === repository) ?? { share, name, repository }
   const q = folderQuery(folders, repository ? { repository } : {})
   const answer = want(`${repository ? path('backups', share, name, 'files') : path('volumes', share, 'snapshots', name, 'files')}?${q}`, repository ? 300_000 : 15_000)
@@ -58,7 +58,7 @@ export function files(share, kind, ...rest) {
   return filesView(share, h('section', { class: 'files' }, h('header', {}, crumbs(share, folders, to => filesHref(past, to)),
     h('div', { class: 'row' }, h('label', { for: 'past' }, 'As of'),
       h('select', { id: 'past', onchange: (/** @type {any} */ e) => { location.hash = e.target.value } }, (pasts.includes(past) ? pasts : [past, ...pasts]).map(option)))),
-    !answer ? h('p', {}, 'Loading …') : answer.refused ? trouble(answer.refused) : pastList(past, folders, answer, status)))
+    whenLoaded(answer, () => pastList(past, folders, answer, status))))
 }
 
 /**
@@ -98,7 +98,7 @@ export const crumbs = (share, folders, hrefOf) => h('nav', { class: 'crumbs', 'a
 export function folderList(folders, { total, entries }, { hrefOf, columns, isPast, ...more }) {
   if (!total) return nothing('folder', `This folder ${isPast ? 'was' : 'is'} empty.`)
   const isFolder = (/** @type {Entry} */ e) => e.type === 'directory'
-  const part = (/** @type {string} */ text, after = '') => [' ', h('button', { type: 'button', class: 'small', onclick: () => choose({ after, page: 1 }) }, text)]
+  const part = (/** @type {string} */ text, after = '') => [' ', smallButton(text, () => choose({ after, page: 1 }))]
   return [entries.length < total && h('p', { class: 'note' }, `The folder ${isPast ? 'had' : 'has'} ${count(total, 'entry', 'entries')}. The list and its search have ${digits(entries.length)} of them.`,
     !!partStart() && part('Show the first ones'), entries.length > 0 && part('Show the next ones', entries.at(-1)?.name)),
   list(entries, { caption: 'Files', id: hrefOf(folders), key: e => e.name, name: e => e.name, text: e => e.name, ...more,

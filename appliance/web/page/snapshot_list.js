@@ -4,13 +4,13 @@ import { h } from './dom.js'
 import { change, path } from './api.js'
 import { want } from './store.js'
 import { and, bytes, bytesIf, count, shell, span, time } from './format.js'
-import { badge, trouble } from './parts.js'
+import { badge, hintLine, loading, timeAgo, trouble } from './parts.js'
 import { typed } from './form.js'
 import { nothing } from './widgets.js'
 import { list } from './list.js'
 import { bulkAction } from './bulk_action.js'
 import { consistencyBadge } from './guest_freeze.js'
-import { linkTo, sum, withHint, timeAgo } from './volume_columns.js'
+import { linkTo, sum, withHint } from './volume_columns.js'
 import { called, nameOf, ownerKnows, systemOf } from './volume_owners.js'
 import { page } from './page_layout.js'
 
@@ -72,7 +72,7 @@ export const snapshotList = (all, volumeOf, { second = [], last = [], ...its }) 
   ...its, caption: 'Snapshots', sort: 'Created', key: s => s.id, name: s => `${s.name} of ${nameOf(volumeOf(s))}`,
   text: (s, o = volumeOf(s).belongs_to) => `${s.name} ${nameOf(volumeOf(s))} ${s.note ?? ''} ${s.schedule ?? ''} ${o ? called(o) : ''}`,
   columns: [
-    { head: 'Name', by: s => s.name, cell: s => h('div', {}, withHint(s.name, s.note), consistencyBadge(s), warningBadges(s), s.readers && h('div', { class: 'hint' }, `Clones: ${and(s.readers.map(r => r.volume))}`)) },
+    { head: 'Name', by: s => s.name, cell: s => h('div', {}, withHint(s.name, s.note), consistencyBadge(s), warningBadges(s), s.readers && hintLine(`Clones: ${and(s.readers.map(r => r.volume))}`)) },
     ...second,
     { head: 'Created', down: true, by: s => Date.parse(s.time), cell: s => timeAgo(s.time) },
     { head: 'Used', class: 'num', down: true, by: s => s.used, cell: s => bytesIf(s.used) },
@@ -88,7 +88,7 @@ export const snapshotList = (all, volumeOf, { second = [], last = [], ...its }) 
  */
 export function allSnapshots() {
   const all = want('/v1/snapshots', 30_000), s = want('/v1/status')
-  if (!all || !s) return h('p', {}, 'Loading …')
+  if (!all || !s) return loading()
   if (all.refused) return protectionPage(trouble(all.refused))
   /** @type {Map<string, Owned>} */
   const volumes = new Map(s.volumes.map((/** @type {Owned} */ v) => [v.name, v]))

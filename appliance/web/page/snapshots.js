@@ -3,7 +3,7 @@ import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
 import { ago, and, shell } from './format.js'
-import { press, trouble } from './parts.js'
+import { linkButton, press, whenLoaded } from './parts.js'
 import { may } from './roles.js'
 import { sure, typed } from './form.js'
 import { nothing } from './widgets.js'
@@ -24,16 +24,15 @@ import { rowActions } from './menu.js'
 /** snapshots shows the snapshots of a volume or a share, the newest first. */
 export function snapshots(v) {
   const list = want(path('volumes', v.name, 'snapshots'))
-  return h('section', { 'data-key': 'snapshots' }, !list ? h('p', {}, 'Loading …') : list.refused ? trouble(list.refused)
-    : !list.length ? nothing('snapshot', 'There are no snapshots. A snapshot is made in a moment, and takes space only for what changes afterwards.')
-      : snapshotList(list, () => v, { id: v.id, last: [{ head: '', cell: s => rowActions(s.name, actions(v, s)) }] }),
+  return h('section', { 'data-key': 'snapshots' }, whenLoaded(list, () => !list.length ? nothing('snapshot', 'There are no snapshots. A snapshot is made in a moment, and takes space only for what changes afterwards.')
+      : snapshotList(list, () => v, { id: v.id, last: [{ head: '', cell: s => rowActions(s.name, actions(v, s)) }] })),
   v.share && list?.length ? h('p', { class: 'hint' }, 'Users of the share find the files of each snapshot in its directory ', h('code', {}, '.snapshots'), ', and can copy them from there.') : '',
   isGuest(v.belongs_to) && isActive(v) ? h('p', { class: 'hint' }, 'The disks of a guest are snapshotted and rolled back together on ', h('a', { href: ownerHref(v) }, 'its page'), '.') : '')
 }
 
 /** actions returns the buttons of a snapshot. */
 const actions = (v, s) => !isActive(v) ? v.share ? '' : press('Clone…', () => clone(v, s)) : [
-  v.share ? s.files && [may('GET /v1/volumes/{name}/snapshots/{snapshot}/files') && h('a', { class: 'button small', href: filesHref({ share: v.name, name: s.name }) }, 'Browse'), !guarded(v) && press('Restore files…', () => files(v, s)),
+  v.share ? s.files && [may('GET /v1/volumes/{name}/snapshots/{snapshot}/files') && linkButton('Browse', filesHref({ share: v.name, name: s.name })), !guarded(v) && press('Restore files…', () => files(v, s)),
     press('Clone…', () => clone(v, s)), !guarded(v) && press('Roll back…', () => confirmShareRollback(v, s))]
     : [!guarded(v) && press('Roll back…', () => confirmVolumeRollback(v, s)), press('Clone…', () => clone(v, s)),
       exportButton(v, s), downloadLink(v.name, s.name)],
@@ -93,7 +92,7 @@ const remove = (v, s) => s.export ? reading(v, s, s.export, `${s.name} is export
   : sure(`Delete ${s.name}`, [...ownerKnows(v, s) ? [`If ${systemOf(v.belongs_to)} lists this snapshot, delete it there instead.`] : [],
     `The state of ${v.name} of ${ago(s.time)} cannot be restored afterwards. The other snapshots stay.`,
     ...s.readers ? [`So do its clones: ${and(s.readers.map(r => r.volume))}. The space that they share becomes free when they are purged or flattened.`] : []], {
-    key: `snapshot-delete-${s.id}`, button: 'Delete snapshot', fields: [],
+    key: `snapshot-delete-${s.id}`, button: 'Delete snapshot',
     send: () => ({ method: 'DELETE', path: path('volumes', v.name, 'snapshots', s.name) }),
     cli: () => `pmsapp snapshot delete ${shell(v.name)} ${shell(s.name)}`,
   })
@@ -111,7 +110,7 @@ const read = (v, s) => sure(`Export ${s.name}`, 'The hosts of the volume get the
 const reading = (v, s, lun, title = `${s.name} is exported`, says = 'To use it, connect a host as below. Log the hosts out before you stop the export.') => sure(title, [says,
   snapshotConnections(v.name, s.name),
   isGuest(v.belongs_to) ? 'To read it in Proxmox, use "Clone…" instead, and attach the clone to a guest.' : scriptChooser({ volume: v.name, snapshot: s.name })], {
-  key: `snapshot-unexport-${s.id}`, button: 'Stop export', fields: [],
+  key: `snapshot-unexport-${s.id}`, button: 'Stop export',
   send: () => ({ method: 'DELETE', path: path('volumes', v.name, 'snapshots', s.name, 'export') }),
   cli: () => `pmsapp snapshot unexport ${shell(v.name)} ${shell(s.name)}`,
 })

@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
 import { and, shell } from './format.js'
-import { table } from './parts.js'
+import { loading, table } from './parts.js'
 import { asks, form, sure } from './form.js'
 import { dialogButton } from './dialog.js'
 
@@ -64,7 +64,7 @@ export const hostAddresses = host => sure(`Addresses of ${host.name}`,
 export function groups() {
   /** @type {Group[] | undefined} */
   const list = want('/v1/address-groups')
-  if (!list) return h('p', {}, 'Loading …')
+  if (!list) return loading()
   if (!Array.isArray(list)) return ''
   const rows = list.flatMap(g => g.members.map(m => ({ key: `${g.name}/${m.name}`, cells: [`@${g.name}`, m.name, m.addresses.join(', '), removeMemberButton(g, m)] })))
   return h('section', {}, h('h2', {}, 'Address groups'),
@@ -90,4 +90,4 @@ const groupMemberForm = {
 const removeMemberButton = (g, m) => asks({ text: 'Remove', key: `member-remove-${g.name}-${m.name}`, title: `Remove ${m.name} from ${g.name}`,
   says: 'The machine at once loses the volumes that it reaches through this group, and the disks of its guests stop responding.',
   change: { method: 'DELETE', path: path('address-groups', g.name, 'members', m.name) },
-  cli: `pmsapp address-group remove ${shell(g.name)} ${shell(m.name)}`, left: undefined, gone: undefined })
+  cli: `pmsapp address-group remove ${shell(g.name)} ${shell(m.name)}` })

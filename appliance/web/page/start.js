@@ -1,6 +1,8 @@
 // @ts-check
 // The welcome after the set-up of a node, with the first steps in the order in which they help.
 import { h } from './dom.js'
+import { loading } from './parts.js'
+import { storageNodes } from './pool_titles.js'
 import { want } from './store.js'
 import { count } from './format.js'
 import { may } from './roles.js'
@@ -30,7 +32,7 @@ export function welcome() {
   /** @type {Status | null} */
   const s = want('/v1/status')
   const hosts = want('/v1/hosts') // the form for a volume offers them
-  if (!s || !hosts) return h('p', {}, 'Loading …')
+  if (!s || !hosts) return loading()
 
   const steps = [userStep(), nodesStep(s), virtualAddressStep(s), homesStep(s), storageStep(s)].filter(step => !!step)
   const left = steps.filter(step => !step.done).length
@@ -82,7 +84,7 @@ const virtualAddressStep = s => ({
 
 /** @type {(s: Status) => Step | undefined} */
 function homesStep(s) {
-  const homes = s.nodes.filter(n => n.role === 'storage').length > 1 ? knownHomes() : undefined
+  const homes = storageNodes(s).length > 1 ? knownHomes() : undefined
 
   return homes && {
     title: 'Home addresses', done: !homes.lacking && count(homes.addresses.length, 'home address', 'home addresses'),

@@ -2,6 +2,7 @@ package overrides
 
 import (
 	"encoding/pem"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -19,6 +20,8 @@ func TestPasswordOfTheCatalogsServerArrivesAsItWasTyped(t *testing.T) {
 	var accepted atomic.Value
 
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body) // Unread bytes would reset the connection, which can lose the answer.
+
 		user, password, _ := r.BasicAuth()
 		if user != "anna@example.com" || password != accepted.Load() {
 			w.WriteHeader(http.StatusUnauthorized)

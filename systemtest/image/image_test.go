@@ -47,7 +47,7 @@ const reportUnitsAndMemory = `- |
   systemd-run --no-block --property=After=cloud-final.service --property=Type=oneshot \
     --property='ExecStartPre=/bin/sh -c "while systemctl --quiet is-active cloud-init-main; do sleep 1; done"' \
     awk '/^Mem/ { m[$1] = $2 } END { printf "test: %d MiB in use\n",
-	(m["MemTotal:"] - m["MemAvailable:"]) / 1024 }' /proc/meminfo
+      (m["MemTotal:"] - m["MemAvailable:"]) / 1024 }' /proc/meminfo
 `
 
 // TestAppliance builds the image, checks each form, and starts it with settings. A host uses the machine's LUN, and

@@ -95,8 +95,8 @@ func ChooseFormat(f File, named Format, isDevice bool) (Format, error) {
 	case named != "":
 		return "", fmt.Errorf("%q is no %s image, or it is damaged", f.Name, named)
 	case found == Raw && expected != "" && expected != Raw:
-		return "", fmt.Errorf("%q is no %s image, or it is damaged or cut off: copy it again; if it is a raw image, add "+
-			"--format raw", f.Name, expected)
+		return "", fmt.Errorf("%q is no %s image, or it is damaged or cut off: copy it again; "+
+			"if it is a raw image, add --format raw", f.Name, expected)
 	case found != Raw && expected != "" && expected != found:
 		return "", fmt.Errorf("%q should be a %s image, but looks like %s: add --format %s or --format %s",
 			f.Name, expected, found, expected, found)

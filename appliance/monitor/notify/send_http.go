@@ -211,8 +211,8 @@ func postJSON(ctx context.Context, r catalog.Receiver, m Message, method, to str
 			"programs, and needs no login", resp.Request.URL.Host), resp.StatusCode}
 	}
 
-	verdict := struct{ OK, Success bool }{true, true}
-	if json.Unmarshal(reply, &verdict) == nil && !(verdict.OK && verdict.Success) {
+	var answer map[string]any
+	if json.Unmarshal(reply, &answer) == nil && (answer["ok"] == false || answer["success"] == false) {
 		return refusal{quoteAnswer(r, resp, reply), resp.StatusCode}
 	}
 

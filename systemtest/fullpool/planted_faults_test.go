@@ -36,14 +36,20 @@ func changesOf(faults []plantedFault) (changes []program.Change) {
 	return changes
 }
 
-// sameGeneration needs a daemon to be noticed.
-var sameGeneration = program.Change{File: filepath.Join(repository, "appliance/volumes/sharetree/stager.go"),
+// sameHandles needs a daemon to be noticed. Either of the two safeguards that it removes makes old handles stale.
+var sameHandles = []program.Change{{
+	File: filepath.Join(repository, "appliance/volumes/sharetree/stager.go"),
 	Text: ".WithNewGeneration(binary.BigEndian.Uint32(tree.ID[:])))",
-	With: "); _ = binary.BigEndian"}
+	With: "); _ = binary.BigEndian",
+}, {
+	File: filepath.Join(repository, "appliance/hosts/shares/exports.go"),
+	Text: ", HandleMask: v.HandleMask}",
+	With: "}",
+}}
 
 // TestPlantedFaultsFitTheSources builds nothing, so the merge gate can notice a change that would break TestBites.
 func TestPlantedFaultsFitTheSources(t *testing.T) {
-	program.CheckChanges(t, sameGeneration)
+	program.CheckChanges(t, sameHandles...)
 
 	for _, faults := range plantedFaults() {
 		program.CheckChanges(t, changesOf(faults)...)
@@ -58,7 +64,7 @@ func TestBites(t *testing.T) {
 	}
 
 	t.Run("handles", func(t *testing.T) {
-		if err := useDiscardedHandle(t, program.BuildChanged(t, sameGeneration)); err != nil {
+		if err := useDiscardedHandle(t, program.BuildChanged(t, sameHandles...)); err != nil {
 			t.Errorf("expected that the old handle finds the new file without a new generation, got %v", err)
 		}
 	})

@@ -41,13 +41,15 @@ func settings(pool, commands string) map[string]string {
 		"user-data": fmt.Sprintf(nodeWithLUN, pool) + commands}
 }
 
-// reportUnitsAndMemory waits for the end of cloud-init's process, which outlives its last stage for a moment.
+// reportUnitsAndMemory waits for the end of cloud-init's process, which outlives its last stage for a moment. Its
+// pages then lie in the free lists of the processors, which MemAvailable leaves out.
 const reportUnitsAndMemory = `- |
   echo "test: failed units: $(systemctl --failed --plain --no-legend | wc -l)" $(systemctl --failed --plain --no-legend)
   systemd-run --no-block --property=After=cloud-final.service --property=Type=oneshot \
     --property='ExecStartPre=/bin/sh -c "while systemctl --quiet is-active cloud-init-main; do sleep 1; done"' \
-    awk '/^Mem/ { m[$1] = $2 } END { printf "test: %d MiB in use\n",
-      (m["MemTotal:"] - m["MemAvailable:"]) / 1024 }' /proc/meminfo
+    awk '/^Mem/ { m[$1] = $2 } /^ +count:/ { listed += 4 * $2 }
+      END { printf "test: %d MiB in use\n", (m["MemTotal:"] - m["MemAvailable:"] - listed) / 1024 }' \
+      /proc/meminfo /proc/zoneinfo
 `
 
 // TestAppliance builds the image, checks each form, and starts it with settings. A host uses the machine's LUN, and

@@ -8,7 +8,7 @@ package catalog
 
 // Version is the newest catalog version that this program supports. A new format gets this version. If a program with
 // this version may be in use already, raise the version first.
-const Version = 27
+const Version = 28
 
 // BaseVersion is the version of the commands and of all other formats that a cluster writes until an admin finishes an
 // upgrade.
@@ -372,4 +372,19 @@ const (
 	receiverTrialSince = 27
 	// From SectorSizeSince on, the superblock of a new replica has the logical block size of its volume.
 	SectorSizeSince = 27
+)
+
+// Version 28 (release 0.8.0) keeps both versions of a doubtful block or file, gives exports to hosts, and bounds
+// directory pools.
+const (
+	// From GrowingChecksumLogsSince on, a checksum log starts small, and grows with the writes.
+	GrowingChecksumLogsSince = 28
+	// From KeptBlocksSince on, the bytes that a returning replica has of an unreadable block are kept for the admin.
+	KeptBlocksSince = 28
+	// From NewerTreesSince on, ForceVolume can take a share's file tree from the pool's copy.
+	NewerTreesSince = 28
+	// ExportHostsSince adds exports that name hosts, whose initiators, CHAP secrets and addresses then hold for them.
+	ExportHostsSince = 28
+	// PoolBoundsSince adds the size and the reserve of a directory pool.
+	PoolBoundsSince = 28
 )

@@ -3,8 +3,8 @@
 // an older release across the catalog's floor. Package stored opens the data of all releases.
 package release
 
-// Newest is the commit of the newest release, 0.6.0. Its catalog has version 26.
-const Newest = "afe6a038b"
+// Newest is the commit of the newest release, 0.7.0. Its catalog has version 27.
+const Newest = "2b2ebf92d"
 
 // BelowFloor is the commit of release 0.3.0, which does not know catalog.Floor. It is the first one with a standby.
 const BelowFloor = "49c2e51c6"

@@ -67,6 +67,7 @@ contents:
   - {src: plugin/proxmox/lib/PmsApp/Backup/Files.pm, dst: /usr/share/perl5/PmsApp/Backup/Files.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Backup/HaWait.pm, dst: /usr/share/perl5/PmsApp/Backup/HaWait.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Backup/Host.pm, dst: /usr/share/perl5/PmsApp/Backup/Host.pm, file_info: {mode: 0o644}}
+  - {src: plugin/proxmox/lib/PmsApp/Backup/Identity.pm, dst: /usr/share/perl5/PmsApp/Backup/Identity.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Backup/Journal.pm, dst: /usr/share/perl5/PmsApp/Backup/Journal.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Backup/Log.pm, dst: /usr/share/perl5/PmsApp/Backup/Log.pm, file_info: {mode: 0o644}}
   - {src: plugin/proxmox/lib/PmsApp/Backup/Merge.pm, dst: /usr/share/perl5/PmsApp/Backup/Merge.pm, file_info: {mode: 0o644}}

@@ -219,13 +219,30 @@ func TestPackage(t *testing.T) {
 // TestVersions: the plugin announces the version of the interface that its host has, if it knows that version.
 func TestVersions(t *testing.T) {
 	needs(t)
-	for host, want := range map[string]string{"10": "11", "11": "11", "13": "13", "15": "15", "99": "15"} {
+	for host, want := range map[string]string{"10": "11", "11": "11", "13": "13", "17": "17", "99": "17"} {
 		cmd := exec.Command("perl", "-T", "-Ipve", "-I../../plugin/proxmox/lib", "-MPVE::Storage",
 			"-MPVE::Storage::Custom::PmsAppPlugin", "-e", "print PVE::Storage::Custom::PmsAppPlugin->api()")
 		cmd.Env = append(os.Environ(), "PVE_ROOT="+t.TempDir(), "PVE_APIVER="+host)
 		if out, err := cmd.CombinedOutput(); err != nil || string(out) != want {
 			t.Errorf("on a host with version %s, the plugin announces %s, not %s: %v", host, out, want, err)
 		}
+	}
+}
+
+func TestPluginLabelsProxmoxDialog(t *testing.T) {
+	needs(t)
+
+	const program = `my $plugin = 'PVE::Storage::Custom::PmsAppPlugin';
+		print $plugin->plugindata->{meta}->{'display-name'};
+		print " $_ has no title" for grep { !$plugin->properties->{$_}->{title} } keys %{ $plugin->properties };`
+
+	cmd := exec.Command("perl", "-Ipve", "-I../../plugin/proxmox/lib", "-MPVE::Storage::Custom::PmsAppPlugin", "-e",
+		program)
+	cmd.Env = append(os.Environ(), "PVE_ROOT="+t.TempDir())
+
+	out, err := cmd.CombinedOutput()
+	if err != nil || string(out) != "pmsApp" {
+		t.Errorf("expected the name pmsApp and a title for each property, got %q and the error %v", out, err)
 	}
 }
 

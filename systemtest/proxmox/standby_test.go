@@ -70,6 +70,7 @@ func (s site) makesGuests() {
 		"500": "scsi1: " + pms + ":vm-500-disk-1\n", "600": "", "700": ""} {
 		s.put(configOf(id), "memory: 32\nonboot: 1\nscsi0: "+pms+":vm-"+id+"-disk-0\n"+more)
 	}
+	s.setMeta("400", "creation-qemu=11.1.3,"+registered+",uid="+webUID)
 	s.reports(6, "")
 }
 
@@ -96,6 +97,7 @@ func (s site) takesGuestsOver(olderPoint string) {
 	s.guests(1, fromStandby, behind, "Guest 400 runs", "Guest 100 runs", "Guest 101: it is not started",
 		"Guest 500: it is not started", "scsi1: "+pms+":vm-500-disk-1")
 	s.fileHas(configOf("101"), "scsi0: "+pms+":vm-101-disk-0\n", "!REACH")
+	s.fileHas(configOf("400"), ",uid="+webUID, "!"+registered)
 	s.started("qm start 400", "qm start 100", "qm start 600")
 	if now := s.volumes(); !slices.Equal(now, before) {
 		s.t.Errorf("the volumes were %q, and are %q", before, now)
@@ -103,6 +105,7 @@ func (s site) takesGuestsOver(olderPoint string) {
 	s.do("activate_volume", pms, s.storage, "vm-100-disk-0")
 	s.has("vm-100-disk-0", 3)
 	s.write("vm-100-disk-0", 4)
+	s.setMeta("100", "ctime=1798000000,"+registered+",uid="+otherUID)
 	s.put(configOf("500"), s.config(500)+"scsi1: lvm:vm-500-disk-1\n")
 	s.put(configOf("600"), strings.Replace(s.config(600), "memory: 32", "memory: 48", 1))
 	s.reports(6, "memory: 48")

@@ -63,6 +63,12 @@ sub get_vmlist {
     return $list;
 }
 
+# cfs_lock_domain leaves an error in $@, as Proxmox' does.
+sub cfs_lock_domain {
+    my ($domain, $timeout, $code) = @_;
+    return eval { locked("domain-$domain", $timeout || 10, $code) };
+}
+
 # locked calls $code under a lock of all hosts, which one process cannot take twice. An alarm ends it after 60 seconds.
 sub locked {
     my ($id, $timeout, $code) = @_;

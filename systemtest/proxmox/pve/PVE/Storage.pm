@@ -5,7 +5,7 @@ package PVE::Storage;
 use strict;
 use warnings;
 
-sub APIVER { return $ENV{PVE_APIVER} || 15 }
-sub APIAGE { return 6 }
+sub APIVER { return $ENV{PVE_APIVER} || 17 }
+sub APIAGE { return 8 }
 
 1;

@@ -30,6 +30,8 @@ pmsapp-guests brings guests back from pmsApp's backups to this host. It never ov
   pmsapp-guests restore NUMBER... | --all Restore guests. Repeat the command if it is interrupted.
       --as NUMBER     Give the guest this number.
       --replace       Take a stopped guest of this host back to the backup. Its former disks go to the trash.
+      --allow-identity-mismatch
+                      With --replace, also replace another guest that has got the number. It keeps its uid.
       --dry-run       Change nothing, and show what would be done.
       --start         Start the guests. With --all, only those that start at boot or had high availability,
                       and as far as this host has memory.
@@ -69,7 +71,8 @@ my @RUN = qw(run=s from=s storage=s@);
 # Each command has its function, which tells whether all went well, and its options. Only systemd runs `serve`.
 my %COMMANDS = (
     list => [\&list, @RUN, 'runs'],
-    restore => [\&restore, @RUN, qw(all as=s replace dry-run start live no-wait trust keep-disks incomplete)],
+    restore => [\&restore, @RUN, qw(all as=s replace dry-run start live no-wait trust keep-disks incomplete),
+        'allow-identity-mismatch'],
     finish => [\&finish, 'incomplete'],
     prove => [\&prove, @RUN, qw(all due timeout=i)],
     files => [\&PmsApp::Backup::Files::run, @RUN, qw(snapshot=s disk=s@ to=s json)],
@@ -108,6 +111,7 @@ sub mistake {
     return 'name some guests, or --all' if 1 != grep { $_ } scalar(@numbers), @$options{qw(all due)};
     return '--as needs exactly one guest' if $options->{as} && @numbers != 1;
     return "--replace does not go with --$_" for grep { $options->{replace} && $options->{$_} } qw(all as keep-disks);
+    return '--allow-identity-mismatch needs --replace' if $options->{'allow-identity-mismatch'} && !$options->{replace};
     return '--no-wait needs --live' if $options->{'no-wait'} && !$options->{live};
     return '--timeout cannot be negative' if ($options->{timeout} // 0) < 0;
     return '';

@@ -9,6 +9,7 @@ use warnings;
 use List::Util qw(any uniq);
 
 use PmsApp::Backup::Host;
+use PmsApp::Backup::Identity;
 use PmsApp::Backup::Log;
 use PmsApp::Backup::Plan;
 use PmsApp::Backup::Run;
@@ -88,7 +89,10 @@ sub comparable {
     my %values;
     for my $setting (grep { $_->[0] !~ $NOT_COMPARED } PmsApp::GuestFile::settings($text)) {
         my ($key, $value) = @$setting;
-        if (my ($volid, $options) = PmsApp::GuestFile::drive($key, $value)) {
+        if ($key eq 'meta') {
+            $value = PmsApp::Backup::Identity::comparable($value);
+            next if !length($value);
+        } elsif (my ($volid, $options) = PmsApp::GuestFile::drive($key, $value)) {
             delete @$options{qw(format size)};
             # The other site may have another name for the storage, and lack the template or the image of a CD.
             $volid = is_cd($options) ? 'any'

@@ -13,6 +13,7 @@ use PVE::Cluster;
 
 use PmsApp::Backup::Disks;
 use PmsApp::Backup::Host;
+use PmsApp::Backup::Identity;
 use PmsApp::Backup::Log;
 use PmsApp::Backup::Overlay;
 use PmsApp::Backup::Plan;
@@ -84,8 +85,7 @@ sub prove {
     });
     return @result ? @result : 'started' if @result || $answers;
     my $silent = "its guest agent did not answer within $options->{timeout} seconds";
-    # At a standby site, a guest with the same number may be quite another one.
-    return (failed => $silent) if $has_succeeded || !$guest->{is_point} && agent_answers($guest->{id}, 0);
+    return (failed => $silent) if $has_succeeded || original_answers($guest);
     return (unknown => "$silent, and may not be installed");
 }
 
@@ -125,8 +125,18 @@ sub prepare {
     while (!PmsApp::Backup::Disks::is_usable($plan)) {
         PmsApp::Deadline::pause(0.5) or die "its disks were not restored in time\n";
     }
-    $plan->{file}->replace(PmsApp::GuestFile::COPY . "\nname: proof-of-$plan->{guest}->{id}\n" . $plan->text);
+    PmsApp::Backup::Identity::save_new($plan->{file},
+        PmsApp::GuestFile::COPY . "\nname: proof-of-$plan->{guest}->{id}\n" . $plan->text);
     return;
+}
+
+# original_answers tells whether the agent of the real guest answers. A guest with its number may be quite another one,
+# above all at a standby site.
+sub original_answers {
+    my ($guest) = @_;
+    my $file = PmsApp::GuestFile->new('qemu', $guest->{id});
+    return 0 if $guest->{is_point} || PmsApp::Backup::Identity::mismatch($file, $guest->{config});
+    return agent_answers($guest->{id}, 0);
 }
 
 sub agent_answers {

@@ -15,6 +15,7 @@ use PVE::INotify;
 use PmsApp::Backup::Disks;
 use PmsApp::Backup::Former;
 use PmsApp::Backup::HaWait;
+use PmsApp::Backup::Identity;
 use PmsApp::Backup::Journal;
 use PmsApp::Backup::Log;
 use PmsApp::Backup::Merge;
@@ -47,7 +48,8 @@ sub guests {
         my $next = first { !$_->{has_begun} } @open;
         $attempt->($next, sub { begin($next, $options) }) if $next;
         for my $restore (grep { $_->{has_begun} } @open) {
-            $attempt->($restore, sub { $restore->{has_ended} = commit($restore) && $starts->attempt($restore) });
+            $attempt->($restore,
+                sub { $restore->{has_ended} = commit($restore, $options) && $starts->attempt($restore) });
         }
         PmsApp::Deadline::pause(0.5) if !$next && any { !$_->{has_ended} } @open;
     }
@@ -82,15 +84,11 @@ sub decide {
     }
     my $exists = $place && !PmsApp::Backup::Journal::is_reserved($file);
     return keep($restore, $place, $options) if $exists && $is_promoted;
-    if ($exists && !$options->{replace}) {
-        die "there is a guest $id on $place->{node}: choose another number with --as"
-            . ($options->{as} ? "\n" : ", or take that guest back to the backup with --replace\n")
-            if !$options->{all};
-        return PmsApp::Backup::Log::line("Guest $id exists, and stays as it is.");
-    }
+    return skip($restore, $place, $options) if $exists && !$options->{replace};
     if ($exists) {
         die "it is on $place->{node}: run the command there\n" if $place->{node} ne PVE::INotify::nodename();
         die "its number belongs to another kind of guest now: use --as\n" if $place->{type} ne $guest->{type};
+        check_identity($restore, $options);
         PmsApp::Backup::HaWait::for_stop($file);
         PmsApp::Backup::Replace::check($file);
         my $before = $journal && !$is_committed && $journal->{staged} ? $journal : {};
@@ -100,6 +98,33 @@ sub decide {
     $restore->{journal} = PmsApp::Backup::Journal->new($file, %fields, command => $options->{command});
     $restore->{plan} = plan($restore, $options);
     return 1;
+}
+
+# skip is `decide` for a guest whose number is taken. That is an error, except with --all.
+sub skip {
+    my ($restore, $place, $options) = @_;
+    my ($id, $guest) = @$restore{qw(id guest)};
+    my $taken = "there is a guest $id on $place->{node}: choose another number with --as";
+    die "$taken\n" if $options->{as};
+
+    my $mismatch = PmsApp::Backup::Identity::mismatch(PmsApp::GuestFile->in_place($place, $id), $guest->{config});
+    if ($options->{all}) {
+        return PmsApp::Backup::Log::line("Guest $id exists, and stays as it is.") if !$mismatch;
+        return PmsApp::Backup::Log::line("Guest $id stays as it is: $mismatch. Restore that one with --as.");
+    }
+
+    die "$mismatch: choose another number with --as\n" if $mismatch;
+    die "$taken, or take that guest back to the backup with --replace\n";
+}
+
+# check_identity dies if --replace would replace another guest than that of the backup.
+sub check_identity {
+    my ($restore, $options) = @_;
+    my $mismatch = PmsApp::Backup::Identity::mismatch($restore->{file}, $restore->{guest}->{config});
+    return if !$mismatch || $options->{'allow-identity-mismatch'};
+
+    die "$mismatch: restore with --as instead of --replace. To replace that guest all the same, and move its disks to "
+        . "the trash, add --allow-identity-mismatch\n";
 }
 
 # keep is `decide` for a guest of a recovery point that exists. Only its start is left to do. Its journal is not saved,
@@ -156,19 +181,20 @@ sub begin {
 
 # commit writes the configuration when the disks can be used, and tells whether it is written.
 sub commit {
-    my ($restore) = @_;
+    my ($restore, $options) = @_;
     my ($id, $file, $plan, $journal) = @$restore{qw(id file plan journal)};
     return 1 if $restore->{is_committed};
     return 0 if !PmsApp::Backup::Disks::is_usable($plan);
     my $lock = $file->try_lock or return PmsApp::Backup::Log::progress("Guest $id", 'another task works on it');
     die "its configuration has been changed meanwhile, and stays as it is\n"
         if !$plan->{replaces} && $file->text ne PmsApp::Backup::Journal::RESERVED;
+    check_identity($restore, $options) if $plan->{replaces}; # Its number may have gone to another guest meanwhile.
     my ($text, $former) = $plan->{replaces} ? PmsApp::Backup::Replace::exchange($plan, $journal) : $plan->text;
     my @disks = map { +{ %{ $_->{disk} }{qw(storeid name)}, backup => $_->{disk}->get->{restored_from} // '' } }
         grep { !$plan->{replaces} || !$_->{is_kept} } @{ $plan->{disks} };
     $journal->save(disks => \@disks, lacks => $plan->{lacks}, former => $former);
     $file->replace_rules($plan->{rules}) if $plan->{rules} ne $file->rules;
-    $file->replace($text);
+    PmsApp::Backup::Identity::save($file, $text);
     $journal->save if delete $journal->{staged}; # They are the guest's now: no later command may reuse or delete them.
     my $is_live = any { $_->{overlay} } @{ $plan->{disks} };
     PmsApp::Backup::Log::line(

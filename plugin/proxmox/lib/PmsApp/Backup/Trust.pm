@@ -5,16 +5,16 @@ package PmsApp::Backup::Trust;
 use strict;
 use warnings;
 
-my @BOTH = qw(arch cores cpulimit cpuunits description memory nameserver netN onboot ostype protection searchdomain
-    startup tags template);
+my @BOTH = qw(arch cores cpulimit cpuunits description memory meta nameserver netN onboot ostype protection
+    searchdomain startup tags template);
 
 # The values that are harmless, by the type of the guest and the key. N stands for a number. Proxmox itself checks the
-# form of each value when it reads the file.
-my %HARMLESS = (
+# form of each value when it reads the file. A test compares the keys with a dated list of Proxmox' keys.
+our %HARMLESS = (
     qemu => {
         (map { $_ => qr/./ } @BOTH, qw(acpi affinity agent allow-ksm amd-sev audioN autostart balloon bios boot
             bootdisk cipassword citype ciupgrade ciuser cpu freeze hotplug hugepages intel-tdx ipconfigN keephugepages
-            keyboard kvm localtime machine meta migrate_downtime migrate_speed name numa numaN reboot scsihw shares
+            keyboard kvm localtime machine migrate_downtime migrate_speed name numa numaN reboot scsihw shares
             smbiosN smp sockets spice_enhancements sshkeys startdate tablet tdf vcpus vga vmgenid vmstatestorage
             watchdog)),
         serialN => qr/\Asocket\z/,
@@ -22,8 +22,8 @@ my %HARMLESS = (
         rngN => qr{\A(?:(?:(?:source=)?/dev/u?random|max_bytes=\d+|period=\d+)(?:,|\z))+\z},
     },
     lxc => {
-        (map { $_ => qr/./ } @BOTH, qw(cmode console debug entrypoint hostname swap timezone tty unprivileged
-            lxc.environment.runtime)),
+        (map { $_ => qr/./ } @BOTH, qw(cmode console debug entrypoint env hostname swap timezone tty unprivileged
+            lxc.environment.runtime lxc.init.cwd lxc.init.gid lxc.init.groups lxc.init.uid lxc.signal.halt)),
         features => qr/\A(?:(?:nesting|keyctl)=[01](?:,|\z))+\z/,
     },
 );

@@ -29,7 +29,7 @@ push @PVE::Storage::Plugin::SHARED_STORAGE, 'pmsapp';
 
 # The versions of Proxmox's interface for plugins that this one was written for. Version 11 came with Proxmox 8.4, and
 # is the first that passes the token to a plugin as a secret.
-use constant { OLDEST => 11, NEWEST => 15 };
+use constant { OLDEST => 11, NEWEST => 17 };
 
 sub api {
     my $host = PVE::Storage::APIVER();
@@ -45,6 +45,9 @@ sub plugindata {
         content => [{ images => 1, rootdir => 1, none => 1 }, { images => 1 }],
         format => [{ raw => 1 }, 'raw'],
         'sensitive-properties' => { 'pmsapp-token' => 1 },
+        # Proxmox makes its dialog for the storage from these, and from the titles of the properties.
+        'advanced-properties' => { port => 1, portal => 1 },
+        meta => { 'display-name' => 'pmsApp' },
     };
 }
 
@@ -52,8 +55,13 @@ sub plugindata {
 # `portal` are Proxmox's own.
 sub properties {
     return {
-        'pmsapp-token' => { description => 'The token that pmsapp token add has made.', type => 'string' },
+        'pmsapp-token' => {
+            title => 'Token',
+            description => 'The token that pmsapp token add has made.',
+            type => 'string',
+        },
         'pmsapp-replicas' => {
+            title => 'Replicas',
             description => 'How many nodes have a copy of each disk.',
             type => 'integer',
             minimum => 1,
@@ -61,11 +69,13 @@ sub properties {
             default => 2,
         },
         'pmsapp-prove' => {
+            title => 'Monthly Test Restore',
             description => 'Try each month whether a copy of each virtual machine starts from its backup.',
             type => 'boolean',
             default => 0,
         },
         'pmsapp-class' => {
+            title => 'Pool Class',
             description => 'The class of the pools in which new disks are made, such as ssd or hdd.',
             type => 'string',
             pattern => '[a-z0-9][a-z0-9_-]{0,31}',

@@ -185,7 +185,7 @@ func (b *Backend) harmsOfLock(ctx context.Context, until time.Time, volumes ...s
 	return harmIf(err == nil && effect.Text != "", api.UnsafePlace, effect.Text, volumes...)
 }
 
-func (b *Backend) harmsOfImportsExport(_ context.Context, in api.Input[api.None, api.FinishImport]) []api.Harm {
+func (b *Backend) harmsOfImportsExport(ctx context.Context, in api.Input[api.None, api.FinishImport]) []api.Harm {
 	v, err := b.Finder.VolumeNamed(in.Name)
 	if err != nil || in.Body.Export == nil {
 		return nil
@@ -197,7 +197,7 @@ func (b *Backend) harmsOfImportsExport(_ context.Context, in api.Input[api.None,
 		return nil
 	}
 
-	return harms.OfNewExport(st, v.Name, e)
+	return b.LUNs.HarmsOfNewExport(ctx, v.Name, e)
 }
 
 func (b *Backend) harmsOfSecondFactorRemoval(_ context.Context, in api.Input[api.None, api.None]) []api.Harm {

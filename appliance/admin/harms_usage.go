@@ -20,13 +20,15 @@ const reconnectTime = 35 * time.Second
 // HarmsOf returns the harms of a change from one state of the catalog to another. If the call accepts that hosts are
 // cut off, no node is asked about them.
 func (b *Backend) HarmsOf(ctx context.Context, before, after *catalog.State) []api.Harm {
-	return harms.Of(before, after, func() harms.Usage {
+	all := harms.Of(before, after, func() harms.Usage {
 		if api.Accepts(ctx, api.CutsHost) {
 			return harms.Usage{Uncertainty: func(ids.Volume) string { return "" }}
 		}
 
 		return b.usage(ctx, before)
 	})
+
+	return b.LUNs.WithProposals(ctx, all)
 }
 
 // usage finds out which hosts use which volumes, or have done so until a moment ago.

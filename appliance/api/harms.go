@@ -15,7 +15,7 @@ type HarmKind string
 // These are all kinds of harm.
 const (
 	CutsHost          HarmKind = "cuts-host"          // a host would lose a volume that it uses
-	WidensAccess      HarmKind = "widens-access"      // everybody would be admitted, or a restriction dropped
+	WidensAccess      HarmKind = "widens-access"      // any machine could get in, or a restriction is dropped
 	ReducesProtection HarmKind = "reduces-protection" // there would be fewer copies, backups, locks or notifications
 	UnsafePlace       HarmKind = "unsafe-place"       // data would be kept where it is at risk
 )
@@ -34,6 +34,10 @@ type Harm struct {
 	Text    string   `json:"text"` // for people
 	Hosts   []string `json:"hosts,omitempty"`
 	Volumes []string `json:"volumes,omitempty"`
+	// Initiators has the names that would be admitted without an address or CHAP. Addresses says from where logins
+	// under these names have recently come.
+	Initiators []string `json:"initiators,omitempty"`
+	Addresses  []string `json:"addresses,omitempty"`
 }
 
 // KindsOf returns the kinds of some harms, each once.

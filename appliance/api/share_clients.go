@@ -78,8 +78,7 @@ func (c *Client) UnexportShareTo(ctx context.Context, name string, clients []str
 
 // ParseClients reads the clients that a rule is for: an address, a prefix (192.0.2.0/24), a network with its mask
 // (192.0.2.0/255.255.255.0), or the beginning of an IPv4 address with a star for each byte that follows (192.0.2.*).
-// Host bits beyond the prefix length, and a port, are ignored. The error says what is wrong, but does not
-// repeat s.
+// A port is ignored, and host bits are refused. The error says what is wrong, but does not repeat s.
 func ParseClients(s string) (netip.Prefix, error) {
 	p, err := input.Network(s)
 	if err != nil {

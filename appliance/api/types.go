@@ -427,7 +427,8 @@ func (l NewLUN) AsStored() NewLUN {
 	return l
 }
 
-// NewLUN is the body of POST /v1/luns. A new export needs initiators, addresses, CHAP or everybody.
+// NewLUN is the body of POST /v1/luns. A new export needs initiators, addresses, CHAP or everybody. One without
+// addresses and CHAP is the harm widens-access.
 type NewLUN struct {
 	Volume     string     `json:"volume"`
 	Initiators Initiators `json:"initiators,omitempty" nullable:"false"` // iSCSI names

@@ -72,10 +72,20 @@ func splitAddresses(text string) []string {
 
 func canonicalNetwork(text string) string {
 	network, err := input.Network(text)
+	if err != nil {
+		return text
+	}
+
+	return clientOf(network)
+}
+
+// canonicalSubnet keeps a prefix length, even if that is 32, because the subnet of a cable needs one.
+func canonicalSubnet(text string) string {
+	network, err := input.Subnet(text)
 	switch {
 	case err != nil:
 		return text
-	case strings.Contains(text, "/"): // the subnet of a cable needs its prefix length, even if that is 32
+	case strings.Contains(text, "/"):
 		return network.String()
 	}
 

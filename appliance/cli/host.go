@@ -209,7 +209,7 @@ type hostAddCmd struct {
 }
 
 func (hostAddCmd) examples() []example {
-	return []example{{"Add a host:", "pmsapp host add pve1 --iqn iqn.1993-08.org.debian:01:abc"}}
+	return []example{{"Add a host:", "pmsapp host add pve1 --iqn iqn.1993-08.org.debian:01:abc --address 192.168.1.21"}}
 }
 
 func (cmd hostAddCmd) Run(e *env) error {

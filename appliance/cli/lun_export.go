@@ -29,7 +29,8 @@ type lunExportCmd struct {
 
 func (lunExportCmd) examples() []example {
 	return []example{
-		{"Give a volume to one host:", "pmsapp lun export vm1 --initiator iqn.1998-01.com.example:host1"},
+		{"Give a volume to one host:", "pmsapp lun export vm1 --initiator iqn.1998-01.com.example:host1 " +
+			"--address 192.168.1.21"},
 		{"Change which hosts may use a volume:", "pmsapp lun export vm1 --change --initiator IQN"},
 		{"Let one more host use a volume:", "pmsapp lun export vm1 --add-initiator IQN"},
 		{"Allow logins only from some addresses:", "pmsapp lun export vm1 --change --address 192.168.1.21"},
@@ -120,7 +121,7 @@ func printExport(w io.Writer, out api.LUN, effect string) {
 		fmt.Fprintln(w, effect)
 	case len(out.Initiators) == 0 && out.CHAPUser == "" && len(out.Addresses) == 0 && !out.ReadOnly:
 		fmt.Fprintf(w, "Any host may log in and write. For some only: pmsapp lun export %s --change "+
-			"--initiator IQN\n", out.Volume)
+			"--initiator IQN --address ADDRESS\n", out.Volume)
 	}
 }
 

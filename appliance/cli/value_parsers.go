@@ -27,7 +27,7 @@ func valueParsers() kong.Option {
 		kong.NamedMapper("ip", canonicalMapper(canonicalIP)),
 		kong.NamedMapper("ip-port", canonicalMapper(canonicalIPPort)),
 		kong.NamedMapper("host-port", canonicalMapper(canonicalHostPort)),
-		kong.NamedMapper("network", canonicalMapper(canonicalNetwork)),
+		kong.NamedMapper("network", canonicalMapper(canonicalSubnet)),
 		kong.NamedMapper("networks", kong.MapperFunc(decodeNetworks)),
 	}
 

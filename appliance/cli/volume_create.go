@@ -125,7 +125,8 @@ func (e *env) showCreated(v api.Volume, block int) error {
 			fmt.Fprintf(w, "%s %s", sep, r.Node)
 		}
 		if v.LUN == nil && len(v.Maps) == 0 {
-			fmt.Fprintf(w, ". pmsapp lun export %s --initiator IQN makes it a LUN of that host.\n", v.Name)
+			fmt.Fprintf(w, ". pmsapp lun export %s --initiator IQN --address ADDRESS makes it a LUN of that host.\n",
+				v.Name)
 		} else {
 			fmt.Fprintln(w, ".")
 			showExports(w, v)

@@ -41,7 +41,7 @@ func (cmd volumeRestoreCmd) Run(e *env) error {
 			}
 			fmt.Fprintf(w, "%s is back, with its data and without its exports: no host can use it yet.\n", v.Name)
 			fmt.Fprintf(w, "pmsapp lun map %s HOST gives it to a host of pmsapp host list, pmsapp lun export %s "+
-				"--initiator IQN to any other.\n", v.Name, v.Name)
+				"--initiator IQN --address ADDRESS to any other.\n", v.Name, v.Name)
 		})
 	})
 }

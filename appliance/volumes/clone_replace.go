@@ -8,7 +8,6 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
-	"github.com/pmsapp/pmsapp/appliance/base/requests/harms"
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -136,7 +135,7 @@ func (b *Backend) createAndSwap(ctx context.Context, request string, source cata
 	}
 
 	if e, isExported := b.Cluster.State().Exports[old.ID]; isExported && old.Source.Volume != source.ID {
-		if err := api.RefuseHarms(ctx, harms.OfNewExport(b.Cluster.State(), old.Name, e)...); err != nil {
+		if err := api.RefuseHarms(ctx, b.LUNs.HarmsOfNewExport(ctx, old.Name, e)...); err != nil {
 			return err // Another volume's data would get this export.
 		}
 	}

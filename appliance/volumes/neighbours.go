@@ -105,6 +105,7 @@ type Exports interface {
 	Export(ctx context.Context, request string, w api.NewLUN) (api.LUN, error)
 	Unexport(ctx context.Context, request, name string) error
 
+	HarmsOfNewExport(ctx context.Context, volume string, e catalog.Export) []api.Harm
 	MayAddWriters(ctx context.Context, st *catalog.State, v catalog.Volume, e *catalog.Export, hosts ...string) error
 	MayMap(st *catalog.State, v catalog.Volume, w api.NewMap) error
 	MapLUNSameNumber(ctx context.Context, request string, w api.NewMap, next []string) (api.Map, error)

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/requests/harms"
 	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/appliance/volumes/reexport"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -90,7 +89,8 @@ func (b *Backend) checkSettingsAndExports(ctx context.Context, v catalog.Volume,
 		if err != nil {
 			return err
 		}
-		return cmp.Or(b.LUNs.MayAddWriters(ctx, st, v, &e), api.RefuseHarms(ctx, harms.OfNewExport(st, w.Name, e)...))
+		return cmp.Or(b.LUNs.MayAddWriters(ctx, st, v, &e),
+			api.RefuseHarms(ctx, b.LUNs.HarmsOfNewExport(ctx, w.Name, e)...))
 	}
 	for _, h := range w.Hosts {
 		if err := b.LUNs.MayMap(st, v, api.NewMap{Host: h}); err != nil {

@@ -848,7 +848,9 @@ export interface Guidance {
 }
 
 export interface Harm {
+  addresses?: string[]
   hosts?: string[]
+  initiators?: string[]
   kind: string
   text: string
   volumes?: string[]
@@ -1185,6 +1187,11 @@ export interface Login {
   code?: string
   password: string
   user: string
+}
+
+export interface LoginAttempts {
+  addresses: string[]
+  initiator: string
 }
 
 export interface LostNode {

@@ -32,7 +32,7 @@ func FuzzValuesKeepTheirMeaning(f *testing.F) {
 		formerRate, wasRate := formerSize(strings.TrimSuffix(text, "/s"))
 		checkSame(t, text, wasRate, rate, formerRate, rateErr)
 
-		network, networkErr := Network(text)
+		network, networkErr := Subnet(text)
 		formerPrefix, wasNetwork := formerNetwork(text)
 		checkSame(t, text, wasNetwork, network, formerPrefix, networkErr)
 

@@ -8,10 +8,27 @@ import (
 )
 
 // Network reads a set of addresses: a prefix (192.0.2.0/24), a network with its mask (192.0.2.0/255.255.255.0), the
-// beginning of an IPv4 address with a star for each byte that follows (192.0.2.*), or a single address. Host bits
-// beyond the prefix length are ignored. So is a port, with which sessions and logs show an address. The error says what
-// is wrong, but does not repeat the text.
+// beginning of an IPv4 address with a star for each byte that follows (192.0.2.*), or a single address. A port,
+// with which sessions and logs show an address, is ignored. Host bits are refused, because 192.0.2.7/24 may mean one
+// machine or its whole network. The error says what is wrong, but does not repeat the text.
 func Network(text string) (netip.Prefix, error) {
+	p, err := parsePrefix(text)
+	if err == nil && p != p.Masked() {
+		return netip.Prefix{}, fmt.Errorf("it has two meanings: write %s for one machine, or %s for its whole network",
+			p.Addr(), p.Masked())
+	}
+
+	return p, err
+}
+
+// Subnet is like Network, for a value that can only mean a network. It ignores host bits.
+func Subnet(text string) (netip.Prefix, error) {
+	p, err := parsePrefix(text)
+
+	return p.Masked(), err
+}
+
+func parsePrefix(text string) (netip.Prefix, error) {
 	a, err := splitAddress(withoutStars(strings.TrimSpace(text)))
 	switch {
 	case errors.Is(err, errForm):
@@ -22,7 +39,7 @@ func Network(text string) (netip.Prefix, error) {
 		return netip.Prefix{}, fmt.Errorf("this is an IPv4 address in the form of an IPv6 address: write %s",
 			a.IP.Unmap())
 	case a.Network.IsValid():
-		return a.Network.Masked(), nil
+		return netip.PrefixFrom(a.IP.WithZone(""), a.Network.Bits()), nil
 	}
 
 	return netip.PrefixFrom(a.IP.WithZone(""), a.IP.BitLen()), nil

@@ -187,6 +187,7 @@ func (x harmTrials) widenAccess() {
 	x.Run("token add pve --role plugin --prefix pve-")
 	x.refuses(harm, "POST /v1/volumes/{name}/rename db", `{"name":"pve-db"}`, "pve")
 
+	x.refuses(harm, "POST /v1/hosts", `{"name":"new","iqns":["iqn.2026-11.test:new"]}`, "iqn.2026-11.test:new")
 	x.refuses(harm, "POST /v1/luns", `{"volume":"db",`+everybody+`}`, "db")
 	x.refuses(harm, "POST /v1/volumes", `{"name":"new","size":"1M","replicas":2,"export":{`+everybody+`}}`, "new")
 

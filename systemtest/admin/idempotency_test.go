@@ -37,9 +37,9 @@ func TestIdempotencyKeys(t *testing.T) {
 	used("POST", "/v1/shares", made, a)
 
 	hosts, luns, gone := api.NewRequest(), api.NewRequest(), api.NewRequest()
-	r.must("POST", "/v1/hosts", hosts, `{"name":"h1","iqns":["iqn.2026-11.example:h1"]}`, nil)
-	r.must("POST", "/v1/hosts", hosts, `{"iqns":["iqn.2026-11.example:h1"],"name":"h1"}`, nil)
-	used("POST", "/v1/hosts", hosts, `{"name":"h2","iqns":["iqn.2026-11.example:h2"]}`)
+	r.must("POST", "/v1/hosts", hosts, `{"name":"h1","iqns":["iqn.2026-11.example:h1"],"addresses":["192.0.2.1"]}`, nil)
+	r.must("POST", "/v1/hosts", hosts, `{"iqns":["iqn.2026-11.example:h1"],"addresses":["192.0.2.1"],"name":"h1"}`, nil)
+	used("POST", "/v1/hosts", hosts, `{"name":"h2","iqns":["iqn.2026-11.example:h2"],"addresses":["192.0.2.1"]}`)
 	used("DELETE", "/v1/hosts/h1", hosts, "")
 	r.must("POST", "/v1/luns", luns, `{"volume":"a","addresses":["127.0.0.0/8"]}`, nil)
 	used("POST", "/v1/luns", luns, `{"volume":"b","addresses":["127.0.0.0/8"]}`)

@@ -96,10 +96,10 @@ func TestREST(t *testing.T) {
 	}
 	c := testsite.New(t, testsite.Options{Nodes: 3, Witness: true})
 	r, other := newREST(t, c, 0), newREST(t, c, 1)
-	r.must("POST", "/v1/hosts", api.NewRequest(), `{"name":"h1","iqns":["iqn.2026-11.example:h1"]}`, nil)
+	r.must("POST", "/v1/hosts", api.NewRequest(), `{"name":"h1","iqns":["iqn.2026-11.example:h1"],"addresses":["192.0.2.1"]}`, nil)
 
 	body := `{"name":"vm-101-disk-0","size":67108864,"replicas":2,"note":"a\nb","labels":{"guest":"101"},
-		"export":{"initiators":["iqn.2026-11.example:h1"]}}`
+		"export":{"initiators":["iqn.2026-11.example:h1"],"addresses":["192.0.2.1"]}}`
 	key := api.NewRequest()
 	var v, again api.Volume
 	r.must("POST", "/v1/volumes", key, body, &v)

@@ -59,8 +59,7 @@ func parseNetworks(all []string) (out []netip.Prefix, err error) {
 		n, err := input.Network(s)
 		if err != nil {
 			return nil, api.Errorf(api.ErrInvalid.In("addresses"),
-				"write it as 192.0.2.7, 192.0.2.0/24 or 2001:db8::/64",
-				"addresses: %.100q: %v", s, err)
+				"write it as 192.0.2.7, 192.0.2.0/24 or 2001:db8::/64", "addresses: %.100q: %v", s, err)
 		}
 		out = append(out, n)
 	}

@@ -34,7 +34,7 @@ func TestChangedExport(t *testing.T) {
 		"iqn.a iqn.b --address @pms-hosts --read-only": {AddInitiators: []string{"IQN.B", "iqn.a"}},
 		"": {Addresses: []string{"any"}, ReadOnly: new(bool)},
 		" --address 10.0.0.0/8 --address 2001:db8::1 --read-only": {
-			Addresses: []string{"2001:DB8::1", "10.1.2.3/8", "10.*.*.*"}},
+			Addresses: []string{"2001:DB8::1", "10.0.0.0/8", "10.*.*.*"}},
 	} {
 		e, err := ChangedExport(st, old.Volume, w)
 		got := strings.Join(e.Initiators, " ") + reexport.AccessFlags(AddressesOf(e.From), e.ReadOnly)
@@ -44,6 +44,7 @@ func TestChangedExport(t *testing.T) {
 	}
 	for _, w := range []api.NewLUN{{Addresses: []string{}}, {Addresses: []string{""}}, {Addresses: []string{"@"}},
 		{Addresses: []string{"any", "10.0.0.1"}}, {Addresses: []string{"@other"}}, {Addresses: []string{"pve1"}},
+		{Addresses: []string{"10.1.2.3/8"}},
 		{AddInitiators: []string{}}, {AddInitiators: []string{"iqn.b"}, Initiators: []string{"iqn.c"}}} {
 		if _, err := ChangedExport(st, old.Volume, w); !errors.Is(err, api.ErrInvalid) {
 			t.Errorf("%+v: %v", w, err)

@@ -136,7 +136,8 @@ func volumeAccess(st *catalog.State, v catalog.Volume, host, common string) (acc
 		return all, api.Errorf(api.ErrNotFound, fmt.Sprintf("pmsapp lun map %s %s first", v.Name, host),
 			"%s is not mapped to %s", v.Name, host)
 	}
-	return all, api.Errorf(api.ErrConflict, fmt.Sprintf("pmsapp lun export %s --initiator IQN first", v.Name),
+	return all, api.Errorf(api.ErrConflict,
+		fmt.Sprintf("pmsapp lun export %s --initiator IQN --address ADDRESS first", v.Name),
 		"no host may use %s", v.Name)
 }
 

@@ -47,7 +47,7 @@ func ChangedExport(st *catalog.State, v ids.Volume, w api.NewLUN) (e catalog.Exp
 	// Without a change, an existing export stays as it is anyway.
 	opens := isOpenToAll(e) && (!exported || w.Change && !isOpenToAll(old))
 	if opens && !w.Everybody && !slices.Contains(w.Addresses, api.AnyAddress) {
-		return e, api.Errorf(api.ErrInvalid.In("initiators"), "name the hosts with --initiator IQN or --address "+
+		return e, api.Errorf(api.ErrInvalid.In("initiators"), "name the hosts with --initiator IQN and --address "+
 			"ADDRESS (API: initiators, addresses); if every machine may read and overwrite the volume, say "+
 			"--everybody (API: \"everybody\": true)", "the export of %s would name no host", w.Volume)
 	}

@@ -17,6 +17,7 @@ func (b *Backend) Register(r *subject.Registry) {
 		calls.Bind(LockoutMethod, b.HandleLockout),
 		calls.Bind(ReadmitMethod, b.HandleReadmit),
 		calls.Bind(RecordOpenerMethod, b.HandleRecordOpener),
+		calls.BindReport(AttemptsMethod, b.ownAttempts),
 		calls.BindReport(SessionsMethod, b.OwnSessions),
 		calls.BindReport(DroppedSessionsMethod, b.ownDroppedSessions),
 	)

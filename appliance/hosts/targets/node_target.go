@@ -106,6 +106,7 @@ func (p Provider) Credentials(l target.Login) (iscsi.Auth, error) {
 	if strings.EqualFold(l.Target, SourceTarget) {
 		return iscsi.Auth{}, sourceResponse(l)
 	}
+	p.Hosts.noteAttempt(l)
 	if l.Discovery {
 		return p.Hosts.discoveryCredentials(l)
 	}

@@ -59,6 +59,7 @@ type Registry struct {
 	closing         map[viewOwner]struct{}
 	restrictions    []*restriction              // logins from addresses that are about to lose a view are refused, too
 	loginBackoff    loginBackoff                // delays logins after failures
+	attempts        map[loginAttempt]time.Time  // the last login of each initiator from each address
 	routes          map[*route]struct{}         // the logins that this node relays
 	dials           failureStreaks              // failed connections of relays to other nodes
 	lastHosts       map[netip.Addr]netip.Addr   // by floating address: where its last login came from

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/internal/nfsclient"
 	"github.com/pmsapp/pmsapp/replication/initiator"
@@ -133,11 +134,13 @@ func makeCanaries(ctx context.Context, c *api.Client, now time.Time, timeouts in
 	if _, err := c.CreateVolume(ctx, api.NewVolume{Name: k.lun, Size: size, Replicas: 2}); err != nil {
 		return k, fmt.Errorf("making the canary: %w", err)
 	}
-	lun, err := c.Export(ctx, api.NewLUN{Volume: k.lun, Initiators: []string{k.isInitiator}})
+	chap := iscsi.Credentials{Name: "drill", Secret: []byte(rand.Text())}
+	lun, err := c.Export(ctx, api.NewLUN{Volume: k.lun, Initiators: []string{k.isInitiator}, CHAPUser: chap.Name,
+		CHAPSecret: string(chap.Secret)})
 	if err != nil {
 		return k, fmt.Errorf("exporting the canary: %w", err)
 	}
-	k.login = initiator.DiskConfig{Portals: lun.Portals, Initiator: k.isInitiator,
+	k.login = initiator.DiskConfig{Portals: lun.Portals, Initiator: k.isInitiator, Own: chap,
 		Target: lun.Target, LUN: int(lun.Number), Timeouts: timeouts, Log: slog.New(slog.DiscardHandler)}
 	if k.disk, err = initiator.OpenDisk(ctx, k.login); err != nil {
 		return k, fmt.Errorf("this machine cannot log in to a LUN of the cluster, at any of %s: %w",

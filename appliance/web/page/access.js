@@ -58,7 +58,7 @@ export function accessFields({ lun, mayNone }) {
       value: now.filter(i => !whole.some(x => x.iqns.includes(i))).join('\n'),
       check: (list, v) => list.length || v.hosts?.length ? rules.initiators(list) : 'Name at least one host. To let everybody in, choose "Every host in the network".',
       hint: initiatorsHint },
-    addressField(lun?.addresses, exports),
+    addressField(v => v.initiators, lun?.addresses, exports),
     { name: 'open', type: 'note', label: 'Every machine in the network can then read and overwrite this volume.',
       when: v => v.access === 'all' && !v.chap_user && !v.addresses.length },
     ...chapFields(lun?.chap_user, exports)]

@@ -13,7 +13,8 @@ import { withLinks } from './manual_links.js'
  * when(values) is false is hidden, and its value is empty. A field of the type "note" is only a text. The options of
  * "radios" may have a hint as their third element. "text-lines" is a text of several lines, such as a certificate. A
  * "size" is a text below which the form shows how it was read. The value of a "file" is a File, and that of "files" a
- * list. If a field has read(text), that makes its value from the typed text: see format.js.
+ * list. If a field has read(text), that makes its value from the typed text: see format.js. If it has
+ * propose(values), the lines that this promises are offered by a button while the field is empty.
  *
  * While the form is in a view, its choices follow the cluster: see follow.
  *
@@ -48,6 +49,7 @@ export function form(f) {
     const values = read()
     for (const x of fields) rows[x.name].hidden = !shows(x, values)
     for (const x of fields) if (x.type === 'size') inputs[x.name].asRead.textContent = sizeAsRead(values[x.name])
+    for (const x of fields) if (x.propose) offer(x, inputs[x.name], read)
     command.textContent = runnable(cli(values))
   }
   for (const x of fields) {
@@ -124,6 +126,24 @@ export function form(f) {
   return e
 }
 
+/**
+ * offer shows the button that fills an empty field with what it proposes.
+ * @param {{name: string, propose: (values: object) => Promise<string[]>}} x
+ * @param {HTMLTextAreaElement & {offered: HTMLElement}} input
+ * @param {() => Record<string, any>} read returns the values of the form
+ */
+async function offer(x, input, read) {
+  const lines = await x.propose(read())
+  const text = lines.length && !input.value.trim() ? `Use ${lines.join(', ')}` : ''
+  if (text === input.offered.textContent) return
+
+  const fill = () => {
+    input.value = lines.join('\n')
+    input.dispatchEvent(new Event('input'))
+  }
+  input.offered.replaceChildren(text && h('button', { type: 'button', onclick: fill }, text))
+}
+
 const shows = (x, values) => !x.when || x.when(values)
 
 /**
@@ -189,7 +209,7 @@ function row(x, input, id) {
   const hint = x.hint ? h('span', { class: 'hint', id: `${id}-hint` }, x.hint) : ''
   if (x.type === 'ticks' || x.type === 'radios') return h('div', { class: `field ${x.type}` }, input, hint, input.wrong)
   return h('div', { class: `field ${x.type ?? 'text'}` },
-    h('label', { for: id }, x.label, x.optional ? h('span', { class: 'optional' }, ' (optional)') : ''), input, input.asRead ?? '', hint, input.wrong)
+    h('label', { for: id }, x.label, x.optional ? h('span', { class: 'optional' }, ' (optional)') : ''), input, input.asRead ?? '', input.offered ?? '', hint, input.wrong)
 }
 
 /** control makes the element in which users type or choose the value of a field. */
@@ -214,6 +234,7 @@ function control(x, id) {
       : x.type === 'lines' || x.type === 'text-lines' ? h('textarea', { ...props, rows: 3, spellcheck: 'false' }, x.value ?? '')
         : h('input', { ...props, type: x.type === 'size' ? 'text' : x.type ?? 'text', value: x.value ?? '', autocomplete: x.autocomplete, spellcheck: 'false', autocapitalize: 'none' })
   input.wrong = wrong
+  if (x.propose) input.offered = h('div', { 'aria-live': 'polite' })
   if (x.type === 'size') input.asRead = h('output', { class: 'hint', for: id })
   return input
 }

@@ -47,7 +47,7 @@ const initiatorsField = now => ({ name: 'iqns', label: 'Initiators', type: 'line
 
 const adding = {
   key: 'add-host', button: 'Add host',
-  fields: [{ name: 'name', label: 'Name', hint: 'Such as esx1' }, initiatorsField([]), addressField(), ...chapFields('', () => true)],
+  fields: [{ name: 'name', label: 'Name', hint: 'Such as esx1' }, initiatorsField([]), addressField(f => f.iqns), ...chapFields('', () => true)],
   send: f => ({ path: '/v1/hosts', body: { name: f.name, iqns: f.iqns, ...addressesOf(f.addresses), ...f.chap_user ? { chap_user: f.chap_user, chap_secret: f.chap_secret } : {} } }),
   cli: f => `pmsapp host add ${shell(f.name || 'NAME')}${f.iqns.map(i => ` --iqn ${shell(i)}`).join('')}${addressFlags(f.addresses)}${f.chap_user ? ` --chap-user ${shell(f.chap_user)}` : ''}`,
 }

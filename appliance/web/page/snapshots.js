@@ -100,7 +100,7 @@ const remove = (v, s) => s.export ? reading(v, s, s.export, `${s.name} is export
 /** read exports a snapshot to hosts, and then shows how they connect. */
 const read = (v, s) => sure(`Export ${s.name}`, 'The hosts of the volume get the snapshot as a read-only disk, until you stop the export here.', {
   key: `snapshot-export-${s.id}`, button: 'Export', danger: false,
-  fields: [{ ...addressField(), hint: 'Addresses or networks, one on each line. Without any, those of the volume count.' }],
+  fields: [{ ...addressField(() => []), hint: 'Addresses or networks, one on each line. Without any, those of the volume count.' }],
   send: f => ({ path: path('volumes', v.name, 'snapshots', s.name, 'export'), body: addressesOf(f.addresses) }),
   cli: f => `pmsapp snapshot export ${shell(v.name)} ${shell(s.name)}${addressFlags(f.addresses)}`,
   done: lun => reading(v, s, lun),

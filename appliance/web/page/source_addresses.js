@@ -1,7 +1,7 @@
 // @ts-check
 // Access control by source address: the form field for allowed addresses, and the section on address groups.
 import { h } from './dom.js'
-import { path } from './api.js'
+import { get, path } from './api.js'
 import { want } from './store.js'
 import { and, shell } from './format.js'
 import { loading, table } from './parts.js'
@@ -12,13 +12,36 @@ import { dialogButton } from './dialog.js'
 /** @typedef {import('../api_types.js').AddressGroup} Group */
 /** @typedef {{group: string, member: string, addresses: string[]}} Values what is typed into a form */
 
+/** attemptsFreshFor is how long the list of login attempts is reused, in ms, because each typed key asks for it. */
+const attemptsFreshFor = 5000
+
+/** @type {{at: number, list: Promise<import('../api_types.js').LoginAttempts[]>} | undefined} */
+let attempts
+
+/**
+ * addressesTried returns the addresses from which some initiators have recently tried to log in.
+ * @param {string[]} initiators
+ */
+async function addressesTried(initiators) {
+  if (!initiators.length) return []
+  if (!attempts || Date.now() - attempts.at > attemptsFreshFor) {
+    attempts = { at: Date.now(), list: get('/v1/login-attempts').catch(() => []) }
+  }
+
+  const names = initiators.map(name => name.toLowerCase())
+  const theirs = (await attempts.list).filter(a => names.includes(a.initiator))
+  return [...new Set(theirs.flatMap(a => a.addresses))]
+}
+
 /**
  * addressField is the field for the addresses of an export or a host.
+ * @param {(values: any) => string[]} initiators returns the names whose recent addresses are proposed
  * @param {string[]} [now] the current addresses
  * @param {(values: object) => boolean} [when] tells whether the field is shown
  */
-export const addressField = (now, when) => ({ name: 'addresses', label: 'Addresses', type: 'lines', optional: true, when, value: now?.join('\n'),
-  hint: 'From where hosts may log in: addresses, networks such as 192.0.2.0/24, or @GROUP, one on each line. Without any, hosts may log in from anywhere.' })
+export const addressField = (initiators, now, when) => ({ name: 'addresses', label: 'Addresses', type: 'lines', optional: true, when, value: now?.join('\n'),
+  propose: (/** @type {object} */ values) => addressesTried(initiators(values) || []),
+  hint: 'From where hosts may log in, on each path: addresses, networks such as 192.0.2.0/24, or @GROUP, one on each line. Without any, and without CHAP, every machine can claim the name. Those of recent logins are offered; check that they are yours.' })
 
 /**
  * requestedAddresses returns the addresses for a request. The list is empty if no restriction is set or removed.
@@ -51,11 +74,11 @@ export const from = addresses => addresses ? `, only from ${and(addresses)}` : '
 
 /**
  * hostAddresses asks for the addresses of a host.
- * @param {{name: string, addresses?: string[]}} host
+ * @param {{name: string, iqns: string[], addresses?: string[]}} host
  */
 export const hostAddresses = host => sure(`Addresses of ${host.name}`,
   'If the host is connected from an address that you leave out, it loses its volumes there at once.', {
-    key: `host-addresses-${host.name}`, button: 'Change addresses', fields: [addressField(host.addresses)],
+    key: `host-addresses-${host.name}`, button: 'Change addresses', fields: [addressField(() => host.iqns, host.addresses)],
     send: (/** @type {Values} */ f) => ({ path: path('hosts', host.name, 'addresses'), body: addressesOf(f.addresses, []) }),
     cli: (/** @type {Values} */ f) => `pmsapp host set ${shell(host.name)}${addressFlags(f.addresses, [])}`,
   })

@@ -72,7 +72,7 @@ func WithoutAccess(st *catalog.State, v ids.Volume) *catalog.State {
 // OfNewExport returns the harms of the export that a volume is to get after its creation.
 func OfNewExport(st *catalog.State, volume string, e catalog.Export) []api.Harm {
 	w := widenings{}
-	w.add(exportGrant(st, volume, e).isForEverybody(), "", volume, openToEverybody)
+	w.compareGrants(nil, map[grantKey]grant{{}: exportGrant(st, volume, e)})
 
 	return w.harms()
 }
@@ -137,25 +137,37 @@ func cutHosts(losses []loss, usage Usage) (all []api.Harm) {
 // widening is one way in which access becomes wider, for one host or for the exports of volumes.
 type widening struct{ host, effect string }
 
-// widenings has the names of the volumes that each widening concerns.
-type widenings map[widening][]string
+// widened says what a widening concerns.
+type widened struct {
+	volumes    []string
+	initiators []string // those that nothing but their names protects
+}
+
+type widenings map[widening]widened
 
 // add records a widening if a condition holds. The effect completes a sentence such as "vm1 would ...".
 func (w widenings) add(condition bool, host, volume, effect string) {
 	if condition {
 		key := widening{host, effect}
-		w[key] = append(w[key], volume)
+		w[key] = widened{append(w[key].volumes, volume), w[key].initiators}
 	}
 }
 
-func (w widenings) harms() (all []api.Harm) {
-	for key, volumes := range w {
-		h := api.Harm{Kind: api.WidensAccess, Volumes: distinct(volumes)}
+// addNamesAlone records that a new host or export would admit initiators without an address or CHAP.
+func (w widenings) addNamesAlone(host string, g grant) {
+	key := widening{host, "admit every machine that claims the name " + humanize.Listed(g.initiators, "or")}
+	w[key] = widened{append(w[key].volumes, g.name), g.initiators}
+}
 
-		subject := humanize.Names(h.Volumes)
+func (w widenings) harms() (all []api.Harm) {
+	for key, what := range w {
+		h := api.Harm{Kind: api.WidensAccess, Volumes: distinct(what.volumes), Initiators: what.initiators}
+
+		subject := "the host " + key.host
 		if key.host != "" {
-			h.Hosts = []string{key.host}
-			subject = "the host " + key.host
+			h.Hosts = []string{key.host} // It may have no volume.
+		} else {
+			subject = humanize.Names(h.Volumes)
 		}
 
 		h.Text = subject + " would " + key.effect

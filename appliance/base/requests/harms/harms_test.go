@@ -120,7 +120,11 @@ func TestEachChangeOfAccessHasItsHarms(t *testing.T) {
 		"no export":           {func(s *site) { s.export.Volume = unused }, cutsVM1},
 		"no snapshot export":  {func(s *site) { s.snapshot = nil }, "cuts-host vm1@s"},
 
-		"a new export to a host":    {func(s *site) { s.further = &catalog.Export{Initiators: []string{"i"}} }, ""},
+		"a new export to a name": {func(s *site) { s.further = &catalog.Export{Initiators: []string{"i"}} },
+			"widens-access new"},
+		"a new export with CHAP": {func(s *site) {
+			s.further = &catalog.Export{Initiators: []string{"i"}, CHAPUser: "u"}
+		}, ""},
 		"a new export to a network": {func(s *site) { s.further = &catalog.Export{From: from(lan)} }, ""},
 		"a new export to all":       {func(s *site) { s.further = &catalog.Export{} }, "widens-access new"},
 		"a new export to 0.0.0.0/0": {func(s *site) { s.further = &catalog.Export{From: from(everybody)} },
@@ -196,5 +200,22 @@ func TestWithoutAccessEndsAllKindsOfAccess(t *testing.T) {
 		if got := Of(st, WithoutAccess(st, v), usage("")); summary(got) != want {
 			t.Errorf("expected %q, got %+v", want, got)
 		}
+	}
+}
+
+func TestNameAloneIsHarmOnlyInNewHost(t *testing.T) {
+	stored := office()
+	stored.host = catalog.Host{Name: "pve1", IQNs: []string{"iqn.pve1"}}
+
+	before := stored.state()
+	before.Maps = nil
+	if got := Of(before, stored.state(), usage("")); len(got) > 0 {
+		t.Errorf("expected no harm in mapping a volume to a stored host, got %+v", got)
+	}
+
+	before.Hosts = nil
+	got := Of(before, stored.state(), usage(""))
+	if len(got) != 1 || got[0].Kind != api.WidensAccess || !slices.Equal(got[0].Initiators, stored.host.IQNs) {
+		t.Errorf("expected one harm that names the initiator of the new host, got %+v", got)
 	}
 }

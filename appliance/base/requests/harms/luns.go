@@ -84,7 +84,15 @@ func (g grant) admitsAllOf(other grant) bool {
 	return !slices.ContainsFunc(other.initiators, isLeftOut) && g.from.Covers(other.from)
 }
 
-func (g grant) isForEverybody() bool { return len(g.initiators) == 0 && g.from.IsOpen() && !g.hasCHAP }
+// isUnprotected tells whether any machine can get in, because any machine can claim a name.
+func (g grant) isUnprotected() bool { return g.from.IsOpen() && !g.hasCHAP }
+
+func (g grant) isForEverybody() bool { return len(g.initiators) == 0 && g.isUnprotected() }
+
+// hasOwnRules tells a host and the export of a volume from what only follows the rules of one of these.
+func (k grantKey) hasOwnRules() bool {
+	return k.snapshot.IsZero() && (k.host == "" || k.volume.IsZero())
+}
 
 func lunLosses(before, after map[grantKey]grant) (all []loss) {
 	for key, was := range before {
@@ -112,6 +120,10 @@ func (w widenings) compareGrants(before, after map[grantKey]grant) {
 		}
 
 		if !existed {
+			if key.hasOwnRules() && is.isUnprotected() {
+				w.addNamesAlone(key.host, is)
+			}
+
 			continue
 		}
 

@@ -50,11 +50,11 @@ func readAccessKey(e *env, file string) (accessKey, error) {
 	const formats = "write the key's id in the first line and its secret in the second, and nothing else, or give " +
 		"the CSV, JSON or credentials file of AWS unchanged"
 
-	lines, err := firstLines(e, what, text, from, 2)
+	lines, err := onlyLines(e, what, text, from, 2)
 	switch {
 	case err != nil:
 		return accessKey{}, fmt.Errorf("%w; %s", err, formats)
-	case strings.Count(strings.TrimSpace(text), "\n") != 1 || !bareKeyID.MatchString(lines[0]) || lines[1] == "":
+	case !bareKeyID.MatchString(lines[0]) || lines[1] == "":
 		return accessKey{}, fmt.Errorf("%s has no access key in a known format: %s", from, formats)
 	}
 

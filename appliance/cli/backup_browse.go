@@ -16,7 +16,7 @@ import (
 
 type backupBrowseCmd struct {
 	Address        string `arg:"" help:"s3://HOST/BUCKET/PREFIX, sftp://USER@HOST/PATH, or the path of a directory."`
-	PassphraseFile string `help:"The file whose first line is the passphrase; by default it is asked for, or read from standard input." type:"existingfile" placeholder:"FILE"`
+	PassphraseFile string `help:"The file that has only the passphrase; by default it is asked for, or read from standard input." type:"existingfile" placeholder:"FILE"`
 	KeyFile        string `help:"For S3: the file with the id of the access key in its first line, and the secret in its second; by default they are asked for." type:"existingfile" placeholder:"FILE"`
 	CA             string `name:"ca" help:"For S3: the server's own certificate, or that of its CA (PEM or DER); by default the CAs that this machine trusts." type:"existingfile" placeholder:"FILE"`
 	SSHKeyFile     string `name:"ssh-key-file" help:"For SFTP: a private key without a passphrase." type:"existingfile" placeholder:"FILE"`

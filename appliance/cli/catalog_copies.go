@@ -30,7 +30,7 @@ func (catalogCopiesShowCmd) Run(e *env) error {
 type catalogCopiesSetCmd struct {
 	URL          string `name:"url" help:"An https:// address that accepts files by PUT; - reads it from standard input." placeholder:"URL"`
 	User         string `help:"The user at that server. The password is asked for, or read from standard input." placeholder:"NAME"`
-	PasswordFile string `help:"Read the password from the first line of this file." type:"existingfile" placeholder:"FILE"`
+	PasswordFile string `help:"Read the password from this file." type:"existingfile" placeholder:"FILE"`
 	CA           string `name:"ca" help:"The server's own certificate, or that of its CA (PEM or DER); by default the CAs that the nodes trust." type:"existingfile" placeholder:"FILE"`
 	Directory    string `help:"A directory on another disk or machine, which each storage node has." placeholder:"PATH"`
 }

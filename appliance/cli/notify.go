@@ -70,10 +70,10 @@ type notifyAddCmd struct {
 	To         string `help:"The email address, or the id of the room in Matrix." placeholder:"ADDRESS"`
 	From       string `help:"The sender's email address; by default the same as --to." placeholder:"ADDRESS"`
 	User       string `help:"The name to log in with." placeholder:"NAME"`
-	SecretFile string `help:"The file whose first line is the password, the token, or the key that signs; - is standard input, where a secret that is needed is read from by default." type:"existingfile" placeholder:"FILE"`
+	SecretFile string `help:"The file that has only the password, the token, or the key that signs; - is standard input, where a secret that is needed is read from by default." type:"existingfile" placeholder:"FILE"`
 	TokenURL   string `name:"token-url" help:"For mail servers that take no passwords, as those of Microsoft 365 and Google: the https:// address that gives access tokens (OAuth 2)." placeholder:"URL"`
 	ClientID   string `name:"client-id" help:"The id of the application that is registered there; its secret is the one of --secret-file." placeholder:"ID"`
-	Refresh    string `name:"refresh-token-file" help:"The file whose first line is a refresh token of the mailbox, which Google needs." type:"existingfile" placeholder:"FILE"`
+	Refresh    string `name:"refresh-token-file" help:"The file that has only a refresh token of the mailbox, which Google needs." type:"existingfile" placeholder:"FILE"`
 	CA         string `name:"ca" help:"The server's own certificate, or that of its CA (PEM or DER); by default the CAs that this system trusts." type:"existingfile" placeholder:"FILE"`
 	Least      string `name:"min-severity" help:"The minimum severity that is sent: info, warning or critical." enum:"info,warning,critical" default:"warning"`
 	Weekly     bool   `help:"Also send a report each Monday, even if the cluster is healthy, so that you notice when the cluster is silent."`

@@ -175,7 +175,7 @@ func whyReadOnly(r api.Repository) string {
 
 type repositoryConfirmCmd struct {
 	Name           string `arg:"" help:"The repository's name."`
-	PassphraseFile string `help:"The file whose first line is the passphrase; by default it is asked for, or read from standard input." type:"existingfile" placeholder:"FILE"`
+	PassphraseFile string `help:"The file that has only the passphrase; by default it is asked for, or read from standard input." type:"existingfile" placeholder:"FILE"`
 }
 
 func (repositoryConfirmCmd) examples() []example {

@@ -60,7 +60,7 @@ func readPassphrase(e *env, what, file string) (string, error) {
 	} else if passphrase, found := repository.PassphraseOnSheet(text); found {
 		lines = []string{passphrase}
 	} else {
-		lines, err = firstLines(e, what, text, from, 1)
+		lines, err = onlyLines(e, what, text, from, 1)
 	}
 	if err != nil {
 		return "", err
@@ -80,7 +80,7 @@ func readPrivateKey(e *env, file string) (string, error) {
 type repositoryAddCmd struct {
 	Name           string `arg:"" help:"A name for the repository: letters, digits and hyphens."`
 	Address        string `arg:"" help:"s3://HOST/BUCKET/PREFIX, sftp://USER@HOST/PATH, or the path of a directory."`
-	PassphraseFile string `help:"For a repository that exists: the file whose first line is its passphrase; - is standard input. At a terminal it is asked for." type:"existingfile" placeholder:"FILE"`
+	PassphraseFile string `help:"For a repository that exists: the file that has only its passphrase; - is standard input. At a terminal it is asked for." type:"existingfile" placeholder:"FILE"`
 	AsOf           *date  `help:"Add a bucket with object lock as it was at this time, only to restore from it." placeholder:"TIME"`
 	repositoryFlags
 }

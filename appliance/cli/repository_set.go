@@ -10,7 +10,7 @@ type repositorySetCmd struct {
 	Name    string `arg:"" help:"The repository's name."`
 	Address string `help:"Where the same repository is now." placeholder:"ADDRESS"`
 
-	PassphraseFile string `help:"After a restore of the catalog: the recovery sheet, or a file whose first line is the passphrase; - asks for it, or reads standard input." type:"existingfile" placeholder:"FILE"`
+	PassphraseFile string `help:"After a restore of the catalog: the recovery sheet, or a file that has only the passphrase; - asks for it, or reads standard input." type:"existingfile" placeholder:"FILE"`
 	repositoryFlags
 }
 

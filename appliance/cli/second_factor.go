@@ -124,7 +124,7 @@ func (cmd secondFactorRemoveCmd) remove(e *env, c *api.Client) error {
 
 // loginFlags are the flags of a command that users authenticate by their own password.
 type loginFlags struct {
-	PasswordFile string `help:"The file whose first line is your password; by default it is read from standard input, or asked for." type:"existingfile" placeholder:"FILE"`
+	PasswordFile string `help:"The file that has only your password; by default it is read from standard input, or asked for." type:"existingfile" placeholder:"FILE"`
 	codeFlag
 }
 

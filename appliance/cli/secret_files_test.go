@@ -69,6 +69,14 @@ var otherFiles = map[string]string{
 	"setup issue":                   "the command writes it",
 }
 
+// encryptedFiles has a secret as the tools encrypt it with which people keep secrets in git.
+var encryptedFiles = map[string]string{
+	"Ansible's vault": "$ANSIBLE_VAULT;1.1;AES256\n" + strings.Repeat(strings.Repeat("3132", 20)+"\n", 4),
+	"age":             "-----BEGIN AGE ENCRYPTED FILE-----\nQUJDQUJDQUJD\n-----END AGE ENCRYPTED FILE-----\n",
+	"GnuPG":           "-----BEGIN PGP MESSAGE-----\n\nQUJDQUJDQUJD\n-----END PGP MESSAGE-----\n",
+	"SOPS":            "{\n\t\"data\": \"ENC[AES256_GCM,data:QUJD]\",\n\t\"sops\": {}\n}\n",
+}
+
 // TestGivenFiles: each flag that names a file with a token, a secret or a certificate takes it in all forms in which
 // people save it. A new flag for a file has to be added here, or to otherFiles.
 func TestGivenFiles(t *testing.T) {
@@ -155,6 +163,23 @@ func TestGivenFiles(t *testing.T) {
 			if strings.Contains(sent, "{") || !strings.Contains(printed, "UTF-8") {
 				t.Errorf("%s, %s: sent %q and printed %q, want no body, and the encodings", name, form, sent, printed)
 			}
+		}
+	}
+
+	for name, g := range given {
+		if g.want != secret || strings.HasSuffix(name, "ssh-key-file") { // A key for SSH has many lines.
+			continue
+		}
+
+		for form, saved := range encryptedFiles {
+			sent, printed := run(g.command, saved)
+			if strings.Contains(sent, "{") || !strings.Contains(printed, "decrypt") {
+				t.Errorf("%s, %s: sent %q and printed %q, want no body, and the advice", name, form, sent, printed)
+			}
+		}
+
+		if sent, printed := run(g.command, g.forms["plain"]+"\n \t\r\n"); !strings.Contains(sent, secret) {
+			t.Errorf("%s: sent %q and printed %q, want empty lines at the end to be ignored", name, sent, printed)
 		}
 	}
 

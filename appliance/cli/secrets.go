@@ -12,7 +12,7 @@ import (
 // maxSecrets is the maximum number of bytes that are read from standard input for secrets or tokens.
 const maxSecrets = 16 << 10
 
-// secretLines reads the first n lines of a file, or of standard input if file is empty. Blanks and invisible
+// secretLines reads the n lines of a file, or of standard input if file is empty. Blanks and invisible
 // characters at the ends of a line, which an editor may have left there, are not part of the secret: secretLines
 // removes them, and prints a note that says so. A person at a terminal is asked for each secret, and what they type
 // is not shown.
@@ -38,15 +38,20 @@ func savedLines(e *env, what, file string, n int) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return firstLines(e, what, text, from, n)
+	return onlyLines(e, what, text, from, n)
 }
 
-// firstLines returns the first n lines of a text that savedText has read.
-func firstLines(e *env, what, text, from string, n int) ([]string, error) {
+// onlyLines returns the n lines of a text that savedText has read. It refuses a text with more, because the first line
+// of an encrypted file is a header that everybody knows.
+func onlyLines(e *env, what, text, from string, n int) ([]string, error) {
 	var lines []string
 	for line := range strings.Lines(text) {
+		if len(lines) == n && textfile.IsBlank(line) {
+			continue
+		}
 		if len(lines) == n {
-			break
+			return nil, fmt.Errorf("%s must have only %s, but has more text after line %d; if it is encrypted, "+
+				"decrypt it first", from, what, n)
 		}
 		if !utf8.ValidString(line) { // JSON would replace the invalid bytes, and so change the secret.
 			return nil, fmt.Errorf("reading %s from %s: %w", what, from, textfile.ErrEncoding)

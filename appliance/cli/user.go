@@ -58,7 +58,7 @@ type roleFlags struct {
 type userAddCmd struct {
 	Name string `arg:"" help:"The user's name: letters, digits and . _ - @"`
 	roleFlags
-	PasswordFile string `help:"The file whose first line is the password, 12 characters at least; by default it is read from standard input, or asked for." type:"existingfile" placeholder:"FILE"`
+	PasswordFile string `help:"The file that has only the password, 12 characters at least; by default it is read from standard input, or asked for." type:"existingfile" placeholder:"FILE"`
 }
 
 func (userAddCmd) examples() []example {
@@ -83,7 +83,7 @@ func (cmd userAddCmd) Run(e *env) error {
 type userPasswordCmd struct {
 	Name         string `arg:"" help:"The user's name."`
 	Own          bool   `help:"Change one's own: the former password comes first, and no admin's token is needed."`
-	PasswordFile string `help:"The file whose first line is the new password (with --own the second; the first is the former one); by default it is read from standard input." type:"existingfile" placeholder:"FILE"`
+	PasswordFile string `help:"The file that has only the new password (with --own first the former one, then the new one); by default it is read from standard input." type:"existingfile" placeholder:"FILE"`
 	codeFlag
 }
 

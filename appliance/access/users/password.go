@@ -43,8 +43,16 @@ func CheckPassword(user, password string) error {
 		return fault.Because(errPassword, "that is no secret: choose another password")
 	case isCommonPassword(password):
 		return fault.Because(errPassword, "that is one of the first passwords that anybody tries: choose another one")
+	case isEncryptionHeader(password):
+		return fault.Because(errPassword, "that is the first line of an encrypted file: decrypt the file first")
 	}
 	return nil
+}
+
+// isEncryptionHeader reports whether a password is the first line that Ansible's vault, age or GnuPG writes.
+func isEncryptionHeader(password string) bool {
+	return strings.HasPrefix(password, "$ANSIBLE_VAULT;") || strings.HasPrefix(password, "-----BEGIN ") ||
+		strings.HasPrefix(password, "age-encryption.org/")
 }
 
 // isCommonPassword reports whether a password is a commonly chosen word, with or without digits and symbols around it,
@@ -80,8 +88,9 @@ const maxMemory = 256 << 10
 
 // Matches reports whether a hash was made from a password. An empty hash stands for a user that does not exist: it
 // matches nothing, but the check takes the usual time, so that timing does not reveal which users exist.
+// The header of an encrypted file matches nothing either, because earlier releases have stored it as a password.
 func Matches(hash, password string) bool {
-	if hash == "" {
+	if hash == "" || isEncryptionHeader(password) {
 		deriveKey(password, make([]byte, 16), hashPasses, hashMemory, hashLanes, hashLength)
 		return false
 	}

@@ -52,3 +52,17 @@ func TestFind(t *testing.T) {
 		t.Error("it has expired")
 	}
 }
+
+// An earlier release took the first line of an encrypted file as the password, and stored its hash.
+func TestHeaderOfEncryptedFileIsNoPassword(t *testing.T) {
+	for _, header := range []string{"$ANSIBLE_VAULT;1.1;AES256", "$ANSIBLE_VAULT;1.2;AES256;prod",
+		"-----BEGIN AGE ENCRYPTED FILE-----", "-----BEGIN PGP MESSAGE-----", "age-encryption.org/v1"} {
+		if CheckPassword("anna", header) == nil {
+			t.Errorf("expected %q to be refused as a new password", header)
+		}
+
+		if Matches(Hash(header), header) {
+			t.Errorf("expected %q not to log in, although its hash is stored", header)
+		}
+	}
+}

@@ -267,7 +267,13 @@ func (p *planner) readSecrets(o, present object, exists bool) values {
 
 	for _, k := range o.keys {
 		file, isNamed := o.secrets[k.field]
-		if k.form != secret || !isNamed || k.isInitial && exists {
+		if k.form != secret || !isNamed {
+			continue
+		}
+
+		if k.isInitial && exists {
+			p.Notes = append(p.Notes, fmt.Sprintf("The %s %s exists, so its %s is not compared with %s.", o.name,
+				o.title(), k.field, file))
 			continue
 		}
 

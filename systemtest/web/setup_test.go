@@ -188,7 +188,10 @@ func TestSetUp(t *testing.T) {
 	// The page must keep showing the token, because it cannot be requested again.
 	b.redrawn()
 	lines := b.list(`[...document.querySelectorAll('main .line code')].map(e => e.textContent)`)
-	join := strings.TrimSuffix(lines[1], "-") + strings.Fields(lines[0])[1] // somebody may send the whole command
+	join := strings.TrimSuffix(lines[1], "-") + lines[0] // somebody may send the whole command
+	if !strings.HasPrefix(lines[0], "pmsapp-join.") || strings.Contains(lines[0], " ") {
+		t.Fatalf("expected the token alone, as pmsapp join takes it, got %.20q", lines[0])
+	}
 
 	w := machine(t)
 	code = setUp(t, bin, w)
@@ -196,7 +199,7 @@ func TestSetUp(t *testing.T) {
 	b.types("Claim code", code)
 	b.press("Continue")
 	b.ticks("Join an existing cluster")
-	b.types("Join token", lines[0])
+	b.types("Join token", join)
 	b.until("the witness' tick", `document.getElementById('witness').checked`)
 	b.types("Join token", "another")
 	b.until("it goes with the command", `!document.getElementById('witness').checked`)
@@ -209,6 +212,7 @@ func TestSetUp(t *testing.T) {
 	b.goesOn("first is a storage node")
 	b.look("setup reinstalled")
 	b.types("Join token", lines[0])
+	b.ticks("This machine is a witness")
 	b.types("Node name", "third")
 	b.look("setup witness")
 	b.press("Set up this node")

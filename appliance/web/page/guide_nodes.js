@@ -33,8 +33,9 @@ export function joinTokenForm(witness = false) {
     key: 'token', button: 'Create join token', fields: [{ name: 'witness', label: 'For a witness, which votes and stores no data', type: 'check', value: witness }],
     send: (/** @type {Values} */ f) => ({ path: '/v1/tokens', body: f }), cli: (/** @type {Values} */ f) => `pmsapp node token${f.witness ? ' --witness' : ''}`,
     done: (/** @type {{token: string}} */ made, /** @type {Values} */ f) => place.replaceChildren(
-      h('p', {}, 'The token is valid for one machine, and for one hour. Paste it into the set-up page of that machine:'),
-      line(`${f.witness ? 'witness ' : ''}${made.token}`), // the set-up reads the word, and nodes ignore the text around a token
+      h('p', {}, 'The token is valid for one machine, and for one hour. Paste it into the set-up page of that machine',
+        f.witness ? ', and tick "This machine is a witness" there:' : ':'),
+      line(made.token),
       h('p', {}, 'Or run this command there, paste the token, and then start the service pmsapp:'), line(`pmsapp join${f.witness ? ' --witness' : ''} -`)),
   }), place)
 }

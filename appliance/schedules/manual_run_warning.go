@@ -12,9 +12,9 @@ import (
 	"github.com/pmsapp/pmsapp/internal/schedule"
 )
 
-// displacedBackups returns the backups that a manual run of a schedule would cause to be pruned, if there are any. The
-// rule keep-last counts every backup, so a few manual runs push out all older backups that it keeps. The other
-// retention rules keep one backup per period, so a manual run only replaces the backup of the current period.
+// displacedBackups returns the reductions that a manual run of a schedule may cause. It displaces only the backups of
+// earlier manual runs. The rule keep-last counts every backup, so a few runs push out all of those. The other retention
+// rules keep one backup per period, so a run only replaces that of the current period.
 func displacedBackups(st *catalog.State, x catalog.Schedule) (out []catalog.BackupReduction) {
 	for _, r := range x.Repositories() {
 		if x.Keep.Last > 0 && hasBackupsIn(st, x, r) {
@@ -31,22 +31,25 @@ func hasBackupsIn(st *catalog.State, x catalog.Schedule, repository ids.ID) bool
 	})
 }
 
-// replacedBackups returns a reduction if a manual run at a time replaces the backups of the schedule's previous run,
+// replacedBackups returns a reduction if a manual run at a time replaces the backups of the manual run before it,
 // because no rule keeps both. That needs no further right.
 func replacedBackups(st *catalog.State, x catalog.Schedule, now time.Time) []reductions.Reduction {
 	calendar, err := x.Times.Calendar()
 	hasBackups := slices.ContainsFunc(x.Repositories(), func(r ids.ID) bool { return hasBackupsIn(st, x, r) })
 
-	if err != nil || !hasBackups || calendar.Keep(x.Keep, []time.Time{x.Done, now})[0] != schedule.None {
+	if err != nil || !hasBackups || !schedule.IsManualRun(x.Done) {
+		return nil
+	}
+
+	if calendar.Keep(x.Keep, []time.Time{x.Done, now})[0] != schedule.None {
 		return nil
 	}
 
 	return []reductions.Reduction{{Of: event.OfBackups, IsRoutine: true,
-		Text: "schedule " + x.Name + " was run by hand, which replaces the backups of its previous run"}}
+		Text: "schedule " + x.Name + " was run by hand, which replaces the backups of the previous run by hand"}}
 }
 
-// notifyDisplaced notifies the receivers of the backups that a manual run displaces. The catalog cannot do so, because
-// it cannot distinguish a manual run from a scheduled one.
+// notifyDisplaced notifies the receivers of the backups that a manual run displaces.
 func (m *Manager) notifyDisplaced(ctx context.Context, st *catalog.State, x catalog.Schedule,
 	losses []catalog.BackupReduction) {
 	for _, l := range losses {

@@ -255,7 +255,7 @@ func expiredSnapshots(st *catalog.State, x catalog.Schedule, trust schedule.Trus
 		if len(good) <= 1 || v.Rollback != nil {
 			continue
 		}
-		for i, rule := range calendar.Retain(x.Keep, times, x.Times.Interval(), trust) {
+		for i, rule := range calendar.RetainRuns(x.Keep, times, trust) {
 			if rule == schedule.None && good[i].Export == nil && !good[i].HasLock() {
 				out[id] = append(out[id], good[i].ID)
 			}

@@ -64,7 +64,7 @@ func futureSnapshots(volume string, has []catalog.Snapshot, running []catalog.Sc
 		}
 	}
 	for _, s := range has {
-		if s.Due == nil || !slices.Contains(pruned, s.Due.Schedule) {
+		if s.Due == nil || !slices.Contains(pruned, s.Due.Schedule) || schedule.IsManualRun(s.Due.At) {
 			e.snapshots++
 		}
 	}

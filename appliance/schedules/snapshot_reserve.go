@@ -38,20 +38,20 @@ func exceeds(was, is snapshotDemand, limit int) bool {
 // demandOf returns the demand of each volume, and of all. The parameter more counts snapshots that are under way.
 func demandOf(st *catalog.State, more map[ids.Volume]int) (each map[ids.Volume]snapshotDemand, all snapshotDemand) {
 	each = map[ids.Volume]snapshotDemand{}
-	calendars := map[ids.ID]schedule.Calendar{} // of the running schedules
+	var running []catalog.Schedule
 
 	for _, x := range st.Schedules {
-		if calendar, err := x.Times.Calendar(); err == nil && !x.Paused {
-			calendars[x.ID] = calendar
+		if _, err := x.Times.Calendar(); err == nil && !x.Paused {
+			running = append(running, x)
 		}
 	}
 
 	for id, v := range st.Volumes {
-		d, pruning := snapshotDemand{other: more[id]}, map[ids.ID]schedule.Calendar{}
-		for scheduleID, calendar := range calendars {
-			if x := st.Schedules[scheduleID]; v.Hidden == nil && x.Covers(v) {
+		d, pruning := snapshotDemand{other: more[id]}, map[ids.ID]bool{}
+		for _, x := range running {
+			if v.Hidden == nil && x.Covers(v) {
 				d.scheduled += snapshotsNeededBy(x)
-				pruning[scheduleID] = calendar
+				pruning[x.ID] = true
 			}
 		}
 
@@ -76,15 +76,13 @@ func demandOf(st *catalog.State, more map[ids.Volume]int) (each map[ids.Volume]s
 }
 
 // isPrunedAsUsual tells whether snapshotsNeededBy counts a snapshot. It does not if somebody has locked the snapshot,
-// or has run a schedule with locks by hand.
-func isPrunedAsUsual(x catalog.Snapshot, pruning map[ids.ID]schedule.Calendar) bool {
+// or has run the schedule by hand.
+func isPrunedAsUsual(x catalog.Snapshot, pruning map[ids.ID]bool) bool {
 	if x.Due == nil || !x.LockedUntil.IsZero() && !x.Unlocked {
 		return false
 	}
 
-	calendar, isPruned := pruning[x.Due.Schedule]
-
-	return isPruned && (!x.TimedLock.IsRunning() || calendar.Latest(x.Due.At).Equal(x.Due.At))
+	return pruning[x.Due.Schedule] && !schedule.IsManualRun(x.Due.At)
 }
 
 // checkReserve returns an error unless the demand of some volumes, and that of all, leave the reserve free.
@@ -155,13 +153,8 @@ func (a *admittedSnapshots) release(volumes []ids.Volume) {
 	}
 }
 
-// admitRun is AdmitSnapshots and MayLock for a run of a schedule by hand. A run without locks needs neither, because
-// the schedule prunes as many snapshots as it adds, unless it is paused.
+// admitRun is AdmitSnapshots and MayLock for a run of a schedule by hand.
 func (m *Manager) admitRun(ctx context.Context, st *catalog.State, x catalog.Schedule) (release func(), err error) {
-	if x.LockDays == 0 && !x.Paused {
-		return func() {}, nil
-	}
-
 	if err := m.mayLockBy(ctx, x); err != nil {
 		return nil, err
 	}

@@ -127,10 +127,10 @@ func (d dueSnapshot) markDoneCommand() catalog.PutSchedule {
 }
 
 // lastSnapshotOf returns the newest snapshot that a schedule has made of a volume. found is false if there is none, or
-// if no node has the whole snapshot.
+// if no node has the whole snapshot. That of a manual run does not count, because the next manual run may displace it.
 func lastSnapshotOf(st *catalog.State, x catalog.Schedule, v ids.Volume) (last catalog.Snapshot, found bool) {
 	for _, s := range slices.Backward(st.SnapshotsOf(v)) {
-		if s.Due != nil && s.Due.Schedule == x.ID {
+		if s.Due != nil && s.Due.Schedule == x.ID && !schedule.IsManualRun(s.Due.At) {
 			return s, len(s.CompleteIn) > 0
 		}
 	}

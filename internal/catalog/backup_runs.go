@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/schedule"
 )
 
 // This file follows a backup from its snapshot until it is saved. backup_checks.go covers the steps after that.
@@ -192,7 +193,8 @@ func (s *State) wantRun(c Command, b TakeSnapshot, to, id ids.ID) error {
 		} else if err := r.checkManualRun(); err != nil {
 			return err
 		}
-		run = r.beginRun(run)
+		series := s.seriesOf(run)
+		run = r.beginRun(run, series)
 		r.endBackoffs() // a person may be waiting, or may have just plugged the disk in
 		r.Wanted, r.Last = slices.Clone(r.Wanted), maps.Collect(maps.All(r.Last))
 		for _, cut := range b.Points {
@@ -202,7 +204,7 @@ func (s *State) wantRun(c Command, b TakeSnapshot, to, id ids.ID) error {
 			}
 			r.addWanted(WantedBackup{Stage: StageWaiting, Turn: s.Index, Name: b.Name,
 				BackupID: BackupID{cut.Volume, cut.ID}, Run: run.ID, Schedule: run.Schedule, Time: run.Time,
-				Index: s.Index})
+				Index: s.Index}, series)
 		}
 		return nil
 	})
@@ -220,10 +222,25 @@ func (r *Repository) checkManualRun() error {
 	return r.MayWrite()
 }
 
-// beginRun adds a backup run, and sets Closed in the previous run of the same schedule. If the schedule already has an
-// open run for the same time, beginRun adds nothing and returns that run.
-func (r *Repository) beginRun(run BackupRun) BackupRun {
-	isSibling := func(o BackupRun) bool { return !run.Schedule.IsZero() && o.Schedule == run.Schedule }
+// runSeries tells whether the run of a schedule at a time belongs to a series, in which each run ends the previous one.
+type runSeries func(schedule ids.ID, at time.Time) bool
+
+// seriesOf returns the series of a run. The manual runs of a schedule are a series of their own, so that they never
+// take the place of a scheduled backup that still waits.
+func (s *State) seriesOf(run BackupRun) runSeries {
+	return func(id ids.ID, at time.Time) bool {
+		if id.IsZero() || id != run.Schedule {
+			return false
+		}
+
+		return s.Upgraded < manualRunsSince || schedule.IsManualRun(at) == schedule.IsManualRun(run.Time)
+	}
+}
+
+// beginRun adds a backup run, and sets Closed in the previous run of its series. If that is an open run for the same
+// time, beginRun adds nothing and returns that run.
+func (r *Repository) beginRun(run BackupRun, isInSeries runSeries) BackupRun {
+	isSibling := func(o BackupRun) bool { return isInSeries(o.Schedule, o.Time) }
 	if i := slices.IndexFunc(r.Runs, func(o BackupRun) bool { return isSibling(o) && !o.Closed }); i >= 0 {
 		open := r.Runs[i]
 		if open.Time.Equal(run.Time) {
@@ -237,12 +254,11 @@ func (r *Repository) beginRun(run BackupRun) BackupRun {
 }
 
 // addWanted adds a backup to r.Wanted, which the caller has cloned. If an earlier backup of the same volume and
-// schedule has not begun yet, the new backup replaces it, at the same position in the queue. So a repository that was
+// series has not begun yet, the new backup replaces it, at the same position in the queue. So a repository that was
 // offline gets the newest data when it is back.
-func (r *Repository) addWanted(w WantedBackup) {
+func (r *Repository) addWanted(w WantedBackup, isInSeries runSeries) {
 	if i := slices.IndexFunc(r.Wanted, func(o WantedBackup) bool {
-		return o.Volume == w.Volume && !w.Schedule.IsZero() && o.Schedule == w.Schedule && o.Stage == StageWaiting &&
-			o.Redo == ""
+		return o.Volume == w.Volume && isInSeries(o.Schedule, o.Time) && o.Stage == StageWaiting && o.Redo == ""
 	}); i >= 0 {
 		w.Turn = r.Wanted[i].Turn
 		r.Wanted = slices.Delete(r.Wanted, i, i+1)

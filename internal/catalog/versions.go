@@ -383,6 +383,8 @@ const (
 	KeptBlocksSince = 28
 	// From NewerTreesSince on, ForceVolume can take a share's file tree from the pool's copy.
 	NewerTreesSince = 28
+	// From manualRunsSince on, the manual run of a schedule replaces no scheduled backup that waits.
+	manualRunsSince = 28
 	// ExportHostsSince adds exports that name hosts, whose initiators, CHAP secrets and addresses then hold for them.
 	ExportHostsSince = 28
 	// PoolBoundsSince adds the size and the reserve of a directory pool.

@@ -53,7 +53,7 @@ const (
 	OtherTimes       Case = "other-times"    // a schedule makes its backups at other times
 	Paused           Case = "paused"         // a schedule is paused
 	NotTaken         Case = "not-taken"      // a schedule does not cover some volumes any more
-	Displaced        Case = "displaced"      // a manual run displaces older backups
+	Displaced        Case = "displaced"      // a manual run displaces the backups of earlier ones
 	Attached         Case = "attached"       // a schedule that has made backups before gets a repository again
 	Forced           Case = "forced"         // NUT has set the UPS's flag FSD, or a promotion was forced
 	Diverged         Case = "diverged"       // a replica has writes that `volume force` has left behind

@@ -176,7 +176,8 @@ func reducedText(a Args) string {
 		return fmt.Sprintf("%s makes backups again, and its present rules may delete its older ones in repository %s",
 			it, a.Name)
 	case Displaced:
-		return fmt.Sprintf("%s was run by hand, which may displace its oldest backups in repository %s", it, a.Name)
+		return fmt.Sprintf("%s was run by hand, which may displace the backups of earlier runs by hand in "+
+			"repository %s", it, a.Name)
 	}
 	return fmt.Sprintf("somebody has asked to delete %s%s in repository %s for good", count(a.Count, "backup"),
 		prefixed(" of ", a.Volume), a.Name)

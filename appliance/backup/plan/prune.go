@@ -92,7 +92,7 @@ func expiredByRules(x catalog.Schedule, all []Backup, trust schedule.Trust) []Ba
 	whole := slices.DeleteFunc(slices.Clone(all), func(b Backup) bool { return b.Damaged })
 	kept := map[catalog.BackupID]bool{}
 	for _, list := range [][]Backup{all, whole} {
-		for i, rule := range calendar.Retain(x.Keep, datesOf(list), x.Times.Interval(), trust) {
+		for i, rule := range calendar.RetainRuns(x.Keep, datesOf(list), trust) {
 			kept[list[i].BackupID] = kept[list[i].BackupID] || rule != schedule.None
 		}
 	}

@@ -3,9 +3,11 @@ package plan
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/schedule"
 )
 
 // TestAbandoned: a checkpoint stays while a backup may use its chunks, and if the cluster does not know its volume.
@@ -28,5 +30,24 @@ func TestAbandoned(t *testing.T) {
 	}
 	if got := AbandonedCheckpoints(st, r, l); !slices.Equal(got, []string{"cancelled", "deleted"}) {
 		t.Error(got)
+	}
+}
+
+func TestManualRunsDisplaceOnlyEachOthersBackups(t *testing.T) {
+	night := time.Date(2026, 1, 1, 2, 0, 0, 0, time.UTC)
+	noon := night.Add(10 * time.Hour)
+	all := []Backup{{ID: "night", Time: night}, {ID: "noon", Time: schedule.ManualRunTime(noon)},
+		{ID: "afternoon", Time: schedule.ManualRunTime(noon.Add(3 * time.Hour))}}
+	for i := range all {
+		all[i].Snapshot = ids.ID{byte(i + 1)}
+	}
+
+	for _, keep := range []schedule.Keep{{Last: 1}, {Daily: 7}, {Monthly: 1}} {
+		x := catalog.Schedule{Times: schedule.Times{Every: schedule.Day, At: 120}, Keep: keep}
+
+		got := expiredByRules(x, all, schedule.Trusted)
+		if len(got) != 1 || got[0].ID != "noon" {
+			t.Errorf("with %+v, expected only the backup from noon to expire, got %+v", keep, got)
+		}
 	}
 }

@@ -54,7 +54,7 @@ func mayLose(who api.Caller, rules catalog.PermissionRules, losses []catalog.Bac
 			event.Attached:   "give the schedule " + l.Schedule + " a repository again, which may delete older backups",
 			event.NotTaken:   "take volumes out of the backups of the schedule " + l.Schedule,
 			event.GivenUp:    "cancel the backups of the schedule " + l.Schedule,
-			event.Displaced:  "run the schedule " + l.Schedule + " by hand, which displaces its older backups",
+			event.Displaced:  "run the schedule " + l.Schedule + " by hand, which displaces earlier manual runs",
 		}[l.Case]
 		return api.Errorf(api.ErrRole, hint, "%s may not %s: only admins may in this cluster", who.Name, what)
 	}

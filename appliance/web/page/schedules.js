@@ -173,7 +173,7 @@ function preview(p, zone, what) {
 
 /** runSchedule is the button that runs a schedule now. */
 export const runSchedule = (name, backsUp) => press('Run now…', () => sure(`Run ${name} now`,
-  `Its volumes get a ${backsUp ? 'backup' : 'snapshot'}${allSchedules().find(x => x.name === name)?.freeze ? '' : ' of the same point in time'}, which is kept by the rules of the schedule.`, {
+  `Its volumes get a ${backsUp ? 'backup' : 'snapshot'}${allSchedules().find(x => x.name === name)?.freeze ? '' : ' of the same point in time'}, which is kept by the rules of the schedule. It can displace that of an earlier run by hand, but no scheduled one.`, {
     key: `schedule-run-${name}`, button: backsUp ? 'Back up' : 'Make snapshots', danger: false,
     send: () => ({ path: path('schedules', name, 'run') }), cli: () => `pmsapp schedule run ${shell(name)}`,
     done: () => { if (backsUp) location.hash = '#/backups' }, // that view shows the job

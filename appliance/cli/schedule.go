@@ -417,7 +417,9 @@ func (scheduleRunCmd) examples() []example {
 
 // Help implements kong.HelpProvider.
 func (scheduleRunCmd) Help() string {
-	return "If a new backup cannot be compared with its snapshot in three attempts, the backup run ends without " +
+	return "A manual run never displaces a scheduled snapshot or backup. The schedule's rules keep manual runs " +
+		"beside those, so one manual run can displace another.\n\n" +
+		"If a new backup cannot be compared with its snapshot in three attempts, the backup run ends without " +
 		"that backup.\n\n" +
 		"While Proxmox' service pvestatd is stopped, backup runs might miss changes to a guest's configuration " +
 		"until that guest next starts."

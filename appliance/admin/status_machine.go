@@ -43,6 +43,7 @@ func (b *Backend) OwnMachine() health.Machine {
 	for _, c := range b.Targets.WriteConflicts() {
 		out.WriteConflicts[c.Volume] = warning.WriteConflict{Writers: c.Writers, Refused: c.Refused}
 	}
+	out.Barred = b.Targets.BarredInitiators()
 	out.Findings = b.Node.MachineFindings()
 	out.Updates = b.UpdateAgent.Report()
 	out.UPS = b.Power.Faults()

@@ -7,8 +7,8 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-// liftBars lets hosts use their mapped LUNs whose content has gone back: one volume or, if name is empty, all that have
-// the warning.
+// liftBars lets hosts use their mapped LUNs whose content has gone back: one volume or, if name is empty, all that some
+// host has not opened by any path.
 func (b *Backend) liftBars(ctx context.Context, request, name string) (api.Acknowledged, error) {
 	out := api.Acknowledged{Volumes: []string{}}
 	st := b.Cluster.State()
@@ -21,7 +21,7 @@ func (b *Backend) liftBars(ctx context.Context, request, name string) (api.Ackno
 	var commands []catalog.Body
 
 	for _, v := range volumes {
-		// An initiator that has opened the LUN has no warning, but may have other ports that are barred.
+		// An initiator that has opened the LUN may have other ports that are barred.
 		if len(st.BarredHosts(v)) > 0 || name != "" && len(v.HostFence.Openers) > 0 {
 			commands = append(commands, catalog.LiftBar{Volume: v.ID, Fence: v.HostFence.Index})
 			out.Volumes = append(out.Volumes, v.Name)

@@ -114,6 +114,9 @@ type Machine struct {
 	// WriteConflicts has an entry for each volume that the node serves and that several Windows hosts have mounted. The
 	// keys are volume names.
 	WriteConflicts map[string]warning.WriteConflict `json:"write_conflicts,omitempty"`
+	// Barred has the initiators that get no I/O at this node, because they may have a former disk. The keys are the ids
+	// of volumes and snapshots.
+	Barred map[ids.Volume][]string `json:"barred,omitempty"`
 	// HasKeyServer says that the external key server, which is configured by a URL, runs on this node's machine.
 	HasKeyServer bool `json:"HasKeyServer,omitempty"`
 	// StepsDown says that the node leaves the leadership to others, because its network has a fault (package links).

@@ -495,6 +495,13 @@ func volumeStates() []troubled {
 				"linux1": {Name: "linux1", IQNs: []string{"iqn.b"}}}
 			s.State.Maps = map[ids.Volume][]catalog.Mapping{v.ID: {{Host: "esx1", LUN: 1}, {Host: "linux1", LUN: 1}}}
 		}},
+		{"nodes bar one path to a mapped LUN, and two hosts at a target", func(s *site) {
+			mapped, own := s.volume("vm1", InSync, InSync).ID, s.volume("vm2", InSync, InSync).ID
+			s.State.Hosts = map[string]catalog.Host{"linux1": {Name: "linux1", IQNs: []string{"iqn.b"}}}
+			s.State.Maps = map[ids.Volume][]catalog.Mapping{mapped: {{Host: "linux1", LUN: 1}}}
+			s.node(0).Machine.Barred = map[ids.Volume][]string{own: {"iqn.b"}}
+			s.node(1).Machine.Barred = map[ids.Volume][]string{mapped: {"iqn.b"}, own: {"iqn.a", "iqn.b"}}
+		}},
 		{"root is squashed to root", func(s *site) {
 			s.State.Shares = map[ids.Volume]catalog.ShareExport{s.volume("files", InSync, InSync).ID: {
 				Rules: []catalog.ShareRule{

@@ -1,18 +1,20 @@
 package health
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
 // This file has the rules for warnings about volumes whose data is in danger although all their replicas are healthy.
 
 // volumeDataWarnings applies the rules of this file.
 func volumeDataWarnings(f Facts) []warning.Warning {
-	return f.applyRules(severalWriters, lostWrites, rootNotSquashed, barredLUNs)
+	return f.applyRules(severalWriters, lostWrites, rootNotSquashed, barredHosts)
 }
 
 func severalWriters(f Facts) (out []warning.Warning) {
@@ -37,14 +39,49 @@ func lostWrites(f Facts) (out []warning.Warning) {
 	return out
 }
 
-func barredLUNs(f Facts) (out []warning.Warning) {
+// barredHosts names the hosts that have yet to open a mapped LUN, and those that some node bars.
+func barredHosts(f Facts) (out []warning.Warning) {
 	for _, v := range f.State.VolumesByName() {
-		if hosts := f.State.BarredHosts(v); len(hosts) > 0 {
-			out = append(out, warning.LUNBarred.About(warning.Volume(v.Name), warning.Barred{Hosts: hosts}))
+		atLUN, atTarget := f.State.BarredHosts(v), []string(nil)
+
+		if len(f.State.Maps[v.ID]) > 0 {
+			atLUN = append(atLUN, f.hostsBarredFrom(v.ID)...)
+		} else {
+			atTarget = f.hostsBarredFrom(v.ID)
+		}
+
+		for _, x := range f.State.Snapshots[v.ID] {
+			if x.Export != nil {
+				atTarget = append(atTarget, f.hostsBarredFrom(ids.Volume(x.ID))...)
+			}
+		}
+
+		if len(atLUN) > 0 {
+			out = append(out, warning.LUNBarred.About(warning.Volume(v.Name), barred(atLUN)))
+		}
+		if len(atTarget) > 0 {
+			out = append(out, warning.TargetBarred.About(warning.Volume(v.Name), barred(atTarget)))
 		}
 	}
 
 	return out
+}
+
+func barred(hosts []string) warning.Barred {
+	slices.Sort(hosts)
+
+	return warning.Barred{Hosts: slices.Compact(hosts)}
+}
+
+// hostsBarredFrom returns whom the nodes bar from a volume or a snapshot. An initiator of no host has its iSCSI name.
+func (f Facts) hostsBarredFrom(disk ids.Volume) (names []string) {
+	for _, n := range f.nodesThatReported() {
+		for _, initiator := range n.Machine.Barred[disk] {
+			names = append(names, cmp.Or(f.State.HostOf(initiator), initiator))
+		}
+	}
+
+	return names
 }
 
 // rootNotSquashed warns of share rules that squash users to root, unless an admin has confirmed them.

@@ -36,6 +36,7 @@ func notFollowed() map[warning.Kind]string {
 		"catalog-backup":         configFile,
 		"catalog-full":           "the users of shares have to remove files",
 		"several-writers":        "the remedy is on the Windows hosts",
+		"target-barred":          "the remedy is on the hosts",
 		"last-copy":              "a person has to bring a disk back, or to read it with the node stopped",
 		"clone-source":           "a person has to bring disks back",
 		"releases":               "the remedy is to install a package on each node",

@@ -27,8 +27,12 @@ func (h *host) bootService(name, argument string, inPauses ...string) (output st
 	}
 	h.write("state/meanwhile", steps+"*) echo 'a needless pause' >>../unknown; kill \"$(cat pid)\" ;;\nesac\n")
 
-	h.write("boot", "echo $$ >state/pid\n. usr/local/sbin/"+name+"\n")
-	return h.run("boot", argument)
+	_, unit, _ := strings.Cut(h.read("etc/systemd/system/"+name+"@.service"), "ExecStart=")
+	line, _, _ := strings.Cut(unit, "\n")
+	command := strings.Fields(strings.ReplaceAll(line, "%i", argument))
+
+	h.write("boot", "echo $$ >state/pid\n. "+command[0]+"\n")
+	return h.run("boot", command[1:]...)
 }
 
 func TestLinuxLogsInHoweverLate(t *testing.T) {
@@ -59,6 +63,40 @@ func TestLinuxLogsInHoweverLate(t *testing.T) {
 			}
 
 			out, err := h.bootService("pmsapp-login", target, c.inPauses...)
+			if got := h.read("state/sessions"); err != nil || got != c.wantSessions {
+				t.Errorf("expected the sessions %q, got %q and %v: %s", c.wantSessions, got, err, out)
+			}
+		})
+	}
+}
+
+func TestBootWithMultipathWaitsForTheFirstPathAlone(t *testing.T) {
+	type files map[string]string
+
+	for name, c := range map[string]struct {
+		atBoot       files
+		inPauses     []string
+		wantSessions string
+	}{
+		"an ordinary boot": {nil, nil, firstPath + secondPath},
+		"a dead node":      {files{"under-way": firstPath}, nil, secondPath},
+		"a late quorum": {files{"under-way": firstPath + secondPath},
+			[]string{":", ":", "echo 192.0.2.1:3260 >under-way"}, secondPath},
+		"a deleted volume": {files{"refusal": "19"}, nil, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHost(t, "linux")
+			h.mustSetUp(lun(twoPaths))
+			if !h.called("node.session.initial_login_retry_max", "-v", "60") {
+				t.Errorf("expected the paths to get 60 retries, got the calls:\n%s", h.read("calls"))
+			}
+
+			h.write("state/sessions", "")
+			for file, text := range c.atBoot {
+				h.write("state/"+file, text)
+			}
+
+			out, err := h.bootService("pmsapp-first-path", target, c.inPauses...)
 			if got := h.read("state/sessions"); err != nil || got != c.wantSessions {
 				t.Errorf("expected the sessions %q, got %q and %v: %s", c.wantSessions, got, err, out)
 			}

@@ -120,7 +120,7 @@ var RootNotSquashed = declare(declaration[Unsquashed]{
 	buttons:  func(Subject, Unsquashed) []Button { return []Button{volumeButton()} },
 })
 
-// Barred has the arguments of the warning LUNBarred.
+// Barred has the arguments of the warnings LUNBarred and TargetBarred.
 type Barred struct {
 	Hosts []string `json:"hosts"` // those that have yet to open the volume again
 }
@@ -151,5 +151,23 @@ var LUNBarred = declare(declaration[Barred]{
 	},
 	effect:   "These hosts get I/O errors from this LUN. Their other LUNs work.",
 	resolved: "%s is no longer barred to any host",
+	buttons:  func(Subject, Barred) []Button { return []Button{volumeButton()} },
+})
+
+// TargetBarred warns that hosts get no I/O at the own target of a volume or of its snapshot, because they may have a
+// former disk. Its subject is the volume.
+var TargetBarred = declare(declaration[Barred]{
+	Kind: "target-barred", Level: Warn, Delay: 1, View: "volumes", Topic: service, Cases: []Case{
+		{"A host still has an old disk.", "[Remove it](ISCSI.md#old-disks-on-a-host)."}},
+	brief: func(_ Subject, a Barred) Brief {
+		return NewBrief("is barred to "+humanize.Names(a.Hosts)+", which may still have an old disk",
+			"Stop using the disk there, remove it, log out, and log in again.")
+	},
+	text: func(s Subject, a Barred) string {
+		return fmt.Sprintf("%s is barred to %s, which may still have a former disk or its caches: stop using the "+
+			"disk there, remove it, log out, and log in again", s, humanize.Names(a.Hosts))
+	},
+	effect:   "These hosts get I/O errors from this disk, or cannot log in to its target.",
+	resolved: "the target of %s is no longer barred to any host",
 	buttons:  func(Subject, Barred) []Button { return []Button{volumeButton()} },
 })

@@ -13,7 +13,8 @@
 //   - names.go has the names of targets.
 //   - login_redirect.go decides which portals a host uses, and where its login is redirected to.
 //   - login.go, login_refusals.go and login_tls.go decide who may log in to what.
-//   - final_refusals.go keeps a node whose catalog lags from refusing a host for good.
+//   - final_refusals.go keeps a node whose catalog lags from refusing a host for good, and login_current.go from
+//     admitting one.
 //   - view.go has what a host finds at a target, and unit.go the logical units that answer its commands.
 //   - unit_hold_device.go holds I/O, and login_lockout.go handles hosts that do not wait that long.
 //   - forward_retry.go retries commands that are forwarded to the node that serves a volume.
@@ -30,4 +31,5 @@
 //   - reused_target_logins.go and reused_target_commands.go keep a host that still has a former disk away from the
 //     next disk behind the same target.
 //   - host_fence.go does the same, for each LUN, after a disk's content has gone back.
+//   - host_fence_report.go reports the initiators that are kept away by either.
 package targets

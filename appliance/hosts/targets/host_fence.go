@@ -121,15 +121,7 @@ func (s *session) hasUnopenedLUN() bool {
 
 // hasFormerTarget reports whether the session is barred from the only disk of its target.
 func (s *session) hasFormerTarget() bool {
-	if all := s.checks.Load(); all != nil {
-		for _, c := range *all {
-			if !c.isMapped && c.is(stale) {
-				return true
-			}
-		}
-	}
-
-	return false
+	return slices.ContainsFunc(s.staleChecks(), func(c *diskCheck) bool { return !c.isMapped })
 }
 
 // refuseBarredLUN refuses a command to a mapped LUN, and never ends the session, which carries the host's other LUNs.

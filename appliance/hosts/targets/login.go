@@ -14,7 +14,7 @@ import (
 )
 
 // Credentials returns the CHAP credentials with which a login has to authenticate. It refuses the login for a while if
-// the host has failed authentication several times.
+// the host has failed authentication several times, or if this node's catalog may lag.
 func (r *Registry) Credentials(l target.Login) (iscsi.Auth, error) {
 	// On a node that is leaving, the session would end at once, and QEMU would pause then.
 	if l.Relay != "" && (!r.isFloating(l) || r.cfg.Floating.IsLeaving()) {
@@ -29,16 +29,32 @@ func (r *Registry) Credentials(l target.Login) (iscsi.Auth, error) {
 	if r.isVerifierLogin(l) {
 		return r.cfg.Verifier, nil
 	}
-	w, err := r.admit(l)
-	defer r.mu.Unlock()
+
+	w, _, err := r.viewAndCredentials(l)
 	if err != nil {
 		return iscsi.Auth{}, err
 	}
+	if !r.mayAnswerLogin(l, w) {
+		return iscsi.Auth{}, errMayLag
+	}
+
+	_, auth, err := r.viewAndCredentials(l) // The catalog may be newer now.
+
+	return auth, err
+}
+
+// viewAndCredentials returns the view that a login may use, and its secrets. The caller must not hold mu.
+func (r *Registry) viewAndCredentials(l target.Login) (*view, iscsi.Auth, error) {
+	w, err := r.admit(l)
+	defer r.mu.Unlock()
+	if err != nil {
+		return nil, iscsi.Auth{}, err
+	}
 	if r.awaitsServer(l, w) { // before the host has had a response, so that its login may still take another route
 		r.noteUnserved(l)
-		return iscsi.Auth{}, errNoServer
+		return nil, iscsi.Auth{}, errNoServer
 	}
-	return iscsi.Auth{Initiator: w.chap, Own: w.own}, nil
+	return w, iscsi.Auth{Initiator: w.chap, Own: w.own}, nil
 }
 
 // Open accepts or refuses a login, after the host has proved its identity.

@@ -65,6 +65,7 @@ type Registry struct {
 	lastHosts       map[netip.Addr]netip.Addr   // by floating address: where its last login came from
 	unserved        failureStreaks              // logins that found no server, here or at the end of a relay
 	droppedSessions map[portAtTarget]ids.Volume // the exported disks of the sessions that this node has ended
+	barredLogins    map[barredLogin]lastRefusal // for BarredInitiators
 	redirects       []Redirect                  // the logins that this node has sent elsewhere, oldest first
 
 	index       uint64 // the newest Unit.Index
@@ -79,7 +80,7 @@ func New(cfg Config) *Registry {
 		routes: map[*route]struct{}{}, dials: failureStreaks{}, unserved: failureStreaks{},
 		lastHosts: map[netip.Addr]netip.Addr{}, droppedSessions: map[portAtTarget]ids.Volume{},
 		units: map[ids.Volume]*unit{}, devices: map[ids.Volume]servedDevice{},
-		holdDevices: map[ids.Volume]*holdDevice{}}
+		holdDevices: map[ids.Volume]*holdDevice{}, barredLogins: map[barredLogin]lastRefusal{}}
 }
 
 // Apply updates the targets, and who may see what in them, to the catalog. The argument mapped lists each volume that

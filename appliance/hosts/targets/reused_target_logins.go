@@ -159,6 +159,7 @@ func (s *session) checkReusedLogin(isCurrent bool) error {
 	case c.isNew && !isCurrent:
 		return target.ErrUnavailable
 	case s.login.ContinuesSession():
+		s.in.noteBarredLogin(s.login, s.view)
 		return errFormerDisk
 	}
 	return nil

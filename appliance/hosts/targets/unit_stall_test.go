@@ -298,7 +298,7 @@ func TestUnknownLUN(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, true)
 		defer w.close()
-		var current func() bool
+		current := func() bool { return true }
 		w.a.hosts.cfg.Current = func() bool { return current() }
 		w.known, w.raft = true, groupA
 		w.catalog(groupA, groupA)

@@ -26,6 +26,30 @@ log_in_at_boot() {
   run_at_boot pmsapp-login "$TARGET" 'iscsid.service open-iscsi.service iscsi.service' 'Log in at %i' <<'END_OF_FILE'
 # include linux_login.sh
 END_OF_FILE
+  [ "$MULTIPATH" = no ] || await_first_path_at_boot
+}
+
+# open-iscsi would wait for all paths, and so for a dead node. But it skips the logins that are under way. So this
+# service begins them before it, and holds the boot only until one has succeeded.
+await_first_path_at_boot() {
+  cat >/etc/systemd/system/pmsapp-first-path@.service <<END_OF_FILE
+[Unit]
+Description=Wait for a path to %i
+Wants=iscsid.service network-online.target
+After=iscsid.service network-online.target
+Before=open-iscsi.service iscsi.service
+
+[Service]
+Type=oneshot
+TimeoutStartSec=$BOOT_WAIT
+ExecStart=/usr/local/sbin/pmsapp-login %i first
+
+[Install]
+WantedBy=multi-user.target
+END_OF_FILE
+  if ! systemctl daemon-reload || ! systemctl enable --quiet "pmsapp-first-path@$TARGET.service"; then
+    warn "let each boot run '/usr/local/sbin/pmsapp-login $TARGET first' before open-iscsi, or it waits for a dead node"
+  fi
 }
 
 connect() {
@@ -52,7 +76,7 @@ connect() {
     fi
     if [ "$AT_BOOT" = yes ]; then
       set_record node.startup automatic
-      [ "$MULTIPATH" = yes ] || set_record node.session.initial_login_retry_max "$LOGIN_RETRIES"
+      set_record node.session.initial_login_retry_max "$LOGIN_RETRIES"
     fi
   done
   iscsiadm -m node -T "$TARGET" --rescan >/dev/null || true # a session that was there may lack a new LUN

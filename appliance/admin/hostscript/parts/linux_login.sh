@@ -1,8 +1,9 @@
 #!/bin/sh
 # Logs in at those portals of a target that open-iscsi has given up at this boot. A portal is left alone after its first
-# session, which iscsid restores by itself, so an admin's logout holds.
+# session, which iscsid restores by itself, so an admin's logout holds. With "first" after the target, it ends as soon
+# as there is one session.
 set -f
-target=$1
+target=$1 goal=${2:-all}
 
 # has_session PORTAL counts a session that iscsid is restoring, but no first login that is still under way.
 has_session() {
@@ -31,8 +32,8 @@ log_in() {
   said=$(timeout 5 iscsiadm -m node -T "$target" -p "$1" --login 2>&1)
   status=$?
   case $status in
-    0 | 15 | 124) return 0 ;; # It has succeeded, or is under way.
-    19) pause=300 ;;          # The node does not know the target, so the volume is probably gone.
+    0 | 15 | 124) return 0 ;;    # It has succeeded, or is under way.
+    19) pause=300 is_gone=yes ;; # The node does not know the target, so the volume is probably gone.
   esac
 
   echo "$said"
@@ -40,7 +41,7 @@ log_in() {
 }
 
 waiting=$(iscsiadm -m node | awk -v target="$target" '$2 == target { split($1, portal, ","); print portal[1] }')
-reached='' last_left='' result=0
+reached='' last_left='' is_gone=no result=0
 while ! is_logged_out; do
   left='' pause=10
   for portal in $waiting; do
@@ -56,6 +57,9 @@ while ! is_logged_out; do
     fi
   done
   [ -n "$left" ] || break
+
+  # A boot waits neither for further paths, nor for a volume that is gone.
+  if [ "$goal" = first ] && { [ -n "$reached" ] || [ "$is_gone" = yes ]; }; then break; fi
 
   [ "$left" = "$last_left" ] || echo "waiting for$left"
   waiting=$left last_left=$left

@@ -30,7 +30,7 @@ const (
 	multipathFastFail = 2 * time.Second
 )
 
-// LinuxLoginRetries returns how many logins a host with one path has to try, so that it uses all of LinuxBootWait.
+// LinuxLoginRetries returns how many logins a host has to try, so that it uses all of LinuxBootWait.
 // login is the tuned timeout of one, or zero.
 func LinuxLoginRetries(login time.Duration) int {
 	login = cmp.Or(login, LinuxLogin)

@@ -25,6 +25,7 @@ func (r *replica) openSums(spec peer.Spec, m *intent.Bitmap) error {
 	}
 	r.addHints(s, spec, m)
 	s.FlushData = r.flush.Do
+	s.Unwritten = r.unwrittenBlocks
 	s.MayHash = func() bool { return r.formats().mayHashBlocks() }
 	s.ReportUnverified = func(blocks []peer.Extent) {
 		if p := r.snapshots.maintainer.pool; p != nil {

@@ -109,6 +109,21 @@ func (r *replica) inheritChecksums(known knownChecksums) {
 	}
 }
 
+// unwrittenBlocks is checksum.Table.Unwritten. The caller holds the use lock.
+func (r *replica) unwrittenBlocks(blocks []peer.Extent) []peer.Extent {
+	logs := r.snapshots.logs.Load()
+	if logs == nil {
+		return nil
+	}
+
+	// What a clone still reads from its source is written without copy-on-write, before it is allocated.
+	blocks = slices.DeleteFunc(blocks, func(x peer.Extent) bool {
+		return r.allocation != nil && !r.allocation.holdsRange(x.Off, x.Len)
+	})
+
+	return logs.Unwritten(blocks)
+}
+
 // checkBlocks answers peer.CheckBlocks.
 func (r *replica) checkBlocks(c *peer.Call) error {
 	if !r.sums.IsWholeBlocks(c.Off, c.Len) || c.Len > maxChecksumsRange {

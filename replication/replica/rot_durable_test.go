@@ -60,7 +60,10 @@ func TestEveryUseOfUnverifiedBytesIsReported(t *testing.T) {
 		"a read of a sector":   func(s *rotSite) { s.read(nearby+512, 512) },
 		"a write of a sector":  func(s *rotSite) { s.write(nearby+512, random(512)) },
 		"copy-on-write":        func(s *rotSite) { s.write(nearby+sumBlock, random(sumBlock)) },
-		"a read of a snapshot": func(s *rotSite) { s.wantInSnapshot(0, beforeCrash, nearby, s.stored(0)) },
+		"a read of a snapshot": func(s *rotSite) {
+			s.snapshot(0, s.vol.ID, night)
+			s.wantInSnapshot(0, night, nearby, s.stored(0))
+		},
 		"a resync without a match": func(s *rotSite) {
 			s.rot(1, nearby)
 			s.resync(1, false)

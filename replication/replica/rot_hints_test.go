@@ -161,9 +161,22 @@ func beforeAndAfterUpgrade(t *testing.T, name string, o rotOptions, test func(*r
 	}
 }
 
-// crashedWithRot returns a site that node 0 serves alone after a blackout. Some of its blocks have rotted.
+// crashedWithRot returns a site that node 0 serves alone after a blackout. Some of its blocks have rotted. Hosts have
+// written them since the snapshot, so they are only suspect.
 func crashedWithRot(t *testing.T, offsets ...int64) *rotSite {
 	s := newRotSite(t, rotOptions{})
+	for _, off := range offsets {
+		s.writeAgain(off)
+	}
+
+	return s.crashWithRot(offsets...)
+}
+
+// writeAgain writes the bytes that a block has already.
+func (s *rotSite) writeAgain(off int64) { s.write(off, slices.Clone(s.want[off:][:sumBlock])) }
+
+// crashWithRot lets some blocks of node 0 rot in a blackout, after which that node serves alone.
+func (s *rotSite) crashWithRot(offsets ...int64) *rotSite {
 	s.write(lastWrite, random(sumBlock))
 
 	s.blackout()

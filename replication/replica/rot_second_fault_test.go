@@ -123,7 +123,7 @@ func (s *lateLoss) Submit(c *peer.Call) {
 func TestSnapshotDoesNotChangeAfterABackupHasReadIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newRotSite(t, rotOptions{})
-		s.write(lastWrite, blockOfByte(1))
+		s.writeAgain(nearby)
 		s.blackout()
 		s.rot(0, nearby) // An unfinished write looks the same.
 		s.boot(0)

@@ -39,7 +39,7 @@ func (r *replica) prune(l *undo.Logs, c *peer.Call, s *Session) error {
 		err = pruning.Run(ctx, undo.PruneRequest{
 			Range:         undo.Range{Off: c.Off, Len: c.Len},
 			HasMoreRounds: !c.Strict,
-			ReadLive:      func(b []byte, off int64) error { return r.read(b, off, checksum.Accept) },
+			ReadLive:      func(b []byte, off int64) error { return r.read(b, off, checksum.Strict) },
 			FlushLive:     r.sync,
 		})
 

@@ -98,6 +98,7 @@ type startPoint struct {
 	// continuation says that the log only continues the one before it in another file. Nobody can read a snapshot at
 	// such a point.
 	continuation bool
+	isVerified   bool  // all checksums of the live bytes were current at the point: see Logs.BeginVerified
 	size         int64 // the size of the replica at the snapshot point, in bytes
 }
 
@@ -154,6 +155,9 @@ func (s *sector) encode(b []byte) {
 	if s.point.continuation {
 		b[69] = 1
 	}
+	if s.point.isVerified {
+		b[70] = 1
+	}
 	for i := range s.list {
 		s.list[i].encode(b[sectorAt+entrySize*i:])
 	}
@@ -168,6 +172,7 @@ func decodeSector(b []byte, file uint64, number uint32) (s sector, err error) {
 	s = sector{number: binary.BigEndian.Uint32(b[12:]), run: binary.BigEndian.Uint32(b[48:]),
 		first: binary.BigEndian.Uint32(b[52:]), start: binary.BigEndian.Uint32(b[56:])}
 	s.point.size, s.point.continuation = int64(binary.BigEndian.Uint64(b[60:])), b[69] == 1
+	s.point.isVerified = b[70] == 1
 	copy(s.point.from[:], b[16:])
 	copy(s.point.before[:], b[32:])
 	n := int(b[68])

@@ -62,7 +62,7 @@ func (h *header) encode() []byte {
 	binary.BigEndian.PutUint64(b[16:], h.count)
 	binary.BigEndian.PutUint32(b[24:], h.geo.step)
 	binary.BigEndian.PutUint32(b[28:], h.geo.entries)
-	for i, set := range []bool{h.hasTable, h.entriesLost, h.point.continuation, h.tableCorrupt} {
+	for i, set := range []bool{h.hasTable, h.entriesLost, h.point.continuation, h.tableCorrupt, h.point.isVerified} {
 		if set {
 			b[32+i] = 1
 		}
@@ -104,7 +104,7 @@ func decodeHeader(b []byte) (h header, err error) {
 		geo:          geometry{binary.BigEndian.Uint32(b[24:]), binary.BigEndian.Uint32(b[28:])},
 		index:        binary.BigEndian.Uint64(b[136:]), file: binary.BigEndian.Uint64(b[144:])}
 	h.point = startPoint{from: ids.ID(b[40:56]), before: ids.ID(b[56:72]), continuation: b[34] == 1,
-		size: int64(binary.BigEndian.Uint64(b[88:]))}
+		isVerified: b[36] == 1, size: int64(binary.BigEndian.Uint64(b[88:]))}
 	copy(h.to[:], b[72:])
 	copy(h.lineage[:], b[120:])
 	if version := binary.BigEndian.Uint32(b[8:]); version >= scrambledVersion {

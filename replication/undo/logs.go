@@ -85,7 +85,7 @@ type Logs struct {
 	reads         rwMutex         // shared by readers of snapshots, whose files and tables must not change
 	repairMu      rwMutex         // shared by readers of live bytes for a log or a snapshot; held to repair live bytes
 	preallocMu    mutex           // held to preallocate space in files; guards spare
-	headerMu      mutex           // held to write the header of a log
+	headerMu      mutex           // held to write the header of a log, and by Unwritten
 	mu            mutex           // guards all fields from logs on; never held during I/O
 
 	// saved is the set of chunks that need no copy-on-write, because the newest log already has their old bytes. If it
@@ -162,7 +162,13 @@ const (
 // The point survives a crash only after Persist, or after its first copy-on-write. The caller must have waited for all
 // writes. If one of them is still in its copy-on-write, the error is ErrBusy. If nothing of the previous point is on
 // the disk yet, this point replaces it.
-func (l *Logs) Begin(id ids.ID) error {
+func (l *Logs) Begin(id ids.ID) error { return l.begin(id, false) }
+
+// BeginVerified is Begin for a replica whose checksums are all current, so that it holds no write that a crash has left
+// unfinished. Only such a point counts for Unwritten.
+func (l *Logs) BeginVerified(id ids.ID) error { return l.begin(id, true) }
+
+func (l *Logs) begin(id ids.ID, isVerified bool) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
@@ -173,7 +179,7 @@ func (l *Logs) Begin(id ids.ID) error {
 	case l.logs[id] != nil || id.IsZero():
 		return fmt.Errorf("undo: a snapshot point %s is there already", id)
 	}
-	l.addNewest(startPoint{from: id, size: l.opt.Live.Size()})
+	l.addNewest(startPoint{from: id, isVerified: isVerified, size: l.opt.Live.Size()})
 	l.saved.Store(newChunkSet(l.newest.point.size))
 	l.isRollingBack.Store(false)
 	l.streams.reset()

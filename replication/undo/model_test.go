@@ -225,7 +225,7 @@ func (m *machine) write() error {
 // cut makes a snapshot point. After some writes, commit turns it into a snapshot.
 func (m *machine) cut() error {
 	id := m.id()
-	if err := m.l.Begin(id); err != nil {
+	if err := m.l.BeginVerified(id); err != nil {
 		return err
 	}
 	m.begun, m.then = id, m.now()

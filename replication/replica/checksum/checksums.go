@@ -29,6 +29,9 @@ type Table struct {
 	MayHash func() bool
 	// ReportUnverified is told of suspect blocks whose bytes somebody gets.
 	ReportUnverified func([]peer.Extent)
+	// Unwritten returns those of some blocks to which certainly no write has begun since a time when AreAllCurrent was
+	// true. It is called without a lock of the table.
+	Unwritten func([]peer.Extent) []peer.Extent
 
 	log             checksumLog
 	areHintsDurable bool         // the log was intact when the hints arose; it is set before the table is used
@@ -64,6 +67,7 @@ func New(f vfs.File, spec peer.Spec) *Table {
 	s.FlushData = func() error { return nil }
 	s.MayHash = func() bool { return false }
 	s.ReportUnverified = func([]peer.Extent) {}
+	s.Unwritten = func([]peer.Extent) []peer.Extent { return nil }
 	s.disabled.Store(f == nil)
 	return s
 }

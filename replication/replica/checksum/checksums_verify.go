@@ -10,7 +10,8 @@ import (
 // ErrMismatch is returned for data that does not match its checksums.
 var ErrMismatch = errors.New("blocks differ from their checksums")
 
-// Purpose says why blocks are read, and so what becomes of a suspect block: one that differs from its hint.
+// Purpose says why blocks are read, and so what becomes of a suspect block: one that differs from its hint, and may
+// have been written at the crash.
 type Purpose uint8
 
 // These are the purposes of a read.
@@ -46,13 +47,20 @@ type verification struct {
 	firstMismatch int64         // the index of a block
 	unverified    []peer.Extent // the suspect blocks that are accepted or copied
 	isAccepting   bool          // it is counted in Table.accepting
+	hasProved     bool          // some block is in leafState.proved
 }
 
 func (s *Table) verify(first int64, data []byte, v verification) error {
 	var has summedBlocks
 	for len(data) > 0 {
 		first, data = s.sumNextLeaf(&has, first, data)
+		s.markUnwrittenSuspects(&has)
 		s.checkLeaf(&has, &v)
+	}
+
+	// Copy-on-write is about to take the proof away, so the mark has to be durable, whichever reader has set it.
+	if v.hasProved {
+		_ = s.Sync() // A failure disables the file.
 	}
 
 	if v.isAccepting {
@@ -89,6 +97,7 @@ func (s *Table) checkLeaf(has *summedBlocks, v *verification) {
 	var accepted blockSet
 	for k := has.from; k < has.to; k++ {
 		isHint, index := state.hints.has(k), has.leaf*leafSums+int64(k)
+		v.hasProved = v.hasProved || state.proved.has(k)
 
 		switch {
 		case !isHint && (v.onlyHints || l.sums[k] == has.sums[k]):

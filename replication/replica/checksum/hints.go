@@ -58,6 +58,12 @@ func (s *Table) HasHints(off, end int64) bool {
 	return false
 }
 
+// AreAllCurrent reports whether no checksum is a hint, and all acceptances are durable. That stays so until the replica
+// is opened again.
+func (s *Table) AreAllCurrent() bool {
+	return !s.disabled.Load() && !s.hasHints() && s.accepting.Load() == 0
+}
+
 // AreHintsDurable returns peer.BlockChecks.AreHintsDurable.
 func (s *Table) AreHintsDurable() bool { return s.areHintsDurable }
 
@@ -104,7 +110,7 @@ func (s *Table) Describe(first int64, data []byte) (out []peer.BlockCheck) {
 
 			switch {
 			case check.Matches(check.Stored):
-			case state.hints.has(k):
+			case state.hints.has(k), state.proved.has(k): // A mirror corrects both by their durable hints.
 				check.State = peer.BlockSuspect
 			default:
 				check.State = peer.BlockCorrupt

@@ -48,6 +48,7 @@ type chunkCopy struct {
 
 	comparison
 	blockChecks
+	lostBlock *lostBlock // only for resyncing, while a block is dealt with that no member can read
 }
 
 // errRetryCopy says that a copy has to be made again, for example because a session was lost.

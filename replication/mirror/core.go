@@ -288,7 +288,7 @@ func (c *Core) Answered(pc *peer.Call) {
 	s.out--
 	c.calls--
 	o := outcomeOf(pc.Err)
-	if o == succeeded && c.rs != nil && int(k.slot) == c.rs.slot && (pc.Kind == peer.Write || pc.Kind == peer.Zero) {
+	if o == succeeded && c.rs != nil && int(k.slot) == c.rs.slot && pc.Kind.ChangesData() && pc.Kind != peer.Flatten {
 		c.rs.highest = max(c.rs.highest, pc.Seq)
 	}
 	switch {
@@ -312,6 +312,8 @@ func (c *Core) Answered(pc *peer.Call) {
 		c.noteIfClearRefused(k)
 	case forCorrection:
 		c.correctionAnswered(k, o)
+	case forLostBlock:
+		c.lostBlockAnswered(k, o)
 	case forMap:
 		c.intentBitmapAnswered(k, o)
 	case forExtents:

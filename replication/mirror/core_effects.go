@@ -191,4 +191,7 @@ type ResyncStatus struct {
 	// Expected is how many seconds the whole copy would take, by the estimate that was made when a tenth was done. It
 	// is 0 if there was no estimate, for example because the copy was too short.
 	Expected float64 `json:"Expected"`
+	// Unkept is set at the end of a resync that has copied all but some blocks that no member can read. It lists those
+	// of which the joiner has a version that no snapshot keeps.
+	Unkept []block.Extent `json:"Unkept,omitempty"`
 }

@@ -499,7 +499,7 @@ var kinds = map[peer.Kind]string{peer.Read: "read", peer.Write: "write", peer.Ze
 	peer.AllocatedExtents: "own", peer.Flatten: "flatten",
 	peer.Reserve: "reserve", peer.PrepareSnapshot: "preparecut", peer.BeginSnapshot: "begincut",
 	peer.PersistSnapshot: "settlecut", peer.Digests: "digests", peer.ReadMissedBlocks: "missedblocks",
-	peer.CheckBlocks: "checkblocks"}
+	peer.CheckBlocks: "checkblocks", peer.ListSnapshots: "points"}
 
 func (s *script) effect(e Effect) {
 	w := &s.out

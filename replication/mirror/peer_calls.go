@@ -27,6 +27,7 @@ const (
 	forFlatten
 	forCorrection
 	forRefusedClear
+	forLostBlock
 )
 
 // call is a peer.Call with what the Core needs when the answer comes. Owner points back to the call itself.
@@ -38,7 +39,7 @@ type call struct {
 	gen     uint32        // slot.gen when the call was sent: the number of the session
 	at      time.Duration // when the call was sent; only for writes of clients
 	part    *part         // forPart
-	copy    *chunkCopy    // forCopy, forCorrection
+	copy    *chunkCopy    // forCopy, forCorrection, forLostBlock
 	repair  *readRepair   // forRepair
 	scrub   *scrub        // forScrub
 	rs      *resync       // calls of a resync

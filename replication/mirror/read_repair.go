@@ -170,6 +170,7 @@ func (c *Core) repairAnswered(k *call, o outcome) {
 	}
 	switch {
 	case m.step == probing && o == succeeded:
+		c.repairOthersIfListed(m)
 		c.unlistReadable(m.at, m.blockLen(c))
 		m.at += m.blockLen(c)
 		c.probeBadMember(m)

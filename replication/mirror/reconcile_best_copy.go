@@ -1,6 +1,8 @@
 package mirror
 
 import (
+	"errors"
+
 	"github.com/pmsapp/pmsapp/internal/block"
 )
 
@@ -76,7 +78,7 @@ func (k *scrubChunk) outvoted(b int) slotMask {
 }
 
 // catchUpWrite is a write that the mirror makes itself, so that all members record a new sequence number. It rewrites
-// the first block of the volume with its present content.
+// the first readable block of the volume with its present content.
 type catchUpWrite struct {
 	request block.Request
 	rs      *resync // the resync that waits for it; nil: it is not under way
@@ -91,18 +93,25 @@ func (c *Core) isCaughtUp(rs *resync) bool {
 		return true
 	}
 	if u := &c.catchUp; u.rs == nil {
-		n := min(c.compareBlockSize(), c.p.Volume.Size)
+		n := min(c.compareBlockSize(), c.p.Volume.Size-rs.catchUpAt)
 		u.rs, c.seqPolicy.isDue = rs, true
-		u.request = block.Request{Op: block.Update, Len: n, Data: block.Get(int(n)), FUA: true,
+		u.request = block.Request{Op: block.Update, Off: rs.catchUpAt, Len: n, Data: block.Get(int(n)), FUA: true,
 			Modify: func(*block.Request) error { return nil }}
 		c.newRequest(&u.request)
 	}
 	return false
 }
 
-// catchUpDone is called when the catchUpWrite has ended. If it has failed, the resync fails, too.
+// catchUpDone is called when the catchUpWrite has ended. If it has failed, the resync fails, too, unless another block
+// can be tried in the place of a bad one.
 func (c *Core) catchUpDone(err error) {
 	u := &c.catchUp
 	block.Put(u.request.Data)
+
+	next, hasNext := c.otherBlock(u.request.Off)
+	if hasNext && errors.Is(err, block.ErrMedium) {
+		u.rs.catchUpAt, err = next.Off, nil
+	}
+
 	u.rs.failure, u.rs = err, nil
 }

@@ -30,6 +30,7 @@ type request struct {
 	// reads and modifies first; a Zero may look for holes first.
 	storing         bool
 	lookingForHoles bool // a Zero that asks the members for holes (request_zero_holes.go)
+	needsUnreadable bool // an Update that writes only if its read fails (unreadable_replace.go)
 	// The field retained says that a hung disk may still read from the client's buffer later, so the client must not
 	// change or reuse the buffer.
 	retained   bool
@@ -181,6 +182,9 @@ func (c *Core) beginRequest(q *request) {
 // beginWritePhase turns a request that has only read so far into one that writes: an Update, or a Zero that has looked
 // for holes. Its range stays locked. beginWritePhase returns false if there is nothing to write.
 func (c *Core) beginWritePhase(q *request) bool {
+	if q.needsUnreadable {
+		q.invertReadOutcome()
+	}
 	if q.op != updateOp && !q.lookingForHoles || q.storing || q.parts.n > 0 || q.err != nil || q.expired || c.ended {
 		return false
 	}

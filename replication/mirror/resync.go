@@ -45,6 +45,7 @@ type resync struct {
 	// writes, so the whole volume has to be compared.
 	ahead      bool
 	failure    error // why the catchUpWrite has failed (reconcile_best_copy.go)
+	catchUpAt  int64 // the offset of its block
 	relay      int   // the member whose out-of-sync bitmaps of absent replicas the joiner takes over
 	bitmapScan bitmapScan
 	// The field want is the bitmap of the regions that are still to be copied. It is built from the out-of-sync bitmaps
@@ -64,6 +65,11 @@ type resync struct {
 
 	singleBlocks []block.Extent   // blocks of chunks that no member could read as a whole; copied one by one
 	unreadable   unreadableBlocks // blocks that could not be copied, because no member can read them
+	unkept       []block.Extent   // ResyncStatus.Unkept
+	stillLost    []block.Extent   // lost blocks that were not repaired on all members; verified after the join
+	mayPoison    bool             // Joiner.MayPoison
+	isNew        bool             // Joiner.IsNew
+	keptIn       []ids.ID         // Joiner.KeptIn
 	copied       int64            // bytes written to the joiner
 	began        time.Duration
 	estimator    etaEstimator
@@ -86,6 +92,12 @@ type Joiner struct {
 	// Unpruned says that the replica has missed a rollback in place. What a resync restores there lets a pruning free
 	// space, so the resync goes on after a write has found none, and fails only at its end.
 	Unpruned bool `json:"Unpruned,omitempty"`
+	// MayPoison says that the replica may join with blocks that no member can read. They become unreadable there, too,
+	// if it has no version of them, or if one of the snapshots in KeptIn has that version.
+	MayPoison bool     `json:"MayPoison,omitempty"`
+	KeptIn    []ids.ID `json:"KeptIn,omitempty"`
+	// IsNew says that the replica has never been in sync. So its zeros are no version of a block.
+	IsNew bool `json:"New,omitempty"`
 }
 
 // StartResync begins to bring a replica into the in-sync set. The caller has made sure that there is a session with
@@ -119,7 +131,8 @@ func (c *Core) StartResync(j Joiner) error {
 	c.slots[i].linked = j.Linked
 	c.rs = &resync{node: node, slot: i, empty: j.Empty, linked: j.Linked, phase: readingIntents, began: c.now,
 		accepted: j.Accepted, relay: lowestSlot(c.members), durable: j.Durable, ahead: j.Ahead || j.Durable > c.durable,
-		lag: joinerLag{window: firstJoinBytes}, rejoins: j.Rejoins, unpruned: j.Unpruned}
+		lag: joinerLag{window: firstJoinBytes}, rejoins: j.Rejoins, unpruned: j.Unpruned, mayPoison: j.MayPoison,
+		isNew: j.IsNew, keptIn: j.KeptIn}
 	c.seq = max(c.seq, j.Durable)
 	if from := c.readableSlots(c.members); from != 0 {
 		c.rs.relay = lowestSlot(from)
@@ -182,6 +195,9 @@ func (c *Core) abortResync(why error) bool {
 func (c *Core) endResync(why error) {
 	rs, st := c.rs, c.resyncStatus()
 	c.rs, c.joiner, c.joinerRequired = nil, -1, false
+	if why == &rs.unreadable {
+		st.Unkept = rs.unkept
+	}
 	c.emit(Effect{Kind: ResyncDone, Node: rs.node, Resync: *st, Err: why})
 	c.report(Notice{Code: ResyncAborted, Node: rs.node, Err: why})
 	c.detachReplica(rs.slot)
@@ -203,6 +219,7 @@ func (c *Core) admitJoiner() {
 	c.rs, c.joiner, c.joinerRequired = nil, -1, false
 	c.emit(Effect{Kind: ResyncDone, Node: rs.node, Resync: *st})
 	c.report(Notice{Code: MemberAdded, Node: rs.node})
+	c.queueVerification(rs.stillLost)
 	for i, r := range rs.oldIntents {
 		if c.regions[r.Region] == nil { // this resync may have marked it, too
 			rs.oldIntents[i].Seq = c.seq

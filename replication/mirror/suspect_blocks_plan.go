@@ -1,17 +1,13 @@
 package mirror
 
-import (
-	"slices"
-
-	"github.com/pmsapp/pmsapp/replication/peer"
-)
+import "github.com/pmsapp/pmsapp/replication/peer"
 
 // This file decides which suspect blocks are replaced, and from where (DESIGN.md, "Suspect blocks").
 
 // hasSuspects tells whether some replica has named a suspect block.
 func (k *chunkCopy) hasSuspects() bool {
 	for _, checks := range k.checks {
-		if checks != nil && slices.ContainsFunc(checks.Blocks, peer.BlockCheck.IsSuspect) {
+		if checks != nil && hasSuspect(checks) {
 			return true
 		}
 	}

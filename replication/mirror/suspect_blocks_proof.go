@@ -42,18 +42,7 @@ func (c *Core) beginProof(k *chunkCopy) {
 func (c *Core) compareInSnapshot(k *chunkCopy) {
 	x := k.corrections[0]
 
-	var newest peer.SnapshotPoint
-	for _, p := range k.proof.points[x.to] {
-		isShared := slices.ContainsFunc(k.proof.points[x.from], func(q peer.SnapshotPoint) bool {
-			return q.ID == p.ID && q.Complete
-		})
-
-		// Only a point with a commit record is known to have the same content on all replicas.
-		if isShared && p.Complete && p.Index > newest.Index {
-			newest = p
-		}
-	}
-
+	newest := newestSharedSnapshot(k.proof.points[x.to], k.proof.points[x.from])
 	if newest.Index == 0 {
 		c.concludeProof(k)
 		return
@@ -63,6 +52,22 @@ func (c *Core) compareInSnapshot(k *chunkCopy) {
 
 	read := c.sendForCorrection(k, x.from, peer.ReadSnapshot, x.at, x.len)
 	read.Point.ID, read.Data = newest.ID, k.bufferOf(x.from)[x.at:][:x.len]
+}
+
+// newestSharedSnapshot returns the newest of the points that is complete in both lists. Its Index is 0 if there is
+// none. Only a point with a commit record counts, because only that is known to have the same content on all replicas.
+func newestSharedSnapshot(points, others []peer.SnapshotPoint) (newest peer.SnapshotPoint) {
+	for _, p := range points {
+		if p.Complete && p.Index > newest.Index && hasCompletePoint(others, p) {
+			newest = p
+		}
+	}
+
+	return newest
+}
+
+func hasCompletePoint(points []peer.SnapshotPoint, p peer.SnapshotPoint) bool {
+	return slices.ContainsFunc(points, func(q peer.SnapshotPoint) bool { return q.ID == p.ID && q.Complete })
 }
 
 // concludeProof makes the next correction a repair or an ordinary write, and begins it.

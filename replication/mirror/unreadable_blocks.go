@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/block"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
@@ -17,9 +18,9 @@ var ErrUnreadable = errors.New("mirror: no member can read some blocks")
 // errNoneReads aborts a resync at once, without copying the rest, when it needs a block that no member can read.
 var errNoneReads = fmt.Errorf("%w: %w", ErrUnreadable, peer.ErrMedium)
 
-// unreadableBlocks lists the blocks that a resync could not copy because no member can read them. It is also the error
-// with which that resync ends. The joiner must not become a member after such a resync: it may have stale data in these
-// blocks, and hosts would read that data instead of getting an error. All other blocks were copied.
+// unreadableBlocks lists the blocks that a resync could not copy because no member can read them, and that it could
+// neither repair nor poison. It is also the error with which that resync ends. The joiner must not become a member: it
+// may have stale data in these blocks, and hosts would read that instead of getting an error. The rest was copied.
 type unreadableBlocks struct {
 	n       int64           // how many bytes these blocks have
 	first   int64           // offset of the first of these blocks
@@ -34,13 +35,13 @@ func (l *unreadableBlocks) Error() string {
 func (l *unreadableBlocks) Is(t error) bool { return t == ErrUnreadable || t == peer.ErrMedium }
 
 // resyncChunkUnreadable is called when every member has failed to read a chunk that was to be copied to the joiner. The
-// chunk is copied again block by block, so that only blocks that are bad on every member are left out.
+// chunk is copied again block by block, so that only blocks that are bad on every member count as lost.
 func (c *Core) resyncChunkUnreadable(k *chunkCopy) {
 	rs, step := k.rs, c.compareBlockSize()
-	switch {
-	// Any block will do as the seal (the last block that is copied), so take the next one.
-	case k.kind == sealing && k.off+k.len < min(c.p.Volume.Size, 64*step):
-		c.copyChunk(rs, sealing, k.off+k.len, min(step, c.p.Volume.Size-k.off-k.len))
+
+	switch next, hasNext := c.otherBlock(k.off); {
+	case k.kind == sealing && hasNext:
+		c.copyChunk(rs, sealing, next.Off, next.Len)
 	case k.kind == sealing:
 		c.abortResync(errNoneReads)
 	case k.len > step:
@@ -50,17 +51,49 @@ func (c *Core) resyncChunkUnreadable(k *chunkCopy) {
 			at += n
 		}
 	default:
-		if rs.unreadable.n == 0 {
-			rs.unreadable.first, rs.unreadable.regions = k.off, map[uint32]bool{}
-		}
-		rs.unreadable.n += k.len
-		c.listAndMark(k.off, k.len)
-		first, last := c.regionRange(k.off, k.len)
-		for r := first; r <= last; r++ {
-			rs.unreadable.regions[r] = true
-		}
+		c.beginLostBlock(k)
+		return
 	}
+
 	c.copyDone(k, ErrStopped)
+}
+
+// otherBlock returns the block to try after the unreadable one at off, for a write that any block will do for. After
+// many bad blocks it leaps, because the bad range may be long.
+func (c *Core) otherBlock(off int64) (next block.Extent, hasNext bool) {
+	step := c.compareBlockSize()
+
+	next.Off = off + step
+	if next.Off > 64*step {
+		next.Off = 2 * off
+	}
+
+	next.Len = min(step, c.p.Volume.Size-next.Off)
+
+	return next, next.Len > 0
+}
+
+// leaveOutBlock ends the copy of a block that no member can read, and that the joiner must not be read in. The resync
+// copies the rest, and then fails.
+func (c *Core) leaveOutBlock(k *chunkCopy) {
+	left := &k.rs.unreadable
+	if left.n == 0 {
+		left.first, left.regions = k.off, map[uint32]bool{}
+	}
+
+	left.n += k.len
+	first, last := c.regionRange(k.off, k.len)
+	for r := first; r <= last; r++ {
+		left.regions[r] = true
+	}
+
+	c.listAndMark(k.off, k.len)
+	c.copyDone(k, ErrStopped)
+}
+
+// appendRange adds x to a sorted list of ranges, whose length it bounds by joining neighbours.
+func appendRange(list []block.Extent, x block.Extent) []block.Extent {
+	return block.Coarsen(block.Union(append(slices.Clone(list), x)), catalog.MaxCorruptRanges)
 }
 
 // copyNextBlock begins to copy the next block of a chunk that no member could read as a whole.

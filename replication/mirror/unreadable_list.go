@@ -56,6 +56,20 @@ func (c *Core) pumpVerification() {
 	}
 }
 
+// repairOthersIfListed is called when the member of a repair has read the present block. If that was unreadable, the
+// other members may still need it. The rest of the range is queued with it, because the queue is short.
+func (c *Core) repairOthersIfListed(m *readRepair) {
+	if !c.isListed(m.at, m.blockLen(c)) {
+		return
+	}
+
+	for i := range c.slots {
+		if i != m.slot {
+			c.queueRepair(i, m.at, m.end-m.at)
+		}
+	}
+}
+
 // isListed tells whether the list of unreadable ranges has any of n bytes at off.
 func (c *Core) isListed(off, n int64) bool {
 	return c.corruption != nil && block.Overlaps(c.corruption.Unreadable, block.Extent{Off: off, Len: n})

@@ -25,6 +25,9 @@ type BlockCheck struct {
 	CRC    uint32 // the BlockCRC of its bytes
 	Hash   uint32 // the BlockHash of its bytes
 	Stored uint32 // the checksum that the replica has stored for it
+	// IsInSource says that a clone reads the block from its source, so Stored means nothing. Only a CheckBlocks with
+	// Repair sets it.
+	IsInSource bool
 }
 
 // CheckOf describes an intact block with the bytes b.

@@ -37,7 +37,7 @@ func (c *Command) Class() Class {
 	case ReadIntents, SetOthers:
 		return ClassOpen
 	case Checksums, Reserve, Flatten, FillSnapshotCopy, SnapshotChecksums, SnapshotDigests, PatchSnapshotCopy,
-		ContinueSnapshotCopy:
+		ContinueSnapshotCopy, Poison:
 		return ClassCopy
 	case ClearIntents, AddMissed, DropMissed, PersistSnapshot, LabelSnapshot:
 		return ClassMetadata

@@ -220,12 +220,17 @@ const (
 	// without copy-on-write.
 	retiredKind
 	// CheckBlocks reads Len bytes at Off, as Checksums does, and says in Response.Checks how each block relates to its
-	// stored checksum. A mismatch is no error. Nodes of release 0.6.0 answer with ErrInvalid.
+	// stored checksum. A mismatch is no error. Nodes of release 0.6.0 answer with ErrInvalid. With Repair, a block that
+	// the disk cannot read is no error either: it is BlockCorrupt. Nodes of release 0.7.0 ignore Repair.
 	CheckBlocks
 	// ContinueSnapshotCopy is a PatchSnapshotCopy for the ranges in Patch.Ranges, which have Len bytes together, at
 	// most MaxPatches. Off is the offset up to which the point was copied so far; otherwise the error is ErrInvalid.
 	// Nodes of release 0.6.0 answer with ErrInvalid, too.
 	ContinueSnapshotCopy
+	// Poison makes the whole blocks of [Off, Off+Len) unreadable until they are rewritten: they durably get a wrong
+	// checksum and a corruption mark. Regions are marked, and snapshots keep the old bytes, as for a Write. Nodes of
+	// release 0.7.0 answer with ErrInvalid.
+	Poison
 )
 
 // trait is a property that kinds of commands share. Code that executes or forwards commands depends on it.
@@ -296,6 +301,7 @@ var traits = [...]trait{
 	CheckBlocks:        traitRange | traitReads,
 
 	ContinueSnapshotCopy: traitDurableOnly,
+	Poison:               traitRange | traitWrites,
 }
 
 func (k Kind) hasTrait(t trait) bool { return int(k) < len(traits) && traits[k]&t != 0 }

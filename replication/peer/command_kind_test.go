@@ -6,7 +6,7 @@ import "testing"
 // none.
 func TestKinds(t *testing.T) {
 	for k := range Kind(255) {
-		if k.IsKnown() != (k >= Read && k <= ContinueSnapshotCopy && k != retiredKind) {
+		if k.IsKnown() != (k >= Read && k <= Poison && k != retiredKind) {
 			t.Errorf("kind %d: known is %v", k, k.IsKnown())
 		}
 		for _, c := range []struct {

@@ -11,6 +11,8 @@ import (
 const (
 	blockChecksHeadLen = 4  // AreHintsDurable
 	blockCheckLen      = 16 // the state, the two checksums of the bytes, and the stored checksum
+
+	flagInSource = 0x100 // It is added to the state.
 )
 
 // queryBlockChecks sends a CheckBlocks, and returns the response.
@@ -36,7 +38,12 @@ func appendBlockChecks(b []byte, checks *peer.BlockChecks) []byte {
 	b = binary.BigEndian.AppendUint32(b, areHintsDurable)
 
 	for _, check := range checks.Blocks {
-		b = binary.BigEndian.AppendUint32(b, uint32(check.State))
+		state := uint32(check.State)
+		if check.IsInSource {
+			state |= flagInSource
+		}
+
+		b = binary.BigEndian.AppendUint32(b, state)
 		b = binary.BigEndian.AppendUint32(b, check.CRC)
 		b = binary.BigEndian.AppendUint32(b, check.Hash)
 		b = binary.BigEndian.AppendUint32(b, check.Stored)
@@ -60,14 +67,14 @@ func decodeBlockChecks(b []byte, length int64) (*peer.BlockChecks, error) {
 	checks := &peer.BlockChecks{AreHintsDurable: flags == 1}
 
 	for b = b[blockChecksHeadLen:]; len(b) > 0; b = b[blockCheckLen:] {
-		state := binary.BigEndian.Uint32(b)
+		state, isInSource := binary.BigEndian.Uint32(b)&^flagInSource, binary.BigEndian.Uint32(b)&flagInSource != 0
 		if state >= peer.NumBlockStates {
 			return nil, fmt.Errorf("a block has the unknown state %d: %w", state, errPayload)
 		}
 
 		checks.Blocks = append(checks.Blocks, peer.BlockCheck{State: peer.BlockState(state),
 			CRC: binary.BigEndian.Uint32(b[4:]), Hash: binary.BigEndian.Uint32(b[8:]),
-			Stored: binary.BigEndian.Uint32(b[12:])})
+			Stored: binary.BigEndian.Uint32(b[12:]), IsInSource: isInSource})
 	}
 
 	return checks, nil

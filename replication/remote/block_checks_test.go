@@ -15,7 +15,8 @@ func fakeBlockChecks(n int64) *peer.BlockChecks {
 	checks := &peer.BlockChecks{AreHintsDurable: true}
 	for b := range uint32((n + peer.CheckedBlock - 1) / peer.CheckedBlock) {
 		checks.Blocks = append(checks.Blocks,
-			peer.BlockCheck{State: peer.BlockState(b % peer.NumBlockStates), CRC: b + 1, Hash: b + 2, Stored: ^b})
+			peer.BlockCheck{State: peer.BlockState(b % peer.NumBlockStates), CRC: b + 1, Hash: b + 2, Stored: ^b,
+				IsInSource: b%2 == 1})
 	}
 
 	return checks

@@ -16,7 +16,7 @@ const (
 	cdbVersion      = 1
 	flagStrict      = 0x01 // READ, WRITE, ZERO and DIGESTS; the flags are in byte 3
 	flagVolatile    = 0x02 // WRITE and ZERO
-	flagRepair      = 0x04 // WRITE
+	flagRepair      = 0x04 // READ, WRITE, ZERO and CHECK BLOCKS
 	flagKeepReserve = 0x08 // WRITE and ZERO
 	flagBackground  = 0x10 // READ, WRITE, ZERO and DIGESTS
 
@@ -101,8 +101,9 @@ const (
 	actCheckBlocks action = 0xf043
 
 	actContinueSnapshotCopy action = 0xf044
+	actPoison               action = 0xf045
 
-	lastAction = actContinueSnapshotCopy
+	lastAction = actPoison
 )
 
 // actionOf returns the action that carries commands of a kind. It returns false if the kind is unknown.

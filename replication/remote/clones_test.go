@@ -29,6 +29,7 @@ func TestClones(t *testing.T) {
 		{Kind: peer.AllocatedExtents, Volume: v, Len: 1 << 30, Grain: 7, MaxExtents: 9},
 		{Kind: peer.Flatten, Volume: v, Off: 1 << 20, Len: 1 << 20, Seq: 7, Durable: 6, KeepReserve: true},
 		{Kind: peer.DetachSource, Volume: v},
+		{Kind: peer.Poison, Volume: v, Off: 1 << 20, Len: 4096, Seq: 7, Durable: 6},
 	}
 	for _, c := range want {
 		k := call(s, c)

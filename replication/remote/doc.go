@@ -31,7 +31,7 @@
 //	      1     0 (control)
 //	      2     1 (version of this layout)
 //	      3     flags: 1 for Strict (Read, Write, Zero, Digests); 2 for Volatile (Write, Zero);
-//	            4 for Repair (Read, Write, Zero);
+//	            4 for Repair (Read, Write, Zero, CheckBlocks);
 //	            8 for KeepReserve (Write, Zero, Flatten); 16 for Background (Read, Write, Zero, Digests)
 //	            32 for OfMemoryVolume (Write, Zero, Flatten); 64 for RecordZeroed (Extents, ReadIntents)
 //	      4     Discard (Extents), or 0
@@ -120,10 +120,12 @@
 //	                          (8 each)
 //	F042h                     is refused
 //	F043h CheckBlocks         Data-In: a response with 1 for AreHintsDurable or 0, and for each block of 4096 bytes
-//	                          its state, its CRC, its hash and its stored checksum (4 each)
+//	                          its state, its CRC, its hash and its stored checksum (4 each). 100h is added to the
+//	                          state for IsInSource
 //	F044h ContinueSnapshotCopy
 //	                          Data-Out: the number of ranges (4), the offset and the length of each (8 each), and
 //	                          the rest as for PatchSnapshotCopy
+//	F045h Poison              as Zero
 //
 // The CDBs of SnapshotExtents, SnapshotDiff and BeginSnapshotCopy have 88 bytes. The additional ones are BasePoint (16)
 // and MaxExtents (8).

@@ -32,7 +32,7 @@ func TestServer(t *testing.T) {
 			n.server)
 	}
 	v := ids.NewVolume()
-	for k := peer.Kind(1); k <= peer.ContinueSnapshotCopy; k++ {
+	for k := peer.Kind(1); k <= peer.Poison; k++ {
 		if !k.IsKnown() {
 			continue
 		}

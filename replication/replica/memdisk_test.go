@@ -144,6 +144,8 @@ type memNode struct {
 	pending []map[string]*memNode // the changes of names that are not durable; nil: the name was removed
 	data    *sim.File             // the bytes of a file
 	owned   bool                  // its space was reserved
+	// badSectors has the offsets of sectors that cannot be read until they are written.
+	badSectors []int64
 }
 
 func newDir() *memNode {
@@ -395,7 +397,22 @@ func (f *memFile) in(off, n int64, change bool, fn func()) error {
 
 func (f *memFile) ReadAt(b []byte, off int64) error {
 	f.awaitTurn()
-	return f.in(off, int64(len(b)), false, func() { f.n.data.ReadInto(b, off) })
+
+	isBad := false
+	err := f.in(off, int64(len(b)), false, func() {
+		isBad = slices.ContainsFunc(f.n.badSectors, isWithin(off, int64(len(b))))
+		f.n.data.ReadInto(b, off)
+	})
+	if isBad {
+		clear(b)
+		return syscall.EIO
+	}
+
+	return err
+}
+
+func isWithin(off, n int64) func(int64) bool {
+	return func(at int64) bool { return off <= at && at < off+n }
 }
 
 // awaitTurn delays direct I/O. The page cache answers at once.
@@ -407,6 +424,7 @@ func (f *memFile) awaitTurn() {
 
 // wrote notes how a range of a device was written. The caller holds mu.
 func (f *memFile) wrote(off, n int64) {
+	f.n.badSectors = slices.DeleteFunc(f.n.badSectors, isWithin(off, n))
 	if f.cache != nil {
 		f.cache.Wrote(off, n, !f.IsDirect(nil))
 	}

@@ -78,6 +78,9 @@ func (r *replica) executeOnce(c *peer.Call, s *Session) error {
 		}
 		return diskError("reading", r.read(c.Data, c.Off, purposeOf(c, checksum.Accept)))
 	case peer.CheckBlocks:
+		if c.Repair {
+			return r.checkBlocksForRepair(c)
+		}
 		return r.checkBlocks(c)
 	case peer.Checksums:
 		return r.readChecksums(c)
@@ -98,6 +101,8 @@ func (r *replica) executeOnce(c *peer.Call, s *Session) error {
 		return nil
 	case peer.Write, peer.Zero:
 		return r.writeAlone(c)
+	case peer.Poison:
+		return r.poison(c)
 	case peer.Reserve:
 		if r.almostFull() {
 			return fmt.Errorf("reserving: %w", peer.ErrNoSpace)

@@ -110,12 +110,13 @@ func (n *node) openReplicas(context.Context) (err error) {
 	}
 	n.shutdown.onClose("the loops for small requests", n.ioLoops.Close)
 	n.replicas, err = replica.OpenStore(replica.Config{Dir: n.cfg.State, Cluster: n.id.cluster, Log: n.log,
-		Loops:      n.ioLoops,
-		Cache:      memlimit.Percent(n.cfg.ReadCache),
-		Pace:       func(ctx context.Context, bytes int64) error { return n.throttle.Wait(ctx, bytes) },
-		VerifyRate: func() int64 { return n.Tunables().Scrub.Rate << 20 },
-		MayWrite:   func(version int) bool { return n.pools.MayWrite(version) },
-		Writes:     func() catalog.WriteCount { return n.cluster.WriteCount() }})
+		Loops:       n.ioLoops,
+		Cache:       memlimit.Percent(n.cfg.ReadCache),
+		Pace:        func(ctx context.Context, bytes int64) error { return n.throttle.Wait(ctx, bytes) },
+		VerifyRate:  func() int64 { return n.Tunables().Scrub.Rate << 20 },
+		MayWrite:    func(version int) bool { return n.pools.MayWrite(version) },
+		NewPoolSize: n.cfg.NewPoolSize,
+		Writes:      func() catalog.WriteCount { return n.cluster.WriteCount() }})
 	if err != nil {
 		return err
 	}

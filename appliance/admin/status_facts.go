@@ -17,6 +17,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/panicguard"
+	"github.com/pmsapp/pmsapp/internal/poolspace"
 	"github.com/pmsapp/pmsapp/replication/controller"
 	"github.com/pmsapp/pmsapp/replication/mirror"
 )
@@ -208,8 +209,8 @@ func decodePool(at catalog.Place, reported api.Pool) health.Pool {
 	p := health.Pool{ID: at.Pool, Node: at.Node, Path: reported.Path, Size: reported.Size, Free: reported.Free,
 		Repaired: reported.Repaired, Overwritten: reported.Overwritten, Layers: decodeLayers(reported),
 		State: health.PoolOK, Since: reported.Since, Warning: reported.Warning, Snapshots: reported.Snapshots,
-		Growth: reported.Growth,
-		Flush:  reported.Flush, DaysLeft: reported.DaysLeft, Class: reported.Class, Detected: reported.Detected}
+		Growth: reported.Growth, Bounds: poolspace.BoundsReport(reported.Bounds),
+		Flush: reported.Flush, DaysLeft: reported.DaysLeft, Class: reported.Class, Detected: reported.Detected}
 	p.Findings = reported.AllFindings()
 	if reported.State != api.PoolOK {
 		p.State, p.Error = health.PoolFailed, reported.State

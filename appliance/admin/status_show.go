@@ -75,6 +75,7 @@ func showNode(f health.Facts, n health.Node) api.Node {
 			Promised: p.Provisioned, Trash: p.Trash, Unknown: p.UnknownReplicas, Snapshots: p.Snapshots,
 			Growth:   p.Growth,
 			Flush:    p.Flush,
+			Bounds:   api.PoolBounds(p.Bounds),
 			DaysLeft: p.DaysLeft, Class: p.Class, ClassNamed: f.State.Classes[p.ID].Named, Detected: p.Detected,
 			RepairedBytes: p.Repairs.Bytes, Failing: health.KeepsNeedingRepairs(p.Repairs, f.Now),
 			Joined: joinedpath.Is(p.Path), Title: f.DiskTitle(n.Name, p.Path)}.WithLayers(showLayers(p)).

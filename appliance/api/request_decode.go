@@ -46,7 +46,7 @@ func decodeStrictly(body []byte, v any) error {
 // a new call needs no declaration.
 func unitOf(key string) input.Unit {
 	switch key[strings.LastIndex(key, "_")+1:] {
-	case "size", "quota":
+	case "size", "quota", "reserve":
 		return input.Bytes
 	case "limit":
 		return input.BytesPerSecond

@@ -90,9 +90,11 @@ type Pool struct {
 	State string `json:"state"` // "ok", "absent", or a text that says what is wrong
 	// Since is when the pool's disk began to fail or hang. It is absent unless State reports such a failure.
 	Since time.Time `json:"since,omitzero"`
-	// Warning says why the pool's directory is a bad location, although the pool works: it is in memory, on the root
-	// file system, or on a copy-on-write file system.
+	// Warning says why the pool's directory is a bad location, although the pool works: it is in memory, on the
+	// system's disk without a size or a reserve, or on a copy-on-write file system.
 	Warning string `json:"warning,omitempty"`
+	// Bounds has the size and the reserve that a pool in a directory was given. Size and Free count them already.
+	Bounds PoolBounds `json:"bounds,omitzero"`
 	// Repaired says that another program has overwritten a part of the pool's device, and that the node has repaired
 	// the damage. It stays set until all volumes of the pool have been scrubbed.
 	Repaired bool `json:"repaired,omitempty"`

@@ -20,6 +20,7 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"net/netip"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
@@ -66,6 +67,8 @@ type Config struct {
 	Events   interface{ Add(event.Event) }
 	State    string // this node's state directory
 	Disks    Disks
+	// Pools asks the nodes about their pools, with a timeout.
+	Pools func(context.Context, time.Duration) map[ids.Node][]api.Pool
 }
 
 // Disks is the encryption of this node's disks.

@@ -14,7 +14,7 @@ type poolCmds struct {
 	Add       poolAddCmd       `cmd:"" help:"Make an empty directory or a blank device a pool."`
 	Join      poolJoinCmd      `cmd:"" help:"Join several disks into one pool, for volumes that are larger than a disk."`
 	Extend    poolExtendCmd    `cmd:"" help:"Add disks to a joined pool, while guests run."`
-	Set       poolSetCmd       `cmd:"" help:"Change the class of a pool."`
+	Set       poolSetCmd       `cmd:"" help:"Change the class of a pool, or the size and the reserve of a directory."`
 	Format    poolFormatCmd    `cmd:"" help:"Prepare a block device of this machine for a pool."`
 	Repair    poolRepairCmd    `cmd:"" help:"Erase what another program has written onto the disk of a pool of this machine."`
 	Leftover  poolLeftoverCmds `cmd:"" help:"List and delete replicas that no volume uses."`
@@ -92,6 +92,9 @@ func listPools(w io.Writer, pools []api.Pool) {
 		if p.Warning != "" {
 			fmt.Fprintf(w, "%s on %s: %s\n", p.Path, p.Node, p.Warning)
 		}
+		if p.Bounds.Size > 0 || p.Bounds.Reserve > 0 {
+			fmt.Fprintf(w, "%s on %s: it has %s\n", p.Path, p.Node, describeBounds(p.Bounds))
+		}
 		for _, layer := range p.AllLayers() {
 			fmt.Fprintf(w, "%s on %s: %s\n", p.Path, p.Node, describeLayer(layer))
 		}
@@ -159,6 +162,9 @@ func (e *env) showNewPool(p api.Pool) error {
 		fmt.Fprintf(w, "%s on %s is a pool %s (%s free).\n", p.Path, p.Node, when, humanize.Size(p.Free))
 		if p.Class != "" {
 			fmt.Fprintf(w, "It has the class %s.\n", p.Class)
+		}
+		if p.Bounds.OnSystemDisk {
+			fmt.Fprintf(w, "It is on the system's disk, and has %s.\n", describeBounds(p.Bounds))
 		}
 		if p.Warning != "" {
 			fmt.Fprintf(w, "Warning: %s.\n", p.Warning)

@@ -1,39 +1,82 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"io"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
 type poolSetCmd struct {
 	Node  string `arg:"" help:"The node's name."`
 	Path  string `arg:"" help:"The pool's path."`
-	Class string `required:"" help:"Its class: ssd, hdd or any other word; auto: as the node's configuration or the disk says. Volumes that name another class move out of it." placeholder:"CLASS|auto"`
+	Class string `help:"Its class: ssd, hdd or any other word; auto: as the node's configuration or the disk says. Volumes that name another class move out of it." placeholder:"CLASS|auto"`
+
+	Size    *sizeOrNone `help:"For a directory: the most that its files may take." placeholder:"SIZE|none"`
+	Reserve *sizeOrNone `help:"For a directory: how much of its file system it leaves free." placeholder:"SIZE|none"`
 }
 
 func (poolSetCmd) examples() []example {
-	return []example{{"Change the class of a pool:", "pmsapp pool set node2 /srv/pool2 --class archive"}}
+	return []example{
+		{"Change the class of a pool:", "pmsapp pool set node2 /srv/pool2 --class archive"},
+		{"Give a directory a size:", "pmsapp pool set node2 /srv/pmsapp --size 200G"},
+	}
 }
 
 // Help implements kong.HelpProvider.
 func (poolSetCmd) Help() string {
-	return "A class name has up to 32 lower-case letters, digits, - and _."
+	return "A class name has up to 32 lower-case letters, digits, - and _.\n\n" +
+		"A pool at its size is full, so it deletes scheduled snapshots. The reserve only refuses new data, because " +
+		"the machine's own files can reach it. A new pool on the file system of the system or of the state " +
+		"directory gets a reserve of a tenth of it, at most 16 GiB, and at most half of what is free. In " +
+		"the site's file, size and reserve stand under pools, the node's name and the pool's path."
 }
 
 func (cmd poolSetCmd) Run(e *env) error {
-	return e.call(func(c *api.Client) error {
-		p, err := c.SetPoolClass(e.ctx, cmd.Node, api.PoolClass{Pool: cmd.Path, Class: cmd.Class})
+	setsBounds := cmd.Size != nil || cmd.Reserve != nil
+	if cmd.Class == "" && !setsBounds {
+		return usageError{error: errors.New("give --class, --size or --reserve")}
+	}
+
+	return e.call(func(c *api.Client) (err error) {
+		var p api.Pool
+		if setsBounds {
+			p, err = c.SetPoolBounds(e.ctx, api.SetPoolBounds{Node: cmd.Node, Pool: cmd.Path,
+				Size: (*int64)(cmd.Size), Reserve: (*int64)(cmd.Reserve)})
+		}
+		if err == nil && cmd.Class != "" {
+			p, err = c.SetPoolClass(e.ctx, cmd.Node, api.PoolClass{Pool: cmd.Path, Class: cmd.Class})
+		}
 		if err != nil {
 			return err
 		}
+
 		return e.show(p, func(w io.Writer) {
-			if p.Class == "" {
-				fmt.Fprintf(w, "%s on %s has no class, because the kind of its disk is not known.\n", p.Path, p.Node)
-				return
+			if setsBounds {
+				fmt.Fprintf(w, "%s on %s has %s.\n", p.Path, p.Node, describeBounds(p.Bounds))
 			}
-			fmt.Fprintf(w, "%s on %s has the class %s.\n", p.Path, p.Node, p.Class)
+
+			switch {
+			case cmd.Class == "":
+			case p.Class == "":
+				fmt.Fprintf(w, "%s on %s has no class, because the kind of its disk is not known.\n", p.Path, p.Node)
+			default:
+				fmt.Fprintf(w, "%s on %s has the class %s.\n", p.Path, p.Node, p.Class)
+			}
 		})
 	})
+}
+
+func describeBounds(b api.PoolBounds) string {
+	size, reserve := "no size of its own", "no reserve"
+	if b.Size > 0 {
+		size = "the size " + humanize.Bytes(b.Size)
+	}
+	if b.Reserve > 0 {
+		reserve = "a reserve of " + humanize.Bytes(b.Reserve) + " for the other files of its disk"
+	}
+
+	return size + ", and " + reserve
 }

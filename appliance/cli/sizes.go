@@ -47,6 +47,18 @@ func (s *size) UnmarshalText(b []byte) error {
 	return err
 }
 
+// sizeOrNone is a size, or 0 for the word none.
+type sizeOrNone int64
+
+// UnmarshalText parses a size such as 10G, or none.
+func (s *sizeOrNone) UnmarshalText(b []byte) error {
+	if string(b) == "none" {
+		return nil
+	}
+
+	return (*size)(s).UnmarshalText(b)
+}
+
 // UnmarshalText parses an absolute size such as 20G, or an increment such as +5G.
 func (n *newSize) UnmarshalText(b []byte) (err error) {
 	text := strings.TrimSpace(string(b))

@@ -181,6 +181,8 @@ func argsOf(command *kong.Node) []string {
 			args = append(args, "--yes")
 		case f.Name == "size" && command.Path() == "volume create":
 			args = append(args, "--size", "1")
+		case f.Name == "class" && command.Path() == "pool set":
+			args = append(args, "--class", "x", "--size", "1G")
 		case f.Required && !f.IsBool(),
 			command.Name == "set" && slices.Contains([]string{"local-node", "note", "owner", "zone", "fingerprint"},
 				f.Name):

@@ -43,6 +43,9 @@ func (c *Config) normalizeAddresses(hasPrefix bool) error {
 	if len(c.PoolClasses) == 0 { // nil makes Config.Text omit the key, which the previous release does not know
 		c.PoolClasses = nil
 	}
+	if len(c.PoolSizes) == 0 {
+		c.PoolSizes = nil
+	}
 
 	virtual, _ := input.ParseAddress(c.Virtual.Portal) // Validate reports what is wrong
 	if !hasPrefix && virtual.Network.IsValid() && !virtual.Network.IsSingleIP() {

@@ -29,6 +29,8 @@ type Config struct {
 	// PoolClasses maps the paths of pools to their classes. An entry overrides the detected class, but not a class that
 	// an admin has set by the CLI or the API.
 	PoolClasses map[string]string `toml:"pool_classes" json:"PoolClasses"`
+	// PoolSizes maps the paths of directories to the sizes that they get when they become pools.
+	PoolSizes map[string]string `toml:"pool_sizes" json:"PoolSizes,omitempty"`
 	// ReadCache is how much of the machine's memory a leader may use for blocks that it has read from its own
 	// replicas, in percent: 0 (none) to 80.
 	ReadCache int     `toml:"read_cache" json:"ReadCache"`

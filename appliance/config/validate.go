@@ -44,6 +44,9 @@ func (c *Config) Validate() error {
 	if err := c.validateClasses(); err != nil {
 		return err
 	}
+	if err := c.validateSizes(); err != nil {
+		return err
+	}
 	if c.ReadCache < 0 || c.ReadCache > 80 {
 		return invalidKey("read_cache", "%d is not a percentage from 0 to 80", c.ReadCache)
 	}

@@ -47,7 +47,8 @@ func newBackups(core appliance.Core) backups {
 	node := backupNode{Backend: core.LUNs, shareAdmin: core.ShareAdmin, volumes: core.Volumes,
 		virtual: core.VirtualAddress}
 	calls := backup.New(backup.Config{Cluster: core.Cluster, Requests: core.Requests, Jobs: work, Node: node,
-		Checks: core.SettingChecks, Events: core.Events, State: core.StateDir, Disks: core.Encryption})
+		Checks: core.SettingChecks, Events: core.Events, State: core.StateDir, Disks: core.Encryption,
+		Pools: core.Storage.PoolsOf})
 
 	return backups{calls: calls, jobs: work, files: core.FileRestore}
 }

@@ -100,7 +100,7 @@ func (f Facts) reportedDiskName(s warning.Subject) string {
 		return !slices.Contains(d.Pools, s.Name)
 	})
 	if len(disks) == 1 && len(disks[0].Pools) == 1 &&
-		(isDevice(s.Name) || p.Warning == "" && (p.State == PoolOK || p.IsFailing())) {
+		(isDevice(s.Name) || (!p.isDiscouraged() && (p.State == PoolOK || p.IsFailing()))) {
 		return disks[0].Name
 	}
 	return ""

@@ -6,6 +6,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/poolspace"
 )
 
 // PoolState says whether a pool works.
@@ -46,6 +47,8 @@ type Pool struct {
 	// Flush is how many seconds a small durable write takes; 0: not known.
 	Flush float64
 
+	Bounds poolspace.BoundsReport // of a directory; Size and Free count them already
+
 	Layers []warning.Layer // what lies below the pool; Size and Free leave out the space that these lack
 
 	Findings []warning.PoolFinding // the settings of its machine that endanger it, or keep it closed
@@ -58,6 +61,9 @@ type Pool struct {
 
 // Works tells whether a pool works. A pool of which the state is not known counts as working.
 func (p Pool) Works() bool { return p.State == PoolOK || p.State == PoolUnknown }
+
+// isDiscouraged tells whether the pool is in a bad location, or shares its disk with the system.
+func (p Pool) isDiscouraged() bool { return p.Warning != "" || p.Bounds.OnSystemDisk }
 
 // IsFailing tells whether the pool's disk fails or hangs. The replicas in such a pool still count as in sync as long as
 // no host writes to their volumes.

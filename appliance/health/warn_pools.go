@@ -138,14 +138,14 @@ func poolsLow(f Facts) (out []warning.Warning) {
 	return out
 }
 
-// isFilledByOthers tells whether a pool in a discouraged location (Pool.Warning), such as the system disk, shares its
+// isFilledByOthers tells whether a pool in a discouraged location, such as the system disk, shares its
 // file system with other files that use most of the space, as on a laptop that runs the demo.
 func (p Pool) isFilledByOthers() bool {
 	own := p.Provisioned
 	if p.Snapshots != nil {
 		own += *p.Snapshots
 	}
-	return p.Warning != "" && own < (p.Size-p.Free)/2
+	return p.isDiscouraged() && own < (p.Size-p.Free)/2
 }
 
 func poolsMisplaced(f Facts) (out []warning.Warning) {

@@ -2,10 +2,12 @@ package setup
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"reflect"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -61,16 +63,23 @@ func rewriteConfig(text string, had, cfg config.Config) string {
 		}
 		return "[" + strings.Join(quoted, ", ") + "]"
 	}
+	table := func(all map[string]string) string {
+		var pairs []string
+		for _, key := range slices.Sorted(maps.Keys(all)) {
+			pairs = append(pairs, strconv.Quote(key)+" = "+strconv.Quote(all[key]))
+		}
+		return "{" + strings.Join(pairs, ", ") + "}"
+	}
 	of := func(c config.Config) []string {
 		return []string{strconv.Quote(c.Name), list(c.Pools), strconv.Quote(c.Address.Cluster),
 			strconv.Quote(c.Address.Portal), strconv.Quote(c.Virtual.Portal), strconv.Itoa(c.Virtual.Prefix),
 			strconv.Quote(c.Virtual.Interface), strconv.Quote(c.Address.NFS), strconv.Quote(c.Address.Portmap),
-			strconv.Itoa(c.ReadCache), list(c.Address.Links)}
+			strconv.Itoa(c.ReadCache), list(c.Address.Links), table(c.PoolSizes)}
 	}
 	was, is := of(had), of(cfg)
 	for i, s := range [][2]string{{"", "name"}, {"", "pools"}, {"address", "cluster"}, {"address", "portal"},
 		{"virtual", "portal"}, {"virtual", "prefix"}, {"virtual", "interface"}, {"address", "nfs"},
-		{"address", "portmap"}, {"", "read_cache"}, {"address", "links"}} {
+		{"address", "portmap"}, {"", "read_cache"}, {"address", "links"}, {"", "pool_sizes"}} {
 		// The node's name is always written, because it defaults to the machine's host name, which may change.
 		if was[i] != is[i] || s[1] == "name" {
 			text = setConfigKey(text, s[0], s[1], is[i])

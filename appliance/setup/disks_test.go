@@ -126,3 +126,45 @@ func TestOverwrittenPool(t *testing.T) {
 		t.Errorf("%+v", p)
 	}
 }
+
+func TestDirectoryIsProposedOnlyWithoutFreeDisk(t *testing.T) {
+	root := t.TempDir()
+	if err := os.Mkdir(filepath.Join(root, "srv"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+
+	if got := proposeDirectory(Machine{Places: []Place{{State: Used}, {State: Free}}}, root); got != nil {
+		t.Errorf("expected no directory beside a free disk, got %+v", got)
+	}
+
+	disk, _ := replica.Inspect(root)
+	hasSpace := !disk.IsInMemory && disk.Free > 5<<30
+
+	got := proposeDirectory(Machine{Places: []Place{{State: Used}}}, root)
+	if hasSpace && (got == nil || got.Suggested <= 0 || got.Suggested >= got.Free) {
+		t.Errorf("expected a directory with a part of the free space, got %+v", got)
+	}
+}
+
+func TestSizeOfDirectoryReachesTheConfigurationFile(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "pmsapp.toml")
+	plan := Plan{Name: "a", Pools: []string{"/srv/pmsapp"}, Sizes: map[string]int64{"/srv/pmsapp": 60 << 30}}
+
+	c, wrong := plan.config(config.Default(), nil)
+	if len(wrong) > 0 {
+		t.Fatalf("expected the plan to be valid, got %+v", wrong)
+	}
+	if err := saveConfig(file, c); err != nil {
+		t.Fatal(err)
+	}
+
+	saved, err := config.Load(file)
+	if got := saved.NewPoolSize("/srv/pmsapp"); err != nil || got != 60<<30 {
+		t.Errorf("expected the size 60 GiB in the file, got %d and %v", got, err)
+	}
+
+	plan.Sizes["/srv/pmsapp"] = 0
+	if _, wrong := plan.config(config.Default(), nil); len(wrong) == 0 {
+		t.Error("expected a directory whose size was not typed to be refused")
+	}
+}

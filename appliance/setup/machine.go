@@ -31,8 +31,10 @@ type Machine struct {
 	// ZFS, if the search failed; Spaces may be incomplete then.
 	Spaces      []lvm.Space `json:"spaces"`
 	SpacesError string      `json:"spaces_error,omitempty"`
-	ReadCache   int         `json:"read_cache"` // the suggested read cache, in percent of the memory
-	Proxmox     bool        `json:"proxmox"`    // whether the machine is a Proxmox host
+	// Directory proposes a pool on a file system of the machine, if it has no free disk. Plan.Sizes gives it its size.
+	Directory *lvm.Space `json:"directory,omitempty"`
+	ReadCache int        `json:"read_cache"` // the suggested read cache, in percent of the memory
+	Proxmox   bool       `json:"proxmox"`    // whether the machine is a Proxmox host
 	// Container says that the node runs in the container image, and so needs no service.
 	Container bool `json:"container,omitempty"`
 }
@@ -83,6 +85,7 @@ func describeMachine(ctx context.Context, cfg config.Config, host lvm.Machine) (
 	if m.Container {
 		m.Places = placesInContainer(m.Places)
 	}
+	m.Directory = proposeDirectory(m, host.Root)
 	return m, err
 }
 

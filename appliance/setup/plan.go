@@ -20,6 +20,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/storage/blockdev"
 	"github.com/pmsapp/pmsapp/appliance/storage/pools"
 	"github.com/pmsapp/pmsapp/internal/container"
+	"github.com/pmsapp/pmsapp/internal/humanize"
 	"github.com/pmsapp/pmsapp/internal/input"
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
@@ -54,6 +55,8 @@ type Plan struct {
 	// Create lists the entries of Pools that the set-up has to create as logical volumes in one of Machine.Spaces. It
 	// maps each path to the size in bytes.
 	Create map[string]int64 `json:"create,omitempty"`
+	// Sizes maps directories among Pools to the most bytes that they may take of their file systems.
+	Sizes map[string]int64 `json:"sizes,omitempty"`
 	// ReadCache is the read cache in percent of the memory. The default is Machine.ReadCache.
 	ReadCache *int `json:"read_cache,omitempty"`
 	// Snapshots gives a new cluster the schedule "hourly" for all volumes, which keeps 24 hourly and 7 daily snapshots.
@@ -145,6 +148,16 @@ func (p Plan) config(file config.Config, own []Address) (c config.Config, wrong 
 				wrong = append(wrong, errorFinding("pools", "write it from the root, as in /srv/pool1",
 					"%q is no whole path",
 					path))
+			}
+		}
+	}
+	if len(p.Sizes) > 0 {
+		c.PoolSizes = map[string]string{}
+		for path, size := range p.Sizes {
+			c.PoolSizes[path] = humanize.FlagSize(size)
+			if !slices.Contains(c.Pools, path) || isDevice(path) || size < config.MinPoolSize {
+				wrong = append(wrong, errorFinding("pools", "type a size such as 200G",
+					"%s is no directory among the pools, or its size is below 64 MiB", path))
 			}
 		}
 	}
@@ -248,6 +261,9 @@ func checkPlan(ctx context.Context, p Plan, file config.Config, host lvm.Machine
 			continue // after the join, prepare checks that the pool belongs to that cluster
 		}
 		wrong, looked := checkPoolPath(path, m.Places, wipe)
+		if c.NewPoolSize(path) > 0 && isOnRoot(filepath.Dir(path)) { // Whoever gives a size means the system's disk.
+			wrong = slices.DeleteFunc(wrong, func(f check.Finding) bool { return f.About == "new-directory" })
+		}
 		found = append(found, wrong...)
 		if !looked {
 			seen.Pools = append(seen.Pools, path)
@@ -344,6 +360,11 @@ func warnIfOnSystemDisk(path string) []check.Finding {
 	return []check.Finding{{Severity: check.Warning, About: "new-directory",
 		Text: fmt.Sprintf("%s does not exist. If the set-up makes it, %s", path, above.Warning),
 		Do:   "correct the path, or mount its disk first; go on if you mean it"}}
+}
+
+func isOnRoot(dir string) bool {
+	found, _ := replica.Inspect(dir) // the error says that the directory is not empty
+	return found.IsOnRoot
 }
 
 func isDevice(path string) bool {

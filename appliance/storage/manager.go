@@ -92,6 +92,7 @@ type Pools interface {
 	Missing() []replica.PoolInfo
 	DiskOf(ids.Pool) blockdev.Identity
 	Limit(ids.Pool, poolspace.Limit)
+	SetBounds(id ids.Pool, size, reserve *int64) error
 	Paths() []string
 	Unused() []pools.Unused
 	OnDevice(path string) string

@@ -21,7 +21,7 @@ import (
 // snapshots and purge the trash by them. Everything else uses real.
 type poolReport struct {
 	api.Pool
-	// These bytes of Size and of Free are not there, because a layer lacks them.
+	// These bytes of Size and of Free are not there, because a layer lacks them, or they are the pool's reserve.
 	UnbackedSize int64 `json:"unbacked_size,omitempty"`
 	UnbackedFree int64 `json:"unbacked_free,omitempty"`
 }

@@ -29,8 +29,8 @@ func reportedPools(reported map[ids.Node][]api.Pool) (out []capacity.Pool) {
 			}
 
 			pool := capacity.Pool{Node: node, ID: ids.Pool(id), Path: p.Path, Size: p.Size, Free: p.Free,
-				Failed: p.State != api.PoolOK, BadLocation: p.Warning != "", Class: p.Class,
-				Rotates: p.Detected == catalog.HDD}
+				Failed: p.State != api.PoolOK, BadLocation: p.Warning != "" || p.Bounds.OnSystemDisk, Class: p.Class,
+				Growable: p.Bounds.Growable, Rotates: p.Detected == catalog.HDD}
 			if i := slices.IndexFunc(p.AllLayers(), func(l api.PoolLayer) bool { return l.Limits }); i >= 0 {
 				l := p.AllLayers()[i]
 				pool.IsLimited = true

@@ -1802,6 +1802,7 @@ export interface PlaceHost {
 
 export interface Pool {
   alerts?: AlertSummary[]
+  bounds?: PoolBounds
   class?: string
   class_named?: boolean
   days_left?: number
@@ -1830,6 +1831,14 @@ export interface Pool {
   trash?: number
   unknown_replicas?: number
   warning?: string
+}
+
+export interface PoolBounds {
+  growable?: number
+  named?: boolean
+  on_system_disk?: boolean
+  reserve?: number
+  size?: number
 }
 
 export interface PoolClass {
@@ -2442,6 +2451,13 @@ export interface SetNFS {
 
 export interface SetPaths {
   paths: string
+}
+
+export interface SetPoolBounds {
+  node?: string
+  pool: string
+  reserve?: number
+  size?: number
 }
 
 export interface SetRepository {

@@ -73,7 +73,7 @@ func (j job) tryFastPath() bool {
 	case c.Kind == peer.Read && c.Cacheable, c.Kind == peer.ReadSnapshot:
 		g = &j.p.fastReads
 	case c.Kind == peer.Write && !c.Repair && !c.KeepReserve && !c.Background && r.isOldSaved(c) &&
-		!j.p.isNearLimit.Load() && !j.p.stopped.has(c.Volume) &&
+		j.p.takeHeadroom(c.Len) && !j.p.stopped.has(c.Volume) &&
 		(c.Volatile || !j.p.window.IsSlow()): // On a slow disk, a write that needs a flush waits for others.
 		g = &j.p.fastWrites
 	default:

@@ -49,6 +49,9 @@ func (f allowedFormats) mayHashBlocks() bool { return f.mayWrite(catalog.Durable
 // mayRecordSectorSize reports whether superblocks may have the logical block size, which older programs would drop.
 func (f allowedFormats) mayRecordSectorSize() bool { return f.mayWrite(catalog.SectorSizeSince) }
 
+// mayStoreBounds reports whether a pool may store a size and a reserve, which older programs would ignore.
+func (f allowedFormats) mayStoreBounds() bool { return f.mayWrite(catalog.PoolBoundsSince) }
+
 // formats returns what the replica may write. A replica that belongs to no pool may write none of these formats.
 func (r *replica) formats() allowedFormats {
 	if p := r.snapshots.maintainer.pool; p != nil {

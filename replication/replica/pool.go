@@ -63,8 +63,15 @@ type pool struct {
 
 	moving             atomic.Pointer[poolMove] // the last move to or from this pool; nil: there is none
 	pausedCopiesExpire time.Time                // when pausedCopies are freed; set before the pool is used
-	isNearLimit        atomic.Bool              // it is a directory whose writes are checked (checkLimit)
 	epochWrites        atomic.Uint64            // epochs.count, for the change maps of moves
+
+	isOnSystemDisk bool         // it shares its file system with the system or the state; set before the pool is used
+	hasLayerLimit  atomic.Bool  // LimitPool has given the directory a limit
+	isLimited      atomic.Bool  // it is a directory whose writes are checked (checkLimit)
+	headroom       atomic.Int64 // see renewHeadroom
+
+	boundsMu          sync.Mutex // guards the next field, and is held while the bounds are written
+	hasUnstoredBounds bool
 
 	reads, writes iocount.Counter // the commands that the pool has carried out
 
@@ -172,6 +179,7 @@ func openPoolOn(cfg Config, path string, mayFormat bool, accept func(ids.Pool) e
 		p.expirePausedMoves(time.Now())
 		p.refreshSourceHolds()
 		p.refreshCopies()
+		p.storeNewBounds()
 	}
 	p.verifier.rate, p.verifier.woken = cfg.VerifyRate, make(chan struct{}, 1)
 	p.prober = newWriteProber(cfg.Log.With("pool", path), p.queue, p.probe)
@@ -180,6 +188,9 @@ func openPoolOn(cfg Config, path string, mayFormat bool, accept func(ids.Pool) e
 		p.close()
 		return nil, fmt.Errorf("pool %s: %w", path, err)
 	}
+
+	p.loadBounds(cfg)
+
 	return p, nil
 }
 
@@ -328,6 +339,7 @@ func (p *pool) beginRecordEpoch(e peer.Epoch, w catalog.WriteCount, done func(er
 	p.recording = true
 	before = p.accepted
 	p.recorder.Go(func() { // the goroutine ends when the disk answers
+		p.storeNewBounds() // With an epoch, the pool no longer counts as new.
 		done(p.recordEpoch(e, w))
 		p.renewChangeMaps()
 		p.refreshCopies()

@@ -209,19 +209,10 @@ func TestCopyingFileSystem(t *testing.T) {
 	}
 }
 
-// TestLocationWarning: a pool can be made in memory or on the root file system, with a warning.
+// TestLocationWarning: a pool can be made in memory or beside the node's state, with a warning.
 func TestLocationWarning(t *testing.T) {
-	var root, st unix.Stat_t
-	pool := t.TempDir()
-	if err := errors.Join(unix.Stat("/", &root), unix.Stat(pool, &st)); err != nil {
-		t.Fatal(err)
-	}
-	onRoot := ""
-	if root.Dev == st.Dev {
-		onRoot = "root file system"
-	}
 	words := map[int64]string{unix.TMPFS_MAGIC: "in memory", unix.OVERLAYFS_SUPER_MAGIC: "container",
-		unix.EXT4_SUPER_MAGIC: onRoot}
+		unix.EXT4_SUPER_MAGIC: "the node's state"}
 	for kind, want := range words {
 		n, err := OpenStore(Config{Dir: t.TempDir(), Cluster: ids.Cluster{1}, Log: slog.New(slog.DiscardHandler),
 			disk: vfs.OSDisk{FSType: func(string) int64 { return kind }}})

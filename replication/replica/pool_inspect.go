@@ -32,6 +32,10 @@ type PathInfo struct {
 	Warning string `json:"Warning"`
 	// IsInMemory says that the path is gone when the machine restarts.
 	IsInMemory bool `json:"IsInMemory,omitempty"`
+	// IsOnRoot says that the directory is on the root file system, and that Warning has nothing else to say. IsBounded
+	// says that it is a pool with a size or a reserve.
+	IsOnRoot  bool `json:"IsOnRoot,omitempty"`
+	IsBounded bool `json:"IsBounded,omitempty"`
 	// IsUnencrypted says that the pool is not encrypted, although the node encrypts new ones. Only package pools sets
 	// it.
 	IsUnencrypted bool `json:"IsPlain,omitempty"`
@@ -109,6 +113,13 @@ func inspectDir(path string) (f PathInfo, err error) {
 		return f, err
 	}
 	f.Warning, f.IsInMemory = d.LocationWarning(path), d.IsInMemory(path)
+	bounds, _ := readBounds(path) // Without the file there are none.
+	f.IsBounded = bounds.IsSet()
+	f.IsOnRoot = f.Warning == "" && vfs.IsOnSameFileSystem(path, "/")
+	if f.IsOnRoot && !f.IsBounded {
+		f.Warning = "it is on the root file system: give it a size, or mount a disk of its own"
+	}
+
 	copies := d.CheckOverwritesInPlace(path)
 
 	super, err := chooseSuper(false, func(name string) ([]byte, error) {

@@ -23,32 +23,54 @@ func (n *Store) LimitPool(id ids.Pool, limit poolspace.Limit) {
 			d.FS.SetLimit(limit)
 		case vfs.OSDisk:
 			d.SetLimit(limit)
-			size, nominal, err := d.NominalUsage(p.path)
-			size, free := limit.Apply(size, nominal, time.Now())
-			p.isNearLimit.Store(err == nil && free < nominal && isScarce(size, free, nil))
+			p.hasLayerLimit.Store(limit.IsInForce(time.Now()))
+			p.renewHeadroom()
 		}
 	}
 }
 
-// checkLimit refuses a write that needs space in a directory which has reached its limit. The writes in flight may
-// exceed the limit, for which it leaves a margin.
+// renewHeadroom looks at the free space of a directory, and says how many bytes may be written before the next look.
+// That is less than half of it, because a write can also save old bytes. The result tells whether nothing is free.
+func (p *pool) renewHeadroom() (isFull bool) {
+	isLimited := p.hasLayerLimit.Load() || p.bounds().IsSet()
+	if isLimited {
+		_, free, err := p.disk.Usage(p.path)
+		p.headroom.Store((free - vfs.LowSpaceBytes) / 2)
+		isFull = err == nil && free == 0
+	}
+
+	p.isLimited.Store(isLimited)
+
+	return isFull
+}
+
+// takeHeadroom tells whether so many bytes can be written without a look at the free space.
+func (p *pool) takeHeadroom(bytes int64) bool {
+	return !p.isLimited.Load() || p.headroom.Add(-bytes) >= 0
+}
+
+// checkLimit refuses a write that needs space in a directory which has reached its limit or a bound. The writes in
+// flight may exceed these, for which they leave a margin.
 func (r *replica) checkLimit(c *peer.Call) error {
+	const chunks = 1 << 20 // Even a small write may copy whole chunks.
+
 	p := r.snapshots.maintainer.pool
-	if p == nil || !p.isNearLimit.Load() || c.Repair {
+	if p == nil || c.Repair || p.takeHeadroom(c.Len+chunks) {
 		return nil
 	}
 
-	if _, free, err := p.disk.Usage(p.path); err == nil && free == 0 && r.needsSpace(c) {
-		return fmt.Errorf("%w: the layer below it has no more", peer.ErrNoSpace)
+	if p.renewHeadroom() && r.needsSpace(c) {
+		return fmt.Errorf("%w: it has reached its size or its reserve, or the layer below it is full", peer.ErrNoSpace)
 	}
 
 	return nil
 }
 
-// nominalUsage returns the size and the free space that the pool has without its limit.
+// nominalUsage returns the size and the free space that the pool has without its limit and its reserve.
 func (p *pool) nominalUsage() (size, free int64, err error) {
 	if d, isDirectory := p.disk.(vfs.OSDisk); isDirectory {
-		return d.NominalUsage(p.path)
+		s, err := d.Space(p.path)
+		return s.Size, s.Free, err
 	}
 
 	size, free, err = p.disk.Usage(p.path)

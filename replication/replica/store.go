@@ -15,6 +15,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/ioloop"
+	"github.com/pmsapp/pmsapp/internal/poolspace"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica/checksum"
 	"github.com/pmsapp/pmsapp/replication/replica/readcache"
@@ -36,6 +37,8 @@ type Config struct {
 	// MayWrite reports whether the formats of a catalog version may be written (formats.go). It must not block. If it
 	// is nil, none of them is written, and open pools do not monitor their devices (deviceWatch).
 	MayWrite func(version int) bool
+	// NewPoolSize returns the size for a new pool in a directory, or 0. If it is nil, new pools get no reserve either.
+	NewPoolSize func(path string) int64
 	// Pace is the rate limit of pool moves: it waits until the given number of bytes may be copied from one pool to
 	// another. If it is nil, there is no limit.
 	Pace func(ctx context.Context, bytes int64) error
@@ -294,8 +297,11 @@ type PoolInfo struct {
 	ID         ids.Pool
 	Path       string
 	Size, Free int64 // nominal: LimitPool does not change them
-	Epoch      peer.Epoch
-	IsDevice   bool // the pool is on a block device, and not in a directory
+	// These bytes of Size and of Free belong to the reserve of a pool in a directory.
+	ReservedSize, ReservedFree int64
+	Bounds                     poolspace.BoundsReport
+	Epoch                      peer.Epoch
+	IsDevice                   bool // the pool is on a block device, and not in a directory
 	// Err says why the pool cannot be used or relied upon. While the disk does not answer, it is ErrHangs. It is nil
 	// only if a small write became durable in the last 15 s, or is under way.
 	Err error
@@ -325,6 +331,7 @@ func (n *Store) Pools() (out []PoolInfo) {
 		_, failed, _ := p.acceptedEpochs()
 		i.Size, i.Free = size, free
 		i.Err = cmp.Or(i.Err, err, failed)
+		p.describeBounds(&i)
 		out = append(out, i)
 	}
 	return out

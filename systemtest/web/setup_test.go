@@ -91,8 +91,16 @@ func (b *browser) onOneDisk() {
 			{path: '/dev/none/pmsapp', name: 'pve', kind: 'volume-group', free: 16 * GiB, suggested: 14 * GiB},
 			{path: '/dev/none/pmsapp-data', name: 'pve/data', kind: 'thin-pool', free: 800 * GiB, suggested: 400 * GiB}]
 		const {plan} = await import('/setupform.js')
-		document.getElementById('main').replaceChildren(plan({...m, places: [], spaces, proxmox: true, read_cache: 2}))
+		const directory = {path: '/srv/pmsapp', name: '/srv/pmsapp', kind: 'directory', free: 80 * GiB,
+			suggested: 60 * GiB}
+		document.getElementById('main').replaceChildren(
+			plan({...m, places: [], spaces, directory, proxmox: true, read_cache: 2}))
 	})()`, chromedp.EvalAwaitPromise))
+	b.ticks("A new directory")
+	b.until("the directory in the call", `document.querySelector('.cli code').textContent.includes(%q)`,
+		`"pools":["/srv/pmsapp"],"wipe":[],"sizes":{"/srv/pmsapp":64424509440}`)
+	b.look("setup directory")
+	b.ticks("A new directory")
 	b.ticks("A new thin volume in pve/data")
 	b.types("Size in GiB", "300")
 	b.until("the size in the call", `document.querySelector('.cli code').textContent.includes(%q)`,

@@ -13,6 +13,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/filetree"
+	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/private"
 	"github.com/pmsapp/pmsapp/internal/textfile"
 )
@@ -34,12 +35,21 @@ type secret struct {
 }
 
 // Describe returns the configuration that admins keep in a file (appliance/cli/sitefile). A caller gets the digests of
-// only those secrets that it may replace. ownKey is the cluster's own key for SFTP, which no admin has given.
-func Describe(st *catalog.State, who api.Caller, ownKey string) api.SiteDescription {
+// only those secrets that it may replace. ownKey is the cluster's own key for SFTP, which no admin has given. pools
+// has what the nodes report.
+func Describe(st *catalog.State, who api.Caller, ownKey string, pools map[ids.Node][]api.Pool) api.SiteDescription {
 	d, s := &describer{api.SiteDescription{Salt: rand.Text()}, st, who}, Of(st)
 
 	d.add(rowsOf(settings.OfCluster, settings.Owner{State: st}), "settings")
 	d.addTimeouts()
+
+	for _, n := range st.NodesByName() {
+		for _, p := range pools[n.ID] {
+			if p.Bounds.IsNamed {
+				d.add(fields{"size": p.Bounds.Size, "reserve": p.Bounds.Reserve}, "pools", n.Name, p.Path)
+			}
+		}
+	}
 
 	for _, g := range s.Groups {
 		for _, m := range g.Members {

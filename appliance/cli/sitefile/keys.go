@@ -114,6 +114,26 @@ func parseSize(text string) (string, error) {
 	return strconv.FormatInt(size, 10), err
 }
 
+// sizeOrNone returns a key for a size, which the word none sets to 0.
+func sizeOrNone(field string) key {
+	k := key{field: field, standard: "0", isStated: true}
+
+	k.parse = func(text string) (string, error) {
+		if text == "none" {
+			return "0", nil
+		}
+		return parseSize(text)
+	}
+	k.show = func(bytes string) string {
+		if bytes == "0" {
+			return "none"
+		}
+		return showSize(bytes)
+	}
+
+	return k
+}
+
 func numberIn(value string) int64 {
 	n, _ := strconv.ParseInt(value, 10, 64) // A parser or the cluster has made it.
 

@@ -23,7 +23,7 @@ import (
 // kinds returns all kinds, in the order of the file and of the steps. An object needs only those of earlier kinds.
 var kinds = sync.OnceValue(func() []*kind {
 	return []*kind{
-		clusterSettings(), clusterTimeouts(), groupMembers(), hosts(), hostTimeouts(),
+		clusterSettings(), clusterTimeouts(), poolBounds(), groupMembers(), hosts(), hostTimeouts(),
 		volumes(), exports(), mappings(), shares(), shareRules(),
 		repositories(), schedules(), receivers(), accounts(),
 	}
@@ -114,6 +114,20 @@ func timeouts(name string, pattern path, all []config.Timeout) *kind {
 	}
 
 	return &kind{name: name, pattern: pattern, keys: keys, create: set, changes: []call{set}}
+}
+
+func poolBounds() *kind {
+	set := postBy(func(ctx context.Context, c *api.Client, at path, b api.SetPoolBounds) (api.Pool, error) {
+		b.Node, b.Pool = at[1], at[2]
+		return c.SetPoolBounds(ctx, b)
+	}, nil)
+
+	return &kind{
+		name: "pool", pattern: path{"pools", anyName, anyName},
+		keys:   []key{sizeOrNone("size"), sizeOrNone("reserve")},
+		create: set, changes: []call{set},
+		check: func(file values, _ bool) error { return errorIf(len(file) == 0, "it names no size and no reserve") },
+	}
 }
 
 func groupMembers() *kind {

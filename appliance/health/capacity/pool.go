@@ -36,6 +36,7 @@ type Pool struct {
 	Size, Free  int64  // in bytes; -1: the node does not know
 	Failed      bool   // it does not work
 	BadLocation bool   // it works, but is in memory or on the system's disk
+	Growable    int64  // by how much a larger size of a directory could raise Free
 	Class       string // the class that its node reports
 	Rotates     bool   // it lies on a rotating disk
 	IsLimited   bool   // Free is what a layer below it has left, less a margin

@@ -20,6 +20,7 @@ type Way int
 // These are the ways, in the order in which they are preferred.
 const (
 	AwaitMoves   Way = iota + 1 // the moves that have begun are enough
+	RaiseSize                   // the directory needs the size Relief.Bytes, for which its file system has space
 	MoveReplicas                // Relief.Moves
 	EnlargeLayer                // the thin pool or zpool below the pool needs Relief.Bytes more
 	ExtendPool                  // the joined pool needs a disk of Relief.Bytes
@@ -69,6 +70,8 @@ func (c Cluster) Advisor() func(Pool) Relief {
 		switch {
 		case slices.Contains(relieved, p.ID):
 			r.Way, r.Moves = AwaitMoves, nil
+		case p.canGrow() && !poolspace.IsLow(p.Size+p.Growable, p.Free+p.Growable, true):
+			r.Way, r.Bytes, r.Moves = RaiseSize, p.Size+min(withMargin(max(lacks, fullBelow)), p.Growable), nil
 		case len(r.Moves) > 0:
 			r.Way = MoveReplicas
 		case p.IsLimited:
@@ -80,6 +83,9 @@ func (c Cluster) Advisor() func(Pool) Relief {
 		return r
 	}
 }
+
+// canGrow tells whether a larger size would give a directory more space.
+func (p Pool) canGrow() bool { return !p.IsLimited && p.Growable > 0 }
 
 // PlannedMoves returns all moves for space of `pool rebalance` as a relief.
 func (c Cluster) PlannedMoves() Relief {
@@ -98,6 +104,11 @@ func (c Cluster) ReliefFor(p Pool, need Need) Relief {
 	r := Relief{Pool: p, Bytes: withMargin(max(need.Lacks, fullBelow)), state: c.State}
 	if p.IsLimited {
 		r.Way = EnlargeLayer
+		return r
+	}
+
+	if p.canGrow() && p.Growable >= r.Bytes {
+		r.Way, r.Bytes = RaiseSize, p.Size+r.Bytes
 		return r
 	}
 

@@ -26,6 +26,9 @@ func (r Relief) Step() (do, command string) {
 	switch r.Way {
 	case AwaitMoves:
 		return "Wait for the replicas that are moving away.", "pmsapp task list"
+	case RaiseSize:
+		return "Raise the size of the pool of " + node + " to " + r.Size() + ".",
+			fmt.Sprintf("pmsapp pool set %s %s --size %dM", node, pool, r.Bytes>>20)
 	case EnlargeLayer:
 		return r.layerStep(node)
 	case MoveReplicas:

@@ -212,7 +212,8 @@ var PoolFills = declare(declaration[Forecast]{
 var PoolPlace = declare(declaration[Report]{
 	Kind: "pool-place", Level: Info, Delay: 15, View: "nodes", Topic: disks, Cases: []Case{
 		{"A pool is in a bad place, such as memory or the system's disk.", "Move it to a disk of its own."}},
-	Note: "A container's layer and btrfs count, too. New replicas go there last.",
+	Note: "On the system's disk, a size or a reserve is enough. A container's layer and btrfs count, too. " +
+		"New replicas go there last.",
 	brief: func(s Subject, _ Report) Brief {
 		return NewBrief("is in a place that is not meant for data", "Move it to a disk of its own.",
 			"pmsapp pool replace", s.Node, humanize.Word(s.Name), "NEW")

@@ -99,8 +99,10 @@ func (f Facts) checkStateDir() (out []Finding) {
 		out = append(out, newFinding(Warning, "state", ownDisk, "%s "+onLUN, path, s.LUN))
 	}
 	for _, p := range f.Pools {
-		if p.Err == nil && !p.Device && p.Warning == "" && p.FileSystem == s.FileSystem {
-			out = append(out, newFinding(Warning, "state", "give the pool a file system of its own",
+		isUnbounded := !p.Pool.IsZero() && !p.IsBounded // A new pool gets a reserve.
+		if p.Err == nil && !p.Device && p.Warning == "" && p.FileSystem == s.FileSystem && isUnbounded {
+			out = append(out, newFinding(Warning, "state",
+				"give the pool a reserve (pmsapp pool set), or a file system of its own",
 				"%s is on the file system of pool %s: when that is full, nothing can be changed", path, p.Path))
 			break
 		}
@@ -199,7 +201,8 @@ func (f Facts) checkPool(p Pool) (out []Finding) {
 		return finding(Warning, "mount its disk; the node goes on without it",
 			"it was a pool, and is empty now: is its disk mounted?")
 	}
-	if p.Warning != "" {
+	getsSize := p.Pool.IsZero() && f.Config.NewPoolSize(p.Path) > 0
+	if p.Warning != "" && !(p.IsOnRoot && getsSize) {
 		out = finding(Warning, "", "%s", p.Warning)
 	}
 	switch {

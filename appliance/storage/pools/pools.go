@@ -66,6 +66,7 @@ type ReplicaStore interface {
 	RemovePool(ctx context.Context, id ids.Pool) error
 	Pools() []replica.PoolInfo
 	LimitPool(ids.Pool, poolspace.Limit)
+	SetPoolBounds(id ids.Pool, size, reserve *int64) error
 }
 
 var (
@@ -89,6 +90,11 @@ func (p *Pools) Open() []replica.PoolInfo { return warnInside(p.replicas.Pools()
 
 // Limit keeps an open pool within the space that the layer below it has.
 func (p *Pools) Limit(id ids.Pool, limit poolspace.Limit) { p.replicas.LimitPool(id, limit) }
+
+// SetBounds changes the size or the reserve of an open pool in a directory. A nil value stays as it is.
+func (p *Pools) SetBounds(id ids.Pool, size, reserve *int64) error {
+	return p.replicas.SetPoolBounds(id, size, reserve)
+}
 
 // warnInside adds a warning to each pool that is in the directory of another one.
 func warnInside(all []replica.PoolInfo) []replica.PoolInfo {

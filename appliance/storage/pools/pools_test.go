@@ -90,6 +90,8 @@ func (d *disks) pools(dir string) *Pools {
 
 func (d *disks) LimitPool(ids.Pool, poolspace.Limit) {}
 
+func (d *disks) SetPoolBounds(ids.Pool, *int64, *int64) error { return nil }
+
 func (d *disks) RemovePool(_ context.Context, id ids.Pool) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

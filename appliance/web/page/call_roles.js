@@ -77,6 +77,7 @@ export const adminCalls = [
   'POST /v1/nodes/*/room',
   'POST /v1/notify',
   'POST /v1/pools',
+  'POST /v1/pools/bounds',
   'POST /v1/pools/extend',
   'POST /v1/pools/join',
   'POST /v1/protection/*/declined',

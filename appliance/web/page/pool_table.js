@@ -13,6 +13,7 @@ import { health, model, unknowns, use } from './disk_info.js'
 import { opens } from './guide_links.js'
 import { fetchPlan, planBlock } from './evacuation_plan.js'
 import { changePoolClass } from './pool_classes.js'
+import { changePoolBounds } from './pool_bounds.js'
 import { poolFault, withWarnings } from './status_colors.js'
 import { poolTitle } from './pool_titles.js'
 
@@ -67,7 +68,7 @@ export function poolActions(s, n, p) {
 
   return {
     toolbar: [remove(s, n, p), n.state === 'alive' && [opens('Replace…', 'replace-disk', choices), opens('Free up space…', 'make-room', choices)]],
-    menu: [p.draining ? stopEvacuation(n, p) : evacuate(n, p), changePoolClass(n.name, p)],
+    menu: [p.draining ? stopEvacuation(n, p) : evacuate(n, p), changePoolClass(n.name, p), changePoolBounds(n.name, p)],
   }
 }
 

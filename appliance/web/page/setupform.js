@@ -71,7 +71,7 @@ export function plan(m, ready) {
   const isAsked = () => joins.checked && name.value.trim() === taken
   const disks = m.places.map((p, i) => place(p, i))
   const joined = onePool(disks)
-  const spaces = m.spaces.map((s, i) => space(s, i, field))
+  const spaces = [...m.spaces, ...m.directory ? [m.directory] : []].map((s, i) => space(s, i, field))
   const shares = choice('checkbox', 'shares', 'shares', m.shares, 'Serve NFS shares',
     h('span', { class: 'hint' }, 'A share is a directory that hosts mount. Nodes that join by this page then serve shares, too. You can also switch this on later.'),
     h('span', { class: 'wrong', id: 'shares-wrong' }))
@@ -104,8 +104,8 @@ export function plan(m, ready) {
       wipe: disks.filter(d => d.tick.checked && d.sure()).map(d => d.path), ...created(), ...joined.read() }),
   })
   const created = () => {
-    const chosen = spaces.filter(s => s.tick.checked)
-    return chosen.length ? { create: Object.fromEntries(chosen.map(s => [s.path, s.size()])) } : {}
+    const chosen = Object.groupBy(spaces.filter(s => s.tick.checked), s => s.path === m.directory?.path ? 'sizes' : 'create')
+    return Object.fromEntries(Object.entries(chosen).map(([key, all]) => [key, Object.fromEntries(all.map(s => [s.path, s.size()]))]))
   }
   const retell = () => {
     joining.hidden = !joins.checked

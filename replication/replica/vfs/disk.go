@@ -45,7 +45,7 @@ type Disk interface {
 	// copy that is overwritten in place. If it cannot turn copy-on-write off, it returns an ErrCopyOnWrite that says
 	// why. Nobody may have the file open.
 	DisableCopyOnWrite(path string, mayReplace bool) error
-	// LocationWarning returns a warning if a pool is in a risky location, such as tmpfs or the root file system, or
+	// LocationWarning returns a warning if a pool is in a risky location, such as tmpfs, or
 	// else "".
 	LocationWarning(path string) string
 	// FailedFlushes returns how many flushes have failed on the same disk, for any file. Each failure may have lost

@@ -150,17 +150,13 @@ func (d OSDisk) IsInMemory(path string) bool {
 	return kind == unix.TMPFS_MAGIC || kind == unix.RAMFS_MAGIC
 }
 
-// LocationWarning implements Disk: it warns of a pool in memory, in a container's overlay, or on the root file system.
+// LocationWarning implements Disk: it warns of a pool in memory, or in a container's overlay.
 func (d OSDisk) LocationWarning(path string) string {
 	switch {
 	case d.IsInMemory(path):
 		return "its files are in memory: they are gone when the machine restarts"
 	case d.fsType(path) == unix.OVERLAYFS_SUPER_MAGIC:
 		return "it is in a container's own layer: it is gone with the container"
-	}
-	var root, st unix.Stat_t
-	if unix.Stat("/", &root) == nil && unix.Stat(path, &st) == nil && root.Dev == st.Dev {
-		return "it is on the root file system: a full pool leaves the machine without space; mount a disk of its own"
 	}
 	return ""
 }

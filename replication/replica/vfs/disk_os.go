@@ -5,9 +5,9 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"syscall"
-	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -35,9 +35,13 @@ type OSDisk struct {
 // poolRoot is the directory of a pool. Its files are reached by their paths. So before a path is used, the method check
 // makes sure that no other directory or disk has taken the place of this one.
 type poolRoot struct {
-	path  string
-	was   os.FileInfo
-	limit atomic.Pointer[poolspace.Limit] // see SetLimit
+	path   string
+	was    os.FileInfo
+	limit  atomic.Pointer[poolspace.Limit]  // see SetLimit
+	bounds atomic.Pointer[poolspace.Bounds] // see SetBounds
+
+	ownMu sync.Mutex // guards own, also while it is measured
+	own   ownBytes
 }
 
 func (r *poolRoot) check() error {
@@ -199,33 +203,6 @@ func (d OSDisk) SyncDir(path string) error {
 		return err
 	}
 	return errors.Join(d.sync(f, d.on.Failures()), f.Close())
-}
-
-// SetLimit makes Usage leave out the space that the layer below a pool's directory lacks. It refuses no write.
-func (d OSDisk) SetLimit(limit poolspace.Limit) {
-	if d.root != nil {
-		d.root.limit.Store(&limit)
-	}
-}
-
-func (d OSDisk) Usage(path string) (size, free int64, err error) {
-	size, free, err = d.NominalUsage(path)
-	if d.root != nil && d.root.limit.Load() != nil {
-		size, free = d.root.limit.Load().Apply(size, free, time.Now())
-	}
-
-	return size, free, err
-}
-
-// NominalUsage is like Usage, but ignores the limit.
-func (OSDisk) NominalUsage(path string) (size, free int64, err error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(path, &st); err != nil {
-		return 0, 0, err
-	}
-	// Count as df does: space that a file system reserves for itself is neither free nor used.
-	unit := int64(st.Bsize) // it has 32 bits on some processors
-	return int64(st.Blocks-st.Bfree+st.Bavail) * unit, int64(st.Bavail) * unit, nil
 }
 
 func (OSDisk) AllocatedBytes(path string) (int64, error) {

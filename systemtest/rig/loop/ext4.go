@@ -11,8 +11,15 @@ import (
 func MountExt4(t *testing.T) string {
 	t.Helper()
 
+	return MountExt4OfSize(t, 32<<20)
+}
+
+// MountExt4OfSize is like MountExt4, for a disk of so many bytes.
+func MountExt4OfSize(t *testing.T, size int64) string {
+	t.Helper()
+
 	dir := t.TempDir()
-	disk := New(t, filepath.Join(dir, "disk"), filepath.Join(dir, "disk.image"), 32<<20)
+	disk := New(t, filepath.Join(dir, "disk"), filepath.Join(dir, "disk.image"), size)
 	mountPoint := filepath.Join(dir, "mounted")
 	if err := os.Mkdir(mountPoint, 0o755); err != nil {
 		t.Fatal(err)

@@ -1,0 +1,36 @@
+package api
+
+import "context"
+
+// PoolBounds has what keeps a pool in a directory from filling its file system. Sizes are in bytes.
+type PoolBounds struct {
+	Size    int64 `json:"size,omitempty"`    // the most that the pool's own files may take; absent: no limit
+	Reserve int64 `json:"reserve,omitempty"` // how much of the file system the pool leaves free
+	IsNamed bool  `json:"named,omitempty"`   // an admin has chosen them
+	// Growable is by how much a larger size could raise the pool's free space.
+	Growable int64 `json:"growable,omitempty"`
+	// OnSystemDisk says that the pool shares its file system with the operating system or the node's state.
+	OnSystemDisk bool `json:"on_system_disk,omitempty"`
+}
+
+// SetPoolBounds is the body of POST /v1/pools/bounds. A value that is absent stays as it is, and 0 removes it.
+type SetPoolBounds struct {
+	Node    string `json:"node" required:"false"` // name; empty: the node that is asked
+	Pool    string `json:"pool" empty:"refused"`  // the pool's path or id
+	Size    *int64 `json:"size,omitempty"`        // the most bytes that the pool's own files may take
+	Reserve *int64 `json:"reserve,omitempty"`     // how many bytes of its file system the pool leaves free
+}
+
+func (b SetPoolBounds) namesNode() bool { return b.Node != "" }
+
+var SetPoolBoundsEndpoint = post[SetPoolBounds, Pool](row{
+	pattern: "POST /v1/pools/bounds", at: namedNode, may: admin, names: "-",
+	does:     "changes the size or the reserve of a pool in a directory",
+	audit:    []string{"changed the size or the reserve of the pool {.pool} of {.node}"},
+	commands: []string{"pool set"},
+})
+
+// SetPoolBounds changes the size or the reserve of a pool in a directory, while it is in use.
+func (c *Client) SetPoolBounds(ctx context.Context, to SetPoolBounds) (Pool, error) {
+	return send(ctx, c, SetPoolBoundsEndpoint, to)
+}

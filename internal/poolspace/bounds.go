@@ -1,0 +1,45 @@
+package poolspace
+
+// Bounds keep a pool in a directory from filling its file system (docs/adr/layers.md). The zero value bounds nothing.
+type Bounds struct {
+	Size    int64 // the most that the pool's own files may take; 0: no limit
+	Reserve int64 // how much of the file system the pool leaves free
+	IsNamed bool  // an admin has chosen them
+}
+
+// BoundsReport is what a node reports about the bounds of a pool.
+type BoundsReport struct {
+	Size, Reserve int64
+	IsNamed       bool
+	Growable      int64 // by how much a larger Size could raise the pool's free space
+	OnSystemDisk  bool  // the pool shares its file system with the operating system or the state directory
+}
+
+// DefaultReserve returns the reserve of a new pool on the system's disk. It leaves the pool half of what is free.
+func DefaultReserve(size, free int64) int64 {
+	const most, unit = 16 << 30, 1 << 20
+
+	return min(max(size/10, 2*StateReserve(size)), most, free/2) / unit * unit
+}
+
+// IsSet tells whether anything is bounded.
+func (b Bounds) IsSet() bool { return b.Size > 0 || b.Reserve > 0 }
+
+// Nominal turns the size and the free space of the file system into those of a pool whose files take own bytes.
+func (b Bounds) Nominal(size, free, own int64) (poolSize, poolFree int64) {
+	if b.Size == 0 {
+		return size, free
+	}
+
+	return min(size, b.Size), min(free, max(b.Size-boundMargin(b.Size)-own, 0))
+}
+
+// OutsideReserve returns what the reserve leaves of the size and the free space of the file system.
+func (b Bounds) OutsideReserve(size, free int64) (usableSize, usableFree int64) {
+	kept := b.Reserve + boundMargin(b.Reserve)
+
+	return max(size-kept, 1), max(free-kept, 0)
+}
+
+// boundMargin is how long before a bound new data is refused. Repairs and the writes in flight take from it.
+func boundMargin(bound int64) int64 { return min(bound/32, 128<<20) }

@@ -75,6 +75,21 @@ func (r *replacement) isOver() bool {
 	return r.out.Done || len(r.out.Stays) > 0 && r.out.Left <= len(r.out.Stays) && r.out.Copying == 0
 }
 
+// errNoSpace returns the error for a replacement whose remaining replicas cannot be moved.
+func (r *replacement) errNoSpace() error {
+	name, advice := r.what.pool+" on "+r.what.node, ""
+	if r.what.pool == "" {
+		name = r.what.node
+		advice = "\nTo do without " + name + " all the same: pmsapp node remove " + name + ". It shows what to do first"
+	}
+
+	var details strings.Builder
+	printDrain(&details, name, r.out)
+
+	return fmt.Errorf("%s is still in use, so leave its disks as they are.\n%sMeanwhile, %s%s", name, &details,
+		r.what.describeAfterInterrupt(r.out.Finishes), advice)
+}
+
 func progressOf(out api.Emptying) string {
 	var parts []string
 	if out.Left > 0 {
@@ -93,7 +108,8 @@ func progressOf(out api.Emptying) string {
 }
 
 // replace repeats a call until a pool or a node is replaced or removed, and shows the progress on standard error. If
-// once is set, it makes a single call. It keeps retrying through a failover of the leader.
+// once is set, it makes a single call. It keeps retrying through a failover of the leader. Unless once is set, it
+// returns nil only if all is done.
 func (e *env) replace(c *api.Client, what drainTarget, once bool, call func() (api.Emptying, error)) (api.Emptying,
 	error) {
 	r, begun, pace := replacement{what: what}, false, waiter{pause: emptyPause / 2}
@@ -123,8 +139,11 @@ func (e *env) replace(c *api.Client, what drainTarget, once bool, call func() (a
 				fmt.Fprintln(e.Err, line)
 			}
 		}
-		if once || r.isOver() {
+		if once || r.out.Done {
 			return true, "", nil
+		}
+		if r.isOver() { // A script may wipe the disk after a success.
+			return false, "", r.errNoSpace()
 		}
 		if r.isStuck(time.Now()) {
 			then := "and repeat the command"

@@ -92,9 +92,11 @@ func TestRemovePoolAndNode(t *testing.T) {
 	})
 	compare(c, "v", want)
 
-	if out := ok("node", "replace", "node1", "node3"); !strings.Contains(out, "pmsapp node remove node1") {
-		t.Errorf("%s", out)
-	}
+	// No other node can take the replica of w, so none of these commands may tell a script that the disk is free.
+	pool := c.Nodes[0].Config.Pools[0]
+	c.Refuses("is still in use", "pool remove node1", pool)
+	ok("pool", "evacuate", "node1", pool, "--cancel")
+	c.Refuses("pmsapp node remove node1", "node replace node1 node3")
 	compare(c, "v", want)
 	c.Must(c.Kill(0))
 	if out := ok("node", "remove", "node1"); !strings.Contains(out, "Without node1, 2 copies are left of w") {

@@ -18,6 +18,8 @@ const (
 	maxBytes = 16 << 20
 	// maxNodes bounds the work for a file, which aliases could otherwise multiply.
 	maxNodes = 1 << 21
+	// maxTextBytes does the same for the texts of all nodes.
+	maxTextBytes = 2 * maxBytes
 	// maxMergeDepth ends a merge key (<<) that refers to its own mapping.
 	maxMergeDepth = 16
 	// maxMistakes is how many mistakes an error lists.
@@ -39,7 +41,8 @@ func (m *mistakes) add(line int, format string, a ...any) {
 type reader struct {
 	File
 	mistakes
-	visited int
+	visited   int
+	textBytes int // of the visited nodes
 }
 
 // Read reads the file of a site. Each line of an error names a line of the file.
@@ -88,14 +91,19 @@ func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag(
 
 // resolve follows an alias, and counts the node.
 func (r *reader) resolve(n *yaml.Node) *yaml.Node {
-	r.visited++
-	if r.visited > maxNodes {
-		r.add(n.Line, "the file describes more than a cluster can have")
-		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!null", Line: n.Line}
+	line := n.Line
+	if n.Kind == yaml.AliasNode {
+		n = n.Alias
 	}
 
-	if n.Kind == yaml.AliasNode {
-		return n.Alias
+	r.visited++
+	if r.textBytes <= maxTextBytes { // It must not overflow.
+		r.textBytes += len(n.Value)
+	}
+
+	if r.visited > maxNodes || r.textBytes > maxTextBytes {
+		r.add(line, "the file describes more than a cluster can have")
+		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!null", Line: line}
 	}
 
 	return n

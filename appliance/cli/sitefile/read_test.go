@@ -144,3 +144,22 @@ func FuzzRead(f *testing.F) {
 		}
 	})
 }
+
+func TestTextBehindAliasesCountsForTheLimit(t *testing.T) {
+	file := func(aliases int) *strings.Reader {
+		text := "volumes:\n  vm1:\n    size: 1G\n    labels:\n      k: &x " + strings.Repeat("a", 1<<20) + "\n"
+		for i := range aliases {
+			text += fmt.Sprintf("      k%d: *x\n", i)
+		}
+
+		return strings.NewReader(text)
+	}
+
+	const refusal = "more than a cluster can have"
+	if _, err := Read(file(100)); err == nil || !strings.Contains(err.Error(), refusal) {
+		t.Errorf("expected 100 MiB behind aliases to be refused, got %.200v", err)
+	}
+	if _, err := Read(file(2)); err != nil && strings.Contains(err.Error(), refusal) {
+		t.Errorf("expected a few aliases to stay below the limit, got %.200v", err)
+	}
+}

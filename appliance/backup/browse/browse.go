@@ -70,7 +70,7 @@ func (s *Server) Serve(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	context.AfterFunc(ctx, func() { s.listener.Close() })
-	server := gonfs.Server{Handler: newHandler(newTree(ctx, s.cfg)), Context: ctx}
+	server := gonfs.Server{Handler: newHandler(newTree(ctx, s.cfg)), Context: ctx, EnabledNFSVersions: []uint32{3}}
 	if err := server.Serve(&ownerOnlyListener{s.listener, ctx}); ctx.Err() == nil {
 		return fmt.Errorf("accepting a connection: %w", err)
 	}

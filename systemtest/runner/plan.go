@@ -188,7 +188,8 @@ var stages = []stage{
 	{name: "lint", target: "lint"},
 	{name: "link", target: "link"},
 	{name: "simulation", packages: system("sim/..."), skip: apart, flags: "-timeout 60m", env: moreMemory},
-	{name: "bites-simulated", packages: system("sim"), run: "^TestBites$", flags: "-timeout 60m", env: moreMemory},
+	{name: "bites-simulated", packages: system("sim", "sim/fencesim"), run: "^TestBites$", flags: "-timeout 60m",
+		env: moreMemory},
 	{name: "race-build", target: "race-build"},
 	raceStage(),
 

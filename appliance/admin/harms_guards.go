@@ -19,6 +19,7 @@ func (b *Backend) Guards() []api.Guard {
 		api.NewGuard(api.DeleteVolumeEndpoint, b.harmsOfDeletion),
 		api.NewGuard(api.WithdrawVolumeEndpoint, b.harmsOfWithdrawal),
 		api.NewGuard(api.ForceVolumeEndpoint, b.harmsOfForce),
+		api.NewGuard(api.RestoreSnapshotEndpoint, b.harmsOfRollback),
 		api.NewGuard(api.ShutdownClusterEndpoint, b.harmsOfShutdown),
 
 		api.NewGuard(api.RemoveNodeEndpoint, b.harmsOfNodeRemoval),
@@ -68,7 +69,9 @@ func (b *Backend) harmsOfForce(ctx context.Context, in api.Input[api.None, api.F
 		return nil
 	}
 
-	return slices.DeleteFunc(b.harmsOfEndingAccess(ctx, in.Name), func(h api.Harm) bool { return len(h.Hosts) == 0 })
+	all := slices.Concat(b.harmsOfEndingAccess(ctx, in.Name), b.harmsToMultipath(ctx, in.Name))
+
+	return slices.DeleteFunc(all, func(h api.Harm) bool { return len(h.Hosts) == 0 })
 }
 
 func (b *Backend) harmsOfEndingAccess(ctx context.Context, volume string) []api.Harm {

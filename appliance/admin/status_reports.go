@@ -24,6 +24,7 @@ import (
 func (b *Backend) registerRPC(r *subject.Registry) {
 	r.AddRPC(
 		calls.BindReport(hostpaths.ReportMethod, b.ownHostPaths),
+		calls.Bind(pathHistoryMethod, b.ownPathHistory),
 		calls.BindReport(nodes.HealthMethod, b.OwnMachine),
 		calls.BindReport(virtualMethod, b.ownVirtual),
 	)

@@ -239,6 +239,28 @@ func TestHostThatBootsBeforeTheQuorumIsNotBarredByAnOldRollback(t *testing.T) {
 	c.expectAll(paths, (*nodePath).read, "with a quorum")
 }
 
+func TestNodeThatServesWithoutAQuorumAdmitsItsHosts(t *testing.T) {
+	t.Parallel()
+
+	const server = 1
+
+	c := testsite.New(t, testsite.Options{Nodes: 3})
+	c.CreateVolume(api.NewVolume{Name: "own", Size: 1 << 20, Replicas: 1, Nodes: []string{"node2"},
+		Export: &api.NewExport{Everybody: true, Paths: "nodes"}})
+
+	site := multipathSite{Site: c}
+	site.leadFrom(0)
+	c.Insist("volume set own --server node2")
+	site.expectAll(site.pathsAt(server, 1)[:1], (*nodePath).read, "with a quorum")
+
+	c.Must(c.Kill(2))
+	c.Must(c.Kill(0))
+	site.expectAll(site.pathsAt(server, 2)[:1], (*nodePath).read, "without a quorum")
+
+	c.Must(c.Start(0))
+	c.Must(c.Start(2))
+}
+
 // TestForceBarsEachPathOfAHostAndStatusNamesIt includes a standby path, which has never had data.
 func TestForceBarsEachPathOfAHostAndStatusNamesIt(t *testing.T) {
 	t.Parallel()
@@ -265,12 +287,9 @@ func TestForceBarsEachPathOfAHostAndStatusNamesIt(t *testing.T) {
 	standby := c.pathsAt(stale, 2)
 	c.expectAll(slices.Concat(active, standby), (*nodePath).open, "before the force")
 
-	accepting := c.Client()
-	accepting.Accept = []api.HarmKind{api.CutsHost}
-
 	for _, volume := range []string{"own", "mapped"} {
 		c.Retry("the force", func(ctx context.Context) error {
-			_, err := accepting.ForceVolume(ctx, volume, api.Force{Replica: "node2", Confirm: volume})
+			_, err := c.Client().ForceVolume(ctx, volume, api.Force{Replica: "node2", Confirm: volume})
 			return err
 		})
 	}
@@ -300,6 +319,61 @@ func TestForceBarsEachPathOfAHostAndStatusNamesIt(t *testing.T) {
 	c.AwaitStatus("the end of the warnings", func(s api.Status) bool {
 		return !testsite.HasAlert(s, "lun-barred") && !testsite.HasAlert(s, "target-barred")
 	})
+}
+
+func TestRollbackNamesAHostThatHasLoggedOutOfSeveralPaths(t *testing.T) {
+	t.Parallel()
+
+	c := newMultipathSite(t, 2)
+	wary := c.ClientOf(0)
+	wary.Accept = nil
+
+	logInAndOut := func(node int) {
+		paths := c.pathsAt(node, byte(1+node))
+		c.expectAll(paths, (*nodePath).open, "at the login")
+
+		for _, p := range paths {
+			p.close()
+		}
+	}
+
+	expectHarm := func(want bool, when string) {
+		t.Helper()
+
+		for _, volume := range []string{"own", "mapped"} {
+			c.Await(when, func(ctx context.Context) (bool, error) {
+				_, err := wary.RestoreSnapshot(ctx, volume, "monday", api.RollbackRequest{})
+
+				refusal, isRefused := errors.AsType[*api.Error](err)
+				isNamed := isRefused && slices.ContainsFunc(refusal.Harms, func(h api.Harm) bool {
+					return h.Kind == api.CutsHost && slices.Equal(h.Hosts, []string{"h"})
+				})
+				if (err == nil || isNamed) && isNamed != want {
+					t.Fatalf("%s of %s: expected the host to be named: %v, got %v", when, volume, want, err)
+				}
+
+				return err == nil || isNamed, nil
+			})
+		}
+	}
+
+	logInAndOut(0)
+	expectHarm(false, "a rollback after one path")
+
+	logInAndOut(0)
+	logInAndOut(1)
+	expectHarm(true, "a rollback after two paths")
+
+	c.Must(c.Terminate(1, local.Timeout))
+	c.Must(c.Start(1))
+	c.AwaitHealthy()
+	expectHarm(true, "a rollback after a node's restart")
+
+	for _, volume := range []string{"own", "mapped"} {
+		c.Insist("snapshot rollback --yes", volume, "monday")
+	}
+
+	expectHarm(false, "a further rollback")
 }
 
 func isRefusal(err error) bool {

@@ -32,4 +32,5 @@
 //     next disk behind the same target.
 //   - host_fence.go does the same, for each LUN, after a disk's content has gone back.
 //   - host_fence_report.go reports the initiators that are kept away by either.
+//   - used_paths.go remembers hosts with multipath, which no fence can keep away.
 package targets

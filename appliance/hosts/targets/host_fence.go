@@ -45,7 +45,13 @@ func (r *Registry) updateChecks(s *session) {
 
 	for _, l := range s.view.luns {
 		u := r.units[l.Volume]
-		if u == nil || u.Fence.Index == 0 && !s.view.isExport() {
+		if u == nil {
+			continue
+		}
+
+		r.notePath(s, u)
+
+		if u.Fence.Index == 0 && !s.view.isExport() {
 			continue
 		}
 

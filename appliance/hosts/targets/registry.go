@@ -68,6 +68,9 @@ type Registry struct {
 	barredLogins    map[barredLogin]lastRefusal // for BarredInitiators
 	redirects       []Redirect                  // the logins that this node has sent elsewhere, oldest first
 
+	started   time.Time
+	usedPaths map[usedPath]time.Time // when each was last known to have a session
+
 	index       uint64 // the newest Unit.Index
 	units       map[ids.Volume]*unit
 	devices     map[ids.Volume]servedDevice // the devices of the volumes that this node serves
@@ -80,7 +83,8 @@ func New(cfg Config) *Registry {
 		routes: map[*route]struct{}{}, dials: failureStreaks{}, unserved: failureStreaks{},
 		lastHosts: map[netip.Addr]netip.Addr{}, droppedSessions: map[portAtTarget]ids.Volume{},
 		units: map[ids.Volume]*unit{}, devices: map[ids.Volume]servedDevice{},
-		holdDevices: map[ids.Volume]*holdDevice{}, barredLogins: map[barredLogin]lastRefusal{}}
+		holdDevices: map[ids.Volume]*holdDevice{}, barredLogins: map[barredLogin]lastRefusal{},
+		started: time.Now(), usedPaths: map[usedPath]time.Time{}}
 }
 
 // Apply updates the targets, and who may see what in them, to the catalog. The argument mapped lists each volume that

@@ -119,7 +119,7 @@ func TestGuestWithMultipathIsNamedByARollback(t *testing.T) {
 	h := newMultipathHost(t, img)
 	h.run(time.Minute, "iscsiadm -m node -u")
 
-	said, err := h.c.Try("snapshot rollback vm monday --accept reduces-protection")
+	output, err := h.c.Try("snapshot rollback vm monday --accept reduces-protection")
 	h.run(time.Minute, "iscsiadm -m node -l")
 	h.run(2*time.Minute, "dd if=/dev/zero bs=4k count=1 conv=fsync of=/mnt/tuesday/report")
 
@@ -127,8 +127,8 @@ func TestGuestWithMultipathIsNamedByARollback(t *testing.T) {
 		t.Fatal("expected a refusal, but the file system has written on over the rollback")
 	}
 
-	if !strings.Contains(said, h.iqn) || !strings.Contains(said, "multipath -f") {
-		t.Errorf("expected the refusal to name %s and multipath -f, got %s", h.iqn, said)
+	if !strings.Contains(output, h.iqn) || !strings.Contains(output, "multipath -f") {
+		t.Errorf("expected the refusal to name %s and multipath -f, got %s", h.iqn, output)
 	}
 
 	h.removeDiskAndRollBack()

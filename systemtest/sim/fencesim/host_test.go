@@ -16,8 +16,8 @@ const (
 	lun = 1
 	// scanResponses is about how many responses Linux gets while it examines a new disk.
 	scanResponses = 20
-	// patience is how many steps a path may need until it reads in a healthy cluster.
-	patience = 10
+	// maxStepsToRead is how many steps a path may need until it reads in a healthy cluster.
+	maxStepsToRead = 10
 )
 
 // These are operation codes of SCSI.
@@ -87,7 +87,7 @@ func (d *hostDisk) readAt(n *node) error {
 		}
 
 		before := p.reads
-		for range patience {
+		for range maxStepsToRead {
 			if err := p.advanceAt(n); err != nil {
 				return err
 			}

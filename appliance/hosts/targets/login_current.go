@@ -36,7 +36,7 @@ func (r *Registry) mayAnswerLogin(l target.Login, w *view) bool {
 }
 
 // devicesWithoutLeader returns the devices of a view that this node serves. It returns none if the login would open a
-// disk, because only a leader can record that.
+// disk, because only a leader can record that, or if this node has yet to learn that the host has opened one here.
 func (r *Registry) devicesWithoutLeader(l target.Login, w *view) (served []block.Device) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -48,7 +48,10 @@ func (r *Registry) devicesWithoutLeader(l target.Login, w *view) (served []block
 		}
 
 		openers, mustOpen := w.openersOf(u, l)
-		if mustOpen && !slices.Contains(openers, openerOf(l)) && (w.isExport() || l.BeginsSession()) {
+		isNew := mustOpen && !slices.Contains(openers, openerOf(l))
+
+		// Other sessions with mapped LUNs may never use this one, and catch up before they are barred from it.
+		if isNew && (w.isExport() || l.BeginsSession() || u.history.wasOpenedByOther(l)) {
 			return nil
 		}
 

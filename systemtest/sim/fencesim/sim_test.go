@@ -35,6 +35,14 @@ func runSeeds(t *testing.T, first uint64) {
 
 func TestFixedSeeds(t *testing.T) { runSeeds(t, 1) }
 
+// TestGuestReturnsToAServerThatLacksItsOpener has a run in which QEMU opens a mapped LUN, and logs in again before that
+// node has applied the record.
+func TestGuestReturnsToAServerThatLacksItsOpener(t *testing.T) {
+	if err := newSite(t, 684707827992, "").run(); err != nil {
+		t.Error(err)
+	}
+}
+
 // TestFreshSeeds runs other seeds for each commit.
 func TestFreshSeeds(t *testing.T) { runSeeds(t, seed.Rand(t).Uint64N(1<<40)+1<<20) }
 

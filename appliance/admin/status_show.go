@@ -7,6 +7,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/hosts/reservations"
+	"github.com/pmsapp/pmsapp/appliance/nodes/tune"
 	"github.com/pmsapp/pmsapp/appliance/nodes/updates"
 	"github.com/pmsapp/pmsapp/appliance/storage"
 	"github.com/pmsapp/pmsapp/appliance/volumes"
@@ -137,6 +138,7 @@ func (b *Backend) showVolume(st *catalog.State, v catalog.Volume, r controller.V
 	}
 	if e, ok := st.Exports[v.ID]; ok {
 		l := b.LUNs.ShowLUN(st, v, e)
+		l.Timers = tune.ForPlugins(b.Node.Tunables().Timeouts, st, e.Initiators)
 		out.LUN = &l
 	}
 	for _, m := range st.Maps[v.ID] {

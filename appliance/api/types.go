@@ -340,6 +340,8 @@ type LUN struct {
 	// StillReserved is in the same answer. It says that an initiator which the export does not admit holds the volume's
 	// SCSI reservation.
 	StillReserved bool `json:"still_reserved,omitempty"`
+	// Timers is for plugins, and is in the description of a volume. An initiator takes the first entry that applies.
+	Timers []InitiatorTimers `json:"timers,omitempty"`
 }
 
 // Event is an entry of the event log.

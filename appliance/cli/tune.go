@@ -185,5 +185,9 @@ func (e *env) tunables(t api.Tunables) error {
 				"again: %s\nTo print a script: pmsapp host script VOLUME --for KIND --host HOST\n",
 				strings.Join(t.RerunScript, ", "))
 		}
+		if len(t.AtNextStart) > 0 {
+			fmt.Fprintf(w, "\nOn these hosts, each container and claim gets the new timers at its next start: %s\n",
+				strings.Join(t.AtNextStart, ", "))
+		}
 	})
 }

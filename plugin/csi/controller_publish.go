@@ -97,6 +97,7 @@ func (c *Controller) publishLUN(ctx context.Context, v api.Volume, n NodeID) (ma
 	}
 	how := map[string]string{portalKey: v.LUN.Portals[0], targetKey: v.LUN.Target, serialKey: v.ID,
 		ticketKey: v.LUN.CHAPUser}
+	addTimers(v.LUN, n.Initiator, how)
 	c.addHomes(ctx, v, how)
 	return how, nil
 }

@@ -62,7 +62,7 @@ func (n *Node) NodeGetCapabilities(context.Context, *csi.NodeGetCapabilitiesRequ
 // lunOf reads from the publish context how to reach a volume.
 func lunOf(published map[string]string) (lunAccess, error) {
 	l := lunAccess{portal: published[portalKey], target: published[targetKey], serial: published[serialKey],
-		ticket: published[ticketKey], homes: published[homesKey]}
+		ticket: published[ticketKey], homes: published[homesKey], timers: timerSettings(published)}
 	if l.portal == "" || l.target == "" || l.serial == "" {
 		return l, missingField("publish context of this driver's controller")
 	}

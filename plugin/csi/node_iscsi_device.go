@@ -19,8 +19,9 @@ import (
 // lunAccess says how a node reaches a LUN. The ticket is empty if the export has none (see newTicket).
 type lunAccess struct {
 	portal, target, serial, ticket string
-	homes                          string // the value of homesKey
-	isHome                         bool   // portal is at a home address
+	homes                          string   // the value of homesKey
+	isHome                         bool     // portal is at a home address
+	timers                         []string // the result of timerSettings
 }
 
 // attach logs in to a volume if this node has no session with it, and returns the path of the device. It finds the
@@ -84,6 +85,7 @@ func (n *Node) login(ctx context.Context, l lunAccess) error {
 	settings = append(settings, "--name", "node.session.timeo.replacement_timeout", "--value", "-1")
 	// An exclusive volume has one connection, whatever iscsid.conf says.
 	settings = append(settings, "--name", "node.session.nr_sessions", "--value", "1")
+	settings = append(settings, l.timers...)
 	if l.isHome { // reconnect at once: the address fails over before this host notices the lost connection
 		settings = append(settings, "--name", "node.session.iscsi.DefaultTime2Wait", "--value", "0")
 	}

@@ -85,10 +85,16 @@ done`, targets.TargetName("multi"), nodeAddress(leader)))
 // runHostScript runs the script that sets a Linux host up for a volume.
 func (m *machine) runHostScript(c *cluster, volume string) {
 	m.t.Helper()
+	m.runScriptFor("linux", c, volume)
+}
+
+// runScriptFor runs the script for a kind of host.
+func (m *machine) runScriptFor(kind string, c *cluster, volume string) {
+	m.t.Helper()
 	all, err := c.Client().HostScripts(m.t.Context(), volume, api.HostScriptQuery{})
 	testsite.Must(m.t, err)
 
-	script := all[slices.IndexFunc(all, func(s api.HostScript) bool { return s.For == "linux" })]
+	script := all[slices.IndexFunc(all, func(s api.HostScript) bool { return s.For == kind })]
 	m.t.Log(m.run(2*time.Minute, "cat >/tmp/script <<'END_OF_SCRIPT'\n%s\nEND_OF_SCRIPT\n"+
 		"PATH=/usr/local/bin:$PATH sh /tmp/script", strings.Join(script.Lines, "\n")))
 }

@@ -3,6 +3,7 @@ package proxmox
 import (
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
@@ -72,6 +73,8 @@ func (h *host) container(c *testsite.Site) {
 		t.Error("the host is still logged in to the disk of a container that has stopped")
 	}
 
+	h.getsTunedTimers(c, disk)
+
 	// A backup reads a snapshot.
 	h.do("volume_snapshot", s, pms, disk, "vzdump")
 	h.do("activate_volume", pms, s, disk, "vzdump")
@@ -92,4 +95,35 @@ func (h *host) container(c *testsite.Site) {
 	if exists(session) {
 		t.Error("the host is still logged in to a disk that was deleted")
 	}
+}
+
+// getsTunedTimers: a container's disk gets the tuned timers at its next start, and its host is offered no script.
+func (h *host) getsTunedTimers(c *testsite.Site, disk string) {
+	t := h.t
+	t.Helper()
+
+	tuned, err := c.Client().SetTunables(t.Context(), api.SetTunables{Set: map[string]string{"login_timeout": "37s",
+		"noop_interval": "23s", "noop_timeout": "27s", "recovery_timeout": "9s"}})
+	testsite.Must(t, err)
+
+	if len(tuned.RerunScript) > 0 || len(tuned.AtNextStart) == 0 {
+		t.Errorf("expected the host to need only a new start, got %q and the scripts %q", tuned.AtNextStart,
+			tuned.RerunScript)
+	}
+
+	scripts, err := c.Client().HostScripts(t.Context(), "pms-"+disk, api.HostScriptQuery{})
+	if err != nil || !strings.Contains(scripts[0].Unusable, "plugin") {
+		t.Errorf("expected the scripts to be refused, got %+v and the error %v", scripts, err)
+	}
+
+	h.do("map_volume", pms, h.storage, disk)
+
+	const want = "login_timeout 37\nnoop_out_interval 23\nnoop_out_timeout 27\n"
+	got, err := os.ReadFile(filepath.Join(h.root, "etc/iscsi/nodes", targets.TargetName("pms-"+disk), "timers"))
+	if string(got) != want {
+		t.Errorf("expected the timers %q before the login, got %q and the error %v", want, got, err)
+	}
+
+	h.do("unmap_volume", pms, h.storage, disk)
+	c.Succeeds(c.Client().SetTunables(t.Context(), api.SetTunables{Reset: []string{"all"}}))
 }

@@ -61,6 +61,9 @@ func (k kind) script(s Storage) api.HostScript {
 	if out.Unusable = k.unusable(s); out.Unusable == "" {
 		out.Unusable = unwritableText(s)
 	}
+	if s.Plugin != "" && k.language != nil {
+		out.Unusable = ownedByPlugin(s)
+	}
 	if out.Unusable != "" {
 		return out
 	}

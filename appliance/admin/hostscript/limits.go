@@ -9,6 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
@@ -46,6 +47,17 @@ func unwritableText(s Storage) string {
 		return "the CHAP name contains a line break or an invisible character: choose another name"
 	}
 	return ""
+}
+
+// ownedByPlugin refuses a script that would log in at each boot, behind the back of Proxmox or Kubernetes.
+func ownedByPlugin(s Storage) string {
+	if s.Plugin == api.Kubernetes {
+		return "the CSI driver connects this volume, so it needs no script: tuned timeouts apply when the claim is " +
+			"next attached"
+	}
+
+	return "the Proxmox plugin connects this volume, so it needs no script: tuned timeouts apply at a container's " +
+		"next start"
 }
 
 func needsPortmap(s Storage) string {

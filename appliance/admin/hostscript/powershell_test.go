@@ -34,7 +34,9 @@ func windowsCases() []windowsCase {
 	several := func(l *LUN) { l.SeveralWriters = true }
 	policy, task := []string{"policy OfflineShared"}, []string{"task pmsApp vm1"}
 	timers := []string{`registry 0001\Parameters\MaxRequestHoldTime 600`}
-	mpio := []string{"claim PMSAPP VDISK", timers[0], `registry Services\mpio\Parameters\PDORemovePeriod 600`}
+	mpio := []string{"claim PMSAPP VDISK", timers[0], `registry Services\mpio\Parameters\PDORemovePeriod 600`,
+		`registry Services\mpio\Parameters\PathRecoveryInterval 30`,
+		`registry Services\mpio\Parameters\UseCustomPathRecoveryInterval 1`}
 	install, guest := []string{"install Multipath-IO"}, []string{"start marked, late 0"}
 	connect := func(how string) []string { return []string{"connect " + target + " " + how} }
 	one, first, second := connect("192.0.2.10 3260 True False"), connect("192.0.2.1 3260 True True"),
@@ -78,6 +80,12 @@ func windowsCases() []windowsCase {
 		ordered("the priority holds for only five minutes", "cluster first-very-late", guest, disks, asReady[:1],
 			[]string{"start db", "start low"}, asReady[1:], []string{"start high"}),
 		{name: "one path", storage: lun(), first: did(policy, timers, one, task), boot: did(guest)},
+		{name: "one path, on a host with MPIO", storage: lun(), facts: []string{"mpio"}, boot: did(guest),
+			first: did(policy, mpio[1:], one, task)},
+		{name: "a desktop without features", storage: lun(), facts: []string{"desktop"}, first: connected,
+			boot: did(guest)},
+		{name: "MPIO looks for paths more often already", storage: lun(), facts: []string{"mpio", "looks-often"},
+			first: did(policy, mpio[1:3], mpio[4:], one, task), boot: did(guest)},
 		{name: "tuned, with one path", storage: tuned(lun()), boot: did(guest),
 			first: did(policy, timers, []string{tunedLogin}, one, task)},
 		{name: "tuned, with MPIO", storage: tuned(lun(twoPaths)), boot: did(guest),

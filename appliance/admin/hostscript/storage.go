@@ -18,6 +18,8 @@ type Storage struct {
 	Tuned hosttimers.Timers // for this host
 	// OtherTimers names the hosts and initiators that may use the LUN, and have other tuned timers.
 	OtherTimers []string
+	// Plugin is api.Proxmox or api.Kubernetes if that system's plugin logs the host in.
+	Plugin string
 }
 
 // LUN says how a host reaches a volume or a snapshot by iSCSI. It has no secrets.

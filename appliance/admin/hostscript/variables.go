@@ -52,6 +52,7 @@ func variables(s Storage, initiator hosttimers.Initiator) []variable {
 		{"LOGIN_RETRIES", fmt.Sprint(hosttimers.LinuxLoginRetries(timers.Login))},
 		{"BOOT_WAIT", seconds(hosttimers.LinuxBootWait)},
 		{"OUTAGE_TIMEOUT", seconds(hosttimers.WindowsOutage)},
+		{"PATH_RECOVERY", seconds(hosttimers.WindowsPathRecovery)},
 		{"REQUEST_TIMEOUT", seconds(hosttimers.WindowsRequest(s.Hold))},
 	}...)
 }

@@ -81,7 +81,7 @@ func Forecast(f Failure, site Site, p Profile) IOPause {
 		for _, x := range phases {
 			ready += x.Time
 		}
-		if silence := p.longestSilence(site.Tuned); silence > ready {
+		if silence := p.longestSilence(site); silence > ready {
 			phases = append(phases, Phase{"the host finds out by itself that the path is dead", silence - ready,
 				hostTimeouts})
 		}
@@ -95,6 +95,11 @@ func (s IOPause) Time() (sum time.Duration) {
 		sum += p.Time
 	}
 	return sum
+}
+
+// waitsForHost reports whether the pause lasts until the host finds out by itself that its path is dead.
+func (s IOPause) waitsForHost() bool {
+	return slices.ContainsFunc(s.Phases, func(p Phase) bool { return p.By == hostTimeouts })
 }
 
 // Verdict says which timers of the hosts expire during an I/O pause.
@@ -119,6 +124,8 @@ func Judge(s IOPause, p Profile) Verdict {
 	case !v.Expires:
 	case s.None:
 		v.Change = "a third node that votes: pmsapp join --witness"
+	case p.Initiator == hosttimers.Windows && s.waitsForHost():
+		v.Change = "a virtual address, because Windows sends no pings, and notices a dead path only late"
 	case v.First.Where != "":
 		v.Change = v.First.Where
 	default:

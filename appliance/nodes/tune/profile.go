@@ -1,7 +1,6 @@
 package tune
 
 import (
-	"cmp"
 	"fmt"
 	"time"
 
@@ -16,10 +15,9 @@ type Profile struct {
 	// Timeouts has the values that the profile sets (config.Tunable; see Sets). The other fields are ignored.
 	Timeouts config.Timeouts
 	// Reconnect is the longest time that such a host needs to log in again, once it has noticed the loss of its
-	// connection and a node is answering. Silence is the longest time that it needs to fail a path that does not answer
-	// its outstanding commands, unless its timers are tuned.
-	Reconnect, Silence time.Duration
-	Initiator          hosttimers.Initiator
+	// connection and a node is answering.
+	Reconnect time.Duration
+	Initiator hosttimers.Initiator
 	// Paths says that such a host has a path to each node's own portal, and does not use the virtual address.
 	Paths  bool
 	Timers []Timer
@@ -28,17 +26,18 @@ type Profile struct {
 // Sets reports whether the profile sets a timeout. A value of 0 means unset, unless 0 is valid for that timeout.
 func (p Profile) Sets(t config.Timeout) bool { return t.Allows(Value(p.Timeouts, t)) }
 
-// longestSilence returns Silence for the slowest of some hosts, whose tuned timers are given.
-func (p Profile) longestSilence(hosts []hosttimers.Timers) (longest time.Duration) {
-	for _, tuned := range hosts {
-		if tuned.NoopInterval+tuned.NoopTimeout+tuned.Recovery == 0 {
-			longest = max(longest, p.Silence)
-		} else {
-			longest = max(longest, p.Initiator.Silence(tuned))
-		}
+// longestSilence returns how long the slowest host of a site keeps a path that does not answer.
+func (p Profile) longestSilence(site Site) (longest time.Duration) {
+	hosts := site.Tuned
+	if len(hosts) == 0 {
+		hosts = []hosttimers.Timers{{}}
 	}
 
-	return cmp.Or(longest, p.Silence)
+	for _, tuned := range hosts {
+		longest = max(longest, p.Initiator.Silence(tuned, site.Timeouts.Hold))
+	}
+
+	return longest
 }
 
 // Timer is one of the host's own timers. It says what happens when I/O pauses for that long.
@@ -90,10 +89,10 @@ func ProfileNamed(name string) (Profile, bool) {
 	return Profile{}, false
 }
 
-// esxi is for ESXi's software initiator and its NFS client. Host and target use the same timeouts: those that `esxcli
-// iscsi adapter param get` shows by default (LoginTimeout 5, LogoutTimeout 15, NoopOutInterval 15, NoopOutTimeout 10,
-// RecoveryTimeout 10). If the target used shorter ones, it would end sessions that the host still considers alive, and
-// LUNs would move between targets. hold_timeout is as long as a guest without VMware Tools waits.
+// esxi is for ESXi's software initiator and its NFS client. The target uses the timeouts of a host with one path: those
+// that `esxcli iscsi adapter param get` shows by default (LoginTimeout 5, LogoutTimeout 15, NoopOutInterval 15,
+// NoopOutTimeout 10, RecoveryTimeout 10). With shorter ones it would end sessions that the host still considers alive,
+// and LUNs would move between targets. hold_timeout is as long as a guest without VMware Tools waits.
 //
 // VMFS has timers of its own: 8 s for an I/O, and 16 s for its heartbeat, after which another host may break its
 // locks. Neither can be changed (Broadcom KB 318897, "Lost access to volume"). Misc.APDTimeout is 140 s. VMware Tools
@@ -105,10 +104,9 @@ func esxi() Profile {
 			Login: 5 * s, Logout: 15 * s, NoopInterval: hosttimers.ESXiNoopInterval,
 			NoopTimeout: hosttimers.ESXiNoopTimeout, Recovery: hosttimers.ESXiRecovery}},
 		Reconnect: 2 * s, // DefaultTime2Wait
-		Silence:   10 * s,
 		Timers: []Timer{
 			{Name: "VMFS, an I/O", After: 8 * s, Then: "the host aborts it and tries again", Harmless: true},
-			{Name: "VMFS, the heartbeat", After: 16 * s,
+			{Name: "VMFS, the heartbeat", After: hosttimers.VMFSHeartbeat,
 				Then: "the datastore is offline until it answers, and another host may break this one's locks"},
 			{Name: "all paths down", After: 140 * s, Then: "the host gives the datastore up, and HA may restart guests",
 				Where: "at the host: esxcli system settings advanced set -o /Misc/APDTimeout -i 140"},
@@ -152,8 +150,8 @@ func proxmox() Profile {
 	return Profile{Name: "proxmox", About: "Proxmox VE, by iSCSI and NFS",
 		Initiator: hosttimers.ManagedOpenISCSI,
 		Timeouts:  config.Timeouts{Hold: linuxHold, Peers: peerTimeouts(), Hosts: openISCSI()},
-		Reconnect: 3 * s, Silence: 10 * s,
-		Timers: []Timer{replacementTimer(), commandAge(), windowsDisk()}}
+		Reconnect: 3 * s,
+		Timers:    []Timer{replacementTimer(), commandAge(), windowsDisk()}}
 }
 
 // xcpng is for XCP-ng and XenServer. Their NFS mounts are soft: a call is given up after 40 s, or after 100 s in
@@ -164,7 +162,7 @@ func xcpng() Profile {
 	return Profile{Name: "xcp-ng", About: "XCP-ng and XenServer, by iSCSI and NFS",
 		Initiator: hosttimers.ManagedOpenISCSI,
 		Timeouts:  config.Timeouts{Hold: linuxHold, Peers: peerTimeouts(), Hosts: openISCSI()},
-		Reconnect: 3 * s, Silence: 10 * s,
+		Reconnect: 3 * s,
 		Timers: []Timer{replacementTimer(), commandAge(), {Name: "the soft NFS mount (100 s in newer releases)",
 			After: 40 * s, Then: "guests get I/O errors",
 			Where: fmt.Sprintf("at the host: xe sr-param-set uuid=SR other-config:nfs-timeout=%d "+
@@ -189,7 +187,7 @@ func hyperV() Profile {
 		Initiator: hosttimers.Windows,
 		Timeouts: config.Timeouts{Hold: 45 * s, Peers: peerTimeouts(), Hosts: config.HostTimeouts{
 			Login: 15 * s, Logout: 15 * s, NoopInterval: 10 * s, NoopTimeout: 10 * s, Recovery: 15 * s}},
-		Reconnect: 5 * s, Silence: hosttimers.WindowsLinkDown,
+		Reconnect: 5 * s,
 		Timers: []Timer{{Name: "MaxRequestHoldTime", After: 60 * s,
 			Then: "the disk is removed, and guests on it stop", Where: class + "MaxRequestHoldTime"},
 			{Name: "the host's disk", After: 60 * s,
@@ -210,7 +208,7 @@ func linuxMultipath() Profile {
 		Initiator: hosttimers.OpenISCSI,
 		Timeouts:  config.Timeouts{Hold: linuxHold, Peers: peerTimeouts(), Hosts: h},
 		Reconnect: 5 * s, // polling_interval
-		Silence:   10 * s, Paths: true,
+		Paths:     true,
 		Timers: []Timer{{Name: "dm-multipath's queue", After: 60 * s, Then: "guests get I/O errors",
 			Where: "at the host: no_path_retry queue in /etc/multipath.conf, and multipathd reconfigure"},
 			windowsDisk(),
@@ -233,5 +231,5 @@ func lan() Profile {
 			NoopInterval: 5 * s, NoopTimeout: 5 * s, Recovery: 5 * s},
 			Peers: config.PeerTimeouts{Login: s, Logout: 2 * s, NoopInterval: s / 2, NoopTimeout: s,
 				Recovery: 3 * s / 2}},
-		Reconnect: 3 * s, Silence: 10 * s, Timers: []Timer{linuxDisk(), windowsDisk()}}
+		Reconnect: 3 * s, Timers: []Timer{linuxDisk(), windowsDisk()}}
 }

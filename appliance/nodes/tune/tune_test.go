@@ -97,8 +97,8 @@ func TestForecast(t *testing.T) {
 		t.Error(more)
 	}
 	paths, _ := ProfileNamed("linux-multipath")
-	if s := Forecast(Power, site, paths).Time(); s != paths.Silence+paths.Reconnect {
-		t.Error(s)
+	if s := Forecast(Power, site, paths).Time(); s != 6*time.Second+paths.Reconnect {
+		t.Errorf("expected the script's three timers of 2 s and the reconnection, got %v", s)
 	}
 	slow := site
 	slow.Timeouts.Cluster.Heartbeat, slow.Timeouts.Cluster.Election = 5*time.Second, 5*time.Second

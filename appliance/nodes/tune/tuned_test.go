@@ -2,6 +2,7 @@ package tune
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -138,11 +139,34 @@ func TestForecastIsForTheSlowestTunedHost(t *testing.T) {
 	st := after(setting(set("h", "hosts.recovery_timeout", 47*s)))
 	site := Site{Timeouts: config.Default().Timeouts, Storage: 3, Tuned: TunedForAny(config.Default().Timeouts, st)}
 
-	for name, silence := range map[string]time.Duration{"esxi": 72 * s, "proxmox": 57 * s, "xcp-ng": 57 * s,
-		"hyper-v": 47 * s, "linux-multipath": 51 * s, "lan": 51 * s} {
+	for name, silence := range map[string]time.Duration{"esxi": 58 * s, "proxmox": 57 * s, "xcp-ng": 57 * s,
+		"hyper-v": 107 * s, "linux-multipath": 51 * s, "lan": 51 * s} {
 		p, _ := ProfileNamed(name)
 		if got, want := Forecast(Power, site, p).Time(), silence+p.Reconnect; got != want {
 			t.Errorf("%s: got %v, want %v", name, got, want)
+		}
+	}
+}
+
+func TestTuningATimerToTheScriptsValueChangesNoForecast(t *testing.T) {
+	for name, c := range map[string]struct{ recovery, silence time.Duration }{
+		"esxi": {2 * s, 13 * s}, "proxmox": {2 * s, 12 * s}, "xcp-ng": {2 * s, 12 * s}, "hyper-v": {15 * s, 75 * s},
+		"linux-multipath": {2 * s, 6 * s}, "lan": {2 * s, 6 * s},
+	} {
+		p, _ := ProfileNamed(name)
+
+		for _, tuned := range []hosttimers.Timers{{}, {Recovery: c.recovery}} {
+			site := Site{Timeouts: config.Default().Timeouts, Storage: 3, Tuned: []hosttimers.Timers{tuned}}
+			pause := Forecast(Power, site, p)
+
+			if got, want := pause.Time(), c.silence+p.Reconnect; got != want {
+				t.Errorf("%s with %+v: expected a pause of %v, got %v", name, tuned, want, got)
+			}
+
+			v := Judge(pause, p)
+			if isSlow := name == "hyper-v"; v.Expires != isSlow || strings.Contains(v.Change, "virtual") != isSlow {
+				t.Errorf("%s: expected only Windows to need a virtual address, got %+v", name, v)
+			}
 		}
 	}
 }

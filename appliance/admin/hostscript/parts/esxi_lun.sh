@@ -43,6 +43,7 @@ main() {
   adapter=$(esxcli iscsi adapter list | awk '$2 == "iscsi_vmk" { print $1; exit }')
   [ -n "$adapter" ] || fail "the host has no software iSCSI adapter yet: run the script again"
   for PATH_PORTAL in $PORTALS; do add_portal; done
+  echo "A session that this host has already keeps its former timers until its next login, as after a restart."
   for _ in 1 2 3 4 5 6; do
     esxcli storage core adapter rescan --adapter="$adapter"
     device=$(pmsapp_device "$TARGET" "$LUN")

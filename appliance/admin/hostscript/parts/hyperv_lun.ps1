@@ -30,10 +30,32 @@ function Assert-SafeToConnect {
 # Set-Timer raises a value in the registry. It lowers only one that an admin has tuned.
 function Set-Timer([string]$Key, [string]$Value, [long]$Seconds, [switch]$IsTuned) {
     $present = [long](Get-ItemProperty -Path $Key).$Value
-    if ($present -lt $Seconds -or ($IsTuned -and $present -ne $Seconds)) {
-        Set-ItemProperty -Path $Key -Name $Value -Value $Seconds -Type DWord
-        Write-Warning "$Value is now $Seconds s. It takes effect when Windows is restarted."
+    if ($present -lt $Seconds -or ($IsTuned -and $present -ne $Seconds)) { Set-Number $Key $Value $Seconds }
+}
+
+function Set-Number([string]$Key, [string]$Value, [long]$Number) {
+    Set-ItemProperty -Path $Key -Name $Value -Value $Number -Type DWord
+    Write-Warning "$Value is now $Number. It takes effect when Windows is restarted."
+}
+
+function Test-MPIO {
+    try {
+        (Get-WindowsFeature -Name Multipath-IO).InstallState -in 'Installed', 'InstallPending'
+    } catch [Management.Automation.CommandNotFoundException] {
+        $false # Only Windows Server has features, and MPIO.
     }
+}
+
+# MPIO may claim a disk with one path, too, and then ignores MaxRequestHoldTime. By default it looks for lost paths
+# only after twice PDORemovePeriod.
+function Set-MPIOTimers([string]$Key) {
+    Set-Timer $Key PDORemovePeriod $OUTAGE_TIMEOUT
+
+    $present = Get-ItemProperty -Path $Key
+    if ([long]$present.PathRecoveryInterval -notin 1..$PATH_RECOVERY) {
+        Set-Number $Key PathRecoveryInterval $PATH_RECOVERY
+    }
+    if ($present.UseCustomPathRecoveryInterval -ne 1) { Set-Number $Key UseCustomPathRecoveryInterval 1 }
 }
 
 function Set-Timers {
@@ -53,7 +75,7 @@ function Set-Timers {
         }
     }
     Set-Timer "$root\Services\Disk" TimeOutValue $REQUEST_TIMEOUT
-    if ($MULTIPATH -eq 'yes') { Set-Timer "$root\Services\mpio\Parameters" PDORemovePeriod $OUTAGE_TIMEOUT }
+    if (Test-MPIO) { Set-MPIOTimers "$root\Services\mpio\Parameters" }
 }
 
 # Without MPIO, Windows would take each path for a disk of its own.

@@ -57,7 +57,10 @@ function Get-ItemProperty {
     switch -Wildcard ($Path) {
         '*\0000' { @{ DriverDesc = 'Microsoft Storage Spaces Controller' } }
         '*\0001' { @{ DriverDesc = 'Microsoft iSCSI Initiator' } }
-        default { $win.Registry }
+        default {
+            if (Test-Fact looks-often) { $win.Registry.PathRecoveryInterval = 10 }
+            $win.Registry
+        }
     }
 }
 function Set-ItemProperty {
@@ -66,7 +69,11 @@ function Set-ItemProperty {
     Record "registry $($Path -replace '.*[}t]\\(?=[0S])')\$Name $Value"
 }
 
-function Get-WindowsFeature { [CmdletBinding()] param($Name) @{ InstallState = $win.MPIO } }
+function Get-WindowsFeature {
+    [CmdletBinding()] param($Name)
+    if (Test-Fact desktop) { throw [Management.Automation.CommandNotFoundException]::new('Only servers have it.') }
+    @{ InstallState = if (Test-Fact mpio) { 'Installed' } else { $win.MPIO } }
+}
 function Install-WindowsFeature {
     [CmdletBinding()] param($Name)
     $win.MPIO = 'Installed'

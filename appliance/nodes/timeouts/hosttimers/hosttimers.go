@@ -8,12 +8,22 @@ import (
 	"time"
 )
 
-// These are the defaults of ESXi's software initiator. The scripts set them for our targets, because the adapter may
-// have been tuned for another array.
+// These are the defaults of ESXi's software initiator. The scripts set them for our targets with one portal, because
+// the adapter may have been tuned for another array.
 const (
 	ESXiNoopInterval = 15 * time.Second
 	ESXiNoopTimeout  = 10 * time.Second
 	ESXiRecovery     = 10 * time.Second
+)
+
+// VMFSHeartbeat is how long a host may leave its heartbeat unwritten, before other hosts may break its locks.
+const VMFSHeartbeat = 16 * time.Second
+
+// With these values and ESXiNoopTimeout, which is the least that ESXi takes, a host with several paths gives a silent
+// one up and goes on within VMFSHeartbeat.
+const (
+	esxiMultipathInterval = time.Second
+	esxiMultipathRecovery = 2 * time.Second
 )
 
 // These values are for Linux' initiator and dm-multipath.
@@ -50,6 +60,10 @@ const WindowsLinkDown = 15 * time.Second
 // WindowsOutage is how long Windows keeps a disk without any connection: MaxRequestHoldTime, and with MPIO
 // PDORemovePeriod.
 const WindowsOutage = 10 * time.Minute
+
+// WindowsPathRecovery is how often MPIO looks for lost paths. By default it waits for twice PDORemovePeriod, and so
+// removes a disk before it looks.
+const WindowsPathRecovery = 30 * time.Second
 
 // WindowsRequest returns the TimeOutValue of Windows' disks. It is Windows' default, unless the cluster's hold_timeout
 // needs more: the target has to end the session before Windows gives a request up.

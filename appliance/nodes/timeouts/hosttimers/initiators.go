@@ -10,6 +10,9 @@ import (
 // script leaves alone.
 type Timers struct{ Login, NoopInterval, NoopTimeout, Recovery time.Duration }
 
+// sum returns how long an initiator that sends pings keeps a silent path.
+func (t Timers) sum() time.Duration { return t.NoopInterval + t.NoopTimeout + t.Recovery }
+
 // Initiator is a kind of iSCSI initiator.
 type Initiator int
 
@@ -57,12 +60,22 @@ func (i Initiator) Timers(tuned Timers, isMultipath bool) (set Timers, notes []s
 			"guests would get I/O errors")
 	}
 
+	if i == ManagedOpenISCSI && !isMultipath {
+		notes = append(notes, "this host has one replacement_timeout for all targets, so it will wait without a limit "+
+			"for other arrays, too")
+	}
+
 	standard := i.standard(isMultipath)
 	set = Timers{
 		Login:        fit("login_timeout", tuned.Login, time.Second, time.Minute),
 		NoopInterval: cmp.Or(fit("noop_interval", tuned.NoopInterval, time.Second, time.Minute), standard.NoopInterval),
 		NoopTimeout:  cmp.Or(fit("noop_timeout", tuned.NoopTimeout, leastNoop, mostNoop), standard.NoopTimeout),
 		Recovery:     cmp.Or(fit("recovery_timeout", tuned.Recovery, time.Second, 2*time.Minute), standard.Recovery),
+	}
+
+	if i == ESXi && isMultipath && set.sum() >= VMFSHeartbeat {
+		notes = append(notes, fmt.Sprintf("with the tuned timers the host keeps a silent path for %g s, and the "+
+			"heartbeat of VMFS expires after %g s", set.sum().Seconds(), VMFSHeartbeat.Seconds()))
 	}
 
 	switch {
@@ -80,6 +93,8 @@ func (i Initiator) Timers(tuned Timers, isMultipath bool) (set Timers, notes []s
 // standard returns what a script sets if nothing is tuned. With open-iscsi, Recovery is only for multipath.
 func (i Initiator) standard(isMultipath bool) Timers {
 	switch {
+	case i == ESXi && isMultipath:
+		return Timers{NoopInterval: esxiMultipathInterval, NoopTimeout: ESXiNoopTimeout, Recovery: esxiMultipathRecovery}
 	case i == ESXi:
 		return Timers{NoopInterval: ESXiNoopInterval, NoopTimeout: ESXiNoopTimeout, Recovery: ESXiRecovery}
 	case i == Windows:
@@ -92,11 +107,23 @@ func (i Initiator) standard(isMultipath bool) Timers {
 }
 
 // Silence returns the longest time after which a host that has run its script gives a silent path up for another one.
-func (i Initiator) Silence(tuned Timers) time.Duration {
+// hold is the cluster's hold_timeout.
+func (i Initiator) Silence(tuned Timers, hold time.Duration) time.Duration {
 	set, _ := i.Timers(tuned, true)
 	if i == Windows {
-		return cmp.Or(set.Recovery, WindowsLinkDown)
+		// It sends no pings, so LinkDownTime may begin only when a request has timed out.
+		return WindowsRequest(hold) + cmp.Or(set.Recovery, WindowsLinkDown)
 	}
 
-	return cmp.Or(set.NoopInterval, LinuxNoop) + cmp.Or(set.NoopTimeout, LinuxNoop) + set.Recovery
+	set.NoopInterval, set.NoopTimeout = cmp.Or(set.NoopInterval, LinuxNoop), cmp.Or(set.NoopTimeout, LinuxNoop)
+
+	return set.sum()
+}
+
+// ForPlugin returns what a plugin sets before it logs in with open-iscsi. It has one path, whose wait stays unlimited.
+func ForPlugin(tuned Timers) Timers {
+	set, _ := OpenISCSI.Timers(tuned, false)
+	set.Recovery = 0
+
+	return set
 }

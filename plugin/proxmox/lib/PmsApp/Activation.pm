@@ -123,7 +123,7 @@ sub map_volume {
     PmsApp::Leftovers::note_device($disk, $v) if $v;
     my $portal = $disk->portal;
     return PmsApp::Device::attach($portal, ($disk->place($snap))[0], $serial,
-        $portal ne PmsApp::Disk::common_portal($scfg));
+        $portal ne PmsApp::Disk::common_portal($scfg), $v && $v->{lun} && $v->{lun}->{timers});
 }
 
 # unmap_volume ends what map_volume has done. For other disks it does nothing.

@@ -8,10 +8,15 @@ use warnings;
 
 use Fcntl qw(O_EXCL O_RDONLY);
 use IO::Socket::IP;
+use List::Util qw(first);
 
 use PmsApp::Deadline;
 
 our $root = ''; # tests have a directory with their own sys and dev
+
+# The names that open-iscsi has for the timers of pmsApp's API.
+my %TIMERS
+    = (login_timeout => 'login_timeout', noop_interval => 'noop_out_interval', noop_timeout => 'noop_out_timeout');
 
 # answers tells whether a portal takes connections.
 sub answers {
@@ -33,9 +38,9 @@ sub initiator {
 
 # attach logs in to a target if this host has no session with it, and returns the path of the device with a serial
 # number. If the cluster has not told the number, the host logs in anew, and takes the only device of the target.
-# $is_home says that the portal is at a home address.
+# $is_home says that the portal is at a home address, and $timers is what the volume's export says about timers.
 sub attach {
-    my ($portal, $target, $serial, $is_home) = @_;
+    my ($portal, $target, $serial, $is_home, $timers) = @_;
     if (!defined($serial) || !(devices($target) // {})->{$serial}) {
         detach($target); # a session from before another disk got this name
         my @record = ('--mode', 'node', '--targetname', $target, '--portal', $portal);
@@ -48,6 +53,7 @@ sub attach {
         iscsiadm(@record, '--op', 'update', '--name', 'node.session.nr_sessions', '--value', '1');
         # Another node takes a home address before this host notices the loss of its connection.
         iscsiadm(@record, '--op', 'update', '--name', 'node.session.iscsi.DefaultTime2Wait', '--value', '0') if $is_home;
+        iscsiadm(@record, '--op', 'update', @$_) for timer_settings(@{ $timers // [] });
         iscsiadm(@record, '--login');
     } else {
         resized($target); # The session may be left over from before another host has made the disk larger.
@@ -62,6 +68,19 @@ sub attach {
         PmsApp::Deadline::pause(0.1) or last;
     }
     die "this host has logged in to $target, but the disk's device has not appeared\n";
+}
+
+# timer_settings returns the arguments of iscsiadm for each timer that an admin has tuned for this host.
+sub timer_settings {
+    my (@timers) = @_;
+    my $own = first { !defined($_->{initiator}) || $_->{initiator} eq initiator() } @timers or return;
+
+    my @settings;
+    for my $key (sort keys %TIMERS) {
+        my ($seconds) = ($own->{$key} // '') =~ /\A(\d+)\z/a or next;
+        push @settings, ['--name', "node.conn[0].timeo.$TIMERS{$key}", '--value', $seconds];
+    }
+    return @settings;
 }
 
 # be_patient lets the commands of a device take a day, as docs/HOSTS.md advises for Linux. Otherwise the kernel fails

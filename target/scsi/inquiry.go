@@ -38,8 +38,8 @@ func (lu *LU) inquiry(_ int, cmd *api.SCSICommand) api.SAMStat {
 		body = thirdPartyCopyPage()
 	case 0xb0:
 		body = blockLimits(st)
-	case 0xb1: // block device characteristics: all zeros, because the medium of the pools is unknown
-		body = make([]byte, 60)
+	case 0xb1:
+		body = lu.characteristics()
 	case 0xb2: // logical block provisioning: thin, and unmapped blocks read as zeros
 		body = []byte{0, 0xe4, 0x02, 0}
 		if st.geo.Logical != 0 {
@@ -97,6 +97,21 @@ func nameString(s string) []byte {
 	for len(b)%4 != 0 {
 		b = append(b, 0)
 	}
+	return b
+}
+
+// SetSolidState says whether the unit's medium is known not to rotate. Hosts read that when they scan the unit.
+func (lu *LU) SetSolidState(is bool) { lu.solidState.Store(is) }
+
+// characteristics returns the body of VPD page B1h, the block device characteristics. A zero reports nothing.
+func (lu *LU) characteristics() []byte {
+	const nonRotating = 1 // a value of MEDIUM ROTATION RATE
+
+	b := make([]byte, 60)
+	if lu.solidState.Load() {
+		binary.BigEndian.PutUint16(b, nonRotating)
+	}
+
 	return b
 }
 

@@ -40,6 +40,7 @@ type LU struct {
 	space           space       // space in the pools, for log page 0Ch
 	swp             atomic.Bool // SOFTWARE WRITE PROTECT, until the unit is reset or stands by
 	exclusive       atomic.Bool // set by SetExclusive
+	solidState      atomic.Bool // set by SetSolidState
 	arbiter         *reservationArbiter
 	peers           Peers
 	pendingForwards atomic.Int32 // forwarded commands about reservations that have no response yet

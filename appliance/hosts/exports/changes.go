@@ -17,6 +17,7 @@ func AreSame(was, now *catalog.State) bool {
 	for _, id := range changed {
 		before, v := was.Volumes[id], now.Volumes[id]
 		if Geometry(before) != Geometry(v) || isPresumed(was, before) != isPresumed(now, v) ||
+			isSolidState(was, before) != isSolidState(now, v) ||
 			slices.ContainsFunc(was.Snapshots[id], isExported) || slices.ContainsFunc(now.Snapshots[id], isExported) {
 			return false
 		}

@@ -16,6 +16,7 @@ func TestAreSame(t *testing.T) {
 		Nodes: map[ids.Node]catalog.Node{leader: {Group: 3}, server: {Group: 4}},
 		Volumes: map[ids.Volume]catalog.Volume{id: {ID: id, Name: "v", LastServed: 4, ServedBy: server, Server: server,
 			InSync: set}},
+		Classes: map[ids.Pool]catalog.PoolClass{{}: {Class: catalog.SSD}},
 		Exports: map[ids.Volume]catalog.Export{id: {Volume: id}}}
 	snapshot := func(e *catalog.SnapshotExport) map[ids.Volume][]catalog.Snapshot {
 		return map[ids.Volume][]catalog.Snapshot{id: {{ID: ids.New(), Volume: id, Export: e}}}
@@ -30,6 +31,7 @@ func TestAreSame(t *testing.T) {
 		"a member leaves":            func(_ *state, v *volume) { v.InSync, v.Version = set[1:], 2 },
 		"the presumed server leaves": func(_ *state, v *volume) { v.InSync, v.Version = set[:1], 2 },
 		"a volatile member":          func(_ *state, v *volume) { v.Volatile = []catalog.VolatileMember{{}} },
+		"a replica on an SSD":        func(_ *state, v *volume) { v.Replicas = set[:1] },
 		"a new name":                 func(_ *state, v *volume) { v.Name = "w" },
 		"a snapshot":                 func(s *state, _ *volume) { s.Snapshots = snapshot(nil) },
 		"an exported snapshot":       func(s *state, _ *volume) { s.Snapshots = snapshot(&catalog.SnapshotExport{}) },

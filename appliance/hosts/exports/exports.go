@@ -50,7 +50,8 @@ func isGuarded(v catalog.Volume) bool {
 func unit(s *catalog.State, v catalog.Volume) targets.Unit {
 	return targets.Unit{Volume: v.ID, Name: v.Name, Geometry: Geometry(v), Access: ActiveGroup(s, v),
 		Presumed: isPresumed(s, v), Exclusive: v.Use == catalog.UseExclusive, Guarded: isGuarded(v),
-		Reserved: s.Reservations[v.ID], Index: s.Index, Fence: targets.Fence{Index: v.HostFence.Index,
+		SolidState: isSolidState(s, v),
+		Reserved:   s.Reservations[v.ID], Index: s.Index, Fence: targets.Fence{Index: v.HostFence.Index,
 			Initiators: v.HostFence.Initiators, Openers: openers(v.HostFence.Openers)}}
 }
 

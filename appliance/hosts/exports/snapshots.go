@@ -32,7 +32,7 @@ func Snapshots(s *catalog.State) (out []targets.Export) {
 		g.Size, g.Padding = x.Size, x.Padding
 		e := targets.Export{LUN: targets.DefaultLUN, ReadOnly: true, Volume: SnapshotUnit(x),
 			Name: v.Name + "@" + x.Name, Target: x.Export.Target, Geometry: g, Access: snapshotGroup(s, v),
-			Index: s.Index}
+			SolidState: isSolidState(s, v), Index: s.Index}
 		if x.Export.Host == "" {
 			o, ok := s.Exports[v.ID]
 			if !ok {

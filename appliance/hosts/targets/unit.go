@@ -18,12 +18,13 @@ type Unit struct {
 	Access   uint16 // the port group of the node that serves the volume; 0: no node does
 	// Presumed says that a new leader has not yet decided who serves the volume. Access is then the group of the node
 	// that has served it for the former leader, and will probably go on.
-	Presumed  bool
-	Exclusive bool              // it has one user at a time
-	Guarded   bool              // only one Windows host may write to it without reservations
-	Reserved  reservation.State // registrations and reservations of hosts
-	Index     uint64            // the index of the catalog's state that Reserved comes from
-	Fence     Fence
+	Presumed   bool
+	Exclusive  bool              // it has one user at a time
+	Guarded    bool              // only one Windows host may write to it without reservations
+	SolidState bool              // its disks do not rotate
+	Reserved   reservation.State // registrations and reservations of hosts
+	Index      uint64            // the index of the catalog's state that Reserved comes from
+	Fence      Fence
 }
 
 // target returns the name of the target that the volume has if it is exported.
@@ -54,6 +55,7 @@ func (r *Registry) setUnit(now Unit) {
 		u.lu.Expect(now.Geometry)
 		u.lu.SetExclusive(now.Exclusive)
 		u.lu.GuardMounts(now.Guarded)
+		u.lu.SetSolidState(now.SolidState)
 		r.attachDevice(u)
 		return
 	}
@@ -61,6 +63,7 @@ func (r *Registry) setUnit(now Unit) {
 	u.lu.Expect(now.Geometry)
 	u.lu.SetExclusive(now.Exclusive)
 	u.lu.GuardMounts(now.Guarded)
+	u.lu.SetSolidState(now.SolidState)
 	moved := u.Access != now.Access || u.Presumed && !now.Presumed
 	if u.Fence.Index != now.Fence.Index {
 		u.history = &localHistory{}

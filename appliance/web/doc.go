@@ -27,6 +27,7 @@
 //	connections.js       the portals, target and LUN of a volume, and the mount address of a share
 //	start.js             the welcome after the set-up, with the first steps
 //	catalog_compare.js   compares the catalogs of the nodes
+//	host_timeouts.js     the timeouts of single hosts
 //	history.js           I/O and space over time; charts.js draws a chart, and chart_axes.js scales it
 //	diagram*.js          the diagram of the cluster on the overview
 //	guide.js             renders a guide (a wizard); the guides are in guide_*.js, and their URLs in guide_links.js

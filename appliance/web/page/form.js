@@ -322,5 +322,5 @@ export function sure(title, says, f) {
 export const typed = (word, when) => ({ name: 'confirm', label: `Type ${word} to confirm`, when, check: x => x === word ? '' : `Type ${word}.` })
 
 /** asks is a button that asks a question before it makes a change, which is {method, path, body}, if the user may make it. */
-export const asks = ({ text, key, title, says, change, cli, danger = true, left = /** @type {any} */ (undefined), gone = /** @type {any} */ (undefined) }) => press(`${text}…`,
-  () => sure(title, says, { key, button: text, danger, send: () => change, cli: () => cli, left, gone }), false, callOf(change))
+export const asks = ({ text, key, title, says, change, cli, danger = true, left = /** @type {any} */ (undefined), gone = /** @type {any} */ (undefined), done = /** @type {any} */ (undefined) }) => press(`${text}…`,
+  () => sure(title, says, { key, button: text, danger, send: () => change, cli: () => cli, left, gone, done }), false, callOf(change))

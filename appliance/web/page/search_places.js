@@ -42,6 +42,7 @@ export const places = [
   { name: 'Space', href: '#/settings?tab=space', keywords: 'over-subscription thin provisioning',
     buttons: { 'Change the settings for space': 'POST /v1/space' } },
   { name: 'Failover', href: '#/settings?tab=failover', keywords: 'timeouts drill test tune',
-    buttons: { 'Apply a profile for your hosts': 'POST /v1/tunables', 'Change one timeout': 'POST /v1/tunables' } },
+    buttons: { 'Apply a profile for your hosts': 'POST /v1/tunables', 'Change one timeout': 'POST /v1/tunables',
+      'Set timeouts for one host': 'POST /v1/tunables' } },
   { name: 'First steps', href: '#/start', keywords: 'welcome getting started' },
 ]

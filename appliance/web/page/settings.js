@@ -2,10 +2,10 @@
 import { h } from './dom.js'
 import { get } from './api.js'
 import { want } from './store.js'
-import { and, count, shell, span } from './format.js'
+import { count, shell, span } from './format.js'
 import { badge, part, table, trouble } from './parts.js'
 import { may } from './roles.js'
-import { form, notice } from './form.js'
+import { form } from './form.js'
 import { receivers } from './receivers.js'
 import { heartbeat } from './heartbeat.js'
 import { clusterName } from './cluster_name.js'
@@ -18,6 +18,7 @@ import { account, tokens, users } from './users.js'
 import { manualLink } from './manual_links.js'
 import { page } from './page_layout.js'
 import { dialogButton } from './dialog.js'
+import { hostTimeouts, mentionHosts } from './host_timeouts.js'
 
 const profiles = [['esxi', 'ESXi'], ['proxmox', 'Proxmox'], ['xcp-ng', 'XCP-ng'], ['hyper-v', 'Hyper-V'],
   ['linux-multipath', 'Linux with multipath'], ['lan', 'Others, in a quiet network of their own']]
@@ -29,7 +30,7 @@ export const settings = () => page({
     { name: 'General', show: () => [receivers(), heartbeat(), clusterName(), webCertificate()] },
     { name: 'Users', show: () => [account(), may('GET /v1/users') && [users(), tokens(), rights()]] },
     { name: 'Space', show: space },
-    { name: 'Failover', show: () => [forecast(), drill(!presumed()), timeouts()] }],
+    { name: 'Failover', show: () => [forecast(), drill(!presumed()), timeouts(), hostTimeouts()] }],
 })
 
 const failures = { process: 'The process crashes', power: 'The machine loses power', hang: 'The machine hangs', link: 'The network fails' }
@@ -59,14 +60,6 @@ function standstills(f) {
   (f.warnings ?? []).map(w => h('p', { class: 'error' }, w))]
 }
 
-/** @param {import('../api_types.js').Tunables} changed */
-function mentionScripts({ rerun_script: hosts }) {
-  if (!hosts) return
-
-  notice('The hosts need the new timeouts, too', [`These hosts keep their former timers until they run their set-up script again, and log in again: ${and(hosts)}.`,
-    'Press "Set up a host…" on the page of a volume.'])
-}
-
 /**
  * profile is the form that sets all timeouts for a kind of host. Beside it, the page shows how long such hosts would
  * wait for a new leader.
@@ -80,30 +73,33 @@ function profile(now) {
   const e = h('div', {}, form({
     key: 'profile', button: 'Apply',
     fields: [{ name: 'profile', label: 'Hosts', type: 'select', value: now, options: profiles }],
-    send: f => ({ path: '/v1/tunables', body: f }), cli: f => `pmsapp tune profile ${f.profile}`, done: mentionScripts,
+    send: f => ({ path: '/v1/tunables', body: f }), cli: f => `pmsapp tune profile ${f.profile}`, done: mentionHosts,
   }), beside)
   e.addEventListener('input', ev => look(ev.target.value))
   look(e.querySelector('select').value)
   return e
 }
 
+/** common returns the timeouts without those of single hosts. */
+const common = t => t.timeouts.filter(x => !x.host)
+
 /** summary says how many timeouts do not have their default. */
 function summary(t) {
-  const n = t.timeouts.filter(x => x.from !== 'default').length
-  return `${count(t.timeouts.length, 'timeout')}, ${n ? `${n} changed` : 'all with their defaults'}`
+  const n = common(t).filter(x => x.from !== 'default').length
+  return `${count(common(t).length, 'timeout')}, ${n ? `${n} changed` : 'all with their defaults'}`
 }
 
 function timeouts() {
   return part('Timeouts', want('/v1/tunables'), t => [
     h('p', {}, 'The defaults suit most sites. ', manualLink('TIMEOUTS', 'When to change a timeout', {})),
     (t.contradictions ?? []).map(c => h('p', { class: 'error' }, c)),
-    h('details', { 'data-key': 'timeouts' }, h('summary', {}, summary(t)), table('Timeouts', ['Timeout', 'Value', 'Set by', 'Range'], t.timeouts.map(x => ({ key: x.name + (x.host ?? ''), cells: [
-      x.host ? `${x.name} for ${x.host}` : x.name, x.value,
+    h('details', { 'data-key': 'timeouts' }, h('summary', {}, summary(t)), table('Timeouts', ['Timeout', 'Value', 'Set by', 'Range'], common(t).map(x => ({ key: x.name, cells: [
+      x.name, x.value,
       { cluster: `cluster${x.by ? `: ${x.by}` : ''}`, file: "the leader's configuration file", default: 'default' }[x.from] ?? x.from, x.range] })))),
     dialogButton('Apply a profile for your hosts', () => profile(t.profile || presumed()), { call: 'POST /v1/tunables' }),
     dialogButton('Change one timeout', () => form({
-      key: 'timeout', button: 'Save', done: mentionScripts,
-      fields: [{ name: 'name', label: 'Timeout', type: 'select', options: t.timeouts.filter(x => !x.host).map(x => [x.name, `${x.name}: ${x.value}`]) },
+      key: 'timeout', button: 'Save', done: mentionHosts,
+      fields: [{ name: 'name', label: 'Timeout', type: 'select', options: common(t).map(x => [x.name, `${x.name}: ${x.value}`]) },
         { name: 'value', sentAs: 'set', label: 'Value', hint: 'A number with a unit: 500ms, 10s, 2m. Type "reset" to use the value of the configuration files again.' }],
       send: f => ({ path: '/v1/tunables', body: f.value === 'reset' ? { reset: [f.name] } : { set: { [f.name]: f.value } } }),
       cli: f => f.value === 'reset' ? `pmsapp tune reset ${f.name}` : `pmsapp tune set ${f.name}=${shell(f.value || 'VALUE')}`,

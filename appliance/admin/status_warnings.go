@@ -36,6 +36,7 @@ func (b *Backend) warnings(f health.Facts) []warning.Warning {
 		schedules.FailingFreezes(st), b.Monitor.ReceiverWarnings(), b.Monitor.HeartbeatWarnings(),
 		b.Hooks.warnings(st, b.Time.Date()), schedules.RewriteWarnings(st), schedules.LossWarnings(st),
 		shareadmin.ClockWarnings(st, b.Time.Date()), shareadmin.UncertainFileWarnings(st),
+		shareadmin.LockWarnings(st, b.NFS.Served),
 		shareadmin.PortWarnings(st, b.NFS.PortRefusals()), reductionWarnings(st, time.Now()))
 	return health.Warnings(f)
 }

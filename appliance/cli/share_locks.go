@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -34,6 +35,9 @@ func (cmd shareLocksCmd) Run(e *env) error {
 				return
 			}
 			showLocks(w, all)
+			if slices.ContainsFunc(all, func(l api.ShareLock) bool { return l.BeforeRestart }) {
+				fmt.Fprintln(w, "\nA client that has restarted gets such locks back if you run sm-notify -f there.")
+			}
 		})
 	})
 }
@@ -47,6 +51,9 @@ func showLocks(w io.Writer, all []api.ShareLock) {
 		}
 		if l.Since != nil {
 			since = l.Since.Local().Format(time.DateTime)
+		}
+		if l.BeforeRestart {
+			since = "before the client's restart"
 		}
 		row(w, l.Client, l.Name, l.File, lockedBytes(l), what, since)
 	}

@@ -11,7 +11,8 @@ type shareUnlockCmd struct {
 	Share  string   `arg:"" help:"The share's name."`
 	Client []string `required:"" sep:"none" help:"Whose locks go: an address, or the name that share locks shows; repeat it, or separate several by commas." placeholder:"CLIENT"`
 
-	Running bool `help:"Free the locks even if the host answers. Nothing there may use the locked files."`
+	Running       bool `xor:"which" help:"Free the locks even if the host answers. Nothing there may use the locked files."`
+	BeforeRestart bool `xor:"which" help:"Free only the locks that share locks marks as from before the host's restart."`
 }
 
 func (shareUnlockCmd) examples() []example {
@@ -34,6 +35,9 @@ func (cmd shareUnlockCmd) Run(e *env) error {
 		unlock := c.UnlockShare
 		if cmd.Running {
 			unlock = c.UnlockRunning
+		}
+		if cmd.BeforeRestart {
+			unlock = c.UnlockBeforeRestart
 		}
 		freed, err := unlock(e.ctx, cmd.Share, clients)
 		if err != nil {

@@ -43,6 +43,7 @@ func allStates() []troubled {
 			warning.SchedulePaused.About(warning.Schedule("hourly"), warning.Pause{Last: s.Now}),
 			warning.MountRefused.About(warning.Volume("office"),
 				warning.RefusedClients{Clients: []string{"192.0.2.7"}, Rule: "192.0.2.0/24"}),
+			warning.FormerLocks.About(warning.Volume("office"), warning.ShutOutClients{Clients: []string{"192.0.2.7"}}),
 			warning.ShareClock.About(warning.Volume("office"), warning.ShareDate{Date: s.Now.AddDate(10, 0, 0)}),
 			warning.UncertainFiles.About(warning.Volume("office"), warning.FileCount{Files: 3}),
 			warning.GuestNotFreezing.About(warning.Volume("vm1"),

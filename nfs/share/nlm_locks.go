@@ -23,6 +23,8 @@ const maxTries = 8
 // after the lock was released, the lock must not be granted again. If this node's tree already has a conflicting lock,
 // no command of the catalog is needed.
 func (s *Share) Lock(ctx context.Context, c nfs.Caller, f nfs.Ref, l rangelock.Lock) (*rangelock.Lock, error) {
+	s.restarts.noteState(l)
+
 	for range maxTries {
 		t, err := s.tree()
 		if err != nil {
@@ -33,6 +35,7 @@ func (s *Share) Lock(ctx context.Context, c nfs.Caller, f nfs.Ref, l rangelock.L
 				if _, err := liveInode(t, f); err != nil {
 					return nil, s.afterConfirm(ctx, err)
 				}
+				s.restarts.noteConflict(l, held)
 				return &held, s.Confirm(ctx)
 			}
 		}
@@ -82,6 +85,7 @@ func (s *Share) Locked(ctx context.Context, f nfs.Ref, l rangelock.Lock) (*range
 	if err := s.Confirm(ctx); err != nil || !is {
 		return nil, err
 	}
+	s.restarts.noteConflict(l, held)
 	return &held, nil
 }
 
@@ -130,6 +134,8 @@ func sameHost(a, b string) bool {
 type HeldLock struct {
 	filetree.FileLock
 	Since time.Time
+	// IsFormer says that the lock seems to be from before a restart of its host, which such a lock has shut out.
+	IsFormer bool
 }
 
 // Locks returns all locks in the share.
@@ -139,8 +145,10 @@ func (s *Share) Locks(ctx context.Context) ([]HeldLock, error) {
 		return nil, err
 	}
 	var all []HeldLock
+	shutOut := s.restarts.shutOut(t)
 	for _, l := range t.Locks() {
-		all = append(all, HeldLock{l, s.since.of(l.Ino, l.Owner)})
+		state, isShutOut := shutOut[hostOf(l.Owner)]
+		all = append(all, HeldLock{l, s.since.of(l.Ino, l.Owner), isShutOut && l.State != state})
 	}
 	return all, s.Confirm(ctx)
 }

@@ -81,9 +81,10 @@ type Share struct {
 	zeroProgress   atomic.Int64   // rises whenever zeroFreedLoop has zeroed something
 	zeroHints      zeroHints      // where clients have written zeros
 
-	times clock
-	files fileTable
-	since lockTimes // when locks were granted
+	times    clock
+	files    fileTable
+	since    lockTimes    // when locks were granted
+	restarts hostRestarts // which hosts are shut out by their own former locks
 }
 
 var _ nfs.Share = (*Share)(nil)

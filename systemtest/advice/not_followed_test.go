@@ -108,6 +108,7 @@ func notFollowed() map[warning.Kind]string {
 		"disk-failing":        "TestADiskThatKeepsNeedingRepairsIsFailing in systemtest/daemons",
 		"credential-expiring": "TestATokenInUseWarnsOfItsExpiry in systemtest/daemons",
 		"mount-refused":       "TestAbsentFieldsAreSafe in systemtest/admin",
+		"former-locks":        "TestRestartedHostGetsItsLocksBack in systemtest/daemons",
 		"share-clock":         "TestWrongClockLeavesNothingBehind in systemtest/admin",
 		"uncertain-files":     "TestNoWayBackInTimeServesAnotherFilesBytes in systemtest/admin",
 		"split-brain":         "TestSplitBrainOfBusySurvivorIsRescued in systemtest/admin",

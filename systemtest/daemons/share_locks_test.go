@@ -26,6 +26,19 @@ const (
 // nlm locks or unlocks a whole file in the name of a host.
 func nlm(ctx context.Context, c *nfsclient.Client, proc uint32, host string, file nfs3.Handle, wait bool) (uint32,
 	error) {
+	return nlmWithState(ctx, c, nlmCall{proc: proc, host: host, file: file, wait: wait, state: 1})
+}
+
+// nlmCall is a call about a whole file. Each boot of a host, which has its own state number, uses another process.
+type nlmCall struct {
+	proc, state uint32
+	host        string
+	file        nfs3.Handle
+	wait        bool
+}
+
+func nlmWithState(ctx context.Context, c *nfsclient.Client, call nlmCall) (uint32, error) {
+	proc, host, file, wait := call.proc, call.host, call.file, call.wait
 	r, err := c.RPC().Call(ctx, 100021, 4, proc, func(e *xdr.Encoder) {
 		e.String("cookie")
 		if proc == nlmLock {
@@ -35,12 +48,12 @@ func nlm(ctx context.Context, c *nfsclient.Client, proc uint32, host string, fil
 		e.String(host)
 		e.Opaque(file)
 		e.String("owner")
-		e.Uint32(1)
+		e.Uint32(call.state)
 		e.Uint64(0)
 		e.Uint64(0)
 		if proc == nlmLock {
 			e.Bool(false)
-			e.Uint32(1)
+			e.Uint32(call.state)
 		}
 	}, nil)
 	if err != nil {

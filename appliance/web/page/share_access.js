@@ -4,7 +4,7 @@ import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
 import { and, shell } from './format.js'
-import { table } from './parts.js'
+import { hintLine, table } from './parts.js'
 import { asks, form } from './form.js'
 import { dialogButton } from './dialog.js'
 import * as rules from './rules.js'
@@ -78,6 +78,19 @@ const allow = s => form({
 const called = l => l.name ? `${l.name} (${l.client})` : l.client
 
 /**
+ * formerLocks offers to free the locks by which a client shuts itself out. `by` is its address or name.
+ * @type {(s: Share, host: string, by: string) => any}
+ */
+const formerLocks = (s, host, by) => [
+  hintLine('Some locks seem to be from before its restart. Run sm-notify -f there, or free them here.'),
+  asks({
+    text: 'Free the former locks', key: `former-${s.id}-${host}`, title: `Free the former locks of ${host}`,
+    says: 'Do this only if that host has restarted. The locks that it has got since then stay.',
+    change: { path: path('shares', s.name, 'unlock'), body: { clients: [by], before_restart: true } },
+    cli: `pmsapp share unlock ${shell(s.name)} --client ${shell(by)} --before-restart`,
+  })]
+
+/**
  * locks shows the locked files by client. If a client has died, its locks keep other hosts from opening its files.
  * Several clients may have the same address. Then locks are freed by the client's name, and for all clients with this
  * name; the question lists them.
@@ -91,7 +104,7 @@ export function locks(s) {
     const its = list.filter(l => called(l) === host), files = [...new Set(its.map(l => l.file))], { client, name } = its[0]
     const by = name && list.some(l => l.client === client && l.name !== name) ? name : client
     const freed = new Set(list.filter(l => l.client === by || l.name?.toLowerCase() === by.toLowerCase()).map(called))
-    return { key: host, cells: [host, and(files.length > 4 ? [...files.slice(0, 3), `${files.length - 3} more`] : files), asks({ text: 'Unlock', key: `unlock-${s.id}-${host}`, title: `Unlock the files of ${and([...freed])}`,
+    return { key: host, cells: [[host, its.some(l => l.before_restart) && formerLocks(s, host, by)], and(files.length > 4 ? [...files.slice(0, 3), `${files.length - 3} more`] : files), asks({ text: 'Unlock', key: `unlock-${s.id}-${host}`, title: `Unlock the files of ${and([...freed])}`,
       says: 'Do this only if that host is off and stays off. If two hosts write to one file, the file is corrupted.', change: { path: path('shares', s.name, 'unlock'), body: { clients: [by] } },
       cli: `pmsapp share unlock ${shell(s.name)} --client ${shell(by)}` })] }
   })))

@@ -1011,6 +1011,13 @@ export interface ImportWriter {
   writer: string
 }
 
+export interface InitiatorTimers {
+  initiator?: string
+  login_timeout?: number
+  noop_interval?: number
+  noop_timeout?: number
+}
+
 export interface InspectedFile {
   name: string
   parts?: InspectedPart[]
@@ -1114,6 +1121,7 @@ export interface LUN {
   read_only?: boolean
   still_reserved?: boolean
   target: string
+  timers?: InitiatorTimers[]
   volume: string
 }
 
@@ -2640,6 +2648,7 @@ export interface ShareLoad {
 }
 
 export interface ShareLock {
+  before_restart?: boolean
   client: string
   exclusive: boolean
   file: string
@@ -3053,6 +3062,7 @@ export interface Tunable {
 }
 
 export interface Tunables {
+  at_next_start?: string[]
   contradictions?: string[]
   profile?: string
   rerun_script?: string[]
@@ -3066,6 +3076,7 @@ export interface UncertainFiles {
 }
 
 export interface UnlockShare {
+  before_restart?: boolean
   clients: string[]
   running?: boolean
 }

@@ -13,18 +13,20 @@ func TestLimits(t *testing.T) {
 	}
 	const all = "esxi xcp-ng hyper-v proxmox linux libvirt qemu"
 	const allButProxmox = "esxi xcp-ng hyper-v linux libvirt qemu"
+
+	// With one path, XCP-ng and Proxmox are always warned that their other arrays get the unlimited wait.
 	for name, c := range map[string]struct {
 		s                Storage
 		unusable, warned string
 	}{
-		"a LUN":       {lun(), "", ""},
+		"a LUN":       {lun(), "", "xcp-ng proxmox"},
 		"two paths":   {lun(twoPaths), "qemu", ""},
 		"redirect":    {lun(twoPaths, func(l *LUN) { l.Redirect = true }), "proxmox", allButProxmox},
-		"CHAP":        {lun(withCHAP), "proxmox", ""},
-		"long secret": {lun(withCHAP, func(l *LUN) { l.LongSecret = true }), "hyper-v proxmox", ""},
+		"CHAP":        {lun(withCHAP), "proxmox", "xcp-ng"},
+		"long secret": {lun(withCHAP, func(l *LUN) { l.LongSecret = true }), "hyper-v proxmox", "xcp-ng"},
 		"line break":  {lun(func(l *LUN) { l.CHAPUser = "a\nb" }), all, ""},
-		"read-only":   {lun(func(l *LUN) { l.ReadOnly = true }), "xcp-ng", ""},
-		"4096":        {lun(func(l *LUN) { l.Block = 4096 }), "", "esxi xcp-ng"},
+		"read-only":   {lun(func(l *LUN) { l.ReadOnly = true }), "xcp-ng", "proxmox"},
+		"4096":        {lun(func(l *LUN) { l.Block = 4096 }), "", "esxi xcp-ng proxmox"},
 		"a share":     {share(), "hyper-v", ""},
 		"squashed": {shareWith(func(s *Share) { s.RootWrites = false }), "hyper-v",
 			"esxi xcp-ng proxmox libvirt qemu"},

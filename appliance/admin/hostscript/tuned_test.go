@@ -144,7 +144,7 @@ func TestESXiGivesUpOneOfSeveralPathsBeforeTheHeartbeatOfVMFS(t *testing.T) {
 	}
 }
 
-func TestEachShellScriptSaysThatASessionKeepsItsTimers(t *testing.T) {
+func TestEachShellScriptReportsThatASessionKeepsItsTimers(t *testing.T) {
 	eachShellScript(func(kind, variant string, s Storage) {
 		if variant != "one path" {
 			return

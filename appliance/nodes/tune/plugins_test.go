@@ -54,7 +54,7 @@ func TestOnlyInitiatorsThatAPluginHasRecordedAreItsOwn(t *testing.T) {
 	}
 }
 
-func TestHostsOfPluginsAreNotToldToRunAScript(t *testing.T) {
+func TestHostsOfPluginsNeedNoScript(t *testing.T) {
 	for key, want := range map[string][]string{
 		"hosts.noop_timeout":     {"iqn.pve1", "iqn.worker"},
 		"hosts.recovery_timeout": nil,

@@ -94,7 +94,8 @@ func (i Initiator) Timers(tuned Timers, isMultipath bool) (set Timers, notes []s
 func (i Initiator) standard(isMultipath bool) Timers {
 	switch {
 	case i == ESXi && isMultipath:
-		return Timers{NoopInterval: esxiMultipathInterval, NoopTimeout: ESXiNoopTimeout, Recovery: esxiMultipathRecovery}
+		return Timers{NoopInterval: esxiMultipathInterval, NoopTimeout: ESXiNoopTimeout,
+			Recovery: esxiMultipathRecovery}
 	case i == ESXi:
 		return Timers{NoopInterval: ESXiNoopInterval, NoopTimeout: ESXiNoopTimeout, Recovery: ESXiRecovery}
 	case i == Windows:

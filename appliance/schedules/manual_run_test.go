@@ -14,7 +14,7 @@ import (
 func (f *follower) runByHand(now time.Time) {
 	f.t.Helper()
 
-	d := dueSnapshot{schedule: f.st.Schedules[f.id], at: schedule.ManualRunTime(now)}
+	d := dueSnapshot{schedule: f.st.Schedules[f.id], at: dateOfRun(f.st.Schedules[f.id], now, time.Hour)}
 	d.volumes, _, _ = snapshotable(f.st, d.schedule, f.serving)
 	if _, err := f.takeSnapshots(f.t.Context(), d, ids.New()); err != nil {
 		f.t.Fatal(err)
@@ -99,6 +99,20 @@ func TestManualRunLeavesScheduledBackupInQueue(t *testing.T) {
 	next := night.Add(time.Hour)
 	f.look(next, next)
 	expectQueue("after the next scheduled run", night.Add(80*time.Second), next)
+
+	manual := f.st.Repositories[x.BackupTo].Wanted[0]
+	job := catalog.RepositoryJob{Epoch: 1, Repository: x.BackupTo}
+	if err := f.commit(t.Context(), catalog.BackupProgress{RepositoryJob: job, Snapshot: manual.Snapshot}); err != nil {
+		t.Fatal(err)
+	}
+
+	next = next.Add(time.Hour)
+	f.look(next, next)
+	expectQueue("while the manual backup is under way", manual.Time, next)
+
+	next = next.Add(time.Hour)
+	f.runByHand(next.Add(3 * time.Second))
+	expectQueue("after a manual run in place of one that was due", manual.Time, next)
 }
 
 func TestManualRunIsAnnouncedOnlyIfItReplacesBackupOfManualRun(t *testing.T) {

@@ -1,6 +1,7 @@
 package schedules
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -11,6 +12,17 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/schedule"
 )
+
+// dateOfRun returns the date of a run that somebody starts now. If the scheduler has yet to make a run that is due,
+// this is that run, because it marks the time as done.
+func dateOfRun(x catalog.Schedule, now time.Time, clockSteadyFor time.Duration) time.Time {
+	calendar, err := x.Times.Calendar()
+	if err != nil || x.Paused || clockSteadyFor < minClockStability {
+		return schedule.ManualRunTime(now)
+	}
+
+	return cmp.Or(calendar.Due(now, x.Done), schedule.ManualRunTime(now)).UTC()
+}
 
 // displacedBackups returns the reductions that a manual run of a schedule may cause. It displaces only the backups of
 // earlier manual runs. The rule keep-last counts every backup, so a few runs push out all of those. The other retention

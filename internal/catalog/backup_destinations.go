@@ -5,6 +5,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/schedule"
 )
 
 // This file has the repositories to which a schedule sends its backups (docs/adr/backups.md).
@@ -75,12 +76,13 @@ func destinationsMinVersion(b Body) int {
 	return firstVersion
 }
 
-// IsBackupInProgress tells whether all of a schedule's repositories are still working on its previous backup of a
-// volume. Only then does the schedule skip the volume, so one slow repository does not hold up the others.
+// IsBackupInProgress tells whether all of a schedule's repositories are still working on its previous scheduled backup
+// of a volume. Only then does the schedule skip the volume, so one slow repository does not hold up the others.
 func (s *State) IsBackupInProgress(x Schedule, v ids.Volume) bool {
 	for _, id := range x.Repositories() {
 		if !slices.ContainsFunc(s.Repositories[id].Wanted, func(w WantedBackup) bool {
-			return w.Volume == v && w.Schedule == x.ID && w.Stage == StageBegun && w.Redo == ""
+			return w.Volume == v && w.Schedule == x.ID && w.Stage == StageBegun && w.Redo == "" &&
+				!schedule.IsManualRun(w.Time)
 		}) {
 			return false
 		}

@@ -72,6 +72,7 @@ var otherFiles = map[string]string{
 // encryptedFiles has a secret as the tools encrypt it with which people keep secrets in git.
 var encryptedFiles = map[string]string{
 	"Ansible's vault": "$ANSIBLE_VAULT;1.1;AES256\n" + strings.Repeat(strings.Repeat("3132", 20)+"\n", 4),
+	"a slow pipe":     "$ANSIBLE_VAULT;1.1;AES256\n",
 	"age":             "-----BEGIN AGE ENCRYPTED FILE-----\nQUJDQUJDQUJD\n-----END AGE ENCRYPTED FILE-----\n",
 	"GnuPG":           "-----BEGIN PGP MESSAGE-----\n\nQUJDQUJDQUJD\n-----END PGP MESSAGE-----\n",
 	"SOPS":            "{\n\t\"data\": \"ENC[AES256_GCM,data:QUJD]\",\n\t\"sops\": {}\n}\n",

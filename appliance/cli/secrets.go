@@ -49,9 +49,9 @@ func onlyLines(e *env, what, text, from string, n int) ([]string, error) {
 		if len(lines) == n && textfile.IsBlank(line) {
 			continue
 		}
-		if len(lines) == n {
-			return nil, fmt.Errorf("%s must have only %s, but has more text after line %d; if it is encrypted, "+
-				"decrypt it first", from, what, n)
+		if len(lines) == n || textfile.IsEncryptionHeader(line) { // A pipe may not have delivered the rest yet.
+			return nil, fmt.Errorf("%s must have only %s, but has other text; if it is encrypted, decrypt it first",
+				from, what)
 		}
 		if !utf8.ValidString(line) { // JSON would replace the invalid bytes, and so change the secret.
 			return nil, fmt.Errorf("reading %s from %s: %w", what, from, textfile.ErrEncoding)

@@ -64,6 +64,12 @@ func Line(text string) (string, error) {
 	return clean, fmt.Errorf("%w: %s", ErrSurrounded, strings.Join(found, " and "))
 }
 
+// IsEncryptionHeader tells whether a line is the first one that Ansible's vault, age or GnuPG writes.
+func IsEncryptionHeader(line string) bool {
+	return strings.HasPrefix(line, "$ANSIBLE_VAULT;") || strings.HasPrefix(line, "-----BEGIN ") ||
+		strings.HasPrefix(line, "age-encryption.org/")
+}
+
 // IsBlank tells whether a value, or a list of values that are separated by commas, has nothing that can be seen.
 func IsBlank(value string) bool {
 	return !strings.ContainsFunc(value, func(r rune) bool { return r != ',' && !isInvisible(r) })

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/crypto/argon2"
 
 	"github.com/pmsapp/pmsapp/internal/fault"
+	"github.com/pmsapp/pmsapp/internal/textfile"
 )
 
 // Lengths of a password, in characters.
@@ -43,16 +44,10 @@ func CheckPassword(user, password string) error {
 		return fault.Because(errPassword, "that is no secret: choose another password")
 	case isCommonPassword(password):
 		return fault.Because(errPassword, "that is one of the first passwords that anybody tries: choose another one")
-	case isEncryptionHeader(password):
+	case textfile.IsEncryptionHeader(password):
 		return fault.Because(errPassword, "that is the first line of an encrypted file: decrypt the file first")
 	}
 	return nil
-}
-
-// isEncryptionHeader reports whether a password is the first line that Ansible's vault, age or GnuPG writes.
-func isEncryptionHeader(password string) bool {
-	return strings.HasPrefix(password, "$ANSIBLE_VAULT;") || strings.HasPrefix(password, "-----BEGIN ") ||
-		strings.HasPrefix(password, "age-encryption.org/")
 }
 
 // isCommonPassword reports whether a password is a commonly chosen word, with or without digits and symbols around it,
@@ -90,7 +85,7 @@ const maxMemory = 256 << 10
 // matches nothing, but the check takes the usual time, so that timing does not reveal which users exist.
 // The header of an encrypted file matches nothing either, because earlier releases have stored it as a password.
 func Matches(hash, password string) bool {
-	if hash == "" || isEncryptionHeader(password) {
+	if hash == "" || textfile.IsEncryptionHeader(password) {
 		deriveKey(password, make([]byte, 16), hashPasses, hashMemory, hashLanes, hashLength)
 		return false
 	}

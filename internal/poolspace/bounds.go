@@ -25,20 +25,24 @@ func DefaultReserve(size, free int64) int64 {
 // IsSet tells whether anything is bounded.
 func (b Bounds) IsSet() bool { return b.Size > 0 || b.Reserve > 0 }
 
-// Nominal turns the size and the free space of the file system into those of a pool whose files take own bytes.
-func (b Bounds) Nominal(size, free, own int64) (poolSize, poolFree int64) {
-	if b.Size == 0 {
-		return size, free
-	}
-
-	return min(size, b.Size), min(free, max(b.Size-boundMargin(b.Size)-own, 0))
-}
+// FreeWithinSize returns the nominal free space of a pool that has a size, and whose files take own bytes. It ignores
+// the file system, so that other programs' files cost no snapshots.
+func (b Bounds) FreeWithinSize(own int64) int64 { return max(b.Size-boundMargin(b.Size)-own, 0) }
 
 // OutsideReserve returns what the reserve leaves of the size and the free space of the file system.
 func (b Bounds) OutsideReserve(size, free int64) (usableSize, usableFree int64) {
 	kept := b.Reserve + boundMargin(b.Reserve)
 
 	return max(size-kept, 1), max(free-kept, 0)
+}
+
+// Margin returns how much a pool that refuses new data can still take without passing a bound.
+func (b Bounds) Margin() int64 {
+	if b.Size > 0 && b.Reserve > 0 {
+		return boundMargin(min(b.Size, b.Reserve))
+	}
+
+	return boundMargin(max(b.Size, b.Reserve))
 }
 
 // boundMargin is how long before a bound new data is refused. Repairs and the writes in flight take from it.

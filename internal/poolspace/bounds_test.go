@@ -17,18 +17,12 @@ func TestDefaultReserveFollowsTheDiskAndLeavesHalfOfWhatIsFree(t *testing.T) {
 	}
 }
 
-func TestSizeCountsOnlyThePoolsOwnBytes(t *testing.T) {
+func TestSizeLeavesAMargin(t *testing.T) {
 	const margin = 128 << 20
 
-	for _, c := range []struct{ free, own, want int64 }{
-		{400 * gib, 0, 100*gib - margin},
-		{200 * gib, 60 * gib, 40*gib - margin},
-		{200 * gib, 100 * gib, 0},
-		{5 * gib, 60 * gib, 5 * gib},
-	} {
-		size, free := Bounds{Size: 100 * gib}.Nominal(500*gib, c.free, c.own)
-		if size != 100*gib || free != c.want {
-			t.Errorf("with %+v, expected %d of 100 GiB to be free, got %d of %d", c, c.want, free, size)
+	for own, want := range map[int64]int64{0: 100*gib - margin, 60 * gib: 40*gib - margin, 100 * gib: 0} {
+		if got := (Bounds{Size: 100 * gib}).FreeWithinSize(own); got != want {
+			t.Errorf("expected %d of 100 GiB to be free with %d in use, got %d", want, own, got)
 		}
 	}
 }

@@ -49,16 +49,13 @@ func readBounds(path string) (b poolspace.Bounds, err error) {
 	return b, err
 }
 
-// loadBounds puts the stored bounds in force. A pool that no leader has used yet gets those of Config.NewPoolSize and
-// the default reserve. So does one whose file is damaged, because its replicas are sound.
+// loadBounds puts the stored bounds in force, before the pool is used. A new pool gets the defaults. So does one whose
+// file cannot be read, because its replicas are sound, but only a corrupt file is replaced.
 func (p *pool) loadBounds(cfg Config) {
 	d, isDirectory := p.disk.(vfs.OSDisk)
 	if !isDirectory {
 		return
 	}
-
-	p.boundsMu.Lock()
-	defer p.boundsMu.Unlock()
 
 	p.isOnSystemDisk = vfs.IsOnSameFileSystem(p.path, "/") || vfs.IsOnSameFileSystem(p.path, cfg.Dir)
 
@@ -68,19 +65,35 @@ func (p *pool) loadBounds(cfg Config) {
 		p.log.Warn("a pool's size and reserve cannot be read; set them again", "pool", p.path, "err", err)
 	}
 
-	isUnboundedOldPool := isMissing && p.highestEpoch() > 0
-	if err != nil && !isUnboundedOldPool && cfg.NewPoolSize != nil {
-		b.Size = cfg.NewPoolSize(p.path)
-		b.IsNamed = b.Size > 0
-		if size, free, err := d.Usage(p.path); err == nil && p.isOnSystemDisk {
-			b.Reserve = poolspace.DefaultReserve(size, free)
-		}
-
-		p.hasUnstoredBounds = b.IsSet()
+	if err != nil && cfg.NewPoolSize != nil {
+		b = p.defaultBounds(cfg.NewPoolSize(p.path), isMissing && p.highestEpoch() > 0)
 	}
 
 	d.SetBounds(b)
 	p.renewHeadroom()
+
+	p.boundsMu.Lock()
+	defer p.boundsMu.Unlock()
+
+	p.hasUnstoredBounds = b.IsSet() && (isMissing || errors.Is(err, ErrCorrupt))
+}
+
+// defaultBounds returns the bounds for a pool without stored ones, to which the configuration gives a size, or 0. A
+// pool that a leader has used before keeps its meaning, unless it gets a size that it fits into.
+func (p *pool) defaultBounds(size int64, wasUsed bool) (b poolspace.Bounds) {
+	if size > 0 && checkTighterBounds(p.path, b, poolspace.Bounds{Size: size}) == nil {
+		b.Size, b.IsNamed = size, true
+	}
+	if wasUsed && b.Size == 0 {
+		return b
+	}
+
+	all, free, err := vfs.OSDisk{}.Usage(p.path)
+	if err == nil && p.isOnSystemDisk {
+		b.Reserve = poolspace.DefaultReserve(all, free)
+	}
+
+	return b
 }
 
 // storeNewBounds stores the bounds of a new pool as soon as that is allowed. After an error the next call tries again.
@@ -127,6 +140,12 @@ func (p *pool) changeBounds(d vfs.OSDisk, size, reserve *int64) error {
 		b.Reserve = *reserve
 	}
 
+	// A pool that can never reach its size would stop guests before it deletes a snapshot.
+	disk, _, err := vfs.OSDisk{}.Usage(p.path)
+	if err == nil && size != nil && *size > disk {
+		return fmt.Errorf("%w: its file system has only %s, so choose a smaller size", ErrBounds, humanize.Bytes(disk))
+	}
+
 	if err := checkTighterBounds(p.path, d.Bounds(), b); err != nil {
 		return err
 	}
@@ -154,7 +173,7 @@ func checkTighterBounds(path string, was, b poolspace.Bounds) error {
 	}
 
 	own, isSmaller := vfs.TreeBytes(path), b.Size > 0 && (was.Size == 0 || b.Size < was.Size)
-	if isSmaller && poolspace.InHostReserve(b.Nominal(b.Size, b.Size, own)) {
+	if isSmaller && poolspace.InHostReserve(b.Size, b.FreeWithinSize(own)) {
 		return fmt.Errorf("%w: it uses %s, and needs %d %% free, so choose a size of at least %dM", ErrBounds,
 			humanize.Bytes(own), poolspace.HostReservePercent, (own+own/11)>>20+1)
 	}

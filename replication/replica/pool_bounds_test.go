@@ -87,6 +87,10 @@ func TestPoolAtItsSizeRefusesNewDataAlsoAfterRestart(t *testing.T) {
 		t.Errorf("expected a size below the pool's use to be refused, got %v", err)
 	}
 
+	if err := h.node.SetPoolBounds(spec.Pool, new(int64(1<<60)), nil); !errors.Is(err, ErrBounds) {
+		t.Errorf("expected a size above that of the file system to be refused, got %v", err)
+	}
+
 	noErr(t, h.node.SetPoolBounds(spec.Pool, new(int64(2*size)), nil))
 	if err := writeAt(end); err != nil {
 		t.Errorf("expected new data to fit after the size was raised, got %v", err)
@@ -157,12 +161,33 @@ func TestOnlyNewPoolsGetAReserve(t *testing.T) {
 
 	stored := newBoundedHost(t, nil)
 	stored.restart()
-	stored.newSize = sizeOf(1 << 30)
+	stored.newSize = sizeOf(0)
 	stored.restart()
 	expect(stored, "a pool of an earlier release", false, false)
+
+	stored.newSize = sizeOf(blockSize)
+	stored.restart()
+	expect(stored, "such a pool with a size that it does not fit into", false, false)
+
+	stored.newSize = sizeOf(1 << 30)
+	stored.restart()
+	expect(stored, "such a pool with a size in the configuration", true, true)
 
 	early := newBoundedHost(t, sizeOf(0))
 	early.isTooOld = true
 	early.restart()
 	expect(early, "a new pool before the upgrade is finished", true, false)
+}
+
+func TestOtherFilesTakeNoNominalSpaceFromPoolWithSize(t *testing.T) {
+	_, free, err := vfs.OSDisk{}.Usage(t.TempDir())
+	noErr(t, err)
+
+	h := newBoundedHost(t, sizeOf(100*free))
+	h.restart()
+
+	info := h.node.Pools()[0]
+	if isScarce(info.Size, info.Free, nil) || info.Free-info.ReservedFree > 2*free {
+		t.Errorf("expected an empty pool that really has no more than the %d of its disk, got %+v", free, info)
+	}
 }

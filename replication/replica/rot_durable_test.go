@@ -56,10 +56,10 @@ func TestPowerCutBetweenWritesLeavesNothingToReport(t *testing.T) {
 // TestEveryUseOfUnverifiedBytesIsReported has the ways in which the bytes of a suspect block reach somebody.
 func TestEveryUseOfUnverifiedBytesIsReported(t *testing.T) {
 	for name, use := range map[string]func(s *rotSite){
-		"a read":               func(s *rotSite) { s.read(nearby, sumBlock) },
-		"a read of a sector":   func(s *rotSite) { s.read(nearby+512, 512) },
-		"a write of a sector":  func(s *rotSite) { s.write(nearby+512, random(512)) },
-		"copy-on-write":        func(s *rotSite) { s.write(nearby+sumBlock, random(sumBlock)) },
+		"a read":              func(s *rotSite) { s.read(nearby, sumBlock) },
+		"a read of a sector":  func(s *rotSite) { s.read(nearby+512, 512) },
+		"a write of a sector": func(s *rotSite) { s.write(nearby+512, random(512)) },
+		"copy-on-write":       func(s *rotSite) { s.write(nearby+sumBlock, random(sumBlock)) },
 		"a read of a snapshot": func(s *rotSite) {
 			s.snapshot(0, s.vol.ID, night)
 			s.wantInSnapshot(0, night, nearby, s.stored(0))

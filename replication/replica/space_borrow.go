@@ -25,6 +25,8 @@ func (r *replica) borrowSpace(want int64) (granted int64, giveBack func()) {
 		return want, func() {} // If the disk has failed, the merge finds that out.
 	}
 
+	free += p.bounds().Margin() // A merge frees space, also at a bound.
+
 	loans := &p.mergeLoans
 	loans.mu.Lock()
 	defer loans.mu.Unlock()

@@ -297,7 +297,7 @@ type PoolInfo struct {
 	ID         ids.Pool
 	Path       string
 	Size, Free int64 // nominal: LimitPool does not change them
-	// These bytes of Size and of Free belong to the reserve of a pool in a directory.
+	// These bytes of Size and of Free belong to the reserve of a pool in a directory, or to other files beside it.
 	ReservedSize, ReservedFree int64
 	Bounds                     poolspace.BoundsReport
 	Epoch                      peer.Epoch

@@ -116,7 +116,7 @@ func parseSize(text string) (string, error) {
 
 // sizeOrNone returns a key for a size, which the word none sets to 0.
 func sizeOrNone(field string) key {
-	k := key{field: field, standard: "0", isStated: true}
+	k := key{field: field} // It has no standard value, because a pool that is not described may have a reserve.
 
 	k.parse = func(text string) (string, error) {
 		if text == "none" {

@@ -151,7 +151,7 @@ func (g chowner) chownPool(path string) error {
 	for _, e := range entries {
 		switch e.Name() {
 		case superblock, superblock + ".new", superblock + ".copy", "epochs", "epochs.copy",
-			"replicas": // docs/dev/FORMATS.md
+			"bounds", "bounds.new", "metadata", "replicas": // docs/dev/FORMATS.md
 			ours = append(ours, e.Name())
 		case "lost+found":
 		default:

@@ -5,7 +5,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"unsafe"
@@ -40,8 +39,8 @@ type poolRoot struct {
 	limit  atomic.Pointer[poolspace.Limit]  // see SetLimit
 	bounds atomic.Pointer[poolspace.Bounds] // see SetBounds
 
-	ownMu sync.Mutex // guards own, also while it is measured
-	own   ownBytes
+	own         atomic.Pointer[ownBytes] // not nil while bounds has a size
+	isMeasuring atomic.Bool              // a new value for own is under way
 }
 
 func (r *poolRoot) check() error {

@@ -1,20 +1,25 @@
 package vfs
 
 import (
+	"context"
 	"io/fs"
 	"path/filepath"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pmsapp/pmsapp/internal/panicguard"
 	"github.com/pmsapp/pmsapp/internal/poolspace"
 )
 
 // This file says how much space a pool in a directory has (docs/adr/layers.md). It refuses no write.
 
+// measureWait is how long a caller waits for a new measurement of a pool's files.
+const measureWait = 100 * time.Millisecond
+
 // DirectorySpace has the figures of a pool in a directory, in bytes.
 type DirectorySpace struct {
-	Size, Free             int64 // nominal: they count the pool's size, but not its reserve
+	Size, Free             int64 // nominal: those of the pool's size, or else of the file system
 	UsableSize, UsableFree int64 // what the reserve leaves of the whole file system
 }
 
@@ -34,9 +39,16 @@ func (d OSDisk) SetLimit(limit poolspace.Limit) {
 
 // SetBounds makes Usage and Space count a pool's size and reserve.
 func (d OSDisk) SetBounds(b poolspace.Bounds) {
-	if d.root != nil {
-		d.root.bounds.Store(&b)
+	if d.root == nil {
+		return
 	}
+
+	if b.Size > 0 {
+		_, free, _ := OSDisk{}.Usage(d.root.path) // If that fails, so does Space.
+		d.root.measure(free)
+	}
+
+	d.root.bounds.Store(&b)
 }
 
 // Bounds returns what SetBounds has set.
@@ -73,7 +85,7 @@ func (d OSDisk) Space(path string) (s DirectorySpace, err error) {
 	b := d.Bounds()
 	s.UsableSize, s.UsableFree = b.OutsideReserve(s.Size, s.Free)
 	if b.Size > 0 {
-		s.Size, s.Free = b.Nominal(s.Size, s.Free, d.root.estimateOwnBytes(b.Size, s.Free))
+		s.Size, s.Free = b.Size, b.FreeWithinSize(d.root.estimateOwnBytes(b.Size, s.Free))
 	}
 
 	return s, nil
@@ -82,21 +94,34 @@ func (d OSDisk) Space(path string) (s DirectorySpace, err error) {
 // estimateOwnBytes returns how much the pool's files take. Between two measurements, whatever the file system gains or
 // loses counts as theirs. The nearer the pool is to its size, the smaller the change that asks for a new measurement.
 func (r *poolRoot) estimateOwnBytes(size, free int64) int64 {
-	r.ownMu.Lock()
-	defer r.ownMu.Unlock()
+	own := r.own.Load()
+	change, tolerance := own.free-free, max((size-own.bytes)/16, 1<<20)
 
-	change, tolerance := r.own.free-free, max((size-r.own.bytes)/16, 1<<20)
-	start := time.Now()
-	if max(change, -change) <= tolerance && start.Before(r.own.expires) {
-		return max(r.own.bytes+change, 0)
+	isStale := max(change, -change) > tolerance || time.Now().After(own.expires)
+	if isStale && r.isMeasuring.CompareAndSwap(false, true) {
+		// Neither the status nor a write waits for a disk that hangs, or for a pool with very many files.
+		ctx, cancel := context.WithTimeout(context.Background(), measureWait)
+		defer cancel()
+
+		_, _ = panicguard.RunDetached(ctx, func() bool {
+			r.measure(free)
+			return r.isMeasuring.Swap(false)
+		})
+
+		own = r.own.Load()
 	}
 
+	return max(own.bytes+own.free-free, 0)
+}
+
+// measure adds up the pool's files. The file system has so many bytes free.
+func (r *poolRoot) measure(free int64) {
+	start := time.Now()
 	bytes := TreeBytes(r.path)
 
-	// An idle pool spends at most a hundredth of its time on this, however many files it has.
-	r.own = ownBytes{bytes, free, start.Add(max(100*time.Since(start), time.Second))}
-
-	return bytes
+	// An idle pool spends about a hundredth of its time on this, however many files it has.
+	validFor := min(max(100*time.Since(start), time.Second), time.Minute)
+	r.own.Store(&ownBytes{bytes, free, time.Now().Add(validFor)})
 }
 
 // TreeBytes returns how much space the files in a directory take. It leaves out those that it cannot examine, which

@@ -48,9 +48,11 @@ func matchesSums(sums []uint32, b []byte) bool {
 func matchesChecksums(e *entry, b []byte) bool { return matchesSums(e.sums[:], b[:Chunk]) }
 
 // mayHaveSameBytes reports whether two entries may describe the same bytes, even if only one of them has hashes.
+// A block that either could not read may be anything.
 func mayHaveSameBytes(x, y *entry) bool {
 	for i := range x.sums {
-		if x.sums[i]&^hashBits != y.sums[i]&^hashBits {
+		differs := x.sums[i]&^hashBits != y.sums[i]&^hashBits
+		if differs && x.sums[i] != unreadableSum() && y.sums[i] != unreadableSum() {
 			return false
 		}
 	}

@@ -286,18 +286,40 @@ func (j *logMerge) copy(e *entry) error {
 // repairFromDuplicate repairs the old bytes of a chunk in the file f of the first of two logs. That is possible if both
 // logs have saved the same bytes, and the second log's copy is intact. Such a pair exists if a process died before its
 // last run was durable. x is the entry of the first log, y that of the second, and buf has space for one chunk.
+//
+// It goes block by block, because a block that was unreadable when it was saved matches in neither log.
 func repairFromDuplicate(f, from *logFile, x, y *entry, buf []byte) (written bool, err error) {
 	if !mayHaveSameBytes(x, y) || x.slot == slotZeros || y.slot == slotZeros {
 		return false, nil
 	}
-	if readAll(f, buf, int64(x.slot)*Chunk) && matchesChecksums(x, buf) {
+
+	var torn []int
+
+	isRead := readAll(f, buf, int64(x.slot)*Chunk)
+	for i, sum := range x.sums {
+		if sum != unreadableSum() && (!isRead || !matchesSum(sum, buf[i*blockSize:][:blockSize])) {
+			torn = append(torn, i)
+		}
+	}
+
+	if len(torn) == 0 {
 		return false, nil
 	}
+
 	readAll(from, buf, int64(y.slot)*Chunk)
-	if !matchesChecksums(x, buf) || !matchesChecksums(y, buf) {
-		return false, from.unread // nil: neither log has the bytes
+
+	for _, i := range torn {
+		b := buf[i*blockSize:][:blockSize]
+		if !matchesSum(x.sums[i], b) || !matchesSum(y.sums[i], b) {
+			err = cmp.Or(err, from.unread) // nil: neither log has the bytes
+			continue
+		}
+
+		written = true
+		err = cmp.Or(err, f.WriteAt(b, int64(x.slot)*Chunk+int64(i)*blockSize))
 	}
-	return true, f.WriteAt(buf, int64(x.slot)*Chunk)
+
+	return written, err
 }
 
 // tableCursor returns a cursor that goes through the table of a log.

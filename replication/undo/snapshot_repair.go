@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/pmsapp/pmsapp/internal/block"
@@ -93,7 +94,7 @@ type snapshotRepair struct {
 }
 
 // unreadableSum returns the checksum that a block gets if copy-on-write could not read it: see sumChunks.
-func unreadableSum() uint32 { return crcOf(make([]byte, blockSize)) ^ poisonMask }
+var unreadableSum = sync.OnceValue(func() uint32 { return crcOf(make([]byte, blockSize)) ^ poisonMask })
 
 // repairChunk repairs the old bytes of chunk p with b, which begins at the chunk's block number `first`. It does
 // nothing if no log has the chunk: the snapshot then reads the live bytes, which are repaired separately.

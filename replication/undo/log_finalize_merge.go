@@ -203,12 +203,14 @@ func (j *logMerge) run() error {
 	w.t.end = j.appended.end()
 	l.mu.Lock()
 	index := first.indexed
+	inheritsProof := second.provesUnwritten() && !second.entriesLost && first.point.size <= second.point.size
 	l.mu.Unlock()
 	if err := l.replaceHeader(first, f, func(h *header) {
 		h.table, h.tableCorrupt, h.checkpoint = w.t, false, j.pause
 		h.hasHashes = h.hasHashes || second.header.hasHashes
 		if !j.isPartial() {
 			h.to = second.to
+			h.point.isVerified = h.point.isVerified || inheritsProof
 		}
 	}); err != nil {
 		return err

@@ -43,8 +43,7 @@ func (l *Logs) verifiedChain() []log {
 
 	var newest *log
 	for _, x := range l.logs {
-		hasEnded := x.point.continuation || x.retention >= ended
-		if x.point.isVerified && !hasEnded && (newest == nil || byNumber(x, newest) > 0) {
+		if x.provesUnwritten() && (newest == nil || x.isBetterProofThan(newest)) {
 			newest = x
 		}
 	}
@@ -53,14 +52,34 @@ func (l *Logs) verifiedChain() []log {
 		return nil
 	}
 
-	// A copied log tells what differs on another replica, and not what was written here.
+	// Any other copied log tells what differs on another replica, and not what was written here.
 	chain := l.chain(newest.point.from)
-	if slices.ContainsFunc(chain, func(x log) bool { return x.number&copiedBit != 0 }) {
+	if chain == nil || slices.ContainsFunc(chain[1:], func(x log) bool { return x.isCopied() }) {
 		return nil
 	}
 
 	return chain
 }
+
+// provesUnwritten reports whether the log's chain has each chunk that was written since a point of BeginVerified. That
+// is its own point, or that of a log which was merged into it. The caller holds Logs.mu.
+func (x *log) provesUnwritten() bool {
+	hasEnded := x.point.continuation || x.retention >= ended
+
+	return (x.point.isVerified || x.header.point.isVerified) && !hasEnded
+}
+
+// isBetterProofThan reports whether a log is newer than another one. A copied log leads to the replica's own ones.
+func (x *log) isBetterProofThan(other *log) bool {
+	if x.isCopied() != other.isCopied() {
+		return other.isCopied()
+	}
+
+	return byNumber(x, other) > 0
+}
+
+// isCopied reports whether the log was copied from another replica.
+func (x *log) isCopied() bool { return x.number&copiedBit != 0 }
 
 // hasEntryIn reports whether some log of a chain has a chunk of a range.
 func (s *Snapshot) hasEntryIn(chain []log, r Range) (bool, error) {

@@ -89,3 +89,44 @@ func TestUnwrittenTrustsNoDamagedLog(t *testing.T) {
 
 	b.expectUnwritten("with a lost entry")
 }
+
+// A replica that was away or rebuilt has only copied points. Its own point, to which they lead, is dropped afterwards.
+func TestUnwrittenSurvivesTheMergeIntoACopiedLog(t *testing.T) {
+	b := newBench(t)
+	base := b.snap()
+	b.put(1, 0)
+	b.bringMissed(base, liveSize, 9, 1)
+
+	b.again()
+	b.forget(base)
+	b.put(2, 2)
+	b.maintain()
+
+	if b.l.logs[base] != nil {
+		t.Fatal("the log of the base should have been merged")
+	}
+
+	b.expectUnwritten("after the merge", 3)
+	b.again()
+	b.expectUnwritten("after a restart", 3)
+
+	b.snap()
+	b.expectUnwritten("with a newer point of its own", 0, 1, 2, 3)
+}
+
+func TestUnwrittenTrustsNoCopiedLogWhoseBaseWasNotVerified(t *testing.T) {
+	b := newBench(t)
+	base := b.id()
+	b.must(b.l.Begin(base))
+	b.must(b.l.Persist(base))
+	b.names[base] = b.now()
+	b.put(1, 0)
+	b.bringMissed(base, liveSize, 9, 1)
+
+	b.again()
+	b.forget(base)
+	b.put(2, 2)
+	b.maintain()
+
+	b.expectUnwritten("after the merge")
+}

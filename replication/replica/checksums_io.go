@@ -53,6 +53,7 @@ func (r *replica) checksumLogHost() checksum.LogHost {
 
 			return r.volatile
 		},
+		MayGrow: func() bool { return r.formats().mayGrowChecksumLogs() },
 	}
 }
 

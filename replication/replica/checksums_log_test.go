@@ -6,6 +6,7 @@ import (
 	"os"
 	"testing"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 	"github.com/pmsapp/pmsapp/replication/replica/checksum"
@@ -29,6 +30,37 @@ func TestChecksumLogWaitsForTheUpgrade(t *testing.T) {
 
 	if !p.hasLog() {
 		t.Error("the first write after the upgrade should make the log")
+	}
+}
+
+func TestChecksumLogStartsSmallAndGrowsWithTheWrites(t *testing.T) {
+	const written, longest = 16 << 20, 64 << 10
+
+	for name, p := range map[string]*proved{"in a directory": newProved(t), "on a device": newProvedOnDevice(t)} {
+		p.spec.Volume, p.spec.Size = ids.NewVolume(), 32<<30
+		must(t, p.s, peer.Command{Kind: peer.Create, Spec: p.spec})
+		r := p.node.pools[0].find(p.spec.Volume)
+
+		logBytes := func() int64 {
+			has, err := r.data.Extents(p.spec.Size, p.spec.Size+4<<20)
+			noErr(t, err)
+
+			return block.TotalLen(has)
+		}
+
+		p.write(0, random(sumBlock))
+		if got := logBytes(); got != r.sums.LogBytes() || got > poolUnit {
+			t.Errorf("%s, the first log should be small and count as %d bytes, but has %d", name, got, r.sums.LogBytes())
+		}
+
+		data := random(longest)
+		for range written / longest {
+			p.write(0, data)
+		}
+
+		if got := logBytes(); got <= 64<<10 || got != r.sums.LogBytes() {
+			t.Errorf("%s, the log should grow and count as %d bytes, but has %d", name, r.sums.LogBytes(), got)
+		}
 	}
 }
 

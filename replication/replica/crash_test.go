@@ -167,6 +167,9 @@ func (m *machine) mayWrite(version int) bool {
 	if version == catalog.DurableChecksumsSince {
 		return m.lives >= m.upgradesAt
 	}
+	if version == catalog.GrowingChecksumLogsSince {
+		return m.lives > m.upgradesAt
+	}
 
 	return allowGrainsIf(&m.grains)(version)
 }

@@ -46,6 +46,11 @@ func (f allowedFormats) mayScrambleLogs() bool {
 // also allows the checksum log, which they would not keep up to date.
 func (f allowedFormats) mayHashBlocks() bool { return f.mayWrite(catalog.DurableChecksumsSince) }
 
+// mayGrowChecksumLogs reports whether a checksum log may have a header, which older programs take for damage.
+func (f allowedFormats) mayGrowChecksumLogs() bool {
+	return f.mayWrite(catalog.GrowingChecksumLogsSince)
+}
+
 // mayRecordSectorSize reports whether superblocks may have the logical block size, which older programs would drop.
 func (f allowedFormats) mayRecordSectorSize() bool { return f.mayWrite(catalog.SectorSizeSince) }
 

@@ -36,6 +36,7 @@ func TestEachFormatWaitsForItsVersion(t *testing.T) {
 		22: allowedFormats.mayWriteCopies,
 		23: allowedFormats.mayMarkCorruption,
 		27: allowedFormats.mayHashBlocks,
+		28: allowedFormats.mayGrowChecksumLogs,
 	}
 	if hasAES {
 		formats[25] = allowedFormats.mayScrambleLogs

@@ -62,7 +62,9 @@ func newHost(t *testing.T, pools int) *host {
 }
 
 func (h *host) mayWrite(version int) bool {
-	return !h.isTooOld.Load() && (version == catalog.CorruptionMarksSince || version == catalog.DurableChecksumsSince)
+	allowed := allowOnly(catalog.CorruptionMarksSince, catalog.DurableChecksumsSince, catalog.GrowingChecksumLogsSince)
+
+	return !h.isTooOld.Load() && allowed(version)
 }
 
 func (h *host) start() {

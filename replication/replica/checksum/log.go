@@ -31,6 +31,8 @@ type LogHost struct {
 	Wants func() bool
 	// Forbids reports whether some write may be acknowledged without a flush, so that there must be no log.
 	Forbids func() bool
+	// MayGrow reports whether a log may have a header, which lets it start small.
+	MayGrow func() bool
 }
 
 // checksumLog has the changes of checksums that the checksum file may not have durably. Its records form numbered
@@ -40,8 +42,13 @@ type checksumLog struct {
 	host  LogHost
 	state atomic.Int32 // a logState; it changes only under writing
 
-	writing  sync.Mutex // held during I/O on the log; it guards the next field
-	inFlight logBatch   // the blocks that are being written
+	writing   sync.Mutex // held during I/O on the log; it guards the next three fields
+	inFlight  logBatch   // the blocks that are being written
+	header    logHeader  // zero until the log is read or made; it stays when the log is removed
+	isDamaged bool       // a replay has found the log invalid, and it is not removed yet
+
+	bytes       atomic.Int64 // how much space it takes
+	isGrowthDue atomic.Bool  // the next WriteLog has to grow it, or else to begin a checkpoint
 
 	isCheckpointing atomic.Bool
 	checkpoints     sync.WaitGroup // waits for the checkpoint in the background
@@ -82,10 +89,16 @@ func (s *Table) LogBytes() int64 {
 	}
 
 	if f := vfs.UnitsOf(s.log.host.Data); f != nil {
-		return max(logSize(s.size), f.Unit())
+		return max(s.log.bytes.Load(), f.Unit())
 	}
 
-	return logSize(s.size)
+	return s.log.bytes.Load()
+}
+
+// setHeader records what the disk has. The caller holds the lock writing.
+func (l *checksumLog) setHeader(h logHeader) {
+	l.header = h
+	l.bytes.Store(h.size())
 }
 
 // LogPosition counts the records of the log.

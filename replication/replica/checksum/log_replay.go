@@ -11,11 +11,14 @@ import (
 
 // This file reads the checksum log that a former process has left.
 
+// firstLogBlock is the lowest number of a block with records.
+const firstLogBlock uint64 = 1
+
 // leafRecords has records by the number of their leaf, in the order of the log.
 type leafRecords map[int64][]logRecord
 
 // OpenLog is called after AddHints. If there are hints, it replays the log, which makes them durable ones. Otherwise
-// nothing depends on the log before the first write, which reads it.
+// nothing depends on the log before the first write, which takes it over.
 func (s *Table) OpenLog(host LogHost) error {
 	s.log.writing.Lock()
 	defer s.log.writing.Unlock()
@@ -29,9 +32,11 @@ func (s *Table) OpenLog(host LogHost) error {
 	}
 
 	// A process may have died before its removal of the log was durable.
-	if has, err := host.Data.Extents(start, fileSize); err == nil && len(has) == 0 {
+	has, err := host.Data.Extents(start, fileSize)
+	if err == nil && len(has) == 0 {
 		return host.Data.Flush()
 	}
+	s.log.bytes.Store(block.TotalLen(has))
 
 	if s.isRecreated {
 		return s.removeLog()
@@ -47,8 +52,9 @@ func (s *Table) OpenLog(host LogHost) error {
 	_ = s.Sync() // A failure disables the file.
 
 	// What is left of a damaged log makes better hints, but nobody may take them for durable ones. If the log cannot be
-	// removed now, the first flush reads it again.
+	// removed now, the first flush tries again.
 	records, isIntact := s.readLog()
+	s.log.isDamaged = !isIntact
 	if isIntact || s.removeLog() == nil {
 		s.replay(records)
 	}
@@ -64,24 +70,40 @@ func (s *Table) ReadLogOffline(data vfs.File) {
 	s.log.state.Store(logAbsent)
 }
 
+func (s *Table) readLogHeader() (h logHeader, isIntact bool) {
+	b := block.Get(vfs.BlockSize)
+	defer block.Put(b)
+
+	if s.log.host.Data.ReadAt(b, logStart(s.size)) != nil {
+		clear(b)
+	}
+
+	return decodeLogHeader(b, s.volume, s.size)
+}
+
 // readLog returns the records that are not obsolete. If all sectors are valid, the log is kept, and new records follow
 // these.
 func (s *Table) readLog() (records leafRecords, isIntact bool) {
-	b := block.Get(int(logSize(s.size)))
+	h, isIntact := s.readLogHeader()
+
+	b := block.Get(int(h.size()))
 	defer block.Put(b)
 
 	if s.log.host.Data.ReadAt(b, logStart(s.size)) != nil {
 		return nil, false
 	}
 
-	var base, next uint64
+	base, next := firstLogBlock, firstLogBlock
 	newest := map[uint64]logSector{}
 	slotOf := map[uint64]int{}
-	isIntact = true
 
 	for at := 0; at < len(b); at += logSectorSize {
 		sector, err := decodeLogSector(b[at:][:logSectorSize], s.volume)
-		isIntact = isIntact && err == nil
+		isIntact = isIntact && err == nil && sector.generation <= h.generation
+		if sector.generation != h.generation {
+			continue
+		}
+
 		base, next = max(base, sector.base), max(next, sector.block()+1)
 
 		if len(sector.records) > len(newest[sector.number].records) {
@@ -90,7 +112,7 @@ func (s *Table) readLog() (records leafRecords, isIntact bool) {
 	}
 
 	records = leafRecords{}
-	lastBlocks := make([]uint64, len(b)/vfs.BlockSize) // for each slot, the last block for which it is needed
+	lastBlocks := make([]uint64, h.slots) // for each slot, the last block for which it is needed
 
 	for _, number := range slices.Sorted(maps.Keys(newest)) {
 		sector := newest[number]
@@ -104,15 +126,16 @@ func (s *Table) readLog() (records leafRecords, isIntact bool) {
 	}
 
 	if isIntact {
-		s.resumeLog(base, next, lastBlocks)
+		s.resumeLog(h, base, next, lastBlocks)
 	}
 
 	return records, isIntact
 }
 
 // resumeLog prepares the next write to an intact log. The former records stay until a checkpoint has passed them.
-func (s *Table) resumeLog(base, next uint64, lastBlocks []uint64) {
+func (s *Table) resumeLog(h logHeader, base, next uint64, lastBlocks []uint64) {
 	l := &s.log
+	l.setHeader(h)
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -121,8 +144,8 @@ func (s *Table) resumeLog(base, next uint64, lastBlocks []uint64) {
 	l.base, l.next = base, next
 	l.needed = l.position(len(l.pending))
 
-	for slot, last := range lastBlocks {
-		if last < base {
+	for slot := h.firstSlot(); slot < h.slots; slot++ {
+		if last := lastBlocks[slot]; last < base {
 			l.free = append(l.free, slot)
 		} else {
 			l.full = append(l.full, fullSlot{slot, last})

@@ -34,8 +34,10 @@ type simFile struct {
 	f     *sim.File
 
 	refusesWrites bool
-	written       int64 // bytes
+	fullAt        int64 // writes beyond this offset find no space; 0: there is no limit
+	written, read int64 // bytes
 	flushes       int
+	cutsAtFlush   int // the power fails just before this flush, counted from 1; 0: it does not
 }
 
 func (f *simFile) step(do func()) error {
@@ -56,12 +58,13 @@ func (f *simFile) ReadAt(b []byte, off int64) error {
 	defer f.power.mu.Unlock()
 
 	f.f.ReadInto(b, off)
+	f.read += int64(len(b))
 
 	return nil
 }
 
 func (f *simFile) WriteAt(b []byte, off int64) error {
-	if f.refusesWrites {
+	if f.refusesWrites || (f.fullAt > 0 && off+int64(len(b)) > f.fullAt) {
 		return syscall.ENOSPC
 	}
 
@@ -72,6 +75,13 @@ func (f *simFile) WriteAt(b []byte, off int64) error {
 }
 
 func (f *simFile) Flush() error {
+	f.power.mu.Lock()
+	f.cutsAtFlush--
+	if f.cutsAtFlush == 0 {
+		f.power.steps = 0
+	}
+	f.power.mu.Unlock()
+
 	return f.step(func() {
 		f.f.Flush().Done()
 		f.flushes++
@@ -95,6 +105,7 @@ type logMachine struct {
 	data, sums *simFile
 	size       int64
 	table      *Table
+	isFixed    bool // logs are written as by 0.7.0
 
 	first    int64 // rounds write no block before this one
 	last     uint64
@@ -127,6 +138,7 @@ func (m *logMachine) boot(steps int, hasHints bool) error {
 		Extend:  func(size int64) error { return m.data.step(func() { m.data.f.Grow(size) }) },
 		Wants:   func() bool { return true },
 		Forbids: func() bool { return false },
+		MayGrow: func() bool { return !m.isFixed },
 	})
 }
 
@@ -198,6 +210,7 @@ func TestAcknowledgedChecksumsSurviveEachPowerCut(t *testing.T) {
 
 	for seed := range seeds {
 		m := newLogMachine(seed, 8<<20)
+		m.isFixed = seed%2 == 0
 		if err := errors.Join(m.boot(1<<30, false), m.round(1)); err != nil {
 			t.Fatal(err)
 		}
@@ -378,7 +391,9 @@ func TestRoundOfScatteredWritesCostsOneFlushAndFewBytes(t *testing.T) {
 	const rounds, writes = 200, 32
 
 	m := newLogMachine(1, 1<<30)
-	if err := errors.Join(m.boot(1<<30, false), m.round(1)); err != nil {
+
+	// The first rounds let the log grow.
+	if err := errors.Join(m.boot(1<<30, false), m.round(1), m.round(12000), m.round(1), m.table.Sync()); err != nil {
 		t.Fatal(err)
 	}
 
@@ -406,6 +421,11 @@ func TestFormatOfTheLog(t *testing.T) {
 	recordtest.Compare(t, "a sector", b, 512, map[int]string{0: "504d53434c4f470a" + "00000001" + "00000001",
 		16: recordtest.ID(7), 32: "0000000000000102" + "0000000000000003", 48: "00000a0b" + "0406" + "0c0d0e0f"})
 
+	encodeLogSector(b, ids.Volume{7}, logSector{logHeader: logHeader{generation: 0x010203, slots: 16}})
+
+	recordtest.Compare(t, "a sector of a header", b, 512, map[int]string{
+		0: "504d53434c4f470a" + "00000002" + "010203" + "00", 16: recordtest.ID(7), 48: "00000010"})
+
 	for size, want := range map[int64][2]int64{
 		512: {4096, 16 << 10}, 256 << 20: {256 << 20, 1 << 20}, 256<<20 + 512: {256<<20 + 4096, 2 << 20},
 		1 << 40: {1 << 40, 4 << 20},
@@ -418,7 +438,9 @@ func TestFormatOfTheLog(t *testing.T) {
 
 func FuzzLogSector(f *testing.F) {
 	valid := make([]byte, logSectorSize)
-	encodeLogSector(valid, ids.Volume{1}, logSector{9, 1, []logRecord{{1, 2, 3, 4}, {5, 0, leafSums, 0}}})
+	encodeLogSector(valid, ids.Volume{1}, logSector{logHeader{}, 9, 1, []logRecord{{1, 2, 3, 4}, {5, 0, leafSums, 0}}})
+	f.Add(slices.Clone(valid))
+	encodeLogSector(valid, ids.Volume{1}, logSector{logHeader: logHeader{2, 16}})
 	f.Add(valid)
 
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -431,6 +453,11 @@ func FuzzLogSector(f *testing.F) {
 			return
 		}
 		new(leaf).apply(sector.records, allBlocks)
+
+		h, _ := decodeLogHeader(bytes.Repeat(raw, sectorsPerBlock), ids.Volume{1}, 1<<30)
+		if h.size() < minLogSize || h.size() > maxLogSize {
+			t.Errorf("a header should give a length that a log can have, but gives %d", h.size())
+		}
 
 		again := make([]byte, logSectorSize)
 		encodeLogSector(again, ids.Volume{1}, sector)

@@ -27,7 +27,7 @@ func (s *Table) IsLogWritten(end LogPosition) bool {
 	if !s.HasLog() {
 		return !s.isLogDue()
 	}
-	if s.mustRemoveLog() {
+	if s.mustRemoveLog() || s.log.isGrowthDue.Load() {
 		return false
 	}
 
@@ -55,8 +55,22 @@ func (s *Table) WriteLog() error {
 		return s.removeLog()
 	}
 
-	for !s.planLogWrite() { // The checkpoint has not kept up.
-		if err := s.makeLog(); err != nil || !s.HasLog() {
+	if s.log.isGrowthDue.Swap(false) {
+		hasGrown, err := s.growLog()
+		if err != nil || !s.HasLog() {
+			return err
+		}
+		if !hasGrown {
+			s.startCheckpoint()
+		}
+	}
+
+	for !s.planLogWrite() { // The log is full.
+		hasGrown, err := s.growLog()
+		if err == nil && !hasGrown && s.HasLog() {
+			err = s.makeLog()
+		}
+		if err != nil || !s.HasLog() {
 			return err
 		}
 	}
@@ -117,7 +131,7 @@ func (s *Table) planLogWrite() bool {
 	for i, slot := range l.free[:blocks] {
 		b := block.Get(vfs.BlockSize)
 		records := l.pending[i*blockRecords : min((i+1)*blockRecords, len(l.pending))]
-		encodeLogBlock(b, s.volume, l.next+uint64(i), l.base, records)
+		logBlock{logHeader{generation: l.header.generation}, l.next + uint64(i), l.base, records}.encode(b, s.volume)
 
 		l.inFlight.ios = append(l.inFlight.ios, vfs.IO{Off: logStart(s.size) + int64(slot)*vfs.BlockSize, Data: b})
 	}
@@ -156,15 +170,29 @@ func (s *Table) finishLogWrite(isWritten bool) {
 	l.pending = slices.Delete(l.pending, 0, fullBlocks*blockRecords)
 	l.written = batch.records % blockRecords
 
-	if len(l.free) < len(l.full) && !l.isCheckpointing.Swap(true) {
-		l.checkpoints.Go(func() {
-			defer l.isCheckpointing.Store(false)
-
-			if s.storeOutdatedLeaves() {
-				_ = s.Sync() // A failure disables the file.
-			}
-		})
+	switch {
+	case len(l.free) >= len(l.full) || l.isCheckpointing.Load():
+	case s.canLogGrow():
+		l.isGrowthDue.Store(true) // The caller may be one that must not block.
+	default:
+		s.startCheckpoint()
 	}
+}
+
+// startCheckpoint has the checksum file flushed in the background, unless that is under way.
+func (s *Table) startCheckpoint() {
+	l := &s.log
+	if l.isCheckpointing.Swap(true) {
+		return
+	}
+
+	l.checkpoints.Go(func() {
+		defer l.isCheckpointing.Store(false)
+
+		if s.storeOutdatedLeaves() {
+			_ = s.Sync() // A failure disables the file.
+		}
+	})
 }
 
 // LogMark says which writes of the log have completed when a flush of the data file begins.

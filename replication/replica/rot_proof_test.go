@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 	"strings"
@@ -123,14 +124,41 @@ func TestUnwrittenRottenBlockStaysCorruptAfterASecondCrash(t *testing.T) {
 	})
 }
 
-func TestReturningReplicaRepairsAnUnwrittenRottenBlockAfterAnyUse(t *testing.T) {
+func TestGoodCopyOfAnUnwrittenRottenBlockOutlastsAnyUse(t *testing.T) {
 	eachUse(t, func(t *testing.T, use func(*rotSite)) {
 		s := newRotSite(t, rotOptions{}).crashWithRot(nearby)
+		neighbour := slices.Clone(s.want[nearby+sumBlock:][:sumBlock])
 
 		use(s)
-		s.resync(1, false)
 
-		s.wantWhole()
+		if bytes.Equal(neighbour, s.want[nearby+sumBlock:][:sumBlock]) {
+			s.resync(1, false)
+			s.wantWhole()
+
+			return
+		}
+
+		// After a write to its chunk, nothing shows that the returning replica has the block's last version.
+		s.keepAndJoin(1)
+		s.wantInSnapshot(1, keptPoint, nearby, s.want)
+	})
+}
+
+func TestOlderVersionNeverRepairsAnUnwrittenBlockWhoseChecksumWasLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newRotSite(t, rotOptions{})
+		s.cutPower(1)
+		s.writeAndLoseChecksum(lostAt, blockOfByte(2))
+		s.snapshot(0, s.vol.ID, night)
+
+		for range 20 { // The log forgets the record of that write.
+			s.write(rotRegion, random(rotRegion))
+		}
+		s.crashWithRot()
+
+		s.keepAndJoin(1)
+
+		s.wantLost()
 	})
 }
 

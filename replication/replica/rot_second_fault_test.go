@@ -2,6 +2,7 @@ package replica
 
 import (
 	"bytes"
+	"errors"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/mirror"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -162,7 +164,7 @@ func TestResyncKeepsTheGoodBlockIfACorrectionFails(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newRotSite(t, rotOptions{})
-				s.write(lastWrite, blockOfByte(1))
+				s.writeAgain(nearby)
 				s.blackout()
 				s.rot(0, nearby)
 				s.nodes[node].refuse = func(c *peer.Call) error {
@@ -186,35 +188,47 @@ func TestResyncKeepsTheGoodBlockIfACorrectionFails(t *testing.T) {
 }
 
 func TestFailedWriteDuringAResyncKeepsTheGoodBlock(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newRotSite(t, rotOptions{})
-		s.write(rotRegion, blockOfByte(1))
-		s.write(0, blockOfByte(1))
-		s.blackout()
-		s.rot(0, rotRegion+nearby)
-		s.nodes[0].refuse = func(c *peer.Call) error {
-			if c.Kind == peer.Write && c.Off == rotRegion+sumBlock {
-				return peer.ErrNoSpace
+	for name, isProved := range map[string]bool{"a suspect block": false, "a corrupt block": true} {
+		runLost(t, name, rotOptions{}, func(s *rotSite) {
+			s.write(rotRegion, blockOfByte(1))
+			s.write(0, blockOfByte(1))
+			if !isProved {
+				s.writeAgain(rotRegion + nearby)
 			}
-			return nil
-		}
-		s.takeOver(0)
-		s.boot(1)
-		s.nodes[1].session = &slowDigests{s.nodes[1].session}
 
-		go func() {
-			time.Sleep(10 * time.Millisecond)
-			_ = s.request(block.Write, rotRegion+sumBlock, sumBlock, blockOfByte(2))
-		}()
-		s.resync(1, false)
-
-		for i := range s.nodes {
-			got := s.stored(i)[rotRegion+nearby:][:sumBlock]
-			if !bytes.Equal(got, s.want[rotRegion+nearby:][:sumBlock]) {
-				t.Errorf("node %d should have the good block, but has %q", i, got[:9])
+			s.blackout()
+			s.rot(0, rotRegion+nearby)
+			s.nodes[0].refuse = func(c *peer.Call) error {
+				if c.Kind == peer.Write && c.Off == rotRegion+sumBlock {
+					return peer.ErrNoSpace
+				}
+				return nil
 			}
-		}
-	})
+			s.takeOver(0)
+			s.boot(1)
+			s.nodes[1].session = &slowDigests{s.nodes[1].session}
+
+			go func() {
+				time.Sleep(10 * time.Millisecond)
+				_ = s.request(block.Write, rotRegion+sumBlock, sumBlock, blockOfByte(2))
+			}()
+
+			// The reconciliation after the failed write ends a resync if it meets a block that no member can read.
+			err := s.tryResync(1, false)
+			if isProved && errors.Is(err, mirror.ErrUnreadable) {
+				time.Sleep(time.Second)
+				err = s.tryResync(1, false)
+			}
+			noErr(s.t, err)
+
+			for i := range s.nodes {
+				got := s.stored(i)[rotRegion+nearby:][:sumBlock]
+				if !bytes.Equal(got, s.want[rotRegion+nearby:][:sumBlock]) {
+					s.t.Errorf("node %d should have the good block, but has %q", i, got[:9])
+				}
+			}
+		})
+	}
 }
 
 // slowDigests is a session that takes a second for each digest in the first region.

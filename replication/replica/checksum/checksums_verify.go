@@ -47,7 +47,6 @@ type verification struct {
 	firstMismatch int64         // the index of a block
 	unverified    []peer.Extent // the suspect blocks that are accepted or copied
 	isAccepting   bool          // it is counted in Table.accepting
-	hasProved     bool          // some block is in leafState.proved
 }
 
 func (s *Table) verify(first int64, data []byte, v verification) error {
@@ -58,8 +57,8 @@ func (s *Table) verify(first int64, data []byte, v verification) error {
 		s.checkLeaf(&has, &v)
 	}
 
-	// Copy-on-write is about to take the proof away, so the mark has to be durable, whichever reader has set it.
-	if v.hasProved {
+	// Copy-on-write may be about to take a proof away, so the mark has to be durable, whichever reader has set it.
+	if v.mismatches > 0 && s.areHintsDurable {
 		_ = s.Sync() // A failure disables the file.
 	}
 
@@ -97,7 +96,6 @@ func (s *Table) checkLeaf(has *summedBlocks, v *verification) {
 	var accepted blockSet
 	for k := has.from; k < has.to; k++ {
 		isHint, index := state.hints.has(k), has.leaf*leafSums+int64(k)
-		v.hasProved = v.hasProved || state.proved.has(k)
 
 		switch {
 		case !isHint && (v.onlyHints || l.sums[k] == has.sums[k]):

@@ -110,7 +110,7 @@ func (s *Table) Describe(first int64, data []byte) (out []peer.BlockCheck) {
 
 			switch {
 			case check.Matches(check.Stored):
-			case state.hints.has(k), state.proved.has(k): // A mirror corrects both by their durable hints.
+			case state.hints.has(k):
 				check.State = peer.BlockSuspect
 			default:
 				check.State = peer.BlockCorrupt

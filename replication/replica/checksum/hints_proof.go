@@ -6,7 +6,7 @@ import "github.com/pmsapp/pmsapp/replication/peer"
 // where the replica can prove it. DESIGN.md, "Proving corruption", has the argument.
 
 // markUnwrittenSuspects gives a corruption mark to each suspect block that was not being written. The caller has read
-// the blocks before, and makes the marks durable.
+// the blocks before. The marks are not durable yet.
 func (s *Table) markUnwrittenSuspects(has *summedBlocks) {
 	if !s.areHintsDurable {
 		return
@@ -33,7 +33,6 @@ func (s *Table) markUnwrittenSuspects(has *summedBlocks) {
 		k := int(x.Off / BlockSize % leafSums)
 		if has.isSuspect(k, &l, state) { // Otherwise it was repaired or marked meanwhile.
 			state.dropHints(k, k+1)
-			state.proved.add(k)
 			l.corrupt.add(k)
 		}
 	}

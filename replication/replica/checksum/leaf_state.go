@@ -8,8 +8,6 @@ import (
 // leafState is what only this process knows about a leaf. The zero value says that the file can be trusted.
 type leafState struct {
 	hints blockSet // the blocks whose checksums are hints; none of them was written since the replica was opened
-	// proved has the blocks that were suspect, and got a corruption mark because they were not being written.
-	proved blockSet
 	// isOutdated says that the last write of the leaf has failed, so all its checksums are unknown.
 	isOutdated bool
 }
@@ -23,10 +21,8 @@ func (s leafState) untrusted() blockSet {
 	return s.hints
 }
 
-// dropHints ends the hints of the blocks [from, to), and reports whether there were any. It forgets their proofs.
+// dropHints ends the hints of the blocks [from, to), and reports whether there were any.
 func (s *leafState) dropHints(from, to int) bool {
-	s.proved.removeAllBut(blockSet{}, from, to)
-
 	return s.hints.removeAllBut(blockSet{}, from, to)
 }
 

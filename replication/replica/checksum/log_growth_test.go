@@ -208,3 +208,15 @@ func TestDamageAnywhereInAGrownLogIsNoticed(t *testing.T) {
 		})
 	}
 }
+
+func TestNewGenerationIsDurableBeforeItsFirstRecord(t *testing.T) {
+	m := newLogMachine(1, growingSize)
+	noError(t, m.boot(manySteps, false), m.round(1), m.restartInOrder(manySteps))
+
+	m.data.written, m.data.cutsAtFlush = 0, 1
+	err := m.round(1)
+
+	if !errors.Is(err, errPowerCut) || m.data.written != vfs.BlockSize {
+		t.Errorf("only the header should precede the first flush, but %d bytes do (%v)", m.data.written, err)
+	}
+}

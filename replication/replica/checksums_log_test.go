@@ -50,7 +50,7 @@ func TestChecksumLogStartsSmallAndGrowsWithTheWrites(t *testing.T) {
 
 		p.write(0, random(sumBlock))
 		if got := logBytes(); got != r.sums.LogBytes() || got > poolUnit {
-			t.Errorf("%s, the first log should be small and count as %d bytes, but has %d", name, got, r.sums.LogBytes())
+			t.Errorf("%s, the log should be small and count as %d bytes, but has %d", name, got, r.sums.LogBytes())
 		}
 
 		data := random(longest)

@@ -88,5 +88,10 @@ func (a settingsNode) PathsChanged(ctx context.Context, host string) (api.Host, 
 			}
 		}
 	}
+	for v, e := range st.Exports {
+		if e.NamesHost(host) {
+			a.luns.AwaitReachable(ctx, v)
+		}
+	}
 	return a.luns.ShowHost(st, st.Hosts[host]), nil
 }

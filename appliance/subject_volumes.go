@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/admin/luns"
 	"github.com/pmsapp/pmsapp/appliance/admin/recovery"
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/site"
 	"github.com/pmsapp/pmsapp/appliance/hosts/homeaddress"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/appliance/storage"
@@ -117,9 +118,10 @@ func (volumeLUNs) ChangedExport(st *catalog.State, v ids.Volume, w api.NewLUN) (
 }
 
 func (volumeLUNs) ExportLike(e catalog.Export) *api.NewExport {
-	return &api.NewExport{Initiators: e.Initiators, CHAPUser: e.CHAPUser, CHAPSecret: string(e.CHAPSecret),
-		Paths: luns.PathsOf(e.Paths), Addresses: luns.AddressesOf(e.From), ReadOnly: &e.ReadOnly,
-		Everybody: len(e.Initiators) == 0}
+	like := site.ExportOf(e)
+	like.Everybody = e.AdmitsAnyName()
+
+	return like
 }
 
 func (volumeLUNs) MayAddWriters(ctx context.Context, st *catalog.State, v catalog.Volume, e *catalog.Export,

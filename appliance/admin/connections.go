@@ -37,7 +37,7 @@ func (b *Backend) connections(volume, snapshot string) (api.Connections, error) 
 	case v.Share:
 		all.Mounts = b.Shares.MountAddresses(st, v)
 	default:
-		all.LUNs, err = b.LUNs.VolumeConnections(st, v)
+		all.LUNs = b.LUNs.VolumeConnections(st, v)
 	}
 
 	return all, err

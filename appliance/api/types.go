@@ -324,16 +324,25 @@ type LUN struct {
 	Volume     string   `json:"volume"`
 	Target     string   `json:"target"` // iSCSI name
 	Number     uint16   `json:"number"`
-	Initiators []string `json:"initiators"` // iSCSI names; empty: any
+	Initiators []string `json:"initiators"` // all iSCSI names that it admits, also those of its hosts; empty: any
 	CHAPUser   string   `json:"chap_user,omitempty"`
 	Paths      string   `json:"paths"`   // by which portals hosts reach the LUN: "virtual", "nodes" or "redirect"
 	Portals    []string `json:"portals"` // all portals of the cluster, the virtual address first
 	// HostPortals has the portals that the hosts have to use, which depend on Paths.
 	HostPortals []string `json:"host_portals,omitempty"`
 	// Addresses is the allowlist of source addresses from which hosts may log in. An entry is an address, a network, or
-	// "@GROUP". If the list is absent, all addresses are allowed.
+	// "@GROUP". It includes those of the export's hosts. If the list is absent, all addresses are allowed.
 	Addresses []string `json:"addresses,omitempty"`
 	ReadOnly  bool     `json:"read_only,omitempty"`
+	// Hosts names the hosts that log in by their own initiators, CHAP and addresses. HostLUNs describes their access.
+	Hosts    []string `json:"hosts,omitempty"`
+	HostLUNs []Map    `json:"host_luns,omitempty"`
+	// OtherInitiators and OtherAddresses are present only with Hosts. They say who else may log in, with CHAPUser.
+	OtherInitiators []string `json:"other_initiators,omitempty"`
+	OtherAddresses  []string `json:"other_addresses,omitempty"`
+	// KnownHosts lists the hosts of which the export admits an initiator by its own rules, and not by theirs.
+	// POST /v1/maps makes it name them.
+	KnownHosts []string `json:"known_hosts,omitempty"`
 	// CutOff is in the answer to a change of the export. It names the hosts that were using the volume, and may not use
 	// it any more.
 	CutOff []string `json:"cut_off,omitempty"`
@@ -342,6 +351,26 @@ type LUN struct {
 	StillReserved bool `json:"still_reserved,omitempty"`
 	// Timers is for plugins, and is in the description of a volume. An initiator takes the first entry that applies.
 	Timers []InitiatorTimers `json:"timers,omitempty"`
+}
+
+// OwnRule returns the initiators and addresses that an export admits apart from its hosts.
+func (l LUN) OwnRule() (initiators, addresses []string) {
+	if len(l.Hosts) > 0 {
+		return l.OtherInitiators, l.OtherAddresses
+	}
+
+	return l.Initiators, l.Addresses
+}
+
+// ReadOnlyHosts returns the hosts of an export that may not write.
+func (l LUN) ReadOnlyHosts() (names []string) {
+	for _, m := range l.HostLUNs {
+		if m.ReadOnly {
+			names = append(names, m.Host)
+		}
+	}
+
+	return names
 }
 
 // Event is an entry of the event log.
@@ -405,11 +434,13 @@ func (i *Initiators) UnmarshalJSON(b []byte) error {
 // Lost tells whether a request contains the list of initiators, but the list is empty or null.
 func (i Initiators) Lost() bool { return i != nil && len(i) == 0 }
 
-// NewExport says who may use a new volume. It needs initiators, addresses, CHAP or everybody.
+// NewExport says who may use a new volume. It needs hosts, initiators, addresses, CHAP or everybody.
 type NewExport struct {
-	Initiators Initiators `json:"initiators,omitempty" nullable:"false"` // iSCSI names
-	CHAPUser   string     `json:"chap_user,omitempty"`
-	CHAPSecret string     `json:"chap_secret,omitempty"`
+	Hosts         []string   `json:"hosts,omitempty"`                       // see NewLUN.Hosts
+	ReadOnlyHosts *[]string  `json:"read_only_hosts,omitempty"`             // those of the hosts that may not write
+	Initiators    Initiators `json:"initiators,omitempty" nullable:"false"` // iSCSI names
+	CHAPUser      string     `json:"chap_user,omitempty"`
+	CHAPSecret    string     `json:"chap_secret,omitempty"`
 	// Paths says by which portals hosts reach the LUN: "virtual" (the default), "nodes" or "redirect".
 	Paths string `json:"paths,omitempty"`
 	// Addresses is the allowlist of source addresses from which hosts may log in (see NewLUN.Addresses).
@@ -421,18 +452,20 @@ type NewExport struct {
 // LUN returns the body of POST /v1/luns that exports a volume with the settings of e.
 func (e NewExport) LUN(volume string) NewLUN {
 	return NewLUN{Volume: volume, Initiators: e.Initiators, CHAPUser: e.CHAPUser, CHAPSecret: e.CHAPSecret,
-		Paths: e.Paths, Addresses: e.Addresses, ReadOnly: e.ReadOnly, Everybody: e.Everybody}
+		Paths: e.Paths, Addresses: e.Addresses, ReadOnly: e.ReadOnly, Everybody: e.Everybody, Hosts: e.Hosts,
+		ReadOnlyHosts: e.ReadOnlyHosts}
 }
 
-// AsStored returns the request for an export that a backup has stored. There, no initiators mean any initiator.
+// AsStored returns the request for an export that a backup has stored. There, no hosts and no initiators mean any
+// initiator.
 func (l NewLUN) AsStored() NewLUN {
-	l.Everybody = len(l.Initiators) == 0
+	l.Everybody = len(l.Initiators)+len(l.Hosts) == 0
 
 	return l
 }
 
-// NewLUN is the body of POST /v1/luns. A new export needs initiators, addresses, CHAP or everybody. One without
-// addresses and CHAP is the harm widens-access.
+// NewLUN is the body of POST /v1/luns. A new export needs hosts, initiators, addresses, CHAP or everybody. To admit
+// initiators without addresses and CHAP is the harm widens-access.
 type NewLUN struct {
 	Volume     string     `json:"volume"`
 	Initiators Initiators `json:"initiators,omitempty" nullable:"false"` // iSCSI names
@@ -457,6 +490,14 @@ type NewLUN struct {
 	// AddInitiators is an alternative to Initiators: it adds these names to the export's allowlist instead of replacing
 	// the list. An export that allows any initiator stays open to all.
 	AddInitiators []string `json:"add_initiators,omitempty"`
+	// Hosts replaces the hosts that may use the volume. Each logs in by its own initiators, CHAP and addresses, and by
+	// its own paths unless the export has others than "virtual". The export's CHAP and addresses hold only for other
+	// initiators. A change that has initiators but no hosts keeps only the hosts whose initiators it lists.
+	Hosts []string `json:"hosts,omitempty"`
+	// ReadOnlyHosts replaces the list of those hosts that may not write.
+	ReadOnlyHosts *[]string `json:"read_only_hosts,omitempty"`
+	// OnlyHosts ends the access of all initiators that belong to none of the export's hosts.
+	OnlyHosts bool `json:"only_hosts,omitempty"`
 	// UnlessInUse refuses the change if a logged-in host would lose its access to the volume, or its right to write.
 	UnlessInUse bool `json:"unless_in_use,omitempty"`
 }

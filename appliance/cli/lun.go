@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
 // lunCmds are the commands about LUNs.
@@ -13,7 +14,7 @@ type lunCmds struct {
 	List     lunListCmd     `cmd:"" help:"List the LUNs."`
 	Export   lunExportCmd   `cmd:"" help:"Export a volume to iSCSI hosts."`
 	Unexport lunUnexportCmd `cmd:"" help:"End the export of a volume; its data stays."`
-	Map      lunMapCmd      `cmd:"" help:"Make a volume a LUN of a host."`
+	Map      lunMapCmd      `cmd:"" help:"Give a volume to hosts."`
 	Unmap    lunUnmapCmd    `cmd:"" help:"Unmap a LUN from a host; its data stays."`
 	Verify   lunVerifyCmd   `cmd:"" help:"Check that hosts see the same LUNs at all portals."`
 }
@@ -46,18 +47,19 @@ func (lunListCmd) Run(e *env) error {
 		}{luns, maps}
 		return e.show(all, func(w io.Writer) {
 			row(w, "VOLUME", "TARGET", "LUN", "FOR", "CHAP", "PORTALS")
-			for _, l := range luns {
-				row(w, l.Volume, l.Target, fmt.Sprint(l.Number), describeAccess(l), l.CHAPUser,
-					strings.Join(l.HostPortals, ","))
-			}
-			for _, m := range maps {
-				who := "host " + m.Host
-				if m.ReadOnly {
-					who += ", read-only"
+			hostRows := func(all []api.Map) {
+				for _, m := range all {
+					row(w, m.Volume, m.Target, fmt.Sprint(m.LUN), describeHostAccess(m), m.CHAPUser,
+						strings.Join(m.HostPortals, ","))
 				}
-				row(w, m.Volume, m.Target, fmt.Sprint(m.LUN), who, "",
-					strings.Join(m.HostPortals, ","))
 			}
+			for _, l := range luns {
+				hostRows(l.HostLUNs)
+				if who := describeOwnRule(l); who != "" {
+					row(w, l.Volume, l.Target, fmt.Sprint(l.Number), who, l.CHAPUser, strings.Join(l.HostPortals, ","))
+				}
+			}
+			hostRows(maps)
 		})
 	})
 }
@@ -81,25 +83,37 @@ func (cmd lunUnexportCmd) Run(e *env) error {
 }
 
 type lunMapCmd struct {
-	Volume   string  `arg:"" help:"The volume's name."`
-	Host     string  `arg:"" help:"The host's name."`
-	LUN      *uint16 `name:"lun" help:"Its number for this host, 0 to 16383; by default one that no other volume has had there." placeholder:"N"`
-	ReadOnly bool    `name:"read-only" help:"This host may not write."`
+	Volume   string   `arg:"" help:"The volume's name."`
+	Host     []string `arg:"" help:"The names of the hosts. All of them get the volume, or none does."`
+	LUN      *uint16  `name:"lun" help:"Its number for this host, 0 to 16383; by default one that no other volume has had there." placeholder:"N"`
+	ReadOnly bool     `name:"read-only" help:"These hosts may not write."`
+	Change   bool     `help:"Set whether one host that has the volume may write: it may unless you add --read-only."`
 }
 
 func (lunMapCmd) examples() []example {
-	return []example{{"Give a volume to a host that was added (pmsapp host add):", "pmsapp lun map vm1 pve1"}}
+	return []example{
+		{"Give a volume to a host that was added (pmsapp host add):", "pmsapp lun map vm1 pve1"},
+		{"Forbid the writes of one host:", "pmsapp lun map vm1 pve1 --change --read-only"},
+	}
 }
 
 // Help implements kong.HelpProvider.
 func (lunMapCmd) Help() string {
-	return "In QEMU's iscsi:// URL, add 16384 to a LUN number above 255. ESXi offloads copies (XCOPY) only " +
+	return "A volume that has a target of its own keeps it, and the hosts log in there. " +
+		"In QEMU's iscsi:// URL, add 16384 to a LUN number above 255. ESXi offloads copies (XCOPY) only " +
 		"between mapped volumes."
 }
 
 func (cmd lunMapCmd) Run(e *env) error {
+	request := api.NewMap{Volume: cmd.Volume, LUN: cmd.LUN, ReadOnly: cmd.ReadOnly, Change: cmd.Change}
+	if len(cmd.Host) == 1 {
+		request.Host = cmd.Host[0]
+	} else {
+		request.Hosts = cmd.Host
+	}
+
 	return e.call(func(c *api.Client) error {
-		m, err := c.MapLUN(e.ctx, api.NewMap{Volume: cmd.Volume, Host: cmd.Host, LUN: cmd.LUN, ReadOnly: cmd.ReadOnly})
+		m, err := c.MapLUN(e.ctx, request)
 		if err != nil {
 			return err
 		}
@@ -107,6 +121,9 @@ func (cmd lunMapCmd) Run(e *env) error {
 			fmt.Fprintf(w, "%s is LUN %d of %s for %s\n", m.Volume, m.LUN, m.Target, m.Host)
 			for _, p := range m.HostPortals {
 				fmt.Fprintf(w, "  %s\n", api.ISCSIURL(p, m.Target, m.LUN))
+			}
+			if others := cmd.Host[1:]; len(others) > 0 {
+				fmt.Fprintf(w, "It is also a LUN of %s: pmsapp lun list has the numbers.\n", humanize.Names(others))
 			}
 			if m.Warning != "" {
 				fmt.Fprintf(w, "Warning: %s\n", m.Warning)

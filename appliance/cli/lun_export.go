@@ -9,11 +9,13 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
 type lunExportCmd struct {
 	Volume     string   `arg:"" help:"The volume's name."`
-	Initiator  []string `help:"The iSCSI name of a host that may log in; repeat it for several." type:"initiators" placeholder:"IQN"`
+	Host       []string `help:"A host (pmsapp host add) that may log in, by its own initiators, CHAP and addresses; repeat it for several." placeholder:"HOST"`
+	Initiator  []string `help:"The iSCSI name of another machine that may log in; repeat it for several." type:"initiators" placeholder:"IQN"`
 	CHAPUser   string   `name:"chap-user" help:"The name that hosts must prove by CHAP." placeholder:"NAME"`
 	SecretFile string   `name:"chap-secret-file" help:"The file of the CHAP secret, 12 to 255 characters (for Windows 12 to 16); by default it is read from standard input." type:"existingfile" placeholder:"FILE"`
 	Paths      *string  `help:"By which portals hosts come: virtual (the virtual address), nodes (each node's own, with multipath) or redirect (any node's own, without). A new export has virtual." enum:"virtual,nodes,redirect" placeholder:"virtual|nodes|redirect"`
@@ -22,6 +24,8 @@ type lunExportCmd struct {
 	NoCHAP     bool     `name:"no-chap" help:"With --change: end CHAP."`
 
 	AddInitiator []string `name:"add-initiator" help:"The iSCSI name of one more host that may log in to an export that exists; all others go on. Repeat it for several." type:"initiators" placeholder:"IQN"`
+	ReadOnlyHost []string `name:"read-only-host" help:"One of its hosts that may not write; repeat it for several." placeholder:"HOST"`
+	OnlyHosts    bool     `name:"only-hosts" help:"With --change: admit no initiators but those of its hosts."`
 	addressFlag
 	ReadOnly bool `xor:"writes" help:"Refuse the writes of all hosts."`
 	Writable bool `xor:"writes" help:"With --change: let hosts write again."`
@@ -29,10 +33,11 @@ type lunExportCmd struct {
 
 func (lunExportCmd) examples() []example {
 	return []example{
-		{"Give a volume to one host:", "pmsapp lun export vm1 --initiator iqn.1998-01.com.example:host1 " +
-			"--address 192.168.1.21"},
-		{"Change which hosts may use a volume:", "pmsapp lun export vm1 --change --initiator IQN"},
-		{"Let one more host use a volume:", "pmsapp lun export vm1 --add-initiator IQN"},
+		{"Give a volume to a host, with a target of its own:", "pmsapp lun export vm1 --host esx1"},
+		{"Give it to a machine that was not added as a host:",
+			"pmsapp lun export vm1 --initiator iqn.1998-01.com.example:host1 --address 192.168.1.21"},
+		{"Change which hosts may use a volume:", "pmsapp lun export vm1 --change --host esx1 --host esx2"},
+		{"Let one more initiator use a volume:", "pmsapp lun export vm1 --add-initiator IQN"},
 		{"Allow logins only from some addresses:", "pmsapp lun export vm1 --change --address 192.168.1.21"},
 		{"Forbid writes:", "pmsapp lun export vm1 --change --read-only"},
 	}
@@ -40,7 +45,9 @@ func (lunExportCmd) examples() []example {
 
 // Help implements kong.HelpProvider.
 func (lunExportCmd) Help() string {
-	return "CHAP works with MD5, SHA-1, SHA-256 and SHA3-256. Linux in FIPS mode needs " +
+	return "--address and --chap-user hold only for the initiators that belong to none of the export's hosts. A " +
+		"change with --initiator ends the access of the hosts that it does not name.\n\n" +
+		"CHAP works with MD5, SHA-1, SHA-256 and SHA3-256. Linux in FIPS mode needs " +
 		"node.session.auth.chap_algs = SHA256. After three wrong CHAP passwords, the host must wait up to a " +
 		"minute between attempts. This delay ends with a successful login, with a change of the password, or " +
 		"after ten minutes.\n\n" +
@@ -50,16 +57,18 @@ func (lunExportCmd) Help() string {
 
 func (cmd lunExportCmd) Run(e *env) error {
 	l := api.NewLUN{Volume: cmd.Volume, Initiators: cmd.Initiator, CHAPUser: cmd.CHAPUser, Change: cmd.Change,
-		Paths: *cmp.Or(cmd.Paths, new("")), Addresses: cmd.Address, Everybody: cmd.Everybody, NoCHAP: cmd.NoCHAP}
+		Paths: *cmp.Or(cmd.Paths, new("")), Addresses: cmd.Address, Everybody: cmd.Everybody, NoCHAP: cmd.NoCHAP,
+		Hosts: cmd.Host, ReadOnlyHosts: api.HostList(cmd.ReadOnlyHost), OnlyHosts: cmd.OnlyHosts}
 	if cmd.ReadOnly || cmd.Writable {
 		l.ReadOnly = &cmd.ReadOnly
 	}
-	limits := l.Addresses != nil || l.ReadOnly != nil || l.Everybody || l.NoCHAP
+	namesHosts := len(cmd.Host)+len(cmd.ReadOnlyHost) > 0 || cmd.OnlyHosts
+	limits := l.Addresses != nil || l.ReadOnly != nil || l.Everybody || l.NoCHAP || namesHosts
 	switch {
 	case len(cmd.AddInitiator) > 0:
 		if len(cmd.Initiator) > 0 || cmd.Change || cmd.CHAPUser != "" || cmd.SecretFile != "" || limits {
 			return usageError{error: errors.New("--add-initiator keeps the rest of the export as it is: leave out " +
-				"--initiator, --everybody, --change, --address, --read-only and the CHAP flags")}
+				"--host, --initiator, --everybody, --change, --address, --read-only and the CHAP flags")}
 		}
 	case cmd.CHAPUser != "":
 		s, err := chapSecrets(e, cmd.SecretFile, 1)
@@ -74,17 +83,18 @@ func (cmd lunExportCmd) Run(e *env) error {
 		var effect string
 		if len(cmd.AddInitiator) > 0 || cmd.Change {
 			v, err := findVolume(e, c, cmd.Volume)
+			hasOnlyOwnRule := v.LUN != nil && len(v.LUN.Hosts) == 0 && !namesHosts
 			switch {
 			case err != nil:
 			case len(cmd.AddInitiator) > 0:
 				l, err = withInitiators(v, cmd.AddInitiator)
-			case v.LUN != nil:
+			case hasOnlyOwnRule:
 				l = repeatUnnamed(l, *v.LUN)
 			}
 			if err != nil {
 				return err
 			}
-			if v.LUN != nil {
+			if hasOnlyOwnRule {
 				effect = effectOfChange(*v.LUN, l, nil)
 			}
 		}
@@ -104,7 +114,7 @@ func isLimited(addresses []string) bool { return api.Allowed(addresses, nil).Lim
 
 func printExport(w io.Writer, out api.LUN, effect string) {
 	fmt.Fprintf(w, "%s is LUN %d of %s\n", out.Volume, out.Number, out.Target)
-	if len(out.Addresses) > 0 || out.ReadOnly {
+	if len(out.Addresses)+len(out.Hosts) > 0 || out.ReadOnly {
 		fmt.Fprintf(w, "  for %s\n", describeAccess(out))
 	}
 	for _, p := range out.HostPortals {
@@ -113,6 +123,7 @@ func printExport(w io.Writer, out api.LUN, effect string) {
 	if len(out.CutOff) > 0 {
 		fmt.Fprintf(w, "%s was in use, and is gone for: %s.\n", out.Volume, strings.Join(out.CutOff, ", "))
 	}
+	proposeHosts(w, out)
 	if out.StillReserved {
 		fmt.Fprintln(w, api.StillReservedText([]string{out.Volume}))
 	}
@@ -127,11 +138,43 @@ func printExport(w io.Writer, out api.LUN, effect string) {
 
 // describeAccess says who may use an export, and how.
 func describeAccess(l api.LUN) string {
-	who := cmp.Or(strings.Join(l.Initiators, ","), "any") + fromText(l.Addresses)
+	var all []string
+	for _, m := range l.HostLUNs {
+		all = append(all, describeHostAccess(m))
+	}
+	if own := describeOwnRule(l); own != "" {
+		all = append(all, own)
+	}
+	return strings.Join(all, "; ")
+}
+
+// describeOwnRule says who may use an export apart from its hosts, or returns "" if nobody may.
+func describeOwnRule(l api.LUN) string {
+	initiators, addresses := l.OwnRule()
+	if len(l.Hosts) > 0 && len(initiators) == 0 {
+		return ""
+	}
+
+	who := cmp.Or(strings.Join(initiators, ","), "any") + fromText(addresses)
 	if l.ReadOnly {
 		who += ", read-only"
 	}
 	return who
+}
+
+func describeHostAccess(m api.Map) string {
+	if m.ReadOnly {
+		return "host " + m.Host + ", read-only"
+	}
+	return "host " + m.Host
+}
+
+// proposeHosts says how an export can name the hosts whose initiators it lists.
+func proposeHosts(w io.Writer, l api.LUN) {
+	if len(l.KnownHosts) > 0 {
+		fmt.Fprintf(w, "The CHAP and addresses of %s do not hold here. To make them hold: pmsapp lun map %s %s\n",
+			humanize.Names(l.KnownHosts), l.Volume, strings.Join(l.KnownHosts, " "))
+	}
 }
 
 // withInitiators returns the request that adds initiators to the existing export of a volume.

@@ -252,9 +252,10 @@ func showExports(w io.Writer, v api.Volume) {
 		for _, p := range v.LUN.HostPortals {
 			fmt.Fprintf(w, "exported\t%s\n", api.ISCSIURL(p, v.LUN.Target, v.LUN.Number))
 		}
-		if len(v.LUN.Addresses) > 0 || v.LUN.ReadOnly {
+		if len(v.LUN.Addresses)+len(v.LUN.Hosts) > 0 || v.LUN.ReadOnly {
 			fmt.Fprintf(w, "exported\tfor %s\n", describeAccess(*v.LUN))
 		}
+		proposeHosts(w, *v.LUN)
 	}
 }
 

@@ -27,6 +27,7 @@ type volumeCreateCmd struct {
 	labelFlags
 	Initiator []string `help:"Export it to the host with this iSCSI name at once; repeat it for several." type:"initiators" placeholder:"IQN"`
 	Host      []string `help:"Make it a LUN of this host, a name of host list, at once; repeat it for several." placeholder:"HOST"`
+	OwnTarget bool     `name:"own-target" help:"With --host: give it a target of its own, as lun export does."`
 	Address   []string `sep:"none" help:"Export it at once, to hosts at this address, network or @GROUP only; repeat it for several." type:"networks" placeholder:"ADDRESS"`
 }
 
@@ -78,6 +79,9 @@ func (cmd volumeCreateCmd) Run(e *env) error {
 	}
 	if len(cmd.Initiator)+len(cmd.Address) > 0 {
 		n.Export = &api.NewExport{Initiators: cmd.Initiator, Addresses: cmd.Address}
+	}
+	if cmd.OwnTarget {
+		n.Export, n.Hosts = &api.NewExport{Hosts: cmd.Host, Initiators: cmd.Initiator, Addresses: cmd.Address}, nil
 	}
 	if n.Replicas == 0 {
 		if n.Replicas = len(n.Nodes); n.Replicas == 0 {

@@ -1,6 +1,7 @@
 package extensions
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 
@@ -43,9 +44,13 @@ func (a backupNode) VirtualPortals() []netip.AddrPort { return a.virtual.Portals
 
 func (backupNode) ExportCommands(v backup.NewVolume) []string {
 	shown := api.Volume{Name: v.Name}
-	if e := v.Export; e != nil {
+	if e := cmp.Or(v.HostExport, v.Export); e != nil {
 		shown.LUN = &api.LUN{Initiators: e.Initiators, CHAPUser: e.CHAPUser, Paths: e.Paths, Addresses: e.Addresses,
-			ReadOnly: e.ReadOnly != nil && *e.ReadOnly}
+			ReadOnly: e.ReadOnly != nil && *e.ReadOnly, Hosts: e.Hosts, OtherInitiators: e.Initiators,
+			OtherAddresses: e.Addresses}
+		for _, name := range api.HostNames(e.ReadOnlyHosts) {
+			shown.LUN.HostLUNs = append(shown.LUN.HostLUNs, api.Map{Host: name, ReadOnly: true})
+		}
 	}
 	for _, m := range v.Maps {
 		if m.LUN != nil {
@@ -60,8 +65,8 @@ func (backupNode) ExportCommands(v backup.NewVolume) []string {
 // the same reason, all rules of a share are left out if one of them is invalid.
 func (a backupNode) CreateRestoring(ctx context.Context, request string, w backup.NewVolume) error {
 	g := w.Restoring
-	if w.Export != nil {
-		if e, err := luns.ChangedExport(a.Cluster.State(), w.ID, w.Export.LUN(w.Name).AsStored()); err == nil {
+	if stored := w.ExportIn(a.Cluster.State()); stored != nil {
+		if e, err := luns.ChangedExport(a.Cluster.State(), w.ID, stored.LUN(w.Name).AsStored()); err == nil {
 			g.Export = &e
 		}
 	}

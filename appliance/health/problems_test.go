@@ -44,7 +44,9 @@ func (s *site) crowd() {
 		s.Volumes, s.State.Volumes[v.ID] = append(s.Volumes, v), c
 	}
 	for i := range s.Volumes {
-		s.Volumes[i].Owner = fmt.Sprintf("guest %d (mail.hamburg.example.com)", 1000+i)
+		if len(KnownHosts(s.State, s.Volumes[i].ID)) == 0 { // A guest's disk need not obey a host.
+			s.Volumes[i].Owner = fmt.Sprintf("guest %d (mail.hamburg.example.com)", 1000+i)
+		}
 	}
 }
 

@@ -40,6 +40,7 @@ func (f Facts) hasFrontEnd(v Volume) bool {
 	// No node holds the virtual address or a home address, so only hosts that use the nodes' own addresses can still do
 	// I/O.
 	usesNodes := func(paths string) bool { return paths == catalog.PathsNodes || paths == catalog.PathsRedirect }
-	return usesNodes(f.State.Exports[v.ID].Paths) || slices.ContainsFunc(f.State.Maps[v.ID],
+	ruleUsesNodes := func(rule catalog.LoginRule) bool { return usesNodes(rule.Paths) }
+	return slices.ContainsFunc(f.State.TargetRules(v.ID), ruleUsesNodes) || slices.ContainsFunc(f.State.Maps[v.ID],
 		func(m catalog.Mapping) bool { return usesNodes(f.State.Hosts[m.Host].Paths) })
 }

@@ -145,7 +145,7 @@ func (c troubled) facts() Facts {
 // troubledStates returns states in which each rule finds each variant of its warning.
 func troubledStates() []troubled {
 	return slices.Concat(nodeStates(), networkStates(), poolStates(), volumeStates(), clusterStates(),
-		lastingStates(), lastCopyStates(), roomStates())
+		lastingStates(), lastCopyStates(), roomStates(), hostRuleStates())
 }
 
 func nodeStates() []troubled {

@@ -13,7 +13,8 @@ import (
 
 // volumeWarnings applies the rules of this file.
 func volumeWarnings(f Facts) []warning.Warning {
-	return f.applyRules(volumesWaiting, hostsWithoutPath, serversMissing, sourcesWaiting, targetsMissing)
+	return f.applyRules(volumesWaiting, hostsWithoutPath, serversMissing, sourcesWaiting, targetsMissing,
+		hostRulesIgnored)
 }
 
 func volumesWaiting(f Facts) (out []warning.Warning) {
@@ -52,8 +53,13 @@ func hostsWithoutPath(f Facts) (out []warning.Warning) {
 // result stands for the hosts of the volume's export.
 func WithOnePath(st *catalog.State, v ids.Volume, virtual bool) (out []warning.SinglePathHost) {
 	usesOne := func(paths string) bool { return paths != catalog.PathsNodes && (paths != "" || virtual) }
-	if e, ok := st.Exports[v]; ok && usesOne(e.Paths) && (e.Paths != "" || !st.IsRelayed(v)) {
-		out = append(out, "")
+	for _, rule := range st.TargetRules(v) {
+		if usesOne(rule.Paths) && (rule.Paths != "" || !st.IsRelayed(v)) {
+			out = append(out, warning.SinglePathHost(rule.Host))
+		}
+	}
+	if len(out) > 0 && st.Exports[v].Paths != "" { // The export's setting holds for its hosts, too.
+		out = []warning.SinglePathHost{""}
 	}
 	for _, m := range st.Maps[v] {
 		if usesOne(st.Hosts[m.Host].Paths) {

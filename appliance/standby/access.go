@@ -91,11 +91,11 @@ func (a siteAccess) allowed(from catalog.SourceAddresses) origin.Set {
 
 // names reports whether the export or a mapping of a volume is for an initiator.
 func (a siteAccess) names(v volumeAccess, initiator string) bool {
-	if e := v.Export; e != nil {
-		return len(e.Initiators) == 0 || slices.Contains(e.Initiators, initiator)
+	if e := v.Export; e != nil && (e.AdmitsAnyName() || slices.Contains(e.Initiators, initiator)) {
+		return true
 	}
 
-	return slices.ContainsFunc(v.Maps, func(m catalog.Mapping) bool {
+	return slices.ContainsFunc(v.split().Maps, func(m catalog.Mapping) bool {
 		return slices.Contains(a.Hosts[m.Host].IQNs, initiator)
 	})
 }
@@ -122,7 +122,7 @@ func (a siteAccess) usedPart(named siteAccess) siteAccess {
 
 	for _, v := range a.Volumes {
 		groups = append(groups, cmp.Or(v.Export, &catalog.Export{}).From.Groups...)
-		for _, m := range v.Maps {
+		for _, m := range v.split().Maps {
 			hosts = append(hosts, m.Host)
 		}
 	}

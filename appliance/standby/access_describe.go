@@ -36,8 +36,7 @@ func describeAccess(a siteAccess, names map[ids.Volume]string) map[accessItem]st
 
 	for id, v := range a.Volumes {
 		if e := v.Export; e != nil {
-			texts[accessItem{"export", names[id]}] = phrase(describeLogin(e.Initiators, e.From, e.CHAPUser, e.Paths),
-				textIf(e.ReadOnly, "read-only"))
+			texts[accessItem{"export", names[id]}] = describeExport(*e)
 		}
 		for _, m := range v.Maps {
 			texts[accessItem{"map", names[id] + " to " + m.Host}] = describeWriting(m.ReadOnly)
@@ -48,6 +47,21 @@ func describeAccess(a siteAccess, names map[ids.Volume]string) map[accessItem]st
 	}
 
 	return texts
+}
+
+func describeExport(e catalog.Export) string {
+	var hosts []string
+	for _, h := range e.Hosts {
+		hosts = append(hosts, "host "+h.Name+textIf(h.ReadOnly, " (read-only)"))
+	}
+	slices.Sort(hosts)
+
+	others := textIf(e.Paths != "", "paths "+e.Paths)
+	if e.HasOwnRule() {
+		others = describeLogin(e.Initiators, e.From, e.CHAPUser, e.Paths)
+	}
+
+	return phrase(append(hosts, others, textIf(e.ReadOnly, "read-only"))...)
 }
 
 func describeLogin(initiators []string, from catalog.SourceAddresses, chapUser, paths string) string {
@@ -108,7 +122,7 @@ func (g accessMerge) items(names map[ids.Volume]string) []accessItem {
 		maps.Copy(items, there)
 	}
 
-	// site.json has only the hosts with mappings, so these tell what has become of the others.
+	// site.json has only the hosts with volumes, so these tell what has become of the others.
 	maps.DeleteFunc(items, func(item accessItem, _ string) bool { return item.kind == "host" && there[item] == "" })
 
 	return slices.SortedFunc(maps.Keys(items), func(a, b accessItem) int {
@@ -128,7 +142,7 @@ func (g accessMerge) newExports(names map[ids.Volume]string) (all []api.NewSiteE
 		}
 
 		if e := v.Export; e != nil && here.Export == nil {
-			add("export", slices.Concat(e.Initiators, settings.Addresses(e.From))...)
+			add("export", slices.Concat(e.HostNames(), e.Initiators, settings.Addresses(e.From))...)
 		}
 		for _, m := range v.Maps {
 			if _, exists := here.mapTo(m.Host); !exists {

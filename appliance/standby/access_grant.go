@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -50,7 +51,7 @@ func (g accessMerge) grant(v, before, there volumeAccess, merged siteAccess) vol
 		}
 	case len(there.Maps) > 0:
 		if v.Export == nil && (before.Export == nil || g.widen) {
-			v.Maps = g.grantMaps(v, before, there, merged)
+			v.Maps = g.grantMaps(v, before.split(), there, merged)
 		}
 	default:
 		v.Rules = g.grantRules(v, before, there)
@@ -62,9 +63,32 @@ func (g accessMerge) grant(v, before, there volumeAccess, merged siteAccess) vol
 // grantExport returns the export that admits both what is left and what the other site admits. It never drops CHAP.
 func (g accessMerge) grantExport(left *catalog.Export, before volumeAccess, there catalog.Export,
 	merged siteAccess) *catalog.Export {
+	parts, theirs := splitExport(left), splitExport(&there)
+
+	// An export cannot both name hosts and admit any name, so this site's kind stays.
+	if left == nil || !left.AdmitsAnyName() {
+		parts.Maps = g.grantMaps(parts, before.split(), theirs, merged)
+	}
+	if theirs.Export != nil && (len(parts.Maps) == 0 || !there.AdmitsAnyName()) {
+		parts.Export = g.grantOwnRule(parts.Export, before.split(), *theirs.Export, merged)
+	}
+
+	model := *cmp.Or(left, &there)
+	model.ReadOnly, model.Paths = there.ReadOnly, there.Paths
+
+	return joinExport(model, parts)
+}
+
+// grantOwnRule is grantExport for exports without hosts.
+func (g accessMerge) grantOwnRule(left *catalog.Export, before volumeAccess, there catalog.Export,
+	merged siteAccess) *catalog.Export {
+	if left != nil && left.CHAPUser == "" && slices.ContainsFunc(before.Maps, g.hasCHAP) {
+		return left // The further names may be those of a host with CHAP.
+	}
+
 	if left != nil {
 		e := *left
-		e.From, e.ReadOnly, e.Paths = merged.widenAddresses(e.From, there.From), there.ReadOnly, there.Paths
+		e.From = merged.widenAddresses(e.From, there.From)
 
 		e.Initiators = nil
 		if len(left.Initiators) > 0 && len(there.Initiators) > 0 {
@@ -128,8 +152,8 @@ func (g accessMerge) mayMap(h catalog.Host, before volumeAccess) bool {
 		return false
 	case h.CHAPUser != "":
 		return true
-	case before.Export != nil:
-		return before.Export.CHAPUser == ""
+	case before.Export != nil && before.Export.CHAPUser != "":
+		return false
 	case len(withCHAP) == 0:
 		return true
 	}

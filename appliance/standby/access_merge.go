@@ -56,8 +56,7 @@ func (g accessMerge) result() siteAccess {
 			}
 		}
 
-		v.Maps = slices.DeleteFunc(slices.Clone(v.Maps), func(m catalog.Mapping) bool { return shutOut[m.Host] })
-		merged.Volumes[id] = v
+		merged.Volumes[id] = v.withoutHosts(shutOut)
 	}
 
 	return merged

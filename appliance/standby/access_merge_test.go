@@ -51,6 +51,17 @@ func randomAccess(r *rand.Rand) siteAccess {
 	return a
 }
 
+// randomAccessWithHosts is like randomAccess, but its export may name the host.
+func randomAccessWithHosts(r *rand.Rand) siteAccess {
+	a := randomAccess(r)
+	e := a.Volumes[ids.Volume{1}].Export
+	if r.IntN(2) == 0 {
+		e.Initiators, e.Hosts = someOf(r, "d"), []catalog.ExportHost{{Name: "pve", ReadOnly: r.IntN(2) == 0}}
+	}
+
+	return a
+}
+
 // attempt is a machine that tries to use a volume.
 type attempt struct {
 	volume          ids.Volume
@@ -80,7 +91,9 @@ func (a siteAccess) admits(x attempt) bool {
 	}
 
 	if e := v.Export; e != nil {
-		return mayLogIn(e.Initiators, e.From, e.CHAPUser, e.ReadOnly)
+		return slices.ContainsFunc((&catalog.State{Hosts: a.Hosts}).ExportRules(*e), func(r catalog.LoginRule) bool {
+			return mayLogIn(r.Initiators, r.From, r.CHAP.User, r.ReadOnly)
+		})
 	}
 	if m, isMapped := v.mapTo("pve"); isMapped {
 		h := a.Hosts[m.Host]
@@ -105,7 +118,7 @@ func TestRevocationsNeverAdmitMore(t *testing.T) {
 	r, attempts := seed.Rand(t), allAttempts()
 
 	for round := range 2000 {
-		here, there, forged := randomAccess(r), randomAccess(r), randomAccess(r)
+		here, there, forged := randomAccessWithHosts(r), randomAccessWithHosts(r), randomAccessWithHosts(r)
 		isFixed := r.IntN(2) == 0
 		g := accessMerge{here: here, there: there, bases: []siteAccess{forged},
 			fixedHosts: map[string]bool{"pve": isFixed}, fixedGroups: map[string]bool{"hosts": isFixed}}
@@ -114,7 +127,7 @@ func TestRevocationsNeverAdmitMore(t *testing.T) {
 		g.bases = []siteAccess{here}
 		withTrue := g.result()
 
-		g.add, g.bases, g.taken = true, []siteAccess{randomAccess(r), forged}, forged
+		g.add, g.bases, g.taken = true, []siteAccess{randomAccessWithHosts(r), forged}, forged
 		g.sharedGroups = []string{"hosts"}
 		withAdded := g.result()
 

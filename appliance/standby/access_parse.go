@@ -20,6 +20,7 @@ import (
 // accessParser reads the access in the other site's site.json. What is invalid there admits nobody.
 type accessParser struct {
 	m         *Manager
+	st        *catalog.State // of this site
 	promotion ids.ID
 	invalid   []string // what was left out, and why
 }
@@ -142,7 +143,7 @@ func (p *accessParser) parseVolume(described site.Volume) (v volumeAccess, err e
 }
 
 func (p *accessParser) parseExport(v site.Volume) (*catalog.Export, error) {
-	e := v.Export
+	e := v.ExportIn(p.st)
 	initiators, initiatorsErr := parseAll(e.Initiators, catalog.MaxInitiator, input.Initiator)
 	from, fromErr := parseSources(e.Addresses)
 	paths, pathsErr := settings.StoredPaths(e.Paths)
@@ -151,7 +152,13 @@ func (p *accessParser) parseExport(v site.Volume) (*catalog.Export, error) {
 		CHAPUser: site.PlainText(e.CHAPUser, 255), CHAPSecret: p.m.newSecret(p.promotion, e.CHAPUser, "volume "+v.Name),
 		ReadOnly: e.ReadOnly != nil && *e.ReadOnly}
 
-	return export, cmp.Or(initiatorsErr, fromErr, pathsErr)
+	hosts, hostsErr := parseAll(e.Hosts, catalog.MaxHosts, func(name string) (catalog.ExportHost, error) {
+		isReadOnly := slices.Contains(api.HostNames(e.ReadOnlyHosts), name)
+		return catalog.ExportHost{Name: name, ReadOnly: isReadOnly}, config.CheckName(name)
+	})
+	export.Hosts = hosts
+
+	return export, cmp.Or(initiatorsErr, fromErr, pathsErr, hostsErr)
 }
 
 // squashOrder has the kinds of squashing, the strictest last.

@@ -163,9 +163,11 @@ func isSameMachine(a, b catalog.Host) bool {
 
 // volume narrows the access to a volume.
 func (r revocation) volume(here, base, there volumeAccess) volumeAccess {
-	left := volumeAccess{Export: r.export(here.Export, base.Export, there.Export),
-		Rules: revokeRules(here, base, there)}
+	return volumeAccess{Export: r.export(here.Export, base.Export, there.Export),
+		Maps: revokeMaps(here, base, there), Rules: revokeRules(here, base, there)}
+}
 
+func revokeMaps(here, base, there volumeAccess) (left []catalog.Mapping) {
 	for _, m := range here.Maps {
 		before, wasMapped := base.mapTo(m.Host)
 		now, isMapped := there.mapTo(m.Host)
@@ -174,7 +176,7 @@ func (r revocation) volume(here, base, there volumeAccess) volumeAccess {
 		}
 
 		m.ReadOnly = m.ReadOnly || now.ReadOnly && !before.ReadOnly
-		left.Maps = append(left.Maps, m)
+		left = append(left, m)
 	}
 
 	return left
@@ -188,8 +190,24 @@ func (r revocation) export(here, base, there *catalog.Export) *catalog.Export {
 		return nil
 	}
 
+	model := *here
+	model.ReadOnly = here.ReadOnly || there.ReadOnly && !base.ReadOnly
+	ours, former, theirs := splitExport(here), splitExport(base), splitExport(there)
+
+	return joinExport(model, volumeAccess{Export: r.ownRule(ours.Export, former.Export, theirs.Export),
+		Maps: revokeMaps(ours, former, theirs)})
+}
+
+// ownRule narrows an export without hosts.
+func (r revocation) ownRule(here, base, there *catalog.Export) *catalog.Export {
+	switch {
+	case here == nil || base == nil:
+		return here
+	case there == nil:
+		return nil
+	}
+
 	e := *here
-	e.ReadOnly = e.ReadOnly || there.ReadOnly && !base.ReadOnly
 	if hasNewCHAP(e.CHAPUser, base.CHAPUser, there.CHAPUser) {
 		e.CHAPUser, e.CHAPSecret = there.CHAPUser, there.CHAPSecret
 	}

@@ -39,7 +39,7 @@ func (m *Manager) compareSites(st *catalog.State, point catalog.RecoveryPoint, g
 		c.names[v.ID] = v.Name
 	}
 
-	parser := accessParser{m: m, promotion: g.ID}
+	parser := accessParser{m: m, st: st, promotion: g.ID}
 	c.access = accessMerge{here: accessOf(st, slices.Collect(maps.Keys(c.names))), there: parser.parse(s),
 		add: !g.NoExports, widen: g.WidenAccess, isFailback: st.Pairing.FailingBack}
 	c.site, c.invalid = s, parser.invalid

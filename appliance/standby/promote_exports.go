@@ -113,7 +113,7 @@ func (c comparison) remainingSite() site.Site {
 
 	for i := range s.Volumes {
 		v := &s.Volumes[i]
-		v.Export, v.Maps, v.Rules = nil, nil, nil
+		v.Export, v.HostExport, v.Maps, v.Rules = nil, nil, nil, nil
 		for _, rule := range c.access.here.Volumes[v.ID].Rules {
 			v.Rules = append(v.Rules, api.ShareRule{Client: rule.Clients.String(), ReadOnly: rule.ReadOnly,
 				Squash: string(rule.Squash), AnonUID: rule.AnonUID, AnonGID: rule.AnonGID, Secure: rule.Secure,

@@ -27,7 +27,7 @@ func packSite(st *catalog.State, volumes []catalog.Volume) []byte {
 	s, isPaired, names, hosts := site.Of(st), map[ids.Volume]bool{}, map[string]bool{}, map[string]bool{}
 	for _, v := range volumes {
 		isPaired[v.ID], names[v.Name] = true, true
-		for _, m := range st.Maps[v.ID] {
+		for _, m := range volumeAccessOf(st, v.ID).split().Maps {
 			hosts[m.Host] = true
 		}
 	}
@@ -41,8 +41,10 @@ func packSite(st *catalog.State, volumes []catalog.Volume) []byte {
 		s.Hosts[i].CHAPSecret, s.Hosts[i].MutualSecret = "", ""
 	}
 	for _, v := range s.Volumes {
-		if e := v.Export; e != nil {
-			e.CHAPUser, e.CHAPSecret = chapName(e.CHAPUser, e.CHAPSecret), ""
+		for _, e := range []*api.NewExport{v.Export, v.HostExport} {
+			if e != nil {
+				e.CHAPUser, e.CHAPSecret = chapName(e.CHAPUser, e.CHAPSecret), ""
+			}
 		}
 	}
 	return compressJSON(s)

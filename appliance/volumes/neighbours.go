@@ -106,6 +106,7 @@ type Exports interface {
 	Unexport(ctx context.Context, request, name string) error
 
 	HarmsOfNewExport(ctx context.Context, volume string, e catalog.Export) []api.Harm
+	MayNameHosts(ctx context.Context, v catalog.Volume, e catalog.Export) error
 	MayAddWriters(ctx context.Context, st *catalog.State, v catalog.Volume, e *catalog.Export, hosts ...string) error
 	MayMap(st *catalog.State, v catalog.Volume, w api.NewMap) error
 	MapLUNSameNumber(ctx context.Context, request string, w api.NewMap, next []string) (api.Map, error)

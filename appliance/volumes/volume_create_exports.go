@@ -52,7 +52,7 @@ func errCreatedButNotExported(volume, next string, err error) error {
 func exportCommands(volume string, e *api.NewExport, maps []api.NewMap) string {
 	var all []string
 	if e != nil {
-		command := "pmsapp lun export " + volume
+		command := "pmsapp lun export " + volume + reexport.HostFlags(e.Hosts, api.HostNames(e.ReadOnlyHosts))
 		for _, name := range e.Initiators {
 			command += " --initiator " + humanize.Word(name)
 		}
@@ -89,7 +89,7 @@ func (b *Backend) checkSettingsAndExports(ctx context.Context, v catalog.Volume,
 		if err != nil {
 			return err
 		}
-		return cmp.Or(b.LUNs.MayAddWriters(ctx, st, v, &e),
+		return cmp.Or(b.LUNs.MayNameHosts(ctx, v, e), b.LUNs.MayAddWriters(ctx, st, v, &e),
 			api.RefuseHarms(ctx, b.LUNs.HarmsOfNewExport(ctx, w.Name, e)...))
 	}
 	for _, h := range w.Hosts {

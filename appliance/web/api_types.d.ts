@@ -1113,9 +1113,14 @@ export interface LUN {
   addresses?: string[]
   chap_user?: string
   cut_off?: string[]
+  host_luns?: Map[]
   host_portals?: string[]
+  hosts?: string[]
   initiators: string[]
+  known_hosts?: string[]
   number: number
+  other_addresses?: string[]
+  other_initiators?: string[]
   paths: string
   portals: string[]
   read_only?: boolean
@@ -1226,6 +1231,7 @@ export interface ManualStep {
 }
 
 export interface Map {
+  chap_user?: string
   hint?: string
   host: string
   host_portals?: string[]
@@ -1334,9 +1340,11 @@ export interface NewExport {
   chap_secret?: string
   chap_user?: string
   everybody?: boolean
+  hosts?: string[]
   initiators?: string[]
   paths?: string
   read_only?: boolean
+  read_only_hosts?: string[]
 }
 
 export interface NewFolder {
@@ -1415,10 +1423,13 @@ export interface NewLUN {
   chap_secret?: string
   chap_user?: string
   everybody?: boolean
+  hosts?: string[]
   initiators?: string[]
   no_chap?: boolean
+  only_hosts?: boolean
   paths?: string
   read_only?: boolean
+  read_only_hosts?: string[]
   unless_in_use?: boolean
   volume: string
 }
@@ -1428,7 +1439,9 @@ export interface NewMaintenance {
 }
 
 export interface NewMap {
-  host: string
+  change?: boolean
+  host?: string
+  hosts?: string[]
   lun?: number
   read_only?: boolean
   volume: string

@@ -99,9 +99,11 @@ func TestNeverHalfAVolume(t *testing.T) {
 	v, it := m.restoring(like, "lun", false, from)
 	share, _ := m.restoring(like, "share", true, from)
 	m.do(PutHost{Host{Name: "h", IQNs: []string{"iqn.h"}}})
+	m.do(FinishUpgrade{To: ExportHostsSince})
 	rules := []ShareRule{{Clients: netip.MustParsePrefix("192.0.2.0/24"), Squash: SquashNone}}
 	refused := []Body{
 		SetExport{1, Export{Volume: v.ID}}, MapLUN{1, v.ID, Mapping{Host: "h"}},
+		SetMapReadOnly{Epoch: 1, Volume: v.ID, Host: "h"},
 		ExportShare{1, ShareExport{share.ID, rules}}, m.cut("s", v.ID), BeginRollback{Epoch: 1, Volume: v.ID},
 		ExportSnapshot{Epoch: 1, Volume: v.ID}, SetServer{Volume: v.ID, Server: n[1].ID},
 		ResizeVolume{Epoch: 1, Volume: v.ID}, ChangeOutcomes{Epoch: 1, Volume: v.ID},

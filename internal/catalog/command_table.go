@@ -135,6 +135,7 @@ var commandTable = map[string][]commandType{
 		commandOf[PutHost]("put-host", firstVersion),
 		commandOf[RemoveHost]("remove-host", firstVersion),
 		commandOf[MapLUN]("map-lun", firstVersion),
+		commandOf[SetMapReadOnly]("set-map-read-only", ExportHostsSince),
 		commandOf[UnmapLUN]("unmap-lun", firstVersion),
 		commandOf[ChangeReservations]("reserve", firstVersion),
 		commandOf[ExportShare]("export-share", firstVersion),

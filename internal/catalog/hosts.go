@@ -62,7 +62,7 @@ type (
 	PutHost struct {
 		Host Host `json:"Host"`
 	}
-	// RemoveHost removes a host. It is refused while a LUN is mapped to the host.
+	// RemoveHost removes a host. It is refused while a LUN is mapped to the host, or an export names it.
 	RemoveHost struct {
 		Name string `json:"Name"`
 	}
@@ -157,6 +157,7 @@ func (s *State) setHost(h Host) {
 		s.Hosts = map[string]Host{}
 	}
 	s.Hosts[h.Name] = h
+	s.followHost(h.Name)
 }
 
 func bothOrNeither(user string, secret []byte) bool {
@@ -170,6 +171,9 @@ func (s *State) removeHost(name string) error {
 	for _, v := range s.sortedVolumes() {
 		if slices.ContainsFunc(s.Maps[v.ID], func(m Mapping) bool { return m.Host == name }) {
 			return fmt.Errorf("%s is mapped to %s: %w", v.Name, name, ErrInUse)
+		}
+		if s.Exports[v.ID].NamesHost(name) {
+			return fmt.Errorf("%s is exported to %s: %w", v.Name, name, ErrInUse)
 		}
 	}
 	if err := s.checkNoSnapshotExportsTo(name); err != nil {
@@ -236,7 +240,7 @@ func (s *State) unmapLUN(b UnmapLUN) error {
 // mapping goes through this function.
 func (s *State) setMaps(v ids.Volume, all []Mapping) {
 	for _, m := range s.Maps[v] {
-		if !slices.Contains(all, m) {
+		if !slices.ContainsFunc(all, func(o Mapping) bool { return o.Host == m.Host && o.LUN == m.LUN }) {
 			s.noteUnmapped(v, m)
 		}
 	}

@@ -45,6 +45,9 @@ func (f SourceAddresses) minVersion() int {
 
 // minVersion returns the first catalog version that supports all fields that the export uses.
 func (e Export) minVersion() int {
+	if len(e.Hosts) > 0 {
+		return ExportHostsSince
+	}
 	if e.ReadOnly {
 		return AddressesSince
 	}
@@ -52,7 +55,8 @@ func (e Export) minVersion() int {
 }
 
 // sourcesMinVersion returns AddressesSince if a command uses source addresses, Export.ReadOnly or SnapshotExport.Asked,
-// LoginChangesSince if it changes how a host logs in, and otherwise 1.
+// LoginChangesSince if it changes how a host logs in, ExportHostsSince if it has an export that names hosts or changes
+// a mapping, and otherwise 1.
 func sourcesMinVersion(b Body) int {
 	switch b := b.(type) {
 	case SetExport:
@@ -62,6 +66,15 @@ func sourcesMinVersion(b Body) int {
 	case ChangeSources:
 		if b.Login != nil {
 			return LoginChangesSince
+		}
+		if b.Export != nil && len(b.Export.Export.Hosts) > 0 {
+			return ExportHostsSince
+		}
+	case SetMapReadOnly:
+		return ExportHostsSince
+	case CreateVolume:
+		if g := b.Volume.Restoring; g != nil && g.Export != nil && len(g.Export.Hosts) > 0 {
+			return ExportHostsSince
 		}
 	case PutHost:
 		return b.Host.From.minVersion()
@@ -122,17 +135,14 @@ func (s *State) Allowed(f SourceAddresses) origin.Set {
 	return origin.Only(all...)
 }
 
-// SnapshotSources returns the source addresses that may read an exported snapshot. These are the addresses in the
-// snapshot's export. If that has no addresses, those of the export's host apply or, without a host, those of the
-// volume's export.
+// SnapshotSources returns the source addresses that may read an exported snapshot by its target's own rule. These are
+// the addresses in the snapshot's export. If that has no addresses, those of the export's host apply or, without a
+// host, those of the volume's export.
 func (s *State) SnapshotSources(x Snapshot) SourceAddresses {
-	switch {
-	case !x.Export.From.IsZero():
-		return x.Export.From
-	case x.Export.Host != "":
-		return s.Hosts[x.Export.Host].From
+	if x.Export.Host != "" {
+		return x.Export.sourcesOr(s.Hosts[x.Export.Host].From)
 	}
-	return s.Exports[x.Volume].From
+	return x.Export.sourcesOr(s.Exports[x.Volume].From)
 }
 
 // SetGroupMember adds a member to an address group, or replaces the one with that name. A member without networks is

@@ -82,11 +82,12 @@ func (b ChangeSources) change(s *State) error {
 	return all[0]()
 }
 
-// AccessLoss says that some addresses or initiators lose their access to a volume. It refers to the volume's own
-// export, unless Host or Snapshot is set.
+// AccessLoss says that some addresses or initiators lose their access to a volume. It refers to the own rule of the
+// volume's export, unless Host or Snapshot is set.
 type AccessLoss struct {
 	Volume     ids.Volume
-	Host       string     // the host to which the volume is mapped
+	Host       string     // the host to which the volume is mapped, or which its export names
+	IsExport   bool       // it is the latter
 	Snapshot   ids.ID     // the snapshot that is exported
 	Remaining  origin.Set // the addresses that keep their access
 	Initiators []string   // the initiators whose sessions end, from whichever address
@@ -106,14 +107,23 @@ func (s *State) AccessLosses(b ChangeSources) ([]AccessLoss, error) {
 // order of the volumes' ids.
 func accessLosses(before, after *State) (out []AccessLoss) {
 	compare := func(l AccessLoss, host string, was, is SourceAddresses) {
-		l.Remaining, l.Initiators = after.Allowed(is), before.Hosts[host].InitiatorsLosingSessions(after.Hosts[host])
+		l.Remaining = after.Allowed(is)
+		l.Initiators = slices.Concat(l.Initiators, before.Hosts[host].InitiatorsLosingSessions(after.Hosts[host]))
 		if !l.Remaining.Covers(before.Allowed(was)) || len(l.Initiators) > 0 {
 			out = append(out, l)
 		}
 	}
 	for _, v := range before.sortedVolumes() {
-		if e, ok := before.Exports[v.ID]; ok {
-			compare(AccessLoss{Volume: v.ID}, "", e.From, after.Exports[v.ID].From)
+		e, isExported := before.Exports[v.ID]
+		var moved []string // These initiators have joined one of the export's hosts, and must log in by its rule.
+		if len(e.Hosts) > 0 {
+			moved = initiatorsNotIn(e.Initiators, after.Exports[v.ID].Initiators)
+		}
+		if isExported && e.HasOwnRule() {
+			compare(AccessLoss{Volume: v.ID, Initiators: moved}, "", e.From, after.Exports[v.ID].From)
+		}
+		for _, h := range e.HostNames() {
+			compare(AccessLoss{Volume: v.ID, Host: h, IsExport: true}, h, before.Hosts[h].From, after.Hosts[h].From)
 		}
 		for _, m := range before.Maps[v.ID] {
 			compare(AccessLoss{Volume: v.ID, Host: m.Host}, m.Host, before.Hosts[m.Host].From,
@@ -125,8 +135,18 @@ func accessLosses(before, after *State) (out []AccessLoss) {
 			}
 			now := after.Snapshots[v.ID]
 			i := slices.IndexFunc(now, func(o Snapshot) bool { return o.ID == x.ID })
-			compare(AccessLoss{Volume: v.ID, Snapshot: x.ID}, x.Export.Host, before.SnapshotSources(x),
-				after.SnapshotSources(now[i]))
+			was, is := before.SnapshotSources(x), after.SnapshotSources(now[i])
+			if x.Export.Host != "" {
+				compare(AccessLoss{Volume: v.ID, Snapshot: x.ID}, x.Export.Host, was, is)
+				continue
+			}
+			if e.HasOwnRule() {
+				compare(AccessLoss{Volume: v.ID, Snapshot: x.ID, Initiators: moved}, "", was, is)
+			}
+			for _, h := range e.HostNames() {
+				compare(AccessLoss{Volume: v.ID, Snapshot: x.ID, Host: h, IsExport: true}, h,
+					x.Export.sourcesOr(before.Hosts[h].From), now[i].Export.sourcesOr(after.Hosts[h].From))
+			}
 		}
 	}
 	return out

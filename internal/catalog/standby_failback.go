@@ -69,6 +69,9 @@ func (s *State) ActiveHosts() (hosts, groups map[string]bool) {
 		}
 
 		addGroups(s.Exports[id].From)
+		for _, h := range s.Exports[id].Hosts {
+			hosts[h.Name] = true
+		}
 		for _, m := range s.Maps[id] {
 			hosts[m.Host] = true
 		}

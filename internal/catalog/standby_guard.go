@@ -57,6 +57,8 @@ func (s *State) guardSuspended(b Body) error {
 		id = b.Volume
 	case MapLUN:
 		id = b.Volume
+	case SetMapReadOnly:
+		id = b.Volume
 	case ExportSnapshot:
 		id = b.Volume
 	case BeginRollback:

@@ -69,7 +69,8 @@ func TestSuspendedVolumes(t *testing.T) {
 	take := func(by SnapshotCreator, to ids.ID) Body {
 		return TakeSnapshot{Epoch: epoch, By: by, BackupTo: to, Points: []SettledPoint{{Volume: id}}}
 	}
-	refused := []Body{SetExport{epoch, Export{Volume: id}}, ExportShare{epoch, ShareExport{Volume: id}},
+	refused := []Body{SetMapReadOnly{Epoch: 1, Volume: id, Host: "h"},
+		SetExport{epoch, Export{Volume: id}}, ExportShare{epoch, ShareExport{Volume: id}},
 		MapLUN{Epoch: epoch, Volume: id}, ExportSnapshot{Epoch: epoch, Volume: id}, BeginRollback{Epoch: epoch,
 			Volume: id},
 		RenameVolume{epoch, id, "other"}, SetLabels{Volume: id}, SetGuest{Volume: id}, SetDurability{Volume: id},

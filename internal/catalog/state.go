@@ -287,7 +287,8 @@ type Volume struct {
 	HostFence HostFence `json:"HostFence,omitzero"`
 }
 
-// Export makes a volume a LUN of a target of its own, for the initiators that are listed.
+// Export makes a volume a LUN of a target of its own, for the hosts and initiators that are listed, or else
+// for any name. Its CHAP credentials and addresses do not hold for the hosts, which have their own.
 type Export struct {
 	Volume     ids.Volume      `json:"Volume"`
 	LUN        uint16          `json:"LUN"`
@@ -297,6 +298,7 @@ type Export struct {
 	Paths      string          `json:"Paths,omitempty"` // the portals that hosts use; see Host.Paths
 	From       SourceAddresses `json:"From,omitzero"`   // the addresses from which hosts may log in
 	ReadOnly   bool            `json:"ReadOnly,omitempty"`
+	Hosts      []ExportHost    `json:"Hosts,omitempty"`
 }
 
 // Request is a request that was applied, with its result.

@@ -114,11 +114,17 @@ func (a APIToken) covers(name string) bool {
 	return a.Prefix != "" && strings.HasPrefix(name, a.Prefix)
 }
 
-// usersOf tells which volumes are mapped to a host. The result own is true if one of their names begins with the
+// usersOf tells which volumes a host has. The result own is true if one of their names begins with the
 // prefix, and the result foreign is true if one does not.
 func (s *State) usersOf(host, prefix string) (own, foreign bool) {
 	for id, all := range s.Maps {
 		if slices.ContainsFunc(all, func(m Mapping) bool { return m.Host == host }) {
+			is := strings.HasPrefix(s.Volumes[id].Name, prefix)
+			own, foreign = own || is, foreign || !is
+		}
+	}
+	for id, e := range s.Exports {
+		if e.NamesHost(host) {
 			is := strings.HasPrefix(s.Volumes[id].Name, prefix)
 			own, foreign = own || is, foreign || !is
 		}

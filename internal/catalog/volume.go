@@ -203,7 +203,7 @@ func (s *State) setExport(b SetExport) error {
 	if err := checkPaths(e.Paths); err != nil {
 		return err
 	}
-	if err := e.From.check(); err != nil {
+	if err := cmp.Or(e.From.check(), s.checkExportHosts(e)); err != nil {
 		return err
 	}
 	for _, i := range e.Initiators {
@@ -216,7 +216,7 @@ func (s *State) setExport(b SetExport) error {
 		s.Exports = map[ids.Volume]Export{}
 	}
 	_, wasExported := s.Exports[e.Volume]
-	s.Exports[e.Volume] = e
+	s.Exports[e.Volume] = s.WithoutHostsInitiators(e)
 	if !wasExported {
 		s.claimTarget(targetKey(s.Volumes[e.Volume].Name), ids.ID(e.Volume))
 	}

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -88,7 +89,10 @@ func (s *State) IsRelayed(v ids.Volume) bool {
 // them. The volume must be relayed (IsRelayed), and no admin may have pinned its serving node. An export that redirects
 // its logins stays with the leader.
 func (s *State) CanFollow(v Volume) bool {
-	return s.IsRelayed(v.ID) && s.Exports[v.ID].Paths != PathsRedirect && v.Server.IsZero() && !v.WithLeader
+	redirects := func(rule LoginRule) bool { return rule.Paths == PathsRedirect }
+
+	return s.IsRelayed(v.ID) && v.Server.IsZero() && !v.WithLeader &&
+		!slices.ContainsFunc(s.TargetRules(v.ID), redirects)
 }
 
 // PreferredServer returns the node that is to serve the volume: the admin's choice, or else the node that is co-located

@@ -71,8 +71,10 @@ func (s *State) PathsOf(v ids.Volume) string {
 			paths = p
 		}
 	}
-	if e, ok := s.Exports[v]; ok && (e.Paths != "" || !s.IsRelayed(v)) {
-		note(e.Paths)
+	for _, rule := range s.TargetRules(v) {
+		if rule.Paths != "" || !s.IsRelayed(v) {
+			note(rule.Paths)
+		}
 	}
 	for _, m := range s.Maps[v] {
 		note(s.Hosts[m.Host].Paths)

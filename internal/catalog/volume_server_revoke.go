@@ -12,11 +12,12 @@ type (
 	// let them in again, so the command is refused if a node has begun to serve the volume since (invariant 17).
 	// Exactly one of the pointers is set.
 	RevokeAccess struct {
-		Serving       uint64         `json:"Serving"` // the volume's Servings when the I/O of the hosts was ended
-		SetExport     *SetExport     `json:"SetExport,omitempty"`
-		RemoveExport  *RemoveExport  `json:"RemoveExport,omitempty"`
-		UnmapLUN      *UnmapLUN      `json:"UnmapLUN,omitempty"`
-		BeginRollback *BeginRollback `json:"GoBack,omitempty"`
+		Serving       uint64          `json:"Serving"` // the volume's Servings when the I/O of the hosts was ended
+		SetExport     *SetExport      `json:"SetExport,omitempty"`
+		RemoveExport  *RemoveExport   `json:"RemoveExport,omitempty"`
+		UnmapLUN      *UnmapLUN       `json:"UnmapLUN,omitempty"`
+		SetReadOnly   *SetMapReadOnly `json:"SetReadOnly,omitempty"`
+		BeginRollback *BeginRollback  `json:"GoBack,omitempty"`
 	}
 	// SetPaths says by which portals a host reaches its LUNs: one of the values of Host.Paths.
 	SetPaths struct {
@@ -56,6 +57,9 @@ func (b RevokeAccess) change() (body Body, id ids.Volume, n int) {
 		body, id, n = *x, x.Volume, n+1
 	}
 	if x := b.UnmapLUN; x != nil {
+		body, id, n = *x, x.Volume, n+1
+	}
+	if x := b.SetReadOnly; x != nil {
 		body, id, n = *x, x.Volume, n+1
 	}
 	if x := b.BeginRollback; x != nil {

@@ -21,6 +21,7 @@ var inSteps = map[string]string{
 		admin.CreateWithSettings
 		storage.Rebalance`,
 	"it takes only one of its steps, or repeats one that was refused": `admin.Export
+		admin.MapLUN admin.MapLUNSameNumber admin.UnmapLUN
 		admin.RemoveGroupMember admin.SetGroupMember admin.SetHostAddresses
 		admin.SetHostLogin admin.UnexportShare
 		admin.RestoreGuestDisk admin.AcknowledgeWarning storage.MoveToPool storage.Scrub`,

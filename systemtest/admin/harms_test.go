@@ -266,9 +266,14 @@ func (x harmTrials) cutOffHosts(leader int) {
 	x.refuses(harm, "DELETE /v1/maps/{volume}/{host} vm esx1", "", "esx1")
 	x.refuses(harm, "POST /v1/hosts/{name}/addresses esx1", elsewhere, "esx1")
 	x.refuses(api.WidensAccess, "POST /v1/hosts/{name}/addresses esx1", `{"addresses":["any"]}`, "esx1")
+	x.refuses(harm, "POST /v1/maps", `{"volume":"vm","host":"esx1","change":true,"read_only":true}`, "esx1")
 	x.refuses(harm, "POST /v1/hosts/{name}/login esx1", `{"iqns":["iqn.2026-11.example:new"]}`, "esx1")
 	x.refuses(harm, "POST /v1/hosts/{name}/login esx1", `{"chap_user":"u","chap_secret":"twelve bytes"}`, "esx1")
 	x.refuses(api.WidensAccess, "POST /v1/hosts/{name}/login esx1", `{"addresses":["any"]}`, "esx1")
+
+	x.Run("host add reader --address 192.0.2.1 --iqn iqn.2026-11.test:reader")
+	x.Run("lun map vm reader --read-only")
+	x.refuses(api.WidensAccess, "POST /v1/maps", `{"volume":"vm","host":"reader","change":true}`, "reader")
 
 	x.Must(exported.WriteAt(x.Ctx, make([]byte, 4096), 0))
 	x.Must(mapped.WriteAt(x.Ctx, make([]byte, 4096), 0))

@@ -32,6 +32,11 @@ func clusterStories() []story {
 			{kind: "share-squash", advises: "pmsapp warning acknowledge", isRemedy: true,
 				raise: after("pmsapp share export files --client 192.0.2.8 --squash all --anon-gid 0")},
 		}},
+		{"an export ignores the rules of a host", newSiteOfOneNode, []step{
+			{kind: "host-rules", advises: "pmsapp lun map a esx1", isRemedy: true,
+				raise: after(createSingle("a"), "pmsapp lun export a --initiator iqn.2026-11.example:esx1",
+					"pmsapp host add esx1 --iqn iqn.2026-11.example:esx1 --address 192.0.2.1")},
+		}},
 		{"a mapped LUN goes back", newSiteOfOneNode, []step{
 			{kind: "lun-barred", advises: "pmsapp warning acknowledge", isRemedy: true,
 				raise: after(createSingle("a"), "pmsapp host add esx1 --iqn iqn.2026-11.example:esx1",

@@ -1,11 +1,14 @@
 package web
 
 import (
+	"net"
 	"slices"
 	"testing"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
+	"github.com/pmsapp/pmsapp/replication/initiator"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
 
@@ -32,7 +35,7 @@ func TestKnownHostKeepsItsCHAPAndAddresses(t *testing.T) {
 	b.ticks("esx1")
 	b.look("known host")
 	b.press("Create volume")
-	b.sees("Host esx1, as LUN 1")
+	b.sees("Host esx1, as LUN 1, with CHAP")
 
 	b.press("Volumes")
 	b.press("spare")
@@ -41,23 +44,32 @@ func TestKnownHostKeepsItsCHAPAndAddresses(t *testing.T) {
 	b.press("Export")
 	b.sees("Host esx1, as LUN 2")
 
+	b.press("Hosts")
+	b.sees("spare (LUN 2)")
+	b.until("a row without the volume that ignores the host's rules",
+		`!document.querySelector('[data-key=hosts] a[href="#/volumes/far"]')`)
+	b.addsHostAtItsRecentAddress(c)
+
 	b.press("Volumes")
 	b.press("far")
 	b.press("Change access…")
+	b.sees("One of these initiators belongs to a known host")
+	b.look("known initiator")
 	b.ticks("esx1")
-	b.press("Change access")
-	b.sees("An export does not check the CHAP secret of esx1")
-	b.closes("Cancel")
+	b.closes("Change access")
+	b.sees("Host esx1, as LUN 1, with CHAP")
+
+	b.press("Make read-only…")
+	b.closes("Make read-only")
+	b.sees("with CHAP, read-only")
+	b.press("Add a host…")
+	b.closes("Add host")
+	b.sees("Host esx2, as LUN 1.")
+	b.look("hosts of an export")
 
 	b.press("Hosts")
-	b.sees("spare (LUN 2)")
-	b.until("a row without the volume that refuses the host's address",
-		`!document.querySelector('[data-key=hosts] a[href="#/volumes/far"]')`)
-	b.press("Add a volume…")
-	b.press("Add volume")
-	b.sees("An export does not check the CHAP secret of esx1")
-	b.look("no access")
-	b.closes("Cancel")
+	b.sees("far (LUN 1, read-only)")
+	b.look("hosts with their volumes")
 
 	b.chooses("esx1", "Initiators and CHAP…")
 	b.types("Initiators", "iqn.2026-11.test:reinstalled")
@@ -68,6 +80,27 @@ func TestKnownHostKeepsItsCHAPAndAddresses(t *testing.T) {
 
 	b.changesRole(c)
 	b.tunesTimeout()
+}
+
+func (b *browser) addsHostAtItsRecentAddress(c *local.Cluster) {
+	b.t.Helper()
+
+	const name = "iqn.2026-11.test:esx2"
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 22)}}
+	_, err := initiator.Dial(b.t.Context(), initiator.Config{Portal: c.Virtual, Initiator: name,
+		Target: targets.TargetName("far"), Dial: dialer.DialContext})
+	if err == nil {
+		b.t.Fatal("expected the login of an unknown host to be refused")
+	}
+
+	b.press("Add a host…")
+	b.types("Name", "esx2")
+	b.types("Initiators", name)
+	b.sees("Use 127.0.0.22")
+	b.look("proposed address")
+	b.press("Use 127.0.0.22")
+	b.closes("Add host")
+	b.sees("127.0.0.22")
 }
 
 func (b *browser) changesRole(c *local.Cluster) {

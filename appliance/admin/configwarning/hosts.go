@@ -28,7 +28,7 @@ func hostWarnings(st *catalog.State) (out []api.ConfigWarning) {
 			out = append(out, newWarning(api.LongCHAPSecret, v.Name, longSecret, "the export of "+v.Name,
 				hostscript.MaxWindowsSecret, "repeat pmsapp lun export with --change and a shorter one"))
 		}
-		out = append(out, blockWarnings(v, e.Initiators)...)
+		out = append(out, blockWarnings(v, catalog.InitiatorsOf(st.ExportRules(e)))...)
 	}
 	for id, maps := range st.Maps {
 		for _, m := range maps {

@@ -112,7 +112,8 @@ func TestUnprotectedVolumes(t *testing.T) {
 		t.Fatal(open)
 	}
 	all := catalog.SourceAddresses{Networks: []netip.Prefix{netip.MustParsePrefix("::/0")}}
-	st.Hosts = map[string]catalog.Host{"named": {Name: "named"}, "chap": {CHAPUser: "u"}, "near": {From: closed.From}}
+	st.Hosts = map[string]catalog.Host{"named": {Name: "named", IQNs: []string{"iqn.named"}},
+		"chap": {CHAPUser: "u"}, "near": {From: closed.From, IQNs: []string{"iqn.near"}}}
 	st.Maps, st.Shares = map[ids.Volume][]catalog.Mapping{}, map[ids.Volume]catalog.ShareExport{}
 	st.Snapshots = map[ids.Volume][]catalog.Snapshot{}
 	add := func(name string) ids.Volume {

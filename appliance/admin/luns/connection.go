@@ -17,8 +17,9 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// access is how one host, or all hosts of an export, reach a LUN. Its portals still have to be looked up.
+// access is how one host, or the other initiators of an export, reach a LUN. Its portals still have to be looked up.
 type access struct {
+	host  string // empty for an export's own rule
 	lun   hostscript.LUN
 	paths string
 }
@@ -89,60 +90,85 @@ func initiatorsOf(st *catalog.State, name string, allowed []string) ([]string, e
 	return own, nil
 }
 
-func exportAccess(e catalog.Export) access {
-	return access{paths: PathsOf(e.Paths), lun: hostscript.LUN{Initiators: e.Initiators, CHAPUser: e.CHAPUser,
-		LongSecret: len(e.CHAPSecret) > hostscript.MaxWindowsSecret}}
+func ruleAccess(rule catalog.LoginRule, target string, number uint16) access {
+	return access{host: rule.Host, paths: PathsOf(rule.Paths), lun: hostscript.LUN{Target: target, Number: number,
+		Initiators: rule.Initiators, CHAPUser: rule.CHAP.User, MutualUser: rule.Mutual.User, ReadOnly: rule.ReadOnly,
+		LongSecret: max(len(rule.CHAP.Secret), len(rule.Mutual.Secret)) > hostscript.MaxWindowsSecret}}
 }
 
-func hostAccess(h catalog.Host) access {
-	return access{paths: PathsOf(h.Paths), lun: hostscript.LUN{Initiators: h.IQNs, CHAPUser: h.CHAPUser,
-		MutualUser: h.MutualUser, LongSecret: max(len(h.CHAPSecret),
-			len(h.MutualSecret)) > hostscript.MaxWindowsSecret}}
-}
-
-// volumeAccess returns the access of the export, or of the named host. Without a name, the hosts that the volume is
-// mapped to must have the same settings. The parameter common is the target of mapped volumes.
-func volumeAccess(st *catalog.State, v catalog.Volume, host, common string) (access, error) {
-	if e, ok := st.Exports[v.ID]; ok {
-		a := exportAccess(e)
-		a.lun.Target, a.lun.Number, a.lun.ReadOnly = targets.TargetName(v.Name), e.LUN, e.ReadOnly
-		a.lun.SeveralWriters = !e.ReadOnly && len(e.Initiators) != 1
-		return a, nil
+// volumeAccesses returns the access of each host of a volume, and then that of its export's own rule. The parameter
+// common is the target of mapped volumes.
+func volumeAccesses(st *catalog.State, v catalog.Volume, common string) (all []access) {
+	for _, m := range st.Maps[v.ID] {
+		rule := st.Hosts[m.Host].Rule()
+		rule.Host, rule.ReadOnly = m.Host, m.ReadOnly
+		all = append(all, ruleAccess(rule, common, m.LUN))
 	}
-	maps := st.Maps[v.ID]
-	var all access
-	var hosts, initiators []string
-	for _, m := range maps {
-		if host != "" && m.Host != host {
-			continue
+	for _, rule := range st.TargetRules(v.ID) {
+		all = append(all, ruleAccess(rule, targets.TargetName(v.Name), st.Exports[v.ID].LUN))
+	}
+
+	for i, a := range all {
+		isOtherWriter := func(o access) bool { return o.host != a.host && !o.lun.ReadOnly }
+		isForSeveral := a.host == "" && len(a.lun.Initiators) != 1
+		all[i].lun.SeveralWriters = !a.lun.ReadOnly && (isForSeveral || slices.ContainsFunc(all, isOtherWriter))
+	}
+
+	return all
+}
+
+// volumeAccess returns the access of the named host or initiator.
+func volumeAccess(st *catalog.State, v catalog.Volume, host, common string) (access, error) {
+	all := volumeAccesses(st, v, common)
+	if len(all) == 0 && host == "" {
+		return access{}, api.Errorf(api.ErrConflict,
+			fmt.Sprintf("pmsapp lun export %s --initiator IQN --address ADDRESS first", v.Name), "no host may use %s",
+			v.Name)
+	}
+
+	return accessOfHost(all, v, host)
+}
+
+// accessOfHost chooses the access of a host, or else that of an export's own rule. Without a name, all must have the
+// same settings.
+func accessOfHost(all []access, v catalog.Volume, host string) (access, error) {
+	if host != "" {
+		i := slices.IndexFunc(all, func(a access) bool { return a.host == host || a.host == "" })
+		if i < 0 {
+			return access{}, api.Errorf(api.ErrNotFound, fmt.Sprintf("pmsapp lun map %s %s first", v.Name, host),
+				"%s is not mapped to %s", v.Name, host)
 		}
-		a := hostAccess(st.Hosts[m.Host])
-		initiators, a.lun.Initiators = append(initiators, a.lun.Initiators...), nil
-		a.lun.Target, a.lun.Number, a.lun.ReadOnly = common, m.LUN, m.ReadOnly
-		a.lun.SeveralWriters = !m.ReadOnly && slices.ContainsFunc(maps, func(o catalog.Mapping) bool {
-			return o.Host != m.Host && !o.ReadOnly
-		})
-		if hosts = append(hosts, m.Host); len(hosts) > 1 && !reflect.DeepEqual(a, all) {
+		return all[i], nil
+	}
+
+	var shared access
+	var hosts, initiators []string
+	for i, a := range all {
+		hosts, initiators = append(hosts, cmp.Or(a.host, "other initiators")), append(initiators, a.lun.Initiators...)
+		a.host, a.lun.Initiators = "", nil
+		if i > 0 && !reflect.DeepEqual(a, shared) {
 			return access{}, api.Errorf(api.ErrInvalid.In("host"), "name one of them with --host",
 				"%s have different settings for %s", humanize.Names(hosts), v.Name)
 		}
-		all = a
+		shared = a
 	}
-	switch {
-	case len(hosts) > 0:
-		all.lun.Initiators = initiators
-		return all, nil
-	case host != "":
-		return all, api.Errorf(api.ErrNotFound, fmt.Sprintf("pmsapp lun map %s %s first", v.Name, host),
-			"%s is not mapped to %s", v.Name, host)
+	shared.lun.Initiators = initiators
+
+	return shared, nil
+}
+
+func snapshotAccesses(st *catalog.State, x catalog.Snapshot) (all []access) {
+	for _, rule := range st.SnapshotRules(x) {
+		a := ruleAccess(rule, x.Export.Target, targets.DefaultLUN)
+		a.host, a.lun.Snapshot = cmp.Or(a.host, x.Export.Host), true
+		all = append(all, a)
 	}
-	return all, api.Errorf(api.ErrConflict,
-		fmt.Sprintf("pmsapp lun export %s --initiator IQN --address ADDRESS first", v.Name),
-		"no host may use %s", v.Name)
+
+	return all
 }
 
 func snapshotAccess(st *catalog.State, v catalog.Volume, x catalog.Snapshot, host string) (access, error) {
-	if x.Export == nil || host != "" && x.Export.Host != "" && host != x.Export.Host {
+	if !st.IsReadable(x) || host != "" && x.Export.Host != "" && host != x.Export.Host {
 		options := ""
 		if host != "" {
 			options = "--host " + host
@@ -151,10 +177,5 @@ func snapshotAccess(st *catalog.State, v catalog.Volume, x catalog.Snapshot, hos
 		return access{}, api.Errorf(api.ErrConflict, hint+" first", "the host may not read snapshot %s of %s", x.Name,
 			v.Name)
 	}
-	a := exportAccess(st.Exports[v.ID])
-	if x.Export.Host != "" {
-		a = hostAccess(st.Hosts[x.Export.Host])
-	}
-	a.lun.Target, a.lun.Number, a.lun.ReadOnly, a.lun.Snapshot = x.Export.Target, targets.DefaultLUN, true, true
-	return a, nil
+	return accessOfHost(snapshotAccesses(st, x), v, host)
 }

@@ -12,27 +12,29 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 )
 
-// VolumeConnections says how hosts log in to a volume. Mapped hosts with equal settings share an entry.
-func (b *Backend) VolumeConnections(st *catalog.State, v catalog.Volume) ([]api.LUNConnection, error) {
-	if _, isExported := st.Exports[v.ID]; isExported {
-		a, err := volumeAccess(st, v, "", "")
-		return []api.LUNConnection{b.showAccess(st, a)}, err
-	}
-
-	return b.mappedConnections(st, v, targets.CommonName(b.Cluster.ID()))
+// VolumeConnections says how hosts log in to a volume.
+func (b *Backend) VolumeConnections(st *catalog.State, v catalog.Volume) []api.LUNConnection {
+	return b.connections(st, volumeAccesses(st, v, targets.CommonName(st.Cluster)))
 }
 
-// mappedConnections groups the hosts of a mapped volume. The parameter common is the target of mapped volumes.
-func (b *Backend) mappedConnections(st *catalog.State, v catalog.Volume, common string) ([]api.LUNConnection, error) {
+// SnapshotConnections says how hosts log in to a snapshot. The list is empty if the snapshot is not exported.
+func (b *Backend) SnapshotConnections(st *catalog.State, v catalog.Volume, name string) ([]api.LUNConnection, error) {
+	_, x, err := b.DiskSnapshotNamed(v.Name, name)
+
+	return b.connections(st, snapshotAccesses(st, x)), err
+}
+
+// connections describes some accesses. Hosts with equal settings share an entry.
+func (b *Backend) connections(st *catalog.State, accesses []access) []api.LUNConnection {
 	all := []api.LUNConnection{}
 
-	for _, m := range st.Maps[v.ID] {
-		a, err := volumeAccess(st, v, m.Host, common)
-		if err != nil {
-			return nil, err
+	for _, a := range accesses {
+		own := b.showAccess(st, a)
+		if a.host == "" {
+			all = append(all, own)
+			continue
 		}
 
-		own := b.showAccess(st, a)
 		i := slices.IndexFunc(all, func(other api.LUNConnection) bool {
 			other.Hosts = nil
 			return reflect.DeepEqual(own, other)
@@ -42,30 +44,10 @@ func (b *Backend) mappedConnections(st *catalog.State, v catalog.Volume, common 
 			all = append(all, own)
 		}
 
-		all[i].Hosts = append(all[i].Hosts, m.Host)
+		all[i].Hosts = append(all[i].Hosts, a.host)
 	}
 
-	return all, nil
-}
-
-// SnapshotConnections says how hosts log in to a snapshot. The list is empty if the snapshot is not exported.
-func (b *Backend) SnapshotConnections(st *catalog.State, v catalog.Volume, name string) ([]api.LUNConnection, error) {
-	_, x, err := b.DiskSnapshotNamed(v.Name, name)
-	if err != nil || x.Export == nil {
-		return []api.LUNConnection{}, err
-	}
-
-	a, err := snapshotAccess(st, v, x, "")
-	if err != nil {
-		return nil, err
-	}
-
-	shown := b.showAccess(st, a)
-	if x.Export.Host != "" {
-		shown.Hosts = []string{x.Export.Host}
-	}
-
-	return []api.LUNConnection{shown}, nil
+	return all
 }
 
 func (b *Backend) showAccess(st *catalog.State, a access) api.LUNConnection {

@@ -47,10 +47,7 @@ func TestConnectionsShowThePortalsOfTheHostsPaths(t *testing.T) {
 		st := twoNodesAndWitness()
 		st.Exports = map[ids.Volume]catalog.Export{v.ID: {LUN: 1, Paths: c.paths}}
 
-		got, err := New(Config{FileVirtual: c.virtual}).VolumeConnections(st, v)
-		if err != nil {
-			t.Fatal(err)
-		}
+		got := New(Config{FileVirtual: c.virtual}).VolumeConnections(st, v)
 
 		if !strings.HasPrefix(got[0].Advice, c.advice) || (c.advice == "") != (got[0].Advice == "") {
 			t.Errorf("paths %q: got the advice %q, want one that begins with %q", c.paths, got[0].Advice, c.advice)
@@ -81,10 +78,7 @@ func TestHostsShareAConnectionOnlyIfAllItsFactsAreEqual(t *testing.T) {
 	st.Maps = map[ids.Volume][]catalog.Mapping{v.ID: {{Host: "plain", LUN: 1}, {Host: "other-lun", LUN: 2},
 		{Host: "multipath", LUN: 1}, {Host: "chap", LUN: 1}, {Host: "same", LUN: 1}, {Host: "mutual", LUN: 1}}}
 
-	all, err := New(Config{FileVirtual: "192.0.2.10:3260"}).mappedConnections(st, v, "iqn.common")
-	if err != nil {
-		t.Fatal(err)
-	}
+	all := New(Config{FileVirtual: "192.0.2.10:3260"}).VolumeConnections(st, v)
 
 	var groups [][]string
 	for _, c := range all {

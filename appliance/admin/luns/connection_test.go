@@ -25,7 +25,7 @@ func TestPortalsFollowPaths(t *testing.T) {
 		{virtual, catalog.PathsNodes, nodes}, {virtual, catalog.PathsRedirect, nodes}} {
 		b, e := New(Config{FileVirtual: c.virtual}), catalog.Export{Paths: c.paths}
 		st.Exports = map[ids.Volume]catalog.Export{v.ID: e}
-		st.Hosts = map[string]catalog.Host{"h": {Paths: c.paths}}
+		st.Hosts = map[string]catalog.Host{"h": {IQNs: []string{"iqn.h"}, Paths: c.paths}}
 		all := nodes
 		if c.virtual != "" {
 			all = slices.Concat([]string{virtual}, nodes)

@@ -2,9 +2,11 @@ package luns
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
@@ -22,12 +24,18 @@ import (
 // Export gives a volume an iSCSI target of its own, or changes that export. The catalog accepts the change only from
 // the leader that serves the volume (invariant 17 in docs/dev/INVARIANTS.md).
 func (b *Backend) Export(ctx context.Context, request string, w api.NewLUN) (api.LUN, error) {
-	end, err := b.lockExport(ctx, w.Volume)
+	return b.changeExport(ctx, request, w.Volume, func(catalog.Export) (api.NewLUN, error) { return w, nil })
+}
+
+// changeExport carries out the request that the function ask derives from the present export, under the export's lock.
+func (b *Backend) changeExport(ctx context.Context, request, volume string,
+	ask func(old catalog.Export) (api.NewLUN, error)) (api.LUN, error) {
+	end, err := b.lockExport(ctx, volume)
 	if err != nil {
 		return api.LUN{}, err
 	}
 	defer end()
-	v, err := b.VolumeNamed(w.Volume)
+	v, err := b.VolumeNamed(volume)
 	if err != nil {
 		return api.LUN{}, err
 	}
@@ -49,6 +57,10 @@ func (b *Backend) Export(ctx context.Context, request string, w api.NewLUN) (api
 	case again:
 		return api.LUN{}, errUndoneSince(v.Name + " was exported")
 	}
+	w, err := ask(old)
+	if err != nil {
+		return api.LUN{}, err
+	}
 	if requests.IsRestoring(ctx) {
 		w = w.AsStored()
 	}
@@ -60,7 +72,7 @@ func (b *Backend) Export(ctx context.Context, request string, w api.NewLUN) (api
 		return api.LUN{}, api.Errorf(api.ErrConflict, changeHint(v.Name, old, e),
 			"%s is exported already, to others or with other credentials", v.Name)
 	}
-	if err := MayAddWriters(ctx, seen, v, &e); err != nil {
+	if err := cmp.Or(b.MayNameHosts(ctx, v, e), MayAddWriters(ctx, seen, v, &e)); err != nil {
 		return api.LUN{}, err
 	}
 	if err := b.setExport(ctx, request, seen, w, e); err != nil {
@@ -80,9 +92,13 @@ func (b *Backend) Export(ctx context.Context, request string, w api.NewLUN) (api
 func changeHint(volume string, old, e catalog.Export) string {
 	hint := "use --change (API: \"change\": true) to replace what you name; hosts' sessions end, and they log in " +
 		"again"
+	if len(e.Hosts) > 0 && !old.AdmitsAnyName() {
+		return fmt.Sprintf("%s. To add hosts to the others: pmsapp lun map %s %s", hint, volume,
+			strings.Join(e.HostNames(), " "))
+	}
 	more := ""
 	for _, name := range e.Initiators {
-		if len(old.Initiators) > 0 && !slices.Contains(old.Initiators, name) {
+		if !old.AdmitsAnyName() && !slices.Contains(old.Initiators, name) {
 			more += " --add-initiator " + name
 		}
 	}
@@ -123,7 +139,7 @@ func parseExport(v ids.Volume, w api.NewLUN) (catalog.Export, error) {
 func sameExport(a, b catalog.Export) bool {
 	return a.LUN == b.LUN && a.Paths == b.Paths && a.CHAPUser == b.CHAPUser &&
 		bytes.Equal(a.CHAPSecret, b.CHAPSecret) && slices.Equal(a.Initiators, b.Initiators) &&
-		a.From.Equal(b.From) && a.ReadOnly == b.ReadOnly
+		a.From.Equal(b.From) && a.ReadOnly == b.ReadOnly && slices.Equal(a.Hosts, b.Hosts)
 }
 
 // errUndoneSince returns the error for a retried API call whose effect somebody has undone since the first attempt. The
@@ -137,12 +153,17 @@ func errUndoneSince(did string) error {
 // Then no session has to end.
 func onlyAdmitsMore(old, e catalog.Export) bool {
 	for _, name := range old.Initiators {
-		if len(e.Initiators) > 0 && !slices.Contains(e.Initiators, name) {
+		if !e.AdmitsAnyName() && !slices.Contains(e.Initiators, name) {
 			return false
 		}
 	}
-	opens := len(e.Initiators) == 0 || len(old.Initiators) > 0
-	e.Initiators = old.Initiators
+	for _, h := range old.Hosts {
+		if !slices.Contains(e.Hosts, h) {
+			return false
+		}
+	}
+	opens := e.AdmitsAnyName() || !old.AdmitsAnyName()
+	e.Initiators, e.Hosts = old.Initiators, old.Hosts
 	return opens && sameExport(old, e)
 }
 
@@ -207,13 +228,43 @@ func (b *Backend) EndLocalSessions(ctx context.Context, v catalog.Volume) (undo 
 
 // ShowLUN describes the export of a volume.
 func (b *Backend) ShowLUN(st *catalog.State, v catalog.Volume, e catalog.Export) api.LUN {
-	l := api.LUN{Volume: v.Name, Target: targets.TargetName(v.Name), Number: e.LUN, Initiators: e.Initiators,
-		CHAPUser: e.CHAPUser, Paths: PathsOf(e.Paths), Addresses: AddressesOf(e.From), ReadOnly: e.ReadOnly}
-	if l.Initiators == nil {
-		l.Initiators = []string{}
+	rules := st.ExportRules(e)
+	l := api.LUN{Volume: v.Name, Target: targets.TargetName(v.Name), Number: e.LUN, CHAPUser: e.CHAPUser,
+		Initiators: append([]string{}, catalog.InitiatorsOf(rules)...), Paths: PathsOf(e.Paths),
+		Addresses: AddressesOf(catalog.SourcesOf(rules)), ReadOnly: e.ReadOnly, Portals: b.allPortals(st),
+		HostPortals: b.portalsOfRules(st, rules)}
+
+	if len(st.Hosts) > 0 && api.OwnerOf(v.Name, v.Labels).System == "" {
+		l.KnownHosts = health.KnownHosts(st, v.ID)
 	}
-	l.Portals, l.HostPortals = b.allPortals(st), b.hostPortals(st, e.Paths)
+
+	for _, rule := range rules {
+		if rule.Host != "" {
+			l.Hosts, l.HostLUNs = append(l.Hosts, rule.Host), append(l.HostLUNs, b.showExportHost(st, v, e, rule))
+		} else if len(e.Hosts) > 0 {
+			l.OtherInitiators, l.OtherAddresses = rule.Initiators, AddressesOf(rule.From)
+		}
+	}
+
 	return l
+}
+
+func (b *Backend) showExportHost(st *catalog.State, v catalog.Volume, e catalog.Export, r catalog.LoginRule) api.Map {
+	return api.Map{Volume: v.Name, Host: r.Host, LUN: e.LUN, ReadOnly: r.ReadOnly, CHAPUser: r.CHAP.User,
+		Target: targets.TargetName(v.Name), Portals: b.allPortals(st), HostPortals: b.hostPortals(st, r.Paths)}
+}
+
+// portalsOfRules returns the portals that the initiators of any of some rules use.
+func (b *Backend) portalsOfRules(st *catalog.State, rules []catalog.LoginRule) (all []string) {
+	for _, rule := range rules {
+		for _, portal := range b.hostPortals(st, rule.Paths) {
+			if !slices.Contains(all, portal) {
+				all = append(all, portal)
+			}
+		}
+	}
+
+	return all
 }
 
 // allPortals returns the portals of the cluster, the virtual one first. Programs rely on that order, and an older

@@ -19,6 +19,7 @@ import (
 // is opened to every machine only if the call says so (docs/adr/absent-fields.md).
 func ChangedExport(st *catalog.State, v ids.Volume, w api.NewLUN) (e catalog.Export, err error) {
 	old, exported := st.Exports[v]
+	asked := w
 
 	if w.Initiators, err = initiatorsAfter(w, old, exported); err != nil {
 		return e, err
@@ -44,11 +45,15 @@ func ChangedExport(st *catalog.State, v ids.Volume, w api.NewLUN) (e catalog.Exp
 		return e, err
 	}
 
+	if e, err = withHosts(st, asked, old, e); err != nil {
+		return e, err
+	}
+
 	// Without a change, an existing export stays as it is anyway.
 	opens := isOpenToAll(e) && (!exported || w.Change && !isOpenToAll(old))
 	if opens && !w.Everybody && !slices.Contains(w.Addresses, api.AnyAddress) {
-		return e, api.Errorf(api.ErrInvalid.In("initiators"), "name the hosts with --initiator IQN and --address "+
-			"ADDRESS (API: initiators, addresses); if every machine may read and overwrite the volume, say "+
+		return e, api.Errorf(api.ErrInvalid.In("initiators"), "name the hosts with --host, or with --initiator and "+
+			"--address (API: hosts, initiators, addresses); if every machine may read and overwrite the volume, say "+
 			"--everybody (API: \"everybody\": true)", "the export of %s would name no host", w.Volume)
 	}
 
@@ -56,12 +61,12 @@ func ChangedExport(st *catalog.State, v ids.Volume, w api.NewLUN) (e catalog.Exp
 }
 
 func isOpenToAll(e catalog.Export) bool {
-	return len(e.Initiators) == 0 && e.CHAPUser == "" && e.From.IsZero()
+	return e.AdmitsAnyName() && e.CHAPUser == "" && e.From.IsZero()
 }
 
-// initiatorsAfter returns the names that an export admits after the call w. An empty list admits any name.
+// initiatorsAfter returns the names that an export lists after the call w.
 func initiatorsAfter(w api.NewLUN, old catalog.Export, exported bool) ([]string, error) {
-	admitsAny := exported && len(old.Initiators) == 0
+	admitsAny := exported && old.AdmitsAnyName()
 
 	switch {
 	case w.Everybody && len(w.Initiators)+len(w.AddInitiators) > 0:
@@ -126,18 +131,20 @@ func (b *Backend) setExport(ctx context.Context, request string, seen *catalog.S
 	}
 	rest := e // the change, apart from the addresses
 	rest.From = old.From
-	switch {
-	case exported && !onlyAdmitsMore(old, rest):
-		if !e.From.Equal(old.From) {
-			end, err := b.lockAddresses(ctx)
-			if err != nil {
-				return err
-			}
-			defer end()
-		}
-		return b.revokeAccess(ctx, request, name, hostSet{Volume: e.Volume}, catalog.RevokeAccess{SetExport: &change})
-	case exported && !e.From.Equal(old.From):
+	hasNewAddresses, hasNewHosts := !e.From.Equal(old.From), !slices.Equal(e.Hosts, old.Hosts)
+	endsSessions := exported && (!onlyAdmitsMore(old, rest) || hasNewAddresses && hasNewHosts)
+	if exported && hasNewAddresses && !endsSessions {
 		return b.changeSources(ctx, request, catalog.ChangeSources{Epoch: seen.Epoch, Export: &change})
+	}
+	if exported && (hasNewAddresses || hasNewHosts) { // A lockout of addresses that is under way would miss them.
+		end, err := b.lockAddresses(ctx)
+		if err != nil {
+			return err
+		}
+		defer end()
+	}
+	if endsSessions {
+		return b.revokeAccess(ctx, request, name, hostSet{Volume: e.Volume}, catalog.RevokeAccess{SetExport: &change})
 	}
 	if err := b.Requests.Propose(ctx, catalog.Command{Request: request, Body: change}); err != nil {
 		return err
@@ -151,19 +158,21 @@ func (b *Backend) setExport(ctx context.Context, request string, seen *catalog.S
 // other CHAP credentials, when the export old is replaced by e. It also returns an error if a node has not reported its
 // sessions.
 func mayChangeInUse(st *catalog.State, old, e catalog.Export, now api.Sessions) error {
-	name, from := st.Volumes[e.Volume].Name, st.Allowed(e.From)
+	name := st.Volumes[e.Volume].Name
 	if len(now.Silent) > 0 {
 		// This is no ErrBusy, because the plugins go on without the change, and must not wait for it.
 		return api.Errorf(api.ErrConflict.For(api.ReasonInProgress), "repeat the command when all nodes answer",
 			"which hosts use %s at %s is not known", name, humanize.Names(now.Silent))
 	}
-	needsOtherSecret := e.CHAPUser != old.CHAPUser || string(e.CHAPSecret) != string(old.CHAPSecret)
 	for _, s := range now.Sessions {
 		if !strings.EqualFold(s.Target, targets.TargetName(name)) || targets.IsVerifier(s.Initiator) {
 			continue
 		}
-		named := len(e.Initiators) == 0 || slices.Contains(e.Initiators, s.Initiator)
-		if !named || !from.Has(s.Address()) || needsOtherSecret || e.ReadOnly && !old.ReadOnly {
+		was, _ := catalog.RuleFor(st.ExportRules(old), st.HostOf(s.Initiator))
+		is, hasRule := catalog.RuleFor(st.ExportRules(e), st.HostOf(s.Initiator))
+		named := hasRule && (len(is.Initiators) == 0 || slices.Contains(is.Initiators, s.Initiator))
+		needsOtherSecret := is.CHAP.User != was.CHAP.User || string(is.CHAP.Secret) != string(was.CHAP.Secret)
+		if !named || !st.Allowed(is.From).Has(s.Address()) || needsOtherSecret || is.ReadOnly && !was.ReadOnly {
 			return api.Errorf(api.ErrConflict, "", "%s is in use by %.223s at %s, which would lose by the change", name,
 				s.Initiator, s.Address())
 		}

@@ -98,8 +98,10 @@ func mayChangeWriter(ctx context.Context, st *catalog.State, next catalog.Host) 
 	then.Hosts[next.Name] = next
 
 	for _, v := range st.VolumesByName() {
-		if mapped := mappedWriters(st, v); slices.Contains(mapped, next.Name) {
-			before, after := windowsWriters(st, nil, mapped), windowsWriters(&then, nil, mapped)
+		mapped, e := mappedWriters(st, v), st.Exports[v.ID]
+		if slices.Contains(mapped, next.Name) || e.NamesHost(next.Name) {
+			before := windowsWriters(st, &e, mapped)
+			after := windowsWriters(&then, new(then.WithoutHostsInitiators(e)), mapped)
 			if err := checkNewWriters(ctx, v, before, after); err != nil {
 				return err
 			}

@@ -80,14 +80,20 @@ func (b *Backend) WithProposals(ctx context.Context, all []api.Harm) []api.Harm 
 	for i, h := range all {
 		if hasNames(h) {
 			all[i].Addresses = addressesTried(attempts, h.Initiators...)
-			all[i].Text += ": " + proposal(all[i])
+			all[i].Text += ": " + proposal(b.Cluster.State(), all[i])
 		}
 	}
 
 	return all
 }
 
-func proposal(h api.Harm) string {
+func proposal(st *catalog.State, h api.Harm) string {
+	for _, initiator := range h.Initiators {
+		if host := st.HostOf(initiator); host != "" && len(h.Hosts) == 0 {
+			return fmt.Sprintf("%s is the host %s, so give the volume to that host (--host %[2]s)", initiator, host)
+		}
+	}
+
 	if len(h.Addresses) == 0 {
 		return "name its address on each path (--address), or set CHAP (--chap-user)"
 	}

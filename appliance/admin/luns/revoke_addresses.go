@@ -39,7 +39,8 @@ func addressLockoutFor(st *catalog.State, losses []catalog.AccessLoss) (out addr
 		if i == 0 || losses[i-1].Volume != l.Volume {
 			out.servings = append(out.servings, catalog.VolumeServing{Volume: v.ID, Serving: s.Number})
 		}
-		n := targets.SourceRestriction{Unit: l.Volume, Host: l.Host, Allowed: l.Remaining, Initiators: l.Initiators}
+		n := targets.SourceRestriction{Unit: l.Volume, Host: l.Host, Allowed: l.Remaining, Initiators: l.Initiators,
+			IsExport: l.IsExport}
 		if !l.Snapshot.IsZero() { // hosts read snapshots at the leader
 			n.Unit, s.Node = ids.Volume(l.Snapshot), st.Leader
 		}

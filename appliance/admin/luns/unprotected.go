@@ -39,30 +39,29 @@ func UnprotectedVolumes(st *catalog.State) *api.OpenVolumes {
 // this export, and the command's arguments. Both are empty if there is no such export.
 func protectCommand(st *catalog.State, v catalog.Volume) (command, arguments string) {
 	const where = " --address ADDRESS"
-	isOpen := func(chapUser string, f catalog.SourceAddresses) bool { return chapUser == "" && st.Allowed(f).IsOpen() }
-	e, exported := st.Exports[v.ID]
-	if e.CHAPUser == string(e.CHAPSecret) { // The CSI driver's tickets are no secrets: a login sends the user in clear.
-		e.CHAPUser = ""
+	isOpen := func(rule catalog.LoginRule) bool {
+		// The CSI driver's tickets are no secrets: a login sends the user in clear.
+		return (rule.CHAP.User == "" || rule.CHAP.User == string(rule.CHAP.Secret)) &&
+			st.Allowed(rule.From).IsOpen()
 	}
-	if exported && isOpen(e.CHAPUser, e.From) {
+	rules := st.TargetRules(v.ID)
+	for _, m := range st.Maps[v.ID] {
+		rules = append(rules, st.Hosts[m.Host].Rule())
+	}
+	if i := slices.IndexFunc(rules, isOpen); i >= 0 && rules[i].Host != "" {
+		return "pmsapp host set ", rules[i].Host + where
+	} else if i >= 0 {
 		return "pmsapp lun export ", v.Name + " --change" + where
 	}
-	for _, m := range st.Maps[v.ID] {
-		if h := st.Hosts[m.Host]; isOpen(h.CHAPUser, h.From) {
-			return "pmsapp host set ", h.Name + where
-		}
-	}
 	for _, x := range st.Snapshots[v.ID] {
-		if !st.IsReadable(x) {
+		if !slices.ContainsFunc(st.SnapshotRules(x), isOpen) {
 			continue
 		}
-		user, host := e.CHAPUser, ""
+		host := ""
 		if x.Export.Host != "" {
-			user, host = st.Hosts[x.Export.Host].CHAPUser, " --host "+x.Export.Host
+			host = " --host " + x.Export.Host
 		}
-		if isOpen(user, st.SnapshotSources(x)) {
-			return "pmsapp snapshot export ", humanize.Arguments(host+where, v.Name, x.Name)
-		}
+		return "pmsapp snapshot export ", humanize.Arguments(host+where, v.Name, x.Name)
 	}
 	for _, r := range st.Shares[v.ID].Rules {
 		if r.Clients.Bits() == 0 {

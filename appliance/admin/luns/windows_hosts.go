@@ -17,6 +17,9 @@ import (
 func MayAddWriters(ctx context.Context, st *catalog.State, v catalog.Volume, e *catalog.Export, hosts ...string) error {
 	mapped, old := mappedWriters(st, v), st.Exports[v.ID]
 	before, after := windowsWriters(st, &old, mapped), windowsWriters(st, e, slices.Concat(mapped, hosts))
+	for _, initiator := range slices.Clone(before) { // It is no further writer if the export names its host instead.
+		before = append(before, st.HostOf(initiator))
+	}
 
 	return checkNewWriters(ctx, v, before, after)
 }
@@ -51,9 +54,17 @@ func checkNewWriters(ctx context.Context, v catalog.Volume, before, after []stri
 		"the Windows hosts %s would corrupt %s if both mounted it", humanize.Names(after), v.Name)
 }
 
-// windowsWriters returns those of some hosts that run Windows, and the Windows initiators that may write by an export.
+// windowsWriters returns those of some hosts that run Windows, and those that may write by an export.
 func windowsWriters(st *catalog.State, e *catalog.Export, hosts []string) []string {
 	isWindows := func(name string) bool { return strings.HasPrefix(strings.ToLower(name), scsi.WindowsPrefix) }
+
+	if e != nil {
+		for _, rule := range st.ExportRules(*e) {
+			if rule.Host != "" && !rule.ReadOnly {
+				hosts = append(slices.Clip(hosts), rule.Host)
+			}
+		}
+	}
 
 	var writers []string
 	for _, name := range hosts {

@@ -167,8 +167,9 @@ func (d *describer) addVolume(v Volume) {
 	}
 	d.add(f, section, v.Name)
 
-	if e := v.Export; e != nil {
-		d.add(fields{"initiators": []string(e.Initiators), "everybody": len(e.Initiators) == 0, "paths": e.Paths,
+	if e := v.ExportIn(d.st); e != nil {
+		d.add(fields{"initiators": []string(e.Initiators), "everybody": len(e.Initiators)+len(e.Hosts) == 0,
+			"hosts": e.Hosts, "read_only_hosts": api.HostNames(e.ReadOnlyHosts), "paths": e.Paths,
 			"addresses": []string(e.Addresses), "read_only": *e.ReadOnly, "chap_user": e.CHAPUser,
 			"chap_secret": d.chap(e.CHAPSecret)}, section, v.Name, "export")
 	}

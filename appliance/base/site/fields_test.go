@@ -19,7 +19,8 @@ import (
 // TestRoundTrip proves that they do.
 const restored = `
 	Volume: ID Name Share
-	Export: Volume Initiators CHAPUser CHAPSecret Paths From ReadOnly
+	Export: Volume Initiators CHAPUser CHAPSecret Paths From ReadOnly Hosts
+	ExportHost: Name ReadOnly
 	SourceAddresses: Networks Groups
 	Host: Name
 	Mapping: Host LUN ReadOnly

@@ -246,6 +246,9 @@ func (p *planner) planVolume(v Volume, b *api.Backup) {
 	default:
 		f := Fill{p.Fit(v), *b, p.Incomplete}
 		f.Maps = slices.DeleteFunc(slices.Clone(v.Maps), func(m api.NewMap) bool { return p.refusedHosts[m.Host] })
+		if p.lacksHostOf(v) {
+			f.Export, f.HostExport = nil, nil
+		}
 		s = p.addStep(kind, v.Name, api.StepPlanned, "", f)
 	}
 	if b != nil && s.State != api.StepSkipped {
@@ -297,8 +300,9 @@ func (p *planner) planAccess(v Volume, state string) {
 	const otherwise = "hosts get the volume in another way in this cluster"
 	id, maps := v.ID.String(), p.st.Maps[v.ID]
 	_, exported := p.st.Exports[v.ID]
-	if v.Export != nil {
-		add("export", v.Name, exported, reasonIf(len(maps) > 0, otherwise), v.Export.LUN(id))
+	if e := v.ExportIn(p.st); e != nil {
+		add("export", v.Name, exported, cmp.Or(reasonIf(p.lacksHostOf(v), "one of its hosts is not restored"),
+			reasonIf(len(maps) > 0, otherwise)), e.LUN(id))
 	}
 	for _, m := range v.Maps {
 		m.Volume = id
@@ -315,6 +319,13 @@ func (p *planner) planAccess(v Volume, state string) {
 		add("share-rule", v.Name+" to "+r.Client, slices.ContainsFunc(p.st.Shares[v.ID].Rules,
 			func(o catalog.ShareRule) bool { return o.Clients == clients }), "", shareRuleStep{id, r})
 	}
+}
+
+// lacksHostOf tells whether a volume's export names a host that is missing, or is another machine in this cluster.
+func (p *planner) lacksHostOf(v Volume) bool {
+	e := v.ExportIn(p.st)
+
+	return e != nil && slices.ContainsFunc(e.Hosts, func(name string) bool { return p.refusedHosts[name] })
 }
 
 func reasonIf(is bool, reason string) string {

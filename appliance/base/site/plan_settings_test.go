@@ -34,7 +34,8 @@ func fullSite(t *testing.T) place {
 	epoch++
 	p.Do(catalog.MapLUN{Epoch: epoch, Volume: vm1.ID, Map: catalog.Mapping{Host: "pve1", LUN: 5, ReadOnly: true}},
 		catalog.SetExport{Epoch: epoch, Export: catalog.Export{Volume: web.ID, Initiators: []string{"iqn.a"},
-			CHAPUser: "u", CHAPSecret: []byte("SECRET u"), Paths: catalog.PathsNodes, From: from, ReadOnly: true}},
+			CHAPUser: "u", CHAPSecret: []byte("SECRET u"), Paths: catalog.PathsNodes, From: from, ReadOnly: true,
+			Hosts: []catalog.ExportHost{{Name: "pve1", ReadOnly: true}}}},
 		catalog.ExportShare{Epoch: epoch, Export: catalog.ShareExport{Volume: files, Rules: []catalog.ShareRule{{
 			Clients: netip.MustParsePrefix("192.0.2.0/24"), ReadOnly: true, Squash: catalog.SquashAll, AnonUID: 7,
 			AnonGID: 8, Secure: true, ManageGIDs: true}}}},

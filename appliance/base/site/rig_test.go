@@ -3,6 +3,7 @@ package site
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 
@@ -70,9 +71,13 @@ func (p place) fill(_ context.Context, _ string, f Fill) error {
 	for _, n := range p.State().NodesByName()[:v.Wanted] {
 		v.Replicas = append(v.Replicas, catalog.Place{Node: n.ID, Pool: n.Pools[0].ID})
 	}
-	if e := f.Export; e != nil {
+	if e := f.ExportIn(p.State()); e != nil {
 		g.Export = &catalog.Export{Initiators: e.Initiators, CHAPUser: e.CHAPUser, CHAPSecret: []byte(e.CHAPSecret),
 			Paths: e.Paths, From: sourcesOf(e.Addresses), ReadOnly: *e.ReadOnly}
+		for _, name := range e.Hosts {
+			g.Export.Hosts = append(g.Export.Hosts,
+				catalog.ExportHost{Name: name, ReadOnly: slices.Contains(api.HostNames(e.ReadOnlyHosts), name)})
+		}
 	}
 	for _, m := range f.Maps {
 		g.Maps = append(g.Maps, catalog.Mapping{Host: m.Host, LUN: *m.LUN, ReadOnly: m.ReadOnly})

@@ -73,8 +73,11 @@ type Volume struct {
 	Note       string            `json:"note,omitempty"`
 	Labels     map[string]string `json:"labels,omitempty"` // plugins find their volumes by these, and by the name
 	Export     *api.NewExport    `json:"export,omitempty"`
-	Maps       []api.NewMap      `json:"maps,omitempty"`
-	Rules      []api.ShareRule   `json:"share_rules,omitempty"`
+	// HostExport is there if the export names hosts. Export then spells out their initiators and addresses, because
+	// older releases take an export without initiators as one for everybody.
+	HostExport *api.NewExport  `json:"export_to_hosts,omitempty"`
+	Maps       []api.NewMap    `json:"maps,omitempty"`
+	Rules      []api.ShareRule `json:"share_rules,omitempty"`
 	// RestoredFrom is the id of the backup from which the volume came. That stands in until it has one of its own.
 	RestoredFrom ids.ID `json:"restored_from,omitzero"`
 	// Settings has the remaining settings, which have no field above. Those with default values are left out.
@@ -185,8 +188,10 @@ func volumeOf(st *catalog.State, v catalog.Volume) Volume {
 		out.Durability = "memory"
 	}
 	if e, ok := st.Exports[v.ID]; ok {
-		out.Export = &api.NewExport{Initiators: e.Initiators, CHAPUser: e.CHAPUser, CHAPSecret: string(e.CHAPSecret),
-			Paths: e.Paths, Addresses: settings.Addresses(e.From), ReadOnly: &e.ReadOnly}
+		out.Export = ExportOf(e)
+		if len(e.Hosts) > 0 {
+			out.Export, out.HostExport = ExportOf(spelledOut(st, e)), out.Export
+		}
 	}
 	for _, m := range st.Maps[v.ID] {
 		out.Maps = append(out.Maps, api.NewMap{Volume: v.Name, Host: m.Host, LUN: &m.LUN, ReadOnly: m.ReadOnly})

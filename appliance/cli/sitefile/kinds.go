@@ -197,38 +197,49 @@ func exports() *kind {
 	return &kind{
 		name: "export", pattern: path{"volumes", anyName, "export"},
 		keys: slices.Concat([]key{
-			{field: "initiators", form: list, parse: input.Initiator},
+			{field: "hosts", form: list, parse: checkedBy(config.CheckName), sentWith: []string{"initiators"}},
+			{field: "read_only_hosts", form: list, parse: checkedBy(config.CheckName)},
+			{field: "initiators", form: list, parse: input.Initiator, sentWith: []string{"hosts"}},
 			flag("everybody"), sourceAddresses(), stated(flag("read_only")),
 			{field: paths.Name, parse: paths.Parse, standard: paths.Default},
 		}, credentials("chap")),
 		create:  post((*api.Client).Export, nil),
 		changes: []call{post((*api.Client).Export, values{"change": "true"})},
 		check:   checkExport,
-		needs:   func(o object) []path { return append(groupsOf(o), o.path[:2]) },
+		needs: func(o object) []path {
+			all := append(groupsOf(o), o.path[:2])
+			for _, name := range entriesOf(o.values["hosts"]) {
+				all = append(all, path{"hosts", name})
+			}
+			return all
+		},
 	}
 }
 
 func checkExport(file values, isNew bool) error {
-	isForAll, hasNames := file["everybody"] == "true", file["initiators"] != ""
+	isForAll, hasNames := file["everybody"] == "true", file["initiators"]+file["hosts"] != ""
 	isRestricted := hasNames || file["chap_user"] != "" || file["addresses"] != "" && file["addresses"] != anyAddress
 
 	return errors.Join(
-		errorIf(isForAll && hasNames, "everybody takes the place of initiators: remove one of them"),
-		errorIf(file["everybody"] == "false" && !hasNames, "everybody: false needs initiators"),
-		errorIf(isNew && !isForAll && !isRestricted, "it names no host: give it initiators or addresses, or write "+
-			"everybody: true if every machine may read and overwrite the volume"),
+		errorIf(isForAll && hasNames, "everybody takes the place of initiators and hosts: remove one of them"),
+		errorIf(file["everybody"] == "false" && !hasNames, "everybody: false needs initiators or hosts"),
+		errorIf(isNew && !isForAll && !isRestricted, "it names no host: give it hosts, initiators or addresses, or "+
+			"write everybody: true if every machine may read and overwrite the volume"),
 		checkCredentials(file, isNew))
 }
 
 func mappings() *kind {
+	change := post((*api.Client).MapLUN, values{"change": "true"})
+	change.fields = []string{"read_only"}
+
 	return &kind{
 		name: "map", pattern: path{"volumes", anyName, "maps", anyName},
 		keys: []key{
 			{field: "lun", parse: settings.Between(0, catalog.MaxLUN), isStated: true},
 			stated(flag("read_only")),
 		},
-		create: post((*api.Client).MapLUN, nil),
-		needs:  func(o object) []path { return []path{o.path[:2], {"hosts", o.path[3]}} },
+		create: post((*api.Client).MapLUN, nil), changes: []call{change},
+		needs: func(o object) []path { return []path{o.path[:2], {"hosts", o.path[3]}} },
 	}
 }
 

@@ -134,7 +134,7 @@ func TestEachKeyHasACallThatChangesIt(t *testing.T) {
 		}
 	}
 
-	want := []string{"volume scratch", "volume logical_block", "map lun", "map read_only", "share scratch",
+	want := []string{"volume scratch", "volume logical_block", "map lun", "share scratch",
 		"user password_file"}
 	if diff := cmp.Diff(want, fixed); diff != "" {
 		t.Errorf("the keys that only a creation sets differ (-want +got):\n%s", diff)

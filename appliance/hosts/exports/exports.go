@@ -69,11 +69,29 @@ func MappedHosts(s *catalog.State) (hosts []targets.Host, volumes []targets.Unit
 		}
 	}
 	for _, h := range s.Hosts {
-		hosts = append(hosts, targets.Host{Name: h.Name, IQNs: h.IQNs, From: s.Allowed(h.From), LUNs: luns[h.Name],
-			Paths: targets.Paths(h.Paths), CHAP: iscsi.Credentials{Name: h.CHAPUser, Secret: h.CHAPSecret},
-			Own: iscsi.Credentials{Name: h.MutualUser, Secret: h.MutualSecret}})
+		hosts = append(hosts, hostOf(s, h.Rule(), luns[h.Name]...))
 	}
 	return hosts, volumes
+}
+
+func hostOf(s *catalog.State, rule catalog.LoginRule, luns ...targets.HostLUN) targets.Host {
+	return targets.Host{Name: rule.Host, IQNs: rule.Initiators, From: s.Allowed(rule.From), LUNs: luns,
+		Paths: targets.Paths(rule.Paths), CHAP: iscsi.Credentials{Name: rule.CHAP.User, Secret: rule.CHAP.Secret},
+		Own: iscsi.Credentials{Name: rule.Mutual.User, Secret: rule.Mutual.Secret}}
+}
+
+// withRules completes an export with who may log in. There must be a rule, or the export admits everybody.
+func withRules(s *catalog.State, e targets.Export, rules []catalog.LoginRule) targets.Export {
+	for _, rule := range rules {
+		h := hostOf(s, rule, targets.HostLUN{Volume: e.Volume, LUN: e.LUN, ReadOnly: rule.ReadOnly})
+		if rule.Host != "" {
+			e.Hosts = append(e.Hosts, h)
+		} else {
+			e.Initiators, e.From, e.CHAP, e.Own, e.Paths = h.IQNs, h.From, h.CHAP, h.Own, h.Paths
+		}
+	}
+
+	return e
 }
 
 // VolumeTargets returns the volumes that are exported with a target of their own.
@@ -81,13 +99,13 @@ func VolumeTargets(s *catalog.State) (out []targets.Export) {
 	out = slices.Grow(out, len(s.Exports))
 	for id, e := range s.Exports {
 		v, ok := s.Volumes[id]
-		if !ok || v.IsSuspended() {
+		rules := s.ExportRules(e)
+		if !ok || v.IsSuspended() || len(rules) == 0 {
 			continue
 		}
 		use := s.VolumeTarget(v)
-		out = append(out, targets.Export{Unit: unit(s, v), LUN: e.LUN, Initiators: e.Initiators,
-			From: s.Allowed(e.From), ReadOnly: e.ReadOnly, Reused: use.Reused, Openers: openers(use.Openers),
-			Paths: targets.Paths(e.Paths), CHAP: iscsi.Credentials{Name: e.CHAPUser, Secret: e.CHAPSecret}})
+		out = append(out, withRules(s, targets.Export{Unit: unit(s, v), LUN: e.LUN, ReadOnly: e.ReadOnly,
+			Reused: use.Reused, Openers: openers(use.Openers)}, rules))
 	}
 	return out
 }

@@ -38,7 +38,8 @@ func AccessOf(st *catalog.State, v ids.Volume, server ids.Node, host string, ses
 	a := Access{st: st, reserved: st.Reservations[v], class: reservation.Write, sessions: sessions}
 
 	mapsReadOnly := func(m catalog.Mapping) bool { return m.Host == host && m.ReadOnly }
-	if st.Exports[v].ReadOnly || slices.ContainsFunc(st.Maps[v], mapsReadOnly) {
+	rule, _ := catalog.RuleFor(st.TargetRules(v), host)
+	if rule.ReadOnly || slices.ContainsFunc(st.Maps[v], mapsReadOnly) {
 		a.class = reservation.Read
 	}
 

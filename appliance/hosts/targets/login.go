@@ -148,6 +148,11 @@ func (r *Registry) findView(l target.Login) (*view, error) {
 	if w == nil {
 		return nil, target.ErrNoTarget
 	}
+	for _, host := range w.hosts {
+		if its := r.views[viewKey{w.key.target, host}]; its.listsInitiator(l.Initiator) {
+			return its, its.checkLogin(l)
+		}
+	}
 	return w, w.checkLogin(l)
 }
 
@@ -189,9 +194,9 @@ func (r *Registry) closeViews(ctx context.Context, o viewOwner, what string) (un
 	r.closing[o] = struct{}{}
 	var open []*session
 	for _, w := range r.views {
-		if w.owner == o {
+		if o.includes(w) {
 			w.drop(ErrUnexported, every)
-			open = slices.Collect(maps.Keys(w.sessions))
+			open = slices.AppendSeq(open, maps.Keys(w.sessions))
 		}
 	}
 	r.mu.Unlock()

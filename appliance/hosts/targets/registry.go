@@ -95,8 +95,9 @@ func (r *Registry) Apply(exports []Export, hosts []Host, mapped []Unit) error {
 	want := make(map[viewKey]viewConfig, len(exports)+len(hosts))
 	units := append(make([]Unit, 0, len(mapped)+len(exports)), mapped...)
 	for _, e := range exports {
-		t := e.viewConfig()
-		want[t.key] = t
+		for _, t := range e.viewConfigs() {
+			want[t.key] = t
+		}
 		units = append(units, e.Unit)
 	}
 	for _, h := range hosts {
@@ -138,6 +139,13 @@ func (r *Registry) Apply(exports []Export, hosts []Host, mapped []Unit) error {
 // endViews removes the views that are not in the map want, and those whose new configuration needs new sessions
 // (canBecome). It drops their sessions, and returns the removed views, keyed by owner. The caller holds mu.
 func (r *Registry) endViews(want map[viewKey]viewConfig) map[viewOwner]*view {
+	losesUnit := map[ids.Volume]bool{}
+	for key, w := range r.views {
+		if t, ok := want[key]; w.isOwnRule() && (!ok || !w.canBecome(&t)) {
+			losesUnit[w.owner.volume] = true
+		}
+	}
+
 	ended := map[viewOwner]*view{}
 	for key, w := range r.views {
 		t, ok := want[key]
@@ -149,12 +157,12 @@ func (r *Registry) endViews(want map[viewKey]viewConfig) map[viewOwner]*view {
 				return (a.target == key.target || isDiscovery) && t.listsInitiator(a.initiator)
 			})
 		}
-		if ok && w.canBecome(&t) {
+		if ok && w.canBecome(&t) && !losesUnit[w.owner.volume] {
 			continue
 		}
 		delete(r.views, key)
 		ended[w.owner] = w
-		if w.isExport() {
+		if w.isOwnRule() {
 			// Remove the unit at once, so that commands in flight cannot reach the volume through another view.
 			r.removeUnit(r.units[w.owner.volume])
 		}

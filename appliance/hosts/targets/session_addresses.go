@@ -2,8 +2,10 @@ package targets
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/target"
 )
 
 // SessionAddresses returns, for each exported volume that this node serves, the floating address by which all its
@@ -12,24 +14,28 @@ import (
 func (r *Registry) SessionAddresses() map[ids.Volume]netip.Addr {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	all := map[ids.Volume]netip.Addr{}
-	for _, w := range r.views {
-		if a, ok := w.commonAddress(); ok && w.isExport() && r.devices[w.owner.volume].Device != nil {
-			all[w.owner.volume] = a
-		}
-	}
-	return all
-}
 
-// commonAddress returns the floating address by which all sessions of a view have come. The caller holds Registry.mu.
-func (w *view) commonAddress() (a netip.Addr, ok bool) {
-	for s := range w.sessions {
-		if s.login.Group != VirtualGroup || ok && s.login.Portal.Addr() != a {
-			return a, false
+	logins := map[ids.Volume][]target.Login{}
+	for _, w := range r.views {
+		if !w.isExport() || r.devices[w.owner.volume].Device == nil {
+			continue
 		}
-		a, ok = s.login.Portal.Addr(), true
+
+		for s := range w.sessions {
+			logins[w.owner.volume] = append(logins[w.owner.volume], s.login)
+		}
 	}
-	return a, ok
+
+	all := map[ids.Volume]netip.Addr{}
+	for v, its := range logins {
+		a := its[0].Portal.Addr()
+		isElsewhere := func(l target.Login) bool { return l.Group != VirtualGroup || l.Portal.Addr() != a }
+		if !slices.ContainsFunc(its, isElsewhere) {
+			all[v] = a
+		}
+	}
+
+	return all
 }
 
 // LastHost returns the source address of the last host that logged in to a volume at this node's floating address a.

@@ -15,12 +15,13 @@ import (
 var errAddress = &target.Refusal{Status: iscsi.LoginForbidden, Why: "logins from this address are not allowed"}
 
 // SourceRestriction says that only the Allowed addresses may go on using a view, and none of the Initiators. That is
-// the view of Host or, if Host is empty, that of the exported Unit.
+// the view of Host or, if Host is empty, that of the exported Unit. With IsExport, it is Host's view of that Unit.
 type SourceRestriction struct {
 	Unit       ids.Volume `json:"Unit"`
 	Host       string     `json:"Host"`
 	Allowed    origin.Set `json:"Left"`
 	Initiators []string   `json:"Initiators,omitempty"`
+	IsExport   bool       `json:"IsExport,omitempty"`
 }
 
 // restriction is one call of RestrictSources.
@@ -40,10 +41,10 @@ func (n *restriction) refuses(l target.Login, w *view) bool {
 func (r *Registry) RestrictSources(ctx context.Context, all []SourceRestriction) (undo func(), err error) {
 	n := &restriction{views: make(map[viewOwner]SourceRestriction, len(all))}
 	for _, one := range all {
-		if one.Host != "" {
+		if one.Host != "" && !one.IsExport {
 			n.views[viewOwner{host: one.Host}] = one
 		} else {
-			n.views[viewOwner{volume: one.Unit}] = one
+			n.views[viewOwner{volume: one.Unit, host: one.Host}] = one
 		}
 	}
 	r.mu.Lock()
@@ -68,6 +69,11 @@ func (r *Registry) RestrictSources(ctx context.Context, all []SourceRestriction)
 // isLosingView reports whether a login has to be refused temporarily, because a change that ends its access is under
 // way (Close, CloseHost or RestrictSources). The caller holds mu.
 func (r *Registry) isLosingView(l target.Login, w *view) bool {
-	_, closing := r.closing[w.owner]
-	return closing || slices.ContainsFunc(r.restrictions, func(n *restriction) bool { return n.refuses(l, w) })
+	for o := range r.closing {
+		if o.includes(w) {
+			return true
+		}
+	}
+
+	return slices.ContainsFunc(r.restrictions, func(n *restriction) bool { return n.refuses(l, w) })
 }

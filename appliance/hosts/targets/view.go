@@ -27,11 +27,13 @@ var (
 type Export struct {
 	Unit
 	LUN        uint16
-	Initiators []string          // iSCSI names in lower case; empty: any initiator may log in
+	Initiators []string          // iSCSI names in lower case; if it and Hosts are empty, any may log in
 	From       origin.Set        // the addresses from which hosts may log in
 	CHAP, Own  iscsi.Credentials // the host's CHAP credentials, and the target's for mutual CHAP
 	Paths      Paths
 	ReadOnly   bool
+	// Hosts log in by their own rules. Each has one LUN, which is this volume.
+	Hosts []Host
 	// Reused says that this target's name belonged to another disk before, which hosts may still have attached, or that
 	// the disk's content has gone back. Openers then lists the initiator ports that have opened the present disk.
 	Reused  bool
@@ -55,8 +57,9 @@ type HostLUN struct {
 	ReadOnly bool
 }
 
-// view is a target as certain initiators see it. Each exported volume has a view, and so has each host with mapped
-// LUNs. This file contains all differences between the two kinds.
+// view is a target as certain initiators see it. Each host with mapped LUNs has a view. Each exported volume has one
+// for its own rule, even if that admits nobody, and one for each host that it names. This file contains all differences
+// between exports and mapped LUNs.
 type view struct {
 	viewConfig
 	target *scsi.Target
@@ -77,34 +80,51 @@ type viewConfig struct {
 	chap, own  iscsi.Credentials
 	luns       []HostLUN
 	paths      Paths
+	hosts      []string // in the view of an export's own rule: the hosts that have further views of the target
 	isReused   bool
 	openers    []Opener
 }
 
-// viewKey identifies a view. For an exported volume it is the name of the target, for a host the common target and the
-// host's name.
+// viewKey identifies a view. It has the name of the target, and that of the host unless it is an export's own rule.
 type viewKey struct{ target, host string }
 
-// viewOwner is what a view belongs to: the exported volume, or the host.
+// viewOwner is what a view belongs to: the exported volume, the host, or both if the export names the host.
 type viewOwner struct {
 	volume ids.Volume
 	host   string
 }
 
-func (e Export) viewConfig() viewConfig {
-	return viewConfig{key: viewKey{target: e.target()}, owner: viewOwner{volume: e.Volume}, initiators: e.Initiators,
+// viewConfigs returns the views of an export's hosts, and that of its own rule.
+func (e Export) viewConfigs() (all []viewConfig) {
+	own := viewConfig{key: viewKey{target: e.target()}, owner: viewOwner{volume: e.Volume}, initiators: e.Initiators,
 		from: e.From, chap: e.CHAP, own: e.Own,
 		luns: []HostLUN{{Volume: e.Volume, LUN: e.LUN, ReadOnly: e.ReadOnly}}, paths: e.Paths,
 		isReused: e.Reused, openers: e.Openers}
+
+	for _, h := range e.Hosts {
+		t := h.viewConfig(e.target())
+		t.owner.volume, t.isReused, t.openers = e.Volume, e.Reused, e.Openers
+		all, own.hosts = append(all, t), append(own.hosts, h.Name)
+	}
+
+	return append(all, own)
 }
 
-func (h Host) viewConfig(common string) viewConfig {
-	return viewConfig{key: viewKey{common, h.Name}, owner: viewOwner{host: h.Name}, initiators: h.IQNs, from: h.From,
+func (h Host) viewConfig(target string) viewConfig {
+	return viewConfig{key: viewKey{target, h.Name}, owner: viewOwner{host: h.Name}, initiators: h.IQNs, from: h.From,
 		chap: h.CHAP, own: h.Own, luns: h.LUNs, paths: h.Paths}
 }
 
 // isExport reports whether the view belongs to an exported volume.
-func (t *viewConfig) isExport() bool { return t.owner.host == "" }
+func (t *viewConfig) isExport() bool { return !t.owner.volume.IsZero() }
+
+// isOwnRule reports whether it is the view that every export has. The volume's unit lasts as long as that view.
+func (t *viewConfig) isOwnRule() bool { return t.owner.host == "" }
+
+// includes reports whether a view belongs to o. The views of an export's hosts belong to the export, too.
+func (o viewOwner) includes(w *view) bool {
+	return o == w.owner || o == viewOwner{volume: w.owner.volume}
+}
 
 // checkLogin returns why a login may not use this view, or nil. Logins, discovery and existing sessions are all checked
 // by it.
@@ -118,10 +138,12 @@ func (t *viewConfig) checkLogin(l target.Login) error {
 	return nil
 }
 
-// listsInitiator reports whether the view is for an initiator with this name. An export without a list of initiators is
-// for all.
+// listsInitiator reports whether the view is for an initiator with this name. An export without hosts and initiators
+// is for all.
 func (t *viewConfig) listsInitiator(initiator string) bool {
-	return t.isExport() && len(t.initiators) == 0 || slices.Contains(t.initiators, strings.ToLower(initiator))
+	isForAll := t.isOwnRule() && len(t.initiators)+len(t.hosts) == 0
+
+	return isForAll || slices.Contains(t.initiators, strings.ToLower(initiator))
 }
 
 func (t *viewConfig) has(v ids.Volume) bool {
@@ -130,7 +152,8 @@ func (t *viewConfig) has(v ids.Volume) bool {
 
 // sameLogin reports whether the same initiators log in with the same secrets under both configurations.
 func (t *viewConfig) sameLogin(o *viewConfig) bool {
-	return slices.Equal(t.initiators, o.initiators) && sameSecret(t.chap, o.chap) && sameSecret(t.own, o.own)
+	return slices.Equal(t.initiators, o.initiators) && slices.Equal(t.hosts, o.hosts) && sameSecret(t.chap, o.chap) &&
+		sameSecret(t.own, o.own)
 }
 
 func sameSecret(a, b iscsi.Credentials) bool {

@@ -50,12 +50,12 @@ func hostsOfLUNs(st *catalog.State, former catalog.Tunables, byPlugin bool, isOu
 
 	for id, v := range st.Volumes {
 		export, isExported := st.Exports[id]
-		candidates := slices.Clone(export.Initiators)
+		candidates := catalog.InitiatorsOf(st.TargetRules(id))
 		for _, m := range st.Maps[id] {
 			candidates = append(candidates, st.Hosts[m.Host].IQNs...)
 		}
 
-		if isExported && len(export.Initiators) == 0 {
+		if isExported && export.AdmitsAnyName() {
 			candidates = slices.Concat(Hosts(former), Hosts(st.Tunables))
 			if counts(v, "") {
 				names = append(names, "the hosts of "+v.Name)

@@ -24,20 +24,21 @@ func Exports(v api.Volume, rules []api.ShareRule) (all []event.Export) {
 		all = append(all, event.Export{Verb: verb, Options: strings.TrimSpace(options)})
 	}
 	if l := v.LUN; l != nil {
-		options := ""
-		for _, name := range l.Initiators {
+		initiators, addresses := l.OwnRule()
+		options := HostFlags(l.Hosts, l.ReadOnlyHosts())
+		for _, name := range initiators {
 			options += " --initiator " + humanize.Word(name)
 		}
 		if l.CHAPUser != "" {
 			options += " --chap-user " + humanize.Word(l.CHAPUser)
 		}
-		if options == "" && len(l.Addresses) == 0 {
+		if options == "" && len(addresses) == 0 {
 			options = " --everybody"
 		}
 		if l.Paths != "" && l.Paths != "virtual" {
 			options += " --paths " + humanize.Word(l.Paths)
 		}
-		add("lun export", options+AccessFlags(l.Addresses, l.ReadOnly))
+		add("lun export", options+AccessFlags(addresses, l.ReadOnly))
 	}
 	for _, m := range v.Maps {
 		options := fmt.Sprintf("%s --lun %d", humanize.Word(m.Host), m.LUN)
@@ -71,6 +72,17 @@ func shareOptions(r api.ShareRule) string {
 		options += " --manage-gids"
 	}
 	return options
+}
+
+// HostFlags returns the flags of `pmsapp lun export` that name hosts. Each flag is preceded by a space.
+func HostFlags(hosts, readOnly []string) (flags string) {
+	for _, name := range hosts {
+		flags += " --host " + humanize.Word(name)
+	}
+	for _, name := range readOnly {
+		flags += " --read-only-host " + humanize.Word(name)
+	}
+	return flags
 }
 
 // AccessFlags returns the flags --address and --read-only of `pmsapp lun export` for the given values. Each flag is

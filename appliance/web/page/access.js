@@ -4,7 +4,7 @@ import { path } from './api.js'
 import { want } from './store.js'
 import { and, initiatorsIn, shell } from './format.js'
 import { press, table } from './parts.js'
-import { form, sure } from './form.js'
+import { asks, form, sure } from './form.js'
 import * as rules from './rules.js'
 import { setUpButton } from './host_script.js'
 import { addressField, addressFlags, addressesOf, from } from './source_addresses.js'
@@ -14,19 +14,6 @@ import { logins } from './sessions.js'
 import { knownHosts } from './volume_columns.js'
 import { systemOf } from './volume_owners.js'
 import { dialogButton } from './dialog.js'
-
-/**
- * lostInExport says which protection of a host would not hold in an export with these addresses, if any. An export has
- * only the host's initiator names, which any machine can fake.
- * @param {import('../api_types.js').Host} host
- * @param {string[]} [addresses]
- */
-export function lostInExport(host, addresses = []) {
-  const own = host.addresses, keepsAddresses = !own || addresses.length > 0 && addresses.every(a => own.includes(a))
-  const lost = host.chap_user ? 'the CHAP secret' : keepsAddresses ? '' : 'the addresses'
-
-  return lost && `An export does not check ${lost} of ${host.name}. Stop exporting the volume, and then give it to its hosts by name.`
-}
 
 export const initiatorsHint = 'Names such as iqn.1998-01.com.vmware:host1, one on each line. Proxmox and Linux have theirs in /etc/iscsi/initiatorname.iscsi, which you can paste whole. ESXi shows it at the software adapter.'
 
@@ -40,69 +27,111 @@ export const chapFields = (user, when) => [
       : 'At least 12 characters. Windows takes 16 at most.' }]
 
 /**
+ * @typedef {import('../api_types.js').LUN} LUN
+ * @typedef {{access: string, hosts?: string[], initiators: string[], own_target?: boolean, addresses: string[],
+ *   chap_user: string, chap_secret: string, read_only?: boolean}} Values what is typed into the fields for access
+ */
+
+/**
+ * ownRuleOf returns the initiators and addresses that an export admits apart from its hosts.
+ * @param {LUN} [lun]
+ */
+const ownRuleOf = lun => lun?.hosts ? { initiators: lun.other_initiators ?? [], addresses: lun.other_addresses }
+  : { initiators: lun?.initiators ?? [], addresses: lun?.addresses }
+
+/** @type {(initiator: string) => string | undefined} */
+const hostOf = initiator => knownHosts().find(x => x.iqns.includes(initiator.toLowerCase()))?.name
+
+/**
+ * others returns the typed initiators that belong to none of the ticked hosts.
+ * @param {Values} v
+ */
+const others = v => v.initiators.filter(i => !v.hosts?.includes(hostOf(i)))
+
+/**
+ * hasOwnRule tells whether the export admits anybody who is not a ticked host, and so needs addresses or CHAP.
+ * @param {Values} v
+ */
+const hasOwnRule = v => v.access !== 'none' && (!v.hosts?.length || others(v).length > 0)
+
+/**
  * accessFields are the fields that say which hosts may use a volume. lun is the present export, if there is one.
  * mayNone allows the answer that no host may use it yet, which is only for new volumes. An empty list of hosts is an
- * error, because it would open the volume to everybody. Known hosts get the volume mapped, unless it is exported.
+ * error, because it would open the volume to everybody.
  */
 export function accessFields({ lun, mayNone }) {
-  const hosts = knownHosts(), now = lun?.initiators ?? []
-  const whole = hosts.filter(x => x.iqns.every(i => now.includes(i)) && !lostInExport(x, lun?.addresses))
-  const some = v => v.access === 'some', exports = v => v.access !== 'none' && !isMapping(v, lun)
+  const hosts = knownHosts(), own = ownRuleOf(lun), some = v => v.access === 'some'
   return [
-    { name: 'access', label: 'Access', type: 'select', value: lun && !now.length ? 'all' : mayNone ? 'none' : 'some',
+    { name: 'access', label: 'Access', type: 'select', value: lun && !lun.initiators.length ? 'all' : mayNone ? 'none' : 'some',
       options: [...mayNone ? [['none', 'No host yet']] : [], ['some', 'These hosts'], ['all', 'Every host in the network']] },
-    ...hosts.length ? [{ name: 'hosts', label: 'Known hosts', type: 'ticks', when: some, value: whole.map(x => x.name), options: hosts.map(x => [x.name, x.name]),
-      hint: !lun && 'Each logs in with its own CHAP secret, addresses and paths. To include a further host, add it under "Hosts".',
-      check: (names, v) => lun && knownHosts().filter(x => names.includes(x.name)).map(x => lostInExport(x, v.addresses)).find(Boolean) || '' }] : [],
-    { name: 'initiators', label: hosts.length ? 'Other initiators' : 'Initiators', type: 'lines', read: initiatorsIn, when: v => some(v) && exports(v), optional: hosts.length > 0,
-      value: now.filter(i => !whole.some(x => x.iqns.includes(i))).join('\n'),
+    ...hosts.length ? [{ name: 'hosts', label: 'Known hosts', type: 'ticks', when: some, value: lun?.hosts ?? [], options: hosts.map(x => [x.name, x.name]),
+      hint: 'Each logs in with its own initiators, CHAP secret and addresses. To include a further host, add it under "Hosts".', check: () => '' }] : [],
+    { name: 'initiators', label: hosts.length ? 'Other initiators' : 'Initiators', type: 'lines', read: initiatorsIn, when: some, optional: hosts.length > 0,
+      value: own.initiators.join('\n'),
       check: (list, v) => list.length || v.hosts?.length ? rules.initiators(list) : 'Name at least one host. To let everybody in, choose "Every host in the network".',
       hint: initiatorsHint },
-    addressField(v => v.initiators, lun?.addresses, exports),
+    { name: 'known', type: 'note', label: 'One of these initiators belongs to a known host. Tick that host, so that its CHAP secret and addresses hold.',
+      when: v => others(v).some(hostOf) },
+    ...lun || !hosts.length ? [] : [{ name: 'own_target', label: 'Give it a target of its own', type: 'check', when: v => some(v) && !hasOwnRule(v),
+      hint: 'Otherwise it is one more LUN of the target that these hosts have.' }],
+    { name: 'only_others', type: 'note', label: 'The following addresses and CHAP hold only for the other initiators.',
+      when: v => v.hosts?.length > 0 && hasOwnRule(v) },
+    addressField(others, own.addresses, hasOwnRule),
     { name: 'open', type: 'note', label: 'Every machine in the network can then read and overwrite this volume.',
       when: v => v.access === 'all' && !v.chap_user && !v.addresses.length },
-    ...chapFields(lun?.chap_user, exports)]
+    ...chapFields(lun?.chap_user, hasOwnRule)]
 }
 
 /**
- * isMapping tells whether the values of these fields map the volume to known hosts, and do not export it.
- * @param {{hosts?: string[]}} values
- * @param {import('../api_types.js').LUN} [lun] the present export
+ * isMapping tells whether the values of these fields map the volume to known hosts, and give it no target of its own.
+ * @param {Values} values
+ * @param {LUN} [lun] the present export
  */
-export const isMapping = (values, lun) => !lun && !!values.hosts?.length
-
-/**
- * chosen returns the initiators that the values of these fields name: those of the known hosts, and those that were
- * typed.
- */
-export const chosen = v => [...new Set([...knownHosts().filter(x => v.hosts?.includes(x.name)).flatMap(x => x.iqns), ...v.initiators])]
+export const isMapping = (values, lun) => !lun && values.access === 'some' && !hasOwnRule(values) && !values.own_target
 
 const chap = (v, lun) => v.chap_user ? { chap_user: v.chap_user, chap_secret: v.chap_secret } : lun?.chap_user ? { no_chap: true } : {}
 
-/** exportOf returns the values of these fields as the REST interface takes them. */
-export const exportOf = (v, lun) => ({ ...v.access === 'all' ? { everybody: true } : { initiators: chosen(v) }, ...chap(v, lun), ...addressesOf(v.addresses, lun?.addresses) })
+/**
+ * exportOf returns the values of these fields as the REST interface takes them.
+ * @param {Values} v
+ * @param {LUN} [lun] the present export
+ */
+export function exportOf(v, lun) {
+  const hosts = v.hosts?.length ? { hosts: v.hosts } : {}
+  if (!hasOwnRule(v)) return { ...hosts, ...lun ? { only_hosts: true } : {} }
 
-/** flags returns the same initiators and addresses as flags of a command. */
-const flags = (v, lun) => chosen(v).map(i => ` --initiator ${shell(i)}`).join('') + addressFlags(v.addresses, lun?.addresses)
+  return { ...v.access === 'all' ? { everybody: true } : { ...hosts, initiators: others(v) }, ...chap(v, lun), ...addressesOf(v.addresses, ownRuleOf(lun).addresses) }
+}
+
+/** @param {Values} v */
+const hostFlags = v => (v.hosts ?? []).map(x => ` --host ${shell(x)}`).join('')
+
+/** flags returns the same hosts, initiators and addresses as flags of a command. */
+const flags = (v, lun) => hostFlags(v) + (!hasOwnRule(v) ? lun ? ' --only-hosts' : ''
+  : others(v).map(i => ` --initiator ${shell(i)}`).join('') + addressFlags(v.addresses, ownRuleOf(lun).addresses))
 
 /** exportLine returns the command that makes the same export. */
 const exportLine = (name, v, lun) => `pmsapp lun export ${shell(name)}${v.access === 'all' ? ' --everybody' : ''}${flags(v, lun)}` +
-  (v.chap_user ? ` --chap-user ${shell(v.chap_user)}` : lun?.chap_user ? ' --no-chap' : '')
+  (v.chap_user ? ` --chap-user ${shell(v.chap_user)}` : lun?.chap_user && hasOwnRule(v) ? ' --no-chap' : '')
 
 /**
  * exportedAt returns a command that creates a volume and exports it. make is the command that only creates it, and can
- * take initiators. An export to everybody, or with CHAP, needs a second command.
+ * take hosts and initiators. An export to everybody, or with CHAP, needs a second command.
  */
 export const exportedAt = (make, name, v) => v.access === 'none' ? make
-  : isMapping(v) ? make + v.hosts.map(x => ` --host ${shell(x)}`).join('')
-    : v.access === 'some' && !v.chap_user ? make + flags(v) : `${make} && ${exportLine(name, v)}`
+  : isMapping(v) ? make + hostFlags(v)
+    : v.access === 'some' && !v.chap_user ? make + (v.hosts?.length ? ' --own-target' : '') + flags(v) : `${make} && ${exportLine(name, v)}`
 
-/** @type {(volume: string, values: {hosts: string[], read_only: boolean}) => object[]} */
-const mapCalls = (volume, { hosts, read_only }) => hosts.map(host => ({ path: '/v1/maps', body: { volume, host, read_only } }))
+/**
+ * mapCall gives a volume to hosts in one call, whether it has a target of its own or not.
+ * @type {(volume: string, values: {hosts: string[], read_only?: boolean}) => object}
+ */
+export const mapCall = (volume, { hosts, read_only }) =>
+  ({ path: '/v1/maps', body: { volume, ...hosts.length === 1 ? { host: hosts[0] } : { hosts }, read_only } })
 
-/** @type {(volume: string, values: {hosts: string[], read_only: boolean}) => string} */
-const mapLines = (volume, { hosts, read_only }) =>
-  hosts.map(host => `pmsapp lun map ${shell(volume)} ${shell(host)}${read_only ? ' --read-only' : ''}`).join(' && ')
+/** @type {(volume: string, values: {hosts: string[], read_only?: boolean}) => string} */
+export const mapLine = (volume, { hosts, read_only }) =>
+  `pmsapp lun map ${[volume, ...hosts.length ? hosts : ['HOST']].map(x => shell(x)).join(' ')}${read_only ? ' --read-only' : ''}`
 
 /**
  * exporting is the form for the access to a volume. If the volume is exported already, the form shows the present
@@ -110,15 +139,48 @@ const mapLines = (volume, { hosts, read_only }) =>
  */
 export const exporting = v => ({
   key: `export-${v.id}`, button: v.lun ? 'Change access' : 'Export', danger: !!v.lun,
-  fields: [...accessFields(v), { name: 'paths', label: 'Paths', type: 'select', value: v.lun?.paths ?? 'virtual', when: f => !isMapping(f, v.lun), options: [
-    ['virtual', 'Virtual address, which moves with the leader (usual)'], ['nodes', 'Addresses of all nodes, for hosts with multipath'],
-    ['redirect', 'Address of any node, which redirects the host']] },
+  fields: [...accessFields(v), { name: 'paths', label: 'Paths', type: 'select', value: v.lun?.paths ?? 'virtual', when: f => !isMapping(f, v.lun),
+    hint: knownHosts().length > 0 && 'With the first choice, known hosts keep their own paths.', options: [
+      ['virtual', 'Virtual address, which moves with the leader (usual)'], ['nodes', 'Addresses of all nodes, for hosts with multipath'],
+      ['redirect', 'Address of any node, which redirects the host']] },
   { name: 'read_only', label: 'Read-only', type: 'check', value: !!v.lun?.read_only }],
-  send: f => isMapping(f, v.lun) ? mapCalls(v.name, f) : ({ path: '/v1/luns', body: { volume: v.name, ...exportOf(f, v.lun), paths: f.paths, change: !!v.lun,
+  send: f => isMapping(f, v.lun) ? mapCall(v.name, f) : ({ path: '/v1/luns', body: { volume: v.name, ...exportOf(f, v.lun), paths: f.paths, change: !!v.lun,
     ...f.read_only || v.lun?.read_only ? { read_only: f.read_only } : {} } }),
-  cli: f => isMapping(f, v.lun) ? mapLines(v.name, f) : exportLine(v.name, f, v.lun) + (f.paths === (v.lun?.paths ?? 'virtual') ? '' : ` --paths ${f.paths}`) +
+  cli: f => isMapping(f, v.lun) ? mapLine(v.name, f) : exportLine(v.name, f, v.lun) + (f.paths === (v.lun?.paths ?? 'virtual') ? '' : ` --paths ${f.paths}`) +
     (f.read_only ? ' --read-only' : v.lun?.read_only ? ' --writable' : '') + (v.lun ? ' --change' : ''),
 })
+
+/**
+ * hostsOf returns the access of the hosts that have a volume by name.
+ * @param {import('../api_types.js').Volume} v
+ */
+const hostsOf = v => v.lun?.host_luns ?? v.maps ?? []
+
+/**
+ * mayGet tells whether a volume can be given to a host that lacks it. An export to any name has no list to add it to.
+ * @param {import('../api_types.js').Volume} v
+ * @param {string} host
+ */
+export const mayGet = (v, host) => !hostsOf(v).some(m => m.host === host) && !(v.lun && (v.belongs_to || !v.lun.initiators.length))
+
+export const sharingAdvice = 'Other hosts can use this volume, too. Share it between hosts only with a cluster file system, such as VMFS, or with LVM of one Proxmox cluster. Otherwise they corrupt its data.'
+
+/** @type {(v: import('../api_types.js').Volume, names: string[]) => void} */
+const addHosts = (v, names) => sure(`Add a host to ${v.name}`, sharingAdvice, {
+  key: `add-hosts-${v.id}`, button: 'Add host', danger: false, fields: [
+    { name: 'hosts', label: 'Hosts', type: 'ticks', options: names.map(name => [name, name]), value: names.filter(name => names.length === 1 || v.lun?.known_hosts?.includes(name)),
+      check: ticked => ticked.length ? '' : 'Tick at least one host.' },
+    { name: 'read_only', label: 'Read-only', type: 'check' }],
+  send: f => mapCall(v.name, f), cli: f => mapLine(v.name, f),
+})
+
+/** @type {(v: import('../api_types.js').Volume, m: import('../api_types.js').Map) => any} */
+const writingButton = (v, m) => !v.lun?.read_only && asks({
+  text: m.read_only ? 'Allow writes' : 'Make read-only', key: `writing-${v.id}-${m.host}`,
+  title: m.read_only ? `Let ${m.host} write to ${v.name}` : `Make ${v.name} read-only for ${m.host}`,
+  says: m.read_only ? 'The host may have to rescan before it writes.' : 'The host logs in again by itself. Its guests then get I/O errors when they write to this disk.',
+  change: { path: '/v1/maps', body: { volume: v.name, host: m.host, change: true, read_only: !m.read_only } },
+  cli: `${mapLine(v.name, { hosts: [m.host], read_only: !m.read_only })} --change` })
 
 const change = v => sure(`Change access to ${v.name}`,
   'Connected hosts log in again by themselves, which takes a moment. A host that you leave out loses the disk at once, and its guests get I/O errors.',
@@ -127,7 +189,7 @@ const change = v => sure(`Change access to ${v.name}`,
 const loss = 'Hosts that use it lose this disk at once, and their guests get I/O errors. The data stays.'
 
 const unmap = (v, m) => sure(`Remove ${v.name} from ${m.host}`, `If ${m.host} uses it, it loses this disk at once, and its guests get I/O errors. The data stays.` +
-  stillReserved(m.host, v.maps.length > 1 ? [v] : []), { // The last map takes the reservation with it.
+  stillReserved(m.host, hostsOf(v).length > 1 || v.lun?.other_initiators ? [v] : []), { // The last map takes the reservation with it.
   key: `unmap-${v.id}-${m.host}`, button: 'Remove',
   send: () => ({ method: 'DELETE', path: path('maps', v.name, m.host) }), cli: () => `pmsapp lun unmap ${shell(v.name)} ${shell(m.host)}`,
 })
@@ -137,7 +199,7 @@ const end = v => sure(`Stop exporting ${v.name}`, loss, {
   send: () => ({ method: 'DELETE', path: path('luns', v.name) }), cli: () => `pmsapp lun unexport ${shell(v.name)}`,
 })
 
-/** exportButton exports a volume, or changes its export. A volume that is mapped to hosts gets more on their page. */
+/** exportButton exports a volume, or changes its export. */
 export function exportButton(v) {
   if (!want('/v1/hosts')) return '' // the form offers these hosts
   if (v.lun) return press('Change access…', () => change(v))
@@ -150,15 +212,18 @@ export function exportButton(v) {
  * list of volumes, which needs this module, does not wait for that one.
  */
 export function access(v, connections) {
-  const maps = v.maps ?? [], free = !guarded(v), about = { icon: 'hosts', key: 'access' }
+  const maps = hostsOf(v), own = ownRuleOf(v.lun), free = !guarded(v), about = { icon: 'hosts', key: 'access' }
   if (!v.lun && !maps.length) return card('Access', about, h('p', { class: 'empty' }, 'No host can use this volume yet.'))
 
-  const actions = [!v.belongs_to && setUpButton({ volume: v.name, hosts: maps.map(m => m.host) }), v.lun && free && press('Stop exporting…', () => end(v))]
+  const further = knownHosts().map(x => x.name).filter(name => mayGet(v, name))
+  const actions = [!v.belongs_to && setUpButton({ volume: v.name, hosts: [...maps.map(m => m.host), ...v.lun?.other_initiators ?? []] }),
+    free && further.length > 0 && press('Add a host…', () => addHosts(v, further)), v.lun && free && press('Stop exporting…', () => end(v))]
   return card('Access', { ...about, actions },
     v.belongs_to && h('p', { class: 'hint' }, `${systemOf(v.belongs_to)} connects its hosts to this volume by itself.`),
     connections(v.name),
-    maps.map(m => h('p', { 'data-key': m.host }, `Host ${m.host}, as LUN ${m.lun}${m.read_only ? ', read-only' : ''}. `, free && press('Remove…', () => unmap(v, m)))),
-    v.lun && h('p', { class: 'where' }, 'Exported to ', and(v.lun.initiators) || (v.lun.addresses ? 'every host' : 'every host in the network'), from(v.lun.addresses),
+    maps.map(m => h('p', { 'data-key': m.host }, `Host ${m.host}, as LUN ${m.lun}${m.chap_user ? ', with CHAP' : ''}${m.read_only ? ', read-only' : ''}. `,
+      free && writingButton(v, m), ' ', free && press('Remove…', () => unmap(v, m)))),
+    v.lun && (!v.lun.hosts || own.initiators.length > 0) && h('p', { class: 'where' }, 'Exported to ', and(own.initiators) || (own.addresses ? 'every host' : 'every host in the network'), from(own.addresses),
       v.lun.read_only ? ', read-only.' : '.', v.lun.chap_user && ` CHAP user: ${v.lun.chap_user}.`),
     logins(v))
 }

@@ -2,17 +2,16 @@
 import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
-import { ago, and, count, initiatorsIn, shell } from './format.js'
+import { ago, count, initiatorsIn, shell } from './format.js'
 import { listing, loading, press, table, trouble } from './parts.js'
 import { primary, withSign } from './widgets.js'
 import { asks, form, sure } from './form.js'
 import * as rules from './rules.js'
-import { chapFields, initiatorsHint, lostInExport, stillReserved } from './access.js'
+import { chapFields, initiatorsHint, mapCall, mapLine, mayGet, sharingAdvice, stillReserved } from './access.js'
 import { addressField, addressFlags, addressesOf, groups, hostAddresses } from './source_addresses.js'
 import { others } from './sessions.js'
 import { hostPaths, paths } from './host_paths.js'
 import { proxmox, servesProxmox } from './proxmox.js'
-import { admits } from './volume_columns.js'
 import { isActive } from './volume_owners.js'
 import { page } from './page_layout.js'
 import { rowActions } from './menu.js'
@@ -34,9 +33,9 @@ export function hosts() {
 }
 
 const hostTable = (list, volumes, s) => h('section', { 'data-key': 'hosts' },
-  table('Hosts', ['Name', 'Initiators', 'Addresses', 'Volumes', 'Connected', ''], list.map(x => ({ key: x.name, cells: [x.name, x.iqns.join(', '), x.addresses?.join(', ') ?? 'any', uses(x, volumes),
+  table('Hosts', ['Name', 'Initiators', 'Addresses', 'CHAP', 'Volumes', 'Connected', ''], list.map(x => ({ key: x.name, cells: [x.name, x.iqns.join(', '), x.addresses?.join(', ') ?? 'any', chapOf(x), uses(x),
     x.sessions.length ? `${count(x.sessions.length, 'session')}, newest ${ago(x.sessions.map(y => y.since).sort().at(-1))}` : 'no',
-    rowActions(x.name, volumes.some(v => !can(x, v)) && press('Add a volume…', () => give(x, volumes)), press('Addresses…', () => hostAddresses(x)),
+    rowActions(x.name, volumes.some(v => mayGet(v, x.name)) && press('Add a volume…', () => give(x, volumes)), press('Addresses…', () => hostAddresses(x)),
       press('Initiators and CHAP…', () => changeLogin(x)), hostPaths(x),
       !x.luns.length && remove(x, volumes))] })),
   servesProxmox(s) ? 'Proxmox is connected. Its hosts need no entry here.' : 'Add a host to give it volumes by its name. Proxmox and Kubernetes need no entry here.'))
@@ -66,49 +65,26 @@ function changeLogin(host) {
   })
 }
 
-/** can tells whether a host can use a volume already. */
-const can = (host, v) => v.lun ? admits(v.lun, host) : !!v.maps?.some(m => m.host === host.name)
-
 /**
- * uses names the volumes that a host can use: those that are mapped to it, and those whose export admits it.
- */
-function uses(host, volumes) {
-  const all = [...host.luns.map(l => [l.volume, ` (LUN ${l.lun})`]), ...volumes.filter(v => v.lun && admits(v.lun, host)).map(v => [v.name, ''])]
-  return all.length ? listing(all.map(([name, more]) => [h('a', { href: `#/volumes/${encodeURIComponent(name)}` }, name), more])) : 'none'
-}
-
-/**
- * obstacle says why adding the initiators of a host to an export would not give the volume to that host, if anything.
- * @param {import('../api_types.js').LUN} lun
+ * uses names the volumes that obey a host: those that are mapped to it, and those whose export names it.
  * @param {import('../api_types.js').Host} host
  */
-const obstacle = (lun, host) => lostInExport(host, lun.addresses) || (admits({ ...lun, initiators: [] }, host) ? ''
-  : `${lun.volume} is exported only ${lun.chap_user ? `to the CHAP user ${lun.chap_user}` : `to ${and(lun.addresses)}`}. Let ${host.name} in with "Change access…" on the page of the volume.`)
+const uses = host => !host.luns.length ? 'none' : listing(host.luns.map(l =>
+  [h('a', { href: `#/volumes/${encodeURIComponent(l.volume)}` }, l.volume), ` (LUN ${l.lun}${l.read_only ? ', read-only' : ''})`]))
 
-/**
- * give lets a host use one more volume. If the volume is exported to initiators, those of this host are added. Any
- * other volume is mapped to the host as a LUN.
- */
+/** @param {import('../api_types.js').Host} host */
+const chapOf = host => host.chap_user ? host.chap_user + (host.mutual_user ? ', mutual' : '') : 'none'
+
+/** give lets a host use one more volume. */
 function give(host, volumes) {
-  const free = volumes.filter(v => !can(host, v)), named = name => free.find(v => v.name === name)
-  const all = v => [...new Set([...v.lun.initiators, ...host.iqns])]
+  const free = volumes.filter(v => mayGet(v, host.name)), named = name => free.find(v => v.name === name)
+  const asked = f => ({ hosts: [host.name], read_only: f.read_only })
   sure(`Add a volume to ${host.name}`, [], {
     key: `map-${host.name}`, button: 'Add volume', danger: false, fields: [
-      { name: 'volume', label: 'Volume', type: 'select', options: free.map(v => [v.name, v.name]),
-        check: name => named(name).lun ? obstacle(named(name).lun, host) : '' },
-      { name: 'shared', type: 'note', when: f => !!named(f.volume)?.lun || !!named(f.volume)?.maps?.length,
-        label: 'Other hosts can use this volume, too. Share it between hosts only with a cluster file system, such as VMFS, or with LVM of one Proxmox cluster. Otherwise they corrupt its data.' },
-      { name: 'again', type: 'note', when: f => !!named(f.volume)?.lun, label: 'Hosts that use this volume log in again by themselves, which takes a moment.' }],
-    send: f => {
-      const v = named(f.volume)
-      return v.lun ? { path: '/v1/luns', body: { volume: v.name, initiators: all(v), paths: v.lun.paths, change: true, ...v.lun.chap_user ? { chap_user: v.lun.chap_user, chap_secret: '' } : {} } }
-        : { path: '/v1/maps', body: { volume: v.name, host: host.name } }
-    },
-    cli: f => {
-      const v = named(f.volume)
-      return !v?.lun ? `pmsapp lun map ${shell(f.volume)} ${shell(host.name)}`
-        : `pmsapp lun export ${shell(v.name)}${host.iqns.map(i => ` --add-initiator ${shell(i)}`).join('')}`
-    },
+      { name: 'volume', label: 'Volume', type: 'select', options: free.map(v => [v.name, v.name]) },
+      { name: 'shared', type: 'note', when: f => !!named(f.volume)?.lun || !!named(f.volume)?.maps?.length, label: sharingAdvice },
+      { name: 'read_only', label: 'Read-only', type: 'check' }],
+    send: f => mapCall(f.volume, asked(f)), cli: f => mapLine(f.volume, asked(f)),
   })
 }
 

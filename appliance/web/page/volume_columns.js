@@ -196,33 +196,23 @@ export function keyFigures(all, status) {
 export const knownHosts = () => [want('/v1/hosts') ?? []].flat().filter(x => x.iqns)
 
 /**
- * admits tells whether a host can certainly use an export: its initiator, its CHAP user and its addresses are allowed,
- * or it is logged in.
- * @param {import('../api_types.js').LUN} lun
- * @param {import('../api_types.js').Host} host
- */
-export function admits(lun, host) {
-  const { initiators, addresses } = lun
-  const isListed = !initiators.length || host.iqns.some(i => initiators.includes(i))
-  const hasAddress = !addresses || !!host.addresses?.every(a => addresses.includes(a))
-
-  return isListed && hasAddress && (!lun.chap_user || lun.chap_user === host.chap_user) || host.sessions.some(s => s.target === lun.target)
-}
-
-/**
- * allowed says in a few words who may use a volume. Known hosts have their names. Of other initiators only the last
+ * allowed says in a few words who may use a volume, and how. Hosts have their names. Of other initiators only the last
  * part is shown, which tells them apart.
  * @param {Volume} v
  */
 export function allowed(v) {
-  if (v.maps?.length) return and(v.maps.map(m => m.host))
-  if (!v.lun) return 'no host'
+  const { lun } = v, hosts = lun?.host_luns ?? v.maps ?? []
+  if (!lun && !hosts.length) return 'no host'
 
-  const { lun } = v, hosts = knownHosts().filter(x => admits(lun, x))
-  const names = v.lun.initiators.map(i => hosts.find(x => x.iqns.some(own => own.toLowerCase() === i.toLowerCase()))?.name ?? i.split(':').at(-1))
-  const all = [...new Set(names)]
+  /** @type {(name: string, how: {chap_user?: string, read_only?: boolean}) => string} */
+  const withTerms = (name, how) => {
+    const terms = [how.chap_user && 'CHAP', how.read_only && 'read-only'].filter(Boolean)
+    return terms.length ? `${name} (${terms.join(', ')})` : name
+  }
+  const others = [...new Set((lun?.hosts ? lun.other_initiators ?? [] : lun?.initiators ?? []).map(i => i.split(':').at(-1) ?? i))]
+  const all = [...hosts.map(m => withTerms(m.host, m)), ...others.map(name => withTerms(name, lun ?? {}))]
 
-  return all.length > 3 ? count(all.length, 'host') : and(all) || (v.lun.addresses ? `hosts at ${and(v.lun.addresses)}` : 'every host')
+  return all.length > 3 ? count(all.length, 'host') : and(all) || withTerms(lun?.addresses ? `hosts at ${and(lun.addresses)}` : 'every host', lun ?? {})
 }
 
 /**

@@ -31,7 +31,7 @@ func (s *Site) CreateVolume(v api.NewVolume) api.Volume {
 func (s *Site) Export(lun api.NewLUN) api.LUN {
 	s.T.Helper()
 
-	if !lun.Change && len(lun.Initiators)+len(lun.Addresses) == 0 && lun.CHAPUser == "" {
+	if !lun.Change && len(lun.Hosts)+len(lun.Initiators)+len(lun.Addresses) == 0 && lun.CHAPUser == "" {
 		lun.Addresses = api.Addresses{api.AnyAddress} // Unlike Everybody, older releases know this.
 	}
 

@@ -72,7 +72,9 @@ func WithoutAccess(st *catalog.State, v ids.Volume) *catalog.State {
 // OfNewExport returns the harms of the export that a volume is to get after its creation.
 func OfNewExport(st *catalog.State, volume string, e catalog.Export) []api.Harm {
 	w := widenings{}
-	w.compareGrants(nil, map[grantKey]grant{{}: exportGrant(st, volume, e)})
+	if own, exists := catalog.RuleFor(st.ExportRules(e), ""); exists {
+		w.compareGrants(nil, map[grantKey]grant{{}: grantOf(st, volume, own)})
+	}
 
 	return w.harms()
 }

@@ -1,6 +1,8 @@
 package harms
 
 import (
+	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -8,31 +10,37 @@ import (
 	"github.com/pmsapp/pmsapp/internal/origin"
 )
 
-// grantKey identifies the export of a volume or of a snapshot, the mapping of a volume to a host, or a host itself.
+// grantKey identifies a host, or one rule for a volume or a snapshot: that of a host, or the export's own.
 type grantKey struct {
 	volume   ids.Volume
 	snapshot ids.ID
 	host     string
 }
 
+// disk returns what the keys of all rules for the same volume or snapshot have in common.
+func (k grantKey) disk() grantKey { return grantKey{volume: k.volume, snapshot: k.snapshot} }
+
 // grant says who may log in by iSCSI, and how.
 type grant struct {
 	name       string   // of the volume or the snapshot
+	host       string   // whose rule it is; empty for that of an export
 	initiators []string // empty: all
 	from       origin.Set
-	hasCHAP    bool
+	chap       catalog.Credentials
 	isMutual   bool
-	// login has the CHAP name and secret of an export, or only the CHAP name of a host. A change ends the sessions.
-	login    [2]string
-	readOnly bool
+	readOnly   bool
+}
+
+func grantOf(st *catalog.State, name string, rule catalog.LoginRule) grant {
+	return grant{name: name, host: rule.Host, initiators: rule.Initiators, from: st.Allowed(rule.From),
+		chap: rule.CHAP, isMutual: rule.Mutual.User != "", readOnly: rule.ReadOnly}
 }
 
 func grantsOf(st *catalog.State) map[grantKey]grant {
 	all := map[grantKey]grant{}
 
 	for _, h := range st.Hosts {
-		all[grantKey{host: h.Name}] = grant{initiators: h.IQNs, from: st.Allowed(h.From), hasCHAP: h.CHAPUser != "",
-			isMutual: h.MutualUser != "", login: [2]string{h.CHAPUser}}
+		all[grantKey{host: h.Name}] = grantOf(st, "", h.Rule())
 	}
 
 	for id, mappings := range st.Maps {
@@ -44,27 +52,44 @@ func grantsOf(st *catalog.State) map[grantKey]grant {
 	}
 
 	for id, e := range st.Exports {
-		all[grantKey{volume: id}] = exportGrant(st, st.Volumes[id].Name, e)
+		for _, rule := range st.ExportRules(e) {
+			all[grantKey{volume: id, host: rule.Host}] = grantOf(st, st.Volumes[id].Name, rule)
+		}
 	}
 
 	for _, x := range st.SnapshotExports() {
-		model := grantKey{volume: x.Volume}
-		if x.Export.Host != "" {
-			model = grantKey{host: x.Export.Host}
-		}
-
-		if g, exists := all[model]; exists {
-			g.name, g.from, g.readOnly = st.Volumes[x.Volume].Name+"@"+x.Name, st.Allowed(st.SnapshotSources(x)), true
-			all[grantKey{volume: x.Volume, snapshot: x.ID}] = g
+		for _, rule := range st.SnapshotRules(x) {
+			g := grantOf(st, st.Volumes[x.Volume].Name+"@"+x.Name, rule)
+			g.host = cmp.Or(g.host, x.Export.Host)
+			all[grantKey{volume: x.Volume, snapshot: x.ID, host: rule.Host}] = g
 		}
 	}
 
 	return all
 }
 
-func exportGrant(st *catalog.State, volume string, e catalog.Export) grant {
-	return grant{name: volume, initiators: e.Initiators, from: st.Allowed(e.From), hasCHAP: e.CHAPUser != "",
-		login: [2]string{e.CHAPUser, string(e.CHAPSecret)}, readOnly: e.ReadOnly}
+// byDisk groups the rules for each volume and snapshot, because an initiator can move from one of them to another.
+func byDisk(all map[grantKey]grant) map[grantKey][]grant {
+	groups := map[grantKey][]grant{}
+	for key, g := range all {
+		if !key.volume.IsZero() {
+			groups[key.disk()] = append(groups[key.disk()], g)
+		}
+	}
+
+	return groups
+}
+
+func (g grant) hasCHAP() bool { return g.chap.User != "" }
+
+// continues tells whether those whom both grants admit can go on as they did by the former one. A new secret of a host
+// ends no session.
+func (g grant) continues(former grant) bool {
+	isSameHost := g.host != "" && g.host == former.host
+	hasSameLogin := g.chap.User == former.chap.User && (isSameHost || bytes.Equal(g.chap.Secret, former.chap.Secret))
+	isOtherHost := g.host != "" && former.host != "" && !isSameHost
+
+	return !isOtherHost && (!g.readOnly || former.readOnly) && (!g.hasCHAP() || hasSameLogin)
 }
 
 func (g grant) admitsName(initiator string) bool {
@@ -85,7 +110,7 @@ func (g grant) admitsAllOf(other grant) bool {
 }
 
 // isUnprotected tells whether any machine can get in, because any machine can claim a name.
-func (g grant) isUnprotected() bool { return g.from.IsOpen() && !g.hasCHAP }
+func (g grant) isUnprotected() bool { return g.from.IsOpen() && !g.hasCHAP() }
 
 func (g grant) isForEverybody() bool { return len(g.initiators) == 0 && g.isUnprotected() }
 
@@ -95,15 +120,20 @@ func (k grantKey) hasOwnRules() bool {
 }
 
 func lunLosses(before, after map[grantKey]grant) (all []loss) {
-	for key, was := range before {
-		is, stays := after[key]
-		hitsAll := !stays || is.readOnly && !was.readOnly || is.hasCHAP && is.login != was.login
+	successors := byDisk(after)
 
-		if key.volume.IsZero() || !hitsAll && is.admitsAllOf(was) {
+	for key, was := range before {
+		next := successors[key.disk()]
+		keepsAll := func(is grant) bool { return is.continues(was) && is.admitsAllOf(was) }
+		if key.volume.IsZero() || slices.ContainsFunc(next, keepsAll) {
 			continue
 		}
 
-		hits := func(u Use) bool { return was.admits(u) && (hitsAll || !is.admits(u)) }
+		hits := func(u Use) bool {
+			keepsIt := func(is grant) bool { return is.continues(was) && is.admits(u) }
+
+			return was.admits(u) && !slices.ContainsFunc(next, keepsIt)
+		}
 		all = append(all, loss{volume: key.volume, snapshot: key.snapshot, name: was.name, hits: hits})
 	}
 
@@ -111,28 +141,40 @@ func lunLosses(before, after map[grantKey]grant) (all []loss) {
 }
 
 func (w widenings) compareGrants(before, after map[grantKey]grant) {
+	predecessors := byDisk(before)
+
 	for key, is := range after {
 		was, existed := before[key]
 
-		if is.isForEverybody() && (!existed || !was.isForEverybody()) {
+		switch {
+		case is.isForEverybody() && (!existed || !was.isForEverybody()):
 			w.add(true, key.host, is.name, openToEverybody)
 			continue
+		case existed:
+			w.compareGrant(key.host, was, is)
+		case key.hasOwnRules() && is.isUnprotected():
+			w.addNamesAlone(key.host, is)
 		}
 
-		if !existed {
-			if key.hasOwnRules() && is.isUnprotected() {
-				w.addNamesAlone(key.host, is)
+		for _, other := range predecessors[key.disk()] {
+			if other.host != is.host && is.takesOverFrom(other) {
+				w.compareGrant("", other, is)
 			}
-
-			continue
 		}
-
-		w.add(len(is.initiators) == 0 && len(was.initiators) > 0, key.host, is.name, "admit any initiator name")
-		w.add(is.from.IsOpen() && !was.from.IsOpen(), key.host, is.name, "be open to logins from any address")
-		w.add(was.hasCHAP && !is.hasCHAP, key.host, is.name, "need no CHAP secret any more")
-		w.add(was.isMutual && !is.isMutual, key.host, is.name, "use no mutual CHAP any more")
-		w.add(was.readOnly && !is.readOnly, key.host, is.name, "not be limited to reading any more")
 	}
+}
+
+// takesOverFrom tells whether g is for an initiator that another rule was for.
+func (g grant) takesOverFrom(other grant) bool {
+	return len(g.initiators) == 0 || slices.ContainsFunc(g.initiators, other.admitsName)
+}
+
+func (w widenings) compareGrant(host string, was, is grant) {
+	w.add(len(is.initiators) == 0 && len(was.initiators) > 0, host, is.name, "admit any initiator name")
+	w.add(is.from.IsOpen() && !was.from.IsOpen(), host, is.name, "be open to logins from any address")
+	w.add(was.hasCHAP() && !is.hasCHAP(), host, is.name, "need no CHAP secret any more")
+	w.add(was.isMutual && !is.isMutual, host, is.name, "use no mutual CHAP any more")
+	w.add(was.readOnly && !is.readOnly, host, is.name, "not be limited to reading any more")
 }
 
 // openToEverybody completes the sentence "vm1 would ..." for an export that admits everybody.

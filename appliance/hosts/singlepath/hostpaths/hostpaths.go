@@ -198,8 +198,8 @@ func (s Survey) withRefusals(use singlepath.Use, path health.HostPath) health.Ho
 }
 
 func (s Survey) isRedirected(use singlepath.Use) bool {
-	if export, isExported := s.State.Exports[use.Volume]; isExported {
-		return export.Paths == catalog.PathsRedirect
+	if rule, isExported := catalog.RuleFor(s.State.TargetRules(use.Volume), use.Host); isExported {
+		return rule.Paths == catalog.PathsRedirect
 	}
 
 	return s.State.Hosts[use.Host].Paths == catalog.PathsRedirect

@@ -1,0 +1,76 @@
+package standby
+
+import (
+	"net/netip"
+	"reflect"
+	"testing"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/seed"
+)
+
+func TestExportTravelsWithItsHosts(t *testing.T) {
+	v := catalog.Volume{ID: ids.Volume{1}, Name: "vm1"}
+	from := catalog.SourceAddresses{Networks: []netip.Prefix{netip.MustParsePrefix("192.0.2.1/32")}}
+	hosts := []catalog.ExportHost{{Name: "esx1", ReadOnly: true}}
+
+	primary := catalog.Empty()
+	primary.Upgraded, primary.Volumes[v.ID] = catalog.Version, v
+	primary.Exports[v.ID] = catalog.Export{Volume: v.ID, Hosts: hosts}
+	primary.Hosts = map[string]catalog.Host{"esx1": {Name: "esx1", IQNs: []string{"iqn.2026-11.test:esx1"}, From: from}}
+
+	described, err := unpackSite(packSite(primary, []catalog.Volume{v}))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for upgraded, want := range map[int]catalog.Export{
+		catalog.Version: {Volume: v.ID, Hosts: hosts},
+		catalog.ExportHostsSince - 1: {Volume: v.ID, Initiators: primary.Hosts["esx1"].IQNs, From: from,
+			ReadOnly: true},
+	} {
+		standby := catalog.Empty()
+		standby.Upgraded = upgraded
+		parser := accessParser{m: &Manager{}, st: standby}
+
+		merge := accessMerge{here: accessOf(standby, []ids.Volume{v.ID}), there: parser.parse(described), add: true}
+		merged := merge.result()
+		if got := merged.Volumes[v.ID].Export; !reflect.DeepEqual(got, &want) || len(merged.Hosts) != 1 {
+			t.Errorf("version %d: expected %+v and the host, got %+v and %v", upgraded, want, got, merged.Hosts)
+		}
+	}
+}
+
+func TestExportThatLosesItsLastHostEnds(t *testing.T) {
+	v := volumeAccess{Export: &catalog.Export{Hosts: []catalog.ExportHost{{Name: "esx1"}}}}
+
+	if left := v.withoutHosts(map[string]bool{"esx1": true}); !left.isEmpty() {
+		t.Errorf("expected no export, got %+v, which admits everybody", left.Export)
+	}
+}
+
+func TestWideningCopiesAnExportWithHostsIfOnlyTheOtherSiteHasChanged(t *testing.T) {
+	r, id := seed.Rand(t), ids.Volume{1}
+	randomSite := func() siteAccess {
+		a := randomAccessWithHosts(r)
+		h, e := a.Hosts["pve"], a.Volumes[id].Export
+		h.CHAPUser, e.CHAPUser = "", "" // Widening never drops CHAP.
+		a.Hosts["pve"] = h
+
+		return a
+	}
+
+	for round := range 2000 {
+		here, there := randomSite(), randomSite()
+		merged := accessMerge{here: here, there: there, bases: []siteAccess{here}, add: true, widen: true,
+			sharedGroups: here.namedGroups()}.result()
+
+		for _, x := range allAttempts() {
+			if x.volume == id && merged.admits(x) != there.admits(x) {
+				t.Fatalf("round %d: %+v became %+v, want it to treat %+v as %+v does", round, here.Volumes[id].Export,
+					merged.Volumes[id].Export, x, there.Volumes[id].Export)
+			}
+		}
+	}
+}

@@ -166,8 +166,19 @@ func (r *replica) verifyHints(off, end int64, why checksum.Purpose) {
 	switch {
 	case err == nil:
 		_ = r.sums.VerifyHints(off/sumBlock, b, why) // A failed flush breaks the replica.
-	case why == checksum.Accept: // Otherwise a bad sector would keep its region active for ever.
-		r.sums.ForgetHints(off, end)
+	case end-off > sumBlock: // A bad sector must not cost its neighbours their checksums.
+		for at := off; at < end; at += sumBlock {
+			if to := min(at+sumBlock, end); r.sums.HasHints(at, to) {
+				r.verifyHints(at, to, why)
+			}
+		}
+	default:
+		r.sums.MarkIfUnwritten(off / sumBlock)
+
+		// Otherwise a bad sector would keep its region active for ever.
+		if why == checksum.Accept && r.sums.HasHints(off, end) {
+			r.sums.ForgetHints(off, end)
+		}
 	}
 }
 

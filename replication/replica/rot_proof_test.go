@@ -162,6 +162,54 @@ func TestOlderVersionNeverRepairsAnUnwrittenBlockWhoseChecksumWasLost(t *testing
 	})
 }
 
+func TestMarkOfTheVerifierOutlastsItsProof(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newRotSite(t, rotOptions{})
+		s.write(lastWrite, random(sumBlock))
+		s.blackout()
+		s.rot(0, nearby)
+
+		s.boot(0) // Without a leader, nothing else flushes the checksums.
+		time.Sleep(rotSettle)
+		noErr(t, s.call(0, peer.Command{Kind: peer.DropSnapshot, Point: peer.SnapshotPoint{ID: beforeCrash}}).Err)
+		time.Sleep(rotSettle)
+
+		s.blackout()
+		s.takeOver(0)
+
+		if got, err := s.read(nearby, sumBlock); !errors.Is(err, block.ErrMedium) {
+			t.Errorf("a host's read should end with a medium error, but returns %q (%v)", got[:9], err)
+		}
+	})
+}
+
+func TestBadSectorCostsNoUnwrittenBlockItsChecksum(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const unwritten, written = nearby + sumBlock, nearby + undo.Chunk
+
+		s := newRotSite(t, rotOptions{nodes: 1})
+		s.writeAgain(written)
+		s.blackout()
+		s.rot(0, nearby)
+		s.failSector(0, unwritten)
+		s.failSector(0, written)
+
+		s.takeOver(0)
+		time.Sleep(rotSettle)
+
+		if active := s.call(0, peer.Command{Kind: peer.ReadIntents}).Active; len(active) > 0 {
+			t.Errorf("a bad sector should keep no region active, but %v are", active)
+		}
+
+		got := s.nodes[0].store.pools[0].find(s.vol.ID).sums.StoredSum(unwritten / sumBlock)
+		if want := peer.BlockHash(s.want[unwritten:][:sumBlock]); got != want {
+			t.Errorf("the bad sector should keep its checksum %x, but has %x", want, got)
+		}
+
+		s.wantRefused()
+	})
+}
+
 func TestOnlyReplicaRefusesAnUnwrittenRottenBlockUntilItIsWritten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newRotSite(t, rotOptions{nodes: 1})

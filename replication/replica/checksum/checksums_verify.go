@@ -51,14 +51,16 @@ type verification struct {
 
 func (s *Table) verify(first int64, data []byte, v verification) error {
 	var has summedBlocks
+	hasMarked := false
+
 	for len(data) > 0 {
 		first, data = s.sumNextLeaf(&has, first, data)
-		s.markUnwrittenSuspects(&has)
+		hasMarked = s.markUnwrittenSuspects(&has) || hasMarked
 		s.checkLeaf(&has, &v)
 	}
 
-	// Copy-on-write may be about to take a proof away, so the mark has to be durable, whichever reader has set it.
-	if v.mismatches > 0 && s.areHintsDurable {
+	// A mark has to outlast its proof. Copy-on-write ends that at once, also if another reader has just set the mark.
+	if hasMarked || (v.mismatches > 0 && s.areHintsDurable) {
 		_ = s.Sync() // A failure disables the file.
 	}
 

@@ -35,6 +35,7 @@ func (b *Backend) Guards() []api.Guard {
 		api.NewGuard(api.FinishImportEndpoint, b.harmsOfImportsExport),
 		api.NewGuard(api.RemoveSecondFactorEndpoint, b.harmsOfSecondFactorRemoval),
 		api.NewGuard(api.AcceptFilesEndpoint, b.harmsOfUncertainFiles),
+		api.NewGuard(api.TakeKeptBlocksEndpoint, b.harmsOfKeptBlocks),
 	)
 }
 

@@ -10,6 +10,9 @@ import (
 // showCorruption adds to the description of a volume what is unreadable in it and in its snapshots.
 func showCorruption(c health.VolumeCorruption, out *api.Volume) {
 	out.UnreadableData = corruption.ShowUnreadable(c.Live)
+	if out.UnreadableData != nil {
+		out.UnreadableData.Kept = block.TotalLen(c.Kept)
+	}
 	if c.UnlocatedBytes > 0 {
 		out.UnreadableData = &api.UnreadableData{Bytes: c.UnlocatedBytes, Unaccepted: c.UnlocatedBytes}
 	}

@@ -13,6 +13,8 @@ type UnreadableData struct {
 	// some seconds after the ranges.
 	Files     []UnreadableFile `json:"files,omitempty"`
 	MoreFiles int              `json:"more_files,omitempty"`
+	// Kept is the part of a volume's Bytes of which a snapshot keeps the version of a replica that was away.
+	Kept int64 `json:"kept,omitempty"`
 }
 
 // UnreadableFile is a file of a share of which no replica can read some parts.

@@ -29,8 +29,8 @@ func (poolReplaceCmd) Help() string {
 		"If the old disk comes back, any of its replicas that were rebuilt elsewhere are deleted. The cluster " +
 		"does not accept a copy of a pool's disk in place of the original. Only pmsapp pool extract can read " +
 		"such a copy.\n\n" +
-		"If a volume has unreadable blocks that only the old disk has, no replica can get in sync until you " +
-		"recover them with pmsapp pool extract, and write them to the volume again."
+		"If a volume has unreadable blocks that only the old disk has, recover them with pmsapp pool extract, " +
+		"and write them to the volume again."
 }
 
 func (cmd poolReplaceCmd) Run(e *env) error {

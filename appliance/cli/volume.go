@@ -30,6 +30,8 @@ type volumeCmds struct {
 	Rename   volumeRenameCmd   `cmd:"" help:"Give a volume another name."`
 	Resync   volumeResyncCmd   `cmd:"" help:"Retry a failed resync now."`
 	Scrub    volumeScrubCmd    `cmd:"" help:"Read all of a volume's replicas, verify their checksums, compare them, and repair what is corrupt."`
+
+	TakeKeptBlocks volumeTakeKeptBlocksCmd `cmd:"" help:"Replace unreadable blocks by the versions that a returning replica had."`
 }
 
 type volumeListCmd struct {

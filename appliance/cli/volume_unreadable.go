@@ -15,6 +15,11 @@ func showVolumeLoss(line func(k, format string, a ...any), v api.Volume) {
 	} else if u != nil {
 		line("lost", "%s cannot be read from any node%s", humanize.ExactSize(u.Bytes), ifAccepted(u.Unaccepted))
 		showLostPlaces(line, u)
+
+		if u.Kept > 0 {
+			line("kept", "%s of that, in a version that may be older; pmsapp volume take-kept-blocks %s takes it",
+				humanize.ExactSize(u.Kept), v.Name)
+		}
 	}
 
 	for _, x := range v.UnreadableSnapshots {

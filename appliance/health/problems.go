@@ -181,6 +181,9 @@ func (f Facts) briefOf(w warning.Warning) warning.Brief {
 				humanize.Arguments("", name)).WithSubject("schedule " + name).WithGuide("schedules/" + name)
 		}
 	case warning.Loss:
+		if a.Kept > 0 {
+			break
+		}
 		if a.MayBeOn == "" && f.hasKeptReplica(w.Subject.Name) {
 			return warning.NewBrief(w.Brief.Summary, "A replaced replica may have that data. Extract it from there.",
 				"pmsapp pool leftover list")

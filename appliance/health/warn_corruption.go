@@ -30,6 +30,7 @@ type SnapshotCorruption struct {
 // VolumeCorruption is what is known to be wrong with the data of a volume and of its snapshots.
 type VolumeCorruption struct {
 	Live Corruption
+	Kept []block.Extent // the unreadable ranges of Live of which a snapshot keeps a version
 	// UnlocatedBytes is what the last scrub has counted as unreadable, if nobody has recorded the ranges.
 	UnlocatedBytes int64
 	Snapshots      []SnapshotCorruption // only those with corruption, the oldest first
@@ -92,6 +93,7 @@ func (f Facts) lossWarnings(maxFiles int) (out []warning.Warning) {
 			loss = warning.Loss{Where: warning.LossUnlocated, Bytes: c.UnlocatedBytes}
 		case len(c.Live.Unaccepted()) > 0:
 			loss = c.Live.describeLoss(warning.LossInVolume, maxFiles)
+			loss.Kept = block.TotalLen(block.Intersect(c.Kept, c.Live.Unaccepted()))
 		default:
 			loss = snapshots[len(snapshots)-1].describeLoss(warning.LossInSnapshots, maxFiles)
 		}

@@ -37,6 +37,8 @@ func lastingStates() []troubled {
 	return []troubled{
 		{"an unreadable block", corrupt(VolumeCorruption{Live: lostBlocks(1), Snapshots: snapshots[:1]})},
 		{"many unreadable blocks", corrupt(VolumeCorruption{Live: lostBlocks(5)})},
+		{"an unreadable block with a kept version", corrupt(VolumeCorruption{Live: lostBlocks(1),
+			Kept: lostBlocks(1).Unreadable})},
 		{"unreadable snapshots", corrupt(VolumeCorruption{Snapshots: snapshots})},
 		{"unreadable data without ranges", corrupt(VolumeCorruption{UnlocatedBytes: 16384})},
 		{"an unreadable file", func(s *site) {

@@ -2940,6 +2940,13 @@ export interface TOTPKey {
   uri: string
 }
 
+export interface TakeBlocks {
+}
+
+export interface TakenBlocks {
+  bytes: number
+}
+
 export interface Task {
   done: number
   eta_seconds: number
@@ -3098,6 +3105,7 @@ export interface UnreadableData {
   approximate?: boolean
   bytes: number
   files?: UnreadableFile[]
+  kept?: number
   more_files?: number
   ranges?: Range[]
   unaccepted: number

@@ -117,6 +117,7 @@ var commandTable = map[string][]commandType{
 		commandOf[ConfirmServers]("confirm-servers", EligibilitySince),
 		commandOf[ReadmitReplicas]("readmit-replicas", EligibilitySince),
 		commandOf[RescueReplica]("rescue", AheadSince),
+		commandOf[KeepBlocks]("keep-blocks", KeptBlocksSince),
 		commandOf[RecallReplica]("recall-replica", AheadSince),
 		commandOf[SetResync]("set-resync", firstVersion),
 		commandOf[RecordScrub]("scrubbed", firstVersion),

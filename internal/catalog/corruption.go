@@ -108,6 +108,7 @@ func (b RecordCorruption) apply(s *State, _ Command) (Result, error) {
 	if b.Snapshot.IsZero() {
 		v.Corruption = v.Corruption.Updated(b.Found, nil)
 		s.setVolume(v)
+		s.updateKeptExpiry(v.ID)
 
 		return Result{}, nil
 	}
@@ -158,6 +159,10 @@ func (b AcceptLoss) apply(s *State, _ Command) (Result, error) {
 		s.putSnapshots(id, list)
 	}
 	s.setVolumes(volumes)
+
+	for _, v := range volumes {
+		s.updateKeptExpiry(v.ID)
+	}
 
 	return Result{}, nil
 }

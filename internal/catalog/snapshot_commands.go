@@ -6,6 +6,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
@@ -60,6 +61,9 @@ type Snapshot struct {
 	Held bool `json:"Held,omitempty"`
 	// Corruption is nil if none was ever recorded. KnownCorruption also considers the loss of the whole snapshot.
 	Corruption *Corruption `json:"Corruption,omitempty"`
+	// KeptBlocks has the ranges that no member could read, and for whose sake a KeepBlocks has listed the snapshot. The
+	// slice is never changed in place.
+	KeptBlocks []block.Extent `json:"KeptBlocks,omitempty"`
 	// Export is nil if no host can read the snapshot. It is never changed in place.
 	Export *SnapshotExport   `json:"Export,omitempty"`
 	Note   string            `json:"Note,omitempty"`

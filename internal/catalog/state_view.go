@@ -49,6 +49,8 @@ type View struct {
 	UnencryptedPools []ids.Pool
 	// Rooms is State.Rooms.
 	Rooms Rooms
+	// MayKeepBlocks tells whether the upgrade to KeptBlocksSince is finished.
+	MayKeepBlocks bool
 
 	state *State // the state that the view shows; nil in views that tests make themselves
 }
@@ -109,6 +111,7 @@ func (s *State) NodesView() *View {
 		Classes:          s.Classes,
 		UnencryptedPools: s.UnencryptedPools(),
 		Rooms:            s.Rooms(),
+		MayKeepBlocks:    s.Upgraded >= KeptBlocksSince,
 		state:            s,
 	}
 

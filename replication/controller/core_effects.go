@@ -89,6 +89,10 @@ type (
 		Rejoins bool // catalog.StaleReplica.Rejoins
 		// Unpruned says that the replica has missed a rollback in place, and has given up its last state.
 		Unpruned bool
+		// These fields are those of mirror.Joiner.
+		MayPoison bool
+		KeptIn    []ids.ID
+		IsNew     bool
 	}
 	// StopResync ends a resync. A ResyncEnded event follows, unless the mirror has already proposed to add the replica
 	// to the in-sync set.
@@ -180,5 +184,5 @@ type Member struct {
 func (e StartResync) Joiner() mirror.Joiner {
 	return mirror.Joiner{Place: e.Member.Place, Empty: e.Empty, Linked: !e.Member.Replica.Spec.Source.IsZero(),
 		Accepted: e.Accepted, Durable: e.Member.Replica.Durable, Ahead: e.Ahead, Rejoins: e.Rejoins,
-		Unpruned: e.Unpruned}
+		Unpruned: e.Unpruned, MayPoison: e.MayPoison, KeptIn: e.KeptIn, IsNew: e.IsNew}
 }

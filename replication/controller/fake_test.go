@@ -310,6 +310,11 @@ func (m *fakeMirror) ScrubWhole([]ids.Node)                 {}
 func (m *fakeMirror) StartFlatten() error                   { return nil }
 func (m *fakeMirror) StopFlatten()                          {}
 func (m *fakeMirror) SetDurability(bool, bool)              {}
+
+func (m *fakeMirror) ReplaceUnreadable(context.Context, int64, []byte) error {
+	return mirror.ErrReadable
+}
+
 func (m *fakeMirror) Drain(ctx context.Context) error {
 	m.mu.Lock()
 	m.drained = true

@@ -111,6 +111,7 @@ type Mirror interface {
 	StopScrub()
 	ScrubWhole(nodes []ids.Node)
 	Verify(ranges []block.Extent)
+	ReplaceUnreadable(ctx context.Context, off int64, data []byte) error
 	StartFlatten() error
 	StopFlatten()
 	Drain(ctx context.Context) error

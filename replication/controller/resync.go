@@ -31,6 +31,8 @@ type resync struct {
 	began    time.Duration // when the latest attempt began
 	failed   failureStreak
 	obstacle obstacle
+
+	keep keeping
 }
 
 // maxFull is how many resync attempts may fail because the pool is full. After that the replica is resynced without
@@ -122,7 +124,7 @@ func (c *Core) startResync(v *vol, tv *catalog.Volume, p catalog.Place) bool {
 	rejoins := c.canRejoin(tv, p)
 	isUnusable := k == foreign && !rejoins
 	if c.awaitsPlacement(tv, rs, p) || c.awaitsRescue(tv, rs, p) || v.clone.isEnding(tv) ||
-		(isUnusable && c.awaitsSource(tv, rs, p)) {
+		(isUnusable && c.awaitsSource(tv, rs, p)) || c.awaitsKeep(tv, rs) {
 		return false
 	}
 	rs.source.isLost = k != foreign && c.hasLostSource(tv, rs, p)
@@ -184,6 +186,9 @@ func (c *Core) resyncEnded(ev ResyncEnded) {
 		if errors.Is(ev.Err, mirror.ErrUnreadable) && ev.Status.Total > 0 && ev.Status.Done >= ev.Status.Total {
 			rs.isCompared = true
 		}
+		if tv := c.byID[v.id]; tv != nil {
+			c.beginKeep(tv, rs, ev.Status.Unkept)
+		}
 		c.endResync(v, rs, ev.Err)
 	}
 
@@ -217,7 +222,7 @@ func (c *Core) endResync(v *vol, rs *resync, err error) {
 		if tv := c.byID[v.id]; tv != nil {
 			delete(c.snapshots.absences, replicaKey{v.id, placeOf(tv, rs.node)})
 		}
-		rs.failed = failureStreak{}
+		rs.failed, rs.keep = failureStreak{}, keeping{}
 		v.clone.detachSent = false
 		v.clone.next.pause = backoff{}              // the new member may be able to read what a flatten could not
 		rs.retry = backoff{next: c.now + resyncMin} // by then the view shows that the replica is in sync
@@ -226,7 +231,15 @@ func (c *Core) endResync(v *vol, rs *resync, err error) {
 	if v.stage == closing || v.stage == ended {
 		return
 	}
+	if errors.Is(err, mirror.ErrUnreadable) && rs.keep.err != "" {
+		err = fault.Because(err, "%s, or when a snapshot can keep its version of them: %s", fault.ShortMessage(err),
+			rs.keep.err)
+	}
 	rs.err = fault.ShortMessage(err)
+	if !rs.keep.point.IsZero() && rs.keep.err == "" { // This is a step of the resync, and no failure.
+		rs.err = "a snapshot is made of its version of blocks that no replica can read"
+		return
+	}
 	c.noteSyncFailure(&rs.failed, c.byID[v.id], rs.node, rs.began, err)
 	rs.source.noteFailure(c.now, err)
 	rs.retry.increase(c.now, resyncMin, resyncMax)

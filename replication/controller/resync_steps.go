@@ -127,7 +127,7 @@ func (c *Core) resetReplica(v *vol, rs *resync, p catalog.Place, why string, spe
 		}
 		c.afterResyncStep(v, rs, p, ev.Err, func(*catalog.Volume) {
 			c.emit(StartResync{Volume: v.id, Member: Member{Place: p, Replica: rep}, Empty: spec.Source.IsZero(),
-				Accepted: c.provenEpochs(p)})
+				Accepted: c.provenEpochs(p), MayPoison: c.view.MayKeepBlocks, IsNew: true})
 		})
 	})
 }
@@ -145,6 +145,7 @@ func (c *Core) copyMissed(v *vol, tv *catalog.Volume, rs *resync, p catalog.Plac
 	isAhead := c.snapshots.isRescued(tv, p) && !rs.isCompared
 	c.emit(StartResync{Volume: v.id, Member: Member{Place: p, Replica: rep}, Accepted: c.provenEpochs(p),
 		Ahead: isAhead, Rejoins: behind.Rejoins,
+		MayPoison: c.view.MayKeepBlocks, KeptIn: c.keptSnapshotIDs(tv, p), IsNew: !behind.Synced && !behind.Rejoins,
 		Unpruned: rs.fullFailures >= maxFull && c.snapshots.awaitsPruning(tv.ID, p)})
 }
 

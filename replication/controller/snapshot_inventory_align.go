@@ -32,6 +32,7 @@ func (s *snapshotManager) alignInventory(i *inventory) {
 		return
 	case isForeign && (rep.Spec.Volume.IsZero() || rep.Foreign):
 		i.state, i.points = pointsUnreadable, nil
+		s.keepFailed(i, ErrUnusable)
 	case !i.isKnown():
 		s.sendPointCommand(i, peer.Command{Kind: peer.ListSnapshots}, func(a peer.Response) {
 			s.notePoints(i,
@@ -40,6 +41,9 @@ func (s *snapshotManager) alignInventory(i *inventory) {
 		return
 	case s.needsRescue(tv, p):
 		s.driveRescue(i, tv)
+		return
+	case s.pendingKeep(i.replica) != nil:
+		s.driveKeep(i, s.pendingKeep(i.replica))
 		return
 	}
 	i.rescuePause = backoff{}
@@ -158,6 +162,7 @@ func (s *snapshotManager) sendPointCommand(i *inventory, c peer.Command, done fu
 		if ev.Err != nil {
 			s.pointCommandFailed(i, c.Kind)
 			s.rescueFailed(i, ev.Err)
+			s.keepFailed(i, ev.Err)
 			return
 		}
 		if c.Kind == peer.DropSnapshot {
@@ -222,6 +227,7 @@ func (s *snapshotManager) proposeForInventory(i *inventory, work inventoryWork, 
 		s.endInventoryStep(i)
 		if resultOf(ev.Err) == rejected {
 			s.rescueFailed(i, ev.Err)
+			s.keepFailed(i, ev.Err)
 		}
 		found, isFind := b.(catalog.AddFoundSnapshot)
 		switch {

@@ -113,6 +113,8 @@ type Task struct {
 	Point         *mirror.PointRequest `json:"Cut,omitempty"`
 	Scrub         *mirror.ScrubRequest `json:"Scrub,omitempty"`
 	Ranges        []block.Extent       `json:"Ranges,omitempty"`   // TaskVerify
+	Offset        int64                `json:"Offset,omitempty"`   // TaskReplace
+	Data          []byte               `json:"Data,omitempty"`     // TaskReplace
 	Proposal      uint64               `json:"Proposal,omitempty"` // TaskDecided: the report with the proposal
 	Result        *catalog.Result      `json:"Result,omitempty"`   // TaskDecided
 	Failure       *WireError           `json:"Failure,omitempty"`  // TaskDecided, TaskClose
@@ -135,6 +137,7 @@ const (
 	TaskStopScrub      TaskKind = "stop-scrub"
 	TaskScrubWhole     TaskKind = "scrub-whole"
 	TaskVerify         TaskKind = "verify"
+	TaskReplace        TaskKind = "replace-unreadable"
 	TaskStartFlatten   TaskKind = "start-flatten"
 	TaskStopFlatten    TaskKind = "stop-flatten"
 	TaskDrain          TaskKind = "drain"

@@ -44,6 +44,7 @@ func errorCodes() []errorCode {
 		{"retired", mirror.ErrRetired}, {"slow", mirror.ErrSlow}, {"flush", mirror.ErrFlush},
 		{"incarnation", mirror.ErrIncarnation}, {"cut-late", mirror.ErrPointTimeout},
 		{"cut-member", mirror.ErrPointMemberLost}, {"params", mirror.ErrParams}, {"unreadable", mirror.ErrUnreadable},
+		{"readable", mirror.ErrReadable},
 
 		{"full", block.ErrNoSpace}, {"medium", block.ErrMedium}, {"held", block.ErrHeld}, {"ended", block.ErrEnded},
 		{"range", block.ErrRange},

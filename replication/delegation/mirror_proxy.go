@@ -131,6 +131,12 @@ func (m *Mirror) ScrubWhole(nodes []ids.Node) { m.sendTask(Task{Kind: TaskScrubW
 // Verify asks the server to read some ranges from the disks.
 func (m *Mirror) Verify(ranges []block.Extent) { m.sendTask(Task{Kind: TaskVerify, Ranges: ranges}) }
 
+// ReplaceUnreadable asks the server to write a block that no member can read, and waits for the outcome. The server
+// bounds that wait as for a host's write.
+func (m *Mirror) ReplaceUnreadable(_ context.Context, off int64, data []byte) error {
+	return m.runTask(Task{Kind: TaskReplace, Offset: off, Data: data})
+}
+
 // StartFlatten asks the server to begin flattening the clone, and waits until the server has begun or refused that.
 func (m *Mirror) StartFlatten() error { return m.runTask(Task{Kind: TaskStartFlatten}) }
 

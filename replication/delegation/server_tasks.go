@@ -75,6 +75,8 @@ func (v *service) runTask(m *mirror.Mirror, t RunTask) {
 		m.ScrubWhole(t.Nodes)
 	case TaskVerify:
 		m.Verify(t.Ranges)
+	case TaskReplace:
+		v.helpers.Go(func() { v.reportOutcome(t, m.ReplaceUnreadable(v.ctx, t.Offset, t.Data)) })
 	case TaskStartFlatten:
 		v.reportOutcome(t, m.StartFlatten())
 	case TaskStopFlatten:

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"context"
 	"os"
-	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -101,29 +101,27 @@ func TestReinstatedReplicaKeepsTheBlockThatNoMemberCanRead(t *testing.T) {
 	s := newRetiredSite(t, false)
 
 	s.Must(os.Rename(s.loose+".loose", s.loose))
-	s.awaitInStatus("in a replica that is out of sync")
-	s.Refuses("may have the only good copy of 4 KiB of v", "volume replica remove v --yes --node node2")
-
-	image := filepath.Join(t.TempDir(), "v.img")
-	s.Must(s.Terminate(1, local.Timeout))
-	output, _ := s.Try("pool extract", s.loose, "v", "--to", image)
-	s.Must(s.Start(1))
-
-	got, err := os.ReadFile(image)
-	if err != nil || !bytes.HasPrefix(got, s.want) || !bytes.HasPrefix(got[4<<20:], s.later()) {
-		t.Fatalf("expected the replica to have the lost block and the later write, got %v: %s", err, output)
-	}
-
-	s.write("v", 0, got[:4096])
 	s.settled("v")
+	s.failToReadFirstBlock("v")
+	s.expectSnapshot(0, "v", "kept-", s.want)
+
+	s.insist(0, "volume take-kept-blocks v --yes", "4 KiB of v can be read again")
+	compare(s.Site, "v", slices.Concat(s.want, make([]byte, 3<<20), s.later()))
 	s.AwaitStatus("the warning to end", func(st api.Status) bool { return !testsite.HasAlert(st, "last-copy") })
 }
 
 func TestReinstatedReplicaKeepsItsFormerStateForAForce(t *testing.T) {
 	s := newRetiredSite(t, false)
 
+	// The resync takes most of a minute, so it is interrupted.
+	s.Insist("volume resize v 128M")
+	s.write("v", 8<<20, content(48<<20))
+	s.Insist("resync limit 1")
+
 	s.Must(os.Rename(s.loose+".loose", s.loose))
-	s.awaitInStatus("in a replica that is out of sync")
+	s.awaitVolume("v", "to be resynced", func(v api.Volume) bool {
+		return slices.ContainsFunc(v.Replicas, func(r api.Replica) bool { return r.Done > 0 })
+	})
 	s.onNodes(s.Kill, 0)
 
 	s.insist(1, "volume force v --replica node2 --incomplete --yes", "was out of use for some time")

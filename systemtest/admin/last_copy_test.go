@@ -30,7 +30,7 @@ func TestReturningDiskIsKeptAndStopsNoGuest(t *testing.T) {
 	refusal := s.Refuses("may have the only good copy of 4 KiB of v", remove)
 	s.Run(remove + " " + regexp.MustCompile(`--accept-loss v:blocks:\w+`).FindString(refusal))
 
-	s.write("v", 0, want) // No replica gets in sync while a block is unreadable.
+	s.write("v", 0, want)
 	s.Insist("pool add --node node2", t.TempDir())
 	s.awaitVolume("v", "to have one replica", func(v api.Volume) bool { return len(v.Replicas) == 1 })
 	s.Insist("volume replica add v --node node2 --over-subscribe")

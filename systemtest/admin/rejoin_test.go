@@ -167,7 +167,8 @@ func TestRejoinRepairsOnlyCurrentBlocksAndKeepsDeletions(t *testing.T) {
 
 	s.rejoinOthers()
 	s.settled("unchanged")
-	s.insist(0, "task list", "no replica can read 4096 bytes")
+	s.settled("rewritten")
+	s.expectSnapshot(0, "rewritten", "kept-", want)
 	s.Await("the repair of node1's block", func(context.Context) (bool, error) {
 		got, err := os.ReadFile(files["unchanged"])
 		return bytes.HasPrefix(got, want), err

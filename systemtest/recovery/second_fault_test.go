@@ -7,6 +7,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/systemtest/rig/agedsite"
+	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
 )
 
 // secondFault is what goes wrong in the middle of a procedure.
@@ -29,8 +30,10 @@ func (r *trial) interruptCopy(source int, begin func()) {
 
 	r.interrupt(source, func() {
 		begin()
-		r.watchArchive("a copy under way", func(x api.Replica) bool {
-			return x.Move != nil || (x.State != api.ReplicaInSync && (x.Copied > 0 || x.Error != ""))
+		r.watchArchive("a copy under way", func(v api.Volume) bool {
+			return slices.ContainsFunc(v.Replicas, func(x api.Replica) bool {
+				return x.Move != nil || (x.State != api.ReplicaInSync && (x.Copied > 0 || x.Error != ""))
+			})
 		})
 	})
 }
@@ -77,7 +80,11 @@ func (r *trial) interrupt(source int, firstHalf func()) {
 
 	// The manual's remedy for a block that no replica can read is to write it again.
 	if len(beyondRepair) > 0 {
-		r.watchArchive("a copy that meets the bad sector", func(x api.Replica) bool { return x.Error != "" })
+		r.watchArchive("a copy that has met the bad sector", func(v api.Volume) bool {
+			hasFailed := func(x api.Replica) bool { return x.Error != "" }
+
+			return testsite.InSync(v) || slices.ContainsFunc(v.Replicas, hasFailed)
+		})
 		r.step("the copy of an unreadable block")
 	}
 	for _, at := range beyondRepair {
@@ -111,14 +118,14 @@ func (r *trial) makeBlocksUnreadable(node int) (survey agedsite.Survey, beyondRe
 	return survey, beyondRepair
 }
 
-// watchArchive waits until a replica of the archive is in some passing state. A busy machine can miss that, which makes
+// watchArchive waits until the archive is in some passing state. A busy machine can miss that, which makes
 // the trial easier, but is no failure.
-func (r *trial) watchArchive(what string, matches func(api.Replica) bool) {
+func (r *trial) watchArchive(what string, matches func(api.Volume) bool) {
 	r.T.Helper()
 
 	err := local.Wait(r.Ctx, what, 3*local.Timeout/2, func(ctx context.Context) (bool, error) {
 		volume, err := r.Client().Volume(ctx, agedsite.ArchiveVolume)
-		return slices.ContainsFunc(volume.Replicas, matches), err
+		return matches(volume), err
 	})
 	if err != nil {
 		r.T.Log(err)

@@ -345,6 +345,8 @@ func (s *storeSession) command(m msgCommand) {
 			}
 			end(peer.Response{Checks: st.n.c.checkBlocks(r, &c)}, nil)
 		})
+	case peer.Poison: // The model has no corruption marks, so such a replica stays out.
+		step(func() { end(peer.Response{Err: peer.ErrInvalid}, nil) })
 	case peer.Write, peer.Zero:
 		(&replicaWrite{n: st.n, pool: pool, r: r, cmd: &c, step: step, end: end}).begin()
 	case peer.AllocatedExtents, peer.DetachSource:

@@ -71,7 +71,7 @@ var notCarried = map[string]string{
 		/v1/volumes/{name}/snapshots/{snapshot} /v1/volumes/{name}/snapshots/{snapshot}/export`,
 	"they change files or blocks, which travel as data": `/v1/shares/{name}/owner /v1/shares/{name}/unlock
 		/v1/shares/{name}/reset-clock /v1/shares/{name}/uploads* /v1/imports* /v1/shares/{name}/files*
-		/v1/shares/{name}/folders /v1/shares/{name}/accept-files`,
+		/v1/shares/{name}/folders /v1/shares/{name}/accept-files /v1/volumes/{name}/take-kept-blocks`,
 	"an inspection only reads a disk image":          `/v1/inspections`,
 	"each site has its own warnings":                 `/v1/warnings/*`,
 	"pmsapp-guests compares the guests of two sites": `/v1/guests*`,

@@ -138,7 +138,7 @@ func (d *badDay) replacesDiskWithUnreadableBlocks() {
 	d.do("closing the page", chromedp.Navigate("about:blank"))
 	d.AwaitStatus("the end of the replacement", func(s api.Status) bool { return !testsite.HasAlert(s, "draining") })
 	d.do("opening the guide", chromedp.Navigate(address))
-	d.sees("The disk is replaced.", "Too few replicas of vm1 are in sync.")
+	d.sees("The disk is replaced.")
 	d.look("replaced with unreadable blocks")
 
 	d.writes("vm1", 0)

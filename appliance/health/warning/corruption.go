@@ -40,10 +40,14 @@ type Loss struct {
 	Snapshots     []string    `json:"snapshots,omitempty"` // all that have unreadable ranges, the oldest first
 	// MayBeOn names a missing disk that may have the ranges intact, as in "disk sdb of node1".
 	MayBeOn string `json:"may_be_on,omitempty"`
+	// Kept is the part of Bytes of which a snapshot keeps the version of a replica that was away.
+	Kept int64 `json:"kept,omitempty"`
 }
 
 // dataUnreadable is the kind of DataUnreadable, whose functions cannot refer to their own row.
 const dataUnreadable Kind = "data-unreadable"
+
+const takeCommand = "pmsapp volume take-kept-blocks"
 
 // DataUnreadable warns that no replica can read some ranges of a volume or its snapshots. Its subject is a volume.
 var DataUnreadable = declare(declaration[Loss]{
@@ -61,7 +65,8 @@ var DataUnreadable = declare(declaration[Loss]{
 		}
 
 		r := acknowledgeRemedy(dataUnreadable, s, "The warning ends, for the volume and its snapshots. The data does "+
-			"not come back, and reading it still fails.")
+			"not come back, and reading it still fails."+
+			textIf(a.Kept > 0, " Its kept version is deleted after a day.", ""))
 		r.Label = "Accept the loss"
 
 		return r
@@ -88,6 +93,11 @@ func lossBrief(s Subject, a Loss) Brief {
 			"See what is lost. Then delete these snapshots, or accept the loss.", a.showCommand(s))
 	}
 
+	if a.Kept > 0 {
+		return NewBrief("has data that no replica can read",
+			"Restore it from a backup, or take the kept version, which may be older.", takeCommand, s.Name)
+	}
+
 	return NewBrief("has data that no replica can read",
 		"See what is lost. Then restore it from a backup, or accept the loss.", a.showCommand(s))
 }
@@ -107,8 +117,10 @@ func lossText(s Subject, a Loss) string {
 			textIf(others > 0, "these snapshots", "it"), accept)
 	}
 
-	return fmt.Sprintf("no replica can read %s of %s, %s%s; %srestore that data from a backup or overwrite it, %s",
-		size, s, a.describePlaces(), describeAffected(a.Snapshots), first, accept)
+	take := textIf(a.Kept > 0, "take the kept version, which may be older, with "+takeCommand+" "+s.Name+", ", "")
+
+	return fmt.Sprintf("no replica can read %s of %s, %s%s; %srestore that data from a backup or overwrite it, %s%s",
+		size, s, a.describePlaces(), describeAffected(a.Snapshots), first, take, accept)
 }
 
 func lossSteps(s Subject, a Loss) []Step {
@@ -124,6 +136,10 @@ func lossSteps(s Subject, a Loss) []Step {
 		all = append(all,
 			step("If a disk was away and is back, have the ranges read again:", "pmsapp volume scrub "+s.Name),
 			step("Restore the affected files from a backup, or from a snapshot that is intact."))
+	}
+	if a.Kept > 0 {
+		all = append(all, step("Or take the version that a returning replica had. It may lack later writes, so check "+
+			"the files afterwards:", takeCommand+" "+s.Name))
 	}
 	if len(a.Snapshots) > 0 {
 		all = append(all, step("Delete the affected snapshots, unless you need the rest of their data."))

@@ -112,6 +112,7 @@ func (t *Tracker) OfVolume(id ids.Volume) (out health.VolumeCorruption) {
 	if tree := st.Trees[id]; tree != nil && len(out.Live.Unreadable) > 0 {
 		out.Live.Unreadable = withFileData(tree, out.Live.Unreadable)
 	}
+	out.Kept = keptRanges(st.Snapshots[id], out.Live.Unreadable)
 	if live == nil && v.Scrub != nil {
 		out.UnlocatedBytes = v.Scrub.Unreadable
 	}

@@ -109,6 +109,7 @@ export const adminCalls = [
   'POST /v1/virtual-address/reset',
   'POST /v1/volumes/*/adopt',
   'POST /v1/volumes/*/force',
+  'POST /v1/volumes/*/take-kept-blocks',
   'POST /v1/volumes/*/withdraw',
   'POST /v1/warnings/*/acknowledge',
 ]

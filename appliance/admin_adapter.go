@@ -74,6 +74,7 @@ func (n *node) localMirrors() map[ids.Volume]controller.Mirror {
 func (n *node) CloseVolumes(ctx context.Context) {
 	n.controller.SaveCursors()
 	n.lead.close()
+	n.closeSharesInOrder()
 	serving.DrainAll(ctx, n.lead.openMirrors, n.controller.Status, // also the volumes that other nodes serve
 		func(ctx context.Context, m map[ids.Volume]controller.Mirror) { serving.Drain(ctx, n.log, m) })
 	n.controller.Follow()

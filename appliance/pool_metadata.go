@@ -20,6 +20,14 @@ func (n *node) poolMetadataLoop() base.Loop {
 // FlushPoolCopies implements admin.NodeControl.
 func (n *node) FlushPoolCopies(ctx context.Context) { n.poolCopies.Flush(ctx) }
 
+// closeSharesInOrder closes the shares of a leader without a successor, and saves their last trees in its pools. So
+// volume force can prove even the files that were being written until now.
+func (n *node) closeSharesInOrder() {
+	if n.shares.CloseInOrder() {
+		n.poolCopies.Flush(context.Background())
+	}
+}
+
 // catchUpWithLeader waits until this node's catalog has all that the leader had applied before the call.
 func (n *node) catchUpWithLeader(ctx context.Context) error {
 	if n.cluster.VerifyLeader(ctx) {

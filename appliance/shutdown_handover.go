@@ -23,6 +23,7 @@ func (n *node) handOver(ctx context.Context, cause error) {
 	if err != nil {
 		n.log.Info("no other node can take over the leadership", "err", err)
 		n.controller.SaveCursors()
+		n.closeSharesInOrder()
 		// Drain has its own timeout, since the failed hand-over may have used up the deadline of ctx.
 		serving.Drain(context.Background(), n.log, n.localMirrors())
 	}

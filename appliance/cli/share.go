@@ -27,7 +27,7 @@ type shareCmd struct {
 
 	ResetClock shareResetClockCmd `cmd:"" help:"Set the clock of a share back, if it dates its files in the future."`
 
-	UncertainFiles shareUncertainFilesCmd `cmd:"" help:"List the files that may have bytes of other files."`
+	UncertainFiles shareUncertainFilesCmd `cmd:"" help:"List the files that may be corrupt since volume force."`
 	AcceptFiles    shareAcceptFilesCmd    `cmd:"" help:"Let clients use uncertain files again, as they are."`
 }
 

@@ -18,10 +18,12 @@ func (shareUncertainFilesCmd) examples() []example {
 // Help implements kong.HelpProvider.
 func (shareUncertainFilesCmd) Help() string {
 	return "When a share is forced, its list of files may be older or newer than its replica. A file is uncertain " +
-		"unless the replica's pool proves that its blocks are still its own. That hits files that were deleted, " +
-		"shortened, or given another owner or mode in between, and files that got new blocks which the replica " +
-		"may lack, also in the last seconds before a crash. It hits all files if the replica was being resynced, " +
-		"or was last used by a release before 0.4.0."
+		"unless the replica's pool proves that it once had this content. That hits files whose size, blocks, owner " +
+		"or mode have changed in between. After a restored catalog or a forced quorum it also hits files that were " +
+		"being written at a crash. It hits all files if the replica was being resynced, or was last used by a " +
+		"release before 0.4.0.\n\n" +
+		"While any file is uncertain, the share keeps the data that belongs to no file, so pool extract " +
+		"--former-tree may still find a newer version."
 }
 
 func (cmd shareUncertainFilesCmd) Run(e *env) error {
@@ -42,7 +44,8 @@ func (e *env) showUncertainFiles(share string, files api.UncertainFiles) error {
 			return
 		}
 
-		fmt.Fprintf(w, "These files of %s may have bytes of other files, and give I/O errors:\n", share)
+		fmt.Fprintf(w, "These files of %s give I/O errors. They may be corrupt, or have bytes of other files:\n",
+			share)
 		for _, path := range files.Paths {
 			fmt.Fprintf(w, "  %q\n", path)
 		}

@@ -81,6 +81,9 @@ type Request struct {
 	// Most is the maximum number of extents, or 0 for no maximum. When it is reached, the last extent may extend to the
 	// end of the range, even over holes.
 	Grain, Most int64
+	// Record may be set for a Map of a share. Each member in reach then durably records the range as changed, as it
+	// does for a Zero (appliance/storage/offline/poolmeta/DESIGN.md).
+	Record bool
 
 	// MayRetain is set for a Write whose submitter never needs Data again. Only then may the device set Retained
 	// before it calls Done. Retained means that a write to a hung disk still uses Data, so the buffer must never be

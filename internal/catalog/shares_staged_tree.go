@@ -11,7 +11,8 @@ import (
 	"github.com/pmsapp/pmsapp/internal/ids"
 )
 
-// This file gives a share the file tree of a snapshot, for a clone, a rollback or a promotion.
+// This file gives a share the file tree of a snapshot, for a clone, a rollback or a promotion, or that of a pool, for a
+// force.
 
 // StagedTreeRef names the StagedTree that a command takes. Its proposer has checked the tree.
 type StagedTreeRef struct {
@@ -19,11 +20,11 @@ type StagedTreeRef struct {
 	Size int64  `json:"Size"` // in bytes, uncompressed
 }
 
-// installStagedTree makes the volume v a share with the staged tree, and stores it.
-func (s *State) installStagedTree(v *Volume, ref StagedTreeRef) error {
+// takeStagedTree removes the staged tree from the state, and returns it. It is meant for the volume v.
+func (s *State) takeStagedTree(v *Volume, ref StagedTreeRef) (*filetree.Tree, error) {
 	staged := s.Pairing.Tree
 	if staged == nil || staged.ID != ref.ID || ref.Size > 2*filetree.MaxMeta {
-		return fault.Because(ErrInUse, "the file tree of %s is not loaded", v.Name)
+		return nil, fault.Because(ErrInUse, "the file tree of %s is not loaded", v.Name)
 	}
 
 	var parts []io.Reader
@@ -33,23 +34,44 @@ func (s *State) installStagedTree(v *Volume, ref StagedTreeRef) error {
 
 	t, err := filetree.Read(flate.NewReader(io.MultiReader(parts...)), ref.Size, nil)
 	if err != nil || t.Size() > v.Size {
-		return invalid("%s: the file tree is corrupt, or larger than the volume", v.Name)
+		return nil, invalid("%s: the file tree is corrupt, or larger than the volume", v.Name)
 	}
 
 	// The tree may come from another site. Nodes of an earlier release cannot read it, and refuse the command, too.
 	if err := s.MayWrite(UncertainFilesSince); err != nil && t.UncertainCount() > 0 {
-		return fmt.Errorf("the uncertain files of %s: %w", v.Name, err)
+		return nil, fmt.Errorf("the uncertain files of %s: %w", v.Name, err)
 	}
 
-	t = t.WithNewRootCtime(s.newestTreeImageTime(v.ID))
+	if !s.HasRoomForTree(v.ID, t) {
+		return nil, fmt.Errorf("%w files in the shares of this cluster", ErrLimit)
+	}
+
+	s.Pairing.Tree = nil
+
+	return t, nil
+}
+
+// HasRoomForTree tells whether all file trees stay within their limit if a volume gets the tree t.
+func (s *State) HasRoomForTree(v ids.Volume, t *filetree.Tree) bool {
+	total := s.TreeMeta() + t.Meta()
+	if former := s.Trees[v]; former != nil {
+		total -= former.Meta()
+	}
+
+	return total <= filetree.MaxMeta
+}
+
+// installStagedTree makes the volume v a share with the staged tree, and stores it.
+func (s *State) installStagedTree(v *Volume, ref StagedTreeRef) error {
+	t, err := s.takeStagedTree(v, ref)
+	if err != nil {
+		return err
+	}
 
 	// The share's earlier snapshots are of another history, whose files may differ in spite of equal times.
-	v.Share, v.Forced, s.Pairing.Tree = true, s.Index, nil
+	v.Share, v.Forced = true, s.Index
 	s.setVolume(*v)
-	s.setTree(v.ID, t)
-	if s.TreeMeta() > filetree.MaxMeta {
-		return fmt.Errorf("%w files in the shares of this cluster", ErrLimit)
-	}
+	s.setTree(v.ID, t.WithNewRootCtime(s.newestTreeImageTime(v.ID)))
 
 	return nil
 }

@@ -170,6 +170,9 @@ func minVersion(b Body, since int) int {
 		if b.Proof.Clock != 0 || b.Proof.Files != nil {
 			since = max(since, UncertainFilesSince)
 		}
+		if b.Tree != (StagedTreeRef{}) {
+			since = max(since, NewerTreesSince)
+		}
 	case BeginCopy:
 		if b.Rejoins {
 			since = max(since, RejoinSince)

@@ -46,9 +46,12 @@ type ForceVolume struct {
 	FormerLineage bool `json:"FormerLineage,omitempty"`
 	// KeepContent gives up the rollback or restore of a Foreign volume, which the former cluster may have finished.
 	KeepContent bool `json:"KeepContent,omitempty"`
-	// Proof names the files of a share that have only their own bytes in the replica. All others become uncertain. It
-	// is zero, and no file becomes uncertain, until the upgrade to UncertainFilesSince is finished.
+	// Proof names the files of a share that the replica has as they once were. All others become uncertain. It is zero,
+	// and no file becomes uncertain, until the upgrade to UncertainFilesSince is finished.
 	Proof filetree.Proof `json:"Proof,omitzero"`
+	// Tree replaces the file tree of a Foreign share, and Proof is then about that tree. It is the pool's newer copy.
+	// It needs NewerTreesSince.
+	Tree StagedTreeRef `json:"Tree,omitzero"`
 }
 
 // BeginCopy records that a resync is about to write to the replica in a pool. From then on the replica is inconsistent:
@@ -178,8 +181,8 @@ func (s *State) forceVolume(b ForceVolume) (Result, error) {
 		if b.NextIntentSeq != 0 {
 			s.forgetOtherPools(&v)
 		}
-	case b.Size != 0 || b.Others != nil:
-		return Result{}, invalid("%s: only a volume of a backup can get a size or other replicas", v.Name)
+	case b.Size != 0 || b.Others != nil || b.Tree != (StagedTreeRef{}):
+		return Result{}, invalid("%s: only a volume of a backup can get a size, other replicas or a file tree", v.Name)
 	case !slices.Contains(v.Replicas, b.Place):
 		return Result{}, ErrNoReplica
 	case b.Lineage.IsZero() || (!v.Owns(b.Place.Pool, b.From) && !b.FormerLineage):
@@ -205,18 +208,8 @@ func (s *State) forceVolume(b ForceVolume) (Result, error) {
 		v.Rollback = nil
 	}
 	s.endOutcomes(v.ID) // they describe writes that may be lost
-	if t := s.Trees[v.ID]; t != nil {
-		if !b.Proof.Fits(t) {
-			return Result{}, fault.Because(ErrInUse, "the files of %s have changed since they were compared", v.Name)
-		}
-		if v.Rollback == nil && s.MayWrite(UncertainFilesSince) == nil { // a rollback writes what its tree needs
-			t = t.WithUncertainFiles(b.Proof)
-		}
-		t = t.WithUntrustedFreeSpace(beyond) // the replica may also lack the zeros that were written to free space
-		if s.MayWrite(ShareSnapshotsSince) == nil {
-			v.Forced, t = s.Index, t.WithNewRootCtime(s.newestTreeImageTime(v.ID))
-		}
-		s.setTree(v.ID, t)
+	if err := s.forceTree(&v, b, beyond); err != nil {
+		return Result{}, err
 	}
 	if v.Memory || v.Volatile != nil {
 		v.Volatile, v.Losses = nil, v.Losses+1
@@ -224,4 +217,35 @@ func (s *State) forceVolume(b ForceVolume) (Result, error) {
 	s.setVolume(v)
 	s.fenceHosts(v.ID)
 	return Result{Version: v.Version, InSync: v.InSync}, nil
+}
+
+// forceTree gives a share the file tree with which it goes on after a force. If the parameter size is larger than the
+// tree's size, the tree grows to it.
+func (s *State) forceTree(v *Volume, b ForceVolume, size int64) (err error) {
+	t := s.Trees[v.ID]
+	if b.Tree != (StagedTreeRef{}) {
+		if t == nil || v.Rollback != nil {
+			return invalid("%s is no share, or needs the file tree of its rollback", v.Name)
+		}
+
+		t, err = s.takeStagedTree(v, b.Tree)
+	}
+	if t == nil {
+		return err
+	}
+
+	if !b.Proof.Fits(t) {
+		return fault.Because(ErrInUse, "the files of %s have changed since they were compared", v.Name)
+	}
+	if v.Rollback == nil && s.MayWrite(UncertainFilesSince) == nil { // a rollback writes what its tree needs
+		t = t.WithUncertainFiles(b.Proof)
+	}
+
+	t = t.WithUntrustedFreeSpace(size) // the replica may also lack the zeros that were written to free space
+	if s.MayWrite(ShareSnapshotsSince) == nil {
+		v.Forced, t = s.Index, t.WithNewRootCtime(s.newestTreeImageTime(v.ID))
+	}
+	s.setTree(v.ID, t)
+
+	return nil
 }

@@ -140,7 +140,7 @@ type Tree struct {
 	replies bmap[Key, recorded]            // recorded replies
 	order   bmap[number, Key]              // the keys of replies by their numbers, to find the oldest
 
-	uncertain bmap[number, struct{}] // files that may have bytes of other files (uncertain.go)
+	uncertain bmap[number, struct{}] // files that may have content that they never had (uncertain.go)
 
 	free  spaceSet // reads as zeros on every in-sync member
 	ahead spaceSet // reserved for the leader, which writes to it before a command adds it to a file

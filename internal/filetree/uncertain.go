@@ -2,13 +2,13 @@ package filetree
 
 import "iter"
 
-// A file is uncertain if the volume may have another file's bytes in its extents. See "A tree and a replica of
-// different times" in nfs/share/DESIGN.md.
+// A file is uncertain if the volume may have another file's bytes in its extents, or if its extents and its bytes may be
+// of different times. See "A tree and a replica of different times" in nfs/share/DESIGN.md.
 
 // evictAfter is how many extents Prove compares before it evicts the leaves of the saved tree.
 const evictAfter = 1 << 16
 
-// Proof says which files of a tree have only their own bytes in a replica. The zero value proves none.
+// Proof says which files of a tree a replica has as they once were. The zero value proves none.
 type Proof struct {
 	Clock int64 `json:"Clock"` // Latest of that tree
 	// Files has a bit for each inode with a name, in the order of their numbers. It is set if the file is proved.
@@ -35,9 +35,18 @@ func (t *Tree) namedInodes() iter.Seq2[int, uint64] {
 	}
 }
 
-// Prove compares the tree with a saved one that describes a replica, except in the ranges for which mayBeReused is
-// true. Either tree may be the older one. The caller has to check saved.Err afterwards.
-func (t *Tree) Prove(saved *Tree, mayBeReused func(off, n int64) bool) Proof {
+// Evidence is what a pool knows of its replica of a share.
+type Evidence struct {
+	// Saved is a tree that describes the replica, except in the ranges for which MayHaveChanged is true.
+	Saved          *Tree
+	MayHaveChanged func(off, n int64) bool
+	// MayBeAhead says that the replica may have writes that are newer than the tree that is to be proved.
+	MayBeAhead bool
+}
+
+// Prove compares the tree with what a pool knows. Either tree may be the older one, and they may be the same. The
+// caller has to check e.Saved.Err afterwards.
+func (t *Tree) Prove(e Evidence) Proof {
 	unproved := map[uint64]bool{}
 	compared := 0
 
@@ -45,14 +54,17 @@ func (t *Tree) Prove(saved *Tree, mayBeReused func(off, n int64) bool) Proof {
 		if unproved[k.ino] {
 			continue
 		}
-		if !t.hasSameFile(saved, k.ino) || !saved.hasSpan(k.ino, Span{k.off, x.vol, x.len}) ||
-			mayBeReused(x.vol, x.len) {
+
+		// Later writes to such a file may have changed its blocks, and added others that neither tree knows.
+		wasBeingWritten := e.MayBeAhead && e.Saved.Marked(k.ino)
+		isSame := t.hasSameFile(e.Saved, k.ino) && e.Saved.hasSpan(k.ino, Span{k.off, x.vol, x.len})
+		if !isSame || wasBeingWritten || e.MayHaveChanged(x.vol, x.len) {
 			unproved[k.ino] = true
 		}
 
 		compared++
 		if compared%evictAfter == 0 {
-			saved.Evict(nil)
+			e.Saved.Evict(nil)
 		}
 	}
 
@@ -66,13 +78,21 @@ func (t *Tree) Prove(saved *Tree, mayBeReused func(off, n int64) bool) Proof {
 	return p
 }
 
-// hasSameFile tells whether the saved tree has a file, is certain of it, and lets the same users read it.
+// hasSameFile tells whether the saved tree has a file with the same size and as many blocks, is certain of it, and lets
+// the same users read it.
 func (t *Tree) hasSameFile(saved *Tree, ino uint64) bool {
 	a, _ := t.Inode(ino)
 	b, exists := saved.Inode(ino)
 
-	return exists && a.Gen == b.Gen && a.UID == b.UID && a.GID == b.GID && a.Mode == b.Mode && !saved.IsUncertain(ino)
+	isSameInode := exists && a.Gen == b.Gen && !saved.IsUncertain(ino)
+	hasSameReaders := a.UID == b.UID && a.GID == b.GID && a.Mode == b.Mode
+
+	return isSameInode && hasSameReaders && a.Size == b.Size && a.Used == b.Used
 }
+
+// MayBeNewerThan tells whether the tree may have changes that another version of it lacks. The clock alone cannot tell,
+// because an admin may have reset it, nor can the number of replies, which a rollback takes back.
+func (t *Tree) MayBeNewerThan(other *Tree) bool { return t.clock > other.clock || t.seq > other.seq }
 
 // hasSpan tells whether a file has these blocks of the volume at this offset. One extent must have them all, because
 // adjacent extents are always merged.
@@ -99,7 +119,7 @@ func (t *Tree) WithUncertainFiles(p Proof) *Tree {
 	return &n
 }
 
-// IsUncertain tells whether a file may have bytes of another one. Nobody may read or write such a file.
+// IsUncertain tells whether a file may have content that it never had. Nobody may read or write such a file.
 func (t *Tree) IsUncertain(ino uint64) bool {
 	_, is := mapGet(&t.uncertain, number(ino))
 	return is

@@ -52,13 +52,15 @@ func TestOnlyFilesWithTheSameBlocksInBothTreesAreProved(t *testing.T) {
 		"nothing":     {},
 		"a new name":  {change: []Op{{Kind: Rename, Dir: Root, Name: "a", Dir2: Root, Name2: "z"}}},
 		"new times":   {change: []Op{{Kind: SetAttr, Ino: fileA, Set: Set{Fields: AtimeNow | MtimeNow}}}},
-		"growth":      {change: writeBlock(fileA, 1, 1), newer: a},
+		"growth":      {writeBlock(fileA, 1, 1), a, a},
+		"a new size":  {[]Op{{Kind: SetAttr, Ino: fileA, Set: Set{Fields: SetSize, Size: 7}}}, a, a},
 		"a deletion":  {change: removed, older: a},
 		"a new owner": {[]Op{{Kind: SetAttr, Ino: fileA, Set: Set{Fields: SetUID, UID: 7}}}, a, a},
 		"a new mode":  {[]Op{{Kind: SetAttr, Ino: fileA, Set: Set{Fields: SetMode, Mode: 0o604}}}, a, a},
 		"reuse by a new file of the same name": {
 			slices.Concat(removed, zeroed, createFile("a"), writeBlock(Root+4, 0, 0)), a, []uint64{Root + 4}},
-		"reuse by an old file":      {slices.Concat(emptied, zeroed, writeBlock(fileB, 1, 0)), a, []uint64{fileB}},
+		"reuse by an old file": {
+			slices.Concat(emptied, zeroed, writeBlock(fileB, 1, 0)), []uint64{fileA, fileB}, []uint64{fileB}},
 		"reuse at another position": {slices.Concat(emptied, zeroed, writeBlock(fileA, 5, 0)), a, a},
 	} {
 		older := twoFiles(t)
@@ -73,10 +75,48 @@ func TestOnlyFilesWithTheSameBlocksInBothTreesAreProved(t *testing.T) {
 	}
 }
 
+func nothingChanged(_, _ int64) bool { return false }
+
 func uncertainAgainst(tree, saved *Tree) []uint64 {
-	proof := tree.Prove(saved, func(_, _ int64) bool { return false })
+	proof := tree.Prove(Evidence{Saved: saved, MayHaveChanged: nothingChanged})
 
 	return tree.WithUncertainFiles(proof).UncertainFiles()
+}
+
+func TestAFileWhoseHoleWasFilledIsProvedInNeitherTree(t *testing.T) {
+	sparse := after(t, twoFiles(t), writeBlock(fileA, 9, 1)...)
+	filled := after(t, sparse, writeBlock(fileA, 4, 2)...)
+
+	for _, got := range [][]uint64{uncertainAgainst(sparse, filled), uncertainAgainst(filled, sparse)} {
+		if !slices.Equal(got, []uint64{fileA}) {
+			t.Errorf("expected only a to be uncertain, got %v", got)
+		}
+	}
+}
+
+func TestAFileThatWasBeingWrittenIsUncertainOnlyIfTheReplicaMayBeAhead(t *testing.T) {
+	tree := after(t, twoFiles(t), Op{Kind: Mark, Ino: fileA})
+
+	for mayBeAhead, want := range map[bool][]uint64{false: nil, true: {fileA}} {
+		proof := tree.Prove(Evidence{Saved: tree, MayHaveChanged: nothingChanged, MayBeAhead: mayBeAhead})
+
+		if got := tree.WithUncertainFiles(proof).UncertainFiles(); !slices.Equal(got, want) {
+			t.Errorf("ahead %v: expected the uncertain files %v, got %v", mayBeAhead, want, got)
+		}
+	}
+}
+
+func TestALaterTreeIsNewerEvenAfterItsClockWasReset(t *testing.T) {
+	older := after(t, twoFiles(t), Op{Kind: Mark, Ino: fileA, Now: 1e18})
+	later := after(t, older, Op{Kind: Open})
+	reset := after(t, older.WithClockReset(1e9), Op{Kind: Remove, Dir: Root, Name: "a", Reply: Key{1}})
+
+	if !later.MayBeNewerThan(older) || !reset.MayBeNewerThan(older) {
+		t.Error("expected both later trees to be newer, but one is not")
+	}
+	if older.MayBeNewerThan(later) || older.MayBeNewerThan(older) {
+		t.Error("expected a tree to be newer neither than a later one nor than itself, but it is")
+	}
 }
 
 func TestAFileOfAnotherGenerationOrAnUncertainOneProvesNothing(t *testing.T) {

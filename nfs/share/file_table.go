@@ -38,6 +38,8 @@ type fileState struct {
 	marked bool
 	time   int64 // time of the last write, in ns since 1970, which may not be in the tree
 	last   int64 // when a call last changed the file, in ns since 1970; 0 if nothing has to be done for it
+	// isRecorded means that the replicas have recorded a change of the file since it was marked (recordFileChange).
+	isRecorded bool
 	// isTailZeroed means that the file's extents contain only zeros past EOF, except for writes in progress.
 	isTailZeroed bool
 	// pending has extents to which data is being written and which are not in the tree yet.
@@ -123,6 +125,13 @@ func (f *fileState) isMarked() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.marked
+}
+
+func (f *fileState) isRecordedAsMarked() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	return f.marked && f.isRecorded
 }
 
 // shownTime returns the time of the file's last write, which clients may have seen as mtime before it is committed to

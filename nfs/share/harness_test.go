@@ -48,7 +48,8 @@ type world struct {
 	losses         uint64
 	loose, flushes int // writes that need not be durable; number of flushes
 
-	lengths []int64 // of all requests to the device
+	lengths  []int64        // of all requests to the device
+	recorded []block.Extent // the ranges of all requests with Record
 }
 
 var errCrash = fmt.Errorf("the leader died: %w", block.ErrEnded)
@@ -125,6 +126,8 @@ func (h handle) submit(r *block.Request) {
 	switch {
 	case !ok:
 		r.Err = errCrash
+	case r.Op == block.Map:
+		w.findData(r)
 	case n%512 != 0 || r.Off%512 != 0 || r.Off < 0 || r.Off+n > int64(len(w.disk)) || r.Op != block.Zero &&
 		n != int64(len(r.Data)):
 		r.Err = block.ErrRange
@@ -161,6 +164,19 @@ func (h handle) submit(r *block.Request) {
 	}
 	w.mu.Unlock()
 	r.Done(r)
+}
+
+// findData answers a Map. Blocks of zeros count as holes.
+func (w *world) findData(r *block.Request) {
+	if r.Record {
+		w.recorded = append(w.recorded, block.Extent{Off: r.Off, Len: r.Len})
+	}
+
+	for off := r.Off; off < r.Off+r.Len; off += 512 {
+		if !block.IsZero(w.disk[off : off+512]) {
+			r.Extents = append(r.Extents, block.Extent{Off: off, Len: 512})
+		}
+	}
 }
 
 func (h handle) Tree() *filetree.Tree {

@@ -85,12 +85,12 @@ func (z *zeroer) forceStep() error {
 		return err
 	}
 
-	if len(t.Freed(z.forcedFrom, 1)) == 0 {
+	if len(z.zeroableFrom(t, z.forcedFrom, 1)) == 0 {
 		z.forcedFrom = 0
 	}
 
 	size := min(z.s.zeroed.target, forcedStep)
-	spans := firstBytes(t.Freed(z.forcedFrom, int(size/leastCopy)), size)
+	spans := firstBytes(z.zeroableFrom(t, z.forcedFrom, int(size/leastCopy)), size)
 	zeroed, isRefused, err := z.discard(spans, block.NoDiscard)
 	if len(spans) > 0 {
 		last := spans[len(spans)-1]
@@ -111,6 +111,7 @@ func (z *zeroer) forceStep() error {
 // space for some span.
 func (z *zeroer) discard(spans []filetree.Span, level block.Discard) (zeroed []filetree.Span, isRefused bool,
 	err error) {
+	spans = z.kept.removeFrom(spans)
 	if len(spans) == 0 {
 		return nil, false, nil
 	}

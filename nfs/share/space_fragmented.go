@@ -71,7 +71,7 @@ func (s *Share) sparesLargeArea() bool {
 // short spans, it leaves these to them.
 func (z *zeroer) spansForPass(t *filetree.Tree, from int64, n int) (spans []filetree.Span) {
 	if time.Since(z.forcedAt) >= reviewEvery || !z.s.recyclesShortSpans(t) {
-		return freedFrom(t, from, n)
+		return z.zeroableFrom(t, from, n)
 	}
 
 	for some := freedFrom(t, from, maxChoice); len(some) > 0 && len(spans) < n; some = freedFrom(t, from, maxChoice) {

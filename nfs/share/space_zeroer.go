@@ -43,6 +43,8 @@ type zeroer struct {
 	forcedFrom int64     // the offset in the volume at which the next forced step begins
 	forcedAt   time.Time // when the last one ended
 
+	kept keptSpace // what must not be zeroed while the share has uncertain files
+
 	inherited  inheritedSpace // zero once a sweep has begun
 	snapshots  int            // how many the share had at the last step
 	releasedAt time.Time      // when the snapshot that was deleted last holds nothing any more
@@ -106,6 +108,10 @@ func (z *zeroer) step() (pause time.Duration, err error) {
 
 	t, err := s.tree()
 	if err != nil {
+		return 0, err
+	}
+
+	if err := z.updateKept(t); err != nil {
 		return 0, err
 	}
 

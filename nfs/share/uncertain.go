@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/nfs"
@@ -18,6 +19,27 @@ func certainInode(t *filetree.Tree, r nfs.Ref) (filetree.Inode, error) {
 	}
 
 	return n, err
+}
+
+// recordFileChange has the replicas record the first block of a file, which any earlier tree has that has some of the
+// file's present blocks. No such tree proves the file from then on. The caller holds a pin.
+func (s *Share) recordFileChange(ino uint64) error {
+	t, err := s.tree()
+	if err != nil {
+		return err
+	}
+
+	first := t.Extents(ino, 0, filetree.MaxFile, 1)
+	if len(first) == 0 {
+		return nil
+	}
+
+	return s.recordChangeAt(first[0].Vol)
+}
+
+// recordChangeAt has the replicas record that the file with some block of the volume changes. The caller holds a pin.
+func (s *Share) recordChangeAt(off int64) error {
+	return s.submitAndWait([]*block.Request{{Op: block.Map, Off: off, Len: s.block, Record: true}})
 }
 
 // Accept lets clients use uncertain files again, with whatever bytes they have.

@@ -107,6 +107,9 @@ func (s *Share) zeroTail(ctx context.Context, f *fileState, r nfs.Ref) error {
 			if err := s.submitAndWait([]*block.Request{{Op: block.Read, Off: at, Len: s.block, Data: b}}); err != nil {
 				return err
 			}
+			if err := s.recordChangeAt(at); err != nil { // An earlier tree may have a longer file.
+				return err
+			}
 			clear(b[part:])
 			if err := s.submitAndWait([]*block.Request{{Op: block.Write, Off: at, Len: s.block, Data: b,
 				FUA: true}}); err != nil {
@@ -144,17 +147,18 @@ func (s *Share) write(ctx context.Context, f *fileState, r nfs.Ref, off int64, d
 	if !inside || len(at.mine)+len(at.others) > 0 || !s.volatile {
 		how = nfs3.FileSync // The data must be durable before the reply shows a new extent or size.
 	}
+	if len(p) > 0 && off < at.size {
+		err = s.markTimesPending(ctx, f)
+	}
 	var mapping *proposal // the command that adds at.mine to the tree
-	if inside {
+	if inside && err == nil && len(at.mine) > 0 {
 		// If the write fills a hole, its new extents are committed to the tree in parallel with the data write, which
 		// saves latency. That is safe, because the new space is zeroed, and so reads like the hole until the data
 		// arrives. But the commit sets an mtime at which the data may still be missing. So the mtime is advanced again
 		// at the end.
-		if err = s.markTimesPending(ctx, f); err == nil && len(at.mine) > 0 {
-			s.filling.Add(1)
-			defer s.filling.Add(-1)
-			mapping, err = s.queueProposal(s.ctx, &proposal{ops: mapOp(r.Ino, end, at.mine), joins: true})
-		}
+		s.filling.Add(1)
+		defer s.filling.Add(-1)
+		mapping, err = s.queueProposal(s.ctx, &proposal{ops: mapOp(r.Ino, end, at.mine), joins: true})
 	}
 	stored := err == nil // data may have been written, even if writeSegments fails
 	if stored && inside && len(at.segments) == 0 {
@@ -223,26 +227,30 @@ func mapOp(ino uint64, size int64, all []*pendingExtent) []filetree.Op {
 }
 
 // markTimesPending commits a flag for the file, which says that clients may have seen a later mtime and ctime than the
-// tree has.
+// tree has. It then has the replicas record that the file changes, because their pools do not know the flag yet.
 func (s *Share) markTimesPending(ctx context.Context, f *fileState) error {
 	if err := f.marking.lock(ctx, s.ctx); err != nil {
 		return err
 	}
 	defer f.marking.unlock()
-	if f.isMarked() {
+	if f.isRecordedAsMarked() {
 		return nil
 	}
+
+	// If too many files are marked, this file's times are committed with each write.
 	_, err := s.commitOps(ctx, filetree.Op{Kind: filetree.Mark, Ino: f.ino})
-	if errors.Is(err, nfs3.ErrNoSpace) {
-		return nil // Too many files are marked. So this file's times are committed with each write.
-	}
-	if err != nil {
+	if err != nil && !errors.Is(err, nfs3.ErrNoSpace) {
 		return err
 	}
+
+	isMarked := err == nil
+	err = s.recordFileChange(f.ino)
+
 	f.mu.Lock()
-	f.marked = true
+	f.marked, f.isRecorded = isMarked, err == nil
 	f.mu.Unlock()
-	return nil
+
+	return err
 }
 
 // advanceFileTime advances a file's mtime and ctime after a write. If the tree flags the file as having uncommitted

@@ -201,8 +201,9 @@ type (
 		KeepContent bool
 		// OnlyIfAgreed refuses the request with ErrUnusable unless AgreedReplica has no objection.
 		OnlyIfAgreed bool
-		// Proof is passed on in catalog.ForceVolume.
+		// Proof and Tree are passed on in catalog.ForceVolume.
 		Proof filetree.Proof
+		Tree  catalog.StagedTreeRef
 	}
 	// AddReplica adds a replica to a volume that is served here. If Instead is set, the replica on that node is
 	// removed when the new one is in sync. The Reply comes when the catalog lists the new replica. The data is copied

@@ -273,7 +273,7 @@ func (c *Core) forceVolume(ev ForceVolume) {
 // proposeForce proposes to force the volume. If the command is applied, the epoch ends, and endForcing answers the
 // admin.
 func (c *Core) proposeForce(ev ForceVolume, f catalog.ForceVolume) {
-	f.Proof = ev.Proof
+	f.Proof, f.Tree = ev.Proof, ev.Tree
 	c.current.forcing = append(c.current.forcing, pendingForce{ev.Request, ev.Volume, ev.Lineage})
 	propose := func() { c.propose(f, func(d Decided) { c.forceDecided(ev, d.Err) }) }
 

@@ -9,8 +9,13 @@ import (
 // range have data. A part that is a hole on all members reads as zeros already, so nothing is sent for it. DESIGN.md,
 // "Zeroing holes", argues why that is right.
 
-// mayLookForHoles tells whether a request is a Zero that is long enough to look for holes first.
+// mayLookForHoles tells whether a request is a Zero that is long enough to look for holes first. A Map that the members
+// have to record begins in the same way, because they record the range of that query.
 func (c *Core) mayLookForHoles(q *request) bool {
+	if q.op == mapOp {
+		return q.r.Record
+	}
+
 	return q.op == zeroOp && q.len >= c.t.MinZeroLookup && c.maySkipHoles(q)
 }
 
@@ -96,7 +101,7 @@ func (q *request) noteData(off, n, limit int64) {
 // unflushed writes have appeared meanwhile, the whole range is zeroed.
 func (c *Core) endHoleLookup(q *request) {
 	q.lookingForHoles = false
-	if !c.maySkipHoles(q) {
+	if q.op == mapOp || !c.maySkipHoles(q) {
 		q.withData = nil
 	}
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
+	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/internal/nfsclient"
 	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
@@ -31,7 +33,7 @@ func officeFile(name string) []byte {
 }
 
 // waysBackInTime lists how a tree and a replica come to be of different times. Each function leaves a served share
-// whose tree gives the menu the blocks of the salary.
+// whose tree gives the menu the blocks of the salary. The catalogs are too old to take the pool's newer tree.
 var waysBackInTime = map[string]struct {
 	nodes    int
 	replicas string
@@ -59,19 +61,6 @@ var waysBackInTime = map[string]struct {
 
 		s.Must(s.Start(1))
 		s.on("node2").Insist("volume force office --replica node2 --yes")
-	}},
-	"a quorum that is forced with an old catalog": {3, "node1", func(s officeSite) {
-		s.save("menu")
-		s.ExpectEqualCatalogs()
-		s.stop("node3")
-		s.replace("menu", "salary")
-		s.stop("node1", "node2")
-
-		s.Must(s.Start(2))
-		s.on("node3").Insist("cluster force-quorum --new-cluster --partial --yes")
-		s.Must(s.Start(0))
-		s.on("node3").Insist("node rejoin node1")
-		s.on("node3").Insist("volume force office --replica node1 --yes")
 	}},
 	"a quorum that is forced with a reverted pool": {3, "node1", func(s officeSite) {
 		pool, earlier := s.Nodes[0].Config.Pools[0], filepath.Join(s.T.TempDir(), "pool")
@@ -129,8 +118,7 @@ func TestNoReaderGetsTheBytesOfAnUncertainFile(t *testing.T) {
 	s := newOfficeSite(t, 1, "node1")
 	s.save("menu")
 	s.Run("snapshot create office --name sound")
-	backup := filepath.Join(t.TempDir(), "catalog")
-	s.Run("catalog backup", backup)
+	backup := s.beforeNewerTrees(s.copyCatalog())
 	s.replace("menu", "salary")
 	s.restoreCatalog(backup)
 	s.Insist("share resize office 64M")
@@ -231,11 +219,31 @@ func (s officeSite) replace(deleted, created string) {
 	s.save(created)
 }
 
-func (s officeSite) copyCatalogAndReuse() (backup string) {
+func (s officeSite) copyCatalog() (backup string) {
 	backup = filepath.Join(s.T.TempDir(), "catalog")
-
-	s.save("menu")
 	s.Run("catalog backup", backup)
+
+	return backup
+}
+
+// beforeNewerTrees changes a backup into one of a cluster whose upgrade to catalog.NewerTreesSince is not finished.
+func (s officeSite) beforeNewerTrees(backup string) string {
+	b, err := os.ReadFile(backup)
+	s.Must(err)
+	st, err := cluster.ReadBackup(b)
+	s.Must(err)
+
+	var older bytes.Buffer
+	st.Upgraded = catalog.NewerTreesSince - 1
+	s.Must(catalog.WriteBackup(&older, st))
+	s.Must(os.WriteFile(backup, older.Bytes(), 0o600))
+
+	return backup
+}
+
+func (s officeSite) copyCatalogAndReuse() (backup string) {
+	s.save("menu")
+	backup = s.beforeNewerTrees(s.copyCatalog())
 	s.replace("menu", "salary")
 
 	return backup
@@ -244,10 +252,16 @@ func (s officeSite) copyCatalogAndReuse() (backup string) {
 func (s officeSite) restoreCatalog(backup string) {
 	s.T.Helper()
 
+	s.restoreWithoutForce(backup)
+	s.Insist("volume force office --replica node1 --yes")
+}
+
+func (s officeSite) restoreWithoutForce(backup string) {
+	s.T.Helper()
+
 	s.stop("node1")
 	s.Must(s.LoseState(0))
 	s.Must(s.Restore(s.Ctx, backup))
-	s.Insist("volume force office --replica node1 --yes")
 }
 
 func (s officeSite) open(share, path string) (*nfsclient.Client, nfs3.Handle) {

@@ -361,6 +361,7 @@ func TestCatalogRestore(t *testing.T) {
 	}
 	best := slices.IndexFunc(s.Replicas, func(r api.ForceReplica) bool { return r.Why == "" && len(r.DoubtedBy) == 0 })
 	force("s", s.Replicas[best].Node)
+	c.Insist("share accept-files s /f") // It was being written at the crash, so it is uncertain.
 	cl.Close()
 	again, h := remount(c)
 	found, err := again.Lookup(ctx, h, "f")

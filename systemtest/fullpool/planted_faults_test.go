@@ -39,7 +39,7 @@ func changesOf(faults []plantedFault) (changes []program.Change) {
 // sameHandles needs a daemon to be noticed. Either of the two safeguards that it removes makes old handles stale.
 var sameHandles = []program.Change{{
 	File: filepath.Join(repository, "appliance/volumes/sharetree/stager.go"),
-	Text: ".WithNewGeneration(binary.BigEndian.Uint32(tree.ID[:])))",
+	Text: ".WithNewGeneration(binary.BigEndian.Uint32(id[:])))",
 	With: "); _ = binary.BigEndian",
 }, {
 	File: filepath.Join(repository, "appliance/hosts/shares/exports.go"),

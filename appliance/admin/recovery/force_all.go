@@ -93,18 +93,19 @@ func (b *Backend) settledVerdicts(ctx context.Context, isWanted func(catalog.Vol
 		return !slices.ContainsFunc(all, func(v verdict) bool { return v.isPending })
 	})
 
-	if b.Cluster.State().MayWrite(catalog.UncertainFilesSince) == nil {
+	if b.Cluster.State().MayWrite(catalog.NewerTreesSince) == nil {
 		return all
 	}
 
-	// Only an admin may decide that uncertain files are served.
+	// Only an admin may decide that uncertain files are served, or that newer files are lost.
 	for i, v := range all {
 		if v.objection != "" {
 			continue
 		}
 
 		req := controller.ForceVolume{Volume: v.volume.ID, Node: v.chosen.Node, Pool: v.chosen.Pool}
-		if check, _ := b.checkFiles(ctx, req); check.isServed { // after an error the force fails, too
+		check, _ := b.checkFiles(ctx, req) // after an error the force fails, too
+		if check.isServed || check.newerLost != nil {
 			all[i].objection = controller.FileTreeOutdated
 		}
 	}
@@ -189,7 +190,7 @@ func leftVolume(st *catalog.State, v verdict) api.LeftVolume {
 	case controller.CatalogDisagrees:
 		out.Why = "its replicas are not as the catalog has them"
 	case controller.FileTreeOutdated:
-		out.Why = "its list of files may be outdated, so save newer files first with pmsapp pool extract"
+		out.Why = "its list of files may be outdated"
 	default:
 		out.Reason, out.Why = notForced, "its replicas agree, but it was not forced, so repeat the command"
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/storage/offline/poolmeta"
@@ -16,10 +17,10 @@ import (
 	"github.com/pmsapp/pmsapp/replication/replica"
 )
 
-// Before a share is forced, the node of the chosen replica proves which files have only their own bytes there. See "A
-// tree and a replica of different times" in nfs/share/DESIGN.md.
+// Before a share is forced, the node of the chosen replica proves which files that replica has as they once were. See
+// "A tree and a replica of different times" in nfs/share/DESIGN.md.
 
-const callProveFiles cluster.Method[proofRequest, filetree.Proof] = "prove-files"
+const callProveFiles cluster.Method[proofRequest, poolmeta.Comparison] = "prove-files"
 
 type proofRequest struct {
 	Volume ids.Volume `json:"volume"`
@@ -31,6 +32,9 @@ type fileCheck struct {
 	proof     filetree.Proof
 	uncertain int  // the number of files that a force to this replica leaves uncertain
 	isServed  bool // they would be served, because the catalog is too old to mark them
+
+	newer     *newerTree // the pool's tree, if it replaces that of the catalog; proof is then about it
+	newerLost error      // why the share cannot go on with the pool's newer tree
 }
 
 // Force forces a volume. Every force goes through here, because a share without a proof has only uncertain files.
@@ -44,8 +48,14 @@ func (b *Backend) Force(ctx context.Context, req controller.ForceVolume) error {
 	}
 
 	req.Proof = check.proof
+	if check.newer == nil {
+		return b.Controller.ForceVolume(ctx, req)
+	}
 
-	return b.Controller.ForceVolume(ctx, req)
+	return b.Volumes.Trees.WithPackedTree(ctx, check.newer.packed, func(tree catalog.StagedTreeRef) error {
+		req.Tree = tree
+		return b.Controller.ForceVolume(ctx, req)
+	})
 }
 
 // checkFiles compares a share's tree with the replica that a request chooses. For a LUN the result is zero.
@@ -69,25 +79,30 @@ func (b *Backend) checkFiles(ctx context.Context, req controller.ForceVolume) (f
 
 	// Until the upgrade is finished, the node may not know the call.
 	mayMark := st.MayWrite(catalog.UncertainFilesSince) == nil
-	proof, err := cluster.Call(ctx, b.Cluster, req.Node, callProveFiles, proofRequest{v.ID, chosen.Place.Pool})
-	if err != nil && mayMark || !proof.Fits(tree) {
+	found, err := cluster.Call(ctx, b.Cluster, req.Node, callProveFiles, proofRequest{v.ID, chosen.Place.Pool})
+	if (err != nil && mayMark) || !found.Fits(tree) {
 		return fileCheck{}, api.Errorf(api.ErrConflict, "repeat the command", "node %s has not compared the files "+
 			"of %s with its replica: %v", st.NodeName(req.Node), v.Name, cmp.Or(err, errTreeChanged))
 	}
 
 	var check fileCheck
 	if mayMark {
-		check.proof = proof
+		check.proof = found.Proof
 	}
 
 	// A rollback that goes on writes all bytes that its tree needs.
-	givesRollbackUp := v.Foreign && req.KeepContent || chosen.Rollback != controller.RollbackResumes
-	if v.Rollback == nil || givesRollbackUp {
-		check.uncertain = tree.WithUncertainFiles(proof).UncertainCount()
-		check.isServed = check.uncertain > 0 && !mayMark
+	givesRollbackUp := (v.Foreign && req.KeepContent) || chosen.Rollback != controller.RollbackResumes
+	if v.Rollback != nil && !givesRollbackUp {
+		return check, nil
 	}
 
-	return check, nil
+	check.uncertain = tree.WithUncertainFiles(found.Proof).UncertainCount()
+	check.isServed = check.uncertain > 0 && !mayMark
+	if found.Newer == nil {
+		return check, nil
+	}
+
+	return b.withNewerTree(ctx, check, v, chosen, *found.Newer)
 }
 
 var errTreeChanged = errors.New("they have changed meanwhile")
@@ -99,42 +114,65 @@ func (c fileCheck) refusal(req controller.ForceVolume) error {
 	}
 
 	return api.Errorf(api.ErrConflict, "run pmsapp cluster upgrade finish first, so that these files can be held "+
-		"back; or serve them as they are: --incomplete", "%d of the share's files may have bytes of other files",
-		c.uncertain)
+		"back; or serve them as they are: --incomplete",
+		"%d of the share's files may have bytes of other files, or be corrupt", c.uncertain)
 }
 
-// describe says what becomes of the uncertain files of the named share.
-func (c fileCheck) describe(share string) string {
-	fate := "They give I/O errors, and pmsapp share uncertain-files " + share + " will list them."
+// describe says in some sentences what becomes of the files of a volume.
+func (c fileCheck) describe(v catalog.Volume) (sentences []string) {
+	switch {
+	case c.newer != nil:
+		sentences = append(sentences, "The share gets the list of files that this replica's pool has saved at "+
+			c.newer.saved.UTC().Format(time.RFC3339)+", which is newer than that of the catalog.")
+	case c.newerLost != nil:
+		sentences = append(sentences, fmt.Sprintf("The share keeps the catalog's list of files, so newer files are "+
+			"lost, although this replica's pool knows them: %v.", c.newerLost))
+	case v.Foreign && v.Share:
+		sentences = append(sentences, "The share keeps the catalog's list of files: what was made since is gone.")
+	}
+
+	if c.uncertain == 0 {
+		return sentences
+	}
+
+	fate := "They give I/O errors, and pmsapp share uncertain-files " + v.Name + " will list them."
 	if c.isServed {
 		fate = "They are served as they are."
 	}
 
-	return fmt.Sprintf("Of the share's files, %d may have bytes of other files. %s", c.uncertain, fate)
+	return append(sentences,
+		fmt.Sprintf("Of the share's files, %d may have bytes of other files, or be corrupt.", c.uncertain), fate)
 }
 
 // proveOwnFiles answers callProveFiles with this node's copy of the tree.
-func (b *Backend) proveOwnFiles(ctx context.Context, q proofRequest) (filetree.Proof, error) {
+func (b *Backend) proveOwnFiles(ctx context.Context, q proofRequest) (poolmeta.Comparison, error) {
 	if err := b.CatchUp(ctx); err != nil {
-		return filetree.Proof{}, err
+		return poolmeta.Comparison{}, err
 	}
 
-	st := b.Cluster.State()
+	st, dir := b.Cluster.State(), b.metadataDirOf(q.Pool)
+	if dir == nil || st.Trees[q.Volume] == nil {
+		return poolmeta.Comparison{}, catalog.ErrNoReplica
+	}
+
+	found, err := poolmeta.Compare(dir, st.Volumes[q.Volume], st.Trees[q.Volume])
+	if errors.Is(err, replica.ErrClosed) {
+		return found, catalog.ErrNoReplica
+	}
+	if err != nil {
+		b.Log.Warn("a replica proves none of its share's files", "volume", st.Volumes[q.Volume].Name, "err", err)
+	}
+
+	return found, nil
+}
+
+// metadataDirOf returns nil unless this node has the pool open.
+func (b *Backend) metadataDirOf(pool ids.Pool) *replica.MetadataDir {
 	for _, dir := range b.MetadataDirs() {
-		if dir.Pool() != q.Pool || st.Trees[q.Volume] == nil {
-			continue
+		if dir.Pool() == pool {
+			return dir
 		}
-
-		proof, err := poolmeta.Prove(dir, q.Volume, st.Trees[q.Volume])
-		if errors.Is(err, replica.ErrClosed) {
-			break
-		}
-		if err != nil {
-			b.Log.Warn("a replica proves none of its share's files", "volume", st.Volumes[q.Volume].Name, "err", err)
-		}
-
-		return proof, nil
 	}
 
-	return filetree.Proof{}, catalog.ErrNoReplica
+	return nil
 }

@@ -7,7 +7,8 @@ type FileCount struct {
 	Files int `json:"files"`
 }
 
-// UncertainFiles warns that files of a share may have bytes of other files. Its subject is the share's volume.
+// UncertainFiles warns that files of a share may be corrupt, or have bytes of other files. Its subject is the
+// share's volume.
 var UncertainFiles = declare(declaration[FileCount]{
 	Kind: "uncertain-files", Level: Critical, Delay: 1, Topic: service, Cases: []Case{
 		{"Files of a forced share give I/O errors.", "[Restore or accept them](RECOVERY.md#uncertain-files)."}},
@@ -16,10 +17,11 @@ var UncertainFiles = declare(declaration[FileCount]{
 			"pmsapp share uncertain-files", s.Name)
 	},
 	text: func(s Subject, a FileCount) string {
-		return fmt.Sprintf("%s was forced, and %d of its files may have bytes of other files; pmsapp share "+
-			"uncertain-files %s has the list", s, a.Files, s.Name)
+		return fmt.Sprintf("%s was forced, and %d of its files may be corrupt, or have bytes of other files; "+
+			"pmsapp share uncertain-files %s has the list", s, a.Files, s.Name)
 	},
-	effect:   "Guests and users get I/O errors from these files, and backups lack their content.",
+	effect: "Guests and users get I/O errors from these files, and backups lack their content. The share does not " +
+		"reuse space that may have their newer blocks.",
 	resolved: "%s has no uncertain files any more",
 	steps: func(s Subject, _ FileCount) []Step {
 		return []Step{

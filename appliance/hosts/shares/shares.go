@@ -79,6 +79,7 @@ type Shares struct {
 type servedShare struct {
 	ctx    context.Context // ends when the share is to be closed
 	cancel context.CancelCauseFunc
+	epoch  uint64        // under which it is served
 	share  *share.Share  // nil while the share is not open
 	from   *nfs.Export   // the catalog's export, from which the field export was copied
 	export *nfs.Export   // a copy of `from`, with the Share field set
@@ -112,7 +113,7 @@ func (s *Shares) Lead(is bool) {
 // closed first.
 func (s *Shares) Serve(v ids.Volume, epoch uint64, dev block.Device) {
 	ctx, cancel := context.WithCancelCause(context.Background())
-	x := &servedShare{ctx: ctx, cancel: cancel, gone: make(chan struct{}), whileClosed: make(chan func())}
+	x := &servedShare{ctx: ctx, cancel: cancel, epoch: epoch, gone: make(chan struct{}), whileClosed: make(chan func())}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before := s.serving[v]

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/storage/offline/poolmeta"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/filetree"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -64,9 +65,9 @@ func (n *node) expectUncertain(want string) {
 	n.t.Helper()
 
 	tree := n.state.Trees[idOf("files")]
-	proof, err := poolmeta.Prove(n.store.MetadataDirs()[0], idOf("files"), tree)
+	found, err := poolmeta.Compare(n.store.MetadataDirs()[0], n.state.Volumes[idOf("files")], tree)
 
-	paths := tree.Paths(tree.WithUncertainFiles(proof).UncertainFiles())
+	paths := tree.Paths(tree.WithUncertainFiles(found.Proof).UncertainFiles())
 	if got := strings.Join(slices.Sorted(maps.Values(paths)), " "); got != want {
 		n.t.Errorf("expected the uncertain files %q, got %q (%v)", want, got, err)
 	}
@@ -92,4 +93,32 @@ func TestARevertedPoolDoesNotTakeTheNewerTreeOfItsNode(t *testing.T) {
 	n.save()
 
 	n.expectUncertain("/c")
+}
+
+func TestAPoolOffersItsTreeOnlyIfTheCatalogHasMissedCommands(t *testing.T) {
+	n := newNode(t, false)
+	n.createShare()
+	older := n.state.Trees[idOf("files")]
+	n.reuse()
+	n.save()
+	saved := n.state.Trees[idOf("files")]
+	n.createFile(filetree.Root, "d", 2)
+
+	for name, c := range map[string]struct {
+		tree            *filetree.Tree
+		isForeign, want bool
+	}{
+		"an older backup":       {older, true, true},
+		"a backup of that time": {saved, true, false},
+		"a newer backup":        {n.state.Trees[idOf("files")], true, false},
+		"no restore":            {older, false, false},
+	} {
+		found, err := poolmeta.Compare(n.store.MetadataDirs()[0],
+			catalog.Volume{ID: idOf("files"), Foreign: c.isForeign}, c.tree)
+		check(t, err)
+
+		if got := found.Newer != nil; got != c.want {
+			t.Errorf("%s: expected an offer: %v, got %v", name, c.want, got)
+		}
+	}
 }

@@ -82,12 +82,18 @@ func bufferedReads(ctx context.Context, read func(context.Context, []byte, int64
 // Read reads the file tree in a share's snapshot of size bytes, and checks all of it. For a corrupt tree the error
 // is catalog.ErrBadCut.
 func (s *Stager) Read(ctx context.Context, read func(context.Context, []byte, int64) error,
-	at *catalog.TreeImageLocation, size int64) (t *filetree.Tree, err error) {
+	at *catalog.TreeImageLocation, size int64) (*filetree.Tree, error) {
 	image, err := readImage(bufferedReads(ctx, read), at, size)
 	if err != nil {
 		return nil, err
 	}
 
+	return s.OpenChecked(image, size)
+}
+
+// OpenChecked opens the image of a file tree for a volume of size bytes, and checks all of it. Its only error is
+// catalog.ErrBadCut.
+func (s *Stager) OpenChecked(image []byte, size int64) (t *filetree.Tree, err error) {
 	length := int64(len(image))
 	err = panicguard.Call(s.cfg.Log, func() (err error) {
 		t, err = filetree.OpenImage(&imageReader{bytes.NewReader(image), maxImageReads * length}, length)

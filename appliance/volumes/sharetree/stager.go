@@ -1,6 +1,6 @@
 // Package sharetree gives a share the file tree that one of its snapshots has. Clones and rollbacks of shares need
-// that, and so does the promotion of a standby. A tree can be larger than a catalog command, so it is first staged in
-// the catalog in parts, and one command then takes it over.
+// that, and so does the promotion of a standby. A force may take the tree of a pool instead. A tree can be larger than
+// a catalog command, so it is first staged in the catalog in parts, and one command then takes it over.
 package sharetree
 
 import (
@@ -74,6 +74,29 @@ func (s *Stager) MakeShare(ctx context.Context, v catalog.Volume, x catalog.Snap
 // function use commits. It waits while another tree is staged.
 func (s *Stager) WithStagedTree(ctx context.Context, x catalog.Snapshot,
 	use func(catalog.StagedTreeRef) error) error {
+	return s.stage(ctx, use, func() (Packed, error) {
+		d, err := s.cfg.Open(ctx, x)
+		if err != nil {
+			return Packed{}, err
+		}
+		defer d.Close()
+
+		t, err := s.Read(ctx, d.ReadAt, x.Files, x.VisibleSize())
+		if err != nil {
+			return Packed{}, err
+		}
+
+		return PackToGoOn(t.AsOf(x.Files.Clock))
+	})
+}
+
+// WithPackedTree is like WithStagedTree, for a tree that the caller has checked.
+func (s *Stager) WithPackedTree(ctx context.Context, p Packed, use func(catalog.StagedTreeRef) error) error {
+	return s.stage(ctx, use, func() (Packed, error) { return p, nil })
+}
+
+// stage waits for its turn, stages the tree that the function load returns, and calls use.
+func (s *Stager) stage(ctx context.Context, use func(catalog.StagedTreeRef) error, load func() (Packed, error)) error {
 	select {
 	case s.staging <- struct{}{}:
 		defer func() { <-s.staging }()
@@ -81,31 +104,33 @@ func (s *Stager) WithStagedTree(ctx context.Context, x catalog.Snapshot,
 		return context.Cause(ctx)
 	}
 
-	d, err := s.cfg.Open(ctx, x)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	t, err := s.Read(ctx, d.ReadAt, x.Files, x.VisibleSize())
+	p, err := load()
 	if err != nil {
 		return err
 	}
 
-	// New files get a random generation, because their inode numbers may have been used since the snapshot.
-	tree := catalog.StagedTreeRef{ID: ids.New()}
-	packed, size, err := Pack(t.AsOf(x.Files.Clock).WithNewGeneration(binary.BigEndian.Uint32(tree.ID[:])))
-	if err = cmp.Or(t.Err(), err); err != nil {
-		return err
-	}
-
-	tree.Size = size
-	for i, part := range slices.Collect(slices.Chunk(packed, catalog.MaxTreePart)) {
-		if err := s.propose(ctx, catalog.StageTree{ID: tree.ID, Part: i, Data: part}); err != nil {
+	for i, part := range slices.Collect(slices.Chunk(p.data, catalog.MaxTreePart)) {
+		if err := s.propose(ctx, catalog.StageTree{ID: p.ref.ID, Part: i, Data: part}); err != nil {
 			return err
 		}
 	}
 
-	return use(tree)
+	return use(p.ref)
+}
+
+// Packed is a file tree that is ready to be staged.
+type Packed struct {
+	ref  catalog.StagedTreeRef
+	data []byte
+}
+
+// PackToGoOn packs a saved tree with which a share is to go on. It drops the locks. New files get a random generation,
+// because their inode numbers may have been used since the tree was saved. The errors are those of Pack.
+func PackToGoOn(t *filetree.Tree) (Packed, error) {
+	id := ids.New()
+	data, size, err := Pack(t.WithNewGeneration(binary.BigEndian.Uint32(id[:])))
+
+	return Packed{catalog.StagedTreeRef{ID: id, Size: size}, data}, cmp.Or(t.Err(), err)
 }
 
 // Pack returns a file tree as the catalog stages it, and its size before the compression. If the catalog would not take

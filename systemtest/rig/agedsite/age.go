@@ -93,6 +93,8 @@ func (s *Site) makeSnapshots() {
 		s.Must(s.WriteFile(Share, "file7", 0, 8*BlockSize))
 		s.Must(s.RemoveFile(Share, fmt.Sprint("file", i)))
 	}
+
+	s.Must(s.settleFile(Share, "file7"))
 }
 
 // fillPools writes to ArchiveVolume until the whole disk has its level. The directory needs less space for the same

@@ -59,6 +59,21 @@ func (s *Site) WriteFile(share, name string, offset, length int64) error {
 	})
 }
 
+// settleFile ends the seconds after an overwrite in which a forced quorum would make a file uncertain. Any SETATTR does
+// that.
+func (s *Site) settleFile(share, name string) error {
+	return s.withShare(share, func(ctx context.Context, nfs *nfsclient.Client, root nfs3.Handle) error {
+		file, err := nfs.Lookup(ctx, root, name)
+		if err != nil {
+			return err
+		}
+
+		_, err = nfs.Setattr(ctx, file.File, nfs3.SetAttr{Atime: nfs3.SetTime{How: nfs3.ToServerTime}}, nil)
+
+		return err
+	})
+}
+
 // RemoveFile removes a file from the root of a share.
 func (s *Site) RemoveFile(share, name string) error {
 	return s.withShare(share, func(ctx context.Context, nfs *nfsclient.Client, root nfs3.Handle) error {

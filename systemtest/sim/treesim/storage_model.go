@@ -150,7 +150,7 @@ func (n *node) Submit(r *block.Request) {
 	var before []*inFlightRequest
 	switch {
 	case r.Len < 0 || r.Off < 0 || r.Off%int64(w.logical) != 0 || r.Len%int64(w.logical) != 0 ||
-		r.Off+r.Len > int64(len(w.disk)) || r.Op != block.Zero && r.Len != int64(len(r.Data)):
+		r.Off+r.Len > int64(len(w.disk)) || (r.Op != block.Zero && r.Op != block.Map && r.Len != int64(len(r.Data))):
 		w.fail("request %d of %d bytes at %d", r.Op, r.Len, r.Off)
 	case r.Op == block.Write && !r.FUA:
 		w.fail("a write that is not durable in a memory volume")
@@ -229,7 +229,7 @@ func (w *world) end(f *inFlightRequest) {
 // apply applies a request completely if how is 0, in part if it is 1, and otherwise not at all. The caller must hold
 // mu.
 func (w *world) apply(f *inFlightRequest, how int) {
-	if how > 1 || w.brk == BreakZero && f.r.Op == block.Zero {
+	if how > 1 || f.r.Op == block.Map || (w.brk == BreakZero && f.r.Op == block.Zero) {
 		return
 	}
 	if w.brk == BreakDurable && f.r.Op == block.Write && how == 0 {

@@ -31,9 +31,13 @@ func (s *Server) origin(source, called netip.Addr) clientOrigin {
 	return clientOrigin{source: source, stable: source}
 }
 
+func (s *Server) originOf(rc *rpc.Call) clientOrigin {
+	return s.origin(rc.Client.Addr(), rc.Server.Addr())
+}
+
 // newCall returns the state for handling an RPC call. Caller.Sum, the checksum of the arguments, is not set yet.
 func (s *Server) newCall(rc *rpc.Call, out *rpc.Reply) *call {
-	from := s.origin(rc.Client.Addr(), rc.Server.Addr())
+	from := s.originOf(rc)
 	return &call{srv: s, rpc: rc, out: out, from: from, caller: Caller{Client: from.stable, XID: rc.XID},
 		leave: func() {}}
 }
@@ -48,6 +52,11 @@ func (e *Export) rule(from clientOrigin) (Rule, bool) {
 		}
 	}
 	return best, found
+}
+
+func (e *Export) hasRuleFor(from clientOrigin) bool {
+	_, found := e.rule(from)
+	return found
 }
 
 // lockOwner returns the owner under which the caller's locks in a file are stored. Release 0.1.0 stores the locks of a

@@ -37,7 +37,7 @@ func (s *Server) mount(ctx context.Context, rc *rpc.Call, out *rpc.Reply) error 
 		}
 		return s.mnt(ctx, rc, path, out)
 	case mountDump:
-		s.mounts.dump(&out.Encoder)
+		s.mounts.dump(&out.Encoder, s.cfg.Exports.All(), s.originOf(rc))
 		return nil
 	case mountUmnt:
 		path, err := mountPath(rc.Args)
@@ -53,7 +53,7 @@ func (s *Server) mount(ctx context.Context, rc *rpc.Call, out *rpc.Reply) error 
 	case mountExport:
 		all, err := s.currentExports(ctx)
 		if err == nil {
-			putExports(&out.Encoder, all)
+			putExports(&out.Encoder, all, s.originOf(rc))
 		}
 		return err
 	}
@@ -162,9 +162,14 @@ func findExport(all []*Export, path string) (*Export, []string, error) {
 	return best, strings.Split(below, "/"), nil
 }
 
-// putExports writes the reply to EXPORT.
-func putExports(e *xdr.Encoder, all []*Export) {
+// putExports writes the reply to EXPORT. It lists only the shares that have a rule for the caller, because the address
+// of a client is all that protects a share.
+func putExports(e *xdr.Encoder, all []*Export, caller clientOrigin) {
 	for _, x := range all {
+		if !x.hasRuleFor(caller) {
+			continue
+		}
+
 		e.Bool(true)
 		e.String(x.Path)
 		for _, r := range x.Rules {
@@ -229,11 +234,16 @@ func (m *mountList) removeIf(gone func(mountEntry) bool) {
 	m.list = kept
 }
 
-// dump writes the reply to DUMP.
-func (m *mountList) dump(e *xdr.Encoder) {
+// dump writes the reply to DUMP. It has only the mounts of the shares that EXPORT shows to the caller.
+func (m *mountList) dump(e *xdr.Encoder, all []*Export, caller clientOrigin) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, n := range m.list {
+		x, _, err := findExport(all, n.path)
+		if err != nil || !x.hasRuleFor(caller) {
+			continue
+		}
+
 		e.Bool(true)
 		e.String(n.client.String())
 		e.String(n.path)

@@ -51,11 +51,11 @@ func TestMount(t *testing.T) {
 func TestMountLists(t *testing.T) {
 	d, ctx := open(t), t.Context()
 	d.exports.Set(nfs.Export{Path: "/second", ID: ids.Volume{2}, Rules: []nfs.Rule{
-		{Clients: netip.MustParsePrefix("192.0.2.0/24")},
+		{Clients: netip.MustParsePrefix("127.0.0.0/24")},
 		{Clients: netip.MustParsePrefix("192.0.2.1/32")}, {Clients: netip.MustParsePrefix("2001:db8::/32")}}})
 	all, err := nfstest.Exports(ctx, d.c)
 	if diff := cmp.Diff(all, []nfstest.Exported{
-		{Path: "/second", Groups: []string{"192.0.2.0/24", "192.0.2.1", "2001:db8::/32"}},
+		{Path: "/second", Groups: []string{"127.0.0.0/24", "192.0.2.1", "2001:db8::/32"}},
 		{Path: "/vol", Groups: []string{"*"}}}); err != nil || diff != "" {
 		t.Error(err, diff)
 	}
@@ -82,6 +82,19 @@ func TestMountLists(t *testing.T) {
 		t.Fatal(err)
 	}
 	mounts()
+}
+
+func TestAMachineWithoutARuleLearnsNeitherOfAShareNorOfItsClients(t *testing.T) {
+	d := open(t)
+	d.export.Rules = []nfs.Rule{{Clients: netip.MustParsePrefix("192.0.2.0/24")}}
+	d.exports.Set(d.export)
+
+	if exports, err := nfstest.Exports(t.Context(), d.c); err != nil || len(exports) > 0 {
+		t.Errorf("expected no export, got %v (%v)", exports, err)
+	}
+	if mounts, err := nfstest.Mounts(t.Context(), d.c); err != nil || len(mounts) > 0 {
+		t.Errorf("expected no mount, got %v (%v)", mounts, err)
+	}
 }
 
 func TestPortmap(t *testing.T) {

@@ -61,10 +61,13 @@ func (c *call) access(ctx context.Context) error {
 	if err := c.decodeArgs(&a); err != nil {
 		return err
 	}
-	var attr nfs3.Attr
+	var attr, live nfs3.Attr
 	f, err := c.resolveHandle(ctx, a.File)
 	if err == nil {
 		attr, err = c.share.Getattr(ctx, f)
+	}
+	if err == nil {
+		live, err = c.liveAttr(f, attr)
 	}
 	ok, err := c.putStatus(ctx, err)
 	if err != nil {
@@ -75,7 +78,7 @@ func (c *call) access(ctx context.Context) error {
 		return nil
 	}
 	c.putPostOpAttr(&attr)
-	c.out.Uint32(c.user.access(attr, c.rule.ReadOnly) & a.Access)
+	c.out.Uint32(c.user.access(attr, c.rule.ReadOnly) & c.user.access(live, c.rule.ReadOnly) & a.Access)
 	return nil
 }
 

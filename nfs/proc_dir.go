@@ -105,6 +105,9 @@ func (c *call) entries(ctx context.Context, dir Ref, l readdirArgs) (ReaddirResu
 	least := c.entrySize(1, l.plus)
 	r, err := c.share.Readdir(ctx, dir, l.cookie, l.verifier,
 		max(1, min(maxEntries, l.size/least, l.names/c.entrySize(1, false))))
+	if err == nil && l.plus {
+		err = c.withholdHandles(dir, r.Entries)
+	}
 	r.Entries = append(first, r.Entries...)
 	return r, err
 }

@@ -52,10 +52,11 @@ func (c *call) read(ctx context.Context) error {
 // passes, and the share's method reports the error later.
 func (c *call) requireDataAccess(f Ref, want uint32) error {
 	a, found, err := c.peek(f)
-	if err != nil || !found || a.Type != nfs3.Regular || c.user.mayData(a, want) {
+	if err != nil || !found || a.Type != nfs3.Regular {
 		return err
 	}
-	return unconfirmedStatus{nfs3.ErrAccess}
+
+	return c.require(f, a, func(a nfs3.Attr) bool { return c.user.mayData(a, want) })
 }
 
 // write handles WRITE (RFC 1813 3.3.7): it checks the range and the caller's permission, and writes the data.

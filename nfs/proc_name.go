@@ -58,7 +58,13 @@ func (c *call) lookUp(ctx context.Context, dir Ref, s string) (File, *nfs3.Attr,
 		a, err := c.share.Getattr(ctx, root)
 		return File{Ref: root, Attr: a}, nil, err
 	}
-	return c.share.Lookup(ctx, dir, s)
+
+	f, dirAttr, err := c.share.Lookup(ctx, dir, s)
+	if err == nil {
+		err = c.requireEntryAccess(Name{Dir: dir, Name: s}, f)
+	}
+
+	return f, dirAttr, err
 }
 
 // readlink answers READLINK (RFC 1813 3.3.5) with the target of a symbolic link.
@@ -146,10 +152,11 @@ func (c *call) mayRemove(at Name, special error) (*Ref, error) {
 // method reports the error later.
 func (c *call) requireDirAccess(dir Ref, want uint32) error {
 	a, found, err := c.peek(dir)
-	if err != nil || !found || a.Type != nfs3.Directory || c.user.may(a, want) {
+	if err != nil || !found || a.Type != nfs3.Directory {
 		return err
 	}
-	return unconfirmedStatus{nfs3.ErrAccess}
+
+	return c.require(dir, a, func(a nfs3.Attr) bool { return c.user.may(a, want) })
 }
 
 // rename handles RENAME (RFC 1813 3.3.14), which moves a file or directory within one share.

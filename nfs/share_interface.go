@@ -45,7 +45,17 @@ type Snapshots interface {
 	// Open returns the files of a snapshot, which are read-only. The caller uses the Share only for the present NFS
 	// call. If there is no such snapshot, the status is nfs3.ErrStale. The caller still has to confirm that status
 	// (Share.Confirm).
-	Open(context.Context, ids.ID) (Share, error)
+	Open(context.Context, ids.ID) (SnapshotShare, error)
+	// LiveDirs returns the directories that have a name for a live file. It may search the whole share, unless the
+	// directory likely has all its names. It answers from memory, as List does.
+	LiveDirs(file, likely Ref) ([]Ref, error)
+}
+
+// SnapshotShare has the files of one snapshot.
+type SnapshotShare interface {
+	Share
+	// LiveRef returns the Ref that the same file has in the live share, if it still exists.
+	LiveRef(Ref) Ref
 }
 
 // Snapshot is an entry of the directory .snapshots.

@@ -55,3 +55,34 @@ func (t *Tree) Entries(dir, cookie uint64, n int) (all []Entry) {
 	}
 	return all
 }
+
+// DirsOf returns the directory of each name of a file. A file does not know them, so DirsOf scans all entries, unless
+// one of the likely directories has all its names.
+func (t *Tree) DirsOf(ino uint64, likely ...uint64) []uint64 {
+	n, _ := t.Inode(ino)
+	if n.Type == Directory {
+		return []uint64{n.Aux}
+	}
+
+	for _, dir := range likely {
+		if dirs := t.findNames(ino, n.Nlink, dir, dir); len(dirs) == int(n.Nlink) {
+			return dirs
+		}
+	}
+
+	return t.findNames(ino, n.Nlink, Root, t.next)
+}
+
+// findNames returns the directories of up to n names of a file, as far as their numbers are between first and last.
+func (t *Tree) findNames(ino uint64, n uint32, first, last uint64) (dirs []uint64) {
+	for k, d := range mapFrom(&t.entries, entryKey{dir: first}) {
+		if k.dir > last || len(dirs) == int(n) {
+			break
+		}
+		if d.ino == ino {
+			dirs = append(dirs, k.dir)
+		}
+	}
+
+	return dirs
+}

@@ -46,12 +46,20 @@ func (s *Snapshots) List() []nfs.Snapshot {
 	return s.all
 }
 
-// Open implements nfs.Snapshots. It returns the Share that was passed to Add, or nfs3.ErrStale.
-func (s *Snapshots) Open(_ context.Context, id ids.ID) (nfs.Share, error) {
+// Open implements nfs.Snapshots. It returns the files that were passed to Add, or nfs3.ErrStale.
+func (s *Snapshots) Open(_ context.Context, id ids.ID) (nfs.SnapshotShare, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if files := s.of[id]; files != nil {
-		return files, nil
+		return deletedFiles{files}, nil
 	}
 	return nil, nfs3.ErrStale
 }
+
+// LiveDirs implements nfs.Snapshots. No file of these snapshots is a live one.
+func (s *Snapshots) LiveDirs(_, _ nfs.Ref) ([]nfs.Ref, error) { return nil, nfs3.ErrStale }
+
+// deletedFiles is a snapshot of which the live share has no file any more.
+type deletedFiles struct{ *Share }
+
+func (deletedFiles) LiveRef(nfs.Ref) nfs.Ref { return nfs.Ref{} }

@@ -85,6 +85,7 @@ type Share struct {
 	files    fileTable
 	since    lockTimes    // when locks were granted
 	restarts hostRestarts // which hosts are shut out by their own former locks
+	search   directorySearch
 }
 
 var _ nfs.Share = (*Share)(nil)

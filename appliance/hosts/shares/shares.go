@@ -308,7 +308,7 @@ func (s *Shares) withShare(e *nfs.Export) *nfs.Export {
 	if open {
 		with.Share = x.share
 		if s.cfg.Snapshots != nil {
-			with.Snapshots = shareSnapshots{s, e.ID}
+			with.Snapshots = shareSnapshots{s, e.ID, x.share}
 		}
 	}
 	if open && !restricted {

@@ -94,8 +94,9 @@ func (s *Shares) confirmSnapshot(ctx context.Context, x *servedShare, v ids.Volu
 
 // shareSnapshots gives the NFS server access to the snapshots of a share that is open (nfs.Snapshots).
 type shareSnapshots struct {
-	s *Shares
-	v ids.Volume
+	s    *Shares
+	v    ids.Volume
+	live *share.Share
 }
 
 // List returns those snapshots of the share that have a file tree.
@@ -109,12 +110,17 @@ func (a shareSnapshots) List() (out []nfs.Snapshot) {
 }
 
 // Open returns the files of one snapshot, for the NFS server to read.
-func (a shareSnapshots) Open(ctx context.Context, id ids.ID) (nfs.Share, error) {
+func (a shareSnapshots) Open(ctx context.Context, id ids.ID) (nfs.SnapshotShare, error) {
 	p, err := a.s.SnapshotFiles(ctx, a.v, id)
 	if err != nil {
 		return nil, share.SnapshotError(err)
 	}
 	return p, nil
+}
+
+// LiveDirs returns the directories that have a name for a live file.
+func (a shareSnapshots) LiveDirs(file, likely nfs.Ref) ([]nfs.Ref, error) {
+	return a.live.DirsOf(file, likely)
 }
 
 // snapshotCache has the snapshots that were opened on this node.

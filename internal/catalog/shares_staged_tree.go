@@ -42,7 +42,7 @@ func (s *State) takeStagedTree(v *Volume, ref StagedTreeRef) (*filetree.Tree, er
 		return nil, fmt.Errorf("the uncertain files of %s: %w", v.Name, err)
 	}
 
-	if !s.HasRoomForTree(v.ID, t) {
+	if !s.HasSpaceForTree(v.ID, t) {
 		return nil, fmt.Errorf("%w files in the shares of this cluster", ErrLimit)
 	}
 
@@ -51,8 +51,8 @@ func (s *State) takeStagedTree(v *Volume, ref StagedTreeRef) (*filetree.Tree, er
 	return t, nil
 }
 
-// HasRoomForTree tells whether all file trees stay within their limit if a volume gets the tree t.
-func (s *State) HasRoomForTree(v ids.Volume, t *filetree.Tree) bool {
+// HasSpaceForTree tells whether all file trees stay within their limit if a volume gets the tree t.
+func (s *State) HasSpaceForTree(v ids.Volume, t *filetree.Tree) bool {
 	total := s.TreeMeta() + t.Meta()
 	if former := s.Trees[v]; former != nil {
 		total -= former.Meta()

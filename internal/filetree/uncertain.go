@@ -2,8 +2,8 @@ package filetree
 
 import "iter"
 
-// A file is uncertain if the volume may have another file's bytes in its extents, or if its extents and its bytes may be
-// of different times. See "A tree and a replica of different times" in nfs/share/DESIGN.md.
+// A file is uncertain if the volume may have another file's bytes in its extents, or if its extents and its bytes may
+// be of different times. See "A tree and a replica of different times" in nfs/share/DESIGN.md.
 
 // evictAfter is how many extents Prove compares before it evicts the leaves of the saved tree.
 const evictAfter = 1 << 16

@@ -34,7 +34,7 @@ var inSteps = map[string]string{
 	"each step is for a volume of its own, and the answer lists those that were left": "admin.ForceAll",
 	"what comes before the step that can be refused is only a record, or is undone": `admin.RestoreSnapshot
 		admin.RestoreSnapshotFiles admin.RestoreBackupFiles admin.RestoreVolume nodes.RejoinNode
-		schedules.CreateSchedule schedules.SetSchedule`,
+		admin.ForceVolume schedules.CreateSchedule schedules.SetSchedule`,
 }
 
 // TestRefusedCalls: a call that is refused has changed nothing. That needs no thought if the call has one step. All

@@ -23,8 +23,9 @@ import (
 const callProveFiles cluster.Method[proofRequest, poolmeta.Comparison] = "prove-files"
 
 type proofRequest struct {
-	Volume ids.Volume `json:"volume"`
-	Pool   ids.Pool   `json:"pool"`
+	Volume   ids.Volume `json:"volume"`
+	Pool     ids.Pool   `json:"pool"`
+	IsClosed bool       `json:"closed,omitempty"` // the replica was closed in order, so marks count for nothing
 }
 
 // fileCheck is the result of comparing a share's tree with a replica.
@@ -77,9 +78,13 @@ func (b *Backend) checkFiles(ctx context.Context, req controller.ForceVolume) (f
 		return fileCheck{}, fmt.Errorf("%w: the replica of %s does not answer", controller.ErrUnusable, v.Name)
 	}
 
+	// Earlier releases leave files marked when they stop in order. Only their clean replicas show such a stop.
+	isClosed := st.MayWrite(catalog.NewerTreesSince) != nil && !chosen.Silent && chosen.Active == 0
+	request := proofRequest{Volume: v.ID, Pool: chosen.Place.Pool, IsClosed: isClosed}
+
 	// Until the upgrade is finished, the node may not know the call.
 	mayMark := st.MayWrite(catalog.UncertainFilesSince) == nil
-	found, err := cluster.Call(ctx, b.Cluster, req.Node, callProveFiles, proofRequest{v.ID, chosen.Place.Pool})
+	found, err := cluster.Call(ctx, b.Cluster, req.Node, callProveFiles, request)
 	if (err != nil && mayMark) || !found.Fits(tree) {
 		return fileCheck{}, api.Errorf(api.ErrConflict, "repeat the command", "node %s has not compared the files "+
 			"of %s with its replica: %v", st.NodeName(req.Node), v.Name, cmp.Or(err, errTreeChanged))
@@ -155,7 +160,7 @@ func (b *Backend) proveOwnFiles(ctx context.Context, q proofRequest) (poolmeta.C
 		return poolmeta.Comparison{}, catalog.ErrNoReplica
 	}
 
-	found, err := poolmeta.Compare(dir, st.Volumes[q.Volume], st.Trees[q.Volume])
+	found, err := poolmeta.Compare(dir, st.Volumes[q.Volume], st.Trees[q.Volume], q.IsClosed)
 	if errors.Is(err, replica.ErrClosed) {
 		return found, catalog.ErrNoReplica
 	}

@@ -39,7 +39,7 @@ type newerTree struct {
 // These errors complete a sentence for the admin.
 var (
 	errUpgradeFirst = errors.New("to keep them, run pmsapp cluster upgrade finish first")
-	errNoRoom       = errors.New("the shares of this cluster would have too many files")
+	errTooManyFiles = errors.New("the shares of this cluster would have too many files")
 )
 
 // withNewerTree changes the check of the catalog's tree into that of the pool's newer tree, or adds why that is
@@ -60,8 +60,8 @@ func (b *Backend) withNewerTree(ctx context.Context, check fileCheck, v catalog.
 
 	var packed sharetree.Packed
 	tree, err := b.Volumes.Trees.OpenChecked(image, max(v.Size, chosen.Size))
-	if err == nil && !st.HasRoomForTree(v.ID, tree) {
-		err = errNoRoom
+	if err == nil && !st.HasSpaceForTree(v.ID, tree) {
+		err = errTooManyFiles
 	}
 	if err == nil {
 		packed, err = sharetree.PackToGoOn(tree)

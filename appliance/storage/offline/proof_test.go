@@ -65,7 +65,7 @@ func (n *node) expectUncertain(want string) {
 	n.t.Helper()
 
 	tree := n.state.Trees[idOf("files")]
-	found, err := poolmeta.Compare(n.store.MetadataDirs()[0], n.state.Volumes[idOf("files")], tree)
+	found, err := poolmeta.Compare(n.store.MetadataDirs()[0], n.state.Volumes[idOf("files")], tree, false)
 
 	paths := tree.Paths(tree.WithUncertainFiles(found.Proof).UncertainFiles())
 	if got := strings.Join(slices.Sorted(maps.Values(paths)), " "); got != want {
@@ -114,7 +114,7 @@ func TestAPoolOffersItsTreeOnlyIfTheCatalogHasMissedCommands(t *testing.T) {
 		"no restore":            {older, false, false},
 	} {
 		found, err := poolmeta.Compare(n.store.MetadataDirs()[0],
-			catalog.Volume{ID: idOf("files"), Foreign: c.isForeign}, c.tree)
+			catalog.Volume{ID: idOf("files"), Foreign: c.isForeign}, c.tree, false)
 		check(t, err)
 
 		if got := found.Newer != nil; got != c.want {

@@ -28,8 +28,10 @@ type NewerTree struct {
 }
 
 // Compare finds the files of a share's tree that the pool's replica has as they once were. Nobody may write to that
-// replica. An error says why the pool's copy proves nothing.
-func Compare(dir *replica.MetadataDir, share catalog.Volume, tree *filetree.Tree) (c Comparison, _ error) {
+// replica. The parameter isClosed says that it has taken no write since the copy was saved. An error says why the
+// pool's copy proves nothing.
+func Compare(dir *replica.MetadataDir, share catalog.Volume, tree *filetree.Tree, isClosed bool) (c Comparison,
+	_ error) {
 	names, err := readNamesIn(dir)
 	if err != nil {
 		return c, err
@@ -54,7 +56,8 @@ func Compare(dir *replica.MetadataDir, share catalog.Volume, tree *filetree.Tree
 		}
 
 		// Only a catalog that was restored, or whose quorum was forced, can have missed commands.
-		evidence := filetree.Evidence{Saved: saved, MayHaveChanged: zeroed.Overlaps, MayBeAhead: share.Foreign}
+		mayBeAhead := share.Foreign && !isClosed
+		evidence := filetree.Evidence{Saved: saved, MayHaveChanged: zeroed.Overlaps, MayBeAhead: mayBeAhead}
 		c.Proof = tree.Prove(evidence)
 		if share.Foreign && saved.MayBeNewerThan(tree) {
 			c.Newer = &NewerTree{Tree: record.Tree, Proof: saved.Prove(evidence)}

@@ -214,6 +214,8 @@ func (s *site) restoreCatalog(file string) {
 		if _, isShare := s.Shares[volume]; isShare && s.Version < catalog.PoolMetadataSince {
 			s.expectUncertainFilesToBeRefused(force)
 			force += " --incomplete"
+		} else if isShare && s.wasKilled && s.Version < catalog.UncertainFilesSince {
+			force += " --incomplete" // A file that was being written at the kill is uncertain.
 		}
 
 		s.run("%s", force)

@@ -221,6 +221,12 @@ func (s *site) restoreCatalog(file string) {
 		s.run("%s", force)
 	}
 
+	// Release 0.7.0 has left the file of writeLast marked, and its regions active for the stale replica. So nothing
+	// shows that it has stopped in order. All other files have to be proved.
+	if s.Version == catalog.UncertainFilesSince && !s.wasKilled {
+		s.run("share accept-files office /projects/plan")
+	}
+
 	s.expectData("after a restore of the catalog")
 	s.expectVolume("idle", s.Idle)
 }

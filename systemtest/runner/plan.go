@@ -178,7 +178,7 @@ var stages = []stage{
 	{name: "compose", packages: system("compose"), flags: "-timeout 25m"},
 	{name: "limits", packages: system("limits"), flags: "-timeout 45m"},
 	{name: "reach", packages: system("web"), run: "^TestEachControlIsWithinReach$", flags: "-parallel 3 -timeout 1h"},
-	{name: "bites-real", packages: system("sim/treesim", "soak", "fullpool"), run: "^TestBites$",
+	{name: "bites-real", packages: system("sim/treesim", "sim/rotsim", "soak", "fullpool"), run: "^TestBites$",
 		flags: "-p 1 -timeout 30m"},
 	{name: "reworded", packages: system("daemons"), run: "^TestReworded$", flags: "-timeout 20m"},
 	{name: "race-soak", packages: system("soak"), run: "^TestSoak$", flags: "-timeout 20m -races",

@@ -386,6 +386,7 @@ const (
 	// From manualRunsSince on, the manual run of a schedule replaces no scheduled backup that waits.
 	manualRunsSince = 28
 	// ExportHostsSince adds exports that name hosts, whose initiators, CHAP secrets and addresses then hold for them.
+	// It also adds SetMapReadOnly.
 	ExportHostsSince = 28
 	// PoolBoundsSince adds the size and the reserve of a directory pool.
 	PoolBoundsSince = 28

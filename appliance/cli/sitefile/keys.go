@@ -217,7 +217,28 @@ func parseMode(text string) (string, error) {
 		return "", fmt.Errorf("%.40q is not up to four octal digits, as in 2775", text)
 	}
 
+	if isOddMode(*mode) && !strings.HasPrefix(text, "0") {
+		return "", fmt.Errorf("%s is an odd mode for a folder. Ansible turns an unquoted 0770 into 504, so put the "+
+			"mode in quotes there; if you mean it, write 0%[1]s", text)
+	}
+
 	return fmt.Sprintf("%03o", *mode), nil
+}
+
+// isOddMode tells whether a folder's owner lacks a right, or its group lacks one that others have.
+func isOddMode(mode uint32) bool {
+	owner, group, others := mode>>6&7, mode>>3&7, mode&7
+
+	return owner != 7 || others&^group != 0
+}
+
+// showMode gives an odd mode the leading zero that parseMode demands.
+func showMode(octal string) string {
+	if _, err := parseMode(octal); err != nil {
+		return "0" + octal
+	}
+
+	return octal
 }
 
 func parseRepository(text string) (string, error) {

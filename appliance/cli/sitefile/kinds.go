@@ -185,7 +185,8 @@ func volumes() *kind {
 
 func shares() *kind {
 	k := storage("share", "shares", post((*api.Client).CreateShare, mirrored()),
-		key{field: "owner", parse: parseOwner, isStated: true}, key{field: "mode", parse: parseMode, isStated: true})
+		key{field: "owner", parse: parseOwner, isStated: true},
+		key{field: "mode", parse: parseMode, show: showMode, isStated: true})
 	k.changes = append(k.changes, postTo((*api.Client).SetShareOwner))
 
 	return k

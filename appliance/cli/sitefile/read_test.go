@@ -163,3 +163,18 @@ func TestTextBehindAliasesCountsForTheLimit(t *testing.T) {
 		t.Errorf("expected a few aliases to stay below the limit, got %.200v", err)
 	}
 }
+
+func TestModeThatAnsibleHasMadeDecimalIsRefused(t *testing.T) {
+	for _, meant := range []int{0o700, 0o750, 0o755, 0o770, 0o775, 0o777, 0o1777, 0o2770, 0o2775} {
+		if got, err := parseMode(fmt.Sprint(meant)); err == nil {
+			t.Errorf("expected %d, which is %#o in decimal, to be refused, got %s", meant, meant, got)
+		}
+	}
+
+	for mode := range 0o10000 {
+		octal := fmt.Sprintf("%03o", mode)
+		if got, err := parseMode(showMode(octal)); err != nil || got != octal {
+			t.Fatalf("expected the exported mode %s to be read again, got %s and %v", octal, got, err)
+		}
+	}
+}

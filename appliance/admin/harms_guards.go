@@ -27,6 +27,7 @@ func (b *Backend) Guards() []api.Guard {
 		api.NewGuard(api.SetDurabilityEndpoint, b.harmsOfDurability),
 		api.NewGuard(api.SetVolumeEndpoint, b.harmsOfSettings),
 		api.NewGuard(api.RenameVolumeEndpoint, b.harmsOfRename),
+		api.NewGuard(api.CreateScheduleEndpoint, b.harmsOfNewSchedule),
 		api.NewGuard(api.SetScheduleEndpoint, b.harmsOfScheduleChange),
 		api.NewGuard(api.DeleteScheduleEndpoint, b.harmsOfScheduleDeletion),
 		api.NewGuard(api.CreateSnapshotsEndpoint, b.harmsOfNewLock),

@@ -1,11 +1,13 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/base/settings"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
@@ -21,6 +23,23 @@ func (b *Backend) harmsOfScheduleChange(ctx context.Context, in api.Input[api.No
 	})
 
 	return append(b.harmsOfRetention(ctx, in), unscheduled...)
+}
+
+// harmsOfNewSchedule judges a schedule that takes the place of a cluster's first one as a change of that.
+func (b *Backend) harmsOfNewSchedule(ctx context.Context, in api.Input[api.None, api.NewSchedule]) []api.Harm {
+	first, err := b.Cluster.State().ScheduleNamed(in.Body.Name)
+	if err != nil || !settings.IsFirstSchedule(first) {
+		return nil
+	}
+
+	// A change would keep the rules that it omits.
+	rules := in.Body.ScheduleRules
+	rules.KeepHourly = cmp.Or(rules.KeepHourly, new(uint64))
+	rules.KeepDaily = cmp.Or(rules.KeepDaily, new(uint64))
+
+	change := api.SetSchedule{Volumes: in.Body.Volumes, ScheduleRules: rules}
+
+	return b.harmsOfScheduleChange(ctx, api.Input[api.None, api.SetSchedule]{Name: first.Name, Body: change})
 }
 
 func (b *Backend) harmsOfScheduleDeletion(_ context.Context, in api.Input[api.None, api.None]) []api.Harm {

@@ -82,7 +82,7 @@ type scheduleCreateCmd struct {
 
 func (scheduleCreateCmd) examples() []example {
 	return []example{
-		{"Have snapshots made regularly:", "pmsapp schedule create hourly --volumes 'vm-*' --every 1h --keep-last 24"},
+		{"Have snapshots made regularly:", "pmsapp schedule create guests --volumes 'vm-*' --every 1h --keep-last 24"},
 	}
 }
 

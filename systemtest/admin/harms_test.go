@@ -166,6 +166,13 @@ func (x harmTrials) reduceProtection(leader int) {
 	x.refuses(harm, "POST /v1/schedules/{name} often", `{"paused":true}`, "snapshots of db")
 	x.refuses(harm, "POST /v1/schedules/{name} often", `{"volumes":["db2"]}`, "snapshots of db")
 	x.refuses(harm, "DELETE /v1/schedules/{name} often", "", "snapshots of db")
+
+	x.Run("schedule create hourly --volumes * --every 1h --keep-hourly 24 --keep-daily 7")
+	x.refuses(harm, "POST /v1/schedules", `{"name":"hourly","volumes":["db"],"every_seconds":3600,"keep_hourly":24}`,
+		"db2")
+	x.allows(http.MethodPost, "/v1/schedules",
+		`{"name":"hourly","volumes":["*"],"every_seconds":3600,"keep_hourly":48}`)
+	x.Run("schedule delete hourly --yes")
 }
 
 func (x harmTrials) keepDataInMemory() {

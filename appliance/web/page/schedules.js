@@ -107,7 +107,7 @@ function rules(x, proposed, done = made => { location.hash = href(made) }) {
   const number = s => /^\d*$/.test(s) ? '' : 'Type a number.'
   const e = form({
     key: x ? `schedule-${x.name}` : 'schedule', button: x ? 'Save' : 'Create schedule',
-    fields: [...x ? [] : [{ name: 'name', label: 'Name', value: now.name, hint: 'Such as hourly. The names of its snapshots begin with it.',
+    fields: [...x ? [] : [{ name: 'name', label: 'Name', value: now.name, hint: 'Such as guests. The names of its snapshots begin with it.',
       check: s => /^[\w.:-]{1,40}$/.test(s) ? '' : 'Only letters (A to Z), digits and _ - . : are allowed, at most 40.' }],
     { name: 'volumes', label: 'Volumes', type: 'lines', value: now.volumes?.join('\n') ?? '*', check: list => list.length ? '' : 'Type at least one name.',
       hint: 'Names of volumes and shares, one on each line. * stands for any text: vm-* is all whose names begin with vm-, also later ones. Their snapshots are of the same point in time.' },

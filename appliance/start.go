@@ -278,7 +278,9 @@ func (n *node) targetsAreCertain() bool {
 
 // targetsAreCurrent reports whether the iSCSI targets reflect every catalog command that was committed before the call.
 // It waits a few seconds for them to catch up.
-func (n *node) targetsAreCurrent() bool { return n.isCatalogCurrent(context.Background()) }
+func (n *node) targetsAreCurrent() (isCurrent, hasLeader bool) {
+	return n.views.ConfirmCurrent(context.Background())
+}
 
 func (n *node) isCatalogCurrent(ctx context.Context) bool { return n.views.IsCurrent(ctx) }
 

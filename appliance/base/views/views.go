@@ -10,8 +10,10 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/cluster"
+	"github.com/pmsapp/pmsapp/internal/await"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/panicguard"
 )
 
 const (
@@ -21,6 +23,8 @@ const (
 	// leaderIndexTimeout is how long a node waits for the leader's index. A leader that takes longer is probably being
 	// replaced.
 	leaderIndexTimeout = time.Second
+	// leaderCheckPause is how often a node that waits for the leader's index checks whether that node still leads.
+	leaderCheckPause = 10 * time.Millisecond
 )
 
 // These are the names of the methods that nodes call on each other.
@@ -36,6 +40,7 @@ type Cluster interface {
 	Self() ids.Node
 	State() *catalog.State
 	Liveness() map[ids.Node]cluster.Liveness
+	Leader() ids.Node
 	IsLeader() bool
 	VerifyLeader(ctx context.Context) bool
 	AwaitObserved(ctx context.Context, index uint64) error
@@ -59,9 +64,10 @@ type Views struct {
 
 	announced atomic.Uint64 // the index of the state that the other nodes were last told of
 
-	catchingUp chan struct{} // has an item while IsCurrent asks the leader; it guards lastGood
-	rounds     atomic.Uint64 // how often IsCurrent has begun to ask
-	lastGood   uint64        // the number of the last round that has succeeded
+	catchingUp chan struct{} // has an item while sharedIndex asks the leader; it guards lastGood and lastIndex
+	rounds     atomic.Uint64 // how often sharedIndex has begun to ask
+	lastGood   uint64        // the number of the last round that a leader has answered
+	lastIndex  uint64        // its answer
 
 	mu    sync.Mutex // guards peers
 	peers map[ids.Node]peerState
@@ -119,7 +125,7 @@ func (v *Views) CatchUp(ctx context.Context) {
 		asking, cancel := context.WithTimeout(ctx, leaderIndexTimeout)
 		defer cancel()
 		var err error
-		newest, err = cluster.CallLeader(asking, v.cfg.Cluster, NewestIndexMethod, struct{}{})
+		newest, err = v.askLeader(asking)
 		if err != nil {
 			v.cfg.Log.Debug("no leader says how far the catalog is", "err", err)
 		}
@@ -129,41 +135,73 @@ func (v *Views) CatchUp(ctx context.Context) {
 
 // IsCurrent waits until this node has applied and observed (cluster.Observer.Changed) everything that was committed
 // before the call. It does not wait for Config.Local. It returns false if no leader has answered, or after waitTimeout.
-//
-// Strangers can cause such calls, by logins that are refused. So callers share their questions to the leader.
 func (v *Views) IsCurrent(ctx context.Context) bool {
+	isCurrent, _ := v.ConfirmCurrent(ctx)
+
+	return isCurrent
+}
+
+// ConfirmCurrent is IsCurrent, and also reports whether a leader has answered. A node that has an answer and is not
+// current knows that it lags.
+func (v *Views) ConfirmCurrent(ctx context.Context) (isCurrent, hasLeader bool) {
 	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 
+	newest, err := v.sharedIndex(ctx)
+	if err != nil {
+		return false, false
+	}
+
+	return v.cfg.Cluster.AwaitObserved(ctx, newest) == nil, true
+}
+
+// sharedIndex returns an index that the leader has had after the call began. Strangers can cause such calls, by logins
+// that are refused. So callers share their questions to the leader.
+func (v *Views) sharedIndex(ctx context.Context) (uint64, error) {
 	arrived := v.rounds.Load()
 	select {
 	case v.catchingUp <- struct{}{}:
 		defer func() { <-v.catchingUp }()
 	case <-ctx.Done():
-		return false
+		return 0, ctx.Err()
 	}
 
-	if v.lastGood <= arrived { // Only a round that began after this call proves anything.
-		round := v.rounds.Add(1)
-		if !v.reachLeaderIndex(ctx) {
-			return false
-		}
-		v.lastGood = round
+	if v.lastGood > arrived { // Only a round that began after this call proves anything.
+		return v.lastIndex, nil
 	}
 
-	return true
+	round := v.rounds.Add(1)
+
+	newest, err := v.askLeader(ctx)
+	if err != nil {
+		return 0, err
+	}
+
+	v.lastGood, v.lastIndex = round, newest
+
+	return newest, nil
 }
 
-// reachLeaderIndex asks the leader for its newest index, and reports whether this node has observed it in time.
-func (v *Views) reachLeaderIndex(ctx context.Context) bool {
-	var newest uint64
-	var err error
+// askLeader returns the leader's newest index. It gives up as soon as the leader changes, because nothing else ends a
+// call to a node that has lost power, and logins would queue behind that call during the failover.
+func (v *Views) askLeader(ctx context.Context) (uint64, error) {
 	if v.cfg.Cluster.IsLeader() {
-		newest, err = v.Index(ctx)
-	} else {
-		newest, err = cluster.CallLeader(ctx, v.cfg.Cluster, NewestIndexMethod, struct{}{})
+		return v.Index(ctx)
 	}
-	return err == nil && v.cfg.Cluster.AwaitObserved(ctx, newest) == nil
+
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	asked := v.cfg.Cluster.Leader()
+
+	panicguard.Go(v.cfg.Log, func() error {
+		await.Every(ctx, leaderCheckPause, func() bool { return v.cfg.Cluster.Leader() != asked })
+		cancel()
+
+		return nil
+	})
+
+	return cluster.CallLeader(ctx, v.cfg.Cluster, NewestIndexMethod, struct{}{})
 }
 
 // AwaitIndexBriefly waits until all views of this node have reached a catalog index. After waitTimeout it logs a

@@ -24,6 +24,7 @@ type slow struct {
 	leader  func(ctx context.Context) (uint64, error) // the response to NewestIndexMethod
 	other   atomic.Int64                              // how long the node storage takes to answer
 	refusal error                                     // its answer
+	lost    atomic.Bool                               // whether the node storage has ceased to lead
 }
 
 func pass(ctx context.Context, d time.Duration) error {
@@ -39,6 +40,14 @@ func (s *slow) Self() ids.Node                    { return self }
 func (s *slow) IsLeader() bool                    { return !s.follows }
 func (s *slow) VerifyLeader(context.Context) bool { return !s.follows }
 func (s *slow) BroadcastCommit()                  {}
+
+func (s *slow) Leader() ids.Node {
+	if s.lost.Load() {
+		return ids.Node{}
+	}
+
+	return storage
+}
 
 func (s *slow) State() *catalog.State {
 	return &catalog.State{Index: 10, Nodes: map[ids.Node]catalog.Node{self: {}, storage: {}, witness: {Witness: true},
@@ -110,6 +119,7 @@ func TestCallersShareOnlyQuestionsThatBeganAfterThem(t *testing.T) {
 				for range 100 {
 					callers.Go(call)
 				}
+				synctest.Wait()
 			}
 			return 10, nil
 		}}, 0)
@@ -119,6 +129,40 @@ func TestCallersShareOnlyQuestionsThatBeganAfterThem(t *testing.T) {
 		if got := questions.Load(); got != 2 {
 			t.Errorf("expected one question for the first caller and one for all others, but got %d", got)
 		}
+	})
+}
+
+func TestQuestionToADeadLeaderEndsWithItsLeadership(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &slow{follows: true, leader: func(ctx context.Context) (uint64, error) { return 0, pass(ctx, time.Hour) }}
+		v := newViews(s, 0)
+		confirm := func(ctx context.Context) {
+			if isCurrent, hasLeader := v.ConfirmCurrent(ctx); isCurrent || hasLeader {
+				t.Errorf("expected no answer, got current: %t, leader: %t", isCurrent, hasLeader)
+			}
+		}
+
+		takes(t, "a question while the leader stays", waitTimeout, confirm)
+
+		time.AfterFunc(time.Second-leaderCheckPause/2, func() { s.lost.Store(true) })
+		takes(t, "a question during an election", time.Second, confirm)
+	})
+}
+
+func TestEachCallerOfALaggingNodeLearnsOfTheLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := newViews(&slow{follows: true, leader: func(context.Context) (uint64, error) { return 1e6, nil }}, 0)
+
+		var callers sync.WaitGroup
+		for range 20 {
+			callers.Go(func() {
+				if isCurrent, hasLeader := v.ConfirmCurrent(t.Context()); isCurrent || !hasLeader {
+					t.Errorf("expected a leader and a lag, got current: %t, leader: %t", isCurrent, hasLeader)
+				}
+			})
+		}
+
+		callers.Wait()
 	})
 }
 

@@ -24,7 +24,20 @@ const (
 var errMayHaveOpened = errors.New("the host may have opened the disk at another node since its login")
 
 // catchUp reports whether the Registry has all that was committed before the call. The caller must not hold mu.
-func (r *Registry) catchUp() bool { return r.cfg.Current == nil || r.cfg.Current() }
+func (r *Registry) catchUp() bool {
+	isCurrent, _ := r.confirmCurrent()
+
+	return isCurrent
+}
+
+// confirmCurrent is catchUp, and also reports whether a leader has answered.
+func (r *Registry) confirmCurrent() (isCurrent, hasLeader bool) {
+	if r.cfg.Current == nil {
+		return true, true
+	}
+
+	return r.cfg.Current()
+}
 
 // admitDiscovery temporarily refuses a discovery session if this node's list of targets may be incomplete, because some
 // hosts forget the targets that are no longer reported. Only the leader reports an empty list.

@@ -139,7 +139,7 @@ func (a laggingAnswer) check(t *testing.T, when, want string, catchUp func(apply
 		newest := &laggingNode{worldNode: w.a, export: export, host: host, second: second}
 
 		n.hosts.cfg.Stale = func(target.Login, error) {}
-		n.hosts.cfg.Current = func() bool { return !n.isLagging.Load() || catchUp(newest.apply) }
+		n.hosts.cfg.Current = currentIf(func() bool { return !n.isLagging.Load() || catchUp(newest.apply) })
 		n.apply()
 		n.serve()
 

@@ -31,7 +31,7 @@ func newFencedMap(t *testing.T) *fencedMap {
 // restart replaces the node by one that knows only the catalog.
 func (x *fencedMap) restart() {
 	x.r = newRegistry(new(true))
-	x.r.cfg.Current = func() bool { return x.isCurrent }
+	x.r.cfg.Current = currentIf(func() bool { return x.isCurrent })
 	x.r.cfg.Stale = func(target.Login, error) {}
 	x.r.cfg.Record = func(_ ids.Volume, _ uint64, o Opener, done func(error)) {
 		x.units[0].Fence.Openers = append(x.units[0].Fence.Openers, o)

@@ -18,7 +18,7 @@ import (
 const confirmWait = time.Second
 
 var errMayLag = &target.Refusal{Status: iscsi.LoginUnavailable, Temporary: true, RetrySoon: true,
-	Why: "this node reaches no leader, so its catalog may be outdated"}
+	Why: "this node has not caught up with a leader, so its catalog may be outdated"}
 
 // mayAnswerLogin reports whether this node knows enough to answer a host's login to a view. The caller must not hold
 // mu.
@@ -32,7 +32,13 @@ func (r *Registry) mayAnswerLogin(l target.Login, w *view) bool {
 		return true
 	}
 
-	return r.catchUp() || confirmsAny(r.devicesWithoutLeader(l, w))
+	// A node that merely lags must wait, even if it serves one LUN: it may lack the rollback of another.
+	isCurrent, hasLeader := r.confirmCurrent()
+	if hasLeader {
+		return isCurrent
+	}
+
+	return confirmsAny(r.devicesWithoutLeader(l, w))
 }
 
 // devicesWithoutLeader returns the devices of a view that this node serves. It returns none if the login would open a

@@ -13,6 +13,15 @@ import (
 	"github.com/pmsapp/pmsapp/target"
 )
 
+// currentIf returns the Config.Current of a node that catches up whenever a leader answers.
+func currentIf(leaderAnswers func() bool) func() (isCurrent, hasLeader bool) {
+	return func() (isCurrent, hasLeader bool) {
+		hasLeader = leaderAnswers()
+
+		return hasLeader, hasLeader
+	}
+}
+
 // restartedNode is a node whose catalog lacks a rollback of its host's disk.
 type restartedNode struct {
 	*laggingNode
@@ -31,7 +40,7 @@ func newRestartedNode(w *world) *restartedNode {
 
 	n.hosts.cfg.Stale = func(target.Login, error) {}
 	n.hosts.cfg.Record = func(_ ids.Volume, _ uint64, _ Opener, done func(error)) { done(nil) }
-	n.hosts.cfg.Current = func() bool {
+	n.hosts.cfg.Current = currentIf(func() bool {
 		if !n.hasLeader.Load() {
 			return false
 		}
@@ -39,7 +48,7 @@ func newRestartedNode(w *world) *restartedNode {
 		n.learnRollback()
 
 		return true
-	}
+	})
 
 	return n
 }
@@ -120,6 +129,19 @@ func TestNodeWithoutALeaderAdmitsHostsOnlyWhileItServes(t *testing.T) {
 	})
 }
 
+func TestNodeThatLagsBehindALeaderAdmitsNobodyEvenIfItServes(t *testing.T) {
+	forBothKindsOfTargets(t, func(_ *testing.T, n *restartedNode) {
+		var hasCaughtUp atomic.Bool
+		n.hosts.cfg.Current = func() (isCurrent, hasLeader bool) { return hasCaughtUp.Load(), true }
+
+		n.serve()
+		n.expectLogin(linuxPort(1), comeAgain, "while the node lags")
+
+		hasCaughtUp.Store(true)
+		n.expectLogin(linuxPort(1), iscsi.LoginOK, "after it has caught up")
+	})
+}
+
 // TestHeldLoginGetsNoResponse checks Credentials, because only its refusals precede the first response of a login.
 func TestHeldLoginGetsNoResponse(t *testing.T) {
 	forBothKindsOfTargets(t, func(t *testing.T, n *restartedNode) {
@@ -152,7 +174,7 @@ func TestHeldLoginGetsNoResponse(t *testing.T) {
 
 func TestRunningHostIsRedirectedWithoutALeader(t *testing.T) {
 	r := newRegistry(new(false))
-	r.cfg.Current = func() bool { return false }
+	r.cfg.Current = currentIf(func() bool { return false })
 	r.cfg.Portals = func() []target.Portal {
 		return []target.Portal{{Addr: netip.MustParseAddrPort("192.0.2.2:3260"), Group: groupB}}
 	}

@@ -26,9 +26,9 @@ type Config struct {
 	// give up its disk for good. Certain is called without a lock.
 	Certain func() bool
 	// The function Current waits, with a timeout, until Apply has seen everything that was committed to the catalog
-	// before the call. It returns false after the timeout. Unlike Certain it can be true on any node. It is called
-	// without a lock, and may be nil.
-	Current func() bool
+	// before the call. After the timeout isCurrent is false, and hasLeader tells whether a leader has answered. Unlike
+	// Certain it can succeed on any node. It is called without a lock, and may be nil.
+	Current func() (isCurrent, hasLeader bool)
 	Hold    func() time.Duration // returns hold_timeout
 	Peers   scsi.Peers           // forwards commands to the nodes that serve their units
 	Cluster ids.Cluster          // is a part of the name of the target that hosts with mapped LUNs share
@@ -117,7 +117,10 @@ func (r *Registry) Apply(exports []Export, hosts []Host, mapped []Unit) error {
 		w := r.views[key]
 		if w == nil {
 			w = &view{target: scsi.NewTarget(key.target, r.cfg.Group), sessions: map[*session]struct{}{}}
-			w.target.Current, w.target.HasFixedMap = r.cfg.Current, t.isExport()
+			w.target.HasFixedMap = t.isExport()
+			if r.cfg.Current != nil {
+				w.target.Current = r.catchUp
+			}
 			if old := ended[t.owner]; old != nil {
 				w.sessions = old.sessions // closeViews also has to wait for these sessions
 			}

@@ -35,7 +35,7 @@ func (x *reusedTarget) next(isReused bool) Export {
 // restart replaces the node by one that knows only the catalog.
 func (x *reusedTarget) restart(e Export) {
 	x.r = newRegistry(new(true))
-	x.r.cfg.Current = func() bool { return x.isCurrent }
+	x.r.cfg.Current = currentIf(func() bool { return x.isCurrent })
 	x.r.cfg.Stale = func(target.Login, error) {}
 	x.r.cfg.Record = func(_ ids.Volume, _ uint64, o Opener, done func(error)) {
 		x.pending = append(x.pending, func(err error) {

@@ -299,7 +299,7 @@ func TestUnknownLUN(t *testing.T) {
 		w := newWorld(t, true)
 		defer w.close()
 		current := func() bool { return true }
-		w.a.hosts.cfg.Current = func() bool { return current() }
+		w.a.hosts.cfg.Current = currentIf(func() bool { return current() })
 		w.known, w.raft = true, groupA
 		w.catalog(groupA, groupA)
 		w.a.serve()

@@ -47,7 +47,7 @@ func (n *node) start() {
 		n.applied--
 	}
 
-	n.targets = targets.New(targets.Config{Group: n.group, Current: n.catchUp, Certain: n.catchUp, Record: n.record,
+	n.targets = targets.New(targets.Config{Group: n.group, Current: n.current, Certain: n.catchUp, Record: n.record,
 		Portals: func() []target.Portal { return nil }, Hold: func() time.Duration { return time.Hour },
 		Stale: func(target.Login, error) {}, Log: slog.New(slog.DiscardHandler)})
 	n.updateTargets()
@@ -67,6 +67,8 @@ func (n *node) catchUp() bool {
 
 	return n.reachesLeader()
 }
+
+func (n *node) current() (isCurrent, hasLeader bool) { return n.catchUp(), n.reachesLeader() }
 
 func (n *node) updateTargets() {
 	state := n.site.log[n.applied]

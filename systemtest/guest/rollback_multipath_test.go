@@ -82,14 +82,15 @@ func TestGuestWithMultipathBootsBeforeTheQuorum(t *testing.T) {
 
 	c.Must(c.Start(0))
 
-	// These are the commands of pmsapp-first-path@.service and open-iscsi.service.
+	// These are the commands of pmsapp-begin-login@.service, open-iscsi.service and pmsapp-first-path@.service.
+	h.run(30*time.Second, "/usr/local/sbin/pmsapp-login %s begin", targets.TargetName("vm"))
+	h.run(time.Minute, "iscsiadm -m node --loginall=automatic || test $? = 15")
 	h.run(time.Minute, "(/usr/local/sbin/pmsapp-login %s first; touch /tmp/booted) >/tmp/boot.log 2>&1 &",
 		targets.TargetName("vm"))
 	h.run(*quorumDelay+time.Minute, "sleep %.0f; test ! -e /tmp/booted", quorumDelay.Seconds())
 
 	c.Must(c.Start(1))
 	h.wait("the first path", 2*time.Minute, "test -e /tmp/booted")
-	h.run(time.Minute, "iscsiadm -m node --loginall=automatic || test $? = 15")
 	h.expectMonday()
 
 	for _, leader := range []string{"node1", "node2"} {

@@ -104,6 +104,57 @@ func TestBootWithMultipathWaitsForTheFirstPathAlone(t *testing.T) {
 	}
 }
 
+func TestStepBeforeOpenISCSIOnlyBeginsTheLogins(t *testing.T) {
+	type files map[string]string
+
+	for name, c := range map[string]struct {
+		atBoot       files
+		wantSessions string
+	}{
+		"a dead node":    {files{"under-way": firstPath}, secondPath},
+		"a late quorum":  {files{"under-way": firstPath + secondPath}, ""},
+		"manual records": {files{"manual": ""}, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHost(t, "linux")
+			h.mustSetUp(lun(twoPaths))
+			h.write("state/sessions", "")
+			for file, text := range c.atBoot {
+				h.write("state/"+file, text)
+			}
+
+			out, err := h.bootService("pmsapp-begin-login", target)
+			if got := h.read("state/sessions"); err != nil || got != c.wantSessions {
+				t.Errorf("expected no pause and the sessions %q, got %q and %v: %s", c.wantSessions, got, err, out)
+			}
+		})
+	}
+}
+
+func TestWaitForAPathHoldsMountsBackButNotOtherArrays(t *testing.T) {
+	h := newHost(t, "linux")
+	h.mustSetUp(lun(twoPaths))
+
+	for name, lines := range map[string][]string{
+		"pmsapp-begin-login": {"Before=open-iscsi.service iscsi.service"},
+		"pmsapp-first-path":  {"Wants=remote-fs-pre.target", "Before=remote-fs-pre.target"},
+	} {
+		unit := h.read("etc/systemd/system/" + name + "@.service")
+		lines = append(lines, "DefaultDependencies=no", "Conflicts=shutdown.target", "Before=shutdown.target")
+
+		for _, line := range lines {
+			if !strings.Contains(unit, "\n"+line+"\n") {
+				t.Errorf("expected %s to have the line %s, got:\n%s", name, line, unit)
+			}
+		}
+	}
+
+	unit := h.read("etc/systemd/system/pmsapp-first-path@.service")
+	if strings.Contains(unit, "open-iscsi") {
+		t.Errorf("expected open-iscsi not to wait for a path, got:\n%s", unit)
+	}
+}
+
 func TestLinuxRepeatsNoRefusedLogin(t *testing.T) {
 	h := newHost(t, "linux")
 	h.mustSetUp(lun(withCHAP))

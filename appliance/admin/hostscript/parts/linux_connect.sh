@@ -23,32 +23,53 @@ log_in_at_boot() {
   mkdir -p "/etc/systemd/system/$unit.service.d"
   printf '[Service]\nTimeoutStartSec=%s\n' "$BOOT_WAIT" >"/etc/systemd/system/$unit.service.d/10-pmsapp.conf"
 
-  run_at_boot pmsapp-login "$TARGET" 'iscsid.service open-iscsi.service iscsi.service' 'Log in at %i' <<'END_OF_FILE'
+  earlier='iscsid.service open-iscsi.service iscsi.service pmsapp-first-path@%i.service'
+  run_at_boot pmsapp-login "$TARGET" "$earlier" 'Log in at %i' <<'END_OF_FILE'
 # include linux_login.sh
 END_OF_FILE
   [ "$MULTIPATH" = no ] || await_first_path_at_boot
 }
 
-# open-iscsi would wait for all paths, and so for a dead node. But it skips the logins that are under way. So this
-# service begins them before it, and holds the boot only until one has succeeded.
+# open-iscsi would wait for all paths, and so for a dead node. But it skips the logins that are under way. So one
+# service begins them before it. Another holds the mounts back until one has succeeded, while open-iscsi logs in at
+# other arrays.
 await_first_path_at_boot() {
-  cat >/etc/systemd/system/pmsapp-first-path@.service <<END_OF_FILE
-[Unit]
+  early_service pmsapp-begin-login begin 30 <<END_OF_FILE
+Description=Begin the logins at %i
+Before=open-iscsi.service iscsi.service
+END_OF_FILE
+  early_service pmsapp-first-path first "$BOOT_WAIT" <<END_OF_FILE
 Description=Wait for a path to %i
+Wants=remote-fs-pre.target
+After=pmsapp-begin-login@%i.service
+Before=remote-fs-pre.target
+END_OF_FILE
+}
+
+# early_service NAME GOAL SECONDS lets each boot run pmsapp-login as early as open-iscsi, which has no default
+# dependencies either. Its input has further lines for the section [Unit].
+early_service() {
+  cat >"/etc/systemd/system/$1@.service" <<END_OF_FILE
+[Unit]
+$(cat)
+DefaultDependencies=no
+RequiresMountsFor=/usr/local/sbin
 Wants=iscsid.service network-online.target
 After=iscsid.service network-online.target
-Before=open-iscsi.service iscsi.service
+Conflicts=shutdown.target
+Before=shutdown.target
 
 [Service]
 Type=oneshot
-TimeoutStartSec=$BOOT_WAIT
-ExecStart=/usr/local/sbin/pmsapp-login %i first
+RemainAfterExit=yes
+TimeoutStartSec=$3
+ExecStart=/usr/local/sbin/pmsapp-login %i $2
 
 [Install]
 WantedBy=multi-user.target
 END_OF_FILE
-  if ! systemctl daemon-reload || ! systemctl enable --quiet "pmsapp-first-path@$TARGET.service"; then
-    warn "let each boot run '/usr/local/sbin/pmsapp-login $TARGET first' before open-iscsi, or it waits for a dead node"
+  if ! systemctl daemon-reload || ! systemctl enable --quiet "$1@$TARGET.service"; then
+    warn "enable $1@$TARGET.service, or a boot may wait for a dead node, or not wait for the disk"
   fi
 }
 

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Logs in at those portals of a target that open-iscsi has given up at this boot. A portal is left alone after its first
 # session, which iscsid restores by itself, so an admin's logout holds. With "first" after the target, it ends as soon
-# as there is one session.
+# as there is one session. With "begin", it only begins the logins, which takes at most five seconds.
 set -f
 target=$1 goal=${2:-all}
 
@@ -41,6 +41,14 @@ log_in() {
 }
 
 waiting=$(iscsiadm -m node | awk -v target="$target" '$2 == target { split($1, portal, ","); print portal[1] }')
+if [ "$goal" = begin ]; then
+  for portal in $waiting; do
+    if is_wanted "$portal" && ! has_session "$portal"; then log_in "$portal" & fi
+  done
+  wait
+  exit 0
+fi
+
 reached='' last_left='' is_gone=no result=0
 while ! is_logged_out; do
   left='' pause=10

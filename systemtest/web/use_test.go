@@ -95,7 +95,7 @@ func TestUse(t *testing.T) {
 	write(bad, 0)
 	b.press("Roll back…")
 	b.sees("Roll back vm1 to before-upgrade", "1 MiB changed since then.", "is saved as another snapshot first",
-		"Log out all hosts first", "iqn.2026-11.test:host")
+		"first unmount the disk", "multipath -f", "iqn.2026-11.test:host")
 	b.look("back")
 	b.types("Type vm1 to confirm", "vm1")
 	b.press("Roll back")

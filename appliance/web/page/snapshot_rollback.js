@@ -85,7 +85,8 @@ export async function confirmVolumeRollback(v, s, done) {
     : `${changed}The current state of the volume is saved as another snapshot first.`
 
   sure(`Roll back ${v.name} to ${s.name}`, [...whose(v), saves,
-    ['Log out all hosts first, because none may use the volume meanwhile. ', connected(v)]], {
+    ['No host may use the volume meanwhile. On each, first unmount the disk, run "multipath -f NAME" if it uses multipath, and log out. ',
+      connected(v)]], {
     key: `back-${s.id}`, button: 'Roll back', fields: [...plan.may_discard ? [discard] : [], typed(v.name)], done,
     effects: (/** @type {{discard?: boolean}} */ f) => f.discard ? discardEffects(s) : [],
     run: (/** @type {{discard?: boolean}} */ f) => requestRollback(s, f.discard ? discardRequest(s) : {}),

@@ -1,6 +1,7 @@
 package proxmox
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -78,18 +80,22 @@ func TestRestoresKeepProxmoxRulesForIdentities(t *testing.T) {
 	s.givesCopiesNewIdentities()
 	s.replacesOnlyTheSameGuest()
 	s.comparesTimesOfCreation()
+	s.keepsGuestThatIsNewerThanABackupWithoutMeta()
 	s.writesNoIdentityForOlderProxmox()
 }
 
-// losesGuestsWithIdentities backs up three guests and destroys them. Guest 300 is from before Proxmox had identities.
+// losesGuestsWithIdentities backs up four guests and destroys them. Guest 300 is from before Proxmox had identities,
+// and guest 400 has no line meta at all.
 func (s site) losesGuestsWithIdentities() {
-	files := map[string]string{"100": configOf("100"), "200": containerOf, "300": configOf("300")}
+	files := map[string]string{"100": configOf("100"), "200": containerOf, "300": configOf("300"),
+		"400": configOf("400")}
 	configs := map[string]string{
 		"100": "agent: 1\nmeta: creation-qemu=11.1.3,ctime=1798000000," + registered + ",uid=" + webUID +
 			"\nname: web\nscsi0: ",
 		"200": "lxc.init.cwd: /app\nlxc.signal.halt: SIGTERM\nmeta: ctime=1798000000," + registered + ",uid=" +
 			containerUID + "\nunprivileged: 1\nrootfs: ",
 		"300": "meta: creation-qemu=9.2.0,ctime=1700000000\nscsi0: ",
+		"400": "scsi0: ",
 	}
 
 	for id, config := range configs {
@@ -174,6 +180,24 @@ func (s site) comparesTimesOfCreation() {
 	s.setMeta("300", "ctime=1700000000,"+registered+",uid="+containerUID)
 	s.guests(0, "restore 300 --replace")
 	s.fileHas(configOf("300"), "creation-qemu=9.2.0", registered+",uid="+containerUID)
+}
+
+func (s site) keepsGuestThatIsNewerThanABackupWithoutMeta() {
+	const line = "restore 400 --replace"
+
+	// A restore of this backup has made the guest. As after an update of Proxmox, it has an identity and no ctime.
+	s.stop("400")
+	s.fileHas(configOf("400"), "meta: rtime=", "!ctime")
+	s.guests(0, line)
+
+	s.setMeta("400", "ctime=1700000000")
+	s.guests(0, line)
+
+	s.setMeta("400", fmt.Sprintf("ctime=%d,%s,uid=%s", time.Now().Unix()+1, registered, otherUID))
+	s.guests(1, line, "another guest", "newer than the backup", "--allow-identity-mismatch")
+
+	s.guests(0, line+" --allow-identity-mismatch")
+	s.guests(0, line)
 }
 
 // writesNoIdentityForOlderProxmox: such a host would drop the whole line, with the version of QEMU that made the guest.

@@ -36,7 +36,8 @@ sub volume_snapshot_info {
 sub seconds {
     my ($time) = @_;
     my @t = $time =~ /^(\d+)-(\d+)-(\d+)T(\d+):(\d+):(\d+)/ or return 0;
-    return Time::Local::timegm_modern($t[5], $t[4], $t[3], $t[2], $t[1] - 1, $t[0]);
+    my $offset = $time =~ /([+-])(\d\d):(\d\d)\z/ ? "${1}60" * (60 * $2 + $3) : 0;
+    return Time::Local::timegm_modern($t[5], $t[4], $t[3], $t[2], $t[1] - 1, $t[0]) - $offset;
 }
 
 # A volume can go back to any of its snapshots: newer ones stay.

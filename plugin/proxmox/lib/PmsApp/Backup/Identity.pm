@@ -49,15 +49,20 @@ sub comparable {
     return value($members);
 }
 
-# mismatch names both guests if the configuration of a backup is known to be that of another guest than $file, and
-# returns '' otherwise. Without two uids, the times of creation tell.
+# mismatch names both guests if the guest of a backup is known to be another one than $file, and returns '' otherwise.
+# Without two uids, the times of creation tell.
 sub mismatch {
-    my ($file, $config) = @_;
-    my $text = $file->text;
+    my ($file, $guest) = @_;
+    my ($text, $config) = ($file->text, $guest->{config});
     my ($here, $there) = (of($text), of($config));
 
     my ($key) = grep { defined($here->{$_}) && defined($there->{$_}) } qw(uid ctime);
-    return '' if !$key || $here->{$key} eq $there->{$key};
+    if (!$key) {
+        return '' if ($here->{ctime} // 0) <= $guest->{backup_time};
+        return sprintf('its number belongs to another guest now (%s), which is newer than the backup',
+            describe($text, 'ctime'));
+    }
+    return '' if $here->{$key} eq $there->{$key};
 
     return sprintf('its number belongs to another guest now (%s) than in the backup (%s)', describe($text, $key),
         describe($config, $key));

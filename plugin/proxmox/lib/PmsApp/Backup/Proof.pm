@@ -135,7 +135,7 @@ sub prepare {
 sub original_answers {
     my ($guest) = @_;
     my $file = PmsApp::GuestFile->new('qemu', $guest->{id});
-    return 0 if $guest->{is_point} || PmsApp::Backup::Identity::mismatch($file, $guest->{config});
+    return 0 if $guest->{is_point} || PmsApp::Backup::Identity::mismatch($file, $guest);
     return agent_answers($guest->{id}, 0);
 }
 

@@ -107,7 +107,7 @@ sub skip {
     my $taken = "there is a guest $id on $place->{node}: choose another number with --as";
     die "$taken\n" if $options->{as};
 
-    my $mismatch = PmsApp::Backup::Identity::mismatch(PmsApp::GuestFile->in_place($place, $id), $guest->{config});
+    my $mismatch = PmsApp::Backup::Identity::mismatch(PmsApp::GuestFile->in_place($place, $id), $guest);
     if ($options->{all}) {
         return PmsApp::Backup::Log::line("Guest $id exists, and stays as it is.") if !$mismatch;
         return PmsApp::Backup::Log::line("Guest $id stays as it is: $mismatch. Restore that one with --as.");
@@ -120,7 +120,7 @@ sub skip {
 # check_identity dies if --replace would replace another guest than that of the backup.
 sub check_identity {
     my ($restore, $options) = @_;
-    my $mismatch = PmsApp::Backup::Identity::mismatch($restore->{file}, $restore->{guest}->{config});
+    my $mismatch = PmsApp::Backup::Identity::mismatch($restore->{file}, $restore->{guest});
     return if !$mismatch || $options->{'allow-identity-mismatch'};
 
     die "$mismatch: restore with --as instead of --replace. To replace that guest all the same, and move its disks to "

@@ -15,6 +15,7 @@ use PmsApp::Class;
 use PmsApp::Client;
 use PmsApp::Disk;
 use PmsApp::Prefix;
+use PmsApp::Snapshots;
 use PmsApp::Token;
 
 # The options for a call that opens a repository, which may take as long as the cluster allows a call.
@@ -51,6 +52,7 @@ sub query {
 # one of the `answers` for each cluster. A guest is as REST has it, with the `sources` of its disks by their keys. It
 # also returns the names of the `runs`, and reads these again if it gets them as the option `runs_before`. A guest
 # from a recovery point of a standby site has `is_point`. Only the cluster knows what the name "standby" stands for.
+# Each guest has the time of its run as `backup_time`, in seconds.
 sub load {
     my ($options) = @_;
     my $storages = storages();
@@ -68,6 +70,7 @@ sub load {
         $runs->{ $client->{ca} } = { repository => $run->{repository}, run => $run->{run}->{name} };
         for my $told (grep { $_->{id} =~ /\A[1-9][0-9]{2,8}\z/ } @{ $run->{guests} }) {
             my $guest = $guests{ $told->{id} } //= { %$told, sources => {} };
+            $guest->{backup_time} //= PmsApp::Snapshots::seconds($run->{run}->{time});
             $guest->{is_point} ||= $run->{recovery_point};
             for my $disk (grep { $_->{volume} } @{ $told->{disks} // [] }) {
                 my $source = source($run, $prefix, $disk->{volume}) or next;

@@ -37,7 +37,8 @@ func TestSharedSnapshots(t *testing.T) {
 	night := func(name string, there []RepositoryJob, want ...string) {
 		t.Helper()
 		b := m.cut(name, v.ID)
-		b.By, b.Due = BySchedule, &ScheduleSlot{Schedule: x.ID, At: m.s.Schedules[x.ID].Done.Add(time.Hour)}
+		due := m.s.Schedules[x.ID].Done.Add(time.Hour).Truncate(time.Minute)
+		b.By, b.Due = BySchedule, &ScheduleSlot{Schedule: x.ID, At: due}
 		m.do(b)
 		newest = BackupID{v.ID, b.Points[0].ID}
 		for _, j := range there {

@@ -116,7 +116,7 @@ func TestNeverHalfAVolume(t *testing.T) {
 		"it takes the volume from hosts": `demote-volumes remove-export take-away unexport-share unexport-snapshot unmap-lun
 			withdraw`,
 		"it is about replicas": `add-member add-replica begin-copy cancel-pool-move drop-replica force-volume
-			forget-replica move-to-pool recall-replica remove-member rescue retire-replica rival-force
+			forget-replica move-to-pool recall-replica remove-member rescue retire-replica rival-force keep-blocks
 			scrubbed served remove-idle-member remove-idle-unfenced end-eligibility confirm-servers readmit-replicas
 			set-durability set-volatile set-volume-class set-wanted switch-pool relocate-replica`,
 		"it is about the trash, which the volume skips": `delete-volume keep-volume purge-for-room purge-volume

@@ -14,7 +14,7 @@ import (
 var harmlessWhileSuspended = map[string]string{
 	"they manage the replicas, which a suspended volume needs like any other": `AddMember AddReplica BeginCopy
 		CancelPoolMove DropReplica EndSource ForgetReplica MoveToPool RecallReplica RecordScrub RecordServed
-		RelocateReplica RemoveMember RescueReplica RetireReplica RivalForce SetCompleteSnapshots SetFlatten
+		RelocateReplica RemoveMember RescueReplica KeepBlocks RetireReplica RivalForce SetCompleteSnapshots SetFlatten
 		SetVolatile SetVolumeClass SetWanted SwitchPool AddFoundSnapshot
 		AdvanceCursors BeginScrub EndScrub SetScrubDeadline RecordPruned
 		RemoveIdleMember RemoveIdleUnfenced EndEligibility ConfirmServers ReadmitReplicas`,

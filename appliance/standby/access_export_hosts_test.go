@@ -74,3 +74,44 @@ func TestWideningCopiesAnExportWithHostsIfOnlyTheOtherSiteHasChanged(t *testing.
 		}
 	}
 }
+
+func TestInitiatorThatMovedIntoAHostKeepsItsVolumeOnTighterTerms(t *testing.T) {
+	id := ids.Volume{1}
+	from := func(network string) catalog.SourceAddresses {
+		return catalog.SourceAddresses{Networks: []netip.Prefix{netip.MustParsePrefix(network)}}
+	}
+	one, wide := from("10.0.0.1/32"), from("10.0.0.0/8")
+	a, ab := []string{"a"}, []string{"a", "b"}
+
+	for name, c := range map[string]struct {
+		own     catalog.Export
+		host    catalog.Host
+		isMoved bool
+	}{
+		"tighter":       {catalog.Export{Initiators: a, From: wide}, catalog.Host{IQNs: a, From: one}, true},
+		"new CHAP":      {catalog.Export{Initiators: a}, catalog.Host{IQNs: a, CHAPUser: "user"}, true},
+		"any name":      {catalog.Export{From: wide}, catalog.Host{IQNs: ab, From: one}, true},
+		"read-only":     {catalog.Export{Initiators: a, ReadOnly: true}, catalog.Host{IQNs: a}, true},
+		"further name":  {catalog.Export{Initiators: a}, catalog.Host{IQNs: ab}, false},
+		"wider address": {catalog.Export{Initiators: a, From: one}, catalog.Host{IQNs: a, From: wide}, false},
+		"any address":   {catalog.Export{Initiators: a, From: one}, catalog.Host{IQNs: a}, false},
+		"lost CHAP":     {catalog.Export{Initiators: a, CHAPUser: "user"}, catalog.Host{IQNs: a}, false},
+	} {
+		here, there := newSiteAccess(), newSiteAccess()
+		hosts := []catalog.ExportHost{{Name: "esx1"}}
+		c.host.Name = "esx1"
+		here.Volumes[id] = volumeAccess{Export: &c.own}
+		there.Hosts["esx1"], there.Volumes[id] = c.host, volumeAccess{Export: &catalog.Export{Hosts: hosts}}
+
+		var want *catalog.Export
+		if c.isMoved {
+			want = &catalog.Export{Hosts: hosts, ReadOnly: c.own.ReadOnly}
+		}
+
+		merge := accessMerge{here: here, there: there, bases: []siteAccess{here}, taken: here, add: true,
+			isFailback: true}
+		if got := merge.result().Volumes[id].Export; !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: expected the export %+v, got %+v", name, want, got)
+		}
+	}
+}

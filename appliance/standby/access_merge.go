@@ -56,6 +56,7 @@ func (g accessMerge) result() siteAccess {
 			}
 		}
 
+		v.Export = g.withMovedHosts(v, here.Export, g.there.Volumes[id].Export, merged)
 		merged.Volumes[id] = v.withoutHosts(shutOut)
 	}
 

@@ -113,20 +113,24 @@ func pluginEffects(st *catalog.State, from, to string) (out []api.RenameEffect) 
 }
 
 // hostEffects returns the plugin tokens that lose the right to map volumes to a host. That happens if the renamed
-// volume is mapped to that host, and no longer matches the token's prefix.
+// volume is mapped or exported to that host, and no longer matches the token's prefix.
 func hostEffects(st *catalog.State, v catalog.Volume, to string) (out []api.RenameEffect) {
-	if len(st.Maps[v.ID]) == 0 {
+	hosts := st.Exports[v.ID].HostNames()
+	for _, m := range st.Maps[v.ID] {
+		hosts = append(hosts, m.Host)
+	}
+	if len(hosts) == 0 {
 		return nil
 	}
 	after := *st
 	after.Volumes, v.Name = maps.Clone(st.Volumes), to
 	after.Volumes[v.ID] = v
 	for _, a := range st.APITokens {
-		for _, m := range st.Maps[v.ID] {
-			if a.User == "" && a.Prefix != "" && st.MayManageHost(a, m.Host) && !after.MayManageHost(a, m.Host) {
+		for _, host := range hosts {
+			if a.User == "" && a.Prefix != "" && st.MayManageHost(a, host) && !after.MayManageHost(a, host) {
 				out = append(out, newEffect(api.LosesHost, a.Name, "Token %s cannot map volumes to host %s, where %s "+
-					"is a LUN of somebody else. To allow it, run: pmsapp token set %s --add-host %s", a.Name, m.Host,
-					to, a.Name, m.Host))
+					"is a LUN of somebody else. To allow it, run: pmsapp token set %s --add-host %s", a.Name, host,
+					to, a.Name, host))
 			}
 		}
 	}

@@ -37,6 +37,10 @@ var reported = map[string]struct {
 		st.APITokens = []catalog.APIToken{{Name: "a", Prefix: "a-"}}
 		st.Maps = map[ids.Volume][]catalog.Mapping{v.ID: {{Host: "h"}, {Host: "a-h"}}}
 	}, []string{api.LeavesPrefix + " a", api.LosesHost + " a"}},
+	"ExportHost.Name": {func(st *catalog.State, v *catalog.Volume) {
+		st.APITokens = []catalog.APIToken{{Name: "a", Prefix: "a-"}}
+		st.Exports[v.ID] = catalog.Export{Volume: v.ID, Hosts: []catalog.ExportHost{{Name: "h"}, {Name: "a-h"}}}
+	}, []string{api.LeavesPrefix + " a", api.LosesHost + " a"}},
 	"Volume.Name": {func(_ *catalog.State, v *catalog.Volume) { v.Name = "pms-vm-101-disk-0" },
 		[]string{api.LostByProxmox + " 101"}},
 	"Volume.Labels": {func(_ *catalog.State, v *catalog.Volume) { v.Labels = map[string]string{claimLabel: "pvc-1"} },

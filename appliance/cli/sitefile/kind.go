@@ -40,6 +40,8 @@ type kind struct {
 	check func(file values, isNew bool) error
 	// needs returns the objects that must exist first. It may be nil.
 	needs func(o object) []path
+	// stored returns the values that an existing object has when it agrees with the file. It may be nil.
+	stored func(p *planner, o object) values
 }
 
 // form is the shape of a value in the file.
@@ -68,6 +70,7 @@ type key struct {
 	isInitial  bool // it only serves the creation, and is never compared
 
 	sentWith []string // the fields that a change of this key sends, too, if the file has them
+	keeps    string   // the list that a change of this key would empty, and so sends as it is if the file lacks it
 }
 
 func (k key) name() string { return cmp.Or(k.alias, k.field) }

@@ -200,13 +200,14 @@ func exports() *kind {
 		keys: slices.Concat([]key{
 			{field: "hosts", form: list, parse: checkedBy(config.CheckName), sentWith: []string{"initiators"}},
 			{field: "read_only_hosts", form: list, parse: checkedBy(config.CheckName)},
-			{field: "initiators", form: list, parse: input.Initiator, sentWith: []string{"hosts"}},
+			{field: "initiators", form: list, parse: input.Initiator, sentWith: []string{"hosts"}, keeps: "hosts"},
 			flag("everybody"), sourceAddresses(), stated(flag("read_only")),
 			{field: paths.Name, parse: paths.Parse, standard: paths.Default},
 		}, credentials("chap")),
 		create:  post((*api.Client).Export, nil),
 		changes: []call{post((*api.Client).Export, values{"change": "true"})},
 		check:   checkExport,
+		stored:  storedExport,
 		needs: func(o object) []path {
 			all := append(groupsOf(o), o.path[:2])
 			for _, name := range entriesOf(o.values["hosts"]) {

@@ -70,6 +70,7 @@ type planner struct {
 	site       api.SiteDescription
 	readSecret ReadSecret
 	present    map[string]object // the cluster's objects, by the ids of their paths
+	wanted     map[string]object // the file's objects, likewise
 	known      map[string]bool   // the ids of all paths in the file or the cluster, and of their beginnings
 }
 
@@ -95,12 +96,12 @@ func (f File) Compare(site api.SiteDescription, readSecret ReadSecret) (*Plan, e
 		}
 	}
 
-	wanted := p.index(f.objects)
+	p.wanted = p.index(f.objects)
 	for _, o := range slices.SortedStableFunc(slices.Values(f.objects), inOrderOfSteps) {
-		p.plan(o, wanted[o.path[:min(2, len(o.path))].id()])
+		p.plan(o, p.wanted[o.path[:min(2, len(o.path))].id()])
 	}
 	for _, o := range present {
-		p.findExtras(o, wanted)
+		p.findExtras(o)
 	}
 
 	if err := errors.Join(p.mistakes...); err != nil {
@@ -296,6 +297,10 @@ func (p *planner) readSecrets(o, present object, exists bool) values {
 // differences returns the keys for which the file has other values than the cluster, or than a new object would. It
 // also names a secret that the caller's role cannot compare, if there is one.
 func (p *planner) differences(o object, secrets values, present object, exists bool) (all []key, uncompared string) {
+	if exists && o.stored != nil {
+		o.values = o.stored(p, o)
+	}
+
 	for _, k := range o.keys {
 		if k.form != secret {
 			value, isNamed := o.values[k.field]
@@ -331,6 +336,10 @@ func (s *Step) fill(o object, secrets values, present object, keys []key) {
 	}
 
 	for _, k := range keys {
+		if kept := present.values[k.keeps]; len(entriesOf(kept)) > 0 {
+			s.values[k.keeps] = cmp.Or(wanted[k.keeps], kept)
+		}
+
 		for _, field := range append([]string{k.field}, k.sentWith...) {
 			if value, isNamed := wanted[field]; isNamed {
 				s.values[field] = value
@@ -362,8 +371,8 @@ func (s *Step) fill(o object, secrets values, present object, keys []key) {
 
 // findExtras lists an object of the cluster that the file lacks, or else its settings that the file does not name and
 // that somebody has chosen.
-func (p *planner) findExtras(o object, wanted map[string]object) {
-	inFile, isInFile := wanted[o.path.id()]
+func (p *planner) findExtras(o object) {
+	inFile, isInFile := p.wanted[o.path.id()]
 
 	switch {
 	case o.belongsTo.System != "":

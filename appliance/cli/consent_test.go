@@ -218,17 +218,17 @@ func TestCommandsAsk(t *testing.T) {
 // TestAddInitiator: --add-initiator admits one more host, and leaves the rest of the export as it is.
 func TestAddInitiator(t *testing.T) {
 	v := api.Volume{Name: "v", LUN: &api.LUN{Initiators: []string{"iqn.2026-01.test:a"}, CHAPUser: "u", Paths: "nodes"}}
-	l, err := withInitiators(v, []string{"IQN.2026-01.test:a", "iqn.2026-01.test:b"})
+	l, err := withInitiators(v, []string{"IQN.2026-01.test:a", "iqn.2026-01.test:b"}, api.NewLUN{})
 	if err != nil || !l.Change || l.CHAPUser != "u" || l.Paths != "nodes" ||
 		!slices.Equal(l.Initiators, []string{"iqn.2026-01.test:a", "iqn.2026-01.test:b"}) {
 		t.Errorf("%+v, %v", l, err)
 	}
 	v.LUN.Initiators = nil
-	if _, err := withInitiators(v, []string{"x"}); !errors.Is(err, api.ErrConflict) {
+	if _, err := withInitiators(v, []string{"x"}, api.NewLUN{}); !errors.Is(err, api.ErrConflict) {
 		t.Error(err) // an export to any host must not become one to this host alone
 	}
 	v.LUN = nil
-	if _, err := withInitiators(v, []string{"x"}); !errors.Is(err, api.ErrNotFound) {
+	if _, err := withInitiators(v, []string{"x"}, api.NewLUN{}); !errors.Is(err, api.ErrNotFound) {
 		t.Error(err)
 	}
 	if status, printed := call(t, "lun", "export", "v", "--add-initiator", "x", "--change"); status != misuse {

@@ -36,7 +36,7 @@ func (lunExportCmd) examples() []example {
 		{"Give a volume to a host, with a target of its own:", "pmsapp lun export vm1 --host esx1"},
 		{"Give it to a machine that was not added as a host:",
 			"pmsapp lun export vm1 --initiator iqn.1998-01.com.example:host1 --address 192.168.1.21"},
-		{"Change which hosts may use a volume:", "pmsapp lun export vm1 --change --host esx1 --host esx2"},
+		{"Change which hosts may use a volume:", "pmsapp lun export vm1 --change --host esx1 --host esx2 --only-hosts"},
 		{"Let one more initiator use a volume:", "pmsapp lun export vm1 --add-initiator IQN"},
 		{"Allow logins only from some addresses:", "pmsapp lun export vm1 --change --address 192.168.1.21"},
 		{"Forbid writes:", "pmsapp lun export vm1 --change --read-only"},
@@ -63,13 +63,11 @@ func (cmd lunExportCmd) Run(e *env) error {
 		l.ReadOnly = &cmd.ReadOnly
 	}
 	namesHosts := len(cmd.Host)+len(cmd.ReadOnlyHost) > 0 || cmd.OnlyHosts
-	limits := l.Addresses != nil || l.ReadOnly != nil || l.Everybody || l.NoCHAP || namesHosts
+	changesRest := len(cmd.Initiator) > 0 || cmd.Change || l.ReadOnly != nil || l.Everybody || l.NoCHAP || namesHosts
 	switch {
-	case len(cmd.AddInitiator) > 0:
-		if len(cmd.Initiator) > 0 || cmd.Change || cmd.CHAPUser != "" || cmd.SecretFile != "" || limits {
-			return usageError{error: errors.New("--add-initiator keeps the rest of the export as it is: leave out " +
-				"--host, --initiator, --everybody, --change, --address, --read-only and the CHAP flags")}
-		}
+	case len(cmd.AddInitiator) > 0 && changesRest:
+		return usageError{error: errors.New("--add-initiator keeps the rest of the export as it is: leave out " +
+			"--host, --initiator, --everybody, --change, --read-only and --no-chap")}
 	case cmd.CHAPUser != "":
 		s, err := chapSecrets(e, cmd.SecretFile, 1)
 		if err != nil {
@@ -87,7 +85,7 @@ func (cmd lunExportCmd) Run(e *env) error {
 			switch {
 			case err != nil:
 			case len(cmd.AddInitiator) > 0:
-				l, err = withInitiators(v, cmd.AddInitiator)
+				l, err = withInitiators(v, cmd.AddInitiator, l)
 			case hasOnlyOwnRule:
 				l = repeatUnnamed(l, *v.LUN)
 			}
@@ -177,8 +175,11 @@ func proposeHosts(w io.Writer, l api.LUN) {
 	}
 }
 
-// withInitiators returns the request that adds initiators to the existing export of a volume.
-func withInitiators(v api.Volume, more []string) (api.NewLUN, error) {
+// withInitiators returns the request that adds initiators to the existing export of a volume. They get the addresses
+// and CHAP of asked, unless they would share these with other initiators.
+func withInitiators(v api.Volume, more []string, asked api.NewLUN) (api.NewLUN, error) {
+	hasRule := asked.Addresses != nil || asked.CHAPUser != ""
+
 	switch {
 	case v.LUN == nil:
 		return api.NewLUN{}, api.Errorf(api.ErrNotFound, fmt.Sprintf("pmsapp lun export %s --initiator %s exports it",
@@ -186,9 +187,14 @@ func withInitiators(v api.Volume, more []string) (api.NewLUN, error) {
 	case len(v.LUN.Initiators) == 0:
 		return api.NewLUN{}, api.Errorf(api.ErrConflict, fmt.Sprintf("pmsapp lun export %s --change --initiator IQN "+
 			"allows only some", v.Name), "the export of %s names no hosts, so every host may log in already", v.Name)
+	case hasRule && describeOwnRule(*v.LUN) != "":
+		return api.NewLUN{}, api.Errorf(api.ErrConflict, fmt.Sprintf("set them for all with pmsapp lun export %s "+
+			"--change, and then add the initiator without them", v.Name),
+			"--address and --chap-user would also hold for the other initiators of %s", v.Name)
 	}
-	l := api.NewLUN{Volume: v.Name, Initiators: slices.Clone(v.LUN.Initiators), CHAPUser: v.LUN.CHAPUser,
-		Paths: v.LUN.Paths, Change: true}
+	l := api.NewLUN{Volume: v.Name, Initiators: slices.Clone(v.LUN.Initiators), Addresses: asked.Addresses,
+		CHAPUser: cmp.Or(asked.CHAPUser, v.LUN.CHAPUser), CHAPSecret: asked.CHAPSecret, Paths: v.LUN.Paths,
+		Change: true}
 	for _, name := range more {
 		if !admits(l.Initiators, name) {
 			l.Initiators = append(l.Initiators, name)

@@ -269,3 +269,52 @@ func TestSiteFileNamesHostsInAnExport(t *testing.T) {
 		t.Errorf("expected the exported file to bring the export back, got %+v", lun)
 	}
 }
+
+func TestSiteFileWithoutHostsKeepsThoseOfAnExport(t *testing.T) {
+	t.Parallel()
+
+	s, file := newHostSite(t, 1), filepath.Join(t.TempDir(), "site.yaml")
+	s.Run("volume create vm --size 16M --replicas 1 --own-target --host esx1")
+
+	for _, c := range []struct {
+		export string
+		others []string
+	}{
+		{"{initiators: [" + esx1 + "], addresses: [127.0.0.21]}", nil},
+		{"{initiators: [" + esx1Second + "], addresses: [127.0.0.77]}", []string{esx1Second}},
+		{"{initiators: [" + esx1 + ", " + esx2 + "]}", []string{esx2}},
+		{"{initiators: [" + esx1 + "]}", nil},
+	} {
+		s.Must(os.WriteFile(file, []byte("volumes: {vm: {export: "+c.export+"}}"), 0o600))
+		s.Run("site apply", file)
+		s.Run("site diff", file)
+
+		lun := s.exportOf("vm")
+		if !slices.Equal(lun.Hosts, []string{"esx1"}) || !slices.Equal(lun.OtherInitiators, c.others) {
+			t.Errorf("%s: expected the host esx1 and the initiators %q, got %+v", c.export, c.others, lun)
+		}
+	}
+}
+
+func TestAdviceAboutAnExportWithHostsWorks(t *testing.T) {
+	t.Parallel()
+
+	s, target := newHostSite(t, 1), targets.TargetName("vm")
+	s.Run("volume create vm --size 16M --replicas 1 --own-target --host esx1")
+
+	add := "lun export vm --add-initiator " + testsite.HostIQN
+	s.Refuses("--address", add+acceptsNoWidening)
+	s.Run(add + " --address 127.0.0.77" + acceptsNoWidening)
+	s.admits(true, claim{testsite.HostIQN, "127.0.0.77", ""}, target)
+	s.admits(false, claim{testsite.HostIQN, "127.0.0.21", ""}, target)
+	s.admits(true, claim{esx1, "127.0.0.21", ""}, target)
+	s.Refuses("other initiators of vm", "lun export vm --address 127.0.0.78 --add-initiator "+esx1Second)
+
+	s.Run("lun export vm --change --host esx1 --host esx2 --only-hosts")
+	s.admits(false, claim{testsite.HostIQN, "127.0.0.77", ""}, target)
+
+	s.Run("lun export vm --change --read-only")
+	s.Refuses("pmsapp lun export vm --change --writable", "lun map vm esx1 --change")
+	s.Run("lun export vm --change --writable")
+	s.mayWrite(true, s.open("vm", claim{esx1, "127.0.0.21", ""}))
+}

@@ -232,11 +232,7 @@ func (b *Backend) ShowLUN(st *catalog.State, v catalog.Volume, e catalog.Export)
 	l := api.LUN{Volume: v.Name, Target: targets.TargetName(v.Name), Number: e.LUN, CHAPUser: e.CHAPUser,
 		Initiators: append([]string{}, catalog.InitiatorsOf(rules)...), Paths: PathsOf(e.Paths),
 		Addresses: AddressesOf(catalog.SourcesOf(rules)), ReadOnly: e.ReadOnly, Portals: b.allPortals(st),
-		HostPortals: b.portalsOfRules(st, rules)}
-
-	if len(st.Hosts) > 0 && api.OwnerOf(v.Name, v.Labels).System == "" {
-		l.KnownHosts = health.KnownHosts(st, v.ID)
-	}
+		HostPortals: b.portalsOfRules(st, rules), KnownHosts: hostsToPropose(st, v)}
 
 	for _, rule := range rules {
 		if rule.Host != "" {

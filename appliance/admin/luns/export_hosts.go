@@ -6,6 +6,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
+	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/input"
 )
@@ -136,6 +137,16 @@ func isSameSources(a, b catalog.SourceAddresses) bool {
 	return slices.Equal(slices.Sorted(slices.Values(AddressesOf(a))), slices.Sorted(slices.Values(AddressesOf(b))))
 }
 
+// hostsToPropose returns the hosts that the export of a volume could name in place of their initiators.
+func hostsToPropose(st *catalog.State, v catalog.Volume) []string {
+	isPlugins := api.OwnerOf(v.Name, v.Labels).System != ""
+	if len(st.Hosts) == 0 || isPlugins || st.MayWrite(catalog.ExportHostsSince) != nil {
+		return nil
+	}
+
+	return health.KnownHosts(st, v.ID)
+}
+
 // MayNameHosts refuses further hosts in the export of a plugin, which decides by itself who may log in.
 func (b *Backend) MayNameHosts(ctx context.Context, v catalog.Volume, e catalog.Export) error {
 	old := b.Cluster.State().Exports[v.ID]
@@ -164,6 +175,9 @@ func (b *Backend) exportToHosts(ctx context.Context, request string, v catalog.V
 		case w.LUN != nil && *w.LUN != old.LUN:
 			return change, api.Errorf(api.ErrConflict.In("lun"), "leave the number out",
 				"%s is exported as LUN %d of a target of its own", v.Name, old.LUN)
+		case w.Change && !w.ReadOnly && old.ReadOnly:
+			return change, api.Errorf(api.ErrConflict, "pmsapp lun export "+v.Name+" --change --writable ends that",
+				"the export of %s is read-only for all hosts", v.Name)
 		}
 
 		for _, name := range hosts {

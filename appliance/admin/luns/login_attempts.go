@@ -88,8 +88,10 @@ func (b *Backend) WithProposals(ctx context.Context, all []api.Harm) []api.Harm 
 }
 
 func proposal(st *catalog.State, h api.Harm) string {
+	mayNameHost := len(h.Hosts) == 0 && st.MayWrite(catalog.ExportHostsSince) == nil
+
 	for _, initiator := range h.Initiators {
-		if host := st.HostOf(initiator); host != "" && len(h.Hosts) == 0 {
+		if host := st.HostOf(initiator); host != "" && mayNameHost {
 			return fmt.Sprintf("%s is the host %s, so give the volume to that host (--host %[2]s)", initiator, host)
 		}
 	}

@@ -151,7 +151,7 @@ func (s *site) start(nodes ...string) {
 	s.must(err)
 	s.t.Cleanup(client.Close)
 
-	client.Retry = timeout
+	client.Retry, client.Accept = timeout, []api.HarmKind{api.WidensAccess}
 	s.client = client
 }
 

@@ -45,12 +45,12 @@ func TestLocksOf(t *testing.T) {
 }
 
 func TestRulesFor(t *testing.T) {
-	all, err := rulesFor([]string{"192.0.2.5/24", "192.0.2.1", "192.0.2.*"}, api.ShareRule{ReadOnly: true})
+	all, err := rulesFor([]string{"192.0.2.0/24", "192.0.2.1", "192.0.2.*"}, api.ShareRule{ReadOnly: true})
 	if err != nil || len(all) != 2 || all[0].Clients.String() != "192.0.2.1/32" ||
 		all[1].Clients.String() != "192.0.2.0/24" || !all[1].ReadOnly {
 		t.Error(all, err)
 	}
-	for _, bad := range [][]string{nil, {""}, {"192.0.2.1", "hv1"}, {"192.0.2.1", "192.0.2.300"}} {
+	for _, bad := range [][]string{nil, {""}, {"192.0.2.1", "hv1"}, {"192.0.2.1", "192.0.2.300"}, {"192.0.2.5/24"}} {
 		if all, err := rulesFor(bad, api.ShareRule{}); !errors.Is(err, api.ErrInvalid) || all != nil {
 			t.Errorf("%q: %v %v", bad, all, err)
 		}

@@ -20,10 +20,11 @@ var unchangeable = map[string]string{
 	"a clone is a volume, and is changed like one": `
 		clone:replicas clone:durability clone:class clone:note clone:label clone:initiator clone:host clone:address
 		clone:lun clone:export`,
-	"volume set changes it for shares, too":                "share:durability",
-	"resize changes it":                                    "volume:size share:size",
-	"the commands for replicas change it":                  "volume:replicas volume:nodes share:replicas share:nodes",
-	"lun export and lun map change it":                     "volume:initiator volume:host volume:address",
+	"volume set changes it for shares, too": "share:durability",
+	"resize changes it":                     "volume:size share:size",
+	"the commands for replicas change it":   "volume:replicas volume:nodes share:replicas share:nodes",
+	"lun export and lun map change it": `
+		volume:initiator volume:host volume:address volume:own-target`,
 	"user password changes it":                             "user:password-file",
 	"token set changes it by --add-host and --remove-host": "token:host",
 	"it says where the thing is, so another value is another thing": `

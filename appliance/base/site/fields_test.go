@@ -130,6 +130,7 @@ const state = `
 	Volume: Cursors ScrubDeadline
 	SecondFactor: Key LastStep RecoveryCodes
 	Snapshot: BackupTo By Due Files Group Hidden ID Index Lineage Padding Size Time Unlocked Volume CompleteIn FrozenFor
+	Snapshot: KeptBlocks
 	SnapshotExport: Asked From Host Target
 	CloneSource: Size Snapshot Volume
 	BootTest: Result Succeeded Time Why

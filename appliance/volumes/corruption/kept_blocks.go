@@ -1,6 +1,7 @@
 package corruption
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,7 +30,8 @@ func keptRanges(snapshots []catalog.Snapshot, unreadable []block.Extent) []block
 
 // TakeKept replaces the unreadable blocks of a volume by the versions that its snapshots keep of them, and returns how
 // many bytes it has replaced. The snapshot that was made last comes first. The mirror overwrites no readable block, so
-// the call can be repeated.
+// the call can be repeated. A block that cannot be read from its newest snapshot is left for such a repetition, because
+// an older version could not be replaced afterwards.
 func (t *Tracker) TakeKept(ctx context.Context, id ids.Volume) (taken int64, err error) {
 	m := t.cfg.Replication.Mirrors()[id]
 	if m == nil {
@@ -38,16 +40,25 @@ func (t *Tracker) TakeKept(ctx context.Context, id ids.Volume) (taken int64, err
 
 	unreadable := m.Status().Corruption.OrNone().Unreadable
 
+	var skipped error
 	for _, x := range catalog.KeptSnapshots(t.cfg.Cluster.State().Snapshots[id], unreadable) {
 		n, err := t.takeFrom(ctx, m, x, block.Intersect(x.KeptBlocks, unreadable))
 		taken += n
+		unreadable = block.Subtract(unreadable, x.KeptBlocks)
 
-		if err != nil {
-			return taken, fmt.Errorf("taking blocks from snapshot %s: %w", x.Name, err)
+		if err == nil {
+			continue
 		}
+
+		err = fmt.Errorf("taking blocks from snapshot %s: %w", x.Name, err)
+		if !errors.Is(err, errKeptUnreadable) {
+			return taken, err
+		}
+
+		skipped = cmp.Or(skipped, err)
 	}
 
-	return taken, nil
+	return taken, skipped
 }
 
 func (t *Tracker) takeFrom(ctx context.Context, m controller.Mirror, x catalog.Snapshot,

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"github.com/pmsapp/pmsapp/internal/block"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
@@ -90,9 +91,10 @@ type (
 		// Unpruned says that the replica has missed a rollback in place, and has given up its last state.
 		Unpruned bool
 		// These fields are those of mirror.Joiner.
-		MayPoison bool
-		KeptIn    []ids.ID
-		IsNew     bool
+		MayPoison  bool
+		KeptIn     []mirror.KeptSnapshot
+		BadSectors []block.Extent
+		IsNew      bool
 	}
 	// StopResync ends a resync. A ResyncEnded event follows, unless the mirror has already proposed to add the replica
 	// to the in-sync set.
@@ -184,5 +186,5 @@ type Member struct {
 func (e StartResync) Joiner() mirror.Joiner {
 	return mirror.Joiner{Place: e.Member.Place, Empty: e.Empty, Linked: !e.Member.Replica.Spec.Source.IsZero(),
 		Accepted: e.Accepted, Durable: e.Member.Replica.Durable, Ahead: e.Ahead, Rejoins: e.Rejoins,
-		Unpruned: e.Unpruned, MayPoison: e.MayPoison, KeptIn: e.KeptIn, IsNew: e.IsNew}
+		Unpruned: e.Unpruned, MayPoison: e.MayPoison, KeptIn: e.KeptIn, BadSectors: e.BadSectors, IsNew: e.IsNew}
 }

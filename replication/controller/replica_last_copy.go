@@ -61,7 +61,8 @@ func (c *Core) sharesUnreadableRanges(tv *catalog.Volume, p catalog.Place) bool 
 
 // noteLeavingBlocks is called for a replica that is about to leave. It has no blocks that the members lack if it is a
 // working member itself, which each failed read has tried, or if it has never been in sync. But a member may
-// have rejoined after those reads, until the scrub that follows a rejoin has ended.
+// have rejoined after those reads, until the scrub that follows a rejoin has ended. And it may be the only one with any
+// bytes of the volume's unreadable ranges, because a resync poisons them on the replicas that join.
 func (c *Core) noteLeavingBlocks(tv *catalog.Volume, p catalog.Place) {
 	stale, isStale := tv.StaleReplicaIn(p.Pool)
 	if isStale && (stale.Synced || stale.Rejoins) || !isStale && (!c.isFenced(p) || tv.ScrubDue) {
@@ -70,7 +71,7 @@ func (c *Core) noteLeavingBlocks(tv *catalog.Volume, p catalog.Place) {
 
 	key := replicaKey{tv.ID, p}
 	a := c.snapshots.absences[key]
-	a.hasNoBetterBlocks = true
+	a.hasNoBetterBlocks = isStale || len(tv.Corruption.OrNone().Unaccepted()) == 0
 	c.snapshots.absences[key] = a
 }
 

@@ -64,14 +64,22 @@ func TestKeptReplicaDoesNotStopTheOnlyMemberOnItsNode(t *testing.T) {
 	}
 }
 
-func TestRemovedMemberIsErasedDespiteLostBlocks(t *testing.T) {
-	s := newLastCopyScript(t, "node a a.1; node b b.1; volume v a.1 b.1; points")
-	s.w.view.Volumes[0].Corruption = lostBlock()
+func TestRemovedMemberIsKeptUntilTheLossOfBlocksIsAccepted(t *testing.T) {
+	for _, isAccepted := range []bool{false, true} {
+		s := newLastCopyScript(t, "node a a.1; node b b.1; volume v a.1 b.1; points")
 
-	s.runAll(leadAndServe + "; work; retire v b; work; shrunk v b; work; wait 2s; work")
+		tv := &s.w.view.Volumes[0]
+		tv.Corruption = lostBlock()
+		if isAccepted {
+			tv.Corruption.Accepted = tv.Corruption.Unreadable
+		}
 
-	if s.w.pool(place("b.1")).replica(volumeID("v")) != nil {
-		t.Errorf("expected the replica to be erased, because reads have tried it, got:\n%s", &s.out)
+		s.runAll(leadAndServe + "; work; retire v b; work; shrunk v b; work; wait 2s; work")
+
+		isKept := s.w.pool(place("b.1")).replica(volumeID("v")) != nil
+		if isKept == isAccepted {
+			t.Errorf("accepted: %t; expected the replica to be kept only otherwise, got:\n%s", isAccepted, &s.out)
+		}
 	}
 }
 

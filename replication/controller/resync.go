@@ -32,7 +32,8 @@ type resync struct {
 	failed   failureStreak
 	obstacle obstacle
 
-	keep keeping
+	keep   keeping
+	unread unreadBlocks
 }
 
 // maxFull is how many resync attempts may fail because the pool is full. After that the replica is resynced without
@@ -189,6 +190,7 @@ func (c *Core) resyncEnded(ev ResyncEnded) {
 		if tv := c.byID[v.id]; tv != nil {
 			c.beginKeep(tv, rs, ev.Status.Unkept)
 		}
+		rs.unread.note(ev.Status.Unread)
 		c.endResync(v, rs, ev.Err)
 	}
 
@@ -222,7 +224,7 @@ func (c *Core) endResync(v *vol, rs *resync, err error) {
 		if tv := c.byID[v.id]; tv != nil {
 			delete(c.snapshots.absences, replicaKey{v.id, placeOf(tv, rs.node)})
 		}
-		rs.failed, rs.keep = failureStreak{}, keeping{}
+		rs.failed, rs.keep, rs.unread = failureStreak{}, keeping{}, unreadBlocks{}
 		v.clone.detachSent = false
 		v.clone.next.pause = backoff{}              // the new member may be able to read what a flatten could not
 		rs.retry = backoff{next: c.now + resyncMin} // by then the view shows that the replica is in sync

@@ -9,6 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/fault"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/replication/mirror"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -113,13 +114,52 @@ func (s *snapshotManager) keepFailed(i *inventory, err error) {
 	}
 }
 
-// keptSnapshotIDs returns the snapshots that keep blocks, and that the replica at p has.
-func (c *Core) keptSnapshotIDs(tv *catalog.Volume, p catalog.Place) (list []ids.ID) {
+// keptSnapshots returns the snapshots that keep blocks, and that the replica at p has.
+func (c *Core) keptSnapshots(tv *catalog.Volume, p catalog.Place) (list []mirror.KeptSnapshot) {
 	for _, x := range catalog.KeptSnapshots(c.view.Snapshots[tv.ID], []block.Extent{{Len: tv.Size}}) {
 		if slices.Contains(x.CompleteIn, p.Pool) {
-			list = append(list, x.ID)
+			list = append(list, mirror.KeptSnapshot{ID: x.ID, Ranges: x.KeptBlocks})
 		}
 	}
 
 	return list
+}
+
+// mayPoison tells whether the next attempt of a resync may join with blocks that no member can read. A member that
+// leaves right after the join is kept only for ranges that the catalog lists, and that list lags. So an earlier attempt
+// must have found them.
+func (c *Core) mayPoison(tv *catalog.Volume, rs *resync) bool {
+	isMember := func(l catalog.LeavingReplica) bool { return hasPlaceOn(tv.InSync, l.Node) }
+	isListed := rs.isCompared && len(tv.Corruption.OrNone().Unreadable) > 0
+
+	return c.view.MayKeepBlocks && (!slices.ContainsFunc(tv.Leaving, isMember) || isListed)
+}
+
+// maxUnreadAttempts is how many attempts wait for a replica's disk to return its version of a lost block. With their
+// pauses they take about two minutes.
+const maxUnreadAttempts = 8
+
+// unreadBlocks has the lost blocks at which the disk of a replica has failed during its resync.
+type unreadBlocks struct {
+	ranges   []block.Extent
+	attempts int // how many have failed there since the last range was added
+}
+
+// note takes the ranges that an attempt could not read.
+func (u *unreadBlocks) note(ranges []block.Extent) {
+	switch {
+	case len(block.Subtract(ranges, u.ranges)) > 0:
+		u.ranges, u.attempts = block.Union(slices.Concat(u.ranges, ranges)), 1
+	case len(ranges) > 0:
+		u.attempts++
+	}
+}
+
+// badSectors returns the ranges that no further attempt waits for.
+func (u *unreadBlocks) badSectors() []block.Extent {
+	if u.attempts < maxUnreadAttempts {
+		return nil
+	}
+
+	return u.ranges
 }

@@ -58,3 +58,42 @@ func TestResyncIsTriedAgainIfItsBlocksCannotBeKept(t *testing.T) {
 		t.Errorf("expected a reason and a further attempt, got %+v:\n%s", rs, &s.out)
 	}
 }
+
+func TestReplacementJoinsWithLostBlocksOnlyAfterTheCatalogListsThem(t *testing.T) {
+	leaving := []catalog.LeavingReplica{{Node: nodeID("a")}}
+
+	for name, x := range map[string]struct {
+		volume           catalog.Volume
+		isCompared, want bool
+	}{
+		"no member leaves":       {want: true},
+		"the first attempt":      {volume: catalog.Volume{Leaving: leaving, Corruption: lostBlock()}},
+		"the list lags":          {volume: catalog.Volume{Leaving: leaving}, isCompared: true},
+		"the list has the block": {catalog.Volume{Leaving: leaving, Corruption: lostBlock()}, true, true},
+	} {
+		s := keptOnB(t)
+		s.c.view.MayKeepBlocks = true
+		x.volume.InSync = []catalog.Place{place("a.1")}
+
+		if got := s.c.mayPoison(&x.volume, &resync{isCompared: x.isCompared}); got != x.want {
+			t.Errorf("%s: expected the permission to poison to be %t", name, x.want)
+		}
+	}
+}
+
+func TestEachUnreadBlockOfAJoinerGetsAllItsAttempts(t *testing.T) {
+	var unread unreadBlocks
+
+	for _, ranges := range [][]block.Extent{{{Len: 4096}}, {{Len: 8192}}} {
+		for attempt := 1; attempt <= maxUnreadAttempts; attempt++ {
+			unread.note(ranges)
+			unread.note(nil) // This attempt has failed for another reason.
+
+			isGivenUp := len(unread.badSectors()) > 0
+			if isGivenUp != (attempt == maxUnreadAttempts) {
+				t.Fatalf("expected %v to be given up only after the last attempt, got %t after %d",
+					ranges, isGivenUp, attempt)
+			}
+		}
+	}
+}

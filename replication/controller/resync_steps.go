@@ -125,9 +125,9 @@ func (c *Core) resetReplica(v *vol, rs *resync, p catalog.Place, why string, spe
 			c.resetReplica(v, rs, p, "its pool does not have that snapshot", spec)
 			return
 		}
-		c.afterResyncStep(v, rs, p, ev.Err, func(*catalog.Volume) {
+		c.afterResyncStep(v, rs, p, ev.Err, func(tv *catalog.Volume) {
 			c.emit(StartResync{Volume: v.id, Member: Member{Place: p, Replica: rep}, Empty: spec.Source.IsZero(),
-				Accepted: c.provenEpochs(p), MayPoison: c.view.MayKeepBlocks, IsNew: true})
+				Accepted: c.provenEpochs(p), MayPoison: c.mayPoison(tv, rs), IsNew: true})
 		})
 	})
 }
@@ -145,7 +145,8 @@ func (c *Core) copyMissed(v *vol, tv *catalog.Volume, rs *resync, p catalog.Plac
 	isAhead := c.snapshots.isRescued(tv, p) && !rs.isCompared
 	c.emit(StartResync{Volume: v.id, Member: Member{Place: p, Replica: rep}, Accepted: c.provenEpochs(p),
 		Ahead: isAhead, Rejoins: behind.Rejoins,
-		MayPoison: c.view.MayKeepBlocks, KeptIn: c.keptSnapshotIDs(tv, p), IsNew: !behind.Synced && !behind.Rejoins,
+		MayPoison: c.mayPoison(tv, rs), KeptIn: c.keptSnapshots(tv, p), BadSectors: rs.unread.badSectors(),
+		IsNew:    !behind.Synced && !behind.Rejoins,
 		Unpruned: rs.fullFailures >= maxFull && c.snapshots.awaitsPruning(tv.ID, p)})
 }
 

@@ -194,4 +194,6 @@ type ResyncStatus struct {
 	// Unkept is set at the end of a resync that has copied all but some blocks that no member can read. It lists those
 	// of which the joiner has a version that no snapshot keeps.
 	Unkept []block.Extent `json:"Unkept,omitempty"`
+	// Unread is set likewise, and lists those at which the joiner's disk has failed.
+	Unread []block.Extent `json:"Unread,omitempty"`
 }

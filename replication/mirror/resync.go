@@ -66,10 +66,12 @@ type resync struct {
 	singleBlocks []block.Extent   // blocks of chunks that no member could read as a whole; copied one by one
 	unreadable   unreadableBlocks // blocks that could not be copied, because no member can read them
 	unkept       []block.Extent   // ResyncStatus.Unkept
+	unread       []block.Extent   // ResyncStatus.Unread
 	stillLost    []block.Extent   // lost blocks that were not repaired on all members; verified after the join
 	mayPoison    bool             // Joiner.MayPoison
 	isNew        bool             // Joiner.IsNew
-	keptIn       []ids.ID         // Joiner.KeptIn
+	keptIn       []KeptSnapshot   // Joiner.KeptIn
+	badSectors   []block.Extent   // Joiner.BadSectors
 	copied       int64            // bytes written to the joiner
 	began        time.Duration
 	estimator    etaEstimator
@@ -94,10 +96,19 @@ type Joiner struct {
 	Unpruned bool `json:"Unpruned,omitempty"`
 	// MayPoison says that the replica may join with blocks that no member can read. They become unreadable there, too,
 	// if it has no version of them, or if one of the snapshots in KeptIn has that version.
-	MayPoison bool     `json:"MayPoison,omitempty"`
-	KeptIn    []ids.ID `json:"KeptIn,omitempty"`
+	MayPoison bool           `json:"MayPoison,omitempty"`
+	KeptIn    []KeptSnapshot `json:"KeptIn,omitempty"`
+	// BadSectors has the ranges at which the replica's disk has failed for so long that it counts as having no version.
+	BadSectors []block.Extent `json:"BadSectors,omitempty"`
 	// IsNew says that the replica has never been in sync. So its zeros are no version of a block.
 	IsNew bool `json:"New,omitempty"`
+}
+
+// KeptSnapshot is a snapshot that keeps a version of some lost blocks. It may have the bytes of other blocks, too, but
+// it does not stay for them, and no admin is offered them.
+type KeptSnapshot struct {
+	ID     ids.ID         `json:"ID"`
+	Ranges []block.Extent `json:"Ranges"`
 }
 
 // StartResync begins to bring a replica into the in-sync set. The caller has made sure that there is a session with
@@ -132,7 +143,7 @@ func (c *Core) StartResync(j Joiner) error {
 	c.rs = &resync{node: node, slot: i, empty: j.Empty, linked: j.Linked, phase: readingIntents, began: c.now,
 		accepted: j.Accepted, relay: lowestSlot(c.members), durable: j.Durable, ahead: j.Ahead || j.Durable > c.durable,
 		lag: joinerLag{window: firstJoinBytes}, rejoins: j.Rejoins, unpruned: j.Unpruned, mayPoison: j.MayPoison,
-		isNew: j.IsNew, keptIn: j.KeptIn}
+		isNew: j.IsNew, keptIn: j.KeptIn, badSectors: j.BadSectors}
 	c.seq = max(c.seq, j.Durable)
 	if from := c.readableSlots(c.members); from != 0 {
 		c.rs.relay = lowestSlot(from)
@@ -196,7 +207,7 @@ func (c *Core) endResync(why error) {
 	rs, st := c.rs, c.resyncStatus()
 	c.rs, c.joiner, c.joinerRequired = nil, -1, false
 	if why == &rs.unreadable {
-		st.Unkept = rs.unkept
+		st.Unkept, st.Unread = rs.unkept, rs.unread
 	}
 	c.emit(Effect{Kind: ResyncDone, Node: rs.node, Resync: *st, Err: why})
 	c.report(Notice{Code: ResyncAborted, Node: rs.node, Err: why})

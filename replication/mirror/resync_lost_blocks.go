@@ -19,11 +19,13 @@ type lostBlock struct {
 	answers  [maxSlots]*peer.BlockChecks // by slot; nil if a replica has given none
 	joiners  []byte                      // what the joiner reads there; nil if it cannot
 	snapshot []byte                      // what it reads in the snapshot that was asked last; nil if it cannot
+	// isMismatch says that the joiner's disk has returned bytes, and that they differ from their checksum.
+	isMismatch bool
 	// isUnwritten says that a member's record of written grains has no write to the block since the joiner left.
 	isUnwritten bool
 	isUnchanged bool // a member's undo log has no write to it since that snapshot
 	points      [maxSlots][]peer.SnapshotPoint
-	keptIn      []ids.ID // the snapshots of Joiner.KeptIn that were not asked yet
+	keptIn      []ids.ID // the snapshots that keep this block, and were not asked yet
 	isRepaired  bool     // no member has failed the repair
 }
 
@@ -54,7 +56,7 @@ func (c *Core) beginLostBlock(k *chunkCopy) {
 		return
 	}
 
-	k.lostBlock = &lostBlock{keptIn: rs.keptIn}
+	k.lostBlock = &lostBlock{keptIn: snapshotsThatKeep(rs.keptIn, k)}
 	k.lost, k.targets = 0, c.membersAndJoiner()
 
 	for i := range c.slots {
@@ -73,6 +75,24 @@ func (c *Core) beginLostBlock(k *chunkCopy) {
 		read := c.sendForLostBlock(k, rs.slot, peer.Read)
 		read.Data, read.Strict = make([]byte, k.len), true
 	}
+
+	if !rs.empty && rs.mayPoison { // Without Repair, this fails if the disk does.
+		c.sendForLostBlock(k, rs.slot, peer.CheckBlocks)
+	}
+}
+
+func snapshotsThatKeep(all []KeptSnapshot, k *chunkCopy) (list []ids.ID) {
+	for _, x := range all {
+		if k.isWithin(x.Ranges) {
+			list = append(list, x.ID)
+		}
+	}
+
+	return list
+}
+
+func (k *chunkCopy) isWithin(ranges []block.Extent) bool {
+	return len(block.Subtract([]block.Extent{{Off: k.off, Len: k.len}}, ranges)) == 0
 }
 
 func (c *Core) sendForLostBlock(k *chunkCopy, i int, kind peer.Kind) *call {
@@ -136,6 +156,9 @@ func (c *Core) giveUpProof(k *chunkCopy) {
 		c.listAndMark(k.off, k.len)
 		rs.stillLost = appendRange(rs.stillLost, block.Extent{Off: k.off, Len: k.len})
 		c.copyDone(k, nil)
+	case b.joiners == nil && !b.isMismatch && !k.isWithin(rs.badSectors): // Its disk may return the bytes later.
+		rs.unread = appendRange(rs.unread, block.Extent{Off: k.off, Len: k.len})
+		c.leaveOutBlock(k)
 	case b.joiners == nil, rs.isNew && (block.IsZero(b.joiners) || isInSource(own)):
 		c.poisonOnJoiner(k)
 	default:

@@ -17,7 +17,11 @@ func (b *lostBlock) note(pc *call) {
 
 	switch pc.Kind {
 	case peer.CheckBlocks:
-		b.answers[pc.slot] = pc.Checks
+		if pc.Repair {
+			b.answers[pc.slot] = pc.Checks
+		} else {
+			b.isMismatch = !isIntact(pc.Checks)
+		}
 	case peer.ReadMissedBlocks:
 		b.isUnwritten = b.isUnwritten || !block.Overlaps(pc.Extents, block.Extent{Off: k.off, Len: k.len})
 	case peer.Read:

@@ -21,6 +21,14 @@ const lostAt = 512 << 10
 // keptPoint is the snapshot point that keeps a joiner's version of that block.
 var keptPoint = ids.ID{7}
 
+// oneBlock returns the range of the block at off.
+func oneBlock(off int64) []block.Extent { return []block.Extent{{Off: off, Len: sumBlock}} }
+
+// keptIn says that a snapshot keeps the block at off.
+func keptIn(point ids.ID, off int64) []mirror.KeptSnapshot {
+	return []mirror.KeptSnapshot{{ID: point, Ranges: oneBlock(off)}}
+}
+
 // badBlocks has the ways in which a block becomes unreadable on node 0.
 var badBlocks = map[string]func(s *rotSite){
 	"rot":          func(s *rotSite) { s.rot(0, lostAt) },
@@ -78,7 +86,7 @@ func (s *rotSite) keepAndJoin(i int) {
 	}
 
 	s.snapshot(i, s.vol.ID, keptPoint)
-	noErr(s.t, s.joinWithPoison(i, mirror.Joiner{KeptIn: []ids.ID{keptPoint}}))
+	noErr(s.t, s.joinWithPoison(i, mirror.Joiner{KeptIn: keptIn(keptPoint, lostAt)}))
 }
 
 // wantLost checks that no host and no replica can read the lost block, and that hosts can read all others.
@@ -292,13 +300,16 @@ func TestUnprovedBlockIsKeptAndNeverServed(t *testing.T) {
 func TestUnprovedBlockStaysUntouchedUntilItIsKept(t *testing.T) {
 	for name, j := range map[string]mirror.Joiner{
 		"no snapshot":                    {},
-		"a snapshot that is gone":        {KeptIn: []ids.ID{keptPoint}},
-		"a snapshot with other bytes":    {KeptIn: []ids.ID{beforeCrash}},
+		"a snapshot that is gone":        {KeptIn: keptIn(keptPoint, lostAt)},
+		"a snapshot with other bytes":    {KeptIn: keptIn(beforeCrash, lostAt)},
+		"a snapshot for another block":   {KeptIn: keptIn(night, lostAt+sumBlock)},
 		"a replica that was not in sync": {IsNew: true},
 	} {
 		runLost(t, name, rotOptions{}, func(s *rotSite) {
 			s.write(lostAt, blockOfByte(1))
 			unproved["the block was written since"](s)
+			s.boot(1)
+			s.snapshot(1, s.vol.ID, night)
 
 			if err := s.joinWithPoison(1, j); !errors.Is(err, mirror.ErrUnreadable) {
 				s.t.Fatalf("the resync should fail at the block, but ends with: %v", err)
@@ -311,6 +322,40 @@ func TestUnprovedBlockStaysUntouchedUntilItIsKept(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestJoinersVersionOutlastsAPassingFaultOfItsDisk(t *testing.T) {
+	runLost(t, "a bad cable", rotOptions{}, func(s *rotSite) {
+		older := unproved["the block was written since"](s)
+		s.failSector(1, lostAt)
+
+		err := s.joinWithPoison(1, mirror.Joiner{BadSectors: oneBlock(lostAt + sumBlock)})
+		if !errors.Is(err, mirror.ErrUnreadable) {
+			s.t.Fatalf("the resync should wait for the joiner's disk, but ends with: %v", err)
+		}
+
+		s.file(1, fileData).badSectors = nil
+		s.keepAndJoin(1)
+
+		s.wantInSnapshot(1, keptPoint, lostAt, older)
+	})
+}
+
+// TestLostChecksumOfASuspectBlockIsNeverSilent has the limit of invariant 14: the member cannot tell this from rot.
+func TestLostChecksumOfASuspectBlockIsNeverSilent(t *testing.T) {
+	runLost(t, "a crash with an active region", rotOptions{}, func(s *rotSite) {
+		s.cutPower(1)
+		s.writeAndLoseChecksum(lostAt, blockOfByte(2))
+
+		for range 20 { // The log forgets the record of that write.
+			s.write(rotRegion, random(rotRegion))
+		}
+		s.crashWithRot()
+
+		s.resync(1, false)
+
+		s.wantNotice(mirror.Corrected, lostAt, sumBlock)
+	})
 }
 
 func TestPoisonLeavesOlderSnapshotsOfTheJoinerReadable(t *testing.T) {
@@ -335,9 +380,10 @@ func TestReplicaWithoutAVersionJoinsAtOnce(t *testing.T) {
 		prepare func(s *rotSite)
 		joiner  mirror.Joiner
 	}{
-		"a new replica":              {reset, mirror.Joiner{Empty: true}},
-		"an interrupted copy":        {reset, mirror.Joiner{IsNew: true}},
-		"its block has a bad sector": {func(s *rotSite) { s.failSector(1, lostAt) }, mirror.Joiner{}},
+		"a new replica":       {reset, mirror.Joiner{Empty: true}},
+		"an interrupted copy": {reset, mirror.Joiner{IsNew: true}},
+		"its block has a bad sector": {func(s *rotSite) { s.failSector(1, lostAt) },
+			mirror.Joiner{BadSectors: oneBlock(lostAt)}},
 	} {
 		runLost(t, name, rotOptions{}, func(s *rotSite) {
 			unproved["the block was written since"](s)

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"bytes"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -98,6 +99,7 @@ func TestKeptVersionOutlastsItsReplica(t *testing.T) {
 
 	s.Insist("volume replica remove v --yes --node node2")
 	s.awaitVolume("v", "to have one replica", func(v api.Volume) bool { return len(v.Replicas) == 1 })
+	s.Insist("pool leftover delete v --node node2 --yes")
 
 	// A new replica has no version of the block, and joins at once.
 	s.Insist("volume replica add v --node node2 --over-subscribe")
@@ -108,4 +110,29 @@ func TestKeptVersionOutlastsItsReplica(t *testing.T) {
 
 	s.insist(0, "volume take-kept-blocks v --yes", "4 KiB of v can be read again")
 	compare(s.Site, "v", want)
+}
+
+func TestMoveKeepsASourceThatHasAnUnreadableBlock(t *testing.T) {
+	s, want := siteWithWitness(t), content(1<<20)
+	s.newLUN("v", 8<<20)
+	s.write("v", 0, want)
+	dir := replicaDir(s.settled("v"), "node1")
+
+	isOnlyOn := func(node string) func(api.Volume) bool {
+		return func(v api.Volume) bool { return len(v.Replicas) == 1 && v.Replicas[0].Node == node }
+	}
+
+	s.Insist("volume replica remove v --yes --node node2")
+	s.awaitVolume("v", "to be only on node1", isOnlyOn("node1"))
+	s.CorruptBlock(dir, want[:4096])
+
+	s.Insist("volume replica move v --from node1 --to node2 --over-subscribe")
+	s.awaitVolume("v", "to be only on node2", isOnlyOn("node2"))
+
+	s.AwaitStatus("the warning last-copy", func(st api.Status) bool { return testsite.HasAlert(st, "last-copy") })
+	s.insist(0, "pool leftover list", "node1")
+
+	if _, err := os.Stat(dir); err != nil {
+		t.Errorf("expected the source to keep its files, got %v", err)
+	}
 }

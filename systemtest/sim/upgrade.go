@@ -19,7 +19,7 @@ func firstVersion(seed uint64) int {
 		return catalog.Version
 	}
 
-	former := []int{catalog.RoomsSince, catalog.ScrambledLogsSince}
+	former := []int{catalog.RoomsSince, catalog.ScrambledLogsSince, catalog.DurableChecksumsSince}
 
 	return former[seed/upgradeEvery%uint64(len(former))]
 }

@@ -86,7 +86,8 @@ func (s *rotSite) keepAndJoin(i int) {
 	}
 
 	s.snapshot(i, s.vol.ID, keptPoint)
-	noErr(s.t, s.joinWithPoison(i, mirror.Joiner{KeptIn: keptIn(keptPoint, lostAt)}))
+	kept := mirror.KeptSnapshot{ID: keptPoint, Ranges: []block.Extent{{Len: rotSize}}}
+	noErr(s.t, s.joinWithPoison(i, mirror.Joiner{KeptIn: []mirror.KeptSnapshot{kept}}))
 }
 
 // wantLost checks that no host and no replica can read the lost block, and that hosts can read all others.
@@ -236,10 +237,15 @@ var unproved = map[string]func(s *rotSite) []byte{
 		return s.stored(1)
 	},
 	"the joiner's block has rotted, and was accepted": func(s *rotSite) []byte {
+		s.writeAgain(lostAt) // So no undo log proves the joiner's block corrupt.
 		s.dropSnapshots()
 		s.crashAfterWrite(1)
 		s.rot(0, lostAt)
 		s.rot(1, lostAt+512)
+
+		s.boot(1)
+		read := peer.Command{Kind: peer.Read, Off: lostAt, Len: sumBlock, Data: make([]byte, sumBlock)}
+		noErr(s.t, s.call(1, read).Err)
 
 		return s.stored(1)
 	},

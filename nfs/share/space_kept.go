@@ -1,6 +1,7 @@
 package share
 
 import (
+	"math"
 	"sort"
 
 	"github.com/pmsapp/pmsapp/internal/block"
@@ -13,7 +14,7 @@ import (
 // keptWindow is for how many bytes of the volume one request asks where they have data.
 const keptWindow = 1 << 30
 
-// keptSpace is the freed space with data that a share with uncertain files had when it opened.
+// keptSpace is the data without a file that a share with uncertain files had when it opened.
 type keptSpace struct {
 	extents  []block.Extent // sorted
 	searched int64          // up to which offset of the volume extents is complete
@@ -34,14 +35,24 @@ func (z *zeroer) updateKept(t *filetree.Tree) error {
 			return err
 		}
 
-		freed := extentsOf(freedBetween(t, window.Off, window.Off+window.Len))
-		k.extents = append(k.extents, block.Intersect(freed, block.Union(window.Extents))...)
+		unowned := unownedBetween(t, window.Off, window.Off+window.Len)
+		k.extents = append(k.extents, block.Intersect(unowned, block.Union(window.Extents))...)
 		k.searched += window.Len
 		z.s.zeroProgress.Add(1) // A write that lacks space goes on waiting.
 	}
 	k.isKnown = true
 
 	return nil
+}
+
+// unownedBetween returns the space from one offset to another that is freed, or that deleted files have yet to free.
+func unownedBetween(t *filetree.Tree, from, end int64) []block.Extent {
+	all := extentsOf(freedBetween(t, from, end))
+	for _, ino := range t.Orphans(math.MaxInt) {
+		all = append(all, extentsOf(t.Extents(ino, 0, filetree.MaxFile, math.MaxInt))...)
+	}
+
+	return block.Intersect(block.Union(all), []block.Extent{{Off: from, Len: end - from}})
 }
 
 func extentsOf(spans []filetree.Span) (all []block.Extent) {

@@ -3,6 +3,7 @@ package share
 import (
 	"bytes"
 	"errors"
+	"math"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -150,6 +151,32 @@ func TestDataWithoutAFileIsKeptUntilNoFileIsUncertain(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestTheDataOfADeletedFileOfTheOlderTreeIsKeptToo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &forcedShare{heldShare: newHeldShare(t, 16<<20)}
+		s.uncertain = s.store("image", 1<<20)
+		sparse := s.store("sparse", 0)
+		for i := range int64(20) {
+			write(t, s.Share, sparse, i<<20, nonZero(filetree.Block))
+		}
+		s.Close(nil)
+
+		removal := filetree.Batch{Ops: []filetree.Op{{Kind: filetree.Remove, Dir: filetree.Root, Name: "sparse"}}}
+		older, _ := s.w.now().Apply(removal, math.MaxInt64)
+		s.newer = older.Extents(sparse.Ino, 0, filetree.MaxFile, 100)
+		if len(older.Orphans(1)) == 0 || len(s.newer) == 0 {
+			t.Fatal("expected a deleted file that still has extents, got none")
+		}
+
+		s.w.tree = older.WithUncertainFiles(filetree.Proof{}).WithUntrustedFreeSpace(0)
+		s.reopen()
+		s.expectNewerData(true)
+
+		s.remove("image")
+		s.expectNewerData(false)
+	})
 }
 
 func (s *forcedShare) remove(name string) {

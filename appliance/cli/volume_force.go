@@ -15,7 +15,7 @@ type volumeForceCmd struct {
 	Replica string `help:"The node whose replica the volume goes on with; without it nothing is done, and they are listed." placeholder:"NODE"`
 	Pool    string `help:"The pool on that node, if it has several replicas." placeholder:"PATH"`
 
-	Incomplete bool `help:"Accept a replica that was never in sync, is half resynced or is half rolled back: no copy of any one moment. After a restore of the catalog: one that another has on record as not in sync. Until an upgrade is finished: one with uncertain files, which are then served."`
+	Incomplete bool `help:"Accept a replica that was never in sync, is half resynced or is half rolled back: no copy of any one moment. After a restore of the catalog: one that another has on record as not in sync, or whose newer files are lost. Until an upgrade is finished: one with uncertain files, which are then served."`
 
 	KeepContent bool `help:"Give up the rollback or restore that a forced quorum has interrupted."`
 

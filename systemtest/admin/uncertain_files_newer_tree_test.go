@@ -108,6 +108,7 @@ var waysToAnOlderCatalog = map[string]struct {
 		s.workForADay()
 		s.restoreWithoutForce(backup)
 		s.expectPreview("to keep them, run pmsapp cluster upgrade finish first")
+		s.Refuses("the force would erase them", "volume force office --replica node1 --yes")
 
 		s.Insist("cluster upgrade finish --yes")
 		s.expectPreview("which is newer than that of the catalog")
@@ -133,7 +134,7 @@ func (s officeSite) expectPreview(want string) {
 
 	var preview api.Forced
 	s.Await("the preview", func(ctx context.Context) (_ bool, err error) {
-		preview, err = s.Client().ForceVolume(ctx, "office", api.Force{Replica: "node1"})
+		preview, err = s.Client().ForceVolume(ctx, "office", api.Force{Replica: "node1", Incomplete: true})
 		return err == nil, nil
 	})
 
@@ -193,7 +194,7 @@ func TestAnOldCatalogKeepsTheNewerBlocksOfAnUncertainFile(t *testing.T) {
 	backup := s.beforeNewerTrees(s.copyCatalog())
 
 	s.workForADay()
-	s.restoreCatalog(backup)
+	s.restoreOldCatalog(backup)
 	s.expectOnlyImageToBeUncertain()
 	s.save("menu") // It needs most of the share's space to be zeroed.
 
@@ -205,4 +206,18 @@ func TestAnOldCatalogKeepsTheNewerBlocksOfAnUncertainFile(t *testing.T) {
 	if err != nil || !bytes.Equal(got, newImage()) {
 		t.Errorf("expected the newest image in the pool, got %q (%v) after %q", wordsOf(got), err, out)
 	}
+}
+
+func TestAnOldCatalogErasesNoNewerFileWithoutConsent(t *testing.T) {
+	s := newOfficeSite(t, 1, "node1")
+	backup := s.beforeNewerTrees(s.copyCatalog())
+	s.writePage("letter", 0, "letter")
+
+	s.restoreWithoutForce(backup)
+	s.expectPreview("newer files are lost")
+	s.Refuses("the force would erase them", "volume force office --replica node1 --yes")
+
+	s.Insist("cluster upgrade finish --yes")
+	s.Insist("volume force office --replica node1 --yes")
+	s.expectFile("letter", imagePage("letter"))
 }

@@ -40,18 +40,18 @@ var waysBackInTime = map[string]struct {
 	recover  func(officeSite)
 }{
 	"a restored catalog": {1, "node1", func(s officeSite) {
-		s.restoreCatalog(s.copyCatalogAndReuse())
+		s.restoreOldCatalog(s.copyCatalogAndReuse())
 	}},
 	"a catalog that is restored after a crash": {1, "node1", func(s officeSite) {
 		backup := s.copyCatalogAndReuse()
 		s.Must(s.Kill(0))
-		s.restoreCatalog(backup)
+		s.restoreOldCatalog(backup)
 	}},
 	"a catalog that is restored twice": {1, "node1", func(s officeSite) {
 		backup := s.copyCatalogAndReuse()
-		s.restoreCatalog(backup)
+		s.restoreOldCatalog(backup)
 		s.Insist("snapshot create office --name between")
-		s.restoreCatalog(backup)
+		s.restoreOldCatalog(backup)
 	}},
 	"a stale replica": {3, "node1,node2", func(s officeSite) {
 		s.save("salary")
@@ -120,7 +120,7 @@ func TestNoReaderGetsTheBytesOfAnUncertainFile(t *testing.T) {
 	s.Run("snapshot create office --name sound")
 	backup := s.beforeNewerTrees(s.copyCatalog())
 	s.replace("menu", "salary")
-	s.restoreCatalog(backup)
+	s.restoreOldCatalog(backup)
 	s.Insist("share resize office 64M")
 
 	s.Insist("snapshot create office --name forced")
@@ -254,6 +254,14 @@ func (s officeSite) restoreCatalog(backup string) {
 
 	s.restoreWithoutForce(backup)
 	s.Insist("volume force office --replica node1 --yes")
+}
+
+// restoreOldCatalog restores a backup that cannot take the pool's newer tree, and gives the newer files up.
+func (s officeSite) restoreOldCatalog(backup string) {
+	s.T.Helper()
+
+	s.restoreWithoutForce(backup)
+	s.Insist("volume force office --replica node1 --incomplete --yes")
 }
 
 func (s officeSite) restoreWithoutForce(backup string) {

@@ -214,16 +214,16 @@ func (s *site) restoreCatalog(file string) {
 		if _, isShare := s.Shares[volume]; isShare && s.Version < catalog.PoolMetadataSince {
 			s.expectUncertainFilesToBeRefused(force)
 			force += " --incomplete"
-		} else if isShare && s.wasKilled && s.Version < catalog.UncertainFilesSince {
-			force += " --incomplete" // A file that was being written at the kill is uncertain.
+		} else if isShare && s.Version < catalog.NewerTreesSince {
+			force += " --incomplete" // The pool's tree is newer than the copy of the catalog, which cannot take it.
 		}
 
 		s.run("%s", force)
 	}
 
-	// Release 0.7.0 has left the file of writeLast marked, and its regions active for the stale replica. So nothing
-	// shows that it has stopped in order. All other files have to be proved.
-	if s.Version == catalog.UncertainFilesSince && !s.wasKilled {
+	// Release 0.7.0 has left the file of writeLast marked, also when it stopped in order. All other files have to be
+	// proved.
+	if s.Version == catalog.UncertainFilesSince {
 		s.run("share accept-files office /projects/plan")
 	}
 

@@ -93,10 +93,6 @@ func (b *Backend) settledVerdicts(ctx context.Context, isWanted func(catalog.Vol
 		return !slices.ContainsFunc(all, func(v verdict) bool { return v.isPending })
 	})
 
-	if b.Cluster.State().MayWrite(catalog.NewerTreesSince) == nil {
-		return all
-	}
-
 	// Only an admin may decide that uncertain files are served, or that newer files are lost.
 	for i, v := range all {
 		if v.objection != "" {
@@ -105,7 +101,7 @@ func (b *Backend) settledVerdicts(ctx context.Context, isWanted func(catalog.Vol
 
 		req := controller.ForceVolume{Volume: v.volume.ID, Node: v.chosen.Node, Pool: v.chosen.Pool}
 		check, _ := b.checkFiles(ctx, req) // after an error the force fails, too
-		if check.isServed || check.newerLost != nil {
+		if check.refusal(req) != nil {
 			all[i].objection = controller.FileTreeOutdated
 		}
 	}

@@ -23,9 +23,8 @@ import (
 const callProveFiles cluster.Method[proofRequest, poolmeta.Comparison] = "prove-files"
 
 type proofRequest struct {
-	Volume   ids.Volume `json:"volume"`
-	Pool     ids.Pool   `json:"pool"`
-	IsClosed bool       `json:"closed,omitempty"` // the replica was closed in order, so marks count for nothing
+	Volume ids.Volume `json:"volume"`
+	Pool   ids.Pool   `json:"pool"`
 }
 
 // fileCheck is the result of comparing a share's tree with a replica.
@@ -78,9 +77,7 @@ func (b *Backend) checkFiles(ctx context.Context, req controller.ForceVolume) (f
 		return fileCheck{}, fmt.Errorf("%w: the replica of %s does not answer", controller.ErrUnusable, v.Name)
 	}
 
-	// Earlier releases leave files marked when they stop in order. Only their clean replicas show such a stop.
-	isClosed := st.MayWrite(catalog.NewerTreesSince) != nil && !chosen.Silent && chosen.Active == 0
-	request := proofRequest{Volume: v.ID, Pool: chosen.Place.Pool, IsClosed: isClosed}
+	request := proofRequest{Volume: v.ID, Pool: chosen.Place.Pool}
 
 	// Until the upgrade is finished, the node may not know the call.
 	mayMark := st.MayWrite(catalog.UncertainFilesSince) == nil
@@ -112,15 +109,21 @@ func (b *Backend) checkFiles(ctx context.Context, req controller.ForceVolume) (f
 
 var errTreeChanged = errors.New("they have changed meanwhile")
 
-// refusal returns an error if uncertain files would be served without an admin's consent.
+// refusal returns an error if uncertain files would be served, or newer files lost, without an admin's consent.
 func (c fileCheck) refusal(req controller.ForceVolume) error {
-	if !c.isServed || req.Incomplete {
+	switch {
+	case req.Incomplete:
 		return nil
+	case c.isServed:
+		return api.Errorf(api.ErrConflict, "run pmsapp cluster upgrade finish first, so that these files can be held "+
+			"back; or serve them as they are: --incomplete",
+			"%d of the share's files may have bytes of other files, or be corrupt", c.uncertain)
+	case c.newerLost != nil:
+		return api.Errorf(api.ErrConflict, c.newerLost.Error()+"; or give them up: --incomplete",
+			"the replica's pool knows newer files of the share than the catalog, and the force would erase them")
 	}
 
-	return api.Errorf(api.ErrConflict, "run pmsapp cluster upgrade finish first, so that these files can be held "+
-		"back; or serve them as they are: --incomplete",
-		"%d of the share's files may have bytes of other files, or be corrupt", c.uncertain)
+	return nil
 }
 
 // describe says in some sentences what becomes of the files of a volume.
@@ -160,7 +163,7 @@ func (b *Backend) proveOwnFiles(ctx context.Context, q proofRequest) (poolmeta.C
 		return poolmeta.Comparison{}, catalog.ErrNoReplica
 	}
 
-	found, err := poolmeta.Compare(dir, st.Volumes[q.Volume], st.Trees[q.Volume], q.IsClosed)
+	found, err := poolmeta.Compare(dir, st.Volumes[q.Volume], st.Trees[q.Volume])
 	if errors.Is(err, replica.ErrClosed) {
 		return found, catalog.ErrNoReplica
 	}

@@ -39,6 +39,7 @@ type newerTree struct {
 // These errors complete a sentence for the admin.
 var (
 	errUpgradeFirst = errors.New("to keep them, run pmsapp cluster upgrade finish first")
+	errForcedBefore = errors.New("save them first with pmsapp pool extract, because the share was forced before")
 	errTooManyFiles = errors.New("the shares of this cluster would have too many files")
 )
 
@@ -46,6 +47,11 @@ var (
 // impossible.
 func (b *Backend) withNewerTree(ctx context.Context, check fileCheck, v catalog.Volume,
 	chosen controller.ForceCandidate, found poolmeta.NewerTree) (fileCheck, error) {
+	if !v.Foreign {
+		check.newerLost = errForcedBefore
+		return check, nil
+	}
+
 	st := b.Cluster.State()
 	if st.MayWrite(catalog.NewerTreesSince) != nil {
 		check.newerLost = errUpgradeFirst

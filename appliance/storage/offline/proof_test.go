@@ -2,6 +2,7 @@ package offline
 
 import (
 	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/storage/offline/poolmeta"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/filetree"
+	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/replication/peer"
 )
 
@@ -65,7 +67,7 @@ func (n *node) expectUncertain(want string) {
 	n.t.Helper()
 
 	tree := n.state.Trees[idOf("files")]
-	found, err := poolmeta.Compare(n.store.MetadataDirs()[0], n.state.Volumes[idOf("files")], tree, false)
+	found, err := poolmeta.Compare(n.store.MetadataDirs()[0], n.state.Volumes[idOf("files")], tree)
 
 	paths := tree.Paths(tree.WithUncertainFiles(found.Proof).UncertainFiles())
 	if got := strings.Join(slices.Sorted(maps.Values(paths)), " "); got != want {
@@ -113,12 +115,38 @@ func TestAPoolOffersItsTreeOnlyIfTheCatalogHasMissedCommands(t *testing.T) {
 		"a newer backup":        {n.state.Trees[idOf("files")], true, false},
 		"no restore":            {older, false, false},
 	} {
-		found, err := poolmeta.Compare(n.store.MetadataDirs()[0],
-			catalog.Volume{ID: idOf("files"), Foreign: c.isForeign}, c.tree, false)
+		share := n.state.Volumes[idOf("files")]
+		share.Foreign = c.isForeign
+
+		found, err := poolmeta.Compare(n.store.MetadataDirs()[0], share, c.tree)
 		check(t, err)
 
 		if got := found.Newer != nil; got != c.want {
 			t.Errorf("%s: expected an offer: %v, got %v", name, c.want, got)
 		}
+	}
+}
+
+func TestAReplicaThatAnEarlierForceHasNotChosenMayStillBeAhead(t *testing.T) {
+	id := idOf("files")
+	n := newNode(t, false)
+	n.createShare()
+	older := n.state.Trees[id]
+
+	a, _ := older.Lookup(filetree.Root, "a")
+	mark := filetree.Batch{Ops: []filetree.Op{{Kind: filetree.Mark, Ino: a.Ino}}}
+	n.state.Trees[id], _ = older.Apply(mark, math.MaxInt64)
+	n.createFile(filetree.Root, "c", 2)
+	n.save()
+
+	n.state.Trees[id] = older
+	n.expectUncertain("")
+
+	n.changeVolume("files", func(v *catalog.Volume) { v.Lineage = ids.NewLineage() })
+	n.expectUncertain("/a")
+
+	found, err := poolmeta.Compare(n.store.MetadataDirs()[0], n.state.Volumes[id], older)
+	if err != nil || found.Newer == nil {
+		t.Errorf("expected the pool to report its newer tree, got none (%v)", err)
 	}
 }

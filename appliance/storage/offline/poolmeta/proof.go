@@ -28,10 +28,8 @@ type NewerTree struct {
 }
 
 // Compare finds the files of a share's tree that the pool's replica has as they once were. Nobody may write to that
-// replica. The parameter isClosed says that it has taken no write since the copy was saved. An error says why the
-// pool's copy proves nothing.
-func Compare(dir *replica.MetadataDir, share catalog.Volume, tree *filetree.Tree, isClosed bool) (c Comparison,
-	_ error) {
+// replica. An error says why the pool's copy proves nothing.
+func Compare(dir *replica.MetadataDir, share catalog.Volume, tree *filetree.Tree) (c Comparison, _ error) {
 	names, err := readNamesIn(dir)
 	if err != nil {
 		return c, err
@@ -55,11 +53,12 @@ func Compare(dir *replica.MetadataDir, share catalog.Volume, tree *filetree.Tree
 			return err
 		}
 
-		// Only a catalog that was restored, or whose quorum was forced, can have missed commands.
-		mayBeAhead := share.Foreign && !isClosed
+		// Only a catalog that was restored, or whose quorum was forced, can have missed commands. A force clears
+		// Foreign, but the replicas that it has not chosen may still be ahead.
+		mayBeAhead := share.Foreign || record.Lineage != share.Lineage
 		evidence := filetree.Evidence{Saved: saved, MayHaveChanged: zeroed.Overlaps, MayBeAhead: mayBeAhead}
 		c.Proof = tree.Prove(evidence)
-		if share.Foreign && saved.MayBeNewerThan(tree) {
+		if mayBeAhead && saved.MayBeNewerThan(tree) {
 			c.Newer = &NewerTree{Tree: record.Tree, Proof: saved.Prove(evidence)}
 		}
 

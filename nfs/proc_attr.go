@@ -61,13 +61,14 @@ func (c *call) access(ctx context.Context) error {
 	if err := c.decodeArgs(&a); err != nil {
 		return err
 	}
-	var attr, live nfs3.Attr
+	var attr nfs3.Attr
+	var granted uint32
 	f, err := c.resolveHandle(ctx, a.File)
 	if err == nil {
 		attr, err = c.share.Getattr(ctx, f)
 	}
 	if err == nil {
-		live, err = c.liveAttr(f, attr)
+		granted, err = c.grantedAccess(File{Ref: f, Attr: attr})
 	}
 	ok, err := c.putStatus(ctx, err)
 	if err != nil {
@@ -78,8 +79,23 @@ func (c *call) access(ctx context.Context) error {
 		return nil
 	}
 	c.putPostOpAttr(&attr)
-	c.out.Uint32(c.user.access(attr, c.rule.ReadOnly) & c.user.access(live, c.rule.ReadOnly) & a.Access)
+	c.out.Uint32(granted & a.Access)
 	return nil
+}
+
+// grantedAccess returns all permissions that the caller has on a file.
+func (c *call) grantedAccess(f File) (uint32, error) {
+	live, err := c.liveAttr(f.Ref, f.Attr)
+	if err != nil {
+		return 0, err
+	}
+
+	isWithinReach, err := c.isWithinReach(f)
+	if err != nil || !isWithinReach {
+		return 0, err
+	}
+
+	return c.user.access(f.Attr, c.rule.ReadOnly) & c.user.access(live, c.rule.ReadOnly), nil
 }
 
 // fsstat answers FSSTAT (RFC 1813 3.3.18) with the share's total and free bytes and inodes.

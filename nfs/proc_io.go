@@ -56,7 +56,11 @@ func (c *call) requireDataAccess(f Ref, want uint32) error {
 		return err
 	}
 
-	return c.require(f, a, func(a nfs3.Attr) bool { return c.user.mayData(a, want) })
+	if err := c.require(f, a, func(a nfs3.Attr) bool { return c.user.mayData(a, want) }); err != nil {
+		return err
+	}
+
+	return requireAllowed(c.isWithinReach(File{Ref: f, Attr: a}))
 }
 
 // write handles WRITE (RFC 1813 3.3.7): it checks the range and the caller's permission, and writes the data.

@@ -61,7 +61,7 @@ func (c *call) lookUp(ctx context.Context, dir Ref, s string) (File, *nfs3.Attr,
 
 	f, dirAttr, err := c.share.Lookup(ctx, dir, s)
 	if err == nil {
-		err = c.requireEntryAccess(Name{Dir: dir, Name: s}, f)
+		err = requireAllowed(c.mayUseEntry(Name{Dir: dir, Name: s}, f))
 	}
 
 	return f, dirAttr, err

@@ -56,6 +56,9 @@ type SnapshotShare interface {
 	Share
 	// LiveRef returns the Ref that the same file has in the live share, if it still exists.
 	LiveRef(Ref) Ref
+	// NamesOf returns the names of a file in the snapshot, without calling Confirm. The first call may read all
+	// directories.
+	NamesOf(Ref) ([]Name, error)
 }
 
 // Snapshot is an entry of the directory .snapshots.

@@ -55,14 +55,47 @@ type entryToday struct {
 	dir       Ref        // the live directory of the entry
 }
 
+// liveDir returns the live directory that stands for one of a snapshot: the same one, or else what has its name now.
+// The result is stale if there is neither.
+func (c *call) liveDir(snapshot SnapshotShare, dir Ref) (Ref, error) {
+	same := snapshot.LiveRef(dir)
+	_, exists, err := c.peekLive(same)
+	if exists || err != nil {
+		return same, err
+	}
+
+	names, err := snapshot.NamesOf(dir)
+	if len(names) == 0 || err != nil {
+		return same, err
+	}
+
+	parent, err := c.liveDir(snapshot, names[0].Dir)
+	if err != nil {
+		return same, err
+	}
+
+	successor, err := c.export.Share.PeekName(parent, names[0].Name)
+	_, exists, err = c.peekResult(successor, err)
+	if !exists {
+		return same, err
+	}
+
+	return successor.Ref, nil
+}
+
 // followEntry looks for the entry of the file f among the live files.
-func (c *call) followEntry(at Name, f Ref) (today entryToday, _ error) {
+func (c *call) followEntry(at Name, f Ref) (today entryToday, err error) {
 	snapshot, is := c.checkedSnapshot()
 	if !is || at.Name == "." || at.Name == ".." {
 		return today, nil
 	}
 
-	today.dir, f = snapshot.LiveRef(at.Dir), snapshot.LiveRef(f)
+	today.dir, err = c.liveDir(snapshot, at.Dir)
+	if err != nil {
+		return today, err
+	}
+
+	f = snapshot.LiveRef(f)
 	named, err := c.export.Share.PeekName(today.dir, at.Name)
 	_, isNamed, err := c.peekResult(named, err)
 	if err != nil || (isNamed && named.Ref == f) {
@@ -79,24 +112,62 @@ func (c *call) followEntry(at Name, f Ref) (today entryToday, _ error) {
 	return today, err
 }
 
-// requireEntryAccess checks that a file of a snapshot was neither moved out of the user's reach, nor replaced by a
-// private one.
-func (c *call) requireEntryAccess(at Name, f File) error {
+// mayUseEntry tells whether a file of a snapshot was neither moved out of the user's reach, nor replaced by a private
+// one.
+func (c *call) mayUseEntry(at Name, f File) (bool, error) {
 	today, err := c.followEntry(at, f.Ref)
 
-	isAllowed := true
 	switch {
 	case today.moved != nil && !c.user.owns(today.moved.Attr):
-		isAllowed, err = c.mayReach(today.moved.Ref, today.dir)
+		return c.mayReach(today.moved.Ref, today.dir)
 	case today.successor != nil && !c.user.owns(f.Attr):
-		isAllowed = c.user.mayStillRead(f.Attr, *today.successor)
+		return c.user.mayStillRead(f.Attr, *today.successor), err
 	}
 
+	return true, err
+}
+
+// requireAllowed turns the answer of a check into a status.
+func requireAllowed(isAllowed bool, err error) error {
 	if err != nil || isAllowed {
 		return err
 	}
 
 	return unconfirmedStatus{nfs3.ErrAccess}
+}
+
+// isWithinReach tells whether a LOOKUP of some name of a file would give the user its handle. A client shares the
+// handles that it has looked up among its users.
+func (c *call) isWithinReach(f File) (bool, error) {
+	snapshot, is := c.checkedSnapshot()
+	if !is {
+		return true, nil
+	}
+
+	// These cases need no names, which are costly. A file that loses a name gets a new ctime.
+	live, exists, err := c.peekLive(snapshot.LiveRef(f.Ref))
+	switch {
+	case err != nil:
+		return false, err
+	case exists && (c.user.owns(live) || live.Ctime == f.Attr.Ctime):
+		return true, nil
+	case !exists && c.user.owns(f.Attr), f.Ref == snapshot.Root():
+		return true, nil
+	}
+
+	names, err := snapshot.NamesOf(f.Ref)
+	if err != nil {
+		return false, err
+	}
+
+	for _, at := range names {
+		may, err := c.mayUseEntry(at, f)
+		if may || err != nil {
+			return may, err
+		}
+	}
+
+	return len(names) == 0, nil
 }
 
 // mayStillRead tells whether u may read and search a file's successor as far as the file itself.

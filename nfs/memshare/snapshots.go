@@ -63,3 +63,5 @@ func (s *Snapshots) LiveDirs(_, _ nfs.Ref) ([]nfs.Ref, error) { return nil, nfs3
 type deletedFiles struct{ *Share }
 
 func (deletedFiles) LiveRef(nfs.Ref) nfs.Ref { return nfs.Ref{} }
+
+func (deletedFiles) NamesOf(nfs.Ref) ([]nfs.Name, error) { return nil, nil }

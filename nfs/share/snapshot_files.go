@@ -43,6 +43,7 @@ type SnapshotFiles struct {
 	block     int64         // size of the device's logical block in bytes
 	readSlots chan struct{} // an entry for each Read that is using the device
 	used      atomic.Int64  // how many files were looked up in the tree
+	names     nameIndex
 }
 
 var (

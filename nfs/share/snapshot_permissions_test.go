@@ -3,6 +3,7 @@ package share
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"strings"
 	"testing"
@@ -143,6 +144,24 @@ func (o *office) readOldNotes(c *nfsclient.Client) error {
 	return err
 }
 
+// mayUseCachedPath tells whether Linux lets a user read the old notes after another user has looked them up. It then
+// only asks for the permissions on each part of the path.
+func (o *office) mayUseCachedPath(c *nfsclient.Client) bool {
+	search, _, err := c.Access(o.t.Context(), o.handle(".snapshots/old/team"), nfs3.AccessLookup)
+	o.must(search, err)
+
+	file := o.handle(".snapshots/old/team/notes")
+	granted, _, err := c.Access(o.t.Context(), file, nfs3.AccessRead)
+	o.must(granted, err)
+
+	_, err = c.Read(o.t.Context(), file, 0, 4)
+	if (granted != 0) != (err == nil) {
+		o.t.Errorf("expected ACCESS and READ of a cached handle to agree, got %#x and %v", granted, err)
+	}
+
+	return search != 0 && granted != 0
+}
+
 // listsHandleOfOldNotes tells whether READDIRPLUS gives a user a handle that allows reading.
 func (o *office) listsHandleOfOldNotes(c *nfsclient.Client) bool {
 	dir, err := o.find(c, ".snapshots/old/team")
@@ -172,6 +191,14 @@ func TestWhatIsPrivateTodayIsPrivateInASnapshot(t *testing.T) {
 		at := o.at("team/notes")
 		o.must(o.alice.Remove(o.t.Context(), at.Dir, at.Name))
 	}
+	remakeFolder := func(mode uint32) func(*office) {
+		return func(o *office) {
+			remove(o)
+			o.must(o.alice.Rmdir(o.t.Context(), o.top, "team"))
+			o.must(o.alice.Mkdir(o.t.Context(), o.top, "team", nfs3.SetAttr{Mode: new(uint32(0o755))}))
+			o.save("team/notes", mode)
+		}
+	}
 
 	for name, c := range map[string]struct {
 		change    func(*office)
@@ -189,6 +216,8 @@ func TestWhatIsPrivateTodayIsPrivateInASnapshot(t *testing.T) {
 		"a move to a private folder":   {func(o *office) { o.move("team/notes", "private/notes") }, true},
 		"a folder in a private folder": {func(o *office) { o.move("team", "private/team") }, true},
 		"a private successor":          {replace(0o600), true},
+		"a public file in a new team":  {remakeFolder(0o644), false},
+		"a private file in a new team": {remakeFolder(0o600), true},
 		"a move below a private folder": {func(o *office) {
 			o.move("team/notes", "public/notes")
 			o.move("public", "private/public")
@@ -214,6 +243,9 @@ func TestWhatIsPrivateTodayIsPrivateInASnapshot(t *testing.T) {
 			if got := o.readOldNotes(o.bob); !errors.Is(got, want) {
 				t.Errorf("expected another user to get %v, got %v", want, got)
 			}
+			if got := o.mayUseCachedPath(o.bob); got == c.isPrivate {
+				t.Errorf("expected another user to read with cached handles: %v, got %v", !c.isPrivate, got)
+			}
 			if c.isPrivate && o.listsHandleOfOldNotes(o.bob) {
 				t.Error("expected a listing to give another user no usable handle, but it does")
 			}
@@ -221,5 +253,29 @@ func TestWhatIsPrivateTodayIsPrivateInASnapshot(t *testing.T) {
 				t.Errorf("expected the owner and root to read the file, got %v", err)
 			}
 		})
+	}
+}
+
+func TestASnapshotFindsTheNameOfEachFile(t *testing.T) {
+	o := newOffice(t)
+	for i := range 100 {
+		o.save(fmt.Sprint("public/", i), 0o644)
+	}
+
+	tree, err := o.share.tree()
+	o.must(tree, err)
+	snapshot := OpenSnapshot(SnapshotConfig{Snapshot: ids.ID{2}, Tree: tree, Device: o.share.cfg.Device})
+	dir, err := snapshot.PeekName(snapshot.Root(), "public")
+	o.must(dir, err)
+
+	for i := range 100 {
+		want := nfs.Name{Dir: dir.Ref, Name: fmt.Sprint(i)}
+		file, err := snapshot.PeekName(want.Dir, want.Name)
+		o.must(file, err)
+
+		got, err := snapshot.NamesOf(file.Ref)
+		if err != nil || len(got) != 1 || got[0] != want {
+			t.Errorf("expected the name %v, got %v (%v)", want, got, err)
+		}
 	}
 }

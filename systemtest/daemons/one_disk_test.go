@@ -83,7 +83,7 @@ func (s *oneDiskSite) snapshots() int {
 	return len(all)
 }
 
-func TestGuestsLeaveTheReserveOfAMachineWithOneDisk(t *testing.T) {
+func TestMachineWithOneDiskKeepsItsReserve(t *testing.T) {
 	t.Parallel()
 	s := newOneDiskSite(t, "400M")
 

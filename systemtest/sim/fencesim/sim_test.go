@@ -35,9 +35,9 @@ func runSeeds(t *testing.T, first uint64) {
 
 func TestFixedSeeds(t *testing.T) { runSeeds(t, 1) }
 
-// TestGuestReturnsToAServerThatLacksItsOpener has a run in which QEMU opens a mapped LUN, and logs in again before that
+// TestQEMUReturnsToAServerThatLacksItsOpener has a run in which QEMU opens a mapped LUN, and logs in again before that
 // node has applied the record.
-func TestGuestReturnsToAServerThatLacksItsOpener(t *testing.T) {
+func TestQEMUReturnsToAServerThatLacksItsOpener(t *testing.T) {
 	if err := newSite(t, 684707827992, "").run(); err != nil {
 		t.Error(err)
 	}

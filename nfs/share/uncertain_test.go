@@ -69,6 +69,28 @@ func TestEachChangeOfSavedBytesIsRecordedButNoAppend(t *testing.T) {
 	}
 }
 
+func TestATreeThatIsSavedWhileAFileGrowsDoesNotProveIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newHeldShare(t, 16<<20)
+		f := s.store("file", 0)
+
+		write(t, s.Share, f, 0, nonZero(filetree.Block))
+		if !s.w.isProvedBy(s.w.now()) {
+			t.Error("expected a file that has taken one write to be proved")
+		}
+
+		write(t, s.Share, f, filetree.Block, nonZero(filetree.Block))
+		if s.w.isProvedBy(s.w.now()) {
+			t.Error("expected a file that is being appended to not to be proved")
+		}
+
+		time.Sleep(time.Minute)
+		if !s.w.isProvedBy(s.w.now()) {
+			t.Error("expected the file to be proved after it has rested")
+		}
+	})
+}
+
 func TestAChangeIsRecordedOnceUntilTheFileHasRested(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newHeldShare(t, 16<<20)

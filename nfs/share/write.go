@@ -147,8 +147,12 @@ func (s *Share) write(ctx context.Context, f *fileState, r nfs.Ref, off int64, d
 	if !inside || len(at.mine)+len(at.others) > 0 || !s.volatile {
 		how = nfs3.FileSync // The data must be durable before the reply shows a new extent or size.
 	}
-	if len(p) > 0 && off < at.size {
+	switch {
+	case len(p) == 0 || at.size == 0: // A file that takes one write is whole, or empty.
+	case off < at.size:
 		err = s.markTimesPending(ctx, f)
+	default:
+		err = s.markAppended(ctx, f)
 	}
 	var mapping *proposal // the command that adds at.mine to the tree
 	if inside && err == nil && len(at.mine) > 0 {
@@ -237,13 +241,11 @@ func (s *Share) markTimesPending(ctx context.Context, f *fileState) error {
 		return nil
 	}
 
-	// If too many files are marked, this file's times are committed with each write.
-	_, err := s.commitOps(ctx, filetree.Op{Kind: filetree.Mark, Ino: f.ino})
-	if err != nil && !errors.Is(err, nfs3.ErrNoSpace) {
+	isMarked, err := s.commitMark(ctx, f)
+	if err != nil {
 		return err
 	}
 
-	isMarked := err == nil
 	err = s.recordFileChange(f.ino)
 
 	f.mu.Lock()
@@ -251,6 +253,37 @@ func (s *Share) markTimesPending(ctx context.Context, f *fileState) error {
 	f.mu.Unlock()
 
 	return err
+}
+
+// markAppended commits the same flag for a file that grows, so that a pool's copy of the tree says that the file was
+// being written. Its known bytes stay as they are, so the replicas record nothing.
+func (s *Share) markAppended(ctx context.Context, f *fileState) error {
+	if err := f.marking.lock(ctx, s.ctx); err != nil {
+		return err
+	}
+	defer f.marking.unlock()
+
+	if f.isMarked() {
+		return nil
+	}
+
+	isMarked, err := s.commitMark(ctx, f)
+
+	f.mu.Lock()
+	f.marked, f.isRecorded = isMarked, false
+	f.mu.Unlock()
+
+	return err
+}
+
+// commitMark commits the flag. If too many files have it, this file's times are committed with each write instead.
+func (s *Share) commitMark(ctx context.Context, f *fileState) (isMarked bool, _ error) {
+	_, err := s.commitOps(ctx, filetree.Op{Kind: filetree.Mark, Ino: f.ino})
+	if errors.Is(err, nfs3.ErrNoSpace) {
+		return false, nil
+	}
+
+	return err == nil, err
 }
 
 // advanceFileTime advances a file's mtime and ctime after a write. If the tree flags the file as having uncommitted

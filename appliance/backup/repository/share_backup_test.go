@@ -184,6 +184,7 @@ func TestShareReadsChanges(t *testing.T) {
 	o, r := newOffice(t), seed.Rand(t)
 	o.Dir("vm")
 	o.Put("vm/disk", 0, noise(r, smallFile+3*minChunk))
+	o.Set("vm/disk", sharetest.Mode(0o600)) // A file that is still being written has the time of each snapshot.
 	o.Put("same", 0, noise(r, 100_000))
 	o.Put("other", 0, noise(r, 8192))
 	x, _ := o.Snapshot()

@@ -129,7 +129,7 @@ func faultsOfSpace() []plantedFault {
 func faultsOfReplica() []plantedFault {
 	return []plantedFault{{
 		"the live bytes come from the cache", "TestPruningReadsPastTheCache",
-		"replication/replica/snapshot_prune.go", "return r.read(b, off, checksum.Accept)",
+		"replication/replica/snapshot_prune.go", "return r.read(b, off, checksum.Strict)",
 		"if ON && r.cache.Get(r.number, b, off) { return nil }; SAME",
 	}}
 }

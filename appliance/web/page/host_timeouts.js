@@ -91,8 +91,11 @@ function timeoutsForm(t, names, host) {
     return [...sets, ...resets].join(' && ')
   }
 
-  const timeoutFields = common.map(x => ({
-    name: x.name, label: labelOf(x), value: had[x.name], optional: true,
+  /** @type {(typed: string, f: Values) => string} */
+  const checkChange = (_, f) => common.some(x => (f[x.name] ?? '') !== (had[x.name] ?? '')) ? '' : 'Change at least one timeout.'
+
+  const timeoutFields = common.map((x, i) => ({
+    name: x.name, label: labelOf(x), value: had[x.name], optional: true, check: i ? undefined : checkChange,
     hint: `Other hosts have ${x.value}. Allowed: ${x.range}.`,
   }))
 

@@ -17,7 +17,11 @@ import { dialogButton } from './dialog.js'
 const boundField = (name, label, present, meaning) => ({
   name, label, optional: true,
   hint: `${meaning} Now: ${present ? bytes(present) : 'none'}. Type a size such as 200G, or "none".`,
-  check: (/** @type {string} */ typed) => !typed || typed === 'none' || parseSize(typed) > 0 ? '' : 'Type a size with its unit, or "none".',
+  check: (/** @type {string} */ typed, /** @type {Values} */ all) => {
+    if (!typed) return changed(all).length ? '' : 'Type a size, a reserve, or both.'
+
+    return typed === 'none' || parseSize(typed) > 0 ? '' : 'Type a size with its unit, or "none".'
+  },
 })
 
 /** @param {Values} f */

@@ -9,6 +9,7 @@ import { newClass } from './pool_classes.js'
 import { volumeHref } from './volume_owners.js'
 
 /** @import { Status, Values } from './guide.js' */
+/** @import { Values as AccessValues } from './access.js' */
 
 /**
  * create is the form for a new volume, which hosts can use at once.
@@ -33,7 +34,7 @@ export function create(s) {
         options: [['512', '512 bytes: for all hosts'], ['4096', '4096 bytes: not for ESXi and XCP-ng']] },
       ...accessFields({ lun: undefined, mayNone: true }),
     ],
-    send: (/** @type {Values} */ v) => ({ path: '/v1/volumes', body: { ...body(v), ...v.access === 'none' ? {} : isMapping(v) ? { hosts: v.hosts } : { export: exportOf(v) } } }),
+    send: (/** @type {Values & AccessValues} */ v) => ({ path: '/v1/volumes', body: { ...body(v), ...v.access === 'none' ? {} : isMapping(v) ? { hosts: v.hosts } : { export: exportOf(v) } } }),
     cli: (/** @type {Values} */ v) => exportedAt(`pmsapp volume create ${shell(name(v))} --size ${v.size ? shell(v.size.replace(/\s/g, '')) : 'SIZE'} --replicas ${v.replicas}${v.logical_block === '4096' ? ' --block 4096' : ''}${kind.flag(v)}${overLimit.flag(v)}`, name(v), v),
     more: overLimit.more,
     done: (/** @type {any} */ made) => { location.hash = volumeHref(made) },

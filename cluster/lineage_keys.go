@@ -26,7 +26,7 @@ type ancestry struct {
 
 // beginLineage sets the ancestry of a new identity that begins a lineage. first is the lineage's first catalog state,
 // and address is the address of this machine.
-func (id *identity) beginLineage(first *catalog.State, address string, keys [][]byte, restored bool) {
+func (id *identity) beginLineage(first *catalog.State, address string, keys []catalog.SecretBytes, restored bool) {
 	ca := id.presentKeys().digest()
 	a := &ancestry{CA: ca[:], Nodes: lineage.FormerNodes(first, id.Name, address), Origin: lineage.Origin{
 		ID: first.Lineage, Base: first.Base, Time: time.Now().UTC(), Node: id.Name, Restored: restored}}
@@ -69,18 +69,22 @@ func (id *identity) lineageKeys() lineage.Keys[[]byte] {
 
 // successorKeys returns the keys of this node's lineage and of its former lineages. A successor cluster needs them to
 // prove that it supersedes this one.
-func (id *identity) successorKeys() [][]byte {
+func (id *identity) successorKeys() (keys []catalog.SecretBytes) {
 	all := id.lineageKeys()
-	return slices.Concat(all.Present, all.Former)
+	for _, k := range slices.Concat(all.Present, all.Former) {
+		keys = append(keys, k)
+	}
+
+	return keys
 }
 
 // LineageKeys returns the keys for a backup of the catalog. A cluster that is restored from it needs them to supersede
 // this one.
-func (c *Cluster) LineageKeys() [][]byte { return c.id.successorKeys() }
+func (c *Cluster) LineageKeys() []catalog.SecretBytes { return c.id.successorKeys() }
 
 // LineageKeysIn reads the lineage keys for a backup of the catalog from the state directory dir. It returns nil unless
 // the directory has a readable identity that belongs to the given cluster.
-func LineageKeysIn(dir string, of ids.Cluster) [][]byte {
+func LineageKeysIn(dir string, of ids.Cluster) []catalog.SecretBytes {
 	id, err := loadIdentity(dir)
 	if err != nil || id.Cluster != of {
 		return nil

@@ -3,7 +3,6 @@ package catalog
 import (
 	"cmp"
 	"fmt"
-	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -31,13 +30,6 @@ var (
 	ErrNotWriter = fault.New(fault.Conflict, "this cluster only reads the repository",
 		"if no other cluster is to write there, use pmsapp repository take-over")
 )
-
-// Secret is a text that people must not see. Packages fmt and slog print a placeholder; string(x) is the text.
-type Secret string
-
-func (Secret) String() string         { return "[secret]" }
-func (x Secret) GoString() string     { return x.String() }
-func (x Secret) LogValue() slog.Value { return slog.StringValue(x.String()) }
 
 // Secrets has the credentials of a repository: its passphrase, and the key for its S3 or SFTP server.
 type Secrets struct {

@@ -22,9 +22,9 @@ type Host struct {
 	Name         string          `json:"Name"`
 	IQNs         []string        `json:"IQNs"`     // in lower case; the slice is never changed in place
 	CHAPUser     string          `json:"CHAPUser"` // the host's CHAP name; empty: no authentication
-	CHAPSecret   []byte          `json:"CHAPSecret"`
+	CHAPSecret   SecretBytes     `json:"CHAPSecret"`
 	MutualUser   string          `json:"MutualUser"` // the target's name for mutual CHAP; empty: no mutual CHAP
-	MutualSecret []byte          `json:"MutualSecret"`
+	MutualSecret SecretBytes     `json:"MutualSecret"`
 	Paths        string          `json:"Paths,omitempty"` // a constant below: the portals that the host uses
 	From         SourceAddresses `json:"From,omitzero"`   // the addresses from which it may log in
 }

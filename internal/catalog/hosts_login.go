@@ -19,8 +19,8 @@ type SetHostLogin struct {
 
 // Credentials are a CHAP name and its secret. The zero value switches CHAP off.
 type Credentials struct {
-	User   string `json:"User"`
-	Secret []byte `json:"Secret"`
+	User   string      `json:"User"`
+	Secret SecretBytes `json:"Secret"`
 }
 
 // ApplyTo returns a host as it is after the change.

@@ -26,22 +26,22 @@ var ErrNoReceiver = fault.New(fault.NotFound, "no such receiver", "pmsapp notify
 // Receiver is a destination for notifications about events and warnings: a mailbox, or an address that accepts them
 // by HTTP.
 type Receiver struct {
-	Name     string `json:"Name"`
-	Form     string `json:"Form"`             // "mail", "webhook", "slack", "ntfy" or "matrix"
-	URL      string `json:"URL"`              // smtp://, smtps://, http:// or https://; it may have secrets
-	From     string `json:"From,omitempty"`   // of mail
-	To       string `json:"To,omitempty"`     // a mailbox, or a room
-	User     string `json:"User,omitempty"`   // for the mail server
-	Secret   []byte `json:"Secret,omitempty"` // a password, a token, or the key that signs
-	CA       []byte `json:"CA,omitempty"`     // certificates (PEM) that sign the server's; empty: as the system has it
-	MinLevel string `json:"Least"`            // the lowest level that is delivered
+	Name     string      `json:"Name"`
+	Form     string      `json:"Form"`             // "mail", "webhook", "slack", "ntfy" or "matrix"
+	URL      Secret      `json:"URL"`              // smtp://, smtps://, http:// or https://; it may have secrets
+	From     string      `json:"From,omitempty"`   // of mail
+	To       string      `json:"To,omitempty"`     // a mailbox, or a room
+	User     string      `json:"User,omitempty"`   // for the mail server
+	Secret   SecretBytes `json:"Secret,omitempty"` // a password, a token, or the key that signs
+	CA       []byte      `json:"CA,omitempty"`     // the trusted certificates (PEM); empty: those of the system
+	MinLevel string      `json:"Least"`            // the lowest level that is delivered
 
 	// TokenURL is the server that gives access tokens for a mail server (OAuth 2); empty: Secret is a password. If it
 	// is set, ClientID and Secret are those of a registered application, and Refresh is a refresh token, if one is
 	// needed.
-	TokenURL string `json:"TokenURL,omitempty"`
-	ClientID string `json:"ClientID,omitempty"`
-	Refresh  []byte `json:"Refresh,omitempty"`
+	TokenURL string      `json:"TokenURL,omitempty"`
+	ClientID string      `json:"ClientID,omitempty"`
+	Refresh  SecretBytes `json:"Refresh,omitempty"`
 
 	Weekly bool `json:"Weekly,omitempty"` // it gets a report each week, even if the cluster is healthy
 

@@ -43,7 +43,7 @@ type State struct {
 	Ancestors []Ancestor `json:"Ancestors,omitempty"`
 	// LineageKeys has the keys with which a restored cluster can notify the former nodes that they are superseded. It
 	// is set only in a backup of the catalog (lineage_keys.go).
-	LineageKeys [][]byte `json:"LineageKeys,omitempty"`
+	LineageKeys []SecretBytes `json:"LineageKeys,omitempty"`
 	// Upgraded is the catalog version to which an admin has finished the upgrade, or 0 if no upgrade was finished
 	// (upgrade.go).
 	Upgraded int `json:"Upgraded,omitempty"`
@@ -294,7 +294,7 @@ type Export struct {
 	LUN        uint16          `json:"LUN"`
 	Initiators []string        `json:"Initiators"`
 	CHAPUser   string          `json:"CHAPUser"`
-	CHAPSecret []byte          `json:"CHAPSecret"`
+	CHAPSecret SecretBytes     `json:"CHAPSecret"`
 	Paths      string          `json:"Paths,omitempty"` // the portals that hosts use; see Host.Paths
 	From       SourceAddresses `json:"From,omitzero"`   // the addresses from which hosts may log in
 	ReadOnly   bool            `json:"ReadOnly,omitempty"`

@@ -38,7 +38,7 @@ type User struct {
 	Name     string `json:"Name"`
 	Role     string `json:"Role"`             // the name of a role in package users
 	Prefix   string `json:"Prefix,omitempty"` // if not empty, the role is limited to objects whose names begin with it
-	Password string `json:"Password"`         // its argon2id hash, in the PHC string format
+	Password Secret `json:"Password"`         // its argon2id hash, in the PHC string format
 }
 
 // APIToken is a token for the API. It either has a role of its own, or is a user's login session and has that user's

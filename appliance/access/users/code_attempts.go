@@ -20,7 +20,7 @@ type CodeAttempts struct {
 
 // codeFailures counts the wrong codes of a user since the last right one.
 type codeFailures struct {
-	password string // the user's password hash; a new password shuts the guesser out, and so resets the count
+	password catalog.Secret // the user's password hash; a new password shuts the guesser out, and so resets the count
 	times    int
 	next     time.Time // until then, no code is checked
 	early    CodeMatch // the latest code that was right for a time in the future

@@ -34,7 +34,7 @@ func TestKeepSecret(t *testing.T) {
 		c.w.Initiators = []string{"iqn.2026-11.test:a"}
 		e, err := ChangedExport(st, ids.Volume{}, c.w)
 		if string(e.CHAPSecret) != c.want || !errors.Is(err, c.err) {
-			t.Errorf("%+v: %q, %v", c.w, e.CHAPSecret, err)
+			t.Errorf("%+v: %q, %v", c.w, string(e.CHAPSecret), err)
 		}
 	}
 }

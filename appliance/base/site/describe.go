@@ -216,12 +216,12 @@ func (d *describer) addRepository(r catalog.Repository, ownKey string) {
 }
 
 func (d *describer) addReceiver(r catalog.Receiver) {
-	f := fields{"form": r.Form, "url": d.ofAdmins(r.URL), "to": r.To, "from": r.From, "user": r.User,
+	f := fields{"form": r.Form, "url": d.ofAdmins(string(r.URL)), "to": r.To, "from": r.From, "user": r.User,
 		"secret": d.ofAdmins(string(r.Secret)), "token_url": r.TokenURL, "client_id": r.ClientID, "least": r.MinLevel,
 		"refresh_token": d.ofAdmins(string(r.Refresh)), "ca": certificatesIn(r.CA), "weekly": r.Weekly}
 
-	if private.URL(r.URL).String() == r.URL { // It names only a server.
-		f["url"] = r.URL
+	if private.URL(r.URL).String() == string(r.URL) { // It names only a server.
+		f["url"] = string(r.URL)
 	}
 
 	d.add(f, "receivers", r.Name)

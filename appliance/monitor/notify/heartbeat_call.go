@@ -46,7 +46,7 @@ func CheckHeartbeat(h catalog.Heartbeat) error {
 func callHeartbeat(ctx context.Context, h catalog.Heartbeat) error {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
-	server := catalog.Receiver{URL: string(h.URL), CA: []byte(h.CA)}
+	server := catalog.Receiver{URL: h.URL, CA: []byte(h.CA)}
 	if err := getHeartbeat(ctx, server); err != nil {
 		return errors.New(truncate(singleLine(redactSecrets(server, err.Error())), 350))
 	}
@@ -56,7 +56,7 @@ func callHeartbeat(ctx context.Context, h catalog.Heartbeat) error {
 // getHeartbeat sends the HTTP request of a heartbeat, and checks the response. It uses GET, because older releases of
 // Uptime Kuma accept no other method.
 func getHeartbeat(ctx context.Context, server catalog.Receiver) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, server.URL, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, string(server.URL), nil)
 	if err != nil {
 		return errors.New("the heartbeat URL is damaged")
 	}

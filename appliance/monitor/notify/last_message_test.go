@@ -45,7 +45,7 @@ func newWatchedReceiver(t *testing.T, least string) watchedReceiver {
 }
 
 func receiverAt(address, least string) catalog.Receiver {
-	return catalog.Receiver{Name: "ops", Form: "webhook", URL: address, MinLevel: least}
+	return catalog.Receiver{Name: "ops", Form: "webhook", URL: catalog.Secret(address), MinLevel: least}
 }
 
 // change commits a command of the user boss, as a call does.

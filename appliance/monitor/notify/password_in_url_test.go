@@ -14,8 +14,8 @@ func TestURLWithAPasswordIsRefusedWithoutRepeatingIt(t *testing.T) {
 			TokenURL: "https" + rest, ClientID: "id", Secret: []byte("s")}
 
 		for name, err := range map[string]error{
-			"mail server": Check(catalog.Receiver{Form: "mail", URL: "smtp" + rest}),
-			"webhook":     Check(catalog.Receiver{Form: "webhook", URL: "https" + rest}),
+			"mail server": Check(catalog.Receiver{Form: "mail", URL: catalog.Secret("smtp" + rest)}),
+			"webhook":     Check(catalog.Receiver{Form: "webhook", URL: catalog.Secret("https" + rest)}),
 			"token URL":   Check(mail),
 			"heartbeat":   CheckHeartbeat(catalog.Heartbeat{URL: catalog.Secret("https" + rest)}),
 		} {

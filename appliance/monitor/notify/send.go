@@ -71,7 +71,7 @@ func Check(r catalog.Receiver) error {
 	if !ok {
 		return invalidSetting("form", "%.40q is no form: %s", r.Form, strings.Join(Forms(), ", "))
 	}
-	u, err := input.URL(r.URL)
+	u, err := input.URL(string(r.URL))
 	if errors.Is(err, input.ErrPasswordInURL) || err == nil && u.User != nil {
 		return invalidSetting("url", "an address has no user and no password in it: --user and --secret-file have them")
 	}
@@ -85,7 +85,7 @@ func Check(r catalog.Receiver) error {
 	if _, err := textfile.CAs(r.CA); len(r.CA) > 0 && err != nil {
 		return invalidSetting("ca", "the CA's file %v", err)
 	}
-	for field, text := range map[string]string{"url": r.URL, "user": r.User, "secret": string(r.Secret),
+	for field, text := range map[string]string{"url": string(r.URL), "user": r.User, "secret": string(r.Secret),
 		"refresh_token": string(r.Refresh), "client_id": r.ClientID} {
 		if strings.ContainsAny(text, "\r\n\x00") {
 			return invalidSetting(field, "%s has more than one line", field)

@@ -34,7 +34,7 @@ var chats = []chat{
 
 // chatOf returns the chat to which a receiver's address belongs, if it needs a format of its own.
 func chatOf(r catalog.Receiver) (chat, bool) {
-	u, err := input.URL(r.URL)
+	u, err := input.URL(string(r.URL))
 	// Discord takes the format of Slack at an address with this ending.
 	if err != nil || r.Form != "webhook" && r.Form != "slack" || strings.HasSuffix(u.Path, "/slack") {
 		return chat{}, false
@@ -52,7 +52,7 @@ func chatOf(r catalog.Receiver) (chat, bool) {
 
 // IsChat tells whether a webhook's address belongs to a chat, which checks no signature.
 func IsChat(address string) bool {
-	_, isChat := chatOf(catalog.Receiver{Form: "webhook", URL: address})
+	_, isChat := chatOf(catalog.Receiver{Form: "webhook", URL: catalog.Secret(address)})
 
 	return isChat
 }
@@ -81,7 +81,7 @@ func (c chat) send(ctx context.Context, r catalog.Receiver, m Message) error {
 			}{m, body["type"], body["attachments"]})
 		}
 
-		return postJSON(ctx, r, m, http.MethodPost, r.URL, body, nil)
+		return postJSON(ctx, r, m, http.MethodPost, string(r.URL), body, nil)
 	})
 }
 

@@ -23,7 +23,7 @@ func TestAddressChoosesTheChat(t *testing.T) {
 		"https://hooks.slack.com/services/x":                                        "",
 	} {
 		for _, form := range []string{"webhook", "slack"} {
-			if got, _ := chatOf(catalog.Receiver{Form: form, URL: address}); got.name != want {
+			if got, _ := chatOf(catalog.Receiver{Form: form, URL: catalog.Secret(address)}); got.name != want {
 				t.Errorf("%s as %s: expected the chat %q, got %q", address, form, want, got.name)
 			}
 		}
@@ -45,7 +45,7 @@ func TestEachChatGetsItsFormatOrIsRefusedByName(t *testing.T) {
 	r := catalog.Receiver{Form: "webhook", MinLevel: "info", Secret: []byte("a key of sufficient length")}
 
 	for _, c := range chats {
-		r.URL = "https://" + c.domains[0] + "/x"
+		r.URL = catalog.Secret("https://" + c.domains[0] + "/x")
 
 		err := Check(r)
 		if wanted[c.name] == nil {
@@ -58,7 +58,7 @@ func TestEachChatGetsItsFormatOrIsRefusedByName(t *testing.T) {
 			t.Errorf("expected %s to be accepted, got %v", c.name, err)
 		}
 
-		r.URL = server.URL
+		r.URL = catalog.Secret(server.URL)
 		err = c.send(t.Context(), r, delivered())
 
 		isMissing := func(part string) bool { return !strings.Contains(string(h.body), part) }
@@ -94,7 +94,8 @@ func TestSuccessIsNotReportedIfTheAnswerContradictsIt(t *testing.T) {
 		t.Cleanup(server.Close)
 
 		results := map[string]error{}
-		r := catalog.Receiver{URL: server.URL + "/topic", To: "!room:example.com", Secret: []byte("a key that is long")}
+		r := catalog.Receiver{URL: catalog.Secret(server.URL + "/topic"), To: "!room:example.com",
+			Secret: []byte("a key that is long")}
 		for _, r.Form = range []string{"slack", "ntfy", "matrix"} {
 			results[r.Form] = Send(t.Context(), r, delivered())
 		}

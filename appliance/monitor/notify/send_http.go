@@ -70,7 +70,7 @@ func sendSigned(ctx context.Context, r catalog.Receiver, m Message, content any)
 		return err
 	}
 	at := strconv.FormatInt(time.Now().Unix(), 10)
-	resp, err := post(ctx, r, m, http.MethodPost, r.URL, body, map[string]string{"Webhook-Id": m.ID,
+	resp, err := post(ctx, r, m, http.MethodPost, string(r.URL), body, map[string]string{"Webhook-Id": m.ID,
 		"Webhook-Timestamp": at, "Webhook-Signature": sign(key, m.ID, at, body)})
 	if err == nil {
 		resp.Body.Close() // An admin's own program may answer anything.
@@ -102,7 +102,7 @@ func sign(key []byte, id, at string, body []byte) string {
 func sendSlack(ctx context.Context, r catalog.Receiver, m Message) error {
 	escape := strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
 	return sendTruncated(m.subject()+"\n\n"+m.Text(), maxChat, func(text string) error {
-		return postJSON(ctx, r, m, http.MethodPost, r.URL, map[string]any{"text": escape.Replace(text),
+		return postJSON(ctx, r, m, http.MethodPost, string(r.URL), map[string]any{"text": escape.Replace(text),
 			"mrkdwn": false}, nil)
 	})
 }
@@ -151,7 +151,7 @@ const maxNtfy = 4000
 // sendNtfy publishes the message as JSON. ntfy would also accept the fields as HTTP headers, but headers cannot contain
 // all characters.
 func sendNtfy(ctx context.Context, r catalog.Receiver, m Message) error {
-	u, err := url.Parse(r.URL)
+	u, err := url.Parse(string(r.URL))
 	if err != nil {
 		return errors.New("the topic's address is damaged")
 	}
@@ -181,7 +181,7 @@ func checkMatrix(r catalog.Receiver, u *url.URL) error {
 // sendMatrix sends to a room of Matrix. The id of the message is the transaction id, so the homeserver recognizes a
 // message that is sent again.
 func sendMatrix(ctx context.Context, r catalog.Receiver, m Message) error {
-	to := strings.TrimSuffix(r.URL, "/") + "/_matrix/client/v3/rooms/" + url.PathEscape(r.To) +
+	to := strings.TrimSuffix(string(r.URL), "/") + "/_matrix/client/v3/rooms/" + url.PathEscape(r.To) +
 		"/send/m.room.message/" + url.PathEscape(m.ID)
 	return sendTruncated(m.subject()+"\n\n"+m.Text(), maxChat, func(text string) error {
 		return postJSON(ctx, r, m, http.MethodPut, to, map[string]any{"msgtype": "m.text", "body": text,

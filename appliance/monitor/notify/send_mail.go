@@ -79,7 +79,7 @@ func sendMail(ctx context.Context, r catalog.Receiver, m Message) error {
 	if err != nil {
 		return err
 	}
-	u, err := url.Parse(r.URL)
+	u, err := url.Parse(string(r.URL))
 	if err != nil {
 		return errors.New("the mail server's address is damaged")
 	}

@@ -45,7 +45,8 @@ func TestMailUsesSCRAMOnlyIfNothingElseIsOffered(t *testing.T) {
 	}
 	defer listener.Close()
 
-	r := catalog.Receiver{Form: "mail", URL: "smtps://" + listener.Addr().String(), To: "ops@example.com", User: "ops",
+	r := catalog.Receiver{Form: "mail", URL: catalog.Secret("smtps://" + listener.Addr().String()),
+		To: "ops@example.com", User: "ops",
 		Secret: []byte("secret"),
 		CA:     pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certified.Certificate().Raw})}
 

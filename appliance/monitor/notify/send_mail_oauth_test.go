@@ -118,8 +118,9 @@ func TestAccessToken(t *testing.T) {
 	web := httptest.NewTLSServer(gives)
 	defer web.Close()
 	server := newMailServer(t, &tls.Config{Certificates: web.TLS.Certificates})
-	microsoft := catalog.Receiver{Name: "ops", Form: "mail", MinLevel: "info", URL: "smtps://" + server.Addr().String(),
-		To: "ops@example.com", From: "alarm@example.com", TokenURL: web.URL + "/tenant/oauth2/v2.0/token",
+	microsoft := catalog.Receiver{Name: "ops", Form: "mail", MinLevel: "info",
+		URL: catalog.Secret("smtps://" + server.Addr().String()),
+		To:  "ops@example.com", From: "alarm@example.com", TokenURL: web.URL + "/tenant/oauth2/v2.0/token",
 		ClientID: "app", Secret: []byte("the~secret"),
 		CA: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: web.Certificate().Raw})}
 	google := microsoft

@@ -92,7 +92,7 @@ func TestForms(t *testing.T) {
 		path  string
 		check func(v map[string]any) error
 	}{
-		{catalog.Receiver{Form: "webhook", URL: s.URL + "/in",
+		{catalog.Receiver{Form: "webhook", URL: catalog.Secret(s.URL + "/in"),
 			Secret: []byte("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw")},
 			"/in", func(v map[string]any) error {
 				if v["id"] != m.ID || v["items"].([]any)[0].(map[string]any)["text"] != nasty {
@@ -100,7 +100,7 @@ func TestForms(t *testing.T) {
 				}
 				return nil
 			}},
-		{catalog.Receiver{Form: "slack", URL: s.URL + "/services/T0/B0/x"}, "/services/T0/B0/x",
+		{catalog.Receiver{Form: "slack", URL: catalog.Secret(s.URL + "/services/T0/B0/x")}, "/services/T0/B0/x",
 			func(v map[string]any) error {
 				if text := v["text"].(string); v["mrkdwn"] != false || strings.ContainsAny(text, "<>") ||
 					!strings.Contains(text, "&lt;!channel&gt;") {
@@ -108,14 +108,14 @@ func TestForms(t *testing.T) {
 				}
 				return nil
 			}},
-		{catalog.Receiver{Form: "ntfy", URL: s.URL + "/storage", Secret: []byte("tk_1")}, "/",
+		{catalog.Receiver{Form: "ntfy", URL: catalog.Secret(s.URL + "/storage"), Secret: []byte("tk_1")}, "/",
 			func(v map[string]any) error {
 				if v["topic"] != "storage" || v["priority"] != 4.0 || h.r.Header.Get("Authorization") != "Bearer tk_1" {
 					return errors.New("wrong topic, priority or token")
 				}
 				return nil
 			}},
-		{catalog.Receiver{Form: "matrix", URL: s.URL, To: "!a/b:example.com", Secret: []byte("syt_1")},
+		{catalog.Receiver{Form: "matrix", URL: catalog.Secret(s.URL), To: "!a/b:example.com", Secret: []byte("syt_1")},
 			"/_matrix/client/v3/rooms/%21a%2Fb:example.com/send/m.room.message/" + m.ID,
 			func(v map[string]any) error {
 				if v["msgtype"] != "m.text" || v["m.mentions"] == nil || h.r.Method != http.MethodPut {
@@ -218,7 +218,8 @@ func TestSilentServer(t *testing.T) {
 	}
 	defer l.Close()
 	for _, scheme := range []string{"smtp", "smtps", "http"} {
-		r := catalog.Receiver{Form: "mail", URL: scheme + "://" + l.Addr().String(), To: "ops@example.com"}
+		r := catalog.Receiver{Form: "mail", URL: catalog.Secret(scheme + "://" + l.Addr().String()),
+			To: "ops@example.com"}
 		if scheme == "http" {
 			r.Form = "slack"
 		}
@@ -265,7 +266,7 @@ func TestLongMessages(t *testing.T) {
 			for i := range 300 {
 				m.Items = append(m.Items, Item{Text: fmt.Sprint("event ", i), Count: 1})
 			}
-			err := Send(t.Context(), catalog.Receiver{Form: c.form, URL: s.URL + "/a", To: "!a:b"}, m)
+			err := Send(t.Context(), catalog.Receiver{Form: c.form, URL: catalog.Secret(s.URL + "/a"), To: "!a:b"}, m)
 			s.Close()
 			if (err == nil) != (takes > 0) || tries > 8 {
 				t.Errorf("%s, %d bytes: %v after %d tries", c.form, takes, err, tries)
@@ -284,7 +285,8 @@ func TestAmbiguousKey(t *testing.T) {
 	defer s.Close()
 	for secret, hint := range map[string]bool{"c2l4dGVlbiBieXRlcyBvciBtb3Jl": true, "sixteen bytes or more": false,
 		"whsec_c2l4dGVlbiBieXRlcyBvciBtb3Jl": false} {
-		err := Send(t.Context(), catalog.Receiver{Form: "webhook", URL: s.URL, Secret: []byte(secret)}, delivered())
+		err := Send(t.Context(), catalog.Receiver{Form: "webhook", URL: catalog.Secret(s.URL),
+			Secret: []byte(secret)}, delivered())
 		if err == nil || strings.Contains(err.Error(), "give the key again with whsec_") != hint {
 			t.Errorf("%s: %v", secret, err)
 		}

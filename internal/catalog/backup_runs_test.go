@@ -114,11 +114,11 @@ func TestNeverHalfAVolume(t *testing.T) {
 			prune-snapshots set-flatten set-snapshot set-whole went-back record-pruned`,
 		"it is about a restored catalog, in which no restore goes on": "adopt-volume find-snapshot",
 		"it takes the volume from hosts": `demote-volumes remove-export take-away unexport-share unexport-snapshot unmap-lun
-			withdraw`,
+			withdraw hold-served-volumes`,
 		"it is about replicas": `add-member add-replica begin-copy cancel-pool-move drop-replica force-volume
 			forget-replica move-to-pool recall-replica remove-member rescue retire-replica rival-force keep-blocks
 			scrubbed served remove-idle-member remove-idle-unfenced end-eligibility confirm-servers readmit-replicas
-			set-durability set-volatile set-volume-class set-wanted switch-pool relocate-replica`,
+			set-durability set-volatile set-volume-class set-wanted switch-pool relocate-replica record-progress`,
 		"it is about the trash, which the volume skips": `delete-volume keep-volume purge-for-room purge-volume
 			restore-volume wake-trashed confirm-purges`,
 		"it is about scrubs, or the progress of work": "advance-cursors begin-scrub end-scrub set-scrub-deadline",

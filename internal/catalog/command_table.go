@@ -106,6 +106,7 @@ var commandTable = map[string][]commandType{
 		commandOf[RecordServed]("served", firstVersion),
 		commandOf[RemoveMember]("remove-member", firstVersion),
 		commandOf[AddMember]("add-member", firstVersion),
+		commandOf[RecordProgress]("record-progress", ProgressMarksSince),
 		commandOf[ResizeVolume]("resize-volume", firstVersion),
 		commandOf[AddReplica]("add-replica", firstVersion),
 		commandOf[RetireReplica]("retire-replica", firstVersion),
@@ -229,6 +230,8 @@ var commandTable = map[string][]commandType{
 		commandOf[SuspendPromoted]("suspend-promoted", FailbackSince),
 		commandOf[TrimPoints]("trim-points", FailbackSince),
 		commandOf[HoldPairedVolumes]("hold-paired-volumes", FailbackSince),
+		commandOf[AwaitContact]("await-contact", LateContactSince),
+		commandOf[HoldServedVolumes]("hold-served-volumes", LateContactSince),
 	},
 
 	"access": {

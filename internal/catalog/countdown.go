@@ -153,7 +153,10 @@ func (s *State) updateCountdowns(update func(Countdown) Countdown) {
 	if old := s.Pairing.Invitation; old != nil {
 		invitation := *old
 		invitation.Countdown = update(old.Countdown)
-		if invitation.Countdown != old.Countdown {
+		if !old.Report.Promoted {
+			invitation.AwaitsContact = update(old.AwaitsContact)
+		}
+		if invitation.Countdown != old.Countdown || invitation.AwaitsContact != old.AwaitsContact {
 			s.Pairing.Invitation = &invitation
 		}
 	}

@@ -134,7 +134,7 @@ func TestRenewedTokenOutlastsItsFirstDuration(t *testing.T) {
 
 // A countdown that updateCountdowns does not visit would never end.
 func TestEachCountdownOfTheStateIsAdvanced(t *testing.T) {
-	want := []string{"APIToken", "Invitation", "JoinToken", "MaintenanceWindow", "Snapshot"}
+	want := []string{"APIToken", "Invitation", "Invitation", "JoinToken", "MaintenanceWindow", "Snapshot"}
 	got := countdownOwners(reflect.TypeFor[State](), map[reflect.Type]bool{})
 	slices.Sort(got)
 	if !slices.Equal(got, want) {
@@ -147,7 +147,7 @@ func TestEachCountdownOfTheStateIsAdvanced(t *testing.T) {
 	s.s.APITokens = []APIToken{{Countdown: running}}
 	s.s.JoinTokens = []JoinToken{{Countdown: running}}
 	s.s.Window.Countdown = running
-	s.s.Pairing.Invitation = &Invitation{Countdown: running}
+	s.s.Pairing.Invitation = &Invitation{Countdown: running, AwaitsContact: running}
 
 	next := s.s.clone()
 	next.updateCountdowns(func(Countdown) Countdown { return Countdown{Over: true} })

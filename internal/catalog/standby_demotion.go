@@ -137,6 +137,7 @@ func (b ResumeVolumes) apply(s *State, _ Command) (Result, error) {
 	if b.Confirm {
 		if p.Former = nil; p.Invitation != nil {
 			s.changeInvitation(func(g *Invitation) { g.Report.Promoted = false })
+			s.endAwaitingContact()
 		}
 	}
 	p.Demotion, p.Unconfirmed = ids.ID{}, false

@@ -16,7 +16,7 @@ var harmlessWhileSuspended = map[string]string{
 		CancelPoolMove DropReplica EndSource ForgetReplica MoveToPool RecallReplica RecordScrub RecordServed
 		RelocateReplica RemoveMember RescueReplica KeepBlocks RetireReplica RivalForce SetCompleteSnapshots SetFlatten
 		SetVolatile SetVolumeClass SetWanted SwitchPool AddFoundSnapshot
-		AdvanceCursors BeginScrub EndScrub SetScrubDeadline RecordPruned
+		RecordProgress AdvanceCursors BeginScrub EndScrub SetScrubDeadline RecordPruned
 		RemoveIdleMember RemoveIdleUnfenced EndEligibility ConfirmServers ReadmitReplicas`,
 	"they only take access away": `RemoveExport UnexportShare UnexportSnapshot UnmapLUN Withdraw
 		ChangeSources`,
@@ -34,7 +34,7 @@ var harmlessWhileSuspended = map[string]string{
 	"they only record something about the volume": `AddEvents KeepVolume RecordBootTest ReportConnector SetAlarms
 		SetPreferredServers RaiseIncident AcknowledgeIncidents RecordCorruption AcceptLoss`,
 	"they are the pair's own commands": `ActivateVolumes BeginCopies DemoteVolumes MakeShare RecordCopies SaveCut
-		TrashStandbyVolume`,
+		TrashStandbyVolume HoldServedVolumes`,
 }
 
 func canNameVolume(t reflect.Type, depth int) bool {

@@ -35,6 +35,9 @@ type Invitation struct {
 	CutTime     time.Time     `json:"CutTime,omitzero"`
 	CutDemotion ids.ID        `json:"CutDemotion,omitzero"`
 	Report      StandbyReport `json:"Report,omitzero"`
+	// AwaitsContact runs from a cold start until the standby's first call. If that reports a promotion, the countdown
+	// stands still until all paired volumes are held.
+	AwaitsContact Countdown `json:"AwaitsContact,omitzero"`
 }
 
 // StandbyReport is what the standby has last reported about itself.

@@ -219,6 +219,9 @@ type Volume struct {
 	// StaleReplicas describes the replicas that are not in InSync, and some of those in Retired. Never changed in
 	// place.
 	StaleReplicas []StaleReplica `json:"Behind"`
+	// ProgressMark is a write-intent sequence number that each member and each eligible replica has durably recorded in
+	// this lineage. A member with only lower numbers is stale. It is 0 if none is known.
+	ProgressMark uint64 `json:"ProgressMark,omitempty"`
 	// Memory says that writes are acknowledged when every member has them in memory, not on disk.
 	Memory bool `json:"Memory,omitempty"`
 	// Volatile has the members that may have acknowledged writes that are not durable on them. The slice is never

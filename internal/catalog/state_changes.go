@@ -13,9 +13,9 @@ import (
 // the fields that may differ, so a change of any other field, and of a new one, counts as a change of everything.
 
 // ReplicaChanges compares the state with an earlier one. It returns the volumes that have other replicas, snapshots,
-// scrubs, cursors or notes, in no certain order. The result isComplete says that nothing else differs, apart from logs,
-// notifications, file trees, outcomes of COMPARE AND WRITE and the expiry clock. If it is false, the list means
-// nothing.
+// scrubs, cursors, progress marks or notes, in no certain order. The result isComplete says that nothing else differs,
+// apart from logs, notifications, file trees, outcomes of COMPARE AND WRITE and the expiry clock. If it is false, the
+// list means nothing.
 func (s *State) ReplicaChanges(was *State) (volumes []ids.Volume, isComplete bool) {
 	rest := *s
 	rest.Index, rest.Volumes, rest.Snapshots, rest.Trees = was.Index, was.Volumes, was.Snapshots, was.Trees
@@ -85,6 +85,7 @@ func (d *replicaDiff) add(now, before *Volume) bool {
 		rest.Leaving, rest.Retired, rest.StaleReplicas = was.Leaving, was.Retired, was.StaleReplicas
 		rest.Scrub, rest.Note, rest.Labels = was.Scrub, was.Note, was.Labels
 		rest.ScrubDeadline, rest.Cursors, rest.Corruption = was.ScrubDeadline, was.Cursors, was.Corruption
+		rest.ProgressMark = was.ProgressMark
 		if !reflect.DeepEqual(&rest, &was) {
 			return false
 		}

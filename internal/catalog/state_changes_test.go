@@ -53,7 +53,7 @@ func TestReplicaChangesMissNoField(t *testing.T) {
 	m := newMachine(t)
 	_, v := m.three()
 	const listed = " Version Replicas InSync Volatile Leaving Retired StaleReplicas Scrub Note Labels " +
-		"ScrubDeadline Cursors Corruption "
+		"ScrubDeadline Cursors Corruption ProgressMark "
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[Volume]()) {
 		changed := m.s.Volumes[v.ID]
 		changeValue(reflect.ValueOf(&changed).Elem().FieldByIndex(field.Index))

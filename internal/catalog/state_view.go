@@ -51,6 +51,8 @@ type View struct {
 	Rooms Rooms
 	// MayKeepBlocks tells whether the upgrade to KeptBlocksSince is finished.
 	MayKeepBlocks bool
+	// MayMarkProgress tells whether the upgrade to ProgressMarksSince is finished.
+	MayMarkProgress bool
 
 	state *State // the state that the view shows; nil in views that tests make themselves
 }
@@ -112,6 +114,7 @@ func (s *State) NodesView() *View {
 		UnencryptedPools: s.UnencryptedPools(),
 		Rooms:            s.Rooms(),
 		MayKeepBlocks:    s.Upgraded >= KeptBlocksSince,
+		MayMarkProgress:  s.Upgraded >= ProgressMarksSince,
 		state:            s,
 	}
 

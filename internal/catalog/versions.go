@@ -390,4 +390,8 @@ const (
 	ExportHostsSince = 28
 	// PoolBoundsSince adds the size and the reserve of a directory pool.
 	PoolBoundsSince = 28
+	// ProgressMarksSince adds RecordProgress, and the ProgressMark of volumes and of their stale replicas.
+	ProgressMarksSince = 28
+	// LateContactSince adds AwaitContact, HoldServedVolumes and Invitation.AwaitsContact.
+	LateContactSince = 28
 )

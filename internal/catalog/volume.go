@@ -95,7 +95,7 @@ func (s *State) createVolume(c Command, b CreateVolume) error {
 	}
 	v.InSync = slices.Clone(v.Replicas) // all replicas begin in sync (invariant 15)
 	v.Version, v.LastServed, v.Leaving, v.Retired, v.Adopted, v.StaleReplicas = 1, 0, nil, nil, Adoption{}, nil
-	v.Arrivals, v.Cursors, v.ScrubDeadline = nil, Cursors{}, time.Time{}
+	v.Arrivals, v.Cursors, v.ScrubDeadline, v.ProgressMark = nil, Cursors{}, time.Time{}, 0
 	v.Volatile, v.Losses, v.Foreign, v.Hidden = nil, 0, false, nil
 	if v.Restoring == nil || CheckLabels(v.Note, v.Labels) != nil { // a restored volume keeps its note and labels
 		v.Note, v.Labels = "", nil

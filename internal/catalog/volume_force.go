@@ -93,6 +93,8 @@ type StaleReplica struct {
 	// must then show MinSeq, a write-intent sequence number that it is known to have recorded.
 	Eligible bool   `json:"Eligible,omitempty"`
 	MinSeq   uint64 `json:"MinSeq,omitempty"`
+	// ProgressMark is the volume's ProgressMark when the replica left the set.
+	ProgressMark uint64 `json:"ProgressMark,omitempty"`
 }
 
 // Complete tells whether the replica is consistent: it holds the volume's content of one point in time, though an old
@@ -123,7 +125,8 @@ func (v *Volume) updateStaleReplicas(before []Place, at time.Time) {
 		switch {
 		case known:
 		case slices.ContainsFunc(before, func(q Place) bool { return q.Pool == p.Pool }):
-			b = StaleReplica{Pool: p.Pool, Synced: true, Epoch: v.LastServed, Time: at.UTC()}
+			b = StaleReplica{Pool: p.Pool, Synced: true, Epoch: v.LastServed, Time: at.UTC(),
+				ProgressMark: v.ProgressMark}
 		default:
 			b = StaleReplica{Pool: p.Pool}
 		}
@@ -195,7 +198,7 @@ func (s *State) forceVolume(b ForceVolume) (Result, error) {
 		return Result{}, fmt.Errorf("%s lacks the target of its rollback: %w", v.Name, ErrIncomplete)
 	}
 	v.Adopted, v.Lineage = v.adoption(b), b.Lineage
-	v.InSync, v.LastServed = []Place{b.Place}, 0
+	v.InSync, v.LastServed, v.ProgressMark = []Place{b.Place}, 0, 0
 	v.Leaving = slices.DeleteFunc(slices.Clone(v.Leaving),
 		func(l LeavingReplica) bool { return l.Node == b.Place.Node })
 	v.Version++

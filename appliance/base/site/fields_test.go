@@ -60,7 +60,7 @@ const state = `
 	BackupStats: Changed Damaged Full Read Seconds Sent Size
 	BackupID: Snapshot Volume
 	BackupOrigin: BackupID Index Name Run Schedule Time
-	StaleReplica: Ahead Copying Eligible Epoch MinSeq NextIntentSeq Pool Rejoins Synced Time
+	StaleReplica: Ahead Copying Eligible Epoch MinSeq NextIntentSeq Pool ProgressMark Rejoins Synced Time
 	Ancestor: Committed Lineage Snapshots
 	State: Ancestors
 	Volume: ScrubDue
@@ -127,7 +127,7 @@ const state = `
 	ScrubMark: Birth Offset Pool Snapshot
 	SnapshotDamage: Differing First Snapshot Unreadable
 	Cursors: Rollback Scrub SnapshotScrub
-	Volume: Cursors ScrubDeadline
+	Volume: Cursors ScrubDeadline ProgressMark
 	SecondFactor: Key LastStep RecoveryCodes
 	Snapshot: BackupTo By Due Files Group Hidden ID Index Lineage Padding Size Time Unlocked Volume CompleteIn FrozenFor
 	Snapshot: KeptBlocks
@@ -150,7 +150,7 @@ const state = `
 	CutVolume: Template
 	OwnVolumes: Peer Volumes
 	AccessBaseline: Own Peer
-	Invitation: Excluded Countdown
+	Invitation: Excluded Countdown AwaitsContact
 	StandbyVolume: RolledBack
 	Promotion: WidenAccess IgnoreWaitingHosts
 	PeerSite: Cluster Name Addresses Token

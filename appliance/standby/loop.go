@@ -66,6 +66,11 @@ func (m *Manager) restartStep() {
 		m.endStep()
 	}
 	m.mu.Unlock()
+	m.wakeLoop()
+}
+
+// wakeLoop makes the loop take its next step now.
+func (m *Manager) wakeLoop() {
 	select {
 	case m.wake <- struct{}{}:
 	default:
@@ -91,6 +96,8 @@ func (m *Manager) step(ctx context.Context) error {
 	saveErr := m.saveUnsaved(ctx)
 	var err error
 	switch st := m.state(); {
+	case st.Pairing.MustHold():
+		err = m.holdServedVolumes(ctx, st)
 	case st.Pairing.Promotion != nil:
 		err = m.promote(ctx, st)
 	case m.activePreflight() != nil && st.Pairing.Primary != nil: // A run would change what is being checked.

@@ -51,6 +51,7 @@ type simSite struct {
 
 	unserved       map[ids.Volume]bool // these volumes get no snapshot
 	unreadable     map[ids.Volume]block.Extent
+	undrainable    ids.Volume // the I/O of its hosts does not end
 	inUse          []string
 	waiting        []string
 	waitingClients []string
@@ -378,6 +379,9 @@ func (l *simLeader) WithoutHosts(_ context.Context, volumes []catalog.Volume,
 	commit func([]catalog.ServedVolume) error) error {
 	var served []catalog.ServedVolume
 	for _, v := range volumes {
+		if v.ID == l.undrainable {
+			return api.ErrBusy
+		}
 		served = append(served, catalog.ServedVolume{Volume: v.ID, Serving: v.Servings})
 	}
 	return commit(served)

@@ -39,6 +39,10 @@ func (s *story) failOver() (frozen *qemuDisk, atOffice content) {
 	s.office.startAll()
 	s.office.startGuest(originals, &atOffice, 'h').stop() // A silent standby blocks no start.
 	s.line.repair()
+	s.office.awaitRole(api.SiteUnconfirmed) // The first call after the start holds the volumes.
+
+	s.office.run("standby confirm --yes") // The admin errs, and from now on no call stops the office.
+
 	s.home.killAll() // A new leader calls the former primary at once, which saves the test a minute.
 	s.home.startAll()
 	s.office.awaitWarning("two-primaries", true)

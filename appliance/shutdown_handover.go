@@ -26,6 +26,7 @@ func (n *node) handOver(ctx context.Context, cause error) {
 		n.closeSharesInOrder()
 		// Drain has its own timeout, since the failed hand-over may have used up the deadline of ctx.
 		serving.Drain(context.Background(), n.log, n.localMirrors())
+		n.controller.SaveProgress()
 	}
 }
 

@@ -76,6 +76,7 @@ func New(cfg Config, d Deps) (*Controller, error) {
 	r.ctx, r.cancel = context.WithCancelCause(context.Background())
 	r.wg.Go(r.tick)
 	r.wg.Go(r.keepCursors)
+	r.wg.Go(r.keepProgress)
 	r.wg.Go(r.keepPruned)
 	r.wg.Go(func() { r.notifications.run(r.ctx) })
 	return r, nil

@@ -24,7 +24,7 @@ func (c *Core) findReadmission(tv *catalog.Volume) (catalog.Readmission, bool) {
 		then.LastServed, then.Arrivals = left.Epoch, nil
 
 		kind, rep, _ := c.assessReplica(&then, p)
-		if kind == good && uint64(rep.Seq) >= left.MinSeq {
+		if kind == good && uint64(rep.Seq) >= max(left.MinSeq, tv.ProgressMark) {
 			return catalog.Readmission{Volume: tv.ID, Version: tv.Version, Servings: tv.Servings, Place: p,
 				MinSeq: max(left.MinSeq, uint64(knownDurable(tv, &rep)))}, true
 		}

@@ -99,15 +99,18 @@ func (f *fence) judgeMembers(v *catalog.Volume, j *memberVerdicts) {
 			}
 		}
 	}
-	j.durable = durable
-	for i := range v.InSync {
+	j.durable = max(durable, peer.Seq(v.ProgressMark))
+	for i, p := range v.InSync {
 		if j.verdicts[i] == good && j.reps[i].Seq < durable {
 			j.verdicts[i] = stale
 			j.reasons[i] = fmt.Sprintf("it holds marks up to %d, and another member knows that all had %d",
 				j.reps[i].Seq,
 				durable)
 		}
-		if j.verdicts[i] == good && isRestarted(v, v.InSync[i].Pool, j.reps[i].Incarnation) {
+		if j.verdicts[i] == good && isBehindMark(v, p, j.reps[i]) {
+			j.verdicts[i], j.reasons[i] = stale, describeBehindMark(v, j.reps[i])
+		}
+		if j.verdicts[i] == good && isRestarted(v, p.Pool, j.reps[i].Incarnation) {
 			j.verdicts[i] = restarted
 			j.reasons[i] = "it has another incarnation than it had: it may lack what it had in memory only"
 		}

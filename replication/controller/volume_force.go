@@ -34,8 +34,8 @@ type ForceCandidate struct {
 	Behind catalog.StaleReplica // what it may lack if it is not InSync; zero: not known
 	Size   int64                // bytes; 0: not known. If the volume is larger, the rest will read as zeros
 	Active int                  // the number of regions that may differ from other replicas
-	// Reverted says that the replica's disk was put back to an earlier state. This shows in one of two ways: its pool
-	// does not know the epoch under which the replica was last served, or the replica is misplaced.
+	// Reverted says that the replica's disk was put back to an earlier state. Its pool does not know the epoch under
+	// which the replica was last served, or the replica is misplaced, or it is behind its progress mark.
 	Reverted bool
 	Why      string // why the volume cannot go on with the replica; empty if it can
 	// FormerLineage says that the replica is unchanged since an earlier force has chosen another one.
@@ -112,6 +112,7 @@ func (c *Core) ForceCandidates(id ids.Volume) ([]ForceCandidate, error) {
 		if pl := c.fencedPool(p); pl != nil {
 			k.Fenced, k.Seq, k.Size, k.Active = true, rep.Seq, rep.Spec.Size, rep.Active
 			k.Reverted = p != listed || last != 0 && last != c.current.epoch && !peer.ContainsEpoch(pl.Accepted, last)
+			k.Reverted = k.Reverted || (why == "" && isBehindMark(tv, p, rep))
 			if n := len(pl.Accepted); n > 0 {
 				k.Epoch = pl.Accepted[n-1].Hi
 			}

@@ -175,6 +175,7 @@ func (m *Mirror) Drain(ctx context.Context) error {
 	m.sendTask(Task{Kind: TaskDrain})
 	select {
 	case <-m.drained:
+		m.expireStatus()
 		return nil
 	case <-m.done:
 		return m.Err()

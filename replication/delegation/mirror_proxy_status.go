@@ -2,6 +2,7 @@ package delegation
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/pmsapp/pmsapp/replication/mirror"
@@ -22,6 +23,8 @@ type statusCache struct {
 	channel Channel   // the channel of the last status query
 	asked   time.Time // when the last status query ended
 	all     map[Service]mirror.Status
+
+	isExpired atomic.Bool // the next query asks the server, however new the cache is; it needs no lock
 }
 
 // Status returns the state of the mirror as the server reports it. If the server does not answer within statusWait,
@@ -55,7 +58,7 @@ func (m *Mirror) fetchStatus() (_ mirror.Status, isKnown bool) {
 
 	s.turn <- struct{}{}
 	defer func() { <-s.turn }()
-	if isOpen && (s.channel != order.Channel || time.Since(s.asked) >= statusAge) {
+	if isOpen && (s.isExpired.Swap(false) || s.channel != order.Channel || time.Since(s.asked) >= statusAge) {
 		ctx, cancel := context.WithTimeout(context.Background(), statusWait)
 		defer cancel()
 		var a TaskAck
@@ -69,4 +72,14 @@ func (m *Mirror) fetchStatus() (_ mirror.Status, isKnown bool) {
 	}
 	status, isKnown := s.all[m.h.id]
 	return status, isKnown
+}
+
+// expireStatus makes the next Status ask the server, so that the status after a drain includes the last writes.
+func (m *Mirror) expireStatus() {
+	m.o.mu.Lock()
+	defer m.o.mu.Unlock()
+
+	if s := m.o.statuses[m.Server()]; s != nil {
+		s.isExpired.Store(true)
+	}
 }

@@ -439,7 +439,7 @@ func (c *Core) Idle() bool {
 func (c *Core) Status() Status {
 	st := Status{
 		Version: c.version, Requests: c.reqs.n, Active: len(c.regions), Dirty: c.demand.n + c.backlog.n,
-		Lost:     c.unreadable,
+		Lost: c.unreadable, Durable: c.durable,
 		Changing: c.prop.active, Draining: c.draining, Holding: c.holding, Opened: c.opened,
 	}
 	for i := range c.slots {

@@ -148,6 +148,9 @@ type Status struct {
 	Members  []MemberStatus `json:"Members"`
 	Requests int            `json:"Requests"` // requests that are under way or waiting
 	Active   int            `json:"Active"`   // regions with a write-intent bit: they may differ after a crash
+	// Durable is a write-intent sequence number that every member has durably recorded. It is 0 from a server of an
+	// older release.
+	Durable peer.Seq `json:"Durable,omitempty"`
 	// Dirty counts the regions in which the members may differ now, and that are to be reconciled.
 	Dirty int `json:"Dirty"`
 	// Lost counts the blocks that a reconciliation has found unreadable on all members, and that have not been

@@ -57,20 +57,10 @@ func TestReplicaAhead(t *testing.T) {
 			c := testsite.New(t, testsite.Options{Nodes: 3, Witness: true})
 			export(c, api.NewVolume{Size: 128 << 20, Replicas: 2}).Close()
 			waitNodeListStored(c)
-			leadAt(c, 0)
-			d := login(c, "v")
-			writeBlock(t, d, 100<<20, 1)
-			revert := copyPool(t, c, 0)
 			lost := map[int64]byte{100 << 20: 2, 104 << 20: 3, 108 << 20: 4, 112 << 20: 5}
-			for off, b := range lost {
-				writeBlock(t, d, off, b)
-			}
-			d.Close()
-			killNodes(c, 0, 1, 2)
-			revert()
+			loseUnmarkedWrites(t, c, lost)
 
-			startNodes(c, 0, 2)
-			d = login(c, "v")
+			d := login(c, "v")
 			check(t, d, 100<<20, 4096, 1) // nobody can know better yet
 			now := map[int64]byte{100 << 20: 1, 104 << 20: 0, 108 << 20: 0, 112 << 20: 0}
 			for i := range later {
@@ -94,6 +84,39 @@ func TestReplicaAhead(t *testing.T) {
 			checkEverywhere(t, c, lost)
 		})
 	}
+}
+
+// loseUnmarkedWrites makes node1 serve the volume alone, with 1 in the block at 100 MiB and without the writes in lost.
+// It begins again if the leader has happened to record its progress mark between these writes and the power cut.
+func loseUnmarkedWrites(t *testing.T, c *testsite.Site, lost map[int64]byte) {
+	t.Helper()
+
+	for range 10 {
+		leadAt(c, 0)
+		d := login(c, "v")
+		writeBlock(t, d, 100<<20, 1)
+		revert := copyPool(t, c, 0)
+		for off, b := range lost {
+			writeBlock(t, d, off, b)
+		}
+		d.Close()
+		killNodes(c, 0, 1, 2)
+		revert()
+
+		startNodes(c, 0, 2)
+		if !awaitVerdictOnNode1(c) {
+			return
+		}
+
+		startNodes(c, 1)
+		d = login(c, "v")
+		for off := range lost {
+			writeBlock(t, d, off, 0)
+		}
+		d.Close()
+	}
+
+	t.Fatal("expected a power cut before the next progress mark, but ten attempts came too late")
 }
 
 // awaitRescued checks that one critical event names the node and the only snapshot, and returns its name.

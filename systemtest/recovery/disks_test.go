@@ -160,7 +160,8 @@ func revertDisk(r *trial) {
 	r.interruptCopy(node2, func() { r.Start(node1) })
 }
 
-// serveRevertedDisk starts the restored node while the other one is off, so that hosts write on top of old data.
+// serveRevertedDisk starts the restored node while the other one is off. The admin forces the volumes that wait,
+// so that hosts write on top of old data.
 func serveRevertedDisk(r *trial) {
 	// The manual says that the loss of a second's writes can go unnoticed, so the volumes rest before and after them.
 	r.WaitClean(agedsite.ArchiveVolume)
@@ -172,6 +173,9 @@ func serveRevertedDisk(r *trial) {
 	abandoned := r.diverge(saved)
 
 	r.Start(node1, witness)
+	for _, volume := range writtenVolumes {
+		r.forceUnlessServed(volume, "node1")
+	}
 	r.writeOn()
 
 	r.interruptCopy(node1, func() { r.Start(node2) })

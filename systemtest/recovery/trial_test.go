@@ -187,6 +187,22 @@ func (r *trial) forceRecommended(volume string) {
 	r.step("the force of " + volume)
 }
 
+// forceUnlessServed forces a volume to a reverted replica. If the lost writes are too recent for the progress mark, the
+// volume is served without that.
+func (r *trial) forceUnlessServed(volume, node string) {
+	r.T.Helper()
+
+	r.Retry("the force of "+volume, func(ctx context.Context) error {
+		v, err := r.Client().Volume(ctx, volume)
+		if err == nil && !v.Served {
+			_, err = r.Try(r.Console, "volume force %s --replica %s --yes", volume, node)
+		}
+
+		return err
+	})
+	r.step("the force of " + volume)
+}
+
 // expectRecovered expects a healthy site that serves everything, also from its trash, and has two copies of it.
 func (r *trial) expectRecovered() {
 	r.T.Helper()

@@ -32,12 +32,13 @@ type Cluster struct {
 	volIDs []ids.Volume
 	vols   []catalog.Volume // the volumes as they will be created
 
-	log          []entry             // the committed log
-	committed    *stateMachine       // the state of the catalog after all committed entries
-	leaderOfTerm map[uint64]ids.Node // the leader of each term
-	planted      PlantedFault        // the fault that is planted in this run, if any
-	partialScans bool                // see Options
-	slowAppends  bool                // see Options.ParallelAppends
+	log           []entry             // the committed log
+	committed     *stateMachine       // the state of the catalog after all committed entries
+	leaderOfTerm  map[uint64]ids.Node // the leader of each term
+	planted       PlantedFault        // the fault that is planted in this run, if any
+	partialScans  bool                // see Options
+	slowAppends   bool                // see Options.ParallelAppends
+	marksProgress bool                // Options.Marking
 	// revertedMembers has the in-sync replicas whose pool was reverted, and when that happened.
 	revertedMembers    map[replicaKey]time.Duration
 	stats              map[string]int            // how often each kind of event happened
@@ -183,6 +184,7 @@ func (c *Cluster) noteCommit(r *raft, index uint64) {
 				c.noteDeleted(r, members)
 			}
 			c.pruneRevertedMembers()
+			c.checkProgressMarks()
 			c.noteLosses()
 		}
 	}

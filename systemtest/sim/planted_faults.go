@@ -117,7 +117,7 @@ func PlantedFaults() []PlantedFault {
 		BreakLastState, BreakTransferDiff, BreakTransferIncomplete,
 		BreakCloneZeros, BreakCloneMissingSource, BreakCloneSourceReleased, BreakCloneLeftover,
 		BreakReconcileSource, BreakUnrescued, BreakCatchUp, BreakFalseAlarm, BreakDiverged, BreakOlder,
-		BreakRejoinBitmaps,
+		BreakRejoinBitmaps, BreakProgressUnrecorded, BreakProgressEarly,
 	}, slices.Concat(serverFaults(), followingFaults(), digestFaults(), idleFaults(), parallelAppendFaults(),
 		rotFaults())...)
 }

@@ -63,7 +63,7 @@ func TestBites(t *testing.T) {
 			var why error
 			kind := Options{Break: b, Spread: b.needsSpreadRun(), Following: b.needsFollowingRun(),
 				Forcing: b.needsForcingRun(), Idle: b.needsIdleRun(), ParallelAppends: b.needsParallelAppends(),
-				Rot: b.needsRotRun()}
+				Rot: b.needsRotRun(), Marking: b.needsMarkingRun()}
 			look := func(seed uint64) bool {
 				r := Run(kind.with(seed))
 				mu.Lock()

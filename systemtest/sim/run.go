@@ -31,6 +31,8 @@ type Options struct {
 	Rot bool
 	// ParallelAppends makes a leader's writes of commands slow, and has faults strike during them (DESIGN.md).
 	ParallelAppends bool
+	// Marking makes the leader record progress marks, and ends the run with a revert to before them (DESIGN.md).
+	Marking bool
 	// PartialScans makes the controller work as it does with many volumes, and put off its full scans for long.
 	PartialScans bool
 	Lines        int          // how many lines of the trace are kept
@@ -73,6 +75,7 @@ func newCluster(o Options) *Cluster {
 	w.Limit = 400_000
 	c := &Cluster{w: w, seed: o.Seed, planted: o.Break, partialScans: o.PartialScans,
 		slowAppends:     o.ParallelAppends,
+		marksProgress:   o.Marking,
 		leaderOfTerm:    map[uint64]ids.Node{},
 		revertedMembers: map[replicaKey]time.Duration{},
 		stats:           map[string]int{}, deleted: map[int]bool{}, losses: map[int]uint64{},
@@ -165,6 +168,7 @@ func (c *Cluster) run() error {
 	c.startFollowing()
 	c.startIdlePhases()
 	c.startBlackouts()
+	c.startProgressMarks()
 	c.w.RunUntil(c.w.Now()+c.plan.faultDuration, c.never)
 	c.endFaults()
 	if err := c.runUntilOrForce("clients are answered again after the faults", 40*time.Second, c.progress); err != nil {
@@ -179,6 +183,9 @@ func (c *Cluster) run() error {
 		return err
 	}
 	if err := c.loseBusyWrites(); err != nil {
+		return err
+	}
+	if err := c.revertBehindMark(); err != nil {
 		return err
 	}
 	if err := c.revertToStop(); err != nil {

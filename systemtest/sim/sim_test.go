@@ -29,6 +29,7 @@ var (
 	rotFlag     = flag.Bool("rot", false, "TestReplay, TestFixedSeeds, TestFreshSeeds: rot runs")
 	partialFlag = flag.Bool("partial", false, "TestReplay, TestFixedSeeds, TestFreshSeeds: partial scans")
 	appendsFlag = flag.Bool("appends", false, "TestReplay, TestFixedSeeds, TestFreshSeeds: parallel appends")
+	markingFlag = flag.Bool("marking", false, "TestReplay, TestFixedSeeds, TestFreshSeeds: progress marks")
 	foreverFlag = flag.Bool("forever", false, "TestForever: go on until a seed fails, or somebody stops it")
 )
 
@@ -52,6 +53,9 @@ func replayCommand(o Options) string {
 	}
 	if o.ParallelAppends {
 		s += " -appends"
+	}
+	if o.Marking {
+		s += " -marking"
 	}
 	if o.PartialScans {
 		s += " -partial"
@@ -135,7 +139,7 @@ func (o Options) with(seed uint64) Options {
 // optionsFromFlags returns the kind of runs that the flags ask for.
 func optionsFromFlags() Options {
 	return Options{Spread: *spreadFlag, Following: *followFlag, Forcing: *forcingFlag, Idle: *idleFlag,
-		PartialScans: *partialFlag, ParallelAppends: *appendsFlag, Rot: *rotFlag}
+		PartialScans: *partialFlag, ParallelAppends: *appendsFlag, Rot: *rotFlag, Marking: *markingFlag}
 }
 
 func TestFixedSeeds(t *testing.T) { runSeeds(t, *fromFlag, *seedsFlag, optionsFromFlags()) }
@@ -239,6 +243,9 @@ func TestForever(t *testing.T) {
 		runSeeds(t, first, 250, Options{Rot: true})
 		runSeeds(t, first, 250, Options{PartialScans: true})
 		runSeeds(t, first, 250, Options{ParallelAppends: true})
+		for _, kind := range markingKinds() {
+			runSeeds(t, first, 100, kind)
+		}
 	}
 }
 
@@ -255,7 +262,7 @@ func TestReplay(t *testing.T) {
 	}
 	r := Run(Options{Seed: *seedFlag, Break: b, Spread: *spreadFlag, Following: *followFlag, Forcing: *forcingFlag,
 		Idle: *idleFlag, PartialScans: *partialFlag, ParallelAppends: *appendsFlag, Rot: *rotFlag,
-		Live: func(s string) { fmt.Println(s) }})
+		Marking: *markingFlag, Live: func(s string) { fmt.Println(s) }})
 	t.Logf("%d events, %d answers, %v", r.Events, r.Ops, r.Stats)
 	if r.Err != nil {
 		t.Errorf("seed %d: %v", *seedFlag, r.Err)

@@ -228,6 +228,7 @@ func (b DeleteBackups) apply(s *State, c Command) (Result, error) {
 	for _, id := range b.Backups {
 		s.dropUnneededSnapshots(b.Repository, id.Volume, c.Time)
 	}
+	s.forgetRestoredBackups(b.Repository, b.Backups)
 	return Result{}, err
 }
 

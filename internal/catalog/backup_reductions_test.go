@@ -75,7 +75,8 @@ func TestEveryReductionEmitsEvent(t *testing.T) {
 		"it is a report of the leader": `next-token token-saved writer-found backup-progress backup-saved
 			repeat-backup run-saved backups-checked prune-backups backups-deleted repository-cleaned locks-extended
 			job-failed repository-used`,
-		"it is about a restore": "restore-progress restore-failed resume-restore switch-restore restore-done",
+		"it is about a restore": `restore-progress restore-failed resume-restore switch-restore restore-done
+			set-restore-mode begin-site-restore advance-site-restore`,
 		"it is about an import": "open-import checkpoint-import finish-import",
 	} {
 		for name := range strings.FieldsSeq(names) {

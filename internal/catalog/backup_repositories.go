@@ -76,6 +76,9 @@ type Repository struct {
 	Added    time.Time `json:"Added"`
 	Changed  uint64    `json:"Changed"` // the log index of the last change of the settings
 
+	RestoreMode RestoreMode  `json:"RestoreMode,omitempty"` // empty until an admin has chosen
+	SiteRestore *SiteRestore `json:"SiteRestore,omitempty"`
+
 	Writer   WriterState      `json:"Writer,omitzero"`
 	Upkeep   RepositoryUpkeep `json:"Upkeep,omitzero"`
 	Usage    RepositoryUsage  `json:"Usage,omitzero"`
@@ -224,7 +227,7 @@ func (b AddRepository) apply(s *State, c Command) (Result, error) {
 		return Result{}, nil
 	}
 	r := Repository{ID: b.ID, Unique: b.Unique, ReadOnly: b.ReadOnly || !b.AsOf.IsZero(), AsOf: b.AsOf,
-		Added: c.Time, Changed: s.Index}
+		Added: c.Time, Changed: s.Index, RestoreMode: s.restoreModeOf(b.Unique)}
 	if err := s.checkRepositorySettings(r, b.Settings); err != nil {
 		return Result{}, err
 	}
@@ -334,6 +337,7 @@ func (s *State) applyJobReport(j RepositoryJob, change func(*Repository) error) 
 // repository belong to another lineage, so the repository is read-only for the restored cluster.
 func (r Repository) afterCatalogRestore() Repository {
 	r.Runs, r.Wanted, r.Deletions, r.Check, r.Failures = nil, nil, nil, nil, nil
+	r.SiteRestore = nil
 	r.Writer.TakingOver, r.Upkeep.PruneDue, r.Upkeep.CheckDue = false, false, true
 	return r
 }

@@ -35,9 +35,63 @@ type RestoreState struct {
 	Export *Export      `json:"Export,omitempty"`
 	Maps   []Mapping    `json:"Maps,omitempty"`
 	Share  *ShareExport `json:"Share,omitempty"`
+	// HasForeignID says that the volume has kept the id that it has in another cluster (RestoreMode).
+	HasForeignID bool `json:"HasForeignID,omitempty"`
+	// Time is the instant of the backup, if it is known. Predecessors becomes that of Volume.RestoredBackup.
+	Time         time.Time    `json:"Time,omitzero"`
+	Predecessors []ids.Volume `json:"Predecessors,omitempty"`
 	// Import is set if the data comes from a disk image. Of the other fields, only Began and Offset are used then. It
 	// is never changed in place.
 	Import *ImportState `json:"Import,omitempty"`
+}
+
+// MaxPredecessors bounds RestoredBackup.Predecessors.
+const MaxPredecessors = 16
+
+// RestoredBackup describes the backup from which a volume was restored. It is never changed in place.
+type RestoredBackup struct {
+	Repository ids.ID    `json:"Repository"`
+	Name       string    `json:"Name"`
+	Time       time.Time `json:"Time,omitzero"` // zero if it is not known, or the backup was deleted
+	HasZeros   bool      `json:"HasZeros,omitempty"`
+	// Predecessors has the volumes from which Volume.Predecessor descends by restores, the newest first.
+	Predecessors []ids.Volume `json:"Predecessors,omitempty"`
+}
+
+// Predecessors returns the other volumes from whose backups a volume descends, the newest first.
+func (v *Volume) Predecessors() []ids.Volume {
+	all := []ids.Volume{v.Predecessor}
+	if v.Restoring.IsFromBackup() {
+		all = slices.Concat([]ids.Volume{v.Restoring.Backup.Volume}, v.Restoring.Predecessors)
+	} else if v.RestoredBackup != nil {
+		all = append(all, v.RestoredBackup.Predecessors...)
+	}
+
+	return without(all, func(id ids.Volume) bool { return id.IsZero() || id == v.ID })
+}
+
+// minVersion returns the first catalog version that knows the origin of a restore, if g has one.
+func (g *RestoreState) minVersion() int {
+	if g != nil && (g.HasForeignID || !g.Time.IsZero() || len(g.Predecessors) > 0) {
+		return RestoreModesSince
+	}
+
+	return firstVersion
+}
+
+// forgetRestoredBackups notes that backups from which volumes were restored are being deleted.
+func (s *State) forgetRestoredBackups(repository ids.ID, deleted []BackupID) {
+	for _, v := range s.VolumesByName() {
+		b := v.RestoredBackup
+		if b == nil || b.Repository != repository {
+			continue
+		}
+
+		if slices.ContainsFunc(deleted, func(id BackupID) bool { return id.Snapshot == v.RestoredFrom }) {
+			v.RestoredBackup = &RestoredBackup{Repository: b.Repository, Name: b.Name, Predecessors: b.Predecessors}
+			s.setVolume(v)
+		}
+	}
 }
 
 // RestoreJob is embedded in the commands with which a leader reports on a restore. A report returns ErrNotWanted if the
@@ -78,8 +132,9 @@ type (
 		Incomplete bool       `json:"Incomplete,omitempty"`
 	}
 	// RestoreDone records that all bytes were written and flushed, and exports the volume as its RestoreState says. If
-	// one of these exports is not possible any more, it is skipped, and the volume is listed in Result.Left. The
-	// command succeeds if the volume is not being restored.
+	// one of these exports is not possible any more, it is skipped, and the volume is listed in Result.Left. If the
+	// former cluster may still run, they go to Volume.Withheld instead. The command succeeds if the volume is not
+	// being restored.
 	RestoreDone struct {
 		RestoreJob
 		Zeros int64 `json:"Zeros,omitempty"` // how many bytes could not be read, in a restore that may be incomplete
@@ -123,7 +178,8 @@ func (s *State) beginRestore(v *Volume, now time.Time) error {
 	switch {
 	case !ok:
 		return ErrNoRepository
-	case g.Backup.Snapshot.IsZero() || v.Source != nil || len(g.Name) > MaxName || len(g.Maps) > MaxHosts:
+	case g.Backup.Snapshot.IsZero() || v.Source != nil || len(g.Name) > MaxName || len(g.Maps) > MaxHosts ||
+		len(g.Predecessors) > MaxPredecessors:
 		return invalid("%s cannot be restored from this backup", v.Name)
 	case slices.Contains(r.Deletions, g.Backup):
 		return fault.Because(ErrInUse, "backup %s is being deleted: choose another one", g.Name)
@@ -194,6 +250,7 @@ func (b SwitchRestore) apply(s *State, c Command) (Result, error) {
 	}
 	v.changeRestoring(func(g *RestoreState) {
 		g.Repository, g.Backup, g.Name, g.Incomplete, g.Switched = b.Repository, b.Backup, b.Name, b.Incomplete, true
+		g.Time = time.Time{}
 	})
 	if err := s.beginRestore(&v, c.Time); err != nil {
 		return Result{}, err
@@ -210,34 +267,38 @@ func (b RestoreDone) apply(s *State, c Command) (Result, error) {
 	if err := s.checkServed(b.Epoch, b.Volume); err != nil || v.Restoring == nil {
 		return Result{}, err
 	}
+
 	g := v.Restoring
-	if v.Restoring = nil; s.Upgraded >= GuestsSince {
+	r := s.Repositories[g.Repository]
+	access := WithheldAccess{Repository: r.Unique, Export: g.Export, Maps: g.Maps, Share: g.Share}
+	if s.IsWithheld(v) {
+		v.Withheld, access = new(access), WithheldAccess{}
+	}
+
+	v.Restoring = nil
+	if s.Upgraded >= GuestsSince {
 		v.RestoredFrom = g.Backup.Snapshot
 	}
 	if s.Upgraded >= HeirsSince {
 		v.Predecessor = g.Backup.Volume
 	}
+	if s.Upgraded >= RestoreModesSince {
+		v.RestoredBackup = &RestoredBackup{Repository: r.ID, Name: g.Name, Time: g.Time, HasZeros: b.Zeros > 0,
+			Predecessors: g.Predecessors}
+	}
 	s.setVolume(v)
-	var result Result
-	args := map[string]any{"snapshot": g.Name, "unreadable": b.Zeros}
-	try := func(err error) { // an export or a mapping that fails changes nothing
-		if err != nil {
-			result.Left, args["case"] = []ids.Volume{v.ID}, event.Failed
-		}
-	}
-	if g.Export != nil {
-		e := *g.Export
-		e.Volume = v.ID
-		try(s.setExport(SetExport{Epoch: b.Epoch, Export: e}))
-	}
+
+	isExported := s.giveRestoredAccess(v.ID, WithheldAccess{Export: access.Export})
 	s.reuseTarget(v) // A host from before the restore may reconnect, with newer data in its cache.
 	s.fenceHosts(v.ID)
-	for _, m := range g.Maps {
-		try(s.mapLUN(MapLUN{Epoch: b.Epoch, Volume: v.ID, Map: s.restoredMap(v.ID, m)}))
+	isMapped := s.giveRestoredAccess(v.ID, WithheldAccess{Maps: access.Maps, Share: access.Share})
+
+	var result Result
+	args := map[string]any{"snapshot": g.Name, "unreadable": b.Zeros}
+	if !isExported || !isMapped {
+		result.Left, args["case"] = []ids.Volume{v.ID}, event.Failed
 	}
-	if g.Share != nil {
-		try(s.exportShare(ExportShare{Epoch: b.Epoch, Export: ShareExport{Volume: v.ID, Rules: g.Share.Rules}}))
-	}
-	s.emitRepositoryEvent(event.BackupRestored, new(s.Repositories[g.Repository]), v.ID, c.Time, args)
+	s.emitRepositoryEvent(event.BackupRestored, &r, v.ID, c.Time, args)
+
 	return result, nil
 }

@@ -100,6 +100,10 @@ func (b WriterFound) apply(s *State, _ Command) (Result, error) {
 			b.Other.Cluster = b.Other.Cluster[:min(len(b.Other.Cluster), MaxName)]
 			b.Other.Cluster = strings.ToValidUTF8(b.Other.Cluster, "")
 			r.Writer.Other, r.Deletions, r.Upkeep.PruneDue = &b.Other, nil, false
+
+			if r.RestoreMode == RestoreReal { // The confirmation was not about the cluster that writes there now.
+				r.RestoreMode = ""
+			}
 		}
 		return nil
 	})

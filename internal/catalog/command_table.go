@@ -199,6 +199,9 @@ var commandTable = map[string][]commandType{
 		commandOf[ResumeRestore]("resume-restore", BackupsSince),
 		commandOf[SwitchRestore]("switch-restore", BackupsSince),
 		commandOf[RestoreDone]("restore-done", BackupsSince),
+		commandOf[SetRestoreMode]("set-restore-mode", RestoreModesSince),
+		commandOf[BeginSiteRestore]("begin-site-restore", RestoreModesSince),
+		commandOf[AdvanceSiteRestore]("advance-site-restore", RestoreModesSince),
 	},
 
 	"standby": {

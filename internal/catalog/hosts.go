@@ -187,7 +187,7 @@ func (s *State) removeHost(name string) error {
 }
 
 func (s *State) mapLUN(b MapLUN) error {
-	if err := s.mayExport(b.Epoch, b.Volume); err != nil {
+	if err := s.mayOffer(b.Epoch, b.Volume); err != nil {
 		return err
 	}
 	if _, ok := s.Hosts[b.Map.Host]; !ok {

@@ -153,7 +153,7 @@ func (s *State) changeTree(b ChangeTree) (Result, error) {
 
 func (s *State) exportShare(b ExportShare) error {
 	e := b.Export
-	if err := s.mayExport(b.Epoch, e.Volume); err != nil {
+	if err := s.mayOffer(b.Epoch, e.Volume); err != nil {
 		return err
 	}
 	switch {

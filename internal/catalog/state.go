@@ -274,6 +274,11 @@ type Volume struct {
 	RestoredFrom ids.ID `json:"RestoredFrom,omitzero"`
 	// Predecessor is the volume whose backup that was, from version 27 on. A promotion does not change it.
 	Predecessor ids.Volume `json:"Predecessor,omitzero"`
+	// RestoredBackup says more about that backup, from version 28 on.
+	RestoredBackup *RestoredBackup `json:"RestoredBackup,omitempty"`
+	// Withheld is set while no host may have the volume, because the cluster from whose backup it was restored may
+	// still offer it. It is never changed in place.
+	Withheld *WithheldAccess `json:"Withheld,omitempty"`
 	// GuardsMounts says that a second Windows host may not write, unless Use is UseShared. Volumes that were restored,
 	// or made before version 27, lack it, because their hosts may rely on writing together.
 	GuardsMounts bool `json:"GuardsMounts,omitempty"`

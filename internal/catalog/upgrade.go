@@ -147,6 +147,7 @@ func minVersion(b Body, since int) int {
 		if b.Tree != (StagedTreeRef{}) {
 			since = max(since, ShareClonesSince)
 		}
+		since = max(since, b.Volume.Restoring.minVersion())
 		if b.Volume.Restoring.IsImport() {
 			since = max(since, ImportsSince)
 		}

@@ -385,6 +385,8 @@ const (
 	NewerTreesSince = 28
 	// From manualRunsSince on, the manual run of a schedule replaces no scheduled backup that waits.
 	manualRunsSince = 28
+	// RestoreModesSince adds the modes of restores, the record of a site's restore, and Volume.RestoredBackup.
+	RestoreModesSince = 28
 	// ExportHostsSince adds exports that name hosts, whose initiators, CHAP secrets and addresses then hold for them.
 	// It also adds SetMapReadOnly.
 	ExportHostsSince = 28

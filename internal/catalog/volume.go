@@ -101,6 +101,7 @@ func (s *State) createVolume(c Command, b CreateVolume) error {
 		v.Note, v.Labels = "", nil
 	}
 	v.Forced, v.Corruption, v.HostFence = 0, nil, HostFence{}
+	v.RestoredBackup, v.Withheld = nil, nil
 	v.ServedOn, v.WithLeader, v.Follows, v.Use = ids.Node{}, false, ids.Node{}, UseUnknown
 	v.GuardsMounts = s.Upgraded >= mountGuardSince && !v.Share && !v.Restoring.IsFromBackup() && v.Standby == nil
 	if v.Source == nil { // a clone may have fewer replicas at first than it is to have
@@ -184,7 +185,7 @@ func (s *State) checkServed(epoch uint64, id ids.Volume) error {
 
 func (s *State) setExport(b SetExport) error {
 	e := b.Export
-	if err := s.mayExport(b.Epoch, e.Volume); err != nil {
+	if err := s.mayOffer(b.Epoch, e.Volume); err != nil {
 		return err
 	}
 	if len(s.Maps[e.Volume]) > 0 {

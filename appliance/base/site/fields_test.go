@@ -119,6 +119,13 @@ const state = `
 	Request: ID Result
 	ImportState: Active Checksum Hash Source Writer
 	RestoreState: Backup Began Export Failure Import Incomplete Maps Name Offset Repository Share Switched Zeros
+	RestoreState: HasForeignID Predecessors Time
+	RestoredBackup: HasZeros Name Predecessors Repository Time
+	WithheldAccess: Export Maps Repository Share
+	SiteRestore: Attempt Bytes Done Ended Failure Failures ID Incomplete Owed Run
+	StepFailure: Step Why
+	Repository: RestoreMode SiteRestore
+	Volume: RestoredBackup Withheld
 	Result: InSync Index Left Tree Version
 	BackupRun: Closed Failure Good ID Lost Name Schedule Time
 	Schedule: Changed Detached Done

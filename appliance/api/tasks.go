@@ -57,6 +57,8 @@ const (
 
 	TaskDiskEncryption = "disk-encryption" // encrypts the disks, or changes their keys
 
+	TaskSiteRestore = "site-restore" // restores a whole site from a repository
+
 	TaskUpdate = "update" // updates the appliances, one after the other
 
 	TaskStandbyCopy = "standby-copy" // copies volumes from the primary site
@@ -67,7 +69,8 @@ const (
 func TaskKinds() []string {
 	return []string{TaskResync, TaskMove, TaskScrub, TaskRestore, TaskFlatten, TaskSnapshotCopy, TaskBackup,
 		TaskBackupRestore, TaskBackupCheck, TaskBackupDelete, TaskBackupClean, TaskBackupLocks, TaskDrain, TaskReplace,
-		TaskMaintenance, TaskRekey, TaskEncryption, TaskDiskEncryption, TaskStandbyCopy, TaskPromotion, TaskUpdate}
+		TaskMaintenance, TaskRekey, TaskEncryption, TaskDiskEncryption, TaskStandbyCopy, TaskPromotion, TaskUpdate,
+		TaskSiteRestore}
 }
 
 // The states of tasks.

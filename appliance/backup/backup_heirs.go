@@ -22,7 +22,9 @@ func heirsOf(st *catalog.State, all []repository.Backup) map[ids.Volume]catalog.
 	byBackup, byPredecessor := map[string][]catalog.Volume{}, map[ids.Volume][]catalog.Volume{}
 	for _, v := range candidates {
 		byBackup[RestoredFrom(v)] = append(byBackup[RestoredFrom(v)], v)
-		byPredecessor[v.Predecessor] = append(byPredecessor[v.Predecessor], v)
+		for _, id := range v.Predecessors() {
+			byPredecessor[id] = append(byPredecessor[id], v)
+		}
 	}
 
 	heirs := map[ids.Volume]catalog.Volume{}

@@ -4,9 +4,10 @@
 //
 // repository_calls.go adds and changes repositories. The other repository_*.go files validate their settings and
 // directories, and write their status and recovery sheet. The backup_*.go files list backups, find one by its name, and
-// delete those of deleted volumes. The job_*.go files begin, cancel and describe jobs. restore.go restores a volume or
-// a site, from the run that restore_choose_run.go chooses. guest_config.go stores the configurations of guests, and
-// guest_restore.go gives a hypervisor what it needs to restore them.
+// delete those of deleted volumes. The job_*.go files begin, cancel and describe jobs. restore.go restores a volume,
+// and the site_*.go files a site, from the run that restore_choose_run.go chooses. restore_mode.go guards the ids of
+// other clusters. guest_config.go stores the configurations of guests, and guest_restore.go gives a hypervisor what it
+// needs to restore them.
 //
 //	jobs        makes, checks and restores backups on the leader, by a child process
 //	plan        decides which job is next in a repository, who may write there, and which backups are deleted
@@ -83,6 +84,7 @@ type Calls struct {
 	images *jobs.Images
 
 	otherDisks otherDisks
+	sites      siteRestores
 }
 
 // New makes the calls of a node.

@@ -94,21 +94,39 @@ func (c *Calls) RestoreGuestDisk(ctx context.Context, request string, w api.Rest
 	}
 	f, st := whole.backups[i], c.state()
 	old, _ := whole.site.Volume(f.Backup.Volume)
-	v := c.fitToCluster(site.Volume{ID: st.NewVolumeID(c.deriveSeed("volume", request)), Name: w.As, Scratch: w.Scratch,
-		Replicas: cmp.Or(w.Replicas, old.Replicas), Class: cmp.Or(w.Class, old.Class), Durability: old.Durability})
-	switch there, exists := st.VolumeNamed(w.As); {
+	origin := whole.origin(st, f.Repository)
+
+	v := site.Fill{Incomplete: w.Incomplete}
+	v.Volume = c.fitToCluster(site.Volume{ID: st.NewVolumeID(c.deriveSeed("volume", request)), Name: w.As,
+		Scratch: w.Scratch, Replicas: cmp.Or(w.Replicas, old.Replicas), Class: cmp.Or(w.Class, old.Class),
+		Durability: old.Durability})
+
+	there, exists := st.VolumeNamed(w.As)
+	switch {
 	case exists && RestoredFrom(there) != b.ID:
 		return api.Errorf(api.ErrConflict.For(api.ReasonNameTaken).In("as"), "no volume is overwritten",
 			"there is a volume %s", there.Name)
 	case exists:
 		v.ID = there.ID
 	case w.As == w.Volume:
-		v.Note, v.Labels = old.Note, old.Labels
-		if id := site.IDFor(st, old.ID); st.IsFreeID(id) {
-			v.ID = id
+		v.Note, v.Labels, v.Predecessors = old.Note, old.Labels, old.Predecessors
+		if id, isForeign := origin.IDFor(st, cmp.Or(old.ID, f.Backup.Volume)); st.IsFreeID(id) {
+			v.ID, v.HasForeignID = id, isForeign
 		}
 	}
-	return c.startRestore(ctx, request, f, v, w.Incomplete)
+
+	// A guest that runs from its backup would hang when it gets to its closed disk.
+	if st.IsWithheld(there) || (v.HasForeignID && origin.NeedsConfirmation(st)) {
+		return cmp.Or(mayKeepForeignID(st), errNeedsMode(f.Repository.Name))
+	}
+
+	if !exists {
+		if err := refuseUnencrypted(ctx, st, origin, whole.site); err != nil {
+			return err
+		}
+	}
+
+	return c.startRestore(ctx, request, f, v)
 }
 
 // GuestPart reads a byte range from the backup of a guest's disk.

@@ -12,4 +12,5 @@ func (c *Calls) Register(r *subject.Registry) {
 	c.registerRepositoryCalls(r)
 	c.registerRepositoryOtherDisks(r)
 	c.registerRestore(r)
+	c.registerSiteRestoreTask(r)
 }

@@ -73,6 +73,7 @@ func writeRestoreSteps(write func(string, ...any), a address.Address, r catalog.
 	write("To restore the whole site, set up a new cluster with its pools, and run:\n")
 	write("    %s", addCommand(a, r))
 	write("    pmsapp backup restore --all --from %s --together\n", r.Name)
+	write("It asks whether this cluster is off for good, or whether it is only a trial.")
 	write("It ends with notes that say what is left to do. Follow them.\n")
 	write("For Proxmox, add the storage with its old prefix. Then this command on a host")
 	write("brings the guests back: pmsapp-guests restore --all --start")

@@ -30,7 +30,10 @@ func summarizeRepository(st *catalog.State, r catalog.Repository) api.Repository
 		AsOf: r.AsOf, Confirmed: r.Confirmed, Fingerprint: r.Fingerprint, Schedules: []string{},
 		LastRun: r.LastRun.Time, LastRunName: r.LastRun.Name, LastCleaned: r.Upkeep.Cleaned}
 	out.Deleting, out.Away, out.DownloadLimit = len(r.Deletions), backupstatus.IsDetached(r), r.DownloadLimit
-	out.NeedsPassphrase = r.Secrets.AreMissing()
+	out.NeedsPassphrase, out.RestoreMode = r.Secrets.AreMissing(), string(r.RestoreMode)
+	for _, v := range st.WithheldVolumes(r) {
+		out.Withheld = append(out.Withheld, v.Name)
+	}
 	if u := r.Usage.At(time.Now()); r.Usage != (catalog.RepositoryUsage{}) {
 		out.Usage = &api.RepositoryUsage{Stored: u.Stored, Sent: u.Sent, Received: u.Received}
 	}
@@ -66,7 +69,8 @@ func summarizeRepository(st *catalog.State, r catalog.Repository) api.Repository
 	return out
 }
 
-// LastBackups returns the newest backup of a volume in each repository that has one.
+// LastBackups returns the newest backup of a volume in each repository that has one. Until a restored volume has a
+// backup of its own, that is the one from which it came.
 func LastBackups(st *catalog.State, v ids.Volume) (out []api.LastBackup) {
 	for _, r := range st.RepositoriesByName() {
 		if last := r.Last[v]; !last.Snapshot.IsZero() {
@@ -74,5 +78,27 @@ func LastBackups(st *catalog.State, v ids.Volume) (out []api.LastBackup) {
 				Damaged: last.Figures.Damaged > 0})
 		}
 	}
-	return out
+	if len(out) > 0 {
+		return out
+	}
+
+	return restoredBackup(st, st.Volumes[v])
+}
+
+// restoredBackup returns the backup from which a volume came, unless that is gone, or belongs to a volume that exists.
+func restoredBackup(st *catalog.State, v catalog.Volume) []api.LastBackup {
+	b := v.RestoredBackup
+	if b == nil || b.Time.IsZero() {
+		return nil
+	}
+
+	r, hasRepository := st.Repositories[b.Repository]
+	original, hasOriginal := st.Volumes[v.Predecessor]
+	if !hasRepository || (hasOriginal && original.ID != v.ID && original.Hidden == nil) {
+		return nil
+	}
+
+	isCorrupt := r.CorruptionTest()(catalog.BackupID{Volume: v.Predecessor, Snapshot: v.RestoredFrom})
+
+	return []api.LastBackup{{Repository: r.Name, Name: b.Name, Time: b.Time, Checked: !isCorrupt, Damaged: b.HasZeros}}
 }

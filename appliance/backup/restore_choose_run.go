@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/backup/jobs"
 	"github.com/pmsapp/pmsapp/appliance/backup/repository"
 	"github.com/pmsapp/pmsapp/appliance/base/site"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -43,6 +44,11 @@ func (w runContents) siteRun() site.Run {
 		out.Named = append(out.Named, named.Snapshot.String())
 	}
 	return out
+}
+
+// origin returns where the run comes from.
+func (w runContents) origin(st *catalog.State, r catalog.Repository) site.Origin {
+	return site.Origin{Repository: r.ID, IsForeign: w.run.Cluster != jobs.ClusterName(st.Cluster)}
 }
 
 // instantsOf returns the point in time of each backup run, by run id: the snapshot time that most of the run's own

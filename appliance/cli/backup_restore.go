@@ -26,6 +26,7 @@ type backupRestoreCmd struct {
 	RunName    string `name:"run" help:"With --all: this run, and not the newest one." placeholder:"NAME"`
 	Together   bool   `help:"With --all: use a run that is up to a day older, so that volumes that were backed up together are of one instant."`
 	DryRun     bool   `help:"Show what would be done, and change nothing."`
+	restoreModeFlags
 	waitFlag
 }
 
@@ -33,7 +34,8 @@ func (backupRestoreCmd) examples() []example {
 	return []example{
 		{"Restore a backup as a new volume:", "pmsapp backup restore vm1 latest --as vm1-old"},
 		{"Restore a file of a share:", "pmsapp backup restore office latest --path projects/plan.odt"},
-		{"Restore the whole site:", "pmsapp backup restore --all"},
+		{"Restore the whole site:", "pmsapp backup restore --all --former-cluster-off"},
+		{"Try that on a second cluster:", "pmsapp backup restore --all --trial"},
 	}
 }
 
@@ -58,6 +60,8 @@ func (cmd backupRestoreCmd) usageFault() string {
 		return "name a volume and a backup, as in vm1 latest, or use --all for the whole site"
 	case cmd.RunName != "":
 		return "--run belongs to --all"
+	case cmd.ofFiles() && cmd.mode() != "":
+		return "--trial and --former-cluster-off are for new volumes, but single files go into a share that exists"
 	case cmd.ofFiles() && cmd.ofNew():
 		return "--as, --replicas and --class are for a new share, but single files go into a share that exists: name " +
 			"it with --into"
@@ -69,7 +73,9 @@ func (cmd backupRestoreCmd) usageFault() string {
 func (backupRestoreCmd) Help() string {
 	return "--all brings back volumes, shares, address groups, hosts, exports and maps, and schedules in a " +
 		"paused state. It also brings back the cluster's settings, unless you have changed them in the new " +
-		"cluster. Clones become full volumes. After --no-wait, repeat the command to set the serving nodes.\n\n" +
+		"cluster. Clones become full volumes. It ends with 1 if it skips a volume that has a backup, or leaves " +
+		"exports closed. Volumes that it does not create get their former access only with --accept " +
+		"widens-access.\n\n" +
 		"--all does not bring back snapshots, users, tokens, receivers, repositories or the nodes' configuration " +
 		"files. Nor does it bring back encryption, virtual and home addresses, the UPS, the catalog's copies, " +
 		"classes of pools, connectors, the heartbeat, the cluster's name and certificate, or the rules for " +
@@ -121,8 +127,21 @@ func (e *env) warnDamaged(b api.Backup) {
 
 // restoreVolume restores a backup as a new volume or share.
 func (cmd backupRestoreCmd) restoreVolume(e *env, c *api.Client, n api.BackupName) error {
-	out, err := c.RestoreBackup(e.ctx, n.Volume, n.Backup, api.RestoreBackup{Repository: n.Repository, As: cmd.As,
-		Replicas: cmd.Replicas, Class: cmd.Class, Incomplete: cmd.Incomplete, DryRun: cmd.DryRun})
+	r := api.RestoreBackup{Repository: n.Repository, As: cmd.As, Replicas: cmd.Replicas, Class: cmd.Class,
+		Incomplete: cmd.Incomplete, DryRun: true, RestoreMode: cmd.mode()}
+
+	if cmd.As == "" && !cmd.DryRun && cmd.mayAsk(e) {
+		plan, err := c.RestoreBackup(e.ctx, n.Volume, n.Backup, r)
+		if err == nil && plan.NeedsMode {
+			r.RestoreMode, err = e.askRestoreMode()
+		}
+		if err != nil {
+			return err
+		}
+	}
+
+	r.DryRun = cmd.DryRun
+	out, err := c.RestoreBackup(e.ctx, n.Volume, n.Backup, r)
 	if err != nil {
 		return err
 	}

@@ -19,11 +19,18 @@ func (cmd backupRestoreCmd) restoreSite(e *env, c *api.Client) error {
 	if err != nil {
 		return err
 	}
-	r := api.RestoreSite{Run: cmd.RunName, DryRun: true, Incomplete: cmd.Incomplete, Retry: true}
+	r := api.RestoreSite{Run: cmd.RunName, DryRun: true, Incomplete: cmd.Incomplete, Retry: true,
+		RestoreMode: cmd.mode()}
 	out, err := c.RestoreSite(e.ctx, from, r)
 	if err == nil && cmd.Together && out.TogetherRun != "" {
 		r.Run = out.TogetherRun
 		out, err = c.RestoreSite(e.ctx, from, r)
+	}
+	if err == nil && out.NeedsMode && !cmd.DryRun && cmd.mayAsk(e) {
+		r.RestoreMode, err = e.askRestoreMode()
+		if err == nil && r.RestoreMode != "" {
+			out, err = c.RestoreSite(e.ctx, from, r)
+		}
 	}
 	if err != nil {
 		return err
@@ -53,6 +60,9 @@ func (cmd backupRestoreCmd) restoreSite(e *env, c *api.Client) error {
 	out.Notes = append(untouched, out.Notes...)
 	if err := e.show(out, func(w io.Writer) { showSite(w, out, cmd.DryRun) }); err != nil {
 		return err
+	}
+	if out.Failure != "" && !cmd.DryRun {
+		return errors.New(escapeControls(out.Failure))
 	}
 	if n := len(stepsIn(out, api.StepFailed)); n > 0 && !cmd.DryRun {
 		return fmt.Errorf("%s failed: fix that, and repeat the command", plural(n, "step"))

@@ -12,6 +12,7 @@ type repositorySetCmd struct {
 
 	PassphraseFile string `help:"After a restore of the catalog: the recovery sheet, or a file that has only the passphrase; - asks for it, or reads standard input." type:"existingfile" placeholder:"FILE"`
 	repositoryFlags
+	restoreModeFlags
 }
 
 func (repositorySetCmd) examples() []example {
@@ -27,7 +28,7 @@ func (repositorySetCmd) Help() string {
 }
 
 func (cmd repositorySetCmd) Run(e *env) error {
-	if cmd.Address == "" && cmd.PassphraseFile == "" && cmd.repositoryFlags == (repositoryFlags{}) {
+	if cmd.Address == "" && cmd.PassphraseFile == "" && cmd.mode() == "" && cmd.repositoryFlags == (repositoryFlags{}) {
 		return usageError{error: errors.New("name what is to change, as with --limit 5M")}
 	}
 	keys, err := cmd.keys(e, false)
@@ -40,7 +41,7 @@ func (cmd repositorySetCmd) Run(e *env) error {
 	}
 	return e.call(func(c *api.Client) error {
 		return e.printRepository(c.SetRepository(e.ctx, cmd.Name, api.SetRepository{Address: cmd.Address,
-			Node: cmd.Node, Passphrase: passphrase,
+			Node: cmd.Node, Passphrase: passphrase, RestoreMode: cmd.mode(),
 			RepositoryKeys: keys, Removable: cmd.Removable, LockDays: cmd.LockDays, Limit: (*int64)(cmd.Limit),
 			DownloadLimit: (*int64)(cmd.DownloadLimit), VerifyData: cmd.VerifyData}))
 	})

@@ -49,12 +49,14 @@ export interface AddedRepository {
   public_key?: string
   read_only?: boolean
   removable?: boolean
+  restore_mode?: string
   schedules: string[]
   sheet?: RecoverySheet
   trouble?: string
   usage?: RepositoryUsage
   verify_data: number
   warning?: string
+  withheld?: string[]
   writer?: string
 }
 
@@ -186,6 +188,7 @@ export interface BackupList {
 export interface BackupRestore {
   backup: Backup
   job?: BackupJob
+  needs_mode?: boolean
   notes?: string[]
   same_id: boolean
   volume: string
@@ -2179,11 +2182,13 @@ export interface Repository {
   public_key?: string
   read_only?: boolean
   removable?: boolean
+  restore_mode?: string
   schedules: string[]
   trouble?: string
   usage?: RepositoryUsage
   verify_data: number
   warning?: string
+  withheld?: string[]
   writer?: string
 }
 
@@ -2211,6 +2216,7 @@ export interface RestoreBackup {
   incomplete?: boolean
   replicas?: number
   repository?: string
+  restore_mode?: string
 }
 
 export interface RestoreBackupFiles {
@@ -2240,6 +2246,7 @@ export interface RestoreGuestDisk {
 export interface RestoreSite {
   dry_run?: boolean
   incomplete?: boolean
+  restore_mode?: string
   retry?: boolean
   run?: string
 }
@@ -2493,6 +2500,7 @@ export interface SetRepository {
   passphrase?: string
   private_key?: string
   removable?: boolean
+  restore_mode?: string
   secret_key?: string
   verify_data?: number
 }
@@ -2756,7 +2764,9 @@ export interface SiteReport {
 }
 
 export interface SiteRestore {
+  failure?: string
   needs_choice?: boolean
+  needs_mode?: boolean
   notes: string[]
   other_instants?: string[]
   plain_disks?: string

@@ -36,6 +36,10 @@ var triedElsewhere = map[string]string{
 	"DELETE /v1/ups reduces-protection":                          "systemtest/overrides",
 	"POST /v1/volumes/{name}/snapshots/{snapshot} unsafe-place":  "TestLockInNearlyFullPoolIsUnsafe",
 	"POST /v1/repositories/{name} unsafe-place":                  "it is judged like a new repository",
+	"POST /v1/repositories/{name}/restore widens-access":         "TestRestoreGivesNoRevokedAccessBack",
+	"POST /v1/repositories/{name}/restore unsafe-place":          "TestEncryptedSiteIsUnsafeOnUnencryptedDisks",
+	"POST /v1/backups/{volume}/{backup}/restore unsafe-place":    "it is judged like the restore of a site",
+	"POST /v1/guest-backups/restore unsafe-place":                "it is judged like the restore of a site",
 	"POST /v1/snapshots unsafe-place":                            "TestLockInNearlyFullPoolIsUnsafe",
 }
 

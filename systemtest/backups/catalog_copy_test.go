@@ -134,7 +134,7 @@ func TestRestoreKeepsARuleThatSquashesToRootAndItsConfirmation(t *testing.T) {
 
 	s := newSite(t, testsite.Options{Nodes: 1, NFS: true})
 	s.Run("repository add disk", place, "--passphrase-file", paper)
-	s.Run("backup restore --all --from disk --together")
+	s.Run("backup restore --all --from disk --together --former-cluster-off")
 
 	want := []api.ShareRule{{Client: "192.0.2.7/32", Squash: "all", AnonRoot: true, Secure: true}}
 	if got := ask[api.Share](s, "share show files").Rules; !slices.Equal(got, want) {

@@ -41,10 +41,39 @@ func TestRestoredVolumeOwnsTheBackupsFromWhichItCame(t *testing.T) {
 
 	fresh := newSite(t, testsite.Options{Nodes: 1})
 	fresh.Run("repository add nas", nas, "--passphrase-file", s.file(paper.passphrase()))
-	fresh.Run("backup restore --all --yes")
+	fresh.Run("backup restore --all --trial --yes")
 	fresh.same("vm1 at the new site", fresh.content("vm1"), monday)
+
+	for _, at := range []*site{s, fresh} {
+		last := ask[api.Volume](at, "volume show vm1").Backups
+		if len(last) != 1 || last[0].Name != "monday" {
+			t.Errorf("the last backups of the restored volume are %+v, want the one from which it came", last)
+		}
+	}
 
 	s.Run("backup delete vm1 monday --yes")
 	s.idle()
 	s.shows(s.Run("backup delete-gone --all --yes"), "no such backups")
+}
+
+func TestRestoredSiteKeepsTheBackupsOfEachVolumesPredecessors(t *testing.T) {
+	t.Parallel()
+	s, nas := newSite(t, testsite.Options{Nodes: 1}), t.TempDir()
+	paper := sheet(s.Run("repository add nas --yes", nas))
+
+	s.create(api.NewVolume{Name: "vm1", Size: 8 * mib})
+	s.Run("backup create vm1 --name monday")
+	s.Run("volume delete vm1 --purge --yes")
+	s.Run("backup restore vm1 monday")
+	s.Run("backup create vm1 --name tuesday")
+	s.idle()
+
+	fresh := newSite(t, testsite.Options{Nodes: 1})
+	fresh.Run("repository add nas --yes", nas, "--passphrase-file", s.file(paper.passphrase()))
+	fresh.Run("backup restore --all --former-cluster-off")
+
+	list := ask[api.BackupList](fresh, "backup list "+ask[api.Volume](fresh, "volume show vm1").ID)
+	if len(list.Backups) != 2 || list.Backups[0].Gone {
+		t.Errorf("the volume has the backups %+v at the new site, want those of monday and tuesday", list.Backups)
+	}
 }

@@ -65,6 +65,8 @@ func (r *reader) follow(paper sheet, allow func(key string)) {
 		switch {
 		case strings.HasPrefix(line, "pmsapp repository add"):
 			line += " --passphrase-file sheet.txt"
+		case strings.HasPrefix(line, "pmsapp backup restore"):
+			line += " --former-cluster-off"
 		case strings.HasPrefix(line, "pmsapp repository take-over"):
 			line += " --yes"
 		}

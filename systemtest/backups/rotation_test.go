@@ -75,6 +75,7 @@ func TestRotation(t *testing.T) {
 		t.Errorf("a restore through REST that names no run gives %v, want a refusal", err)
 	}
 	fresh.Refuses("takes no --run", "backup restore --all --together --run noon")
-	fresh.shows(fresh.Run("backup restore --all --together --yes"), "--run noon", "also made backups to nas and usb2")
+	fresh.shows(fresh.Run("backup restore --all --together --trial --yes"), "--run noon",
+		"also made backups to nas and usb2")
 	fresh.same("db", fresh.content("db"), night)
 }

@@ -175,6 +175,7 @@ func TestSiteLoss(t *testing.T) {
 
 	s := newSite(t, testsite.Options{Nodes: 1, NFS: true, Dir: filepath.Join(dir, "new")})
 	commands := paper.commands("pmsapp")
+	commands[1] += " --former-cluster-off" // A terminal would ask for that.
 	// The locks go on, although the admin does not type the sheet's days.
 	s.Run(strings.Replace(commands[0], " --lock-days 30", "", 1), "--key-file", key, "--passphrase-file",
 		s.file(paper.passphrase()))

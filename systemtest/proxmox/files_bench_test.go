@@ -53,6 +53,7 @@ func BenchmarkFileFromBackup(b *testing.B) {
 		fromRepository.Store(0)
 		toHost.Store(0)
 		s.Succeeds(s.Client().AddRepository(b.Context(), place))
+		s.Run("repository set --former-cluster-off", place.Name)
 		_, s.storage["port"], _ = net.SplitHostPort(counted(b, s.Nodes[0].Config.Address.API, &toHost))
 		s.drop("run/pmsapp-proxmox/backups.sock")
 		s.serveBackups()

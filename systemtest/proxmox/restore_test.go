@@ -65,6 +65,7 @@ func TestWholeGuests(t *testing.T) {
 			t.Parallel()
 			s := newSite(t, testsite.New(t, testsite.Options{Nodes: 1}))
 			s.Succeeds(s.Client().AddRepository(t.Context(), place))
+			s.Run("repository set --former-cluster-off", place.Name)
 			test(s)
 		})
 	}

@@ -52,7 +52,7 @@ func TestSiteLoss(t *testing.T) {
 	c := testsite.New(t, testsite.Options{Binary: program.BuildForBackups(t), Nodes: 1})
 	place.Passphrase = added.Sheet.Passphrase
 	c.Succeeds(c.Client().AddRepository(ctx, place))
-	c.Succeeds(c.Client().RestoreSite(ctx, "usb", api.RestoreSite{}))
+	c.Succeeds(c.Client().RestoreSite(ctx, "usb", api.RestoreSite{RestoreMode: api.RestoreReal}))
 	c.Within(3*local.Timeout).AwaitStatus("the volumes", func(s api.Status) bool {
 		return len(s.Volumes) == len(names) && len(s.Backups.Jobs) == 0
 	})

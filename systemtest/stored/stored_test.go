@@ -258,7 +258,7 @@ func (s *site) restoreRepository() {
 	s.start(node)
 	s.awaitHealthy()
 	s.run("repository add found %s --node %s --passphrase-file -", filepath.Join(root, repositoryDir), node)
-	s.run("backup restore --all --yes")
+	s.run("backup restore --all --former-cluster-off --yes")
 
 	for _, backup := range s.Backups {
 		s.expectFrozen(backup.Volume, backup)

@@ -3,7 +3,6 @@ package site
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,6 +16,7 @@ import (
 
 // Run describes the backup run from which a site is restored, and the other contents of its repository.
 type Run struct {
+	Origin
 	Site    Site
 	Name    string
 	Time    time.Time    // the instant of the run's own backups
@@ -35,6 +35,16 @@ type Run struct {
 type Options struct {
 	Incomplete bool // zeros may take the place of chunks that cannot be read
 	Retry      bool // the restores of volumes that have failed are tried again
+	Widens     bool // volumes that the restore does not create get the access that they had at the time of the run
+	// Record is the restore that the plan belongs to, or nil. IsContinued says that no admin orders anything now, so
+	// that only the steps which Record owes are carried out.
+	Record      *catalog.SiteRestore
+	IsContinued bool
+}
+
+// Continuing returns the options with which a recorded restore goes on.
+func Continuing(record *catalog.SiteRestore) Options {
+	return Options{Incomplete: record.Incomplete, Record: record, IsContinued: true}
 }
 
 // Fill asks for a volume that is filled from a backup, and gets its exports when the restore completes. If the volume
@@ -43,7 +53,18 @@ type Fill struct {
 	Volume                // with the id that it is to have
 	Backup     api.Backup `json:"Backup"`
 	Incomplete bool       `json:"Incomplete"`
+	// HasForeignID says that another cluster has a volume with that id.
+	HasForeignID bool `json:"HasForeignID"`
 }
+
+// loss says what the admin lacks if a step is skipped, as far as that makes the restore fail.
+type loss int
+
+const (
+	lostData       loss = iota + 1 // a volume that has a backup
+	lostAccess                     // an export of a volume that the restore has created
+	withheldAccess                 // an export that waits for the confirmation that the former cluster is off
+)
 
 // step is one line of a plan.
 type step struct {
@@ -51,7 +72,8 @@ type step struct {
 	// The field do describes the call that executes a planned step. It is a Fill, a groupMemberStep, an api.NewHost, an
 	// api.NewLUN, an api.NewMap, a shareRuleStep, a catalog.Schedule or a settingStep. It is nil if there is nothing to
 	// execute now, for example while the step waits for another step.
-	do any
+	do   any
+	loss loss
 }
 
 // key identifies a step within a plan.
@@ -81,18 +103,16 @@ type planner struct {
 	notes           []string
 	restoredBackups map[string]*api.Backup // the backups of the volumes that are not skipped, by the old ids
 	refusedHosts    map[string]bool        // the hosts that are refused, or whose names stand for other machines here
+	needsMode       bool                   // some volume has another cluster's id, and waits for the confirmation
 }
+
+func (p *planner) repository() catalog.Repository { return p.st.Repositories[p.Repository] }
 
 // plan computes the steps of the restore, in the order of their execution, and the notes for the admin.
 func (p *planner) plan() *planner {
 	p.refusedHosts, p.restoredBackups = map[string]bool{}, map[string]*api.Backup{}
-	for _, g := range p.Site.Groups {
-		p.planGroup(g)
-	}
-	for _, h := range p.Site.Hosts {
-		p.planHost(h)
-	}
 	backups := p.chooseBackups()
+	p.planGroupsAndHosts(backups)
 	for _, v := range p.volumes(backups) {
 		p.planVolume(v, backups[v.ID.String()])
 	}
@@ -102,21 +122,22 @@ func (p *planner) plan() *planner {
 	if p.planSiteSettings(); p.Site.Cluster.IsZero() {
 		p.note(notRecorded)
 	}
+	p.noteMode()
 	p.noteGuests()
 	return p
 }
 
-// addStep appends a step. If this call of the restore has already tried the step, and the plan still needs it, the step
-// is marked as failed.
+// addStep appends a step. A planned one gets another state if it was tried already, or the record rules it out.
 func (p *planner) addStep(kind, name, state, why string, do any) *step {
-	s := step{api.SiteStep{Kind: kind, Name: truncateName(name), State: state, Why: why}, do}
-	if err, again := p.tried[s.key()]; again && state == api.StepPlanned {
-		s.State, s.Why, s.do = api.StepFailed, "it was tried, and is still not done", nil
-		if err != nil {
-			s.Why = textWithHint(err)
+	s := step{SiteStep: api.SiteStep{Kind: kind, Name: truncateName(name), State: state, Why: why}, do: do}
+	if state == api.StepPlanned {
+		if instead, reason := p.ruleOut(s); instead != "" {
+			s.State, s.Why, s.do = instead, reason, nil
 		}
 	}
+
 	p.steps = append(p.steps, s)
+
 	return &p.steps[len(p.steps)-1]
 }
 
@@ -129,32 +150,6 @@ func textWithHint(err error) string {
 		return fmt.Sprintf("%.1000s (%s)", err, hint)
 	}
 	return fmt.Sprintf("%.1000s", err)
-}
-
-func (p *planner) planGroup(g api.AddressGroup) {
-	for _, m := range g.Members {
-		name := m.Name + " in " + g.Name
-		if slices.ContainsFunc(p.st.AddressGroups[g.Name], func(o catalog.GroupMember) bool {
-			return o.Name == m.Name
-		}) {
-			p.addStep("address-group", name, api.StepDone, "", nil)
-		} else {
-			p.addStep("address-group", name, api.StepPlanned, "", groupMemberStep{g.Name, m})
-		}
-	}
-}
-
-func (p *planner) planHost(h api.NewHost) {
-	there, ok := p.st.Hosts[h.Name]
-	switch {
-	case !ok:
-		p.refusedHosts[h.Name] = p.addStep("host", h.Name, api.StepPlanned, "", h).State == api.StepFailed
-	case slices.ContainsFunc(there.IQNs, func(iqn string) bool { return !slices.Contains(h.IQNs, iqn) }):
-		p.refusedHosts[h.Name] = true
-		p.addStep("host", h.Name, api.StepSkipped, "this cluster has a host of that name with other initiators", nil)
-	default:
-		p.addStep("host", h.Name, api.StepDone, "", nil)
-	}
 }
 
 // chooseBackups maps the id of each volume to the backup from which it is restored. That is the backup that the run
@@ -200,25 +195,11 @@ func (p *planner) volumes(backups map[string]*api.Backup) []Volume {
 	return slices.Concat(p.Site.Volumes, more)
 }
 
-// IDFor returns the id that a restored volume has in this cluster, or will get. That is the old id unless the cluster
-// has deleted the volume with that id. In that case a new id is derived from the old one, so that a repeated restore
-// finds its volume.
-func IDFor(st *catalog.State, old ids.Volume) ids.Volume {
-	for id := old; ; {
-		if v, there := st.Volumes[id]; there && v.Hidden == nil || st.IsFreeID(id) {
-			return id
-		}
-		sum := sha256.Sum256(slices.Concat([]byte("restored volume "), st.Cluster[:], id[:]))
-		if id = ids.Volume(sum[:]); old.HasExtendedNAA() {
-			id = id.WithExtendedNAA()
-		}
-	}
-}
-
 // planVolume plans a volume, and the exports that give hosts access to it. b is nil if it has no backup.
 func (p *planner) planVolume(v Volume, b *api.Backup) {
 	old := v.ID
-	v.ID = IDFor(p.st, old)
+	v.ID, v.Predecessors = p.idOf(v), p.predecessorsOf(v)
+	_, hasForeignID := p.IDFor(p.st, old)
 	kind := "volume"
 	if there := p.st.Volumes[v.ID]; there.Share || b != nil && b.Share || len(v.Rules) > 0 {
 		kind = "share"
@@ -244,7 +225,7 @@ func (p *planner) planVolume(v Volume, b *api.Backup) {
 			"this cluster has another volume of that name: rename that one, and "+
 				"repeat the restore", nil)
 	default:
-		f := Fill{p.Fit(v), *b, p.Incomplete}
+		f := Fill{Volume: p.Fit(v), Backup: *b, Incomplete: p.Incomplete, HasForeignID: hasForeignID}
 		f.Maps = slices.DeleteFunc(slices.Clone(v.Maps), func(m api.NewMap) bool { return p.refusedHosts[m.Host] })
 		if p.lacksHostOf(v) {
 			f.Export, f.HostExport = nil, nil
@@ -253,11 +234,37 @@ func (p *planner) planVolume(v Volume, b *api.Backup) {
 	}
 	if b != nil && s.State != api.StepSkipped {
 		p.restoredBackups[b.VolumeID] = b
-		s.Size, s.Why = b.Size, cmp.Or(s.Why, p.differences(*b, v.ID != old))
+		s.Size, s.Why = b.Size, cmp.Or(s.Why, p.differences(*b, v.ID != old && !p.IsTrial(p.st)))
 	}
+	if b != nil && s.State == api.StepSkipped {
+		s.loss = lostData
+	}
+
 	own := s.SiteStep
+	isWithheld := p.st.IsWithheld(p.st.Volumes[v.ID])
+	if !exists && own.State == api.StepPlanned {
+		isWithheld = hasForeignID && p.NeedsConfirmation(p.st)
+	}
+	p.needsMode = p.needsMode || isWithheld
+
 	p.planVolumeSettings(v, old, own) // before hosts get the volume, where that is possible
-	p.planAccess(v, own.State)
+	p.planAccess(v, own.State, isWithheld)
+}
+
+// predecessorsOf returns the volumes from which a volume of the old site descends. Older runs name only its backup.
+func (p *planner) predecessorsOf(v Volume) []ids.Volume {
+	if len(v.Predecessors) > 0 || v.RestoredFrom.IsZero() {
+		return v.Predecessors
+	}
+
+	for _, b := range p.Backups {
+		id, err := ids.Parse(b.VolumeID)
+		if err == nil && b.ID == v.RestoredFrom.String() {
+			return []ids.Volume{ids.Volume(id)}
+		}
+	}
+
+	return nil
 }
 
 // differences describes how a volume that is restored from b differs from what the site had at the time of the run.
@@ -276,56 +283,6 @@ func (p *planner) differences(b api.Backup, newID bool) string {
 		all = append(all, "its serial number is a new one, because this cluster has deleted the old volume")
 	}
 	return strings.Join(all, "; ")
-}
-
-// planAccess plans the iSCSI export, the LUN mappings and the NFS export rules of a volume. Normally the catalog
-// creates them by itself when the restore of the volume completes (invariant 40). Only those that it could not create
-// need an API call of their own, whose error then shows the reason. The parameter state is the state of the step that
-// restores the volume itself.
-func (p *planner) planAccess(v Volume, state string) {
-	add := func(kind, name string, exists bool, obstacle string, do any) {
-		switch {
-		case state == api.StepSkipped || state == api.StepFailed:
-			p.addStep(kind, name, api.StepSkipped, "its volume is not restored", nil)
-		case exists:
-			p.addStep(kind, name, api.StepDone, "", nil)
-		case obstacle != "":
-			p.addStep(kind, name, api.StepSkipped, obstacle, nil)
-		case state == api.StepDone:
-			p.addStep(kind, name, api.StepPlanned, "", do)
-		default:
-			p.addStep(kind, name, api.StepPlanned, "", nil)
-		}
-	}
-	const otherwise = "hosts get the volume in another way in this cluster"
-	id, maps := v.ID.String(), p.st.Maps[v.ID]
-	_, exported := p.st.Exports[v.ID]
-	if e := v.ExportIn(p.st); e != nil {
-		add("export", v.Name, exported, cmp.Or(reasonIf(p.lacksHostOf(v), "one of its hosts is not restored"),
-			reasonIf(len(maps) > 0, otherwise)), e.LUN(id))
-	}
-	for _, m := range v.Maps {
-		m.Volume = id
-		if m.LUN != nil && p.st.LUNsOf(m.Host, v.ID).WasOtherVolume(*m.LUN) {
-			m.LUN = nil // The host may still use this LUN number for another volume, so a new one is chosen.
-		}
-		add("map", v.Name+" to "+m.Host, slices.ContainsFunc(maps, func(o catalog.Mapping) bool {
-			return o.Host == m.Host
-		}),
-			cmp.Or(reasonIf(p.refusedHosts[m.Host], "its host is not restored"), reasonIf(exported, otherwise)), m)
-	}
-	for _, r := range v.Rules {
-		clients, _ := api.ParseClients(r.Client) // If it is wrong, the step fails, and says why.
-		add("share-rule", v.Name+" to "+r.Client, slices.ContainsFunc(p.st.Shares[v.ID].Rules,
-			func(o catalog.ShareRule) bool { return o.Clients == clients }), "", shareRuleStep{id, r})
-	}
-}
-
-// lacksHostOf tells whether a volume's export names a host that is missing, or is another machine in this cluster.
-func (p *planner) lacksHostOf(v Volume) bool {
-	e := v.ExportIn(p.st)
-
-	return e != nil && slices.ContainsFunc(e.Hosts, func(name string) bool { return p.refusedHosts[name] })
 }
 
 func reasonIf(is bool, reason string) string {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/settings"
+	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/humanize"
 )
 
@@ -60,14 +61,26 @@ func (p *planner) noteWeakerProtection(t settingTarget, row settings.Row) {
 	}
 }
 
-// unencryptedDisksWarning warns if the old site encrypted its disks, and its data could reach unencrypted disks here.
-func (p *planner) unencryptedDisksWarning() string {
-	switch wasEncrypted := slices.Contains(p.Site.Settings, Setting{Name: settings.DiskEncryption, Value: "on"}); {
+// noteMode says what the mode of the repository means for the volumes.
+func (p *planner) noteMode() {
+	switch {
+	case p.IsTrial(p.st):
+		p.note("This is a trial: the volumes have new serial numbers, so that no host takes them for those of the " +
+			"other cluster.")
+	case p.needsMode:
+		p.note("No host gets the volumes while the former cluster may run, because multipath would join the disks of "+
+			"both. %s.", ModeAdvice(p.repository().Name))
+	}
+}
+
+// UnencryptedWarning warns if the site encrypted its disks, and its data could reach unencrypted disks of a cluster.
+func (s Site) UnencryptedWarning(st *catalog.State) string {
+	switch wasEncrypted := slices.Contains(s.Settings, Setting{Name: settings.DiskEncryption, Value: "on"}); {
 	case !wasEncrypted:
-	case !p.st.DiskEncryption.IsOn():
+	case !st.DiskEncryption.IsOn():
 		return "The old site encrypted its disks, but this cluster does not, so the restore writes the data to " +
 			"unencrypted disks. To prevent that, first run pmsapp encryption on, and replace the pools."
-	case len(p.st.UnencryptedPools()) > 0:
+	case len(st.UnencryptedPools()) > 0:
 		return "The old site encrypted its disks, but this cluster still has unencrypted pools, to which the restore " +
 			"may write data. To prevent that, first replace those that pmsapp encryption status names."
 	}
@@ -97,6 +110,7 @@ func Notes(steps []api.SiteStep, r api.Repository) []string {
 			return s.Kind == kind && s.State != api.StepSkipped
 		})
 	}
+	isTrial := r.RestoreMode == api.RestoreTrial
 	notes := []string{"Users, tokens and receivers of messages are not restored: create them again, also the tokens " +
 		"of plugins, with their old prefixes.",
 		"Of the hypervisors' own settings, a run has only the configurations of Proxmox guests with disks in pmsApp.",
@@ -104,12 +118,14 @@ func Notes(steps []api.SiteStep, r api.Repository) []string {
 			"have the virtual address, direct cables, the UPS, and how often volumes are scrubbed."}
 	if has("map") {
 		notes = append(notes, "The target of mapped LUNs is named after the cluster: let those hosts discover the "+
-			"targets again. They find the old LUN numbers and serial numbers.")
+			"targets again. They find the old LUN numbers"+reasonIf(!isTrial, " and serial numbers")+".")
 	}
 	if has("share") {
 		notes = append(notes, "Clients of shares have to mount them again.")
 	}
-	if has("schedule") {
+	if has("schedule") && isTrial {
+		notes = append(notes, "Restored schedules are paused. Leave the repository to the other cluster.")
+	} else if has("schedule") {
 		first := ""
 		if r.ReadOnly && r.AsOf.IsZero() {
 			first = "pmsapp repository take-over " + r.Name + ", and then "

@@ -12,7 +12,7 @@ func TestUnencryptedDisks(t *testing.T) {
 	old, p := newPlace(t, 2), newPlace(t, 2)
 	expect := func(want string) {
 		t.Helper()
-		got := p.site().Plan(t.Context(), runOf(t, Encode(old.State())), Options{}).UnencryptedWarning
+		got := p.site().plan(t.Context(), runOf(t, Encode(old.State())), Options{}).UnencryptedWarning
 		if !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("the plan says %q", got)
 		}

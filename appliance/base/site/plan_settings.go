@@ -115,7 +115,10 @@ func (p *planner) lacksNFS() bool {
 // hostTarget returns the settingTarget for a name. The name is that of a host, or of an initiator that has timeouts of
 // its own.
 func (p *planner) hostTarget(name string) settingTarget {
-	_, isAdded := p.tried[step{Kind: "host", Name: truncateName(name)}.key()]
+	key := step{Kind: "host", Name: truncateName(name)}.key()
+	_, isAdded := p.tried[key]
+	isAdded = isAdded || p.Record.Owes(stepID(key))
+
 	t := settingTarget{State: p.st, Name: name, skipReason: p.skipReasonForOwnRun(!isAdded)}
 	i := slices.IndexFunc(p.Site.Hosts, func(h api.NewHost) bool { return h.Name == name })
 	switch _, exists := p.st.Hosts[name]; {
@@ -180,18 +183,27 @@ func (p *planner) planCommand(t settingTarget, row settings.Row, name, value str
 	err := try(t.Owner)
 	if errors.Is(err, catalog.ErrRestoring) {
 		err, do = nil, nil
-		p.note("%s is set when the volume is whole, by the next call of this restore. If none follows: %s",
-			settingTitle(row, t.Name), row.Line(t.Owner, value))
+		if p.st.MayWrite(catalog.RestoreModesSince) != nil { // The leader cannot go on by itself.
+			p.note("%s is set when the volume is whole, by the next call of this restore. If none follows: %s",
+				settingTitle(row, t.Name), row.Line(t.Owner, value))
+		}
 	}
 	if err != nil {
 		obstacle = textWithoutHint(err)
 		p.addStep("setting", name, api.StepSkipped, printable(obstacle), nil)
 		return obstacle
 	}
-	s := p.addStep("setting", name, api.StepPlanned, printable(truncateName(value)), do)
-	if s.State == api.StepFailed {
+
+	var s *step
+	if row.Name == settings.NFSPort && len(p.st.Shares) > 0 { // It opens the shares that the cluster has.
+		s = p.addWidening("setting", name, do)
+	} else {
+		s = p.addStep("setting", name, api.StepPlanned, printable(truncateName(value)), do)
+	}
+	if s.State != api.StepPlanned {
 		return s.Why
 	}
+
 	p.noteWeakerProtection(t, row)
 	return ""
 }

@@ -177,11 +177,11 @@ func TestRoundTrip(t *testing.T) {
 }
 
 // TestUseBeforeHosts: a plugin makes a disk of unknown use exclusive, so a disk is shared before any host gets it. The
-// server has to wait for the data, and a note tells whoever does not.
+// server has to wait for the data.
 func TestUseBeforeHosts(t *testing.T) {
 	r, p := runOf(t, Encode(fullSite(t).State())), newPlace(t, 2)
 	before := p.State()
-	plan := p.site().Plan(t.Context(), r, Options{})
+	plan := p.site().plan(t.Context(), r, Options{})
 	if p.State() != before || !slices.Contains(plan.Steps, api.SiteStep{Kind: "setting", Name: "use of vm1",
 		State: api.StepPlanned, Why: "shared"}) {
 		t.Errorf("%+v", plan.Steps)
@@ -190,7 +190,9 @@ func TestUseBeforeHosts(t *testing.T) {
 	if err != nil || p.value("vm1", "use") != api.UseShared || len(p.State().Maps) > 0 {
 		t.Error(err, p.value("vm1", "use"))
 	}
-	wantNotes(t, out.Notes, "when the volume is whole", "pmsapp volume set vm1 --server node2")
+	if out.IsFinished || out.HasWork || p.value("vm1", "server") == "node2" {
+		t.Errorf("expected the server to wait for the data, got %+v", out.Steps)
+	}
 }
 
 // TestInterrupted: whichever command is the last one before the leader is lost, the next call brings the rest back.
@@ -266,7 +268,7 @@ func TestOwnRun(t *testing.T) {
 // TestSmallerCluster: what needs a node that the cluster lacks is named, also in a dry run, and nothing fails.
 func TestSmallerCluster(t *testing.T) {
 	r, p := runOf(t, Encode(fullSite(t).State())), newPlace(t, 1)
-	for _, out := range []Outcome{p.site().Plan(t.Context(), r, Options{}), p.restore(r)} {
+	for _, out := range []Outcome{p.site().plan(t.Context(), r, Options{}), p.restore(r)} {
 		wantNotes(t, out.Notes, `no node "node2"`, "pmsapp volume set vm1 --server node2")
 		wantNotes(t, out.Notes, `no node "node2"`, "pmsapp host set pve1 --local-node node2")
 		wantNotes(t, out.Notes, "too few storage nodes", "pmsapp volume replica add vm1")

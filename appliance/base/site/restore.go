@@ -47,6 +47,10 @@ type Outcome struct {
 	// Instants names the volumes whose data are of another time than the run.
 	Instants           []string
 	UnencryptedWarning string // as in api.SiteRestore
+	NeedsMode          bool   // likewise
+	Failure            string // likewise
+	FillsVolumes       bool   // some volume is still to be created, or tried again
+	Progress
 }
 
 func (c Cluster) state() *catalog.State { return c.Requests.Cluster.State() }
@@ -55,9 +59,12 @@ func (c Cluster) planner(ctx context.Context, r Run, o Options, tried map[string
 	return &planner{Run: r, Options: o, Cluster: c, ctx: ctx, st: c.state(), tried: tried}
 }
 
-// Plan returns the steps and notes of a restore of the site, without changing anything.
-func (c Cluster) Plan(ctx context.Context, r Run, o Options) Outcome {
-	return c.planner(ctx, r, o, nil).plan().outcome()
+// PlanFor returns the steps and notes of a restore of the site into this state of the catalog. It changes nothing.
+func (c Cluster) PlanFor(ctx context.Context, st *catalog.State, r Run, o Options) Outcome {
+	p := c.planner(ctx, r, o, nil)
+	p.st = st
+
+	return p.plan().outcome()
 }
 
 // Restore carries out the steps that are possible now, and returns all steps. A step that fails does not stop those
@@ -84,6 +91,11 @@ func (c Cluster) Restore(ctx context.Context, request string, r Run, o Options) 
 }
 
 func (c Cluster) executeStep(ctx context.Context, request string, do any) (err error) {
+	// The error says that the step belonged to a call with another body.
+	if isApplied, err := c.Requests.Applied(ctx, request); isApplied || err != nil {
+		return errDoneBefore
+	}
+
 	switch do := do.(type) {
 	case Fill:
 		err = c.Fill(ctx, request, do)
@@ -113,8 +125,11 @@ func (c Cluster) executeStep(ctx context.Context, request string, do any) (err e
 func (p *planner) outcome() Outcome {
 	out := Outcome{Steps: make([]api.SiteStep, len(p.steps)), Notes: p.notes,
 		Instants:           p.describeInstants(p.restoredBackups),
-		UnencryptedWarning: p.unencryptedDisksWarning()}
+		UnencryptedWarning: p.Site.UnencryptedWarning(p.st),
+		NeedsMode:          p.needsMode, Failure: p.failure(), Progress: p.progress()}
 	for i, s := range p.steps {
+		_, isFill := s.do.(Fill)
+		out.FillsVolumes = out.FillsVolumes || isFill
 		out.Steps[i] = s.SiteStep
 	}
 	return out

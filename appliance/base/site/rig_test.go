@@ -28,6 +28,7 @@ func newPlace(t *testing.T, storage int) place {
 	p := place{Cluster: memcluster.New(t, memcluster.Shape{Storage: storage}), t: t}
 	p.Do(catalog.NewRules(), catalog.AddRepository{ID: ids.ID{9}, Unique: "kopia", Settings: catalog.RepositorySettings{
 		Name: "nas", Address: "/backups", Secrets: catalog.Secrets{Passphrase: "SECRET"}}})
+	p.Do(catalog.SetRestoreMode{Repository: ids.ID{9}, Mode: catalog.RestoreReal})
 	return p
 }
 
@@ -57,15 +58,16 @@ func (p place) SetGroupMember(_ context.Context, _, group, name string, m api.Ne
 	return api.AddressGroup{}, nil
 }
 
-func (p place) AddHost(_ context.Context, _ string, h api.NewHost) (api.Host, error) {
-	p.Do(catalog.PutHost{Host: catalog.Host{Name: h.Name, IQNs: h.IQNs, CHAPUser: h.CHAPUser,
+func (p place) AddHost(ctx context.Context, request string, h api.NewHost) (api.Host, error) {
+	return api.Host{}, p.Nodes[0].Requests().Commit(ctx, request, catalog.PutHost{Host: catalog.Host{Name: h.Name,
+		IQNs: h.IQNs, CHAPUser: h.CHAPUser,
 		CHAPSecret: []byte(h.CHAPSecret), MutualUser: h.MutualUser, MutualSecret: []byte(h.MutualSecret),
 		Paths: h.Paths, From: sourcesOf(h.Addresses)}})
-	return api.Host{}, nil
 }
 
 func (p place) fill(_ context.Context, _ string, f Fill) error {
 	v, g := f.record(), &catalog.RestoreState{Repository: ids.ID{9}, Backup: catalog.BackupID{Snapshot: ids.ID{1}}}
+	g.HasForeignID = f.HasForeignID
 	v.Lineage, v.Size, v.Region, v.Logical, v.Share, v.Restoring = ids.NewLineage(), 1<<30, 1<<20, 4096,
 		f.Backup.Share, g
 	for _, n := range p.State().NodesByName()[:v.Wanted] {
@@ -132,4 +134,9 @@ func (p place) set(of, name, value string) {
 func (p place) value(of, name string) string {
 	row, _ := settings.Named(name)
 	return row.Read(p.owner(of))
+}
+
+// plan returns what a restore would do now.
+func (c Cluster) plan(ctx context.Context, r Run, o Options) Outcome {
+	return c.PlanFor(ctx, c.state(), r, o)
 }

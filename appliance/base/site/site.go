@@ -1,15 +1,15 @@
 // Package site describes a whole site in a file, site.json, which each run of backups keeps, and restores the site from
-// it: volumes and shares with their old ids, hosts, exports, LUN mappings, schedules and settings.
+// it: volumes and shares with their hosts, exports, LUN mappings, schedules and settings.
 //
 // site.go has the file. plan.go compares it with a catalog, and says what is to be done; that changes nothing.
-// plan_settings.go does so for the rows of package settings, and plan_notes.go names what is left out. restore.go
+// plan_settings.go does so for the rows of package settings, plan_access.go for hosts and exports, and plan_notes.go
+// names what is left out. volume_ids.go chooses the ids, and plan_record.go lets each step happen once. restore.go
 // carries the plan out. restore_single_volume.go gives its settings to a volume that is restored by itself.
 // plan_guests.go has the guests. describe.go describes the site for the file that admins edit, which has no secrets.
 //
-// The restore keeps no state of its own. Each step is planned from what the catalog has, and takes effect by one
-// command, so a restore that was interrupted goes on when it is repeated. Nothing is overwritten: where the cluster has
-// something else under a name, the step is skipped, and so are those that depend on it. A setting is changed only
-// where it has its default.
+// Each step is planned from what the catalog has, and takes effect by one command. Nothing is overwritten: where the
+// cluster has something else under a name, the step is skipped, and so are those that depend on it. A setting is
+// changed only where it has its default. DESIGN.md says how a leader goes on with a restore.
 //
 // Whoever can write to a repository can write the file. So the file is untrusted: its settings are applied through the
 // same validation as the API calls of admins.
@@ -80,6 +80,8 @@ type Volume struct {
 	Rules      []api.ShareRule `json:"share_rules,omitempty"`
 	// RestoredFrom is the id of the backup from which the volume came. That stands in until it has one of its own.
 	RestoredFrom ids.ID `json:"restored_from,omitzero"`
+	// Predecessors has the volumes from whose backups it descends. Their backups are listed as its own.
+	Predecessors []ids.Volume `json:"predecessors,omitempty"`
 	// Settings has the remaining settings, which have no field above. Those with default values are left out.
 	Settings settings.Values `json:"settings,omitempty"`
 }
@@ -179,6 +181,9 @@ func volumeOf(st *catalog.State, v catalog.Volume) Volume {
 		Labels: v.Labels, Settings: settings.Of(settings.Owner{State: st, Name: v.Name, Volume: v})}
 	if st.MayWrite(catalog.HeirsSince) == nil {
 		out.RestoredFrom = v.RestoredFrom
+	}
+	if st.MayWrite(catalog.RestoreModesSince) == nil {
+		out.Predecessors = v.Predecessors()
 	}
 	maps.DeleteFunc(out.Settings, func(name, _ string) bool {
 		row, _ := settings.Named(name)

@@ -30,6 +30,7 @@ func blank() *catalog.State {
 	return &catalog.State{Volumes: map[ids.Volume]catalog.Volume{}, Hosts: map[string]catalog.Host{},
 		Rules: catalog.PermissionRules{AdminsPurge: true, LockDays: 30},
 		Repositories: map[ids.ID]catalog.Repository{{9}: {ID: ids.ID{9}, Unique: "kopia",
+			RestoreMode:        catalog.RestoreReal,
 			RepositorySettings: catalog.RepositorySettings{Name: "found"}}}}
 }
 
@@ -54,7 +55,7 @@ func runOf(t testing.TB, file []byte) Run {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := Run{Site: s, Time: night}
+	r := Run{Site: s, Time: night, Origin: Origin{Repository: ids.ID{9}, IsForeign: true}}
 	for _, v := range s.Volumes {
 		r.Named = append(r.Named, v.Name)
 		r.Backups = append(r.Backups, api.Backup{ID: v.Name, Volume: v.Name, VolumeID: v.ID.String(), Time: night,
@@ -136,7 +137,9 @@ func TestPlan(t *testing.T) {
 		"a restore has failed": {func(st *catalog.State, _ *Run) {
 			st.Volumes[web] = catalog.Volume{ID: web, Name: "web", Restoring: &catalog.RestoreState{}}
 		}, []string{"volume web: failed a piece is damaged", "export web: skipped its volume is not restored"}},
-		"the repository is another one": {func(st *catalog.State, _ *Run) { st.Repositories = nil },
+		"the repository is another one": {func(st *catalog.State, r *Run) {
+			st.Repositories, r.IsForeign = nil, false
+		},
 			[]string{"schedule nightly: skipped it made backups to found, which this cluster lacks, or has only as " +
 				"it " +
 				"was in the past"}},
@@ -144,7 +147,7 @@ func TestPlan(t *testing.T) {
 		st, r := blank(), officeRun(t)
 		c.change(st, &r)
 		cluster := given{st: st}.site()
-		if diff := cmp.Diff(c.want, unusual(cluster.Plan(t.Context(), r, Options{}).Steps)); diff != "" {
+		if diff := cmp.Diff(c.want, unusual(cluster.plan(t.Context(), r, Options{}).Steps)); diff != "" {
 			t.Errorf("%s: %s", name, diff)
 		}
 		for _, s := range cluster.planner(t.Context(), r, Options{}, nil).plan().steps {
@@ -153,7 +156,7 @@ func TestPlan(t *testing.T) {
 			}
 		}
 	}
-	for _, s := range (given{st: office()}).site().Plan(t.Context(), officeRun(t), Options{}).Steps {
+	for _, s := range (given{st: office()}).site().plan(t.Context(), officeRun(t), Options{}).Steps {
 		if s.State != api.StepDone {
 			t.Errorf("the site itself lacks %+v", s)
 		}
@@ -222,7 +225,7 @@ func FuzzParse(f *testing.F) {
 		if r.Site, err = Parse(b); err != nil {
 			return
 		}
-		for _, s := range (given{st: blank()}).site().Plan(t.Context(), r, Options{}).Steps {
+		for _, s := range (given{st: blank()}).site().plan(t.Context(), r, Options{}).Steps {
 			if s.State == "" || len(s.Name) > 1600 {
 				t.Errorf("%+v", s)
 			}

@@ -72,6 +72,7 @@ func unmeasured() map[string]string {
 		api.TaskDiskEncryption: "it needs appliances that boot (systemtest/guest)",
 		api.TaskStandbyCopy:    twoSites,
 		api.TaskPromotion:      twoSites,
+		api.TaskSiteRestore:    "it consists of restores of backups",
 	}
 }
 

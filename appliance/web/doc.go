@@ -32,7 +32,7 @@
 //	diagram*.js          the diagram of the cluster on the overview
 //	guide.js             renders a guide (a wizard); the guides are in guide_*.js, and their URLs in guide_links.js
 //	guide_repairs.js     shows the repairs, whose steps come from the cluster
-//	long_operations.js   repeats the request that restores a site until it is done
+//	restore_mode.js      asks whether a restore of another cluster's backups is a trial
 //	evacuation_plan.js   shows the leader's plan for taking a node or a pool out of service, and asks for consent
 //	maintenance_view.js  lists all guides; warning_*.js show the buttons and the manual steps of each warning
 //	subject_warnings.js  the warnings on the page of a volume, share, guest, pool or node

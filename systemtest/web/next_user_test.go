@@ -23,8 +23,8 @@ func (b *browser) logsInAs(user string) {
 		!!document.querySelector('.who')?.textContent.startsWith(%q)`, user)
 }
 
-// leavesTraces puts something of the present user into a dialog, the address, the tab's storage, and the memory of the
-// scripts. It returns the token that the dialog shows.
+// leavesTraces puts something of the present user into a dialog, the address, and the memory of the scripts.
+// It returns the token that the dialog shows.
 func (b *browser) leavesTraces(name string) string {
 	b.t.Helper()
 
@@ -34,8 +34,7 @@ func (b *browser) leavesTraces(name string) string {
 	b.press("Add token")
 	b.sees("Copy the token now.")
 
-	return b.list(`import('/long_operations.js').then(m => {
-		m.beginRun('trace', {title: 'trace', address: '', call: {path: '/v1/trace', body: {}}}, {done: true})
+	return b.list(`Promise.resolve().then(() => {
 		window.trace = true
 		return [document.querySelector('dialog').innerText.match(/pmsapp-token\S+/)[0]]
 	})`)[0]
@@ -46,7 +45,6 @@ const tracesScript = `Object.entries({
 	'a dialog': document.querySelector('dialog'),
 	'the token': document.documentElement.outerHTML.includes(%q),
 	'the address': location.hash.includes('users'),
-	'an operation': sessionStorage.getItem('runs')?.includes('trace'),
 	'the memory of the scripts': window.trace,
 }).filter(([, isLeft]) => isLeft).map(([name]) => name)`
 

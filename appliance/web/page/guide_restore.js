@@ -4,14 +4,14 @@ import { h } from './dom.js'
 import { path } from './api.js'
 import { want } from './store.js'
 import { ago, bytes, count, newerFirst, shell, time } from './format.js'
-import { badge, capital, hintLine, sentence, smallButton, table, whenLoaded } from './parts.js'
+import { badge, capital, hintLine, linkButton, sentence, table, whenLoaded } from './parts.js'
 import { form } from './form.js'
 import { note, pickStep, previewed, waitingNote, healthFingerprint } from './guide.js'
-import { guideHref, saveChoicesWhenDone, hrefWithChoices, opens } from './guide_links.js'
-import { beginRun, forgetRun, hasStopped, runOf } from './long_operations.js'
+import { saveChoicesWhenDone, hrefWithChoices, opens } from './guide_links.js'
 import { jobStep, jobBar, repositoriesOf } from './backup_jobs.js'
 import { byVolume, backupFaultBadge, withBackupList, fetchBackups } from './backup_list.js'
 import { addRepositorySteps, takeOverButton } from './repository_forms.js'
+import { restoreModeForm, restoreModeQuestion } from './restore_mode.js'
 import { volumeHref } from './volume_owners.js'
 import { ownerByName } from './guest_disk_groups.js'
 import * as rules from './rules.js'
@@ -55,7 +55,7 @@ export const restoreGuide = {
           state: of[0].volume_gone && badge('quiet', 'not in this cluster'), detail: `${bytes(of[0].size)}, ${count(of.length, 'backup')}` })), 'There are no backups.')),
         from(pickStep('Choose the backup', b ? `${b.name}, of ${time(b.time)}` : !!job, () => all.toSorted(newerFirst).map(x => ({
           choices: { repository: x.repository, backup: x.id }, title: `${time(x.time)} in ${x.repository}`, state: backupFaultBadge(x), detail: `${x.name}, ${ago(x.time)}` })), 'It has no backup.')),
-        { title: 'Name the new volume', done: job && as, body: () => b && [wholeGuestNote(b), h('div', { 'data-key': 'name' }, restoreForm(s, b))],
+        { title: 'Name the new volume', done: job && as, body: () => b && (restoreModeQuestion(s, b) || [wholeGuestNote(b), h('div', { 'data-key': 'name' }, restoreForm(s, b))]),
           says: b && `It has ${bytes(b.size)}. Hosts can use it when all its data is there.` },
         jobStep('Copy the data', 'The job continues if you close this page, and after a failover.', job)],
       end: [`${as} is restored. Export it to hosts on its page.`, restoreNotes([job]), made && h('p', {}, h('a', { href: volumeHref(made) }, `Show ${as}`))],
@@ -85,25 +85,42 @@ const restoreForm = (s, b) => form({
 export const restoreAll = {
   title: 'Restore everything', icon: 'download', says: 'After a fire: bring all volumes and shares back, with their hosts, exports and schedules.',
   plan(s, chosen) {
-    const all = repositoriesOf(s), r = all.find(x => x.name === chosen.repository), key = `site ${r?.name}`, run = runOf(key)
+    const all = repositoriesOf(s), r = all.find(x => x.name === chosen.repository)
+    const report = r && chosen.run ? siteReport(s, r.name, chosen.run) : null
     /** @type {SiteRestore | undefined} */
-    const site = run?.progress
-    const failed = site?.steps.filter(x => x.state === 'failed') ?? []
+    const site = report?.steps && report
+    const hasEnded = !!site && !isSiteRestoreRunning(r?.name) && !site.steps.some(x => x.state === 'restoring')
+
     return {
       steps: [
         ...addRepositorySteps(s, chosen, { added: r, exists: true, others: all.map(x => ({ choices: { repository: x.name }, title: x.name, detail: x.address })) }),
-        { title: 'Review and start the restore', done: site && `The run ${site.run.name}, of ${time(site.run.time)}`, body: () => r && siteRestorePreview(s, key, r.name, chosen),
+        { title: 'Review and start the restore', done: r && chosen.run && `The run ${chosen.run}`, body: () => r && siteRestorePreview(s, r.name, chosen),
           says: 'Nothing that this cluster has is overwritten. Let all storage nodes join first, so that the volumes get all their replicas.' },
-        { title: 'Copy the data', done: run?.progress.done && !failed.length, says: 'Each volume can be used as soon as its own data is there.', body: () => run && site && [
-          hasStopped(run) ? note('bad', sentence(run.refusal?.message), ' ', sentence(run.refusal?.hint))
-            : run.progress.done ? note('bad', `${count(failed.length, 'item')} could not be restored.`) : waitingNote('Keep this tab open: exports and schedules follow when their volumes are there.'),
-          siteTable(s, site.steps), h('p', {}, smallButton(run.progress.done || hasStopped(run) ? 'Start again' : 'Stop here', () => forgetRun(key)))] }],
+        { title: 'Copy the data', done: hasEnded && !site.failure, says: 'Each volume can be used as soon as its own data is there.', body: () => whenLoaded(report, () => site && [
+          hasEnded ? note('bad', sentence(site.failure)) : waitingNote('The restore continues if you close this page, and after a failover.'),
+          siteTable(s, site.steps), hasEnded && [notesList(site), h('p', {}, linkButton('Start again', hrefWithChoices({ run: '' })))]]) }],
       end: site && [`${count(site.steps.filter(x => x.state === 'done' && hasData(x)).length, 'volume')} restored.`,
         site.steps.some(x => x.why) && h('div', {}, siteTable(s, site.steps.filter(x => x.why))), notesList(site),
-        r?.read_only && !r.as_of && h('p', {}, 'To make backups there again, take the repository over, and resume the schedules. ', takeOverButton(r)),
+        r?.read_only && !r.as_of && r.restore_mode !== 'trial' && h('p', {}, 'To make backups there again, take the repository over, and resume the schedules. ', takeOverButton(r)),
         h('p', {}, h('a', { href: '#/volumes' }, 'Show the volumes'))],
     }
   },
+}
+
+/** @param {string | undefined} repository */
+const isSiteRestoreRunning = repository => [want('/v1/tasks?all=1')].flat().some(t => t?.kind === 'site-restore' && t.repository === repository)
+
+/**
+ * siteReport returns the steps of the restore that has begun, as want does. A report reads the repository, so it is
+ * requested again only when the copies or the task have begun or ended.
+ * @type {(s: Status, repository: string, run: string) => any}
+ */
+function siteReport(s, repository, run) {
+  const isCopying = s.volumes.some(v => v.restoring && v.restoring.state !== 'failed')
+  const whole = s.volumes.filter(v => !v.restoring).length
+  const facts = JSON.stringify([isSiteRestoreRunning(repository), isCopying || whole])
+
+  return previewed(path('repositories', repository, 'restore'), { run, dry_run: true }, facts)
 }
 
 /** @param {SiteStep} x */
@@ -118,8 +135,9 @@ const states = { planned: ['quiet', 'will be restored'], restoring: ['busy', 're
 /** @type {(s: Status, steps: SiteStep[]) => any} */
 const siteTable = (s, steps) => table('What is restored', ['Name', 'Kind', 'Size', 'State'], steps.map(x => {
   const job = s.backups?.jobs?.find((/** @type {Job} */ j) => j.id === x.job && j.state === 'running')
+  const state = s.volumes.some(v => v.id === x.job && !v.restoring) ? 'done' : x.state
   return { key: `${x.kind} ${x.name}`, cells: [x.name, x.kind.replace('-', ' '), x.size ? bytes(x.size) : '',
-    [job ? jobBar(job) : badge(...states[x.state] ?? ['quiet', x.state]), x.why && hintLine(capital(x.why))]] }
+    [job ? jobBar(job) : badge(...states[state] ?? ['quiet', state]), x.why && hintLine(capital(x.why))]] }
 }), 'The run is empty.')
 
 /**
@@ -139,25 +157,27 @@ function runChoice(site) {
   ]
 }
 
-/** @type {(s: Status, key: string, repository: string, chosen: import('./guide.js').Choices) => any} */
-function siteRestorePreview(s, key, repository, { point, other }) {
+/** @type {(s: Status, repository: string, chosen: import('./guide.js').Choices) => any} */
+function siteRestorePreview(s, repository, { point, other }) {
   if (other) {
     return whenLoaded(want(path('repositories', repository, 'runs'), Infinity), runs => pickStep('Run', false, () => runs.toReversed().map((/** @type {any} */ x) => ({
       choices: { point: x.name, other: '' }, title: time(x.time), detail: `${x.name}, ${count(x.volumes, 'volume')}` })), 'The repository has no complete run.').body?.())
   }
   const at = path('repositories', repository, 'restore'), storage = s.nodes.filter(n => n.pools.length).length
-  return whenLoaded(previewed(at, { run: point, dry_run: true }, healthFingerprint(s)), (/** @type {SiteRestore} */ site) => {
+  const facts = JSON.stringify([healthFingerprint(s), s.volumes.length, repositoriesOf(s).map(r => r.restore_mode)])
+
+  return whenLoaded(previewed(at, { run: point, dry_run: true, retry: true }, facts), (/** @type {SiteRestore} */ site) => {
     if (site.needs_choice) return runChoice(site)
-    const call = (/** @type {Values} */ f) => ({ path: at, body: { run: site.run.name, ...f } })
-    const what = { title: `Restore everything from ${repository}`, address: guideHref('restore-all', { repository }) }
+    if (site.needs_mode) return restoreModeForm(repository)
+
     return [h('p', {}, h('b', {}, `The run is of ${time(site.run.time)}`), `, ${ago(site.run.time)}. `, h('a', { href: hrefWithChoices({ other: '1' }) }, 'Choose another run')),
       h('p', { class: 'hint' }, 'If guests were frozen for the run, each of them is of its own point in time, seconds or minutes earlier.'),
       storage < 2 && h('div', { class: 'note busy row' }, 'Only one node has a pool, so each volume gets one replica.', opens('Add a node…', 'add-node')),
       h('div', { 'data-key': 'site' }, siteTable(s, site.steps)), notesList(site),
       site.plain_disks && h('div', { class: 'note bad' }, capital(site.plain_disks)),
       h('div', { 'data-key': 'begin' }, form({ key: `restore-all-${site.run.name}`, button: 'Restore everything', fields: [incompleteField],
-        send: (/** @type {Values} */ f) => ({ path: at, body: { ...call(f).body, retry: true } }),
+        send: (/** @type {Values} */ f) => ({ path: at, body: { run: site.run.name, ...f, retry: true } }),
         cli: (/** @type {Values} */ f) => `pmsapp backup restore --all --from ${shell(repository)} --run ${shell(site.run.name)}${f.incomplete ? ' --incomplete' : ''}`,
-        done: saveChoicesWhenDone((answer, f) => beginRun(key, { ...what, call: call(f) }, answer)) }))]
+        done: saveChoicesWhenDone(answer => ({ run: answer.run.name })) }))]
   })
 }

@@ -13,6 +13,7 @@ import { backupFaultBadge, withBackupList, fetchBackups } from './backup_list.js
 import { sum } from './volume_columns.js'
 import { called, isGuest, ownerHref } from './volume_owners.js'
 import { diskFor, guestsIn } from './guest_disk_groups.js'
+import { restoreModeQuestion } from './restore_mode.js'
 import { incompleteField, recordJob, restoreNotes } from './guide_restore.js'
 
 /** @import { Guide, Status, Step, Values } from './guide.js' */
@@ -45,7 +46,7 @@ export const restoreGuest = {
         from(pickStep('Choose the backup', backups ? `${backups[0].name}, of ${time(at)}` : !!job, () => (g?.instants ?? []).map(of => ({
           choices: { repository: of[0].repository, at: of[0].time }, title: `${time(of[0].time)} in ${of[0].repository}: ${count(of.length, 'disk')}`,
           state: [consistencyBadge(of[0]), of.map(backupFaultBadge)], detail: `${of[0].name}, ${ago(of[0].time)}` })), 'It has no backup.')),
-        { title: 'Choose the number of the new guest', done: job && as, body: () => g && backups && guestNumberForm(s, g, backups, as),
+        { title: 'Choose the number of the new guest', done: job && as, body: () => g && backups && (restoreModeQuestion(s, backups[0]) || guestNumberForm(s, g, backups, as)),
           says: backups && `Its disks have ${bytes(sum(backups, b => b.size))}.` },
         ...jobs.map((id, i) => jobStep(jobs.length > 1 ? `Copy disk ${i + 1} of ${jobs.length}` : 'Copy the data', 'The job continues if you close this page, and after a failover.', id))],
       end: [`The disks of guest ${as} are restored. The rest is done in Proxmox:`,

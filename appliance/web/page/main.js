@@ -140,13 +140,12 @@ function putAside(kept) {
 
 /**
  * forgetUser reloads the page. Only that is sure to end all that the former user has left in any module: dialogs,
- * forms, answers, and calls that are repeated.
+ * forms, and answers.
  * @param {string[]} [warning]  is shown first, until it is closed
  */
 function forgetUser(warning) {
   isLeaving = true
   stop()
-  addEventListener('pagehide', () => sessionStorage.clear()) // Until then, a late answer could store something.
   history.replaceState(null, '', location.pathname)
   document.title = 'pmsApp'
 

@@ -13,6 +13,7 @@ import { opens } from './guide_links.js'
 import { jobTable, repositoriesOf } from './backup_jobs.js'
 import { backupTable, byVolume, backupFaultBadge, withBackupList, fetchBackups, noRepository } from './backup_list.js'
 import { repositorySettingsForm, takeOverButton } from './repository_forms.js'
+import { restoreModeForm } from './restore_mode.js'
 import { repositoryFault } from './status_colors.js'
 import { ownWarnings } from './subject_warnings.js'
 import { page } from './page_layout.js'
@@ -101,7 +102,7 @@ export function repository(name, volume) {
   return page({
     title: name, href: repositoryHref(name), back, sign: 'backups', badge: stateBadge(s, r), says: locationText(r),
     ...repositoryActions(s, r),
-    notes: [ownWarnings(warnings, s), r.trouble && note('bad', capital(r.trouble)), r.as_of ? note('busy', `The bucket is read as it was on ${time(r.as_of)}.`)
+    notes: [ownWarnings(warnings, s), r.trouble && note('bad', capital(r.trouble)), r.withheld && restoreModeForm(name), r.as_of ? note('busy', `The bucket is read as it was on ${time(r.as_of)}.`)
       : r.read_only && h('div', { class: 'note busy row' }, `This cluster only reads the repository${r.writer ? `, because ${r.writer} writes to it` : ''}.`, takeOverButton(r))],
     figures: repositoryStats(r),
     tabs: [

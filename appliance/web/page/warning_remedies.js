@@ -10,7 +10,6 @@ import { icon } from './icons.js'
 import { hrefWithChoices, opens } from './guide_links.js'
 import { factsOf, stepsOf, warningKeyOf } from './warning_manual_steps.js'
 import { cancelDrainButton } from './guide_nodes.js'
-import { hasStopped, unfinished } from './long_operations.js'
 import { rebalanceButton } from './pool_rebalance.js'
 import { takeOverButton } from './repository_forms.js'
 import { nameOf, volumeHref } from './volume_owners.js'
@@ -150,5 +149,4 @@ export function warnings(s) {
 }
 
 /** @type {(s: Status) => {title: string, address: string}[]} */
-const operationsInProgress = s => [...unfinished().map(r => ({ title: `${r.title}: this is ${hasStopped(r) ? 'not finished, and has stopped' : 'in progress'}.`, address: r.address })),
-  ...s.maintenance ? [{ title: s.maintenance.text, address: '#/repairs/maintenance' }] : []]
+const operationsInProgress = s => s.maintenance ? [{ title: s.maintenance.text, address: '#/repairs/maintenance' }] : []

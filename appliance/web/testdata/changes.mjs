@@ -161,5 +161,5 @@ assert.deepEqual(modulesWith(/\bfetch\(|XMLHttpRequest|sendBeacon/), [
   'setup.js', 'setupform.js', // the set-up has no lists
 ].sort(), 'expected that all other modules make their calls by api.js')
 
-assert.deepEqual(modulesWith(/\bunannounced\(/), ['api.js', 'guide.js', 'long_operations.js'],
-  'expected that only previews and the repetitions of a long operation are not announced')
+assert.deepEqual(modulesWith(/\bunannounced\(/), ['api.js', 'guide.js'],
+  'expected that only previews are not announced')

@@ -180,6 +180,8 @@ func (l *pendingLogin) openSession() (*session, error) {
 	n := l.negotiation.Names()
 	l.recordNames(n)
 	l.login.Vendor, l.login.User, l.firstRequests = n.Vendor, l.negotiation.User(), nil
+	account := iscsi.Account{Initiator: l.credentials.Initiator, Own: l.credentials.Own}
+	l.login.IsMutual, l.login.Account = l.negotiation.IsMutual(), func() iscsi.Account { return account }
 	s, err := l.srv.register(l, n)
 	if err != nil {
 		return nil, l.refuse(refusalOf(err))

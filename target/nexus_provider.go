@@ -119,6 +119,11 @@ type Login struct {
 	IsLinkFull func() bool
 	// User is the CHAP name with which the initiator has authenticated itself; it is empty without authentication.
 	User string
+	// IsMutual says that the initiator has made the target prove its identity, too.
+	IsMutual bool
+	// Account returns the credentials against which the login was checked. It is a function so that printing a Login
+	// shows no secret. It is nil in calls of Credentials.
+	Account func() iscsi.Account
 	// Certified is the common name in the initiator's certificate; it is empty if the connection does not use TLS.
 	Certified string
 	// Relay is the common name in the certificate of the node that relays the connection; it is empty if none does.

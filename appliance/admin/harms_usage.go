@@ -3,9 +3,11 @@ package admin
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/pmsapp/pmsapp/appliance/admin/luns"
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/requests/harms"
 	"github.com/pmsapp/pmsapp/appliance/hosts/singlepath"
@@ -36,6 +38,13 @@ func (b *Backend) usage(ctx context.Context, st *catalog.State) harms.Usage {
 	recent := b.LUNs.RecentSessions(ctx)
 	uses := sessionUses(st, recent.Sessions)
 
+	if len(st.Maps) > 1 && len(uses) > 0 && len(recent.Silent)+len(recent.Away) == 0 {
+		isUnused := b.LUNs.NeverUsed(ctx, st)
+		uses = slices.DeleteFunc(uses, func(u harms.Use) bool {
+			return u.Snapshot.IsZero() && isUnused[luns.MappedLUN{Host: u.Host, Volume: u.Volume}]
+		})
+	}
+
 	for _, m := range b.NFS.MountsInUse() {
 		uses = append(uses, harms.Use{Volume: m.Share, Host: m.Client.String(), Address: m.Client})
 	}
@@ -60,7 +69,8 @@ func (b *Backend) usage(ctx context.Context, st *catalog.State) harms.Usage {
 func sessionUses(st *catalog.State, sessions []api.Session) (all []harms.Use) {
 	add := func(volume ids.Volume, snapshot ids.ID, s api.Session) {
 		all = append(all, harms.Use{Volume: volume, Snapshot: snapshot, Host: cmp.Or(s.Host, s.Machine, s.Initiator),
-			Initiator: s.Initiator, Address: s.Address()})
+			Initiator: s.Initiator, Address: s.Address(), RequiresCHAP: s.RequiresCHAP, IsMutual: s.MutualCHAP,
+			HasOutdatedSecret: s.OutdatedSecret})
 	}
 
 	for use := range singlepath.PathsOf(st, map[ids.Node][]api.Session{{}: sessions}).Uses() {

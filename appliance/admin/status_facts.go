@@ -62,7 +62,7 @@ func (b *Backend) Facts(ctx context.Context) health.Facts {
 			virtual: map[ids.Node]health.VirtualView{self: b.ownVirtual()},
 			health:  map[ids.Node]health.Machine{self: b.OwnMachine()}}
 		if b.lacksMajority() { // the survivors compare their logs
-			reported.health = b.queryMachines(ctx, time.Second)
+			reported.health, _ = b.queryMachines(ctx, time.Second)
 		}
 	}
 	f.Nodes = b.gatherNodes(st, f.Controller, voters, reported)
@@ -167,6 +167,7 @@ func (b *Backend) gatherNodes(st *catalog.State, r controller.Status, voters map
 			p.Class = cmp.Or(st.ClassOf(p.ID), p.Class)
 			p.Repairs = b.Corruption.Repairs(p.ID)
 		}
+		n.IsSilent = reported.silent[c.ID] != nil
 		if m, answered := reported.health[c.ID]; answered {
 			n.Machine = &m
 		}

@@ -23,7 +23,7 @@ func (b *Backend) ownHostPaths() hostpaths.Report {
 
 // gatherHostPaths asks the storage nodes how hosts reach their volumes, which takes at most a second. It also returns
 // the hosts that cannot reach them now. Nothing is cached, because a host may have logged in a moment ago.
-func (b *Backend) gatherHostPaths(ctx context.Context, st *catalog.State) ([]health.HostPath,
+func (b *Backend) gatherHostPaths(ctx context.Context, st *catalog.State) ([]whatif.Path,
 	[]health.HostsWithoutPath) {
 	survey := hostpaths.Survey{State: st, Leader: b.Cluster.Self(), Virtual: b.VirtualAddress.Portals(),
 		Reports: map[ids.Node]hostpaths.Report{}}
@@ -43,7 +43,7 @@ func (b *Backend) gatherHostPaths(ctx context.Context, st *catalog.State) ([]hea
 }
 
 // showIfDies lists, for each node, the volumes that stop if it dies, and the hosts that lose their paths.
-func showIfDies(deaths []whatif.FailureImpact, losses []health.PathLoss) (all []api.IfDies) {
+func showIfDies(deaths []whatif.FailureImpact, losses []whatif.PathLoss) (all []api.IfDies) {
 	for _, d := range deaths {
 		all = append(all, api.IfDies{Node: d.Node, Everything: d.Everything, Volumes: d.Volumes})
 	}

@@ -58,8 +58,9 @@ func (b *Backend) OwnMachine() health.Machine {
 }
 
 // queryMachines asks all nodes that do not count as dead for the health of their machines. Nodes that do not answer
-// within the time limit are not in the result.
-func (b *Backend) queryMachines(ctx context.Context, limit time.Duration) map[ids.Node]health.Machine {
+// within the time limit are in the second result.
+func (b *Backend) queryMachines(ctx context.Context, limit time.Duration) (map[ids.Node]health.Machine,
+	map[ids.Node]error) {
 	others := calls.Others(b.Cluster)
 	if b.Cluster.State().Cluster.IsZero() { // no leader has sent the catalog since the start
 		others = slices.Collect(maps.Keys(b.Cluster.Voters()))
@@ -69,14 +70,14 @@ func (b *Backend) queryMachines(ctx context.Context, limit time.Duration) map[id
 	there := slices.DeleteFunc(others, func(id ids.Node) bool {
 		return id == b.Cluster.Self() || opinions[id] == cluster.Dead
 	})
-	all, _ := calls.CallAll(ctx, b.Cluster, limit, there, nodes.HealthMethod, struct{}{})
+	all, failed := calls.CallAll(ctx, b.Cluster, limit, there, nodes.HealthMethod, struct{}{})
 	now := time.Now()
 	all[b.Cluster.Self()] = b.OwnMachine()
 	for id, h := range all {
 		h.Ahead = h.Clock.Sub(now)
 		all[id] = h
 	}
-	return all
+	return all, failed
 }
 
 // lacksMajority tells whether no node leads, and none can be elected.

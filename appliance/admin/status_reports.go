@@ -2,7 +2,10 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -35,13 +38,27 @@ type nodeReports struct {
 	pools   map[ids.Node][]api.Pool         // the pools of each node
 	virtual map[ids.Node]health.VirtualView // what each node knows of the virtual address
 	health  map[ids.Node]health.Machine     // the health of each node's machine, including witnesses
+	silent  map[ids.Node]error              // why a node has not reported that
+}
+
+// excusingLate returns the reports without the silence of nodes that are only late, and were well at the query before.
+// Such a node is probably busy, and still votes.
+func (r nodeReports) excusingLate(before nodeReports) nodeReports {
+	maps.DeleteFunc(r.silent, func(id ids.Node, err error) bool {
+		m, hasAnswered := before.health[id]
+		isLate := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
+
+		return errors.Is(err, context.Canceled) || (isLate && hasAnswered && m.Fault == "")
+	})
+
+	return r
 }
 
 // queryNodes requests all parts of nodeReports from the nodes in parallel.
 func (b *Backend) queryNodes(ctx context.Context) (t nodeReports) {
 	var work panicguard.Group
 	work.Go(func() { t.virtual = b.queryVirtual(ctx, time.Second) })
-	work.Go(func() { t.health = b.queryMachines(ctx, time.Second) })
+	work.Go(func() { t.health, t.silent = b.queryMachines(ctx, time.Second) })
 	t.pools = b.Storage.PoolsOf(ctx, time.Second)
 	work.Wait()
 	return t
@@ -83,7 +100,7 @@ func (r *reportCache) since(generation uint64, st *catalog.State, ask func() nod
 
 	if r.last.pools == nil || r.askedIn < generation || r.poolsKey != of || time.Since(r.at) > reportMaxAge {
 		r.askedIn = r.generation.Load()
-		r.last, r.at, r.poolsKey = ask(), time.Now(), of
+		r.last, r.at, r.poolsKey = ask().excusingLate(r.last), time.Now(), of
 	}
 
 	return r.last

@@ -14,6 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/volumes/lookup"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/joinedpath"
+	"github.com/pmsapp/pmsapp/internal/whatif"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
@@ -55,7 +56,7 @@ func showRoomOutlook(outlook health.RoomOutlook, out *api.Safety) {
 	}
 }
 
-func showHostLoss(loss health.PathLoss) api.HostLoss {
+func showHostLoss(loss whatif.PathLoss) api.HostLoss {
 	return api.HostLoss{Host: loss.Host, Volume: loss.Volume, Path: string(loss.Kind), Certain: loss.IsCertain}
 }
 

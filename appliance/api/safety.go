@@ -40,7 +40,7 @@ type HostLoss struct {
 	Host   string `json:"host"` // the name of an added host, an iSCSI name, or the address of an NFS client
 	Volume string `json:"volume"`
 	// Path is "sessions", "redirect" or "mount" for a host at the nodes' own addresses. It is "floating" for a host at
-	// a virtual address at which another node would not serve it.
+	// a virtual address at which another node would not serve it, or would refuse its CHAP secret.
 	Path string `json:"path"`
 	// Certain is false if the loss depends on which node is elected, or on portals that the host has not used yet.
 	Certain bool `json:"certain"`

@@ -72,7 +72,7 @@ func printDrillPlan(w io.Writer, p api.DrillPlan) {
 
 // printLostPaths names the hosts that could not follow their volumes, for which a drill would be refused as harmful.
 func (e *env) printLostPaths(w io.Writer, c *api.Client) {
-	effect, err := c.WhatIf(e.ctx, api.WhatIf{Command: api.IfDrillHandOver}) // A failure needs the same paths.
+	effect, err := c.WhatIf(e.ctx, api.WhatIf{Command: api.IfDrill}) // A hand-over needs no further paths.
 	if err != nil || effect.Readiness == nil {
 		return
 	}

@@ -177,8 +177,11 @@ func (e *env) tunables(t api.Tunables) error {
 			}
 			row(w, x.Name, x.Value, towards, from, x.Range)
 		}
-		for _, c := range t.Contradictions {
+		for _, c := range slices.Concat(t.Contradictions, t.Warnings) {
 			fmt.Fprintf(w, "Warning: %s\n", c)
+		}
+		if len(t.Replaced) > 0 {
+			fmt.Fprintf(w, "\nThe profile has replaced these tuned values: %s\n", strings.Join(t.Replaced, " "))
 		}
 		if len(t.RerunScript) > 0 {
 			fmt.Fprintf(w, "\nThese hosts keep their former timers until they run their script again, and log in "+

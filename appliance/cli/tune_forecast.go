@@ -10,7 +10,7 @@ import (
 )
 
 type tuneForecastCmd struct {
-	Profile string `help:"For hosts of this kind; by default the kind that was set last, or esxi." placeholder:"NAME"`
+	Profile string `help:"As if all hosts were of this kind." placeholder:"NAME"`
 }
 
 func (tuneForecastCmd) examples() []example {
@@ -37,7 +37,7 @@ func printForecast(w io.Writer, f api.Forecast) {
 		}
 		time := inSeconds(x.Seconds)
 		if x.Seconds < 0 {
-			time, parts = "until it is back", []string{"no other node can take over"}
+			time, parts = "until it is back", []string{"hosts cannot go on at another node"}
 		}
 		row(w, describeFailure(x.Kind), time, strings.Join(parts, ", "))
 	}
@@ -53,8 +53,12 @@ func printForecast(w io.Writer, f api.Forecast) {
 	for _, x := range f.Failures {
 		if x.Change != "" {
 			safe = false
-			fmt.Fprintf(w, "Warning: when the leader %s, %s expires. To change: %s\n", describeFailure(x.Kind), x.First,
-				x.Change)
+			where := ""
+			if len(x.Hosts) > 0 && x.Seconds >= 0 {
+				where = " at " + and(x.Hosts)
+			}
+			fmt.Fprintf(w, "Warning: when the leader %s, %s expires%s. To change: %s\n", describeFailure(x.Kind),
+				x.First, where, x.Change)
 		}
 	}
 	if safe && len(f.Failures) > 0 {
@@ -62,6 +66,9 @@ func printForecast(w io.Writer, f api.Forecast) {
 	}
 	for _, x := range f.Warnings {
 		fmt.Fprintf(w, "Warning: %s\n", x)
+	}
+	if len(f.Replaces) > 0 {
+		fmt.Fprintf(w, "This profile would replace these tuned values: %s\n", strings.Join(f.Replaces, " "))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/lineage"
+	"github.com/pmsapp/pmsapp/internal/whatif"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
@@ -50,7 +51,7 @@ type Facts struct {
 	// serving node. Only the leader fills it.
 	WithoutPath []HostsWithoutPath
 	// HostPaths says how each host reaches the volumes that it uses, sorted by host. Only the leader fills it.
-	HostPaths []HostPath
+	HostPaths []whatif.Path
 
 	// OnOtherDisks names the repositories in whose place another disk is mounted. Only the leader fills it.
 	OnOtherDisks []string

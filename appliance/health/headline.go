@@ -28,7 +28,7 @@ type Headline struct {
 	Text   string                 // at most MaxHeadline characters
 	Todo   string                 // what to do about it; empty: nothing
 	Deaths []whatif.FailureImpact // the nodes whose death would stop something that works now
-	Losses []PathLoss             // the hosts that would lose further volumes, for want of a path
+	Losses []whatif.PathLoss      // the hosts that would lose further volumes, for want of a path
 	Claim  Claim
 
 	Problems []*warning.Problem // the most urgent first
@@ -134,7 +134,7 @@ func (f Facts) whatHasStopped() string {
 
 // whatMayStop returns the headline for a cluster in which all volumes work.
 func (f Facts) whatMayStop(now whatif.Outcome, deaths []whatif.FailureImpact) Headline {
-	h := Headline{Safety: AtRisk, Deaths: deaths, Losses: lossesBeyond(deaths, f.PathLosses())}
+	h := Headline{Safety: AtRisk, Deaths: deaths, Losses: whatif.LossesBeyond(deaths, f.WhatIfCluster().PathLosses())}
 	switch lost, faulty := cmp.Or(f.lostWithLeader(), f.describeLosses(h.Losses, " now")), f.FaultyNodes(); {
 	case len(deaths) > 0:
 		if h.Text = f.guestsStoppedBy(deaths); !failureStopsAll(deaths) {

@@ -2,20 +2,30 @@ package health
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/humanize"
+	"github.com/pmsapp/pmsapp/internal/whatif"
 )
 
-// This file words the losses of host_paths.go for the headline, the checklist and the commands that take a node away.
+// This file words the losses of paths for the headline, the checklist and the commands that take a node away.
 
 // maxLossText leaves room in the headline for the sentence that names the cause.
 const maxLossText = MaxHeadline - 44
 
+// exceptFaultsOfNodes leaves out the losses at floating addresses that the next server causes. lostWithLeader words
+// those.
+func exceptFaultsOfNodes(losses []whatif.PathLoss) []whatif.PathLoss {
+	return slices.DeleteFunc(slices.Clone(losses), func(l whatif.PathLoss) bool {
+		return l.Kind == whatif.PathFloating && !l.LacksSecret
+	})
+}
+
 // distinctNames returns one name of each loss, sorted and without duplicates.
-func distinctNames(losses []PathLoss, nameOf func(PathLoss) string) (names []string) {
+func distinctNames(losses []whatif.PathLoss, nameOf func(whatif.PathLoss) string) (names []string) {
 	for _, l := range losses {
 		names = append(names, nameOf(l))
 	}
@@ -26,12 +36,12 @@ func distinctNames(losses []PathLoss, nameOf func(PathLoss) string) (names []str
 }
 
 // whoLoses returns a clause such as "esx1 loses vm1", and a shorter one without the volumes.
-func (f Facts) whoLoses(losses []PathLoss) (full, short string) {
-	hosts := distinctNames(losses, func(l PathLoss) string { return l.Host })
-	volumes := distinctNames(losses, func(l PathLoss) string { return l.Volume })
+func (f Facts) whoLoses(losses []whatif.PathLoss) (full, short string) {
+	hosts := distinctNames(losses, func(l whatif.PathLoss) string { return l.Host })
+	volumes := distinctNames(losses, func(l whatif.PathLoss) string { return l.Volume })
 
 	verb := humanize.Plural(hosts, " loses ", " lose ")
-	if slices.ContainsFunc(losses, func(l PathLoss) bool { return !l.IsCertain }) {
+	if slices.ContainsFunc(losses, func(l whatif.PathLoss) bool { return !l.IsCertain }) {
 		verb = " may lose "
 	}
 
@@ -39,12 +49,12 @@ func (f Facts) whoLoses(losses []PathLoss) (full, short string) {
 }
 
 // describeLosses says who loses what if a node dies, or returns "". The parameter when is " now" or empty.
-func (f Facts) describeLosses(losses []PathLoss, when string) string {
-	if losses = atOwnAddresses(losses); len(losses) == 0 {
+func (f Facts) describeLosses(losses []whatif.PathLoss, when string) string {
+	if losses = exceptFaultsOfNodes(losses); len(losses) == 0 {
 		return ""
 	}
 
-	nodes := distinctNames(losses, func(l PathLoss) string { return l.Node })
+	nodes := distinctNames(losses, func(l whatif.PathLoss) string { return l.Node })
 	condition := fmt.Sprintf("If %s dies%s, ", humanize.Listed(nodes, "or"), when)
 	full, short := f.whoLoses(losses)
 
@@ -58,9 +68,13 @@ func (f Facts) describeLosses(losses []PathLoss, when string) string {
 }
 
 // pathRemedy says what the admin must do, so that the host can follow its volume.
-func (f Facts) pathRemedy(l PathLoss) string {
+func (f Facts) pathRemedy(l whatif.PathLoss) string {
 	if len(l.Refused) > 0 {
 		return f.reservationRemedy(l)
+	}
+
+	if l.LacksSecret {
+		return warning.RenewLogin(l.Host)
 	}
 
 	const setVirtual = "Run pmsapp virtual-address set ADDRESS, and let "
@@ -69,14 +83,14 @@ func (f Facts) pathRemedy(l PathLoss) string {
 	multipath := fmt.Sprintf("With multipath, let %s log in at %s, too.", l.Host, humanize.Listed(l.Unreached, "and"))
 
 	switch {
-	case l.Kind == PathMount && f.Virtual == "":
+	case l.Kind == whatif.PathMount && f.Virtual == "":
 		return setVirtual + l.Host + " mount the share at that virtual address."
-	case l.Kind == PathMount:
+	case l.Kind == whatif.PathMount:
 		return fmt.Sprintf("Let %s unmount the share, and mount it at the virtual address %s.", l.Host, virtual.Addr())
-	case l.Kind == PathRedirect && f.Virtual == "":
+	case l.Kind == whatif.PathRedirect && f.Virtual == "":
 		return fmt.Sprintf("Let %s log in at %s, which redirects it. A virtual address helps for "+
 			"good.", l.Host, l.Unreached[0])
-	case l.Kind == PathRedirect:
+	case l.Kind == whatif.PathRedirect:
 		return fmt.Sprintf("Let %s log in at the virtual address %s instead.", l.Host, f.Virtual)
 	case f.Virtual == "":
 		return multipath + " Without multipath, it needs a virtual address: pmsapp virtual-address set ADDRESS."
@@ -86,13 +100,13 @@ func (f Facts) pathRemedy(l PathLoss) string {
 }
 
 // lacksKey tells whether a path refuses the host's writes only because the host has not registered its key there.
-func (l PathLoss) lacksKey() bool {
-	return len(l.Refused) > 0 && !l.IsReservedForOnePath && l.Kind != PathRedirect
+func lacksKey(l whatif.PathLoss) bool {
+	return len(l.Refused) > 0 && !l.IsReservedForOnePath && l.Kind != whatif.PathRedirect
 }
 
 // reservationRemedy is pathRemedy for a host that a reservation would refuse.
-func (f Facts) reservationRemedy(l PathLoss) string {
-	if l.lacksKey() {
+func (f Facts) reservationRemedy(l whatif.PathLoss) string {
+	if lacksKey(l) {
 		return fmt.Sprintf("The SCSI reservation of %s refuses %s at %s. Let it register its key on every path.",
 			l.Volume, l.Host, humanize.Listed(l.Refused, "and"))
 	}
@@ -107,14 +121,14 @@ func (f Facts) reservationRemedy(l PathLoss) string {
 
 // pathRisks returns a risk for each volume that a host would lose with a node, although the volume goes on.
 func (f Facts) pathRisks() (all []warning.Warning) {
-	losses := atOwnAddresses(f.PathLosses())
+	losses := exceptFaultsOfNodes(f.WhatIfCluster().PathLosses())
 	if len(losses) == 0 {
 		return nil
 	}
 
 	isListed := map[string]bool{}
-	for _, l := range lossesBeyond(f.WhatIfCluster().FailureImpacts(), losses) {
-		if isListed[l.Volume] {
+	for _, l := range whatif.LossesBeyond(f.WhatIfCluster().FailureImpacts(), losses) {
+		if isListed[l.Volume] || l.LacksSecret { // The warning host-secret is about that.
 			continue
 		}
 
@@ -123,7 +137,7 @@ func (f Facts) pathRisks() (all []warning.Warning) {
 		who, summary := "a host", "lacks a failover path"
 		args := warning.HostsWithoutPath{Hosts: []string{l.Host}, Server: l.Node, Leads: true, Virtual: f.Virtual,
 			AfterFailover: true, Refused: len(l.Refused) > 0}
-		if l.Kind == PathMount {
+		if l.Kind == whatif.PathMount {
 			who, summary, args.MountedAt = "a share", "is mounted at a node's own address", l.Node
 		}
 
@@ -135,36 +149,69 @@ func (f Facts) pathRisks() (all []warning.Warning) {
 	return all
 }
 
-// pathObstacles returns an obstacle if hosts depend on the own address of the node n.
-func (f Facts) pathObstacles(n Node, successors []Node) []Obstacle {
-	return f.lossObstacles(PathLost, n, f.pathLossesAmong(successors))
+// PathObstacles returns an obstacle for each node with which hosts would lose volumes in one of the steps.
+func (f Facts) PathObstacles(steps ...whatif.Step) []Obstacle {
+	c := f.WhatIfCluster()
+
+	var losses []whatif.PathLoss
+	for _, s := range steps {
+		losses = append(losses, c.Losses(s)...)
+	}
+
+	return f.lossObstacles(PathLost, losses)
 }
 
-// MissingKeys returns an obstacle if a host's writes would fail without the node n, only because a path lacks its key.
-// Unlike other lost paths that is no limit of the site's design, so restarts that nobody watches wait for it.
+// MissingKeys returns an obstacle if a host would lose a volume without the node n, because a path lacks its
+// reservation key or its new CHAP secret. Unlike other lost paths that is no limit of the site's design, so restarts
+// that nobody watches wait for it.
 func (f Facts) MissingKeys(n Node) []Obstacle {
-	return f.lossObstacles(KeyMissing, n, slices.DeleteFunc(f.PathLosses(), func(l PathLoss) bool {
-		return !l.lacksKey()
+	losses := f.WhatIfCluster().Losses(whatif.Stop(n.Name))
+
+	return f.lossObstacles(KeyMissing, slices.DeleteFunc(losses, func(l whatif.PathLoss) bool {
+		return !lacksKey(l) && !l.LacksSecret
 	}))
 }
 
-// lossObstacles returns an obstacle if some of the losses depend on the own address of the node n.
-func (f Facts) lossObstacles(kind ObstacleKind, n Node, losses []PathLoss) []Obstacle {
-	losses = slices.DeleteFunc(atOwnAddresses(losses), func(l PathLoss) bool { return l.Node != n.Name })
-	if len(losses) == 0 {
+// lossObstacles returns an obstacle for each node on which some of the losses depend.
+func (f Facts) lossObstacles(kind ObstacleKind, losses []whatif.PathLoss) (all []Obstacle) {
+	byNode := map[string][]whatif.PathLoss{}
+	for _, l := range exceptFaultsOfNodes(losses) {
+		byNode[l.Node] = append(byNode[l.Node], l)
+	}
+
+	for _, node := range slices.Sorted(maps.Keys(byNode)) {
+		lost := byNode[node]
+		who, _ := f.whoLoses(lost)
+
+		all = append(all, Obstacle{Kind: kind, Node: node, Text: who + " when " + node + " stops serving",
+			Hosts:   distinctNames(lost, func(l whatif.PathLoss) string { return l.Host }),
+			Volumes: distinctNames(lost, func(l whatif.PathLoss) string { return l.Volume }),
+			Todo:    f.pathRemedy(lost[0])})
+	}
+
+	return all
+}
+
+// outdatedSecrets finds the hosts that are logged in with a CHAP secret that has changed since.
+func outdatedSecrets(f Facts) []warning.Warning {
+	var hosts []string
+
+	for _, p := range f.HostPaths {
+		if len(p.Outdated) > 0 {
+			hosts = append(hosts, p.Host)
+		}
+	}
+
+	if len(hosts) == 0 {
 		return nil
 	}
 
-	who, _ := f.whoLoses(losses)
-
-	return []Obstacle{{Kind: kind, Node: n.Name, Text: who + " when " + n.Name + " stops serving",
-		Hosts:   distinctNames(losses, func(l PathLoss) string { return l.Host }),
-		Volumes: distinctNames(losses, func(l PathLoss) string { return l.Volume }), Todo: f.pathRemedy(losses[0])}}
+	return singleWarning(warning.HostSecret.About(warning.Cluster(), warning.OutdatedHosts{Hosts: slices.Compact(hosts)}))
 }
 
 // PathGap says, for the checklist, who could not follow a failover and what helps. It returns "" if all hosts could.
 func (f Facts) PathGap() string {
-	if losses := atOwnAddresses(f.PathLosses()); len(losses) > 0 {
+	if losses := exceptFaultsOfNodes(f.WhatIfCluster().PathLosses()); len(losses) > 0 {
 		return f.describeLosses(losses, "") + " " + f.pathRemedy(losses[0])
 	}
 

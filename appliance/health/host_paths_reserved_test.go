@@ -14,7 +14,7 @@ func (s *scene) refusing(nodes string, admitsOnePath bool) *scene {
 	p.IsReservedForOnePath = admitsOnePath
 
 	for name := range strings.FieldsSeq(nodes) {
-		p.Refusing = append(p.Refusing, nodeOf(name))
+		p.Refusing = append(p.Refusing, name)
 	}
 
 	return s
@@ -28,13 +28,13 @@ func TestPathThatAReservationRefusesDoesNotCount(t *testing.T) {
 		text, todo string
 	}{
 		"a key is missing": {
-			mirrored("a b w").path(PathSessions, "a b", "a").refusing("b", false), lost, "at b. Let it register"},
+			mirrored("a b w").path(bySessions, "a b", "a").refusing("b", false), lost, "at b. Let it register"},
 		"at one of two successors": {
-			mirrored("a b c").path(PathSessions, "a b c", "a").refusing("c", false), mayBeLost, "at c. Let it"},
+			mirrored("a b c").path(bySessions, "a b c", "a").refusing("c", false), mayBeLost, "at c. Let it"},
 		"only the holder is admitted": {
-			mirrored("a b w").virtual().path(PathSessions, "a b", "a").refusing("b", true), lost, "use the virtual"},
+			mirrored("a b w").virtual().path(bySessions, "a b", "a").refusing("b", true), lost, "use the virtual"},
 		"redirected": {
-			mirrored("a b w").path(PathRedirect, "b", "a").refusing("b", false), lost, "virtual-address set"},
+			mirrored("a b w").path(byRedirect, "b", "a").refusing("b", false), lost, "virtual-address set"},
 	} {
 		f := c.site.facts()
 
@@ -46,7 +46,7 @@ func TestPathThatAReservationRefusesDoesNotCount(t *testing.T) {
 }
 
 func TestEachPlannedMoveMindsARefusedPath(t *testing.T) {
-	f := mirrored("a b w").path(PathSessions, "a b", "a").refusing("b", false).facts()
+	f := mirrored("a b w").path(bySessions, "a b", "a").refusing("b", false).facts()
 
 	for purpose := range Purpose(purposes) {
 		node := nodeOf("a")
@@ -71,10 +71,10 @@ func TestUnattendedRestartWaitsOnlyForAKeyThatCanBeRegistered(t *testing.T) {
 		node  string
 		waits bool
 	}{
-		"a key is missing":     {mirrored("a b w").path(PathSessions, "a b", "a").refusing("b", false), "a", true},
-		"another node":         {mirrored("a b w").path(PathSessions, "a b", "a").refusing("b", false), "b", false},
-		"one path is admitted": {mirrored("a b w").path(PathSessions, "a b", "a").refusing("b", true), "a", false},
-		"a session is missing": {mirrored("a b w").path(PathSessions, "a", "a"), "a", false},
+		"a key is missing":     {mirrored("a b w").path(bySessions, "a b", "a").refusing("b", false), "a", true},
+		"another node":         {mirrored("a b w").path(bySessions, "a b", "a").refusing("b", false), "b", false},
+		"one path is admitted": {mirrored("a b w").path(bySessions, "a b", "a").refusing("b", true), "a", false},
+		"a session is missing": {mirrored("a b w").path(bySessions, "a", "a"), "a", false},
 	} {
 		cautions := Readiness(c.site.facts(), nodeOf(c.node), Restart).Cautions
 		if slices.ContainsFunc(cautions, delays) != c.waits {

@@ -43,6 +43,8 @@ type Node struct {
 	Room     string // its failure domain; empty: it has none
 	Pools    []Pool
 
+	// IsSilent says that the node does not answer the leader, for longer than a busy node would.
+	IsSilent bool
 	// UnreachableAt is the address of a node that runs and calls the leader, but accepts no connection from it.
 	UnreachableAt string
 

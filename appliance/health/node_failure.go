@@ -54,6 +54,20 @@ func ifAnyDies(deaths []whatif.FailureImpact, when, lost string) string {
 	return text
 }
 
+// FailoverRemedy says what helps if hosts would wait for a failed leader until it is back. It returns "" if all of them
+// would go on at another node.
+func (f Facts) FailoverRemedy() string {
+	leader, _ := f.Node(f.Leader)
+	step := whatif.Stop(leader.Name)
+
+	all := slices.Concat(f.stopsIn(f.WhatIfCluster(), leader), f.PathObstacles(step), f.AddressObstacles(step))
+	if len(all) == 0 {
+		return ""
+	}
+
+	return strings.TrimSuffix(all[0].Todo, ".") + " (" + all[0].Text + ")"
+}
+
 // whyUnfitToLead says why hosts would lose their storage if the leadership moved from the current leader (the parameter
 // now) to a successor (next): the successor cannot take the virtual address, or does not serve NFS. It returns "" if
 // hosts would lose nothing. The parameter shares tells whether there are exported shares. Only the fields Name, NFS and

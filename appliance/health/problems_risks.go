@@ -23,7 +23,7 @@ func (f Facts) risks() (all []warning.Warning) {
 			f.maintenanceBrief(excused))
 	}
 	for _, n := range f.Nodes {
-		if n.State == Suspect && !f.State.InMaintenanceWindow(n.ID) {
+		if (n.State == Suspect || (n.State == Alive && n.IsSilent)) && !f.State.InMaintenanceWindow(n.ID) {
 			absence := warning.Absence{UnreachableAt: n.UnreachableAt}
 			all = append(all, warning.NodeOffline.About(warning.Node(n.Name), absence))
 		}

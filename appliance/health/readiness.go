@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/whatif"
 )
 
 // This file decides whether a node may fail, restart or hand over the leadership now. readiness_obstacles.go finds the
@@ -65,7 +66,7 @@ const (
 	AddressLost     ObstacleKind = "address-lost"     // hosts would not find their storage at a successor
 	AddressUnknown  ObstacleKind = "address-unknown"  // a successor has not reported its virtual address
 	PathLost        ObstacleKind = "path-lost"        // a connected host has no path to a successor
-	KeyMissing      ObstacleKind = "key-missing"      // a host has not registered its SCSI key on such a path
+	KeyMissing      ObstacleKind = "key-missing"      // such a path lacks the host's SCSI key, or its new secret
 	LongWork        ObstacleKind = "long-work"        // a task is under way, or the tasks are not known
 	StaysLocked     ObstacleKind = "stays-locked"     // encrypted disks may not open when a machine starts
 )
@@ -141,6 +142,15 @@ func Readiness(f Facts, node ids.Node, p Purpose) (v Verdict) {
 	return v
 }
 
+// stepOf returns what a purpose does with a node.
+func (p Purpose) stepOf(n Node) whatif.Step {
+	if p == HandOver || p == TryHandOver {
+		return whatif.HandOver(n.Name, "")
+	}
+
+	return whatif.Stop(n.Name)
+}
+
 // obstacles returns all obstacles to a purpose, regardless of their weights.
 func (f Facts) obstacles(node ids.Node, p Purpose) []Obstacle {
 	leader, known := f.Node(f.Leader)
@@ -155,8 +165,8 @@ func (f Facts) obstacles(node ids.Node, p Purpose) []Obstacle {
 			return nil // nothing changes
 		}
 		return slices.Concat(f.wrongSuccessor(n), f.otherMaintenance(n), f.unhealthyNodes(), f.unhealthyVolumes(),
-			f.restartInProgress(), f.successorObstacles(leader, []Node{n}), f.pathObstacles(leader, []Node{n}),
-			f.runningTasks())
+			f.restartInProgress(), f.successorObstacles(leader, []Node{n}),
+			f.PathObstacles(whatif.HandOver(leader.Name, n.Name)), f.runningTasks())
 	case p == Restart && node.IsZero():
 		going = f.Nodes
 	case p == Restart && n.State != Alive:
@@ -169,7 +179,7 @@ func (f Facts) obstacles(node ids.Node, p Purpose) []Obstacle {
 	for _, n := range going {
 		all = append(all, f.stopsWithout(n, p == Maintain)...)
 		all = append(all, f.LockRisks(n)...)
-		all = append(all, f.pathObstacles(n, f.nextLeaders())...)
+		all = append(all, f.PathObstacles(p.stepOf(n))...)
 		all = append(all, f.MissingKeys(n)...)
 		if n.ID == leader.ID {
 			all = append(all, f.successorObstacles(leader, f.successors(p == HandOver || p == TryHandOver))...)

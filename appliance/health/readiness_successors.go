@@ -6,6 +6,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/health/warning"
 	"github.com/pmsapp/pmsapp/internal/humanize"
+	"github.com/pmsapp/pmsapp/internal/whatif"
 )
 
 // This file finds the obstacles of Readiness that the command itself would cause: what stops without a node, and what
@@ -16,19 +17,27 @@ import (
 // takes seconds to notice a death. If spareVote is set and the cluster has two voters, n is assumed to give up its vote
 // first.
 func (f Facts) stopsWithout(n Node, spareVote bool) []Obstacle {
-	var silent []string
 	f.Nodes = slices.Clone(f.Nodes)
 	for i, o := range f.Nodes {
 		switch {
 		case o.ID == n.ID:
 			f.Nodes[i].Votes = o.Votes && !(spareVote && f.Votes == 2)
 		case !o.Answers():
-			f.Nodes[i].State, silent = Dead, append(silent, o.Name)
-		case o.Faulty():
+			f.Nodes[i].State = Dead
+		}
+	}
+	return f.stopsIn(f.WhatIfCluster(), n)
+}
+
+// stopsIn words what stops in a cluster without the node n.
+func (f Facts) stopsIn(now whatif.Cluster, n Node) []Obstacle {
+	var silent []string
+	for _, o := range now.Nodes {
+		if o.Name != n.Name && (!o.Alive || o.Faulty) {
 			silent = append(silent, o.Name)
 		}
 	}
-	now := f.WhatIfCluster()
+
 	then := now.AfterFailure(n.Name)
 	if then.Evaluate().Leaderless {
 		return []Obstacle{f.quorumLossWithout(n, silent)}
@@ -89,12 +98,7 @@ func (f Facts) successorObstacles(leader Node, successors []Node) (all []Obstacl
 		func(n Node) bool { return !canLead(n) }))...)
 	all = append(all, f.oddLeader(leader)...)
 	for _, next := range successors {
-		if why := whyUnfitToLead(leader, next, len(f.State.Shares) > 0); why != "" &&
-			(next.State == Alive || next.Virtual != nil) {
-			all = append(all, Obstacle{Kind: AddressLost, Node: leader.Name, Cause: why,
-				Text: fmt.Sprintf("hosts would lose their storage if %s led: %s", next.Name, why),
-				Todo: "fix that in pmsapp.toml, and restart the node that was changed"})
-		}
+		all = append(all, f.addressObstacles(leader, next)...)
 		if leader.Virtual != nil && leader.Virtual.Portal != "" && next.Role == Storage && next.Virtual == nil {
 			all = append(all, Obstacle{Kind: AddressUnknown, Node: next.Name,
 				Text: next.Name + " does not answer, so it is not known whether hosts would find their storage there",
@@ -102,6 +106,36 @@ func (f Facts) successorObstacles(leader Node, successors []Node) (all []Obstacl
 		}
 	}
 	return all
+}
+
+// AddressObstacles returns an obstacle for each node that may lead after one of the steps, and at which hosts would not
+// find their storage.
+func (f Facts) AddressObstacles(steps ...whatif.Step) (all []Obstacle) {
+	c := f.WhatIfCluster()
+	leader, _ := f.Node(f.Leader)
+
+	for _, s := range steps {
+		next := c.NextServers(s)
+
+		for i, n := range f.Nodes {
+			if c.MovesLeader(s) && slices.Contains(next, c.Nodes[i]) {
+				all = append(all, f.addressObstacles(leader, n)...)
+			}
+		}
+	}
+
+	return all
+}
+
+func (f Facts) addressObstacles(leader, next Node) []Obstacle {
+	why := whyUnfitToLead(leader, next, len(f.State.Shares) > 0)
+	if why == "" || (next.State != Alive && next.Virtual == nil) {
+		return nil
+	}
+
+	return []Obstacle{{Kind: AddressLost, Node: leader.Name, Cause: why,
+		Text: fmt.Sprintf("hosts would lose their storage if %s led: %s", next.Name, why),
+		Todo: "fix that in pmsapp.toml, and restart the node that was changed"}}
 }
 
 // oddCatalogAdvice says what helps against an obstacle that a difference of the catalogs causes.

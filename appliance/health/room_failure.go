@@ -6,14 +6,13 @@ import (
 	"strings"
 
 	"github.com/pmsapp/pmsapp/internal/humanize"
-	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/whatif"
 )
 
 // RoomOutlook says what stops if a room fails. It is zero if no node has a room, or if this node does not lead.
 type RoomOutlook struct {
 	Impacts []whatif.RoomImpact
-	Losses  map[string][]PathLoss // by room: the hosts that would lose further volumes, for want of a path
+	Losses  map[string][]whatif.PathLoss // by room: the hosts that would lose further volumes, for want of a path
 	Text    string
 }
 
@@ -31,7 +30,7 @@ func (f Facts) RoomOutlook() RoomOutlook {
 
 	votes, _ := c.Votes()
 
-	losses := map[string][]PathLoss{}
+	losses := map[string][]whatif.PathLoss{}
 
 	var sentences, harmless []string
 	for _, impact := range impacts {
@@ -66,21 +65,21 @@ func furtherIf(someHaveStopped bool) string {
 }
 
 // lossesWithRoom returns the paths that are lost with a room, although their volumes go on.
-func (f Facts) lossesWithRoom(impact whatif.RoomImpact) []PathLoss {
-	var failed []ids.Node
+func (f Facts) lossesWithRoom(impact whatif.RoomImpact) []whatif.PathLoss {
+	var failed []string
 	for _, n := range f.Nodes {
 		if n.Room == impact.Room {
-			failed = append(failed, n.ID)
+			failed = append(failed, n.Name)
 		}
 	}
 
-	return slices.DeleteFunc(f.pathLossesWith(failed), func(l PathLoss) bool {
+	return slices.DeleteFunc(f.WhatIfCluster().Losses(whatif.Stop(failed...)), func(l whatif.PathLoss) bool {
 		return impact.Everything || slices.Contains(impact.Volumes, l.Volume)
 	})
 }
 
 // effectOfRoom returns a clause that says what stops and who loses a path, or "" if the failure of a room is harmless.
-func (f Facts) effectOfRoom(impact whatif.RoomImpact, votes int, losses []PathLoss) string {
+func (f Facts) effectOfRoom(impact whatif.RoomImpact, votes int, losses []whatif.PathLoss) string {
 	stops := f.stoppedByRoom(impact, votes)
 	if len(losses) == 0 {
 		return stops

@@ -17,19 +17,19 @@ func TestOutlookOfARoomRestsOnThePathsOfHosts(t *testing.T) {
 		site *scene
 		want string
 	}{
-		"paths to all nodes":         {site().path(PathSessions, "a b c d", "a"), safe},
-		"paths to all survivors":     {site().path(PathSessions, "a c d", "a"), safe},
-		"the virtual address":        {site().virtual().path(PathFloating, "a", "a"), safe},
-		"redirected from elsewhere":  {site().path(PathRedirect, "c", "a"), safe},
-		"a server elsewhere":         {site().path(PathSessions, "c", "c"), safe},
-		"paths only into the room":   {site().path(PathSessions, "a b", "a"), lost},
-		"a server and the leader":    {site().path(PathSessions, "a b", "b"), lost},
-		"a mount":                    {site().path(PathMount, "a", "a"), lost},
-		"a path to one survivor":     {site().path(PathSessions, "a c", "a"), mayBeLost},
-		"redirected within the room": {site().path(PathRedirect, "b", "a"), mayBeLost},
+		"paths to all nodes":         {site().path(bySessions, "a b c d", "a"), safe},
+		"paths to all survivors":     {site().path(bySessions, "a c d", "a"), safe},
+		"the virtual address":        {site().virtual().path(byFloating, "a", "a"), safe},
+		"redirected from elsewhere":  {site().path(byRedirect, "c", "a"), safe},
+		"a server elsewhere":         {site().path(bySessions, "c", "c"), safe},
+		"paths only into the room":   {site().path(bySessions, "a b", "a"), lost},
+		"a server and the leader":    {site().path(bySessions, "a b", "b"), lost},
+		"a mount":                    {site().path(byMount, "a", "a"), lost},
+		"a path to one survivor":     {site().path(bySessions, "a c", "a"), mayBeLost},
+		"redirected within the room": {site().path(byRedirect, "b", "a"), mayBeLost},
 
-		"a volume that stops anyway": {sceneOf("a b c d w").volume("v", "a b").path(PathMount, "a", "a"), "v stops."},
-		"another volume stops, too":  {site().volume("u", "a").path(PathMount, "a", "a"), "u stops, and " + lost},
+		"a volume that stops anyway": {sceneOf("a b c d w").volume("v", "a b").path(byMount, "a", "a"), "v stops."},
+		"another volume stops, too":  {site().volume("u", "a").path(byMount, "a", "a"), "u stops, and " + lost},
 	} {
 		f := c.site.node("a b", func(n *Node) { n.Room = "x" }).facts()
 		for _, node := range []string{"a", "b"} {

@@ -11,6 +11,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/lineage"
+	"github.com/pmsapp/pmsapp/internal/whatif"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
@@ -485,6 +486,10 @@ func volumeStates() []troubled {
 				{ID: a, Name: catalog.RescuedName(a), CompleteIn: whole}, {ID: b, Name: "rescued-by-anna",
 					CompleteIn: whole},
 				{ID: c, Name: catalog.RescuedName(c), CompleteIn: whole, Hidden: true}}
+		}},
+		{"a host has a former secret", func(s *site) {
+			s.HostPaths = []whatif.Path{{Host: "esx1", Volume: s.volume("vm1", InSync, InSync).Name, Server: "a",
+				Kind: byFloating, Nodes: []string{"a"}, Outdated: []string{"a"}}}
 		}},
 		{"a mapped LUN was rolled back", func(s *site) {
 			v := s.State.Volumes[s.volume("vm1", InSync, InSync).ID]

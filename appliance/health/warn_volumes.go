@@ -14,7 +14,7 @@ import (
 // volumeWarnings applies the rules of this file.
 func volumeWarnings(f Facts) []warning.Warning {
 	return f.applyRules(volumesWaiting, hostsWithoutPath, serversMissing, sourcesWaiting, targetsMissing,
-		hostRulesIgnored)
+		hostRulesIgnored, outdatedSecrets)
 }
 
 func volumesWaiting(f Facts) (out []warning.Warning) {

@@ -7,19 +7,19 @@ import (
 	"github.com/pmsapp/pmsapp/internal/whatif"
 )
 
-// WhatIfCluster converts the facts for package whatif. Both the headline and the CLI commands that remove a node or a
-// replica use it, so their predictions follow the same rules.
+// WhatIfCluster converts the facts for package whatif, by which all promises and refusals are decided.
 func (f Facts) WhatIfCluster() whatif.Cluster {
 	c := f.currentWhatIfCluster()
-	c.Partitioned, c.Locks = f.Partitions, f.unlockFacts()
+	c.Leader, c.Paths, c.Partitioned, c.Locks = f.NodeName(f.Leader), f.HostPaths, f.Partitions, f.unlockFacts()
+
+	leader, _ := f.Node(f.Leader)
+
 	for i, n := range f.Nodes {
-		if n.Faulty() {
-			// The node's state directory is faulty. Its replicas remain usable, but it cannot lead or vote. So it is
-			// modelled as two nodes: a live one with the replicas, and a dead one with the vote.
-			c.Nodes[i].Votes, c.Nodes[i].Serves = false, false
-			c.Nodes = append(c.Nodes, whatif.Node{Name: n.Name, Votes: n.Votes})
-		}
+		to := &c.Nodes[i]
+		to.Faulty, to.Yields = n.Faulty() || n.IsSilent, n.Draining || f.State.InMaintenance(n.ID)
+		to.LacksAddress, to.LacksNFS = whyUnfitToLead(leader, n, false) != "", leader.NFS != "" && n.NFS == ""
 	}
+
 	return c
 }
 

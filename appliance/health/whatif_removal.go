@@ -26,7 +26,7 @@ type Effect struct {
 	Copies            map[string]int
 	Votes, VotesAlive int                    // the number of voters after the removal, and of the reachable ones
 	Deaths            []whatif.FailureImpact // the nodes whose death would stop I/O after the removal
-	Losses            []PathLoss             // the hosts that depend on one node's address; only for WithoutNode
+	Losses            []whatif.PathLoss      // the hosts that depend on one node's address; only for WithoutNode
 }
 
 // effectOfRemoval returns the Effect of a change in which each of the volumes loses a replica. The parameter named
@@ -53,10 +53,9 @@ func (f Facts) volumesOn(node ids.Node, pool ids.Pool) []Volume {
 // votes remain, and what would stop if another node then died. Effect.Text is never empty.
 func (f Facts) WithoutNode(id ids.Node) Effect {
 	node := f.NodeName(id)
-	e := effectOfRemoval(f.WhatIfCluster().AfterRemoval(node), f.volumesOn(id, ids.Pool{}))
-
-	successors := slices.DeleteFunc(f.nextLeaders(), func(n Node) bool { return n.ID == id })
-	e.Losses = lossesBeyond(e.Deaths, atOwnAddresses(f.pathLossesAmong(successors)))
+	after := f.WhatIfCluster().AfterRemoval(node)
+	e := effectOfRemoval(after, f.volumesOn(id, ids.Pool{}))
+	e.Losses = whatif.LossesBeyond(e.Deaths, exceptFaultsOfNodes(after.PathLosses()))
 
 	volumes := map[int][]string{}
 	for _, name := range slices.Sorted(maps.Keys(e.Copies)) {

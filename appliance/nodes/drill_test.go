@@ -22,24 +22,29 @@ func TestPlanDrill(t *testing.T) {
 		s.Nodes = append(s.Nodes, health.Node{ID: ids.Node{name}, Name: string(name), State: health.Alive, Votes: true,
 			Machine: &health.Machine{}, Virtual: &health.VirtualView{}})
 	}
-	site := tune.Site{Timeouts: config.Default().Timeouts, Storage: 3, Virtual: true}
-	if p := planDrill(drill.Hang, s, site, "", true); len(p.Refused) > 0 || p.Profile != "esxi" || p.Limit != 16 ||
+	timeouts := config.Default().Timeouts
+	hosts := func(profile string) tune.Inventory {
+		p, _ := tune.ProfileNamed(profile)
+
+		return tune.Inventory{State: s.State, File: timeouts, Virtual: true, Profile: p}
+	}
+	if p := planDrill(drill.Hang, s, hosts("esxi"), true); len(p.Refused) > 0 || p.Profile != "esxi" || p.Limit != 16 ||
 		p.Timer != "VMFS, the heartbeat" || p.Forecast < 3 {
 		t.Errorf("%+v", p)
 	}
-	if p := planDrill(drill.Hang, s, site, "proxmox", true); p.Limit != 60 {
+	if p := planDrill(drill.Hang, s, hosts("proxmox"), true); p.Limit != 60 {
 		t.Errorf("%+v", p)
 	}
-	if p := planDrill(drill.Process, s, site, "", false); len(p.Refused) != 1 ||
+	if p := planDrill(drill.Process, s, hosts("esxi"), false); len(p.Refused) != 1 ||
 		!strings.Contains(p.Refused[0], "no service manager would start pmsapp on a") {
 		t.Errorf("%+v", p)
 	}
-	site.Timeouts.Cluster.Heartbeat = 5 * time.Second
-	if p := planDrill(drill.Process, s, site, "esxi", true); len(p.Refused) != 1 ||
+	timeouts.Cluster.Heartbeat = 5 * time.Second
+	if p := planDrill(drill.Process, s, hosts("esxi"), true); len(p.Refused) != 1 ||
 		!strings.Contains(p.Refused[0], "VMFS, the heartbeat expires after 16 s: in the files of all nodes") {
 		t.Errorf("%+v", p)
 	}
-	if p := planDrill(drill.HandOver, s, site, "esxi", true); len(p.Refused) > 0 {
+	if p := planDrill(drill.HandOver, s, hosts("esxi"), true); len(p.Refused) > 0 {
 		t.Errorf("%+v", p)
 	}
 	nfs := int64(1400)

@@ -75,6 +75,7 @@ type TargetLogin struct {
 	method     bool // AuthMethod was answered
 	challenge  *challenger
 	proved     bool // the initiator has proved its identity
+	isMutual   bool // it has asked the target to prove its own
 	params     Params
 	request    BHS    // the request that is being answered
 	finalPairs []Pair // the negotiated keys for the last response
@@ -127,6 +128,9 @@ func (l *TargetLogin) User() string {
 	}
 	return ""
 }
+
+// IsMutual reports whether the initiator has asked the target to prove its identity.
+func (l *TargetLogin) IsMutual() bool { return l.isMutual }
 
 // Accept returns the last response of a successful login, with vendor keys (at most 2 KiB). Any vendor key of the
 // initiator that the parameter keys does not answer gets NotUnderstood.
@@ -460,6 +464,7 @@ func (l *TargetLogin) finishCHAP(got map[string]string) ([]Pair, error) {
 	if !asked && !asked2 {
 		return nil, nil
 	}
+	l.isMutual = true
 	if l.auth.Own.Name == "" {
 		return nil, errUnauthentic
 	}

@@ -2,8 +2,7 @@
 //
 // A Cluster describes what is known at one moment. Its methods AfterFailure, AfterRemoval and WithoutReplicas return
 // the Cluster that would exist after a change. Evaluate says for any Cluster which volumes work in it. So the rules for
-// this are in one place. The status that admins read uses them, and so do the CLI commands that remove a node or a
-// replica.
+// this are in one place. DESIGN.md says who reads them, and why they are right.
 //
 // The package has no clock and does no I/O.
 package whatif
@@ -14,6 +13,8 @@ import "slices"
 type Cluster struct {
 	Nodes   []Node
 	Volumes []Volume
+	Leader  string // empty: no node leads
+	Paths   []Path
 	// Partitioned has each pair of nodes between which no link works. They can reach each other only through a third
 	// node that is alive.
 	Partitioned [][2]string
@@ -29,7 +30,14 @@ type Node struct {
 	Serves bool // it can become the leader and serve volumes; a witness never can (invariant 19)
 	// Room is its failure domain. Empty: it shares one with no other node.
 	Room string
+
+	Faulty       bool // its replicas work, but it can neither vote nor lead
+	Yields       bool // it is drained or in maintenance, and leads only if no other node can
+	LacksAddress bool // it could not take over the virtual address
+	LacksNFS     bool // it does not serve shares, although the leader does
 }
+
+func (n Node) canVote() bool { return n.Alive && n.Votes && !n.Faulty }
 
 // Volume is a volume with its replicas.
 type Volume struct {
@@ -83,12 +91,12 @@ func (c Cluster) Evaluate() Outcome {
 	return out
 }
 
-// Votes returns the number of all votes, and of those that belong to living nodes.
+// Votes returns the number of all votes, and of those that can be cast.
 func (c Cluster) Votes() (all, alive int) {
 	for _, n := range c.Nodes {
 		if n.Votes {
 			all++
-			if n.Alive {
+			if n.canVote() {
 				alive++
 			}
 		}
@@ -102,12 +110,12 @@ func (c Cluster) canElect() bool {
 	return slices.ContainsFunc(c.Nodes, func(n Node) bool {
 		votes := 0
 		for _, o := range c.Nodes {
-			if o.Alive && o.Votes && !slices.Contains(c.Partitioned, [2]string{n.Name, o.Name}) &&
+			if o.canVote() && !slices.Contains(c.Partitioned, [2]string{n.Name, o.Name}) &&
 				!slices.Contains(c.Partitioned, [2]string{o.Name, n.Name}) {
 				votes++
 			}
 		}
-		return n.Alive && n.Votes && n.Serves && votes > all/2
+		return n.canVote() && n.Serves && votes > all/2
 	})
 }
 

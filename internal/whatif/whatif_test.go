@@ -65,8 +65,7 @@ func TestOutcomes(t *testing.T) {
 
 // TestPartitioned: while two nodes have no link, everything depends on the third one.
 func TestPartitioned(t *testing.T) {
-	c := Cluster{Partitioned: [][2]string{{"a", "b"}}, Nodes: []Node{{"a", true, true, true, ""},
-		{"b", true, true, true, ""}, {"w", true, true, false, ""}}}
+	c := Cluster{Partitioned: [][2]string{{"a", "b"}}, Nodes: nodesOf("a b w")}
 	if d := c.FailureImpacts(); c.Evaluate().Leaderless || len(d) != 1 || d[0].Node != "w" || !d[0].Everything {
 		t.Errorf("the deaths are %+v", d)
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/internal/nfs3"
 	"github.com/pmsapp/pmsapp/internal/nfsclient"
 	"github.com/pmsapp/pmsapp/replication/initiator"
@@ -122,6 +123,7 @@ func TestHarmfulCallsAreRefusedUnlessAccepted(t *testing.T) {
 	x.keepDataInMemory()
 	x.widenAccess()
 	x.changeShare(leader)
+	x.recallVolume(leader)
 	x.cutOffHosts(leader)
 
 	text, err := os.ReadFile("../../appliance/api/testdata/harms.txt")
@@ -239,6 +241,29 @@ func (x harmTrials) changeShare(leader int) {
 	x.Run("share unexport files --yes")
 }
 
+// recallVolume tries the calls that take a volume from a follower, at which its host has the only session.
+func (x harmTrials) recallVolume(leader int) {
+	const harm = api.CutsHost
+
+	node := func(offset int) config.Config { return x.Nodes[(leader+offset)%3].Config }
+	server := node(1).Name
+
+	x.CreateVolume(api.NewVolume{Name: "far", Size: 1 << 20, Replicas: 2, Nodes: []string{node(0).Name, server}})
+	x.Run("lun export far --address 127.0.0.0/8 --paths nodes --initiator " + testsite.HostIQN)
+	x.Run("volume set far --server " + server)
+	disk := x.Login("far", initiator.DiskConfig{Portals: []string{node(1).Address.Portal}})
+
+	pool := fmt.Sprintf(`{"pool":%q}`, node(1).Pools[0])
+	x.refuses(harm, "DELETE /v1/volumes/{name}/replicas/{node} far "+server, "", "far")
+	x.refuses(harm, "POST /v1/volumes/{name}/replicas far", `{"instead":"`+server+`"}`, "far")
+	x.refuses(harm, "POST /v1/nodes/{name}/drain "+server, pool, "far")
+	x.refuses(harm, "POST /v1/nodes/{name}/remove-pool "+server, pool, "far")
+	x.refuses(harm, "DELETE /v1/nodes/{name} "+server, "", "far")
+
+	disk.Close()
+	x.Run("lun unexport far --yes")
+}
+
 func (x harmTrials) cutOffHosts(leader int) {
 	const harm, otherIQN, elsewhere = api.CutsHost, "iqn.2026-11.test:esx1", `{"addresses":["192.0.2.1"]}`
 
@@ -261,6 +286,10 @@ func (x harmTrials) cutOffHosts(leader int) {
 	x.refuses(harm, "POST /v1/leader/transfer", `{}`, "db")
 	x.refuses(harm, "POST /v1/nodes/{name}/maintenance "+x.Nodes[leader].Config.Name, `{}`, "db")
 	x.refuses(harm, "POST /v1/drill", `{"kind":"hang"}`, "db")
+	x.refuses(harm, "POST /v1/nodes/{name}/drain "+x.Nodes[leader].Config.Name, `{}`, "db")
+	x.refuses(harm, "POST /v1/nodes/{name}/replace "+x.Nodes[leader].Config.Name,
+		`{"by":"`+x.Nodes[(leader+2)%3].Config.Name+`"}`, "db")
+	x.refuses(harm, "POST /v1/encryption/disks", `{"key":"any"}`, "db")
 
 	var lun api.SnapshotLUN
 	x.rest.must("POST", "/v1/volumes/db/snapshots/s/export", api.NewRequest(), `{}`, &lun)

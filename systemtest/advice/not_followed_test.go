@@ -20,6 +20,7 @@ func notFollowed() map[warning.Kind]string {
 		"no-leader":              "a person has to switch nodes on, or repair the network",
 		"node-away":              "a person has to switch the machine on, and systemd starts the node",
 		"firewall":               "the command is one of the machine's firewall",
+		"host-secret":            "the host has to log in again; TestHostWithAFormerSecretHasNoFailoverPath does that",
 		"link":                   cable,
 		"link-down":              cable,
 		"clock":                  "the command sets the machine's clock, which all nodes of a test share",

@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/nodes/tune"
+	"github.com/pmsapp/pmsapp/internal/whatif"
 	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
 )
 
@@ -26,11 +27,8 @@ func TestForecastHolds(t *testing.T) {
 	for _, witness := range []bool{false, true} {
 		t.Run(fmt.Sprint("witness=", witness), func(t *testing.T) {
 			c := testsite.New(t, testsite.Options{Nodes: 3, Witness: witness})
-			site := tune.Site{Timeouts: config.Default().Timeouts, Storage: 3, Virtual: true, Volumes: 1}
-			if witness {
-				site.Storage, site.Witness = 2, 1
-			}
-			forecast := tune.Forecast(tune.Process, site, ourHost).Time()
+			site := tune.Site{Timeouts: config.Default().Timeouts, Volumes: 1, Hosts: []tune.Host{{Profile: ourHost}}}
+			forecast := tune.Forecast(whatif.Process, site).Longest.Time()
 			limit := forecast
 			if *kills == 0 {
 				limit = local.Timeout

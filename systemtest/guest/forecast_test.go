@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/cli/local"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/nodes/tune"
+	"github.com/pmsapp/pmsapp/internal/whatif"
 	"github.com/pmsapp/pmsapp/replication/initiator"
 	"github.com/pmsapp/pmsapp/systemtest/rig/program"
 )
@@ -44,13 +45,13 @@ func TestForecastOfSilence(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer d.Close()
-	site := tune.Site{Timeouts: config.Default().Timeouts, Storage: 3, Virtual: true, Volumes: 1}
-	ours := tune.Profile{Name: "ours", Reconnect: 200 * time.Millisecond}
+	ours := tune.Host{Profile: tune.Profile{Name: "ours", Reconnect: 200 * time.Millisecond}}
+	site := tune.Site{Timeouts: config.Default().Timeouts, Volumes: 1, Hosts: []tune.Host{ours}}
 	for _, f := range []struct {
-		is        tune.Failure
+		is        whatif.Failure
 		end, back func(leader int)
 	}{
-		{tune.Power, func(i int) {
+		{whatif.Power, func(i int) {
 			sh(t, "ip link set p%d down", i+1)
 			if err := c.Kill(i); err != nil {
 				t.Fatal(err)
@@ -61,9 +62,9 @@ func TestForecastOfSilence(t *testing.T) {
 				t.Fatal(err)
 			}
 		}},
-		{tune.Link, func(i int) { sh(t, "ip link set p%d down", i+1) },
+		{whatif.Link, func(i int) { sh(t, "ip link set p%d down", i+1) },
 			func(i int) { sh(t, "ip link set p%d up", i+1) }},
-		{tune.Hang, func(i int) {
+		{whatif.Hang, func(i int) {
 			if err := c.Pause(i); err != nil {
 				t.Fatal(err)
 			}
@@ -73,7 +74,7 @@ func TestForecastOfSilence(t *testing.T) {
 			}
 		}},
 	} {
-		forecast, longest := tune.Forecast(f.is, site, ours).Time(), time.Duration(0)
+		forecast, longest := tune.Forecast(f.is, site).Longest.Time(), time.Duration(0)
 		limit := forecast
 		if *silences == 0 {
 			limit = local.Timeout

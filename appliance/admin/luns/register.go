@@ -20,5 +20,6 @@ func (b *Backend) Register(r *subject.Registry) {
 		calls.BindReport(AttemptsMethod, b.ownAttempts),
 		calls.BindReport(SessionsMethod, b.OwnSessions),
 		calls.BindReport(DroppedSessionsMethod, b.ownDroppedSessions),
+		calls.BindReport(UnusedLUNsMethod, b.ownUnusedLUNs),
 	)
 }

@@ -13,11 +13,11 @@ import (
 // DroppedSessionsMethod asks a node for the sessions that have recently ended without a logout.
 const DroppedSessionsMethod cluster.Method[struct{}, []api.Session] = "dropped-sessions"
 
-// ownDroppedSessions says only who was logged in to which target, and from where.
+// ownDroppedSessions says only who was logged in to which target, how, and from where.
 func (b *Backend) ownDroppedSessions() (all []api.Session) {
 	for _, l := range b.Target.DroppedSessions() {
 		all = append(all, api.Session{Node: b.Name, Initiator: strings.ToLower(l.Initiator), Target: l.Target,
-			Remote: l.Remote.String()})
+			Remote: l.Remote.String(), RequiresCHAP: l.RequiresCHAP, MutualCHAP: l.IsMutual})
 	}
 
 	return all

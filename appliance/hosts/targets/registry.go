@@ -190,6 +190,7 @@ func (r *Registry) setViewConfig(w *view, t viewConfig) error {
 	if slices.Equal(old.luns, t.luns) { // the same LUNs have the same units: a unit exists as long as it is in a view
 		return nil
 	}
+	r.watchLUNs(w, old)
 	luns, readOnly := map[uint16]*scsi.LU{}, map[uint16]bool{}
 	for _, l := range t.luns {
 		if u := r.units[l.Volume]; u != nil {

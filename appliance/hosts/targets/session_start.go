@@ -39,6 +39,7 @@ func (s *session) Accept(t *target.Task) target.TaskNeeds {
 	if !s.hasBegun.Load() {
 		s.noteStart(t.CDB)
 	}
+	s.view.noteUse(t)
 	return s.Nexus.Accept(t)
 }
 

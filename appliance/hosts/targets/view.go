@@ -69,6 +69,8 @@ type view struct {
 	// Registry.mu guards them.
 	lockedOut map[initiatorPort]struct{}
 	lost      time.Time // SessionStart.Lost for the next session; Registry.mu guards it
+	// watched has, by number, the mapped LUNs whose whole use this node has seen. It is never changed in place.
+	watched atomic.Pointer[map[uint16]*watchedLUN]
 }
 
 // viewConfig is what the catalog says about a view.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/appliance/nodes/timeouts/hosttimers"
+	"github.com/pmsapp/pmsapp/internal/whatif"
 )
 
 // Profile describes a kind of hosts: the timeouts that suit them, and the hosts' own timers.
@@ -20,36 +21,11 @@ type Profile struct {
 	Initiator hosttimers.Initiator
 	// Paths says that such a host has a path to each node's own portal, and does not use the virtual address.
 	Paths  bool
-	Timers []Timer
+	Timers []whatif.Timer
 }
 
 // Sets reports whether the profile sets a timeout. A value of 0 means unset, unless 0 is valid for that timeout.
 func (p Profile) Sets(t config.Timeout) bool { return t.Allows(Value(p.Timeouts, t)) }
-
-// longestSilence returns how long the slowest host of a site keeps a path that does not answer.
-func (p Profile) longestSilence(site Site) (longest time.Duration) {
-	hosts := site.Tuned
-	if len(hosts) == 0 {
-		hosts = []hosttimers.Timers{{}}
-	}
-
-	for _, tuned := range hosts {
-		longest = max(longest, p.Initiator.Silence(tuned, site.Timeouts.Hold))
-	}
-
-	return longest
-}
-
-// Timer is one of the host's own timers. It says what happens when I/O pauses for that long.
-type Timer struct {
-	Name  string
-	After time.Duration
-	Then  string
-	// Where says how to change the timer on the host. It is empty if that is not possible.
-	Where string
-	// Harmless says that the host only tries again, so that no guest notices.
-	Harmless bool
-}
 
 const s = time.Second
 
@@ -62,15 +38,15 @@ func peerTimeouts() config.PeerTimeouts { return config.Default().Timeouts.Peers
 // ESXi emulates, and to SATA disks on any hypervisor. The drivers that guests of other hypervisors usually have wait
 // as long as the host does: virtio-blk and Xen's blkfront have no such timer, and virtio-scsi and Hyper-V's storvsc
 // restart it.
-func linuxDisk() Timer {
-	return Timer{Name: "a Linux guest's SCSI disk", After: 30 * s,
+func linuxDisk() whatif.Timer {
+	return whatif.Timer{Name: "a Linux guest's SCSI disk", After: 30 * s,
 		Then:  "it resets the disk, and its file system may become read-only",
 		Where: "in the guest: echo 180 > /sys/block/sdX/device/timeout, by a udev rule"}
 }
 
 // windowsDisk is the I/O timeout of a Windows guest's disk. It applies to any kind of disk.
-func windowsDisk() Timer {
-	return Timer{Name: "a Windows guest's disk", After: 60 * s, Then: "programs get I/O errors",
+func windowsDisk() whatif.Timer {
+	return whatif.Timer{Name: "a Windows guest's disk", After: 60 * s, Then: "programs get I/O errors",
 		Where: `in the guest: HKLM\SYSTEM\CurrentControlSet\Services\Disk\TimeOutValue`}
 }
 
@@ -104,7 +80,7 @@ func esxi() Profile {
 			Login: 5 * s, Logout: 15 * s, NoopInterval: hosttimers.ESXiNoopInterval,
 			NoopTimeout: hosttimers.ESXiNoopTimeout, Recovery: hosttimers.ESXiRecovery}},
 		Reconnect: 2 * s, // DefaultTime2Wait
-		Timers: []Timer{
+		Timers: []whatif.Timer{
 			{Name: "VMFS, an I/O", After: 8 * s, Then: "the host aborts it and tries again", Harmless: true},
 			{Name: "VMFS, the heartbeat", After: hosttimers.VMFSHeartbeat,
 				Then: "the datastore is offline until it answers, and another host may break this one's locks"},
@@ -124,16 +100,16 @@ func openISCSI() config.HostTimeouts {
 }
 
 // replacementTimer is how long open-iscsi holds I/O after a session has ended.
-func replacementTimer() Timer {
-	return Timer{Name: "open-iscsi's replacement_timeout", After: 120 * s, Then: "guests get I/O errors",
+func replacementTimer() whatif.Timer {
+	return whatif.Timer{Name: "open-iscsi's replacement_timeout", After: 120 * s, Then: "guests get I/O errors",
 		Where: fmt.Sprintf("at the host: node.session.timeo.replacement_timeout = %d in /etc/iscsi/iscsid.conf, "+
 			"and log in again", hosttimers.LinuxReplacement)}
 }
 
 // commandAge is the age after which the host's SCSI layer fails a command instead of retrying it: six times the disk's
 // timeout (drivers/scsi/scsi_lib.c). Even the unit attention of a new session fails such an old command.
-func commandAge() Timer {
-	return Timer{Name: "the age of a command at the host's kernel", After: 180 * s, Then: "guests get I/O errors",
+func commandAge() whatif.Timer {
+	return whatif.Timer{Name: "the age of a command at the host's kernel", After: 180 * s, Then: "guests get I/O errors",
 		Where: fmt.Sprintf("at the host: echo %.0f > /sys/block/sdX/device/timeout, by the udev rule of "+
 			"/usr/share/doc/pmsapp/HOSTS.md", hosttimers.LinuxCommand.Seconds())}
 }
@@ -151,7 +127,7 @@ func proxmox() Profile {
 		Initiator: hosttimers.ManagedOpenISCSI,
 		Timeouts:  config.Timeouts{Hold: linuxHold, Peers: peerTimeouts(), Hosts: openISCSI()},
 		Reconnect: 3 * s,
-		Timers:    []Timer{replacementTimer(), commandAge(), windowsDisk()}}
+		Timers:    []whatif.Timer{replacementTimer(), commandAge(), windowsDisk()}}
 }
 
 // xcpng is for XCP-ng and XenServer. Their NFS mounts are soft: a call is given up after 40 s, or after 100 s in
@@ -163,7 +139,7 @@ func xcpng() Profile {
 		Initiator: hosttimers.ManagedOpenISCSI,
 		Timeouts:  config.Timeouts{Hold: linuxHold, Peers: peerTimeouts(), Hosts: openISCSI()},
 		Reconnect: 3 * s,
-		Timers: []Timer{replacementTimer(), commandAge(), {Name: "the soft NFS mount (100 s in newer releases)",
+		Timers: []whatif.Timer{replacementTimer(), commandAge(), {Name: "the soft NFS mount (100 s in newer releases)",
 			After: 40 * s, Then: "guests get I/O errors",
 			Where: fmt.Sprintf("at the host: xe sr-param-set uuid=SR other-config:nfs-timeout=%d "+
 				"other-config:nfs-retrans=%d, then unplug and plug its PBDs", hosttimers.XCPngNFSTimeout,
@@ -188,7 +164,7 @@ func hyperV() Profile {
 		Timeouts: config.Timeouts{Hold: 45 * s, Peers: peerTimeouts(), Hosts: config.HostTimeouts{
 			Login: 15 * s, Logout: 15 * s, NoopInterval: 10 * s, NoopTimeout: 10 * s, Recovery: 15 * s}},
 		Reconnect: 5 * s,
-		Timers: []Timer{{Name: "MaxRequestHoldTime", After: 60 * s,
+		Timers: []whatif.Timer{{Name: "MaxRequestHoldTime", After: 60 * s,
 			Then: "the disk is removed, and guests on it stop", Where: class + "MaxRequestHoldTime"},
 			{Name: "the host's disk", After: 60 * s,
 				Then:  "the command is repeated, and fails after some more",
@@ -209,7 +185,7 @@ func linuxMultipath() Profile {
 		Timeouts:  config.Timeouts{Hold: linuxHold, Peers: peerTimeouts(), Hosts: h},
 		Reconnect: 5 * s, // polling_interval
 		Paths:     true,
-		Timers: []Timer{{Name: "dm-multipath's queue", After: 60 * s, Then: "guests get I/O errors",
+		Timers: []whatif.Timer{{Name: "dm-multipath's queue", After: 60 * s, Then: "guests get I/O errors",
 			Where: "at the host: no_path_retry queue in /etc/multipath.conf, and multipathd reconfigure"},
 			windowsDisk(),
 			{Name: "sanlock's lease (oVirt, lvmlockd)", After: 60 * s, Then: "sanlock kills the holders of leases",
@@ -231,5 +207,5 @@ func lan() Profile {
 			NoopInterval: 5 * s, NoopTimeout: 5 * s, Recovery: 5 * s},
 			Peers: config.PeerTimeouts{Login: s, Logout: 2 * s, NoopInterval: s / 2, NoopTimeout: s,
 				Recovery: 3 * s / 2}},
-		Reconnect: 3 * s, Timers: []Timer{linuxDisk(), windowsDisk()}}
+		Reconnect: 3 * s, Timers: []whatif.Timer{linuxDisk(), windowsDisk()}}
 }

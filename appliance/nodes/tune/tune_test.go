@@ -10,6 +10,7 @@ import (
 
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/whatif"
 )
 
 func set(host, key string, v time.Duration) catalog.Tunable {
@@ -59,11 +60,11 @@ func TestProfiles(t *testing.T) {
 		if w := FlappingWarnings(p.Timeouts, p); len(w) > 0 {
 			t.Errorf("%s: %q", p.Name, w)
 		}
-		site := Site{Timeouts: p.Timeouts, Storage: 2, Witness: 1, Virtual: true, Volumes: 100}
-		site.Timeouts.Cluster = config.Default().Timeouts.Cluster
-		for _, f := range Failures() {
-			if s := Forecast(f, site, p); Judge(s, p).Expires {
-				t.Errorf("%s, %s: %v, and %s expires", p.Name, f, s.Time(), Judge(s, p).First.Name)
+		site := siteFor(p.Name, catalog.Empty(), true)
+		site.Timeouts.Hold, site.Volumes = p.Timeouts.Hold, 100
+		for _, f := range whatif.Failures() {
+			if o := Forecast(f, site); o.Change != "" {
+				t.Errorf("%s, %s: %v, and %s expires", p.Name, f, o.Pause.Time(), o.Host.FirstTimer().Name)
 			}
 		}
 	}
@@ -87,31 +88,28 @@ func TestContradictions(t *testing.T) {
 // TestForecast: everything that lengthens an I/O pause is part of the forecast. If a timer expires, the forecast names
 // the setting that helps, on the side where it is.
 func TestForecast(t *testing.T) {
-	site := Site{Timeouts: config.Default().Timeouts, Storage: 3, Virtual: true}
-	esxi, _ := ProfileNamed("esxi")
-	usual := Forecast(Process, site, esxi)
+	site := siteFor("esxi", catalog.Empty(), true)
+	usual := Forecast(whatif.Process, site).Longest
 	if usual.Time() != 4800*time.Millisecond {
 		t.Error(usual)
 	}
-	if more := Forecast(Power, site, esxi).Time() - usual.Time(); more != 500*time.Millisecond {
+	if more := Forecast(whatif.Power, site).Longest.Time() - usual.Time(); more != 500*time.Millisecond {
 		t.Error(more)
 	}
-	paths, _ := ProfileNamed("linux-multipath")
-	if s := Forecast(Power, site, paths).Time(); s != 6*time.Second+paths.Reconnect {
+	paths := siteFor("linux-multipath", catalog.Empty(), true)
+	if s := Forecast(whatif.Power, paths).Longest.Time(); s != 6*time.Second+linuxMultipath().Reconnect {
 		t.Errorf("expected the script's three timers of 2 s and the reconnection, got %v", s)
 	}
-	slow := site
-	slow.Timeouts.Cluster.Heartbeat, slow.Timeouts.Cluster.Election = 5*time.Second, 5*time.Second
-	v := Judge(Forecast(Process, slow, esxi), esxi)
-	if !v.Expires || v.First.Name != "VMFS, the heartbeat" || !strings.Contains(v.Change,
+	site.Timeouts.Cluster.Heartbeat, site.Timeouts.Cluster.Election = 5*time.Second, 5*time.Second
+	o := Forecast(whatif.Process, site)
+	if o.Host.FirstTimer().Name != "VMFS, the heartbeat" || !strings.Contains(o.Change,
 		"in the files of all nodes: [timeouts] cluster.heartbeat_timeout") {
-		t.Errorf("%+v", v)
+		t.Errorf("%+v", o)
 	}
-	slow.Timeouts.Cluster.Heartbeat = 30 * time.Second
-	proxmox, _ := ProfileNamed("proxmox")
-	v = Judge(Forecast(Process, slow, proxmox), proxmox)
-	if !v.Expires || !strings.HasPrefix(v.Change, "in the guest:") {
-		t.Errorf("%+v", v)
+	site = siteFor("proxmox", catalog.Empty(), true)
+	site.Timeouts.Cluster.Heartbeat = 30 * time.Second
+	if o = Forecast(whatif.Process, site); !strings.HasPrefix(o.Change, "in the guest:") {
+		t.Errorf("%+v", o)
 	}
 	for _, name := range []string{"proxmox", "hyper-v", "xcp-ng"} {
 		p, _ := ProfileNamed(name)
@@ -121,13 +119,8 @@ func TestForecast(t *testing.T) {
 			}
 		}
 	}
-	for _, two := range []Site{{Storage: 2}, {Storage: 1, Witness: 2}, {Storage: 1}} {
-		if s := Forecast(Process, two, esxi); !s.None || !Judge(s, esxi).Expires {
-			t.Errorf("%+v: %+v", two, s)
-		}
-	}
 	w := FlappingWarnings(config.Timeouts{Hosts: config.HostTimeouts{NoopInterval: 1, NoopTimeout: time.Second,
-		Recovery: time.Minute}, Peers: peerTimeouts()}, esxi)
+		Recovery: time.Minute}, Peers: peerTimeouts()}, esxi())
 	if len(w) != 1 || !strings.HasPrefix(w[0], "hosts.noop_timeout is 1s: ") {
 		t.Errorf("%q", w)
 	}
@@ -139,7 +132,7 @@ func TestTimersOfLongOutages(t *testing.T) {
 		"linux-multipath": {"sanlock", "no_path_retry 16", "soft NFS"}} {
 		p, _ := ProfileNamed(name)
 		for _, word := range words {
-			if !slices.ContainsFunc(p.Timers, func(timer Timer) bool {
+			if !slices.ContainsFunc(p.Timers, func(timer whatif.Timer) bool {
 				return strings.Contains(timer.Name, word) && timer.After < 90*time.Second && timer.Where != ""
 			}) {
 				t.Errorf("%s has no timer for %s", name, word)

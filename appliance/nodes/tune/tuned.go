@@ -115,12 +115,19 @@ func TunedForScript(file config.Timeouts, st *catalog.State, asked string, initi
 	return tuned, slices.Compact(others)
 }
 
-// TunedForAny returns the results of Tuned for all hosts, and for each host or initiator with values of its own.
-func TunedForAny(file config.Timeouts, st *catalog.State) []hosttimers.Timers {
-	all := []hosttimers.Timers{Tuned(file, st, "")}
-	for _, name := range Hosts(st.Tunables) {
-		all = append(all, Tuned(file, st, name))
+// ReplacedBy returns the values that an admin has tuned for a host, or for all hosts if scope is empty, and that a
+// profile would replace. They have the form NAME=VALUE.
+func ReplacedBy(p Profile, all catalog.Tunables, scope string) (replaced []string) {
+	ofProfile := setByProfile(all, scope)
+
+	for _, x := range all.Of(scope) {
+		t, known := Named(x.Key)
+		isTuned := known && !slices.ContainsFunc(ofProfile, func(o config.Timeout) bool { return o.Key == t.Key })
+
+		if isTuned && p.Sets(t) && x.Value != Value(p.Timeouts, t) {
+			replaced = append(replaced, x.Key+"="+config.FormatDuration(x.Value))
+		}
 	}
 
-	return all
+	return replaced
 }

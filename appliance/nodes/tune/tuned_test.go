@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/nodes/timeouts/hosttimers"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/whatif"
 )
 
 func profileFor(host, name string) catalog.SetTunables {
@@ -137,12 +138,11 @@ func TestOnlyHostsWhoseTimersChangeHaveAnOutdatedScript(t *testing.T) {
 
 func TestForecastIsForTheSlowestTunedHost(t *testing.T) {
 	st := after(setting(set("h", "hosts.recovery_timeout", 47*s)))
-	site := Site{Timeouts: config.Default().Timeouts, Storage: 3, Tuned: TunedForAny(config.Default().Timeouts, st)}
 
 	for name, silence := range map[string]time.Duration{"esxi": 58 * s, "proxmox": 57 * s, "xcp-ng": 57 * s,
 		"hyper-v": 107 * s, "linux-multipath": 51 * s, "lan": 51 * s} {
 		p, _ := ProfileNamed(name)
-		if got, want := Forecast(Power, site, p).Time(), silence+p.Reconnect; got != want {
+		if got, want := Forecast(whatif.Power, siteFor(name, st, false)).Longest.Time(), silence+p.Reconnect; got != want {
 			t.Errorf("%s: got %v, want %v", name, got, want)
 		}
 	}
@@ -156,16 +156,16 @@ func TestTuningATimerToTheScriptsValueChangesNoForecast(t *testing.T) {
 		p, _ := ProfileNamed(name)
 
 		for _, tuned := range []hosttimers.Timers{{}, {Recovery: c.recovery}} {
-			site := Site{Timeouts: config.Default().Timeouts, Storage: 3, Tuned: []hosttimers.Timers{tuned}}
-			pause := Forecast(Power, site, p)
+			site := Site{Timeouts: config.Default().Timeouts,
+				Hosts: []Host{{Profile: p, Tuned: tuned, Paths: catalog.PathsNodes}}}
+			o := Forecast(whatif.Power, site)
 
-			if got, want := pause.Time(), c.silence+p.Reconnect; got != want {
+			if got, want := o.Longest.Time(), c.silence+p.Reconnect; got != want {
 				t.Errorf("%s with %+v: expected a pause of %v, got %v", name, tuned, want, got)
 			}
 
-			v := Judge(pause, p)
-			if isSlow := name == "hyper-v"; v.Expires != isSlow || strings.Contains(v.Change, "virtual") != isSlow {
-				t.Errorf("%s: expected only Windows to need a virtual address, got %+v", name, v)
+			if isSlow := name == "hyper-v"; (o.Change != "") != isSlow || strings.Contains(o.Change, "virtual") != isSlow {
+				t.Errorf("%s: expected only Windows to need a virtual address, got %+v", name, o)
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/whatif"
 )
 
 // expectUpdated checks that the update has ended well on all machines.
@@ -218,9 +219,8 @@ func TestServerIsNotRestartedWhileTheNextPathLacksAKey(t *testing.T) {
 	s := newSite(t)
 	s.apply()
 
-	a, b := s.machine("a").id(), s.machine("b").id()
-	s.hostPaths = []health.HostPath{{Host: "kvm", Volume: "vm1", Server: a, Kind: health.PathSessions,
-		Nodes: []ids.Node{a, b}, Refusing: []ids.Node{b}}}
+	s.hostPaths = []whatif.Path{{Host: "kvm", Volume: "vm1", Server: "a", Kind: whatif.PathSessions,
+		Nodes: []string{"a", "b"}, Refusing: []string{"b"}}}
 	s.settle()
 
 	s.expectJobs("install w", "restart w", "install b", "restart b")

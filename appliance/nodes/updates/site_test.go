@@ -14,6 +14,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/nodes/maintenance"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/whatif"
 	"github.com/pmsapp/pmsapp/replication/controller"
 )
 
@@ -30,7 +31,7 @@ type site struct {
 	jobs         []string // the installations that have ended and the restarts, as in "install w"
 	losesAnswers bool     // orders take effect, but the leader gets an error
 
-	hostPaths []health.HostPath
+	hostPaths []whatif.Path
 }
 
 // machine is a simulated machine with a node.

@@ -31,8 +31,8 @@ const labelOf = x => labels[x.name] ?? x.name
  * mentionHosts says how the hosts get the timeouts that were just changed.
  * @param {Tunables} changed
  */
-export function mentionHosts({ rerun_script: scripted, at_next_start: withPlugin }) {
-  const texts = []
+export function mentionHosts({ rerun_script: scripted, at_next_start: withPlugin, warnings }) {
+  const texts = (warnings ?? []).map(w => `Warning: ${w}.`)
 
   if (scripted) {
     texts.push(`These hosts keep their former timers until they run their set-up script again, and log in again: ${and(scripted)}.`,
@@ -40,7 +40,7 @@ export function mentionHosts({ rerun_script: scripted, at_next_start: withPlugin
   }
 
   if (withPlugin) texts.push(`On these hosts, each container and claim gets the new timers at its next start: ${and(withPlugin)}.`)
-  if (texts.length) notice('The hosts need the new timeouts, too', texts)
+  if (texts.length) notice(warnings ? 'Guests would notice a failover' : 'The hosts need the new timeouts, too', texts)
 }
 
 /**

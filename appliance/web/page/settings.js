@@ -39,7 +39,7 @@ const failures = { process: 'The process crashes', power: 'The machine loses pow
 const presumed = () => !want('/v1/tunables')?.profile && servesProxmox(want('/v1/status')) ? 'proxmox' : ''
 
 function forecast() {
-  return part('If the leader fails', want(`/v1/tunables/forecast${presumed() && `?profile=${presumed()}`}`), standstills)
+  return part('If the leader fails', want('/v1/tunables/forecast'), standstills)
 }
 
 /**
@@ -50,7 +50,7 @@ function standstills(f) {
   const hosts = profiles.find(([name]) => name === f.profile)?.[1] ?? f.profile
   const longest = Math.max(...f.failures.map(x => x.seconds))
   const outcome = x => !x.change ? badge('good', 'keep running')
-    : [badge('bad', 'can get errors'), ` This timeout expires: ${x.first}. Remedy: ${x.change}.`]
+    : [badge('bad', 'can get errors'), ` This timeout expires${x.hosts && x.seconds >= 0 ? ` at ${x.hosts.join(', ')}` : ''}: ${x.first}. Remedy: ${x.change}.`]
 
   return [f.failures.every(x => !x.change)
     ? h('p', { class: 'note good' }, `Guests keep running if the leader fails. Their I/O pauses for at most ${span(longest)}, and your hosts wait longer than that.`) : '',
@@ -61,6 +61,14 @@ function standstills(f) {
 }
 
 /**
+ * replaced names the tuned values that a profile would replace.
+ * @param {import('../api_types.js').Forecast} f
+ */
+function replaced(f) {
+  return f.replaces ? h('p', { class: 'error' }, `This profile replaces these tuned values: ${f.replaces.join(', ')}.`) : ''
+}
+
+/**
  * profile is the form that sets all timeouts for a kind of host. Beside it, the page shows how long such hosts would
  * wait for a new leader.
  */
@@ -68,7 +76,7 @@ function profile(now) {
   const beside = h('div', { 'aria-live': 'polite' })
   const look = async name => {
     const f = await get(`/v1/tunables/forecast?profile=${encodeURIComponent(name)}`).catch(refused => ({ refused }))
-    if (e.querySelector('select').value === name) beside.replaceChildren(...(f.refused ? [trouble(f.refused)] : standstills(f)).flat(Infinity))
+    if (e.querySelector('select').value === name) beside.replaceChildren(...(f.refused ? [trouble(f.refused)] : [replaced(f), standstills(f)]).flat(Infinity))
   }
   const e = h('div', {}, form({
     key: 'profile', button: 'Apply',

@@ -23,6 +23,8 @@ type Use struct {
 	Host      string // what people call it
 	Initiator string // in lower case; empty for a client of NFS
 	Address   netip.Addr
+	// These say how its session has logged in (api.Session).
+	RequiresCHAP, IsMutual, HasOutdatedSecret bool
 }
 
 // Usage is what the leader knows about the use of all volumes.
@@ -30,6 +32,15 @@ type Usage struct {
 	Uses []Use
 	// Uncertainty says why a volume may have further users, as in "node2 did not answer", or returns "".
 	Uncertainty func(ids.Volume) string
+}
+
+func (u Usage) byVolume() map[ids.Volume][]Use {
+	all := map[ids.Volume][]Use{}
+	for _, use := range u.Uses {
+		all[use.Volume] = append(all[use.Volume], use)
+	}
+
+	return all
 }
 
 // Of returns the harms of a change. It calls usage only if the change takes some access away.
@@ -41,7 +52,8 @@ func Of(before, after *catalog.State, usage func() Usage) []api.Harm {
 
 	var all []api.Harm
 	if len(losses) > 0 {
-		all = cutHosts(losses, usage())
+		known := usage()
+		all = slices.Concat(cutHosts(losses, known), outdatedLogins(losses, known))
 	}
 
 	wider := widenings{}
@@ -93,14 +105,13 @@ type loss struct {
 	snapshot ids.ID
 	name     string
 	hits     func(Use) bool
+	// outdates tells whether a session goes on, but could not log in again. It is nil for a share.
+	outdates func(Use) bool
 }
 
 // cutHosts returns one harm for the hosts that are known to lose something, and one for each reason for uncertainty.
 func cutHosts(losses []loss, usage Usage) (all []api.Harm) {
-	uses := map[ids.Volume][]Use{}
-	for _, u := range usage.Uses {
-		uses[u.Volume] = append(uses[u.Volume], u)
-	}
+	uses := usage.byVolume()
 
 	var hosts, volumes []string
 	uncertain := map[string][]string{}
@@ -134,6 +145,31 @@ func cutHosts(losses []loss, usage Usage) (all []api.Harm) {
 	}
 
 	return all
+}
+
+// outdatedLogins returns the harm to the hosts that keep their sessions, but would be refused at their next login.
+func outdatedLogins(losses []loss, usage Usage) []api.Harm {
+	var hosts, volumes []string
+
+	uses := usage.byVolume()
+
+	for _, l := range losses {
+		for _, u := range uses[l.volume] {
+			if u.Snapshot == l.snapshot && l.outdates != nil && !l.hits(u) && l.outdates(u) {
+				hosts, volumes = append(hosts, u.Host), append(volumes, l.name)
+			}
+		}
+	}
+
+	if len(hosts) == 0 {
+		return nil
+	}
+
+	hosts, volumes = distinct(hosts), distinct(volumes)
+	text := fmt.Sprintf("%s would lose %s at the next failover, until the host has logged in with the new CHAP secret",
+		humanize.Names(hosts), humanize.Names(volumes))
+
+	return []api.Harm{{Kind: api.CutsHost, Text: text, Hosts: hosts, Volumes: volumes}}
 }
 
 // widening is one way in which access becomes wider, for one host or for the exports of volumes.

@@ -134,7 +134,7 @@ func TestEachChangeOfAccessHasItsHarms(t *testing.T) {
 		"a mapping to another":   {func(s *site) { s.host.Name, s.mapping.Host = "pve9", "pve9" }, cutsVM2},
 		"a host's name":          {func(s *site) { s.host.IQNs = []string{"iqn.new"} }, cutsVM2},
 		"a host's address":       {func(s *site) { s.host.From = from(other) }, cutsVM2},
-		"a host's secret":        {func(s *site) { s.host.CHAPSecret = []byte("t") }, ""},
+		"a host's secret":        {func(s *site) { s.host.CHAPSecret = []byte("t") }, cutsVM2},
 		"a host's CHAP name":     {func(s *site) { s.host.CHAPUser = "v" }, cutsVM2},
 		"a host from anywhere":   {func(s *site) { s.host.From = from() }, widensVM2},
 		"a host without CHAP":    {func(s *site) { s.host.CHAPUser = "" }, widensVM2},
@@ -217,5 +217,41 @@ func TestNameAloneIsHarmOnlyInNewHost(t *testing.T) {
 	got := Of(before, stored.state(), usage(""))
 	if len(got) != 1 || got[0].Kind != api.WidensAccess || !slices.Equal(got[0].Initiators, stored.host.IQNs) {
 		t.Errorf("expected one harm that names the initiator of the new host, got %+v", got)
+	}
+}
+
+func TestChangeOfCHAPHarmsOnlySessionsThatDependOnIt(t *testing.T) {
+	newMutual := func(s *site) { s.host.MutualSecret = []byte("t") }
+	newSecret := func(s *site) { s.host.CHAPSecret = []byte("t") }
+	noCHAP := func(s *site) { s.host.CHAPUser, s.host.MutualUser = "", "" }
+
+	for name, x := range map[string]struct {
+		change func(*site)
+		use    Use
+		want   string // a part of the text of the harm cuts-host
+	}{
+		"a new secret":             {newSecret, Use{}, "at the next failover"},
+		"it is outdated already":   {newSecret, Use{HasOutdatedSecret: true}, ""},
+		"a mutual secret in use":   {newMutual, Use{IsMutual: true}, "at the next failover"},
+		"an unused mutual secret":  {newMutual, Use{}, ""},
+		"CHAP that it demands":     {noCHAP, Use{RequiresCHAP: true}, "would be cut off"},
+		"CHAP that it only offers": {noCHAP, Use{}, ""},
+	} {
+		after, u := office(), x.use
+		x.change(&after)
+		u.Volume, u.Host, u.Initiator, u.Address = mapped, "pve1", "iqn.pve1", pve1.Addr()
+
+		got := ""
+		for _, h := range Of(office().state(), after.state(), func() Usage {
+			return Usage{Uses: []Use{u}, Uncertainty: func(ids.Volume) string { return "" }}
+		}) {
+			if h.Kind == api.CutsHost {
+				got += h.Text
+			}
+		}
+
+		if !strings.Contains(got, x.want) || (got == "") != (x.want == "") {
+			t.Errorf("%s: expected a harm with %q, got %q", name, x.want, got)
+		}
 	}
 }

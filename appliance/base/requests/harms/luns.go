@@ -27,13 +27,13 @@ type grant struct {
 	initiators []string // empty: all
 	from       origin.Set
 	chap       catalog.Credentials
-	isMutual   bool
+	mutual     catalog.Credentials
 	readOnly   bool
 }
 
 func grantOf(st *catalog.State, name string, rule catalog.LoginRule) grant {
 	return grant{name: name, host: rule.Host, initiators: rule.Initiators, from: st.Allowed(rule.From),
-		chap: rule.CHAP, isMutual: rule.Mutual.User != "", readOnly: rule.ReadOnly}
+		chap: rule.CHAP, mutual: rule.Mutual, readOnly: rule.ReadOnly}
 }
 
 func grantsOf(st *catalog.State) map[grantKey]grant {
@@ -86,10 +86,21 @@ func (g grant) hasCHAP() bool { return g.chap.User != "" }
 // ends no session.
 func (g grant) continues(former grant) bool {
 	isSameHost := g.host != "" && g.host == former.host
-	hasSameLogin := g.chap.User == former.chap.User && (isSameHost || bytes.Equal(g.chap.Secret, former.chap.Secret))
+	hasSameLogin := g.chap.User == former.chap.User && (isSameHost || isSame(g.chap, former.chap))
 	isOtherHost := g.host != "" && former.host != "" && !isSameHost
 
 	return !isOtherHost && (!g.readOnly || former.readOnly) && (!g.hasCHAP() || hasSameLogin)
+}
+
+func isSame(a, b catalog.Credentials) bool {
+	return a.User == b.User && bytes.Equal(a.Secret, b.Secret)
+}
+
+// takesLogin tells whether the credentials with which a session has logged in by the former grant would still do.
+func (g grant) takesLogin(former grant, u Use) bool {
+	hasItsSecret := isSame(g.chap, former.chap) || (!g.hasCHAP() && !u.RequiresCHAP)
+
+	return hasItsSecret && (!u.IsMutual || isSame(g.mutual, former.mutual))
 }
 
 func (g grant) admitsName(initiator string) bool {
@@ -124,17 +135,30 @@ func lunLosses(before, after map[grantKey]grant) (all []loss) {
 
 	for key, was := range before {
 		next := successors[key.disk()]
-		keepsAll := func(is grant) bool { return is.continues(was) && is.admitsAllOf(was) }
+		keepsAll := func(is grant) bool {
+			strictest := Use{RequiresCHAP: true, IsMutual: was.mutual.User != ""}
+
+			return is.continues(was) && is.admitsAllOf(was) && is.takesLogin(was, strictest)
+		}
 		if key.volume.IsZero() || slices.ContainsFunc(next, keepsAll) {
 			continue
 		}
 
 		hits := func(u Use) bool {
-			keepsIt := func(is grant) bool { return is.continues(was) && is.admits(u) }
+			keepsIt := func(is grant) bool {
+				// Switching CHAP off ends the sessions, so it cuts off those at once that do not log in without it.
+				return is.continues(was) && is.admits(u) && (is.hasCHAP() || is.takesLogin(was, u))
+			}
 
 			return was.admits(u) && !slices.ContainsFunc(next, keepsIt)
 		}
-		all = append(all, loss{volume: key.volume, snapshot: key.snapshot, name: was.name, hits: hits})
+		outdates := func(u Use) bool {
+			takesIt := func(is grant) bool { return is.admits(u) && is.takesLogin(was, u) }
+
+			return was.admits(u) && !u.HasOutdatedSecret && !slices.ContainsFunc(next, takesIt)
+		}
+		all = append(all, loss{volume: key.volume, snapshot: key.snapshot, name: was.name, hits: hits,
+			outdates: outdates})
 	}
 
 	return all
@@ -173,7 +197,7 @@ func (w widenings) compareGrant(host string, was, is grant) {
 	w.add(len(is.initiators) == 0 && len(was.initiators) > 0, host, is.name, "admit any initiator name")
 	w.add(is.from.IsOpen() && !was.from.IsOpen(), host, is.name, "be open to logins from any address")
 	w.add(was.hasCHAP() && !is.hasCHAP(), host, is.name, "need no CHAP secret any more")
-	w.add(was.isMutual && !is.isMutual, host, is.name, "use no mutual CHAP any more")
+	w.add(was.mutual.User != "" && is.mutual.User == "", host, is.name, "use no mutual CHAP any more")
 	w.add(was.readOnly && !is.readOnly, host, is.name, "not be limited to reading any more")
 }
 

@@ -1,10 +1,9 @@
 // Package hostpaths works out by which paths hosts really reach their volumes, from the sessions, redirections and
-// mounts that the nodes report. Package health judges the result ("The paths of hosts" in its DESIGN.md).
+// mounts that the nodes report. Package whatif judges the result ("Paths" in its DESIGN.md).
 package hostpaths
 
 import (
 	"cmp"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -12,12 +11,12 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/appliance/hosts/singlepath"
 	"github.com/pmsapp/pmsapp/appliance/hosts/targets"
 	"github.com/pmsapp/pmsapp/cluster"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/whatif"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
@@ -56,7 +55,7 @@ type Tracker struct {
 	// redirected has the redirections of the present sessions. The node that made one forgets it at its restart.
 	redirected map[login]redirection
 	// connected has the nodes at which each host had sessions, by the last survey.
-	connected map[volumeOfHost][]ids.Node
+	connected map[volumeOfHost][]string
 }
 
 type volumeOfHost struct {
@@ -65,20 +64,20 @@ type volumeOfHost struct {
 }
 
 // Paths returns the paths of all hosts, sorted by host and volume.
-func (t *Tracker) Paths(s Survey) []health.HostPath {
+func (t *Tracker) Paths(s Survey) []whatif.Path {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
 	t.redirected = s.redirections(t.redirected)
 
 	all := s.mountPaths()
-	connected := map[volumeOfHost][]ids.Node{}
+	connected := map[volumeOfHost][]string{}
 
 	for use := range s.Sessions.Uses() {
 		key := volumeOfHost{use.Volume, use.Host}
 
 		path := s.sessionPath(use, t.redirected, t.connected[key])
-		if path.Kind == health.PathSessions {
+		if path.Kind == whatif.PathSessions {
 			connected[key] = path.Nodes
 		}
 
@@ -87,7 +86,7 @@ func (t *Tracker) Paths(s Survey) []health.HostPath {
 
 	t.connected = connected
 
-	slices.SortFunc(all, func(a, b health.HostPath) int {
+	slices.SortFunc(all, func(a, b whatif.Path) int {
 		return cmp.Or(cmp.Compare(a.Host, b.Host), cmp.Compare(a.Volume, b.Volume), cmp.Compare(a.Kind, b.Kind))
 	})
 
@@ -126,9 +125,16 @@ func (s Survey) redirections(known map[login]redirection) map[login]redirection 
 
 // sessionPath returns the path that the sessions of one host give it to one volume. The parameter before has the
 // nodes of that path by the last survey, or nil.
-func (s Survey) sessionPath(use singlepath.Use, redirected map[login]redirection, before []ids.Node) health.HostPath {
+func (s Survey) sessionPath(use singlepath.Use, redirected map[login]redirection, before []string) whatif.Path {
 	v := s.State.Volumes[use.Volume]
-	path := health.HostPath{Host: use.Host, Volume: v.Name, Server: s.State.ServerOf(v), Kind: health.PathSessions}
+	path := whatif.Path{Host: use.Host, Volume: v.Name, Server: s.State.Nodes[s.State.ServerOf(v)].Name,
+		Kind: whatif.PathSessions}
+
+	for _, session := range use.Sessions {
+		if session.OutdatedSecret {
+			path.Outdated = append(path.Outdated, s.State.NodeName(session.At))
+		}
+	}
 
 	access := s.Sessions.Access(use.Volume, use.Host)
 
@@ -138,58 +144,59 @@ func (s Survey) sessionPath(use singlepath.Use, redirected map[login]redirection
 		}
 
 		if session.Moving {
-			path.Kind, path.Nodes = health.PathFloating, []ids.Node{session.At}
+			path.Kind, path.Nodes = whatif.PathFloating, []string{s.State.NodeName(session.At)}
 			if relay, isRelayed := s.State.NodeLike(session.Relay); session.Relay != "" && isRelayed {
-				path.Nodes[0] = relay.ID
+				path.Nodes[0] = relay.Name
 			}
 
 			return path
 		}
 
-		path.Nodes = append(path.Nodes, cmp.Or(redirected[loginOf(*session.Session)].by, session.At))
+		path.Nodes = append(path.Nodes, s.State.NodeName(cmp.Or(redirected[loginOf(*session.Session)].by, session.At)))
 	}
 
 	if s.isRedirected(use) {
-		path.Kind = health.PathRedirect
+		path.Kind = whatif.PathRedirect
 		return path
 	}
 
 	// A slow answer must neither raise an alarm nor end one, so a node that has not reported keeps its last state.
-	path.Nodes = slices.DeleteFunc(slices.Collect(maps.Keys(s.State.Nodes)), func(n ids.Node) bool {
-		hasSession := false
-		for _, session := range use.Sessions {
-			hasSession = hasSession || session.At == n
+	hasSession := path.Nodes
+	path.Nodes = nil
+
+	for id, n := range s.State.Nodes {
+		lackedBefore := before != nil && !slices.Contains(before, n.Name)
+		isKept := !lackedBefore || slices.Contains(hasSession, n.Name)
+
+		if isKept && !s.Sessions.LacksSession(use.Volume, use.Host, id) {
+			path.Nodes = append(path.Nodes, n.Name)
 		}
-
-		lackedBefore := before != nil && !slices.Contains(before, n)
-
-		return s.Sessions.LacksSession(use.Volume, use.Host, n) || lackedBefore && !hasSession
-	})
+	}
 
 	return path
 }
 
 // withRefusals adds to a path the nodes at which the volume's reservation would refuse the host.
-func (s Survey) withRefusals(use singlepath.Use, path health.HostPath) health.HostPath {
-	if path.Kind == health.PathFloating { // The nexus is the same at each node.
+func (s Survey) withRefusals(use singlepath.Use, path whatif.Path) whatif.Path {
+	if path.Kind == whatif.PathFloating { // The nexus is the same at each node.
 		return path
 	}
 
 	access := s.Sessions.Access(use.Volume, use.Host)
 
-	for n := range s.State.Nodes {
+	for n, node := range s.State.Nodes {
 		isRefused := false
 
 		switch {
-		case path.Kind == health.PathSessions && !slices.Contains(path.Nodes, n): // A session is missing first of all.
-		case path.Kind == health.PathSessions && !s.Sessions.HasResponded(n):
+		case path.Kind == whatif.PathSessions && !slices.Contains(path.Nodes, node.Name): // It lacks a session first.
+		case path.Kind == whatif.PathSessions && !s.Sessions.HasResponded(n):
 			isRefused = access.RefusesAnyAt(n)
 		default:
 			isRefused = access.RefusesAt(n)
 		}
 
 		if isRefused {
-			path.Refusing = append(path.Refusing, n)
+			path.Refusing = append(path.Refusing, node.Name)
 			path.IsReservedForOnePath = access.AdmitsOnePath()
 		}
 	}

@@ -41,12 +41,7 @@ func expectPaths(t *testing.T, situation string, tracker *Tracker, s Survey, wan
 
 	var all []string
 	for _, p := range tracker.Paths(s) {
-		var nodes []string
-		for _, n := range p.Nodes {
-			nodes = append(nodes, s.State.NodeName(n))
-		}
-
-		slices.Sort(nodes)
+		nodes := slices.Sorted(slices.Values(p.Nodes))
 		all = append(all, fmt.Sprintf("%s %v", p.Kind, nodes))
 	}
 

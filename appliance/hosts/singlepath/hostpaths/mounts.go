@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/health"
 	"github.com/pmsapp/pmsapp/internal/ids"
+	"github.com/pmsapp/pmsapp/internal/whatif"
 	"github.com/pmsapp/pmsapp/nfs"
 )
 
@@ -19,7 +19,7 @@ type clientOfShare struct {
 }
 
 // mountPaths returns a path for each mount that is still in use.
-func (s Survey) mountPaths() (all []health.HostPath) {
+func (s Survey) mountPaths() (all []whatif.Path) {
 	leastIdle := map[clientOfShare]time.Duration{}
 	for _, report := range s.Reports {
 		for _, m := range report.Mounts {
@@ -44,10 +44,10 @@ func (s Survey) mountPaths() (all []health.HostPath) {
 
 // mountPath returns the path of a mount that a node has reported. A follower's report counts only while the client
 // keeps calling it in vain. Its other mounts are left from the time when it led.
-func (s Survey) mountPath(node ids.Node, m nfs.MountUse) (path health.HostPath, isInUse bool) {
+func (s Survey) mountPath(node ids.Node, m nfs.MountUse) (path whatif.Path, isInUse bool) {
 	share, exists := s.State.Volumes[m.Share]
-	path = health.HostPath{Host: m.Client.String(), Volume: share.Name, Server: s.Leader, Kind: health.PathMount,
-		IsShare: true, Nodes: []ids.Node{node}}
+	path = whatif.Path{Host: m.Client.String(), Volume: share.Name, Server: s.State.NodeName(s.Leader),
+		Kind: whatif.PathMount, IsShare: true, Nodes: []string{s.State.NodeName(node)}}
 
 	isVirtual := slices.ContainsFunc(s.Virtual, func(a netip.AddrPort) bool { return a.Addr() == m.Server })
 
@@ -57,7 +57,7 @@ func (s Survey) mountPath(node ids.Node, m nfs.MountUse) (path health.HostPath, 
 
 	// A home address does not count: it stays with its node at a hand-over, and returns to it after a failure.
 	if isVirtual {
-		path.Kind = health.PathFloating
+		path.Kind = whatif.PathFloating
 	}
 
 	return path, exists

@@ -107,10 +107,10 @@ func (i Initiator) standard(isMultipath bool) Timers {
 	return Timers{Recovery: multipathFastFail}
 }
 
-// Silence returns the longest time after which a host that has run its script gives a silent path up for another one.
+// Silence returns the longest time after which a host that has run its script gives a silent path up.
 // hold is the cluster's hold_timeout.
-func (i Initiator) Silence(tuned Timers, hold time.Duration) time.Duration {
-	set, _ := i.Timers(tuned, true)
+func (i Initiator) Silence(tuned Timers, isMultipath bool, hold time.Duration) time.Duration {
+	set, _ := i.Timers(tuned, isMultipath)
 	if i == Windows {
 		// It sends no pings, so LinkDownTime may begin only when a request has timed out.
 		return WindowsRequest(hold) + cmp.Or(set.Recovery, WindowsLinkDown)

@@ -1,0 +1,60 @@
+package whatif
+
+import "slices"
+
+// Step is a state through which a failure or a call takes the cluster: some nodes stop serving.
+type Step struct {
+	nodes        []string
+	keepsRunning bool     // the nodes still redirect logins
+	successor    string   // the next leader; empty: any node that can lead
+	isRecall     bool     // the leadership stays
+	volumes      []string // the volumes that move; empty: all that the nodes serve
+	isFinal      bool
+}
+
+// Stop is the step in which some nodes fail, or are shut down for a while.
+func Stop(nodes ...string) Step { return Step{nodes: nodes} }
+
+// HandOver is the step in which a node goes on running, but neither leads nor serves. The successor may be empty.
+func HandOver(node, successor string) Step {
+	return Step{nodes: []string{node}, keepsRunning: true, successor: successor}
+}
+
+// Recall is the step in which a node loses its replicas of some volumes, or of all if none is named. The leader then
+// serves them. It needs no replica of its own for that, so nothing changes if the node leads.
+func Recall(node string, volumes ...string) Step {
+	return Step{nodes: []string{node}, keepsRunning: true, isRecall: true, volumes: volumes}
+}
+
+// Removal is the step in which a node leaves the cluster.
+func Removal(node string) Step { return Step{nodes: []string{node}, isFinal: true} }
+
+func (s Step) takes(node string) bool { return slices.Contains(s.nodes, node) }
+
+// MovesLeader tells whether another node leads after a step.
+func (c Cluster) MovesLeader(s Step) bool { return s.takes(c.Leader) && !s.isRecall }
+
+// NextServers returns the nodes of which one takes over the volumes that a step moves: the possible next leaders, or
+// the leader if it stays.
+func (c Cluster) NextServers(s Step) []Node {
+	nodesWhere := func(matches func(Node) bool) []Node {
+		return slices.DeleteFunc(slices.Clone(c.Nodes), func(n Node) bool { return !matches(n) })
+	}
+
+	switch {
+	case !c.MovesLeader(s):
+		return nodesWhere(func(n Node) bool { return n.Name == c.Leader && !s.takes(n.Name) })
+	case s.successor != "":
+		return nodesWhere(func(n Node) bool { return n.Name == s.successor })
+	}
+
+	mayLead := func(n Node) bool { return n.canVote() && n.Serves && !s.takes(n.Name) }
+
+	// A node that yields hands the leadership on, if it can. It is never chosen in a hand-over.
+	willing := nodesWhere(func(n Node) bool { return mayLead(n) && !n.Yields })
+	if len(willing) > 0 || s.keepsRunning {
+		return willing
+	}
+
+	return nodesWhere(mayLead)
+}

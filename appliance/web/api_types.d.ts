@@ -682,6 +682,7 @@ export interface Failure {
   change?: string
   first: string
   host_timers: Timer[]
+  hosts?: string[]
   kind: string
   phases: Phase[]
   seconds: number
@@ -781,6 +782,7 @@ export interface ForcedAll {
 export interface Forecast {
   failures: Failure[]
   profile: string
+  replaces?: string[]
   warnings: string[]
 }
 
@@ -2417,10 +2419,13 @@ export interface Session {
   machine?: string
   max_burst: number
   moving?: boolean
+  mutual_chap?: boolean
   node: string
+  outdated_secret?: boolean
   portal: string
   relay?: string
   remote: string
+  requires_chap?: boolean
   since: string
   target: string
   waits: Waits
@@ -3095,9 +3100,11 @@ export interface Tunables {
   at_next_start?: string[]
   contradictions?: string[]
   profile?: string
+  replaced?: string[]
   rerun_script?: string[]
   timeouts: Tunable[]
   version: number
+  warnings?: string[]
 }
 
 export interface UncertainFiles {

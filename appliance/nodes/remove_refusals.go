@@ -27,6 +27,11 @@ func mayLoseVote(f health.Facts, id ids.Node) error {
 	}
 	isIt := func(name string) bool { return name == node }
 	away := slices.DeleteFunc(f.OfflineVoters(), isIt)
+	for _, other := range f.Nodes {
+		if other.Votes && other.IsSilent && other.State == health.Alive && other.ID != id {
+			away = append(away, other.Name)
+		}
+	}
 	all, alive := then.Votes()
 	if bad := slices.DeleteFunc(f.FaultyNodes(), isIt); len(away) == 0 && len(bad) > 0 {
 		return api.Errorf(api.ErrConflict, "pmsapp status shows what to do about "+humanize.Listed(bad, "and"),

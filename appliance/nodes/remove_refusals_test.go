@@ -44,6 +44,7 @@ func TestMayLoseVote(t *testing.T) {
 			"start c and d first; one that never comes back can be removed instead: pmsapp node remove c"},
 		{"one of five, while one is away", "e", nodes("alive", "alive", "dead", "alive", "alive"), ""},
 	} {
+		c.s.State = catalog.Empty()
 		err := mayLoseVote(c.s, ids.Node{c.remove[0]})
 		text := ""
 		if e, ok := err.(*api.Error); ok {
@@ -69,6 +70,7 @@ func TestNeeded(t *testing.T) {
 		return v
 	}
 	voters := func(names ...string) (s health.Facts) {
+		s.State = catalog.Empty()
 		for i, name := range names {
 			s.Nodes = append(s.Nodes, health.Node{ID: ids.Node{byte(i + 1)}, Name: name, State: health.Alive,
 				Votes: true})

@@ -78,22 +78,30 @@ func (c Cluster) Losses(s Step) (all []PathLoss) {
 
 // PathLosses returns the paths that are lost if one node fails, in the order of Paths.
 func (c Cluster) PathLosses() (all []PathLoss) {
-	failures := map[string]*move{}
+	var failures []*move
+
+	failureOf := func(node string) *move {
+		for _, m := range failures {
+			if m.nodes[0] == node {
+				return m
+			}
+		}
+
+		failures = append(failures, c.moveOf(Stop(node)))
+
+		return failures[len(failures)-1]
+	}
 
 	for i := range c.Paths {
 		p := &c.Paths[i]
 		needed := c.neededBy(p)
 
-		for k, node := range needed {
-			if node == "" || slices.Contains(needed[:k], node) {
+		for k := range needed {
+			if needed[k] == "" || slices.Contains(needed[:k], needed[k]) {
 				continue
 			}
 
-			if failures[node] == nil {
-				failures[node] = c.moveOf(Stop(node))
-			}
-
-			if loss, isLost := failures[node].loss(p); isLost {
+			if loss, isLost := failureOf(needed[k]).loss(p); isLost {
 				all = append(all, loss)
 			}
 		}
@@ -140,7 +148,7 @@ func (c Cluster) moveOf(s Step) *move {
 func (m *move) loss(p *Path) (loss PathLoss, isLost bool) {
 	needed := m.cluster.neededBy(p)
 
-	i := slices.IndexFunc(needed[:], m.takes)
+	i := slices.IndexFunc(needed[:], func(node string) bool { return m.takes(node) })
 	if i < 0 || (m.isRecall && !m.recalls(p)) {
 		return loss, false
 	}
@@ -159,7 +167,9 @@ func (m *move) loss(p *Path) (loss PathLoss, isLost bool) {
 
 	lost := 0
 
-	for _, n := range m.next {
+	for k := range m.next {
+		n := &m.next[k]
+
 		switch {
 		case slices.Contains(p.Refusing, n.Name):
 			loss.Refused = append(loss.Refused, n.Name)
@@ -194,7 +204,7 @@ func (p *Path) isOutdatedAt(node string) bool {
 }
 
 // reaches tells whether the host would find its volume at the next server.
-func (m *move) reaches(p *Path, next Node) bool {
+func (m *move) reaches(p *Path, next *Node) bool {
 	switch p.Kind {
 	case PathFloating:
 		return !next.LacksAddress && !(p.IsShare && next.LacksNFS)

@@ -29,7 +29,7 @@ func Recall(node string, volumes ...string) Step {
 // Removal is the step in which a node leaves the cluster.
 func Removal(node string) Step { return Step{nodes: []string{node}, isFinal: true} }
 
-func (s Step) takes(node string) bool { return slices.Contains(s.nodes, node) }
+func (s *Step) takes(node string) bool { return slices.Contains(s.nodes, node) }
 
 // MovesLeader tells whether another node leads after a step.
 func (c Cluster) MovesLeader(s Step) bool { return s.takes(c.Leader) && !s.isRecall }

@@ -35,8 +35,8 @@ func (b *Backend) NeverUsed(ctx context.Context, st *catalog.State) map[MappedLU
 	return neverUsed(st, append(slices.Collect(maps.Values(reported)), b.ownUnusedLUNs()))
 }
 
-// neverUsed merges the reports of all storage nodes. A host has logged in for some volume, so the LUNs with which it has
-// done most always count as used.
+// neverUsed merges the reports of all storage nodes. A host has logged in for some volume, so the LUNs with which it
+// has done most always count as used.
 func neverUsed(st *catalog.State, reports [][]targets.UnusedLUN) map[MappedLUN]bool {
 	uses, witnesses := map[MappedLUN]targets.LUNUse{}, map[MappedLUN]int{}
 

@@ -17,7 +17,8 @@ const DroppedSessionsMethod cluster.Method[struct{}, []api.Session] = "dropped-s
 func (b *Backend) ownDroppedSessions() (all []api.Session) {
 	for _, l := range b.Target.DroppedSessions() {
 		all = append(all, api.Session{Node: b.Name, Initiator: strings.ToLower(l.Initiator), Target: l.Target,
-			Remote: l.Remote.String(), RequiresCHAP: l.RequiresCHAP, MutualCHAP: l.IsMutual})
+			Remote: l.Remote.String(), RequiresCHAP: l.RequiresCHAP, MutualCHAP: l.IsMutual,
+			OutdatedSecret: b.Targets.HasOutdatedSecret(l)})
 	}
 
 	return all

@@ -7,7 +7,7 @@ import (
 	"github.com/pmsapp/pmsapp/target"
 )
 
-// HasOutdatedSecret reports whether the login of an open session would fail now, because a CHAP secret that it has used
+// HasOutdatedSecret reports whether the login of a session would fail now, because a CHAP secret that it has used
 // has changed.
 func (r *Registry) HasOutdatedSecret(l target.Login) bool {
 	if l.User == "" || r.isVerifierLogin(l) {

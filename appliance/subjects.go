@@ -91,7 +91,8 @@ func (n *node) connectSubjects() {
 	n.volumes = new(volumes.Backend)
 
 	n.finder = lookup.Finder{Cluster: n.cluster, Controller: n.controller}
-	n.requests = requests.Proposer{Cluster: n.cluster, Settle: n.views.Settle, Harms: n.admin.HarmsOf}
+	n.requests = requests.Proposer{Cluster: n.cluster, Settle: n.views.Settle, Harms: n.admin.HarmsOf,
+		Facts: n.admin.ProtectionFacts}
 	n.settings = &settings.Calls{Requests: n.requests}
 	n.catalogBackups = n.newCatalogBackups()
 

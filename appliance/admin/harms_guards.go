@@ -24,12 +24,12 @@ func (b *Backend) Guards() []api.Guard {
 
 		api.NewGuard(api.RemoveNodeEndpoint, b.harmsOfNodeRemoval),
 		api.NewGuard(api.RemoveReplicaEndpoint, b.harmsOfReplicaRemoval),
-		api.NewGuard(api.SetDurabilityEndpoint, b.harmsOfDurability),
-		api.NewGuard(api.SetVolumeEndpoint, b.harmsOfSettings),
+		api.NewGuard(api.ReplaceNodeEndpoint, b.harmsOfNodeReplacement),
+		api.NewGuard(api.AddReplicaEndpoint, b.harmsOfReplicaMove),
+		api.NewGuard(api.DrainEndpoint, b.harmsOfDrain),
+		api.NewGuard(api.RemovePoolEndpoint, b.harmsOfPoolRemoval),
+		api.NewGuard(api.ReplacePoolEndpoint, b.harmsOfPoolReplacement),
 		api.NewGuard(api.RenameVolumeEndpoint, b.harmsOfRename),
-		api.NewGuard(api.CreateScheduleEndpoint, b.harmsOfNewSchedule),
-		api.NewGuard(api.SetScheduleEndpoint, b.harmsOfScheduleChange),
-		api.NewGuard(api.DeleteScheduleEndpoint, b.harmsOfScheduleDeletion),
 		api.NewGuard(api.CreateSnapshotsEndpoint, b.harmsOfNewLock),
 		api.NewGuard(api.SetSnapshotEndpoint, b.harmsOfLongerLock),
 
@@ -93,59 +93,8 @@ func (b *Backend) harmsOfShutdown(ctx context.Context, _ api.Input[api.None, api
 	return b.HarmsOf(ctx, st, &catalog.State{Rules: st.Rules})
 }
 
-// harmsOfNodeRemoval objects if the cluster would survive fewer failures, or disks would be unlocked in another way.
-func (b *Backend) harmsOfNodeRemoval(ctx context.Context, in api.Input[api.LossQuery, api.None]) []api.Harm {
-	n, err := b.Finder.NodeNamed(in.Name)
-	if err != nil || b.Nodes.MayRemoveNode(ctx, in.Name, in.Query.IDs()...) != nil {
-		return nil
-	}
-
-	facts := b.Facts(ctx)
-	effect := facts.WithoutNode(n.ID)
-	isWeaker := len(effect.Deaths) > len(facts.WhatIfCluster().FailureImpacts())
-
-	return harmIf(isWeaker || effect.Locks != "", api.ReducesProtection, effect.Text)
-}
-
-// harmsOfReplicaRemoval objects if a volume would lose its last redundancy.
-func (b *Backend) harmsOfReplicaRemoval(ctx context.Context, in api.Input[api.LossQuery, api.None]) []api.Harm {
-	v, err := b.Finder.VolumeNamed(in.Name)
-	if err != nil {
-		return nil
-	}
-
-	n, err := b.Finder.NodeNamed(in.Path("node"))
-	if err != nil {
-		return nil
-	}
-
-	facts := b.Facts(ctx)
-	effect := facts.WithoutReplica(v.ID, n.ID)
-	isRedundant := facts.WhatIfCluster().Evaluate().Copies[v.Name] > 1
-
-	return harmIf(isRedundant && effect.Text != "", api.ReducesProtection, effect.Text, v.Name)
-}
-
-func (b *Backend) harmsOfDurability(_ context.Context, in api.Input[api.None, api.NewDurability]) []api.Harm {
-	return b.harmsOfMemory(in.Name, in.Body.Durability == api.Memory)
-}
-
-func (b *Backend) harmsOfSettings(_ context.Context, in api.Input[api.None, api.VolumeSettings]) []api.Harm {
-	return b.harmsOfMemory(in.Name, in.Body.Durability == api.Memory)
-}
-
-func (b *Backend) harmsOfMemory(volume string, wantsMemory bool) []api.Harm {
-	v, err := b.Finder.VolumeNamed(volume)
-	text := "writes to " + v.Name + " that hosts have not flushed would be lost if all its replicas lose power at " +
-		"once, and a host that has opened it does not flush until it rescans the disk"
-
-	return harmIf(err == nil && wantsMemory && !v.Memory, api.ReducesProtection, text, v.Name)
-}
-
-// renameHarms has the effects of a rename that are harmful.
+// renameHarms has the harmful effects of a rename that the catalog does not show.
 var renameHarms = map[string]api.HarmKind{
-	api.LeavesSchedule:   api.ReducesProtection,
-	api.LeavesStandby:    api.ReducesProtection,
 	api.EntersPrefix:     api.WidensAccess,
 	api.LeavesPrefix:     api.CutsHost,
 	api.LostByProxmox:    api.CutsHost,

@@ -212,7 +212,7 @@ func decodePool(at catalog.Place, reported api.Pool) health.Pool {
 		State: health.PoolOK, Since: reported.Since, Warning: reported.Warning, Snapshots: reported.Snapshots,
 		Growth: reported.Growth, Bounds: poolspace.BoundsReport(reported.Bounds),
 		Flush: reported.Flush, DaysLeft: reported.DaysLeft, Class: reported.Class, Detected: reported.Detected}
-	p.Findings = reported.AllFindings()
+	p.Findings, p.IsInMemory = reported.AllFindings(), reported.InMemory
 	if reported.State != api.PoolOK {
 		p.State, p.Error = health.PoolFailed, reported.State
 	}

@@ -72,7 +72,7 @@ func showNode(f health.Facts, n health.Node) api.Node {
 	out.Updates = updates.ShowNode(f, n)
 	for _, p := range n.Pools {
 		out.Pools = append(out.Pools, api.Pool{ID: p.ID.String(), Node: n.Name, Path: p.Path, Size: p.Size,
-			Repaired: p.Repaired, Overwritten: p.Overwritten,
+			Repaired: p.Repaired, Overwritten: p.Overwritten, InMemory: p.IsInMemory,
 			Free: p.Free, State: showPoolState(p), Since: p.Since, Warning: p.Warning, Drained: p.Draining,
 			Promised: p.Provisioned, Trash: p.Trash, Unknown: p.UnknownReplicas, Snapshots: p.Snapshots,
 			Growth:   p.Growth,

@@ -11,20 +11,28 @@ import (
 	"github.com/pmsapp/pmsapp/internal/event"
 )
 
-// This file derives the warning protection-reduced from the event log, so it needs no new format of the catalog. The
-// log drops its oldest events first, so an acknowledgement stays at least as long as the events that it ends.
+// loggedReductionsLast is how long a reduction is a warning if only the event log has it.
+const loggedReductionsLast = 7 * 24 * time.Hour
 
-// reductionsWarnFor is how long a reduction that nobody acknowledges is a warning.
-const reductionsWarnFor = 7 * 24 * time.Hour
+// openReductions returns the reductions that nobody has acknowledged. Until the upgrade to version 28 is finished, the
+// catalog cannot record them, so the event log counts, too.
+func openReductions(st *catalog.State, now time.Time) warning.Reductions {
+	logged := loggedReductions(st, now)
+	if logged.Count > st.Reductions.Count {
+		return logged
+	}
 
-// openReductions returns the recent reductions since the last acknowledgement, without the routine ones.
-func openReductions(st *catalog.State, now time.Time) (open warning.Reductions) {
+	return warning.Reductions(st.Reductions)
+}
+
+// loggedReductions returns the recent reductions since the last acknowledgement, without the routine ones.
+func loggedReductions(st *catalog.State, now time.Time) (open warning.Reductions) {
 	for _, e := range st.Events {
 		switch event.Kind(e.Kind) {
 		case event.ReductionsSeen:
 			open = warning.Reductions{}
 		case event.ProtectionReduced:
-			if now.Sub(e.Time).Abs() > reductionsWarnFor || event.Decode(e.Args).IsRoutine {
+			if now.Sub(e.Time).Abs() > loggedReductionsLast || event.Decode(e.Args).IsRoutine {
 				continue
 			}
 
@@ -61,7 +69,11 @@ func (b *Backend) acknowledgeReductions(ctx context.Context, request, volume str
 	}
 
 	seen := events.Entry(event.Event{Kind: event.ReductionsSeen, Args: event.Args{By: api.Who(ctx)}}, now)
-	command := catalog.AddEvents{Events: []catalog.Event{seen}}
+	commands := []catalog.Body{catalog.AddEvents{Events: []catalog.Event{seen}}}
 
-	return out, b.Requests.Propose(ctx, catalog.Command{Request: request, Body: command})
+	if st.Reductions.Count > 0 {
+		commands = append(commands, catalog.AcknowledgeReductions{Count: st.Reductions.Count})
+	}
+
+	return out, b.Requests.Commit(ctx, request, commands...)
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/event"
 )
 
-func TestReductionWarnsUntilItIsAcknowledgedOrAWeekOld(t *testing.T) {
+func TestLoggedReductionWarnsUntilItIsAcknowledgedOrAWeekOld(t *testing.T) {
 	now := time.Date(2026, 12, 21, 8, 0, 0, 0, time.UTC)
 	recent := catalog.Event{Kind: string(event.ProtectionReduced), Time: now.AddDate(0, 0, -6)}
 	old, routine, seen := recent, recent, catalog.Event{Kind: string(event.ReductionsSeen)}
@@ -26,5 +26,14 @@ func TestReductionWarnsUntilItIsAcknowledgedOrAWeekOld(t *testing.T) {
 		if got := openReductions(&catalog.State{Events: x.log}, now).Count; got != x.want {
 			t.Errorf("%s: expected %d open reductions, got %d", name, x.want, got)
 		}
+	}
+}
+
+func TestRecordedReductionOutlastsItsEventAndTheWeek(t *testing.T) {
+	now := time.Date(2026, 12, 21, 8, 0, 0, 0, time.UTC)
+	st := &catalog.State{Reductions: catalog.OpenReductions{Count: 1, Since: now.AddDate(-1, 0, 0), Text: "locks"}}
+
+	if got := reductionWarnings(st, now); len(got) != 1 {
+		t.Errorf("expected a warning, got %+v", got)
 	}
 }

@@ -93,6 +93,8 @@ type Pool struct {
 	// Warning says why the pool's directory is a bad location, although the pool works: it is in memory, on the
 	// system's disk without a size or a reserve, or on a copy-on-write file system.
 	Warning string `json:"warning,omitempty"`
+	// InMemory says that the pool's replicas are gone when its machine restarts. Nodes before 0.8.0 leave it out.
+	InMemory bool `json:"in_memory,omitempty"`
 	// Bounds has the size and the reserve that a pool in a directory was given. Size and Free count them already.
 	Bounds PoolBounds `json:"bounds,omitzero"`
 	// Repaired says that another program has overwritten a part of the pool's device, and that the node has repaired

@@ -37,6 +37,8 @@ type Effect struct {
 	// Locks is the part of Text that says how encrypted disks would be unlocked. It is absent if the operation does not
 	// change how they are unlocked.
 	Locks string `json:"locks,omitempty"`
+	// Bound is the end of Text. It names what is bound to the node, such as repositories and its home address.
+	Bound string `json:"bound,omitempty"`
 	// Copies maps each volume that would lose a replica to the number of its good replicas that would still be
 	// reachable.
 	Copies map[string]int `json:"copies,omitempty"`

@@ -10,7 +10,6 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/appliance/base/requests"
-	"github.com/pmsapp/pmsapp/appliance/base/requests/reductions"
 	"github.com/pmsapp/pmsapp/appliance/base/subject"
 	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/internal/catalog"
@@ -18,6 +17,7 @@ import (
 	"github.com/pmsapp/pmsapp/internal/input"
 	"github.com/pmsapp/pmsapp/internal/private"
 	"github.com/pmsapp/pmsapp/internal/textfile"
+	"github.com/pmsapp/pmsapp/internal/whatif"
 )
 
 const (
@@ -191,13 +191,15 @@ func (c Calls) Remove(ctx context.Context, request string, q api.RemoveCatalogCo
 func (c Calls) commit(ctx context.Context, request string, copies *catalog.BackupCopies) (api.CatalogCopies, error) {
 	before := c.Requests.Cluster.State()
 
-	var inFileOnly []reductions.Reduction // The catalog does not know the places in the file.
+	var inFileOnly []whatif.Reduction // The catalog does not know the places in the file.
 	if before.Overrides.Backup == nil && copies != nil {
-		inFile := catalog.BackupCopies{Directory: c.File.Directory, URL: catalog.Secret(c.File.URL)}
-		inFileOnly = reductions.OfCatalogCopies(inFile, *copies)
+		was, is := *before, *before
+		was.Overrides.Backup = &catalog.BackupCopies{Directory: c.File.Directory, URL: catalog.Secret(c.File.URL)}
+		is.Overrides.Backup = copies
+		inFileOnly = c.Requests.Protection(ctx, &was).Reductions(&is)
 	}
 
-	if err := api.RefuseHarms(ctx, reductions.Harms(inFileOnly)...); err != nil {
+	if err := api.RefuseHarms(ctx, requests.HarmsOf(inFileOnly)...); err != nil {
 		return api.CatalogCopies{}, err
 	}
 
@@ -212,7 +214,7 @@ func (c Calls) commit(ctx context.Context, request string, copies *catalog.Backu
 		return api.CatalogCopies{}, err
 	}
 
-	c.Requests.Announce(ctx, inFileOnly)
+	c.Requests.Announce(ctx, api.Who(ctx), inFileOnly)
 
 	return c.Show(ctx)
 }

@@ -118,7 +118,8 @@ func printDrain(w io.Writer, what string, out api.Emptying) {
 	if len(out.Stays) > 0 {
 		fmt.Fprintf(w, "No other node has space for the replicas of %s. They stay where they are, so that no copy is "+
 			"missing, and move as soon as a node without a copy has space (pmsapp node token: what another node "+
-			"joins with). With --yes they are deleted now, and each of these volumes has one copy less.\n",
+			"joins with). With --yes they are deleted now, and each of these volumes has one copy less; so they "+
+			"are with --accept reduces-protection.\n",
 			strings.Join(out.Stays, ", "))
 		if again, _ := split(out.Stays, out.OtherPool); len(again) > 0 {
 			fmt.Fprintf(w, "After that a new copy of %s is made in another pool of the same node. pmsapp pool "+

@@ -97,6 +97,10 @@ func (cmd nodeRemoveCmd) remove(e *env) error {
 		if err != nil {
 			return err
 		}
+		if left.Bound != "" {
+			e.printNotice(escapeControls(left.Bound))
+			left.Text = strings.TrimSuffix(left.Text, left.Bound)
+		}
 		if err := c.RemoveNodeAccepting(e.ctx, cmd.Node, cmd.ids()); err != nil {
 			return err
 		}

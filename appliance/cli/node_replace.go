@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
 )
@@ -23,8 +24,7 @@ func (nodeReplaceCmd) examples() []example {
 
 // Help implements kong.HelpProvider.
 func (nodeReplaceCmd) Help() string {
-	return "With --yes, replicas for which no other node has space are deleted, so their volumes have a copy less, " +
-		"and volumes in the trash whose last copy cannot be saved are purged.\n\n" +
+	return fewerCopiesHelp +
 		"Automatic rebuilds and --keep do not wait for --accept-loss. Instead, a replica with the only copy " +
 		"of some data is kept, or is resynced without changing that data.\n\n" +
 		"A cluster of seven nodes cannot take an eighth, so there you remove the old node before you add the new " +
@@ -42,8 +42,9 @@ func (cmd nodeReplaceCmd) Run(e *env) error {
 	what, finish := drainTarget{node: cmd.Old}, cmd.Detach || !cmd.NoWait && !cmd.Keep
 	return cmd.accepting(e, cmd.Old, api.PlanQuery{}, func(c *api.Client) error {
 		if !cmd.Keep { // If this query fails, the next API call reports the error.
-			if after, _ := c.WhatIf(e.ctx, api.WhatIf{Command: api.IfNodeRemoved, Node: cmd.Old}); after.Locks != "" {
-				e.printNotice(escapeControls(after.Locks))
+			after, _ := c.WhatIf(e.ctx, api.WhatIf{Command: api.IfNodeRemoved, Node: cmd.Old})
+			if notice := strings.TrimSpace(after.Locks + " " + after.Bound); notice != "" {
+				e.printNotice(escapeControls(notice))
 			}
 		}
 		out, err := e.replace(c, what, cmd.NoWait || cmd.Detach, func() (api.Emptying, error) {

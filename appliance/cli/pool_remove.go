@@ -23,12 +23,14 @@ func (poolRemoveCmd) examples() []example {
 	}
 }
 
+const fewerCopiesHelp = "With --accept reduces-protection or --yes, replicas for which no other node has space are " +
+	"deleted. With --yes, volumes in the trash whose last copy cannot be saved are purged.\n\n"
+
 // Help implements kong.HelpProvider.
 func (poolRemoveCmd) Help() string {
-	return "With --yes, replicas for which no other node has space are deleted, so their volumes have a copy less, " +
-		"and volumes in the trash whose last copy cannot be saved are purged.\n\n" +
+	return fewerCopiesHelp +
 		"A replica stays in the old pool until another pool has space for it. It is deleted instead if you " +
-		"give --yes, if its volume has three replicas, or if its volume is in the trash. Deleting the last copy " +
+		"accept that, if its volume has three replicas, or if its volume is in the trash. Deleting the last copy " +
 		"of a volume in the trash needs --yes. The command fails if something holds it up for three minutes. " +
 		"Clones stay thin, and volumes in the trash move, too. A removed pool stays removed even if the " +
 		"configuration file names it.\n\n" +

@@ -190,7 +190,7 @@ func (e *env) confirm(question string, describe func() (string, error)) error {
 func (e *env) confirmHarms(refusal *api.Error) error {
 	t := e.promptTerminal()
 	if t == nil {
-		return refusal
+		return e.withAcceptHint(refusal)
 	}
 
 	if e.hasConfirmed && slices.Equal(api.KindsOf(refusal.Harms), []api.HarmKind{api.ReducesProtection}) {
@@ -213,6 +213,21 @@ func (e *env) confirmHarms(refusal *api.Error) error {
 	e.acceptedHarms = text.String()
 
 	return nil
+}
+
+// withAcceptHint replaces the leader's hint, which is about a header, by the option that this command needs.
+func (e *env) withAcceptHint(refusal *api.Error) error {
+	var kinds []string
+	for _, kind := range api.HarmKinds() {
+		if slices.Contains(e.Accept, kind) || slices.Contains(api.KindsOf(refusal.Harms), kind) {
+			kinds = append(kinds, string(kind))
+		}
+	}
+
+	refusal.Hint = "nothing was changed; to accept that, use --accept " + strings.Join(kinds, ",") +
+		", or --yes for every harm"
+
+	return refusal
 }
 
 func (e *env) askToGoOn(t *os.File, question string) error {

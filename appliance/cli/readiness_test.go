@@ -185,7 +185,7 @@ func TestReadiness(t *testing.T) {
 				a.z.handOvers.Store(0)
 				output, ok := command.run(a)
 				got := "."
-				if strings.Contains(output, api.AcceptHeader) {
+				if strings.Contains(output, "use --accept ") {
 					got, ok = "w", true
 				} else if !ok {
 					got = "R"

@@ -122,11 +122,23 @@ func TestManualRunIsAnnouncedOnlyIfItReplacesBackupOfManualRun(t *testing.T) {
 		x.BackupTo: {Last: map[ids.Volume]catalog.LastBackup{st.VolumesByName()[0].ID: {}}},
 	}
 
+	ranAt := func(date time.Time) {
+		r := st.Repositories[x.BackupTo]
+		r.Ended = []catalog.BackupRun{{Schedule: x.ID, Time: date}}
+		st.Repositories[x.BackupTo], x.Done = r, date
+	}
+
+	x.Done = schedule.ManualRunTime(onTheHour) // A new schedule begins at any second.
+	if got := replacedBackups(st, x, onTheHour.Add(time.Minute)); len(got) != 0 {
+		t.Errorf("expected no reduction by the first run, got %+v", got)
+	}
+
+	ranAt(onTheHour)
 	if got := replacedBackups(st, x, onTheHour.Add(time.Minute)); len(got) != 0 {
 		t.Errorf("expected no reduction after a scheduled run, got %+v", got)
 	}
 
-	x.Done = schedule.ManualRunTime(onTheHour)
+	ranAt(schedule.ManualRunTime(onTheHour))
 	for later, want := range map[time.Duration]int{time.Minute: 1, 24 * time.Hour: 0} {
 		if got := replacedBackups(st, x, onTheHour.Add(later)); len(got) != want {
 			t.Errorf("expected %d reductions by a run %v after a manual one, got %+v", want, later, got)

@@ -6,11 +6,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/base/requests/reductions"
+	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/internal/catalog"
 	"github.com/pmsapp/pmsapp/internal/event"
 	"github.com/pmsapp/pmsapp/internal/ids"
 	"github.com/pmsapp/pmsapp/internal/schedule"
+	"github.com/pmsapp/pmsapp/internal/whatif"
 )
 
 // dateOfRun returns the date of a run that somebody starts now. If the scheduler has yet to make a run that is due,
@@ -28,8 +29,10 @@ func dateOfRun(x catalog.Schedule, now time.Time, clockSteadyFor time.Duration) 
 // earlier manual runs. The rule keep-last counts every backup, so a few runs push out all of those. The other retention
 // rules keep one backup per period, so a run only replaces that of the current period.
 func displacedBackups(st *catalog.State, x catalog.Schedule) (out []catalog.BackupReduction) {
+	hasRun := !whatif.LastRun(st, x).IsZero()
+
 	for _, r := range x.Repositories() {
-		if x.Keep.Last > 0 && hasBackupsIn(st, x, r) {
+		if x.Keep.Last > 0 && hasRun && hasBackupsIn(st, x, r) {
 			out = append(out, catalog.BackupReduction{Case: event.Displaced, Repository: r, Schedule: x.Name})
 		}
 	}
@@ -45,19 +48,20 @@ func hasBackupsIn(st *catalog.State, x catalog.Schedule, repository ids.ID) bool
 
 // replacedBackups returns a reduction if a manual run at a time replaces the backups of the manual run before it,
 // because no rule keeps both. That needs no further right.
-func replacedBackups(st *catalog.State, x catalog.Schedule, now time.Time) []reductions.Reduction {
+func replacedBackups(st *catalog.State, x catalog.Schedule, now time.Time) []whatif.Reduction {
 	calendar, err := x.Times.Calendar()
 	hasBackups := slices.ContainsFunc(x.Repositories(), func(r ids.ID) bool { return hasBackupsIn(st, x, r) })
+	last := whatif.LastRun(st, x)
 
-	if err != nil || !hasBackups || !schedule.IsManualRun(x.Done) {
+	if err != nil || !hasBackups || last.IsZero() || !schedule.IsManualRun(last) {
 		return nil
 	}
 
-	if calendar.Keep(x.Keep, []time.Time{x.Done, now})[0] != schedule.None {
+	if calendar.Keep(x.Keep, []time.Time{last, now})[0] != schedule.None {
 		return nil
 	}
 
-	return []reductions.Reduction{{Of: event.OfBackups, IsRoutine: true,
+	return []whatif.Reduction{{Of: event.OfBackups, IsRoutine: true,
 		Text: "schedule " + x.Name + " was run by hand, which replaces the backups of the previous run by hand"}}
 }
 
@@ -70,5 +74,5 @@ func (m *Manager) notifyDisplaced(ctx context.Context, st *catalog.State, x cata
 	}
 
 	replaced := replacedBackups(st, x, m.Time.Date())
-	m.Requests.Announce(ctx, append(reductions.OfBackups(st, losses), replaced...))
+	m.Requests.Announce(ctx, api.Who(ctx), append(whatif.Deletions(st, losses), replaced...))
 }

@@ -556,6 +556,7 @@ export interface DueFreeze {
 }
 
 export interface Effect {
+  bound?: string
   copies?: Record<string, number>
   if_dies?: IfDies[]
   locks?: string
@@ -1841,6 +1842,7 @@ export interface Pool {
   free: number
   growth_per_day?: number
   id: string
+  in_memory?: boolean
   joined?: boolean
   layers?: PoolLayer[]
   node: string

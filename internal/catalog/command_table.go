@@ -264,6 +264,8 @@ var commandTable = map[string][]commandType{
 		commandOf[AddEvents]("add-events", firstVersion),
 		commandOf[RaiseIncident]("raise-incident", IncidentsSince),
 		commandOf[AcknowledgeIncidents]("acknowledge-incidents", IncidentsSince),
+		commandOf[RecordReduction]("record-reduction", ReductionsSince),
+		commandOf[AcknowledgeReductions]("acknowledge-reductions", ReductionsSince),
 		commandOf[RecordCorruption]("record-corruption", CorruptionSince),
 		commandOf[AcceptLoss]("accept-loss", CorruptionSince),
 		commandOf[SetPoolRepairs]("set-pool-repairs", CorruptionSince),

@@ -99,6 +99,8 @@ type State struct {
 	Alarms map[string]Alarm `json:"Alarms,omitempty"`
 	// Incidents has at most one incident for each kind and volume. It is never changed in place.
 	Incidents []Incident `json:"Incidents,omitempty"`
+	// Reductions has the reductions of protection that wait for an acknowledgement.
+	Reductions OpenReductions `json:"Reductions,omitzero"`
 	// Declined has the items of the protection checklist that an admin has dismissed, sorted. It is never changed in
 	// place.
 	Declined []string `json:"Declined,omitempty"`

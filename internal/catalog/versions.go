@@ -383,6 +383,8 @@ const (
 	KeptBlocksSince = 28
 	// From NewerTreesSince on, ForceVolume can take a share's file tree from the pool's copy.
 	NewerTreesSince = 28
+	// ReductionsSince adds the record of the reductions of protection (OpenReductions).
+	ReductionsSince = 28
 	// From manualRunsSince on, the manual run of a schedule replaces no scheduled backup that waits.
 	manualRunsSince = 28
 	// RestoreModesSince adds the modes of restores, the record of a site's restore, and Volume.RestoredBackup.

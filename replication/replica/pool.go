@@ -38,6 +38,7 @@ type pool struct {
 	id          ids.Pool            // the pool's id, from its superblock
 	path        string              // the path of the directory or device
 	super       vfs.File            // the open file of the superblock; it is locked as long as the pool is open
+	isInMemory  bool                // its files are gone when the machine restarts
 	warn        string              // what an admin should know about the pool's place; "" if there is nothing to say
 	cache       *readcache.Cache    // the blocks that were read and are kept in memory; nil: none are
 	work        *workers            // execute the leader's commands
@@ -218,6 +219,7 @@ func (p *pool) open(cluster ids.Cluster, accept func(ids.Pool) error, progress P
 		return fmt.Errorf("restoring the epochs: %w", err)
 	}
 
+	p.isInMemory = IsInMemory(p.path)
 	if p.warn, err = p.disableCopyOnWrite(); err != nil {
 		return err
 	}

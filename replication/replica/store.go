@@ -309,7 +309,8 @@ type PoolInfo struct {
 	Since time.Time
 	// Warning describes a risk of a working pool's location, such as that it is on the root file system; "" if there is
 	// none.
-	Warning string
+	Warning    string
+	IsInMemory bool // its files are gone when the machine restarts
 	// Flush is how long a small durable write takes while hosts write nothing; 0: it is not known yet.
 	Flush time.Duration
 	Overwrite
@@ -323,6 +324,7 @@ func (n *Store) Pools() (out []PoolInfo) {
 	for _, p := range pools {
 		i := PoolInfo{ID: p.id, Path: p.path, Epoch: p.highestEpoch(), Warning: p.warn, Flush: p.prober.flushTime()}
 		_, i.IsDevice = p.disk.(*vfs.BlockDisk)
+		i.IsInMemory = p.isInMemory
 		i.Overwrite = p.watch.overwrite()
 		if i.Since, i.Err = p.prober.state(); i.Err == nil {
 			i.Since, i.Err = p.watch.state()

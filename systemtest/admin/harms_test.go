@@ -119,6 +119,7 @@ func TestHarmfulCallsAreRefusedUnlessAccepted(t *testing.T) {
 	leader := s.Index(s.AwaitHealthy().Leader)
 	x := harmTrials{s, newREST(t, s, (leader+1)%3), map[string]bool{}}
 
+	x.moveIntoMemory()
 	x.reduceProtection(leader)
 	x.keepDataInMemory()
 	x.widenAccess()
@@ -177,7 +178,7 @@ func (x harmTrials) reduceProtection(leader int) {
 	x.refuses(harm, "POST /v1/schedules", `{"name":"hourly","volumes":["db"],"every_seconds":3600,"keep_hourly":24}`,
 		"db2")
 	x.allows(http.MethodPost, "/v1/schedules",
-		`{"name":"hourly","volumes":["*"],"every_seconds":3600,"keep_hourly":48}`)
+		`{"name":"hourly","volumes":["*"],"every_seconds":3600,"keep_hourly":48,"keep_daily":7}`)
 	x.Run("schedule delete hourly --yes")
 }
 

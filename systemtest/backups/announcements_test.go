@@ -20,7 +20,10 @@ import (
 // commands as the others do.
 var untriedReductions = map[string]string{
 	"POST /v1/repositories/{name}/restore": "it sets the settings of a lost site",
-	"POST /v1/standby/pair":                "it reduces something only in a failback",
+	"POST /v1/standby/pair":                "it reduces something only if it overwrites volumes of another site",
+	"POST /v1/standby/promote":             "it reduces something only if it drops newer recovery points",
+	"POST /v1/nodes/{name}/replace":        "systemtest/admin tries it",
+	"DELETE /v1/nodes/{name}":              "it is the last step of a replacement",
 }
 
 // routineReductions has the calls whose reductions are side effects of everyday work, and need no acceptance.
@@ -52,6 +55,18 @@ func (x trials) announces(call, reduction, command string) {
 		return strings.HasPrefix(text, "token boss has reduced ") && strings.Contains(text, reduction)
 	}) {
 		x.T.Errorf("expected %q to be announced with its caller and %q, got %q", command, reduction, added)
+	}
+}
+
+// isSilent runs a command that must not count as a reduction.
+func (x trials) isSilent(command string) {
+	x.T.Helper()
+
+	before := x.reductions()
+	x.Run(command, x.boss...)
+
+	if added := x.reductions()[len(before):]; len(added) > 0 {
+		x.T.Errorf("expected %q to reduce nothing, got %q", command, added)
 	}
 }
 
@@ -95,9 +110,9 @@ func TestReductionsAreAnnounced(t *testing.T) {
 	o.copyToStandby()
 	home.announces("DELETE /v1/standby/points/{name}", "were deleted", "standby delete --yes "+o.point)
 	home.announces("POST /v1/standby/settings", "keeps fewer", "standby set --keep-daily 1 --yes")
-	x.announces("POST /v1/standby/demote", "no more backups of vm1", "standby demote --yes --force")
+	x.isSilent("standby demote --yes --force")
 	x.announces("DELETE /v1/standby", "gets no more copies", "standby remove --yes")
-	home.announces("POST /v1/standby/promote", "pulls no more", "standby promote --force --yes")
+	home.isSilent("standby promote --force --yes")
 
 	x.announces("DELETE /v1/schedules/{name}", "makes no more backups", "schedule delete nightly")
 	x.announces("DELETE /v1/repositories/{name}", "was removed", "repository remove nas --yes")

@@ -49,4 +49,8 @@ func TestReductionIsAnnouncedOnceWithItsCaller(t *testing.T) {
 	if len(got) != 1 || got[0].Kind != string(event.ProtectionReduced) || !strings.Contains(got[0].Text, "boss") {
 		t.Errorf("expected one event that names the caller, got %+v", got)
 	}
+
+	if record := node.state.Reductions; record.Count != 1 || !strings.Contains(record.Text, "boss") {
+		t.Errorf("expected the record of one reduction with its caller, got %+v", record)
+	}
 }

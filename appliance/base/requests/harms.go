@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
-	"github.com/pmsapp/pmsapp/appliance/base/requests/reductions"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/whatif"
 )
 
 // RefuseHarms returns an error if a command would do harm that the call of ctx has not accepted. Propose calls it for
@@ -28,5 +28,22 @@ func (p Proposer) RefuseHarms(ctx context.Context, command catalog.Body) error {
 		all = p.Harms(ctx, before, after)
 	}
 
-	return api.RefuseHarms(ctx, append(all, reductions.Harms(reductions.Of(command, before, after))...)...)
+	return api.RefuseHarms(ctx, append(all, HarmsOf(p.reductions(ctx, command, before, after))...)...)
+}
+
+// Protection returns the model by which changes of a state are judged.
+func (p Proposer) Protection(ctx context.Context, st *catalog.State) whatif.Protection {
+	if p.Facts == nil {
+		return whatif.Protection{State: st, Facts: whatif.NoFacts{}}
+	}
+
+	return whatif.Protection{State: st, Facts: p.Facts(ctx)}
+}
+
+// reductions returns what a command deletes of the backups, and how the state after it protects less.
+func (p Proposer) reductions(ctx context.Context, command catalog.Body,
+	before, after *catalog.State) []whatif.Reduction {
+	deletions := whatif.Deletions(before, before.BackupReductions(command))
+
+	return append(deletions, p.Protection(ctx, before).Reductions(after)...)
 }

@@ -1,6 +1,6 @@
 // Package requests turns the calls of admins into commands of the catalog. A command takes effect once, however often
-// its call is repeated, and it is proposed only if all nodes can read it. Package reductions finds out whether it
-// reduces backups, locking or notifications, and package harms what else it harms.
+// its call is repeated, and it is proposed only if all nodes can read it. Package whatif finds out whether it
+// reduces protection, and package harms what else it harms.
 package requests
 
 import (
@@ -17,6 +17,7 @@ import (
 	"github.com/pmsapp/pmsapp/appliance/api"
 	"github.com/pmsapp/pmsapp/appliance/base/calls"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/whatif"
 )
 
 // An API call's catalog command is committed under the call's Idempotency-Key, so it takes effect once, however often
@@ -44,6 +45,8 @@ type Proposer struct {
 	Settle func(ctx context.Context)
 	// Harms returns the harms of a change, apart from its reductions. It may be nil.
 	Harms func(ctx context.Context, before, after *catalog.State) []api.Harm
+	// Facts returns what the model of protection needs besides the catalog. It may be nil.
+	Facts func(ctx context.Context) whatif.Facts
 }
 
 // callDigest returns a keyed digest of the content of the API call that ctx belongs to, or "" if ctx belongs to no API

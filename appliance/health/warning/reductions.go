@@ -23,7 +23,7 @@ var ProtectionReduced = declare(declaration[Reductions]{
 	Kind: "protection-reduced", Level: Warn, Delay: 15, View: "settings", Topic: inProgress,
 	Cases: []Case{{"Somebody has reduced backups, locking or notifications.",
 		"If nobody meant to, suspect an intruder."}},
-	Note: "It lasts for a week, or until `" + acknowledgeReductions + "`.",
+	Note: "It lasts until `" + acknowledgeReductions + "`.",
 	brief: func(Subject, Reductions) Brief {
 		return NewBrief("were reduced", "Look up who did it, and acknowledge the warning if it was meant.",
 			listReductions).WithSubject("backups, locking or notifications")
@@ -40,5 +40,5 @@ var ProtectionReduced = declare(declaration[Reductions]{
 			Effect: "Do this only if the reductions were meant. The warning ends, and they stay in effect."}
 	},
 	effect:   stopsNone + "Their data is less protected than before.",
-	resolved: "the reductions of protection are acknowledged, or a week old",
+	resolved: "the reductions of protection are acknowledged",
 })

@@ -10,10 +10,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/pmsapp/pmsapp/appliance/base/events"
 	"github.com/pmsapp/pmsapp/appliance/base/looptest"
-	"github.com/pmsapp/pmsapp/appliance/base/requests/reductions"
+	"github.com/pmsapp/pmsapp/appliance/base/requests"
 	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/whatif"
 )
 
 const formerAddress = "https://former"
@@ -58,12 +58,8 @@ func (w watchedReceiver) change(command catalog.Body) {
 		w.t.Fatal(err)
 	}
 
-	var announcement catalog.AddEvents
-	for _, e := range reductions.Events("user boss", reductions.Of(command, before, after)) {
-		announcement.Events = append(announcement.Events, events.Entry(e, time.Now()))
-	}
-
-	w.must(catalog.Batch{command, announcement})
+	found := whatif.Protection{State: before, Facts: whatif.NoFacts{}}.Reductions(after)
+	w.must(append(catalog.Batch{command}, requests.Announcement(before, "user boss", found)...))
 }
 
 func (w watchedReceiver) expectOneMessage(texts ...string) {

@@ -1,0 +1,62 @@
+package whatif
+
+import (
+	"slices"
+
+	"github.com/pmsapp/pmsapp/internal/catalog"
+	"github.com/pmsapp/pmsapp/internal/ids"
+)
+
+// DurableCopies counts the replicas of a volume that are in sync, are to stay, and outlast a restart.
+func (p Protection) DurableCopies(v catalog.Volume) (n int) {
+	for _, at := range v.InSync {
+		if !v.Leaves(at.Node) && !p.Facts.IsInMemory(at.Pool) {
+			n++
+		}
+	}
+
+	return n
+}
+
+// Move takes replicas away from a node or a pool. A field that is zero stands for any volume, node or pool.
+type Move struct {
+	Volume   ids.Volume
+	From, To catalog.Place
+	IsDrop   bool // the replicas get no successors
+}
+
+func contains(scope, at catalog.Place) bool {
+	return (scope.Node.IsZero() || scope.Node == at.Node) && (scope.Pool.IsZero() || scope.Pool == at.Pool)
+}
+
+// Exposed names the volumes that lose a durable copy by a move, and are left with fewer than two.
+func (p Protection) Exposed(m Move) (volumes []string) {
+	for _, v := range p.State.VolumesByName() {
+		at := catalog.PlaceOn(v.InSync, m.From.Node)
+		isMoved := (m.Volume.IsZero() || m.Volume == v.ID) && contains(m.From, at) && !v.Leaves(at.Node)
+
+		if isMoved && !p.Facts.IsInMemory(at.Pool) && p.DurableCopies(v) <= 2 && (m.IsDrop || p.endsInMemory(v, m)) {
+			volumes = append(volumes, v.Name)
+		}
+	}
+
+	return volumes
+}
+
+// endsInMemory tells whether only pools in memory can take a replica. If there is a choice, the planner avoids them.
+func (p Protection) endsInMemory(v catalog.Volume, m Move) bool {
+	var isInMemory []bool
+
+	for _, n := range p.State.Nodes {
+		isTaken := n.ID != m.From.Node && catalog.HasNode(v.Replicas, n.ID)
+
+		for _, pool := range n.Pools {
+			at := catalog.Place{Node: n.ID, Pool: pool.ID}
+			if !isTaken && !n.Draining && !pool.Draining && contains(m.To, at) && !contains(m.From, at) {
+				isInMemory = append(isInMemory, p.Facts.IsInMemory(pool.ID))
+			}
+		}
+	}
+
+	return len(isInMemory) > 0 && !slices.Contains(isInMemory, false)
+}

@@ -6,16 +6,21 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pmsapp/pmsapp/appliance/api"
+	"github.com/pmsapp/pmsapp/appliance/config"
 	"github.com/pmsapp/pmsapp/internal/iscsi"
 	"github.com/pmsapp/pmsapp/replication/initiator"
 	"github.com/pmsapp/pmsapp/systemtest/rig/testsite"
 )
 
-// newTrials returns a site of two storage nodes and a witness, and the index of its leader.
+// newTrials returns a site of two storage nodes and a witness, and the index of its leader. Its timeouts are long,
+// because an election on a busy machine would end the sessions that the tests are about.
 func newTrials(t *testing.T) (x harmTrials, leader int) {
-	s := testsite.New(t, testsite.Options{Nodes: 3, Witness: true})
+	s := testsite.New(t, testsite.Options{Nodes: 3, Witness: true, Change: func(_ int, c *config.Config) {
+		c.Timeouts.Cluster.Heartbeat, c.Timeouts.Cluster.Election = 2*time.Second, 2*time.Second
+	}})
 	leader = s.Index(s.AwaitHealthy().Leader)
 
 	return harmTrials{s, newREST(t, s, leader), map[string]bool{}}, leader
